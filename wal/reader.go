@@ -90,9 +90,8 @@ func (r *Reader) Close() error {
 	r.log.mu.Lock()
 	r.err = ErrClosed
 	delete(r.log.mu.readers, r)
-	if r.waits && r.log.mu.appended != nil {
-		close(r.log.mu.appended)
-		r.log.mu.appended = nil
+	if r.waits {
+		r.log.wakeReaders()
 	}
 	r.log.mu.Unlock()
 	r.use.Lock()

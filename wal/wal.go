@@ -2,9 +2,9 @@
 // in groups, read from any LSN.
 //
 // Append gives a record its place and returns; one writer goroutine takes whatever
-// has queued meanwhile, writes it and syncs it as one group; WaitFlushed waits for
-// that. A Reader follows the log and sees records as soon as they are appended, so
-// that a standby's sync overlaps with the local one. Payloads are opaque bytes. The
+// has queued meanwhile, and what it expects to come at once (see company), writes it and syncs
+// it as one group; WaitFlushed waits for that. A Reader follows the log and sees records
+// before they are synced, so that a standby's sync overlaps with the local one. Payloads are opaque bytes. The
 // bytes on disk are drawn in docs/format/wal.md.
 package wal
 
@@ -58,6 +58,7 @@ type Log struct {
 		readers  map[*Reader]struct{}
 		cuts     int // how often the log was cut or reset
 		stats    Stats
+		company  company
 		err      error // why nothing works any more
 	}
 }
@@ -155,7 +156,12 @@ func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill)
 	c := l.mu.tail.room(int(r.length()), l.mu.end)
 	c.buf = r.append(c.buf)
 	l.extend(r)
-	l.announce()
+	switch l.mu.company.gathered++; {
+	case l.mu.company.lacking() == 0:
+		l.announce()
+	case l.mu.company.gathered == 1: // the writer begins to wait
+		signal(l.work)
+	}
 	return r.End(), nil
 }
 
@@ -205,12 +211,19 @@ func (l *Log) extend(r Record) {
 }
 
 // announce wakes the writer and the readers that wait at the end.
+//
+// The goroutine that is woken last runs first: what goes to a standby should leave before the
+// writer's sync holds the processor.
 func (l *Log) announce() {
+	signal(l.work)
+	l.wakeReaders()
+}
+
+func (l *Log) wakeReaders() {
 	if l.mu.appended != nil {
 		close(l.mu.appended)
 		l.mu.appended = nil
 	}
-	signal(l.work)
 }
 
 // signal leaves one token in c.
@@ -389,8 +402,5 @@ func (l *Log) wakeAll() {
 	}
 	close(l.mu.pending.done)
 	l.mu.pending = newGroup()
-	if l.mu.appended != nil {
-		close(l.mu.appended)
-		l.mu.appended = nil
-	}
+	l.wakeReaders()
 }

@@ -19,6 +19,7 @@ func (l *Log) write() {
 		case <-l.quit:
 			return
 		}
+		l.gather()
 		l.disk.Lock()
 		err := l.flushLocked()
 		l.disk.Unlock()
@@ -51,6 +52,7 @@ func (l *Log) flushLocked() error {
 		return l.mu.err
 	}
 	if end.lsn == l.disk.written.lsn {
+		l.mu.company.gathered = 0 // what it counts was cut away
 		l.mu.Unlock()
 		return nil
 	}
@@ -58,6 +60,8 @@ func (l *Log) flushLocked() error {
 	g := l.mu.pending
 	g.end = end.lsn
 	l.mu.flight, l.mu.pending = g, newGroup()
+	l.mu.company.take()
+	l.wakeReaders()
 	l.mu.Unlock()
 
 	syncs, err := l.writeGroup(parts)
@@ -75,6 +79,7 @@ func (l *Log) flushLocked() error {
 	l.mu.stats.Groups++
 	l.mu.stats.Syncs += uint64(syncs)
 	l.mu.stats.LastFlush = time.Since(began)
+	l.mu.company.synced(l.mu.stats.LastFlush)
 	return nil
 }
 

@@ -1,0 +1,70 @@
+package wal
+
+import "time"
+
+// company decides how long the writer waits for a group to fill. A group costs a sync here, a
+// message to each standby, a sync there and an answer, however few records it has; and on a quick
+// disk it is gone before the next of eight busy clients commits.
+//
+// So the writer expects as many records as the last group had, together with those that just
+// missed it, and waits for each that lacks as long as a sync takes: what it saves if it comes. Who
+// did not come in time is not expected again. A lone client never waits, nor do clients that queue
+// for one lock: no record of theirs misses a group. Linux's jbd2 batches commits by the duration of
+// a commit, too; PostgreSQL has commit_delay and commit_siblings, to be set by hand.
+type company struct {
+	gathered int           // records that no group has taken yet
+	expected int           // in the next group
+	syncTime time.Duration // of a group, smoothed
+}
+
+const (
+	companyMin = 4 // for fewer records nobody waits: they would lose more than they save
+	companyMax = 8 // beyond, a record's share of the cost is small
+	waitMax    = time.Millisecond
+)
+
+// lacking is the number of records that the group waits for.
+func (c *company) lacking() int {
+	if c.expected < companyMin {
+		return 0
+	}
+	return max(c.expected-c.gathered, 0)
+}
+
+// patience is how long the writer waits for them.
+func (c *company) patience() time.Duration {
+	return min(time.Duration(c.lacking())*c.syncTime, waitMax)
+}
+
+// take begins a group with all that has gathered.
+func (c *company) take() {
+	c.expected, c.gathered = min(c.gathered, companyMax), 0
+}
+
+// synced notes how long the group took, and expects those that came meanwhile, too.
+func (c *company) synced(took time.Duration) {
+	c.syncTime += (took - c.syncTime) / 8
+	c.expected = min(c.expected+c.gathered, companyMax)
+}
+
+// gather lets the writer wait for the records that it expects.
+func (l *Log) gather() {
+	l.mu.Lock()
+	patience := l.mu.company.patience()
+	if l.mu.company.gathered == 0 || patience == 0 {
+		l.mu.Unlock()
+		return
+	}
+	select {
+	case <-l.work: // of a record that is counted already
+	default:
+	}
+	l.mu.Unlock()
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
+	select {
+	case <-l.work:
+	case <-timer.C:
+	case <-l.quit:
+	}
+}

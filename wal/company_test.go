@@ -1,0 +1,98 @@
+package wal
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+)
+
+const syncTakes = 100 * time.Microsecond
+
+// commits lets clients commit 200 times each on a disk whose syncs take syncTakes of a simulated
+// clock, and tells how large groups were and how long the slowest of the commits took.
+func commits(t *testing.T, clients int, work func(client int, commit func())) (perGroup float64, longest time.Duration) {
+	synctest.Test(t, func(t *testing.T) {
+		slow := errorfs.InjectorFunc(func(op errorfs.Op) error {
+			if op.Kind == errorfs.OpFileSyncData {
+				time.Sleep(syncTakes)
+			}
+			return nil
+		})
+		l, err := Open(Options{FS: errorfs.Wrap(vfs.NewMem(), slow), Dir: "wal", SegmentBytes: 1 << 20})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		var mu sync.Mutex
+		commit := func(typ Type) {
+			began := time.Now()
+			end, err := l.Append(1, typ, 0, 0, func(LSN) (uint64, []byte, error) { return 0, nil, nil })
+			if err == nil {
+				err = l.WaitFlushed(t.Context(), end)
+			}
+			if err != nil {
+				t.Error(err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			longest = max(longest, time.Since(began))
+		}
+		commit(TypeTermStart)
+		var all sync.WaitGroup
+		for client := range clients {
+			all.Go(func() {
+				for range 200 {
+					work(client, func() { commit(TypeTxn) })
+				}
+			})
+		}
+		all.Wait()
+		perGroup = float64(l.Stats().Records) / float64(l.Stats().Groups)
+	})
+	return perGroup, longest
+}
+
+func TestBusyClientsShareGroups(t *testing.T) {
+	perGroup, longest := commits(t, 8, func(client int, commit func()) {
+		time.Sleep(time.Duration(101+31*client) * time.Microsecond)
+		commit()
+	})
+	if perGroup < 7 || longest > waitMax+2*syncTakes {
+		t.Errorf("%.1f records in a group, and a commit took %v", perGroup, longest)
+	}
+}
+
+func TestNobodyWaitsInVain(t *testing.T) {
+	if _, longest := commits(t, 1, func(_ int, commit func()) { commit() }); longest != syncTakes {
+		t.Errorf("a commit of a lone client took %v", longest)
+	}
+	var row chan struct{}
+	var made sync.Once
+	_, longest := commits(t, 8, func(_ int, commit func()) {
+		made.Do(func() { row = make(chan struct{}, 1) })
+		row <- struct{}{}
+		commit()
+		<-row
+	})
+	if longest != syncTakes {
+		t.Errorf("a commit of clients that queue for one row took %v", longest)
+	}
+}
+
+func TestWhoLeftIsAwaitedOnce(t *testing.T) {
+	c := company{gathered: 20}
+	c.take()
+	c.synced(8 * syncTakes)
+	if c.gathered = 1; c.patience() != 7*syncTakes {
+		t.Errorf("after a large group the first record waits for %v", c.patience())
+	}
+	c.take()
+	c.synced(syncTakes)
+	if c.gathered = 1; c.patience() != 0 {
+		t.Errorf("after nobody came the next waits for %v", c.patience())
+	}
+}
