@@ -61,6 +61,7 @@ type (
 		stream uint64
 		term   uint32
 		vow    time.Duration // ask for a vow, by this clock; 0: do not
+		commit bool          // it is for the commit LSN alone: records that are about to leave will do
 	}
 	sendAck struct {
 		peer   string

@@ -286,7 +286,7 @@ func (c *Core) onlyCopy() bool {
 func (c *Core) heartbeat() {
 	c.primary.beat = c.now
 	for _, p := range c.primary.progress {
-		c.beat(p)
+		c.beat(p, false)
 	}
 }
 
@@ -295,16 +295,16 @@ func (c *Core) heartbeat() {
 func (c *Core) tellCommit() {
 	for _, p := range c.primary.progress {
 		if p.sent <= c.commit {
-			c.beat(p)
+			c.beat(p, true)
 		}
 	}
 }
 
-func (c *Core) beat(p progress) {
+func (c *Core) beat(p progress, commit bool) {
 	if p.stream == 0 {
 		return
 	}
-	beat := sendHeartbeat{peer: p.member.Node, stream: p.stream, term: c.streamTerm()}
+	beat := sendHeartbeat{peer: p.member.Node, stream: p.stream, term: c.streamTerm(), commit: commit}
 	if c.role == Primary && c.now-c.primary.granted > 2*c.rules.Profile.Renew {
 		beat.vow = c.now
 	}

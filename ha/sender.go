@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -34,8 +35,9 @@ type sender struct {
 		lsn   wal.LSN
 		moved chan struct{}
 	}
-	turn chan struct{} // holds a token during a Send, which may wait for the standby's window
-	pump sync.WaitGroup
+	taken atomic.Uint64 // LSN up to which the pump has read the log, noted before it reads the commit LSN
+	turn  chan struct{} // holds a token during a Send, which may wait for the standby's window
+	pump  sync.WaitGroup
 }
 
 // serveStream serves one standby; see the Replication service.
@@ -152,7 +154,7 @@ func (s *sender) say(ctx context.Context) {
 			from := *t.start
 			s.pump.Go(func() { s.run(ctx, from) })
 		}
-		if t.beat && err == nil && term != 0 {
+		if (t.beat || t.commit && !s.hasMore()) && err == nil && term != 0 {
 			beat := s.node.heartbeat()
 			beat.Clock, beat.Failsafe = int64(t.vow), t.vow > 0
 			err = s.put(&rpc.PrimaryMessage{Fence: s.node.fence(term), Body: &rpc.PrimaryMessage_Heartbeat{Heartbeat: beat}})
@@ -163,6 +165,10 @@ func (s *sender) say(ctx context.Context) {
 		}
 	}
 }
+
+// hasMore tells whether the log has records that the pump has yet to send: the commit LSN goes
+// with them.
+func (s *sender) hasMore() bool { return wal.LSN(s.taken.Load()) < s.node.opts.Log.End() }
 
 func (n *Node) heartbeat() *rpc.Heartbeat {
 	closed, at, horizon := n.opts.Applier.Closed()
@@ -202,6 +208,7 @@ func (s *sender) runFrom(ctx context.Context, from startSending) (err error) {
 	s.write.Lock()
 	s.write.lsn = from.from
 	s.write.Unlock()
+	s.taken.Store(uint64(from.from))
 	for {
 		lsn, records, err := reader.NextBytes(ctx, rpc.MaxBatchBytes)
 		if err != nil {
@@ -211,6 +218,7 @@ func (s *sender) runFrom(ctx context.Context, from startSending) (err error) {
 		if err := s.room(ctx, lsn); err != nil {
 			return err
 		}
+		s.taken.Store(uint64(end))
 		s.node.postQuietly(sent{s.peer, s.id, end}) // ahead of every ack of it
 		commit, safe := s.node.gate.commits()
 		err = s.put(&rpc.PrimaryMessage{Fence: s.node.fence(from.term), Body: &rpc.PrimaryMessage_Append{Append: &rpc.Append{

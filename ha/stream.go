@@ -25,12 +25,13 @@ type stream struct {
 
 // todo is what a stream has to say.
 type todo struct {
-	hello bool
-	ack   *sendAck
-	reply *replyHello
-	start *startSending
-	beat  bool
-	vow   time.Duration // with beat: ask for a vow
+	hello  bool
+	ack    *sendAck
+	reply  *replyHello
+	start  *startSending
+	beat   bool
+	commit bool          // the commit LSN has moved
+	vow    time.Duration // with beat: ask for a vow
 }
 
 func (n *Node) openStream(peer string, cancel context.CancelFunc) *stream {
@@ -92,6 +93,10 @@ func (s *stream) tell(e Effect) {
 	case startSending:
 		s.mu.todo.start = &e
 	case sendHeartbeat:
+		if e.commit && e.vow == 0 {
+			s.mu.todo.commit = true
+			break
+		}
 		s.mu.todo.beat = true
 		s.mu.todo.vow = max(s.mu.todo.vow, e.vow)
 	}
