@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -16,9 +17,14 @@ import (
 // version is set by the Makefile.
 var version = "0.1.0-dev"
 
+// ballastBytes is heap that is never touched and takes no memory. The collector runs when the heap
+// has doubled: with the few megabytes that a router keeps, dozens of times in a second.
+const ballastBytes = 32 << 20
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	if cmd, err := command().ExecuteContextC(ctx); err != nil {
 		report(os.Stderr, cmd, err)
 		os.Exit(exitCode(err))
