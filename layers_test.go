@@ -31,6 +31,7 @@ var layers = map[string]layer{
 	"cluster":  {0, nil},
 	"auth":     {0, nil},
 	"rpc":      {0, nil},
+	"socket":   {0, nil},
 
 	"sql":         {1, []string{"types"}},
 	"sql/builtin": {1, []string{"distance", "types"}},

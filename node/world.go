@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/socket"
 )
 
 // World is what a node touches outside of its own memory. The zero World is the real
@@ -48,13 +49,10 @@ func (w World) withDefaults() World {
 		w.FS = vfs.Default
 	}
 	if w.Listen == nil {
-		w.Listen = func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }
+		w.Listen = socket.Listen
 	}
 	if w.Dial == nil {
-		w.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-			var d net.Dialer
-			return d.DialContext(ctx, "tcp", addr)
-		}
+		w.Dial = socket.Dial
 	}
 	if w.Wall == nil {
 		w.Wall = func() int64 { return time.Now().UnixMilli() }

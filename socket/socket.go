@@ -1,0 +1,34 @@
+// Package socket makes TCP connections that are cheap to talk over in small messages.
+//
+// They behave as those of package net do, errors and deadlines included, and give the
+// *net.TCPConn inside by a method NetConn. What differs is told in raw_linux.go and in
+// docs/decisions/0043-sockets-unannounced.md.
+package socket
+
+import (
+	"context"
+	"net"
+)
+
+// Listen is net.Listen for TCP.
+func Listen(addr string) (net.Listener, error) {
+	l, err := net.Listen("tcp", addr)
+	if err != nil {
+		return nil, err
+	}
+	return listener{l}, nil
+}
+
+type listener struct{ net.Listener }
+
+func (l listener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	return wrap(c), err
+}
+
+// Dial connects by TCP.
+func Dial(ctx context.Context, addr string) (net.Conn, error) {
+	var d net.Dialer
+	c, err := d.DialContext(ctx, "tcp", addr)
+	return wrap(c), err
+}
