@@ -18,18 +18,12 @@ type company struct {
 }
 
 const (
-	companyMin = 4 // for fewer records nobody waits: they would lose more than they save
 	companyMax = 8 // beyond, a record's share of the cost is small
 	waitMax    = time.Millisecond
 )
 
 // lacking is the number of records that the group waits for.
-func (c *company) lacking() int {
-	if c.expected < companyMin {
-		return 0
-	}
-	return max(c.expected-c.gathered, 0)
-}
+func (c *company) lacking() int { return max(c.expected-c.gathered, 0) }
 
 // patience is how long the writer waits for them.
 func (c *company) patience() time.Duration {
