@@ -32,6 +32,14 @@ func Parse(text string) ([]Parsed, error) {
 	if err := guard(text); err != nil {
 		return nil, err
 	}
+	if parsed := parseShort(text); parsed != nil {
+		return parsed, nil
+	}
+	return parseLong(text)
+}
+
+// parseLong asks PostgreSQL's parser.
+func parseLong(text string) ([]Parsed, error) {
 	tree, err := pg.Parse(text)
 	if err != nil {
 		return nil, parseError(err)
