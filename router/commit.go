@@ -112,8 +112,9 @@ type driver struct {
 	events      chan twophase.Event
 
 	answered bool
-	err      error // for the client
-	pending  int   // effects whose event is still to come
+	err      error                 // for the client
+	pending  int                   // effects whose event is still to come
+	last     func() twophase.Event // one of them that does not run yet
 }
 
 // run goes on until the client's answer is known.
@@ -127,13 +128,11 @@ func (d *driver) run(effects []twophase.Effect) error {
 		if d.answered {
 			break
 		}
-		e := <-d.events
-		d.pending--
-		effects = d.coordinator.Step(e)
+		effects = d.coordinator.Step(d.await())
 	}
 	if t := d.t; t.ddl && d.err == nil {
 		d.finish() // the next statement is planned for the new catalog: every shard must have it
-	} else if !d.coordinator.Finished() {
+	} else if d.pending > 0 {
 		d.r.work.Go(d.finish)
 	}
 	return d.err
@@ -142,9 +141,7 @@ func (d *driver) run(effects []twophase.Effect) error {
 // finish delivers what is left.
 func (d *driver) finish() {
 	for d.pending > 0 {
-		e := <-d.events
-		d.pending--
-		for _, effect := range d.coordinator.Step(e) {
+		for _, effect := range d.coordinator.Step(d.await()) {
 			d.do(effect)
 		}
 	}
@@ -162,6 +159,7 @@ func (d *driver) do(e twophase.Effect) {
 		d.r.stats.flights.Add(1)
 		d.start(func() twophase.Event { return d.commitOwner(e) })
 	case twophase.Rollback:
+		d.detach()
 		d.t.links[e.Shard].rollback(d.ctx)
 	case twophase.Decide:
 		d.start(func() twophase.Event {
@@ -187,9 +185,30 @@ func (d *driver) do(e twophase.Effect) {
 	}
 }
 
+// start has f carried out, at the latest when an event is awaited.
 func (d *driver) start(f func() twophase.Event) {
+	d.detach()
 	d.pending++
-	d.r.work.Go(func() { d.events <- f() })
+	d.last = f
+}
+
+// detach lets the effect that was started last run beside the driver.
+func (d *driver) detach() {
+	if f := d.last; f != nil {
+		d.last = nil
+		d.r.work.Go(func() { d.events <- f() })
+	}
+}
+
+// await gives the next event. An effect that is the only one under way needs no goroutine.
+func (d *driver) await() twophase.Event {
+	if d.pending--; d.pending == 0 && d.last != nil {
+		f := d.last
+		d.last = nil
+		return f()
+	}
+	d.detach()
+	return <-d.events
 }
 
 // prepare makes a participant's part durable.
