@@ -76,7 +76,7 @@ var roused atomic.Bool
 // so here is a timer, and a call by which it learns of it.
 func rouseMonitor() {
 	if !roused.Load() && roused.CompareAndSwap(false, true) {
-		time.AfterFunc(10*time.Millisecond, func() { roused.Store(false) })
+		time.AfterFunc(50*time.Millisecond, func() { roused.Store(false) })
 		syscall.Syscall(syscall.SYS_GETPID, 0, 0, 0) //nolint:errcheck // it cannot fail
 	}
 }
