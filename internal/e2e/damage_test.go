@@ -3,15 +3,21 @@
 package e2e
 
 import (
+	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
+	"syscall"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"golang.org/x/sys/unix"
 )
 
@@ -21,6 +27,41 @@ func (c *trio) failDisk(name string) {
 	if err := unix.Prlimit(c.running[name].cmd.Process.Pid, unix.RLIMIT_FSIZE, &unix.Rlimit{}, nil); err != nil {
 		c.t.Fatal(err)
 	}
+}
+
+// tamperWithSyncs has strace delay or fail the syncs of processes, as its option inject says, until
+// heal is called.
+func (c *trio) tamperWithSyncs(how string, names ...string) (heal func()) {
+	c.t.Helper()
+	args := []string{"-f", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:" + how}
+	for _, name := range names {
+		args = append(args, "-p", fmt.Sprint(c.running[name].cmd.Process.Pid))
+	}
+	cmd := exec.Command("strace", args...)
+	said, err := cmd.StderrPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if errors.Is(err, exec.ErrNotFound) && os.Getenv("HELIOS_FAULTS") != "all" {
+		c.t.Skip("no strace")
+	} else if err != nil {
+		c.t.Fatal(err)
+	}
+	heal = sync.OnceFunc(func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM) // it ends by itself with the last of them
+		_ = cmd.Wait()
+	})
+	c.t.Cleanup(heal)
+	lines := bufio.NewScanner(said)
+	for range names {
+		if !lines.Scan() || !strings.Contains(lines.Text(), "attached") {
+			if os.Getenv("HELIOS_FAULTS") != "all" {
+				c.t.Skip(lines.Text())
+			}
+			c.t.Fatal(lines.Text())
+		}
+	}
+	return heal
 }
 
 // newDisk takes a process that does not run all that it had.
@@ -83,6 +124,48 @@ func (c *trio) refuses(standby string) {
 	if role := value[string](c.t, conn, "SELECT role FROM pg_replication_status"); role != "standby" {
 		c.t.Errorf("%s is %s, and may lack answered writes", standby, role)
 	}
+}
+
+// leading waits for one of some nodes to say of itself that it is primary.
+func (c *trio) leading(nodes []string) (name string) {
+	c.t.Helper()
+	eventually(c.t, 60*time.Second, "a node that leads", func() (bool, string) {
+		for _, name = range nodes {
+			var role string
+			if c.glance(name, &role, "SELECT role FROM pg_replication_status") == nil && role == "primary" {
+				return true, ""
+			}
+		}
+		return false, fmt.Sprint("none of ", nodes)
+	})
+	return name
+}
+
+// notWithout holds that who asks for the primary's rows by a way gets an event, or no answer at all.
+func (c *trio) notWithout(way string, event int64) {
+	c.t.Helper()
+	var n int
+	if c.glance(way, &n, "SET helios.read_from = 'primary'", fmt.Sprint("SELECT count(*) FROM events WHERE id = ", event)) == nil && n != 1 {
+		c.t.Errorf("the %s shows the rows of a primary that is none any more", way)
+	}
+}
+
+// glance runs statements and scans the row of the last one, unless that takes two seconds.
+func (c *trio) glance(way string, into any, statements ...string) error {
+	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Second)
+	defer cancel()
+	conn, err := pgx.Connect(ctx, c.url(way))
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	last := len(statements) - 1
+	for _, s := range statements[:last] {
+		if _, err := conn.Exec(ctx, s); err != nil {
+			return err
+		}
+	}
+	return conn.QueryRow(ctx, statements[last]).Scan(into)
 }
 
 // segments are the files of a log that have records in them, in its order.

@@ -13,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // fault is something that goes wrong with a shard under writes, and is put right again
@@ -168,6 +170,21 @@ var faults = []fault{
 		c.primary(p)
 		c.start(p)
 	}},
+	{"F10 the primary's syncs fail", false, func(c *trio, _ *history) {
+		p := c.primary()
+		heal := c.tamperWithSyncs("error=EIO", p)
+		c.gaveUp(p)
+		heal()
+		c.primary(p)
+		c.start(p)
+	}},
+	{"F10 the primary's disk hangs", false, func(c *trio, h *history) {
+		p := c.primary()
+		heal := c.tamperWithSyncs("delay_enter=600s", p)
+		c.primary(p)
+		h.goesOn(30*time.Second, p)
+		heal()
+	}},
 	{"F11 a standby's log is damaged", false, func(c *trio, _ *history) {
 		s := c.standbys()[0]
 		for _, damage := range []func(string) error{flipBit, loseSegment} {
@@ -197,6 +214,17 @@ var faults = []fault{
 		for _, o := range observers {
 			c.start(o)
 		}
+	}},
+	{"F7 the observers' disks are slow", false, func(c *trio, h *history) {
+		p := c.primary()
+		heal := c.tamperWithSyncs("delay_enter=2s", observers...) // longer than a lease lives
+		time.Sleep(4 * time.Second)
+		h.goesOn(30 * time.Second)
+		c.stop(syscall.SIGKILL, p)
+		time.Sleep(3 * time.Second) // claims are on their way, and nobody hears what became of them
+		heal()
+		c.primary(p)
+		c.start(p)
 	}},
 	{"F6 primary cut off", true, func(c *trio, h *history) {
 		p := c.primary()
@@ -287,6 +315,24 @@ var faults = []fault{
 			c.stop(syscall.SIGKILL, name)
 			c.start(name)
 		}
+	}},
+	{"F19 router and proxy know an old primary alone", true, func(c *trio, _ *history) {
+		p, standbys := c.primary(), c.standbys()
+		quiet := []*pgx.Conn{connect(c.t, c.url("router")), connect(c.t, c.url("proxy"))}
+		find := c.net.cutFromTest(observers)
+		heal := c.net.cut([]string{p}, slices.Concat(standbys, observers)) // which they can still reach
+		next := connect(c.t, c.url(c.leading(standbys)))
+		id := lastID.Add(1)
+		mustExec(c.t, next, "INSERT INTO events VALUES ($1)", id)
+		for _, way := range []string{"router", "proxy"} {
+			c.notWithout(way, id)
+		}
+		find()
+		c.primary(p)
+		for _, conn := range quiet { // which have said nothing all the while
+			mustExec(c.t, conn, "INSERT INTO events VALUES ($1)", lastID.Add(1))
+		}
+		heal()
 	}},
 }
 

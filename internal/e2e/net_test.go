@@ -93,12 +93,15 @@ func (s *segment) command(host, name string, args ...string) *exec.Cmd {
 	return exec.Command("ip", append([]string{"netns", "exec", s.prefix + host, name}, args...)...)
 }
 
+// nobody is an address of the link that no machine has.
+const nobody = "02:00:00:00:de:ad"
+
 // silence has nothing that one machine sends reach others: it goes to an address of the
 // link that nobody has, so the sender sees no error. hear undoes it.
 func (s *segment) silence(from string, to ...string) {
 	for _, host := range to {
 		if host != from {
-			s.neighbour(from, "replace", s.hosts[host], "lladdr", "02:00:00:00:de:ad", "nud", "permanent")
+			s.neighbour(from, "replace", s.hosts[host], "lladdr", nobody, "nud", "permanent")
 		}
 	}
 }
@@ -130,4 +133,17 @@ func (s *segment) cut(a []string, b []string) (heal func()) {
 	}
 	both(s.silence)
 	return func() { both(s.hear) }
+}
+
+// cutFromTest has nothing that machines send reach the test's own, where router and proxy run.
+func (s *segment) cutFromTest(hosts []string) (heal func()) {
+	test := s.subnet + ".254"
+	for _, host := range hosts {
+		s.neighbour(host, "replace", test, "lladdr", nobody, "nud", "permanent")
+	}
+	return func() {
+		for _, host := range hosts {
+			s.neighbour(host, "del", test)
+		}
+	}
 }
