@@ -33,11 +33,12 @@ test: lint race plain figures seeds bugs e2e clients
 SUM := $(TOOL) gotestsum --format
 
 # The detector of races watches packages that start goroutines, and with them all that they call.
-# The corpus of SQL asks for answers, which it only delays.
+# The corpus of SQL asks for answers, which it only delays. Tests that mostly wait for leases
+# run side by side.
 CONCURRENT = grep -rlE '(^|\s)go \S+\(|\.Go\(' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e . | xargs dirname | sort -u
 
 race:
-	$(SUM) pkgname -- -race -timeout 20m $$($(CONCURRENT))
+	$(SUM) pkgname -- -race -parallel 3 -timeout 20m $$($(CONCURRENT))
 
 plain:
 	$(SUM) pkgname -- -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $$($(CONCURRENT)))")

@@ -15,6 +15,7 @@ import (
 // TestCascade: a standby that follows a standby has what the primary has, reads and copies
 // included, and the primary knows nothing of it; it goes on when the one in between takes over.
 func TestCascade(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.world.SlotBytes = 4 << 20
 	p.options.profile = ha.DefaultProfile // on a busy machine the primary would lose a short lease

@@ -23,6 +23,7 @@ import (
 // TestDiskFails: a primary whose log cannot be written or synced any more gives up at once, and
 // its standby goes on with everything that was answered. Proves F10.
 func TestDiskFails(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		hits func(errorfs.OpKind) bool
 		err  error
@@ -125,6 +126,7 @@ func TestStoreFull(t *testing.T) {
 // TestLogDamaged: a node whose log has lost a bit that was on disk does not start and says why.
 // With its directory gone it is a new standby. Proves F11.
 func TestLogDamaged(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.start("s1a", first)
 	p.start("s1b")
@@ -183,6 +185,7 @@ func flipBit(t *testing.T, dir string) {
 // then the other way round. Updates follow one another all the same, over failovers, too.
 // Proves F16.
 func TestClocksApart(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	var ahead atomic.Int64
 	ahead.Store(10_000)

@@ -20,6 +20,7 @@ import (
 // TestOrderWithoutPrimary: where nobody takes over by itself, a switchover without a primary is
 // refused, not kept for the primary that an operator makes next; and so is a comparison.
 func TestOrderWithoutPrimary(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.auto = false
 	a := p.start("s1a", first)
@@ -84,6 +85,7 @@ func (c mute) Read(b []byte) (int, error) {
 // TestFailoverFromFrozenPrimary: the primary's machine stands still, and its connections seem open.
 // An order to take over waits for its lease, as if it were dead.
 func TestFailoverFromFrozenPrimary(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.auto = false
 	p.start("s1a", first, alone)

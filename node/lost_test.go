@@ -21,6 +21,7 @@ import (
 // of. Once the old primary follows, the row is in no table, but every way in shows it, and why.
 // Proves S94, F13.
 func TestLostWrites(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.start("s1a", first)
 	p.start("s1b")
@@ -82,6 +83,7 @@ func TestLostWrites(t *testing.T) {
 // TestLostBehindProxy: the standby that takes over without an answered row has served the proxy's
 // reads before, over connections that are still there. The session that wrote the row is told.
 func TestLostBehindProxy(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	a := p.start("s1a", first, alone)
 	var cut atomic.Bool
@@ -155,6 +157,7 @@ func refusedOnce(t *testing.T, conn *pgx.Conn) {
 // which has to be stopped for that. When it is back it puts this aside and follows, again after its
 // next start.
 func TestLossAccepted(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	patient := func(o *memberOptions) { o.auto = false }
 	p.start("s1a", first)
@@ -206,6 +209,7 @@ func TestLossAccepted(t *testing.T) {
 // TestLoneStandby: the primary and its control store are lost, and the standby has been started
 // again. It lets its users in, and an order makes it the primary of a new store.
 func TestLoneStandby(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	a := p.start("s1a", first, alone)
 	p.start("s1b", alone)

@@ -84,6 +84,7 @@ func TestFirstSyncStandby(t *testing.T) {
 // for it. They are told that nobody knows (40003). Then the primary dies, too, and both come back in
 // either order: what was answered is there, and of the rest both nodes say the same. Proves F14, F15.
 func TestUnknownOutcome(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.mode, p.options.class, p.options.decrees = ha.Sync, ha.Sync, true
 	p.start("s1a", first, alone)
@@ -153,6 +154,7 @@ func TestUnknownOutcome(t *testing.T) {
 
 // TestQuorum: of five copies three are enough for a commit, two are not. Proves S18.
 func TestQuorum(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.mode, p.options.decrees = ha.Quorum, true
 	p.start("s1a", first, alone)

@@ -196,6 +196,7 @@ func eventually(t *testing.T, what string, check func() error) {
 // TestReplacedStandby: a standby that joined after the cluster was founded takes over like
 // any other, and clients of the router reach it.
 func TestReplacedStandby(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.start("s1a", first)
 	p.start("s1b")

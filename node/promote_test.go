@@ -28,6 +28,7 @@ func TestBeatBeforeLeading(t *testing.T) {
 // while its primary was away. Its clients get in, and an operator's order, given there in any of
 // its forms, makes it primary.
 func TestPromoteRestarted(t *testing.T) {
+	t.Parallel()
 	for _, order := range []string{"CALL helios.failover()", "CALL helios.failover('s1b')", "SELECT pg_promote()"} {
 		for _, clean := range []bool{true, false} {
 			p := newPair(t)
@@ -91,6 +92,7 @@ func TestPromoteAfterStop(t *testing.T) {
 // TestPromoteAsync: the primary of an async shard is dead, and nobody knows what it had confirmed
 // last. An order to take its place is refused, in any of its forms, and says how to accept the loss.
 func TestPromoteAsync(t *testing.T) {
+	t.Parallel()
 	p, standby := asyncPair(t)
 	p.kill("s1a")
 	for _, order := range []string{"CALL helios.failover()", "CALL helios.failover('s1b')", "SELECT pg_promote()"} {
@@ -106,6 +108,7 @@ func TestPromoteAsync(t *testing.T) {
 // TestPromoteUnconfirmed: each write must be on two disks, and the node that is made primary has no
 // standby. The order says so, and that node serves once there is one.
 func TestPromoteUnconfirmed(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.mode, p.options.class, p.options.auto = ha.Sync, ha.Sync, false
 	p.start("s1a", first)
@@ -125,6 +128,7 @@ func TestPromoteUnconfirmed(t *testing.T) {
 // TestPrimaryBackBeforePromotion orders a failover whose time has not come, and the primary comes
 // back: the order ends by saying so.
 func TestPrimaryBackBeforePromotion(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.auto, p.options.profile = false, ha.DefaultProfile // its lease outlives the restart
 	p.start("s1a", first, alone)
@@ -145,6 +149,7 @@ func TestPrimaryBackBeforePromotion(t *testing.T) {
 // TestFailoverTakesLaterTerm: two standbys are left, and no node is named. The one that was primary
 // once has the longer log, which nobody followed; the other one has writes of the term after that.
 func TestFailoverTakesLaterTerm(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.mode, p.options.decrees, p.options.auto = ha.Async, true, false
 	p.start("s1a", first)

@@ -53,6 +53,7 @@ func (p *pair) switchTo(id string, by *pgx.Conn) {
 // TestForwardWhileStoreIsGone: the first write through a standby needs the control store. Another
 // one that comes meanwhile waits no longer than its session wants.
 func TestForwardWhileStoreIsGone(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.start("s1a", first, alone)
 	b := p.start("s1b", alone)
@@ -81,6 +82,7 @@ func TestForwardWhileStoreIsGone(t *testing.T) {
 
 // TestFirstForwardWithoutPrimary: the first writes through a standby that find no primary say so.
 func TestFirstForwardWithoutPrimary(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.auto = false
 	p.options.hold = 6 * time.Second

@@ -57,6 +57,7 @@ func (c *silentConn) Close() error {
 // TestSilentPrimary: a write that went to a primary whose machine then vanished does not wait
 // for it for ever, but hears from the next one what became of it.
 func TestSilentPrimary(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.start("s1a", first)
 	p.start("s1b")
@@ -128,6 +129,7 @@ func (z *pause) dial(ctx context.Context, addr string) (net.Conn, error) {
 // TestHungPrimary: a write that a primary has got, which then hangs while nobody takes over, ends
 // through a router and through a standby, too, as soon as it has waited for a primary that is gone.
 func TestHungPrimary(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.auto = false
 	p.options.hold = 2 * time.Second

@@ -41,6 +41,7 @@ func cutPair(t *testing.T) (p *pair, cut *atomic.Bool) {
 // TestReadsWithoutPrimary: the primary is gone, and its standby lacks the last write that went
 // through it. Only sessions that know of that write wait for a primary; others read on.
 func TestReadsWithoutPrimary(t *testing.T) {
+	t.Parallel()
 	p, cut := cutPair(t)
 	at := p.nodes["s1b"].sqlAddr
 	writer, reader, undone, other := p.connect(at), p.connect(at), p.connect(at), p.connect(at)
@@ -193,6 +194,7 @@ func TestMissingTableOnStandby(t *testing.T) {
 // TestProxyWithoutPrimary: a proxy answers from the standbys what no primary is needed for, at one
 // snapshot if the transaction wants that, and waits for one no longer than a statement may take.
 func TestProxyWithoutPrimary(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.options.auto = false
 	p.start("s1a", first, alone)

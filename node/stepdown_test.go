@@ -8,6 +8,7 @@ import (
 // TestOpenTransactionBesideFailover: a primary loses its role and lives on. Transactions that had
 // written there are lost, and their clients hear at once that they are to run them again.
 func TestOpenTransactionBesideFailover(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	a := p.start("s1a", first)
 	b := p.start("s1b")
