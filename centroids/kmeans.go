@@ -107,10 +107,11 @@ func (cs *centers) assign(pts *points) bool {
 		dots := make([]float32, cs.k)
 		for i := from; i < to; i++ {
 			distance.Dots(dots, pts.row(i), cs.data, cs.stride)
-			best := 0
+			halfNorms := cs.halfNorms[:len(dots)]
+			best, most := 0, dots[0]-halfNorms[0]
 			for c, d := range dots {
-				if d-cs.halfNorms[c] > dots[best]-cs.halfNorms[best] {
-					best = c
+				if d -= halfNorms[c]; d > most {
+					best, most = c, d
 				}
 			}
 			cs.cell[i] = int32(best)

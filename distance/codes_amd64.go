@@ -14,25 +14,46 @@ func slicePlanesAVX512(dst *uint64, a, b *float32, n int, lo, perStep float32)
 //go:noescape
 func boundsAVX512(dst *float32, codes *uint64, factors *float32, query *uint64, words, groups int, w *weights)
 
+// The same with AVX2, where ones are counted by a table.
+
+//go:noescape
+func differencesAVX2(a, b *float32, n int) (lo, hi float32)
+
+//go:noescape
+func slicePlanesAVX2(dst *uint64, a, b *float32, n int, lo, perStep float32)
+
+//go:noescape
+func boundsAVX2(dst *float32, codes *uint64, factors *float32, query *uint64, words, groups int, w *weights)
+
 func differences(a, b []float32) (lo, hi float32) {
-	if !counts {
-		return differencesPlain(a, b)
+	switch {
+	case counts:
+		return differencesAVX512(&a[0], &b[0], len(a))
+	case accelerated:
+		return differencesAVX2(&a[0], &b[0], len(a))
 	}
-	return differencesAVX512(&a[0], &b[0], len(a))
+	return differencesPlain(a, b)
 }
 
 func slicePlanes(dst []uint64, a, b []float32, lo, perStep float32) {
-	if !counts {
+	switch {
+	case counts:
+		slicePlanesAVX512(&dst[0], &a[0], &b[0], len(a), lo, perStep)
+	case accelerated:
+		slicePlanesAVX2(&dst[0], &a[0], &b[0], len(a), lo, perStep)
+	default:
 		slicePlanesPlain(dst, a, b, lo, perStep)
-		return
 	}
-	slicePlanesAVX512(&dst[0], &a[0], &b[0], len(a), lo, perStep)
 }
 
 func bounds(dst []float32, codes []uint64, factors []float32, query []uint64, w *weights) {
-	if !counts {
+	words, groups := len(query)/planes, (len(dst)+CodeGroup-1)/CodeGroup
+	switch {
+	case counts:
+		boundsAVX512(&dst[0], &codes[0], &factors[0], &query[0], words, groups, w)
+	case accelerated:
+		boundsAVX2(&dst[0], &codes[0], &factors[0], &query[0], words, groups, w)
+	default:
 		boundsPlain(dst, codes, factors, query, w)
-		return
 	}
-	boundsAVX512(&dst[0], &codes[0], &factors[0], &query[0], len(query)/planes, (len(dst)+CodeGroup-1)/CodeGroup, w)
 }

@@ -13,6 +13,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"unsafe"
 )
 
 // Metric says how far apart two vectors are; smaller is nearer. The zero
@@ -150,6 +151,10 @@ func Dots(dst, q, rows []float32, stride int) bool {
 	dots(dst, q, rows, stride)
 	return true
 }
+
+// Prefetch has the processor fetch so many bytes from p on into its cache, without waiting for
+// them. It reads nothing: p may be nil, and the bytes need not be there.
+func Prefetch[T any](p *T, bytes int) { prefetch(unsafe.Pointer(p), bytes) }
 
 // Padded is dims rounded up to the stride at which kernels are fastest, a
 // multiple of 32 floats. Zeros in the padding change no distance.

@@ -1,5 +1,14 @@
 package distance
 
+import (
+	"unsafe"
+
+	"golang.org/x/sys/cpu"
+)
+
+// wide tells whether the machine has registers of sixteen floats.
+var wide = accelerated && cpu.X86.HasAVX512F
+
 // lanes is the number of float32 in a YMM register: what the kernels below take
 // at once.
 const lanes = 8
@@ -15,6 +24,15 @@ func squaredAVX2(a, b *float32, n int) float32
 //
 //go:noescape
 func dot4AVX2(q, rows *float32, stride, n int, dst *[4]float32)
+
+// dot8AVX512 does the same for some times eight rows, n a multiple of 16. It adds in the order of
+// dot4AVX2, so that both give the same bits.
+//
+//go:noescape
+func dot8AVX512(dst, q, rows *float32, stride, n, eights int)
+
+//go:noescape
+func prefetch(p unsafe.Pointer, bytes int)
 
 func squared(a, b []float32) float32 {
 	head := len(a) &^ (lanes - 1)
@@ -34,14 +52,14 @@ func dots(dst, q, rows []float32, stride int) {
 		dotsPlain(dst, q, rows, stride)
 		return
 	}
-	var four [4]float32
+	if done := len(dst) &^ 7; wide && done > 0 && len(q)%(2*lanes) == 0 {
+		dot8AVX512(&dst[0], &q[0], &rows[0], stride, len(q), done/8)
+		dst, rows = dst[done:], rows[min(done*stride, len(rows)):]
+	}
 	for len(dst) >= 4 {
-		dot4AVX2(&q[0], &rows[0], stride, head, &four)
-		for i := range four {
-			if head < len(q) {
-				four[i] += dotPlain(q[head:], rows[i*stride+head:i*stride+len(q)])
-			}
-			dst[i] = four[i]
+		dot4AVX2(&q[0], &rows[0], stride, head, (*[4]float32)(dst))
+		for i := 0; i < 4 && head < len(q); i++ {
+			dst[i] += dotPlain(q[head:], rows[i*stride+head:i*stride+len(q)])
 		}
 		dst = dst[4:]
 		rows = rows[min(4*stride, len(rows)):]

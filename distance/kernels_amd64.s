@@ -114,3 +114,86 @@ sum:
 	VMOVUPS      X0, (DI)
 	VZEROUPPER
 	RET
+
+// fold adds the halves of a row's sums, as dot4AVX2 adds its two.
+#define fold(z, y) \
+	VEXTRACTF64X4 $1, z, Y8 \
+	VADDPS        Y8, y, y
+
+// func dot8AVX512(dst, q, rows *float32, stride, n, eights int)
+TEXT ·dot8AVX512(SB), NOSPLIT, $0-48
+	MOVQ dst+0(FP), DI
+	MOVQ rows+16(FP), R8
+	MOVQ stride+24(FP), AX
+	MOVQ eights+40(FP), DX
+	SHLQ $2, AX
+	LEAQ (AX)(AX*2), BX
+
+eight:
+	VXORPS Y0, Y0, Y0
+	VXORPS Y1, Y1, Y1
+	VXORPS Y2, Y2, Y2
+	VXORPS Y3, Y3, Y3
+	VXORPS Y4, Y4, Y4
+	VXORPS Y5, Y5, Y5
+	VXORPS Y6, Y6, Y6
+	VXORPS Y7, Y7, Y7
+	MOVQ   q+8(FP), SI
+	MOVQ   n+32(FP), CX
+	MOVQ   R8, R9
+	LEAQ   (R8)(AX*4), R10
+
+by16:
+	VMOVUPS     (SI), Z8
+	VFMADD231PS (R9), Z8, Z0
+	VFMADD231PS (R9)(AX*1), Z8, Z1
+	VFMADD231PS (R9)(AX*2), Z8, Z2
+	VFMADD231PS (R9)(BX*1), Z8, Z3
+	VFMADD231PS (R10), Z8, Z4
+	VFMADD231PS (R10)(AX*1), Z8, Z5
+	VFMADD231PS (R10)(AX*2), Z8, Z6
+	VFMADD231PS (R10)(BX*1), Z8, Z7
+	ADDQ        $64, SI
+	ADDQ        $64, R9
+	ADDQ        $64, R10
+	SUBQ        $16, CX
+	JNZ         by16
+
+	fold(Z0, Y0)
+	fold(Z1, Y1)
+	fold(Z2, Y2)
+	fold(Z3, Y3)
+	fold(Z4, Y4)
+	fold(Z5, Y5)
+	fold(Z6, Y6)
+	fold(Z7, Y7)
+	VHADDPS    Y1, Y0, Y0
+	VHADDPS    Y3, Y2, Y2
+	VHADDPS    Y5, Y4, Y4
+	VHADDPS    Y7, Y6, Y6
+	VHADDPS    Y2, Y0, Y0
+	VHADDPS    Y6, Y4, Y4
+	VPERM2F128 $0x20, Y4, Y0, Y1
+	VPERM2F128 $0x31, Y4, Y0, Y2
+	VADDPS     Y2, Y1, Y1
+	VMOVUPS    Y1, (DI)
+	ADDQ       $32, DI
+	LEAQ       (R8)(AX*8), R8
+	DECQ       DX
+	JNZ        eight
+	VZEROUPPER
+	RET
+
+// func prefetch(p unsafe.Pointer, bytes int)
+TEXT ·prefetch(SB), NOSPLIT, $0-16
+	MOVQ p+0(FP), SI
+	MOVQ bytes+8(FP), CX
+	ADDQ SI, CX
+	ANDQ $-64, SI
+
+line:
+	PREFETCHT0 (SI)
+	ADDQ       $64, SI
+	CMPQ       SI, CX
+	JCS        line
+	RET

@@ -245,8 +245,9 @@ func (v *View) nearest(rotated []float32) (at int, square float32) {
 	*buffer = dots
 	distance.Dots(dots, rotated, v.centres, v.c.size)
 	best, least, length := -1, float32(math.MaxFloat32), distance.Dot(rotated, rotated)
+	norms := v.norms[:len(dots)]
 	for i, dot := range dots {
-		sum := length + v.norms[i]
+		sum := length + norms[i]
 		square := sum - 2*dot
 		if square < cancelled*sum { // rare: not worth a call for each centre
 			square = v.squared(i, rotated, length, dot)
