@@ -14,16 +14,20 @@ func (v *NodeViews) vectorRows() []types.Row {
 	}
 	var out []types.Row
 	for _, x := range v.DB.VectorIndexes() {
-		state, drift := "building", types.Null
+		state, drift, recall := "building", types.Null, types.Null
 		if x.Ready {
 			state = "ready"
 		}
 		if x.Measured > 0 {
 			drift = types.Float(math.Abs(float64(x.Rows)-float64(x.Measured)) / float64(x.Measured))
 		}
+		if x.Recall > 0 {
+			recall = types.Float(math.Round(1000*x.Recall) / 1000)
+		}
 		out = append(out, types.Row{
 			types.Text(v.ID), types.Int(int64(v.Shard)), types.Text(x.Table), types.Text(x.Index), types.Text(state),
 			types.Int(int64(x.Rows)), types.Int(int64(x.Lists)), types.Int(x.Bytes), positive(x.Measured), drift,
+			types.Int(x.DiskBytes), moment(x.MeasuredAt), recall,
 		})
 	}
 	return out

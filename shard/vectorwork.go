@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -332,8 +333,11 @@ type VectorStatus struct {
 	Table, Index string
 	Ready        bool
 	Rows, Lists  int
-	Bytes        int64 // of codes
-	Measured     int   // rows when efforts were measured, 0 before
+	Bytes        int64     // of codes
+	DiskBytes    int64     // in the store's files, without what has not been flushed
+	Measured     int       // rows when efforts were measured, 0 before
+	MeasuredAt   time.Time // and when that was
+	Recall       float64   // that was found then for the usual target, 0 if unknown
 }
 
 // VectorIndexes describes the vector indexes in memory, by table and name.
@@ -343,23 +347,36 @@ func (s *Shard) VectorIndexes() []VectorStatus {
 		return nil
 	}
 	s.vectors.mu.Lock()
-	defer s.vectors.mu.Unlock()
+	open := maps.Clone(s.vectors.mu.open) // the applier wants the lock, and sizes may have to be read
+	s.vectors.mu.Unlock()
 	var out []VectorStatus
 	for rel := range cat.Relations() {
 		for _, x := range rel.Indexes {
-			o := s.vectors.mu.open[x.OID]
-			if o == nil {
-				continue
+			if o := open[x.OID]; o != nil {
+				status := s.vectorStatus(o)
+				status.Table, status.Index = rel.Name, x.Name
+				out = append(out, status)
 			}
-			v := o.index.View()
-			state := v.State()
-			out = append(out, VectorStatus{
-				Table: rel.Name, Index: x.Name, Ready: state.Ready, Rows: v.Rows(), Lists: v.Lists(), Bytes: v.Bytes(), Measured: int(state.Rows),
-			})
 		}
 	}
 	slices.SortFunc(out, func(a, b VectorStatus) int {
 		return cmp.Or(cmp.Compare(a.Table, b.Table), cmp.Compare(a.Index, b.Index))
 	})
 	return out
+}
+
+func (s *Shard) vectorStatus(o *openVectors) VectorStatus {
+	v := o.index.View()
+	state := v.State()
+	status := VectorStatus{
+		Ready: state.Ready, Rows: v.Rows(), Lists: v.Lists(), Bytes: v.Bytes(), Measured: int(state.Rows), Recall: float64(state.Recall),
+	}
+	if state.MeasuredAt != 0 {
+		status.MeasuredAt = hlc.Timestamp(state.MeasuredAt).Time()
+	}
+	prefix := indexKeyPrefix(o.oid)
+	if bytes, err := s.store().Size(prefix, prefixEnd(prefix)); err == nil { // a store that is closed has none
+		status.DiskBytes = int64(bytes)
+	}
+	return status
 }

@@ -39,6 +39,7 @@ func (v *View) measure(load Load) (Work, bool, error) {
 	}
 	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
 	state.Efforts = efforts(reached)
+	state.Recall = recallAt(reached, state.Efforts[slices.Index(Targets, UsualTarget)])
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
 }
 
@@ -71,6 +72,21 @@ func efforts(reached [][]float64) []float32 {
 		}
 	}
 	return out
+}
+
+// recallAt is the mean share of their neighbours that searches find with an effort.
+func recallAt(reached [][]float64, effort float32) (recall float32) {
+	sum := 0.0
+	for _, far := range reached {
+		found := 0
+		for _, f := range far {
+			if f <= float64(effort) {
+				found++
+			}
+		}
+		sum += float64(found) / float64(len(far))
+	}
+	return float32(sum / float64(max(1, len(reached))))
 }
 
 // probe is a search for the neighbours of a row. It believes the codes.

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // TestEfforts: efforts that few searches give find enough for others like them, not only in the mean
@@ -38,5 +40,25 @@ func TestEfforts(t *testing.T) {
 		if Targets[at] <= 0.99 && n > times/10 { // more hangs on a few neighbours
 			t.Errorf("recall %v: %d of %d measurements find less", Targets[at], n, times)
 		}
+	}
+}
+
+// TestMeasured: the state tells what was found and when, also after it was written again.
+func TestMeasured(t *testing.T) {
+	x := built(t, distance.L2, cloud(2000, 1, 0))
+	state := x.View().State()
+	if state.Recall < UsualTarget || state.Recall > 0.99 {
+		t.Errorf("recall %v", state.Recall)
+	}
+	for _, at := range []uint64{7, 9} {
+		write(t, x, []Op{{Key: StateKey(), Value: x.View().State().Append(nil), Time: at}}, nil)
+		if got := x.View().State(); got.MeasuredAt != 7 || got.Recall != state.Recall {
+			t.Errorf("written at %d: recall %v at %d", at, got.Recall, got.MeasuredAt)
+		}
+	}
+	value := state.Append(nil)
+	write(t, x, []Op{{Key: StateKey(), Value: value[:len(value)-12], Time: 10}}, nil)
+	if got := x.View().State(); !slices.Equal(got.Efforts, state.Efforts) || got.Recall != 0 {
+		t.Errorf("a state without the two is read as %+v", got)
 	}
 }

@@ -1,6 +1,7 @@
 package vecindex
 
 import (
+	"cmp"
 	"encoding/binary"
 	"math"
 )
@@ -18,6 +19,10 @@ type State struct {
 	// Reviewed is the number below which all lists are known to every row: hardly any lies
 	// nearer to one of them than to its own.
 	Reviewed uint32
+	// Recall is what the measuring searches found with the effort for [UsualTarget], 0 if unknown.
+	Recall float32
+	// MeasuredAt is when they did; in a state that is written, 0 stands for the time of writing.
+	MeasuredAt uint64
 
 	since    uint64
 	measured uint64 // efforts were, for the rows there were at that time
@@ -25,6 +30,9 @@ type State struct {
 
 // Targets are the recalls that efforts are measured for, ascending.
 var Targets = []float64{0.5, 0.7, 0.8, 0.85, 0.9, 0.93, 0.95, 0.97, 0.98, 0.99, 0.995, 0.999}
+
+// UsualTarget is the one of them that searches have unless they ask for another.
+const UsualTarget = 0.95
 
 // Append writes the state's value.
 func (s State) Append(dst []byte) []byte {
@@ -37,7 +45,12 @@ func (s State) Append(dst []byte) []byte {
 	for _, e := range s.Efforts {
 		dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(e))
 	}
-	return binary.LittleEndian.AppendUint32(dst, s.Reviewed)
+	dst = binary.LittleEndian.AppendUint32(dst, s.Reviewed)
+	if len(s.Efforts) == 0 {
+		return dst
+	}
+	dst = binary.LittleEndian.AppendUint32(dst, math.Float32bits(s.Recall))
+	return binary.LittleEndian.AppendUint64(dst, s.MeasuredAt)
 }
 
 func (s *State) set(op Op) error {
@@ -45,8 +58,12 @@ func (s *State) set(op Op) error {
 		*s = State{Next: s.Next}
 		return nil
 	}
-	const head, tail = 1 + 4 + 8, 4
+	const head, tail, measuring = 1 + 4 + 8, 4, 4 + 8
 	end := len(op.Value) - tail
+	told := end == head+4*len(Targets)+measuring
+	if told {
+		end -= measuring
+	}
 	if end != head && end != head+4*len(Targets) {
 		return ErrCorrupt
 	}
@@ -54,6 +71,10 @@ func (s *State) set(op Op) error {
 		Ready: op.Value[0] == 1, Next: max(s.Next, binary.LittleEndian.Uint32(op.Value[1:])),
 		Rows: binary.LittleEndian.Uint64(op.Value[5:]), since: s.since, measured: s.measured,
 		Reviewed: binary.LittleEndian.Uint32(op.Value[end:]),
+	}
+	if told {
+		next.Recall = math.Float32frombits(binary.LittleEndian.Uint32(op.Value[end+tail:]))
+		next.MeasuredAt = cmp.Or(binary.LittleEndian.Uint64(op.Value[end+tail+4:]), op.Time)
 	}
 	if next.Ready && !s.Ready {
 		next.since = op.Time
