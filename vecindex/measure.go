@@ -99,7 +99,7 @@ type probe struct {
 func (v *View) probes(load Load) (out []probe, err error) {
 	rows := v.Rows()
 	every := max(1, rows/max(20, min(probes, int(probeCodes)/max(rows, 1))))
-	n := 0
+	n, memory := 0, new(scratch) // they take turns
 	for i, l := range v.lists[FirstList:] {
 		for _, r := range l.rows {
 			if n++; n%every != 0 {
@@ -118,7 +118,7 @@ func (v *View) probes(load Load) (out []probe, err error) {
 					x, _, err := load(key, 0)
 					return x, err
 				},
-			})}
+			}, memory)}
 			p.others = true
 			if err := p.look(l, i); err != nil {
 				return nil, err

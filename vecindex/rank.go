@@ -20,10 +20,10 @@ type ranking struct{ heap []ranked }
 // rank orders the lists with centres for the query.
 func (s *search) rank() *ranking {
 	v := s.v
-	dots := make([]float32, len(v.norms))
-	distance.Dots(dots, s.rotated, v.centres, v.c.size)
-	r := &ranking{heap: make([]ranked, len(dots))}
-	for i, dot := range dots {
+	r := &s.order
+	s.dots, r.heap = grow(s.dots[:0], len(v.norms)), grow(r.heap[:0], len(v.norms))
+	distance.Dots(s.dots, s.rotated, v.centres, v.c.size)
+	for i, dot := range s.dots {
 		r.heap[i] = s.ranked(i, dot)
 	}
 	for i := len(r.heap)/2 - 1; i >= 0; i-- {

@@ -1,10 +1,10 @@
 package vecindex
 
 import (
-	"cmp"
 	"errors"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/heliosdb/helios/distance"
 )
@@ -91,20 +91,32 @@ type search struct {
 	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
 	room    int     // how many hits there may be before some go
 	rotated []float32
-	bounds  []float32
-	near    []bounded
+	*scratch
 	length  float32 // of the query, where the metric is the inner product
 	square  float32 // of the query's length
 	coded   distance.CodeQuery
 	codes   bool // they say something about the query
 	others  bool // rows with the query's own vector do not count
+	skips   bool // Skip has passed over a row
 
 	undefined []*row // whose distance is not a number, found before there was a K-th hit
 }
 
+// scratch is memory that a search needs for one list, or for one pass over the lists.
+type scratch struct {
+	bounds []float32
+	near   []bounded
+	dots   []float32
+	order  ranking
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
 // Search finds the rows nearest to a vector, whose length is that of the index.
 func (v *View) Search(q Query) (Found, error) {
-	s := v.begin(q)
+	memory := scratches.Get().(*scratch)
+	defer scratches.Put(memory)
+	s := v.begin(q, memory)
 	if err := s.plain(v.lists[Plain]); err != nil {
 		return Found{}, err
 	}
@@ -125,8 +137,8 @@ func (v *View) Search(q Query) (Found, error) {
 }
 
 // begin makes a search that has looked at nothing yet.
-func (v *View) begin(q Query) *search {
-	s := &search{v: v, Query: q, rotated: make([]float32, v.c.size)}
+func (v *View) begin(q Query, memory *scratch) *search {
+	s := &search{v: v, Query: q, scratch: memory, rotated: make([]float32, v.c.size)}
 	s.worst = s.bound()
 	switch {
 	case q.Effort == Exact: // more than any error can be
@@ -271,7 +283,7 @@ func (s *search) farther() float64 {
 // plain compares the rows of a list one by one.
 func (s *search) plain(l *list) error {
 	s.v.x.touch(l)
-	for i, r := range l.rows {
+	for i := range l.rows {
 		if err := s.turn(); err != nil {
 			return err
 		}
@@ -279,7 +291,7 @@ func (s *search) plain(l *list) error {
 		if known && !holds {
 			continue
 		}
-		if err := s.consider(r, l.ids[i], known); err != nil {
+		if err := s.consider(l, i, known); err != nil {
 			return err
 		}
 	}
@@ -296,50 +308,6 @@ func (s *search) remembered(id uint32) (known, holds bool) {
 		}
 	}
 	return known, holds
-}
-
-// scan compares those rows of a list that may be near enough.
-func (s *search) scan(l *list, at ranked) error {
-	n := len(l.rows)
-	if room := (n + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1); cap(s.bounds) < room {
-		s.bounds = make([]float32, 2*room)
-	}
-	s.Codes += n
-	bounds := s.bounds[:n]
-	if s.v.c.Metric != distance.InnerProduct { // which is seen from zero by every list
-		s.coded.Set(s.rotated, s.v.centre(at.at))
-	}
-	s.coded.Bounds(bounds, l.codes, l.factors, s.terms(at))
-	s.near = s.near[:0]
-	for i, b := range bounds {
-		if float64(b) > s.worst {
-			continue
-		}
-		if known, holds := s.remembered(l.ids[i]); !known || holds {
-			s.near = append(s.near, bounded{b, int32(i), known})
-		}
-	}
-	// The nearest first: the others are then farther than enough of them.
-	slices.SortFunc(s.near, func(a, b bounded) int { return cmp.Compare(a.bound, b.bound) })
-	for _, b := range s.near {
-		if float64(b.bound) > s.worst {
-			break
-		}
-		if err := s.turn(); err != nil {
-			return err
-		}
-		if err := s.consider(l.rows[b.row], l.ids[b.row], b.accepted); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// bounded is a row of a list that may be near enough.
-type bounded struct {
-	bound    float32
-	row      int32
-	accepted bool // it is known to count
 }
 
 // rounding bounds the error of a squared distance from a centre: it is the difference of numbers
@@ -362,13 +330,17 @@ func (s *search) terms(at ranked) distance.CodeTerms {
 	return distance.CodeTerms{Square: 1, Base: at.square - rounding, Product: 2, Error: 2 * s.sigmas * away}
 }
 
-// consider compares a row with the query and keeps it if it is near enough and counts, which
-// may be known already.
-func (s *search) consider(r *row, id uint32, accepted bool) error {
-	if !r.visible(s.At) || s.Skip != nil && s.Skip(r.key) {
+// consider compares the i-th row of a list with the query and keeps it if it is near enough and
+// counts, which may be known already.
+func (s *search) consider(l *list, i int, accepted bool) error {
+	r := l.rows[i]
+	v, ok := r.kept(s.v.c.Dims)
+	// The key is one more place in memory to wait for. While no row is passed over, only those
+	// that are near enough are asked about.
+	ask := s.skips || !ok
+	if !r.visible(s.At) || ask && s.skip(r) {
 		return nil
 	}
-	v, ok := r.kept(s.v.c.Dims)
 	if !ok {
 		if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
 			return ErrMany
@@ -387,10 +359,13 @@ func (s *search) consider(r *row, id uint32, accepted bool) error {
 		return nil
 	}
 	d := s.v.c.measure(s.Vector, v)
-	if d != d && math.IsInf(s.worst, 1) {
-		s.undefined = append(s.undefined, r)
+	if d > s.worst || !ask && s.skip(r) {
+		return nil
 	}
-	if d > s.worst || d != d {
+	if d != d {
+		if math.IsInf(s.worst, 1) {
+			s.undefined = append(s.undefined, r)
+		}
 		return nil
 	}
 	if !accepted && s.Accept != nil {
@@ -401,7 +376,7 @@ func (s *search) consider(r *row, id uint32, accepted bool) error {
 		if err != nil {
 			return err
 		}
-		if s.Memo.set(id, ok); !ok {
+		if s.Memo.set(l.ids[i], ok); !ok {
 			s.refused++
 			return nil
 		}
@@ -409,6 +384,15 @@ func (s *search) consider(r *row, id uint32, accepted bool) error {
 	}
 	s.hit(Hit{r.key, d, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
 	return nil
+}
+
+// skip tells whether the caller passes over a row.
+func (s *search) skip(r *row) bool {
+	if s.Skip == nil || !s.Skip(r.key) {
+		return false
+	}
+	s.skips = true
+	return true
 }
 
 // measure is the distance by which hits are ordered.
@@ -425,7 +409,7 @@ func (s *search) void(rows []*row) error {
 		if err := s.turn(); err != nil {
 			return err
 		}
-		if !r.visible(s.At) || s.Skip != nil && s.Skip(r.key) {
+		if !r.visible(s.At) || s.skip(r) {
 			continue
 		}
 		if s.Accept != nil {

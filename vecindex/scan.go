@@ -1,0 +1,140 @@
+package vecindex
+
+import (
+	"math"
+	"slices"
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// scan compares those rows of a list that may be near enough, the nearest first: the others are then
+// farther than enough of them. So of many it is worth while to put only some in order at first.
+func (s *search) scan(l *list, at ranked) error {
+	near := s.sift(l, at)
+	if first := s.K + aheadRows; s.K <= foremostMax && len(near) > 2*first {
+		foremost(near, first)
+		if err := s.compare(l, near[:first]); err != nil {
+			return err
+		}
+		near = slices.DeleteFunc(near[first:], func(b bounded) bool { return b.bound() > s.worst })
+	}
+	slices.Sort(near)
+	return s.compare(l, near)
+}
+
+// foremostMax is up to which K foremost is quicker than to sort.
+const foremostMax = 50
+
+// foremost brings the n least to the front, in order.
+func foremost(near []bounded, n int) {
+	slices.Sort(near[:n])
+	for i := n; i < len(near); i++ {
+		b := near[i]
+		if b >= near[n-1] {
+			continue
+		}
+		near[i] = near[n-1]
+		at := n - 1
+		for ; at > 0 && near[at-1] > b; at-- {
+			near[at] = near[at-1]
+		}
+		near[at] = b
+	}
+}
+
+// compare considers rows, which are in order, as long as they may be near enough.
+//
+// Most of its time would be spent waiting for memory: a list leads to a row and that to its vector,
+// each somewhere else. So all rows are asked for at once, and vectors some rows before their turn.
+func (s *search) compare(l *list, near []bounded) error {
+	for _, b := range near {
+		distance.Prefetch(l.rows[b.row()], int(unsafe.Sizeof(row{})))
+	}
+	fetched := 0
+	bytes := min(4*s.v.c.Dims, aheadBytes)
+	for i, b := range near {
+		if b.bound() > s.worst {
+			break
+		}
+		for ; fetched < min(i+aheadRows, len(near)) && near[fetched].bound() <= s.worst; fetched++ {
+			if v := l.rows[near[fetched].row()].vector.Load(); v != nil {
+				distance.Prefetch(v, bytes)
+			}
+		}
+		if err := s.turn(); err != nil {
+			return err
+		}
+		if err := s.consider(l, b.row(), b.accepted()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// So many vectors are on their way from memory, and so much of each: the processor finds the rest.
+const (
+	aheadRows  = 6
+	aheadBytes = 1024
+)
+
+// sift finds the rows of a list that may by their codes be near enough, and may count.
+func (s *search) sift(l *list, at ranked) []bounded {
+	n := len(l.rows)
+	if room := (n + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1); cap(s.bounds) < room {
+		s.bounds = make([]float32, 2*room)
+	}
+	if s.Memo != nil && n > 0 {
+		distance.Prefetch(&l.ids[0], min(4*n, aheadBytes))
+	}
+	s.Codes += n
+	bounds := s.bounds[:n]
+	if s.v.c.Metric != distance.InnerProduct { // which is seen from zero by every list
+		s.coded.Set(s.rotated, s.v.centre(at.at))
+	}
+	s.coded.Bounds(bounds, l.codes, l.factors, s.terms(at))
+	s.near = grow(s.near[:0], n)
+	near, worst, kept := s.near, s.worst, 0
+	for i, b := range bounds { // without a branch, which would often go the wrong way
+		near[kept] = bounded(i)
+		if !(float64(b) > worst) {
+			kept++
+		}
+	}
+	out := near[:0]
+	for _, i := range near[:kept] {
+		known, holds := false, false
+		if s.Memo != nil {
+			known, holds = s.remembered(l.ids[i])
+		}
+		if !known || holds {
+			out = append(out, boundedRow(bounds[i], int(i), known))
+		}
+	}
+	return out
+}
+
+// bounded is a row of a list that may be near enough, as a number that sorts by how near: 32 bits of
+// its bound, 31 of its place, and one that it is known to count.
+type bounded uint64
+
+func boundedRow(bound float32, row int, accepted bool) bounded {
+	if bound != bound { // it rules nothing out
+		bound = float32(math.Inf(-1))
+	}
+	bits := math.Float32bits(bound)
+	b := bounded(bits^(uint32(int32(bits)>>31)|1<<31))<<32 | bounded(row)<<1
+	if accepted {
+		b |= 1
+	}
+	return b
+}
+
+func (b bounded) bound() float64 {
+	bits := uint32(b >> 32)
+	return float64(math.Float32frombits(bits ^ (^uint32(int32(bits)>>31) | 1<<31)))
+}
+
+func (b bounded) row() int { return int(uint32(b) >> 1) }
+
+func (b bounded) accepted() bool { return b&1 != 0 }
