@@ -139,10 +139,10 @@ func (s *Shard) tend(ctx context.Context, t *table, x *index, ix *vecindex.Index
 	return nil
 }
 
-// vectorSince reads the vector that a row has had since a time; any time if it is 0.
+// vectorSince reads the vector that a row has had since a time.
 func (s *Shard) vectorSince(t *table, x *index, key string, since uint64) ([]float32, bool, error) {
 	v, ok, err := s.store().Newest(append(tablePrefix(t.rel.OID), key...))
-	if err != nil || !ok || v.Tombstone || since != 0 && uint64(v.Time) != since {
+	if err != nil || !ok || v.Tombstone || uint64(v.Time) != since {
 		return nil, false, err
 	}
 	row, err := t.decode(v.Value, x.reads)

@@ -112,14 +112,8 @@ func (v *View) probes(load Load) (out []probe, err error) {
 			if !ok {
 				continue
 			}
-			p := probe{home: l.number, search: v.begin(Query{
-				Vector: x, K: neighbours, At: Never - 1,
-				Load: func(key string) ([]float32, error) {
-					x, _, err := load(key, 0)
-					return x, err
-				},
-			}, memory)}
-			p.others = true
+			p := probe{home: l.number, search: v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)}
+			p.others, p.since = true, load
 			if err := p.look(l, i); err != nil {
 				return nil, err
 			}

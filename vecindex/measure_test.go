@@ -43,6 +43,35 @@ func TestEfforts(t *testing.T) {
 	}
 }
 
+// TestMeasureKeepsOwnVectors: the store may have another version of a row than the index, for a
+// moment. Measuring then takes neither that one's vector for the row's nor a lack of one for damage.
+func TestMeasureKeepsOwnVectors(t *testing.T) {
+	rows := cloud(2000, 1, 0)
+	x := built(t, distance.L2, rows)
+	v := x.View()
+	for _, l := range v.lists {
+		x.room.strip(l.rows, v.c.Dims)
+	}
+	_, _, err := v.measure(func(key string, since uint64) ([]float32, bool, error) {
+		if i := rowOf(key); i%2 == 1 {
+			return rows[i], true, nil
+		} else if since == 0 {
+			return rows[i+1], true, nil
+		}
+		return nil, false, nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range v.lists {
+		for _, r := range l.rows {
+			if kept, ok := r.kept(v.c.Dims); ok && !slices.Equal(kept, rows[rowOf(r.key)]) {
+				t.Fatalf("row %d has the vector of another version", rowOf(r.key))
+			}
+		}
+	}
+}
+
 // TestMeasured: the state tells what was found and when, also after it was written again.
 func TestMeasured(t *testing.T) {
 	x := built(t, distance.L2, cloud(2000, 1, 0))

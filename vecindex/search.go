@@ -98,6 +98,7 @@ type search struct {
 	codes   bool // they say something about the query
 	others  bool // rows with the query's own vector do not count
 	skips   bool // Skip has passed over a row
+	since   Load // in the place of Query.Load, for a search that has no snapshot of the store
 
 	undefined []*row // whose distance is not a number, found before there was a K-th hit
 }
@@ -342,17 +343,10 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		return nil
 	}
 	if !ok {
-		if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
-			return ErrMany
-		}
 		var err error
-		if v, err = s.Load(r.key); err != nil {
+		if v, ok, err = s.load(r); !ok || err != nil {
 			return err
 		}
-		if len(v) != s.v.c.Dims {
-			return ErrCorrupt
-		}
-		s.v.x.room.keep(r, v)
 	}
 	s.Compared++
 	if s.others && slices.Equal(s.Vector, v) {
@@ -384,6 +378,25 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	}
 	s.hit(Hit{r.key, d, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
 	return nil
+}
+
+// load reads the vector of a row, and keeps it if there is room; ok is false if the store has
+// another version by now, or still.
+func (s *search) load(r *row) (v []float32, ok bool, err error) {
+	if s.since != nil {
+		return s.v.vector(r, s.since)
+	}
+	if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
+		return nil, false, ErrMany
+	}
+	if v, err = s.Load(r.key); err != nil {
+		return nil, false, err
+	}
+	if len(v) != s.v.c.Dims {
+		return nil, false, ErrCorrupt
+	}
+	s.v.x.room.keep(r, v)
+	return v, true, nil
 }
 
 // skip tells whether the caller passes over a row.
