@@ -33,6 +33,9 @@ type near struct {
 	shown  map[string]types.Row // rows that passed the filter, by what follows the index's prefix
 	env    *exec.Env
 	held   int64 // bytes of shown that the statement was told of
+
+	covered bool // the index has the columns that are needed
+	fetched int  // rows that were read from the store
 }
 
 // all is more rows than there are.
@@ -76,7 +79,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, nil
 	}
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
-	n.reader = s.view().Reader()
+	n.reader, n.covered = s.view().Reader(), n.x.covers(t, n.need)
 	defer n.reader.Close()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
@@ -186,33 +189,18 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
 	found, err := n.view.Search(q)
 	if errors.Is(err, errAmiss) {
-		return nil, n.amiss("")
+		n.amiss("")
+		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	keys := found.Void
-	for _, h := range found.Hits {
-		keys = append(keys, h.Key)
+	out, err := n.rowsOf(ctx, found, own)
+	if errors.Is(err, errAmiss) {
+		return nil, nil
 	}
-	for key := range own {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	var out []types.Row
-	for i, key := range keys {
-		if i%256 == 255 && ctx.Err() != nil {
-			return nil, context.Cause(ctx)
-		}
-		ok, err := n.accept(key)
-		if err != nil {
-			return nil, err
-		}
-		if ok {
-			out = append(out, n.shown[key])
-		} else if !own[key] {
-			return nil, n.amiss(key)
-		}
+	if err != nil {
+		return nil, err
 	}
 	if notes := n.s.t.searches; notes != nil {
 		*notes = append(*notes, n.describe(found.Stats))
@@ -223,14 +211,42 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	return &nearRows{scan: n.scan, env: n.env, rows: out, held: n.held}, nil
 }
 
+// rowsOf gives the rows that were found and those of the uncertain ones that count, by their keys.
+func (n *near) rowsOf(ctx context.Context, found vecindex.Found, own map[string]bool) ([]types.Row, error) {
+	hits := found.Hits
+	for _, key := range found.Void {
+		hits = append(hits, vecindex.Hit{Key: key})
+	}
+	for key := range own {
+		hits = append(hits, vecindex.Hit{Key: key})
+	}
+	slices.SortFunc(hits, func(a, b vecindex.Hit) int { return cmp.Compare(a.Key, b.Key) })
+	out := make([]types.Row, 0, len(hits))
+	for i, h := range hits {
+		if i%256 == 255 && ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		ok, err := n.accept(h.Key, h.Vector)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			out = append(out, n.shown[h.Key])
+		} else if !own[h.Key] {
+			n.amiss(h.Key)
+			return nil, errAmiss
+		}
+	}
+	return out, nil
+}
+
 var errAmiss = errors.New("a vector index has an entry without a row")
 
 // amiss is for a row that the index has and the store has not. It cannot be; were it, the
 // rows would be compared one by one and the index read anew.
-func (n *near) amiss(key string) error {
+func (n *near) amiss(key string) {
 	n.s.e.logger.Error("a vector index disagrees with its table", "index", n.x.Name, "key", []byte(key))
 	n.s.e.closeVectors(n.x.OID)
-	return nil
 }
 
 // describe is what EXPLAIN ANALYZE shows of a search.
@@ -243,8 +259,8 @@ func (n *near) describe(st vecindex.Stats) string {
 	if st.Read > 0 {
 		read = fmt.Sprintf(" lists read=%d", st.Read)
 	}
-	return fmt.Sprintf("Vector Index %s: lists=%d/%d codes=%d rows compared=%d%s, stopped: %s",
-		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, read, stopped)
+	return fmt.Sprintf("Vector Index %s: lists=%d/%d codes=%d rows compared=%d rows read=%d%s, stopped: %s",
+		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)
 }
 
 // mostUncertain is how many rows are read one by one because the index cannot tell about them. With
@@ -271,21 +287,24 @@ func (n *near) uncertain() (map[string]bool, error) {
 	return own, nil
 }
 
-// accept reads a row and tells whether it is one that the statement asks for.
-func (n *near) accept(key string) (bool, error) {
+// accept tells whether a row is one that the statement asks for. With a vector the index vouches for
+// the row at the snapshot.
+func (n *near) accept(key string, vector []float32) (bool, error) {
 	if _, ok := n.shown[key]; ok {
 		return true, nil
 	}
-	rowKey, unit := append(tablePrefix(n.t.rel.OID), key...), unitOfKey(key)
+	unit := unitOfKey(key)
 	if !n.units.has(unit) {
 		return false, nil
 	}
-	found, ok, err := n.reader.Get(rowKey)
-	if err != nil || !ok {
-		return false, err
+	var full types.Row
+	var err error
+	if n.covered && vector != nil {
+		full, err = n.x.rowOf(n.t, key, vector)
+	} else {
+		full, err = n.fetch(key, n.need)
 	}
-	full, err := n.t.decode(found.Value, n.need)
-	if err != nil {
+	if err != nil || full == nil {
 		return false, err
 	}
 	row := n.project(full, unit)
@@ -330,18 +349,21 @@ func unitOfKey(key string) uint32 {
 	return uint32(key[0])<<24 | uint32(key[1])<<16 | uint32(key[2])<<8 | uint32(key[3])
 }
 
+// fetch reads columns of a row from the store, nil if it is not there.
+func (n *near) fetch(key string, need []bool) (types.Row, error) {
+	n.fetched++
+	found, ok, err := n.reader.Get(append(tablePrefix(n.t.rel.OID), key...))
+	if err != nil || !ok {
+		return nil, err
+	}
+	return n.t.decode(found.Value, need)
+}
+
 // load reads the vector of a row that the index does not have in memory.
 func (n *near) load(key string) ([]float32, error) {
-	found, ok, err := n.reader.Get(append(tablePrefix(n.t.rel.OID), key...))
-	if err != nil {
-		return nil, err
-	}
-	if !ok {
-		return nil, errAmiss
-	}
-	row, err := n.t.decode(found.Value, n.x.reads)
-	if err != nil {
-		return nil, err
+	row, err := n.fetch(key, n.x.reads)
+	if err != nil || row == nil {
+		return nil, cmp.Or(err, errAmiss)
 	}
 	vector, _, err := n.x.vectorOf(row)
 	return vector, err

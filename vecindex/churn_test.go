@@ -95,7 +95,7 @@ func conditions(t *testing.T, s vectordata.Set) {
 		for _, q := range s.Queries {
 			f, err := x.View().Search(Query{
 				Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(s.Rows), Memo: memo,
-				Accept: func(key string) (bool, error) { return rowOf(key)%every == 0, nil },
+				Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%every == 0, nil },
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -201,7 +201,7 @@ func TestNearRefused(t *testing.T) {
 			}
 			f, err := x.View().Search(Query{
 				Vector: rows[q], K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(rows),
-				Accept: func(key string) (bool, error) { return rowOf(key)%40 != q%40, nil },
+				Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%40 != q%40, nil },
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -74,7 +74,7 @@ func TestNumbersComeBack(t *testing.T) {
 		for range 2 { // as found out, and as remembered
 			f, err := m.view.Search(Query{
 				Vector: []float32{0, 1}, K: rows, At: uint64(m.at), Effort: Exact, Load: loader(vectors), Memo: m.view.Memo("thirds"),
-				Accept: func(key string) (bool, error) { return holds(rowOf(key), m.at), nil },
+				Accept: func(key string, _ []float32) (bool, error) { return holds(rowOf(key), m.at), nil },
 			})
 			if err != nil {
 				t.Fatal(err)

@@ -19,8 +19,8 @@ type Query struct {
 	Effort float64
 	// Skip, when set, passes over rows that the caller knows better.
 	Skip func(key string) bool
-	// Accept, when set, tells whether a row counts.
-	Accept func(key string) (bool, error)
+	// Accept, when set, tells whether a row counts. Its vector is given as in a Hit.
+	Accept func(key string, vector []float32) (bool, error)
 	// Memo, when set, remembers what Accept says.
 	Memo *Memo
 	// Most, when not 0, bounds how many rows Accept is asked about: ErrMany beyond.
@@ -36,7 +36,8 @@ type Query struct {
 // Hit is a row that was found.
 type Hit struct {
 	Key      string
-	Distance float64 // in the order of the metric; for L2 it is squared
+	Distance float64   // in the order of the metric; for L2 it is squared
+	Vector   []float32 // if the index has it in memory, where nobody changes it
 
 	far   float64 // how far the list was that had it, as enough counts
 	young bool    // it came after efforts were measured
@@ -92,13 +93,13 @@ type search struct {
 	room    int     // how many hits there may be before some go
 	rotated []float32
 	*scratch
-	length  float32 // of the query, where the metric is the inner product
-	square  float32 // of the query's length
-	coded   distance.CodeQuery
-	codes   bool // they say something about the query
-	others  bool // rows with the query's own vector do not count
-	skips   bool // Skip has passed over a row
-	since   Load // in the place of Query.Load, for a search that has no snapshot of the store
+	length float32 // of the query, where the metric is the inner product
+	square float32 // of the query's length
+	coded  distance.CodeQuery
+	codes  bool // they say something about the query
+	others bool // rows with the query's own vector do not count
+	skips  bool // Skip has passed over a row
+	since  Load // in the place of Query.Load, for a search that has no snapshot of the store
 
 	undefined []*row // whose distance is not a number, found before there was a K-th hit
 }
@@ -362,11 +363,12 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		}
 		return nil
 	}
+	kept, _ := r.kept(s.v.c.Dims)
 	if !accepted && s.Accept != nil {
 		if s.asked++; s.Most > 0 && s.asked > s.Most {
 			return ErrMany
 		}
-		ok, err := s.Accept(r.key)
+		ok, err := s.Accept(r.key, kept)
 		if err != nil {
 			return err
 		}
@@ -376,7 +378,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		}
 		s.passed++
 	}
-	s.hit(Hit{r.key, d, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
+	s.hit(Hit{r.key, d, kept, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
 	return nil
 }
 
@@ -426,7 +428,7 @@ func (s *search) void(rows []*row) error {
 			continue
 		}
 		if s.Accept != nil {
-			if ok, err := s.Accept(r.key); err != nil {
+			if ok, err := s.Accept(r.key, nil); err != nil {
 				return err
 			} else if !ok {
 				continue
