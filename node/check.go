@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
 )
 
 // check compares the tables of all shards with their indexes and key tables.
@@ -24,21 +25,28 @@ func (f *front) check(ctx context.Context) (out []admin.Checked, err error) {
 
 // check compares the tables of this node's shard with their indexes, at its primary. What key
 // tables on other shards have is not known here.
-func (m *member) check(ctx context.Context) (out []admin.Checked, err error) {
-	cat := m.shard.Catalog()
+func (m *member) check(ctx context.Context) ([]admin.Checked, error) {
+	return checkShard(ctx, m.shard.Catalog(), func(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
+		text, err := m.forward.one(ctx, m.o.shard, fmt.Sprintf("SELECT helios.check_table(%d)", table))
+		if err != nil {
+			return nil, err
+		}
+		found := &exec.TableCheck{}
+		return found, json.Unmarshal([]byte(text), found)
+	})
+}
+
+// checkShard has the tables of one shard compared, one by one.
+func checkShard(ctx context.Context, cat *catalog.Catalog, check func(context.Context, types.OID) (*exec.TableCheck, error)) (out []admin.Checked, err error) {
 	for rel := range cat.Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
 			continue
 		}
-		text, err := m.forward.one(ctx, m.o.shard, fmt.Sprintf("SELECT helios.check_table(%d)", rel.OID))
+		found, err := check(ctx, rel.OID)
 		if err != nil {
 			return nil, err
 		}
-		found := exec.TableCheck{}
-		if err := json.Unmarshal([]byte(text), &found); err != nil {
-			return nil, err
-		}
-		out = append(out, checked(cat, rel, router.TableChecks{rel.OID: &found})...)
+		out = append(out, checked(cat, rel, router.TableChecks{rel.OID: found})...)
 	}
 	return out, nil
 }

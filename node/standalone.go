@@ -103,11 +103,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	if err != nil {
 		return err
 	}
-	engine := shard.NewEngine(s.shard, shard.EngineOptions{
-		Alone: true, Views: views.Rows, Password: newVerifier, Signature: admin.Signature, Call: callOf(&admin.Procedures{
-			Superuser: func(info *session.Info) bool { return s.isSuperuser(info.User()) },
-		}),
-	})
+	engine := s.engine(views)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err
@@ -128,6 +124,20 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		s.web.serve(handler, s.door.httpTLS(), &s.threads, s.fail)
 	}
 	return err
+}
+
+// engine serves sessions, with those of the operators' procedures that one node has a use for.
+func (s *standalone) engine(views *admin.NodeViews) (e *shard.Engine) {
+	procedures := &admin.Procedures{
+		Superuser: func(info *session.Info) bool { return s.isSuperuser(info.User()) },
+		Check: func(ctx context.Context) ([]admin.Checked, error) {
+			return checkShard(ctx, s.shard.Catalog(), e.CheckTable)
+		},
+	}
+	return shard.NewEngine(s.shard, shard.EngineOptions{
+		Alone: true, Views: views.Rows, Password: newVerifier, Signature: admin.Signature,
+		Call: callOf(procedures), Functions: setFunctions(procedures.Functions()),
+	})
 }
 
 func (s *standalone) isSuperuser(user string) bool {

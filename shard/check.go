@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -33,6 +34,12 @@ type checking struct {
 type keyed struct {
 	*exec.Index
 	types []types.Type
+}
+
+// CheckTable compares the rows of a table with its indexes as they are now, apart from all sessions.
+func (e *Engine) CheckTable(ctx context.Context, table types.OID) (*exec.TableCheck, error) {
+	t := &Tx{e: e, c: &conn{info: &session.Info{}, lost: e.lostSpans()}} // it writes and locks nothing
+	return t.check(ctx, table)
 }
 
 // check compares the rows of a table with its indexes, at the snapshot that a router has
