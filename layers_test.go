@@ -77,7 +77,7 @@ var layers = map[string]layer{
 	"bench":             {10, below},
 	"bench/page":        {9, nil},
 	"bench/failover":    {10, []string{"bench/page"}},
-	"bench/ratio":       {10, []string{"bench/page"}},
+	"bench/ratio":       {10, []string{"bench/page", "distance", "internal/vectordata"}},
 	"internal/simtest":  {10, below},
 	"internal/clients":  {10, below},
 	"internal/e2e":      {10, below},

@@ -6,8 +6,8 @@
 //	go run ./bench/ratio -run 'item=select' -seconds 5    # some, longer
 //	go run ./bench/ratio -save baseline                   # also to bench/results/DATE-baseline.md
 //
-// Searches for nearest neighbours need HELIOS_DATA, a directory with glove100, and pgvector in
-// PostgreSQL.
+// The items about vectors (-run nearest) need HELIOS_DATA, a directory with glove100, and pgvector
+// in PostgreSQL. They count by the processor time of the servers, which must run on this machine.
 //
 // PostgreSQL comes from -postgres (a bin directory) and runs in a directory of its own; as
 // root it runs as user postgres. HELIOS_BENCH_POSTGRES names one that runs already instead,
@@ -34,6 +34,7 @@ type options struct {
 	rounds   int
 	seconds  int
 	rows     int // of the large table
+	vectors  int // rows of each made-up table of vectors
 	helios   string
 	postgres string
 	save     string
@@ -55,12 +56,13 @@ func parseOptions() (o options, err error) {
 	flag.IntVar(&o.rounds, "rounds", 3, "how often each side runs an item")
 	flag.IntVar(&o.seconds, "seconds", 3, "length of one run")
 	flag.IntVar(&o.rows, "rows", 1_000_000, "rows of the large table; the small one has a tenth")
+	flag.IntVar(&o.vectors, "vectors", 30_000, "rows of each made-up table of vectors")
 	flag.StringVar(&o.helios, "helios", "bin/helios", "the helios binary")
 	flag.StringVar(&o.postgres, "postgres", "/usr/lib/postgresql/15/bin", "directory of PostgreSQL's binaries")
 	flag.StringVar(&o.save, "save", "", "write the table to bench/results/DATE-NAME.md, too")
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
 	flag.Parse()
-	if o.rounds < 1 || o.seconds < 1 || o.rows < 1000 || flag.NArg() > 0 {
+	if o.rounds < 1 || o.seconds < 1 || o.rows < 1000 || o.vectors < 1000 || flag.NArg() > 0 {
 		return o, errors.New("at least one round of one second over 1,000 rows, and no further arguments")
 	}
 	if o.helios, err = page.Binary(o.helios); err != nil {

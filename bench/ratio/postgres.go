@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+
+	"github.com/jackc/pgx/v5"
 )
 
 // postgresSettings are what both a lone PostgreSQL and a pair run with: memory as a small
@@ -81,6 +83,19 @@ func startPostgres(ctx context.Context, o options, dir string, standby bool) (*s
 		return err
 	}
 	return s, nil
+}
+
+// foreignPostgres is a PostgreSQL that runs already. Its processes are known if it is on this machine
+// and tells where its directory is.
+func foreignPostgres(ctx context.Context, url string) (*server, error) {
+	conn, err := pgx.Connect(ctx, url)
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close(ctx)
+	var dir string // stays empty for a role that may not know
+	err = conn.QueryRow(ctx, "SELECT coalesce(max(setting), '') FROM pg_settings WHERE name = 'data_directory'").Scan(&dir)
+	return &server{url: url, pids: func() []int { return family(dir) }, stop: func() error { return nil }}, err
 }
 
 type postgres struct {

@@ -100,7 +100,7 @@ func (w *world) servers(ctx context.Context, it *item) (helios, postgres *server
 	}
 	postgres, err = start(it.postgres, func(ctx context.Context, dir string) (*server, error) {
 		if foreign != "" {
-			return &server{url: foreign, pids: func() []int { return nil }, stop: func() error { return nil }}, nil
+			return foreignPostgres(ctx, foreign)
 		}
 		return startPostgres(ctx, w.o, dir, it.postgres == "postgres+standby")
 	})

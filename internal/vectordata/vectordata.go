@@ -1,9 +1,10 @@
-// Package vectordata has vectors of several kinds for tests: what is good for one may be bad
-// for another.
+// Package vectordata has vectors of several kinds for tests and benchmarks: what is good for one
+// may be bad for another.
 package vectordata
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"os"
@@ -32,24 +33,32 @@ func Sets(tb testing.TB, rows, queries int) []Set {
 	return out
 }
 
-// Read reads up to limit rows of a .fvecs file: each a little-endian int32 length and as many
-// float32.
+// Read is ReadFile for a test, which fails if it does.
 func Read(tb testing.TB, path string, limit int) [][]float32 {
 	tb.Helper()
-	raw, err := os.ReadFile(path)
+	vectors, err := ReadFile(path, limit)
 	if err != nil {
 		tb.Fatal(err)
 	}
-	var vectors [][]float32
+	return vectors
+}
+
+// ReadFile reads up to limit rows of a .fvecs file: each a little-endian int32 length and as many
+// float32.
+func ReadFile(path string, limit int) (vectors [][]float32, err error) {
+	raw, err := os.ReadFile(path)
 	for len(raw) >= 4 && len(vectors) < limit {
 		dims := int(binary.LittleEndian.Uint32(raw))
+		if len(raw) < 4+4*dims {
+			return nil, fmt.Errorf("%s is cut short", path)
+		}
 		v := make([]float32, dims)
 		for i := range v {
 			v[i] = math.Float32frombits(binary.LittleEndian.Uint32(raw[4+4*i:]))
 		}
 		vectors, raw = append(vectors, v), raw[4+4*dims:]
 	}
-	return vectors
+	return vectors, err
 }
 
 // Clustered makes 768 dimensions as a text encoder gives them: topics within topics, of
