@@ -6,19 +6,27 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// covers tells whether a vector index has all of these columns of a row: its entries lie by the
-// primary key, and it keeps the vectors in memory while there is room. A search that wants nothing
-// else, as for the ids of the nearest rows, need not read them.
-func (x *index) covers(t *table, need []bool) bool {
+// A vector index has some columns of a row: its entries lie by the primary key, and it keeps the
+// vectors in memory while there is room. A search that wants nothing else, as for the ids of the
+// nearest rows, need not read them.
+
+// beside gives those of some columns that are not the index's vector.
+func (x *index) beside(need []bool) []bool {
+	left := slices.Clone(need)
+	if column := x.Keys[0].Column; column != 0 {
+		left[column-1] = false
+	}
+	return left
+}
+
+// keyHas tells whether all of these columns can be read from a row's key.
+func (t *table) keyHas(need []bool) bool {
 	left := slices.Clone(need)
 	for _, k := range t.rel.PrimaryKey.Keys {
 		if !readFromKey(t.types[k.Column-1]) {
 			return false
 		}
 		left[k.Column-1] = false
-	}
-	if column := x.Keys[0].Column; column != 0 {
-		left[column-1] = false
 	}
 	return !slices.Contains(left, true)
 }
@@ -33,18 +41,13 @@ func readFromKey(t types.Type) bool {
 	return false
 }
 
-// rowOf gives the columns that an index covers, of what follows the prefix of an entry's key and of
-// the vector.
-func (x *index) rowOf(t *table, key string, vector []float32) (row types.Row, err error) {
-	row = make(types.Row, len(t.types))
+// decodeKey fills in the primary key of a row, from what follows the table's prefix in its key.
+func (t *table) decodeKey(row types.Row, key string) (err error) {
 	rest := []byte(key[unitPrefixBytes-indexPrefixBytes:])
 	for _, k := range t.rel.PrimaryKey.Keys {
 		if row[k.Column-1], rest, err = types.DecodeKey(rest, t.types[k.Column-1], k.Desc); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if column := x.Keys[0].Column; column != 0 {
-		row[column-1] = types.Vector(vector)
-	}
-	return row, nil
+	return nil
 }

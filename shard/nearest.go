@@ -34,8 +34,10 @@ type near struct {
 	env    *exec.Env
 	held   int64 // bytes of shown that the statement was told of
 
-	covered bool // the index has the columns that are needed
-	fetched int  // rows that were read from the store
+	shapes  *shaper
+	beside  []bool // need without the index's vector
+	covered bool   // the primary key has all of those
+	fetched int    // rows that were read from the store
 }
 
 // all is more rows than there are.
@@ -79,7 +81,8 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, nil
 	}
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
-	n.reader, n.covered = s.view().Reader(), n.x.covers(t, n.need)
+	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.beside(n.need)
+	n.reader, n.covered = s.view().Reader(), t.keyHas(n.beside)
 	defer n.reader.Close()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
@@ -297,23 +300,38 @@ func (n *near) accept(key string, vector []float32) (bool, error) {
 	if !n.units.has(unit) {
 		return false, nil
 	}
-	var full types.Row
-	var err error
-	if n.covered && vector != nil {
-		full, err = n.x.rowOf(n.t, key, vector)
-	} else {
-		full, err = n.fetch(key, n.need)
-	}
-	if err != nil || full == nil {
+	if ok, err := n.decode(key, vector); !ok || err != nil {
 		return false, err
 	}
-	row := n.project(full, unit)
+	row := n.shapes.shape(unit)
 	pass, err := n.filter(row)
 	if !pass || err != nil {
 		return false, err
 	}
+	n.shapes.keep()
 	n.shown[key] = row
 	err = n.hold(exec.RowSize(row))
+	return err == nil, err
+}
+
+// decode makes a row the one at hand of shapes; ok is false if it is not there. What the index has
+// of it is not read from the store.
+func (n *near) decode(key string, vector []float32) (ok bool, err error) {
+	if n.shapes.need = n.need; vector != nil {
+		n.shapes.need = n.beside
+	}
+	if n.covered && vector != nil {
+		err = n.t.decodeKey(n.shapes.full, key)
+	} else {
+		var found txn.Row
+		if found, ok, err = n.fetch(key); !ok || err != nil {
+			return false, err
+		}
+		_, err = n.shapes.decode(found.Value)
+	}
+	if column := n.x.Keys[0].Column; column != 0 && vector != nil {
+		n.shapes.full[column-1] = types.Vector(vector)
+	}
 	return err == nil, err
 }
 
@@ -328,42 +346,26 @@ func (n *near) hold(bytes int64) error {
 	return err
 }
 
-// project gives the columns of a scan.
-func (n *near) project(full types.Row, unit uint32) types.Row {
-	out := make(types.Row, len(n.n.Attrs))
-	for i, a := range n.n.Attrs {
-		switch a {
-		case plan.AttrTableOID:
-			out[i] = types.Int(int64(n.t.rel.OID))
-		case plan.AttrSlot:
-			out[i] = types.Int(int64(unit))
-		default:
-			out[i] = full[a]
-		}
-	}
-	return out
-}
-
 // unitOfKey reads the unit out of what follows the prefix of a row's key.
 func unitOfKey(key string) uint32 {
 	return uint32(key[0])<<24 | uint32(key[1])<<16 | uint32(key[2])<<8 | uint32(key[3])
 }
 
-// fetch reads columns of a row from the store, nil if it is not there.
-func (n *near) fetch(key string, need []bool) (types.Row, error) {
+// fetch reads a row from the store; its bytes are valid until the next call.
+func (n *near) fetch(key string) (txn.Row, bool, error) {
 	n.fetched++
-	found, ok, err := n.reader.Get(append(tablePrefix(n.t.rel.OID), key...))
-	if err != nil || !ok {
-		return nil, err
-	}
-	return n.t.decode(found.Value, need)
+	return n.reader.Get(append(tablePrefix(n.t.rel.OID), key...))
 }
 
 // load reads the vector of a row that the index does not have in memory.
 func (n *near) load(key string) ([]float32, error) {
-	row, err := n.fetch(key, n.x.reads)
-	if err != nil || row == nil {
+	found, ok, err := n.fetch(key)
+	if err != nil || !ok {
 		return nil, cmp.Or(err, errAmiss)
+	}
+	row, err := n.t.decode(found.Value, n.x.reads)
+	if err != nil {
+		return nil, err
 	}
 	vector, _, err := n.x.vectorOf(row)
 	return vector, err
