@@ -39,7 +39,7 @@ func TestChurn(t *testing.T) {
 	if after < before-most {
 		t.Errorf("recall fell from %.4f to %.4f", before, after)
 	}
-	if later > 2*cost {
+	if later > cost+cost/4 {
 		t.Errorf("searches look at %d codes instead of %d", later, cost)
 	}
 }
