@@ -122,6 +122,36 @@ func TestLostBehindProxy(t *testing.T) {
 	}
 }
 
+// TestLostDefinition: a proxy that has seen a catalog which a failover takes back goes on with the one
+// that is left.
+func TestLostDefinition(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.options.auto = false
+	p.start("s1a", first, alone)
+	p.start("s1b", alone)
+	p.published("s1a", "s1b")
+	conn, _ := p.proxied(20 * time.Second)
+	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+	p.kill("s1b")
+	mustExec(t, conn, "CREATE TABLE gone (id int PRIMARY KEY)") // answered once the standby is un-published
+	mustExec(t, conn, "SELECT FROM gone")
+	p.kill("s1a")
+	if err := p.start("s1b", alone).failover(t.Context(), "s1b", true); err != nil {
+		t.Fatal(err)
+	}
+	conn = p.connect(p.front.addr)
+	mustExec(t, conn, "INSERT INTO t VALUES (1)")
+	if _, err := conn.Exec(t.Context(), "SELECT FROM gone"); codeOf(err) != "42P01" {
+		t.Errorf("a table that is lost: %v, want 42P01", err)
+	}
+	mustExec(t, conn, "CREATE TABLE gone (name text PRIMARY KEY)")
+	mustExec(t, conn, "INSERT INTO gone VALUES ('back')")
+	if n := count(t, conn, "SELECT count(*) FROM t, gone"); n != 1 {
+		t.Errorf("%d rows, want one", n)
+	}
+}
+
 // cutConn is a connection that breaks when it is cut.
 type cutConn struct {
 	net.Conn

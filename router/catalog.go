@@ -22,6 +22,7 @@ import (
 type catalogs struct {
 	current   atomic.Pointer[catalogView]
 	relations []*catalog.Relation // virtual ones
+	lost      atomic.Uint64       // a version that a failover has taken back: an older one may follow it
 
 	loading chan struct{} // has room for the one that reloads
 	placers sync.Map      // *catalog.Relation → *placement.Placer
@@ -73,17 +74,21 @@ func (r *Router) LastValue(seq types.OID) (int64, bool) {
 	return value, called && err == nil
 }
 
-// Renew loads the catalog if a shard has a newer one, and tells whether it had.
+// Renew loads the catalog if a shard has a newer one or has lost this one, and tells whether it had.
 func (r *Router) Renew(ctx context.Context, _ *session.Info) (bool, error) { return r.renew(ctx) }
 
 func (r *Router) renew(ctx context.Context) (bool, error) {
 	before := r.Catalog().Version()
 	newest, err := r.newestVersion(ctx)
-	if err != nil || newest <= before {
+	switch {
+	case err != nil:
 		return false, err
+	case newest > before:
+		err = r.reload(ctx, newest)
+	case newest < before && r.catalogs.lost.Load() == before:
+		err = r.reload(ctx, 0)
 	}
-	err = r.reload(ctx, newest)
-	return err == nil && r.Catalog().Version() > before, err
+	return err == nil && r.Catalog().Version() != before, err
 }
 
 // newestVersion asks the lowest shard, where every change of the catalog begins, for the
@@ -144,10 +149,22 @@ func (r *Router) reload(ctx context.Context, atLeast uint64) error {
 	}
 }
 
+// noteLost looks whether the current catalog is among what failovers have taken from a shard (T16).
+func (c *catalogs) noteLost(lost session.Lost) {
+	if v := c.current.Load(); v != nil && lost.Check(v.cat.Version()) != nil {
+		c.lost.Store(v.cat.Version())
+	}
+}
+
+// stays tells whether the current catalog is not to give way to one of a version.
+func (c *catalogs) stays(current, version uint64) bool {
+	return version == current || version < current && c.lost.Load() != current
+}
+
 // adopt makes a catalog the newest.
 func (r *Router) adopt(cat *catalog.Catalog) {
 	cat = cat.WithVirtual(r.catalogs.relations)
-	if v := r.catalogs.current.Load(); v != nil && v.cat.Version() >= cat.Version() {
+	if v := r.catalogs.current.Load(); v != nil && r.catalogs.stays(v.cat.Version(), cat.Version()) {
 		if v.cat.Version() == cat.Version() && cat.LastAnalyze() > v.cat.LastAnalyze() {
 			newer := v.cat.WithStatisticsOf(cat)
 			r.catalogs.current.Store(&catalogView{cat: newer})

@@ -84,6 +84,9 @@ func (l *link) told() *told {
 			}
 		}
 	}
+	if len(t.lost) > 0 {
+		l.r.catalogs.noteLost(t.lost)
+	}
 	return t
 }
 

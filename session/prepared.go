@@ -200,7 +200,7 @@ func (s *Session) renewed(err error, version uint64) (bool, error) {
 		}
 		return false, err
 	}
-	return s.engine.Catalog().Version() > version, err
+	return s.engine.Catalog().Version() != version, err
 }
 
 // bindEnv is what statements are bound in.
