@@ -48,6 +48,9 @@ func (m *member) forwardEngine(ctx context.Context, info *session.Info) (*router
 	f, err := m.makeForwarding(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		e := types.Errorf("57P03", "no primary of shard %d can be reached", m.o.shard)
+		if m.incarnation.Load() == 0 {
+			e = types.Errorf("57P03", "this node cannot forward writes before it has reached the observers").WithHint("Connect to the primary.")
+		}
 		e.Cause = err
 		return nil, e
 	}
@@ -55,7 +58,7 @@ func (m *member) forwardEngine(ctx context.Context, info *session.Info) (*router
 }
 
 // makeForwarding makes the router, unless somebody else has by then: it needs a primary, and the
-// control store.
+// control store if this node has not reached that since its start.
 func (m *member) makeForwarding(ctx context.Context) (*router.Router, error) {
 	select {
 	case m.forwardNow <- struct{}{}:
@@ -66,12 +69,11 @@ func (m *member) makeForwarding(ctx context.Context) (*router.Router, error) {
 	if f := m.forwarding.Load(); f != nil {
 		return f, nil
 	}
-	incarnation, err := consensus.NextIncarnation(ctx, m.o.store)
-	if err != nil {
+	if err := m.drawIncarnation(ctx); err != nil {
 		return nil, err
 	}
 	f, err := router.New(ctx, router.Options{
-		Map: m.oneShard, Shards: m.users.shards, Incarnation: incarnation, Logger: m.log,
+		Map: m.oneShard, Shards: m.users.shards, Incarnation: m.incarnation.Load(), Logger: m.log,
 		OneShard: func() bool {
 			c := m.current.Load()
 			return c != nil && len(c.Shards) > 1
@@ -84,6 +86,18 @@ func (m *member) makeForwarding(ctx context.Context) (*router.Router, error) {
 	}
 	m.forwarding.Store(f)
 	return f, nil
+}
+
+// drawIncarnation takes the number of the node's router from the control store, unless it has one.
+func (m *member) drawIncarnation(ctx context.Context) error {
+	if m.incarnation.Load() != 0 {
+		return nil
+	}
+	n, err := consensus.NextIncarnation(ctx, m.o.store)
+	if err == nil {
+		m.incarnation.CompareAndSwap(0, n)
+	}
+	return err
 }
 
 // assign stores who owns a table's units, and waits until this node has heard of it.

@@ -94,10 +94,11 @@ type member struct {
 	built      chan struct{} // closed when all parts are there
 	running    bool          // the threads were started
 
-	users      *forwarder    // forwards what clients of this node write
-	wires      wires         // of users
-	forwardNow chan struct{} // holds a token while forwarding is made
-	forwarding atomic.Pointer[router.Router]
+	users       *forwarder    // forwards what clients of this node write
+	wires       wires         // of users
+	forwardNow  chan struct{} // holds a token while forwarding is made
+	forwarding  atomic.Pointer[router.Router]
+	incarnation atomic.Uint32 // of forwarding, drawn while the control store is there; 0: not yet
 }
 
 // startMember starts a node of a shard. It answers SQL as soon as the shard has a

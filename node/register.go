@@ -79,6 +79,9 @@ func (m *member) join(ctx context.Context) error {
 	if err := m.register(ctx); err != nil {
 		return err
 	}
+	if err := m.drawIncarnation(ctx); err != nil {
+		return err
+	}
 	if err := m.found(ctx); err != nil {
 		return fmt.Errorf("cluster map: %w", err)
 	}

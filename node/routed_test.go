@@ -50,8 +50,9 @@ func (p *pair) switchTo(id string, by *pgx.Conn) {
 	})
 }
 
-// TestForwardWhileStoreIsGone: the first write through a standby needs the control store. Another
-// one that comes meanwhile waits no longer than its session wants.
+// TestForwardWhileStoreIsGone: a standby forwards its first write without the control store. One that
+// has started without it waits for it; another write that comes meanwhile waits no longer than its
+// session wants.
 func TestForwardWhileStoreIsGone(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)
@@ -59,9 +60,17 @@ func TestForwardWhileStoreIsGone(t *testing.T) {
 	b := p.start("s1b", alone)
 	mustExec(t, p.connect(p.nodes["s1a"].sqlAddr), "CREATE TABLE t (id int PRIMARY KEY)")
 	p.published("s1a", "s1b")
+	eventually(t, "the table on the standby", func() error {
+		_, err := p.connect(b.sqlAddr).Exec(t.Context(), "SELECT FROM t")
+		return err
+	})
+	p.store.Cut("s1b", consensus.CutOff)
+	mustExec(t, p.connect(b.sqlAddr), "INSERT INTO t VALUES (0)")
+
+	p.kill("s1b")
+	b = p.start("s1b", alone, func(*memberOptions) { p.store.Cut("s1b", consensus.CutOff) })
 	patient, hasty := p.connect(b.sqlAddr), p.connect(b.sqlAddr)
 	mustExec(t, hasty, "SET statement_timeout = 200")
-	p.store.Cut("s1b", consensus.CutOff)
 	written := make(chan error, 1)
 	go func() {
 		_, err := patient.Exec(t.Context(), "INSERT INTO t VALUES (1)")
