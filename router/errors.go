@@ -88,7 +88,11 @@ func serialization(cause error, why string) error {
 
 // unknownOutcome is the answer when a commit's fate cannot be found out in time.
 func unknownOutcome(cause error) *types.Error {
-	e := types.Errorf("40003", "the outcome of the statement is unknown: the connection to the shard broke").
+	why := "the connection to the shard broke"
+	if types.CodeOf(cause) == "40003" { // the shard's own word
+		why = "it was logged, and the wait for the standby was cut short"
+	}
+	e := types.Errorf("40003", "the outcome of the statement is unknown: %s", why).
 		WithHint("It may have taken effect; look before you run it again.")
 	e.Cause = cause
 	return e
