@@ -63,20 +63,19 @@ func TestAskState(t *testing.T) {
 		t.Helper()
 		eventually(t, want, func() error {
 			var state string
-			var lag int64
-			var silent *int64
+			var lag, silent *int64
 			if err := conn.QueryRow(t.Context(), askState+"'s1b'").Scan(&state, &lag, &silent); err != nil {
 				return err
 			}
-			if got := fmt.Sprint(lag, silent != nil && *silent >= 2); got != want {
-				return fmt.Errorf("%s, lag %d, silent %v", state, lag, silent)
+			if got := fmt.Sprint(lag != nil && *lag == 0, silent != nil && *silent >= 2); got != want {
+				return fmt.Errorf("%s, lag %v, silent %v", state, lag, silent)
 			}
 			return nil
 		})
 	}
-	asks("0 false")
+	asks("true false")
 	p.kill("s1a")
-	asks("0 true")
+	asks("false true") // without a stream it does not know its lag
 }
 
 // TestSessionToken: what a session has committed, another one sees that is given its token, on
