@@ -160,67 +160,127 @@ func (s *Shard) applyLog(breaks int64) error {
 	}
 	defer r.Close()
 	defer s.tellApplied()
-	for n := 1; s.Applied() < limit; n++ {
-		rec, err := r.Next(s.ctx)
-		if err != nil {
+	var room [4]wal.Record
+	records, untold := room[:0], 0
+	for at := s.Applied(); at < limit; limit = wal.LSN(s.committed.Load()) {
+		if records, err = s.readRecords(r, records[:0], int(min(limit-at, togetherBytes))); err != nil {
 			return err
 		}
-		if err := s.applyRecord(rec, breaks); err != nil {
-			return fmt.Errorf("%v at %v: %w", rec.Type, rec.LSN, err)
+		at = records[len(records)-1].End()
+		for rest := records; len(rest) > 0; {
+			n, err := s.applyRecords(rest, breaks)
+			if err != nil {
+				return fmt.Errorf("%v at %v: %w", rest[n].Type, rest[n].LSN, err)
+			}
+			if rest, untold = rest[n:], untold+n; untold >= tellEvery {
+				s.tellApplied()
+				untold = 0
+			}
 		}
-		if n%tellEvery == 0 {
-			s.tellApplied()
-		}
-		limit = wal.LSN(s.committed.Load())
 	}
 	return nil
 }
 
-// applyRecord makes one record visible, then lets go who waited for it.
-func (s *Shard) applyRecord(rec wal.Record, breaks int64) error {
+const (
+	// togetherBytes bounds the records that are read, and applied, at once: the first one's client
+	// waits for the last.
+	togetherBytes = 64 << 10
+	// tellEvery is after how many records in a row replication is told that the applier got on.
+	tellEvery = 64
+)
+
+// readRecords appends the next records that fit into so many bytes, at least one.
+func (s *Shard) readRecords(r *wal.Reader, records []wal.Record, bytes int) ([]wal.Record, error) {
+	at, raw, err := r.NextBytes(s.ctx, bytes)
+	if err != nil {
+		return nil, err
+	}
+	for len(raw) > 0 {
+		rec, err := wal.DecodeRecord(raw, at)
+		if err != nil {
+			return nil, &wal.DamageError{LSN: at, Reason: err.Error()}
+		}
+		records, raw, at = append(records, rec), raw[rec.End()-at:], rec.End()
+	}
+	return records, nil
+}
+
+// applyRecords makes the first record visible, with those behind it if all are plain commits, then
+// lets go who waited for them. It tells how many they were, or which one has failed.
+func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	if s.breaks.Load() != breaks {
-		return errBroken
+		return 0, errBroken
 	}
-	change, err := s.changeOf(rec)
+	var changeRoom [4]change
+	var effectRoom [4]storage.Effect
+	changes, err := s.changesOf(changeRoom[:0], records)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	pos := storage.Position{Term: rec.Term, LSN: rec.End()}
-	if change.vectors != nil {
-		if err := change.vectors(); err != nil {
-			return err
+	effects, ts := slices.Grow(effectRoom[:0], len(changes)), hlc.Timestamp(0)
+	for i, c := range changes {
+		effects, ts = append(effects, c.effect), max(ts, hlc.Timestamp(records[i].Time))
+	}
+	if changes[0].vectors != nil {
+		if err := changes[0].vectors(); err != nil {
+			return 0, err
 		}
 	}
-	if err := s.store().Apply(pos, change.effect); err != nil {
-		return err
+	last := records[len(changes)-1]
+	if err := s.store().Apply(storage.Position{Term: last.Term, LSN: last.End()}, effects...); err != nil {
+		return 0, err
 	}
-	ts := hlc.Timestamp(rec.Time)
 	s.clock.Observe(ts)
 	s.clock.SetCeiling(hlc.At(ts.Millis()+ceilingAhead, 0))
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if change.after != nil {
-		if err := change.after(); err != nil {
-			return err
+	for i, c := range changes {
+		if c.after != nil {
+			if err := c.after(); err != nil {
+				return i, err
+			}
 		}
-	}
-	s.mu.applied = rec.End()
-	for len(s.mu.inflight) > 0 && s.mu.inflight[0].end <= rec.End() {
-		s.mu.inflight = s.mu.inflight[1:]
-	}
-	if done := s.mu.pending[rec.End()]; done != nil {
-		delete(s.mu.pending, rec.End())
-		done(nil)
+		s.noteApplied(records[i].End())
 	}
 	s.announce()
-	return nil
+	return len(changes), nil
 }
 
-// tellEvery is after how many records in a row replication is told that the applier got on.
-const tellEvery = 64
+// changesOf appends the change of the first record and, if that is plain, those of the plain ones
+// right behind it. One that cannot be read is left to be the first.
+func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, error) {
+	first, err := s.changeOf(records[0])
+	if changes = append(changes, first); err != nil || !first.plain {
+		return changes, err
+	}
+	changes = slices.Grow(changes, len(records)-1)
+	for _, rec := range records[1:] {
+		if rec.Type != wal.TypeTxn { // to read others changes memory
+			break
+		}
+		c, unread := s.changeOf(rec)
+		if unread != nil || !c.plain {
+			break
+		}
+		changes = append(changes, c)
+	}
+	return changes, nil
+}
+
+// noteApplied lets go who waited for the record that ends at an LSN; mu is held.
+func (s *Shard) noteApplied(end wal.LSN) {
+	s.mu.applied = end
+	for len(s.mu.inflight) > 0 && s.mu.inflight[0].end <= end {
+		s.mu.inflight = s.mu.inflight[1:]
+	}
+	if done := s.mu.pending[end]; done != nil {
+		delete(s.mu.pending, end)
+		done(nil)
+	}
+}
 
 func (s *Shard) tellApplied() {
 	if s.opts.OnApply != nil {
@@ -235,12 +295,13 @@ type change struct {
 	effect  storage.Effect
 	after   func() error
 	vectors func() error // what it does to vector indexes, ahead of the store; nil: nothing
+	plain   bool         // a commit of rows that changes neither them nor the catalog
 }
 
 // written adds what a batch does to vector indexes.
 func (c change) written(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
 	if s.vectors.count.Load() > 0 {
-		c.vectors = func() error { s.vectors.commit(b, ts); return nil }
+		c.vectors, c.plain = func() error { s.vectors.commit(b, ts); return nil }, false
 	}
 	return c
 }
@@ -256,7 +317,9 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 		if err != nil {
 			return change{}, err
 		}
-		return change{effect: storage.Commit(ts, b), after: s.commitAfter(rec, b)}.written(s, b, ts), nil
+		catalogChanged := s.catalogAfter(ts, b)
+		plain := rec.Type == wal.TypeTxn && catalogChanged == nil
+		return change{effect: storage.Commit(ts, b), after: s.commitAfter(rec, b, catalogChanged), plain: plain}.written(s, b, ts), nil
 	case wal.TypePrepare:
 		return s.prepareChange(rec, ts)
 	case wal.TypeDecision:
@@ -294,9 +357,8 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 }
 
 // commitAfter notes whose commit a record was, and reloads the catalog when it changes it.
-func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch) func() error {
+func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged func() error) func() error {
 	ts := hlc.Timestamp(rec.Time)
-	catalogChanged := s.catalogAfter(ts, b)
 	return func() error {
 		if rec.Type == wal.TypeDrop {
 			s.dropDecisions(b)

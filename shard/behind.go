@@ -139,7 +139,7 @@ func (b *behind) walk(ctx context.Context, c *scan) error {
 	b.entries.Reset()
 	b.keys.Reset()
 	b.at = 0
-	for len(b.entries.Ends) < c.most && len(c.ranges) > 0 {
+	for len(b.entries.Ends) < c.most && !b.entries.Full() && len(c.ranges) > 0 {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -137,7 +137,7 @@ func TestImportUnderReaders(t *testing.T) {
 	}
 	after := crashed(fs)
 	stale := wal.Record{LSN: second.at, Type: wal.TypeDrop}
-	if err := s.applyRecord(stale, breaks); !errors.Is(err, errBroken) || s.Applied() != second.at {
+	if _, err := s.applyRecords([]wal.Record{stale}, breaks); !errors.Is(err, errBroken) || s.Applied() != second.at {
 		t.Errorf("a record read before the copy: %v, the store is at %v", err, s.Applied())
 	}
 

@@ -60,7 +60,10 @@ var (
 // or below Applied is there already and does nothing. Records come in log order; a
 // record that raises visible to ts must have been written when no later record could
 // get a commit or prepare timestamp at or below ts.
-func (s *Store) Apply(pos Position, eff Effect) error {
+//
+// Several effects are those of records in a row, of which the first is not applied and the last
+// ends at pos. They become visible at once, and all must be commits.
+func (s *Store) Apply(pos Position, effects ...Effect) error {
 	s.apply.Lock()
 	defer s.apply.Unlock()
 	if pos.LSN <= s.apply.applied.LSN {
@@ -73,12 +76,18 @@ func (s *Store) Apply(pos Position, eff Effect) error {
 		return err
 	}
 	defer s.leave()
-	b := s.db.NewBatch()
+	b := s.db.NewBatchWithSize(roomFor(effects), keepBatch)
 	defer b.Close()
-	if err := s.write(b, eff); err != nil {
-		return fmt.Errorf("apply the record before %v: %w", pos.LSN, err)
+	visible := s.Visible()
+	for _, eff := range effects {
+		if len(effects) > 1 && eff.kind != effectCommit { // others read the store, which has nothing of b
+			return fmt.Errorf("%w: only commits go together", ErrEffect)
+		}
+		if err := s.write(b, eff); err != nil {
+			return fmt.Errorf("apply the record before %v: %w", pos.LSN, err)
+		}
+		visible = max(visible, eff.time)
 	}
-	visible := max(s.Visible(), eff.time)
 	if err := b.Set(keyApplied, encodeApplied(pos, visible), nil); err != nil {
 		return err
 	}
@@ -89,6 +98,25 @@ func (s *Store) Apply(pos Position, eff Effect) error {
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
 	return s.apply.ramp.wrote(s.db, size)
+}
+
+// keepBatch has the memory of a batch used again up to the size of a piece of a copy.
+var keepBatch = pebble.WithMaxRetainedSizeBytes(4 << 20)
+
+// roomFor is about what effects take in a batch of Pebble's, but for the intents that they resolve.
+func roomFor(effects []Effect) int {
+	const beside = 2 + suffixBytes + 3 // of a version: around its key, its flags, longer lengths
+	room := 64
+	for _, eff := range effects {
+		if eff.batch == nil {
+			continue
+		}
+		room += eff.batch.Size() + beside*eff.batch.Count()
+		if eff.kind == effectPrepare { // an intent names its transaction, which keeps its key
+			room += eff.batch.Count()*(9+len(eff.gid)) + min(eff.batch.Size(), 32*eff.batch.Count())
+		}
+	}
+	return room
 }
 
 func (s *Store) write(b *pebble.Batch, eff Effect) error {
@@ -153,7 +181,7 @@ func setVersion(b *pebble.Batch, key []byte, ts hlc.Timestamp, tombstone bool, w
 }
 
 // writePrepare adds the intents and the prepared transaction's own row.
-func (s *Store) writePrepare(b *pebble.Batch, eff Effect) error {
+func (s *Store) writePrepare(b *pebble.Batch, eff Effect) (err error) {
 	if eff.batch == nil || eff.time == 0 || eff.gid == "" {
 		return fmt.Errorf("%w: a prepare without gid, timestamp or batch", ErrEffect)
 	}
@@ -163,11 +191,17 @@ func (s *Store) writePrepare(b *pebble.Batch, eff Effect) error {
 	} else if found {
 		return fmt.Errorf("%w: %s", ErrPrepared, eff.gid)
 	}
+	there, err := s.intents(eff.batch.Count())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, there.close()) }()
 	var keep Batch
+	keep.Grow(0, int64(min(eff.batch.Size(), 32*eff.batch.Count())))
 	for op := range eff.batch.Ops() {
 		switch op.Kind {
 		case OpPut, OpDelete, OpPutMoved, OpDeleteMoved:
-			if err := s.writeIntent(b, eff, op); err != nil {
+			if err := writeIntent(b, there, eff, op); err != nil {
 				return err
 			}
 			keep.bytes(keep.op(opIntent), op.Key)
@@ -181,19 +215,26 @@ func (s *Store) writePrepare(b *pebble.Batch, eff Effect) error {
 			return fmt.Errorf("%w: op kind %d in a prepare", ErrEffect, op.Kind)
 		}
 	}
-	value := binary.LittleEndian.AppendUint64(nil, uint64(eff.time))
-	return b.Set(row, append(value, keep.Encode()...), nil)
+	kept := keep.Encode()
+	set := b.SetDeferred(len(row), 8+len(kept))
+	copy(set.Key, row)
+	binary.LittleEndian.PutUint64(set.Value, uint64(eff.time))
+	copy(set.Value[8:], kept)
+	return set.Finish()
 }
 
-func (s *Store) writeIntent(b *pebble.Batch, eff Effect, op Op) error {
-	key := appendIntent(prefixOf(spaceData, op.Key))
-	if _, found, err := s.read(key); err != nil {
+func writeIntent(b *pebble.Batch, there *intents, eff Effect, op Op) error {
+	if _, found, err := there.find(op.Key); err != nil {
 		return err
 	} else if found {
 		return fmt.Errorf("%w: key %x", ErrIntent, op.Key)
 	}
-	value := appendIntentHead(nil, op.Tombstone, op.WriteTime, eff.time, eff.gid)
-	return b.Set(key, append(value, op.Value...), nil)
+	var room [96]byte
+	head := appendIntentHead(room[:0], op.Tombstone, op.WriteTime, eff.time, eff.gid)
+	set := b.SetDeferred(len(there.key), len(head)+len(op.Value))
+	copy(set.Key, there.key)
+	copy(set.Value[copy(set.Value, head):], op.Value)
+	return set.Finish()
 }
 
 // writeResolve adds what a decision makes of a prepared transaction.
@@ -211,14 +252,8 @@ func (s *Store) writeResolve(b *pebble.Batch, eff Effect) error {
 		return err
 	}
 	if found {
-		_, kept, err := decodePrepared(value)
-		if err != nil {
+		if err := s.resolveAll(b, eff, value); err != nil {
 			return err
-		}
-		for op := range kept.Ops() {
-			if err := s.resolveOp(b, eff, op); err != nil {
-				return err
-			}
 		}
 		if err := b.Delete(row, nil); err != nil {
 			return err
@@ -227,26 +262,44 @@ func (s *Store) writeResolve(b *pebble.Batch, eff Effect) error {
 	return writeCommit(b, eff.time, eff.batch)
 }
 
-func (s *Store) resolveOp(b *pebble.Batch, eff Effect, op Op) error {
+// resolveAll resolves what the row of a prepared transaction lists.
+func (s *Store) resolveAll(b *pebble.Batch, eff Effect, prepared []byte) (err error) {
+	_, kept, err := decodePrepared(prepared)
+	if err != nil {
+		return err
+	}
+	there, err := s.intents(kept.Count())
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, there.close()) }()
+	for op := range kept.Ops() {
+		if err := resolveOp(b, there, eff, op); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func resolveOp(b *pebble.Batch, there *intents, eff Effect, op Op) error {
 	if op.Kind != opIntent {
 		if eff.time == 0 {
 			return nil
 		}
 		return writeOp(b, eff.time, op)
 	}
-	key := appendIntent(prefixOf(spaceData, op.Key))
-	value, found, err := s.read(key)
+	value, found, err := there.find(op.Key)
 	if err != nil || !found { // cleaned up with its range
 		return err
 	}
-	in, err := decodeIntent(op.Key, value)
+	in, gid, err := decodeNameless(op.Key, value)
 	if err != nil {
 		return err
 	}
-	if in.GID != eff.gid {
+	if string(gid) != eff.gid {
 		return fmt.Errorf("%w: key %x", ErrIntent, op.Key)
 	}
-	if err := b.Delete(key, nil); err != nil || eff.time == 0 {
+	if err := b.Delete(there.key, nil); err != nil || eff.time == 0 {
 		return err
 	}
 	return setVersion(b, op.Key, eff.time, in.Tombstone, in.written, in.Value)

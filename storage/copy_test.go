@@ -139,14 +139,15 @@ func TestCopyIntoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if !strings.HasSuffix(name, ".sst") {
+		const at = 40000
+		if info, err := fs.Stat(fs.PathJoin("db", name)); err != nil || !strings.HasSuffix(name, ".sst") || info.Size() < 2*at {
 			continue
 		}
 		f, err := fs.OpenReadWrite(fs.PathJoin("db", name), vfs.WriteCategoryUnspecified)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.WriteAt([]byte("damaged"), 40000); err != nil {
+		if _, err := f.WriteAt([]byte("damaged"), at); err != nil {
 			t.Fatal(err)
 		}
 		if err := f.Close(); err != nil {

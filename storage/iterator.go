@@ -212,56 +212,59 @@ func (v *Values) At(i int) []byte {
 // keys are wanted, if that is not nil; it stops when v is full. It reports whether there may be
 // more rows. Only Next makes a row the one at hand again.
 func (i *Iterator) Gather(v *Values, n int, wanted func(key []byte) bool) bool {
+	return i.gather(v, n, wanted, false)
+}
+
+// GatherKeys is Gather for the keys of all rows.
+func (i *Iterator) GatherKeys(v *Values, n int) bool { return i.gather(v, n, nil, true) }
+
+func (i *Iterator) gather(v *Values, n int, wanted func(key []byte) bool, keys bool) bool {
 	for ; n > 0 && !v.Full(); n-- {
-		if n -= i.gatherPlain(v, n, wanted); n == 0 || v.Full() {
+		if n -= i.gatherPlain(v, n, wanted, keys); n == 0 || v.Full() {
 			break
 		}
 		if !i.Next() {
 			return false
 		}
-		if wanted == nil || wanted(i.row.Key) {
+		if keys {
+			v.Append(i.row.Key)
+		} else if wanted == nil || wanted(i.row.Key) {
 			v.Append(i.row.Value)
 		}
 	}
 	return true
 }
 
-// gatherPlain is Gather, forward, for the rows up to the first that newest does not answer, and tells
-// how many they were. It does nothing unless the iterator stands on the row given last.
-func (i *Iterator) gatherPlain(v *Values, n int, wanted func(key []byte) bool) (rows int) {
+// gatherPlain is gather, forward, for the rows up to the first that newest would not answer, and
+// tells how many they were. It does nothing unless the iterator stands on the row given last. Scans
+// spend most of their time here: it calls little, and notes a row's prefix only when it stays there.
+func (i *Iterator) gatherPlain(v *Values, n int, wanted func(key []byte) bool, keys bool) (rows int) {
 	if i.reverse || !i.valid || i.err != nil || !samePrefix(i.it.Key(), i.prefix) {
 		return 0
 	}
+	it, at := i.it, i.snap.at
 	for ; rows < n && !v.Full(); rows++ {
-		if i.valid = i.it.Next(); i.valid && samePrefix(i.it.Key(), i.prefix) {
-			i.valid = i.it.NextPrefix()
+		if i.valid = it.NextPrefix(); !i.valid {
+			return rows
 		}
-		if !i.valid {
-			break
+		k := it.Key()
+		prefix := k[:split(k)]
+		if ts, isVersion := suffixTime(k[len(prefix):]); !isVersion || ts > at {
+			return rows
 		}
-		k := i.it.Key()
-		p := split(k)
-		value, _, ok, err := i.snap.newest(i.it, k[p:])
-		if !ok || err != nil {
-			break
+		value, err := it.ValueAndErr()
+		if i.err = err; err != nil || len(value) == 0 || value[0] != 0 {
+			return rows
 		}
-		i.prefix = append(i.prefix[:0], k[:p]...)
-		if wanted == nil || wanted(userKey(i.prefix)) {
-			v.Append(value)
+		if keys {
+			v.Append(userKey(prefix))
+		} else if wanted == nil || wanted(userKey(prefix)) {
+			v.Append(value[1:])
 		}
 	}
+	k := it.Key()
+	i.prefix = append(i.prefix[:0], k[:split(k)]...)
 	return rows
-}
-
-// GatherKeys is Gather for the keys of all rows.
-func (i *Iterator) GatherKeys(v *Values, n int) bool {
-	for range n {
-		if !i.Next() {
-			return false
-		}
-		v.Append(i.row.Key)
-	}
-	return true
 }
 
 // Version returns the row at hand. Its bytes are valid until the next call of Next or

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -65,9 +66,17 @@ func split(k []byte) int {
 	return max(len(k)-int(k[len(k)-1]), 0)
 }
 
+// compare is what reads and writes do most. Keys are short and mostly differ in their first words,
+// which are told apart in less time than a call of bytes.Compare takes.
 func compare(a, b []byte) int {
 	na, nb := split(a), split(b)
-	if c := bytes.Compare(a[:na], b[:nb]); c != 0 {
+	same := 0
+	for n := min(na, nb, 32); same+8 <= n; same += 8 {
+		if x, y := binary.BigEndian.Uint64(a[same:]), binary.BigEndian.Uint64(b[same:]); x != y {
+			return cmp.Compare(x, y)
+		}
+	}
+	if c := bytes.Compare(a[same:na], b[same:nb]); c != 0 {
 		return c
 	}
 	return bytes.Compare(a[na:], b[nb:])

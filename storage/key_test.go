@@ -174,3 +174,18 @@ func TestBatchRoundTrip(t *testing.T) {
 		t.Errorf("a byte too many: %v, want ErrCorrupt", err)
 	}
 }
+
+// TestLongKeyOrder holds that keys which begin alike, for some words or all, compare as their parts do.
+func TestLongKeyOrder(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		common := rapid.SliceOfN(rapid.Byte(), 0, 48).Draw(t, "common")
+		var keys [2][]byte
+		for i := range keys {
+			keys[i] = prefixOf(spaceData, append(slices.Clone(common), rapid.SliceOfN(rapid.Byte(), 0, 10).Draw(t, "rest")...))
+		}
+		a, b := appendTime(slices.Clone(keys[0]), 2), appendTime(slices.Clone(keys[1]), 1)
+		if got, want := compare(a, b), cmp.Or(bytes.Compare(keys[0], keys[1]), -1); got != want {
+			t.Errorf("%x and %x: %d, want %d", a, b, got, want)
+		}
+	})
+}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -40,14 +41,18 @@ func (n *near) find(to []byte) bool {
 
 // reach tries to get from the key looked for last to another one by steps.
 func (n *near) reach(to []byte) bool {
-	if len(n.from) == 0 || bytes.Compare(n.from[:split(n.from)], to[:split(to)]) >= 0 {
+	if len(n.from) == 0 {
 		return false
 	}
-	for steps := 0; n.it.Valid() && compare(n.it.Key(), to) < 0; steps++ {
+	steps := 0
+	for valid := n.it.Valid(); valid && compare(n.it.Key(), to) < 0; steps++ {
 		if steps == nearSteps {
 			return false
 		}
-		n.it.Next()
+		valid = n.it.Next()
+	}
+	if steps == 0 && bytes.Compare(n.from[:split(n.from)], to[:split(to)]) >= 0 { // it may be beyond
+		return false
 	}
 	n.from = append(n.from[:0], to...)
 	return n.it.Error() == nil
@@ -71,25 +76,23 @@ func (sn *Snapshot) Reader() (*Reader, error) {
 	return &Reader{snap: sn, near: near{it: it}}, nil
 }
 
-// Get is Snapshot.Get, but for the value's bytes: they are valid until the next call.
-func (r *Reader) Get(key []byte) (v Version, ok bool, err error) {
+// Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
+func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
 	r.seek = appendIntent(appendPrefix(r.seek[:0], spaceData, key))
 	if !r.near.find(r.seek) {
-		return Version{}, false, r.near.it.Error()
+		return nil, 0, false, r.near.it.Error()
 	}
 	prefix := r.seek[:len(r.seek)-suffixBytes]
 	if k := r.near.it.Key(); samePrefix(k, prefix) {
-		value, ts, ok, err := r.snap.newest(r.near.it, k[len(prefix):])
-		if ok || err != nil {
-			return Version{Key: key, Value: value, Time: ts, WriteTime: ts}, ok, err
+		if value, written, ok, err = r.snap.newest(r.near.it, k[len(prefix):]); ok || err != nil {
+			return value, written, ok, err
 		}
 	}
-	v, ok, err = r.snap.settle(r.near.it, prefix)
+	v, ok, err := r.snap.settle(r.near.it, prefix)
 	if err != nil || !ok || v.Tombstone {
-		return Version{}, false, err
+		return nil, 0, false, err
 	}
-	v.Key = key
-	return v, true, nil
+	return v.Value, v.WriteTime, true, nil
 }
 
 // Close ends the reader.
@@ -135,3 +138,45 @@ func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error
 
 // Close ends the look.
 func (l *Lookup) Close() error { return l.store.closeIter(l.near.it) }
+
+// intents finds the intents at the keys of one transaction. Many are found by one iterator, as they
+// come in order. A few are got one by one: an iterator would step over all intents that a much
+// changed row has had since the last flush, where a get ends at the newest.
+type intents struct {
+	store *Store
+	near  near   // without an iterator for a few
+	key   []byte // physical, of the intent looked for last
+}
+
+// fewIntents is up to how many keys are got one by one.
+const fewIntents = 32
+
+// intents opens a search for n intents, which must be closed.
+func (s *Store) intents(n int) (in *intents, err error) {
+	in = &intents{store: s}
+	if n > fewIntents {
+		in.near.it, err = s.newIter(pointRead)
+	}
+	return in, err
+}
+
+// find gives the stored intent at key, valid until the next call.
+func (in *intents) find(key []byte) (value []byte, found bool, err error) {
+	in.key = appendIntent(appendPrefix(slices.Grow(in.key[:0], len(key)+2+suffixBytes), spaceData, key))
+	it := in.near.it
+	if it == nil {
+		return in.store.read(in.key)
+	}
+	if !in.near.find(in.key) || !bytes.Equal(it.Key(), in.key) {
+		return nil, false, it.Error()
+	}
+	value, err = it.ValueAndErr()
+	return value, err == nil, err
+}
+
+func (in *intents) close() error {
+	if in.near.it == nil {
+		return nil
+	}
+	return in.store.closeIter(in.near.it)
+}

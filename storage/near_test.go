@@ -62,14 +62,14 @@ func TestNear(t *testing.T) {
 				t.Fatalf("%s: the newest is %v %v, want %v %v", k, got, there, v, ok)
 			}
 			one, found, err := sn.Get(k)
-			near, nearFound, nearErr := r.Get(k)
+			near, written, nearFound, nearErr := r.Get(k)
 			if err != nil || nearErr != nil {
 				t.Fatal(err, nearErr)
 			}
 			if then, ok, err := e.At(k, sn.Time()); err != nil || (ok && !then.Tombstone) != found || found && then.Time != one.Time {
 				t.Fatalf("%s: then %v %v %v, want %v %v", k, then, ok, err, one, found)
 			}
-			if found != nearFound || one.Time != near.Time || !bytes.Equal(one.Value, near.Value) {
+			if found != nearFound || one.WriteTime != written || !bytes.Equal(one.Value, near) {
 				t.Fatalf("%s: near %v %v, alone %v %v", k, near, nearFound, one, found)
 			}
 		}

@@ -76,6 +76,7 @@ const (
 	memTableBytes     = 16 << 20
 	memTablesMax      = 4 // in memory, about
 	cachedMemTables   = 2 // Pebble takes memtables out of its cache: the active one and one being flushed
+	flushesMerged     = 4 // lie on top of each other before they are merged with what is below
 	blockBytes        = 32 << 10
 	bloomBitsPerKey   = 10
 	separateBytes     = blockBytes // a value as long as this lies in a file of values
@@ -136,7 +137,9 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 		FormatMajorVersion:          pebble.FormatNewest,
 		DisableWAL:                  true,
 		MemTableSize:                uint64(opts.memTableBytes),
-		MemTableStopWritesThreshold: 1 << 20, // none: see commit
+		MemTableStopWritesThreshold: 1 << 20,           // none: see commit
+		L0CompactionThreshold:       2 * flushesMerged, // as Pebble counts
+		L0StopWritesThreshold:       5 * flushesMerged,
 		Logger:                      pebbleLogger{opts.Logger},
 		BlockPropertyCollectors:     []func() pebble.BlockPropertyCollector{newCommitTimes},
 	}
@@ -151,11 +154,22 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 			RewriteMinimumAge: separateAge, TargetGarbageRatio: separateGarbage,
 		}
 	}
+	o.Experimental.SpanPolicyFunc = dataApart
 	for i := range o.Levels {
 		o.Levels[i].BlockSize = blockBytes
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
 	return o
+}
+
+// dataApart ends a table where versions begin. Every flush has the applied position, which sorts
+// first: a table with it and the newest rows would lie over all older ones, for reads to look into
+// and for compactions to write again.
+func dataApart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if len(first) == 0 || first[0] < spaceData {
+		end = prefixOf(spaceData, nil)
+	}
+	return pebble.SpanPolicy{}, end, nil
 }
 
 // pebbleLogger passes Pebble's messages on. Pebble demands that Fatalf does not return:

@@ -100,17 +100,23 @@ func appendIntentHead(dst []byte, tombstone bool, written, prepared hlc.Timestam
 
 // decodeIntent reads a stored intent; key and value alias the arguments.
 func decodeIntent(key, b []byte) (Intent, error) {
+	in, gid, err := decodeNameless(key, b)
+	in.GID = string(gid)
+	return in, err
+}
+
+// decodeNameless is decodeIntent with the gid apart, which it need not copy.
+func decodeNameless(key, b []byte) (in Intent, gid []byte, err error) {
 	tombstone, written, rest, err := decodeHead(b)
 	if err != nil {
-		return Intent{}, err
+		return Intent{}, nil, err
 	}
 	if len(rest) < 8 {
-		return Intent{}, corrupt("prepare time")
+		return Intent{}, nil, corrupt("prepare time")
 	}
-	in := Intent{Key: key, Time: hlc.Timestamp(binary.LittleEndian.Uint64(rest)), Tombstone: tombstone, written: written}
-	gid, value, err := takeBytes(rest[8:])
-	in.GID, in.Value = string(gid), value
-	return in, err
+	in = Intent{Key: key, Time: hlc.Timestamp(binary.LittleEndian.Uint64(rest)), Tombstone: tombstone, written: written}
+	gid, in.Value, err = takeBytes(rest[8:])
+	return in, gid, err
 }
 
 // takeBytes reads a uvarint length and as many bytes.

@@ -46,7 +46,7 @@ func (v View) Reader() *Reader { return &Reader{view: v} }
 
 // Get is View.Get, but for the row's bytes: they are valid until the next call.
 func (r *Reader) Get(key []byte) (Row, bool, error) {
-	v := r.view
+	v := &r.view
 	if v.Tx != nil && v.Tx.buf.len() > 0 {
 		if w, own, err := v.Tx.buf.get(key, v.Before.at()); own || err != nil {
 			return Row{Key: key, Value: w.value, Written: w.kept}, !w.deleted, err
@@ -58,8 +58,8 @@ func (r *Reader) Get(key []byte) (Row, bool, error) {
 			return Row{}, false, err
 		}
 	}
-	s, ok, err := r.stored.Get(key)
-	return Row{Key: key, Value: s.Value, Written: s.WriteTime}, ok, err
+	value, written, ok, err := r.stored.Get(key)
+	return Row{Key: key, Value: value, Written: written}, ok, err
 }
 
 // Close ends the reader.
