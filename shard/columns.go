@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -39,14 +40,12 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 	return c, true, c.open(ctx, env)
 }
 
-// columnScan is a scan that gives columns.
+// columnScan is a scan that gives columns. It walks on the statement's own thread:
+// docs/decisions/0040-scans-on-one-thread.md.
 type columnScan struct {
 	scan
-	reader  *types.ColumnReader
-	batches int
-	stored  storedRows
-	taken   *storedRows // from ahead, some of them not given yet; nil: none
-	ahead   *readAhead  // nil until the scan turns out to be long
+	reader *types.ColumnReader
+	stored storage.Values // rows of the batch at hand
 }
 
 // Next gives the next rows.
@@ -57,18 +56,17 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	for i, a := range c.n.Attrs {
 		b.Cols[i].Reset(types.ColumnKind(c.t.types[a]), exec.ColumnBatch)
 	}
-	rows, err := c.nextBatch(ctx)
-	if err != nil {
+	rows := &c.stored
+	if err := c.gather(ctx, rows); err != nil {
 		return sqlError(err)
 	}
-	from, ends := rows.next(exec.ColumnBatch)
-	if err := c.reader.ReadAll(b.Cols, rows.Bytes, from, ends, c.t.missing); err != nil {
+	if err := c.reader.ReadAll(b.Cols, rows.Bytes, rows.Ends, c.t.missing); err != nil {
 		return err
 	}
-	b.N = len(ends)
+	b.N = len(rows.Ends)
 	c.count.rows.Add(int64(b.N))
-	if rows.given == len(rows.Ends) {
-		c.leave(rows)
+	if c.reader.Points() { // values of the batch, and what is made of them, go on pointing there
+		rows.Bytes = make([]byte, 0, len(rows.Bytes)+len(rows.Bytes)/8)
 	}
 	if err := cmp.Or(c.s.r.check(), c.s.kept(c.units)); err != nil {
 		return err
@@ -79,51 +77,17 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	return nil
 }
 
-// leave lets rows that were all given be filled again.
-func (c *columnScan) leave(rows *storedRows) {
-	if c.reader.Points() { // values of the batch, and what is made of them, go on pointing there
-		rows.Bytes = make([]byte, 0, len(rows.Bytes)+len(rows.Bytes)/8)
-	}
-	if c.taken != nil {
-		c.taken = nil
-		c.ahead.empty <- rows
-	}
-}
-
-// nextBatch gives the next stored rows, none at the end.
-func (c *columnScan) nextBatch(ctx context.Context) (*storedRows, error) {
-	if c.ahead == nil && c.batches == batchesAlone && c.walk != nil && len(c.ranges) == 1 && c.byIndex == nil {
-		c.ahead = newReadAhead(func(rows *storedRows) error { return c.gather(ctx, rows, rowsAhead) })
-	}
-	c.batches++
-	switch {
-	case c.ahead == nil:
-		return &c.stored, c.gather(ctx, &c.stored, exec.ColumnBatch)
-	case c.taken != nil:
-		return c.taken, nil
-	}
-	rows, more := <-c.ahead.full
-	if !more {
-		return new(storedRows), nil
-	}
-	if len(rows.Ends) > 0 {
-		c.taken = rows
-	}
-	return rows, rows.err
-}
-
-// gather fills a batch with up to n stored rows.
-func (c *columnScan) gather(ctx context.Context, rows *storedRows, n int) error {
+// gather fills a batch with the next stored rows, none at the end.
+func (c *columnScan) gather(ctx context.Context, rows *storage.Values) error {
 	rows.Reset()
-	rows.given = 0
 	if c.byIndex != nil {
 		return c.gatherBehind(ctx, rows)
 	}
-	for len(rows.Ends) < n && !rows.Full() && len(c.ranges) > 0 {
+	for len(rows.Ends) < exec.ColumnBatch && !rows.Full() && len(c.ranges) > 0 {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if !c.walking(ctx).Gather(&rows.Values, n-len(rows.Ends), c.ranges[0].wanted) {
+		if !c.walking(ctx).Gather(rows, exec.ColumnBatch-len(rows.Ends), c.ranges[0].wanted) {
 			if err := c.leaveRange(); err != nil {
 				return err
 			}
@@ -133,7 +97,7 @@ func (c *columnScan) gather(ctx context.Context, rows *storedRows, n int) error 
 }
 
 // gatherBehind fills a batch with the rows behind index entries.
-func (c *columnScan) gatherBehind(ctx context.Context, rows *storedRows) error {
+func (c *columnScan) gatherBehind(ctx context.Context, rows *storage.Values) error {
 	for len(rows.Ends) < exec.ColumnBatch && !rows.Full() {
 		entry, ok, err := c.nextStored(ctx)
 		if err != nil || !ok {
@@ -155,13 +119,4 @@ func (c *columnScan) gatherBehind(ctx context.Context, rows *storedRows) error {
 		}
 	}
 	return nil
-}
-
-// Close ends the scan.
-func (c *columnScan) Close() error {
-	if a := c.ahead; a != nil {
-		c.ahead = nil
-		a.close()
-	}
-	return c.scan.Close()
 }

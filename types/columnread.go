@@ -42,16 +42,17 @@ func NewColumnReader(columns []Type, into []int) *ColumnReader {
 // Points tells whether values of a read row point into its bytes.
 func (r *ColumnReader) Points() bool { return r.points }
 
-// ReadAll decodes rows that lie one behind the other in src, the first from a place on, each up to
-// its end there, into the columns from row 0 on. It reads column by column where no value is NULL
-// or missing. Otherwise it is Read for each.
-func (r *ColumnReader) ReadAll(out []Column, src []byte, from int, ends []int, missing Row) error {
+// ReadAll decodes rows that lie one behind the other in src, each up to its end there, into the
+// columns from row 0 on. It reads column by column where no value is NULL or missing. Otherwise it
+// is Read for each.
+func (r *ColumnReader) ReadAll(out []Column, src []byte, ends []int, missing Row) error {
 	for _, to := range r.into {
 		if to >= 0 {
 			clear(out[to].Nulls[:len(ends)])
 		}
 	}
 	r.plain, r.at, r.end = r.plain[:0], r.at[:0], r.end[:0]
+	from := 0
 	for i, end := range ends {
 		row := src[from:end:end]
 		if head := r.head(row); head > 0 {

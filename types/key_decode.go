@@ -137,6 +137,8 @@ func (k *keyReader) string() string {
 
 func (k *keyReader) value(t Type) Value {
 	switch t.OID {
+	case Int2OID, Int4OID, Int8OID:
+		return Int(k.int())
 	case BoolOID:
 		return Bool(k.int() != 0)
 	case DateOID:

@@ -350,7 +350,7 @@ func TestColumnReader(t *testing.T) {
 					out[to].Reset(ColumnKind(columns[i]), 8)
 				}
 			}
-			return NewColumnReader(columns, into).ReadAll(out, src, 0, ends, missing)
+			return NewColumnReader(columns, into).ReadAll(out, src, ends, missing)
 		}
 		if err := read(src, ends); err != nil {
 			t.Fatal(err)

@@ -423,16 +423,20 @@ func bestOf(col *types.Column, sel []int32, sign int) int32 {
 			}
 		}
 	case col.Kind == types.KindFloat: // a NaN is above all numbers
-		for x, rest := col.Floats[best], sel[1:]; len(rest) > 0; rest = rest[1:] {
-			y := col.Floats[rest[0]]
+		values := col.Floats
+		x := values[best]
+		for _, i := range sel[1:] {
+			y := values[i]
 			if sign > 0 && (y >= x || y != y) || sign < 0 && (y <= x || x != x) {
-				x, best = y, rest[0]
+				x, best = y, i
 			}
 		}
 	default:
-		for x, rest := col.Ints[best], sel[1:]; len(rest) > 0; rest = rest[1:] {
-			if y := col.Ints[rest[0]]; sign > 0 && y >= x || sign < 0 && y <= x {
-				x, best = y, rest[0]
+		values, flip := col.Ints, int64(min(sign, 0)) // the least is the greatest of the complements
+		x := values[best] ^ flip
+		for _, i := range sel[1:] {
+			if y := values[i] ^ flip; y >= x {
+				x, best = y, i
 			}
 		}
 	}

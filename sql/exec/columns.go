@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -246,14 +247,21 @@ func compareInts(at int, op string, c int64) vectorFilter {
 	}
 	return func(b *Batch, sel, out []int32) ([]int32, error) {
 		col := &b.Cols[at]
-		values := col.Ints
-		for _, i := range sel {
-			x := values[i]
-			if (x >= low && x <= high) != not && !(col.HasNull && col.Nulls[i]) {
-				out = append(out, i)
+		n := len(out)
+		out = slices.Grow(out, len(sel))[:n+len(sel)]
+		values, width, nulls := col.Ints, uint64(high-low), col.HasNull
+		for _, i := range sel { // without a branch by the value, which no processor foresees
+			out[n] = i
+			passes := 0
+			if (uint64(values[i]-low) <= width) != not {
+				passes = 1
 			}
+			if nulls && col.Nulls[i] {
+				passes = 0
+			}
+			n += passes
 		}
-		return out, nil
+		return out[:n], nil
 	}
 }
 
