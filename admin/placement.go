@@ -132,6 +132,7 @@ func moveRows(jobs []reshard.Job) []types.Row {
 			rows = append(rows, types.Row{
 				lsn(j.ID), types.Int(int64(m.ID)), positive(m.From), positive(m.To), types.Int(int64(len(m.Units))),
 				types.Text(string(m.State)), types.Int(m.Rows), types.Int(m.Bytes), types.Int(m.PauseMS), types.Int(int64(m.Retries)), text(m.Error),
+				types.Int(m.CopyMS),
 			})
 		}
 	}

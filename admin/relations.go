@@ -73,7 +73,7 @@ var views = []view{
 		moves_total integer, rows_copied bigint, bytes_copied bigint, started_at timestamptz, finished_at timestamptz,
 		last_pause_ms bigint, retries integer, error text`},
 	{16418, 16458, reshardMoves, `job bigint, move integer, from_shard integer, to_shard integer, units integer, state text,
-		rows_copied bigint, bytes_copied bigint, pause_ms bigint, retries integer, error text`},
+		rows_copied bigint, bytes_copied bigint, pause_ms bigint, retries integer, error text, copy_ms bigint`},
 	{16419, 16459, vectorIndexes, `node_id text, shard integer, table_name text, index_name text, state text, rows bigint,
 		lists integer, code_bytes bigint, measured_rows bigint, drift double precision, disk_bytes bigint,
 		measured_at timestamptz, estimated_recall double precision`},

@@ -185,7 +185,7 @@ func madeUpJobs(context.Context) ([]reshard.Job, error) {
 	return []reshard.Job{{
 		ID: 4, Target: 3, Streams: 2, State: reshard.Copying, Started: noon,
 		Moves: []reshard.Move{
-			{ID: 1, From: 1, To: 3, Units: []reshard.Unit{{N: 1}, {N: 2}}, State: reshard.Done, Rows: 10, Bytes: 100, PauseMS: 12},
+			{ID: 1, From: 1, To: 3, Units: []reshard.Unit{{N: 1}, {N: 2}}, State: reshard.Done, Rows: 10, Bytes: 100, CopyMS: 30, PauseMS: 12},
 			{ID: 2, From: 2, To: 3, Units: []reshard.Unit{{N: 3}, {Space: 17001, N: 1}}, State: reshard.Copying, Rows: 5, Bytes: 50, Retries: 2, Error: "no answer"},
 		},
 	}}, nil
@@ -301,7 +301,7 @@ func TestNodeViews(t *testing.T) {
 			{alone, shards, ""},
 
 			{p, reshardJobs, "4 copying 3 2 1 2 15 150 12:00:00 - 12 2 no answer"},
-			{p, reshardMoves, "4 1 1 3 2 done 10 100 12 0 -\n4 2 2 3 2 copying 5 50 0 2 no answer"},
+			{p, reshardMoves, "4 1 1 3 2 done 10 100 12 0 - 30\n4 2 2 3 2 copying 5 50 0 2 no answer 0"},
 			{s, reshardJobs, ""},
 		} {
 			want(t, c.node.ID+" "+c.view, read(t, c.node, c.view), c.want)

@@ -220,7 +220,8 @@ func (m *member) dialPrimary(id cluster.ShardID) (*grpc.ClientConn, *rpc.Fence, 
 	return conn, &rpc.Fence{Cluster: m.o.cluster, Shard: uint32(id)}, err
 }
 
-// fetch copies key ranges over parallel streams.
+// fetch copies key ranges over parallel streams. Each goes on while what it has brought is logged,
+// and what it brings meanwhile, of however many ranges, goes into one record.
 func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, ranges [][2][]byte, streams int) error {
 	work := make(chan [2][]byte)
 	g, running := errgroup.WithContext(ctx)
@@ -236,10 +237,20 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 		return nil
 	})
 	for range streams {
+		arrived := make(chan changes, 1)
 		g.Go(func() error {
+			defer close(arrived)
 			for r := range work {
-				if err := c.fetchRange(running, client, fence, r); err != nil {
+				if err := c.fetchRange(running, client, fence, r, arrived); err != nil {
 					return err
+				}
+			}
+			return nil
+		})
+		g.Go(func() error {
+			for x := range arrived {
+				if err := c.take(running, x); err != nil {
+					return fmt.Errorf("copy of a range: %w", err)
 				}
 			}
 			return nil
@@ -248,14 +259,14 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 	return g.Wait()
 }
 
-// fetchRange copies one range, resuming after the last key that is safely here. It gives up
+// fetchRange copies one range, resuming after the last key that has arrived. It gives up
 // when the source is gone: the stream that follows its log has ended with it.
-func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte) error {
+func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, arrived chan changes) error {
 	var after []byte
 	for tries := 0; ; tries++ {
 		var last bool
 		var err error
-		after, last, err = c.fetchStream(ctx, client, fence, r, after)
+		after, last, err = c.fetchStream(ctx, client, fence, r, after, arrived)
 		if err == nil && last {
 			return nil
 		}
@@ -268,7 +279,7 @@ func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence
 	}
 }
 
-func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, after []byte) (reached []byte, last bool, err error) {
+func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, after []byte, arrived chan changes) (reached []byte, last bool, err error) {
 	stream, err := client.Copy(ctx, &rpc.CopyRequest{
 		Fence: fence, Range: &rpc.KeyRange{Start: r[0], End: r[1]}, ResumeAfter: after,
 	})
@@ -283,26 +294,18 @@ func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fenc
 		if err != nil {
 			return after, false, err
 		}
-		pairs, err := chunk.GetChunk().All()
+		x, err := changesIn(chunk.GetChunk())
 		if err != nil {
 			return after, false, err
 		}
-		var versions []storage.Version
-		for k, b := range pairs {
-			v, err := shard.DecodeVersion(k, b)
-			if err != nil {
-				return after, false, err
-			}
-			versions = append(versions, v)
-			c.bytes.Add(int64(len(k) + len(b)))
-			if c.keys != nil {
-				c.keys[string(k)] = struct{}{}
+		if c.keys != nil {
+			for _, v := range x.versions {
+				c.keys[string(v.Key)] = struct{}{}
 			}
 		}
-		if err := c.m.shard.Ingest(ctx, versions); err != nil {
+		if err := offer(ctx, arrived, x); err != nil {
 			return after, false, err
 		}
-		c.rows.Add(int64(len(versions)))
 		if k := chunk.GetChunk().GetLastKey(); len(k) > 0 {
 			after = slices.Clone(k)
 		}
@@ -310,15 +313,43 @@ func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fenc
 	}
 }
 
-// changes are what a stretch of the source's log does to the units.
+// changes are versions that have arrived: of a range, or what a stretch of the source's log does to
+// the units.
 type changes struct {
 	versions []storage.Version
 	bytes    int
 	end      uint64 // of the stretch
 }
 
-// followBytes is about how much of the source's log is taken in one record.
-const followBytes = 1 << 20
+// takeBytes is about how much is taken in one record.
+const takeBytes = 1 << 20
+
+// changesIn reads a chunk, into which the versions point.
+func changesIn(chunk *rpc.Chunk) (x changes, err error) {
+	pairs, err := chunk.All()
+	if err != nil {
+		return x, err
+	}
+	x.versions = make([]storage.Version, 0, chunk.GetCount())
+	for k, b := range pairs {
+		v, err := shard.DecodeVersion(k, b)
+		if err != nil {
+			return x, err
+		}
+		x.versions, x.bytes = append(x.versions, v), x.bytes+len(k)+len(b)
+	}
+	return x, nil
+}
+
+// take logs what has arrived, and counts it.
+func (c *copier) take(ctx context.Context, x changes) error {
+	if err := c.m.shard.Ingest(ctx, x.versions); err != nil {
+		return err
+	}
+	c.rows.Add(int64(len(x.versions)))
+	c.bytes.Add(int64(x.bytes))
+	return nil
+}
 
 // follow takes what the source's log does to the units until the copy is stopped: all that has
 // arrived at once, as each record that is logged here waits for the standby. hangUp ends the tail.
@@ -331,11 +362,9 @@ func (c *copier) follow(ctx context.Context, tail grpc.ServerStreamingClient[rpc
 		for {
 			select {
 			case x := <-arrived:
-				if err := c.m.shard.Ingest(ctx, x.versions); err != nil {
+				if err := c.take(ctx, x); err != nil {
 					return err
 				}
-				c.rows.Add(int64(len(x.versions)))
-				c.bytes.Add(int64(x.bytes))
 				c.reached.note(x.end, c.m.shard.Log().End())
 			case <-ctx.Done():
 				return context.Cause(ctx)
@@ -345,38 +374,40 @@ func (c *copier) follow(ctx context.Context, tail grpc.ServerStreamingClient[rpc
 	return g.Wait()
 }
 
-// receive puts what arrives to what has not been taken yet, up to a limit.
+// receive offers what the tail brings.
 func receive(ctx context.Context, tail grpc.ServerStreamingClient[rpc.TailRecord], arrived chan changes) error {
 	for {
 		rec, err := tail.Recv()
 		if err != nil {
 			return err
 		}
-		x := changes{bytes: len(rec.GetPayload()), end: rec.GetEnd()}
-		pairs, err := rpc.NewChunk(rec.GetPayload(), int(rec.GetType()), nil).All()
+		x, err := changesIn(rpc.NewChunk(rec.GetPayload(), int(rec.GetType()), nil))
 		if err != nil {
 			return err
 		}
-		for k, b := range pairs {
-			v, err := shard.DecodeVersion(k, b)
-			if err != nil {
-				return err
-			}
-			x.versions = append(x.versions, v)
+		x.end = rec.GetEnd()
+		if err := offer(ctx, arrived, x); err != nil {
+			return err
 		}
-		select {
-		case old := <-arrived:
-			if old.bytes+x.bytes > followBytes {
-				arrived <- old // there is room: nobody else sends
-				break
-			}
-			x.versions, x.bytes = append(old.versions, x.versions...), old.bytes+x.bytes
-		default:
+	}
+}
+
+// offer puts changes to those that have not been taken yet, up to a limit. arrived has room for one,
+// and nobody else sends there.
+func offer(ctx context.Context, arrived chan changes, x changes) error {
+	select {
+	case old := <-arrived:
+		if old.bytes+x.bytes > takeBytes {
+			arrived <- old
+			break
 		}
-		select {
-		case arrived <- x:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		}
+		x.versions, x.bytes = append(old.versions, x.versions...), old.bytes+x.bytes
+	default:
+	}
+	select {
+	case arrived <- x:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 }

@@ -163,7 +163,7 @@ func TestFollowInBatches(t *testing.T) {
 	log := &burst{ctx: ctx}
 	for i := range records {
 		v := storage.Version{Key: fmt.Appendf(bytes.Clone(lo), "%d", i), Time: b.shard.Visible() + hlc.Timestamp(i), Tombstone: true}
-		log.records = append(log.records, &rpc.TailRecord{End: uint64(i + 1), Type: 1, Payload: rpc.AppendEntry(nil, v.Key, shard.EncodeVersion(v))})
+		log.records = append(log.records, &rpc.TailRecord{End: uint64(i + 1), Type: 1, Payload: rpc.AppendEntry(nil, v.Key, shard.AppendVersion(nil, v))})
 	}
 	c := &copier{m: b}
 	before := b.shard.Log().End()

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -24,6 +25,9 @@ type donor struct {
 }
 
 const chunkBytes = 1 << 20
+
+// chunkRooms are where chunks are put together: how large one will be is not known before.
+var chunkRooms = sync.Pool{New: func() any { return new([chunkBytes + chunkBytes/8]byte) }}
 
 // fenced refuses callers of another cluster or shard, and answers for a primary alone.
 func (d *donor) fenced(f *rpc.Fence) (*rpc.Fence, error) {
@@ -49,17 +53,19 @@ func (d *donor) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.C
 	}
 	versions := d.m.shard.ExportUnits(lo, req.GetRange().GetEnd())
 	defer versions.Close()
-	var buf, last []byte
-	count := 0
+	room := chunkRooms.Get().(*[chunkBytes + chunkBytes/8]byte)
+	defer chunkRooms.Put(room)
+	var last, value []byte
+	buf, count := room[:0], 0
 	send := func(end bool) error {
-		err := wire.Send(&rpc.CopyChunk{Fence: fence, Last: end, Chunk: rpc.NewChunk(buf, count, last)})
-		buf, count = nil, 0
+		err := wire.Send(&rpc.CopyChunk{Fence: fence, Last: end, Chunk: rpc.NewChunk(bytes.Clone(buf), count, bytes.Clone(last))})
+		buf, count = room[:0], 0
 		return err
 	}
 	for versions.Next() {
 		v := versions.Version()
-		buf = rpc.AppendEntry(buf, v.Key, shard.EncodeVersion(v))
-		last = bytes.Clone(v.Key)
+		value = shard.AppendVersion(value[:0], v)
+		buf, last = rpc.AppendEntry(buf, v.Key, value), append(last[:0], v.Key...)
 		if count++; len(buf) >= chunkBytes {
 			if err := send(false); err != nil {
 				return err
@@ -89,7 +95,7 @@ func (d *donor) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.T
 	err = follow.Run(wire.Context(), func(end uint64, versions []storage.Version) error {
 		var payload []byte
 		for _, v := range versions {
-			payload = rpc.AppendEntry(payload, v.Key, shard.EncodeVersion(v))
+			payload = rpc.AppendEntry(payload, v.Key, shard.AppendVersion(nil, v))
 		}
 		d.m.retained.move(name, wal.LSN(end))
 		return wire.Send(&rpc.TailRecord{Fence: fence, End: end, Type: uint32(len(versions)), Payload: payload, Commit: end})

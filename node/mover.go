@@ -128,25 +128,28 @@ func (v *mover) one(ctx context.Context, id cluster.ShardID, text string, args .
 // copy has the target copy and follow, and returns when it is close behind the source.
 func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, units string) error {
 	v.agreed = comparison{}
+	began := time.Now()
 	_, err := v.one(ctx, m.To, "SELECT helios.copy_start($1, $2, $3::int, $4::int)",
 		copyKey(job, m), units, strconv.Itoa(int(m.From)), strconv.Itoa(job.Streams))
 	if err != nil {
 		return err
 	}
-	for tries := 1; ; tries++ {
+	for looked := began; ; {
 		s, err := v.status(ctx, job, m)
 		if err != nil {
 			return err
 		}
 		if s.state == "following" {
+			m.CopyMS = max(1, time.Since(began).Milliseconds())
 			return nil
 		}
-		if tries%50 == 0 {
+		if time.Since(looked) > time.Second {
+			looked = time.Now()
 			if err := v.wanted(ctx, job); err != nil {
 				return err
 			}
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := sleep(ctx, min(2*time.Millisecond+time.Since(began)/32, 20*time.Millisecond)); err != nil {
 			return err
 		}
 	}

@@ -77,6 +77,7 @@ type Move struct {
 	Floor   hlc.Timestamp   `json:"floor,omitempty"` // of the reads-off record
 	Rows    int64           `json:"rows"`
 	Bytes   int64           `json:"bytes"`
+	CopyMS  int64           `json:"copy_ms,omitempty"`  // until the target had logged all versions; 0 before
 	PauseMS int64           `json:"pause_ms"`           // from seal to flip; 0 before the flip
 	Sealed  time.Time       `json:"sealed_at,omitzero"` // the last try, before the source sealed
 	Retries int             `json:"retries"`

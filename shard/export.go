@@ -95,6 +95,12 @@ func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []types.OID) 
 }
 
 func (a *arrival) takeAll(ctx context.Context, versions []storage.Version) error {
+	const times = 17 // what a version has beside the fields of any op
+	var bytes int64
+	for _, v := range versions {
+		bytes += int64(times + len(v.Key) + len(v.Value))
+	}
+	a.b.Grow(len(versions), bytes)
 	for _, v := range versions {
 		a.s.clock.Observe(v.Time) // the record is younger than what it holds: a catalog is read as of then
 		if err := a.take(ctx, v); err != nil {
@@ -218,10 +224,10 @@ func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*tab
 	return t, nil
 }
 
-// EncodeVersion is the form in which a version travels beside its key: time u64, write
+// AppendVersion appends the form in which a version travels beside its key: time u64, write
 // time u64, tombstone u8, value.
-func EncodeVersion(v storage.Version) []byte {
-	b := binary.LittleEndian.AppendUint64(nil, uint64(v.Time))
+func AppendVersion(b []byte, v storage.Version) []byte {
+	b = binary.LittleEndian.AppendUint64(b, uint64(v.Time))
 	b = binary.LittleEndian.AppendUint64(b, uint64(v.WriteTime))
 	if v.Tombstone {
 		return append(b, 1)
@@ -229,7 +235,7 @@ func EncodeVersion(v storage.Version) []byte {
 	return append(append(b, 0), v.Value...)
 }
 
-// DecodeVersion reads what EncodeVersion wrote. The version points into b.
+// DecodeVersion reads what AppendVersion wrote. The version points into b.
 func DecodeVersion(key, b []byte) (storage.Version, error) {
 	r := reader{b: b}
 	v := storage.Version{Key: key, Time: hlc.Timestamp(r.uint64()), WriteTime: hlc.Timestamp(r.uint64())}
