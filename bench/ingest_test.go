@@ -3,6 +3,7 @@ package bench
 import (
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"strconv"
 	"testing"
 
@@ -52,14 +53,45 @@ func eventLines(from, n int) io.Reader {
 
 const eventColumns = "(id bigint PRIMARY KEY, device integer NOT NULL, at timestamptz NOT NULL, payload text NOT NULL)"
 
+// payload appends text that makes an event's row so many bytes wide. Half of it compresses.
+func payload(dst []byte, rng *rand.Rand, width int) []byte {
+	const others = 23 // the row's head, its other columns and the text's length
+	end := len(dst) + width - others
+	for half := end - (width-others)/2; len(dst) < half; {
+		dst = strconv.AppendUint(dst, rng.Uint64(), 36)
+	}
+	for len(dst) < end {
+		dst = append(dst, " an event"...)
+	}
+	return dst[:end]
+}
+
+// copyPadded loads n events that are stored in so many bytes each, some at a time.
+func copyPadded(b *testing.B, pool *pgxpool.Pool, n, width int) {
+	b.Helper()
+	const piece = 20_000
+	rng := rand.New(rand.NewPCG(1, 2))
+	for from := 0; from < n; from += piece {
+		end := min(from+piece, n)
+		copyLines(b, pool, end-from, &lines{n: from, end: end, line: func(dst []byte, n int) []byte {
+			return append(payload(fmt.Appendf(dst, "%d\t%d\t2026-01-01 00:00:%02d+00\t", n, n%1000, n%60), rng, width), '\n')
+		}})
+	}
+}
+
 func copyEvents(b *testing.B, pool *pgxpool.Pool, from, n int) {
+	b.Helper()
+	copyLines(b, pool, n, eventLines(from, n))
+}
+
+func copyLines(b *testing.B, pool *pgxpool.Pool, n int, text io.Reader) {
 	b.Helper()
 	conn, err := pool.Acquire(b.Context())
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer conn.Release()
-	tag, err := conn.Conn().PgConn().CopyFrom(b.Context(), eventLines(from, n), "COPY bench_events FROM STDIN")
+	tag, err := conn.Conn().PgConn().CopyFrom(b.Context(), text, "COPY bench_events FROM STDIN")
 	if err != nil || tag.RowsAffected() != int64(n) {
 		b.Fatalf("%v: %v", tag, err)
 	}

@@ -1,109 +1,159 @@
 package bench
 
 import (
-	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+	"gonum.org/v1/gonum/stat"
 )
 
-// BenchmarkReshard adds a shard to a loaded cluster while a client writes, or many do, and
-// takes no error for an answer. Every run is of a new cluster; one that runs already can be
-// grown only once, so there it wants -benchtime 1x.
-func BenchmarkReshard(b *testing.B) {
-	const rows = 200_000
-	for _, c := range []struct {
-		streams, clients int
-		name             string
-	}{{1, 1, ""}, {4, 1, ""}, {4, 32, "/clients=32"}} {
-		b.Run(fmt.Sprintf("shards=2/target=3/rows=%d/parallel_streams=%d%s", rows, c.streams, c.name), func(b *testing.B) {
-			var copied, bytes, pause int64
-			var served atomic.Int64
+// BenchmarkReshardCopy gives a loaded shard a second one, which takes half of the rows. copy-MB/s
+// is of the time in which versions are copied, until the target and its standby have them in their
+// logs on disk; job-MB/s of the whole job, which also starts the shard, compares, cuts over and
+// cleans up. Bytes are those of keys, times and values. Every run is of a new cluster; one that runs
+// already wants -benchtime 1x.
+func BenchmarkReshardCopy(b *testing.B) {
+	for _, c := range []struct{ rows, width, streams int }{{1_200_000, 200, 4}, {1_200_000, 200, 1}, {1_200_000, 100, 4}} {
+		b.Run(fmt.Sprintf("shards=1/target=2/row_bytes=%d/parallel_streams=%d", c.width, c.streams), func(b *testing.B) {
+			var all reshardResult
 			for b.Loop() {
 				b.StopTimer()
-				pool, end := briefCluster(b, shape{shards: 2}, 3+c.clients)
+				pool, end := briefCluster(b, shape{shards: 1}, 2)
 				run(b, pool, "DROP TABLE IF EXISTS bench_events", "CREATE TABLE bench_events "+eventColumns)
-				copyEvents(b, pool, 0, rows)
-				stop := foreground(b, pool, c.clients, rows, &served)
+				copyPadded(b, pool, c.rows, c.width)
+				run(b, pool, "ANALYZE bench_events", "CHECKPOINT")
 				b.StartTimer()
-				run(b, pool, fmt.Sprintf("CALL helios.reshard(target_shards => 3, parallel_streams => %d)", c.streams))
-				job := waitReshard(b, pool)
+				all.reshard(b, pool, 2, c.streams)
 				b.StopTimer()
-				stop()
-				checkEvents(b, pool, rows)
-				copied, bytes, pause = copied+job.rows, bytes+job.bytes, max(pause, job.pause)
-				run(b, pool, "DROP TABLE bench_events")
+				checkEvents(b, pool, int64(c.rows))
 				end()
 				b.StartTimer()
 			}
-			b.ReportMetric(float64(copied)/b.Elapsed().Seconds(), "rows/s")
-			b.ReportMetric(float64(bytes)/b.Elapsed().Seconds()/1e6, "MB/s")
-			b.ReportMetric(float64(pause), "max-pause-ms")
-			b.ReportMetric(float64(served.Load())/b.Elapsed().Seconds(), "foreground-ops/s")
+			b.ReportMetric(float64(all.bytes)/all.copying.Seconds()/1e6, "copy-MB/s")
+			b.ReportMetric(float64(all.rows)/all.copying.Seconds(), "copy-rows/s")
+			b.ReportMetric(float64(all.bytes)/b.Elapsed().Seconds()/1e6, "job-MB/s")
 		})
 	}
 }
 
-// foreground has clients update rows until the function it gives is called.
-func foreground(b *testing.B, pool *pgxpool.Pool, clients, rows int, served *atomic.Int64) (stop func()) {
+// BenchmarkCutover grows a cluster from one shard to four, one by one, while a client writes, or many
+// do, and takes no error for an answer. A pause is a move's, from before its seal to behind its flip;
+// max-write-ms is the longest that any write took, which bounds what clients felt of any pause. A run
+// is of a new cluster and has some twenty moves: a 99th percentile wants -benchtime 5x.
+func BenchmarkCutover(b *testing.B) {
+	const rows = 100_000
+	for _, clients := range []int{1, 32} {
+		b.Run(fmt.Sprintf("shards=1/target=4/rows=%d/clients=%d", rows, clients), func(b *testing.B) {
+			var all reshardResult
+			var served int64
+			var longest time.Duration
+			for b.Loop() {
+				b.StopTimer()
+				pool, end := briefCluster(b, shape{shards: 1}, 3+clients)
+				run(b, pool, "DROP TABLE IF EXISTS bench_events", "CREATE TABLE bench_events "+eventColumns)
+				copyEvents(b, pool, 0, rows)
+				stop := foreground(b, pool, clients, rows)
+				b.StartTimer()
+				for shards := 2; shards <= 4; shards++ {
+					all.reshard(b, pool, shards, 4)
+				}
+				b.StopTimer()
+				writes, slowest := stop()
+				served, longest = served+writes, max(longest, slowest)
+				checkEvents(b, pool, rows)
+				end()
+				b.StartTimer()
+			}
+			slices.Sort(all.pauses)
+			b.ReportMetric(float64(len(all.pauses)), "moves")
+			b.ReportMetric(stat.Quantile(0.5, stat.Empirical, all.pauses, nil), "p50-pause-ms")
+			b.ReportMetric(stat.Quantile(0.99, stat.Empirical, all.pauses, nil), "p99-pause-ms")
+			b.ReportMetric(float64(all.retries), "retries")
+			b.ReportMetric(longest.Seconds()*1e3, "max-write-ms")
+			b.ReportMetric(float64(served)/b.Elapsed().Seconds(), "writes/s")
+		})
+	}
+}
+
+// foreground has clients update rows until the function it gives is called, which tells how many
+// updates there were and how long the slowest took.
+func foreground(b *testing.B, pool *pgxpool.Pool, clients, rows int) (stop func() (int64, time.Duration)) {
 	b.Helper()
-	ctx, cancel := context.WithCancel(b.Context())
-	var failed atomic.Pointer[error]
+	var over atomic.Bool
+	var served atomic.Int64
 	var work sync.WaitGroup
+	longest := make([]time.Duration, clients)
 	for client := range clients {
 		work.Go(func() {
-			for n := client; ctx.Err() == nil; n += clients {
-				_, err := pool.Exec(ctx, "UPDATE bench_events SET device = device + 1 WHERE id = $1", n*7919%rows)
-				if err != nil && ctx.Err() == nil {
-					failed.Store(&err)
+			for n := client; !over.Load(); n += clients {
+				began := time.Now()
+				if _, err := pool.Exec(b.Context(), "UPDATE bench_events SET device = device + 1 WHERE id = $1", n*7919%rows); err != nil {
+					if b.Context().Err() == nil {
+						b.Errorf("a client met an error during the reshard: %v", err)
+					}
 					return
 				}
+				longest[client] = max(longest[client], time.Since(began))
 				served.Add(1)
 			}
 		})
 	}
-	return func() {
-		cancel()
+	b.Cleanup(work.Wait)
+	return func() (int64, time.Duration) {
+		over.Store(true)
 		work.Wait()
-		if err := failed.Load(); err != nil {
-			b.Errorf("a client met an error during the reshard: %v", *err)
-		}
+		return served.Load(), slices.Max(longest)
 	}
 }
 
-// reshardResult is what the newest job did; pause is the longest of its moves.
+// reshardResult is what the moves of some jobs did.
 type reshardResult struct {
-	state, failure     string
-	rows, bytes, pause int64
+	rows, bytes, retries int64
+	copying              time.Duration
+	pauses               []float64 // in ms
 }
 
-// waitReshard waits for the end of the newest job.
-func waitReshard(b *testing.B, pool *pgxpool.Pool) (r reshardResult) {
+// reshard runs a job to its end and adds its moves.
+func (r *reshardResult) reshard(b *testing.B, pool *pgxpool.Pool, shards, streams int) {
 	b.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
+	run(b, pool, fmt.Sprintf("CALL helios.reshard(target_shards => %d, parallel_streams => %d)", shards, streams))
+	moves, _ := pool.Query(b.Context(), "SELECT rows_copied, bytes_copied, retries, copy_ms, pause_ms FROM helios.reshard_moves WHERE job = $1", waitReshard(b, pool))
+	var rows, bytes, retries, copyMS, pauseMS int64
+	_, err := pgx.ForEachRow(moves, []any{&rows, &bytes, &retries, &copyMS, &pauseMS}, func() error {
+		r.rows, r.bytes, r.retries = r.rows+rows, r.bytes+bytes, r.retries+retries
+		r.copying += time.Duration(copyMS) * time.Millisecond
+		r.pauses = append(r.pauses, float64(pauseMS))
+		return nil
+	})
+	if err != nil {
+		b.Fatal(err)
+	}
+}
+
+// waitReshard waits for the end of the newest job, and gives its number.
+func waitReshard(b *testing.B, pool *pgxpool.Pool) (id int64) {
+	b.Helper()
+	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	deadline := time.Now().Add(10 * time.Minute)
 	for {
-		var id int64
-		err := pool.QueryRow(b.Context(), `SELECT id, state, rows_copied, bytes_copied, coalesce(error, '')
-			FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1`).Scan(&id, &r.state, &r.rows, &r.bytes, &r.failure)
-		if err != nil {
-			b.Fatal(err)
-		}
+		var state, failure string
+		err := pool.QueryRow(b.Context(), "SELECT id, state, coalesce(error, '') FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1").Scan(&id, &state, &failure)
 		switch {
-		case r.state == "aborted":
-			b.Fatalf("reshard job %d was aborted: %s", id, r.failure)
-		case r.state == "done":
-			if err := pool.QueryRow(b.Context(), "SELECT coalesce(max(pause_ms), 0) FROM helios.reshard_moves WHERE job = $1", id).Scan(&r.pause); err != nil {
-				b.Fatal(err)
-			}
-			return r
+		case err != nil:
+			b.Fatal(err)
+		case state == "aborted":
+			b.Fatalf("reshard job %d was aborted: %s", id, failure)
+		case state == "done":
+			return id
 		case time.Now().After(deadline):
-			b.Fatalf("reshard job %d is still %s after ten minutes", id, r.state)
+			b.Fatalf("reshard job %d is still %s after ten minutes", id, state)
 		}
 		<-tick.C
 	}

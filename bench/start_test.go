@@ -26,9 +26,7 @@ const startLimit = 2 * time.Minute
 // its connection string. stop ends it and waits; it also runs at the benchmark's end.
 func start(b *testing.B, s shape) (url string, stop func()) {
 	b.Helper()
-	p := &processes{b: b, dir: b.TempDir()} // removed after stop
-	p.ctx, p.cancel = context.WithCancel(context.Background())
-	b.Cleanup(p.stop)
+	p := newProcesses(b)
 	if s.sync == "" || s.sync == "semi-sync" {
 		return p.demo(s.shards), p.stop
 	}
@@ -42,6 +40,16 @@ type processes struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+
+	standby    node.ServerOptions // of a pair
+	endStandby func()             // stops it and waits
+}
+
+func newProcesses(b *testing.B) *processes {
+	p := &processes{b: b, dir: b.TempDir()} // removed after stop
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	b.Cleanup(p.stop)
+	return p
 }
 
 func (p *processes) stop() {
@@ -109,7 +117,12 @@ func (p *processes) pair(mode string) (url string) {
 		} else {
 			o.Listen, o.Native = ports[2*i], ports[2*i+1] // primary: 2 and 3, standby: 4 and 5
 		}
-		p.run(mode, func(ctx context.Context) error { return node.Server(ctx, o) })
+		if mode == "standby" {
+			p.standby = o
+			p.startStandby()
+		} else {
+			p.run(mode, func(ctx context.Context) error { return node.Server(ctx, o) })
+		}
 	}
 	config := file("cluster.yaml", fmt.Sprintf(`cluster: bench
 listen: %s
@@ -127,6 +140,17 @@ shards:
 	url = fmt.Sprintf("postgres://helios:%s@%s/heliosdb", password, router)
 	p.awaitStandby(url)
 	return url
+}
+
+// startStandby starts the standby of a pair, for the first time or again.
+func (p *processes) startStandby() {
+	ctx, cancel := context.WithCancel(p.ctx)
+	ended := make(chan struct{})
+	p.endStandby = func() { cancel(); <-ended }
+	p.run("standby", func(context.Context) error {
+		defer close(ended)
+		return node.Server(ctx, p.standby)
+	})
 }
 
 // awaitStandby waits until the router answers and the standby follows.
