@@ -68,7 +68,7 @@ func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes [
 	if err := c.locate(); err != nil {
 		return nil, err
 	}
-	w := s.newWork()
+	w := s.newLocking()
 	for i := range changes {
 		c.addOld(w, i)
 	}

@@ -34,7 +34,7 @@ func TestCosts(t *testing.T) {
 		{"several-shard read", "SELECT sum(n) FROM t", 1},
 		{"the same, sorted", "SELECT * FROM t ORDER BY n LIMIT 3", 1},
 		{"REPEATABLE READ, the first and a later statement", "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT sum(n) FROM t; SELECT n FROM t WHERE id = 7; COMMIT", 3},
-		{"COMMIT of a several-shard transaction", "BEGIN; UPDATE t SET n = 5 WHERE id < 50; COMMIT", 3},
+		{"an update of three shards in turn, and its COMMIT", "BEGIN; UPDATE t SET n = 5 WHERE id < 50; COMMIT", 5},
 		{"several-shard insert, autocommit", "INSERT INTO t VALUES (2001, 1), (2002, 1), (2003, 1), (2004, 1)", 2},
 		{"several-shard update, autocommit", "UPDATE t SET n = 6", 2},
 		{"the same with RETURNING", "DELETE FROM t WHERE id > 2000 RETURNING id", 2},

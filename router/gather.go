@@ -169,7 +169,8 @@ func (gr *gatherRows) start(ctx context.Context) error {
 }
 
 // ask sends the fragment to shards, all at the same time. Rows that all shards have are written
-// on the first one ahead of the others, as by work.sendAll.
+// on the first one ahead of the others, and others in turn where newLocking says so, as by
+// work.sendAll.
 func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s := gr.s
 	s.r.stats.flights.Add(1)
@@ -192,18 +193,19 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 				return err
 			})
 		}
+		ahead := gr.write && !s.alone && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
 		switch {
 		case i == len(targets)-1:
 			one()
-		case i == 0 && gr.g.Everywhere:
-			if one(); errs[0] == nil {
-				errs[0] = gr.streams[first].detach()
+		case ahead:
+			if one(); errs[i] == nil {
+				errs[i] = gr.streams[first+i].detach()
 			}
 			s.r.stats.flights.Add(1) // the others
 		default:
 			wg.Go(one)
 		}
-		if gr.g.Everywhere && errs[0] != nil {
+		if ahead && errs[i] != nil {
 			break
 		}
 	}

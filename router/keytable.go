@@ -120,7 +120,7 @@ func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []
 		byKey[e.id] = i
 		byShard[e.shards[0]] = append(byShard[e.shards[0]], e.row)
 	}
-	w := s.newWork()
+	w := s.newLocking()
 	for id, list := range byShard {
 		for _, st := range k.insert(list, " ON CONFLICT DO NOTHING RETURNING "+k.keyList(), remote.Binary) {
 			w.add(id, st, nil, func(a answer) error {
@@ -236,7 +236,7 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 		space = uint32(k.rel.OID)
 	}
 	units := make([]*placement.Unit, len(some))
-	w := s.newWork()
+	w := s.newLocking()
 	for j, i := range some {
 		e, err := s.entryOf(k, at[i].row, 0)
 		if err != nil {

@@ -162,7 +162,7 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 	for _, i := range chosen {
 		byKey[t.keyOf(at[i].row)] = i
 	}
-	w := s.newWork()
+	w := s.newLocking()
 	s.addNewRows(w, n, t, at, chosen, func(found map[string]bool) {
 		for key := range found {
 			if i, ok := byKey[key]; ok {
@@ -365,7 +365,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 		}
 	}
 	found := make([]exec.Change, len(inserts))
-	w := s.newWork()
+	w := s.newLocking()
 	for j, i := range inserts {
 		shard, cells := at[i].shards[0], cellChoice(nil)
 		if arbiter.Gathered() {

@@ -42,6 +42,15 @@ type answer struct {
 
 func (s *statement) newWork() *work { return &work{s: s, shards: map[cluster.ShardID]*shardWork{}} }
 
+// newLocking is newWork for what may wait for rows that others have. Two who went to all shards at
+// once could each be the first on one: a statement that is all of its transaction would run again
+// then, any other goes through the shards in turn.
+func (s *statement) newLocking() *work {
+	w := s.newWork()
+	w.inTurn = !s.alone
+	return w
+}
+
 // add puts a statement into a shard's flight. cells says in which cells it finds its
 // rows; done may be nil.
 func (w *work) add(id cluster.ShardID, st remote.Statement, cells cellChoice, done func(answer) error) {
