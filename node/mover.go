@@ -93,11 +93,7 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 	case reshard.Unseal:
 		return reshard.Event{}, undoMove(ctx, v.f.o.store, m.From, unitsOfMove(m), m.Epochs)
 	case reshard.Await:
-		text, err := v.one(ctx, m.To, "SELECT helios.owns($1)", units)
-		if err == nil && text != "t" {
-			err = errors.New("the target has not taken over yet")
-		}
-		return event(reshard.Serving), err
+		return event(reshard.Serving), v.await(ctx, m, units)
 	case reshard.Clean:
 		if _, err := v.one(ctx, m.To, "SELECT helios.copy_stop($1)", copyKey(job, m)); err != nil {
 			return reshard.Event{}, err
@@ -229,6 +225,19 @@ func (v *mover) flip(ctx context.Context, m *reshard.Move, floor hlc.Timestamp) 
 		m.PauseMS = max(1, time.Since(m.Sealed).Milliseconds())
 	}
 	return event(kind), err
+}
+
+// await waits a little for the target to hear of the flip: that it has not at once is no failure.
+func (v *mover) await(ctx context.Context, m *reshard.Move, units string) error {
+	for pause := time.Millisecond; pause < 100*time.Millisecond; pause *= 2 {
+		if text, err := v.one(ctx, m.To, "SELECT helios.owns($1)", units); err != nil || text == "t" {
+			return err
+		}
+		if err := sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+	return errors.New("the target has not taken over yet")
 }
 
 // discard undoes a move: the units go back if they were sealed, the copy is dropped.
