@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -64,6 +65,14 @@ type arrival struct {
 	s     *Shard
 	b     storage.Batch
 	units unitSet // of its rows: another shard's
+
+	// Rows come unit by unit, and many have one time. The table's lock keeps its definition.
+	last struct {
+		unit  []byte // the beginning of its keys; nil: none
+		table *table
+		time  hlc.Timestamp
+		then  *table // the table at that time
+	}
 }
 
 // tablesIn lists the tables that have rows among versions.
@@ -96,11 +105,11 @@ func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []types.OID) 
 
 func (a *arrival) takeAll(ctx context.Context, versions []storage.Version) error {
 	const times = 17 // what a version has beside the fields of any op
-	var bytes int64
+	var size int64
 	for _, v := range versions {
-		bytes += int64(times + len(v.Key) + len(v.Value))
+		size += int64(times + len(v.Key) + len(v.Value))
 	}
-	a.b.Grow(len(versions), bytes)
+	a.b.Grow(len(versions), size)
 	for _, v := range versions {
 		a.s.clock.Observe(v.Time) // the record is younger than what it holds: a catalog is read as of then
 		if err := a.take(ctx, v); err != nil {
@@ -115,27 +124,38 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		a.b.PutVersion(v)
 		return nil
 	}
-	cat := a.s.Catalog()
-	rel, ok := cat.ByOID(tableOfRowKey(v.Key))
-	if !ok { // dropped meanwhile
-		a.b.PutVersion(v)
-		return nil
-	}
-	t, err := a.s.table(ctx, cat, rel)
-	if err != nil {
-		return err
-	}
-	if t.placer.Spread() {
-		if a.s.answersFor(t, unitOfRowKey(v.Key)) {
+	last := &a.last
+	if unit := v.Key[:unitPrefixBytes]; !bytes.Equal(unit, last.unit) {
+		cat := a.s.Catalog()
+		rel, ok := cat.ByOID(tableOfRowKey(v.Key))
+		if !ok { // dropped meanwhile
+			a.b.PutVersion(v)
 			return nil
 		}
-		a.units[t.unit(unitOfRowKey(v.Key))] = struct{}{}
+		t, err := a.s.table(ctx, cat, rel)
+		if err != nil {
+			return err
+		}
+		if t.placer.Spread() {
+			if a.s.answersFor(t, unitOfRowKey(v.Key)) {
+				return nil
+			}
+			a.units[t.unit(unitOfRowKey(v.Key))] = struct{}{}
+		}
+		last.unit, last.table, last.then = unit, t, nil
 	}
 	a.b.PutVersion(v)
-	if t, err = a.s.tableThen(ctx, t, v.Time); err != nil || len(t.indexes) == 0 {
-		return err
+	if last.then == nil || last.time != v.Time {
+		then, err := a.s.tableThen(ctx, last.table, v.Time)
+		if err != nil {
+			return err
+		}
+		last.time, last.then = v.Time, then
 	}
-	return a.entries(ctx, t, v)
+	if len(last.then.indexes) == 0 {
+		return nil
+	}
+	return a.entries(ctx, last.then, v)
 }
 
 // entries adds the index entries of a copied row version. Entries of versions that a later one
