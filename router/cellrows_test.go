@@ -61,3 +61,19 @@ func TestCellStats(t *testing.T) {
 		t.Errorf("%d rows after they have moved to new cells, want 550", rows)
 	}
 }
+
+// TestTrainPlacedAnew trains a table that had several generations of cells for another metric.
+func TestTrainPlacedAnew(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(2)) WITH (helios.shard_key='e', helios.num_centroids=2)")
+	for _, before := range []string{
+		"INSERT INTO v SELECT g, ARRAY[g, g % 5]::vector FROM generate_series(1, 20) g", "SELECT 1", "ALTER TABLE v SET (helios.metric = cosine)",
+	} {
+		c.must(before)
+		if err := r.Train(t.Context(), c.s.Info(), "v", 0); err != nil {
+			t.Fatalf("after %s: %v", before, err)
+		}
+	}
+}

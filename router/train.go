@@ -353,7 +353,8 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	if err != nil {
 		return nil, types.Errorf("XX000", "cannot deal the cells of table %q: %w", t.rel.Name, err)
 	}
-	next := cluster.CellSet{Generation: set.Generation, Cells: slices.Clone(old.Cells)}
+	// A table that was placed anew counts its generations from 1 again; the map never goes back.
+	next := cluster.CellSet{Generation: max(set.Generation, old.Generation), Cells: slices.Clone(old.Cells)}
 	for _, c := range set.Cells {
 		if _, ok := owned[c.ID]; !ok {
 			next.Cells = append(next.Cells, cluster.CellOwner{Cell: c.ID, Owner: cluster.Owner{Shard: owners[c.ID], Epoch: 1}})
