@@ -12,7 +12,7 @@ import (
 )
 
 // TestRowsNearestCentroid computes for each of 1,000 rows of 768 numbers which of 16 centroids is
-// nearest: the row is on the shard that has this centroid's cell, and on no other.
+// nearest: the row is on the shard that has this centroid's cell, and on no other. S30, S31.
 func TestRowsNearestCentroid(t *testing.T) {
 	const rows, dims = 1000, 768
 	w := newWorld(t, 3)
