@@ -20,7 +20,23 @@ type Options struct {
 	Sample     int     // rows trained on; 256 for each cell, at least 10,000
 	FirstID    uint32  // id of the first cell; 1
 	Generation uint64  // of the set; 1
+	HoldOut    bool    // rows that are [HeldOut] are counted, but not trained on
 }
+
+// HeldOut tells whether a vector is one of the sixth of all that [Options.HoldOut] keeps out of
+// training. A row draws its centroid nearer, and with it its neighbours into its cell: only
+// those that had no such say tell what a query will find, now or in a later sample.
+func HeldOut(v []float32) bool {
+	h := uint64(0)
+	for _, x := range v {
+		h = (h ^ h>>29 + uint64(math.Float32bits(x))) * 0x9e3779b97f4a7c15
+	}
+	return (h>>32)%6 == 0
+}
+
+// holdOutFrom is how many rows must be left for each cell, and for ten at least, when some are
+// held out.
+const holdOutFrom = 16
 
 // balanceRounds bounds the repair of cells that are too large.
 const balanceRounds = 40
@@ -113,6 +129,12 @@ func samplePoints(vectors [][]float32, o Options, rng *rand.Rand) *points {
 	order := make([]int, len(vectors))
 	for i := range order {
 		order[i] = i
+	}
+	if o.HoldOut {
+		rest := slices.DeleteFunc(slices.Clone(order), func(i int) bool { return HeldOut(vectors[i]) })
+		if len(rest) >= max(holdOutFrom*max(o.K, 10), len(order)*3/4) { // else many are equal
+			order = rest
+		}
 	}
 	if len(order) > o.Sample {
 		rng.Shuffle(len(order), func(i, j int) { order[i], order[j] = order[j], order[i] })

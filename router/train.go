@@ -145,6 +145,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	generation := uint64(t.rel.Placement.Generation) + 1
 	set, err := centroids.Train(sample, centroids.Options{
 		K: t.cellCount(m, rows), Metric: metrics[t.rel.Placement.Metric], FirstID: first, Generation: generation, Seed: generation,
+		HoldOut: true,
 	})
 	if err != nil {
 		return types.Errorf("22000", "cannot train table %q: %w", t.rel.Name, err)

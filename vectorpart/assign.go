@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 
 	"github.com/heliosdb/helios/centroids"
@@ -36,7 +37,7 @@ type Shard struct {
 //	repeat: cells in order of what they lose by their second choice, each to
 //	    the nearest center with room; centers move to the mean by rows
 //	then single moves and swaps while they bring cells nearer within the cap,
-//	and others while they bring more neighbours to one shard
+//	and others that bring more neighbours to one shard, at first with steps back
 func Assign(set *centroids.Set, coverage *Coverage, shards []Shard) (map[uint32]cluster.ShardID, error) {
 	g, err := grouped(set, coverage, shards)
 	if err != nil {
@@ -66,6 +67,7 @@ func grouped(set *centroids.Set, coverage *Coverage, shards []Shard) (*grouping,
 	}
 	g.improve()
 	if coverage != nil {
+		g.anneal(coverage)
 		g.unite(coverage)
 	}
 	return g, nil
@@ -352,3 +354,52 @@ func (t *ties) move(cell, from, to int) {
 		t.held[x.mark*t.shards+to] += x.mass
 	}
 }
+
+// anneal is unite with steps back, ever fewer of them: cells that belong together get to another
+// shard only one by one, and the first loses.
+func (g *grouping) anneal(c *Coverage) {
+	t, rng := newTies(c, g), rand.New(rand.NewPCG(c.Generation, 3))
+	usual := 0.0 // what a cell has of the sum of squares
+	for _, x := range t.held {
+		usual += x * x / float64(len(g.cells))
+	}
+	steps := min(annealSteps*len(g.cells), annealMost)
+	for step := range steps {
+		i := rng.IntN(len(g.cells))
+		if len(t.marks[i]) == 0 {
+			continue
+		}
+		row := c.mass[t.marks[i][rng.IntN(len(t.marks[i]))].mark] // to the shard of a cell that it has ties with
+		a, b := g.group[i], g.group[row[rng.IntN(len(row))].cell]
+		if a == b {
+			continue
+		}
+		least := annealHeat * usual * float64(steps-step) / float64(steps) * -rng.ExpFloat64()
+		if g.fits(b, g.rows[i]) {
+			if t.gain(i, a, b) > least {
+				t.move(i, a, b)
+				g.put(i, b)
+			}
+			continue
+		}
+		j := rng.IntN(len(g.cells))
+		for g.group[j] != b {
+			j = (j + 1) % len(g.cells)
+		}
+		if more := g.rows[i] - g.rows[j]; more > 0 && !g.fits(b, more) || more < 0 && !g.fits(a, -more) {
+			continue
+		}
+		if gain := t.gain(i, a, b) + t.gain(j, b, a); gain > least && gain-t.shared(i, j) > least {
+			t.move(i, a, b)
+			t.move(j, b, a)
+			g.put(i, b)
+			g.put(j, a)
+		}
+	}
+}
+
+const (
+	annealSteps = 2000      // for each cell
+	annealMost  = 4_000_000 // for all
+	annealHeat  = 0.4       // what the first may lose, of what a cell has
+)

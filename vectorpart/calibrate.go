@@ -86,7 +86,14 @@ func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID)
 		return &next
 	}
 	next.settled = h
-	next.there = c.measure(*c.tried, next.settled)
+	next.there = measure(*c.tried, func(t trial) finding {
+		predicted := c.predict(c.shape, t.sight)
+		ranks := t.ranks(predicted)
+		return func(threshold float64) func(int) bool {
+			chosen := h.choose(predicted, threshold)
+			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }
+		}
+	})
 	for i, curve := range next.there { // what holds anywhere holds here
 		for j := range curve.recall {
 			curve.recall[j] = max(curve.recall[j], c.curves[i].recall[j])
@@ -96,8 +103,17 @@ func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID)
 }
 
 // settledMost is on how many shards what held-out queries find can be relied on: of word vectors on
-// 64 shards others found 0.946 where these had found 0.95.
+// 64 shards others found 0.947 where these had found more than 0.95.
 const settledMost = 16
+
+// aim is the recall that held-out queries must have reached for others to reach one. Beyond
+// settledMost even the thresholds that hold anywhere gave 0.899 for 0.9.
+func (h homes) aim(recall float64) float64 {
+	if h.shards > settledMost {
+		return 1 - 0.85*(1-recall)
+	}
+	return recall
+}
 
 // curvesOn gives the curves for cells on some shards.
 func (c *Coverage) curvesOn(h homes) []curve {
@@ -113,9 +129,16 @@ type tried struct {
 	rows   int
 }
 
+// surest is the most queries that the margin for chance is worked out for: those of a client are
+// only some, too.
+const surest = 3000
+
+// finding tells of a held-out query whether it finds its i-th nearest row at a threshold.
+type finding func(threshold float64) (finds func(i int) bool)
+
 // measure finds the recall of each threshold, for each k that the sample has ten times the rows
 // of.
-func (c *Coverage) measure(t tried, h homes) (curves []curve) {
+func measure(t tried, try func(trial) finding) (curves []curve) {
 	var ks []int
 	for _, k := range calibratedKs {
 		if 10*k <= t.rows {
@@ -126,13 +149,12 @@ func (c *Coverage) measure(t tried, h homes) (curves []curve) {
 	squares := make([]float64, len(ks)*len(thresholds))
 	n := float64(len(t.trials))
 	for _, x := range t.trials {
-		predicted := c.predict(c.shape, x.marks, x.near)
-		ranks := x.ranks(predicted)
+		with := try(x)
 		for i, threshold := range thresholds {
-			chosen := h.choose(predicted, threshold)
+			finds := with(threshold)
 			found, at := 0, 0
-			for j, cell := range x.truth {
-				if chosen.has(cell, ranks[j]-1) {
+			for j := range x.truth {
+				if finds(j) {
 					found++
 				}
 				if at < len(ks) && ks[at] == j+1 {
@@ -146,7 +168,7 @@ func (c *Coverage) measure(t tried, h homes) (curves []curve) {
 	}
 	for at, c := range curves {
 		for i, mean := range c.recall {
-			c.recall[i] = mean - 3*math.Sqrt(max(0, squares[at*len(thresholds)+i]-mean*mean)/n)
+			c.recall[i] = mean - 3*math.Sqrt(max(0, squares[at*len(thresholds)+i]-mean*mean)/min(n, surest))
 		}
 	}
 	return curves

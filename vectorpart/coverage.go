@@ -40,6 +40,7 @@ type model struct {
 	cells     []uint32 // ids of the set's cells, ascending
 	landmarks *centroids.Set
 	mass      [][]cellMass // by landmark, ascending by cell; sums to 1 or is empty
+	leaning   leaning
 	shape     shape
 }
 
@@ -54,6 +55,7 @@ type shape struct {
 	sharpness float64 // how fast a landmark's weight falls with distance
 	distance  float64 // weight of the distance rule beside the tables, 0 to 1
 	reach     float64 // how fast the distance rule falls
+	lean      float64 // weight of its corrections
 }
 
 // curve is what held-out queries found of their k nearest rows: recall[i] when
@@ -81,45 +83,56 @@ func (c *Coverage) fits(set *centroids.Set) error {
 	return nil
 }
 
-// forecast is where a query's neighbours lie: all cells, the greatest share first; near are all
-// cells by distance.
-func (c *Coverage) forecast(q []float32, near []centroids.Neighbour) ([]cellMass, error) {
-	marks, err := c.landmarks.Ranked(q, blended)
-	if err != nil {
-		return nil, err
-	}
-	return c.predict(c.shape, marks, near), nil
+// sight is what a model sees of a query.
+type sight struct {
+	marks, near []centroids.Neighbour // the landmarks that are blended, and all cells, by distance
+	leans       []float32             // by cell; nil: none
+}
+
+// see looks at a query; near are all cells by distance.
+func (m *model) see(q []float32, near []centroids.Neighbour) (sight, error) {
+	marks, err := m.landmarks.Ranked(q, blended)
+	return sight{marks, near, m.leaning.of(q, m.landmarks.Metric)}, err
 }
 
 // predict returns all cells with their share of the neighbours, the greatest
-// first; near are all cells by distance. The shares sum to 1 and are
+// first.
+func (m *model) predict(s shape, q sight) []cellMass {
+	out := m.shares(s, q)
+	slices.SortStableFunc(out, func(a, b cellMass) int { return cmp.Compare(b.mass, a.mass) })
+	return out
+}
+
+// shares is predict in the order of distance. The shares sum to 1 and are
 //
 //	tables^(1-d) × rule^d, d the weight of the distance rule, where
 //	tables = landmarks' tables, each weighted by exp(-sharpness x)
-//	rule   = exp(-reach x)
+//	rule   = exp(-reach x + lean × the correction of the cell)
 //
 // and x is the squared distance above that of the nearest, in units of that of
 // the farthest blended.
-func (m *model) predict(s shape, marks, near []centroids.Neighbour) []cellMass {
-	tables := m.blend(s, marks)
-	rule := weights(near, s.reach)
+func (m *model) shares(s shape, q sight) []cellMass {
+	tables := m.blend(s, q.marks)
+	rule := weights(q.near, s.reach)
 	total, rules := 0.0, 0.0
-	for _, w := range rule {
-		rules += w
-	}
-	out := make([]cellMass, len(near))
-	shares := make([]float64, len(near))
-	for i, n := range near {
+	out := make([]cellMass, len(q.near))
+	for i, n := range q.near {
 		cell, _ := slices.BinarySearch(m.cells, n.Cell)
-		r := rule[i] / rules
-		shares[i] = math.Exp((1-s.distance)*math.Log((1-unseen)*tables[cell]+unseen*r) + s.distance*math.Log(r))
-		total += shares[i]
 		out[i].cell = uint32(cell)
+		if q.leans != nil {
+			rule[i] *= math.Exp(s.lean * bounded(q.leans[cell]))
+		}
+		rules += rule[i]
+	}
+	shares := make([]float64, len(out))
+	for i := range out {
+		r := rule[i] / rules
+		shares[i] = math.Exp((1-s.distance)*math.Log((1-unseen)*tables[out[i].cell]+unseen*r) + s.distance*math.Log(r))
+		total += shares[i]
 	}
 	for i := range out {
 		out[i].mass = float32(shares[i] / total)
 	}
-	slices.SortStableFunc(out, func(a, b cellMass) int { return cmp.Compare(b.mass, a.mass) })
 	return out
 }
 

@@ -13,7 +13,9 @@ import (
 // The binary form is drawn in docs/format/coverage.md.
 const (
 	magic   = "HCOV"
-	version = 2
+	version = 3
+	// uprightVersion has no corrections of the distance rule.
+	uprightVersion = 2
 	// unsettledVersion has no thresholds for the shards that cells were dealt to, nor their number.
 	unsettledVersion = 1
 	headerSize       = 76
@@ -45,13 +47,7 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 	out = le.AppendUint32(out, uint32(steps))
 	out = le.AppendUint32(out, uint32(len(head.settled.of)))
 	out = append(append(out, cells...), marks...)
-	for _, row := range head.mass {
-		out = le.AppendUint32(out, uint32(len(row)))
-		for _, m := range row {
-			out = le.AppendUint32(out, m.cell)
-			out = le.AppendUint32(out, math.Float32bits(m.mass))
-		}
-	}
+	out = appendTables(out, head.mass)
 	for _, shard := range head.settled.of {
 		out = le.AppendUint32(out, uint32(shard))
 	}
@@ -61,27 +57,54 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 			out = le.AppendUint64(out, math.Float64bits(r))
 		}
 	}
+	if len(head.leaning.weights) > 0 {
+		out = le.AppendUint64(out, math.Float64bits(head.shape.lean))
+		out = le.AppendUint64(out, math.Float64bits(head.leaning.radius))
+		for _, x := range slices.Concat(head.leaning.centre, head.leaning.weights) {
+			out = le.AppendUint32(out, math.Float32bits(x))
+		}
+	}
 	return le.AppendUint32(out, crc32.Checksum(out, castagnoli))
+}
+
+func appendTables(out []byte, tables [][]cellMass) []byte {
+	le := binary.LittleEndian
+	for _, row := range tables {
+		out = le.AppendUint32(out, uint32(len(row)))
+		for _, m := range row {
+			out = le.AppendUint32(out, m.cell)
+			out = le.AppendUint32(out, math.Float32bits(m.mass))
+		}
+	}
+	return out
+}
+
+// opened checks what a blob begins and ends with, and reads what is between.
+func opened(raw []byte, magic string) (*reader, error) {
+	if len(raw) < headerSize+4 || string(raw[:4]) != magic {
+		return nil, fmt.Errorf("%w: too short, or it does not begin with %s", ErrInvalid, magic)
+	}
+	body, sum := raw[:len(raw)-4], binary.LittleEndian.Uint32(raw[len(raw)-4:])
+	if crc32.Checksum(body, castagnoli) != sum {
+		return nil, fmt.Errorf("%w: checksum does not fit", ErrInvalid)
+	}
+	return &reader{raw: body[4:]}, nil
 }
 
 // Decode reads what Encode wrote, and refuses with ErrInvalid what is cut off,
 // too long, changed in any bit or of a later version. It keeps no part of raw.
 func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
-	if len(raw) < headerSize+4 || string(raw[:4]) != magic {
-		return nil, nil, fmt.Errorf("%w: not a set of cells with coverage", ErrInvalid)
+	r, err := opened(raw, magic)
+	if err != nil {
+		return nil, nil, err
 	}
-	body, sum := raw[:len(raw)-4], binary.LittleEndian.Uint32(raw[len(raw)-4:])
-	if crc32.Checksum(body, castagnoli) != sum {
-		return nil, nil, fmt.Errorf("%w: checksum does not fit", ErrInvalid)
-	}
-	r := &reader{raw: body[4:]}
 	v := r.uint32()
-	if v != version && v != unsettledVersion {
+	if v != version && v != uprightVersion && v != unsettledVersion {
 		return nil, nil, fmt.Errorf("%w: format version %d, this program reads %d", ErrInvalid, v, version)
 	}
 	cells, marks := r.uint64(), r.uint64()
 	c := &Coverage{SampleRows: r.uint64(), TableRows: r.uint64()}
-	c.shape = shape{r.share(math.MaxFloat32), r.share(1), r.share(math.MaxFloat32)}
+	c.shape = shape{r.share(math.MaxFloat32), r.share(1), r.share(math.MaxFloat32), 0}
 	curves, steps, settled := r.uint32(), r.uint32(), 0
 	if v != unsettledVersion {
 		settled = int(r.uint32())
@@ -109,11 +132,14 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	if settled != 0 && settled != len(c.cells) {
 		return nil, nil, fmt.Errorf("%w: %d of %d cells have a shard", ErrInvalid, settled, len(c.cells))
 	}
-	r.tables(c)
+	c.mass = r.tables(len(c.landmarks.Cells), len(c.cells))
 	c.settled = r.homes(settled)
 	c.curves = r.curves(int(curves))
 	if settled > 0 {
 		c.there = r.curves(int(curves))
+	}
+	if v == version && len(r.raw) > 0 {
+		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)
 	}
 	if r.bad || len(r.raw) != 0 || c.landmarks.NextID != uint32(len(c.mass)+1) {
 		return nil, nil, fmt.Errorf("%w: coverage is damaged", ErrInvalid)
@@ -125,23 +151,38 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 }
 
 // tables reads masses.
-func (r *reader) tables(c *Coverage) {
-	c.mass = make([][]cellMass, len(c.landmarks.Cells))
-	for i := range c.mass {
+func (r *reader) tables(landmarks, cells int) [][]cellMass {
+	mass := make([][]cellMass, landmarks)
+	for i := range mass {
 		n := int(r.uint32())
-		if n > len(c.cells) || 8*n > len(r.raw) {
+		if n > cells || 8*n > len(r.raw) {
 			r.bad = true
-			return
+			return nil
 		}
 		for j := range n {
 			m := cellMass{r.uint32(), math.Float32frombits(r.uint32())}
-			if int(m.cell) >= len(c.cells) || !(m.mass >= 0 && m.mass <= 1) || (j > 0 && c.mass[i][j-1].cell >= m.cell) {
+			if int(m.cell) >= cells || !(m.mass >= 0 && m.mass <= 1) || (j > 0 && mass[i][j-1].cell >= m.cell) {
 				r.bad = true
-				return
+				return nil
 			}
-			c.mass[i] = append(c.mass[i], m)
+			mass[i] = append(mass[i], m)
 		}
 	}
+	return mass
+}
+
+func (r *reader) leaning(set *centroids.Set) leaning {
+	radius, n := r.share(math.MaxFloat32), set.Dims+len(set.Cells)*leanWidth(set.Dims)
+	if len(r.raw) != 4*n || radius == 0 {
+		r.bad = true
+		return leaning{}
+	}
+	all := make([]float32, n)
+	for i := range all {
+		all[i] = math.Float32frombits(r.uint32())
+		r.bad = r.bad || !(math.Abs(float64(all[i])) <= 1e30)
+	}
+	return leaning{centre: all[:set.Dims], radius: radius, weights: all[set.Dims:]}
 }
 
 func (r *reader) curves(n int) (curves []curve) {

@@ -40,7 +40,7 @@ func BenchmarkFanOut(b *testing.B) {
 // fullest over the mean.
 func placed(tb testing.TB, rows [][]float32, n int) (p *Partitioner, balance float64) {
 	tb.Helper()
-	set, err := centroids.Train(rows, centroids.Options{K: 16 * n, Metric: distance.L2, Seed: 1})
+	set, err := centroids.Train(rows, centroids.Options{K: 16 * n, Metric: distance.L2, Seed: 1, HoldOut: true})
 	if err != nil {
 		tb.Fatal(err)
 	}

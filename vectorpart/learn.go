@@ -15,25 +15,26 @@ const (
 	minBase     = 20_000    // rows among which neighbours are sought, if there are so many
 	maxBase     = 40_000    // of them, where they are short
 	baseFloats  = 4_000_000 // numbers in all rows beyond minBase
-	maxLearners = 8_000     // rows whose neighbours fill the tables
-	maxHeldOut  = 3_000     // rows that only calibrate
+	minLearners = 8_000     // rows whose neighbours fill the tables, or two fifths; up to a fifth only calibrates
 	minSample   = 100
 	learnedK    = 10 // neighbours that count as mass
 )
 
 // calibratedKs are the k for which held-out queries are counted.
-var calibratedKs = []int{1, 2, 5, 10, 20, 50, 100}
+var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
 
 // Learn finds where the neighbours of the table's rows lie. The sample is a
 // random part of the rows, at least 100; it keeps none of it once it is settled ([Coverage.Settle]). Queries are taken
-// to be like rows; where they are not, ask for a higher recall.
+// to be like rows; where they are not, ask for a higher recall. The set is to be trained with
+// [centroids.Options.HoldOut], or recall is taken for higher than it is.
 //
 // Outline:
 //
 //	landmarks = finer centroids of the sample
 //	the exact nearest rows of each learner, within the sample
 //	table of a landmark = shares of its learners' 10 nearest rows, by cell
-//	held-out rows choose the shape of the model (fewest cells for recall 0.95),
+//	each cell leans toward the learners whose neighbours it has
+//	held-out rows choose the shape of the model (fewest cells for a recall),
 //	    and measure the recall of each threshold
 //
 // A threshold counts with the lower end of its confidence interval (three
@@ -43,53 +44,83 @@ func Learn(set *centroids.Set, sample [][]float32, seed uint64) (*Coverage, erro
 	if err != nil {
 		return nil, err
 	}
-	c := &Coverage{Generation: set.Generation, SampleRows: uint64(len(l.base))}
-	for _, cell := range set.Cells {
+	return l.learn(seed)
+}
+
+func (l *learner) learn(seed uint64) (c *Coverage, err error) {
+	c = &Coverage{Generation: l.set.Generation, SampleRows: uint64(len(l.base))}
+	for _, cell := range l.set.Cells {
+		c.cells = append(c.cells, cell.ID)
 		c.TableRows += cell.Rows
 	}
-	held := min(maxHeldOut, len(l.base)/5)
-	learners := min(maxLearners, len(l.base)-held)
-	for _, cell := range set.Cells {
-		c.cells = append(c.cells, cell.ID)
-	}
-	if c.landmarks, err = l.trainLandmarks(held, held+learners, seed); err != nil {
+	learners := min(max(minLearners, len(l.base)*2/5), len(l.base)-l.held)
+	if c.landmarks, err = l.trainLandmarks(l.held, l.held+min(learners, minLearners), seed); err != nil {
 		return nil, err
 	}
-	if c.mass, err = l.fill(c.landmarks, held, held+learners); err != nil {
+	l.neighbours = l.rows.nearest(l.held, l.held+learners, learnedK)
+	for _, row := range l.base[l.held:][:learners] {
+		mark, err := c.landmarks.Nearest(row)
+		if err != nil {
+			return nil, err
+		}
+		l.marks = append(l.marks, mark.Cell-1)
+	}
+	c.mass = l.tables(len(c.landmarks.Cells), func(row int32) (uint32, bool) { return l.cell[row], true })
+	if c.leaning, err = l.lean(); err != nil {
 		return nil, err
 	}
-	trials, err := l.trials(c.landmarks, held)
+	trials, err := l.trials(&c.model)
 	if err != nil {
 		return nil, err
 	}
-	c.shape = c.tune(trials)
-	c.curves = c.calibrate(trials, len(l.base))
+	if c.shape = c.tune(trials); c.shape.lean == 0 || len(c.leaning.weights) == 0 {
+		c.shape.lean, c.leaning = 0, leaning{}
+	}
 	c.tried = &tried{trials, len(l.base)}
+	c.curves = measure(*c.tried, func(t trial) finding {
+		predicted := c.predict(c.shape, t.sight)
+		ranks := t.ranks(predicted)
+		return func(threshold float64) func(int) bool {
+			n := take(predicted, threshold)
+			return func(i int) bool { return ranks[i] <= n }
+		}
+	})
 	return c, nil
 }
 
-// learner is the sample: rows in random order and the cell of each.
+// learner is the sample: rows in random order and the cell of each. The first are held out, the
+// learners follow.
 type learner struct {
 	set  *centroids.Set
 	base [][]float32
 	cell []uint32 // by row, the index of its cell
 	rows *exact
+
+	held       int
+	neighbours [][]int32 // by learner
+	marks      []uint32  // by learner, the index of its landmark
 }
 
 func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, error) {
 	rng := rand.New(rand.NewPCG(seed, 2))
 	l := &learner{set: set}
 	most := min(max(minBase, baseFloats/set.Dims), maxBase)
+	var held, others []int
 	for _, i := range rng.Perm(len(sample)) {
-		if len(l.base) == most {
-			break
+		if len(held) < min(most, len(sample))/5 && centroids.HeldOut(sample[i]) {
+			held = append(held, i)
+		} else {
+			others = append(others, i)
 		}
+	}
+	l.held = max(len(held), min(most, len(sample))/8)
+	order := slices.Concat(held, others)
+	for _, i := range order[:min(most, len(order))] {
 		near, err := set.Nearest(sample[i])
 		if err != nil {
 			return nil, err
 		}
-		at, _ := slices.BinarySearchFunc(set.Cells, near.Cell, func(c centroids.Cell, id uint32) int { return cmp.Compare(c.ID, id) })
-		l.base, l.cell = append(l.base, sample[i]), append(l.cell, uint32(at))
+		l.base, l.cell = append(l.base, sample[i]), append(l.cell, uint32(indexOf(set, near.Cell)))
 	}
 	if len(l.base) < minSample {
 		return nil, fmt.Errorf("%w: learning needs %d rows, got %d", ErrInvalid, minSample, len(l.base))
@@ -107,56 +138,52 @@ func (l *learner) trainLandmarks(from, to int, seed uint64) (*centroids.Set, err
 	return centroids.Train(l.base[from:to], centroids.Options{K: k, Metric: l.set.Metric, Seed: seed, Iterations: 6, MaxRatio: 4})
 }
 
-// fill learns the tables from base[from:to].
-func (l *learner) fill(landmarks *centroids.Set, from, to int) ([][]cellMass, error) {
-	counts := make([]map[uint32]int, len(landmarks.Cells))
-	neighbours := l.rows.nearest(from, to, learnedK)
-	for i, near := range neighbours {
-		mark, err := landmarks.Nearest(l.base[from+i])
-		if err != nil {
-			return nil, err
+// tables gives for each landmark the shares of its learners' neighbours, by the cells that these are in.
+func (l *learner) tables(landmarks int, cellOf func(row int32) (uint32, bool)) [][]cellMass {
+	counts, totals := make([]map[uint32]int, landmarks), make([]int, landmarks)
+	for i, mark := range l.marks {
+		if counts[mark] == nil {
+			counts[mark] = make(map[uint32]int)
 		}
-		if counts[mark.Cell-1] == nil {
-			counts[mark.Cell-1] = make(map[uint32]int)
-		}
-		for _, row := range near {
-			counts[mark.Cell-1][l.cell[row]]++
+		totals[mark] += len(l.neighbours[i])
+		for _, row := range l.neighbours[i] {
+			if cell, ok := cellOf(row); ok {
+				counts[mark][cell]++
+			}
 		}
 	}
 	mass := make([][]cellMass, len(counts))
 	for mark, cells := range counts {
-		total := 0
-		for _, n := range cells {
-			total += n
-		}
 		for cell, n := range cells {
-			mass[mark] = append(mass[mark], cellMass{cell, float32(n) / float32(total)})
+			mass[mark] = append(mass[mark], cellMass{cell, float32(n) / float32(totals[mark])})
 		}
 		slices.SortFunc(mass[mark], func(a, b cellMass) int { return cmp.Compare(a.cell, b.cell) })
 	}
-	return mass, nil
+	return mass
 }
 
 // trial is a held-out query: what prediction needs, and where its nearest rows
 // truly lie.
 type trial struct {
-	marks, near []centroids.Neighbour
-	truth       []uint32 // indexes of the cells of the nearest rows, nearest first
+	sight
+	rows  []int32  // of the sample, nearest first
+	truth []uint32 // indexes of their cells
 }
 
-// trials makes held-out queries of base[:held].
-func (l *learner) trials(landmarks *centroids.Set, held int) ([]trial, error) {
-	trials := make([]trial, held)
+// trials makes queries of the held-out rows.
+func (l *learner) trials(m *model) ([]trial, error) {
+	trials := make([]trial, l.held)
 	deepest := calibratedKs[len(calibratedKs)-1]
-	for i, near := range l.rows.nearest(0, held, deepest) {
+	for i, near := range l.rows.nearest(0, l.held, deepest) {
+		cells, err := l.set.Ranked(l.base[i], len(l.set.Cells))
+		if err != nil {
+			return nil, err
+		}
 		t := &trials[i]
-		var err error
-		if t.marks, err = landmarks.Ranked(l.base[i], blended); err != nil {
+		if t.sight, err = m.see(l.base[i], cells); err != nil {
 			return nil, err
 		}
-		if t.near, err = l.set.Ranked(l.base[i], len(l.set.Cells)); err != nil {
-			return nil, err
-		}
+		t.rows = near
 		for _, row := range near {
 			t.truth = append(t.truth, l.cell[row])
 		}
@@ -174,93 +201,90 @@ func (t trial) ranks(predicted []cellMass) []int {
 	return ranks
 }
 
-// found returns the share of the first k true rows that n cells hold.
-func found(ranks []int, n, k int) float64 {
-	k = min(k, len(ranks))
-	hit := 0
-	for _, r := range ranks[:k] {
-		if r <= n {
-			hit++
-		}
-	}
-	return float64(hit) / float64(max(k, 1))
-}
-
-// tune returns the shape that finds 95 % of the neighbours in the fewest cells:
-// one part of it after the other, twice.
-func (m *model) tune(trials []trial) shape {
-	trials = trials[:min(len(trials), 400)]
-	best := shape{sharpness: 3, distance: 0.5, reach: 4}
-	fewest := m.cost(best, trials)
-	try := func(s shape) {
+// tune returns the shape that finds the trials' neighbours in the fewest cells: the least surprised,
+// or one that is surer of itself. That spends less on queries whose neighbours are everywhere.
+func (m *model) tune(trials []trial) (best shape) {
+	trials = trials[:min(len(trials), 3000)]
+	fit, fewest := m.fit(trials), math.Inf(1)
+	for _, surer := range []float64{1, 1.25, 1.5, 1.8} {
+		s := shape{fit.sharpness, fit.distance, fit.reach * surer, fit.lean * surer}
 		if cost := m.cost(s, trials); cost < fewest {
 			best, fewest = s, cost
-		}
-	}
-	for range 2 {
-		for _, x := range []float64{0, 0.2, 0.4, 0.6, 0.8, 1} {
-			try(shape{best.sharpness, x, best.reach})
-		}
-		for _, x := range []float64{2, 3, 4.5, 6.5, 9} {
-			try(shape{best.sharpness, best.distance, x})
-		}
-		for _, x := range []float64{1, 2, 3, 4.5, 6.5, 9} {
-			try(shape{x, best.distance, best.reach})
 		}
 	}
 	return best
 }
 
-// cost is the mean number of cells with which the trials find 95 % of their
-// neighbours.
-func (m *model) cost(s shape, trials []trial) float64 {
-	predicted, ranks := make([][]cellMass, len(trials)), make([][]int, len(trials))
-	for i, t := range trials {
-		predicted[i] = m.predict(s, t.marks, t.near)
-		ranks[i] = t.ranks(predicted[i])
-	}
-	for _, threshold := range thresholds {
-		cells, recall := 0, 0.0
-		for i := range trials {
-			n := take(predicted[i], threshold)
-			cells += n
-			recall += found(ranks[i], n, learnedK)
-		}
-		if recall >= 0.95*float64(len(trials)) {
-			return float64(cells) / float64(len(trials))
-		}
-	}
-	return math.Inf(1)
-}
-
-// calibrate measures the recall of each threshold, for each k that the sample
-// has ten times the rows of.
-func (m *model) calibrate(trials []trial, rows int) (curves []curve) {
-	sums, squares := map[int][]float64{}, map[int][]float64{}
-	for _, k := range calibratedKs {
-		if 10*k <= rows {
-			curves = append(curves, curve{k: k, recall: make([]float64, len(thresholds))})
-			sums[k], squares[k] = make([]float64, len(thresholds)), make([]float64, len(thresholds))
-		}
-	}
+// cost sums the logarithms of the cells with which the trials reach some recalls.
+func (m *model) cost(s shape, trials []trial) (sum float64) {
+	cells, recall := make([]float64, len(thresholds)), make([]float64, len(thresholds))
 	for _, t := range trials {
-		predicted := m.predict(m.shape, t.marks, t.near)
+		t.truth = t.truth[:min(learnedK, len(t.truth))]
+		predicted := m.predict(s, t.sight)
 		ranks := t.ranks(predicted)
 		for i, threshold := range thresholds {
 			n := take(predicted, threshold)
-			for _, c := range curves {
-				r := found(ranks, n, c.k)
-				sums[c.k][i] += r
-				squares[c.k][i] += r * r
+			cells[i] += float64(n) / float64(len(trials))
+			for _, rank := range ranks {
+				if rank <= n {
+					recall[i] += 1 / float64(len(ranks)*len(trials))
+				}
 			}
 		}
 	}
-	n := float64(len(trials))
-	for _, c := range curves {
-		for i := range thresholds {
-			mean := sums[c.k][i] / n
-			c.recall[i] = mean - 3*math.Sqrt(max(0, squares[c.k][i]/n-mean*mean)/n)
+	for _, wanted := range []float64{0.9, 0.95, 0.97, 0.99, 0.995} {
+		switch i, _ := slices.BinarySearch(recall, wanted); i {
+		case len(recall):
+			sum += math.Log(float64(len(m.cells)))
+		case 0:
+			sum += math.Log(cells[0])
+		default:
+			sum += math.Log(cells[i] - (cells[i]-cells[i-1])*(recall[i]-wanted)/(recall[i]-recall[i-1]))
 		}
 	}
-	return curves
+	return sum
+}
+
+// fit returns the shape that is least surprised by where the trials' neighbours
+// are: one part of it after the other, three times.
+func (m *model) fit(trials []trial) shape {
+	trials = trials[:min(len(trials), 600)]
+	best := shape{sharpness: 3, distance: 0.5, reach: 6, lean: 1}
+	least := m.surprise(best, trials)
+	vary := func(part *float64, most float64, steps ...float64) {
+		for _, step := range steps { // in one direction while that helps
+			for range 8 {
+				was := *part
+				*part = min(max(was+step, 0), most)
+				now := m.surprise(best, trials)
+				if !(now < least) {
+					*part = was
+					break
+				}
+				least = now
+			}
+		}
+	}
+	for range 3 {
+		vary(&best.distance, 1, 0.1, -0.1)
+		vary(&best.reach, 30, 1, -1)
+		vary(&best.lean, 2, 0.25, -0.25)
+		vary(&best.sharpness, 12, 1, -1)
+	}
+	return best
+}
+
+// surprise sums the logarithms of the shares that are predicted for the cells of the trials'
+// neighbours. Unlike cost it does not go by a few rows at the edge, so that small steps tell.
+func (m *model) surprise(s shape, trials []trial) (sum float64) {
+	byCell := make([]float32, len(m.cells))
+	for _, t := range trials {
+		for _, x := range m.shares(s, t.sight) {
+			byCell[x.cell] = x.mass
+		}
+		for _, cell := range t.truth[:min(learnedK, len(t.truth))] {
+			sum -= math.Log(float64(byCell[cell]) + 1e-9)
+		}
+	}
+	return sum
 }

@@ -148,12 +148,13 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		ask = int(math.Ceil(distanceShare(recall) * float64(len(order))))
 		reason = fmt.Sprintf("%d nearest cells: coverage not learned", ask)
 	default:
-		predicted, err := p.coverage.forecast(q, near)
+		seen, err := p.coverage.see(q, near)
 		if err != nil {
 			return Route{}, err
 		}
+		predicted := p.coverage.predict(p.coverage.shape, seen)
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
-		if threshold, ok := p.coverage.threshold(p.curves, k, recall); ok {
+		if threshold, ok := p.coverage.threshold(p.curves, k, p.homes.aim(recall)); ok {
 			ask = p.gather(predicted, threshold)
 			reason = fmt.Sprintf("%d of %d cells: predicted uncovered share below %.2g", ask, len(order), threshold)
 		}

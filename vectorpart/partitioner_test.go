@@ -257,7 +257,9 @@ func TestEncode(t *testing.T) {
 // the shards: the number at 72 and what follows from it were not there.
 func TestDecodeFormer(t *testing.T) {
 	f, _ := fix(t)
-	raw := Encode(f.set, f.coverage)
+	upright := *f.coverage
+	upright.shape.lean, upright.leaning = 0, leaning{}
+	raw := Encode(f.set, &upright)
 	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4])
 	former := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
 	set, c, err := Decode(former)
@@ -380,8 +382,8 @@ func TestSettle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, q := range f.base[:200] {
-			r, err := p.Route(q, 10, 0.9)
+		for i, q := range f.base[:200] {
+			r, err := p.Route(q, 10, 0.5+0.05*float64(i%10)) // thresholds go in steps: for one recall both may be the same
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -163,7 +163,7 @@ func TestRecall(t *testing.T) {
 }
 
 func testRecall(t *testing.T, m distance.Metric, base, queries [][]float32) {
-	set, err := centroids.Train(base, centroids.Options{K: 64, Metric: m, Seed: 1})
+	set, err := centroids.Train(base, centroids.Options{K: 64, Metric: m, Seed: 1, HoldOut: true})
 	if err != nil {
 		t.Fatal(err)
 	}

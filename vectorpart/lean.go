@@ -1,0 +1,138 @@
+package vectorpart
+
+import (
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/centroids"
+	"github.com/heliosdb/helios/distance"
+)
+
+// leaning corrects the distance rule. That takes every cell for a ball of one size, but the rows of
+// a cell reach farther in some directions, and some cells have everybody's neighbours. So each
+// cell has a linear function of the query, which is added to the logarithm of its share.
+type leaning struct {
+	centre  []float32 // of the learners
+	radius  float64   // their usual distance from there
+	weights []float32 // by cell a row of leanWidth; empty: nothing was learned
+}
+
+// leanWidth is how many features a vector has: its elements, its distance from the centre, 1, and
+// zeros up to whole registers.
+func leanWidth(dims int) int { return (dims + 2 + 7) &^ 7 }
+
+// features are those of a query: its direction from the centre, and how far it is.
+func (l *leaning) features(q []float32, metric distance.Metric) []float32 {
+	f := make([]float32, leanWidth(len(q)))
+	copy(f, pointOf(q, metric))
+	for i, x := range l.centre {
+		f[i] -= x
+	}
+	far := distance.Norm(f) / l.radius
+	if !(far < math.MaxFloat64) || !distance.Normalize(f) {
+		clear(f)
+		far = 0
+	}
+	f[len(q)], f[len(q)+1] = float32(min(far, 2)-1), 0.3
+	return f
+}
+
+// pointOf is a vector as centroids see it.
+func pointOf(v []float32, metric distance.Metric) []float32 {
+	if metric == distance.Cosine || metric == distance.InnerProduct {
+		v = slices.Clone(v)
+		distance.Normalize(v)
+	}
+	return v
+}
+
+// of gives the correction of each cell for a query, nil if there is none.
+func (l *leaning) of(q []float32, metric distance.Metric) []float32 {
+	if len(l.weights) == 0 {
+		return nil
+	}
+	f := l.features(q, metric)
+	out := make([]float32, len(l.weights)/len(f))
+	distance.Dots(out, f, l.weights, len(f))
+	return out
+}
+
+const (
+	leanRounds = 3   // over all learners
+	leanStep   = 6.0 // the first one
+	leanReach  = 4.0 // of the rule that is corrected
+)
+
+// lean fits the corrections to where the neighbours of the learners lie: a softmax
+// regression on top of the distance rule, by stochastic gradient descent with ever shorter steps.
+func (l *learner) lean() (leaning, error) {
+	neighbours := l.neighbours
+	rows, cells, width := l.base[l.held:][:len(neighbours)], len(l.set.Cells), leanWidth(l.set.Dims)
+	out := centred(rows, l.set.Metric)
+	if !(out.radius > 0 && out.radius < 1e18 && distance.Norm(out.centre) < 1e18) {
+		return leaning{}, nil
+	}
+	out.weights = make([]float32, cells*width)
+	rules := make([]float32, len(rows)*cells)
+	for i, row := range rows {
+		near, err := l.set.Ranked(row, cells)
+		if err != nil {
+			return leaning{}, err
+		}
+		for j, w := range weights(near, leanReach) {
+			rules[i*cells+indexOf(l.set, near[j].Cell)] = float32(w)
+		}
+	}
+	leans, wrong, steps := make([]float32, cells), make([]float64, cells), leanRounds*len(rows)
+	for step := range steps {
+		i := step % len(rows)
+		f, total := out.features(rows[i], l.set.Metric), 0.0
+		distance.Dots(leans, f, out.weights, width)
+		for c, x := range leans {
+			wrong[c] = float64(rules[i*cells+c]) * math.Exp(bounded(x))
+			total += wrong[c]
+		}
+		for c := range wrong {
+			wrong[c] /= total
+		}
+		for _, row := range neighbours[i] {
+			wrong[l.cell[row]] -= 1 / float64(len(neighbours[i]))
+		}
+		for c, x := range wrong {
+			if math.Abs(x) < 0.1/float64(cells) {
+				continue
+			}
+			by, w := float32(x*leanStep*float64(steps-step)/float64(steps)), out.weights[c*width:][:len(f)]
+			for d, y := range f {
+				w[d] -= by * y
+			}
+		}
+	}
+	return out, nil
+}
+
+// bounded keeps a correction from making any cell impossible.
+func bounded(x float32) float64 { return float64(min(max(x, -20), 20)) }
+
+// centred is a leaning without weights.
+func centred(rows [][]float32, metric distance.Metric) leaning {
+	sums, l := make([]float64, len(rows[0])), leaning{}
+	for _, row := range rows {
+		for d, x := range pointOf(row, metric) {
+			sums[d] += float64(x)
+		}
+	}
+	for _, sum := range sums {
+		l.centre = append(l.centre, float32(sum/float64(len(rows))))
+	}
+	for _, row := range rows {
+		l.radius += distance.L2.Distance(pointOf(row, metric), l.centre) / float64(len(rows))
+	}
+	return l
+}
+
+// indexOf finds a cell of a set.
+func indexOf(set *centroids.Set, cell uint32) int {
+	i, _ := slices.BinarySearchFunc(set.Cells, cell, func(c centroids.Cell, id uint32) int { return int(int64(c.ID) - int64(id)) })
+	return i
+}
