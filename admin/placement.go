@@ -48,7 +48,7 @@ func slotRows(m *cluster.Map) []types.Row {
 }
 
 // cellRows are the rows of helios.cells: the units of tables that are not placed by hash,
-// of the kind that the table's placement says. Those of dropped tables are in the map until
+// of the kind that the table's placement says, or copies. Those of dropped tables are in the map until
 // the keeper of cells forgets them. What a router knows of cells is in stats.
 func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router.CellStats) []types.Row {
 	if m == nil {
@@ -65,6 +65,9 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 			row := types.Row{
 				name, types.Int(int64(c.Cell)), positive(c.Shard), types.Int(int64(c.Epoch)), kind, lsn(set.Generation),
 				types.Text(c.State.String()), positive(c.To), types.Null, types.Null, types.Null, types.Null,
+			}
+			if cluster.IsBorder(c.Cell) {
+				row[4] = types.Text("copies")
 			}
 			known, ok := stats[router.Cell{Space: table, N: c.Cell}]
 			if known.Counted {

@@ -140,7 +140,13 @@ func (s *Set) Nearest(v []float32) (Neighbour, error) {
 // Ranked returns the n cells nearest to v, nearest first; the slice is the
 // caller's. Its first is what Nearest returns, the order of the others may
 // differ between architectures where they are equally far but for rounding.
-func (s *Set) Ranked(v []float32, n int) ([]Neighbour, error) {
+func (s *Set) Ranked(v []float32, n int) ([]Neighbour, error) { return s.ranked(v, n, false) }
+
+// Closest is Ranked with the same cells and distances on every node and
+// architecture, for the price of an exact distance of each.
+func (s *Set) Closest(v []float32, n int) ([]Neighbour, error) { return s.ranked(v, n, true) }
+
+func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 	if len(v) != s.Dims {
 		return nil, &DimsError{s.Dims, len(v)}
 	}
@@ -153,6 +159,9 @@ func (s *Set) Ranked(v []float32, n int) ([]Neighbour, error) {
 	limit := nthSmallest(squares, n)
 	near := make([]Neighbour, 0, n+1)
 	close := slices.Min(squares) + q.slack
+	if exact {
+		close = limit + q.slack
+	}
 	for i, square := range squares {
 		if square <= close || q.unsure {
 			near = append(near, Neighbour{s.Cells[i].ID, q.exact(i)})

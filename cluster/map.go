@@ -62,6 +62,13 @@ type CellSet struct {
 	Cells      []CellOwner `json:"cells"` // ascending by Cell
 }
 
+// FirstBorder is the least number of a border cell. It has copies of rows of other cells, which
+// only nearest-neighbour searches read.
+const FirstBorder = 1 << 30
+
+// IsBorder tells whether a unit with this number is a border cell.
+func IsBorder(n uint32) bool { return n >= FirstBorder }
+
 // CellOwner is the owner of one cell.
 type CellOwner struct {
 	Cell uint32

@@ -55,6 +55,7 @@ type Placer struct {
 
 	set      *centroids.Set // vector, once trained
 	coverage *vectorpart.Coverage
+	borders  *vectorpart.Borders // nil: no row has a copy
 
 	former         *centroids.Set // from whose cells rows are still on their way; nil: none
 	formerCoverage *vectorpart.Coverage
@@ -72,6 +73,12 @@ func For(rel *catalog.Relation, slots int) (*Placer, error) {
 			var err error
 			if p.set, p.coverage, err = vectorpart.Decode(p.p.Blob); err != nil {
 				return nil, fmt.Errorf("cells of table %s: %w", rel.Name, err)
+			}
+		}
+		if len(p.p.Borders) > 0 {
+			var err error
+			if p.borders, err = vectorpart.DecodeBorders(p.p.Borders); err != nil {
+				return nil, fmt.Errorf("borders of table %s: %w", rel.Name, err)
 			}
 		}
 		if len(p.p.Former) > 0 {
@@ -123,8 +130,11 @@ func (p *Placer) Trained() bool { return p.set != nil }
 // neither the present nor the former generation are not its business.
 func (p *Placer) Partitioner(owners cluster.CellSet) (*vectorpart.Partitioner, error) {
 	part, err := vectorpart.New(p.set, p.coverage, within(p.set, owners))
-	if err != nil || p.former == nil {
-		return part, err
+	if err != nil {
+		return nil, err
+	}
+	if p.former == nil {
+		return part.With(p.borders, owners), nil
 	}
 	former, err := vectorpart.New(p.former, p.formerCoverage, within(p.former, owners))
 	if err != nil { // some are off the map by now: every row has arrived

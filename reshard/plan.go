@@ -109,6 +109,9 @@ func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard,
 	}
 	held := map[cluster.ShardID][]cluster.CellOwner{}
 	for _, c := range cells {
+		if cluster.IsBorder(c.Cell) && slices.ContainsFunc(shards, func(s hashring.Shard) bool { return s.ID == c.Shard && s.Weight > 0 }) {
+			continue // copies are made anew for the shards to come
+		}
 		total += weight(c.Cell)
 		load[c.Shard] += weight(c.Cell)
 		held[c.Shard] = append(held[c.Shard], c)

@@ -167,7 +167,7 @@ func (a *askedCells) note(m *cluster.Map, table types.OID, targets []target) {
 			continue
 		}
 		for _, c := range set.Cells {
-			if c.Shard == t.shard {
+			if c.Shard == t.shard && !cluster.IsBorder(c.Cell) {
 				count(c.Cell)
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 // CellKeeper gives vector-placed tables their cells without being asked: the first ones once
 // a table has rows enough, others where its rows no longer fit them, and it finishes trainings that
-// were cut short. It also takes the units of dropped tables out of the cluster map. One router
+// were cut short. It makes the copies of border rows. It also takes the units of dropped tables out of the cluster map. One router
 // of a cluster has one at work.
 type CellKeeper struct {
 	r      *Router
@@ -23,6 +23,9 @@ type CellKeeper struct {
 	former map[types.OID]map[uint32]time.Time // cells that are in force no more, and when they were first seen empty
 	from   float64                            // how many rows a table has when it gets its first cells
 	keep   time.Duration                      // how long former cells stay on the map
+
+	copiers map[types.OID]*copier
+	rest    time.Duration // restFactor
 }
 
 // fitted is a look at a table's cells: another one tells nothing new before it has other
@@ -43,7 +46,10 @@ const (
 
 // NewCellKeeper makes a keeper that has seen no table yet.
 func (r *Router) NewCellKeeper() *CellKeeper {
-	return &CellKeeper{r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax}
+	return &CellKeeper{
+		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
+		copiers: map[types.OID]*copier{}, rest: restFactor,
+	}
 }
 
 // Tend looks at every table, by the statistics that are kept of it, and trains those that are
@@ -69,6 +75,9 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 		if err == nil && what != nothing {
 			err = k.train(ctx, rel.OID, what)
 		}
+		if err == nil {
+			err = k.tendBorders(ctx, rel.OID, calm)
+		}
 		if err != nil {
 			errs = append(errs, types.Errorf(types.CodeOf(err), "cells of table %q: %w", rel.Name, err))
 		}
@@ -90,6 +99,7 @@ func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 		}
 		delete(k.fits, types.OID(table))
 		delete(k.former, types.OID(table))
+		delete(k.copiers, types.OID(table))
 		if err := k.r.o.AssignUnits(ctx, table, cluster.CellSet{}); err != nil {
 			return types.Errorf(types.CodeOf(err), "units of the dropped table %d: %w", table, err)
 		}

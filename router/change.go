@@ -174,7 +174,7 @@ func (c *changing) updating(x exec.Change) remote.Statement {
 	return st
 }
 
-// follow inserts the rows that move at their new places and keeps key tables in step.
+// follow inserts the rows that move at their new places and keeps key tables and copies in step.
 func (c *changing) follow(ctx context.Context) error {
 	w := c.s.newWork()
 	var fresh []placed
@@ -192,6 +192,9 @@ func (c *changing) follow(ctx context.Context) error {
 		}
 	}
 	c.s.addInserts(w, c.t.rel, fresh, true)
+	if err := c.dropCopies(ctx, w); err != nil {
+		return err
+	}
 	return w.run(ctx, false)
 }
 

@@ -17,8 +17,13 @@ import (
 // copySlot has shard 1 copy a slot from shard 2, as a move does before the owner changes.
 func (w *world) copySlot(n uint32) {
 	w.t.Helper()
-	from, to := w.node(2).now().shard, w.node(1).now().shard
-	for _, r := range from.Ranges([]placement.Unit{{N: n}}) {
+	w.copyUnit(placement.Unit{N: n}, 2, 1)
+}
+
+func (w *world) copyUnit(u placement.Unit, source, target cluster.ShardID) {
+	w.t.Helper()
+	from, to := w.node(source).now().shard, w.node(target).now().shard
+	for _, r := range from.Ranges([]placement.Unit{u}) {
 		var rows []storage.Version
 		it := from.ExportUnits(r[0], r[1])
 		for it.Next() {

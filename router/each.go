@@ -32,6 +32,9 @@ func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 		if others[i], err = gr.others(found[i]); err != nil {
 			return nil, err
 		}
+		if gr.copies && len(others[i]) > 0 {
+			found[i] = nil
+		}
 	}
 	return found, s.searchEach(ctx, all, found, func(i int) []target { return others[i] })
 }

@@ -1,9 +1,14 @@
 package router
 
 import (
+	"context"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // Victimize ends every statement that may wait for locks, as a deadlock's victim, and tells how many.
@@ -25,3 +30,48 @@ func (k *CellKeeper) Keep(d time.Duration) { k.keep = d }
 
 // TrainRows is how many vectors training for so many cells looks at.
 func TrainRows(cells, dims int) int { return trainRows(cells, dims) }
+
+// NoRest has the keeper look for rows without their copies each time.
+func (k *CellKeeper) NoRest() { k.rest = 0 }
+
+// Copies runs a query of one column over the border cells in force, and over all other cells, at
+// one snapshot.
+func (r *Router) Copies(ctx context.Context, rel *catalog.Relation, query string) (copies, rows []string, err error) {
+	m, err := r.clusterMap()
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := r.placer(m, rel)
+	if err != nil {
+		return nil, nil, err
+	}
+	s := &statement{t: r.internal(rel.Database), r: r, m: m, mode: pinned}
+	if s.at, s.covered, err = r.snapshot(ctx); err != nil {
+		return nil, nil, err
+	}
+	s.settings = s.t.settings()
+	w := s.newWork()
+	w.reads = true
+	into := func(list *[]string) func(answer) error {
+		return func(a answer) error {
+			for _, row := range a.rows {
+				*list = append(*list, string(row[0]))
+			}
+			return nil
+		}
+	}
+	var borders targetSet
+	for _, o := range m.CellSets[uint32(rel.OID)].Cells {
+		if cluster.IsBorder(o.Cell) && p.Borders().Has(o.Cell) {
+			borders.addCell(o.Shard, rel.OID, o.Cell)
+		}
+	}
+	for _, t := range borders.list() {
+		w.add(t.shard, remote.Statement{SQL: query}, t.cells, into(&copies))
+	}
+	for _, id := range serving(m) {
+		w.add(id, remote.Statement{SQL: query}, nil, into(&rows))
+	}
+	err = w.run(ctx, false)
+	return copies, rows, err
+}

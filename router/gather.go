@@ -343,6 +343,9 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if gr.copies {
+			rows = nil
+		}
 		rows = mergeSorted(gr.g.MergeKeys, rows, more)
 	}
 	gr.source = &sliceSource{rows: rows}

@@ -129,7 +129,7 @@ func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 	}
 	var out []source
 	for _, c := range m.CellSets[uint32(t.rel.OID)].Cells {
-		if home[c.Cell] && !p.Stays(c.Cell) || t.left != nil && !t.left[c.Cell] {
+		if cluster.IsBorder(c.Cell) || home[c.Cell] && !p.Stays(c.Cell) || t.left != nil && !t.left[c.Cell] {
 			continue
 		}
 		at := slices.IndexFunc(out, func(s source) bool { return s.shard == c.Shard && s.strays == home[c.Cell] })

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -19,6 +20,7 @@ import (
 type search struct {
 	near   []target // at first
 	rest   []target // all others
+	copies bool     // near has border cells; rest is all cells then, and what was found before does not count
 	table  types.OID
 	recall float64 // that shards aim at in these cells; 0: helios.recall_target
 
@@ -84,15 +86,19 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	// Cells that were made for another column say nothing of a row, those without a vector for them
 	// among them.
 	other := g.KNN.Column != rel.Placement.VectorColumn
+	x.copies = len(route.Copies) > 0
 	var chosen, others targetSet
 	set, total := s.m.CellSets[uint32(rel.OID)], 0
 	for _, o := range set.Cells {
 		cell, trained := o.Cell, o.Cell >= placement.UntrainedCells
 		unsettled := (other || rel.Placement.State != catalog.Trained) && !slices.Contains(route.Rest, cell)
 		switch {
+		case cluster.IsBorder(cell):
 		case slices.Contains(route.Cells, cell) || unsettled:
 			chosen.addCell(o.Shard, rel.OID, cell)
-			total++
+			if total++; x.copies {
+				others.addCell(o.Shard, rel.OID, cell)
+			}
 		case slices.Contains(route.Rest, cell):
 			others.addCell(o.Shard, rel.OID, cell)
 			total++
@@ -103,6 +109,13 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	asked := 0
 	for _, c := range chosen.shards {
 		asked += len(c[rel.OID])
+	}
+	for _, cell := range route.Copies {
+		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: cell})
+		if err != nil {
+			return search{}, err
+		}
+		chosen.addCell(id, rel.OID, cell)
 	}
 	s.note(g, len(chosen.shards), asked, total, route.Reason)
 	x.near, x.rest, x.table = chosen.list(), others.list(), rel.OID
@@ -149,7 +162,11 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if g.KNN.Index != nil {
 		recall, x.recall = shareMisses(recall)
 	}
-	route, err := part.Route(q.AsVector(), int(min(math.Ceil(wide), 1<<20)), recall)
+	find := part.Route
+	if s.countsOnCopies(g, p) {
+		find = part.RouteByCopies
+	}
+	route, err := find(q.AsVector(), int(min(math.Ceil(wide), 1<<20)), recall)
 	if err != nil {
 		return all, x, types.Errorf("22000", "%s", err)
 	}

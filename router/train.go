@@ -154,11 +154,13 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	return t.enforce(ctx, m, set, sample)
 }
 
-// nextCell is above the number of every cell on the map, in force or not.
+// nextCell is above the number of every cell on the map, in force or not, but for border cells.
 func (t *trainer) nextCell(m *cluster.Map) uint32 {
 	next := uint32(placement.UntrainedCells)
 	for _, c := range m.CellSets[uint32(t.rel.OID)].Cells {
-		next = max(next, c.Cell+1)
+		if !cluster.IsBorder(c.Cell) {
+			next = max(next, c.Cell+1)
+		}
 	}
 	return next
 }
@@ -375,9 +377,16 @@ func (r *Router) internal(database types.OID) *Tx {
 // setPlacement changes the table's placement in the catalog on all shards. The table's
 // lock keeps writers out meanwhile: whoever writes afterwards has planned with the new one.
 func (t *trainer) setPlacement(ctx context.Context, state string, generation uint32, blob []byte) error {
+	return t.define(ctx, remote.Statement{SQL: "SELECT helios.set_placement($1, $2, $3, $4)", Params: []remote.Param{
+		oidParam(t.rel.OID), textParam(state), param(types.T(types.Int4OID), types.Int(int64(generation))), bytesParam(blob),
+	}})
+}
+
+// define runs a statement that changes the table in the catalog on all shards.
+func (t *trainer) define(ctx context.Context, st remote.Statement) error {
 	err := t.r.until(ctx, func() error {
 		tx := t.r.internal(t.rel.Database)
-		err := t.changePlacement(ctx, tx, state, generation, blob)
+		err := t.defineIn(ctx, tx, st)
 		if err == nil {
 			tx.ddl = true
 			return tx.Commit(ctx)
@@ -395,7 +404,7 @@ func (t *trainer) setPlacement(ctx context.Context, state string, generation uin
 	return nil
 }
 
-func (t *trainer) changePlacement(ctx context.Context, tx *Tx, state string, generation uint32, blob []byte) error {
+func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) error {
 	if err := tx.onAll(ctx, "SELECT helios.lock_catalog()", true); err != nil {
 		return err
 	}
@@ -404,10 +413,6 @@ func (t *trainer) changePlacement(ctx context.Context, tx *Tx, state string, gen
 		return err
 	}
 	w := (&statement{t: tx, r: t.r, m: m, settings: tx.settings()}).newWork()
-	st := remote.Statement{SQL: "SELECT helios.set_placement($1, $2, $3, $4)", Params: []remote.Param{
-		param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))), textParam(state),
-		param(types.T(types.Int4OID), types.Int(int64(generation))), param(types.T(types.ByteaOID), types.Bytes(append([]byte{}, blob...))),
-	}}
 	for _, id := range serving(m) {
 		w.add(id, st, nil, nil)
 	}

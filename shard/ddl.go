@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -311,10 +312,10 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte) error {
 	return it.Err()
 }
 
-// ownRows calls f with the rows of a table that the shard answers for.
+// ownRows calls f with the rows of a table that the shard answers for, not with copies.
 func (t *Tx) ownRows(ctx context.Context, tb *table, f func(row types.Row) error) error {
-	return t.eachRow(ctx, tb, func(_ uint32, own bool, row types.Row) error {
-		if !own {
+	return t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) error {
+		if !own || cluster.IsBorder(unit) {
 			return nil
 		}
 		return f(row)
@@ -535,9 +536,9 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 		return types.Null, err
 	}
 	before := t.Catalog()
-	rel, ok := before.ByOID(types.OID(args[0].AsInt()))
-	if !ok || rel.Placement.Strategy != catalog.Vector {
-		return types.Null, types.Errorf("42P01", "there is no vector-placed table with number %d", args[0].AsInt())
+	rel, err := vectorPlaced(before, args[0])
+	if err != nil {
+		return types.Null, err
 	}
 	next, generation, blob := rel.Clone(), uint32(args[2].AsInt()), args[3].AsBytes()
 	again := generation == rel.Placement.Generation && bytes.Equal(blob, rel.Placement.Blob) // its answer was lost
@@ -553,6 +554,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 			next.Placement.Former = rel.Placement.Blob
 		}
 		next.Placement.Blob = slices.Clone(blob)
+		next.Placement.DropBorders()
 	}
 	edit := catalog.NewEdit(before)
 	if err := edit.ReplaceRelation(next); err != nil {

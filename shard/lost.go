@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -389,6 +390,8 @@ func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[types.OID
 			continue // entries of indexes, locks, notes
 		case op.Kind == storage.OpDeleteRange:
 			w.Operation = "truncate"
+		case cluster.IsBorder(unitOfRowKey(op.Key)):
+			continue // a copy
 		case op.Tombstone:
 			w.Operation = "delete"
 		}

@@ -147,6 +147,9 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 		space = uint32(t.rel.OID)
 	}
 	only, restricted := s.m.cells[t.rel.OID]
+	if err := t.inForce(only); err != nil {
+		return nil, err
+	}
 	err = s.e.waitFor(ctx, func() (bool, error) {
 		if s.e.mu.leading { // a move may have ended since the statement began, while this waited above all
 			if err := s.e.notBefore(s.m.version); err != nil {

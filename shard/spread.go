@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -61,6 +62,9 @@ func (s *source) keyFiller(ctx context.Context, tb *table, x *catalog.Index) (*k
 // fill writes the entry of one row as it is now, unless whoever wrote the row has; free is false
 // when another transaction has the row or its key.
 func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error) {
+	if cluster.IsBorder(unitOfRowKey(key)) {
+		return true, nil
+	}
 	row, free, err := f.s.rowToFill(ctx, f.tb, key)
 	if row == nil || err != nil {
 		return free, err

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -195,6 +196,9 @@ func (t *table) entriesElsewhere(unit uint32, row types.Row) []entry {
 
 // entry gives the entry of a row in one index, if it is in it.
 func (t *table) entry(x *index, unit uint32, row types.Row) (e entry, in bool, err error) {
+	if cluster.IsBorder(unit) && !x.vector() { // a copy
+		return entry{}, false, nil
+	}
 	if x.where != nil {
 		if in, err := x.where(row); err != nil || !in {
 			return entry{}, false, err

@@ -98,23 +98,28 @@ func (u *units) since(list []placement.Unit, epochs []uint32) bool {
 	return true
 }
 
-// of gives the units of a space that this shard owns: the same set until one of them
-// changes.
+// of gives the units of a space that this shard owns, border cells apart: the same set until one
+// of them changes.
 func (u *units) of(space uint32) *ownedSet {
 	if set := u.sets[space]; set != nil {
 		return set
 	}
-	set := &ownedSet{space: space}
+	set := &ownedSet{space: space, borders: &ownedSet{space: space}}
 	for unit, x := range u.state {
 		if unit.Space != space || x.State == unitGone {
 			continue
 		}
-		set.list = append(set.list, unit.N)
+		to := set
+		if cluster.IsBorder(unit.N) {
+			to = set.borders
+		}
+		to.list = append(to.list, unit.N)
 		if x.State == unitReadsOff && !seeded("T20 the old owner stops reads before the flip") {
-			set.readsOff = append(set.readsOff, unit.N)
+			to.readsOff = append(to.readsOff, unit.N)
 		}
 	}
 	slices.Sort(set.list)
+	slices.Sort(set.borders.list)
 	u.sets[space] = set
 	return set
 }
@@ -125,21 +130,24 @@ type ownedSet struct {
 	list     []uint32  // ascending
 	readsOff []uint32  // of them, those whose move is about to end
 	whole    *ownedSet // that this one is a part of, nil if it is the whole
+	borders  *ownedSet // of the whole: its border cells, which are read only by who names them
 }
 
 // only gives the part of a set that a statement is restricted to.
 func (o *ownedSet) only(units []uint32) *ownedSet {
 	part := &ownedSet{space: o.space, whole: o}
-	for _, n := range o.list {
-		if slices.Contains(units, n) {
-			part.list = append(part.list, n)
+	for _, from := range [...]*ownedSet{o, o.borders} {
+		for _, n := range units {
+			if from != nil && from.has(n) {
+				part.list = append(part.list, n)
+			}
+			if from != nil && slices.Contains(from.readsOff, n) {
+				part.readsOff = append(part.readsOff, n)
+			}
 		}
 	}
-	for _, n := range o.readsOff {
-		if slices.Contains(units, n) {
-			part.readsOff = append(part.readsOff, n)
-		}
-	}
+	slices.Sort(part.list)
+	part.list = slices.Compact(part.list)
 	return part
 }
 

@@ -247,3 +247,59 @@ func (r *reader) share(limit float64) float64 {
 	}
 	return x
 }
+
+const (
+	bordersMagic   = "HBOR"
+	bordersVersion = 1
+)
+
+// Encode returns the borders as one blob for the catalog.
+func (b *Borders) Encode() []byte {
+	le, coverage := binary.LittleEndian, Encode(b.set, b.coverage)
+	out := []byte(bordersMagic)
+	for _, n := range []int{bordersVersion, int(b.First), len(b.crossings), b.hub} {
+		out = le.AppendUint32(out, uint32(n))
+	}
+	out = append(le.AppendUint64(out, uint64(len(coverage))), coverage...)
+	for _, x := range slices.Concat([]float64{b.Share, b.usual}, b.floors) {
+		out = le.AppendUint64(out, math.Float64bits(x))
+	}
+	for _, c := range b.crossings {
+		out = le.AppendUint32(le.AppendUint32(out, uint32(c.from)), uint32(c.to))
+	}
+	out = appendTables(out, b.copied)
+	return le.AppendUint32(out, crc32.Checksum(out, castagnoli))
+}
+
+// DecodeBorders reads what [Borders.Encode] wrote, and refuses as [Decode] does.
+func DecodeBorders(raw []byte) (*Borders, error) {
+	r, err := opened(raw, bordersMagic)
+	if err != nil {
+		return nil, err
+	}
+	if v := r.uint32(); v != bordersVersion {
+		return nil, fmt.Errorf("%w: borders of format version %d, this program reads %d", ErrInvalid, v, bordersVersion)
+	}
+	b := &Borders{First: r.uint32()}
+	cells, hub := r.uint32(), r.uint32()
+	if b.set, b.coverage, err = Decode(r.bytes(r.uint64())); err != nil {
+		return nil, err
+	}
+	if b.coverage == nil || b.coverage.settled.shards == 0 || cells > uint32(len(b.set.Cells)) || hub > hubMost {
+		return nil, fmt.Errorf("%w: borders do not fit their cells", ErrInvalid)
+	}
+	b.hub, b.Share, b.usual = int(hub), r.share(1), r.share(1)
+	shards := b.coverage.settled.shards
+	for range shards {
+		b.floors = append(b.floors, r.share(math.MaxFloat64))
+	}
+	for i := range int(cells) {
+		c := crossing{int(r.uint32()), int(r.uint32())}
+		r.bad = r.bad || c.from == c.to || max(c.from, c.to) >= shards || i > 0 && b.crossings[i-1].compare(c) >= 0
+		b.crossings = append(b.crossings, c)
+	}
+	if b.copied = r.tables(len(b.coverage.mass), int(cells)); r.bad || len(r.raw) != 0 {
+		return nil, fmt.Errorf("%w: borders are damaged", ErrInvalid)
+	}
+	return b, nil
+}

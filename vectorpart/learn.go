@@ -91,10 +91,11 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 // learner is the sample: rows in random order and the cell of each. The first are held out, the
 // learners follow.
 type learner struct {
-	set  *centroids.Set
-	base [][]float32
-	cell []uint32 // by row, the index of its cell
-	rows *exact
+	set    *centroids.Set
+	base   [][]float32
+	cell   []uint32 // by row, the index of its cell
+	rows   *exact
+	unused [][]float32 // some of the sample beyond base
 
 	held       int
 	neighbours [][]int32 // by learner
@@ -115,6 +116,9 @@ func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, 
 	}
 	l.held = max(len(held), min(most, len(sample))/8)
 	order := slices.Concat(held, others)
+	for _, i := range order[min(most, len(order)):min(2*most, len(order))] {
+		l.unused = append(l.unused, sample[i])
+	}
 	for _, i := range order[:min(most, len(order))] {
 		near, err := set.Nearest(sample[i])
 		if err != nil {

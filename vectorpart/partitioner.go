@@ -4,7 +4,7 @@
 // A row is placed in the cell of its nearest centroid. Reads are routed by
 // coverage: where the true neighbours of rows like the query were found to lie
 // ([Learn]), not by bare distance, which asks about half as many cells again
-// for the same recall.
+// for the same recall. Rows at the borders of shards may have a copy ([Borders]).
 package vectorpart
 
 import (
@@ -40,6 +40,7 @@ type Partitioner struct {
 	homes    homes        // of the set's cells
 	retired  []uint32     // cells with owner that the set no longer has
 	former   *Partitioner // from which rows are still on their way; nil: none
+	borders  *Borders     // nil: no copies count
 
 	curves []curve // of the coverage, for the shards that there are
 }
@@ -48,6 +49,7 @@ type Partitioner struct {
 type Route struct {
 	Cells  []uint32          // to ask, most promising first
 	Rest   []uint32          // all others, most promising first, for searches that come back short
+	Copies []uint32          // border cells to ask as well, on the same shards
 	Shards []cluster.ShardID // owners of Cells, ascending
 	Reason string            // why so many, for EXPLAIN
 }

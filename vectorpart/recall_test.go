@@ -54,6 +54,8 @@ func ownersOf(set *centroids.Set, shards int) cluster.CellSet {
 type search struct {
 	queries [][]float32
 	truth   [][]uint32         // by query: the cells of its k nearest rows
+	nearest [][]int32          // by query: these rows
+	copies  map[int32]uint32   // the border cells of the rows that have a copy
 	rows    map[uint32]float64 // by cell, as a share of the table
 }
 
@@ -73,7 +75,8 @@ func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries []
 	for i := range queries {
 		all.keys(len(base)+i, keys, dots)
 		var cells []uint32
-		for _, row := range smallest(keys[:len(base)], k) {
+		s.nearest = append(s.nearest, smallest(keys[:len(base)], k))
+		for _, row := range s.nearest[i] {
 			cells = append(cells, cell[row])
 		}
 		s.truth = append(s.truth, cells)
@@ -82,23 +85,30 @@ func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries []
 }
 
 // measured is what queries found and what it cost, on average.
-type measured struct{ recall, cells, shards, rows float64 }
+type measured struct{ recall, byCopies, cells, shards, rows float64 }
 
 // route routes the queries; the cells they choose are searched exactly.
 func (s search) route(t testing.TB, p *Partitioner, target float64) (m measured) {
 	t.Helper()
 	n := float64(len(s.queries))
 	for i, q := range s.queries {
-		r, err := p.Route(q, len(s.truth[i]), target)
+		r, err := p.RouteByCopies(q, len(s.truth[i]), target)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, cell := range s.truth[i] {
-			if slices.Contains(r.Cells, cell) {
+		for j, cell := range s.truth[i] {
+			own, copied := slices.Contains(r.Cells, cell), slices.Contains(r.Copies, s.copies[s.nearest[i][j]])
+			if own && copied {
+				t.Fatalf("row %d is found twice by %+v", s.nearest[i][j], r)
+			}
+			if copied {
+				m.byCopies += 1 / n / float64(len(s.truth[i]))
+			}
+			if own || copied {
 				m.recall += 1 / n / float64(len(s.truth[i]))
 			}
 		}
-		for _, cell := range r.Cells {
+		for _, cell := range slices.Concat(r.Cells, r.Copies) {
 			m.rows += s.rows[cell] / n
 		}
 		m.cells += float64(len(r.Cells)) / n

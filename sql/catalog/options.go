@@ -21,10 +21,12 @@ type PlacementOptions struct {
 	ZoneColumn   string
 	Zones        []Zone
 	Given        bool // any of them was said
+
+	Copies float64 // share of the rows with a copy; it places no row
 }
 
 const placementHint = "Placement options are helios.shard_key, helios.strategy, helios.colocate_with, " +
-	"helios.num_centroids, helios.metric, helios.split_at, helios.zone_column and helios.zones."
+	"helios.num_centroids, helios.metric, helios.border_copies, helios.split_at, helios.zone_column and helios.zones."
 
 // ParsePlacement reads the placement options of WITH (…), with or without the helios.
 // prefix; values are case-insensitive where they are words. It checks the names of all
@@ -46,7 +48,7 @@ func ParsePlacement(options []sql.Option) (PlacementOptions, error) {
 			return p, types.Errorf("22023", "parameter %q specified more than once", full)
 		case known:
 			seen[full], seen["helios."+o.Name] = true, true
-			p.Given = true
+			p.Given = p.Given || o.Name != "border_copies"
 			if err := p.set(o); err != nil {
 				return p, err
 			}
@@ -63,8 +65,11 @@ func ParsePlacement(options []sql.Option) (PlacementOptions, error) {
 	return p, p.check()
 }
 
+// copiesMost is the greatest helios.border_copies.
+const copiesMost = 0.25
+
 var placementNames = []string{
-	"shard_key", "strategy", "colocate_with", "num_centroids", "metric", "split_at", "zone_column", "zones",
+	"shard_key", "strategy", "colocate_with", "num_centroids", "metric", "border_copies", "split_at", "zone_column", "zones",
 }
 
 // NormalOptions writes all placement options with their prefix.
@@ -105,6 +110,11 @@ func (p *PlacementOptions) set(o sql.Option) error {
 		p.NumCentroids, err = strconv.Atoi(value)
 		if err != nil || p.NumCentroids < 1 || p.NumCentroids > 65536 {
 			return badValue(o, "a whole number from 1 to 65536")
+		}
+	case "border_copies":
+		p.Copies, err = strconv.ParseFloat(value, 64)
+		if err != nil || !(p.Copies >= 0 && p.Copies <= copiesMost) {
+			return badValue(o, "a share of the rows from 0 to 0.25")
 		}
 	case "metric":
 		p.Metric, err = parseMetric(value)

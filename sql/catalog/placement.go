@@ -40,7 +40,13 @@ type Placement struct {
 	Blob         []byte   `json:"blob,omitempty"`         // centroids and coverage of the generation
 	Former       []byte   `json:"former,omitempty"`       // of the one before, from which rows are still on their way
 	State        string   `json:"state,omitempty"`
+	Copies       float64  `json:"copies,omitempty"`       // share of the rows that may have a copy on a second shard
+	Borders      []byte   `json:"borders,omitempty"`      // which these are, once that is learned
+	BordersTerms uint64   `json:"bordersTerms,omitempty"` // the shards and their terms at that time, summed up
 }
+
+// DropBorders puts the copies of the table's rows out of use, for good.
+func (p *Placement) DropBorders() { p.Borders, p.BordersTerms = nil, 0 }
 
 // Zone is a zone of geo placement and the values of the zone column that live there.
 type Zone struct {

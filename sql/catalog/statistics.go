@@ -24,6 +24,11 @@ type Statistics struct {
 	Rows     float64             `json:"rows"`
 	Bytes    int64               `json:"bytes"`
 	Columns  []*ColumnStatistics `json:"columns,omitempty"` // in order of their numbers
+
+	// Copied is the first of the border cells in which these rows have got their copies, 0 for none.
+	// Noted is above LastAnalyze of the time when that was said.
+	Copied uint32 `json:"copied,omitempty"`
+	Noted  int64  `json:"noted,omitempty"`
 }
 
 // ColumnStatistics describe the values of a column.
@@ -120,7 +125,7 @@ func (c *Catalog) withStatistics(all map[types.OID]*Statistics) *Catalog {
 func (c *Catalog) LastAnalyze() int64 {
 	last := int64(0)
 	for _, s := range c.statistics {
-		last = max(last, s.Analyzed)
+		last = max(last, s.Analyzed, s.Noted)
 	}
 	return last
 }

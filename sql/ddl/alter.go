@@ -421,6 +421,7 @@ func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Do
 	i := slices.IndexFunc(b.change.Fills, func(f Fill) bool { return f.Kind == FillConvert && f.Table == b.rel.OID })
 	if i < 0 { // before all that looks at the rows under their new definition
 		i = 0
+		b.rel.Placement.DropBorders() // copies go with the rows as they were
 		b.change.Fills = slices.Insert(b.change.Fills, 0, Fill{Kind: FillConvert, Table: b.rel.OID})
 	}
 	kept, err := sql.ParseExpr(text)

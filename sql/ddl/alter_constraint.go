@@ -97,6 +97,7 @@ func (b *builder) alterAddPrimaryKey(k keyDecl) error {
 		}
 		b.notice("00000", "rows of table %q move to the shards of their primary key", b.rel.Name)
 	}
+	b.rel.Placement.DropBorders()
 	b.dropKeyTables(b.rel) // they hold the former key
 	if err := b.addKeyTables(); err != nil {
 		return err
@@ -187,10 +188,13 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 		return err
 	}
 	b.rel.Options = options
-	if sql.Equal(before, after) {
-		return b.edit.ReplaceRelation(b.rel)
+	if before.Copies = after.Copies; !sql.Equal(before, after) {
+		return b.replace(after)
 	}
-	return b.replace(after)
+	if err := b.setCopies(after.Copies); err != nil {
+		return err
+	}
+	return b.edit.ReplaceRelation(b.rel)
 }
 
 // replace gives an existing table another placement.

@@ -12,7 +12,7 @@ import (
 // unique keys that do not say where a row lies their key tables.
 func (b *builder) place(o catalog.PlacementOptions) error {
 	if b.rel.Temp { // its rows are in the session
-		if o.Given {
+		if o.Given || o.Copies > 0 {
 			return notYet("placing a temporary table", "Its rows stay in the session; leave the options out.")
 		}
 		if b.rel.PrimaryKey == nil {
@@ -25,6 +25,9 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		return err
 	}
 	b.rel.Placement = p
+	if err := b.setCopies(o.Copies); err != nil {
+		return err
+	}
 	if b.rel.PrimaryKey == nil {
 		switch p.Strategy {
 		case catalog.Hash, catalog.Range:
@@ -45,6 +48,20 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		}
 	}
 	return b.addKeyTables()
+}
+
+// setCopies says what share of the rows may have a copy. Routers make them by and by.
+func (b *builder) setCopies(share float64) error {
+	p := &b.rel.Placement
+	if share > 0 && p.Strategy != catalog.Vector {
+		return types.Errorf("22023", "parameter %q needs a table that is placed by vector", "helios.border_copies").
+			WithHint("helios.shard_key with a vector column places rows by it.")
+	}
+	if p.Copies != share {
+		p.Copies = share
+		p.DropBorders()
+	}
+	return nil
 }
 
 // movesRows tells whether a conversion of a column puts rows elsewhere. Of a table placed by vectors

@@ -1,0 +1,283 @@
+package shard
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vectorpart"
+)
+
+// A copy of a border row is a row of its table in a border cell. It has entries in vector indexes
+// and in no others, only a statement that names its cell reads it, and only the functions here
+// write it. It is made while its row is locked, and goes in the transaction that changes the row: so
+// a snapshot that has a copy has the same row. See docs/decisions/0037-copies-of-border-rows.md.
+
+// Bounds of one call that looks for border rows, or removes copies.
+const (
+	copiesMost      = 1024
+	copiesBytes     = 1 << 20
+	copiesLookedFor = 16 * copiesMost
+)
+
+// borderFunctions are what routers call to make and remove copies.
+func (e *Engine) borderFunctions() []*builtin.Func {
+	bytea, big, oid := types.ByteaOID, types.Int8OID, types.OIDOID
+	return []*builtin.Func{
+		function("set_borders", types.VoidOID, []types.OID{oid, types.Int4OID, big, bytea}, e.setBorders),
+		e.borderFunction("border_rows", bytea, []types.OID{big, big, bytea, big}, false, func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
+			if !t.placer.Borders().Has(uint32(a[0].AsInt())) {
+				return types.Null, errBorders(t.rel)
+			}
+			found, err := s.borderRows(ctx, t, uint32(a[1].AsInt()), a[2].AsBytes(), hlc.Timestamp(max(0, a[3].AsInt())))
+			if err != nil {
+				return types.Null, err
+			}
+			text, err := json.Marshal(found)
+			return types.Bytes(text), err
+		}),
+		e.borderFunction("put_copies", types.VoidOID, []types.OID{bytea}, false, eachCopy((*source).putCopy)),
+		e.borderFunction("drop_copies", types.VoidOID, []types.OID{bytea}, true, eachCopy((*source).dropCopy)),
+		e.borderFunction("clear_copies", big, []types.OID{big}, false, func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
+			n, err := s.clearCopies(ctx, t, uint32(a[0].AsInt()))
+			return types.Int(int64(n)), err
+		}),
+	}
+}
+
+// borderWork is what a function does with the table that is its first argument, and with the others.
+type borderWork func(ctx context.Context, s *source, t *table, args []types.Value) (types.Value, error)
+
+// borderFunction makes a function that writes or locks rows of a table. One that does not wait for
+// the table's lock is in no deadlock with DDL.
+func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, waits bool, work borderWork) *builtin.Func {
+	return function(name, ret, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+		t := c.tx()
+		if t == nil {
+			return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)
+		}
+		if err := e.agree(ctx, t.last); err != nil {
+			return types.Null, err
+		}
+		rel, err := vectorPlaced(t.Catalog(), a[0])
+		if err != nil {
+			return types.Null, err
+		}
+		if !waits {
+			if err := t.tx.Lock(ctx, tableLock(rel.OID), txn.KeyShare, txn.NoWait, 0); err != nil {
+				return types.Null, err
+			}
+		}
+		s := &source{e: e, t: t, m: t.last}
+		tb, err := s.begin(ctx, rel)
+		if err != nil {
+			return types.Null, err
+		}
+		v, err := work(ctx, s, tb, a[1:])
+		return v, sqlError(err)
+	})
+}
+
+func vectorPlaced(cat *catalog.Catalog, oid types.Value) (*catalog.Relation, error) {
+	rel, ok := cat.ByOID(types.OID(oid.AsInt()))
+	if !ok || rel.Placement.Strategy != catalog.Vector {
+		return nil, types.Errorf("42P01", "there is no vector-placed table with number %d", oid.AsInt())
+	}
+	return rel, nil
+}
+
+func errBorders(rel *catalog.Relation) error {
+	return types.Errorf("40001", "the border cells of table %q have changed meanwhile", rel.Name)
+}
+
+// setBorders is helios.set_borders(table, generation, terms, blob): it says which rows get copies,
+// inside the transaction that calls it.
+func (e *Engine) setBorders(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+	t := c.tx()
+	if t == nil {
+		return types.Null, types.Errorf("25P01", "helios.set_borders needs a transaction")
+	}
+	if err := t.lockCatalog(ctx); err != nil {
+		return types.Null, err
+	}
+	before := t.Catalog()
+	rel, err := vectorPlaced(before, a[0])
+	if err != nil {
+		return types.Null, err
+	}
+	b, err := vectorpart.DecodeBorders(a[3].AsBytes())
+	if err != nil {
+		return types.Null, types.Errorf("22023", "%w", err)
+	}
+	if p := rel.Placement; int64(p.Generation) != a[1].AsInt() || p.State != catalog.Trained || p.Copies != b.Share {
+		return types.Null, errBorders(rel)
+	}
+	next := rel.Clone()
+	next.Placement.Borders, next.Placement.BordersTerms = slices.Clone(a[3].AsBytes()), uint64(a[2].AsInt())
+	edit := catalog.NewEdit(before)
+	if err := edit.ReplaceRelation(next); err != nil {
+		return types.Null, err
+	}
+	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
+}
+
+// borderRows goes through a cell from a primary key on. It locks the rows that get a copy and were
+// written after since, and gives them as they are then.
+func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []byte, since hlc.Timestamp) (*placement.BorderRows, error) {
+	if err := s.touch(ctx, t, t.unit(cell)); err != nil {
+		return nil, err
+	}
+	r, err := s.e.read(ctx, 0, &start{}, false)
+	if err != nil {
+		return nil, err
+	}
+	defer r.close()
+	prefix := unitPrefix(t.rel.OID, cell)
+	it := r.snap.Scan(slices.Concat(prefix, from), prefixEnd(prefix), false)
+	defer it.Close()
+	out := &placement.BorderRows{At: int64(r.at)}
+	for size := 0; it.Next(); {
+		v := it.Version()
+		if out.Rows == copiesLookedFor || len(out.Copies) == copiesMost || size >= copiesBytes {
+			out.Next = slices.Clone(v.Key[len(prefix):])
+			break
+		}
+		if out.Rows++; v.Time <= since {
+			continue
+		}
+		row, err := t.decode(v.Value, nil)
+		if err != nil {
+			return nil, err
+		}
+		if _, ok := t.placer.CopyOf(cell, row); !ok {
+			continue
+		}
+		row, free, err := s.rowToFill(ctx, t, slices.Clone(v.Key))
+		if err != nil {
+			return nil, err
+		}
+		if !free {
+			out.Busy++
+		}
+		if row == nil {
+			continue
+		}
+		if c, ok := t.placer.CopyOf(cell, row); ok {
+			c.Row = t.encode(row)
+			out.Copies, size = append(out.Copies, c), size+len(c.Row)
+		}
+	}
+	return out, it.Err()
+}
+
+// eachCopy is the work of a function whose argument lists copies.
+func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy) error) borderWork {
+	return func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
+		var copies []placement.Copy
+		if err := json.Unmarshal(a[0].AsBytes(), &copies); err != nil {
+			return types.Null, types.Errorf("22023", "copies cannot be read: %w", err)
+		}
+		for _, c := range copies {
+			if !cluster.IsBorder(c.Cell) {
+				return types.Null, types.Errorf("22023", "cell %d is no border cell", c.Cell)
+			}
+			if err := f(s, ctx, t, c); err != nil {
+				return types.Null, err
+			}
+		}
+		return types.Text(""), nil
+	}
+}
+
+// lockCopy locks the place of a copy, and gives what is there now: it may be newer than any
+// snapshot of the transaction.
+func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait txn.Wait) (key, value []byte, there bool, err error) {
+	if err := s.touch(ctx, t, t.unit(c.Cell)); err != nil {
+		return nil, nil, false, err
+	}
+	key = append(unitPrefix(t.rel.OID, c.Cell), c.Key...)
+	if err := s.t.tx.Lock(ctx, key, txn.Update, wait, 0); err != nil {
+		return nil, nil, false, err
+	}
+	value, there, err = s.t.tx.Newest(key)
+	return key, value, there, err
+}
+
+// putCopy writes a copy, unless it is there. Who has its place locked has let go of the row, and
+// is about to end.
+func (s *source) putCopy(ctx context.Context, t *table, c placement.Copy) error {
+	if !t.placer.Borders().Has(c.Cell) {
+		return errBorders(t.rel)
+	}
+	key, _, there, err := s.lockCopy(ctx, t, c, txn.Block)
+	if there || err != nil {
+		return err
+	}
+	row, err := t.decode(c.Row, nil)
+	if err != nil {
+		return err
+	}
+	if err := s.t.grow(); err != nil {
+		return err
+	}
+	return s.store(ctx, t, c.Cell, key, row)
+}
+
+// dropCopy removes a copy, if it is there.
+func (s *source) dropCopy(ctx context.Context, t *table, c placement.Copy) error {
+	key, value, there, err := s.lockCopy(ctx, t, c, txn.Block)
+	if !there || err != nil {
+		return err
+	}
+	row, err := t.decode(value, nil)
+	if err != nil {
+		return err
+	}
+	if err := s.t.shrink(); err != nil {
+		return err
+	}
+	return s.remove(ctx, t, key, row)
+}
+
+// clearCopies removes some copies of a border cell that is in force no more, and counts them.
+func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int, err error) {
+	if !cluster.IsBorder(cell) || t.placer.Borders().Has(cell) {
+		return 0, errBorders(t.rel)
+	}
+	if err := s.touch(ctx, t, t.unit(cell)); err != nil {
+		return 0, err
+	}
+	r, err := s.e.read(ctx, 0, &start{}, false)
+	if err != nil {
+		return 0, err
+	}
+	defer r.close()
+	prefix := unitPrefix(t.rel.OID, cell)
+	it := r.snap.Scan(prefix, prefixEnd(prefix), false)
+	defer it.Close()
+	for ; n < copiesMost && it.Next(); n++ {
+		if err := s.dropCopy(ctx, t, placement.Copy{Cell: cell, Key: it.Version().Key[len(prefix):]}); err != nil {
+			return 0, err
+		}
+	}
+	return n, it.Err()
+}
+
+// inForce refuses border cells that the table does not have at a statement's snapshot: nobody
+// removes their copies when rows change.
+func (t *table) inForce(cells []uint32) error {
+	for _, cell := range cells {
+		if cluster.IsBorder(cell) && !t.placer.Borders().Has(cell) {
+			return types.Errorf("ZH003", "stale schema: table %q has no border cell %d", t.rel.Name, cell)
+		}
+	}
+	return nil
+}

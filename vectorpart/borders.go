@@ -1,0 +1,285 @@
+package vectorpart
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/heliosdb/helios/centroids"
+	"github.com/heliosdb/helios/cluster"
+)
+
+// Borders says which rows of a table have a copy on a second shard, and what searches gain by that.
+// The copies of one shard's rows on another one are a cell of their own, a border cell. A search
+// asks it in place of the shard that has the rows, never together with it: so it finds no row twice.
+// Borders belongs to one generation of a set on certain shards, and is immutable.
+type Borders struct {
+	First uint32  // number of the first border cell; the others follow
+	Share float64 // of the rows that may have a copy
+
+	set       *centroids.Set
+	coverage  *Coverage    // settled; what it has for these shards was measured with the copies
+	hub       int          // how much it counts that a row is near its centroid, see worth
+	floors    []float64    // by shard: a copy there is worth more than that
+	crossings []crossing   // the border cells, ascending
+	copied    [][]cellMass // by landmark: the share of its rows' neighbours in each border cell
+	usual     float64      // share of all neighbours that has a copy
+}
+
+// crossing is a border cell: the shard that has the rows, and that with their copies.
+type crossing struct{ from, to int }
+
+func (c crossing) compare(other crossing) int {
+	if c.from != other.from {
+		return c.from - other.from
+	}
+	return c.to - other.to
+}
+
+// Len is the number of border cells.
+func (b *Borders) Len() int { return len(b.crossings) }
+
+// Has tells whether a cell is one of them.
+func (b *Borders) Has(cell uint32) bool { return b != nil && cell-b.First < uint32(len(b.crossings)) }
+
+// Owners gives the shard that each border cell belongs on, in their order; false if the other cells
+// are no longer together as they were.
+func (b *Borders) Owners(owners cluster.CellSet) ([]cluster.ShardID, bool) {
+	shards := make([]cluster.ShardID, len(b.floors))
+	for i, c := range b.set.Cells {
+		o, ok := owners.Owner(c.ID)
+		home := b.coverage.settled.of[i]
+		if shards[home] == cluster.None && !slices.Contains(shards, o.Shard) {
+			shards[home] = o.Shard
+		}
+		if !ok || shards[home] != o.Shard {
+			return nil, false
+		}
+	}
+	out := make([]cluster.ShardID, len(b.crossings))
+	for i, c := range b.crossings {
+		out[i] = shards[c.to]
+	}
+	return out, true
+}
+
+// InPlace tells whether all cells are where it was learned for.
+func (b *Borders) InPlace(owners cluster.CellSet) bool {
+	shards, ok := b.Owners(owners)
+	for i, shard := range shards {
+		if o, _ := owners.Owner(b.First + uint32(i)); o.Shard != shard {
+			return false
+		}
+	}
+	return ok
+}
+
+// Of gives the border cell for the copy of a row that lies in a cell, false if it gets none. Every
+// node and architecture finds the same: who changes a row knows by this where its copy may be.
+func (b *Borders) Of(cell uint32, v []float32) (uint32, bool) {
+	w, err := b.weigh(v)
+	if err != nil || w.cell != cell {
+		return 0, false
+	}
+	i, ok := b.crossingOf(w)
+	return b.First + uint32(i), ok
+}
+
+// weighed is a row with the two other shards that have most of its neighbours.
+type weighed struct {
+	cell    uint32
+	home    int
+	to      [2]int
+	mass    [2]float64
+	central float64 // the usual distance from a centroid over its own, up to 2
+}
+
+// weighedMarks is how many landmarks tell where a row's neighbours are.
+const weighedMarks = 16
+
+// weigh does without exponentials and rounds each product, lest it be fused with a sum: machines
+// differ in both.
+func (b *Borders) weigh(v []float32) (weighed, error) {
+	own, err := b.set.Nearest(v)
+	if err != nil {
+		return weighed{}, err
+	}
+	marks, err := b.coverage.landmarks.Closest(v, weighedMarks)
+	if err != nil {
+		return weighed{}, err
+	}
+	h := b.coverage.settled
+	w := weighed{cell: own.Cell, home: h.of[indexOf(b.set, own.Cell)], central: 2}
+	if own.Distance > b.set.Spread/2 {
+		w.central = b.set.Spread / own.Distance
+	}
+	mass, total := make([]float64, h.shards), 0.0
+	first, last := marks[0].Distance, marks[len(marks)-1].Distance
+	for _, m := range marks {
+		x := 1.0
+		if last > first {
+			x = (last - m.Distance) / (last - first)
+		}
+		weight := float64(x*x) + 0.05
+		total += weight
+		for _, cm := range b.coverage.mass[m.Cell-1] {
+			mass[h.of[cm.cell]] += float64(weight * float64(cm.mass))
+		}
+	}
+	mass[w.home] = 0
+	for i := range w.to {
+		w.to[i] = slices.Index(mass, slices.Max(mass))
+		w.mass[i], mass[w.to[i]] = mass[w.to[i]]/total, 0
+	}
+	return w, nil
+}
+
+// worth is what the i-th copy of a row is good for: its neighbours on that shard, times central to
+// the power of 2^hub. In many dimensions rows near a centroid are the neighbours of far more
+// queries than others are.
+func (b *Borders) worth(w weighed, i int) float64 {
+	factor := 1.0
+	if b.hub > 0 {
+		factor = w.central
+	}
+	for range b.hub {
+		factor *= factor
+	}
+	return w.mass[i] * factor
+}
+
+// crossingOf finds the border cell of a row, by its index.
+func (b *Borders) crossingOf(w weighed) (int, bool) {
+	for i, to := range w.to {
+		at, ok := slices.BinarySearchFunc(b.crossings, crossing{w.home, to}, crossing.compare)
+		if ok && b.worth(w, i) > b.floors[to] {
+			return at, true
+		}
+	}
+	return 0, false
+}
+
+// step is a shard in the order in which a query asks them.
+type step struct {
+	shard     int
+	uncovered float64 // with it and those before
+}
+
+// unlearned is the weight, beside the landmarks' tables, of the guess that copies are where
+// the neighbours are.
+const unlearned = 0.03
+
+// steps orders the shards for a query: that of its own cell, and then always the one that adds
+// most, by its rows and by its copies, to what those before have.
+func (b *Borders) steps(q sight, predicted []cellMass) []step {
+	h := b.coverage.settled
+	mass, seen := make([]float64, h.shards), make([]float64, h.shards)
+	for _, m := range predicted {
+		mass[h.of[m.cell]] += float64(m.mass)
+	}
+	copies, total := make([]float64, len(b.crossings)), 0.0
+	for i, w := range weights(q.marks, min(b.coverage.shape.sharpness, 3)) {
+		mark := q.marks[i].Cell - 1
+		total += w
+		for _, m := range b.coverage.mass[mark] {
+			seen[h.of[m.cell]] += w * float64(m.mass)
+		}
+		for _, m := range b.copied[mark] {
+			copies[m.cell] += w * float64(m.mass)
+		}
+	}
+	gain := slices.Clone(mass)
+	for i, c := range b.crossings {
+		copies[i] = mass[c.from] * (copies[i]/total + unlearned*b.usual*mass[c.to]) / (seen[c.from]/total + unlearned)
+		gain[c.to] += copies[i]
+	}
+	out, asked, uncovered := make([]step, 0, h.shards), make([]bool, h.shards), 1.0
+	for next := h.of[indexOf(b.set, q.near[0].Cell)]; next >= 0; {
+		uncovered -= gain[next]
+		out, asked[next] = append(out, step{next, uncovered}), true
+		for i, c := range b.crossings {
+			if c.from == next {
+				gain[c.to] -= copies[i]
+			} else if c.to == next {
+				gain[c.from] -= copies[i]
+			}
+		}
+		next = -1
+		for s := range gain {
+			if !asked[s] && (next < 0 || gain[s] > gain[next]) {
+				next = s
+			}
+		}
+	}
+	return out
+}
+
+// choose takes steps until no more than threshold is uncovered, and of the cells of these shards
+// all but a tail.
+func (b *Borders) choose(steps []step, predicted []cellMass, threshold float64) choice {
+	h := b.coverage.settled
+	c := choice{homes: h.of, asked: make([]bool, h.shards), cells: len(predicted)}
+	for _, s := range steps {
+		if c.asked[s.shard] = true; s.uncovered <= threshold {
+			break
+		}
+	}
+	for left := threshold * tail; c.cells > 0; c.cells-- {
+		if m := predicted[c.cells-1]; c.asked[h.of[m.cell]] {
+			if left -= float64(m.mass); left < 0 {
+				break
+			}
+		}
+	}
+	return c
+}
+
+// asks tells whether a border cell is asked: its shard is, and that of its rows is not.
+func (c *choice) asks(x crossing) bool { return c.asked[x.to] && !c.asked[x.from] }
+
+// With returns the placement with copies; they count if the cells lie where borders has them.
+// Owners are those of all cells.
+func (p *Partitioner) With(borders *Borders, owners cluster.CellSet) *Partitioner {
+	if borders == nil || p.former != nil || len(p.retired) > 0 || borders.coverage.fits(p.set) != nil || !borders.InPlace(owners) {
+		return p
+	}
+	next := *p
+	next.borders = borders
+	return &next
+}
+
+// RouteByCopies is Route that counts on copies, if there are any. Rest of a route that has Copies has
+// the rows of these once more.
+func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, error) {
+	b := p.borders
+	if b == nil || !(recall < 1) {
+		return p.Route(q, k, recall)
+	}
+	threshold, ok := b.coverage.threshold(b.coverage.there, k, p.homes.aim(recall))
+	if !ok {
+		return p.Route(q, k, recall)
+	}
+	near, err := p.set.Ranked(q, len(p.set.Cells))
+	if err != nil {
+		return Route{}, err
+	}
+	seen, err := b.coverage.see(q, near)
+	if err != nil {
+		return Route{}, err
+	}
+	predicted := b.coverage.predict(b.coverage.shape, seen)
+	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), Route{}
+	for i, m := range predicted {
+		if id := p.set.Cells[m.cell].ID; c.has(m.cell, i) || id == near[0].Cell {
+			r.Cells = append(r.Cells, id)
+		} else {
+			r.Rest = append(r.Rest, id)
+		}
+	}
+	for i, x := range b.crossings {
+		if c.asks(x) {
+			r.Copies = append(r.Copies, b.First+uint32(i))
+		}
+	}
+	r.Reason = fmt.Sprintf("%d of %d cells and %d of copies: predicted uncovered share below %.2g", len(r.Cells), len(near), len(r.Copies), threshold)
+	return p.finish(r), nil
+}

@@ -1,0 +1,178 @@
+package vectorpart
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/centroids"
+	"github.com/heliosdb/helios/cluster"
+)
+
+const (
+	// spare is the part of the share of copies that is not planned for: a sample is not the table.
+	spare = 0.03
+	// hubMost is the greatest Borders.hub.
+	hubMost = 5
+)
+
+// LearnBorders chooses the rows that get a copy, up to share of all, for the cells of a set where
+// they lie. The sample is as for [Learn]; border cells are numbered from first on. There are no more
+// of them than other cells, and none where no copy is of use.
+//
+// Outline:
+//
+//	learn where neighbours lie; weigh each row of the sample
+//	for each weight of being central: the copies that are worth most, until the
+//	    share is used up or their shard is full; keep the choice with most of
+//	    the learners' neighbours on the learners' own shards
+//	table of a landmark = shares of its learners' neighbours, by border cell
+//	held-out rows measure the recall of each threshold
+func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32, share float64, first uint32) (*Borders, error) {
+	if !(share > 0 && share <= 1) {
+		return nil, fmt.Errorf("%w: copies of %v of the rows", ErrInvalid, share)
+	}
+	l, err := newLearner(set, sample, uint64(first))
+	if err != nil {
+		return nil, err
+	}
+	c, err := l.learn(uint64(first))
+	if err != nil {
+		return nil, err
+	}
+	c.settled = homesOf(set.Cells, func(cell uint32) cluster.ShardID {
+		o, _ := owners.Owner(cell)
+		return o.Shard
+	})
+	b := &Borders{First: first, Share: share, set: set, coverage: c}
+	rows := make([]weighed, len(l.base)+len(l.unused))
+	for i, v := range slices.Concat(l.base, l.unused) {
+		if rows[i], err = b.weigh(v); err != nil {
+			return nil, err
+		}
+	}
+	rows, unused := rows[:len(l.base)], rows[len(l.base):]
+	most, planned := -1, share*(1-spare)
+	for hub := range hubMost + 1 {
+		try := *b
+		try.hub = hub
+		try.allot(rows, planned)
+		if n := try.brought(l, rows); n > most {
+			*b, most = try, n
+		}
+	}
+	if got := b.shareOf(unused); len(unused) >= len(rows)/4 && got > share*(1-spare/3) { // learners are not like other rows
+		b.allot(rows, planned*planned/got)
+	}
+	b.fill(l, rows)
+	c.there = measure(*c.tried, func(t trial) finding { return b.finding(t, rows) })
+	for i, curve := range c.there {
+		for j := range curve.recall {
+			if c.settled.shards > settledMost { // no threshold is higher than without copies
+				curve.recall[j] = min(curve.recall[j], c.curves[i].recall[j])
+			}
+		}
+	}
+	c.tried = nil
+	return b, nil
+}
+
+// allot sets the border cells and the floors: those cells that most rows want, then the rows for them.
+func (b *Borders) allot(rows []weighed, share float64) {
+	wanted := b.take(rows, share, func(crossing) bool { return true })
+	all := slices.SortedFunc(maps.Keys(wanted), func(x, y crossing) int { return cmp.Or(wanted[y]-wanted[x], x.compare(y)) })
+	b.crossings = slices.SortedFunc(slices.Values(all[:min(len(all), len(b.set.Cells))]), crossing.compare)
+	b.take(rows, share, func(x crossing) bool {
+		_, ok := slices.BinarySearchFunc(b.crossings, x, crossing.compare)
+		return ok
+	})
+}
+
+// take gives rows their copies, the worthiest first, and counts them. The floor of a shard is the
+// first that it refuses. Copies may make a shard 5 % fuller than they make the mean.
+func (b *Borders) take(rows []weighed, share float64, may func(crossing) bool) map[crossing]int {
+	type wish struct {
+		row   int
+		worth float64
+		crossing
+	}
+	var wishes []wish
+	shards := b.coverage.settled.shards
+	room, left := make([]float64, shards), share*float64(len(rows))
+	for r, w := range rows {
+		room[w.home] += (1+share)*slackRatio - 1
+		for i, to := range w.to {
+			if x := (crossing{w.home, to}); w.mass[i] > 0 && may(x) {
+				wishes = append(wishes, wish{r, b.worth(w, i), x})
+			}
+		}
+	}
+	slices.SortStableFunc(wishes, func(x, y wish) int { return cmp.Compare(y.worth, x.worth) })
+	b.floors = make([]float64, shards)
+	has, counts := make([]bool, len(rows)), map[crossing]int{}
+	for _, w := range wishes {
+		switch {
+		case has[w.row]:
+		case left < 1 || room[w.to] < 1:
+			b.floors[w.to] = max(b.floors[w.to], w.worth)
+		default:
+			has[w.row] = true
+			left--
+			room[w.to]--
+			counts[w.crossing]++
+		}
+	}
+	return counts
+}
+
+// shareOf is the share of some rows that gets a copy.
+func (b *Borders) shareOf(rows []weighed) (share float64) {
+	for _, w := range rows {
+		if _, ok := b.crossingOf(w); ok {
+			share += 1 / float64(len(rows))
+		}
+	}
+	return share
+}
+
+// brought counts the neighbours of learners that have a copy on the learner's shard.
+func (b *Borders) brought(l *learner, rows []weighed) (n int) {
+	for i, near := range l.neighbours {
+		for _, row := range near {
+			if at, ok := b.crossingOf(rows[row]); ok && b.crossings[at].to == rows[l.held+i].home {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// fill learns in which border cells the neighbours of each landmark's rows are.
+func (b *Borders) fill(l *learner, rows []weighed) {
+	copies, all := 0, 0
+	b.copied = l.tables(len(b.coverage.mass), func(row int32) (uint32, bool) {
+		at, ok := b.crossingOf(rows[row])
+		if all++; ok {
+			copies++
+		}
+		return uint32(at), ok
+	})
+	b.usual = float64(copies) / float64(all)
+}
+
+// finding is what a held-out query finds with copies.
+func (b *Borders) finding(t trial, rows []weighed) finding {
+	predicted := b.coverage.predict(b.coverage.shape, t.sight)
+	steps, ranks := b.steps(t.sight, predicted), t.ranks(predicted)
+	copies := make([]crossing, len(t.rows)) // from a shard to itself, which is never asked: no copy
+	for i, row := range t.rows {
+		if at, ok := b.crossingOf(rows[row]); ok {
+			copies[i] = b.crossings[at]
+		}
+	}
+	return func(threshold float64) func(int) bool {
+		c := b.choose(steps, predicted, threshold)
+		return func(i int) bool { return c.has(t.truth[i], ranks[i]-1) || c.asks(copies[i]) }
+	}
+}
