@@ -44,7 +44,7 @@ plain:
 	$(SUM) pkgname -- -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $$($(CONCURRENT)))")
 
 figures:
-	$(SUM) pkgname -- -timeout 10m -run 'Cost$$|TestCellsFollowRows|TestRecall' ./shard ./router ./vectorpart
+	$(SUM) pkgname -- -timeout 10m -run 'Cost$$|TestCellsFollowRows|TestRecall|TestBorderCopies|TestCopiesAmidChanges' ./shard ./router ./vectorpart
 
 seeds:
 	$(SUM) pkgname -- -timeout 10m -run TestSeeds ./internal/simtest
