@@ -28,6 +28,9 @@ func (s *Shard) appendRecord(typ wal.Type, flags uint8, txid uint64, build func(
 		if !s.mu.leading || s.mu.term != term {
 			return 0, nil, errNotPrimary()
 		}
+		if typ == wal.TypeSeqMark && done != nil && s.mu.draining && s.mu.drained {
+			return 0, nil, errNotPrimary()
+		}
 		var within bool
 		if ts, within = s.clock.Next(); !within && typ != wal.TypeHeartbeat {
 			return 0, nil, errCeiling

@@ -14,7 +14,7 @@ const lastTurn = time.Second
 // after patience are ended, blocks first. What only reads goes on, and all does if ctx ends before.
 func (e *Engine) Drain(ctx context.Context, patience time.Duration) error {
 	e.mu.Lock()
-	e.mu.draining = true
+	e.mu.draining, e.mu.drained = true, false
 	e.mu.Unlock()
 	defer e.returnReserves()
 	for _, turn := range []struct {
@@ -36,7 +36,11 @@ func (e *Engine) Drain(ctx context.Context, patience time.Duration) error {
 }
 
 // isQuiet tells whether no transaction is open and no client waits for its commit; mu is held.
-func (e *Engine) isQuiet() (bool, error) { return e.mu.active == 0 && len(e.mu.pending) == 0, nil }
+// From then on sequences, which log outside of transactions, give no more values either.
+func (e *Engine) isQuiet() (bool, error) {
+	e.mu.drained = e.mu.active == 0 && len(e.mu.pending) == 0
+	return e.mu.drained, nil
+}
 
 // quiet waits for that, as long as patience lasts.
 func (e *Engine) quiet(ctx context.Context, patience time.Duration) bool {

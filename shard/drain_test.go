@@ -8,6 +8,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/session"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // TestDrainUndone: a switchover that is given up while transactions have time to end leaves them be.
@@ -27,4 +29,26 @@ func TestDrainUndone(t *testing.T) {
 	s.Resume()
 	a.run("COMMIT")
 	a.expect("SELECT count(*) FROM t", "1")
+}
+
+// TestNoMarkBehindDrain: values of sequences are drawn outside of transactions. A mark that was logged
+// behind the hand-over left its client without an answer, and the successor behind another standby.
+func TestNoMarkBehindDrain(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	s.session().run("CREATE SEQUENCE s")
+	rel, err := s.Catalog().Resolve([]string{"public"}, []string{"s"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := NewEngine(s.Shard, EngineOptions{}).Drain(t.Context(), time.Minute); err != nil {
+		t.Fatal(err)
+	}
+	if _, _, _, err := s.SequenceBlock(t.Context(), rel.OID, 4, 0); types.CodeOf(err) != "57P03" {
+		t.Errorf("a block behind the drain: %v, want 57P03", err)
+	}
+	s.Resume()
+	if first, _, _, err := s.SequenceBlock(t.Context(), rel.OID, 4, 0); first != 1 || err != nil {
+		t.Errorf("a block when the role has stayed: from %d, %v", first, err)
+	}
 }

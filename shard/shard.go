@@ -104,6 +104,7 @@ type Shard struct {
 		closed      hlc.Timestamp
 		horizon     hlc.Timestamp // the primary's for garbage, as a standby heard of it
 		draining    bool
+		drained     bool                 // while draining: no transaction is left
 		active      int                  // transactions that are open
 		holds       map[string]hold      // what standbys and routers read
 		fixed       map[*Tx]struct{}     // transactions here that read at one snapshot to their end
