@@ -8,9 +8,10 @@ import "time"
 //
 // So the writer expects as many records as the last group had, together with those that just
 // missed it, and waits for each that lacks as long as a sync takes: what it saves if it comes. Who
-// did not come in time is not expected again. A lone client never waits, nor do clients that queue
-// for one lock: no record of theirs misses a group. Linux's jbd2 batches commits by the duration of
-// a commit, too; PostgreSQL has commit_delay and commit_siblings, to be set by hand.
+// did not come in time is not expected again. A lone client does not wait, nor do clients that queue
+// for one lock, but once after another record, such as a heartbeat, has come close to theirs. Linux's
+// jbd2 batches commits by the duration of a commit, too; PostgreSQL has commit_delay and
+// commit_siblings, to be set by hand.
 type company struct {
 	gathered int           // records that no group has taken yet
 	expected int           // in the next group
