@@ -149,6 +149,7 @@ func (l Lease) elects(me recruit, recruits []recruit) (ok, lossy bool) {
 		return false, false
 	}
 	r, promised, behind := l.rule(), 0, false
+	whole := l.Released && l.End.LastTerm > 0 && me.Position.Compare(l.End) >= 0 // what others have beyond was not answered
 	for _, other := range recruits {
 		if l.holds(other) && me.Position.Compare(other.Position) >= 0 {
 			return true, false
@@ -164,11 +165,10 @@ func (l Lease) elects(me recruit, recruits []recruit) (ok, lossy bool) {
 	switch {
 	case seeded("promote a stale standby"):
 		return true, false
-	case behind:
+	case behind && !whole:
 		return false, false
 	case l.Mode == Async && r.acks == 0:
-		left := l.Released && l.End.LastTerm > 0
-		return promised > 0, !left || me.Position.Compare(l.End) < 0
+		return promised > 0, !whole
 	}
 	need := r.recruits()
 	return need > 0 && promised >= need, false

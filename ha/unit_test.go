@@ -326,3 +326,29 @@ func TestBusyIsAway(t *testing.T) {
 		t.Errorf("it does not serve: %s", n.lastRefused)
 	}
 }
+
+// A heartbeat may be logged behind the hand-over and reach one standby, but not the successor. Nobody
+// was told of it, and it does not undo the switchover.
+func TestSuccessorLacksHeartbeat(t *testing.T) {
+	at := func(node string, flush wal.LSN) recruit {
+		return recruit{Member{Node: node, Class: SemiSync}, Position{LastTerm: 1, Flush: flush}}
+	}
+	old, other := at("n1", 6), at("n3", 6)
+	for _, c := range []struct {
+		successor recruit
+		released  bool
+		want      bool
+	}{
+		{at("n2", 5), true, true},
+		{at("n2", 4), true, false},
+		{at("n2", 5), false, false},
+	} {
+		l := Lease{Term: 1, Holder: "n1", Mode: SemiSync, Acks: 1, Members: []Member{c.successor.Member, other.Member}}
+		if c.released {
+			l.Released, l.Target, l.End = true, "n2", Position{LastTerm: 1, Flush: 5}
+		}
+		if ok, lossy := l.elects(c.successor, []recruit{c.successor, old, other}); ok != c.want || lossy {
+			t.Errorf("a log up to %v, released %v: elected %v, lossy %v", c.successor.Position.Flush, c.released, ok, lossy)
+		}
+	}
+}
