@@ -133,10 +133,22 @@ func (s *Shard) raiseCeiling(ctx context.Context) error {
 	}
 	select {
 	case err := <-answer:
-		return err
+		return harmless(ctx, err)
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// harmless words the failure of a record whose outcome is nothing to the statement that waited for
+// it, as a heartbeat's or a sequence's mark: the statement has failed for certain.
+func harmless(ctx context.Context, err error) error {
+	switch {
+	case types.CodeOf(err) != "40003":
+		return err
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	}
+	return errNotPrimary()
 }
 
 // mayWrite checks ownership where it matters: under the log latch, against the units

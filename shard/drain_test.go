@@ -3,12 +3,13 @@ package shard
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/session"
-
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -50,5 +51,30 @@ func TestNoMarkBehindDrain(t *testing.T) {
 	s.Resume()
 	if first, _, _, err := s.SequenceBlock(t.Context(), rel.OID, 4, 0); first != 1 || err != nil {
 		t.Errorf("a block when the role has stayed: from %d, %v", first, err)
+	}
+}
+
+// TestStepDownAmidHarmlessRecord: a statement that waits for a heartbeat or a mark has changed nothing.
+// Its outcome is known, and it may run again at the next primary.
+func TestStepDownAmidHarmlessRecord(t *testing.T) {
+	seq := &catalog.Relation{Sequence: &catalog.Sequence{Start: 1, Increment: 1, Min: 1, Max: 100}}
+	for name, wait := range map[string]func(*Shard) error{
+		"heartbeat": func(s *Shard) error { return s.raiseCeiling(s.ctx) },
+		"mark": func(s *Shard) error {
+			_, err := s.refill(s.ctx, seq, &reserve{size: 4, drawn: make(chan struct{})})
+			return err
+		},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := leadReplicated(t)
+			defer closeShard(t, s)
+			done := make(chan error)
+			go func() { done <- wait(s) }()
+			synctest.Wait()
+			s.StepDown()
+			if err := <-done; types.CodeOf(err) != "57P03" {
+				t.Errorf("%s: %v, want 57P03", name, err)
+			}
+		})
 	}
 }

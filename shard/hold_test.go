@@ -10,17 +10,8 @@ import (
 // TestHoldForRouter keeps what a router reads for as long as the router says so.
 func TestHoldForRouter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, end := openReplicated(t, syncedRoot(t))
+		s := leadReplicated(t)
 		defer closeShard(t, s)
-		s.Permit(1)
-		s.Advance(end)
-		done := make(chan error, 1)
-		go func() { done <- s.Lead(t.Context(), 1) }()
-		synctest.Wait()
-		s.Advance(s.log.End())
-		if err := <-done; err != nil {
-			t.Fatal(err)
-		}
 		beat := func(d time.Duration) { // time passes, and the log with it
 			for range int(d / time.Second) {
 				time.Sleep(time.Second)

@@ -71,7 +71,7 @@ func (s *Shard) drawBlock(ctx context.Context, rel *catalog.Relation, n int64, s
 		// The map moves on now: a second block may be drawn before this one is applied.
 		return s.putMark(seq, mark{value: first + (count-1)*q.Increment, called: true}), nil
 	})
-	return first, count, err
+	return first, count, harmless(ctx, err)
 }
 
 // putMark has a sequence go on somewhere, and gives the payload that says so; mu is held.
@@ -157,7 +157,7 @@ func (s *Shard) refill(ctx context.Context, rel *catalog.Relation, r *reserve) (
 	default:
 		r.left, r.drawn = count-1, nil
 	}
-	return first, err
+	return first, harmless(ctx, err)
 }
 
 // returnReserves has the log say where sequences stand, so that whoever leads next skips nothing.
