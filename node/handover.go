@@ -126,6 +126,9 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 				WithHint("Use switchover: it loses nothing and fails no statement.")
 		}
 		err := m.ha.Promote(ctx, allowLoss)
+		if err == nil && m.shard.WaitLeading(ctx) != nil { // else its client's next statement would look for the old primary
+			return noPrimary(m.o.shard)
+		}
 		if s := m.ha.Status(); ctx.Err() != nil && s.Role == ha.Primary {
 			return types.Errorf("55000", "%s is primary now, but no standby confirms its writes: it does not serve yet", s.NodeID).
 				WithHint("Start one of its standbys. The order need not be given again.")

@@ -102,6 +102,9 @@ func TestFailoverFromFrozenPrimary(t *testing.T) {
 	p.store.Cut("s1a", consensus.CutOff)
 	frozen.Store(true)
 	mustExec(t, standby, "CALL helios.failover()")
+	if _, leading := b.shard.Leading(); !leading {
+		t.Error("the order is answered before the node serves")
+	}
 	mustExec(t, standby, "INSERT INTO t VALUES (1)")
 }
 

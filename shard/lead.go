@@ -56,6 +56,17 @@ func (s *Shard) Lead(ctx context.Context, term uint32) error {
 	return s.raiseCeiling(ctx)
 }
 
+// WaitLeading returns when a node that was permitted to lead serves statements; 57P03 if it has
+// stepped down before.
+func (s *Shard) WaitLeading(ctx context.Context) error {
+	return s.waitFor(ctx, func() (bool, error) {
+		if s.mu.permitted == 0 {
+			return false, errNotPrimary()
+		}
+		return s.mu.leading, nil
+	})
+}
+
 // take is the moment from which statements are served.
 func (s *Shard) take(term uint32) error {
 	s.mu.Lock()
@@ -125,6 +136,7 @@ func (s *Shard) loadMark(key, value []byte) error {
 func (s *Shard) StepDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer s.announce()
 	s.mu.permitted = 0
 	if !s.mu.leading {
 		return
@@ -140,7 +152,6 @@ func (s *Shard) StepDown() {
 	clear(s.mu.lost) // a node that leads again has new sessions
 	clear(s.mu.labels)
 	s.unlock()
-	s.announce()
 	s.logger.Info("stepped down", "shard", s.opts.ID, "term", s.mu.term)
 }
 
