@@ -379,7 +379,11 @@ func (c *trio) suffer(t *testing.T, f fault, way string) {
 	defer func(outer *testing.T) { c.t = outer }(c.t)
 	c.t = t
 	h := newHistory(t, connect(t, c.url("router")), way)
-	before := c.primary()
+	c.primary()
+	lossy := func() int64 { // the role may go and come back
+		return value[int64](t, connect(t, c.url("router")), "SELECT coalesce(max(term), 0) FROM helios.failover_history WHERE lossy")
+	}
+	before := lossy()
 	h.start(c.url(way), 32)
 	defer h.stop()
 	h.goesOn(30 * time.Second)
@@ -387,5 +391,5 @@ func (c *trio) suffer(t *testing.T, f fault, way string) {
 	c.whole()
 	h.goesOn(30 * time.Second)
 	h.stop()
-	h.check(connect(t, c.url("router")), c.mode == "async" && c.primary() != before)
+	h.check(connect(t, c.url("router")), c.mode == "async" && lossy() != before)
 }
