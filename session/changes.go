@@ -25,10 +25,11 @@ type tableChanges struct {
 }
 
 // changed notes what a statement has done to a table, and to its database as a whole.
-func (h *Host) changed(all *databaseCounts, rel *catalog.Relation, kind string, rows int64) {
+func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
 	if rel.Local() || rows == 0 {
 		return
 	}
+	h, all, statistics := s.host, s.counts, s.engine.Catalog().Statistics(rel.OID)
 	h.changes.Lock()
 	defer h.changes.Unlock()
 	c := h.changes.tables[rel.OID]
@@ -39,6 +40,7 @@ func (h *Host) changed(all *databaseCounts, rel *catalog.Relation, kind string, 
 		c = &tableChanges{}
 		h.changes.tables[rel.OID] = c
 	}
+	c.forget(statistics)
 	c.since += rows
 	switch kind {
 	case "INSERT":
@@ -83,9 +85,10 @@ const AutoAnalyzeName = "helios autoanalyze"
 
 // A table is analysed by itself when so many rows and such a share of them have changed:
 // PostgreSQL's numbers. It is looked at more often, because a new table has no statistics at
-// all, not even its size.
+// all, not even its size; but one that has not changed altogether rests as long as it does there.
 const (
 	analyzeEvery = 10 * time.Second
+	analyzeRest  = time.Minute
 	analyzeRows  = 50
 	analyzeShare = 0.1
 )
@@ -128,11 +131,15 @@ func (h *Host) outdated() map[types.OID][]sql.Name {
 		if s != nil {
 			limit += analyzeShare * s.Rows
 		}
-		if float64(c.since) > limit {
+		if float64(c.since) > limit && (s == nil || c.since >= int64(s.Rows) || rested(s)) {
 			out[rel.Database] = append(out[rel.Database], sql.Name{rel.Schema, rel.Name})
 		}
 	}
 	return out
+}
+
+func rested(s *catalog.Statistics) bool {
+	return types.FromTime(time.Now().Add(-analyzeRest)).AsInt() >= s.Analyzed
 }
 
 // analyze runs ANALYZE in a session of its own, in the name of the database's owner. A table

@@ -224,7 +224,7 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	var n int64
 	if err == nil {
 		n, err = load.sink.Close(ctx)
-		s.host.changed(s.counts, rel, "INSERT", n)
+		s.changed(rel, "INSERT", n)
 	}
 	tx.EndStatement(err)
 	if err == nil {

@@ -108,6 +108,27 @@ func TestSamplePart(t *testing.T) {
 	}
 }
 
+// TestAnalyzeRests: a table that grows steadily is analysed once a minute; one that has doubled at once.
+func TestAnalyzeRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, vfs.NewMem())
+		defer closeShard(t, s.Shard)
+		c := s.session()
+		c.run("CREATE TABLE t (n int)")
+		for _, step := range []struct {
+			add  string
+			wait time.Duration
+			want string
+		}{{"1000", 15 * time.Second, "1000"}, {"500", 15 * time.Second, "1000"}, {"0", time.Minute, "1500"}, {"1500", 15 * time.Second, "3000"}} {
+			c.run("INSERT INTO t SELECT generate_series(1, " + step.add + ")")
+			ctx, cancel := context.WithTimeout(t.Context(), step.wait)
+			s.host.KeepStatistics(ctx)
+			cancel()
+			c.expect("SELECT reltuples FROM pg_class WHERE relname = 't'", step.want)
+		}
+	})
+}
+
 // TestAnalyzeByItself: tables are analysed though their database's owner may not log in, or has no
 // session left.
 func TestAnalyzeByItself(t *testing.T) {
