@@ -45,8 +45,20 @@ func (s *Shard) appendRecord(typ wal.Type, flags uint8, txid uint64, build func(
 
 // appendIn appends a record of a term as primary. The log has gone on in a later one as soon
 // as another primary was heard of, and a primary whose log has failed is none any more.
-func (s *Shard) appendIn(term uint32, typ wal.Type, flags uint8, txid uint64, fill wal.Fill) (wal.LSN, error) {
-	end, err := s.log.Append(term, typ, flags, txid, fill)
+//
+// Without replication a record is committed when it is on disk. A client that commits alone then does
+// the work of the log's writer and of the applier, and cannot be cancelled meanwhile, as in PostgreSQL
+// (docs/decisions/0044).
+func (s *Shard) appendIn(term uint32, typ wal.Type, flags uint8, txid uint64, fill wal.Fill) (end wal.LSN, err error) {
+	flushed := false
+	if typ == wal.TypeTxn && s.opts.OnFlush == nil {
+		end, flushed, err = s.log.AppendAlone(term, typ, flags, txid, fill)
+	} else {
+		end, err = s.log.Append(term, typ, flags, txid, fill)
+	}
+	if flushed {
+		s.applyFlushed()
+	}
 	if errors.Is(err, wal.ErrRefused) || errors.Is(err, wal.ErrFailed) {
 		err = errNotPrimary()
 	}

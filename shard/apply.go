@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -90,15 +91,22 @@ func skipIntents(storage.Intent) (hlc.Timestamp, error) { return 0, nil }
 
 // Advance says that every record below lsn is committed under the rule in force.
 func (s *Shard) Advance(lsn wal.LSN) {
+	if s.commitUpTo(lsn) {
+		s.wakeApplier()
+	}
+}
+
+// commitUpTo raises the commit LSN, and tells whether that was lower.
+func (s *Shard) commitUpTo(lsn wal.LSN) bool {
 	for {
 		old := s.committed.Load()
-		if uint64(lsn) <= old {
-			return
-		}
-		if s.committed.CompareAndSwap(old, uint64(lsn)) {
-			break
+		if uint64(lsn) <= old || s.committed.CompareAndSwap(old, uint64(lsn)) {
+			return uint64(lsn) > old
 		}
 	}
+}
+
+func (s *Shard) wakeApplier() {
 	select {
 	case s.advanced <- struct{}{}:
 	default:
@@ -108,11 +116,10 @@ func (s *Shard) Advance(lsn wal.LSN) {
 // apply is the applier: it applies committed records in log order.
 func (s *Shard) apply() {
 	for {
-		if err := s.applyCommitted(); err != nil {
-			if s.ctx.Err() == nil {
-				s.logger.Error("apply failed", "shard", s.opts.ID, "err", err)
-				s.fail(err)
-			}
+		select {
+		case <-s.applier.turn:
+			s.applyInTurn()
+		case <-s.ctx.Done():
 			return
 		}
 		select {
@@ -120,6 +127,34 @@ func (s *Shard) apply() {
 		case <-s.ctx.Done():
 			return
 		}
+	}
+}
+
+// applyFlushed commits what is on disk, and applies it unless somebody else is at that.
+func (s *Shard) applyFlushed() {
+	s.commitUpTo(s.log.Flushed())
+	select {
+	case <-s.applier.turn:
+		s.applyInTurn()
+	default:
+		s.wakeApplier()
+	}
+}
+
+// applyInTurn applies what is committed, for who has taken the turn, and gives that back. After a
+// failure, which a panic is on a session's goroutine too, nothing is applied any more.
+func (s *Shard) applyInTurn() {
+	defer func() { s.applier.turn <- struct{}{} }()
+	if s.applier.stuck || s.ctx.Err() != nil {
+		return
+	}
+	err := types.Guarded(s.applyCommitted)
+	if p, ok := errors.AsType[*types.Panic](err); ok {
+		err = fmt.Errorf("%w\n%s", p, p.Stack)
+	}
+	if s.applier.stuck = err != nil; s.applier.stuck && s.ctx.Err() == nil {
+		s.logger.Error("apply failed", "shard", s.opts.ID, "err", err)
+		s.fail(err)
 	}
 }
 

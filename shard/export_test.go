@@ -94,7 +94,7 @@ func TestArrivingRowsAreWaitedFor(t *testing.T) {
 	table := tableOfRowKey(s.versions()[0].Key)
 	copied := s.moveAway()
 
-	s.applying.Lock() // what is logged now takes a while
+	s.pauseApplier() // what is logged now takes a while
 	ctx, cancel := context.WithCancel(t.Context())
 	arrived, end := make(chan error, 1), s.log.End()
 	go func() { arrived <- s.Ingest(ctx, copied) }()
@@ -113,7 +113,7 @@ func TestArrivingRowsAreWaitedFor(t *testing.T) {
 		waited <- nil
 	case <-time.After(10 * writersTick):
 	}
-	s.applying.Unlock()
+	s.resumeApplier()
 	if err := <-waited; err != nil {
 		t.Error(err)
 	}

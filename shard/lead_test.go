@@ -341,3 +341,8 @@ func TestLeadWithLargePrepared(t *testing.T) {
 		closeShard(t, s.Shard)
 	}
 }
+
+// pauseApplier has nothing applied, by a lone client either, until resumeApplier.
+func (s *Shard) pauseApplier() { <-s.applier.turn }
+
+func (s *Shard) resumeApplier() { s.applier.turn <- struct{}{} }

@@ -160,8 +160,8 @@ func TestDrainedAmidWrites(t *testing.T) {
 	if err := seal(); err != nil {
 		t.Fatal(err)
 	}
-	s.applying.Lock() // what is logged from here on stays in flight
-	defer s.applying.Unlock()
+	s.pauseApplier() // what is logged from here on stays in flight
+	defer s.resumeApplier()
 	if _, _, err := s.appendRecord(wal.TypeTxn, 0, 0, nothing, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -201,12 +201,12 @@ func TestSealOfLostCaller(t *testing.T) {
 	if err := s.setState(t.Context(), wal.TypeSeal, off, unitOwned, unitSealed); err != nil { // no deadline
 		t.Fatal(err)
 	}
-	s.applying.Lock()
+	s.pauseApplier()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	_, err := s.Seal(ctx, sealed, []uint32{1}, SealDeadline)
 	_, offErr := s.ReadsOff(ctx, off, SealDeadline)
-	s.applying.Unlock()
+	s.resumeApplier()
 	if types.CodeOf(err) != "40003" || types.CodeOf(offErr) != "40003" {
 		t.Fatalf("the calls ended with %v and %v", err, offErr)
 	}
@@ -236,8 +236,8 @@ func TestUnitsAheadOfTheLog(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	s.applying.Lock()
-	defer s.applying.Unlock()
+	s.pauseApplier()
+	defer s.resumeApplier()
 	begin := s.log.End()
 	turn(unitOwned, unitSealed)
 	turn(unitSealed, unitOwned) // at its deadline

@@ -66,7 +66,7 @@ func TestSequenceWaitsNoLongerThanItsStatement(t *testing.T) {
 	defer closeShard(t, s.Shard)
 	a := s.session()
 	a.run("CREATE SEQUENCE s; SET statement_timeout = '50ms'")
-	s.applying.Lock() // nothing is committed from here on
+	s.pauseApplier() // nothing is committed from here on
 	for text, want := range map[string]string{"SELECT nextval('s')": "57014", "SELECT setval('s', 7)": "40003"} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		_, err := a.try(ctx, text)
@@ -75,7 +75,7 @@ func TestSequenceWaitsNoLongerThanItsStatement(t *testing.T) {
 		}
 		cancel()
 	}
-	s.applying.Unlock()
+	s.resumeApplier()
 	a.run("RESET statement_timeout; SELECT nextval('s')")
 }
 

@@ -67,6 +67,11 @@ type Shard struct {
 	space     *space
 	vectors   vectors
 
+	applier struct {
+		turn  chan struct{} // holds one: who has taken it applies, the applier or a lone client
+		stuck bool          // a record could not be applied
+	}
+
 	upkeep  sync.RWMutex // to read for clean-up, to write for a new store in the place of the old one; before mu
 	tables  sync.Map     // *catalog.Relation → *table, of what was read since the catalog last changed
 	scans   sync.Map     // types.OID of a table or index → *scanCount
@@ -240,6 +245,8 @@ func Open(o Options) (*Shard, error) {
 	s.vectors.room, s.vectors.mu.open = vecindex.NewRoom(vectorRoom), map[types.OID]*openVectors{}
 	s.vectors.turn, s.vectors.mu.building = make(chan struct{}, 1), map[types.OID]*Building{}
 	s.vectors.turn <- struct{}{}
+	s.applier.turn = make(chan struct{}, 1)
+	s.applier.turn <- struct{}{}
 	s.locks.Reset(errNotPrimary())
 	if err := s.open(); err != nil {
 		s.cancel()
@@ -302,6 +309,7 @@ func (s *Shard) Close() error {
 	s.returnReserves()
 	s.StepDown()
 	s.cancel()
+	s.applier.turn <- <-s.applier.turn // a client that applies has ended, and no other begins
 	s.threads.Wait()
 	s.mu.Lock()
 	s.thaw()

@@ -208,7 +208,7 @@ func TestCommitsShareTheDisk(t *testing.T) {
 	s.space.mu.Lock()
 	s.space.mu.since = time.Time{}
 	s.space.mu.Unlock()
-	s.applying.Lock()
+	s.pauseApplier()
 	done := make(chan error, 1)
 	go func() {
 		_, err := a.try(t.Context(), "COMMIT")
@@ -217,7 +217,7 @@ func TestCommitsShareTheDisk(t *testing.T) {
 	for s.log.End()-s.Applied() < 10*mb {
 		select {
 		case err := <-done:
-			s.applying.Unlock()
+			s.resumeApplier()
 			t.Fatalf("the first commit has ended before its record is applied: %v", err)
 		case <-time.After(time.Millisecond):
 		}
@@ -227,7 +227,7 @@ func TestCommitsShareTheDisk(t *testing.T) {
 	if _, err := b.try(soon, "COMMIT"); types.CodeOf(err) != "53100" {
 		t.Errorf("the second commit: %v, want 53100", err)
 	}
-	s.applying.Unlock()
+	s.resumeApplier()
 	if err := <-done; err != nil {
 		t.Error(err)
 	}

@@ -16,6 +16,7 @@ type company struct {
 	gathered int           // records that no group has taken yet
 	expected int           // in the next group
 	syncTime time.Duration // of a group, smoothed
+	solo     bool          // a lone client is writing its own group
 }
 
 const (

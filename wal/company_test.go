@@ -12,25 +12,39 @@ import (
 
 const syncTakes = 100 * time.Microsecond
 
-// commits lets clients commit 200 times each on a disk whose syncs take syncTakes of a simulated
-// clock, and tells how large groups were and how long the slowest of the commits took.
+// slowLog is a log on a disk whose syncs take syncTakes of a simulated clock.
+func slowLog(t *testing.T, onFlush func(LSN)) *Log {
+	slow := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSyncData {
+			time.Sleep(syncTakes)
+		}
+		return nil
+	})
+	l, err := Open(Options{FS: errorfs.Wrap(vfs.NewMem(), slow), Dir: "wal", SegmentBytes: 1 << 20, OnFlush: onFlush})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func empty(LSN) (uint64, []byte, error) { return 0, nil, nil }
+
+// commits lets clients commit 200 times each to a slowLog, those with odd numbers by AppendAlone,
+// and tells how large groups were and how long the slowest of the commits took.
 func commits(t *testing.T, clients int, work func(client int, commit func())) (perGroup float64, longest time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		slow := errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if op.Kind == errorfs.OpFileSyncData {
-				time.Sleep(syncTakes)
-			}
-			return nil
-		})
-		l, err := Open(Options{FS: errorfs.Wrap(vfs.NewMem(), slow), Dir: "wal", SegmentBytes: 1 << 20})
-		if err != nil {
-			t.Fatal(err)
-		}
+		l := slowLog(t, nil)
 		defer l.Close()
 		var mu sync.Mutex
-		commit := func(typ Type) {
+		commit := func(typ Type, client int) {
 			began := time.Now()
-			end, err := l.Append(1, typ, 0, 0, func(LSN) (uint64, []byte, error) { return 0, nil, nil })
+			var end LSN
+			var err error
+			if client%2 == 1 {
+				end, _, err = l.AppendAlone(1, typ, 0, 0, empty)
+			} else {
+				end, err = l.Append(1, typ, 0, 0, empty)
+			}
 			if err == nil {
 				err = l.WaitFlushed(t.Context(), end)
 			}
@@ -41,12 +55,12 @@ func commits(t *testing.T, clients int, work func(client int, commit func())) (p
 			defer mu.Unlock()
 			longest = max(longest, time.Since(began))
 		}
-		commit(TypeTermStart)
+		commit(TypeTermStart, 0)
 		var all sync.WaitGroup
 		for client := range clients {
 			all.Go(func() {
 				for range 200 {
-					work(client, func() { commit(TypeTxn) })
+					work(client, func() { commit(TypeTxn, client) })
 				}
 			})
 		}
@@ -81,6 +95,30 @@ func TestNobodyWaitsInVain(t *testing.T) {
 	if longest != syncTakes {
 		t.Errorf("a commit of clients that queue for one row took %v", longest)
 	}
+}
+
+// A lone client syncs its own record. One that comes meanwhile is the writer's, and is not forgotten.
+func TestLoneClientWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		told := make(chan LSN, 2)
+		l := slowLog(t, func(lsn LSN) { told <- lsn })
+		defer l.Close()
+		late := make(chan LSN, 1)
+		time.AfterFunc(syncTakes/2, func() {
+			end, flushed, err := l.AppendAlone(1, TypeTxn, 0, 0, empty)
+			if flushed || err != nil {
+				t.Errorf("a record amid another's sync: flushed %v, %v", flushed, err)
+			}
+			late <- end
+		})
+		end, flushed, err := l.AppendAlone(1, TypeTermStart, 0, 0, empty)
+		if !flushed || err != nil || l.Flushed() != end {
+			t.Fatalf("a lone record: flushed %v up to %v of %v, %v", flushed, l.Flushed(), end, err)
+		}
+		if got, want := <-told, <-late; got != want {
+			t.Errorf("the writer tells of %v, want %v", got, want)
+		}
+	})
 }
 
 func TestWhoLeftIsAwaitedOnce(t *testing.T) {

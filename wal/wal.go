@@ -3,7 +3,7 @@
 //
 // Append gives a record its place and returns; one writer goroutine takes whatever
 // has queued meanwhile, and what it expects to come at once (see company), writes it and syncs
-// it as one group; WaitFlushed waits for that. A Reader follows the log and sees records
+// it as one group; WaitFlushed waits for that. A lone client does so itself (AppendAlone). A Reader follows the log and sees records
 // before they are synced, so that a standby's sync overlaps with the local one. Payloads are opaque bytes. The
 // bytes on disk are drawn in docs/format/wal.md.
 package wal
@@ -136,6 +136,48 @@ type Fill func(lsn LSN) (time uint64, payload []byte, err error)
 func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if end, err = l.add(term, typ, flags, txid, fill); err == nil {
+		l.summon()
+	}
+	return end, err
+}
+
+// AppendAlone is Append for a caller that has nothing to do but wait for its record. If no other
+// one is on its way or expected, it writes and syncs the record itself: to wake the writer, and to
+// be woken by it, costs more than that. Then flushed is true, and OnFlush is not told: the caller has
+// to look at Flushed, which may be beyond its record.
+func (l *Log) AppendAlone(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, flushed bool, err error) {
+	end, alone, err := l.addAlone(term, typ, flags, txid, fill)
+	if !alone {
+		return end, false, err
+	}
+	flushed = l.flush() == nil // of a failure all are told
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.company.solo = false; l.mu.end.lsn > l.Flushed() {
+		signal(l.work)
+	}
+	return end, flushed, nil
+}
+
+// addAlone appends a record, and tells whether the caller has the writer's turn.
+func (l *Log) addAlone(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, alone bool, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	idle := l.mu.end.lsn == l.Flushed() && !l.mu.company.solo
+	if end, err = l.add(term, typ, flags, txid, fill); err != nil {
+		return 0, false, err
+	}
+	if alone = idle && l.mu.company.lacking() == 0; alone {
+		l.mu.company.solo = true
+	} else {
+		l.summon()
+	}
+	return end, alone, nil
+}
+
+// add gives a record its place; mu is held.
+func (l *Log) add(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, err error) {
 	if l.mu.err != nil {
 		return 0, l.mu.err
 	}
@@ -156,13 +198,19 @@ func (l *Log) Append(term uint32, typ Type, flags uint8, txid uint64, fill Fill)
 	c := l.mu.tail.room(int(r.length()), l.mu.end)
 	c.buf = r.append(c.buf)
 	l.extend(r)
-	switch l.mu.company.gathered++; {
-	case l.mu.company.lacking() == 0:
+	l.mu.company.gathered++
+	return r.End(), nil
+}
+
+// summon wakes the writer for a record that was added, if it has something to do about it.
+func (l *Log) summon() {
+	switch c := &l.mu.company; {
+	case c.solo: // who has its turn wakes it
+	case c.lacking() == 0:
 		l.announce()
-	case l.mu.company.gathered == 1: // the writer begins to wait
+	case c.gathered == 1: // it begins to wait
 		signal(l.work)
 	}
-	return r.End(), nil
 }
 
 // AppendRaw adds records exactly as a primary's log holds them, without waiting for

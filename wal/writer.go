@@ -20,16 +20,19 @@ func (l *Log) write() {
 			return
 		}
 		l.gather()
-		l.disk.Lock()
-		err := l.flushLocked()
-		l.disk.Unlock()
-		if err != nil {
+		if l.flush() != nil {
 			return
 		}
 		if l.opts.OnFlush != nil {
 			l.opts.OnFlush(l.Flushed())
 		}
 	}
+}
+
+func (l *Log) flush() error {
+	l.disk.Lock()
+	defer l.disk.Unlock()
+	return l.flushLocked()
 }
 
 // flushLocked writes and syncs everything appended so far as one group.
