@@ -130,7 +130,7 @@ func (c *trio) launch(name string, args ...string) {
 
 func (c *trio) signal(name string, s syscall.Signal) {
 	if err := c.running[name].cmd.Process.Signal(s); err != nil {
-		c.t.Errorf("%v to %s: %v", s, name, err)
+		c.t.Errorf("%v to %s: %v; it said last: %s", s, name, err, c.lastWords(name))
 	}
 }
 
@@ -143,8 +143,11 @@ func (c *trio) stop(s syscall.Signal, names ...string) {
 		select {
 		case <-c.running[name].ended:
 		case <-time.After(30 * time.Second):
-			c.t.Errorf("%s does not end by %v", name, s)
-			c.signal(name, syscall.SIGKILL)
+			c.signal(name, syscall.SIGQUIT) // it says where its goroutines are
+			time.Sleep(time.Second)
+			_ = c.running[name].cmd.Process.Kill()
+			out, _ := exec.Command("grep", "-A1", "^github.com/heliosdb", filepath.Join(c.dir, name+".log")).Output()
+			c.t.Errorf("%s does not end by %v:\n%s", name, s, out)
 		}
 		os.Remove(filepath.Join(c.dir, name+".pid"))
 		delete(c.running, name)
