@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"time"
 
 	"github.com/heliosdb/helios/cluster"
 )
@@ -200,11 +201,15 @@ func RouterAddress(store Store, number uint32) Doc[string] {
 	return At[string](store, routersKey+"/"+strconv.Itoa(int(number)))
 }
 
-// NextIncarnation returns a number that no router of the cluster has had.
+// NextIncarnation returns a number that no router of the cluster has had. A store begins with the
+// seconds since 2020: routers and their transactions outlive one that is lost and founded anew.
 func NextIncarnation(ctx context.Context, store Store) (uint32, error) {
 	return At[uint32](store, routersKey).Update(ctx, func(last *uint32) error {
 		if *last == math.MaxUint32 {
 			return fmt.Errorf("consensus: all router incarnations are used up")
+		}
+		if *last == 0 {
+			*last = uint32(max(0, time.Since(time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC))/time.Second))
 		}
 		*last++
 		return nil

@@ -276,11 +276,27 @@ func testMap(t *testing.T, s Store) {
 }
 
 func testIncarnations(t *testing.T, s Store) {
-	for want := uint32(1); want <= 3; want++ {
+	first, err := NextIncarnation(t.Context(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for want := first + 1; want <= first+3; want++ {
 		if got, err := NextIncarnation(t.Context(), s); got != want || err != nil {
 			t.Errorf("got %d, %v, want %d", got, err, want)
 		}
 	}
+}
+
+// A store that is founded anew gives no number of the one that was lost.
+func TestIncarnationsOfNewStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(26 * 365 * 24 * time.Hour) // the bubble begins in 2000
+		old, _ := NextIncarnation(t.Context(), NewFake().Client("router"))
+		time.Sleep(time.Minute)
+		if got, err := NextIncarnation(t.Context(), NewFake().Client("router")); got <= old || err != nil {
+			t.Errorf("got %d after %d, %v", got, old, err)
+		}
+	})
 }
 
 // A store of three goes on without one of them, and its data outlive a restart.
