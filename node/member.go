@@ -181,6 +181,7 @@ func (m *member) build() error {
 		Wall:       o.world.Wall,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		Lease:     func() bool { return m.ha != nil && m.ha.LeaseValid() },
+		AskClosed: m.askClosed,
 		OnFlush:   bell.Flushed,
 		OnApply:   bell.Ring,
 		Fatal:     m.fail,
@@ -221,6 +222,14 @@ func (m *member) build() error {
 	m.ha.Register(m.grpc)
 	rpc.RegisterReshardServer(m.grpc, &donor{m: m})
 	return m.buildSQL()
+}
+
+func (m *member) askClosed() {
+	select {
+	case <-m.built:
+		m.ha.AskClosed()
+	default:
+	}
 }
 
 // buildSQL makes the server of sessions.

@@ -346,3 +346,18 @@ func TestLeadWithLargePrepared(t *testing.T) {
 func (s *Shard) pauseApplier() { <-s.applier.turn }
 
 func (s *Shard) resumeApplier() { s.applier.turn <- struct{}{} }
+
+// A standby that is to read above what it has asks its primary, and does not wait for a heartbeat.
+func TestStandbyAsksWhatIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := openReplicated(t, syncedRoot(t))
+		defer closeShard(t, s)
+		at := s.Visible() + 100
+		s.opts.AskClosed = func() { s.SetClosed(at, 0, 0) }
+		r, err := s.readReplica(t.Context(), at, 0, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.close()
+	})
+}

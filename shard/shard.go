@@ -144,6 +144,9 @@ type Options struct {
 	TxSpillBytes int64
 	// Lease tells whether this node may still serve as primary; nil: always.
 	Lease func() bool
+	// AskClosed has the primary tell its closed timestamp now, not with its next heartbeat: a reader
+	// on this standby waits for it. It must not block; nil: nobody is asked.
+	AskClosed func()
 	// Peers reaches other shards for the outcome of distributed transactions; nil when
 	// the shard is a cluster of its own.
 	Peers Peers

@@ -173,7 +173,18 @@ func (e *lossyError) Error() string { return "answered writes were lost since th
 
 // admitStandby waits until the primary has closed at.
 func (s *Shard) admitStandby(ctx context.Context, at hlc.Timestamp) error {
-	return s.waitFor(ctx, func() (bool, error) { return s.mu.closed >= at || seeded("T17 a standby serves what is closed"), nil })
+	return s.waitClosed(ctx, func() bool { return s.mu.closed >= at || seeded("T17 a standby serves what is closed") })
+}
+
+// waitClosed waits for what a newer closed timestamp may bring about, and asks for one (T17).
+func (s *Shard) waitClosed(ctx context.Context, reached func() bool) error {
+	s.mu.Lock()
+	there := reached()
+	s.mu.Unlock()
+	if !there && s.opts.AskClosed != nil {
+		s.opts.AskClosed()
+	}
+	return s.waitFor(ctx, func() (bool, error) { return reached(), nil })
 }
 
 // replicaWait is how long a statement waits on a standby for what it must see.
@@ -190,7 +201,7 @@ func (s *Shard) readReplica(ctx context.Context, at, floor hlc.Timestamp, fixed 
 	if s.store().Visible() < least {
 		wait, cancel := context.WithTimeoutCause(ctx, replicaWait, errBehind())
 		defer cancel()
-		if err := s.waitFor(wait, func() (bool, error) { return s.store().Visible() >= least || s.mu.closed >= least, nil }); err != nil {
+		if err := s.waitClosed(wait, func() bool { return s.store().Visible() >= least || s.mu.closed >= least }); err != nil {
 			return nil, err
 		}
 	}
