@@ -84,8 +84,8 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		return search{}, err
 	}
 	// Cells that were made for another column say nothing of a row, those without a vector for them
-	// among them.
-	other := g.KNN.Column != rel.Placement.VectorColumn
+	// among them. These rows are wanted, too, where they may come first.
+	other := g.KNN.Column != rel.Placement.VectorColumn || !g.KNN.ByDistance()
 	x.copies = len(route.Copies) > 0
 	var chosen, others targetSet
 	set, total := s.m.CellSets[uint32(rel.OID)], 0
@@ -140,6 +140,10 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	}
 	if g.KNN.Column != rel.Placement.VectorColumn {
 		all.Reason = "all cells: they were made for another column"
+		return all, x, nil
+	}
+	if !g.KNN.ByDistance() {
+		all.Reason = "all cells: the order is not that of the distance itself"
 		return all, x, nil
 	}
 	if recall >= 1 || q.IsNull() || q.Kind() != types.KindVector {

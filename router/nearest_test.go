@@ -60,6 +60,26 @@ func TestNearest(t *testing.T) {
 	w.sound(r)
 }
 
+// TestNearestByScore holds that a descending order begins with the rows that have no distance, which
+// lie in none of the cells near the query.
+func TestNearestByScore(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(3)) WITH (helios.shard_key='e', helios.num_centroids=9, helios.metric='cosine')")
+	c.must("INSERT INTO v SELECT g, ARRAY[g * 7 % 31 + 1, g * 13 % 29, g % 17]::vector FROM generate_series(1, 700) g")
+	if err := r.Train(t.Context(), c.s.Info(), "v", 0); err != nil {
+		t.Fatal(err)
+	}
+	c.must("INSERT INTO v VALUES (-1, NULL), (-2, '[0,0,0]')")
+	want := "-1\n-2\n" + c.must("SELECT id FROM v ORDER BY cosine_distance(e, '[3,2,1]'), id LIMIT 3")
+	for _, order := range []string{"1 - (e <=> '[3,2,1]') DESC", "-(e <=> '[3,2,1]') DESC, id"} {
+		if got := c.must("SELECT id FROM v ORDER BY " + order + " LIMIT 5"); got != want {
+			t.Errorf("ORDER BY %s gives\n%s\nwant\n%s", order, got, want)
+		}
+	}
+}
+
 // fewer sets the number of checks of each property: a check here is four statements.
 func fewer(t *testing.T, checks string) {
 	t.Helper()

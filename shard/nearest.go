@@ -116,19 +116,30 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 	if len(n.query) != n.x.shape.Dims || n.recall >= 1 {
 		return false, nil
 	}
-	n.within = math.Inf(1)
-	if n.by.Within != nil {
-		if r, err := exec.EvalConst(ctx, n.by.Within, env); err == nil && r.Kind() == types.KindFloat {
-			n.within = r.AsFloat()
-		}
+	if _, ok := finite(ctx, n.by.Score, env); !ok && n.by.Score != nil {
+		return false, nil
 	}
-	if n.k == all {
-		if math.IsInf(n.within, 0) || math.IsNaN(n.within) {
-			return false, nil
-		}
-		n.within += 1e-6*math.Abs(n.within) + 1e-12 // the filter looks at the last digits
+	n.within = math.Inf(1)
+	if r, ok := finite(ctx, n.by.Within, env); ok {
+		n.within = r + 1e-6*math.Abs(r) + 1e-12 // the filter looks at the last digits
+	} else if n.k == all {
+		return false, nil
 	}
 	return n.x.shape.Metric != distance.Cosine || distance.Norm(n.query) > 0, nil
+}
+
+// finite evaluates an expression, which may be nil, that is of use only as a finite number. If it
+// fails, that is for the rows to tell.
+func finite(ctx context.Context, e plan.Expr, env *exec.Env) (x float64, ok bool) {
+	if e == nil {
+		return 0, false
+	}
+	v, err := exec.EvalConst(ctx, e, env)
+	if err != nil || v.Kind() != types.KindFloat {
+		return 0, false
+	}
+	x = v.AsFloat()
+	return x, !math.IsInf(x, 0) && !math.IsNaN(x)
 }
 
 // few tells whether the scan's condition leaves so few rows, found by other indexes, that
@@ -172,7 +183,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	q := vecindex.Query{
 		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall), Accept: n.accept, Load: n.load,
-		Most: max(1000, n.view.Rows()/8),
+		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(1000, n.view.Rows()/8),
 		Check: func() error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)

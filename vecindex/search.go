@@ -15,6 +15,9 @@ type Query struct {
 	K      int
 	Within float64 // rows that are farther do not count; 0 or infinite: all do
 	At     uint64  // the snapshot's timestamp
+	// VoidAlways asks for the rows without a distance however many others there are; VoidWithin says
+	// that they count whatever Within is.
+	VoidAlways, VoidWithin bool
 	// Effort is how far to go through the lists, of [View.Effort], or Exact.
 	Effort float64
 	// Skip, when set, passes over rows that the caller knows better.
@@ -48,7 +51,7 @@ type Hit struct {
 type Found struct {
 	Hits []Hit
 	// Void are rows without a distance, which come after all others; they are looked for
-	// when there are fewer than K others.
+	// when there are fewer than K others, or when the query says so.
 	Void []string
 	Stats
 }
@@ -101,7 +104,7 @@ type search struct {
 	skips  bool // Skip has passed over a row
 	since  Load // in the place of Query.Load, for a search that has no snapshot of the store
 
-	undefined []*row // whose distance is not a number, found before there was a K-th hit
+	undefined []*row // whose distance is not a number, found while such were wanted
 }
 
 // scratch is memory that a search needs for one list, or for one pass over the lists.
@@ -130,7 +133,7 @@ func (v *View) Search(q Query) (Found, error) {
 		s.All = true
 	}
 	s.settle()
-	if len(s.Hits) < q.K && math.IsInf(s.bound(), 1) {
+	if s.wantsVoid() {
 		if err := s.void(slices.Concat(s.undefined, v.lists[Void].rows)); err != nil {
 			return Found{}, err
 		}
@@ -358,7 +361,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		return nil
 	}
 	if d != d {
-		if math.IsInf(s.worst, 1) {
+		if s.wantsVoid() {
 			s.undefined = append(s.undefined, r)
 		}
 		return nil
@@ -418,8 +421,17 @@ func (c *coder) measure(q, v []float32) float64 {
 	return c.Metric.Distance(q, v)
 }
 
+// wantsVoid tells whether rows without a distance are of use beside the hits that there are.
+func (s *search) wantsVoid() bool {
+	counts := s.VoidWithin || math.IsInf(s.bound(), 1)
+	return counts && (s.VoidAlways || len(s.nearest.heap) < s.K)
+}
+
 // void takes rows that have no distance.
 func (s *search) void(rows []*row) error {
+	if s.Most > 0 && len(rows) > s.Most {
+		return ErrMany
+	}
 	for _, r := range rows {
 		if err := s.turn(); err != nil {
 			return err

@@ -56,7 +56,17 @@ type KNN struct {
 	// there is a vector, or that single rows are left out.
 	Filtered bool
 	Index    *catalog.Index // over Key, nil if none has all rows wanted
+	// Score is set when rows are ordered by something that follows from their distance: it is its
+	// value at a distance of zero. Unless that is a finite number, all rows have the same.
+	Score Expr
+	// Of some rows the distance is undefined, NULL or NaN. UndefinedFirst tells that they may come
+	// before all others, as in a descending order; UndefinedPass that Within says nothing of them.
+	UndefinedFirst, UndefinedPass bool
 }
+
+// ByDistance tells whether rows are ordered by their distance itself, those without one last. Only
+// then can the first ones be found in some of the cells.
+func (k *KNN) ByDistance() bool { return k.Score == nil && !k.UndefinedFirst }
 
 // Route is how the rows that a scan (or a write) of a sharded relation touches are
 // found. Keys has an entry per column of Rel.Placement.KeyColumns, or is nil when the

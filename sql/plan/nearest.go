@@ -11,18 +11,14 @@ var distanceOps = map[string]bool{"<->": true, "<#>": true, "<=>": true, "<+>": 
 
 // nearest marks the scan under a sort by distance; it gives the sort's input.
 func (e *estimator) nearest(s *Sort, l *Limit) Node {
-	key := s.Keys[0]
-	if key.Desc || key.NullsFirst {
-		return s.Input
-	}
-	x, in := key.Expr, s.Input
+	key, in := s.Keys[0], s.Input
 	var between []*Project
 	for {
 		p, ok := in.(*Project)
 		if !ok {
 			break
 		}
-		x = substitute(x, p.Exprs)
+		key.Expr = substitute(key.Expr, p.Exprs)
 		between = append(between, p)
 		in = p.Input
 	}
@@ -30,12 +26,11 @@ func (e *estimator) nearest(s *Sort, l *Limit) Node {
 	if !ok {
 		return s.Input
 	}
-	k := e.knnOf(x, scan)
+	k := e.knnBy(key, scan)
 	if k == nil {
 		return s.Input
 	}
-	k.K, k.Share, k.Within = limitBound(l), e.selectivity(scan, scan.Filter), within(x, scan.Filter)
-	k.Filtered = hidesNear(scan, k)
+	k.K, k.Share = limitBound(l), e.selectivity(scan, scan.Filter)
 	marked := *scan
 	marked.Nearest, marked.Reach = k, nil
 	var out Node = &marked
@@ -45,25 +40,39 @@ func (e *estimator) nearest(s *Sort, l *Limit) Node {
 	return out
 }
 
-// hidesNear tells whether a filter may leave out many rows near the query.
-func hidesNear(scan *Scan, k *KNN) bool {
-	for _, c := range conjuncts(scan.Filter) {
-		switch x := c.(type) {
-		case *IsNull:
-			if x.Not && Key(x.Arg) == Key(k.Key) {
-				continue
-			}
-		case *Call:
-			if k.Within != nil && len(x.Args) == 2 && (x.Args[0] == k.Within || x.Args[1] == k.Within) {
-				continue
-			}
-			if x.Op == "<>" && len(x.Args) == 2 && scan.unique(x.Args[0]) && !readsColumn(x.Args[1]) {
-				continue
-			}
-		}
-		return true
+// knnBy recognises an order of a scan's rows that begins with the nearest; nil when it is none.
+func (e *estimator) knnBy(key SortKey, scan *Scan) *KNN {
+	by, ok := scoreOf(key.Expr)
+	if !ok || by.falls != key.Desc {
+		return nil
 	}
-	return false
+	k := e.knnOf(by.distance, scan)
+	if k == nil {
+		return nil
+	}
+	if key.Expr != Expr(by.distance) {
+		k.Score = by.atZero(key.Expr)
+	}
+	k.UndefinedFirst = key.Desc || key.NullsFirst
+	for _, c := range conjuncts(scan.Filter) {
+		if s, most, ok := limitOf(c); ok && k.Within == nil && Key(s.distance) == Key(by.distance) {
+			k.Within, k.UndefinedPass = most, s.falls
+		} else if hidesNear(c, scan, k) {
+			k.Filtered = true
+		}
+	}
+	return k
+}
+
+// hidesNear tells whether a condition may leave out many rows near the query.
+func hidesNear(cond Expr, scan *Scan, k *KNN) bool {
+	switch x := cond.(type) {
+	case *IsNull:
+		return !x.Not || Key(x.Arg) != Key(k.Key)
+	case *Call:
+		return x.Op != "<>" || len(x.Args) != 2 || !scan.unique(x.Args[0]) || readsColumn(x.Args[1])
+	}
+	return true
 }
 
 // unique tells whether an expression is a column that no two rows have the same value of.
@@ -77,11 +86,7 @@ func (s *Scan) unique(e Expr) bool {
 }
 
 // knnOf recognises key op query, the key being a column or what a vector index is over.
-func (e *estimator) knnOf(x Expr, scan *Scan) *KNN {
-	call, ok := x.(*Call)
-	if !ok || !distanceOps[call.Op] || len(call.Args) != 2 {
-		return nil
-	}
+func (e *estimator) knnOf(call *Call, scan *Scan) *KNN {
 	for i, key := range call.Args {
 		query := call.Args[1-i]
 		if readsColumn(query) || fixed(query) {
@@ -134,30 +139,6 @@ func (s *Scan) column(num int16) (Expr, bool) {
 	return &Column{at, s.Rel.Columns[num-1].Type, s.Rel.Columns[num-1].Name}, true
 }
 
-// within finds a bound that a filter sets to the distance that rows are ordered by; nil when
-// there is none.
-func within(distance, filter Expr) Expr {
-	key := Key(distance)
-	for _, c := range conjuncts(filter) {
-		call, ok := c.(*Call)
-		if !ok || len(call.Args) != 2 {
-			continue
-		}
-		low, high := call.Args[0], call.Args[1]
-		switch call.Op {
-		case ">", ">=":
-			low, high = high, low
-		case "<", "<=":
-		default:
-			continue
-		}
-		if Key(low) == key && !readsColumn(high) && !fixed(high) {
-			return high
-		}
-	}
-	return nil
-}
-
 // reach marks a scan whose filter bounds the distance from a vector that an index is over.
 func (e *estimator) reach(n Node) Node {
 	s, ok := n.(*Scan)
@@ -165,20 +146,15 @@ func (e *estimator) reach(n Node) Node {
 		return n
 	}
 	for _, c := range conjuncts(s.Filter) {
-		call, ok := c.(*Call)
+		by, most, ok := limitOf(c)
 		if !ok {
 			continue
 		}
-		for _, distance := range call.Args {
-			k := e.knnOf(distance, s)
-			if k == nil || k.Index == nil {
-				continue
-			}
-			if k.Within = within(distance, c); k.Within != nil {
-				marked := *s
-				marked.Reach = k
-				return &marked
-			}
+		if k := e.knnOf(by.distance, s); k != nil && k.Index != nil {
+			k.Within, k.UndefinedPass = most, by.falls
+			marked := *s
+			marked.Reach = k
+			return &marked
 		}
 	}
 	return n
