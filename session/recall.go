@@ -14,7 +14,7 @@ func (i *Info) Recall(x *catalog.Index) float64 {
 	v := i.values()
 	text, _ := v.get("helios.recall_target")
 	target, err := strconv.ParseFloat(text, 64)
-	if err != nil || v.on("helios.vector_exact") {
+	if err != nil || v.on("helios.vector_exact") || !v.on("enable_indexscan") { // pgvector's way to the exact answer
 		return 1
 	}
 	if x == nil {

@@ -424,6 +424,7 @@ func TestNearestSettings(t *testing.T) {
 		{"ivfflat.probes = 64", "lists", 1},
 		{"ivfflat.probes = 64", "graph", 0.95},
 		{"helios.vector_exact = on", "graph", 1},
+		{"enable_indexscan = off", "graph", 1},
 	} {
 		if c.set != "" {
 			s.run("SET " + c.set)
