@@ -404,3 +404,36 @@ func (w *world) filled() {
 		}
 	}
 }
+
+// TestNearestJoined holds that a join which the router computes fetches the nearest rows alone, and
+// that one which shards compute is left to them.
+func TestNearestJoined(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE doc (k int PRIMARY KEY, kind int); INSERT INTO doc SELECT g, g % 4 FROM generate_series(0, 99) g")
+	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(3), k int) WITH (helios.shard_key='e', helios.num_centroids=9)")
+	c.must("INSERT INTO v SELECT g, ARRAY[g * 7 % 31, g * 13 % 29, g % 17]::vector, g % 100 FROM generate_series(1, 700) g")
+	c.must("CREATE TABLE beside (id int, e vector(3), k int, PRIMARY KEY (k, id)) WITH (helios.shard_key='k')")
+	c.must("INSERT INTO beside SELECT * FROM v; CREATE INDEX ON beside USING hnsw (e vector_l2_ops); ANALYZE")
+	if err := r.Train(t.Context(), c.s.Info(), "v", 0); err != nil {
+		t.Fatal(err)
+	}
+	c.must("SET helios.recall_target = 1")
+	for _, q := range []struct{ text, plan string }{
+		{"SELECT id FROM v JOIN doc USING (k) WHERE kind = 2 ORDER BY %s, id LIMIT 5", "Gather Nearest"},
+		{"SELECT id FROM v WHERE k IN (SELECT k FROM doc WHERE kind = 2) ORDER BY %s, id LIMIT 5", "Gather Nearest"},
+		{"SELECT * FROM (SELECT DISTINCT ON (k) id, %s d FROM v ORDER BY k, d, id) best ORDER BY d, id LIMIT 5", "Gather Nearest"},
+		{"SELECT id, rank() OVER (ORDER BY %s) n FROM beside ORDER BY n, id LIMIT 5", "Gather Nearest"},
+		{"SELECT id FROM beside JOIN doc USING (k) WHERE kind = 2 ORDER BY %s, id LIMIT 5", "Gather Merge"},
+	} {
+		query := fmt.Sprintf(q.text, "e <-> '[9,9,9]'")
+		if got, want := c.must(query), c.must(fmt.Sprintf(q.text, "l2_distance(e, '[9,9,9]')")); got != want {
+			t.Errorf("%s\n got %s\nwant %s", query, got, want)
+		}
+		plan := c.must("EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) " + query)
+		if !strings.Contains(plan, q.plan) || strings.Contains(plan, "rows=700") {
+			t.Errorf("%s has no %s, or fetches all rows:\n%s", query, q.plan, plan)
+		}
+	}
+}

@@ -42,6 +42,8 @@ func (env *Env) openNode(n plan.Node) (Rows, error) {
 		return env.openProjectSet(n)
 	case *plan.Sort:
 		return env.openSort(n)
+	case *plan.Widen:
+		return env.openWiden(n)
 	case *plan.Limit:
 		return env.openLimit(n)
 	case *plan.Aggregate:

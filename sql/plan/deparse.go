@@ -135,6 +135,8 @@ func (d *deparser) node(n Node) *query {
 		}
 		q.stage = stageSorted
 		return q
+	case *Widen:
+		return d.node(n.All)
 	case *Limit:
 		return d.limit(n)
 	case *Aggregate:

@@ -180,6 +180,8 @@ func (d *distributor) part(n Node) part {
 		return d.project(n)
 	case *Sort:
 		return d.sort(n)
+	case *Widen:
+		return d.widen(n)
 	case *Limit:
 		return d.limit(n)
 	case *Aggregate:

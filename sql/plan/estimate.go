@@ -383,7 +383,7 @@ func (e *estimator) column(n Node, i int) *tableColumn {
 		return e.column(n.Body, i)
 	case *InitPlans:
 		return e.column(n.Body, i)
-	case *Filter, *Sort, *Limit, *Distinct, *Lock, *WindowAgg, *ProjectSet:
+	case *Filter, *Sort, *Widen, *Limit, *Distinct, *Lock, *WindowAgg, *ProjectSet:
 		if in := n.Inputs()[0]; i < len(in.Cols()) {
 			return e.column(in, i)
 		}

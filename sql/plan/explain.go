@@ -205,7 +205,7 @@ func (x *explainer) inputs(s *explained, n Node) {
 	for i, child := range n.Inputs() {
 		in := x.node(child, "")
 		in.how = []string{"Outer", "Inner"}[min(i, 1)]
-		if s.kind == "Append" {
+		if _, tries := n.(*Widen); tries || s.kind == "Append" {
 			in.how = "Member"
 		}
 		s.inputs = append(s.inputs, in)
@@ -271,6 +271,8 @@ func (x *explainer) title(n Node) (title, kind string) {
 		return "ProjectSet", "ProjectSet"
 	case *Sort:
 		return "Sort", "Sort"
+	case *Widen:
+		return "Widening Search", "Custom Scan"
 	case *Limit:
 		return "Limit", "Limit"
 	case *Aggregate:

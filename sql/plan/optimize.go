@@ -33,6 +33,7 @@ func (b *binder) rewrite(root Node) Node {
 	if !b.env.Spread {
 		root = b.deep(root, limitJoins)
 	}
+	root = b.deep(root, e.widen)
 	root = b.deep(root, e.chooseAccess)
 	root = b.deep(root, e.boundSorts)
 	if b.env.InOrder == nil {

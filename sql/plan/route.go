@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -14,19 +13,11 @@ import (
 // negative numbers.
 func cappedSum(a, b Expr) Expr {
 	bigint := types.T(types.Int8OID)
-	minus, _, err := builtin.ResolveOperator("-", types.Int8OID, types.Int8OID)
-	if err != nil {
-		return nil // no bound then: the rows are merely not cut early
-	}
-	plus, _, err := builtin.ResolveOperator("+", types.Int8OID, types.Int8OID)
-	if err != nil {
-		return nil
-	}
 	most, zero := &Const{types.Int(math.MaxInt64), bigint}, &Const{types.Int(0), bigint}
 	n := &MinMax{false, []Expr{&Coalesce{[]Expr{a, most}, bigint}, zero}, bigint}
-	rest := &Call{Fn: minus.Fn, Op: "-", Args: []Expr{most, n}, Typ: bigint}
+	rest := operation(types.Int8OID, "-", most, n)
 	skip := &MinMax{true, []Expr{&MinMax{false, []Expr{b, zero}, bigint}, rest}, bigint}
-	return &Call{Fn: plus.Fn, Op: "+", Args: []Expr{n, skip}, Typ: bigint}
+	return operation(types.Int8OID, "+", n, skip)
 }
 
 // isSharded tells whether different shards have different rows of a relation.

@@ -24,6 +24,8 @@ func withInputs(n Node, f func(Node) Node) Node {
 		return &ProjectSet{f(n.Input), n.Funcs, n.Columns}
 	case *Sort:
 		return &Sort{f(n.Input), n.Keys, n.Bound}
+	case *Widen:
+		return n.withInputs(f)
 	case *Limit:
 		return &Limit{f(n.Input), n.Count, n.Offset, n.Ties}
 	case *Aggregate:
