@@ -105,14 +105,14 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 		n.k = int(k.AsInt())
 	}
 	q, err := exec.EvalConst(ctx, n.by.Query, env)
-	if err != nil || q.IsNull() || q.Kind() != types.KindVector {
+	if err != nil || q.IsNull() {
 		return false, err
 	}
 	n.recall = n.s.t.o.Info.Recall(n.x.Index)
 	if n.s.m.recall != 0 && n.recall < 1 {
 		n.recall = n.s.m.recall
 	}
-	n.query = q.AsVector()
+	n.query = n.x.asVector(q)
 	if len(n.query) != n.x.shape.Dims || n.recall >= 1 {
 		return false, nil
 	}
@@ -196,6 +196,9 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 		q.Loads = q.Most
 	} else if name, ok := condition(n.n, n.env.Params); ok {
 		q.Memo = n.view.Memo(name)
+	}
+	if n.x.shape.Order == vecindex.Taxicab { // it wants most rows of its lists
+		q.Loads = q.Most
 	}
 	if n.n.Filter == nil { // what is found in the end is read then
 		q.Accept = nil
@@ -341,7 +344,7 @@ func (n *near) decode(key string, vector []float32) (ok bool, err error) {
 		_, err = n.shapes.decode(found.Value)
 	}
 	if column := n.x.Keys[0].Column; column != 0 && vector != nil {
-		n.shapes.full[column-1] = types.Vector(vector)
+		n.shapes.full[column-1] = n.x.asValue(vector)
 	}
 	return err == nil, err
 }

@@ -200,7 +200,7 @@ func TestNearestBy(t *testing.T) {
 		{"WHERE k = 3 AND id > 5", "'[1,2,3]' <-> e", "part"},
 		{"WHERE k = 4", "e <-> '[1,2,3]'", "whole"},
 		{"", "e <=> '[1,2,3]'", ""},
-		{"", "e <+> '[1,2,3]'", ""},
+		{"", "e <+> '[1,2,3]'", "taxi"},
 		{"", "e::halfvec(3) <-> '[1,2,3]'", "half"},
 		{"", "e::halfvec <-> '[1,2,3]'", ""},
 		{"WHERE k = 4", "subvector(e, 1, 2)::vector(2) <=> '[1,2]'", "sub"},

@@ -73,3 +73,40 @@ func TestScores(t *testing.T) {
 		s.indexed(want, "SELECT id FROM v "+written.Replace(clauses))
 	}
 }
+
+// TestOtherDistances holds that indexes find rows by the distances of bits and by L1 as comparing all
+// does, with the many ties that these have, and that they leave lists out.
+func TestOtherDistances(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(3), b bit(24))")
+	s.run(`INSERT INTO v SELECT g, ARRAY[g * 7919 % 1009 - 500, g * 6101 % 997 - 500, g * 5381 % 991 - 500]::vector,
+		(g % 12 * 2654435761)::bit(24) # ((g * 40503)::bit(24) & (g * 9973)::bit(24) & (g::bigint * g * 131)::bit(24)) FROM generate_series(1, 3000) g`)
+	s.run("INSERT INTO v VALUES (-1, NULL, NULL), (-2, '[0,0,0]', 0::bit(24))")
+	for name, on := range map[string]string{
+		"taxi": "e vector_l1_ops", "hamming": "b bit_hamming_ops", "jaccard": "b bit_jaccard_ops",
+		"signs": "(binary_quantize(e)::bit(3)) bit_hamming_ops",
+	} {
+		s.run(fmt.Sprintf("CREATE INDEX %s ON v USING hnsw (%s)", name, on))
+		db.ready(name)
+	}
+	s.run("UPDATE v SET b = ~b, e = e + e WHERE id % 100 = 7")
+	for _, c := range []struct{ distance, most string }{
+		{"e <+> '[300,-200,100]'", "150"},
+		{"b <~> (3 * 2654435761)::bit(24)", "2"},
+		{"b <%> (3 * 2654435761)::bit(24)", "0.2"},
+		{"binary_quantize(e)::bit(3) <~> binary_quantize('[1,-2,3]'::vector)", "-1"},
+	} {
+		s.indexed(true,
+			fmt.Sprintf("SELECT id, b FROM v ORDER BY %s, id LIMIT 20", c.distance),
+			fmt.Sprintf("SELECT id, b FROM v WHERE id %% 3 = 1 ORDER BY 1 - (%s) DESC, id LIMIT 20", c.distance),
+			fmt.Sprintf("SELECT id FROM v WHERE %s <= %s ORDER BY id", c.distance, c.most))
+		if plan := s.run(fmt.Sprintf("EXPLAIN ANALYZE SELECT id FROM v ORDER BY %s LIMIT 3", c.distance)); !strings.Contains(plan, "too far away") {
+			t.Errorf("%s goes through all lists: %s", c.distance, plan)
+		}
+	}
+	s.same("SELECT id FROM v WHERE id < 30 AND b <%> 1::bit(24) <= 1 ORDER BY id",
+		"SELECT id FROM v WHERE b IS NULL OR bit_count(b & 1::bit(24)) = 0 ORDER BY b <%> 1::bit(24), id LIMIT 3")
+	db.sound()
+}

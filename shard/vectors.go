@@ -7,7 +7,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -57,19 +56,20 @@ func compileVectors(ctx context.Context, rel *catalog.Relation, x *catalog.Index
 	if !ok {
 		return nil, nil
 	}
-	metric, err := distance.Parse(op)
-	if err != nil {
-		return nil, err
-	}
 	c, err := exec.CompileIndex(ctx, rel, x, env)
 	if err != nil {
 		return nil, err
 	}
 	t := c.Types[0]
-	if t.OID != types.VectorOID && t.OID != types.HalfvecOID || t.Mod <= 0 {
-		return nil, nil
+	shape, err := vecindex.ShapeFor(op, int(t.Mod))
+	fits := t.OID == types.VectorOID || t.OID == types.HalfvecOID
+	if shape.Bits() {
+		fits = t.OID == types.BitOID
 	}
-	out := &index{Index: x, where: c.Where, shape: vecindex.Shape{Metric: metric, Dims: int(t.Mod)}, value: c.Values[0]}
+	if err != nil || !fits || t.Mod <= 0 {
+		return nil, err
+	}
+	out := &index{Index: x, where: c.Where, shape: shape, value: c.Values[0]}
 	if column := x.Keys[0].Column; column != 0 && c.Where == nil {
 		out.reads = make([]bool, len(rel.Columns))
 		out.reads[column-1] = true
@@ -89,7 +89,32 @@ func (x *index) vectorOf(row types.Row) (vector []float32, in bool, err error) {
 	if err != nil || v.IsNull() {
 		return nil, err == nil, err
 	}
-	return v.AsVector(), true, nil
+	return x.asVector(v), true, nil
+}
+
+// asVector gives a value of the index's type, not NULL, as the index has it.
+func (x *index) asVector(v types.Value) []float32 {
+	if !x.shape.Bits() {
+		return v.AsVector()
+	}
+	digits := v.AsBytes()
+	vector := make([]float32, len(digits))
+	for i, d := range digits {
+		vector[i] = float32(d - '0')
+	}
+	return vector
+}
+
+// asValue is the inverse of asVector.
+func (x *index) asValue(vector []float32) types.Value {
+	if !x.shape.Bits() {
+		return types.Vector(vector)
+	}
+	digits := make([]byte, len(vector))
+	for i, bit := range vector {
+		digits[i] = '0' + byte(bit)
+	}
+	return types.Text(string(digits))
 }
 
 // vectorIndex gives an index in memory, and reads it from the store the first time. nil is

@@ -74,7 +74,7 @@ func loader(rows [][]float32) func(string) ([]float32, error) {
 // the logs, too.
 func built(tb testing.TB, m distance.Metric, rows [][]float32, logs ...func([]Op)) *Index {
 	tb.Helper()
-	x := New(Shape{m, len(rows[0])}, NewRoom(1<<30), nil)
+	x := New(Shape{Metric: m, Dims: len(rows[0])}, NewRoom(1<<30), nil)
 	var sample [][]float32
 	in := Sample(len(rows), 1)
 	for _, v := range rows {

@@ -10,12 +10,6 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// Shape is what the vectors of an index have in common.
-type Shape struct {
-	Metric distance.Metric // L2, InnerProduct or Cosine
-	Dims   int
-}
-
 // coder brings vectors into the space of the codes: directions instead of vectors where
 // only they count, zeros up to a multiple of 64 dimensions, then a rotation, the same on
 // every node, after which no dimension tells more than another.

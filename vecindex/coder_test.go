@@ -25,7 +25,7 @@ func FuzzEntry(f *testing.F) {
 			}
 			return v
 		}
-		c := newCoder(Shape{distance.L2, 1 + int(dims)%2000})
+		c := newCoder(Shape{Metric: distance.L2, Dims: 1 + int(dims)%2000})
 		vector, centre := draw(c.Dims), draw(c.size)
 		rotated, want := make([]float32, c.size), make([]float32, c.size)
 		c.rotate(rotated, vector)
@@ -94,7 +94,7 @@ func BenchmarkEntry(b *testing.B) {
 	for _, dims := range []int{100, 768} {
 		b.Run(map[int]string{100: "dims=100", 768: "dims=768"}[dims], func(b *testing.B) {
 			random := rand.New(rand.NewPCG(1, 1))
-			x := New(Shape{distance.L2, dims}, NewRoom(1<<30), nil)
+			x := New(Shape{Metric: distance.L2, Dims: dims}, NewRoom(1<<30), nil)
 			var ops []Op
 			rows := make([][]float32, 500)
 			for i := range rows {

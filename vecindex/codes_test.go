@@ -45,7 +45,7 @@ func (s *stored) Close() error { return nil }
 // inRoom makes an index of rows whose entries are stored, for a room of its own size.
 func inRoom(t *testing.T, room *Room, rows [][]float32) (*Index, *stored) {
 	s := &stored{values: map[string][]byte{}}
-	x := New(Shape{distance.L2, len(rows[0])}, room, s.open)
+	x := New(Shape{Metric: distance.L2, Dims: len(rows[0])}, room, s.open)
 	built(t, distance.L2, rows, s.log, func(ops []Op) {
 		if err := x.Apply(ops); err != nil {
 			t.Fatal(err)
@@ -171,7 +171,7 @@ func TestCodesWhileWritten(t *testing.T) {
 func TestReadAgain(t *testing.T) {
 	rows := vectordata.Images(3000, 50).Rows
 	old, entries := inRoom(t, NewRoom(1<<30), rows)
-	x := New(Shape{distance.L2, len(rows[0])}, NewRoom(1<<30), entries.open)
+	x := New(Shape{Metric: distance.L2, Dims: len(rows[0])}, NewRoom(1<<30), entries.open)
 	for _, meta := range []bool{true, false} {
 		var ops []Op
 		for key, value := range entries.values {

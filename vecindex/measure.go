@@ -98,7 +98,11 @@ type probe struct {
 // probes begins searches for rows from all over the index.
 func (v *View) probes(load Load) (out []probe, err error) {
 	rows := v.Rows()
-	every := max(1, rows/max(20, min(probes, int(probeCodes)/max(rows, 1))))
+	codes := int(probeCodes)
+	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
+		codes /= 50
+	}
+	every := max(1, rows/max(20, min(probes, codes/max(rows, 1))))
 	n, memory := 0, new(scratch) // they take turns
 	for i, l := range v.lists[FirstList:] {
 		for _, r := range l.rows {

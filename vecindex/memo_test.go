@@ -14,7 +14,7 @@ func TestMemosFit(t *testing.T) {
 	room := NewRoom(1 << 20)
 	var all []*Index
 	for range 2 {
-		x := New(Shape{distance.L2, 2}, room, nil)
+		x := New(Shape{Metric: distance.L2, Dims: 2}, room, nil)
 		var ops []Op
 		for i := range 10_000 {
 			ops = append(ops, Op{Key: rowKey(i), Value: x.View().Entry([]float32{1, 2}), Time: 1})
@@ -59,7 +59,7 @@ func TestMemosFit(t *testing.T) {
 // those there are, and is true of them; a search of an older view sees what was true then.
 func TestNumbersComeBack(t *testing.T) {
 	const rows, rounds = 100, 3000
-	x := New(Shape{distance.L2, 2}, NewRoom(1<<20), nil)
+	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(1<<20), nil)
 	vectors := make([][]float32, rows)
 	for i := range vectors {
 		vectors[i] = []float32{float32(i), 1}

@@ -151,7 +151,7 @@ func TestModel(t *testing.T) {
 		metric := rapid.SampledFrom([]distance.Metric{distance.L2, distance.InnerProduct, distance.Cosine}).Draw(t, "metric")
 		room := NewRoom(rapid.SampledFrom([]int64{0, 1 << 12, 1 << 14, 1 << 20}).Draw(t, "room"))
 		m := &model{rows: map[int][]version{}, entries: map[string]map[uint64][]byte{}}
-		m.x = New(Shape{metric, 3}, room, m.open)
+		m.x = New(Shape{Metric: metric, Dims: 3}, room, m.open)
 		random := rapid.SliceOfN(rapid.Float32Range(-9, 9), 3, 3)
 		vector := func() []float32 {
 			v := random.Draw(t, "v")

@@ -39,7 +39,7 @@ type Query struct {
 // Hit is a row that was found.
 type Hit struct {
 	Key      string
-	Distance float64   // in the order of the metric; for L2 it is squared
+	Distance float64   // in the order of the true one; for L2 it is squared
 	Vector   []float32 // if the index has it in memory, where nobody changes it
 
 	far   float64 // how far the list was that had it, as enough counts
@@ -166,13 +166,11 @@ func (v *View) begin(q Query, memory *scratch) *search {
 
 // bound is the distance, as hits are ordered by it, beyond which no row counts.
 func (s *search) bound() float64 {
-	switch {
-	case s.Within == 0:
+	if s.Within == 0 {
 		return math.Inf(1)
-	case s.v.c.Metric == distance.L2: // the caller looks at the last digits
-		return s.Within * max(s.Within, 0) * (1 + 1e-9)
 	}
-	return s.Within
+	d := s.v.c.measured(s.Within)
+	return d + 1e-9*math.Abs(d) // the caller looks at the last digits
 }
 
 // lists goes through the lists with a centre, the most promising first.
@@ -413,16 +411,11 @@ func (s *search) skip(r *row) bool {
 	return true
 }
 
-// measure is the distance by which hits are ordered.
-func (c *coder) measure(q, v []float32) float64 {
-	if c.Metric == distance.L2 {
-		return distance.L2Squared.Distance(q, v)
-	}
-	return c.Metric.Distance(q, v)
-}
-
 // wantsVoid tells whether rows without a distance are of use beside the hits that there are.
 func (s *search) wantsVoid() bool {
+	if s.v.c.Order == Jaccard && s.worst >= 1 { // that is how far bits without a one are from all
+		return true
+	}
 	counts := s.VoidWithin || math.IsInf(s.bound(), 1)
 	return counts && (s.VoidAlways || len(s.nearest.heap) < s.K)
 }

@@ -26,7 +26,7 @@ func TestSampleBounded(t *testing.T) {
 // nor all of it at once.
 func TestEqualRows(t *testing.T) {
 	const rows = trainLists*sampled + 10_000
-	x := New(Shape{distance.L2, 2}, NewRoom(0), nil)
+	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(0), nil)
 	var ops []Op
 	for i := range rows {
 		ops = append(ops, Op{Key: rowKey(i), Value: x.View().Entry([]float32{3, 4}), Time: 1})
@@ -95,7 +95,7 @@ func TestForgetInSteps(t *testing.T) {
 // for every thousand of them.
 func TestLoadMoves(t *testing.T) {
 	const rows = 200_000
-	x := New(Shape{distance.L2, 2}, NewRoom(0), nil)
+	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(0), nil)
 	var ops []Op
 	for i := range rows {
 		ops = append(ops, Op{Key: rowKey(i), Value: x.View().Entry([]float32{3, 4}), Time: 1})
@@ -118,7 +118,7 @@ func TestLoadMoves(t *testing.T) {
 
 // TestHoldIsSmall: what one transaction has prepared is not gone through again for the next.
 func TestHoldIsSmall(t *testing.T) {
-	x := New(Shape{distance.L2, 2}, NewRoom(0), nil)
+	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(0), nil)
 	var many [][]byte
 	for i := range 10_000 {
 		many = append(many, rowKey(i))
@@ -151,7 +151,7 @@ func TestReviewLooksAtFew(t *testing.T) {
 		}
 	}
 	for _, metric := range []distance.Metric{distance.L2, distance.InnerProduct, distance.Cosine} {
-		x := New(Shape{metric, len(vectors[0])}, NewRoom(0), nil)
+		x := New(Shape{Metric: metric, Dims: len(vectors[0])}, NewRoom(0), nil)
 		loads, reviewed := 0, 0
 		insert := func(from, to int) {
 			var ops []Op
@@ -202,7 +202,7 @@ func TestReviewLooksAtFew(t *testing.T) {
 func TestReviewElsewhere(t *testing.T) {
 	const rows = 4_000
 	vectors := cloud(rows, 1, 0)
-	x := New(Shape{distance.L2, len(vectors[0])}, NewRoom(0), nil)
+	x := New(Shape{Metric: distance.L2, Dims: len(vectors[0])}, NewRoom(0), nil)
 	var ops []Op
 	for i := range vectors {
 		ops = append(ops, Op{Key: rowKey(i), Value: x.View().Entry(vectors[i]), Time: 1})

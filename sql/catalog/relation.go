@@ -289,6 +289,7 @@ func (x *Index) Nearest() (op string, ok bool) {
 var nearestClasses = map[string]string{
 	"": "<->", "vector_l2_ops": "<->", "vector_ip_ops": "<#>", "vector_cosine_ops": "<=>",
 	"halfvec_l2_ops": "<->", "halfvec_ip_ops": "<#>", "halfvec_cosine_ops": "<=>",
+	"vector_l1_ops": "<+>", "halfvec_l1_ops": "<+>", "bit_hamming_ops": "<~>", "bit_jaccard_ops": "<%>",
 }
 
 // DefaultExpr is the parsed Default, nil if there is none. It must not be changed.
