@@ -441,12 +441,23 @@ func (q *sequences) StateOf(seq types.OID) (int64, bool, error) {
 // NextID draws the number of a transaction.
 func (q *sequences) NextID() int64 { return q.r.rowIDs.next(q.r.o.Wall()) }
 
-// Size answers the size functions: the sum over the shards for the database, nothing
-// known of single relations.
-func (q *sequences) Size(function string, _ []types.Value) (int64, bool, error) {
-	if function != "pg_database_size" {
+// Size answers the size functions by the sum over the shards.
+func (q *sequences) Size(function string, args []types.Value) (int64, bool, error) {
+	switch function {
+	case "pg_database_size":
+		return q.sum("SELECT pg_database_size(current_database())")
+	case "pg_tablespace_size":
 		return 0, true, nil
 	}
+	rel, ok := q.cat.ByOID(types.OID(args[0].AsInt()))
+	if !ok || rel.Local() || len(args) > 1 && args[1].AsText() != "main" {
+		return 0, ok, nil
+	}
+	return q.sum(fmt.Sprintf("SELECT coalesce(%s(%d::oid), 0)", function, rel.OID)) // they may not know it yet
+}
+
+// sum adds up the sizes that the shards answer to a query.
+func (q *sequences) sum(query string) (int64, bool, error) {
 	m, err := q.r.clusterMap()
 	if err != nil {
 		return 0, false, err
@@ -455,7 +466,7 @@ func (q *sequences) Size(function string, _ []types.Value) (int64, bool, error) 
 	defer cancel()
 	var sum int64
 	for _, id := range serving(m) {
-		text, err := q.r.askSource(ctx, id, "SELECT pg_database_size(current_database())")
+		text, err := q.r.askSource(ctx, id, query)
 		if err != nil {
 			return 0, false, public(err)
 		}

@@ -302,15 +302,6 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 // NextID draws the number of a transaction.
 func (q *sequences) NextID() int64 { return q.e.rowID() }
 
-// Size answers the size functions: what the whole store takes on disk for the database,
-// nothing known of single relations.
-func (q *sequences) Size(function string, _ []types.Value) (int64, bool, error) {
-	if function == "pg_database_size" {
-		return int64(q.e.store().Stats().DiskBytes), true, nil
-	}
-	return 0, true, nil
-}
-
 // notHere refuses what only a router can do in a cluster of several shards.
 func notHere(what string) *types.Error {
 	return types.Errorf("0A000", "%s is not possible on one shard of several", what).

@@ -1,0 +1,77 @@
+package shard
+
+import (
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Size answers the size functions: for the database what the whole store takes on disk, for a
+// relation what it has here.
+func (q *sequences) Size(function string, args []types.Value) (bytes int64, ok bool, err error) {
+	switch function {
+	case "pg_database_size":
+		return int64(q.e.store().Stats().DiskBytes), true, nil
+	case "pg_tablespace_size":
+		return 0, true, nil
+	}
+	rel, ok := q.cat.ByOID(types.OID(args[0].AsInt()))
+	if !ok || rel.Local() || len(args) > 1 && args[1].AsText() != "main" {
+		return 0, ok, nil
+	}
+	for _, prefix := range prefixesOf(q.cat, rel, function) {
+		n, err := q.e.bytesUnder(prefix)
+		if err != nil {
+			return 0, false, sqlError(err)
+		}
+		bytes += n
+	}
+	return bytes, true, nil
+}
+
+// prefixesOf gives the prefixes of the keys that a size function counts for a relation. An index has
+// its entries and its key table; a primary key has no entries, for rows lie by it.
+func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (prefixes [][]byte) {
+	var indexes []*catalog.Index
+	if function != "pg_indexes_size" {
+		prefixes = append(prefixes, tablePrefix(rel.OID))
+		if table, ok := cat.ByOID(rel.Parent); ok && rel.Kind == catalog.KindIndex {
+			if x, ok := table.IndexByOID(rel.OID); ok {
+				indexes = append(indexes, x)
+			}
+		}
+	}
+	if function == "pg_indexes_size" || function == "pg_total_relation_size" {
+		indexes = append(indexes, rel.AllIndexes()...)
+	}
+	for _, x := range indexes {
+		prefixes = append(prefixes, indexKeyPrefix(x.OID))
+		if x.Global != 0 {
+			prefixes = append(prefixes, tablePrefix(x.Global))
+		}
+	}
+	return prefixes
+}
+
+// countedBytes is up to which size keys and values are counted one by one. The files alone say too
+// little of a small relation: most of it may not be flushed yet.
+const countedBytes = 32 << 20
+
+// bytesUnder is what the keys with a prefix take in the store's files, and no less than those that
+// are there now are long with their values.
+func (s *Shard) bytesUnder(prefix []byte) (int64, error) {
+	flushed, err := s.store().Size(prefix, prefixEnd(prefix))
+	if err != nil || flushed >= countedBytes {
+		return int64(flushed), err
+	}
+	sn := s.store().Snapshot(s.store().Visible(), skipIntents)
+	defer sn.Close()
+	it, counted := sn.Scan(prefix, prefixEnd(prefix), false), 0
+	for counted < countedBytes && it.Next() {
+		v := it.Version()
+		counted += len(v.Key) + len(v.Value)
+	}
+	if counted == 0 { // files are estimated by blocks, which may be a neighbour's
+		return 0, it.Close()
+	}
+	return max(int64(flushed), int64(counted)), it.Close()
+}
