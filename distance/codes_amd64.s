@@ -1,4 +1,5 @@
 #include "textflag.h"
+#include "codes_amd64.h"
 
 // func differencesAVX512(a, b *float32, n int) (lo, hi float32)
 // n is a multiple of 64.
@@ -32,18 +33,7 @@ by32:
 	VEXTRACTF64X4 $1, Z1, Y3
 	VMINPS        Y2, Y0, Y0
 	VMAXPS        Y3, Y1, Y1
-	VEXTRACTF128  $1, Y0, X2
-	VEXTRACTF128  $1, Y1, X3
-	VMINPS        X2, X0, X0
-	VMAXPS        X3, X1, X1
-	VPERMILPS     $0x4E, X0, X2
-	VPERMILPS     $0x4E, X1, X3
-	VMINPS        X2, X0, X0
-	VMAXPS        X3, X1, X1
-	VPERMILPS     $0xB1, X0, X2
-	VPERMILPS     $0xB1, X1, X3
-	VMINPS        X2, X0, X0
-	VMAXPS        X3, X1, X1
+	extremes
 	VZEROUPPER
 	MOVSS         X0, lo+24(FP)
 	MOVSS         X1, hi+28(FP)
@@ -65,9 +55,6 @@ by32:
 	KMOVW      K2, at+8(DI)      \
 	KMOVW      K3, at+16(DI)     \
 	KMOVW      K4, at+24(DI)
-
-DATA half<>+0(SB)/4, $0.5
-GLOBL half<>(SB), RODATA|NOPTR, $4
 
 // func slicePlanesAVX512(dst *uint64, a, b *float32, n int, lo, perStep float32)
 // n is a multiple of 64.
@@ -107,12 +94,7 @@ TEXT ·boundsAVX512(SB), NOSPLIT, $0-56
 	MOVQ         words+32(FP), R9
 	MOVQ         groups+40(FP), CX
 	MOVQ         w+48(FP), R10
-	VBROADCASTSS 0(R10), Y8
-	VBROADCASTSS 4(R10), Y9
-	VBROADCASTSS 8(R10), Y10
-	VBROADCASTSS 12(R10), Y11
-	VBROADCASTSS 16(R10), Y12
-	VBROADCASTSS 20(R10), Y13
+	weights
 
 group:
 	VPXORQ Z0, Z0, Z0
@@ -147,23 +129,9 @@ word:
 	VPADDQ     Z1, Z0, Z0
 	VPADDQ     Z3, Z2, Z2
 	VPADDQ     Z2, Z0, Z0
-	VCVTUQQ2PS Z0, Y0
-
-	// The order of the operations is that of boundsPlain.
-	VMULPS  Y11, Y0, Y0
-	VMULPS  64(DX), Y10, Y1
-	VADDPS  Y1, Y0, Y0
-	VSUBPS  Y12, Y0, Y0
-	VMULPS  32(DX), Y0, Y0
-	VMULPS  (DX), Y8, Y1
-	VADDPS  Y9, Y1, Y1
-	VSUBPS  Y0, Y1, Y1
-	VMULPS  96(DX), Y13, Y0
-	VSUBPS  Y0, Y1, Y1
-	VMOVUPS Y1, (DI)
-	ADDQ    $128, DX
-	ADDQ    $32, DI
-	DECQ    CX
-	JNZ     group
+	VCVTUQQ2PS Z0, Y4
+	weigh
+	DECQ CX
+	JNZ  group
 	VZEROUPPER
 	RET

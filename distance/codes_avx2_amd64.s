@@ -1,4 +1,5 @@
 #include "textflag.h"
+#include "codes_amd64.h"
 
 // func differencesAVX2(a, b *float32, n int) (lo, hi float32)
 // n is a multiple of 64.
@@ -28,25 +29,11 @@ by16:
 
 	VMINPS       Y2, Y0, Y0
 	VMAXPS       Y3, Y1, Y1
-	VEXTRACTF128 $1, Y0, X2
-	VEXTRACTF128 $1, Y1, X3
-	VMINPS       X2, X0, X0
-	VMAXPS       X3, X1, X1
-	VPERMILPS    $0x4E, X0, X2
-	VPERMILPS    $0x4E, X1, X3
-	VMINPS       X2, X0, X0
-	VMAXPS       X3, X1, X1
-	VPERMILPS    $0xB1, X0, X2
-	VPERMILPS    $0xB1, X1, X3
-	VMINPS       X2, X0, X0
-	VMAXPS       X3, X1, X1
+	extremes
 	VZEROUPPER
 	MOVSS        X0, lo+24(FP)
 	MOVSS        X1, hi+28(FP)
 	RET
-
-DATA half<>+0(SB)/4, $0.5
-GLOBL half<>(SB), RODATA|NOPTR, $4
 
 // order undoes what packing, which keeps to the halves of a register, does to groups of four.
 DATA order<>+0(SB)/8, $0x0703060205010400
@@ -175,28 +162,9 @@ word:
 	VSHUFPS   $0x88, Y5, Y4, Y4
 	VPERMQ    $0xD8, Y4, Y4
 	VCVTDQ2PS Y4, Y4
-
-	// The order of the operations is that of boundsPlain.
-	VBROADCASTSS 0(R10), Y8
-	VBROADCASTSS 4(R10), Y9
-	VBROADCASTSS 8(R10), Y10
-	VBROADCASTSS 12(R10), Y11
-	VBROADCASTSS 16(R10), Y12
-	VBROADCASTSS 20(R10), Y13
-	VMULPS       Y11, Y4, Y4
-	VMULPS       64(DX), Y10, Y5
-	VADDPS       Y5, Y4, Y4
-	VSUBPS       Y12, Y4, Y4
-	VMULPS       32(DX), Y4, Y4
-	VMULPS       (DX), Y8, Y5
-	VADDPS       Y9, Y5, Y5
-	VSUBPS       Y4, Y5, Y5
-	VMULPS       96(DX), Y13, Y4
-	VSUBPS       Y4, Y5, Y5
-	VMOVUPS      Y5, (DI)
-	ADDQ         $128, DX
-	ADDQ         $32, DI
-	DECQ         CX
-	JNZ          group
+	weights
+	weigh
+	DECQ CX
+	JNZ  group
 	VZEROUPPER
 	RET
