@@ -54,6 +54,7 @@ func TestClients(t *testing.T) {
 	built = t.TempDir()
 	t.Run("day", func(t *testing.T) { days(t, servers) })
 	t.Run("protocol", func(t *testing.T) { protocol(t, servers) })
+	t.Run("pgvector-python", func(t *testing.T) { pgvectorPython(t, servers) })
 	t.Run("pgbench", func(t *testing.T) { pgbench(t, servers) })
 	t.Run("sysbench", func(t *testing.T) { sysbench(t, servers) })
 }
@@ -102,6 +103,32 @@ func (c client) run(t *testing.T, url string, program []string, what string) str
 	return out.String()
 }
 
+// pgvectorPython runs the tests that come with pgvector's package for Python. Debian does not have
+// it: what it does on the wire is in the day of psycopg3.
+func pgvectorPython(t *testing.T, servers []*server) {
+	folder := os.Getenv("HELIOS_PGVECTOR_PYTHON")
+	if folder == "" {
+		t.Skip("HELIOS_PGVECTOR_PYTHON names no folder")
+	}
+	program, err := filepath.Abs("pgvector_python.py")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range servers {
+		if s.postgres {
+			continue
+		}
+		exec1(t, s.connect(t), "CREATE DATABASE pgvector_python_test")
+		cmd := exec.CommandContext(t.Context(), interpreter, program)
+		cmd.Dir = folder
+		cmd.Env = append(os.Environ(), "PYTHONDONTWRITEBYTECODE=1",
+			"PGHOST="+s.url.Hostname(), "PGPORT="+s.url.Port(), "PGUSER="+s.url.User.Username(), "PGPASSWORD="+password)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", s.name, err, tail(string(out)))
+		}
+	}
+}
+
 // compare compares with a recorded output; the source writes it with -rewrite.
 func compare(t *testing.T, name, got string, source bool) {
 	t.Helper()
@@ -141,10 +168,12 @@ func missing(t *testing.T, what string) {
 	t.Skip("not installed: ", what)
 }
 
-// python gives the interpreter of Debian, which has Debian's modules, and the program.
+// interpreter is Debian's, which has Debian's modules.
+const interpreter = "/usr/bin/python3"
+
+// python gives the interpreter and the program.
 func python(modules ...string) func(*testing.T) []string {
 	return func(t *testing.T) []string {
-		const interpreter = "/usr/bin/python3"
 		if exec.Command(interpreter, "-c", "import "+strings.Join(modules, ", ")).Run() != nil {
 			return nil
 		}
