@@ -1,6 +1,7 @@
 package vecindex
 
 import (
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -9,70 +10,118 @@ import (
 	"github.com/heliosdb/helios/internal/vectordata"
 )
 
-// TestChurn: when half of the rows have been replaced by others that lie elsewhere, searches
-// find as much as before, for as many rows looked at, without a rebuild.
+// TestChurn: when half of the rows have been replaced by others that lie elsewhere, searches find as
+// much as before, and as much as those that look at as many codes of an index which is built anew.
 func TestChurn(t *testing.T) {
-	const n, most = 6000, 0.01
-	old, moved := vectordata.Images(n, 200), vectordata.Images(n, 200)
-	for _, set := range [][][]float32{moved.Rows, moved.Queries} {
-		for _, v := range set { // turned upside down, and fainter
-			for i, j := 0, len(v)-1; i < j; i, j = i+1, j-1 {
-				v[i], v[j] = v[j]/2, v[i]/2
+	const most = 0.01
+	for _, s := range vectordata.Sets(t, 6000, 400) {
+		t.Run(s.Name, func(t *testing.T) {
+			before, after, anew := churn(t, s)
+			t.Logf("before the churn %v, after it %v, built anew %v", before, after, anew)
+			if after.recall < UsualTarget || after.recall < anew.recall-most {
+				t.Errorf("after the churn %v, built anew %v", after, anew)
 			}
-		}
-	}
-	rows := append(old.Rows[:n:n], moved.Rows[:n/2]...)
-	x := built(t, distance.L2, rows[:n])
-	before, cost := recalled(t, x, rows, old.Queries, func(i int) bool { return i < n })
-	var ops []Op
-	for i := range n / 2 {
-		ops = append(ops, Op{Key: rowKey(2 * i), Time: 2, Delete: true}, Op{Key: rowKey(n + i), Time: 2, Value: x.View().Entry(rows[n+i])})
-	}
-	if err := x.Apply(ops); err != nil {
-		t.Fatal(err)
-	}
-	settle(t, x, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil })
-	x.Forget(2)
-	queries := append(old.Queries[:100:100], moved.Queries[:100]...)
-	after, later := recalled(t, x, rows, queries, func(i int) bool { return i >= n || i%2 == 1 })
-	t.Logf("recall %.4f with %d codes, after the churn %.4f with %d", before, cost, after, later)
-	if after < before-most {
-		t.Errorf("recall fell from %.4f to %.4f", before, after)
-	}
-	if later > cost+cost/4 {
-		t.Errorf("searches look at %d codes instead of %d", later, cost)
+			if s.Name == "images256" && (after.recall < before.recall-most || after.codes > 1.25*before.codes) {
+				t.Errorf("before the churn %v, after it %v", before, after)
+			}
+		})
 	}
 }
 
-// recalled is the share of true neighbours found for a target of 0.95, and the codes that a
-// search looks at.
-func recalled(t *testing.T, x *Index, rows, queries [][]float32, there func(int) bool) (recall float64, codes int) {
-	t.Helper()
-	var live [][]float32
-	var ids []int
-	for i, v := range rows {
-		if there(i) {
-			live, ids = append(live, v), append(ids, i)
-		}
+// BenchmarkChurn counts what TestChurn does, of more rows.
+func BenchmarkChurn(b *testing.B) {
+	for _, s := range vectordata.Sets(b, 30_000, 1000) {
+		b.Run(s.Name, func(b *testing.B) {
+			var before, after, anew outcome
+			for b.Loop() {
+				before, after, anew = churn(b, s)
+			}
+			for name, o := range map[string]outcome{"before": before, "after": after, "anew": anew} {
+				b.ReportMetric(o.recall, name+"-recall@10")
+				b.ReportMetric(o.codes, name+"-codes")
+			}
+		})
 	}
-	found := 0
+}
+
+// outcome is the share of their true neighbours that searches find, and the codes that one looks at.
+type outcome struct{ recall, codes float64 }
+
+func (o outcome) String() string {
+	return fmt.Sprintf("recall %.4f with %.0f codes", o.recall, o.codes)
+}
+
+// churn replaces every other row and query. Searches have the usual target before and after; those
+// of an index that is built anew go as far as it takes to look at as many codes.
+func churn(tb testing.TB, s vectordata.Set) (before, after, anew outcome) {
+	n := len(s.Rows)
+	x := built(tb, distance.L2, s.Rows)
+	before = newExam(s.Rows, s.Queries).aim(tb, x, UsualTarget)
+	rows, queries := slices.Clone(s.Rows), slices.Clone(s.Queries)
+	for i := 1; i < len(queries); i += 2 {
+		queries[i] = vectordata.Shifted(queries[i])
+	}
+	var ops []Op
+	for i := range n / 2 {
+		rows[2*i] = vectordata.Shifted(s.Rows[i])
+		ops = append(ops, Op{Key: rowKey(2 * i), Time: 2, Value: x.View().Entry(rows[2*i])})
+	}
+	write(tb, x, ops, nil)
+	settle(tb, x, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil })
+	x.Forget(2)
+	e := newExam(rows, queries)
+	after = e.aim(tb, x, UsualTarget)
+	return before, after, e.takeAt(tb, built(tb, distance.L2, rows), after.codes)
+}
+
+// exam is queries with their true neighbours among some rows.
+type exam struct {
+	rows, queries [][]float32
+	nearest       [][]int
+}
+
+func newExam(rows, queries [][]float32) exam {
+	e := exam{rows: rows, queries: queries}
 	for _, q := range queries {
-		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(rows)})
+		e.nearest = append(e.nearest, truth(distance.L2, rows, q, 10))
+	}
+	return e
+}
+
+// aim searches an index of the rows for a recall.
+func (e exam) aim(tb testing.TB, x *Index, recall float64) outcome {
+	return e.take(tb, x, x.View().Effort(recall), recall)
+}
+
+func (e exam) take(tb testing.TB, x *Index, effort, recall float64) (o outcome) {
+	tb.Helper()
+	n := float64(len(e.queries))
+	for i, q := range e.queries {
+		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: effort, Recall: recall, Load: loader(e.rows)})
 		if err != nil {
-			t.Fatal(err)
+			tb.Fatal(err)
 		}
-		codes += f.Codes
-		hits := map[int]bool{}
-		for _, h := range f.Hits {
-			hits[rowOf(h.Key)] = true
-		}
-		for _, at := range truth(distance.L2, live, q, 10) {
-			if hits[ids[at]] {
-				found++
+		o.codes += float64(f.Codes) / n
+		for _, h := range f.Hits[:10] {
+			if slices.Contains(e.nearest[i], rowOf(h.Key)) {
+				o.recall += 0.1 / n
 			}
 		}
 	}
-	return float64(found) / float64(10*len(queries)), codes / len(queries)
+	return o
+}
+
+// takeAt searches with the least effort that looks at so many codes.
+func (e exam) takeAt(tb testing.TB, x *Index, codes float64) (o outcome) {
+	low, high := 0.0, 4*x.View().Effort(UsualTarget)
+	for range 11 {
+		if mid := (low + high) / 2; e.take(tb, x, mid, UsualTarget).codes < codes {
+			low = mid
+		} else {
+			high = mid
+		}
+	}
+	return e.take(tb, x, high, UsualTarget)
 }
 
 // TestConditions: the fewer rows count, the farther a search goes, so that it finds as much.

@@ -91,3 +91,16 @@ func TestMeasured(t *testing.T) {
 		t.Errorf("a state without the two is read as %+v", got)
 	}
 }
+
+// TestHighTargets: what codes lose is no more than a search may, however little that is.
+func TestHighTargets(t *testing.T) {
+	const n = 5000
+	rows := cloud(n+1000, 1, 0)
+	x, e := built(t, distance.L2, rows[:n]), newExam(rows[:n], rows[n:])
+	for _, target := range []float64{0.99, 0.998} {
+		got := e.aim(t, x, target)
+		if t.Logf("for %v: %v", target, got); got.recall < target {
+			t.Errorf("%v, asked for %v", got, target)
+		}
+	}
+}

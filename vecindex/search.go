@@ -20,6 +20,8 @@ type Query struct {
 	VoidAlways, VoidWithin bool
 	// Effort is how far to go through the lists, of [View.Effort], or Exact.
 	Effort float64
+	// Recall is what the effort is for: the higher, the less codes are believed.
+	Recall float64
 	// Skip, when set, passes over rows that the caller knows better.
 	Skip func(key string) bool
 	// Accept, when set, tells whether a row counts. Its vector is given as in a Hit.
@@ -78,6 +80,12 @@ const (
 	believed = 2.0
 	doubted  = 5.0
 )
+
+// trust is how many are allowed for at a recall: a code is to mislead no more often than a search may
+// miss. It loses a neighbour only if that is one of the last: of word vectors, one time in seven.
+func trust(recall float64) float32 {
+	return float32(min(max(believed, math.Sqrt2*math.Erfinv(2*recall-1)), doubted))
+}
 
 // search is a search under way.
 type search struct {
@@ -151,7 +159,7 @@ func (v *View) begin(q Query, memory *scratch) *search {
 	case q.Effort == thorough || !math.IsInf(s.worst, 1): // there may be fewer than K: all are wanted
 		s.sigmas = doubted
 	default:
-		s.sigmas = believed
+		s.sigmas = trust(q.Recall)
 	}
 	if s.codes = v.c.rotate(s.rotated, q.Vector); !s.codes {
 		s.Effort = Exact

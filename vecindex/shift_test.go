@@ -31,10 +31,10 @@ func TestLoadElsewhere(t *testing.T) {
 		look := func(what string) {
 			t.Helper()
 			for name, q := range map[string][][]float32{"old": cloud(queries, 3, 0), "new": cloud(queries, 4, centre)} {
-				recall, codes := recalled(t, x, rows, q, func(int) bool { return true })
-				t.Logf("%v %s: %s recall %.3f with %d codes", centre, what, name, recall, codes)
-				if recall < 0.93 {
-					t.Errorf("%v %s: recall of %s rows is %.3f", centre, what, name, recall)
+				got := newExam(rows, q).aim(t, x, UsualTarget)
+				t.Logf("%v %s: %s %v", centre, what, name, got)
+				if got.recall < 0.93 {
+					t.Errorf("%v %s: recall of %s rows is %.3f", centre, what, name, got.recall)
 				}
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
@@ -128,4 +129,14 @@ func Images(rows, queries int) Set {
 		return out
 	}
 	return Set{"images256", draw(rows), draw(queries)}
+}
+
+// Shifted gives a vector that lies elsewhere: turned upside down, and fainter.
+func Shifted(v []float32) []float32 {
+	v = slices.Clone(v)
+	slices.Reverse(v)
+	for i := range v {
+		v[i] /= 2
+	}
+	return v
 }
