@@ -51,6 +51,7 @@ type Index struct {
 		upto uint32 // lists below are looked at
 		next uint32 // number of the next list whose rows are
 	}
+	rest struct{ changed, looks int } // how often Work has found so many versions written; Work's own
 
 	mu struct {
 		sync.Mutex

@@ -104,3 +104,25 @@ func TestHighTargets(t *testing.T) {
 		}
 	}
 }
+
+// TestMeasuredAtRest: a tenth more rows are measured, but not while they come.
+func TestMeasuredAtRest(t *testing.T) {
+	const n, more = 3000, 300
+	rows := cloud(n+more, 1, 0)
+	x := built(t, distance.L2, rows[:n])
+	load := func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil }
+	for i := n; i < len(rows); i += 20 {
+		for j := i; j < i+20; j++ {
+			write(t, x, []Op{{Key: rowKey(j), Time: 2, Value: x.View().Entry(rows[j])}}, nil)
+		}
+		settle(t, x, load)
+	}
+	for _, want := range []uint64{n, n + more} {
+		if got := x.View().State().Rows; got != want {
+			t.Errorf("measured with %d rows, want %d", got, want)
+		}
+		for range restLooks {
+			settle(t, x, load)
+		}
+	}
+}

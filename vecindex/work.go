@@ -71,12 +71,25 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 		return w, ok, err
 	}
 	rows := uint64(v.Rows())
-	if rows > v.state.Rows+v.state.Rows/2 || rows < v.state.Rows/2 || v.changed > v.Rows()/4 {
+	if rows > v.state.Rows+v.state.Rows/2 || rows < v.state.Rows/2 || x.outdated(v) {
 		x.unchanged()
 		return v.measure(load)
 	}
 	return Work{}, false, nil
 }
+
+// outdated tells whether so much has been written that efforts are to be measured again: a quarter
+// of the rows, or a sixteenth when writing has ended. Rows of another kind need not be many to
+// have their neighbours in more lists than others do; while they come, measuring would hold them up.
+func (x *Index) outdated(v *View) bool {
+	if x.rest.looks++; x.rest.changed != v.changed {
+		x.rest.changed, x.rest.looks = v.changed, 0
+	}
+	return v.changed > v.Rows()/4 || v.changed > v.Rows()/16 && x.rest.looks >= restLooks
+}
+
+// restLooks is how often Work finds nothing written before writing counts as ended.
+const restLooks = 3
 
 // unchanged begins to count anew what is written, whatever the measuring finds: equal efforts
 // are no reason to measure again.
