@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/heliosdb/helios/internal/vectordata"
 )
 
 // inserts gives how many rows each side inserts in a second of its own processor time, each in a
@@ -36,28 +38,17 @@ func (c *corpus) fresh(id int) []float32 {
 	return v
 }
 
-// shifted gives vectors that lie elsewhere: turned upside down, and fainter.
-func shifted(vectors [][]float32) (out [][]float32) {
-	for _, v := range vectors {
-		v = slices.Clone(v)
-		slices.Reverse(v)
-		for i := range v {
-			v[i] /= 2
-		}
-		out = append(out, v)
-	}
-	return out
-}
-
 // churn replaces half of the rows by others that lie elsewhere, and compares searches for both kinds
-// at the settings that got a recall of 0.95 before. Nothing is rebuilt or vacuumed.
+// at the settings that got a recall of 0.95 before. Nothing is rebuilt or vacuumed, until in the end
+// Helios' index is compared with a new one.
 func (d *duel) churn(ctx context.Context) (*line, error) {
 	n, want := len(d.Rows), truth(d.Rows, d.Queries, anyRow)
-	rows, queries := slices.Concat(d.Rows, shifted(d.Rows[:n/2])), slices.Clone(d.Queries)
-	for i, q := range shifted(queries) {
-		if i%2 == 1 {
-			queries[i] = q
-		}
+	rows, queries := slices.Clone(d.Rows), slices.Clone(d.Queries)
+	for _, v := range d.Rows[:n/2] {
+		rows = append(rows, vectordata.Shifted(v))
+	}
+	for i := 1; i < len(queries); i += 2 {
+		queries[i] = vectordata.Shifted(queries[i])
 	}
 	later := truth(rows, queries, func(id int) bool { return id >= n || id%2 == 1 })
 	return d.sides(ctx, "id", "", func(p, h *side) (*line, error) {
@@ -78,11 +69,47 @@ func (d *duel) churn(ctx context.Context) (*line, error) {
 			}
 		}
 		l, err := d.speeds(ctx, p, h)
-		if err == nil {
-			l.unit += fmt.Sprintf(". Before: %s : %s %s", number(median(before.postgres)), number(median(before.helios)), before.unit)
+		if err != nil {
+			return nil, err
 		}
+		codes, err := h.anew(ctx, later)
+		l.unit += fmt.Sprintf(". Helios' index built anew: recall %.3f with %d codes. Before: %s : %s %s",
+			h.recall, codes, number(median(before.postgres)), number(median(before.helios)), before.unit)
 		return l, err
 	})
+}
+
+// anew builds Helios' index again, and takes the least target with which searches look at as many
+// codes as they did.
+func (x *side) anew(ctx context.Context, want [][]int) (codes int, err error) {
+	were, _, err := x.work(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if err := cmp.Or(execute(ctx, x.s.url, "DROP INDEX "+x.name+"_v"), x.build(ctx)); err != nil {
+		return 0, err
+	}
+	try := func(target float64) error {
+		if err := x.set(ctx, fmt.Sprint("helios.recall_target = ", target), want); err != nil {
+			return err
+		}
+		codes, _, err = x.work(ctx)
+		return err
+	}
+	low, high := 0.5, 0.999
+	for range 11 {
+		mid := (low + high) / 2
+		if err := try(mid); err != nil {
+			return 0, err
+		}
+		if codes < were {
+			low = mid
+		} else {
+			high = mid
+		}
+	}
+	err = try(high)
+	return codes, err
 }
 
 // replace puts rows in the place of those with even ids, and waits until the server is at rest.
