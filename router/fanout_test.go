@@ -15,6 +15,7 @@ import (
 func BenchmarkFanOut(b *testing.B) {
 	for _, s := range vectordata.Sets(b, 100_000, 1000) {
 		b.Run(s.Name, func(b *testing.B) {
+			s.Rows = s.Rows[:min(len(s.Rows), fanOutNumbers/len(s.Rows[0]))]
 			w := newWorld(b, 16)
 			r := w.newRouter(1)
 			c := w.connect(r)
@@ -36,6 +37,7 @@ func BenchmarkFanOut(b *testing.B) {
 				if err := keeper.Tend(b.Context()); err != nil {
 					b.Fatal(err)
 				}
+				w.indexed()
 				for _, target := range []float64{0.95, 0.99} {
 					c.must(fmt.Sprintf("SET helios.recall_target = %v", target))
 					b.Run(fmt.Sprintf("copies=%v/target=%v", share, target), func(b *testing.B) {
@@ -51,6 +53,9 @@ func BenchmarkFanOut(b *testing.B) {
 		})
 	}
 }
+
+// fanOutNumbers bounds the rows of long vectors: all shards are in one process.
+const fanOutNumbers = 768 * 40_000
 
 // fanOut searches table v, and tells what share of the true rows it finds on how many shards.
 func (c *client) fanOut(queries [][]float32, truth [][]int) (recall, shards float64) {

@@ -166,6 +166,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if g.KNN.Index != nil {
 		recall, x.recall = shareMisses(recall)
 	}
+	part = part.Holding(s.vectorsOf(rel))
 	find := part.Route
 	if s.countsOnCopies(g, p) {
 		find = part.RouteByCopies
@@ -185,6 +186,15 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		}
 	}
 	return route, x, nil
+}
+
+// vectorsOf is how many vectors a table has by its statistics, 0 without any.
+func (s *statement) vectorsOf(rel *catalog.Relation) float64 {
+	known := s.r.Catalog().Statistics(rel.OID)
+	if c := known.Column(&rel.Columns[rel.Placement.VectorColumn-1]); c != nil {
+		return known.Rows * (1 - c.Nulls)
+	}
+	return 0
 }
 
 // shareMisses says how much of what a search may miss is lost by not asking cells, and how much

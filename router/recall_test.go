@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"strconv"
 	"strings"
 	"testing"
@@ -47,18 +48,16 @@ func nearestOf(rows [][]float32, q []float32, k int, counts func(i int) bool) []
 	}
 	var hits []hit
 	for i, row := range rows {
-		if counts == nil || counts(i) {
-			hits = append(hits, hit{i, distance.L2Squared.Distance(q, row)})
+		if counts != nil && !counts(i) {
+			continue
+		}
+		d := distance.L2Squared.Distance(q, row)
+		if at := sort.Search(len(hits), func(j int) bool { return hits[j].d > d }); at < k {
+			hits = slices.Insert(hits[:min(len(hits), k-1)], at, hit{i, d})
 		}
 	}
-	slices.SortFunc(hits, func(a, b hit) int {
-		if a.d != b.d {
-			return int(max(-1, min(1, (a.d-b.d)*1e30)))
-		}
-		return a.at - b.at
-	})
 	var out []int
-	for _, h := range hits[:min(k, len(hits))] {
+	for _, h := range hits {
 		out = append(out, h.at)
 	}
 	return out
@@ -102,13 +101,14 @@ func TestRecallOfBoth(t *testing.T) {
 	}
 }
 
-// indexed waits until the vector indexes of all shards have measured how far to search.
+// indexed waits until the vector indexes of all shards have measured how far to search, with
+// nearly all rows that they have.
 func (w *world) indexed() {
 	w.t.Helper()
 	for _, n := range w.nodes {
 		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 			x := n.now().shard.VectorIndexes()
-			if len(x) > 0 && x[0].Ready && x[0].Measured > 0 {
+			if len(x) > 0 && x[0].Ready && x[0].Measured > 0 && 16*int64(x[0].Measured) >= 15*int64(x[0].Rows) {
 				break
 			}
 			if time.Now().After(deadline) {

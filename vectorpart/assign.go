@@ -27,8 +27,8 @@ type Shard struct {
 
 // Assign deals the cells of a set to shards so that cells near one another
 // share a shard and no shard has more than 5 % over its share of the rows,
-// unless single cells are too large for that. With coverage, which may be nil,
-// cells count as near that hold neighbours of the same rows. The result has
+// unless single cells are too large for that. With coverage that is not settled
+// yet, which may be nil, cells share a shard that the same queries ask. The result has
 // every cell.
 //
 // Outline:
@@ -37,7 +37,7 @@ type Shard struct {
 //	repeat: cells in order of what they lose by their second choice, each to
 //	    the nearest center with room; centers move to the mean by rows
 //	then single moves and swaps while they bring cells nearer within the cap,
-//	and others that bring more neighbours to one shard, at first with steps back
+//	and others after which queries ask fewer shards, at first with steps back
 func Assign(set *centroids.Set, coverage *Coverage, shards []Shard) (map[uint32]cluster.ShardID, error) {
 	g, err := grouped(set, coverage, shards)
 	if err != nil {
@@ -66,11 +66,14 @@ func grouped(set *centroids.Set, coverage *Coverage, shards []Shard) (*grouping,
 		}
 	}
 	g.improve()
-	if coverage != nil {
-		g.anneal(coverage)
-		g.unite(coverage)
+	if coverage == nil || coverage.tried == nil {
+		return g, nil
 	}
-	return g, nil
+	forecasts, err := coverage.forecasts(set)
+	if err == nil {
+		g.anneal(forecasts, rand.New(rand.NewPCG(coverage.Generation, 3)))
+	}
+	return g, err
 }
 
 // grouping is the cells while they are dealt to shards.
@@ -233,60 +236,27 @@ func (g *grouping) tryMove(i, to int) bool {
 	if !relief && !nearer {
 		return false
 	}
-	g.group[i] = to
-	g.load[from] -= g.rows[i]
-	g.load[to] += g.rows[i]
+	g.put(i, to)
 	return true
 }
 
 func (g *grouping) trySwap(i, j int) bool {
 	a, b := g.group[i], g.group[j]
-	more := g.rows[i] - g.rows[j] // what b gains
-	if a == b || (more > 0 && !g.fits(b, more)) || (more < 0 && !g.fits(a, -more)) {
+	if a == b || !g.maySwap(i, j) {
 		return false
 	}
 	if g.cost(i, b)+g.cost(j, a) >= (g.cost(i, a)+g.cost(j, b))*(1-1e-9) {
 		return false
 	}
-	g.group[i], g.group[j] = b, a
-	g.load[a] -= more
-	g.load[b] += more
+	g.put(i, b)
+	g.put(j, a)
 	return true
 }
 
-// unite moves and swaps cells, within the caps, while that brings more pairs of neighbours of the
-// same rows to one shard: where neighbours truly lie tells more than how near centroids are.
-func (g *grouping) unite(c *Coverage) {
-	t := newTies(c, g)
-	for range groupRounds {
-		changed := false
-		for i := range g.cells {
-			for to := range g.shards {
-				if from := g.group[i]; from != to && g.fits(to, g.rows[i]) && t.gain(i, from, to) > 1e-9 {
-					t.move(i, from, to)
-					g.put(i, to)
-					changed = true
-				}
-			}
-			for j := range i {
-				a, b := g.group[i], g.group[j]
-				more := g.rows[i] - g.rows[j]
-				if a == b || more > 0 && !g.fits(b, more) || more < 0 && !g.fits(a, -more) {
-					continue
-				}
-				if t.gain(i, a, b)+t.gain(j, b, a)-t.shared(i, j) > 1e-9 {
-					t.move(i, a, b)
-					t.move(j, b, a)
-					g.put(i, b)
-					g.put(j, a)
-					changed = true
-				}
-			}
-		}
-		if !changed {
-			return
-		}
-	}
+// maySwap reports whether two cells that change places keep their shards within the caps.
+func (g *grouping) maySwap(i, j int) bool {
+	more := g.rows[i] - g.rows[j] // what the shard of j gains
+	return !(more > 0 && !g.fits(g.group[j], more) || more < 0 && !g.fits(g.group[i], -more))
 }
 
 // put gives cell i to another shard.
@@ -295,111 +265,3 @@ func (g *grouping) put(i, to int) {
 	g.load[to] += g.rows[i]
 	g.group[i] = to
 }
-
-// ties is the neighbours of each landmark's rows by shard. Of two of them drawn by chance, the
-// share that lies on one shard is the sum of the squares.
-type ties struct {
-	shards int
-	held   []float64 // by landmark, then shard
-	marks  [][]tie   // by cell, ascending by mark
-}
-
-type tie struct {
-	mark int
-	mass float64
-}
-
-func newTies(c *Coverage, g *grouping) *ties {
-	t := &ties{shards: len(g.shards), held: make([]float64, len(c.mass)*len(g.shards)), marks: make([][]tie, len(g.cells))}
-	for mark, row := range c.mass {
-		weight := math.Sqrt(float64(c.landmarks.Cells[mark].Rows))
-		for _, m := range row {
-			mass := weight * float64(m.mass)
-			t.marks[m.cell] = append(t.marks[m.cell], tie{mark, mass})
-			t.held[mark*t.shards+g.group[m.cell]] += mass
-		}
-	}
-	return t
-}
-
-// gain is by how much the sum of squares grows when a cell goes from one shard to another.
-func (t *ties) gain(cell, from, to int) (sum float64) {
-	for _, x := range t.marks[cell] {
-		held := t.held[x.mark*t.shards:]
-		sum += 2 * x.mass * (held[to] - held[from] + x.mass)
-	}
-	return sum
-}
-
-// shared is what the gains of two cells that change places count too much.
-func (t *ties) shared(i, j int) (sum float64) {
-	a, b := t.marks[i], t.marks[j]
-	for len(a) > 0 && len(b) > 0 {
-		switch {
-		case a[0].mark < b[0].mark:
-			a = a[1:]
-		case a[0].mark > b[0].mark:
-			b = b[1:]
-		default:
-			sum += 4 * a[0].mass * b[0].mass
-			a, b = a[1:], b[1:]
-		}
-	}
-	return sum
-}
-
-func (t *ties) move(cell, from, to int) {
-	for _, x := range t.marks[cell] {
-		t.held[x.mark*t.shards+from] -= x.mass
-		t.held[x.mark*t.shards+to] += x.mass
-	}
-}
-
-// anneal is unite with steps back, ever fewer of them: cells that belong together get to another
-// shard only one by one, and the first loses.
-func (g *grouping) anneal(c *Coverage) {
-	t, rng := newTies(c, g), rand.New(rand.NewPCG(c.Generation, 3))
-	usual := 0.0 // what a cell has of the sum of squares
-	for _, x := range t.held {
-		usual += x * x / float64(len(g.cells))
-	}
-	steps := min(annealSteps*len(g.cells), annealMost)
-	for step := range steps {
-		i := rng.IntN(len(g.cells))
-		if len(t.marks[i]) == 0 {
-			continue
-		}
-		row := c.mass[t.marks[i][rng.IntN(len(t.marks[i]))].mark] // to the shard of a cell that it has ties with
-		a, b := g.group[i], g.group[row[rng.IntN(len(row))].cell]
-		if a == b {
-			continue
-		}
-		least := annealHeat * usual * float64(steps-step) / float64(steps) * -rng.ExpFloat64()
-		if g.fits(b, g.rows[i]) {
-			if t.gain(i, a, b) > least {
-				t.move(i, a, b)
-				g.put(i, b)
-			}
-			continue
-		}
-		j := rng.IntN(len(g.cells))
-		for g.group[j] != b {
-			j = (j + 1) % len(g.cells)
-		}
-		if more := g.rows[i] - g.rows[j]; more > 0 && !g.fits(b, more) || more < 0 && !g.fits(a, -more) {
-			continue
-		}
-		if gain := t.gain(i, a, b) + t.gain(j, b, a); gain > least && gain-t.shared(i, j) > least {
-			t.move(i, a, b)
-			t.move(j, b, a)
-			g.put(i, b)
-			g.put(j, a)
-		}
-	}
-}
-
-const (
-	annealSteps = 2000      // for each cell
-	annealMost  = 4_000_000 // for all
-	annealHeat  = 0.4       // what the first may lose, of what a cell has
-)

@@ -254,7 +254,7 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	if b == nil || !(recall < 1) {
 		return p.Route(q, k, recall)
 	}
-	threshold, ok := b.coverage.threshold(b.coverage.there, k, p.homes.aim(recall))
+	threshold, ok := b.coverage.threshold(b.coverage.there, k, p.rows, p.homes.aim(recall))
 	if !ok {
 		return p.Route(q, k, recall)
 	}

@@ -127,6 +127,7 @@ func (c *Coverage) curvesOn(h homes) []curve {
 type tried struct {
 	trials []trial
 	rows   int
+	others [][]float32 // queries that cells are dealt for: those that measure must have no say in it
 }
 
 // surest is the most queries that the margin for chance is worked out for: those of a client are

@@ -186,24 +186,37 @@ func take(predicted []cellMass, threshold float64) int {
 	return len(predicted)
 }
 
-// threshold returns the greatest uncovered mass with which held-out queries
-// reached the recall, false if none did. In a sample neighbours lie farther
-// apart than in the table, so k is scaled down to the sample.
-func (c *Coverage) threshold(curves []curve, k int, recall float64) (float64, bool) {
+// threshold returns the greatest uncovered mass with which held-out queries reach a recall of the k
+// nearest in a table of so many rows, false if none does; 0 rows are as many as there were. In a
+// sample neighbours lie farther apart than in the table, so k is scaled down to the sample. Between
+// the thresholds and the k that were tried recall is taken to go straight.
+func (c *Coverage) threshold(curves []curve, k int, rows, recall float64) (float64, bool) {
 	scaled := float64(k)
-	if c.TableRows > c.SampleRows {
-		scaled *= float64(c.SampleRows) / float64(c.TableRows)
+	if rows = cmp.Or(rows, float64(c.TableRows)); rows > float64(c.SampleRows) {
+		scaled *= float64(c.SampleRows) / rows
 	}
-	for _, curve := range curves {
-		if float64(curve.k) < scaled {
-			continue
-		}
-		for i, r := range curve.recall {
-			if r >= recall {
-				return thresholds[i], true
-			}
-		}
+	at := slices.IndexFunc(curves, func(x curve) bool { return float64(x.k) >= scaled })
+	if at < 0 {
 		return 0, false
+	}
+	below, above, way := curves[max(at-1, 0)], curves[at], 1.0
+	if below.k < above.k {
+		way = math.Log(scaled/float64(below.k)) / math.Log(float64(above.k)/float64(below.k))
+	}
+	last := 0.0
+	for i, threshold := range thresholds {
+		r := between(below.recall[i], above.recall[i], way)
+		switch {
+		case !(r >= recall):
+			last = r
+		case i == 0:
+			return threshold, true
+		default:
+			return between(thresholds[i-1], threshold, (recall-last)/(r-last)), true
+		}
 	}
 	return 0, false
 }
+
+// between goes some of the way from one number to another.
+func between(from, to, way float64) float64 { return from + way*(to-from) }

@@ -29,10 +29,9 @@ func BenchmarkFanOut(b *testing.B) {
 	}
 }
 
-// report counts for some targets; 0.96 and 0.992 are what cells are asked for at 0.95 and 0.99 when
-// shards search by a vector index.
+// report counts for some targets.
 func (s search) report(b *testing.B, p *Partitioner, balance float64) {
-	for _, target := range []float64{0.9, 0.95, 0.96, 0.99, 0.992} {
+	for _, target := range []float64{0.9, 0.95, 0.99} {
 		b.Run(fmt.Sprintf("target=%v", target), func(b *testing.B) {
 			var m measured
 			for b.Loop() {

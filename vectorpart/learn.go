@@ -76,7 +76,7 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 	if c.shape = c.tune(trials); c.shape.lean == 0 || len(c.leaning.weights) == 0 {
 		c.shape.lean, c.leaning = 0, leaning{}
 	}
-	c.tried = &tried{trials, len(l.base)}
+	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
 	c.curves = measure(*c.tried, func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)
 		ranks := t.ranks(predicted)

@@ -41,6 +41,7 @@ type Partitioner struct {
 	retired  []uint32     // cells with owner that the set no longer has
 	former   *Partitioner // from which rows are still on their way; nil: none
 	borders  *Borders     // nil: no copies count
+	rows     float64      // with a vector; 0: not known
 
 	curves []curve // of the coverage, for the shards that there are
 }
@@ -90,6 +91,16 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 		p.curves = coverage.curvesOn(p.homes)
 	}
 	return p, nil
+}
+
+// Holding returns the placement for a table with so many vectors. The more there are, the nearer lie
+// the neighbours of a query; without this it is taken to have those that its cells were trained on.
+func (p *Partitioner) Holding(rows float64) *Partitioner {
+	next := *p
+	if next.rows = rows; p.former != nil {
+		next.former = p.former.Holding(rows)
+	}
+	return &next
 }
 
 // Set returns the centroids, nil while untrained.
@@ -156,7 +167,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
-		if threshold, ok := p.coverage.threshold(p.curves, k, p.homes.aim(recall)); ok {
+		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
 			ask = p.gather(predicted, threshold)
 			reason = fmt.Sprintf("%d of %d cells: predicted uncovered share below %.2g", ask, len(order), threshold)
 		}

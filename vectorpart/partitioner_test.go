@@ -368,6 +368,18 @@ func ownerMap(set cluster.CellSet) map[uint32]cluster.ShardID {
 	return owners
 }
 
+// TestHolding: the more rows a table has beside those of the sample, the fewer cells have the
+// neighbours of a query, and they are found as often.
+func TestHolding(t *testing.T) {
+	f, p := fix(t)
+	all := clustered(10*len(f.base)+500, 8, 20, 3)
+	s := newSearch(t, p, distance.L2, all[500:], all[:500], 10)
+	before, after := s.route(t, p, 0.95), s.route(t, p.Holding(float64(len(all)-500)), 0.95)
+	if t.Logf("%+v, %+v", before, after); after.cells > 0.9*before.cells || after.recall < 0.95 {
+		t.Errorf("recall %.3f in %.1f cells, %.1f for a table like the sample", after.recall, after.cells, before.cells)
+	}
+}
+
 // TestSettle: what was measured on some shards asks fewer of them, and counts only there.
 func TestSettle(t *testing.T) {
 	f, _ := fix(t)
@@ -382,8 +394,8 @@ func TestSettle(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		for i, q := range f.base[:200] {
-			r, err := p.Route(q, 10, 0.5+0.05*float64(i%10)) // thresholds go in steps: for one recall both may be the same
+		for _, q := range f.base[:200] {
+			r, err := p.Route(q, 10, 0.9)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,0 +1,142 @@
+package vectorpart
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"github.com/heliosdb/helios/centroids"
+)
+
+const (
+	// faint is the share of its neighbours for which a query asks a shard as often as not, at high
+	// recalls.
+	faint = 0.005
+	// unheard is the share in a cell that does not count.
+	unheard = 2e-4
+
+	dealtFor     = 8    // queries for each cell
+	dealtForMost = 8000 // for all
+
+	annealSteps = 4000      // for each cell
+	annealMost  = 4_000_000 // for all
+	annealHeat  = 0.3       // what the first may lose, of the shards that are asked for the sake of a cell
+)
+
+// forecasts tell of some queries where their neighbours are, the greatest share first.
+func (c *Coverage) forecasts(set *centroids.Set) (out [][]cellMass, err error) {
+	for _, q := range c.tried.others[:min(len(c.tried.others), dealtFor*len(set.Cells), dealtForMost)] {
+		near, err := set.Ranked(q, len(set.Cells))
+		if err != nil {
+			return nil, err
+		}
+		seen, err := c.see(q, near)
+		if err != nil {
+			return nil, err
+		}
+		all := c.predict(c.shape, seen)
+		out = append(out, slices.Clone(slices.DeleteFunc(all, func(m cellMass) bool { return m.mass < unheard })))
+	}
+	return out, nil
+}
+
+// demand is how many shards some queries ask. One with a share x of a query's neighbours counts as
+// x / (x + faint): a search for a high recall pays as much for a shard with a few of them as for
+// that with most. To bring pairs of neighbours together, which is blind to that, asked a sixth
+// more of word vectors.
+type demand struct {
+	*grouping
+	held [][]float32 // x + faint, by shard and query
+	ties [][]tie     // by cell
+}
+
+// tie is the share of a query's neighbours in a cell.
+type tie struct {
+	query int32
+	mass  float32
+}
+
+func newDemand(g *grouping, forecasts [][]cellMass) *demand {
+	d := &demand{grouping: g, ties: make([][]tie, len(g.cells))}
+	for range g.shards {
+		d.held = append(d.held, slices.Repeat([]float32{faint}, len(forecasts)))
+	}
+	for q, forecast := range forecasts {
+		for _, m := range forecast {
+			d.ties[m.cell] = append(d.ties[m.cell], tie{int32(q), m.mass})
+			d.held[g.group[m.cell]][q] += m.mass
+		}
+	}
+	return d
+}
+
+// asked sums the shards of all queries.
+func (d *demand) asked() (sum float64) {
+	for _, held := range d.held {
+		for _, x := range held {
+			sum += float64(1 - faint/x)
+		}
+	}
+	return sum
+}
+
+// gain is how many fewer they are when a cell goes to another shard.
+func (d *demand) gain(cell, to int) float64 {
+	here, there, sum := d.held[d.group[cell]], d.held[to], float32(0)
+	for _, t := range d.ties[cell] {
+		x, y := here[t.query], there[t.query]
+		sum += t.mass * (1/(x*(x-t.mass)) - 1/(y*(y+t.mass)))
+	}
+	return float64(faint * sum)
+}
+
+func (d *demand) move(cell, to int) {
+	here, there := d.held[d.group[cell]], d.held[to]
+	for _, t := range d.ties[cell] {
+		here[t.query] -= t.mass
+		there[t.query] += t.mass
+	}
+	d.put(cell, to)
+}
+
+// anneal moves and swaps cells, within the caps, so that queries ask fewer shards. It takes steps back,
+// ever fewer of them: cells that belong together get to another shard only one by one, and the first
+// loses.
+func (g *grouping) anneal(forecasts [][]cellMass, rng *rand.Rand) {
+	d := newDemand(g, forecasts)
+	heat, steps := annealHeat*d.asked()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)
+	for step := range steps {
+		i := rng.IntN(len(g.cells))
+		if len(d.ties[i]) == 0 {
+			continue
+		}
+		forecast := forecasts[d.ties[i][rng.IntN(len(d.ties[i]))].query] // to the shard of a cell that it has ties with
+		to := g.group[forecast[rng.IntN(1+rng.IntN(len(forecast)))].cell]
+		if to != g.group[i] {
+			d.try(i, to, heat*float64(steps-step)/float64(steps)*-rng.ExpFloat64(), rng)
+		}
+	}
+}
+
+// try gives cell i to a shard, in the place of any other where there is no room, if that gains more
+// than least.
+func (d *demand) try(i, to int, least float64, rng *rand.Rand) {
+	if d.fits(to, d.rows[i]) {
+		if d.gain(i, to) > least {
+			d.move(i, to)
+		}
+		return
+	}
+	j, from := rng.IntN(len(d.cells)), d.group[i]
+	for d.group[j] != to {
+		j = (j + 1) % len(d.cells)
+	}
+	if !d.maySwap(i, j) {
+		return
+	}
+	gain := d.gain(i, to)
+	if d.move(i, to); gain+d.gain(j, from) > least {
+		d.move(j, from)
+	} else {
+		d.move(i, from)
+	}
+}
