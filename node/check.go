@@ -14,7 +14,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// check compares the tables of all shards with their indexes and key tables.
+// check compares the tables of all shards with their indexes, key tables and copies.
 func (f *front) check(ctx context.Context) (out []admin.Checked, err error) {
 	cat := f.router.Catalog()
 	err = f.router.Check(ctx, func(rel *catalog.Relation, found router.TableChecks) {
@@ -53,6 +53,15 @@ func checkShard(ctx context.Context, cat *catalog.Catalog, check func(context.Co
 
 // checked words what was found of a table.
 func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChecks) (out []admin.Checked) {
+	add := func(name string, rows int64, faults []string, filling bool) {
+		c := admin.Checked{Database: cat.In(rel.Database).Database().Name, Table: rel.Schema + "." + rel.Name, Index: name, Result: admin.Equal, Rows: rows}
+		if len(faults) > 0 {
+			c.Result, c.Detail = admin.Different, strings.Join(faults, "; ")
+		} else if filling {
+			c.Result, c.Detail = admin.NotCompared, "the index is still being built"
+		}
+		out = append(out, c)
+	}
 	for _, x := range rel.AllIndexes() {
 		at := slices.IndexFunc(found[rel.OID].Indexes, func(one exec.IndexCheck) bool { return one.OID == x.OID })
 		keys := found[x.Global]
@@ -63,16 +72,10 @@ func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChec
 			continue
 		}
 		one := &found[rel.OID].Indexes[at]
-		c := admin.Checked{
-			Database: cat.In(rel.Database).Database().Name, Table: rel.Schema + "." + rel.Name, Index: x.Name,
-			Result: admin.Equal, Rows: max(one.Rows, one.Keys),
-		}
-		if faults := one.Faults(keys); len(faults) > 0 {
-			c.Result, c.Detail = admin.Different, strings.Join(faults, "; ")
-		} else if one.Filling {
-			c.Result, c.Detail = admin.NotCompared, "the index is still being built"
-		}
-		out = append(out, c)
+		add(x.Name, max(one.Rows, one.Keys), one.Faults(keys), one.Filling)
+	}
+	if c := found[rel.OID].Copies; c != nil {
+		add("(border copies)", c.Copies, c.Faults(), false)
 	}
 	return out
 }

@@ -10,6 +10,7 @@ type Copy struct {
 	Cell uint32 `json:"cell"`
 	Key  []byte `json:"key"`           // the primary key, as stored
 	Row  []byte `json:"row,omitempty"` // as stored
+	Sum  uint64 `json:"sum,omitempty"` // of that, in its place for a check
 }
 
 // BorderRows is what a shard has found in a part of a cell, looking for rows that get a copy.

@@ -91,20 +91,29 @@ func (c *changing) knowsBorders(ctx context.Context) error {
 
 // addCopies adds a call of a function on each shard that some of the copies belong on.
 func (w *work) addCopies(function string, rel *catalog.Relation, copies []placement.Copy) error {
+	return w.s.dealCopies(rel, copies, func(t target, list remote.Param) {
+		w.add(t.shard, remote.Statement{SQL: "SELECT helios." + function + "($1, $2)", Params: []remote.Param{oidParam(rel.OID), list}}, nil, nil)
+	})
+}
+
+// dealCopies lists copies for each shard that has some of their cells.
+func (s *statement) dealCopies(rel *catalog.Relation, copies []placement.Copy, each func(t target, list remote.Param)) error {
+	var targets targetSet
 	byShard := map[cluster.ShardID][]placement.Copy{}
 	for _, c := range copies {
-		id, err := w.s.owner(placement.Unit{Space: uint32(rel.OID), N: c.Cell})
+		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: c.Cell})
 		if err != nil {
 			return err
 		}
+		targets.addCell(id, rel.OID, c.Cell)
 		byShard[id] = append(byShard[id], c)
 	}
-	for id, list := range byShard {
-		text, err := json.Marshal(list)
+	for _, t := range targets.list() {
+		text, err := json.Marshal(byShard[t.shard])
 		if err != nil {
 			return err
 		}
-		w.add(id, remote.Statement{SQL: "SELECT helios." + function + "($1, $2)", Params: []remote.Param{oidParam(rel.OID), bytesParam(text)}}, nil, nil)
+		each(t, bytesParam(text))
 	}
 	return nil
 }

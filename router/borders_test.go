@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
 )
 
 // bordered is a trained table v whose border rows have their copies.
@@ -277,6 +278,36 @@ func TestCopiesAndOlderWriters(t *testing.T) {
 	}
 }
 
+// TestCheckOfCopies puts back copies of rows that have changed, or are gone.
+func TestCheckOfCopies(t *testing.T) {
+	b := newBordered(t, 400, "")
+	check := func() (found exec.CopyCheck) {
+		err := b.r.Check(t.Context(), func(rel *catalog.Relation, all router.TableChecks) { found = *all[rel.OID].Copies })
+		if err != nil {
+			t.Fatal(err)
+		}
+		return found
+	}
+	if got, want := check(), (exec.CopyCheck{Copies: int64(b.copies())}); got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+	restore, err := b.r.KeepCopies(t.Context(), b.rel())
+	if err != nil {
+		t.Fatal(err)
+	}
+	all := int64(b.copies())
+	b.c.must("UPDATE v SET n = 1 WHERE id % 3 = 0")
+	wrong := all - int64(b.copies())
+	b.c.must("DELETE FROM v WHERE id % 3 = 1")
+	extra := all - wrong - int64(b.copies())
+	if err := restore(); err != nil {
+		t.Fatal(err)
+	}
+	if got := check(); got.Copies != all || got.Wrong != wrong || got.Extra != extra || len(got.Faults()) != 2 {
+		t.Errorf("%+v, want %d wrong ones and %d without a row of %d", got, wrong, extra, all)
+	}
+}
+
 // TestCopiesAmidWriters makes copies and borders while rows change.
 func TestCopiesAmidWriters(t *testing.T) {
 	b := newBordered(t, 400, "")
@@ -304,6 +335,7 @@ func TestCopiesAmidWriters(t *testing.T) {
 		}
 		b.tend()
 		b.copies()
+		b.sound(b.r)
 	}
 }
 

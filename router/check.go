@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -14,8 +16,8 @@ import (
 // number.
 type TableChecks map[types.OID]*exec.TableCheck
 
-// Check compares each table with its indexes and key tables, at a snapshot of its own, and
-// passes on what was found.
+// Check compares each table with its indexes, key tables and copies of border rows, at a snapshot
+// of its own, and passes on what was found.
 func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableChecks)) error {
 	for rel := range r.Catalog().Relations() {
 		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() {
@@ -27,9 +29,9 @@ func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableCh
 			if tries == moveTries || !t.again(ctx, err) {
 				return public(err)
 			}
-			found, err = r.checkTable(ctx, rel)
+			found, err = r.checkTable(ctx, t.rel)
 		}
-		each(rel, found)
+		each(t.rel, found)
 	}
 	return nil
 }
@@ -55,19 +57,64 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 		}
 	}
 	tx := r.internal(rel.Database)
-	w := (&statement{t: tx, r: r, m: m, settings: tx.settings(), at: at, mode: pinned}).newWork()
-	w.reads = true
+	s := &statement{t: tx, r: r, m: m, settings: tx.settings(), at: at, mode: pinned}
+	w := s.newWork()
 	for _, id := range serving(m) {
 		for oid, all := range found {
-			w.add(id, remote.Statement{
-				SQL: "SELECT helios.check_table($1)", Result: remote.Binary, Params: []remote.Param{param(types.T(types.OIDOID), types.Int(int64(oid)))},
-			}, nil, func(a answer) error {
-				var one exec.TableCheck
-				err := json.Unmarshal(a.rows[0][0], &one)
-				all.Add(one)
-				return err
-			})
+			addCheck(w, id, "check_table($1)", nil, all.Add, oidParam(oid))
 		}
 	}
-	return found, w.run(ctx, false)
+	if err := w.run(ctx, false); err != nil {
+		return nil, err
+	}
+	found[rel.OID].Copies, err = s.checkCopies(ctx, rel)
+	return found, err
+}
+
+// addCheck adds the call of a function that reads, and tells in JSON what it has found.
+func addCheck[T any](w *work, id cluster.ShardID, function string, cells cellChoice, got func(T), params ...remote.Param) {
+	w.reads = true
+	w.add(id, remote.Statement{SQL: "SELECT helios." + function, Result: remote.Binary, Params: params}, cells, func(a answer) error {
+		var found T
+		err := json.Unmarshal(a.rows[0][0], &found)
+		got(found)
+		return err
+	})
+}
+
+// checkCopies compares the copies in the border cells of a table with their rows, some at a time.
+// Those from before a failover may differ, and nobody reads them.
+func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*exec.CopyCheck, error) {
+	p, err := s.r.placer(s.m, rel)
+	if err != nil || p.Borders() == nil || rel.Placement.BordersTerms != termsOf(s.m) {
+		return nil, err
+	}
+	all := &exec.CopyCheck{}
+	for _, o := range s.m.CellSets[uint32(rel.OID)].Cells {
+		var some placement.BorderRows
+		for more := p.Borders().Has(o.Cell); more; more = some.Next != nil {
+			w := s.newWork()
+			addCheck(w, o.Shard, "list_copies($1, $2, $3)", cellChoice{rel.OID: {o.Cell}}, func(next placement.BorderRows) { some = next },
+				oidParam(rel.OID), bigParam(int64(o.Cell)), bytesParam(some.Next))
+			if err := w.run(ctx, false); err != nil {
+				return nil, err
+			}
+			if err := s.checkOriginals(ctx, rel, o.Cell, some.Copies, all); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return all, nil
+}
+
+// checkOriginals has the shards of their rows look at some copies of a border cell.
+func (s *statement) checkOriginals(ctx context.Context, rel *catalog.Relation, border uint32, copies []placement.Copy, all *exec.CopyCheck) error {
+	w := s.newWork()
+	err := s.dealCopies(rel, copies, func(t target, list remote.Param) {
+		addCheck(w, t.shard, "check_copies($1, $2, $3)", t.cells, all.Add, oidParam(rel.OID), bigParam(int64(border)), list)
+	})
+	if err != nil {
+		return err
+	}
+	return w.run(ctx, false)
 }

@@ -2,11 +2,13 @@ package router
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 )
@@ -74,4 +76,35 @@ func (r *Router) Copies(ctx context.Context, rel *catalog.Relation, query string
 	}
 	err = w.run(ctx, false)
 	return copies, rows, err
+}
+
+// KeepCopies notes the copies that the rows of a table get now. Restore writes them, whatever has
+// become of the rows.
+func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore func() error, err error) {
+	c := &copier{t: trainer{r: r, rel: rel}}
+	_, p, err := c.look()
+	if err != nil {
+		return nil, err
+	}
+	var copies []placement.Copy
+	for _, u := range p.Units() {
+		var found placement.BorderRows
+		err := c.once(ctx, func(ctx context.Context, s *statement) error {
+			return c.call(ctx, s, u.N, "border_rows($1, $2, $3, '', 0)", func(raw []byte) error { return json.Unmarshal(raw, &found) },
+				bigParam(int64(p.Borders().First)), bigParam(int64(u.N)))
+		})
+		if err != nil {
+			return nil, err
+		}
+		copies = append(copies, found.Copies...)
+	}
+	return func() error {
+		return c.once(ctx, func(ctx context.Context, s *statement) error {
+			w := s.newWork()
+			if err := w.addCopies("put_copies", rel, copies); err != nil {
+				return err
+			}
+			return w.run(ctx, false)
+		})
+	}, nil
 }

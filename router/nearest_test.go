@@ -104,6 +104,9 @@ func (w *world) sound(r *router.Router) {
 				w.t.Errorf("index %s of %s: %s", x.Name, rel.Name, f)
 			}
 		}
+		if c := found[rel.OID].Copies; c != nil && len(c.Faults()) > 0 {
+			w.t.Errorf("copies of %s: %s", rel.Name, c.Faults())
+		}
 	})
 	if err != nil {
 		w.t.Error(err)

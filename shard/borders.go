@@ -181,9 +181,9 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 // eachCopy is the work of a function whose argument lists copies.
 func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy) error) borderWork {
 	return func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
-		var copies []placement.Copy
-		if err := json.Unmarshal(a[0].AsBytes(), &copies); err != nil {
-			return types.Null, types.Errorf("22023", "copies cannot be read: %w", err)
+		copies, err := readCopies(a[0])
+		if err != nil {
+			return types.Null, err
 		}
 		for _, c := range copies {
 			if !cluster.IsBorder(c.Cell) {
@@ -195,6 +195,13 @@ func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy)
 		}
 		return types.Text(""), nil
 	}
+}
+
+func readCopies(list types.Value) (copies []placement.Copy, err error) {
+	if err := json.Unmarshal(list.AsBytes(), &copies); err != nil {
+		return nil, types.Errorf("22023", "copies cannot be read: %w", err)
+	}
+	return copies, nil
 }
 
 // lockCopy locks the place of a copy, and gives what is there now: it may be newer than any

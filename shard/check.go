@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -22,6 +24,7 @@ import (
 // checking is a check of the rows of a table that this shard has.
 type checking struct {
 	s       *source
+	cat     *catalog.Catalog
 	t       *table
 	units   *ownedSet
 	entries *txn.Reader
@@ -42,68 +45,81 @@ func (e *Engine) CheckTable(ctx context.Context, table types.OID) (*exec.TableCh
 	return t.check(ctx, table)
 }
 
-// check compares the rows of a table with its indexes, at the snapshot that a router has
-// named or, without one, at what is visible now.
+// check compares the rows of a table, and the copies of rows that lie here, with its indexes.
 func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error) {
+	found := &exec.TableCheck{}
+	err := t.checking(ctx, oid, func(c *checking) error {
+		found = &c.found
+		c.units = c.units.withBorders(c.t.placer.Borders().Has)
+		if err := c.open(ctx); err != nil {
+			return err
+		}
+		if err := c.rows(ctx); err != nil {
+			return err
+		}
+		for _, x := range c.t.vectors {
+			if err := c.vectorEntries(ctx, x); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return found, err
+}
+
+// checking has a table looked at, if it is there: at the snapshot that a router has named or,
+// without one, at what is visible now.
+func (t *Tx) checking(ctx context.Context, oid types.OID, look func(*checking) error) error {
 	if err := t.e.agree(ctx, t.last); err != nil {
-		return nil, err
+		return err
 	}
 	for from := (&start{}); ; {
 		r, err := t.reading(ctx, t.last, from, true)
 		if err != nil {
-			return nil, err
+			return err
 		}
-		found, err := t.checkAt(ctx, oid, r)
-		if err == nil {
+		if err = t.checkAt(ctx, oid, r, look); err == nil {
 			err = r.check()
 		}
 		from.floor = max(from.floor, r.decidedAbove())
 		r.close()
 		if t.last.at != 0 || types.CodeOf(err) != "ZH002" {
-			return found, sqlError(err)
+			return sqlError(err)
 		}
 	}
 }
 
-func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading) (*exec.TableCheck, error) {
+func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*checking) error) error {
 	cat := t.e.catalogAt(r.at)
 	rel, ok := cat.ByOID(oid)
 	if !ok || !stored(rel) || rel.Kind != catalog.KindTable {
-		return &exec.TableCheck{}, nil // it is younger, or gone
+		return nil // it is younger, or gone
 	}
 	tb, err := t.e.table(ctx, cat, rel)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	c := &checking{s: &source{e: t.e, t: t, r: r, m: t.last}, t: tb, vectors: map[types.OID]*vecindex.Index{}}
+	c := &checking{s: &source{e: t.e, t: t, r: r, m: t.last}, cat: cat, t: tb, vectors: map[types.OID]*vecindex.Index{}}
 	if c.units, err = c.s.units(ctx, tb); err != nil {
-		return nil, err
-	}
-	if err := c.open(ctx, cat); err != nil {
-		return nil, err
+		return err
 	}
 	c.entries = txn.View{Snapshot: r.snap}.Reader()
 	defer c.entries.Close()
-	if err := c.rows(ctx); err != nil {
-		return nil, err
+	if err := look(c); err != nil {
+		return err
 	}
-	for _, x := range tb.vectors {
-		if err := c.vectorEntries(ctx, x); err != nil {
-			return nil, err
-		}
-	}
-	return &c.found, c.s.kept(c.units)
+	return c.s.kept(c.units)
 }
 
 // open finds the indexes that can be checked.
-func (c *checking) open(ctx context.Context, cat *catalog.Catalog) error {
+func (c *checking) open(ctx context.Context) error {
 	for _, x := range c.t.rel.AllIndexes() {
 		if x.Global == 0 && c.t.index(x.OID) == nil {
 			continue
 		}
 		c.found.Index(x.OID).Filling = x.Filling
-		if hidden, ok := cat.ByOID(x.Global); ok && !x.Filling {
-			ix, err := exec.CompileIndex(ctx, c.t.rel, x, indexEnv(cat, c.t.rel))
+		if hidden, ok := c.cat.ByOID(x.Global); ok && !x.Filling {
+			ix, err := exec.CompileIndex(ctx, c.t.rel, x, indexEnv(c.cat, c.t.rel))
 			if err != nil {
 				return err
 			}
@@ -163,7 +179,7 @@ func (c *checking) row(unit uint32, row types.Row) error {
 		if err != nil {
 			return err
 		}
-		if entry != nil {
+		if entry != nil && !cluster.IsBorder(unit) {
 			x := c.found.Index(k.OID)
 			x.Keys++
 			x.KeySum += exec.SumRow(types.AppendRow(nil, k.types, entry))
@@ -265,20 +281,97 @@ func sumEntry(op vecindex.Op) uint64 {
 	return exec.SumRow(append(b, op.Value...))
 }
 
+// copies lists some copies of a border cell, from a primary key on: each with the cell that its row
+// belongs in, and with a sum in the place of its columns.
+func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, err error) {
+	prefix := unitPrefix(c.t.rel.OID, cell)
+	it := c.s.r.snap.Scan(slices.Concat(prefix, from), prefixEnd(prefix), false)
+	defer it.Close()
+	for size := 0; it.Next(); {
+		key := slices.Clone(it.Version().Key[len(prefix):])
+		if len(out.Copies) == copiesMost || size >= copiesBytes {
+			out.Next = key
+			break
+		}
+		row, err := c.t.decode(it.Version().Value, nil)
+		if err != nil {
+			return out, err
+		}
+		home, err := c.t.placer.Row(row)
+		if err != nil {
+			return out, err
+		}
+		out.Copies, size = append(out.Copies, placement.Copy{Cell: home.N, Key: key, Sum: exec.SumRow(c.t.encode(row))}), size+len(key)
+	}
+	return out, it.Err()
+}
+
+// originals compares what copies has listed of a border cell with the rows. A copy is wrong, too, where
+// a change of its row would not look for it.
+func (c *checking) originals(cell uint32, copies []placement.Copy) (found exec.CopyCheck, err error) {
+	for _, x := range copies {
+		found.Copies++
+		stored, there, err := c.entries.Get(append(unitPrefix(c.t.rel.OID, x.Cell), x.Key...))
+		if err != nil {
+			return found, err
+		}
+		if !there {
+			found.Extra++
+			continue
+		}
+		row, err := c.t.decode(stored.Value, nil)
+		if err != nil {
+			return found, err
+		}
+		if own, ok := c.t.placer.CopyOf(x.Cell, row); !ok || own.Cell != cell || exec.SumRow(c.t.encode(row)) != x.Sum {
+			found.Add(exec.CopyCheck{Wrong: 1, First: exec.KeyText(c.t.rel, exec.PrimaryKey(c.t.rel), row)})
+		}
+	}
+	return found, nil
+}
+
 // checkFunctions are what a router's check and a node's ask a primary.
 func (e *Engine) checkFunctions() []*builtin.Func {
+	ofCell := []types.OID{types.Int8OID, types.ByteaOID}
 	return []*builtin.Func{
-		function("check_table", types.TextOID, []types.OID{types.OIDOID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
-			t := c.tx()
-			if t == nil {
-				return types.Null, types.Errorf("25P01", "helios.check_table needs a transaction")
-			}
-			found, err := t.check(ctx, types.OID(a[0].AsInt()))
+		checkFunction("check_table", nil, func(ctx context.Context, t *Tx, table types.OID, _ []types.Value) (any, error) {
+			return t.check(ctx, table)
+		}),
+		checkFunction("list_copies", ofCell, func(ctx context.Context, t *Tx, table types.OID, a []types.Value) (any, error) {
+			var found placement.BorderRows
+			err := t.checking(ctx, table, func(c *checking) (err error) {
+				found, err = c.copies(uint32(a[0].AsInt()), a[1].AsBytes())
+				return err
+			})
+			return found, err
+		}),
+		checkFunction("check_copies", ofCell, func(ctx context.Context, t *Tx, table types.OID, a []types.Value) (any, error) {
+			copies, err := readCopies(a[1])
 			if err != nil {
-				return types.Null, err
+				return nil, err
 			}
-			text, err := json.Marshal(found)
-			return types.Text(string(text)), err
+			var found exec.CopyCheck
+			err = t.checking(ctx, table, func(c *checking) (err error) {
+				found, err = c.originals(uint32(a[0].AsInt()), copies)
+				return err
+			})
+			return found, err
 		}),
 	}
+}
+
+// checkFunction makes a function that tells in JSON what it finds of the table that is its first argument.
+func checkFunction(name string, args []types.OID, find func(ctx context.Context, t *Tx, table types.OID, args []types.Value) (any, error)) *builtin.Func {
+	return function(name, types.TextOID, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+		t := c.tx()
+		if t == nil {
+			return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)
+		}
+		found, err := find(ctx, t, types.OID(a[0].AsInt()), a[1:])
+		if err != nil {
+			return types.Null, err
+		}
+		text, err := json.Marshal(found)
+		return types.Text(string(text)), err
+	})
 }

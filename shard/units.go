@@ -151,6 +151,14 @@ func (o *ownedSet) only(units []uint32) *ownedSet {
 	return part
 }
 
+// withBorders gives a whole set together with some of its border cells.
+func (o *ownedSet) withBorders(wanted func(cell uint32) bool) *ownedSet {
+	if o.borders == nil || len(o.borders.list) == 0 {
+		return o
+	}
+	return o.only(slices.Concat(o.list, slices.DeleteFunc(slices.Clone(o.borders.list), func(n uint32) bool { return !wanted(n) })))
+}
+
 // since tells that nothing of a space has changed since a set of it was made; now is the
 // present one.
 func (o *ownedSet) since(now *ownedSet) bool { return o == now || o.whole == now && now != nil }

@@ -43,9 +43,9 @@ func checkCommand() *cobra.Command {
 		Short: "Compare the indexes of all tables with their rows",
 		Long: `Compare the indexes of all tables with their rows, each table as it is at one moment: every
 row must have its entry, a vector index no other ones, and the hidden tables that keep keys unique
-over all shards exactly the keys that there are. Clients work on meanwhile. The exit code is 0 if all
-are equal, 3 if one differs, and 1 if something could not be compared, such as an index that is still
-being built.`,
+over all shards exactly the keys that there are; a copy of a border row must be as its row is. Clients
+work on meanwhile. The exit code is 0 if all are equal, 3 if one differs, and 1 if something could not
+be compared, such as an index that is still being built.`,
 		Example: "  helios check",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

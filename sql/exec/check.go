@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/heliosdb/helios/types"
@@ -12,6 +13,31 @@ type TableCheck struct {
 	Rows    int64
 	Sum     uint64       // over the rows of a key table
 	Indexes []IndexCheck // those with entries or a key table
+	Copies  *CopyCheck   // nil: none count, or nobody has asked
+}
+
+// CopyCheck is what a comparison of the copies of border rows with these has found. A row may lack its copy.
+type CopyCheck struct {
+	Copies int64
+	Extra  int64  // of them, those without a row
+	Wrong  int64  // of them, those that are not as their row is
+	First  string // key of the first such row
+}
+
+// Add takes what was found of other copies.
+func (c *CopyCheck) Add(o CopyCheck) {
+	c.Copies, c.Extra, c.Wrong, c.First = c.Copies+o.Copies, c.Extra+o.Extra, c.Wrong+o.Wrong, cmp.Or(c.First, o.First)
+}
+
+// Faults words in which ways the copies differ from their rows.
+func (c *CopyCheck) Faults() (out []string) {
+	if c.Wrong > 0 {
+		out = append(out, fmt.Sprintf("%d of %d copies differ from their rows, such as %s", c.Wrong, c.Copies, c.First))
+	}
+	if c.Extra > 0 {
+		out = append(out, fmt.Sprintf("%d of %d copies have no row", c.Extra, c.Copies))
+	}
+	return out
 }
 
 // IndexCheck is what it has found of one index.
