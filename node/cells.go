@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -23,7 +24,7 @@ func (f *front) keepCells() {
 	for f.ctx.Err() == nil {
 		err := f.exclusive(f.ctx, "cells", func(ctx context.Context) error {
 			keeper := f.router.NewCellKeeper()
-			for sleep(ctx, cellsEvery) == nil {
+			for sleep(ctx, cmp.Or(f.o.cells, cellsEvery)) == nil {
 				if err := f.unlessMoving(ctx, keeper.Tend); err != nil && ctx.Err() == nil {
 					f.log.Warn("cells", "err", err)
 				}

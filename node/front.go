@@ -38,6 +38,7 @@ type frontOptions struct {
 	limits cluster.Limits
 	door   doorOptions
 	hold   time.Duration // how long a statement waits for a primary (30 s)
+	cells  time.Duration // how often the keeper of cells looks at the tables (cellsEvery)
 	proxy  bool          // the cluster is one shard, and all its nodes answer reads
 	// addShards starts the pairs of further shards where this process can (the demo); nil
 	// elsewhere: they must have been started.

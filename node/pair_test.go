@@ -32,6 +32,7 @@ type pair struct {
 	front   *front
 	dial    func(ctx context.Context, addr string) (net.Conn, error) // the router's; nil: the usual
 	steps   *steps                                                   // where a router that drives a job ends; nil: nowhere
+	cells   time.Duration                                            // how often the router looks at cells; 0: as usual
 }
 
 // brisk fails over soon. On a busy machine a primary under the race detector would lose a
@@ -141,7 +142,7 @@ func (p *pair) route() *pgx.Conn {
 	var err error
 	p.front, err = startFront(ctx, frontOptions{
 		world: w, id: "router", listen: "127.0.0.1:0", store: store,
-		secret: p.options.secret, first: p.founding(), limits: cluster.DefaultLimits,
+		secret: p.options.secret, first: p.founding(), limits: cluster.DefaultLimits, cells: p.cells,
 	})
 	if err != nil {
 		p.t.Fatal(err)
