@@ -183,7 +183,7 @@ func (c *changing) follow(ctx context.Context) error {
 			continue
 		}
 		if c.moves[i] {
-			fresh = append(fresh, c.fresh[i])
+			fresh, c.changes[i].Slot = append(fresh, c.fresh[i]), int32(c.fresh[i].unit.N)
 		}
 		for _, k := range c.keys {
 			if err := k.follow(w, x, c.old[i], c.fresh[i]); err != nil {

@@ -69,3 +69,24 @@ func TestRowsNearestCentroid(t *testing.T) {
 		t.Errorf("a vector of 3 dimensions: %s", out)
 	}
 }
+
+// TestReturningSlot: UPDATE says where a row is now, whether the router moves it or its shard.
+func TestReturningSlot(t *testing.T) {
+	for shards, options := range map[int]string{1: "helios.shard_key = 'id'", 2: "helios.shard_key = 'e', helios.num_centroids = 2"} {
+		w := newWorld(t, shards)
+		r := w.newRouter(1)
+		c := w.connect(r)
+		c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(1)) WITH (" + options + ")")
+		c.must("INSERT INTO v VALUES (1, '[0]'), (2, '[1]'), (3, '[100]'), (4, '[101]')")
+		if shards > 1 {
+			if err := r.Train(t.Context(), c.s.Info(), "v", 0); err != nil {
+				t.Fatal(err)
+			}
+		}
+		before := c.must("SELECT helios_slot FROM v WHERE id = 1")
+		got := c.must("UPDATE v SET id = 9, e = '[102]' WHERE id = 1 RETURNING helios_slot")
+		if want := c.must("SELECT helios_slot FROM v WHERE id = 9"); !strings.HasPrefix(got, want) || want == before {
+			t.Errorf("%s: the row went from %q to %q, UPDATE says %q", options, before, want, got)
+		}
+	}
+}

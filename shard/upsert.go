@@ -53,7 +53,8 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 	if err != nil || next == nil {
 		return nil, err
 	}
-	return next, s.replace(ctx, t, key, old, next)
+	_, err = s.replace(ctx, t, key, old, next)
+	return next, err
 }
 
 // hasSeen refuses to leave an insert out for a row that the snapshot of a REPEATABLE READ

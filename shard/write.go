@@ -340,7 +340,9 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 		if c.New == nil {
 			err = s.remove(ctx, t, key, c.Old)
 		} else {
-			err = s.replace(ctx, t, key, c.Old, c.New)
+			var unit uint32
+			unit, err = s.replace(ctx, t, key, c.Old, c.New)
+			changes[i].Slot = int32(unit)
 		}
 		if err != nil {
 			return nil, err
@@ -397,11 +399,15 @@ func (s *source) removeEntry(ctx context.Context, e entry) error {
 
 // replace writes a new row in the place of a locked one; a row whose unit or primary key
 // changes goes to its new place.
-func (s *source) replace(ctx context.Context, t *table, key []byte, old, row types.Row) error {
-	unit, err := s.place(ctx, t, row)
-	if err != nil {
-		return err
+func (s *source) replace(ctx context.Context, t *table, key []byte, old, row types.Row) (unit uint32, err error) {
+	if unit, err = s.place(ctx, t, row); err != nil {
+		return 0, err
 	}
+	return unit, s.replaceIn(ctx, t, unit, key, old, row)
+}
+
+// replaceIn is replace for a row that belongs in a unit.
+func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byte, old, row types.Row) error {
 	next := rowKey(t.rel, unit, row)
 	if !bytes.Equal(next, key) {
 		if err := s.remove(ctx, t, key, old); err != nil {

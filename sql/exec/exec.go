@@ -68,7 +68,7 @@ type Tables interface {
 type Conflict func(existing, proposed types.Row, own bool) (types.Row, error)
 
 // Change is a row to update or delete: whole rows of the relation. Slot is the slot or
-// cell in which the old row was found.
+// cell in which the old row was found; Update sets it to that of the new one.
 type Change struct {
 	Old, New types.Row
 	Slot     int32

@@ -518,6 +518,9 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 		}
 		if fresh := changes[i].New; fresh != nil {
 			row = append(append(make(types.Row, 0, len(row)), fresh...), row[w.rel:]...)
+			if slot := changes[i].Slot; slot >= 0 {
+				row[w.rel] = types.Int(int64(slot))
+			}
 		}
 		if err := out.add(row); err != nil {
 			return err
