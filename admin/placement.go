@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"maps"
 	"slices"
 
@@ -48,8 +49,9 @@ func slotRows(m *cluster.Map) []types.Row {
 }
 
 // cellRows are the rows of helios.cells: the units of tables that are not placed by hash,
-// of the kind that the table's placement says, or copies. Those of dropped tables are in the map until
-// the keeper of cells forgets them. What a router knows of cells is in stats.
+// of the kind that the table's placement says, unless they are untrained, unused or copies.
+// Those of dropped tables are in the map until the keeper of cells forgets them.
+// What a router knows of cells is in stats.
 func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router.CellStats) []types.Row {
 	if m == nil {
 		return nil
@@ -66,14 +68,19 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 				name, types.Int(int64(c.Cell)), positive(c.Shard), types.Int(int64(c.Epoch)), kind, lsn(set.Generation),
 				types.Text(c.State.String()), positive(c.To), types.Null, types.Null, types.Null, types.Null,
 			}
-			if cluster.IsBorder(c.Cell) {
+			known, ok := stats[router.Cell{Space: table, N: c.Cell}]
+			switch {
+			case known.Unused:
+				row[4] = types.Text("unused")
+			case known.Untrained:
+				row[4] = types.Text("untrained")
+			case cluster.IsBorder(c.Cell):
 				row[4] = types.Text("copies")
 			}
-			known, ok := stats[router.Cell{Space: table, N: c.Cell}]
 			if known.Counted {
 				row[8], row[9] = types.Int(known.Rows), types.Int(known.Bytes)
 			}
-			if known.Trained {
+			if known.Centroid != nil {
 				row[10] = types.Float(known.Radius)
 			}
 			if ok {
@@ -83,6 +90,30 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 		}
 	}
 	return rows
+}
+
+// CentroidsFunction is helios.centroids(). They tell of the rows of tables, as helios.cells does not.
+func (v *ClusterViews) CentroidsFunction() Function {
+	return Function{
+		Name: "helios.centroids", Superuser: true,
+		Columns: columns("table_name text, cell bigint, shard integer, centroid vector"),
+		Rows: func(ctx context.Context, _ []types.Value) (rows []types.Row, err error) {
+			stats, err := v.Cells(ctx)
+			if err != nil {
+				return nil, err
+			}
+			m, cat := v.Map(), v.Catalog()
+			for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
+				name, _ := tableName(cat, types.OID(table))
+				for _, c := range m.CellSets[table].Cells {
+					if centre := stats[router.Cell{Space: table, N: c.Cell}].Centroid; centre != nil {
+						rows = append(rows, types.Row{name, types.Int(int64(c.Cell)), positive(c.Shard), types.Vector(centre)})
+					}
+				}
+			}
+			return rows, nil
+		},
+	}
 }
 
 // tableName names a table, its schema too unless that is public, and its kind of unit. A

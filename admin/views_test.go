@@ -408,7 +408,7 @@ func newCluster() *ClusterViews {
 		},
 		Cells: func(context.Context) (map[router.Cell]router.CellStats, error) {
 			return map[router.Cell]router.CellStats{
-				{Space: 17001}:       {Counted: true, Rows: 70, Bytes: 9100, Trained: true, Radius: 0.5, Queries: 4},
+				{Space: 17001}:       {Counted: true, Rows: 70, Bytes: 9100, Centroid: []float32{1, 2}, Radius: 0.5, Queries: 4},
 				{Space: 17001, N: 1}: {},
 			}, nil
 		},

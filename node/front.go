@@ -142,7 +142,7 @@ func (f *front) open(ctx context.Context) error {
 	}
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
-		AssignUnits: f.assign, Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(procedures.Functions()),
+		AssignUnits: f.assign, Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
 		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}

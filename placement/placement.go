@@ -126,6 +126,14 @@ func (p *Placer) Own() bool {
 // Trained tells whether a vector-placed table has centroids.
 func (p *Placer) Trained() bool { return p.set != nil }
 
+// Centroid describes a trained cell in force, false for all others.
+func (p *Placer) Centroid(cell uint32) (centroids.Cell, bool) {
+	if p.set == nil {
+		return centroids.Cell{}, false
+	}
+	return p.set.Cell(cell)
+}
+
 // Partitioner joins a trained table's cells with their owners, to route queries. Owned cells of
 // neither the present nor the former generation are not its business.
 func (p *Placer) Partitioner(owners cluster.CellSet) (*vectorpart.Partitioner, error) {

@@ -22,8 +22,11 @@ type CellStats struct {
 	Counted     bool // its shard has counted it
 	Rows, Bytes int64
 
-	Trained bool    // it has a centroid
-	Radius  float64 // greatest distance from there of the rows that were looked at in training
+	Untrained bool // it has rows from before the first centroids, and those without a vector
+	Unused    bool // it is of another generation than that in force
+
+	Centroid []float32 // of a trained cell; read only
+	Radius   float64   // greatest distance from there of the rows that were looked at in training
 
 	Queries int64 // nearest-neighbour searches through this router that asked it
 }
@@ -49,7 +52,9 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 		}
 	}
 	for rel := range r.Catalog().Relations() {
-		r.addRadii(m, rel, out)
+		if rel.Placement.Strategy == catalog.Vector {
+			r.addCentroids(m, rel, out)
+		}
 	}
 	var lock sync.Mutex
 	var wait sync.WaitGroup
@@ -71,24 +76,19 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	return out, nil
 }
 
-func (r *Router) addRadii(m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
-	if rel.Placement.Strategy != catalog.Vector {
-		return
-	}
+// addCentroids tells what the cells of a vector-placed table are for.
+func (r *Router) addCentroids(m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
 	p, err := r.placer(m, rel)
-	if err != nil || !p.Trained() {
+	if err != nil {
 		return
 	}
-	part, err := r.partitioner(m, rel, p)
-	if err != nil { // the map is older than the catalog
-		return
-	}
-	for _, c := range part.Set().Cells {
-		u := Cell{Space: uint32(rel.OID), N: c.ID}
-		if x, ok := out[u]; ok {
-			x.Trained, x.Radius = true, c.Radius
-			out[u] = x
-		}
+	for _, o := range m.CellSets[uint32(rel.OID)].Cells {
+		u := Cell{Space: uint32(rel.OID), N: o.Cell}
+		x := out[u]
+		c, trained := p.Centroid(o.Cell)
+		x.Centroid, x.Radius, x.Untrained = c.Centroid, c.Radius, o.Cell < placement.UntrainedCells
+		x.Unused = !trained && !x.Untrained && !p.Borders().Has(o.Cell)
+		out[u] = x
 	}
 }
 

@@ -30,7 +30,7 @@ func TestCellStats(t *testing.T) {
 			if !x.Counted {
 				t.Error("a shard has not counted a cell of its own")
 			}
-			if rows, bytes, queries = rows+x.Rows, bytes+x.Bytes, queries+x.Queries; x.Trained {
+			if rows, bytes, queries = rows+x.Rows, bytes+x.Bytes, queries+x.Queries; x.Centroid != nil {
 				cells = append(cells, x)
 			}
 		}

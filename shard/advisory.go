@@ -198,8 +198,8 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			}
 			return types.Text(b.String()), err
 		}),
-		function("unit_rows", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
-			return types.Text(e.UnitRows()), e.serving()
+		function("unit_rows", text, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
+			return types.Text(e.UnitRows(ctx)), e.serving()
 		}),
 		function("locks", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			var b strings.Builder

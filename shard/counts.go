@@ -1,9 +1,11 @@
 package shard
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/heliosdb/helios/placement"
 )
@@ -47,20 +49,34 @@ func (c *unitCounter) add(key []byte, bytes int) {
 	}
 }
 
-// UnitRows gives the last count, which is half a minute old at most but for the time it took: a
-// line for each unit with its space, number, rows and bytes. Units that came later are not in it;
-// they are counted at once, for the next who asks.
-func (s *Shard) UnitRows() string {
-	c := s.counted.Load()
-	for u := range s.newUnitCounter().units {
+// covers tells whether a count has all units of another one.
+func (c *unitCounter) covers(other *unitCounter) bool {
+	for u := range other.units {
 		if c == nil || c.units[u] == nil {
-			select {
-			case s.wake <- struct{}{}:
-			default:
-			}
-			break
+			return false
 		}
 	}
+	return true
+}
+
+// countPatience is how long somebody who asks for units that have not been counted waits for that.
+const countPatience = 500 * time.Millisecond
+
+// UnitRows gives the last count, which is half a minute old at most but for the time it took: a
+// line for each unit with its space, number, rows and bytes. Units that came later are counted at
+// once; where that takes long, for the next who asks.
+func (s *Shard) UnitRows(ctx context.Context) string {
+	owned := s.newUnitCounter()
+	if !s.counted.Load().covers(owned) {
+		select {
+		case s.wake <- struct{}{}:
+		default:
+		}
+		ctx, cancel := context.WithTimeout(ctx, countPatience)
+		defer cancel()
+		s.waitFor(ctx, func() (bool, error) { return s.counted.Load().covers(owned), nil }) //nolint:errcheck // the last count serves
+	}
+	c := s.counted.Load()
 	if c == nil {
 		return ""
 	}

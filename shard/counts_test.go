@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/placement"
 )
 
-// TestUnitRows holds that units which are new are counted soon after somebody has asked, others
+// TestUnitRows holds that units which are new are counted for the first who asks, others
 // every half minute.
 func TestUnitRows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -21,14 +21,13 @@ func TestUnitRows(t *testing.T) {
 		c.run("INSERT INTO t SELECT generate_series(1, 30)")
 		counts := func() (rows []int64) {
 			rel, _ := s.Catalog().Relation("public", "t")
-			s.UnitRows()
-			synctest.Wait()
+			text := s.UnitRows(t.Context())
 			for n := range uint32(2) {
 				if x := s.counted.Load().units[placement.Unit{Space: uint32(rel.OID), N: n}]; x != nil {
 					rows = append(rows, x.rows)
 				}
 			}
-			if text := s.UnitRows(); strings.Count(text, "\n") != len(rows) {
+			if strings.Count(text, "\n") != len(rows) {
 				t.Errorf("%d units, but %q", len(rows), text)
 			}
 			return rows

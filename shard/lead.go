@@ -399,7 +399,10 @@ func (s *Shard) Collect() {
 	defer s.upkeep.RUnlock()
 	count := s.newUnitCounter()
 	if _, err := s.store().GC(s.ctx, nil, nil, s.garbageHorizon(), count.add); err == nil {
+		s.mu.Lock()
 		s.counted.Store(count)
+		s.announce()
+		s.mu.Unlock()
 	} else if s.ctx.Err() == nil {
 		s.logger.Warn("garbage collection", "err", err)
 	}
