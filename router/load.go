@@ -26,9 +26,10 @@ const (
 )
 
 // copies gives the statements that copy rows, none if they are too few. Rows that have moved go
-// this way if the table has domains, which COPY can leave alone.
+// this way if the table has domains or checks that are NOT VALID, which COPY can leave alone.
 func (t tableSQL) copies(rows []types.Row, moved bool) (out []remote.Statement) {
-	moved = moved && slices.ContainsFunc(t.rel.Columns, func(c catalog.Column) bool { return c.Domain != 0 && !c.Dropped })
+	moved = moved && (slices.ContainsFunc(t.rel.Columns, func(c catalog.Column) bool { return c.Domain != 0 && !c.Dropped }) ||
+		slices.ContainsFunc(t.rel.Constraints, func(c catalog.Constraint) bool { return c.Kind == 'c' && !c.Valid }))
 	if len(rows) < copyMin && !moved {
 		return nil
 	}

@@ -189,6 +189,8 @@ func (d *definition) putBack(ctx context.Context, oid types.OID, taken *exec.Spo
 	if err != nil {
 		return err
 	}
+	env := *d.env
+	env.Moved = true
 	return pieces(ctx, before, taken, func(at []placed) error {
 		rows := make([]types.Row, len(at))
 		for i, p := range at {
@@ -196,7 +198,7 @@ func (d *definition) putBack(ctx context.Context, oid types.OID, taken *exec.Spo
 				rows[i] = append(p.row, missing[len(p.row):]...)
 			}
 		}
-		_, err := d.s.Insert(ctx, d.env, &plan.Insert{Rel: rel}, rows, nil)
+		_, err := d.s.Insert(ctx, &env, &plan.Insert{Rel: rel}, rows, nil)
 		return err
 	})
 }

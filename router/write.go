@@ -431,7 +431,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	if err := s.addKeys(w, keys, at); err != nil {
 		return nil, err
 	}
-	s.addInserts(w, n.Rel, at, false)
+	s.addInserts(w, n.Rel, at, env.Moved)
 	if err := w.run(ctx, s.q != nil && oneBatch(n, s.q.Root)); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), n.Rel, withoutLines(err))
 	}

@@ -484,13 +484,13 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 	if err != nil {
 		return err
 	}
+	whole := t.e.o.Alone || after.OneShard() && old.Placement.Strategy == rel.Placement.Strategy
 	// The old rows go when the walk over them has begun, which sees them to its end. Those that the
 	// shard does not answer for come from their owner, converted.
 	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table) })
 	err = t.ownRows(ctx, from, func(row types.Row) error {
-		if f.Kind == ddl.FillReplace && !t.e.o.Alone && to.placer.Spread() {
-			return types.Errorf("0A000", "changing the primary key of a table with rows is not supported on several shards").
-				WithHint("Create a table with the key and copy the rows into it.")
+		if f.Kind == ddl.FillReplace && !whole && to.placer.Spread() {
+			return notHere("placing the rows of a table anew")
 		}
 		if err := empty(); err != nil {
 			return err
@@ -500,6 +500,9 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 			return err
 		}
 		copy(next[len(old.Columns):], to.missing[len(old.Columns):])
+		if next, err = t.e.fillHidden(rel, next); err != nil {
+			return err
+		}
 		if err := t.grow(); err != nil {
 			return err
 		}

@@ -28,7 +28,7 @@ func (a *applier) alter(s *sql.AlterTable) error {
 	}
 	done := 0
 	for ; done < len(s.Cmds); done++ {
-		if a.later != nil || a.waits(s.Cmds[done].Kind) {
+		if a.later != nil || a.waits(r.OID, &s.Cmds[done]) {
 			a.later = append(a.later, s.Cmds[done:]...)
 			break
 		}
@@ -47,13 +47,23 @@ func (a *applier) alter(s *sql.AlterTable) error {
 	return nil
 }
 
-// waits tells whether a command has to wait for what those before it do to the rows: columns are
-// filled together, but after keys are, and all else finds them filled.
-func (a *applier) waits(kind string) bool {
-	if kind != "add column" {
-		return a.change.Then != nil
+// waits tells whether a command has to wait for what those before it do to the rows: one that
+// replaces them is alone with them, columns are filled together, but after keys are, and all else
+// finds them filled.
+func (a *applier) waits(oid types.OID, c *sql.AlterCmd) bool {
+	rel, _ := a.cat().ByOID(oid)
+	asked := func(is func(FillKind) bool) bool {
+		return slices.ContainsFunc(a.change.Fills, func(f Fill) bool { return is(f.Kind) })
 	}
-	return slices.ContainsFunc(a.change.Fills, func(f Fill) bool { return f.Kind == FillKeys || f.Kind == FillReplace })
+	switch {
+	case asked(func(k FillKind) bool { return k == FillReplace }):
+		return true
+	case rekeys(rel, c):
+		return a.change.Then != nil || asked(func(k FillKind) bool { return k != LockTable })
+	case c.Kind == "add column":
+		return asked(func(k FillKind) bool { return k == FillKeys })
+	}
+	return a.change.Then != nil
 }
 
 // altered finds what ALTER names: ALTER TABLE may also name other kinds, as in PostgreSQL.
@@ -447,16 +457,6 @@ func noConversion(col *catalog.Column, to types.Type, domain *catalog.Domain, us
 	}
 	return types.Errorf("42804", "column %q cannot be cast automatically to type %s", col.Name, what).
 		WithHint("You might need to specify \"USING %s::%s\".", sql.QuoteIdent(col.Name), full)
-}
-
-// mayConvert refuses to convert rows and place them anew in one statement.
-func (a *applier) mayConvert() error {
-	for _, f := range a.change.Fills {
-		if f.Kind == FillReplace && slices.ContainsFunc(a.change.Fills, func(g Fill) bool { return g.Kind == FillConvert && g.Table == f.Table }) {
-			return notYet("changing a type and the primary key in one statement", "Use one ALTER TABLE for each.")
-		}
-	}
-	return nil
 }
 
 // rebind holds that the default and the checks of a column make sense for its new type.

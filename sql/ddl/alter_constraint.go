@@ -75,37 +75,6 @@ func (b *builder) fillNotNull(before []catalog.Column) {
 	}
 }
 
-func (b *builder) alterAddPrimaryKey(k keyDecl) error {
-	b.rel.PrimaryKey = nil
-	before := slices.Clone(b.rel.Columns)
-	if err := b.addKey(k); err != nil {
-		return err
-	}
-	b.fillNotNull(before)
-	for i, c := range before {
-		if c.Hidden {
-			b.rel.Columns[i].Dropped = true
-			b.rel.Columns[i].Hidden = false
-			b.rel.Columns[i].NotNull = false
-			b.rel.Columns[i].Name = droppedName(c.Num)
-		}
-	}
-	if !b.rel.Placement.Chosen && !b.rel.Temp {
-		b.rel.Placement.KeyColumns, _ = b.rel.PrimaryKey.Columns()
-		if err := b.colocate(nil); err != nil {
-			return err
-		}
-		b.notice("00000", "rows of table %q move to the shards of their primary key", b.rel.Name)
-	}
-	b.rel.Placement.DropBorders()
-	b.dropKeyTables(b.rel) // they hold the former key
-	if err := b.addKeyTables(); err != nil {
-		return err
-	}
-	b.fill(Fill{Kind: FillReplace, Table: b.rel.OID})
-	return b.edit.ReplaceRelation(b.rel)
-}
-
 // droppedName is what PostgreSQL calls a dropped column.
 func droppedName(num int16) string { return "........pg.dropped." + itoa(int(num)) + "........" }
 
@@ -120,7 +89,7 @@ func (a *applier) dropConstraint(rel *catalog.Relation, c *sql.AlterCmd) error {
 	}
 	k := rel.Constraints[i]
 	if k.Kind == 'p' && !k.Deferrable {
-		return notYet("dropping a primary key", "Create a table with the key you want and copy the rows.")
+		return a.dropPrimaryKey(rel, c.Cascade)
 	}
 	if k.Kind == 'f' {
 		return a.dropForeign(rel.OID, k.OID)

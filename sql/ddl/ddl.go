@@ -123,9 +123,6 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 		return Change{}, err
 	}
 	a.tellCascades()
-	if err := a.mayConvert(); err != nil {
-		return Change{}, err
-	}
 	a.change.Edit = a.edit
 	return a.change, nil
 }

@@ -375,22 +375,10 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 		}
 		return types.Errorf("42703", "column %q of relation %q does not exist", c.Name, rel.Name)
 	}
-	nums, _ := rel.PrimaryKey.Columns()
-	if slices.Contains(nums, col.Num) || slices.Contains(placeColumns(rel), col.Num) {
-		return notYet("dropping a column of the primary key or shard key", "Create a table with the columns you want and copy the rows.")
-	}
 	a.keepWritersOut(rel)
-	if views := a.viewsOf(rel, col.Num); len(views) > 0 {
-		if !c.Cascade {
-			return dependencyError(fmt.Sprintf("column %s of %s", col.Name, a.described(rel)),
-				[]dependent{{what: a.described(views[0])}})
-		}
-		for _, v := range views {
-			a.cascades = append(a.cascades, a.described(v))
-			if err := a.dropWith(v, true); err != nil {
-				return err
-			}
-		}
+	what := fmt.Sprintf("column %s of %s", col.Name, a.described(rel))
+	if err := a.dropViews(a.viewsOf(rel, col.Num), what, c.Cascade); err != nil {
+		return err
 	}
 	if err := a.dropGenerated(rel, col, c.Cascade); err != nil {
 		return err
@@ -398,7 +386,15 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if err := a.releaseColumn(rel, col, c.Cascade); err != nil {
 		return err
 	}
-	rel = a.renewed(rel)
+	if rel = a.renewed(rel); keyedBy(rel, col) {
+		if err := a.dropPrimaryKey(rel, c.Cascade); err != nil {
+			return err
+		}
+		rel = a.renewed(rel)
+	}
+	if slices.Contains(placeColumns(rel), col.Num) {
+		return notYet("dropping a column of the shard key", "Place the table otherwise first, by ALTER TABLE … RESET or SET.")
+	}
 	col, _ = rel.Column(c.Name)
 	for _, x := range slices.Clone(rel.Indexes) {
 		if usesColumn(rel, x, col) {
@@ -415,6 +411,20 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	}
 	for _, s := range owned {
 		if err := a.dropWith(s, c.Cascade); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropViews drops, with CASCADE, views that need what goes: else 2BP01.
+func (a *applier) dropViews(views []*catalog.Relation, what string, cascade bool) error {
+	if len(views) > 0 && !cascade {
+		return dependencyError(what, []dependent{{what: a.described(views[0])}})
+	}
+	for _, v := range views {
+		a.cascades = append(a.cascades, a.described(v))
+		if err := a.dropWith(v, true); err != nil {
 			return err
 		}
 	}

@@ -16,7 +16,7 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 			return notYet("placing a temporary table", "Its rows stay in the session; leave the options out.")
 		}
 		if b.rel.PrimaryKey == nil {
-			b.addRowID(nil)
+			b.hideKey()
 		}
 		return nil
 	}
@@ -29,18 +29,7 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		return err
 	}
 	if b.rel.PrimaryKey == nil {
-		switch p.Strategy {
-		case catalog.Hash, catalog.Range:
-			b.addRowID(p.KeyColumns)
-		case catalog.Geo:
-			b.addRowID([]int16{p.ZoneColumn})
-		default:
-			b.addRowID(nil)
-		}
-		if p.Strategy == catalog.Hash && len(p.KeyColumns) == 0 {
-			row, _ := b.rel.RowID()
-			b.rel.Placement.KeyColumns = []int16{row.Num}
-		}
+		b.hideKey()
 	}
 	if p.Strategy == catalog.Hash {
 		if err := b.colocate(o.ColocateWith); err != nil {
@@ -48,6 +37,24 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		}
 	}
 	return b.addKeyTables()
+}
+
+// hideKey gives a table without a primary key its hidden one, which also places its rows where
+// nothing else does.
+func (b *builder) hideKey() {
+	p := &b.rel.Placement
+	switch p.Strategy {
+	case catalog.Hash, catalog.Range:
+		b.addRowID(p.KeyColumns)
+	case catalog.Geo:
+		b.addRowID([]int16{p.ZoneColumn})
+	default:
+		b.addRowID(nil)
+	}
+	if p.Strategy == catalog.Hash && len(p.KeyColumns) == 0 {
+		row, _ := b.rel.RowID()
+		p.KeyColumns = []int16{row.Num}
+	}
 }
 
 // setCopies says what share of the rows may have a copy. Routers make them by and by.
@@ -282,6 +289,18 @@ func (b *builder) colocate(with sql.Name) error {
 	}
 	b.rel.Placement.ColocationID = found
 	return nil
+}
+
+// colocateAgain finds another group for a table whose shard key is no longer of a class.
+func (b *builder) colocateAgain(class []types.OID) error {
+	switch {
+	case b.rel.Placement.Strategy != catalog.Hash || slices.Equal(keyClass(b.rel), class):
+		return nil
+	case b.rel.Placement.Alone:
+		return b.colocate(sql.Name{"none"})
+	}
+	b.rel.Options = slices.DeleteFunc(b.rel.Options, func(o sql.Option) bool { return o.Name == "colocate_with" })
+	return b.colocate(nil)
 }
 
 // keyClass tells how the columns of a shard key are encoded for hashing: keys of equal

@@ -88,7 +88,7 @@ type Env struct {
 	Log *KeyLog
 	// Follows says that the statement belongs to one that has just run.
 	Follows Follows
-	// Moved is plan.Env.Moved of a COPY.
+	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
 
 	run    *run

@@ -25,7 +25,8 @@ type Env struct {
 	// of the session and the moment is not asked again, where both are others.
 	Checked bool
 	// Moved tells that the rows of an INSERT come from another shard: their domains are not asked
-	// again, because a domain may have got a constraint since that is NOT VALID for them.
+	// again, because a domain may have got a constraint since that is NOT VALID for them. Nor
+	// are such checks of the table.
 	Moved bool
 	// Meanings takes what names mean; nil when nobody asks.
 	Meanings *Meanings

@@ -139,7 +139,7 @@ func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
 	for i := range rel.Constraints {
 		con := &rel.Constraints[i]
 		e := con.CheckExpr()
-		if e == nil {
+		if e == nil || k.b.env.Moved && !con.Valid {
 			continue
 		}
 		x, err := in.condition(e, "CHECK")
