@@ -105,8 +105,8 @@ func (d *definition) tell() {
 	}
 }
 
-// send has all shards apply the statement. Rows that a new primary key puts elsewhere are
-// taken out before and inserted again after it.
+// send has all shards apply the statement. Rows that a new primary key or a conversion puts
+// elsewhere are taken out before and inserted again after it.
 func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	if err := d.lock(ctx); err != nil {
 		return err
@@ -141,9 +141,11 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 			}
 		}
 	}
-	for oid, rows := range moved {
-		if err := d.putBack(ctx, oid, rows); err != nil {
-			return err
+	for _, f := range d.change.Fills {
+		if rows, ok := moved[f.Table]; ok && f.TakesOut() {
+			if err := d.putBack(ctx, f, rows); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -27,7 +27,7 @@ const (
 // takeOut moves the rows of tables whose placement the statement changes to moved.
 func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spool) error {
 	for _, f := range d.change.Fills {
-		if f.Kind != ddl.FillReplace {
+		if !f.TakesOut() {
 			continue
 		}
 		rel, ok := d.before.ByOID(f.Table)
@@ -179,13 +179,15 @@ func notUnique(err error, x *catalog.Index) error {
 }
 
 // putBack inserts the rows of a table under its new definition.
-func (d *definition) putBack(ctx context.Context, oid types.OID, taken *exec.Spool) error {
-	before, _ := d.before.ByOID(oid)
-	rel, ok := d.t.draft.ByOID(oid)
+func (d *definition) putBack(ctx context.Context, f ddl.Fill, taken *exec.Spool) error {
+	before, _ := d.before.ByOID(f.Table)
+	rel, ok := d.t.draft.ByOID(f.Table)
 	if !ok || taken.Len() == 0 {
 		return nil
 	}
-	missing, err := exec.MissingValues(ctx, rel, plan.Env{Catalog: d.t.draft, SearchPath: []string{"public"}})
+	convert, err := exec.NewConverter(ctx, before, rel, f.Convert, plan.Env{
+		Catalog: d.before, SearchPath: []string{"public"}, Functions: d.t.r.Functions(), Builtin: d.env.Builtin,
+	})
 	if err != nil {
 		return err
 	}
@@ -194,8 +196,8 @@ func (d *definition) putBack(ctx context.Context, oid types.OID, taken *exec.Spo
 	return pieces(ctx, before, taken, func(at []placed) error {
 		rows := make([]types.Row, len(at))
 		for i, p := range at {
-			if rows[i] = p.row; len(p.row) < len(rel.Columns) {
-				rows[i] = append(p.row, missing[len(p.row):]...)
+			if rows[i], err = convert(p.row); err != nil {
+				return err
 			}
 		}
 		_, err := d.s.Insert(ctx, &env, &plan.Insert{Rel: rel}, rows, nil)

@@ -455,8 +455,8 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 }
 
 // replaceRows writes every row anew: in its place under a new primary key and placement, or
-// with converted columns. Over several shards a row may have to leave this one for its new
-// place, which only an empty table makes easy.
+// with converted columns. Rows that may have to leave this shard for their new place a router has
+// taken out before.
 func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	old, ok := before.ByOID(f.Table)
 	if !ok {
@@ -476,11 +476,7 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 		return err
 	}
 	defer s.r.close()
-	values, err := f.Values(old, rel, plan.Env{Catalog: before, SearchPath: []string{"public"}, Builtin: t.functions})
-	if err != nil {
-		return err
-	}
-	convert, err := exec.NewConverter(ctx, t.functions, len(rel.Columns), values)
+	convert, err := exec.NewConverter(ctx, old, rel, f.Convert, plan.Env{Catalog: before, SearchPath: []string{"public"}, Builtin: t.functions})
 	if err != nil {
 		return err
 	}
@@ -489,7 +485,7 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 	// shard does not answer for come from their owner, converted.
 	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table) })
 	err = t.ownRows(ctx, from, func(row types.Row) error {
-		if f.Kind == ddl.FillReplace && !whole && to.placer.Spread() {
+		if f.TakesOut() && !whole && to.placer.Spread() {
 			return notHere("placing the rows of a table anew")
 		}
 		if err := empty(); err != nil {
@@ -499,33 +495,18 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 		if err != nil {
 			return err
 		}
-		copy(next[len(old.Columns):], to.missing[len(old.Columns):])
 		if next, err = t.e.fillHidden(rel, next); err != nil {
 			return err
 		}
 		if err := t.grow(); err != nil {
 			return err
 		}
-		return misplaced(s.insert(ctx, to, next), from, to, row, next)
+		return s.insert(ctx, to, next)
 	})
 	if err != nil {
 		return err
 	}
 	return empty()
-}
-
-// misplaced tells apart, where another shard owns the place of a converted row, whether it is the
-// conversion that has moved the row: text may lose blanks at its end. To try again would not help.
-func misplaced(err error, from, to *table, row, next types.Row) error {
-	if types.CodeOf(err) != "ZH001" {
-		return err
-	}
-	was, _ := from.placer.Row(row)
-	if now, _ := to.placer.Row(next); now == was {
-		return err
-	}
-	return types.Errorf("0A000", "a conversion that moves rows to another shard is not supported").
-		WithHint("Create a table with the type you want and copy the rows into it.")
 }
 
 // setPlacement is helios.set_placement(table, state, generation, blob): a step of

@@ -90,6 +90,7 @@ var alterKinds = map[pg.AlterTableType]string{
 	pg.AlterTableType_AT_DropNotNull: "drop not null", pg.AlterTableType_AT_SetNotNull: "set not null",
 	pg.AlterTableType_AT_DropColumn: "drop column", pg.AlterTableType_AT_DropConstraint: "drop constraint",
 	pg.AlterTableType_AT_ValidateConstraint: "validate constraint", pg.AlterTableType_AT_DropIdentity: "drop identity",
+	pg.AlterTableType_AT_DropExpression: "drop expression",
 }
 
 func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
@@ -111,9 +112,7 @@ func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
 		d := x.Def.GetColumnDef()
 		t := c.typeName(d.TypeName)
 		cmd.Kind, cmd.Type, cmd.Expr = "alter type", &t, c.expr(d.RawDefault)
-		if d.CollClause != nil {
-			unsupported("ALTER COLUMN TYPE with COLLATE")
-		}
+		cmd.Collation = strs(d.CollClause.GetCollname())
 	case pg.AlterTableType_AT_AddConstraint:
 		k := c.constraint(x.Def.GetConstraint())
 		cmd.Kind, cmd.Name, cmd.Constraint = "add constraint", k.Name, &k

@@ -52,6 +52,7 @@ func (p *Printer) alterColumn(c *AlterCmd) {
 	case "alter type":
 		p.w("TYPE ")
 		p.typeName(*c.Type)
+		p.collate(c.Collation)
 		p.clause(" USING ", c.Expr)
 	case "set default":
 		p.clause("SET DEFAULT ", c.Expr)
@@ -60,8 +61,8 @@ func (p *Printer) alterColumn(c *AlterCmd) {
 		p.constraint(c.Constraint, false)
 	case "set identity":
 		p.identityOptions(c.Options)
-	case "drop identity":
-		p.w("DROP IDENTITY ", ifExists(c.IfExists))
+	case "drop identity", "drop expression":
+		p.w(strings.ToUpper(c.Kind), " ", ifExists(c.IfExists))
 	default: // drop default, set not null, drop not null
 		p.w(strings.ToUpper(c.Kind))
 	}

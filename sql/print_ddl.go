@@ -239,14 +239,18 @@ func (p *Printer) tableElements(s *CreateTable) {
 	}
 }
 
+func (p *Printer) collate(name Name) {
+	if len(name) > 0 {
+		p.w(" COLLATE ")
+		p.name(name)
+	}
+}
+
 func (p *Printer) columnDef(d ColumnDef) {
 	p.ident(d.Name)
 	p.w(" ")
 	p.typeName(d.Type)
-	if len(d.Collation) > 0 {
-		p.w(" COLLATE ")
-		p.name(d.Collation)
-	}
+	p.collate(d.Collation)
 	for i := range d.Constraints {
 		p.w(" ")
 		p.constraint(&d.Constraints[i], false)
@@ -346,10 +350,7 @@ func (p *Printer) indexKey(k *IndexKey) {
 	} else {
 		p.ident(k.Column)
 	}
-	if len(k.Collation) > 0 {
-		p.w(" COLLATE ")
-		p.name(k.Collation)
-	}
+	p.collate(k.Collation)
 	if len(k.OpClass) > 0 {
 		p.w(" ")
 		p.name(k.OpClass)

@@ -5,10 +5,7 @@ func (p *Printer) createDomain(s *CreateDomain) {
 	p.name(s.Name)
 	p.w(" AS ")
 	p.typeName(s.Type)
-	if s.Collation != nil {
-		p.w(" COLLATE ")
-		p.name(s.Collation)
-	}
+	p.collate(s.Collation)
 	for i := range s.Constraints {
 		p.w(" ")
 		p.constraint(&s.Constraints[i], false)

@@ -258,8 +258,7 @@ func (p *Printer) inferred(e Expr) {
 		p.columnRef(e)
 	case *Collate:
 		p.inferred(e.Arg)
-		p.w(" COLLATE ")
-		p.name(e.Name)
+		p.collate(e.Name)
 	default:
 		p.keyExpr(e)
 	}

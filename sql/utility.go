@@ -360,8 +360,8 @@ type IndexKey struct {
 // "alter type", "set default", "drop default", "set not null", "drop not null",
 // "add constraint", "drop constraint", "set options", "reset options", "owner",
 // "set schema", "validate constraint", "alter constraint" (Constraint), "add identity" (Constraint), "set identity"
-// (Options), "drop identity", "unsupported" (Name tells what). Of ALTER SEQUENCE the
-// sequence's own options are "set options".
+// (Options), "drop identity", "drop expression", "unsupported" (Name tells what). Of ALTER SEQUENCE
+// the sequence's own options are "set options".
 type AlterCmd struct {
 	Kind       string
 	Name       string // column, constraint, owner or schema
@@ -369,6 +369,7 @@ type AlterCmd struct {
 	Constraint *Constraint
 	Expr       Expr // default, or USING of alter type
 	Type       *TypeName
+	Collation  Name
 	Options    []Option
 	IfExists   bool // or IF NOT EXISTS for add column
 	Cascade    bool

@@ -181,6 +181,10 @@ func (b *builder) alterColumn(col *catalog.Column, c *sql.AlterCmd) error {
 		if err := b.alterType(col, c); err != nil {
 			return err
 		}
+	case "drop expression":
+		if err := b.dropExpression(col, c.IfExists); err != nil {
+			return err
+		}
 	case "add identity":
 		return b.addIdentity(col, c.Constraint)
 	case "set identity", "drop identity":
@@ -337,180 +341,20 @@ func (b *builder) dropNotNull(col *catalog.Column) error {
 	return nil
 }
 
-// alterType changes a column's type. Where the stored values are not what they would be in
-// the new type, or USING says how they come about, all rows are written anew.
-func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
-	to, domain, err := b.columnType(*c.Type)
-	if err != nil {
-		return err
-	}
-	if col.Identity != 0 {
-		if err := b.retypeIdentity(b.rel, col, to); err != nil {
-			return err
-		}
-	}
-	col.Domain, col.DomainAt = 0, 0
-	if domain != nil {
-		col.Domain = domain.OID
-	}
-	free := c.Expr == nil && b.ruleless(col)
-	if to == col.Type && free {
-		return nil
-	}
-	if err := b.mayChangeType(col); err != nil {
-		return err
-	}
-	if free && SameStored(col.Type, to) {
-		col.Type = to
-		return nil
-	}
-	if err := b.convert(col, to, domain, c.Expr); err != nil {
-		return err
-	}
-	col.Type, col.Missing = to, ""
-	if err := b.rebind(col); err != nil {
-		return unplaced(err)
-	}
-	return unplaced(b.renewKeys(col))
-}
-
-// mayChangeType refuses to change the type of a column that others have built on.
-func (b *builder) mayChangeType(col *catalog.Column) error {
-	if col.Generated != 0 {
-		return notYet("changing the type of a generated column", "Drop the column and add it again.")
-	}
-	if views := b.viewsOf(b.rel, col.Num); len(views) > 0 {
-		return types.Errorf("0A000", "cannot alter type of a column used by a view or rule").
-			WithDetail("view %s depends on table %s", views[0].Name, b.rel.Name)
-	}
-	for i := range b.rel.Columns {
-		g := &b.rel.Columns[i]
-		if g.Generated != 0 && !g.Dropped && slices.Contains(columnNums(b.rel, g.Default), col.Num) {
-			return types.Errorf("0A000", "cannot alter type of a column used by a generated column").
-				WithDetail("Column %q is used by generated column %q.", col.Name, g.Name)
-		}
-	}
-	for other := range b.cat().Relations() {
-		for _, k := range other.Constraints {
-			if k.Kind == 'f' && (other.OID == b.rel.OID && slices.Contains(k.Columns, col.Num) || k.RefTable == b.rel.OID && slices.Contains(k.RefColumns, col.Num)) {
-				return notYet("changing the type of a column of a foreign key", "Drop the foreign key, change both columns and add it again.")
-			}
-		}
-	}
-	return nil
-}
-
-// convert asks for the rows to be written anew with the column's values in its new type, which
-// may be a domain.
-func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Domain, using sql.Expr) error {
-	if !b.env.Alone && !b.rel.Temp && b.movesRows(col, to, using) {
-		return notYet("changing the type of a column that places the rows", "Create a table with the type you want and copy the rows into it.")
-	}
-	old, _ := b.before.ByOID(b.rel.OID)
-	e := using
-	if e == nil {
-		e = &sql.ColumnRef{Parts: sql.Name{col.Name}, At: -1}
-	}
-	text, bound, err := b.expression(e, old, types.Type{}, "transform expression")
-	if err == nil && random(bound) && !b.env.Alone && !b.rel.Temp {
-		return notYet("a USING expression that gives another value each time", "Add a column, fill it by UPDATE, drop the old one and rename the new one.")
-	}
-	if err == nil {
-		_, _, err = b.expression(e, old, to, "transform expression")
-	}
-	if err == nil && domain != nil {
-		as := sql.TypeName{Name: sql.Name{domain.Schema, domain.Name}}
-		text, _, err = b.expression(&sql.Cast{Arg: e, Type: as}, old, to, "transform expression")
-	}
-	if types.CodeOf(err) == "42846" {
-		return noConversion(col, to, domain, using != nil)
-	}
-	if err != nil {
-		return err
-	}
-	i := slices.IndexFunc(b.change.Fills, func(f Fill) bool { return f.Kind == FillConvert && f.Table == b.rel.OID })
-	if i < 0 { // before all that looks at the rows under their new definition
-		i = 0
-		b.rel.Placement.DropBorders() // copies go with the rows as they were
-		b.change.Fills = slices.Insert(b.change.Fills, 0, Fill{Kind: FillConvert, Table: b.rel.OID})
-	}
-	kept, err := sql.ParseExpr(text)
-	if err != nil {
-		return err
-	}
-	b.change.Fills[i].Convert = append(b.change.Fills[i].Convert, Conversion{col.Num, kept})
-	if col.NotNull {
-		b.fill(Fill{Kind: FillNotNull, Table: b.rel.OID, Column: col.Num})
-	}
-	return nil
-}
-
-// noConversion tells that a column's values do not become those of its new type by themselves.
-func noConversion(col *catalog.Column, to types.Type, domain *catalog.Domain, using bool) error {
-	what, full := to.OID.Name(), types.FormatType(to)
-	if domain != nil {
-		what, full = domain.Name, domain.Name
-	}
-	if using {
-		return types.Errorf("42804", "result of USING clause for column %q cannot be cast automatically to type %s", col.Name, what).
-			WithHint("You might need to add an explicit cast.")
-	}
-	return types.Errorf("42804", "column %q cannot be cast automatically to type %s", col.Name, what).
-		WithHint("You might need to specify \"USING %s::%s\".", sql.QuoteIdent(col.Name), full)
-}
-
-// rebind holds that the default and the checks of a column make sense for its new type.
-func (b *builder) rebind(col *catalog.Column) error {
-	defer b.ofCatalog()()
-	if col.DefaultExpr() != nil && col.Identity == 0 {
-		old, _ := b.before.ByOID(b.rel.OID)
-		_, _, err := b.expression(&sql.ColumnRef{Parts: sql.Name{col.Name}, At: -1}, old, col.Type, "DEFAULT expression")
-		if err == nil {
-			_, _, err = b.expression(sql.Clone(col.DefaultExpr()), nil, col.Type, "DEFAULT expression")
-		}
-		if types.CodeOf(err) == "42846" {
-			return types.Errorf("42804", "default for column %q cannot be cast automatically to type %s", col.Name, col.Type.OID.Name())
-		}
-		if err != nil {
-			return err
-		}
-	}
-	for i := range b.rel.Constraints {
-		k := &b.rel.Constraints[i]
-		if k.Kind != 'c' || !slices.Contains(k.Columns, col.Num) {
-			continue
-		}
-		if _, _, err := b.expression(sql.Clone(k.CheckExpr()), b.rel, types.T(types.BoolOID), "check constraint"); err != nil {
-			return err
-		}
-		if k.Valid {
-			b.fill(Fill{Kind: FillCheck, Table: b.rel.OID, Constraint: k.Name})
-		}
-	}
-	return nil
-}
-
-// SameStored tells whether every value of one type is stored as the same value of the
-// other would be, and passes its modifier: else a change of the type writes all rows anew.
-func SameStored(from, to types.Type) bool {
+// dropExpression makes a generated column an ordinary one, which keeps its values.
+func (b *builder) dropExpression(col *catalog.Column, ifExists bool) error {
+	const not = "column %q of relation %q is not a stored generated column"
 	switch {
-	case from == to:
-		return true
-	case isText(from) && isText(to):
-		return to.Mod < 0 || from.OID == types.VarcharOID && from.Mod >= 0 && from.Mod <= to.Mod
-	case from.OID != to.OID:
-		return false
-	case to.Mod < 0:
-		return from.OID != types.BPCharOID
-	case from.OID == types.NumericOID && from.Mod >= 0:
-		fromPrecision, fromScale := types.NumericMod(from.Mod)
-		toPrecision, toScale := types.NumericMod(to.Mod)
-		return fromScale == toScale && fromPrecision <= toPrecision
+	case col.Generated != 0:
+		b.keepWritersOut(b.rel)
+		col.Generated, col.Default = 0, ""
+	case ifExists:
+		b.notice("00000", not+", skipping", col.Name, b.rel.Name)
+	default:
+		return types.Errorf("55000", not, col.Name, b.rel.Name)
 	}
-	return false
+	return nil
 }
-
-func isText(t types.Type) bool { return t.OID == types.TextOID || t.OID == types.VarcharOID }
 
 func (b *builder) addIdentity(col *catalog.Column, k *sql.Constraint) error {
 	switch {

@@ -76,29 +76,13 @@ type Fill struct {
 	Column     int16
 	Constraint string
 	Value      int64
-	Convert    []Conversion
+	Convert    []plan.Conversion
+	Moves      bool // converted rows may belong elsewhere, or all shards would not convert them alike
 	Online     bool // writers go on meanwhile
 }
 
-// Conversion is a column's new value as an SQL expression over the row under its old
-// definition; the result is assigned to the column's new type.
-type Conversion struct {
-	Column int16
-	Expr   sql.Expr
-}
-
-// Values binds what a FillConvert computes, by position of the column.
-func (f Fill) Values(old, rel *catalog.Relation, env plan.Env) (map[int]plan.Expr, error) {
-	out := make(map[int]plan.Expr, len(f.Convert))
-	for _, c := range f.Convert {
-		x, err := plan.BindExpr(c.Expr, old, rel.Columns[c.Column-1].Type, env)
-		if err != nil {
-			return nil, err
-		}
-		out[int(c.Column)-1] = x
-	}
-	return out, nil
-}
+// TakesOut tells whether rows have to leave their shards for a Fill, where there are several.
+func (f Fill) TakesOut() bool { return f.Kind == FillReplace || f.Moves }
 
 // Is tells whether a statement is one that Apply takes.
 func Is(stmt sql.Statement) bool {

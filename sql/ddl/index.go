@@ -197,23 +197,6 @@ func checkBtreeKey(t types.Type, k catalog.IndexKey) error {
 	return setCollation(&catalog.Column{Type: t}, sqlName(k.Collation))
 }
 
-// checkAltered checks the indexes over columns that have got other types. One may read several of
-// them, so it is looked at when all have.
-func (a *applier) checkAltered(oid types.OID, cmds []sql.AlterCmd) error {
-	for _, c := range cmds {
-		r, ok := a.cat().ByOID(oid)
-		if c.Kind != "alter type" || !ok {
-			continue
-		}
-		if col, ok := r.Column(c.Name); ok {
-			if err := (&builder{applier: a, rel: r}).checkIndexes(col); err != nil {
-				return unplaced(err)
-			}
-		}
-	}
-	return nil
-}
-
 // checkIndexes holds that the indexes over a column may be over its new type, as if they were
 // created again.
 func (b *builder) checkIndexes(col *catalog.Column) error {

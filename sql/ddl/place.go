@@ -71,14 +71,33 @@ func (b *builder) setCopies(share float64) error {
 	return nil
 }
 
-// movesRows tells whether a conversion of a column puts rows elsewhere. Of a table placed by vectors
-// the primary key says where rows lie that have no trained cell.
-func (b *builder) movesRows(col *catalog.Column, to types.Type, using sql.Expr) bool {
-	integer := func(t types.Type) bool { return checkIdentityType(t) == nil }
+// placesRows tells whether the values of a column say where rows lie. Of a table placed by vectors
+// the primary key does for rows that have no trained cell.
+func (b *builder) placesRows(col *catalog.Column) bool {
 	primary, _ := b.rel.PrimaryKey.Columns()
-	return slices.Contains(placeColumns(b.rel), col.Num) ||
-		b.rel.Placement.Strategy == catalog.Vector && slices.Contains(primary, col.Num) &&
-			!(using == nil && (integer(col.Type) && integer(to) || isText(col.Type) && isText(to)))
+	return slices.Contains(placeColumns(b.rel), col.Num) || b.rel.Placement.Strategy == catalog.Vector && slices.Contains(primary, col.Num)
+}
+
+// placeAgain holds that a column which has got another type can still be in the shard key, which
+// was of a class.
+func (b *builder) placeAgain(col *catalog.Column, class []types.OID) (err error) {
+	p := b.rel.Placement
+	switch {
+	case !slices.Contains(p.KeyColumns, col.Num):
+		return nil
+	case p.Strategy == catalog.Range:
+		splitAt := p.SplitAt
+		p.SplitAt = nil
+		b.rel.Placement, err = b.rangePlacement(p, p.KeyColumns, splitAt)
+		return err
+	}
+	if err := checkOrdered(col.Type); err != nil {
+		return err
+	}
+	if _, err := b.hashPlacement(p, p.KeyColumns); err != nil {
+		return err
+	}
+	return b.colocateAgain(class)
 }
 
 // placement reads the options against the columns.

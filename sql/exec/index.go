@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -98,26 +97,29 @@ func MissingValues(ctx context.Context, rel *catalog.Relation, env plan.Env) (ty
 	return out, nil
 }
 
-// NewConverter makes a row of a table's new definition, width columns, out of one of the old:
-// columns that came since are NULL, and values are computed, over the old row, for those
-// whose type has changed.
-func NewConverter(ctx context.Context, functions *builtin.Context, width int, values map[int]plan.Expr) (func(types.Row) (types.Row, error), error) {
-	compiled := make(map[int]func(types.Row) (types.Value, error), len(values))
-	for at, x := range values {
-		var err error
-		if compiled[at], err = CompileExpr(ctx, x, &Env{Builtin: functions}); err != nil {
+// NewConverter makes a row of a table's new definition out of one of the old: columns that came
+// since have their missing values, and those whose type has changed are computed over the old row.
+func NewConverter(ctx context.Context, old, rel *catalog.Relation, changed []plan.Conversion, env plan.Env) (func(types.Row) (types.Row, error), error) {
+	missing, err := MissingValues(ctx, rel, env)
+	if err != nil {
+		return nil, err
+	}
+	values := make([]func(types.Row) (types.Value, error), len(changed))
+	for i, c := range changed {
+		x, err := plan.BindExpr(c.Expr, old, rel.Columns[c.Column-1].Type, env)
+		if err != nil {
+			return nil, err
+		}
+		if values[i], err = CompileExpr(ctx, x, &Env{Builtin: env.Builtin}); err != nil {
 			return nil, err
 		}
 	}
-	return func(row types.Row) (types.Row, error) {
-		out := make(types.Row, width)
-		copy(out, row)
-		for at, value := range compiled {
-			v, err := value(row)
-			if err != nil {
+	return func(row types.Row) (out types.Row, err error) {
+		out = slices.Concat(row, missing[len(row):])
+		for i, c := range changed {
+			if out[c.Column-1], err = values[i](row); err != nil {
 				return nil, err
 			}
-			out[at] = v
 		}
 		return out, nil
 	}, nil

@@ -398,3 +398,10 @@ func (k *block) regenerate(set []Assign, rel *catalog.Relation) ([]Assign, error
 	}
 	return set, nil
 }
+
+// Conversion is a column's new value as an SQL expression over the row under its old
+// definition; the result is assigned to the column's new type.
+type Conversion struct {
+	Column int16
+	Expr   sql.Expr
+}

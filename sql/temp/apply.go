@@ -66,19 +66,13 @@ func (a *applier) reshape(ctx context.Context, rel *catalog.Relation, fills []dd
 	if old == nil {
 		return nil
 	}
-	missing, err := exec.MissingValues(ctx, rel, a.env)
-	if err != nil {
-		return err
-	}
-	values := map[int]plan.Expr{}
+	var changed []plan.Conversion
 	for _, f := range fills {
-		if f.Kind == ddl.FillConvert && f.Table == rel.OID {
-			if values, err = f.Values(old.rel, rel, a.env); err != nil {
-				return err
-			}
+		if f.Table == rel.OID {
+			changed = append(changed, f.Convert...)
 		}
 	}
-	convert, err := exec.NewConverter(ctx, a.env.Builtin, len(rel.Columns), values)
+	convert, err := exec.NewConverter(ctx, old.rel, rel, changed, a.env)
 	if err != nil {
 		return err
 	}
@@ -88,7 +82,6 @@ func (a *applier) reshape(ctx context.Context, rel *catalog.Relation, fills []dd
 		if full, err = convert(row); err != nil {
 			return false
 		}
-		copy(full[len(row):], missing[len(row):])
 		if err = w.insert(w.filled(full)); types.CodeOf(err) == "23505" {
 			err = w.duplicated(full)
 		}
