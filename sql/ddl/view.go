@@ -136,9 +136,7 @@ func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
 		v.Columns = append(v.Columns, catalog.Column{Num: int16(i + 1), Name: name, Type: t})
 	}
 	text := sql.Clone(s.Query)
-	e := expander{a, plan.Env{}}
-	e.env = a.bind()
-	if err := e.query(text, nil); err != nil {
+	if err := (&expander{a}).query(text, nil); err != nil {
 		return err
 	}
 	if err := a.spellOut(text); err != nil {
@@ -149,7 +147,8 @@ func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
 }
 
 // spellOut writes bare names with the items of FROM that they are of, or in GROUP BY as the numbers
-// of select items, and NATURAL as USING: they mean the same when these get more columns.
+// of select items, stars as their columns and NATURAL as USING: they mean the same when these get
+// more columns.
 func (a *applier) spellOut(q *sql.Select) error {
 	env := a.bind()
 	env.Meanings = &plan.Meanings{}
@@ -167,6 +166,7 @@ func (a *applier) spellOut(q *sql.Select) error {
 		switch n := n.(type) {
 		case *sql.Select:
 			number(n.GroupBy)
+			n.Targets = spellStars(n.Targets, env.Meanings)
 		case *sql.GroupingSet:
 			number(n.Items)
 		case *sql.RowExpr:
@@ -183,6 +183,20 @@ func (a *applier) spellOut(q *sql.Select) error {
 		return true
 	})
 	return nil
+}
+
+func spellStars(targets []sql.Target, m *plan.Meanings) (out []sql.Target) {
+	for _, t := range targets {
+		ref, _ := t.Expr.(*sql.ColumnRef)
+		names, ok := m.Stars[ref]
+		if !ok {
+			out = append(out, t)
+		}
+		for _, name := range names {
+			out = append(out, sql.Target{Expr: &sql.ColumnRef{Parts: name, At: -1}})
+		}
+	}
+	return out
 }
 
 func spellJoin(j *sql.Join, columns []string) {
@@ -220,11 +234,8 @@ func (a *applier) replaceView(old, v *catalog.Relation) error {
 	return a.edit.ReplaceRelation(v)
 }
 
-// expander qualifies the names of a view's query and writes out its stars.
-type expander struct {
-	*applier
-	env plan.Env
-}
+// expander qualifies the names of a view's query.
+type expander struct{ *applier }
 
 // query expands one query; ctes are those of WITH around it, whose names hide relations.
 func (e *expander) query(q *sql.Select, ctes []sql.CTE) error {
@@ -233,10 +244,8 @@ func (e *expander) query(q *sql.Select, ctes []sql.CTE) error {
 	}
 	with := q.With
 	if with != nil {
-		for i := range with.CTEs {
-			if with.Recursive {
-				ctes = append(slices.Clone(ctes), begun(with.CTEs[i]))
-			}
+		if with.Recursive {
+			ctes = slices.Concat(ctes, with.CTEs)
 		}
 		for i := range with.CTEs {
 			inner, ok := with.CTEs[i].Query.(*sql.Select)
@@ -255,24 +264,12 @@ func (e *expander) query(q *sql.Select, ctes []sql.CTE) error {
 		}
 		return e.query(q.Right, ctes)
 	}
-	if err := e.stars(q, ctes); err != nil {
-		return err
-	}
 	for _, item := range q.From {
 		if err := e.fromItem(item, ctes); err != nil {
 			return err
 		}
 	}
 	return e.subqueries(q, ctes)
-}
-
-// begun is a recursive query as it sees itself: with the columns of what it begins with.
-func begun(c sql.CTE) sql.CTE {
-	if q, ok := c.Query.(*sql.Select); ok && q.SetOp != "" {
-		c.Query = q.Left
-	}
-	c.Search, c.Cycle = nil, nil
-	return c
 }
 
 // subqueries expands the queries inside the expressions of a query, and qualifies the
@@ -291,7 +288,11 @@ func (e *expander) subqueries(q *sql.Select, ctes []sql.CTE) (err error) {
 			}
 			return false
 		case *sql.ColumnRef: // every table has an alias now, which hides its schema
-			n.Parts = n.Parts[max(0, len(n.Parts)-2):]
+			keep := 2
+			if n.Star {
+				keep = 1
+			}
+			n.Parts = n.Parts[max(0, len(n.Parts)-keep):]
 		case *sql.Cast:
 			n.Type = e.qualifyType(n.Type)
 			if lit, ok := n.Arg.(*sql.Literal); ok && lit.Kind == 's' && isRegclass(n.Type) && err == nil {
@@ -353,103 +354,4 @@ func (e *expander) fromItem(t sql.TableExpr, ctes []sql.CTE) error {
 		}
 	}
 	return nil
-}
-
-// stars writes out * and t.* of a query. It asks the binder for the names of the
-// columns, FROM item by FROM item, so that columns of equal names stay apart.
-func (e *expander) stars(q *sql.Select, ctes []sql.CTE) error {
-	var out []sql.Target
-	for _, t := range q.Targets {
-		ref, ok := t.Expr.(*sql.ColumnRef)
-		if !ok || !ref.Star {
-			out = append(out, t)
-			continue
-		}
-		owners := []sql.Name{ref.Parts}
-		if len(ref.Parts) == 0 {
-			if owners = aliases(q.From); owners == nil {
-				owners = []sql.Name{nil}
-			}
-		}
-		for _, owner := range owners {
-			names, err := e.starNames(q, owner, ctes)
-			if err != nil {
-				return err
-			}
-			owner = owner[max(0, len(owner)-1):]
-			for _, name := range names {
-				out = append(out, sql.Target{Expr: &sql.ColumnRef{Parts: append(slices.Clone(owner), name), At: -1}})
-			}
-		}
-	}
-	q.Targets = out
-	return nil
-}
-
-// aliases gives the names of FROM's items in order; nil where a join merges columns or
-// an item has no name, so that * is more than their columns one after another.
-func aliases(items []sql.TableExpr) []sql.Name {
-	var out []sql.Name
-	for _, t := range items {
-		var one []sql.Name
-		switch t := t.(type) {
-		case *sql.Table:
-			one = []sql.Name{t.Name[len(t.Name)-1:]}
-			if t.Alias != nil {
-				one = []sql.Name{{t.Alias.Name}}
-			}
-		case *sql.Join:
-			if t.Natural || len(t.Using) > 0 {
-				return nil
-			}
-			if t.Alias != nil {
-				one = []sql.Name{{t.Alias.Name}}
-			} else {
-				one = aliases([]sql.TableExpr{t.Left, t.Right})
-			}
-		case *sql.Derived:
-			if t.Alias != nil {
-				one = []sql.Name{{t.Alias.Name}}
-			}
-		case *sql.FuncTable:
-			if t.Alias != nil && t.Alias.Name != "" {
-				one = []sql.Name{{t.Alias.Name}}
-			} else if f, ok := t.Funcs[0].(*sql.FuncCall); ok && !t.Rows {
-				one = []sql.Name{f.Name[len(f.Name)-1:]}
-			}
-		}
-		if one == nil {
-			return nil
-		}
-		out = append(out, one...)
-	}
-	return out
-}
-
-// starNames binds SELECT owner.* over a query's FROM for the names of its columns.
-func (e *expander) starNames(q *sql.Select, owner sql.Name, ctes []sql.CTE) ([]string, error) {
-	probe := &sql.Select{From: q.From, Targets: []sql.Target{{Expr: &sql.ColumnRef{Parts: owner, Star: true, At: -1}}}}
-	if len(ctes) > 0 {
-		probe.With = &sql.With{Recursive: true}
-		for i, c := range ctes {
-			if !slices.ContainsFunc(ctes[i+1:], func(later sql.CTE) bool { return later.Name == c.Name }) {
-				probe.With.CTEs = append(probe.With.CTEs, c)
-			}
-		}
-	}
-	probe = sql.Clone(probe)
-	bound, err := plan.Bind(probe, e.env)
-	if err != nil {
-		return nil, types.Errorf("0A000", "a star in this place of a view is not supported: %s", types.AsError(err).Message).
-			WithHint("Name the columns.")
-	}
-	var names []string
-	for _, c := range bound.Columns {
-		if slices.Contains(names, c.Name) {
-			return nil, types.Errorf("0A000", "a star over columns of equal names is not supported in a view").
-				WithHint("Name the columns.")
-		}
-		names = append(names, c.Name)
-	}
-	return names, nil
 }

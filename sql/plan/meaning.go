@@ -5,9 +5,10 @@ import "github.com/heliosdb/helios/sql"
 // Meanings is what names of a statement mean that would mean another thing, or nothing, if the
 // relations of the statement got more columns.
 type Meanings struct {
-	Columns map[*sql.ColumnRef]string // the item of FROM that a bare name finds its column in
-	Joins   map[*sql.Join][]string    // the columns of a NATURAL join
-	Groups  map[*sql.ColumnRef]int    // the select item, counted from 1, that a name in GROUP BY stands for
+	Columns map[*sql.ColumnRef]string     // the item of FROM that a bare name finds its column in
+	Joins   map[*sql.Join][]string        // the columns of a NATURAL join
+	Groups  map[*sql.ColumnRef]int        // the select item, counted from 1, that a name in GROUP BY stands for
+	Stars   map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
 }
 
 func (m *Meanings) group(e *sql.ColumnRef, item int) {
@@ -40,12 +41,38 @@ func (k *block) mean(e *sql.ColumnRef, c *scopeCol) {
 	if k.scope != nil && len(k.scope.tables) == 1 && k.scope.tables[0].name == c.of {
 		return
 	}
-	full, err := k.resolve(sql.Name{c.of, e.Parts[0]})
-	if err != nil || full == nil || Key(full.expr) != Key(c.expr) {
+	if !k.finds(sql.Name{c.of, e.Parts[0]}, c.expr) {
 		return
 	}
 	if m.Columns == nil {
 		m.Columns = make(map[*sql.ColumnRef]string)
 	}
 	m.Columns[e] = c.of
+}
+
+// meanStar notes the columns that a star stands for.
+func (k *block) meanStar(e *sql.ColumnRef, cols []scopeCol) {
+	m := k.b.env.Meanings
+	if m == nil {
+		return
+	}
+	names := make([]sql.Name, len(cols))
+	for i, c := range cols {
+		if names[i] = (sql.Name{c.of, c.name}); c.of == "" {
+			names[i] = names[i][1:]
+		}
+		if !k.finds(names[i], c.expr) {
+			return
+		}
+	}
+	if m.Stars == nil {
+		m.Stars = make(map[*sql.ColumnRef][]sql.Name)
+	}
+	m.Stars[e] = names
+}
+
+// finds tells whether a name means that value here.
+func (k *block) finds(name sql.Name, value Expr) bool {
+	c, err := k.resolve(name)
+	return err == nil && c != nil && Key(c.expr) == Key(value)
 }

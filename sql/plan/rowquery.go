@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -40,12 +42,11 @@ func (k *block) outerStar(ref *sql.ColumnRef) ([]target, error) {
 	if row == nil || len(row.Fields) != len(c.row) {
 		return nil, k.noTable(ref.Parts)
 	}
-	var out []target
-	for i, field := range c.row {
-		field.read()
-		out = append(out, target{name: field.name, expr: row.Fields[i], from: field.from})
+	cols := slices.Clone(c.row)
+	for i := range cols {
+		cols[i].expr = row.Fields[i]
 	}
-	return out, nil
+	return k.starTargets(ref, cols), nil
 }
 
 // rowQuery binds (a, b) op (SELECT …): the comparison is computed over the subquery's row,

@@ -320,12 +320,17 @@ func (k *block) star(ref *sql.ColumnRef) ([]target, error) {
 	} else if len(k.scope.tables) == 0 {
 		return nil, types.Errorf("42601", "SELECT * with no tables specified is not valid")
 	}
-	var out []target
+	return k.starTargets(ref, cols), nil
+}
+
+// starTargets are the columns of a star as items of the select list.
+func (k *block) starTargets(ref *sql.ColumnRef, cols []scopeCol) (out []target) {
+	k.meanStar(ref, cols)
 	for _, c := range cols {
 		c.read()
 		out = append(out, target{name: c.name, expr: c.expr, from: c.from})
 	}
-	return out, nil
+	return out
 }
 
 // fieldStar expands (row).*.
