@@ -409,6 +409,9 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if err := a.edit.ReplaceRelation(rel); err != nil {
 		return err
 	}
+	if err := a.keepNames(a.dependentViews(rel), rel, func(t *sql.Table) bool { return len(t.Alias.Columns) > 0 }); err != nil {
+		return err
+	}
 	for _, s := range owned {
 		if err := a.dropWith(s, c.Cascade); err != nil {
 			return err

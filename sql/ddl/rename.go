@@ -83,7 +83,7 @@ func retarget(r *catalog.Relation, from, to sql.Name) *catalog.Relation {
 	return rewritten(r, relationRenamer(from, to))
 }
 
-// renameColumn follows the new name in the table's own texts.
+// renameColumn follows the new name in the table's own texts; views keep the old one.
 func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 	next := r.Clone()
 	col, ok := next.Column(from)
@@ -93,8 +93,8 @@ func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 	if _, taken := next.Column(to); taken || isSystemColumn(to) {
 		return types.Errorf("42701", "column %q of relation %q already exists", to, r.Name)
 	}
-	if views := a.viewsOf(r, col.Num); len(views) > 0 {
-		return notYet("renaming a column of a relation that views use", "Drop view "+views[0].Name+", rename the column and create the view again.")
+	if err := a.keepNames(a.viewsOf(r, col.Num), r, func(*sql.Table) bool { return true }); err != nil {
+		return err
 	}
 	a.keepWritersOut(r)
 	col.Name = to
@@ -116,6 +116,49 @@ func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 	followRules(next, follow)
 	next.Options = renameOption(next.Options, from, to)
 	return a.edit.ReplaceRelation(next)
+}
+
+// keepNames has views list all columns of a relation behind its alias, where it is chosen, by the
+// names that they know them by: FROM t AS t(id, mail). Columns that are gone are left out, so that
+// the text also fits a table that is restored from a dump.
+func (a *applier) keepNames(views []*catalog.Relation, r *catalog.Relation, chosen func(*sql.Table) bool) error {
+	for _, v := range views {
+		next, q := v.Clone(), sql.Clone(v.ViewQuery())
+		next.Known = nil
+		sql.Inspect(q, func(n any) bool {
+			if t, ok := n.(*sql.Table); ok {
+				if slices.Equal(t.Name, sql.Name{r.Schema, r.Name}) && chosen(t) {
+					listColumns(t, r)
+				}
+				next.Known = append(next.Known, t.Known)
+			}
+			return true
+		})
+		next.View = sql.Print(q)
+		if err := a.edit.ReplaceRelation(next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func listColumns(t *sql.Table, r *catalog.Relation) {
+	known, given := t.Known, t.Alias.Columns
+	if known == nil {
+		for _, c := range r.Visible() {
+			known = append(known, c.Num)
+		}
+	}
+	t.Known, t.Alias.Columns = nil, nil
+	for i, num := range known {
+		c := r.Columns[num-1]
+		if i < len(given) {
+			c.Name = given[i]
+		}
+		if !c.Dropped {
+			t.Known, t.Alias.Columns = append(t.Known, num), append(t.Alias.Columns, c.Name)
+		}
+	}
 }
 
 // renameOption follows a column's new name in helios.shard_key and helios.zone_column, so

@@ -1,6 +1,12 @@
 package pgcatalog
 
-import "github.com/heliosdb/helios/sql/catalog"
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+)
 
 func (v *View) tablesView(emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
@@ -44,7 +50,43 @@ func (v *View) materializedViews(emit func(fields)) {
 }
 
 // viewDef prints a view's query as pg_get_viewdef does: a blank before, a semicolon after.
-func viewDef(r *catalog.Relation) string { return " " + r.View + ";" }
+func viewDef(r *catalog.Relation) string {
+	return " " + sql.Print(withNames(r.ViewQuery(), r.Visible())) + ";"
+}
+
+// withNames gives a query whose columns are called as those of its view are, which may have got
+// other names by a list or by RENAME.
+func withNames(q *sql.Select, columns []*catalog.Column) *sql.Select {
+	out := sql.Clone(q)
+	first, ordered := out, false
+	for ; ; first = first.Left {
+		if ordered = ordered || len(first.OrderBy) > 0 || len(first.DistinctOn) > 0; first.SetOp == "" {
+			break
+		}
+	}
+	alias, wrapped := &sql.Alias{Name: "q"}, false
+	for i, c := range columns {
+		alias.Columns = append(alias.Columns, c.Name)
+		switch {
+		case len(first.Values) > 0:
+			wrapped = wrapped || c.Name != "column"+strconv.Itoa(i+1)
+		case len(first.Targets) != len(columns) || isStar(first.Targets[i].Expr):
+			wrapped = true
+		case c.Name != cmp.Or(first.Targets[i].Alias, sql.TargetName(first.Targets[i].Expr)):
+			first.Targets[i].Alias, wrapped = c.Name, wrapped || ordered // an order may go by the old name
+		}
+	}
+	if !wrapped {
+		return out
+	}
+	return &sql.Select{Targets: []sql.Target{{Expr: &sql.ColumnRef{Star: true}}}, From: []sql.TableExpr{&sql.Derived{Query: q, Alias: alias}}}
+}
+
+func isStar(e sql.Expr) bool {
+	ref, _ := e.(*sql.ColumnRef)
+	field, _ := e.(*sql.Field)
+	return ref != nil && ref.Star || field != nil && field.Star
+}
 
 func (v *View) sequencesView(emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
