@@ -30,11 +30,12 @@ func (k *block) with(w *sql.With, body func() (Node, error)) (Node, error) {
 	}
 	saved := k.ctes
 	defer func() { k.ctes = saved }()
+	ctes, err := readFirst(w)
+	if err != nil {
+		return nil, err
+	}
 	var list []*CTE
-	for _, c := range w.CTEs {
-		if slices.ContainsFunc(list, func(x *CTE) bool { return x.Name == c.Name }) {
-			return nil, types.Errorf("42712", "WITH query name %q specified more than once", c.Name)
-		}
+	for _, c := range ctes {
 		cte, err := k.cte(c, w.Recursive)
 		if err != nil {
 			return nil, err
@@ -47,6 +48,44 @@ func (k *block) with(w *sql.With, body func() (Node, error)) (Node, error) {
 		return nil, err
 	}
 	return &With{CTEs: list, Body: n}, nil
+}
+
+// readFirst gives the queries of a WITH clause in the order in which they are bound: with
+// RECURSIVE each comes after the others that it reads, wherever they are written.
+func readFirst(w *sql.With) ([]sql.CTE, error) {
+	waiting := make(map[string]bool)
+	for _, c := range w.CTEs {
+		if waiting[c.Name] {
+			return nil, types.Errorf("42712", "WITH query name %q specified more than once", c.Name)
+		}
+		waiting[c.Name] = true
+	}
+	if !w.Recursive {
+		return w.CTEs, nil
+	}
+	var out []sql.CTE
+	for rest := slices.Clone(w.CTEs); len(rest) > 0; {
+		i := slices.IndexFunc(rest, func(c sql.CTE) bool { return !readsAny(c, waiting) })
+		if i < 0 {
+			return nil, errorAt(types.Errorf("0A000", "mutual recursion between WITH items is not implemented"), rest[0].At)
+		}
+		delete(waiting, rest[i].Name)
+		out, rest = append(out, rest[i]), slices.Delete(rest, i, i+1)
+	}
+	return out, nil
+}
+
+// readsAny tells whether a query of a WITH clause reads another one of those names.
+func readsAny(c sql.CTE, names map[string]bool) (found bool) {
+	sql.Inspect(c.Query, func(n any) bool {
+		if t, ok := n.(*sql.Table); ok && len(t.Name) == 1 && t.Name[0] != c.Name && names[t.Name[0]] {
+			r := &selfReferences{name: t.Name[0]}
+			sql.Inspect(c.Query, r.visit)
+			found = found || r.count > 0 || r.err != nil
+		}
+		return !found
+	})
+	return found
 }
 
 func (k *block) cte(c sql.CTE, recursive bool) (*CTE, error) {
