@@ -271,6 +271,7 @@ type (
 		Natural     bool
 		Left, Right TableExpr
 		Using       []string
+		UsingAlias  string // names the columns of Using
 		On          Expr
 		Alias       *Alias
 	}

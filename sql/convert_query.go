@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	pg "github.com/pganalyze/pg_query_go/v6"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // selectStatement converts SELECT; SELECT INTO is CREATE TABLE AS.
@@ -30,7 +32,7 @@ func (c *converter) selectQuery(x *pg.SelectStmt) *Select {
 	c.enter()
 	defer c.leave()
 	if x.IntoClause != nil {
-		unsupported("SELECT INTO in a subquery")
+		panic(failure{err: types.Errorf("42601", "SELECT ... INTO is not allowed here")})
 	}
 	s := &Select{
 		With: c.with(x.WithClause), Targets: c.targets(x.TargetList), From: c.fromItems(x.FromClause),
@@ -174,12 +176,9 @@ func alias(x *pg.Alias) *Alias {
 }
 
 func (c *converter) join(x *pg.JoinExpr) *Join {
-	if x.JoinUsingAlias != nil {
-		unsupported("an alias of JOIN USING")
-	}
 	j := &Join{
 		Natural: x.IsNatural, Left: c.fromItem(x.Larg), Right: c.fromItem(x.Rarg),
-		Using: strs(x.UsingClause), On: c.expr(x.Quals), Alias: alias(x.Alias),
+		Using: strs(x.UsingClause), UsingAlias: x.JoinUsingAlias.GetAliasname(), On: c.expr(x.Quals), Alias: alias(x.Alias),
 	}
 	switch x.Jointype {
 	case pg.JoinType_JOIN_LEFT:

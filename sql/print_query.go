@@ -161,6 +161,7 @@ func (p *Printer) join(j *Join) {
 	if len(j.Using) > 0 {
 		p.w(" USING")
 		p.columns(j.Using)
+		p.wIf(j.UsingAlias != "", " AS "+QuoteIdent(j.UsingAlias))
 	}
 	p.clause(" ON ", j.On)
 	if j.Alias != nil {

@@ -365,6 +365,11 @@ func (k *block) fromJoin(t *sql.Join, outerLeft *scope) (Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if t.UsingAlias != "" {
+		if sc, err = aliasUsing(sc, t); err != nil {
+			return nil, nil, err
+		}
+	}
 	if t.Alias != nil {
 		sc = aliasJoin(sc, t.Alias)
 	}
@@ -396,6 +401,15 @@ func aliasJoin(sc *scope, alias *sql.Alias) *scope {
 	}
 	t := &scopeTable{name: alias.Name, cols: cols, present: &Const{types.Bool(true), boolType}} // its row is never NULL
 	return &scope{tables: []*scopeTable{t}, visible: cols, width: sc.width}
+}
+
+// aliasUsing gives the columns that USING has merged, which are the first, a name of their own.
+func aliasUsing(sc *scope, t *sql.Join) (*scope, error) {
+	out, err := sc.beside(&scope{tables: []*scopeTable{{name: t.UsingAlias, present: &Const{types.Bool(true), boolType}}}})
+	if err == nil {
+		out.tables[len(sc.tables)].cols = slices.Clone(sc.visible[:len(t.Using)])
+	}
+	return out, err
 }
 
 // joinCond binds ON, USING or NATURAL. For the latter two it merges the columns that

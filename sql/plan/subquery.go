@@ -91,6 +91,7 @@ func itemNames(items []sql.TableExpr) []string {
 			note(t.Alias, "")
 		case *sql.Join:
 			note(t.Alias, "")
+			note(nil, t.UsingAlias)
 			out = append(out, itemNames([]sql.TableExpr{t.Left, t.Right})...)
 		}
 	}
