@@ -16,10 +16,8 @@ const (
 // chains are the danger: 1+1+…, a::int::int…, JOIN, UNION. Lists and AND/OR chains come
 // out flat; nested brackets, NOT and CASE end in bison's own "memory exhausted".
 //
-// Two counts bound the depth. Operators bind tighter than the comma, AND and OR, so
-// their chains end there: links are counted per bracket level since the last such
-// token, and the sum over the open levels is the bound. JOIN and set operations bind
-// looser, so they are counted over the whole statement.
+// Two counts bound the depth: that of operators, which depths keeps, and that of JOIN and
+// set operations, which bind looser than all else and are counted over the whole statement.
 func guard(text string) error {
 	if len(text) <= freeLength {
 		return nil
@@ -34,37 +32,82 @@ func guard(text string) error {
 	if outsideLiterals(scan.Tokens) <= freeLength {
 		return nil
 	}
-	var loose, links int // links is the sum of levels
-	levels := []int{0}
-	top := func() *int { return &levels[len(levels)-1] }
+	d, loose, label := depths{{}}, 0, false
 	for _, t := range scan.Tokens {
-		switch t.Token {
+		token := t.Token
+		switch {
+		case isComment(token):
+			continue
+		case label && t.KeywordKind != pg.KeywordKind_NO_KEYWORD:
+			token = pg.Token_IDENT
+		}
+		label = token == pg.Token_ASCII_46 || token == pg.Token_AS // any keyword is a name there: a.or
+		switch token {
 		case pg.Token_ASCII_59: // ;
-			loose, links, levels = 0, 0, levels[:1]
-			levels[0] = 0
-		case pg.Token_ASCII_40, pg.Token_ASCII_91: // ( [
-			levels = append(levels, 0)
-		case pg.Token_ASCII_41, pg.Token_ASCII_93: // ) ]
-			if len(levels) > 1 {
-				links -= *top()
-				levels = levels[:len(levels)-1]
-			}
-		case pg.Token_ASCII_44, pg.Token_AND, pg.Token_OR:
-			links -= *top()
-			*top() = 0
+			d, loose = append(d[:0], level{}), 0
 		case pg.Token_UNION, pg.Token_INTERSECT, pg.Token_EXCEPT, pg.Token_JOIN:
 			loose++
 		default:
-			if !isLiteral(t.Token) {
-				links++
-				*top()++
-			}
+			d.read(token)
 		}
-		if loose > chainMax || links > chainMax {
+		if loose > chainMax || d.top().depth() > chainMax {
 			return tooComplex()
 		}
 	}
 	return nil
+}
+
+// depths are the brackets that are open at a token, the statement first. CASE and END are brackets.
+type depths []level
+
+// level is what stands between two brackets. Operators bind tighter than the comma, AND, OR and
+// the words of CASE, so their chains end there. The deepest bracket of a chain may be its first
+// operand, and so lie below all its links.
+type level struct {
+	isCase  bool
+	between bool // the next AND is that of BETWEEN, behind which the chain goes on
+	links   int  // of the present chain
+	inner   int  // depth of its deepest bracket
+	before  int  // depth of the deepest chain before it
+}
+
+func (l *level) depth() int { return max(l.before, l.links+l.inner) }
+
+func (d depths) top() *level { return &d[len(d)-1] }
+
+func (d *depths) read(token pg.Token) {
+	l := d.top()
+	switch token {
+	case pg.Token_ASCII_40, pg.Token_ASCII_91, pg.Token_CASE: // ( [
+		*d = append(*d, level{isCase: token == pg.Token_CASE})
+	case pg.Token_ASCII_41, pg.Token_ASCII_93: // ) ]
+		for d.top().isCase { // it was a column's name
+			d.close()
+		}
+		d.close()
+	case pg.Token_END_P:
+		if l.isCase {
+			d.close()
+		}
+	case pg.Token_ASCII_44, pg.Token_AND, pg.Token_OR, pg.Token_WHEN, pg.Token_THEN, pg.Token_ELSE:
+		if l.between {
+			l.between = false
+		} else {
+			l.before, l.links, l.inner = l.depth(), 0, 0
+		}
+	default:
+		if l.between = l.between || token == pg.Token_BETWEEN; !isLiteral(token) {
+			l.links++
+		}
+	}
+}
+
+func (d *depths) close() {
+	if n := len(*d); n > 1 {
+		depth := d.top().depth() + 1
+		*d = (*d)[:n-1]
+		d.top().inner = max(d.top().inner, depth)
+	}
 }
 
 // outsideLiterals sums the lengths of all tokens that are no literal and no comment.
@@ -81,8 +124,10 @@ func outsideLiterals(tokens []*pg.ScanToken) int {
 func isLiteral(t pg.Token) bool {
 	switch t {
 	case pg.Token_ICONST, pg.Token_FCONST, pg.Token_SCONST, pg.Token_USCONST, pg.Token_BCONST, pg.Token_XCONST,
-		pg.Token_PARAM, pg.Token_SQL_COMMENT, pg.Token_C_COMMENT:
+		pg.Token_PARAM:
 		return true
 	}
-	return false
+	return isComment(t)
 }
+
+func isComment(t pg.Token) bool { return t == pg.Token_SQL_COMMENT || t == pg.Token_C_COMMENT }

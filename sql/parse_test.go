@@ -110,6 +110,12 @@ func TestGuard(t *testing.T) {
 		"nested calls":        "SELECT " + strings.Repeat("f(1,", 20_000) + "1" + strings.Repeat(")", 20_000),
 		"at time zone":        "SELECT a" + strings.Repeat(" AT TIME ZONE b", 30_000),
 		"in lists":            "SELECT a" + strings.Repeat(" IN (1)", 30_000),
+		"sum of cases":        "SELECT 1" + strings.Repeat("+CASE WHEN a AND b THEN 1 END", 50_000),
+		"cases with a.end":    "SELECT 1" + strings.Repeat("+CASE WHEN a.end OR b THEN 1 END", 50_000),
+		"betweens":            "SELECT 1" + strings.Repeat(" BETWEEN 1 AND 2 ISNULL", 50_000),
+		"sum of a.or":         "SELECT 1" + strings.Repeat("+a./**/or", 50_000),
+		"sums in brackets":    "SELECT " + strings.Repeat("(", 10) + "1" + strings.Repeat(strings.Repeat("+1", 9_000)+")", 10),
+		"all just below":      "SELECT " + strings.Repeat("(SELECT ", 2_400) + "1" + strings.Repeat("+1", 5_000) + strings.Repeat(")", 2_400) + strings.Repeat(" UNION SELECT 1", chainMax-1),
 		"depth 1,001":         "SELECT " + strings.Repeat("f(", 1_001) + "1" + strings.Repeat(")", 1_001),
 	}
 	for name, text := range refused {
@@ -124,6 +130,8 @@ func TestGuard(t *testing.T) {
 		"in of 20,000":  "SELECT 1 WHERE a IN (-1" + strings.Repeat(", -1", 20_000) + ")",
 		"rows":          "INSERT INTO t VALUES (1, now())" + strings.Repeat(", (-1.5::float8, now())", 5_000),
 		"vector":        "SELECT '[" + strings.Repeat("0.123,", 200_000) + "1]'::vector",
+		"8,000 whens":   "SELECT CASE" + strings.Repeat(" WHEN t.id = 1 THEN 'x'::text", 8_000) + " END",
+		"betweens":      "SELECT true" + strings.Repeat(" AND a BETWEEN 1 AND 2", 6_000),
 		"sum of 900":    "SELECT " + strings.Repeat("1+", 900) + "1",
 		"statements":    strings.Repeat("SELECT 1+1 UNION SELECT 2;", 1_000) + strings.Repeat("SELECT a -- "+strings.Repeat("x", 50)+"\n;", 1_000),
 	}
@@ -254,6 +262,30 @@ func FuzzRoundTrip(f *testing.F) {
 			if !Equal(p.Statement, again) {
 				t.Fatalf("not the same tree\n of %s\n is %s\n then %s", p.Text, printed, Print(again))
 			}
+		}
+	})
+}
+
+// FuzzGuard repeats pieces until the text is far deeper than the stack of the C parser, were it a
+// chain: whatever the guard lets through must not end the process.
+func FuzzGuard(f *testing.F) {
+	for _, link := range []string{
+		"+1", "::a.and", " ISNULL", "+CASE 1 WHEN 1 THEN a OR b END", " NOT BETWEEN 1 AND 2 NOTNULL", "+f(1,2)", " OR a", ",1",
+		" UNION SELECT 1", " AT LOCAL", "+'", "+$a$;$a$", "/*", "--\n+1",
+	} {
+		f.Add("SELECT ", "", link, "")
+	}
+	f.Add("SELECT ", "(", "+1", ")")
+	f.Add("SELECT ", "CASE WHEN ", "*a", " THEN 1 END")
+	f.Add("SELECT FROM a", "(", " JOIN a ON 1", ")")
+	f.Fuzz(func(t *testing.T, head, open, link, shut string) {
+		if max(len(head), len(open), len(link), len(shut)) > 40 {
+			return
+		}
+		const brackets, links = 12, 3_000
+		text := head + strings.Repeat(open, brackets) + " 1" + strings.Repeat(strings.Repeat(link, links)+shut, brackets)
+		if _, err := Parse(text); types.CodeOf(err) == "XX000" {
+			t.Fatalf("an error without a SQLSTATE of its own: %v", err)
 		}
 	})
 }

@@ -49,6 +49,7 @@ func attacks() []attack {
 		{name: "subqueries", text: "SELECT " + times(20_000, "(SELECT ") + "1" + times(20_000, ")"), want: "42601", helios: "54001", why: "the same"},
 		{name: "case", text: "SELECT " + times(20_000, "CASE WHEN true THEN ") + "1" + times(20_000, " END"), want: "42601", helios: "54001", why: "the same"},
 		{name: "sum", text: "SELECT 1" + times(100_000, " + 1"), want: "54001"},
+		{name: "sum of cases", text: "SELECT 1" + times(50_000, " + CASE WHEN true AND true THEN 1 END"), want: "54001"},
 		{name: "casts", text: "SELECT 1" + times(100_000, "::int"), want: "54001"},
 		{name: "unions", text: "SELECT 1" + times(20_000, " UNION ALL SELECT 1"), want: "54001"},
 		{name: "array brackets", text: "SELECT ARRAY" + times(5_000, "[") + "1" + times(5_000, "]"), want: "54001"},
