@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +42,7 @@ func attacks() []attack {
 		}
 		return n
 	}
-	return append(vectorAttacks(), []attack{
+	return append(slices.Concat(vectorAttacks(), doublingAttacks()), []attack{
 		{name: "brackets", text: "SELECT " + times(100_000, "(") + "1" + times(100_000, ")"), want: "42601", helios: "54001", why: "PostgreSQL says that memory is exhausted"},
 		{name: "open brackets", text: "SELECT " + times(1_000_000, "("), want: "42601", helios: "54001", why: "the same"},
 		{name: "not", text: "SELECT " + times(200_000, "NOT ") + "true", want: "42601", helios: "54001", why: "the same"},
@@ -96,6 +97,45 @@ func attacks() []attack {
 		{name: "huge power", text: "SELECT 999999999::numeric ^ 999999999", want: "22003"},
 		{name: "factorial", text: "SELECT length(factorial(5000)::text)", want: ""},
 	}...)
+}
+
+// doublingAttacks are short, and twice as large with each of their levels if they are taken literally.
+// PostgreSQL runs out of memory over some.
+func doublingAttacks() []attack {
+	const levels = 60
+	nest := func(around, inner string) string {
+		before, after, _ := strings.Cut(around, "@")
+		return strings.Repeat(before, levels) + inner + strings.Repeat(after, levels)
+	}
+	chain := func(n int, format string) (text string) {
+		for i := range n {
+			text += fmt.Sprintf(format, i+1, i)
+		}
+		return text
+	}
+	operand := func(around string) string { return "SELECT " + nest(around, "(id > 0)") + " FROM hostile" }
+	const doubles = "(SELECT id::float8 AS a FROM hostile) s"
+	all := []attack{
+		{name: "between", text: operand("(@ BETWEEN true AND true)"), want: "54001"},
+		{name: "between in subqueries", text: operand("((SELECT @) BETWEEN true AND true)"), want: "54001"},
+		{name: "case", text: operand("CASE @ WHEN true THEN true WHEN false THEN false END"), want: "54001"},
+		{name: "row comparison", text: operand("((@, 1) < (true, 2))"), want: "54001"},
+		{name: "row in a list", text: operand("((@, 1) IN ((true, 1), (false, 2)))"), want: "54001"},
+		{name: "condition", text: "SELECT * FROM " + nest("(SELECT a + a AS a FROM @) s", doubles) + " WHERE a > 0"},
+		{name: "condition on groups", text: "SELECT * FROM " + nest("(SELECT a + a AS a FROM @ GROUP BY 1) s", doubles) + " WHERE a > 0"},
+		{name: "order", text: "SELECT * FROM " + nest("(SELECT a + a AS a FROM @) s", doubles) + " ORDER BY a LIMIT 1"},
+		{name: "one row", text: "SELECT * FROM hostile, LATERAL " + nest("(SELECT a + a AS a FROM @) s", "(SELECT id::float8 AS a) s")},
+		{name: "with", text: "WITH c0 AS (SELECT id FROM hostile)" +
+			chain(levels, ", c%d AS NOT MATERIALIZED (SELECT * FROM c%[2]d INTERSECT SELECT * FROM c%[2]d)") + " SELECT * FROM c60"},
+		{name: "views", text: "CREATE TEMP VIEW v0 AS SELECT 1 AS a" +
+			chain(14, "; CREATE TEMP VIEW v%d AS SELECT x.a FROM v%[2]d x, v%[2]d y"), want: "54001"},
+		{name: "quotes of rows", text: "SELECT " + nest("ROW(@)", "'a b'"), want: "54000"},
+		{name: "rows of rows", text: "SELECT * FROM " + nest("(SELECT ROW(a, a) AS a FROM @) s", doubles), want: "54000"},
+	}
+	for i := range all {
+		all[i].name, all[i].slow = "doubling: "+all[i].name, true
+	}
+	return all
 }
 
 // vectorAttacks are about pgvector's type.

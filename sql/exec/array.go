@@ -193,6 +193,7 @@ func (env *Env) compileRow(e *plan.Row) (evaluator, error) {
 	for i, f := range e.Fields {
 		typs[i] = f.Type()
 	}
+	nests := slices.ContainsFunc(typs, func(t types.Type) bool { return t.OID == types.RecordOID || types.ElemOf(t.OID) == types.RecordOID })
 	present := func(*Env, types.Row) (types.Value, error) { return types.Bool(true), nil }
 	if e.Present != nil {
 		if present, err = env.compile(e.Present); err != nil {
@@ -204,6 +205,9 @@ func (env *Env) compileRow(e *plan.Row) (evaluator, error) {
 			return types.Null, err
 		}
 		values, err := evalRow(env, fields, row)
+		if err == nil && nests {
+			err = checkNested(values)
+		}
 		if err != nil {
 			return types.Null, err
 		}
@@ -212,6 +216,31 @@ func (env *Env) compileRow(e *plan.Row) (evaluator, error) {
 		}
 		return types.RecordOf(values, typs), nil
 	}, nil
+}
+
+// nestedMax bounds the text of a row that has rows in it.
+const nestedMax = 1 << 28
+
+// checkNested refuses a row whose text might not fit into memory: each row around a value doubles
+// the quotes in it.
+func checkNested(fields types.Row) error {
+	if rowSize(fields) > nestedMax>>nesting(fields) {
+		return types.Errorf("54000", "rows are nested too deeply for their size")
+	}
+	return nil
+}
+
+// nesting tells how many rows lie one in the other among some values.
+func nesting(values []types.Value) (depth int) {
+	for _, v := range values {
+		switch {
+		case v.Kind() == types.KindRecord:
+			depth = max(depth, 1+nesting(v.AsRecord()))
+		case v.Kind() == types.KindArray && v.AsArray().Elem == types.RecordOID:
+			depth = max(depth, 1+nesting(v.AsArray().Elems))
+		}
+	}
+	return depth
 }
 
 func (env *Env) compileField(e *plan.Field) (evaluator, error) {

@@ -151,6 +151,8 @@ type binder struct {
 
 	queryless string // the place where there can be no subquery, "" elsewhere
 
+	written, repeats, views int // expressions bound so far, nodes beyond them, views read
+
 	depth    int
 	literals map[*Const]sql.At // where untyped literals stand, for those that do not fit their type
 }

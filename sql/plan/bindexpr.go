@@ -61,8 +61,15 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, err
 	}
+	before := k.b.written
+	if k.b.written++; k.b.written > writtenMax {
+		return nil, tooLarge("Its expressions are too many.")
+	}
 	x, err := k.bindExpr(e)
 	k.b.depth--
+	if err == nil && repeats(e) {
+		err = k.b.repeated(x, k.b.written-before)
+	}
 	if err != nil {
 		return nil, errorAt(err, sql.At(e.Pos()))
 	}

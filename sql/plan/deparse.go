@@ -123,7 +123,8 @@ func (d *deparser) node(n Node) *query {
 		return q
 	case *Project:
 		q := d.node(n.Input)
-		if q.stage == stageDistinct || q.stage > stageDistinct && q.sel.Distinct {
+		if q.stage == stageDistinct || q.stage > stageDistinct && q.sel.Distinct ||
+			q.stage < stageDistinct && slices.ContainsFunc(q.cols, largeText) {
 			q = d.wrap(q)
 		}
 		q.cols = d.exprs(n.Exprs, q.cols)

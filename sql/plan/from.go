@@ -286,6 +286,9 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) 
 	if q == nil {
 		return nil, types.Errorf("XX000", "view %q has no query", rel.Name)
 	}
+	if b.views++; b.views > viewsMax {
+		return nil, tooLarge("Its views read other views too often.")
+	}
 	around := b.as
 	b.as = readsAs(rel)
 	b.viewed++

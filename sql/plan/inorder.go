@@ -44,7 +44,9 @@ func (e *estimator) inItsOrder(s *Sort, gives InOrderer) Node {
 		if !ok {
 			break
 		}
-		keys = throughProject(keys, p)
+		if keys, ok = throughProject(keys, p); !ok {
+			return nil
+		}
 		between, in = append(between, p), p.Input
 	}
 	scan, ok := in.(*Scan)
@@ -100,14 +102,18 @@ func (e *estimator) inItsOrder(s *Sort, gives InOrderer) Node {
 	return out
 }
 
-// throughProject gives sort keys over the rows of a projection over those of its input.
-func throughProject(keys []SortKey, p *Project) []SortKey {
+// throughProject gives sort keys over the rows of a projection over those of its input, unless
+// they would swell.
+func throughProject(keys []SortKey, p *Project) ([]SortKey, bool) {
 	out := make([]SortKey, len(keys))
 	for i, k := range keys {
+		if swells(k.Expr, p.Exprs) {
+			return nil, false
+		}
 		k.Expr = substitute(k.Expr, p.Exprs)
 		out[i] = k
 	}
-	return out
+	return out, true
 }
 
 // firstRows is the cost of the first rows of an access path, as many as bound says; nil for

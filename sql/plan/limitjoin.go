@@ -33,7 +33,10 @@ func limitedBelow(l *Limit) Node {
 	for {
 		switch n := in.(type) {
 		case *Project:
-			keys = throughProject(keys, n)
+			var ok bool
+			if keys, ok = throughProject(keys, n); !ok {
+				return nil
+			}
 		case *Sort:
 			if keys != nil {
 				return nil

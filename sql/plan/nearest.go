@@ -15,7 +15,7 @@ func (e *estimator) nearest(s *Sort, l *Limit) Node {
 	var between []*Project
 	for {
 		p, ok := in.(*Project)
-		if !ok {
+		if !ok || swells(key.Expr, p.Exprs) {
 			break
 		}
 		key.Expr = substitute(key.Expr, p.Exprs)

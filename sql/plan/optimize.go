@@ -105,7 +105,7 @@ func inlineCTEs(n Node) Node {
 // inlinable tells whether a common table expression may be computed where it is read:
 // once, without side effects, and without values of the frame it was written in.
 func inlinable(c *CTE) bool {
-	if c.Recursive != nil || c.Materialized == "yes" || c.refs > 1 && c.Materialized != "no" {
+	if c.Recursive != nil || c.Materialized == "yes" || c.refs > 1 && (c.Materialized != "no" || !smallPlan(c.Plan)) {
 		return false
 	}
 	return Repeatable(c.Plan) && readOnly(c.Plan) && !ReadsOuter(c.Plan)

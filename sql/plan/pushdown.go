@@ -65,7 +65,7 @@ func split(conds []Expr, f func(Expr) bool) (yes, no []Expr) {
 
 func pushProject(n *Project, conds []Expr) Node {
 	down, rest := split(conds, func(e Expr) bool {
-		if fixed(e) {
+		if fixed(e) || swells(e, n.Exprs) {
 			return false
 		}
 		for i := range columnsOf(e) {
@@ -93,7 +93,7 @@ func pushScan(n *Scan, conds []Expr) Node {
 func pushAggregate(n *Aggregate, conds []Expr) Node {
 	groups := len(n.Group)
 	down, rest := split(conds, func(e Expr) bool {
-		if fixed(e) || groups == 0 || n.Sets != nil || !readsBetween(e, 0, groups) || !readsColumn(e) {
+		if fixed(e) || groups == 0 || n.Sets != nil || !readsBetween(e, 0, groups) || !readsColumn(e) || swells(e, n.Group) {
 			return false
 		}
 		for i := range columnsOf(e) {

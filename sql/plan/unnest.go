@@ -146,6 +146,9 @@ func oneRow(n Node) ([]Expr, bool) {
 		if row, ok := oneRow(n.Input); ok {
 			out := make([]Expr, len(n.Exprs))
 			for i, e := range n.Exprs {
+				if swells(e, row) {
+					return nil, false
+				}
 				out[i] = substitute(e, row)
 			}
 			return out, true

@@ -133,7 +133,9 @@ func narrowed(n Node, key SortKey, cut func(*Scan, SortKey) Node) Node {
 		return narrowedJoin(n, key, cut)
 	case *Filter, *Sort:
 	case *Project:
-		key.Expr = substitute(key.Expr, n.Exprs)
+		if ok = !swells(key.Expr, n.Exprs); ok {
+			key.Expr = substitute(key.Expr, n.Exprs)
+		}
 	case *Distinct:
 		ok = len(n.On) == 0 || keepsFirst(n, key)
 	case *Aggregate:

@@ -1,0 +1,120 @@
+package plan
+
+import (
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/types"
+)
+
+// A plan says twice what a statement says once: the operand of BETWEEN, a column of a subquery in
+// a condition that is pushed into it, a view that is read twice. Nested, that doubles with each
+// level, and a few lines would take all memory of the node before any timeout is looked at. So
+// what can stay as it is stays, and the rest is refused.
+
+const (
+	// copyMax is how many nodes a rewrite may add to an expression, planCopyMax how large a plan may
+	// be that is copied. A sub-plan counts for subPlanWeight nodes: every rewrite goes through it.
+	copyMax, planCopyMax, subPlanWeight = 256, 4096, 100
+	// Operands may be repeated by repeatsFree nodes for each that is written, and by repeatsMax more
+	// in a statement.
+	repeatsFree, repeatsMax = 64, 200_000
+	// viewsMax is how often a statement may read views, those within views counted.
+	viewsMax = 10_000
+	// writtenMax bounds the expressions that are bound, some of them twice: more than any text has.
+	writtenMax = 5 << 20
+)
+
+func tooLarge(hint string) error {
+	return types.Errorf("54001", "statement too complex").WithHint("%s", hint)
+}
+
+// counter counts the nodes of expressions and plans as if nothing in them were shared, up to a limit.
+type counter struct{ n, limit int }
+
+func (c *counter) more() bool {
+	c.n++
+	return c.n <= c.limit
+}
+
+func (c *counter) expr(e Expr) {
+	Walk(e, func(x Expr) bool {
+		if s, ok := x.(*SubPlan); ok {
+			c.n += subPlanWeight
+			c.plan(s.Plan)
+		}
+		return c.more()
+	})
+}
+
+// plan counts a common table expression for each place that reads it.
+func (c *counter) plan(n Node) {
+	if !c.more() {
+		return
+	}
+	if s, ok := n.(*CTEScan); ok && s.CTE.Materialized == "no" {
+		c.plan(s.CTE.Plan)
+	}
+	for _, in := range n.Inputs() {
+		c.plan(in)
+	}
+	eachExpr(n, c.expr)
+}
+
+// sizeOf gives the nodes of an expression, or some number above the limit.
+func sizeOf(e Expr, limit int) int {
+	c := &counter{limit: limit}
+	c.expr(e)
+	return c.n
+}
+
+func smallPlan(n Node) bool {
+	c := &counter{limit: planCopyMax}
+	c.plan(n)
+	return c.n <= planCopyMax
+}
+
+// swells tells whether an expression would become large with others in the place of its columns.
+func swells(e Expr, with []Expr) bool {
+	added := 0
+	return anyExpr(e, func(x Expr) bool {
+		if c, ok := x.(*Column); ok {
+			added += sizeOf(with[c.Index], copyMax) - 1
+		}
+		return added > copyMax
+	})
+}
+
+// largeText tells whether an expression of a query that is being written is too large to be repeated.
+func largeText(e sql.Expr) bool {
+	if _, ok := e.(*sql.ColumnRef); ok {
+		return false
+	}
+	c := &counter{limit: copyMax}
+	sql.Inspect(e, func(any) bool { return c.more() })
+	return c.n > copyMax
+}
+
+// repeats tells the expressions whose plan has an operand more than once.
+func repeats(e sql.Expr) bool {
+	switch e := e.(type) {
+	case *sql.Between:
+		return true
+	case *sql.Case:
+		return e.Arg != nil
+	case *sql.In:
+		_, column := e.Left.(*sql.ColumnRef)
+		return !column
+	case *sql.Op:
+		_, row := e.Left.(*sql.RowExpr)
+		return row
+	}
+	return false
+}
+
+// repeated counts by how much an expression has grown beyond the nodes that were written for it.
+func (b *binder) repeated(e Expr, written int) error {
+	free := repeatsFree * written
+	if b.repeats += max(0, sizeOf(e, free+repeatsMax)-free); b.repeats > repeatsMax {
+		return tooLarge("BETWEEN, IN, CASE and comparisons of rows are nested too deeply in their operands.")
+	}
+	return nil
+}
