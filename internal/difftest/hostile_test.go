@@ -127,6 +127,7 @@ func doublingAttacks() []attack {
 		{name: "one row", text: "SELECT * FROM hostile, LATERAL " + nest("(SELECT a + a AS a FROM @) s", "(SELECT id::float8 AS a) s")},
 		{name: "with", text: "WITH c0 AS (SELECT id FROM hostile)" +
 			chain(levels, ", c%d AS NOT MATERIALIZED (SELECT * FROM c%[2]d INTERSECT SELECT * FROM c%[2]d)") + " SELECT * FROM c60"},
+		{name: "joins", text: "SELECT id FROM hostile h0" + chain(levels, " FULL JOIN (SELECT id, %[2]d FROM hostile) h%[1]d USING (id)")},
 		{name: "views", text: "CREATE TEMP VIEW v0 AS SELECT 1 AS a" +
 			chain(14, "; CREATE TEMP VIEW v%d AS SELECT x.a FROM v%[2]d x, v%[2]d y"), want: "54001"},
 		{name: "quotes of rows", text: "SELECT " + nest("ROW(@)", "'a b'"), want: "54000"},

@@ -117,6 +117,8 @@ func (d *deferred) Next(ctx context.Context) ([]types.Row, error) {
 	return d.rows.Next(ctx)
 }
 
+// Close closes the inputs once. What start has made may have closed them, too: if each operator
+// passed both on, a chain of joins would take twice as long with each of them.
 func (d *deferred) Close() error {
 	var errs []error
 	if d.rows != nil {
@@ -125,6 +127,7 @@ func (d *deferred) Close() error {
 	for _, in := range d.inputs {
 		errs = append(errs, in.Close())
 	}
+	d.inputs = nil
 	return freeing(errors.Join(errs...), d.also)
 }
 
@@ -170,6 +173,7 @@ func (f *feed) Close() error {
 	for _, in := range f.inputs {
 		errs = append(errs, in.Close())
 	}
+	f.inputs = nil
 	return freeing(errors.Join(errs...), f.also)
 }
 
