@@ -192,6 +192,10 @@ func TestHostile(t *testing.T) {
 				}
 				c = a.send(t, s, c)
 			}
+			sendQuoted(t, c)
+			if s.name != "PostgreSQL" {
+				copyBadVectors(t, c)
+			}
 		})
 	}
 }
