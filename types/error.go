@@ -3,6 +3,7 @@ package types
 import (
 	"errors"
 	"fmt"
+	"syscall"
 )
 
 // Error is an SQL error: a SQLSTATE, the message, and the optional fields of
@@ -69,6 +70,7 @@ func (e *Error) At(position int) *Error {
 }
 
 // AsError finds the SQL error inside err; any other error becomes XX000.
+// A disk that fails is 58030, one that is full 53100.
 func AsError(err error) *Error {
 	if err == nil {
 		return nil
@@ -77,7 +79,14 @@ func AsError(err error) *Error {
 	if errors.As(err, &e) {
 		return e
 	}
-	return &Error{Code: "XX000", Message: err.Error(), Cause: err}
+	code := "XX000"
+	switch {
+	case errors.Is(err, syscall.EIO):
+		code = "58030"
+	case errors.Is(err, syscall.ENOSPC):
+		code = "53100"
+	}
+	return &Error{Code: code, Message: err.Error(), Cause: err}
 }
 
 // CodeOf gives the SQLSTATE of err, "" for nil.

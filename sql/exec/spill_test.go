@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -224,6 +225,33 @@ func TestSpillEnds(t *testing.T) {
 		t.Errorf("cancelled: %v, %d bytes and %d files of %d are left", err, memory, open, files)
 	}
 }
+
+// TestSpillFails holds that a disk which refuses a temporary file ends the statement in its words.
+func TestSpillFails(t *testing.T) {
+	d := spillingDatabase(t)
+	for _, c := range []struct {
+		create, write, read error
+		code                string
+	}{
+		{create: os.ErrPermission, code: "58030"},
+		{create: syscall.ENOSPC, code: "53100"},
+		{write: syscall.EIO, code: "58030"},
+		{write: syscall.ENOSPC, code: "53100"},
+		{read: syscall.EIO, code: "58030"},
+	} {
+		w := exec.NewWorkspace(exec.WorkspaceOptions{Create: func() (exec.TempFile, error) { return failingFile{c.write, c.read}, c.create }})
+		_, err := runWith(t.Context(), d, "select * from t order by s, id", &exec.Env{Memory: exec.Memory{Work: w, Operator: 8 << 10}})
+		if memory, _, _ := w.Usage(); types.CodeOf(err) != c.code || !strings.Contains(err.Error(), "temporary file") || memory != 0 {
+			t.Errorf("%+v: %v, %d bytes are left", c, err, memory)
+		}
+	}
+}
+
+type failingFile struct{ write, read error }
+
+func (f failingFile) Write(b []byte) (int, error)       { return len(b), f.write }
+func (f failingFile) ReadAt([]byte, int64) (int, error) { return 0, f.read }
+func (f failingFile) Close() error                      { return nil }
 
 // countedFile counts the files that are open.
 type countedFile struct {

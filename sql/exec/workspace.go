@@ -177,7 +177,7 @@ func errDisk(what string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
 		return types.Errorf("53100", "could not %s temporary file: no space left on device", what)
 	}
-	if e := types.AsError(err); e.Code != "XX000" {
+	if code := types.CodeOf(err); code != "XX000" && code != "58030" {
 		return err
 	}
 	return types.Errorf("58030", "could not %s temporary file: %w", what, err)
