@@ -35,6 +35,7 @@ type client struct {
 }
 
 var clients = []client{
+	{name: "psql", needs: "postgresql-client", program: psql},
 	{name: "psycopg2", needs: "python3-psycopg2", program: python("psycopg2")},
 	{name: "psycopg3", needs: "python3-psycopg", program: python("psycopg")},
 	{name: "asyncpg", needs: "python3-asyncpg", program: python("asyncpg")},
@@ -166,6 +167,13 @@ func missing(t *testing.T, what string) {
 		t.Fatal("not installed: ", what)
 	}
 	t.Skip("not installed: ", what)
+}
+
+func psql(*testing.T) []string {
+	if _, err := exec.LookPath("psql"); err != nil {
+		return nil
+	}
+	return []string{"/bin/sh", "psql_day.sh"}
 }
 
 // interpreter is Debian's, which has Debian's modules.

@@ -4,8 +4,10 @@
 // testdata/NAME.out is what it printed when it last ran against PostgreSQL 15, and a router
 // over three shards and a standalone server must make it print the same.
 //
-// The Python clients are NAME_day.py, JDBC is JdbcDay.java, the Go clients are a module of
-// their own in golang. The tests carry the build tag e2e: "make e2e" runs them. HELIOS names
+// The Python clients are NAME_day.py, psql is psql_day.sh, JDBC is JdbcDay.java,
+// the Go clients are a module of their own in golang.
+//
+// The tests carry the build tag e2e: "make e2e" runs them. HELIOS names
 // the binary to test (else one is built). A client whose package is not installed is
 // skipped, or fails when HELIOS_CLIENTS=all. With HELIOS_POSTGRES, the connection string of a
 // PostgreSQL 15, the same programs run there, too, and -rewrite records anew:
