@@ -42,7 +42,10 @@ func arrayFuncs() map[string]evalFunc {
 				return types.Null, types.Errorf("0A000", "removing elements from multidimensional arrays is not supported")
 			}
 			kept := slices.DeleteFunc(slices.Clone(array.Elems), func(e types.Value) bool { return equal(e, a[1]) })
-			return types.NewArray(array.Elem, kept), nil
+			if len(kept) == 0 {
+				return types.NewArray(array.Elem, nil), nil
+			}
+			return types.ArrayValue(&types.Array{Elem: array.Elem, Dims: []int{len(kept)}, Lower: array.Lower, Elems: kept}), nil
 		},
 		"array_replace": func(_ *Context, a []types.Value) (types.Value, error) {
 			if a[0].IsNull() {

@@ -207,6 +207,9 @@ func logFloat(f func(float64) float64) evalFunc {
 		if x < 0 {
 			return types.Null, errLogNegative
 		}
+		if x < 0x1p-1022 { // Go's logarithm takes subnormal numbers for larger ones on amd64
+			return types.Float(f(x*0x1p64) - f(0x1p64)), nil
+		}
 		return types.Float(f(x)), nil
 	})
 }
