@@ -63,7 +63,9 @@ func readCopy(data []byte, format *copyFormat) (rows []types.Row, err error) {
 		row := make(types.Row, len(r.fields))
 		for i, f := range r.fields {
 			if !f.null {
-				row[i] = types.Text(string(r.text[f.start:f.end]))
+				if row[i], err = types.ParseText(types.T(types.TextOID), string(r.text[f.start:f.end]), nil); err != nil {
+					return rows, err
+				}
 			}
 		}
 		rows = append(rows, row)

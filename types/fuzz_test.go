@@ -60,3 +60,29 @@ func FuzzDecodeRow(f *testing.F) {
 		}
 	})
 }
+
+// FuzzListText reads texts as vectors and arrays, whose bounds and nesting come from the client:
+// an error with a SQLSTATE, or a value whose text and binary form give it again.
+func FuzzListText(f *testing.F) {
+	lists := []OID{VectorOID, HalfvecOID, SparsevecOID, ArrayOf(Int4OID), ArrayOf(TextOID), ArrayOf(Float8OID), ArrayOf(VectorOID)}
+	for i, s := range []string{"[1, -2.5e3]", "[65504,1e-8]", "{1:1,3:2}/5", "[0:1][2:2]={{1},{NULL}}", `{"a\"b", c\,d ,""}`, "{NaN,-inf}", `{"[1,2]"}`} {
+		f.Add(s, uint8(i))
+	}
+	f.Fuzz(func(t *testing.T, s string, pick uint8) {
+		typ := T(lists[int(pick)%len(lists)])
+		v, err := ParseText(typ, s, nil)
+		if CodeOf(err) == "XX000" {
+			t.Fatalf("an error without a SQLSTATE of its own: %v", err)
+		}
+		if err != nil {
+			return
+		}
+		text := ToText(typ, v)
+		if again, err := ParseText(typ, text, nil); err != nil || ToText(typ, again) != text {
+			t.Fatalf("%s: %q prints as %q, which does not read so: %v", typ, s, text, err)
+		}
+		if again, err := ParseBinary(typ, AppendBinary(nil, typ, v)); err != nil || ToText(typ, again) != text {
+			t.Fatalf("%s: the binary form of %q does not read so: %v", typ, text, err)
+		}
+	})
+}

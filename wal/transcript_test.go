@@ -20,6 +20,9 @@ import (
 //	read [from=n] | status | files
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		if strings.HasPrefix(path, "testdata/fuzz") {
+			return // inputs of the fuzzers
+		}
 		s := &script{t: t, fs: vfs.NewCrashableMem()}
 		s.open()
 		defer func() {
