@@ -293,12 +293,12 @@ func (t *Tx) replan(ctx context.Context, cause error) error {
 	if t.draft != nil {
 		return public(cause)
 	}
-	if err := t.r.reload(ctx, 0); err != nil {
-		return err
-	}
-	// One shard may be ahead of another for a moment.
+	// One shard may be ahead of another for a moment. What was loaded before the pause could be old after it.
 	t.replans++
 	if err := sleep(ctx, min(time.Millisecond<<t.replans, 250*time.Millisecond)); err != nil {
+		return err
+	}
+	if err := t.r.reload(ctx, 0); err != nil {
 		return err
 	}
 	return session.Replan(cause)
