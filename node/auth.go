@@ -22,6 +22,7 @@ import (
 type gatekeeper struct {
 	door     *door
 	catalog  func() *catalog.Catalog
+	renew    func(context.Context) // brings the catalog up to date; nil where it is
 	scram    *auth.Scram
 	throttle auth.Throttle
 }
@@ -59,6 +60,9 @@ func newGatekeeper(secret string, d *door, current func() *catalog.Catalog) (*ga
 // Begin looks which rule means a client, and starts an exchange unless the rule lets it in;
 // one who guessed wrong before waits.
 func (g *gatekeeper) Begin(ctx context.Context, info *pgwire.ConnInfo) (pgwire.Exchange, error) {
+	if g.renew != nil && info.User != shard.RouterRole {
+		g.renew(ctx)
+	}
 	in, err := g.door.admits(info, g.member)
 	if err != nil || in {
 		return nil, err
@@ -79,6 +83,19 @@ func (g *gatekeeper) Begin(ctx context.Context, info *pgwire.ConnInfo) (pgwire.E
 		return nil, err
 	}
 	return &exchange{Exchange: e, g: g, user: info.User, host: host}, nil
+}
+
+// rolesWait is how long a login at a router waits to hear whether roles have changed.
+const rolesWait = time.Second
+
+// renewRoles has a router know of passwords that were changed another way. While no node answers,
+// clients come in by what it knows: they can read, or wait for a primary.
+func (f *front) renewRoles(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, rolesWait)
+	defer cancel()
+	if _, err := f.router.Renew(ctx, nil); err != nil {
+		f.log.Debug("a login by roles that may have changed", "err", err)
+	}
 }
 
 // member tells whether a user is a member of a role; for PostgreSQL's rules that does not

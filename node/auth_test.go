@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/catalog"
 )
@@ -34,4 +36,29 @@ func TestThrottledLogin(t *testing.T) {
 			t.Errorf("after %s: %v", waited, err)
 		}
 	})
+}
+
+// A router lets in by the roles as they are, though they were changed behind its back.
+func TestLoginAfterChangeElsewhere(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	a := p.start("s1a", first)
+	p.route()
+	node := p.connect(a.sqlAddr)
+	for _, c := range []struct{ change, password, code string }{
+		{"CREATE ROLE eve LOGIN PASSWORD 'a'", "a", ""},
+		{"ALTER ROLE eve PASSWORD 'b'", "a", "28P01"},
+		{"DROP ROLE eve", "b", "28P01"},
+	} {
+		mustExec(t, node, c.change)
+		code := ""
+		if conn, err := pgx.Connect(t.Context(), "postgres://eve:"+c.password+"@"+p.front.addr+"/heliosdb?sslmode=disable"); err != nil {
+			code = codeOf(err)
+		} else {
+			conn.Close(t.Context())
+		}
+		if code != c.code {
+			t.Errorf("after %s: got %q, want %q", c.change, code, c.code)
+		}
+	}
 }

@@ -207,6 +207,7 @@ func (f *front) openSQL() error {
 	if err != nil {
 		return err
 	}
+	keeper.renew = f.renewRoles
 	f.wire, err = pgwire.New(pgwire.Options{
 		Auth: keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: pgwire.Limits{Conns: f.o.limits.MaxConnections},
 		Node: f.number, ForwardCancel: f.forwardCancel,
