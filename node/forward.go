@@ -24,6 +24,10 @@ func (m *member) forwards(info *session.Info) bool {
 
 // errAsync refuses a write on an asynchronous standby, and says where to go.
 func (m *member) errAsync() error {
+	if m.ha.Status().Role == ha.Primary {
+		return types.Errorf("57P03", "this node has become primary, and does not serve yet").
+			WithHint("Try again. It may be waiting for a standby: helios status shows that.")
+	}
 	where := "The shard has no primary now."
 	if current := m.current.Load(); current != nil {
 		s, _ := current.Shard(m.o.shard)
