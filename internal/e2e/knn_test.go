@@ -31,7 +31,9 @@ type vectors struct {
 	nearest [][]int64
 }
 
-const queryCount, neighbours = 100, 10
+// The recall of a hundred queries is off by 0.01, that of a thousand by 0.003. What must find all is
+// asked fewer.
+const queryCount, exactCount, neighbours = 1000, 100, 10
 
 // dataset reads GloVe-100 from HELIOS_DATA, or draws a set.
 func dataset(t *testing.T) *vectors {
@@ -213,6 +215,7 @@ func TestNearest(t *testing.T) {
 	if got := recall(t, conn, set, "default"); got < 0.95 {
 		t.Errorf("recall@10 is %.4f at default settings, want 0.95", got)
 	}
+	set.queries = set.queries[:exactCount]
 	mustExec(t, conn, "SET helios.recall_target = 1")
 	if got := recall(t, conn, set, "all cells"); got != 1 {
 		t.Errorf("recall@10 is %.4f with all cells asked, want 1", got)
