@@ -126,6 +126,7 @@ func TestBusyNode(t *testing.T) {
 		talking, talkOver := read()
 		quiet, quietOver := read()
 		late, lateOver := read()
+		time.Sleep(50 * time.Millisecond) // nothing changes at the very moment of a check
 		for _, x := range []struct {
 			what           string
 			behind, silent bool
