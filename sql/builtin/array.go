@@ -8,9 +8,6 @@ import (
 )
 
 func arrayFuncs() map[string]evalFunc {
-	equal := func(a, b types.Value) bool {
-		return a.IsNull() && b.IsNull() || !a.IsNull() && !b.IsNull() && types.Equal(a, b)
-	}
 	dimension := func(f func(a *types.Array, d int) int) evalFunc {
 		return plain(func(a []types.Value) types.Value {
 			array, d := a[0].AsArray(), a[1].AsInt()
@@ -31,35 +28,10 @@ func arrayFuncs() map[string]evalFunc {
 			}
 			return types.Int(int64(len(a[0].AsArray().Dims)))
 		}),
-		"array_dims": arrayDims,
-		"array_cat":  func(_ *Context, a []types.Value) (types.Value, error) { return arrayCat(a[0], a[1]) },
-		"array_remove": func(_ *Context, a []types.Value) (types.Value, error) {
-			if a[0].IsNull() {
-				return types.Null, nil
-			}
-			array := a[0].AsArray()
-			if len(array.Dims) > 1 {
-				return types.Null, types.Errorf("0A000", "removing elements from multidimensional arrays is not supported")
-			}
-			kept := slices.DeleteFunc(slices.Clone(array.Elems), func(e types.Value) bool { return equal(e, a[1]) })
-			if len(kept) == 0 {
-				return types.NewArray(array.Elem, nil), nil
-			}
-			return types.ArrayValue(&types.Array{Elem: array.Elem, Dims: []int{len(kept)}, Lower: array.Lower, Elems: kept}), nil
-		},
-		"array_replace": func(_ *Context, a []types.Value) (types.Value, error) {
-			if a[0].IsNull() {
-				return types.Null, nil
-			}
-			next := *a[0].AsArray()
-			next.Elems = slices.Clone(next.Elems)
-			for i, e := range next.Elems {
-				if equal(e, a[1]) {
-					next.Elems[i] = a[2]
-				}
-			}
-			return types.ArrayValue(&next), nil
-		},
+		"array_dims":    arrayDims,
+		"array_cat":     func(_ *Context, a []types.Value) (types.Value, error) { return arrayCat(a[0], a[1]) },
+		"array_remove":  arrayRemove,
+		"array_replace": arrayReplace,
 		"array_position(anycompatiblearray,anycompatible)":      arrayPosition,
 		"array_position(anycompatiblearray,anycompatible,int4)": arrayPosition,
 		"array_positions":                arrayPositions,
@@ -79,6 +51,40 @@ func arrayFuncs() map[string]evalFunc {
 			return types.Text(strings.Join(names, ", ")), nil
 		},
 	}
+}
+
+// notDistinct is IS NOT DISTINCT FROM.
+func notDistinct(a, b types.Value) bool {
+	return a.IsNull() && b.IsNull() || !a.IsNull() && !b.IsNull() && types.Equal(a, b)
+}
+
+func arrayRemove(_ *Context, a []types.Value) (types.Value, error) {
+	if a[0].IsNull() {
+		return types.Null, nil
+	}
+	array := a[0].AsArray()
+	if len(array.Dims) > 1 {
+		return types.Null, types.Errorf("0A000", "removing elements from multidimensional arrays is not supported")
+	}
+	kept := slices.DeleteFunc(slices.Clone(array.Elems), func(e types.Value) bool { return notDistinct(e, a[1]) })
+	if len(kept) == 0 {
+		return types.NewArray(array.Elem, nil), nil
+	}
+	return types.ArrayValue(&types.Array{Elem: array.Elem, Dims: []int{len(kept)}, Lower: array.Lower, Elems: kept}), nil
+}
+
+func arrayReplace(_ *Context, a []types.Value) (types.Value, error) {
+	if a[0].IsNull() {
+		return types.Null, nil
+	}
+	next := *a[0].AsArray()
+	next.Elems = slices.Clone(next.Elems)
+	for i, e := range next.Elems {
+		if notDistinct(e, a[1]) {
+			next.Elems[i] = a[2]
+		}
+	}
+	return types.ArrayValue(&next), nil
 }
 
 func has(list []types.Value, v types.Value) bool {
