@@ -7,7 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/router"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/vectorpart"
 )
 
@@ -31,14 +34,7 @@ func TestRowsNearestCentroid(t *testing.T) {
 		}
 		c.must("INSERT INTO v VALUES " + strings.Join(values, ", "))
 	}
-	rel, err := r.Catalog().Resolve([]string{"public"}, []string{"v"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	set, _, err := vectorpart.Decode(rel.Placement.Blob)
-	if err != nil {
-		t.Fatal(err)
-	}
+	rel, set := trainedTable(t, r, "v")
 	owners := w.mapNow().CellSets[uint32(rel.OID)]
 	if len(set.Cells) != 16 || len(owners.Cells) != 16+placement.UntrainedCells {
 		t.Errorf("%d centroids, %d cells on the map", len(set.Cells), len(owners.Cells))
@@ -89,4 +85,18 @@ func TestReturningSlot(t *testing.T) {
 			t.Errorf("%s: the row went from %q to %q, UPDATE says %q", options, before, want, got)
 		}
 	}
+}
+
+// trainedTable gives a table that is placed by vector, and its centroids.
+func trainedTable(t *testing.T, r *router.Router, name string) (*catalog.Relation, *centroids.Set) {
+	t.Helper()
+	rel, err := r.Catalog().Resolve([]string{"public"}, []string{name})
+	if err != nil {
+		t.Fatal(err)
+	}
+	set, _, err := vectorpart.Decode(rel.Placement.Blob)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return rel, set
 }

@@ -3,8 +3,6 @@ package router_test
 import (
 	"fmt"
 	"testing"
-
-	"github.com/heliosdb/helios/vectorpart"
 )
 
 // TestOwnNeighbour holds that every row of an indexed table is its own nearest neighbour after its
@@ -31,14 +29,7 @@ func TestOwnNeighbour(t *testing.T) {
 			t.Errorf("after %s: of %s rows %s are their own neighbour", change, want, got)
 		}
 		w.sound(r)
-		rel, err := r.Catalog().Resolve([]string{"public"}, []string{"v"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		set, _, err := vectorpart.Decode(rel.Placement.Blob)
-		if err != nil {
-			t.Fatal(err)
-		}
+		_, set := trainedTable(t, r, "v")
 		return len(set.Cells)
 	}
 	const insert = "INSERT INTO v SELECT g, ARRAY[g * 7919 %% 1009 + %d, g * 6101 %% 997, g * 5381 %% 991]::vector FROM generate_series(%d, %d) g"
