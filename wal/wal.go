@@ -3,9 +3,9 @@
 //
 // Append gives a record its place and returns; one writer goroutine takes whatever
 // has queued meanwhile, and what it expects to come at once (see company), writes it and syncs
-// it as one group; WaitFlushed waits for that. A lone client does so itself (AppendAlone). A Reader follows the log and sees records
-// before they are synced, so that a standby's sync overlaps with the local one. Payloads are opaque bytes. The
-// bytes on disk are drawn in docs/format/wal.md.
+// it as one group; WaitFlushed waits for that. A lone client does so itself (AppendAlone).
+// A Reader follows the log and sees records before they are synced, so that a standby's sync overlaps
+// with the local one. Payloads are opaque bytes. The bytes on disk are drawn in docs/format/wal.md.
 package wal
 
 import (
