@@ -213,7 +213,7 @@ func arrayPosition(_ *Context, a []types.Value) (types.Value, error) {
 		if len(a) > 2 && at < a[2].AsInt() {
 			continue
 		}
-		if e.IsNull() && a[1].IsNull() || !e.IsNull() && !a[1].IsNull() && types.Equal(e, a[1]) {
+		if notDistinct(e, a[1]) {
 			return types.Int(at), nil
 		}
 	}
@@ -230,7 +230,7 @@ func arrayPositions(_ *Context, a []types.Value) (types.Value, error) {
 	}
 	var out []types.Value
 	for i, e := range array.Elems {
-		if e.IsNull() && a[1].IsNull() || !e.IsNull() && !a[1].IsNull() && types.Equal(e, a[1]) {
+		if notDistinct(e, a[1]) {
 			out = append(out, types.Int(int64(array.Lower[0]+i)))
 		}
 	}
