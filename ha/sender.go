@@ -24,8 +24,8 @@ const windowBytes = 16 << 20
 // appended, before it is on the primary's own disk, so that both syncs overlap.
 //
 // Threads: hear takes hellos and acks, say answers and beats, pump sends
-// records from the moment the logs were matched. The gRPC handler waits for the
-// last two, Run for all.
+// records and announce the commit LSN from the moment the logs were matched. The
+// gRPC handler waits for the last three, Run for all.
 type sender struct {
 	node *Node
 	*stream
@@ -153,8 +153,9 @@ func (s *sender) say(ctx context.Context) {
 			term = t.start.term
 			from := *t.start
 			s.pump.Go(func() { s.run(ctx, from) })
+			s.pump.Go(func() { s.announce(ctx) })
 		}
-		if (t.beat || t.commit && !s.hasMore()) && err == nil && term != 0 {
+		if t.beat && err == nil && term != 0 {
 			beat := s.node.heartbeat()
 			beat.Clock, beat.Failsafe = int64(t.vow), t.vow > 0
 			err = s.put(&rpc.PrimaryMessage{Fence: s.node.fence(term), Body: &rpc.PrimaryMessage_Heartbeat{Heartbeat: beat}})
@@ -162,6 +163,30 @@ func (s *sender) say(ctx context.Context) {
 		}
 		if err != nil {
 			return
+		}
+	}
+}
+
+// lull is how long no record must have left before the commit LSN gets a message of its own again.
+const lull = 3 * time.Millisecond
+
+// announce tells of the first commit after a lull at once. While records keep coming they tell of
+// those before them, and the last is told of in the next lull: a message and its answer for each
+// group cost a fifth of replication. A reader that needs more asks for it (AskClosed).
+func (s *sender) announce(ctx context.Context) {
+	for {
+		select {
+		case <-s.moved:
+		case <-ctx.Done():
+			return
+		}
+		if !s.hasMore() {
+			s.tell(sendHeartbeat{})
+		}
+		for was := uint64(0); was != s.taken.Load(); {
+			if was = s.taken.Load(); pause(ctx, lull) != nil {
+				return
+			}
 		}
 	}
 }

@@ -14,6 +14,7 @@ type stream struct {
 	peer   string
 	cancel context.CancelFunc
 	wake   chan struct{}
+	moved  chan struct{} // has a token when the commit LSN has
 	mu     struct {
 		sync.Mutex
 		todo todo
@@ -25,17 +26,16 @@ type stream struct {
 
 // todo is what a stream has to say.
 type todo struct {
-	hello  bool
-	ack    *sendAck
-	reply  *replyHello
-	start  *startSending
-	beat   bool
-	commit bool          // the commit LSN has moved
-	vow    time.Duration // with beat: ask for a vow
+	hello bool
+	ack   *sendAck
+	reply *replyHello
+	start *startSending
+	beat  bool
+	vow   time.Duration // with beat: ask for a vow
 }
 
 func (n *Node) openStream(peer string, cancel context.CancelFunc) *stream {
-	s := &stream{id: n.streams.Add(1), peer: peer, cancel: cancel, wake: make(chan struct{}, 1)}
+	s := &stream{id: n.streams.Add(1), peer: peer, cancel: cancel, wake: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 	n.mu.Lock()
 	n.mu.closers[s.id] = s
 	n.mu.Unlock()
@@ -82,6 +82,10 @@ func (n *Node) tell(id uint64, e Effect) {
 }
 
 func (s *stream) tell(e Effect) {
+	if beat, ok := e.(sendHeartbeat); ok && beat.commit && beat.vow == 0 {
+		signal(s.moved)
+		return
+	}
 	s.mu.Lock()
 	switch e := e.(type) {
 	case sendHello:
@@ -93,10 +97,6 @@ func (s *stream) tell(e Effect) {
 	case startSending:
 		s.mu.todo.start = &e
 	case sendHeartbeat:
-		if e.commit && e.vow == 0 {
-			s.mu.todo.commit = true
-			break
-		}
 		s.mu.todo.beat = true
 		s.mu.todo.vow = max(s.mu.todo.vow, e.vow)
 	}
