@@ -220,13 +220,13 @@ func (s *Session) setModes(t *sql.Transaction) error {
 			return err
 		}
 	}
-	for name, on := range map[string]*bool{"transaction_read_only": t.ReadOnly, "transaction_deferrable": t.Deferrable} {
-		if on == nil {
-			continue
-		}
-		if err := s.setCharacteristic(name, onOff(*on)); err != nil {
+	if t.ReadOnly != nil {
+		if err := s.setCharacteristic("transaction_read_only", onOff(*t.ReadOnly)); err != nil {
 			return err
 		}
+	}
+	if t.Deferrable != nil {
+		return s.setCharacteristic("transaction_deferrable", onOff(*t.Deferrable))
 	}
 	return nil
 }
@@ -278,11 +278,11 @@ func (s *Session) commitBlock(ctx context.Context, chain bool) (string, error) {
 		}
 		s.warn("25P01", "there is no transaction in progress")
 	}
-	kept := s.characteristics()
+	kept := s.characteristics(chain)
 	if err := s.commit(ctx); err != nil {
 		return "", err
 	}
-	s.chain(chain, kept)
+	s.chain(kept)
 	return "COMMIT", nil
 }
 
@@ -293,14 +293,17 @@ func (s *Session) rollbackBlock(ctx context.Context, chain bool) (string, error)
 		}
 		s.warn("25P01", "there is no transaction in progress")
 	}
-	kept := s.characteristics()
+	kept := s.characteristics(chain)
 	s.rollback(ctx)
-	s.chain(chain, kept)
+	s.chain(kept)
 	return "ROLLBACK", nil
 }
 
-// characteristics are the properties that AND CHAIN hands on.
-func (s *Session) characteristics() map[string]string {
+// characteristics are the properties that AND CHAIN hands on; nil without it.
+func (s *Session) characteristics(chain bool) map[string]string {
+	if !chain {
+		return nil
+	}
 	out := make(map[string]string)
 	for _, name := range []string{"transaction_isolation", "transaction_read_only", "transaction_deferrable"} {
 		out[name], _ = s.values.get(name)
@@ -308,8 +311,8 @@ func (s *Session) characteristics() map[string]string {
 	return out
 }
 
-func (s *Session) chain(chain bool, kept map[string]string) {
-	if !chain {
+func (s *Session) chain(kept map[string]string) {
+	if kept == nil {
 		return
 	}
 	s.startBlock(inBlock)
