@@ -80,10 +80,15 @@ func (t *Tx) Lock(ctx context.Context, key []byte, mode Mode, wait Wait, at hlc.
 	return err
 }
 
-// LockRow is Lock, with an at that is not 0, for a row to be changed, and tells whether it is there.
+// LockRow is Lock for a row that was read at at and is to be changed, and tells whether it is
+// still there. It is, if nothing at all was committed since.
 func (t *Tx) LockRow(ctx context.Context, key []byte, mode Mode, wait Wait, at hlc.Timestamp) (exists bool, err error) {
 	if err := t.acquire(ctx, key, mode, wait|Pass); err != nil {
 		return false, err
+	}
+	if t.store.Visible() <= at {
+		w, own, err := t.buf.get(key, now)
+		return !own || !w.deleted, err
 	}
 	return t.unchanged(key, at)
 }
