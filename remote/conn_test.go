@@ -235,7 +235,7 @@ func TestCancel(t *testing.T) {
 func TestWatched(t *testing.T) {
 	onConn(t, nil, func(t *testing.T, shard *toyShard, conn *Conn) {
 		end, cancel := context.WithCancel(t.Context())
-		ctx := Watched(end)
+		ctx, _ := Watched(end)
 		check(t, "one", read(conn.Exec(ctx, stmt("rows 1"))), `["0"] SELECT 1`)
 		check(t, "another", read(conn.Exec(ctx, stmt("rows 1"))), `["0"] SELECT 1`)
 		other, err := conn.pool.Get(ctx)

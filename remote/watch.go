@@ -7,8 +7,12 @@ import (
 )
 
 // Watched gives a context under which many flights can run, one after another: what it
-// takes to hear of its end is made once, not for each. It is of use until ctx ends.
-func Watched(ctx context.Context) context.Context { return watch(ctx) }
+// takes to hear of its end is made once, not for each. It is of use until ctx ends, or
+// until stop is called between flights.
+func Watched(ctx context.Context) (_ context.Context, stop func() bool) {
+	w := watch(ctx)
+	return w, w.stop
+}
 
 // watched has a node end the running statement when a context ends, so that the connection
 // survives; if the statement does not end soon then, the connection is given up.

@@ -26,6 +26,7 @@ type catalogs struct {
 
 	loading chan struct{} // has room for the one that reloads
 	placers sync.Map      // *catalog.Relation → *placement.Placer
+	inserts sync.Map      // *catalog.Relation → *oneRowSQL
 
 	partitioners sync.Map // partitionerKey → *vectorpart.Partitioner
 }
@@ -173,6 +174,7 @@ func (r *Router) adopt(cat *catalog.Catalog) {
 	}
 	r.stats.reloads.Add(1)
 	r.catalogs.placers.Clear()
+	r.catalogs.inserts.Clear()
 	r.catalogs.current.Store(&catalogView{cat: cat})
 	r.hear(hlc.Timestamp(cat.Version())) // what is planned with it must not be read before it
 }

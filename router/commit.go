@@ -55,7 +55,9 @@ func (t *Tx) commitOne(ctx context.Context, l *link) error {
 	if above := t.r.ahead(); above != 0 && l.conn.TxStatus() == 'T' {
 		statements = append(statements, remote.Statement{SQL: "SELECT helios.ctx($1)", Params: []remote.Param{textParam("n=" + strconv.FormatUint(uint64(above), 10))}})
 	}
-	tag, err := l.conn.Run(ctx, append(statements, remote.Statement{SQL: "COMMIT"})...)
+	under := t.s.lasting(ctx)
+	defer t.s.keep(under)
+	tag, err := l.conn.Run(under.ctx, append(statements, remote.Statement{SQL: "COMMIT"})...)
 	if err != nil {
 		if l.lost(l.failed(err)) {
 			return t.lostCommit(ctx, l, err)

@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -14,7 +15,7 @@ import (
 // directRoom is what a direct statement needs, kept with its transaction.
 type directRoom struct {
 	orders [1]order
-	params [4]remote.Param
+	params [8]remote.Param
 	bytes  [64]byte
 	key    [2]types.Value
 }
@@ -39,31 +40,86 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 	if s.gather { // a shard has told what the snapshot has to be
 		s.at = s.r.Heard()
 	}
-	room := &s.t.room
-	o := &room.orders[0]
-	*o = order{Statement: remote.Statement{Result: remote.Binary}}
-	if err := s.directOrder(d.Gather, &o.Statement); err != nil {
+	text, args := d.Gather.SQL()
+	room := s.directOrder(text)
+	for _, e := range args {
+		v, err := s.env.KeyValue(e)
+		if err != nil {
+			return nil, false, err
+		}
+		room = s.directParam(room, e.Type(), v)
+	}
+	s.r.stats.oneShard.Add(1)
+	row, n, err := s.flyDirect(ctx, id, d.Gather.Columns)
+	if err != nil {
 		return nil, false, err
 	}
+	if s.q.ReadOnly {
+		return exec.Point(s.q, row), true, nil
+	}
+	return exec.Changed(s.q, n), true, nil
+}
+
+// insertDirect is the same for a row whose INSERT is all that the statement does on shards.
+func (s *statement) insertDirect(ctx context.Context, rel *catalog.Relation, id cluster.ShardID, row types.Row) error {
+	t := s.r.oneRowSQL(rel)
+	room := s.directOrder(t.text)
+	for _, i := range t.cols {
+		room = s.directParam(room, rel.Columns[i].Type, row[i])
+	}
+	_, _, err := s.flyDirect(ctx, id, nil)
+	return err
+}
+
+// oneRowSQL is the INSERT of one row into a table.
+type oneRowSQL struct {
+	tableSQL
+	text string
+}
+
+func (r *Router) oneRowSQL(rel *catalog.Relation) *oneRowSQL {
+	if t, ok := r.catalogs.inserts.Load(rel); ok {
+		return t.(*oneRowSQL)
+	}
+	t := &oneRowSQL{tableSQL: sqlOf(rel)}
+	t.text = t.insertText(1)
+	r.catalogs.inserts.Store(rel, t)
+	return t
+}
+
+// directOrder begins the statement's order, and gives room for the bytes of its arguments.
+func (s *statement) directOrder(text string) []byte {
+	room := &s.t.room
+	room.orders[0] = order{Statement: remote.Statement{SQL: text, Params: room.params[:0], Result: remote.Binary}}
+	return room.bytes[:0]
+}
+
+// directParam adds an argument to it, and gives the longer room.
+func (s *statement) directParam(room []byte, t types.Type, v types.Value) []byte {
+	p, room := paramIn(room, t, v)
+	o := &s.t.room.orders[0]
+	o.Params = append(o.Params, p)
+	return room
+}
+
+// flyDirect sends the order to a shard, and gives what oneAnswer does.
+func (s *statement) flyDirect(ctx context.Context, id cluster.ShardID, columns []plan.Col) (row types.Row, n int64, err error) {
 	s.r.stats.flights.Add(1)
-	s.r.stats.oneShard.Add(1)
 	what := readsOnly
 	if !s.q.ReadOnly {
 		what = s.writing(true)
 	}
 	l, err := s.link(ctx, id, what)
 	if err != nil {
-		return nil, false, err
+		return nil, 0, err
 	}
 	if what == writesByItself {
 		s.committed = l
 	}
-	o.message = s.message(l, nil)
-	o.part = s.partOn(l)
-	if s.q.Point() != nil { // others have a context of their own
-		ctx = s.t.s.lasting(ctx)
-	}
-	row, n, err := l.oneAnswer(ctx, s, room.orders[:], d.Gather.Columns)
+	orders := s.t.room.orders[:]
+	orders[0].message = s.message(l, nil)
+	orders[0].part = s.partOn(l)
+	row, n, err = l.oneAnswer(ctx, s, orders, columns)
 	if !l.bound {
 		if err == nil && what == writesByItself {
 			s.t.s.committed(l.hear())
@@ -72,13 +128,7 @@ func (s *statement) runDirect(ctx context.Context, d *plan.Direct) (res *exec.Re
 		}
 		l.release()
 	}
-	if err != nil {
-		return nil, false, err
-	}
-	if s.q.ReadOnly {
-		return exec.Point(s.q, row), true, nil
-	}
-	return exec.Changed(s.q, n), true, nil
+	return row, n, err
 }
 
 // directShard finds the shard by the hash of the key; ok is false for a key that no row has.
@@ -101,23 +151,6 @@ func (s *statement) directShard(d *plan.Direct) (id cluster.ShardID, ok bool, er
 	}
 	id, err = s.owner(u)
 	return id, err == nil, err
-}
-
-// directOrder encodes the statement's arguments.
-func (s *statement) directOrder(g *plan.Gather, st *remote.Statement) error {
-	text, args := g.SQL()
-	st.SQL, st.Params = text, s.t.room.params[:0]
-	room := s.t.room.bytes[:0]
-	for _, e := range args {
-		v, err := s.env.KeyValue(e)
-		if err != nil {
-			return err
-		}
-		var p remote.Param
-		p, room = paramIn(room, e.Type(), v)
-		st.Params = append(st.Params, p)
-	}
-	return nil
 }
 
 // oneAnswer makes a flight of one order and gives the row that it answers, if any, and the

@@ -102,6 +102,9 @@ func (t *Tx) lostWrite(ctx context.Context, s *statement, l *link, cause error) 
 	}
 	t.r.hear(o.Time)
 	t.committedAt(o.Time)
+	if w := s.q.PointWrite(); w != nil && w.New != nil {
+		return &doneError{1}
+	}
 	if len(s.q.Columns) == 0 {
 		if n := t.r.sessionRows(l); n >= 0 {
 			return &doneError{n}

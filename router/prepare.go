@@ -58,7 +58,7 @@ func (t *Tx) refusePrepare(ctx context.Context, err error) error {
 // bindOwner makes the owner one of the transaction's shards, written or not.
 func (t *Tx) bindOwner(ctx context.Context, id cluster.ShardID) error {
 	if t.seq == 0 {
-		t.seq = t.r.seq.Add(1)
+		t.number()
 		t.s.named(t.gid(), false)
 	}
 	for _, l := range t.links {

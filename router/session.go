@@ -55,6 +55,7 @@ func (r *Router) Forget(_ context.Context, info *session.Info, what session.Forg
 			l.held = nil
 			l.drop()
 		}
+		r.session(info).under.Swap(nil).end()
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		delete(r.mu.sessions, info)
@@ -67,21 +68,41 @@ func (r *Router) Forget(_ context.Context, info *session.Info, what session.Forg
 	}
 }
 
-// lasting is the context that a session's statements run under, watched once for all.
-type lasting struct{ of, watched context.Context }
+// lasting is a context under which a session's brief statements run one after another: weighed,
+// watched and ready to be cancelled, once for all.
+type lasting struct {
+	of, ctx context.Context
+	cancel  context.CancelCauseFunc
+	unwatch func() bool
+}
 
-// lasting gives the context of a session's calls in a form that costs a flight nothing. One
-// with a deadline is a statement's own.
-func (s *sessionState) lasting(ctx context.Context) context.Context {
-	if _, limited := ctx.Deadline(); limited {
-		return ctx
+// lasting gives the context of a session's calls in a form that costs a flight nothing. It is
+// the caller's alone until it is kept again.
+func (s *sessionState) lasting(ctx context.Context) *lasting {
+	l := s.under.Swap(nil)
+	if l != nil && l.of == ctx && l.ctx.Err() == nil {
+		return l
 	}
-	if l := s.under.Load(); l != nil && l.of == ctx {
-		return l.watched
+	l.end()
+	l = &lasting{of: ctx}
+	ctx, l.cancel = context.WithCancelCause(s.weighed(ctx))
+	l.ctx, l.unwatch = remote.Watched(ctx)
+	return l
+}
+
+// keep has a context serve the next statement, too. One with a deadline was a statement's own.
+func (s *sessionState) keep(l *lasting) {
+	if _, limited := l.of.Deadline(); !limited {
+		l = s.under.Swap(l)
 	}
-	l := &lasting{ctx, remote.Watched(ctx)}
-	s.under.Store(l)
-	return l.watched
+	l.end()
+}
+
+func (l *lasting) end() {
+	if l != nil {
+		l.unwatch()
+		l.cancel(nil)
+	}
 }
 
 // committed notes the timestamp of a commit of the session, ahead of the answer.

@@ -73,10 +73,16 @@ type gatherStats struct {
 // runWatched runs the plan; while a statement that writes or locks, or checks deferred keys, holds
 // locks, the router looks for deadlocks that it may be part of.
 func (s *statement) runWatched(ctx context.Context) (*exec.Result, error) {
+	watch := s.watched
+	if s.q.Brief() && (!s.q.ReadOnly || s.mayBeDirect() != nil) { // nothing of it goes on afterwards
+		l := s.t.s.lasting(ctx)
+		defer s.t.s.keep(l)
+		ctx, watch = l.ctx, func(ctx context.Context) (context.Context, func()) { return ctx, s.watchedBy(l.cancel) }
+	}
 	if s.q.ReadOnly && s.env.Follows != exec.FollowsSettled {
 		return s.run(ctx)
 	}
-	ctx, done := s.watched(ctx)
+	ctx, done := watch(ctx)
 	defer done()
 	res, err := s.run(ctx)
 	return res, deadlocked(ctx, err)
@@ -85,12 +91,17 @@ func (s *statement) runWatched(ctx context.Context) (*exec.Result, error) {
 // watched has the router look for deadlocks while the statement holds locks, until done is
 // called. The context of a victim is cancelled; it outlives done, since rows may still come.
 func (s *statement) watched(ctx context.Context) (_ context.Context, done func()) {
-	ctx, s.cancel = context.WithCancelCause(&weighed{ctx, s})
+	ctx, cancel := context.WithCancelCause(s.t.s.weighed(ctx))
+	return ctx, s.watchedBy(cancel)
+}
+
+func (s *statement) watchedBy(cancel context.CancelCauseFunc) (done func()) {
+	s.cancel = cancel
 	around := s.t.s.writes.Swap(s)
 	if len(s.t.links) > 0 {
 		s.watch()
 	}
-	return ctx, func() {
+	return func() {
 		s.t.s.writes.Store(around)
 		if s.t.seq != 0 {
 			s.r.watched.remove(s.t.gid())
@@ -453,7 +464,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.t.seq == 0 {
-		s.t.seq = s.r.seq.Add(1)
+		s.t.number()
 		s.t.s.named(s.t.gid(), false)
 	}
 	s.t.enlist(l)

@@ -63,5 +63,5 @@ func (t *Tx) abandon(ctx context.Context, cause error) {
 		l.rollback(ctx)
 	}
 	clear(t.links)
-	t.order, t.seq = nil, 0
+	t.order, t.seq, t.gidText = nil, 0, ""
 }

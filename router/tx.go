@@ -34,6 +34,7 @@ type Tx struct {
 	savepoints []string           // open ones, oldest first
 	drafts     []*catalog.Catalog // draft at each of them
 	seq        uint64             // of its gid; 0 while nothing was written
+	gidText    string             // made with it
 	held       atomic.Int32       // connections that it has, or is about to get
 
 	fixed   hlc.Timestamp    // REPEATABLE READ: the snapshot, once chosen
@@ -86,8 +87,12 @@ func (t *Tx) Catalog() *catalog.Catalog {
 
 // gid names the transaction to shards, without its owner. Its number is drawn with the
 // first link.
-func (t *Tx) gid() string {
-	return twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq}.Transaction()
+func (t *Tx) gid() string { return t.gidText }
+
+// number draws the transaction's gid.
+func (t *Tx) number() {
+	t.seq = t.r.seq.Add(1)
+	t.gidText = twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq}.Transaction()
 }
 
 // name is the full gid, once the owner is known.

@@ -7,28 +7,25 @@ import (
 	"github.com/heliosdb/helios/sql/exec"
 )
 
-// weighed is the context of a statement that changes rows; package remote asks it how much
-// memory that takes while it waits for a primary.
+// weighed is the context of a session's statements; package remote asks it how much memory one
+// that changes rows takes while it waits for a primary.
 type weighed struct {
 	context.Context
-	s *statement
+	s *sessionState
 }
 
-// Value gives the statement's weight.
+// Value gives the weight of the statement under way.
 func (w *weighed) Value(key any) any {
 	if key == (remote.Weight{}) {
-		return w.s.weight
+		if by := w.s.writes.Load(); by != nil {
+			return by.weight
+		}
 	}
 	return w.Context.Value(key)
 }
 
-// weighed gives what a function waits under, on behalf of the statement that calls it.
-func (s *sessionState) weighed(ctx context.Context) context.Context {
-	if by := s.writes.Load(); by != nil {
-		return &weighed{ctx, by}
-	}
-	return ctx
-}
+// weighed gives what a statement waits under, or a function on its behalf.
+func (s *sessionState) weighed(ctx context.Context) context.Context { return &weighed{ctx, s} }
 
 // weight is about the size of the statement's text, arguments and the rows of a COPY; the router's
 // own have neither session nor environment.

@@ -393,7 +393,10 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 		return nil, err
 	}
 	out := make([]placed, len(rows))
-	all := serving(s.m)
+	var all []cluster.ShardID
+	if !p.Spread() {
+		all = serving(s.m)
+	}
 	for i, row := range rows {
 		out[i].row = row
 		if !p.Spread() {
@@ -427,12 +430,12 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	if err != nil {
 		return nil, err
 	}
-	w := s.newWork()
-	if err := s.addKeys(w, keys, at); err != nil {
-		return nil, err
+	if s.q != nil && s.q.PointWrite() != nil && len(keys) == 0 && len(at[0].shards) == 1 && s.t.explain == "" && !env.Moved {
+		err = s.insertDirect(ctx, n.Rel, at[0].shards[0], rows[0])
+	} else {
+		err = s.insertAll(ctx, env, n, keys, at)
 	}
-	s.addInserts(w, n.Rel, at, env.Moved)
-	if err := w.run(ctx, s.q != nil && oneBatch(n, s.q.Root)); err != nil {
+	if err != nil {
 		return nil, nameConstraint(s.t.Catalog(), n.Rel, withoutLines(err))
 	}
 	if s.oneWriter(n) {
@@ -445,6 +448,16 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 		}
 	}
 	return rows, nil
+}
+
+// insertAll writes rows and their keys, in one flight for each shard.
+func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert, keys []*keyTable, at []placed) error {
+	w := s.newWork()
+	if err := s.addKeys(w, keys, at); err != nil {
+		return err
+	}
+	s.addInserts(w, n.Rel, at, env.Moved)
+	return w.run(ctx, s.q != nil && oneBatch(n, s.q.Root))
 }
 
 // oneWriter tells whether a node is all of the statement that writes.

@@ -159,7 +159,8 @@ type Tx interface {
 
 	// Query takes the statement's snapshot and runs a plan made against Catalog(). Rows stream
 	// from the result until it is closed; several results of one transaction may be open at a
-	// time (portals, cursors), each at its own statement's snapshot.
+	// time (portals, cursors), each at its own statement's snapshot. ctx ends with the result,
+	// but for a query that is Brief: that gets the session's.
 	Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error)
 
 	// Repeats tells whether the statement under way reads at the transaction's snapshot, as those

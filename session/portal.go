@@ -28,9 +28,9 @@ type portal struct {
 	whole  bool  // the call that begins it ends it, and its transaction
 	level  int   // savepoints open when it was made
 
-	found    rowReader // of a point query: rows, without a stream behind
+	found    rowReader // of a brief statement: rows, without a stream behind
 	foundRow [1]types.Row
-	env      exec.Env       // of a point query
+	env      exec.Env       // of a brief statement
 	room     [4]types.Value // for params
 
 	cursor *cursor // set for DECLARE CURSOR
@@ -152,8 +152,8 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 		return err
 	}
 	s.tx.ran = true
-	if q.Point() != nil {
-		return s.openPoint(ctx, tx, q, po)
+	if q.Brief() {
+		return s.openBrief(ctx, tx, q, po)
 	}
 	reader := po.reader(ctx, nil)
 	stop := reader.link(ctx)
@@ -187,17 +187,23 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	return nil
 }
 
-// openPoint runs a query that may have been answered when Query returns.
-func (s *Session) openPoint(ctx context.Context, tx Tx, q *plan.Query, po *portal) error {
+// openBrief runs a statement that may have been answered when Query returns.
+func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *portal) error {
 	var err error
-	po.env = exec.Env{Params: po.params, Memory: s.memory()}
+	if po.env = (exec.Env{Params: po.params, Memory: s.memory()}); !q.ReadOnly {
+		po.env.Builtin = s.builtinContext()
+	}
 	if po.result, err = tx.Query(ctx, q, &po.env); err != nil {
 		tx.EndStatement(err)
 		return err
 	}
-	if found := po.result.Found; found == nil {
+	po.rows = &po.found
+	switch found := po.result.Found; {
+	case !q.ReadOnly: // it gives no rows, and cannot be cancelled any more
+		po.found = rowReader{rows: po.result.Rows, ctx: context.Background(), cancel: func(error) {}, within: true}
+	case found == nil:
 		po.rows = po.reader(ctx, po.result.Rows)
-	} else if po.rows = &po.found; found.Row != nil {
+	case found.Row != nil:
 		po.foundRow[0] = found.Row
 		po.found.batch = po.foundRow[:]
 	}

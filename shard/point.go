@@ -8,6 +8,17 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+var _ exec.PointSource = (*source)(nil)
+
+// Point finds the row that a statement is about to change.
+func (s *source) Point(ctx context.Context, env *exec.Env, p *plan.Point) (types.Row, error) {
+	row, err := s.point(ctx, env, p)
+	if err != nil {
+		return nil, sqlError(err)
+	}
+	return row, s.r.check()
+}
+
 // point answers a query of one row by its primary key without operators; nil if there is
 // none.
 func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types.Row, error) {
@@ -39,7 +50,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 			return nil, err
 		}
 		if ok {
-			row, err = t.pick(found.Value, p.Attrs, scratch)
+			row, err = t.pick(found.Value, u, p.Attrs, scratch)
 			if err != nil {
 				return nil, err
 			}
@@ -59,14 +70,16 @@ type scratch struct {
 }
 
 // pick decodes some columns of a stored row, which keep pointing into value.
-func (t *table) pick(value []byte, attrs []int, s *scratch) (types.Row, error) {
+func (t *table) pick(value []byte, unit uint32, attrs []int, s *scratch) (types.Row, error) {
 	if len(s.full) < len(t.types) {
 		s.full, s.need = make(types.Row, len(t.types)), make([]bool, len(t.types))
 	}
 	full, need := s.full[:len(t.types)], s.need[:len(t.types)]
 	clear(need)
 	for _, a := range attrs {
-		need[a] = true
+		if a != plan.AttrSlot {
+			need[a] = true
+		}
 	}
 	stored, err := types.DecodeRow(full, value, t.types, need)
 	if err != nil {
@@ -74,8 +87,13 @@ func (t *table) pick(value []byte, attrs []int, s *scratch) (types.Row, error) {
 	}
 	out := make(types.Row, len(attrs))
 	for i, a := range attrs {
-		if out[i] = t.missing[a]; a < stored {
+		switch {
+		case a == plan.AttrSlot:
+			out[i] = types.Int(int64(unit))
+		case a < stored:
 			out[i] = full[a]
+		default:
+			out[i] = t.missing[a]
 		}
 	}
 	clear(full) // keeps no row alive

@@ -164,13 +164,16 @@ func Run(ctx context.Context, q *plan.Query, env *Env) (*Result, error) {
 	}
 	e := env.start(ctx)
 	e.run.own.Memory, e.run.framed = env.Memory, q.Framed
-	if !q.ReadOnly {
-		e.run.changed = newChangedRows(q.Root)
-	}
 	if e.Local != nil {
 		e.Local.Begin()
 	}
 	e.Log.reset()
+	if w := e.pointWrite(q); w != nil {
+		return e.runPoint(ctx, q, w)
+	}
+	if !q.ReadOnly {
+		e.run.changed = newChangedRows(q.Root)
+	}
 	rows, err := e.open(q.Root)
 	if err == nil && q.Kind != "SELECT" {
 		rows, err = e.finished(ctx, q, rows)
@@ -222,8 +225,7 @@ func Point(q *plan.Query, row types.Row) *Result {
 	return &x.Result
 }
 
-// Changed is the result of a writing statement that somebody else has run: n rows were
-// written, none is given.
+// Changed is the result of a writing statement that has run: n rows were written, none is given.
 func Changed(q *plan.Query, n int64) *Result {
 	x := &struct {
 		Result
@@ -253,18 +255,22 @@ func (env *Env) KeyValue(e plan.Expr) (types.Value, error) {
 
 // start gives a copy of env with the state of one run.
 func (env *Env) start(ctx context.Context) *Env {
-	e := *env
-	if e.Builtin == nil {
-		e.Builtin = &builtin.Context{}
+	all := &struct {
+		env       Env
+		run       run
+		functions builtin.Context
+	}{env: *env}
+	e := &all.env
+	if e.Builtin == nil || e.Builtin.Ctx == nil {
+		if e.Builtin != nil {
+			all.functions = *e.Builtin
+		}
+		all.functions.Ctx = ctx // so that a cancelled statement ends inside a long function
+		e.Builtin = &all.functions
 	}
-	if e.Builtin.Ctx == nil {
-		own := *e.Builtin
-		own.Ctx = ctx // so that a cancelled statement ends inside a long function
-		e.Builtin = &own
-	}
-	e.run = &run{ctx: ctx}
-	e.run.ledger = &e.run.own
-	return &e
+	e.run = &all.run
+	e.run.ctx, e.run.ledger = ctx, &e.run.own
+	return e
 }
 
 // tables gives what holds the rows of a relation.

@@ -67,10 +67,8 @@ func (env *Env) openWrite(n plan.Node) (Rows, error) {
 		return env.openLock(n, false)
 	case *plan.Insert:
 		return env.openInsert(n)
-	case *plan.Update:
-		return env.openUpdate(n)
-	case *plan.Delete:
-		return env.openDelete(n)
+	case *plan.Update, *plan.Delete:
+		return env.openChange(n)
 	case *plan.Merge:
 		return env.openMerge(n)
 	}

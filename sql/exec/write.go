@@ -316,18 +316,26 @@ func (r *returner) add(row types.Row) error {
 	return r.rows.Add(out)
 }
 
-func (env *Env) openUpdate(n *plan.Update) (Rows, error) {
+// writer prepares an Update or a Delete.
+func (env *Env) writer(n plan.Node) (writer, error) {
+	if n, ok := n.(*plan.Update); ok {
+		return env.updater(n)
+	}
+	return env.deleter(n.(*plan.Delete))
+}
+
+func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	check, err := env.checker(n.Rel, n.Checks)
 	if err != nil {
-		return nil, err
+		return w, err
 	}
 	set, err := env.assigner(n.Set)
 	if err != nil {
-		return nil, err
+		return w, err
 	}
 	watch, err := env.watcher(n.Watches)
 	if err != nil {
-		return nil, err
+		return w, err
 	}
 	width, over := len(n.Rel.Columns), env.foreseeing()
 	change := func(row types.Row, rest []types.Row) (types.Row, error) {
@@ -341,26 +349,25 @@ func (env *Env) openUpdate(n *plan.Update) (Rows, error) {
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Update(ctx, env, n, changes)
 	}
-	return env.openChange(writer{table: n.Rel.OID, rel: width, key: plan.KeyPositions(n.Rel), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once})
+	return writer{table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
-func (env *Env) openDelete(n *plan.Delete) (Rows, error) {
+func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
 	watch, err := env.watcher(n.Watches)
 	if err != nil {
-		return nil, err
+		return w, err
 	}
 	change := func(types.Row, []types.Row) (types.Row, error) { return nil, nil }
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Delete(ctx, env, n, changes)
 	}
-	return env.openChange(writer{table: n.Rel.OID, rel: len(n.Rel.Columns), key: plan.KeyPositions(n.Rel), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once})
+	return writer{table: n.Rel, rel: len(n.Rel.Columns), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 // writer is what UPDATE and DELETE differ in.
 type writer struct {
-	table     types.OID
-	rel       int   // columns of the relation
-	key       []int // of its primary key
+	table     *catalog.Relation
+	rel       int // its columns
 	source    plan.Node
 	returning []plan.Expr
 	change    func(row types.Row, rest []types.Row) (types.Row, error) // rest come after it
@@ -371,7 +378,11 @@ type writer struct {
 
 // openChange reads all source rows first, so that the statement never meets its own
 // changes, then writes them. A row that a join found several times is changed once.
-func (env *Env) openChange(w writer) (Rows, error) {
+func (env *Env) openChange(n plan.Node) (Rows, error) {
+	w, err := env.writer(n)
+	if err != nil {
+		return nil, err
+	}
 	returning, err := env.compileAll(w.returning)
 	if err != nil {
 		return nil, err
@@ -427,10 +438,10 @@ func (c *changedRows) fresh(ctx context.Context, env *Env, w writer, rows []type
 	if c == nil {
 		return rows, nil
 	}
-	seen := c.seen[w.table]
+	seen := c.seen[w.table.OID]
 	if seen == nil {
 		seen = env.NewKeySet()
-		c.seen[w.table] = seen
+		c.seen[w.table.OID] = seen
 	}
 	out, err := w.unseen(ctx, rows, seen)
 	if err != nil {
@@ -460,10 +471,10 @@ func (w *writer) once(env *Env) func(context.Context, []types.Row) ([]types.Row,
 
 func (w *writer) unseen(ctx context.Context, rows []types.Row, seen *KeySet) ([]types.Row, error) {
 	var key []byte
-	out := rows[:0:0]
+	out, positions := rows[:0:0], plan.KeyPositions(w.table)
 	for _, row := range rows {
 		key = key[:0]
-		for _, i := range w.key {
+		for _, i := range positions {
 			key = types.AppendKey(key, row[i], false, false)
 		}
 		fresh, err := seen.Add(ctx, key)
@@ -516,7 +527,7 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 		if err := w.watch.changed(changes[i].Old, changes[i].New); err != nil {
 			return err
 		}
-		if fresh := changes[i].New; fresh != nil {
+		if fresh := changes[i].New; fresh != nil && out.on {
 			row = append(append(make(types.Row, 0, len(row)), fresh...), row[w.rel:]...)
 			if slot := changes[i].Slot; slot >= 0 {
 				row[w.rel] = types.Int(int64(slot))

@@ -95,7 +95,8 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 		return true
 	})
 	q.spread = spreadWrites(env, q.Root)
-	q.point = findPoint(q)
+	q.point, q.write = findPoint(q), findPointWrite(q)
+	q.brief = q.point != nil || q.write != nil
 	q.distributed = sync.OnceValues(func() (*Query, error) { return Distribute(q) })
 	return q, nil
 }

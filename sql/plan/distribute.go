@@ -17,7 +17,7 @@ func Distribute(q *Query) (*Query, error) {
 		return nil, d.err
 	}
 	out.Framed = d.framed
-	out.direct = findDirect(&out)
+	out.direct, out.write = findDirect(&out), findPointWrite(&out)
 	return &out, nil
 }
 

@@ -104,6 +104,8 @@ type Query struct {
 	CatalogVersion uint64
 
 	point  *Point
+	write  *PointWrite
+	brief  bool
 	direct *Direct                    // of a distributed query
 	spread map[*catalog.Relation]bool // written relations whose writes need the router
 

@@ -14,7 +14,7 @@ type Point struct {
 	// Key are the values of the key's columns in the index's order: constants and parameters
 	// of the columns' own types.
 	Key []Expr
-	// Attrs are the positions in Rel.Columns of the output columns.
+	// Attrs are the positions in Rel.Columns of the output columns, or AttrSlot.
 	Attrs []int
 }
 
@@ -25,13 +25,16 @@ func findPoint(q *Query) *Point {
 	if q.Kind != "SELECT" || !q.ReadOnly {
 		return nil
 	}
-	root := q.Root
+	return pointOf(q.Root)
+}
+
+func pointOf(root Node) *Point {
 	project, projected := root.(*Project)
 	if projected {
 		root = project.Input
 	}
 	scan, ok := root.(*Scan)
-	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.ContainsFunc(scan.Attrs, func(a int) bool { return a < 0 }) {
+	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.Contains(scan.Attrs, AttrTableOID) {
 		return nil
 	}
 	p := &Point{Rel: scan.Rel, Attrs: scan.Attrs}
@@ -49,6 +52,70 @@ func findPoint(q *Query) *Point {
 		}
 	}
 	return p
+}
+
+// PointWrite is a statement that writes one row at most, gives none, and concerns no foreign key:
+// an INSERT of one row of values, or an UPDATE or DELETE by the whole of the primary key. It
+// needs no operators either.
+type PointWrite struct {
+	Node Node // the Insert, Update or Delete
+	// Old finds the row of an Update's or Delete's Source.
+	Old *Point
+	// New makes the row of an Insert: each list is evaluated over what the one before gave.
+	New [][]Expr
+}
+
+// PointWrite tells how to write the statement's row, nil if it is not so simple.
+func (q *Query) PointWrite() *PointWrite {
+	if q.write == nil || q.write.Node != q.Root { // of a copy that was changed
+		return nil
+	}
+	return q.write
+}
+
+// Brief tells whether the statement is a Point or a PointWrite where its rows are: all of its
+// work is done within one call.
+func (q *Query) Brief() bool { return q.brief }
+
+func findPointWrite(q *Query) *PointWrite {
+	if q.Columns != nil || q.Watched || q.Target == nil || q.Target.Local() {
+		return nil
+	}
+	w := &PointWrite{Node: q.Root}
+	switch n := q.Root.(type) {
+	case *Insert:
+		if n.OnConflict == nil {
+			w.New = rowExprs(n.Source)
+		}
+	case *Update:
+		w.Old = pointOf(n.Source)
+	case *Delete:
+		w.Old = pointOf(n.Source)
+	}
+	simple := w.New != nil || w.Old != nil
+	EachNode(q.Root, func(n Node) bool {
+		eachExpr(n, func(e Expr) { simple = simple && !hasSubPlan(e) })
+		return simple
+	})
+	if !simple {
+		return nil
+	}
+	return w
+}
+
+// rowExprs gives the expressions of a plan that makes one row out of nothing, else nil.
+func rowExprs(n Node) [][]Expr {
+	switch n := n.(type) {
+	case *Values:
+		if len(n.Rows) == 1 && n.Given == nil {
+			return n.Rows[:1:1]
+		}
+	case *Project:
+		if below := rowExprs(n.Input); below != nil {
+			return append(below, n.Exprs)
+		}
+	}
+	return nil
 }
 
 // wholeKey gives the values that a scan's access has for each column of the primary key,
