@@ -178,7 +178,7 @@ func (m *member) build() error {
 	}
 	m.shard, err = shard.Open(shard.Options{
 		ID: o.shard, Slots: o.slots, FS: o.world.FS, Dir: o.data, Logger: m.log, Peers: peers,
-		Wall:       o.world.Wall,
+		Wall: o.world.Wall, Busy: o.world.Busy,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		Lease:     func() bool { return m.ha != nil && m.ha.LeaseValid() },
 		AskClosed: m.askClosed,

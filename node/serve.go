@@ -70,7 +70,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	world := World{Logger: log}
+	world := World{Logger: log, Busy: machineBusy()}
 	if world.HTTPAllow, err = parseNetworks(o.HTTPAllow); err != nil {
 		return err
 	}

@@ -81,7 +81,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	var err error
 	s.shard, err = shard.Open(shard.Options{
 		ID: 1, FS: o.world.FS, Dir: o.data, Logger: s.log,
-		Wall:       o.world.Wall,
+		Wall: o.world.Wall, Busy: o.world.Busy,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		Fatal: s.fail, Relations: admin.Relations(),
 	})

@@ -24,6 +24,7 @@ type World struct {
 	Store  func(ctx context.Context, name string) (consensus.Store, error) // nil: etcd at the observers
 	Now    func() time.Duration                                            // for leases; nil: CLOCK_BOOTTIME
 	Wall   func() int64                                                    // time of day in ms; nil: the machine's
+	Busy   func() bool                                                     // the processors are; nil: never
 	Logger *slog.Logger
 
 	// Trust is how processes on other machines are known; nil: none are, and nothing listens

@@ -142,6 +142,8 @@ type Options struct {
 	// TxSpillBytes is what a transaction changes in memory before that goes to files; if 0 it is
 	// 256 MiB, and no more than a quarter of TxMemory.
 	TxSpillBytes int64
+	// Busy is wal.Options.Busy.
+	Busy func() bool
 	// Lease tells whether this node may still serve as primary; nil: always.
 	Lease func() bool
 	// AskClosed has the primary tell its closed timestamp now, not with its next heartbeat: a reader
@@ -288,7 +290,7 @@ func (s *Shard) open() error {
 	}
 	s.log, err = wal.Open(wal.Options{
 		FS: s.opts.FS, Dir: dir("wal"), SegmentBytes: s.opts.SegmentBytes, Logger: s.logger,
-		OnFlush: onFlush, Fatal: s.fail,
+		OnFlush: onFlush, Busy: s.opts.Busy, Fatal: s.fail,
 	})
 	if err == nil {
 		err = s.load()

@@ -12,33 +12,61 @@ import "time"
 // for one lock, but once after another record, such as a heartbeat, has come close to theirs. Linux's
 // jbd2 batches commits by the duration of a commit, too; PostgreSQL has commit_delay and
 // commit_siblings, to be set by hand.
+//
+// On a busy machine the processor time that a group takes is missed by those who are on their way
+// to the next one, and to wait costs nothing as long as they work. There the writer is patient, and
+// wants one record more after each group that filled. Waits in vain use up its credit for that.
 type company struct {
 	gathered int           // records that no group has taken yet
 	expected int           // in the next group
 	syncTime time.Duration // of a group, smoothed
 	solo     bool          // a lone client is writing its own group
+
+	wanted int // in the next group on a busy machine; 0 on others
+	debt   int // groups to go before more are wanted, if above debtFree
 }
 
 const (
 	companyMax = 8 // beyond, a record's share of the cost is small
 	waitMax    = time.Millisecond
+
+	// On a busy machine, groups from crowd records on are waited for up to busyWait. When that was
+	// in vain it costs vainDebt groups.
+	crowd    = 3
+	busyWait = 4 * time.Millisecond
+	vainDebt = 128
+	debtFree = 2 * vainDebt
 )
 
 // lacking is the number of records that the group waits for.
-func (c *company) lacking() int { return max(c.expected-c.gathered, 0) }
+func (c *company) lacking() int { return max(c.expected, c.wanted, c.gathered) - c.gathered }
 
 // patience is how long the writer waits for them.
 func (c *company) patience() time.Duration {
+	if c.gathered < c.wanted {
+		return busyWait
+	}
 	return min(time.Duration(c.lacking())*c.syncTime, waitMax)
 }
 
 // take begins a group with all that has gathered.
 func (c *company) take() {
+	if c.debt = max(c.debt-1, 0); c.gathered < c.wanted {
+		c.wanted, c.debt = c.gathered, c.debt+vainDebt
+	} else if c.debt <= debtFree {
+		c.wanted = min(c.gathered+1, companyMax)
+	}
+	if c.gathered < crowd {
+		c.wanted = 0
+	}
 	c.expected, c.gathered = min(c.gathered, companyMax), 0
 }
 
 // synced notes how long the group took, and expects those that came meanwhile, too.
-func (c *company) synced(took time.Duration) {
+func (c *company) synced(took time.Duration, busy bool) {
+	if !busy {
+		c.wanted = 0
+	}
 	c.syncTime += (took - c.syncTime) / 8
 	c.expected = min(c.expected+c.gathered, companyMax)
 }

@@ -13,14 +13,14 @@ import (
 const syncTakes = 100 * time.Microsecond
 
 // slowLog is a log on a disk whose syncs take syncTakes of a simulated clock.
-func slowLog(t *testing.T, onFlush func(LSN)) *Log {
+func slowLog(t *testing.T, busy bool, onFlush func(LSN)) *Log {
 	slow := errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind == errorfs.OpFileSyncData {
 			time.Sleep(syncTakes)
 		}
 		return nil
 	})
-	l, err := Open(Options{FS: errorfs.Wrap(vfs.NewMem(), slow), Dir: "wal", SegmentBytes: 1 << 20, OnFlush: onFlush})
+	l, err := Open(Options{FS: errorfs.Wrap(vfs.NewMem(), slow), Dir: "wal", SegmentBytes: 1 << 20, OnFlush: onFlush, Busy: func() bool { return busy }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,9 +31,9 @@ func empty(LSN) (uint64, []byte, error) { return 0, nil, nil }
 
 // commits lets clients commit 200 times each to a slowLog, those with odd numbers by AppendAlone,
 // and tells how large groups were and how long the slowest of the commits took.
-func commits(t *testing.T, clients int, work func(client int, commit func())) (perGroup float64, longest time.Duration) {
+func commits(t *testing.T, busy bool, clients int, work func(client int, commit func())) (perGroup float64, longest time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
-		l := slowLog(t, nil)
+		l := slowLog(t, busy, nil)
 		defer l.Close()
 		var mu sync.Mutex
 		commit := func(typ Type, client int) {
@@ -71,7 +71,7 @@ func commits(t *testing.T, clients int, work func(client int, commit func())) (p
 }
 
 func TestBusyClientsShareGroups(t *testing.T) {
-	perGroup, longest := commits(t, 8, func(client int, commit func()) {
+	perGroup, longest := commits(t, false, 8, func(client int, commit func()) {
 		time.Sleep(time.Duration(101+31*client) * time.Microsecond)
 		commit()
 	})
@@ -80,13 +80,50 @@ func TestBusyClientsShareGroups(t *testing.T) {
 	}
 }
 
+// Clients whose transactions are long beside a sync are waited for on a busy machine alone.
+func TestBusyMachineHasLargerGroups(t *testing.T) {
+	work := func(client int, commit func()) {
+		time.Sleep(time.Duration(1009+211*client) * time.Microsecond)
+		commit()
+	}
+	if perGroup, longest := commits(t, false, 8, work); perGroup > 4 || longest > waitMax+2*syncTakes {
+		t.Errorf("at leisure: %.1f records in a group, and a commit took %v", perGroup, longest)
+	}
+	if perGroup, longest := commits(t, true, 8, work); perGroup < 6 || longest > busyWait+2*syncTakes {
+		t.Errorf("busy: %.1f records in a group, and a commit took %v", perGroup, longest)
+	}
+}
+
+// However few or fickle the clients of a busy machine are, hardly a group waits in vain.
+func TestWaitsInVainAreRare(t *testing.T) {
+	const groups = 10_000
+	for name, come := range map[string]func(group int) int{
+		"five clients":       func(int) int { return 5 },
+		"now and then a few": func(group int) int { return 1 + group%2*3 },
+		"ever fewer":         func(group int) int { return 8 - group%8 },
+	} {
+		var c company
+		vain := 0
+		for group := range groups {
+			if c.gathered = come(group); c.patience() == busyWait {
+				vain++
+			}
+			c.take()
+			c.synced(syncTakes, true)
+		}
+		if vain > groups/100 {
+			t.Errorf("%s: %d of %d groups waited in vain", name, vain, groups)
+		}
+	}
+}
+
 func TestNobodyWaitsInVain(t *testing.T) {
-	if _, longest := commits(t, 1, func(_ int, commit func()) { commit() }); longest != syncTakes {
+	if _, longest := commits(t, true, 1, func(_ int, commit func()) { commit() }); longest != syncTakes {
 		t.Errorf("a commit of a lone client took %v", longest)
 	}
 	var row chan struct{}
 	var made sync.Once
-	_, longest := commits(t, 8, func(_ int, commit func()) {
+	_, longest := commits(t, true, 8, func(_ int, commit func()) {
 		made.Do(func() { row = make(chan struct{}, 1) })
 		row <- struct{}{}
 		commit()
@@ -101,7 +138,7 @@ func TestNobodyWaitsInVain(t *testing.T) {
 func TestLoneClientWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		told := make(chan LSN, 2)
-		l := slowLog(t, func(lsn LSN) { told <- lsn })
+		l := slowLog(t, false, func(lsn LSN) { told <- lsn })
 		defer l.Close()
 		late := make(chan LSN, 1)
 		time.AfterFunc(syncTakes/2, func() {
@@ -124,12 +161,12 @@ func TestLoneClientWrites(t *testing.T) {
 func TestWhoLeftIsAwaitedOnce(t *testing.T) {
 	c := company{gathered: 20}
 	c.take()
-	c.synced(8 * syncTakes)
+	c.synced(8*syncTakes, false)
 	if c.gathered = 1; c.patience() != 7*syncTakes {
 		t.Errorf("after a large group the first record waits for %v", c.patience())
 	}
 	c.take()
-	c.synced(syncTakes)
+	c.synced(syncTakes, false)
 	if c.gathered = 1; c.patience() != 0 {
 		t.Errorf("after nobody came the next waits for %v", c.patience())
 	}

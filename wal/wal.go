@@ -86,6 +86,9 @@ type Options struct {
 	// OnFlush, if set, is told of every flush LSN, in order, by the writer; it must
 	// not block and must not call Close, TruncateTo or Reset.
 	OnFlush func(LSN)
+	// Busy, if set, tells whether the machine is short of processor time: groups are made
+	// larger then. Its calls come one at a time.
+	Busy func() bool
 	// Fatal, if set, is told once why the log can no longer be written.
 	Fatal  func(error)
 	Logger *slog.Logger // discards if nil

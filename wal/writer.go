@@ -64,6 +64,7 @@ func (l *Log) flushLocked() error {
 	g.end = end.lsn
 	l.mu.flight, l.mu.pending = g, newGroup()
 	l.mu.company.take()
+	crowded := l.mu.company.wanted > 0
 	l.wakeReaders()
 	l.mu.Unlock()
 
@@ -72,6 +73,7 @@ func (l *Log) flushLocked() error {
 		return l.fail(err)
 	}
 	l.flushed.Store(uint64(end.lsn))
+	busy := crowded && l.opts.Busy != nil && l.opts.Busy()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.flight == g { // else the filler failed meanwhile and has woken everyone
@@ -82,7 +84,7 @@ func (l *Log) flushLocked() error {
 	l.mu.stats.Groups++
 	l.mu.stats.Syncs += uint64(syncs)
 	l.mu.stats.LastFlush = time.Since(began)
-	l.mu.company.synced(l.mu.stats.LastFlush)
+	l.mu.company.synced(l.mu.stats.LastFlush, busy)
 	return nil
 }
 
