@@ -3,6 +3,7 @@
 package socket
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -13,14 +14,20 @@ import (
 	"unsafe"
 )
 
-// conn is a TCP connection whose reads and writes the runtime is not told of. They never block:
-// waiting is still the work of its poller. Told of a call, the runtime wakes its monitor thread,
-// which then looks every 20 µs whether the call has got stuck; in a process that sleeps between
-// requests that takes a tenth of its processor time.
-type conn struct {
-	*net.TCPConn
-	raw     syscall.RawConn
-	in, out transfer
+// stream reads and writes a socket without telling the runtime. The calls never block: waiting is
+// still the work of its poller. Told of a call, the runtime wakes its monitor thread, which then looks
+// every 20 µs whether the call has got stuck; in a process that sleeps between requests that takes a
+// tenth of its processor time.
+type stream struct {
+	local, remote net.Addr
+	in, out       transfer
+}
+
+// dialled is a connection that was made from here.
+type dialled struct {
+	net.Conn
+	stream
+	raw syscall.RawConn
 }
 
 // transfer is a Read or a Write under way. It lies here, with its function made once, so that
@@ -37,32 +44,60 @@ type transfer struct {
 const callMax = 256 << 10
 
 func wrap(c net.Conn) net.Conn {
-	tcp, ok := c.(*net.TCPConn)
+	raw, ok := rawOf(c)
 	if !ok {
 		return c
 	}
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return c
+	d := &dialled{Conn: c, raw: raw}
+	d.begin(c)
+	return d
+}
+
+func rawOf(c net.Conn) (syscall.RawConn, bool) {
+	tcp, ok := c.(*net.TCPConn)
+	if !ok {
+		return nil, false
 	}
-	w := &conn{TCPConn: tcp, raw: raw}
-	w.in.try, w.out.try = w.in.receive, w.out.send
-	return w
+	raw, err := tcp.SyscallConn()
+	return raw, err == nil
 }
 
 // NetConn gives the connection inside.
-func (c *conn) NetConn() net.Conn { return c.TCPConn }
+func (c *dialled) NetConn() net.Conn { return c.Conn }
 
-func (c *conn) Read(b []byte) (int, error) {
+// SyscallConn gives its socket.
+func (c *dialled) SyscallConn() (syscall.RawConn, error) { return c.raw, nil }
+
+func (c *dialled) Read(b []byte) (int, error) {
+	return c.read(b, func() error { return c.raw.Read(c.in.try) })
+}
+
+func (c *dialled) Write(b []byte) (int, error) {
+	return c.write(b, func() error { return c.raw.Write(c.out.try) })
+}
+
+func (s *stream) begin(c net.Conn) {
+	s.local, s.remote = c.LocalAddr(), c.RemoteAddr()
+	s.in.try, s.out.try = s.in.receive, s.out.send
+}
+
+// heard is the stream that something came on last.
+var heard atomic.Pointer[stream]
+
+// read has the transfer into b done.
+func (s *stream) read(b []byte, do func() error) (int, error) {
 	if len(b) == 0 {
-		return c.TCPConn.Read(b)
+		return 0, nil
 	}
-	c.in.Lock()
-	defer c.in.Unlock()
-	c.in.bytes, c.in.n, c.in.errno = b, 0, 0
-	n, err := c.end("read", &c.in, c.raw.Read(c.in.try))
+	s.in.Lock()
+	defer s.in.Unlock()
+	s.in.bytes, s.in.n, s.in.errno = b, 0, 0
+	n, err := s.end("read", &s.in, do())
 	if n == 0 && err == nil {
 		err = io.EOF
+	}
+	if heard.Load() != s {
+		heard.Store(s)
 	}
 	rouseMonitor()
 	return n, err
@@ -81,22 +116,36 @@ func rouseMonitor() {
 	}
 }
 
-func (c *conn) Write(b []byte) (int, error) {
-	c.out.Lock()
-	defer c.out.Unlock()
-	c.out.bytes, c.out.n, c.out.errno = b, 0, 0
-	return c.end("write", &c.out, c.raw.Write(c.out.try))
+// write has the transfer of b done.
+func (s *stream) write(b []byte, do func() error) (int, error) {
+	s.out.Lock()
+	defer s.out.Unlock()
+	s.out.bytes, s.out.n, s.out.errno = b, 0, 0
+	return s.end("write", &s.out, do())
 }
 
-// end lets go of the caller's bytes, and words an error as package net does.
-func (c *conn) end(op string, t *transfer, err error) (int, error) {
-	t.bytes = nil
-	if raw, ok := err.(*net.OpError); ok { //nolint:errorlint // as package net gave it
-		raw.Op = op
-	} else if t.errno != 0 {
-		err = &net.OpError{Op: op, Net: "tcp", Source: c.LocalAddr(), Addr: c.RemoteAddr(), Err: os.NewSyscallError(op, t.errno)}
+// end lets go of the caller's bytes.
+func (s *stream) end(op string, t *transfer, err error) (int, error) {
+	if t.bytes = nil; err == nil && t.errno != 0 {
+		err = os.NewSyscallError(op, t.errno)
 	}
-	return t.n, err
+	return t.n, s.worded(op, err)
+}
+
+// worded gives an error as package net does.
+func (s *stream) worded(op string, err error) error {
+	switch e := err.(type) { //nolint:errorlint // as it was made
+	case nil:
+		return nil
+	case *net.OpError:
+		err = e.Err
+	case *os.SyscallError:
+	default: // of a file, which has a word of its own for being closed
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
+			err = net.ErrClosed
+		}
+	}
+	return &net.OpError{Op: op, Net: "tcp", Source: s.local, Addr: s.remote, Err: err}
 }
 
 func (t *transfer) receive(fd uintptr) bool {
@@ -105,7 +154,7 @@ func (t *transfer) receive(fd uintptr) bool {
 
 func (t *transfer) send(fd uintptr) bool {
 	for t.n < len(t.bytes) && t.errno == 0 {
-		if !t.call(syscall.SYS_SENDTO, fd, syscall.MSG_NOSIGNAL) {
+		if !t.call(syscall.SYS_SENDTO, fd, syscall.MSG_NOSIGNAL|syscall.MSG_DONTWAIT) {
 			return false
 		}
 	}

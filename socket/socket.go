@@ -1,7 +1,7 @@
 // Package socket makes TCP connections that are cheap to talk over in small messages.
 //
-// They behave as those of package net do, errors and deadlines included, and give the
-// *net.TCPConn inside by a method NetConn. What differs is told in raw_linux.go and in
+// They behave as those of package net do, errors and deadlines included; one that was dialled gives
+// the *net.TCPConn inside by a method NetConn. What differs is told in raw_linux.go, lone_linux.go and
 // docs/decisions/0043-sockets-unannounced.md.
 package socket
 
@@ -23,7 +23,7 @@ type listener struct{ net.Listener }
 
 func (l listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
-	return wrap(c), err
+	return serve(c), err
 }
 
 // Dial connects by TCP.

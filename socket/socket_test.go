@@ -33,6 +33,13 @@ func pair(t *testing.T) (client, server net.Conn) {
 	return client, server
 }
 
+func inside(c net.Conn) *net.TCPConn {
+	if outer, ok := c.(interface{ NetConn() net.Conn }); ok {
+		c = outer.NetConn()
+	}
+	return c.(*net.TCPConn)
+}
+
 // beside runs f while the test goes on. (The Makefile gives packages that say "go" to the detector
 // of races, under which this one is package net.)
 func beside(f func()) (wait func()) {
@@ -64,7 +71,7 @@ func TestErrors(t *testing.T) {
 			t.Errorf("got %v, want %v of a %s", err, want, op)
 		}
 	}
-	client, server := pair(t)
+	client, _ := pair(t)
 	if n, err := client.Read(nil); n != 0 || err != nil {
 		t.Errorf("a read of nothing: %d, %v", n, err)
 	}
@@ -78,11 +85,13 @@ func TestErrors(t *testing.T) {
 
 	client.SetDeadline(time.Time{})
 	client.Write([]byte{}) //nolint:errcheck // it must not panic
-	server.(interface{ SetLinger(int) error }).SetLinger(0)
-	server.Close()
-	_, err = client.Read(make([]byte, 1))
+
+	client, server := pair(t)
+	inside(client).SetLinger(0)
+	client.Close()
+	_, err = server.Read(make([]byte, 1))
 	is(err, "read", syscall.ECONNRESET)
-	_, err = client.Write([]byte{1})
+	_, err = server.Write([]byte{1})
 	is(err, "write", syscall.EPIPE)
 
 	client, _ = pair(t)
@@ -95,7 +104,7 @@ func TestErrors(t *testing.T) {
 func TestLongWorkIsPreempted(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	client, server := pair(t)
-	file, err := client.(interface{ File() (*os.File, error) }).File()
+	file, err := inside(client).File()
 	if err != nil {
 		t.Fatal(err)
 	}
