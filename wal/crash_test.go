@@ -220,13 +220,22 @@ type crashRun struct {
 	rng       *rand.Rand
 	model     []Record // from LSN 0 on
 	confirmed LSN
+	steady    bool // as soon as it can be
 }
 
 func newCrashRun(rt *rapid.T, t *testing.T) *crashRun {
 	c := &crashRun{mem: vfs.NewCrashableMem(), rng: rand.New(rand.NewPCG(rapid.Uint64().Draw(rt, "seed"), 1))}
-	c.disk = newSlowDisk(c.mem)
-	c.log = openTest(t, c.disk)
+	c.steady = rapid.Bool().Draw(rt, "steady")
+	c.open(t)
 	return c
+}
+
+func (c *crashRun) open(t *testing.T) {
+	if c.disk = newSlowDisk(c.mem); c.steady {
+		c.log = mustOpen(t, steadyOptions(c.disk, "wal"))
+	} else {
+		c.log = openTest(t, c.disk)
+	}
 }
 
 func (c *crashRun) step(rt *rapid.T, t *testing.T) {
@@ -274,8 +283,8 @@ func (c *crashRun) crash(rt *rapid.T, t *testing.T) {
 	crashed := c.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: c.rng})
 	c.disk.release()
 	closeTest(t, c.log)
-	c.mem, c.disk = crashed, newSlowDisk(crashed)
-	c.log = openTest(t, c.disk)
+	c.mem = crashed
+	c.open(t)
 	c.model = checkRecovered(rt, t, c.log, c.model, c.confirmed)
 	c.confirmed = c.log.End()
 }

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -170,6 +171,9 @@ func (l *Log) recoverLast() error {
 	if err := l.openSegment(newest); err != nil {
 		return err
 	}
+	if err := l.disk.segment.prove(durable); err != nil { // the mark that said so may be cleared next
+		return err
+	}
 	if err := l.rewrite(durable, end.lsn); err != nil {
 		return err
 	}
@@ -204,10 +208,13 @@ func (l *Log) scanLast(start LSN) (end point, durable LSN, err error) {
 	if !notARecord(why) {
 		return point{}, 0, why
 	}
-	if sc.durable > p.lsn {
-		return point{}, 0, &DamageError{LSN: p.lsn, Reason: fmt.Sprintf("%v, and %v was durable", why, sc.durable)}
+	if durable, err = sc.markedBehind(); err != nil {
+		return point{}, 0, err
 	}
-	return p, sc.durable, nil
+	if durable = max(durable, sc.durable); durable > p.lsn {
+		return point{}, 0, &DamageError{LSN: p.lsn, Reason: fmt.Sprintf("%v, and %v was durable", why, durable)}
+	}
+	return p, durable, nil
 }
 
 // notARecord tells bytes that are no record from a read that failed.
@@ -231,8 +238,10 @@ func (l *Log) openSegment(start LSN) error {
 	if err != nil {
 		return err
 	}
-	l.disk.segment.bytes = info.Size()
-	return nil
+	var salt [4]byte
+	_, err = f.ReadAt(salt[:], saltOffset)
+	l.disk.segment.bytes, l.disk.segment.salt = info.Size(), binary.LittleEndian.Uint32(salt[:])
+	return err
 }
 
 // rewrite writes the records from..end once more, clears what follows, and seals the

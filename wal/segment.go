@@ -20,6 +20,7 @@ const (
 	pageBytes   = 4096
 	dataOffset  = 3 * pageBytes // header, mark A, mark B
 	headerBytes = 40
+	saltOffset  = 32 // in the header
 	markBytes   = 20
 	fillBytes   = 1 << 20
 
@@ -46,6 +47,11 @@ type segment struct {
 	start LSN
 	bytes int64 // size of the file
 	marks int   // marks written, the next goes to page A if even
+	room  [markBytes]byte
+	salt  uint32
+
+	small  int     // groups in a row that were
+	steady *steady // nil while the log is not
 }
 
 // fits reports whether n bytes at lsn lie within the segment.
@@ -62,8 +68,17 @@ func (s *segment) write(lsn LSN, b []byte) error {
 func (s *segment) mark(durable LSN) error {
 	page := int64(1 + s.marks%2)
 	s.marks++
-	_, err := s.file.WriteAt(encodeMark(s.start, durable), page*pageBytes)
+	putMark(s.room[:], s.start, durable)
+	_, err := s.file.WriteAt(s.room[:], page*pageBytes)
 	return err
+}
+
+// prove makes such a mark durable.
+func (s *segment) prove(durable LSN) error {
+	if err := s.mark(durable); err != nil {
+		return err
+	}
+	return s.file.SyncData()
 }
 
 // seal sets both marks.
@@ -74,11 +89,10 @@ func (s *segment) seal(durable LSN) error {
 	return s.mark(durable)
 }
 
-func encodeMark(start, durable LSN) []byte {
-	b := make([]byte, 0, markBytes)
-	b = binary.LittleEndian.AppendUint64(b, uint64(start))
-	b = binary.LittleEndian.AppendUint64(b, uint64(durable))
-	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+func putMark(b []byte, start, durable LSN) {
+	binary.LittleEndian.PutUint64(b, uint64(start))
+	binary.LittleEndian.PutUint64(b[8:], uint64(durable))
+	binary.LittleEndian.PutUint32(b[16:], crc32.Checksum(b[:16], castagnoli))
 }
 
 func decodeMark(b []byte, start LSN) (durable LSN, ok bool) {
@@ -89,13 +103,13 @@ func decodeMark(b []byte, start LSN) (durable LSN, ok bool) {
 	return LSN(le.Uint64(b[8:])), true
 }
 
-func encodeSegmentHeader(p point) []byte {
+func encodeSegmentHeader(p point, salt uint32) []byte {
 	b := append(make([]byte, 0, pageBytes), segmentMagic...)
 	b = binary.LittleEndian.AppendUint32(b, formatVersion)
 	b = binary.LittleEndian.AppendUint32(b, p.prev)
 	b = binary.LittleEndian.AppendUint64(b, uint64(p.lsn))
 	b = binary.LittleEndian.AppendUint64(b, p.chain)
-	b = binary.LittleEndian.AppendUint32(b, 0)
+	b = binary.LittleEndian.AppendUint32(b, salt)
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 	return b[:pageBytes]
 }
@@ -121,6 +135,7 @@ type scanner struct {
 	at      point
 	durable LSN // greatest durable_before of the segment's marks, or its start
 	start   LSN
+	salt    uint32
 	limit   LSN    // nothing at or above it is read: it may not be written yet
 	buf     []byte // bytes at at.lsn that are read already
 }
@@ -143,7 +158,7 @@ func openScanner(fs vfs.FS, path string, start LSN) (*scanner, error) {
 	if err != nil {
 		return nil, errors.Join(&DamageError{LSN: start, Reason: err.Error()}, f.Close())
 	}
-	s := &scanner{file: f, at: p, start: start, durable: start, limit: math.MaxUint64}
+	s := &scanner{file: f, at: p, start: start, salt: binary.LittleEndian.Uint32(head[saltOffset:]), durable: start, limit: math.MaxUint64}
 	for page := 1; page <= 2; page++ {
 		if durable, ok := decodeMark(head[page*pageBytes:], start); ok {
 			s.durable = max(s.durable, durable)

@@ -10,6 +10,7 @@ package wal
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -92,6 +93,8 @@ type Options struct {
 	// Fatal, if set, is told once why the log can no longer be written.
 	Fatal  func(error)
 	Logger *slog.Logger // discards if nil
+
+	steadyAfter int // for tests: steadyAfter if 0
 }
 
 const (
@@ -109,6 +112,9 @@ func (o Options) withDefaults() (Options, error) {
 	}
 	if o.TailBytes == 0 {
 		o.TailBytes = defaultTailBytes
+	}
+	if o.steadyAfter == 0 {
+		o.steadyAfter = steadyAfter
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -405,9 +411,9 @@ func (l *Log) closeSegment() error {
 	if l.disk.segment == nil {
 		return nil
 	}
-	f := l.disk.segment.file
+	s := l.disk.segment
 	l.disk.segment = nil
-	return f.Close()
+	return errors.Join(s.unsteady(), s.file.Close())
 }
 
 // finish flushes the last group and seals the segment, so that a later start can

@@ -17,11 +17,7 @@ const smallSegment = dataOffset + 8192
 
 func openTest(t testing.TB, fs vfs.FS) *Log {
 	t.Helper()
-	l, err := Open(Options{FS: fs, Dir: "wal", SegmentBytes: smallSegment})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
+	return mustOpen(t, Options{FS: fs, Dir: "wal", SegmentBytes: smallSegment})
 }
 
 func closeTest(t testing.TB, l *Log) {

@@ -43,6 +43,8 @@ func (l *Log) flush() error {
 //	sync
 //	raise flushed, wake those who wait for the group
 //
+// Small groups that follow others do the three in one write: see steady.
+//
 // The mark rides with the group, so it never claims more than an earlier sync proved;
 // a mark of its own would need a second sync. A failed write or sync is final: after
 // it the page cache may show what the disk does not hold, so nothing is tried again.
@@ -89,8 +91,12 @@ func (l *Log) flushLocked() error {
 }
 
 func (l *Log) writeGroup(parts [][]byte) (syncs int, err error) {
+	done, syncs, err := l.writeSteadily(parts)
+	if done || err != nil {
+		return syncs, err
+	}
 	if err := l.disk.segment.mark(l.Flushed()); err != nil {
-		return 0, err
+		return syncs, err
 	}
 	for _, part := range parts {
 		n, err := l.writePart(part)
@@ -194,7 +200,7 @@ func (l *Log) startSegment(p point, length int) error {
 	if err != nil {
 		return err
 	}
-	s := &segment{file: f, start: p.lsn, bytes: size}
+	s := &segment{file: f, start: p.lsn, bytes: size, salt: newSalt()}
 	if err := l.christen(s, p, name, path); err != nil {
 		return errors.Join(err, f.Close())
 	}
@@ -206,7 +212,7 @@ func (l *Log) startSegment(p point, length int) error {
 
 // christen turns a spare file into the segment that begins at p.
 func (l *Log) christen(s *segment, p point, spare, path string) error {
-	if _, err := s.file.WriteAt(encodeSegmentHeader(p), 0); err != nil {
+	if _, err := s.file.WriteAt(encodeSegmentHeader(p, s.salt), 0); err != nil {
 		return err
 	}
 	if err := s.seal(p.lsn); err != nil {
