@@ -15,9 +15,8 @@ import (
 func bootTime() time.Duration {
 	now := time.Now()
 	if r := bootRead.Load(); r != nil {
-		passed := now.Sub(r.at)
-		if jump := now.Round(0).Sub(r.at.Round(0)) - passed; passed >= 0 && passed < bootFresh && jump.Abs() < bootFresh/10 {
-			return r.boot + passed + jump.Abs()
+		if boot, ok := r.since(now, now.Round(0)); ok {
+			return boot
 		}
 	}
 	r := &bootReading{now, askBootTime()}
@@ -31,6 +30,13 @@ const bootFresh = time.Millisecond
 type bootReading struct {
 	at   time.Time
 	boot time.Duration
+}
+
+// since counts on to now, when day is the time of day; false if the reading no longer holds.
+func (r *bootReading) since(now, day time.Time) (time.Duration, bool) {
+	passed := now.Sub(r.at)
+	jump := (day.Sub(r.at) - passed).Abs()
+	return r.boot + passed + jump, passed >= 0 && passed < bootFresh && jump < bootFresh/10
 }
 
 var bootRead atomic.Pointer[bootReading]
