@@ -168,7 +168,7 @@ func (s *sender) say(ctx context.Context) {
 }
 
 // lull is how long no record must have left before the commit LSN gets a message of its own again.
-const lull = 3 * time.Millisecond
+const lull = 5 * time.Millisecond
 
 // announce tells of the first commit after a lull at once. While records keep coming they tell of
 // those before them, and the last is told of in the next lull: a message and its answer for each

@@ -200,10 +200,10 @@ func (c *Core) onAppend(ev appendReceived) {
 		c.dropStream()
 		return
 	}
-	c.emit(writeRecords{ev.prev, ev.records})
+	c.learn(ev.end, ev.commit, ev.safe)
+	c.emit(writeRecords{ev.prev, ev.records}) // last: who is woken last runs first, and clients wait for this
 	c.log.written = ev.end
 	c.standby.moved = c.now
-	c.learn(ev.end, ev.commit, ev.safe)
 }
 
 func (c *Core) onHeartbeat(ev heartbeatReceived) {
