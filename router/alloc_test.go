@@ -20,7 +20,7 @@ func (r *rowCounter) DataRow(types.Row) error              { r.n++; return nil }
 func (r *rowCounter) CommandComplete(string) error         { return nil }
 
 // TestPointCost holds a prepared select by primary key, from Bind to Sync, at twenty
-// allocations in router and shard together, and an update at what is listed.
+// allocations in router and shard together, and writes of one row at what is listed.
 func TestPointCost(t *testing.T) {
 	if raced {
 		t.Skip("the race detector allocates")
@@ -30,12 +30,14 @@ func TestPointCost(t *testing.T) {
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE t (id bigint PRIMARY KEY, v bigint, note text)")
 	c.must("INSERT INTO t SELECT i, i * 10, 'note ' || i FROM generate_series(1, 100) i")
+	c.must("CREATE TABLE log (id bigint, at timestamptz)")
 	for _, x := range []struct {
 		sql  string
 		most float64
 	}{
 		{"SELECT v, note FROM t WHERE id = $1", 20},
-		{"UPDATE t SET v = v + 1 WHERE id = $1", 190},
+		{"UPDATE t SET v = v + 1 WHERE id = $1", 95},
+		{"INSERT INTO log VALUES ($1::bigint, now())", 95},
 	} {
 		ctx := context.Background()
 		if err := c.s.Parse(ctx, "q", x.sql, nil); err != nil {

@@ -240,6 +240,9 @@ func (h *heldRows) Close() error { return h.rest.Close() }
 
 // choose finds the statement's snapshot.
 func (s *statement) choose(ctx context.Context) error {
+	if w := s.q.PointWrite(); w != nil && w.New != nil && s.t.o.Isolation == session.ReadCommitted {
+		return nil // reads no shard
+	}
 	gather, several, changes := shape(s.q.Root)
 	if s.readsAnywhere() {
 		return s.chooseNode(ctx, gather != nil, several)
