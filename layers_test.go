@@ -32,14 +32,15 @@ var layers = map[string]layer{
 	"auth":     {0, nil},
 	"rpc":      {0, nil},
 	"socket":   {0, nil},
+	"mux":      {0, nil},
 
 	"sql":         {1, []string{"types"}},
 	"sql/builtin": {1, []string{"distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
-	"pgwire":      {1, []string{"types"}},
-	"remote":      {1, []string{"cluster", "types"}},
+	"pgwire":      {1, []string{"mux", "types"}},
+	"remote":      {1, []string{"cluster", "mux", "types"}},
 	"consensus":   {1, []string{"cluster"}},
 	"ha":          {1, []string{"cluster", "rpc", "wal"}},
 

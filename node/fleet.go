@@ -44,10 +44,11 @@ const (
 )
 
 func newFleet(f *front, o remote.Options) (*fleet, error) {
-	v := &fleet{f: f, wires: wires{dial: f.o.world.Dial}}
+	v := &fleet{f: f}
+	v.wires.dialer.Connect = f.o.world.Dial
 	v.mu.states, v.mu.silent = map[string]string{}, map[string]time.Time{}
 	v.ask = v.askNode
-	o.Dial = v.wires.connect
+	o.Dial, o.DialShared = v.wires.connect, nil
 	var err error
 	v.reads, err = newForwarder(f.o.world, f.o.secret, &f.current, o, f.o.hold)
 	if err == nil {

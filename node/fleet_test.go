@@ -184,7 +184,7 @@ func TestPausedPrimary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		var w wires
-		w.dial = func(context.Context, string) (net.Conn, error) {
+		w.dialer.Connect = func(context.Context, string) (net.Conn, error) {
 			conn, _ := net.Pipe() // nobody answers
 			return conn, nil
 		}

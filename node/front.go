@@ -111,7 +111,7 @@ func (f *front) open(ctx context.Context) error {
 			return fmt.Errorf("cluster map: %w", err)
 		}
 	}
-	f.wires.dial = f.o.world.Dial
+	f.wires.dialer.Connect = f.o.world.Dial
 	f.threads.Go(f.watchMap)
 	m, err := f.refresh(ctx, 0)
 	if err != nil {
@@ -180,7 +180,7 @@ func (f *front) reach() (reads *remote.Shards, err error) {
 	if f.peers, err = newPeers(f.o.world, f.o.secret, &f.current); err != nil {
 		return nil, err
 	}
-	bounds := remote.Options{ConnsMax: f.o.limits.PoolSize, Dial: f.wires.connect}
+	bounds := remote.Options{ConnsMax: f.o.limits.PoolSize, Dial: f.wires.connect, DialShared: f.wires.share}
 	if f.data, err = newForwarder(f.o.world, f.o.secret, &f.current, bounds, f.o.hold); err != nil {
 		return nil, err
 	}
@@ -367,6 +367,7 @@ func (f *front) stop() {
 			p.close()
 		}
 	}
+	f.wires.dialer.Wait()
 }
 
 // firstMap makes the map that founds a cluster: slots by the exact planner from the

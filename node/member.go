@@ -171,7 +171,7 @@ func (m *member) build() error {
 		return err
 	}
 	m.forward = peers
-	m.wires.dial = o.world.Dial
+	m.wires.dialer.Connect = o.world.Dial
 	forwarded := remote.Options{Settings: map[string]string{shard.ForwardedSetting: "on"}, Dial: m.wires.connect}
 	if m.users, err = newForwarder(o.world, o.secret, &m.current, forwarded, o.hold); err != nil {
 		return err

@@ -8,18 +8,18 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/mux"
 	"github.com/heliosdb/helios/remote"
 )
 
 // wires are connections that can be cut by the address they lead to.
 type wires struct {
-	dial func(ctx context.Context, addr string) (net.Conn, error)
+	dialer mux.Dialer
 
 	mu     sync.Mutex
 	open   map[string]map[*wire]struct{}
@@ -35,7 +35,16 @@ type wire struct {
 }
 
 func (w *wires) connect(ctx context.Context, addr string) (net.Conn, error) {
-	conn, err := w.dial(ctx, addr)
+	return w.by(ctx, w.dialer.Connect, addr)
+}
+
+// share is remote.Options.DialShared.
+func (w *wires) share(ctx context.Context, addr string) (net.Conn, error) {
+	return w.by(ctx, w.dialer.Dial, addr)
+}
+
+func (w *wires) by(ctx context.Context, dial func(context.Context, string) (net.Conn, error), addr string) (net.Conn, error) {
+	conn, err := dial(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
@@ -60,14 +69,6 @@ func (x *wire) Read(b []byte) (int, error) {
 		x.heard.Store(time.Now().UnixNano())
 	}
 	return n, err
-}
-
-// SyscallConn lets package remote look whether the node has hung up.
-func (x *wire) SyscallConn() (syscall.RawConn, error) {
-	if c, ok := x.Conn.(syscall.Conn); ok {
-		return c.SyscallConn()
-	}
-	return nil, errors.ErrUnsupported
 }
 
 // NetConn gives the connection inside.

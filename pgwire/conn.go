@@ -38,7 +38,8 @@ type conn struct {
 
 	mu struct {
 		sync.Mutex
-		ended *types.Error // why the connection shall end
+		ended   *types.Error // why the connection shall end
+		carries bool         // other connections, whose deadlines it has
 	}
 }
 
@@ -74,6 +75,10 @@ func (c *conn) serve(ctx context.Context) {
 	defer c.closeSession()
 	defer c.recovered()
 	err := c.login(ctx)
+	if errors.Is(err, errCarrier) {
+		c.carry(ctx)
+		return
+	}
 	if err == nil {
 		err = c.open(ctx)
 	}
@@ -477,9 +482,11 @@ func (c *conn) ParameterStatus(name, value string) {
 func (c *conn) Terminate(err *types.Error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.ended == nil {
-		c.mu.ended = asFatal(err, "", "")
-		c.cancel(c.mu.ended)
+	if c.mu.ended != nil {
+		return
+	}
+	c.mu.ended = asFatal(err, "", "")
+	if c.cancel(c.mu.ended); !c.mu.carries {
 		c.net.SetReadDeadline(time.Unix(1, 0))
 		c.net.SetWriteDeadline(time.Now().Add(terminateMax))
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/mux"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -31,6 +32,9 @@ const (
 
 // errQuiet ends a connection without a word, as PostgreSQL does with protocol garbage.
 var errQuiet = errors.New("closed silently")
+
+// errCarrier says that a connection does not log in: it asks to carry others.
+var errCarrier = errors.New("a carrier")
 
 // begin reads what comes before the first message: requests for encryption, then the
 // startup packet (or a CancelRequest, or garbage). Nothing is read beyond a packet, so a
@@ -59,6 +63,8 @@ func (c *conn) begin(ctx context.Context) (*startup, error) {
 				c.cancelRequest(ctx, binary.BigEndian.Uint32(packet[4:]), binary.BigEndian.Uint32(packet[8:]))
 			}
 			return nil, errQuiet
+		case code == mux.Request && !sslDone && !gssDone && c.mayCarry():
+			return nil, errCarrier
 		case code == sslRequest && !sslDone:
 			sslDone = true
 			if c.server.tls == nil {
@@ -77,6 +83,21 @@ func (c *conn) begin(ctx context.Context) (*startup, error) {
 			return nil, errQuiet
 		}
 	}
+}
+
+// mayCarry tells whether the connection may become a carrier of others.
+func (c *conn) mayCarry() bool {
+	_, carried := c.net.(*mux.Stream)
+	return !carried && !c.crowded
+}
+
+// carry serves each stream of a carrier as a connection of its own, which has to log in. The
+// carrier stays among the strangers, and when the server ends it outlives its streams.
+func (c *conn) carry(ctx context.Context) {
+	c.mu.Lock()
+	c.mu.carries = true
+	c.mu.Unlock()
+	mux.Serve(ctx, c.net, c.server.opts.Limits.AuthTimeout, c.server.welcome)
 }
 
 // answer sends the single byte that replies to a request for encryption.

@@ -26,6 +26,10 @@ type Options struct {
 	// Dial opens a connection to host:port; nil uses TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// DialShared opens one that shares its way with others (package mux). A pool prefers these
+	// while many of its connections are in use; nil: it has none.
+	DialShared func(ctx context.Context, addr string) (net.Conn, error)
+
 	// User logs in with Password (SCRAM-SHA-256), with the certificate in TLS, or both.
 	User, Password string
 

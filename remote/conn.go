@@ -53,6 +53,7 @@ type Conn struct {
 	slots      *semaphore.Weighted // of the pool, that the connection takes while it is in use
 	pg         *pgconn.PgConn      // has logged in, and sends cancel requests
 	wire       wire
+	shared     bool // it is of Options.DialShared
 	status     byte
 	busy       bool // a flight is under way
 	broken     bool

@@ -3,9 +3,10 @@
 package remote
 
 import (
-	"crypto/tls"
 	"net"
 	"syscall"
+
+	"github.com/heliosdb/helios/mux"
 )
 
 // hungUp tells whether the other end of an idle connection has closed it: there is something
@@ -24,8 +25,11 @@ func Unread(c net.Conn) bool {
 // peek looks for a byte to read, and gives the kernel's answer: EAGAIN if there is none, which is
 // also said of a connection without a socket.
 func peek(c net.Conn) (n int, err error) {
-	if t, ok := c.(*tls.Conn); ok {
-		c = t.NetConn()
+	c = innermost(c)
+	if s, ok := c.(*mux.Stream); ok {
+		if n, ended := s.Peek(); n > 0 || ended {
+			return n, nil
+		}
 	}
 	raw, ok := c.(syscall.Conn)
 	if !ok {

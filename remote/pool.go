@@ -5,7 +5,9 @@ import (
 	"errors"
 	"io"
 	"net"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/types"
@@ -37,6 +39,7 @@ type Pool struct {
 		closed bool
 		idle   []*Conn // newest last
 		open   int
+		crowd  int       // so many Gets more prefer shared connections
 		silent time.Time // when the node last left somebody without an answer; zero since it gave one
 	}
 	closing sync.WaitGroup // connections being closed
@@ -153,9 +156,9 @@ func (p *Pool) get(ctx context.Context) (*Conn, error) {
 		if err := p.refuseClosed(); err != nil {
 			return nil, err
 		}
-		conn := p.takeIdle()
+		conn, shared := p.takeIdle()
 		if conn == nil {
-			return p.open(ctx)
+			return p.open(ctx, shared)
 		}
 		answers, silent := p.try(ctx, conn)
 		if answers {
@@ -225,27 +228,39 @@ func (p *Pool) refuseClosed() error {
 	return nil
 }
 
-// takeIdle gives the newest idle connection, nil if there is none.
-func (p *Pool) takeIdle() *Conn {
+// With crowdFrom connections in use, shared ones are preferred for the next crowdFor Gets. Fewer have
+// nothing to share, and would wake two goroutines more for each message.
+const crowdFrom, crowdFor = 5, 64
+
+// takeIdle gives the newest idle connection of the kind that is preferred, nil if there is none.
+func (p *Pool) takeIdle() (conn *Conn, shared bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n := len(p.mu.idle)
-	if n == 0 {
-		return nil
+	if p.mu.crowd = max(p.mu.crowd-1, 0); p.mu.open-len(p.mu.idle) >= crowdFrom && p.client.opts.DialShared != nil {
+		p.mu.crowd = crowdFor
 	}
-	conn := p.mu.idle[n-1]
-	p.mu.idle = p.mu.idle[:n-1]
-	return conn
+	shared = p.mu.crowd > 0
+	for i, conn := range slices.Backward(p.mu.idle) {
+		if conn.shared == shared || p.mu.open >= p.client.opts.ConnsMax {
+			p.mu.idle = slices.Delete(p.mu.idle, i, i+1)
+			return conn, shared
+		}
+	}
+	return nil, shared
 }
 
 // open dials and logs in.
-func (p *Pool) open(ctx context.Context) (*Conn, error) {
-	conn := &Conn{pool: p, statements: newStatementCache(p.client.opts.StatementsMax)}
+func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
+	conn := &Conn{pool: p, shared: shared, statements: newStatementCache(p.client.opts.StatementsMax)}
+	var dialled atomic.Bool
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		// The pool's end also ends the dials of cancel requests.
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(p.ctx, cancel)()
+		if !dialled.Swap(true) && shared { // cancel requests do not queue behind what they are to end
+			return p.client.opts.DialShared(ctx, p.key.addr)
+		}
 		return p.client.opts.Dial(ctx, p.key.addr)
 	}
 	config, err := p.client.configFor(p.key, dial)

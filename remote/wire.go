@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 
+	"github.com/heliosdb/helios/mux"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -19,10 +20,10 @@ const (
 // wire is the protocol on a connection that has logged in. Messages out are collected in
 // one buffer and leave in one write; messages in are read where they lie.
 type wire struct {
-	net  net.Conn
-	from io.Reader // what net receives
-	most int       // longest message accepted
-	tcp  bool      // the network between holds what a short flight has
+	net   net.Conn
+	from  io.Reader // what net receives
+	most  int       // longest message accepted
+	holds bool      // the network between holds what a short flight has
 
 	out  []byte
 	in   []byte
@@ -38,16 +39,23 @@ type writeEnd struct {
 }
 
 func newWire(conn net.Conn, from io.Reader, most int) wire {
-	inner := conn
-	for { // through TLS, and what the dialler put around
-		outer, ok := inner.(interface{ NetConn() net.Conn })
-		if !ok {
-			break
-		}
-		inner = outer.NetConn()
+	w := wire{net: conn, from: from, most: most, in: make([]byte, readSize)}
+	switch innermost(conn).(type) {
+	case *net.TCPConn, *mux.Stream:
+		w.holds = true
 	}
-	_, tcp := inner.(*net.TCPConn)
-	return wire{net: conn, from: from, most: most, tcp: tcp, in: make([]byte, readSize)}
+	return w
+}
+
+// innermost looks through TLS, and what the dialler put around a connection.
+func innermost(conn net.Conn) net.Conn {
+	for {
+		outer, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			return conn
+		}
+		conn = outer.NetConn()
+	}
 }
 
 // begin starts a message; end patches the length of the one that began at the place given.
@@ -141,7 +149,7 @@ func (w *wire) query(sql string) {
 // wait for us as we for it: what the network between may not hold is written beside the
 // reading, and an error then comes with settle.
 func (w *wire) send() writeEnd {
-	if w.tcp && len(w.out) <= readSize {
+	if w.holds && len(w.out) <= readSize {
 		n, err := w.net.Write(w.out)
 		return writeEnd{n, err}
 	}

@@ -1,0 +1,80 @@
+package remote
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+
+	"github.com/heliosdb/helios/mux"
+	"github.com/heliosdb/helios/types"
+)
+
+// onCrowd runs f with a pool that has so many connections in use that the last ones are shared.
+func onCrowd(t *testing.T, f func(t *testing.T, shard *toyShard, pool *Pool, conns []*Conn)) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		shard := n.start(t, "a:1")
+		dialer := &mux.Dialer{Connect: n.dial}
+		t.Cleanup(dialer.Wait)
+		pool := newTestClient(t, n, func(o *Options) { o.DialShared = dialer.Dial }).Pool("a:1", "db")
+		var conns []*Conn
+		for i := range crowdFrom + 2 {
+			conns = append(conns, get(t, pool))
+			if _, carried := conns[i].wire.net.(*mux.Stream); carried != (i >= crowdFrom) {
+				t.Errorf("connection %d is a %T", i, conns[i].wire.net)
+			}
+		}
+		f(t, shard, pool, conns)
+	})
+}
+
+func releaseAll(conns []*Conn) {
+	for _, c := range conns {
+		c.Release()
+	}
+}
+
+func TestSharedWhileCrowded(t *testing.T) {
+	onCrowd(t, func(t *testing.T, _ *toyShard, pool *Pool, conns []*Conn) {
+		releaseAll(conns)
+		for i := range 2 * crowdFor {
+			conn := get(t, pool)
+			if err := conn.Ping(t.Context()); err != nil || conn.shared != (i < crowdFor-1) {
+				t.Fatalf("%d after the crowd: shared is %v, %v", i, conn.shared, err)
+			}
+			conn.Release()
+		}
+		if open := pool.Status().Open; open != len(conns) {
+			t.Errorf("%d connections are open", open)
+		}
+	})
+}
+
+func TestSharedConnectionsEndAlone(t *testing.T) {
+	onCrowd(t, func(t *testing.T, shard *toyShard, _ *Pool, conns []*Conn) {
+		defer releaseAll(conns)
+		one, other := conns[crowdFrom], conns[crowdFrom+1]
+		ctx, cancel := context.WithCancel(t.Context())
+		go func() {
+			defer cancel()
+			<-shard.hanging
+			if _, err := other.Run(t.Context(), stmt("rows 100000")); err != nil {
+				t.Errorf("beside one that hangs: %v", err)
+			}
+		}()
+		if _, err := one.Run(ctx, stmt("hang")); types.CodeOf(err) != "57014" || one.Broken() {
+			t.Errorf("cancelled: %v", err)
+		}
+		if _, err := one.Run(t.Context(), stmt("crash")); err == nil {
+			t.Error("a session that crashes goes on")
+		}
+		if err := other.Ping(t.Context()); err != nil || hungUp(other.wire.net) {
+			t.Errorf("beside one that has crashed: %v", err)
+		}
+		shard.stop()
+		synctest.Wait()
+		if !hungUp(other.wire.net) || !Unread(other.wire.net) {
+			t.Error("a shard that stops has not said farewell")
+		}
+	})
+}
