@@ -56,10 +56,11 @@ type ServerOptions struct {
 	Zone           string // of geo-placed tables, whose rows a new shard may get; "" for none
 	Database       string
 	PasswordFile   string
-	FreeSpaceMin   string // size such as 512MB; empty for the default, 0 for none
-	CacheSize      string // size; empty for the default
-	TxMemory       string // the same
-	SlotSize       string // the same
+	FreeSpaceMin   string      // size such as 512MB; empty for the default, 0 for none
+	CacheSize      string      // size; empty for the default
+	TxMemory       string      // the same
+	SlotSize       string      // the same
+	Busy           func() bool // World.Busy
 
 	storeAddr string // of a primary that keeps the control store
 }
@@ -70,7 +71,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	world := World{Logger: log, Busy: machineBusy()}
+	world := World{Logger: log, Busy: o.Busy}
 	if world.HTTPAllow, err = parseNetworks(o.HTTPAllow); err != nil {
 		return err
 	}

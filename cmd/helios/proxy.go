@@ -43,6 +43,8 @@ The admin address answers /health, /ready, /ready?role=primary, /nodes and /metr
 			}
 			o.Nodes = append(o.Nodes, standbys...)
 			o.Out = cmd.OutOrStdout()
+			_, unwatch := watchMachine()
+			defer unwatch()
 			return node.Proxy(cmd.Context(), o)
 		},
 	}

@@ -57,6 +57,9 @@ func serverCommand() *cobra.Command {
 				return err
 			}
 			o.Out = cmd.OutOrStdout()
+			busy, unwatch := watchMachine()
+			defer unwatch()
+			o.Busy = busy
 			return node.Server(cmd.Context(), o)
 		},
 	}
@@ -114,6 +117,8 @@ func routerCommand() *cobra.Command {
 				return err
 			}
 			o.Out = cmd.OutOrStdout()
+			_, unwatch := watchMachine()
+			defer unwatch()
 			return node.Router(cmd.Context(), o)
 		},
 	}

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"bufio"
+	"os"
+	"runtime"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// watchMachine looks how the machine's processors are used, until stop is called: busy is for
+// node.World.Busy, and where other processes take half of them this one makes do with the other half
+// (docs/decisions/0048), unless GOMAXPROCS is set. Where the system tells nothing, nothing is done.
+func watchMachine() (busy func() bool, stop func()) {
+	var is atomic.Bool
+	var meter loadMeter
+	var share processorShare
+	if os.Getenv("GOMAXPROCS") == "" {
+		share.half = runtime.GOMAXPROCS(0) / 2
+	}
+	look := func(passed time.Duration) {
+		l, ok := meter.read(passed)
+		if is.Store(l.machine > busyFrom); !ok {
+			return
+		}
+		switch was := share.halved; {
+		case share.follow(l) == was:
+		case was:
+			runtime.SetDefaultGOMAXPROCS()
+		default:
+			runtime.GOMAXPROCS(share.half)
+		}
+	}
+	var thread sync.WaitGroup
+	quit := make(chan struct{})
+	thread.Go(func() {
+		for began := time.Now(); ; began = time.Now() {
+			select {
+			case <-time.After(loadEvery):
+				look(time.Since(began))
+			case <-quit:
+				return
+			}
+		}
+	})
+	return is.Load, func() {
+		close(quit)
+		thread.Wait()
+	}
+}
+
+const (
+	loadEvery  = 100 * time.Millisecond
+	busyFrom   = 0.55 // of the machine's processor time
+	restsBelow = 0.03 // of a processor
+)
+
+// load is how processors were used for a while.
+type load struct {
+	machine, others float64       // share of all the machine's time that was work, and that of other processes
+	own             float64       // processors that this process kept busy
+	late            time.Duration // who slept meanwhile woke up so much too late
+}
+
+// processorShare decides whether the runtime gets half of its processors. With more of them than it
+// has work for, it wakes a thread for each goroutine that becomes ready: on a machine that is shared
+// that takes time from those whom the process is waiting for.
+type processorShare struct {
+	half   int // 0: never
+	halved bool
+	rest   int // loads to pass before it is halved again
+}
+
+// follow takes the next load, and tells whether to run on half.
+func (s *processorShare) follow(l load) bool {
+	const (
+		othersFrom, othersDown = 0.35, 0.2
+		ownMost                = 0.9 // of the half
+		lateMost               = 8 * time.Millisecond
+		restLoads              = 10
+	)
+	s.rest = max(s.rest-1, 0)
+	switch {
+	case l.own >= ownMost*float64(s.half), s.halved && l.late > lateMost: // it needs more
+		s.halved, s.rest = false, restLoads
+	case l.others < othersDown:
+		s.halved = false
+	case l.others >= othersFrom && s.rest == 0:
+		s.halved = true
+	}
+	return s.halved
+}
+
+// loadMeter gives loads one after another.
+type loadMeter struct {
+	own     time.Duration  // processor time of the process
+	machine processorTimes // zero while the process rests: on large machines they are dear to read
+}
+
+// read gives the load of the time that has passed since the last call; false if it is not known.
+func (m *loadMeter) read(passed time.Duration) (l load, ok bool) {
+	was := *m
+	*m = loadMeter{own: ownTime()}
+	if l.own = float64(m.own-was.own) / float64(passed); l.own < restsBelow {
+		return l, false
+	}
+	m.machine = readProcessorTimes()
+	all := float64(m.machine.all - was.machine.all)
+	if was.machine.all == 0 || all <= 0 {
+		return l, false
+	}
+	const tick = 10 * time.Millisecond // USER_HZ
+	l.machine = float64(m.machine.working-was.machine.working) / all
+	l.others = l.machine - float64(m.own-was.own)/float64(tick)/all
+	l.late = passed - loadEvery
+	return l, true
+}
+
+// processorTimes are the ticks of all processors since the machine started.
+type processorTimes struct{ working, all int64 }
+
+func readProcessorTimes() processorTimes {
+	f, err := os.Open("/proc/stat")
+	if err != nil {
+		return processorTimes{}
+	}
+	defer f.Close()
+	line, _ := bufio.NewReader(f).ReadString('\n') // what is cut short has no times
+	return parseProcessorTimes(line)
+}
+
+// parseProcessorTimes reads "cpu user nice system idle iowait irq softirq steal …"; see proc_stat(5).
+func parseProcessorTimes(line string) (t processorTimes) {
+	const idle, iowait, steal = 4, 5, 8
+	fields := strings.Fields(line)
+	if len(fields) <= steal {
+		return t
+	}
+	for i := 1; i <= steal; i++ {
+		ticks, _ := strconv.ParseInt(fields[i], 10, 64) // what is no number counts for nothing
+		if t.all += ticks; i != idle && i != iowait {
+			t.working += ticks
+		}
+	}
+	return t
+}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"testing"
+	"time"
+)
+
+func TestProcessorTimes(t *testing.T) {
+	for line, want := range map[string]processorTimes{
+		"cpu  100 1 20 800 70 2 3 4 50 0\n": {working: 130, all: 1000}, // a guest's ticks are among the user's
+		"cpu  100 1":                        {},
+		"":                                  {},
+	} {
+		if got := parseProcessorTimes(line); got != want {
+			t.Errorf("%q: %+v, want %+v", line, got, want)
+		}
+	}
+}
+
+func TestProcessorShare(t *testing.T) {
+	shared, alone := load{others: 0.5, own: 1}, load{others: 0.1, own: 1}
+	share := processorShare{half: 2}
+	for i, step := range []struct {
+		why   string
+		load  load
+		times int
+		want  bool
+	}{
+		{"the machine is its own", alone, 1, false},
+		{"others take a little", load{others: 0.3, own: 1}, 1, false},
+		{"they take half", shared, 1, true},
+		{"and a little again", load{others: 0.3, own: 1}, 1, true},
+		{"they are gone", alone, 1, false},
+		{"and back", shared, 1, true},
+		{"it fills its half", load{others: 0.5, own: 1.9}, 1, false},
+		{"which is remembered", shared, 9, false},
+		{"for a second", shared, 1, true},
+		{"its goroutines wait", load{others: 0.7, own: 1, late: 15 * time.Millisecond}, 1, false},
+	} {
+		for range step.times {
+			if got := share.follow(step.load); got != step.want {
+				t.Fatalf("%d, %s: halved is %v", i, step.why, got)
+			}
+		}
+	}
+	if one := (processorShare{}); one.follow(shared) {
+		t.Error("a single processor, or a number that was set, is halved")
+	}
+}
