@@ -2,6 +2,7 @@ package ha_test
 
 import (
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,8 +10,8 @@ import (
 	"github.com/heliosdb/helios/ha"
 )
 
-// A standby shows a commit that comes alone at once, and the last of many soon after; those in
-// between cost no message of their own.
+// A standby shows the commits of a lone client at once, and the last of a crowd soon after; those
+// in between cost no message of their own.
 func TestCommitsAreAnnounced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, pairRules(ha.SemiSync), "a", "b")
@@ -23,22 +24,28 @@ func TestCommitsAreAnnounced(t *testing.T) {
 		}
 		put := func(key string) {
 			if err := primary.put(t.Context(), key, "x"); err != nil {
-				t.Fatal(err)
+				t.Error(err)
 			}
 		}
 		time.Sleep(time.Minute + 77*time.Millisecond)
-		if put("alone"); !shown("alone") {
-			t.Error("a commit that comes alone is not shown at once")
+		for i := range 5 {
+			if put(fmt.Sprint("alone ", i)); !shown(fmt.Sprint("alone ", i)) {
+				t.Errorf("commit %d of a lone client is not shown at once", i)
+			}
 		}
 		before := primary.node.Metrics().HeartbeatsSent
-		for i := range 50 {
-			time.Sleep(time.Millisecond)
-			put(fmt.Sprint(i))
+		for round := range 50 {
+			var clients sync.WaitGroup
+			for i := range 8 {
+				clients.Go(func() { put(fmt.Sprint(round, i)) })
+			}
+			clients.Wait()
+			time.Sleep(100 * time.Microsecond)
 		}
-		if sent := primary.node.Metrics().HeartbeatsSent - before; sent > 2 || !shown("48") {
-			t.Errorf("%d heartbeats for 50 commits; the last but one is shown: %v", sent, shown("48"))
+		if sent := primary.node.Metrics().HeartbeatsSent - before; sent > 25 || !shown("47 7") {
+			t.Errorf("%d heartbeats in 50 rounds; a round near the end is shown: %v", sent, shown("47 7"))
 		}
-		if time.Sleep(10 * time.Millisecond); !shown("49") {
+		if time.Sleep(10 * time.Millisecond); !shown("49 7") {
 			t.Error("the last commit is not shown after two lulls")
 		}
 	})

@@ -35,9 +35,10 @@ type sender struct {
 		lsn   wal.LSN
 		moved chan struct{}
 	}
-	taken atomic.Uint64 // LSN up to which the pump has read the log, noted before it reads the commit LSN
-	turn  chan struct{} // holds a token during a Send, which may wait for the standby's window
-	pump  sync.WaitGroup
+	taken   atomic.Uint64 // LSN up to which the pump has read the log, noted before it reads the commit LSN
+	crowded atomic.Bool   // since announce has looked last
+	turn    chan struct{} // holds a token during a Send, which may wait for the standby's window
+	pump    sync.WaitGroup
 }
 
 // serveStream serves one standby; see the Replication service.
@@ -167,12 +168,15 @@ func (s *sender) say(ctx context.Context) {
 	}
 }
 
-// lull is how long no record must have left before the commit LSN gets a message of its own again.
-const lull = 5 * time.Millisecond
+// A stream is crowded when crowd records have left at once within the last lull.
+const (
+	crowd = 3
+	lull  = 5 * time.Millisecond
+)
 
-// announce tells of the first commit after a lull at once. While records keep coming they tell of
-// those before them, and the last is told of in the next lull: a message and its answer for each
-// group cost a fifth of replication. A reader that needs more asks for it (AskClosed).
+// announce tells of each commit at once, unless the stream is crowded. Then records tell of those
+// before them, and the last are told of after a lull: a message and its answer for each group cost
+// a fifth of replication. A reader that needs more asks for it (AskClosed).
 func (s *sender) announce(ctx context.Context) {
 	for {
 		select {
@@ -183,8 +187,8 @@ func (s *sender) announce(ctx context.Context) {
 		if !s.hasMore() {
 			s.tell(sendHeartbeat{})
 		}
-		for was := uint64(0); was != s.taken.Load(); {
-			if was = s.taken.Load(); pause(ctx, lull) != nil {
+		for s.crowded.Swap(false) {
+			if pause(ctx, lull) != nil {
 				return
 			}
 		}
@@ -252,7 +256,9 @@ func (s *sender) runFrom(ctx context.Context, from startSending) (err error) {
 		if err != nil {
 			return err
 		}
-		s.node.metrics.replicated(records, time.Now())
+		if s.node.metrics.replicated(records, time.Now()) >= crowd {
+			s.crowded.Store(true)
+		}
 	}
 }
 

@@ -86,10 +86,12 @@ type metrics struct {
 }
 
 // replicated counts what was sent to a standby or received from a primary.
-func (m *metrics) replicated(records []byte, now time.Time) {
-	m.records.Add(uint64(wal.CountRecords(records)))
+func (m *metrics) replicated(records []byte, now time.Time) (count int) {
+	count = wal.CountRecords(records)
+	m.records.Add(uint64(count))
 	m.bytes.Add(uint64(len(records)))
 	m.lastReplication.Store(now.UnixNano())
+	return count
 }
 
 func (m *metrics) beatSent()     { m.beatsOut.Add(1) }
