@@ -31,6 +31,17 @@ func dot4AVX2(q, rows *float32, stride, n int, dst *[4]float32)
 //go:noescape
 func dot8AVX512(dst, q, rows *float32, stride, n, eights int)
 
+// rough4AVX2 writes the inner products of q with some times four rough vectors of n bytes, n a
+// multiple of 16.
+//
+//go:noescape
+func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int)
+
+// hadamardAVX2 gives the same bits as hadamardPlain.
+//
+//go:noescape
+func hadamardAVX2(x *float32, n int, scale float32)
+
 //go:noescape
 func prefetch(p unsafe.Pointer, bytes int)
 
@@ -66,5 +77,21 @@ func dots(dst, q, rows []float32, stride int) {
 	}
 	for i := range dst {
 		dst[i] = dot(q, rows[i*stride:i*stride+len(q)])
+	}
+}
+
+func roughDots(dst []float32, q []int16, rough []int8) {
+	if done := len(dst) &^ 3; accelerated && done > 0 {
+		rough4AVX2(&dst[0], &q[0], &rough[0], len(q), done/4)
+		dst, rough = dst[done:], rough[done*len(q):]
+	}
+	roughDotsPlain(dst, q, rough)
+}
+
+func hadamard(x []float32, scale float32) {
+	if accelerated {
+		hadamardAVX2(&x[0], len(x), scale)
+	} else {
+		hadamardPlain(x, scale)
 	}
 }

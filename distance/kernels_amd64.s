@@ -197,3 +197,125 @@ line:
 	CMPQ       SI, CX
 	JCS        line
 	RET
+
+// func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int)
+TEXT ·rough4AVX2(SB), NOSPLIT, $0-40
+	MOVQ dst+0(FP), DI
+	MOVQ rough+16(FP), R8
+	MOVQ n+24(FP), AX
+	MOVQ fours+32(FP), DX
+	LEAQ (AX)(AX*2), BX
+	LEAQ 2048(R8), R9 // what is fetched ahead
+
+four:
+	VPXOR Y0, Y0, Y0
+	VPXOR Y1, Y1, Y1
+	VPXOR Y2, Y2, Y2
+	VPXOR Y3, Y3, Y3
+	MOVQ  q+8(FP), SI
+	MOVQ  AX, CX
+
+by16:
+	PREFETCHT0 (R9)
+
+	VMOVDQU   (SI), Y8
+	VPMOVSXBW (R8), Y4
+	VPMOVSXBW (R8)(AX*1), Y5
+	VPMOVSXBW (R8)(AX*2), Y6
+	VPMOVSXBW (R8)(BX*1), Y7
+	VPMADDWD  Y8, Y4, Y4
+	VPMADDWD  Y8, Y5, Y5
+	VPMADDWD  Y8, Y6, Y6
+	VPMADDWD  Y8, Y7, Y7
+	VPADDD    Y4, Y0, Y0
+	VPADDD    Y5, Y1, Y1
+	VPADDD    Y6, Y2, Y2
+	VPADDD    Y7, Y3, Y3
+	ADDQ      $32, SI
+	ADDQ      $16, R8
+	ADDQ      $64, R9
+	SUBQ      $16, CX
+	JNZ       by16
+
+	VCVTDQ2PS    Y0, Y0
+	VCVTDQ2PS    Y1, Y1
+	VCVTDQ2PS    Y2, Y2
+	VCVTDQ2PS    Y3, Y3
+	VHADDPS      Y1, Y0, Y0
+	VHADDPS      Y3, Y2, Y2
+	VHADDPS      Y2, Y0, Y0
+	VEXTRACTF128 $1, Y0, X1
+	VADDPS       X1, X0, X0
+	VMOVUPS      X0, (DI)
+	ADDQ         $16, DI
+	ADDQ         BX, R8
+	DECQ         DX
+	JNZ          four
+	VZEROUPPER
+	RET
+
+// func hadamardAVX2(x *float32, n int, scale float32)
+TEXT ·hadamardAVX2(SB), NOSPLIT, $0-20
+	MOVQ x+0(FP), SI
+	MOVQ n+8(FP), CX
+	LEAQ (SI)(CX*4), DX // the end
+	MOVQ SI, DI
+
+	// The first three stages, inside of a register: sums to the lower of two, differences to the upper.
+eight:
+	VMOVUPS    (DI), Y0
+	VPERMILPS  $0xb1, Y0, Y1
+	VADDPS     Y1, Y0, Y2
+	VSUBPS     Y0, Y1, Y3
+	VBLENDPS   $0xaa, Y3, Y2, Y0
+	VPERMILPS  $0x4e, Y0, Y1
+	VADDPS     Y1, Y0, Y2
+	VSUBPS     Y0, Y1, Y3
+	VBLENDPS   $0xcc, Y3, Y2, Y0
+	VPERM2F128 $1, Y0, Y0, Y1
+	VADDPS     Y1, Y0, Y2
+	VSUBPS     Y0, Y1, Y3
+	VBLENDPS   $0xf0, Y3, Y2, Y0
+	VMOVUPS    Y0, (DI)
+	ADDQ       $32, DI
+	CMPQ       DI, DX
+	JCS        eight
+
+	MOVQ $32, AX // bytes between the two of a pair
+	SHLQ $2, CX
+
+stage:
+	CMPQ AX, CX
+	JGE  scaling
+	MOVQ SI, DI
+
+block:
+	LEAQ (DI)(AX*1), BX
+
+pair:
+	VMOVUPS (DI), Y0
+	VMOVUPS (DI)(AX*1), Y1
+	VADDPS  Y1, Y0, Y2
+	VSUBPS  Y1, Y0, Y3
+	VMOVUPS Y2, (DI)
+	VMOVUPS Y3, (DI)(AX*1)
+	ADDQ    $32, DI
+	CMPQ    DI, BX
+	JCS     pair
+	ADDQ    AX, DI
+	CMPQ    DI, DX
+	JCS     block
+	SHLQ    $1, AX
+	JMP     stage
+
+scaling:
+	VBROADCASTSS scale+16(FP), Y1
+
+scaled:
+	VMULPS  (SI), Y1, Y0
+	VMOVUPS Y0, (SI)
+	ADDQ    $32, SI
+	CMPQ    SI, DX
+	JCS     scaled
+	VZEROUPPER
+	RET

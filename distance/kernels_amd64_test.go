@@ -44,3 +44,15 @@ func BenchmarkCodeBoundsAVX2(b *testing.B) {
 	counts = false
 	BenchmarkCodeBounds(b)
 }
+
+func TestHadamardAlike(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		n := 8 << rapid.IntRange(0, 5).Draw(t, "stages")
+		got := rapid.SliceOfN(rapid.Float32Range(-100, 100), n, n).Draw(t, "x")
+		want := slices.Clone(got)
+		Hadamard(got, 0.3)
+		if hadamardPlain(want, 0.3); !slices.Equal(got, want) {
+			t.Fatalf("%v, in plain Go %v", got, want)
+		}
+	})
+}

@@ -16,7 +16,7 @@ func BenchmarkSearch(b *testing.B) {
 	for _, s := range vectordata.Sets(b, 50_000, 200) {
 		start := cpu()
 		x := built(b, distance.L2, s.Rows)
-		b.Logf("%s: %d rows, %d lists in %v", s.Name, len(s.Rows), len(x.View().lists), cpu()-start)
+		b.Logf("%s: %d rows, %d lists in %v", s.Name, len(s.Rows), x.View().lists.len(), cpu()-start)
 		queries := s.Queries
 		want := make([][]int, len(queries))
 		for i, q := range queries {

@@ -34,7 +34,7 @@ func IsMeta(key []byte) bool { return len(key) >= 4 && binary.BigEndian.Uint32(k
 type change struct {
 	x       *Index
 	v       *View
-	centres bool            // v.centres and v.norms are the change's own
+	centres bool            // v.centres and the numbers of the lists are the change's own
 	left    map[uint32]bool // lists that rows have moved out of
 	owned   []*list         // versions of lists that are the change's own
 	bytes   int64           // what codes take more than before, but for those
@@ -68,8 +68,8 @@ func (x *Index) apply(ops []Op) (anew bool, err error) {
 func (x *Index) change() *change {
 	x.mu.batch++
 	v := *x.view.Load()
-	v.lists = slices.Clone(v.lists)
-	return &change{x: x, v: &v, left: map[uint32]bool{}}
+	v.lists.pages = slices.Clone(v.lists.pages)
+	return &change{x: x, v: &v}
 }
 
 // publish ends a change.
@@ -179,6 +179,9 @@ func (c *change) move(r *row) {
 	if r.deleted.Load() != Never {
 		c.own(r.list).dead--
 	}
+	if c.left == nil {
+		c.left = map[uint32]bool{}
+	}
 	c.left[r.list] = true
 }
 
@@ -205,24 +208,23 @@ func (c *change) own(number uint32) *list {
 	if !ok {
 		c.ownCentres()
 		c.v.state.Next = max(c.v.state.Next, number+1)
-		c.v.lists = slices.Insert(c.v.lists, at, newList(number))
-		c.v.centres = slices.Insert(c.v.centres, (at-int(FirstList))*c.v.c.size, make([]float32, c.v.c.size)...)
-		c.v.norms = slices.Insert(c.v.norms, at-int(FirstList), float32(math.NaN()))
+		c.v.lists.insert(at, newList(number), c.x.mu.batch)
+		c.v.centres.insert(at-int(FirstList), c.v.c.size)
 	}
-	if l := c.v.lists[at]; l.batch != c.x.mu.batch {
+	if l := c.v.lists.at(at); l.batch != c.x.mu.batch {
 		mine := *l
 		mine.batch = c.x.mu.batch
-		c.v.lists[at] = &mine
+		c.v.lists.set(at, &mine, c.x.mu.batch)
 		c.owned, c.bytes = append(c.owned, &mine), c.bytes-l.bytes()
 	}
-	return c.v.lists[at]
+	return c.v.lists.at(at)
 }
 
 // ownCentres makes the centres the change's own.
 func (c *change) ownCentres() {
 	if !c.centres {
 		c.centres = true
-		c.v.centres, c.v.norms = slices.Clone(c.v.centres), slices.Clone(c.v.norms)
+		c.v.centres, c.v.lists.numbers = c.v.centres.clone(), slices.Clone(c.v.lists.numbers)
 	}
 }
 
@@ -253,7 +255,7 @@ func (c *change) meta(op Op) error {
 			return nil
 		}
 		c.ownCentres()
-		if len(c.v.lists[at].rows) == 0 {
+		if len(c.v.lists.at(at).rows) == 0 {
 			c.remove(at)
 			return nil
 		}
@@ -268,22 +270,15 @@ func (c *change) meta(op Op) error {
 	l := c.own(number)
 	l.open = open
 	c.ownCentres()
-	copy(c.v.centres[i*c.v.c.size:], centre)
-	square := 0.0
-	for _, x := range centre {
-		square += float64(x) * float64(x)
-	}
-	c.v.norms[i] = float32(square)
+	c.v.centres.set(i, centre)
 	return nil
 }
 
 // remove takes a list out that has no rows.
 func (c *change) remove(at int) {
 	c.ownCentres()
-	i := at - int(FirstList)
-	c.v.lists = slices.Delete(c.v.lists, at, at+1)
-	c.v.centres = slices.Delete(c.v.centres, i*c.v.c.size, (i+1)*c.v.c.size)
-	c.v.norms = slices.Delete(c.v.norms, i, i+1)
+	c.v.lists.remove(at, c.x.mu.batch)
+	c.v.centres.remove(at-int(FirstList), c.v.c.size)
 }
 
 // appendCentre writes a list's centre, readCentre reads it.

@@ -11,7 +11,7 @@ import (
 // not in memory, nobody knows what the entry was.
 func (v *View) Each(at uint64, f func(Op)) (all bool, err error) {
 	all = true
-	for _, l := range v.lists {
+	for _, l := range v.lists.from(0) {
 		full, _, err := v.coded(l)
 		if err != nil {
 			return false, err
@@ -46,7 +46,7 @@ func (v *View) Holds(entry []byte, vector []float32) bool {
 		return number == Plain
 	}
 	at, known := v.position(number)
-	if !known || !v.known(v.lists[at]) {
+	if !known || !v.known(v.lists.at(at)) {
 		return true // its list was given up: nobody can tell
 	}
 	return k.near(v.c.encode(rotated, v.centre(at)))

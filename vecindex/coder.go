@@ -58,62 +58,13 @@ func (c *coder) rotate(dst, v []float32) bool {
 	}
 	scale := float32(1 / math.Sqrt(float64(c.block)))
 	for r := range rounds {
-		for i, s := range c.signs[r*c.size : (r+1)*c.size] {
-			dst[i] *= s
-		}
-		hadamard(dst[:c.block], scale)
+		distance.Multiply(dst, c.signs[r*c.size:(r+1)*c.size])
+		distance.Hadamard(dst[:c.block], scale)
 		if c.block < c.size {
-			hadamard(dst[c.size-c.block:], scale)
+			distance.Hadamard(dst[c.size-c.block:], scale)
 		}
 	}
 	return true
-}
-
-// hadamard is the Walsh-Hadamard transform, scaled to keep lengths. The length of x is a power of
-// two from 8 on. Several stages are done at once, on numbers that stay in registers.
-func hadamard(x []float32, scale float32) {
-	for i := 0; i < len(x); i += 8 {
-		eight(x[i : i+8])
-	}
-	half := 8
-	for ; 2*half < len(x); half *= 4 {
-		for i := 0; i < len(x); i += 4 * half {
-			fours(x[i:i+4*half], half)
-		}
-	}
-	if half < len(x) {
-		a, b := x[:half], x[half:]
-		b = b[:len(a)]
-		for j, p := range a {
-			q := b[j]
-			a[j], b[j] = p+q, p-q
-		}
-	}
-	for i := range x {
-		x[i] *= scale
-	}
-}
-
-// eight does the first three stages on eight numbers.
-func eight(x []float32) {
-	_ = x[7]
-	a, b, c, d := x[0]+x[1], x[0]-x[1], x[2]+x[3], x[2]-x[3]
-	e, f, g, h := x[4]+x[5], x[4]-x[5], x[6]+x[7], x[6]-x[7]
-	a, b, c, d = a+c, b+d, a-c, b-d
-	e, f, g, h = e+g, f+h, e-g, f-h
-	x[0], x[1], x[2], x[3] = a+e, b+f, c+g, d+h
-	x[4], x[5], x[6], x[7] = a-e, b-f, c-g, d-h
-}
-
-// fours does two stages, the first between numbers half apart.
-func fours(x []float32, half int) {
-	a, b, c, d := x[:half], x[half:2*half], x[2*half:3*half], x[3*half:]
-	b, c, d = b[:len(a)], c[:len(a)], d[:len(a)]
-	for j, p := range a {
-		q, r, s := b[j], c[j], d[j]
-		p, q, r, s = p+q, p-q, r+s, r-s
-		a[j], b[j], c[j], d[j] = p+r, q+s, p-r, q-s
-	}
 }
 
 // code is a vector as a list keeps it: the signs of what leads from the centre to it, its

@@ -72,7 +72,7 @@ func TestCodesOnDemand(t *testing.T) {
 			t.Fatalf("%d lists were read that are in memory", want.Read)
 		}
 		var numbers []uint32
-		for _, l := range x.View().lists {
+		for _, l := range x.View().lists.from(0) {
 			numbers = append(numbers, l.number)
 		}
 		x.uncode(numbers)

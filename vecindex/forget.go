@@ -69,8 +69,8 @@ func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
 			return true
 		}, c.v.c.size/64)
 	}
-	for at := len(c.v.lists) - 1; at >= int(FirstList) && len(numbers) == 0; at-- {
-		if l := c.v.lists[at]; len(l.rows) == 0 && !c.v.known(l) {
+	for at := c.v.lists.len() - 1; at >= int(FirstList) && len(numbers) == 0; at-- {
+		if l := c.v.lists.at(at); len(l.rows) == 0 && !c.v.known(l) {
 			c.remove(at)
 		}
 	}

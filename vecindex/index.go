@@ -80,11 +80,10 @@ func (r *row) visible(at uint64) bool { return r.created <= at && at < r.deleted
 type View struct {
 	c     *coder
 	x     *Index
-	lists []*list // Void, Plain, then those with a centre, ascending by number
+	lists lists
 
-	centres []float32 // rotated, of lists[FirstList:]
-	norms   []float32 // their squared lengths
-	state   State     // Next is above all lists there are or were
+	centres       // of the lists from FirstList on
+	state   State // Next is above all lists there are or were
 
 	undecided []undecided // versions that only the store can tell about
 	floor     uint64      // snapshots below may have had rows that are not here
@@ -119,7 +118,10 @@ func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
 	x.mu.rows = map[string]*row{}
 	plain := newList(Plain)
 	plain.open = true
-	x.view.Store(&View{c: x.c, x: x, lists: []*list{newList(Void), plain}})
+	v := &View{c: x.c, x: x}
+	v.lists.insert(int(Void), newList(Void), 0)
+	v.lists.insert(int(Plain), plain, 0)
+	x.view.Store(v)
 	room.mu.Lock()
 	defer room.mu.Unlock()
 	room.mu.indexes = append(room.mu.indexes, x)
@@ -155,8 +157,8 @@ func (v *View) Lists() int { return len(v.norms) }
 
 // Bytes is what codes and centres take in memory now.
 func (v *View) Bytes() int64 {
-	n := int64(len(v.centres) * 4)
-	for _, l := range v.lists {
+	n := int64(4*len(v.exact) + len(v.rough))
+	for _, l := range v.lists.from(0) {
 		n += l.bytes()
 	}
 	return n
@@ -207,19 +209,19 @@ func (v *View) entry(vector []float32, outside func(list int, square float32) bo
 
 // entryIn is the entry of a rotated vector in the list at a position.
 func (v *View) entryIn(at int, rotated []float32) []byte {
-	return appendEntry(nil, v.lists[at].number, v.c.encode(rotated, v.centre(at)))
+	return appendEntry(nil, v.lists.at(at).number, v.c.encode(rotated, v.centre(at)))
 }
 
 func (v *View) centre(at int) []float32 {
 	i := at - int(FirstList)
-	return v.centres[i*v.c.size : (i+1)*v.c.size]
+	return v.exact[i*v.c.size : (i+1)*v.c.size]
 }
 
 // outside tells whether a vector at a squared distance from the nearest centre belongs to no
 // list: it would be found there by nobody who looks for it. Such rows wait in the plain list
 // until they are enough for lists of their own.
 func (v *View) outside(at int, square float32) bool {
-	l := v.lists[at]
+	l := v.lists.at(at)
 	if l.size() < mergeRows { // it may be new, and made for this one
 		return false
 	}
@@ -227,7 +229,7 @@ func (v *View) outside(at int, square float32) bool {
 		return false
 	}
 	all, rows := 0.0, 0
-	for _, l := range v.lists[FirstList:] {
+	for _, l := range v.lists.from(int(FirstList)) {
 		all, rows = all+l.squares, rows+len(l.rows)
 	}
 	return float64(square) > outlying*all/float64(rows)
@@ -238,23 +240,21 @@ func (v *View) outside(at int, square float32) bool {
 const outlying = 4
 
 // nearest gives the position of the open list with the nearest centre, -1 for none, and its
-// squared distance.
+// squared distance. Few centres are looked at: the rough ones tell which cannot be nearer.
 func (v *View) nearest(rotated []float32) (at int, square float32) {
 	buffer := v.c.buffer()
 	defer v.c.buffers.Put(buffer)
 	dots := grow((*buffer)[:0], len(v.norms))
 	*buffer = dots
-	distance.Dots(dots, rotated, v.centres, v.c.size)
+	distance.DotsAtMost(dots, rotated, v.rough, v.scales)
 	best, least, length := -1, float32(math.MaxFloat32), distance.Dot(rotated, rotated)
-	norms := v.norms[:len(dots)]
-	for i, dot := range dots {
-		sum := length + norms[i]
-		square := sum - 2*dot
-		if square < cancelled*sum { // rare: not worth a call for each centre
-			square = v.squared(i, rotated, length, dot)
+	for i, norm := range v.norms[:len(dots)] {
+		if !((length+norm)*(1-1e-5)-2*dots[i] < least) {
+			continue
 		}
-		if square < least && v.lists[i+int(FirstList)].open {
-			best, least = i+int(FirstList), square
+		at := i + int(FirstList)
+		if square := v.squared(i, rotated, length, distance.Dot(rotated, v.centre(at))); square < least && v.lists.at(at).open {
+			best, least = at, square
 		}
 	}
 	return best, least
@@ -276,13 +276,13 @@ func (v *View) squared(i int, x []float32, length, dot float32) float32 {
 
 // position finds a list by its number.
 func (v *View) position(number uint32) (int, bool) {
-	return slices.BinarySearchFunc(v.lists, number, func(l *list, n uint32) int { return int(int64(l.number) - int64(n)) })
+	return slices.BinarySearch(v.lists.numbers, number)
 }
 
 // list gives a list by its number, nil if it is gone.
 func (v *View) list(number uint32) *list {
 	if at, ok := v.position(number); ok {
-		return v.lists[at]
+		return v.lists.at(at)
 	}
 	return nil
 }

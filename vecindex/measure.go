@@ -16,7 +16,7 @@ func (v *View) measure(load Load) (Work, bool, error) {
 	if err != nil {
 		return Work{}, false, err
 	}
-	for i, l := range v.lists[FirstList:] {
+	for i, l := range v.lists.from(int(FirstList)) {
 		if len(l.rows) == 0 {
 			continue
 		}
@@ -104,7 +104,7 @@ func (v *View) probes(load Load) (out []probe, err error) {
 	}
 	every := max(1, rows/max(20, min(probes, codes/max(rows, 1))))
 	n, memory := 0, new(scratch) // they take turns
-	for i, l := range v.lists[FirstList:] {
+	for i, l := range v.lists.from(int(FirstList)) {
 		for _, r := range l.rows {
 			if n++; n%every != 0 {
 				continue
@@ -121,7 +121,7 @@ func (v *View) probes(load Load) (out []probe, err error) {
 			if err := p.look(l, i); err != nil {
 				return nil, err
 			}
-			if err := p.plain(v.lists[Plain]); err != nil {
+			if err := p.plain(v.lists.at(int(Plain))); err != nil {
 				return nil, err
 			}
 			out = append(out, p)

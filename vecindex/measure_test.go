@@ -49,7 +49,7 @@ func TestMeasureKeepsOwnVectors(t *testing.T) {
 	rows := cloud(2000, 1, 0)
 	x := built(t, distance.L2, rows)
 	v := x.View()
-	for _, l := range v.lists {
+	for _, l := range v.lists.from(0) {
 		x.room.strip(l.rows, v.c.Dims)
 	}
 	_, _, err := v.measure(func(key string, since uint64) ([]float32, bool, error) {
@@ -63,7 +63,7 @@ func TestMeasureKeepsOwnVectors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range v.lists {
+	for _, l := range v.lists.from(0) {
 		for _, r := range l.rows {
 			if kept, ok := r.kept(v.c.Dims); ok && !slices.Equal(kept, rows[rowOf(r.key)]) {
 				t.Fatalf("row %d has the vector of another version", rowOf(r.key))

@@ -52,7 +52,7 @@ func (c *change) number() bool {
 		return false
 	}
 	c.v.next = 0
-	for _, l := range c.v.lists {
+	for _, l := range c.v.lists.from(0) {
 		mine := c.own(l.number)
 		mine.ids = make([]uint32, len(l.ids))
 		for i := range mine.ids {

@@ -225,7 +225,7 @@ func TestModel(t *testing.T) {
 
 // taken is what the index has in memory.
 func (m *model) taken() (codes, vectors int64) {
-	for _, l := range m.x.View().lists {
+	for _, l := range m.x.View().lists.from(0) {
 		codes += l.bytes()
 		for _, r := range l.rows {
 			if v, ok := r.kept(m.x.c.Dims); ok {

@@ -22,7 +22,7 @@ func (s *search) rank() *ranking {
 	v := s.v
 	r := &s.order
 	s.dots, r.heap = grow(s.dots[:0], len(v.norms)), grow(r.heap[:0], len(v.norms))
-	distance.Dots(s.dots, s.rotated, v.centres, v.c.size)
+	distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
 	for i, dot := range s.dots {
 		r.heap[i] = s.ranked(i, dot)
 	}

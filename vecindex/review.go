@@ -35,7 +35,7 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 	r.first, _ = v.position(max(v.state.Reviewed, FirstList))
 	r.last, _ = v.position(at.upto)
 	from, _ := v.position(at.next)
-	for _, l := range v.lists[from:] {
+	for _, l := range v.lists.from(from) {
 		at.next = l.number
 		if len(w.Ops) >= moveRows || r.compared >= reviewRows || r.codes >= reviewCodes {
 			return w, true, nil
@@ -77,10 +77,11 @@ func (r *reviewer) strays(l *list) (ops []Op, err error) {
 	if l, _, err = r.v.coded(l); err != nil {
 		return nil, err
 	}
-	for i, may := range r.suspects(l) {
-		if !may {
-			continue
-		}
+	suspects := r.suspects(l)
+	for _, i := range suspects {
+		distance.Prefetch(l.rows[i].vector.Load(), 4*r.v.c.Dims)
+	}
+	for _, i := range suspects {
 		vector, ok, err := r.v.vector(l.rows[i], r.load)
 		if err != nil {
 			return nil, err
@@ -91,7 +92,7 @@ func (r *reviewer) strays(l *list) (ops []Op, err error) {
 		if r.compared++; !r.nearer(l.rows[i].square) {
 			continue
 		}
-		if at, _ := r.v.nearest(r.rotated); at >= 0 && r.v.lists[at].number != l.number {
+		if at, _ := r.v.nearest(r.rotated); at >= 0 && r.v.lists.at(at).number != l.number {
 			ops = append(ops, Op{Key: []byte(l.rows[i].key), Value: r.v.entryIn(at, r.rotated), Time: l.rows[i].created})
 		}
 	}
@@ -105,10 +106,10 @@ func (r *reviewer) neighbours(l *list) {
 	own, _ := v.position(l.number)
 	from, to := r.first-int(FirstList), r.last-int(FirstList)
 	r.dots = grow(r.dots[:0], to-from)
-	distance.Dots(r.dots, v.centre(own), v.centres[from*size:to*size], size)
+	distance.Dots(r.dots, v.centre(own), v.exact[from*size:to*size], size)
 	r.near = r.near[:0]
 	for i, dot := range r.dots {
-		if o := v.lists[r.first+i]; o.number == l.number || !o.open {
+		if o := v.lists.at(r.first + i); o.number == l.number || !o.open {
 			continue
 		}
 		square := v.squared(from+i, v.centre(own), v.norms[own-int(FirstList)], dot)
@@ -119,7 +120,7 @@ func (r *reviewer) neighbours(l *list) {
 }
 
 // suspects tells which rows of a list may by their codes be nearer to a new one.
-func (r *reviewer) suspects(l *list) []bool {
+func (r *reviewer) suspects(l *list) (places []int) {
 	own, _ := r.v.position(l.number)
 	out := make([]bool, len(l.rows))
 	r.bounds = grow(r.bounds[:0], (len(out)+distance.CodeGroup-1)&^(distance.CodeGroup-1))
@@ -127,14 +128,19 @@ func (r *reviewer) suspects(l *list) []bool {
 	for _, c := range r.near {
 		r.coded.Set(r.v.centre(c.at), r.v.centre(own))
 		r.coded.Bounds(r.bounds[:len(out)], l.codes, l.factors, distance.CodeTerms{
-			Square: 1, Base: c.square * (1 - 1e-4), Product: 2,
+			Base: c.square * (1 - 1e-4), Product: 2,
 			Error: 2 * believed * float32(math.Sqrt(float64(c.square))),
 		})
-		for i, row := range l.rows {
-			out[i] = out[i] || !(r.bounds[i] >= row.square)
+		for i, more := range r.bounds[:len(out)] { // than the squared distance to the own centre
+			out[i] = out[i] || !(more >= 0)
 		}
 	}
-	return out
+	for i, may := range out {
+		if may {
+			places = append(places, i)
+		}
+	}
+	return places
 }
 
 // nearer tells whether the rotated vector lies nearer to a new list than a squared distance.

@@ -84,7 +84,7 @@ type held struct {
 func (m *Room) lists() []held {
 	var out []held
 	for _, x := range m.mu.indexes {
-		for _, l := range x.View().lists {
+		for _, l := range x.View().lists.from(0) {
 			if len(l.rows) > 0 {
 				out = append(out, held{l, x, l.seen.Load()})
 			}

@@ -130,7 +130,7 @@ func (v *View) Search(q Query) (Found, error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	s := v.begin(q, memory)
-	if err := s.plain(v.lists[Plain]); err != nil {
+	if err := s.plain(v.lists.at(int(Plain))); err != nil {
 		return Found{}, err
 	}
 	if len(v.norms) > 0 {
@@ -142,7 +142,7 @@ func (v *View) Search(q Query) (Found, error) {
 	}
 	s.settle()
 	if s.wantsVoid() {
-		if err := s.void(slices.Concat(s.undefined, v.lists[Void].rows)); err != nil {
+		if err := s.void(slices.Concat(s.undefined, v.lists.at(int(Void)).rows)); err != nil {
 			return Found{}, err
 		}
 	}
@@ -191,7 +191,7 @@ func (s *search) lists() error {
 			s.All = true
 			return nil
 		}
-		l := s.v.lists[next.at]
+		l := s.v.lists.at(next.at)
 		if len(l.rows) == 0 {
 			continue
 		}

@@ -75,12 +75,12 @@ func TestFarFromZero(t *testing.T) {
 	}
 	v := built(t, distance.L2, rows).View()
 	astray := 0
-	for _, l := range v.lists[FirstList:] {
+	for _, l := range v.lists.from(int(FirstList)) {
 		for _, r := range l.rows {
 			rotated := make([]float32, v.c.size)
 			v.c.rotate(rotated, rows[rowOf(r.key)])
 			least := math.Inf(1)
-			for at := range v.lists[FirstList:] {
+			for at := range v.lists.from(int(FirstList)) {
 				least = min(least, distance.L2Squared.Distance(rotated, v.centre(at+int(FirstList))))
 			}
 			if float64(r.square) > 1.1*least {

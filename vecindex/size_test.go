@@ -50,7 +50,7 @@ func sizes(tb testing.TB, rows [][]float32) (disk, heap float64) {
 	before := used()
 	x := built(tb, distance.L2, rows, log)
 	x.Close()
-	for _, l := range x.View().lists { // vectors are beside the index
+	for _, l := range x.View().lists.from(0) { // vectors are beside the index
 		for _, r := range l.rows {
 			r.vector.Store(nil)
 		}

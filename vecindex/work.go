@@ -31,8 +31,8 @@ const (
 // Work gives the next step worth doing, or ok = false.
 func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	v := x.View()
-	open := slices.ContainsFunc(v.lists[FirstList:], func(l *list) bool { return l.open })
-	for _, l := range v.lists[Plain:] {
+	open := v.lists.anyOpen()
+	for _, l := range v.lists.from(int(Plain)) {
 		if l.number == Plain && !x.placing || l.number != Plain && l.open || l.size() == 0 {
 			continue
 		}
@@ -41,10 +41,10 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 		}
 	}
 	x.placing = false
-	if !open && v.lists[Plain].size() < TrainRows {
+	if !open && v.lists.at(int(Plain)).size() < TrainRows {
 		return Work{}, false, nil
 	}
-	if l := v.lists[Plain]; l.size() >= listRows && !v.stuck(l) { // with lists there, these rows are outside of all
+	if l := v.lists.at(int(Plain)); l.size() >= listRows && !v.stuck(l) { // with lists there, these rows are outside of all
 		if w, ok, err = v.trainPlain(load); ok || err != nil {
 			x.placing = ok
 			return w, ok, err
@@ -53,7 +53,7 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if !open {
 		return Work{}, false, nil
 	}
-	for _, l := range v.lists[FirstList:] {
+	for _, l := range v.lists.from(int(FirstList)) {
 		switch {
 		case !l.open && len(l.rows) == 0 && v.known(l):
 			return Work{What: "merge", Ops: []Op{{Key: ListKey(l.number), Delete: true}}}, true, nil
@@ -104,7 +104,7 @@ func (x *Index) unchanged() {
 // Rows is how many rows the index has.
 func (v *View) Rows() int {
 	n := 0
-	for _, l := range v.lists {
+	for _, l := range v.lists.from(0) {
 		n += l.size()
 	}
 	return n
@@ -112,7 +112,7 @@ func (v *View) Rows() int {
 
 // Unlisted is how many of them lie in no list yet, or far outside of all: each is compared with every
 // query.
-func (v *View) Unlisted() int { return v.lists[Plain].size() }
+func (v *View) Unlisted() int { return v.lists.at(int(Plain)).size() }
 
 func (v *View) known(l *list) bool {
 	at, _ := v.position(l.number)
@@ -124,7 +124,7 @@ func (v *View) known(l *list) bool {
 func (v *View) short() *list {
 	var least *list
 	open := 0
-	for _, l := range v.lists[FirstList:] {
+	for _, l := range v.lists.from(int(FirstList)) {
 		if !l.open {
 			continue
 		}
@@ -174,7 +174,7 @@ func (v *View) vector(r *row, load Load) ([]float32, bool, error) {
 
 // trainPlain makes the first lists.
 func (v *View) trainPlain(load Load) (Work, bool, error) {
-	l := v.lists[Plain]
+	l := v.lists.at(int(Plain))
 	sample, err := v.vectors(l, sampleRows(l.size()), load)
 	if err != nil {
 		return Work{}, false, err
@@ -209,7 +209,7 @@ func (v *View) NewLists(sample [][]float32, rows int) ([]Op, error) {
 	}
 	state := v.state
 	state.Next = max(state.Next, FirstList)
-	first := !slices.ContainsFunc(v.lists[FirstList:], func(l *list) bool { return l.open })
+	first := !v.lists.anyOpen()
 	var ops []Op
 	for _, c := range centres {
 		ops = append(ops, Op{Key: ListKey(state.Next), Value: appendCentre(nil, c, true)})

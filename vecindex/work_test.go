@@ -76,7 +76,7 @@ func TestForgetInSteps(t *testing.T) {
 	before := x.mu.batch
 	x.Forget(2)
 	made, left := map[uint64]int{}, 0
-	for _, l := range x.View().lists {
+	for _, l := range x.View().lists.from(0) {
 		if left += len(l.rows); l.batch > before {
 			made[l.batch] += len(l.rows)
 		}
@@ -108,7 +108,7 @@ func TestLoadMoves(t *testing.T) {
 		if err != nil || !ok {
 			t.Fatal("no work is left", err)
 		}
-		laid += len(x.View().lists[Plain].rows)
+		laid += len(x.View().lists.at(int(Plain)).rows)
 		write(t, x, w.Ops, nil)
 	}
 	if laid > 75*rows {
@@ -182,7 +182,7 @@ func TestReviewLooksAtFew(t *testing.T) {
 		insert(rows, rows+more)
 		v, astray := x.View(), 0
 		rotated := make([]float32, v.c.size)
-		for _, l := range v.lists[FirstList:] {
+		for _, l := range v.lists.from(int(FirstList)) {
 			for _, r := range l.rows {
 				v.c.rotate(rotated, vectors[rowOf(r.key)])
 				if _, square := v.nearest(rotated); square < 0.999*r.square {
