@@ -393,13 +393,13 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 
 // commitAfter notes whose commit a record was, and reloads the catalog when it changes it.
 func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged func() error) func() error {
-	ts := hlc.Timestamp(rec.Time)
+	drop, session, commit := rec.Type == wal.TypeDrop, rec.TxID, lastCommit{hlc.Timestamp(rec.Time), countOf(rec)}
 	return func() error {
-		if rec.Type == wal.TypeDrop {
+		if drop {
 			s.dropDecisions(b)
 		}
-		if rec.TxID != 0 {
-			s.mu.recent.note(rec.TxID, lastCommit{ts, countOf(rec)})
+		if session != 0 {
+			s.mu.recent.note(session, commit)
 		}
 		if catalogChanged != nil {
 			return catalogChanged()

@@ -83,7 +83,7 @@ type Shard struct {
 		term      uint32
 		permitted uint32 // the term in which this node may lead, 0 for none
 		applied   wal.LSN
-		moved     chan struct{} // closed and replaced at every apply and change of role
+		moved     chan struct{} // closed at the next apply or change of role; nil if nobody waits
 		inflight  []flight      // appended and not yet applied, in log order
 		pending   map[wal.LSN]func(error)
 		units     *units
@@ -232,7 +232,6 @@ func Open(o Options) (*Shard, error) {
 		s.opts.TxSpillBytes = min(txSpillBytes, o.TxMemory.Limit()/4)
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.mu.moved = make(chan struct{})
 	s.mu.pending = map[wal.LSN]func(error){}
 	s.mu.deciding = map[string]struct{}{}
 	s.mu.decided = map[string]decided{}
@@ -402,8 +401,10 @@ func errFailed(cause error) error {
 
 // announce wakes everyone who waits for something to be applied; mu is held.
 func (s *Shard) announce() {
-	close(s.mu.moved)
-	s.mu.moved = make(chan struct{})
+	if s.mu.moved != nil {
+		close(s.mu.moved)
+		s.mu.moved = nil
+	}
 }
 
 // waitFor returns when cond, called with mu held, is true or fails.
@@ -414,11 +415,15 @@ func (s *Shard) waitFor(ctx context.Context, cond func() (bool, error)) error {
 		if err == nil && !ok && s.mu.err != nil {
 			err = errFailed(s.mu.err)
 		}
-		moved := s.mu.moved
-		s.mu.Unlock()
 		if ok || err != nil {
+			s.mu.Unlock()
 			return err
 		}
+		if s.mu.moved == nil {
+			s.mu.moved = make(chan struct{})
+		}
+		moved := s.mu.moved
+		s.mu.Unlock()
 		select {
 		case <-moved:
 		case <-ctx.Done():

@@ -321,20 +321,25 @@ func indexOfKey(key []byte) (types.OID, bool) {
 	return types.OID(binary.BigEndian.Uint32(key[1:])), true
 }
 
+// indexOps are what a batch does to an index; they point into the batch.
+type indexOps struct {
+	*openVectors
+	ops []vecindex.Op
+}
+
 // byIndex sorts what a batch does to open indexes.
-func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) map[*openVectors][]vecindex.Op {
+func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) (out []indexOps) {
 	if v.count.Load() == 0 {
 		return nil
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	var out map[*openVectors][]vecindex.Op
 	for op := range b.Ops() {
 		oid, ok := indexOfKey(op.Key)
 		if !ok || v.mu.open[oid] == nil {
 			continue
 		}
-		x := vecindex.Op{Key: slices.Clone(op.Key[5:]), Value: slices.Clone(op.Value), Time: uint64(ts), Delete: op.Tombstone}
+		x := vecindex.Op{Key: op.Key[5:], Value: op.Value, Time: uint64(ts), Delete: op.Tombstone}
 		switch op.Kind {
 		case storage.OpVersion:
 			x.Time = uint64(op.Time)
@@ -344,10 +349,11 @@ func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) map[*openVectors][
 		default:
 			continue
 		}
-		if out == nil {
-			out = map[*openVectors][]vecindex.Op{}
+		at := slices.IndexFunc(out, func(o indexOps) bool { return o.oid == oid })
+		if at < 0 {
+			at, out = len(out), append(out, indexOps{openVectors: v.mu.open[oid]})
 		}
-		out[v.mu.open[oid]] = append(out[v.mu.open[oid]], x)
+		out[at].ops = append(out[at].ops, x)
 	}
 	return out
 }
@@ -355,8 +361,8 @@ func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) map[*openVectors][
 // commit takes what a record writes, ahead of the store: nobody reads at its time yet.
 // Shard.applying is held here and below.
 func (v *vectors) commit(b *storage.Batch, ts hlc.Timestamp) {
-	for o, ops := range v.byIndex(b, ts) {
-		o.apply(ops)
+	for _, o := range v.byIndex(b, ts) {
+		o.apply(o.ops)
 	}
 }
 
@@ -364,6 +370,9 @@ func (v *vectors) commit(b *storage.Batch, ts hlc.Timestamp) {
 func (o *openVectors) apply(ops []vecindex.Op) {
 	switch {
 	case o.loading:
+		for i, op := range ops { // not to keep their records
+			ops[i].Key, ops[i].Value = slices.Clone(op.Key), slices.Clone(op.Value)
+		}
 		o.queue = append(o.queue, ops)
 	case o.err == nil && !o.broken.Load():
 		o.broken.Store(o.index.Apply(ops) != nil)
@@ -372,9 +381,9 @@ func (o *openVectors) apply(ops []vecindex.Op) {
 
 // prepare notes what a transaction has written that is not decided.
 func (v *vectors) prepare(gid string, b *storage.Batch) {
-	for o, ops := range v.byIndex(b, 0) {
-		for _, op := range ops {
-			o.prepared[gid] = append(o.prepared[gid], op.Key)
+	for _, o := range v.byIndex(b, 0) {
+		for _, op := range o.ops {
+			o.prepared[gid] = append(o.prepared[gid], slices.Clone(op.Key))
 		}
 		o.index.Hold(gid, o.prepared[gid])
 	}

@@ -132,7 +132,7 @@ func appendStored(dst []byte, t Type, v Value) []byte {
 			}
 			return dst
 		}
-		dst = binary.AppendUvarint(dst, uint64(4*v.n))
+		dst = binary.AppendUvarint(slices.Grow(dst, binary.MaxVarintLen32+4*len(v.AsVector())), uint64(4*v.n))
 		for _, x := range v.AsVector() {
 			dst = le.AppendUint32(dst, math.Float32bits(x))
 		}

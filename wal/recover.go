@@ -20,7 +20,7 @@ func Open(opts Options) (*Log, error) {
 		return nil, err
 	}
 	l := &Log{opts: opts, work: make(chan struct{}, 1), refill: make(chan struct{}, 1), quit: make(chan struct{})}
-	l.mu.pending = newGroup()
+	l.mu.pending = new(group)
 	l.mu.readers = make(map[*Reader]struct{})
 	if err := l.load(); err != nil {
 		return nil, fmt.Errorf("open log %s: %w", opts.Dir, errors.Join(err, l.closeSegment()))

@@ -67,10 +67,22 @@ type Log struct {
 // group is what one sync makes durable.
 type group struct {
 	end  LSN           // valid once the writer has taken the group
-	done chan struct{} // closed when the group is durable or lost
+	done chan struct{} // closed when the group is durable or lost; nil if nobody waits
 }
 
-func newGroup() *group { return &group{done: make(chan struct{})} }
+// awaited gives done, and wake closes it; the latch is held.
+func (g *group) awaited() <-chan struct{} {
+	if g.done == nil {
+		g.done = make(chan struct{})
+	}
+	return g.done
+}
+
+func (g *group) wake() {
+	if g.done != nil {
+		close(g.done)
+	}
+}
 
 // Options say where a log is and whom it tells.
 type Options struct {
@@ -321,9 +333,9 @@ func (l *Log) groupOf(lsn LSN) (<-chan struct{}, error) {
 	case lsn <= l.Flushed():
 		return throughAlready, nil
 	case l.mu.flight != nil && lsn <= l.mu.flight.end:
-		return l.mu.flight.done, nil
+		return l.mu.flight.awaited(), nil
 	}
-	return l.mu.pending.done, nil
+	return l.mu.pending.awaited(), nil
 }
 
 var throughAlready = func() chan struct{} {
@@ -454,10 +466,10 @@ func (l *Log) tell(err error) {
 // wakeAll lets everyone who waits look again.
 func (l *Log) wakeAll() {
 	if l.mu.flight != nil {
-		close(l.mu.flight.done)
+		l.mu.flight.wake()
 		l.mu.flight = nil
 	}
-	close(l.mu.pending.done)
-	l.mu.pending = newGroup()
+	l.mu.pending.wake()
+	l.mu.pending = new(group)
 	l.wakeReaders()
 }

@@ -64,7 +64,7 @@ func (l *Log) flushLocked() error {
 	parts := l.mu.tail.between(l.disk.written.lsn, end.lsn)
 	g := l.mu.pending
 	g.end = end.lsn
-	l.mu.flight, l.mu.pending = g, newGroup()
+	l.mu.flight, l.mu.pending = g, new(group)
 	l.mu.company.take()
 	crowded := l.mu.company.wanted > 0
 	l.wakeReaders()
@@ -80,7 +80,7 @@ func (l *Log) flushLocked() error {
 	defer l.mu.Unlock()
 	if l.mu.flight == g { // else the filler failed meanwhile and has woken everyone
 		l.mu.flight = nil
-		close(g.done)
+		g.wake()
 	}
 	l.mu.tail.drop(end.lsn, l.opts.TailBytes)
 	l.mu.stats.Groups++
