@@ -34,7 +34,7 @@ const (
 	// patience is how long a read blocks; the kernel rounds it up to its tick.
 	patience = 2 * time.Millisecond
 	// yieldEvery is shorter than the 10 ms after which the monitor takes a goroutine's processor.
-	yieldEvery = 7 * time.Millisecond
+	yieldEvery = 8 * time.Millisecond
 )
 
 // served is a connection that was accepted.
@@ -109,7 +109,7 @@ var start = time.Now()
 func (c *served) lone() bool {
 	p := &c.pace
 	switch answered := c.answered.Load(); {
-	case heard.Load() != &c.stream, !answered && !p.full:
+	case c.company, heard.Load() != &c.stream, !answered && !p.full:
 		p.points = 0
 		return false
 	case !answered: // the rest of a request

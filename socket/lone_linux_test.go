@@ -94,6 +94,18 @@ func TestLoneServerWritesMuch(t *testing.T) {
 	}
 }
 
+// Of clients that take turns, each is the last one heard when its server goes back to read.
+func TestTurnsAreCompany(t *testing.T) {
+	client, server := lonePair(t)
+	otherClient, other := pair(t)
+	ask(t, otherClient, other)
+	ask(t, client, server)
+	server.pace.points = pointsMax
+	if ask(t, client, server); server.mu.inner == nil {
+		t.Error("the poller does not have the socket")
+	}
+}
+
 func TestWhoIsNotLone(t *testing.T) {
 	for name, change := range map[string]func(*served){
 		"company":       func(*served) { c, s := pair(t); ask(t, c, s) },

@@ -21,6 +21,7 @@ import (
 type stream struct {
 	local, remote net.Addr
 	in, out       transfer
+	company       bool // another one was heard between its last two reads; guarded by in
 }
 
 // dialled is a connection that was made from here.
@@ -96,7 +97,7 @@ func (s *stream) read(b []byte, do func() error) (int, error) {
 	if n == 0 && err == nil {
 		err = io.EOF
 	}
-	if heard.Load() != s {
+	if s.company = heard.Load() != s; s.company {
 		heard.Store(s)
 	}
 	rouseMonitor()
