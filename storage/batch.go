@@ -145,20 +145,10 @@ func (b *Batch) bytes(buf []byte, fields ...[]byte) {
 
 // DecodeBatch reads an encoding, which the batch then aliases. It checks every op, so
 // nothing that is done with the batch later can fail for its form.
-func DecodeBatch(data []byte) (*Batch, error) {
-	b, err := decodeBatch(data)
-	if err != nil {
-		return nil, err
-	}
-	for op := range b.Ops() {
-		if op.Kind == opIntent {
-			return nil, corrupt("an intent's key outside of a prepared transaction")
-		}
-	}
-	return b, nil
-}
+func DecodeBatch(data []byte) (*Batch, error) { return decodeBatch(data, false) }
 
-func decodeBatch(data []byte) (*Batch, error) {
+// decodeBatch is DecodeBatch, also for what a prepared transaction keeps.
+func decodeBatch(data []byte, kept bool) (*Batch, error) {
 	if len(data) < batchHeadBytes {
 		return nil, corrupt("a batch cut short")
 	}
@@ -168,9 +158,12 @@ func decodeBatch(data []byte) (*Batch, error) {
 	b := &Batch{buf: data, count: binary.LittleEndian.Uint32(data[1:])}
 	rest := data[batchHeadBytes:]
 	for range b.count {
-		var err error
-		if _, rest, err = decodeOp(rest); err != nil {
+		op, tail, err := decodeOp(rest)
+		if err != nil {
 			return nil, err
+		}
+		if rest = tail; op.Kind == opIntent && !kept {
+			return nil, corrupt("an intent's key outside of a prepared transaction")
 		}
 	}
 	if len(rest) > 0 {

@@ -60,7 +60,7 @@ func (s *Store) commit(b *pebble.Batch) error {
 		return err
 	}
 	s.flushes.written.Add(int64(b.Len()))
-	return b.Commit(pebble.NoSync)
+	return s.vacant.write(b)
 }
 
 // flushes is what a store knows of its flushes: how far they are, and the first one that failed.

@@ -66,7 +66,7 @@ func decodePrepared(b []byte) (hlc.Timestamp, *Batch, error) {
 	if err != nil {
 		return 0, nil, err
 	}
-	kept, err := decodeBatch(rest)
+	kept, err := decodeBatch(rest, true)
 	return ts, kept, err
 }
 

@@ -239,12 +239,19 @@ func (sn *Snapshot) met(ts hlc.Timestamp) {
 // Newest returns the newest version of key, tombstone or not, whatever its time: what a
 // writer compares its snapshot with, by WriteTime (T12). The value is the caller's.
 func (s *Store) Newest(key []byte) (v Version, ok bool, err error) {
-	err = s.seek(appendTime(prefixOf(spaceData, key), hlc.Max), key, func(ts hlc.Timestamp, value []byte) error {
+	prefix := prefixOf(spaceData, key)
+	if s.vacant.has(prefix) && !s.users.closing.Load() {
+		return Version{}, false, nil
+	}
+	err = s.seek(appendTime(prefix, hlc.Max), key, func(ts hlc.Timestamp, value []byte) error {
 		ok = true
 		v, err = decodeVersion(key, ts, value)
 		v.Value = append([]byte{}, v.Value...)
 		return err
 	})
+	if !ok && err == nil {
+		err = s.missed(prefix)
+	}
 	return v, ok && err == nil, err
 }
 

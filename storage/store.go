@@ -33,6 +33,7 @@ type Store struct {
 	users   users
 	logger  *slog.Logger
 	flushes *flushes
+	vacant  vacancies
 
 	visible atomic.Uint64
 	horizon atomic.Uint64

@@ -1,0 +1,103 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+	"sync"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// vacancies are ranges of keys in which the store is known to have nothing. New rows mostly have keys
+// that ascend: who asks whether the next one is taken is answered without a look into Pebble.
+type vacancies struct {
+	sync.Mutex
+	known   [4]vacancy
+	misses  int // keys that were looked for in vain
+	writers int // at work
+	writes  int // that have ended
+}
+
+// vacancy has the prefixes above after and below before.
+type vacancy struct{ after, before []byte }
+
+func (v *vacancy) has(prefix []byte) bool {
+	return bytes.Compare(prefix, v.before) < 0 && bytes.Compare(prefix, v.after) > 0
+}
+
+// surveyEvery so many keys that are not there, the store looks how much is free behind one. No filter
+// helps with that, and with keys that come by chance it is of no use.
+const surveyEvery = 256
+
+func (v *vacancies) has(prefix []byte) bool {
+	v.Lock()
+	defer v.Unlock()
+	for i := range v.known {
+		if v.known[i].has(prefix) {
+			return true
+		}
+	}
+	return false
+}
+
+// write commits a batch. What is left of a vacancy in which it writes is what lies behind.
+func (v *vacancies) write(b *pebble.Batch) error {
+	v.Lock()
+	v.writers++
+	for i := range v.known {
+		v.known[i].take(b)
+	}
+	v.Unlock()
+	defer func() {
+		v.Lock()
+		defer v.Unlock()
+		v.writers, v.writes = v.writers-1, v.writes+1
+	}()
+	return b.Commit(pebble.NoSync)
+}
+
+// takenMost is how many keys a batch may have that a vacancy outlasts: readers wait while they are compared.
+const takenMost = 2048
+
+func (v *vacancy) take(b *pebble.Batch) {
+	if b.Count() > takenMost {
+		v.before = nil
+	}
+	for r := b.Reader(); v.before != nil && len(r) > 0; {
+		_, key, _, _, err := r.Next()
+		if prefix := key[:split(key)]; err != nil {
+			v.before = nil
+		} else if v.has(prefix) {
+			v.after = append(v.after[:0], prefix...)
+		}
+	}
+}
+
+// missed notes that there is no version at a prefix, and now and then finds the vacancy behind it.
+func (s *Store) missed(prefix []byte) (err error) {
+	v := &s.vacant
+	v.Lock()
+	v.misses++
+	misses, writes := v.misses, v.writes
+	v.Unlock()
+	if misses%surveyEvery != 0 {
+		return nil
+	}
+	it, err := s.newIter(nil)
+	if err != nil {
+		return err
+	}
+	found := vacancy{after: bytes.Clone(prefix), before: endOf(spaceData, nil)}
+	if it.SeekGE(prefix) {
+		found.before = bytes.Clone(it.Key()[:split(it.Key())])
+	}
+	if err := errors.Join(it.Error(), s.closeIter(it)); err != nil {
+		return err
+	}
+	v.Lock()
+	defer v.Unlock()
+	if v.writers == 0 && v.writes == writes {
+		v.known[misses/surveyEvery%len(v.known)] = found
+	}
+	return nil
+}
