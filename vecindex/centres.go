@@ -38,3 +38,17 @@ func (c *centres) set(i int, centre []float32) {
 	}
 	c.norms[i], c.scales[i] = float32(square), distance.Roughen(c.rough[i*len(centre):], centre)
 }
+
+// atLeast writes for each centre a squared distance that it has at least from a vector of a squared
+// length, and tells which of them is the least: -1 for none.
+func (c *centres) atLeast(dst, v []float32, length float32) int {
+	distance.DotsAtMost(dst, v, c.rough, c.scales)
+	best, least := -1, float32(math.MaxFloat32)
+	for i, norm := range c.norms[:len(dst)] {
+		bound := (length+norm)*(1-1e-5) - 2*dst[i]
+		if dst[i] = bound; bound < least {
+			best, least = i, bound
+		}
+	}
+	return best
+}

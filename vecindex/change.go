@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // Op is one change of the store under the index's prefix: a version written at a time.
@@ -187,17 +189,27 @@ func (c *change) move(r *row) {
 
 // drop makes the list anew without some of its rows.
 func (l *list) drop(gone func(*row) bool, words int) {
-	old := *l
+	old, stay := *l, make([]int32, 0, len(l.rows))
+	for i, r := range old.rows { // by itself, so that many rows are fetched at once
+		if !gone(r) {
+			stay = append(stay, int32(i))
+		}
+	}
 	l.rows, l.ids, l.codes, l.factors, l.squares, l.widest = nil, nil, nil, nil, 0, 0
-	for i, r := range old.rows {
-		if gone(r) {
-			continue
-		}
-		if l.number < FirstList || !old.coded() {
-			l.hold(r, old.ids[i])
-			continue
-		}
-		l.add(r, old.ids[i], old.code(i, words))
+	if len(stay) == 0 {
+		return
+	}
+	l.rows, l.ids = slices.Grow(l.rows, len(stay)), slices.Grow(l.ids, len(stay))
+	for _, i := range stay {
+		l.hold(old.rows[i], old.ids[i])
+	}
+	if l.number < FirstList || !old.coded() {
+		return
+	}
+	l.makeCodes(words)
+	for to, from := range stay {
+		copyLane(l.codes, to, old.codes, int(from), words)
+		copyLane(l.factors, to, old.factors, int(from), int(distance.Factors))
 	}
 }
 

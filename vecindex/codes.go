@@ -80,9 +80,8 @@ func (x *Index) read(l *list) (full *list, whole bool, err error) {
 		}
 	}()
 	mine := *l
-	words, groups := x.c.size/64, (len(l.rows)+distance.CodeGroup-1)/distance.CodeGroup
-	mine.codes = make([]uint64, 0, groups*distance.CodeGroup*words)
-	mine.factors = make([]float32, 0, groups*distance.CodeGroup*int(distance.Factors))
+	words := x.c.size / 64
+	mine.makeCodes(words)
 	none := noCode
 	none.bits = make([]uint64, words)
 	whole = true
@@ -138,7 +137,7 @@ func (x *Index) uncode(numbers []uint32) {
 func (l *list) encode(at int, k code) {
 	words := len(k.bits)
 	group, lane := at/distance.CodeGroup, at%distance.CodeGroup
-	if lane == 0 {
+	if len(l.codes) == group*distance.CodeGroup*words {
 		l.codes = grow(l.codes, distance.CodeGroup*words)
 		l.factors = grow(l.factors, distance.CodeGroup*int(distance.Factors))
 	}
@@ -158,6 +157,21 @@ func (l *list) encode(at int, k code) {
 func grow[T any](s []T, n int) []T {
 	s = slices.Grow(s, n)
 	return s[:len(s)+n]
+}
+
+// makeCodes gives a list new room for the codes of its rows.
+func (l *list) makeCodes(words int) {
+	n := (len(l.rows) + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1)
+	l.codes, l.factors = make([]uint64, n*words), make([]float32, n*int(distance.Factors))
+}
+
+// copyLane copies what a row has in groups of codes or factors, n for each row, to the place of another.
+func copyLane[T any](dst []T, to int, src []T, from, n int) {
+	const group = distance.CodeGroup
+	dst, src = dst[to/group*group*n+to%group:], src[from/group*group*n+from%group:]
+	for i := range n {
+		dst[i*group] = src[i*group]
+	}
 }
 
 // code reads back what encode was given.

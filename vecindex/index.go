@@ -244,20 +244,25 @@ const outlying = 4
 func (v *View) nearest(rotated []float32) (at int, square float32) {
 	buffer := v.c.buffer()
 	defer v.c.buffers.Put(buffer)
-	dots := grow((*buffer)[:0], len(v.norms))
-	*buffer = dots
-	distance.DotsAtMost(dots, rotated, v.rough, v.scales)
-	best, least, length := -1, float32(math.MaxFloat32), distance.Dot(rotated, rotated)
-	for i, norm := range v.norms[:len(dots)] {
-		if !((length+norm)*(1-1e-5)-2*dots[i] < least) {
-			continue
-		}
-		at := i + int(FirstList)
-		if square := v.squared(i, rotated, length, distance.Dot(rotated, v.centre(at))); square < least && v.lists.at(at).open {
-			best, least = at, square
+	bounds, length := grow((*buffer)[:0], len(v.norms)), distance.Dot(rotated, rotated)
+	*buffer = bounds
+	likely := v.centres.atLeast(bounds, rotated, length)
+	at, square = -1, math.MaxFloat32
+	try := func(i int) {
+		own := i + int(FirstList)
+		if s := v.squared(i, rotated, length, distance.Dot(rotated, v.centre(own))); s < square && v.lists.at(own).open {
+			at, square = own, s
 		}
 	}
-	return best, least
+	if likely >= 0 {
+		try(likely)
+	}
+	for i, bound := range bounds {
+		if bound < square && i != likely {
+			try(i)
+		}
+	}
+	return at, square
 }
 
 // cancelled is the part of two squared lengths below which their difference is not exact enough.
