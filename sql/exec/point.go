@@ -82,15 +82,30 @@ func (env *Env) evalOnce(exprs []plan.Expr, in types.Row) (out types.Row, err er
 }
 
 func (env *Env) compute(e plan.Expr, in types.Row) (types.Value, error) {
-	f, err := env.compile(e)
-	if err != nil {
-		return types.Null, err
-	}
-	v, err := f(env, in)
+	v, err := env.evaluate(e, in)
 	if size := payload(v); err == nil && size > largeValue {
 		err = env.run.ledger.pass(size)
 	}
 	return v, err
+}
+
+// evaluate compiles an expression and runs it, but for the commonest: a parameter that is fitted to its
+// column, as to the length of a varchar or a vector.
+func (env *Env) evaluate(e plan.Expr, in types.Row) (types.Value, error) {
+	if c, ok := e.(*plan.Cast); ok && c.Typ.Mod >= 0 {
+		if p, ok := c.Arg.(*plan.Param); ok && p.Type().OID == c.Typ.OID {
+			v, err := env.KeyValue(p)
+			if err != nil || v.IsNull() {
+				return types.Null, err
+			}
+			return types.Coerce(v, c.Typ, c.Explicit)
+		}
+	}
+	f, err := env.compile(e)
+	if err != nil {
+		return types.Null, err
+	}
+	return f(env, in)
 }
 
 func (env *Env) changePoint(ctx context.Context, p *plan.PointWrite) error {
