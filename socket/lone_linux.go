@@ -127,30 +127,32 @@ func (c *served) lone() bool {
 
 // await reads in a call that blocks; false leaves the read to the poller.
 func (c *served) await() bool {
-	if p := &c.pace; c.withdraw() || p.began-p.yielded > yieldEvery {
-		p.yielded = p.began
+	if p := &c.pace; p.began-p.yielded > yieldEvery {
+		// With a single processor nobody else would get a turn.
+		if p.yielded = p.began; runtime.GOMAXPROCS(0) == 1 || !c.withdraw() {
+			return false
+		}
 		runtime.Gosched() // also has another thread watch the poller, if this one did
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.inner == nil {
-		b := c.in.bytes
-		n, _, errno := syscall.Syscall6(syscall.SYS_RECVFROM, uintptr(c.mu.bare), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
-		if errno == 0 {
-			c.in.n = int(n)
-			return true
-		}
-		if errno != syscall.EAGAIN && errno != syscall.EINTR {
-			c.in.errno = errno
-			return true
-		}
+	if c.mu.inner != nil {
+		return false
 	}
-	c.pace.points = 0
-	return false
+	b := c.in.bytes
+	n, _, errno := syscall.Syscall6(syscall.SYS_RECVFROM, uintptr(c.mu.bare), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), 0, 0, 0)
+	switch errno {
+	case syscall.EAGAIN, syscall.EINTR:
+		return false
+	case 0:
+		c.in.n = int(n)
+	}
+	c.in.errno = errno
+	return true
 }
 
-// withdraw takes the socket from the poller, and tells whether it did so now. The runtime lets go of
-// what is closed, so a duplicate takes its place. With a single processor nobody else would get a turn.
+// withdraw takes the socket from the poller, and tells whether that is rid of it. The runtime lets go
+// of what is closed, so a duplicate takes its place.
 func (c *served) withdraw() bool {
 	if !c.out.TryLock() {
 		return false
@@ -158,8 +160,8 @@ func (c *served) withdraw() bool {
 	defer c.out.Unlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.mu.inner == nil || c.mu.readLimited || c.mu.writeLimited || runtime.GOMAXPROCS(0) == 1 {
-		return false
+	if c.mu.inner == nil || c.mu.readLimited || c.mu.writeLimited {
+		return c.mu.inner == nil
 	}
 	bare, err := -1, error(nil)
 	if c.mu.raw.Control(func(fd uintptr) { bare, err = blockingTwin(fd) }) != nil || err != nil {

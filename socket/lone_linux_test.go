@@ -22,11 +22,14 @@ func lonePair(t *testing.T) (client net.Conn, server *served) {
 	client, server = inside(client), accepted.(*served) // as in another process
 	ask(t, client, server)
 	for server.mu.inner != nil { // a signal may end the read
-		server.pace.points = pointsMax
+		hurry(server)
 		ask(t, client, server)
 	}
 	return client, server
 }
+
+// hurry has the next round count as the last of many brisk ones.
+func hurry(s *served) { s.pace = pace{points: pointsMax, yielded: -time.Hour} }
 
 // ask has the server answer, and then read a request.
 func ask(t *testing.T, client, server net.Conn) {
@@ -100,7 +103,7 @@ func TestTurnsAreCompany(t *testing.T) {
 	otherClient, other := pair(t)
 	ask(t, otherClient, other)
 	ask(t, client, server)
-	server.pace.points = pointsMax
+	hurry(server)
 	if ask(t, client, server); server.mu.inner == nil {
 		t.Error("the poller does not have the socket")
 	}
@@ -110,10 +113,11 @@ func TestWhoIsNotLone(t *testing.T) {
 	for name, change := range map[string]func(*served){
 		"company":       func(*served) { c, s := pair(t); ask(t, c, s) },
 		"deadline":      func(s *served) { s.SetWriteDeadline(time.Now().Add(time.Hour)) },
-		"one processor": func(s *served) { s.polled(); runtime.GOMAXPROCS(1) },
+		"one processor": func(*served) { runtime.GOMAXPROCS(1) },
 	} {
 		client, server := lonePair(t)
 		change(server)
+		hurry(server)
 		if ask(t, client, server); server.mu.inner == nil {
 			t.Errorf("%s: the poller does not have the socket", name)
 		}
