@@ -34,8 +34,10 @@ func (t *Tx) commit(ctx context.Context) error {
 		return t.commitAsOwner(ctx, order)
 	}
 	payload := t.tx.Batch(false).Encode() // ahead of the log latch, which others wait for
+	placed := t.placedLast()
 	ts, err := t.log(ctx, wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return payload, nil })
 	if err == nil {
+		placed.keep(ts)
 		t.c.committed(ts)
 	}
 	return err

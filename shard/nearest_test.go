@@ -75,6 +75,21 @@ func TestDroppedIndexGivesMemoryBack(t *testing.T) {
 	}
 }
 
+// TestCommitKeepsItsVector holds that the index gets a new row's vector, and none that was taken back.
+func TestCommitKeepsItsVector(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(3)); CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+	db.ready("near")
+	s.run("INSERT INTO v VALUES (1, '[2,2,2]')")
+	if got := db.vectors.room.Used(); got != 3*4 {
+		t.Errorf("the index keeps %d bytes", got)
+	}
+	s.run("BEGIN; INSERT INTO v VALUES (2, '[9,9,9]'); SAVEPOINT p; UPDATE v SET e = '[1,1,1]' WHERE id = 2; ROLLBACK TO p; COMMIT")
+	s.expect("SELECT id FROM v ORDER BY e <-> '[1,1,1]' LIMIT 1", "1")
+}
+
 // TestStandbyHasIndexes holds that a standby has read the vector indexes before it leads, and
 // anybody searches.
 func TestStandbyHasIndexes(t *testing.T) {

@@ -46,6 +46,8 @@ type Tx struct {
 
 	claims map[types.OID][]string // locks of the values of deferrable keys, by index, that it has given to rows since it last settled them
 
+	placed *placedVector // the last one that it has written
+
 	searches *[]string // what EXPLAIN ANALYZE shows of searches by vector indexes; nil: nobody asks
 
 	changes int          // statements that changed rows

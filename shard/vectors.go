@@ -422,29 +422,59 @@ func (v *vectors) resolve(s *storage.Store, gid string, ts hlc.Timestamp) error 
 
 // vectorEntry gives the value of a row's entry. It waits for no more of the index than the centres:
 // an entry may name a list that was given up since.
-func (s *Shard) vectorEntry(ctx context.Context, x *index, row types.Row) ([]byte, error) {
+func (s *Shard) vectorEntry(ctx context.Context, x *index, row types.Row) (placedVector, error) {
 	o := s.openVectors(x.OID, x.shape)
 	ix, err := s.vectorsWhen(ctx, x, o, o.placed)
 	if err != nil {
-		return nil, err
+		return placedVector{}, err
 	}
 	if ix == nil { // its type is being changed: the row will be moved to a list
 		ix = vecindex.New(x.shape, vecindex.NewRoom(0), nil)
 	}
 	v, _, err := x.vectorOf(row)
 	if err != nil {
-		return nil, err
+		return placedVector{}, err
 	}
-	return ix.View().Entry(v), nil
+	return placedVector{index: ix, vector: v, value: ix.View().Entry(v)}, nil
+}
+
+// placedVector is a vector, and its entry.
+type placedVector struct {
+	index      *vecindex.Index
+	vector     []float32
+	key, value []byte
 }
 
 // putEntry writes an index entry of a row.
 func (s *source) putEntry(ctx context.Context, e entry, row types.Row) error {
-	value, err := s.e.entryValue(ctx, e.index, row)
+	if !e.index.vector() {
+		return s.t.tx.Put(e.key, nil)
+	}
+	p, err := s.e.vectorEntry(ctx, e.index, row)
 	if err != nil {
 		return err
 	}
-	return s.t.tx.Put(e.key, value)
+	p.key, s.t.placed = e.key, &p
+	return s.t.tx.Put(e.key, p.value)
+}
+
+// placedLast gives the vector that the transaction has placed last, unless that was taken back.
+func (t *Tx) placedLast() *placedVector {
+	if t.placed == nil {
+		return nil
+	}
+	if value, ok, err := t.tx.Newest(t.placed.key); err != nil || !ok || len(value) == 0 || &value[0] != &t.placed.value[0] {
+		return nil
+	}
+	return t.placed
+}
+
+// keep leaves a vector with its index once it is committed: a search or a split will soon want it, and
+// to read it from the store costs ten times as much.
+func (p *placedVector) keep(ts hlc.Timestamp) {
+	if p != nil {
+		p.index.Keep([]vecindex.Op{{Key: p.key[indexPrefixBytes:], Time: uint64(ts)}}, [][]float32{p.vector})
+	}
 }
 
 // entryValue is what an index entry holds beside its key: nothing, but for a vector index.
@@ -452,5 +482,6 @@ func (s *Shard) entryValue(ctx context.Context, x *index, row types.Row) ([]byte
 	if !x.vector() {
 		return nil, nil
 	}
-	return s.vectorEntry(ctx, x, row)
+	p, err := s.vectorEntry(ctx, x, row)
+	return p.value, err
 }
