@@ -214,10 +214,14 @@ func (s *scanner) fill(n int) error {
 	return nil
 }
 
+// zeroBytes are written at once. Linux caches a file in pieces as large as the writes that made it, and
+// a later write and its sync go through all blocks of their piece.
+const zeroBytes = 32 << 10
+
 // zeroFill writes zeros over f from offset from to offset to in pieces, calling
 // stop before each to learn whether to give up.
 func zeroFill(f vfs.File, from, to int64, stop func() error) error {
-	zeros := make([]byte, min(fillBytes, max(to-from, 0)))
+	zeros := make([]byte, min(zeroBytes, max(to-from, 0)))
 	for from < to {
 		if err := stop(); err != nil {
 			return err
