@@ -35,6 +35,14 @@ func (s *Set) Adjust(sample [][]float32, least, most int) (*Set, error) {
 	if next == s {
 		return s, nil
 	}
+	return s.follow(next, sample)
+}
+
+// Again returns the next generation with the same cells. Rows, radius and spread are those of the sample.
+func (s *Set) Again(sample [][]float32) (*Set, error) { return s.follow(s, sample) }
+
+// follow makes the cells of next the generation after s.
+func (s *Set) follow(next *Set, sample [][]float32) (*Set, error) {
 	out := &Set{Dims: s.Dims, Metric: s.Metric, Generation: s.Generation + 1, NextID: next.NextID, Cells: slices.Clone(next.Cells)}
 	for i := range out.Cells {
 		out.Cells[i].Rows, out.Cells[i].Radius = 0, 0

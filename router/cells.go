@@ -150,7 +150,7 @@ const (
 	nothing task = iota
 	finish       // rows are on their way to cells that are in force
 	renew        // new cells
-	adjust       // other cells where rows are too many or too few, if there are such places
+	adjust       // other cells where rows are too many or too few, or to learn anew, if there is need
 	drop         // its former cells are to leave the cluster map
 )
 
@@ -165,8 +165,6 @@ func (k *CellKeeper) due(rel *catalog.Relation, rows float64, calm bool) (task, 
 		return nothing, nil
 	case rel.Placement.State != catalog.Trained:
 		return renew, nil
-	case rel.Placement.NumCentroids > 0: // the table's owner has said how many
-		return nothing, nil
 	}
 	if k.fits[rel.OID] == k.look(rel) {
 		return nothing, nil

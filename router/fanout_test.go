@@ -67,7 +67,7 @@ func (c *client) fanOut(queries [][]float32, truth [][]int) (recall, shards floa
 				recall += 1 / float64(len(truth[i]))
 			}
 		}
-		_, asked, _ := strings.Cut(c.must("EXPLAIN "+query), "shards=")
+		_, asked, _ := strings.Cut(c.must("EXPLAIN ANALYZE "+query), "shards=") // a second step counts
 		asked, _, _ = strings.Cut(asked, "/")
 		n, err := strconv.Atoi(asked)
 		if err != nil {

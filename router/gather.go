@@ -411,23 +411,28 @@ func (s *statement) note(g *plan.Gather, shards, cells, cellsAll int, reason str
 
 // noteMore keeps that others were asked as well.
 func (s *statement) noteMore(g *plan.Gather, near, others []target, short bool) {
-	shards := map[cluster.ShardID]bool{}
+	var all targetSet
 	for _, t := range slices.Concat(near, others) {
-		shards[t.shard] = true
+		all.add(t.shard)
+		for table, cells := range t.cells {
+			for _, cell := range cells {
+				if !cluster.IsBorder(cell) {
+					all.addCell(t.shard, table, cell)
+				}
+			}
+		}
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st := s.mu.touched.gathers[g]
-	st.shards = len(shards)
+	st.shards = len(all.shards)
 	if short {
 		st.cells, st.reason = st.cellsAll, st.reason+", then all others: too few rows"
 		return
 	}
-	more := 0
-	for _, t := range others {
-		for _, cells := range t.cells {
-			more += len(cells)
-		}
+	cells, why := all.cells(g.Rels[0].Rel.OID), "the rows found are nearer than was learned"
+	if g.KNN.Filtered {
+		why = "they may hold nearer rows that pass the filter"
 	}
-	st.cells, st.reason = st.cells+more, fmt.Sprintf("%s, then %d more: they may hold nearer rows that pass the filter", st.reason, more)
+	st.cells, st.reason = cells, fmt.Sprintf("%s, then %d more: %s", st.reason, cells-st.cells, why)
 }

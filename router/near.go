@@ -29,12 +29,18 @@ type search struct {
 	// a row nearer than a distance.
 	filtered bool
 	mayHold  func(distance float64) (func(cell uint32) bool, error)
+
+	// Nor does it say where a crowd of rows is that has come since. Rows that are all nearer than
+	// crowded are of one, and beyond is what to ask for the others; after copies that is anew, too.
+	crowded float64
+	beyond  func(distance float64) ([]target, error)
 }
 
 // more gives what a search has to ask besides, after it has found rows: all other cells if they
-// are fewer than k, and with a condition those that may hold a nearer row than the last.
+// are fewer than k, with a condition those that may hold a nearer row than the last, and in a crowd
+// those that it reaches.
 func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) ([]target, error) {
-	if k == 0 || int64(len(found)) >= k && !x.filtered {
+	if k == 0 || int64(len(found)) >= k && !x.filtered && x.crowded == 0 {
 		return nil, nil
 	}
 	if int64(len(found)) < k {
@@ -43,6 +49,12 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) ([]target
 	last := found[k-1][keys[0].Expr.(*plan.Column).Index]
 	if last.IsNull() || last.Kind() != types.KindFloat {
 		return x.rest, nil
+	}
+	if !x.filtered {
+		if last.AsFloat() < x.crowded {
+			return x.beyond(last.AsFloat())
+		}
+		return nil, nil
 	}
 	holds, err := x.mayHold(last.AsFloat())
 	if err != nil {
@@ -106,20 +118,25 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 			others.addCell(o.Shard, rel.OID, cell)
 		}
 	}
-	asked := 0
-	for _, c := range chosen.shards {
-		asked += len(c[rel.OID])
-	}
-	for _, cell := range route.Copies {
-		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: cell})
-		if err != nil {
-			return search{}, err
-		}
-		chosen.addCell(id, rel.OID, cell)
+	asked := chosen.cells(rel.OID)
+	if err := s.addCells(rel, route.Copies, &chosen); err != nil {
+		return search{}, err
 	}
 	s.note(g, len(chosen.shards), asked, total, route.Reason)
 	x.near, x.rest, x.table = chosen.list(), others.list(), rel.OID
 	return x, nil
+}
+
+// addCells adds cells of a table, each on its shard.
+func (s *statement) addCells(rel *catalog.Relation, cells []uint32, found *targetSet) error {
+	for _, cell := range cells {
+		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: cell})
+		if err != nil {
+			return err
+		}
+		found.addCell(id, rel.OID, cell)
+	}
+	return nil
 }
 
 // nearCells asks the partitioner which cells hold the neighbours of the query.
@@ -175,6 +192,23 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if err != nil {
 		return all, x, types.Errorf("22000", "%s", err)
 	}
+	s.secondStep(&x, g, part, route, q.AsVector())
+	return route, x, nil
+}
+
+// secondStep tells a search how to go on behind a route.
+func (s *statement) secondStep(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
+	rel := g.Rels[0].Rel
+	x.crowded = route.Crowded
+	x.beyond = func(distance float64) ([]target, error) {
+		next, err := part.Beyond(route, q, distance)
+		if err != nil {
+			return nil, err
+		}
+		var found targetSet
+		err = s.addCells(rel, slices.Concat(next.Cells, next.Copies), &found)
+		return found.list(), err
+	}
 	if g.KNN.Filtered {
 		x.filtered = true
 		x.mayHold = func(distance float64) (func(uint32) bool, error) {
@@ -182,10 +216,9 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 			if op != g.KNN.Op || op == "<#>" || rel.Placement.State != catalog.Trained {
 				return func(uint32) bool { return true }, nil // distances say nothing of these cells
 			}
-			return part.MayHold(q.AsVector(), distance)
+			return part.MayHold(q, distance)
 		}
 	}
-	return route, x, nil
 }
 
 // vectorsOf is how many vectors a table has by its statistics, 0 without any.

@@ -102,6 +102,14 @@ func (t *targetSet) addCell(id cluster.ShardID, table types.OID, cell uint32) {
 	}
 }
 
+// cells counts those of a table.
+func (t *targetSet) cells(table types.OID) (n int) {
+	for _, c := range t.shards {
+		n += len(c[table])
+	}
+	return n
+}
+
 func (t *targetSet) list() []target {
 	out := make([]target, 0, len(t.shards))
 	for id, cells := range t.shards {

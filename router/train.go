@@ -165,8 +165,8 @@ func (t *trainer) nextCell(m *cluster.Map) uint32 {
 	return next
 }
 
-// adjustCells puts cells in force that fit the table's rows better, and tells whether there are
-// any.
+// adjustCells puts cells in force that fit the table's rows better, or the same ones anew if their
+// neighbours no longer lie where it was learned, and tells whether it has.
 func (t *trainer) adjustCells(ctx context.Context) (bool, error) {
 	sample, rows, err := t.sample(ctx)
 	if err != nil {
@@ -187,11 +187,23 @@ func (t *trainer) adjustCells(ctx context.Context) (bool, error) {
 	mean := len(sample) / t.cellCount(m, rows)
 	before := *part.Set()
 	before.NextID = max(before.NextID, t.nextCell(m))
-	set, err := before.Adjust(sample, mean/crowded/crowded, mean*crowded)
-	if err != nil || set == &before {
-		return false, err
+	set := &before
+	if t.rel.Placement.NumCentroids == 0 { // else the table's owner has said how many
+		if set, err = before.Adjust(sample, mean/crowded/crowded, mean*crowded); err != nil {
+			return false, err
+		}
 	}
-	t.notice(fmt.Sprintf("%d cells became %d, after a look at %d of %d vectors", len(part.Set().Cells), len(set.Cells), len(sample), rows))
+	what := fmt.Sprintf("%d cells became %d", len(before.Cells), len(set.Cells))
+	if set == &before {
+		if outdated, err := part.Outdated(sample); err != nil || !outdated {
+			return false, err
+		}
+		if set, err = before.Again(sample); err != nil {
+			return false, err
+		}
+		what = "searches miss their target: neighbourhoods are learned anew"
+	}
+	t.notice(fmt.Sprintf("%s, after a look at %d of %d vectors", what, len(sample), rows))
 	return true, t.enforce(ctx, m, set, sample)
 }
 

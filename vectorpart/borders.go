@@ -267,7 +267,7 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 		return Route{}, err
 	}
 	predicted := b.coverage.predict(b.coverage.shape, seen)
-	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), Route{}
+	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), Route{Crowded: b.coverage.crowded(seen, k, p.rows)}
 	for i, m := range predicted {
 		if id := p.set.Cells[m.cell].ID; c.has(m.cell, i) || id == near[0].Cell {
 			r.Cells = append(r.Cells, id)

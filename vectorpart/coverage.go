@@ -28,7 +28,8 @@ type Coverage struct {
 	TableRows  uint64 // rows of the set's cells at that time
 
 	model
-	curves []curve // ascending by k, wherever the cells lie
+	curves   []curve // ascending by k, wherever the cells lie
+	nearness nearness
 
 	settled homes   // where they lay when it was settled
 	there   []curve // for that
@@ -186,15 +187,20 @@ func take(predicted []cellMass, threshold float64) int {
 	return len(predicted)
 }
 
-// threshold returns the greatest uncovered mass with which held-out queries reach a recall of the k
-// nearest in a table of so many rows, false if none does; 0 rows are as many as there were. In a
-// sample neighbours lie farther apart than in the table, so k is scaled down to the sample. Between
-// the thresholds and the k that were tried recall is taken to go straight.
-func (c *Coverage) threshold(curves []curve, k int, rows, recall float64) (float64, bool) {
-	scaled := float64(k)
+// scaled is how many rows of the sample lie where the k nearest of a table of so many rows do; 0 rows
+// are as many as there were.
+func (c *Coverage) scaled(k int, rows float64) float64 {
 	if rows = cmp.Or(rows, float64(c.TableRows)); rows > float64(c.SampleRows) {
-		scaled *= float64(c.SampleRows) / rows
+		return float64(k) * (float64(c.SampleRows) / rows)
 	}
+	return float64(k)
+}
+
+// threshold returns the greatest uncovered mass with which held-out queries reach a recall of the k
+// nearest in a table of so many rows, false if none does. Between the thresholds and the k that were
+// tried recall is taken to go straight.
+func (c *Coverage) threshold(curves []curve, k int, rows, recall float64) (float64, bool) {
+	scaled := c.scaled(k, rows)
 	at := slices.IndexFunc(curves, func(x curve) bool { return float64(x.k) >= scaled })
 	if at < 0 {
 		return 0, false

@@ -13,7 +13,9 @@ import (
 // The binary form is drawn in docs/format/coverage.md.
 const (
 	magic   = "HCOV"
-	version = 3
+	version = 4
+	// crowdlessVersion does not say how near neighbours come.
+	crowdlessVersion = 3
 	// uprightVersion has no corrections of the distance rule.
 	uprightVersion = 2
 	// unsettledVersion has no thresholds for the shards that cells were dealt to, nor their number.
@@ -55,6 +57,11 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		out = le.AppendUint32(out, uint32(curve.k))
 		for _, r := range curve.recall {
 			out = le.AppendUint64(out, math.Float64bits(r))
+		}
+	}
+	if c != nil {
+		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope} {
+			out = le.AppendUint64(out, math.Float64bits(x))
 		}
 	}
 	if len(head.leaning.weights) > 0 {
@@ -99,7 +106,7 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 		return nil, nil, err
 	}
 	v := r.uint32()
-	if v != version && v != uprightVersion && v != unsettledVersion {
+	if v < unsettledVersion || v > version {
 		return nil, nil, fmt.Errorf("%w: format version %d, this program reads %d", ErrInvalid, v, version)
 	}
 	cells, marks := r.uint64(), r.uint64()
@@ -138,7 +145,10 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	if settled > 0 {
 		c.there = r.curves(int(curves))
 	}
-	if v == version && len(r.raw) > 0 {
+	if v > crowdlessVersion {
+		c.nearness = nearness{[2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)}
+	}
+	if v > uprightVersion && len(r.raw) > 0 {
 		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)
 	}
 	if r.bad || len(r.raw) != 0 || c.landmarks.NextID != uint32(len(c.mass)+1) {

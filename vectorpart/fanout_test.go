@@ -40,6 +40,7 @@ func (s search) report(b *testing.B, p *Partitioner, balance float64) {
 			b.ReportMetric(m.recall, "recall@10")
 			b.ReportMetric(m.byCopies, "by-copies")
 			b.ReportMetric(m.shards, "shards")
+			b.ReportMetric(m.again, "twice")
 			b.ReportMetric(m.cells, "cells")
 			b.ReportMetric(m.rows, "rows")
 			b.ReportMetric(balance, "balance")

@@ -35,7 +35,7 @@ var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
 //	table of a landmark = shares of its learners' 10 nearest rows, by cell
 //	each cell leans toward the learners whose neighbours it has
 //	held-out rows choose the shape of the model (fewest cells for a recall),
-//	    and measure the recall of each threshold
+//	    and measure the recall of each threshold, and how near neighbours come
 //
 // A threshold counts with the lower end of its confidence interval (three
 // standard errors), so a target is met, not met half of the time.
@@ -76,6 +76,7 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 	if c.shape = c.tune(trials); c.shape.lean == 0 || len(c.leaning.weights) == 0 {
 		c.shape.lean, c.leaning = 0, leaning{}
 	}
+	c.nearness = l.nearness(&c.model, trials)
 	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
 	c.curves = measure(*c.tried, func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)

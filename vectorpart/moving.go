@@ -18,6 +18,7 @@ func (r Route) and(was Route) Route {
 	r.Shards = slices.Concat(r.Shards, was.Shards)
 	slices.Sort(r.Shards)
 	r.Shards = slices.Compact(r.Shards)
+	r.Crowded = max(r.Crowded, was.Crowded)
 	r.Reason += "; rows are on their way to new cells"
 	return r
 }

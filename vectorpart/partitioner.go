@@ -17,7 +17,6 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
-	vectors "github.com/heliosdb/helios/distance"
 )
 
 var (
@@ -53,6 +52,10 @@ type Route struct {
 	Copies []uint32          // border cells to ask as well, on the same shards
 	Shards []cluster.ShardID // owners of Cells, ascending
 	Reason string            // why so many, for EXPLAIN
+
+	// Crowded is a distance by the metric of the set. A search that finds all its rows nearer has met
+	// others than were learned from, and has to ask the cells that they reach ([Partitioner.Beyond]).
+	Crowded float64
 }
 
 // New joins centroids, coverage and owners. A nil set means that nothing was
@@ -154,7 +157,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	for i, n := range near {
 		order[i] = n.Cell
 	}
-	ask, reason := len(order), "all cells: exact"
+	ask, reason, crowded := len(order), "all cells: exact", 0.0
 	switch {
 	case recall >= 1 || recall != recall:
 	case p.coverage == nil:
@@ -168,7 +171,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
 		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
-			ask = p.gather(predicted, threshold)
+			ask, crowded = p.gather(predicted, threshold), p.coverage.crowded(seen, k, p.rows)
 			reason = fmt.Sprintf("%d of %d cells: predicted uncovered share below %.2g", ask, len(order), threshold)
 		}
 		for i, m := range predicted {
@@ -182,7 +185,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		ask++
 	}
 	cells := slices.Concat(order[:ask:ask], p.retired)
-	return p.finish(Route{Cells: cells, Rest: order[ask:], Reason: reason}), nil
+	return p.finish(Route{Cells: cells, Rest: order[ask:], Reason: reason, Crowded: crowded}), nil
 }
 
 // gather brings the cells worth asking to the front, and counts them.
@@ -206,10 +209,7 @@ func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
 // those of the rows that were looked at in training; a cell that was looked at little counts with
 // a usual one.
 func (p *Partitioner) MayHold(q []float32, distance float64) (func(cell uint32) bool, error) {
-	reach := distance
-	if p.set.Metric == vectors.Cosine { // of directions, whose squared distance is twice as much
-		reach = math.Sqrt(max(0, 2*distance))
-	}
+	reach := apart(p.set.Metric, distance)
 	out := map[uint32]bool{} // cells that have none
 	for at := p; at != nil; at = at.former {
 		near, err := at.set.Ranked(q, len(at.set.Cells))

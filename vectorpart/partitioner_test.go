@@ -254,13 +254,13 @@ func TestEncode(t *testing.T) {
 }
 
 // TestDecodeFormer holds that cells are read that were learned before thresholds were measured on
-// the shards: the number at 72 and what follows from it were not there.
+// the shards: the number at 72 and what follows from it were not there, nor how near neighbours come.
 func TestDecodeFormer(t *testing.T) {
 	f, _ := fix(t)
 	upright := *f.coverage
-	upright.shape.lean, upright.leaning = 0, leaning{}
+	upright.shape.lean, upright.leaning, upright.nearness = 0, leaning{}, nearness{}
 	raw := Encode(f.set, &upright)
-	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4])
+	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-24])
 	former := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
 	set, c, err := Decode(former)
 	if err != nil {
@@ -268,6 +268,13 @@ func TestDecodeFormer(t *testing.T) {
 	}
 	if !bytes.Equal(Encode(set, c), raw) {
 		t.Error("what was read is not what was written")
+	}
+	leaning := *f.coverage
+	leaning.nearness = nearness{}
+	with, at := Encode(f.set, &leaning), len(raw)-4-24
+	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+24:len(with)-4])))
+	if err != nil || !bytes.Equal(Encode(set, c), with) {
+		t.Errorf("version 3 is not read as it was written: %v", err)
 	}
 }
 

@@ -57,12 +57,15 @@ type search struct {
 	nearest [][]int32          // by query: these rows
 	copies  map[int32]uint32   // the border cells of the rows that have a copy
 	rows    map[uint32]float64 // by cell, as a share of the table
+	base    [][]float32
+	cell    []uint32 // by row
 }
 
 func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries [][]float32, k int) search {
 	t.Helper()
-	s := search{queries: queries, rows: map[uint32]float64{}}
+	s := search{queries: queries, base: base, rows: map[uint32]float64{}}
 	cell := make([]uint32, len(base))
+	s.cell = cell
 	for i, v := range base {
 		var err error
 		if cell[i], err = p.Place(v); err != nil {
@@ -85,7 +88,7 @@ func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries []
 }
 
 // measured is what queries found and what it cost, on average.
-type measured struct{ recall, byCopies, cells, shards, rows float64 }
+type measured struct{ recall, byCopies, cells, shards, rows, again float64 }
 
 // route routes the queries; the cells they choose are searched exactly.
 func (s search) route(t testing.TB, p *Partitioner, target float64) (m measured) {
@@ -95,6 +98,9 @@ func (s search) route(t testing.TB, p *Partitioner, target float64) (m measured)
 		r, err := p.RouteByCopies(q, len(s.truth[i]), target)
 		if err != nil {
 			t.Fatal(err)
+		}
+		if more, ok := s.again(t, p, i, r); ok {
+			r, m.again = more, m.again+1/n
 		}
 		for j, cell := range s.truth[i] {
 			own, copied := slices.Contains(r.Cells, cell), slices.Contains(r.Copies, s.copies[s.nearest[i][j]])
@@ -115,6 +121,41 @@ func (s search) route(t testing.TB, p *Partitioner, target float64) (m measured)
 		m.shards += float64(len(r.Shards)) / n
 	}
 	return m
+}
+
+// again is all that the i-th search asks, if it has to go on because it has met a crowd.
+func (s search) again(t testing.TB, p *Partitioner, i int, r Route) (Route, bool) {
+	t.Helper()
+	q, k := s.queries[i], len(s.nearest[i])
+	if r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded {
+		return r, false // not even its true neighbours are so near
+	}
+	asked := map[uint32]bool{}
+	for _, cell := range slices.Concat(r.Cells, r.Copies) {
+		asked[cell] = true
+	}
+	var found []float64
+	for row, cell := range s.cell {
+		if asked[cell] || len(r.Copies) > 0 && asked[s.copies[int32(row)]] {
+			if d := p.set.Metric.Distance(q, s.base[row]); d < r.Crowded {
+				found = append(found, d)
+			}
+		}
+	}
+	if slices.Sort(found); len(found) < k {
+		return r, false
+	}
+	next, err := p.Beyond(r, q, found[k-1])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(next.Cells) == 0 {
+		return r, false
+	}
+	if len(r.Copies) == 0 {
+		next = p.finish(Route{Cells: slices.Concat(r.Cells, next.Cells)})
+	}
+	return next, true
 }
 
 // byDistance is the least that a rule by centroid distance alone pays for a
@@ -195,6 +236,9 @@ func testRecall(t *testing.T, m distance.Metric, base, queries [][]float32) {
 		got := s.route(t, learned, target)
 		t.Logf("target=%.2f recall@10=%.4f cells=%.1f (by distance %d) of 64, rows=%.3f, shape=%v",
 			target, got.recall, got.cells, s.byDistance(t, learned, got.recall), got.rows, coverage.shape)
+		if got.again > 0.02 {
+			t.Errorf("%.3f of the searches ask twice", got.again)
+		}
 		allowance := 0.005 // sampling error of the queries
 		if target == 0.95 {
 			allowance = 0 // the default target is held without one
