@@ -2,7 +2,9 @@ package router
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,9 +94,8 @@ func (r *Router) renew(ctx context.Context) (bool, error) {
 	return err == nil && r.Catalog().Version() != before, err
 }
 
-// newestVersion asks the lowest shard, where every change of the catalog begins, for the
-// catalog's version.
-func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
+// lowest is the shard where every change of the catalog begins.
+func (r *Router) lowest() (cluster.ShardID, error) {
 	m, err := r.clusterMap()
 	if err != nil {
 		return 0, err
@@ -103,9 +104,18 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 	if len(ids) == 0 {
 		return 0, types.Errorf("57P03", "the cluster has no active shard")
 	}
+	return ids[0], nil
+}
+
+// newestVersion asks the lowest shard for the catalog's version.
+func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
+	id, err := r.lowest()
+	if err != nil {
+		return 0, err
+	}
 	var text string
 	shards, from := r.source()
-	err = shards.Do(ctx, ids[0], from, func(c *remote.Conn) error {
+	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
 		rows, err := askOn(ctx, c, remote.Statement{SQL: versionQuery})
 		if err == nil && len(rows) > 0 {
 			text = string(rows[len(rows)-1][0])
@@ -223,18 +233,36 @@ func (r *Router) loadFrom(ctx context.Context, id cluster.ShardID) (cat *catalog
 			if err != nil {
 				return err
 			}
-			cat, err = catalog.Load(version, func(yield func(k, v []byte) bool) {
-				for _, x := range changes {
-					if !yield(x.Key, x.Value) {
-						return
-					}
-				}
-			})
+			cat, err = catalog.Stored{Version: version, Rows: changes}.Load()
 			return err
 		}
 		return types.Errorf("57P03", "the catalog changes too often to be read")
 	})
 	return cat, err
+}
+
+// catalogAt gives the catalog that a snapshot sees, once the newest has been loaded.
+func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Catalog, error) {
+	if cat := r.Catalog(); hlc.Timestamp(cat.Version()) <= at {
+		return cat, nil
+	}
+	id, err := r.lowest()
+	if err != nil {
+		return nil, err
+	}
+	text, err := r.askSource(ctx, id, fmt.Sprintf("SELECT helios.catalog_at(%d)", at))
+	if err != nil {
+		return nil, err
+	}
+	var stored catalog.Stored
+	if err := json.Unmarshal([]byte(text), &stored); err != nil {
+		return nil, err
+	}
+	cat, err := stored.Load()
+	if err != nil {
+		return nil, err
+	}
+	return cat.WithVirtual(r.catalogs.relations), nil
 }
 
 var errChanged = errors.New("the catalog changed while it was read")

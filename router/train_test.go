@@ -273,10 +273,6 @@ func TestCellsFollowRows(t *testing.T) {
 		query := "SELECT id FROM t ORDER BY e <-> '" + vector(rng, rng.IntN(2*groups)) + "' LIMIT 10"
 		near := c.run("BEGIN ISOLATION LEVEL REPEATABLE READ; " + query)
 		truth := c.run("SET LOCAL helios.vector_exact = on; " + query + "; COMMIT")
-		if strings.Contains(near+truth, "ERROR 40001") { // the catalog changed while it was looked for
-			c.run("ROLLBACK")
-			return
-		}
 		rows, found := 0, 0
 		for id := range strings.Lines(truth) {
 			if _, err := strconv.Atoi(strings.TrimSpace(id)); err != nil {

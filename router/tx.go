@@ -220,6 +220,9 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if !s.undo(ctx, v == newer) {
 		return public(err)
 	}
+	if v == staleMade && s.mode == fixed && s.q.ReadOnly && t.draft == nil && (t.shown || t.replans >= 2) {
+		return t.replanThen(ctx, err)
+	}
 	again := t.dropSnapshot() || s.mode != fixed // a check of keys reads what is newest
 	switch v {
 	case staleMap:
@@ -236,9 +239,6 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		}
 	case staleMade:
 		t.r.stats.staleSchemas.Add(1)
-		if s.q.ReadOnly && (isStaleCatalog(err) || unknownThere(err)) && t.replans >= 2 {
-			t.then = nil // who was asked first had yet to hear of a definition below the snapshot
-		}
 		return t.replan(ctx, err)
 	case newer:
 		t.r.stats.restarts.Add(1)
@@ -278,7 +278,7 @@ func (t *Tx) letGo(ctx context.Context) {
 func (t *Tx) dropSnapshot() bool {
 	if t.fixed != 0 && !t.shown {
 		t.r.snapshots.remove(t)
-		t.fixed, t.covered, t.scope = 0, nil, cluster.None
+		t.fixed, t.covered, t.scope, t.then = 0, nil, cluster.None, nil
 	}
 	return t.fixed == 0
 }
@@ -307,6 +307,22 @@ func (t *Tx) replan(ctx context.Context, cause error) error {
 		return err
 	}
 	return session.Replan(cause)
+}
+
+// replanThen is replan with the catalog at the transaction's snapshot, which the router may never
+// have had: it was behind then, or who was asked first had yet to hear of a definition.
+func (t *Tx) replanThen(ctx context.Context, cause error) error {
+	t.r.stats.staleSchemas.Add(1)
+	again := t.replan(ctx, cause)
+	if !session.WantsReplan(again) {
+		return again
+	}
+	cat, err := t.r.catalogAt(ctx, t.fixed)
+	if err != nil {
+		return public(err)
+	}
+	t.then = cat.In(t.database)
+	return again
 }
 
 // EndStatement notes that a statement is over.

@@ -2,7 +2,10 @@ package shard
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -85,18 +88,40 @@ func (e *Engine) virtualRows(ctx context.Context, t *Tx, rel *catalog.Relation) 
 
 // catalogRows are the stored rows of the newest catalog.
 func (e *Engine) catalogRows() ([]types.Row, error) {
-	sn := e.store().Snapshot(e.store().Visible(), skipIntents)
+	stored, err := e.storedCatalog(e.store().Visible())
+	var out []types.Row
+	for _, x := range stored.Rows {
+		out = append(out, types.Row{types.Bytes(x.Key), types.Bytes(x.Value)})
+	}
+	return out, err
+}
+
+// storedCatalog reads the catalog at a timestamp, as far as the log is applied.
+func (e *Engine) storedCatalog(at hlc.Timestamp) (catalog.Stored, error) {
+	sn := e.store().Snapshot(min(at, e.store().Visible()), skipIntents)
 	defer sn.Close()
+	mark, _, err := sn.Get(catalogMark)
+	if err != nil {
+		return catalog.Stored{}, sqlError(err)
+	}
+	out := catalog.Stored{Version: uint64(mark.Time)}
 	it := sn.Scan([]byte{catalogPrefix}, []byte{catalogPrefix + 1}, false)
 	defer it.Close()
-	var out []types.Row
 	for it.Next() {
 		v := it.Version()
-		out = append(out, types.Row{
-			types.Bytes(append([]byte(nil), v.Key[1:]...)), types.Bytes(append([]byte(nil), v.Value...)),
-		})
+		out.Rows = append(out.Rows, catalog.Change{Key: slices.Clone(v.Key[1:]), Value: slices.Clone(v.Value)})
 	}
-	return out, it.Err()
+	return out, sqlError(it.Err())
+}
+
+// catalogText is helios.catalog_at(timestamp): the catalog that a snapshot sees, in JSON.
+func (e *Engine) catalogText(_ context.Context, _ *conn, args []types.Value) (types.Value, error) {
+	stored, err := e.storedCatalog(hlc.Timestamp(max(0, args[0].AsInt())))
+	if err != nil {
+		return types.Null, err
+	}
+	text, err := json.Marshal(stored)
+	return types.Text(string(text)), err
 }
 
 // preparedRows are the transactions that are prepared here and not decided yet, as far as this shard
