@@ -14,7 +14,15 @@ var _ exec.NearestSource = (*statement)(nil)
 // NearestEach runs a nearest-neighbour search in each of several environments, such as for each
 // row beside a LATERAL. A search goes to the shards that its cells need; each shard gets all of
 // its searches in one flight.
-func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) ([][]types.Row, error) {
+func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) (found [][]types.Row, err error) {
+	err = s.byNewestMap(ctx, func(s *statement) (err error) {
+		found, err = s.nearestEach(ctx, envs, g)
+		return err
+	})
+	return found, err
+}
+
+func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) ([][]types.Row, error) {
 	all := make([]*gatherRows, len(envs))
 	for i, env := range envs {
 		all[i] = &gatherRows{s: s, env: env, g: g}

@@ -109,7 +109,12 @@ type gatherRows struct {
 // Next gives the next rows.
 func (gr *gatherRows) Next(ctx context.Context) ([]types.Row, error) {
 	if gr.source == nil {
-		if err := gr.start(ctx); err != nil {
+		err := gr.s.byNewestMap(ctx, func(s *statement) error {
+			gr.s = s
+			gr.closeStreams()
+			return gr.start(ctx)
+		})
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -118,13 +123,17 @@ func (gr *gatherRows) Next(ctx context.Context) ([]types.Row, error) {
 
 // Close ends what is still being read.
 func (gr *gatherRows) Close() error {
-	for _, s := range gr.streams {
-		s.close()
-	}
-	gr.streams = nil
+	gr.closeStreams()
 	held := gr.held
 	gr.held = 0
 	return gr.env.Grow(-held)
+}
+
+func (gr *gatherRows) closeStreams() {
+	for _, x := range gr.streams {
+		x.close()
+	}
+	gr.streams = nil
 }
 
 // prepare finds what to send and where to.
@@ -154,6 +163,13 @@ func (gr *gatherRows) start(ctx context.Context) error {
 	}
 	if err := gr.ask(ctx, gr.near); err != nil {
 		return err
+	}
+	if gr.s.remaps() { // no shard's rows are given while another may still refuse
+		for _, x := range gr.streams {
+			if err := x.begun(ctx); judge(err) != final {
+				return err
+			}
+		}
 	}
 	switch {
 	case gr.g.Everywhere:
@@ -331,10 +347,7 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 		return err
 	}
 	if len(others) > 0 {
-		for _, x := range gr.streams {
-			x.close()
-		}
-		gr.streams = nil
+		gr.closeStreams()
 		if err := gr.ask(ctx, others); err != nil {
 			return err
 		}

@@ -1,6 +1,9 @@
 package router_test
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // newTrained is a world with a table v of 600 rows in cells, and a function that gives it new ones.
 func newTrained(t *testing.T) (w *world, train func()) {
@@ -35,5 +38,61 @@ func TestReaderBetweenCatalogs(t *testing.T) {
 		if got := c.must(query); got != want {
 			t.Errorf("%s: %s", query, got)
 		}
+	}
+}
+
+// TestReaderAmidNewCells changes the map while a statement's first rows are with the client, and
+// others are yet to be asked for.
+func TestReaderAmidNewCells(t *testing.T) {
+	w, train := newTrained(t)
+	c := w.connect(w.newRouter(2))
+	for _, query := range []string{
+		"SELECT id FROM v WHERE id <= 300 UNION ALL (SELECT id FROM v ORDER BY id DESC LIMIT 300)",
+		"SELECT n.id FROM v q, LATERAL (SELECT id FROM v ORDER BY v.e <-> q.e LIMIT 1) n",
+	} {
+		c.must("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; DECLARE c CURSOR FOR " + query)
+		got := c.must("FETCH 1 FROM c")
+		train()
+		got += c.must("FETCH ALL FROM c")
+		rows := map[string]bool{}
+		for row := range strings.Lines(got) {
+			rows[row] = true
+		}
+		if n := strings.Count(got, "\n"); n != 600 || len(rows) != 600 {
+			t.Errorf("%s: %d rows, %d different ones", query, n, len(rows))
+		}
+		c.must("COMMIT")
+	}
+}
+
+// TestReaderOfTwoMaps: the first shard answers by the router's map, the others have a newer one.
+func TestReaderOfTwoMaps(t *testing.T) {
+	w, _ := newTrained(t)
+	c := w.connect(w.newRouter(2))
+	c.must("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT count(*) FROM v")
+	rel, _ := c.r.Catalog().Relation("public", "v")
+	table := uint32(rel.OID)
+	w.mu.Lock()
+	set := w.current.CellSets[table]
+	set.Generation++
+	next, err := w.current.WithCells(table, set)
+	w.current = next
+	w.mu.Unlock()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := w.node(3).now().shard.Adopt(t.Context(), next); err != nil {
+		t.Fatal(err)
+	}
+	w.fault.text, w.fault.to, w.fault.passes = "t=", 1, true
+	w.fault.then = func() {
+		for _, n := range w.nodes {
+			if err := n.now().shard.Adopt(t.Context(), next); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	if got := strings.Count(c.must("SELECT id FROM v"), "\n"); got != 600 {
+		t.Errorf("%d rows", got)
 	}
 }

@@ -40,6 +40,7 @@ type statement struct {
 	committed *link // a write was sent over it that commits by itself
 	alone     bool  // nothing but this statement is in its transaction
 	together  bool  // its shards prepare with the statement
+	flowing   bool  // the client may have rows of it
 	own       map[types.OID]*ownRows
 	cancel    context.CancelCauseFunc
 
@@ -167,7 +168,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if err != nil {
 		return nil, errors.Join(err, res.Rows.Close())
 	}
-	res.Rows = held
+	res.Rows, s.flowing = held, true
 	return res, nil
 }
 

@@ -221,6 +221,23 @@ func (s *stream) next(ctx context.Context) ([]types.Row, error) {
 	}
 }
 
+// begun waits until there are rows, and gives the error of a stream that has ended without.
+func (s *stream) begun(ctx context.Context) error {
+	for {
+		s.mu.Lock()
+		rows, ended, err, wake := len(s.mu.batches) > 0, s.mu.ended, s.mu.err, s.mu.wake
+		s.mu.Unlock()
+		if rows || ended {
+			return err
+		}
+		select {
+		case <-wake:
+		case <-ctx.Done():
+			return cancelled(ctx)
+		}
+	}
+}
+
 // ready gives a batch that is in memory already.
 func (s *stream) ready() ([]types.Row, bool) {
 	s.mu.Lock()
