@@ -82,3 +82,19 @@ func TestPreparedBeforeDefinition(t *testing.T) {
 		}
 	}
 }
+
+// TestSnapshotBeforeManyDefinitions reads on after more definitions than shards keep catalogs of.
+func TestSnapshotBeforeManyDefinitions(t *testing.T) {
+	w := newWorld(t, 2)
+	a, b := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))
+	a.must("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2), (3)")
+	a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t")
+	for range 20 {
+		b.must("ALTER TABLE t ADD COLUMN x int DEFAULT 7")
+		b.must("ALTER TABLE t DROP COLUMN x")
+	}
+	b.must("ALTER TABLE t ADD COLUMN y int; DELETE FROM t WHERE id = 2")
+	if got := a.must("SELECT * FROM t ORDER BY id"); got != "1\n2\n3\n" {
+		t.Errorf("rows %s", got)
+	}
+}

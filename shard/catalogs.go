@@ -158,6 +158,31 @@ func (s *Shard) catalogAt(ts hlc.Timestamp) *catalog.Catalog {
 	return nil
 }
 
+// catalogOf is catalogAt for the snapshot of a statement, which may be older than all catalogs that are
+// kept: its own is read again then.
+func (s *Shard) catalogOf(at hlc.Timestamp) *catalog.Catalog {
+	if c := s.catalogAt(at); c != nil || s.Catalog() == nil {
+		return c
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	sn := s.store().Snapshot(at, skipIntents)
+	defer sn.Close()
+	mark, ok, err := sn.Get(catalogMark)
+	if err != nil || !ok {
+		return nil // the statement hears that its snapshot is too old
+	}
+	if i := slices.IndexFunc(s.mu.older, func(c *catalog.Catalog) bool { return c.Version() == uint64(mark.Time) }); i >= 0 {
+		return s.mu.older[i]
+	}
+	c, err := s.readCatalog(sn, mark.Time)
+	if err != nil {
+		return nil
+	}
+	s.mu.older = append(s.mu.older[max(0, len(s.mu.older)-catalogsKept+1):], c)
+	return c
+}
+
 // catalogsAbove lists the catalogs that are younger than ts, oldest first.
 func (s *Shard) catalogsAbove(ts hlc.Timestamp) []*catalog.Catalog {
 	s.mu.Lock()

@@ -144,7 +144,7 @@ func (e *Engine) planForSnapshot(c *conn) {
 	if at == 0 {
 		return
 	}
-	if old := e.catalogAt(at); old != nil && old != e.Shard.Catalog() {
+	if old := e.catalogOf(at); old != nil && old != e.Shard.Catalog() {
 		c.info.PlanWith(old)
 		c.mu.Lock()
 		c.mu.older = true

@@ -102,6 +102,7 @@ type Shard struct {
 		marks       map[types.OID]mark
 		reserves    map[types.OID]*reserve
 		catalogs    []*catalog.Catalog // ascending by version
+		older       []*catalog.Catalog // read again for old snapshots
 		read        rowsRead           // of the one that was read last
 		adopted     uint64             // ownership version of the map adopted last
 		members     uint64             // and the version in which its set of shards changed last

@@ -295,7 +295,7 @@ func (t *Tx) sameSchema(q *plan.Query, m message, r *reading) error {
 	if t.draft != nil {
 		return nil
 	}
-	cat := t.e.catalogAt(r.at)
+	cat := t.e.catalogOf(r.at)
 	if cat == nil {
 		return types.Errorf("57P03", "the shard is not set up yet")
 	}

@@ -81,7 +81,7 @@ func (t *Tx) Catalog() *catalog.Catalog {
 		return t.draft
 	}
 	if at := cmp.Or(t.fixed, t.c.said()); at != 0 {
-		if c := t.e.catalogAt(at); c != nil {
+		if c := t.e.catalogOf(at); c != nil {
 			return c.In(t.o.Info.DatabaseOID)
 		}
 	}
