@@ -85,11 +85,7 @@ func (a *applier) checkVectorIndex(s *sql.CreateIndex, table *catalog.Relation, 
 		a.notice("00000", "index %q is built as Helios' own kind while the table is in use; until it is ready, searches read all rows", x.Name)
 		return nil
 	}
-	where := "all cells of " + table.Name
-	if table.Placement.Strategy == catalog.Vector {
-		where = "the cells it touches"
-	}
-	a.notice("00000", "index %q is kept in the catalog; a query searches %s exactly", x.Name, where)
+	a.notice("00000", "index %q is kept in the catalog alone: searches compare all rows of %q, and are exact", x.Name, table.Name)
 	return nil
 }
 
