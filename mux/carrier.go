@@ -234,7 +234,7 @@ func (c *carrier) opened(id uint32) (*Stream, error) {
 		return nil, fmt.Errorf("%w: it opens stream %d", errProtocol, id)
 	case len(c.mu.out) > 2*backlogMax:
 		return nil, fmt.Errorf("%w: it does not read", errProtocol)
-	case c.mu.retired:
+	case c.mu.retired, len(c.mu.streams) >= 2*streamsMax: // some that it has closed may still be at work
 		c.mu.last = id
 		c.say(frameClose, id, 0, nil)
 		return nil, nil

@@ -250,8 +250,8 @@ func frame(kind byte, id uint32, n int) []byte {
 }
 
 // hostile sends bytes to a server whose streams nobody reads, and tells how long that went on
-// listening, up to an hour, and how much it held.
-func hostile(t *testing.T, frames []byte) (listened time.Duration, held int) {
+// listening, up to an hour, how many streams it took, and how much one held.
+func hostile(t *testing.T, frames []byte) (listened time.Duration, opened, held int) {
 	synctest.Test(t, func(t *testing.T) {
 		ours, theirs := net.Pipe()
 		defer time.AfterFunc(time.Hour, func() { ours.Close() }).Stop()
@@ -260,13 +260,13 @@ func hostile(t *testing.T, frames []byte) (listened time.Duration, held int) {
 		var streams []*Stream
 		began := time.Now()
 		Serve(t.Context(), theirs, idle, func(c net.Conn) { streams = append(streams, c.(*Stream)) })
-		listened = time.Since(began)
+		listened, opened = time.Since(began), len(streams)
 		for _, s := range streams {
 			unread, _ := s.Peek()
 			held = max(held, unread)
 		}
 	})
-	return listened, held
+	return listened, opened, held
 }
 
 var breaches = map[string][]byte{
@@ -281,11 +281,11 @@ var breaches = map[string][]byte{
 
 func TestBreachesEndTheCarrier(t *testing.T) {
 	for name, frames := range breaches {
-		if listened, _ := hostile(t, frames); listened != 0 {
+		if listened, _, _ := hostile(t, frames); listened != 0 {
 			t.Errorf("%s: it went on for %v", name, listened)
 		}
 	}
-	if listened, _ := hostile(t, nil); listened != idle {
+	if listened, _, _ := hostile(t, nil); listened != idle {
 		t.Errorf("without a stream it went on for %v", listened)
 	}
 }
@@ -295,8 +295,18 @@ func FuzzFrames(f *testing.F) {
 		f.Add(frames)
 	}
 	f.Fuzz(func(t *testing.T, frames []byte) {
-		if _, held := hostile(t, frames); held > windowFirst+frameMax {
+		if _, _, held := hostile(t, frames); held > windowFirst+frameMax {
 			t.Errorf("a stream holds %d bytes", held)
 		}
 	})
+}
+
+func TestStreamsAreBounded(t *testing.T) {
+	var frames []byte
+	for id := range uint32(10 * streamsMax) {
+		frames = append(frames, frame(frameOpen, id+1, 0)...)
+	}
+	if _, streams, _ := hostile(t, frames); streams != 2*streamsMax {
+		t.Errorf("%d streams on one carrier", streams)
+	}
 }
