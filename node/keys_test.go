@@ -196,3 +196,61 @@ func checkKeys(t *testing.T, conn *pgx.Conn) {
 		t.Errorf("%d rows by primary key", n)
 	}
 }
+
+// TestKeysWithoutThePlace holds a primary key on one shard that does not say in which unit its row lies.
+func TestKeysWithoutThePlace(t *testing.T) {
+	p := newPair(t)
+	a := p.start("s1a", first)
+	routed, direct := p.route(), p.connect(a.sqlAddr)
+	for _, placed := range []string{
+		"shard_key = 'x'", "strategy = 'range', shard_key = 'x', split_at = '100'", "strategy = 'geo', zone_column = 'x', zones = 'a = 1; b = 150'",
+	} {
+		mustExec(t, routed, "CREATE TABLE t (id int PRIMARY KEY, x int) WITH ("+placed+")")
+		for _, c := range []*pgx.Conn{routed, direct} {
+			for _, step := range [][2]string{
+				{"INSERT INTO t VALUES (1, 1)", ""},
+				{"INSERT INTO t VALUES (1, 150)", "23505"},
+				{"INSERT INTO t VALUES (2, 1), (2, 150)", "23505"},
+				{"INSERT INTO t SELECT i, 150 FROM generate_series(-70, 1) i", "23505"},
+				{"INSERT INTO t VALUES (1, 150) ON CONFLICT DO NOTHING", ""},
+				{"INSERT INTO t VALUES (1, 150) ON CONFLICT (id) DO UPDATE SET x = excluded.x", ""},
+				{"INSERT INTO t VALUES (2, 1)", ""},
+				{"UPDATE t SET id = 1 WHERE id = 2", "23505"},
+				{"UPDATE t SET x = 150 WHERE id = 2", ""},
+			} {
+				if _, err := c.Exec(t.Context(), step[0]); codeOf(err) != step[1] {
+					t.Errorf("%s: %s: %v, want %q", placed, step[0], err, step[1])
+				}
+			}
+			if all, moved := count(t, c, "SELECT count(*) FROM t"), count(t, c, "SELECT count(*) FROM t WHERE x = 150"); all != 2 || moved != 2 {
+				t.Errorf("%s: %d rows, %d of them moved", placed, all, moved)
+			}
+			mustExec(t, c, "DELETE FROM t")
+		}
+		for _, open := range []string{"INSERT INTO t VALUES (1, 1)", "DELETE FROM t"} { // who comes second waits
+			mustExec(t, direct, "BEGIN; "+open)
+			if _, err := routed.Exec(t.Context(), "SET LOCAL lock_timeout = 50; INSERT INTO t VALUES (1, 150)"); codeOf(err) != "55P03" {
+				t.Errorf("%s: beside an open %s: %v", placed, open, err)
+			}
+			mustExec(t, direct, "COMMIT")
+		}
+		mustExec(t, routed, "DROP TABLE t")
+	}
+}
+
+// Only a router can give a table units of its own.
+func TestPlacingAtThePrimary(t *testing.T) {
+	p := newPair(t)
+	a := p.start("s1a", first)
+	p.route()
+	direct := p.connect(a.sqlAddr)
+	mustExec(t, direct, "CREATE TABLE plain (id int PRIMARY KEY)")
+	for _, text := range []string{
+		"CREATE TABLE t (id int PRIMARY KEY) WITH (strategy = 'range', split_at = '100')",
+		"CREATE TABLE t (id int PRIMARY KEY, e vector(2)) WITH (shard_key = 'e')",
+	} {
+		if _, err := direct.Exec(t.Context(), text); codeOf(err) != "0A000" {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}

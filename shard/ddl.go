@@ -165,12 +165,13 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 }
 
 // ownNew has new sequences begin at their start, and gives a shard that is a cluster of its own
-// the units of new tables. Routers deal these out themselves.
+// the units of tables that are placed anew. Routers deal these out themselves; a node's own clients
+// in a cluster cannot.
 func (t *Tx) ownNew(ctx context.Context, before, after *catalog.Catalog) error {
-	owns := t.e.o.Alone && t.o.Info.Login != RouterRole
 	var units []placement.Unit
 	for rel := range after.Relations() {
-		if _, old := before.ByOID(rel.OID); old || rel.Virtual {
+		old, was := before.ByOID(rel.OID)
+		if was && old.Placement.Strategy == rel.Placement.Strategy || rel.Virtual {
 			continue
 		}
 		if rel.Sequence != nil {
@@ -178,7 +179,7 @@ func (t *Tx) ownNew(ctx context.Context, before, after *catalog.Catalog) error {
 				return err
 			}
 		}
-		if rel.Kind != catalog.KindTable || !owns {
+		if rel.Kind != catalog.KindTable || t.o.Info.Login == RouterRole {
 			continue
 		}
 		p, err := placement.For(rel, t.e.opts.Slots)
@@ -189,6 +190,10 @@ func (t *Tx) ownNew(ctx context.Context, before, after *catalog.Catalog) error {
 	}
 	if len(units) == 0 {
 		return nil
+	}
+	if !t.e.o.Alone {
+		return types.Errorf("0A000", "a table cannot be placed by range, zone or vector at a node's own address").
+			WithHint("Connect to a router: it writes the cluster map.")
 	}
 	return t.e.OwnAll(ctx, units)
 }

@@ -26,6 +26,7 @@ type table struct {
 	indexes []*index   // without the primary key
 	vectors []*index   // of them, those that find the nearest vectors
 	keyed   []int      // positions of the columns of keys that a foreign key may point to
+	loose   bool       // see isLoose
 	byKey   *scanCount // reads by the primary key, nil if there is none
 }
 
@@ -83,7 +84,7 @@ func (s *Shard) table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Re
 		}
 		t.indexes = append(t.indexes, &index{Index: x, keys: ix.Values, types: ix.Types, where: ix.Where})
 	}
-	t.keyed = rel.Referable()
+	t.keyed, t.loose = rel.Referable(), isLoose(rel, s.opts.Slots)
 	s.tables.Store(rel, t)
 	return t, nil
 }

@@ -88,13 +88,7 @@ func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit u
 	}
 	if arbiter(t.rel.PrimaryKey.OID) {
 		key := rowKey(t.rel, unit, row)
-		found, err := s.settled(ctx, t, o, key, func(storage.Resolver) ([]byte, error) {
-			_, exists, err := s.t.tx.Newest(key)
-			if !exists {
-				return nil, err
-			}
-			return key, err
-		})
+		found, err := s.settled(ctx, t, o, t.keyLock(key), func(storage.Resolver) ([]byte, error) { return s.keyHolder(t, key) })
 		if err != nil || found != nil {
 			return found, err
 		}

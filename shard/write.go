@@ -131,7 +131,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	if err := s.t.grow(); err != nil {
 		return nil, err
 	}
-	if n.OnConflict == nil && len(rows) >= manyRows {
+	if n.OnConflict == nil && len(rows) >= manyRows && !t.loose {
 		return s.insertMany(ctx, t, rows)
 	}
 	out := make([]types.Row, len(rows))
@@ -169,9 +169,12 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	if err != nil {
 		return err
 	}
-	if _, exists, err := s.t.tx.Newest(key); err != nil {
+	if err := s.lockLoose(ctx, t, key); err != nil {
 		return err
-	} else if exists {
+	}
+	if other, err := s.keyHolder(t, key); err != nil {
+		return err
+	} else if other != nil {
 		return exec.DuplicateKey(t.rel, exec.PrimaryKey(t.rel), row)
 	}
 	return s.store(ctx, t, unit, key, row)
@@ -370,6 +373,9 @@ func (t *table) sameKeys(a, b types.Row) bool {
 
 // remove deletes a locked row and its index entries.
 func (s *source) remove(ctx context.Context, t *table, key []byte, old types.Row) error {
+	if err := s.lockLoose(ctx, t, key); err != nil {
+		return err
+	}
 	entries, err := t.entries(unitOfRowKey(key), old)
 	if err != nil {
 		return err
