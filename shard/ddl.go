@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -150,6 +149,9 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 		return err
 	}
 	after := t.e.withVirtual(change.Edit.Catalog())
+	if err := t.ownUnits(ctx, before, after); err != nil {
+		return err
+	}
 	converted := map[types.OID]bool{}
 	for _, f := range change.Fills {
 		if f.Kind == ddl.FillIndex && converted[f.Table] {
@@ -161,41 +163,19 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 		}
 	}
 	t.draft = after
-	return t.ownNew(ctx, before, after)
+	return t.startSequences(ctx, before, after)
 }
 
-// ownNew has new sequences begin at their start, and gives a shard that is a cluster of its own
-// the units of tables that are placed anew. Routers deal these out themselves; a node's own clients
-// in a cluster cannot.
-func (t *Tx) ownNew(ctx context.Context, before, after *catalog.Catalog) error {
-	var units []placement.Unit
+// startSequences has new sequences begin at their start.
+func (t *Tx) startSequences(ctx context.Context, before, after *catalog.Catalog) error {
 	for rel := range after.Relations() {
-		old, was := before.ByOID(rel.OID)
-		if was && old.Placement.Strategy == rel.Placement.Strategy || rel.Virtual {
-			continue
-		}
-		if rel.Sequence != nil {
+		if _, old := before.ByOID(rel.OID); !old && !rel.Virtual && rel.Sequence != nil {
 			if err := t.startSequence(ctx, rel); err != nil {
 				return err
 			}
 		}
-		if rel.Kind != catalog.KindTable || t.o.Info.Login == RouterRole {
-			continue
-		}
-		p, err := placement.For(rel, t.e.opts.Slots)
-		if err != nil {
-			return err
-		}
-		units = append(units, p.Units()...)
 	}
-	if len(units) == 0 {
-		return nil
-	}
-	if !t.e.o.Alone {
-		return types.Errorf("0A000", "a table cannot be placed by range, zone or vector at a node's own address").
-			WithHint("Connect to a router: it writes the cluster map.")
-	}
-	return t.e.OwnAll(ctx, units)
+	return nil
 }
 
 // fill does to a table's rows what a change of the catalog demands. It keeps writers

@@ -1,0 +1,34 @@
+package shard
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// ownUnits gives a shard that is a cluster of its own the units of tables that are placed anew.
+// Routers deal these out themselves; a node's own clients in a cluster cannot.
+func (t *Tx) ownUnits(ctx context.Context, before, after *catalog.Catalog) error {
+	var units []placement.Unit
+	for rel := range after.Relations() {
+		old, was := before.ByOID(rel.OID)
+		if was && old.Placement.Strategy == rel.Placement.Strategy || rel.Virtual || rel.Kind != catalog.KindTable {
+			continue
+		}
+		p, err := placement.For(rel, t.e.opts.Slots)
+		if err != nil {
+			return err
+		}
+		units = append(units, p.Units()...)
+	}
+	switch {
+	case len(units) == 0, t.o.Info.Login == RouterRole:
+		return nil
+	case t.e.o.Alone:
+		return t.e.OwnAll(ctx, units)
+	}
+	return types.Errorf("0A000", "a table cannot be placed by range, zone or vector at a node's own address").
+		WithHint("Connect to a router: it writes the cluster map.")
+}
