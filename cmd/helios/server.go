@@ -60,6 +60,7 @@ func serverCommand() *cobra.Command {
 			busy, unwatch := watchMachine()
 			defer unwatch()
 			o.Busy = busy
+			adviseHugePages()
 			return node.Server(cmd.Context(), o)
 		},
 	}
