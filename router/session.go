@@ -118,6 +118,12 @@ func (s *sessionState) committed(ts hlc.Timestamp) {
 	}
 }
 
+func (s *sessionState) lastCommit() hlc.Timestamp {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.commit
+}
+
 // Setting takes the session's token. One from the future is refused: a client cannot push the
 // cluster's clock.
 func (r *Router) Setting(ctx context.Context, info *session.Info, name, value string) (bool, error) {

@@ -1,0 +1,38 @@
+package router
+
+// passed are the settings that shards need to compute as the router would, to wait as long
+// for locks, and to plan as the client asks.
+var passed = [...]string{
+	"TimeZone", "DateStyle", "IntervalStyle", "extra_float_digits", "bytea_output", "lock_timeout", "work_mem",
+	"helios.recall_target", "helios.vector_exact", "hnsw.ef_search", "ivfflat.probes",
+	"enable_seqscan", "enable_indexscan", "enable_bitmapscan", "enable_nestloop", "enable_hashjoin",
+}
+
+// settings are the values of passed; "" is one that is not known.
+type settings [len(passed)]string
+
+// settings are the session's, read anew when one has changed.
+func (t *Tx) settings() settings {
+	if t.o.Info == nil {
+		return settings{"UTC"}
+	}
+	now := t.o.Info.Settings()
+	if known := t.s.passed.Load(); known != nil && known.of == now {
+		return known.settings
+	}
+	read := &passedSettings{of: now}
+	for i, name := range passed {
+		read.settings[i], _ = t.o.Info.Raw(name)
+	}
+	if read.settings[0] == "" {
+		read.settings[0] = "UTC"
+	}
+	t.s.passed.Store(read)
+	return read.settings
+}
+
+// passedSettings are the settings of one state of a session's.
+type passedSettings struct {
+	of any
+	settings
+}
