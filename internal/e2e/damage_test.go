@@ -29,11 +29,18 @@ func (c *trio) failDisk(name string) {
 	}
 }
 
-// tamperWithSyncs has strace delay or fail the syncs of processes, as its option inject says, until
+// The calls that wait for a disk. While the log's groups are small it makes no sync: its writes are durable
+// when they return.
+const (
+	syncs          = "fsync,fdatasync"
+	syncsAndWrites = syncs + ",pwrite64"
+)
+
+// tamperWith has strace delay or fail system calls of processes, as its option inject says, until
 // heal is called.
-func (c *trio) tamperWithSyncs(how string, names ...string) (heal func()) {
+func (c *trio) tamperWith(calls, how string, names ...string) (heal func()) {
 	c.t.Helper()
-	args := []string{"-f", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:" + how}
+	args := []string{"-f", "-o", os.DevNull, "-e", "trace=" + calls, "-e", "inject=" + calls + ":" + how}
 	for _, name := range names {
 		args = append(args, "-p", fmt.Sprint(c.running[name].cmd.Process.Pid))
 	}

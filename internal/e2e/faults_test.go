@@ -172,7 +172,9 @@ var faults = []fault{
 	}},
 	{"F10 the primary's syncs fail", false, func(c *trio, _ *history) {
 		p := c.primary()
-		heal := c.tamperWithSyncs("error=EIO", p)
+		conn := connect(c.t, c.url(p))
+		heal := c.tamperWith(syncs, "error=EIO", p)
+		_, _ = conn.Exec(c.t.Context(), "COMMENT ON TABLE events IS '"+strings.Repeat("no small group ", 1000)+"'") // it dies of that, if not before
 		c.gaveUp(p)
 		heal()
 		c.primary(p)
@@ -180,7 +182,7 @@ var faults = []fault{
 	}},
 	{"F10 the primary's disk hangs", false, func(c *trio, h *history) {
 		p := c.primary()
-		heal := c.tamperWithSyncs("delay_enter=600s", p)
+		heal := c.tamperWith(syncsAndWrites, "delay_enter=600s", p)
 		c.primary(p)
 		h.goesOn(30*time.Second, p)
 		heal()
@@ -217,7 +219,7 @@ var faults = []fault{
 	}},
 	{"F7 the observers' disks are slow", false, func(c *trio, h *history) {
 		p := c.primary()
-		heal := c.tamperWithSyncs("delay_enter=2s", observers...) // longer than a lease lives
+		heal := c.tamperWith(syncs, "delay_enter=2s", observers...) // longer than a lease lives
 		time.Sleep(4 * time.Second)
 		h.goesOn(30 * time.Second)
 		c.stop(syscall.SIGKILL, p)
