@@ -44,8 +44,8 @@ func (n *near) reach(to []byte) bool {
 	if len(n.from) == 0 {
 		return false
 	}
-	steps := 0
-	for valid := n.it.Valid(); valid && compare(n.it.Key(), to) < 0; steps++ {
+	steps, valid := 0, n.it.Valid()
+	for ; valid && compare(n.it.Key(), to) < 0; steps++ {
 		if steps == nearSteps {
 			return false
 		}
@@ -55,7 +55,7 @@ func (n *near) reach(to []byte) bool {
 		return false
 	}
 	n.from = append(n.from[:0], to...)
-	return n.it.Error() == nil
+	return valid || n.it.Error() == nil
 }
 
 // Reader gets many keys of a snapshot with one iterator: it sees the state of the store at
@@ -65,6 +65,7 @@ type Reader struct {
 	snap *Snapshot
 	near near
 	seek []byte
+	run  bool // steps led to the key before, and the iterator stands on a version of it
 }
 
 // Reader opens a reader.
@@ -79,16 +80,20 @@ func (sn *Snapshot) Reader() (*Reader, error) {
 // Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
 	r.seek = appendIntent(appendPrefix(r.seek[:0], spaceData, key))
-	if !r.near.find(r.seek) {
-		return nil, 0, false, r.near.it.Error()
+	it, prefix, run := r.near.it, r.seek[:len(r.seek)-suffixBytes], r.run
+	r.run = false
+	if run && it.NextPrefix() && samePrefix(it.Key(), prefix) { // as rows do that were written in an index's order
+		r.seek, r.near.from = r.near.from, r.seek
+	} else if !r.near.find(r.seek) {
+		return nil, 0, false, it.Error()
+	} else if !samePrefix(it.Key(), prefix) {
+		return nil, 0, false, nil
 	}
-	prefix := r.seek[:len(r.seek)-suffixBytes]
-	if k := r.near.it.Key(); samePrefix(k, prefix) {
-		if value, written, ok, err = r.snap.newest(r.near.it, k[len(prefix):]); ok || err != nil {
-			return value, written, ok, err
-		}
+	if value, written, ok, err = r.snap.newest(it, it.Key()[len(prefix):]); ok || err != nil {
+		r.run = r.near.apart == 0
+		return value, written, ok, err
 	}
-	v, ok, err := r.snap.settle(r.near.it, prefix)
+	v, ok, err := r.snap.settle(it, prefix)
 	if err != nil || !ok || v.Tombstone {
 		return nil, 0, false, err
 	}

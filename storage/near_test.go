@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -52,7 +53,9 @@ func TestNear(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer r.Close()
-		for _, k := range rapid.SliceOfN(key, 0, 40).Draw(t, "asked") {
+		asked := rapid.SliceOfN(key, 0, 40).Draw(t, "asked")
+		slices.SortFunc(asked[:rapid.IntRange(0, len(asked)).Draw(t, "in order")], bytes.Compare)
+		for _, k := range asked {
 			got, there, err := e.At(k, hlc.Max)
 			v, ok, newestErr := s.Newest(k)
 			if err != nil || newestErr != nil {
