@@ -31,11 +31,15 @@ func dot4AVX2(q, rows *float32, stride, n int, dst *[4]float32)
 //go:noescape
 func dot8AVX512(dst, q, rows *float32, stride, n, eights int)
 
-// rough4AVX2 writes the inner products of q with some times four rough vectors of n bytes, n a
-// multiple of 16.
+// rough4AVX2 is roughSquaresPlain for some times four rough vectors of n bytes, n a multiple of 16.
 //
 //go:noescape
-func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int)
+func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
+
+// withinAVX512 is withinPlain for some times sixteen floats.
+//
+//go:noescape
+func withinAVX512(dst *int32, x *float32, sixteens int, limit float32) int
 
 // hadamardAVX2 gives the same bits as hadamardPlain.
 //
@@ -80,12 +84,21 @@ func dots(dst, q, rows []float32, stride int) {
 	}
 }
 
-func roughDots(dst []float32, q []int16, rough []int8) {
+func roughSquares(dst []float32, q []int16, rough []int8, scales, norms []float32, t *roughTerms) {
 	if done := len(dst) &^ 3; accelerated && done > 0 {
-		rough4AVX2(&dst[0], &q[0], &rough[0], len(q), done/4)
-		dst, rough = dst[done:], rough[done*len(q):]
+		rough4AVX2(&dst[0], &q[0], &rough[0], len(q), done/4, &scales[0], &norms[0], t)
+		dst, rough, scales, norms = dst[done:], rough[done*len(q):], scales[done:], norms[done:]
 	}
-	roughDotsPlain(dst, q, rough)
+	roughSquaresPlain(dst, q, rough, scales, norms, t)
+}
+
+func within(dst []int32, x []float32, limit float32) (n int) {
+	done := 0
+	if wide && len(x) >= 16 {
+		done = len(x) &^ 15
+		n = withinAVX512(&dst[0], &x[0], done/16, limit)
+	}
+	return n + withinPlain(dst[n:], x, done, limit)
 }
 
 func hadamard(x []float32, scale float32) {

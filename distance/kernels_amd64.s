@@ -198,14 +198,23 @@ line:
 	JCS        line
 	RET
 
-// func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int)
-TEXT ·rough4AVX2(SB), NOSPLIT, $0-40
+// func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
+TEXT ·rough4AVX2(SB), NOSPLIT, $0-64
 	MOVQ dst+0(FP), DI
 	MOVQ rough+16(FP), R8
 	MOVQ n+24(FP), AX
 	MOVQ fours+32(FP), DX
 	LEAQ (AX)(AX*2), BX
 	LEAQ 2048(R8), R9 // what is fetched ahead
+	MOVQ scales+40(FP), R10
+	MOVQ norms+48(FP), R11
+	MOVQ t+56(FP), R12
+
+	VBROADCASTSS (R12), X9    // slack
+	VBROADCASTSS 4(R12), X10  // product
+	VBROADCASTSS 8(R12), X11  // length
+	VBROADCASTSS 12(R12), X12 // short
+	VBROADCASTSS 16(R12), X13 // least
 
 four:
 	VPXOR Y0, Y0, Y0
@@ -246,11 +255,56 @@ by16:
 	VHADDPS      Y2, Y0, Y0
 	VEXTRACTF128 $1, Y0, X1
 	VADDPS       X1, X0, X0
+	VADDPS       X9, X0, X0
+	VMULPS       X10, X0, X0
+	VMULPS       (R10), X0, X0
+	VADDPS       (R11), X11, X1
+	VMULPS       X12, X1, X1
+	VSUBPS       X0, X1, X0
 	VMOVUPS      X0, (DI)
+	VMINPS       X13, X0, X13 // as it was, beside NaN
 	ADDQ         $16, DI
+	ADDQ         $16, R10
+	ADDQ         $16, R11
 	ADDQ         BX, R8
 	DECQ         DX
 	JNZ          four
+
+	VMOVHLPS  X13, X13, X0
+	VMINPS    X0, X13, X13
+	VMOVSHDUP X13, X0
+	VMINSS    X0, X13, X13
+	VMOVSS    X13, 16(R12)
+	VZEROUPPER
+	RET
+
+DATA places<>+0(SB)/8, $0x0706050403020100
+DATA places<>+8(SB)/8, $0x0f0e0d0c0b0a0908
+GLOBL places<>(SB), RODATA|NOPTR, $16
+
+// func withinAVX512(dst *int32, x *float32, sixteens int, limit float32) int
+TEXT ·withinAVX512(SB), NOSPLIT, $0-40
+	MOVQ         dst+0(FP), DI
+	MOVQ         x+8(FP), SI
+	MOVQ         sixteens+16(FP), CX
+	VBROADCASTSS limit+24(FP), Z0
+	VPMOVZXBD    places<>(SB), Z1
+	MOVL         $16, AX
+	VPBROADCASTD AX, Z2
+	XORQ         AX, AX
+
+sixteen:
+	VCMPPS        $0x15, (SI), Z0, K1 // the limit is not less
+	VPCOMPRESSD.Z Z1, K1, Z3
+	VMOVDQU32     Z3, (DI)(AX*4)      // no further than x is read
+	KMOVW         K1, BX
+	POPCNTL       BX, BX
+	ADDQ          BX, AX
+	VPADDD        Z2, Z1, Z1
+	ADDQ          $64, SI
+	DECQ          CX
+	JNZ           sixteen
+	MOVQ          AX, ret+32(FP)
 	VZEROUPPER
 	RET
 

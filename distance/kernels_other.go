@@ -10,6 +10,10 @@ func squared(a, b []float32) float32 { return squaredPlain(a, b) }
 
 func dots(dst, q, rows []float32, stride int) { dotsPlain(dst, q, rows, stride) }
 
-func roughDots(dst []float32, q []int16, rough []int8) { roughDotsPlain(dst, q, rough) }
+func roughSquares(dst []float32, q []int16, rough []int8, scales, norms []float32, t *roughTerms) {
+	roughSquaresPlain(dst, q, rough, scales, norms, t)
+}
+
+func within(dst []int32, x []float32, limit float32) int { return withinPlain(dst, x, 0, limit) }
 
 func hadamard(x []float32, scale float32) { hadamardPlain(x, scale) }

@@ -25,13 +25,11 @@ func inSteps[T int8 | int16](dst []T, v []float32, steps float64) (scale float32
 	return float32(size)
 }
 
-// DotsAtMost writes for each of len(dst) rough vectors, which lie behind each other, a number that its
-// inner product with q does not exceed but by rounding. All are finite, and their length is a multiple
-// of 64.
-func DotsAtMost(dst, q []float32, rough []int8, scales []float32) {
-	if len(dst) == 0 {
-		return
-	}
+// SquaresAtLeast writes for each of len(dst) rough vectors, which lie behind each other, a squared
+// distance that what it was made of has at least from q, and gives the least of them. Beside its scale
+// each has that vector's squared length; where this is NaN so is the distance, which then does not
+// count. All else is finite, and the length of q is a multiple of 64.
+func SquaresAtLeast(dst, q []float32, rough []int8, scales, norms []float32) (least float32) {
 	var room [256]int16
 	steps := append(room[:0], make([]int16, len(q))...)
 	scale := inSteps(steps, q, querySteps)
@@ -39,19 +37,30 @@ func DotsAtMost(dst, q []float32, rough []int8, scales []float32) {
 	for _, x := range steps {
 		sum += int(max(x, -x))
 	}
-	slack := float32(sum+(roughSteps+1)*len(q)) / 2 // each element of either is half a step off at most
-	roughDots(dst, steps, rough[:len(dst)*len(q)])
-	for i, s := range scales[:len(dst)] {
-		dst[i] = (dst[i] + slack) * scale * s
+	t := roughTerms{
+		slack:   float32(sum+(roughSteps+1)*len(q)) / 2, // each element of either is half a step off at most
+		product: 2 * scale, length: Dot(q, q), short: 1 - 1e-5, least: math.MaxFloat32,
 	}
+	roughSquares(dst, steps, rough[:len(dst)*len(q)], scales[:len(dst)], norms[:len(dst)], &t)
+	return t.least
 }
 
-func roughDotsPlain(dst []float32, q []int16, rough []int8) {
+// roughTerms make a squared distance of an inner product in steps; the kernel reads them in this order.
+type roughTerms struct {
+	slack, product, length float32
+	short                  float32 // for rounding
+	least                  float32 // so far
+}
+
+func roughSquaresPlain(dst []float32, q []int16, rough []int8, scales, norms []float32, t *roughTerms) {
 	for i := range dst {
 		sum := 0
 		for j, x := range rough[i*len(q):][:len(q)] {
 			sum += int(x) * int(q[j])
 		}
-		dst[i] = float32(sum)
+		dst[i] = (t.length+norms[i])*t.short - (float32(sum)+t.slack)*t.product*scales[i]
+		if dst[i] < t.least {
+			t.least = dst[i]
+		}
 	}
 }

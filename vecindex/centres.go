@@ -16,8 +16,14 @@ type centres struct {
 }
 
 func (c *centres) clone() centres {
-	return centres{slices.Clone(c.exact), slices.Clone(c.norms), slices.Clone(c.rough), slices.Clone(c.scales)}
+	return centres{spare(c.exact), spare(c.norms), spare(c.rough), spare(c.scales)}
 }
+
+// spare gives a copy to which some more can be added.
+func spare[T any](s []T) []T { return append(make([]T, 0, withSpare(len(s))), s...) }
+
+// withSpare is for how many elements room is made when there are n: what is laid anew mostly grows next.
+func withSpare(n int) int { return n + n/8 }
 
 // insert makes room for the i-th, which lies nowhere.
 func (c *centres) insert(i, size int) {
@@ -37,18 +43,4 @@ func (c *centres) set(i int, centre []float32) {
 		square += float64(x) * float64(x)
 	}
 	c.norms[i], c.scales[i] = float32(square), distance.Roughen(c.rough[i*len(centre):], centre)
-}
-
-// atLeast writes for each centre a squared distance that it has at least from a vector of a squared
-// length, and tells which of them is the least: -1 for none.
-func (c *centres) atLeast(dst, v []float32, length float32) int {
-	distance.DotsAtMost(dst, v, c.rough, c.scales)
-	best, least := -1, float32(math.MaxFloat32)
-	for i, norm := range c.norms[:len(dst)] {
-		bound := (length+norm)*(1-1e-5) - 2*dst[i]
-		if dst[i] = bound; bound < least {
-			best, least = i, bound
-		}
-	}
-	return best
 }

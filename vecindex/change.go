@@ -199,14 +199,15 @@ func (l *list) drop(gone func(*row) bool, words int) {
 	if len(stay) == 0 {
 		return
 	}
-	l.rows, l.ids = slices.Grow(l.rows, len(stay)), slices.Grow(l.ids, len(stay))
+	room := withSpare(len(stay))
+	l.rows, l.ids = make([]*row, 0, room), make([]uint32, 0, room)
 	for _, i := range stay {
 		l.hold(old.rows[i], old.ids[i])
 	}
 	if l.number < FirstList || !old.coded() {
 		return
 	}
-	l.makeCodes(words)
+	l.makeCodes(words, room)
 	for to, from := range stay {
 		copyLane(l.codes, to, old.codes, int(from), words)
 		copyLane(l.factors, to, old.factors, int(from), int(distance.Factors))

@@ -19,14 +19,20 @@ type coder struct {
 	block int // the greatest power of two in it: what the transform takes at once
 	signs []float32
 
-	buffers sync.Pool // of *[]float32, for what placing a row needs for a moment
+	buffers sync.Pool
 }
 
-func (c *coder) buffer() *[]float32 {
-	if b, ok := c.buffers.Get().(*[]float32); ok {
+// buffer is what placing a row needs for a moment.
+type buffer struct {
+	floats []float32
+	places []int32
+}
+
+func (c *coder) buffer() *buffer {
+	if b, ok := c.buffers.Get().(*buffer); ok {
 		return b
 	}
-	return new([]float32)
+	return new(buffer)
 }
 
 // rounds of sign flips and Hadamard transforms, which together come near a random rotation.
@@ -65,6 +71,20 @@ func (c *coder) rotate(dst, v []float32) bool {
 		}
 	}
 	return true
+}
+
+// unrotate gives a rotated vector as it lies among the rows' own, where directions count their directions.
+func (c *coder) unrotate(v []float32) []float32 {
+	v = slices.Clone(v)
+	scale := float32(1 / math.Sqrt(float64(c.block)))
+	for r := rounds - 1; r >= 0; r-- { // each step undoes itself
+		if c.block < c.size {
+			distance.Hadamard(v[c.size-c.block:], scale)
+		}
+		distance.Hadamard(v[:c.block], scale)
+		distance.Multiply(v, c.signs[r*c.size:(r+1)*c.size])
+	}
+	return v[:c.Dims]
 }
 
 // code is a vector as a list keeps it: the signs of what leads from the centre to it, its

@@ -89,6 +89,20 @@ func encodePlain(c *coder, v, centre []float32) code {
 	return out
 }
 
+func TestUnrotate(t *testing.T) {
+	for _, dims := range []int{3, 64, 100, 150, 768} {
+		c, v := newCoder(Shape{Metric: distance.L2, Dims: dims}), make([]float32, dims)
+		for i := range v {
+			v[i] = float32(i%7 - 2)
+		}
+		rotated := make([]float32, c.size)
+		c.rotate(rotated, v)
+		if off := distance.L2.Distance(c.unrotate(rotated), v); !(off < 1e-5*distance.Norm(v)) {
+			t.Errorf("%d dimensions come back %v away", dims, off)
+		}
+	}
+}
+
 // BenchmarkEntry places a row among 500 lists.
 func BenchmarkEntry(b *testing.B) {
 	for _, dims := range []int{100, 768} {

@@ -81,7 +81,7 @@ func (x *Index) read(l *list) (full *list, whole bool, err error) {
 	}()
 	mine := *l
 	words := x.c.size / 64
-	mine.makeCodes(words)
+	mine.makeCodes(words, len(l.rows))
 	none := noCode
 	none.bits = make([]uint64, words)
 	whole = true
@@ -159,11 +159,14 @@ func grow[T any](s []T, n int) []T {
 	return s[:len(s)+n]
 }
 
-// makeCodes gives a list new room for the codes of its rows.
-func (l *list) makeCodes(words int) {
-	n := (len(l.rows) + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1)
-	l.codes, l.factors = make([]uint64, n*words), make([]float32, n*int(distance.Factors))
+// makeCodes gives a list new memory for the codes of its rows, with room for so many.
+func (l *list) makeCodes(words, room int) {
+	n, room := inGroups(len(l.rows)), inGroups(room)
+	l.codes, l.factors = make([]uint64, n*words, room*words), make([]float32, n*int(distance.Factors), room*int(distance.Factors))
 }
+
+// inGroups is how many places the groups of codes have that so many rows take.
+func inGroups(rows int) int { return (rows + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1) }
 
 // copyLane copies what a row has in groups of codes or factors, n for each row, to the place of another.
 func copyLane[T any](dst []T, to int, src []T, from, n int) {

@@ -190,10 +190,10 @@ func (v *View) entry(vector []float32, outside func(list int, square float32) bo
 	if vector == nil {
 		return appendEntry(nil, Void, code{})
 	}
-	buffer := v.c.buffer()
-	defer v.c.buffers.Put(buffer)
-	rotated := grow((*buffer)[:0], v.c.size)
-	*buffer = rotated
+	b := v.c.buffer()
+	defer v.c.buffers.Put(b)
+	b.floats = grow(b.floats[:0], v.c.size)
+	rotated := b.floats
 	if !v.c.rotate(rotated, vector) {
 		if v.c.Metric == distance.Cosine {
 			return appendEntry(nil, Void, code{})
@@ -242,26 +242,24 @@ const outlying = 4
 // nearest gives the position of the open list with the nearest centre, -1 for none, and its
 // squared distance. Few centres are looked at: the rough ones tell which cannot be nearer.
 func (v *View) nearest(rotated []float32) (at int, square float32) {
-	buffer := v.c.buffer()
-	defer v.c.buffers.Put(buffer)
-	bounds, length := grow((*buffer)[:0], len(v.norms)), distance.Dot(rotated, rotated)
-	*buffer = bounds
-	likely := v.centres.atLeast(bounds, rotated, length)
+	b := v.c.buffer()
+	defer v.c.buffers.Put(b)
+	b.floats = grow(b.floats[:0], len(v.norms))
+	least, length := distance.SquaresAtLeast(b.floats, rotated, v.rough, v.scales, v.norms), distance.Dot(rotated, rotated)
 	at, square = -1, math.MaxFloat32
-	try := func(i int) {
-		own := i + int(FirstList)
-		if s := v.squared(i, rotated, length, distance.Dot(rotated, v.centre(own))); s < square && v.lists.at(own).open {
-			at, square = own, s
+	try := func(from, upto float32) {
+		b.places = distance.Within(b.places, b.floats, upto)
+		for _, i := range b.places {
+			own := int(i) + int(FirstList)
+			if bound := b.floats[i]; from < bound && bound < square {
+				if s := v.squared(int(i), rotated, length, distance.Dot(rotated, v.centre(own))); s < square && v.lists.at(own).open {
+					at, square = own, s
+				}
+			}
 		}
 	}
-	if likely >= 0 {
-		try(likely)
-	}
-	for i, bound := range bounds {
-		if bound < square && i != likely {
-			try(i)
-		}
-	}
+	try(-math.MaxFloat32, least) // which is likely to be the one
+	try(least, square)
 	return at, square
 }
 

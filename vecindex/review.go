@@ -2,6 +2,7 @@ package vecindex
 
 import (
 	"math"
+	"slices"
 
 	"github.com/heliosdb/helios/distance"
 )
@@ -34,6 +35,7 @@ func (x *Index) review(v *View, load Load) (Work, bool, error) {
 	r := reviewer{v: v, load: load, rotated: make([]float32, v.c.size)}
 	r.first, _ = v.position(max(v.state.Reviewed, FirstList))
 	r.last, _ = v.position(at.upto)
+	r.centres = make([][]float32, r.last-r.first)
 	from, _ := v.position(at.next)
 	for _, l := range v.lists.from(from) {
 		at.next = l.number
@@ -65,9 +67,18 @@ type reviewer struct {
 	compared    int // rows whose vectors were
 
 	dots, bounds, rotated []float32
-	near                  []ranked // new lists that may have taken rows of the one at hand
+	centres               [][]float32 // of the new lists, as the rows' vectors are; nil before it is needed
+	near                  []ranked    // new lists that may have taken rows of the one at hand
+	places                []int32
 	coded                 distance.CodeQuery
+	suspicions            []suspicion
 }
+
+// suspicion is a row's place in its list, then the position of a new list that may be nearer.
+type suspicion uint64
+
+func (s suspicion) row() int  { return int(s >> 32) }
+func (s suspicion) list() int { return int(uint32(s)) }
 
 // strays gives new entries to those rows of a list that lie nearer to a new one.
 func (r *reviewer) strays(l *list) (ops []Op, err error) {
@@ -77,23 +88,29 @@ func (r *reviewer) strays(l *list) (ops []Op, err error) {
 	if l, _, err = r.v.coded(l); err != nil {
 		return nil, err
 	}
-	suspects := r.suspects(l)
-	for _, i := range suspects {
-		distance.Prefetch(l.rows[i].vector.Load(), 4*r.v.c.Dims)
+	r.suspect(l)
+	for _, s := range r.suspicions {
+		distance.Prefetch(l.rows[s.row()], 1)
 	}
-	for _, i := range suspects {
-		vector, ok, err := r.v.vector(l.rows[i], r.load)
+	for _, s := range r.suspicions {
+		distance.Prefetch(l.rows[s.row()].vector.Load(), 4*r.v.c.Dims)
+	}
+	for rest := r.suspicions; len(rest) > 0; {
+		n, row := 1, l.rows[rest[0].row()]
+		for n < len(rest) && rest[n].row() == rest[0].row() {
+			n++
+		}
+		own := rest[:n]
+		rest = rest[n:]
+		vector, ok, err := r.v.vector(row, r.load)
 		if err != nil {
 			return nil, err
 		}
-		if !ok || !r.v.c.rotate(r.rotated, vector) {
-			continue
-		}
-		if r.compared++; !r.nearer(l.rows[i].square) {
+		if r.compared++; !ok || !r.nearer(vector, own, row.square) || !r.v.c.rotate(r.rotated, vector) {
 			continue
 		}
 		if at, _ := r.v.nearest(r.rotated); at >= 0 && r.v.lists.at(at).number != l.number {
-			ops = append(ops, Op{Key: []byte(l.rows[i].key), Value: r.v.entryIn(at, r.rotated), Time: l.rows[i].created})
+			ops = append(ops, Op{Key: []byte(row.key), Value: r.v.entryIn(at, r.rotated), Time: row.created})
 		}
 	}
 	return ops, nil
@@ -119,38 +136,39 @@ func (r *reviewer) neighbours(l *list) {
 	}
 }
 
-// suspects tells which rows of a list may by their codes be nearer to a new one.
-func (r *reviewer) suspects(l *list) (places []int) {
+// suspect finds which rows of a list may by their codes be nearer to a new one, in order.
+func (r *reviewer) suspect(l *list) {
 	own, _ := r.v.position(l.number)
-	out := make([]bool, len(l.rows))
-	r.bounds = grow(r.bounds[:0], (len(out)+distance.CodeGroup-1)&^(distance.CodeGroup-1))
-	r.codes += len(r.near) * len(out)
+	r.bounds = grow(r.bounds[:0], inGroups(len(l.rows)))[:len(l.rows)]
+	r.codes += len(r.near) * len(l.rows)
+	r.suspicions = r.suspicions[:0]
 	for _, c := range r.near {
 		r.coded.Set(r.v.centre(c.at), r.v.centre(own))
-		r.coded.Bounds(r.bounds[:len(out)], l.codes, l.factors, distance.CodeTerms{
+		r.coded.Bounds(r.bounds, l.codes, l.factors, distance.CodeTerms{ // how much farther than the own centre, squared
 			Base: c.square * (1 - 1e-4), Product: 2,
 			Error: 2 * believed * float32(math.Sqrt(float64(c.square))),
 		})
-		for i, more := range r.bounds[:len(out)] { // than the squared distance to the own centre
-			out[i] = out[i] || !(more >= 0)
+		r.places = distance.Within(r.places, r.bounds, 0)
+		for _, i := range r.places {
+			r.suspicions = append(r.suspicions, suspicion(i)<<32|suspicion(c.at))
 		}
 	}
-	for i, may := range out {
-		if may {
-			places = append(places, i)
-		}
-	}
-	return places
+	slices.Sort(r.suspicions)
 }
 
-// nearer tells whether the rotated vector lies nearer to a new list than a squared distance.
-func (r *reviewer) nearer(square float32) bool {
-	length := distance.Dot(r.rotated, r.rotated)
-	for _, c := range r.near {
-		i := c.at - int(FirstList)
-		if r.v.squared(i, r.rotated, length, distance.Dot(r.rotated, r.v.centre(c.at))) < square {
-			return true
+// nearer tells whether a row's vector lies nearer to one of some new lists than a squared distance. Their
+// few centres are turned back, rather than so many rows rotated.
+func (r *reviewer) nearer(vector []float32, lists []suspicion, square float32) bool {
+	if r.v.c.Metric == distance.Cosine {
+		if vector = append(r.rotated[:0], vector...); !distance.Normalize(vector) {
+			return false
 		}
 	}
-	return false
+	return slices.ContainsFunc(lists, func(s suspicion) bool {
+		centre := &r.centres[s.list()-r.first]
+		if *centre == nil {
+			*centre = r.v.c.unrotate(r.v.centre(s.list()))
+		}
+		return distance.L2Squared.Distance(vector, *centre) < float64(square)
+	})
 }

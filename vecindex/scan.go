@@ -81,7 +81,7 @@ const (
 // sift finds the rows of a list that may by their codes be near enough, and may count.
 func (s *search) sift(l *list, at ranked) []bounded {
 	n := len(l.rows)
-	if room := (n + distance.CodeGroup - 1) &^ (distance.CodeGroup - 1); cap(s.bounds) < room {
+	if room := inGroups(n); cap(s.bounds) < room {
 		s.bounds = make([]float32, 2*room)
 	}
 	if s.Memo != nil && n > 0 {
@@ -93,16 +93,10 @@ func (s *search) sift(l *list, at ranked) []bounded {
 		s.coded.Set(s.rotated, s.v.centre(at.at))
 	}
 	s.coded.Bounds(bounds, l.codes, l.factors, s.terms(at))
-	s.near = grow(s.near[:0], n)
-	near, worst, kept := s.near, s.worst, 0
-	for i, b := range bounds { // without a branch, which would often go the wrong way
-		near[kept] = bounded(i)
-		if !(float64(b) > worst) {
-			kept++
-		}
-	}
-	out := near[:0]
-	for _, i := range near[:kept] {
+	s.places = distance.Within(s.places, bounds, math.Nextafter32(float32(s.worst), float32(math.Inf(1))))
+	s.near = slices.Grow(s.near[:0], len(s.places))
+	out := s.near
+	for _, i := range s.places {
 		known, holds := false, false
 		if s.Memo != nil {
 			known, holds = s.remembered(l.ids[i])

@@ -118,6 +118,7 @@ type search struct {
 // scratch is memory that a search needs for one list, or for one pass over the lists.
 type scratch struct {
 	bounds []float32
+	places []int32
 	near   []bounded
 	dots   []float32
 	order  ranking

@@ -1,9 +1,13 @@
 package vecindex
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
 	"slices"
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // Work is one small step that makes an index better or smaller. Writing its ops changes no
@@ -22,6 +26,7 @@ const (
 	moveRows   = 1000 // rows that change their lists in one step, at least
 	moveShare  = 64   // and of a long list one in so many, since each step makes it anew
 	moveMost   = 1 << 18
+	splitMost  = 8 * splitRows // rows of the lists that are split in one step, but for the last
 	probes     = 600 // searches that efforts are measured by
 	probeCodes = 1e9 // codes that they may look at together
 	neighbours = 10  // of each
@@ -32,13 +37,8 @@ const (
 func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	v := x.View()
 	open := v.lists.anyOpen()
-	for _, l := range v.lists.from(int(Plain)) {
-		if l.number == Plain && !x.placing || l.number != Plain && l.open || l.size() == 0 {
-			continue
-		}
-		if w, ok, err = v.move(l, load); ok || err != nil {
-			return w, ok, err
-		}
+	if w, ok, err = v.move(x.placing, load); ok || err != nil {
+		return w, ok, err
 	}
 	x.placing = false
 	if !open && v.lists.at(int(Plain)).size() < TrainRows {
@@ -53,19 +53,14 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if !open {
 		return Work{}, false, nil
 	}
-	for _, l := range v.lists.from(int(FirstList)) {
-		switch {
-		case !l.open && len(l.rows) == 0 && v.known(l):
-			return Work{What: "merge", Ops: []Op{{Key: ListKey(l.number), Delete: true}}}, true, nil
-		case l.open && l.size() > splitRows && !v.stuck(l):
-			if w, ok, err = v.split(l, load); ok || err != nil {
-				return w, ok, err
-			}
-		}
+	if ops := v.emptied(); len(ops) > 0 {
+		return Work{What: "merge", Ops: ops}, true, nil
+	}
+	if w, ok, err = v.split(load); ok || err != nil {
+		return w, ok, err
 	}
 	if l := v.short(); l != nil {
-		at, _ := v.position(l.number)
-		return Work{What: "merge", Ops: []Op{{Key: ListKey(l.number), Value: appendCentre(nil, v.centre(at), false)}}}, true, nil
+		return Work{What: "merge", Ops: []Op{v.closing(l)}}, true, nil
 	}
 	if w, ok, err = x.review(v, load); ok || err != nil {
 		return w, ok, err
@@ -203,61 +198,128 @@ func (v *View) apart(l *list, ok bool) bool {
 
 // NewLists trains lists for so many rows on a sample of their vectors.
 func (v *View) NewLists(sample [][]float32, rows int) ([]Op, error) {
-	centres, err := v.c.train(sample, max(1, min(rows/listRows, len(sample)/sampledMin)))
+	centres, err := v.centresFor(sample, rows)
 	if err != nil {
 		return nil, err
 	}
+	return v.opening(centres), nil
+}
+
+func (v *View) centresFor(sample [][]float32, rows int) ([][]float32, error) {
+	return v.c.train(sample, max(1, min(rows/listRows, len(sample)/sampledMin)))
+}
+
+// opening makes a list of each centre.
+func (v *View) opening(centres [][]float32) (ops []Op) {
 	state := v.state
 	state.Next = max(state.Next, FirstList)
-	first := !v.lists.anyOpen()
-	var ops []Op
 	for _, c := range centres {
 		ops = append(ops, Op{Key: ListKey(state.Next), Value: appendCentre(nil, c, true)})
 		state.Next++
 	}
-	if first { // every row is still to be placed, by all of them
+	if !v.lists.anyOpen() { // every row is still to be placed, by all of them
 		state.Reviewed = state.Next
 	}
-	return append(ops, Op{Key: StateKey(), Value: state.Append(nil)}), nil
+	return append(ops, Op{Key: StateKey(), Value: state.Append(nil)})
 }
 
-// split puts new lists in the place of a long one, whose rows will move.
-func (v *View) split(l *list, load Load) (Work, bool, error) {
-	sample, err := v.vectors(l, min(l.size(), trainLists*sampled), load)
-	if err != nil {
-		return Work{}, false, err
-	}
-	ops, err := v.NewLists(sample, l.size())
-	if err != nil || !v.apart(l, len(ops) >= 3) {
-		return Work{}, false, err
-	}
+// closing has a list take no more rows; those that it has will move.
+func (v *View) closing(l *list) Op {
 	at, _ := v.position(l.number)
-	ops = append(ops, Op{Key: ListKey(l.number), Value: appendCentre(nil, v.centre(at), false)})
-	return Work{What: "split", Ops: ops}, true, nil
+	return Op{Key: ListKey(l.number), Value: appendCentre(nil, v.centre(at), false)}
 }
 
-// move brings rows of a list that takes none any more to where they are nearest.
-func (v *View) move(l *list, load Load) (Work, bool, error) {
-	w := Work{What: "move"}
-	most := min(max(moveRows, l.size()/moveShare), moveMost)
-	for _, r := range l.rows {
-		if len(w.Ops) == most {
-			break
+// emptied removes the centres of closed lists that have no rows left.
+func (v *View) emptied() (ops []Op) {
+	for _, l := range v.lists.from(int(FirstList)) {
+		if !l.open && len(l.rows) == 0 && v.known(l) {
+			ops = append(ops, Op{Key: ListKey(l.number), Delete: true})
 		}
-		x, ok, err := v.vector(r, load)
+	}
+	return ops
+}
+
+// split puts new lists in the place of long ones. Several go together: each step that changes centres
+// copies them all.
+func (v *View) split(load Load) (Work, bool, error) {
+	var centres [][]float32
+	var closed []Op
+	rows := 0
+	for _, l := range v.lists.from(int(FirstList)) {
+		if !l.open || l.size() <= splitRows || v.stuck(l) {
+			continue
+		}
+		sample, err := v.vectors(l, min(l.size(), trainLists*sampled), load)
 		if err != nil {
 			return Work{}, false, err
+		}
+		own, err := v.centresFor(sample, l.size())
+		if err != nil {
+			return Work{}, false, err
+		}
+		if !v.apart(l, len(own) > 1) {
+			continue
+		}
+		centres, closed = append(centres, own...), append(closed, v.closing(l))
+		if rows += l.size(); rows >= splitMost {
+			break
+		}
+	}
+	if len(closed) == 0 {
+		return Work{}, false, nil
+	}
+	return Work{What: "split", Ops: append(v.opening(centres), closed...)}, true, nil
+}
+
+// move brings rows to where they are nearest: those of lists that take none any more and, if it is their
+// turn, of the plain one.
+func (v *View) move(plain bool, load Load) (Work, bool, error) {
+	w := Work{What: "move"}
+	for _, l := range v.lists.from(int(Plain)) {
+		if l.number == Plain && !plain || l.number != Plain && l.open || l.size() == 0 {
+			continue
+		}
+		var err error
+		if w.Ops, err = v.leaving(w.Ops, l, load); err != nil {
+			return Work{}, false, err
+		}
+		if len(w.Ops) >= moveRows {
+			break
+		}
+	}
+	return w, len(w.Ops) > 0, nil
+}
+
+// leaving appends the new entries of a list's rows, or of a part of them.
+func (v *View) leaving(ops []Op, l *list, load Load) ([]Op, error) {
+	most := len(ops) + min(max(moveRows, l.size()/moveShare), moveMost)
+	for i, r := range l.rows {
+		if len(ops) == most {
+			break
+		}
+		v.fetchAhead(l.rows[i:])
+		x, ok, err := v.vector(r, load)
+		if err != nil {
+			return nil, err
 		}
 		if !ok {
 			continue
 		}
 		value := v.place(x)
-		if list, _, _ := v.c.readEntry(value); list == l.number {
-			continue
+		if list, _ := binary.Uvarint(value); uint32(list) != l.number {
+			ops = append(ops, Op{Key: []byte(r.key), Value: value, Time: r.created})
 		}
-		w.Ops = append(w.Ops, Op{Key: []byte(r.key), Value: value, Time: r.created})
 	}
-	return w, len(w.Ops) > 0, nil
+	return ops, nil
+}
+
+// fetchAhead asks memory for what the rows behind the first will need.
+func (v *View) fetchAhead(rows []*row) {
+	if len(rows) > 2 {
+		distance.Prefetch(rows[2], 1)
+		distance.Prefetch(rows[1].vector.Load(), min(4*v.c.Dims, aheadBytes))
+		distance.Prefetch(unsafe.StringData(rows[1].key), 1)
+	}
 }
 
 // Effort is how far a search has to go for a recall.
