@@ -42,6 +42,11 @@ func DecodeKey(src []byte, t Type, desc bool) (v Value, rest []byte, err error) 
 
 // SkipKey gives what follows the first part of src, which AppendKey wrote with desc.
 func SkipKey(src []byte, t Type, desc bool) (rest []byte, err error) {
+	if len(src) > 0 && !desc && (t.OID == Int4OID || t.OID == Int8OID) { // the commonest
+		if count := int(src[0] - keyInt); count <= 8 && count < len(src) {
+			return src[1+count:], nil
+		}
+	}
 	if t.OID != RecordOID {
 		_, rest, err = DecodeKey(src, t, desc)
 		return rest, err

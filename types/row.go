@@ -58,11 +58,15 @@ func DecodeRow(dst Row, src []byte, columns []Type, need []bool) (stored int, er
 	}
 	for i := range last {
 		wanted := need == nil || need[i]
-		switch {
+		switch oid := columns[i].OID; {
 		case nulls[i/8]>>(i%8)&1 != 0:
 			if wanted {
 				dst[i] = Null
 			}
+		case wanted && oid == Int4OID && len(r.b) >= 4: // the commonest, without a call
+			dst[i], r.b = Int(int64(int32(binary.LittleEndian.Uint32(r.b)))), r.b[4:]
+		case wanted && oid == Int8OID && len(r.b) >= 8:
+			dst[i], r.b = Int(int64(binary.LittleEndian.Uint64(r.b))), r.b[8:]
 		case wanted:
 			dst[i] = r.value(columns[i])
 		default:

@@ -306,11 +306,12 @@ func (r *countedRows) Next(ctx context.Context) ([]types.Row, error) {
 // EvalConst evaluates an expression that reads no row: constants, parameters and what
 // is made of them, such as the bounds of an Access or the key of a Route.
 func EvalConst(ctx context.Context, e plan.Expr, env *Env) (types.Value, error) {
+	switch e.(type) {
+	case *plan.Const, *plan.Param:
+		return env.KeyValue(e)
+	}
 	if env.run == nil {
 		env = env.start(ctx)
-	}
-	if c, ok := e.(*plan.Const); ok {
-		return c.Value, nil
 	}
 	f, err := env.compile(e)
 	if err != nil {
