@@ -24,8 +24,8 @@ import (
 // poller can do: deadlines, a write that has to wait, Close.
 
 const (
-	// A round, from one read to the next, is brisk if it takes less than briskMax. It earns a point, a
-	// slow one costs slowPoints; with loneFrom points a connection is lone.
+	// A request is brisk if it comes within briskMax of the last answer. It earns a point, a slow one
+	// costs slowPoints; with loneFrom points a connection is lone.
 	briskMax   = time.Millisecond
 	slowPoints = 8
 	loneFrom   = 32
@@ -80,7 +80,7 @@ func (c *served) Read(b []byte) (int, error) {
 		if !c.lone() || !c.await() {
 			err = c.polled().Read(c.in.try)
 		}
-		c.pace.full = c.in.n == len(b)
+		c.pace.came(c.in.n == len(b))
 		c.answered.Store(false)
 		return err
 	})
@@ -100,12 +100,25 @@ func (c *served) Write(b []byte) (int, error) {
 type pace struct {
 	points         int
 	began, yielded time.Duration // since start
+	awaited        bool          // the read under way is for a new request
 	full           bool          // the last read has filled its buffer
 }
 
 var start = time.Now()
 
-// lone counts a round, and tells whether the next request is to be waited for on this thread.
+// came ends a read.
+func (p *pace) came(full bool) {
+	switch {
+	case !p.awaited:
+	case time.Since(start)-p.began < briskMax:
+		p.points = min(p.points+1, pointsMax)
+	default:
+		p.points = max(p.points-slowPoints, 0)
+	}
+	p.awaited, p.full = false, full
+}
+
+// lone tells whether the next request is to be waited for on this thread.
 func (c *served) lone() bool {
 	p := &c.pace
 	switch answered := c.answered.Load(); {
@@ -115,19 +128,14 @@ func (c *served) lone() bool {
 	case !answered: // the rest of a request
 		return p.points >= loneFrom
 	}
-	now := time.Since(start)
-	if now-p.began < briskMax {
-		p.points = min(p.points+1, pointsMax)
-	} else {
-		p.points = max(p.points-slowPoints, 0)
-	}
-	p.began = now
+	p.began, p.awaited = time.Since(start), true
 	return p.points >= loneFrom
 }
 
 // await reads in a call that blocks; false leaves the read to the poller.
 func (c *served) await() bool {
 	if p := &c.pace; p.began-p.yielded > yieldEvery {
+		metLone.Store(true)
 		// With a single processor nobody else would get a turn.
 		if p.yielded = p.began; runtime.GOMAXPROCS(0) == 1 || !c.withdraw() {
 			return false

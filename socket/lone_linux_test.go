@@ -109,6 +109,20 @@ func TestTurnsAreCompany(t *testing.T) {
 	}
 }
 
+// What counts is how soon a client asks again, not how long its answer took.
+func TestSlowAnswersAreNoPause(t *testing.T) {
+	client, server := lonePair(t)
+	for range 100 {
+		hurry(server)
+		ask(t, client, server)
+		time.Sleep(2 * briskMax)
+		if ask(t, client, server); server.pace.points == pointsMax && MetLone() {
+			return
+		}
+	}
+	t.Errorf("%d points", server.pace.points)
+}
+
 func TestWhoIsNotLone(t *testing.T) {
 	for name, change := range map[string]func(*served){
 		"company":       func(*served) { c, s := pair(t); ask(t, c, s) },

@@ -8,6 +8,7 @@ package socket
 import (
 	"context"
 	"net"
+	"sync/atomic"
 )
 
 // Listen is net.Listen for TCP.
@@ -32,3 +33,9 @@ func Dial(ctx context.Context, addr string) (net.Conn, error) {
 	c, err := d.DialContext(ctx, "tcp", addr)
 	return wrap(c), err
 }
+
+var metLone atomic.Bool
+
+// MetLone tells whether, since the last call, a client was the only one and asked again as soon as it was
+// answered. It is served at less cost where the runtime has a second processor.
+func MetLone() bool { return metLone.Swap(false) }

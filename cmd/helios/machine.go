@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/heliosdb/helios/socket"
 )
 
 // watchMachine looks how the machine's processors are used, until stop is called: busy is for
@@ -23,6 +25,7 @@ func watchMachine() (busy func() bool, stop func()) {
 	}
 	look := func(passed time.Duration) {
 		l, ok := meter.read(passed)
+		l.lone = socket.MetLone()
 		if is.Store(l.machine > busyFrom); !ok {
 			return
 		}
@@ -63,6 +66,7 @@ type load struct {
 	machine, others float64       // share of all the machine's time that was work, and that of other processes
 	own             float64       // processors that this process kept busy
 	late            time.Duration // who slept meanwhile woke up so much too late
+	lone            bool          // one client has had the process to itself
 }
 
 // processorShare decides whether the runtime gets half of its processors. With more of them than it
@@ -86,7 +90,7 @@ func (s *processorShare) follow(l load) bool {
 	switch {
 	case l.own >= ownMost*float64(s.half), s.halved && l.late > lateMost: // it needs more
 		s.halved, s.rest = false, restLoads
-	case l.others < othersDown:
+	case l.others < othersDown, l.lone:
 		s.halved = false
 	case l.others >= othersFrom && s.rest == 0:
 		s.halved = true

@@ -32,6 +32,8 @@ func TestProcessorShare(t *testing.T) {
 		{"and a little again", load{others: 0.3, own: 1}, 1, true},
 		{"they are gone", alone, 1, false},
 		{"and back", shared, 1, true},
+		{"it has one client", load{others: 0.5, own: 1, lone: true}, 1, false},
+		{"and several again", shared, 1, true},
 		{"it fills its half", load{others: 0.5, own: 1.9}, 1, false},
 		{"which is remembered", shared, 9, false},
 		{"for a second", shared, 1, true},
