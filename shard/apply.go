@@ -258,9 +258,12 @@ func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
 	for i, c := range changes {
 		effects, ts = append(effects, c.effect), max(ts, hlc.Timestamp(records[i].Time))
 	}
-	if changes[0].vectors != nil {
-		if err := changes[0].vectors(); err != nil {
-			return 0, err
+	for i, c := range changes {
+		if c.vectors == nil {
+			continue
+		}
+		if err := c.vectors(); err != nil {
+			return i, err
 		}
 	}
 	last := records[len(changes)-1]
@@ -330,13 +333,13 @@ type change struct {
 	effect  storage.Effect
 	after   func() error
 	vectors func() error // what it does to vector indexes, ahead of the store; nil: nothing
-	plain   bool         // a commit of rows that changes neither them nor the catalog
+	plain   bool         // a commit of rows that does not change the catalog
 }
 
 // written adds what a batch does to vector indexes.
 func (c change) written(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
 	if s.vectors.count.Load() > 0 {
-		c.vectors, c.plain = func() error { s.vectors.commit(b, ts); return nil }, false
+		c.vectors = func() error { s.vectors.commit(b, ts); return nil }
 	}
 	return c
 }
