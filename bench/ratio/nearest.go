@@ -66,8 +66,8 @@ func nearest(o options) (list []*item) {
 	}
 	filter(100, 10, 40)
 	filter(10, 5, 15)
+	add("nearest-insert", words, ivfflat, "", 1, 0, (*duel).inserts) // first: Helios has one table for both, which grows
 	add("nearest-insert", words, hnsw, "", 8, 20, (*duel).inserts)
-	add("nearest-insert", words, ivfflat, "", 1, 0, (*duel).inserts)
 	add("nearest-insert", words, none, "", 0, 0, (*duel).inserts)
 	add("nearest-churn", images, hnsw, "", 0, 0, (*duel).churn)
 	return list
