@@ -269,7 +269,7 @@ func (c *scan) unitRanges() []keyRange {
 
 // Next gives the next rows that pass the filter.
 func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
-	c.most = min(max(firstBatch, 4*c.most), batchRows)
+	c.most = min(max(firstBatch, 8*c.most), batchRows)
 	next := c.nextRows
 	if c.byIndex != nil {
 		next = c.nextBehind

@@ -82,7 +82,7 @@ func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, 
 	r.seek = appendIntent(appendPrefix(r.seek[:0], spaceData, key))
 	it, prefix, run := r.near.it, r.seek[:len(r.seek)-suffixBytes], r.run
 	r.run = false
-	if run && it.NextPrefix() && samePrefix(it.Key(), prefix) { // as rows do that were written in an index's order
+	if run && it.Next() && samePrefix(it.Key(), prefix) { // as rows do that were written in an index's order
 		r.seek, r.near.from = r.near.from, r.seek
 	} else if !r.near.find(r.seek) {
 		return nil, 0, false, it.Error()

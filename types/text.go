@@ -1,10 +1,8 @@
 package types
 
 import (
-	"encoding/binary"
 	"encoding/hex"
 	"math"
-	"math/bits"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -98,23 +96,7 @@ func appendIntText(dst []byte, oid OID, n int64) []byte {
 			return append(dst, '-')
 		}
 	}
-	return appendDecimal(dst, n)
-}
-
-// appendDecimal is strconv.AppendInt in half of the time for numbers from 0 to eight digits: those are
-// made side by side, each in a byte of one word.
-func appendDecimal(dst []byte, n int64) []byte {
-	if uint64(n) >= 1e8 || cap(dst)-len(dst) < 8 {
-		return strconv.AppendInt(dst, n, 10)
-	}
-	fours := uint64(n)/1e4 | uint64(n)%1e4<<32
-	hundreds := fours * 10486 >> 20 & 0x7f_0000007f
-	twos := hundreds | (fours-100*hundreds)<<16
-	tens := twos * 103 >> 10 & 0x000f_000f_000f_000f
-	digits := tens | (twos-10*tens)<<8
-	zeros := min(bits.TrailingZeros64(digits)/8, 7)
-	binary.LittleEndian.PutUint64(dst[len(dst):len(dst)+8], (digits|0x30303030_30303030)>>(8*zeros))
-	return dst[:len(dst)+8-zeros]
+	return strconv.AppendInt(dst, n, 10)
 }
 
 func upperHex(b []byte) {
@@ -168,7 +150,7 @@ func cents(f float64) (n int64, ok bool) {
 }
 
 func appendCents(dst []byte, n int64) []byte {
-	dst = appendDecimal(dst, n/100)
+	dst = strconv.AppendInt(dst, n/100, 10)
 	if n %= 100; n == 0 {
 		return dst
 	}

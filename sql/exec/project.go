@@ -144,6 +144,11 @@ type LeadingSource interface {
 // openLeading is openProject for the first columns: rows are cut, not copied.
 func (env *Env) openLeading(n *plan.Project) (Rows, error) {
 	width := len(n.Exprs)
+	if p, ok := n.Input.(*plan.Project); ok && env.Actuals == nil && leading(p.Exprs) { // it has kept what was sorted by
+		cut := *p
+		cut.Exprs = p.Exprs[:width]
+		return env.openLeading(&cut)
+	}
 	if s, ok := n.Input.(*plan.Scan); ok && env.Actuals == nil {
 		if from, ok := env.tables(s.Rel).(LeadingSource); ok {
 			if rows, ok, err := from.ScanLeading(env.run.ctx, env, s, width); ok || err != nil {
