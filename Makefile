@@ -4,8 +4,11 @@ GO      ?= go
 TOOL    := $(GO) tool -modfile=tools/go.mod
 VERSION := $(shell git describe --tags --always 2>/dev/null || echo dev)
 LDFLAGS := -X main.version=0.1.0-$(VERSION)
+# Where Helios spends its time, for the compiler; PGO=off builds from what tests have compiled.
+PGO     ?= cmd/helios/cpu.pgo
+BUILD   := $(if $(filter off,$(PGO)),,-trimpath -pgo $(PGO))
 
-.PHONY: demo build static test race plain figures seeds bugs quick lint format bench ratio proto e2e clients
+.PHONY: demo build static test race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -15,15 +18,15 @@ build: bin/helios
 
 bin/helios: FORCE
 	@command -v gcc >/dev/null 2>&1 || { echo "helios: a C compiler is needed for the SQL parser: apt-get install gcc"; exit 1; }
-	@$(GO) list -f '{{if .Stale}}The first build takes a few minutes: it compiles PostgreSQL'"'"'s parser from C.{{end}}' github.com/pganalyze/pg_query_go/v6/parser
+	@$(GO) list $(BUILD) -f '{{if .Stale}}The first build takes a few minutes: it compiles PostgreSQL'"'"'s parser from C.{{end}}' github.com/pganalyze/pg_query_go/v6/parser
 	@mkdir -p bin
-	$(GO) build -ldflags '$(LDFLAGS)' -o bin/helios ./cmd/helios
+	$(GO) build $(BUILD) -ldflags '$(LDFLAGS)' -o bin/helios ./cmd/helios
 FORCE:
 
 # A binary that needs no other file, for images FROM scratch (deploy/).
 static:
 	@mkdir -p bin
-	$(GO) build -tags netgo,osusergo -ldflags '$(LDFLAGS) -s -w -linkmode external -extldflags -static' -o bin/helios-static ./cmd/helios
+	$(GO) build $(BUILD) -tags netgo,osusergo -ldflags '$(LDFLAGS) -s -w -linkmode external -extldflags -static' -o bin/helios-static ./cmd/helios
 
 # Everything that CI runs. What fails is shown again at the end, and does not keep the rest from
 # running.
@@ -77,3 +80,10 @@ bench:
 # Helios against PostgreSQL 15, interleaved: RATIO='-run item=select -save name'.
 ratio: build
 	$(GO) run ./bench/ratio $(RATIO)
+
+# Makes cmd/helios/cpu.pgo anew, of some of these comparisons.
+PROFILED := (range|aggregate|join)/at=shard|(select|simple-update)/at=router.*clients=8|copy/at=router
+profile: build
+	dir=$$(mktemp -d) && cp bin/helios $$dir && \
+	HELIOS_CPU_PROFILE=$$dir $(GO) run ./bench/ratio -helios $$dir/helios -run 'item=($(PROFILED))' -rounds 1 -seconds 2 && \
+	$(GO) tool pprof -proto $$(find $$dir -name '*.prof' -size +0) > cmd/helios/cpu.pgo && rm -r $$dir

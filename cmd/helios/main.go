@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
+	"runtime/pprof"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -25,10 +26,25 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
+	if dir := os.Getenv("HELIOS_CPU_PROFILE"); dir != "" {
+		if err := profile(dir); err != nil {
+			fmt.Fprintln(os.Stderr, "helios: no profile:", err)
+		}
+		defer pprof.StopCPUProfile()
+	}
 	if cmd, err := command().ExecuteContextC(ctx); err != nil {
 		report(os.Stderr, cmd, err)
 		os.Exit(exitCode(err))
 	}
+}
+
+// profile begins to write where the process spends its time, to a new file in a folder.
+func profile(dir string) error {
+	f, err := os.CreateTemp(dir, "*.prof")
+	if err != nil {
+		return err
+	}
+	return pprof.StartCPUProfile(f)
 }
 
 func command() *cobra.Command {
