@@ -78,12 +78,15 @@ func churn(tb testing.TB, s vectordata.Set) (before, after, anew outcome) {
 type exam struct {
 	rows, queries [][]float32
 	nearest       [][]int
+	k             int // of them are asked for
 }
 
-func newExam(rows, queries [][]float32) exam {
-	e := exam{rows: rows, queries: queries}
+func newExam(rows, queries [][]float32) exam { return examBy(distance.L2, 10, rows, queries) }
+
+func examBy(m distance.Metric, k int, rows, queries [][]float32) exam {
+	e := exam{rows: rows, queries: queries, k: k}
 	for _, q := range queries {
-		e.nearest = append(e.nearest, truth(distance.L2, rows, q, 10))
+		e.nearest = append(e.nearest, truth(m, rows, q, k))
 	}
 	return e
 }
@@ -97,14 +100,14 @@ func (e exam) take(tb testing.TB, x *Index, effort, recall float64) (o outcome) 
 	tb.Helper()
 	n := float64(len(e.queries))
 	for i, q := range e.queries {
-		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: effort, Recall: recall, Load: loader(e.rows)})
+		f, err := x.View().Search(Query{Vector: q, K: e.k, At: 5, Effort: effort, Recall: recall, Load: loader(e.rows)})
 		if err != nil {
 			tb.Fatal(err)
 		}
 		o.codes += float64(f.Codes) / n
-		for _, h := range f.Hits[:10] {
-			if slices.Contains(e.nearest[i], rowOf(h.Key)) {
-				o.recall += 0.1 / n
+		for _, h := range f.Hits[:e.k] {
+			if slices.Contains(e.nearest[i][:e.k], rowOf(h.Key)) {
+				o.recall += 1 / float64(e.k) / n
 			}
 		}
 	}

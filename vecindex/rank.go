@@ -22,9 +22,12 @@ func (s *search) rank() *ranking {
 	v := s.v
 	r := &s.order
 	s.dots, r.heap = grow(s.dots[:0], len(v.norms)), grow(r.heap[:0], len(v.norms))
+	s.squares, s.taken = grow(s.squares[:0], len(v.norms)), grow(s.taken[:0], len(v.norms))
+	clear(s.taken)
 	distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
 	for i, dot := range s.dots {
 		r.heap[i] = s.ranked(i, dot)
+		s.squares[i] = r.heap[i].square
 	}
 	for i := len(r.heap)/2 - 1; i >= 0; i-- {
 		r.sink(i)
@@ -74,12 +77,14 @@ func (r *ranking) sink(i int) {
 	}
 }
 
-// beyond tells whether no row of a list can be near enough: its centre is farther away than the
-// farthest row from there and the greatest distance that counts together.
+// beyond tells whether an exact search can do without a list.
 func (s *search) beyond(l *list, at ranked) bool {
-	if s.Effort != Exact || s.v.c.Metric == distance.InnerProduct || math.IsInf(s.worst, 1) || !(at.rank > -math.MaxFloat32) {
-		return false
-	}
+	return s.Effort == Exact && s.v.c.Metric != distance.InnerProduct && at.rank > -math.MaxFloat32 && s.outOfReach(l, at)
+}
+
+// outOfReach tells whether no row of a list can be near enough: its centre is farther away than the
+// farthest row from there and the greatest distance that counts together.
+func (s *search) outOfReach(l *list, at ranked) bool {
 	away := math.Sqrt(max(0, float64(at.square-s.rounding(at))))
 	return away > (math.Sqrt(l.widest)+math.Sqrt(max(0, s.reach())))*(1+1e-5)
 }

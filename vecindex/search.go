@@ -122,6 +122,9 @@ type scratch struct {
 	near   []bounded
 	dots   []float32
 	order  ranking
+
+	squares []float32 // of the distances to the centres
+	taken   []bool    // the lists that the search has come to
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
@@ -197,23 +200,29 @@ func (s *search) lists() error {
 			continue
 		}
 		if s.far = s.distant(i-idle, next); s.enough() {
-			return nil
+			return s.borders()
 		}
+		s.taken[next.at-int(FirstList)] = true
 		if s.beyond(l, next) {
 			continue
 		}
-		if err := s.check(); err != nil {
-			return err
-		}
-		s.Lists++
 		passed, refused := s.passed, s.refused
-		if err := s.visit(l, next); err != nil {
+		if err := s.enter(l, next); err != nil {
 			return err
 		}
 		if s.passed == passed && s.refused-refused > len(l.rows)/4 {
 			idle++
 		}
 	}
+}
+
+// enter visits one list more, if the search is to go on.
+func (s *search) enter(l *list, at ranked) error {
+	if err := s.check(); err != nil {
+		return err
+	}
+	s.Lists++
+	return s.visit(l, at)
 }
 
 // check asks whether the search is to go on.
