@@ -182,7 +182,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 		return nil, err
 	}
 	q := vecindex.Query{
-		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall), Recall: n.recall, Accept: n.accept, Load: n.load,
+		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, Accept: n.accept, Load: n.load,
 		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(1000, n.view.Rows()/8),
 		Check: func() error {
 			if ctx.Err() != nil {

@@ -23,7 +23,7 @@ func BenchmarkSearch(b *testing.B) {
 			want[i] = truth(distance.L2, s.Rows, q, 10)
 		}
 		for _, target := range []float64{0.8, 0.9, 0.95, 0.98, 0.99} {
-			effort := x.View().Effort(target)
+			effort := x.View().Effort(target, 10)
 			b.Run(fmt.Sprintf("%s/target=%v", s.Name, target), func(b *testing.B) {
 				found, compared, codes, lists, n := 0, 0, 0, 0, 0
 				before := cpu()

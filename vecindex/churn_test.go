@@ -93,7 +93,7 @@ func examBy(m distance.Metric, k int, rows, queries [][]float32) exam {
 
 // aim searches an index of the rows for a recall.
 func (e exam) aim(tb testing.TB, x *Index, recall float64) outcome {
-	return e.take(tb, x, x.View().Effort(recall), recall)
+	return e.take(tb, x, x.View().Effort(recall, e.k), recall)
 }
 
 func (e exam) take(tb testing.TB, x *Index, effort, recall float64) (o outcome) {
@@ -116,7 +116,7 @@ func (e exam) take(tb testing.TB, x *Index, effort, recall float64) (o outcome) 
 
 // takeAt searches with the least effort that looks at so many codes.
 func (e exam) takeAt(tb testing.TB, x *Index, codes float64) (o outcome) {
-	low, high := 0.0, 4*x.View().Effort(UsualTarget)
+	low, high := 0.0, 4*x.View().Effort(UsualTarget, 10)
 	for range 11 {
 		if mid := (low + high) / 2; e.take(tb, x, mid, UsualTarget).codes < codes {
 			low = mid
@@ -146,7 +146,7 @@ func conditions(t *testing.T, s vectordata.Set) {
 		memo, found, lists := x.View().Memo(string(rune(every))), 0, 0
 		for _, q := range s.Queries {
 			f, err := x.View().Search(Query{
-				Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(s.Rows), Memo: memo,
+				Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(s.Rows), Memo: memo,
 				Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%every == 0, nil },
 			})
 			if err != nil {
@@ -208,7 +208,7 @@ func TestShift(t *testing.T) {
 		found := func(upto int) float64 {
 			hits, asked := 0, 0
 			for i := n; i < upto; i += 3 {
-				f, err := x.View().Search(Query{Vector: rows[i], K: 3, At: 5, Effort: x.View().Effort(0.95), Load: loader(rows)})
+				f, err := x.View().Search(Query{Vector: rows[i], K: 3, At: 5, Effort: x.View().Effort(0.95, 3), Load: loader(rows)})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -252,7 +252,7 @@ func TestNearRefused(t *testing.T) {
 				}
 			}
 			f, err := x.View().Search(Query{
-				Vector: rows[q], K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(rows),
+				Vector: rows[q], K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(rows),
 				Accept: func(key string, _ []float32) (bool, error) { return rowOf(key)%40 != q%40, nil },
 			})
 			if err != nil {

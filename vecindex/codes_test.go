@@ -60,7 +60,7 @@ func TestCodesOnDemand(t *testing.T) {
 	set := vectordata.Images(6000, 50)
 	x, entries := inRoom(t, NewRoom(1<<30), set.Rows)
 	search := func(q []float32) Found {
-		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(set.Rows)})
+		f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(set.Rows)})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -107,7 +107,7 @@ func TestRoomIsShared(t *testing.T) {
 	busy, _ := inRoom(t, room, set.Rows)
 	search := func(x *Index) (read int) {
 		for _, q := range set.Queries {
-			f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95), Load: loader(set.Rows)})
+			f, err := x.View().Search(Query{Vector: q, K: 10, At: 5, Effort: x.View().Effort(0.95, 10), Load: loader(set.Rows)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/heliosdb/helios/distance"
 )
 
 // measure finds out how far searches have to go, by searches for rows of the index. They all
@@ -31,15 +29,20 @@ func (v *View) measure(load Load) (Work, bool, error) {
 			}
 		}
 	}
-	var reached [][]float64
+	reached := make([][][]float64, len(limits))
 	for _, p := range probes {
-		if far := p.reached(); len(far) > 0 {
-			reached = append(reached, far)
+		for i, far := range p.reached() {
+			if len(far) > 0 {
+				reached[i] = append(reached[i], far)
+			}
 		}
 	}
 	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
-	state.Efforts = efforts(reached)
-	state.Recall = recallAt(reached, state.Efforts[slices.Index(Targets, UsualTarget)])
+	for _, far := range reached {
+		state.Efforts = append(state.Efforts, efforts(far)...)
+	}
+	usual := slices.Index(limits, neighbours)
+	state.Recall = recallAt(reached[usual], state.effortsFor(usual)[slices.Index(Targets, UsualTarget)])
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
 }
 
@@ -87,87 +90,4 @@ func recallAt(reached [][]float64, effort float32) (recall float32) {
 		sum += float64(found) / float64(len(far))
 	}
 	return float32(sum / float64(max(1, len(reached))))
-}
-
-// probe is a search for the neighbours of a row. It believes the codes.
-type probe struct {
-	*search
-	home uint32 // the row's list, which it has looked at first: most neighbours are there
-}
-
-// probes begins searches for rows from all over the index.
-func (v *View) probes(load Load) (out []probe, err error) {
-	rows := v.Rows()
-	codes := int(probeCodes)
-	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
-		codes /= 50
-	}
-	every := max(1, rows/max(20, min(probes, codes/max(rows, 1))))
-	n, memory := 0, new(scratch) // they take turns
-	for i, l := range v.lists.from(int(FirstList)) {
-		for _, r := range l.rows {
-			if n++; n%every != 0 {
-				continue
-			}
-			x, ok, err := v.vector(r, load)
-			if err != nil {
-				return nil, err
-			}
-			if !ok {
-				continue
-			}
-			p := probe{home: l.number, search: v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)}
-			p.others, p.since = true, load
-			if err := p.look(l, i); err != nil {
-				return nil, err
-			}
-			if err := p.plain(v.lists.at(int(Plain))); err != nil {
-				return nil, err
-			}
-			out = append(out, p)
-		}
-	}
-	return out, nil
-}
-
-// look goes through the i-th list with a centre. Until it is known how far away the list is,
-// its hits have its place.
-func (p probe) look(l *list, i int) error {
-	p.far = float64(i + int(FirstList))
-	dot := distance.Dot(p.rotated, p.v.centre(i+int(FirstList)))
-	err := p.visit(l, p.ranked(i, dot))
-	p.far = 0
-	return err
-}
-
-// reached tells how far away the lists of the neighbours were, as seen from the last of them.
-func (p probe) reached() (out []float64) {
-	if p.settle(); len(p.Hits) == 0 {
-		return nil
-	}
-	p.worst = p.Hits[len(p.Hits)-1].Distance
-	reach := p.reach()
-	if !(reach > 0) {
-		return nil
-	}
-	left := map[int]int{} // hits by the places of their lists
-	for _, h := range p.Hits {
-		left[int(h.far)]++
-	}
-	add := func(place int, far float64) {
-		for range left[place] {
-			out = append(out, far/reach)
-		}
-		delete(left, place)
-	}
-	add(0, 0) // from the plain list
-	order := p.rank()
-	for i := 0; len(left) > 0; i++ {
-		next, ok := order.next()
-		if !ok {
-			break
-		}
-		add(next.at, p.distant(i, next))
-	}
-	return out
 }

@@ -85,6 +85,7 @@ func TestMeasured(t *testing.T) {
 			t.Errorf("written at %d: recall %v at %d", at, got.Recall, got.MeasuredAt)
 		}
 	}
+	state.Efforts = state.effortsFor(0) // as a former version has them
 	value := state.Append(nil)
 	write(t, x, []Op{{Key: StateKey(), Value: value[:len(value)-12], Time: 10}}, nil)
 	if got := x.View().State(); !slices.Equal(got.Efforts, state.Efforts) || got.Recall != 0 {

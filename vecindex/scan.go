@@ -88,7 +88,8 @@ func (s *search) sift(l *list, at ranked) []bounded {
 		distance.Prefetch(&l.ids[0], min(4*n, aheadBytes))
 	}
 	s.Codes += n
-	bounds := s.bounds[:n]
+	s.bounds = s.bounds[:n]
+	bounds := s.bounds
 	if s.v.c.Metric != distance.InnerProduct { // which is seen from zero by every list
 		s.coded.Set(s.rotated, s.v.centre(at.at))
 	}

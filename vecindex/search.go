@@ -117,7 +117,7 @@ type search struct {
 
 // scratch is memory that a search needs for one list, or for one pass over the lists.
 type scratch struct {
-	bounds []float32
+	bounds []float32 // of the rows of the list that was sifted last
 	places []int32
 	near   []bounded
 	dots   []float32

@@ -14,7 +14,8 @@ type State struct {
 	Next uint32
 	// Rows is how many there were when the efforts were measured, 0 before.
 	Rows uint64
-	// Efforts is how far to go through the lists for a recall, by [Targets].
+	// Efforts is how far to go through the lists for a recall: by limits, and for each by [Targets].
+	// A former version has left those for ten rows alone.
 	Efforts []float32
 	// Reviewed is the number below which all lists are known to every row: hardly any lies
 	// nearer to one of them than to its own.
@@ -31,7 +32,10 @@ type State struct {
 // Targets are the recalls that efforts are measured for, ascending.
 var Targets = []float64{0.5, 0.7, 0.8, 0.85, 0.9, 0.93, 0.95, 0.97, 0.98, 0.99, 0.995, 0.999}
 
-// UsualTarget is the one of them that searches have unless they ask for another.
+// limits are the numbers of rows that they are measured for, ascending.
+var limits = []int{1, 3, neighbours, 30, 50, 100, 200, 300, 500, 700, 1000}
+
+// UsualTarget is the recall that searches have unless they ask for another.
 const UsualTarget = 0.95
 
 // Append writes the state's value.
@@ -60,11 +64,11 @@ func (s *State) set(op Op) error {
 	}
 	const head, tail, measuring = 1 + 4 + 8, 4, 4 + 8
 	end := len(op.Value) - tail
-	told := end == head+4*len(Targets)+measuring
+	told := end == head+4*len(Targets)+measuring || end == head+4*len(limits)*len(Targets)+measuring
 	if told {
 		end -= measuring
 	}
-	if end != head && end != head+4*len(Targets) {
+	if !told && end != head && end != head+4*len(Targets) {
 		return ErrCorrupt
 	}
 	next := State{

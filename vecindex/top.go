@@ -48,6 +48,9 @@ func (t *top) add(p placed, k int) {
 	}
 }
 
+// fewHits are not worth cutting.
+const fewHits = 64
+
 // hit adds a row. Those that are beyond the K-th go when the hits have doubled: to keep them in
 // order would move all for each.
 func (s *search) hit(h Hit) {
@@ -57,7 +60,7 @@ func (s *search) hit(h Hit) {
 	}
 	if s.Hits = append(s.Hits, h); len(s.Hits) >= s.room {
 		s.cut()
-		s.room = 2 * max(len(s.Hits), 32)
+		s.room = max(2*len(s.Hits), fewHits)
 	}
 }
 

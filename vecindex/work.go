@@ -3,11 +3,6 @@ package vecindex
 import (
 	"encoding/binary"
 	"fmt"
-	"math"
-	"slices"
-	"unsafe"
-
-	"github.com/heliosdb/helios/distance"
 )
 
 // Work is one small step that makes an index better or smaller. Writing its ops changes no
@@ -76,11 +71,12 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 // outdated tells whether so much has been written that efforts are to be measured again: a quarter
 // of the rows, or a sixteenth when writing has ended. Rows of another kind need not be many to
 // have their neighbours in more lists than others do; while they come, measuring would hold them up.
+// Efforts that a former version has measured, for one limit, are outdated too.
 func (x *Index) outdated(v *View) bool {
 	if x.rest.looks++; x.rest.changed != v.changed {
 		x.rest.changed, x.rest.looks = v.changed, 0
 	}
-	return v.changed > v.Rows()/4 || v.changed > v.Rows()/16 && x.rest.looks >= restLooks
+	return !v.state.byLimit() || v.changed > v.Rows()/4 || v.changed > v.Rows()/16 && x.rest.looks >= restLooks
 }
 
 // restLooks is how often Work finds nothing written before writing counts as ended.
@@ -293,11 +289,10 @@ func (v *View) move(plain bool, load Load) (Work, bool, error) {
 // leaving appends the new entries of a list's rows, or of a part of them.
 func (v *View) leaving(ops []Op, l *list, load Load) ([]Op, error) {
 	most := len(ops) + min(max(moveRows, l.size()/moveShare), moveMost)
-	for i, r := range l.rows {
+	for _, r := range l.rows {
 		if len(ops) == most {
 			break
 		}
-		v.fetchAhead(l.rows[i:])
 		x, ok, err := v.vector(r, load)
 		if err != nil {
 			return nil, err
@@ -311,34 +306,4 @@ func (v *View) leaving(ops []Op, l *list, load Load) ([]Op, error) {
 		}
 	}
 	return ops, nil
-}
-
-// fetchAhead asks memory for what the rows behind the first will need.
-func (v *View) fetchAhead(rows []*row) {
-	if len(rows) > 2 {
-		distance.Prefetch(rows[2], 1)
-		distance.Prefetch(rows[1].vector.Load(), min(4*v.c.Dims, aheadBytes))
-		distance.Prefetch(unsafe.StringData(rows[1].key), 1)
-	}
-}
-
-// Effort is how far a search has to go for a recall.
-func (v *View) Effort(recall float64) float64 {
-	if recall >= 1 {
-		return Exact
-	}
-	efforts := v.state.Efforts
-	// Not measured yet, or without a neighbour to measure by: enough for data that are hard.
-	if len(efforts) != len(Targets) || efforts[len(Targets)-1] == 0 {
-		return 4 / math.Sqrt(1-recall)
-	}
-	at, _ := slices.BinarySearch(Targets, recall)
-	if at == len(Targets) {
-		return thorough
-	}
-	if at == 0 || Targets[at] == recall {
-		return float64(efforts[at])
-	}
-	share := (recall - Targets[at-1]) / (Targets[at] - Targets[at-1])
-	return float64(efforts[at-1]) + share*float64(efforts[at]-efforts[at-1])
 }

@@ -1,0 +1,196 @@
+package vecindex
+
+import (
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// probe is a search for the neighbours of a row. It believes the codes.
+type probe struct {
+	*search
+	home  uint32  // the row's list, which it has looked at first: most neighbours are there
+	thins []*thin // for more neighbours than it looks for itself
+}
+
+// thin is a search among one row in so many: its nearest lie where so many times as many of all rows
+// do, and are found with far fewer comparisons. It goes by the bounds that its probe has computed.
+type thin struct {
+	*search
+	every int
+	next  int // place of its first row in the next list
+}
+
+// Thin searches.
+const (
+	thinNeighbours = 20
+	thinProbes     = 100 // that have one of each kind, about
+)
+
+// thinnings are their kinds: among one row in how many they look.
+var thinnings = []int{5, 50}
+
+// probes begins searches for rows from all over the index.
+func (v *View) probes(load Load) (out []probe, err error) {
+	rows := v.Rows()
+	codes := int(probeCodes)
+	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
+		codes /= 50
+	}
+	count := max(20, min(probes, codes/max(rows, 1)))
+	every, turns := max(1, rows/count), max(1, count/thinProbes)
+	n, memory := 0, new(scratch) // they take turns
+	for i, l := range v.lists.from(int(FirstList)) {
+		for _, r := range l.rows {
+			if n++; n%every != 0 {
+				continue
+			}
+			x, ok, err := v.vector(r, load)
+			if err != nil {
+				return nil, err
+			}
+			if !ok {
+				continue
+			}
+			p := probe{home: l.number, search: v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)}
+			p.others, p.since, p.Hits = true, load, make([]Hit, 0, fewHits)
+			for kind, every := range thinnings {
+				if (len(out)+kind)%turns == 0 {
+					s := *p.search
+					s.K, s.Hits = thinNeighbours, make([]Hit, 0, fewHits)
+					p.thins = append(p.thins, &thin{search: &s, every: every, next: len(out) / turns % every})
+				}
+			}
+			if err := p.start(l, i); err != nil {
+				return nil, err
+			}
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+// start goes through the row's own list, the i-th with a centre, and the plain one.
+func (p probe) start(l *list, i int) error {
+	if err := p.look(l, i); err != nil {
+		return err
+	}
+	plain := p.v.lists.at(int(Plain))
+	p.far, p.bounds = 0, p.bounds[:0]
+	if err := p.plain(plain); err != nil {
+		return err
+	}
+	return p.follow(plain)
+}
+
+// look goes through the i-th list with a centre. Until it is known how far away the list is,
+// its hits have its place.
+func (p probe) look(l *list, i int) error {
+	p.far, p.bounds = float64(i+int(FirstList)), p.bounds[:0]
+	dot := distance.Dot(p.rotated, p.v.centre(i+int(FirstList)))
+	if err := p.visit(l, p.ranked(i, dot)); err != nil {
+		return err
+	}
+	return p.follow(l)
+}
+
+// follow takes the thin searches through the list that the probe has just been through.
+func (p probe) follow(l *list) error {
+	for _, t := range p.thins {
+		near := p.near[:0]
+		for ; t.next < len(l.rows); t.next += t.every {
+			bound := float32(math.Inf(-1))
+			if len(p.bounds) > 0 {
+				bound = p.bounds[t.next]
+			}
+			if !(float64(bound) > t.worst) {
+				near = append(near, boundedRow(bound, t.next, false))
+			}
+		}
+		t.next, t.far, p.near = t.next-len(l.rows), p.far, near
+		slices.Sort(near)
+		if err := t.compare(l, near); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reached tells for each of the limits how far away the lists of so many neighbours were, as seen from
+// the last of them: nothing where the probe cannot tell.
+func (p probe) reached() [][]float64 {
+	out := make([][]float64, len(limits))
+	lists := standings{search: p.search, order: p.rank(), turns: make([]int32, p.v.lists.len())}
+	p.settle()
+	for _, t := range p.thins {
+		t.settle()
+	}
+	for i, k := range limits {
+		if hits := p.nearestOf(k); len(hits) > 0 {
+			out[i] = lists.of(hits, k < neighbours)
+		}
+	}
+	return out
+}
+
+// nearestOf gives the hits that stand for the k nearest rows, if the probe has the search for that.
+func (p probe) nearestOf(k int) []Hit {
+	if k <= p.K {
+		return withTies(p.Hits, k)
+	}
+	every := thinnings[slices.IndexFunc(thinnings, func(every int) bool { return k <= every*thinNeighbours })]
+	for _, t := range p.thins {
+		if t.every == every {
+			return withTies(t.Hits, k/every)
+		}
+	}
+	return nil
+}
+
+// withTies gives the first k of hits that are in order, and those as far away as the last of them.
+func withTies(hits []Hit, k int) []Hit {
+	for k < len(hits) && hits[k].Distance == hits[k-1].Distance {
+		k++
+	}
+	return hits[:min(k, len(hits))]
+}
+
+// standings are the lists as a search comes to them. No more are ranked than it takes.
+type standings struct {
+	*search
+	order *ranking
+	lists []ranked // in order
+	turns []int32  // by the places of lists: which of those it is, from 1 on
+}
+
+// of gives how far away the lists of hits are, as seen from the last hit. With borders, those that a
+// search comes to by a border ask for no effort.
+func (s *standings) of(hits []Hit, borders bool) []float64 {
+	s.worst = hits[len(hits)-1].Distance
+	reach := s.reach()
+	if !(reach > 0) {
+		return nil
+	}
+	out := make([]float64, len(hits))
+	for i, h := range hits {
+		if h.far == 0 { // from the plain list
+			continue
+		}
+		turn := s.turnOf(int(h.far))
+		if at := s.lists[turn]; !borders || !s.borderNear(at, s.lists[0]) {
+			out[i] = s.distant(turn, at) / reach
+		}
+	}
+	return out
+}
+
+// turnOf tells how many lists come before the one at a place.
+func (s *standings) turnOf(place int) int {
+	for s.turns[place] == 0 {
+		next, _ := s.order.next()
+		s.lists = append(s.lists, next)
+		s.turns[next.at] = int32(len(s.lists))
+	}
+	return int(s.turns[place]) - 1
+}
