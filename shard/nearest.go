@@ -66,6 +66,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, err
 	}
 	if n.k == all && !s.e.vectorsLoaded(n.x) { // to compare all rows takes no longer
+		n.passOver("it is not in memory")
 		return nil, nil
 	}
 	ix, err := s.e.vectorIndex(ctx, n.x)
@@ -73,11 +74,11 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, err
 	}
 	n.view = ix.View()
-	if few, err := n.few(ctx, env); few || err != nil {
-		return nil, err
-	}
 	at := uint64(s.r.snap.Time())
-	if !n.view.Serves(at) || n.k != all && n.k > n.view.Rows()/4 || n.view.Unlisted() > max(mostUnlisted, n.view.Rows()/8) {
+	if why, err := n.useless(ctx, env, at); err != nil {
+		return nil, err
+	} else if why != "" {
+		n.passOver(why)
 		return nil, nil
 	}
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
@@ -89,9 +90,33 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		env.Grow(-n.held) // to give back never fails
 	}
 	if errors.Is(err, vecindex.ErrMany) {
+		n.passOver("a search of it came to too many rows")
 		return nil, nil
 	}
 	return rows, sqlError(err)
+}
+
+// useless tells why the index is no help for this search, if it is none.
+func (n *near) useless(ctx context.Context, env *exec.Env, at uint64) (why string, err error) {
+	few, err := n.few(ctx, env)
+	switch {
+	case few:
+		why = "the condition leaves few rows"
+	case !n.view.Serves(at):
+		why = "it does not have all rows of the snapshot"
+	case n.k != all && n.k > n.view.Rows()/4:
+		why = "more than a quarter of its rows are asked for"
+	case n.view.Unlisted() > max(mostUnlisted, n.view.Rows()/8):
+		why = "many rows are in no list yet"
+	}
+	return why, err
+}
+
+// passOver tells EXPLAIN ANALYZE why the rows are read without the index.
+func (n *near) passOver(why string) {
+	if notes := n.s.t.searches; notes != nil {
+		*notes = append(*notes, fmt.Sprintf("Index %s passed over, all rows that match are compared: %s", n.x.Name, why))
+	}
 }
 
 // wanted reads what is searched for; false when an index is no help.

@@ -140,3 +140,22 @@ func TestCancelNearest(t *testing.T) {
 		}
 	}
 }
+
+// TestPassedOver: EXPLAIN ANALYZE tells why an index that the plan names was not searched.
+func TestPassedOver(t *testing.T) {
+	db := openSQL(t, syncedRoot(t))
+	s := db.session()
+	s.run("CREATE TABLE v (tenant int, id int, e vector(3), PRIMARY KEY (tenant, id))")
+	s.run("INSERT INTO v SELECT g % 100, g, ARRAY[g % 101, g % 89, g % 67]::vector FROM generate_series(1, 2000) g")
+	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+	db.ready("near")
+	for query, why := range map[string]string{
+		"WHERE tenant = 7 ORDER BY e <-> '[0,0,0]' LIMIT 5": "the condition leaves few rows",
+		"ORDER BY e <-> '[0,0,0]' LIMIT 600":                "more than a quarter of its rows are asked for",
+	} {
+		plan := s.run("EXPLAIN ANALYZE SELECT id FROM v " + query)
+		if !strings.Contains(plan, "Index near passed over, all rows that match are compared: "+why) {
+			t.Errorf("%s:\n%s", query, plan)
+		}
+	}
+}
