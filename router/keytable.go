@@ -224,9 +224,9 @@ func indexText(rel *catalog.Relation, x *catalog.Index) string {
 	return strings.Join(names, ", ")
 }
 
-// lookupUnits finds where the rows lie that have the keys of some new rows, locking their
-// entries; nil for keys that no row has.
-func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, some []int, lock string) ([]*placement.Unit, error) {
+// lookupUnits finds where the rows lie that have the keys of some new rows; nil for keys that no
+// row has. It locks no entry: all who change one have locked its row before.
+func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, some []int) ([]*placement.Unit, error) {
 	p, err := s.r.placer(s.m, k.rel)
 	if err != nil {
 		return nil, err
@@ -236,7 +236,7 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 		space = uint32(k.rel.OID)
 	}
 	units := make([]*placement.Unit, len(some))
-	w := s.newLocking()
+	w := s.newWork()
 	for j, i := range some {
 		e, err := s.entryOf(k, at[i].row, 0)
 		if err != nil {
@@ -245,9 +245,7 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 		if e.row == nil {
 			continue
 		}
-		st := k.cellQuery(e.row)
-		st.SQL += lock
-		w.add(e.shards[0], st, nil, func(a answer) error {
+		w.add(e.shards[0], k.cellQuery(e.row), nil, func(a answer) error {
 			if len(a.rows) == 0 {
 				return nil
 			}

@@ -113,6 +113,7 @@ type message struct {
 	part      bool // the shard may have written for this statement, and shows the rows from before
 	keys      bool // the router looks after the keys that it changes
 	settled   bool // it reads deferrable keys, once the transaction can check them
+	hasty     bool // it waits for a lock for a moment only
 	anyNode   bool // a standby may answer, too, once it shows what is committed at floor
 	floor     hlc.Timestamp
 	explain   string  // options of EXPLAIN ANALYZE: the shard tells how it ran
@@ -170,6 +171,9 @@ func (m message) text(known *told) string {
 	}
 	if m.settled {
 		field("w", "1")
+	}
+	if m.hasty {
+		field("h", "1")
 	}
 	if m.explain != "" {
 		field("e", m.explain)

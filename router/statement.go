@@ -32,6 +32,9 @@ type statement struct {
 	m      *cluster.Map
 	gather bool // the snapshot from all primaries
 
+	hasty   bool // shards refuse it rather than wait for a lock: see insertInOrder
+	patient bool // an attempt before was refused so
+
 	settings  settings
 	schema    uint64 // catalog version of the plan, 0 while the transaction has its own
 	at        hlc.Timestamp
@@ -393,7 +396,7 @@ func (s *statement) message(l *link, cells cellChoice) message {
 	m.keys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
 	m.anyNode, m.floor = s.node != "", s.floor
 	m.settled = s.env != nil && s.env.Follows == exec.FollowsSettled
-	m.explain = s.t.explain
+	m.explain, m.hasty = s.t.explain, s.hasty
 	m.mode, m.silent = s.covered.reading(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
 		m.above = s.r.ahead()

@@ -120,7 +120,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		if s.t != nil || !t.o.Alone { // others may still be read
 			s = &statement{}
 		}
-		s.t, s.r, s.q, s.env, s.gather = t, t.r, d, env, tries.pin
+		s.t, s.r, s.q, s.env, s.gather, s.patient = t, t.r, d, env, tries.pin, tries.patient
 		t.running = s
 		cat := t.Catalog()
 		res, err := s.runWatched(ctx)
@@ -154,6 +154,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 type attempts struct {
 	limit    time.Time // for shards without primary
 	pin      bool      // gather the snapshot first
+	patient  bool      // a hasty attempt has met a lock
 	maps     int
 	restarts int
 	victims  int  // of deadlocks
@@ -209,6 +210,10 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if v == final && types.CodeOf(err) == "40P01" && a.whole && a.victims < victimTries && ctx.Err() == nil {
 		a.victims++
 		t.letGo(ctx)
+		return nil
+	}
+	if s.hasty && types.CodeOf(err) == "55P03" && ctx.Err() == nil && s.undo(ctx, false) {
+		a.patient = true
 		return nil
 	}
 	if v == final {

@@ -36,7 +36,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 			return nil, err
 		}
 	}
-	for range upsertTries {
+	for {
 		left, err := s.insertNew(ctx, n, t, at, todo, out)
 		if err != nil {
 			return nil, err
@@ -49,14 +49,15 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 		if conflict == nil || len(left) == 0 {
 			return out, nil
 		}
+		before := len(todo)
 		if todo, err = s.updateExisting(ctx, n, t, at, left, out, conflict, own); err != nil || len(todo) == 0 {
 			return out, err
 		}
+		if len(todo) == before { // the statement runs again, at a snapshot that has them
+			return nil, types.Errorf("ZH002", "rows in the way of ON CONFLICT are newer than the snapshot")
+		}
 	}
-	return nil, types.Errorf("40001", "could not serialize access: the rows of ON CONFLICT change too often")
 }
-
-const upsertTries = 10
 
 // ownRows are the keys of the rows of a table that a statement has written. ON CONFLICT DO
 // UPDATE may not change them; shards cannot tell them from older rows of the transaction.
@@ -360,7 +361,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 		if err != nil {
 			return nil, err
 		}
-		if units, err = s.lookupUnits(ctx, k, at, inserts, lockText(n)); err != nil {
+		if units, err = s.lookupUnits(ctx, k, at, inserts); err != nil {
 			return nil, err
 		}
 	}

@@ -457,7 +457,31 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert
 		return err
 	}
 	s.addInserts(w, n.Rel, at, env.Moved)
+	if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && s.q != nil && oneBatch(n, s.q.Root) {
+		if s.patient {
+			return s.insertInOrder(ctx, n.Rel, keys, at)
+		}
+		s.hasty = true
+	}
 	return w.run(ctx, s.q != nil && oneBatch(n, s.q.Root))
+}
+
+// insertInOrder writes the keys of a row one after the other, and then the row. The first attempt
+// goes to all shards at once and is hasty, it waits for no lock: with the row's place it could keep
+// out another who has the key.
+func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, keys []*keyTable, at []placed) error {
+	for i := range keys {
+		w := s.newWork()
+		if err := s.addKeys(w, keys[i:i+1], at); err != nil {
+			return err
+		}
+		if err := w.run(ctx, false); err != nil {
+			return err
+		}
+	}
+	w := s.newWork()
+	s.addInserts(w, rel, at, false)
+	return w.run(ctx, false)
 }
 
 // oneWriter tells whether a node is all of the statement that writes.

@@ -103,6 +103,7 @@ type message struct {
 	keys    bool                   // the router looks after the keys that it changes
 	newest  bool                   // it reads what is newest, whatever the transaction reads
 	settled bool                   // it reads deferrable keys that are to be checked: see Tx.settle
+	hasty   bool                   // it waits for a lock for hastyWait only
 	anyNode bool                   // a standby may answer, too
 	floor   hlc.Timestamp          // the snapshot that the node chooses is not below it
 	explain string                 // the router wants to see how it ran: options of EXPLAIN ANALYZE
@@ -232,6 +233,8 @@ func (c *conn) tell(text string, clock *hlc.Clock) error {
 			m.keys = n == 1
 		case "w":
 			m.settled = n == 1
+		case "h":
+			m.hasty = n == 1
 		case "a":
 			m.anyNode, m.floor = true, hlc.Timestamp(n)
 		case "g":

@@ -13,6 +13,7 @@ import (
 // A row's key begins with its unit. Where the primary key does not say which that is, and no key table
 // holds it up, as on a cluster of one shard, the key is loose: an equal one may lie in any unit. Whoever
 // gives such a key to a row or takes it away holds the lock of its value, as of any unique one.
+// Locks are taken in this order: a row that is there, the value, the place of a new row.
 
 // isLoose tells whether a table's primary key is, on a shard of so many slots.
 func isLoose(rel *catalog.Relation, slots int) bool {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/session"
@@ -106,11 +107,18 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	return res, err
 }
 
+// hastyWait is how long a statement waits for a lock that its router would rather send again in
+// another order: long enough for a transaction that is decided to end.
+const hastyWait = 10 * time.Millisecond
+
 // query runs a statement. A writing one that meets a row which somebody else has changed
 // since its snapshot runs again above it, keeping its locks, unless the snapshot is the
 // transaction's or the router's.
 func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	m := t.heed(env)
+	if m.hasty {
+		t.tx.SetLockTimeout(hastyWait)
+	}
 	if m.explain != "" {
 		env.Actuals, t.searches = make(plan.Actuals), new([]string)
 	}

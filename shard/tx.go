@@ -164,7 +164,7 @@ func (t *Tx) findSaved(name string) int {
 // the locks, so that each run has more of its rows to itself and one run is the last.
 func (t *Tx) RollbackTo(_ context.Context, name string) error {
 	back := t.tx.RollbackTo
-	if name == twophase.StatementMark && t.c.info.Login == RouterRole {
+	if name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.hasty { // that one makes way
 		back = t.tx.UndoTo
 	}
 	if !back(name) {

@@ -165,11 +165,12 @@ func (e *Engine) fillHidden(rel *catalog.Relation, row types.Row) (types.Row, er
 
 // insert stores a row that must not exist, with its index entries.
 func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
-	unit, key, err := s.claim(ctx, t, row)
+	unit, err := s.place(ctx, t, row)
 	if err != nil {
 		return err
 	}
-	if err := s.lockLoose(ctx, t, key); err != nil {
+	key := rowKey(t.rel, unit, row)
+	if err := s.t.tx.Lock(ctx, t.keyLock(key), txn.Update, txn.Block, 0); err != nil {
 		return err
 	}
 	if other, err := s.keyHolder(t, key); err != nil {
@@ -177,16 +178,12 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	} else if other != nil {
 		return exec.DuplicateKey(t.rel, exec.PrimaryKey(t.rel), row)
 	}
-	return s.store(ctx, t, unit, key, row)
-}
-
-// claim finds a new row's place and locks its key.
-func (s *source) claim(ctx context.Context, t *table, row types.Row) (unit uint32, key []byte, err error) {
-	if unit, err = s.place(ctx, t, row); err != nil {
-		return 0, nil, err
+	if t.loose { // only now: who has the row there may wait for its key
+		if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+			return err
+		}
 	}
-	key = rowKey(t.rel, unit, row)
-	return unit, key, s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0)
+	return s.store(ctx, t, unit, key, row)
 }
 
 // store writes a new row with its index entries.

@@ -327,6 +327,17 @@ func (l *Locks) ReleaseSince(id ID, mark int) {
 	}
 }
 
+// releaseLast gives back the lock of key if it is what id has taken last, and after a mark.
+func (l *Locks) releaseLast(id ID, key string, mark int) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	held := l.mu.held[id]
+	if last := len(held) - 1; last >= mark && held[last] == (grip{key: key}) {
+		l.mu.held[id] = held[:last]
+		l.release(id, key)
+	}
+}
+
 func (l *Locks) release(id ID, key string) {
 	lk := l.mu.locks[key]
 	lk.drop(id)

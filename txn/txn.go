@@ -9,6 +9,7 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"time"
 
@@ -66,17 +67,20 @@ func (t *Tx) SetLockTimeout(d time.Duration) { t.lockTimeout = d }
 
 // NewerError says that a row has a version newer than the snapshot: under READ COMMITTED
 // the statement runs again above Time, under REPEATABLE READ it is 40001.
-type NewerError struct{ Time hlc.Timestamp }
+type NewerError struct {
+	Time hlc.Timestamp
+	gone bool // that version is the row's removal
+}
 
 func (e *NewerError) Error() string { return "a newer version of the row was committed" }
 
 // Lock locks a row (or any key). With at not 0 it then returns *NewerError if the row's
-// content was written after at.
+// content was written after at; the lock of a row that is gone is given back.
 func (t *Tx) Lock(ctx context.Context, key []byte, mode Mode, wait Wait, at hlc.Timestamp) error {
 	if err := t.acquire(ctx, key, mode, wait); err != nil || at == 0 {
 		return err
 	}
-	_, err := t.unchanged(key, at)
+	_, err := t.stillThere(key, at)
 	return err
 }
 
@@ -90,7 +94,22 @@ func (t *Tx) LockRow(ctx context.Context, key []byte, mode Mode, wait Wait, at h
 		w, own, err := t.buf.get(key, now)
 		return !own || !w.deleted, err
 	}
-	return t.unchanged(key, at)
+	return t.stillThere(key, at)
+}
+
+// stillThere is unchanged for a row that has just been locked. A statement that runs again keeps
+// its locks, but not that of a place which the row has left: it will wait for the row at another
+// one, and who has it there may want to bring it back.
+func (t *Tx) stillThere(key []byte, at hlc.Timestamp) (exists bool, err error) {
+	exists, err = t.unchanged(key, at)
+	if newer, ok := errors.AsType[*NewerError](err); ok && newer.gone {
+		floor := 0
+		if n := len(t.savepoints); n > 0 {
+			floor = t.savepoints[n-1].locks
+		}
+		t.locks.releaseLast(t.ID, string(key), floor)
+	}
+	return exists, err
 }
 
 func (t *Tx) acquire(ctx context.Context, key []byte, mode Mode, wait Wait) error {
@@ -128,7 +147,7 @@ func (t *Tx) unchanged(key []byte, at hlc.Timestamp) (exists bool, err error) {
 	}
 	v, ok, err := t.store.Newest(key)
 	if err == nil && ok && v.WriteTime > at && !seeded("T12 the first committer wins") {
-		return false, &NewerError{Time: v.Time}
+		return false, &NewerError{Time: v.Time, gone: v.Tombstone}
 	}
 	return ok && !v.Tombstone, err
 }
