@@ -3,7 +3,6 @@ package consensus
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 )
 
@@ -31,7 +30,7 @@ func NewLock(store Store, name, holder string, ttl time.Duration) *Lock {
 
 // Run waits for the lock, then runs work with a context that ends when the lock
 // may be lost, and gives the lock back. It returns the error of work, or of ctx
-// if that ends before the lock is there.
+// if that ends before the lock is there; ErrLockLost if work has failed without it.
 func (l *Lock) Run(ctx context.Context, work func(ctx context.Context) error) error {
 	rev, until, err := l.acquire(ctx)
 	if err != nil {
@@ -39,14 +38,18 @@ func (l *Lock) Run(ctx context.Context, work func(ctx context.Context) error) er
 	}
 	held, lose := context.WithCancelCause(ctx)
 	defer lose(nil)
-	end := time.AfterFunc(time.Until(until), func() { lose(errLockLost) })
+	end := time.AfterFunc(time.Until(until), func() { lose(ErrLockLost) })
 	defer end.Stop()
 	done := make(chan error, 1)
 	go func() { done <- work(held) }()
 	for {
 		select {
 		case err := <-done:
-			return l.release(ctx, err)
+			if err != nil && errors.Is(context.Cause(held), ErrLockLost) {
+				err = ErrLockLost
+			}
+			l.release(ctx)
+			return err
 		case <-time.After(l.ttl / 4):
 			sent := time.Now()
 			if next, ok := l.renew(held, rev); ok {
@@ -57,7 +60,8 @@ func (l *Lock) Run(ctx context.Context, work func(ctx context.Context) error) er
 	}
 }
 
-var errLockLost = errors.New("consensus: lock lost")
+// ErrLockLost says that work was cut short, since its lock was not renewed in time.
+var ErrLockLost = errors.New("consensus: lock lost")
 
 // acquire polls, because it must read the clock anyway when nothing changes.
 func (l *Lock) acquire(ctx context.Context) (rev int64, until time.Time, err error) {
@@ -105,17 +109,13 @@ func (l *Lock) renew(ctx context.Context, rev int64) (next int64, ok bool) {
 	return next, ok && err == nil
 }
 
-func (l *Lock) release(ctx context.Context, result error) error {
+// release gives the lock back if it can: else it runs out.
+func (l *Lock) release(ctx context.Context) {
 	free, stop := context.WithTimeout(context.WithoutCancel(ctx), l.ttl/2)
 	defer stop()
-	doc, at, err := l.doc.Load(free)
-	if err == nil && doc.Holder == l.holder {
-		_, _, err = l.doc.Swap(free, lockDoc{Renewal: doc.Renewal}, at)
+	if doc, at, err := l.doc.Load(free); err == nil && doc.Holder == l.holder {
+		l.doc.Swap(free, lockDoc{Renewal: doc.Renewal}, at) //nolint:errcheck // the work is done all the same
 	}
-	if err != nil && result == nil {
-		return fmt.Errorf("consensus: lock not given back, it will run out: %w", err)
-	}
-	return result
 }
 
 func pause(ctx context.Context, d time.Duration) error {

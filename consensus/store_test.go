@@ -439,7 +439,7 @@ func TestLock(t *testing.T) {
 		}
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if err := run("a", time.Hour); !errors.Is(err, context.Canceled) {
+			if err := run("a", time.Hour); !errors.Is(err, ErrLockLost) {
 				t.Errorf("a: got %v", err)
 			}
 		})
@@ -454,6 +454,20 @@ func TestLock(t *testing.T) {
 		wg.Wait()
 		if want := []string{"a begins", "a ends", "b begins", "b ends"}; !slices.Equal(log, want) {
 			t.Errorf("got %q, want %q", log, want)
+		}
+	})
+}
+
+// TestLockRunsOut: work that is done has not failed because its lock cannot be given back.
+func TestLockRunsOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fake := NewFake()
+		err := NewLock(fake.Client("a"), "jobs", "a", time.Second).Run(t.Context(), func(context.Context) error {
+			fake.Cut("a", CutOff)
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	})
 }

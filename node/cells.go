@@ -3,10 +3,12 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/types"
 )
 
 // cellsEvery is how often the keeper of cells looks at the tables.
@@ -15,7 +17,12 @@ const cellsEvery = 10 * time.Second
 // exclusive runs work while no other router of the cluster does any of that name.
 func (f *front) exclusive(ctx context.Context, name string, work func(context.Context) error) error {
 	holder := fmt.Sprintf("%s-%s-%d", f.o.id, f.addr, f.turns.Add(1))
-	return consensus.NewLock(f.o.store, name, holder, jobTTL).Run(ctx, work)
+	err := consensus.NewLock(f.o.store, name, holder, jobTTL).Run(ctx, work)
+	if errors.Is(err, consensus.ErrLockLost) {
+		return types.Errorf("40001", "the router could not renew its lock %q within %v", name, jobTTL).
+			WithHint("The router or the observers are paused, overloaded or cut off. Try again when they answer.")
+	}
+	return err
 }
 
 // keepCells gives tables that are placed by vector their cells, while no other router does. It

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -22,6 +23,20 @@ func (r *Router) Victimize() int {
 		r.watched.cancel(gid)
 	}
 	return len(running)
+}
+
+// SetExclusive sets Options.Exclusive.
+func (r *Router) SetExclusive(f func(context.Context, string, func(context.Context) error) error) {
+	r.o.Exclusive = f
+}
+
+// TrainTelling is Train with its notices given to a function.
+func (r *Router) TrainTelling(ctx context.Context, info *session.Info, table string, notice func(string)) error {
+	rel, err := r.ownTable(table, info)
+	if err != nil {
+		return err
+	}
+	return (&trainer{r: r, rel: rel, notice: notice}).run(ctx)
 }
 
 // TrainFrom has the keeper give cells to tables that have so many rows.

@@ -87,7 +87,7 @@ type Options struct {
 	// It returns once the map is stored. nil refuses such tables.
 	AssignUnits func(ctx context.Context, table uint32, set cluster.CellSet) error
 	// Exclusive runs work while no other router does work of the same name; its context ends
-	// when that can no longer be held. nil: there is no other router.
+	// when that can no longer be held, and it fails with 40001 then. nil: there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
 	// Password is ddl.Env.Password.

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,16 +66,44 @@ func (r *Router) Train(ctx context.Context, info *session.Info, table string, ce
 		notice("the cluster has one shard: its tables get cells when there is a second one")
 		return nil
 	}
-	return public(r.training(ctx, rel.OID, func(ctx context.Context) error {
-		t := &trainer{r: r, cells: cells, notice: notice}
-		if err := t.look(rel.OID); err != nil {
+	return (&trainer{r: r, rel: rel, cells: cells, notice: notice}).run(ctx)
+}
+
+// trainTries bounds how often a training is taken up again.
+const trainTries = 10
+
+// run trains the table. When it has lost its lock or met a change, it goes on with what is left to do.
+func (t *trainer) run(ctx context.Context) error {
+	var before *catalog.Relation // as the first turn found it
+	turn := func(ctx context.Context) error {
+		if err := t.r.reload(ctx, 0); err != nil { // another router may have had the lock
 			return err
 		}
-		if err := t.makeCells(ctx); err != nil {
+		if err := t.look(t.rel.OID); err != nil {
 			return err
+		}
+		before, t.left = cmp.Or(before, t.rel), nil
+		if t.rel.Placement.Generation == before.Placement.Generation {
+			if err := t.makeCells(ctx); err != nil {
+				return err
+			}
+		}
+		if t.rel.Placement.State != catalog.Moving {
+			return nil
 		}
 		return t.settle(ctx)
-	}))
+	}
+	for try := 1; ; try++ {
+		err := t.r.training(ctx, t.rel.OID, turn)
+		switch {
+		case err == nil:
+			return nil
+		case ctx.Err() != nil:
+			return cancelled(ctx)
+		case try == trainTries || types.CodeOf(err) == "55P03" || !t.again(ctx, err): // for locks it has waited
+			return public(err)
+		}
+	}
 }
 
 // training runs work while nobody else trains a table: two trainings would undo each other.
@@ -276,24 +305,31 @@ func trainRows(cells, dims int) int {
 	return min(max(sampleMin, samplePerCell*cells), sampleBytes/(4*max(dims, 1)))
 }
 
+// count counts the table's vectors on all shards.
+func (t *trainer) count(ctx context.Context, m *cluster.Map) (rows int64, err error) {
+	for _, id := range serving(m) {
+		text, err := t.r.askIn(ctx, t.rel.Database, id, "SELECT count("+t.vector()+") FROM "+sqlOf(t.rel).name+" AS t")
+		if err != nil {
+			return 0, err
+		}
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			return 0, types.Errorf("XX000", "shard %d gave %q as a count", id, text)
+		}
+		rows += n
+	}
+	return rows, nil
+}
+
 // sample reads a random part of the vectors from all shards, and counts them all.
 func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return nil, 0, err
 	}
-	name := sql.Name{t.rel.Schema, t.rel.Name}.String()
-	vector := column(t.rel.Columns[t.rel.Placement.VectorColumn-1].Name)
-	for _, id := range serving(m) {
-		text, err := t.r.askIn(ctx, t.rel.Database, id, "SELECT count("+vector+") FROM "+name+" AS t")
-		if err != nil {
-			return nil, 0, err
-		}
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return nil, 0, types.Errorf("XX000", "shard %d gave %q as a count", id, text)
-		}
-		rows += n
+	name, vector := sqlOf(t.rel).name, t.vector()
+	if rows, err = t.count(ctx, m); err != nil {
+		return nil, 0, err
 	}
 	if rows == 0 {
 		return nil, 0, types.Errorf("55000", "table %q has no vectors to train on", t.rel.Name)
@@ -307,6 +343,7 @@ func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, e
 	if share == 1 {
 		st = remote.Statement{SQL: "SELECT " + vector + " FROM " + name + " AS t WHERE " + vector + " IS NOT NULL", Result: remote.Binary}
 	}
+	st.Once = true // under that name there may be other vectors next time
 	for _, id := range serving(m) {
 		part, err := t.vectors(ctx, id, st)
 		for judge(err) == newer && sleep(ctx, 10*time.Millisecond) == nil { // a commit is on its way there
