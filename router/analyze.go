@@ -31,15 +31,20 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 		if _, committed := t.r.Catalog().ByOID(rel.OID); !committed {
 			continue // the table may never be: it is analysed by itself when it is
 		}
-		samples, err := t.samples(ctx, rel)
-		if err != nil {
-			return err
-		}
-		if err := t.r.setStatistics(ctx, ddl.StatisticsOf(cat, x, rel, samples, auto)); err != nil {
+		if err := t.analyzeTable(ctx, x, rel, auto); err != nil {
 			return err
 		}
 	}
 	return t.r.reload(ctx, 0)
+}
+
+// analyzeTable does it for one table; auto says that no client has asked.
+func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Relation, auto bool) error {
+	samples, err := t.samples(ctx, rel)
+	if err != nil {
+		return err
+	}
+	return t.r.setStatistics(ctx, ddl.StatisticsOf(t.Catalog(), x, rel, samples, auto))
 }
 
 // samples asks all shards that have rows of a table, at the same time; what the transaction

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -23,6 +24,8 @@ type CellKeeper struct {
 	former map[types.OID]map[uint32]time.Time // cells that are in force no more, and when they were first seen empty
 	from   float64                            // how many rows a table has when it gets its first cells
 	keep   time.Duration                      // how long former cells stay on the map
+
+	counted time.Time // when the rows of tables without cells were counted
 
 	copiers map[types.OID]*copier
 	rest    time.Duration // restFactor
@@ -42,6 +45,8 @@ const (
 	// settled is the growth between two looks up to which a table is not being loaded: the
 	// first rows of a load may say little about the others.
 	settled = 1.2
+	// countEvery is how often the rows of tables without cells are counted.
+	countEvery = time.Minute
 )
 
 // NewCellKeeper makes a keeper that has seen no table yet.
@@ -56,8 +61,9 @@ func (r *Router) NewCellKeeper() *CellKeeper {
 // due, one after the other. The errors of tables are joined: each is tried again at the next
 // look.
 func (k *CellKeeper) Tend(ctx context.Context) error {
+	errs := []error{k.recount(ctx)}
 	cat := k.r.Catalog()
-	errs := []error{k.forget(ctx, cat)}
+	errs = append(errs, k.forget(ctx, cat))
 	rows := make(map[types.OID]float64, len(k.rows))
 	for rel := range cat.Relations() {
 		if rel.Placement.Strategy != catalog.Vector || ctx.Err() != nil {
@@ -83,6 +89,33 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 		}
 	}
 	k.rows = rows
+	return errors.Join(errs...)
+}
+
+// recount analyses the tables that have rows enough for their first cells while their statistics
+// do not say so: a router that has died has taken along its counts of what was written.
+func (k *CellKeeper) recount(ctx context.Context) error {
+	cat := k.r.Catalog()
+	if cat.OneShard() || time.Since(k.counted) < countEvery {
+		return nil
+	}
+	m, err := k.r.clusterMap()
+	if err != nil {
+		return err
+	}
+	k.counted = time.Now()
+	var errs []error
+	for rel := range cat.Relations() {
+		s, p := cat.Statistics(rel.OID), rel.Placement
+		if p.Strategy != catalog.Vector || p.State != catalog.Untrained || s != nil && s.Rows >= k.from {
+			continue
+		}
+		rows, err := (&trainer{r: k.r, rel: rel}).count(ctx, m)
+		if err == nil && float64(rows) >= k.from {
+			err = errors.Join(k.r.internal(rel.Database).analyzeTable(ctx, &sql.Analyze{}, rel, true), k.r.reload(ctx, 0))
+		}
+		errs = append(errs, err)
+	}
 	return errors.Join(errs...)
 }
 
@@ -205,7 +238,7 @@ func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) erro
 			look := k.look(t.rel)
 			changed, err := t.adjustCells(ctx)
 			if err != nil {
-				if !passing(err) {
+				if !passing(err) && ctx.Err() == nil {
 					k.fits[table] = look
 				}
 				return err
