@@ -166,6 +166,9 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if recall >= 1 || q.IsNull() || q.Kind() != types.KindVector {
 		return all, x, nil
 	}
+	if len(q.AsVector()) != part.Set().Dims { // the operator says so, if a row comes to it
+		return all, x, nil
+	}
 	if op := metricOperators[rel.Placement.Metric]; op != "" && op != g.KNN.Op {
 		all.Reason = fmt.Sprintf("all cells: they were made for %s, not for %s", op, g.KNN.Op)
 		return all, x, nil

@@ -158,6 +158,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		order[i] = n.Cell
 	}
 	ask, reason, crowded := len(order), "all cells: exact", 0.0
+	some := "" // why not all
 	switch {
 	case recall >= 1 || recall != recall:
 	case p.coverage == nil:
@@ -172,7 +173,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
 		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
 			ask, crowded = p.gather(predicted, threshold), p.coverage.crowded(seen, k, p.rows)
-			reason = fmt.Sprintf("%d of %d cells: predicted uncovered share below %.2g", ask, len(order), threshold)
+			some = fmt.Sprintf("predicted uncovered share below %.2g", threshold)
 		}
 		for i, m := range predicted {
 			order[i] = p.set.Cells[m.cell].ID
@@ -183,6 +184,9 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	if at := slices.Index(order, near[0].Cell); at >= ask {
 		order = slices.Insert(slices.Delete(order, at, at+1), ask, near[0].Cell)
 		ask++
+	}
+	if some != "" {
+		reason = fmt.Sprintf("%d of %d cells: %s", ask, len(order), some)
 	}
 	cells := slices.Concat(order[:ask:ask], p.retired)
 	return p.finish(Route{Cells: cells, Rest: order[ask:], Reason: reason, Crowded: crowded}), nil
