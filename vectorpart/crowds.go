@@ -13,6 +13,7 @@ import (
 type nearness struct {
 	least [2]float64 // distance of the learnedK-th neighbour in each of the query's units; 0: any may be
 	slope float64    // the distance of the k-th goes with k to this power
+	far   float64    // a query that is farther from the nearest landmark is unlike the rows; 0: none is
 }
 
 // crowdedShare is the share of the held-out queries that is below each of the least distances.
@@ -28,9 +29,12 @@ func (m *model) units(q sight) [2]float64 {
 	return [2]float64{q.marks[0].Distance, math.Hypot(q.marks[0].Distance, radius/2)}
 }
 
-// nearness measures with the trials. An inner product says nothing of how near a row is.
+// nearness measures with the trials.
 func (l *learner) nearness(m *model, trials []trial) nearness {
 	metric := l.set.Metric
+	if metric == distance.InnerProduct {
+		return l.products(trials)
+	}
 	if metric != distance.L2 && metric != distance.Cosine {
 		return nearness{}
 	}
@@ -50,7 +54,7 @@ func (l *learner) nearness(m *model, trials []trial) nearness {
 			slopes = append(slopes, min(slope, 1))
 		}
 	}
-	return nearness{[2]float64{quantile(near[0], crowdedShare), quantile(near[1], crowdedShare)}, quantile(slopes, 0.5)}
+	return nearness{[2]float64{quantile(near[0], crowdedShare), quantile(near[1], crowdedShare)}, quantile(slopes, 0.5), 0}
 }
 
 // quantile sorts numbers, and gives the one that a share of them is below; 0 of none.
@@ -63,9 +67,13 @@ func quantile(numbers []float64, share float64) float64 {
 }
 
 // crowded is Route.Crowded in a table of so many rows.
-func (c *Coverage) crowded(q sight, k int, rows float64) float64 {
-	n, units := c.nearness, c.units(q)
-	d := max(n.least[0]*units[0], n.least[1]*units[1]) * math.Pow(min(c.scaled(k, rows)/learnedK, 1), n.slope)
+func (c *Coverage) crowded(q []float32, seen sight, k int, rows float64) float64 {
+	n, share := c.nearness, min(c.scaled(k, rows)/learnedK, 1)
+	if c.landmarks.Metric == distance.InnerProduct {
+		return n.crowdedProduct(q, seen, share)
+	}
+	units := c.units(seen)
+	d := max(n.least[0]*units[0], n.least[1]*units[1]) * math.Pow(share, n.slope)
 	if c.landmarks.Metric == distance.Cosine {
 		return d * d / 2
 	}
@@ -108,9 +116,12 @@ func (p *Partitioner) Beyond(r Route, q []float32, d float64) (Route, error) {
 // reaches tells which cells a crowd around q reaches into, whose rows are up to a distance from it by the
 // metric of the set: those whose border with the cell of q is so near. Little of a step in many
 // dimensions goes in any one direction: three standard deviations of that count, as of no more than 100
-// dimensions, since rows seldom fill more.
+// dimensions, since rows seldom fill more. By inner product it is all cells.
 func (p *Partitioner) reaches(q []float32, d float64) (map[uint32]bool, error) {
 	reach := apart(p.set.Metric, d) * min(1, 3/math.Sqrt(float64(min(p.set.Dims, 100))))
+	if p.set.Metric == distance.InnerProduct {
+		reach = math.Inf(1)
+	}
 	in := map[uint32]bool{}
 	for at := p; at != nil; at = at.former {
 		near, err := at.set.Ranked(q, len(at.set.Cells))

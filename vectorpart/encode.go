@@ -13,7 +13,9 @@ import (
 // The binary form is drawn in docs/format/coverage.md.
 const (
 	magic   = "HCOV"
-	version = 4
+	version = 5
+	// trustingVersion does not say how far from the landmarks a query may be.
+	trustingVersion = 4
 	// crowdlessVersion does not say how near neighbours come.
 	crowdlessVersion = 3
 	// uprightVersion has no corrections of the distance rule.
@@ -60,7 +62,7 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		}
 	}
 	if c != nil {
-		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope} {
+		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, c.nearness.far} {
 			out = le.AppendUint64(out, math.Float64bits(x))
 		}
 	}
@@ -146,7 +148,10 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 		c.there = r.curves(int(curves))
 	}
 	if v > crowdlessVersion {
-		c.nearness = nearness{[2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)}
+		c.nearness = nearness{[2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1), 0}
+	}
+	if v > trustingVersion {
+		c.nearness.far = r.share(math.MaxFloat32)
 	}
 	if v > uprightVersion && len(r.raw) > 0 {
 		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)

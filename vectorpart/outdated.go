@@ -9,11 +9,13 @@ const (
 	// checkedRecall is the target for which Outdated tries searches, checkedQueries how many.
 	checkedRecall  = 0.95
 	checkedQueries = 2000
+	// strangeMost is the share of them that may be unlike what was learned from.
+	strangeMost = 5 * unusualShare
 )
 
 // Outdated tells whether the table has drifted from what was learned of it: searches for rows of a
 // sample, as for [Learn], find less than they aim at in their first step, with copies or without, by
-// more than two standard errors.
+// more than two standard errors; or many ask all cells, since they are unlike what was learned from.
 func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	if p.coverage == nil || len(sample) < minSample {
 		return false, nil
@@ -32,11 +34,14 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 
 // misses tries one way to route the first rows of a sample, whose nearest rows are truth.
 func (p *Partitioner) misses(l *learner, truth [][]int32, route func([]float32, int, float64) (Route, error)) (bool, error) {
-	n, mean, squares := float64(len(truth)), 0.0, 0.0
+	n, mean, squares, strange := float64(len(truth)), 0.0, 0.0, 0.0
 	for i, rows := range truth {
 		r, err := route(l.base[i], len(rows), checkedRecall)
 		if err != nil {
 			return false, err
+		}
+		if r.Reason == strangeReason {
+			strange += 1 / n
 		}
 		recall := 0.0
 		for _, row := range rows {
@@ -46,7 +51,7 @@ func (p *Partitioner) misses(l *learner, truth [][]int32, route func([]float32, 
 		}
 		mean, squares = mean+recall/n, squares+recall*recall/n
 	}
-	return mean+2*math.Sqrt(max(0, squares-mean*mean)/n) < checkedRecall, nil
+	return strange > strangeMost || mean+2*math.Sqrt(max(0, squares-mean*mean)/n) < checkedRecall, nil
 }
 
 // finds tells whether a route leads to a row of a cell, or to its copy.

@@ -171,8 +171,10 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
-		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
-			ask, crowded = p.gather(predicted, threshold), p.coverage.crowded(seen, k, p.rows)
+		if p.coverage.nearness.strange(seen) {
+			reason = strangeReason
+		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
+			ask, crowded = p.gather(predicted, threshold), p.coverage.crowded(q, seen, k, p.rows)
 			some = fmt.Sprintf("predicted uncovered share below %.2g", threshold)
 		}
 		for i, m := range predicted {
