@@ -22,10 +22,10 @@ const (
 	moveShare  = 64   // and of a long list one in so many, since each step makes it anew
 	moveMost   = 1 << 18
 	splitMost  = 8 * splitRows // rows of the lists that are split in one step, but for the last
-	probes     = 600 // searches that efforts are measured by
-	probeCodes = 1e9 // codes that they may look at together
-	neighbours = 10  // of each
-	certain    = 1.0 // standard errors of their recall that are allowed for
+	probes     = 600           // searches that efforts are measured by
+	probeCodes = 1e9           // codes that they may look at together
+	neighbours = 10            // of each
+	certain    = 1.0           // standard errors of their recall that are allowed for
 )
 
 // Work gives the next step worth doing, or ok = false.
