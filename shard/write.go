@@ -170,13 +170,16 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 		return err
 	}
 	key := rowKey(t.rel, unit, row)
+	if s.e.locks.SharedByOthers(s.t.tx.ID, t.keyLock(key)) { // they are not about to remove a row
+		if err := s.vacant(t, key, row); err != nil {
+			return err
+		}
+	}
 	if err := s.t.tx.Lock(ctx, t.keyLock(key), txn.Update, txn.Block, 0); err != nil {
 		return err
 	}
-	if other, err := s.keyHolder(t, key); err != nil {
+	if err := s.vacant(t, key, row); err != nil {
 		return err
-	} else if other != nil {
-		return exec.DuplicateKey(t.rel, exec.PrimaryKey(t.rel), row)
 	}
 	if t.loose { // only now: who has the row there may wait for its key
 		if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
@@ -184,6 +187,15 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 		}
 	}
 	return s.store(ctx, t, unit, key, row)
+}
+
+// vacant refuses a new row whose primary key one of the newest rows has.
+func (s *source) vacant(t *table, key []byte, row types.Row) error {
+	other, err := s.keyHolder(t, key)
+	if err != nil || other == nil {
+		return err
+	}
+	return exec.DuplicateKey(t.rel, exec.PrimaryKey(t.rel), row)
 }
 
 // store writes a new row with its index entries.

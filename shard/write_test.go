@@ -150,7 +150,8 @@ func TestUpsertBesideRemoval(t *testing.T) {
 }
 
 // TestUpsertLocks holds ON CONFLICT to the locks of PostgreSQL: DO NOTHING leaves none on a row that
-// is there, and DO UPDATE one that lets others point to the row, unless it sets a key.
+// is there, and DO UPDATE one that lets others point to the row, unless it sets a key. A plain
+// INSERT does not wait for those who share the row that is in its way.
 func TestUpsertLocks(t *testing.T) {
 	s := openSQL(t, syncedRoot(t))
 	defer closeShard(t, s.Shard)
@@ -168,6 +169,10 @@ func TestUpsertLocks(t *testing.T) {
 		{"INSERT INTO t VALUES (1, 1, 0) ON CONFLICT (id) DO UPDATE SET n = 1", "SELECT FROM t FOR SHARE", "55P03"},
 		{"DELETE FROM t WHERE id = 1", "INSERT INTO t VALUES (1, 9, 0) ON CONFLICT (id) DO NOTHING", "55P03"},
 		{"INSERT INTO t VALUES (3, 3, 0) ON CONFLICT DO NOTHING", "INSERT INTO t VALUES (3, 4, 0) ON CONFLICT DO NOTHING", "55P03"},
+		{"SELECT FROM t FOR KEY SHARE", "INSERT INTO t VALUES (1, 9, 0)", "23505"},
+		{"SELECT FROM t FOR SHARE", "INSERT INTO t VALUES (1, 9, 0)", "23505"},
+		{"UPDATE t SET n = 1", "INSERT INTO t VALUES (1, 9, 0)", "55P03"},
+		{"DELETE FROM t", "INSERT INTO t VALUES (1, 9, 0)", "55P03"},
 	} {
 		a.run("BEGIN; " + c.first)
 		b.run("BEGIN")

@@ -371,6 +371,14 @@ func (l *Locks) HeldByOther(id ID, key string, mode Mode) bool {
 	return lk != nil && !l.free(lk, id, mode)
 }
 
+// SharedByOthers tells whether other transactions hold a lock on key, none above Share.
+func (l *Locks) SharedByOthers(id ID, key []byte) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	lk := l.lock(string(key))
+	return lk != nil && !l.free(lk, id, Update) && l.free(lk, id, Share)
+}
+
 // Holders lists the transactions that hold a lock on key.
 func (l *Locks) Holders(key string) []ID {
 	l.mu.Lock()
