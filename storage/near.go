@@ -80,7 +80,8 @@ func (sn *Snapshot) Reader() (*Reader, error) {
 // Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
 	r.seek = appendIntent(appendPrefix(r.seek[:0], spaceData, key))
-	it, prefix, run := r.near.it, r.seek[:len(r.seek)-suffixBytes], r.run
+	it, prefix := r.near.it, r.seek[:len(r.seek)-suffixBytes]
+	run := r.run && !bytes.Equal(r.seek, r.near.from) // a step within the same key leads to an older version
 	r.run = false
 	if run && it.Next() && samePrefix(it.Key(), prefix) { // as rows do that were written in an index's order
 		r.seek, r.near.from = r.near.from, r.seek

@@ -78,3 +78,33 @@ func TestNear(t *testing.T) {
 		}
 	})
 }
+
+// A key that is asked for again, amid others that follow one another, is not answered by an older version.
+func TestReaderAskedTwice(t *testing.T) {
+	s, err := Open(Options{FS: vfs.NewMem(), Dir: "db"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	for n, value := range []string{"old", "new"} {
+		var b Batch
+		for _, key := range "abc" {
+			b.Put([]byte{byte(key)}, []byte(value))
+		}
+		if err := s.Apply(Position{Term: 1, LSN: wal.LSN(n + 1)}, Commit(hlc.Timestamp(n+1), &b)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	sn := s.Snapshot(2, nil)
+	defer sn.Close()
+	r, err := sn.Reader()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	for _, key := range "abbcc" {
+		if value, _, _, err := r.Get([]byte{byte(key)}); string(value) != "new" || err != nil {
+			t.Errorf("%c is %q: %v", key, value, err)
+		}
+	}
+}
