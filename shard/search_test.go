@@ -120,6 +120,9 @@ func TestCancelNearest(t *testing.T) {
 	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(2), k int); INSERT INTO v SELECT g, ARRAY[g, 1]::vector, g FROM generate_series(1, 20000) g")
 	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 	db.ready("near")
+	for db.Shard.VectorIndexes()[0].Measured == 0 { // from then on searches go less far
+		time.Sleep(10 * time.Millisecond)
+	}
 	e := &askedEngine{Engine: NewEngine(db.Shard, EngineOptions{Alone: true})}
 	db.host = session.NewHost(session.Options{Engine: func() (session.Engine, error) { return e, nil }})
 	s = db.session()
