@@ -88,16 +88,24 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		}
 		visible = max(visible, eff.time)
 	}
-	if err := b.Set(keyApplied, encodeApplied(pos, visible), nil); err != nil {
-		return err
-	}
 	size := b.Len()
-	if err := s.commit(b); err != nil {
+	if err := s.commitAt(b, encodeApplied(pos, visible)); err != nil {
 		return err
 	}
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
 	return s.apply.ramp.wrote(s.db, size)
+}
+
+// commitAt writes the batch of records with the position behind them.
+func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
+	if s.gathered.takes(b.Len()) {
+		return s.gather(b, position)
+	}
+	if err := b.Set(keyApplied, position[:], nil); err != nil {
+		return err
+	}
+	return s.commit(b)
 }
 
 // keepBatch has the memory of a batch used again up to the size of a piece of a copy.

@@ -70,18 +70,15 @@ func (p *partSum) part(end []byte) Part {
 // to all pairs in it, in key order, as they are kept. has returns the parts that the taker has,
 // one after the other; the last has no End. Without has the taker has nothing.
 func (s *Store) Export(begin func(Position) error, has func() (Part, error), to Taker) (err error) {
-	if err := s.enter(); err != nil {
+	state, err := s.Freeze()
+	if err != nil {
 		return err
 	}
-	defer s.leave()
-	s.apply.Lock()
-	sn, at := s.db.NewSnapshot(), s.apply.applied
-	s.apply.Unlock()
-	defer func() { err = errors.Join(err, sn.Close()) }()
-	if err := begin(at); err != nil {
+	defer func() { err = errors.Join(err, state.Close()) }()
+	if err := begin(state.at); err != nil {
 		return err
 	}
-	it, err := sn.NewIter(nil)
+	it, err := state.sn.NewIter(nil)
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,9 @@ func (s *Store) flush() error {
 		return s.flushes.err
 	default:
 	}
+	if err := s.catchUp(); err != nil {
+		return err
+	}
 	flushed, err := s.db.AsyncFlush()
 	if err != nil {
 		return err
@@ -56,11 +59,15 @@ func (s *Store) Checkpoint(dir string) error {
 // commit writes a batch into memory, and waits first while much there is not on disk yet. Pebble
 // would wait for the same, but for ever once a flush has failed.
 func (s *Store) commit(b *pebble.Batch) error {
-	if err := s.flushes.wait(); err != nil {
+	if err := s.flushes.admit(b.Len()); err != nil {
 		return err
 	}
-	s.flushes.written.Add(int64(b.Len()))
-	return s.vacant.write(b)
+	if err := s.gathered.end(); err != nil {
+		return err
+	}
+	defer s.vacant.end()
+	s.vacant.begin(b)
+	return b.Commit(pebble.NoSync)
 }
 
 // flushes is what a store knows of its flushes: how far they are, and the first one that failed.
@@ -92,8 +99,8 @@ func newFlushes(opts Options) *flushes {
 	return f
 }
 
-// wait returns when there is room in memory, or with the flush that failed.
-func (f *flushes) wait() error {
+// admit counts bytes in when there is room in memory, or returns with the flush that failed.
+func (f *flushes) admit(bytes int) error {
 	for {
 		through := f.through.Load()
 		select {
@@ -102,6 +109,7 @@ func (f *flushes) wait() error {
 		default:
 		}
 		if f.written.Load()-through.bytes < f.most {
+			f.written.Add(int64(bytes))
 			return nil
 		}
 		select {

@@ -20,11 +20,11 @@ type Frozen struct {
 // Freeze keeps the state that the store has now. It must be closed: until then it counts as a
 // user of the store, and old versions stay on disk.
 func (s *Store) Freeze() (*Frozen, error) {
-	if err := s.enter(); err != nil {
-		return nil, err
-	}
 	s.apply.Lock()
 	defer s.apply.Unlock()
+	if err := s.visit(); err != nil {
+		return nil, err
+	}
 	return &Frozen{store: s, sn: s.db.NewSnapshot(), at: s.apply.applied}, nil
 }
 

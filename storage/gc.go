@@ -85,7 +85,7 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 	if ts <= s.Horizon() {
 		return nil
 	}
-	if err := s.enter(); err != nil {
+	if err := s.visit(); err != nil {
 		return err
 	}
 	defer s.leave()

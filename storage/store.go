@@ -27,13 +27,14 @@ import (
 // Store is a shard's state machine on one node. Its methods may be called by many
 // goroutines at once; records are applied in log order by one.
 type Store struct {
-	db      *pebble.DB
-	fs      vfs.FS
-	dir     string
-	users   users
-	logger  *slog.Logger
-	flushes *flushes
-	vacant  vacancies
+	db       *pebble.DB
+	fs       vfs.FS
+	dir      string
+	users    users
+	logger   *slog.Logger
+	flushes  *flushes
+	vacant   vacancies
+	gathered gathered
 
 	visible atomic.Uint64
 	horizon atomic.Uint64
@@ -220,11 +221,11 @@ func (s *Store) load() error {
 
 const appliedBytes = 20
 
-func encodeApplied(p Position, visible hlc.Timestamp) []byte {
-	b := make([]byte, 0, appliedBytes)
-	b = binary.LittleEndian.AppendUint32(b, p.Term)
-	b = binary.LittleEndian.AppendUint64(b, uint64(p.LSN))
-	return binary.LittleEndian.AppendUint64(b, uint64(visible))
+func encodeApplied(p Position, visible hlc.Timestamp) (b [appliedBytes]byte) {
+	binary.LittleEndian.PutUint32(b[:], p.Term)
+	binary.LittleEndian.PutUint64(b[4:], uint64(p.LSN))
+	binary.LittleEndian.PutUint64(b[12:], uint64(visible))
+	return b
 }
 
 func decodeApplied(b []byte) (Position, hlc.Timestamp, error) {
@@ -237,7 +238,7 @@ func decodeApplied(b []byte) (Position, hlc.Timestamp, error) {
 
 // read returns a copy of the value at a physical key.
 func (s *Store) read(key []byte) (value []byte, found bool, err error) {
-	if err := s.enter(); err != nil {
+	if err := s.visit(); err != nil {
 		return nil, false, err
 	}
 	defer s.leave()

@@ -32,6 +32,18 @@ func (s *Store) enter() error {
 	}
 }
 
+// visit is enter for who is about to look into Pebble.
+func (s *Store) visit() error {
+	if err := s.enter(); err != nil {
+		return err
+	}
+	err := s.catchUp()
+	if err != nil {
+		s.leave()
+	}
+	return err
+}
+
 // leave counts a user out.
 func (s *Store) leave() {
 	if s.users.count.Add(-1) > 0 {
@@ -48,7 +60,7 @@ func (s *Store) leave() {
 
 // newIter opens an iterator that counts as a user; closeIter ends it.
 func (s *Store) newIter(o *pebble.IterOptions) (*pebble.Iterator, error) {
-	if err := s.enter(); err != nil {
+	if err := s.visit(); err != nil {
 		return nil, err
 	}
 	it, err := s.db.NewIter(o)

@@ -40,20 +40,22 @@ func (v *vacancies) has(prefix []byte) bool {
 	return false
 }
 
-// write commits a batch. What is left of a vacancy in which it writes is what lies behind.
-func (v *vacancies) write(b *pebble.Batch) error {
+// begin says that a batch is about to be written. What is left of a vacancy in which it writes is what
+// lies behind.
+func (v *vacancies) begin(b *pebble.Batch) {
 	v.Lock()
+	defer v.Unlock()
 	v.writers++
 	for i := range v.known {
 		v.known[i].take(b)
 	}
-	v.Unlock()
-	defer func() {
-		v.Lock()
-		defer v.Unlock()
-		v.writers, v.writes = v.writers-1, v.writes+1
-	}()
-	return b.Commit(pebble.NoSync)
+}
+
+// end says that whoever looks will find it.
+func (v *vacancies) end() {
+	v.Lock()
+	defer v.Unlock()
+	v.writers, v.writes = v.writers-1, v.writes+1
 }
 
 // takenMost is how many keys a batch may have that a vacancy outlasts: readers wait while they are compared.
