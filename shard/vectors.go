@@ -435,7 +435,7 @@ func (s *Shard) vectorEntry(ctx context.Context, x *index, row types.Row) (place
 	if err != nil {
 		return placedVector{}, err
 	}
-	return placedVector{index: ix, vector: v, value: ix.View().Entry(v)}, nil
+	return placedVector{index: ix, vector: v, value: ix.Entry(v)}, nil
 }
 
 // placedVector is a vector, and its entry.

@@ -55,6 +55,9 @@ func (x *Index) Apply(ops []Op) error {
 func (x *Index) apply(ops []Op) (anew bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	if x.gather(ops) {
+		return false, nil
+	}
 	c := x.change()
 	for _, op := range ops {
 		if err := c.apply(op); err != nil {
@@ -68,8 +71,14 @@ func (x *Index) apply(ops []Op) (anew bool, err error) {
 
 // change begins a change; x.mu is held.
 func (x *Index) change() *change {
+	x.catchUp()
+	return x.draft()
+}
+
+// draft begins one that comes ahead of what is gathered.
+func (x *Index) draft() *change {
 	x.mu.batch++
-	v := *x.view.Load()
+	v := *x.published()
 	v.lists.pages = slices.Clone(v.lists.pages)
 	return &change{x: x, v: &v}
 }
@@ -118,7 +127,8 @@ func (c *change) apply(op Op) error {
 		c.bury(old, op.Time)
 		return nil
 	}
-	number, k, ok := c.v.c.readEntry(op.Value)
+	var bits [16]uint64
+	number, k, ok := c.v.c.readEntryTo(bits[:0], op.Value)
 	if !ok {
 		return ErrCorrupt
 	}
@@ -360,11 +370,13 @@ func (x *Index) Keep(ops []Op, vectors [][]float32) {
 	rows := make([]*row, len(ops))
 	x.mu.Lock()
 	for i, op := range ops {
-		rows[i] = x.mu.rows[string(op.Key)]
+		if len(vectors[i]) == x.c.Dims && !x.gathered.keep(op, vectors[i]) {
+			rows[i] = x.mu.rows[string(op.Key)]
+		}
 	}
 	x.mu.Unlock()
 	for i, r := range rows {
-		if r != nil && r.created == ops[i].Time && len(vectors[i]) == x.c.Dims {
+		if r != nil && r.created == ops[i].Time {
 			x.room.keep(r, vectors[i])
 		}
 	}

@@ -165,22 +165,31 @@ func appendEntry(dst []byte, list uint32, k code) []byte {
 
 // readEntry reads what appendEntry wrote.
 func (c *coder) readEntry(value []byte) (list uint32, k code, ok bool) {
-	n, size := binary.Uvarint(value)
-	if size <= 0 || n > math.MaxUint32 {
-		return 0, code{}, false
-	}
-	list, value = uint32(n), value[size:]
-	if list < FirstList {
-		return list, code{}, len(value) == 0
-	}
-	if len(value) != 8+c.size/8 {
-		return 0, code{}, false
+	return c.readEntryTo(nil, value)
+}
+
+// readEntryTo is readEntry with room for the bits.
+func (c *coder) readEntryTo(room []uint64, value []byte) (list uint32, k code, ok bool) {
+	if list, value, ok = c.splitEntry(value); !ok || list < FirstList {
+		return list, code{}, ok
 	}
 	k.square = math.Float32frombits(binary.LittleEndian.Uint32(value))
 	k.scale = math.Float32frombits(binary.LittleEndian.Uint32(value[4:]))
-	k.bits = make([]uint64, c.size/64)
+	k.bits = append(room, make([]uint64, c.size/64)...)
 	for i := range k.bits {
 		k.bits[i] = binary.LittleEndian.Uint64(value[8+8*i:])
 	}
 	return list, k, true
+}
+
+// splitEntry gives the list of an entry and its code; ok tells that this is as long as it should be.
+func (c *coder) splitEntry(value []byte) (list uint32, coded []byte, ok bool) {
+	n, size := binary.Uvarint(value)
+	if size <= 0 || n > math.MaxUint32 {
+		return 0, nil, false
+	}
+	if list, coded = uint32(n), value[size:]; list < FirstList {
+		return list, nil, len(coded) == 0
+	}
+	return list, coded, len(coded) == 8+c.size/8
 }

@@ -41,7 +41,7 @@ func (v *View) coded(l *list) (full *list, read bool, err error) {
 	if l.coded() {
 		return l, false, nil
 	}
-	if now := x.View().list(l.number); now != nil && now.coded() && now.same(l) { // somebody else has read them
+	if now := x.published().list(l.number); now != nil && now.coded() && now.same(l) { // somebody else has read them
 		mine := *l // whose rows may have other numbers
 		mine.codes, mine.factors = now.codes, now.factors
 		return &mine, false, nil
@@ -110,7 +110,8 @@ func (x *Index) read(l *list) (full *list, whole bool, err error) {
 func (x *Index) adopt(full *list) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if now := x.View().list(full.number); now == nil || now.coded() || !now.same(full) {
+	x.catchUp()
+	if now := x.published().list(full.number); now == nil || now.coded() || !now.same(full) {
 		return
 	}
 	c := x.change()

@@ -40,10 +40,11 @@ const Never = math.MaxUint64
 // Index is one vector index of one shard in memory. Searches take a view of it and are not
 // in the way of writers, of whom there is one at a time.
 type Index struct {
-	c       *coder
-	entries func() (Entries, error)
-	room    *part
-	view    atomic.Pointer[View]
+	c        *coder
+	entries  func() (Entries, error)
+	room     *part
+	view     atomic.Pointer[View]
+	gathered gathered
 
 	placing   bool           // the rows of the plain list have got lists; Work's own
 	alike     map[uint32]int // how many rows a list had that could not be told apart; Work's own
@@ -139,8 +140,8 @@ func (x *Index) Since(at uint64) {
 	c.publish()
 }
 
-// View is the index as it is now.
-func (x *Index) View() *View { return x.view.Load() }
+// Entry is [View.Entry] of the lists that there are now. Unlike View it never waits.
+func (x *Index) Entry(vector []float32) []byte { return x.published().Entry(vector) }
 
 // Shape is what the index was made for.
 func (x *Index) Shape() Shape { return x.c.Shape }

@@ -82,9 +82,23 @@ func (m *model) write(t *rapid.T, row int, v []float32) {
 	m.rows[row] = append(m.rows[row], version{m.now, v})
 	op := Op{Key: rowKey(row), Time: m.now, Delete: v == nil}
 	if v != nil {
-		op.Value = m.x.View().Entry(v)
+		op.Value = m.x.Entry(v)
 	}
 	m.apply(t, []Op{op})
+	if row%2 == 0 {
+		m.x.Keep([]Op{op}, [][]float32{v})
+	}
+}
+
+// burst writes and deletes rows around one while nobody looks: they are gathered.
+func (m *model) burst(t *rapid.T, row int, v []float32) {
+	for i := range rapid.IntRange(gatherFrom, 2*gatherOps).Draw(t, "burst") {
+		if row := row + i*i%13; i%5 == 4 && m.rows[row] != nil {
+			m.write(t, row, nil)
+		} else {
+			m.write(t, row, []float32{v[0], v[1], float32(i % 7)})
+		}
+	}
 }
 
 // work does a step of upkeep, as a record of its own.
@@ -172,10 +186,15 @@ func TestModel(t *testing.T) {
 				m.work(t)
 			case 2:
 				m.store()
+			case 3:
+				m.burst(t, rapid.IntRange(0, 1600).Draw(t, "row"), vector())
 			}
 		}
 		for range rapid.IntRange(5, 40).Draw(t, "steps") {
 			row := rapid.IntRange(0, 1600).Draw(t, "row")
+			if rapid.IntRange(0, 3).Draw(t, "unseen") == 3 {
+				m.burst(t, row, vector())
+			}
 			switch rapid.IntRange(0, 6).Draw(t, "step") {
 			case 0, 1:
 				m.write(t, row, vector())

@@ -84,7 +84,7 @@ type held struct {
 func (m *Room) lists() []held {
 	var out []held
 	for _, x := range m.mu.indexes {
-		for _, l := range x.View().lists.from(0) {
+		for _, l := range x.published().lists.from(0) {
 			if len(l.rows) > 0 {
 				out = append(out, held{l, x, l.seen.Load()})
 			}
@@ -115,14 +115,18 @@ func (p *part) keep(r *row, v []float32) {
 		}
 		return
 	}
+	p.attach(r, slices.Clone(v))
+}
+
+// attach makes a vector a row's own, if there is room as it is.
+func (p *part) attach(r *row, v []float32) {
+	size := int64(4 * len(v))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.mu.closed || r.gone || r.vector.Load() != nil {
+	if p.mu.closed || r.gone || r.vector.Load() != nil || p.room.Used()+size > p.room.limit {
 		return
 	}
-	mine := make([]float32, len(v))
-	copy(mine, v)
-	r.vector.Store(&mine[0])
+	r.vector.Store(&v[0])
 	p.vectors(size)
 }
 

@@ -1,0 +1,106 @@
+package vecindex
+
+import (
+	"slices"
+	"sync/atomic"
+)
+
+// gathered are commits that are applied, and that no view has yet. A view of its own for a single row
+// costs more than the row. So while nobody asks for one, small commits wait for one another; whoever
+// does ask, and every other change, makes them a view first.
+type gathered struct {
+	some   atomic.Bool
+	looked atomic.Bool // somebody has asked since the last commit
+
+	// Guarded by Index.mu.
+	unread  int // commits in a row
+	ops     []Op
+	vectors [][]float32 // of ops, that are to be kept; nil for none
+	bytes   []byte      // their keys and values
+}
+
+const (
+	gatherFrom = 8  // unread commits
+	gatherOps  = 64 // that wait
+)
+
+// View is the index as it is now.
+func (x *Index) View() *View {
+	g := &x.gathered
+	if !g.looked.Load() {
+		g.looked.Store(true)
+	}
+	if g.some.Load() {
+		defer x.room.room.fit(0)
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.catchUp()
+	}
+	return x.published()
+}
+
+// published is the last view that was made: it has all centres, and may lack the newest rows.
+func (x *Index) published() *View { return x.view.Load() }
+
+// gather tells whether the ops of a record wait. Those do that are younger than all which Forget may
+// look at, and cannot fail; x.mu is held.
+func (x *Index) gather(ops []Op) bool {
+	g, newest := &x.gathered, x.published().newest
+	if g.unread++; g.looked.Swap(false) {
+		g.unread = 0
+	}
+	if g.unread < gatherFrom || len(g.ops)+len(ops) > gatherOps {
+		return false
+	}
+	for _, op := range ops {
+		if op.Time <= newest || op.Erase || IsMeta(op.Key) {
+			return false
+		}
+		if _, _, ok := x.c.splitEntry(op.Value); !ok && !op.Delete {
+			return false
+		}
+	}
+	for _, op := range ops {
+		op.Key, op.Value = g.own(op.Key), g.own(op.Value)
+		g.ops, g.vectors = append(g.ops, op), append(g.vectors, nil)
+	}
+	g.some.Store(true)
+	return true
+}
+
+func (g *gathered) own(b []byte) []byte {
+	g.bytes = append(g.bytes, b...)
+	return g.bytes[len(g.bytes)-len(b):]
+}
+
+// keep notes the vector of an entry, if that is the last one that waits; Index.mu is held.
+func (g *gathered) keep(op Op, vector []float32) bool {
+	last := len(g.ops) - 1
+	if last < 0 || g.ops[last].Time != op.Time || string(g.ops[last].Key) != string(op.Key) {
+		return false
+	}
+	g.vectors[last] = slices.Clone(vector)
+	return true
+}
+
+// catchUp makes a view of what waits; x.mu is held.
+func (x *Index) catchUp() {
+	g := &x.gathered
+	if !g.some.Load() {
+		return
+	}
+	c := x.draft()
+	for i, op := range g.ops {
+		c.apply(op) //nolint:errcheck // gather has looked
+		if g.vectors[i] == nil {
+			continue
+		}
+		if r := x.mu.rows[string(op.Key)]; r != nil && r.created == op.Time {
+			x.room.attach(r, g.vectors[i])
+		}
+	}
+	c.publish()
+	clear(g.vectors)
+	g.ops, g.vectors, g.bytes = g.ops[:0], g.vectors[:0], g.bytes[:0]
+	g.some.Store(false)
+}
