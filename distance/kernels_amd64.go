@@ -9,6 +9,9 @@ import (
 // wide tells whether the machine has registers of sixteen floats.
 var wide = accelerated && cpu.X86.HasAVX512F
 
+// fused tells that it multiplies and adds integers in one step.
+var fused = wide && cpu.X86.HasAVX512BW && cpu.X86.HasAVX512VNNI
+
 // lanes is the number of float32 in a YMM register: what the kernels below take
 // at once.
 const lanes = 8
@@ -31,10 +34,20 @@ func dot4AVX2(q, rows *float32, stride, n int, dst *[4]float32)
 //go:noescape
 func dot8AVX512(dst, q, rows *float32, stride, n, eights int)
 
+// inStepsAVX2 is inStepsPlain for n floats, n a multiple of 8 and not 0. s.scale is the least at first.
+//
+//go:noescape
+func inStepsAVX2(dst *int8, v *float32, n int, s *stepped)
+
 // rough4AVX2 is roughSquaresPlain for some times four rough vectors of n bytes, n a multiple of 16.
 //
 //go:noescape
-func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
+func rough4AVX2(dst *float32, q, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
+
+// rough4VNNI gives the same bits, n a multiple of 64.
+//
+//go:noescape
+func rough4VNNI(dst *float32, q, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
 
 // withinAVX512 is withinPlain for some times sixteen floats.
 //
@@ -84,9 +97,22 @@ func dots(dst, q, rows []float32, stride int) {
 	}
 }
 
-func roughSquares(dst []float32, q []int16, rough []int8, scales, norms []float32, t *roughTerms) {
+func inSteps(dst []int8, v []float32) stepped {
+	if !accelerated || len(v) == 0 || len(v)%8 != 0 {
+		return inStepsPlain(dst, v)
+	}
+	s := stepped{scale: leastStep}
+	inStepsAVX2(&dst[0], &v[0], len(v), &s)
+	return s
+}
+
+func roughSquares(dst []float32, q, rough []int8, scales, norms []float32, t *roughTerms) {
 	if done := len(dst) &^ 3; accelerated && done > 0 {
-		rough4AVX2(&dst[0], &q[0], &rough[0], len(q), done/4, &scales[0], &norms[0], t)
+		if fused {
+			rough4VNNI(&dst[0], &q[0], &rough[0], len(q), done/4, &scales[0], &norms[0], t)
+		} else {
+			rough4AVX2(&dst[0], &q[0], &rough[0], len(q), done/4, &scales[0], &norms[0], t)
+		}
 		dst, rough, scales, norms = dst[done:], rough[done*len(q):], scales[done:], norms[done:]
 	}
 	roughSquaresPlain(dst, q, rough, scales, norms, t)

@@ -198,23 +198,123 @@ line:
 	JCS        line
 	RET
 
-// func rough4AVX2(dst *float32, q *int16, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
+// func inStepsAVX2(dst *int8, v *float32, n int, s *stepped)
+TEXT ·inStepsAVX2(SB), NOSPLIT, $0-32
+	MOVQ dst+0(FP), DI
+	MOVQ v+8(FP), SI
+	MOVQ n+16(FP), CX
+	MOVQ s+24(FP), DX
+
+	VPCMPEQD Y1, Y1, Y1
+	VPSRLD   $1, Y1, Y1 // all but the sign
+	VPXOR    Y0, Y0, Y0
+	MOVQ     CX, AX
+
+most:
+	VPAND   -32(SI)(AX*4), Y1, Y2
+	VPMAXUD Y2, Y0, Y0
+	SUBQ    $8, AX
+	JNZ     most
+
+	VEXTRACTI128 $1, Y0, X1
+	VPMAXUD      X1, X0, X0
+	VPSHUFD      $0x4e, X0, X1
+	VPMAXUD      X1, X0, X0
+	VPSHUFD      $0xb1, X0, X1
+	VPMAXUD      X1, X0, X0
+	MOVL         $0x42fe0000, AX // 127
+	VMOVD        AX, X1
+	VDIVSS       X1, X0, X0
+	VMAXSS       (DX), X0, X0
+	VMOVSS       X0, (DX)
+	MOVL         $0x3f800000, AX // 1
+	VMOVD        AX, X1
+	VDIVSS       X0, X1, X0
+	VBROADCASTSS X0, Y0
+
+	VPXOR Y1, Y1, Y1 // lost
+	VPXOR Y2, Y2, Y2 // sum
+	VPXOR Y3, Y3, Y3 // sizes
+
+eight:
+	VMULPS       (SI), Y0, Y4
+	VCVTPS2DQ    Y4, Y5
+	VCVTDQ2PS    Y5, Y6
+	VSUBPS       Y6, Y4, Y4
+	VMULPS       Y4, Y4, Y4
+	VADDPS       Y4, Y1, Y1
+	VPADDD       Y5, Y2, Y2
+	VPABSD       Y5, Y6
+	VPADDD       Y6, Y3, Y3
+	VEXTRACTI128 $1, Y5, X6
+	VPACKSSDW    X6, X5, X5
+	VPACKSSWB    X5, X5, X5
+	VMOVQ        X5, (DI)
+	ADDQ         $32, SI
+	ADDQ         $8, DI
+	SUBQ         $8, CX
+	JNZ          eight
+
+	VEXTRACTF128 $1, Y1, X4
+	VADDPS       X4, X1, X1
+	VHADDPS      X1, X1, X1
+	VHADDPS      X1, X1, X1
+	VMOVSS       X1, 4(DX)
+	VPHADDD      Y3, Y2, Y2
+	VEXTRACTI128 $1, Y2, X3
+	VPADDD       X3, X2, X2
+	VPHADDD      X2, X2, X2
+	VMOVQ        X2, 8(DX)
+	VZEROUPPER
+	RET
+
+// ROUGH_BEGIN readies both kernels for rough vectors: R9 is what is fetched ahead, and X9 to X13 are the
+// terms.
+#define ROUGH_BEGIN \
+	LEAQ         (AX)(AX*2), BX \
+	LEAQ         2048(R8), R9   \
+	VBROADCASTSS (R12), X9      \
+	VBROADCASTSS 4(R12), X10    \
+	VBROADCASTSS 8(R12), X11    \
+	VBROADCASTSS 12(R12), X12   \
+	VBROADCASTSS 16(R12), X13
+
+// ROUGH_FOUR makes four distances of the sums in X0, and goes on to the next four vectors. Beside NaN the
+// least stays as it was.
+#define ROUGH_FOUR \
+	VCVTDQ2PS X0, X0         \
+	VADDPS    X9, X0, X0     \
+	VMULPS    X10, X0, X0    \
+	VMULPS    (R10), X0, X0  \
+	VADDPS    (R11), X11, X1 \
+	VMULPS    X12, X1, X1    \
+	VSUBPS    X0, X1, X0     \
+	VMOVUPS   X0, (DI)       \
+	VMINPS    X13, X0, X13   \
+	ADDQ      $16, DI        \
+	ADDQ      $16, R10       \
+	ADDQ      $16, R11       \
+	ADDQ      BX, R8
+
+// ROUGH_END stores the least distance.
+#define ROUGH_END \
+	VMOVHLPS  X13, X13, X0 \
+	VMINPS    X0, X13, X13 \
+	VMOVSHDUP X13, X0      \
+	VMINSS    X0, X13, X13 \
+	VMOVSS    X13, 16(R12) \
+	VZEROUPPER
+
+// func rough4AVX2(dst *float32, q, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
 TEXT ·rough4AVX2(SB), NOSPLIT, $0-64
 	MOVQ dst+0(FP), DI
 	MOVQ rough+16(FP), R8
 	MOVQ n+24(FP), AX
 	MOVQ fours+32(FP), DX
-	LEAQ (AX)(AX*2), BX
-	LEAQ 2048(R8), R9 // what is fetched ahead
 	MOVQ scales+40(FP), R10
 	MOVQ norms+48(FP), R11
 	MOVQ t+56(FP), R12
-
-	VBROADCASTSS (R12), X9    // slack
-	VBROADCASTSS 4(R12), X10  // product
-	VBROADCASTSS 8(R12), X11  // length
-	VBROADCASTSS 12(R12), X12 // short
-	VBROADCASTSS 16(R12), X13 // least
+	ROUGH_BEGIN
 
 four:
 	VPXOR Y0, Y0, Y0
@@ -227,7 +327,7 @@ four:
 by16:
 	PREFETCHT0 (R9)
 
-	VMOVDQU   (SI), Y8
+	VPMOVSXBW (SI), Y8
 	VPMOVSXBW (R8), Y4
 	VPMOVSXBW (R8)(AX*1), Y5
 	VPMOVSXBW (R8)(AX*2), Y6
@@ -240,42 +340,89 @@ by16:
 	VPADDD    Y5, Y1, Y1
 	VPADDD    Y6, Y2, Y2
 	VPADDD    Y7, Y3, Y3
-	ADDQ      $32, SI
+	ADDQ      $16, SI
 	ADDQ      $16, R8
 	ADDQ      $64, R9
 	SUBQ      $16, CX
 	JNZ       by16
 
-	VCVTDQ2PS    Y0, Y0
-	VCVTDQ2PS    Y1, Y1
-	VCVTDQ2PS    Y2, Y2
-	VCVTDQ2PS    Y3, Y3
-	VHADDPS      Y1, Y0, Y0
-	VHADDPS      Y3, Y2, Y2
-	VHADDPS      Y2, Y0, Y0
-	VEXTRACTF128 $1, Y0, X1
-	VADDPS       X1, X0, X0
-	VADDPS       X9, X0, X0
-	VMULPS       X10, X0, X0
-	VMULPS       (R10), X0, X0
-	VADDPS       (R11), X11, X1
-	VMULPS       X12, X1, X1
-	VSUBPS       X0, X1, X0
-	VMOVUPS      X0, (DI)
-	VMINPS       X13, X0, X13 // as it was, beside NaN
-	ADDQ         $16, DI
-	ADDQ         $16, R10
-	ADDQ         $16, R11
-	ADDQ         BX, R8
+	VPHADDD      Y1, Y0, Y0
+	VPHADDD      Y3, Y2, Y2
+	VPHADDD      Y2, Y0, Y0
+	VEXTRACTI128 $1, Y0, X1
+	VPADDD       X1, X0, X0
+	ROUGH_FOUR
 	DECQ         DX
 	JNZ          four
 
-	VMOVHLPS  X13, X13, X0
-	VMINPS    X0, X13, X13
-	VMOVSHDUP X13, X0
-	VMINSS    X0, X13, X13
-	VMOVSS    X13, 16(R12)
-	VZEROUPPER
+	ROUGH_END
+	RET
+
+// func rough4VNNI(dst *float32, q, rough *int8, n, fours int, scales, norms *float32, t *roughTerms)
+TEXT ·rough4VNNI(SB), NOSPLIT, $0-64
+	MOVQ dst+0(FP), DI
+	MOVQ rough+16(FP), R8
+	MOVQ n+24(FP), AX
+	MOVQ fours+32(FP), DX
+	MOVQ scales+40(FP), R10
+	MOVQ norms+48(FP), R11
+	MOVQ t+56(FP), R12
+	ROUGH_BEGIN
+
+	// One factor has to be without a sign: 128 is added to the vectors, and 128 sums of q are taken off.
+	MOVL         $128, CX
+	VPBROADCASTB CX, Z16
+	VPBROADCASTD 20(R12), X14
+	VPSLLD       $7, X14, X14
+
+four:
+	VPXOR Y0, Y0, Y0
+	VPXOR Y1, Y1, Y1
+	VPXOR Y2, Y2, Y2
+	VPXOR Y3, Y3, Y3
+	MOVQ  q+8(FP), SI
+	MOVQ  AX, CX
+
+by64:
+	PREFETCHT0 (R9)
+	PREFETCHT0 64(R9)
+	PREFETCHT0 128(R9)
+	PREFETCHT0 192(R9)
+
+	VMOVDQU64 (SI), Z8
+	VPXORD    (R8), Z16, Z4
+	VPXORD    (R8)(AX*1), Z16, Z5
+	VPXORD    (R8)(AX*2), Z16, Z6
+	VPXORD    (R8)(BX*1), Z16, Z7
+	VPDPBUSD  Z8, Z4, Z0
+	VPDPBUSD  Z8, Z5, Z1
+	VPDPBUSD  Z8, Z6, Z2
+	VPDPBUSD  Z8, Z7, Z3
+	ADDQ      $64, SI
+	ADDQ      $64, R8
+	ADDQ      $256, R9
+	SUBQ      $64, CX
+	JNZ       by64
+
+	VPUNPCKLDQ    Z1, Z0, Z4
+	VPUNPCKHDQ    Z1, Z0, Z0
+	VPUNPCKLDQ    Z3, Z2, Z5
+	VPUNPCKHDQ    Z3, Z2, Z2
+	VPADDD        Z4, Z0, Z0
+	VPADDD        Z5, Z2, Z2
+	VPUNPCKLQDQ   Z2, Z0, Z4
+	VPUNPCKHQDQ   Z2, Z0, Z0
+	VPADDD        Z4, Z0, Z0
+	VEXTRACTI64X4 $1, Z0, Y1
+	VPADDD        Y1, Y0, Y0
+	VEXTRACTI128  $1, Y0, X1
+	VPADDD        X1, X0, X0
+	VPSUBD        X14, X0, X0
+	ROUGH_FOUR
+	DECQ          DX
+	JNZ           four
+
+	ROUGH_END
 	RET
 
 DATA places<>+0(SB)/8, $0x0706050403020100

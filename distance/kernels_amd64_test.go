@@ -1,6 +1,7 @@
 package distance
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 
@@ -53,6 +54,56 @@ func TestHadamardAlike(t *testing.T) {
 		Hadamard(got, 0.3)
 		if hadamardPlain(want, 0.3); !slices.Equal(got, want) {
 			t.Fatalf("%v, in plain Go %v", got, want)
+		}
+	})
+}
+
+// TestRoughAlike: so do those with VNNI and without, of rough vectors.
+func TestRoughAlike(t *testing.T) {
+	if !fused {
+		t.Skip("no VNNI here")
+	}
+	defer func() { fused = true }()
+	rapid.Check(t, func(t *rapid.T) {
+		dims, count := 64*rapid.IntRange(1, 4).Draw(t, "words"), rapid.IntRange(0, 13).Draw(t, "count")
+		q := rapid.SliceOfN(rapid.Float32Range(-100, 100), dims, dims).Draw(t, "q")
+		rough := rapid.SliceOfN(rapid.Int8Range(-roughSteps, roughSteps), count*dims, count*dims).Draw(t, "rough")
+		sizes := rapid.SliceOfN(rapid.Float32Range(0, 100), count, count).Draw(t, "sizes")
+		got, want := make([]float32, count), make([]float32, count)
+		fused = true
+		least := SquaresAtLeast(got, q, rough, sizes, sizes)
+		fused = false
+		if SquaresAtLeast(want, q, rough, sizes, sizes) != least || !slices.Equal(got, want) {
+			t.Fatalf("%v, with AVX2 %v", got, want)
+		}
+	})
+}
+
+func BenchmarkSquaresAtLeast(b *testing.B) {
+	defer func(was bool) { fused = was }(fused)
+	const dims, count = 128, 700
+	q, rough, sizes := slices.Repeat([]float32{1}, dims), make([]int8, count*dims), make([]float32, count)
+	dst := make([]float32, count)
+	for _, fused = range slices.Compact([]bool{fused, false}) {
+		b.Run(fmt.Sprint("vnni=", fused), func(b *testing.B) {
+			for b.Loop() {
+				SquaresAtLeast(dst, q, rough, sizes, sizes)
+			}
+		})
+	}
+}
+
+func TestStepsAlike(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		n, most := 8*rapid.IntRange(1, 20).Draw(t, "eights"), rapid.SampledFrom([]float32{0, 1e-40, 1e-36, 1, 3e38}).Draw(t, "most")
+		v := rapid.SliceOfN(rapid.Float32Range(-most, most), n, n).Draw(t, "v")
+		got, want := make([]int8, n), make([]int8, n)
+		a, b := inSteps(got, v), inStepsPlain(want, v)
+		if off := a.lost - b.lost; max(off, -off) < 1e-4 { // it is added up in another order
+			a.lost = b.lost
+		}
+		if a != b || !slices.Equal(got, want) {
+			t.Fatalf("%v %+v, in plain Go %v %+v", got, a, want, b)
 		}
 	})
 }

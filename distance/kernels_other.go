@@ -10,7 +10,9 @@ func squared(a, b []float32) float32 { return squaredPlain(a, b) }
 
 func dots(dst, q, rows []float32, stride int) { dotsPlain(dst, q, rows, stride) }
 
-func roughSquares(dst []float32, q []int16, rough []int8, scales, norms []float32, t *roughTerms) {
+func inSteps(dst []int8, v []float32) stepped { return inStepsPlain(dst, v) }
+
+func roughSquares(dst []float32, q, rough []int8, scales, norms []float32, t *roughTerms) {
 	roughSquaresPlain(dst, q, rough, scales, norms, t)
 }
 

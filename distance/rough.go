@@ -4,25 +4,35 @@ import "math"
 
 // A rough vector has a byte for each dimension, and a scale. Many of them are read in a quarter of the
 // time, and tell which few are worth a look.
-const (
-	roughSteps = 127
-	querySteps = 4095 // of what they are compared with: eight sums of products do not overflow
-)
+const roughSteps = 127
 
 // Roughen writes v in steps to dst, and gives the size of a step.
-func Roughen(dst []int8, v []float32) (scale float32) { return inSteps(dst, v, roughSteps) }
+func Roughen(dst []int8, v []float32) (scale float32) { return inSteps(dst[:len(v)], v).scale }
 
-func inSteps[T int8 | int16](dst []T, v []float32, steps float64) (scale float32) {
+// stepped is what became of a vector in steps; the kernel writes it in this order.
+type stepped struct {
+	scale      float32
+	lost       float32 // sum of the squares of what was rounded off, in steps
+	sum, sizes int32   // of the steps, with their signs and without
+}
+
+// leastStep keeps the number of steps in a unit finite.
+const leastStep = 1e-37
+
+func inStepsPlain(dst []int8, v []float32) (s stepped) {
 	most := uint32(0)
 	for _, x := range v {
 		most = max(most, math.Float32bits(x)&^(1<<31)) // they are ordered as the sizes are
 	}
-	size := max(float64(math.Float32frombits(most))/steps, 1e-37)
-	dst, per := dst[:len(v)], 1/size
+	s.scale = max(math.Float32frombits(most)/roughSteps, leastStep)
+	per := 1 / s.scale
 	for i, x := range v {
-		dst[i] = T(int32(float64(x)*per+steps+0.5) - int32(steps))
+		exact := float32(x * per)
+		n := int32(math.RoundToEven(float64(exact)))
+		off := exact - float32(n)
+		dst[i], s.lost, s.sum, s.sizes = int8(n), s.lost+off*off, s.sum+n, s.sizes+max(n, -n)
 	}
-	return float32(size)
+	return s
 }
 
 // SquaresAtLeast writes for each of len(dst) rough vectors, which lie behind each other, a squared
@@ -30,16 +40,15 @@ func inSteps[T int8 | int16](dst []T, v []float32, steps float64) (scale float32
 // each has that vector's squared length; where this is NaN so is the distance, which then does not
 // count. All else is finite, and the length of q is a multiple of 64.
 func SquaresAtLeast(dst, q []float32, rough []int8, scales, norms []float32) (least float32) {
-	var room [256]int16
-	steps := append(room[:0], make([]int16, len(q))...)
-	scale := inSteps(steps, q, querySteps)
-	sum := 0
-	for _, x := range steps {
-		sum += int(max(x, -x))
-	}
+	var room [256]int8
+	steps := append(room[:0], make([]int8, len(q))...)
+	s, length := inSteps(steps, q), Dot(q, q)
+	// What q has lost, e, changes the square by 2e·v at most, and that is within |e|/|q| of |q|² + |v|².
+	// Where the length of q underflows, its longest element tells.
+	share := math.Sqrt(float64(s.lost) / max(float64(length)/float64(s.scale)/float64(s.scale), roughSteps*roughSteps))
 	t := roughTerms{
-		slack:   float32(sum+(roughSteps+1)*len(q)) / 2, // each element of either is half a step off at most
-		product: 2 * scale, length: Dot(q, q), short: 1 - 1e-5, least: math.MaxFloat32,
+		slack:   float32(s.sizes) * 0.5001, // each element of v is half a step off at most, and rounded
+		product: 2 * s.scale, length: length, short: 1 - 1e-5 - float32(share), least: math.MaxFloat32, sum: s.sum,
 	}
 	roughSquares(dst, steps, rough[:len(dst)*len(q)], scales[:len(dst)], norms[:len(dst)], &t)
 	return t.least
@@ -48,11 +57,12 @@ func SquaresAtLeast(dst, q []float32, rough []int8, scales, norms []float32) (le
 // roughTerms make a squared distance of an inner product in steps; the kernel reads them in this order.
 type roughTerms struct {
 	slack, product, length float32
-	short                  float32 // for rounding
+	short                  float32 // for rounding, that of q among it
 	least                  float32 // so far
+	sum                    int32   // of the steps of q
 }
 
-func roughSquaresPlain(dst []float32, q []int16, rough []int8, scales, norms []float32, t *roughTerms) {
+func roughSquaresPlain(dst []float32, q, rough []int8, scales, norms []float32, t *roughTerms) {
 	for i := range dst {
 		sum := 0
 		for j, x := range rough[i*len(q):][:len(q)] {

@@ -35,7 +35,7 @@ func TestSquaresAtLeast(t *testing.T) {
 			for j, y := range vectors[i] {
 				square += math.Pow(float64(y)-float64(q[j]), 2)
 			}
-			if short := square - float64(x); short < -1e-15 || short > a*b*math.Sqrt(float64(dims))/50+2e-5*(a*a+b*b)+1e-15 {
+			if short := square - float64(x); short < -1e-15 || short > a*b*math.Sqrt(float64(dims))/50+(math.Sqrt(float64(dims))/250+2e-5)*(a*a+b*b)+1e-15 {
 				t.Fatalf("row %d: at least %v, and it is %v", i, x, square)
 			}
 			if x < want {
