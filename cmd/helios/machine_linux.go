@@ -1,7 +1,7 @@
 package main
 
 import (
-	"runtime"
+	"runtime/debug"
 	"syscall"
 	"time"
 )
@@ -13,13 +13,21 @@ func ownTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// hugeBytes is how much of a node's heap may lie in huge pages.
-const hugeBytes = 192 << 20
+// So much of a node's heap may lie in huge pages, and no more than a share of the machine's memory.
+const (
+	hugeBytes = 1 << 30
+	hugeShare = 8
+)
 
 // adviseHugePages asks for huge pages where the heap grows next. Many systems give them only to who
 // asks, and the runtime does not: a node that takes rows in bulk then spends a tenth of its time on
 // faults. The advice stays with the addresses, which are freed untouched.
 func adviseHugePages() {
-	syscall.Madvise(make([]byte, hugeBytes), syscall.MADV_HUGEPAGE) //nolint:errcheck // a system may have none
-	runtime.GC()
+	var machine syscall.Sysinfo_t
+	if syscall.Sysinfo(&machine) != nil {
+		return
+	}
+	bytes := min(hugeBytes, uint64(machine.Totalram)*uint64(machine.Unit)/hugeShare)
+	syscall.Madvise(make([]byte, bytes), syscall.MADV_HUGEPAGE) //nolint:errcheck // a system may have none
+	debug.FreeOSMemory()
 }
