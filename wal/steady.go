@@ -26,8 +26,10 @@ import (
 const (
 	// smallBytes is the most that a small group has: a page but for its two marks.
 	smallBytes = pageBytes - 2*markBytes
-	// steadyAfter small groups in a row make the log steady; to end that takes a sync.
-	steadyAfter = 32
+	// steadyAfter small groups make the log steady, and a large one takes as many back: to end that takes a
+	// sync. They count up to steadyCredit times as many, so that a few large ones amid many change little.
+	steadyAfter  = 32
+	steadyCredit = 16
 	// steadyPages are those of a small group, and the one behind.
 	steadyPages = 3
 )
@@ -53,12 +55,12 @@ func (l *Log) writeSteadily(parts [][]byte) (done bool, syncs int, err error) {
 		size += len(part)
 	}
 	if size > smallBytes || behind(s.offset(from)+int64(size)) > s.bytes || confirmEarly() {
-		if s.small = 0; s.steady == nil {
+		if s.small = max(0, s.small-l.opts.steadyAfter); s.steady == nil {
 			return false, 0, nil
 		}
 		return false, 1, errors.Join(s.prove(from), s.unsteady())
 	}
-	if s.small++; s.small <= l.opts.steadyAfter {
+	if s.small = min(s.small+1, steadyCredit*l.opts.steadyAfter); s.small <= l.opts.steadyAfter {
 		return false, 0, nil
 	}
 	if s.steady == nil {
