@@ -13,25 +13,21 @@ import (
 
 // checker tests new rows of a relation.
 type checker struct {
-	env   *Env
-	rel   *catalog.Relation
-	tests []checkTest
+	env    *Env
+	rel    *catalog.Relation
+	checks []plan.Check
+	tests  []evaluator // of those that have an expression, in order
 }
 
-type checkTest struct {
-	plan.Check
-	f evaluator
-}
-
-func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (*checker, error) {
-	c := &checker{env: env, rel: rel, tests: make([]checkTest, len(checks))}
-	for i, check := range checks {
-		c.tests[i].Check = check
-		if check.Expr != nil {
-			var err error
-			if c.tests[i].f, err = env.compile(check.Expr); err != nil {
-				return nil, err
+func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (checker, error) {
+	c := checker{env: env, rel: rel, checks: checks}
+	for i := range checks {
+		if e := checks[i].Expr; e != nil {
+			f, err := env.compile(e)
+			if err != nil {
+				return checker{}, err
 			}
+			c.tests = append(c.tests, f)
 		}
 	}
 	return c, nil
@@ -39,8 +35,10 @@ func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (*checker, e
 
 // check gives 23502 or 23514 for a row that breaks a rule.
 func (c *checker) check(row types.Row) error {
-	for _, t := range c.tests {
-		if t.f == nil {
+	tests := c.tests
+	for i := range c.checks {
+		t := &c.checks[i]
+		if t.Expr == nil {
 			if row[t.Attr].IsNull() {
 				if t.Domain != nil {
 					return builtin.DomainViolation(t.Domain.Schema, t.Domain.Name, "")
@@ -53,8 +51,8 @@ func (c *checker) check(row types.Row) error {
 			}
 			continue
 		}
-		v, err := t.f(c.env, row)
-		if err != nil {
+		v, err := tests[0](c.env, row)
+		if tests = tests[1:]; err != nil {
 			return err
 		}
 		if t.View && (v.IsNull() || !v.AsBool()) {
