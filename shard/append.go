@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -165,8 +164,8 @@ func harmless(ctx context.Context, err error) error {
 
 // mayWrite checks ownership where it matters: under the log latch, against the units
 // written. mu is held.
-func (s *Shard) mayWrite(written map[placement.Unit]struct{}) error {
-	for u := range written {
+func (s *Shard) mayWrite(written *writtenUnits) error {
+	for u := range written.all {
 		if err := s.mu.units.may(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
 			return types.Errorf("40001", "could not commit: %s moved to another shard", u).
 				WithHint("Run the transaction again.")

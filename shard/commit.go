@@ -99,7 +99,7 @@ func (t *Tx) mayCommit() error {
 	if err := t.e.sameShards(t.everywhere); err != nil {
 		return err
 	}
-	err := t.e.mayWrite(t.units)
+	err := t.e.mayWrite(&t.units)
 	if err != nil && t.last.schema != 0 {
 		return types.Errorf("ZH001", "stale map: %w", err) // a router runs a statement again that was alone
 	}

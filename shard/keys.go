@@ -41,7 +41,8 @@ func putUnitPrefix(key []byte, table types.OID, unit uint32) {
 
 // rowKey is the key of a row in its unit.
 func rowKey(rel *catalog.Relation, unit uint32, row types.Row) []byte {
-	return appendRowKey(nil, rel, unit, row)
+	const usualBytes = 24
+	return appendRowKey(make([]byte, 0, usualBytes), rel, unit, row)
 }
 
 func appendRowKey(dst []byte, rel *catalog.Relation, unit uint32, row types.Row) []byte {

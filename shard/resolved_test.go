@@ -71,7 +71,7 @@ func writeRow(t *testing.T, s *Shard, key, value string) *Tx {
 		t.Fatal(err)
 	}
 	e := NewEngine(s, EngineOptions{Alone: true})
-	return &Tx{e: e, c: &conn{info: &session.Info{}, session: newSession()}, tx: tx, units: unitSet{}, term: s.termNow()}
+	return &Tx{e: e, c: &conn{info: &session.Info{}, session: newSession()}, tx: tx, term: s.termNow()}
 }
 
 func value(t *testing.T, r *reading, key string) string {

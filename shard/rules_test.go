@@ -361,7 +361,7 @@ func ownerIsAsked(t *testing.T) {
 	defer closeShard(t, s)
 	u := placement.Unit{N: 1}
 	x := writeRow(t, s, "xk", "new")
-	x.units[u] = struct{}{}
+	x.units.add(u)
 	gone := ownership{Units: []ownedUnit{{Unit: u, Epoch: 2, State: unitGone}}}
 	if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return gone.encode(), nil }); err != nil {
 		t.Fatal(err)

@@ -174,7 +174,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 // unspread is the only unit of a table whose rows lie on every shard.
 var unspread = &ownedSet{list: []uint32{0}}
 
-// unitSet are units that a transaction has written to.
+// unitSet are units that something has written to.
 type unitSet map[placement.Unit]struct{}
 
 // scan is a Scan under way: a list of key ranges, each walked in turn.

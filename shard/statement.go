@@ -215,12 +215,15 @@ func (t *Tx) execute(ctx context.Context, q *plan.Query, env *exec.Env, s source
 	if p == nil || t.tx.Writes() > 0 {
 		s.before = t.tx.Before(t.began(s.m, here))
 	}
-	if p == nil {
+	if p == nil && (q.PointWrite() == nil || env.Actuals != nil) { // its rows may be read beside the next statement's
 		src := s // the parameter shall not escape
 		env.Source = &src
 		return exec.Run(ctx, q, env)
 	}
-	t.src = s
+	if t.src = s; p == nil {
+		env.Source = &t.src
+		return exec.Run(ctx, q, env)
+	}
 	row, err := t.src.point(ctx, env, p)
 	if err != nil {
 		return nil, err

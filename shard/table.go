@@ -205,7 +205,8 @@ func (t *table) entry(x *index, unit uint32, row types.Row) (e entry, in bool, e
 			return entry{}, false, err
 		}
 	}
-	e = entry{index: x, prefix: indexKeyPrefix(x.OID)}
+	const usualBytes = 32
+	e = entry{index: x, prefix: append(make([]byte, 0, usualBytes), indexKeyPrefix(x.OID)...)}
 	for i, key := range x.keys {
 		v, err := key(row)
 		if err != nil {
@@ -214,8 +215,8 @@ func (t *table) entry(x *index, unit uint32, row types.Row) (e entry, in bool, e
 		e.nulls = e.nulls || v.IsNull()
 		e.prefix = types.AppendKey(e.prefix, v, x.Keys[i].Desc, x.Keys[i].NullsFirst)
 	}
-	e.key = binary.BigEndian.AppendUint32(slices.Clone(e.prefix), unit)
-	e.key = appendPrimaryKey(e.key, t.rel, row)
+	e.key = appendPrimaryKey(binary.BigEndian.AppendUint32(e.prefix, unit), t.rel, row)
+	e.prefix = slices.Clip(e.prefix)
 	return e, true, nil
 }
 

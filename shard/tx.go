@@ -3,10 +3,12 @@ package shard
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -23,8 +25,8 @@ type Tx struct {
 	o     session.TxOptions
 	tx    *txn.Tx // own
 	own   txn.Tx
-	src   source           // of a point query
-	units unitSet          // written; nil before the first
+	src   source // of a point query or write
+	units writtenUnits
 	fixed hlc.Timestamp    // REPEATABLE READ: the first statement's snapshot
 	draft *catalog.Catalog // after own DDL
 	saved []savedDraft     // oldest first
@@ -58,6 +60,35 @@ type Tx struct {
 }
 
 var _ session.Tx = (*Tx)(nil)
+
+// writtenUnits are those of a transaction. Most have one.
+type writtenUnits struct {
+	first  placement.Unit
+	any    bool
+	others unitSet
+}
+
+func (w *writtenUnits) has(u placement.Unit) bool {
+	_, other := w.others[u]
+	return other || w.any && w.first == u
+}
+
+func (w *writtenUnits) add(u placement.Unit) {
+	switch {
+	case !w.any:
+		w.first, w.any = u, true
+	case w.others == nil:
+		w.others = unitSet{u: {}}
+	default:
+		w.others[u] = struct{}{}
+	}
+}
+
+func (w *writtenUnits) all(yield func(placement.Unit) bool) {
+	if w.any && yield(w.first) {
+		maps.Keys(w.others)(yield)
+	}
+}
 
 func (e *Engine) begin(o session.TxOptions) *Tx {
 	id := txn.ID(e.txids.Add(1))

@@ -43,7 +43,8 @@ func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, erro
 
 // keptElsewhere tells whether a unique key of a table is held up over all shards.
 func keptElsewhere(rel *catalog.Relation) bool {
-	return slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool { return x.Global != 0 })
+	global := func(x *catalog.Index) bool { return x != nil && x.Global != 0 }
+	return global(rel.PrimaryKey) || slices.ContainsFunc(rel.Indexes, global)
 }
 
 // unchanged holds, under the lock against DDL, that a table is still what the statement was
@@ -96,7 +97,7 @@ func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 		s.t.writesEverywhere()
 		return nil
 	}
-	if _, ok := s.t.units[u]; ok {
+	if s.t.units.has(u) {
 		return nil
 	}
 	err := s.e.waitFor(ctx, func() (bool, error) {
@@ -106,10 +107,7 @@ func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 		return true, s.e.mu.units.may(u, true)
 	})
 	if err == nil {
-		if s.t.units == nil {
-			s.t.units = unitSet{}
-		}
-		s.t.units[u] = struct{}{}
+		s.t.units.add(u)
 	}
 	return err
 }

@@ -240,8 +240,8 @@ func parseVectorBinary(t Type, b []byte) (Value, error) {
 		} else {
 			x = math.Float32frombits(binary.BigEndian.Uint32(b))
 		}
-		if err := checkElement(t.OID, x); err != nil {
-			return Null, err
+		if x-x != 0 {
+			return Null, checkElement(t.OID, x)
 		}
 		out = append(out, x)
 	}
