@@ -132,15 +132,15 @@ func (c *change) apply(op Op) error {
 	if !ok {
 		return ErrCorrupt
 	}
-	r := &row{created: op.Time, first: op.Time, list: number, square: k.square}
+	r := newRow(op.Key)
+	r.created, r.first, r.list, r.square = op.Time, op.Time, number, k.square
 	r.deleted.Store(Never)
 	l := c.own(number)
 	switch {
 	case old == nil:
-		r.key = string(op.Key)
 		c.count(op)
 	case op.Time == old.created: // the same version, in another list
-		r.key, r.first = old.key, old.first
+		r.first = old.first
 		c.x.room.hand(old, r)
 		if at := old.deleted.Load(); at != Never {
 			r.deleted.Store(at)
@@ -149,7 +149,7 @@ func (c *change) apply(op Op) error {
 		}
 		c.move(old)
 	default:
-		r.key, r.first = old.key, old.first
+		r.first = old.first
 		c.count(op)
 		c.bury(old, op.Time)
 	}

@@ -27,6 +27,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"unsafe"
 
 	"github.com/heliosdb/helios/distance"
 )
@@ -52,7 +53,8 @@ type Index struct {
 		upto uint32 // lists below are looked at
 		next uint32 // number of the next list whose rows are
 	}
-	rest struct{ changed, looks int } // how often Work has found so many versions written; Work's own
+	rest  struct{ changed, looks int } // how often Work has found so many versions written; Work's own
+	tried mark                         // when efforts last sufficed; Work's own
 
 	mu struct {
 		sync.Mutex
@@ -74,6 +76,23 @@ type row struct {
 	moved   bool    // another row has taken its place: the writer's
 	gone    bool    // its vector counts elsewhere or nowhere: guarded by part.mu
 }
+
+// newRow makes a row with a copy of its key. A short one lies right behind it: the collector then has
+// half as many places to go to.
+func newRow(key []byte) *row {
+	if len(key) > shortKey || len(key) == 0 {
+		return &row{key: string(key)}
+	}
+	both := new(struct {
+		row
+		bytes [shortKey]byte
+	})
+	both.key = unsafe.String(&both.bytes[0], copy(both.bytes[:], key))
+	return &both.row
+}
+
+// shortKey has room for a unit and a bigint.
+const shortKey = 16
 
 func (r *row) visible(at uint64) bool { return r.created <= at && at < r.deleted.Load() }
 

@@ -6,25 +6,71 @@ import (
 	"slices"
 )
 
-// measure finds out how far searches have to go, by searches for rows of the index. They all
-// look at one list and then at the next: codes that are not in memory are read twice, however
-// many searches there are, and none but one list's have to be there.
+// measure finds out how far searches have to go, by searches for rows of the index.
 func (v *View) measure(load Load) (Work, bool, error) {
-	probes, err := v.probes(load)
+	count := v.affordable()
+	reached, err := v.reached(probing{every: v.Rows() / count, turns: max(1, count/thinProbes)}, load)
 	if err != nil {
 		return Work{}, false, err
+	}
+	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
+	for _, far := range reached {
+		state.Efforts = append(state.Efforts, efforts(far)...)
+	}
+	usual := slices.Index(limits, neighbours)
+	state.Recall = recallAt(reached[usual], state.effortsFor(usual)[slices.Index(Targets, UsualTarget)])
+	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
+}
+
+// youngProbes is by how many searches for new rows efforts are tried, about.
+const youngProbes = 100
+
+// mark is a moment since efforts were measured: how many versions were written by then, and when the last.
+type mark struct {
+	changed int
+	newest  uint64
+}
+
+// suffice tells whether searches for the rows that were written since a mark find what is aimed at. That
+// takes an eighth of the time of measuring, of whose searches hardly more would be for such rows.
+func (v *View) suffice(since mark, load Load) (bool, error) {
+	if v.affordable() < 3*youngProbes {
+		return false, nil
+	}
+	young := probing{every: (v.changed - since.changed) / youngProbes, from: max(v.state.measured, since.newest) + 1}
+	reached, err := v.reached(young, load)
+	usual := slices.Index(limits, neighbours)
+	if err != nil || len(reached[usual]) < youngProbes/2 {
+		return false, err
+	}
+	for _, target := range []float64{UsualTarget, 0.99} {
+		effort := v.state.effortsFor(usual)[slices.Index(Targets, target)]
+		if float64(recallAt(reached[usual], effort)) < target-0.005 {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+// reached runs searches, and gives by limit and search how far away the lists of neighbours were. They all
+// look at one list and then at the next: codes that are not in memory are read twice, however
+// many searches there are, and none but one list's have to be there.
+func (v *View) reached(how probing, load Load) ([][][]float64, error) {
+	probes, err := v.probes(how, load)
+	if err != nil {
+		return nil, err
 	}
 	for i, l := range v.lists.from(int(FirstList)) {
 		if len(l.rows) == 0 {
 			continue
 		}
 		if l, _, err = v.coded(l); err != nil {
-			return Work{}, false, err
+			return nil, err
 		}
 		for _, p := range probes {
 			if p.home != l.number {
 				if err := p.look(l, i); err != nil {
-					return Work{}, false, err
+					return nil, err
 				}
 			}
 		}
@@ -37,13 +83,7 @@ func (v *View) measure(load Load) (Work, bool, error) {
 			}
 		}
 	}
-	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
-	for _, far := range reached {
-		state.Efforts = append(state.Efforts, efforts(far)...)
-	}
-	usual := slices.Index(limits, neighbours)
-	state.Recall = recallAt(reached[usual], state.effortsFor(usual)[slices.Index(Targets, UsualTarget)])
-	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
+	return reached, nil
 }
 
 // efforts gives the effort for each target, of how far away the neighbours of each search were. A

@@ -127,3 +127,26 @@ func TestMeasuredAtRest(t *testing.T) {
 		}
 	}
 }
+
+// TestTriedWhileRowsCome: half as many rows again are not measured while they come, unless the efforts
+// are too little for them.
+func TestTriedWhileRowsCome(t *testing.T) {
+	const n, more = 8000, 4000
+	flat := cloud(more, 2, 0) // they lie nearer to one another than to any centre
+	for _, v := range flat {
+		clear(v[12:])
+	}
+	for kind, later := range map[string][][]float32{"alike": cloud(more, 2, 0), "harder": flat} {
+		rows := append(cloud(n, 1, 0), later...)
+		x := built(t, distance.L2, rows[:n])
+		load := func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil }
+		for i := n; i < len(rows); i++ {
+			if write(t, x, []Op{{Key: rowKey(i), Time: uint64(i), Value: x.Entry(rows[i])}}, nil); i%200 == 0 {
+				settle(t, x, load)
+			}
+		}
+		if measured := x.View().State().Rows > n; measured != (kind == "harder") || !measured && x.tried.changed == 0 {
+			t.Errorf("%s rows: measured %v, tried %+v", kind, measured, x.tried)
+		}
+	}
+}

@@ -31,19 +31,28 @@ const (
 // thinnings are their kinds: among one row in how many they look.
 var thinnings = []int{5, 50}
 
-// probes begins searches for rows from all over the index.
-func (v *View) probes(load Load) (out []probe, err error) {
-	rows := v.Rows()
+// affordable is by how many searches the index is measured.
+func (v *View) affordable() int {
 	codes := int(probeCodes)
 	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
 		codes /= 50
 	}
-	count := max(20, min(probes, codes/max(rows, 1)))
-	every, turns := max(1, rows/count), max(1, count/thinProbes)
-	n, memory := 0, new(scratch) // they take turns
+	return max(20, min(probes, codes/max(v.Rows(), 1)))
+}
+
+// probing says for which rows there are searches.
+type probing struct {
+	every int    // one in so many
+	from  uint64 // if it was written then or later
+	turns int    // one search in so many has a thin one of each kind; 0: none
+}
+
+// probes begins searches for rows from all over the index.
+func (v *View) probes(how probing, load Load) (out []probe, err error) {
+	n, turns, memory := 0, how.turns, new(scratch) // they take turns
 	for i, l := range v.lists.from(int(FirstList)) {
 		for _, r := range l.rows {
-			if n++; n%every != 0 {
+			if n++; n%max(1, how.every) != 0 || r.created < how.from {
 				continue
 			}
 			x, ok, err := v.vector(r, load)
@@ -56,7 +65,7 @@ func (v *View) probes(load Load) (out []probe, err error) {
 			p := probe{home: l.number, search: v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)}
 			p.others, p.since, p.Hits = true, load, make([]Hit, 0, fewHits)
 			for kind, every := range thinnings {
-				if (len(out)+kind)%turns == 0 {
+				if turns > 0 && (len(out)+kind)%turns == 0 {
 					s := *p.search
 					s.K, s.Hits = thinNeighbours, make([]Hit, 0, fewHits)
 					p.thins = append(p.thins, &thin{search: &s, every: every, next: len(out) / turns % every})

@@ -71,7 +71,7 @@ type reviewer struct {
 	near                  []ranked    // new lists that may have taken rows of the one at hand
 	places                []int32
 	coded                 distance.CodeQuery
-	suspicions            []suspicion
+	unsorted, suspicions  []suspicion
 }
 
 // suspicion is a row's place in its list, then the position of a new list that may be nearer.
@@ -141,7 +141,7 @@ func (r *reviewer) suspect(l *list) {
 	own, _ := r.v.position(l.number)
 	r.bounds = grow(r.bounds[:0], inGroups(len(l.rows)))[:len(l.rows)]
 	r.codes += len(r.near) * len(l.rows)
-	r.suspicions = r.suspicions[:0]
+	r.unsorted = r.unsorted[:0]
 	for _, c := range r.near {
 		r.coded.Set(r.v.centre(c.at), r.v.centre(own))
 		r.coded.Bounds(r.bounds, l.codes, l.factors, distance.CodeTerms{ // how much farther than the own centre, squared
@@ -150,10 +150,26 @@ func (r *reviewer) suspect(l *list) {
 		})
 		r.places = distance.Within(r.places, r.bounds, 0)
 		for _, i := range r.places {
-			r.suspicions = append(r.suspicions, suspicion(i)<<32|suspicion(c.at))
+			r.unsorted = append(r.unsorted, suspicion(i)<<32|suspicion(c.at))
 		}
 	}
-	slices.Sort(r.suspicions)
+	r.sort(len(l.rows))
+}
+
+// sort puts the suspicions of so many rows in their order, by counting.
+func (r *reviewer) sort(rows int) {
+	ends := append(r.places[:0], make([]int32, rows+1)...)
+	for _, s := range r.unsorted {
+		ends[s.row()+1]++
+	}
+	for i := range rows {
+		ends[i+1] += ends[i]
+	}
+	r.places, r.suspicions = ends, append(r.suspicions[:0], r.unsorted...)
+	for _, s := range r.unsorted {
+		r.suspicions[ends[s.row()]] = s
+		ends[s.row()]++
+	}
 }
 
 // nearer tells whether a row's vector lies nearer to one of some new lists than a squared distance. Their

@@ -60,23 +60,32 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	if w, ok, err = x.review(v, load); ok || err != nil {
 		return w, ok, err
 	}
-	rows := uint64(v.Rows())
-	if rows > v.state.Rows+v.state.Rows/2 || rows < v.state.Rows/2 || x.outdated(v) {
-		x.unchanged()
-		return v.measure(load)
+	if ok, err = x.outdated(v, load); !ok || err != nil {
+		return Work{}, false, err
 	}
-	return Work{}, false, nil
+	x.unchanged()
+	return v.measure(load)
 }
 
-// outdated tells whether so much has been written that efforts are to be measured again: a quarter
-// of the rows, or a sixteenth when writing has ended. Rows of another kind need not be many to
-// have their neighbours in more lists than others do; while they come, measuring would hold them up.
-// Efforts that a former version has measured, for one limit, are outdated too.
-func (x *Index) outdated(v *View) bool {
+// outdated tells whether efforts are to be measured again: when rows are twice or half as many, when as many
+// were written as there are, or a sixteenth and writing has ended. Rows of another kind need not be many to
+// have their neighbours in more lists than others do; while they come, measuring would hold them up, so with
+// each quarter it is only tried whether the efforts suffice for them. Efforts that a former version has
+// measured, for one limit, are outdated too.
+func (x *Index) outdated(v *View, load Load) (bool, error) {
 	if x.rest.looks++; x.rest.changed != v.changed {
 		x.rest.changed, x.rest.looks = v.changed, 0
 	}
-	return !v.state.byLimit() || v.changed > v.Rows()/4 || v.changed > v.Rows()/16 && x.rest.looks >= restLooks
+	rows, were := v.Rows(), int(v.state.Rows)
+	switch {
+	case !v.state.byLimit(), rows > 2*were, rows < were/2, v.changed > rows, v.changed > rows/16 && x.rest.looks >= restLooks:
+		return true, nil
+	case v.changed-x.tried.changed <= rows/4:
+		return false, nil
+	}
+	enough, err := v.suffice(x.tried, load)
+	x.tried = mark{v.changed, v.newest}
+	return !enough, err
 }
 
 // restLooks is how often Work finds nothing written before writing counts as ended.
@@ -88,7 +97,7 @@ func (x *Index) unchanged() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
-	c.v.changed = 0
+	c.v.changed, x.tried = 0, mark{}
 	c.publish()
 }
 
