@@ -186,7 +186,7 @@ func (b *behind) get(c *scan, key, entry []byte) ([]byte, error) {
 	if err != nil || !ok {
 		return nil, err
 	}
-	row, err := c.rows.decode(found.Value)
+	row, err := c.rows.decode(found)
 	if err != nil {
 		return nil, err
 	}

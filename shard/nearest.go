@@ -84,6 +84,9 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.beside(n.need)
 	n.reader, n.covered = s.view().Reader(), t.keyHas(n.beside)
+	if c.n.Filter != nil && slices.Contains(c.n.Attrs, plan.AttrWritten) { // the index tells it of hits alone
+		n.covered = false
+	}
 	defer n.reader.Close()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
@@ -268,6 +271,7 @@ func (n *near) rowsOf(ctx context.Context, found vecindex.Found, own map[string]
 		if i%256 == 255 && ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
+		n.shapes.written = hlc.Timestamp(h.Created)
 		ok, err := n.accept(h.Key, h.Vector)
 		if err != nil {
 			return nil, err
@@ -366,7 +370,7 @@ func (n *near) decode(key string, vector []float32) (ok bool, err error) {
 		if found, ok, err = n.fetch(key); !ok || err != nil {
 			return false, err
 		}
-		_, err = n.shapes.decode(found.Value)
+		_, err = n.shapes.decode(found)
 	}
 	if column := n.x.Keys[0].Column; column != 0 && vector != nil {
 		n.shapes.full[column-1] = n.x.asValue(vector)

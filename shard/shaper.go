@@ -1,21 +1,25 @@
 package shard
 
 import (
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
 // shaper makes the rows that a scan gives out of stored ones, many in one piece of memory.
 type shaper struct {
-	t      *table
-	attrs  []int     // columns of the rows given, or system columns
-	need   []bool    // columns to decode, nil for all
-	points bool      // some of them point into the stored row
-	stored []byte    // of the row at hand, if they do
-	full   types.Row // the row at hand
-	room   types.Row // for rows to give
-	values types.Keeper
-	rows   int // for how many room was made last
+	t       *table
+	attrs   []int         // columns of the rows given, or system columns
+	need    []bool        // columns to decode, nil for all
+	points  bool          // some of them point into the stored row
+	stored  []byte        // of the row at hand, if they do
+	full    types.Row     // the row at hand
+	written hlc.Timestamp // when it was; 0: by this transaction
+	room    types.Row     // for rows to give
+	values  types.Keeper
+	rows    int // for how many room was made last
 }
 
 const firstRows = 8
@@ -30,7 +34,9 @@ func newShaper(t *table, attrs []int, need []bool) *shaper {
 
 // decode reads a stored row, whose bytes may change afterwards. The result is valid until the
 // next call.
-func (m *shaper) decode(value []byte) (types.Row, error) {
+func (m *shaper) decode(row txn.Row) (types.Row, error) {
+	value := row.Value
+	m.written = row.Written
 	if m.points {
 		m.stored = append(m.stored[:0], value...)
 		value = m.stored
@@ -69,11 +75,24 @@ func (m *shaper) shape(unit uint32) types.Row {
 			out[i] = types.Int(int64(m.t.rel.OID))
 		case plan.AttrSlot:
 			out[i] = types.Int(int64(unit))
+		case plan.AttrWritten:
+			out[i] = m.writtenIn(unit)
 		default:
 			out[i] = m.full[a]
 		}
 	}
 	return out
+}
+
+// writtenIn is helios_written of the row at hand. When a copy was made says nothing of its row.
+func (m *shaper) writtenIn(unit uint32) types.Value {
+	switch {
+	case cluster.IsBorder(unit):
+		return types.Int(0)
+	case m.written == 0:
+		return types.Null
+	}
+	return types.Int(int64(m.written))
 }
 
 // keep says that the row that shape gave is in use. It holds no more memory than its own values:

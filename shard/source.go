@@ -296,7 +296,7 @@ func (c *scan) nextRows(ctx context.Context) error {
 		if err != nil || !ok {
 			return err
 		}
-		if _, err := c.rows.decode(row.Value); err != nil {
+		if _, err := c.rows.decode(row); err != nil {
 			return err
 		}
 		shown, err := c.passing(unitOfRowKey(row.Key))

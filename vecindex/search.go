@@ -43,6 +43,7 @@ type Hit struct {
 	Key      string
 	Distance float64   // in the order of the true one; for L2 it is squared
 	Vector   []float32 // if the index has it in memory, where nobody changes it
+	Created  uint64    // the timestamp of the row's version
 
 	far   float64 // how far the list was that had it, as enough counts
 	young bool    // it came after efforts were measured
@@ -397,7 +398,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		}
 		s.passed++
 	}
-	s.hit(Hit{r.key, d, kept, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
+	s.hit(Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
 	return nil
 }
 

@@ -205,6 +205,8 @@ func scanColumns(n *Scan, alias string) []sql.Expr {
 			name = "helios_slot"
 		case AttrTableOID:
 			name = "tableoid"
+		case AttrWritten:
+			name = writtenCol.Name
 		default:
 			name = n.Rel.Columns[attr].Name
 		}

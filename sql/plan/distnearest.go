@@ -13,12 +13,29 @@ func (d *distributor) nearest(n *Sort, input Node) Node {
 	if k == nil || n.Bound == nil {
 		return nil
 	}
-	g := &Gather{KNN: k, MergeKeys: keys, Bound: n.Bound}
+	g := &Gather{KNN: k, MergeKeys: keys, Bound: n.Bound, Dated: date(fragment, k)}
 	g.Fragment = &Limit{Input: &Sort{fragment, keys, n.Bound}, Count: n.Bound}
 	width := len(n.Cols())
 	trim := passThrough(d.gather(g))
 	trim.Exprs, trim.Columns = trim.Exprs[:width], trim.Columns[:width]
 	return trim
+}
+
+// date adds helios_written to the rows of a search that goes by what was learned of a table's
+// cells, and tells whether it has: that says nothing of rows that were written since.
+func date(fragment *Project, k *KNN) bool {
+	s := fragment.Input.(*Scan)
+	if !HasWritten(s.Rel) || k.Column != s.Rel.Placement.VectorColumn || !k.ByDistance() || k.Filtered {
+		return false
+	}
+	at := slices.Index(s.Attrs, AttrWritten)
+	if at < 0 {
+		at = len(s.Attrs)
+		s.Attrs, s.Columns = append(s.Attrs, AttrWritten), append(s.Columns, writtenCol)
+	}
+	fragment.Exprs = append(fragment.Exprs, &Column{at, writtenCol.Type, writtenCol.Name})
+	fragment.Columns = append(fragment.Columns, writtenCol)
+	return true
 }
 
 // asksEach tells whether a sort is a nearest-neighbour search that reads values of the frame
@@ -54,7 +71,7 @@ func withoutOuter(e Expr) Expr {
 
 // knnFragment adds the primary key to the row and the order of a nearest-neighbour
 // search, so that equal distances merge in one order; nil when it is none.
-func knnFragment(n Node, keys []SortKey) (*KNN, Node, []SortKey) {
+func knnFragment(n Node, keys []SortKey) (*KNN, *Project, []SortKey) {
 	p, ok := n.(*Project)
 	scan, isScan := n.(*Scan)
 	if ok {

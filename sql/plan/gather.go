@@ -26,7 +26,9 @@ type Gather struct {
 	Bound     Expr
 	// KNN describes a nearest-neighbour search, nil otherwise. Its rows are merged by
 	// MergeKeys: distance, then primary key.
-	KNN     *KNN
+	KNN *KNN
+	// Dated tells that the last column of its rows is helios_written.
+	Dated   bool
 	Columns []Col
 	// Each is set when the fragment reads the frame that it runs in, and shards can answer for
 	// several frames at once.

@@ -30,6 +30,9 @@ type Col struct {
 const (
 	AttrTableOID = -1 // tableoid
 	AttrSlot     = -2 // helios_slot: slot or cell of the row, int4
+	// AttrWritten is helios_written, int8, of a vector-placed table in FROM: the commit timestamp with
+	// which the row was written where it lies. NULL for the transaction's own, 0 for a border copy.
+	AttrWritten = -3
 )
 
 // Reading.

@@ -34,7 +34,7 @@ func pointOf(root Node) *Point {
 		root = project.Input
 	}
 	scan, ok := root.(*Scan)
-	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.Contains(scan.Attrs, AttrTableOID) {
+	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.Contains(scan.Attrs, AttrTableOID) || slices.Contains(scan.Attrs, AttrWritten) {
 		return nil
 	}
 	p := &Point{Rel: scan.Rel, Attrs: scan.Attrs}

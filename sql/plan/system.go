@@ -94,6 +94,25 @@ func (s *scope) withXmax() *scope {
 	return s
 }
 
+// writtenCol is the column of AttrWritten.
+var writtenCol = Col{Name: "helios_written", Type: types.T(types.Int8OID)}
+
+// HasWritten tells whether a relation has helios_written: a column of its own may have taken the name.
+func HasWritten(rel *catalog.Relation) bool {
+	return rel.Placement.Strategy == catalog.Vector && !rel.Local() &&
+		!slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return c.Name == writtenCol.Name })
+}
+
+// withWritten puts helios_written behind the row of a scan and of its scope, if the table has it.
+func (s *scope) withWritten(scan *Scan) *scope {
+	if HasWritten(scan.Rel) {
+		scan.Attrs, scan.Columns = append(scan.Attrs, AttrWritten), append(scan.Columns, writtenCol)
+		s.tables[0].system[writtenCol.Name] = scopeCol{name: writtenCol.Name, expr: &Column{s.width, writtenCol.Type, writtenCol.Name}}
+		s.width++
+	}
+	return s
+}
+
 // ReadsXmax tells whether RETURNING of an Insert asks for xmax.
 func (n *Insert) ReadsXmax() bool {
 	at := len(n.Rel.Columns) + 2
