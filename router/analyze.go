@@ -98,6 +98,26 @@ func (r *Router) setStatistics(ctx context.Context, s *catalog.Statistics) error
 	})
 }
 
+// noteInStatistics writes the newest statistics of a table, if it has any, as note changes them, unless
+// that says false.
+func (r *Router) noteInStatistics(ctx context.Context, table types.OID, note func(*catalog.Statistics) bool) error {
+	if err := r.RenewStatistics(ctx); err != nil {
+		return err
+	}
+	known := r.Catalog().Statistics(table)
+	if known == nil {
+		return nil
+	}
+	next := *known
+	if next.Noted = r.Catalog().LastAnalyze() + 1; !note(&next) {
+		return nil
+	}
+	if err := r.setStatistics(ctx, &next); err != nil {
+		return err
+	}
+	return r.RenewStatistics(ctx)
+}
+
 // RenewStatistics loads statistics that another router has made.
 func (r *Router) RenewStatistics(ctx context.Context) error { return r.reload(ctx, 0) }
 

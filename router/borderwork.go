@@ -78,6 +78,9 @@ func (k *CellKeeper) tendBorders(ctx context.Context, table types.OID, calm bool
 			return err
 		}
 	}
+	if k.trialDue(c.t.rel) { // rows that are young no more are taken to have their copies
+		c.next = time.Time{}
+	}
 	return c.keepUp(ctx, known, k.rest)
 }
 
@@ -292,19 +295,10 @@ func (c *copier) once(ctx context.Context, work func(context.Context, *statement
 // complete notes in the statistics that the rows which they tell of have their copies, unless there
 // are newer ones by now.
 func (c *copier) complete(ctx context.Context, known *catalog.Statistics, first uint32) error {
-	r := c.t.r
-	if err := r.RenewStatistics(ctx); err != nil {
-		return err
-	}
-	if now := r.Catalog().Statistics(known.Table); now == nil || now.Analyzed != known.Analyzed {
-		return nil
-	}
-	next := *known
-	next.Copied, next.Noted = first, r.Catalog().LastAnalyze()+1
-	if err := r.setStatistics(ctx, &next); err != nil {
-		return err
-	}
-	return r.RenewStatistics(ctx)
+	return c.t.r.noteInStatistics(ctx, known.Table, func(s *catalog.Statistics) bool {
+		s.Copied = first
+		return s.Analyzed == known.Analyzed
+	})
 }
 
 // sweep empties the border cells that are in force no more, and takes them off the map when no

@@ -27,6 +27,8 @@ type CellKeeper struct {
 
 	counted time.Time // when the rows of tables without cells were counted
 
+	trials map[types.OID]trial // of young rows
+
 	copiers map[types.OID]*copier
 	rest    time.Duration // restFactor
 }
@@ -53,7 +55,7 @@ const (
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
 		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
-		copiers: map[types.OID]*copier{}, rest: restFactor,
+		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor,
 	}
 }
 
@@ -84,6 +86,9 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 		if err == nil {
 			err = k.tendBorders(ctx, rel.OID, calm)
 		}
+		if err == nil {
+			err = k.tendYoung(ctx, rel.OID, calm)
+		}
 		if err != nil {
 			errs = append(errs, types.Errorf(types.CodeOf(err), "cells of table %q: %w", rel.Name, err))
 		}
@@ -110,7 +115,7 @@ func (k *CellKeeper) recount(ctx context.Context) error {
 		if p.Strategy != catalog.Vector || p.State != catalog.Untrained || s != nil && s.Rows >= k.from {
 			continue
 		}
-		rows, err := (&trainer{r: k.r, rel: rel}).count(ctx, m)
+		rows, err := (&trainer{r: k.r, rel: rel}).count(ctx, m, "")
 		if err == nil && float64(rows) >= k.from {
 			err = errors.Join(k.r.internal(rel.Database).analyzeTable(ctx, &sql.Analyze{}, rel, true), k.r.reload(ctx, 0))
 		}
@@ -132,6 +137,7 @@ func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 		}
 		delete(k.fits, types.OID(table))
 		delete(k.former, types.OID(table))
+		delete(k.trials, types.OID(table))
 		delete(k.copiers, types.OID(table))
 		if err := k.r.o.AssignUnits(ctx, table, cluster.CellSet{}); err != nil {
 			return types.Errorf(types.CodeOf(err), "units of the dropped table %d: %w", table, err)
@@ -184,6 +190,7 @@ const (
 	finish       // rows are on their way to cells that are in force
 	renew        // new cells
 	adjust       // other cells where rows are too many or too few, or to learn anew, if there is need
+	relearn      // adjust, and there is need
 	drop         // its former cells are to leave the cluster map
 )
 
@@ -234,9 +241,9 @@ func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) erro
 			if err := t.makeCells(ctx); err != nil {
 				return err
 			}
-		case adjust:
+		case adjust, relearn:
 			look := k.look(t.rel)
-			changed, err := t.adjustCells(ctx)
+			changed, err := t.adjustCells(ctx, what == relearn)
 			if err != nil {
 				if !passing(err) && ctx.Err() == nil {
 					k.fits[table] = look

@@ -62,6 +62,7 @@ func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][
 						return err
 					}
 				}
+				gr.meet(rows)
 				merged := mergeSorted(gr.g.MergeKeys, found[i], rows)
 				found[i] = slices.Clip(merged[:min(int64(len(merged)), gr.k)])
 				return nil

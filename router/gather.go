@@ -351,7 +351,7 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 		if err := gr.ask(ctx, others); err != nil {
 			return err
 		}
-		gr.s.noteMore(gr.g, gr.near, others, int64(len(rows)) < gr.k)
+		gr.s.noteMore(gr.g, gr.near, others, int64(len(rows)) < gr.k, gr.why)
 		more, err := gr.readNearest(ctx)
 		if err != nil {
 			return err
@@ -385,9 +385,13 @@ func (gr *gatherRows) readNearest(ctx context.Context) ([]types.Row, error) {
 		}
 		rows = append(rows, batch...)
 	}
+	gr.meet(rows)
+	for _, h := range m.heads {
+		gr.meet(h.batch)
+	}
 	// All shards must have answered: one may yet ask for a restart.
 	for _, x := range gr.streams {
-		if err := x.each(ctx, nil); err != nil {
+		if err := x.each(ctx, func(rest ...types.Row) error { gr.meet(rest); return nil }); err != nil {
 			return nil, err
 		}
 	}
@@ -423,7 +427,7 @@ func (s *statement) note(g *plan.Gather, shards, cells, cellsAll int, reason str
 }
 
 // noteMore keeps that others were asked as well.
-func (s *statement) noteMore(g *plan.Gather, near, others []target, short bool) {
+func (s *statement) noteMore(g *plan.Gather, near, others []target, short bool, why string) {
 	var all targetSet
 	for _, t := range slices.Concat(near, others) {
 		all.add(t.shard)
@@ -443,9 +447,6 @@ func (s *statement) noteMore(g *plan.Gather, near, others []target, short bool) 
 		st.cells, st.reason = st.cellsAll, st.reason+", then all others: too few rows"
 		return
 	}
-	cells, why := all.cells(g.Rels[0].Rel.OID), "the rows found are nearer than was learned"
-	if g.KNN.Filtered {
-		why = "they may hold nearer rows that pass the filter"
-	}
+	cells := all.cells(g.Rels[0].Rel.OID)
 	st.cells, st.reason = cells, fmt.Sprintf("%s, then %d more: %s", st.reason, cells-st.cells, why)
 }

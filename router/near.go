@@ -30,17 +30,18 @@ type search struct {
 	filtered bool
 	mayHold  func(distance float64) (func(cell uint32) bool, error)
 
-	// Nor does it say where a crowd of rows is that has come since. Rows that are all nearer than
-	// crowded are of one, and beyond is what to ask for the others; after copies that is anew, too.
-	crowded float64
-	beyond  func(distance float64) ([]target, error)
+	// Nor does it say where rows are that have come since. beyond is what to ask besides if those
+	// found are young, or so near that they are of a crowd, and why; after copies that is anew, too.
+	ages
+	beyond func(vectorpart.Found) (_ []target, why string, _ error)
+	why    string // of its second step
 }
 
 // more gives what a search has to ask besides, after it has found rows: all other cells if they
-// are fewer than k, with a condition those that may hold a nearer row than the last, and in a crowd
-// those that it reaches.
-func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) ([]target, error) {
-	if k == 0 || int64(len(found)) >= k && !x.filtered && x.crowded == 0 {
+// are fewer than k, with a condition those that may hold a nearer row than the last, and among a crowd
+// or young rows those that these reach.
+func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
+	if k == 0 || int64(len(found)) >= k && x.beyond == nil {
 		return nil, nil
 	}
 	if int64(len(found)) < k {
@@ -48,19 +49,18 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) ([]target
 	}
 	last := found[k-1][keys[0].Expr.(*plan.Column).Index]
 	if last.IsNull() || last.Kind() != types.KindFloat {
+		x.why = "the last row found has no distance"
 		return x.rest, nil
 	}
 	if !x.filtered {
-		if last.AsFloat() < x.crowded {
-			return x.beyond(last.AsFloat())
-		}
-		return nil, nil
+		out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met})
+		return out, err
 	}
+	x.why = "they may hold nearer rows that pass the filter"
 	holds, err := x.mayHold(last.AsFloat())
 	if err != nil {
 		return nil, err
 	}
-	var out []target
 	for _, t := range x.rest {
 		var cells []uint32
 		for _, c := range t.cells[x.table] {
@@ -202,15 +202,17 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 // secondStep tells a search how to go on behind a route.
 func (s *statement) secondStep(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
 	rel := g.Rels[0].Rel
-	x.crowded = route.Crowded
-	x.beyond = func(distance float64) ([]target, error) {
-		next, err := part.Beyond(route, q, distance)
-		if err != nil {
-			return nil, err
+	if g.Dated {
+		x.known = knownUpTo(s.r.Catalog(), rel)
+	}
+	x.beyond = func(f vectorpart.Found) ([]target, string, error) {
+		next, err := part.Beyond(route, q, f)
+		if err != nil || len(next.Cells) == 0 {
+			return nil, "", err
 		}
 		var found targetSet
 		err = s.addCells(rel, slices.Concat(next.Cells, next.Copies), &found)
-		return found.list(), err
+		return found.list(), next.Reason, err
 	}
 	if g.KNN.Filtered {
 		x.filtered = true

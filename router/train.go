@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -42,6 +42,9 @@ type trainer struct {
 	cells  int
 	left   map[uint32]bool // cells with rows that are still to be moved; nil: not known
 	notice func(string)
+
+	sampled hlc.Timestamp // just before its last sample
+	rows    int64         // with a vector, at that time
 }
 
 // Train makes cells for a vector-placed table: cells of them or, for 0, as many as its
@@ -135,7 +138,7 @@ func (t *trainer) settle(ctx context.Context) error {
 	if err := t.moveRows(ctx); err != nil {
 		return err
 	}
-	return t.setPlacement(ctx, catalog.Trained, t.rel.Placement.Generation, nil)
+	return t.setPlacement(ctx, catalog.Trained, t.rel.Placement.Generation, nil, t.learnedUpTo(ctx))
 }
 
 // ownTable finds a table by its written name, which the session's user must own.
@@ -195,8 +198,8 @@ func (t *trainer) nextCell(m *cluster.Map) uint32 {
 }
 
 // adjustCells puts cells in force that fit the table's rows better, or the same ones anew if their
-// neighbours no longer lie where it was learned, and tells whether it has.
-func (t *trainer) adjustCells(ctx context.Context) (bool, error) {
+// neighbours no longer lie where it was learned, which may be known, and tells whether it has.
+func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) {
 	sample, rows, err := t.sample(ctx)
 	if err != nil {
 		return false, err
@@ -224,8 +227,10 @@ func (t *trainer) adjustCells(ctx context.Context) (bool, error) {
 	}
 	what := fmt.Sprintf("%d cells became %d", len(before.Cells), len(set.Cells))
 	if set == &before {
-		if outdated, err := part.Outdated(sample); err != nil || !outdated {
-			return false, err
+		if !outdated {
+			if outdated, err = part.Outdated(sample); err != nil || !outdated {
+				return false, err
+			}
 		}
 		if set, err = before.Again(sample); err != nil {
 			return false, err
@@ -254,7 +259,8 @@ func (t *trainer) enforce(ctx context.Context, m *cluster.Map, set *centroids.Se
 	if coverage != nil {
 		coverage = coverage.Settle(set, owners)
 	}
-	return t.setPlacement(ctx, catalog.Moving, uint32(set.Generation), vectorpart.Encode(set, coverage))
+	learned := cmp.Or(knownUpTo(t.r.Catalog(), t.rel), t.sampled) // young rows stay so until all have moved
+	return t.setPlacement(ctx, catalog.Moving, uint32(set.Generation), vectorpart.Encode(set, coverage), learned)
 }
 
 // waitWriters waits for the transactions that may have written rows to the old cells. It
@@ -292,88 +298,6 @@ func (t *trainer) cellCount(m *cluster.Map, rows int64) int {
 		return t.rel.Placement.NumCentroids
 	}
 	return int(max(int64(16*len(serving(m))), rows/rowsPerCell))
-}
-
-const (
-	sampleMin     = 10000
-	samplePerCell = 256
-	sampleBytes   = 512 << 20 // of vectors; training holds them more than once
-)
-
-// trainRows is how many vectors training for so many cells looks at.
-func trainRows(cells, dims int) int {
-	return min(max(sampleMin, samplePerCell*cells), sampleBytes/(4*max(dims, 1)))
-}
-
-// count counts the table's vectors on all shards.
-func (t *trainer) count(ctx context.Context, m *cluster.Map) (rows int64, err error) {
-	for _, id := range serving(m) {
-		text, err := t.r.askIn(ctx, t.rel.Database, id, "SELECT count("+t.vector()+") FROM "+sqlOf(t.rel).name+" AS t")
-		if err != nil {
-			return 0, err
-		}
-		n, err := strconv.ParseInt(text, 10, 64)
-		if err != nil {
-			return 0, types.Errorf("XX000", "shard %d gave %q as a count", id, text)
-		}
-		rows += n
-	}
-	return rows, nil
-}
-
-// sample reads a random part of the vectors from all shards, and counts them all.
-func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, err error) {
-	m, err := t.r.clusterMap()
-	if err != nil {
-		return nil, 0, err
-	}
-	name, vector := sqlOf(t.rel).name, t.vector()
-	if rows, err = t.count(ctx, m); err != nil {
-		return nil, 0, err
-	}
-	if rows == 0 {
-		return nil, 0, types.Errorf("55000", "table %q has no vectors to train on", t.rel.Name)
-	}
-	want := trainRows(t.cellCount(m, rows), int(t.rel.Columns[t.rel.Placement.VectorColumn-1].Type.Mod))
-	share := min(1, float64(want)/float64(rows))
-	st := remote.Statement{
-		SQL:    "SELECT " + vector + " FROM " + name + " AS t WHERE " + vector + " IS NOT NULL AND random() < $1::float8",
-		Params: []remote.Param{textParam(strconv.FormatFloat(share, 'f', -1, 64))}, Result: remote.Binary,
-	}
-	if share == 1 {
-		st = remote.Statement{SQL: "SELECT " + vector + " FROM " + name + " AS t WHERE " + vector + " IS NOT NULL", Result: remote.Binary}
-	}
-	st.Once = true // under that name there may be other vectors next time
-	for _, id := range serving(m) {
-		part, err := t.vectors(ctx, id, st)
-		for judge(err) == newer && sleep(ctx, 10*time.Millisecond) == nil { // a commit is on its way there
-			part, err = t.vectors(ctx, id, st)
-		}
-		if err != nil {
-			return nil, 0, err
-		}
-		sample = append(sample, part...)
-	}
-	return sample, rows, nil
-}
-
-func (t *trainer) vectors(ctx context.Context, id cluster.ShardID, st remote.Statement) (out [][]float32, err error) {
-	err = t.r.shardsIn(t.rel.Database).Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
-		rows, err := askOn(ctx, c, st)
-		if err != nil {
-			return err
-		}
-		out = nil
-		for _, raw := range rows {
-			v, err := types.ParseBinary(t.rel.Columns[t.rel.Placement.VectorColumn-1].Type, raw[0])
-			if err != nil {
-				return err
-			}
-			out = append(out, v.AsVector())
-		}
-		return nil
-	})
-	return out, err
 }
 
 // assign deals the new cells to the active shards; those that have an owner stay where they are.
@@ -425,9 +349,10 @@ func (r *Router) internal(database types.OID) *Tx {
 
 // setPlacement changes the table's placement in the catalog on all shards. The table's
 // lock keeps writers out meanwhile: whoever writes afterwards has planned with the new one.
-func (t *trainer) setPlacement(ctx context.Context, state string, generation uint32, blob []byte) error {
-	return t.define(ctx, remote.Statement{SQL: "SELECT helios.set_placement($1, $2, $3, $4)", Params: []remote.Param{
+func (t *trainer) setPlacement(ctx context.Context, state string, generation uint32, blob []byte, learned hlc.Timestamp) error {
+	return t.define(ctx, remote.Statement{SQL: "SELECT helios.set_placement($1, $2, $3, $4, $5)", Params: []remote.Param{
 		oidParam(t.rel.OID), textParam(state), param(types.T(types.Int4OID), types.Int(int64(generation))), bytesParam(blob),
+		bigParam(int64(learned)),
 	}})
 }
 

@@ -494,7 +494,7 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 	return empty()
 }
 
-// setPlacement is helios.set_placement(table, state, generation, blob): a step of
+// setPlacement is helios.set_placement(table, state, generation, blob, learned): a step of
 // training, inside the transaction that calls it.
 func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) (types.Value, error) {
 	t := c.tx()
@@ -518,6 +518,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 		return types.Text(""), nil
 	}
 	next.Placement.State, next.Placement.Generation, next.Placement.Former = args[1].AsText(), generation, nil
+	next.Placement.Learned = uint64(args[4].AsInt())
 	if len(blob) > 0 {
 		if rel.Placement.State == catalog.Trained { // else rows lie where several have put them
 			next.Placement.Former = rel.Placement.Blob

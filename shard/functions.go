@@ -166,7 +166,7 @@ func (e *Engine) moveFunctions() []*builtin.Func {
 	text, big, oid := types.TextOID, types.Int8OID, types.OIDOID
 	return []*builtin.Func{
 		function("strays", types.BoolOID, []types.OID{oid, types.Int4OID, types.VectorOID}, e.strays),
-		function("set_placement", types.VoidOID, []types.OID{oid, text, types.Int4OID, types.ByteaOID}, e.setPlacement),
+		function("set_placement", types.VoidOID, []types.OID{oid, text, types.Int4OID, types.ByteaOID, big}, e.setPlacement),
 		function("seal", big, []types.OID{text, text, big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			units, err := ParseUnits(a[0].AsText())
 			if err != nil {

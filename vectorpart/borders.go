@@ -268,11 +268,11 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	}
 	if b.coverage.nearness.strange(seen) {
 		r, err := p.Route(q, k, 1)
-		r.Reason = strangeReason
+		r.Reason, r.strange = strangeReason, true
 		return r, err
 	}
 	predicted := b.coverage.predict(b.coverage.shape, seen)
-	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), Route{Crowded: b.coverage.crowded(q, seen, k, p.rows)}
+	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), p.first(b.coverage, q, seen, k, recall)
 	for i, m := range predicted {
 		if id := p.set.Cells[m.cell].ID; c.has(m.cell, i) || id == near[0].Cell {
 			r.Cells = append(r.Cells, id)

@@ -14,6 +14,8 @@ type nearness struct {
 	least [2]float64 // distance of the learnedK-th neighbour in each of the query's units; 0: any may be
 	slope float64    // the distance of the k-th goes with k to this power
 	far   float64    // a query that is farther from the nearest landmark is unlike the rows; 0: none is
+
+	outlying float64 // beyond it few rows were like a query, see [outlying]; 0: not known
 }
 
 // crowdedShare is the share of the held-out queries that is below each of the least distances.
@@ -54,7 +56,7 @@ func (l *learner) nearness(m *model, trials []trial) nearness {
 			slopes = append(slopes, min(slope, 1))
 		}
 	}
-	return nearness{[2]float64{quantile(near[0], crowdedShare), quantile(near[1], crowdedShare)}, quantile(slopes, 0.5), 0}
+	return nearness{least: [2]float64{quantile(near[0], crowdedShare), quantile(near[1], crowdedShare)}, slope: quantile(slopes, 0.5)}
 }
 
 // quantile sorts numbers, and gives the one that a share of them is below; 0 of none.
@@ -88,19 +90,33 @@ func apart(metric distance.Metric, d float64) float64 {
 	return d
 }
 
-// Beyond is what to ask behind a route that has found rows up to a distance below its Crowded: those of
-// the other cells that the crowd reaches, if any. Behind a route with Copies it is all to ask in its
-// place: the shards that are new with all their cells, in place of their copies.
-func (p *Partitioner) Beyond(r Route, q []float32, d float64) (Route, error) {
-	reaches, err := p.reaches(q, d)
+// Beyond is what to ask behind a route that has found all its rows, if it has met a crowd or young rows:
+// those of the other cells that it now aims at and that such near rows reach, if any. Behind a route with
+// Copies it is all to ask in its place: the shards that are new with all their cells, in place of their
+// copies.
+func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
+	aim, why := r.aim(f)
+	if aim == 0 {
+		return Route{}, nil
+	}
+	reaches, err := p.reaches(q, f.Last)
 	if err != nil {
 		return Route{}, err
 	}
-	next := p.finish(Route{Cells: slices.DeleteFunc(slices.Clone(r.Rest), func(cell uint32) bool { return !reaches[cell] })})
+	if aim < 1 {
+		careful, err := p.Route(q, r.k, aim)
+		if err != nil {
+			return Route{}, err
+		}
+		for _, cell := range careful.Rest {
+			reaches[cell] = false
+		}
+	}
+	next := p.finish(Route{Cells: slices.DeleteFunc(slices.Clone(r.Rest), func(cell uint32) bool { return !reaches[cell] }), Reason: why})
 	if len(next.Cells) == 0 || len(r.Copies) == 0 {
 		return next, nil
 	}
-	b, whole := p.borders, Route{Cells: slices.Clone(r.Cells)}
+	b, whole := p.borders, Route{Cells: slices.Clone(r.Cells), Reason: why}
 	added := make([]bool, len(b.floors))
 	for _, cell := range r.Rest {
 		o, _ := p.Owner(cell)

@@ -52,6 +52,7 @@ func crowd(p *Partitioner, spot []float32, width float64, n int) [][]float32 {
 func amid(tb testing.TB, p, copied *Partitioner, before search, rows, queries [][]float32) (recall [3]float64) {
 	all := slices.Concat(before.base, rows)
 	s := newSearch(tb, p, distance.L2, all, queries, 10)
+	s.young = len(rows)
 	recall[0] = s.route(tb, p, 0.95).recall
 	s.copies = maps.Clone(before.copies)
 	recall[1] = s.route(tb, copied, 0.95).recall

@@ -13,7 +13,9 @@ import (
 // The binary form is drawn in docs/format/coverage.md.
 const (
 	magic   = "HCOV"
-	version = 5
+	version = 6
+	// agelessVersion does not say which queries are outlying.
+	agelessVersion = 5
 	// trustingVersion does not say how far from the landmarks a query may be.
 	trustingVersion = 4
 	// crowdlessVersion does not say how near neighbours come.
@@ -62,7 +64,7 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		}
 	}
 	if c != nil {
-		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, c.nearness.far} {
+		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, c.nearness.far, c.nearness.outlying} {
 			out = le.AppendUint64(out, math.Float64bits(x))
 		}
 	}
@@ -147,12 +149,7 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	if settled > 0 {
 		c.there = r.curves(int(curves))
 	}
-	if v > crowdlessVersion {
-		c.nearness = nearness{[2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1), 0}
-	}
-	if v > trustingVersion {
-		c.nearness.far = r.share(math.MaxFloat32)
-	}
+	c.nearness = r.nearness(v)
 	if v > uprightVersion && len(r.raw) > 0 {
 		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)
 	}
@@ -163,6 +160,20 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 		return nil, nil, err
 	}
 	return set, c, nil
+}
+
+// nearness reads as much of it as a version has.
+func (r *reader) nearness(v uint32) (n nearness) {
+	if v > crowdlessVersion {
+		n.least, n.slope = [2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)
+	}
+	if v > trustingVersion {
+		n.far = r.share(math.MaxFloat32)
+	}
+	if v > agelessVersion {
+		n.outlying = r.share(math.MaxFloat32)
+	}
+	return n
 }
 
 // tables reads masses.

@@ -86,7 +86,12 @@ func (s *search) copy(tb testing.TB, p *Partitioner, rows [][]float32, share flo
 // fullest over the mean.
 func placed(tb testing.TB, rows [][]float32, n int) (p *Partitioner, balance float64) {
 	tb.Helper()
-	set, err := centroids.Train(rows, centroids.Options{K: 16 * n, Metric: distance.L2, Seed: 1, HoldOut: true})
+	return placedBy(tb, distance.L2, rows, n)
+}
+
+func placedBy(tb testing.TB, m distance.Metric, rows [][]float32, n int) (p *Partitioner, balance float64) {
+	tb.Helper()
+	set, err := centroids.Train(rows, centroids.Options{K: 16 * n, Metric: m, Seed: 1, HoldOut: true})
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -77,6 +77,7 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 		c.shape.lean, c.leaning = 0, leaning{}
 	}
 	c.nearness = l.nearness(&c.model, trials)
+	c.nearness.outlying = l.usualOutlying(trials)
 	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
 	c.curves = measure(*c.tried, func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)

@@ -24,24 +24,37 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	p = p.Holding(float64(len(l.base)))
 	truth := l.rows.nearest(0, min(l.held, checkedQueries), learnedK)
-	if missed, err := p.misses(l, truth, p.Route); missed || err != nil || p.borders == nil {
-		return missed, err
-	}
-	return p.misses(l, truth, p.RouteByCopies)
+	ok, err := p.passes(l, l.base, truth, func(s score) bool {
+		return s.mean+2*s.standardError >= checkedRecall && s.strange <= strangeMost
+	})
+	return !ok && err == nil, err
 }
 
-// misses tries one way to route the first rows of a sample, whose nearest rows are truth.
-func (p *Partitioner) misses(l *learner, truth [][]int32, route func([]float32, int, float64) (Route, error)) (bool, error) {
-	n, mean, squares, strange := float64(len(truth)), 0.0, 0.0, 0.0
+// score is the recall of some searches, and the share of them that is unlike what was learned from.
+type score struct{ mean, standardError, strange float64 }
+
+// passes tells whether searches are good, with copies and without. Truth are the nearest rows of the
+// first queries in a sample.
+func (p *Partitioner) passes(l *learner, queries [][]float32, truth [][]int32, good func(score) bool) (bool, error) {
+	p = p.Holding(float64(len(l.base)))
+	s, err := p.try(l, queries, truth, p.Route)
+	if err == nil && good(s) && p.borders != nil {
+		s, err = p.try(l, queries, truth, p.RouteByCopies)
+	}
+	return err == nil && good(s), err
+}
+
+// try scores one way to route them.
+func (p *Partitioner) try(l *learner, queries [][]float32, truth [][]int32, route func([]float32, int, float64) (Route, error)) (score, error) {
+	n, s, squares := float64(len(truth)), score{}, 0.0
 	for i, rows := range truth {
-		r, err := route(l.base[i], len(rows), checkedRecall)
+		r, err := route(queries[i], len(rows), checkedRecall)
 		if err != nil {
-			return false, err
+			return s, err
 		}
-		if r.Reason == strangeReason {
-			strange += 1 / n
+		if r.strange {
+			s.strange += 1 / n
 		}
 		recall := 0.0
 		for _, row := range rows {
@@ -49,9 +62,10 @@ func (p *Partitioner) misses(l *learner, truth [][]int32, route func([]float32, 
 				recall += 1 / float64(len(rows))
 			}
 		}
-		mean, squares = mean+recall/n, squares+recall*recall/n
+		s.mean, squares = s.mean+recall/n, squares+recall*recall/n
 	}
-	return strange > strangeMost || mean+2*math.Sqrt(max(0, squares-mean*mean)/n) < checkedRecall, nil
+	s.standardError = math.Sqrt(max(0, squares-s.mean*s.mean) / n)
+	return s, nil
 }
 
 // finds tells whether a route leads to a row of a cell, or to its copy.

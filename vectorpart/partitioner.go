@@ -41,6 +41,7 @@ type Partitioner struct {
 	former   *Partitioner // from which rows are still on their way; nil: none
 	borders  *Borders     // nil: no copies count
 	rows     float64      // with a vector; 0: not known
+	variance float64      // of the set's centroids
 
 	curves []curve // of the coverage, for the shards that there are
 }
@@ -56,6 +57,11 @@ type Route struct {
 	// Crowded is a distance by the metric of the set. A search that finds all its rows nearer has met
 	// others than were learned from, and has to ask the cells that they reach ([Partitioner.Beyond]).
 	Crowded float64
+
+	k        int     // rows that it is for; 0 unless it goes by what was learned
+	recall   float64 // that it aims at
+	outlying bool    // few of the rows that were learned from are like the query
+	strange  bool    // next to none are, and it asks all cells
 }
 
 // New joins centroids, coverage and owners. A nil set means that nothing was
@@ -91,7 +97,7 @@ func New(set *centroids.Set, coverage *Coverage, owners cluster.CellSet) (*Parti
 		if err := coverage.fits(set); err != nil {
 			return nil, err
 		}
-		p.curves = coverage.curvesOn(p.homes)
+		p.curves, p.variance = coverage.curvesOn(p.homes), varianceOf(set)
 	}
 	return p, nil
 }
@@ -157,7 +163,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	for i, n := range near {
 		order[i] = n.Cell
 	}
-	ask, reason, crowded := len(order), "all cells: exact", 0.0
+	ask, reason, r := len(order), "all cells: exact", Route{}
 	some := "" // why not all
 	switch {
 	case recall >= 1 || recall != recall:
@@ -172,9 +178,9 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
 		if p.coverage.nearness.strange(seen) {
-			reason = strangeReason
+			reason, r.strange = strangeReason, true
 		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
-			ask, crowded = p.gather(predicted, threshold), p.coverage.crowded(q, seen, k, p.rows)
+			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
 			some = fmt.Sprintf("predicted uncovered share below %.2g", threshold)
 		}
 		for i, m := range predicted {
@@ -190,8 +196,8 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	if some != "" {
 		reason = fmt.Sprintf("%d of %d cells: %s", ask, len(order), some)
 	}
-	cells := slices.Concat(order[:ask:ask], p.retired)
-	return p.finish(Route{Cells: cells, Rest: order[ask:], Reason: reason, Crowded: crowded}), nil
+	r.Cells, r.Rest, r.Reason = slices.Concat(order[:ask:ask], p.retired), order[ask:], reason
+	return p.finish(r), nil
 }
 
 // gather brings the cells worth asking to the front, and counts them.

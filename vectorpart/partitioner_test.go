@@ -260,7 +260,7 @@ func TestDecodeFormer(t *testing.T) {
 	upright := *f.coverage
 	upright.shape.lean, upright.leaning, upright.nearness = 0, leaning{}, nearness{}
 	raw := Encode(f.set, &upright)
-	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-32])
+	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-40])
 	former := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
 	set, c, err := Decode(former)
 	if err != nil {
@@ -271,15 +271,19 @@ func TestDecodeFormer(t *testing.T) {
 	}
 	leaning := *f.coverage
 	leaning.nearness = nearness{}
-	with, at := Encode(f.set, &leaning), len(raw)-4-32
-	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+32:len(with)-4])))
+	with, at := Encode(f.set, &leaning), len(raw)-4-40
+	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+40:len(with)-4])))
 	if err != nil || !bytes.Equal(Encode(set, c), with) {
 		t.Errorf("version 3 is not read as it was written: %v", err)
 	}
-	with = Encode(f.set, f.coverage)
-	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{4, 0, 0, 0}, with[8:at+24], with[at+32:len(with)-4])))
-	if err != nil || !bytes.Equal(Encode(set, c), with) {
-		t.Errorf("version 4 is not read as it was written: %v", err)
+	ageless := *f.coverage
+	ageless.nearness.outlying = 0
+	with = Encode(f.set, &ageless)
+	for version, has := range map[byte]int{4: 24, 5: 32} {
+		set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{version, 0, 0, 0}, with[8:at+has], with[at+40:len(with)-4])))
+		if err != nil || !bytes.Equal(Encode(set, c), with) {
+			t.Errorf("version %d is not read as it was written: %v", version, err)
+		}
 	}
 }
 

@@ -33,7 +33,7 @@ func (l *learner) products(trials []trial) nearness {
 		}
 	}
 	most := 1 - unusualShare
-	return nearness{[2]float64{quantile(along[0], most), quantile(along[1], most)}, quantile(slopes, 0.5), quantile(far, most)}
+	return nearness{least: [2]float64{quantile(along[0], most), quantile(along[1], most)}, slope: quantile(slopes, 0.5), far: quantile(far, most)}
 }
 
 func product(a, b []float32) float64 { return -distance.InnerProduct.Distance(a, b) }

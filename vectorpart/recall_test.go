@@ -1,6 +1,7 @@
 package vectorpart
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -59,6 +60,7 @@ type search struct {
 	rows    map[uint32]float64 // by cell, as a share of the table
 	base    [][]float32
 	cell    []uint32 // by row
+	young   int      // how many of the last rows are young
 }
 
 func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries [][]float32, k int) search {
@@ -123,29 +125,65 @@ func (s search) route(t testing.TB, p *Partitioner, target float64) (m measured)
 	return m
 }
 
-// again is all that the i-th search asks, if it has to go on because it has met a crowd.
+// answer is what a route finds: the k nearest rows of each of its shards, merged.
+func (s search) answer(p *Partitioner, q []float32, k int, r Route) (f Found, ok bool) {
+	type hit struct {
+		distance     float64
+		shard        cluster.ShardID
+		young, dated bool
+	}
+	shards := map[uint32]cluster.ShardID{}
+	for _, cell := range r.Cells {
+		o, _ := p.Owner(cell)
+		shards[cell] = o.Shard
+	}
+	if len(r.Copies) > 0 {
+		owners, _ := p.borders.Owners(p.owners)
+		for _, cell := range r.Copies {
+			shards[cell] = owners[cell-p.borders.First]
+		}
+	}
+	var hits []hit
+	for row, cell := range s.cell {
+		shard, own := shards[cell]
+		if !own && len(r.Copies) > 0 {
+			shard = shards[s.copies[int32(row)]]
+		}
+		if shard != cluster.None {
+			hits = append(hits, hit{p.set.Metric.Distance(q, s.base[row]), shard, own && row >= len(s.base)-s.young, own})
+		}
+	}
+	if len(hits) < k {
+		return f, false
+	}
+	slices.SortFunc(hits, func(a, b hit) int { return cmp.Compare(a.distance, b.distance) })
+	given, young, dated := map[cluster.ShardID]int{}, 0.0, 0.0
+	for i, h := range hits {
+		given[h.shard]++
+		f.Met = f.Met || h.young && given[h.shard] <= k
+		if i < k && h.dated {
+			dated++
+		}
+		if i < k && h.young {
+			young++
+		}
+	}
+	f.Last, f.Young = hits[k-1].distance, young/max(dated, 1)
+	return f, true
+}
+
+// again is all that the i-th search asks, if it has to go on because it has met a crowd or young rows.
 func (s search) again(t testing.TB, p *Partitioner, i int, r Route) (Route, bool) {
 	t.Helper()
 	q, k := s.queries[i], len(s.nearest[i])
-	if r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded {
+	if s.young == 0 && (r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded) {
 		return r, false // not even its true neighbours are so near
 	}
-	asked := map[uint32]bool{}
-	for _, cell := range slices.Concat(r.Cells, r.Copies) {
-		asked[cell] = true
-	}
-	var found []float64
-	for row, cell := range s.cell {
-		if asked[cell] || len(r.Copies) > 0 && asked[s.copies[int32(row)]] {
-			if d := p.set.Metric.Distance(q, s.base[row]); d < r.Crowded {
-				found = append(found, d)
-			}
-		}
-	}
-	if slices.Sort(found); len(found) < k {
+	found, ok := s.answer(p, q, k, r)
+	if !ok {
 		return r, false
 	}
-	next, err := p.Beyond(r, q, found[k-1])
+	next, err := p.Beyond(r, q, found)
 	if err != nil {
 		t.Fatal(err)
 	}

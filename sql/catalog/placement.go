@@ -39,6 +39,7 @@ type Placement struct {
 	Generation   uint32   `json:"generation,omitempty"`   // of centroids and coverage
 	Blob         []byte   `json:"blob,omitempty"`         // centroids and coverage of the generation
 	Former       []byte   `json:"former,omitempty"`       // of the one before, from which rows are still on their way
+	Learned      uint64   `json:"learned,omitempty"`      // the timestamp up to which rows count as learned from
 	State        string   `json:"state,omitempty"`
 	Copies       float64  `json:"copies,omitempty"`       // share of the rows that may have a copy on a second shard
 	Borders      []byte   `json:"borders,omitempty"`      // which these are, once that is learned

@@ -26,8 +26,10 @@ type Statistics struct {
 	Columns  []*ColumnStatistics `json:"columns,omitempty"` // in order of their numbers
 
 	// Copied is the first of the border cells in which these rows have got their copies, 0 for none.
-	// Noted is above LastAnalyze of the time when that was said.
+	// Tried is a timestamp: searches by cells were found to do for the rows written until then.
+	// Noted is above LastAnalyze of the time when either was said.
 	Copied uint32 `json:"copied,omitempty"`
+	Tried  uint64 `json:"tried,omitempty"`
 	Noted  int64  `json:"noted,omitempty"`
 }
 

@@ -71,6 +71,9 @@ func StatisticsOf(cat *catalog.Catalog, x *sql.Analyze, rel *catalog.Relation, s
 	s := catalog.NewStatistics(rel, samples, statisticsTarget)
 	s.Analyzed, s.Auto = types.FromTime(time.Now()).AsInt(), auto
 	old := cat.Statistics(rel.OID)
+	if old != nil {
+		s.Tried = old.Tried
+	}
 	for i := range x.Tables {
 		named := x.Columns(i)
 		if len(named) == 0 || old == nil || x.Tables[i][len(x.Tables[i])-1] != rel.Name {

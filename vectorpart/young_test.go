@@ -1,0 +1,138 @@
+package vectorpart
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/vectordata"
+)
+
+var allMetrics = []distance.Metric{distance.L2, distance.Cosine, distance.InnerProduct}
+
+// turned gives rows with a share of their dimensions in reverse order.
+func turned(rows [][]float32, share float64) (out [][]float32) {
+	for _, v := range rows {
+		v = slices.Clone(v)
+		slices.Reverse(v[:int(share*float64(len(v)))])
+		out = append(out, v)
+	}
+	return out
+}
+
+// blends gives rows that are each as much one of them as another one in reverse order.
+func blends(rows [][]float32) [][]float32 {
+	out := turned(rows, 1)
+	for i, v := range out {
+		for j, x := range rows[(i+1)%len(rows)] {
+			v[j] = (v[j] + x) / math.Sqrt2
+		}
+	}
+	return out
+}
+
+// aging is a table that was learned, with copies and without.
+type aging struct {
+	ways   [2]*Partitioner
+	before search
+}
+
+func newAging(tb testing.TB, m distance.Metric, rows [][]float32, shards int) (a aging) {
+	a.ways[0], _ = placedBy(tb, m, rows, shards)
+	a.before = newSearch(tb, a.ways[0], m, rows, nil, 10)
+	a.ways[1], _ = a.before.copy(tb, a.ways[0], rows, 0.25)
+	return a
+}
+
+// with gives searches among its rows and young ones, which have no copies yet.
+func (a aging) with(tb testing.TB, young, queries [][]float32) search {
+	s := newSearch(tb, a.ways[0], a.ways[0].set.Metric, slices.Concat(a.before.base, young), queries, 10)
+	s.copies, s.young = a.before.copies, len(young)
+	return s
+}
+
+// TestYoung: rows that are half like the old ones are found before anything is learned anew, since
+// they count as young. Rows of the old kind cost little, and only these pass a trial.
+func TestYoung(t *testing.T) {
+	if raceDetector {
+		t.Skip("measured without the race detector")
+	}
+	const n, young = 3000, 600
+	all := clustered(n+young+300, 32, 30, 2)
+	for _, v := range all {
+		for i := range v {
+			v[i] /= 1 + float32(i)/8
+		}
+	}
+	same, other := all[n:], blends(all[n:])
+	for _, m := range allMetrics {
+		a := newAging(t, m, all[:n], 6)
+		for copies, p := range a.ways {
+			for _, x := range []struct {
+				name           string
+				young, queries [][]float32
+				drift          bool
+			}{
+				{"like the new", other[:young], other[young:], true},
+				{"like the old", other[:young], same[young:], false},
+				{"more of the same", same[:young/4], same[young:], false},
+			} {
+				s := a.with(t, x.young, x.queries)
+				got := s.route(t, p, 0.95)
+				s.young = 0
+				ageless := s.route(t, p, 0.95)
+				text := fmt.Sprintf("%v, copies %d, %s: %.3f on %.2f shards, without ages %.3f on %.2f", m, copies, x.name, got.recall, got.shards, ageless.recall, ageless.shards)
+				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.02 || !x.drift && got.shards > 1.25*ageless.shards {
+					t.Error(text)
+				}
+			}
+		}
+		for want, rows := range map[bool][][]float32{true: same, false: other} {
+			if got, err := a.ways[1].Holds(slices.Concat(all[:n], rows), rows); got != want || err != nil {
+				t.Errorf("%v: holds %t, want %t: %v", m, got, want, err)
+			}
+		}
+	}
+}
+
+// BenchmarkYoung counts what searches at 0.95 find in a table of 12,000 rows on 8 shards that has got
+// others, and the shards that they ask: if no row counts as young, and if the new ones do.
+func BenchmarkYoung(b *testing.B) {
+	const n, most, queries = 12_000, 6000, 300
+	for _, set := range vectordata.Sets(b, n+most+2*queries, 1) {
+		rand.New(rand.NewPCG(1, 1)).Shuffle(len(set.Rows), func(i, j int) { set.Rows[i], set.Rows[j] = set.Rows[j], set.Rows[i] })
+		for _, m := range allMetrics {
+			b.Run(fmt.Sprintf("%s/%v", set.Name, m), func(b *testing.B) {
+				a, others := newAging(b, m, set.Rows[:n], 8), set.Rows[n+queries:]
+				for i, kind := range [][][]float32{others, turned(others, 0.3), turned(others, 0.5), blends(others)} {
+					name := [...]string{"same", "third", "half", "blend"}[i]
+					for _, young := range []int{120, 600, 1200, most} {
+						a.report(b, fmt.Sprintf("%s/young=%d/like=new", name, young), kind[:young], kind[most:])
+					}
+					a.report(b, fmt.Sprintf("%s/young=%d/like=old", name, most), kind[:most], set.Rows[n:n+queries])
+				}
+			})
+		}
+	}
+}
+
+func (a aging) report(b *testing.B, name string, young, queries [][]float32) {
+	for i, p := range a.ways {
+		b.Run(fmt.Sprintf("%s/copies=%d", name, i), func(b *testing.B) {
+			for b.Loop() {
+				s := a.with(b, young, queries)
+				after := s.route(b, p, 0.95)
+				s.young = 0
+				before := s.route(b, p, 0.95)
+				b.ReportMetric(before.recall, "ageless-recall")
+				b.ReportMetric(before.shards, "ageless-shards")
+				b.ReportMetric(after.recall, "recall")
+				b.ReportMetric(after.shards, "shards")
+				b.ReportMetric(after.again, "twice")
+			}
+		})
+	}
+}
