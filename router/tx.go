@@ -231,15 +231,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	again := t.dropSnapshot() || s.mode != fixed // a check of keys reads what is newest
 	switch v {
 	case staleMap:
-		t.r.stats.staleMaps.Add(1)
-		if a.maps++; a.maps > mapTries && time.Now().After(a.limit) {
-			return public(err)
-		}
-		if t.r.o.OneShard != nil && t.r.o.OneShard() {
-			return types.Errorf("0A000", "rows of the statement belong to another shard than this node's").
-				WithHint("Connect to a router: it knows which shard has which row.")
-		}
-		if err := t.r.refresh(ctx, s.m); err != nil {
+		if err := t.remap(ctx, s, err, a); err != nil {
 			return err
 		}
 	case staleMade:
@@ -266,6 +258,19 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	}
 	a.pause = min(max(2*a.pause, 5*time.Millisecond), 250*time.Millisecond)
 	return sleep(ctx, a.pause)
+}
+
+// remap gets a newer map for a statement that a shard has refused, unless that is of no use.
+func (t *Tx) remap(ctx context.Context, s *statement, refusal error, a *attempts) error {
+	t.r.stats.staleMaps.Add(1)
+	if a.maps++; a.maps > mapTries && time.Now().After(a.limit) {
+		return public(refusal)
+	}
+	if t.r.o.OneShard != nil && t.r.o.OneShard() {
+		return types.Errorf("0A000", "rows of the statement belong to another shard than this node's").
+			WithHint("Connect to a router: it knows which shard has which row.")
+	}
+	return t.r.refresh(ctx, s.m)
 }
 
 // letGo takes back all that the transaction has done and locked, so that others get on: for a
