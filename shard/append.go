@@ -49,17 +49,26 @@ func (s *Shard) appendRecord(typ wal.Type, flags uint8, txid uint64, build func(
 // the work of the log's writer and of the applier, and cannot be cancelled meanwhile, as in PostgreSQL
 // (docs/decisions/0044).
 func (s *Shard) appendIn(term uint32, typ wal.Type, flags uint8, txid uint64, fill wal.Fill) (end wal.LSN, err error) {
-	flushed := false
 	if typ == wal.TypeTxn && s.opts.OnFlush == nil {
-		end, flushed, err = s.log.AppendAlone(term, typ, flags, txid, fill)
+		end, err = s.appendAlone(wal.Record{Term: term, Type: typ, Flags: flags, TxID: txid}, fill)
 	} else {
 		end, err = s.log.Append(term, typ, flags, txid, fill)
 	}
-	if flushed {
-		s.applyFlushed()
-	}
 	if errors.Is(err, wal.ErrRefused) || errors.Is(err, wal.ErrFailed) {
 		err = errNotPrimary()
+	}
+	return end, err
+}
+
+// appendAlone fills a record in, appends it, and applies it if it has written it as well.
+func (s *Shard) appendAlone(r wal.Record, fill wal.Fill) (wal.LSN, error) {
+	end, flushed, err := s.log.AppendAlone(r.Term, r.Type, r.Flags, r.TxID, func(lsn wal.LSN) (_ uint64, _ []byte, err error) {
+		r.LSN = lsn
+		r.Time, r.Payload, err = fill(lsn)
+		return r.Time, r.Payload, err
+	})
+	if flushed {
+		s.applyFlushed(r)
 	}
 	return end, err
 }

@@ -118,7 +118,7 @@ func (s *Shard) apply() {
 	for {
 		select {
 		case <-s.applier.turn:
-			s.applyInTurn()
+			s.applyInTurn(s.applyCommitted)
 		case <-s.ctx.Done():
 			return
 		}
@@ -130,25 +130,34 @@ func (s *Shard) apply() {
 	}
 }
 
-// applyFlushed commits what is on disk, and applies it unless somebody else is at that.
-func (s *Shard) applyFlushed() {
+// applyFlushed commits what is on disk, and applies it unless somebody else is at that. One of the
+// records is at hand: if it is the next, the log need not be read for it.
+func (s *Shard) applyFlushed(own wal.Record) {
 	s.commitUpTo(s.log.Flushed())
 	select {
 	case <-s.applier.turn:
-		s.applyInTurn()
+		s.applyInTurn(func() error {
+			if breaks := s.breaks.Load(); s.Applied() == own.LSN {
+				if _, err := s.applyRecords([]wal.Record{own}, breaks); err != nil {
+					return fmt.Errorf("%v at %v: %w", own.Type, own.LSN, err)
+				}
+				s.tellApplied()
+			}
+			return s.applyCommitted()
+		})
 	default:
 		s.wakeApplier()
 	}
 }
 
-// applyInTurn applies what is committed, for who has taken the turn, and gives that back. After a
+// applyInTurn runs what applies records, for who has taken the turn, and gives that back. After a
 // failure, which a panic is on a session's goroutine too, nothing is applied any more.
-func (s *Shard) applyInTurn() {
+func (s *Shard) applyInTurn(apply func() error) {
 	defer func() { s.applier.turn <- struct{}{} }()
 	if s.applier.stuck || s.ctx.Err() != nil {
 		return
 	}
-	err := types.Guarded(s.applyCommitted)
+	err := types.Guarded(apply)
 	if p, ok := errors.AsType[*types.Panic](err); ok {
 		err = fmt.Errorf("%w\n%s", p, p.Stack)
 	}

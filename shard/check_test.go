@@ -135,7 +135,7 @@ func TestCheck(t *testing.T) {
 	ix := db.ready("near")
 	op := storage.Batch{}
 	op.Delete(nearKey)
-	for _, o := range db.vectors.byIndex(&op, db.store().Visible()) { // heard of by the index alone
+	for _, o := range db.vectors.byIndex(nil, &op, db.store().Visible()) { // heard of by the index alone
 		o.apply(o.ops)
 	}
 	if got := s.check(cat, rel); got != "near: searches go by other entries than are stored" || ix.View().Rows() != 1999 {

@@ -25,7 +25,11 @@ type explainedRows struct {
 	searches *[]string // by vector indexes
 }
 
+// explained gives rows that do so, if there are options for it.
 func (t *Tx) explained(rows exec.Rows, q *plan.Query, env *exec.Env, options string) exec.Rows {
+	if options == "" {
+		return rows
+	}
 	return &explainedRows{Rows: rows, t: t, q: q, env: env, options: options, searches: t.searches, since: time.Now()}
 }
 

@@ -149,22 +149,18 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			return nil, err
 		}
 		res, err := t.execute(ctx, q, env, source{e: t.e, t: t, r: r, m: m}, mark)
-		if err == nil && res.Found != nil {
-			if err = r.check(); err == nil {
-				r.close()
-				return res, nil
-			}
+		if err == nil && res.Whole() {
+			err = r.check()
 		} else if err == nil {
 			if err = r.settle(ctx, res); err == nil {
-				if m.explain != "" {
-					res.Rows = t.explained(res.Rows, q, env, m.explain)
-				}
-				res.Rows = t.readRows(q, m, r, res.Rows, mark)
+				res.Rows = t.readRows(q, m, r, t.explained(res.Rows, q, env, m.explain), mark)
 				return res, nil
 			}
 			res.Rows.Close() //nolint:errcheck // why it ends says more
 		}
-		r.close()
+		if r.close(); err == nil {
+			return res, nil
+		}
 		if session.WantsReplan(err) {
 			t.tx.Undo(mark)
 		}

@@ -21,8 +21,9 @@ import (
 type vectors struct {
 	count atomic.Int32 // of open: most records concern none
 	room  *vecindex.Room
-	wake  chan struct{} // has them looked after
-	turn  chan struct{} // holds one: who has taken it fills an index
+	wake  chan struct{}  // has them looked after
+	turn  chan struct{}  // holds one: who has taken it fills an index
+	few   [4]vecindex.Op // room for what a small record does to an index; guarded by Shard.applying
 
 	mu struct {
 		sync.Mutex
@@ -327,8 +328,8 @@ type indexOps struct {
 	ops []vecindex.Op
 }
 
-// byIndex sorts what a batch does to open indexes.
-func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) (out []indexOps) {
+// byIndex appends what a batch does to open indexes, which is good until the next call.
+func (v *vectors) byIndex(out []indexOps, b *storage.Batch, ts hlc.Timestamp) []indexOps {
 	if v.count.Load() == 0 {
 		return nil
 	}
@@ -351,7 +352,9 @@ func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) (out []indexOps) {
 		}
 		at := slices.IndexFunc(out, func(o indexOps) bool { return o.oid == oid })
 		if at < 0 {
-			at, out = len(out), append(out, indexOps{openVectors: v.mu.open[oid]})
+			if at, out = len(out), append(out, indexOps{openVectors: v.mu.open[oid]}); at == 0 {
+				out[0].ops = v.few[:0]
+			}
 		}
 		out[at].ops = append(out[at].ops, x)
 	}
@@ -361,15 +364,18 @@ func (v *vectors) byIndex(b *storage.Batch, ts hlc.Timestamp) (out []indexOps) {
 // commit takes what a record writes, ahead of the store: nobody reads at its time yet.
 // Shard.applying is held here and below.
 func (v *vectors) commit(b *storage.Batch, ts hlc.Timestamp) {
-	for _, o := range v.byIndex(b, ts) {
+	var room [1]indexOps
+	for _, o := range v.byIndex(room[:0], b, ts) {
 		o.apply(o.ops)
 	}
+	clear(v.few[:]) // not to keep the record
 }
 
 // apply never fails the shard: the rows are all there without the index.
 func (o *openVectors) apply(ops []vecindex.Op) {
 	switch {
 	case o.loading:
+		ops = slices.Clone(ops)
 		for i, op := range ops { // not to keep their records
 			ops[i].Key, ops[i].Value = slices.Clone(op.Key), slices.Clone(op.Value)
 		}
@@ -381,7 +387,8 @@ func (o *openVectors) apply(ops []vecindex.Op) {
 
 // prepare notes what a transaction has written that is not decided.
 func (v *vectors) prepare(gid string, b *storage.Batch) {
-	for _, o := range v.byIndex(b, 0) {
+	defer clear(v.few[:])
+	for _, o := range v.byIndex(nil, b, 0) {
 		for _, op := range o.ops {
 			o.prepared[gid] = append(o.prepared[gid], slices.Clone(op.Key))
 		}

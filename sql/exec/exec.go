@@ -138,6 +138,9 @@ type Result struct {
 	writes *int64
 }
 
+// Whole tells that nothing is left to be read from where the rows are.
+func (r *Result) Whole() bool { return r.Found != nil || r.Rows == noRows{} }
+
 // Count is the number of rows given or written so far: final after Rows came to its end.
 func (r *Result) Count() int64 {
 	if r.kind == "SELECT" || r.writes == nil {
