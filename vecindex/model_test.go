@@ -101,6 +101,21 @@ func (m *model) burst(t *rapid.T, row int, v []float32) {
 	}
 }
 
+// erase has the unit of a row leave, and perhaps come back.
+func (m *model) erase(t *rapid.T, row int) {
+	versions := m.rows[row]
+	if versions == nil || rapid.Bool().Draw(t, "stays") {
+		return
+	}
+	ops := []Op{{Key: rowKey(row), Erase: true}}
+	last := versions[len(versions)-1]
+	if delete(m.rows, row); last.vector != nil && rapid.Bool().Draw(t, "back") {
+		m.rows[row] = []version{last}
+		ops = append(ops, Op{Key: rowKey(row), Time: last.at, Value: m.x.Entry(last.vector)})
+	}
+	m.apply(t, ops)
+}
+
 // work does a step of upkeep, as a record of its own.
 func (m *model) work(t *rapid.T) {
 	w, ok, err := m.x.Work(m.load)
@@ -166,9 +181,8 @@ func TestModel(t *testing.T) {
 		room := NewRoom(rapid.SampledFrom([]int64{0, 1 << 12, 1 << 14, 1 << 20}).Draw(t, "room"))
 		m := &model{rows: map[int][]version{}, entries: map[string]map[uint64][]byte{}}
 		m.x = New(Shape{Metric: metric, Dims: 3}, room, m.open)
-		random := rapid.SliceOfN(rapid.Float32Range(-9, 9), 3, 3)
 		vector := func() []float32 {
-			v := random.Draw(t, "v")
+			v := rapid.SliceOfN(rapid.Float32Range(-9, 9), 3, 3).Draw(t, "v")
 			for i := range v { // few values: ties
 				v[i] = float32(math.Round(float64(v[i])))
 			}
@@ -204,18 +218,8 @@ func TestModel(t *testing.T) {
 				}
 			case 3, 4:
 				m.work(t)
-			case 6: // the row's unit leaves, and comes back
-				versions := m.rows[row]
-				if versions == nil || rapid.Bool().Draw(t, "stays") {
-					break
-				}
-				ops := []Op{{Key: rowKey(row), Erase: true}}
-				last := versions[len(versions)-1]
-				if delete(m.rows, row); last.vector != nil && rapid.Bool().Draw(t, "back") {
-					m.rows[row] = []version{last}
-					ops = append(ops, Op{Key: rowKey(row), Time: last.at, Value: m.x.View().Entry(last.vector)})
-				}
-				m.apply(t, ops)
+			case 6:
+				m.erase(t, row)
 			case 5:
 				m.x.Forget(m.now - min(m.now, 10))
 			}
