@@ -1,6 +1,6 @@
 // Package storage is MVCC over Pebble: versions by commit timestamp, intents of
-// prepared transactions ahead of them, and one log record applied as one atomic batch
-// with its position inside.
+// prepared transactions ahead of them, and one log record, or several, applied as one atomic batch
+// with the position inside.
 //
 // The shard's log is in front: Apply never waits for a disk, and after a crash the
 // store holds exactly the effects of the records up to Applied, from which the log is
