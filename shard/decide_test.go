@@ -21,7 +21,7 @@ func TestAbortOutlivesPause(t *testing.T) {
 		if o, err := s.Decide(t.Context(), gid.String()); err != nil || o.State != twophase.Aborted {
 			t.Fatalf("%v, %v", o, err)
 		}
-		time.Sleep(2 * tombstoneKept)
+		time.Sleep(2*tombstoneKept + time.Millisecond) // between two looks of the keeper, who forgets it at the next
 		router.refused("SET LOCAL helios.commit = '"+gid.String()+"@0'; COMMIT", "40001")
 		other.expect("SELECT count(*) FROM t", "0")
 		kept := func() int {
