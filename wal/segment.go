@@ -50,7 +50,7 @@ type segment struct {
 	room  [markBytes]byte
 	salt  uint32
 
-	small  int     // groups in a row that were
+	small  int     // groups that were, less steadyAfter for each other one
 	steady *steady // nil while the log is not
 }
 
