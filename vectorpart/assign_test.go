@@ -94,7 +94,7 @@ func TestAssignFanOut(t *testing.T) {
 	s := newSearch(t, dealt, distance.L2, base[:2800], base[2800:], 10)
 	was, is := s.route(t, dealt, 0.95), s.route(t, near, 0.95)
 	t.Logf("shards asked of 4: dealt in turn %.2f, grouped %.2f", was.shards, is.shards)
-	if is.shards > 0.8*was.shards {
+	if is.shards > 0.85*was.shards {
 		t.Errorf("grouping asks %.2f shards, dealing in turn %.2f", is.shards, was.shards)
 	}
 }

@@ -254,10 +254,6 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	if b == nil || !(recall < 1) {
 		return p.Route(q, k, recall)
 	}
-	threshold, ok := b.coverage.threshold(b.coverage.there, k, p.rows, p.homes.aim(recall))
-	if !ok {
-		return p.Route(q, k, recall)
-	}
 	near, err := p.set.Ranked(q, len(p.set.Cells))
 	if err != nil {
 		return Route{}, err
@@ -265,6 +261,10 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	seen, err := b.coverage.see(q, near)
 	if err != nil {
 		return Route{}, err
+	}
+	threshold, ok := b.coverage.threshold(b.coverage.there, k, p.rows, p.homes.aim(recall), p.stratum(b.coverage, seen))
+	if !ok {
+		return p.Route(q, k, recall)
 	}
 	if b.coverage.nearness.strange(seen) {
 		r, err := p.Route(q, k, 1)

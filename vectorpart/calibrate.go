@@ -39,6 +39,15 @@ type choice struct {
 
 func (c *choice) has(cell uint32, rank int) bool { return rank < c.cells && c.asked[c.homes[cell]] }
 
+func (c *choice) shards() (n int) {
+	for _, asked := range c.asked {
+		if asked {
+			n++
+		}
+	}
+	return n
+}
+
 // tail is the share of a threshold that a search leaves out on shards that it asks. Another
 // shard costs far more than some other cells of one.
 const tail = 0.02
@@ -86,12 +95,12 @@ func (c *Coverage) Settle(set *centroids.Set, owners map[uint32]cluster.ShardID)
 		return &next
 	}
 	next.settled = h
-	next.there = measure(*c.tried, func(t trial) finding {
+	next.there = c.measure(func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)
 		ranks := t.ranks(predicted)
-		return func(threshold float64) func(int) bool {
+		return func(threshold float64) (func(int) bool, int) {
 			chosen := h.choose(predicted, threshold)
-			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }
+			return func(i int) bool { return chosen.has(t.truth[i], ranks[i]-1) }, chosen.shards()
 		}
 	})
 	for i, curve := range next.there { // what holds anywhere holds here
@@ -134,43 +143,89 @@ type tried struct {
 // only some, too.
 const surest = 3000
 
-// finding tells of a held-out query whether it finds its i-th nearest row at a threshold.
-type finding func(threshold float64) (finds func(i int) bool)
+// finding tells of a held-out query whether it finds its i-th nearest row at a threshold, and how many
+// shards it asks; or cells, if these lie anywhere.
+type finding func(threshold float64) (finds func(i int) bool, cost int)
+
+// tally sums up held-out queries, by threshold.
+type tally struct {
+	queries               float64
+	recall, squares, cost series
+}
+
+func newTally() tally {
+	n := len(thresholds)
+	return tally{0, make(series, n), make(series, n), make(series, n)}
+}
+
+func (t *tally) add(step int, recall float64, cost int) {
+	if step == 0 {
+		t.queries++
+	}
+	t.recall[step] += recall
+	t.squares[step] += recall * recall
+	t.cost[step] += float64(cost)
+}
+
+// outcome uses the tally up.
+func (t tally) outcome() outcome {
+	n := max(t.queries, 1)
+	for i := range thresholds {
+		t.recall[i] /= n
+		t.cost[i] /= n
+		t.squares[i] = math.Sqrt(max(0, t.squares[i]/n-square(t.recall[i])) / min(n, surest))
+	}
+	return outcome{t.queries, t.recall, t.squares, t.cost}
+}
 
 // measure finds the recall of each threshold, for each k that the sample has ten times the rows
 // of.
-func measure(t tried, try func(trial) finding) (curves []curve) {
-	var ks []int
+func (c *Coverage) measure(try func(trial) finding) (curves []curve) {
+	var tallies [][]tally // by k: of all queries, and of each stratum
 	for _, k := range calibratedKs {
-		if 10*k <= t.rows {
-			ks = append(ks, k)
-			curves = append(curves, curve{k: k, recall: make([]float64, len(thresholds))})
+		if 10*k <= c.tried.rows {
+			each := make([]tally, len(c.strata)+2)
+			for i := range each {
+				each[i] = newTally()
+			}
+			curves, tallies = append(curves, curve{k: k}), append(tallies, each)
 		}
 	}
-	squares := make([]float64, len(ks)*len(thresholds))
-	n := float64(len(t.trials))
-	for _, x := range t.trials {
+	for _, x := range c.tried.trials {
 		with := try(x)
 		for i, threshold := range thresholds {
-			finds := with(threshold)
+			finds, cost := with(threshold)
 			found, at := 0, 0
 			for j := range x.truth {
 				if finds(j) {
 					found++
 				}
-				if at < len(ks) && ks[at] == j+1 {
+				if at < len(curves) && curves[at].k == j+1 {
 					r := float64(found) / float64(j+1)
-					curves[at].recall[i] += r / n
-					squares[at*len(thresholds)+i] += r * r / n
+					tallies[at][0].add(i, r, cost)
+					tallies[at][1+x.stratum].add(i, r, cost)
 					at++
 				}
 			}
 		}
 	}
-	for at, c := range curves {
-		for i, mean := range c.recall {
-			c.recall[i] = mean - 3*math.Sqrt(max(0, squares[at*len(thresholds)+i]-mean*mean)/min(n, surest))
-		}
+	for at := range curves {
+		curves[at].fill(tallies[at])
 	}
 	return curves
+}
+
+// fill takes what all queries found, and then those of each stratum.
+func (c *curve) fill(tallies []tally) {
+	var each []outcome
+	for _, t := range tallies {
+		each = append(each, t.outcome())
+	}
+	all, each := each[0], each[1:]
+	for i, mean := range all.recall {
+		c.recall = append(c.recall, mean-margin*all.error[i])
+	}
+	if len(each) > 1 {
+		c.shifts = shifts(all, each)
+	}
 }

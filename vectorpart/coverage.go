@@ -30,6 +30,7 @@ type Coverage struct {
 	model
 	curves   []curve // ascending by k, wherever the cells lie
 	nearness nearness
+	strata   strata
 
 	settled homes   // where they lay when it was settled
 	there   []curve // for that
@@ -64,11 +65,17 @@ type shape struct {
 type curve struct {
 	k      int
 	recall []float64
+	// shifts has for each stratum, and each target 1 - thresholds[i], by how many steps its threshold is
+	// below the one that recall gives; it is empty without strata.
+	shifts []float32
 }
+
+// thresholdStep leads from one threshold to the next.
+const thresholdStep = 0.9
 
 // thresholds are the uncovered masses that calibration tries, descending.
 var thresholds = func() (t []float64) {
-	for x := 0.7; x > 2e-4; x *= 0.9 {
+	for x := 0.7; x > 2e-4; x *= thresholdStep {
 		t = append(t, x)
 	}
 	return t
@@ -197,9 +204,9 @@ func (c *Coverage) scaled(k int, rows float64) float64 {
 }
 
 // threshold returns the greatest uncovered mass with which held-out queries reach a recall of the k
-// nearest in a table of so many rows, false if none does. Between the thresholds and the k that were
-// tried recall is taken to go straight.
-func (c *Coverage) threshold(curves []curve, k int, rows, recall float64) (float64, bool) {
+// nearest in a table of so many rows, shifted for queries of a stratum; false if none does. Between
+// the thresholds and the k that were tried recall is taken to go straight.
+func (c *Coverage) threshold(curves []curve, k int, rows, recall float64, stratum int) (float64, bool) {
 	scaled := c.scaled(k, rows)
 	at := slices.IndexFunc(curves, func(x curve) bool { return float64(x.k) >= scaled })
 	if at < 0 {
@@ -210,15 +217,16 @@ func (c *Coverage) threshold(curves []curve, k int, rows, recall float64) (float
 		way = math.Log(scaled/float64(below.k)) / math.Log(float64(above.k)/float64(below.k))
 	}
 	last := 0.0
+	factor := math.Pow(thresholdStep, between(below.shift(stratum, recall), above.shift(stratum, recall), way))
 	for i, threshold := range thresholds {
 		r := between(below.recall[i], above.recall[i], way)
 		switch {
 		case !(r >= recall):
 			last = r
 		case i == 0:
-			return threshold, true
+			return min(threshold*factor, thresholds[0]), true
 		default:
-			return between(thresholds[i-1], threshold, (recall-last)/(r-last)), true
+			return min(between(thresholds[i-1], threshold, (recall-last)/(r-last))*factor, thresholds[0]), true
 		}
 	}
 	return 0, false

@@ -14,7 +14,7 @@ import (
 const (
 	magic   = "HCOV"
 	version = 6
-	// agelessVersion does not say which queries are outlying.
+	// agelessVersion does not say which queries are outlying, and has no strata.
 	agelessVersion = 5
 	// trustingVersion does not say how far from the landmarks a query may be.
 	trustingVersion = 4
@@ -67,6 +67,7 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, c.nearness.far, c.nearness.outlying} {
 			out = le.AppendUint64(out, math.Float64bits(x))
 		}
+		out = c.appendStrata(out)
 	}
 	if len(head.leaning.weights) > 0 {
 		out = le.AppendUint64(out, math.Float64bits(head.shape.lean))
@@ -76,6 +77,20 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		}
 	}
 	return le.AppendUint32(out, crc32.Checksum(out, castagnoli))
+}
+
+func (c *Coverage) appendStrata(out []byte) []byte {
+	le := binary.LittleEndian
+	out = le.AppendUint32(out, uint32(len(c.strata)))
+	for _, x := range c.strata {
+		out = le.AppendUint64(out, math.Float64bits(x))
+	}
+	for _, curve := range slices.Concat(c.curves, c.there) {
+		for _, x := range curve.shifts {
+			out = le.AppendUint32(out, math.Float32bits(x))
+		}
+	}
+	return out
 }
 
 func appendTables(out []byte, tables [][]cellMass) []byte {
@@ -149,7 +164,9 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	if settled > 0 {
 		c.there = r.curves(int(curves))
 	}
-	c.nearness = r.nearness(v)
+	if c.nearness = r.nearness(v); v > agelessVersion {
+		c.strata = r.strata(c.curves, c.there)
+	}
 	if v > uprightVersion && len(r.raw) > 0 {
 		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)
 	}
@@ -174,6 +191,29 @@ func (r *reader) nearness(v uint32) (n nearness) {
 		n.outlying = r.share(math.MaxFloat32)
 	}
 	return n
+}
+
+// strata reads them, and the shifts of the curves.
+func (r *reader) strata(anywhere, there []curve) (s strata) {
+	n := r.uint32()
+	if n == 0 || n > uint32(len(stratumEnds)) {
+		r.bad = r.bad || n > 0
+		return nil
+	}
+	for range n {
+		s = append(s, r.share(math.MaxFloat32))
+	}
+	r.bad = r.bad || !slices.IsSorted(s)
+	for _, curves := range [][]curve{anywhere, there} {
+		for i := range curves {
+			for range (len(s) + 1) * len(thresholds) {
+				x := math.Float32frombits(r.uint32())
+				r.bad = r.bad || !(math.Abs(float64(x)) <= float64(len(thresholds)))
+				curves[i].shifts = append(curves[i].shifts, x)
+			}
+		}
+	}
+	return s
 }
 
 // tables reads masses.

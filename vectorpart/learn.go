@@ -36,6 +36,7 @@ var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
 //	each cell leans toward the learners whose neighbours it has
 //	held-out rows choose the shape of the model (fewest cells for a recall),
 //	    and measure the recall of each threshold, and how near neighbours come
+//	those that look harder get lower thresholds than the others
 //
 // A threshold counts with the lower end of its confidence interval (three
 // standard errors), so a target is met, not met half of the time.
@@ -79,12 +80,13 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 	c.nearness = l.nearness(&c.model, trials)
 	c.nearness.outlying = l.usualOutlying(trials)
 	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
-	c.curves = measure(*c.tried, func(t trial) finding {
+	c.strata = stratify(trials, varianceOf(l.set))
+	c.curves = c.measure(func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)
 		ranks := t.ranks(predicted)
-		return func(threshold float64) func(int) bool {
+		return func(threshold float64) (func(int) bool, int) {
 			n := take(predicted, threshold)
-			return func(i int) bool { return ranks[i] <= n }
+			return func(i int) bool { return ranks[i] <= n }, n
 		}
 	})
 	return c, nil
@@ -174,6 +176,8 @@ type trial struct {
 	sight
 	rows  []int32  // of the sample, nearest first
 	truth []uint32 // indexes of their cells
+
+	stratum int
 }
 
 // trials makes queries of the held-out rows.

@@ -66,7 +66,7 @@ func LearnBorders(set *centroids.Set, owners cluster.CellSet, sample [][]float32
 		b.allot(rows, planned*planned/got)
 	}
 	b.fill(l, rows)
-	c.there = measure(*c.tried, func(t trial) finding { return b.finding(t, rows) })
+	c.there = c.measure(func(t trial) finding { return b.finding(t, rows) })
 	for i, curve := range c.there {
 		for j := range curve.recall {
 			if c.settled.shards > settledMost { // no threshold is higher than without copies
@@ -171,8 +171,8 @@ func (b *Borders) finding(t trial, rows []weighed) finding {
 			copies[i] = b.crossings[at]
 		}
 	}
-	return func(threshold float64) func(int) bool {
+	return func(threshold float64) (func(int) bool, int) {
 		c := b.choose(steps, predicted, threshold)
-		return func(i int) bool { return c.has(t.truth[i], ranks[i]-1) || c.asks(copies[i]) }
+		return func(i int) bool { return c.has(t.truth[i], ranks[i]-1) || c.asks(copies[i]) }, c.shards()
 	}
 }

@@ -35,9 +35,11 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 type score struct{ mean, standardError, strange float64 }
 
 // passes tells whether searches are good, with copies and without. Truth are the nearest rows of the
-// first queries in a sample.
+// first queries in a sample. They go by the common threshold: rows of a new kind look hard, and would
+// pass by asking many cells for good.
 func (p *Partitioner) passes(l *learner, queries [][]float32, truth [][]int32, good func(score) bool) (bool, error) {
 	p = p.Holding(float64(len(l.base)))
+	p.trying = true
 	s, err := p.try(l, queries, truth, p.Route)
 	if err == nil && good(s) && p.borders != nil {
 		s, err = p.try(l, queries, truth, p.RouteByCopies)

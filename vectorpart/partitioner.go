@@ -42,6 +42,7 @@ type Partitioner struct {
 	borders  *Borders     // nil: no copies count
 	rows     float64      // with a vector; 0: not known
 	variance float64      // of the set's centroids
+	trying   bool         // all queries get the common threshold
 
 	curves []curve // of the coverage, for the shards that there are
 }
@@ -179,7 +180,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
 		if p.coverage.nearness.strange(seen) {
 			reason, r.strange = strangeReason, true
-		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall)); ok {
+		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
 			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
 			some = fmt.Sprintf("predicted uncovered share below %.2g", threshold)
 		}

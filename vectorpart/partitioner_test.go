@@ -257,10 +257,15 @@ func TestEncode(t *testing.T) {
 // the shards: the number at 72 and what follows from it were not there, nor how near neighbours come.
 func TestDecodeFormer(t *testing.T) {
 	f, _ := fix(t)
-	upright := *f.coverage
+	plain := *f.coverage
+	plain.strata, plain.curves = nil, slices.Clone(plain.curves)
+	for i := range plain.curves {
+		plain.curves[i].shifts = nil
+	}
+	upright := plain
 	upright.shape.lean, upright.leaning, upright.nearness = 0, leaning{}, nearness{}
 	raw := Encode(f.set, &upright)
-	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-40])
+	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-44])
 	former := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
 	set, c, err := Decode(former)
 	if err != nil {
@@ -269,18 +274,18 @@ func TestDecodeFormer(t *testing.T) {
 	if !bytes.Equal(Encode(set, c), raw) {
 		t.Error("what was read is not what was written")
 	}
-	leaning := *f.coverage
+	leaning := plain
 	leaning.nearness = nearness{}
-	with, at := Encode(f.set, &leaning), len(raw)-4-40
-	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+40:len(with)-4])))
+	with, at := Encode(f.set, &leaning), len(raw)-4-44
+	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+44:len(with)-4])))
 	if err != nil || !bytes.Equal(Encode(set, c), with) {
 		t.Errorf("version 3 is not read as it was written: %v", err)
 	}
-	ageless := *f.coverage
+	ageless := plain
 	ageless.nearness.outlying = 0
 	with = Encode(f.set, &ageless)
 	for version, has := range map[byte]int{4: 24, 5: 32} {
-		set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{version, 0, 0, 0}, with[8:at+has], with[at+40:len(with)-4])))
+		set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{version, 0, 0, 0}, with[8:at+has], with[at+44:len(with)-4])))
 		if err != nil || !bytes.Equal(Encode(set, c), with) {
 			t.Errorf("version %d is not read as it was written: %v", version, err)
 		}

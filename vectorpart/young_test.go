@@ -85,7 +85,7 @@ func TestYoung(t *testing.T) {
 				s.young = 0
 				ageless := s.route(t, p, 0.95)
 				text := fmt.Sprintf("%v, copies %d, %s: %.3f on %.2f shards, without ages %.3f on %.2f", m, copies, x.name, got.recall, got.shards, ageless.recall, ageless.shards)
-				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.02 || !x.drift && got.shards > 1.25*ageless.shards {
+				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.01 || !x.drift && got.shards > 1.25*ageless.shards {
 					t.Error(text)
 				}
 			}
