@@ -96,3 +96,20 @@ func TestReaderOfTwoMaps(t *testing.T) {
 		t.Errorf("%d rows", got)
 	}
 }
+
+// TestExplainByOldCatalog: EXPLAIN ANALYZE is planned anew like the statement itself, and writes once.
+func TestExplainByOldCatalog(t *testing.T) {
+	w, train := newTrained(t)
+	c := w.connect(w.newRouter(2))
+	for _, statement := range []string{
+		"SELECT count(*) FROM v",
+		"SELECT id FROM v ORDER BY e <-> '[7,1]' LIMIT 1",
+		"UPDATE v SET id = id + 1000 WHERE e <-> '[7,1]' < 0.5",
+	} {
+		train()
+		c.must("EXPLAIN ANALYZE " + statement)
+	}
+	if got := c.must("SELECT max(id) FROM v"); got != "1030\n" {
+		t.Errorf("the row has become %s", got)
+	}
+}

@@ -27,21 +27,41 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 	if inner, err = s.atCursor(inner); err != nil {
 		return "", err
 	}
+	var out *plan.Explanation
+	err = s.replanning(ctx, func() (err error) {
+		out, err = s.explainOnce(ctx, inner, params, options, start)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	var rows [][]string
+	for _, line := range out.Lines() {
+		rows = append(rows, []string{line})
+	}
+	if po.columns == nil {
+		po.columns = explainColumns(x)
+	}
+	return "EXPLAIN", s.sendText(po, w, nil, rows)
+}
+
+// explainOnce plans a query, on which work began at start, and has the engine explain it.
+func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []types.Value, options plan.ExplainOptions, start time.Time) (*plan.Explanation, error) {
 	q, err := s.planned(inner)
 	if err == nil {
 		err = s.permitted(inner)
 	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if options.Analyze && !q.ReadOnly {
 		if err := s.mayWrite(commandOf(inner.parsed.Statement)); err != nil {
-			return "", err
+			return nil, err
 		}
 	}
 	tx, err := s.begun(ctx)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	s.tx.ran = true
 	env := s.execEnv(params)
@@ -58,20 +78,10 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 	err = tx.Explain(ctx, q, env, out)
 	out.Execution = time.Since(start)
 	tx.EndStatement(err)
-	if err == nil {
-		err = s.watchKeys(ctx, env.Log)
-	}
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	var rows [][]string
-	for _, line := range out.Lines() {
-		rows = append(rows, []string{line})
-	}
-	if po.columns == nil {
-		po.columns = explainColumns(x)
-	}
-	return "EXPLAIN", s.sendText(po, w, nil, rows)
+	return out, s.watchKeys(ctx, env.Log)
 }
 
 // explained finds the query in an EXPLAIN, and its parameters.

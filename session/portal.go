@@ -109,8 +109,13 @@ func (s *Session) open(ctx context.Context, po *portal) (err error) {
 	if po.statement, err = s.atCursor(po.statement); err != nil {
 		return err
 	}
+	return s.replanning(ctx, func() error { return s.openOnce(ctx, po) })
+}
+
+// replanning plans and runs a statement, again as long as the engine asks for that.
+func (s *Session) replanning(ctx context.Context, run func() error) error {
 	for try := 0; ; try++ {
-		err = s.openOnce(ctx, po)
+		err := run()
 		if err == nil {
 			return nil
 		}
