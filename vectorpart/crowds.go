@@ -95,7 +95,7 @@ func apart(metric distance.Metric, d float64) float64 {
 // Copies it is all to ask in its place: the shards that are new with all their cells, in place of their
 // copies.
 func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
-	aim, why := r.aim(f)
+	aim, why := r.aim(p.set.Metric, f)
 	if aim == 0 {
 		return Route{}, nil
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/centroids"
+	"github.com/heliosdb/helios/distance"
 )
 
 // Rows are young when they were written after the last sample that what was learned is known to hold
@@ -29,7 +30,7 @@ const (
 )
 
 // aim is the recall that a search is to be routed for after what it has found, and why; 0 if it stays.
-func (r Route) aim(f Found) (recall float64, why string) {
+func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string) {
 	switch {
 	case r.k == 0:
 		return 0, ""
@@ -39,6 +40,8 @@ func (r Route) aim(f Found) (recall float64, why string) {
 		return 1, "rows are newer than what was learned, and few older ones are like the query"
 	case f.Young > fewYoung:
 		return 1 - (1-r.recall)*math.Pow(10, -caution*f.Young), "the rows found are newer than what was learned"
+	case f.Met && metric == distance.InnerProduct: // long rows are the neighbours of queries far from their cells
+		return 1 - (1-r.recall)*math.Pow(10, -caution*fewYoung), "some rows are newer than what was learned"
 	}
 	return 0, ""
 }

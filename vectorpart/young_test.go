@@ -69,7 +69,10 @@ func TestYoung(t *testing.T) {
 	}
 	same, other := all[n:], blends(all[n:])
 	for _, m := range allMetrics {
-		a := newAging(t, m, all[:n], 6)
+		a, price := newAging(t, m, all[:n], 6), 1.25
+		if m == distance.InnerProduct { // a single young row counts
+			price = 1.35
+		}
 		for copies, p := range a.ways {
 			for _, x := range []struct {
 				name           string
@@ -85,7 +88,7 @@ func TestYoung(t *testing.T) {
 				s.young = 0
 				ageless := s.route(t, p, 0.95)
 				text := fmt.Sprintf("%v, copies %d, %s: %.3f on %.2f shards, without ages %.3f on %.2f", m, copies, x.name, got.recall, got.shards, ageless.recall, ageless.shards)
-				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.01 || !x.drift && got.shards > 1.25*ageless.shards {
+				if t.Log(text); got.recall < 0.94 || x.drift && got.recall < ageless.recall+0.01 || !x.drift && got.shards > price*ageless.shards {
 					t.Error(text)
 				}
 			}
@@ -134,5 +137,15 @@ func (a aging) report(b *testing.B, name string, young, queries [][]float32) {
 				b.ReportMetric(after.again, "twice")
 			}
 		})
+	}
+}
+
+// By inner product a single young row in any shard's answer is a reason to aim higher.
+func TestYoungRowMet(t *testing.T) {
+	r := Route{k: 10, recall: 0.95}
+	for _, m := range allMetrics {
+		if aim, _ := r.aim(m, Found{Last: 1, Met: true}); aim > r.recall != (m == distance.InnerProduct) {
+			t.Errorf("%v: the second step aims at %v", m, aim)
+		}
 	}
 }
