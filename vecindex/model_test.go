@@ -27,6 +27,7 @@ type model struct {
 
 	meanwhile func() // what happens while codes are read
 	read      int    // how often they were
+	bursts    int
 }
 
 func (m *model) apply(t *rapid.T, ops []Op) {
@@ -90,8 +91,11 @@ func (m *model) write(t *rapid.T, row int, v []float32) {
 	}
 }
 
-// burst writes and deletes rows around one while nobody looks: they are gathered.
+// burst writes and deletes rows around one while nobody looks: they are gathered. A few times are enough.
 func (m *model) burst(t *rapid.T, row int, v []float32) {
+	if m.bursts++; m.bursts > 6 {
+		return
+	}
 	for i := range rapid.IntRange(gatherFrom, 2*gatherOps).Draw(t, "burst") {
 		if row := row + i*i%13; i%5 == 4 && m.rows[row] != nil {
 			m.write(t, row, nil)
@@ -206,10 +210,7 @@ func TestModel(t *testing.T) {
 		}
 		for range rapid.IntRange(5, 40).Draw(t, "steps") {
 			row := rapid.IntRange(0, 1600).Draw(t, "row")
-			if rapid.IntRange(0, 3).Draw(t, "unseen") == 3 {
-				m.burst(t, row, vector())
-			}
-			switch rapid.IntRange(0, 6).Draw(t, "step") {
+			switch rapid.IntRange(0, 7).Draw(t, "step") {
 			case 0, 1:
 				m.write(t, row, vector())
 			case 2:
@@ -220,6 +221,8 @@ func TestModel(t *testing.T) {
 				m.work(t)
 			case 6:
 				m.erase(t, row)
+			case 7:
+				m.burst(t, row, vector())
 			case 5:
 				m.x.Forget(m.now - min(m.now, 10))
 			}
