@@ -67,8 +67,8 @@ func (x *Index) Work(load Load) (w Work, ok bool, err error) {
 	return v.measure(load)
 }
 
-// outdated tells whether efforts are to be measured again: when rows are twice or half as many, when as many
-// were written as there are, or a sixteenth and writing has ended. Rows of another kind need not be many to
+// outdated tells whether efforts are to be measured again: when rows are twice or half as many, when half of
+// them were written, or a sixteenth and writing has ended. Rows of another kind need not be many to
 // have their neighbours in more lists than others do; while they come, measuring would hold them up, so with
 // each quarter it is only tried whether the efforts suffice for them. Efforts that a former version has
 // measured, for one limit, are outdated too.
@@ -78,7 +78,7 @@ func (x *Index) outdated(v *View, load Load) (bool, error) {
 	}
 	rows, were := v.Rows(), int(v.state.Rows)
 	switch {
-	case !v.state.byLimit(), rows > 2*were, rows < were/2, v.changed > rows, v.changed > rows/16 && x.rest.looks >= restLooks:
+	case !v.state.byLimit(), rows > 2*were, rows < were/2, v.changed > (rows-1)/2, v.changed > rows/16 && x.rest.looks >= restLooks:
 		return true, nil
 	case v.changed-x.tried.changed <= rows/4:
 		return false, nil
