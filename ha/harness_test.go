@@ -61,6 +61,7 @@ type member struct {
 	pace   time.Duration // of its shard from the next start on, as is the next
 	torn   bool
 	hang   atomic.Pointer[chan struct{}] // syncs of its log end when this is closed; nil: at once
+	delay  atomic.Int64                  // time.Duration that each sync of its log takes
 }
 
 // slowDisk is the member's, whose syncs may hang.
@@ -68,6 +69,9 @@ func (m *member) slowDisk() vfs.FS {
 	return errorfs.Wrap(m.fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if hang := m.hang.Load(); hang != nil && op.Kind == errorfs.OpFileSyncData {
 			<-*hang
+		}
+		if delay := m.delay.Load(); delay > 0 && op.Kind == errorfs.OpFileSyncData && strings.HasSuffix(op.Path, ".wal") {
+			time.Sleep(time.Duration(delay))
 		}
 		return nil
 	}))

@@ -366,44 +366,6 @@ func (n *Node) storeWatcher() {
 	}
 }
 
-// watchdog beats through the commit path of a primary. A role flag alone lies:
-// a primary whose disk hangs must not keep its lease.
-func (n *Node) watchdog() {
-	every := min(time.Second, n.opts.Rules.Profile.Renew)
-	stuck := false
-	for pause(n.ctx, every) == nil {
-		n.mu.Lock()
-		primary := n.mu.core.role == Primary // one that does not serve yet renews its lease, too
-		serving := primary && n.mu.core.primary.serving
-		n.mu.Unlock()
-		if !primary && !stuck {
-			continue
-		}
-		err := n.beat(2*every, serving)
-		if err != nil && n.ctx.Err() == nil && !errors.Is(err, wal.ErrRefused) {
-			n.log.Warn("commit path hangs", "err", err)
-		}
-		if now := errors.Is(err, context.DeadlineExceeded); now != stuck && n.ctx.Err() == nil {
-			stuck = now
-			n.post(hung{stuck})
-		}
-	}
-}
-
-// beat appends a heartbeat and waits for it, and all before it, to be on disk.
-func (n *Node) beat(patience time.Duration, serving bool) error {
-	ctx, stop := context.WithTimeout(n.ctx, patience)
-	defer stop()
-	end := n.opts.Log.End()
-	if serving {
-		var err error
-		if end, err = n.opts.Applier.Beat(ctx); err != nil {
-			return err
-		}
-	}
-	return n.opts.Log.WaitFlushed(ctx, end)
-}
-
 func (n *Node) fence(term uint32) *rpc.Fence {
 	return &rpc.Fence{Cluster: n.opts.Cluster, Shard: uint32(n.opts.Shard), Term: term}
 }

@@ -50,6 +50,8 @@ type segment struct {
 	room  [markBytes]byte
 	salt  uint32
 
+	unsynced int // bytes of the current group written since the last sync
+
 	small  int     // groups that were, less steadyAfter for each other one
 	steady *steady // nil while the log is not
 }

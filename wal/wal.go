@@ -31,6 +31,7 @@ import (
 type Log struct {
 	opts    Options
 	flushed atomic.Uint64
+	diskOps atomic.Uint64 // Stats.DiskOps
 	work    chan struct{} // wakes the writer
 	refill  chan struct{} // wakes the filler
 	quit    chan struct{}
@@ -144,6 +145,9 @@ type Stats struct {
 	Groups    uint64        // group commits
 	Syncs     uint64        // of segment files
 	LastFlush time.Duration // time to write and sync the last group
+	// DiskOps grows whenever the log completes a bounded amount of disk work, also within one
+	// large group. It stands still while records wait only if the disk hangs.
+	DiskOps uint64
 }
 
 // Fill gives a record its commit timestamp and payload once its LSN is known. It runs
@@ -380,7 +384,9 @@ func (l *Log) LastTerm() uint32 {
 func (l *Log) Stats() Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.stats
+	stats := l.mu.stats
+	stats.DiskOps = l.diskOps.Load()
+	return stats
 }
 
 // Err returns why the log can no longer be used, or nil.

@@ -75,6 +75,7 @@ func (l *Log) flushLocked() error {
 		return l.fail(err)
 	}
 	l.flushed.Store(uint64(end.lsn))
+	l.diskOps.Add(1)
 	busy := crowded && l.opts.Busy != nil && l.opts.Busy()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,6 +109,7 @@ func (l *Log) writeGroup(parts [][]byte) (syncs int, err error) {
 	if confirmEarly() {
 		return syncs, nil
 	}
+	l.disk.segment.unsynced = 0
 	return syncs + 1, l.disk.segment.file.SyncData()
 }
 
@@ -122,11 +124,37 @@ func (l *Log) writePart(part []byte) (syncs int, err error) {
 			syncs++
 			continue
 		}
-		if err := l.disk.segment.write(l.disk.written.lsn, part[:n]); err != nil {
+		more, err := l.writeInSteps(part[:n])
+		if syncs += more; err != nil {
 			return syncs, err
 		}
 		l.disk.written = after
 		part = part[n:]
+	}
+	return syncs, nil
+}
+
+// syncStepBytes bounds what one sync has to write. A sync shows no progress until it returns, so
+// without a bound a large group on a slow disk could not be told from a hung disk.
+const syncStepBytes = 8 << 20
+
+// writeInSteps writes b at the end of the segment, with a sync after every syncStepBytes.
+func (l *Log) writeInSteps(b []byte) (syncs int, err error) {
+	s := l.disk.segment
+	for at := l.disk.written.lsn; len(b) > 0; {
+		if s.unsynced == syncStepBytes {
+			if err := s.file.SyncData(); err != nil {
+				return syncs, err
+			}
+			s.unsynced, syncs = 0, syncs+1
+			l.diskOps.Add(1)
+		}
+		n := min(len(b), syncStepBytes-s.unsynced)
+		if err := s.write(at, b[:n]); err != nil {
+			return syncs, err
+		}
+		at, b, s.unsynced = at+LSN(n), b[n:], s.unsynced+n
+		l.diskOps.Add(1)
 	}
 	return syncs, nil
 }
@@ -157,6 +185,7 @@ func (l *Log) rollOver(length int) error {
 	if err := l.disk.segment.file.SyncData(); err != nil {
 		return err
 	}
+	l.diskOps.Add(1)
 	if err := l.closeSegment(); err != nil {
 		return err
 	}
@@ -177,6 +206,7 @@ func (l *Log) saveState(s state) error {
 		return err
 	}
 	l.disk.state = s
+	l.diskOps.Add(1)
 	return nil
 }
 
@@ -206,6 +236,7 @@ func (l *Log) startSegment(p point, length int) error {
 	}
 	l.disk.segment = s
 	l.disk.written = p
+	l.diskOps.Add(1)
 	signal(l.refill)
 	return nil
 }
@@ -221,6 +252,7 @@ func (l *Log) christen(s *segment, p point, spare, path string) error {
 	if err := s.file.Sync(); err != nil {
 		return err
 	}
+	l.diskOps.Add(1)
 	if err := l.opts.FS.Rename(l.opts.FS.PathJoin(l.opts.Dir, spare), path); err != nil {
 		return err
 	}
@@ -300,18 +332,26 @@ func (l *Log) makeSpareLocked(size int64, stop func() error) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	err = fillFile(f, size, stop)
+	err = l.fillFile(f, size, stop)
 	if err := errors.Join(err, f.Close()); err != nil {
 		return "", errors.Join(err, fs.Remove(path))
 	}
 	return name, nil
 }
 
-func fillFile(f vfs.File, size int64, stop func() error) error {
-	if err := zeroFill(f, 0, size, stop); err != nil {
-		return err
+// fillFile fills a spare with zeros. Its steps count as progress, because the writer may be waiting
+// for this file.
+func (l *Log) fillFile(f vfs.File, size int64, stop func() error) error {
+	for from := int64(0); from < size; from += syncStepBytes {
+		if err := zeroFill(f, from, min(from+syncStepBytes, size), stop); err != nil {
+			return err
+		}
+		if err := f.Sync(); err != nil {
+			return err
+		}
+		l.diskOps.Add(1)
 	}
-	return f.Sync()
+	return nil
 }
 
 func (l *Log) nextSpareName() string {

@@ -1,0 +1,62 @@
+package ha
+
+import (
+	"errors"
+	"time"
+
+	"github.com/heliosdb/helios/wal"
+)
+
+// minStall is the shortest stall that counts as a hung disk, whatever the profile. A single sync
+// can take seconds on a loaded machine, and a needless failover costs more than that.
+const minStall = 5 * time.Second
+
+// watchdog appends heartbeats through the commit path of a primary and reports a hung disk to the
+// core, which gives up the lease. A slow disk is not hung: only a log that has records to flush and
+// completes no disk operation for a whole lease time is.
+func (n *Node) watchdog() {
+	profile := n.opts.Rules.Profile
+	every, limit := min(time.Second, profile.Renew), max(profile.TTL, minStall)
+	meter := stallMeter{interval: every}
+	stuck := false
+	for pause(n.ctx, every) == nil {
+		n.mu.Lock()
+		primary := n.mu.core.role == Primary // one that does not serve yet renews its lease, too
+		serving := primary && n.mu.core.primary.serving
+		n.mu.Unlock()
+		if serving {
+			if _, err := n.opts.Applier.Beat(n.ctx); err != nil && n.ctx.Err() == nil && !errors.Is(err, wal.ErrRefused) {
+				n.log.Warn("heartbeat failed", "err", err)
+			}
+		}
+		log := n.opts.Log
+		stalled := meter.sample((primary || stuck) && log.Flushed() < log.End(), log.Stats().DiskOps)
+		if now := stalled >= limit; now != stuck {
+			if stuck = now; stuck {
+				n.log.Warn("commit path hangs", "no_disk_progress_for", stalled)
+			}
+			n.post(hung{stuck})
+		}
+	}
+}
+
+// stallMeter measures how long a log has had records to flush without completing a disk operation.
+// It counts samples instead of reading a clock, so time in which the whole process did not run is
+// not blamed on the disk.
+type stallMeter struct {
+	interval time.Duration // between samples
+	pending  bool          // at the previous sample
+	diskOps  uint64        // at the previous sample
+	stalled  time.Duration
+}
+
+// sample records the log's state and returns the length of the current stall.
+func (m *stallMeter) sample(pending bool, diskOps uint64) time.Duration {
+	if pending && m.pending && diskOps == m.diskOps {
+		m.stalled += m.interval
+	} else {
+		m.stalled = 0
+	}
+	m.pending, m.diskOps = pending, diskOps
+	return m.stalled
+}
