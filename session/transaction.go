@@ -204,13 +204,17 @@ func (s *Session) control(ctx context.Context, t *sql.Transaction) (string, erro
 }
 
 // beginBlock turns the implicit transaction that the BEGIN itself (or the statements
-// before it) started into a block.
+// before it) started into a block. A refused BEGIN opens none: connection pools reuse the
+// connection without a ROLLBACK.
 func (s *Session) beginBlock(t *sql.Transaction) error {
 	if s.tx.state == inBlock {
 		s.warn("25001", "there is already a transaction in progress")
 	}
+	if err := s.setModes(t); err != nil {
+		return err
+	}
 	s.tx.state = inBlock
-	return s.setModes(t)
+	return nil
 }
 
 // setModes applies the modes of BEGIN.
