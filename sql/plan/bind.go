@@ -325,6 +325,15 @@ func (b *binder) fillParam(e Expr) Expr {
 	})
 }
 
+// inferred returns x, or, if x is a parameter that had no type when it was bound, that parameter
+// with the type inferred since.
+func (b *binder) inferred(x Expr) Expr {
+	if p, ok := x.(*Param); ok && b.params[p.N-1] != 0 {
+		return &Param{p.N, types.T(b.params[p.N-1])}
+	}
+	return x
+}
+
 func (b *binder) deeper() error {
 	b.depth++
 	if b.depth > maxDepth {

@@ -281,14 +281,18 @@ func (k *block) opExpr(e *sql.Op) (Expr, error) {
 			return k.rowQuery(e.Name, e.Schema, row, q.Query)
 		}
 	}
-	right, err := k.exprAllowingSet(e.Right)
+	if e.Left == nil {
+		arg, err := k.exprAllowingSet(e.Right)
+		if err != nil {
+			return nil, err
+		}
+		return k.prefixOperator(e.Name, e.Schema, arg)
+	}
+	left, err := k.exprAllowingSet(e.Left)
 	if err != nil {
 		return nil, err
 	}
-	if e.Left == nil {
-		return k.prefixOperator(e.Name, e.Schema, right)
-	}
-	left, err := k.exprAllowingSet(e.Left)
+	right, err := k.exprAllowingSet(e.Right)
 	if err != nil {
 		return nil, err
 	}
@@ -348,32 +352,31 @@ func (k *block) rowCompare(op, schema string, l, r []Expr) (Expr, error) {
 	return nil, types.Errorf("0A000", "could not determine interpretation of row comparison operator %s", op)
 }
 
+// between binds the comparisons of BETWEEN one after the other, as PostgreSQL does: a parameter
+// that the first one gives a type has that type in the second.
 func (k *block) between(e *sql.Between) (Expr, error) {
-	list, err := k.exprs([]sql.Expr{e.Arg, e.Low, e.High})
+	arg, err := k.exprAllowingSet(e.Arg)
 	if err != nil {
 		return nil, err
 	}
-	inside := func(low, high Expr) (Expr, error) {
-		a, err := k.compare(">=", list[0], low)
-		if err != nil {
+	var bounds, tests [2]Expr
+	for i, bound := range []sql.Expr{e.Low, e.High} {
+		if bounds[i], err = k.exprAllowingSet(bound); err != nil {
 			return nil, err
 		}
-		b, err := k.compare("<=", list[0], high)
-		if err != nil {
+		if tests[i], err = k.compare([]string{">=", "<="}[i], k.b.inferred(arg), bounds[i]); err != nil {
 			return nil, err
 		}
-		return &And{[]Expr{a, b}}, nil
 	}
-	x, err := inside(list[1], list[2])
-	if err != nil {
-		return nil, err
-	}
+	x := Expr(&And{tests[:]})
 	if e.Symmetric {
-		y, err := inside(list[2], list[1])
-		if err != nil {
-			return nil, err
+		reversed := make([]Expr, 2)
+		for i, op := range []string{">=", "<="} {
+			if reversed[i], err = k.compare(op, k.b.inferred(arg), k.b.inferred(bounds[1-i])); err != nil {
+				return nil, err
+			}
 		}
-		x = &Or{[]Expr{x, y}}
+		x = &Or{[]Expr{x, &And{reversed}}}
 	}
 	if e.Not {
 		x = &Not{x}
@@ -415,12 +418,14 @@ func (k *block) in(e *sql.In) (Expr, error) {
 	if e.Not {
 		op = "<>"
 	}
-	if x, ok := k.inArray(op, e.Not, left, items); ok {
-		return x, nil
-	}
+	// As in PostgreSQL, only the items that read no column are brought to a common type.
 	var args []Expr
+	columns, values := split(items, readsColumn)
+	if x, ok := k.inArray(op, e.Not, left, values); ok {
+		args, items = append(args, x), columns
+	}
 	for _, item := range items {
-		x, err := k.compare(op, left, item)
+		x, err := k.compare(op, k.b.inferred(left), item)
 		if err != nil {
 			return nil, err
 		}

@@ -70,17 +70,8 @@ func (k *block) bindCase(e *sql.Case) (Expr, error) {
 		}
 		arg = once(k.settle(arg))
 	}
-	results := make([]Expr, 0, len(e.Whens)+1)
-	// As in PostgreSQL the ELSE result counts first when types are chosen.
-	elseExpr := sql.Expr(&sql.Literal{Kind: 'n', At: -1})
-	if e.Else != nil {
-		elseExpr = e.Else
-	}
-	other, err := k.exprAllowingSet(elseExpr)
-	if err != nil {
-		return nil, err
-	}
-	results = append(results, other)
+	// As in PostgreSQL, ELSE is bound last but counts first when the result type is chosen.
+	results := make([]Expr, 1, len(e.Whens)+1)
 	for _, w := range e.Whens {
 		cond, err := k.whenCond(arg, w.Cond)
 		if err != nil {
@@ -92,6 +83,12 @@ func (k *block) bindCase(e *sql.Case) (Expr, error) {
 		}
 		c.Whens = append(c.Whens, When{Cond: cond})
 		results = append(results, result)
+	}
+	results[0] = nullOf(types.T(types.UnknownOID))
+	if e.Else != nil {
+		if results[0], err = k.exprAllowingSet(e.Else); err != nil {
+			return nil, err
+		}
 	}
 	results, c.Typ, err = k.unify(results, "CASE")
 	if err != nil {

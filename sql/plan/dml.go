@@ -179,12 +179,16 @@ func (k *block) update(s *sql.Update) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	returning, columns, err := k.returning(s.Returning) // before SET, as PostgreSQL infers the types of parameters
+	if err != nil {
+		return nil, err
+	}
 	n, err := k.updating(w, source, s.Set)
 	if err != nil {
 		return nil, err
 	}
-	n.Returning, n.Columns, err = k.returning(s.Returning)
-	return n, err
+	n.Returning, n.Columns = returning, columns
+	return n, nil
 }
 
 // updating binds SET, and what else a new version of a row has to pass.

@@ -18,6 +18,8 @@ type merging struct {
 	both   *scope // of target and source
 	source *scope // of the source alone, in the same place
 	rows   *CTE
+
+	closed map[bool]bool // by MergeWhen.Matched: an unconditional branch has been bound
 }
 
 // merge binds MERGE.
@@ -30,16 +32,17 @@ func (k *block) merge(s *sql.Merge) (Node, error) {
 		return nil, types.Errorf("0A000", "cannot execute MERGE on relation %q", w.view.Name).
 			WithDetail("This operation is not supported for views.")
 	}
-	m := &merging{k: k, s: s, w: w}
+	m := &merging{k: k, s: s, w: w, closed: map[bool]bool{}}
 	joined, err := m.join()
 	if err != nil {
 		return nil, err
 	}
-	if err := m.choose(joined); err != nil {
-		return nil, err
-	}
+	choice := m.number(joined)
 	n := &Merge{Rel: w.rel}
 	for i := range s.Whens {
+		if err := m.choose(choice, i); err != nil {
+			return nil, err
+		}
 		part, err := m.branch(i)
 		if err != nil {
 			return nil, err
@@ -110,32 +113,36 @@ func (m *merging) within(when sql.MergeWhen, c clause) {
 	}
 }
 
-// choose adds the number of the branch to the joined rows.
-func (m *merging) choose(joined Node) error {
+// number adds a column with the number of the branch to the joined rows, and returns its
+// expression, which choose completes.
+func (m *merging) number(joined Node) *Case {
 	number := types.T(types.Int4OID)
-	branch := &Case{Else: &Const{types.Int(0), number}, Typ: number}
+	choice := &Case{Else: &Const{types.Int(0), number}, Typ: number}
+	p := passThrough(joined)
+	p.Exprs, p.Columns = append(p.Exprs, choice), append(p.Columns, Col{Name: "branch", Type: number})
+	m.rows = &CTE{Name: "merge", Plan: p, Materialized: "yes", Columns: p.Columns}
+	return choice
+}
+
+// choose binds the condition of branch i and adds it to the choice.
+func (m *merging) choose(choice *Case, i int) error {
+	when := m.s.Whens[i]
+	if m.closed[when.Matched] {
+		return types.Errorf("42601", "unreachable WHEN clause specified after unconditional WHEN clause")
+	}
+	m.closed[when.Matched] = when.Cond == nil
 	at := KeyPositions(m.w.rel)[0]
 	key := m.w.rel.Columns[at]
-	final := map[bool]bool{}
-	for i, when := range m.s.Whens {
-		if final[when.Matched] {
-			return types.Errorf("42601", "unreachable WHEN clause specified after unconditional WHEN clause")
+	cond := Expr(&IsNull{Arg: &Column{at, key.Type, key.Name}, Not: when.Matched})
+	if when.Cond != nil {
+		m.within(when, clauseMergeWhen)
+		x, err := m.k.condition(when.Cond, "WHEN")
+		if err != nil {
+			return err
 		}
-		final[when.Matched] = when.Cond == nil
-		cond := Expr(&IsNull{Arg: &Column{at, key.Type, key.Name}, Not: when.Matched})
-		if when.Cond != nil {
-			m.within(when, clauseMergeWhen)
-			x, err := m.k.condition(when.Cond, "WHEN")
-			if err != nil {
-				return err
-			}
-			cond = &And{[]Expr{cond, x}}
-		}
-		branch.Whens = append(branch.Whens, When{cond, &Const{types.Int(int64(i + 1)), number}})
+		cond = &And{[]Expr{cond, x}}
 	}
-	p := passThrough(joined)
-	p.Exprs, p.Columns = append(p.Exprs, branch), append(p.Columns, Col{Name: "branch", Type: number})
-	m.rows = &CTE{Name: "merge", Plan: p, Materialized: "yes", Columns: p.Columns}
+	choice.Whens = append(choice.Whens, When{cond, &Const{types.Int(int64(i + 1)), choice.Typ}})
 	return nil
 }
 

@@ -52,11 +52,11 @@ func (k *block) outerStar(ref *sql.ColumnRef) ([]target, error) {
 // rowQuery binds (a, b) op (SELECT …): the comparison is computed over the subquery's row,
 // and is NULL when there is none.
 func (k *block) rowQuery(op, schema string, row *sql.RowExpr, q *sql.Select) (Expr, error) {
-	left, err := k.exprs(row.Fields)
+	s, err := k.subPlan(q) // first, as PostgreSQL infers the types of parameters
 	if err != nil {
 		return nil, err
 	}
-	s, err := k.subPlan(q)
+	left, err := k.exprs(row.Fields)
 	if err == nil {
 		err = rowWidth(len(s.Plan.Cols()), len(left))
 	}

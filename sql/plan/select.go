@@ -40,8 +40,9 @@ type target struct {
 	hidden bool // only ORDER BY or a lock needs it
 }
 
-// selectBlock binds one SELECT … FROM … in PostgreSQL's order: FROM, the select
-// list, WHERE, GROUP BY and HAVING, ORDER BY; then stacks the operators.
+// selectBlock binds one SELECT … FROM … in PostgreSQL's order: FROM, the select list, WHERE,
+// HAVING, ORDER BY, GROUP BY, DISTINCT ON, OFFSET, LIMIT and the windows. The order decides the
+// types of parameters. It then stacks the operators.
 func (k *block) selectBlock(q *sql.Select) (Node, error) {
 	if err := k.nameWindows(q.Windows); err != nil {
 		return nil, err
@@ -59,10 +60,6 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 		return nil, err
 	}
 	shown := len(targets)
-	by, err := k.groupBy(q, targets)
-	if err != nil {
-		return nil, err
-	}
 	having, err := k.having(q.Having)
 	if err != nil {
 		return nil, err
@@ -71,8 +68,19 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	by, err := k.groupBy(q, targets[:shown])
+	if err != nil {
+		return nil, err
+	}
 	on, targets, err := k.distinctOn(q, targets, keys)
 	if err != nil {
+		return nil, err
+	}
+	limit, err := k.limit(q, keys)
+	if err != nil {
+		return nil, err
+	}
+	if err := bindWindows(k); err != nil {
 		return nil, err
 	}
 	grouped := len(q.GroupBy) > 0 || len(k.aggs) > 0 || having != nil
@@ -92,7 +100,7 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 	if node, targets, err = k.projectSets(node, targets); err != nil {
 		return nil, err
 	}
-	return k.finish(q, projectTargets(node, targets), shown, keys, on, locks)
+	return k.finish(q, projectTargets(node, targets), shown, keys, on, locks, limit)
 }
 
 // where binds a condition over the block's input.
@@ -131,7 +139,7 @@ func projectTargets(node Node, targets []target) *Project {
 
 // finish puts DISTINCT, ORDER BY, locks and LIMIT over the projected rows, computes what has to
 // wait for that, and drops the hidden columns again.
-func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on []Expr, locks []*Lock) (Node, error) {
+func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on []Expr, locks []*Lock, limit *Limit) (Node, error) {
 	var node Node = p
 	if q.Distinct && len(q.DistinctOn) == 0 {
 		if len(p.Exprs) > shown {
@@ -158,10 +166,7 @@ func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on 
 		l.Input = node
 		node = l
 	}
-	node, err := k.limit(q, node, keys)
-	if err != nil {
-		return nil, err
-	}
+	node = limit.over(node)
 	if len(p.Exprs) > shown || len(late) > 0 {
 		trim := passThrough(node)
 		trim.Exprs, trim.Columns = trim.Exprs[:shown], trim.Columns[:shown]
@@ -184,17 +189,17 @@ func sortedOn(keys []SortKey, on []Expr) []SortKey {
 	return out
 }
 
-// limit binds LIMIT, OFFSET and WITH TIES.
-func (k *block) limit(q *sql.Select, node Node, keys []SortKey) (Node, error) {
+// limit binds OFFSET, LIMIT and WITH TIES to a Limit without an input; nil if the query has none.
+func (k *block) limit(q *sql.Select, keys []SortKey) (*Limit, error) {
 	if q.Limit == nil && q.Offset == nil {
-		return node, nil
+		return nil, nil
 	}
-	l := &Limit{Input: node}
+	l := &Limit{}
 	var err error
-	if l.Count, err = k.rowCount(q.Limit, clauseLimit); err != nil {
+	if l.Offset, err = k.rowCount(q.Offset, clauseOffset); err != nil {
 		return nil, err
 	}
-	if l.Offset, err = k.rowCount(q.Offset, clauseOffset); err != nil {
+	if l.Count, err = k.rowCount(q.Limit, clauseLimit); err != nil {
 		return nil, err
 	}
 	if q.WithTies {
@@ -204,6 +209,14 @@ func (k *block) limit(q *sql.Select, node Node, keys []SortKey) (Node, error) {
 		l.Ties = keys
 	}
 	return l, nil
+}
+
+// over returns the limit applied to an input, or the input itself if n is nil.
+func (n *Limit) over(input Node) Node {
+	if n == nil {
+		return input
+	}
+	return &Limit{input, n.Count, n.Offset, n.Ties}
 }
 
 // rowCount binds an argument of LIMIT or OFFSET; nil means none.

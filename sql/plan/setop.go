@@ -84,7 +84,8 @@ func (k *block) orderOutput(q *sql.Select, node Node) (Node, error) {
 	if len(keys) > 0 {
 		node = &Sort{Input: node, Keys: keys}
 	}
-	return k.limit(q, node, keys)
+	limit, err := k.limit(q, keys)
+	return limit.over(node), err
 }
 
 // valuesQuery binds VALUES as a query of its own.

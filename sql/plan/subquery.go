@@ -127,6 +127,10 @@ func (k *block) subquery(e *sql.Subquery) (Expr, error) {
 
 // quantified binds left op ANY/ALL (query); IN is = ANY.
 func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Select) (Expr, error) {
+	s, err := k.subPlan(q) // first, as PostgreSQL infers the types of parameters
+	if err != nil {
+		return nil, err
+	}
 	l, err := k.exprAllowingSet(left)
 	if err != nil {
 		return nil, err
@@ -134,10 +138,6 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 	list := []Expr{l}
 	if row, ok := l.(*Row); ok {
 		list = row.Fields
-	}
-	s, err := k.subPlan(q)
-	if err != nil {
-		return nil, err
 	}
 	cols := s.Plan.Cols()
 	switch {
@@ -203,9 +203,17 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 	if err != nil {
 		return a, err
 	}
+	// PostgreSQL infers the types of parameters from WITHIN GROUP, then FILTER, then ORDER BY.
 	if f.Within {
 		err = k.orderedSet(f, args, &a)
-	} else {
+	}
+	if err == nil && f.Filter != nil {
+		savedClause := k.clause
+		k.clause = clauseFilter
+		a.Filter, err = k.condition(f.Filter, "FILTER")
+		k.clause = savedClause
+	}
+	if err == nil && !f.Within {
 		a.Agg, a.Args, a.Typ, err = k.resolveAggregate(f, args)
 	}
 	if err != nil {
@@ -236,13 +244,7 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 		}
 		a.OrderBy = append(a.OrderBy, key)
 	}
-	if f.Filter != nil {
-		savedClause := k.clause
-		k.clause = clauseFilter
-		a.Filter, err = k.condition(f.Filter, "FILTER")
-		k.clause = savedClause
-	}
-	return a, err
+	return a, nil
 }
 
 // sameArg finds the argument that an expression of ORDER BY is, before the cast to the

@@ -14,6 +14,7 @@ func upper(s string) string { return strings.ToUpper(s) }
 
 // windowUse is a window function of a block with its window.
 type windowUse struct {
+	written   *sql.FuncCall
 	call      WindowCall
 	partition []Expr
 	order     []SortKey
@@ -50,7 +51,7 @@ func isWindowFunction(name string) bool {
 	return slices.ContainsFunc(builtin.FuncsByName(name), func(f *builtin.Func) bool { return f.Kind == 'w' })
 }
 
-// windowCall binds f(…) OVER (…).
+// windowCall binds the function of f(…) OVER (…). bindWindows binds its window later.
 func (k *block) windowCall(f *sql.FuncCall) (Expr, error) {
 	if !k.clause.windows() || k.inAgg {
 		return nil, errorAt(types.Errorf("42P20", "window functions are not allowed in %s", k.clause), f.At)
@@ -64,16 +65,32 @@ func (k *block) windowCall(f *sql.FuncCall) (Expr, error) {
 	saved, savedOK := k.clause, k.setOK
 	k.clause, k.setOK = clauseWindow, false
 	defer func() { k.clause, k.setOK = saved, savedOK }()
-	var use windowUse
-	err := k.windowFunction(f, &use.call)
-	if err == nil {
-		err = k.windowSpec(f.Over, &use)
-	}
-	if err != nil {
+	use := windowUse{written: f}
+	if err := k.windowFunction(f, &use.call); err != nil {
 		return nil, errorAt(err, f.At)
 	}
 	k.windows = append(k.windows, use)
 	return &windowRef{len(k.windows) - 1, use.call.Typ}, nil
+}
+
+// bindWindows binds the windows of a block's window functions. PostgreSQL does so after all other
+// clauses, and begins with the windows of the WINDOW clause.
+func bindWindows(k *block) error {
+	k.clause, k.setOK = clauseWindow, false
+	for _, named := range []bool{true, false} {
+		for i := range k.windows {
+			f := k.windows[i].written
+			if f.Over.Ref != named {
+				continue
+			}
+			use := k.windows[i]
+			if err := k.windowSpec(f.Over, &use); err != nil {
+				return errorAt(err, f.At)
+			}
+			k.windows[i] = use
+		}
+	}
+	return nil
 }
 
 func (k *block) windowFunction(f *sql.FuncCall, call *WindowCall) error {
@@ -157,13 +174,6 @@ func (k *block) windowSpec(w *sql.Window, use *windowUse) error {
 			return types.Errorf("42P20", "cannot override ORDER BY clause of window %q", base)
 		}
 	}
-	for _, e := range w.PartitionBy {
-		x, err := k.expr(e)
-		if err != nil {
-			return err
-		}
-		use.partition = append(use.partition, k.settle(x))
-	}
 	for _, item := range w.OrderBy {
 		x, err := k.expr(item.Expr)
 		if err != nil {
@@ -174,6 +184,13 @@ func (k *block) windowSpec(w *sql.Window, use *windowUse) error {
 			return err
 		}
 		use.order = append(use.order, key)
+	}
+	for _, e := range w.PartitionBy {
+		x, err := k.expr(e)
+		if err != nil {
+			return err
+		}
+		use.partition = append(use.partition, k.settle(x))
 	}
 	var err error
 	use.call.Frame, err = k.windowFrame(w.Frame, use.order)
