@@ -55,7 +55,7 @@ var layers = map[string]layer{
 	"reshard":       {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec": {4, []string{"sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":  {4, []string{"sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":  {4, []string{"placement", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 

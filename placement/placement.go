@@ -339,6 +339,9 @@ func (p *Placer) Units() []Unit {
 	}
 	var units []Unit
 	for i := range n {
+		if p.p.Strategy == catalog.Geo && p.p.Zones[ZoneOf(uint32(i))].Name == "" {
+			continue // see NumberZones
+		}
 		units = append(units, Unit{Space: uint32(p.rel.OID), N: uint32(i)})
 	}
 	if p.set != nil {

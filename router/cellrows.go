@@ -54,6 +54,8 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	for rel := range r.Catalog().Relations() {
 		if rel.Placement.Strategy == catalog.Vector {
 			r.addCentroids(m, rel, out)
+		} else if _, ok := m.CellSets[uint32(rel.OID)]; ok {
+			r.markUnused(m, rel, out)
 		}
 	}
 	var lock sync.Mutex
@@ -88,6 +90,24 @@ func (r *Router) addCentroids(m *cluster.Map, rel *catalog.Relation, out map[Cel
 		c, trained := p.Centroid(o.Cell)
 		x.Centroid, x.Radius, x.Untrained = c.Centroid, c.Radius, o.Cell < placement.UntrainedCells
 		x.Unused = !trained && !x.Untrained && !p.Borders().Has(o.Cell)
+		out[u] = x
+	}
+}
+
+// markUnused marks the units on the map that an earlier placement of a table has left behind.
+func (r *Router) markUnused(m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
+	p, err := r.placer(m, rel)
+	if err != nil {
+		return
+	}
+	used := map[uint32]bool{}
+	for _, u := range p.Units() {
+		used[u.N] = true
+	}
+	for _, o := range m.CellSets[uint32(rel.OID)].Cells {
+		u := Cell{Space: uint32(rel.OID), N: o.Cell}
+		x := out[u]
+		x.Unused = !used[o.Cell]
 		out[u] = x
 	}
 }

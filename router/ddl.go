@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -218,87 +217,6 @@ func setLocal(name, value string) remote.Statement {
 
 func lockTimeout(d time.Duration) remote.Statement {
 	return setLocal("lock_timeout", strconv.FormatInt(d.Milliseconds(), 10))
-}
-
-// assignUnits deals the units of new tables that are not placed by slots to the shards,
-// which take them over from the map by themselves. It comes first: a shard refuses to
-// commit what all shards must have when the ownership changed after it was written. Units
-// of a table that is not made in the end are nobody's loss.
-func (d *definition) assignUnits(ctx context.Context, after *catalog.Catalog) error {
-	for rel := range after.Relations() {
-		if rel.Virtual || rel.Kind != catalog.KindTable {
-			continue
-		}
-		if old, ok := d.before.ByOID(rel.OID); ok && old.Placement.Strategy == rel.Placement.Strategy {
-			continue
-		}
-		p, err := placement.For(rel, d.s.m.SlotCount())
-		if err != nil {
-			return err
-		}
-		units := p.Units()
-		if len(units) == 0 {
-			continue
-		}
-		if d.t.r.o.AssignUnits == nil {
-			return types.Errorf("0A000", "this router cannot place tables by strategy %q", rel.Placement.Strategy).
-				WithHint("It has no way to write the cluster map.")
-		}
-		set, err := dealUnits(d.s.m, rel, units)
-		if err != nil {
-			return err
-		}
-		if err := d.t.r.o.AssignUnits(ctx, uint32(rel.OID), set); err != nil {
-			return err
-		}
-	}
-	return d.renewMap(ctx)
-}
-
-// renewMap takes the map that the router just changed.
-func (d *definition) renewMap(ctx context.Context) error {
-	m, err := d.t.r.clusterMap()
-	if err != nil {
-		return err
-	}
-	d.s.m = m
-	return nil
-}
-
-// dealUnits spreads units evenly over the active shards; those of a zone over the shards
-// in that zone or, if there are none, over one of all.
-func dealUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (cluster.CellSet, error) {
-	var active []cluster.ShardID
-	inZone := map[string][]cluster.ShardID{}
-	for _, s := range m.Shards {
-		if s.State == cluster.Active && s.Weight > 0 {
-			active = append(active, s.ID)
-			inZone[s.Zone] = append(inZone[s.Zone], s.ID)
-		}
-	}
-	set := cluster.CellSet{Generation: uint64(rel.Placement.Generation)}
-	if len(active) == 0 {
-		return set, types.Errorf("57P03", "the cluster has no active shard")
-	}
-	for i, u := range units {
-		id := active[i%len(active)]
-		if rel.Placement.Strategy == catalog.Geo {
-			zone := placement.ZoneOf(u.N)
-			id = active[zone%len(active)]
-			if local := inZone[rel.Placement.Zones[zone].Name]; len(local) > 0 {
-				id = local[i%len(local)]
-			}
-		}
-		owner := cluster.Owner{Shard: id, Epoch: 1}
-		if old, ok := m.Cell(u.Space, u.N); ok { // left over from a table that was never made
-			if owner.Epoch = old.Epoch; old.Shard != id {
-				owner.Epoch++
-			}
-		}
-		set.Cells = append(set.Cells, cluster.CellOwner{Cell: u.N, Owner: owner})
-	}
-	set.Generation = max(set.Generation, m.CellSets[uint32(rel.OID)].Generation)
-	return set, nil
 }
 
 // follow runs the statement that a DDL brings with it: the INSERT of CREATE TABLE AS, or

@@ -32,7 +32,7 @@ type Placement struct {
 	Alone        bool     `json:"alone,omitempty"`        // asked for a colocation of its own
 	SplitAt      []string `json:"splitAt,omitempty"`      // range: upper bounds as text of the key's type, ascending
 	ZoneColumn   int16    `json:"zoneColumn,omitempty"`
-	Zones        []Zone   `json:"zones,omitempty"`
+	Zones        []Zone   `json:"zones,omitempty"` // by number; those without a name are retired: see placement.NumberZones
 	VectorColumn int16    `json:"vectorColumn,omitempty"`
 	NumCentroids int      `json:"numCentroids,omitempty"` // 0: chosen when training
 	Metric       string   `json:"metric,omitempty"`       // l2, cosine or ip

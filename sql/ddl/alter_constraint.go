@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -168,6 +169,7 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 
 // replace gives an existing table another placement.
 func (b *builder) replace(o catalog.PlacementOptions) error {
+	old := b.rel.Clone()
 	b.dropKeyTables(b.rel)
 	if b.rel.PrimaryKey.Hidden {
 		b.rel.PrimaryKey = nil
@@ -175,6 +177,11 @@ func (b *builder) replace(o catalog.PlacementOptions) error {
 	if err := b.place(o); err != nil {
 		return err
 	}
+	zones, err := placement.NumberZones(old, b.rel.Placement.Zones)
+	if err != nil {
+		return err
+	}
+	b.rel.Placement.Zones = zones
 	b.fill(Fill{Kind: FillReplace, Table: b.rel.OID})
 	return b.edit.ReplaceRelation(b.rel)
 }

@@ -1,0 +1,147 @@
+package router
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// assignUnits gives owners to the ranges, zone units and cells that a definition adds. Shards
+// adopt them from the cluster map. It runs before the definition is written, because a shard
+// refuses to commit a catalog change if ownership changed in between.
+//
+// The map is not part of the transaction. So a definition only adds to it, and never takes a unit
+// that may have rows from its owner: after a rollback the earlier placement still finds its rows,
+// and the added units stay unused.
+func (d *definition) assignUnits(ctx context.Context, after *catalog.Catalog) error {
+	for rel := range after.Relations() {
+		if rel.Virtual || rel.Kind != catalog.KindTable {
+			continue
+		}
+		old, existed := d.before.ByOID(rel.OID)
+		if existed && sameUnits(old.Placement, rel.Placement) && !lacksRange(d.s.m, rel) {
+			continue
+		}
+		if err := d.assignTable(ctx, old, rel); err != nil {
+			return err
+		}
+	}
+	return d.renewMap(ctx)
+}
+
+// sameUnits reports whether a definition leaves the set of a table's units as it is. Training,
+// not DDL, changes the cells of a vector-placed table.
+func sameUnits(a, b catalog.Placement) bool {
+	sameName := func(x, y catalog.Zone) bool { return x.Name == y.Name }
+	return a.Strategy == b.Strategy && len(a.SplitAt) == len(b.SplitAt) && slices.EqualFunc(a.Zones, b.Zones, sameName)
+}
+
+// lacksRange reports whether the last range of a table has no owner. Release 0.1.0 could store a
+// split without one; the next definition of the table repairs that.
+func lacksRange(m *cluster.Map, rel *catalog.Relation) bool {
+	_, owned := m.Cell(uint32(rel.OID), uint32(len(rel.Placement.SplitAt)))
+	return rel.Placement.Strategy == catalog.Range && !owned
+}
+
+// assignTable is assignUnits for one table; old is nil if the definition creates it.
+func (d *definition) assignTable(ctx context.Context, old, rel *catalog.Relation) error {
+	p, err := placement.For(rel, d.s.m.SlotCount())
+	if err != nil {
+		return err
+	}
+	units := p.Units()
+	if len(units) == 0 {
+		return nil
+	}
+	if d.t.r.o.AssignUnits == nil {
+		return types.Errorf("0A000", "this router cannot place tables by strategy %q", rel.Placement.Strategy).
+			WithHint("It has no way to write the cluster map.")
+	}
+	if err := d.renewMap(ctx); err != nil {
+		return err
+	}
+	if units, err = addedUnits(d.s.m, old, units); err != nil {
+		return err
+	}
+	set, err := dealUnits(d.s.m, rel, units)
+	if err != nil {
+		return err
+	}
+	return d.t.r.o.AssignUnits(ctx, uint32(rel.OID), set)
+}
+
+// addedUnits returns those of the units that the table, if it exists, does not use yet or that
+// have no owner.
+func addedUnits(m *cluster.Map, old *catalog.Relation, units []placement.Unit) ([]placement.Unit, error) {
+	if old == nil {
+		return units, nil
+	}
+	p, err := placement.For(old, m.SlotCount())
+	if err != nil {
+		return nil, err
+	}
+	used := map[placement.Unit]bool{}
+	for _, u := range p.Units() {
+		_, used[u] = m.Cell(u.Space, u.N)
+	}
+	return slices.DeleteFunc(units, func(u placement.Unit) bool { return used[u] }), nil
+}
+
+// renewMap takes the map that the router just changed.
+func (d *definition) renewMap(ctx context.Context) error {
+	m, err := d.t.r.clusterMap()
+	if err != nil {
+		return err
+	}
+	d.s.m = m
+	return nil
+}
+
+// dealUnits returns the table's units on the map together with the given ones. It spreads new units
+// evenly over the active shards; those of a zone over the shards in that zone or, if there are
+// none, over one of all. A unit that is on the map keeps its owner, unless it now belongs to a zone
+// and its owner does not: such a unit is left over and empty, since a new zone never gets the
+// number of a unit in use.
+func dealUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (cluster.CellSet, error) {
+	var active []cluster.ShardID
+	inZone := map[string][]cluster.ShardID{}
+	for _, s := range m.Shards {
+		if s.State == cluster.Active && s.Weight > 0 {
+			active = append(active, s.ID)
+			inZone[s.Zone] = append(inZone[s.Zone], s.ID)
+		}
+	}
+	if len(active) == 0 {
+		return cluster.CellSet{}, types.Errorf("57P03", "the cluster has no active shard")
+	}
+	set := m.CellSets[uint32(rel.OID)]
+	set.Generation, set.Cells = max(set.Generation, uint64(rel.Placement.Generation)), slices.Clone(set.Cells)
+	at := make(map[uint32]int, len(set.Cells))
+	for i, c := range set.Cells {
+		at[c.Cell] = i
+	}
+	for _, u := range units {
+		id := active[int(u.N)%len(active)]
+		var local []cluster.ShardID
+		if rel.Placement.Strategy == catalog.Geo {
+			zone := placement.ZoneOf(u.N)
+			id = active[zone%len(active)]
+			if local = inZone[rel.Placement.Zones[zone].Name]; len(local) > 0 {
+				id = local[int(u.N)%len(local)]
+			}
+		}
+		j, known := at[u.N]
+		switch {
+		case !known:
+			set.Cells = append(set.Cells, cluster.CellOwner{Cell: u.N, Owner: cluster.Owner{Shard: id, Epoch: 1}})
+		case len(local) == 0 || slices.Contains(local, set.Cells[j].Shard):
+		default:
+			set.Cells[j].Owner = cluster.Owner{Shard: id, Epoch: set.Cells[j].Epoch + 1}
+		}
+	}
+	return set, nil
+}
