@@ -13,7 +13,7 @@ import (
 // Explain tells how a plan runs: beside each Gather stand the shards and cells that it asks
 // of all there are.
 func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
-	d, err := q.Distributed()
+	d, err := q.DistributedContext(ctx)
 	if err != nil {
 		return err
 	}

@@ -104,7 +104,7 @@ func (t *Tx) name() twophase.GID {
 // snapshot was old is tried again, as long as the client has seen nothing of it and the
 // transaction loses nothing by it.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
-	d, err := q.Distributed()
+	d, err := q.DistributedContext(ctx)
 	if err != nil {
 		return nil, err
 	}

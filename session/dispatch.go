@@ -129,7 +129,7 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	}
 	s.tx.ran, s.tx.ddl = true, true
 	env := s.execEnv(nil)
-	env.Log = &exec.KeyLog{}
+	env.Log, env.Builtin.Ctx = &exec.KeyLog{}, ctx
 	tag, err = tx.DDL(ctx, stmt, env)
 	tx.EndStatement(err)
 	if err != nil {

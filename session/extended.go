@@ -14,6 +14,8 @@ import (
 func (s *Session) Bind(ctx context.Context, name, statement string, paramFormats []int16, params [][]byte, resultFormats []int16) error {
 	ctx, done := s.enter(ctx, "")
 	defer done()
+	ctx, stop := s.statementTimer(ctx) // the statement may be planned again
+	defer stop()
 	return s.failing(ctx, s.bind(name, statement, paramFormats, params, resultFormats))
 }
 

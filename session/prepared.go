@@ -212,6 +212,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid,
 	}
+	env.Builtin.Ctx = s.info.Context()
 	if e, ok := s.engine.(InOrderer); ok {
 		env.InOrder = e.InOrder
 	}
@@ -397,6 +398,8 @@ func (s *Session) statement(name string) (*prepared, error) {
 func (s *Session) Parse(ctx context.Context, name, text string, declared []types.OID) error {
 	ctx, done := s.enter(ctx, text)
 	defer done()
+	ctx, stop := s.statementTimer(ctx) // planning counts
+	defer stop()
 	return s.failing(ctx, s.parse(name, text, declared))
 }
 

@@ -162,6 +162,7 @@ func (s *Session) Sync(ctx context.Context) error {
 	defer done()
 	var err error
 	if s.tx.state == implicit {
+		s.info.runsUnder(ctx) // deferred checks are planned under it
 		if err = s.commit(ctx); err != nil {
 			err = s.fail(ctx, err)
 		}

@@ -10,6 +10,9 @@ import (
 // chooseAccess gives every scan of a plan the index by which it costs least, and every join
 // the index that finds partners by its keys.
 func (e *estimator) chooseAccess(n Node) Node {
+	if !e.budget.spend() {
+		return n
+	}
 	n = withInputs(n, e.chooseAccess)
 	switch n := n.(type) {
 	case *Scan:

@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"sync"
+	"sync/atomic"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -45,7 +45,7 @@ type Env struct {
 	// Functions are further functions given by the engine, such as those of schema helios.
 	Functions []*builtin.Func
 	// Builtin serves the folding of constants and input of literals (time zone and the
-	// like); nil means defaults.
+	// like), and its Ctx cancels planning; nil means defaults.
 	Builtin *builtin.Context
 	// Kept tells that the statement, or the expression, is a text of the catalog, which sessions of
 	// every DateStyle read: '01/02/2024' is the second of January.
@@ -89,7 +89,9 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 		}
 		return q.Target == nil
 	})
-	q.Root = b.optimize(b.fillParams(root))
+	if q.Root = b.optimize(b.fillParams(root)); b.budget.err != nil {
+		return nil, b.budget.err
+	}
 	EachNode(q.Root, func(n Node) bool {
 		q.Watched = q.Watched || len(watchesOf(n)) > 0
 		return true
@@ -97,7 +99,7 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 	q.spread = spreadWrites(env, q.Root)
 	q.point, q.write = findPoint(q), findPointWrite(q)
 	q.brief = q.point != nil || q.write != nil
-	q.distributed = sync.OnceValues(func() (*Query, error) { return Distribute(q) })
+	q.distributed = new(atomic.Pointer[Query])
 	return q, nil
 }
 
@@ -135,7 +137,8 @@ func (k *block) alone(e sql.Expr, want types.Type) (Expr, error) {
 	if _, err := k.b.paramTypes(); err != nil {
 		return nil, err
 	}
-	return k.b.fold(k.b.fillParam(x)), nil
+	x = k.b.fold(k.b.fillParam(x))
+	return x, k.b.budget.err
 }
 
 // binder binds one statement.
@@ -154,6 +157,7 @@ type binder struct {
 
 	written, repeats, views int // expressions bound so far, nodes beyond them, views read
 
+	budget   budget
 	depth    int
 	literals map[*Const]sql.At // where untyped literals stand, for those that do not fit their type
 }
@@ -165,7 +169,7 @@ func newBinder(env Env) *binder {
 	if env.Builtin == nil {
 		env.Builtin = &builtin.Context{}
 	}
-	b := &binder{env: env, literals: make(map[*Const]sql.At)}
+	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]sql.At)}
 	b.params = append(b.params, env.ParamTypes...)
 	for i, p := range b.params {
 		if p == types.UnknownOID {
@@ -335,6 +339,9 @@ func (b *binder) inferred(x Expr) Expr {
 }
 
 func (b *binder) deeper() error {
+	if !b.budget.live() {
+		return b.budget.err
+	}
 	b.depth++
 	if b.depth > maxDepth {
 		return types.Errorf("54001", "stack depth limit exceeded").WithHint("The statement nests too deeply.")

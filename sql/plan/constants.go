@@ -2,7 +2,7 @@ package plan
 
 // spreadConstants uses the keys of a join to carry a constant from one side to the
 // other: a.id = 7 AND b.aid = a.id gives b.aid = 7, by which b is found and routed.
-func (n *Join) spreadConstants() {
+func (n *Join) spreadConstants(w *budget) {
 	if n.Lateral {
 		return
 	}
@@ -25,10 +25,10 @@ func (n *Join) spreadConstants() {
 		}
 	}
 	if len(newLeft) > 0 {
-		n.Left = push(n.Left, newLeft)
+		n.Left = push(w, n.Left, newLeft)
 	}
 	if len(newRight) > 0 {
-		n.Right = push(n.Right, newRight)
+		n.Right = push(w, n.Right, newRight)
 	}
 }
 

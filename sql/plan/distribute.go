@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+	"context"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -8,13 +10,15 @@ import (
 
 // Distribute turns a plan for one place into a plan for a router: the largest parts
 // that shards can run become Gathers, the rest stays. The query itself is not changed.
-func Distribute(q *Query) (*Query, error) {
-	d := &distributor{root: q.Root, spread: q.spread, ctes: map[*CTE]*CTE{}}
+func Distribute(q *Query) (*Query, error) { return distribute(context.Background(), q) }
+
+func distribute(ctx context.Context, q *Query) (*Query, error) {
+	d := &distributor{root: q.Root, spread: q.spread, ctes: map[*CTE]*CTE{}, budget: &budget{ctx: ctx}}
 	out := *q
 	out.distributed = nil
 	out.Root = d.whole(q.Root)
-	if d.err != nil {
-		return nil, d.err
+	if err := cmp.Or(d.budget.err, d.err); err != nil {
+		return nil, err
 	}
 	out.Framed = d.framed
 	out.direct, out.write = findDirect(&out), findPointWrite(&out)
@@ -22,11 +26,23 @@ func Distribute(q *Query) (*Query, error) {
 }
 
 // Distributed is Distribute, done once for each query that Bind gave and kept with it.
-func (q *Query) Distributed() (*Query, error) {
+func (q *Query) Distributed() (*Query, error) { return q.DistributedContext(context.Background()) }
+
+// DistributedContext is Distributed, and stops with SQLSTATE 57014 when ctx is done. Sessions share
+// a query, so a failure is not kept.
+func (q *Query) DistributedContext(ctx context.Context) (*Query, error) {
 	if q.distributed == nil { // a changed copy
-		return Distribute(q)
+		return distribute(ctx, q)
 	}
-	return q.distributed()
+	if d := q.distributed.Load(); d != nil {
+		return d, nil
+	}
+	d, err := distribute(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	q.distributed.CompareAndSwap(nil, d)
+	return q.distributed.Load(), nil
 }
 
 // site is where a part of a plan can run.
@@ -84,7 +100,29 @@ type distributor struct {
 	ctes   map[*CTE]*CTE // the query's to those of the new plan
 	ahead  bool          // the plan runs in frames that exec knows some ahead
 	framed bool          // some Gather reads its frame
+	sites  map[siteKey]site
+	budget *budget
 	err    error
+}
+
+// siteKey is everything that the site of a plan depends on.
+type siteKey struct {
+	node  Node
+	ahead bool
+}
+
+// siteOf returns where a plan can run, as a part without a node. It remembers the answer: a
+// caller that asks and then distributes the plan would otherwise double the work at each level.
+func (d *distributor) siteOf(n Node) part {
+	key := siteKey{n, d.ahead}
+	if _, ok := d.sites[key]; !ok {
+		s := d.part(n).site
+		if d.sites == nil {
+			d.sites = map[siteKey]site{}
+		}
+		d.sites[key] = s
+	}
+	return part{site: d.sites[key]}
 }
 
 // whole gives a plan that the router runs.
@@ -140,7 +178,9 @@ func oneOf(routes []Route, pinned string) []Route {
 
 // gather completes a Gather: routes if it has none, columns and text.
 func (d *distributor) gather(g *Gather) *Gather {
-	g.Columns = g.Fragment.Cols()
+	if g.Columns = g.Fragment.Cols(); !d.budget.spend() {
+		return g
+	}
 	framed := ReadsOuter(g.Fragment)
 	d.framed = d.framed || framed
 	if g.Rels == nil {
@@ -171,6 +211,9 @@ func (d *distributor) over(p part, n Node, remote bool) part {
 }
 
 func (d *distributor) part(n Node) part {
+	if !d.budget.spend() {
+		return part{node: n, site: router}
+	}
 	switch n := n.(type) {
 	case *Scan:
 		return d.scan(n)
@@ -361,13 +404,10 @@ func (d *distributor) sort(n *Sort) part {
 
 // limit lets each shard stop after as many rows as are wanted in all.
 func (d *distributor) limit(n *Limit) part {
-	p := d.part(n.Input)
-	if p.site == router {
-		if in := limitedBelow(n); in != nil { // of a join that shards cannot do
-			n = &Limit{in, n.Count, n.Offset, n.Ties}
-			p = d.part(in)
-		}
+	if in := limitedBelow(n); in != nil && d.siteOf(n.Input).site == router { // of a join that shards cannot do
+		n = &Limit{in, n.Count, n.Offset, n.Ties}
 	}
+	p := d.part(n.Input)
 	fits := pushable(n.Count, n.Offset)
 	if p.single() && fits && pushableKeys(n.Ties) {
 		return p.with(&Limit{p.node, n.Count, n.Offset, n.Ties})

@@ -36,20 +36,24 @@ const (
 
 // estimator estimates the nodes of plans over one catalog.
 type estimator struct {
-	cat   *catalog.Catalog
-	avoid Avoid
-	known map[Node]Estimate
-	bound map[*catalog.Relation][]boundIndex
+	cat    *catalog.Catalog
+	budget *budget
+	avoid  Avoid
+	known  map[Node]Estimate
+	bound  map[*catalog.Relation][]boundIndex
 }
 
 func newEstimator(cat *catalog.Catalog) *estimator {
-	return &estimator{cat: cat, known: make(map[Node]Estimate), bound: make(map[*catalog.Relation][]boundIndex)}
+	return &estimator{cat: cat, budget: &budget{}, known: make(map[Node]Estimate), bound: make(map[*catalog.Relation][]boundIndex)}
 }
 
 // node estimates a node with all below it.
 func (e *estimator) node(n Node) Estimate {
 	if x, ok := e.known[n]; ok {
 		return x
+	}
+	if !e.budget.spend() {
+		return Estimate{Rows: 1}
 	}
 	x := e.estimate(n)
 	if x.Width == 0 {

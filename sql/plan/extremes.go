@@ -16,7 +16,7 @@ func (e *estimator) extremes(n *Aggregate, gives InOrderer) Node {
 		last := a.Agg.Name == "max"
 		in := n.Input
 		if !storedNotNull(in, a.Args[0]) {
-			in = push(&Filter{in, &IsNull{Arg: a.Args[0], Not: true}}, nil)
+			in = push(e.budget, &Filter{in, &IsNull{Arg: a.Args[0], Not: true}}, nil)
 		}
 		one := &Const{types.Int(1), types.T(types.Int8OID)}
 		first := e.inItsOrder(&Sort{in, []SortKey{{a.Args[0], last, last}}, one}, gives)

@@ -9,8 +9,8 @@ import (
 // fold computes what is constant: immutable calls, casts and logic over constants.
 // What fails stays as it is and fails when it runs, if it ever does.
 func (b *binder) fold(e Expr) Expr {
-	if e == nil {
-		return nil
+	if e == nil || !b.budget.live() {
+		return e
 	}
 	e = mapArgs(e, b.fold)
 	switch e := e.(type) {

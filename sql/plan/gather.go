@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"sync/atomic"
+
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -111,7 +113,7 @@ type Query struct {
 	direct *Direct                    // of a distributed query
 	spread map[*catalog.Relation]bool // written relations whose writes need the router
 
-	distributed func() (*Query, error) // Distribute, once
+	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
 }
 
 // ResultColumn is a column of RowDescription.

@@ -58,6 +58,9 @@ type lifter struct {
 // lift puts values in the place of sub-plans that need to run only once. Where no table
 // is read nothing would be gained: such expressions are evaluated in place.
 func (l *lifter) lift(n Node) Node {
+	if !l.b.budget.spend() {
+		return n
+	}
 	n = withInputs(n, l.lift)
 	n = mapSubPlans(n, l.lift)
 	if f, ok := n.(*Filter); ok && readsTable(n) {

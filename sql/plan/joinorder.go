@@ -31,17 +31,20 @@ const (
 
 // order gives a plan with its joins in the best order.
 func (o joinOrderer) order(n Node) Node {
+	if !o.budget.spend() {
+		return n
+	}
 	j, ok := n.(*Join)
 	if !ok || !movable(j) {
 		return o.absorb(o.sides(withInputs(n, o.order)))
 	}
 	r := &region{o: o, root: j}
 	r.flatten(j, 0)
-	for i, leaf := range r.leaves {
-		r.leaves[i].node = o.order(leaf.node)
-	}
 	if len(r.leaves) > mostLeaves {
 		return withInputs(n, o.order)
+	}
+	for i, leaf := range r.leaves {
+		r.leaves[i].node = o.order(leaf.node)
 	}
 	return r.ordered()
 }
@@ -418,7 +421,7 @@ func (r *region) rebuild(best *joined) Node {
 		return r.withLeaves(r.root, &next)
 	}
 	at := make([]int, len(r.root.Cols())) // where each column of the region's row is now
-	tree := push(r.tree(best, at), nil)
+	tree := push(r.o.budget, r.tree(best, at), nil)
 	out := &Project{Input: tree, Columns: slices.Clone(r.root.Cols())}
 	for i, c := range out.Columns {
 		out.Exprs = append(out.Exprs, &Column{at[i], c.Type, c.Name})

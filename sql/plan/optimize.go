@@ -25,11 +25,11 @@ func (b *binder) optimize(root Node) Node {
 // reads and chooses access paths.
 func (b *binder) rewrite(root Node) Node {
 	root = b.deep(root, func(n Node) Node { return b.unnest(n) })
-	root = b.deep(root, func(n Node) Node { return push(n, nil) })
+	root = b.deep(root, func(n Node) Node { return push(&b.budget, n, nil) })
 	e := newEstimator(b.env.Catalog)
-	e.avoid = b.env.Avoid
+	e.avoid, e.budget = b.env.Avoid, &b.budget
 	root = b.deep(root, joinOrderer{e, b.env.Spread, make(map[Node]bool)}.order)
-	root = pruneRoot(root)
+	root = pruneRoot(&b.budget, root)
 	if !b.env.Spread {
 		root = b.deep(root, limitJoins)
 	}
@@ -47,13 +47,22 @@ func (b *binder) rewrite(root Node) Node {
 func (b *binder) deep(n Node, f func(Node) Node) Node {
 	var inside func(Node) Node
 	inside = func(n Node) Node {
+		if !b.budget.spend() {
+			return n
+		}
 		return mapSubPlans(withInputs(n, inside), func(p Node) Node { return b.deep(p, f) })
 	}
-	return f(inside(n))
+	if n = inside(n); !b.budget.live() {
+		return n
+	}
+	return f(n)
 }
 
 // foldNode folds every expression of a plan.
 func (b *binder) foldNode(n Node) Node {
+	if !b.budget.spend() {
+		return n
+	}
 	n = withInputs(n, b.foldNode)
 	n = mapSubPlans(n, b.foldNode)
 	n = withExprs(n, b.fold)
@@ -115,20 +124,22 @@ func inlinable(c *CTE) bool {
 // volatile.
 func Repeatable(n Node) bool { return steady(n, false) }
 
-// steady is Repeatable, with or without regard to the locks that a plan takes.
+// steady is Repeatable, with or without regard to the locks that the plan takes outside of its
+// subqueries. It visits each node once.
 func steady(n Node, locks bool) bool {
-	ok := true
-	EachNode(n, func(n Node) bool {
-		switch n.(type) {
-		case *Insert, *Update, *Delete:
-			ok = false
-		case *Lock:
-			ok = ok && locks
+	switch n := n.(type) {
+	case *Insert, *Update, *Delete:
+		return false
+	case *Lock:
+		if !locks {
+			return false
 		}
-		eachExpr(n, func(e Expr) { ok = ok && !isVolatile(e) })
-		return ok
-	})
-	return ok
+	case *Gather:
+		return steady(n.Fragment, locks)
+	}
+	ok := true
+	eachExpr(n, func(e Expr) { ok = ok && !isVolatile(e) })
+	return ok && !slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !steady(in, locks) })
 }
 
 // Immutable tells whether equal arguments give equal results for ever. A value that || joins

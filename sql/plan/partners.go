@@ -26,7 +26,7 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 	if len(conds) == 0 {
 		return nil
 	}
-	g := &Gather{Fragment: push(right.node, conds), One: right.site == anyShard}
+	g := &Gather{Fragment: push(d.budget, right.node, conds), One: right.site == anyShard}
 	if right.site == oneShard { // whatever the left rows are
 		g.Rels = right.way()
 	}

@@ -3,8 +3,8 @@ package plan
 import "slices"
 
 // pruneRoot drops columns that nothing reads, in the plan and in those inside it.
-func pruneRoot(n Node) Node {
-	out, _ := prune(n, allColumns(n))
+func pruneRoot(w *budget, n Node) Node {
+	out, _ := prune(w, n, allColumns(n))
 	return out
 }
 
@@ -58,41 +58,45 @@ func identity(n Node) mapping {
 
 // prune gives a plan whose output has at least the needed columns of n's, and where
 // each of them is now.
-func prune(n Node, need columnSet) (Node, mapping) {
-	n = mapSubPlans(n, pruneRoot)
+func prune(w *budget, n Node, need columnSet) (Node, mapping) {
+	if !w.spend() {
+		return n, identity(n)
+	}
+	whole := func(n Node) Node { return pruneRoot(w, n) }
+	n = mapSubPlans(n, whole)
 	switch n := n.(type) {
 	case *Scan:
 		return pruneScan(n, need)
 	case *Filter:
-		in, m := prune(n.Input, need.clone().add(n.Cond))
+		in, m := prune(w, n.Input, need.clone().add(n.Cond))
 		return &Filter{in, remap(n.Cond, m.index)}, m
 	case *Project:
-		return pruneProject(n, need)
+		return pruneProject(w, n, need)
 	case *Sort:
-		in, m := prune(n.Input, need.clone().addKeys(n.Keys))
+		in, m := prune(w, n.Input, need.clone().addKeys(n.Keys))
 		return &Sort{in, remapKeys(n.Keys, m.index), n.Bound}, m
 	case *Limit:
-		in, m := prune(n.Input, need.clone().addKeys(n.Ties))
+		in, m := prune(w, n.Input, need.clone().addKeys(n.Ties))
 		return &Limit{in, n.Count, n.Offset, remapKeys(n.Ties, m.index)}, m
 	case *Distinct:
 		if len(n.On) > 0 {
-			in, m := prune(n.Input, need.clone().add(n.On...))
+			in, m := prune(w, n.Input, need.clone().add(n.On...))
 			return &Distinct{in, remapAll(n.On, m.index)}, m
 		}
 	case *Aggregate:
-		return pruneAggregate(n, need)
+		return pruneAggregate(w, n, need)
 	case *Join:
-		return pruneJoin(n, need)
+		return pruneJoin(w, n, need)
 	case *WindowAgg:
-		return pruneWindow(n, need)
+		return pruneWindow(w, n, need)
 	case *ProjectSet:
-		return pruneProjectSet(n, need)
+		return pruneProjectSet(w, n, need)
 	case *Lock:
-		return pruneLock(n, need)
+		return pruneLock(w, n, need)
 	case *Update, *Delete:
-		return pruneChange(n)
+		return pruneChange(w, n)
 	}
-	return withInputs(n, pruneRoot), identity(n)
+	return withInputs(n, whole), identity(n)
 }
 
 func pruneScan(n *Scan, need columnSet) (Node, mapping) {
@@ -113,7 +117,7 @@ func pruneScan(n *Scan, need columnSet) (Node, mapping) {
 	return &s, m
 }
 
-func pruneProject(n *Project, need columnSet) (Node, mapping) {
+func pruneProject(w *budget, n *Project, need columnSet) (Node, mapping) {
 	p := &Project{}
 	m := make(mapping)
 	below := make(columnSet)
@@ -126,13 +130,13 @@ func pruneProject(n *Project, need columnSet) (Node, mapping) {
 		p.Columns = append(p.Columns, n.Columns[i])
 		below.add(e)
 	}
-	in, inner := prune(n.Input, below)
+	in, inner := prune(w, n.Input, below)
 	p.Input = in
 	p.Exprs = remapAll(p.Exprs, inner.index)
 	return p, m
 }
 
-func pruneAggregate(n *Aggregate, need columnSet) (Node, mapping) {
+func pruneAggregate(w *budget, n *Aggregate, need columnSet) (Node, mapping) {
 	a := &Aggregate{Sets: n.Sets}
 	m := make(mapping)
 	below := make(columnSet)
@@ -154,13 +158,13 @@ func pruneAggregate(n *Aggregate, need columnSet) (Node, mapping) {
 		a.Aggs = append(a.Aggs, g)
 		below.add(g.Args...).add(g.Filter).addKeys(g.OrderBy)
 	}
-	in, inner := prune(n.Input, below)
+	in, inner := prune(w, n.Input, below)
 	a.Input = in
 	out := withExprs(a, func(e Expr) Expr { return remap(e, inner.index) })
 	return out, m
 }
 
-func pruneJoin(n *Join, need columnSet) (Node, mapping) {
+func pruneJoin(w *budget, n *Join, need columnSet) (Node, mapping) {
 	width := len(n.Left.Cols())
 	need = need.clone().add(n.Cond)
 	left, right := make(columnSet), make(columnSet)
@@ -176,8 +180,8 @@ func pruneJoin(n *Join, need columnSet) (Node, mapping) {
 		left.add(k.Left)
 		right.add(k.Right)
 	}
-	l, lm := prune(n.Left, left)
-	r, rm := prune(n.Right, right)
+	l, lm := prune(w, n.Left, left)
+	r, rm := prune(w, n.Right, right)
 	j := *n
 	j.Left, j.Right = l, r
 	lw := len(l.Cols())
@@ -203,7 +207,7 @@ func pruneJoin(n *Join, need columnSet) (Node, mapping) {
 	return &j, m
 }
 
-func pruneWindow(n *WindowAgg, need columnSet) (Node, mapping) {
+func pruneWindow(w *budget, n *WindowAgg, need columnSet) (Node, mapping) {
 	width := len(n.Input.Cols())
 	below := make(columnSet).add(n.Partition...).addKeys(n.Order)
 	for i := range need {
@@ -214,10 +218,10 @@ func pruneWindow(n *WindowAgg, need columnSet) (Node, mapping) {
 	for _, f := range n.Funcs {
 		below.add(f.Args...).add(f.Filter)
 	}
-	in, m := prune(n.Input, below)
-	w := withExprs(n, func(e Expr) Expr { return remap(e, m.index) }).(*WindowAgg)
-	w.Input = in
-	return w, appendColumns(&w.Columns, n.Columns, in, m, width)
+	in, m := prune(w, n.Input, below)
+	c := withExprs(n, func(e Expr) Expr { return remap(e, m.index) }).(*WindowAgg)
+	c.Input = in
+	return c, appendColumns(&c.Columns, n.Columns, in, m, width)
 }
 
 // appendColumns makes the columns of a node that adds some to its input's.
@@ -233,7 +237,7 @@ func appendColumns(to *[]Col, old []Col, in Node, m mapping, width int) mapping 
 	return out
 }
 
-func pruneProjectSet(n *ProjectSet, need columnSet) (Node, mapping) {
+func pruneProjectSet(w *budget, n *ProjectSet, need columnSet) (Node, mapping) {
 	width := len(n.Input.Cols())
 	below := make(columnSet).add(n.Funcs...)
 	for i := range need {
@@ -241,12 +245,12 @@ func pruneProjectSet(n *ProjectSet, need columnSet) (Node, mapping) {
 			below[i] = true
 		}
 	}
-	in, m := prune(n.Input, below)
+	in, m := prune(w, n.Input, below)
 	p := &ProjectSet{Input: in, Funcs: remapAll(n.Funcs, m.index)}
 	return p, appendColumns(&p.Columns, n.Columns, in, m, width)
 }
 
-func pruneLock(n *Lock, need columnSet) (Node, mapping) {
+func pruneLock(w *budget, n *Lock, need columnSet) (Node, mapping) {
 	need = need.clone()
 	for _, t := range n.Targets {
 		for _, k := range t.Key {
@@ -254,7 +258,7 @@ func pruneLock(n *Lock, need columnSet) (Node, mapping) {
 		}
 		need[t.Slot] = true
 	}
-	in, m := prune(n.Input, need)
+	in, m := prune(w, n.Input, need)
 	l := &Lock{in, n.Strength, n.Wait, slices.Clone(n.Targets)}
 	for i, t := range l.Targets {
 		key := make([]int, len(t.Key))
@@ -267,7 +271,7 @@ func pruneLock(n *Lock, need columnSet) (Node, mapping) {
 }
 
 // pruneChange keeps the whole old row and the slot in front, as Update and Delete say.
-func pruneChange(n Node) (Node, mapping) {
+func pruneChange(w *budget, n Node) (Node, mapping) {
 	rel, source := relationOf(n)
 	need := make(columnSet)
 	for i := range len(rel.Columns) + 1 {
@@ -278,7 +282,7 @@ func pruneChange(n Node) (Node, mapping) {
 		need.add(e)
 		return e
 	})
-	in, m := prune(source, need)
+	in, m := prune(w, source, need)
 	out := overRow(func(e Expr) Expr { return remap(e, m.index) })
 	return withInputs(out, func(Node) Node { return in }), identity(n)
 }

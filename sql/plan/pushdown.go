@@ -4,25 +4,28 @@ import "slices"
 
 // push moves conditions, which are over n's output row, as far down as they may go,
 // together with those of the filters and joins on the way.
-func push(n Node, conds []Expr) Node {
+func push(w *budget, n Node, conds []Expr) Node {
+	if !w.spend() {
+		return filtered(n, conds)
+	}
 	switch n := n.(type) {
 	case *Filter:
-		return push(n.Input, slices.Concat(conjuncts(n.Cond), conds))
+		return push(w, n.Input, slices.Concat(conjuncts(n.Cond), conds))
 	case *Project:
-		return pushProject(n, conds)
+		return pushProject(w, n, conds)
 	case *Join:
-		return pushJoin(n, conds)
+		return pushJoin(w, n, conds)
 	case *Scan:
 		return pushScan(n, conds)
 	case *Aggregate:
-		return pushAggregate(n, conds)
+		return pushAggregate(w, n, conds)
 	case *Sort: // what is volatile counts its calls, and their order
 		above, down := split(conds, isVolatile)
-		return filtered(&Sort{push(n.Input, down), n.Keys, n.Bound}, above)
+		return filtered(&Sort{push(w, n.Input, down), n.Keys, n.Bound}, above)
 	case *Distinct:
 		if len(n.On) == 0 {
 			above, down := split(conds, isVolatile)
-			return filtered(&Distinct{push(n.Input, down), nil}, above)
+			return filtered(&Distinct{push(w, n.Input, down), nil}, above)
 		}
 	case *SetOp:
 		// What EXCEPT leaves out may be equal and yet look otherwise, such as 1.0 and 1.00.
@@ -31,14 +34,14 @@ func push(n Node, conds []Expr) Node {
 			down, above = nil, conds
 		}
 		c := *n
-		c.Left, c.Right = push(n.Left, down), push(n.Right, down)
+		c.Left, c.Right = push(w, n.Left, down), push(w, n.Right, down)
 		return filtered(&c, above)
 	case *ProjectSet:
 		width := len(n.Input.Cols())
 		down, rest := split(conds, func(e Expr) bool { return readsBetween(e, 0, width) && !fixed(e) })
-		return filtered(&ProjectSet{push(n.Input, down), n.Funcs, n.Columns}, rest)
+		return filtered(&ProjectSet{push(w, n.Input, down), n.Funcs, n.Columns}, rest)
 	}
-	return filtered(withInputs(n, func(in Node) Node { return push(in, nil) }), conds)
+	return filtered(withInputs(n, func(in Node) Node { return push(w, in, nil) }), conds)
 }
 
 // fixed tells that a condition stays where it is: it runs a plan or is volatile.
@@ -63,7 +66,7 @@ func split(conds []Expr, f func(Expr) bool) (yes, no []Expr) {
 	return yes, no
 }
 
-func pushProject(n *Project, conds []Expr) Node {
+func pushProject(w *budget, n *Project, conds []Expr) Node {
 	down, rest := split(conds, func(e Expr) bool {
 		if fixed(e) || swells(e, n.Exprs) {
 			return false
@@ -78,7 +81,7 @@ func pushProject(n *Project, conds []Expr) Node {
 	for i, c := range down {
 		down[i] = substitute(c, n.Exprs)
 	}
-	return filtered(&Project{push(n.Input, down), n.Exprs, n.Columns}, rest)
+	return filtered(&Project{push(w, n.Input, down), n.Exprs, n.Columns}, rest)
 }
 
 // pushScan puts conditions into the scan, those that run plans stay above it.
@@ -90,7 +93,7 @@ func pushScan(n *Scan, conds []Expr) Node {
 }
 
 // pushAggregate moves conditions on grouping columns below the aggregate.
-func pushAggregate(n *Aggregate, conds []Expr) Node {
+func pushAggregate(w *budget, n *Aggregate, conds []Expr) Node {
 	groups := len(n.Group)
 	down, rest := split(conds, func(e Expr) bool {
 		if fixed(e) || groups == 0 || n.Sets != nil || !readsBetween(e, 0, groups) || !readsColumn(e) || swells(e, n.Group) {
@@ -106,12 +109,12 @@ func pushAggregate(n *Aggregate, conds []Expr) Node {
 	for i, c := range down {
 		down[i] = substitute(c, n.Group)
 	}
-	return filtered(&Aggregate{push(n.Input, down), n.Group, n.Sets, n.Aggs, n.Columns, n.extra}, rest)
+	return filtered(&Aggregate{push(w, n.Input, down), n.Group, n.Sets, n.Aggs, n.Columns, n.extra}, rest)
 }
 
 // pushJoin sorts the conditions above a join and its own into those of one side, equal
 // keys and the rest.
-func pushJoin(n *Join, above []Expr) Node {
+func pushJoin(w *budget, n *Join, above []Expr) Node {
 	j := *n
 	width := len(n.Left.Cols())
 	total := width + len(n.Right.Cols())
@@ -155,8 +158,8 @@ func pushJoin(n *Join, above []Expr) Node {
 		j.Keys, rest = joinKeys(on, width, total)
 	}
 	j.Cond = conjoin(rest)
-	j.Left, j.Right = push(n.Left, left), push(n.Right, right)
-	j.spreadConstants()
+	j.Left, j.Right = push(w, n.Left, left), push(w, n.Right, right)
+	j.spreadConstants(w)
 	return filtered(&j, above)
 }
 

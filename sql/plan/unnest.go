@@ -10,6 +10,9 @@ import (
 // [NOT] EXISTS (query) with conditions between the two into a semi or anti join. Joins with
 // the one row of a LATERAL without FROM it turns into projections.
 func (b *binder) unnest(n Node) Node {
+	if !b.budget.spend() {
+		return n
+	}
 	n = withInputs(n, b.unnest)
 	if j, ok := n.(*Join); ok {
 		return besideRow(j)

@@ -41,6 +41,9 @@ func (n *Widen) withInputs(f func(Node) Node) Node {
 
 // widen puts a Widen in the place of each sort under a limit that allows it.
 func (e *estimator) widen(n Node) Node {
+	if !e.budget.spend() {
+		return n
+	}
 	n = withInputs(n, e.widen)
 	l, ok := n.(*Limit)
 	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(l.Count) || l.Offset != nil && fixed(l.Offset) {
@@ -75,7 +78,7 @@ func (e *estimator) widened(s *Sort, bound Expr) Node {
 			return nearestRows(scan, key, timesBound(bound, int64(each)))
 		})
 	}
-	if try(1) == nil || !Repeatable(s) {
+	if try(1) == nil || !Repeatable(s) || hasWiden(s) {
 		return s
 	}
 	w := &Widen{All: &Sort{s.Input, s.Keys, bound}, Key: key, Bound: bound}
@@ -86,6 +89,18 @@ func (e *estimator) widened(s *Sort, bound Expr) Node {
 		return s
 	}
 	return w
+}
+
+// hasWiden reports whether a plan contains a Widen. Each try copies the plan, so nested ones would
+// multiply its size.
+func hasWiden(n Node) bool {
+	found := false
+	EachNode(n, func(n Node) bool {
+		_, is := n.(*Widen)
+		found = found || is
+		return !found
+	})
+	return found
 }
 
 // How many rows of a table are tried for each that is wanted.
@@ -242,7 +257,7 @@ func timesBound(bound Expr, each int64) Expr {
 
 // widen leaves it to the shards where they can compute what is sorted: each widens by itself.
 func (d *distributor) widen(n *Widen) part {
-	if all, ok := n.All.(*Sort); ok && d.part(all.Input).remote() {
+	if all, ok := n.All.(*Sort); ok && d.siteOf(all.Input).remote() {
 		return d.sort(all)
 	}
 	return d.inRouter(n)
