@@ -233,6 +233,8 @@ func (c *Core) dispatch(ev Event) {
 		c.onLookedAt(ev)
 	case hung:
 		c.onHung(ev)
+	case renewEarly:
+		c.onRenewEarly()
 	case stop:
 		c.onStop()
 	default:

@@ -183,6 +183,8 @@ type (
 	withdrawn struct{ order uint64 }
 	// hung tells whether the disk or the commit path of this node is stuck.
 	hung struct{ stuck bool }
+	// renewEarly asks a primary to renew its lease before that is due.
+	renewEarly struct{}
 	// stop ends the node's part: a primary releases its lease.
 	stop struct{}
 )
@@ -238,4 +240,5 @@ func (drained) event()           {}
 func (promote) event()           {}
 func (withdrawn) event()         {}
 func (hung) event()              {}
+func (renewEarly) event()        {}
 func (stop) event()              {}

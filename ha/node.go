@@ -72,6 +72,8 @@ type Node struct {
 	endCopy  func()        // breaks that copy off; loop's own
 	denied   bool          // a primary did not let this node in, and it has said so; follower's own
 
+	commitsWait atomic.Bool // the watchdog's last heartbeat was not committed in time
+
 	threads sync.WaitGroup
 	ctx     context.Context // of Run
 	cancel  context.CancelCauseFunc

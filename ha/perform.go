@@ -344,11 +344,7 @@ func (n *Node) storeCaller() {
 				lease, rev, err := n.opts.Authority.Load(ctx)
 				n.post(leaseLoaded{lease, rev, err})
 			case swapLease:
-				if call.lease.Holder == n.opts.Rules.Node {
-					call.lease.Ceiling = max(call.lease.Ceiling, n.opts.Applier.Ceiling())
-				}
-				rev, swapped, err := n.opts.Authority.Swap(ctx, call.lease, call.prev)
-				n.post(leaseSwapped{rev, swapped, err})
+				n.post(n.swapLease(ctx, call))
 			}
 			stop()
 		}

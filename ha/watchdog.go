@@ -18,17 +18,13 @@ func (n *Node) watchdog() {
 	profile := n.opts.Rules.Profile
 	every, limit := min(time.Second, profile.Renew), max(profile.TTL, minStall)
 	meter := stallMeter{interval: every}
-	stuck := false
+	stuck, beat := false, wal.LSN(0)
 	for pause(n.ctx, every) == nil {
 		n.mu.Lock()
 		primary := n.mu.core.role == Primary // one that does not serve yet renews its lease, too
 		serving := primary && n.mu.core.primary.serving
 		n.mu.Unlock()
-		if serving {
-			if _, err := n.opts.Applier.Beat(n.ctx); err != nil && n.ctx.Err() == nil && !errors.Is(err, wal.ErrRefused) {
-				n.log.Warn("heartbeat failed", "err", err)
-			}
-		}
+		beat = n.beat(serving, beat)
 		log := n.opts.Log
 		stalled := meter.sample((primary || stuck) && log.Flushed() < log.End(), log.Stats().DiskOps)
 		if now := stalled >= limit; now != stuck {
@@ -38,6 +34,23 @@ func (n *Node) watchdog() {
 			n.post(hung{stuck})
 		}
 	}
+}
+
+// beat appends a heartbeat on a serving primary and returns its end, else 0. If the previous
+// one is not committed yet, the lease is renewed at once to raise the ceiling in its place.
+func (n *Node) beat(serving bool, previous wal.LSN) wal.LSN {
+	late := serving && n.gate.Commit() < previous
+	if n.commitsWait.Store(late); late {
+		n.post(renewEarly{})
+	}
+	if !serving {
+		return 0
+	}
+	end, err := n.opts.Applier.Beat(n.ctx)
+	if err != nil && n.ctx.Err() == nil && !errors.Is(err, wal.ErrRefused) {
+		n.log.Warn("heartbeat failed", "err", err)
+	}
+	return end
 }
 
 // stallMeter measures how long a log has had records to flush without completing a disk operation.

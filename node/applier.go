@@ -85,6 +85,18 @@ func (a *applier) Import(ctx context.Context, at wal.LSN, take func(has func(giv
 
 func (a *applier) Ceiling() uint64 { return uint64(a.Clock().Ceiling()) }
 
+// leaseCeilingMillis is how far ahead of the clock a lease renewal puts the ceiling: as far as a
+// committed record does.
+const leaseCeilingMillis = 3000
+
+// WantedCeiling and RaiseCeiling let lease renewals raise the ceiling while commits wait (T2).
+func (a *applier) WantedCeiling() uint64 {
+	now, _ := a.Clock().Next()
+	return uint64(hlc.At(now.Millis()+leaseCeilingMillis, 0))
+}
+
+func (a *applier) RaiseCeiling(ceiling uint64) { a.Clock().SetCeiling(hlc.Timestamp(ceiling)) }
+
 func (a *applier) Closed() (closed uint64, lsn wal.LSN, horizon uint64) {
 	c, end, h := a.ClosedAt()
 	return uint64(c), end, uint64(h)

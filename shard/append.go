@@ -144,10 +144,7 @@ func (s *Shard) logHolding(ctx context.Context, typ wal.Type, txid uint64, build
 // raiseCeiling logs a heartbeat at the clock's time and waits until it is committed:
 // after it the clock may give timestamps for another while.
 func (s *Shard) raiseCeiling(ctx context.Context) error {
-	answer := make(chan error, 1)
-	_, _, err := s.appendRecord(wal.TypeHeartbeat, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
-		return heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.encode(), nil
-	}, func(err error) { answer <- err })
+	answer, err := logCeiling(s)
 	if err != nil {
 		return err
 	}
@@ -157,6 +154,15 @@ func (s *Shard) raiseCeiling(ctx context.Context) error {
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
+}
+
+// logCeiling appends a heartbeat at the clock's time. The channel reports its commit.
+func logCeiling(s *Shard) (<-chan error, error) {
+	answer := make(chan error, 1)
+	_, _, err := s.appendRecord(wal.TypeHeartbeat, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
+		return heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.encode(), nil
+	}, func(err error) { answer <- err })
+	return answer, err
 }
 
 // harmless words the failure of a record whose outcome is nothing to the statement that waited for

@@ -59,7 +59,7 @@ func (s *Shard) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twop
 				return twophase.Outcome{}, err
 			}
 		case !within: // the promise must outlive this primary
-			if err := s.raiseCeiling(ctx); err != nil {
+			if err := awaitCeiling(ctx, s, at); err != nil {
 				return twophase.Outcome{}, err
 			}
 			return twophase.Outcome{State: twophase.Undecided}, s.serving()

@@ -49,6 +49,7 @@ type start struct {
 	floor   hlc.Timestamp
 	waiting []preparation // prepared when it began
 	known   bool
+	reads   readSet
 }
 
 // restart tells a router that the statement met a version that was there when it began,
@@ -73,7 +74,7 @@ func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed b
 		if err := s.serving(); err != nil {
 			return nil, err
 		}
-	} else if err := s.admit(ctx, r.at); err != nil {
+	} else if err := s.admit(ctx, r.at, from.reads); err != nil {
 		return nil, err
 	}
 	r.ctx = ctx
@@ -115,7 +116,7 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 // clock is pushed to least first.
 func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 	if !s.clock.Observe(least) { // a successor must begin above it, too
-		if err := s.raiseCeiling(ctx); err != nil {
+		if err := awaitCeiling(ctx, s, least); err != nil {
 			return "", err
 		}
 	}
@@ -129,8 +130,8 @@ func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 	return fmt.Sprintf("%d %d %s", uint64(visible), uint64(bound), strings.Join(list, ",")), s.serving()
 }
 
-// admit makes at a timestamp that this node can serve.
-func (s *Shard) admit(ctx context.Context, at hlc.Timestamp) error {
+// admit makes at a timestamp that this node can serve to a statement with these reads.
+func (s *Shard) admit(ctx context.Context, at hlc.Timestamp, reads readSet) error {
 	if at < s.store().Horizon() {
 		return types.Errorf("72000", "snapshot too old")
 	}
@@ -154,11 +155,11 @@ func (s *Shard) admit(ctx context.Context, at hlc.Timestamp) error {
 	}
 	s.mu.Unlock()
 	if !within {
-		if err := s.raiseCeiling(ctx); err != nil {
+		if err := awaitCeiling(ctx, s, at); err != nil {
 			return err
 		}
 	}
-	if err := s.waitApplied(ctx, end); err != nil {
+	if err := awaitInflight(ctx, s, end, reads); err != nil {
 		return err
 	}
 	return s.serving()

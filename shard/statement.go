@@ -138,7 +138,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		return nil, errLostLocks()
 	}
 	mark, first := t.tx.Mark(), t.fixed == 0
-	var from start
+	from := start{reads: readSetOf(q)}
 	for {
 		r, err := t.reading(ctx, m, &from, rows)
 		if err != nil {

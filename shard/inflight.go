@@ -1,0 +1,141 @@
+package shard
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/wal"
+)
+
+// A read at a timestamp waits for the records in flight at or below it (T3), and for the clock's
+// ceiling to reach it (T2). Both normally take one log write. While commits wait for a standby that
+// does not answer, the functions here keep a read from waiting for more than it needs.
+
+// commitPatience is how long a read waits for the log before it checks whether it has to.
+const commitPatience = 20 * time.Millisecond
+
+// readSet holds the relations that a statement reads. An empty one stands for the whole store.
+type readSet []*catalog.Relation
+
+// readSetOf returns the relations of a query that reads nothing but their rows and index entries.
+func readSetOf(q *plan.Query) readSet {
+	if !q.ReadOnly || q.Volatile || slices.ContainsFunc(q.Relations, (*catalog.Relation).Local) {
+		return nil
+	}
+	return q.Relations
+}
+
+// awaitInflight returns when no record below end is left that could change what reads sees.
+func awaitInflight(ctx context.Context, s *Shard, end wal.LSN, reads readSet) error {
+	if end == 0 {
+		return s.waitApplied(ctx, end) // fails if the shard has
+	}
+	brief, cancel := context.WithTimeoutCause(ctx, commitPatience, errSlowCommit)
+	defer cancel()
+	if err := s.waitApplied(brief, end); !errors.Is(err, errSlowCommit) {
+		return err
+	}
+	return s.waitApplied(ctx, reads.lastConflict(s.log, s.Applied(), end))
+}
+
+var errSlowCommit = errors.New("records in flight are slow to commit")
+
+// lastConflict returns the end of the last record between from and end that conflicts with the
+// reads, 0 if there is none. It returns end if the log cannot be read, as after a change of role.
+func (reads readSet) lastConflict(log *wal.Log, from, end wal.LSN) (last wal.LSN) {
+	r, err := log.ReadFrom(from)
+	if err != nil {
+		return end
+	}
+	defer r.Close()
+	for from < end {
+		rec, ok, err := r.TryNext()
+		if !ok || err != nil {
+			return end
+		}
+		if from = rec.End(); reads.conflicts(rec) {
+			last = from
+		}
+	}
+	return last
+}
+
+// conflicts reports whether applying a record may change what the reads see. In doubt it does.
+func (reads readSet) conflicts(rec wal.Record) bool {
+	encoded, err := rec.Payload, error(nil)
+	switch rec.Type {
+	case wal.TypeHeartbeat, wal.TypeSyncSet, wal.TypeSeqMark:
+		return false
+	case wal.TypeResolve: // its intents stand in for it (T4)
+		return false
+	case wal.TypeTxn, wal.TypeDrop:
+	case wal.TypePrepare:
+		var p prepared
+		p, err = decodePrepared(rec.Payload)
+		encoded = p.Batch
+	case wal.TypeDecision: // a reader that meets its intents waits for it then (T8)
+		var d decision
+		d, err = decodeDecision(rec.Payload)
+		encoded = d.Batch
+	default:
+		return true
+	}
+	if err != nil {
+		return true
+	}
+	batch, err := storage.DecodeBatch(encoded)
+	if err != nil {
+		return true
+	}
+	for op := range batch.Ops() {
+		if reads.meets(op) {
+			return true
+		}
+	}
+	return false
+}
+
+// meets reports whether the reads may meet a key that op changes.
+func (reads readSet) meets(op storage.Op) bool {
+	switch {
+	case op.Kind == storage.OpPutMeta, op.Kind == storage.OpDeleteMeta, op.Kind == storage.OpLock:
+		return false
+	case len(reads) == 0, op.Kind == storage.OpDeleteRange:
+		return true
+	case len(op.Key) < indexPrefixBytes || op.Key[0] != rowPrefix && op.Key[0] != indexPrefix:
+		return true // the catalog
+	}
+	oid := types.OID(binary.BigEndian.Uint32(op.Key[1:]))
+	return slices.ContainsFunc(reads, func(rel *catalog.Relation) bool {
+		return rel.OID == oid || slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.OID == oid })
+	})
+}
+
+// awaitCeiling returns when the ceiling has reached ts, which the clock has observed. It logs a
+// heartbeat for that, but a lease renewal may raise the ceiling before the heartbeat commits (T2).
+func awaitCeiling(ctx context.Context, s *Shard, ts hlc.Timestamp) error {
+	committed, err := logCeiling(s)
+	if err != nil {
+		return err
+	}
+	poll := time.NewTicker(commitPatience)
+	defer poll.Stop()
+	for s.clock.Ceiling() < ts {
+		select {
+		case err := <-committed:
+			return harmless(ctx, err)
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-poll.C:
+		}
+	}
+	return nil
+}
