@@ -36,7 +36,7 @@ type TLS struct {
 type Limits struct {
 	MaxConnections int // client connections
 	MaxFanout      int // shards one statement may touch, 0 for all
-	PoolSize       int // connections to each node
+	PoolSize       int // connections to each node that run short statements or stay open when idle
 }
 
 // DefaultLimits is what a file that is silent gets.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	_ "embed"
@@ -36,6 +37,8 @@ type DemoOptions struct {
 	LogLevel     string
 	Out          io.Writer
 
+	MaxConnections int // of SQL clients, at the router and at each node; 0: their defaults
+
 	// Ready, if set, is told the URL once SQL is answered.
 	Ready func(url string)
 }
@@ -64,6 +67,9 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	log, err := newLogger(os.Stderr, o.LogLevel)
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
+	}
+	if _, err := parseConnectionLimit(o.MaxConnections); err != nil {
+		return err
 	}
 	d := &demo{o: o, world: World{Logger: log, CacheBytes: 16 << 20, SegmentBytes: 8 << 20, WorkBytes: workMemory() / 8, TxBytes: workMemory() / 32}, dir: o.DataDir, failed: make(chan error, 1)}
 	if d.dir == "" {
@@ -136,9 +142,11 @@ func (d *demo) start(ctx context.Context) (password string, err error) {
 	d.say("starting the router")
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*time.Minute, errors.New("the cluster did not become ready within two minutes"))
 	defer cancel()
+	limits := cluster.DefaultLimits
+	limits.MaxConnections = cmp.Or(d.o.MaxConnections, limits.MaxConnections)
 	d.front, err = startFront(ctx, frontOptions{
 		world: d.world, id: "router", listen: d.o.Listen, store: d.observer.store,
-		secret: d.secret, addShards: d.addShards, limits: cluster.DefaultLimits,
+		secret: d.secret, addShards: d.addShards, limits: limits,
 	})
 	return password, err
 }
@@ -189,6 +197,7 @@ func (d *demo) startPair(ctx context.Context, id cluster.ShardID) (cluster.Shard
 			store: d.observer.store, first: letter == "a", auto: true,
 			mode: ha.SemiSync, class: ha.SemiSync, profile: ha.DefaultProfile, drain: drainUsual,
 			database: "heliosdb", verifier: d.verifier, secret: d.secret, slots: cluster.DefaultSlots,
+			door: doorOptions{connections: connectionLimit(d.o.MaxConnections)},
 		})
 		if err != nil {
 			return s, err

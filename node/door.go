@@ -29,6 +29,8 @@ type doorOptions struct {
 	rules     string // file of host-based rules; with own set one is made if it is not there
 	own       string // data directory
 	hosts     []string
+
+	connections connectionLimit
 }
 
 // door is what a SQL port asks of those who come in. Files are read when it is opened, and
@@ -200,7 +202,8 @@ func mayListen(addr string, encrypted bool) error {
 // sessions adds to the options of sessions what they show of the door.
 func (d *door) sessions(o session.Options) session.Options {
 	o.Rules, o.Reload = d.ruleRows, d.reload
-	o.Defaults = map[string]string{"hba_file": d.o.rules}
+	o.Defaults = d.o.connections.settings()
+	o.Defaults["hba_file"] = d.o.rules
 	if d.config.Load() != nil {
 		o.Defaults["ssl"] = "on"
 	}

@@ -84,6 +84,7 @@ func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
 			f.stop()
 		}
 	}()
+	o.door.connections = connectionLimit(o.limits.MaxConnections)
 	if f.door, err = openDoor(o.door, f.log); err != nil {
 		return f, err
 	}
@@ -209,7 +210,7 @@ func (f *front) openSQL() error {
 	}
 	keeper.renew = f.renewRoles
 	f.wire, err = pgwire.New(pgwire.Options{
-		Auth: keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: pgwire.Limits{Conns: f.o.limits.MaxConnections},
+		Auth: keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: f.door.o.connections.wire(),
 		Node: f.number, ForwardCancel: f.forwardCancel,
 		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
 			return host.Open(ctx, info, client)

@@ -248,7 +248,7 @@ func (m *member) buildSQL() error {
 		return err
 	}
 	m.wire, err = pgwire.New(pgwire.Options{
-		Auth: keeper, TLS: m.door.tls(), Log: m.log, Superuser: m.isSuperuser,
+		Auth: keeper, TLS: m.door.tls(), Log: m.log, Superuser: m.isSuperuser, Limits: m.door.o.connections.wire(),
 		Peer: func(user string) bool { return user == shard.RouterRole },
 		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
 			return host.Open(ctx, info, client)

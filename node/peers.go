@@ -33,13 +33,17 @@ var firstDatabase = catalog.Address(catalog.DatabaseOID)
 // hold is how long a statement waits for a shard without a primary.
 const hold = 30 * time.Second
 
+// poolOverflowAfter is how long a connection to a node counts against the size of its pool. Sessions
+// are bounded where they are admitted (max_connections), so every admitted one gets its connections.
+const poolOverflowAfter = 25 * time.Millisecond
+
 func newPeers(w World, secret string, maps *newest) (*forwarder, error) {
 	return newForwarder(w, secret, maps, remote.Options{}, hold)
 }
 
 // newForwarder makes one whose connections have settings or bounds of their own.
 func newForwarder(w World, secret string, maps *newest, o remote.Options, hold time.Duration) (*forwarder, error) {
-	o.User, o.Password = shard.RouterRole, secret
+	o.User, o.Password, o.OverflowAfter = shard.RouterRole, secret, poolOverflowAfter
 	if o.Dial == nil {
 		o.Dial = w.Dial
 	}

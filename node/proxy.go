@@ -37,6 +37,9 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if o.WriteTimeout <= 0 {
 		return errors.New("--write-timeout must be above zero")
 	}
+	if _, err := parseConnectionLimit(o.MaxConnections); err != nil {
+		return err
+	}
 	if (o.TLSCert == "") != (o.TLSKey == "") {
 		return errors.New("--tls-cert and --tls-key go together")
 	}

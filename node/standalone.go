@@ -115,7 +115,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		return err
 	}
 	s.wire, err = pgwire.New(pgwire.Options{
-		Auth: keeper, TLS: s.door.tls(), Log: s.log, Superuser: s.isSuperuser,
+		Auth: keeper, TLS: s.door.tls(), Log: s.log, Superuser: s.isSuperuser, Limits: s.door.o.connections.wire(),
 		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
 			return host.Open(ctx, info, client)
 		},

@@ -25,7 +25,11 @@ type conn struct {
 	session Session
 	cancel  context.CancelCauseFunc
 
+	carrier  *conn // that it is a stream of, or nil
+	stranger bool  // it counts among the strangers; guarded by the server's mu
+
 	admitted bool
+	peer     bool         // it was admitted as another node
 	crowded  bool         // there were too many strangers when it came
 	skipping bool         // an error happened in an extended-query group: skip to Sync
 	changed  []Parameter  // to report before the next ReadyForQuery

@@ -30,7 +30,7 @@ type Options struct {
 	Superuser func(user string) bool
 
 	// Peer tells who is another node and no client: its messages may be as long as the protocol
-	// allows; nil means nobody.
+	// allows, and its connections do not count against Limits.Conns; nil means nobody.
 	Peer func(user string) bool
 
 	// Node goes into the upper bits of every process id (0 to NodeMax), so that any router
@@ -45,7 +45,7 @@ type Options struct {
 
 // Limits bound what clients can take; a zero field means its default.
 type Limits struct {
-	Conns         int           // authenticated connections (500)
+	Conns         int           // authenticated connections of clients (500)
 	Reserved      int           // of these, kept for superusers (3; negative: none)
 	Strangers     int           // connections not yet authenticated (twice Conns); as many again hear 53300
 	StrangersByIP int           // of these, from one address (Conns: a pool may open all of its own at once)
@@ -95,6 +95,7 @@ type Server struct {
 		listeners map[net.Listener]bool
 		conns     map[*conn]bool // all of them
 		admitted  int            // authenticated ones
+		peers     int            // of these, those of other nodes
 		strangers map[string]int // others by address
 		waiting   int            // sum of strangers
 	}
@@ -198,11 +199,15 @@ func isTransient(err error) bool {
 
 // welcome counts a new connection among the strangers and starts its goroutine. Those beyond
 // the limits are told so, while they are not as many again.
-func (s *Server) welcome(nc net.Conn) {
+func (s *Server) welcome(nc net.Conn) { s.welcomeOn(nil, nc) }
+
+// welcomeOn is welcome for a stream of a carrier, or for a connection of its own if that is nil.
+func (s *Server) welcomeOn(carrier *conn, nc net.Conn) {
 	s.accepted.Add(1)
 	address := host(nc.RemoteAddr())
 	ctx, cancel := context.WithCancelCause(context.Background())
 	c := newConn(s, nc, cancel)
+	c.carrier = carrier
 
 	s.mu.Lock()
 	limit, limitByIP := s.opts.Limits.Strangers, s.opts.Limits.StrangersByIP
@@ -215,6 +220,7 @@ func (s *Server) welcome(nc net.Conn) {
 		return
 	}
 	s.mu.conns[c] = true
+	c.stranger = true
 	s.mu.waiting++
 	s.mu.strangers[address]++
 	s.done.Add(1)
@@ -224,44 +230,56 @@ func (s *Server) welcome(nc net.Conn) {
 		defer s.done.Done()
 		c.serve(ctx)
 		cancel(nil)
-		s.forget(c, address)
+		s.forget(c)
 	}()
 }
 
 // admit moves an authenticated connection from the strangers to the admitted, or refuses it with 53300.
 func (s *Server) admit(c *conn) *types.Error {
 	super := s.opts.Superuser != nil && s.opts.Superuser(c.info.User)
+	peer := s.opts.Peer != nil && s.opts.Peer(c.info.User)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	limit := s.opts.Limits.Conns
-	if s.mu.admitted >= limit {
+	switch clients, limit := s.mu.admitted-s.mu.peers, s.opts.Limits.Conns; {
+	case peer: // its own limit bounds the sessions behind it, and each of them must get through
+		s.mu.peers++
+		if c.carrier != nil {
+			s.dropStranger(c.carrier)
+		}
+	case clients >= limit:
 		return errTooMany()
-	}
-	if !super && s.mu.admitted >= limit-s.opts.Limits.Reserved {
+	case !super && clients >= limit-s.opts.Limits.Reserved:
 		return fatalf("53300", "remaining connection slots are reserved for superusers")
 	}
 	s.mu.admitted++
-	c.admitted = true
-	s.dropStranger(host(c.net.RemoteAddr()))
+	c.admitted, c.peer = true, peer
+	s.dropStranger(c)
 	return nil
 }
 
 func errTooMany() *types.Error { return fatalf("53300", "sorry, too many clients already") }
 
 // forget takes an ended connection out of the counts.
-func (s *Server) forget(c *conn, address string) {
+func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
 	if c.admitted {
 		s.mu.admitted--
-	} else {
-		s.dropStranger(address)
 	}
+	if c.peer {
+		s.mu.peers--
+	}
+	s.dropStranger(c)
 }
 
-// dropStranger is called with mu held.
-func (s *Server) dropStranger(address string) {
+// dropStranger takes a connection out of the strangers, if it is among them; mu is held.
+func (s *Server) dropStranger(c *conn) {
+	if !c.stranger {
+		return
+	}
+	c.stranger = false
+	address := host(c.info.Remote)
 	s.mu.waiting--
 	if s.mu.strangers[address]--; s.mu.strangers[address] == 0 {
 		delete(s.mu.strangers, address)

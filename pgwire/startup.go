@@ -92,12 +92,13 @@ func (c *conn) mayCarry() bool {
 }
 
 // carry serves each stream of a carrier as a connection of its own, which has to log in. The
-// carrier stays among the strangers, and when the server ends it outlives its streams.
+// carrier stays among the strangers until another node logs in on it, and when the server ends it
+// outlives its streams.
 func (c *conn) carry(ctx context.Context) {
 	c.mu.Lock()
 	c.mu.carries = true
 	c.mu.Unlock()
-	mux.Serve(ctx, c.net, c.server.opts.Limits.AuthTimeout, c.server.welcome)
+	mux.Serve(ctx, c.net, c.server.opts.Limits.AuthTimeout, func(stream net.Conn) { c.server.welcomeOn(c, stream) })
 }
 
 // answer sends the single byte that replies to a request for encryption.
@@ -405,7 +406,7 @@ func (c *conn) login(ctx context.Context) error {
 		return err
 	}
 	c.in.limit = c.server.opts.Limits.MessageBytes
-	if peer := c.server.opts.Peer; peer != nil && peer(c.info.User) {
+	if c.peer {
 		c.in.limit = messageMax
 	}
 	c.clearDeadline()

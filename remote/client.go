@@ -39,6 +39,11 @@ type Options struct {
 	// TLS is required of every connection if it is set; ServerName is set to the host.
 	TLS *tls.Config
 
+	// OverflowAfter, if not 0, makes ConnsMax a soft limit: a connection that has been in use for
+	// one to two times as long no longer counts, so no caller waits for a transaction or a lock of
+	// another. ConnsMax then bounds the short statements at a time, and the idle connections kept.
+	OverflowAfter time.Duration
+
 	ConnsMax       int           // open connections of one pool (64)
 	IdleMax        time.Duration // a connection unused for longer is closed (5 min)
 	StatementsMax  int           // prepared statements kept on one connection (256)

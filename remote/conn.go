@@ -8,7 +8,6 @@ import (
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
-	"golang.org/x/sync/semaphore"
 )
 
 // Formats of parameters and results.
@@ -50,8 +49,8 @@ type Conn struct {
 	State any
 
 	pool       *Pool
-	slots      *semaphore.Weighted // of the pool, that the connection takes while it is in use
-	pg         *pgconn.PgConn      // has logged in, and sends cancel requests
+	claim      claim
+	pg         *pgconn.PgConn // has logged in, and sends cancel requests
 	wire       wire
 	shared     bool // it is of Options.DialShared
 	status     byte
@@ -100,7 +99,7 @@ func (c *Conn) Release() { c.pool.put(c) }
 // Discard closes the connection instead of giving it back.
 func (c *Conn) Discard() {
 	c.pool.discard(c)
-	c.slots.Release(1)
+	c.pool.overflow.free(c.claim.end())
 }
 
 // Broken tells that the connection is of no use any more.

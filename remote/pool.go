@@ -34,13 +34,16 @@ type Pool struct {
 	ctx    context.Context     // ends with the pool
 	cancel context.CancelFunc
 
+	overflow overflow
+
 	mu struct {
 		sync.Mutex
-		closed bool
-		idle   []*Conn // newest last
-		open   int
-		crowd  int       // so many Gets more prefer shared connections
-		silent time.Time // when the node last left somebody without an answer; zero since it gave one
+		closed   bool
+		idle     []*Conn // newest last
+		open     int
+		trimming bool      // a timer is set to close surplus idle connections
+		crowd    int       // so many Gets more prefer shared connections
+		silent   time.Time // when the node last left somebody without an answer; zero since it gave one
 	}
 	closing sync.WaitGroup // connections being closed
 }
@@ -57,6 +60,7 @@ func newPool(c *Client, key poolKey) *Pool {
 		client: c, key: key,
 		slots: semaphore.NewWeighted(most), more: semaphore.NewWeighted(most), kept: semaphore.NewWeighted(keptTimes * most),
 	}
+	p.overflow.after = c.opts.OverflowAfter
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
@@ -68,18 +72,24 @@ func (p *Pool) Get(ctx context.Context) (*Conn, error) {
 	if err := p.refuseClosed(); err != nil {
 		return nil, err
 	}
-	if p.slots.TryAcquire(1) {
-		return p.getWith(ctx, p.slots)
+	return p.getInTurn(ctx, p.slots)
+}
+
+// getInTurn gets a connection that is counted by slots, waiting for one until ctx ends.
+func (p *Pool) getInTurn(ctx context.Context, slots *semaphore.Weighted) (*Conn, error) {
+	if slots.TryAcquire(1) {
+		return p.getWith(ctx, slots)
 	}
-	began := time.Now()
-	if err := p.slots.Acquire(ctx, 1); err != nil {
+	began, done := time.Now(), p.overflow.waiting()
+	err := slots.Acquire(ctx, 1)
+	if done(); err != nil {
 		return nil, notSent(ended(ctx))
 	}
 	if p.silentSince(began) { // who was served before has tried in vain
-		p.slots.Release(1)
+		slots.Release(1)
 		return nil, errSilent(p.key.addr)
 	}
-	return p.getWith(ctx, p.slots)
+	return p.getWith(ctx, slots)
 }
 
 // moreWait is how long GetMore and GetKept wait when all connections are in use.
@@ -112,8 +122,12 @@ func (p *Pool) GetKept(ctx context.Context) (*Conn, error) {
 	return p.getSoon(ctx, p.kept)
 }
 
-// getSoon gets a connection that is counted by slots, or gives up after moreWait.
+// getSoon gets a connection that is counted by slots, or gives up after moreWait. A pool that
+// overflows need not give up: no slot stays taken for long.
 func (p *Pool) getSoon(ctx context.Context, slots *semaphore.Weighted) (*Conn, error) {
+	if p.overflow.after > 0 {
+		return p.getInTurn(ctx, slots)
+	}
 	wait, cancel := context.WithTimeout(ctx, moreWait)
 	defer cancel()
 	began := time.Now()
@@ -146,7 +160,7 @@ func (p *Pool) getWith(ctx context.Context, slots *semaphore.Weighted) (*Conn, e
 		slots.Release(1)
 		return nil, err
 	}
-	conn.slots = slots
+	conn.claim.begin(slots)
 	return conn, nil
 }
 
@@ -283,6 +297,7 @@ func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
 		}
 		return nil, notSent(connectError(ctx, p.key.addr, err))
 	}
+	p.overflow.add(&conn.claim)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.open, p.mu.silent = p.mu.open+1, time.Time{}
@@ -291,7 +306,7 @@ func (p *Pool) open(ctx context.Context, shared bool) (*Conn, error) {
 
 // put takes a connection back.
 func (p *Pool) put(conn *Conn) {
-	defer conn.slots.Release(1)
+	defer p.overflow.free(conn.claim.end())
 	if conn.Broken() {
 		p.discard(conn)
 		p.dropIdle()
@@ -310,10 +325,7 @@ func (p *Pool) put(conn *Conn) {
 	var old []*Conn
 	if !closed {
 		p.mu.idle = append(p.mu.idle, conn)
-		for len(p.mu.idle) > 1 && (len(p.mu.idle) > p.client.opts.ConnsMax || time.Since(p.mu.idle[0].idleSince) > p.client.opts.IdleMax) {
-			old = append(old, p.mu.idle[0])
-			p.mu.idle = p.mu.idle[1:]
-		}
+		old = p.takeExpired()
 	}
 	p.mu.Unlock()
 	for _, c := range old {
@@ -321,6 +333,39 @@ func (p *Pool) put(conn *Conn) {
 	}
 	if closed {
 		p.discard(conn)
+	}
+}
+
+// takeExpired removes the idle connections that are due to be closed; mu is held. A pool that
+// overflows keeps those above ConnsMax for surplusIdle, so that a burst does not log in again and again.
+func (p *Pool) takeExpired() (old []*Conn) {
+	o := &p.client.opts
+	for len(p.mu.idle) > 1 {
+		idle, surplus := time.Since(p.mu.idle[0].idleSince), len(p.mu.idle) > o.ConnsMax
+		if idle <= o.IdleMax && (!surplus || o.OverflowAfter > 0 && idle < surplusIdle) {
+			break
+		}
+		old, p.mu.idle = append(old, p.mu.idle[0]), p.mu.idle[1:]
+	}
+	if len(p.mu.idle) > o.ConnsMax && !p.mu.trimming {
+		p.mu.trimming = true
+		time.AfterFunc(surplusIdle, p.trim)
+	}
+	return old
+}
+
+// trim closes surplus connections of a pool that nobody uses any more.
+func (p *Pool) trim() {
+	p.mu.Lock()
+	p.mu.trimming = false
+	old := p.takeExpired()
+	if len(old) > 0 { // so the pool is not closed yet, and wait will wait for this
+		p.closing.Add(1)
+		defer p.closing.Done()
+	}
+	p.mu.Unlock()
+	for _, c := range old {
+		p.discard(c)
 	}
 }
 
@@ -340,6 +385,7 @@ func (p *Pool) discard(conn *Conn) {
 	p.mu.Lock()
 	p.mu.open--
 	p.mu.Unlock()
+	p.overflow.remove(&conn.claim)
 	p.closing.Go(func() { conn.close(p.ctx) })
 }
 
@@ -354,10 +400,12 @@ func (p *Pool) shut() {
 // wait returns when every connection is closed.
 func (p *Pool) wait() {
 	all := int64(p.client.opts.ConnsMax)
+	p.overflow.stop()
 	p.slots.Acquire(context.Background(), all)
 	p.slots.Release(all)
 	p.kept.Acquire(context.Background(), keptTimes*all)
 	p.kept.Release(keptTimes * all)
+	p.overflow.inUse.Wait()
 	p.cancel()
 	p.closing.Wait()
 }

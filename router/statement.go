@@ -480,6 +480,9 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	return l, nil
 }
 
+// linksPerShard bounds the connections of one transaction, since pools grow on demand.
+const linksPerShard = 256
+
 // connect gives another connection. The transaction may have some: its own, and those from
 // which a cursor or another part of the statement still reads.
 func (s *statement) connect(ctx context.Context, id cluster.ShardID) (*link, error) {
@@ -487,8 +490,13 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (*link, err
 	if s.node != "" {
 		connect = s.connectNode
 	}
-	more := s.t.held.Add(1) > 1
-	l, err := connect(ctx, s.t.database, id, more)
+	held := s.t.held.Add(1)
+	if held > linksPerShard && s.m != nil && int(held) > linksPerShard*len(s.m.Shards) {
+		s.t.held.Add(-1)
+		return nil, types.Errorf("53300", "the transaction uses more than %d connections to each shard", linksPerShard).
+			WithHint("Close cursors that are no longer needed.")
+	}
+	l, err := connect(ctx, s.t.database, id, held > 1)
 	if err != nil {
 		s.t.held.Add(-1)
 		return nil, err

@@ -32,6 +32,7 @@ and prints the psql line. Without --data everything is gone when it stops.`,
 	f.StringVar(&o.DataDir, "data", "", "keep the data in this directory (default: a temporary one, removed at exit)")
 	f.StringVar(&o.PasswordFile, "password-file", "", "take the password of user helios from this file, or write a new one there")
 	f.IntVar(&o.Shards, "shards", 3, "number of shards at the first start")
+	connectionsFlag(f, &o.MaxConnections, "1000")
 	f.BoolVar(&o.Empty, "empty", false, "load no words")
 	f.StringVar(&o.LogLevel, "log-level", "warn", "debug, info, warn or error")
 	return cmd

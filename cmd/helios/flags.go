@@ -1,6 +1,9 @@
 package main
 
 import (
+	"errors"
+	"strconv"
+
 	"github.com/spf13/pflag"
 
 	"github.com/heliosdb/helios/node"
@@ -24,3 +27,23 @@ func memberFlags(f *pflag.FlagSet, o *node.Common) {
 	f.StringVar(&o.TLSKey, "tls-key", "", "file with the key of --tls-cert, which only its owner may read")
 	f.StringVar(&o.TLSCA, "tls-ca", "", "file with the authority that signs clients' certificates (default: the own one)")
 }
+
+// connectionsFlag adds --max-connections. Its value stays 0 unless it is given.
+func connectionsFlag(f *pflag.FlagSet, into *int, usual string) {
+	f.Var((*positive)(into), "max-connections", "clients at a time; more are refused with 53300 (default "+usual+")")
+}
+
+// positive is the value of a flag that takes a whole number above zero.
+type positive int
+
+func (p *positive) Set(text string) error {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 {
+		return errors.New("want a whole number above zero")
+	}
+	*p = positive(n)
+	return nil
+}
+
+func (p *positive) String() string { return strconv.Itoa(int(*p)) }
+func (*positive) Type() string     { return "int" }

@@ -82,6 +82,7 @@ func nodeFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.StringVar(&o.NodeID, "node-id", "", "name of the node (default: host name and port)")
 	f.StringVar(&o.Database, "database", "heliosdb", "name of the database")
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password that user helios has when the cluster is first started; later ALTER ROLE changes it")
+	connectionsFlag(f, &o.MaxConnections, "500; connections of routers, proxies and other nodes do not count")
 	f.StringVar(&o.FreeSpaceMin, "free-space-min", "", "free space on the disk below which writes are refused, such as 512MB; 0 for none (default 5% of the disk, 256MB to 1GB)")
 	f.StringVar(&o.CacheSize, "cache-size", "", "memory for data that was read, such as 512MB (default a sixteenth of the memory, 64MB to 1GB)")
 	f.StringVar(&o.TxMemory, "transaction-memory", "", "memory for changes and locks of all open transactions, such as 512MB, at least 64MB (default an eighth of the memory)")
@@ -127,6 +128,7 @@ func routerCommand() *cobra.Command {
 	commonFlags(f, &o.Common)
 	f.StringVar(&o.Config, "config", "", "the cluster file")
 	f.StringVar(&o.Listen, "listen", "", "address for SQL (default: the cluster file's)")
+	connectionsFlag(f, &o.MaxConnections, "limits.max_connections of the cluster file, else 1000")
 	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for a certificate and rules of the router's own, which are made at the first start")
 	listEnvironment(cmd)
 	return cmd
@@ -137,7 +139,7 @@ func routerCommand() *cobra.Command {
 func refuseUnused(cmd *cobra.Command, mode string) error {
 	unused := map[string][]string{
 		"standalone": {"ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream"},
-		"observer":   {"listen", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream"},
+		"observer":   {"listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream"},
 		"primary":    {"ha-primary", "ha-upstream"},
 		"standby":    {"ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
 	}
