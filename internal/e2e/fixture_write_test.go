@@ -1,0 +1,81 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+var newFixture = flag.String("fixture", "", "commit of the binary in $HELIOS: TestWriteFixture writes a fixture of that name")
+
+// TestWriteFixture adds the fixture of a release:
+//
+//	HELIOS=/path/to/helios go test -tags e2e ./internal/e2e -run TestWriteFixture -fixture COMMIT
+//
+// A fixture is never written again: it stands for data that users have.
+func TestWriteFixture(t *testing.T) {
+	if *newFixture == "" {
+		t.Skip("no -fixture is given")
+	}
+	out := filepath.Join(fixtures, *newFixture)
+	if err := os.Mkdir(out, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for kind, deploy := range deployments {
+		t.Run(kind, func(t *testing.T) {
+			dir, answers := t.TempDir(), t.TempDir()
+			d := deploy(t, dir)
+			populate(t, d)
+			d.crash()
+			packed := pack(t, dir)
+			for _, script := range []string{"read.sql", "write.sql"} {
+				writeFile(t, filepath.Join(answers, script), readFile(t, filepath.Join(fixtures, script)))
+			}
+			copied := t.TempDir()
+			unpack(t, packed, copied)
+			holdStoredPorts(t)
+			exercise(t, deploy(t, copied), answers, func(step, output string) {
+				writeFile(t, filepath.Join(answers, step), []byte(output))
+			})
+			writeFile(t, filepath.Join(out, kind+".tar.gz"), packed)
+			writeFile(t, filepath.Join(out, kind+"-answers.tar.gz"), pack(t, answers))
+		})
+	}
+}
+
+// populate starts an empty deployment and fills it. It leaves a prepared transaction and, in a
+// cluster, border copies and a reshard that waits for that transaction.
+func populate(t *testing.T, d deployment) {
+	url := d.up(fixturePort)
+	psql(t, url, string(readFile(t, filepath.Join(fixtures, "load.sql"))), "-q", "-v", "ON_ERROR_STOP=1")
+	conn := connect(t, url)
+	await := func(what, query string) {
+		eventually(t, 90*time.Second, what, func() (bool, string) { return value[bool](t, conn, query), query })
+	}
+	await("vector indexes", "SELECT bool_and(state = 'ready') AND max(lists) > 0 FROM helios.vector_indexes")
+	s, isCluster := d.(*sharded)
+	if isCluster {
+		await("border copies", "SELECT count(DISTINCT shard) = 2 FROM helios.cells WHERE kind = 'copies' AND rows > 0")
+	}
+	psql(t, url, `BEGIN;
+		UPDATE pending SET v = 'prepared' WHERE id <= 10;
+		DELETE FROM pending WHERE id = 20;
+		INSERT INTO pending VALUES (21, 'prepared');
+		PREPARE TRANSACTION 'unfinished'`, "-v", "ON_ERROR_STOP=1")
+	if isCluster {
+		s.do("add", "3")
+		mustExec(t, conn, "CALL helios.reshard(3)")
+		var last string
+		eventually(t, 90*time.Second, "a move that waits", func() (bool, string) {
+			time.Sleep(5 * time.Second)
+			before := last
+			last = value[string](t, conn, "SELECT coalesce(string_agg(state, ' ' ORDER BY move), '') FROM helios.reshard_moves")
+			return last == before && strings.Contains(last, "done verifying"), last
+		})
+	}
+}
