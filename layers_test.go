@@ -34,6 +34,8 @@ var layers = map[string]layer{
 	"socket":   {0, nil},
 	"mux":      {0, nil},
 
+	"internal/protocol": {0, nil},
+
 	"sql":         {1, []string{"types"}},
 	"sql/builtin": {1, []string{"distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
@@ -41,7 +43,7 @@ var layers = map[string]layer{
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"mux", "types"}},
 	"remote":      {1, []string{"cluster", "mux", "types"}},
-	"consensus":   {1, []string{"cluster"}},
+	"consensus":   {1, []string{"internal/protocol", "cluster"}},
 	"ha":          {1, []string{"cluster", "rpc", "wal"}},
 
 	"sql/catalog": {2, []string{"sql", "types"}},
@@ -71,7 +73,7 @@ var layers = map[string]layer{
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},
 
-	"admin": {8, []string{"sql/catalog", "cluster", "consensus", "ha", "reshard", "router", "session", "shard", "types"}},
+	"admin": {8, []string{"sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},
 	"node":  {9, below},
 
 	"cmd/helios":         {10, below},

@@ -29,6 +29,7 @@ type ClusterViews struct {
 	Map     func() *cluster.Map
 	Nodes   func(ctx context.Context) ([]consensus.Node, error) // registered; nil: those of the map are all
 	Jobs    func(ctx context.Context) ([]reshard.Job, error)    // nil: there are none
+	Store   consensus.Store                                     // for protocol versions; nil: none are shown
 	Catalog func() *catalog.Catalog                             // for names of tables; nil: numbers
 
 	// Ask runs a query on the node at an SQL address and gives all its rows, as values of
@@ -71,6 +72,8 @@ func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error)
 			WithHint("It needs the control store; its log says why it cannot reach it.")
 	}
 	switch def.name {
+	case protocolVersions:
+		return protocolRows(ctx, v.Store)
 	case replicationStatus, replicationStandbys, replicationPrimary, replicationMetrics, clusterNodes, walStats, failoverHistory,
 		lostWrites, vectorIndexes, createIndex, replicationSlots, baseCopies:
 	default:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/session"
@@ -42,6 +43,8 @@ type NodeViews struct {
 
 	Map  func() *cluster.Map                              // nil, or giving nil: no cluster
 	Jobs func(ctx context.Context) ([]reshard.Job, error) // nil: there are none
+
+	Store consensus.Store // for protocol versions; nil: a standalone node
 }
 
 // Rows gives the rows of a view; ok is false for relations that are not of this package.
@@ -72,6 +75,8 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return []types.Row{metricsRow(v.read())}, nil
 	case clusterNodes:
 		return nodeRows(describeFromNode(v.clusterMap(), v.read())), nil
+	case protocolVersions:
+		return protocolRows(ctx, v.Store)
 	case walStats:
 		return []types.Row{walRow(v.read())}, nil
 	case failoverHistory:

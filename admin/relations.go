@@ -35,6 +35,7 @@ const (
 	createIndex         = "pg_stat_progress_create_index"
 	replicationSlots    = "pg_replication_slots"
 	baseCopies          = "base_copies"
+	protocolVersions    = "protocol_versions"
 )
 
 // views are all views. Numbers are fixed: clients may keep them from one release to the
@@ -81,6 +82,7 @@ var views = []view{
 		table_name text, operation text, row_data jsonb`},
 	{16421, 16461, baseCopies, `node_id text, shard integer, state text, bytes_done bigint, bytes_total bigint, bytes_sent bigint,
 		started_at timestamptz, finished_at timestamptz`},
+	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},
 }
 
 // byOID finds a view by the number of either of its relations.

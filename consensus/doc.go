@@ -2,7 +2,6 @@ package consensus
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -47,7 +46,7 @@ func (d Doc[T]) Swap(ctx context.Context, v T, prev int64) (rev int64, swapped b
 
 // Put is the write of Swap, for a swap of several documents at once.
 func (d Doc[T]) Put(v T, prev int64) (Write, error) {
-	value, err := json.Marshal(v)
+	value, err := marshal(v, documentFormat)
 	if err != nil {
 		return Write{}, fmt.Errorf("consensus: encode %s: %w", d.key, err)
 	}
@@ -179,12 +178,4 @@ func (d Docs[T]) entries(items []Item) ([]Entry[T], error) {
 		entries = append(entries, entry)
 	}
 	return entries, nil
-}
-
-func decode[T any](item Item) (T, error) {
-	var v T
-	if err := json.Unmarshal(item.Value, &v); err != nil {
-		return v, fmt.Errorf("consensus: document %s at revision %d: %w", item.Key, item.Rev, err)
-	}
-	return v, nil
 }

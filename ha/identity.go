@@ -19,8 +19,12 @@ import (
 // a line with its CRC32C in hex. It is replaced as a whole.
 const identityFile = "ha"
 
+// identityFormat is the version of that file.
+const identityFormat = 1
+
 // identity is what a node keeps on disk apart from log and state.
 type identity struct {
+	Format      int       `json:"format,omitempty"` // identityFormat; absent means 1
 	Incarnation uint64    `json:"incarnation"`
 	Founder     uint64    `json:"founder,omitempty"` // as Lease.Founder
 	Promise     Promise   `json:"promise"`
@@ -56,11 +60,25 @@ func readIdentity(fs vfs.FS, dir string) (identity, error) {
 	if !bytes.Equal(text[len(line):], checksumLine(line)) {
 		err = errors.New("checksum does not match")
 	} else {
-		err = json.Unmarshal(line, &id)
+		id, err = parseIdentity(line)
 	}
 	if err != nil {
 		return identity{}, fmt.Errorf("ha: %s: %w", fs.PathJoin(dir, identityFile), err)
 	}
+	return id, nil
+}
+
+// parseIdentity refuses what it does not know, because the next write would drop it.
+func parseIdentity(line []byte) (id identity, err error) {
+	decoder := json.NewDecoder(bytes.NewReader(line))
+	decoder.DisallowUnknownFields()
+	if err = decoder.Decode(&id); id.Format > identityFormat {
+		err = fmt.Errorf("format %d", id.Format)
+	}
+	if err != nil {
+		return identity{}, fmt.Errorf("written by a newer version of Helios: %w", err)
+	}
+	id.Format = 0 // write sets it
 	return id, nil
 }
 
@@ -73,6 +91,7 @@ func checksumLine(line []byte) []byte {
 
 // write replaces the file and returns when it is on disk.
 func (id identity) write(fs vfs.FS, dir string) error {
+	id.Format = identityFormat
 	line, err := json.Marshal(id)
 	if err != nil {
 		return err

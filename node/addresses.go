@@ -156,6 +156,7 @@ const streamWindow = 16 << 20
 func dialOptions(w World) []grpc.DialOption {
 	options := []grpc.DialOption{
 		grpc.WithContextDialer(w.Dial), grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(streamWindow),
+		grpc.WithPerRPCCredentials(w.withDefaults().versions),
 	}
 	if w.Trust != nil {
 		return append(options, grpc.WithTransportCredentials(credentials.NewTLS(w.Trust.Client)))
@@ -164,6 +165,7 @@ func dialOptions(w World) []grpc.DialOption {
 }
 
 func newGRPCServer(w World, options ...grpc.ServerOption) *grpc.Server {
+	options = append(options, w.withDefaults().versions.serverOptions()...)
 	options = append(options, grpc.MaxRecvMsgSize(rpc.MaxMessageBytes), grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(streamWindow))
 	if w.Trust != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(w.Trust.Server)))

@@ -12,10 +12,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// dataFormat is the version of the layout of a data directory. Until 1.0 a directory of
-// another version is refused.
-const dataFormat = 1
-
 // identity is what DATA/NODE says. It never changes after the first start, but for Slots.
 type identity struct {
 	Format  int    `json:"format"`
@@ -34,6 +30,8 @@ type dataDir struct {
 	path string
 	lock io.Closer
 	id   identity
+
+	formats formatVersions
 }
 
 // openData takes a data directory for this process, or makes one.
@@ -61,6 +59,7 @@ func (d *dataDir) identify(want identity) error {
 	name := d.fs.PathJoin(d.path, "NODE")
 	f, err := d.fs.Open(name)
 	if errors.Is(err, fs.ErrNotExist) || os.IsNotExist(err) {
+		d.formats = firstFormats
 		return d.write(want)
 	}
 	if err != nil {
@@ -70,15 +69,16 @@ func (d *dataDir) identify(want identity) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	var have identity
-	if err := json.Unmarshal(b, &have); err != nil {
-		return fmt.Errorf("%s is damaged: %w", name, err)
+	file, err := parseNodeFile(b)
+	if err != nil {
+		return fmt.Errorf("data directory %s: %w", d.path, err)
 	}
-	if have.Format != dataFormat {
-		return fmt.Errorf("data directory %s has format %d, this build of helios reads format %d: start it with the build that made it", d.path, have.Format, dataFormat)
+	have := file.identity
+	have.Format, want.Slots = dataFormat, have.Slots
+	d.id, d.formats = have, file.Formats
+	if have == want && file.Format < dataFormat {
+		return d.write(want) // from now on older builds refuse the directory
 	}
-	d.id = have
-	want.Slots = have.Slots
 	if have == want {
 		return nil
 	}
@@ -102,7 +102,7 @@ func (d *dataDir) settle(slots int) error {
 
 func (d *dataDir) write(id identity) error {
 	name := d.sub("NODE")
-	b, err := json.Marshal(id)
+	b, err := json.Marshal(nodeFile{identity: id, Formats: d.formats})
 	if err != nil {
 		return err
 	}

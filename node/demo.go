@@ -24,6 +24,7 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/protocol"
 )
 
 // DemoOptions are the flags of "helios demo".
@@ -72,6 +73,7 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 		return err
 	}
 	d := &demo{o: o, world: World{Logger: log, CacheBytes: 16 << 20, SegmentBytes: 8 << 20, WorkBytes: workMemory() / 8, TxBytes: workMemory() / 32}, dir: o.DataDir, failed: make(chan error, 1)}
+	d.world.versions = &versionGate{supported: protocol.Newest, release: o.Version}
 	if d.dir == "" {
 		if d.dir, err = os.MkdirTemp("", "helios-demo-"); err != nil {
 			return err

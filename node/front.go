@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hashring"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
@@ -94,6 +95,11 @@ func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
 		return f, err
 	}
 	f.addr = l.Addr().String()
+	name := o.world.reachedAt(f.addr)
+	if err := o.world.versions.announce(ctx, o.store, protocol.Router, name); err != nil {
+		return f, errors.Join(err, l.Close())
+	}
+	f.threads.Go(func() { o.world.versions.renew(f.ctx, o.store, protocol.Router, name, f.fail) })
 	if err := f.open(ctx); err != nil {
 		return f, errors.Join(err, l.Close())
 	}
@@ -134,7 +140,7 @@ func (f *front) open(ctx context.Context) error {
 	}
 	procedures := f.procedures()
 	views := &admin.ClusterViews{
-		Map: f.current.Load, Started: f.started, Ask: f.ask,
+		Map: f.current.Load, Started: f.started, Ask: f.ask, Store: f.o.store,
 		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return loadJobs(ctx, f.o.store) },
 		Nodes: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
 		Observer: func(ctx context.Context, addr string) error {
@@ -265,7 +271,7 @@ func (f *front) watchMap() {
 		}
 	})
 	if err != nil && f.ctx.Err() == nil {
-		f.log.Warn("cluster map", "err", err)
+		f.fail(fmt.Errorf("cluster map: %w", err)) // it cannot be read; routing by the last one would be wrong
 	}
 }
 

@@ -216,6 +216,7 @@ func (m *member) build() error {
 			return peers.ask(ctx, addr, firstDatabase, text)
 		}},
 		Map: m.current.Load, Jobs: func(ctx context.Context) ([]reshard.Job, error) { return loadJobs(ctx, o.store) }, Started: m.started,
+		Store: o.store,
 	}
 	close(m.built)
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
@@ -348,7 +349,7 @@ func (m *member) watchMap() {
 		}
 	})
 	if err != nil && m.ctx.Err() == nil {
-		m.log.Warn("cluster map", "err", err)
+		m.fail(fmt.Errorf("cluster map: %w", err)) // it cannot be read; serving by the last one would be wrong
 	}
 }
 

@@ -47,11 +47,11 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if err != nil {
 		return err
 	}
-	allowed, err := parseNetworks(o.HTTPAllow)
+	world, err := o.world(log)
 	if err != nil {
 		return err
 	}
-	world, err := World{Logger: log, HTTPAllow: allowed}.trusting(secret, auth.RouterRole, "proxy", append(o.Nodes, o.Observers...)...)
+	world, err = world.trusting(secret, auth.RouterRole, "proxy", append(o.Nodes, o.Observers...)...)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/protocol"
 )
 
 // storeAnswer is how long a node whose directory knows the cluster waits for the control store
@@ -30,8 +31,11 @@ func (m *member) admitted(ctx context.Context) error {
 	return m.alone(ctx)
 }
 
-// alone holds that nodes of the cluster share its secret, and none has its name.
+// alone holds that nodes of the cluster share its secret and protocol version, and none has its name.
 func (m *member) alone(ctx context.Context) error {
+	if err := m.o.world.versions.check(ctx, m.o.store); err != nil {
+		return err
+	}
 	if err := sameSecret(ctx, m.o); err != nil {
 		return err
 	}
@@ -79,6 +83,9 @@ func (m *member) join(ctx context.Context) error {
 	if err := m.register(ctx); err != nil {
 		return err
 	}
+	if err := m.o.world.versions.announce(ctx, m.o.store, protocol.Node, m.o.id); err != nil {
+		return err
+	}
 	if err := m.drawIncarnation(ctx); err != nil {
 		return err
 	}
@@ -88,6 +95,7 @@ func (m *member) join(ctx context.Context) error {
 	if err := consensus.ClusterMap(m.o.store).RecordNode(ctx, m.o.shard, m.node()); err != nil {
 		return fmt.Errorf("cluster map: %w", err)
 	}
+	m.threads.Go(func() { m.o.world.versions.renew(m.ctx, m.o.store, protocol.Node, m.o.id, m.fail) })
 	m.registered.Store(true)
 	m.wake() // a map may have come meanwhile
 	return nil

@@ -62,11 +62,11 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if err != nil {
 		return err
 	}
-	allowed, err := parseNetworks(o.HTTPAllow)
+	world, err := o.world(log)
 	if err != nil {
 		return err
 	}
-	world, err := World{Logger: log, HTTPAllow: allowed}.trusting(secret, auth.RouterRole, "router", clusterAddrs(file)...)
+	world, err = world.trusting(secret, auth.RouterRole, "router", clusterAddrs(file)...)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -29,8 +30,19 @@ type Common struct {
 	TLSCA           string
 	RulesFile       string
 	LogLevel        string
+	MaxProtocol     int      // highest protocol version to announce; 0 for the newest
 	HTTPAllow       []string // networks whose machines may read metrics and nodes over HTTP
 	Out             io.Writer
+}
+
+// world returns the real world with what the common flags say.
+func (c Common) world(log *slog.Logger) (w World, err error) {
+	w.Logger = log
+	if w.versions, err = c.versionGate(); err != nil {
+		return w, err
+	}
+	w.HTTPAllow, err = parseNetworks(c.HTTPAllow)
+	return w, err
 }
 
 // ServerOptions are the flags of "helios server".
@@ -71,10 +83,11 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	world := World{Logger: log, Busy: o.Busy}
-	if world.HTTPAllow, err = parseNetworks(o.HTTPAllow); err != nil {
+	world, err := o.world(log)
+	if err != nil {
 		return err
 	}
+	world.Busy = o.Busy
 	if world.FreeBytesMin, err = freeSpaceMin(o.FreeSpaceMin); err != nil {
 		return err
 	}

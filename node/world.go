@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/socket"
 )
 
@@ -32,6 +33,8 @@ type World struct {
 	Trust *auth.Trust
 	Host  string
 	proof string // shown to nodes of this machine, and asked of them, where there is no Trust
+
+	versions *versionGate // nil: one that supports protocol.Newest
 
 	HTTPAllow []netip.Prefix // who may read metrics without a certificate, beside this machine
 
@@ -57,6 +60,9 @@ func (w World) withDefaults() World {
 	}
 	if w.Wall == nil {
 		w.Wall = func() int64 { return time.Now().UnixMilli() }
+	}
+	if w.versions == nil {
+		w.versions = &versionGate{supported: protocol.Newest}
 	}
 	if w.Logger == nil {
 		w.Logger = slog.New(slog.DiscardHandler)

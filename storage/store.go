@@ -116,6 +116,9 @@ func Open(opts Options) (*Store, error) {
 	cache := pebble.NewCache(opts.CacheBytes + int64(cachedMemTables*opts.memTableBytes))
 	defer cache.Unref()
 	flushes := newFlushes(opts)
+	if err := checkFormat(opts.Dir, pebbleOptions(opts, cache, flushes)); err != nil {
+		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
+	}
 	db, err := pebble.Open(opts.Dir, pebbleOptions(opts, cache, flushes))
 	if err != nil {
 		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
@@ -136,7 +139,7 @@ func Open(opts Options) (*Store, error) {
 func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.Options {
 	o := &pebble.Options{
 		FS: markerFS{opts.FS}, Cache: cache, Comparer: comparer,
-		FormatMajorVersion:          pebble.FormatNewest,
+		FormatMajorVersion:          pebbleFormat,
 		DisableWAL:                  true,
 		MemTableSize:                uint64(opts.memTableBytes),
 		MemTableStopWritesThreshold: 1 << 20,           // none: see commit
@@ -187,7 +190,7 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 
 // load reads what the store knows about itself.
 func (s *Store) load() error {
-	format, found, err := s.read(keyFormat)
+	_, found, err := s.read(keyFormat) // checkFormat has compared it
 	if err != nil {
 		return err
 	}
@@ -196,8 +199,6 @@ func (s *Store) load() error {
 		if err := s.db.Set(keyFormat, value, pebble.NoSync); err != nil {
 			return err
 		}
-	} else if len(format) != 4 || binary.LittleEndian.Uint32(format) != formatVersion {
-		return fmt.Errorf("%w: %x, this program reads %d", ErrFormat, format, formatVersion)
 	}
 	if value, found, err := s.read(keyApplied); err != nil {
 		return err

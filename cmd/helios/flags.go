@@ -15,6 +15,7 @@ func commonFlags(f *pflag.FlagSet, o *node.Common) {
 	f.StringVar(&o.SecretFile, "cluster-secret-file", "", "file with the secret that routers and nodes share")
 	f.StringVar(&o.RulesFile, "hba-file", "", "file with the rules of who may connect (default: hba.conf in the data directory; without one, everyone by password)")
 	f.StringSliceVar(&o.HTTPAllow, "http-allow", nil, "networks such as 10.0.0.0/8 whose machines may read /metrics and /nodes; others need a client certificate")
+	f.IntVar(&o.MaxProtocol, "max-protocol", 0, "highest protocol version to announce: it keeps the cluster at that version, so that an upgrade can be taken back (default: the newest)")
 	f.StringVar(&o.LogLevel, "log-level", "info", "debug, info, warn or error")
 }
 

@@ -138,8 +138,8 @@ func routerCommand() *cobra.Command {
 // on it.
 func refuseUnused(cmd *cobra.Command, mode string) error {
 	unused := map[string][]string{
-		"standalone": {"ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream"},
-		"observer":   {"listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream"},
+		"standalone": {"ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
+		"observer":   {"listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
 		"primary":    {"ha-primary", "ha-upstream"},
 		"standby":    {"ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
 	}

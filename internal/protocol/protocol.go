@@ -1,0 +1,110 @@
+// Package protocol holds the cluster's protocol version: the newest set of formats and messages
+// that every node and router understands.
+//
+// Each process announces the highest version that it supports. The cluster's version rises to the
+// lowest announcement and never falls. Code that writes a new format first checks the cluster's
+// version, and a process below that version is refused. docs/format/README.md lists what each
+// version permits.
+package protocol
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Version numbers the formats and messages that the processes of a cluster share.
+type Version int
+
+const (
+	// Unannounced is the version of release b9ead5c, whose processes announce nothing.
+	Unannounced Version = 1
+	// Announced adds announcements and format numbers in the control store. A build cannot be
+	// limited to less.
+	Announced Version = 2
+	// PagedMap stores the owners of cells and ranges in pages beside the cluster map.
+	PagedMap Version = 3
+
+	// Newest is the highest version that this build supports.
+	Newest = PagedMap
+)
+
+// Key is where the control store keeps the Cluster.
+const Key = "protocol"
+
+// Kind is the role of a process in the cluster.
+type Kind string
+
+const (
+	// Node counts until it is removed from its shard: it has data, so it must be able to return.
+	Node Kind = "node"
+	// Router is a router or a proxy. It counts until its announcement expires.
+	Router Kind = "router"
+)
+
+// RouterExpiry is how long a router counts after it last renewed its announcement.
+const RouterExpiry = time.Minute
+
+// Process is the announcement of a node or router.
+type Process struct {
+	Kind     Kind      `json:"kind"`
+	Protocol Version   `json:"protocol"`          // the highest that it supports
+	Release  string    `json:"release,omitempty"` // of its binary, for operators
+	Renewed  time.Time `json:"renewed,omitzero"`  // routers only, by their own clock
+}
+
+// Cluster is the version in force with all announcements. It is one document, so that a single
+// compare-and-set orders the admission of an old process against a rise of the version.
+type Cluster struct {
+	Version   Version            `json:"version"`
+	Processes map[string]Process `json:"processes"` // by node ID or router address
+}
+
+// TooOldError refuses a process that does not support the cluster's version.
+type TooOldError struct{ Supported, Cluster Version }
+
+func (e *TooOldError) Error() string {
+	return fmt.Sprintf("the cluster uses protocol version %d, but this process supports only up to %d: "+
+		"start it with a newer helios binary, and without a lower --max-protocol", e.Cluster, e.Supported)
+}
+
+// Admit returns a *TooOldError if a process that supports up to that version must not take part.
+func (c Cluster) Admit(supported Version) error {
+	if supported < c.Version {
+		return &TooOldError{Supported: supported, Cluster: c.Version}
+	}
+	return nil
+}
+
+// Announce returns the cluster after a process has announced itself at time now. nodes are the IDs
+// of all registered nodes: one without an announcement counts as Unannounced, and a node that is
+// not among them no longer counts.
+func (c Cluster) Announce(name string, p Process, nodes []string, now time.Time) (Cluster, error) {
+	if err := c.Admit(p.Protocol); err != nil {
+		return c, err
+	}
+	all := make(map[string]Process, len(c.Processes)+1)
+	for _, id := range nodes {
+		all[id] = Process{Kind: Node, Protocol: Unannounced}
+	}
+	for other, known := range c.Processes {
+		if known.Kind == Router && now.Sub(known.Renewed) < RouterExpiry || known.Kind == Node && slices.Contains(nodes, other) {
+			all[other] = known
+		}
+	}
+	if p.Kind == Router {
+		p.Renewed = now
+	}
+	all[name] = p
+	lowest := p.Protocol
+	for _, other := range all {
+		lowest = min(lowest, other.Protocol)
+	}
+	return Cluster{Version: max(c.Version, lowest), Processes: all}, nil
+}
+
+// Equal reports whether two states have the same version and announcements.
+func (c Cluster) Equal(other Cluster) bool {
+	return c.Version == other.Version && maps.Equal(c.Processes, other.Processes)
+}

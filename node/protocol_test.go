@@ -1,0 +1,74 @@
+package node
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/protocol"
+)
+
+// TestNodeFileFormats: a directory of b9ead5c is taken over; one that holds anything newer than this
+// build reads is refused, and stays as it is.
+func TestNodeFileFormats(t *testing.T) {
+	const who = `"kind":"node","node":"a","cluster":"test","shard":1,"slots":16`
+	const current = `{"format":2,` + who + `,"formats":{"hash":1,"keys":2,"lost":1,"records":1,"vectors":2}}` + "\n"
+	for stored, refusal := range map[string]string{
+		`{"format":1,` + who + `}`: "",
+		current:                    "",
+
+		`{"format":3,` + who + `,"more":1}`:                 "it has format 3",
+		`{"format":2,` + who + `,"rack":"r1"}`:              `unknown field "rack"`,
+		`{"format":2,` + who + `,"formats":{"vectors":3}}`:  `version 3 of format "vectors"`,
+		`{"format":2,` + who + `,"formats":{"fulltext":1}}`: `version 1 of format "fulltext"`,
+		`{"format":2,`: "damaged",
+	} {
+		disk := vfs.NewMem()
+		if err := errors.Join(makeDir(disk, "data"), replaceFile(disk, "data/NODE", []byte(stored))); err != nil {
+			t.Fatal(err)
+		}
+		_, openErr := openData(disk, "data", identity{Kind: "node", Node: "a", Cluster: "test", Shard: 1})
+		f, err := disk.Open("data/NODE")
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, _ := io.ReadAll(f) // of memory
+		switch now := string(text); {
+		case refusal == "" && (openErr != nil || now != current):
+			t.Errorf("%s became %s, %v", stored, now, openErr)
+		case refusal != "" && (openErr == nil || !strings.Contains(openErr.Error(), refusal) || now != stored):
+			t.Errorf("%s became %s, %v; want it kept, and an error with %q", stored, now, openErr, refusal)
+		}
+	}
+}
+
+// TestOldNodeIsRefused: a node below the cluster's version does not start, and leaves no
+// registration. One that started without the control store gets no answer from its peers.
+func TestOldNodeIsRefused(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	primary := p.start("s1a", first)
+
+	old := p.options
+	old.id, old.data, old.store = "s1b", t.TempDir(), p.store.Client("s1b")
+	old.world.versions = &versionGate{supported: protocol.Announced}
+	_, err := startMember(t.Context(), old)
+	if _, tooOld := errors.AsType[*protocol.TooOldError](err); !tooOld {
+		t.Fatalf("an old node starts: %v", err)
+	}
+	if nodes, err := shardNodes(t.Context(), old.store); len(nodes) != 1 || err != nil {
+		t.Errorf("registered are %v, %v", nodes, err)
+	}
+
+	caller := primary.o
+	if _, err := greet(t.Context(), caller, primary.nativeAddr); err != nil {
+		t.Fatal(err)
+	}
+	caller.world.versions = old.world.versions
+	if _, err := greet(t.Context(), caller, primary.nativeAddr); err == nil || !strings.Contains(err.Error(), "upgrade the older one") {
+		t.Errorf("an old node is answered: %v", err)
+	}
+}

@@ -1,0 +1,49 @@
+package storage
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// pebbleFormat is the version of Pebble's files. It is named, not pebble.FormatNewest: Open
+// converts a store to it for good, and a new release of Pebble must not do that unnoticed.
+const pebbleFormat = pebble.FormatValueSeparation
+
+// checkFormat returns ErrFormat for a store that this build does not read. It opens the store
+// read-only, so that Pebble neither converts nor compacts what is then refused.
+func checkFormat(dir string, options *pebble.Options) error {
+	found, err := pebble.Peek(dir, options.FS)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), err == nil && !found.Exists:
+		return nil
+	case err != nil:
+		return err
+	case found.FormatMajorVersion > pebbleFormat:
+		return fmt.Errorf("%w: Pebble's files have format %d, this program reads up to %d", ErrFormat, found.FormatMajorVersion, pebbleFormat)
+	}
+	options.ReadOnly = true
+	db, err := pebble.Open(dir, options)
+	if err != nil {
+		return err
+	}
+	return errors.Join(checkVersion(db), db.Close())
+}
+
+// checkVersion reads Helios' own version. A store lacks it until its first flush.
+func checkVersion(db *pebble.DB) error {
+	format, closer, err := db.Get(keyFormat)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if len(format) != 4 || binary.LittleEndian.Uint32(format) != formatVersion {
+		err = fmt.Errorf("%w: %x, this program reads %d", ErrFormat, format, formatVersion)
+	}
+	return errors.Join(err, closer.Close())
+}
