@@ -41,9 +41,7 @@ func (m *Map) Edit(change func(next *Map) error) (*Map, error) {
 // sameOwners tells whether every slot, cell, range and zone has the owner it has in old.
 func (m *Map) sameOwners(old *Map) bool {
 	return slices.Equal(m.Slots, old.Slots) &&
-		maps.EqualFunc(m.CellSets, old.CellSets, func(a, b CellSet) bool {
-			return a.Generation == b.Generation && slices.Equal(a.Cells, b.Cells)
-		}) &&
+		maps.EqualFunc(m.CellSets, old.CellSets, CellSet.Equal) &&
 		maps.EqualFunc(m.Ranges, old.Ranges, func(a, b []RangeOwner) bool {
 			return slices.EqualFunc(a, b, func(x, y RangeOwner) bool { return bytes.Equal(x.From, y.From) && x.Owner == y.Owner })
 		}) &&
@@ -176,20 +174,32 @@ func (n *Node) yield(to Node) {
 }
 
 // WithCells returns the next map with a table's cell owners; a set without
-// cells drops the table.
+// cells drops the table. It checks that table alone, and shares the rest with m.
 func (m *Map) WithCells(table uint32, set CellSet) (*Map, error) {
-	return m.Edit(func(next *Map) error {
-		if next.CellSets == nil {
-			next.CellSets = make(map[uint32]CellSet)
-		}
-		set.Cells = slices.Clone(set.Cells)
-		slices.SortFunc(set.Cells, func(a, b CellOwner) int { return cmp.Compare(a.Cell, b.Cell) })
-		next.CellSets[table] = set
-		if len(set.Cells) == 0 {
-			delete(next.CellSets, table)
-		}
-		return nil
-	})
+	set.Cells = slices.Clone(set.Cells)
+	slices.SortFunc(set.Cells, func(a, b CellOwner) int { return cmp.Compare(a.Cell, b.Cell) })
+	old, existed := m.CellSets[table]
+	if err := m.validateCellSet(table, set); err != nil {
+		return nil, err
+	}
+	if err := set.follows(old, table); err != nil {
+		return nil, err
+	}
+	next := *m
+	next.Version++
+	if next.CellSets = maps.Clone(m.CellSets); next.CellSets == nil {
+		next.CellSets = make(map[uint32]CellSet)
+	}
+	changed := existed
+	if len(set.Cells) == 0 {
+		delete(next.CellSets, table)
+	} else {
+		next.CellSets[table], changed = set, !set.Equal(old)
+	}
+	if changed {
+		next.Ownership = next.Version
+	}
+	return &next, nil
 }
 
 // WithRanges returns the next map with a table's ranges; none drops the table.
@@ -256,20 +266,28 @@ func (m *Map) Follows(old *Map) error {
 	return m.rangesFollow(old)
 }
 
-func (m *Map) cellsFollow(old *Map) error {
-	for _, table := range sortedKeys(old.CellSets) {
-		was, now := old.CellSets[table], m.CellSets[table]
-		if len(now.Cells) == 0 {
-			continue
+// cellsFollow reports the fault of the lowest table, so that the error is deterministic.
+func (m *Map) cellsFollow(old *Map) (first error) {
+	var lowest uint32
+	for table, was := range old.CellSets {
+		if err := m.CellSets[table].follows(was, table); err != nil && (first == nil || table < lowest) {
+			first, lowest = err, table
 		}
-		if now.Generation < was.Generation {
-			return fmt.Errorf("%w: cells of table %d: generation %d after %d", ErrStale, table, now.Generation, was.Generation)
-		}
-		for _, cell := range now.Cells {
-			if before, ok := was.Owner(cell.Cell); ok {
-				if err := cell.follows(before, "cell", cell.Cell); err != nil {
-					return err
-				}
+	}
+	return first
+}
+
+func (s CellSet) follows(was CellSet, table uint32) error {
+	if len(s.Cells) == 0 || s.Equal(was) {
+		return nil
+	}
+	if s.Generation < was.Generation {
+		return fmt.Errorf("%w: cells of table %d: generation %d after %d", ErrStale, table, s.Generation, was.Generation)
+	}
+	for _, cell := range s.Cells {
+		if before, ok := was.Owner(cell.Cell); ok && before != cell.Owner {
+			if err := cell.follows(before, "cell", cell.Cell); err != nil {
+				return err
 			}
 		}
 	}

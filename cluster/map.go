@@ -175,6 +175,15 @@ func (m *Map) Range(table uint32, key []byte) (RangeOwner, bool) {
 // Cell returns the owner of a table's cell.
 func (m *Map) Cell(table, cell uint32) (Owner, bool) { return m.CellSets[table].Owner(cell) }
 
+// Equal reports whether two sets have the same generation and owners. It takes constant time for
+// a set that two versions of the map share.
+func (s CellSet) Equal(other CellSet) bool {
+	if s.Generation != other.Generation || len(s.Cells) != len(other.Cells) {
+		return false
+	}
+	return len(s.Cells) == 0 || &s.Cells[0] == &other.Cells[0] || slices.Equal(s.Cells, other.Cells)
+}
+
 // Owner returns the owner of a cell.
 func (s CellSet) Owner(cell uint32) (Owner, bool) {
 	i, ok := slices.BinarySearchFunc(s.Cells, cell, func(c CellOwner, cell uint32) int { return cmp.Compare(c.Cell, cell) })

@@ -179,14 +179,21 @@ func (m *Map) validateOwner(o Owner, kind string, name any) error {
 
 func (m *Map) validateCells() error {
 	for _, table := range sortedKeys(m.CellSets) {
-		cells := m.CellSets[table].Cells
-		for i, c := range cells {
-			if i > 0 && cells[i-1].Cell >= c.Cell {
-				return fmt.Errorf("%w: cell %d of table %d is there twice or out of order", ErrInvalid, c.Cell, table)
-			}
-			if err := m.validateOwner(c.Owner, fmt.Sprintf("table %d cell", table), c.Cell); err != nil {
-				return err
-			}
+		if err := m.validateCellSet(table, m.CellSets[table]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Map) validateCellSet(table uint32, set CellSet) error {
+	kind := fmt.Sprintf("table %d cell", table)
+	for i, c := range set.Cells {
+		if i > 0 && set.Cells[i-1].Cell >= c.Cell {
+			return fmt.Errorf("%w: cell %d of table %d is there twice or out of order", ErrInvalid, c.Cell, table)
+		}
+		if err := m.validateOwner(c.Owner, kind, c.Cell); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -14,6 +15,8 @@ import (
 // Keys of the store, below /helios/<cluster>/ in etcd:
 //
 //	map                 the cluster map
+//	map/<table>/<page>  the owners of a table's cells
+//	protocol            the cluster's protocol version, and that of each process
 //	nodes/<id>          registered nodes
 //	shards/<id>/lease   term, holder, renewals and sync set of a shard
 //	routers             the last router incarnation given out
@@ -43,25 +46,23 @@ type Holder struct {
 	Node string `json:"holder"`
 }
 
-// Map is the cluster map in the store.
-type Map struct{ doc Doc[*cluster.Map] }
+// Map is the cluster map in the store. It remembers the newest map that it has read, written or
+// watched, so an owner who keeps it reads only the head of a large map before each edit.
+type Map struct {
+	store Store
+	seen  *atomic.Pointer[storedMap]
+}
 
 // ClusterMap returns the map of the store.
-func ClusterMap(store Store) Map { return Map{At[*cluster.Map](store, mapKey)} }
+func ClusterMap(store Store) Map { return Map{store, new(atomic.Pointer[storedMap])} }
 
 // ErrNoMap says that the cluster has not been founded.
 var ErrNoMap = errors.New("consensus: there is no cluster map yet")
 
 // Load returns the map and its revision, or ErrNoMap.
 func (m Map) Load(ctx context.Context) (*cluster.Map, int64, error) {
-	v, rev, err := m.doc.Load(ctx)
-	if err == nil && v == nil {
-		err = ErrNoMap
-	}
-	if err == nil {
-		err = v.Validate()
-	}
-	return v, rev, err
+	now, err := m.read(ctx)
+	return now.m, now.head.Rev, err
 }
 
 // Found stores the first map, unless there is one: then it returns that, and
@@ -71,14 +72,13 @@ func (m Map) Found(ctx context.Context, first *cluster.Map) (*cluster.Map, error
 		return nil, err
 	}
 	for {
-		_, swapped, err := m.doc.Swap(ctx, first, 0)
-		if swapped {
-			return first, nil
-		} else if err != nil {
-			return nil, err
-		}
 		if now, _, err := m.Load(ctx); !errors.Is(err, ErrNoMap) {
 			return now, err
+		}
+		if err := m.write(ctx, storedMap{}, first); err == nil {
+			return first, nil
+		} else if !errors.Is(err, ErrConflict) {
+			return nil, err
 		}
 	}
 }
@@ -88,10 +88,11 @@ func (m Map) Found(ctx context.Context, first *cluster.Map) (*cluster.Map, error
 // got; an error of change, or an unchanged map, ends it with nothing written.
 func (m Map) Edit(ctx context.Context, change func(*cluster.Map) (*cluster.Map, error)) (*cluster.Map, error) {
 	for {
-		now, rev, err := m.Load(ctx)
+		old, err := m.read(ctx)
 		if err != nil {
 			return nil, err
 		}
+		now := old.m
 		next, err := change(now)
 		if err != nil || next == now {
 			return now, err
@@ -99,7 +100,7 @@ func (m Map) Edit(ctx context.Context, change func(*cluster.Map) (*cluster.Map, 
 		if err := next.Follows(now); err != nil {
 			return now, err
 		}
-		if _, swapped, err := m.doc.Swap(ctx, next, rev); swapped || err != nil {
+		if err := m.write(ctx, old, next); !errors.Is(err, ErrConflict) {
 			return next, err
 		}
 	}
@@ -130,16 +131,6 @@ func (m Map) RecordNode(ctx context.Context, shard cluster.ShardID, node cluster
 		return nil
 	}
 	return err
-}
-
-// Watch calls fn with the map whenever it changed, first with the one there is,
-// until ctx ends.
-func (m Map) Watch(ctx context.Context, fn func(*cluster.Map)) error {
-	return m.doc.Watch(ctx, func(v *cluster.Map, rev int64) {
-		if rev != 0 && v != nil {
-			fn(v)
-		}
-	})
 }
 
 // Jobs returns the reshard jobs. T is the job's type in package reshard.

@@ -106,7 +106,9 @@ func (s *etcdStore) Swap(ctx context.Context, writes ...Write) (int64, error) {
 	var then []clientv3.Op
 	for _, w := range writes {
 		key := s.prefix + w.key
-		compare = append(compare, clientv3.Compare(clientv3.ModRevision(key), "=", w.rev))
+		if !w.unconditional {
+			compare = append(compare, clientv3.Compare(clientv3.ModRevision(key), "=", w.rev))
+		}
 		switch w.kind {
 		case put:
 			then = append(then, clientv3.OpPut(key, string(w.value)))

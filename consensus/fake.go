@@ -62,7 +62,7 @@ func (f *Fake) announce() {
 
 func (f *Fake) swap(writes []Write) (int64, error) {
 	for _, w := range writes {
-		if f.mu.items[w.key].Rev != w.rev {
+		if !w.unconditional && f.mu.items[w.key].Rev != w.rev {
 			return 0, ErrConflict
 		}
 	}

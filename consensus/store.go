@@ -50,6 +50,8 @@ type Write struct {
 	value []byte
 	rev   int64
 	kind  writeKind
+
+	unconditional bool // rev is not compared
 }
 
 type writeKind uint8

@@ -106,7 +106,7 @@ func (m *member) drawIncarnation(ctx context.Context) error {
 
 // assign stores who owns a table's units, and waits until this node has heard of it.
 func (m *member) assign(ctx context.Context, table uint32, set cluster.CellSet) error {
-	next, err := consensus.ClusterMap(m.o.store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) { return now.WithCells(table, set) })
+	next, err := storeCells(ctx, consensus.ClusterMap(m.o.store), table, set)
 	for err == nil && m.current.Load().Version < next.Version {
 		err = sleep(ctx, 5*time.Millisecond)
 	}

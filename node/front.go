@@ -119,7 +119,8 @@ func (f *front) open(ctx context.Context) error {
 		}
 	}
 	f.wires.dialer.Connect = f.o.world.Dial
-	f.threads.Go(f.watchMap)
+	maps := consensus.ClusterMap(f.o.store) // shared, so that an edit starts from what the watch has read
+	f.threads.Go(func() { f.watchMap(maps) })
 	m, err := f.refresh(ctx, 0)
 	if err != nil {
 		return err
@@ -149,7 +150,7 @@ func (f *front) open(ctx context.Context) error {
 	}
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
-		AssignUnits: f.assign, Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
+		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
 		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
@@ -264,8 +265,8 @@ func (f *front) fail(err error) {
 	}
 }
 
-func (f *front) watchMap() {
-	err := consensus.ClusterMap(f.o.store).Watch(f.ctx, func(next *cluster.Map) {
+func (f *front) watchMap(maps consensus.Map) {
+	err := maps.Watch(f.ctx, func(next *cluster.Map) {
 		if old, ok := f.current.take(next); ok {
 			f.wires.leave(old, next)
 		}
@@ -293,14 +294,27 @@ func (f *front) refresh(ctx context.Context, newerThan uint64) (*cluster.Map, er
 	}
 }
 
-// assign stores who owns a table's units.
-func (f *front) assign(ctx context.Context, table uint32, set cluster.CellSet) error {
-	m, err := consensus.ClusterMap(f.o.store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) { return now.WithCells(table, set) })
-	if err != nil {
+// assigner returns the function that stores who owns a table's units, and waits until this router
+// has heard of it.
+func (f *front) assigner(maps consensus.Map) func(context.Context, uint32, cluster.CellSet) error {
+	return func(ctx context.Context, table uint32, set cluster.CellSet) error {
+		m, err := storeCells(ctx, maps, table, set)
+		if err != nil {
+			return err
+		}
+		_, err = f.refresh(ctx, m.Version-1)
 		return err
 	}
-	_, err = f.refresh(ctx, m.Version-1)
-	return err
+}
+
+// storeCells writes the owners of a table's units into the map; 54000 if they do not fit.
+func storeCells(ctx context.Context, maps consensus.Map, table uint32, set cluster.CellSet) (*cluster.Map, error) {
+	m, err := maps.Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) { return now.WithCells(table, set) })
+	if errors.Is(err, consensus.ErrTooLarge) {
+		return nil, types.Errorf("54000", "the table has too many cells or ranges: %w", err).
+			WithHint("Use fewer ranges or centroids. If helios.protocol_versions shows an old version, finish the upgrade.")
+	}
+	return m, err
 }
 
 // ask runs a query on one node.
