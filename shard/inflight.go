@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -110,6 +111,8 @@ func (reads readSet) meets(op storage.Op) bool {
 		return false
 	case len(reads) == 0, op.Kind == storage.OpDeleteRange:
 		return true
+	case bytes.HasPrefix(op.Key, []byte{catalogPrefix, catalog.StatisticsKey}):
+		return false // automatic ANALYZE changes plans, never results
 	case len(op.Key) < indexPrefixBytes || op.Key[0] != rowPrefix && op.Key[0] != indexPrefix:
 		return true // the catalog
 	}

@@ -63,6 +63,7 @@ func TestReadsPassStalledRecords(t *testing.T) {
 		{"INSERT INTO a VALUES (1, 1)", "SELECT count(*) FROM a", true},
 		{"INSERT INTO a VALUES (1, 1)", "SELECT count(*) FROM of_a WHERE n = 1", true},
 		{"INSERT INTO a VALUES (1, 1)", "SELECT count(*) FROM b WHERE EXISTS (SELECT FROM a)", true},
+		{"ANALYZE b", "SELECT count(*) FROM b", false},
 		{"COMMENT ON TABLE a IS 'changes the catalog'", "SELECT count(*) FROM b", true},
 	} {
 		t.Run(test.write+";"+test.query, func(t *testing.T) {
