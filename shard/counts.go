@@ -2,23 +2,22 @@ package shard
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
 )
 
 // unitRows is how many rows a unit has, and the bytes of their keys and values.
 type unitRows struct{ rows, bytes int64 }
 
-// unitCounter counts the rows of units that tables have for themselves. The keeper meets every key
-// when it looks for garbage, so that nobody else has to.
+// unitCounter holds the row counts of the units that tables have for themselves. It does not change
+// once it is filled.
 type unitCounter struct {
-	units  map[placement.Unit]*unitRows // nil in place of a unit of others
-	prefix [unitPrefixBytes]byte        // of the key before, and where it was counted
-	at     *unitRows
+	units map[placement.Unit]*unitRows
 }
 
 // newUnitCounter knows the units that this shard owns now.
@@ -34,19 +33,44 @@ func (s *Shard) newUnitCounter() *unitCounter {
 	return c
 }
 
-// add takes the keys of a store in order.
-func (c *unitCounter) add(key []byte, bytes int) {
-	if len(key) < unitPrefixBytes || key[0] != rowPrefix {
-		return
+// fill counts the units that last, which may be nil, does not have. With recount it also counts those
+// that have changed since the last recount. The others keep their counts.
+func (c *unitCounter) fill(ctx context.Context, store *storage.Store, last *unitCounter, recount bool) error {
+	var changes storage.Changes
+	if recount {
+		changes = store.TakeChanges()
 	}
-	if prefix := [unitPrefixBytes]byte(key); prefix != c.prefix {
-		c.prefix = prefix
-		c.at = c.units[placement.Unit{Space: binary.BigEndian.Uint32(prefix[1:]), N: binary.BigEndian.Uint32(prefix[5:])}]
+	for u, n := range c.units {
+		lo, hi := unitRange(types.OID(u.Space), u)
+		stale, err := last == nil || last.units[u] == nil, error(nil)
+		if !stale && recount {
+			stale, err = store.Touched(changes, lo, hi)
+		}
+		switch {
+		case err != nil:
+			return err
+		case !stale:
+			*n = *last.units[u]
+		default:
+			if *n, err = countRows(ctx, store, lo, hi); err != nil {
+				return err
+			}
+		}
 	}
-	if c.at != nil {
-		c.at.rows++
-		c.at.bytes += int64(bytes)
+	return nil
+}
+
+// countRows counts the committed rows from lo to before hi.
+func countRows(ctx context.Context, store *storage.Store, lo, hi []byte) (n unitRows, err error) {
+	sn := store.Snapshot(store.Visible(), skipIntents)
+	defer sn.Close()
+	it := sn.Scan(lo, hi, false)
+	it.Heed(ctx)
+	for it.Next() {
+		v := it.Version()
+		n.rows, n.bytes = n.rows+1, n.bytes+int64(len(v.Key)+len(v.Value))
 	}
+	return n, it.Close()
 }
 
 // covers tells whether a count has all units of another one.
@@ -62,14 +86,14 @@ func (c *unitCounter) covers(other *unitCounter) bool {
 // countPatience is how long somebody who asks for units that have not been counted waits for that.
 const countPatience = 500 * time.Millisecond
 
-// UnitRows gives the last count, which is half a minute old at most but for the time it took: a
+// UnitRows gives the last count, which is half a minute old unless counting is slow (recountRest): a
 // line for each unit with its space, number, rows and bytes. Units that came later are counted at
 // once; where that takes long, for the next who asks.
 func (s *Shard) UnitRows(ctx context.Context) string {
 	owned := s.newUnitCounter()
 	if !s.counted.Load().covers(owned) {
 		select {
-		case s.wake <- struct{}{}:
+		case s.collector.wake <- struct{}{}:
 		default:
 		}
 		ctx, cancel := context.WithTimeout(ctx, countPatience)

@@ -45,3 +45,25 @@ func TestUnitRows(t *testing.T) {
 		}
 	})
 }
+
+// TestIdleShardReadsNothing: once its rows are counted and their garbage is gone, a shard reads no
+// more of its store than the applied position.
+func TestIdleShardReadsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, syncedRoot(t))
+		defer closeShard(t, s.Shard)
+		c := s.session()
+		c.run("CREATE TABLE t (id int PRIMARY KEY, pad text) WITH (helios.strategy = 'range', helios.split_at = '10')")
+		c.run("INSERT INTO t SELECT generate_series(1, 3000), repeat('x', 1000)")
+		if err := s.store().Flush(); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(4 * collectEvery)
+		blocks := func() int64 { return s.Stats().Store.CacheHits + s.Stats().Store.CacheMisses }
+		before := blocks()
+		time.Sleep(2 * collectEvery)
+		if got := blocks() - before; got > 20 {
+			t.Errorf("two idle rounds read %d blocks; the table has about 100", got)
+		}
+	})
+}

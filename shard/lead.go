@@ -244,21 +244,20 @@ func (s *Shard) keep() {
 	}
 }
 
-// collect is the collector: it cleans up now and then, and when somebody wakes it. That takes as
-// long as reading the store.
+// collect is the collector: it cleans up now and then, and when somebody wakes it.
 func (s *Shard) collect() {
 	next := time.NewTimer(time.Second)
 	defer next.Stop()
 	for {
 		select {
 		case <-next.C:
-		case <-s.wake:
+		case <-s.collector.wake:
 		case <-s.ctx.Done():
 			return
 		}
 		s.thawUnused()
 		s.forgetScans()
-		s.Collect()
+		s.collector.round(s, false)
 		next.Reset(collectEvery)
 	}
 }
@@ -392,22 +391,9 @@ func (s *Shard) tell(ctx context.Context, participant twophase.ShardID, gid twop
 	s.heard(gid.String(), participant)
 }
 
-// Collect removes old versions behind the garbage horizon, counts the rows of units on its way, and
-// removes log that nobody needs. A base copy must not replace the store meanwhile.
-func (s *Shard) Collect() {
-	s.upkeep.RLock()
-	defer s.upkeep.RUnlock()
-	count := s.newUnitCounter()
-	if _, err := s.store().GC(s.ctx, nil, nil, s.garbageHorizon(), count.add); err == nil {
-		s.mu.Lock()
-		s.counted.Store(count)
-		s.announce()
-		s.mu.Unlock()
-	} else if s.ctx.Err() == nil {
-		s.logger.Warn("garbage collection", "err", err)
-	}
-	s.releaseLog()
-}
+// Collect removes old versions behind the garbage horizon, brings the row counts of units up to date,
+// and removes log that nobody needs.
+func (s *Shard) Collect() { s.collector.round(s, true) }
 
 // garbageHorizon is below what anyone reads: the primary chooses it, behind its clock and
 // the snapshots that its standbys hold; a standby takes the primary's. On both it stays at or

@@ -58,7 +58,7 @@ type Shard struct {
 	breaks    atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
 	committed atomic.Uint64                // LSN: what is below may be applied
 	advanced  chan struct{}                // wakes the applier
-	wake      chan struct{}                // wakes the collector
+	collector collector
 	ctx       context.Context
 	cancel    context.CancelFunc
 	threads   sync.WaitGroup
@@ -226,7 +226,7 @@ func Open(o Options) (*Shard, error) {
 	}
 	s := &Shard{
 		opts: o, logger: o.Logger, clock: hlc.New(o.Wall), locks: txn.NewLocks(time.Second, o.TxMemory),
-		advanced: make(chan struct{}, 1), wake: make(chan struct{}, 1),
+		advanced: make(chan struct{}, 1), collector: collector{wake: make(chan struct{}, 1)},
 		space: &space{fs: o.FS, dir: o.Dir, min: o.FreeBytesMin},
 	}
 	if s.opts.TxSpillBytes == 0 {

@@ -133,7 +133,7 @@ func (s *Store) write(b *pebble.Batch, eff Effect) error {
 	}
 	switch eff.kind {
 	case effectCommit:
-		return writeCommit(b, eff.time, eff.batch)
+		return s.writeCommit(b, eff.time, eff.batch)
 	case effectPrepare:
 		return s.writePrepare(b, eff)
 	case effectResolve:
@@ -142,11 +142,12 @@ func (s *Store) write(b *pebble.Batch, eff Effect) error {
 	return nil
 }
 
-func writeCommit(b *pebble.Batch, ts hlc.Timestamp, batch *Batch) error {
+func (s *Store) writeCommit(b *pebble.Batch, ts hlc.Timestamp, batch *Batch) error {
 	if batch == nil {
 		return nil
 	}
 	for op := range batch.Ops() {
+		s.noteChange(op, ts)
 		if err := writeOp(b, ts, op); err != nil {
 			return err
 		}
@@ -267,7 +268,7 @@ func (s *Store) writeResolve(b *pebble.Batch, eff Effect) error {
 			return err
 		}
 	}
-	return writeCommit(b, eff.time, eff.batch)
+	return s.writeCommit(b, eff.time, eff.batch)
 }
 
 // resolveAll resolves what the row of a prepared transaction lists.
@@ -282,6 +283,9 @@ func (s *Store) resolveAll(b *pebble.Batch, eff Effect, prepared []byte) (err er
 	}
 	defer func() { err = errors.Join(err, there.close()) }()
 	for op := range kept.Ops() {
+		if eff.time != 0 {
+			s.noteChange(op, eff.time)
+		}
 		if err := resolveOp(b, there, eff, op); err != nil {
 			return err
 		}

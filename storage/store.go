@@ -43,6 +43,9 @@ type Store struct {
 		sync.Mutex
 		applied Position
 		ramp    ramp
+
+		changes     Changes // since TakeChanges
+		uncollected Changes // versions that Collect has not seen at or below its horizon
 	}
 	open struct {
 		sync.Mutex

@@ -1,0 +1,53 @@
+package shard
+
+import (
+	"sync"
+	"time"
+)
+
+// collector is the state of garbage collection and row counting. Both read only what was written
+// since their last round, so an idle shard reads nothing.
+type collector struct {
+	wake chan struct{} // starts a round at once
+
+	mu          sync.Mutex // held during a round, after Shard.upkeep
+	recountFrom time.Time  // changed units are not counted again before
+}
+
+// recountRest is how many times as long as a count took the collector waits before it counts changed
+// units again. Large units that change all the time thus cost 2 % of a processor at most.
+const recountRest = 50
+
+// round collects garbage, counts rows and releases log. With exact it counts changed units even if
+// that is not due. A base copy does not replace the store meanwhile.
+func (c *collector) round(s *Shard, exact bool) {
+	s.upkeep.RLock()
+	defer s.upkeep.RUnlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err := c.count(s, exact); err != nil && s.ctx.Err() == nil {
+		s.logger.Warn("count the rows of units", "err", err)
+	}
+	if _, err := s.store().Collect(s.ctx, s.garbageHorizon()); err != nil && s.ctx.Err() == nil {
+		s.logger.Warn("garbage collection", "err", err)
+	}
+	s.releaseLog()
+}
+
+// count counts the units that are new and, when that is due, those that have changed.
+func (c *collector) count(s *Shard, exact bool) error {
+	began := time.Now()
+	recount := exact || !began.Before(c.recountFrom)
+	next := s.newUnitCounter()
+	err := next.fill(s.ctx, s.store(), s.counted.Load(), recount)
+	if err != nil {
+		next = nil // the changes were taken: the next round counts all units
+	} else if recount {
+		c.recountFrom = time.Now().Add(recountRest * time.Since(began))
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.counted.Store(next)
+	s.announce()
+	return err
+}

@@ -1,0 +1,89 @@
+package storage
+
+import (
+	"bytes"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/hlc"
+)
+
+// Changes bounds what was written to a store during a period, so that background work can skip the
+// rest. The zero value stands for anything: a store does not know what happened before it was opened.
+type Changes struct {
+	above hlc.Timestamp // every version written has a greater commit time; hlc.Max: there is none
+
+	deleted bool   // ranges were deleted, all of them from lo to before hi
+	lo, hi  []byte // an empty hi means no end
+}
+
+var noChanges = Changes{above: hlc.Max}
+
+// wrote notes a version. Commit times do not grow in log order: a resolved transaction and rows
+// copied from another shard come with older ones.
+func (c *Changes) wrote(ts hlc.Timestamp) { c.above = min(c.above, max(ts, 1)-1) }
+
+// note records an op that is applied at commit time ts.
+func (c *Changes) note(op Op, ts hlc.Timestamp) {
+	switch op.Kind {
+	case OpPutMeta, OpDeleteMeta, OpLock:
+	case OpVersion:
+		c.wrote(op.Time)
+	case OpDeleteRange:
+		c.merge(Changes{above: hlc.Max, deleted: true, lo: op.Key, hi: op.Value})
+	default:
+		c.wrote(ts)
+	}
+}
+
+// merge widens c to cover other. It keeps none of other's bytes.
+func (c *Changes) merge(other Changes) {
+	if c.above = min(c.above, other.above); !other.deleted {
+		return
+	}
+	if !c.deleted || bytes.Compare(other.lo, c.lo) < 0 {
+		c.lo = bytes.Clone(other.lo)
+	}
+	if !c.deleted || len(c.hi) > 0 && (len(other.hi) == 0 || bytes.Compare(other.hi, c.hi) > 0) {
+		c.hi = bytes.Clone(other.hi)
+	}
+	c.deleted = true
+}
+
+// TakeChanges returns what was written since the previous call. A store has one such caller.
+func (s *Store) TakeChanges() Changes {
+	s.apply.Lock()
+	defer s.apply.Unlock()
+	c := s.apply.changes
+	s.apply.changes = noChanges
+	return c
+}
+
+// Touched reports whether c may have changed a key from lo to before hi, which is not empty. It reads
+// only blocks with versions as recent as c.
+func (s *Store) Touched(c Changes, lo, hi []byte) (touched bool, err error) {
+	switch {
+	case c.above == 0, c.deleted && bytes.Compare(c.lo, hi) < 0 && (len(c.hi) == 0 || bytes.Compare(lo, c.hi) < 0):
+		return true, nil
+	case c.above == hlc.Max:
+		return false, nil
+	}
+	it, err := s.newIter(&pebble.IterOptions{
+		LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi), PointKeyFilters: committedAbove(c.above),
+	})
+	if err != nil {
+		return false, err
+	}
+	for ok := it.First(); ok && !touched; ok = it.Next() {
+		ts, isVersion := suffixTime(it.Key()[split(it.Key()):])
+		touched = isVersion && ts > c.above
+	}
+	return touched, errors.Join(it.Error(), s.closeIter(it))
+}
+
+// noteChange records an op for TakeChanges and Collect; the apply lock is held.
+func (s *Store) noteChange(op Op, ts hlc.Timestamp) {
+	s.apply.changes.note(op, ts)
+	s.apply.uncollected.note(op, ts)
+}

@@ -1,0 +1,113 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"pgregory.net/rapid"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/wal"
+)
+
+// TestCollectLeavesNoGarbage: amid any history, with flushes and restarts, Collect removes all that a
+// full GC at the same horizon would, and nothing that can still be read.
+func TestCollectLeavesNoGarbage(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		fs := vfs.NewMem()
+		s, full := openTest(t, fs), openTest(t, vfs.NewMem())
+		defer func() { closeTest(t, s); closeTest(t, full) }()
+		h, horizon := newHistory(), hlc.Timestamp(1)
+		for lsn := range rapid.IntRange(1, 40).Draw(rt, "records") {
+			effect := h.next(rt).effect(rt)
+			mustApply(t, s, wal.LSN(lsn+1), effect)
+			mustApply(t, full, wal.LSN(lsn+1), effect)
+			then := rapid.IntRange(0, 9).Draw(rt, "then")
+			if then < 2 {
+				flushStore(t, s)
+			}
+			if then == 0 {
+				closeTest(t, s)
+				s = openTest(t, fs)
+			}
+			if then < 6 {
+				continue
+			}
+			horizon = hlc.Timestamp(rapid.Uint64Range(uint64(horizon), uint64(max(horizon, h.clock))).Draw(rt, "horizon"))
+			got, err := s.Collect(t.Context(), horizon)
+			want, fullErr := full.GC(t.Context(), nil, nil, horizon, nil)
+			if err != nil || fullErr != nil || got != want {
+				rt.Fatalf("Collect removed %d (%v), GC %d (%v)", got, err, want, fullErr)
+			}
+			e := Export{Above: horizon, Base: true}
+			if got, want := show(export(rt, s, e)), show(export(rt, full, e)); got != want {
+				rt.Fatalf("left\n%s, want\n%s", got, want)
+			}
+		}
+	})
+}
+
+func flushStore(t *testing.T, s *Store) {
+	t.Helper()
+	if err := s.Flush(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestCollectReadsWhatChanged: an idle store is not read at all, and one update costs a few blocks.
+func TestCollectReadsWhatChanged(t *testing.T) {
+	const rows = 3 * collectStepKeys
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	key := func(i int) []byte { return fmt.Appendf(nil, "k%06d", i) }
+	write := func(ts hlc.Timestamp, from, to int) {
+		mustApply(t, s, wal.LSN(ts), Commit(ts, batchOf(func(b *Batch) {
+			for i := from; i < to; i++ {
+				b.Put(key(i), make([]byte, 100))
+			}
+		})))
+		flushStore(t, s)
+	}
+	blocksRead := func(horizon hlc.Timestamp, garbage int) int64 {
+		t.Helper()
+		before := s.Stats()
+		if got, err := s.Collect(t.Context(), horizon); got != garbage || err != nil {
+			t.Fatalf("at %d: removed %d, %v; want %d", horizon, got, err, garbage)
+		}
+		after := s.Stats()
+		return after.CacheHits + after.CacheMisses - before.CacheHits - before.CacheMisses
+	}
+	write(1, 0, rows)
+	write(2, 0, rows)
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := s.Collect(cancelled, 2); err == nil {
+		t.Error("a cancelled collection succeeded")
+	}
+	whole := blocksRead(2, rows) // the cancelled one has left its work
+	flushStore(t, s)
+	if err := s.db.Compact(t.Context(), prefixOf(spaceData, nil), endOf(spaceData, nil), false); err != nil {
+		t.Fatal(err)
+	}
+	if got := blocksRead(10, 0); got != 0 {
+		t.Errorf("an idle round read %d blocks", got)
+	}
+	s.TakeChanges()
+	write(20, 1000, 1001)
+	if got := blocksRead(19, 0); got != 0 {
+		t.Errorf("a round below the only new version read %d blocks", got)
+	}
+	if got := blocksRead(20, 1); got > whole/10 {
+		t.Errorf("a round after one update read %d blocks, one over all rows %d", got, whole)
+	}
+
+	mustApply(t, s, 21, Commit(21, batchOf(func(b *Batch) { b.DeleteRange(key(3000), key(3001)) })))
+	changes := s.TakeChanges()
+	for from, want := range map[int]bool{0: false, 1000: true, 2000: false, 3000: true, 4000: false} {
+		if got, err := s.Touched(changes, key(from), key(from+1000)); got != want || err != nil {
+			t.Errorf("keys from %d touched: %v, %v; want %v", from, got, err, want)
+		}
+	}
+}
