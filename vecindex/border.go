@@ -117,10 +117,7 @@ func (s *search) borderNear(at, other ranked) bool {
 
 // margin is how far over the borders of a list a search looks: not at all unless it is in a crowd.
 func (s *search) margin(at ranked) float64 {
-	reach := s.reach()
-	if s.v.c.Order == Taxicab { // to L2, for a difference that is spread over the dimensions
-		reach *= math.Pi / 2 / float64(s.v.c.Dims)
-	}
+	reach := s.euclidean()
 	if s.v.c.Metric == distance.InnerProduct || !(reach > 0 && reach < crowded*float64(at.square)) {
 		return 0
 	}

@@ -100,6 +100,8 @@ type search struct {
 	refused int     // and those near enough that do not
 	worst   float64 // distance of the K-th hit, infinity before there is one
 	far     float64 // of the list at hand
+	hits    int     // rows that were among the nearest when they were found
+	dense   float64 // greatest reach of a search that is not in an empty region
 	sigmas  float32 // of a code's error that are allowed for
 	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
 	room    int     // how many hits there may be before some go
@@ -201,15 +203,23 @@ func (s *search) lists() error {
 			continue
 		}
 		if s.far = s.distant(i-idle, next); s.enough() {
+			if s.inEmptyRegion() {
+				if err := s.remaining(next, order); err != nil {
+					return err
+				}
+			}
 			return s.borders()
 		}
 		s.taken[next.at-int(FirstList)] = true
 		if s.beyond(l, next) {
 			continue
 		}
-		passed, refused := s.passed, s.refused
+		passed, refused, hits := s.passed, s.refused, s.hits
 		if err := s.enter(l, next); err != nil {
 			return err
+		}
+		if s.hits > hits {
+			s.noteHits(l, next)
 		}
 		if s.passed == passed && s.refused-refused > len(l.rows)/4 {
 			idle++

@@ -54,6 +54,7 @@ const fewHits = 64
 // hit adds a row. Those that are beyond the K-th go when the hits have doubled: to keep them in
 // order would move all for each.
 func (s *search) hit(h Hit) {
+	s.hits++
 	s.nearest.add(placed{h.Distance, h.young}, s.K)
 	if len(s.nearest.heap) == s.K {
 		s.worst = s.nearest.heap[0].distance

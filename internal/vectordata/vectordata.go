@@ -140,3 +140,18 @@ func Shifted(v []float32) []float32 {
 	}
 	return v
 }
+
+// Topics returns vectors around random centres; vector i belongs to centre i % centres.
+func Topics(n, dims, centres int, noise float32) [][]float32 {
+	rng := rand.New(rand.NewPCG(1, 1))
+	out := make([][]float32, centres+n)
+	for i := range out {
+		out[i] = make([]float32, dims)
+		for j := range out[i] {
+			if out[i][j] = 2*rng.Float32() - 1; i >= centres {
+				out[i][j] = out[i%centres][j] + noise*out[i][j]
+			}
+		}
+	}
+	return out[centres:]
+}

@@ -1,0 +1,74 @@
+package vecindex
+
+import (
+	"math"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// Efforts are calibrated with the index's own rows as queries, so they assume that a query has
+// neighbours in the lists nearest to it. A query in an empty region has none, as after its topic was
+// deleted: many lists are then about equally far, and the effort ends the search too early. The
+// hits show this, by being much farther from the query than from the centres of their lists. Such
+// a search continues through every list that may still hold a nearer row.
+
+// sparse is the ratio from which a query counts as in an empty region: of the squared distance of
+// its last hit to the mean squared distance of rows from their centres. Two rows of one list have
+// a ratio of at most about 2.
+const sparse = 2.5
+
+// noteHits records that a list has yielded hits.
+func (s *search) noteHits(l *list, at ranked) {
+	spread := l.squares / float64(len(l.rows))
+	if s.v.c.Metric != distance.InnerProduct {
+		s.dense = max(s.dense, sparse*spread)
+		return
+	}
+	// A product is no distance, and the length of the query means nothing. So the query is scaled
+	// until it is level with the centre, and compared with the rows there.
+	centre, dot := float64(s.v.norms[at.at-int(FirstList)]), float64(at.dot)
+	if offset := centre * (float64(s.square)*centre/(dot*dot) - 1); dot > 0 && offset <= sparse*spread || centre <= spread {
+		s.dense = math.Inf(1)
+	}
+}
+
+// inEmptyRegion reports whether the hits are too far for the effort to hold. A condition thins out
+// the rows everywhere, which farther allows for.
+func (s *search) inEmptyRegion() bool {
+	return s.Effort > 0 && s.codes && s.euclidean() > s.dense*s.farther()
+}
+
+// euclidean estimates the squared Euclidean distance of the last hit, as lists measure it.
+func (s *search) euclidean() float64 {
+	if s.v.c.Order == Taxicab { // for a difference that is spread over the dimensions
+		return s.reach() * math.Pi / 2 / float64(s.v.c.Dims)
+	}
+	return s.reach()
+}
+
+// remaining goes through the list at hand and those after it, but skips each that is unlikely to
+// hold a nearer row.
+func (s *search) remaining(next ranked, order *ranking) error {
+	for ok := true; ok; next, ok = order.next() {
+		if l := s.v.lists.at(next.at); len(l.rows) > 0 && s.mayHoldNearer(l, next) {
+			s.taken[next.at-int(FirstList)] = true
+			if err := s.enter(l, next); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// mayHoldNearer reports whether a row of a list can beat the last hit. In many dimensions little of
+// a row's offset from its centre points at the query: at most four standard deviations are allowed
+// for, as of no more than 64 dimensions, since rows seldom fill more.
+func (s *search) mayHoldNearer(l *list, at ranked) bool {
+	cosine, radius := min(1, 4/math.Sqrt(float64(min(s.v.c.Dims, 64)))), math.Sqrt(l.widest)
+	if s.v.c.Metric == distance.InnerProduct {
+		return -(float64(at.dot) + cosine*radius*float64(s.length)) <= s.worst
+	}
+	away := math.Sqrt(float64(at.square))
+	offset := min(radius, cosine*away) // of the row that comes nearest
+	return away*away+offset*offset-2*cosine*away*offset <= s.euclidean()
+}
