@@ -30,6 +30,7 @@ type Coverage struct {
 	model
 	curves   []curve // ascending by k, wherever the cells lie
 	nearness nearness
+	ceilings []ceiling // by calibratedKs; nil: not calibrated
 	strata   strata
 
 	settled homes   // where they lay when it was settled

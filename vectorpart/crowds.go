@@ -90,7 +90,8 @@ func apart(metric distance.Metric, d float64) float64 {
 	return d
 }
 
-// Beyond is what to ask behind a route that has found all its rows, if it has met a crowd or young rows:
+// Beyond is what to ask behind a route that has found all its rows, if they are farther or nearer than
+// calibration predicts, or young:
 // those of the other cells that it now aims at and that such near rows reach, if any. Behind a route with
 // Copies it is all to ask in its place: the shards that are new with all their cells, in place of their
 // copies.
@@ -99,7 +100,11 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	if aim == 0 {
 		return Route{}, nil
 	}
-	reaches, err := p.reaches(q, f.Last)
+	share := min(1, 3/math.Sqrt(float64(min(p.set.Dims, 100))))
+	if f.Last > r.sparse {
+		share = 1 // the nearest rows may all lie in one direction
+	}
+	reaches, err := p.reaches(q, f.Last, share)
 	if err != nil {
 		return Route{}, err
 	}
@@ -129,12 +134,13 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 	return p.finish(whole), nil
 }
 
-// reaches tells which cells a crowd around q reaches into, whose rows are up to a distance from it by the
-// metric of the set: those whose border with the cell of q is so near. Little of a step in many
-// dimensions goes in any one direction: three standard deviations of that count, as of no more than 100
-// dimensions, since rows seldom fill more. By inner product it is all cells.
-func (p *Partitioner) reaches(q []float32, d float64) (map[uint32]bool, error) {
-	reach := apart(p.set.Metric, d) * min(1, 3/math.Sqrt(float64(min(p.set.Dims, 100))))
+// reaches reports which cells may hold rows within distance d of q, by the metric of the set: those
+// whose border with the cell of q is within a share of d. A share of 1 is exact. For a crowd less
+// will do, because little of a step in many dimensions goes in any one direction: three standard
+// deviations, as of no more than 100 dimensions, since rows seldom fill more. By inner product it
+// is all cells.
+func (p *Partitioner) reaches(q []float32, d, share float64) (map[uint32]bool, error) {
+	reach := apart(p.set.Metric, d) * share
 	if p.set.Metric == distance.InnerProduct {
 		reach = math.Inf(1)
 	}

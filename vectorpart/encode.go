@@ -13,7 +13,9 @@ import (
 // The binary form is drawn in docs/format/coverage.md.
 const (
 	magic   = "HCOV"
-	version = 6
+	version = 7
+	// unboundedVersion has no ceilings.
+	unboundedVersion = 6
 	// agelessVersion does not say which queries are outlying, and has no strata.
 	agelessVersion = 5
 	// trustingVersion does not say how far from the landmarks a query may be.
@@ -67,7 +69,7 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, c.nearness.far, c.nearness.outlying} {
 			out = le.AppendUint64(out, math.Float64bits(x))
 		}
-		out = c.appendStrata(out)
+		out = appendCeilings(c.appendStrata(out), c.ceilings)
 	}
 	if len(head.leaning.weights) > 0 {
 		out = le.AppendUint64(out, math.Float64bits(head.shape.lean))
@@ -88,6 +90,16 @@ func (c *Coverage) appendStrata(out []byte) []byte {
 	for _, curve := range slices.Concat(c.curves, c.there) {
 		for _, x := range curve.shifts {
 			out = le.AppendUint32(out, math.Float32bits(x))
+		}
+	}
+	return out
+}
+
+func appendCeilings(out []byte, list []ceiling) []byte {
+	out = binary.LittleEndian.AppendUint32(out, uint32(len(list)))
+	for _, c := range list {
+		for _, w := range c {
+			out = binary.LittleEndian.AppendUint64(out, math.Float64bits(w))
 		}
 	}
 	return out
@@ -167,6 +179,9 @@ func Decode(raw []byte) (*centroids.Set, *Coverage, error) {
 	if c.nearness = r.nearness(v); v > agelessVersion {
 		c.strata = r.strata(c.curves, c.there)
 	}
+	if v > unboundedVersion {
+		c.ceilings = r.ceilings()
+	}
 	if v > uprightVersion && len(r.raw) > 0 {
 		c.shape.lean, c.leaning = r.share(math.MaxFloat32), r.leaning(set)
 	}
@@ -214,6 +229,23 @@ func (r *reader) strata(anywhere, there []curve) (s strata) {
 		}
 	}
 	return s
+}
+
+// ceilings reads none, or one for each of calibratedKs.
+func (r *reader) ceilings() []ceiling {
+	n := int(r.uint32())
+	if n != len(calibratedKs) {
+		r.bad = r.bad || n != 0
+		return nil
+	}
+	list := make([]ceiling, n)
+	for i := range list {
+		for j := range list[i] {
+			list[i][j] = math.Float64frombits(r.uint64())
+			r.bad = r.bad || !(math.Abs(list[i][j]) <= math.MaxFloat32)
+		}
+	}
+	return list
 }
 
 // tables reads masses.

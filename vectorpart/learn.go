@@ -35,7 +35,7 @@ var calibratedKs = []int{1, 2, 3, 4, 5, 7, 10, 20, 50, 100}
 //	table of a landmark = shares of its learners' 10 nearest rows, by cell
 //	each cell leans toward the learners whose neighbours it has
 //	held-out rows choose the shape of the model (fewest cells for a recall),
-//	    and measure the recall of each threshold, and how near neighbours come
+//	    and measure the recall of each threshold, and how near and how far neighbours come
 //	those that look harder get lower thresholds than the others
 //
 // A threshold counts with the lower end of its confidence interval (three
@@ -79,6 +79,7 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 	}
 	c.nearness = l.nearness(&c.model, trials)
 	c.nearness.outlying = l.usualOutlying(trials)
+	c.ceilings = l.ceilings(&c.model, trials)
 	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
 	c.strata = stratify(trials, varianceOf(l.set))
 	c.curves = c.measure(func(t trial) finding {

@@ -19,6 +19,9 @@ func (r Route) and(was Route) Route {
 	slices.Sort(r.Shards)
 	r.Shards = slices.Compact(r.Shards)
 	r.Crowded = max(r.Crowded, was.Crowded)
+	if r.k == 0 || was.k != 0 && was.sparse < r.sparse {
+		r.sparse = was.sparse
+	}
 	r.k, r.recall = max(r.k, was.k), max(r.recall, was.recall)
 	r.outlying = r.outlying || was.outlying
 	r.Reason += "; rows are on their way to new cells"

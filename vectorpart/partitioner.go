@@ -59,6 +59,7 @@ type Route struct {
 	// others than were learned from, and has to ask the cells that they reach ([Partitioner.Beyond]).
 	Crowded float64
 
+	sparse   float64 // a search whose last row is farther has lost the neighbours that calibration saw
 	k        int     // rows that it is for; 0 unless it goes by what was learned
 	recall   float64 // that it aims at
 	outlying bool    // few of the rows that were learned from are like the query

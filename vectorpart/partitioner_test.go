@@ -258,14 +258,14 @@ func TestEncode(t *testing.T) {
 func TestDecodeFormer(t *testing.T) {
 	f, _ := fix(t)
 	plain := *f.coverage
-	plain.strata, plain.curves = nil, slices.Clone(plain.curves)
+	plain.strata, plain.ceilings, plain.curves = nil, nil, slices.Clone(plain.curves)
 	for i := range plain.curves {
 		plain.curves[i].shifts = nil
 	}
 	upright := plain
 	upright.shape.lean, upright.leaning, upright.nearness = 0, leaning{}, nearness{}
 	raw := Encode(f.set, &upright)
-	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-44])
+	body := slices.Concat(raw[:4], []byte{1, 0, 0, 0}, raw[8:72], raw[76:len(raw)-4-48])
 	former := binary.LittleEndian.AppendUint32(body, crc32.Checksum(body, castagnoli))
 	set, c, err := Decode(former)
 	if err != nil {
@@ -276,8 +276,8 @@ func TestDecodeFormer(t *testing.T) {
 	}
 	leaning := plain
 	leaning.nearness = nearness{}
-	with, at := Encode(f.set, &leaning), len(raw)-4-44
-	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+44:len(with)-4])))
+	with, at := Encode(f.set, &leaning), len(raw)-4-48
+	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{3, 0, 0, 0}, with[8:at], with[at+48:len(with)-4])))
 	if err != nil || !bytes.Equal(Encode(set, c), with) {
 		t.Errorf("version 3 is not read as it was written: %v", err)
 	}
@@ -285,10 +285,15 @@ func TestDecodeFormer(t *testing.T) {
 	ageless.nearness.outlying = 0
 	with = Encode(f.set, &ageless)
 	for version, has := range map[byte]int{4: 24, 5: 32} {
-		set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{version, 0, 0, 0}, with[8:at+has], with[at+44:len(with)-4])))
+		set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{version, 0, 0, 0}, with[8:at+has], with[at+48:len(with)-4])))
 		if err != nil || !bytes.Equal(Encode(set, c), with) {
 			t.Errorf("version %d is not read as it was written: %v", version, err)
 		}
+	}
+	with = Encode(f.set, &plain)
+	set, c, err = Decode(sealed(slices.Concat(with[:4], []byte{6, 0, 0, 0}, with[8:at+44], with[at+48:len(with)-4])))
+	if err != nil || !bytes.Equal(Encode(set, c), with) {
+		t.Errorf("version 6 is not read as it was written: %v", err)
 	}
 }
 

@@ -56,6 +56,7 @@ type search struct {
 	queries [][]float32
 	truth   [][]uint32         // by query: the cells of its k nearest rows
 	nearest [][]int32          // by query: these rows
+	around  [][]int32          // by query: five times as many
 	copies  map[int32]uint32   // the border cells of the rows that have a copy
 	rows    map[uint32]float64 // by cell, as a share of the table
 	base    [][]float32
@@ -80,7 +81,8 @@ func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries []
 	for i := range queries {
 		all.keys(len(base)+i, keys, dots)
 		var cells []uint32
-		s.nearest = append(s.nearest, smallest(keys[:len(base)], k))
+		s.around = append(s.around, smallest(keys[:len(base)], min(5*k, len(base))))
+		s.nearest = append(s.nearest, s.around[i][:k])
 		for _, row := range s.nearest[i] {
 			cells = append(cells, cell[row])
 		}
@@ -176,12 +178,12 @@ func (s search) answer(p *Partitioner, q []float32, k int, r Route) (f Found, ok
 func (s search) again(t testing.TB, p *Partitioner, i int, r Route) (Route, bool) {
 	t.Helper()
 	q, k := s.queries[i], len(s.nearest[i])
-	if s.young == 0 && (r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded) {
-		return r, false // not even its true neighbours are so near
+	if s.young == 0 && (r.Crowded == 0 || p.set.Metric.Distance(q, s.base[s.nearest[i][k-1]]) >= r.Crowded) && s.findsWithin(p, i, r) {
+		return r, false // not even its true neighbours are so near, and it finds enough that are not far
 	}
 	found, ok := s.answer(p, q, k, r)
-	if !ok {
-		return r, false
+	if !ok { // too few rows: the router asks all cells
+		return p.finish(Route{Cells: slices.Concat(r.Cells, r.Rest)}), true
 	}
 	next, err := p.Beyond(r, q, found)
 	if err != nil {
@@ -194,6 +196,20 @@ func (s search) again(t testing.TB, p *Partitioner, i int, r Route) (Route, bool
 		next = p.finish(Route{Cells: slices.Concat(r.Cells, next.Cells)})
 	}
 	return next, true
+}
+
+// findsWithin reports whether a route for the i-th query is sure to find enough rows within its
+// upper bound.
+func (s search) findsWithin(p *Partitioner, i int, r Route) bool {
+	found := 0
+	for _, row := range s.around[i] {
+		if slices.Contains(r.Cells, s.cell[row]) {
+			if found++; found == len(s.nearest[i]) {
+				return p.set.Metric.Distance(s.queries[i], s.base[row]) <= r.sparse
+			}
+		}
+	}
+	return false
 }
 
 // byDistance is the least that a rule by centroid distance alone pays for a

@@ -34,6 +34,8 @@ func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string)
 	switch {
 	case r.k == 0:
 		return 0, ""
+	case f.Last > r.sparse:
+		return 1, "results are farther than calibration predicts"
 	case r.Crowded != 0 && f.Last < r.Crowded:
 		return 1, "the rows found are nearer than was learned"
 	case f.Met && r.outlying:
@@ -89,6 +91,7 @@ func (p *Partitioner) first(c *Coverage, q []float32, seen sight, k int, recall 
 	bound := c.nearness.outlying
 	return Route{
 		Crowded: c.crowded(q, seen, k, p.rows),
+		sparse:  c.sparse(q, seen, k, p.rows),
 		k:       k, recall: recall, outlying: bound > 0 && outlying(seen.near, p.variance) > bound,
 	}
 }

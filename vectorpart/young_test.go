@@ -142,7 +142,7 @@ func (a aging) report(b *testing.B, name string, young, queries [][]float32) {
 
 // By inner product a single young row in any shard's answer is a reason to aim higher.
 func TestYoungRowMet(t *testing.T) {
-	r := Route{k: 10, recall: 0.95}
+	r := Route{k: 10, recall: 0.95, sparse: 2}
 	for _, m := range allMetrics {
 		if aim, _ := r.aim(m, Found{Last: 1, Met: true}); aim > r.recall != (m == distance.InnerProduct) {
 			t.Errorf("%v: the second step aims at %v", m, aim)
