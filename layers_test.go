@@ -51,13 +51,16 @@ var layers = map[string]layer{
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
-	"placement":     {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
-	"sql/plan":      {3, []string{"sql/builtin", "sql/catalog", "sql", "types"}},
-	"sql/pgcatalog": {3, []string{"sql/builtin", "sql/catalog", "sql", "types"}},
-	"reshard":       {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
+	"internal/extension": {2, []string{"sql/builtin", "types"}},
+	"internal/portable":  {2, []string{"sql", "types"}},
 
-	"sql/exec": {4, []string{"sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":  {4, []string{"placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"placement": {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
+	"sql/plan":  {3, []string{"internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
+	"reshard":   {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
+
+	"sql/exec":      {4, []string{"sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"sql/ddl":       {4, []string{"internal/extension", "internal/portable", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog": {4, []string{"internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 

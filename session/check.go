@@ -156,6 +156,8 @@ var specialChecks = map[string]func(*setting, string) (string, error){
 	"transform_null_equals":         onlyNow,
 	"array_nulls":                   onlyNow,
 	"session_replication_role":      onlyNow,
+	"default_with_oids":             onlyNow,
+	"temp_tablespaces":              checkTablespace,
 	"quote_all_identifiers":         onlyNow,
 	"lc_messages":                   onlyC,
 	"lc_monetary":                   onlyC,

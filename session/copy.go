@@ -335,7 +335,8 @@ func (l *copyLoad) checkHeader(r *copyReader) error {
 
 // row reads the values of a line.
 func (l *copyLoad) row(r *copyReader) (types.Row, error) {
-	if len(r.fields) > len(l.columns) {
+	empty := len(r.fields) == 1 && r.fields[0].start == r.fields[0].end // the row of a table without columns
+	if len(r.fields) > len(l.columns) && !empty {
 		return nil, r.fail(types.Errorf("22P04", "extra data after last expected column"), "")
 	}
 	row := make(types.Row, len(l.columns))

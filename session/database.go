@@ -112,7 +112,7 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 		return nil, err
 	}
 	next := *x
-	next.Set = &sql.Set{Name: x.Set.Name, Values: []sql.Expr{&sql.Literal{Kind: 's', Text: value, At: -1}}}
+	next.Set = &sql.Set{Name: s.settingName(x.Set.Name), Values: []sql.Expr{&sql.Literal{Kind: 's', Text: value, At: -1}}}
 	return &next, nil
 }
 

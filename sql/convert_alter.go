@@ -63,7 +63,7 @@ func objectWords(o pg.ObjectType) string {
 
 func alterKind(o pg.ObjectType) string {
 	switch kind := objectKinds[o]; kind {
-	case "table", "index", "sequence", "view", "materialized view", "schema", "database", "type", "domain":
+	case "table", "index", "sequence", "view", "materialized view", "schema", "database", "type", "domain", "extension":
 		return kind
 	}
 	unsupported("ALTER " + objectWords(o))
@@ -132,7 +132,7 @@ func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
 	case pg.AlterTableType_AT_ChangeOwner:
 		cmd.Kind, cmd.Name = "owner", roleName(x.Newowner)
 	default:
-		cmd = AlterCmd{Kind: "unsupported", Name: alterWhat(x.Subtype)}
+		cmd = AlterCmd{Kind: "unsupported", Name: storageCommand(x)}
 	}
 	return cmd
 }

@@ -100,7 +100,7 @@ func (c *converter) reindex(x *pg.ReindexStmt) *Reindex {
 		case o.Name == "concurrently":
 			r.Concurrently = o.Value == nil || isOn(*o.Value)
 		case o.Name == "tablespace":
-			unsupported("TABLESPACE")
+			checkStorage(optionText(o), "")
 		case o.Name == "verbose":
 			r.Verbose = o.Value == nil || isOn(*o.Value)
 		default:
@@ -160,16 +160,6 @@ var onCommits = map[pg.OnCommitAction]string{
 	pg.OnCommitAction_ONCOMMIT_DROP:          "drop",
 }
 
-// checkStorage refuses a tablespace and any table access method but heap.
-func checkStorage(tablespace, method string) {
-	if tablespace != "" {
-		unsupported("TABLESPACE")
-	}
-	if method != "" && method != "heap" {
-		unsupported("table access method " + QuoteIdent(method))
-	}
-}
-
 // likeNames are the options of LIKE by their bit, PostgreSQL's TableLikeOption.
 var likeNames = []string{
 	"comments", "compression", "constraints", "defaults", "generated", "identity", "indexes", "statistics", "storage",
@@ -211,9 +201,7 @@ func (c *converter) createTableAs(into *pg.IntoClause, q *Select, ifNotExists bo
 }
 
 func (c *converter) columnDef(x *pg.ColumnDef) ColumnDef {
-	if x.StorageName != "" || x.Compression != "" {
-		unsupported("STORAGE and COMPRESSION of a column")
-	}
+	checkColumnStorage(x)
 	d := ColumnDef{
 		Name: x.Colname, Type: c.typeName(x.TypeName), Collation: strs(x.CollClause.GetCollname()),
 		At: c.at(x.Location),
@@ -288,9 +276,8 @@ func (c *converter) constraint(x *pg.Constraint) Constraint {
 		unsupported("EXCLUDE constraints")
 	case x.IsNoInherit:
 		unsupported("NO INHERIT")
-	case x.Indexspace != "":
-		unsupported("TABLESPACE")
 	}
+	checkStorage(x.Indexspace, "")
 	k := Constraint{
 		Kind: kind, Name: x.Conname, Columns: strs(x.Keys), Expr: c.expr(x.RawExpr), Include: strs(x.Including),
 		NullsNotDistinct: x.NullsNotDistinct, Deferrable: x.Deferrable, InitiallyDeferred: x.Initdeferred,

@@ -24,10 +24,10 @@ func grant(x *pg.GrantStmt) *Grant {
 }
 
 func grantRole(x *pg.GrantRoleStmt) *Grant {
-	if x.Grantor != nil {
-		unsupported("GRANTED BY")
-	}
 	g := &Grant{Revoke: !x.IsGrant, Kind: "role", Grantees: roleNames(x.GranteeRoles), Cascade: cascade(x.Behavior)}
+	if x.Grantor != nil {
+		g.Grantor = roleName(x.Grantor)
+	}
 	for _, n := range x.GrantedRoles {
 		g.Roles = append(g.Roles, n.GetAccessPriv().PrivName)
 	}

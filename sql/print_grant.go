@@ -22,6 +22,7 @@ func (p *Printer) grant(s *Grant) {
 	}
 	p.w(to, printRoles(s.Grantees))
 	p.wIf(!s.Revoke && s.GrantOption, " WITH "+option+" OPTION")
+	p.wIf(s.Grantor != "", " GRANTED BY "+printRole(s.Grantor))
 	p.wIf(s.Cascade, " CASCADE")
 }
 

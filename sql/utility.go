@@ -183,6 +183,7 @@ type (
 		Grantees    []string
 		GrantOption bool // of roles: ADMIN OPTION
 		Cascade     bool
+		Grantor     string // of roles: GRANTED BY, "" when not said
 	}
 	// Privilege is one privilege of GRANT, on whole objects or on columns; Name "" is ALL.
 	Privilege struct {

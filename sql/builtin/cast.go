@@ -208,7 +208,7 @@ func (c *Context) namedArray(a *types.Array) types.Value {
 func (c *Context) nameOf(class string, regType, oid types.OID) (string, bool) {
 	if c.Catalog != nil {
 		if name, ok := c.Catalog.Name(class, oid); ok {
-			return name, true
+			return name + c.signature(regType, oid), true
 		}
 	}
 	switch class {
@@ -232,6 +232,24 @@ func (c *Context) nameOf(class string, regType, oid types.OID) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// signature prints the argument types that regprocedure and regoperator show after the name of
+// a built-in object, with the schemas that the search path requires.
+func (c *Context) signature(regType, oid types.OID) string {
+	var args []types.OID
+	if fn := FuncByOID(oid); fn != nil && regType == types.RegprocedureOID {
+		args = fn.Args
+	} else if op := OperatorByOID(oid); op != nil && regType == types.RegoperatorOID {
+		args = []types.OID{op.Left, op.Right}
+	} else {
+		return ""
+	}
+	names := make([]string, len(args))
+	for i, arg := range args {
+		names[i], _ = c.nameOf(ClassType, types.RegtypeOID, arg)
+	}
+	return "(" + strings.Join(names, ",") + ")"
 }
 
 func procedureName(fn *Func) string {

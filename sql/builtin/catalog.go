@@ -13,10 +13,17 @@ func noCatalog(function string) error {
 	return unsupported("function " + function + " without a catalog")
 }
 
+// firstExtensionOID is the least OID of a member of an extension. The catalog knows its schema.
+const firstExtensionOID types.OID = 16300
+
 // typeName prints a type as format_type does, the catalog's own types included.
 func (c *Context) typeName(t types.Type) string {
 	made := types.IsEnum(t.OID) || types.IsEnum(types.ElemOf(t.OID)) // its schema may have to be told
 	if name := types.FormatType(t); name != "???" && (!made || c.Catalog == nil) {
+		if c.Catalog != nil && t.OID >= firstExtensionOID {
+			qualified, _ := c.Catalog.Name(ClassType, t.OID)
+			return strings.TrimSuffix(qualified, t.OID.Name()) + name
+		}
 		return name
 	}
 	if c.Catalog != nil {
@@ -92,7 +99,10 @@ func namingFuncs() map[string]evalFunc {
 		"pg_get_userbyid": func(ctx *Context, a []types.Value) (types.Value, error) {
 			if ctx.Catalog != nil {
 				if name, ok := ctx.Catalog.Name(ClassRole, types.OID(a[0].AsInt())); ok {
-					return types.Text(strings.Trim(name, `"`)), nil
+					if quoted, ok := strings.CutPrefix(name, `"`); ok {
+						name = strings.ReplaceAll(quoted[:len(quoted)-1], `""`, `"`)
+					}
+					return types.Text(name), nil
 				}
 			}
 			return types.Text("unknown (OID=" + intText(a[0].AsInt()) + ")"), nil
@@ -162,6 +172,7 @@ func visible(class string) evalFunc {
 	return func(ctx *Context, a []types.Value) (types.Value, error) {
 		oid := types.OID(a[0].AsInt())
 		switch {
+		case oid >= firstExtensionOID && ctx.Catalog != nil:
 		case class == ClassType && types.Lookup(oid) != nil && !types.IsEnum(oid) && !types.IsEnum(types.ElemOf(oid)),
 			class == ClassFunction && FuncByOID(oid) != nil,
 			class == ClassOperator && OperatorByOID(oid) != nil:

@@ -19,6 +19,8 @@ func (a *applier) alter(s *sql.AlterTable) error {
 		return a.alterOwner(s)
 	case "type":
 		return a.alterTypeOf(s)
+	case "extension":
+		return a.moveExtension(s.Name[0], s.Cmds[0].Name)
 	case "domain":
 		return a.alterOwnerOfDomain(s)
 	}
@@ -81,7 +83,7 @@ func (a *applier) altered(kind string, name sql.Name, ifExists bool) (*catalog.R
 // withoutEffect are commands about how PostgreSQL stores a table: nothing to do here.
 var withoutEffect = []string{
 	"SET STATISTICS", "SET STORAGE", "SET COMPRESSION", "SET OPTIONS", "RESET OPTIONS", "CLUSTER ON", "DROP CLUSTER",
-	"SET LOGGED", "SET UN LOGGED",
+	"SET LOGGED", "SET UN LOGGED", "SET TABLESPACE", "SET ACCESS METHOD", "SET WITHOUT OIDS", "REPLICA IDENTITY DEFAULT",
 }
 
 // Effective gives a statement without commands that have no effect, for those who run it after

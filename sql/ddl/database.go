@@ -161,7 +161,7 @@ func (a *applier) alterDatabase(s *sql.AlterDatabase) error {
 		return err
 	}
 	for _, o := range s.Options {
-		if o.Value == nil || !slices.Contains([]string{"connection_limit", "is_template", "allow_connections"}, o.Name) {
+		if o.Value == nil || !slices.Contains([]string{"connection_limit", "is_template", "allow_connections", "tablespace"}, o.Name) {
 			return types.Errorf("0A000", "option %q cannot be altered", o.Name)
 		}
 		if err := a.databaseOption(&d, o); err != nil {

@@ -43,7 +43,7 @@ func (a *applier) drop(s *sql.Drop) error {
 		case "domain":
 			err = a.dropDomainNamed(name, s)
 		case "extension":
-			err = a.dropExtension(name[0], s.IfExists)
+			err = a.dropExtension(name[0], s)
 		case "database":
 			err = a.dropDatabase(name[0], s.IfExists)
 		default:
@@ -346,6 +346,9 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 	}
 	for _, d := range a.domainsOf(name) {
 		deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
+	}
+	for _, x := range a.extensionsOf(name) { // its types stay available, so columns in other schemas are kept
+		deps = append(deps, dependent{what: "extension " + x.Name, drop: func() error { a.edit.DropExtension(x.Name); return nil }})
 	}
 	if len(deps) > 0 && !s.Cascade {
 		return dependencyError("schema "+name, deps)

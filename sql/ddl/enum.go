@@ -306,12 +306,14 @@ func (a *applier) alterTypeOf(s *sql.AlterTable) error {
 	return nil
 }
 
-// qualifyType writes the full name of an enumerated type or a domain.
+// qualifyType writes the full name of an enumerated type, a domain or a row type.
 func (a *applier) qualifyType(t sql.TypeName) sql.TypeName {
 	if d := plan.FindDomain(t, a.cat(), a.env.SearchPath); d != nil {
 		t.Name = sql.Name{d.Schema, d.Name}
 	} else if e, ok := a.cat().Enum(a.env.SearchPath, t.Name); ok && types.LookupName(t.Name[len(t.Name)-1]) == nil {
 		t.Name = sql.Name{e.Schema, e.Name}
+	} else if r, err := a.cat().Resolve(a.env.SearchPath, t.Name); err == nil && r.RowType != 0 && types.LookupName(r.Name) == nil {
+		t.Name = sql.Name{r.Schema, r.Name}
 	}
 	return t
 }

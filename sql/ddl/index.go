@@ -123,6 +123,9 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 		if err != nil {
 			return nil, err
 		}
+		if err := a.checkClassSchema(s.Keys[i].OpClass, s.Method); err != nil {
+			return nil, err
+		}
 		if method == "btree" {
 			err = checkBtreeKey(t, k)
 		} else {

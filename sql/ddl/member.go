@@ -9,6 +9,10 @@ import (
 )
 
 func (a *applier) grantRoles(s *sql.Grant) error {
+	grantor, err := a.roleGrantor(s)
+	if err != nil {
+		return err
+	}
 	for _, group := range s.Roles {
 		if err := a.mayJoin(group); err != nil {
 			return err
@@ -18,7 +22,7 @@ func (a *applier) grantRoles(s *sql.Grant) error {
 			if s.Revoke {
 				err = a.leave(group, member, s.GrantOption)
 			} else {
-				err = a.join(group, member, s.GrantOption)
+				err = a.join(group, member, grantor, s.GrantOption)
 			}
 			if err != nil {
 				return err
@@ -26,6 +30,22 @@ func (a *applier) grantRoles(s *sql.Grant) error {
 		}
 	}
 	return nil
+}
+
+// roleGrantor returns the role that a membership records as its grantor. Only a superuser may
+// name another role in GRANTED BY; REVOKE ignores the clause, as in PostgreSQL.
+func (a *applier) roleGrantor(s *sql.Grant) (types.OID, error) {
+	if s.Grantor == "" || s.Revoke {
+		return a.user.OID, nil
+	}
+	grantor, err := a.role(s.Grantor)
+	if err != nil {
+		return 0, err
+	}
+	if grantor.OID != a.user.OID && !a.user.Superuser {
+		return 0, types.Errorf("42501", "must be superuser to set grantor")
+	}
+	return grantor.OID, nil
 }
 
 // mayJoin holds that the user may change who is a member of a group.
@@ -43,7 +63,7 @@ func (a *applier) mayJoin(group string) error {
 }
 
 // join makes a role a member of a group: 0LP01 if that closed a circle.
-func (a *applier) join(group, member string, admin bool) error {
+func (a *applier) join(group, member string, grantor types.OID, admin bool) error {
 	g, err := a.role(group)
 	if err != nil {
 		return err
@@ -65,7 +85,7 @@ func (a *applier) join(group, member string, admin bool) error {
 	i := slices.IndexFunc(m.MemberOf, func(x catalog.Membership) bool { return x.Role == g.OID })
 	switch {
 	case i < 0:
-		next.MemberOf = append(next.MemberOf, catalog.Membership{Role: g.OID, Grantor: a.user.OID, Admin: admin})
+		next.MemberOf = append(next.MemberOf, catalog.Membership{Role: g.OID, Grantor: grantor, Admin: admin})
 	case !admin || m.MemberOf[i].Admin:
 		a.notice("00000", "role %q is already a member of role %q", m.Name, g.Name)
 		return nil

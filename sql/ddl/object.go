@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -43,97 +42,6 @@ func (a *applier) checkSchemaName(name string) error {
 	if _, ok := a.cat().Schema(name); ok {
 		return types.Errorf("42P06", "schema %q already exists", name)
 	}
-	return nil
-}
-
-// createExtension accepts the extensions whose types and functions are always there.
-func (a *applier) createExtension(s *sql.CreateExtension) error {
-	if _, ok := a.cat().Extension(s.Name); ok {
-		if s.IfNotExists {
-			a.notice("42710", "extension %q already exists, skipping", s.Name)
-			return nil
-		}
-		return types.Errorf("42710", "extension %q already exists", s.Name)
-	}
-	known, ok := catalog.FindExtension(s.Name)
-	if !ok {
-		return types.Errorf("0A000", "extension %q is not available", s.Name).WithHint("pg_available_extensions lists those that are.")
-	}
-	x := &catalog.Extension{Name: s.Name, Version: known.Version, Schema: "public"}
-	for _, o := range s.Options {
-		switch o.Name {
-		case "schema":
-			if _, ok := a.cat().Schema(*o.Value); !ok {
-				return types.Errorf("3F000", "schema %q does not exist", *o.Value)
-			}
-			x.Schema = *o.Value
-		case "new_version":
-			if *o.Value != known.Version {
-				return types.Errorf("22023", "extension %q has no installation script nor update path for version %q", s.Name, *o.Value)
-			}
-		}
-	}
-	d := a.cat().Database()
-	if !a.cat().May(a.user.OID, d.Access(), "C") {
-		return types.Errorf("42501", "permission denied to create extension %q", s.Name)
-	}
-	x.OID = a.edit.NextOID()
-	a.edit.PutExtension(x)
-	return nil
-}
-
-// updateExtension takes an extension of an older data directory to the version there is.
-func (a *applier) updateExtension(s *sql.AlterExtension) error {
-	x, ok := a.cat().Extension(s.Name)
-	if !ok {
-		return types.Errorf("42704", "extension %q does not exist", s.Name)
-	}
-	d := a.cat().Database()
-	if err := a.owns(d.Owner, "extension", s.Name); err != nil {
-		return err
-	}
-	known, _ := catalog.FindExtension(s.Name)
-	to := known.Version
-	for _, o := range s.Options {
-		to = *o.Value
-	}
-	switch to {
-	case x.Version:
-		a.notice("00000", "version %q of extension %q is already installed", to, s.Name)
-		return nil
-	case known.Version:
-		next := *x
-		next.Version = to
-		a.edit.PutExtension(&next)
-		return nil
-	}
-	return types.Errorf("22023", "extension %q has no update path from version %q to version %q", s.Name, x.Version, to)
-}
-
-func (a *applier) dropExtension(name string, ifExists bool) error {
-	x, ok := a.cat().Extension(name)
-	if !ok {
-		return a.missing("extension", name, ifExists, "42704")
-	}
-	if x.Builtin() {
-		return types.Errorf("2BP01", "cannot drop extension %s because it is required by the database system", name)
-	}
-	d := a.cat().Database()
-	if err := a.owns(d.Owner, "extension", name); err != nil {
-		return err
-	}
-	for r := range a.cat().Relations() {
-		if r.Virtual || name != "vector" { // what else there is are functions, which stay
-			continue
-		}
-		for _, c := range r.Visible() {
-			if t := cmp.Or(types.ElemOf(c.Type.OID), c.Type.OID); types.IsVector(t) || t == types.SparsevecOID {
-				return types.Errorf("2BP01", "cannot drop extension %s because other objects depend on it", name).
-					WithDetail("column %s of table %s depends on type %s", c.Name, r.Name, t.Name())
-			}
-		}
-	}
-	a.edit.DropExtension(name)
 	return nil
 }
 
@@ -239,7 +147,7 @@ func (a *applier) commentPart(s *sql.Comment, part, text string) error {
 	if len(s.Name) < 2 {
 		return types.Errorf("42601", "column name must be qualified")
 	}
-	r, err := a.relation(s.Name[:len(s.Name)-1], false, catalog.KindTable, catalog.KindView)
+	r, err := a.relation(s.Name[:len(s.Name)-1], false, catalog.KindTable, catalog.KindView, materialized)
 	if err != nil {
 		return err
 	}

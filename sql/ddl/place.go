@@ -292,7 +292,7 @@ func (b *builder) colocate(with sql.Name) error {
 	}
 	switch {
 	case len(with) == 1 && with[0] == "none":
-		found, b.rel.Placement.Alone = 0, true
+		found, b.rel.Placement.Alone = b.restoredGroup(), true
 	case len(with) > 0:
 		other, err := b.cat().Resolve(b.env.SearchPath, with)
 		if err != nil {

@@ -249,6 +249,9 @@ func (a *applier) renameSchema(from, to string) error {
 			return err
 		}
 	}
+	for _, x := range a.extensionsOf(from) {
+		a.putExtensionIn(x, to)
+	}
 	for _, e := range a.enumsOf(from) {
 		if err := a.nameEnum(e, sql.Name{to, e.Name}); err != nil {
 			return err

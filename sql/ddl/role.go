@@ -106,7 +106,7 @@ func (a *applier) createRole(s *sql.CreateRole) error {
 		if err := a.mayJoin(j.group); err != nil {
 			return err
 		}
-		if err := a.join(j.group, j.member, j.admin); err != nil {
+		if err := a.join(j.group, j.member, a.user.OID, j.admin); err != nil {
 			return err
 		}
 	}

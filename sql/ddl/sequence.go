@@ -9,8 +9,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// defaultCache is how many values a router takes at once where CACHE is not said.
-const defaultCache = 32
+// defaultCache is PostgreSQL's default for CACHE. Routers and shards reserve larger blocks regardless.
+const defaultCache = 1
 
 func (a *applier) createSequence(s *sql.CreateSequence) error {
 	schema, name, exists, err := a.newName(a.tempName(s.Name, s.Temp), s.IfNotExists)

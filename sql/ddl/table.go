@@ -25,6 +25,8 @@ type builder struct {
 	sequences []*catalog.Relation
 	names     []string         // names of constraints and indexes given so far
 	copies    []*catalog.Index // indexes of other tables to be copied
+	// group names the tables of a dump whose separate colocation group the table joins.
+	group []sql.Name
 	// written are the defaults and checks as the statement has them, with their
 	// positions: "default of <column>", "check <constraint>".
 	written map[string]sql.Expr
@@ -59,11 +61,11 @@ func (a *applier) createTable(s *sql.CreateTable) error {
 	if s.OnCommit != "" && !temp {
 		return types.Errorf("42P16", "ON COMMIT can only be used on temporary tables")
 	}
-	options, err := catalog.ParsePlacement(s.Options)
+	s, options, group, err := placementOf(s)
 	if err != nil {
 		return err
 	}
-	b := &builder{applier: a, rel: &catalog.Relation{
+	b := &builder{applier: a, group: group, rel: &catalog.Relation{
 		OID: a.edit.NextOID(), RowType: a.edit.NextOID(), Schema: schema, Name: name, Kind: catalog.KindTable,
 		Owner: a.user.OID, ACL: a.newACL(catalog.TableObject, schema), Unlogged: s.Unlogged, Options: catalog.NormalOptions(s.Options),
 		Temp: temp, OnCommit: s.OnCommit,

@@ -59,7 +59,7 @@ func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type,
 	if err != nil {
 		return "", nil, err
 	}
-	return sql.PrintExpr(text), bound, nil
+	return sql.PrintExpr(applied(text, a.dropExtensionSchema)), bound, nil
 }
 
 // refuse tells what must not stand in a kept expression.
@@ -180,6 +180,9 @@ func relationRenamer(from, to sql.Name) func(any) {
 				n.Name = to
 			}
 		case *sql.Cast:
+			if slices.Equal(n.Type.Name, from) { // its row type
+				n.Type.Name = to
+			}
 			if lit, ok := n.Arg.(*sql.Literal); ok && isRegclass(n.Type) && lit.Text == from.String() {
 				lit.Text = to.String()
 			}

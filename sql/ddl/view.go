@@ -142,7 +142,7 @@ func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
 	if err := a.spellOut(text); err != nil {
 		return err
 	}
-	v.View = sql.Print(text)
+	v.View = sql.Print(applied(text, a.dropExtensionSchema))
 	return a.cat().KnowColumns(v)
 }
 
@@ -293,6 +293,12 @@ func (e *expander) subqueries(q *sql.Select, ctes []sql.CTE) (err error) {
 				keep = 1
 			}
 			n.Parts = n.Parts[max(0, len(n.Parts)-keep):]
+		case *sql.FuncCall:
+			if isSequenceFunction(n.Name) && len(n.Args) > 0 {
+				if lit, ok := n.Args[0].(*sql.Literal); ok && lit.Kind == 's' {
+					n.Args[0] = &sql.Cast{Arg: lit, Type: regclass, At: lit.At} // qualified as a cast below
+				}
+			}
 		case *sql.Cast:
 			n.Type = e.qualifyType(n.Type)
 			if lit, ok := n.Arg.(*sql.Literal); ok && lit.Kind == 's' && isRegclass(n.Type) && err == nil {

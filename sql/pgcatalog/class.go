@@ -11,7 +11,7 @@ import (
 // relations calls f for every relation that users see, system relations included.
 func (v *View) relations(f func(*catalog.Relation)) {
 	for r := range v.cat.Relations() {
-		if !r.Hidden {
+		if !r.Hidden && !(v.forDump && r.Schema == ownSchema) {
 			f(r)
 		}
 	}
@@ -38,9 +38,16 @@ func (v *View) namespaceOID(schema string) types.OID {
 
 func (v *View) classes(emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
-		if r.Kind != catalog.KindIndex {
-			emit(v.class(r))
+		if r.Kind == catalog.KindIndex {
+			return
 		}
+		class := v.class(r)
+		if v.forDump {
+			if toast := toastClass(r, class); toast != nil {
+				emit(toast)
+			}
+		}
+		emit(class)
 	})
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		emit(fields{
@@ -86,21 +93,27 @@ func (v *View) class(r *catalog.Relation) fields {
 			checks++
 		}
 	}
-	f["relchecks"], f["relhasrules"], f["relhastriggers"] = checks, kindOf(r) == catalog.KindView, v.hasTriggers(r)
+	f["relchecks"], f["relhasrules"], f["relhastriggers"] = checks, kindOf(r) == catalog.KindView || r.Materialized(), v.hasTriggers(r)
 	return f
 }
 
 // hasTriggers tells whether PostgreSQL would keep triggers for a table: those of foreign
 // keys, on both sides. psql asks for foreign keys only where there are triggers.
 func (v *View) hasTriggers(r *catalog.Relation) bool {
-	for other := range v.cat.Relations() {
-		for _, c := range other.Constraints {
-			if c.Kind == 'f' && (c.RefTable == r.OID || other.OID == r.OID) {
-				return true
+	return v.foreignKeyed()[r.OID]
+}
+
+// foreignKeyTables returns the tables on either side of a foreign key.
+func (v *View) foreignKeyTables() map[types.OID]bool {
+	tables := map[types.OID]bool{}
+	for r := range v.cat.Relations() {
+		for _, c := range r.Constraints {
+			if c.Kind == 'f' {
+				tables[r.OID], tables[c.RefTable] = true, true
 			}
 		}
 	}
-	return false
+	return tables
 }
 
 func hasIndex(r *catalog.Relation) bool {
@@ -143,13 +156,17 @@ func optionList(options []sql.Option) any {
 	return out
 }
 
-// userColumns gives the columns that have a place in pg_attribute: dropped ones too, the
-// hidden row id not.
+// userColumns returns the columns that have a row in pg_attribute, dropped ones included. The
+// hidden row id appears as a dropped column when others follow it, because clients rely on
+// attnum having no gaps.
 func userColumns(r *catalog.Relation) []*catalog.Column {
 	var out []*catalog.Column
 	for i := range r.Columns {
-		if !r.Columns[i].Hidden {
-			out = append(out, &r.Columns[i])
+		switch c := &r.Columns[i]; {
+		case !c.Hidden:
+			out = append(out, c)
+		case i < len(r.Columns)-1:
+			out = append(out, &catalog.Column{Num: c.Num, Name: "........pg.dropped." + text(int64(c.Num)) + "........", Type: c.Type, Dropped: true})
 		}
 	}
 	return out
@@ -259,9 +276,9 @@ func columnCollation(c *catalog.Column, info *types.Info) types.OID {
 	return info.Collation
 }
 
-// defaultOID makes a number for a column's default: they live in a space of their own,
-// above all other numbers.
-func defaultOID(rel types.OID, column int16) types.OID {
+// derivedOID makes the OID of a column's default or, for column 0, of a view's rule or a
+// table's TOAST table. These OIDs are above all stored ones.
+func derivedOID(rel types.OID, column int16) types.OID {
 	return 1<<31 | (rel-types.FirstUserOID)<<11 | types.OID(column)
 }
 
@@ -269,7 +286,7 @@ func (v *View) defaults(emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		for _, c := range userColumns(r) {
 			if c.Default != "" && !c.Dropped {
-				emit(fields{"oid": defaultOID(r.OID, c.Num), "adrelid": r.OID, "adnum": c.Num, "adbin": defaultText(c)})
+				emit(fields{"oid": derivedOID(r.OID, c.Num), "adrelid": r.OID, "adnum": c.Num, "adbin": defaultText(c)})
 			}
 		}
 	})

@@ -20,6 +20,7 @@ const (
 	pgAttrdef    types.OID = 2604
 	pgConstraint types.OID = 2606
 	pgNamespace  types.OID = 2615
+	pgRewrite    types.OID = 2618
 	pgExtension  types.OID = 3079
 )
 
@@ -78,61 +79,15 @@ func actionLetter(action string) byte {
 	return 'a'
 }
 
-// dependencies are those that clients ask for: indexes on constraints and columns,
-// sequences on the columns that own them, constraints and defaults on their columns,
-// relations on their schemas, pgvector's objects on their extension.
-func (v *View) dependencies(emit func(fields)) {
-	depend := func(class, obj, refClass, ref types.OID, refSub int16, kind byte) {
-		emit(fields{
-			"classid": class, "objid": obj, "objsubid": 0, "refclassid": refClass, "refobjid": ref,
-			"refobjsubid": refSub, "deptype": kind,
-		})
-	}
-	if x, ok := v.cat.Extension("vector"); ok {
-		v.vectorMembers(func(class, object types.OID) { depend(class, object, pgExtension, x.OID, 0, 'e') })
-	}
-	v.relations(func(r *catalog.Relation) {
-		if r.Virtual || r.Kind == catalog.KindIndex {
-			return
-		}
-		depend(pgClass, r.OID, pgNamespace, v.namespaceOID(r.Schema), 0, 'n')
-		if s := r.Sequence; s != nil && s.OwnerTable != 0 {
-			kind := byte('a')
-			if s.Identity {
-				kind = 'i'
-			}
-			depend(pgClass, r.OID, pgClass, s.OwnerTable, s.OwnerColumn, kind)
-		}
-		for _, c := range userColumns(r) {
-			if c.Default != "" && !c.Dropped {
-				depend(pgAttrdef, defaultOID(r.OID, c.Num), pgClass, r.OID, c.Num, 'a')
-			}
-		}
-		v.constraintDependencies(r, depend)
-	})
-	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
-		if c := constraintOf(r, x); c != nil {
-			depend(pgClass, x.OID, pgConstraint, c.OID, 0, 'i')
-			return
-		}
-		for _, k := range x.Keys {
-			depend(pgClass, x.OID, pgClass, r.OID, k.Column, 'a')
-		}
-	})
-}
-
-func (v *View) constraintDependencies(r *catalog.Relation, depend func(class, obj, refClass, ref types.OID, refSub int16, kind byte)) {
-	for _, c := range r.Constraints {
-		for _, num := range c.Columns {
-			depend(pgConstraint, c.OID, pgClass, r.OID, num, 'a')
-		}
-		for _, num := range c.RefColumns {
-			depend(pgConstraint, c.OID, pgClass, c.RefTable, num, 'n')
-		}
-		if c.Kind == 'f' && c.Index != 0 {
-			depend(pgConstraint, c.OID, pgClass, c.Index, 0, 'n')
+// tablesByConstraint maps the OID of each constraint to its table.
+func (v *View) tablesByConstraint() map[types.OID]*catalog.Relation {
+	tables := map[types.OID]*catalog.Relation{}
+	for r := range v.cat.Relations() {
+		for _, c := range r.Constraints {
+			tables[c.OID] = r
 		}
 	}
+	return tables
 }
 
 // constraintOf finds the primary key or unique constraint that an index holds up.

@@ -12,7 +12,6 @@ var contents = map[string]func(*View, func(fields)){
 	"pg_catalog.pg_class":                        (*View).classes,
 	"pg_catalog.pg_collation":                    (*View).collations,
 	"pg_catalog.pg_constraint":                   (*View).constraints,
-	"pg_catalog.pg_matviews":                     (*View).materializedViews,
 	"pg_catalog.pg_database":                     (*View).databases,
 	"pg_catalog.pg_db_role_setting":              (*View).startSettings,
 	"pg_catalog.pg_default_acl":                  (*View).defaultACLs,
@@ -21,7 +20,8 @@ var contents = map[string]func(*View, func(fields)){
 	"pg_catalog.pg_extension":                    (*View).extensions,
 	"pg_catalog.pg_group":                        (*View).groups,
 	"pg_catalog.pg_index":                        (*View).indexes,
-	"pg_catalog.pg_indexes":                      (*View).indexesView,
+	"pg_catalog.pg_init_privs":                   (*View).initialPrivileges,
+	"pg_catalog.pg_rewrite":                      (*View).rules,
 	"pg_catalog.pg_language":                     (*View).languages,
 	"pg_catalog.pg_namespace":                    (*View).namespaces,
 	"pg_catalog.pg_opclass":                      (*View).opclasses,
@@ -40,7 +40,6 @@ var contents = map[string]func(*View, func(fields)){
 	"pg_catalog.pg_enum":                         (*View).enums,
 	"pg_catalog.pg_type":                         (*View).types,
 	"pg_catalog.pg_user":                         (*View).users,
-	"pg_catalog.pg_views":                        (*View).viewsView,
 	"pg_catalog.pg_available_extensions":         (*View).availableExtensions,
 	"pg_catalog.pg_available_extension_versions": (*View).availableVersions,
 
@@ -60,6 +59,9 @@ var contents = map[string]func(*View, func(fields)){
 // personal are the relations that also depend on who asks.
 var personal = map[string]func(*View, Session, func(fields)){
 	"pg_catalog.pg_sequences":              func(v *View, _ Session, emit func(fields)) { v.sequencesView(emit) },
+	"pg_catalog.pg_indexes":                (*View).indexesView,
+	"pg_catalog.pg_views":                  (*View).viewsView,
+	"pg_catalog.pg_matviews":               (*View).materializedViews,
 	"pg_catalog.pg_stat_all_indexes":       (*View).indexStats,
 	"pg_catalog.pg_stat_user_indexes":      (*View).indexStats,
 	"pg_catalog.pg_stat_all_tables":        (*View).allTableStats,

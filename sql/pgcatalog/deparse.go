@@ -11,16 +11,16 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// indexDef prints CREATE INDEX as pg_get_indexdef does: the table's name with its schema
-// if qualified, expressions without needless parentheses if pretty.
-func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, qualified, pretty bool) string {
+// indexDef prints CREATE INDEX as pg_get_indexdef does under a search path. The pretty form
+// omits needless parentheses, and the table's schema if the path finds the table.
+func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, path []string, pretty bool) string {
 	var b strings.Builder
 	b.WriteString("CREATE ")
 	if x.Unique {
 		b.WriteString("UNIQUE ")
 	}
 	table := sql.QuoteIdent(r.Name)
-	if qualified {
+	if !pretty || !v.visible(r.Schema, r.Name, path) {
 		table = sql.QuoteIdent(r.Schema) + "." + table
 	}
 	fmt.Fprintf(&b, "INDEX %s ON %s USING %s (", sql.QuoteIdent(x.Name), table, x.Method)
@@ -28,7 +28,7 @@ func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, qualified, pretty
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(v.indexKey(r, x, i))
+		b.WriteString(v.indexKey(r, x, i, path))
 	}
 	b.WriteByte(')')
 	if len(x.Include) > 0 {
@@ -41,7 +41,7 @@ func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, qualified, pretty
 		fmt.Fprintf(&b, " WITH (%s)", quoteOptions(options))
 	}
 	if x.Where != "" {
-		where := x.Where
+		where := v.qualifying(path).expr(x.Where, r)
 		if !pretty {
 			where = inParens(where)
 		}
@@ -65,15 +65,15 @@ func quoteOptions(options []string) string {
 
 // indexKey prints key number i with what differs from the default: collation, operator
 // class, direction, place of NULLs.
-func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int) string {
+func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, path []string) string {
 	k := x.Keys[i]
-	out := v.indexColumn(r, x, i)
+	out := v.indexColumn(r, x, i, path)
 	if own := v.keyColumnCollation(r, k); k.Collation != "" && collationOID(k.Collation) != own {
-		out += " COLLATE " + sql.QuoteIdent(k.Collation)
+		out += " COLLATE " + sql.QuoteIdent(collationName(collationOID(k.Collation)))
 	}
 	t := v.indexColumns(r, x)[i].Type.OID
 	if class := opclassOID(x.Method, k.OpClass, t); k.OpClass != "" && !isDefaultClass(class, accessMethodOID(x.Method), t) {
-		out += " " + k.OpClass
+		out += " " + v.memberName(class, k.OpClass[strings.LastIndexByte(k.OpClass, '.')+1:], path)
 	}
 	switch {
 	case k.Desc && !k.NullsFirst:
@@ -107,7 +107,7 @@ func (v *View) keyColumnCollation(r *catalog.Relation, k catalog.IndexKey) types
 
 // indexColumn prints key i alone: a column, a function call, or another expression in
 // parentheses.
-func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int) string {
+func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int, path []string) string {
 	if i >= len(x.Keys) {
 		return sql.QuoteIdent(r.Columns[x.Include[i-len(x.Keys)]-1].Name)
 	}
@@ -115,10 +115,11 @@ func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int) string 
 	if k.Column != 0 {
 		return sql.QuoteIdent(r.Columns[k.Column-1].Name)
 	}
+	expr := v.qualifying(path).expr(k.Expr, r)
 	if _, call := k.ParsedExpr().(*sql.FuncCall); call {
-		return k.Expr
+		return expr
 	}
-	return inParens(k.Expr)
+	return inParens(expr)
 }
 
 // inParens puts an expression in parentheses unless it is in a pair already.
@@ -213,7 +214,7 @@ func (v *View) constraintDef(r *catalog.Relation, c *catalog.Constraint, path []
 	var b strings.Builder
 	switch c.Kind {
 	case 'c':
-		expr := c.Expr
+		expr := v.qualifying(path).expr(c.Expr, r)
 		if !pretty {
 			expr = inParens(expr)
 		}

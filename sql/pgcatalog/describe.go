@@ -62,6 +62,9 @@ func typeList(list []types.OID) string {
 
 func (l *lookup) relationWords(r *catalog.Relation) string {
 	word := map[byte]string{catalog.KindTable: "table", catalog.KindIndex: "index", catalog.KindSequence: "sequence", catalog.KindView: "view"}[r.Kind]
+	if r.Materialized() {
+		word = "materialized view"
+	}
 	return word + " " + l.view.relationName(r.Schema, r.Name, l.session.SearchPath())
 }
 

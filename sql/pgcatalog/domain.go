@@ -31,13 +31,13 @@ func (v *View) domainConstraint(d *catalog.Domain, c *catalog.Constraint) fields
 
 // domainCheck writes a check of a domain as pg_get_constraintdef does, "" if there is none of
 // that number.
-func (v *View) domainCheck(oid types.OID, pretty bool) string {
+func (v *View) domainCheck(oid types.OID, path []string, pretty bool) string {
 	for _, d := range v.cat.Domains() {
 		for i := range d.Checks {
 			if d.Checks[i].OID == oid {
 				c := d.Checks[i]
-				c.Expr = valueText(c.Expr)
-				return v.constraintDef(d.Row(), &c, nil, pretty)
+				c.Expr = valueText(v.qualifying(path).expr(c.Expr, d.Row()))
+				return v.constraintDef(d.Row(), &c, path, pretty)
 			}
 		}
 	}

@@ -123,7 +123,7 @@ func (v *View) describeType(f fields, t types.Type) {
 	}
 	f["udt_schema"], f["udt_name"] = "pg_catalog", info.Name
 	if t.OID >= catalog.HeliosSchemaOID {
-		f["udt_schema"] = cmp.Or(v.vectorSchema(), "public")
+		f["udt_schema"] = v.builtinSchemaName(t.OID)
 	}
 	if e := types.EnumOf(cmp.Or(types.ElemOf(t.OID), t.OID)); e != nil {
 		f["udt_schema"] = e.Schema
@@ -231,7 +231,7 @@ func (v *View) infoViews(emit func(fields)) {
 		check := cmp.Or(strings.ToUpper(r.CheckOption()), "NONE")
 		emit(fields{
 			"table_catalog": v.cat.Database().Name, "table_schema": r.Schema, "table_name": r.Name,
-			"view_definition": viewDef(r), "check_option": check, "is_updatable": "NO", "is_insertable_into": "NO",
+			"view_definition": v.viewDef(r, nobody{}.SearchPath()), "check_option": check, "is_updatable": "NO", "is_insertable_into": "NO",
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 		})
 	})

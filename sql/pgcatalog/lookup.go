@@ -1,10 +1,10 @@
 package pgcatalog
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -70,7 +70,7 @@ func (l *lookup) Lookup(class, name string) (types.OID, bool) {
 	case builtin.ClassFunction:
 		return l.findFunction(parts, name)
 	case builtin.ClassOperator:
-		return findOperator(name)
+		return l.findOperator(parts, name)
 	case builtin.ClassCollation:
 		oid := collationOID(last)
 		return oid, collationName(oid) == last
@@ -129,8 +129,10 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 		return 0, false
 	}
 	if len(parts) == 2 {
-		if info := types.LookupName(parts[1]); info != nil && info.OID >= catalog.HeliosSchemaOID {
-			return info.OID, true // vector, qualified by its schema
+		if t, err := types.ParseTypeName(parts[1]); err == nil && extension.Of(t.OID) != "" {
+			if parts[0] == "public" || parts[0] == l.view.builtinSchemaName(t.OID) {
+				return t.OID, true
+			}
 		}
 	}
 	bare, isArray := strings.CutSuffix(parts[len(parts)-1], "[]")
@@ -154,19 +156,9 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 // argument types.
 func (l *lookup) findFunction(parts sql.Name, text string) (types.OID, bool) {
 	name := parts[len(parts)-1]
-	_, args, typed := strings.Cut(text, "(")
-	var want []types.OID
-	if typed {
-		for arg := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(args), ")"), ",") {
-			if arg = strings.TrimSpace(arg); arg == "" {
-				continue
-			}
-			oid, ok := l.findType(arg)
-			if !ok {
-				return 0, false
-			}
-			want = append(want, oid)
-		}
+	want, typed, ok := l.argumentTypes(text)
+	if !ok {
+		return 0, false
 	}
 	found := types.OID(0)
 	for _, f := range l.view.functions() {
@@ -197,18 +189,41 @@ func equalOIDs(a, b []types.OID) bool {
 	return true
 }
 
-func findOperator(name string) (types.OID, bool) {
-	name = strings.TrimPrefix(name, "pg_catalog.")
+// findOperator finds an operator by its name, if there is one overload, or by its name and
+// operand types.
+func (l *lookup) findOperator(parts sql.Name, text string) (types.OID, bool) {
+	want, typed, ok := l.argumentTypes(text)
 	found := types.OID(0)
 	for _, o := range builtin.Operators() {
-		if o.Name == name {
-			if found != 0 {
-				return 0, false
-			}
-			found = o.OID
+		if !ok || o.Name != parts[len(parts)-1] || len(parts) > 1 && parts[0] != l.view.builtinSchemaName(o.OID) {
+			continue
 		}
+		if typed && !equalOIDs([]types.OID{o.Left, o.Right}, want) {
+			continue
+		}
+		if found != 0 {
+			return 0, false
+		}
+		found = o.OID
 	}
 	return found, found != 0
+}
+
+// argumentTypes reads the types in the parentheses after a name; typed is false without
+// parentheses, and ok is false for an unknown type.
+func (l *lookup) argumentTypes(text string) (list []types.OID, typed, ok bool) {
+	_, args, typed := strings.Cut(text, "(")
+	for arg := range strings.SplitSeq(strings.TrimSuffix(strings.TrimSpace(args), ")"), ",") {
+		if arg = strings.TrimSpace(arg); arg == "" {
+			continue
+		}
+		oid, ok := l.findType(arg)
+		if !ok {
+			return nil, typed, false
+		}
+		list = append(list, oid)
+	}
+	return list, typed, true
 }
 
 // Name prints the name of an object.
@@ -221,8 +236,14 @@ func (l *lookup) Name(class string, oid types.OID) (string, bool) {
 		}
 	case builtin.ClassType:
 		return l.typeName(oid)
+	case builtin.ClassOperator: // builtin prints PostgreSQL's own operators and functions
+		if o := builtin.OperatorByOID(oid); o != nil && extension.Of(oid) != "" {
+			return v.memberName(oid, o.Name, path), true
+		}
 	case builtin.ClassFunction:
-		// builtin prints its own functions, which know their arguments
+		if f := builtin.FuncByOID(oid); f != nil && extension.Of(oid) != "" {
+			return v.memberName(oid, f.Name, path), true
+		}
 		if f, ok := v.functionByOID(oid); ok && builtin.FuncByOID(oid) == nil {
 			schema, name := v.funcSchema(f)
 			return sql.QuoteIdent(schema) + "." + sql.QuoteIdent(name), true
@@ -265,7 +286,7 @@ func (l *lookup) typeName(oid types.OID) (string, bool) {
 		return sql.Name{d.Schema, d.Name}.String(), true
 	}
 	if types.Lookup(oid) != nil {
-		return oid.Name(), true
+		return l.view.memberName(oid, oid.Name(), l.session.SearchPath()), true
 	}
 	for r := range l.view.cat.Relations() {
 		if r.RowType == oid && oid != 0 {
@@ -295,6 +316,9 @@ func (l *lookup) enumVisible(e *catalog.Enum) bool {
 
 // Visible tells whether the search path finds an object.
 func (l *lookup) Visible(class string, oid types.OID) (visible, ok bool) {
+	if owner := extension.Of(oid); owner != "" && class != builtin.ClassRelation {
+		return l.view.qualifier(owner, l.session.SearchPath()) == "", true
+	}
 	switch class {
 	case builtin.ClassRelation:
 		r, ok := l.view.cat.ByOID(oid)
@@ -391,177 +415,10 @@ func (l *lookup) relationComment(oid types.OID, sub int) string {
 }
 
 func (l *lookup) constraint(oid types.OID) (*catalog.Relation, *catalog.Constraint, bool) {
-	for r := range l.view.cat.Relations() {
-		for i := range r.Constraints {
-			if r.Constraints[i].OID == oid {
-				return r, &r.Constraints[i], true
-			}
-		}
-	}
-	return nil, nil, false
-}
-
-// Definition prints SQL about an object.
-func (l *lookup) Definition(function string, args []types.Value) (string, bool, error) {
-	if len(args) == 0 || args[0].IsNull() {
-		return "", false, nil
-	}
-	switch function {
-	case "pg_get_expr":
-		text := l.enumNames(l.relationNames(args[0].AsText()))
-		if !args[len(args)-1].IsTrue() {
-			text = bracketed(text)
-		}
-		return text, true, nil
-	case "pg_tablespace_location":
-		return "", true, nil // in the data directory
-	case "pg_get_viewdef":
-		r, ok := l.relationArg(args[0])
-		if !ok || r.View == "" {
-			return "Not a view", ok, nil
-		}
-		return viewDef(r), true, nil
-	case "pg_get_serial_sequence":
-		return l.serialSequence(args)
-	}
-	if args[0].Kind() != types.KindInt {
-		return "", false, nil
-	}
-	oid, pretty := types.OID(args[0].AsInt()), args[len(args)-1].IsTrue()
-	switch function {
-	case "pg_describe_object":
-		text, ok := l.describe(oid, types.OID(args[1].AsInt()), int16(args[2].AsInt()))
-		return text, ok, nil
-	case "pg_get_indexdef":
-		return l.indexDef(oid, args, pretty)
-	case "pg_get_constraintdef":
-		r, c, ok := l.constraint(oid)
-		if !ok {
-			text := l.view.domainCheck(oid, pretty)
-			return text, text != "", nil
-		}
-		return l.view.constraintDef(r, c, l.session.SearchPath(), pretty), true, nil
-	case "pg_get_function_arguments", "pg_get_function_identity_arguments", "pg_get_function_result":
-		f, ok := l.view.functionByOID(oid)
-		switch {
-		case !ok:
-			return "", false, nil
-		case function == "pg_get_function_result":
-			return resultText(f), true, nil
-		}
-		return argumentList(f, function == "pg_get_function_identity_arguments"), true, nil
-	case "pg_get_functiondef":
-		if f, ok := l.view.functionByOID(oid); ok {
-			return functionDef(l.view, f), true, nil
-		}
-	}
-	return "", false, nil // triggers, rules, statistics objects …: there are none
-}
-
-// relationLiteral is a relation in an expression, as nextval of a default has it.
-var relationLiteral = regexp.MustCompile(`'(?:[^']|'')+'::regclass`)
-
-// relationNames prints the relations in an expression as the session would name them:
-// without a schema that is on the search path.
-func (l *lookup) relationNames(expr string) string {
-	return relationLiteral.ReplaceAllStringFunc(expr, func(literal string) string {
-		quoted := strings.TrimSuffix(literal, "::regclass")
-		oid, ok := l.Lookup(builtin.ClassRelation, strings.ReplaceAll(quoted[1:len(quoted)-1], "''", "'"))
-		if !ok {
-			return literal
-		}
-		name, ok := l.Name(builtin.ClassRelation, oid)
-		if !ok {
-			return literal
-		}
-		return sql.QuoteLiteral(name) + "::regclass"
-	})
-}
-
-// enumNames leaves out the schema of enumerated types that the search path finds.
-func (l *lookup) enumNames(expr string) string {
-	e, err := sql.ParseExpr(expr)
-	if err != nil {
-		return expr
-	}
-	found := false
-	e = sql.Rewrite(e, func(e sql.Expr) sql.Expr {
-		c, ok := e.(*sql.Cast)
-		if !ok || len(c.Type.Name) != 2 {
-			return e
-		}
-		if t, ok := l.view.cat.Enum(nil, c.Type.Name); ok && l.enumVisible(t) {
-			next := *c
-			next.Type.Name, found = c.Type.Name[1:], true
-			return &next
-		}
-		return e
-	})
-	if !found {
-		return expr
-	}
-	return sql.PrintExpr(e)
-}
-
-func functionDef(v *View, f *builtin.Func) string {
-	schema, name := v.funcSchema(f)
-	words := map[byte]string{'i': " IMMUTABLE", 's': " STABLE"}[f.Volatility]
-	if f.Strict {
-		words += " STRICT"
-	}
-	return "CREATE OR REPLACE FUNCTION " + sql.QuoteIdent(schema) + "." + sql.QuoteIdent(name) + "(" + argumentList(f, false) +
-		")\n RETURNS " + resultText(f) + "\n LANGUAGE internal\n" + words + "\nAS $function$" + name + "$function$\n"
-}
-
-// relationArg reads a relation given by number or by name.
-func (l *lookup) relationArg(v types.Value) (*catalog.Relation, bool) {
-	if v.Kind() == types.KindInt {
-		return l.view.cat.ByOID(types.OID(v.AsInt()))
-	}
-	oid, ok := l.Lookup(builtin.ClassRelation, v.AsText())
+	r, ok := l.view.constraintTables()[oid]
 	if !ok {
-		return nil, false
+		return nil, nil, false
 	}
-	return l.view.cat.ByOID(oid)
-}
-
-func (l *lookup) indexDef(oid types.OID, args []types.Value, pretty bool) (string, bool, error) {
-	r, ok := l.view.cat.ByOID(oid)
-	if !ok || r.Kind != catalog.KindIndex {
-		return "", false, nil
-	}
-	table, _ := l.view.cat.ByOID(r.Parent)
-	x, _ := table.IndexByOID(oid)
-	if len(args) == 3 && args[1].AsInt() > 0 {
-		i := int(args[1].AsInt()) - 1
-		if i >= len(x.Keys)+len(x.Include) {
-			return "", false, nil
-		}
-		return l.view.indexColumn(table, x, i), true, nil
-	}
-	qualified := !pretty || !l.view.visible(table.Schema, table.Name, l.session.SearchPath())
-	return l.view.indexDef(table, x, qualified, pretty), true, nil
-}
-
-func (l *lookup) serialSequence(args []types.Value) (string, bool, error) {
-	r, ok := l.relationArg(args[0])
-	if !ok {
-		return "", false, types.Errorf("42P01", "relation \"%s\" does not exist", args[0].AsText())
-	}
-	if len(args) < 2 || args[1].IsNull() {
-		return "", false, nil
-	}
-	c, ok := r.Column(args[1].AsText())
-	if !ok {
-		return "", false, types.Errorf("42703", "column \"%s\" of relation \"%s\" does not exist", args[1].AsText(), r.Name)
-	}
-	q := l.view.ownedSequence(r.OID, c.Num)
-	if q == nil {
-		return "", false, nil
-	}
-	schema := q.Schema
-	if q.Temp {
-		schema = catalog.TempSchema
-	}
-	return sql.QuoteIdent(schema) + "." + sql.QuoteIdent(q.Name), true, nil
+	c, ok := r.Constraint(oid)
+	return r, c, ok
 }

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -17,7 +18,24 @@ func (v *View) functions() []*builtin.Func {
 			out = append(out, f)
 		}
 	}
-	return append(out, v.node.Functions()...)
+	if v.forDump {
+		return out
+	}
+	return append(out, v.engineFunctions()...)
+}
+
+// engineFunctionBase numbers the engine's functions, in a range that PostgreSQL 15 leaves free.
+const engineFunctionBase types.OID = 15000
+
+// numberedFunctions returns the engine's functions, each with an OID.
+func (v *View) numberedFunctions() []*builtin.Func {
+	var out []*builtin.Func
+	for i, f := range v.node.Functions() {
+		numbered := *f
+		numbered.OID = cmp.Or(f.OID, engineFunctionBase+types.OID(i))
+		out = append(out, &numbered)
+	}
+	return out
 }
 
 // internalFunc tells whether a function is one that only the system calls, such as a
@@ -35,13 +53,10 @@ func (v *View) funcSchema(f *builtin.Func) (schema, name string) {
 	if schema, name, ok := strings.Cut(f.Name, "."); ok {
 		return schema, name
 	}
-	if isVectorFunc(f) {
-		return v.vectorSchema(), f.Name
-	}
 	if strings.HasPrefix(f.Name, "_pg_") {
 		return "information_schema", f.Name
 	}
-	return "pg_catalog", f.Name
+	return v.builtinSchemaName(f.OID), f.Name
 }
 
 func (v *View) procs(emit func(fields)) {
@@ -213,7 +228,7 @@ func (v *View) functionByOID(oid types.OID) (*builtin.Func, bool) {
 	if f := builtin.FuncByOID(oid); f != nil {
 		return f, true
 	}
-	for _, f := range v.node.Functions() {
+	for _, f := range v.engineFunctions() {
 		if f.OID == oid {
 			return f, true
 		}

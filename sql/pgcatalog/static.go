@@ -223,7 +223,7 @@ func (v *View) extensions(emit func(fields)) {
 	for _, x := range v.cat.Extensions() {
 		emit(fields{
 			"oid": x.OID, "extname": x.Name, "extowner": catalog.SuperuserOID,
-			"extnamespace": v.namespaceOID(x.Schema), "extrelocatable": !x.Builtin(), "extversion": x.Version,
+			"extnamespace": v.namespaceOID(v.extensionSchema(x.Name)), "extrelocatable": !x.Builtin(), "extversion": x.Version,
 		})
 	}
 }

@@ -1,64 +1,57 @@
 package pgcatalog
 
 import (
+	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
-// vectorSchema names the schema of the extension vector; "" if there is no such extension.
-// Queries may use pgvector's objects always, the catalogs show them only beside it.
-func (v *View) vectorSchema() string {
-	if x, ok := v.cat.Extension("vector"); ok {
-		return x.Schema
-	}
-	return ""
+// hasVector reports whether the catalogs show the members of the extension vector. Queries can
+// always use them; the catalogs show them after CREATE EXTENSION, or once a column needs its type.
+func (v *View) hasVector() bool {
+	_, created := v.cat.Extension(extension.Vector)
+	return created || v.storesVectors()
 }
 
-// builtinSchema gives the schema of a built-in object: that of the extension for pgvector's,
-// which are not shown without it.
+// builtinSchema returns the schema of a built-in object, and whether the catalogs show it.
 func (v *View) builtinSchema(oid types.OID) (schema types.OID, shown bool) {
-	if oid < catalog.HeliosSchemaOID {
-		return catalog.PgCatalogOID, true
+	return v.namespaceOID(v.builtinSchemaName(oid)), extension.Of(oid) != extension.Vector || v.showsVector()
+}
+
+func (v *View) builtinSchemaName(oid types.OID) string {
+	owner := extension.Of(oid)
+	if _, created := v.cat.Extension(owner); created || owner == extension.Vector {
+		return v.extensionSchema(owner)
 	}
-	name := v.vectorSchema()
-	return v.namespaceOID(name), name != ""
+	return "pg_catalog"
 }
 
-// isVectorFunc tells of the functions of the extension.
-func isVectorFunc(f *builtin.Func) bool {
-	return f.OID >= catalog.HeliosSchemaOID && builtin.FuncByOID(f.OID) == f
-}
-
-// vectorMembers gives the objects that belong to the extension, by their catalogs.
-func (v *View) vectorMembers(member func(class, object types.OID)) {
+// members calls member for each object of an extension, with the catalog that lists it.
+func members(name string, member func(class, object types.OID)) {
+	add := func(class, object, by types.OID) {
+		if extension.Of(by) == name {
+			member(class, object)
+		}
+	}
 	for _, t := range types.Builtins() {
-		if t.OID >= catalog.HeliosSchemaOID && t.Elem == 0 {
-			member(pgType, t.OID)
+		if t.Elem == 0 {
+			add(pgType, t.OID, t.OID)
 		}
 	}
 	for _, f := range builtin.Funcs() {
-		if isVectorFunc(f) {
-			member(pgProc, f.OID)
-		}
+		add(pgProc, f.OID, f.OID)
 	}
 	for i, c := range builtin.Casts() {
-		if max(c.From, c.To) >= catalog.HeliosSchemaOID {
-			member(pgCast, castBase+types.OID(i))
-		}
+		add(pgCast, castBase+types.OID(i), max(c.From, c.To))
 	}
 	for _, o := range builtin.Operators() {
-		if o.OID >= catalog.HeliosSchemaOID {
-			member(pgOperator, o.OID)
-		}
+		add(pgOperator, o.OID, o.OID)
 	}
-	member(pgAm, ivfflatOID)
-	member(pgAm, hnswOID)
+	add(pgAm, ivfflatOID, ivfflatOID)
+	add(pgAm, hnswOID, hnswOID)
 	for _, c := range opclassList {
-		if c.oid >= catalog.HeliosSchemaOID {
-			member(pgOpclass, c.oid)
-			member(pgOpfamily, c.family)
-		}
+		add(pgOpclass, c.oid, c.oid)
+		add(pgOpfamily, c.family, c.oid)
 	}
 }
 

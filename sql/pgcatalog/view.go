@@ -15,6 +15,15 @@ type View struct {
 	cat  *catalog.Catalog
 	node Node
 
+	forDump bool // the catalog is the derived one that dumps read
+
+	// These derive their results from the catalog once, on first use.
+	dumpView         func() (*View, error)
+	showsVector      func() bool
+	foreignKeyed     func() map[types.OID]bool
+	constraintTables func() map[types.OID]*catalog.Relation
+	engineFunctions  func() []*builtin.Func
+
 	mu struct {
 		sync.Mutex
 		rows map[types.OID][]types.Row
@@ -44,6 +53,9 @@ type Node interface {
 // New makes the view of a catalog.
 func New(cat *catalog.Catalog, node Node) *View {
 	v := &View{cat: cat, node: node}
+	v.dumpView, v.showsVector = sync.OnceValues(v.newDumpView), sync.OnceValue(v.hasVector)
+	v.constraintTables, v.engineFunctions = sync.OnceValue(v.tablesByConstraint), sync.OnceValue(v.numberedFunctions)
+	v.foreignKeyed = sync.OnceValue(v.foreignKeyTables)
 	v.mu.rows = make(map[types.OID][]types.Row)
 	return v
 }
@@ -51,6 +63,13 @@ func New(cat *catalog.Catalog, node Node) *View {
 // Rows gives the rows of one of Relations(), each as wide as rel.Columns. The rows are
 // shared and must not be changed.
 func (v *View) Rows(rel *catalog.Relation, s Session) ([]types.Row, error) {
+	if !v.forDump && (dumps(s) || dumpsRoles(rel, s)) {
+		dump, err := v.dumpView()
+		if err != nil {
+			return nil, err
+		}
+		return dump.Rows(rel, s)
+	}
 	name := rel.Schema + "." + rel.Name
 	if rows, ok := s.Rows(rel.Name); ok && rel.Schema == "pg_catalog" {
 		return rows, nil

@@ -19,39 +19,39 @@ func (v *View) tablesView(emit func(fields)) {
 	})
 }
 
-func (v *View) indexesView(emit func(fields)) {
+func (v *View) indexesView(s Session, emit func(fields)) {
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		emit(fields{
 			"schemaname": r.Schema, "tablename": r.Name, "indexname": x.Name,
-			"indexdef": v.indexDef(r, x, true, false),
+			"indexdef": v.indexDef(r, x, s.SearchPath(), false),
 		})
 	})
 }
 
-func (v *View) viewsView(emit func(fields)) {
+func (v *View) viewsView(s Session, emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		if r.Kind == catalog.KindView && !r.Virtual {
 			emit(fields{
-				"schemaname": r.Schema, "viewname": r.Name, "viewowner": v.roleName(r.Owner), "definition": viewDef(r),
+				"schemaname": r.Schema, "viewname": r.Name, "viewowner": v.roleName(r.Owner), "definition": v.viewDef(r, s.SearchPath()),
 			})
 		}
 	})
 }
 
-func (v *View) materializedViews(emit func(fields)) {
+func (v *View) materializedViews(s Session, emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		if r.Materialized() {
 			emit(fields{
 				"schemaname": r.Schema, "matviewname": r.Name, "matviewowner": v.roleName(r.Owner),
-				"hasindexes": hasIndex(r), "ispopulated": !r.Unfilled, "definition": viewDef(r),
+				"hasindexes": hasIndex(r), "ispopulated": !r.Unfilled, "definition": v.viewDef(r, s.SearchPath()),
 			})
 		}
 	})
 }
 
 // viewDef prints a view's query as pg_get_viewdef does: a blank before, a semicolon after.
-func viewDef(r *catalog.Relation) string {
-	return " " + sql.Print(withNames(r.ViewQuery(), r.Visible())) + ";"
+func (v *View) viewDef(r *catalog.Relation, path []string) string {
+	return " " + sql.Print(withNames(v.qualifying(path).query(r.ViewQuery()), r.Visible())) + ";"
 }
 
 // withNames gives a query whose columns are called as those of its view are, which may have got

@@ -61,6 +61,9 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, err
 	}
+	if m := k.b.env.Meanings; m != nil {
+		defer m.enter(e)()
+	}
 	before := k.b.written
 	if k.b.written++; k.b.written > writtenMax {
 		return nil, tooLarge("Its expressions are too many.")

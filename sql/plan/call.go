@@ -53,7 +53,7 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	if f.Over != nil {
 		return k.windowCall(f)
 	}
-	name, system := bareName(f.Name)
+	name, system := k.b.builtinName(f.Name)
 	switch {
 	case system && isAggregate(name) && (f.Within || len(f.Args) > 0 || !isWindowFunction(name)):
 		return k.addAggregate(f)
@@ -101,6 +101,7 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	k.b.env.Meanings.call(f, call.Func)
 	return k.resolved(call, args)
 }
 
@@ -288,11 +289,7 @@ func (k *block) operator(name, schema string, l, r Expr) (Expr, error) {
 	if name == "!=" {
 		name = "<>"
 	}
-	if schema != "" && schema != "pg_catalog" && schema != "public" {
-		return nil, types.Errorf("42883", "operator does not exist: %s %s.%s %s",
-			l.Type().OID.Name(), schema, name, r.Type().OID.Name())
-	}
-	op, call, err := builtin.ResolveOperator(name, l.Type().OID, r.Type().OID)
+	op, call, err := k.b.resolveOperator(name, schema, l.Type().OID, r.Type().OID)
 	if err != nil {
 		return nil, err
 	}
@@ -300,10 +297,7 @@ func (k *block) operator(name, schema string, l, r Expr) (Expr, error) {
 }
 
 func (k *block) prefixOperator(name, schema string, arg Expr) (Expr, error) {
-	if schema != "" && schema != "pg_catalog" && schema != "public" {
-		return nil, types.Errorf("42883", "operator does not exist: %s.%s %s", schema, name, arg.Type().OID.Name())
-	}
-	op, call, err := builtin.ResolveOperator(name, 0, arg.Type().OID)
+	op, call, err := k.b.resolveOperator(name, schema, 0, arg.Type().OID)
 	if err != nil {
 		return nil, err
 	}
@@ -339,7 +333,7 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 	case elem == 0:
 		return nil, types.Errorf("42809", "op ANY/ALL (array) requires array on right side")
 	}
-	_, call, err := builtin.ResolveOperator(name, left.Type().OID, elem)
+	_, call, err := k.b.resolveOperator(name, schema, left.Type().OID, elem)
 	if err != nil {
 		return nil, err
 	}
@@ -359,7 +353,7 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 
 // resolveAggregate finds the aggregate of a call and casts its arguments.
 func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggregate, []Expr, types.Type, error) {
-	name, ok := bareName(f.Name)
+	name, ok := k.b.builtinName(f.Name)
 	if !ok || !isAggregate(name) {
 		return nil, nil, types.Type{}, types.Errorf("42809", "%s is not a window function nor an aggregate function", f.Name)
 	}
@@ -367,6 +361,10 @@ func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggrega
 	if err != nil {
 		return nil, nil, types.Type{}, err
 	}
+	if err := k.b.checkOverload(f, call.Func, args); err != nil {
+		return nil, nil, types.Type{}, err
+	}
+	k.b.env.Meanings.call(f, call.Func)
 	agg := builtin.AggregateOf(call.Func.OID)
 	if agg == nil {
 		return nil, nil, types.Type{}, types.Errorf("0A000", "aggregate %s is not supported", name)

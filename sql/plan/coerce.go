@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -191,6 +192,7 @@ func ResolveType(t sql.TypeName, cat *catalog.Catalog, searchPath []string) (typ
 	if t.SetOf {
 		return types.Type{}, types.Errorf("42P13", "SETOF is not allowed here")
 	}
+	t.Name = inDatabase(cat, t.Name)
 	name := t.Name[len(t.Name)-1]
 	info := types.LookupName(name)
 	if info == nil || len(t.Name) > 1 && t.Name[0] != "pg_catalog" {
@@ -207,7 +209,7 @@ func ResolveType(t sql.TypeName, cat *catalog.Catalog, searchPath []string) (typ
 			return types.Type{}, err
 		}
 	}
-	if info == nil || len(t.Name) > 1 && t.Name[0] != "pg_catalog" && t.Name[0] != "public" {
+	if info == nil || len(t.Name) > 1 && !isSystemSchema(t.Name[0]) && !installedIn(cat, extension.Of(info.OID), t.Name[0]) {
 		return types.Type{}, types.Errorf("42704", "type %q does not exist", t.Name.String())
 	}
 	typ := types.T(info.OID)

@@ -156,7 +156,7 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 		}
 		return k.aliased(n, sc, rel, t.Alias)
 	}
-	if rel.Unfilled && !k.b.env.Defines {
+	if rel.Unfilled && !k.b.env.Defines && !k.b.env.Checked { // routers read it to index or move its rows
 		return nil, nil, types.Errorf("55000", "materialized view %q has not been populated", rel.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}

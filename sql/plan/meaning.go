@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/heliosdb/helios/sql"
+import (
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+)
 
 // Meanings is what names of a statement mean that would mean another thing, or nothing, if the
 // relations of the statement got more columns.
@@ -9,6 +12,33 @@ type Meanings struct {
 	Joins   map[*sql.Join][]string        // the columns of a NATURAL join
 	Groups  map[*sql.ColumnRef]int        // the select item, counted from 1, that a name in GROUP BY stands for
 	Stars   map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
+	Calls   map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
+
+	current sql.Expr // the expression being bound
+}
+
+// enter makes e the expression being bound until its result is called.
+func (m *Meanings) enter(e sql.Expr) (leave func()) {
+	outer := m.current
+	m.current = e
+	return func() { m.current = outer }
+}
+
+func (m *Meanings) call(e sql.Expr, fn *builtin.Func) {
+	if m == nil {
+		return
+	}
+	if m.Calls == nil {
+		m.Calls = make(map[sql.Expr]*builtin.Func)
+	}
+	m.Calls[e] = fn
+}
+
+// operator records the function of an operator for the expression being bound.
+func (m *Meanings) operator(fn *builtin.Func) {
+	if m != nil && m.current != nil {
+		m.call(m.current, fn)
+	}
 }
 
 func (m *Meanings) group(e *sql.ColumnRef, item int) {

@@ -21,7 +21,6 @@ SELECT c.relname FROM pg_class c LEFT JOIN pg_namespace n ON n.oid = c.relnamesp
 --@ differs: expressions are shown without the casts that PostgreSQL adds
 SELECT conname, pg_get_constraintdef(c.oid, true) AS constraintdef, c.convalidated AS valid FROM pg_constraint c JOIN pg_class t ON c.conrelid = t.oid JOIN pg_namespace n ON n.oid = c.connamespace WHERE c.contype = 'c' AND t.relname = 'orders' AND n.nspname = ANY (current_schemas(false));
 SELECT pg_get_serial_sequence('orders', 'id');
---@ differs: sequences have a cache of 32
 SELECT seqmin, seqstart, seqincrement, seqmax, seqcache, seqcycle FROM pg_sequence WHERE seqrelid = 'orders_id_seq'::regclass;
 SELECT last_value, is_called FROM orders_id_seq;
 SELECT setval('"orders_id_seq"', 41, true);

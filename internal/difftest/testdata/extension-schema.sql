@@ -1,0 +1,58 @@
+--@ extension vector
+-- Extensions in a schema of their own: every kind of qualified name, and moving them.
+CREATE DATABASE diff_extensions;
+--@ session b in diff_extensions
+CREATE SCHEMA ext;
+CREATE SCHEMA other;
+CREATE EXTENSION vector WITH SCHEMA ext;
+CREATE EXTENSION "uuid-ossp" SCHEMA ext;
+CREATE TABLE t (id int PRIMARY KEY, e ext.vector(3), a ext.vector(3)[], h ext.halfvec(3), u uuid DEFAULT ext.uuid_generate_v4(), CHECK (ext.vector_dims(e) = 3));
+INSERT INTO t (id, e, h) SELECT i, ARRAY[i,1,2]::ext.vector, CAST('[1,2,3]' AS ext.halfvec(3)) FROM generate_series(1,5) i;
+SELECT ext.avg(e), ext.sum(e), ext.vector_dims(ext.avg(e)) FROM t;
+SELECT ext.sum(e) OVER (ORDER BY id) FROM t ORDER BY id LIMIT 2;
+SELECT ext.vector '[1,2]', ext.vector('[1,2]'), '{"[1]"}'::ext._vector, ext.uuid_nil();
+SELECT * FROM ext.l2_norm('[3,4]'::ext.halfvec);
+SELECT id FROM t WHERE e OPERATOR(ext.=) ANY (ARRAY['[1,1,2]'::ext.vector]);
+SELECT id FROM t WHERE e OPERATOR(ext.=) ANY (SELECT e FROM t WHERE id = 2);
+SELECT 1 OPERATOR(ext.+) 1;
+SELECT ext.lower('a');
+SELECT ext.avg(1);
+SELECT other.vector_dims(e) FROM t;
+SELECT '[1]'::other.vector;
+SELECT 1::ext.int4;
+SELECT e OPERATOR(other.<->) e FROM t;
+SELECT diff_extensions.ext.vector_dims('[1]'::diff_extensions.ext.vector);
+CREATE INDEX ON t USING hnsw (e other.vector_l2_ops);
+CREATE INDEX i ON t USING hnsw (e ext.vector_l2_ops);
+CREATE INDEX j ON t USING hnsw ((e::ext.halfvec(3)) ext.halfvec_ip_ops);
+CREATE INDEX k ON t (e ext.vector_ops);
+CREATE VIEW v AS SELECT e OPERATOR(ext.<->) '[1,1,1]'::ext.vector AS d FROM t;
+SELECT pg_typeof(e), pg_typeof(a)::text, format_type('ext.vector'::regtype, 3), 'ext.vector[]'::regtype, to_regtype('ext.vector(3)'), to_regtype('other.vector') FROM t WHERE id = 1;
+SELECT 'ext.vector_norm'::regproc, 'ext.vector_dims(ext.vector)'::regprocedure, 'ext.<->(ext.vector,ext.vector)'::regoperator;
+SELECT indexdef FROM pg_indexes WHERE tablename = 't' AND indexname <> 'j' ORDER BY 1;
+SELECT udt_schema FROM information_schema.columns WHERE table_name = 't' AND column_name = 'e';
+SELECT pronamespace::regnamespace, pg_function_is_visible(oid) FROM pg_proc WHERE proname IN ('uuid_nil', 'vector_norm');
+PREPARE p(ext.vector) AS SELECT id FROM t ORDER BY e OPERATOR(ext.<->) $1 LIMIT 1;
+EXECUTE p('[2,1,2]');
+ALTER TABLE t ALTER h TYPE ext.vector(3) USING h::ext.vector(3);
+CREATE TABLE c AS SELECT e FROM t;
+DROP SCHEMA ext;
+ALTER EXTENSION vector SET SCHEMA other;
+SELECT count(d) FROM v;
+INSERT INTO t (id, e) VALUES (9, '[1,1,1]');
+SELECT other.vector_dims(e) FROM t WHERE id = 9;
+SELECT '[1]'::ext.vector;
+ALTER SCHEMA other RENAME TO "Third";
+SELECT '[1]'::"Third".vector, format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 't'::regclass AND attname = 'a';
+SET search_path = public, "Third";
+SELECT pg_get_indexdef('i'::regclass), pg_get_constraintdef(oid) FROM pg_constraint WHERE conname = 't_e_check';
+ALTER EXTENSION plpgsql SET SCHEMA public;
+DROP EXTENSION vector;
+DROP EXTENSION vector CASCADE;
+SELECT * FROM t WHERE false;
+CREATE EXTENSION vector;
+SELECT extname, extnamespace::regnamespace FROM pg_extension ORDER BY 1;
+DROP SCHEMA ext CASCADE;
+SELECT extname FROM pg_extension ORDER BY 1;
+--@ session a
+DROP DATABASE diff_extensions WITH (FORCE);

@@ -1,0 +1,193 @@
+package ddl
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// createExtension accepts the extensions whose types and functions are always there.
+func (a *applier) createExtension(s *sql.CreateExtension) error {
+	if _, ok := a.cat().Extension(s.Name); ok {
+		if s.IfNotExists {
+			a.notice("42710", "extension %q already exists, skipping", s.Name)
+			return nil
+		}
+		return types.Errorf("42710", "extension %q already exists", s.Name)
+	}
+	known, ok := catalog.FindExtension(s.Name)
+	if !ok {
+		return types.Errorf("0A000", "extension %q is not available", s.Name).WithHint("pg_available_extensions lists those that are.")
+	}
+	x := &catalog.Extension{Name: s.Name, Version: known.Version, Schema: "public"}
+	if first, _, err := a.cat().ResolveNew(a.env.SearchPath, sql.Name{s.Name}); err == nil && !a.cat().IsTemp(first) {
+		x.Schema = first
+	}
+	for _, o := range s.Options {
+		switch o.Name {
+		case "schema":
+			if _, ok := a.cat().Schema(*o.Value); !ok {
+				return types.Errorf("3F000", "schema %q does not exist", *o.Value)
+			}
+			x.Schema = *o.Value
+		case "new_version":
+			if *o.Value != known.Version {
+				return types.Errorf("22023", "extension %q has no installation script nor update path for version %q", s.Name, *o.Value)
+			}
+		}
+	}
+	d := a.cat().Database()
+	if !a.cat().May(a.user.OID, d.Access(), "C") {
+		return types.Errorf("42501", "permission denied to create extension %q", s.Name)
+	}
+	x.OID = a.edit.NextOID()
+	a.edit.PutExtension(x)
+	return nil
+}
+
+// updateExtension takes an extension of an older data directory to the version there is.
+func (a *applier) updateExtension(s *sql.AlterExtension) error {
+	x, ok := a.cat().Extension(s.Name)
+	if !ok {
+		return types.Errorf("42704", "extension %q does not exist", s.Name)
+	}
+	d := a.cat().Database()
+	if err := a.owns(d.Owner, "extension", s.Name); err != nil {
+		return err
+	}
+	known, _ := catalog.FindExtension(s.Name)
+	to := known.Version
+	for _, o := range s.Options {
+		to = *o.Value
+	}
+	switch to {
+	case x.Version:
+		a.notice("00000", "version %q of extension %q is already installed", to, s.Name)
+		return nil
+	case known.Version:
+		next := *x
+		next.Version = to
+		a.edit.PutExtension(&next)
+		return nil
+	}
+	return types.Errorf("22023", "extension %q has no update path from version %q to version %q", s.Name, x.Version, to)
+}
+
+// moveExtension is ALTER EXTENSION … SET SCHEMA. Stored texts name an extension's members
+// without a schema, so they need no change.
+func (a *applier) moveExtension(name, schema string) error {
+	x, ok := a.cat().Extension(name)
+	if !ok {
+		return types.Errorf("42704", "extension %q does not exist", name)
+	}
+	to, ok := a.cat().Schema(schema)
+	if !ok {
+		return types.Errorf("3F000", "schema %q does not exist", schema)
+	}
+	if err := a.owns(a.cat().Database().Owner, "extension", name); err != nil {
+		return err
+	}
+	switch {
+	case !a.cat().May(a.user.OID, to.Access(), "C"):
+		return types.Errorf("42501", "permission denied for schema %s", schema)
+	case x.Schema == schema:
+		return nil
+	case x.Builtin():
+		return types.Errorf("0A000", "extension %q does not support SET SCHEMA", name)
+	}
+	a.putExtensionIn(x, schema)
+	return nil
+}
+
+func (a *applier) putExtensionIn(x *catalog.Extension, schema string) {
+	next := *x
+	next.Schema = schema
+	a.edit.PutExtension(&next)
+}
+
+// extensionsOf returns the extensions that are installed in a schema.
+func (a *applier) extensionsOf(schema string) []*catalog.Extension {
+	return slices.DeleteFunc(a.cat().Extensions(), func(x *catalog.Extension) bool { return x.Schema != schema })
+}
+
+// dropExtension drops an extension and, with CASCADE, the columns and views that have its types.
+// Its functions and operators stay available, so nothing else depends on it.
+func (a *applier) dropExtension(name string, s *sql.Drop) error {
+	x, ok := a.cat().Extension(name)
+	if !ok {
+		return a.missing("extension", name, s.IfExists, "42704")
+	}
+	if x.Builtin() {
+		return types.Errorf("2BP01", "cannot drop extension %s because it is required by the database system", name)
+	}
+	if err := a.owns(a.cat().Database().Owner, "extension", name); err != nil {
+		return err
+	}
+	var deps []dependent
+	for r := range a.cat().Relations() {
+		for _, c := range r.Visible() {
+			if r.Virtual || r.Hidden || extension.Of(c.Type.OID) != name {
+				continue
+			}
+			dep := dependent{what: "column " + c.Name + " of " + a.described(r), on: "type " + c.Type.OID.Name(), oid: r.OID}
+			dep.drop = func() error { return a.dropColumnOf(r.OID, c.Name) }
+			if r.View != "" {
+				dep.what, dep.drop = a.described(r), func() error { return a.dropWith(r, true) }
+			}
+			deps = append(deps, dep)
+		}
+	}
+	if len(deps) > 0 && !s.Cascade {
+		return dependencyError("extension "+name, deps)
+	}
+	if err := a.dropAll(deps); err != nil {
+		return err
+	}
+	a.edit.DropExtension(name)
+	return nil
+}
+
+// dropExtensionSchema removes from one node of a text to be stored the schema of an extension's
+// member. The bare name resolves under every search path, wherever the extension moves later.
+func (a *applier) dropExtensionSchema(node any) {
+	installed := func(name, schema string) bool {
+		x, ok := a.cat().Extension(name)
+		return ok && x.Schema == schema && schema != "pg_catalog"
+	}
+	switch n := node.(type) {
+	case *sql.TypeName:
+		if last := len(n.Name) - 1; last > 0 && installed(extension.OfType(n.Name[last]), n.Name[last-1]) {
+			n.Name = n.Name[last:]
+		}
+	case *sql.FuncCall:
+		if last := len(n.Name) - 1; last > 0 && installed(extension.OfFunction(n.Name[last]), n.Name[last-1]) {
+			n.Name = n.Name[last:]
+		}
+	case *sql.Op:
+		if n.Schema != "" && installed(extension.OfOperator(n.Name), n.Schema) {
+			n.Schema = ""
+		}
+	case *sql.AnyAll:
+		if n.Schema != "" && installed(extension.OfOperator(n.Op), n.Schema) {
+			n.Schema = ""
+		}
+	}
+}
+
+// checkClassSchema refuses an operator class in a schema that is not that of the extension vector.
+func (a *applier) checkClassSchema(class sql.Name, method string) error {
+	if len(class) < 2 {
+		return nil
+	}
+	schema := class[len(class)-2]
+	if x, ok := a.cat().Extension(extension.Vector); schema == "pg_catalog" || schema == "public" || !ok || x.Schema == schema {
+		return nil
+	}
+	if _, ok := a.cat().Schema(schema); !ok {
+		return types.Errorf("3F000", "schema %q does not exist", schema)
+	}
+	return types.Errorf("42704", "operator class %q does not exist for access method %q", class.String(), method)
+}

@@ -1,0 +1,184 @@
+package pgcatalog
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Definition prints SQL about an object.
+func (l *lookup) Definition(function string, args []types.Value) (string, bool, error) {
+	if len(args) == 0 || args[0].IsNull() {
+		return "", false, nil
+	}
+	if dumps(l.session) {
+		dump, err := l.view.dumpView()
+		if err != nil {
+			return "", false, err
+		}
+		l = &lookup{Sequences: l.Sequences, view: dump, session: l.session}
+	}
+	path := l.session.SearchPath()
+	switch function {
+	case "pg_get_expr":
+		rel, _ := l.view.cat.ByOID(types.OID(args[1].AsInt()))
+		text := l.enumNames(l.relationNames(l.view.qualifying(path).expr(args[0].AsText(), rel)))
+		if !args[len(args)-1].IsTrue() {
+			text = bracketed(text)
+		}
+		return text, true, nil
+	case "pg_tablespace_location":
+		return "", true, nil // in the data directory
+	case "pg_get_viewdef":
+		r, ok := l.relationArg(args[0])
+		if !ok || r.View == "" {
+			return "Not a view", ok, nil
+		}
+		return l.view.viewDef(r, path), true, nil
+	case "pg_get_serial_sequence":
+		return l.serialSequence(args)
+	}
+	if args[0].Kind() != types.KindInt {
+		return "", false, nil
+	}
+	oid, pretty := types.OID(args[0].AsInt()), args[len(args)-1].IsTrue()
+	switch function {
+	case "pg_describe_object":
+		text, ok := l.describe(oid, types.OID(args[1].AsInt()), int16(args[2].AsInt()))
+		return text, ok, nil
+	case "pg_get_indexdef":
+		return l.indexDef(oid, args, pretty)
+	case "pg_get_constraintdef":
+		r, c, ok := l.constraint(oid)
+		if !ok {
+			text := l.view.domainCheck(oid, path, pretty)
+			return text, text != "", nil
+		}
+		return l.view.constraintDef(r, c, path, pretty), true, nil
+	case "pg_get_function_arguments", "pg_get_function_identity_arguments", "pg_get_function_result":
+		f, ok := l.view.functionByOID(oid)
+		switch {
+		case !ok:
+			return "", false, nil
+		case function == "pg_get_function_result":
+			return resultText(f), true, nil
+		}
+		return argumentList(f, function == "pg_get_function_identity_arguments"), true, nil
+	case "pg_get_functiondef":
+		if f, ok := l.view.functionByOID(oid); ok {
+			return functionDef(l.view, f), true, nil
+		}
+	}
+	return "", false, nil // triggers, rules, statistics objects …: there are none
+}
+
+// relationLiteral is a relation in an expression, as nextval of a default has it.
+var relationLiteral = regexp.MustCompile(`'(?:[^']|'')+'::regclass`)
+
+// relationNames prints the relations in an expression as the session would name them:
+// without a schema that is on the search path.
+func (l *lookup) relationNames(expr string) string {
+	return relationLiteral.ReplaceAllStringFunc(expr, func(literal string) string {
+		quoted := strings.TrimSuffix(literal, "::regclass")
+		oid, ok := l.Lookup(builtin.ClassRelation, strings.ReplaceAll(quoted[1:len(quoted)-1], "''", "'"))
+		if !ok {
+			return literal
+		}
+		name, ok := l.Name(builtin.ClassRelation, oid)
+		if !ok {
+			return literal
+		}
+		return sql.QuoteLiteral(name) + "::regclass"
+	})
+}
+
+// enumNames leaves out the schema of enumerated types that the search path finds.
+func (l *lookup) enumNames(expr string) string {
+	e, err := sql.ParseExpr(expr)
+	if err != nil {
+		return expr
+	}
+	found := false
+	e = sql.Rewrite(e, func(e sql.Expr) sql.Expr {
+		c, ok := e.(*sql.Cast)
+		if !ok || len(c.Type.Name) != 2 {
+			return e
+		}
+		if t, ok := l.view.cat.Enum(nil, c.Type.Name); ok && l.enumVisible(t) {
+			next := *c
+			next.Type.Name, found = c.Type.Name[1:], true
+			return &next
+		}
+		return e
+	})
+	if !found {
+		return expr
+	}
+	return sql.PrintExpr(e)
+}
+
+func functionDef(v *View, f *builtin.Func) string {
+	schema, name := v.funcSchema(f)
+	words := map[byte]string{'i': " IMMUTABLE", 's': " STABLE"}[f.Volatility]
+	if f.Strict {
+		words += " STRICT"
+	}
+	return "CREATE OR REPLACE FUNCTION " + sql.QuoteIdent(schema) + "." + sql.QuoteIdent(name) + "(" + argumentList(f, false) +
+		")\n RETURNS " + resultText(f) + "\n LANGUAGE internal\n" + words + "\nAS $function$" + name + "$function$\n"
+}
+
+// relationArg reads a relation given by number or by name.
+func (l *lookup) relationArg(v types.Value) (*catalog.Relation, bool) {
+	if v.Kind() == types.KindInt {
+		return l.view.cat.ByOID(types.OID(v.AsInt()))
+	}
+	oid, ok := l.Lookup(builtin.ClassRelation, v.AsText())
+	if !ok {
+		return nil, false
+	}
+	return l.view.cat.ByOID(oid)
+}
+
+func (l *lookup) indexDef(oid types.OID, args []types.Value, pretty bool) (string, bool, error) {
+	r, ok := l.view.cat.ByOID(oid)
+	if !ok || r.Kind != catalog.KindIndex {
+		return "", false, nil
+	}
+	table, _ := l.view.cat.ByOID(r.Parent)
+	x, _ := table.IndexByOID(oid)
+	if len(args) == 3 && args[1].AsInt() > 0 {
+		i := int(args[1].AsInt()) - 1
+		if i >= len(x.Keys)+len(x.Include) {
+			return "", false, nil
+		}
+		return l.view.indexColumn(table, x, i, l.session.SearchPath()), true, nil
+	}
+	return l.view.indexDef(table, x, l.session.SearchPath(), pretty), true, nil
+}
+
+func (l *lookup) serialSequence(args []types.Value) (string, bool, error) {
+	r, ok := l.relationArg(args[0])
+	if !ok {
+		return "", false, types.Errorf("42P01", "relation \"%s\" does not exist", args[0].AsText())
+	}
+	if len(args) < 2 || args[1].IsNull() {
+		return "", false, nil
+	}
+	c, ok := r.Column(args[1].AsText())
+	if !ok {
+		return "", false, types.Errorf("42703", "column \"%s\" of relation \"%s\" does not exist", args[1].AsText(), r.Name)
+	}
+	q := l.view.ownedSequence(r.OID, c.Num)
+	if q == nil {
+		return "", false, nil
+	}
+	schema := q.Schema
+	if q.Temp {
+		schema = catalog.TempSchema
+	}
+	return sql.QuoteIdent(schema) + "." + sql.QuoteIdent(q.Name), true, nil
+}

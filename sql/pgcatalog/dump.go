@@ -1,0 +1,285 @@
+package pgcatalog
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/portable"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// pg_dump writes out whatever the catalogs show, so it reads a derived catalog that PostgreSQL
+// could hold: without schema helios and the routers' role, with every extension that is in
+// use, and with placement in its portable form instead of storage parameters.
+
+// ownSchema holds the cluster's views and functions.
+const ownSchema = "helios"
+
+// groupNamesMax bounds the tables that each member of a colocation group names in a dump.
+const groupNamesMax = 64
+
+// dumps reports whether a session has the settings that pg_dump makes before it reads the
+// catalogs. They identify it more reliably than application_name, which users override.
+func dumps(s Session) bool {
+	settings, ok := s.(interface{ Setting(string) (string, bool) })
+	if !ok || !isEmptyPath(s.SearchPath()) {
+		return false
+	}
+	value, _ := settings.Setting("synchronize_seqscans")
+	return value == "off"
+}
+
+// dumpsRoles reports whether a session reads the roles as pg_dumpall does, whose only setting
+// is an empty search path.
+func dumpsRoles(rel *catalog.Relation, s Session) bool {
+	return (rel.Name == "pg_authid" || rel.Name == "pg_roles") && isEmptyPath(s.SearchPath())
+}
+
+// newDumpView derives the view that dumps read.
+func (v *View) newDumpView() (*View, error) {
+	edit := catalog.NewEdit(v.cat)
+	edit.DropSchema(ownSchema)
+	for _, r := range v.cat.Roles() {
+		if r.Login && r.OID < types.FirstUserOID && r.OID != catalog.SuperuserOID {
+			edit.DropRole(r.Name)
+		}
+	}
+	used := v.usedExtensions()
+	for _, known := range catalog.AvailableExtensions {
+		x := &catalog.Extension{Name: known.Name, Version: known.Version, Schema: v.extensionSchema(known.Name)}
+		if created, ok := v.cat.Extension(known.Name); ok && !created.Builtin() {
+			x.OID = created.OID
+			edit.PutExtension(x)
+		} else if used[known.Name] {
+			x.OID = edit.NextOID()
+			edit.PutExtension(x)
+		}
+	}
+	groups := v.separateGroups()
+	for r := range v.cat.Relations() {
+		var next *catalog.Relation
+		switch {
+		case r.Local() || r.Hidden:
+		case r.Kind == catalog.KindView:
+			next = v.withOrigins(r)
+		case r.Kind == catalog.KindTable:
+			if p := dumpedPlacement(r, groups[r.Placement.ColocationID]); p != nil {
+				next = withPlacement(r, p, edit.NextOID())
+			}
+		}
+		if next != nil {
+			if err := edit.ReplaceRelation(next); err != nil {
+				return nil, err
+			}
+		}
+	}
+	dump := New(edit.Catalog(), v.node)
+	dump.forDump = true
+	return dump, nil
+}
+
+// usedExtensions returns the extensions whose members a definition refers to.
+func (v *View) usedExtensions() map[string]bool {
+	q := v.qualifying(nil)
+	q.used[extension.Vector] = v.storesVectors()
+	expr := func(text string, rel *catalog.Relation) {
+		if text != "" {
+			q.expr(text, rel)
+		}
+	}
+	v.relations(func(r *catalog.Relation) {
+		if query := r.ViewQuery(); query != nil {
+			q.query(query)
+		}
+		for _, c := range r.Visible() {
+			expr(c.Default, r)
+		}
+		for _, c := range r.Constraints {
+			expr(c.Expr, r)
+		}
+		for _, x := range r.Indexes {
+			q.used[extension.Of(accessMethodOID(x.Method))] = true
+			expr(x.Where, r)
+			for _, k := range x.Keys {
+				expr(k.Expr, r)
+			}
+		}
+	})
+	for _, d := range v.cat.Domains() {
+		expr(d.Default, nil)
+		for _, c := range d.Checks {
+			expr(c.Expr, d.Row())
+		}
+	}
+	return q.used
+}
+
+// separateGroups returns the tables of each group made by colocate_with = 'none', in the order
+// in which pg_dump creates them.
+func (v *View) separateGroups() map[uint32][]sql.Name {
+	groups := map[uint32][]sql.Name{}
+	v.relations(func(r *catalog.Relation) {
+		if p := r.Placement; p.Alone {
+			groups[p.ColocationID] = append(groups[p.ColocationID], sql.Name{r.Schema, r.Name})
+		}
+	})
+	for _, group := range groups {
+		slices.SortFunc(group, slices.Compare)
+	}
+	return groups
+}
+
+// dumpedPlacement returns what a restore needs to place a table, or nil if the defaults do it.
+func dumpedPlacement(r *catalog.Relation, group []sql.Name) *portable.Placement {
+	p := &portable.Placement{Separate: r.Placement.Alone}
+	for _, o := range r.Options {
+		if o.Namespace == "helios" {
+			p.Options = append(p.Options, withStoredValues(o, r.Placement))
+		}
+	}
+	for _, name := range group[:min(len(group), groupNamesMax)] {
+		if !slices.Equal(name, sql.Name{r.Schema, r.Name}) {
+			p.Group = append(p.Group, name)
+		}
+	}
+	key := r.Placement.KeyColumns
+	if r.Placement.Strategy == catalog.Vector {
+		key = []int16{r.Placement.VectorColumn}
+	}
+	primary, _ := r.PrimaryKey.Columns()
+	switch {
+	case slices.ContainsFunc(p.Options, func(o sql.Option) bool { return o.Name == "shard_key" }):
+	case slices.ContainsFunc(key, func(num int16) bool { return r.Columns[num-1].Hidden || r.Columns[num-1].Generated != 0 }):
+		// No option can name these columns; the restore arrives at them by default.
+	case r.Placement.Strategy == catalog.Hash && !slices.Equal(key, primary):
+		// A foreign key narrowed the shard key. Only an option keeps ADD PRIMARY KEY from widening it.
+		names := columnList(r, key)
+		p.Options = append(p.Options, sql.Option{Namespace: "helios", Name: "shard_key", Value: &names})
+	case len(p.Options) > 0:
+		for _, num := range key {
+			p.Key = append(p.Key, r.Columns[num-1].Name)
+		}
+	}
+	if len(p.Options) == 0 && !p.Separate {
+		return nil
+	}
+	return p
+}
+
+// withStoredValues rewrites split points and zones whose text depended on the settings of the
+// session that wrote them, such as a timestamp without a time zone.
+func withStoredValues(o sql.Option, p catalog.Placement) sql.Option {
+	written, _ := catalog.ParsePlacement([]sql.Option{o}) // zones alone fail the check that follows parsing
+	var value string
+	switch {
+	case o.Name == "split_at" && !slices.Equal(written.SplitAt, p.SplitAt):
+		value = quotedList(p.SplitAt)
+	case o.Name == "zones" && !sql.Equal(written.Zones, p.Zones):
+		var zones []string
+		for _, z := range p.Zones {
+			zones = append(zones, z.Name+" = "+quotedList(z.Values))
+		}
+		value = strings.Join(zones, "; ")
+	}
+	value = cmp.Or(value, *o.Value)
+	o.Value = &value
+	return o
+}
+
+func quotedList(values []string) string {
+	quoted := make([]string, len(values))
+	for i, value := range values {
+		quoted[i] = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// withPlacement returns a copy of a table or materialized view that has the portable form of
+// its placement in place of the options; oid is for the constraint.
+func withPlacement(r *catalog.Relation, p *portable.Placement, oid types.OID) *catalog.Relation {
+	next := r.Clone()
+	next.Options = slices.DeleteFunc(next.Options, func(o sql.Option) bool { return o.Namespace == "helios" })
+	if r.Materialized() {
+		next.View = sql.Print(p.Attach(withoutStar(withNames(r.ViewQuery(), r.Visible()), r)))
+		return next
+	}
+	name := portable.Name
+	for slices.ContainsFunc(r.Constraints, func(c catalog.Constraint) bool { return c.Name == name }) {
+		name += "_"
+	}
+	next.Constraints = append(next.Constraints, catalog.Constraint{OID: oid, Name: name, Kind: 'c', Expr: sql.PrintExpr(p.Expr()), Valid: true})
+	return next
+}
+
+// withoutStar spells out the star of a query that withNames has wrapped, so that printing the
+// view does not wrap it again and bury the placement.
+func withoutStar(q *sql.Select, view *catalog.Relation) *sql.Select {
+	if len(q.Targets) == 1 && isStar(q.Targets[0].Expr) {
+		q.Targets = nil
+		for _, c := range view.Visible() {
+			q.Targets = append(q.Targets, sql.Target{Expr: &sql.ColumnRef{Parts: sql.Name{c.Name}, At: -1}})
+		}
+	}
+	return q
+}
+
+// withOrigins returns a copy of a view whose columns have the domains and collations of the
+// table columns that they show. pg_dump breaks a dependency cycle with a placeholder view, which
+// PostgreSQL replaces only by a view whose columns have the same of both.
+func (v *View) withOrigins(view *catalog.Relation) *catalog.Relation {
+	next := view.Clone()
+	bound, err := plan.Bind(view.ViewQuery(), v.bindEnv())
+	for i := range next.Columns {
+		if err != nil || i >= len(bound.Columns) {
+			break
+		}
+		from, ok := v.cat.ByOID(bound.Columns[i].Table)
+		if num := int(bound.Columns[i].Num); ok && num > 0 && num <= len(from.Columns) {
+			next.Columns[i].Domain, next.Columns[i].Collation = from.Columns[num-1].Domain, from.Columns[num-1].Collation
+		}
+	}
+	return next
+}
+
+// toastClass moves a table's toast.* options from its row of pg_class to a row for a TOAST
+// table, where pg_dump looks for them. It returns that row, or nil if there are no such options.
+func toastClass(r *catalog.Relation, table fields) fields {
+	var own, toast []sql.Option
+	for _, o := range r.Options {
+		if o.Namespace == "toast" {
+			o.Namespace = ""
+			toast = append(toast, o)
+		} else {
+			own = append(own, o)
+		}
+	}
+	if toast == nil {
+		return nil
+	}
+	oid := derivedOID(r.OID, 0)
+	table["reloptions"], table["reltoastrelid"] = optionList(own), oid
+	return fields{"oid": oid, "relname": "pg_toast_" + text(int64(r.OID)), "relowner": r.Owner, "relkind": byte('t'), "reloptions": optionList(toast)}
+}
+
+// initialPrivileges are the rows of pg_init_privs. pg_dump writes GRANT for each system object
+// whose access list differs from them.
+func (v *View) initialPrivileges(emit func(fields)) {
+	initial := func(class, object types.OID, acl []catalog.Grant) {
+		emit(fields{"objoid": object, "classoid": class, "privtype": byte('i'), "initprivs": v.aclItems(acl)})
+	}
+	for _, s := range v.cat.Schemas() {
+		if s.System {
+			initial(pgNamespace, s.OID, s.ACL)
+		}
+	}
+	v.relations(func(r *catalog.Relation) {
+		if r.Virtual && r.Kind != catalog.KindIndex {
+			initial(pgClass, r.OID, relationACL(v.cat, r))
+		}
+	})
+}
