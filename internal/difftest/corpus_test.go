@@ -45,10 +45,15 @@ func TestCorpus(t *testing.T) {
 	}
 }
 
+// schemaOf names the schema in which a script runs.
+func schemaOf(path string) string {
+	return "diff_" + regexp.MustCompile(`\W`).ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".sql"), "_")
+}
+
 // compareScript runs a script on all sides and gives how many statements each side of
 // Helios answered as PostgreSQL does.
 func compareScript(t *testing.T, path string, steps []*step, helios []*side, oracle *side) map[string]int {
-	schema := "diff_" + regexp.MustCompile(`\W`).ReplaceAllString(strings.TrimSuffix(filepath.Base(path), ".sql"), "_")
+	schema := schemaOf(path)
 	recordPath := strings.TrimSuffix(path, ".sql") + ".out"
 	extension := steps[0].extension
 	if oracle != nil && !oracle.open(t, schema, extension) {

@@ -36,4 +36,7 @@
 // record keeps how many were answered; the test fails when there are fewer, and when a
 // statement that is marked as different is so no more, or in another way: below PostgreSQL's
 // answer to it stands Helios' own.
+//
+// TestDump runs pg_dump and restores into Helios and, with HELIOS_POSTGRES, through PostgreSQL:
+// the scripts in testdata/dump, the demo, and a sample of the corpus (all of it with HELIOS_LONG=1).
 package difftest

@@ -34,12 +34,15 @@ func runPart(t *testing.T, name string, part func(ctx context.Context) error) {
 }
 
 // startCluster starts a router over three shards.
-func startCluster(t *testing.T) (url string) {
+func startCluster(t *testing.T) (url string) { return startDemo(t, true) }
+
+// startDemo starts the cluster of helios demo, with its table of words unless empty.
+func startDemo(t *testing.T, empty bool) (url string) {
 	ready, dir := make(chan string, 1), t.TempDir()
 	var said bytes.Buffer
 	runPart(t, "cluster", func(ctx context.Context) error {
 		return node.Demo(ctx, node.DemoOptions{
-			Listen: "127.0.0.1:0", DataDir: dir, Shards: 3, Empty: true, LogLevel: "error", Out: &said,
+			Listen: "127.0.0.1:0", DataDir: dir, Shards: 3, Empty: empty, LogLevel: "error", Out: &said,
 			Ready: func(url string) { ready <- url },
 		})
 	})
