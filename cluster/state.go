@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 )
 
 // OwnerState says how far the move of a slot, cell, range or zone has come.
@@ -112,11 +114,29 @@ func (o Owner) MarshalJSON() ([]byte, error) { return o.appendJSON([]byte{'['}) 
 
 // UnmarshalJSON reads what MarshalJSON wrote.
 func (o *Owner) UnmarshalJSON(text []byte) error {
+	if o.parsePlain(text) {
+		return nil
+	}
 	var fields []json.RawMessage
 	if err := json.Unmarshal(text, &fields); err != nil {
 		return err
 	}
 	return o.fromFields(fields)
+}
+
+// parsePlain reads "[shard,epoch]" without reflection, and reports whether text is that. Every
+// process reads the whole slot table at each change of the map.
+func (o *Owner) parsePlain(text []byte) bool {
+	inner, opened := bytes.CutPrefix(text, []byte("["))
+	inner, closed := bytes.CutSuffix(inner, []byte("]"))
+	first, second, _ := bytes.Cut(inner, []byte(","))
+	shard, shardErr := strconv.ParseUint(string(first), 10, 16)
+	epoch, epochErr := strconv.ParseUint(string(second), 10, 32)
+	if !opened || !closed || shardErr != nil || epochErr != nil {
+		return false
+	}
+	*o = Owner{Shard: ShardID(shard), Epoch: uint32(epoch)}
+	return true
 }
 
 // MarshalJSON writes [cell, shard, epoch] and on as an Owner does.

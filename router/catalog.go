@@ -27,8 +27,9 @@ type catalogs struct {
 	lost      atomic.Uint64       // a version that a failover has taken back: an older one may follow it
 
 	loading chan struct{} // has room for the one that reloads
-	placers sync.Map      // *catalog.Relation → *placement.Placer
-	inserts sync.Map      // *catalog.Relation → *oneRowSQL
+	reader  catalogReader
+	placers sync.Map // *catalog.Relation → *placement.Placer
+	inserts sync.Map // *catalog.Relation → *oneRowSQL
 
 	partitioners sync.Map // partitionerKey → *vectorpart.Partitioner
 }
@@ -189,8 +190,7 @@ func (r *Router) adopt(cat *catalog.Catalog) {
 	r.hear(hlc.Timestamp(cat.Version())) // what is planned with it must not be read before it
 }
 
-// load reads the catalog from any shard that answers. The rows are read between two
-// readings of the version, so that they are of one version.
+// load reads the catalog from any shard that answers.
 func (r *Router) load(ctx context.Context) (*catalog.Catalog, error) {
 	m, err := r.clusterMap()
 	if err != nil {
@@ -225,18 +225,8 @@ func (r *Router) loadFrom(ctx context.Context, id cluster.ShardID) (cat *catalog
 	}()
 	shards, from := r.source()
 	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
-		for range 10 {
-			version, changes, err := readCatalog(ctx, c)
-			if errors.Is(err, errChanged) {
-				continue
-			}
-			if err != nil {
-				return err
-			}
-			cat, err = catalog.Stored{Version: version, Rows: changes}.Load()
-			return err
-		}
-		return types.Errorf("57P03", "the catalog changes too often to be read")
+		cat, err = r.catalogs.reader.read(ctx, c)
+		return err
 	})
 	return cat, err
 }

@@ -110,7 +110,7 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	if err := d.lock(ctx); err != nil {
 		return err
 	}
-	if err := d.assignUnits(ctx, after); err != nil {
+	if err := d.assignUnits(ctx); err != nil {
 		return err
 	}
 	moved := map[types.OID]*exec.Spool{}
@@ -126,7 +126,7 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 		return err
 	}
 	d.t.draft, d.t.ddl = after, true
-	d.t.startSequences(d.before, after)
+	d.t.startSequences(d.before, d.change.Edit.Relations())
 	for _, f := range d.change.Fills { // RESTART and RESTART IDENTITY
 		if f.Kind == ddl.SetSequence {
 			_, committed := d.t.r.Catalog().ByOID(f.Table)

@@ -257,8 +257,8 @@ func (r *Router) setSequence(ctx context.Context, seq types.OID, value int64, ca
 // startSequences has the sequences that a definition has made begin at their start, as the shards
 // have: their numbers may have been used by a transaction that was rolled back, or by this one
 // behind a savepoint.
-func (t *Tx) startSequences(before, after *catalog.Catalog) {
-	for rel := range after.Relations() {
+func (t *Tx) startSequences(before *catalog.Catalog, changed []*catalog.Relation) {
+	for _, rel := range changed {
 		if _, old := before.ByOID(rel.OID); !old && rel.Sequence != nil {
 			t.r.sequences.goOn(rel.OID, rel.Sequence.Start, false, true)
 			t.made = append(t.made, rel.OID)

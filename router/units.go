@@ -17,8 +17,8 @@ import (
 // The map is not part of the transaction. So a definition only adds to it, and never takes a unit
 // that may have rows from its owner: after a rollback the earlier placement still finds its rows,
 // and the added units stay unused.
-func (d *definition) assignUnits(ctx context.Context, after *catalog.Catalog) error {
-	for rel := range after.Relations() {
+func (d *definition) assignUnits(ctx context.Context) error {
+	for _, rel := range d.change.Edit.Relations() {
 		if rel.Virtual || rel.Kind != catalog.KindTable {
 			continue
 		}

@@ -77,7 +77,7 @@ func (s *Shard) loadLocked() error {
 	if err != nil {
 		return err
 	}
-	return s.loadCatalog(s.store().Visible())
+	return s.loadCatalog(s.store().Visible(), catalogWrite{})
 }
 
 const versionMeta = "own"
@@ -422,19 +422,18 @@ func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged fun
 
 // catalogAfter reloads the catalog when a batch changes it.
 func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
-	for op := range b.Ops() {
-		if touchesCatalog(op) {
-			return func() error {
-				first := len(s.mu.catalogs) == 0
-				err := s.loadCatalog(ts)
-				if first {
-					s.threads.Go(s.keepCatalog)
-				}
-				return err
-			}
-		}
+	written, touched := catalogWriteOf(b)
+	if !touched {
+		return nil
 	}
-	return nil
+	return func() error {
+		first := len(s.mu.catalogs) == 0
+		err := s.loadCatalog(ts, written)
+		if first {
+			s.threads.Go(s.keepCatalog)
+		}
+		return err
+	}
 }
 
 // keepCatalog makes the first catalog durable at once. A standby that starts again while there is
@@ -449,7 +448,7 @@ func (s *Shard) keepCatalog() {
 func touchesCatalog(op storage.Op) bool {
 	switch op.Kind {
 	case storage.OpPut, storage.OpDelete, storage.OpVersion:
-		return len(op.Key) > 0 && (op.Key[0] == catalogPrefix || op.Key[0] == catalogMark[0])
+		return isCatalogKey(op.Key)
 	}
 	return false
 }
@@ -513,7 +512,7 @@ func (s *Shard) resolveChange(rec wal.Record, ts hlc.Timestamp) (change, error) 
 	if err != nil {
 		return change{}, err
 	}
-	catalogTouched, err := s.preparedCatalog(r.GID)
+	written, err := s.preparedCatalog(r.GID)
 	if err != nil {
 		return change{}, err
 	}
@@ -525,20 +524,20 @@ func (s *Shard) resolveChange(rec wal.Record, ts hlc.Timestamp) (change, error) 
 				s.locks.Release(p.locks)
 			}
 		}
-		if catalogTouched && ts != 0 {
-			return s.loadCatalog(s.store().Visible())
+		if len(written.keys) > 0 && ts != 0 {
+			return s.loadCatalog(s.store().Visible(), written)
 		}
 		return nil
 	}}, nil
 }
 
-// preparedCatalog tells whether a prepared transaction changes the catalog.
-func (s *Shard) preparedCatalog(gid string) (bool, error) {
+// preparedCatalog returns what a prepared transaction writes to the catalog; no keys if nothing.
+func (s *Shard) preparedCatalog(gid string) (catalogWrite, error) {
 	if wholeOf(gid) != gid { // a part has rows alone
-		return false, nil
+		return catalogWrite{}, nil
 	}
 	p, _, err := s.store().PreparedAs(gid)
-	return slices.ContainsFunc(p.Keys, func(k []byte) bool { return len(k) > 0 && (k[0] == catalogPrefix || k[0] == catalogMark[0]) }), err
+	return catalogKeys(slices.Values(p.Keys)), err
 }
 
 func (s *Shard) ownershipChange(rec wal.Record, ts hlc.Timestamp) (change, error) {

@@ -15,32 +15,43 @@ import (
 // its lock keeps two DDLs apart.
 var catalogMark = []byte{'C'}
 
-// loadCatalog reads the catalog as of ts; an empty store has none yet. mu is held.
-func (s *Shard) loadCatalog(ts hlc.Timestamp) error {
+// loadCatalog reads the catalog as of ts, after a write to its rows; an empty store has none yet.
+// mu is held.
+func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogWrite) error {
 	sn := s.store().Snapshot(ts, skipIntents)
 	defer sn.Close()
 	mark, ok, err := sn.Get(catalogMark)
 	if err != nil || !ok {
 		return err
 	}
-	known := hlc.Timestamp(0)
-	if n := len(s.mu.catalogs); n > 0 {
-		known = hlc.Timestamp(s.mu.catalogs[n-1].Version())
+	var old, next *catalog.Catalog
+	known, last := hlc.Timestamp(0), len(s.mu.catalogs)-1
+	if last >= 0 {
+		old = s.mu.catalogs[last]
+		known, next = hlc.Timestamp(old.Version()), written.applyTo(old, s.store(), sn, mark.Time)
 	}
-	if mark.Time == known {
+	switch {
+	case mark.Time == known && next == nil:
 		return s.loadStatistics(sn)
+	case mark.Time == known: // statistics alone
+		s.mu.catalogs = append(slices.Clone(s.mu.catalogs[:last]), next)
+		return nil
+	case next == nil:
+		written = catalogWrite{}
+		if next, err = s.readCatalog(sn, mark.Time); err != nil {
+			return err
+		}
+		between, err := s.catalogsBetween(known, mark.Time)
+		if err != nil {
+			return err
+		}
+		s.mu.catalogs = append(s.mu.catalogs, between...)
 	}
-	c, err := s.readCatalog(sn, mark.Time)
-	if err != nil {
-		return err
+	s.mu.catalogs = append(s.mu.catalogs, next)
+	s.tables.Clear() // of relations that were replaced, and of drafts
+	if written.touchesVectorIndex(old, next) {
+		s.vectors.wakeUp()
 	}
-	between, err := s.catalogsBetween(known, mark.Time)
-	if err != nil {
-		return err
-	}
-	s.mu.catalogs = append(append(s.mu.catalogs, between...), c)
-	s.tables.Clear() // these catalogs' relations have addresses of their own
-	s.vectors.wakeUp()
 	if n := len(s.mu.catalogs); n > catalogsKept {
 		s.mu.catalogs = slices.Clone(s.mu.catalogs[n-catalogsKept:])
 	}

@@ -13,8 +13,13 @@ func TestCatalogsShareRelations(t *testing.T) {
 	before, _ := s.Catalog().Relation("public", "t")
 	a.run("CREATE TABLE u (id int PRIMARY KEY)")
 	now, _ := s.Catalog().Relation("public", "t")
-	if now == before || &now.Columns[0] != &before.Columns[0] {
+	if now != before {
 		t.Error("a table that has not changed was read again")
+	}
+	a.run("CREATE TYPE mood AS ENUM ('sad')")
+	a.run("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'")
+	if now, _ = s.Catalog().Relation("public", "t"); now == before || &now.Columns[0] != &before.Columns[0] {
+		t.Error("after a type has changed a table needs a new address, by which it is compiled again, but not new columns")
 	}
 	a.run("ALTER TABLE t ADD COLUMN m int")
 	if now, _ = s.Catalog().Relation("public", "t"); len(now.Columns) != 3 || len(before.Columns) != 2 {

@@ -149,7 +149,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 		return err
 	}
 	after := t.e.withVirtual(change.Edit.Catalog())
-	if err := t.ownUnits(ctx, before, after); err != nil {
+	if err := t.ownUnits(ctx, before, change.Edit.Relations()); err != nil {
 		return err
 	}
 	converted := map[types.OID]bool{}
@@ -163,12 +163,12 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 		}
 	}
 	t.draft = after
-	return t.startSequences(ctx, before, after)
+	return t.startSequences(ctx, before, change.Edit.Relations())
 }
 
 // startSequences has new sequences begin at their start.
-func (t *Tx) startSequences(ctx context.Context, before, after *catalog.Catalog) error {
-	for rel := range after.Relations() {
+func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, changed []*catalog.Relation) error {
+	for _, rel := range changed {
 		if _, old := before.ByOID(rel.OID); !old && !rel.Virtual && rel.Sequence != nil {
 			if err := t.startSequence(ctx, rel); err != nil {
 				return err

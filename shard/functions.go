@@ -77,6 +77,7 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 		function("catalog_version", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			return types.Int(int64(e.Catalog().Version())), nil
 		}),
+		function("catalog_changes", text, []types.OID{text}, e.catalogChanges),
 		function("catalog_at", text, []types.OID{big}, e.catalogText),
 		function("map_version", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			e.mu.Lock()

@@ -10,9 +10,9 @@ import (
 
 // ownUnits gives a shard that is a cluster of its own the units of tables that are placed anew.
 // Routers deal these out themselves; a node's own clients in a cluster cannot.
-func (t *Tx) ownUnits(ctx context.Context, before, after *catalog.Catalog) error {
+func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*catalog.Relation) error {
 	var units []placement.Unit
-	for rel := range after.Relations() {
+	for _, rel := range changed {
 		old, was := before.ByOID(rel.OID)
 		if was && old.Placement.Strategy == rel.Placement.Strategy || rel.Virtual || rel.Kind != catalog.KindTable {
 			continue

@@ -27,16 +27,21 @@ type units struct {
 	version uint64 // of the cluster map that the shard has adopted
 	state   map[placement.Unit]ownedUnit
 	sets    map[uint32]*ownedSet // by space, made when asked for since the last change
+
+	// settled holds the cells of each table as a map had them when they needed no record. While
+	// later maps have the same, and no unit of the table changes here, adopt skips the table.
+	settled map[uint32]cluster.CellSet
 }
 
 func newUnits() *units {
-	return &units{state: map[placement.Unit]ownedUnit{}, sets: map[uint32]*ownedSet{}}
+	return &units{state: map[placement.Unit]ownedUnit{}, sets: map[uint32]*ownedSet{}, settled: map[uint32]cluster.CellSet{}}
 }
 
 // set changes one unit.
 func (u *units) set(x ownedUnit) {
 	u.state[x.Unit] = x
 	delete(u.sets, x.Unit.Space)
+	delete(u.settled, x.Unit.Space)
 }
 
 // apply takes a record that is applied. A primary may have logged more of a unit after it.
@@ -198,9 +203,19 @@ func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost ownership) 
 	for slot, o := range m.Slots {
 		consider(placement.Unit{N: uint32(slot)}, o)
 	}
+	if len(u.settled) > 2*len(m.CellSets) { // most are of dropped tables
+		clear(u.settled)
+	}
 	for table, set := range m.CellSets {
+		if set.Equal(u.settled[table]) {
+			continue
+		}
+		before := len(own.Units) + len(lost.Units)
 		for _, c := range set.Cells {
 			consider(placement.Unit{Space: table, N: c.Cell}, c.Owner)
+		}
+		if len(own.Units)+len(lost.Units) == before {
+			u.settled[table] = set
 		}
 	}
 	byUnit := func(a, b ownedUnit) int {

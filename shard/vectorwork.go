@@ -25,9 +25,13 @@ func (s *Shard) tendVectors() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
+		wake := s.vectors.wake
+		if cat := s.Catalog(); cat != nil && len(cat.VectorIndexed()) > promptTablesMax {
+			wake = nil
+		}
 		select {
 		case <-tick.C:
-		case <-s.vectors.wake:
+		case <-wake:
 		case <-s.ctx.Done():
 			return
 		}
@@ -36,6 +40,10 @@ func (s *Shard) tendVectors() {
 		}
 	}
 }
+
+// promptTablesMax is the number of tables with vector indexes up to which a definition starts a
+// pass at once. A pass visits all of them, so with more the next tick has to do.
+const promptTablesMax = 64
 
 // wakeVectors has the indexes looked after now: the catalog has changed.
 func (v *vectors) wakeUp() {
@@ -52,10 +60,7 @@ func (s *Shard) tendAll(ctx context.Context) error {
 	}
 	var tables []*table
 	there := map[types.OID]bool{}
-	for rel := range cat.Relations() {
-		if rel.Kind != catalog.KindTable || rel.Virtual || !slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.Method != "btree" }) {
-			continue
-		}
+	for _, rel := range cat.VectorIndexed() {
 		t, err := s.table(ctx, cat, rel)
 		if err != nil {
 			return err
@@ -350,7 +355,7 @@ func (s *Shard) VectorIndexes() []VectorStatus {
 	open := maps.Clone(s.vectors.mu.open) // the applier wants the lock, and sizes may have to be read
 	s.vectors.mu.Unlock()
 	var out []VectorStatus
-	for rel := range cat.Relations() {
+	for _, rel := range cat.VectorIndexed() {
 		for _, x := range rel.Indexes {
 			if o := open[x.OID]; o != nil {
 				status := s.vectorStatus(o)

@@ -10,6 +10,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -22,21 +23,30 @@ type Catalog struct {
 	nextOID    types.OID
 	oneShard   bool
 	roles      map[string]*Role
-	relations  map[types.OID]*Relation // of all databases
-	enums      map[types.OID]*Enum     // of all databases
-	domains    map[types.OID]*Domain   // of all databases
-	spaces     map[types.OID]*space    // the databases
-	*space                             // the one whose names the catalog answers for
-	whole      bool                    // Relations gives those of all databases
-	within     *withins                // nil for a catalog in the making
-	statistics map[types.OID]*Statistics
-	sizes      uint64 // of statistics, see PlanVersion
+	relations  *tree[types.OID, *Relation] // of all databases
+	search     *tree[searchKey, struct{}]  // secondary index of relations
+	enums      map[types.OID]*Enum         // of all databases
+	domains    map[types.OID]*Domain       // of all databases
+	spaces     map[types.OID]*space        // the databases
+	*space                                 // the one whose names the catalog answers for
+	whole      bool                        // Relations gives those of all databases
+	within     *withins                    // nil for a catalog in the making
+	statistics *tree[types.OID, *Statistics]
+	sizes      uint64   // of statistics, see PlanVersion
+	history    *history // nil for a catalog in the making
 	virtual    *virtual
 	temp       string // schema of the session's temporary objects, "" for none
 }
 
 // qualified is a schema and a name in it.
 type qualified struct{ schema, name string }
+
+func compareQualified(a, b qualified) int {
+	if order := strings.Compare(a.name, b.name); order != 0 {
+		return order
+	}
+	return strings.Compare(a.schema, b.schema)
+}
 
 // Schema is a namespace. System schemas hold virtual relations and cannot be dropped.
 type Schema struct {
@@ -116,7 +126,7 @@ func (c *Catalog) Schema(name string) (*Schema, bool) {
 
 // Relation finds a table, index, sequence or view by schema and name.
 func (c *Catalog) Relation(schema, name string) (*Relation, bool) {
-	if r, ok := c.names[qualified{schema, name}]; ok {
+	if r, ok := c.names.get(qualified{schema, name}); ok {
 		return r, true
 	}
 	r, ok := c.virtual.names[qualified{schema, name}]
@@ -125,7 +135,7 @@ func (c *Catalog) Relation(schema, name string) (*Relation, bool) {
 
 // ByOID finds a relation by its number, in whichever database it is.
 func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
-	if r, ok := c.relations[oid]; ok {
+	if r, ok := c.relations.get(oid); ok {
 		return r, true
 	}
 	r, ok := c.virtual.relations[oid]
@@ -135,8 +145,7 @@ func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
 // Dropped tells whether a number was a relation's and is no more. One that a transaction
 // under way has made is above all numbers of the catalog.
 func (c *Catalog) Dropped(oid types.OID) bool {
-	_, there := c.relations[oid]
-	return !there && oid < c.nextOID
+	return !c.relations.has(oid) && oid < c.nextOID
 }
 
 // Resolve finds the relation that a name means under a search path: 42P01 when there
@@ -216,10 +225,10 @@ func (c *Catalog) splitName(name sql.Name) (schema, rel string, err error) {
 func (c *Catalog) Relations() iter.Seq[*Relation] {
 	return func(yield func(*Relation) bool) {
 		all := slices.Collect(maps.Values(c.virtual.relations))
-		if c.whole {
-			all = slices.AppendSeq(all, maps.Values(c.relations))
-		} else {
-			all = slices.AppendSeq(all, maps.Values(c.names))
+		for _, r := range c.relations.all() {
+			if c.whole || r.Database == c.number {
+				all = append(all, r)
+			}
 		}
 		slices.SortFunc(all, func(a, b *Relation) int { return cmp.Compare(a.OID, b.OID) })
 		for _, r := range all {

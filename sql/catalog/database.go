@@ -36,7 +36,7 @@ type Setting struct {
 type space struct {
 	number     types.OID
 	database   Database
-	names      map[qualified]*Relation
+	names      *tree[qualified, *Relation]
 	schemas    map[string]*Schema
 	extensions map[string]*Extension
 }
@@ -50,14 +50,14 @@ func numberOf(database types.OID) types.OID {
 
 func newSpace(number types.OID) *space {
 	return &space{
-		number: number, names: make(map[qualified]*Relation), schemas: make(map[string]*Schema),
+		number: number, names: newTree[qualified, *Relation](compareQualified), schemas: make(map[string]*Schema),
 		extensions: make(map[string]*Extension),
 	}
 }
 
 func (s *space) clone() *space {
 	next := *s
-	next.names, next.schemas, next.extensions = maps.Clone(s.names), maps.Clone(s.schemas), maps.Clone(s.extensions)
+	next.names, next.schemas, next.extensions = s.names.clone(), maps.Clone(s.schemas), maps.Clone(s.extensions)
 	return &next
 }
 
@@ -166,11 +166,15 @@ func (c *Catalog) spaceOf(number types.OID) *space {
 	return s
 }
 
-// shareSystemSchemas puts the system schemas, whose rows are the first database's, into all.
-func (c *Catalog) shareSystemSchemas() {
+// shareSystemSchemas puts the system schemas, whose rows are the first database's, into the
+// chosen databases; nil chooses all.
+func (c *Catalog) shareSystemSchemas(chosen map[types.OID]bool) {
 	for name, s := range c.spaces[0].schemas {
-		for _, d := range c.spaces {
-			if s.System {
+		if !s.System {
+			continue
+		}
+		for number, d := range c.spaces {
+			if number != 0 && (chosen == nil || chosen[number]) {
 				d.schemas[name] = s
 			}
 		}

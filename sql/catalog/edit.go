@@ -28,12 +28,12 @@ type Change struct {
 // NewEdit starts an edit of a catalog, which stays as it is.
 func NewEdit(c *Catalog) *Edit {
 	draft := *c
-	draft.within = nil
-	draft.relations = maps.Clone(c.relations)
+	draft.within, draft.history = nil, nil
+	draft.relations, draft.search = c.relations.clone(), c.search.clone()
 	draft.roles = maps.Clone(c.roles)
 	draft.enums = maps.Clone(c.enums)
 	draft.domains = maps.Clone(c.domains)
-	draft.statistics = maps.Clone(c.statistics)
+	draft.statistics = c.statistics.clone()
 	draft.spaces = maps.Clone(c.spaces)
 	e := &Edit{base: c, draft: &draft, changed: make(map[string]bool), own: make(map[types.OID]bool)}
 	e.open(c.number)
@@ -83,7 +83,7 @@ func (e *Edit) AddRelation(r *Relation) error {
 // ReplaceRelation puts a changed relation in the place of the one with its number, with
 // the errors of AddRelation.
 func (e *Edit) ReplaceRelation(r *Relation) error {
-	old, ok := e.draft.relations[r.OID]
+	old, ok := e.draft.relations.get(r.OID)
 	if !ok {
 		return types.Errorf("XX000", "relation number %d does not exist", r.OID)
 	}
@@ -102,12 +102,12 @@ func (e *Edit) ReplaceRelation(r *Relation) error {
 
 // DropRelation removes a relation with its indexes. What depends on it is the caller's matter.
 func (e *Edit) DropRelation(oid types.OID) {
-	if r, ok := e.draft.relations[oid]; ok {
+	if r, ok := e.draft.relations.get(oid); ok {
 		e.open(r.Database)
 		e.draft.remove(r)
 		e.changed[oidKey(relationRow, oid)] = true
-		if _, ok := e.draft.statistics[oid]; ok {
-			delete(e.draft.statistics, oid)
+		if e.draft.statistics.has(oid) {
+			e.draft.setStatistics(oid, nil)
 			e.changed[oidKey(statisticsRow, oid)] = true
 		}
 	}
@@ -191,6 +191,18 @@ func (e *Edit) PutEnum(t *Enum) {
 func (e *Edit) DropEnum(oid types.OID) {
 	delete(e.draft.enums, oid)
 	e.changed[oidKey(enumRow, oid)] = true
+}
+
+// Relations returns the relations that the edit has added or replaced, in order of OID. Indexes
+// are not listed apart from their tables.
+func (e *Edit) Relations() []*Relation {
+	var out []*Relation
+	for _, key := range slices.Sorted(maps.Keys(e.changed)) {
+		if r, ok := e.draft.relations.get(keyOID([]byte(key))); ok && key[0] == relationRow {
+			out = append(out, r)
+		}
+	}
+	return out
 }
 
 // Rows gives exactly the rows that differ from the catalog the edit began with, in

@@ -82,7 +82,7 @@ func (c *Catalog) row(key string) (row, bool) {
 	oid := types.OID(binary.BigEndian.Uint32([]byte(key[1:])))
 	switch key[0] {
 	case relationRow:
-		r, ok := c.relations[oid]
+		r, ok := c.relations.get(oid)
 		return row{Relation: r}, ok
 	case databaseRow:
 		d, ok := c.spaces[oid]
@@ -100,7 +100,7 @@ func (c *Catalog) row(key string) (row, bool) {
 		d, ok := c.domains[oid]
 		return row{Domain: d}, ok
 	case statisticsRow:
-		s, ok := c.statistics[oid]
+		s, ok := c.statistics.get(oid)
 		return row{Statistics: s}, ok
 	case extensionRow:
 		x, ok := inSpaces(c, func(d *space) map[string]*Extension { return d.extensions }, func(x *Extension) bool { return x.OID == oid })
@@ -133,7 +133,7 @@ func (c *Catalog) Rows() ([]Change, error) {
 	e := NewEdit(empty())
 	e.draft = c
 	e.changed[counterKey] = true
-	for oid, r := range c.relations {
+	for oid, r := range c.relations.all() {
 		if r.Kind != KindIndex {
 			e.changed[oidKey(relationRow, oid)] = true
 		}
@@ -156,7 +156,7 @@ func (c *Catalog) Rows() ([]Change, error) {
 	for oid := range c.domains {
 		e.changed[oidKey(domainRow, oid)] = true
 	}
-	for oid := range c.statistics {
+	for oid := range c.statistics.all() {
 		e.changed[oidKey(statisticsRow, oid)] = true
 	}
 	return e.Rows()
@@ -176,7 +176,7 @@ func (c *Catalog) LoadBeside(version uint64, rows iter.Seq2[[]byte, []byte]) (*C
 	c.version = version
 	for key, value := range rows {
 		if value == nil && IsRelation(key) {
-			r, ok := known[types.OID(binary.BigEndian.Uint32(key[1:]))]
+			r, ok := known.get(keyOID(key))
 			if !ok {
 				return nil, types.Errorf("XX001", "catalog row %q has no value", key)
 			}
@@ -193,9 +193,9 @@ func (c *Catalog) LoadBeside(version uint64, rows iter.Seq2[[]byte, []byte]) (*C
 	if c.nextOID == 0 || c.database.Name == "" {
 		return nil, types.Errorf("XX001", "catalog rows are incomplete")
 	}
-	c.shareSystemSchemas()
+	c.shareSystemSchemas(nil)
 	c.registerEnums()
-	c.sizes = sizesOf(c.statistics)
+	c.history = newHistory()
 	return c, nil
 }
 
@@ -236,6 +236,10 @@ func (c *Catalog) loadRow(key, value []byte) error {
 	if err != nil {
 		return err
 	}
+	return c.addRow(key, r)
+}
+
+func (c *Catalog) addRow(key []byte, r row) error {
 	switch {
 	case r.NextOID != nil:
 		c.nextOID, c.oneShard = *r.NextOID, r.OneShard
@@ -252,7 +256,7 @@ func (c *Catalog) loadRow(key, value []byte) error {
 	case r.Role != nil:
 		c.roles[r.Role.Name] = r.Role
 	case r.Statistics != nil:
-		c.statistics[r.Statistics.Table] = r.Statistics
+		c.setStatistics(r.Statistics.Table, r.Statistics)
 	case r.Relation != nil:
 		return c.put(r.Relation)
 	default:
@@ -264,11 +268,12 @@ func (c *Catalog) loadRow(key, value []byte) error {
 func empty() *Catalog {
 	first := newSpace(0)
 	return &Catalog{
-		relations:  make(map[types.OID]*Relation),
+		relations:  newOIDTree[*Relation](),
+		search:     newTree[searchKey, struct{}](compareSearchKeys),
 		roles:      make(map[string]*Role),
 		enums:      make(map[types.OID]*Enum),
 		domains:    make(map[types.OID]*Domain),
-		statistics: make(map[types.OID]*Statistics),
+		statistics: newOIDTree[*Statistics](),
 		spaces:     map[types.OID]*space{0: first},
 		space:      first,
 		whole:      true,
@@ -294,26 +299,30 @@ func (c *Catalog) enter(r *Relation) error {
 	}
 	for i, each := range all {
 		name := qualified{each.Schema, each.Name}
-		if in.names[name] != nil || c.virtual.names[name] != nil {
+		if in.names.has(name) || c.virtual.names[name] != nil {
 			for _, undo := range all[:i] {
-				delete(c.relations, undo.OID)
-				delete(in.names, qualified{undo.Schema, undo.Name})
+				c.relations.delete(undo.OID)
+				in.names.delete(qualified{undo.Schema, undo.Name})
 			}
 			return types.Errorf("42P07", "relation %q already exists", each.Name)
 		}
-		c.relations[each.OID] = each
-		in.names[name] = each
+		c.relations.put(each.OID, each)
+		in.names.put(name, each)
 	}
+	c.index(r)
 	return nil
 }
 
 func (c *Catalog) remove(r *Relation) {
 	in := c.spaceOf(r.Database)
-	delete(c.relations, r.OID)
-	delete(in.names, qualified{r.Schema, r.Name})
+	c.relations.delete(r.OID)
+	in.names.delete(qualified{r.Schema, r.Name})
 	for _, x := range r.AllIndexes() {
-		delete(c.relations, x.OID)
-		delete(in.names, qualified{r.Schema, x.Name})
+		c.relations.delete(x.OID)
+		in.names.delete(qualified{r.Schema, x.Name})
+	}
+	for _, key := range r.searchKeys() {
+		c.search.delete(key)
 	}
 }
 

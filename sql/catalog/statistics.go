@@ -94,7 +94,10 @@ func (c *ColumnStatistics) Distincts(rows float64) float64 {
 }
 
 // Statistics gives what ANALYZE has found out about a table, nil before the first.
-func (c *Catalog) Statistics(table types.OID) *Statistics { return c.statistics[table] }
+func (c *Catalog) Statistics(table types.OID) *Statistics {
+	s, _ := c.statistics.get(table)
+	return s
+}
 
 // StatisticsKey is the first byte of the keys of their rows.
 const StatisticsKey = statisticsRow
@@ -108,17 +111,13 @@ func (c *Catalog) WithStatistics(rows iter.Seq2[[]byte, []byte]) (*Catalog, erro
 			return nil, err
 		}
 	}
-	return c.withStatistics(read.statistics), nil
+	return c.WithStatisticsOf(read), nil
 }
 
 // WithStatisticsOf gives the same catalog with the statistics of another one.
 func (c *Catalog) WithStatisticsOf(other *Catalog) *Catalog {
-	return c.withStatistics(other.statistics)
-}
-
-func (c *Catalog) withStatistics(all map[types.OID]*Statistics) *Catalog {
 	next := *c
-	next.statistics, next.sizes, next.within = all, sizesOf(all), &withins{}
+	next.statistics, next.sizes, next.within, next.history = other.statistics, other.sizes, &withins{}, newHistory()
 	return &next
 }
 
@@ -126,7 +125,7 @@ func (c *Catalog) withStatistics(all map[types.OID]*Statistics) *Catalog {
 // newer statistics.
 func (c *Catalog) LastAnalyze() int64 {
 	last := int64(0)
-	for _, s := range c.statistics {
+	for _, s := range c.statistics.all() {
 		last = max(last, s.Analyzed, s.Noted)
 	}
 	return last
@@ -137,33 +136,41 @@ func (c *Catalog) LastAnalyze() int64 {
 // different enough to make another plan worth looking for.
 func (c *Catalog) PlanVersion() uint64 { return c.version ^ c.sizes }
 
-// sizesOf hashes the magnitudes of all statistics.
-func sizesOf(all map[types.OID]*Statistics) uint64 {
-	sum := uint64(0)
-	for oid, s := range all {
-		h := fnv.New64a()
-		note := func(n float64) {
-			v := math.Float64bits(math.Floor(n))
-			for range 8 {
-				h.Write([]byte{byte(v)}) //nolint:errcheck // never fails
-				v >>= 8
-			}
-		}
-		note(float64(oid))
-		note(math.Log2(1+s.Rows) * 1.7)
-		for _, c := range s.Columns {
-			note(float64(c.Column))
-			note(math.Log2(c.Distincts(s.Rows)) / 2)
-			note(c.Nulls * 4)
-		}
-		sum += h.Sum64() // in any order
+// setStatistics replaces the statistics of a table, or removes them if s is nil. sizes is a sum, so
+// it does not depend on the order of the changes.
+func (c *Catalog) setStatistics(table types.OID, s *Statistics) {
+	if old, ok := c.statistics.get(table); ok {
+		c.sizes -= old.magnitudes()
+		c.statistics.delete(table)
 	}
-	return sum
+	if s != nil {
+		c.sizes += s.magnitudes()
+		c.statistics.put(table, s)
+	}
+}
+
+// magnitudes hashes the orders of magnitude in a table's statistics.
+func (s *Statistics) magnitudes() uint64 {
+	h := fnv.New64a()
+	note := func(n float64) {
+		v := math.Float64bits(math.Floor(n))
+		for range 8 {
+			h.Write([]byte{byte(v)}) //nolint:errcheck // never fails
+			v >>= 8
+		}
+	}
+	note(float64(s.Table))
+	note(math.Log2(1+s.Rows) * 1.7)
+	for _, c := range s.Columns {
+		note(float64(c.Column))
+		note(math.Log2(c.Distincts(s.Rows)) / 2)
+		note(c.Nulls * 4)
+	}
+	return h.Sum64()
 }
 
 // PutStatistics adds the statistics of a table, or replaces them.
 func (e *Edit) PutStatistics(s *Statistics) {
-	e.draft.statistics[s.Table] = s
-	e.draft.sizes = sizesOf(e.draft.statistics)
+	e.draft.setStatistics(s.Table, s)
 	e.changed[oidKey(statisticsRow, s.Table)] = true
 }

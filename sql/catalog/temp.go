@@ -39,16 +39,18 @@ func (t *Temporary) Relations() []*Relation { return t.relations }
 func (c *Catalog) WithTemporary(t *Temporary) *Catalog {
 	next := *c
 	next.within = &withins{}
-	next.relations, next.spaces = maps.Clone(c.relations), maps.Clone(c.spaces)
+	next.relations, next.search, next.spaces = c.relations.clone(), c.search.clone(), maps.Clone(c.spaces)
 	next.space = c.space.clone()
 	next.spaces[c.number] = next.space
 	next.temp, next.nextOID = t.schema.Name, t.nextOID
 	next.schemas[t.schema.Name] = &t.schema
 	add := func(r *Relation) { // its texts are parsed: an Edit has made it
-		next.relations[r.OID], next.names[qualified{r.Schema, r.Name}] = r, r
+		next.relations.put(r.OID, r)
+		next.names.put(qualified{r.Schema, r.Name}, r)
 	}
 	for _, r := range t.relations {
 		add(r)
+		next.index(r)
 		for _, x := range r.AllIndexes() {
 			add(x.relation(r))
 		}
@@ -59,7 +61,7 @@ func (c *Catalog) WithTemporary(t *Temporary) *Catalog {
 // Temporary gives the temporary objects of an edited catalog that WithTemporary made.
 func (c *Catalog) Temporary() *Temporary {
 	out := &Temporary{schema: *c.schemas[c.temp], nextOID: c.nextOID}
-	for r := range c.Relations() {
+	for _, r := range c.relations.from(firstTempOID) {
 		if r.Temp && r.Kind != KindIndex {
 			out.relations = append(out.relations, r)
 		}

@@ -73,8 +73,10 @@ func (s *session) take(next *catalog.Edit) {
 		s.t.Fatal(err)
 	}
 	s.keep(rows)
-	s.cat = next.Finish(s.cat.Version() + 1)
+	before, edited := s.cat, next.Finish(s.cat.Version()+1)
+	s.cat = edited
 	s.reload()
+	s.compareIncremental(before, edited, rows)
 }
 
 // spread readies the catalog for a second shard.

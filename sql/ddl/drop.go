@@ -227,7 +227,7 @@ func (a *applier) dependents(r *catalog.Relation) ([]dependent, error) {
 				WithHint("You can drop column %s of table %s instead.", t.Columns[r.Sequence.OwnerColumn-1].Name, t.Name)
 		}
 	}
-	for t := range a.cat().Relations() {
+	for _, t := range a.cat().Mentioning(sql.Name{r.Schema, r.Name}) {
 		for _, c := range t.Visible() {
 			if e := c.DefaultExpr(); e != nil && namesRelation(e, r) {
 				out = append(out, dependent{
@@ -253,7 +253,7 @@ func (a *applier) clearDefault(table types.OID, num int16) error {
 // dependentViews finds the views whose query names a relation.
 func (a *applier) dependentViews(r *catalog.Relation) []*catalog.Relation {
 	var out []*catalog.Relation
-	for v := range a.cat().Relations() {
+	for _, v := range a.cat().Mentioning(sql.Name{r.Schema, r.Name}) {
 		if q := v.ViewQuery(); q != nil && !v.Virtual && v.OID != r.OID && namesTable(q, r) {
 			out = append(out, v)
 		}

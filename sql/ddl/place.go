@@ -277,19 +277,8 @@ func (b *builder) vectorPlacement(p catalog.Placement, key []int16, o catalog.Pl
 // colocate finds the group of tables whose equal keys are on one shard: by default that
 // of the first table whose key hashes alike.
 func (b *builder) colocate(with sql.Name) error {
-	class := keyClass(b.rel)
-	highest := uint32(0)
-	found := uint32(0)
-	for r := range b.cat().Relations() {
-		if r.Placement.Strategy != catalog.Hash || r.OID == b.rel.OID {
-			continue
-		}
-		id := r.Placement.ColocationID
-		highest = max(highest, id)
-		if !r.Placement.Alone && slices.Equal(keyClass(r), class) && (found == 0 || id < found) {
-			found = id
-		}
-	}
+	class := b.rel.KeyClass()
+	found, highest := b.cat().ColocationGroups(b.rel)
 	switch {
 	case len(with) == 1 && with[0] == "none":
 		found, b.rel.Placement.Alone = b.restoredGroup(), true
@@ -298,7 +287,7 @@ func (b *builder) colocate(with sql.Name) error {
 		if err != nil {
 			return err
 		}
-		if other.Placement.Strategy != catalog.Hash || !slices.Equal(keyClass(other), class) {
+		if other.Placement.Strategy != catalog.Hash || !slices.Equal(other.KeyClass(), class) {
 			return types.Errorf("22023", "cannot colocate %q with %q: their shard keys are of different types", b.rel.Name, other.Name)
 		}
 		found, b.rel.Placement.Alone = other.Placement.ColocationID, other.Placement.Alone
@@ -313,30 +302,11 @@ func (b *builder) colocate(with sql.Name) error {
 // colocateAgain finds another group for a table whose shard key is no longer of a class.
 func (b *builder) colocateAgain(class []types.OID) error {
 	switch {
-	case b.rel.Placement.Strategy != catalog.Hash || slices.Equal(keyClass(b.rel), class):
+	case b.rel.Placement.Strategy != catalog.Hash || slices.Equal(b.rel.KeyClass(), class):
 		return nil
 	case b.rel.Placement.Alone:
 		return b.colocate(sql.Name{"none"})
 	}
 	b.rel.Options = slices.DeleteFunc(b.rel.Options, func(o sql.Option) bool { return o.Name == "colocate_with" })
 	return b.colocate(nil)
-}
-
-// keyClass tells how the columns of a shard key are encoded for hashing: keys of equal
-// classes with equal values have equal hashes.
-func keyClass(rel *catalog.Relation) []types.OID {
-	var out []types.OID
-	for _, num := range rel.Placement.KeyColumns {
-		oid := rel.Columns[num-1].Type.OID
-		switch oid {
-		case types.Int2OID, types.Int4OID, types.OIDOID:
-			oid = types.Int8OID
-		case types.VarcharOID, types.NameOID:
-			oid = types.TextOID
-		case types.Float4OID:
-			oid = types.Float8OID
-		}
-		out = append(out, oid)
-	}
-	return out
 }

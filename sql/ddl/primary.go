@@ -39,7 +39,7 @@ func keyedBy(rel *catalog.Relation, col *catalog.Column) bool {
 }
 
 func (b *builder) alterAddPrimaryKey(k keyDecl) error {
-	class := keyClass(b.rel)
+	class := b.rel.KeyClass()
 	b.rel.PrimaryKey = nil
 	before := slices.Clone(b.rel.Columns)
 	if err := b.addKey(k); err != nil {
@@ -69,7 +69,7 @@ func (a *applier) dropPrimaryKey(rel *catalog.Relation, cascade bool) error {
 		return err
 	}
 	b := &builder{applier: a, rel: a.renewed(rel)}
-	class := keyClass(b.rel)
+	class := b.rel.KeyClass()
 	b.dropKeyTable(b.rel.PrimaryKey)
 	b.rel.Constraints = slices.DeleteFunc(b.rel.Constraints, func(k catalog.Constraint) bool { return k.OID == key.OID })
 	if placedByKey(b.rel) {

@@ -64,7 +64,7 @@ func (a *applier) move(r *catalog.Relation, to sql.Name) error {
 		return err
 	}
 	var changed []*catalog.Relation
-	for other := range a.cat().Relations() {
+	for _, other := range a.cat().Mentioning(from) {
 		if twin := retarget(other, from, to); twin != nil {
 			changed = append(changed, twin)
 		}

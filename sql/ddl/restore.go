@@ -40,7 +40,7 @@ func placementOf(s *sql.CreateTable) (*sql.CreateTable, catalog.PlacementOptions
 func (b *builder) restoredGroup() uint32 {
 	for _, name := range b.group {
 		r, ok := b.cat().Relation(name[0], name[1])
-		if ok && r.Placement.Alone && slices.Equal(keyClass(r), keyClass(b.rel)) {
+		if ok && r.Placement.Alone && slices.Equal(r.KeyClass(), b.rel.KeyClass()) {
 			return r.Placement.ColocationID
 		}
 	}

@@ -43,7 +43,7 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 	if err := b.convert(col, to, domain, c.Expr); err != nil {
 		return err
 	}
-	class := keyClass(b.rel)
+	class := b.rel.KeyClass()
 	col.Type, col.Missing = to, ""
 	if err := b.placeAgain(col, class); err != nil {
 		return err
@@ -199,7 +199,16 @@ func (a *applier) checkAltered(oid types.OID, cmds []sql.AlterCmd) error {
 func (a *applier) checkForeignOver(rel *catalog.Relation, col *catalog.Column, using sql.Expr) error {
 	old, _ := a.before.ByOID(rel.OID)
 	same := int(col.Num) <= len(old.Columns) && sameValues(old.Columns[col.Num-1].Type, col.Type, using)
-	for child := range a.cat().Relations() {
+	related := []types.OID{rel.OID} // the table, and those that refer to it
+	for _, ref := range rel.Referenced {
+		related = append(related, ref.Table)
+	}
+	slices.Sort(related)
+	for _, oid := range slices.Compact(related) {
+		child, ok := a.cat().ByOID(oid)
+		if !ok {
+			continue
+		}
 		for i := range child.Constraints {
 			k := &child.Constraints[i]
 			from, to := child.OID == rel.OID && slices.Contains(k.Columns, col.Num), k.RefTable == rel.OID && slices.Contains(k.RefColumns, col.Num)

@@ -286,8 +286,8 @@ func (a *applier) retypeIdentity(rel *catalog.Relation, col *catalog.Column, to 
 // ownedSequences gives the sequences that belong to a table's column, to any for column 0.
 func (a *applier) ownedSequences(table types.OID, column int16) []*catalog.Relation {
 	var out []*catalog.Relation
-	for r := range a.cat().Relations() {
-		if s := r.Sequence; s != nil && s.OwnerTable == table && (column == 0 || s.OwnerColumn == column) {
+	for _, r := range a.cat().OwnedSequences(table) {
+		if column == 0 || r.Sequence.OwnerColumn == column {
 			out = append(out, r)
 		}
 	}

@@ -105,8 +105,8 @@ func (k *block) defaultFor(rel *catalog.Relation, c *catalog.Column) (Expr, erro
 
 // nextval is the default of an identity column.
 func (k *block) nextval(rel *catalog.Relation, c *catalog.Column) (Expr, error) {
-	for seq := range k.b.env.Catalog.Relations() {
-		if s := seq.Sequence; s != nil && s.Identity && s.OwnerTable == rel.OID && s.OwnerColumn == c.Num {
+	for _, seq := range k.b.env.Catalog.OwnedSequences(rel.OID) {
+		if s := seq.Sequence; s.Identity && s.OwnerColumn == c.Num {
 			arg := &Const{types.Int(int64(seq.OID)), types.T(types.RegclassOID)}
 			x, err := k.callNamed("nextval", arg)
 			if err != nil {

@@ -1,0 +1,88 @@
+package router
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// catalogReader reads the catalog from nodes. It keeps what it last read from each of a few, so
+// that it has to fetch only the rows that changed since. It is for the holder of catalogs.loading.
+type catalogReader struct {
+	known []knownCatalog // the most recent last
+}
+
+// knownCatalog is a catalog that holds at least what a node had at one of its revisions.
+type knownCatalog struct {
+	revision catalog.Revision
+	cat      *catalog.Catalog
+}
+
+// nodesKnown bounds catalogReader.known. A router reads from one primary, a proxy from each node
+// of its shard in turn.
+const nodesKnown = 4
+
+// read returns the catalog of the node at the other end of c.
+func (r *catalogReader) read(ctx context.Context, c *remote.Conn) (cat *catalog.Catalog, err error) {
+	delta, err := r.changes(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(r.known, func(k knownCatalog) bool { return k.revision == delta.From }); i >= 0 {
+		if cat = r.known[i].cat; delta.From != delta.To || cat.Version() != delta.Version {
+			cat, _ = cat.Apply(delta.Version, delta.Rows) // nil after an error, which readWhole meets again if it lasts
+		}
+		r.known = slices.Delete(r.known, i, i+1)
+	}
+	if cat == nil {
+		// These rows may be newer than delta.To. The next delta then repeats some, which is harmless.
+		if cat, err = readWhole(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	if delta.To != 0 {
+		r.known = append(slices.Delete(r.known, 0, max(0, len(r.known)+1-nodesKnown)), knownCatalog{delta.To, cat})
+	}
+	return cat, nil
+}
+
+// changes asks a node what changed since the known revisions.
+func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta catalog.Delta, err error) {
+	revisions := make([]catalog.Revision, len(r.known))
+	for i, k := range r.known {
+		revisions[i] = k.revision
+	}
+	list, err := json.Marshal(revisions)
+	if err != nil {
+		return delta, err
+	}
+	rows, err := askOn(ctx, c, remote.Statement{SQL: "SELECT helios.catalog_changes($1)", Params: []remote.Param{textParam(string(list))}})
+	if types.CodeOf(err) == "42883" { // a node of release b9ead5c
+		return delta, nil
+	}
+	if err != nil || len(rows) == 0 {
+		return delta, err
+	}
+	err = json.Unmarshal(rows[len(rows)-1][0], &delta)
+	return delta, err
+}
+
+// readWhole reads all rows of a node's catalog.
+func readWhole(ctx context.Context, c *remote.Conn) (*catalog.Catalog, error) {
+	for range 10 {
+		version, rows, err := readCatalog(ctx, c)
+		if errors.Is(err, errChanged) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		return catalog.Stored{Version: version, Rows: rows}.Load()
+	}
+	return nil, types.Errorf("57P03", "the catalog changes too often to be read")
+}

@@ -1,0 +1,200 @@
+package catalog
+
+import (
+	"encoding/binary"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// Apply returns the catalog that results from changed rows, under a version. It equals what Load
+// makes of all rows, at a cost that depends on the changes alone: the two catalogs share all other
+// relations. Only when an existing type changes does every relation get a new address, because
+// callers cache what they compile from a relation by its address. c must be whole, not one that In
+// returned. XX001 reports a damaged row.
+func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
+	e := NewEdit(c)
+	for _, change := range changes { // all removals first: a name may pass from one row to another
+		if err := e.forgetRow(change.Key); err != nil {
+			return nil, err
+		}
+	}
+	for _, change := range changes {
+		if err := e.applyRow(change); err != nil {
+			return nil, err
+		}
+	}
+	keys := make([]string, len(changes))
+	retyped := false
+	for i, change := range changes {
+		keys[i] = string(change.Key)
+		oid := keyOID(change.Key)
+		switch kind := change.Key[0]; {
+		case kind == databaseRow && change.Value == nil && oid != 0:
+			delete(e.draft.spaces, oid)
+		case kind == enumRow && c.enums[oid] != nil, kind == domainRow && c.domains[oid] != nil:
+			retyped = true
+		}
+	}
+	if len(e.own) > 1 {
+		e.draft.shareSystemSchemas(e.own)
+	}
+	if retyped {
+		if err := e.copyRelations(); err != nil {
+			return nil, err
+		}
+	}
+	next := e.Finish(version)
+	next.history = c.history.after(keys)
+	return next, nil
+}
+
+// keyOID returns the number in the key of a row, 0 if it has none.
+func keyOID(key []byte) types.OID {
+	if len(key) != 5 {
+		return 0
+	}
+	return types.OID(binary.BigEndian.Uint32(key[1:]))
+}
+
+// forgetRow removes the object that a row describes, if there is one.
+func (e *Edit) forgetRow(key []byte) error {
+	if len(key) == 0 {
+		return types.Errorf("XX001", "a catalog row has no key")
+	}
+	c, oid := e.draft, keyOID(key)
+	switch key[0] {
+	case relationRow:
+		if r, ok := c.relations.get(oid); ok {
+			e.open(r.Database)
+			c.remove(r)
+		}
+	case statisticsRow:
+		c.setStatistics(oid, nil)
+	case roleRow:
+		maps.DeleteFunc(c.roles, func(_ string, r *Role) bool { return r.OID == oid })
+	case enumRow:
+		delete(c.enums, oid)
+	case domainRow:
+		delete(c.domains, oid)
+	case schemaRow, extensionRow, databaseRow:
+		for number := range c.spaces { // a system schema is in all of them
+			s := e.open(number)
+			maps.DeleteFunc(s.schemas, func(_ string, x *Schema) bool { return key[0] == schemaRow && x.OID == oid })
+			maps.DeleteFunc(s.extensions, func(_ string, x *Extension) bool { return key[0] == extensionRow && x.OID == oid })
+		}
+	}
+	return nil
+}
+
+// applyRow adds the object of a row after forgetRow has seen its key.
+func (e *Edit) applyRow(change Change) error {
+	if change.Value == nil {
+		return nil
+	}
+	r, err := parseRow(change.Key, change.Value)
+	switch {
+	case err != nil:
+		return err
+	case r.Relation != nil:
+		e.open(r.Relation.Database)
+	case r.Database != nil:
+		e.open(numberOf(r.Database.OID))
+	}
+	return e.draft.addRow(change.Key, r)
+}
+
+// copyRelations gives every relation a new address.
+func (e *Edit) copyRelations() error {
+	for _, r := range e.draft.relations.clone().all() {
+		if r.Kind == KindIndex {
+			continue
+		}
+		same := *r
+		e.open(r.Database)
+		e.draft.remove(r)
+		if err := e.draft.enter(&same); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Revision identifies the state of a catalog in one process, statistics included. It is drawn at
+// random, so that no other process has the same.
+type Revision uint64
+
+// history holds the revisions that led to a catalog through Apply, the oldest first. A catalog that
+// was made in another way has only its own; a draft has none.
+type history struct {
+	revision Revision
+	previous *history
+	keys     []string // of the rows that differ from previous
+	depth    int      // of the list from here
+}
+
+// historyKept is the number of revisions that Changes reaches back at least.
+const historyKept = 512
+
+func newHistory() *history { return (*history)(nil).after(nil) }
+
+// after returns the history with one more revision. It cuts the list to half when that has grown to
+// twice historyKept.
+func (h *history) after(keys []string) *history {
+	next := &history{revision: Revision(1 + rand.Uint64N(1<<63)), previous: h, keys: keys, depth: 1}
+	if h == nil {
+		return next
+	}
+	if h.depth >= 2*historyKept {
+		next.previous = h.newest(historyKept)
+	}
+	next.depth = next.previous.depth + 1
+	return next
+}
+
+// newest copies the first n revisions of the list.
+func (h *history) newest(n int) *history {
+	if n == 0 {
+		return nil
+	}
+	return &history{revision: h.revision, previous: h.previous.newest(n - 1), keys: h.keys, depth: n}
+}
+
+// Delta leads from one revision of a catalog to a later one, on its way from a shard to a router.
+type Delta struct {
+	From Revision // 0: none of the router's revisions is known, so it has to read all rows
+	To   Revision
+	Stored
+}
+
+// deltaBytesMax bounds the rows of a Delta, which travels as one value.
+const deltaBytesMax = 16 << 20
+
+// Changes returns the rows that changed since the newest of the known revisions, for Apply.
+func (c *Catalog) Changes(known []Revision) (Delta, error) {
+	if c.history == nil {
+		return Delta{}, nil
+	}
+	none := Delta{To: c.history.revision, Stored: Stored{Version: c.version}}
+	var keys []string
+	h := c.history
+	for ; h != nil && !slices.Contains(known, h.revision); h = h.previous {
+		keys = append(keys, h.keys...)
+	}
+	if h == nil {
+		return none, nil
+	}
+	delta, size := none, 0
+	slices.Sort(keys)
+	for _, key := range slices.Compact(keys) {
+		value, err := c.encodeRow(key)
+		if size += len(value); err != nil || size > deltaBytesMax {
+			return none, err
+		}
+		delta.Rows = append(delta.Rows, Change{Key: []byte(key), Value: value})
+	}
+	delta.From = h.revision
+	return delta, nil
+}

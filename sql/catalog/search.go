@@ -1,0 +1,185 @@
+package catalog
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/types"
+)
+
+// searchKey is a key of the catalog's secondary index, which answers what definitions ask about
+// other relations without a scan of all of them.
+type searchKey struct {
+	property property
+	database types.OID
+	text     string
+	number   uint32
+	relation types.OID
+}
+
+// property says what text and number of a searchKey mean.
+type property uint8
+
+const (
+	mentions      property = iota // text: a qualified name in one of the relation's SQL texts
+	ownedBy                       // number: the table that owns this sequence
+	inGroup                       // number: the colocation group of this hash-placed table
+	inSharedGroup                 // the same for a group that other tables may join; text: its key class
+	vectorIndexed                 // the table has a vector index; the database is left 0
+)
+
+func compareSearchKeys(a, b searchKey) int {
+	return cmp.Or(cmp.Compare(a.property, b.property), cmp.Compare(a.database, b.database),
+		strings.Compare(a.text, b.text), cmp.Compare(a.number, b.number), cmp.Compare(a.relation, b.relation))
+}
+
+// searchKeys returns the index entries of a parsed relation, possibly some twice.
+func (r *Relation) searchKeys() (keys []searchKey) {
+	add := func(p property, text string, number uint32) {
+		keys = append(keys, searchKey{p, r.Database, text, number, r.OID})
+	}
+	r.mentioned(func(name string) { add(mentions, name, 0) })
+	if r.Sequence != nil {
+		add(ownedBy, "", uint32(r.Sequence.OwnerTable))
+	}
+	if p := r.Placement; p.Strategy == Hash {
+		add(inGroup, "", p.ColocationID)
+		if !p.Alone {
+			add(inSharedGroup, fmt.Sprint(r.KeyClass()), p.ColocationID)
+		}
+	}
+	if slices.ContainsFunc(r.Indexes, func(x *Index) bool { return x.Method != "btree" }) {
+		keys = append(keys, searchKey{property: vectorIndexed, relation: r.OID})
+	}
+	return keys
+}
+
+// index adds the entries of a relation.
+func (c *Catalog) index(r *Relation) {
+	for _, key := range r.searchKeys() {
+		c.search.put(key, struct{}{})
+	}
+}
+
+// mentioned calls found with each name of a relation in r's SQL texts: in FROM, as a row type, or
+// in a regclass constant.
+func (r *Relation) mentioned(found func(name string)) {
+	visit := func(n any) bool {
+		switch n := n.(type) {
+		case *sql.Table:
+			found(n.Name.String())
+		case *sql.Cast:
+			name := n.Type.Name
+			if len(name) == 2 && name[0] != "pg_catalog" {
+				found(name.String())
+			}
+			if lit, ok := n.Arg.(*sql.Literal); ok && len(name) > 0 && name[len(name)-1] == "regclass" {
+				found(lit.Text)
+			}
+		}
+		return true
+	}
+	inspect := func(e sql.Expr) {
+		if e != nil {
+			sql.Inspect(e, visit)
+		}
+	}
+	for i := range r.Columns {
+		inspect(r.Columns[i].defaultExpr)
+		inspect(r.Columns[i].missingExpr)
+	}
+	for i := range r.Constraints {
+		inspect(r.Constraints[i].parsed)
+	}
+	for _, x := range r.AllIndexes() {
+		inspect(x.whereExpr)
+		for _, key := range x.Keys {
+			inspect(key.parsed)
+		}
+	}
+	if r.viewQuery != nil {
+		sql.Inspect(r.viewQuery, visit)
+	}
+}
+
+// find returns the relations whose entries equal key apart from the relation, in order of OID.
+func (c *Catalog) find(key searchKey) (found []*Relation) {
+	for k := range c.search.from(key) {
+		oid := k.relation
+		if k.relation = 0; k != key {
+			break
+		}
+		if r, ok := c.relations.get(oid); ok {
+			found = append(found, r)
+		}
+	}
+	return found
+}
+
+// Mentioning returns the database's relations whose SQL texts (query, defaults, checks, index
+// expressions) contain a qualified relation name, in order of OID.
+func (c *Catalog) Mentioning(name sql.Name) []*Relation {
+	return c.find(searchKey{property: mentions, database: c.number, text: name.String()})
+}
+
+// OwnedSequences returns the sequences that belong to columns of a table, in order of OID.
+func (c *Catalog) OwnedSequences(table types.OID) []*Relation {
+	database := c.number
+	if r, ok := c.relations.get(table); ok {
+		database = r.Database
+	}
+	return c.find(searchKey{property: ownedBy, database: database, number: uint32(table)})
+}
+
+// VectorIndexed returns the tables of all databases that have a vector index, in order of OID.
+func (c *Catalog) VectorIndexed() []*Relation { return c.find(searchKey{property: vectorIndexed}) }
+
+// ColocationGroups looks at the database's hash-placed tables other than r. It returns the lowest
+// group that r may share by its key class, and the highest group in use; 0 where there is none.
+func (c *Catalog) ColocationGroups(r *Relation) (shared, highest uint32) {
+	first := searchKey{property: inSharedGroup, database: c.number, text: fmt.Sprint(r.KeyClass())}
+	for k := range c.search.from(first) {
+		if k.property != first.property || k.database != first.database || k.text != first.text {
+			break
+		}
+		if k.relation != r.OID && k.number != 0 {
+			shared = k.number
+			break
+		}
+	}
+	for k := range c.search.before(searchKey{property: inGroup, database: c.number, number: math.MaxUint32}) {
+		if k.property != inGroup || k.database != c.number {
+			break
+		}
+		if k.relation != r.OID {
+			return shared, k.number
+		}
+	}
+	return shared, 0
+}
+
+// KeyClass returns the types of a table's shard key, with one type standing for all that hash
+// alike. Tables of the same class can be colocated.
+func (r *Relation) KeyClass() []types.OID {
+	var class []types.OID
+	for _, num := range r.Placement.KeyColumns {
+		if num < 1 || int(num) > len(r.Columns) {
+			return nil // of a damaged row; placement reports it
+		}
+		oid := r.Columns[num-1].Type.OID
+		switch oid {
+		case types.Int2OID, types.Int4OID, types.OIDOID:
+			oid = types.Int8OID
+		case types.VarcharOID, types.NameOID:
+			oid = types.TextOID
+		case types.Float4OID:
+			oid = types.Float8OID
+		}
+		class = append(class, oid)
+	}
+	return class
+}
