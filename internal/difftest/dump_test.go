@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // dumpSides are the servers that dumps travel between; postgres is nil when there is none.
@@ -31,13 +32,17 @@ func TestDump(t *testing.T) {
 		return // the other tests need its roles
 	}
 	t.Run("demo", s.testDemo)
+	t.Run("qualified search", s.testQualifiedSearch)
 	t.Run("objects", s.testObjects)
 	t.Run("formats", s.testFormats)
 	t.Run("vectors", s.testVectors)
 	t.Run("corpus", s.testCorpus)
 }
 
-var dumpedPlacement = regexp.MustCompile(`ARRAY\['helios\..*?\]`)
+var (
+	dumpedPlacement = regexp.MustCompile(`ARRAY\['helios\..*?\]`)
+	firstDefinition = regexp.MustCompile(`(?m)^CREATE (TYPE|DOMAIN|TABLE|VIEW) `)
+)
 
 // roundTrip restores a dump of source into PostgreSQL, if there is one, and PostgreSQL's dump of
 // that into a new database of target. It compares the objects, the rows of relations of the given
@@ -55,7 +60,8 @@ func (s dumpSides) roundTrip(t *testing.T, source, target *database, kinds strin
 		dump = middle.run(t, "", "pg_dump", flags...)
 		if creates := createsVector.FindString(first); creates != "" && middle.standIn {
 			// The stand-in has no index methods and computes nothing; Helios restores those from its own dump.
-			dump = strings.Replace(dump, "SET default_tablespace = '';", creates, 1) + strings.Join(needsPgvector.FindAllString(first, -1), "\n")
+			at := firstDefinition.FindStringIndex(dump)[0]
+			dump = dump[:at] + creates + dump[at:] + strings.Join(needsPgvector.FindAllString(first, -1), "\n")
 		} else {
 			sameLines(t, "PostgreSQL", without(middle.facts(t, kinds), ignored), without(source.facts(t, kinds), ignored))
 		}
@@ -118,6 +124,24 @@ func (s dumpSides) testDemo(t *testing.T) {
 	const nearest = "SET helios.vector_exact = on; SELECT word FROM words ORDER BY embedding <=> (SELECT embedding FROM words WHERE id = 7) LIMIT 5"
 	if got, want := restored.query(t, nearest), s.cluster.query(t, nearest); len(got) != 5 || !slices.Equal(got, want) {
 		t.Errorf("nearest words are %q, want %q", got, want)
+	}
+}
+
+// testQualifiedSearch checks that a search written as dumps write it, with the schema of the
+// extension, is routed to cells and answered by the vector index.
+func (s dumpSides) testQualifiedSearch(t *testing.T) {
+	s.cluster.script(t, `CREATE SCHEMA ext; CREATE EXTENSION IF NOT EXISTS vector; ALTER EXTENSION vector SET SCHEMA ext;
+		CREATE INDEX words_qualified ON words USING hnsw (embedding ext.vector_cosine_ops);`)
+	vector := s.cluster.query(t, "SELECT embedding FROM words WHERE id = 7")[0]
+	explain := "EXPLAIN SELECT id FROM words ORDER BY embedding OPERATOR(ext.<=>) '" + vector + "'::ext.vector LIMIT 3"
+	for deadline := time.Now().Add(startLimit); ; time.Sleep(100 * time.Millisecond) { // the index fills in the background
+		plan := strings.Join(s.cluster.query(t, explain), "\n")
+		if !strings.Contains(plan, "Gather Nearest") || !strings.Contains(plan, "cells=") || time.Now().After(deadline) {
+			t.Fatalf("the search does not use cells and the index:\n%s", plan)
+		}
+		if strings.Contains(plan, "Nearest Scan using words_qualified") {
+			return
+		}
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/heliosdb/helios/internal/portable"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -62,25 +61,44 @@ func (v *View) newDumpView() (*View, error) {
 	}
 	groups := v.separateGroups()
 	for r := range v.cat.Relations() {
-		var next *catalog.Relation
-		switch {
-		case r.Local() || r.Hidden:
-		case r.Kind == catalog.KindView:
-			next = v.withOrigins(r)
-		case r.Kind == catalog.KindTable:
-			if p := dumpedPlacement(r, groups[r.Placement.ColocationID]); p != nil {
-				next = withPlacement(r, p, edit.NextOID())
-			}
+		if r.Local() || r.Hidden || r.Kind != catalog.KindTable && r.Kind != catalog.KindView {
+			continue
 		}
-		if next != nil {
-			if err := edit.ReplaceRelation(next); err != nil {
-				return nil, err
-			}
+		if err := edit.ReplaceRelation(v.dumpedRelation(r, groups[r.Placement.ColocationID], edit)); err != nil {
+			return nil, err
 		}
 	}
 	dump := New(edit.Catalog(), v.node)
 	dump.forDump = true
 	return dump, nil
+}
+
+// dumpedRelation returns a table, view or materialized view as a dump has it. A placement takes
+// the OID of its constraint from edit.
+func (v *View) dumpedRelation(r *catalog.Relation, group []sql.Name, edit *catalog.Edit) *catalog.Relation {
+	next, query := r.Clone(), v.dumpedQuery(r)
+	next.Known = nil
+	var p *portable.Placement
+	if r.Kind == catalog.KindTable {
+		p = dumpedPlacement(r, group)
+		next.Options = slices.DeleteFunc(next.Options, func(o sql.Option) bool { return o.Namespace == "helios" })
+	} else {
+		v.copyOrigins(next, query)
+	}
+	switch {
+	case p != nil && query != nil:
+		next.View = sql.Print(p.Attach(withoutStar(withNames(query, r.Visible()), r)))
+	case query != nil:
+		next.View = sql.Print(query)
+	case p != nil:
+		name := portable.Name
+		for slices.ContainsFunc(r.Constraints, func(c catalog.Constraint) bool { return c.Name == name }) {
+			name += "_"
+		}
+		check := catalog.Constraint{OID: edit.NextOID(), Name: name, Kind: 'c', Expr: sql.PrintExpr(p.Expr()), Valid: true}
+		next.Constraints = append(next.Constraints, check)
+	}
+	return next
 }
 
 // usedExtensions returns the extensions whose members a definition refers to.
@@ -93,7 +111,7 @@ func (v *View) usedExtensions() map[string]bool {
 		}
 	}
 	v.relations(func(r *catalog.Relation) {
-		if query := r.ViewQuery(); query != nil {
+		if query := v.dumpedQuery(r); query != nil {
 			q.query(query)
 		}
 		for _, c := range r.Visible() {
@@ -197,53 +215,6 @@ func quotedList(values []string) string {
 		quoted[i] = `"` + strings.ReplaceAll(value, `"`, `""`) + `"`
 	}
 	return strings.Join(quoted, ", ")
-}
-
-// withPlacement returns a copy of a table or materialized view that has the portable form of
-// its placement in place of the options; oid is for the constraint.
-func withPlacement(r *catalog.Relation, p *portable.Placement, oid types.OID) *catalog.Relation {
-	next := r.Clone()
-	next.Options = slices.DeleteFunc(next.Options, func(o sql.Option) bool { return o.Namespace == "helios" })
-	if r.Materialized() {
-		next.View = sql.Print(p.Attach(withoutStar(withNames(r.ViewQuery(), r.Visible()), r)))
-		return next
-	}
-	name := portable.Name
-	for slices.ContainsFunc(r.Constraints, func(c catalog.Constraint) bool { return c.Name == name }) {
-		name += "_"
-	}
-	next.Constraints = append(next.Constraints, catalog.Constraint{OID: oid, Name: name, Kind: 'c', Expr: sql.PrintExpr(p.Expr()), Valid: true})
-	return next
-}
-
-// withoutStar spells out the star of a query that withNames has wrapped, so that printing the
-// view does not wrap it again and bury the placement.
-func withoutStar(q *sql.Select, view *catalog.Relation) *sql.Select {
-	if len(q.Targets) == 1 && isStar(q.Targets[0].Expr) {
-		q.Targets = nil
-		for _, c := range view.Visible() {
-			q.Targets = append(q.Targets, sql.Target{Expr: &sql.ColumnRef{Parts: sql.Name{c.Name}, At: -1}})
-		}
-	}
-	return q
-}
-
-// withOrigins returns a copy of a view whose columns have the domains and collations of the
-// table columns that they show. pg_dump breaks a dependency cycle with a placeholder view, which
-// PostgreSQL replaces only by a view whose columns have the same of both.
-func (v *View) withOrigins(view *catalog.Relation) *catalog.Relation {
-	next := view.Clone()
-	bound, err := plan.Bind(view.ViewQuery(), v.bindEnv())
-	for i := range next.Columns {
-		if err != nil || i >= len(bound.Columns) {
-			break
-		}
-		from, ok := v.cat.ByOID(bound.Columns[i].Table)
-		if num := int(bound.Columns[i].Num); ok && num > 0 && num <= len(from.Columns) {
-			next.Columns[i].Domain, next.Columns[i].Collation = from.Columns[num-1].Domain, from.Columns[num-1].Collation
-		}
-	}
-	return next
 }
 
 // toastClass moves a table's toast.* options from its row of pg_class to a row for a TOAST

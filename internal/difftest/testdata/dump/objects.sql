@@ -78,6 +78,14 @@ RESET search_path;
 CREATE UNLOGGED TABLE keyless (a int, b text);
 INSERT INTO keyless VALUES (1, E'tab\tnewline\nbackslash\\'), (1, NULL), (2, '\.');
 ALTER TABLE keyless ADD COLUMN later text DEFAULT public.lower('X');
+-- Views keep their meaning when their tables gain and lose columns.
+CREATE TABLE changed (id int PRIMARY KEY, gone int, mail text);
+INSERT INTO changed VALUES (1, 0, 'ann');
+CREATE VIEW by_name AS SELECT id, mail FROM changed;
+CREATE VIEW by_position AS SELECT r, s FROM (changed CROSS JOIN keyless) j (p, q, r, s);
+CREATE VIEW by_using AS SELECT a, mail FROM changed CROSS JOIN keyless JOIN (SELECT 2 AS a) two USING (a);
+ALTER TABLE changed RENAME mail TO address;
+ALTER TABLE changed DROP gone, ADD mail text DEFAULT 'later', ADD a int DEFAULT 7;
 CREATE TABLE no_columns ();
 INSERT INTO no_columns DEFAULT VALUES;
 CREATE TABLE "Odd ""Schema"".x"."select; ü" ("a, b" int PRIMARY KEY, "Order" serial, "it's" text);
