@@ -102,3 +102,43 @@ func TestTutorialBuilds(t *testing.T) {
 		t.Errorf("docs/tutorial.md names a file of bin/ %d times, want 2: once for each way", n)
 	}
 }
+
+// TestDependenciesAreListed requires a row in the manual for each direct dependency.
+func TestDependenciesAreListed(t *testing.T) {
+	modules, err := os.ReadFile("go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile("docs/internals/dependencies.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	direct := regexp.MustCompile(`(?m)^\t(go\.etcd\.io/etcd|\S+)\S* v\S+$`).FindAllStringSubmatch(string(modules), -1)
+	if len(direct) == 0 {
+		t.Error("go.mod has no direct dependency")
+	}
+	for _, m := range direct {
+		if !strings.Contains(string(page), "`"+m[1]+"`") {
+			t.Errorf("%s has no row in docs/internals/dependencies.md", m[1])
+		}
+	}
+}
+
+// TestLinks requires that each relative link of the Markdown pages leads to a file.
+func TestLinks(t *testing.T) {
+	link := regexp.MustCompile(`\]\(([\w./-]+)(#[\w-]*)?\)`)
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+		pages, _ := filepath.Glob(pattern)
+		for _, page := range pages {
+			text, err := os.ReadFile(page)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+				if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+					t.Errorf("%s: %v", page, err)
+				}
+			}
+		}
+	}
+}

@@ -3,7 +3,7 @@
 //
 // A Stream behaves as a TCP connection does, deadlines included, and is neither authenticated nor
 // encrypted: that is done within it. One whose reader is slow holds up no other. Frames are drawn
-// in docs/format/mux.md; docs/decisions/0047-connections-share-a-carrier.md says when it pays.
+// in docs/format/mux.md; docs/internals/network.md says when it pays.
 package mux
 
 import (

@@ -4,7 +4,7 @@
 // map, held while the shard has no primary.
 //
 // pgx's pgconn logs in and sends cancel requests; from then on the protocol is spoken here,
-// without an allocation for what repeats. docs/decisions says why.
+// without an allocation for what repeats. docs/internals/network.md says why.
 package remote
 
 import (

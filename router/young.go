@@ -15,7 +15,7 @@ import (
 
 // What was learned of a table's cells is known to hold for the rows that were written up to a time.
 // The others are young: searches that meet them ask more, until the keeper has tried them or the table
-// is learned anew. See docs/decisions/0053-young-rows.md.
+// is learned anew. See docs/internals/vector-routing.md.
 
 // knownUpTo is that time; 0 for cells of a former version that nobody has tried yet.
 func knownUpTo(cat *catalog.Catalog, rel *catalog.Relation) hlc.Timestamp {

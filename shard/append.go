@@ -47,7 +47,7 @@ func (s *Shard) appendRecord(typ wal.Type, flags uint8, txid uint64, build func(
 //
 // Without replication a record is committed when it is on disk. A client that commits alone then does
 // the work of the log's writer and of the applier, and cannot be cancelled meanwhile, as in PostgreSQL
-// (docs/decisions/0044).
+// (docs/internals/storage.md).
 func (s *Shard) appendIn(term uint32, typ wal.Type, flags uint8, txid uint64, fill wal.Fill) (end wal.LSN, err error) {
 	if typ == wal.TypeTxn && s.opts.OnFlush == nil {
 		end, err = s.appendAlone(wal.Record{Term: term, Type: typ, Flags: flags, TxID: txid}, fill)

@@ -19,7 +19,7 @@ import (
 // A copy of a border row is a row of its table in a border cell. It has entries in vector indexes
 // and in no others, only a statement that names its cell reads it, and only the functions here
 // write it. It is made while its row is locked, and goes in the transaction that changes the row: so
-// a snapshot that has a copy has the same row. See docs/decisions/0037-copies-of-border-rows.md.
+// a snapshot that has a copy has the same row. See docs/internals/vector-routing.md.
 
 // Bounds of one call that looks for border rows, or removes copies.
 const (

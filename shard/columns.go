@@ -41,7 +41,7 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 }
 
 // columnScan is a scan that gives columns. It walks on the statement's own thread:
-// docs/decisions/0040-scans-on-one-thread.md.
+// docs/internals/sql.md.
 type columnScan struct {
 	scan
 	reader *types.ColumnReader

@@ -20,7 +20,7 @@ import (
 // A transaction that has no room in memory is logged in parts, each of which has: PREPARE
 // records of one name with a number behind it. What decides them all is one small record, as
 // with a transaction over shards of which this one is the owner; until then nobody sees them,
-// and a new primary aborts what was left. docs/decisions/0019-transactions-in-parts.md.
+// and a new primary aborts what was left. docs/internals/storage.md.
 
 // spillDir holds a directory for each open transaction that has changes in files.
 const spillDir = "open"

@@ -2,7 +2,7 @@
 //
 // They behave as those of package net do, errors and deadlines included; one that was dialled gives
 // the *net.TCPConn inside by a method NetConn. What differs is told in raw_linux.go, lone_linux.go and
-// docs/decisions/0043-sockets-unannounced.md.
+// docs/internals/network.md.
 package socket
 
 import (

@@ -15,7 +15,7 @@ import (
 
 // watchMachine looks how the machine's processors are used, until stop is called: busy is for
 // node.World.Busy, and where other processes take half of them this one makes do with the other half
-// (docs/decisions/0048), unless GOMAXPROCS is set. Where the system tells nothing, nothing is done.
+// (docs/internals/network.md), unless GOMAXPROCS is set. Where the system tells nothing, nothing is done.
 func watchMachine() (busy func() bool, stop func()) {
 	var is atomic.Bool
 	var meter loadMeter
