@@ -9,11 +9,16 @@ import (
 // depthMax is how deep a tree may be: everything that walks one recurses.
 const depthMax = 1000
 
+// linksMax is how many levels more a tree may have where operators or set operations are chained, as
+// in a + b + c. PostgreSQL takes some 4,000 of them with its default stack.
+const linksMax = 4500
+
 // converter turns nodes of the parser's tree into ours. It leaves by panic(failure),
 // which convert catches.
 type converter struct {
 	base  int // offset of the statement in the text
 	depth int
+	links int
 }
 
 // failure ends a conversion: with an error, or with what Helios does not have.
@@ -50,6 +55,16 @@ func (c *converter) enter() {
 }
 
 func (c *converter) leave() { c.depth-- }
+
+// link counts the level at hand as a link of a chain instead, until unlink.
+func (c *converter) link() {
+	c.depth--
+	if c.links++; c.links > linksMax {
+		panic(failure{err: tooComplex()})
+	}
+}
+
+func (c *converter) unlink() { c.depth, c.links = c.depth+1, c.links-1 }
 
 func (c *converter) at(location int32) At {
 	if int(location) < c.base {

@@ -202,6 +202,10 @@ func (c *converter) operator(x *pg.A_Expr) Expr {
 			Symmetric: strings.HasSuffix(name, "SYMMETRIC"),
 		}
 	}
+	if x.Lexpr.GetAExpr() != nil {
+		c.link()
+		defer c.unlink()
+	}
 	return &Op{Schema: schema, Name: name, Left: c.expr(x.Lexpr), Right: c.expr(x.Rexpr), At: at}
 }
 

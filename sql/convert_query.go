@@ -55,7 +55,10 @@ func (c *converter) selectQuery(x *pg.SelectStmt) *Select {
 	}
 	if op, ok := setOps[x.Op]; ok {
 		s.SetOp, s.SetAll = op, x.All
-		s.Left, s.Right = c.selectQuery(x.Larg), c.selectQuery(x.Rarg)
+		c.link()
+		s.Left = c.selectQuery(x.Larg)
+		c.unlink()
+		s.Right = c.selectQuery(x.Rarg)
 	}
 	for _, n := range x.LockingClause {
 		s.Locking = append(s.Locking, c.locking(n.GetLockingClause()))

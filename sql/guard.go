@@ -4,9 +4,9 @@ import pg "github.com/pganalyze/pg_query_go/v6"
 
 const (
 	// freeLength is the length in bytes up to which a text needs no guard: one level of a
-	// chain costs at least two bytes, and the parser's stack holds 20,000 levels.
+	// chain costs at least two bytes, and the parser's stack holds 20,000 levels (onLargeStack).
 	freeLength = 32 << 10
-	// chainMax is the highest number of tokens that may be chained without a bracket,
+	// chainMax is the highest number of operators and keywords that may be chained without a bracket,
 	// comma, AND or OR between them.
 	chainMax = 10_000
 )
@@ -47,6 +47,7 @@ func guard(text string) error {
 			d, loose = append(d[:0], level{}), 0
 		case pg.Token_UNION, pg.Token_INTERSECT, pg.Token_EXCEPT, pg.Token_JOIN:
 			loose++
+			d.top().endChain()
 		default:
 			d.read(token)
 		}
@@ -73,6 +74,8 @@ type level struct {
 
 func (l *level) depth() int { return max(l.before, l.links+l.inner) }
 
+func (l *level) endChain() { l.before, l.links, l.inner = l.depth(), 0, 0 }
+
 func (d depths) top() *level { return &d[len(d)-1] }
 
 func (d *depths) read(token pg.Token) {
@@ -93,8 +96,9 @@ func (d *depths) read(token pg.Token) {
 		if l.between {
 			l.between = false
 		} else {
-			l.before, l.links, l.inner = l.depth(), 0, 0
+			l.endChain()
 		}
+	case pg.Token_IDENT, pg.Token_ASCII_46: // names, qualified or not, are flat
 	default:
 		if l.between = l.between || token == pg.Token_BETWEEN; !isLiteral(token) {
 			l.links++

@@ -40,7 +40,9 @@ func Parse(text string) ([]Parsed, error) {
 
 // parseLong asks PostgreSQL's parser.
 func parseLong(text string) ([]Parsed, error) {
-	tree, err := pg.Parse(text)
+	var tree *pg.ParseResult
+	var err error
+	onLargeStack(func() { tree, err = pg.Parse(text) })
 	if err != nil {
 		return nil, parseError(err)
 	}

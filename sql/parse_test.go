@@ -116,6 +116,8 @@ func TestGuard(t *testing.T) {
 		"sum of a.or":         "SELECT 1" + strings.Repeat("+a./**/or", 50_000),
 		"sums in brackets":    "SELECT " + strings.Repeat("(", 10) + "1" + strings.Repeat(strings.Repeat("+1", 9_000)+")", 10),
 		"all just below":      "SELECT " + strings.Repeat("(SELECT ", 2_400) + "1" + strings.Repeat("+1", 5_000) + strings.Repeat(")", 2_400) + strings.Repeat(" UNION SELECT 1", chainMax-1),
+		"too many links":      "SELECT 1" + strings.Repeat("+1", linksMax+2),
+		"links in calls":      "SELECT " + strings.Repeat("f(", 3) + "1" + strings.Repeat(strings.Repeat("+1", linksMax/2)+")", 3),
 		"depth 1,001":         "SELECT " + strings.Repeat("f(", 1_001) + "1" + strings.Repeat(")", 1_001),
 	}
 	for name, text := range refused {
@@ -133,6 +135,8 @@ func TestGuard(t *testing.T) {
 		"8,000 whens":   "SELECT CASE" + strings.Repeat(" WHEN t.id = 1 THEN 'x'::text", 8_000) + " END",
 		"betweens":      "SELECT true" + strings.Repeat(" AND a BETWEEN 1 AND 2", 6_000),
 		"sum of 900":    "SELECT " + strings.Repeat("1+", 900) + "1",
+		"sum of 4,000":  "SELECT a" + strings.Repeat(" + long_name.b", 4_000),
+		"4,000 unions":  "SELECT a FROM t" + strings.Repeat(" UNION ALL SELECT a FROM t WHERE b = 1", 4_000),
 		"statements":    strings.Repeat("SELECT 1+1 UNION SELECT 2;", 1_000) + strings.Repeat("SELECT a -- "+strings.Repeat("x", 50)+"\n;", 1_000),
 	}
 	for name, text := range accepted {

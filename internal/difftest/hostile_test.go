@@ -56,6 +56,9 @@ func attacks() []attack {
 		{name: "array brackets", text: "SELECT ARRAY" + times(5_000, "[") + "1" + times(5_000, "]"), want: "54001"},
 		{name: "functions", text: "SELECT " + times(20_000, "abs(") + "1" + times(20_000, ")"), want: "42601", helios: "54001", why: "as brackets"},
 
+		{name: "long sum", text: "SELECT id" + times(1_200, " + id") + " FROM hostile", want: ""},
+		{name: "long concatenation", text: "SELECT length('a'" + times(4_000, " || 'a'") + ")", want: ""},
+		{name: "long union", text: "SELECT count(*) FROM (SELECT 1" + times(1_200, " UNION ALL SELECT 1") + ") u", want: ""},
 		{name: "or", text: "SELECT count(*) FROM hostile WHERE " + strings.ReplaceAll(list(many(100_000), "t = '%d'"), ", ", " OR "), want: "", slow: true},
 		{name: "and", text: "SELECT count(*) FROM hostile WHERE " + strings.ReplaceAll(list(many(50_000), "t <> '%d'"), ", ", " AND "), want: "", slow: true},
 		{name: "in", text: "SELECT count(*) FROM hostile WHERE id IN (" + list(many(100_000), "%d") + ")", want: ""},

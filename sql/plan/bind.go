@@ -162,8 +162,8 @@ type binder struct {
 	literals map[*Const]sql.At // where untyped literals stand, for those that do not fit their type
 }
 
-// maxDepth bounds the nesting of expressions and queries.
-const maxDepth = 2000
+// maxDepth bounds the nesting of expressions and queries, with the chains that the parser accepts.
+const maxDepth = 6000
 
 func newBinder(env Env) *binder {
 	if env.Builtin == nil {
