@@ -36,16 +36,12 @@ func NewVerifier(password string) (Verifier, error) {
 	return derive(password, salt, Iterations)
 }
 
-// derive computes a verifier. A password that SASLprep (RFC 4013) refuses is taken as
-// it is, as PostgreSQL does.
+// derive computes a verifier.
 func derive(password string, salt []byte, iterations int) (Verifier, error) {
 	if password == "" {
 		return Verifier{}, errors.New("auth: the password is empty")
 	}
-	client, err := scram.SHA256.NewClient("", password, "")
-	if err != nil {
-		client, err = scram.SHA256.NewClientUnprepped("", password, "")
-	}
+	client, err := scram.SHA256.NewClientUnprepped("", saslPrepare(password), "")
 	if err != nil {
 		return Verifier{}, fmt.Errorf("auth: %w", err)
 	}
