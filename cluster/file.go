@@ -24,6 +24,8 @@ type File struct {
 	Shards    []Shard // ascending by ID, all Joining, nodes Candidates
 	Limits    Limits
 	TLS       TLS
+
+	source source
 }
 
 // TLS names the PEM files of a router's SQL port; all empty without TLS.
@@ -64,12 +66,16 @@ const maxFileBytes = 4 << 20
 // strictly: what it does not know, what is there twice and what cannot be is an
 // error. The error joins a FileError for each fault, in the order of lines.
 func ParseFile(name string, text []byte) (*File, error) {
-	p := &parser{name: name, addrs: map[string]int{}, ids: map[string]int{}}
+	p := &parser{addrs: map[string]int{}, ids: map[string]int{}, source: source{name, map[string]int{}, map[string]string{}}}
 	f := &File{Slots: DefaultSlots, Limits: DefaultLimits}
-	if root := p.root(text); root != nil {
+	root := p.root(text)
+	if root != nil {
 		p.file(root, f)
 	}
-	if len(p.faults) > 0 {
+	if f.source = p.source; len(p.faults) > 0 {
+		if len(text) <= maxFileBytes {
+			p.explainPasted(text, root == nil)
+		}
 		slices.SortStableFunc(p.faults, func(a, b *FileError) int { return a.Line - b.Line })
 		errs := make([]error, len(p.faults))
 		for i, fault := range p.faults {
@@ -83,7 +89,7 @@ func ParseFile(name string, text []byte) (*File, error) {
 
 // parser walks the tree of a file and gathers its faults.
 type parser struct {
-	name   string
+	source
 	faults []*FileError
 	addrs  map[string]int // address to the line that used it first
 	ids    map[string]int // "node x" or "shard 1" likewise
@@ -161,13 +167,14 @@ func (p *parser) shards(list *yaml.Node, key string) (shards []Shard) {
 		p.mapping(n, key, fields{
 			"id": func(n *yaml.Node, key string) {
 				if s.ID = ShardID(p.number(n, key, 1, 65535)); s.ID != None {
-					p.once(p.ids, n, key, fmt.Sprintf("shard %d", s.ID))
+					p.once(p.ids, n, key, shardName(s.ID))
 				}
 			},
 			"weight": func(n *yaml.Node, key string) { s.Weight = p.number(n, key, 1, maxWeight) },
 			"zone":   func(n *yaml.Node, key string) { s.Zone = p.text(n, key) },
 			"nodes":  func(n *yaml.Node, key string) { s.Nodes = p.nodes(n, key) },
 		}, "id", "nodes")
+		p.paths[shardName(s.ID)] = key
 		shards = append(shards, s)
 	})
 	return shards
@@ -179,13 +186,14 @@ func (p *parser) nodes(list *yaml.Node, key string) (nodes []Node) {
 		p.mapping(n, key, fields{
 			"id": func(n *yaml.Node, key string) {
 				if node.ID = p.id(n, key, "node"); node.ID != "" {
-					p.once(p.ids, n, key, "node "+node.ID)
+					p.once(p.ids, n, key, nodeName(node.ID))
 				}
 			},
 			"sql":    func(n *yaml.Node, key string) { node.SQL = p.addr(n, key, true) },
 			"native": func(n *yaml.Node, key string) { node.Native = p.addr(n, key, true) },
 			"http":   p.later,
 		}, "id", "sql", "native")
+		p.paths[nodeName(node.ID)] = key
 		nodes = append(nodes, node)
 	})
 	return nodes

@@ -33,6 +33,7 @@ func (p *parser) mapping(n *yaml.Node, path string, known fields, required ...st
 			p.fail(key.Line, full, "unknown key (known: %s)", strings.Join(sortedKeys(known), ", "))
 		default:
 			seen[key.Value] = key.Line
+			p.lines[full] = key.Line
 			read(value, full)
 		}
 	}
@@ -59,6 +60,9 @@ func (p *parser) text(n *yaml.Node, key string) string {
 	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" || n.Value == "" {
 		p.fail(n.Line, key, "want a text, got %s", kindOf(n))
 		return ""
+	}
+	if r := strayAtEdge(n.Value); r != 0 && n.Style == 0 {
+		p.fail(n.Line, key, "%s", strayMessage(r))
 	}
 	return n.Value
 }
@@ -99,6 +103,10 @@ func (p *parser) addr(n *yaml.Node, key string, needHost bool) string {
 	s := p.text(n, key)
 	if s == "" {
 		return ""
+	}
+	if at := strings.IndexFunc(s, stray); at >= 0 {
+		p.fail(n.Line, key, "%s", strayMessage([]rune(s[at:])[0]))
+		return s
 	}
 	if err := checkAddr(s, needHost); err != nil {
 		p.fail(n.Line, key, "%v", err)
