@@ -42,7 +42,7 @@ var layers = map[string]layer{
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"mux", "types"}},
-	"remote":      {1, []string{"cluster", "mux", "types"}},
+	"remote":      {1, []string{"cluster", "internal/pgenv", "mux", "types"}},
 	"consensus":   {1, []string{"internal/protocol", "cluster"}},
 	"ha":          {1, []string{"cluster", "rpc", "wal"}},
 
@@ -91,6 +91,8 @@ var layers = map[string]layer{
 	"internal/broken":    {10, nil},
 	"internal/nestedsql": {0, nil},
 
+	"internal/pgenv":      {0, nil},
+	"internal/memlimit":   {0, nil},
 	"internal/vectordata": {1, []string{"distance"}},
 }
 

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/internal/pgenv"
 )
 
 // Options say how a Client connects; a zero limit means its default.
@@ -100,8 +102,8 @@ func NewClient(opts Options) (*Client, error) {
 		return nil, errors.New("remote: no user to log in as")
 	}
 	opts = opts.withDefaults()
-	// pgconn wants its Config parsed. What the environment may have put in is taken out below.
-	config, err := pgconn.ParseConfig("host=unset port=1 user=unset sslmode=disable sslcertmode=disable")
+	// pgconn wants its Config parsed.
+	config, err := pgenv.Without(pgconn.ParseConfig, "host=unset port=1 user=unset sslmode=disable sslcertmode=disable")
 	if err != nil {
 		return nil, fmt.Errorf("remote: %w", err)
 	}

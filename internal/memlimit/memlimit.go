@@ -1,0 +1,70 @@
+// Package memlimit finds how much memory this process may use, and tells Go's garbage collector.
+package memlimit
+
+import (
+	"bytes"
+	"math"
+	"os"
+	"runtime/debug"
+	"strconv"
+	"sync/atomic"
+
+	cgroups "github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+// Available returns the memory of the machine, or the limit of the process's cgroup (v1 or v2, its own
+// or an ancestor's) if that is less. It returns 0 where neither is known.
+func Available() int64 { return least(machine(), cgroup()) }
+
+// least returns the smaller of two limits, of which 0 is none.
+func least(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
+
+func machine() int64 {
+	text, _ := os.ReadFile("/proc/meminfo") // "MemTotal: 24641284 kB"; without the file there are no fields
+	if fields := bytes.Fields(text); len(fields) > 1 {
+		if kb, err := strconv.ParseInt(string(fields[1]), 10, 64); err == nil {
+			return kb << 10
+		}
+	}
+	return 0
+}
+
+// fromCgroup is a variable for tests, which cannot choose their cgroup.
+var fromCgroup = cgroups.FromCgroup
+
+func cgroup() int64 {
+	limit, err := fromCgroup()
+	if err != nil { // no cgroups, or no limit
+		return 0
+	}
+	return int64(min(limit, math.MaxInt64))
+}
+
+// chosen is the limit that LimitHeap has set, 0 for none.
+var chosen atomic.Int64
+
+// LimitHeap sets Go's soft memory limit, so that the collector runs before the kernel kills the process.
+// outside is memory that the process takes from C, such as the store's cache. The limit is nine tenths
+// of what is available less that, and half of it at least. GOMEMLIMIT, also "off", takes precedence.
+func LimitHeap(outside int64) {
+	available := Available()
+	if available == 0 || os.Getenv("GOMEMLIMIT") != "" || Configured() != math.MaxInt64 {
+		return
+	}
+	limit := max(available/10*9-outside, available/2)
+	chosen.Store(limit)
+	debug.SetMemoryLimit(limit)
+}
+
+// Configured returns the Go memory limit that the user has set, math.MaxInt64 for none.
+func Configured() int64 {
+	if limit := debug.SetMemoryLimit(-1); limit != chosen.Load() {
+		return limit
+	}
+	return math.MaxInt64
+}
