@@ -17,7 +17,6 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3client"
 	"go.etcd.io/etcd/server/v3/storage/wal"
-	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -39,6 +38,9 @@ type Options struct {
 	Host string
 	// TLS names certificate files for both ports; nil: no TLS, loopback only.
 	TLS *TLSFiles
+	// Admit, if set, decides whether the client at an address may call with a token (Credentials).
+	// Calls without a token are refused then.
+	Admit func(token string, client, server net.Addr) bool
 	// Log gets warnings and errors of the store; nil: slog.Default().
 	Log *slog.Logger
 
@@ -66,13 +68,16 @@ var setSegment = sync.OnceFunc(func() { wal.SegmentSizeBytes = segmentBytes })
 func OpenEmbedded(ctx context.Context, o Options) (*Embedded, error) {
 	setSegment()
 	up := new(atomic.Bool)
-	cfg, err := o.config(up)
+	cfg, err := o.config()
 	if err != nil {
 		return nil, err
 	}
 	clients, hangUp := context.WithCancel(context.Background())
 	cfg.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(until(clients))}
-	server, err := embed.StartEtcd(cfg)
+	if o.Admit != nil {
+		cfg.GRPCAdditionalServerOptions = append(admitting(o.Admit), cfg.GRPCAdditionalServerOptions...)
+	}
+	server, err := startEtcd(cfg, o.logger(), up)
 	if err != nil {
 		hangUp()
 		return nil, fmt.Errorf("consensus: start member %s: %w", o.Name, err)
@@ -131,7 +136,7 @@ func (e *Embedded) Address() string { return e.server.Clients[0].Addr().String()
 // disk. A process that hosts a member should end when it comes.
 func (e *Embedded) Failed() <-chan error { return e.server.Err() }
 
-func (o Options) config(up *atomic.Bool) (*embed.Config, error) {
+func (o Options) config() (*embed.Config, error) {
 	scheme := "http"
 	cfg := embed.NewConfig()
 	if o.TLS != nil {
@@ -151,8 +156,16 @@ func (o Options) config(up *atomic.Bool) (*embed.Config, error) {
 		return nil, err
 	}
 	cfg.Name, cfg.Dir = o.Name, o.Dir
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = clients, at(o.Host, clients)
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = peers, at(o.Host, peers)
+	cfg.AdvertiseClientUrls, cfg.AdvertisePeerUrls = at(o.Host, clients), at(o.Host, peers)
+	if cfg.ListenClientUrls, err = resolved(clients); err != nil {
+		return nil, err
+	}
+	if cfg.ListenPeerUrls, err = resolved(peers); err != nil {
+		return nil, err
+	}
+	if len(o.Members) == 0 && o.TLS == nil { // it has no peers, and the port would ask nothing of callers
+		cfg.ListenPeerUrls = nil
+	}
 	cfg.InitialClusterToken = o.Cluster
 	cfg.InitialCluster = o.Name + "=" + cfg.AdvertisePeerUrls[0].String()
 	for _, name := range slices.Sorted(maps.Keys(o.Members)) {
@@ -167,7 +180,7 @@ func (o Options) config(up *atomic.Bool) (*embed.Config, error) {
 	cfg.PreVote = true
 	cfg.WarningApplyDuration = time.Second
 	cfg.WarningUnaryRequestDuration = time.Second
-	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(&slogCore{log: o.logger(), up: up}))
+	cfg.EnableGRPCGateway = false // JSON over HTTP, for any origin
 	return cfg, nil
 }
 
@@ -177,6 +190,19 @@ func address(scheme, hostport string) ([]url.URL, error) {
 		return nil, fmt.Errorf("consensus: address %q is not host:port", hostport)
 	}
 	return []url.URL{*u}, nil
+}
+
+// resolved replaces the host of a URL by the IP address that listening on it would take: etcd binds
+// to no names.
+func resolved(urls []url.URL) ([]url.URL, error) {
+	addr, err := net.ResolveTCPAddr("tcp", urls[0].Host)
+	if err != nil {
+		return nil, fmt.Errorf("consensus: address %q: %w", urls[0].Host, err)
+	}
+	if addr.IP == nil {
+		addr.IP = net.IPv4zero
+	}
+	return at(addr.IP.String(), urls), nil
 }
 
 // at gives the URLs with another host.

@@ -13,6 +13,9 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // watchRetry is the pause before a broken watch is taken up again.
@@ -29,20 +32,51 @@ type etcdStore struct {
 // under /helios/<cluster>/, so an etcd may serve other masters, too. It does
 // not wait for a connection. tls may be nil.
 func Dial(endpoints []string, cluster string, tls *tls.Config) (Store, error) {
-	client, err := dial(endpoints, tls)
+	return Credentials{TLS: tls}.Dial(endpoints, cluster)
+}
+
+// Clusters names the clusters of which the etcd at endpoints has any key.
+func Clusters(ctx context.Context, endpoints []string, tls *tls.Config) (names []string, err error) {
+	return Credentials{TLS: tls}.Clusters(ctx, endpoints)
+}
+
+// Alive asks the member of an etcd at endpoint (host:port) for a sign of life. It needs no leader for that.
+func Alive(ctx context.Context, endpoint string, tls *tls.Config) error {
+	return Credentials{TLS: tls}.Alive(ctx, endpoint)
+}
+
+// Dial is the function of that name with these credentials.
+func (c Credentials) Dial(endpoints []string, cluster string) (Store, error) {
+	if len(endpoints) > 1 {
+		return dialMembers(c, endpoints, cluster)
+	}
+	one, err := c.dialOne(endpoints, cluster)
+	if err != nil {
+		return nil, err
+	}
+	return one, nil
+}
+
+func (c Credentials) dialOne(endpoints []string, cluster string) (*etcdStore, error) {
+	client, err := c.client(endpoints)
 	if err != nil {
 		return nil, err
 	}
 	return &etcdStore{client: client, prefix: root(cluster), done: client.Close}, nil
 }
 
-func dial(endpoints []string, tls *tls.Config) (*clientv3.Client, error) {
+func (c Credentials) client(endpoints []string) (*clientv3.Client, error) {
+	options := []grpc.DialOption{grpc.WithNoProxy()} // HTTPS_PROXY is for the internet, not for a cluster
+	if c.Token != "" {
+		options = append(options, grpc.WithPerRPCCredentials(token(c.Token)))
+	}
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints:            endpoints,
-		TLS:                  tls,
+		TLS:                  c.TLS,
 		DialTimeout:          2 * time.Second,
-		DialKeepAliveTime:    2 * time.Second,
+		DialKeepAliveTime:    10 * time.Second, // the least that gRPC allows
 		DialKeepAliveTimeout: 2 * time.Second,
+		DialOptions:          options,
 		Logger:               zap.NewNop(),
 	})
 	if err != nil {
@@ -55,15 +89,19 @@ const roots = "/helios/"
 
 func root(cluster string) string { return roots + cluster + "/" }
 
-// Clusters names the clusters of which the etcd at endpoints has any key.
-func Clusters(ctx context.Context, endpoints []string, tls *tls.Config) (names []string, err error) {
-	client, err := dial(endpoints, tls)
+// Clusters is the function of that name with these credentials.
+func (c Credentials) Clusters(ctx context.Context, endpoints []string) ([]string, error) {
+	m, err := connectMembers(c, endpoints, "")
 	if err != nil {
 		return nil, err
 	}
-	defer client.Close()
+	defer m.Close()
+	return hedged(ctx, m, (*etcdStore).clusters)
+}
+
+func (s *etcdStore) clusters(ctx context.Context) (names []string, err error) {
 	for from := roots; ; {
-		resp, err := client.Get(clientv3.WithRequireLeader(ctx), from,
+		resp, err := s.client.Get(clientv3.WithRequireLeader(ctx), from,
 			clientv3.WithRange(clientv3.GetPrefixRangeEnd(roots)), clientv3.WithLimit(1), clientv3.WithKeysOnly())
 		if err != nil {
 			return nil, fmt.Errorf("consensus: clusters: %w", err)
@@ -77,14 +115,18 @@ func Clusters(ctx context.Context, endpoints []string, tls *tls.Config) (names [
 	}
 }
 
-// Alive asks the member of an etcd at endpoint (host:port) for a sign of life. It needs no leader for that.
-func Alive(ctx context.Context, endpoint string, tls *tls.Config) error {
-	client, err := dial([]string{endpoint}, tls)
+// Alive is the function of that name with these credentials. It returns ErrRefused if the member does
+// not accept the token.
+func (c Credentials) Alive(ctx context.Context, endpoint string) error {
+	client, err := c.client([]string{endpoint})
 	if err != nil {
 		return err
 	}
 	defer client.Close()
-	if _, err := client.Status(ctx, endpoint); err != nil {
+	if _, err = client.Status(ctx, endpoint); status.Code(err) == codes.Unauthenticated {
+		err = ErrRefused
+	}
+	if err != nil {
 		return fmt.Errorf("consensus: member at %s: %w", endpoint, err)
 	}
 	return nil
@@ -144,24 +186,43 @@ func (s *etcdStore) list(ctx context.Context, prefix string) ([]Item, int64, err
 	return items, resp.Header.Revision, nil
 }
 
-// Watch lists, then follows from the revision of the list; whatever breaks the
-// second part (a lost leader, a compaction) leads back to the first.
 func (s *etcdStore) Watch(ctx context.Context, prefix string, fn func([]Item)) error {
-	known := make(map[string]int64)
-	for first := true; ; first = false {
-		items, rev, err := s.list(ctx, prefix)
-		if err == nil {
-			if news := difference(known, items, rev); first || len(news) > 0 {
-				fn(news)
-			}
-			s.follow(ctx, prefix, rev+1, known, fn)
-		}
+	w := watcher{prefix: prefix, fn: fn, known: map[string]int64{}}
+	return w.run(ctx, func() { w.round(ctx, s) })
+}
+
+// watcher is a watch of the keys under a prefix that outlives its streams.
+type watcher struct {
+	prefix string
+	fn     func([]Item)
+	known  map[string]int64 // revisions that fn was given
+	listed bool             // fn was given the first list
+}
+
+// run repeats round until ctx ends.
+func (w *watcher) run(ctx context.Context, round func()) error {
+	for {
+		round()
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(watchRetry):
 		}
 	}
+}
+
+// round lists, then follows from the revision of the list until that breaks, as it does with a lost
+// leader or a compaction.
+func (w *watcher) round(ctx context.Context, s *etcdStore) {
+	items, rev, err := s.list(ctx, w.prefix)
+	if err != nil {
+		return
+	}
+	if news := difference(w.known, items, rev); !w.listed || len(news) > 0 {
+		w.listed = true
+		w.fn(news)
+	}
+	s.follow(ctx, w.prefix, rev+1, w.known, w.fn)
 }
 
 // follow delivers changes from a revision on until the watch breaks.

@@ -11,7 +11,7 @@ import (
 // slogCore hands the warnings and errors of the embedded store to a
 // slog.Logger; its chatter at info level is dropped, and what it says while it
 // starts or stops is for those who debug it: a member that does not come up is
-// an error of its own.
+// an error of its own. What ends the member is always logged as an error.
 type slogCore struct {
 	log    *slog.Logger
 	fields []zapcore.Field
@@ -42,7 +42,7 @@ func (c *slogCore) Write(entry zapcore.Entry, fields []zapcore.Field) error {
 	if entry.Level >= zapcore.ErrorLevel {
 		level = slog.LevelError
 	}
-	if !c.up.Load() {
+	if !c.up.Load() && entry.Level < zapcore.DPanicLevel {
 		level = slog.LevelDebug
 	}
 	c.log.Log(context.Background(), level, "control store: "+entry.Message, attrs...)

@@ -1,0 +1,199 @@
+package consensus
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+const (
+	// hedgeAfter is how long a read waits for one member before it asks the next one, too.
+	hedgeAfter = 100 * time.Millisecond
+	// probeEvery is how often the member in use is checked, and touchEvery how often the others are
+	// called to keep their connections ready.
+	probeEvery = 250 * time.Millisecond
+	touchEvery = time.Second
+)
+
+// members is a Store over several members of an etcd that avoids those which do not answer. etcd's
+// own client takes its endpoints in turn, and needs 12 s to notice a frozen one.
+//
+// Reads are hedged, and the member that answers first becomes the current one. Watches follow the
+// current member. A write is sent once, to a member that has just answered: a repeated
+// compare-and-set could report a conflict with itself.
+//
+// Threads: one that probes the current member, and one for each member that calls it now and then.
+// Close waits for them.
+type members struct {
+	all     []*etcdStore
+	stop    context.CancelFunc
+	threads sync.WaitGroup
+
+	mu struct {
+		sync.Mutex
+		current int
+		tenure  context.Context // ends when another member becomes the current one
+		depose  context.CancelFunc
+	}
+}
+
+// connectMembers makes a client of each endpoint.
+func connectMembers(c Credentials, endpoints []string, cluster string) (*members, error) {
+	if len(endpoints) == 0 {
+		return nil, errors.New("consensus: no endpoints")
+	}
+	m := &members{stop: func() {}}
+	m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
+	for _, endpoint := range endpoints {
+		one, err := c.dialOne([]string{endpoint}, cluster)
+		if err != nil {
+			return nil, errors.Join(err, m.Close())
+		}
+		m.all = append(m.all, one)
+	}
+	return m, nil
+}
+
+func dialMembers(c Credentials, endpoints []string, cluster string) (Store, error) {
+	m, err := connectMembers(c, endpoints, cluster)
+	if err != nil {
+		return nil, err
+	}
+	var ctx context.Context
+	ctx, m.stop = context.WithCancel(context.Background())
+	m.threads.Go(func() { every(ctx, probeEvery, func(ctx context.Context) { _, _ = m.responsive(ctx) }) })
+	for _, one := range m.all {
+		m.threads.Go(func() { every(ctx, touchEvery, func(ctx context.Context) { _, _ = one.probe(ctx) }) })
+	}
+	return m, nil
+}
+
+// every calls f with pauses between until ctx ends. Each call has touchEvery at most.
+func every(ctx context.Context, pause time.Duration, f func(context.Context)) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pause):
+		}
+		limited, cancel := context.WithTimeout(ctx, touchEvery)
+		f(limited)
+		cancel()
+	}
+}
+
+// probe returns s if its member answers and has a leader. The member asks no other for that.
+func (s *etcdStore) probe(ctx context.Context) (*etcdStore, error) {
+	_, err := s.client.Get(clientv3.WithRequireLeader(ctx), s.prefix, clientv3.WithSerializable(), clientv3.WithCountOnly())
+	return s, err
+}
+
+func (m *members) responsive(ctx context.Context) (*etcdStore, error) {
+	return hedged(ctx, m, (*etcdStore).probe)
+}
+
+func (m *members) current() (int, context.Context) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.current, m.mu.tenure
+}
+
+// prefer makes a member the current one, unless that has changed since it was was.
+func (m *members) prefer(member, was int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if member != was && m.mu.current == was {
+		m.mu.depose()
+		m.mu.current = member
+		m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
+	}
+}
+
+// hedged runs a read on the current member, and on one more after each error or hedgeAfter of
+// silence. It returns the first success, or the last error when all have failed.
+func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, context.Context) (T, error)) (T, error) {
+	type answer struct {
+		member int
+		value  T
+		err    error
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	var tries sync.WaitGroup
+	defer tries.Wait()
+	defer cancel()
+	answers := make(chan answer, len(m.all))
+	first, _ := m.current()
+	for asked, failed := 0, 0; ; {
+		var next <-chan time.Time
+		if asked < len(m.all) {
+			member := (first + asked) % len(m.all)
+			tries.Go(func() {
+				value, err := read(m.all[member], ctx)
+				answers <- answer{member, value, err}
+			})
+			asked, next = asked+1, time.After(hedgeAfter)
+		}
+		select {
+		case <-next:
+		case a := <-answers:
+			if a.err == nil {
+				m.prefer(a.member, first)
+				return a.value, nil
+			}
+			if failed++; failed == len(m.all) {
+				return a.value, a.err
+			}
+		}
+	}
+}
+
+func (m *members) Get(ctx context.Context, key string) (Item, error) {
+	return hedged(ctx, m, func(s *etcdStore, ctx context.Context) (Item, error) { return s.Get(ctx, key) })
+}
+
+func (m *members) List(ctx context.Context, prefix string) ([]Item, error) {
+	return hedged(ctx, m, func(s *etcdStore, ctx context.Context) ([]Item, error) { return s.List(ctx, prefix) })
+}
+
+func (m *members) Members(ctx context.Context) ([]Member, error) {
+	return hedged(ctx, m, (*etcdStore).Members)
+}
+
+func (m *members) Swap(ctx context.Context, writes ...Write) (int64, error) {
+	s, err := m.responsive(ctx)
+	if err != nil {
+		return 0, fmt.Errorf("consensus: swap: %w", err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeLimit)
+	defer cancel()
+	return s.Swap(ctx, writes...)
+}
+
+// writeLimit bounds a write to a member that is gone since it last answered: its client would wait for
+// it to come back. etcd itself gives up on a write after 7 s.
+const writeLimit = 8 * time.Second
+
+func (m *members) Watch(ctx context.Context, prefix string, fn func([]Item)) error {
+	w := watcher{prefix: prefix, fn: fn, known: map[string]int64{}}
+	return w.run(ctx, func() {
+		member, tenure := m.current()
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(tenure, cancel)()
+		w.round(ctx, m.all[member])
+	})
+}
+
+func (m *members) Close() error {
+	m.stop()
+	m.threads.Wait()
+	var errs []error
+	for _, one := range m.all {
+		errs = append(errs, one.Close())
+	}
+	return errors.Join(errs...)
+}
