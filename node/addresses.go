@@ -21,7 +21,7 @@ import (
 // Processes of one machine talk over loopback in clear. As soon as one of a process's own
 // addresses can be reached from other machines, all that it says to others of its cluster
 // is encrypted, and both sides prove that they have the cluster's secret: World.Trust. On
-// loopback who calls a node shows a proof of it: secret.go.
+// loopback who calls a node or an observer shows a proof of it: secret.go.
 
 // onLoopback refuses what goes over a network without trust.
 func onLoopback(what, addr string) error {
@@ -101,12 +101,13 @@ func takenBy(m *cluster.Map, has, want cluster.Node) string {
 }
 
 // trusting gives the world trust in the holders of the secret if one of the addresses is
-// beyond this machine.
+// beyond this machine, and else the proof of the secret.
 func (w World) trusting(secret string, role auth.Role, name string, addrs ...string) (World, error) {
-	if !networked(addrs...) {
-		return w, nil
-	}
 	var err error
+	if !networked(addrs...) {
+		w.proof, err = auth.Proof(secret)
+		return w, err
+	}
 	w.Trust, err = auth.NewTrust(secret, role, name, time.Now())
 	return w, err
 }

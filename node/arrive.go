@@ -70,7 +70,7 @@ func (a arrival) unknown(names []string) error {
 func (a arrival) clusters(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, observerCheck)
 	defer cancel()
-	return consensus.Clusters(ctx, a.observers, a.world.storeTrust())
+	return a.world.storeCredentials().Clusters(ctx, a.observers)
 }
 
 // waiting says that the start takes long, and what may be the reason, until answered is called.

@@ -24,6 +24,8 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/pgenv"
 	"github.com/heliosdb/helios/internal/protocol"
 )
 
@@ -74,6 +76,7 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	}
 	d := &demo{o: o, world: World{Logger: log, CacheBytes: 16 << 20, SegmentBytes: 8 << 20, WorkBytes: workMemory() / 8, TxBytes: workMemory() / 32}, dir: o.DataDir, failed: make(chan error, 1)}
 	d.world.versions = &versionGate{supported: protocol.Newest, release: o.Version}
+	memlimit.LimitHeap(int64(2*o.Shards) * (d.world.CacheBytes + memTableBytes))
 	if d.dir == "" {
 		if d.dir, err = os.MkdirTemp("", "helios-demo-"); err != nil {
 			return err
@@ -117,9 +120,12 @@ func (d *demo) start(ctx context.Context) (password string, err error) {
 	if password, err = d.passwords(); err != nil {
 		return "", err
 	}
+	if d.world.proof, err = auth.Proof(d.secret); err != nil {
+		return "", err
+	}
 	d.say("starting the control store")
 	if d.observer, err = startObserver(ctx, observerOptions{
-		world: d.world, id: "observer", cluster: "demo", listen: "127.0.0.1:0", data: filepath.Join(d.dir, "observer"),
+		world: d.world, id: "observer", cluster: "demo", listen: "127.0.0.1:0", data: filepath.Join(d.dir, "observer"), guarded: true,
 	}); err != nil {
 		return "", err
 	}
@@ -236,7 +242,11 @@ func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.o.Out, format+"\n
 
 // load makes the table of words and fills it, unless a former run has.
 func (d *demo) load(ctx context.Context, url string) error {
-	conn, err := pgx.Connect(ctx, url)
+	config, err := pgenv.Without(pgx.ParseConfig, url)
+	if err != nil {
+		return err
+	}
+	conn, err := pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return err
 	}

@@ -145,7 +145,7 @@ func (f *front) open(ctx context.Context) error {
 		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return loadJobs(ctx, f.o.store) },
 		Nodes: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
 		Observer: func(ctx context.Context, addr string) error {
-			return consensus.Alive(ctx, addr, f.o.world.storeTrust())
+			return f.o.world.storeCredentials().Alive(ctx, addr)
 		},
 	}
 	o := router.Options{

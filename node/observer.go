@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -38,6 +37,7 @@ type observerOptions struct {
 	all         []string // addresses of all observers, this one among them; one or none: it is alone
 	data        string
 	http        string // address of health; "" for none
+	guarded     bool   // on loopback, callers must show the proof of a secret: see proofKeeper
 }
 
 // startObserver starts a member of the control store. One of several returns when it has
@@ -77,6 +77,9 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	options := consensus.Options{
 		Name: name, Cluster: o.cluster, Dir: dir.sub("store"), Listen: o.listen, ListenPeers: peers, Host: host, Members: members, Log: w.Logger,
 	}
+	if o.guarded && w.Trust == nil {
+		options.Admit = newProofKeeper(w.proof).admit
+	}
 	if options.TLS, err = trustFiles(w.Trust, dir.sub("certs")); err != nil {
 		return nil, errors.Join(err, dir.close())
 	}
@@ -84,7 +87,7 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("control store: %w", err), dir.close())
 	}
-	b := &observer{dir: dir, store: store, addr: w.reachedAt(store.Address()), broken: make(chan error, 1)}
+	b := &observer{dir: dir, store: store, addr: w.reachedAt(named(store.Address(), o.listen)), broken: make(chan error, 1)}
 	if b.web, err = openWeb(w, o.http); err != nil {
 		b.stop()
 		return nil, err
@@ -97,6 +100,16 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 		}
 	}
 	return b, nil
+}
+
+// named returns the address that is listened on with the host name that it was asked for by, if any.
+func named(listening, asked string) string {
+	host, _, _ := net.SplitHostPort(asked)
+	_, port, _ := net.SplitHostPort(listening)
+	if host == "" || host == "localhost" || net.ParseIP(host) != nil {
+		return listening
+	}
+	return net.JoinHostPort(host, port)
 }
 
 // register has the views of the cluster show this observer, which no map tells of. It observes
@@ -236,7 +249,7 @@ const observerCheck = 2 * time.Second
 // dialObservers reaches the control store. Several addresses must be those of one store:
 // two would each elect a primary. Observers that do not answer now are believed.
 func dialObservers(ctx context.Context, w World, addrs []string, name string) (consensus.Store, error) {
-	trust := w.storeTrust()
+	trust := w.storeCredentials()
 	if len(addrs) > 1 {
 		for _, addr := range addrs {
 			if err := checkObserver(ctx, addr, addrs, name, trust); err != nil {
@@ -244,19 +257,11 @@ func dialObservers(ctx context.Context, w World, addrs []string, name string) (c
 			}
 		}
 	}
-	return consensus.Dial(addrs, name, trust)
+	return trust.Dial(addrs, name)
 }
 
-// storeTrust is how observers are known; nil where all are on this machine.
-func (w World) storeTrust() *tls.Config {
-	if w.Trust == nil {
-		return nil
-	}
-	return w.Trust.Client
-}
-
-func checkObserver(ctx context.Context, addr string, all []string, name string, trust *tls.Config) error {
-	one, err := consensus.Dial([]string{addr}, name, trust)
+func checkObserver(ctx context.Context, addr string, all []string, name string, trust consensus.Credentials) error {
+	one, err := trust.Dial([]string{addr}, name)
 	if err != nil {
 		return err
 	}

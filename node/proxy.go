@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -43,6 +44,7 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if (o.TLSCert == "") != (o.TLSKey == "") {
 		return errors.New("--tls-cert and --tls-key go together")
 	}
+	memlimit.LimitHeap(0)
 	secret, err := clusterSecret(o.SecretFile)
 	if err != nil {
 		return err

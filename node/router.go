@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/memlimit"
 )
 
 // RouterOptions are the flags of "helios router".
@@ -20,7 +21,8 @@ type RouterOptions struct {
 	Listen  string
 	DataDir string // of certificate, rules and temporary files; "": loopback only, unless the file has a certificate
 
-	MaxConnections int // of SQL clients; 0: as the file says
+	MaxConnections int  // of SQL clients; 0: as the file says
+	Check          bool // check the file and compare it with the running cluster; serve nothing
 }
 
 // clusterAddrs are the addresses that a router talks to.
@@ -34,31 +36,57 @@ func clusterAddrs(f *cluster.File) []string {
 	return addrs
 }
 
-// Router runs a router until ctx ends.
+// readFile reads the cluster file, and applies the flags that override it.
+func (o RouterOptions) readFile() (*cluster.File, error) {
+	if o.Config == "" {
+		return nil, errors.New("--config is needed: the cluster file")
+	}
+	text, err := os.ReadFile(o.Config)
+	if err != nil {
+		return nil, err
+	}
+	file, err := cluster.ParseFile(o.Config, text)
+	if err != nil {
+		return nil, err
+	}
+	if len(file.Observers) == 0 {
+		return nil, fmt.Errorf("%s: observers: a router needs the addresses of the observers", o.Config)
+	}
+	if _, err := parseConnectionLimit(o.MaxConnections); err != nil {
+		return nil, err
+	}
+	file.Limits.MaxConnections = cmp.Or(o.MaxConnections, file.Limits.MaxConnections)
+	file.Listen = cmp.Or(o.Listen, file.Listen, "127.0.0.1:5432")
+	return file, nil
+}
+
+// foundingMap returns the map with which the file founds a cluster, nil for a file without shards.
+func (o RouterOptions) foundingMap(file *cluster.File) (*cluster.Map, error) {
+	if len(file.Shards) == 0 {
+		return nil, nil
+	}
+	first, err := firstMap(file.Cluster, file.Slots, file.Shards)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", o.Config, err)
+	}
+	return first, nil
+}
+
+func (o RouterOptions) door(file *cluster.File) doorOptions {
+	return doorOptions{cert: file.TLS.Cert, key: file.TLS.Key, ca: file.TLS.CA, rules: o.RulesFile, own: o.DataDir, hosts: serverHosts(file.Listen, "")}
+}
+
+// Router runs a router until ctx ends. With Check it only checks the cluster file.
 func Router(ctx context.Context, o RouterOptions) error {
 	log, err := newLogger(os.Stderr, o.LogLevel)
 	if err != nil {
 		return fmt.Errorf("--log-level: %w", err)
 	}
-	if o.Config == "" {
-		return errors.New("--config is needed: the cluster file")
-	}
-	text, err := os.ReadFile(o.Config)
+	file, err := o.readFile()
 	if err != nil {
 		return err
 	}
-	file, err := cluster.ParseFile(o.Config, text)
-	if err != nil {
-		return err
-	}
-	if len(file.Observers) == 0 {
-		return fmt.Errorf("%s: observers: a router needs the addresses of the observers", o.Config)
-	}
-	if _, err := parseConnectionLimit(o.MaxConnections); err != nil {
-		return err
-	}
-	file.Limits.MaxConnections = cmp.Or(o.MaxConnections, file.Limits.MaxConnections)
-	secret, err := clusterSecret(o.SecretFile)
+	first, err := o.foundingMap(file)
 	if err != nil {
 		return err
 	}
@@ -66,19 +94,19 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if err != nil {
 		return err
 	}
-	world, err = world.trusting(secret, auth.RouterRole, "router", clusterAddrs(file)...)
+	if o.Check {
+		return o.check(ctx, world, file)
+	}
+	memlimit.LimitHeap(0)
+	secret, err := clusterSecret(o.SecretFile)
 	if err != nil {
 		return err
 	}
-	listen := cmp.Or(o.Listen, file.Listen, "127.0.0.1:5432")
-	if err := mayOpen(listen, file.TLS.Cert != "", o.DataDir); err != nil {
+	if world, err = world.trusting(secret, auth.RouterRole, "router", clusterAddrs(file)...); err != nil {
 		return err
 	}
-	var first *cluster.Map // a file without shards founds no cluster
-	if len(file.Shards) > 0 {
-		if first, err = firstMap(file.Cluster, file.Slots, file.Shards); err != nil {
-			return fmt.Errorf("%s: %w", o.Config, err)
-		}
+	if err := mayOpen(file.Listen, file.TLS.Cert != "", o.DataDir); err != nil {
+		return err
 	}
 	to := arrival{world, file.Observers, file.Cluster, patience}
 	answered := to.waiting(ctx)
@@ -94,9 +122,8 @@ func Router(ctx context.Context, o RouterOptions) error {
 		}
 	}
 	f, err := startFront(ctx, frontOptions{
-		world: world, id: "router", listen: listen, http: file.HTTP, store: store,
-		secret: secret, first: first, limits: file.Limits,
-		door: doorOptions{cert: file.TLS.Cert, key: file.TLS.Key, ca: file.TLS.CA, rules: o.RulesFile, own: o.DataDir, hosts: serverHosts(listen, "")},
+		world: world, id: "router", listen: file.Listen, http: file.HTTP, store: store,
+		secret: secret, first: first, limits: file.Limits, door: o.door(file),
 	})
 	answered()
 	if err != nil {
@@ -104,6 +131,9 @@ func Router(ctx context.Context, o RouterOptions) error {
 	}
 	defer f.stop()
 	defer f.door.onHangup()()
+	for _, d := range file.Differences(f.current.Load()) {
+		log.Warn("the cluster file differs from the running cluster, which keeps its own setting", "difference", d.Error())
+	}
 	fmt.Fprintf(o.Out, "helios %s: router is ready on %s\n", o.Version, f.addr)
 	return waitFor(ctx, f.failed)
 }

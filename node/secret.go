@@ -136,12 +136,9 @@ func (f *front) refusedAs(ctx context.Context, err error) error {
 	return err
 }
 
-// sameAuthority refuses a process whose certificate follows from another secret than that of the
-// observers; those that do not answer are left out.
+// sameAuthority refuses a process whose certificate or proof follows from another secret than that of
+// the observers; those that do not answer are left out.
 func sameAuthority(ctx context.Context, w World, observers []string) error {
-	if w.Trust == nil {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, observerCheck)
 	defer cancel()
 	var g errgroup.Group
@@ -152,7 +149,7 @@ func sameAuthority(ctx context.Context, w World, observers []string) error {
 				return nil //nolint:nilerr // it is not there
 			}
 			defer conn.Close()
-			if strange(tls.Client(conn, w.Trust.Client).HandshakeContext(ctx)) {
+			if w.Trust == nil && w.refusedByObserver(ctx, addr) || w.Trust != nil && strange(tls.Client(conn, w.Trust.Client).HandshakeContext(ctx)) {
 				return otherSecret("the observer", addr)
 			}
 			return nil

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/memlimit"
 )
 
 // Common are the flags that all processes of a cluster have.
@@ -94,6 +95,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if world.CacheBytes, err = cacheSize(o.CacheSize); err != nil {
 		return err
 	}
+	memlimit.LimitHeap(world.CacheBytes + memTableBytes)
 	if world.TxBytes, err = txSize(o.TxMemory); err != nil {
 		return err
 	}
@@ -208,7 +210,7 @@ func (o ServerOptions) standalone(ctx context.Context, w World) error {
 func (o ServerOptions) trusting(w World, role auth.Role) (World, string, error) {
 	w.Host = o.Host
 	addrs := append([]string{o.Native, o.Primary}, o.Observers...)
-	if role == auth.ObserverRole && !networked(addrs...) {
+	if role == auth.ObserverRole && !networked(addrs...) && o.SecretFile == "" && os.Getenv("HELIOS_CLUSTER_SECRET") == "" {
 		return w, "", nil
 	}
 	secret, err := clusterSecret(o.SecretFile)
@@ -225,12 +227,15 @@ func (o ServerOptions) observer(ctx context.Context, w World) error {
 		return err
 	}
 	b, err := startObserver(ctx, observerOptions{
-		world: w, id: o.NodeID, cluster: o.Cluster, listen: o.Native, all: o.Observers, data: o.DataDir, http: o.HTTP,
+		world: w, id: o.NodeID, cluster: o.Cluster, listen: o.Native, all: o.Observers, data: o.DataDir, http: o.HTTP, guarded: true,
 	})
 	if err != nil {
 		return err
 	}
 	defer stopSoon(b.stop, w.Logger)
+	if w.Trust == nil && w.proof == "" {
+		w.Logger.Warn("without --cluster-secret-file this observer trusts the first secret that it is shown")
+	}
 	b.register(ctx, o.NodeID, w.Logger)
 	fmt.Fprintf(o.Out, "helios %s observes on %s\n", o.Version, b.addr)
 	select {
@@ -265,7 +270,7 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 	}
 	if own && m.first {
 		b, err := startObserver(ctx, observerOptions{
-			world: w, id: o.NodeID, cluster: o.Cluster, listen: o.storeAddr, data: filepath.Join(o.DataDir, "store"),
+			world: w, id: o.NodeID, cluster: o.Cluster, listen: o.storeAddr, data: filepath.Join(o.DataDir, "store"), guarded: true,
 		})
 		if err != nil {
 			return fmt.Errorf("control store of this primary: %w", err)

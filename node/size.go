@@ -1,12 +1,11 @@
 package node
 
 import (
-	"bytes"
 	"fmt"
-	"math"
-	"os"
 	"strconv"
 	"strings"
+
+	"github.com/heliosdb/helios/internal/memlimit"
 )
 
 // sizeUnits are PostgreSQL's: powers of 1024.
@@ -90,24 +89,8 @@ func slotSize(text string) (int64, error) {
 	return n, err
 }
 
-// memoryBytes is the memory that this process may use: the machine's or that of its container,
-// 0 where neither is known.
-func memoryBytes() int64 {
-	memory := int64(math.MaxInt64)
-	if text, err := os.ReadFile("/proc/meminfo"); err == nil { // MemTotal:       24641284 kB
-		if fields := bytes.Fields(text); len(fields) > 1 {
-			if kb, err := strconv.ParseInt(string(fields[1]), 10, 64); err == nil {
-				memory = kb << 10
-			}
-		}
-	}
-	if text, err := os.ReadFile("/sys/fs/cgroup/memory.max"); err == nil {
-		if n, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64); err == nil { // or "max"
-			memory = min(memory, n)
-		}
-	}
-	if memory == math.MaxInt64 {
-		return 0
-	}
-	return memory
-}
+// memoryBytes is the memory that this process may use, 0 where that is not known.
+func memoryBytes() int64 { return memlimit.Available() }
+
+// memTableBytes is about what the store takes from C beside its cache.
+const memTableBytes = 64 << 20

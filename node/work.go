@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/txn"
@@ -68,5 +68,5 @@ func workMemory() int64 {
 	if memory == 0 { // a system that tells nothing
 		memory = 8 << 30
 	}
-	return min(memory, debug.SetMemoryLimit(-1)) / 2
+	return min(memory, memlimit.Configured()) / 2
 }

@@ -48,3 +48,27 @@ func (p *positive) Set(text string) error {
 
 func (p *positive) String() string { return strconv.Itoa(int(*p)) }
 func (*positive) Type() string     { return "int" }
+
+// switchFlag adds a flag that takes no value.
+func switchFlag(f *pflag.FlagSet, into *bool, name, usage string) {
+	f.VarPF((*toggle)(into), name, "", usage).NoOptDefVal = "true"
+}
+
+// toggle is a boolean flag that reads as empty while it is off, as its unset variable does.
+type toggle bool
+
+func (t *toggle) Set(text string) error {
+	on, err := strconv.ParseBool(text)
+	*t = toggle(on)
+	return err
+}
+
+func (t *toggle) String() string {
+	if *t {
+		return "true"
+	}
+	return ""
+}
+
+func (*toggle) Type() string     { return "bool" }
+func (*toggle) IsBoolFlag() bool { return true }

@@ -4,6 +4,8 @@ import (
 	"runtime/debug"
 	"syscall"
 	"time"
+
+	"github.com/heliosdb/helios/internal/memlimit"
 )
 
 // ownTime is the processor time of this process.
@@ -13,7 +15,7 @@ func ownTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// So much of a node's heap may lie in huge pages, and no more than a share of the machine's memory.
+// So much of a node's heap may lie in huge pages, and no more than a share of the memory it may use.
 const (
 	hugeBytes = 1 << 30
 	hugeShare = 8
@@ -23,11 +25,7 @@ const (
 // asks, and the runtime does not: a node that takes rows in bulk then spends a tenth of its time on
 // faults. The advice stays with the addresses, which are freed untouched.
 func adviseHugePages() {
-	var machine syscall.Sysinfo_t
-	if syscall.Sysinfo(&machine) != nil {
-		return
-	}
-	bytes := min(hugeBytes, uint64(machine.Totalram)*uint64(machine.Unit)/hugeShare)
+	bytes := min(hugeBytes, min(memlimit.Available(), memlimit.Configured())/hugeShare)
 	syscall.Madvise(make([]byte, bytes), syscall.MADV_HUGEPAGE) //nolint:errcheck // a system may have none
 	debug.FreeOSMemory()
 }

@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/node"
 )
 
 // version is set by the Makefile.
@@ -26,6 +28,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
+	bypassProxies()
 	if dir := os.Getenv("HELIOS_CPU_PROFILE"); dir != "" {
 		if err := profile(dir); err != nil {
 			fmt.Fprintln(os.Stderr, "helios: no profile:", err)
@@ -37,6 +40,10 @@ func main() {
 		os.Exit(exitCode(err))
 	}
 }
+
+// bypassProxies keeps HTTP_PROXY and HTTPS_PROXY from applying to this process, which talks only to its
+// own cluster. etcd offers no other way for the connections between observers.
+func bypassProxies() { _ = os.Setenv("NO_PROXY", "*") } // fails only for an invalid name
 
 // profile begins to write where the process spends its time, to a new file in a folder.
 func profile(dir string) error {
@@ -103,13 +110,13 @@ func (l later) command() *cobra.Command {
 	}
 }
 
-// exitCode is 130 after Ctrl-C, 3 when helios verify or helios check has found a difference, 1
+// exitCode is 130 after Ctrl-C, 3 when helios verify, check or router --check has found a difference, 1
 // for every other error.
 func exitCode(err error) int {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return 130
-	case errors.Is(err, errDiffers):
+	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers):
 		return 3
 	}
 	return 1

@@ -29,7 +29,7 @@ const serverExample = `  helios server --data ./pg
 
   # a pair with one observer; the primary prints the password of user helios at its first start
   (umask 077; head -c 24 /dev/urandom | base64 > ./secret)
-  helios server --ha-mode observer --ha-bind 127.0.0.1:7000 --data ./o
+  helios server --ha-mode observer --ha-bind 127.0.0.1:7000 --cluster-secret-file ./secret --data ./o
   helios server --ha-mode primary --observers 127.0.0.1:7000 --cluster-secret-file ./secret --data ./a
   helios server --ha-mode standby --observers 127.0.0.1:7000 --cluster-secret-file ./secret --data ./b \
     --listen 127.0.0.1:5442 --ha-bind 127.0.0.1:5443 --ha-primary 127.0.0.1:5433`
@@ -110,9 +110,14 @@ func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 func routerCommand() *cobra.Command {
 	var o node.RouterOptions
 	cmd := &cobra.Command{
-		Use:     "router --config cluster.yaml",
-		Short:   "Run a router in front of the shards",
-		Example: "  helios router --config cluster.yaml",
+		Use:   "router --config cluster.yaml",
+		Short: "Run a router in front of the shards",
+		Long: `Run a router in front of the shards. The cluster file says where the observers are. Its
+slots and shards only found a new cluster: the router warns where a running one differs.
+
+With --check the router only checks the file and, given the cluster secret, compares it with
+the running cluster. The exit code is 1 for a fault in the file and 3 for a difference.`,
+		Example: "  helios router --config cluster.yaml\n  helios router --config cluster.yaml --cluster-secret-file ./secret --check",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := fromEnvironment(cmd.Flags()); err != nil {
@@ -127,6 +132,7 @@ func routerCommand() *cobra.Command {
 	f := cmd.Flags()
 	commonFlags(f, &o.Common)
 	f.StringVar(&o.Config, "config", "", "the cluster file")
+	switchFlag(f, &o.Check, "check", "check the cluster file, compare it with the running cluster, and exit")
 	f.StringVar(&o.Listen, "listen", "", "address for SQL (default: the cluster file's)")
 	connectionsFlag(f, &o.MaxConnections, "limits.max_connections of the cluster file, else 1000")
 	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for a certificate and rules of the router's own, which are made at the first start")

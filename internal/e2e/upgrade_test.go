@@ -13,6 +13,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/protocol"
 )
@@ -118,7 +119,15 @@ func (u *upgrade) expect(versions string, paged bool) {
 	if got != versions {
 		u.t.Errorf("got %s, want %s", got, versions)
 	}
-	store, err := consensus.Dial([]string{fmt.Sprint("127.0.0.1:", u.port)}, "helios", nil)
+	secret, err := os.ReadFile(filepath.Join(u.dir, "secret"))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	proof, err := auth.Proof(string(secret))
+	if err != nil {
+		u.t.Fatal(err)
+	}
+	store, err := consensus.Credentials{Token: proof}.Dial([]string{fmt.Sprint("127.0.0.1:", u.port)}, "helios")
 	if err != nil {
 		u.t.Fatal(err)
 	}
