@@ -436,12 +436,12 @@ func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
 	}
 }
 
-// keepCatalog makes the first catalog durable at once. A standby that starts again while there is
-// no primary knows of no committed record but those that its store has, and without a catalog it
-// knows nobody who may log in.
+// keepCatalog flushes the store. The first catalog must be durable at once: a standby that starts
+// again while there is no primary knows of no committed record but those that its store has, and
+// without a catalog it knows nobody who may log in.
 func (s *Shard) keepCatalog() {
 	if err := s.store().Flush(); err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("flush the first catalog", "shard", s.opts.ID, "err", err)
+		s.logger.Warn("flush the catalog", "shard", s.opts.ID, "err", err)
 	}
 }
 

@@ -15,6 +15,11 @@ import (
 // its lock keeps two DDLs apart.
 var catalogMark = []byte{'C'}
 
+// definitionsPerFlush is after how many definitions the store is flushed. Each one sets and deletes
+// an intent on the same two keys, the mark and the counter. A memtable keeps all these entries, and
+// every read of the keys steps over them; a flush drops them.
+const definitionsPerFlush = 128
+
 // loadCatalog reads the catalog as of ts, after a write to its rows; an empty store has none yet.
 // mu is held.
 func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogWrite) error {
@@ -49,6 +54,9 @@ func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogWrite) error {
 	}
 	s.mu.catalogs = append(s.mu.catalogs, next)
 	s.tables.Clear() // of relations that were replaced, and of drafts
+	if s.mu.read.applied++; s.mu.read.applied%definitionsPerFlush == 0 {
+		s.threads.Go(s.keepCatalog)
+	}
 	if written.touchesVectorIndex(old, next) {
 		s.vectors.wakeUp()
 	}
@@ -92,6 +100,7 @@ func (s *Shard) catalogBelow(next, known hlc.Timestamp) (*catalog.Catalog, error
 type rowsRead struct {
 	catalog *catalog.Catalog
 	written map[string]hlc.Timestamp // by key
+	applied int                      // definitions that were applied row by row since
 }
 
 // readCatalog reads a catalog, but for the relations that it shares with the one read before. mu is held.

@@ -1,6 +1,12 @@
 package shard
 
-import "testing"
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/heliosdb/helios/wal"
+)
 
 // TestCatalogsShareRelations holds that the catalogs which are kept have what is in a table once,
 // however many definitions of other things come after it.
@@ -24,5 +30,30 @@ func TestCatalogsShareRelations(t *testing.T) {
 	a.run("ALTER TABLE t ADD COLUMN m int")
 	if now, _ = s.Catalog().Relation("public", "t"); len(now.Columns) != 3 || len(before.Columns) != 2 {
 		t.Errorf("%d columns after one was added to %d", len(now.Columns), len(before.Columns))
+	}
+}
+
+// TestDefinitionsAreFlushed: a run of definitions does not pile up in one memtable, where reads of
+// the catalog's mark would step over all of them.
+func TestDefinitionsAreFlushed(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer func() { closeShard(t, s.Shard) }()
+	a := s.session()
+	a.run("CREATE TABLE t (id int PRIMARY KEY)")
+	var halfway wal.LSN
+	for i := range definitionsPerFlush {
+		if i == definitionsPerFlush/2 {
+			halfway = s.Applied()
+		}
+		a.run(fmt.Sprintf("COMMENT ON TABLE t IS '%d'", i))
+	}
+	for limit := time.Now().Add(30 * time.Second); ; time.Sleep(time.Millisecond) {
+		durable, err := s.store().DurableApplied()
+		if durable.LSN > halfway {
+			return
+		}
+		if err != nil || time.Now().After(limit) {
+			t.Fatalf("the store is durable up to %v, want above %v: %v", durable.LSN, halfway, err)
+		}
 	}
 }
