@@ -78,6 +78,12 @@ func (v *View) newDumpView() (*View, error) {
 func (v *View) dumpedRelation(r *catalog.Relation, group []sql.Name, edit *catalog.Edit) *catalog.Relation {
 	next, query := r.Clone(), v.dumpedQuery(r)
 	next.Known = nil
+	for i := range next.Columns {
+		next.Columns[i].Default = v.qualifiedText(r.Columns[i].DefaultExpr(), r.Schema)
+	}
+	for i := range next.Constraints {
+		next.Constraints[i].Expr = v.qualifiedText(r.Constraints[i].CheckExpr(), r.Schema)
+	}
 	var p *portable.Placement
 	if r.Kind == catalog.KindTable {
 		p = dumpedPlacement(r, group)

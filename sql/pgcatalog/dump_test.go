@@ -18,6 +18,8 @@ func (dumper) Setting(name string) (string, bool) { return "off", name == "synch
 func TestDumpQualifiesOlderViews(t *testing.T) {
 	for stored, want := range map[string]string{
 		"SELECT nextval('counter') AS c":                    " SELECT nextval('app.counter'::regclass) AS c;",
+		"SELECT pg_table_size('counter') AS c":              " SELECT pg_table_size('app.counter'::regclass) AS c;",
+		"SELECT 'halfvec'::regtype AS c":                    " SELECT 'public.halfvec'::regtype AS c;",
 		"SELECT (NULL::typed).a AS c":                       " SELECT (NULL::app.typed).a AS c;",
 		"SELECT public.lower('A') AS c":                     " SELECT lower('A') AS c;",
 		"SELECT 1::public.int4 OPERATOR(public.+) 1 AS c":   " SELECT 1::int4 + 1 AS c;",

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -14,7 +15,7 @@ import (
 // created, whereas a restore sees the present ones.
 func (v *View) dumpedQuery(view *catalog.Relation) *sql.Select {
 	query := sql.Clone(view.ViewQuery())
-	v.qualifyRelations(query, []string{view.Schema, "public"})
+	v.qualifyObjects(query, view.Schema)
 	bare := map[string]bool{} // the column names that the query uses without a table
 	sql.Inspect(query, func(node any) bool {
 		switch n := node.(type) {
@@ -95,17 +96,23 @@ func (v *View) renameAddedColumns(t *sql.Table, bare map[string]bool) {
 	}
 }
 
-// qualifyRelations adds the schemas that older catalogs do not store: that of the sequence in
-// nextval('s') and that of the row type in NULL::t.
-func (v *View) qualifyRelations(query *sql.Select, path []string) {
-	sql.Inspect(query, func(node any) bool {
+// qualifyObjects adds the schemas that the catalog does not always store, and that a restore
+// with its empty search path needs: of a relation passed to a function by name, as in
+// pg_table_size('t'), of the type in 'mood'::regtype, and of the row type in NULL::t. It looks
+// in the schema of the definition, then in public.
+func (v *View) qualifyObjects(node interface{ Pos() int }, schema string) {
+	path := []string{schema, "public"}
+	sql.Inspect(node, func(node any) bool {
 		switch n := node.(type) {
 		case *sql.Cast:
 			if r, err := v.cat.Resolve(path, n.Type.Name); err == nil && r.RowType != 0 && types.LookupName(r.Name) == nil {
 				n.Type.Name = sql.Name{r.Schema, r.Name}
 			}
+			if literal, ok := n.Arg.(*sql.Literal); ok && n.Type.Name[len(n.Type.Name)-1] == "regtype" {
+				literal.Text = v.qualifiedType(literal.Text, path)
+			}
 		case *sql.FuncCall:
-			if len(n.Args) == 0 || !slices.Contains([]string{"nextval", "currval", "setval"}, n.Name[len(n.Name)-1]) {
+			if len(n.Args) == 0 || !takesRelation(n.Name[len(n.Name)-1]) {
 				break
 			}
 			literal, ok := n.Args[0].(*sql.Literal)
@@ -119,6 +126,39 @@ func (v *View) qualifyRelations(query *sql.Select, path []string) {
 			}
 		}
 		return true
+	})
+}
+
+// qualifiedText applies qualifyObjects to a stored expression, which may be nil.
+func (v *View) qualifiedText(e sql.Expr, schema string) string {
+	if e == nil {
+		return ""
+	}
+	e = sql.Clone(e)
+	v.qualifyObjects(e, schema)
+	return sql.PrintExpr(e)
+}
+
+// qualifiedType returns the text of a regtype constant with the schema of its type.
+func (v *View) qualifiedType(text string, path []string) string {
+	name, _ := splitName(text) // a text that does not split names none of the types below
+	if e, ok := v.cat.Enum(path, name); ok {
+		return sql.Name{e.Schema, e.Name}.String()
+	}
+	if d, ok := v.cat.Domain(path, name); ok {
+		return sql.Name{d.Schema, d.Name}.String()
+	}
+	if t, err := types.ParseTypeName(text); err == nil {
+		return v.memberName(t.OID, text, nil)
+	}
+	return text
+}
+
+// takesRelation reports whether the first argument of a function is a regclass in every overload.
+func takesRelation(function string) bool {
+	overloads := builtin.FuncsByName(function)
+	return len(overloads) > 0 && !slices.ContainsFunc(overloads, func(f *builtin.Func) bool {
+		return len(f.Args) == 0 || f.Args[0] != types.RegclassOID
 	})
 }
 
