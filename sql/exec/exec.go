@@ -120,6 +120,7 @@ type run struct {
 	compiled map[compiledKey]evaluator
 	reads    map[plan.Expr][]*plan.CTE // by their sub-plans
 	cached   map[plan.Node]*Spool
+	virtual  map[*plan.Scan]virtualIndex
 	inits    []*plan.SubPlan // of the plan's InitPlans
 	once     bool            // what is being compiled is evaluated once
 	framed   bool            // see plan.Query

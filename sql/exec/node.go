@@ -20,7 +20,7 @@ func (env *Env) openNode(n plan.Node) (Rows, error) {
 	case *plan.Values:
 		return env.openValues(n)
 	case *plan.Scan:
-		return env.tables(n.Rel).Scan(env.run.ctx, env, n)
+		return env.openScan(n)
 	case *plan.Gather:
 		return env.openGather(n)
 	case *plan.FuncScan:

@@ -3,7 +3,10 @@ package pgcatalog
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -45,5 +48,46 @@ func TestDumpQualifiesOlderViews(t *testing.T) {
 		if err != nil || got != want {
 			t.Errorf("%s is dumped as %q, %v; want %q", stored, got, err, want)
 		}
+	}
+}
+
+// counting is a session that counts how often each relation is read.
+type counting struct {
+	asker
+	reads map[string]int
+}
+
+func (c counting) Rows(relation string) ([]types.Row, bool) {
+	c.reads[relation]++
+	return nil, false
+}
+
+// TestCorrelatedLookupReadsCatalogOnce runs the kind of subquery that pg_dump has for each index.
+func TestCorrelatedLookupReadsCatalogOnce(t *testing.T) {
+	view, s := New(shop(t), quiet{}), counting{reads: map[string]int{}}
+	stmt, err := sql.ParseOne(`SELECT indnatts, (SELECT count(*) FROM pg_attribute WHERE attrelid = indexrelid AND attnum > 0),
+		(SELECT count(*) FROM pg_class WHERE nullif(indrelid, indrelid) = oid) FROM pg_index`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	q, err := plan.Bind(stmt, plan.Env{Catalog: view.cat})
+	if err != nil {
+		t.Fatal(err)
+	}
+	res, err := exec.Run(t.Context(), q, &exec.Env{Source: &tables{view: view, session: s}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	rows, err := exec.ReadAll(t.Context(), res.Rows)
+	if err != nil || len(rows) < 2 {
+		t.Fatalf("%d indexes, %v", len(rows), err)
+	}
+	for _, row := range rows {
+		if row[1].AsInt() != row[0].AsInt() || row[2].AsInt() != 0 {
+			t.Errorf("an index of %d columns has %d attributes, and NULL finds %d relations", row[0].AsInt(), row[1].AsInt(), row[2].AsInt())
+		}
+	}
+	if got := s.reads["pg_attribute"]; got != 1 {
+		t.Errorf("pg_attribute was read %d times for %d indexes, want once", got, len(rows))
 	}
 }
