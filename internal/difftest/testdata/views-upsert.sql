@@ -15,7 +15,7 @@ CREATE VIEW all_of_them AS SELECT no, mail FROM members;
 INSERT INTO all_of_them VALUES (2, 'y') ON CONFLICT (no) DO UPDATE SET mail = excluded.mail RETURNING *;
 INSERT INTO few VALUES (20, 'z') ON CONFLICT (no) DO NOTHING;
 --@ differs: no ON CONFLICT DO UPDATE through a view with a condition
-INSERT INTO few VALUES (20, 'zz') ON CONFLICT (no) DO UPDATE SET mail = excluded.mail RETURNING *;
+INSERT INTO few VALUES (2, 'y') ON CONFLICT (no) DO UPDATE SET mail = excluded.mail RETURNING *;
 CREATE VIEW strict AS SELECT id, email FROM people WHERE id < 10 WITH CHECK OPTION;
 INSERT INTO strict VALUES (3, 'q') ON CONFLICT (id) DO NOTHING;
 --@ differs: no ON CONFLICT DO UPDATE through a view with a condition
