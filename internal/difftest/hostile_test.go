@@ -58,7 +58,7 @@ func attacks() []attack {
 
 		{name: "long sum", text: "SELECT id" + times(1_200, " + id") + " FROM hostile", want: ""},
 		{name: "long concatenation", text: "SELECT length('a'" + times(4_000, " || 'a'") + ")", want: ""},
-		{name: "long union", text: "SELECT count(*) FROM (SELECT 1" + times(1_200, " UNION ALL SELECT 1") + ") u", want: ""},
+		{name: "long union", text: "SELECT count(*) FROM (SELECT id FROM hostile" + times(1_200, " UNION ALL SELECT id FROM hostile") + ") u", want: ""},
 		{name: "or", text: "SELECT count(*) FROM hostile WHERE " + strings.ReplaceAll(list(many(100_000), "t = '%d'"), ", ", " OR "), want: "", slow: true},
 		{name: "and", text: "SELECT count(*) FROM hostile WHERE " + strings.ReplaceAll(list(many(50_000), "t <> '%d'"), ", ", " AND "), want: "", slow: true},
 		{name: "in", text: "SELECT count(*) FROM hostile WHERE id IN (" + list(many(100_000), "%d") + ")", want: ""},

@@ -14,7 +14,7 @@ func (env *Env) compileParts(e plan.Expr) (evaluator, error) {
 	if _, ok := e.(*plan.Param); ok {
 		return env.compileNew(e)
 	}
-	if env.run.once || !plan.OneValue(e) {
+	if env.run.once || longChain(e) || !plan.OneValue(e) {
 		return env.compileNew(e)
 	}
 	env.run.once = true
@@ -24,6 +24,20 @@ func (env *Env) compileParts(e plan.Expr) (evaluator, error) {
 		return nil, err
 	}
 	return remember(f), nil
+}
+
+// longChain reports whether e ends a long chain of operators, such as a + b + c + …. Asking at each
+// of its links whether all below has one value would take quadratic time.
+func longChain(e plan.Expr) bool {
+	const links = 64
+	for range links {
+		call, ok := e.(*plan.Call)
+		if !ok || len(call.Args) == 0 {
+			return false
+		}
+		e = call.Args[0]
+	}
+	return true
 }
 
 // remember gives an evaluation that happens once. Some expressions, those of indexes,

@@ -364,10 +364,8 @@ func (q *query) extends() bool {
 var joinWords = map[JoinKind]string{InnerJoin: "inner", LeftJoin: "left", RightJoin: "right", FullJoin: "full"}
 
 func (d *deparser) setOp(n *SetOp) *query {
-	l := d.finish(d.plain(n.Left), n.Left.Cols())
-	r := d.finish(d.plain(n.Right), n.Right.Cols())
+	both := d.setChain(n)
 	name := d.alias("s")
-	both := &sql.Select{SetOp: n.Op, SetAll: n.All, Left: l, Right: r, At: -1}
 	q := &query{sel: &sql.Select{}}
 	alias := &sql.Alias{Name: name}
 	for i := range n.Columns {
@@ -376,6 +374,19 @@ func (d *deparser) setOp(n *SetOp) *query {
 	}
 	q.sel.From = []sql.TableExpr{&sql.Derived{Query: both, Alias: alias}}
 	return q
+}
+
+// setChain writes a set operation. One on its left stays as it is and does not become a subquery, so
+// that a long chain is no deeper for the shard than it was for the router.
+func (d *deparser) setChain(n *SetOp) *sql.Select {
+	out := &sql.Select{SetOp: n.Op, SetAll: n.All, At: -1}
+	if left, ok := n.Left.(*SetOp); ok {
+		out.Left = d.setChain(left)
+	} else {
+		out.Left = d.finish(d.plain(n.Left), n.Left.Cols())
+	}
+	out.Right = d.finish(d.plain(n.Right), n.Right.Cols())
+	return out
 }
 
 // plain is a query without ORDER BY and LIMIT of its own.
