@@ -69,7 +69,7 @@ func TestFixtures(t *testing.T) {
 // each output to answered. A reshard that was under way must finish.
 func exercise(t *testing.T, d deployment, scripts string, answered func(step, output string)) {
 	port := freePorts(t, 60)
-	url := d.up(port)
+	url := serve(t, d, port)
 	run := func(step, script string) {
 		answered(step, psql(t, url, string(readFile(t, filepath.Join(scripts, script))), "-At", "-v", "ON_ERROR_STOP=1"))
 	}
@@ -88,7 +88,7 @@ func exercise(t *testing.T, d deployment, scripts string, answered func(step, ou
 	run("write.out", "write.sql")
 	run("written.out", "read.sql")
 	d.crash()
-	url = d.up(port)
+	url = serve(t, d, port)
 	run("restarted.out", "read.sql")
 	eventually(t, time.Minute, "helios check", func() (bool, string) {
 		out, errs, code := command(t, "check", "--url", url)
@@ -97,6 +97,14 @@ func exercise(t *testing.T, d deployment, scripts string, answered func(step, ou
 		}
 		return code == 0 && strings.Contains(out, "item_near"), out + errs // 1 while an index loads
 	})
+}
+
+// serve starts a deployment and reads a table that is on every shard. That waits until the
+// primaries have replayed their logs; before, a router lists the tables of an older catalog.
+func serve(t *testing.T, d deployment, port int) (url string) {
+	url = d.up(port)
+	value[int](t, connect(t, url), "SELECT count(*) FROM account")
+	return url
 }
 
 // holdStoredPorts listens on the addresses that fixtures have stored and closes what connects:
