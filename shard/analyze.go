@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/binary"
@@ -226,7 +227,9 @@ func (e *Engine) analyzeFunctions() []*builtin.Func {
 				return types.Null, types.Errorf("25P01", "helios.set_statistics needs a transaction")
 			}
 			s := &catalog.Statistics{}
-			if err := json.Unmarshal(a[0].AsBytes(), s); err != nil {
+			decoder := json.NewDecoder(bytes.NewReader(a[0].AsBytes()))
+			decoder.DisallowUnknownFields() // the stored row would lack them
+			if err := decoder.Decode(s); err != nil {
 				return types.Null, types.Errorf("22023", "statistics cannot be read: %w", err)
 			}
 			return types.Text(""), t.putStatistics(ctx, s)
