@@ -61,3 +61,25 @@ func TestMovedDomain(t *testing.T) {
 		}
 	}
 }
+
+// TestLargeMaterializedView fills a materialized view with enough rows to reach the shards by COPY,
+// which clients themselves may not use on it.
+func TestLargeMaterializedView(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE MATERIALIZED VIEW m AS SELECT generate_series(1, 3000) AS n; CREATE UNIQUE INDEX ON m (n)")
+	for _, refresh := range []string{"", "REFRESH MATERIALIZED VIEW m", "REFRESH MATERIALIZED VIEW CONCURRENTLY m"} {
+		c.must(refresh)
+		if got := c.must("SELECT count(*) FROM m"); got != "3000\n" {
+			t.Errorf("%s rows after %q", got, refresh)
+		}
+	}
+	for text, want := range map[string]string{
+		"COPY m FROM STDIN": "ERROR 42809",
+		"ALTER MATERIALIZED VIEW m SET (helios.strategy = 'reference')": "ERROR 0A000",
+	} {
+		if got := c.run(text); !strings.HasPrefix(got, want) {
+			t.Errorf("%s: %s", text, got)
+		}
+	}
+}

@@ -34,6 +34,10 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 		if !ok {
 			continue // made by the same statement
 		}
+		if rel.Materialized() {
+			return types.Errorf("0A000", "cannot change the placement of materialized view %q", rel.Name).
+				WithHint("Drop it, and create it again with the new options.")
+		}
 		name := sql.Name{rel.Schema, rel.Name}.String()
 		if err := d.t.onAll(ctx, "LOCK TABLE "+name+" IN ACCESS EXCLUSIVE MODE", true); err != nil {
 			return err

@@ -33,7 +33,7 @@ func (t *Tx) CopyIn(_ context.Context, rel *catalog.Relation, cols []int16, wher
 func (c *copyIn) plan() (err error) {
 	c.q, err = plan.CopyInto(c.rel, c.cols, c.where, plan.Env{
 		Catalog: c.t.Catalog(), SearchPath: c.env.Builtin.SearchPath, Functions: c.t.e.Functions(), Builtin: c.env.Builtin,
-		Moved: c.env.Moved, Checked: c.t.o.Info.Login == RouterRole,
+		Moved: c.env.Moved, Checked: c.t.o.Info.Login == RouterRole, Fills: c.t.o.Info.Login == RouterRole,
 	})
 	return err
 }
