@@ -338,7 +338,11 @@ func (t tableSQL) where(row types.Row, first int) (text string, params []remote.
 			b.WriteString(" AND ")
 		}
 		c := t.rel.Columns[k.Column-1]
-		b.WriteString(column(c.Name) + " = $" + itoa(first+i))
+		if row[k.Column-1].IsNull() { // a hidden key includes the shard key, which may be NULL
+			b.WriteString(column(c.Name) + " IS NULL AND $" + itoa(first+i) + " IS NULL")
+		} else {
+			b.WriteString(column(c.Name) + " = $" + itoa(first+i))
+		}
 		params = append(params, param(c.Type, row[k.Column-1]))
 	}
 	return b.String(), params

@@ -160,6 +160,7 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 	for _, k := range b.rel.PrimaryKey.Keys {
 		if !slices.Contains(columns, k.Column) {
 			num := add("helios_row"+itoa(int(k.Column)), b.rel.Columns[k.Column-1].Type)
+			keys.Columns[num-1].NotNull = b.rel.Columns[k.Column-1].NotNull // a hidden key includes the shard key, which may be NULL
 			if x.Deferrable {
 				keys.PrimaryKey.Keys = append(keys.PrimaryKey.Keys, catalog.IndexKey{Column: num})
 			}
