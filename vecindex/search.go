@@ -101,6 +101,7 @@ type search struct {
 	worst   float64 // distance of the K-th hit, infinity before there is one
 	far     float64 // of the list at hand
 	hits    int     // rows that were among the nearest when they were found
+	aligned int     // of them, those from lists in the direction of the query; by inner product only
 	dense   float64 // greatest reach of a search that is not in an empty region
 	sigmas  float32 // of a code's error that are allowed for
 	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
@@ -219,7 +220,7 @@ func (s *search) lists() error {
 			return err
 		}
 		if s.hits > hits {
-			s.noteHits(l, next)
+			s.noteHits(l, next, s.hits-hits)
 		}
 		if s.passed == passed && s.refused-refused > len(l.rows)/4 {
 			idle++

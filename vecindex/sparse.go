@@ -17,8 +17,8 @@ import (
 // a ratio of at most about 2.
 const sparse = 2.5
 
-// noteHits records that a list has yielded hits.
-func (s *search) noteHits(l *list, at ranked) {
+// noteHits records that a list has yielded n hits.
+func (s *search) noteHits(l *list, at ranked, n int) {
 	spread := l.squares / float64(len(l.rows))
 	if s.v.c.Metric != distance.InnerProduct {
 		s.dense = max(s.dense, sparse*spread)
@@ -28,7 +28,9 @@ func (s *search) noteHits(l *list, at ranked) {
 	// until it is level with the centre, and compared with the rows there.
 	centre, dot := float64(s.v.norms[at.at-int(FirstList)]), float64(at.dot)
 	if offset := centre * (float64(s.square)*centre/(dot*dot) - 1); dot > 0 && offset <= sparse*spread || centre <= spread {
-		s.dense = math.Inf(1)
+		if s.aligned += n; s.aligned >= s.K {
+			s.dense = math.Inf(1)
+		}
 	}
 }
 

@@ -23,7 +23,7 @@ func TestRecallAfterDeletes(t *testing.T) {
 		var kept, holes, others [][]float32
 		var numbers []int
 		for i, v := range all {
-			switch deleted := i%centres < gone; {
+			switch deleted := i%centres < gone && i >= 2*centres; { // two rows of each remain
 			case i < n && deleted:
 				ops = append(ops, Op{Key: rowKey(i), Time: 2, Delete: true})
 			case i < n:
