@@ -21,10 +21,10 @@ var placements = []string{
 	"helios.strategy = 'hash', helios.shard_key = 'id'",
 }
 
-// replaceBy is the statement that changes the placement of t: in one step within a strategy, else
-// by way of the default placement.
-func replaceBy(from, to string) string {
-	if strategy, _, _ := strings.Cut(from, ","); strings.HasPrefix(to, strategy) {
+// replaceBy is the statement that changes the placement of t: in one step if it is to be
+// committed, else by way of the default placement.
+func replaceBy(to, end string) string {
+	if end == "COMMIT" {
 		return "ALTER TABLE t SET (" + to + ")"
 	}
 	return "ALTER TABLE t RESET (helios.strategy, helios.shard_key, helios.split_at, helios.zone_column, helios.zones), SET (" + to + ")"
@@ -51,7 +51,7 @@ func TestPlacementChanges(t *testing.T) {
 				}
 			}
 			for i, end := range []string{"ROLLBACK", "COMMIT"} {
-				c.must("BEGIN; " + replaceBy(from, to) + "; " + end)
+				c.must("BEGIN; " + replaceBy(to, end) + "; " + end)
 				c.must(fmt.Sprintf(insert, 2+i))
 				if got, want := c.must("SELECT count(*) FROM t"), fmt.Sprintln(200+100*i); got != want {
 					t.Fatalf("from %s to %s, %s: %s rows, want %s", from, to, end, got, want)

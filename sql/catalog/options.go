@@ -316,7 +316,8 @@ func (p *PlacementOptions) check() error {
 		}
 	}
 	if strategy == Geo && (p.ZoneColumn == "" || p.Zones == nil) {
-		return types.Errorf("22023", "strategy %q needs helios.zone_column and helios.zones", strategy)
+		return types.Errorf("22023", "strategy %q needs helios.zone_column and helios.zones", strategy).
+			WithHint("To leave this strategy, SET helios.strategy to another one; that removes its options.")
 	}
 	return nil
 }

@@ -147,7 +147,7 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 		return slices.ContainsFunc(said, func(n sql.Option) bool { return n.Name == o.Name && n.Namespace == o.Namespace })
 	})
 	if c.Kind == "set options" {
-		options = append(options, said...)
+		options = append(withoutFormerStrategy(options, b.rel.Placement.Strategy, said), said...)
 	}
 	before, err := catalog.ParsePlacement(b.rel.Options)
 	if err != nil {

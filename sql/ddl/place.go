@@ -2,6 +2,7 @@ package ddl
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -124,6 +125,28 @@ func (b *builder) placement(o catalog.PlacementOptions) (catalog.Placement, erro
 		return b.vectorPlacement(p, key, o)
 	}
 	return p, nil
+}
+
+// withoutFormerStrategy returns a table's options without those that belong to its present strategy
+// alone, if the options that are being set name another strategy.
+func withoutFormerStrategy(options []sql.Option, present catalog.Strategy, set []sql.Option) []sql.Option {
+	value := func(name string) string {
+		for _, o := range set {
+			if o.Namespace == "helios" && o.Name == name && o.Value != nil {
+				return strings.ToLower(strings.TrimSpace(*o.Value))
+			}
+		}
+		return ""
+	}
+	next := catalog.Strategy(value("strategy"))
+	if next == "" || next == present {
+		return options
+	}
+	// A shard key serves hash and range alike, and names the column of a new geo or vector placement.
+	keepsKey := next != catalog.Reference && next != catalog.Single && value("zone_column") == ""
+	return slices.DeleteFunc(options, func(o sql.Option) bool {
+		return o.Namespace == "helios" && (o.Name != "shard_key" || !keepsKey)
+	})
 }
 
 func (b *builder) optionColumns(option string, names []string) ([]int16, error) {
