@@ -6,9 +6,9 @@ VERSION := $(shell git describe --tags --always 2>/dev/null || echo dev)
 LDFLAGS := -X main.version=0.1.0-$(VERSION)
 # Where Helios spends its time, for the compiler; PGO=off builds from what tests have compiled.
 PGO     ?= cmd/helios/cpu.pgo
-BUILD   := $(if $(filter off,$(PGO)),,-trimpath -pgo $(PGO))
+BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static test race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
+.PHONY: demo build static test test-long race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -28,39 +28,60 @@ static:
 	@mkdir -p bin
 	$(GO) build $(BUILD) -tags netgo,osusergo -ldflags '$(LDFLAGS) -s -w -linkmode external -extldflags -static' -o bin/helios-static ./cmd/helios
 
-# Everything that CI runs. What fails is shown again at the end, and does not keep the rest from
-# running.
-test: lint race plain figures seeds bugs e2e clients
+# Builds do not depend on the checkout's path, so a fresh clone finds them in Go's cache.
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+# Which part of each long matrix runs: see internal/sample.
+export HELIOS_SAMPLE ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
+TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
-# gotestsum says at the end of each run what failed.
-SUM := $(TOOL) gotestsum --format
+# Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again
+# at the end, and does not keep the rest from running.
+test: lint plain race bugs e2e clients
 
-# The detector of races watches packages that start goroutines, and with them all that they call.
-# The corpus of SQL asks for answers, which it only delays. Tests that mostly wait for leases
-# run side by side.
-CONCURRENT = grep -rlE '(^|\s)go \S+\(|\.Go\(' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e . | xargs dirname | sort -u
+# The same with whole matrices, and every test under the race detector. It takes hours.
+test-long:
+	HELIOS_LONG=1 $(MAKE) test
+
+# gotestsum says at the end of each run what failed. Many tests wait for leases and disks, so
+# more packages run at once than there are processors.
+SUM   := $(TOOL) gotestsum --format
+UNITS := $(SUM) pkgname -- -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
+
+# The race detector watches packages that start goroutines, and with them all that they call.
+# The corpus of SQL asks for answers, which it only delays.
+STARTS := (^|\s)go \S+\(|\.Go\(
+CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e . | xargs dirname | sort -u)
+# It makes these packages too slow for a default run. There, all of their tests run without it, and
+# every RACE_PARTS-th with it.
+SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/simtest
+RACE_PARTS := $(if $(HELIOS_LONG),1,6)
+RACED       = $(shell grep -ho '^func Test\w*' $(SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | awk '(NR + $(HELIOS_SAMPLE)) % $(RACE_PARTS) == 0' | paste -sd '|')
 
 race:
-	$(SUM) pkgname -- -race -parallel 3 -timeout 20m $$($(CONCURRENT))
+	$(UNITS) -race $(filter-out $(SLOW),$(CONCURRENT))
+	@echo 'With the race detector: 1 in $(RACE_PARTS) tests of $(SLOW), HELIOS_SAMPLE=$(HELIOS_SAMPLE)'
+	@$(UNITS) -race -run '^($(RACED))$$' $(SLOW)
 
+# The slowest packages start first.
 plain:
-	$(SUM) pkgname -- -timeout 20m $$($(GO) list ./... | grep -vxF "$$($(GO) list $$($(CONCURRENT)))")
+	$(UNITS) ./internal/difftest $(SLOW) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/difftest)")
 
+# Two parts of "plain", by themselves.
 figures:
-	$(SUM) pkgname -- -timeout 10m -run 'Cost$$|TestCellsFollowRows|TestRecall|TestBorderCopies|TestCopiesAmidChanges' ./shard ./router ./vectorpart
+	$(UNITS) -run 'Cost$$|TestCellsFollowRows|TestRecall|TestBorderCopies|TestCopiesAmidChanges' ./shard ./router ./vectorpart
 
 seeds:
-	$(SUM) pkgname -- -timeout 10m -run TestSeeds ./internal/simtest
+	$(UNITS) -run TestSeeds ./internal/simtest
 
 # Seeded bugs, each of which a test must find.
 bugs:
-	$(SUM) pkgname -- -timeout 10m -tags chaosbug -run TestFinds ./internal/simtest ./ha ./shard ./router
+	$(UNITS) -tags chaosbug -run TestFinds ./internal/simtest ./ha ./shard ./router
 
 quick:
 	$(GO) test ./...
 
 e2e: build
-	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 20m ./internal/e2e
+	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/e2e
 
 clients: build
 	cd internal/clients/golang && $(GO) vet ./...

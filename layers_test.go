@@ -88,6 +88,7 @@ var layers = map[string]layer{
 	"internal/clients":   {10, below},
 	"internal/e2e":       {10, below},
 	"internal/difftest":  {10, below},
+	"internal/sample":    {0, nil},
 	"internal/broken":    {10, nil},
 	"internal/nestedsql": {0, nil},
 

@@ -33,6 +33,7 @@ func command(t *testing.T, args ...string) (out, errs string, code int) {
 
 // TestHelp asks every command for its help.
 func TestHelp(t *testing.T) {
+	t.Parallel()
 	seen := 0
 	var visit func(path ...string)
 	visit = func(path ...string) {
@@ -60,6 +61,7 @@ func TestHelp(t *testing.T) {
 
 // TestMistakes wants one clear line and an exit code for each mistake. Proves S15, S44.
 func TestMistakes(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +104,7 @@ func TestMistakes(t *testing.T) {
 		{"half of TLS", []string{"server", "--data", fresh, "--listen", "127.0.0.1:0", "--tls-cert", secret}, `--tls-cert and --tls-key go together`},
 		{"open key", []string{"server", "--data", fresh, "--listen", "127.0.0.1:0", "--tls-cert", secret, "--tls-key", open}, `key file .*may be read by others.*chmod 600`},
 		{"faulty rules", []string{"server", "--data", fresh, "--listen", "127.0.0.1:0", "--hba-file", file("hba", "host all all 0.0.0.0/0 trust\n")}, `hba:1: method trust is for loopback`},
-		{"other build", []string{"server", "--data", other, "--node-id", "n", "--listen", "127.0.0.1:0"}, `other has format 99, this build of helios reads format \d+`},
+		{"other build", []string{"server", "--data", other, "--node-id", "n", "--listen", "127.0.0.1:0"}, `other: it has format 99, this build of helios reads formats 1 to \d+`},
 		{"unknown key", []string{"router", "--cluster-secret-file", secret, "--config", file("key.yaml", top+"  - id: 1\n    nodes:\n"+node+"    wieght: 3\n")}, `key\.yaml:8: shards\[0\]\.wieght: unknown key`},
 		{"bad port", []string{"router", "--cluster-secret-file", secret, "--config", file("port.yaml", top+"  - id: 1\n    nodes:\n"+strings.Replace(node, ":3", ":99999", 1))}, `port\.yaml:7: shards\[0\]\.nodes\[0\]\.sql: .*99999`},
 		{"duplicate name", []string{"router", "--cluster-secret-file", secret, "--config", file("twice.yaml", top+"  - id: 1\n    nodes:\n"+node+strings.NewReplacer(":3", ":5", ":4", ":6").Replace(node))}, `twice\.yaml:8: shards\[0\]\.nodes\[1\]\.id: node n1 is already there at line 7`},

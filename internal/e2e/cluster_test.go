@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -146,6 +147,9 @@ func (c *cluster) do(verb, node string) {
 	c.script(verb, c.dir, node)
 }
 
+// reserved holds the ports that running tests were given: they may not listen there yet.
+var reserved sync.Map
+
 // freePorts finds a block of n ports that nobody uses, below those that the system hands
 // out by itself.
 func freePorts(t testing.TB, n int) int {
@@ -154,6 +158,10 @@ next:
 	for range 200 {
 		first := 12000 + n*rand.IntN(19000/n)
 		for port := first; port < first+n; port++ {
+			if _, taken := reserved.LoadOrStore(port, true); taken {
+				continue next
+			}
+			t.Cleanup(func() { reserved.Delete(port) })
 			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 			if err != nil {
 				continue next

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/sample"
 )
 
 // fault is something that goes wrong with a shard under writes, and is put right again
@@ -259,7 +261,7 @@ var faults = []fault{
 	{"F17 role handed over and over", false, func(c *trio, h *history) {
 		conn := connect(c.t, c.url("router"))
 		rounds := 5
-		if os.Getenv("HELIOS_LONG") != "" {
+		if sample.Long() {
 			rounds = 20
 		}
 		for range rounds {
@@ -338,17 +340,18 @@ var faults = []fault{
 	}},
 }
 
-// TestFaults lets things go wrong under 32 writers: each once, with commit rule and way in
-// drawn by a seed (HELIOS_SEED). HELIOS_LONG=1 tries each in every mode and by every way, and hands the role
+// TestFaults lets things go wrong under 32 writers: a third of the faults (HELIOS_SAMPLE), with
+// commit rule and way in drawn by a seed (HELIOS_SEED, which runs each fault once). HELIOS_LONG=1 tries each in every mode and by every way, and hands the role
 // over 20 times instead of 5.
 // Proves S14, S65, S92, S93, S94.
 func TestFaults(t *testing.T) {
-	seed := uint64(time.Now().UnixNano())
+	seed, parts := sample.Number(t), 3
 	if text := os.Getenv("HELIOS_SEED"); text != "" {
 		var err error
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
 			t.Fatal(err)
 		}
+		parts = 1
 	}
 	t.Logf("HELIOS_SEED=%d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
@@ -365,8 +368,8 @@ func TestFaults(t *testing.T) {
 				f, chosen := faults[at], ways[rng.IntN(len(ways))]
 				modes := f.modes()
 				for _, way := range ways {
-					drawn := modes[i%len(modes)] == mode && way == chosen
-					if long := os.Getenv("HELIOS_LONG") != ""; !drawn && !long || !slices.Contains(modes, mode) || f.cuts && !c.net.real || t.Failed() {
+					drawn := modes[i%len(modes)] == mode && way == chosen && sample.Has(t, at, parts)
+					if long := sample.Long(); !drawn && !long || !slices.Contains(modes, mode) || f.cuts && !c.net.real || t.Failed() {
 						continue
 					}
 					t.Run(f.name+" by "+way, func(t *testing.T) { c.suffer(t, f, way) })

@@ -118,6 +118,7 @@ func (h *pairs) one(port int, query string) (string, error) {
 // TestTutorial follows the tutorial of high availability from its first part to its last.
 // Proves S45, S47, S48, S49, S73, S74, S75, S76, S77, S78, S80, S81, S82, S83, S84, S85.
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	if os.Getenv("HELIOS_TUTORIAL") == "docker" {
 		t.Skip("it is followed in Docker (.ci/run)")
 	}
@@ -134,6 +135,7 @@ func TestTutorial(t *testing.T) {
 // TestTutorialTakeover: where standbys take over by themselves, the tutorial shows that. All parts but
 // the last, which takes minutes, are followed without Docker here, too. Proves S77, S83.
 func TestTutorialTakeover(t *testing.T) {
+	t.Parallel()
 	h := startPairs(t, "HA_FAILOVER=auto")
 	h.waitsForEnter()
 	out := h.run("deploy/ha_interactive_tutorial.sh", "--yes", "--part", "3", "--part", "4", "--part", "5", "--part", "6")
@@ -190,6 +192,7 @@ func (h *pairs) waitsForEnter() {
 // semi-sync one takes its place, and not for an async one, whose lag grows meanwhile; the proxy soon
 // reads elsewhere. The monitor does not wait for a paused node. Proves S16, S67, S84, S88.
 func TestSyncStandbyPaused(t *testing.T) {
+	t.Parallel()
 	h := startPairs(t)
 	began := time.Now()
 	h.exec(15432, "CREATE TABLE t (id int PRIMARY KEY)")

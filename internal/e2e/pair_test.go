@@ -17,6 +17,7 @@ import (
 // TestTwoServices starts the primary and the standby of the small compose file, with its commands
 // and its environment, as processes: the empty standby copies its primary (S42, S43, S46).
 func TestTwoServices(t *testing.T) {
+	t.Parallel()
 	c := readCompose(t, "pair/docker-compose.yml")
 	dir, port := t.TempDir(), freePorts(t, 12)
 	guard(t, dir)

@@ -22,6 +22,7 @@ var rewrite = flag.Bool("rewrite", false, "write the transcript of the first day
 
 // TestFirstDay does in psql what a newcomer does, and compares with a transcript.
 func TestFirstDay(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	script, err := os.ReadFile("testdata/dayone.sql")
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 // TestForeignProcess holds that the scripts leave a process alone that has the number of a node
 // which has ended.
 func TestForeignProcess(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	other := exec.Command("sleep", "600")
 	if err := other.Start(); err != nil {
@@ -48,6 +49,7 @@ func TestForeignProcess(t *testing.T) {
 // TestHangingProcess: who takes a cluster down is rid of it, also of a node that does not stop when
 // it is told to. Proves S48.
 func TestHangingProcess(t *testing.T) {
+	t.Parallel()
 	hangs := filepath.Join(t.TempDir(), "hangs")
 	if err := os.WriteFile(hangs, []byte("#!/bin/sh\nkill -STOP $$\n"), 0o700); err != nil {
 		t.Fatal(err)
@@ -97,6 +99,7 @@ func TestHangingProcess(t *testing.T) {
 
 // TestDownRemovesItsOwn: "down -v" removes what "up" has made, and nothing else of the directory.
 func TestDownRemovesItsOwn(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	write := func(names ...string) {
 		t.Helper()

@@ -12,6 +12,7 @@ import (
 
 // TestTransfers moves money over shards and wants the same sum in every snapshot.
 func TestTransfers(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	conn := connect(t, c.url)
 	b := newBank(t, conn, 60)
@@ -43,6 +44,7 @@ const undecidedLimit = 10 * time.Second
 // TestCoordinatorKilled kills the router in the middle of commits over shards, until a kill
 // left prepared transactions behind; each time all of them must be decided soon.
 func TestCoordinatorKilled(t *testing.T) {
+	t.Parallel()
 	c := start(t)
 	b := newBank(t, connect(t, c.url), 60)
 	left, rounds := 0, 0

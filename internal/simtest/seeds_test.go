@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/heliosdb/helios/internal/sample"
 )
 
 // TestSeeds runs many seeds: nothing confirmed is lost, nothing that failed is there,
@@ -53,5 +55,9 @@ func seeds(t *testing.T) (first, count uint64) {
 	if testing.Short() {
 		return 1, 20
 	}
-	return 1, seedCount
+	if sample.Long() {
+		return 1, seedCount
+	}
+	const parts = 10
+	return 1 + sample.Number(t)%parts*(seedCount/parts), seedCount / parts
 }
