@@ -55,7 +55,7 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 		if rel.Placement.Strategy == catalog.Vector {
 			r.addCentroids(m, rel, out)
 		} else if _, ok := m.CellSets[uint32(rel.OID)]; ok {
-			r.markUnused(m, rel, out)
+			markUnused(r, m, rel, out)
 		}
 	}
 	var lock sync.Mutex
@@ -95,7 +95,7 @@ func (r *Router) addCentroids(m *cluster.Map, rel *catalog.Relation, out map[Cel
 }
 
 // markUnused marks the units on the map that an earlier placement of a table has left behind.
-func (r *Router) markUnused(m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
+func markUnused(r *Router, m *cluster.Map, rel *catalog.Relation, out map[Cell]CellStats) {
 	p, err := r.placer(m, rel)
 	if err != nil {
 		return
