@@ -144,6 +144,12 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	if err != nil {
 		return err
 	}
+	// On a standby the session checks roles against the node's catalog, which may be newer than this one.
+	if _, known := r.Catalog().Role(info.User()); !known {
+		if _, err := r.renew(ctx); err != nil {
+			return public(err)
+		}
+	}
 	shards := serving(m)
 	list := make([]string, 0, len(shards))
 	for _, id := range shards[1:] {
