@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=0.1.0-$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static test test-long race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
+.PHONY: demo build static test test-long processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -36,7 +36,11 @@ TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
 # Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again
 # at the end, and does not keep the rest from running.
-test: lint plain race bugs e2e clients
+test: lint plain race processes
+
+# The end-to-end tests mostly wait, so the last two targets run beside them.
+processes:
+	@$(MAKE) --no-print-directory --jobs 2 --output-sync e2e bugs clients
 
 # The same with whole matrices, and every test under the race detector. It takes hours.
 test-long:
@@ -53,8 +57,9 @@ STARTS := (^|\s)go \S+\(|\.Go\(
 CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e . | xargs dirname | sort -u)
 # It makes these packages too slow for a default run. There, all of their tests run without it, and
 # every RACE_PARTS-th with it.
-SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/simtest
-RACE_PARTS := $(if $(HELIOS_LONG),1,6)
+SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/simtest \
+              ./bench ./centroids ./cmd/helios ./consensus ./ha ./sql ./storage ./wal
+RACE_PARTS := $(if $(HELIOS_LONG),1,8)
 RACED       = $(shell grep -ho '^func Test\w*' $(SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | awk '(NR + $(HELIOS_SAMPLE)) % $(RACE_PARTS) == 0' | paste -sd '|')
 
 race:

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/sample"
 	"github.com/heliosdb/helios/internal/vectordata"
 )
 
@@ -236,6 +237,16 @@ func (s search) byDistance(t testing.TB, p *Partitioner, target float64) int {
 	return len(hits)
 }
 
+// sampledMetrics returns the metrics that this run measures: one, or all in a long run.
+func sampledMetrics(t *testing.T) (out []distance.Metric) {
+	for i, m := range allMetrics {
+		if sample.Has(t, i, len(allMetrics)) {
+			out = append(out, m)
+		}
+	}
+	return out
+}
+
 // TestRecall: the recall asked for is the recall found, on clustered vectors
 // and, when HELIOS_DATA names the folder of test data, on real word vectors.
 // HELIOS_LONG takes 100,000 rows.
@@ -245,10 +256,10 @@ func TestRecall(t *testing.T) {
 	}
 	const queries = 1000
 	n := 20_000
-	if os.Getenv("HELIOS_LONG") != "" {
+	if sample.Long() {
 		n = 100_000
 	}
-	metrics := []distance.Metric{distance.L2, distance.Cosine, distance.InnerProduct}
+	metrics := sampledMetrics(t)
 	for _, m := range metrics {
 		t.Run(fmt.Sprintf("data=clustered/metric=%v", m), func(t *testing.T) {
 			all := clustered(n+queries, 32, 100, 1)

@@ -33,7 +33,7 @@ func TestKinds(t *testing.T) {
 	const n, few, queries = 4500, 500, 500
 	rng := rand.New(rand.NewPCG(3, 1))
 	easy, hard := scattered(rng, n+queries, 0.5, scattered(rng, 100, 1)...), scattered(rng, few+queries, 1.1)
-	for _, m := range allMetrics {
+	for _, m := range sampledMetrics(t) {
 		a := newAging(t, m, slices.Concat(easy[:n], hard[:few]), 6)
 		likeEasy, likeHard := a.with(t, nil, easy[n:]), a.with(t, nil, hard[few:])
 		for copies, p := range a.ways {

@@ -68,7 +68,7 @@ func TestYoung(t *testing.T) {
 		}
 	}
 	same, other := all[n:], blends(all[n:])
-	for _, m := range allMetrics {
+	for _, m := range sampledMetrics(t) {
 		a, price := newAging(t, m, all[:n], 6), 1.25
 		if m == distance.InnerProduct { // a single young row counts
 			price = 1.35

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/heliosdb/helios/internal/sample"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the answers into the record: those of the PostgreSQL that HELIOS_POSTGRES names, if it does, and where Helios differs its own")
@@ -28,7 +30,11 @@ func TestCorpus(t *testing.T) {
 		oracle = &side{name: "PostgreSQL", url: url}
 	}
 	total, count := map[string]int{}, 0
-	for _, path := range paths {
+	for i, path := range paths {
+		oracle := oracle
+		if !*rewrite && !sample.Has(t, i, 4) {
+			oracle = nil // Helios is still compared with the record
+		}
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".sql"), func(t *testing.T) {
 			steps, err := readScript(path)
 			if err != nil {

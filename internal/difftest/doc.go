@@ -7,7 +7,7 @@
 //
 //	go test ./internal/difftest                                 compare with the record
 //	go test -run TestCorpus/joins -v ./internal/difftest        one script, with all differences
-//	HELIOS_POSTGRES="host=… user=…" go test ./internal/difftest      ask PostgreSQL anew, too
+//	HELIOS_POSTGRES="host=… user=…" go test ./internal/difftest      ask PostgreSQL anew, too: a quarter, or all with HELIOS_LONG=1
 //	HELIOS_POSTGRES="host=… user=…" go test ./internal/difftest -rewrite    and write the record
 //	go test ./internal/difftest -rewrite                        write Helios' own answers alone
 //

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/internal/sample"
 )
 
 // attack is input that is too much, with the SQLSTATE that PostgreSQL answers, "" for none.
@@ -180,7 +182,7 @@ func TestHostile(t *testing.T) {
 		t.Skip("starts a cluster")
 	}
 	sides := []*side{{name: "shard", url: startShard(t)}, {name: "cluster", url: startCluster(t)}}
-	if url := os.Getenv("HELIOS_POSTGRES"); url != "" {
+	if url := os.Getenv("HELIOS_POSTGRES"); url != "" && sample.Has(t, 0, 4) {
 		sides = append(sides, &side{name: "PostgreSQL", url: url})
 	}
 	for _, s := range sides {
