@@ -63,12 +63,13 @@ type cluster struct {
 	dir  string
 	port int // the first of its ports
 	url  string
+	env  []string // further settings for scripts/cluster
 }
 
-// start runs a cluster of three shards until the test ends.
-func start(t testing.TB) *cluster {
+// start runs a cluster of three shards until the test ends. env has further settings for scripts/cluster.
+func start(t testing.TB, env ...string) *cluster {
 	t.Helper()
-	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}
+	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60), env: env}
 	guard(t, c.dir)
 	t.Cleanup(c.end)
 	c.url = strings.TrimSpace(c.script("up", c.dir))
@@ -133,6 +134,7 @@ func (c *cluster) script(args ...string) string {
 func (c *cluster) try(args ...string) (string, error) {
 	cmd := exec.Command(script, args...)
 	cmd.Env = append(os.Environ(), "HELIOS="+helios, fmt.Sprint("HELIOS_PORT=", c.port))
+	cmd.Env = append(cmd.Env, c.env...)
 	out, err := cmd.Output()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {

@@ -46,8 +46,8 @@ func member(made *ids) func(ctx context.Context, conn *pgx.Conn) error {
 // on; no key is ever taken twice, or refused when it is free.
 func TestKeysOverGrowth(t *testing.T) {
 	const filled = 20_000
-	t.Setenv("HELIOS_SHARDS", "1")
-	c := start(t)
+	t.Parallel()
+	c := start(t, "HELIOS_SHARDS=1")
 	conn := connect(t, c.url)
 	mustExec(t, conn, "CREATE TABLE members (id bigint PRIMARY KEY, name text UNIQUE)")
 	mustExec(t, conn, "CREATE UNIQUE INDEX members_lower ON members (lower(name))")

@@ -17,8 +17,8 @@ import (
 // Proves F18.
 func TestReshardOverFailover(t *testing.T) {
 	const fixedRows = 60_000
-	t.Setenv("HELIOS_SHARDS", "2")
-	c := start(t)
+	t.Parallel()
+	c := start(t, "HELIOS_SHARDS=2")
 	conn := connect(t, c.url)
 	mustExec(t, conn, "CREATE TABLE fixed (id bigint PRIMARY KEY, word text)")
 	mustExec(t, conn, fmt.Sprintf("INSERT INTO fixed SELECT i, repeat(md5(i::text), 10) FROM generate_series(1, %d) i", fixedRows))

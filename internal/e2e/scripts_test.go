@@ -156,8 +156,8 @@ func TestDownRemovesItsOwn(t *testing.T) {
 // TestChangedPassword: who starts a cluster with a password that ALTER ROLE has replaced is told so, by
 // the script and by each node.
 func TestChangedPassword(t *testing.T) {
-	t.Setenv("HELIOS_SHARDS", "1")
-	c := start(t)
+	t.Parallel()
+	c := start(t, "HELIOS_SHARDS=1")
 	mustExec(t, connect(t, c.url), "ALTER ROLE helios PASSWORD 'another'")
 	c.script("down", c.dir)
 	began := time.Now()
