@@ -30,7 +30,7 @@ static:
 
 # Builds do not depend on the checkout's path, so a fresh clone finds them in Go's cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
-# Which part of each long matrix runs: see internal/sample.
+# Which part of each long matrix runs: see internal/test/sample.
 export HELIOS_SAMPLE ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
 TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
@@ -57,7 +57,7 @@ STARTS := (^|\s)go \S+\(|\.Go\(
 CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e . | xargs dirname | sort -u)
 # It makes these packages too slow for a default run. There, all of their tests run without it, and
 # every RACE_PARTS-th with it.
-SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/simtest \
+SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
               ./bench ./centroids ./cmd/helios ./consensus ./ha ./sql ./storage ./wal
 RACE_PARTS := $(if $(HELIOS_LONG),1,8)
 RACED       = $(shell grep -ho '^func Test\w*' $(SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | awk '(NR + $(HELIOS_SAMPLE)) % $(RACE_PARTS) == 0' | paste -sd '|')
@@ -69,28 +69,28 @@ race:
 
 # The slowest packages start first.
 plain:
-	$(UNITS) ./internal/difftest $(SLOW) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/difftest)")
+	$(UNITS) ./internal/test/difftest $(SLOW) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/test/difftest)")
 
 # Two parts of "plain", by themselves.
 figures:
 	$(UNITS) -run 'Cost$$|TestCellsFollowRows|TestRecall|TestBorderCopies|TestCopiesAmidChanges' ./shard ./router ./vectorpart
 
 seeds:
-	$(UNITS) -run TestSeeds ./internal/simtest
+	$(UNITS) -run TestSeeds ./internal/test/simtest
 
 # Seeded bugs, each of which a test must find.
 bugs:
-	$(UNITS) -tags chaosbug -run TestFinds ./internal/simtest ./ha ./shard ./router
+	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./ha ./shard ./router
 
 quick:
 	$(GO) test ./...
 
 e2e: build
-	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/e2e
+	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
 
 clients: build
-	cd internal/clients/golang && $(GO) vet ./...
-	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -tags e2e -count 1 -timeout 10m ./internal/clients
+	cd internal/test/clients/golang && $(GO) vet ./...
+	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -tags e2e -count 1 -timeout 10m ./internal/test/clients
 
 lint:
 	$(GO) vet -tags e2e ./...

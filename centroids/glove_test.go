@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // TestGlove trains on real word vectors, which are hard to balance: most lie in

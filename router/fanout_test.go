@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // BenchmarkFanOut counts the shards, of 16, that searches through SQL ask, and what they find

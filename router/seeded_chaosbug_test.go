@@ -5,7 +5,7 @@ package router_test
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/internal/broken"
+	"github.com/heliosdb/helios/internal/test/broken"
 )
 
 // TestFindsSeededBugs holds that TestRules is worth something.

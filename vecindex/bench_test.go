@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // BenchmarkSearch prints the recall and the rows compared beside each speed.

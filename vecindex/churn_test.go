@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // TestChurn: when half of the rows have been replaced by others that lie elsewhere, searches find as

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // stored are entries by key, all of time 1, and how often somebody began to read them.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // normal are rows of a normal distribution.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )

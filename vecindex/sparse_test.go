@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // TestRecallAfterDeletes searches around topics whose rows were deleted. Searches around the other

@@ -10,7 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // betweenShards gives up to n rows whose two nearest cells are on different shards, and the points

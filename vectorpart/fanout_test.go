@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // BenchmarkFanOut counts the shards that searches ask, of 16 and of 64, of a table whose cells

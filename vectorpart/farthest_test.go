@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // withoutRegions removes the rows nearest to each of the first few. It returns the remaining rows

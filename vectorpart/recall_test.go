@@ -12,8 +12,8 @@ import (
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/sample"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/sample"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // clustered returns n vectors around random points of unequal weight.

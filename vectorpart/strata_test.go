@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // scattered gives rows of 32 dimensions around some points.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 var allMetrics = []distance.Metric{distance.L2, distance.Cosine, distance.InnerProduct}

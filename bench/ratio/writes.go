@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/vectordata"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // inserts gives how many rows each side inserts in a second of its own processor time, each in a

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/nestedsql"
+	"github.com/heliosdb/helios/internal/test/nestedsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/plan"

@@ -15,7 +15,7 @@ var newFixture = flag.String("fixture", "", "commit of the binary in $HELIOS: Te
 
 // TestWriteFixture adds the fixture of a release:
 //
-//	HELIOS=/path/to/helios go test -tags e2e ./internal/e2e -run TestWriteFixture -fixture COMMIT
+//	HELIOS=/path/to/helios go test -tags e2e ./internal/test/e2e -run TestWriteFixture -fixture COMMIT
 //
 // A fixture is never written again: it stands for data that users have.
 func TestWriteFixture(t *testing.T) {

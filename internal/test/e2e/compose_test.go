@@ -25,7 +25,7 @@ type composeFile struct {
 
 func readCompose(t *testing.T, name string) (c composeFile) {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "deploy", name))
+	text, err := os.ReadFile(filepath.Join("..", "..", "..", "deploy", name))
 	if err == nil {
 		err = yaml.Unmarshal(text, &c)
 	}

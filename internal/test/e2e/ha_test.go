@@ -80,7 +80,7 @@ func (h *pairs) run(name string, args ...string) string {
 }
 
 func (h *pairs) try(name string, args ...string) (string, error) {
-	cmd := exec.Command(filepath.Join("..", "..", name), args...)
+	cmd := exec.Command(filepath.Join("..", "..", "..", name), args...)
 	cmd.Env = h.env
 	out, err := cmd.CombinedOutput()
 	return string(out), err
@@ -147,7 +147,7 @@ func TestTutorialTakeover(t *testing.T) {
 // waitsForEnter follows the first two parts of the tutorial as somebody at a terminal does.
 func (h *pairs) waitsForEnter() {
 	h.t.Helper()
-	cmd := exec.Command(filepath.Join("..", "..", "deploy", "ha_interactive_tutorial.sh"), "--part", "1", "--part", "2")
+	cmd := exec.Command(filepath.Join("..", "..", "..", "deploy", "ha_interactive_tutorial.sh"), "--part", "1", "--part", "2")
 	cmd.Env = h.env
 	keys, err := cmd.StdinPipe()
 	if err != nil {

@@ -5,11 +5,11 @@
 // The corpus is testdata/*.sql, a script for each area. PostgreSQL's answers stand beside
 // it in *.out, so that the comparison needs no PostgreSQL:
 //
-//	go test ./internal/difftest                                 compare with the record
-//	go test -run TestCorpus/joins -v ./internal/difftest        one script, with all differences
-//	HELIOS_POSTGRES="host=… user=…" go test ./internal/difftest      ask PostgreSQL anew, too: a quarter, or all with HELIOS_LONG=1
-//	HELIOS_POSTGRES="host=… user=…" go test ./internal/difftest -rewrite    and write the record
-//	go test ./internal/difftest -rewrite                        write Helios' own answers alone
+//	go test ./internal/test/difftest                                 compare with the record
+//	go test -run TestCorpus/joins -v ./internal/test/difftest        one script, with all differences
+//	HELIOS_POSTGRES="host=… user=…" go test ./internal/test/difftest      ask PostgreSQL anew, too: a quarter, or all with HELIOS_LONG=1
+//	HELIOS_POSTGRES="host=… user=…" go test ./internal/test/difftest -rewrite    and write the record
+//	go test ./internal/test/difftest -rewrite                        write Helios' own answers alone
 //
 // A script is SQL. What stands between two lines that end with a semicolon is sent as one
 // simple query. It runs in a schema of its own that is the search path; roles, databases

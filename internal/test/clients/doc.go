@@ -12,7 +12,7 @@
 // skipped, or fails when HELIOS_CLIENTS=all. With HELIOS_POSTGRES, the connection string of a
 // PostgreSQL 15, the same programs run there, too, and -rewrite records anew:
 //
-//	HELIOS_POSTGRES='host=… user=postgres' go test -tags e2e ./internal/clients -rewrite
+//	HELIOS_POSTGRES='host=… user=postgres' go test -tags e2e ./internal/test/clients -rewrite
 //
 // HELIOS_PGVECTOR_PYTHON names a folder with the source of pgvector-python, whose own tests then
 // run too. They need python3-pytest, python3-pytest-asyncio and python3-psycopg-pool.

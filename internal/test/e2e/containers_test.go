@@ -28,7 +28,7 @@ func (c containers) run(name string, args ...string) string {
 // compose runs Docker Compose, which is a program of its own or a part of docker.
 func (c containers) compose(args ...string) {
 	c.t.Helper()
-	args = append([]string{"-f", "../../deploy/docker-compose.ha-cluster.yml"}, args...)
+	args = append([]string{"-f", "../../../deploy/docker-compose.ha-cluster.yml"}, args...)
 	if _, err := exec.LookPath("docker-compose"); err == nil {
 		c.run("docker-compose", args...)
 		return

@@ -16,7 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/internal/sample"
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // fault is something that goes wrong with a shard under writes, and is put right again
@@ -46,7 +46,7 @@ const (
 	lostWrites = "F13 primary comes back with what its successor lacks"
 )
 
-// Clocks that jump (F16) and late messages of an older term (F20) are internal/simtest's: here the
+// Clocks that jump (F16) and late messages of an older term (F20) are internal/test/simtest's: here the
 // machine has one clock, and TCP drops what comes late with its connection.
 //
 // Profile fast: a lease lives for 1.2 s, a silent standby is given up after 1 s.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/sample"
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the answers into the record: those of the PostgreSQL that HELIOS_POSTGRES names, if it does, and where Helios differs its own")

@@ -1,4 +1,4 @@
-module github.com/heliosdb/helios/internal/clients/golang
+module github.com/heliosdb/helios/internal/test/clients/golang
 
 go 1.26.0
 

@@ -34,7 +34,7 @@ func start(t *testing.T) []*server {
 	helios := os.Getenv("HELIOS")
 	if helios == "" {
 		helios = filepath.Join(t.TempDir(), "helios")
-		command(t, "../..", "go", "build", "-o", helios, "./cmd/helios")
+		command(t, "../../..", "go", "build", "-o", helios, "./cmd/helios")
 	}
 	dir := t.TempDir()
 	file := filepath.Join(dir, "password")

@@ -1,5 +1,5 @@
 // Command golang is one day with each of four Go clients: pgx, lib/pq, GORM and pgvector-go.
-// It prints what it sees; internal/clients compares that with what PostgreSQL shows.
+// It prints what it sees; internal/test/clients compares that with what PostgreSQL shows.
 //
 //	golang pgx|libpq|gorm|pgvector URL core|vector
 package main

@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/internal/sample"
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // attack is input that is too much, with the SQLSTATE that PostgreSQL answers, "" for none.

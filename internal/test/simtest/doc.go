@@ -7,9 +7,9 @@
 // delays, not the order in which goroutines run, so a run that failed is likely, not
 // certain, to fail again:
 //
-//	HELIOS_SEED=17 go test -v -run TestSeeds ./internal/simtest    one seed, with its log
-//	HELIOS_SEEDS=5000 go test -run TestSeeds ./internal/simtest    more of them
-//	go test -tags chaosbug -run TestFindsBrokenBuild ./internal/simtest
+//	HELIOS_SEED=17 go test -v -run TestSeeds ./internal/test/simtest    one seed, with its log
+//	HELIOS_SEEDS=5000 go test -run TestSeeds ./internal/test/simtest    more of them
+//	go test -tags chaosbug -run TestFindsBrokenBuild ./internal/test/simtest
 //
 // The last one has a log that confirms a write before it is on disk, then a router that runs a
 // write again whose answer was lost, and expects the simulation to notice.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/sample"
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // TestSeeds runs many seeds: nothing confirmed is lost, nothing that failed is there,
