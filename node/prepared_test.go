@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/consensus"
 )
 
 // reachable is a pair with a table t, and the addresses of four ways to it: either node, a router and
@@ -178,4 +180,21 @@ func TestPreparedOverShards(t *testing.T) {
 		}
 		mustExec(t, router, "DELETE FROM t")
 	}
+}
+
+// TestFinishPreparedWithoutLease requires that COMMIT PREPARED on a primary whose lease has expired
+// waits for the shard's next primary, which may be the same node.
+func TestFinishPreparedWithoutLease(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	a := p.start("s1a", first, alone)
+	conn := p.connect(a.sqlAddr)
+	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
+	mustExec(t, conn, "BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'x'")
+	p.store.Cut("s1a", consensus.CutOff)
+	for a.ha.LeaseValid() {
+		time.Sleep(100 * time.Microsecond) // short, so that the node has seldom stepped down yet
+	}
+	defer time.AfterFunc(100*time.Millisecond, func() { p.store.Cut("s1a", consensus.Connected) }).Stop()
+	mustExec(t, conn, "COMMIT PREPARED 'x'")
 }

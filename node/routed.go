@@ -211,7 +211,13 @@ func (r *routed) finish(ctx context.Context, info *session.Info, f func(session.
 		return f(r.Engine)
 	}
 	defer r.saw()
-	return r.ended(ctx, info, f)
+	_, leading := r.m.shard.Leading()
+	err := r.ended(ctx, info, f)
+	if leading && types.CodeOf(err) == "57P03" && info.Login != shard.RouterRole && r.m.forwards(info) {
+		// The lease has lapsed and nothing took effect: this node renews it, or another takes over.
+		return r.forwarded(ctx, info, f)
+	}
+	return err
 }
 
 // several tells whether this node's shard is one of several.
@@ -233,6 +239,11 @@ func (r *routed) ended(ctx context.Context, info *session.Info, f func(session.E
 	if _, leading := r.m.shard.Leading(); leading || info.Login == shard.RouterRole {
 		return f(r.Engine)
 	}
+	return r.forwarded(ctx, info, f)
+}
+
+// forwarded calls f with the node's router, which finds the primary and waits for one.
+func (r *routed) forwarded(ctx context.Context, info *session.Info, f func(session.Engine) error) error {
 	fwd, err := r.m.forwardEngine(ctx, info)
 	if err != nil {
 		return err

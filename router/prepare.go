@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/remote"
@@ -155,7 +156,7 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	for _, id := range shards[1:] {
 		list = append(list, itoa(int(id)))
 	}
-	text, err := r.ask(ctx, shards[0], "SELECT helios.finish_prepared($1, $2, $3, $4, $5)", textParam(name),
+	text, err := askWaiting(ctx, r, shards[0], "SELECT helios.finish_prepared($1, $2, $3, $4, $5)", textParam(name),
 		param(types.T(types.BoolOID), types.Bool(commit)), param(types.T(types.OIDOID), types.Int(int64(info.DatabaseOID))),
 		param(types.T(types.OIDOID), types.Int(int64(r.Catalog().RoleOID(info.User())))), textParam(strings.Join(list, ",")))
 	switch judge(err) {
@@ -183,6 +184,25 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	}
 	r.work.Go(func() { r.tellAll(gid, o, shards[1:]) })
 	return nil
+}
+
+// askWaiting sends a query to a shard's primary, and retries for up to Limits.Hold while the query
+// certainly had no effect because the shard has no serving primary. A lost reply is not retried.
+func askWaiting(ctx context.Context, r *Router, id cluster.ShardID, query string, params ...remote.Param) (string, error) {
+	deadline := time.Now().Add(r.o.Limits.Hold)
+	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+		m := r.o.Map()
+		text, err := r.ask(ctx, id, query, params...)
+		if v := judge(err); v != noPrimary && v != neverSent || remote.Held(err) || time.Now().After(deadline) {
+			return text, err
+		}
+		if err := r.refresh(ctx, m); err != nil {
+			return "", err
+		}
+		if err := sleep(ctx, pause); err != nil {
+			return "", err
+		}
+	}
 }
 
 // tellAll tells every shard that may have a part the outcome, then the owner that all know.

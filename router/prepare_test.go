@@ -87,3 +87,19 @@ func TestPreparedOutlives(t *testing.T) {
 		t.Errorf("%s are prepared", got)
 	}
 }
+
+// TestFinishPreparedWaitsForPrimary requires that COMMIT PREPARED and ROLLBACK PREPARED wait, as
+// other statements do, while the coordinator shard's primary has no valid lease.
+func TestFinishPreparedWaitsForPrimary(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (id int PRIMARY KEY)")
+	for _, verb := range []string{"ROLLBACK", "COMMIT"} {
+		c.must("BEGIN; INSERT INTO t SELECT generate_series(1, 30); PREPARE TRANSACTION 'x'")
+		w.node(1).lapses.Store(3)
+		c.must(verb + " PREPARED 'x'")
+	}
+	if got, want := strings.TrimSpace(c.run("SELECT count(*) FROM t")), "30\nSELECT 1"; !strings.HasSuffix(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

@@ -55,7 +55,8 @@ type node struct {
 	addr string
 	fs   vfs.FS
 
-	refuse atomic.Bool // cut off from routers, while it runs
+	refuse atomic.Bool  // cut off from routers, while it runs
+	lapses atomic.Int64 // how many of the next lease checks fail
 
 	mu  sync.Mutex
 	run *running // nil while it is stopped
@@ -110,6 +111,7 @@ func (n *node) start() {
 	s, err := shard.Open(shard.Options{
 		ID: n.id, Slots: n.w.current.SlotCount(), FS: n.fs, Dir: "data",
 		Wall:  func() int64 { return time.Now().UnixMilli() },
+		Lease: func() bool { return n.lapses.Add(-1) < 0 },
 		Peers: n.w, SegmentBytes: 1 << 20, CacheBytes: 4 << 20, TxSpillBytes: n.w.spill,
 	})
 	if err != nil {

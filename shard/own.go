@@ -99,7 +99,12 @@ func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase
 	if e.Commit {
 		o.Time = ts
 	}
-	return gid, o, s.ResolvePrepared(ctx, d.GID, o)
+	// The decision is durable. If this node steps down before it has applied it, the next primary
+	// does; 57P03 would tell the client that nothing took effect.
+	if err := s.ResolvePrepared(ctx, d.GID, o); types.CodeOf(err) != "57P03" {
+		return gid, o, err
+	}
+	return gid, o, nil
 }
 
 func (s *Shard) superuser(oid types.OID) bool {
