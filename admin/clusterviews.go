@@ -68,8 +68,8 @@ func (v *ClusterViews) Rows(ctx context.Context, _ *session.Info, rel *catalog.R
 func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error) {
 	m := v.Map()
 	if m == nil {
-		return nil, types.Errorf("57P03", "this router has not heard of the cluster map yet").
-			WithHint("It needs the control store; its log says why it cannot reach it.")
+		return nil, types.Errorf("57P03", "this router has not received the cluster map yet").
+			WithHint("The router cannot reach the control store. Its log gives the reason.")
 	}
 	switch def.name {
 	case protocolVersions:

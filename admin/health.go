@@ -24,13 +24,13 @@ func (v *NodeViews) Ready() error { return v.read().ready() }
 func (r reading) ready() error {
 	switch {
 	case r.primary == nil && !r.status.LeaseValid:
-		return types.Errorf("57P03", "this primary's lease has run out")
+		return types.Errorf("57P03", "this primary's lease has expired")
 	case r.primary != nil && (r.status.Apply == 0 || r.bare):
 		return types.Errorf("57P03", "this standby holds no data yet: it is %s", r.state())
 	case r.status.Copying:
-		return types.Errorf("57P03", "this standby is being seeded again: it cannot continue from the rows that it has")
+		return types.Errorf("57P03", "this standby is taking a new base backup: it cannot resume from its own data")
 	case r.bare && r.lease.Wanting():
-		return types.Errorf("57P03", "waiting for a first %s standby: without it this primary can confirm no commit", r.status.SyncMode)
+		return types.Errorf("57P03", "waiting for the first %s standby: this primary cannot acknowledge commits without one", r.status.SyncMode)
 	case r.bare:
 		return types.Errorf("57P03", "this primary is being set up")
 	}
@@ -46,7 +46,7 @@ func (v *NodeViews) Leads() error {
 	if err := r.ready(); err != nil || !r.idle {
 		return err
 	}
-	return types.Errorf("57P03", "this primary's term has not begun: what its log ends with is not confirmed yet")
+	return types.Errorf("57P03", "this primary's term has not started: the end of its write-ahead log is not replicated yet")
 }
 
 // Health describes the cluster by the map and, in a proxy, by what its health checks say.
@@ -90,7 +90,7 @@ func (v *ClusterViews) Leads() error {
 func (v *ClusterViews) Ready() error {
 	m := v.Map()
 	if m == nil {
-		return types.Errorf("57P03", "this router has not heard of the cluster map yet")
+		return types.Errorf("57P03", "this router has not received the cluster map yet")
 	}
 	for _, s := range m.Shards {
 		switch {

@@ -79,7 +79,7 @@ func readyHandler(ready, leads func(context.Context) error) http.HandlerFunc {
 		case "primary":
 			writeReady(w, leads(r.Context()))
 		default:
-			writeJSON(w, http.StatusBadRequest, map[string]string{"error": "role can be primary alone"})
+			writeJSON(w, http.StatusBadRequest, map[string]string{"error": "the only valid value of role is primary"})
 		}
 	}
 }
@@ -167,7 +167,7 @@ func writeJSON(w http.ResponseWriter, status int, v any) {
 func trusted(allowed []netip.Prefix, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !near(allowed, r.RemoteAddr) && (r.TLS == nil || len(r.TLS.VerifiedChains) == 0) {
-			http.Error(w, "only from this machine, from networks of --http-allow, or with a client certificate", http.StatusForbidden)
+			http.Error(w, "allowed only from this machine, from the networks in --http-allow, or with a client certificate", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -78,9 +78,9 @@ func TestReady(t *testing.T) {
 		{p, 200, "ready"},
 		{s, 200, "ready"},
 		{&NodeViews{ID: "alone"}, 200, "ready"},
-		{expired, 503, "lease has run out"},
+		{expired, 503, "lease has expired"},
 		{empty, 503, "holds no data"},
-		{copying, 503, "seeded again"},
+		{copying, 503, "new base backup"},
 		{newCluster(), 503, "shard 2 has no primary"},
 		{unheard, 503, "cluster map"},
 	} {

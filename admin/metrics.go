@@ -31,16 +31,16 @@ func nodeMetric(name, help string, kind prometheus.ValueType, value func(r *read
 // nodeMetrics are the metrics of a node of a shard that have one value each.
 var nodeMetrics = []metric{
 	nodeMetric("uptime_seconds", "Time since the node started.", gauge, func(r *reading) float64 { return r.uptime.Seconds() }),
-	nodeMetric("term", "Fencing token: the highest term the node obeys.", gauge, func(r *reading) float64 { return float64(r.status.Term) }),
+	nodeMetric("term", "Fencing token: the highest term the node has accepted.", gauge, func(r *reading) float64 { return float64(r.status.Term) }),
 	nodeMetric("is_primary", "1 if the node is primary or standalone.", gauge, func(r *reading) float64 { return number(r.role != "standby") }),
 	nodeMetric("lease_valid", "1 while the node may serve writes and fresh reads.", gauge, func(r *reading) float64 {
 		return number(r.role != "standby" && r.status.LeaseValid)
 	}),
-	nodeMetric("degraded", "1 while a semi-sync primary waits for no standby.", gauge, func(r *reading) float64 { return number(r.status.Degraded) }),
-	nodeMetric("wal_current_lsn", "End of the log.", gauge, func(r *reading) float64 { return float64(r.status.CurrentLSN) }),
-	nodeMetric("wal_flush_lsn", "End of what is on disk.", gauge, func(r *reading) float64 { return float64(r.status.Flush) }),
-	nodeMetric("wal_commit_lsn", "End of what is committed, as far as the node knows.", gauge, func(r *reading) float64 { return float64(r.status.Commit) }),
-	nodeMetric("wal_apply_lsn", "End of what is visible.", gauge, func(r *reading) float64 { return float64(r.status.Apply) }),
+	nodeMetric("degraded", "1 while a semi-sync primary commits without a standby.", gauge, func(r *reading) float64 { return number(r.status.Degraded) }),
+	nodeMetric("wal_current_lsn", "LSN of the end of the write-ahead log.", gauge, func(r *reading) float64 { return float64(r.status.CurrentLSN) }),
+	nodeMetric("wal_flush_lsn", "LSN up to which the write-ahead log is flushed to disk.", gauge, func(r *reading) float64 { return float64(r.status.Flush) }),
+	nodeMetric("wal_commit_lsn", "LSN up to which the node knows the log to be committed.", gauge, func(r *reading) float64 { return float64(r.status.Commit) }),
+	nodeMetric("wal_apply_lsn", "LSN up to which the log is applied and visible to queries.", gauge, func(r *reading) float64 { return float64(r.status.Apply) }),
 	nodeMetric("wal_records_total", "Records appended to the log.", counter, func(r *reading) float64 { return float64(r.metrics.WALWrites) }),
 	nodeMetric("wal_bytes_total", "Bytes appended to the log.", counter, func(r *reading) float64 { return float64(r.metrics.WALBytesWritten) }),
 	nodeMetric("wal_groups_total", "Group commits.", counter, func(r *reading) float64 { return float64(r.stats.Log.Groups) }),
@@ -50,17 +50,17 @@ var nodeMetrics = []metric{
 	nodeMetric("replicated_bytes_total", "Bytes of the log sent or received.", counter, func(r *reading) float64 { return float64(r.metrics.BytesReplicated) }),
 	nodeMetric("heartbeats_sent_total", "Heartbeats sent.", counter, func(r *reading) float64 { return float64(r.metrics.HeartbeatsSent) }),
 	nodeMetric("heartbeats_received_total", "Heartbeats received.", counter, func(r *reading) float64 { return float64(r.metrics.HeartbeatsReceived) }),
-	nodeMetric("reconnects_total", "Times a standby had to connect again.", counter, func(r *reading) float64 { return float64(r.metrics.ReconnectCount) }),
-	nodeMetric("clock_skew_seconds", "How far a standby's time of day is ahead of its primary's.", gauge, func(r *reading) float64 {
+	nodeMetric("reconnects_total", "Reconnections of a standby to its primary.", counter, func(r *reading) float64 { return float64(r.metrics.ReconnectCount) }),
+	nodeMetric("clock_skew_seconds", "Clock offset of a standby ahead of its primary.", gauge, func(r *reading) float64 {
 		return number(r.role == "standby") * r.metrics.Skew.Seconds()
 	}),
 	nodeMetric("commits_logged_total", "Records appended as primary.", counter, func(r *reading) float64 { return float64(r.stats.LogWrites) }),
-	nodeMetric("statement_restarts_total", "Statements that ran again above a newer version.", counter, func(r *reading) float64 { return float64(r.stats.Restarts) }),
+	nodeMetric("statement_restarts_total", "Statements restarted because they met a newer row version.", counter, func(r *reading) float64 { return float64(r.stats.Restarts) }),
 	nodeMetric("store_disk_bytes", "Size of the store on disk.", gauge, func(r *reading) float64 { return float64(r.stats.Store.DiskBytes) }),
 	nodeMetric("store_memtables", "Memtables, active and queued.", gauge, func(r *reading) float64 { return float64(r.stats.Store.MemTables) }),
-	nodeMetric("store_read_amplification", "Tables that a point read may have to look into.", gauge, func(r *reading) float64 { return float64(r.stats.Store.ReadAmp) }),
-	nodeMetric("store_compaction_debt_bytes", "Bytes that compactions have yet to work off.", gauge, func(r *reading) float64 { return float64(r.stats.Store.CompactionsDebt) }),
-	nodeMetric("store_open_snapshots", "Snapshots that hold the garbage horizon.", gauge, func(r *reading) float64 { return float64(r.stats.Store.OpenSnapshots) }),
+	nodeMetric("store_read_amplification", "Read amplification: sorted files that a point read may consult.", gauge, func(r *reading) float64 { return float64(r.stats.Store.ReadAmp) }),
+	nodeMetric("store_compaction_debt_bytes", "Estimated bytes of pending compactions.", gauge, func(r *reading) float64 { return float64(r.stats.Store.CompactionsDebt) }),
+	nodeMetric("store_open_snapshots", "Open snapshots that hold back garbage collection.", gauge, func(r *reading) float64 { return float64(r.stats.Store.OpenSnapshots) }),
 }
 
 // Metrics of a node that have a value for each standby, or one on standbys alone.

@@ -166,7 +166,7 @@ func (p *Procedures) remove(ctx context.Context, _ *session.Info, args []types.V
 }
 
 func noStandby() error {
-	return types.Errorf("0A000", "this server has no standby").WithHint("A standalone server gets none: start a primary (--ha-mode primary) in a new data directory, and standbys beside it.")
+	return types.Errorf("0A000", "this server has no standby").WithHint("A standalone server cannot have standbys. Start a primary (--ha-mode primary) in a new data directory, then its standbys.")
 }
 
 func (p *Procedures) reshard(ctx context.Context, _ *session.Info, args []types.Value) (*Table, error) {
@@ -196,7 +196,7 @@ func (p *Procedures) train(ctx context.Context, info *session.Info, args []types
 
 func oneShard(what string) error {
 	return types.Errorf("0A000", "%s is not possible here", what).
-		WithHint("This server is a cluster of one shard, or one shard of several: connect to a router of a cluster.")
+		WithHint("This server is a single node or one shard of a cluster. Connect to a router.")
 }
 
 // Functions are the set-returning functions of schema helios.

@@ -32,12 +32,12 @@ var trafficMetrics = []struct {
 	{describe("router_statements_total", "Statements run for clients."), func(t Traffic) int64 { return t.Statements }},
 	{describe("router_one_shard_statements_total", "Statements sent whole to one shard."), func(t Traffic) int64 { return t.OneShard }},
 	{describe("router_round_trips_total", "Round trips to shards that clients waited for."), func(t Traffic) int64 { return t.RoundTrips }},
-	{describe("router_restarts_total", "Statements run again above a newer version."), func(t Traffic) int64 { return t.Restarts }},
-	{describe("router_stale_maps_total", "Answers that the router's map was old."), func(t Traffic) int64 { return t.StaleMaps }},
-	{describe("router_stale_schemas_total", "Answers that the router's catalog was old."), func(t Traffic) int64 { return t.StaleSchemas }},
+	{describe("router_restarts_total", "Statements restarted because they met a newer row version."), func(t Traffic) int64 { return t.Restarts }},
+	{describe("router_stale_maps_total", "Requests that a shard rejected because the router's cluster map was stale."), func(t Traffic) int64 { return t.StaleMaps }},
+	{describe("router_stale_schemas_total", "Requests that a shard rejected because the router's catalog was stale."), func(t Traffic) int64 { return t.StaleSchemas }},
 	{describe("router_gathers_total", "Snapshots gathered from all primaries."), func(t Traffic) int64 { return t.Gathers }},
 	{describe("router_distributed_commits_total", "Transactions committed over several shards."), func(t Traffic) int64 { return t.Distributed }},
-	{describe("router_catalog_reloads_total", "Times the catalog was loaded again."), func(t Traffic) int64 { return t.Reloads }},
+	{describe("router_catalog_reloads_total", "Catalog reloads."), func(t Traffic) int64 { return t.Reloads }},
 }
 
 // Metrics of the cluster as a router sees it.

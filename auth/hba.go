@@ -96,7 +96,7 @@ func ParseRules(name string, text []byte) (Rules, error) {
 		rules = append(rules, l.Rule)
 	}
 	if len(rules) == 0 {
-		return nil, fmt.Errorf("%s: there is no rule: nobody could connect", name)
+		return nil, fmt.Errorf("%s: the file has no rules, so no client could connect", name)
 	}
 	return rules, errors.Join(faults...)
 }
@@ -132,7 +132,7 @@ func ruleWords(line string) ([]string, error) {
 		}
 	}
 	if inQuotes {
-		return nil, errors.New("a quoted name does not end")
+		return nil, errors.New("unterminated quoted name")
 	}
 	end()
 	return words, nil
@@ -140,14 +140,14 @@ func ruleWords(line string) ([]string, error) {
 
 func parseRule(words []string) (r Rule, err error) {
 	if len(words) < 5 {
-		return r, errors.New("a rule has type, database, user, address and method")
+		return r, errors.New("a rule needs five fields: type, database, user, address and method")
 	}
 	switch r.Type = words[0]; r.Type {
 	case "host", "hostssl", "hostnossl":
 	case "local":
-		return r, errors.New("type local: there are no Unix-domain sockets here")
+		return r, errors.New("type local: Unix-domain sockets are not supported")
 	default:
-		return r, fmt.Errorf("type %q: one of host, hostssl, hostnossl", r.Type)
+		return r, fmt.Errorf("type %q: must be host, hostssl or hostnossl", r.Type)
 	}
 	if r.Databases, err = ruleNames("database", words[1], "replication"); err != nil {
 		return r, err
@@ -157,10 +157,10 @@ func parseRule(words []string) (r Rule, err error) {
 	}
 	if r.Address = words[3]; r.Address != "all" {
 		if r.Range, err = netip.ParsePrefix(r.Address); err != nil {
-			return r, fmt.Errorf("address %q: all, or a range such as 192.0.2.0/24", r.Address)
+			return r, fmt.Errorf("address %q: must be all, or a CIDR range such as 192.0.2.0/24", r.Address)
 		}
 		if r.Range != r.Range.Masked() {
-			return r, fmt.Errorf("address %q: the bits behind the mask are not zero", r.Address)
+			return r, fmt.Errorf("address %q: has bits set to the right of the mask", r.Address)
 		}
 	}
 	if err := r.method(words[4]); err != nil {
@@ -201,12 +201,12 @@ func (r *Rule) method(word string) error {
 	case MethodTrust:
 		loopback := r.Range.IsValid() && r.Range.Addr().IsLoopback() && (r.Range.Addr().Is6() || r.Range.Bits() >= 8)
 		if !loopback || r.Range.Addr().Is6() && r.Range.Bits() != 128 {
-			return errors.New("method trust is for loopback ranges alone, such as 127.0.0.1/32")
+			return errors.New("method trust is allowed only for loopback ranges, such as 127.0.0.1/32")
 		}
 	case "md5", "password", "peer", "ident", "gss", "sspi", "pam", "ldap", "radius", "bsd":
-		return fmt.Errorf("method %s is not supported: scram-sha-256, cert, reject or trust", word)
+		return fmt.Errorf("method %s is not supported: use scram-sha-256, cert, reject or trust", word)
 	default:
-		return fmt.Errorf("method %q: scram-sha-256, cert, reject or trust", word)
+		return fmt.Errorf("method %q: must be scram-sha-256, cert, reject or trust", word)
 	}
 	return nil
 }
@@ -219,9 +219,9 @@ func (r *Rule) option(word string) error {
 	case r.Type != "hostssl":
 		return errors.New("clientcert needs type hostssl")
 	case value != "verify-ca" && value != "verify-full":
-		return fmt.Errorf("clientcert %q: verify-ca or verify-full", value)
+		return fmt.Errorf("clientcert %q: must be verify-ca or verify-full", value)
 	case r.Method == MethodCert && value != "verify-full":
-		return errors.New("method cert asks for clientcert=verify-full by itself")
+		return errors.New("method cert implies clientcert=verify-full")
 	}
 	r.ClientCert = value
 	return nil

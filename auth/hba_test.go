@@ -60,18 +60,18 @@ host    all            all            fe80::/10       reject
 
 func TestRulesFaults(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
-		{"", "there is no rule"},
-		{"# only this", "there is no rule"},
-		{"host all all all", "hba.conf:1: a rule has type"},
-		{"\nlocal all all all trust", "hba.conf:2: type local: there are no Unix-domain sockets"},
+		{"", "has no rules"},
+		{"# only this", "has no rules"},
+		{"host all all all", "hba.conf:1: a rule needs five fields"},
+		{"\nlocal all all all trust", "hba.conf:2: type local: Unix-domain sockets are not supported"},
 		{"hostgssenc all all all scram-sha-256", `type "hostgssenc"`},
-		{"host all all 10.0.0.1/8 reject", "bits behind the mask"},
+		{"host all all 10.0.0.1/8 reject", "bits set to the right of the mask"},
 		{"host all all samehost reject", `address "samehost"`},
 		{"host all all example.com scram-sha-256", `address "example.com"`},
-		{"host all all all trust", "trust is for loopback ranges alone"},
-		{"host all all 127.0.0.0/7 trust", "bits behind the mask"},
-		{"host all all 126.0.0.0/7 trust", "trust is for loopback ranges alone"},
-		{"host all all ::/0 trust", "trust is for loopback ranges alone"},
+		{"host all all all trust", "trust is allowed only for loopback ranges"},
+		{"host all all 127.0.0.0/7 trust", "bits set to the right of the mask"},
+		{"host all all 126.0.0.0/7 trust", "trust is allowed only for loopback ranges"},
+		{"host all all ::/0 trust", "trust is allowed only for loopback ranges"},
 		{"host all all all md5", "method md5 is not supported"},
 		{"host all all all scram", `method "scram"`},
 		{"host all all all cert", "cert needs type hostssl"},
@@ -81,7 +81,7 @@ func TestRulesFaults(t *testing.T) {
 		{"host replication all all scram-sha-256", `database "replication" is not supported`},
 		{"host @file all all scram-sha-256", "files and patterns"},
 		{"host all ann,,bob all scram-sha-256", "an empty name"},
-		{`host all "ann all scram-sha-256`, "a quoted name does not end"},
+		{`host all "ann all scram-sha-256`, "unterminated quoted name"},
 		{strings.Repeat("#", rulesMax+1), "more than"},
 	} {
 		rules, err := ParseRules("hba.conf", []byte(c.text))

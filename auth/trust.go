@@ -35,7 +35,7 @@ type Trust struct {
 // NewTrust makes the certificate of a process that has the cluster's secret.
 func NewTrust(secret string, role Role, name string, now time.Time) (*Trust, error) {
 	if len(secret) < secretMin {
-		return nil, fmt.Errorf("auth: the cluster's secret has %d characters: on a network it needs %d, drawn at random", len(secret), secretMin)
+		return nil, fmt.Errorf("auth: the cluster secret has %d characters: beyond loopback it needs at least %d random ones", len(secret), secretMin)
 	}
 	authority, err := authorityOf(secret, now)
 	if err != nil {

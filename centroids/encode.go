@@ -56,7 +56,7 @@ func Decode(raw []byte) (*Set, error) {
 	}
 	body, sum := raw[:len(raw)-crcSize], le.Uint32(raw[len(raw)-crcSize:])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return nil, fmt.Errorf("%w: checksum does not fit", ErrInvalid)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrInvalid)
 	}
 	s := &Set{
 		Dims:       int(le.Uint32(raw[8:])),

@@ -21,7 +21,7 @@ func Decode(text []byte) (*Map, error) {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, fmt.Errorf("%w: text behind its end", ErrInvalid)
+		return nil, fmt.Errorf("%w: trailing data", ErrInvalid)
 	}
 	if err := m.Validate(); err != nil {
 		return nil, err

@@ -152,7 +152,7 @@ func (p *parser) file(root *yaml.Node, f *File) {
 		"tls":       func(n *yaml.Node, key string) { p.tls(n, key, &f.TLS) },
 	}, "cluster")
 	if root.Kind == yaml.MappingNode && find(root, "observers") == nil && find(root, "shards") == nil {
-		p.fail(root.Line, "", "neither observers nor shards: nothing says where the cluster is")
+		p.fail(root.Line, "", "the file lists neither observers nor shards")
 	}
 }
 

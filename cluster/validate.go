@@ -144,7 +144,7 @@ func checkAddr(addr string, needHost bool) error {
 		return fmt.Errorf("%q has no host", addr)
 	}
 	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
-		return fmt.Errorf("port %q of %q is not 1 to 65535", port, addr)
+		return fmt.Errorf("port %q of %q is not between 1 and 65535", port, addr)
 	}
 	return nil
 }

@@ -16,7 +16,7 @@ type fields map[string]func(value *yaml.Node, key string)
 // is required.
 func (p *parser) mapping(n *yaml.Node, path string, known fields, required ...string) {
 	if n.Kind != yaml.MappingNode {
-		p.fail(n.Line, path, "want keys and values, got %s", kindOf(n))
+		p.fail(n.Line, path, "expected a mapping of keys to values, got %s", kindOf(n))
 		return
 	}
 	seen := make(map[string]int)
@@ -28,7 +28,7 @@ func (p *parser) mapping(n *yaml.Node, path string, known fields, required ...st
 		case key.Kind != yaml.ScalarNode:
 			p.fail(key.Line, path, "a key is %s", kindOf(key))
 		case twice:
-			p.fail(key.Line, full, "the key is already there at line %d", line)
+			p.fail(key.Line, full, "duplicate key, first given at line %d", line)
 		case !ok:
 			p.fail(key.Line, full, "unknown key (known: %s)", strings.Join(sortedKeys(known), ", "))
 		default:
@@ -47,7 +47,7 @@ func (p *parser) mapping(n *yaml.Node, path string, known fields, required ...st
 // list reads a list of at least one entry.
 func (p *parser) list(n *yaml.Node, path string, each func(n *yaml.Node, key string)) {
 	if n.Kind != yaml.SequenceNode || len(n.Content) == 0 {
-		p.fail(n.Line, path, "want a list of one or more, got %s", kindOf(n))
+		p.fail(n.Line, path, "expected a non-empty list, got %s", kindOf(n))
 		return
 	}
 	for i, entry := range n.Content {
@@ -58,7 +58,7 @@ func (p *parser) list(n *yaml.Node, path string, each func(n *yaml.Node, key str
 // text reads a scalar that is not empty.
 func (p *parser) text(n *yaml.Node, key string) string {
 	if n.Kind != yaml.ScalarNode || n.Tag == "!!null" || n.Value == "" {
-		p.fail(n.Line, key, "want a text, got %s", kindOf(n))
+		p.fail(n.Line, key, "expected a string, got %s", kindOf(n))
 		return ""
 	}
 	if r := strayAtEdge(n.Value); r != 0 && n.Style == 0 {
@@ -71,11 +71,11 @@ func (p *parser) text(n *yaml.Node, key string) string {
 func (p *parser) number(n *yaml.Node, key string, lo, hi int) int {
 	var i int
 	if n.Kind != yaml.ScalarNode || n.Tag != "!!int" || n.Decode(&i) != nil {
-		p.fail(n.Line, key, "want a whole number from %d to %d, got %s", lo, hi, kindOf(n))
+		p.fail(n.Line, key, "expected an integer from %d to %d, got %s", lo, hi, kindOf(n))
 		return 0
 	}
 	if i < lo || i > hi {
-		p.fail(n.Line, key, "%d is not %d to %d", i, lo, hi)
+		p.fail(n.Line, key, "%d is not between %d and %d", i, lo, hi)
 		return 0
 	}
 	return i
@@ -93,7 +93,7 @@ func (p *parser) slots(n *yaml.Node, key string) int {
 func (p *parser) id(n *yaml.Node, key, kind string) string {
 	s := p.text(n, key)
 	if s != "" && !name.MatchString(s) {
-		p.fail(n.Line, key, "a %s is named by lower-case letters, digits and '-', at most 63, not %q", kind, s)
+		p.fail(n.Line, key, "a %s name consists of at most 63 lower-case letters, digits and '-', not %q", kind, s)
 	}
 	return s
 }
@@ -119,7 +119,7 @@ func (p *parser) addr(n *yaml.Node, key string, needHost bool) string {
 // once faults a value that an earlier line has.
 func (p *parser) once(seen map[string]int, n *yaml.Node, key, value string) {
 	if line, ok := seen[value]; ok {
-		p.fail(n.Line, key, "%s is already there at line %d", value, line)
+		p.fail(n.Line, key, "%s is a duplicate, first given at line %d", value, line)
 		return
 	}
 	seen[value] = n.Line
@@ -144,7 +144,7 @@ func kindOf(n *yaml.Node) string {
 		}
 		return "a list"
 	case yaml.AliasNode:
-		return "an alias, which a cluster file does not use"
+		return "a YAML alias, which cluster files do not support"
 	}
 	if n.Tag == "!!null" || n.Value == "" {
 		return "nothing"

@@ -20,7 +20,7 @@ type Credentials struct {
 }
 
 // ErrRefused says that a member does not accept a client's token.
-var ErrRefused = errors.New("the cluster secret is not that of the observer (--cluster-secret-file)")
+var ErrRefused = errors.New("the cluster secret does not match the observer's (--cluster-secret-file)")
 
 // token is a gRPC credential that may travel without TLS, as it does on loopback.
 type token string

@@ -61,7 +61,7 @@ func decodeFormat[T any](item Item, want int) (v T, err error) {
 		return v, unreadable(item, err)
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
-		return v, unreadable(item, errors.New("text follows its end"))
+		return v, unreadable(item, errors.New("trailing data"))
 	}
 	return v, nil
 }

@@ -15,7 +15,7 @@ func TestDocumentFormat(t *testing.T) {
 		`{"_format":1,"id":"a","rack":1}`:  `unknown field "rack"`,
 		`{"_format":2,"id":"a"}`:           "format 2",
 		`{"_format":"x","id":"a"}`:         "_format",
-		`{"_format":1,"id":"a"}{"id":"b"}`: "follows its end",
+		`{"_format":1,"id":"a"}{"id":"b"}`: "trailing data",
 	} {
 		store := NewFake().Client("a")
 		mustSwap(t, store, Put("nodes/a", []byte(stored), 0))

@@ -35,7 +35,7 @@ type Store interface {
 
 // ErrConflict says that a key had another revision than a write expected, and
 // that nothing was written.
-var ErrConflict = errors.New("consensus: another write came first")
+var ErrConflict = errors.New("consensus: conflict with a concurrent write")
 
 // Item is one key with its value. The caller owns Value.
 type Item struct {

@@ -111,7 +111,7 @@ func (c *Core) onPromote(ev promote) {
 	case c.rev != 0 && !c.lapsed() && !c.lease.Released && !c.holder():
 		refuse(LeaseValid)
 	case c.bound(c.rules.Node):
-		refuse("the primary was heard of lately, though it does not reach the control store")
+		refuse("the primary was in contact recently, although it cannot reach the control store")
 	default:
 		c.order, c.wish = &order{number: ev.order}, &ev
 		c.standby.retry = 0
@@ -130,7 +130,7 @@ func (c *Core) considerStanding() {
 	}
 	if !c.mayStand() {
 		if c.role == Standby && c.known && !c.holder() && !c.lease.member(c.me()) && !c.hears() {
-			c.excuse("it" + Unpublished + ", so it may lack writes that clients were told of")
+			c.excuse("it" + Unpublished + ", so it may lack acknowledged writes")
 		}
 		return
 	}
@@ -147,7 +147,7 @@ func (c *Core) excuse(why string) {
 		return
 	}
 	c.excuses = append(c.excuses, why)
-	c.warn("no primary is heard of, and this node does not take over: %s", why)
+	c.warn("the primary is unreachable, and this node does not promote itself: %s", why)
 }
 
 // abandon goes back to being a standby, to try again later.
@@ -327,7 +327,7 @@ func (c *Core) claim(lossy, forced bool) {
 	}
 	next.Mode, next.Count = c.mode()
 	if old.Mode != "" && (next.Mode != old.Mode || next.Count != old.Count) {
-		c.warn("commit rule changes from %s to %s, as this node was told", old.Mode, next.Mode)
+		c.warn("sync mode changes from %s to %s, as configured on this node", old.Mode, next.Mode)
 	}
 	eligible := append(slices.Clone(old.Members), Member{Node: old.Holder, Incarnation: old.Incarnation})
 	proven := func(level bool) (members []Member) {

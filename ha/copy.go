@@ -239,7 +239,7 @@ func (n *Node) fetchCopy(ctx context.Context, node string) (base wal.Base, err e
 	case err != nil:
 		return base, errors.Join(err, n.noteCopy(nil))
 	}
-	n.log.Info("copied the primary", "primary", node, "lsn", base.LSN, "bytes", c.bytes, "parts", c.parts, "parts_kept", c.kept)
+	n.log.Info("base backup complete", "primary", node, "lsn", base.LSN, "bytes", c.bytes, "parts", c.parts, "parts_kept", c.kept)
 	if err := n.opts.Log.Reset(base); err != nil {
 		return base, fmt.Errorf("%w: begin the log: %w", ErrHalfway, err)
 	}
@@ -289,7 +289,7 @@ func (c *copyReceiver) next() (*rpc.BaseCopyChunk, error) {
 	silent := time.AfterFunc(c.patience, c.stop)
 	m, err := c.wire.Recv()
 	if !silent.Stop() && err != nil {
-		err = fmt.Errorf("nothing came for %v: %w", c.patience, err)
+		err = fmt.Errorf("no data received for %v: %w", c.patience, err)
 	}
 	return m, err
 }
@@ -299,7 +299,7 @@ func (c *copyReceiver) take(to Taker) error {
 	for {
 		m, err := c.next()
 		if err != nil {
-			return fmt.Errorf("ha: base copy broke off: %w", err)
+			return fmt.Errorf("ha: base backup interrupted: %w", err)
 		}
 		if p := m.GetPart(); p != nil {
 			c.parts++

@@ -328,7 +328,7 @@ func (c *Core) observe(lease Lease, rev int64) {
 	c.lease, c.rev, c.seen, c.unsure, c.excuses = lease, rev, c.now, nil, nil
 	if c.namesake(old) {
 		c.halted = true
-		c.emit(halt{"another node of this name is the primary: give this one a name of its own (--node-id) and an empty data directory"})
+		c.emit(halt{"the primary is another node with the same name: give this node a unique --node-id and an empty data directory"})
 		return
 	}
 	if lease.Term > old.Term {
@@ -483,11 +483,11 @@ func (c *Core) storeWentBack(ev leaseLoaded) {
 	if !c.belongs(ev.lease) {
 		return
 	}
-	c.warn("the control store was restored from an older copy, or founded anew")
+	c.warn("the control store was restored from an older copy, or initialized again")
 	c.lease, c.rev, c.seen, c.unsure = ev.lease, ev.rev, c.now, nil
 	switch c.role {
 	case Primary:
-		c.stepDown("the control store does not know its lease")
+		c.stepDown("the control store has no record of its lease")
 	case Candidate:
 		c.abandon(OldStore)
 	}

@@ -139,5 +139,5 @@ func ExampleSplitBrainProtector() {
 	fmt.Println(protector.Check())
 	// Output:
 	// token 1 <nil>
-	// ha: this node is not the primary, or its lease has run out
+	// ha: this node is not the primary, or its lease has expired
 }

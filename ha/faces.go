@@ -208,7 +208,7 @@ type SplitBrainProtector struct{ node *Node }
 func (n *Node) SplitBrainProtector() SplitBrainProtector { return SplitBrainProtector{n} }
 
 // ErrNotPrimary says that this node may not serve writes or fresh reads now.
-var ErrNotPrimary = errors.New("ha: this node is not the primary, or its lease has run out")
+var ErrNotPrimary = errors.New("ha: this node is not the primary, or its lease has expired")
 
 // Token returns the fencing token, a shard's term: whoever acts with a lower
 // one than another has seen is refused there.

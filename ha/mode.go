@@ -30,7 +30,7 @@ func ParseMode(s string) (Mode, error) {
 	case "quorum":
 		return Quorum, nil
 	}
-	return "", fmt.Errorf("ha: unknown sync mode %q: one of async, semi-sync, sync, quorum", s)
+	return "", fmt.Errorf("ha: unknown sync mode %q: must be async, semi-sync, sync or quorum", s)
 }
 
 // votes reports whether the flush of a standby of this class may count for a
@@ -67,5 +67,5 @@ func ParseProfile(name string) (Profile, error) {
 	case "fast":
 		return FastProfile, nil
 	}
-	return Profile{}, fmt.Errorf("ha: unknown profile %q: default or fast", name)
+	return Profile{}, fmt.Errorf("ha: unknown profile %q: must be default or fast", name)
 }

@@ -162,7 +162,7 @@ func finishCopy(o Options, id *identity) error {
 	}
 	if o.Applier.Applied() == id.Copy.LSN {
 		if err := o.Log.Reset(*id.Copy); err != nil {
-			return fmt.Errorf("ha: begin the log at the base copy: %w", err)
+			return fmt.Errorf("ha: start the log at the base backup: %w", err)
 		}
 	}
 	id.Copy = nil

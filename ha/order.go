@@ -28,7 +28,7 @@ func (c *Core) endOrder(primary string) {
 		c.emit(obeyed{c.order.number})
 		c.order = nil
 	case primary == c.rules.Node:
-		c.refuseOrder("the role was given to " + c.order.target + ", which did not take it, and came back")
+		c.refuseOrder("the primary role was handed to " + c.order.target + ", which did not take it, and returned to this node")
 	default:
 		c.refuseOrder(primary + " has become primary meanwhile")
 	}
@@ -46,7 +46,7 @@ func (c *Core) refuseOrder(why string) {
 // was ordered since.
 func (c *Core) onWithdrawn(ev withdrawn) {
 	if c.wish != nil && c.wish.order == ev.order && c.role != Candidate {
-		c.refuseOrder("nobody waits for it any more")
+		c.refuseOrder("the command was canceled")
 	}
 }
 

@@ -243,7 +243,7 @@ func TestPairBaseCopy(t *testing.T) {
 		if got, want := c.nodes["b"].shard.snapshot(), a.shard.snapshot(); !maps.Equal(got, want) {
 			t.Errorf("got %d rows, want %d", len(got), len(want))
 		}
-		if !strings.Contains(c.nodes["b"].out.String(), "copying the primary") {
+		if !strings.Contains(c.nodes["b"].out.String(), "taking a base backup") {
 			t.Error("no base copy was made")
 		}
 		// b restarts on its copy.

@@ -89,7 +89,7 @@ func (c *Core) onTermStarted(ev termStarted) {
 // commit stays in the log, its outcome unknown.
 func (c *Core) stepDown(why string) {
 	c.warn("no longer primary of term %d: %s", c.primary.term, why)
-	c.refuseOrder("the primary lost its role before that was done: " + why)
+	c.refuseOrder("the primary lost its role before the command completed: " + why)
 	c.leaveOffice()
 	c.standby = standbyState{}
 	c.setRole(Standby, c.promise.Term)
@@ -130,7 +130,7 @@ func (c *Core) onHello(ev helloReceived) {
 		c.primary.progress[i].stream = 0
 		return
 	} else if p := c.primary.progress; found && p[i].stream != 0 && p[i].member.Incarnation != ev.member.Incarnation {
-		c.warn("two nodes are called %s: the one that came last gets no log, give it another name (--node-id)", ev.peer)
+		c.warn("two nodes are called %s: the later one is not replicated to; give it a unique --node-id", ev.peer)
 		c.emit(reply)
 		return
 	}

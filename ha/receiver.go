@@ -126,7 +126,7 @@ func (n *Node) followOnce(target string, attempt int) (next *string, established
 		n.log.Info("stream to primary ended", "primary", target, "err", err)
 		if word, ok := errors.AsType[refusal](err); ok && word.GRPCStatus().Code() == codes.Unauthenticated && !n.denied {
 			n.denied = true
-			n.log.Warn("the primary does not let this node in", "primary", target, "address", peer.Address, "why", word.GRPCStatus().Message())
+			n.log.Warn("the primary rejects this node", "primary", target, "address", peer.Address, "why", word.GRPCStatus().Message())
 		}
 	}
 	n.setFollower(func(f *followerState) {
@@ -269,7 +269,7 @@ func (r *receiver) note(sentMs int64) {
 	if ahead, known := r.skew.note(time.UnixMilli(sentMs), time.Now()); known {
 		was := time.Duration(r.node.metrics.skew.Swap(int64(ahead)))
 		if ahead.Abs() > skewMax && was.Abs() <= skewMax {
-			r.node.log.Warn("the time of day differs from the primary's: look after both machines' clocks", "primary", r.peer, "ahead", ahead)
+			r.node.log.Warn("the clock differs from the primary's: check time synchronization on both machines", "primary", r.peer, "ahead", ahead)
 		}
 	}
 	r.mu.Lock()

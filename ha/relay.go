@@ -86,7 +86,7 @@ func (c *Core) considerDetour() {
 	case !d.on && c.standby.ok:
 		d.since = c.now
 	case !d.on && c.now-d.since >= c.rules.Profile.Degrade:
-		c.warn("%s gives no log: following the primary until it does", relay)
+		c.warn("upstream %s sends no log: streaming from the primary until it does", relay)
 		c.detour = detour{on: true, since: c.now}
 		c.retarget()
 	case d.on && c.standby.ok && c.now-d.since >= c.rules.Profile.TTL:
@@ -106,7 +106,7 @@ func (c *Core) onLookedAt(ev lookedAt) {
 		c.begun, c.told = max(c.begun, ev.term), max(c.told, ev.term+1)
 		c.heardTerm(ev.peer, ev.term)
 	case c.role == Standby && c.detour.on && ev.role == Standby && ev.flush >= c.detour.had:
-		c.info("%s gives log again", ev.peer)
+		c.info("upstream %s sends the log again", ev.peer)
 		c.detour = detour{since: c.now}
 		c.retarget()
 	}

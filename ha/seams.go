@@ -83,7 +83,7 @@ type Copier interface {
 
 // ErrHalfway says that a base copy was being put in place when that failed. Whether the copy or the
 // old state stands shows at the next start; until then the node does nothing more.
-var ErrHalfway = errors.New("ha: a base copy was not put in place as a whole")
+var ErrHalfway = errors.New("ha: a base backup was only partly installed")
 
 // Part is a stretch of a shard's state: its pairs from where the part before it ends, or from
 // the first, to before End. An empty End means to the last.

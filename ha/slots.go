@@ -138,7 +138,7 @@ func (n *Node) Retain() wal.LSN {
 func (n *Node) giveUp(s Slot, end wal.LSN, most int64) bool {
 	lost := s.Status == SlotLost || s.Status == SlotUnreserved
 	if lost && !n.mu.lost[s.Node] {
-		n.log.Warn("a standby is too far behind: the log is no longer kept for it, and it will need a base copy",
+		n.log.Warn("a standby lags too far: the write-ahead log is no longer retained for it, and it will need a base backup",
 			"standby", s.Node, "needs", s.Restart, "end", end, "bound", most)
 	}
 	n.mu.lost[s.Node] = lost

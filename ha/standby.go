@@ -118,7 +118,7 @@ func (c *Core) onHelloReplied(ev helloReplied) {
 		if c.diverged(ev.lsn) {
 			return
 		}
-		c.info("log cannot be continued from %v, copying the primary", c.log.flushed)
+		c.info("cannot resume the write-ahead log from %v, taking a base backup", c.log.flushed)
 		c.dropRelayed()
 		c.busy, c.void, c.shown = true, true, 0
 		c.emit(baseCopy{c.standby.leader, ev.lsn, c.gaveAway(ev.lsn)})
@@ -138,7 +138,7 @@ func (c *Core) diverged(to wal.LSN) bool {
 		return false
 	}
 	c.halted = true
-	c.emit(halt{"DIVERGED: " + c.standby.leader + " asks to cut the log to " + to.String() +
+	c.emit(halt{"DIVERGED: " + c.standby.leader + " asks to truncate the log to " + to.String() +
 		", but it was committed up to " + c.safe.String()})
 	return true
 }
@@ -165,7 +165,7 @@ func (c *Core) gaveAway(from wal.LSN) bool {
 
 func (c *Core) onTruncated(ev truncated) {
 	if ev.err != nil {
-		c.warn("log cannot be cut to %v, copying the primary: %v", ev.lsn, ev.err)
+		c.warn("cannot truncate the write-ahead log to %v, taking a base backup: %v", ev.lsn, ev.err)
 		c.void = true
 		c.emit(baseCopy{peer: c.standby.leader})
 		return
@@ -179,7 +179,7 @@ func (c *Core) onTruncated(ev truncated) {
 func (c *Core) onBaseCopied(ev baseCopied) {
 	c.busy = false
 	if ev.err != nil {
-		c.warn("base copy failed: %v", ev.err)
+		c.warn("base backup failed: %v", ev.err)
 		if ev.peer == c.standby.leader {
 			c.dropStream() // to try again later
 		}

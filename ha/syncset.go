@@ -175,7 +175,7 @@ func (c *Core) ruleChanged(old rule, lease Lease) {
 	}
 	switch {
 	case now.acks < old.acks && now.acks == 0:
-		c.warn("DEGRADED: commits wait for no standby until one has caught up")
+		c.warn("DEGRADED: commits are acknowledged without a standby until one has caught up")
 	case old.acks == 0 && now.acks > 0:
 		c.info("commits wait for %d of %d standbys", now.acks, len(now.voters))
 	}

@@ -198,7 +198,7 @@ func (c *carrier) receive() error {
 	}
 }
 
-var errProtocol = errors.New("mux: the peer breaks the protocol")
+var errProtocol = errors.New("mux: protocol violation by the peer")
 
 // take acts on a frame, and gives the stream that it opens, if any.
 func (c *carrier) take(kind byte, id uint32, n int, data []byte) (opened *Stream, err error) {
@@ -271,5 +271,5 @@ func (c *carrier) broken() error {
 	if errors.Is(c.mu.err, io.EOF) {
 		return io.EOF
 	}
-	return fmt.Errorf("mux: the carrier has failed: %s", c.mu.err) // not wrapped: its deadlines are not the stream's
+	return fmt.Errorf("mux: the multiplexed connection failed: %s", c.mu.err) // not wrapped: its deadlines are not the stream's
 }

@@ -64,7 +64,7 @@ func (a arrival) founded(ctx context.Context) error {
 }
 
 func (a arrival) unknown(names []string) error {
-	return fmt.Errorf("the observers know no cluster %q, but %s", a.name, `"`+strings.Join(names, `", "`)+`"`)
+	return fmt.Errorf("the observers have no cluster %q, only %s", a.name, `"`+strings.Join(names, `", "`)+`"`)
 }
 
 func (a arrival) clusters(ctx context.Context) ([]string, error) {
@@ -80,11 +80,11 @@ func (a arrival) waiting(ctx context.Context) (answered func()) {
 		switch names, err = a.clusters(ctx); {
 		case ctx.Err() != nil:
 		case err != nil:
-			log.Warn("still waiting for an answer of the observers; are they up?", "observers", strings.Join(a.observers, ","))
+			log.Warn("still waiting for the observers to respond; check that they are running", "observers", strings.Join(a.observers, ","))
 		case !slices.Contains(names, a.name) && len(names) > 0 && a.patience > 0:
-			log.Warn("still waiting for the cluster to be founded; is its name right?", "why", a.unknown(names))
+			log.Warn("still waiting for the cluster to be initialized; check its name", "why", a.unknown(names))
 		default:
-			log.Info("the observers answer; the start goes on", "observers", strings.Join(a.observers, ","))
+			log.Info("the observers respond; startup continues", "observers", strings.Join(a.observers, ","))
 		}
 	})
 	return func() { t.Stop() }

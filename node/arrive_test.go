@@ -50,7 +50,7 @@ func TestClusterName(t *testing.T) {
 	if err := arrive("new", 0); err != nil {
 		t.Errorf("who may found it: %v", err)
 	}
-	if err := arrive("new", brief); err == nil || !strings.Contains(err.Error(), `know no cluster "new", but "ours", "ours0"`) {
+	if err := arrive("new", brief); err == nil || !strings.Contains(err.Error(), `have no cluster "new", only "ours", "ours0"`) {
 		t.Errorf("another name: %v", err)
 	}
 	go func() {
@@ -76,7 +76,7 @@ func TestRouterWithoutShards(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := Router(t.Context(), o); err == nil || !strings.Contains(err.Error(), `know no cluster "ours" yet: name its shards`) {
+	if err := Router(t.Context(), o); err == nil || !strings.Contains(err.Error(), `have no cluster "ours" yet: list its shards`) {
 		t.Errorf("without a cluster: %v", err)
 	}
 }

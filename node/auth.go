@@ -135,7 +135,7 @@ func readSecret(path, what string) (string, error) {
 		return "", fmt.Errorf("%s file: %w", what, err)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return "", fmt.Errorf("%s file %s may be read by others: chmod 600 it", what, path)
+		return "", fmt.Errorf("%s file %s is readable by other users: chmod 600 it", what, path)
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -153,7 +153,7 @@ func (b *bordered) asksCopies() bool {
 	for id := range 10 {
 		rows, _ := b.conn.Query(b.t.Context(), "EXPLAIN "+b.near(id))
 		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		if plan := fmt.Sprint(lines); err == nil && strings.Contains(plan, "of copies") && !strings.Contains(plan, " 0 of copies") {
+		if plan := fmt.Sprint(lines); err == nil && strings.Contains(plan, "boundary replica cells") && !strings.Contains(plan, " 0 boundary replica cells") {
 			return true
 		}
 	}

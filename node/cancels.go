@@ -76,7 +76,7 @@ func (f *front) forwardCancel(ctx context.Context, number, process, secret uint3
 		err = f.sendCancel(ctx, addr, &pgproto3.CancelRequest{ProcessID: process, SecretKey: secret})
 	}
 	if err != nil {
-		f.log.Warn("a cancel request for another router is lost", "router", addr, "err", err)
+		f.log.Warn("could not forward a cancel request to another router", "router", addr, "err", err)
 		addr = ""
 	}
 	if (!known || err != nil) && ctx.Err() == nil {

@@ -103,7 +103,7 @@ func TestUpstreamRefused(t *testing.T) {
 	p.start("s2a", first, func(o *memberOptions) { o.shard = 2 })
 	p.kill("s1b")
 	for upstream, want := range map[string]string{
-		"s1b": "this node itself", "s1x": "s1a, s1c", "s2a": "s1a, s1c", "s1c": "s1c, which follows s1b",
+		"s1b": "its own upstream", "s1x": "s1a, s1c", "s2a": "s1a, s1c", "s1c": "s1c, which follows s1b",
 	} {
 		o := p.options
 		o.id, o.data, o.store, o.class, o.upstream = "s1b", p.dirs["s1b"], p.store.Client("again"), ha.Async, upstream
@@ -131,7 +131,7 @@ func TestNameTaken(t *testing.T) {
 	if err == nil {
 		m.stop()
 	}
-	if want := "a node of this name runs already, at " + p.nodes["s1b"].nativeAddr; err == nil || !strings.Contains(err.Error(), want) {
+	if want := "a node with this name is already running at " + p.nodes["s1b"].nativeAddr; err == nil || !strings.Contains(err.Error(), want) {
 		t.Fatalf("a second s1b: %v, want %q", err, want)
 	}
 	p.published("s1a", "s1b")

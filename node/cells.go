@@ -20,7 +20,7 @@ func (f *front) exclusive(ctx context.Context, name string, work func(context.Co
 	err := consensus.NewLock(f.o.store, name, holder, jobTTL).Run(ctx, work)
 	if errors.Is(err, consensus.ErrLockLost) {
 		return types.Errorf("40001", "the router could not renew its lock %q within %v", name, jobTTL).
-			WithHint("The router or the observers are paused, overloaded or cut off. Try again when they answer.")
+			WithHint("The router or the observers are paused, overloaded or partitioned. Retry when they respond.")
 	}
 	return err
 }

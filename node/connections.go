@@ -20,7 +20,7 @@ const (
 // parseConnectionLimit checks the value of --max-connections; 0 means that it was not given.
 func parseConnectionLimit(n int) (connectionLimit, error) {
 	if n < 0 || n > maxConnections {
-		return 0, fmt.Errorf("--max-connections %d: a number from 1 to %d", n, maxConnections)
+		return 0, fmt.Errorf("--max-connections %d: must be between 1 and %d", n, maxConnections)
 	}
 	return connectionLimit(n), nil
 }

@@ -85,7 +85,7 @@ func (d *dataDir) identify(want identity) error {
 	err = fmt.Errorf("data directory %s belongs to %s %s of cluster %s, shard %d, not to %s %s of cluster %s, shard %d",
 		d.path, have.Kind, have.Node, have.Cluster, have.Shard, want.Kind, want.Node, want.Cluster, want.Shard)
 	if have.Kind == "standalone" && want.Kind == "node" {
-		err = fmt.Errorf("%w: a standalone server cannot become one of a primary and its standbys; give that a new directory", err)
+		err = fmt.Errorf("%w: the directory of a standalone server cannot be used by a primary or standby; use a new directory", err)
 	}
 	return err
 }

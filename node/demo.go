@@ -167,7 +167,7 @@ func (d *demo) passwords() (string, error) {
 		path = filepath.Join(d.dir, "password")
 	}
 	if !exists(path) && exists(filepath.Join(d.dir, nodeID(1, "a"))) {
-		return "", fmt.Errorf("%s holds a cluster, and %s no password for it: give the --password-file that it was made with", d.dir, path)
+		return "", fmt.Errorf("%s holds a cluster, but %s has no password for it: pass the --password-file that it was created with", d.dir, path)
 	}
 	password, _, err := secretFile(path, "password")
 	if err != nil {

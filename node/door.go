@@ -65,7 +65,7 @@ func (d *door) load() error {
 	}
 	for _, r := range rules {
 		if (r.Method == auth.MethodCert || r.ClientCert != "") && (config == nil || config.ClientCAs == nil) {
-			return fmt.Errorf("%s:%d: asks for client certificates, and no authority to check them by is set", d.o.rules, r.Line)
+			return fmt.Errorf("%s:%d: requires client certificates, but no certificate authority is configured", d.o.rules, r.Line)
 		}
 	}
 	d.config.Store(config)
@@ -79,9 +79,9 @@ func (d *door) load() error {
 func (d *door) reload() error {
 	err := d.load()
 	if err != nil {
-		d.log.Error("configuration is not reloaded: certificates and rules stay as they are", "err", err)
+		d.log.Error("configuration was not reloaded: the previous certificates and HBA rules stay in effect", "err", err)
 	} else {
-		d.log.Info("certificates and rules are read again")
+		d.log.Info("reloaded certificates and HBA rules")
 	}
 	return err
 }
@@ -139,7 +139,7 @@ func (d *door) loadRules() (auth.Rules, error) {
 	}
 	text, err := os.ReadFile(d.o.rules)
 	if err != nil {
-		return nil, fmt.Errorf("rules of who may connect: %w", err)
+		return nil, fmt.Errorf("HBA file: %w", err)
 	}
 	return auth.ParseRules(d.o.rules, text)
 }
@@ -159,7 +159,7 @@ func (d *door) tls() *tls.Config {
 			if config := d.config.Load(); config != nil {
 				return config, nil
 			}
-			return nil, errors.New("no certificate for clients is set")
+			return nil, errors.New("no TLS certificate is configured for client connections")
 		},
 	}
 }
@@ -183,7 +183,7 @@ func mayOpen(addr string, encrypted bool, data string) error {
 		return os.MkdirAll(data, 0o700)
 	}
 	if err := mayListen(addr, encrypted); err != nil {
-		return fmt.Errorf("%w, or a directory for one of its own (--data)", err)
+		return fmt.Errorf("%w, or a directory (--data) in which to generate one", err)
 	}
 	return nil
 }
@@ -334,10 +334,10 @@ func x509Name(name string) bool {
 func ClientCertificate(data, user, dir string) (cert, key string, err error) {
 	certs := filepath.Join(data, "certs")
 	if !exists(filepath.Join(certs, ownCAKey)) {
-		return "", "", fmt.Errorf("%s has no authority's key: start the server once, or use your own authority (--tls-ca)", certs)
+		return "", "", fmt.Errorf("%s has no certificate authority key: start the server once, or use your own authority (--tls-ca)", certs)
 	}
 	if user != filepath.Base(user) || user == "." || user == ".." {
-		return "", "", fmt.Errorf("user %q cannot be the name of a file", user)
+		return "", "", fmt.Errorf("user name %q is not a valid file name", user)
 	}
 	now := time.Now()
 	authority, err := ownAuthority(certs, now)

@@ -169,9 +169,9 @@ func (v *fleet) askNode(ctx context.Context, n cluster.Node) error {
 func mayRead(state string, lag time.Duration, led bool) error {
 	switch {
 	case state == "fenced":
-		return unfit{state, "its lease has run out"}
+		return unfit{state, "its lease has expired"}
 	case state == "copying":
-		return unfit{state, "its rows are about to be replaced by a copy of the primary's"}
+		return unfit{state, "it is about to take a base backup from the primary"}
 	case lag > lagMax && (led || state == "streaming"):
 		return unfit{admin.Behind, fmt.Sprintf("it is %v behind", lag)}
 	}

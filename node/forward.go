@@ -25,7 +25,7 @@ func (m *member) forwards(info *session.Info) bool {
 // errAsync refuses a write on an asynchronous standby, and says where to go.
 func (m *member) errAsync() error {
 	if m.ha.Status().Role == ha.Primary {
-		return types.Errorf("57P03", "this node has become primary, and does not serve yet").
+		return types.Errorf("57P03", "this node was promoted, but does not accept statements yet").
 			WithHint("Try again. It may be waiting for a standby: helios status shows that.")
 	}
 	where := "The shard has no primary now."
@@ -36,7 +36,7 @@ func (m *member) errAsync() error {
 		}
 	}
 	return types.Errorf("25006", "cannot write on an asynchronous standby").
-		WithHint("%s Connect there, or SET helios.twr_async = on to have this node forward what you write.", where)
+		WithHint("%s Connect there, or SET helios.twr_async = on to have this node forward writes.", where)
 }
 
 // forwardEngine is the router over this node's shard, made at its first use.

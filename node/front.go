@@ -240,7 +240,7 @@ func (f *front) renewStatistics() {
 			return
 		case <-tick.C:
 			if err := f.router.RenewStatistics(f.ctx); err != nil && f.ctx.Err() == nil {
-				f.log.Debug("statistics could not be renewed", "err", err)
+				f.log.Debug("could not refresh statistics", "err", err)
 			}
 		}
 	}

@@ -54,13 +54,13 @@ func (m *member) switchover(ctx context.Context, target string) error {
 	if target == "" {
 		if target = m.successor(ctx); target == "" {
 			return types.Errorf("55000", "no standby is ready to be primary").
-				WithHint("helios.cluster_nodes shows which are published and how far behind they are.")
+				WithHint("helios.cluster_nodes shows which standbys are in the sync set (column published) and their lag.")
 		}
 	} else if n, ok := nodeOf(m.current.Load(), target); !ok {
 		return noNode(ctx, m.o.store, target)
 	} else if err := m.answersSQL(ctx, n); err != nil && m.published(target) {
-		return types.Errorf("55000", "%s does not answer clients at %s: as primary nobody could reach it", target, n.SQL).
-			WithHint("See whether it runs well, or name another standby: %v.", err)
+		return types.Errorf("55000", "%s does not accept connections at %s, so clients could not reach it as primary", target, n.SQL).
+			WithHint("Check that node, or name another standby: %v.", err)
 	}
 	return m.refusal(m.ha.Switchover(ctx, target))
 }
@@ -130,8 +130,8 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 			return noPrimary(m.o.shard)
 		}
 		if s := m.ha.Status(); ctx.Err() != nil && s.Role == ha.Primary {
-			return types.Errorf("55000", "%s is primary now, but no standby confirms its writes: it does not serve yet", s.NodeID).
-				WithHint("Start one of its standbys. The order need not be given again.")
+			return types.Errorf("55000", "%s was promoted, but no standby acknowledges its writes: it does not accept statements yet", s.NodeID).
+				WithHint("Start one of its standbys. You do not need to repeat the command.")
 		}
 		var refused *ha.Refusal
 		if !errors.As(err, &refused) {
@@ -152,7 +152,7 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 const storeSilence = 5 * time.Second
 
 // keptByPrimary is what to do where the control store was lost with the primary.
-const keptByPrimary = "The primary kept it. If that is gone for good, start this node with --ha-mode primary and without --ha-primary, then order a failover with --allow-data-loss."
+const keptByPrimary = "The control store ran inside the primary. If the primary is permanently lost, start this node with --ha-mode primary and without --ha-primary, then run helios failover --allow-data-loss."
 
 // refusal words why an order was not obeyed, and what the operator can do.
 func (m *member) refusal(err error) error {
@@ -162,7 +162,7 @@ func (m *member) refusal(err error) error {
 	}
 	e := types.Errorf("55000", "%s", refused.Reason)
 	if better, ok := strings.CutSuffix(refused.Reason, ha.HasMore); ok {
-		return e.WithHint("Make %s primary; a switchover from there loses nothing. Or stop it, if what it has may be lost.", better)
+		return e.WithHint("Promote %s; a switchover from it then loses nothing. Or stop it, if its additional writes may be lost.", better)
 	}
 	if name, ok := strings.CutSuffix(refused.Reason, ha.Unpublished); ok {
 		n, _ := nodeOf(m.current.Load(), name)
@@ -170,17 +170,17 @@ func (m *member) refusal(err error) error {
 	}
 	switch refused.Reason {
 	case ha.MayLoseWrites:
-		return e.WithHint("Bring the old primary back, or a standby that has more. To go on without those writes, allow data loss: " +
+		return e.WithHint("Restart the old primary, or a standby that is further ahead. To continue without those writes, allow data loss: " +
 			"--allow-data-loss, or allow_data_loss => true. helios.lost_writes lists them if the old primary comes back.")
 	case ha.LeaseValid:
-		return e.WithHint("It serves still. Hand its role over with a switchover, which loses nothing, or stop it first.")
+		return e.WithHint("The primary is still running. Use a switchover, which loses nothing, or stop the primary first.")
 	case ha.TookTooLong:
-		return e.WithHint("The standby did not get the last changes in time: helios.cluster_nodes shows how far behind it is.")
+		return e.WithHint("The standby did not catch up in time. helios.cluster_nodes shows its lag.")
 	case ha.NeverLed:
 		return e.WithHint("Allow data loss (--allow-data-loss, or allow_data_loss => true) to make this node its primary. " +
-			"Then start the shard's other nodes as standbys of this one, never with a control store from before.")
+			"Then start the shard's other nodes as standbys of this one. Do not reuse the old control store.")
 	case ha.OldStore:
-		return e.WithHint("Start this node as a standby of the present primary. If there is none any more, allow data loss to go on from here.")
+		return e.WithHint("Start this node as a standby of the current primary. If there is none, allow data loss to continue from this node's data.")
 	case ha.StoreSilent:
 		if m.o.lodger {
 			return e.WithHint(keptByPrimary)
@@ -197,10 +197,10 @@ func unpublished(e *types.Error, n cluster.Node, mode ha.Mode) error {
 		e.Message = n.ID + " follows " + n.Upstream + ", not the primary: it cannot take over"
 		return e.WithHint("Start it again without --ha-upstream, or name another standby.")
 	case n.Class == string(ha.Async) && mode != ha.Async:
-		e.Message = n.ID + " is an asynchronous standby: it may lack what clients were told of, and cannot take over"
+		e.Message = n.ID + " is an asynchronous standby: it may lack acknowledged writes, and cannot take over"
 		return e.WithHint("Start it again with --ha-sync-mode semi-sync or sync, or name another standby.")
 	}
-	return e.WithHint("It is away, or behind still: helios.cluster_nodes shows which standbys are published.")
+	return e.WithHint("It is down or still catching up. helios.cluster_nodes shows which standbys are in the sync set (column published).")
 }
 
 // switchover has a shard's primary hand over.
@@ -224,7 +224,7 @@ func (f *front) failover(ctx context.Context, node string, allowLoss bool) error
 	}
 	if node == "" {
 		if node = f.heir(ctx, id, allowLoss); node == "" {
-			return types.Errorf("55000", "no standby of shard %d answers", id)
+			return types.Errorf("55000", "no standby of shard %d is reachable", id)
 		}
 	}
 	n, ok := nodeOf(f.current.Load(), node)
@@ -300,7 +300,7 @@ func nodeOf(m *cluster.Map, id string) (cluster.Node, bool) {
 func noNode(ctx context.Context, store consensus.Store, id string) error {
 	if n, rev, err := consensus.Nodes(store).At(id).Load(ctx); err == nil && rev != 0 && n.Shard == cluster.None {
 		return types.Errorf("42809", "%s is an observer: it has no data, cannot be primary and belongs to no shard", id).
-			WithHint("Name a standby. The observers stay those that were founded together: a majority of them must run.")
+			WithHint("Name a standby. The set of observers is fixed when the cluster is initialized, and a majority of them must be running.")
 	}
 	return types.Errorf("42704", "node \"%s\" does not exist", id).WithHint("SELECT node_id FROM helios.cluster_nodes lists them.")
 }
@@ -346,8 +346,8 @@ func (f *forwarder) atPrimary(ctx context.Context, id cluster.ShardID, order fun
 
 // noPrimary is no 57P03, which has a router try again.
 func noPrimary(id cluster.ShardID) error {
-	return types.Errorf("55000", "shard %d has no primary that answers", id).
-		WithHint("Bring it back, or make a standby primary: helios failover, or CALL helios.failover().")
+	return types.Errorf("55000", "shard %d has no reachable primary", id).
+		WithHint("Restart the primary, or promote a standby: helios failover, or CALL helios.failover().")
 }
 
 // isPrimary tells whether this node is its shard's primary. While the map says so and it is not,

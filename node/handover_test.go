@@ -304,7 +304,7 @@ func TestSwitchoverTargets(t *testing.T) {
 	direct := p.connect(p.nodes["s1a"].sqlAddr)
 	b.wire.Close()
 	for order, want := range map[string]string{
-		"switchover('s1b')": "55000 s1b does not answer clients at " + b.sqlAddr,
+		"switchover('s1b')": "55000 s1b does not accept connections at " + b.sqlAddr,
 		"switchover()":      "55000 no standby is ready",
 		"switchover('s1c')": "55000 s1c is an asynchronous standby",
 		"switchover('s1d')": "55000 s1d follows s1b",

@@ -344,7 +344,7 @@ func (m *member) watchMap() {
 			m.wires.leave(old, next)
 			m.wake()
 			if err := m.dir.settle(next.SlotCount()); err != nil {
-				m.log.Warn("the next start will need the control store", "err", err)
+				m.log.Warn("could not record the slot count: the next startup will need the control store", "err", err)
 			}
 		}
 	})
@@ -360,7 +360,7 @@ func (m *member) govern() {
 	for {
 		term := m.serving.Load()
 		if err := m.rule(term, &led); err != nil && m.ctx.Err() == nil {
-			m.log.Warn("waiting to take effect", "term", term, "err", err)
+			m.log.Warn("promotion is not complete yet", "term", term, "err", err)
 			select {
 			case <-time.After(200 * time.Millisecond):
 				m.wake()
@@ -480,7 +480,7 @@ func (m *member) handOver() {
 	ctx, cancel := context.WithTimeout(m.ctx, stopLimit)
 	defer cancel()
 	if err := m.ha.Stop(ctx); err != nil && m.ctx.Err() == nil {
-		m.log.Warn("the lease was not released: a standby waits until it has run out", "err", err)
+		m.log.Warn("could not release the lease: a standby has to wait until it expires", "err", err)
 	}
 }
 

@@ -61,7 +61,7 @@ func TestFirstSyncStandby(t *testing.T) {
 	eventually(t, "the reason", func() error {
 		ready, leads, health := m.views.Ready(), m.views.Leads(), m.views.Health()
 		for _, err := range []error{ready, leads} {
-			if err == nil || !strings.Contains(err.Error(), "waiting for a first sync standby") {
+			if err == nil || !strings.Contains(err.Error(), "waiting for the first sync standby") {
 				return fmt.Errorf("ready: %v, leads: %v", ready, leads)
 			}
 		}

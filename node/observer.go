@@ -67,7 +67,7 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 		return nil, errors.Join(err, dir.close())
 	}
 	if n := len(members); n > 0 && n%2 == 0 {
-		w.Logger.Warn("an even number of observers bears the loss of no more than one fewer would", "observers", n)
+		w.Logger.Warn("an even number of observers tolerates no more failures than the next smaller odd number", "observers", n)
 	}
 	name := o.id
 	if len(members) > 0 {
@@ -125,7 +125,7 @@ func (b *observer) register(ctx context.Context, id string, log *slog.Logger) {
 		return nil
 	})
 	if err != nil {
-		log.Warn("this observer is not shown among the nodes", "observer", id, "err", err)
+		log.Warn("could not register this observer in the list of nodes", "observer", id, "err", err)
 	}
 }
 
@@ -143,14 +143,14 @@ func (o observerOptions) members(self string) (map[string]string, error) {
 			return nil, fmt.Errorf("--observers: %q is not host:port", addr)
 		}
 		if used[hostPort(addr)] || used[hostPort(peers)] {
-			return nil, fmt.Errorf("--observers: %s or the port after it, where observers talk to one another, is used twice", addr)
+			return nil, fmt.Errorf("--observers: %s or its peer port (the next port) is used twice", addr)
 		}
 		used[hostPort(addr)], used[hostPort(peers)] = true, true
 		members[memberName(addr)] = peers
 		mine = mine || sameHostPort(addr, self)
 	}
 	if !mine {
-		return nil, fmt.Errorf("--observers: %s do not name this observer, --ha-bind %s: give all observers, to each the same list", strings.Join(o.all, ","), self)
+		return nil, fmt.Errorf("--observers: %s does not include this observer (--ha-bind %s): every observer needs the same, complete list", strings.Join(o.all, ","), self)
 	}
 	return members, nil
 }
@@ -230,7 +230,7 @@ func sameMembers(ctx context.Context, store consensus.Store, all []string) error
 	for _, m := range have {
 		names = append(names, strings.Join(append(slices.Clone(m.Clients), m.Peers...), "/"))
 	}
-	return fmt.Errorf("the control store has the members %s, not %s: give every observer, node and router the list with which the observers were founded",
+	return fmt.Errorf("the control store has the members %s, not %s: give every observer, node and router the list with which the observers were first started",
 		strings.Join(names, ", "), strings.Join(all, ", "))
 }
 

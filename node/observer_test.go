@@ -162,11 +162,11 @@ func TestObserverLists(t *testing.T) {
 	}
 	b.stop()
 	for want, list := range map[string][]string{
-		"has the members":   {addr(0), addr(1), addr(2)},
-		"do not name this":  {addr(1), addr(2)},
-		"is used twice":     {addr(0), addr(0)},
-		"or the port after": {addr(0), fmt.Sprint("127.0.0.1:", base+1)},
-		"not host:port":     {addr(0), "nowhere"},
+		"has the members":       {addr(0), addr(1), addr(2)},
+		"does not include this": {addr(1), addr(2)},
+		"is used twice":         {addr(0), addr(0)},
+		"or its peer port":      {addr(0), fmt.Sprint("127.0.0.1:", base+1)},
+		"not host:port":         {addr(0), "nowhere"},
 	} {
 		o.all = list
 		b, err := startObserver(t.Context(), o)

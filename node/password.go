@@ -47,7 +47,7 @@ func tellOutdated(log *slog.Logger, cat *catalog.Catalog, given string) {
 		return
 	}
 	if v, err := auth.ParseVerifier(role.Password); err == nil && !v.Matches(given) {
-		log.Warn("the password in --password-file or HELIOS_PASSWORD is not that of user helios: it counted when the cluster was first started; change it by ALTER ROLE helios PASSWORD")
+		log.Warn("the password in --password-file or HELIOS_PASSWORD is not that of user helios: it applies only to the cluster's first start; change the password with ALTER ROLE helios PASSWORD")
 	}
 }
 

@@ -118,7 +118,7 @@ func TestPromoteUnconfirmed(t *testing.T) {
 	p.kill("s1a")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	if err := b.failover(ctx, "", true); types.CodeOf(err) != "55000" || !strings.Contains(err.Error(), "s1b is primary now, but no standby confirms") {
+	if err := b.failover(ctx, "", true); types.CodeOf(err) != "55000" || !strings.Contains(err.Error(), "s1b was promoted, but no standby acknowledges") {
 		t.Errorf("the order ends with %v", err)
 	}
 	p.start("s1a")

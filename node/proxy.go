@@ -33,16 +33,16 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 		return fmt.Errorf("--log-level: %w", err)
 	}
 	if len(o.Observers) == 0 && len(o.Nodes) == 0 {
-		return errors.New("--observers is needed, the addresses of the cluster's observers, or --primary and --standby")
+		return errors.New("either --observers (the addresses of the cluster's observers) or --primary and --standby are required")
 	}
 	if o.WriteTimeout <= 0 {
-		return errors.New("--write-timeout must be above zero")
+		return errors.New("--write-timeout must be positive")
 	}
 	if _, err := parseConnectionLimit(o.MaxConnections); err != nil {
 		return err
 	}
 	if (o.TLSCert == "") != (o.TLSKey == "") {
-		return errors.New("--tls-cert and --tls-key go together")
+		return errors.New("--tls-cert and --tls-key must be given together")
 	}
 	memlimit.LimitHeap(0)
 	secret, err := clusterSecret(o.SecretFile)
@@ -112,7 +112,7 @@ func askObservers(ctx context.Context, w World, secret string, nodes []string) (
 		if ctx.Err() != nil {
 			return nil, ctx.Err()
 		}
-		w.Logger.Warn("a node does not tell where the observers are", "address", addr, "err", err)
+		w.Logger.Warn("could not get the observers' addresses from a node", "address", addr, "err", err)
 		if err := sleep(ctx, checkEvery); err != nil {
 			return nil, err
 		}

@@ -51,7 +51,7 @@ func (m *member) arrive(ctx context.Context, known, away bool) error {
 			return err
 		}
 	}
-	m.log.Warn("the control store does not answer: this node serves what it has, and joins when it does")
+	m.log.Warn("the control store is unreachable: this node serves its local data, and joins the cluster when the store responds")
 	m.threads.Go(m.joinLater)
 	return nil
 }
@@ -71,10 +71,10 @@ func (m *member) joinLater() {
 		err := m.join(ctx)
 		cancel()
 		if err == nil {
-			m.log.Info("the control store answers: this node has joined")
+			m.log.Info("the control store is reachable: this node has joined the cluster")
 			return
 		}
-		m.log.Warn("not joined yet", "err", err)
+		m.log.Warn("could not join the cluster yet", "err", err)
 	}
 }
 
@@ -146,7 +146,7 @@ func (m *member) enlist(ctx context.Context, current *cluster.Map) error {
 		return nil
 	}
 	if other := takenBy(current, n, want); there && other != "" { // each would take it back for ever
-		m.log.Warn("another node says that it is reached at an address of this one: give both addresses of their own (--advertise, --ha-bind, --listen)", "other", other)
+		m.log.Warn("another node advertises an address of this node: give each node unique addresses (--advertise, --ha-bind, --listen)", "other", other)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -159,7 +159,7 @@ func (m *member) enlist(ctx context.Context, current *cluster.Map) error {
 		return err
 	}
 	if r.SQL != want.SQL || r.Native != want.Native {
-		m.log.Warn("the node is registered elsewhere", "sql", r.SQL, "native", r.Native)
+		m.log.Warn("this node is registered with other addresses", "sql", r.SQL, "native", r.Native)
 		return nil
 	}
 	return consensus.ClusterMap(m.o.store).RecordNode(ctx, m.o.shard, want)

@@ -33,9 +33,9 @@ func (m *member) remove(ctx context.Context, id string) error {
 	case !here || shard != m.o.shard:
 		return tellPrimary(ctx, m.forward, shard, "remove_node", id)
 	case id == m.o.id:
-		return types.Errorf("55000", "%s is the primary of shard %d", id, shard).WithHint("Hand its role over with a switchover first.")
+		return types.Errorf("55000", "%s is the primary of shard %d", id, shard).WithHint("Run a switchover first.")
 	case m.reaches(ctx, n):
-		return types.Errorf("55000", "%s is still there", id).WithHint("Stop it first. One that is started again belongs to the shard like before.")
+		return types.Errorf("55000", "%s is still running", id).WithHint("Stop it first. A removed node rejoins the shard if it is started again.")
 	}
 	doc := consensus.Nodes(m.o.store).At(id)
 	_, rev, err := doc.Load(ctx)

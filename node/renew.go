@@ -27,11 +27,11 @@ func (r *routed) Renew(ctx context.Context, info *session.Info) (changed bool, e
 	}
 	if r.m.forwards(info) {
 		if err := r.newestCatalog(ctx, info); err != nil {
-			r.m.log.Debug("the primary does not tell its catalog", "err", err)
+			r.m.log.Debug("could not get the primary's catalog version", "err", err)
 		}
 	}
 	if r.m.unsure() {
-		return false, types.Errorf("57P03", "this standby does not know yet how much of its log is confirmed").
+		return false, types.Errorf("57P03", "this standby does not know yet how much of its log is committed").
 			WithHint("It was started while the shard has no primary. Try again later.")
 	}
 	return r.Engine.Catalog().Version() > before, nil

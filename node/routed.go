@@ -69,7 +69,7 @@ func (r *routed) saw() {
 
 // errLate refuses a read that would show older data than its session knows.
 func errLate() *types.Error {
-	return types.Errorf("57P03", "this standby does not show yet what the session has seen").
+	return types.Errorf("57P03", "this standby has not yet applied changes that the session has seen").
 		WithHint("Run the statement again, or on the primary.")
 }
 
@@ -317,7 +317,7 @@ func (t *routedTx) mayWrite() error {
 	return nil
 }
 
-var errBehind = errors.New("the standby is behind what its session has written or seen")
+var errBehind = errors.New("the standby has not yet applied changes that the session has written or seen")
 
 // replica begins the local transaction, behind what its session has written or seen.
 func (t *routedTx) replica(ctx context.Context) (session.Tx, error) {

@@ -39,7 +39,7 @@ func clusterAddrs(f *cluster.File) []string {
 // readFile reads the cluster file, and applies the flags that override it.
 func (o RouterOptions) readFile() (*cluster.File, error) {
 	if o.Config == "" {
-		return nil, errors.New("--config is needed: the cluster file")
+		return nil, errors.New("--config is required: the path of the cluster file")
 	}
 	text, err := os.ReadFile(o.Config)
 	if err != nil {
@@ -132,7 +132,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 	defer f.stop()
 	defer f.door.onHangup()()
 	for _, d := range file.Differences(f.current.Load()) {
-		log.Warn("the cluster file differs from the running cluster, which keeps its own setting", "difference", d.Error())
+		log.Warn("the cluster file differs from the running cluster; the running cluster's setting stays in effect", "difference", d.Error())
 	}
 	fmt.Fprintf(o.Out, "helios %s: router is ready on %s\n", o.Version, f.addr)
 	return waitFor(ctx, f.failed)
@@ -142,7 +142,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 func founded(ctx context.Context, store consensus.Store, name string) error {
 	_, _, err := consensus.ClusterMap(store).Load(ctx)
 	if errors.Is(err, consensus.ErrNoMap) {
-		return fmt.Errorf("the observers know no cluster %q yet: name its shards (shards), and this router founds it", name)
+		return fmt.Errorf("the observers have no cluster %q yet: list its shards under shards, and this router initializes it", name)
 	}
 	return err
 }

@@ -82,7 +82,7 @@ func (o RouterOptions) runningMap(ctx context.Context, w World, file *cluster.Fi
 		if names, err := to.clusters(ctx); err == nil && len(names) > 0 && !slices.Contains(names, file.Cluster) {
 			return nil, "", fmt.Errorf("%s: %w", o.Config, to.unknown(names))
 		}
-		return nil, "the cluster is not founded yet", nil
+		return nil, "the cluster is not initialized yet", nil
 	case err != nil && limited.Err() != nil:
 		return nil, "the observers do not answer", nil
 	}

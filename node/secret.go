@@ -26,7 +26,7 @@ import (
 
 // otherSecret is what it is told.
 func otherSecret(who, addr string) error {
-	return fmt.Errorf("--cluster-secret-file: this is not the cluster secret of %s at %s: give all processes of the cluster the same", who, addr)
+	return fmt.Errorf("--cluster-secret-file: this is not the cluster secret of %s at %s: all processes of a cluster need the same secret", who, addr)
 }
 
 // proof is what calls over loopback show: see auth.Proof.
@@ -73,7 +73,7 @@ func (m *member) membersOnly() []grpc.ServerOption {
 // stranger refuses a caller, and tells it who does: with the primary if this node is it or follows
 // it. One that does neither may be the one with the wrong secret.
 func (m *member) stranger() error {
-	s := status.Newf(codes.Unauthenticated, "the cluster secret is not that of node %s (--cluster-secret-file)", m.o.id)
+	s := status.Newf(codes.Unauthenticated, "the cluster secret does not match that of node %s (--cluster-secret-file)", m.o.id)
 	who := &rpc.NodeReply{Fence: &rpc.Fence{Cluster: m.o.cluster, Shard: uint32(m.o.shard)}, Node: m.o.id}
 	if _, leading := m.shard.Leading(); leading {
 		who.Primary = m.o.id

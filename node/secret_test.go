@@ -97,7 +97,7 @@ func TestOtherSecretUnheard(t *testing.T) {
 		o.world.Logger = slog.New(slog.NewTextHandler(io.MultiWriter(said, testLog{t}), nil))
 	})
 	p.start("s1a", alone)
-	const text = `why="the cluster secret is not that of node s1a`
+	const text = `why="the cluster secret does not match that of node s1a`
 	eventually(t, "the word of the standby", func() error {
 		if !strings.Contains(said.String(), text) {
 			return errors.New(said.String())

@@ -120,7 +120,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	case "primary", "standby":
 		return o.member(ctx, world)
 	}
-	return fmt.Errorf("--ha-mode %q: one of standalone, primary, standby, observer", o.Mode)
+	return fmt.Errorf("--ha-mode %q: must be standalone, primary, standby or observer", o.Mode)
 }
 
 // stored is what a data directory was made for: a node's name stays when its port changes. It is
@@ -164,7 +164,7 @@ func defaultNodeID(o ServerOptions) (string, error) {
 // those of the data directory, which are made at the first start.
 func (o ServerOptions) door() (doorOptions, error) {
 	if (o.TLSCert == "") != (o.TLSKey == "") {
-		return doorOptions{}, errors.New("--tls-cert and --tls-key go together")
+		return doorOptions{}, errors.New("--tls-cert and --tls-key must be given together")
 	}
 	connections, err := parseConnectionLimit(o.MaxConnections)
 	return doorOptions{
@@ -234,7 +234,7 @@ func (o ServerOptions) observer(ctx context.Context, w World) error {
 	}
 	defer stopSoon(b.stop, w.Logger)
 	if w.Trust == nil && w.proof == "" {
-		w.Logger.Warn("without --cluster-secret-file this observer trusts the first secret that it is shown")
+		w.Logger.Warn("without --cluster-secret-file this observer trusts the first secret that a node presents")
 	}
 	b.register(ctx, o.NodeID, w.Logger)
 	fmt.Fprintf(o.Out, "helios %s observes on %s\n", o.Version, b.addr)
@@ -321,7 +321,7 @@ func (o *ServerOptions) withoutObservers() error {
 		o.Failover = "manual"
 	}
 	if o.Failover == "auto" {
-		return errors.New("--failover auto needs --observers: with its primary a shard loses the control store, too")
+		return errors.New("--failover auto needs --observers: without them the control store runs inside the primary and fails with it")
 	}
 	near := o.Primary
 	if o.Mode == "primary" {
@@ -375,7 +375,7 @@ func (o *ServerOptions) besideStore(clients string) error {
 	for _, given := range [][2]string{{"--http", o.HTTP}, {"--listen", o.Listen}} {
 		for _, taken := range []string{clients, members} {
 			if samePort(given[1], taken) {
-				return fmt.Errorf("%s %s: without --observers this primary keeps the control store itself, at the two ports after --ha-bind, %s and %s: choose another",
+				return fmt.Errorf("%s %s: without --observers this primary runs the control store on the two ports after --ha-bind, %s and %s: choose another",
 					given[0], given[1], clients, members)
 			}
 		}
@@ -434,7 +434,7 @@ func (o ServerOptions) memberOptions() (memberOptions, error) {
 	}
 	if m.upstream = o.Upstream; m.upstream != "" {
 		if o.SyncMode != "" && mode != ha.Async {
-			return m, errors.New("--ha-upstream: no commit waits for a standby behind a standby, so its --ha-sync-mode can only be async")
+			return m, errors.New("--ha-upstream: commits never wait for a cascading standby, so its --ha-sync-mode can only be async")
 		}
 		m.mode, m.class = ha.SemiSync, ha.Async
 	}
@@ -442,19 +442,19 @@ func (o ServerOptions) memberOptions() (memberOptions, error) {
 		return m, fmt.Errorf("--ha-profile: %w", err)
 	}
 	if slices.ContainsFunc(o.Backoff, func(d time.Duration) bool { return d < 100*time.Millisecond }) {
-		return m, errors.New("--reconnect-backoff: each pause is 100ms at least")
+		return m, errors.New("--reconnect-backoff: each delay must be at least 100ms")
 	}
 	m.backoff = o.Backoff
 	if o.DrainTimeout < 0 || o.DrainTimeout > drainMost {
-		return m, fmt.Errorf("--drain-timeout is from 0 to %v: new transactions wait meanwhile", drainMost)
+		return m, fmt.Errorf("--drain-timeout must be between 0 and %v, because new transactions wait during the drain", drainMost)
 	}
 	m.drain = o.DrainTimeout
 	if m.first { // a standby that takes over goes on with its primary's rule
 		if o.SyncCount < 0 || o.SyncCount > 0 && mode != ha.Sync {
-			return m, errors.New("--ha-sync-count is for --ha-sync-mode sync, and 1 or more")
+			return m, errors.New("--ha-sync-count requires --ha-sync-mode sync, and must be at least 1")
 		}
 		if o.QuorumSize < 0 || o.QuorumSize > 0 && mode != ha.Quorum {
-			return m, errors.New("--ha-quorum-size is for --ha-sync-mode quorum, and 1 or more")
+			return m, errors.New("--ha-quorum-size requires --ha-sync-mode quorum, and must be at least 1")
 		}
 		m.count, m.decrees = o.SyncCount+o.QuorumSize, o.SyncMode != ""
 	}
@@ -463,7 +463,7 @@ func (o ServerOptions) memberOptions() (memberOptions, error) {
 		m.auto = true
 	case "manual":
 	default:
-		return m, fmt.Errorf("--failover %q: auto or manual", o.Failover)
+		return m, fmt.Errorf("--failover %q: must be auto or manual", o.Failover)
 	}
 	password, drawn, err := o.password()
 	if err != nil {
@@ -482,7 +482,7 @@ func clusterSecret(path string) (string, error) {
 		return env, nil
 	}
 	if path == "" {
-		return "", errors.New("--cluster-secret-file is needed: a file that only its owner may read, with the secret that all nodes and routers of the cluster share")
+		return "", errors.New("--cluster-secret-file is required: a file that only its owner can read, with the secret that all nodes and routers of the cluster share")
 	}
 	secret, err := readSecret(path, "cluster secret")
 	if err != nil {

@@ -27,7 +27,7 @@ func size(flag, text string) (int64, error) {
 		}
 		return n << u.shift, nil
 	}
-	return 0, fmt.Errorf("--%s %q: a number and one of B, kB, MB, GB, TB", flag, text)
+	return 0, fmt.Errorf("--%s %q: must be a number followed by B, kB, MB, GB or TB", flag, text)
 }
 
 // freeSpaceMin reads --free-space-min as shard.Options has it.
@@ -57,7 +57,7 @@ func cacheSize(text string) (int64, error) {
 	}
 	n, err := size("cache-size", text)
 	if err == nil && n < cacheAllowed {
-		err = fmt.Errorf("--cache-size %q: at least 1MB", text)
+		err = fmt.Errorf("--cache-size %q: must be at least 1MB", text)
 	}
 	return n, err
 }
@@ -72,7 +72,7 @@ func txSize(text string) (int64, error) {
 	}
 	n, err := size("transaction-memory", text)
 	if err == nil && n < txLeast {
-		err = fmt.Errorf("--transaction-memory %q: at least 64MB", text)
+		err = fmt.Errorf("--transaction-memory %q: must be at least 64MB", text)
 	}
 	return n, err
 }
@@ -84,7 +84,7 @@ func slotSize(text string) (int64, error) {
 	}
 	n, err := size("max-slot-wal-keep-size", text)
 	if err == nil && n < slotLeast {
-		err = fmt.Errorf("--max-slot-wal-keep-size %q: at least 64MB", text)
+		err = fmt.Errorf("--max-slot-wal-keep-size %q: must be at least 64MB", text)
 	}
 	return n, err
 }

@@ -201,6 +201,6 @@ func stopSoon(stop func(), log *slog.Logger) {
 	select {
 	case <-stopped:
 	case <-time.After(stopPatience):
-		log.Error("the node does not come to its end: its process goes without", "waited", stopPatience)
+		log.Error("shutdown timed out: the process exits without waiting for the node", "waited", stopPatience)
 	}
 }

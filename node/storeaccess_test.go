@@ -114,8 +114,8 @@ func TestRouterCheck(t *testing.T) {
 		}
 	}
 	o := options(100, "")
-	expect(o, nil, "not founded yet")
-	expect(o, nil, "not founded yet")
+	expect(o, nil, "not initialized yet")
+	expect(o, nil, "not initialized yet")
 	file, err := o.readFile()
 	if err != nil {
 		t.Fatal(err)

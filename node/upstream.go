@@ -30,7 +30,7 @@ func (m *member) onlyOne(ctx context.Context) error {
 	if err != nil || reply.GetNode() != o.id || m.ha != nil && m.ha.Answered(reply) {
 		return nil //nolint:nilerr // as if nobody answered
 	}
-	return fmt.Errorf("--node-id %s: a node of this name runs already, at %s: choose another name, or stop that one first", o.id, known.Native)
+	return fmt.Errorf("--node-id %s: a node with this name is already running at %s: choose another name, or stop that node first", o.id, known.Native)
 }
 
 // runs reports whether a node of the same shard answers at an address.
@@ -57,7 +57,7 @@ func mayFollow(ctx context.Context, o memberOptions) error {
 	case "":
 		return nil
 	case o.id:
-		return errors.New("that is this node itself")
+		return errors.New("a node cannot be its own upstream")
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -81,13 +81,13 @@ func mayFollow(ctx context.Context, o memberOptions) error {
 	}
 	if !slices.Contains(others, o.upstream) {
 		if n, _ := s.Node(o.id); n.Upstream == o.upstream {
-			o.world.Logger.Warn("the shard has no such node any more: this one follows the primary; name another, or none", "node", o.id, "--ha-upstream", o.upstream)
+			o.world.Logger.Warn("the upstream node was removed from the shard: this node streams from the primary; change or remove --ha-upstream", "node", o.id, "--ha-upstream", o.upstream)
 			return nil
 		}
-		return fmt.Errorf("shard %d has no such node yet: start it first, or name one of those there are (%s)", o.shard, strings.Join(others, ", "))
+		return fmt.Errorf("shard %d has no such node yet: start it first, or name an existing node (%s)", o.shard, strings.Join(others, ", "))
 	}
 	if chain := upstreams(s, o.upstream); slices.Contains(chain, o.id) {
-		return fmt.Errorf("that one gets its log from this node (%s)", strings.Join(chain, ", which follows "))
+		return fmt.Errorf("that node replicates from this one (%s)", strings.Join(chain, ", which follows "))
 	}
 	return nil
 }

@@ -137,7 +137,7 @@ func (c *comparing) arrive(ctx context.Context) error {
 			moved, applied = time.Now(), now
 		}
 		if time.Since(moved) > compareStall || sleep(ctx, 50*time.Millisecond) != nil {
-			return types.Errorf("57014", "it is at %d of %d and gets no further; state: %s", now, c.at, rows[0][1].AsText())
+			return types.Errorf("57014", "replay is stalled at LSN %d of %d; state: %s", now, c.at, rows[0][1].AsText())
 		}
 	}
 }
@@ -157,7 +157,7 @@ func (c *comparing) compare(ctx context.Context, x shard.Stretch) error {
 		return err
 	}
 	if len(rows) != 1 || len(rows[0]) != 1 {
-		return fmt.Errorf("%d rows instead of a sum", len(rows))
+		return fmt.Errorf("expected one checksum row, got %d rows", len(rows))
 	}
 	sum, err := storage.ParseDigest(rows[0][0].AsText())
 	if err != nil {
@@ -185,7 +185,7 @@ func (c *comparing) result() admin.Verified {
 	var found []string
 	for _, name := range slices.Sorted(maps.Keys(c.differ)) {
 		d := c.differ[name]
-		text := fmt.Sprintf("%s has other rows", name)
+		text := fmt.Sprintf("%s has different rows", name)
 		if d.here != d.have {
 			text = fmt.Sprintf("%s has %d rows where the primary has %d", name, d.have, d.here)
 		}

@@ -150,7 +150,7 @@ const farewellMax = time.Second
 func (c *conn) recovered() {
 	if p := recover(); p != nil {
 		c.panicked(p, debug.Stack())
-		c.farewell(fatalf("XX000", "internal error").WithDetail("The server's log has more."))
+		c.farewell(fatalf("XX000", "internal error").WithDetail("See the server log for details."))
 	}
 }
 
@@ -303,7 +303,7 @@ func (c *conn) simpleQuery(ctx context.Context, sql string) error {
 
 // functionCall refuses the fast-path interface, which PostgreSQL itself calls obsolete.
 func (c *conn) functionCall(context.Context) error {
-	err := types.Errorf("0A000", "function calls by message are not supported").
+	err := types.Errorf("0A000", "fast-path function calls are not supported").
 		WithHint("Use SELECT with the function.")
 	c.session.Fail(err)
 	return c.conclude(err)

@@ -78,7 +78,7 @@ func For(rel *catalog.Relation, slots int) (*Placer, error) {
 		if len(p.p.Borders) > 0 {
 			var err error
 			if p.borders, err = vectorpart.DecodeBorders(p.p.Borders); err != nil {
-				return nil, fmt.Errorf("borders of table %s: %w", rel.Name, err)
+				return nil, fmt.Errorf("boundary replicas of table %s: %w", rel.Name, err)
 			}
 		}
 		if len(p.p.Former) > 0 {

@@ -37,7 +37,7 @@ type held struct{ error }
 
 func (h held) Error() string {
 	if h.error == nil {
-		return "nobody is there"
+		return "the node is not listening"
 	}
 	return h.error.Error()
 }
@@ -60,7 +60,7 @@ func ended(ctx context.Context) *types.Error {
 }
 
 // errSpoke is why a connection is not used whose node said more than that it is ready.
-var errSpoke = errors.New("the node spoke before it was asked")
+var errSpoke = errors.New("unexpected message from an idle connection")
 
 func errUnexpected(kind byte) error { return fmt.Errorf("unexpected message %q", kind) }
 

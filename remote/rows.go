@@ -134,7 +134,7 @@ func (r *Rows) described(kind byte, body []byte) {
 	if kind == 'T' {
 		var ok bool
 		if columns, ok = readColumns(body); !ok {
-			r.fail(types.Errorf("08P01", "the node described a result wrongly"))
+			r.fail(types.Errorf("08P01", "the node sent an invalid row description"))
 		}
 	}
 	switch {
@@ -170,7 +170,7 @@ func readColumns(body []byte) ([]Column, bool) {
 func (r *Rows) refused(body []byte) {
 	var e pgproto3.ErrorResponse
 	if err := e.Decode(body); err != nil {
-		r.fail(types.Errorf("08P01", "the node gave an error that cannot be read: %w", err))
+		r.fail(types.Errorf("08P01", "the node sent a malformed error message: %w", err))
 	} else {
 		r.conn.dismissed = r.conn.dismissed || e.Code == "57P01"
 		r.fail(fromServer(pgconn.ErrorResponseToPgError(&e)))
@@ -182,7 +182,7 @@ func (r *Rows) refused(body []byte) {
 func (r *Rows) row(body []byte) bool {
 	var ok bool
 	if r.raw, ok = splitRow(r.raw[:0], body); !ok {
-		r.fail(types.Errorf("08P01", "the node gave a row that cannot be read"))
+		r.fail(types.Errorf("08P01", "the node sent a malformed row"))
 		r.in = false
 	}
 	return ok

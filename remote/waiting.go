@@ -48,8 +48,8 @@ func (w *waiting) enter(ctx context.Context, shard cluster.ShardID) (left func()
 		w.by[shard] = c
 	}
 	if c.statements == waitingMax || c.bytes+bytes > waitingBytesMax {
-		return nil, notSent(types.Errorf("53200", "too much waits for a primary of shard %d", shard).
-			WithHint("%d statements with %d bytes wait already; %d with %d may. Try again when there is a primary.",
+		return nil, notSent(types.Errorf("53200", "too many statements are waiting for a primary of shard %d", shard).
+			WithHint("%d statements with %d bytes are waiting; the limit is %d statements or %d bytes. Retry when the shard has a primary.",
 				c.statements, c.bytes, waitingMax, waitingBytesMax))
 	}
 	c.statements, c.bytes = c.statements+1, c.bytes+bytes

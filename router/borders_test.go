@@ -95,7 +95,7 @@ func nearestSQL(columns string, q []float32, k int) string {
 func (b *bordered) uses(c *client, words func(query string) string) bool {
 	return slices.ContainsFunc(b.data[:20], func(q []float32) bool {
 		plan := c.must("EXPLAIN " + words(nearestSQL("id", q, 10)))
-		return strings.Contains(plan, "of copies") && !strings.Contains(plan, " 0 of copies")
+		return strings.Contains(plan, "boundary replica cells") && !strings.Contains(plan, " 0 boundary replica cells")
 	})
 }
 

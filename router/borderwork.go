@@ -119,12 +119,12 @@ func (c *copier) learn(ctx context.Context, known *catalog.Statistics) error {
 		first := max(cluster.FirstBorder, set.Cells[len(set.Cells)-1].Cell+1)
 		b, err := vectorpart.LearnBorders(part.Set(), set, sample, t.rel.Placement.Copies, first)
 		if err != nil {
-			return types.Errorf("22000", "cannot learn the borders of table %q: %w", t.rel.Name, err)
+			return types.Errorf("22000", "cannot choose boundary replicas for table %q: %w", t.rel.Name, err)
 		}
 		if err := c.deal(ctx, b); err != nil {
 			return err
 		}
-		t.r.log.Info("cells", "table", t.rel.Name, "what", fmt.Sprintf("%d border cells, after a look at %d vectors", b.Len(), len(sample)))
+		t.r.log.Info("cells", "table", t.rel.Name, "what", fmt.Sprintf("%d boundary replica cells, from a sample of %d vectors", b.Len(), len(sample)))
 		return t.define(ctx, remote.Statement{SQL: "SELECT helios.set_borders($1, $2, $3, $4)", Params: []remote.Param{
 			oidParam(t.rel.OID), param(types.T(types.Int4OID), types.Int(int64(t.rel.Placement.Generation))),
 			bigParam(int64(termsOf(m))), bytesParam(b.Encode()),
@@ -141,7 +141,7 @@ func (c *copier) deal(ctx context.Context, b *vectorpart.Borders) error {
 	set := m.CellSets[uint32(c.t.rel.OID)]
 	shards, ok := b.Owners(set)
 	if !ok || set.Cells[len(set.Cells)-1].Cell >= b.First {
-		return types.Errorf("40001", "the cells have changed while their borders were learned")
+		return types.Errorf("40001", "the cells changed while boundary replicas were being chosen")
 	}
 	set.Cells = slices.Clone(set.Cells)
 	for i, id := range shards {

@@ -196,7 +196,7 @@ func (r *Router) load(ctx context.Context) (*catalog.Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	err = types.Errorf("57P03", "no shard is there to load the catalog from")
+	err = types.Errorf("57P03", "no shard is available to load the catalog from")
 	for _, id := range serving(m) {
 		var cat *catalog.Catalog
 		if cat, err = r.loadFrom(ctx, id); err == nil || ctx.Err() != nil {
@@ -220,7 +220,7 @@ func (r *Router) loadFrom(ctx context.Context, id cluster.ShardID) (cat *catalog
 	defer cancel()
 	defer func() {
 		if err != nil && ctx.Err() != nil && outer.Err() == nil {
-			err = types.Errorf("57P03", "shard %d does not give its catalog: %w", id, err)
+			err = types.Errorf("57P03", "could not load the catalog from shard %d: %w", id, err)
 		}
 	}()
 	shards, from := r.source()

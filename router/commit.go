@@ -234,7 +234,7 @@ func (l *link) preparedWith(err error) twophase.Event {
 	}
 	switch judge(err) {
 	case lostAnswer:
-		return twophase.Event{Kind: twophase.PrepareUnknown, Shard: id, Err: serialization(err, "a shard was lost")}
+		return twophase.Event{Kind: twophase.PrepareUnknown, Shard: id, Err: serialization(err, "the connection to a shard was lost")}
 	case neverSent:
 		return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: errLostSession(id)}
 	}
@@ -275,7 +275,7 @@ func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
 	}
 	v, code := judge(err), types.CodeOf(err)
 	if v == lostAnswer || code == "40003" || code == "57014" || panicked(err) {
-		return twophase.Event{Kind: twophase.OwnerUnknown, Err: serialization(err, "the owner was lost")}
+		return twophase.Event{Kind: twophase.OwnerUnknown, Err: serialization(err, "the connection to the coordinator shard was lost")}
 	}
 	return twophase.Event{Kind: twophase.OwnerRefused, Err: err}
 }
@@ -328,7 +328,7 @@ func (r *Router) tell(id cluster.ShardID, gid twophase.GID, o twophase.Outcome) 
 		})
 	})
 	if err != nil {
-		r.log.Warn("a participant has not heard the outcome; it will ask", "gid", gid, "shard", id, "err", err)
+		r.log.Warn("could not send the outcome to a participant; it will ask the coordinator shard", "gid", gid, "shard", id, "err", err)
 	}
 	return err == nil
 }
@@ -479,7 +479,7 @@ func (r *Router) follow() {
 	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
 	defer cancel()
 	if _, err := r.renew(ctx); err != nil {
-		r.log.Debug("look for a newer catalog", "err", err)
+		r.log.Debug("could not check for a newer catalog", "err", err)
 	}
 }
 

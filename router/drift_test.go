@@ -80,7 +80,7 @@ func TestCrowdAtBorder(t *testing.T) {
 	b.tend()
 	b.finds("with their copies", 0.98, queries)
 	said := func(q []float32) bool {
-		return strings.Contains(b.c.must("EXPLAIN ANALYZE "+nearestSQL("id", q, 10)), "nearer than was learned")
+		return strings.Contains(b.c.must("EXPLAIN ANALYZE "+nearestSQL("id", q, 10)), "closer than calibration predicts")
 	}
 	if !slices.ContainsFunc(queries, said) {
 		t.Error("EXPLAIN ANALYZE does not say why more cells were asked")

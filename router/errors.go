@@ -72,9 +72,9 @@ func public(err error) error {
 	case staleMade:
 		return serialization(err, "the schema has changed")
 	case newer:
-		return serialization(err, "a newer version was met")
+		return serialization(err, "a newer row version was found")
 	case neverSent, lostAnswer:
-		return serialization(err, "a shard was lost")
+		return serialization(err, "the connection to a shard was lost")
 	}
 	return err
 }
@@ -90,10 +90,10 @@ func serialization(cause error, why string) error {
 func unknownOutcome(cause error) *types.Error {
 	why := "the connection to the shard broke"
 	if types.CodeOf(cause) == "40003" { // the shard's own word
-		why = "it was logged, and the wait for the standby was cut short"
+		why = "it was logged, and the wait for the standby was interrupted"
 	}
 	e := types.Errorf("40003", "the outcome of the statement is unknown: %s", why).
-		WithHint("It may have taken effect; look before you run it again.")
+		WithHint("It may have taken effect. Check before you run it again.")
 	e.Cause = cause
 	return e
 }

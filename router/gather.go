@@ -444,9 +444,9 @@ func (s *statement) noteMore(g *plan.Gather, near, others []target, short bool, 
 	st := s.mu.touched.gathers[g]
 	st.shards = len(all.shards)
 	if short {
-		st.cells, st.reason = st.cellsAll, st.reason+", then all others: too few rows"
+		st.cells, st.reason = st.cellsAll, st.reason+"; second pass over all other cells: too few rows"
 		return
 	}
 	cells := all.cells(g.Rels[0].Rel.OID)
-	st.cells, st.reason = cells, fmt.Sprintf("%s, then %d more: %s", st.reason, cells-st.cells, why)
+	st.cells, st.reason = cells, fmt.Sprintf("%s; second pass over %d more: %s", st.reason, cells-st.cells, why)
 }

@@ -55,7 +55,7 @@ func (s *statement) keyTable(ctx context.Context, rel *catalog.Relation, x *cata
 	cat := s.t.Catalog()
 	hidden, ok := cat.ByOID(x.Global)
 	if !ok {
-		return nil, types.Errorf("XX001", "the key table of %q is missing", x.Name)
+		return nil, types.Errorf("XX001", "the global unique index of %q is missing", x.Name)
 	}
 	ix, err := s.compiled(ctx, rel, x)
 	if err != nil {

@@ -80,7 +80,7 @@ func (l *link) told() *told {
 		if text := l.conn.Parameter("helios.lost"); text != "" {
 			var err error
 			if t.lost, err = session.ParseLost(text); err != nil {
-				l.r.log.Warn("a shard told what is no list of what it lost", "shard", l.shard, "err", err)
+				l.r.log.Warn("a shard sent a malformed list of lost commits", "shard", l.shard, "err", err)
 			}
 		}
 	}
@@ -377,7 +377,7 @@ func (l *link) free() error {
 
 // errLostSession tells that a shard lost what the transaction did there.
 func errLostSession(id cluster.ShardID) error {
-	return types.Errorf("40001", "could not go on: shard %d has lost its part of the transaction", id).
+	return types.Errorf("40001", "could not continue: shard %d has lost its part of the transaction", id).
 		WithHint("The shard failed over or the connection broke. Run the transaction again.")
 }
 

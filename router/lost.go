@@ -26,7 +26,7 @@ func (r *Router) sessionOutcome(l *link, cause error) (twophase.Outcome, error) 
 		return twophase.Outcome{State: twophase.Aborted}, nil
 	}
 	if l.last.session == "" {
-		r.log.Warn("the outcome of a commit cannot be asked for: the shard's session had not answered before", "shard", l.shard)
+		r.log.Warn("cannot determine the outcome of a commit: the shard's session had not responded before", "shard", l.shard)
 		return o, unknownOutcome(cause)
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Limits.Hold)
@@ -128,7 +128,7 @@ func (r *Router) sessionRows(l *link) int64 {
 		return err
 	})
 	if err != nil {
-		r.log.Warn("how many rows a statement has changed is not known", "shard", l.shard, "err", err)
+		r.log.Warn("the row count of a statement is unknown", "shard", l.shard, "err", err)
 		return -1
 	}
 	return n

@@ -49,14 +49,14 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 	}
 	last := found[k-1][keys[0].Expr.(*plan.Column).Index]
 	if last.IsNull() || last.Kind() != types.KindFloat {
-		x.why = "the last row found has no distance"
+		x.why = "the last result has a NULL distance"
 		return x.rest, nil
 	}
 	if !x.filtered {
 		out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met})
 		return out, err
 	}
-	x.why = "they may hold nearer rows that pass the filter"
+	x.why = "other cells may hold closer rows that pass the filter"
 	holds, err := x.mayHold(last.AsFloat())
 	if err != nil {
 		return nil, err
@@ -156,11 +156,11 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		return all, x, err
 	}
 	if g.KNN.Column != rel.Placement.VectorColumn {
-		all.Reason = "all cells: they were made for another column"
+		all.Reason = "all cells: the table is placed by another column"
 		return all, x, nil
 	}
 	if !g.KNN.ByDistance() {
-		all.Reason = "all cells: the order is not that of the distance itself"
+		all.Reason = "all cells: ORDER BY is not the plain distance"
 		return all, x, nil
 	}
 	if recall >= 1 || q.IsNull() || q.Kind() != types.KindVector {
@@ -170,7 +170,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		return all, x, nil
 	}
 	if op := metricOperators[rel.Placement.Metric]; op != "" && op != g.KNN.Op {
-		all.Reason = fmt.Sprintf("all cells: they were made for %s, not for %s", op, g.KNN.Op)
+		all.Reason = fmt.Sprintf("all cells: the table is placed for operator %s, the query uses %s", op, g.KNN.Op)
 		return all, x, nil
 	}
 	k, err := rowsWanted(ctx, env, g.KNN)
@@ -178,7 +178,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		return all, x, err
 	}
 	if k == math.MaxInt64 {
-		all.Reason = "all cells: no limit"
+		all.Reason = "all cells: the query has no LIMIT"
 		return all, x, nil
 	}
 	// The k nearest of one row in a hundred lie where the k × 100 nearest of all do.

@@ -287,11 +287,11 @@ func TestCheck(t *testing.T) {
 	}
 	keys := fmt.Sprintf("helios.key_%d", rel.PrimaryKey.OID)
 	c.must("DELETE FROM " + keys + " WHERE helios_key1 = 12")
-	if got, want := faults(), "its key table has 99 keys where the table has 100"; got != want {
+	if got, want := faults(), "the global index has 99 keys where the table has 100"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	c.must("INSERT INTO " + keys + " VALUES (1200, 3)")
-	if got, want := faults(), "its key table has other keys than the table"; got != want {
+	if got, want := faults(), "the global index has different keys than the table"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -247,7 +247,7 @@ func (r *Router) clusterMap() (*cluster.Map, error) {
 	if m := r.o.Map(); m != nil {
 		return m, nil
 	}
-	return nil, types.Errorf("57P03", "the router has not heard of the cluster map yet")
+	return nil, types.Errorf("57P03", "the router has not received the cluster map yet")
 }
 
 // serving lists the shards that hold rows: all but those that join or are dead.

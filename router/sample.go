@@ -35,7 +35,7 @@ func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows i
 		}
 		n, err := strconv.ParseInt(text, 10, 64)
 		if err != nil {
-			return 0, types.Errorf("XX000", "shard %d gave %q as a count", id, text)
+			return 0, types.Errorf("XX000", "shard %d returned the invalid count %q", id, text)
 		}
 		rows += n
 	}

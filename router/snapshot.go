@@ -108,7 +108,7 @@ func (r *Router) gatherOnce(ctx context.Context) (hlc.Timestamp, covered, error)
 	}
 	views, err := r.views(ctx, ids, r.Heard())
 	if len(views) == 0 {
-		return 0, nil, types.Errorf("57P03", "no shard has answered with its clock: %w", err)
+		return 0, nil, types.Errorf("57P03", "no shard has reported its clock: %w", err)
 	}
 	at := r.Heard()
 	for _, v := range views {

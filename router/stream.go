@@ -124,7 +124,7 @@ func (s *stream) readRows() error {
 // decode reads a row of binary values.
 func decode(columns []plan.Col, raw [][]byte) (types.Row, error) {
 	if len(raw) != len(columns) {
-		return nil, types.Errorf("08P01", "a shard gave %d columns instead of %d", len(raw), len(columns))
+		return nil, types.Errorf("08P01", "a shard returned %d columns instead of %d", len(raw), len(columns))
 	}
 	row := make(types.Row, len(raw))
 	for i, b := range raw {

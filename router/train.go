@@ -66,7 +66,7 @@ func (r *Router) Train(ctx context.Context, info *session.Info, table string, ce
 		info.Notice(&types.Error{Code: "00000", Severity: "NOTICE", Message: text})
 	}
 	if r.Catalog().OneShard() {
-		notice("the cluster has one shard: its tables get cells when there is a second one")
+		notice("the cluster has one shard: tables are divided into cells once it has a second one")
 		return nil
 	}
 	return (&trainer{r: r, rel: rel, cells: cells, notice: notice}).run(ctx)
@@ -124,7 +124,7 @@ func (t *trainer) look(table types.OID) error {
 		return types.Errorf("42P01", "the table was dropped before it was trained")
 	}
 	if rel.PrimaryKey.GlobalFilling {
-		return types.Errorf("55006", "table %q is being made ready for a second shard", rel.Name).WithHint("Try again when that is done.")
+		return types.Errorf("55006", "table %q is being prepared for a second shard", rel.Name).WithHint("Try again when that is done.")
 	}
 	t.rel = rel
 	return nil
@@ -235,9 +235,9 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 		if set, err = before.Again(sample); err != nil {
 			return false, err
 		}
-		what = "searches miss their target: neighbourhoods are learned anew"
+		what = "searches miss their recall target: recalibrating"
 	}
-	t.notice(fmt.Sprintf("%s, after a look at %d of %d vectors", what, len(sample), rows))
+	t.notice(fmt.Sprintf("%s, from a sample of %d of %d vectors", what, len(sample), rows))
 	return true, t.enforce(ctx, m, set, sample)
 }
 
@@ -249,7 +249,7 @@ func (t *trainer) enforce(ctx context.Context, m *cluster.Map, set *centroids.Se
 	var coverage *vectorpart.Coverage
 	if len(sample) >= learnMin {
 		if coverage, err = vectorpart.Learn(set, sample, set.Generation); err != nil {
-			return types.Errorf("22000", "cannot learn the neighbourhoods of table %q: %w", t.rel.Name, err)
+			return types.Errorf("22000", "cannot calibrate the routing of table %q: %w", t.rel.Name, err)
 		}
 	}
 	owners, err := t.assign(ctx, m, set, coverage)
@@ -327,7 +327,7 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 		}
 	}
 	if err != nil {
-		return nil, types.Errorf("XX000", "cannot deal the cells of table %q: %w", t.rel.Name, err)
+		return nil, types.Errorf("XX000", "cannot assign the cells of table %q to shards: %w", t.rel.Name, err)
 	}
 	// A table that was placed anew counts its generations from 1 again; the map never goes back.
 	next := cluster.CellSet{Generation: max(set.Generation, old.Generation), Cells: slices.Clone(old.Cells)}
@@ -456,6 +456,6 @@ func (t *trainer) moveRows(ctx context.Context) error {
 			}
 		}
 	}
-	return types.Errorf("55P03", "rows of table %q stay locked: the training is not finished", t.rel.Name).
+	return types.Errorf("55P03", "training did not finish: rows of table %q are still locked", t.rel.Name).
 		WithHint("End the transactions that hold them and CALL helios.train again.")
 }

@@ -267,7 +267,7 @@ func (t *Tx) remap(ctx context.Context, s *statement, refusal error, a *attempts
 		return public(refusal)
 	}
 	if t.r.o.OneShard != nil && t.r.o.OneShard() {
-		return types.Errorf("0A000", "rows of the statement belong to another shard than this node's").
+		return types.Errorf("0A000", "the statement needs rows that belong to another shard").
 			WithHint("Connect to a router: it knows which shard has which row.")
 	}
 	return t.r.refresh(ctx, s.m)

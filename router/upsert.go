@@ -54,7 +54,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 			return out, err
 		}
 		if len(todo) == before { // the statement runs again, at a snapshot that has them
-			return nil, types.Errorf("ZH002", "rows in the way of ON CONFLICT are newer than the snapshot")
+			return nil, types.Errorf("ZH002", "the conflicting rows of ON CONFLICT are newer than the snapshot")
 		}
 	}
 }
@@ -260,7 +260,7 @@ func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
 	}
 	if len(o.Arbiters) > 1 {
 		return nil, types.Errorf("0A000", "ON CONFLICT DO UPDATE cannot use several partial unique indexes").
-			WithHint("Let the WHERE of the conflict target match one of them.")
+			WithHint("Give the conflict target a WHERE clause that matches one of them.")
 	}
 	return o.Arbiters[0], nil
 }

@@ -238,7 +238,7 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 		return nil, err
 	}
 	if len(answers) != len(x.orders) {
-		return nil, types.Errorf("08P01", "shard %d gave %d answers to %d statements", l.shard, len(answers), len(x.orders))
+		return nil, types.Errorf("08P01", "shard %d returned %d results for %d statements", l.shard, len(answers), len(x.orders))
 	}
 	return answers, nil
 }

@@ -153,7 +153,7 @@ func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err
 	if err != nil {
 		return 0, err
 	}
-	t.r.log.Info("cells", "table", t.rel.Name, "what", fmt.Sprintf("%d new rows are found as the others are: %t", rows, holds))
+	t.r.log.Info("cells", "table", t.rel.Name, "what", fmt.Sprintf("recall validated for %d rows written since calibration: %t", rows, holds))
 	if !holds {
 		return rows, nil
 	}

@@ -82,7 +82,7 @@ func (a aging) holds(c *client, when string, queries [][]float32) {
 func (a aging) wary(c *client, when string, queries [][]float32, want bool) {
 	a.t.Helper()
 	got := slices.ContainsFunc(queries, func(q []float32) bool {
-		return strings.Contains(c.must("EXPLAIN ANALYZE "+a.search(q)), "newer than what was learned")
+		return strings.Contains(c.must("EXPLAIN ANALYZE "+a.search(q)), "written since calibration")
 	})
 	if got != want {
 		a.t.Errorf("%s: searches go on for young rows: %t", when, got)

@@ -43,7 +43,7 @@ func (k AdvisoryKey) String() string {
 func ParseAdvisoryKey(text string) (k AdvisoryKey, err error) {
 	var n int
 	if _, err := fmt.Sscanf(text, "%d:%d:%d:%d", &n, &k.Class, &k.Object, &k.Database); err != nil || n < 1 || n > 2 {
-		return k, types.Errorf("22023", "%q is no advisory lock", text)
+		return k, types.Errorf("22023", "%q is not an advisory lock", text)
 	}
 	k.Two = n == 2
 	return k, nil

@@ -211,7 +211,7 @@ func checkEncoding(s *setting, value string) (string, error) {
 		return name, nil
 	} else if name != "" {
 		return "", types.Errorf("0A000", "client encoding %s is not supported", value).
-			WithHint("Use UTF8: psql and other clients of libpq take it from the environment variable PGCLIENTENCODING.")
+			WithHint("Use UTF8. psql and other libpq clients read the encoding from the environment variable PGCLIENTENCODING.")
 	}
 	return "", s.invalid(value)
 }

@@ -46,7 +46,7 @@ func (l Lost) Check(token uint64) error {
 	}
 	return types.Errorf("40001", "the commit at %d was lost in a failover", token).
 		WithDetail("What the session has seen or written since may be gone, too.").
-		WithHint("helios.lost_writes lists what was lost. Run the transaction again: it sees what is there now.")
+		WithHint("helios.lost_writes lists the lost writes. Run the transaction again to see the current data.")
 }
 
 // floor is where history goes on after the commit that a token names, 0 if that was not lost.

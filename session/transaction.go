@@ -430,7 +430,7 @@ func (s *Session) prepareTransaction(ctx context.Context, gid string) (string, e
 	}
 	if len(s.advisory.log) > 0 { // they would have to outlive the session
 		return "", types.Errorf("0A000", "cannot PREPARE a transaction that holds advisory locks").
-			WithHint("Take them for the session, by pg_advisory_lock.")
+			WithHint("Use session-level locks, with pg_advisory_lock.")
 	}
 	if err := s.lookAfterDeferred(ctx, true); err != nil {
 		s.rollback(ctx)

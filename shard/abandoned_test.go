@@ -104,7 +104,7 @@ func TestSettleBesideSilentShard(t *testing.T) {
 			t.Errorf("%d transactions were told to the shard that answers, want %d", len(peers.told), silent+1)
 		}
 		if o, err := s.Outcome(t.Context(), "hx:2:100:1", hlc.Timestamp(0)); err != nil || o.State != twophase.Undecided {
-			t.Errorf("the decision that all have heard is still there: %v, %v", o, err)
+			t.Errorf("the decision that all have heard is still running: %v, %v", o, err)
 		}
 	})
 }

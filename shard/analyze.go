@@ -213,7 +213,7 @@ func (e *Engine) analyzeFunctions() []*builtin.Func {
 			}
 			rel, ok := t.Catalog().ByOID(types.OID(a[0].AsInt()))
 			if !ok || !stored(rel) {
-				return types.Null, types.Errorf("42P01", "there is no table with number %d", a[0].AsInt())
+				return types.Null, types.Errorf("42P01", "table with OID %d does not exist", a[0].AsInt())
 			}
 			s, err := t.sample(ctx, rel, int(a[1].AsInt()))
 			if err != nil {

@@ -335,7 +335,7 @@ func (s *Shard) tellApplied() {
 	}
 }
 
-var errBroken = errors.New("the log was cut, or a base copy has taken the place of what the record belongs to")
+var errBroken = errors.New("the log was truncated, or a base backup replaced the data of the record")
 
 // change is what a record does to the store and, with mu held, to memory.
 type change struct {

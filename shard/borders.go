@@ -89,13 +89,13 @@ func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, wa
 func vectorPlaced(cat *catalog.Catalog, oid types.Value) (*catalog.Relation, error) {
 	rel, ok := cat.ByOID(types.OID(oid.AsInt()))
 	if !ok || rel.Placement.Strategy != catalog.Vector {
-		return nil, types.Errorf("42P01", "there is no vector-placed table with number %d", oid.AsInt())
+		return nil, types.Errorf("42P01", "vector-placed table with OID %d does not exist", oid.AsInt())
 	}
 	return rel, nil
 }
 
 func errBorders(rel *catalog.Relation) error {
-	return types.Errorf("40001", "the border cells of table %q have changed meanwhile", rel.Name)
+	return types.Errorf("40001", "the boundary replica cells of table %q were changed concurrently", rel.Name)
 }
 
 // setBorders is helios.set_borders(table, generation, terms, blob): it says which rows get copies,
@@ -187,7 +187,7 @@ func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy)
 		}
 		for _, c := range copies {
 			if !cluster.IsBorder(c.Cell) {
-				return types.Null, types.Errorf("22023", "cell %d is no border cell", c.Cell)
+				return types.Null, types.Errorf("22023", "cell %d is not a boundary replica cell", c.Cell)
 			}
 			if err := f(s, ctx, t, c); err != nil {
 				return types.Null, err
@@ -199,7 +199,7 @@ func eachCopy(f func(s *source, ctx context.Context, t *table, c placement.Copy)
 
 func readCopies(list types.Value) (copies []placement.Copy, err error) {
 	if err := json.Unmarshal(list.AsBytes(), &copies); err != nil {
-		return nil, types.Errorf("22023", "copies cannot be read: %w", err)
+		return nil, types.Errorf("22023", "boundary replicas cannot be read: %w", err)
 	}
 	return copies, nil
 }
@@ -283,7 +283,7 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 func (t *table) inForce(cells []uint32) error {
 	for _, cell := range cells {
 		if cluster.IsBorder(cell) && !t.placer.Borders().Has(cell) {
-			return types.Errorf("ZH003", "stale schema: table %q has no border cell %d", t.rel.Name, cell)
+			return types.Errorf("ZH003", "stale schema: table %q has no boundary replica cell %d", t.rel.Name, cell)
 		}
 	}
 	return nil

@@ -138,7 +138,7 @@ func TestCheck(t *testing.T) {
 	for _, o := range db.vectors.byIndex(nil, &op, db.store().Visible()) { // heard of by the index alone
 		o.apply(o.ops)
 	}
-	if got := s.check(cat, rel); got != "near: searches go by other entries than are stored" || ix.View().Rows() != 1999 {
+	if got := s.check(cat, rel); got != "near: the in-memory index differs from the stored entries" || ix.View().Rows() != 1999 {
 		t.Errorf("with a row that only the store has: %s", got)
 	}
 }

@@ -62,7 +62,7 @@ func (t *Tx) lost(err error, alone bool) error {
 
 // errLostLocks ends a transaction whose locks are lost.
 func errLostLocks() *types.Error {
-	return types.Errorf("40001", "could not go on: the shard's primary has changed since the transaction began").
+	return types.Errorf("40001", "could not continue: the shard's primary has changed since the transaction began").
 		WithHint("Run the transaction again.")
 }
 
@@ -148,7 +148,7 @@ func (t *Tx) decide(ts hlc.Timestamp, o *commitOrder, rows storage.Batch) ([]byt
 }
 
 func errAbandoned() *types.Error {
-	return types.Errorf("40001", "could not go on: the transaction was taken for abandoned and rolled back")
+	return types.Errorf("40001", "could not continue: the transaction was considered abandoned and rolled back")
 }
 
 // Rollback undoes everything.
@@ -272,7 +272,7 @@ func parseShards(list string) (out []twophase.ShardID, err error) {
 		one, list, _ = cut(list, ',')
 		n, err := strconv.ParseUint(one, 10, 16)
 		if err != nil {
-			return nil, types.Errorf("22023", "%q is no number of a shard", one)
+			return nil, types.Errorf("22023", "%q is not a shard ID", one)
 		}
 		out = append(out, twophase.ShardID(n))
 	}

@@ -52,7 +52,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 		return "", err
 	}
 	if t.o.Info.Login != RouterRole && slices.ContainsFunc(change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillKeys }) {
-		return "", notHere("making a unique key that concerns other shards")
+		return "", notHere("creating a global unique index")
 	}
 	for _, n := range change.Notices {
 		t.o.Info.Notice(n)
@@ -471,7 +471,7 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table) })
 	err = t.ownRows(ctx, from, func(row types.Row) error {
 		if f.TakesOut() && !whole && to.placer.Spread() {
-			return notHere("placing the rows of a table anew")
+			return notHere("changing the placement of a table")
 		}
 		if err := empty(); err != nil {
 			return err
@@ -512,7 +512,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	next, generation, blob := rel.Clone(), uint32(args[2].AsInt()), args[3].AsBytes()
 	again := generation == rel.Placement.Generation && bytes.Equal(blob, rel.Placement.Blob) // its answer was lost
 	if last := generation - uint32(min(1, len(blob))); last != rel.Placement.Generation && !again {
-		return types.Null, types.Errorf("40001", "the cells of table %q have changed meanwhile", rel.Name)
+		return types.Null, types.Errorf("40001", "the cells of table %q were changed concurrently", rel.Name)
 	}
 	if again {
 		return types.Text(""), nil
@@ -538,7 +538,7 @@ func (e *Engine) strays(ctx context.Context, _ *conn, args []types.Value) (types
 	cat := e.Catalog()
 	rel, ok := cat.ByOID(types.OID(args[0].AsInt()))
 	if !ok {
-		return types.Null, types.Errorf("42P01", "there is no table with number %d", args[0].AsInt())
+		return types.Null, types.Errorf("42P01", "table with OID %d does not exist", args[0].AsInt())
 	}
 	t, err := e.table(ctx, cat, rel)
 	if err != nil {

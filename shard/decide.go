@@ -323,7 +323,7 @@ const maxGID = 1024
 func (s *Shard) ResolvePrepared(ctx context.Context, gid string, o twophase.Outcome) error {
 	if o.State == twophase.Undecided {
 		return types.Errorf("55000", "transaction %q is not decided yet", gid).
-			WithHint("Its coordinator is still at work; ask again, or SELECT helios.resolve('%s') at the owner.", gid)
+			WithHint("Its router is still committing it. Retry, or run SELECT helios.resolve('%s') on the coordinator shard.", gid)
 	}
 	names := s.preparedParts(gid)
 	if len(names) == 0 {

@@ -67,7 +67,7 @@ func (e *Engine) end(which func(*Tx) bool) {
 		}
 	}
 	if ended > 0 {
-		e.logger.Info("ended transactions to hand the role over", "shard", e.opts.ID, "transactions", ended)
+		e.logger.Info("terminated open transactions for the switchover", "shard", e.opts.ID, "transactions", ended)
 	}
 }
 

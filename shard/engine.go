@@ -318,7 +318,7 @@ func (e *Engine) agree(ctx context.Context, m message) error {
 	if ok || err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, types.Errorf("ZH001", "stale map: the shard has not heard of version %d", m.version))
+	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, types.Errorf("ZH001", "stale map: the shard has not received version %d", m.version))
 	defer cancel()
 	return e.waitFor(ctx, agreed)
 }
@@ -453,7 +453,7 @@ func (e *Engine) takeToken(ctx context.Context, info *session.Info, name, value 
 		if ctx.Err() != nil {
 			return err
 		}
-		return types.Errorf("55000", "this node does not show timestamp %d yet", ts).WithHint("Try again, or connect to the primary or a router.")
+		return types.Errorf("55000", "this node has not applied timestamp %d yet", ts).WithHint("Try again, or connect to the primary or a router.")
 	}
 	if err := e.lostSpans().Check(ts); err != nil {
 		return err

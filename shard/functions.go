@@ -212,7 +212,7 @@ type sequences struct {
 func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	rel, ok := q.cat.ByOID(seq)
 	if !ok || rel.Sequence == nil {
-		return nil, types.Errorf("42P01", "there is no sequence with number %d", seq)
+		return nil, types.Errorf("42P01", "sequence with OID %d does not exist", seq)
 	}
 	return rel, nil
 }

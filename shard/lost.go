@@ -44,7 +44,7 @@ func (s *Shard) KeepLost(ctx context.Context, from wal.LSN) error {
 	}
 	start := s.log.Start()
 	if from < start {
-		s.logger.Warn("a failover took back more than this node's log still has", "from", from, "log", start)
+		s.logger.Warn("a failover rolled back more than this node's log still holds", "from", from, "log", start)
 		from = start
 	}
 	committed, err := s.committedFrom(ctx, from, end)
@@ -78,7 +78,7 @@ func (s *Shard) KeepLost(ctx context.Context, from wal.LSN) error {
 	if file.records == 0 {
 		return nil
 	}
-	s.logger.Warn("a failover took back what clients may have been told of: see helios.lost_writes",
+	s.logger.Warn("a failover rolled back writes that may have been acknowledged: see helios.lost_writes",
 		"records", file.records, "from", from, "file", file.path)
 	return file.keep()
 }
@@ -243,8 +243,8 @@ func readAll(disk vfs.FS, path string, most int) ([]byte, error) {
 	}
 	data, err := io.ReadAll(io.LimitReader(f, int64(most)+1))
 	if len(data) > most {
-		err = types.Errorf("54000", "failovers took back more than can be shown").
-			WithHint("The records are in %s, as docs/format/records.md draws them.", path)
+		err = types.Errorf("54000", "failovers rolled back more writes than can be listed").
+			WithHint("The records are in %s, in the format of docs/format/records.md.", path)
 	}
 	return data, errors.Join(err, f.Close())
 }

@@ -66,7 +66,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, err
 	}
 	if n.k == all && !s.e.vectorsLoaded(n.x) { // to compare all rows takes no longer
-		n.passOver("it is not in memory")
+		n.passOver("the index is not loaded")
 		return nil, nil
 	}
 	ix, err := s.e.vectorIndex(ctx, n.x)
@@ -93,7 +93,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		env.Grow(-n.held) // to give back never fails
 	}
 	if errors.Is(err, vecindex.ErrMany) {
-		n.passOver("a search of it came to too many rows")
+		n.passOver("the index search reached too many candidates")
 		return nil, nil
 	}
 	return rows, sqlError(err)
@@ -104,13 +104,13 @@ func (n *near) useless(ctx context.Context, env *exec.Env, at uint64) (why strin
 	few, err := n.few(ctx, env)
 	switch {
 	case few:
-		why = "the condition leaves few rows"
+		why = "the filter matches few rows"
 	case !n.view.Serves(at):
-		why = "it does not have all rows of the snapshot"
+		why = "the index does not cover the snapshot"
 	case n.k != all && n.k > n.view.Rows()/4:
-		why = "more than a quarter of its rows are asked for"
+		why = "the query asks for more than a quarter of the rows"
 	case n.view.Unlisted() > max(mostUnlisted, n.view.Rows()/8):
-		why = "many rows are in no list yet"
+		why = "many rows are not assigned to a list yet"
 	}
 	return why, err
 }
@@ -118,7 +118,7 @@ func (n *near) useless(ctx context.Context, env *exec.Env, at uint64) (why strin
 // passOver tells EXPLAIN ANALYZE why the rows are read without the index.
 func (n *near) passOver(why string) {
 	if notes := n.s.t.searches; notes != nil {
-		*notes = append(*notes, fmt.Sprintf("Index %s passed over, all rows that match are compared: %s", n.x.Name, why))
+		*notes = append(*notes, fmt.Sprintf("Index %s not used, exact scan of the matching rows: %s", n.x.Name, why))
 	}
 }
 
@@ -291,7 +291,7 @@ var errAmiss = errors.New("a vector index has an entry without a row")
 // amiss is for a row that the index has and the store has not. It cannot be; were it, the
 // rows would be compared one by one and the index read anew.
 func (n *near) amiss(key string) {
-	n.s.e.logger.Error("a vector index disagrees with its table", "index", n.x.Name, "key", []byte(key))
+	n.s.e.logger.Error("vector index is inconsistent with its table", "index", n.x.Name, "key", []byte(key))
 	n.s.e.closeVectors(n.x.OID)
 }
 
@@ -299,7 +299,7 @@ func (n *near) amiss(key string) {
 func (n *near) describe(st vecindex.Stats) string {
 	stopped := "the next list is too far away"
 	if st.All {
-		stopped = "no list is left"
+		stopped = "all lists were searched"
 	}
 	read := ""
 	if st.Read > 0 {

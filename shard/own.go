@@ -160,7 +160,7 @@ func (e *Engine) endsOwn(info *session.Info, name string) bool {
 
 func (e *Engine) finishOwn(ctx context.Context, info *session.Info, name string, commit bool) error {
 	if !e.whole(info) { // which does not know who has a part in it
-		return notHere("to end what a client has prepared")
+		return notHere("ending a client's prepared transaction")
 	}
 	end := Ending{Name: name, Commit: commit, Database: info.DatabaseOID, Role: e.Catalog().RoleOID(info.User())}
 	_, o, err := e.FinishOwn(ctx, end)

@@ -29,6 +29,6 @@ func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*c
 	case t.e.o.Alone:
 		return t.e.OwnAll(ctx, units)
 	}
-	return types.Errorf("0A000", "a table cannot be placed by range, zone or vector at a node's own address").
+	return types.Errorf("0A000", "a table cannot be placed by range, zone or vector through a direct connection to a node").
 		WithHint("Connect to a router: it writes the cluster map.")
 }

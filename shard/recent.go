@@ -125,7 +125,7 @@ func (s *Shard) sessionRows(session uint64, after hlc.Timestamp) int64 {
 // commit; mu is held.
 func (s *Shard) mayLog(session uint64) error {
 	if _, lost := s.mu.lost[session]; lost {
-		return types.Errorf("40001", "could not commit: the router has given this connection up")
+		return types.Errorf("40001", "could not commit: the router has abandoned this connection")
 	}
 	return nil
 }

@@ -119,14 +119,14 @@ func (s *Shard) copied(name string, at wal.LSN, take func(has func(give func(sto
 		return nil, err
 	}
 	if got := store.Applied().LSN; got != at {
-		return nil, errors.Join(types.Errorf("XX001", "a base copy at %v holds the state at %v", at, got), store.Close())
+		return nil, errors.Join(types.Errorf("XX001", "a base backup at %v holds the state at %v", at, got), store.Close())
 	}
 	return store, nil
 }
 
 // ErrHalfway says that Import failed when the copy was complete: the shard ends, and its next start
 // finds either the copy or the store before it.
-var ErrHalfway = errors.New("a base copy was not put in place as a whole")
+var ErrHalfway = errors.New("a base backup was only partly installed")
 
 // swap puts a complete store in the place of the one in use. Once it has begun there is no
 // way back: all failures are ErrHalfway.

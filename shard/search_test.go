@@ -153,11 +153,11 @@ func TestPassedOver(t *testing.T) {
 	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 	db.ready("near")
 	for query, why := range map[string]string{
-		"WHERE tenant = 7 ORDER BY e <-> '[0,0,0]' LIMIT 5": "the condition leaves few rows",
-		"ORDER BY e <-> '[0,0,0]' LIMIT 600":                "more than a quarter of its rows are asked for",
+		"WHERE tenant = 7 ORDER BY e <-> '[0,0,0]' LIMIT 5": "the filter matches few rows",
+		"ORDER BY e <-> '[0,0,0]' LIMIT 600":                "the query asks for more than a quarter of the rows",
 	} {
 		plan := s.run("EXPLAIN ANALYZE SELECT id FROM v " + query)
-		if !strings.Contains(plan, "Index near passed over, all rows that match are compared: "+why) {
+		if !strings.Contains(plan, "Index near not used, exact scan of the matching rows: "+why) {
 			t.Errorf("%s:\n%s", query, plan)
 		}
 	}

@@ -48,7 +48,7 @@ func parseMark(text string) (m mark, err error) {
 func (s *Shard) SequenceBlock(ctx context.Context, seq types.OID, n int64, slots int) (first, count, step int64, err error) {
 	rel, ok := s.Catalog().ByOID(seq)
 	if !ok || rel.Sequence == nil {
-		return 0, 0, 0, types.Errorf("42P01", "there is no sequence with number %d", seq)
+		return 0, 0, 0, types.Errorf("42P01", "sequence with OID %d does not exist", seq)
 	}
 	first, count, err = s.drawBlock(ctx, rel, n, slots)
 	return first, count, rel.Sequence.Increment, err

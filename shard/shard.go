@@ -395,7 +395,7 @@ func (s *Shard) fail(err error) {
 // errFailed is what a session gets that waited for something when the log or the store failed. It
 // may have logged a change before: a router asks the next primary what became of it.
 func errFailed(cause error) error {
-	e := types.Errorf("57P02", "terminating connection: the node ends because its disk has failed")
+	e := types.Errorf("57P02", "terminating connection: the node is shutting down because its disk has failed")
 	e.Cause = cause
 	return e
 }

@@ -55,7 +55,7 @@ type start struct {
 // restart tells a router that the statement met a version that was there when it began,
 // above its snapshot: it must run again at or above the timestamp in DETAIL.
 func restart(ts hlc.Timestamp) *types.Error {
-	return types.Errorf("ZH002", "a newer version was met: the statement has to run again").WithDetail("%d", uint64(ts))
+	return types.Errorf("ZH002", "a newer row version was found: the statement must be restarted").WithDetail("%d", uint64(ts))
 }
 
 // read opens a statement's snapshot. With at 0 the shard chooses what is visible now:
@@ -170,7 +170,7 @@ type lossyError struct{ floor hlc.Timestamp }
 
 func errLossy(floor hlc.Timestamp) error { return &lossyError{floor} }
 
-func (e *lossyError) Error() string { return "answered writes were lost since the snapshot" }
+func (e *lossyError) Error() string { return "acknowledged writes were lost since the snapshot" }
 
 // admitStandby waits until the primary has closed at.
 func (s *Shard) admitStandby(ctx context.Context, at hlc.Timestamp) error {
@@ -213,7 +213,7 @@ func (s *Shard) readReplica(ctx context.Context, at, floor hlc.Timestamp, fixed 
 }
 
 func errBehind() *types.Error {
-	return types.Errorf("57P03", "this standby is behind what the statement must see").
+	return types.Errorf("57P03", "this standby has not yet applied changes that the statement must see").
 		WithHint("Run it again, or on the primary.")
 }
 
@@ -272,7 +272,7 @@ func sqlError(err error) error {
 		return types.Errorf("72000", "snapshot too old").WithHint("Run the transaction again.")
 	}
 	if errors.Is(err, storage.ErrClosed) {
-		return types.Errorf("40001", "could not go on: a base copy has replaced this node's data").WithHint("Run the transaction again.")
+		return types.Errorf("40001", "could not continue: a base backup has replaced this node's data").WithHint("Run the transaction again.")
 	}
 	return err
 }

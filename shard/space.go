@@ -123,11 +123,11 @@ func (s *space) has(need int64, removal bool) error {
 		return nil
 	}
 	if removal {
-		return types.Errorf("53100", "could not delete so much at once: the disk has %d MB free, %d MB have to stay so", free>>20, floor>>20).
-			WithHint("Delete the rows in several transactions: each gives its space back within minutes.")
+		return types.Errorf("53100", "could not delete this many rows at once: the disk has %d MB free, and %d MB must stay free", free>>20, floor>>20).
+			WithHint("Delete the rows in several transactions. Each frees its space within minutes.")
 	}
-	return types.Errorf("53100", "could not write: the disk has %d MB free, %d MB have to stay so", free>>20, floor>>20).
-		WithHint("Reads go on, and so do DELETE, TRUNCATE and DROP, which give space back within minutes. The floor is the server's --free-space-min.")
+	return types.Errorf("53100", "could not write: the disk has %d MB free, and %d MB must stay free", free>>20, floor>>20).
+		WithHint("Reads still work, as do DELETE, TRUNCATE and DROP, which free space within minutes. The server's --free-space-min sets the threshold.")
 }
 
 // grant is room for what a transaction is about to log: nobody else gets it until that is
@@ -217,7 +217,7 @@ func (s *space) start() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if need := min(s.mu.floor/2, startLeast); s.mu.free < need {
-		return types.Errorf("53100", "the disk has %d MB free, a start needs %d MB: free some space, or lower --free-space-min", s.mu.free>>20, need>>20)
+		return types.Errorf("53100", "the disk has %d MB free, startup needs %d MB: free some space, or lower --free-space-min", s.mu.free>>20, need>>20)
 	}
 	return nil
 }
@@ -237,7 +237,7 @@ func (s *space) look() error {
 		return nil
 	}
 	if err != nil {
-		return types.Errorf("58030", "could not ask for free space: %w", err)
+		return types.Errorf("58030", "could not determine the free disk space: %w", err)
 	}
 	s.mu.free, s.mu.floor = int64(min(usage.AvailBytes, 1<<62))-(s.mu.written-written), s.min
 	if s.min == 0 {

@@ -94,6 +94,6 @@ func (e *Engine) keptByRouters(info *session.Info, rel *catalog.Relation) error 
 	if !keptElsewhere(rel) || info.Login == RouterRole && e.whole(info) {
 		return nil
 	}
-	return types.Errorf("0A000", "writing table %q is not possible here: it has a unique key that routers look after", rel.Name).
+	return types.Errorf("0A000", "writing table %q is not possible here: it has a global unique index, which routers maintain", rel.Name).
 		WithHint("Connect to a router.")
 }

@@ -126,7 +126,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		t.e.enlist(t, m.gid)
 	}
 	if q.Watched && q.Spread() && !t.e.whole(t.o.Info) {
-		return nil, notHere("writing a table whose foreign keys concern other shards")
+		return nil, notHere("writing a table with cross-shard foreign keys")
 	}
 	rows := slices.ContainsFunc(q.Relations, stored)
 	if rows { // only rows have owners: a setting may come ahead of the map's version
@@ -315,7 +315,7 @@ func (t *Tx) sameSchema(q *plan.Query, m message, r *reading) error {
 	for _, rel := range q.Relations { // the rows may be of other types now
 		if now, ok := cat.ByOID(rel.OID); stored(rel) && rel.Kind == catalog.KindTable && (!ok || !now.Same(rel)) {
 			if m.schema != 0 {
-				return types.Errorf("ZH003", "stale schema: %q is another at the snapshot than in the plan", rel.Name)
+				return types.Errorf("ZH003", "stale schema: %q differs between the snapshot and the plan", rel.Name)
 			}
 			return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
 		}
@@ -346,7 +346,7 @@ func (r *readRows) Next(ctx context.Context) ([]types.Row, error) {
 	rows, err := r.Rows.Next(ctx)
 	if err == io.EOF {
 		if stale := r.r.check(); stale != nil && !r.router {
-			return nil, types.Errorf("40001", "could not serialize access: a newer version was met while the statement ran").
+			return nil, types.Errorf("40001", "could not serialize access: a newer row version was found while the statement ran").
 				WithHint("Run the transaction again.")
 		} else if stale != nil {
 			return nil, r.again(stale)

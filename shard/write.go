@@ -92,7 +92,7 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 	if !t.placer.Spread() {
 		if !s.e.whole(s.t.o.Info) {
-			return notHere("writing a table that every shard has")
+			return notHere("writing a reference table")
 		}
 		s.t.writesEverywhere()
 		return nil

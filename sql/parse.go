@@ -177,7 +177,7 @@ func parseError(err error) error {
 }
 
 func tooManyTokens() error {
-	return types.Errorf("54000", "statement has more than %d words, numbers and signs", tokensMax).
+	return types.Errorf("54000", "statement has more than %d tokens", tokensMax).
 		WithHint("Break it into smaller statements, or use COPY. A literal counts as one, however long: write arrays and vectors as text.")
 }
 

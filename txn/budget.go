@@ -41,7 +41,7 @@ func (b *Budget) crowded() bool { return b != nil && b.held.Load() > b.limit/4*3
 
 func errFull(b *Budget) *types.Error {
 	return types.Errorf("53200", "out of memory").
-		WithDetail("The open transactions of this node hold the %d MB that they may have together.", b.limit>>20).
+		WithDetail("The open transactions of this node have reached their shared limit of %d MB.", b.limit>>20).
 		WithHint("Try again when others have ended, commit more often, or raise the server's --transaction-memory.")
 }
 

@@ -20,7 +20,7 @@ func Guarded(f func() error) (err error) {
 	defer func() {
 		if v := recover(); v != nil {
 			err = &Error{
-				Code: "XX000", Message: "internal error", Detail: "The server's log has more.",
+				Code: "XX000", Message: "internal error", Detail: "See the server log for details.",
 				Cause: &Panic{Value: v, Stack: debug.Stack()},
 			}
 		}

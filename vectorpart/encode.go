@@ -124,7 +124,7 @@ func opened(raw []byte, magic string) (*reader, error) {
 	}
 	body, sum := raw[:len(raw)-4], binary.LittleEndian.Uint32(raw[len(raw)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return nil, fmt.Errorf("%w: checksum does not fit", ErrInvalid)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrInvalid)
 	}
 	return &reader{raw: body[4:]}, nil
 }
@@ -384,7 +384,7 @@ func DecodeBorders(raw []byte) (*Borders, error) {
 		return nil, err
 	}
 	if b.coverage == nil || b.coverage.settled.shards == 0 || cells > uint32(len(b.set.Cells)) || hub > hubMost {
-		return nil, fmt.Errorf("%w: borders do not fit their cells", ErrInvalid)
+		return nil, fmt.Errorf("%w: boundary replicas do not match their cells", ErrInvalid)
 	}
 	b.hub, b.Share, b.usual = int(hub), r.share(1), r.share(1)
 	shards := b.coverage.settled.shards

@@ -132,7 +132,7 @@ func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, 
 		l.base, l.cell = append(l.base, sample[i]), append(l.cell, uint32(indexOf(set, near.Cell)))
 	}
 	if len(l.base) < minSample {
-		return nil, fmt.Errorf("%w: learning needs %d rows, got %d", ErrInvalid, minSample, len(l.base))
+		return nil, fmt.Errorf("%w: calibration needs %d rows, got %d", ErrInvalid, minSample, len(l.base))
 	}
 	l.rows = newExact(set.Metric, l.base)
 	return l, nil

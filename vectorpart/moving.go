@@ -24,7 +24,7 @@ func (r Route) and(was Route) Route {
 	}
 	r.k, r.recall = max(r.k, was.k), max(r.recall, was.recall)
 	r.outlying = r.outlying || was.outlying
-	r.Reason += "; rows are on their way to new cells"
+	r.Reason += "; rows are being moved to new cells"
 	return r
 }
 

@@ -171,19 +171,19 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 	case recall >= 1 || recall != recall:
 	case p.coverage == nil:
 		ask = int(math.Ceil(distanceShare(recall) * float64(len(order))))
-		reason = fmt.Sprintf("%d nearest cells: coverage not learned", ask)
+		reason = fmt.Sprintf("%d nearest cells: not calibrated yet", ask)
 	default:
 		seen, err := p.coverage.see(q, near)
 		if err != nil {
 			return Route{}, err
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
-		reason = fmt.Sprintf("all cells: recall %g of %d rows is beyond what was learned", recall, k)
+		reason = fmt.Sprintf("all cells: recall %g for %d rows is outside the calibrated range", recall, k)
 		if p.coverage.nearness.strange(seen) {
 			reason, r.strange = strangeReason, true
 		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
 			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
-			some = fmt.Sprintf("predicted uncovered share below %.2g", threshold)
+			some = fmt.Sprintf("predicted share of missed neighbours below %.2g", threshold)
 		}
 		for i, m := range predicted {
 			order[i] = p.set.Cells[m.cell].ID

@@ -121,7 +121,7 @@ func TestRouteReasons(t *testing.T) {
 	}{
 		{10, 1, "all cells: exact"},
 		{10, math.NaN(), "all cells: exact"},
-		{101, 0.9, "all cells: recall 0.9 of 101 rows is beyond what was learned"},
+		{101, 0.9, "all cells: recall 0.9 for 101 rows is outside the calibrated range"},
 	} {
 		r, err := p.Route(f.base[0], c.k, c.recall)
 		if err != nil {

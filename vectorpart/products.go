@@ -54,4 +54,4 @@ func (n nearness) crowdedProduct(q []float32, seen sight, share float64) float64
 // strange tells whether a query is farther from all landmarks than what was learned holds for.
 func (n nearness) strange(seen sight) bool { return n.far > 0 && seen.marks[0].Distance > n.far }
 
-const strangeReason = "all cells: the query is unlike the rows that were learned from"
+const strangeReason = "all cells: the query is unlike the calibration sample"

@@ -37,13 +37,13 @@ func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string)
 	case f.Last > r.sparse:
 		return 1, "results are farther than calibration predicts"
 	case r.Crowded != 0 && f.Last < r.Crowded:
-		return 1, "the rows found are nearer than was learned"
+		return 1, "results are closer than calibration predicts"
 	case f.Met && r.outlying:
-		return 1, "rows are newer than what was learned, and few older ones are like the query"
+		return 1, "rows were written since calibration, and few older rows resemble the query"
 	case f.Young > fewYoung:
-		return 1 - (1-r.recall)*math.Pow(10, -caution*f.Young), "the rows found are newer than what was learned"
+		return 1 - (1-r.recall)*math.Pow(10, -caution*f.Young), "the results were written since calibration"
 	case f.Met && metric == distance.InnerProduct: // long rows are the neighbours of queries far from their cells
-		return 1 - (1-r.recall)*math.Pow(10, -caution*fewYoung), "some rows are newer than what was learned"
+		return 1 - (1-r.recall)*math.Pow(10, -caution*fewYoung), "some results were written since calibration"
 	}
 	return 0, ""
 }

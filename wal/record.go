@@ -86,7 +86,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Reasons why bytes are no record; errShort means that more bytes might make one.
 var (
-	errShort  = errors.New("the record is cut short")
+	errShort  = errors.New("the record is truncated")
 	errLength = errors.New("the length is impossible")
 	errCRC    = errors.New("the checksum does not match")
 	errLSN    = errors.New("the record belongs elsewhere in the log")

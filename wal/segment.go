@@ -122,7 +122,7 @@ func decodeSegmentHeader(b []byte) (point, error) {
 	le := binary.LittleEndian
 	switch {
 	case len(b) < headerBytes || string(b[:8]) != segmentMagic:
-		return point{}, errors.New("the file is no log segment")
+		return point{}, errors.New("the file is not a log segment")
 	case le.Uint32(b[36:]) != crc32.Checksum(b[:36], castagnoli):
 		return point{}, errors.New("the segment header's checksum does not match")
 	case le.Uint32(b[8:]) != formatVersion:

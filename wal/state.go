@@ -63,7 +63,7 @@ func (s state) encode() []byte {
 func decodeState(b []byte) (state, error) {
 	le := binary.LittleEndian
 	if len(b) < stateBytes+4 || string(b[:8]) != stateMagic {
-		return state{}, errors.New("the state file is no state file")
+		return state{}, errors.New("the state file has the wrong magic number")
 	}
 	body, sum := b[:len(b)-4], le.Uint32(b[len(b)-4:])
 	n := int(le.Uint32(b[52:]))

@@ -30,9 +30,9 @@ func Absent(kind, name string) error {
 	err := types.Errorf("0A000", "%s %s is not supported", kind, name)
 	switch {
 	case strings.HasPrefix(name, "lo_") || name == "loread" || name == "lowrite":
-		return err.WithHint("There are no large objects. Keep the bytes in a column of type bytea.")
+		return err.WithHint("Large objects are not supported. Store the data in a bytea column.")
 	case strings.HasPrefix(name, "ts_") || strings.Contains(name, "tsquery") || strings.Contains(name, "tsvector"):
-		return err.WithHint("There is no full text search. LIKE, ILIKE and regular expressions find text.")
+		return err.WithHint("Full-text search is not supported. Use LIKE, ILIKE or regular expressions.")
 	}
 	return err.WithHint("It exists in PostgreSQL, but Helios does not have it yet.")
 }

@@ -89,7 +89,7 @@ func onlyUTF8(encoding string) error {
 	case "utf8", "unicode":
 		return nil
 	}
-	return types.Errorf("0A000", "encoding \"%s\" is not supported", encoding).WithHint("Helios keeps text in UTF8 only.")
+	return types.Errorf("0A000", "encoding \"%s\" is not supported", encoding).WithHint("Helios stores text in UTF8 only.")
 }
 
 func substringBytes(_ *Context, a []types.Value) (types.Value, error) {

@@ -207,7 +207,7 @@ func (r *pathRun) method(i *types.PathItem, v types.JSON, out *[]types.JSON) (bo
 		return r.next(i, n, out)
 	case "datetime":
 		return false, types.Errorf("0A000", "jsonpath item method .datetime() is not supported").
-			WithHint("Take the string out of the document and cast it.")
+			WithHint("Extract the string from the document and cast it.")
 	}
 	if v.Kind != types.JSONNumber {
 		return false, faultf("22036", prefix+"a numeric value", i.Str)

@@ -42,7 +42,7 @@ func TestChanges(t *testing.T) {
 		at = delta.To
 		got, _ := reader.Rows()
 		if want, _ := writer.Rows(); !reflect.DeepEqual(got, want) || reader.Version() != writer.Version() {
-			t.Fatalf("step %d: the reader has other rows", i)
+			t.Fatalf("step %d: the reader has different rows", i)
 		}
 	}
 	if delta, err := writer.Changes([]Revision{first.To}); delta.From != 0 || delta.To == 0 || len(delta.Rows) > 0 || err != nil {

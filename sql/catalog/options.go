@@ -109,12 +109,12 @@ func (p *PlacementOptions) set(o sql.Option) error {
 	case "num_centroids":
 		p.NumCentroids, err = strconv.Atoi(value)
 		if err != nil || p.NumCentroids < 1 || p.NumCentroids > 65536 {
-			return badValue(o, "a whole number from 1 to 65536")
+			return badValue(o, "an integer from 1 to 65536")
 		}
 	case "border_copies":
 		p.Copies, err = strconv.ParseFloat(value, 64)
 		if err != nil || !(p.Copies >= 0 && p.Copies <= copiesMost) {
-			return badValue(o, "a share of the rows from 0 to 0.25")
+			return badValue(o, "a fraction of the rows, from 0 to 0.25")
 		}
 	case "metric":
 		p.Metric, err = parseMetric(value)
@@ -204,7 +204,7 @@ func splitList(text string, sep byte) ([]string, error) {
 }
 
 func cutList(text string, sep byte) (items []string, quoted []bool, err error) {
-	const want = wish("a list of items with commas between them")
+	const want = wish("a comma-separated list")
 	for {
 		text = strings.TrimSpace(text)
 		var item string
@@ -312,7 +312,7 @@ func (p *PlacementOptions) check() error {
 	}
 	for _, n := range needs {
 		if n.given(p) && !slices.Contains(n.of, strategy) {
-			return types.Errorf("22023", "parameter %q does not go with strategy %q", "helios."+n.name, strategy)
+			return types.Errorf("22023", "parameter %q cannot be used with strategy %q", "helios."+n.name, strategy)
 		}
 	}
 	if strategy == Geo && (p.ZoneColumn == "" || p.Zones == nil) {

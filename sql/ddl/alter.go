@@ -111,7 +111,7 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 		return a.moveSchema(r, c.Name)
 	case "unsupported":
 		if !slices.Contains(withoutEffect, c.Name) {
-			return notYet("ALTER TABLE … "+c.Name, "Leave the command out.")
+			return notYet("ALTER TABLE … "+c.Name, "Omit this subcommand.")
 		}
 		a.notice("00000", "%s has no effect", c.Name)
 		return nil

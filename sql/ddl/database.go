@@ -127,11 +127,11 @@ func (a *applier) databaseOption(d *catalog.Database, o sql.Option) error {
 		}
 	case "locale", "lc_collate", "lc_ctype", "icu_locale", "builtin_locale":
 		if !slices.Contains([]string{"C", "POSIX", "C.UTF-8", "C.utf8"}, value) {
-			a.warning("01000", "locale %q is not there: text is ordered by its bytes, as in locale C", value)
+			a.warning("01000", "locale %q is not available: text is ordered by its bytes, as in locale C", value)
 		}
 	case "locale_provider", "collation_version", "strategy":
 	case "oid":
-		return notYet("choosing the number of a database", "Leave OID out.")
+		return notYet("choosing the OID of a database", "Leave OID out.")
 	case "tablespace":
 		if value != "pg_default" {
 			return types.Errorf("42704", "tablespace %q does not exist", value)

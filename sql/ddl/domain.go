@@ -258,7 +258,7 @@ func (a *applier) alterOwnerOfDomain(s *sql.AlterTable) error {
 	next := *d
 	for _, c := range s.Cmds {
 		if c.Kind != "owner" {
-			return notYet("ALTER DOMAIN "+strings.ToUpper(c.Kind), "Make a new domain.")
+			return notYet("ALTER DOMAIN "+strings.ToUpper(c.Kind), "Create a new domain.")
 		}
 		if next.Owner, err = a.newOwner(c.Name); err != nil {
 			return err

@@ -396,7 +396,7 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 		rel = a.renewed(rel)
 	}
 	if slices.Contains(placeColumns(rel), col.Num) {
-		return notYet("dropping a column of the shard key", "Place the table otherwise first, by ALTER TABLE … RESET or SET.")
+		return notYet("dropping a column of the shard key", "Change the table's placement first, with ALTER TABLE … SET or RESET.")
 	}
 	col, _ = rel.Column(c.Name)
 	for _, x := range slices.Clone(rel.Indexes) {

@@ -142,7 +142,7 @@ func orderBetween(labels []*types.EnumLabel, i int) (int64, error) {
 	low, high := labels[i-1].Order, labels[i].Order
 	if high-low < 2 {
 		return 0, types.Errorf("54000", "there is no room for a further label here").
-			WithHint("Add it elsewhere, or make a new type.")
+			WithHint("Add the label at another position, or create a new type.")
 	}
 	return low + (high-low)/2, nil
 }
@@ -300,7 +300,7 @@ func (a *applier) alterTypeOf(s *sql.AlterTable) error {
 				return err
 			}
 		default:
-			return notYet("ALTER TYPE "+strings.ToUpper(c.Kind), "Make a new type.")
+			return notYet("ALTER TYPE "+strings.ToUpper(c.Kind), "Create a new type.")
 		}
 	}
 	return nil

@@ -20,7 +20,7 @@ func (a *applier) createExtension(s *sql.CreateExtension) error {
 	}
 	known, ok := catalog.FindExtension(s.Name)
 	if !ok {
-		return types.Errorf("0A000", "extension %q is not available", s.Name).WithHint("pg_available_extensions lists those that are.")
+		return types.Errorf("0A000", "extension %q is not available", s.Name).WithHint("pg_available_extensions lists the available extensions.")
 	}
 	x := &catalog.Extension{Name: s.Name, Version: known.Version, Schema: "public"}
 	if first, _, err := a.cat().ResolveNew(a.env.SearchPath, sql.Name{s.Name}); err == nil && !a.cat().IsTemp(first) {

@@ -82,10 +82,10 @@ func (a *applier) checkVectorIndex(s *sql.CreateIndex, table *catalog.Relation, 
 		return types.Errorf("22023", "ef_construction must be greater than or equal to 2 * m")
 	}
 	if _, ok := x.Nearest(); ok {
-		a.notice("00000", "index %q is built as Helios' own kind while the table is in use; until it is ready, searches read all rows", x.Name)
+		a.notice("00000", "index %q is built online as a Helios vector index; until it is ready, searches scan all rows", x.Name)
 		return nil
 	}
-	a.notice("00000", "index %q is kept in the catalog alone: searches compare all rows of %q, and are exact", x.Name, table.Name)
+	a.notice("00000", "index %q exists only in the catalog: searches scan all rows of %q, and are exact", x.Name, table.Name)
 	return nil
 }
 

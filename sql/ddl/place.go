@@ -14,7 +14,7 @@ import (
 func (b *builder) place(o catalog.PlacementOptions) error {
 	if b.rel.Temp { // its rows are in the session
 		if o.Given || o.Copies > 0 {
-			return notYet("placing a temporary table", "Its rows stay in the session; leave the options out.")
+			return notYet("placing a temporary table", "Its rows are local to the session. Omit the placement options.")
 		}
 		if b.rel.PrimaryKey == nil {
 			b.hideKey()
@@ -247,7 +247,7 @@ func (b *builder) geoPlacement(p catalog.Placement, key []int16, o catalog.Place
 		return p, err
 	}
 	if key != nil && !slices.Equal(key, zone) {
-		return p, types.Errorf("22023", "with strategy \"geo\" helios.shard_key is the zone column or left out")
+		return p, types.Errorf("22023", "with strategy \"geo\" helios.shard_key must be the zone column or be omitted")
 	}
 	p.ZoneColumn = zone[0]
 	c := b.rel.Columns[zone[0]-1]

@@ -23,7 +23,7 @@ func (a *applier) rename(s *sql.Rename) error {
 		if s.Constraint != "" {
 			return a.renameDomainCheck(s.Name, s.Constraint, to)
 		}
-		return notYet("renaming a domain", "Make a new one.")
+		return notYet("renaming a domain", "Create a new one.")
 	case "type":
 		return a.renameEnum(s.Name, to)
 	}

@@ -78,7 +78,7 @@ func (b *builder) mayChangeType(col *catalog.Column, using sql.Expr) error {
 // may be a domain.
 func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Domain, using sql.Expr) error {
 	if p := b.rel.Placement; !b.env.Alone && (col.Num == p.VectorColumn || col.Num == p.ZoneColumn) {
-		return notYet("changing the type of a column that says a row's cell or zone", "Place the table otherwise first, by ALTER TABLE … RESET or SET.")
+		return notYet("changing the type of a column that determines a row's cell or zone", "Change the table's placement first, with ALTER TABLE … SET or RESET.")
 	}
 	old, _ := b.before.ByOID(b.rel.OID)
 	e := using

@@ -214,7 +214,7 @@ func StoredPassword(text string, verifier func(string) (string, error)) (string,
 	case text == "":
 		return "", nil
 	case md5 && len(hash) == 32 && strings.Trim(hash, "0123456789abcdef") == "":
-		return "", types.Errorf("0A000", "MD5 passwords are not supported").WithHint("Give the password in clear or as a SCRAM-SHA-256 verifier.")
+		return "", types.Errorf("0A000", "MD5 passwords are not supported").WithHint("Give the password in plain text or as a SCRAM-SHA-256 verifier.")
 	case verifier == nil:
 		return "", types.Errorf("0A000", "passwords cannot be stored here")
 	}

@@ -32,10 +32,10 @@ func (c *CopyCheck) Add(o CopyCheck) {
 // Faults words in which ways the copies differ from their rows.
 func (c *CopyCheck) Faults() (out []string) {
 	if c.Wrong > 0 {
-		out = append(out, fmt.Sprintf("%d of %d copies differ from their rows, such as %s", c.Wrong, c.Copies, c.First))
+		out = append(out, fmt.Sprintf("%d of %d boundary replicas differ from their rows, such as %s", c.Wrong, c.Copies, c.First))
 	}
 	if c.Extra > 0 {
-		out = append(out, fmt.Sprintf("%d of %d copies have no row", c.Extra, c.Copies))
+		out = append(out, fmt.Sprintf("%d of %d boundary replicas have no row", c.Extra, c.Copies))
 	}
 	return out
 }
@@ -68,14 +68,14 @@ func (x *IndexCheck) Faults(keys *TableCheck) (out []string) {
 	add(x.Wrong, "%d of %d rows have the entry of another vector, such as %s", x.Wrong, x.Rows, x.First)
 	add(x.Extra, "%d entries have no row", x.Extra)
 	if x.Stale {
-		out = append(out, "searches go by other entries than are stored")
+		out = append(out, "the in-memory index differs from the stored entries")
 	}
 	switch {
 	case keys == nil || x.Filling:
 	case keys.Rows != x.Keys:
-		out = append(out, fmt.Sprintf("its key table has %d keys where the table has %d", keys.Rows, x.Keys))
+		out = append(out, fmt.Sprintf("the global index has %d keys where the table has %d", keys.Rows, x.Keys))
 	case keys.Sum != x.KeySum:
-		out = append(out, "its key table has other keys than the table")
+		out = append(out, "the global index has different keys than the table")
 	}
 	return out
 }

@@ -100,8 +100,8 @@ func (l *ledger) pass(bytes int64) error {
 		all := l.Work.held.Add(bytes)
 		if limit := l.Work.o.Memory; limit > 0 && all > limit && bytes > 0 {
 			return types.Errorf("53200", "out of memory").
-				WithDetail("The statements of this node hold the %d MB that they may have together.", limit>>20).
-				WithHint("Try again when others have ended, or lower work_mem so that more goes to files.")
+				WithDetail("The running statements of this node have reached their shared limit of %d MB.", limit>>20).
+				WithHint("Retry when other statements have finished, or lower work_mem so that more spills to disk.")
 		}
 	}
 	return nil

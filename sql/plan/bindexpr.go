@@ -66,7 +66,7 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	}
 	before := k.b.written
 	if k.b.written++; k.b.written > writtenMax {
-		return nil, tooLarge("Its expressions are too many.")
+		return nil, tooLarge("It has too many expressions.")
 	}
 	x, err := k.bindExpr(e)
 	k.b.depth--

@@ -136,7 +136,7 @@ func (b *binder) readDated(t types.Type, text string) (types.Value, error) {
 	}
 	v, err := ctx.Input(t, text)
 	if err == nil && (wrong != nil || types.Compare(v, kept) != 0) {
-		return types.Null, types.Errorf("0A000", "a definition cannot keep %s, which other sessions would read otherwise", sql.QuoteLiteral(text)).
+		return types.Null, types.Errorf("0A000", "a definition cannot store %s, which other sessions would interpret differently", sql.QuoteLiteral(text)).
 			WithHint("Write dates as YYYY-MM-DD.")
 	}
 	return v, err

@@ -36,7 +36,7 @@ func (k *block) castToDomain(e *sql.Cast, d *catalog.Domain) (Expr, error) {
 		return nil, err
 	}
 	if len(d.Checks) > 0 && (isVolatile(value) || hasSRF(value)) {
-		return nil, types.Errorf("0A000", "a cast to domain %q of a value that may be another one each time is not supported", d.Name).
+		return nil, types.Errorf("0A000", "a cast of a volatile value to domain %q is not supported", d.Name).
 			WithHint("Store the value in a column of the domain.")
 	}
 	out := value

@@ -287,7 +287,7 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) 
 		return nil, types.Errorf("XX000", "view %q has no query", rel.Name)
 	}
 	if b.views++; b.views > viewsMax {
-		return nil, tooLarge("Its views read other views too often.")
+		return nil, tooLarge("Its views expand to too many other views.")
 	}
 	around := b.as
 	b.as = readsAs(rel)

@@ -29,7 +29,7 @@ func (t *scopeTable) systemColumn(name string) (*scopeCol, error) {
 	}
 	err := types.Errorf("0A000", "system column %q is not supported", name)
 	if name == "xmax" {
-		return nil, err.WithHint("Only INSERT has it, in RETURNING.")
+		return nil, err.WithHint("It is available only in the RETURNING clause of INSERT.")
 	}
 	return nil, err.WithHint("Keep a version or a time in a column of your own.")
 }

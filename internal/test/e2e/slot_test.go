@@ -39,7 +39,7 @@ func TestStandbyAwayTooLong(t *testing.T) {
 		got, err := h.one(15462, "SELECT count(*)::text FROM t")
 		return err == nil && got == "32000", got
 	})
-	if log := h.run("scripts/ha-cluster", "logs", "standby-async"); !strings.Contains(log, "copying the primary") {
+	if log := h.run("scripts/ha-cluster", "logs", "standby-async"); !strings.Contains(log, "taking a base backup") {
 		t.Error("the standby made no base copy")
 	}
 	verify := func() (string, int) {
