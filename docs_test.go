@@ -30,10 +30,10 @@ func inTests(t *testing.T, pattern string) map[string]bool {
 	return found
 }
 
-// TestNumbers holds that each feature and each fault of docs/features.md has a test that
+// TestNumbers holds that each feature and each fault of internal/test/features.md has a test that
 // carries its number.
 func TestNumbers(t *testing.T) {
-	text, err := os.ReadFile("docs/features.md")
+	text, err := os.ReadFile("internal/test/features.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,7 @@
 // primary when that is safe: log sender and receiver, commit rules, lag,
 // failure detection, promotion, fencing. Its heart is Core, a step function
 // over events without clock, disk or network; Node joins it to the log, the
-// control store and the wire. docs/invariants.md states what it promises.
+// control store and the wire. docs/internals/transactions.md states what it promises.
 package ha
 
 import (

@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 )
 
-// rules are those of docs/transactions.md that a router keeps, each with the smallest case in
+// rules are those of docs/internals/transactions.md that a router keeps, each with the smallest case in
 // which something goes wrong without it.
 var rules = map[string]func(*testing.T){
 	"T1 a write is above what was heard":                        writeIsAbove,

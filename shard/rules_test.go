@@ -17,7 +17,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// rules are those of docs/transactions.md that a shard keeps, each with the smallest case in
+// rules are those of docs/internals/transactions.md that a shard keeps, each with the smallest case in
 // which something goes wrong without it. Time stands still unless all wait.
 var rules = map[string]func(*testing.T){
 	"T2 a primary begins above the ceiling":              ceilingOutlives,

@@ -23,7 +23,7 @@ const (
 	adminPort                                                      = 19090
 )
 
-// TestFeatures goes through what docs/features.md promises of the tutorial's cluster, on one
+// TestFeatures goes through what internal/test/features.md promises of the tutorial's cluster, on one
 // that is up; TestTutorial has the rest.
 func TestFeatures(t *testing.T) {
 	t.Parallel()
