@@ -5,8 +5,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 // inTests gives what the first group of a pattern finds in the files of tests, also behind the
@@ -49,34 +51,58 @@ func TestNumbers(t *testing.T) {
 	}
 }
 
-// TestNamedTestsExist holds the pages that name the tests of their promises to the truth.
+// readPage returns the text of a Markdown file.
+func readPage(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+// pages returns the Markdown files that match the patterns.
+func pages(t *testing.T, patterns ...string) []string {
+	t.Helper()
+	var all []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no page matches %s: %v", pattern, err)
+		}
+		all = append(all, found...)
+	}
+	return all
+}
+
+var codeBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```$")
+
+// prose returns a page without its code blocks.
+func prose(t *testing.T, path string) string {
+	t.Helper()
+	return codeBlock.ReplaceAllString(readPage(t, path), "")
+}
+
+// TestNamedTestsExist requires every test that the guarantees and invariants cite to exist.
 func TestNamedTestsExist(t *testing.T) {
 	there := inTests(t, `(?m)^func (Test\w+)\(`)
-	named := regexp.MustCompile("`((?:[a-z0-9/]+\\.)?Test\\w+)`")
-	for _, page := range []string{"docs/promises.md", "docs/invariants.md"} {
-		text, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
-		names := named.FindAllSubmatch(text, -1)
+	named := regexp.MustCompile(`(?:[a-z0-9/]+\.)?\bTest[A-Z]\w*`)
+	for _, page := range []string{"docs/guarantees.md", "docs/internals/transactions.md", "docs/internals/replication.md"} {
+		names := named.FindAllString(readPage(t, page), -1)
 		if len(names) == 0 {
 			t.Errorf("%s names no test", page)
 		}
-		for _, m := range names {
-			if !there[string(m[1])] {
-				t.Errorf("%s names %s, which does not exist", page, m[1])
+		for _, name := range names {
+			if !there[name] {
+				t.Errorf("%s names %s, which does not exist", page, name)
 			}
 		}
 	}
 }
 
-// TestPromisesAreHeld holds that each promise names a test.
+// TestPromisesAreHeld requires each guarantee, a list item or a sync mode's row, to name a test.
 func TestPromisesAreHeld(t *testing.T) {
-	text, err := os.ReadFile("docs/promises.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	promises := regexp.MustCompile("(?m)^(?:- |\\| `).*$").FindAllString(string(text), -1)
+	promises := regexp.MustCompile("(?m)^(?:- |\\| `).*$").FindAllString(prose(t, "docs/guarantees.md"), -1)
 	if len(promises) < 20 {
 		t.Errorf("found %d promises, want all", len(promises))
 	}
@@ -87,19 +113,29 @@ func TestPromisesAreHeld(t *testing.T) {
 	}
 }
 
-// TestTutorialBuilds: each way through the tutorial runs the binary that it has built.
-func TestTutorialBuilds(t *testing.T) {
-	text, err := os.ReadFile("docs/tutorial.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, way := range []string{`make static\n(?s:.*)\nalias ha='docker compose.* helios=bin/helios-static\n`, "`make build` and (?s:.*)\nalias ha=scripts/ha-cluster helios=bin/helios\n"} {
-		if !regexp.MustCompile(way).Match(text) {
-			t.Errorf("docs/tutorial.md has nothing like %s", way)
+// TestManualNeedsNoCheckout keeps scripts/ and bin/ out of the operator's pages, because a
+// package installs neither.
+func TestManualNeedsNoCheckout(t *testing.T) {
+	checkout := regexp.MustCompile(`scripts/|bin/helios|\bcluster (up|down) \.`)
+	for _, page := range pages(t, "README.md", "docs/*.md") {
+		if page == "docs/install.md" || page == "docs/performance.md" { // building and benchmarking
+			continue
+		}
+		if found := checkout.FindString(readPage(t, page)); found != "" {
+			t.Errorf("%s uses %q, which needs a checkout", page, found)
 		}
 	}
-	if n := strings.Count(string(text), "bin/"); n != 2 {
-		t.Errorf("docs/tutorial.md names a file of bin/ %d times, want 2: once for each way", n)
+}
+
+// TestParagraphsAreShort limits each paragraph, list item and table row of the manual to 700
+// characters.
+func TestParagraphsAreShort(t *testing.T) {
+	for _, page := range pages(t, "*.md", "docs/*.md", "docs/internals/*.md") {
+		for line := range strings.Lines(prose(t, page)) {
+			if n := utf8.RuneCountInString(line); n > 700 {
+				t.Errorf("%s: %d characters in %.60q", page, n, line)
+			}
+		}
 	}
 }
 
@@ -124,21 +160,34 @@ func TestDependenciesAreListed(t *testing.T) {
 	}
 }
 
-// TestLinks requires that each relative link of the Markdown pages leads to a file.
+// TestLinks requires each relative link to lead to a file, and its fragment to a heading there.
 func TestLinks(t *testing.T) {
-	link := regexp.MustCompile(`\]\(([\w./-]+)(#[\w-]*)?\)`)
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
-		pages, _ := filepath.Glob(pattern)
-		for _, page := range pages {
-			text, err := os.ReadFile(page)
-			if err != nil {
-				t.Fatal(err)
+	link := regexp.MustCompile(`\]\(([\w./-]*)(?:#([\w-]*))?\)`)
+	for _, page := range pages(t, "*.md", "docs/*.md", "docs/*/*.md", "internal/test/*.md") {
+		for _, m := range link.FindAllStringSubmatch(prose(t, page), -1) {
+			target := page
+			if m[1] != "" {
+				target = filepath.Join(filepath.Dir(page), m[1])
 			}
-			for _, m := range link.FindAllStringSubmatch(string(text), -1) {
-				if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
-					t.Errorf("%s: %v", page, err)
-				}
+			if _, err := os.Stat(target); err != nil {
+				t.Errorf("%s: %v", page, err)
+			} else if m[2] != "" && !slices.Contains(anchors(prose(t, target)), m[2]) {
+				t.Errorf("%s: %s has no heading #%s", page, target, m[2])
 			}
 		}
 	}
+}
+
+var (
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\w -]`)
+)
+
+// anchors returns the link fragments of a page's headings, formed as GitHub forms them.
+func anchors(text string) []string {
+	var all []string
+	for _, m := range heading.FindAllStringSubmatch(text, -1) {
+		all = append(all, strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(m[1]), ""), " ", "-"))
+	}
+	return all
 }
