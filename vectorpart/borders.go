@@ -285,6 +285,6 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 			r.Copies = append(r.Copies, b.First+uint32(i))
 		}
 	}
-	r.Reason = fmt.Sprintf("%d of %d cells and %d boundary replica cells: predicted share of missed neighbours below %.2g", len(r.Cells), len(near), len(r.Copies), threshold)
+	r.Reason = fmt.Sprintf("%d of %d cells and %d boundary replica cells: enough for the recall target, threshold %.2g", len(r.Cells), len(near), len(r.Copies), threshold)
 	return p.finish(r), nil
 }

@@ -183,7 +183,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 			reason, r.strange = strangeReason, true
 		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
 			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
-			some = fmt.Sprintf("predicted share of missed neighbours below %.2g", threshold)
+			some = fmt.Sprintf("enough for the recall target, threshold %.2g", threshold)
 		}
 		for i, m := range predicted {
 			order[i] = p.set.Cells[m.cell].ID
