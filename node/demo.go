@@ -131,7 +131,7 @@ func (d *demo) start(ctx context.Context) (password string, err error) {
 	}
 	d.observer.register(ctx, "observer", d.world.Logger)
 	shards := d.known()
-	d.say("starting %d shards, each a primary and a standby", len(shards))
+	d.say("starting %d shards, each with a primary and a standby", len(shards))
 	var founding []cluster.Shard
 	for _, id := range shards {
 		s, err := d.startPair(ctx, id)
@@ -259,7 +259,7 @@ func (d *demo) load(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
-	d.say("loading %d words with their vectors", len(words))
+	d.say("loading %d word vectors", len(words))
 	if _, err := conn.Exec(ctx, `CREATE TABLE words (id bigint PRIMARY KEY, word text, embedding vector(100))
 		WITH (helios.strategy = 'vector', helios.shard_key = 'embedding')`); err != nil {
 		return err
@@ -272,7 +272,7 @@ func (d *demo) load(ctx context.Context, url string) error {
 	if _, err := conn.PgConn().CopyFrom(ctx, progress, "COPY words FROM STDIN"); err != nil {
 		return err
 	}
-	d.say("grouping them into cells by k-means")
+	d.say("clustering the vectors into cells with k-means")
 	_, err = conn.Exec(ctx, "CALL helios.train('words')", pgx.QueryExecModeSimpleProtocol)
 	return err
 }
@@ -353,26 +353,27 @@ func (p *progressReader) Read(b []byte) (int, error) {
 // welcome prints the psql line and three statements worth a try.
 func (d *demo) welcome(url string) {
 	fmt.Fprintf(d.o.Out, `
-Helios %s is ready: a router, %d shards of two nodes each, an observer. Connect with
+Helios %s is ready: a router, %d shards of two nodes each, and an observer. Connect with:
 
   psql '%s'
 `, d.o.Version, len(d.front.current.Load().Shards), url)
 	if !d.o.Empty {
 		fmt.Fprint(d.o.Out, `
-Three things to try:
+Queries to try:
 
-  -- the neighbours of a word
+  -- the nearest neighbours of a word
   SELECT word FROM words ORDER BY embedding <-> (SELECT embedding FROM words WHERE word = 'king') LIMIT 5;
 
-  -- which shards and cells that asked
+  -- the shards and cells that this search reads
   EXPLAIN ANALYZE SELECT word FROM words ORDER BY embedding <-> (SELECT embedding FROM words WHERE word = 'king') LIMIT 5;
 
-  -- a transaction over shards
+  -- a cross-shard transaction
   BEGIN; UPDATE words SET word = upper(word) WHERE id IN (1, 2, 3); SELECT id, word FROM words WHERE id <= 3; ROLLBACK;
 `)
 	}
 	fmt.Fprint(d.o.Out, `
-Every node answers psql, too: SELECT * FROM helios.cluster_nodes. Ctrl-C stops.
+Every node also accepts SQL connections; SELECT * FROM helios.cluster_nodes lists their addresses.
+Press Ctrl-C to stop.
 `)
 }
 

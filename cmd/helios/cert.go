@@ -11,7 +11,7 @@ import (
 )
 
 func certCommand() *cobra.Command {
-	cmd := &cobra.Command{Use: "cert", Short: "Make certificates"}
+	cmd := &cobra.Command{Use: "cert", Short: "Create TLS certificates"}
 	cmd.AddCommand(clientCertCommand())
 	return cmd
 }
@@ -20,9 +20,9 @@ func clientCertCommand() *cobra.Command {
 	var data, out string
 	cmd := &cobra.Command{
 		Use:   "create-client USER",
-		Short: "Make the certificate that a SQL user logs in with",
-		Long: `Make the certificate that a SQL user logs in with, signed by the authority that the
-server made in its data directory. A rule with method cert lets it in:
+		Short: "Create a client certificate for a SQL user",
+		Long: `Create a client certificate and key for a SQL user, signed by the certificate authority in
+the server's data directory. To log in with it, the user needs an HBA rule with method cert:
 
   hostssl  all  USER  all  cert`,
 		Example: `  helios cert create-client ann --data ./pg --out .
@@ -36,7 +36,7 @@ server made in its data directory. A rule with method cert lets it in:
 			return err
 		},
 	}
-	cmd.Flags().StringVar(&data, "data", cmp.Or(os.Getenv("HELIOS_DATA_DIR"), "helios-data"), "data directory of the server")
-	cmd.Flags().StringVar(&out, "out", ".", "directory for the certificate and its key")
+	cmd.Flags().StringVar(&data, "data", cmp.Or(os.Getenv("HELIOS_DATA_DIR"), "helios-data"), "data directory of the server (env HELIOS_DATA_DIR)")
+	cmd.Flags().StringVar(&out, "out", ".", "directory to write the certificate and key to")
 	return cmd
 }

@@ -23,14 +23,14 @@ type client struct {
 }
 
 func (c *client) flags(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&c.url, "url", os.Getenv("HELIOS_URL"), "postgres:// URL of a router (default: HELIOS_URL)")
+	cmd.Flags().StringVar(&c.url, "url", os.Getenv("HELIOS_URL"), "postgres:// URL of a router, proxy or node (env HELIOS_URL)")
 	cmd.Flags().Lookup("url").DefValue = "" // the help would show a password
-	cmd.Flags().BoolVar(&c.json, "json", false, "print JSON, for scripts; an error as an object on standard error")
+	cmd.Flags().BoolVar(&c.json, "json", false, "print results as JSON, and errors as a JSON object on standard error")
 }
 
 func (c *client) connect(ctx context.Context, onNotice func(string)) (*pgx.Conn, error) {
 	if c.url == "" {
-		return nil, errors.New("no server named: give --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL")
+		return nil, errors.New("no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL")
 	}
 	config, err := pgx.ParseConfig(c.url)
 	if err != nil {
@@ -117,7 +117,7 @@ func failureOf(err error) failure {
 	if errors.As(err, &pg) {
 		f := failure{pg.Message, pg.Hint, pg.Code}
 		if pg.Code == "28P01" {
-			f.Message += "; user helios has the password that was printed or given (--password-file) at the first start, until ALTER ROLE changes it"
+			f.Message += "; the password of user helios is the one printed or set with --password-file at the first start, unless ALTER ROLE changed it"
 		}
 		return f
 	}

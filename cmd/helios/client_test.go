@@ -19,8 +19,8 @@ func TestReport(t *testing.T) {
 	}{
 		{[]string{"status"}, refused, "helios: standby <a> is behind (Wait.) [55000]\n"},
 		{[]string{"status", "--json"}, refused, `{"message":"standby <a> is behind","hint":"Wait.","sqlstate":"55000"}` + "\n"},
-		{[]string{"status", "--json"}, nil, `{"message":"no server named: give --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL"}` + "\n"},
-		{[]string{"status"}, nil, "helios: no server named: give --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL\n"},
+		{[]string{"status", "--json"}, nil, `{"message":"no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL"}` + "\n"},
+		{[]string{"status"}, nil, "helios: no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL\n"},
 	} {
 		t.Setenv("HELIOS_URL", "")
 		root := command()

@@ -12,28 +12,28 @@ func demoCommand() *cobra.Command {
 	o := node.DemoOptions{Version: version}
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a whole cluster in this process: router, 3 shards with standbys, observer",
-		Long: `Run a whole cluster in this process, on loopback only: one observer, three shards of
-a primary and a standby each, and a router. It loads 10,000 words with their vectors
-and prints the psql line. Without --data everything is gone when it stops.`,
+		Short: "Run a complete cluster with sample data in one process",
+		Long: `Run a complete cluster in one process, on loopback only: one observer, three shards (a
+primary and a standby each) and a router. The demo loads 10,000 word vectors and prints a
+psql command to connect with. Without --data, it deletes its data on exit.`,
 		Example: `  helios demo
   helios demo --data ./cluster --listen 127.0.0.1:6543`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if o.Shards < 1 {
-				return fmt.Errorf("--shards %d: a cluster has one shard at least", o.Shards)
+				return fmt.Errorf("--shards %d: a cluster needs at least one shard", o.Shards)
 			}
 			o.Out = cmd.OutOrStdout()
 			return node.Demo(cmd.Context(), o)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Listen, "listen", "127.0.0.1:5432", "address of the router")
-	f.StringVar(&o.DataDir, "data", "", "keep the data in this directory (default: a temporary one, removed at exit)")
-	f.StringVar(&o.PasswordFile, "password-file", "", "take the password of user helios from this file, or write a new one there")
-	f.IntVar(&o.Shards, "shards", 3, "number of shards at the first start")
+	f.StringVar(&o.Listen, "listen", "127.0.0.1:5432", "address on which the router accepts SQL clients")
+	f.StringVar(&o.DataDir, "data", "", "directory that keeps the data between runs (default a temporary directory)")
+	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password of user helios; created with a random password if missing")
+	f.IntVar(&o.Shards, "shards", 3, "number of shards of a new cluster")
 	connectionsFlag(f, &o.MaxConnections, "1000")
-	f.BoolVar(&o.Empty, "empty", false, "load no words")
-	f.StringVar(&o.LogLevel, "log-level", "warn", "debug, info, warn or error")
+	f.BoolVar(&o.Empty, "empty", false, "do not load the sample data")
+	f.StringVar(&o.LogLevel, "log-level", "warn", "minimum log level: debug, info, warn or error")
 	return cmd
 }

@@ -35,11 +35,18 @@ func fromEnvironment(flags *pflag.FlagSet) (err error) {
 	return err
 }
 
-// listEnvironment has the help say how variables are named.
+// listEnvironment adds each flag's environment variable to its help, before the default. Call it
+// after the command has all its flags.
 func listEnvironment(cmd *cobra.Command) {
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		text, _, _ := strings.Cut(f.Usage, " (default ")
+		f.Usage = text + " (env " + variableOf(f.Name) + ")" + f.Usage[len(text):]
+	})
 	cmd.Long += `
 
-Each flag can be set by the environment, too: --password-file by HELIOS_PASSWORD_FILE and so
-on; --data by HELIOS_DATA_DIR, --ha-sync-mode by HA_SYNC_MODE, --failover by HA_FAILOVER.
-HELIOS_PASSWORD and HELIOS_CLUSTER_SECRET hold the secrets themselves.`
+A flag overrides its environment variable. HELIOS_CLUSTER_SECRET can hold the cluster secret
+itself, in place of --cluster-secret-file.`
+	if cmd.Flags().Lookup("password-file") != nil {
+		cmd.Long += " HELIOS_PASSWORD does the same for --password-file."
+	}
 }

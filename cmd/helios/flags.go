@@ -12,26 +12,26 @@ import (
 // commonFlags are those of every process but the demo.
 func commonFlags(f *pflag.FlagSet, o *node.Common) {
 	o.Version = version
-	f.StringVar(&o.SecretFile, "cluster-secret-file", "", "file with the secret that routers and nodes share")
-	f.StringVar(&o.RulesFile, "hba-file", "", "file with the rules of who may connect (default: hba.conf in the data directory; without one, everyone by password)")
-	f.StringSliceVar(&o.HTTPAllow, "http-allow", nil, "networks such as 10.0.0.0/8 whose machines may read /metrics and /nodes; others need a client certificate")
-	f.IntVar(&o.MaxProtocol, "max-protocol", 0, "highest protocol version to announce: it keeps the cluster at that version, so that an upgrade can be taken back (default: the newest)")
-	f.StringVar(&o.LogLevel, "log-level", "info", "debug, info, warn or error")
+	f.StringVar(&o.SecretFile, "cluster-secret-file", "", "file with the secret that all processes of the cluster share; only its owner may read it")
+	f.StringVar(&o.RulesFile, "hba-file", "", "client authentication rules in pg_hba.conf format (default hba.conf in the data directory, else password authentication for all)")
+	f.StringSliceVar(&o.HTTPAllow, "http-allow", nil, "networks, such as 10.0.0.0/8, that may read /metrics and /nodes without a client certificate")
+	f.IntVar(&o.MaxProtocol, "max-protocol", 0, "highest cluster protocol version to announce; holds the cluster at that version so that an upgrade can be rolled back (default the newest)")
+	f.StringVar(&o.LogLevel, "log-level", "info", "minimum log level: debug, info, warn or error")
 }
 
 // memberFlags are those of a process that has no cluster file.
 func memberFlags(f *pflag.FlagSet, o *node.Common) {
 	commonFlags(f, o)
-	f.StringSliceVar(&o.Observers, "observers", nil, "addresses of all observers, the same everywhere")
-	f.StringVar(&o.Cluster, "cluster", "helios", "name of the cluster")
-	f.StringVar(&o.TLSCert, "tls-cert", "", "file with the certificate for SQL clients (default: one of its own authority in the data directory)")
-	f.StringVar(&o.TLSKey, "tls-key", "", "file with the key of --tls-cert, which only its owner may read")
-	f.StringVar(&o.TLSCA, "tls-ca", "", "file with the authority that signs clients' certificates (default: the own one)")
+	f.StringSliceVar(&o.Observers, "observers", nil, "comma-separated addresses of all observers; use the same list for every process")
+	f.StringVar(&o.Cluster, "cluster", "helios", "cluster name")
+	f.StringVar(&o.TLSCert, "tls-cert", "", "server certificate file for SQL connections (default a certificate generated in the data directory)")
+	f.StringVar(&o.TLSKey, "tls-key", "", "private key file for --tls-cert; only its owner may read it")
+	f.StringVar(&o.TLSCA, "tls-ca", "", "CA certificate file for verifying client certificates (default the CA generated in the data directory)")
 }
 
 // connectionsFlag adds --max-connections. Its value stays 0 unless it is given.
 func connectionsFlag(f *pflag.FlagSet, into *int, usual string) {
-	f.Var((*positive)(into), "max-connections", "clients at a time; more are refused with 53300 (default "+usual+")")
+	f.Var((*positive)(into), "max-connections", "maximum number of client connections; further clients get SQLSTATE 53300 (default "+usual+")")
 }
 
 // positive is the value of a flag that takes a whole number above zero.
@@ -40,7 +40,7 @@ type positive int
 func (p *positive) Set(text string) error {
 	n, err := strconv.Atoi(text)
 	if err != nil || n < 1 {
-		return errors.New("want a whole number above zero")
+		return errors.New("must be a positive integer")
 	}
 	*p = positive(n)
 	return nil

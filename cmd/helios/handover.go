@@ -13,10 +13,11 @@ func switchoverCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
 		Use:   "switchover [NODE]",
-		Short: "Hand the role of primary to a standby, without losing a write",
-		Long: `Hand the role of primary to a standby: to NODE, or to the one that has most. What is running may
-end, while new statements wait a moment; nothing is lost. Transactions that are open still after
-the primary's --drain-timeout are ended with SQLSTATE 40001: their clients run them again.`,
+		Short: "Promote a standby while its primary is running, without data loss",
+		Long: `Promote a standby while its primary is running, without data loss. The new primary is NODE,
+or the most up-to-date standby. New statements wait while open transactions finish.
+Transactions still open after the primary's --drain-timeout are aborted with SQLSTATE 40001,
+and their clients should retry them.`,
 		Example: "  helios switchover standby-sync",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -32,10 +33,10 @@ func failoverCommand() *cobra.Command {
 	var allowLoss bool
 	cmd := &cobra.Command{
 		Use:   "failover [NODE]",
-		Short: "Make a standby primary when the primary is gone",
-		Long: `Make a standby primary when the old one is gone: NODE, or the one that has most.
-The primary's lease must have run out, for which the command waits. A standby that may lack
-confirmed writes is refused, unless you say that they may be lost: they are, then.`,
+		Short: "Promote a standby after its primary has failed",
+		Long: `Promote a standby after its primary has failed. The new primary is NODE, or the most
+up-to-date standby. The command waits for the old primary's lease to expire. It refuses a
+standby that may lack acknowledged commits, unless you pass --allow-data-loss.`,
 		Example: "  helios failover standby-sync",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -43,7 +44,7 @@ confirmed writes is refused, unless you say that they may be lost: they are, the
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().BoolVar(&allowLoss, "allow-data-loss", false, "take over even if confirmed writes may be missing")
+	cmd.Flags().BoolVar(&allowLoss, "allow-data-loss", false, "promote the standby even if that loses acknowledged commits")
 	return cmd
 }
 

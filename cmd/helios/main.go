@@ -17,9 +17,6 @@ import (
 	"github.com/heliosdb/helios/node"
 )
 
-// version is set by the Makefile.
-var version = "0.1.0-dev"
-
 // ballastBytes is heap that is never touched and takes no memory. The collector runs when the heap
 // has doubled: with the few megabytes that a router keeps, dozens of times in a second.
 const ballastBytes = 32 << 20
@@ -31,7 +28,7 @@ func main() {
 	bypassProxies()
 	if dir := os.Getenv("HELIOS_CPU_PROFILE"); dir != "" {
 		if err := profile(dir); err != nil {
-			fmt.Fprintln(os.Stderr, "helios: no profile:", err)
+			fmt.Fprintln(os.Stderr, "helios: cannot start CPU profiling:", err)
 		}
 		defer pprof.StopCPUProfile()
 	}
@@ -60,14 +57,13 @@ func command() *cobra.Command {
 		Short: "A PostgreSQL-compatible, vector-aware, sharded SQL database",
 		Long: `Helios is a PostgreSQL-compatible, vector-aware, sharded SQL database.
 
-Start with "helios demo": a whole cluster in one process, ready for psql.`,
-		SilenceUsage:      true,
-		SilenceErrors:     true,
-		CompletionOptions: cobra.CompletionOptions{HiddenDefaultCmd: true},
+To try it, run "helios demo", which starts a complete cluster in one process.`,
+		SilenceUsage:  true,
+		SilenceErrors: true,
 	}
 	root.AddGroup(
-		&cobra.Group{ID: "run", Title: "Run:"},
-		&cobra.Group{ID: "operate", Title: "Operate (SQL clients; --url or HELIOS_URL names a router or node):"},
+		&cobra.Group{ID: "run", Title: "Run a process:"},
+		&cobra.Group{ID: "operate", Title: "Operate a running cluster (connect with --url or HELIOS_URL):"},
 	)
 	add := func(group string, cmds ...*cobra.Command) {
 		for _, c := range cmds {
@@ -84,28 +80,21 @@ Start with "helios demo": a whole cluster in one process, ready for psql.`,
 	return root
 }
 
-func versionCommand() *cobra.Command {
-	return &cobra.Command{
-		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
-		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), "helios", version) },
-	}
-}
-
 // later is a command of the documents that Helios does not have yet: it is refused by
 // name, never accepted and ignored.
 type later struct{ name, instead string }
 
 var laterCommands = []later{
-	{"backup", "stop the cluster and copy its data directories"},
-	{"restore", "stop the cluster and put copied data directories back"},
-	{"region", "multi-primary regions do not exist yet"},
+	{"backup", "use pg_dump, or stop the cluster and copy its data directories"},
+	{"restore", "use pg_restore, or stop the cluster and restore copies of its data directories"},
+	{"region", "each shard has a single primary"},
 }
 
 func (l later) command() *cobra.Command {
 	return &cobra.Command{
 		Use: l.name, Hidden: true, DisableFlagParsing: true,
 		RunE: func(*cobra.Command, []string) error {
-			return fmt.Errorf("%q does not exist yet; until then: %s", "helios "+l.name, l.instead)
+			return fmt.Errorf("%q is not supported: %s", "helios "+l.name, l.instead)
 		},
 	}
 }

@@ -22,15 +22,16 @@ func proxyCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "proxy",
 		Short: "Run a proxy in front of a primary and its standbys",
-		Long: `Run a proxy in front of one shard: a primary and its standbys. Clients connect to it as to
-a database. What writes goes to the primary, wherever that is; while there is none, it
-waits, and fails with 57P03 after --write-timeout. What reads goes to each node in turn that
-is up, and sees at least what its session has seen and written before.
+		Long: `Run a proxy that gives clients one address for an unsharded primary and its standbys.
 
-The proxy finds the nodes by the observers. Where --observers is not given, the nodes of
---primary and --standby are asked for them; who is primary later on is not theirs to say.
+Writes go to the current primary. While there is none, they wait up to --write-timeout and
+then fail with SQLSTATE 57P03. Reads go round-robin to the available nodes, and see at least
+what their session has already read or written.
 
-The admin address answers /health, /ready, /ready?role=primary, /nodes and /metrics.`,
+The proxy learns the nodes and their roles from the observers. Without --observers, it asks
+the nodes in --primary and --standby for the observers' addresses.
+
+The admin address serves /health, /ready, /ready?role=primary, /nodes and /metrics.`,
 		Example: `  helios proxy --observers 127.0.0.1:7000 --cluster-secret-file ./secret --listen 127.0.0.1:6432
   helios proxy --primary 127.0.0.1:5432 --standby 127.0.0.1:5442 --cluster-secret-file ./secret`,
 		Args: cobra.NoArgs,
@@ -50,13 +51,13 @@ The admin address answers /health, /ready, /ready?role=primary, /nodes and /metr
 	}
 	f := cmd.Flags()
 	memberFlags(f, &o.Common)
-	f.StringVar(&o.Listen, "listen", "127.0.0.1:6432", "address for SQL")
-	f.StringVar(&o.Admin, "admin", "127.0.0.1:9090", "address for health, nodes and metrics")
-	f.StringVar(&primary, "primary", "", "SQL address of the primary, to be asked for the observers where --observers is not given")
-	f.StringSliceVar(&standbys, "standby", nil, "SQL address of a standby, to be asked when the primary does not answer; may be repeated")
-	f.DurationVar(&o.WriteTimeout, "write-timeout", 30*time.Second, "how long a statement waits for a primary")
-	f.IntVar(&o.MaxConnections, "max-connections", 1000, "clients at a time; more are refused with 53300")
-	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for a certificate and rules of the proxy's own, which are made at the first start")
+	f.StringVar(&o.Listen, "listen", "127.0.0.1:6432", "address for SQL clients")
+	f.StringVar(&o.Admin, "admin", "127.0.0.1:9090", "HTTP address for health checks, the node list and metrics")
+	f.StringVar(&primary, "primary", "", "SQL address of the primary, used to discover the observers if --observers is not set")
+	f.StringSliceVar(&standbys, "standby", nil, "SQL address of a standby, used for discovery if the primary does not respond; repeatable")
+	f.DurationVar(&o.WriteTimeout, "write-timeout", 30*time.Second, "maximum time that a statement waits for a primary")
+	f.IntVar(&o.MaxConnections, "max-connections", 1000, "maximum number of client connections; further clients get SQLSTATE 53300")
+	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for the TLS certificate and HBA rules generated at the first start")
 	listEnvironment(cmd)
 	return cmd
 }
@@ -65,8 +66,10 @@ The admin address answers /health, /ready, /ready?role=primary, /nodes and /metr
 // helios in them.
 func healthCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:     "health [URL]",
-		Short:   "Ask an HTTP port whether clients can be served; the exit code tells",
+		Use:   "health [URL]",
+		Short: "Check the HTTP health endpoint of a process",
+		Long: `Request URL (default http://127.0.0.1:8080/ready) and print the response. The exit code
+is 0 if the response is 200 OK and arrives within 5 seconds, and 1 otherwise.`,
 		Example: "  helios health http://127.0.0.1:8080/ready",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

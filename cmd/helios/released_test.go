@@ -105,7 +105,7 @@ func TestReleasedFlags(t *testing.T) {
 			if f.Shorthand != "" {
 				lines = append(lines, name+" is -"+f.Shorthand)
 			}
-			if strings.Contains(cmd.Long, "Each flag can be set by the environment") {
+			if strings.Contains(f.Usage, "(env "+variableOf(f.Name)+")") {
 				lines = append(lines, name+" is $"+variableOf(f.Name))
 			}
 		}

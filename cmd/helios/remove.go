@@ -10,10 +10,10 @@ func removeCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Take a node that is gone for good out of its shard",
-		Long: `Take a node that is gone for good, and was replaced by one of another name, out of its shard. In
-mode quorum commits wait for a majority of all nodes that the shard has, dead ones included. The node
-must not run; if it is started again, it belongs to the shard like before.`,
+		Short: "Remove a permanently lost node from its shard",
+		Long: `Remove a permanently lost node from its shard, after replacing it with a node of another name.
+In quorum mode, a lost node counts toward the size of the majority until it is removed.
+The node must be stopped. If it starts again, it rejoins the shard.`,
 		Example: "  helios remove standby-async",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -16,12 +16,12 @@ import (
 func reshardCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reshard",
-		Short: "Change the number of shards while clients work",
-		Long: `Change the number of shards while clients work.
+		Short: "Add shards while the cluster stays online",
+		Long: `Add shards while the cluster stays online.
 
-Rows move over parallel streams; the moving slots and cells pause for at most half a
-second when their digests are equal on both sides. A job survives the death of any
-process: it ends as "done" or "aborted".`,
+A reshard job copies rows to their new shards over parallel streams. When the checksums of
+source and target match, the moving slots and cells pause for at most half a second for the
+cutover. A job survives the crash of any process, and ends as "done" or "aborted".`,
 	}
 	cmd.AddCommand(reshardStart(), reshardPlan(), reshardStatus(), reshardAbort())
 	return cmd
@@ -32,7 +32,7 @@ func reshardStart() *cobra.Command {
 	var shards, streams int
 	var wait bool
 	cmd := &cobra.Command{
-		Use: "start --shards N", Short: "Start a job that spreads the data over N shards", Args: cobra.NoArgs,
+		Use: "start --shards N", Short: "Start a job that redistributes the data over N shards", Args: cobra.NoArgs,
 		Example: "  helios reshard start --shards 4 --wait",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
@@ -52,9 +52,9 @@ func reshardStart() *cobra.Command {
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().IntVar(&shards, "shards", 0, "number of shards afterwards")
-	cmd.Flags().IntVar(&streams, "parallel-streams", 4, "copy streams for each pair of shards")
-	cmd.Flags().BoolVar(&wait, "wait", false, "show progress and return when the job has ended")
+	cmd.Flags().IntVar(&shards, "shards", 0, "target number of shards (required)")
+	cmd.Flags().IntVar(&streams, "parallel-streams", 4, "number of copy streams between each source and target shard")
+	cmd.Flags().BoolVar(&wait, "wait", false, "show progress until the job ends")
 	_ = cmd.MarkFlagRequired("shards")
 	return cmd
 }
@@ -63,7 +63,7 @@ func reshardPlan() *cobra.Command {
 	var c client
 	var shards int
 	cmd := &cobra.Command{
-		Use: "plan --shards N", Short: "Show what would move, and change nothing", Args: cobra.NoArgs,
+		Use: "plan --shards N", Short: "Show what a reshard would move, without starting it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			conn, err := c.connect(ctx, nil)
@@ -75,7 +75,7 @@ func reshardPlan() *cobra.Command {
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().IntVar(&shards, "shards", 0, "number of shards afterwards")
+	cmd.Flags().IntVar(&shards, "shards", 0, "target number of shards (required)")
 	_ = cmd.MarkFlagRequired("shards")
 	return cmd
 }
@@ -84,7 +84,7 @@ func reshardStatus() *cobra.Command {
 	var c client
 	var wait bool
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the newest job", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the most recent reshard job", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			conn, err := c.connect(ctx, nil)
@@ -99,14 +99,14 @@ func reshardStatus() *cobra.Command {
 		},
 	}
 	c.flags(cmd)
-	cmd.Flags().BoolVar(&wait, "wait", false, "show progress and return when the job has ended")
+	cmd.Flags().BoolVar(&wait, "wait", false, "show progress until the job ends")
 	return cmd
 }
 
 func reshardAbort() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
-		Use: "abort", Short: "Undo the running job; what has been cut over stays", Args: cobra.NoArgs,
+		Use: "abort", Short: "Abort the running job; completed cutovers are not undone", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			conn, err := c.connect(ctx, nil)
@@ -119,7 +119,7 @@ func reshardAbort() *cobra.Command {
 			}
 			state, _, err := c.follow(ctx, conn, cmd.OutOrStdout())
 			if err == nil && state == "done" {
-				err = errors.New("the job is done: it was too late to abort it")
+				err = errors.New("the job completed before it could be aborted")
 			}
 			return err
 		},

@@ -12,22 +12,25 @@ import (
 	"github.com/heliosdb/helios/node"
 )
 
-const serverHelp = `Run one node. Without --ha-mode it is a database of its own (standalone). A primary
-and its standbys form a shard; observers keep the control store that decides who is
-primary, and nodes of a shard must name them (--observers). A shard without a number
-(--shard) is a cluster by itself; a router makes a cluster of several.
+const serverHelp = `Run one node. Without --ha-mode, it is a standalone database.
 
-Nodes with addresses beyond this machine encrypt what they say to one another, and know
-one another by the cluster's secret: give all of them the same, and addresses that other
-machines can use.
+A primary and its standbys form a shard. Observers run the control store, which records the
+current primary; list them in --observers on every node. Without --shard, the shard is a
+complete cluster. With --shard, it is one of several behind a router.
 
-One observer is safe; three go on when one of them is lost. Several are told of one
-another: each gets the same list of --observers, in which its own --ha-bind stands. They
-talk to one another on the port after it. The list is fixed when they first start.`
+A primary without --observers runs the control store itself, on the two ports after
+--ha-bind. Automatic failover is then not possible.
+
+One observer is enough for correctness; three tolerate the loss of one. Give every observer
+the same --observers list, which includes its own --ha-bind address. Observers also use the
+port after that address. The list cannot change after their first start.
+
+Processes authenticate each other with the cluster secret, so give all of them the same one.
+On non-loopback addresses they also encrypt their traffic.`
 
 const serverExample = `  helios server --data ./pg
 
-  # a pair with one observer; the primary prints the password of user helios at its first start
+  # A primary, a standby and an observer. At its first start, the primary prints the password of user helios.
   (umask 077; head -c 24 /dev/urandom | base64 > ./secret)
   helios server --ha-mode observer --ha-bind 127.0.0.1:7000 --cluster-secret-file ./secret --data ./o
   helios server --ha-mode primary --observers 127.0.0.1:7000 --cluster-secret-file ./secret --data ./a
@@ -51,7 +54,7 @@ func serverCommand() *cobra.Command {
 				return err
 			}
 			if o.Database == "" {
-				return errors.New("--database: the name is empty")
+				return errors.New("--database must not be empty")
 			}
 			if err := refuseUnused(cmd, o.Mode); err != nil {
 				return err
@@ -68,55 +71,57 @@ func serverCommand() *cobra.Command {
 	memberFlags(f, &o.Common)
 	nodeFlags(f, &o)
 	haFlags(f, &o)
-	listEnvironment(cmd)
 	later.add(f, "ha-region", "multi-primary regions")
 	later.add(f, "ha-peers", "multi-primary regions")
+	listEnvironment(cmd)
 	return cmd
 }
 
 // nodeFlags say where a node is and what it has.
 func nodeFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.StringVar(&o.DataDir, "data", "helios-data", "data directory")
-	f.StringVar(&o.Listen, "listen", "", "address for SQL (default: port 5432, where --ha-bind is)")
-	f.StringVar(&o.HTTP, "http", "", "address for health (/health, /ready) and metrics, such as 127.0.0.1:8080 (default: none)")
-	f.StringVar(&o.NodeID, "node-id", "", "name of the node (default: host name and port)")
-	f.StringVar(&o.Database, "database", "heliosdb", "name of the database")
-	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password that user helios has when the cluster is first started; later ALTER ROLE changes it")
-	connectionsFlag(f, &o.MaxConnections, "500; connections of routers, proxies and other nodes do not count")
-	f.StringVar(&o.FreeSpaceMin, "free-space-min", "", "free space on the disk below which writes are refused, such as 512MB; 0 for none (default 5% of the disk, 256MB to 1GB)")
-	f.StringVar(&o.CacheSize, "cache-size", "", "memory for data that was read, such as 512MB (default a sixteenth of the memory, 64MB to 1GB)")
-	f.StringVar(&o.TxMemory, "transaction-memory", "", "memory for changes and locks of all open transactions, such as 512MB, at least 64MB (default an eighth of the memory)")
+	f.StringVar(&o.Listen, "listen", "", "address for SQL clients (default port 5432 on the host of --ha-bind)")
+	f.StringVar(&o.HTTP, "http", "", "HTTP address for /health, /ready and /metrics, such as 127.0.0.1:8080 (default none)")
+	f.StringVar(&o.NodeID, "node-id", "", "node name, unique in the cluster (default host name and port)")
+	f.StringVar(&o.Database, "database", "heliosdb", "name of the initial database")
+	f.StringVar(&o.PasswordFile, "password-file", "", "file with the initial password of user helios; change it later with ALTER ROLE (default a random password, printed once)")
+	connectionsFlag(f, &o.MaxConnections, "500; connections from routers, proxies and other nodes do not count")
+	f.StringVar(&o.FreeSpaceMin, "free-space-min", "", "free disk space below which writes are refused, such as 512MB; 0 disables the check (default 5% of the disk, between 256MB and 1GB)")
+	f.StringVar(&o.CacheSize, "cache-size", "", "size of the block cache, such as 512MB (default 1/16 of memory, between 64MB and 1GB)")
+	f.StringVar(&o.TxMemory, "transaction-memory", "", "memory limit for the writes and locks of all open transactions, such as 512MB; at least 64MB (default 1/8 of memory)")
 }
 
 // haFlags say what part a node plays among others.
 func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
-	f.StringVar(&o.Mode, "ha-mode", "standalone", "standalone, primary, standby or observer")
-	f.StringVar(&o.Native, "ha-bind", "", "address for other nodes: log stream, copies, control store (default: port 5433, on loopback, or on all addresses if the primary or an observer is on another machine); a primary without --observers keeps that itself, at the two ports after this one")
-	f.StringVar(&o.Host, "advertise", "", "name or address by which other machines reach this one (default: its host name)")
-	f.StringVar(&o.Primary, "ha-primary", "", "where a standby looks for its primary until the cluster map says")
-	f.StringVar(&o.Upstream, "ha-upstream", "", "name of a standby that this one takes the log from, to spare the primary; it is asynchronous then")
-	f.StringVar(&o.SyncMode, "ha-sync-mode", "", "async, semi-sync, sync or quorum; primary: what commits wait for (default as before, semi-sync at first); standby: for which of these rules its disk counts (default semi-sync)")
-	f.IntVar(&o.SyncCount, "ha-sync-count", 0, "standbys that each commit waits for in mode sync (default 1)")
-	f.IntVar(&o.QuorumSize, "ha-quorum-size", 0, "copies, the primary's among them, that each commit needs in mode quorum (default a majority)")
-	f.StringVar(&o.Failover, "failover", "", "auto: a published standby takes over when its primary is gone; manual: only the primary itself comes back (default auto)")
-	f.DurationVar(&o.DrainTimeout, "drain-timeout", 5*time.Second, "how long a switchover waits for transactions that are open, while new ones wait; then it ends them with SQLSTATE 40001, to be run again")
-	f.StringVar(&o.Profile, "ha-profile", "default", "lease times: default (10 s) or fast (1.2 s)")
-	f.DurationSliceVar(&o.Backoff, "reconnect-backoff", nil, "pauses between a standby's attempts to reach its primary, give or take a tenth; the last one stays (default 5s,10s,20s,40s,1m)")
-	f.StringVar(&o.SlotSize, "max-slot-wal-keep-size", "", "log that is kept for standbys that are behind or away, at least 64MB; one further behind gets a base copy (default 4GB)")
-	f.Uint16Var(&o.Shard, "shard", 0, "number of the node's shard in a cluster with routers (default: the shard is the cluster)")
-	f.StringVar(&o.Zone, "zone", "", "zone of a new shard, for tables that are placed by zones (helios.strategy = 'geo'); a shard that is in the cluster keeps its own")
+	f.StringVar(&o.Mode, "ha-mode", "standalone", "role at the first start: standalone, primary, standby or observer")
+	f.StringVar(&o.Native, "ha-bind", "", "address for replication and base backups, or for the control store on an observer (default port 5433: on loopback, or on all interfaces if the primary or an observer is remote)")
+	f.StringVar(&o.Host, "advertise", "", "host name or IP address at which other machines reach this node (default the host name)")
+	f.StringVar(&o.Primary, "ha-primary", "", "the primary's --ha-bind address, which a standby uses until the cluster map names a primary")
+	f.StringVar(&o.Upstream, "ha-upstream", "", "name of another standby to replicate from instead of the primary; cascading replication is asynchronous")
+	f.StringVar(&o.SyncMode, "ha-sync-mode", "", "async, semi-sync, sync or quorum: on a primary, what a commit waits for; on a standby, the mode in which its acknowledgements count (default semi-sync; a restarted primary keeps its mode)")
+	f.IntVar(&o.SyncCount, "ha-sync-count", 0, "number of standbys that must acknowledge a commit in sync mode (default 1)")
+	f.IntVar(&o.QuorumSize, "ha-quorum-size", 0, "number of nodes, including the primary, that must store a commit in quorum mode (default a majority)")
+	f.StringVar(&o.Failover, "failover", "", "auto: a standby in the sync set is promoted when the primary fails; manual: only an operator promotes a standby (default auto; manual without --observers)")
+	f.DurationVar(&o.DrainTimeout, "drain-timeout", 5*time.Second, "how long a switchover waits for open transactions before it aborts them with SQLSTATE 40001")
+	f.StringVar(&o.Profile, "ha-profile", "default", "failure detection timing: default (10 s lease) or fast (1.2 s lease)")
+	f.DurationSliceVar(&o.Backoff, "reconnect-backoff", nil, "delays between a standby's attempts to reconnect to its primary, with 10% jitter; the last one repeats (default 5s,10s,20s,40s,1m)")
+	f.StringVar(&o.SlotSize, "max-slot-wal-keep-size", "", "write-ahead log retained for lagging or disconnected standbys, at least 64MB; a standby further behind takes a new base backup (default 4GB)")
+	f.Uint16Var(&o.Shard, "shard", 0, "number of the node's shard in a sharded cluster (default unsharded)")
+	f.StringVar(&o.Zone, "zone", "", "zone of a new shard, for tables with helios.strategy = 'geo'; a shard that has joined the cluster keeps its zone")
 }
 
 func routerCommand() *cobra.Command {
 	var o node.RouterOptions
 	cmd := &cobra.Command{
 		Use:   "router --config cluster.yaml",
-		Short: "Run a router in front of the shards",
-		Long: `Run a router in front of the shards. The cluster file says where the observers are. Its
-slots and shards only found a new cluster: the router warns where a running one differs.
+		Short: "Run a router, the SQL entry point of a sharded cluster",
+		Long: `Run a router, the SQL entry point of a sharded cluster. The cluster file lists the observers.
+Its slots and shards are used only to create a new cluster; the router logs a warning where
+they differ from a running one.
 
-With --check the router only checks the file and, given the cluster secret, compares it with
-the running cluster. The exit code is 1 for a fault in the file and 3 for a difference.`,
+With --check, the router validates the file and exits. Given the cluster secret, it also
+compares the file with the running cluster. The exit code is 1 for an invalid file and 3 for
+a difference.`,
 		Example: "  helios router --config cluster.yaml\n  helios router --config cluster.yaml --cluster-secret-file ./secret --check",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -131,11 +136,11 @@ the running cluster. The exit code is 1 for a fault in the file and 3 for a diff
 	}
 	f := cmd.Flags()
 	commonFlags(f, &o.Common)
-	f.StringVar(&o.Config, "config", "", "the cluster file")
-	switchFlag(f, &o.Check, "check", "check the cluster file, compare it with the running cluster, and exit")
-	f.StringVar(&o.Listen, "listen", "", "address for SQL (default: the cluster file's)")
-	connectionsFlag(f, &o.MaxConnections, "limits.max_connections of the cluster file, else 1000")
-	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for a certificate and rules of the router's own, which are made at the first start")
+	f.StringVar(&o.Config, "config", "", "path of the cluster file (required)")
+	switchFlag(f, &o.Check, "check", "validate the cluster file, compare it with the running cluster, and exit")
+	f.StringVar(&o.Listen, "listen", "", "address for SQL clients (default listen in the cluster file, else 127.0.0.1:5432)")
+	connectionsFlag(f, &o.MaxConnections, "limits.max_connections in the cluster file, else 1000")
+	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for the TLS certificate and HBA rules generated at the first start")
 	listEnvironment(cmd)
 	return cmd
 }
@@ -154,9 +159,9 @@ func refuseUnused(cmd *cobra.Command, mode string) error {
 			continue
 		}
 		if mode == "standalone" {
-			return fmt.Errorf("--%s: a node without --ha-mode is a database of its own and has no use for it", name)
+			return fmt.Errorf("--%s: does not apply to a standalone node (one without --ha-mode)", name)
 		}
-		return fmt.Errorf("--%s: a node with --ha-mode %s has no use for it", name, mode)
+		return fmt.Errorf("--%s: does not apply to a node with --ha-mode %s", name, mode)
 	}
 	return nil
 }
@@ -171,7 +176,7 @@ type laterFlag struct {
 }
 
 func (l *laterFlags) add(f *pflag.FlagSet, name, what string) {
-	value := f.String(name, "", what+" (not yet)")
+	value := f.String(name, "", what+" (not supported)")
 	_ = f.MarkHidden(name)
 	*l = append(*l, laterFlag{name, what, value})
 }
@@ -179,11 +184,11 @@ func (l *laterFlags) add(f *pflag.FlagSet, name, what string) {
 func (l laterFlags) refuse(mode string) error {
 	for _, f := range l {
 		if *f.value != "" {
-			return fmt.Errorf("--%s: %s do not exist yet", f.name, f.what)
+			return fmt.Errorf("--%s: %s are not supported", f.name, f.what)
 		}
 	}
 	if strings.EqualFold(mode, "multi-primary") {
-		return fmt.Errorf("--ha-mode multi-primary: multi-primary regions do not exist yet")
+		return fmt.Errorf("--ha-mode multi-primary: multi-primary regions are not supported")
 	}
 	return nil
 }

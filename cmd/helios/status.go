@@ -12,7 +12,7 @@ import (
 func statusCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
-		Use: "status", Short: "Show the nodes of the cluster", Args: cobra.NoArgs,
+		Use: "status", Short: "Show the role, state and replication lag of each node", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			conn, err := c.connect(ctx, nil)
@@ -44,7 +44,7 @@ func (c *client) nodes(ctx context.Context, conn *pgx.Conn, out io.Writer) error
 func mapCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
-		Use: "map", Short: "Show which shard owns how many slots and cells", Args: cobra.NoArgs,
+		Use: "map", Short: "Show how slots and cells are distributed over the shards", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
 			conn, err := c.connect(ctx, nil)

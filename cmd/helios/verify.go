@@ -17,11 +17,12 @@ func verifyCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
 		Use:   "verify",
-		Short: "Compare the data of standbys with that of their primaries",
-		Long: `Compare the data of standbys with that of their primaries, all rows and index entries, by
-checksums at one position of the log. Clients work on meanwhile; each node reads all its data
-once. The exit code is 0 if all are equal, 3 if one differs, and 1 if something could not be
-compared.`,
+		Short: "Verify that each standby holds the same data as its primary",
+		Long: `Verify that each standby holds the same data as its primary, by comparing checksums of all
+rows and index entries at the same log position. The cluster stays online; each node reads
+all of its data once.
+
+The exit code is 0 if all standbys match, 3 if one differs, and 1 if one could not be compared.`,
 		Example: "  helios verify",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,12 +41,13 @@ func checkCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Compare the indexes of all tables with their rows",
-		Long: `Compare the indexes of all tables with their rows, each table as it is at one moment: every
-row must have its entry, a vector index no other ones, and the hidden tables that keep keys unique
-over all shards exactly the keys that there are; a copy of a border row must be as its row is. Clients
-work on meanwhile. The exit code is 0 if all are equal, 3 if one differs, and 1 if something could not
-be compared, such as an index that is still being built.`,
+		Short: "Check that all indexes are consistent with their tables",
+		Long: `Check that all indexes are consistent with their tables, using one snapshot per table. Every
+row must have its index entries, vector indexes and global unique indexes must have no extra
+entries, and every boundary replica must match its row. The cluster stays online.
+
+The exit code is 0 if all indexes match, 3 if one differs, and 1 if one could not be compared,
+for example because it is still being built.`,
 		Example: "  helios check",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
