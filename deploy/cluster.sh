@@ -1,5 +1,5 @@
-# What the scripts of this folder share: where the cluster of the tutorial is, and how to ask
-# and to steer it. It runs in Docker, or as processes (scripts/ha-cluster). Sourced by bash.
+# Shared by the scripts in this directory: the addresses of the tutorial's cluster, and functions to
+# query and control it. The cluster runs in Docker or, in a checkout, under scripts/ha-cluster.
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 export PGPASSWORD=${PGPASSWORD:-helios} PGCONNECT_TIMEOUT=${PGCONNECT_TIMEOUT:-5}
@@ -43,7 +43,7 @@ ready() {
     if page "$admin" "/ready${1:-}" > /dev/null; then return 0; fi
     sleep 0.5
   done
-  echo "The cluster does not answer on port $proxy: start it first (docs/tutorial.md)." >&2
+  echo "The cluster is not responding on port $proxy. Start it first: see docs/tutorial.md." >&2
   return 1
 }
 

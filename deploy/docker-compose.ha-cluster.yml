@@ -1,10 +1,10 @@
 # The cluster of docs/tutorial.md: a primary, three standbys, an observer, a proxy.
 #
-#   make static
+#   make static    # only in a checkout
 #   docker compose -f deploy/docker-compose.ha-cluster.yml up -d --build
 #
-# The password and the secret stand here for everybody to read, so the ports are published to
-# this machine alone. HA_FAILOVER=auto lets a standby take over when the primary is gone.
+# The password and the cluster secret in this file are public, so the ports are published on
+# loopback only. With HA_FAILOVER=auto, a standby is promoted when the primary fails.
 
 x-node: &node
   image: helios:local
@@ -23,7 +23,7 @@ x-environment: &environment
   HELIOS_LISTEN: 0.0.0.0:5432
   HELIOS_HA_BIND: 0.0.0.0:5433
   HELIOS_HTTP: 0.0.0.0:8080
-  HELIOS_HTTP_ALLOW: 172.16.0.0/12,192.168.0.0/16 # Docker's networks, from which published ports are asked
+  HELIOS_HTTP_ALLOW: 172.16.0.0/12,192.168.0.0/16 # requests to published ports come from Docker's networks
   HA_FAILOVER: ${HA_FAILOVER:-manual}
   HELIOS_HA_PROFILE: ${HA_PROFILE:-default}
 

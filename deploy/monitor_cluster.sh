@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Shows every two seconds which nodes of the tutorial's cluster are up, how long each takes to
-# answer, and how far the standbys are behind. --once shows it once; the exit code is then 1
-# if a node is down.
+# Shows the status, response time and replication lag of each node of the tutorial's cluster, every
+# two seconds.
+#
+#   --once    print the status once; the exit code is 1 if a node is down
 set -uo pipefail
 . "$(dirname "$0")/cluster.sh"
 
@@ -41,6 +42,6 @@ while :; do
   screen=$(show)
   lag=$(sql "$proxy" "SELECT node_id, role, sync_mode, state, term, lag_bytes, lag_ms FROM helios.cluster_nodes WHERE shard = 1 ORDER BY node_id" 2>&1)
   clear 2> /dev/null
-  printf '%s\n\n%s\n\n%s   (Ctrl-C ends)\n' "$screen" "$lag" "$(date +%T)"
+  printf '%s\n\n%s\n\n%s   (Ctrl-C to quit)\n' "$screen" "$lag" "$(date +%T)"
   sleep 2
 done

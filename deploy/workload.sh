@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# A small workload for watching a failover: each second a read and a write through the proxy, and
-# a write through standby-sync, with the time that each takes. None waits for another: reads go on
-# while writes wait. Ctrl-C ends it and sums up.
+# A light workload for observing a failover. Every second it reads and writes through the proxy and
+# writes through standby-sync, and prints each latency. The three run independently, so reads
+# continue while writes wait. Ctrl-C stops it and prints the totals.
 #
 #   deploy/workload.sh [SECONDS]
 set -uo pipefail

@@ -1,7 +1,7 @@
-# A primary with one standby. The primary keeps the control store itself: when it is gone, the
-# standby goes on answering reads and waits for it.
+# A primary with one standby. The primary runs the control store itself, so there is no automatic
+# failover: while the primary is down, the standby serves reads and waits for it.
 #
-#   make static
+#   make static    # only in a checkout
 #   printf 'HELIOS_CLUSTER_SECRET=%s\nHELIOS_PASSWORD=%s\n' $(openssl rand -hex 24) $(openssl rand -hex 8) > deploy/pair/.env
 #   cd deploy/pair && docker compose up -d --build
 
@@ -16,8 +16,8 @@ x-environment: &environment
   HELIOS_LISTEN: 0.0.0.0:5432
   HELIOS_HA_BIND: 0.0.0.0:5433
   HELIOS_HTTP: 0.0.0.0:8080
-  HELIOS_CLUSTER_SECRET: ${HELIOS_CLUSTER_SECRET:?a secret of 20 characters or more, drawn at random}
-  HELIOS_PASSWORD: ${HELIOS_PASSWORD:?the password of user helios}
+  HELIOS_CLUSTER_SECRET: ${HELIOS_CLUSTER_SECRET:?set it to at least 20 random characters}
+  HELIOS_PASSWORD: ${HELIOS_PASSWORD:?set it to the initial password of user helios}
 
 services:
   primary:

@@ -139,7 +139,7 @@ func TestTutorialTakeover(t *testing.T) {
 	h := startPairs(t, "HA_FAILOVER=auto")
 	h.waitsForEnter()
 	out := h.run("deploy/ha_interactive_tutorial.sh", "--yes", "--part", "3", "--part", "4", "--part", "5", "--part", "6")
-	if !strings.Contains(out, "a standby is primary now") {
+	if !strings.Contains(out, "a standby was promoted") {
 		t.Errorf("the tutorial says\n%s", out)
 	}
 }
@@ -172,7 +172,7 @@ func (h *pairs) waitsForEnter() {
 		}
 		return string(b)
 	}
-	for _, x := range []struct{ last, next string }{{"deploy/monitor_cluster.sh", "Part 2"}, {"port 15462 follows the primary", "That is all"}} {
+	for _, x := range []struct{ last, next string }{{"deploy/monitor_cluster.sh", "Part 2"}, {"port 15462 streams from the primary", "Tutorial complete"}} {
 		last := strings.Replace(x.last, "15462", fmt.Sprint(15462+h.offset), 1)
 		eventually(h.t, time.Minute, "the end of a part", func() (bool, string) { return strings.Contains(text(), last), text() })
 		time.Sleep(300 * time.Millisecond)

@@ -132,14 +132,14 @@ func TestDownRemovesItsOwn(t *testing.T) {
 		t.Errorf("without a cluster: %v\n%s", err, out)
 	}
 	left("go.mod", "proxy")
-	if out, err := try("up"); err == nil || !strings.Contains(out, "proxy is there already") {
+	if out, err := try("up"); err == nil || !strings.Contains(out, "proxy already exists") {
 		t.Errorf("beside a directory of a node's name: %v\n%s", err, out)
 	}
 	left("go.mod", "proxy")
 	if err := errors.Join(os.RemoveAll(filepath.Join(dir, "proxy")), os.WriteFile(filepath.Join(dir, "settings"), []byte("[editor]\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := try("up"); err == nil || !strings.Contains(out, "settings is there already") {
+	if out, err := try("up"); err == nil || !strings.Contains(out, "settings already exists") {
 		t.Errorf("beside somebody's settings: %v\n%s", err, out)
 	}
 	if out, err := try("down", "-v"); err != nil {
