@@ -77,6 +77,7 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	for _, later := range laterCommands {
 		root.AddCommand(later.command())
 	}
+	completeChoices(root)
 	return root
 }
 
