@@ -2,13 +2,13 @@
 
 GO      ?= go
 TOOL    := $(GO) tool -modfile=tools/go.mod
-VERSION := $(shell git describe --tags --always 2>/dev/null || echo dev)
-LDFLAGS := -X main.version=0.1.0-$(VERSION)
+VERSION ?= $(shell deploy/package/version)
+LDFLAGS  = -X main.version=$(VERSION)
 # Where Helios spends its time, for the compiler; PGO=off builds from what tests have compiled.
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static test test-long processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
+.PHONY: demo build static dist test-install test-compose test test-long processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -27,6 +27,11 @@ FORCE:
 static:
 	@mkdir -p bin
 	$(GO) build $(BUILD) -tags netgo,osusergo -ldflags '$(LDFLAGS) -s -w -linkmode external -extldflags -static' -o bin/helios-static ./cmd/helios
+
+# The tarball, the Debian package and their checksums.
+DIST ?= dist
+dist: static
+	NFPM='$(TOOL) nfpm' deploy/package/build bin/helios-static $(DIST)
 
 # Builds do not depend on the checkout's path, so a fresh clone finds them in Go's cache.
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
@@ -54,7 +59,7 @@ UNITS := $(SUM) pkgname -- -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
 # The race detector watches packages that start goroutines, and with them all that they call.
 # The corpus of SQL asks for answers, which it only delays.
 STARTS := (^|\s)go \S+\(|\.Go\(
-CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e . | xargs dirname | sort -u)
+CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install . | xargs dirname | sort -u)
 # It makes these packages too slow for a default run. There, all of their tests run without it, and
 # every RACE_PARTS-th with it.
 SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
@@ -91,6 +96,14 @@ e2e: build
 clients: build
 	cd internal/test/clients/golang && $(GO) vet ./...
 	HELIOS=$(CURDIR)/bin/helios $(SUM) pkgname -- -tags e2e -count 1 -timeout 10m ./internal/test/clients
+
+# Installs Helios in each documented way and runs it. Not part of "test": .ci/run calls it.
+test-install: dist
+	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 2 -skip TestCompose ./internal/test/install
+
+# Starts and reshards the tarball's Compose cluster. It needs a Docker engine.
+test-compose: dist
+	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -run TestCompose ./internal/test/install
 
 lint:
 	$(GO) vet -tags e2e ./...

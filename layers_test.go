@@ -87,6 +87,7 @@ var layers = map[string]layer{
 	"internal/test/simtest":   {10, below},
 	"internal/test/clients":   {10, below},
 	"internal/test/e2e":       {10, below},
+	"internal/test/install":   {10, nil},
 	"internal/test/difftest":  {10, below},
 	"internal/test/sample":    {0, nil},
 	"internal/test/broken":    {10, nil},
