@@ -2,8 +2,8 @@
 
 GO      ?= go
 TOOL    := $(GO) tool -modfile=tools/go.mod
-VERSION ?= $(shell deploy/package/version)
-LDFLAGS  = -X main.version=$(VERSION)
+VERSION := $(shell deploy/package/version)
+LDFLAGS := -X main.version=$(VERSION)
 # Where Helios spends its time, for the compiler; PGO=off builds from what tests have compiled.
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
@@ -29,7 +29,7 @@ static:
 	$(GO) build $(BUILD) -tags netgo,osusergo -ldflags '$(LDFLAGS) -s -w -linkmode external -extldflags -static' -o bin/helios-static ./cmd/helios
 
 # The tarball, the Debian package and their checksums.
-DIST ?= dist
+DIST := dist
 dist: static
 	NFPM='$(TOOL) nfpm' deploy/package/build bin/helios-static $(DIST)
 
