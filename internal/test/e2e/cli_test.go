@@ -116,7 +116,7 @@ func TestMistakes(t *testing.T) {
 		{"a flag of another mode", []string{"server", "--data", fresh, "--ha-mode", "observer", "--shard", "2"}, `--shard: .*--ha-mode observer`},
 		{"no cluster secret", []string{"server", "--data", fresh, "--ha-mode", "primary", "--observers", "127.0.0.1:1"}, `--cluster-secret-file is required`},
 		{"unlike observers", []string{"server", "--data", fresh, "--ha-mode", "observer", "--ha-bind", "127.0.0.1:1", "--observers", "127.0.0.1:3,127.0.0.1:5"}, `--observers: .* does not include this observer`},
-		{"unknown mode", []string{"server", "--ha-mode", "boss"}, `--ha-mode "boss": one of`},
+		{"unknown mode", []string{"server", "--ha-mode", "boss"}, `--ha-mode "boss": must be standalone`},
 		{"proxy of nobody", []string{"proxy"}, `either --observers`},
 		{"router of nobody", []string{"router"}, `--config is required`},
 		{"a count of a standby", []string{"server", "--data", fresh, "--ha-mode", "standby", "--ha-sync-count", "2"}, `--ha-sync-count: does not apply to .*standby`},
