@@ -62,6 +62,8 @@ var layers = map[string]layer{
 	"sql/ddl":       {4, []string{"internal/extension", "internal/portable", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog": {4, []string{"internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
+	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
+
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
 	"session": {6, []string{
@@ -70,6 +72,7 @@ var layers = map[string]layer{
 	"shard": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
+		"internal/record",
 	}},
 	"router": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",

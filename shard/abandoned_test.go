@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -77,7 +78,7 @@ func TestSettleBesideSilentShard(t *testing.T) {
 		defer closeShard(t, s)
 		decide := func(gid string, state twophase.State, participants ...twophase.ShardID) {
 			t.Helper()
-			d := decision{GID: gid, State: state, Participants: participants}
+			d := record.Decision{GID: gid, State: state, Participants: participants}
 			if _, err := s.logDecision(t.Context(), d, func() error { return nil }); err != nil {
 				t.Fatal(err)
 			}

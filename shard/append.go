@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -160,7 +161,7 @@ func (s *Shard) raiseCeiling(ctx context.Context) error {
 func logCeiling(s *Shard) (<-chan error, error) {
 	answer := make(chan error, 1)
 	_, _, err := s.appendRecord(wal.TypeHeartbeat, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
-		return heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.encode(), nil
+		return record.Heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.Encode(), nil
 	}, func(err error) { answer <- err })
 	return answer, err
 }

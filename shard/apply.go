@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -50,7 +51,7 @@ func (s *Shard) loadLocked() error {
 			return s.loadMark(key, value)
 		case k == lossyMeta:
 			if len(value) != 8 {
-				return errPayload
+				return record.ErrDamaged
 			}
 			s.mu.lossy = hlc.Timestamp(binary.LittleEndian.Uint64(value))
 			return nil
@@ -358,27 +359,28 @@ var errUnknownRecord = errors.New("the log has a record that this version does n
 // changeOf reads a record.
 func (s *Shard) changeOf(rec wal.Record) (change, error) {
 	ts := hlc.Timestamp(rec.Time)
+	t, err := record.Decode(rec)
+	if err != nil {
+		return change{}, err
+	}
 	switch rec.Type {
 	case wal.TypeTxn, wal.TypeIngest, wal.TypeDrop:
-		b, err := storage.DecodeBatch(rec.Payload)
-		if err != nil {
-			return change{}, err
-		}
+		b := t.Batch
 		catalogChanged := s.catalogAfter(ts, b)
 		plain := rec.Type == wal.TypeTxn && catalogChanged == nil
 		return change{effect: storage.Commit(ts, b), after: s.commitAfter(rec, b, catalogChanged), plain: plain}.written(s, b, ts), nil
 	case wal.TypePrepare:
-		return s.prepareChange(rec, ts)
+		return s.prepareChange(t, ts), nil
 	case wal.TypeDecision:
-		return s.decisionChange(rec, ts)
+		return s.decisionChange(rec, t, ts), nil
 	case wal.TypeResolve:
-		return s.resolveChange(rec, ts)
+		return s.resolveChange(t, ts)
 	case wal.TypeOwn, wal.TypeSeal, wal.TypeReadsOff:
 		return s.ownershipChange(rec, ts)
 	case wal.TypeSeqMark:
 		return s.markChange(rec, ts)
 	case wal.TypeHeartbeat:
-		h, err := decodeHeartbeat(rec.Payload)
+		h, err := record.DecodeHeartbeat(rec.Payload)
 		return change{effect: storage.Pass(ts), after: func() error { s.mu.closed = max(s.mu.closed, h.Closed); return nil }}, err
 	case wal.TypeTermStart:
 		var b storage.Batch
@@ -453,15 +455,8 @@ func touchesCatalog(op storage.Op) bool {
 	return false
 }
 
-func (s *Shard) prepareChange(rec wal.Record, ts hlc.Timestamp) (change, error) {
-	p, err := decodePrepared(rec.Payload)
-	if err != nil {
-		return change{}, err
-	}
-	b, err := storage.DecodeBatch(p.Batch)
-	if err != nil {
-		return change{}, err
-	}
+func (s *Shard) prepareChange(p record.Txn, ts hlc.Timestamp) change {
+	b := p.Batch
 	return change{effect: storage.Prepare(p.GID, ts, b), vectors: func() error { s.vectors.prepare(p.GID, b); return nil }, after: func() error {
 		x := s.mu.prepared[p.GID]
 		if x == nil {
@@ -470,18 +465,11 @@ func (s *Shard) prepareChange(rec wal.Record, ts hlc.Timestamp) (change, error) 
 		}
 		x.time, x.since = ts, time.Now()
 		return nil
-	}}, nil
+	}}
 }
 
-func (s *Shard) decisionChange(rec wal.Record, ts hlc.Timestamp) (change, error) {
-	d, err := decodeDecision(rec.Payload)
-	if err != nil {
-		return change{}, err
-	}
-	b, err := storage.DecodeBatch(d.Batch)
-	if err != nil {
-		return change{}, err
-	}
+func (s *Shard) decisionChange(rec wal.Record, d record.Txn, ts hlc.Timestamp) change {
+	b := d.Batch
 	var catalogChanged func() error
 	if d.State == twophase.Committed {
 		catalogChanged = s.catalogAfter(ts, b)
@@ -504,14 +492,10 @@ func (s *Shard) decisionChange(rec wal.Record, ts hlc.Timestamp) (change, error)
 			return catalogChanged()
 		}
 		return nil
-	}}.written(s, b, ts), nil
+	}}.written(s, b, ts)
 }
 
-func (s *Shard) resolveChange(rec wal.Record, ts hlc.Timestamp) (change, error) {
-	r, err := decodeResolution(rec.Payload)
-	if err != nil {
-		return change{}, err
-	}
+func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 	written, err := s.preparedCatalog(r.GID)
 	if err != nil {
 		return change{}, err
@@ -533,7 +517,7 @@ func (s *Shard) resolveChange(rec wal.Record, ts hlc.Timestamp) (change, error) 
 
 // preparedCatalog returns what a prepared transaction writes to the catalog; no keys if nothing.
 func (s *Shard) preparedCatalog(gid string) (catalogWrite, error) {
-	if wholeOf(gid) != gid { // a part has rows alone
+	if record.WholeGID(gid) != gid { // a part has rows alone
 		return catalogWrite{}, nil
 	}
 	p, _, err := s.store().PreparedAs(gid)
@@ -541,13 +525,13 @@ func (s *Shard) preparedCatalog(gid string) (catalogWrite, error) {
 }
 
 func (s *Shard) ownershipChange(rec wal.Record, ts hlc.Timestamp) (change, error) {
-	o, err := decodeOwnership(rec.Payload)
+	o, err := record.DecodeOwnership(rec.Payload)
 	if err != nil {
 		return change{}, err
 	}
 	var b storage.Batch
 	for _, x := range o.Units {
-		b.PutMeta(ownedKey(x.Unit), x.value())
+		b.PutMeta(ownedKey(x.Unit), ownedValue(x))
 	}
 	if o.Version != 0 {
 		b.PutMeta([]byte(versionMeta), binary.BigEndian.AppendUint64(nil, o.Version))

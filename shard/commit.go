@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -134,10 +135,10 @@ func (t *Tx) commitAsOwner(ctx context.Context, o *commitOrder) error {
 // decide gives the payload of the record that commits a transaction: rows of its owner, the
 // decision and the participants; the shard's mu is held under the log latch.
 func (t *Tx) decide(ts hlc.Timestamp, o *commitOrder, rows storage.Batch) ([]byte, error) {
-	d := decision{GID: o.gid, State: twophase.Committed, Participants: o.participants}
+	d := record.Decision{GID: o.gid, State: twophase.Committed, Participants: o.participants}
 	rows.PutMeta(decisionKey(o.gid), decisionValue(ts, d))
 	d.Batch = rows.Encode()
-	payload := d.encode()
+	payload := d.Encode()
 	if err := fits(payload); err != nil {
 		return nil, err
 	}

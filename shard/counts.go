@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -26,7 +27,7 @@ func (s *Shard) newUnitCounter() *unitCounter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for u, x := range s.mu.units.state {
-		if u.Space != 0 && x.State != unitGone {
+		if u.Space != 0 && x.State != record.UnitGone {
 			c.units[u] = &unitRows{}
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/record"
 )
 
 // TestRollbackOfDDL holds that ROLLBACK TO SAVEPOINT takes the transaction's own catalog back:
@@ -132,7 +134,7 @@ func TestDefinitionsPassOverRowsOfOthers(t *testing.T) {
 	a := s.session()
 	a.run("CREATE TABLE t (id int PRIMARY KEY, x int, y int, z int); CREATE INDEX ON t (y)")
 	a.run("INSERT INTO t SELECT g, 1, NULL, 0 FROM generate_series(1, 100) g")
-	s.turnUnits(2, unitGone, slots()[:testSlots/2]...)
+	s.turnUnits(2, record.UnitGone, slots()[:testSlots/2]...)
 	a.run("UPDATE t SET x = id + 1, y = id, z = 1; UPDATE t SET x = 1 WHERE id = (SELECT min(id) FROM t)")
 	rows := a.run("SELECT count(*) FROM t")
 	if rows == "0" || rows == "100" {
@@ -170,7 +172,7 @@ func TestRowsFromBeforeConversion(t *testing.T) {
 	if err := s.Ingest(t.Context(), copied); err != nil {
 		t.Fatal(err)
 	}
-	s.turnUnits(3, unitOwned)
+	s.turnUnits(3, record.UnitOwned)
 	a.run("SET enable_seqscan = off")
 	a.expect("SELECT count(*), min(id) FROM t WHERE x = 'text 7'", "1 7")
 	a.run(fmt.Sprintf("BEGIN; SELECT helios.ctx('t=%d f=1')", uint64(before)))
@@ -189,9 +191,9 @@ func TestDefinitionsAnswerForTheirRows(t *testing.T) {
 		"ALTER TABLE t ALTER x TYPE bigint", "ALTER TABLE t ALTER x SET NOT NULL", "ALTER TABLE t ADD CHECK (x > 0)", "CREATE UNIQUE INDEX ON t (x)",
 	} {
 		a.run("BEGIN; " + text)
-		s.turnUnits(2, unitGone, slots()[0])
+		s.turnUnits(2, record.UnitGone, slots()[0])
 		a.refused("COMMIT", "40001")
-		s.turnUnits(3, unitOwned, slots()[0])
+		s.turnUnits(3, record.UnitOwned, slots()[0])
 
 		a.run("BEGIN; SELECT helios.ctx('v=1')")
 		s.adopted(2)
@@ -200,9 +202,9 @@ func TestDefinitionsAnswerForTheirRows(t *testing.T) {
 		s.adopted(0)
 	}
 	a.run("BEGIN; CREATE INDEX ON t (x)") // nothing is checked, and all rows that lie here get entries
-	s.turnUnits(2, unitGone, slots()[0])
+	s.turnUnits(2, record.UnitGone, slots()[0])
 	a.run("COMMIT")
-	s.turnUnits(3, unitOwned, slots()[0])
+	s.turnUnits(3, record.UnitOwned, slots()[0])
 	a.run("SET enable_seqscan = off")
 	a.expect("SELECT count(*) FROM t WHERE x > 0", "100")
 }

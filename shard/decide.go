@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
@@ -22,12 +23,11 @@ import (
 // commit timestamp, u64.
 
 func (s *Shard) loadDecision(gid string, value []byte) error {
-	r := reader{b: value}
-	ts := hlc.Timestamp(r.uint64())
-	d, err := decodeDecision(r.b)
-	if err == nil {
-		err = r.err
+	if len(value) < 8 {
+		return record.ErrDamaged
 	}
+	ts := hlc.Timestamp(binary.LittleEndian.Uint64(value))
+	d, err := record.DecodeDecision(value[8:])
 	s.mu.decided[gid] = decided{outcome: twophase.Outcome{State: d.State, Time: ts}, participants: d.Participants, since: time.Now()}
 	return err
 }
@@ -89,7 +89,7 @@ func (s *Shard) decide(ctx context.Context, gid string, byRouter bool) (twophase
 		if err != nil || o.State != twophase.Undecided {
 			return o, err
 		}
-		_, err = s.logDecision(ctx, decision{GID: gid, State: twophase.Aborted}, func() error {
+		_, err = s.logDecision(ctx, record.Decision{GID: gid, State: twophase.Aborted}, func() error {
 			if s.mu.prepared[gid] != nil && g.Own() {
 				return errUndecided // its client alone ends it
 			}
@@ -114,7 +114,7 @@ func (s *Shard) decide(ctx context.Context, gid string, byRouter bool) (twophase
 
 // logDecision logs a decision without rows. check runs under the log latch with mu held,
 // before the gid is claimed.
-func (s *Shard) logDecision(ctx context.Context, d decision, check func() error) (hlc.Timestamp, error) {
+func (s *Shard) logDecision(ctx context.Context, d record.Decision, check func() error) (hlc.Timestamp, error) {
 	return s.logRecord(ctx, wal.TypeDecision, 0, func(ts hlc.Timestamp) ([]byte, error) {
 		if err := check(); err != nil {
 			return nil, err
@@ -128,7 +128,7 @@ func (s *Shard) logDecision(ctx context.Context, d decision, check func() error)
 		var b storage.Batch
 		b.PutMeta(decisionKey(d.GID), decisionValue(ts, d))
 		d.Batch = b.Encode()
-		return d.encode(), nil
+		return d.Encode(), nil
 	})
 }
 
@@ -151,9 +151,9 @@ func (s *Shard) claimDecision(gid string) error {
 
 func decisionKey(gid string) []byte { return append([]byte(decisionMeta), gid...) }
 
-func decisionValue(ts hlc.Timestamp, d decision) []byte {
+func decisionValue(ts hlc.Timestamp, d record.Decision) []byte {
 	d.Batch = nil
-	return append(binary.LittleEndian.AppendUint64(nil, uint64(ts)), d.encode()...)
+	return append(binary.LittleEndian.AppendUint64(nil, uint64(ts)), d.Encode()...)
 }
 
 // ForgetDecisions drops decisions that nobody will ask about any more.
@@ -179,7 +179,7 @@ func (s *Shard) resolve(ctx context.Context, p preparation, at hlc.Timestamp) (t
 	if o, ok := s.resolved(p); ok {
 		return o, nil
 	}
-	name := wholeOf(p.gid)
+	name := record.WholeGID(p.gid)
 	gid, err := twophase.ParseGID(name)
 	if err != nil || gid.Owner == s.opts.ID { // of a client's own, too, the decision comes to this shard itself
 		return s.ownOutcome(ctx, name, at)
@@ -263,7 +263,7 @@ func (t *Tx) endDecided(ctx context.Context, ids []txn.ID) (ended bool, err erro
 			t.held[p] = struct{}{}
 			continue
 		}
-		if err := s.ResolvePrepared(ctx, wholeOf(p.gid), o); err != nil && types.CodeOf(err) != "42704" {
+		if err := s.ResolvePrepared(ctx, record.WholeGID(p.gid), o); err != nil && types.CodeOf(err) != "42704" {
 			return false, err
 		}
 		ended = true
@@ -282,7 +282,7 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 	if err != nil || own.Owner != s.opts.ID {
 		own = twophase.GID{}
 	}
-	p := prepared{GID: gid, TxID: uint64(t.ID)}
+	p := record.Prepared{GID: gid, TxID: uint64(t.ID)}
 	if t.Spilled() { // the rest is prepared in parts
 		b, err := x.ownCatalog()
 		if err != nil {
@@ -292,7 +292,7 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 	} else {
 		p.Batch = t.Batch(true).Encode()
 	}
-	if err := fits(p.encode()); err != nil {
+	if err := fits(p.Encode()); err != nil {
 		return 0, err
 	}
 	return s.logRecord(ctx, wal.TypePrepare, p.TxID, func(hlc.Timestamp) ([]byte, error) {
@@ -311,7 +311,7 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 			return nil, err
 		}
 		s.mu.prepared[gid] = newPrepared(t.ID)
-		return p.encode(), nil
+		return p.Encode(), nil
 	})
 }
 
@@ -392,7 +392,7 @@ func (s *Shard) logResolution(ctx context.Context, gid string, o twophase.Outcom
 		if !s.mu.leading || s.mu.term != term {
 			return 0, nil, errNotPrimary()
 		}
-		payload := resolution{GID: gid}.encode()
+		payload := record.Resolution{GID: gid}.Encode()
 		s.mu.pending[lsn+wal.LSN(wal.HeaderBytes+len(payload))] = func(err error) { answer <- err }
 		return uint64(o.Time), payload, nil
 	})
@@ -415,7 +415,7 @@ func (s *Shard) preparedNow() []preparation {
 	defer s.mu.Unlock()
 	var out []preparation
 	for gid, p := range s.mu.prepared {
-		if _, over := s.mu.decided[gid]; p.time != 0 && wholeOf(gid) == gid && !over {
+		if _, over := s.mu.decided[gid]; p.time != 0 && record.WholeGID(gid) == gid && !over {
 			out = append(out, preparation{gid, p.time})
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -148,7 +149,7 @@ func (d *dropping) flush(ctx context.Context) error {
 			return nil, errJoined
 		}
 		for _, u := range d.units {
-			if x, ok := s.mu.units.state[u]; ok && x.State != unitGone {
+			if x, ok := s.mu.units.state[u]; ok && x.State != record.UnitGone {
 				return nil, types.Errorf("55000", "%s still belongs to this shard", u)
 			}
 		}

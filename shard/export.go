@@ -3,11 +3,11 @@ package shard
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -244,25 +244,9 @@ func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*tab
 	return t, nil
 }
 
-// AppendVersion appends the form in which a version travels beside its key: time u64, write
+// AppendVersion appends the wire form of a row version, without its key: commit time u64, write
 // time u64, tombstone u8, value.
-func AppendVersion(b []byte, v storage.Version) []byte {
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.Time))
-	b = binary.LittleEndian.AppendUint64(b, uint64(v.WriteTime))
-	if v.Tombstone {
-		return append(b, 1)
-	}
-	return append(append(b, 0), v.Value...)
-}
+func AppendVersion(b []byte, v storage.Version) []byte { return record.AppendVersion(b, v) }
 
-// DecodeVersion reads what AppendVersion wrote. The version points into b.
-func DecodeVersion(key, b []byte) (storage.Version, error) {
-	r := reader{b: b}
-	v := storage.Version{Key: key, Time: hlc.Timestamp(r.uint64()), WriteTime: hlc.Timestamp(r.uint64())}
-	v.Tombstone = r.byte() == 1
-	v.Value = r.b
-	if r.err != nil || v.Time == 0 || v.Time > hlc.Max || v.Tombstone && len(v.Value) > 0 {
-		return storage.Version{}, types.Errorf("XX001", "a copied version is damaged")
-	}
-	return v, nil
-}
+// DecodeVersion is the inverse of AppendVersion. The version points into key and b.
+func DecodeVersion(key, b []byte) (storage.Version, error) { return record.DecodeVersion(key, b) }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -32,16 +33,16 @@ func (s *sqlShard) versions() []storage.Version {
 }
 
 // turnUnits gives units a state, all slots if none are named.
-func (s *sqlShard) turnUnits(epoch uint32, state unitState, units ...placement.Unit) {
+func (s *sqlShard) turnUnits(epoch uint32, state record.UnitState, units ...placement.Unit) {
 	s.t.Helper()
 	if units == nil {
 		units = slots()
 	}
-	var o ownership
+	var o record.Ownership
 	for _, u := range units {
-		o.Units = append(o.Units, ownedUnit{Unit: u, Epoch: epoch, State: state})
+		o.Units = append(o.Units, record.OwnedUnit{Unit: u, Epoch: epoch, State: state})
 	}
-	if _, err := s.logRecord(s.t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.encode(), nil }); err != nil {
+	if _, err := s.logRecord(s.t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil }); err != nil {
 		s.t.Fatal(err)
 	}
 }
@@ -50,7 +51,7 @@ func (s *sqlShard) turnUnits(epoch uint32, state unitState, units ...placement.U
 func (s *sqlShard) moveAway() []storage.Version {
 	s.t.Helper()
 	copied := s.versions()
-	s.turnUnits(2, unitGone)
+	s.turnUnits(2, record.UnitGone)
 	if err := s.DropUnits(s.t.Context(), slots()); err != nil {
 		s.t.Fatal(err)
 	}
@@ -78,7 +79,7 @@ func TestIndexWhileRowsArrive(t *testing.T) {
 	if err := <-arrived; err != nil {
 		t.Fatal(err)
 	}
-	s.turnUnits(3, unitOwned)
+	s.turnUnits(3, record.UnitOwned)
 	a.run("SET enable_seqscan = off")
 	a.expect("SELECT count(*) FROM t WHERE x > 0", "100")
 	a.expect("SELECT count(*) FROM u WHERE id > 0", "100")
@@ -170,7 +171,7 @@ func TestRowsYoungerThanTheirTable(t *testing.T) {
 func (s *sqlShard) convertAway(a *sqlSession, text string) {
 	s.t.Helper()
 	copied, half := s.versions(), slots()[:testSlots/2]
-	s.turnUnits(2, unitGone, half...)
+	s.turnUnits(2, record.UnitGone, half...)
 	if err := s.DropUnits(s.t.Context(), half); err != nil {
 		s.t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
@@ -79,12 +80,12 @@ func (reads readSet) conflicts(rec wal.Record) bool {
 		return false
 	case wal.TypeTxn, wal.TypeDrop:
 	case wal.TypePrepare:
-		var p prepared
-		p, err = decodePrepared(rec.Payload)
+		var p record.Prepared
+		p, err = record.DecodePrepared(rec.Payload)
 		encoded = p.Batch
 	case wal.TypeDecision: // a reader that meets its intents waits for it then (T8)
-		var d decision
-		d, err = decodeDecision(rec.Payload)
+		var d record.Decision
+		d, err = record.DecodeDecision(rec.Payload)
 		encoded = d.Batch
 	default:
 		return true

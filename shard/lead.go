@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -124,7 +125,7 @@ func (s *Shard) loadMarks() error {
 
 func (s *Shard) loadMark(key, value []byte) error {
 	if len(key) != len(sequenceMeta)+4 {
-		return errPayload
+		return record.ErrDamaged
 	}
 	m, err := readMark(value)
 	s.mu.marks[types.OID(binary.BigEndian.Uint32(key[len(sequenceMeta):]))] = m
@@ -294,7 +295,7 @@ func (s *Shard) settle() {
 	now := time.Now()
 	s.mu.Lock()
 	for name, p := range s.mu.prepared {
-		whole := wholeOf(name)
+		whole := record.WholeGID(name)
 		if _, working := s.mu.inParts[whole]; working || p.resolving {
 			continue
 		}
@@ -376,7 +377,7 @@ func (s *Shard) askLater(gid string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, p := range s.mu.prepared {
-		if wholeOf(name) == gid {
+		if record.WholeGID(name) == gid {
 			p.since = time.Now()
 		}
 	}

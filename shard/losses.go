@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -20,7 +21,7 @@ func putLost(b *storage.Batch, s session.LostSpan) {
 
 func parseLost(key, value []byte) (s session.LostSpan, err error) {
 	if len(key) != len(lostMeta)+8 || len(value) != 8 {
-		return s, errPayload
+		return s, record.ErrDamaged
 	}
 	return session.LostSpan{After: binary.LittleEndian.Uint64(value), Floor: binary.BigEndian.Uint64(key[len(lostMeta):])}, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -57,8 +58,8 @@ func (s *Shard) KeepLost(ctx context.Context, from wal.LSN) error {
 			if rec.Type != wal.TypePrepare {
 				return nil
 			}
-			p, err := decodePrepared(rec.Payload)
-			if err != nil || !committed[wholeOf(p.GID)] {
+			p, err := record.DecodePrepared(rec.Payload)
+			if err != nil || !committed[record.WholeGID(p.GID)] {
 				return err
 			}
 			return file.add(rec, raw)
@@ -89,15 +90,15 @@ func (s *Shard) committedFrom(ctx context.Context, from, end wal.LSN) (map[strin
 	err := s.eachRecord(ctx, from, end, func(rec wal.Record, _ []byte) error {
 		switch rec.Type {
 		case wal.TypeDecision:
-			d, err := decodeDecision(rec.Payload)
+			d, err := record.DecodeDecision(rec.Payload)
 			if err == nil && d.State == twophase.Committed {
 				out[d.GID] = true
 			}
 			return err
 		case wal.TypeResolve:
-			r, err := decodeResolution(rec.Payload)
+			r, err := record.DecodeResolution(rec.Payload)
 			if err == nil && rec.Time != 0 {
-				out[wholeOf(r.GID)] = true
+				out[record.WholeGID(r.GID)] = true
 			}
 			return err
 		}
@@ -276,47 +277,36 @@ func lostRecords(data []byte) (out []lostRecord, err error) {
 	prepared := map[string][]wal.LSN{}
 	for len(data) > 0 {
 		if len(data) < wal.HeaderBytes {
-			return nil, errPayload
+			return nil, record.ErrDamaged
 		}
 		rec, err := wal.DecodeRecord(data, wal.LSN(binary.LittleEndian.Uint64(data[8:])))
 		if err != nil {
 			return nil, err
 		}
 		data = data[rec.End()-rec.LSN:]
-		batch := rec.Payload
-		switch rec.Type {
-		case wal.TypePrepare:
-			p, err := decodePrepared(rec.Payload)
-			if err != nil {
-				return nil, err
-			}
-			whole := wholeOf(p.GID)
-			prepared[whole] = append(prepared[whole], rec.LSN)
-			batch = p.Batch
-		case wal.TypeDecision:
-			d, err := decodeDecision(rec.Payload)
-			if err != nil {
-				return nil, err
-			}
-			if batch = d.Batch; d.State != twophase.Committed {
-				undo(undone, prepared[d.GID])
-				continue
-			}
-		case wal.TypeResolve:
-			r, err := decodeResolution(rec.Payload)
-			if err != nil {
-				return nil, err
-			}
-			if rec.Time == 0 {
-				undo(undone, prepared[wholeOf(r.GID)])
-			}
-			continue
-		}
-		b, err := storage.DecodeBatch(batch)
+		t, err := record.Decode(rec)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, lostRecord{rec, b})
+		switch rec.Type {
+		case wal.TypePrepare:
+			whole := record.WholeGID(t.GID)
+			prepared[whole] = append(prepared[whole], rec.LSN)
+		case wal.TypeDecision:
+			if t.State != twophase.Committed {
+				undo(undone, prepared[t.GID])
+				continue
+			}
+		case wal.TypeResolve:
+			if rec.Time == 0 {
+				undo(undone, prepared[record.WholeGID(t.GID)])
+			}
+			continue
+		}
+		if t.Batch == nil { // KeepLost writes no record of such a type
+			return nil, record.ErrDamaged
+		}
+		out = append(out, lostRecord{rec, t.Batch})
 	}
 	return slices.DeleteFunc(out, func(r lostRecord) bool { return undone[r.LSN] }), nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -43,14 +44,14 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 	if len(own.Units) > 0 && !seeded("T20 a new owner begins above the old one's reads") {
 		s.clock.Observe(own.Floor)
 	}
-	for _, o := range []ownership{own, lost} {
+	for _, o := range []record.Ownership{own, lost} {
 		if len(o.Units) == 0 {
 			continue
 		}
 		for chunk := range slices.Chunk(o.Units, 4096) {
 			if _, err := s.logRecord(ctx, wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) {
 				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.knows) // the answer of an earlier try may have been lost
-				return o.encode(), nil
+				return o.Encode(), nil
 			}); err != nil {
 				return fmt.Errorf("adopt map version %d: %w", m.Version, err)
 			}
@@ -75,7 +76,7 @@ func (s *Shard) noteMap(m *cluster.Map) {
 // are neighbours by their primary key lie side by side; a store made with more keeps them.
 // It comes before the first statement.
 func (s *Shard) OwnAll(ctx context.Context, tables []placement.Unit) error {
-	o := ownership{Version: 1}
+	o := record.Ownership{Version: 1}
 	s.mu.Lock()
 	if s.opts.Slots == 0 {
 		s.opts.Slots = max(1, len(s.mu.units.of(0).list))
@@ -86,14 +87,14 @@ func (s *Shard) OwnAll(ctx context.Context, tables []placement.Unit) error {
 	}
 	for _, u := range want {
 		if s.mu.units.state[u].Epoch == 0 {
-			o.Units = append(o.Units, ownedUnit{Unit: u, Epoch: 1, State: unitOwned})
+			o.Units = append(o.Units, record.OwnedUnit{Unit: u, Epoch: 1, State: record.UnitOwned})
 		}
 	}
 	s.mu.Unlock()
 	if len(o.Units) == 0 {
 		return nil
 	}
-	_, err := s.logRecord(ctx, wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.encode(), nil })
+	_, err := s.logRecord(ctx, wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil })
 	return err
 }
 
@@ -120,7 +121,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 				return nil, errUnitState
 			}
 		}
-		payload, err := s.turn(units, unitOwned, unitSealed, ts)
+		payload, err := s.turn(units, record.UnitOwned, record.UnitSealed, ts)
 		if err == nil { // writes wait from here on, whether or not the caller hears of it
 			term := s.mu.term
 			s.threads.Go(func() { s.unsealAfter(term, units, deadline) })
@@ -151,14 +152,14 @@ func (s *Shard) takeUnits(term uint32) error {
 		return err
 	}
 	s.mu.units = own
-	byState := map[unitState][]placement.Unit{}
+	byState := map[record.UnitState][]placement.Unit{}
 	for u, x := range own.state {
 		byState[x.State] = append(byState[x.State], u)
 	}
-	if units := byState[unitSealed]; len(units) > 0 {
+	if units := byState[record.UnitSealed]; len(units) > 0 {
 		s.threads.Go(func() { s.unsealAfter(term, units, SealDeadline) })
 	}
-	if units := byState[unitReadsOff]; len(units) > 0 && s.opts.Undo != nil {
+	if units := byState[record.UnitReadsOff]; len(units) > 0 && s.opts.Undo != nil {
 		s.threads.Go(func() { s.undoAfter(term, units, SealDeadline) })
 	}
 	return nil
@@ -167,11 +168,11 @@ func (s *Shard) takeUnits(term uint32) error {
 // unsealAfter gives units back when the move's driver is not heard of before the deadline.
 func (s *Shard) unsealAfter(term uint32, units []placement.Unit, deadline time.Duration) {
 	for s.passed(deadline) {
-		left := s.still(term, unitSealed, units) // after reads-off the control store decides
+		left := s.still(term, record.UnitSealed, units) // after reads-off the control store decides
 		if len(left) == 0 {
 			return
 		}
-		err := s.setState(s.ctx, wal.TypeSeal, left, unitSealed, unitOwned)
+		err := s.setState(s.ctx, wal.TypeSeal, left, record.UnitSealed, record.UnitOwned)
 		if err == nil {
 			return
 		}
@@ -192,7 +193,7 @@ func (s *Shard) passed(deadline time.Duration) bool {
 }
 
 // still lists the units that are in a state, none unless this node leads in the term.
-func (s *Shard) still(term uint32, state unitState, units []placement.Unit) []placement.Unit {
+func (s *Shard) still(term uint32, state record.UnitState, units []placement.Unit) []placement.Unit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.mu.leading || s.mu.term != term {
@@ -204,24 +205,24 @@ func (s *Shard) still(term uint32, state unitState, units []placement.Unit) []pl
 var errUnitState = types.Errorf("55000", "the units are not in the state that the move expects")
 
 // setState logs a change of units that are all in state from.
-func (s *Shard) setState(ctx context.Context, typ wal.Type, units []placement.Unit, from, to unitState) error {
+func (s *Shard) setState(ctx context.Context, typ wal.Type, units []placement.Unit, from, to record.UnitState) error {
 	_, err := s.logRecord(ctx, typ, 0, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) })
 	return err
 }
 
 // turn changes the state of units in memory and gives the payload of the record at ts: from the
 // record on nothing of them may commit that was free before. All change or none; mu is held.
-func (s *Shard) turn(units []placement.Unit, from, to unitState, ts hlc.Timestamp) ([]byte, error) {
-	var o ownership
+func (s *Shard) turn(units []placement.Unit, from, to record.UnitState, ts hlc.Timestamp) ([]byte, error) {
+	var o record.Ownership
 	for _, u := range units {
 		x, ok := s.mu.units.state[u]
 		if !ok || x.State != from {
 			return nil, errUnitState
 		}
-		x.State, x.since = to, ts
+		x.State, x.Since = to, ts
 		o.Units = append(o.Units, x)
 	}
-	payload := o.encode()
+	payload := o.Encode()
 	if err := fits(payload); err != nil {
 		return nil, err
 	}
@@ -253,10 +254,10 @@ func (s *Shard) sealApplied(units []placement.Unit) (bool, error) {
 	applied := true
 	for _, u := range units {
 		x := s.mu.units.state[u]
-		if x.State != unitSealed {
+		if x.State != record.UnitSealed {
 			return false, errUnitState
 		}
-		applied = applied && !slices.ContainsFunc(s.mu.inflight, func(f flight) bool { return f.time == x.since })
+		applied = applied && !slices.ContainsFunc(s.mu.inflight, func(f flight) bool { return f.time == x.Since })
 	}
 	return applied, nil
 }
@@ -289,7 +290,7 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 	var at hlc.Timestamp
 	_, err := s.logRecord(ctx, wal.TypeReadsOff, 0, func(ts hlc.Timestamp) ([]byte, error) {
 		at = ts
-		payload, err := s.turn(units, unitSealed, unitReadsOff, ts)
+		payload, err := s.turn(units, record.UnitSealed, record.UnitReadsOff, ts)
 		if err == nil && s.opts.Undo != nil {
 			term := s.mu.term
 			s.threads.Go(func() { s.undoAfter(term, units, deadline) })
@@ -303,7 +304,7 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 // of: the flip or this, whichever is first, decides.
 func (s *Shard) undoAfter(term uint32, units []placement.Unit, deadline time.Duration) {
 	for s.passed(deadline) {
-		left := s.still(term, unitReadsOff, units)
+		left := s.still(term, record.UnitReadsOff, units)
 		if len(left) == 0 {
 			return
 		}

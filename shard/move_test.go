@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -43,7 +44,7 @@ func TestDrainedOfLocks(t *testing.T) {
 		{"SELECT FROM t", true},
 	} {
 		a.run("BEGIN; " + c.text + "; PREPARE TRANSACTION 'a'")
-		if err := s.setState(t.Context(), wal.TypeSeal, slots(), unitOwned, unitSealed); err != nil { // no deadline
+		if err := s.setState(t.Context(), wal.TypeSeal, slots(), record.UnitOwned, record.UnitSealed); err != nil { // no deadline
 			t.Fatal(err)
 		}
 		got, err := s.Drained(slots())
@@ -54,7 +55,7 @@ func TestDrainedOfLocks(t *testing.T) {
 		if got != c.want || err != nil {
 			t.Errorf("%d: with a prepared %s drained is %v, %v", i, c.text, got, err)
 		}
-		if err := s.setState(t.Context(), wal.TypeSeal, slots(), unitSealed, unitOwned); err != nil {
+		if err := s.setState(t.Context(), wal.TypeSeal, slots(), record.UnitSealed, record.UnitOwned); err != nil {
 			t.Fatal(err)
 		}
 		a.run("ROLLBACK PREPARED 'a'")
@@ -68,7 +69,7 @@ func TestSealOutlivesProcess(t *testing.T) {
 	s := openShard(t, fs)
 	sealed, off := []placement.Unit{{N: 1}, {N: 2}}, []placement.Unit{{N: 3}}
 	for _, units := range [][]placement.Unit{sealed, off} {
-		if err := s.setState(t.Context(), wal.TypeSeal, units, unitOwned, unitSealed); err != nil { // no deadline
+		if err := s.setState(t.Context(), wal.TypeSeal, units, record.UnitOwned, record.UnitSealed); err != nil { // no deadline
 			t.Fatal(err)
 		}
 	}
@@ -99,7 +100,7 @@ func TestSealOutlivesProcess(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if err := s.waitFor(ctx, func() (bool, error) {
-		return s.mu.units.state[sealed[0]].State == unitOwned && s.mu.units.state[sealed[1]].State == unitOwned, nil
+		return s.mu.units.state[sealed[0]].State == record.UnitOwned && s.mu.units.state[sealed[1]].State == record.UnitOwned, nil
 	}); err != nil {
 		t.Errorf("the seal stands: %v", err)
 	}
@@ -120,7 +121,7 @@ func TestUnitsOfLostRecords(t *testing.T) {
 	defer closeShard(t, s)
 	u := placement.Unit{N: 1}
 	s.mu.Lock()
-	s.mu.units.set(ownedUnit{Unit: u, Epoch: 7, State: unitGone})
+	s.mu.units.set(record.OwnedUnit{Unit: u, Epoch: 7, State: record.UnitGone})
 	version := s.mu.units.version
 	s.mu.Unlock()
 	s.StepDown()
@@ -129,7 +130,7 @@ func TestUnitsOfLostRecords(t *testing.T) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if got := s.mu.units.state[u]; got.State != unitOwned || got.Epoch != 1 || s.mu.units.version != version {
+	if got := s.mu.units.state[u]; got.State != record.UnitOwned || got.Epoch != 1 || s.mu.units.version != version {
 		t.Errorf("the unit is %+v, the version %d; want %d", got, s.mu.units.version, version)
 	}
 }
@@ -139,7 +140,7 @@ func TestUnitsOfLostRecords(t *testing.T) {
 func TestSealIsWhole(t *testing.T) {
 	s := openShard(t, syncedRoot(t))
 	defer closeShard(t, s)
-	if err := s.setState(t.Context(), wal.TypeSeal, []placement.Unit{{N: 2}}, unitOwned, unitSealed); err != nil { // no deadline
+	if err := s.setState(t.Context(), wal.TypeSeal, []placement.Unit{{N: 2}}, record.UnitOwned, record.UnitSealed); err != nil { // no deadline
 		t.Fatal(err)
 	}
 	if _, err := s.Seal(t.Context(), []placement.Unit{{N: 1}, {N: 2}}, []uint32{1, 1}, SealDeadline); !errors.Is(err, errUnitState) {
@@ -156,7 +157,7 @@ func TestDrainedAmidWrites(t *testing.T) {
 	s := openShard(t, syncedRoot(t))
 	defer closeShard(t, s)
 	units := []placement.Unit{{N: 1}}
-	seal := func() error { return s.setState(t.Context(), wal.TypeSeal, units, unitOwned, unitSealed) } // no deadline
+	seal := func() error { return s.setState(t.Context(), wal.TypeSeal, units, record.UnitOwned, record.UnitSealed) } // no deadline
 	if err := seal(); err != nil {
 		t.Fatal(err)
 	}
@@ -171,7 +172,7 @@ func TestDrainedAmidWrites(t *testing.T) {
 	units = []placement.Unit{{N: 2}}
 	answer := make(chan error, 1)
 	if _, _, err := s.appendRecord(wal.TypeSeal, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
-		return s.turn(units, unitOwned, unitSealed, ts)
+		return s.turn(units, record.UnitOwned, record.UnitSealed, ts)
 	}, func(err error) { answer <- err }); err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +199,7 @@ func TestSealOfLostCaller(t *testing.T) {
 	})
 	defer closeShard(t, s)
 	sealed, off := []placement.Unit{{N: 1}}, []placement.Unit{{N: 2}}
-	if err := s.setState(t.Context(), wal.TypeSeal, off, unitOwned, unitSealed); err != nil { // no deadline
+	if err := s.setState(t.Context(), wal.TypeSeal, off, record.UnitOwned, record.UnitSealed); err != nil { // no deadline
 		t.Fatal(err)
 	}
 	s.pauseApplier()
@@ -213,7 +214,7 @@ func TestSealOfLostCaller(t *testing.T) {
 	limit, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if err := s.waitFor(limit, func() (bool, error) {
-		return s.mu.units.state[sealed[0]].State == unitOwned && s.mu.applied == s.log.End(), nil
+		return s.mu.units.state[sealed[0]].State == record.UnitOwned && s.mu.applied == s.log.End(), nil
 	}); err != nil {
 		t.Errorf("the seal stands: %v", err)
 	}
@@ -230,7 +231,7 @@ func TestUnitsAheadOfTheLog(t *testing.T) {
 	s := openShard(t, syncedRoot(t))
 	defer closeShard(t, s)
 	units := []placement.Unit{{N: 1}}
-	turn := func(from, to unitState) {
+	turn := func(from, to record.UnitState) {
 		t.Helper()
 		if _, _, err := s.appendRecord(wal.TypeSeal, 0, 0, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) }, nil); err != nil {
 			t.Fatal(err)
@@ -239,9 +240,9 @@ func TestUnitsAheadOfTheLog(t *testing.T) {
 	s.pauseApplier()
 	defer s.resumeApplier()
 	begin := s.log.End()
-	turn(unitOwned, unitSealed)
-	turn(unitSealed, unitOwned) // at its deadline
-	turn(unitOwned, unitSealed) // by the next try
+	turn(record.UnitOwned, record.UnitSealed)
+	turn(record.UnitSealed, record.UnitOwned) // at its deadline
+	turn(record.UnitOwned, record.UnitSealed) // by the next try
 	r, err := s.log.ReadFrom(begin)
 	if err != nil {
 		t.Fatal(err)
@@ -274,7 +275,7 @@ func TestDropInParts(t *testing.T) {
 	a.run("CREATE TABLE t (id int PRIMARY KEY, b text)")
 	a.run("CREATE INDEX tb ON t (b)")
 	a.run("INSERT INTO t SELECT g, repeat('x', 1000) || g FROM generate_series(1, 3000) g")
-	s.turnUnits(2, unitGone)
+	s.turnUnits(2, record.UnitGone)
 	before := s.Log().End()
 	if err := s.DropUnits(t.Context(), slots()); err != nil {
 		t.Fatal(err)
@@ -392,7 +393,7 @@ func TestDropReadsItsUnits(t *testing.T) {
 	least := int64(1 << 60)
 	for n := range uint32(one) {
 		units := []placement.Unit{{N: n}}
-		s.turnUnits(2, unitGone, units...)
+		s.turnUnits(2, record.UnitGone, units...)
 		before := s.Stats().Store
 		if err := s.DropUnits(t.Context(), units); err != nil {
 			t.Fatal(err)
@@ -407,7 +408,7 @@ func TestDropReadsItsUnits(t *testing.T) {
 	for n := uint32(one); n < testSlots; n++ {
 		rest = append(rest, placement.Unit{N: n})
 	}
-	s.turnUnits(2, unitGone, rest...)
+	s.turnUnits(2, record.UnitGone, rest...)
 	if err := s.DropUnits(t.Context(), rest); err != nil {
 		t.Fatal(err)
 	}
@@ -426,13 +427,13 @@ func TestSealAtTheEpochsOfTheFlip(t *testing.T) {
 	s := openShard(t, syncedRoot(t))
 	defer closeShard(t, s)
 	units := []placement.Unit{{Space: 9, N: 1}, {N: 2}, {N: 1}}
-	own := func(o ownership) {
+	own := func(o record.Ownership) {
 		t.Helper()
-		if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.encode(), nil }); err != nil {
+		if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	own(ownership{Version: 2, Units: []ownedUnit{{Unit: units[0], Epoch: 5, State: unitOwned}}})
+	own(record.Ownership{Version: 2, Units: []record.OwnedUnit{{Unit: units[0], Epoch: 5, State: record.UnitOwned}}})
 	text := FormatEpochs(units, []uint32{5, 1, 3})
 	if text != "3,1,5" {
 		t.Errorf("the epochs of %s are %q", FormatUnits(units), text)
@@ -448,7 +449,7 @@ func TestSealAtTheEpochsOfTheFlip(t *testing.T) {
 	if _, err := s.Seal(t.Context(), sorted, epochs, SealDeadline); !errors.Is(err, errUnitState) {
 		t.Errorf("sealed ahead of the map: %v", err)
 	}
-	own(ownership{Version: 3, Units: []ownedUnit{{Unit: units[2], Epoch: 4, State: unitOwned}}})
+	own(record.Ownership{Version: 3, Units: []record.OwnedUnit{{Unit: units[2], Epoch: 4, State: record.UnitOwned}}})
 	if _, err := s.Seal(t.Context(), sorted, epochs, SealDeadline); !errors.Is(err, errUnitState) {
 		t.Errorf("sealed at a later epoch: %v", err)
 	}

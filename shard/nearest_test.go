@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/vecindex"
@@ -389,7 +390,7 @@ func TestNearestMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.expect(nearest, "") // copied, not yet owned
-	s.turnUnits(3, unitOwned)
+	s.turnUnits(3, record.UnitOwned)
 	a.same(nearest, "SELECT id FROM v ORDER BY e <-> '[50,40,30]' LIMIT 100")
 	if got := ix.View().Rows(); got != 1980 {
 		t.Errorf("the index has %d rows, want 1980", got)

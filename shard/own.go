@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -79,7 +80,7 @@ func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase
 		return gid, twophase.Outcome{}, types.Errorf("0A000", "prepared transaction belongs to another database").
 			WithHint("Connect to the database where the transaction was prepared to finish it.")
 	}
-	d := decision{GID: gid.String(), State: twophase.Aborted}
+	d := record.Decision{GID: gid.String(), State: twophase.Aborted}
 	if e.Commit {
 		d.State, d.Participants = twophase.Committed, e.Participants
 	}

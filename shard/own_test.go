@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -40,7 +41,7 @@ func TestPreparedEndsSoon(t *testing.T) {
 	s.mu.Lock()
 	gid, _ := s.preparedAs("x")
 	s.mu.Unlock()
-	if _, err := s.logDecision(t.Context(), decision{GID: gid.String(), State: twophase.Committed}, func() error { return nil }); err != nil {
+	if _, err := s.logDecision(t.Context(), record.Decision{GID: gid.String(), State: twophase.Committed}, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	a.expect("SELECT count(*) FROM pg_prepared_xacts", "0")

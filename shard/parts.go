@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -65,18 +66,6 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 
 // partBytes is about how much of a transaction one part has.
 const partBytes = 8 << 20
-
-// partMark stands between a transaction's name and the number of a part. No name has it.
-const partMark = "\x00"
-
-// partOf names a part; names sort as the numbers do.
-func partOf(gid string, n int) string { return fmt.Sprintf("%s%s%08d", gid, partMark, n) }
-
-// wholeOf gives the name of the transaction that something prepared is a part of, or is.
-func wholeOf(gid string) string {
-	whole, _, _ := strings.Cut(gid, partMark)
-	return whole
-}
 
 // localRouter is the incarnation in the names of transactions of one shard: no router has it.
 const localRouter = 0
@@ -211,8 +200,8 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 				return err
 			}
 		}
-		name := partOf(gid, parts)
-		payload := prepared{GID: name, TxID: uint64(t.tx.ID), Batch: b.Encode()}.encode()
+		name := record.PartGID(gid, parts)
+		payload := record.Prepared{GID: name, TxID: uint64(t.tx.ID), Batch: b.Encode()}.Encode()
 		if err := fits(payload); err != nil {
 			return err
 		}
@@ -277,7 +266,7 @@ func (s *Shard) preparedParts(gid string) []string {
 	defer s.mu.Unlock()
 	var out []string
 	for name := range s.mu.prepared {
-		if name != gid && wholeOf(name) == gid {
+		if name != gid && record.WholeGID(name) == gid {
 			out = append(out, name)
 		}
 	}
@@ -294,7 +283,7 @@ func (s *Shard) isPrepared(gid string) bool {
 		return true
 	}
 	for name := range s.mu.prepared {
-		if wholeOf(name) == gid {
+		if record.WholeGID(name) == gid {
 			return true
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -32,7 +33,7 @@ func TestPowerLossInParts(t *testing.T) { losePower(t, 200, 100) }
 func losePower(t *testing.T, inParts int64, tries int) {
 	seed := uint64(time.Now().UnixNano())
 	rng := rand.New(rand.NewPCG(seed, 7))
-	rec := record(t, rng, inParts)
+	rec := recordHistory(t, rng, inParts)
 	whole := rec.history
 	cuts, step := 0, 1
 	for _, w := range rec.writes {
@@ -146,7 +147,7 @@ func endDecided(t *testing.T, name string, s *Shard) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		for gid := range s.mu.prepared {
-			if _, over := s.mu.decided[wholeOf(gid)]; over || isLocal(gid) {
+			if _, over := s.mu.decided[record.WholeGID(gid)]; over || isLocal(gid) {
 				return true
 			}
 		}
@@ -281,9 +282,9 @@ func (r *recording) told(f func()) {
 	f()
 }
 
-// record runs the workload. Whatever a session is told it then sees: so the greatest
+// recordHistory runs the workload. Whatever a session is told it then sees: so the greatest
 // timestamp that anybody could have read at covers it.
-func record(t *testing.T, rng *rand.Rand, inParts int64) *recording {
+func recordHistory(t *testing.T, rng *rand.Rand, inParts int64) *recording {
 	t.Helper()
 	disk := syncedRoot(t)
 	r := &recording{FS: disk, disk: disk, rng: rng, inParts: inParts}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -24,10 +25,10 @@ func (s *Shard) relock(ctx context.Context) error {
 	owners := map[string]*relocked{}
 	var locking []string // the names of what holds locks beside those of its writes
 	err := s.store().Prepared(func(p storage.Prepared) error {
-		o := owners[wholeOf(p.GID)]
+		o := owners[record.WholeGID(p.GID)]
 		if o == nil {
 			o = &relocked{txn.ID(s.txids.Add(1)), map[types.OID]int{}, map[types.OID]struct{}{}}
-			owners[wholeOf(p.GID)] = o
+			owners[record.WholeGID(p.GID)] = o
 		}
 		s.mu.Lock()
 		s.mu.prepared[p.GID] = &preparedTx{time: p.Time, locks: o.id, since: time.Now()}
@@ -51,7 +52,7 @@ func (s *Shard) relock(ctx context.Context) error {
 		}
 	}
 	err = s.store().Prepared(func(p storage.Prepared) error {
-		if err := s.relockRows(ctx, owners[wholeOf(p.GID)], p); err != nil {
+		if err := s.relockRows(ctx, owners[record.WholeGID(p.GID)], p); err != nil {
 			return fmt.Errorf("lock a row that %q has written: %w", p.GID, err)
 		}
 		return nil
@@ -64,7 +65,7 @@ func (s *Shard) relock(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		o := owners[wholeOf(gid)]
+		o := owners[record.WholeGID(gid)]
 		for _, l := range p.Locks {
 			if _, table := tableOfLock(l.Key); table || o.covers(l.Key) {
 				continue

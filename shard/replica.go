@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -25,7 +26,7 @@ func (s *Shard) Floor(ceiling hlc.Timestamp) hlc.Timestamp {
 // Beat appends a heartbeat, through the path that commits take, and gives its end.
 func (s *Shard) Beat(context.Context) (wal.LSN, error) {
 	end, _, err := s.appendRecord(wal.TypeHeartbeat, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
-		return heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.encode(), nil
+		return record.Heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.Encode(), nil
 	}, nil)
 	return end, err
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 )
@@ -85,7 +86,7 @@ func (s *Shard) resolved(p preparation) (twophase.Outcome, bool) {
 
 // deciderOf gives the shard that decides a transaction, 0 for none.
 func deciderOf(gid string) twophase.ShardID {
-	g, _ := twophase.ParseGID(wholeOf(gid))
+	g, _ := twophase.ParseGID(record.WholeGID(gid))
 	return g.Owner
 }
 
@@ -117,7 +118,7 @@ func (s *Shard) undecidedNow() []preparation {
 	defer s.mu.Unlock()
 	var out []preparation
 	for gid, p := range s.mu.prepared {
-		if p.time != 0 && (wholeOf(gid) == gid || !isLocal(gid)) {
+		if p.time != 0 && (record.WholeGID(gid) == gid || !isLocal(gid)) {
 			out = append(out, preparation{gid, p.time})
 		}
 	}

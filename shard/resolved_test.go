@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -237,12 +238,12 @@ func TestStandbyForgets(t *testing.T) {
 	defer closeShard(t, st)
 	for i := range 20 {
 		gid := twophase.GID{Incarnation: 1, Seq: uint64(i), Owner: 1}.String()
-		d := decision{GID: gid, State: twophase.Committed, Participants: []twophase.ShardID{2}}
+		d := record.Decision{GID: gid, State: twophase.Committed, Participants: []twophase.ShardID{2}}
 		_, err := p.logRecord(t.Context(), wal.TypeDecision, 0, func(ts hlc.Timestamp) ([]byte, error) {
 			var b storage.Batch
 			b.PutMeta(decisionKey(gid), decisionValue(ts, d))
 			d.Batch = b.Encode()
-			return d.encode(), p.claimDecision(gid)
+			return d.Encode(), p.claimDecision(gid)
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -338,7 +339,7 @@ func TestDecidedIsFree(t *testing.T) {
 	s.sessionOf(RouterRole).run("BEGIN; UPDATE t SET b = 1; PREPARE TRANSACTION 'hx:1:1:1'")
 	a.expect("SELECT b FROM t FOR UPDATE SKIP LOCKED", "")
 	a.refused("SELECT b FROM t FOR UPDATE NOWAIT", "55P03")
-	if _, err := s.logDecision(t.Context(), decision{GID: "hx:1:1:1", State: twophase.Committed}, func() error { return nil }); err != nil {
+	if _, err := s.logDecision(t.Context(), record.Decision{GID: "hx:1:1:1", State: twophase.Committed}, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 	a.expect("SELECT b FROM t FOR UPDATE SKIP LOCKED", "1")

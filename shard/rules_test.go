@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
@@ -362,8 +363,8 @@ func ownerIsAsked(t *testing.T) {
 	u := placement.Unit{N: 1}
 	x := writeRow(t, s, "xk", "new")
 	x.units.add(u)
-	gone := ownership{Units: []ownedUnit{{Unit: u, Epoch: 2, State: unitGone}}}
-	if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return gone.encode(), nil }); err != nil {
+	gone := record.Ownership{Units: []record.OwnedUnit{{Unit: u, Epoch: 2, State: record.UnitGone}}}
+	if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return gone.Encode(), nil }); err != nil {
 		t.Fatal(err)
 	}
 	_, err := x.log(t.Context(), wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return x.tx.Batch(false).Encode(), nil })
@@ -382,7 +383,7 @@ func sealed(t *testing.T, before string) *sqlShard {
 	if before != "" {
 		c.run(before)
 	}
-	if err := s.setState(t.Context(), wal.TypeSeal, slots(), unitOwned, unitSealed); err != nil {
+	if err := s.setState(t.Context(), wal.TypeSeal, slots(), record.UnitOwned, record.UnitSealed); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -412,7 +413,7 @@ func readsStop(t *testing.T) {
 	if len(done) > 0 {
 		t.Error("a read is answered that the new owner may know better")
 	}
-	if err := s.setState(t.Context(), wal.TypeSeal, slots(), unitReadsOff, unitOwned); err != nil {
+	if err := s.setState(t.Context(), wal.TypeSeal, slots(), record.UnitReadsOff, record.UnitOwned); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {

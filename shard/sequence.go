@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -336,7 +337,7 @@ func readMark(b []byte) (mark, error) {
 	case len(b) == 9 && b[8] == 1:
 		return mark{value: int64(binary.BigEndian.Uint64(b)), called: true}, nil
 	}
-	return mark{}, errPayload
+	return mark{}, record.ErrDamaged
 }
 
 // markBytes is the length of a mark in a log record.
@@ -349,7 +350,7 @@ func readMarks(payload []byte) ([]markOf, error) {
 		size = len(payload)
 	}
 	if len(payload) == 0 || len(payload)%size != 0 {
-		return nil, errPayload
+		return nil, record.ErrDamaged
 	}
 	var out []markOf
 	for one := range slices.Chunk(payload, size) {

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -158,15 +159,15 @@ func TestUnits(t *testing.T) {
 	check("unknown", false, false)
 	for _, s := range []struct {
 		name        string
-		state       unitState
+		state       record.UnitState
 		read, write bool
 	}{
-		{"owned", unitOwned, true, true},
-		{"sealed", unitSealed, true, false},
-		{"reads off", unitReadsOff, false, false},
-		{"gone", unitGone, false, false},
+		{"owned", record.UnitOwned, true, true},
+		{"sealed", record.UnitSealed, true, false},
+		{"reads off", record.UnitReadsOff, false, false},
+		{"gone", record.UnitGone, false, false},
 	} {
-		u.apply(0, ownership{Version: 3, Units: []ownedUnit{{Unit: slot, Epoch: 1, State: s.state}}})
+		u.apply(0, record.Ownership{Version: 3, Units: []record.OwnedUnit{{Unit: slot, Epoch: 1, State: s.state}}})
 		check(s.name, s.read, s.write)
 	}
 	if u.version != 3 {
@@ -193,7 +194,7 @@ func TestUnits(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if own, lost = u.adopt(m, 1); len(own.Units) != 0 || len(lost.Units) != 1 || lost.Units[0].State != unitGone {
+	if own, lost = u.adopt(m, 1); len(own.Units) != 0 || len(lost.Units) != 1 || lost.Units[0].State != record.UnitGone {
 		t.Errorf("a flip takes %v and gives %v", own.Units, lost.Units)
 	}
 }

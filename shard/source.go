@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -338,7 +339,7 @@ func (s *source) kept(units *ownedSet) error {
 	}
 	for _, n := range units.list {
 		u := placement.Unit{Space: units.space, N: n}
-		if x, ok := own.state[u]; ok && x.State == unitGone {
+		if x, ok := own.state[u]; ok && x.State == record.UnitGone {
 			return staleMap(u, x.Epoch, "it moved to another shard while it was read")
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -62,7 +63,7 @@ func (s *Shard) UnitBytes() (string, error) {
 	s.mu.Lock()
 	var owned []placement.Unit
 	for u, x := range s.mu.units.state {
-		if x.State == unitOwned {
+		if x.State == record.UnitOwned {
 			owned = append(owned, u)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
@@ -83,29 +84,18 @@ func (s *Shard) ownSpace(key []byte) bool {
 }
 
 func (t *Tail) read(rec wal.Record) ([]storage.Version, error) {
+	txn, err := record.Decode(rec)
+	if err != nil {
+		return nil, err
+	}
 	ts := hlc.Timestamp(rec.Time)
 	switch rec.Type {
-	case wal.TypeTxn, wal.TypeIngest:
-		return t.changed(rec.Payload, ts)
-	case wal.TypeDecision:
-		d, err := decodeDecision(rec.Payload)
-		if err != nil {
-			return nil, err
-		}
-		return t.changed(d.Batch, ts)
+	case wal.TypeTxn, wal.TypeIngest, wal.TypeDecision:
+		return t.changed(txn.Batch, ts), nil
 	case wal.TypePrepare:
-		p, err := decodePrepared(rec.Payload)
-		if err != nil {
-			return nil, err
-		}
-		t.prepared[p.GID], err = t.changed(p.Batch, 0)
-		return nil, err
+		t.prepared[txn.GID] = t.changed(txn.Batch, 0)
 	case wal.TypeResolve:
-		v, err := decodeResolution(rec.Payload)
-		if err != nil {
-			return nil, err
-		}
-		return t.resolved(v.GID, ts), nil
+		return t.resolved(txn.GID, ts), nil
 	}
 	return nil, nil
 }
@@ -126,11 +116,7 @@ func (t *Tail) resolved(gid string, ts hlc.Timestamp) []storage.Version {
 	return versions
 }
 
-func (t *Tail) changed(payload []byte, ts hlc.Timestamp) ([]storage.Version, error) {
-	b, err := storage.DecodeBatch(payload)
-	if err != nil {
-		return nil, err
-	}
+func (t *Tail) changed(b *storage.Batch, ts hlc.Timestamp) []storage.Version {
 	var out []storage.Version
 	for op := range b.Ops() {
 		v := storage.Version{Key: op.Key, Value: op.Value, Time: ts, WriteTime: ts, Tombstone: op.Tombstone}
@@ -150,5 +136,5 @@ func (t *Tail) changed(payload []byte, ts hlc.Timestamp) ([]storage.Version, err
 			out = append(out, v)
 		}
 	}
-	return out, nil
+	return out
 }

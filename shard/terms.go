@@ -3,6 +3,7 @@ package shard
 import (
 	"encoding/binary"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
@@ -27,7 +28,7 @@ func (s *Shard) TermStarts() (out []TermStart, err error) {
 	lo := []byte(termMeta)
 	err = s.store().MetaRange(lo, prefixEnd(lo), func(key, value []byte) error {
 		if len(key) != len(lo)+4 || len(value) < 8 {
-			return errPayload
+			return record.ErrDamaged
 		}
 		out = append(out, TermStart{
 			Term: binary.BigEndian.Uint32(key[len(lo):]), LSN: wal.LSN(binary.LittleEndian.Uint64(value)), Note: append([]byte(nil), value[8:]...),

@@ -7,25 +7,16 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
-)
-
-// unitState is what a shard may do with a unit.
-type unitState byte
-
-const (
-	unitOwned    unitState = 'o' // reads and writes
-	unitSealed   unitState = 's' // reads; writes wait for the move to end
-	unitReadsOff unitState = 'r' // neither, until the flip or its undoing
-	unitGone     unitState = 'g' // another shard has it
 )
 
 // units is the shard's own record of what it owns, rebuilt from storage and changed by
 // log records alone: a promoted standby knows what it may serve without asking anyone.
 type units struct {
 	version uint64 // of the cluster map that the shard has adopted
-	state   map[placement.Unit]ownedUnit
+	state   map[placement.Unit]record.OwnedUnit
 	sets    map[uint32]*ownedSet // by space, made when asked for since the last change
 
 	// settled holds the cells of each table as a map had them when they needed no record. While
@@ -34,37 +25,37 @@ type units struct {
 }
 
 func newUnits() *units {
-	return &units{state: map[placement.Unit]ownedUnit{}, sets: map[uint32]*ownedSet{}, settled: map[uint32]cluster.CellSet{}}
+	return &units{state: map[placement.Unit]record.OwnedUnit{}, sets: map[uint32]*ownedSet{}, settled: map[uint32]cluster.CellSet{}}
 }
 
 // set changes one unit.
-func (u *units) set(x ownedUnit) {
+func (u *units) set(x record.OwnedUnit) {
 	u.state[x.Unit] = x
 	delete(u.sets, x.Unit.Space)
 	delete(u.settled, x.Unit.Space)
 }
 
 // apply takes a record that is applied. A primary may have logged more of a unit after it.
-func (u *units) apply(ts hlc.Timestamp, o ownership) {
+func (u *units) apply(ts hlc.Timestamp, o record.Ownership) {
 	u.version = max(u.version, o.Version)
 	for _, x := range o.Units {
-		if x.since = ts; u.state[x.Unit].since <= ts {
+		if x.Since = ts; u.state[x.Unit].Since <= ts {
 			u.set(x)
 		}
 	}
 }
 
 // knows tells whether the shard has heard of a unit's epoch.
-func (u *units) knows(x ownedUnit) bool { return u.state[x.Unit].Epoch >= x.Epoch }
+func (u *units) knows(x record.OwnedUnit) bool { return u.state[x.Unit].Epoch >= x.Epoch }
 
 // may tells whether a statement may read (or write) a unit; the error is what a router
 // or client gets otherwise.
 func (u *units) may(unit placement.Unit, write bool) error {
 	x, ok := u.state[unit]
 	switch {
-	case !ok || x.State == unitGone:
+	case !ok || x.State == record.UnitGone:
 		return staleMap(unit, x.Epoch, "this shard does not own it")
-	case x.State == unitReadsOff, write && x.State == unitSealed:
+	case x.State == record.UnitReadsOff, write && x.State == record.UnitSealed:
 		return staleMap(unit, x.Epoch, "it is moving to another shard")
 	}
 	return nil
@@ -84,13 +75,13 @@ func (s *Shard) answersFor(t *table, n uint32) bool {
 // has tells whether a unit is the shard's, in whatever state.
 func (u *units) has(unit placement.Unit) bool {
 	x, ok := u.state[unit]
-	return ok && x.State != unitGone
+	return ok && x.State != record.UnitGone
 }
 
 // moving tells whether the end of a move decides where the unit is written.
 func (u *units) moving(unit placement.Unit) bool {
 	s := u.state[unit].State
-	return s == unitReadsOff || s == unitSealed
+	return s == record.UnitReadsOff || s == record.UnitSealed
 }
 
 // since tells whether the shard has heard of the units' epochs.
@@ -111,7 +102,7 @@ func (u *units) of(space uint32) *ownedSet {
 	}
 	set := &ownedSet{space: space, borders: &ownedSet{space: space}}
 	for unit, x := range u.state {
-		if unit.Space != space || x.State == unitGone {
+		if unit.Space != space || x.State == record.UnitGone {
 			continue
 		}
 		to := set
@@ -119,7 +110,7 @@ func (u *units) of(space uint32) *ownedSet {
 			to = set.borders
 		}
 		to.list = append(to.list, unit.N)
-		if x.State == unitReadsOff && !seeded("T20 the old owner stops reads before the flip") {
+		if x.State == record.UnitReadsOff && !seeded("T20 the old owner stops reads before the flip") {
 			to.readsOff = append(to.readsOff, unit.N)
 		}
 	}
@@ -185,7 +176,7 @@ func staleMap(unit placement.Unit, epoch uint32, why string) *types.Error {
 
 // adopt compares the cluster map with what the shard owns and gives the records to log:
 // units that are new here (OWN) and units that another shard has taken over.
-func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost ownership) {
+func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost record.Ownership) {
 	own.Version, lost.Version = m.Ownership, m.Ownership
 	own.Floor = hlc.Timestamp(m.Floor)
 	consider := func(unit placement.Unit, o cluster.Owner) {
@@ -195,9 +186,9 @@ func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost ownership) 
 		}
 		switch {
 		case o.Shard == me:
-			own.Units = append(own.Units, ownedUnit{Unit: unit, Epoch: o.Epoch, State: unitOwned})
-		case have.Epoch > 0 && have.State != unitGone:
-			lost.Units = append(lost.Units, ownedUnit{Unit: unit, Epoch: o.Epoch, State: unitGone})
+			own.Units = append(own.Units, record.OwnedUnit{Unit: unit, Epoch: o.Epoch, State: record.UnitOwned})
+		case have.Epoch > 0 && have.State != record.UnitGone:
+			lost.Units = append(lost.Units, record.OwnedUnit{Unit: unit, Epoch: o.Epoch, State: record.UnitGone})
 		}
 	}
 	for slot, o := range m.Slots {
@@ -218,7 +209,7 @@ func (u *units) adopt(m *cluster.Map, me cluster.ShardID) (own, lost ownership) 
 			u.settled[table] = set
 		}
 	}
-	byUnit := func(a, b ownedUnit) int {
+	byUnit := func(a, b record.OwnedUnit) int {
 		if a.Space != b.Space {
 			return int(int64(a.Space) - int64(b.Space))
 		}
@@ -238,17 +229,17 @@ func ownedKey(unit placement.Unit) []byte {
 	return binary.BigEndian.AppendUint32(b, unit.N)
 }
 
-func (x ownedUnit) value() []byte {
+func ownedValue(x record.OwnedUnit) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, x.Epoch), byte(x.State))
 }
 
-func loadOwned(key, value []byte) (ownedUnit, error) {
+func loadOwned(key, value []byte) (record.OwnedUnit, error) {
 	if len(key) != len(ownedMeta)+8 || len(value) != 5 {
-		return ownedUnit{}, fmt.Errorf("an ownership row has %d+%d bytes", len(key), len(value))
+		return record.OwnedUnit{}, fmt.Errorf("an ownership row has %d+%d bytes", len(key), len(value))
 	}
 	k := key[len(ownedMeta):]
-	return ownedUnit{
+	return record.OwnedUnit{
 		Unit:  placement.Unit{Space: binary.BigEndian.Uint32(k), N: binary.BigEndian.Uint32(k[4:])},
-		Epoch: binary.BigEndian.Uint32(value), State: unitState(value[4]),
+		Epoch: binary.BigEndian.Uint32(value), State: record.UnitState(value[4]),
 	}, nil
 }

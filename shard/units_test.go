@@ -3,13 +3,14 @@ package shard
 import (
 	"testing"
 
+	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 )
 
 func TestOwnedSet(t *testing.T) {
 	u := newUnits()
 	for n := range uint32(6) {
-		u.set(ownedUnit{Unit: placement.Unit{N: n}, Epoch: 1, State: unitOwned})
+		u.set(record.OwnedUnit{Unit: placement.Unit{N: n}, Epoch: 1, State: record.UnitOwned})
 	}
 	all := u.of(0)
 	if u.of(0) != all {
@@ -19,8 +20,8 @@ func TestOwnedSet(t *testing.T) {
 	if !part.since(u.of(0)) || part.has(0) || !part.has(1) || part.has(2) || !part.has(4) || part.has(9) || len(part.list) != 2 {
 		t.Errorf("the part of 1 and 4 is %v", part.list)
 	}
-	u.set(ownedUnit{Unit: placement.Unit{N: 2}, Epoch: 2, State: unitGone})
-	u.set(ownedUnit{Unit: placement.Unit{N: 4}, Epoch: 1, State: unitReadsOff})
+	u.set(record.OwnedUnit{Unit: placement.Unit{N: 2}, Epoch: 2, State: record.UnitGone})
+	u.set(record.OwnedUnit{Unit: placement.Unit{N: 4}, Epoch: 1, State: record.UnitReadsOff})
 	now := u.of(0)
 	if all.since(now) || part.since(now) {
 		t.Error("two units have changed, and an older set counts as the present one")
