@@ -66,13 +66,15 @@ var layers = map[string]layer{
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
+	"internal/tablecodec": {5, []string{"cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "types", "vecindex"}},
+
 	"session": {6, []string{
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},
 	"shard": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
-		"internal/record",
+		"internal/record", "internal/tablecodec",
 	}},
 	"router": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",

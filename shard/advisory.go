@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/txn"
@@ -240,7 +241,7 @@ func (e *Engine) lockList() []session.Lock {
 			if l.Mode = "ShareLock"; h.Mode == txn.Update {
 				l.Mode = "ExclusiveLock"
 			}
-		case rowPrefix, 'u':
+		case tablecodec.RowTag, 'u':
 			if h.Granted {
 				holder[h.Key] = h.ID
 				if shown[h.ID] {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -40,9 +41,9 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 		return nil, err
 	}
 	units := []uint32{0}
-	if tb.placer.Spread() {
+	if tb.Placer.Spread() {
 		space := uint32(0)
-		if tb.placer.Own() {
+		if tb.Placer.Own() {
 			space = uint32(rel.OID)
 		}
 		e.mu.Lock()
@@ -72,8 +73,8 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 		s.most = sampleSeen * want / max(len(units), 1)
 	}
 	for i, u := range units {
-		prefix := unitPrefix(tb.rel.OID, u)
-		if err := s.unit(ctx, e.store(), prefix, prefixEnd(prefix), len(units) < sampleUnits); err != nil {
+		prefix := tablecodec.UnitPrefix(tb.Rel.OID, u)
+		if err := s.unit(ctx, e.store(), prefix, tablecodec.PrefixEnd(prefix), len(units) < sampleUnits); err != nil {
 			return nil, err
 		}
 		if i+1 >= sampleUnits && s.seen >= sampleSeen*want {
@@ -161,11 +162,11 @@ func (s *sampling) piece(ctx context.Context, lo, hi []byte, places []int) (n in
 	it := s.view.Scan(lo, hi, false)
 	defer func() { err = cmp.Or(err, it.Close()) }()
 	for ; n < len(places) && it.Next(); n++ {
-		row, err := s.t.decode(it.Row().Value, nil)
+		row, err := s.t.Decode(it.Row().Value, nil)
 		if err != nil {
 			return n, err
 		}
-		s.out.Add(s.t.rel, row, places[n])
+		s.out.Add(s.t.Rel, row, places[n])
 	}
 	return n, ctx.Err()
 }
@@ -191,11 +192,11 @@ func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, byt
 				continue
 			}
 		}
-		row, err := s.t.decode(v.Value, nil)
+		row, err := s.t.Decode(v.Value, nil)
 		if err != nil {
 			return rows, bytes, nil, err
 		}
-		s.out.Add(s.t.rel, row, at)
+		s.out.Add(s.t.Rel, row, at)
 	}
 	return rows, bytes, last, it.Err()
 }
@@ -246,7 +247,7 @@ func (t *Tx) putStatistics(ctx context.Context, s *catalog.Statistics) error {
 		return err
 	}
 	for _, r := range rows {
-		key := append([]byte{catalogPrefix}, r.Key...)
+		key := append([]byte{tablecodec.CatalogTag}, r.Key...)
 		if err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
 			return err
 		}

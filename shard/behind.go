@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -118,7 +119,7 @@ func (b *behind) rows(c *scan, n int) (size int, err error) {
 		}
 		value, err := b.get(c, key, b.entries.At(b.at+i))
 		if err == nil && value != nil {
-			c.out[i], err = c.passing(unitOfRowKey(key))
+			c.out[i], err = c.passing(tablecodec.UnitOfRowKey(key))
 		}
 		if err != nil {
 			return 0, err
@@ -172,7 +173,7 @@ func (b *behind) walk(ctx context.Context, c *scan) error {
 // tells whether it is of a unit that the scan reads.
 func (b *behind) rowKey(c *scan, entry []byte) (key []byte, owned bool, err error) {
 	var unit uint32
-	b.key, unit, err = c.byIndex.appendRowKeyOf(b.key[:0], c.t.rel.OID, entry)
+	b.key, unit, err = c.byIndex.AppendRowKeyOf(b.key[:0], c.t.Rel.OID, entry)
 	return b.key, err == nil && c.units.has(unit), err
 }
 
@@ -190,7 +191,7 @@ func (b *behind) get(c *scan, key, entry []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	same, err := c.byIndex.leadsTo(row, entry, b.key[:0])
+	same, err := c.byIndex.Matches(row, entry, b.key[:0])
 	if err != nil || !same {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/pgcatalog"
 	"github.com/heliosdb/helios/storage"
@@ -43,7 +44,7 @@ func (s *Shard) Bootstrap(ctx context.Context, database, superuser, verifier str
 	}
 	var b storage.Batch
 	for _, c := range rows {
-		b.PutVersion(storage.Version{Key: append([]byte{catalogPrefix}, c.Key...), Value: c.Value, Time: bootTime, WriteTime: bootTime})
+		b.PutVersion(storage.Version{Key: append([]byte{tablecodec.CatalogTag}, c.Key...), Value: c.Value, Time: bootTime, WriteTime: bootTime})
 	}
 	b.PutVersion(storage.Version{Key: catalogMark, Time: bootTime, WriteTime: bootTime})
 	_, err = s.logRecord(ctx, wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })

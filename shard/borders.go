@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -34,8 +35,8 @@ func (e *Engine) borderFunctions() []*builtin.Func {
 	return []*builtin.Func{
 		function("set_borders", types.VoidOID, []types.OID{oid, types.Int4OID, big, bytea}, e.setBorders),
 		e.borderFunction("border_rows", bytea, []types.OID{big, big, bytea, big}, false, func(ctx context.Context, s *source, t *table, a []types.Value) (types.Value, error) {
-			if !t.placer.Borders().Has(uint32(a[0].AsInt())) {
-				return types.Null, errBorders(t.rel)
+			if !t.Placer.Borders().Has(uint32(a[0].AsInt())) {
+				return types.Null, errBorders(t.Rel)
 			}
 			found, err := s.borderRows(ctx, t, uint32(a[1].AsInt()), a[2].AsBytes(), hlc.Timestamp(max(0, a[3].AsInt())))
 			if err != nil {
@@ -72,7 +73,7 @@ func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, wa
 			return types.Null, err
 		}
 		if !waits {
-			if err := t.tx.Lock(ctx, tableLock(rel.OID), txn.KeyShare, txn.NoWait, 0); err != nil {
+			if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.OID), txn.KeyShare, txn.NoWait, 0); err != nil {
 				return types.Null, err
 			}
 		}
@@ -132,7 +133,7 @@ func (e *Engine) setBorders(ctx context.Context, c *conn, a []types.Value) (type
 // borderRows goes through a cell from a primary key on. It locks the rows that get a copy and were
 // written after since, and gives them as they are then.
 func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []byte, since hlc.Timestamp) (*placement.BorderRows, error) {
-	if err := s.touch(ctx, t, t.unit(cell)); err != nil {
+	if err := s.touch(ctx, t, t.Unit(cell)); err != nil {
 		return nil, err
 	}
 	r, err := s.e.read(ctx, 0, &start{}, false)
@@ -140,8 +141,8 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 		return nil, err
 	}
 	defer r.close()
-	prefix := unitPrefix(t.rel.OID, cell)
-	it := r.snap.Scan(slices.Concat(prefix, from), prefixEnd(prefix), false)
+	prefix := tablecodec.UnitPrefix(t.Rel.OID, cell)
+	it := r.snap.Scan(slices.Concat(prefix, from), tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	out := &placement.BorderRows{At: int64(r.at)}
 	for size := 0; it.Next(); {
@@ -153,11 +154,11 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 		if out.Rows++; v.Time <= since {
 			continue
 		}
-		row, err := t.decode(v.Value, nil)
+		row, err := t.Decode(v.Value, nil)
 		if err != nil {
 			return nil, err
 		}
-		if _, ok := t.placer.CopyOf(cell, row); !ok {
+		if _, ok := t.Placer.CopyOf(cell, row); !ok {
 			continue
 		}
 		row, free, err := s.rowToFill(ctx, t, slices.Clone(v.Key))
@@ -170,8 +171,8 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 		if row == nil {
 			continue
 		}
-		if c, ok := t.placer.CopyOf(cell, row); ok {
-			c.Row = t.encode(row)
+		if c, ok := t.Placer.CopyOf(cell, row); ok {
+			c.Row = t.Encode(row)
 			out.Copies, size = append(out.Copies, c), size+len(c.Row)
 		}
 	}
@@ -207,10 +208,10 @@ func readCopies(list types.Value) (copies []placement.Copy, err error) {
 // lockCopy locks the place of a copy, and gives what is there now: it may be newer than any
 // snapshot of the transaction.
 func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait txn.Wait) (key, value []byte, there bool, err error) {
-	if err := s.touch(ctx, t, t.unit(c.Cell)); err != nil {
+	if err := s.touch(ctx, t, t.Unit(c.Cell)); err != nil {
 		return nil, nil, false, err
 	}
-	key = append(unitPrefix(t.rel.OID, c.Cell), c.Key...)
+	key = append(tablecodec.UnitPrefix(t.Rel.OID, c.Cell), c.Key...)
 	if err := s.t.tx.Lock(ctx, key, txn.Update, wait, 0); err != nil {
 		return nil, nil, false, err
 	}
@@ -221,14 +222,14 @@ func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait 
 // putCopy writes a copy, unless it is there. Who has its place locked has let go of the row, and
 // is about to end.
 func (s *source) putCopy(ctx context.Context, t *table, c placement.Copy) error {
-	if !t.placer.Borders().Has(c.Cell) {
-		return errBorders(t.rel)
+	if !t.Placer.Borders().Has(c.Cell) {
+		return errBorders(t.Rel)
 	}
 	key, _, there, err := s.lockCopy(ctx, t, c, txn.Block)
 	if there || err != nil {
 		return err
 	}
-	row, err := t.decode(c.Row, nil)
+	row, err := t.Decode(c.Row, nil)
 	if err != nil {
 		return err
 	}
@@ -244,7 +245,7 @@ func (s *source) dropCopy(ctx context.Context, t *table, c placement.Copy) error
 	if !there || err != nil {
 		return err
 	}
-	row, err := t.decode(value, nil)
+	row, err := t.Decode(value, nil)
 	if err != nil {
 		return err
 	}
@@ -256,10 +257,10 @@ func (s *source) dropCopy(ctx context.Context, t *table, c placement.Copy) error
 
 // clearCopies removes some copies of a border cell that is in force no more, and counts them.
 func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int, err error) {
-	if !cluster.IsBorder(cell) || t.placer.Borders().Has(cell) {
-		return 0, errBorders(t.rel)
+	if !cluster.IsBorder(cell) || t.Placer.Borders().Has(cell) {
+		return 0, errBorders(t.Rel)
 	}
-	if err := s.touch(ctx, t, t.unit(cell)); err != nil {
+	if err := s.touch(ctx, t, t.Unit(cell)); err != nil {
 		return 0, err
 	}
 	r, err := s.e.read(ctx, 0, &start{}, false)
@@ -267,8 +268,8 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 		return 0, err
 	}
 	defer r.close()
-	prefix := unitPrefix(t.rel.OID, cell)
-	it := r.snap.Scan(prefix, prefixEnd(prefix), false)
+	prefix := tablecodec.UnitPrefix(t.Rel.OID, cell)
+	it := r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for ; n < copiesMost && it.Next(); n++ {
 		if err := s.dropCopy(ctx, t, placement.Copy{Cell: cell, Key: it.Version().Key[len(prefix):]}); err != nil {
@@ -282,8 +283,8 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 // removes their copies when rows change.
 func (t *table) inForce(cells []uint32) error {
 	for _, cell := range cells {
-		if cluster.IsBorder(cell) && !t.placer.Borders().Has(cell) {
-			return types.Errorf("ZH003", "stale schema: table %q has no boundary replica cell %d", t.rel.Name, cell)
+		if cluster.IsBorder(cell) && !t.Placer.Borders().Has(cell) {
+			return types.Errorf("ZH003", "stale schema: table %q has no boundary replica cell %d", t.Rel.Name, cell)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -44,7 +45,7 @@ type build struct {
 	*Building
 	s     *Shard
 	t     *table
-	x     *index
+	x     *tablecodec.Index
 	ix    *vecindex.Index
 	since hlc.Timestamp // all rows are read as of later
 
@@ -53,8 +54,8 @@ type build struct {
 }
 
 // beginBuild has an index filled, unless that is under way.
-func (s *Shard) beginBuild(t *table, x *index, ix *vecindex.Index) {
-	b := &build{Building: &Building{Table: t.rel.OID, Index: x.OID}, s: s, t: t, x: x, ix: ix}
+func (s *Shard) beginBuild(t *table, x *tablecodec.Index, ix *vecindex.Index) {
+	b := &build{Building: &Building{Table: t.Rel.OID, Index: x.OID}, s: s, t: t, x: x, ix: ix}
 	b.phase("waiting for writers before build")
 	v := &s.vectors
 	v.mu.Lock()
@@ -95,8 +96,8 @@ func (b *build) wanted() error {
 // erase removes what was written after the index was dropped, which has removed the rest.
 func (b *build) erase(ctx context.Context) error {
 	var all storage.Batch
-	prefix := indexKeyPrefix(b.Index)
-	all.DeleteRange(prefix, prefixEnd(prefix))
+	prefix := tablecodec.IndexPrefix(b.Index)
+	all.DeleteRange(prefix, tablecodec.PrefixEnd(prefix))
 	_, err := b.s.logRecord(ctx, wal.TypeDrop, 0, func(hlc.Timestamp) ([]byte, error) { return all.Encode(), nil })
 	return err
 }
@@ -157,11 +158,11 @@ const buildRows = 2000
 
 // add writes the entry of a row.
 func (b *build) add(ctx context.Context, v storage.Version) error {
-	row, err := b.t.decode(v.Value, b.x.reads)
+	row, err := b.t.Decode(v.Value, b.x.Reads)
 	if err != nil {
 		return err
 	}
-	vector, in, err := b.x.vectorOf(row)
+	vector, in, err := b.x.VectorOf(row)
 	if err != nil { // see checkVectors: it came too late to be refused
 		b.s.logger.Warn("a row has no vector for an index", "index", b.x.Name, "key", v.Key, "err", err)
 		vector, in = nil, true
@@ -200,11 +201,11 @@ func (b *build) train(ctx context.Context, rows int) error {
 		if !in() {
 			return nil
 		}
-		row, err := b.t.decode(v.Value, b.x.reads)
+		row, err := b.t.Decode(v.Value, b.x.Reads)
 		if err != nil {
 			return err
 		}
-		if vector, _, err := b.x.vectorOf(row); err == nil && vector != nil {
+		if vector, _, err := b.x.VectorOf(row); err == nil && vector != nil {
 			sample = append(sample, vector)
 		}
 		return nil
@@ -221,7 +222,7 @@ func (b *build) train(ctx context.Context, rows int) error {
 
 // waitWriters waits for the transactions that have written to the table by now.
 func (b *build) waitWriters(ctx context.Context) error {
-	key := string(tableLock(b.Table))
+	key := string(tablecodec.TableLock(b.Table))
 	before := b.s.locks.Holders(key)
 	for {
 		now := b.s.locks.Holders(key)

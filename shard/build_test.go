@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/tablecodec"
 )
 
 // eventually waits until something is so, for much longer than it takes.
@@ -57,8 +59,8 @@ func TestDropWhileBuilt(t *testing.T) {
 	}
 	sn := db.store().Snapshot(db.Visible(), nil)
 	defer sn.Close()
-	prefix := indexKeyPrefix(b.Index)
-	it := sn.Scan(prefix, prefixEnd(prefix), false)
+	prefix := tablecodec.IndexPrefix(b.Index)
+	it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	left := 0
 	for it.Next() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -30,7 +31,7 @@ func catalogKeys(keys iter.Seq[[]byte]) (w catalogWrite) {
 }
 
 func isCatalogKey(key []byte) bool {
-	return len(key) > 0 && (key[0] == catalogPrefix || key[0] == catalogMark[0])
+	return len(key) > 0 && (key[0] == tablecodec.CatalogTag || key[0] == catalogMark[0])
 }
 
 // catalogWriteOf returns what a batch does to the catalog. Versions that are copied from another
@@ -67,7 +68,7 @@ func (w catalogWrite) applyTo(old *catalog.Catalog, store *storage.Store, sn *st
 	var changes []catalog.Change
 	slices.SortFunc(w.keys, slices.Compare)
 	for _, key := range slices.CompactFunc(w.keys, slices.Equal) {
-		if key[0] != catalogPrefix {
+		if key[0] != tablecodec.CatalogTag {
 			continue
 		}
 		row, found, err := sn.Get(key)

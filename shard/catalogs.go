@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 )
@@ -107,7 +108,7 @@ type rowsRead struct {
 func (s *Shard) readCatalog(sn *storage.Snapshot, version hlc.Timestamp) (*catalog.Catalog, error) {
 	var rows [][2][]byte
 	before, written := s.mu.read, map[string]hlc.Timestamp{}
-	it := sn.Scan([]byte{catalogPrefix}, []byte{catalogPrefix + 1}, false)
+	it := sn.Scan([]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}, false)
 	for it.Next() {
 		v := it.Version()
 		row := [2][]byte{slices.Clone(v.Key[1:])}
@@ -138,9 +139,9 @@ func (s *Shard) readCatalog(sn *storage.Snapshot, version hlc.Timestamp) (*catal
 // loadStatistics puts the statistics of a snapshot into the newest catalog, of which nothing
 // else has changed.
 func (s *Shard) loadStatistics(sn *storage.Snapshot) error {
-	lo := []byte{catalogPrefix, catalog.StatisticsKey}
+	lo := []byte{tablecodec.CatalogTag, catalog.StatisticsKey}
 	var rows [][2][]byte
-	it := sn.Scan(lo, prefixEnd(lo), false)
+	it := sn.Scan(lo, tablecodec.PrefixEnd(lo), false)
 	for it.Next() {
 		v := it.Version()
 		rows = append(rows, [2][]byte{slices.Clone(v.Key[1:]), slices.Clone(v.Value)})

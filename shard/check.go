@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -50,14 +51,14 @@ func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error)
 	found := &exec.TableCheck{}
 	err := t.checking(ctx, oid, func(c *checking) error {
 		found = &c.found
-		c.units = c.units.withBorders(c.t.placer.Borders().Has)
+		c.units = c.units.withBorders(c.t.Placer.Borders().Has)
 		if err := c.open(ctx); err != nil {
 			return err
 		}
 		if err := c.rows(ctx); err != nil {
 			return err
 		}
-		for _, x := range c.t.vectors {
+		for _, x := range c.t.Vectors {
 			if err := c.vectorEntries(ctx, x); err != nil {
 				return err
 			}
@@ -113,13 +114,13 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*
 
 // open finds the indexes that can be checked.
 func (c *checking) open(ctx context.Context) error {
-	for _, x := range c.t.rel.AllIndexes() {
-		if x.Global == 0 && c.t.index(x.OID) == nil {
+	for _, x := range c.t.Rel.AllIndexes() {
+		if x.Global == 0 && c.t.Index(x.OID) == nil {
 			continue
 		}
 		c.found.Index(x.OID).Filling = x.Filling
 		if hidden, ok := c.cat.ByOID(x.Global); ok && !x.Filling {
-			ix, err := exec.CompileIndex(ctx, c.t.rel, x, indexEnv(c.cat, c.t.rel))
+			ix, err := exec.CompileIndex(ctx, c.t.Rel, x, tablecodec.IndexEnv(c.cat, c.t.Rel))
 			if err != nil {
 				return err
 			}
@@ -130,7 +131,7 @@ func (c *checking) open(ctx context.Context) error {
 			c.keys = append(c.keys, k)
 		}
 	}
-	for _, x := range c.t.vectors {
+	for _, x := range c.t.Vectors {
 		ix, err := c.s.e.vectorIndex(ctx, x)
 		if err != nil {
 			return err
@@ -146,22 +147,22 @@ func (c *checking) open(ctx context.Context) error {
 
 // rows looks at every row.
 func (c *checking) rows(ctx context.Context) error {
-	prefix := tablePrefix(c.t.rel.OID)
-	it := c.s.r.snap.Scan(prefix, prefixEnd(prefix), false)
+	prefix := tablecodec.TablePrefix(c.t.Rel.OID)
+	it := c.s.r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
 		v := it.Version()
-		unit := unitOfRowKey(v.Key)
+		unit := tablecodec.UnitOfRowKey(v.Key)
 		if !c.units.has(unit) {
 			continue
 		}
 		if c.found.Rows++; c.found.Rows%1024 == 0 && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if c.t.rel.Hidden {
+		if c.t.Rel.Hidden {
 			c.found.Sum += exec.SumRow(v.Value)
 		}
-		row, err := c.t.decode(v.Value, nil)
+		row, err := c.t.Decode(v.Value, nil)
 		if err != nil {
 			return err
 		}
@@ -185,12 +186,12 @@ func (c *checking) row(unit uint32, row types.Row) error {
 			x.KeySum += exec.SumRow(types.AppendRow(nil, k.types, entry))
 		}
 	}
-	for _, x := range c.t.indexes {
+	for _, x := range c.t.Indexes {
 		found := c.found.Index(x.OID)
 		if found.Filling {
 			continue
 		}
-		e, in, err := c.t.entry(x, unit, row)
+		e, in, err := c.t.Entry(x, unit, row)
 		if err != nil {
 			return err
 		}
@@ -211,29 +212,29 @@ func (c *checking) row(unit uint32, row types.Row) error {
 			found.Missing++
 		}
 		if found.First == "" {
-			found.First = exec.KeyText(c.t.rel, exec.PrimaryKey(c.t.rel), row)
+			found.First = exec.KeyText(c.t.Rel, exec.PrimaryKey(c.t.Rel), row)
 		}
 	}
 	return nil
 }
 
 // entry tells whether a row's entry is there, and whether it is that of the row as it is.
-func (c *checking) entry(x *index, e entry, row types.Row) (there, right bool, err error) {
-	stored, there, err := c.entries.Get(e.key)
-	if err != nil || !there || !x.vector() {
+func (c *checking) entry(x *tablecodec.Index, e tablecodec.Entry, row types.Row) (there, right bool, err error) {
+	stored, there, err := c.entries.Get(e.Key)
+	if err != nil || !there || !x.IsVector() {
 		return there, there, err
 	}
-	vector, _, err := x.vectorOf(row)
+	vector, _, err := x.VectorOf(row)
 	return true, err == nil && c.vectors[x.OID].View().Holds(stored.Value, vector), err
 }
 
 // vectorEntries looks for entries that no row has, and compares all with what is in memory.
-func (c *checking) vectorEntries(ctx context.Context, x *index) error {
+func (c *checking) vectorEntries(ctx context.Context, x *tablecodec.Index) error {
 	found, ix := c.found.Index(x.OID), c.vectors[x.OID]
 	if ix == nil {
 		return nil
 	}
-	prefix := indexKeyPrefix(x.OID)
+	prefix := tablecodec.IndexPrefix(x.OID)
 	c.s.e.applying.Lock() // both as they are at one moment: rows change their lists at any time
 	view := ix.View()
 	it := c.s.r.snap.Scan(prefix, binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta), false)
@@ -247,7 +248,7 @@ func (c *checking) vectorEntries(ctx context.Context, x *index) error {
 	var sum uint64
 	for it.Next() {
 		v := it.Version()
-		key := v.Key[indexPrefixBytes:]
+		key := v.Key[tablecodec.IndexPrefixBytes:]
 		if !c.units.has(binary.BigEndian.Uint32(key)) {
 			continue
 		}
@@ -284,8 +285,8 @@ func sumEntry(op vecindex.Op) uint64 {
 // copies lists some copies of a border cell, from a primary key on: each with the cell that its row
 // belongs in, and with a sum in the place of its columns.
 func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, err error) {
-	prefix := unitPrefix(c.t.rel.OID, cell)
-	it := c.s.r.snap.Scan(slices.Concat(prefix, from), prefixEnd(prefix), false)
+	prefix := tablecodec.UnitPrefix(c.t.Rel.OID, cell)
+	it := c.s.r.snap.Scan(slices.Concat(prefix, from), tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for size := 0; it.Next(); {
 		key := slices.Clone(it.Version().Key[len(prefix):])
@@ -293,15 +294,15 @@ func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, e
 			out.Next = key
 			break
 		}
-		row, err := c.t.decode(it.Version().Value, nil)
+		row, err := c.t.Decode(it.Version().Value, nil)
 		if err != nil {
 			return out, err
 		}
-		home, err := c.t.placer.Row(row)
+		home, err := c.t.Placer.Row(row)
 		if err != nil {
 			return out, err
 		}
-		out.Copies, size = append(out.Copies, placement.Copy{Cell: home.N, Key: key, Sum: exec.SumRow(c.t.encode(row))}), size+len(key)
+		out.Copies, size = append(out.Copies, placement.Copy{Cell: home.N, Key: key, Sum: exec.SumRow(c.t.Encode(row))}), size+len(key)
 	}
 	return out, it.Err()
 }
@@ -311,7 +312,7 @@ func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, e
 func (c *checking) originals(cell uint32, copies []placement.Copy) (found exec.CopyCheck, err error) {
 	for _, x := range copies {
 		found.Copies++
-		stored, there, err := c.entries.Get(append(unitPrefix(c.t.rel.OID, x.Cell), x.Key...))
+		stored, there, err := c.entries.Get(append(tablecodec.UnitPrefix(c.t.Rel.OID, x.Cell), x.Key...))
 		if err != nil {
 			return found, err
 		}
@@ -319,12 +320,12 @@ func (c *checking) originals(cell uint32, copies []placement.Copy) (found exec.C
 			found.Extra++
 			continue
 		}
-		row, err := c.t.decode(stored.Value, nil)
+		row, err := c.t.Decode(stored.Value, nil)
 		if err != nil {
 			return found, err
 		}
-		if own, ok := c.t.placer.CopyOf(x.Cell, row); !ok || own.Cell != cell || exec.SumRow(c.t.encode(row)) != x.Sum {
-			found.Add(exec.CopyCheck{Wrong: 1, First: exec.KeyText(c.t.rel, exec.PrimaryKey(c.t.rel), row)})
+		if own, ok := c.t.Placer.CopyOf(x.Cell, row); !ok || own.Cell != cell || exec.SumRow(c.t.Encode(row)) != x.Sum {
+			found.Add(exec.CopyCheck{Wrong: 1, First: exec.KeyText(c.t.Rel, exec.PrimaryKey(c.t.Rel), row)})
 		}
 	}
 	return found, nil

@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/storage"
@@ -63,31 +64,31 @@ func TestCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	plain, near := tb.indexes[0], tb.vectors[0]
-	entryOf := func(x *index, id int) (key, value []byte) {
+	plain, near := tb.Indexes[0], tb.Vectors[0]
+	entryOf := func(x *tablecodec.Index, id int) (key, value []byte) {
 		t.Helper()
 		sn := db.store().Snapshot(db.store().Visible(), skipIntents)
 		defer sn.Close()
-		prefix := tablePrefix(rel.OID)
-		it := sn.Scan(prefix, prefixEnd(prefix), false)
+		prefix := tablecodec.TablePrefix(rel.OID)
+		it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 		defer it.Close()
 		for it.Next() {
-			row, err := tb.decode(it.Version().Value, nil)
+			row, err := tb.Decode(it.Version().Value, nil)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if row[0].AsInt() != int64(id) {
 				continue
 			}
-			e, _, err := tb.entry(x, unitOfRowKey(it.Version().Key), row)
+			e, _, err := tb.Entry(x, tablecodec.UnitOfRowKey(it.Version().Key), row)
 			if err != nil {
 				t.Fatal(err)
 			}
-			v, _, err := sn.Get(e.key)
+			v, _, err := sn.Get(e.Key)
 			if err != nil {
 				t.Fatal(err)
 			}
-			return e.key, v.Value
+			return e.Key, v.Value
 		}
 		t.Fatalf("no row %d", id)
 		return nil, nil

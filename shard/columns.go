@@ -32,11 +32,11 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 	if err != nil {
 		return nil, false, err
 	}
-	into := slices.Repeat([]int{-1}, len(t.types))
+	into := slices.Repeat([]int{-1}, len(t.Types))
 	for i, a := range n.Attrs {
 		into[a] = i
 	}
-	c := &columnScan{scan: scan{s: s, t: t, n: n, units: units}, reader: types.NewColumnReader(t.types, into)}
+	c := &columnScan{scan: scan{s: s, t: t, n: n, units: units}, reader: types.NewColumnReader(t.Types, into)}
 	return c, true, c.open(ctx, env)
 }
 
@@ -54,13 +54,13 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 		b.Cols = make([]types.Column, len(c.n.Attrs))
 	}
 	for i, a := range c.n.Attrs {
-		b.Cols[i].Reset(types.ColumnKind(c.t.types[a]), exec.ColumnBatch)
+		b.Cols[i].Reset(types.ColumnKind(c.t.Types[a]), exec.ColumnBatch)
 	}
 	rows := &c.stored
 	if err := c.gather(ctx, rows); err != nil {
 		return sqlError(err)
 	}
-	if err := c.reader.ReadAll(b.Cols, rows.Bytes, rows.Ends, c.t.missing); err != nil {
+	if err := c.reader.ReadAll(b.Cols, rows.Bytes, rows.Ends, c.t.Missing); err != nil {
 		return err
 	}
 	b.N = len(rows.Ends)

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -20,7 +21,7 @@ var errJoined = types.Errorf("55000", "the shard has joined the cluster already"
 
 // CatalogRanges are the keys of the catalog, and the one that has it read anew.
 func CatalogRanges() (rows, mark [][2][]byte) {
-	return [][2][]byte{{[]byte{catalogPrefix}, []byte{catalogPrefix + 1}}}, [][2][]byte{{catalogMark, []byte{catalogMark[0] + 1}}}
+	return [][2][]byte{{[]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}}}, [][2][]byte{{catalogMark, []byte{catalogMark[0] + 1}}}
 }
 
 // KeepCatalog removes the catalog's rows but those whose keys another shard has sent.
@@ -58,7 +59,7 @@ func (s *Shard) ReferenceTables() (map[placement.Unit]hlc.Timestamp, error) {
 		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Placement.Strategy != catalog.Reference {
 			continue
 		}
-		row, _, err := sn.Get(append([]byte{catalogPrefix}, catalog.RelationKey(rel.OID)...))
+		row, _, err := sn.Get(append([]byte{tablecodec.CatalogTag}, catalog.RelationKey(rel.OID)...))
 		if err != nil {
 			return nil, err
 		}

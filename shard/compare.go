@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -168,10 +169,10 @@ func (s *Shard) SumAt(ctx context.Context, at wal.LSN, x Stretch) (sum storage.D
 
 // relationEnd is behind all keys of the relation to which one belongs.
 func relationEnd(key []byte) []byte {
-	if len(key) >= 5 && (key[0] == rowPrefix || key[0] == indexPrefix) {
-		return prefixEnd(key[:5])
+	if len(key) >= 5 && (key[0] == tablecodec.RowTag || key[0] == tablecodec.IndexTag) {
+		return tablecodec.PrefixEnd(key[:5])
 	}
-	return prefixEnd(key[:1])
+	return tablecodec.PrefixEnd(key[:1])
 }
 
 // NameOf says what lies in a stretch.
@@ -180,16 +181,16 @@ func (s *Shard) NameOf(x Stretch) string {
 	switch {
 	case x.Rest:
 		return "the state of slots, sequences and transactions"
-	case len(key) < 5 || key[0] != rowPrefix && key[0] != indexPrefix:
+	case len(key) < 5 || key[0] != tablecodec.RowTag && key[0] != tablecodec.IndexTag:
 		return "the catalog"
 	}
 	oid := types.OID(binary.BigEndian.Uint32(key[1:]))
 	for rel := range s.Catalog().Relations() {
-		if key[0] == rowPrefix && rel.OID == oid {
+		if key[0] == tablecodec.RowTag && rel.OID == oid {
 			return fmt.Sprintf("table %s.%s", rel.Schema, rel.Name)
 		}
 		for _, i := range rel.Indexes {
-			if key[0] == indexPrefix && i.OID == oid {
+			if key[0] == tablecodec.IndexTag && i.OID == oid {
 				return fmt.Sprintf("index %s.%s", rel.Schema, i.Name)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -42,7 +43,7 @@ func (c *unitCounter) fill(ctx context.Context, store *storage.Store, last *unit
 		changes = store.TakeChanges()
 	}
 	for u, n := range c.units {
-		lo, hi := unitRange(types.OID(u.Space), u)
+		lo, hi := tablecodec.UnitRange(types.OID(u.Space), u)
 		stale, err := last == nil || last.units[u] == nil, error(nil)
 		if !stale && recount {
 			stale, err = store.Touched(changes, lo, hi)

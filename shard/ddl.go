@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -132,7 +133,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 		return err
 	}
 	for _, r := range rows {
-		key := append([]byte{catalogPrefix}, r.Key...)
+		key := append([]byte{tablecodec.CatalogTag}, r.Key...)
 		if err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
@@ -183,7 +184,7 @@ func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, change
 func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	switch f.Kind {
 	case ddl.LockTable, ddl.FillKeys: // a router fills them
-		return t.tx.Lock(ctx, tableLock(f.Table), txn.Update, txn.Block, 0)
+		return t.tx.Lock(ctx, tablecodec.TableLock(f.Table), txn.Update, txn.Block, 0)
 	case ddl.DropSequence:
 		return nil // its number is never given again, so its mark is never read
 	case ddl.SetSequence:
@@ -195,7 +196,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		}
 	}
 	if !f.Online {
-		if err := t.tx.Lock(ctx, tableLock(f.Table), txn.Update, txn.Block, 0); err != nil {
+		if err := t.tx.Lock(ctx, tablecodec.TableLock(f.Table), txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
 	}
@@ -203,7 +204,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 	case ddl.FillEmpty, ddl.DropTable:
 		return t.clear(ctx, before, f.Table)
 	case ddl.DropIndex:
-		return t.clearPrefix(ctx, indexKeyPrefix(f.Index))
+		return t.clearPrefix(ctx, tablecodec.IndexPrefix(f.Index))
 	case ddl.FillIndex:
 		return t.fillIndex(ctx, before, after, f)
 	}
@@ -240,7 +241,7 @@ func (t *Tx) answerFor(ctx context.Context, cat *catalog.Catalog, oid types.OID)
 		return err
 	}
 	for _, n := range own.list {
-		if err := s.touch(ctx, tb, tb.unit(n)); err != nil {
+		if err := s.touch(ctx, tb, tb.Unit(n)); err != nil {
 			return err
 		}
 	}
@@ -255,7 +256,7 @@ func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID) err
 		return nil // made in this transaction, or gone
 	}
 	for _, x := range rel.Indexes {
-		if err := t.clearPrefix(ctx, indexKeyPrefix(x.OID)); err != nil {
+		if err := t.clearPrefix(ctx, tablecodec.IndexPrefix(x.OID)); err != nil {
 			return err
 		}
 	}
@@ -266,7 +267,7 @@ func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID) err
 	if err := t.clearEntries(ctx, tb); err != nil {
 		return err
 	}
-	return t.clearPrefix(ctx, tablePrefix(oid))
+	return t.clearPrefix(ctx, tablecodec.TablePrefix(oid))
 }
 
 // newest opens a snapshot of everything committed, for work under a table's lock.
@@ -284,7 +285,7 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte) error {
 		return err
 	}
 	defer s.r.close()
-	it := s.view().Scan(prefix, prefixEnd(prefix), false)
+	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
 		if err := t.shrink(); err != nil {
@@ -315,15 +316,15 @@ func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own boo
 		return err
 	}
 	defer s.r.close()
-	prefix := tablePrefix(tb.rel.OID)
-	it := s.view().Scan(prefix, prefixEnd(prefix), false)
+	prefix := tablecodec.TablePrefix(tb.Rel.OID)
+	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	unit, own, known := uint32(0), false, false
 	for it.Next() {
-		if n := unitOfRowKey(it.Row().Key); n != unit || !known {
+		if n := tablecodec.UnitOfRowKey(it.Row().Key); n != unit || !known {
 			unit, own, known = n, t.e.answersFor(tb, n), true
 		}
-		row, err := tb.decode(it.Row().Value, nil)
+		row, err := tb.Decode(it.Row().Value, nil)
 		if err != nil && !own {
 			continue
 		}
@@ -347,7 +348,7 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 	if err != nil {
 		return err
 	}
-	x := tb.index(f.Index)
+	x := tb.Index(f.Index)
 	if x == nil { // routers keep it
 		return nil
 	}
@@ -358,17 +359,17 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 		}
 	}
 	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) error {
-		e, in, err := tb.entry(x, unit, row)
+		e, in, err := tb.Entry(x, unit, row)
 		if err != nil && own {
 			return err
 		}
 		if err != nil || !in {
-			return nil //nolint:nilerr // see entriesElsewhere
+			return nil //nolint:nilerr // see tablecodec.Table.EntriesOfCopy
 		}
 		if err := t.grow(); err != nil {
 			return err
 		}
-		return t.tx.Put(e.key, nil)
+		return t.tx.Put(e.Key, nil)
 	})
 	if err == nil && x.Unique {
 		err = t.checkUnique(ctx, tb, x)
@@ -378,26 +379,26 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 
 // checkUnique holds that no two rows of this shard have the same value in a new index. Entries of
 // equal values lie side by side, so none has to be remembered but the last.
-func (t *Tx) checkUnique(ctx context.Context, tb *table, x *index) error {
+func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index) error {
 	s, err := t.newest(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.r.close()
-	prefix := indexKeyPrefix(x.OID)
-	it := s.view().Scan(prefix, prefixEnd(prefix), false)
+	prefix := tablecodec.IndexPrefix(x.OID)
+	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	var row, last []byte
 	for it.Next() {
 		key := it.Row().Key
 		var unit uint32
-		if row, unit, err = x.appendRowKeyOf(row[:0], tb.rel.OID, key); err != nil {
+		if row, unit, err = x.AppendRowKeyOf(row[:0], tb.Rel.OID, key); err != nil {
 			return err
 		}
 		if !t.e.answersFor(tb, unit) {
 			continue
 		}
-		value := key[:len(key)-(len(row)-indexPrefixBytes)] // what follows is that of the row's key, behind a prefix as long
+		value := key[:len(key)-(len(row)-tablecodec.IndexPrefixBytes)] // what follows is that of the row's key, behind a prefix as long
 		if !bytes.Equal(value, last) {
 			last = append(last[:0], value...)
 			continue
@@ -406,16 +407,16 @@ func (t *Tx) checkUnique(ctx context.Context, tb *table, x *index) error {
 		if err != nil {
 			return err
 		}
-		same, err := tb.decode(stored, nil)
+		same, err := tb.Decode(stored, nil)
 		if err != nil {
 			return err
 		}
-		e, in, err := tb.entry(x, unit, same)
+		e, in, err := tb.Entry(x, unit, same)
 		if err != nil {
 			return err
 		}
-		if in && e.distinct() {
-			return exec.DuplicatedKey(tb.rel, x.compiled(), same)
+		if in && e.Distinct() {
+			return exec.DuplicatedKey(tb.Rel, x.Compiled(), same)
 		}
 	}
 	return it.Err()
@@ -470,7 +471,7 @@ func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f 
 	// shard does not answer for come from their owner, converted.
 	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table) })
 	err = t.ownRows(ctx, from, func(row types.Row) error {
-		if f.TakesOut() && !whole && to.placer.Spread() {
+		if f.TakesOut() && !whole && to.Placer.Spread() {
 			return notHere("changing the placement of a table")
 		}
 		if err := empty(); err != nil {
@@ -544,7 +545,7 @@ func (e *Engine) strays(ctx context.Context, _ *conn, args []types.Value) (types
 	if err != nil {
 		return types.Null, err
 	}
-	cell, err := t.placer.Cell(args[2])
+	cell, err := t.Placer.Cell(args[2])
 	return types.Bool(int64(cell) != args[1].AsInt()), err
 }
 

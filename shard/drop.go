@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -51,7 +52,7 @@ func (d *dropping) drop(ctx context.Context, t *table, u placement.Unit) error {
 	if err := d.rows(ctx, t, u); err != nil {
 		return err
 	}
-	for _, x := range t.vectors {
+	for _, x := range t.Vectors {
 		if err := d.vectors(ctx, x, u); err != nil {
 			return err
 		}
@@ -60,9 +61,9 @@ func (d *dropping) drop(ctx context.Context, t *table, u placement.Unit) error {
 }
 
 // vectors removes the entries of a unit in a vector index, whether they have rows or not.
-func (d *dropping) vectors(ctx context.Context, x *index, u placement.Unit) error {
-	lo := binary.BigEndian.AppendUint32(indexKeyPrefix(x.OID), u.N)
-	it := d.s.ExportUnits(lo, prefixEnd(lo))
+func (d *dropping) vectors(ctx context.Context, x *tablecodec.Index, u placement.Unit) error {
+	lo := binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(x.OID), u.N)
+	it := d.s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
 	defer it.Close()
 	var last []byte
 	for it.Next() {
@@ -87,14 +88,14 @@ func (d *dropping) vectors(ctx context.Context, x *index, u placement.Unit) erro
 // rows removes the rows of a unit in one table. Those with other index entries are looked at one by
 // one, and go in the record of their entries: what is left can be found by what is left of the rows.
 func (d *dropping) rows(ctx context.Context, t *table, u placement.Unit) error {
-	lo, hi := unitRange(t.rel.OID, u)
+	lo, hi := tablecodec.UnitRange(t.Rel.OID, u)
 	it := d.s.ExportUnits(lo, hi)
 	defer it.Close()
 	if !it.Next() {
 		return it.Err()
 	}
 	var last []byte
-	for more := len(t.indexes) > len(t.vectors); more; more = it.Next() {
+	for more := len(t.Indexes) > len(t.Vectors); more; more = it.Next() {
 		v := it.Version()
 		if string(v.Key) != string(last) {
 			if err := ctx.Err(); err != nil {
@@ -120,23 +121,23 @@ func (d *dropping) rows(ctx context.Context, t *table, u placement.Unit) error {
 // entries removes the index entries of a row version. One that cannot be read any more, as the
 // table has changed since the row was left behind, keeps them.
 func (d *dropping) entries(t *table, u placement.Unit, value []byte) {
-	row, err := t.decode(value, nil)
+	row, err := t.Decode(value, nil)
 	if err != nil {
 		return
 	}
-	for _, x := range t.indexes {
-		if x.vector() {
+	for _, x := range t.Indexes {
+		if x.IsVector() {
 			continue
 		}
-		if e, in, err := t.entry(x, u.N, row); in && err == nil {
-			d.erase(e.key)
+		if e, in, err := t.Entry(x, u.N, row); in && err == nil {
+			d.erase(e.Key)
 		}
 	}
 }
 
 // erase removes all versions of one key.
 func (d *dropping) erase(key []byte) {
-	d.b.DeleteRange(key, prefixEnd(append(slices.Clone(key), 0)))
+	d.b.DeleteRange(key, tablecodec.PrefixEnd(append(slices.Clone(key), 0)))
 }
 
 func (d *dropping) flush(ctx context.Context) error {

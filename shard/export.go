@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -78,8 +79,8 @@ type arrival struct {
 // tablesIn lists the tables that have rows among versions.
 func tablesIn(versions []storage.Version) (tables []types.OID) {
 	for _, v := range versions {
-		if len(v.Key) >= 9 && v.Key[0] == rowPrefix && !slices.Contains(tables, tableOfRowKey(v.Key)) {
-			tables = append(tables, tableOfRowKey(v.Key))
+		if len(v.Key) >= 9 && v.Key[0] == tablecodec.RowTag && !slices.Contains(tables, tablecodec.TableOfRowKey(v.Key)) {
+			tables = append(tables, tablecodec.TableOfRowKey(v.Key))
 		}
 	}
 	return tables
@@ -89,7 +90,7 @@ func tablesIn(versions []storage.Version) (tables []types.OID) {
 // so it is in nobody's deadlock.
 func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []types.OID) error {
 	for i := 0; i < len(tables); i++ {
-		key := string(tableLock(tables[i]))
+		key := string(tablecodec.TableLock(tables[i]))
 		err := s.locks.Acquire(ctx, id, key, txn.KeyShare, txn.Skip, 0)
 		if errors.Is(err, txn.ErrSkipped) {
 			s.locks.Release(id)
@@ -120,14 +121,14 @@ func (a *arrival) takeAll(ctx context.Context, versions []storage.Version) error
 }
 
 func (a *arrival) take(ctx context.Context, v storage.Version) error {
-	if len(v.Key) < 9 || v.Key[0] != rowPrefix {
+	if len(v.Key) < 9 || v.Key[0] != tablecodec.RowTag {
 		a.b.PutVersion(v)
 		return nil
 	}
 	last := &a.last
-	if unit := v.Key[:unitPrefixBytes]; !bytes.Equal(unit, last.unit) {
+	if unit := v.Key[:tablecodec.UnitPrefixBytes]; !bytes.Equal(unit, last.unit) {
 		cat := a.s.Catalog()
-		rel, ok := cat.ByOID(tableOfRowKey(v.Key))
+		rel, ok := cat.ByOID(tablecodec.TableOfRowKey(v.Key))
 		if !ok { // dropped meanwhile
 			a.b.PutVersion(v)
 			return nil
@@ -136,11 +137,11 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		if err != nil {
 			return err
 		}
-		if t.placer.Spread() {
-			if a.s.answersFor(t, unitOfRowKey(v.Key)) {
+		if t.Placer.Spread() {
+			if a.s.answersFor(t, tablecodec.UnitOfRowKey(v.Key)) {
 				return nil
 			}
-			a.units[t.unit(unitOfRowKey(v.Key))] = struct{}{}
+			a.units[t.Unit(tablecodec.UnitOfRowKey(v.Key))] = struct{}{}
 		}
 		last.unit, last.table, last.then = unit, t, nil
 	}
@@ -152,7 +153,7 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		}
 		last.time, last.then = v.Time, then
 	}
-	if len(last.then.indexes) == 0 {
+	if len(last.then.Indexes) == 0 {
 		return nil
 	}
 	return a.entries(ctx, last.then, v)
@@ -161,37 +162,37 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 // entries adds the index entries of a copied row version. Entries of versions that a later one
 // replaced lead to rows that no longer have the value: readers check.
 func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) error {
-	gone := func(x *index) { // a vector index tells by itself which version of a row it has
-		a.b.PutVersion(storage.Version{Key: append(indexKeyPrefix(x.OID), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})
+	gone := func(x *tablecodec.Index) { // a vector index tells by itself which version of a row it has
+		a.b.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.OID), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})
 	}
 	if v.Tombstone {
-		for _, x := range t.vectors {
+		for _, x := range t.Vectors {
 			gone(x)
 		}
 		return nil
 	}
-	row, err := t.decode(v.Value, nil)
+	row, err := t.Decode(v.Value, nil)
 	if err != nil {
 		return err
 	}
-	entries := t.entriesElsewhere(unitOfRowKey(v.Key), row)
-	for _, x := range t.vectors {
-		if !slices.ContainsFunc(entries, func(e entry) bool { return e.index == x }) {
+	entries := t.EntriesOfCopy(tablecodec.UnitOfRowKey(v.Key), row)
+	for _, x := range t.Vectors {
+		if !slices.ContainsFunc(entries, func(e tablecodec.Entry) bool { return e.Index == x }) {
 			gone(x)
 		}
 	}
 	for _, e := range entries {
-		value, err := a.s.entryValue(ctx, e.index, row)
+		value, err := a.s.entryValue(ctx, e.Index, row)
 		if err != nil {
 			return err
 		}
-		a.b.PutVersion(storage.Version{Key: e.key, Value: value, Time: v.Time, WriteTime: v.WriteTime})
+		a.b.PutVersion(storage.Version{Key: e.Key, Value: value, Time: v.Time, WriteTime: v.WriteTime})
 		end, err := a.s.unreadable(ctx, t, e, v.Time)
 		if err != nil {
 			return err
 		}
 		if end != 0 {
-			a.b.PutVersion(storage.Version{Key: e.key, Time: end, WriteTime: end, Tombstone: true})
+			a.b.PutVersion(storage.Version{Key: e.Key, Time: end, WriteTime: end, Tombstone: true})
 		}
 	}
 	return nil
@@ -200,12 +201,12 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 // unreadable gives the time of the definition that has changed an index's types so that an entry
 // from before cannot be read by them, 0 if there is none. It has deleted such entries where the
 // row was.
-func (s *Shard) unreadable(ctx context.Context, t *table, e entry, ts hlc.Timestamp) (hlc.Timestamp, error) {
-	if e.index.vector() {
+func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts hlc.Timestamp) (hlc.Timestamp, error) {
+	if e.Index.IsVector() {
 		return 0, nil
 	}
 	for _, cat := range s.catalogsAbove(ts) {
-		rel, ok := cat.ByOID(t.rel.OID)
+		rel, ok := cat.ByOID(t.Rel.OID)
 		if !ok {
 			return 0, nil
 		}
@@ -213,11 +214,11 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e entry, ts hlc.Timest
 		if err != nil {
 			return 0, err
 		}
-		x := now.index(e.index.OID)
+		x := now.Index(e.Index.OID)
 		if x == nil {
 			return 0, nil
 		}
-		if _, _, err := x.rowKeyOf(rel.OID, e.key); err != nil {
+		if _, _, err := x.RowKeyOf(rel.OID, e.Key); err != nil {
 			return hlc.Timestamp(cat.Version()), nil
 		}
 	}
@@ -232,12 +233,12 @@ func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*tab
 	if cat == nil {
 		return t, nil
 	}
-	rel, ok := cat.ByOID(t.rel.OID)
-	if !ok || rel == t.rel {
+	rel, ok := cat.ByOID(t.Rel.OID)
+	if !ok || rel == t.Rel {
 		return t, nil
 	}
 	for i, c := range rel.Columns {
-		if i == len(t.rel.Columns) || !ddl.SameStored(c.Type, t.rel.Columns[i].Type) {
+		if i == len(t.Rel.Columns) || !ddl.SameStored(c.Type, t.Rel.Columns[i].Type) {
 			return s.table(ctx, cat, rel)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -20,7 +21,7 @@ import (
 func (s *sqlShard) versions() []storage.Version {
 	s.t.Helper()
 	var out []storage.Version
-	it := s.ExportUnits([]byte{rowPrefix}, []byte{rowPrefix + 1})
+	it := s.ExportUnits([]byte{tablecodec.RowTag}, []byte{tablecodec.RowTag + 1})
 	for it.Next() {
 		v := it.Version()
 		v.Key, v.Value = slices.Clone(v.Key), slices.Clone(v.Value)
@@ -92,7 +93,7 @@ func TestArrivingRowsAreWaitedFor(t *testing.T) {
 	s := openSQL(t, syncedRoot(t))
 	defer closeShard(t, s.Shard)
 	s.session().run("CREATE TABLE t (id int PRIMARY KEY, x int); INSERT INTO t SELECT g, g FROM generate_series(1, 100) g")
-	table := tableOfRowKey(s.versions()[0].Key)
+	table := tablecodec.TableOfRowKey(s.versions()[0].Key)
 	copied := s.moveAway()
 
 	s.pauseApplier() // what is logged now takes a while
@@ -155,15 +156,15 @@ func TestRowsYoungerThanTheirTable(t *testing.T) {
 	a := s.session()
 	a.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	cat := s.Catalog()
-	rel, _ := cat.ByOID(tableOfRowKey(s.versions()[0].Key))
+	rel, _ := cat.ByOID(tablecodec.TableOfRowKey(s.versions()[0].Key))
 	before, err := s.table(t.Context(), cat, rel)
 	if err != nil {
 		t.Fatal(err)
 	}
 	a.run("ALTER TABLE t ADD COLUMN x int; INSERT INTO t VALUES (2, 7)")
 	then, err := s.tableThen(t.Context(), before, s.Visible())
-	if err != nil || len(then.types) != 2 {
-		t.Errorf("the row is read by %d columns: %v", len(then.types), err)
+	if err != nil || len(then.Types) != 2 {
+		t.Errorf("the row is read by %d columns: %v", len(then.Types), err)
 	}
 }
 

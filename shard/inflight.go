@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
@@ -112,9 +113,9 @@ func (reads readSet) meets(op storage.Op) bool {
 		return false
 	case len(reads) == 0, op.Kind == storage.OpDeleteRange:
 		return true
-	case bytes.HasPrefix(op.Key, []byte{catalogPrefix, catalog.StatisticsKey}):
+	case bytes.HasPrefix(op.Key, []byte{tablecodec.CatalogTag, catalog.StatisticsKey}):
 		return false // automatic ANALYZE changes plans, never results
-	case len(op.Key) < indexPrefixBytes || op.Key[0] != rowPrefix && op.Key[0] != indexPrefix:
+	case len(op.Key) < tablecodec.IndexPrefixBytes || op.Key[0] != tablecodec.RowTag && op.Key[0] != tablecodec.IndexTag:
 		return true // the catalog
 	}
 	oid := types.OID(binary.BigEndian.Uint32(op.Key[1:]))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -120,7 +121,7 @@ func (s *Shard) holdsLocks(id txn.ID) bool {
 func (s *Shard) loadMarks() error {
 	clear(s.mu.marks)
 	clear(s.mu.reserves)
-	return s.store().MetaRange([]byte(sequenceMeta), prefixEnd([]byte(sequenceMeta)), s.loadMark)
+	return s.store().MetaRange([]byte(sequenceMeta), tablecodec.PrefixEnd([]byte(sequenceMeta)), s.loadMark)
 }
 
 func (s *Shard) loadMark(key, value []byte) error {

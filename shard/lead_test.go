@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -153,7 +154,7 @@ func TestStandbyCleansUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, end := openReplicated(t, syncedRoot(t))
 		defer closeShard(t, s)
-		key, value := []byte{rowPrefix, 'k'}, make([]byte, 1000)
+		key, value := []byte{tablecodec.RowTag, 'k'}, make([]byte, 1000)
 		var times []hlc.Timestamp
 		for i := range 100 {
 			var b storage.Batch

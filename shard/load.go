@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -18,10 +19,10 @@ const manyRows = 64
 // of their keys; they are stored, and their errors come, in the order given.
 func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (out []types.Row, err error) {
 	n := &newRows{rows: rows, units: make([]uint32, len(rows))}
-	if _, hidden := t.rel.RowID(); hidden {
+	if _, hidden := t.Rel.RowID(); hidden {
 		n.rows = make([]types.Row, len(rows))
 		for i, row := range rows {
-			if n.rows[i], err = s.e.fillHidden(t.rel, row); err != nil {
+			if n.rows[i], err = s.e.fillHidden(t.Rel, row); err != nil {
 				return nil, err
 			}
 		}
@@ -34,7 +35,7 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 	}
 	for i, row := range n.rows {
 		if n.there != nil && n.there[i] {
-			return nil, exec.DuplicateKey(t.rel, exec.PrimaryKey(t.rel), row)
+			return nil, exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row)
 		}
 		if err := s.storeEntries(ctx, t, n.units[i], row); err != nil {
 			return nil, err
@@ -62,7 +63,7 @@ func (n *newRows) encode(t *table, row types.Row) []byte {
 		n.room = make([]byte, 0, piece)
 	}
 	at := len(n.room)
-	n.room = types.AppendRow(n.room, t.types, row)
+	n.room = types.AppendRow(n.room, t.Types, row)
 	return n.room[at:len(n.room):len(n.room)]
 }
 
@@ -74,7 +75,7 @@ func (s *source) placeMany(ctx context.Context, t *table, n *newRows) (err error
 		if n.units[i], err = s.place(ctx, t, row); err != nil {
 			return err
 		}
-		all = appendRowKey(all, t.rel, n.units[i], row)
+		all = tablecodec.AppendRowKey(all, t.Rel, n.units[i], row)
 		ends[i] = len(all)
 	}
 	n.keys = make([]string, len(n.rows))

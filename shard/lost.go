@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -323,7 +324,7 @@ func lostTables(records []lostRecord) (map[types.OID][]lostTable, error) {
 	out := map[types.OID][]lostTable{}
 	for _, rec := range records {
 		for op := range rec.batch.Ops() {
-			if !touchesCatalog(op) || op.Key[0] != catalogPrefix || op.Tombstone {
+			if !touchesCatalog(op) || op.Key[0] != tablecodec.CatalogTag || op.Tombstone {
 				continue
 			}
 			rel, err := catalog.ParseRelation(op.Key[1:], op.Value)
@@ -376,17 +377,17 @@ func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[types.OID
 				continue
 			}
 			defined = true
-		case len(op.Key) < unitPrefixBytes || op.Key[0] != rowPrefix:
+		case len(op.Key) < tablecodec.UnitPrefixBytes || op.Key[0] != tablecodec.RowTag:
 			continue // entries of indexes, locks, notes
 		case op.Kind == storage.OpDeleteRange:
 			w.Operation = "truncate"
-		case cluster.IsBorder(unitOfRowKey(op.Key)):
+		case cluster.IsBorder(tablecodec.UnitOfRowKey(op.Key)):
 			continue // a copy
 		case op.Tombstone:
 			w.Operation = "delete"
 		}
 		if !touchesCatalog(op) {
-			rel, ok := s.lostTable(tableOfRowKey(op.Key), rec.LSN, tables)
+			rel, ok := s.lostTable(tablecodec.TableOfRowKey(op.Key), rec.LSN, tables)
 			if ok && rel.Hidden {
 				continue
 			}
@@ -405,7 +406,7 @@ func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.O
 	if op.Kind == storage.OpDeleteRange {
 		return ""
 	}
-	t, err := newTable(ctx, s.Catalog(), rel)
+	t, err := tablecodec.CompileColumns(ctx, s.Catalog(), rel)
 	if err != nil {
 		return ""
 	}
@@ -413,7 +414,7 @@ func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.O
 	row := make(types.Row, len(shown))
 	if op.Tombstone {
 		shown = nil
-		rest := op.Key[unitPrefixBytes:]
+		rest := op.Key[tablecodec.UnitPrefixBytes:]
 		for _, k := range rel.PrimaryKey.Keys {
 			c := rel.Columns[k.Column-1]
 			shown = append(shown, c)
@@ -422,7 +423,7 @@ func (s *Shard) lostRow(ctx context.Context, rel *catalog.Relation, op storage.O
 			}
 		}
 		slices.SortFunc(shown, func(a, b catalog.Column) int { return cmp.Compare(a.Num, b.Num) })
-	} else if row, err = t.decode(op.Value, nil); err != nil {
+	} else if row, err = t.Decode(op.Value, nil); err != nil {
 		return ""
 	}
 	text := []byte{'{'}

@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -139,7 +140,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 // their reads off may be gone, so their deadlines begin anew. mu is held.
 func (s *Shard) takeUnits(term uint32) error {
 	own := newUnits()
-	err := s.store().MetaRange([]byte(versionMeta), prefixEnd([]byte(ownedMeta)), func(key, value []byte) error {
+	err := s.store().MetaRange([]byte(versionMeta), tablecodec.PrefixEnd([]byte(ownedMeta)), func(key, value []byte) error {
 		if string(key) == versionMeta {
 			own.version = binary.BigEndian.Uint64(value)
 			return nil
@@ -267,18 +268,18 @@ func (s *Shard) sealApplied(units []placement.Unit) (bool, error) {
 func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 	return slices.ContainsFunc(p.Keys, func(k []byte) bool { return s.inUnits(k, units) }) ||
 		slices.ContainsFunc(p.Locks, func(l storage.Lock) bool {
-			return (l.Key[0] == rowPrefix || txn.Mode(l.Strength) == txn.Update) && s.inUnits(l.Key, units)
+			return (l.Key[0] == tablecodec.RowTag || txn.Mode(l.Strength) == txn.Update) && s.inUnits(l.Key, units)
 		})
 }
 
 func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
-	if table, ok := tableOfLock(key); ok { // may stand for the locks of rows, see Tx.relieve
+	if table, ok := tablecodec.TableOfLock(key); ok { // may stand for the locks of rows, see Tx.relieve
 		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == uint32(table) || u.Space == 0 })
 	}
-	if len(key) < 9 || key[0] != rowPrefix {
+	if len(key) < 9 || key[0] != tablecodec.RowTag {
 		return false
 	}
-	table, n := tableOfRowKey(key), unitOfRowKey(key)
+	table, n := tablecodec.TableOfRowKey(key), tablecodec.UnitOfRowKey(key)
 	return slices.ContainsFunc(units, func(u placement.Unit) bool {
 		return u.N == n && (u.Space == uint32(table) || u.Space == 0)
 	})
@@ -348,7 +349,7 @@ func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	var out [][2][]byte
 	for _, u := range units {
 		for _, rel := range s.tablesOf(u) {
-			lo, hi := unitRange(rel.OID, u)
+			lo, hi := tablecodec.UnitRange(rel.OID, u)
 			out = append(out, [2][]byte{lo, hi})
 		}
 	}
@@ -357,7 +358,7 @@ func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 
 // owns tells whether the shard may read a unit of a table.
 func (s *Shard) owns(u placement.Unit, t *table) bool {
-	if !t.placer.Spread() {
+	if !t.Placer.Spread() {
 		return true
 	}
 	s.mu.Lock()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -286,7 +287,7 @@ func TestDropInParts(t *testing.T) {
 	}
 	sn := s.store().Snapshot(s.Visible(), nil)
 	defer sn.Close()
-	for _, prefix := range []byte{rowPrefix, 'i'} {
+	for _, prefix := range []byte{tablecodec.RowTag, 'i'} {
 		it := sn.Scan([]byte{prefix}, []byte{prefix + 1}, false)
 		if it.Next() {
 			t.Errorf("%q is left", it.Version().Key)
@@ -315,18 +316,18 @@ func TestDropVectorEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	x := tb.vectors[0]
+	x := tb.Vectors[0]
 	since := s.Visible()
 	var ops []vecindex.Op // as upkeep chooses them
 	var late storage.Batch
 	for _, v := range s.versions() {
 		op := vecindex.Op{Key: v.Key[5:], Value: ix.View().Entry([]float32{1, 1}), Time: uint64(v.Time)}
 		ops = append(ops, op)
-		late.PutVersion(storage.Version{Key: append(indexKeyPrefix(x.OID), op.Key...), Value: op.Value, Time: v.Time, WriteTime: v.Time})
+		late.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.OID), op.Key...), Value: op.Value, Time: v.Time, WriteTime: v.Time})
 	}
 	empty := func(when string) {
 		t.Helper()
-		prefix := indexKeyPrefix(x.OID)
+		prefix := tablecodec.IndexPrefix(x.OID)
 		it := s.ExportUnits(prefix, binary.BigEndian.AppendUint32(prefix, vecindex.Meta))
 		left := 0
 		for it.Next() {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/txn"
@@ -22,7 +23,7 @@ import (
 type near struct {
 	*scan
 	by     *plan.KNN
-	x      *index
+	x      *tablecodec.Index
 	view   *vecindex.View
 	query  []float32
 	k      int     // all is for those within a distance
@@ -57,11 +58,11 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	if by == nil || s.t.tx.Spilled() { // its own rows are in no index, and too many to be looked at one by one
 		return nil, nil
 	}
-	i := slices.IndexFunc(t.vectors, func(x *index) bool { return by.Index != nil && x.OID == by.Index.OID })
+	i := slices.IndexFunc(t.Vectors, func(x *tablecodec.Index) bool { return by.Index != nil && x.OID == by.Index.OID })
 	if i < 0 {
 		return nil, nil
 	}
-	n := &near{scan: c, by: by, x: t.vectors[i], shown: map[string]types.Row{}, env: env, need: t.columnsOf(nil, c.n.Attrs)}
+	n := &near{scan: c, by: by, x: t.Vectors[i], shown: map[string]types.Row{}, env: env, need: t.ColumnsOf(nil, c.n.Attrs)}
 	if ok, err := n.wanted(ctx, env); !ok || err != nil {
 		return nil, err
 	}
@@ -82,8 +83,8 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, nil
 	}
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
-	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.beside(n.need)
-	n.reader, n.covered = s.view().Reader(), t.keyHas(n.beside)
+	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
+	n.reader, n.covered = s.view().Reader(), t.KeyCovers(n.beside)
 	if c.n.Filter != nil && slices.Contains(c.n.Attrs, plan.AttrWritten) { // the index tells it of hits alone
 		n.covered = false
 	}
@@ -140,8 +141,8 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 	if n.s.m.recall != 0 && n.recall < 1 {
 		n.recall = n.s.m.recall
 	}
-	n.query = n.x.asVector(q)
-	if len(n.query) != n.x.shape.Dims || n.recall >= 1 {
+	n.query = n.x.AsVector(q)
+	if len(n.query) != n.x.Shape.Dims || n.recall >= 1 {
 		return false, nil
 	}
 	if _, ok := finite(ctx, n.by.Score, env); !ok && n.by.Score != nil {
@@ -153,7 +154,7 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 	} else if n.k == all {
 		return false, nil
 	}
-	return n.x.shape.Metric != distance.Cosine || distance.Norm(n.query) > 0, nil
+	return n.x.Shape.Metric != distance.Cosine || distance.Norm(n.query) > 0, nil
 }
 
 // finite evaluates an expression, which may be nil, that is of use only as a finite number. If it
@@ -225,7 +226,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	} else if name, ok := condition(n.n, n.env.Params); ok {
 		q.Memo = n.view.Memo(name)
 	}
-	if n.x.shape.Order == vecindex.Taxicab { // it wants most rows of its lists
+	if n.x.Shape.Order == vecindex.Taxicab { // it wants most rows of its lists
 		q.Loads = q.Most
 	}
 	if n.n.Filter == nil { // what is found in the end is read then
@@ -323,8 +324,8 @@ func (n *near) uncertain() (map[string]bool, error) {
 		}
 	}
 	if n.s.t.tx.Writes() > 0 {
-		prefix := tablePrefix(n.t.rel.OID)
-		for key := range n.s.t.tx.Written(prefix, prefixEnd(prefix)) {
+		prefix := tablecodec.TablePrefix(n.t.Rel.OID)
+		for key := range n.s.t.tx.Written(prefix, tablecodec.PrefixEnd(prefix)) {
 			if own[key[len(prefix):]] = true; len(own) > mostUncertain {
 				return nil, vecindex.ErrMany
 			}
@@ -364,7 +365,7 @@ func (n *near) decode(key string, vector []float32) (ok bool, err error) {
 		n.shapes.need = n.beside
 	}
 	if n.covered && vector != nil {
-		err = n.t.decodeKey(n.shapes.full, key)
+		err = n.t.DecodeKey(n.shapes.full, key)
 	} else {
 		var found txn.Row
 		if found, ok, err = n.fetch(key); !ok || err != nil {
@@ -373,7 +374,7 @@ func (n *near) decode(key string, vector []float32) (ok bool, err error) {
 		_, err = n.shapes.decode(found)
 	}
 	if column := n.x.Keys[0].Column; column != 0 && vector != nil {
-		n.shapes.full[column-1] = n.x.asValue(vector)
+		n.shapes.full[column-1] = n.x.AsValue(vector)
 	}
 	return err == nil, err
 }
@@ -397,7 +398,7 @@ func unitOfKey(key string) uint32 {
 // fetch reads a row from the store; its bytes are valid until the next call.
 func (n *near) fetch(key string) (txn.Row, bool, error) {
 	n.fetched++
-	return n.reader.Get(append(tablePrefix(n.t.rel.OID), key...))
+	return n.reader.Get(append(tablecodec.TablePrefix(n.t.Rel.OID), key...))
 }
 
 // load reads the vector of a row that the index does not have in memory.
@@ -406,11 +407,11 @@ func (n *near) load(key string) ([]float32, error) {
 	if err != nil || !ok {
 		return nil, cmp.Or(err, errAmiss)
 	}
-	row, err := n.t.decode(found.Value, n.x.reads)
+	row, err := n.t.Decode(found.Value, n.x.Reads)
 	if err != nil {
 		return nil, err
 	}
-	vector, _, err := n.x.vectorOf(row)
+	vector, _, err := n.x.VectorOf(row)
 	return vector, err
 }
 

@@ -30,7 +30,7 @@ func (s *sqlShard) ready(name string) *vecindex.Index {
 			if err != nil {
 				s.t.Fatal(err)
 			}
-			for _, x := range t.vectors {
+			for _, x := range t.Vectors {
 				if x.Name != name {
 					continue
 				}

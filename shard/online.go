@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -36,14 +37,14 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	if err != nil {
 		return nil, err
 	}
-	prefix := tablePrefix(rel.OID)
+	prefix := tablecodec.TablePrefix(rel.OID)
 	if len(from) == 0 {
 		from = prefix
 		if err := t.e.WaitWriters(ctx, rel.OID); err != nil {
 			return nil, err
 		}
 	}
-	if err := t.tx.Lock(ctx, tableLock(rel.OID), txn.KeyShare, txn.Skip, 0); err != nil {
+	if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.OID), txn.KeyShare, txn.Skip, 0); err != nil {
 		return from, taken(err) // somebody writes the whole table: it is not free
 	}
 	tb, err := t.e.table(ctx, t.e.Catalog(), rel)
@@ -59,7 +60,7 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	if err != nil || fill == nil {
 		return nil, err
 	}
-	it := s.view().Scan(from, prefixEnd(prefix), false)
+	it := s.view().Scan(from, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for n := 0; it.Next(); n++ {
 		key := slices.Clone(it.Row().Key)
@@ -76,15 +77,15 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 // filler gives what writes the entry of a row: in the index or, when that has them, in its key
 // table; nil for nothing.
 func (s *source) filler(ctx context.Context, tb *table, index types.OID) (func(context.Context, []byte) (bool, error), error) {
-	if x, ok := tb.rel.IndexByOID(index); ok && x.GlobalFilling {
+	if x, ok := tb.Rel.IndexByOID(index); ok && x.GlobalFilling {
 		f, err := s.keyFiller(ctx, tb, x)
 		if err != nil {
 			return nil, err
 		}
 		return f.fill, nil
 	}
-	x := tb.index(index)
-	if x == nil || x.vector() { // a build fills it
+	x := tb.Index(index)
+	if x == nil || x.IsVector() { // a build fills it
 		return nil, nil
 	}
 	return func(ctx context.Context, key []byte) (bool, error) { return s.fillRow(ctx, tb, x, key) }, nil
@@ -99,7 +100,7 @@ func (s *source) rowToFill(ctx context.Context, tb *table, key []byte) (row type
 	if err != nil || !ok {
 		return nil, err == nil, err
 	}
-	if row, err = tb.decode(value, nil); err != nil && !s.e.answersFor(tb, unitOfRowKey(key)) {
+	if row, err = tb.Decode(value, nil); err != nil && !s.e.answersFor(tb, tablecodec.UnitOfRowKey(key)) {
 		return nil, true, nil // see eachRow
 	}
 	return row, err == nil, err
@@ -121,21 +122,21 @@ func (e *Engine) indexed(ctx context.Context, index types.OID) (rel *catalog.Rel
 
 // fillRow writes the entry of one row as it is now; free is false when another transaction
 // has the row or its value.
-func (s *source) fillRow(ctx context.Context, tb *table, x *index, key []byte) (free bool, err error) {
+func (s *source) fillRow(ctx context.Context, tb *table, x *tablecodec.Index, key []byte) (free bool, err error) {
 	row, free, err := s.rowToFill(ctx, tb, key)
 	if row == nil || err != nil {
 		return free, err
 	}
-	e, in, err := tb.entry(x, unitOfRowKey(key), row)
-	own := s.e.answersFor(tb, unitOfRowKey(key))
+	e, in, err := tb.Entry(x, tablecodec.UnitOfRowKey(key), row)
+	own := s.e.answersFor(tb, tablecodec.UnitOfRowKey(key))
 	if err != nil && own {
 		return false, err
 	}
 	if err != nil || !in {
-		return true, nil //nolint:nilerr // see entriesElsewhere
+		return true, nil //nolint:nilerr // see tablecodec.Table.EntriesOfCopy
 	}
-	if own && e.distinct() {
-		if err := s.t.tx.Lock(ctx, e.valueKey(), txn.Update, txn.Skip, 0); err != nil {
+	if own && e.Distinct() {
+		if err := s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, txn.Skip, 0); err != nil {
 			return false, taken(err)
 		}
 		other, err := s.holder(tb, e, nil, func(storage.Intent) (hlc.Timestamp, error) { return 0, txn.ErrSkipped })
@@ -143,10 +144,10 @@ func (s *source) fillRow(ctx context.Context, tb *table, x *index, key []byte) (
 			return false, taken(err)
 		}
 		if other != nil {
-			return false, exec.DuplicatedKey(tb.rel, x.compiled(), row)
+			return false, exec.DuplicatedKey(tb.Rel, x.Compiled(), row)
 		}
 	}
-	return true, s.t.tx.Put(e.key, nil)
+	return true, s.t.tx.Put(e.Key, nil)
 }
 
 // taken passes over that a lock is not free.
@@ -237,7 +238,7 @@ func (e *Engine) indexFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			return types.Text(""), t.tx.Lock(ctx, tableLock(types.OID(a[0].AsInt())), txn.Update, txn.Block, 0)
+			return types.Text(""), t.tx.Lock(ctx, tablecodec.TableLock(types.OID(a[0].AsInt())), txn.Update, txn.Block, 0)
 		}),
 		function("fill_index", raw, []types.OID{oid, raw}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 			t, err := own(c)

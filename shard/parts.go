@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -46,7 +47,7 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	if t.tx.Locks() < cmp.Or(t.many, t.e.locksMost()) {
 		return nil
 	}
-	alone := tableLock(rel.OID)
+	alone := tablecodec.TableLock(rel.OID)
 	err := t.tx.Lock(ctx, alone, txn.Update, txn.NoWait, 0)
 	if types.CodeOf(err) == "55P03" {
 		t.many = t.tx.Locks() / 4 * 5
@@ -55,9 +56,9 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	if err != nil {
 		return err
 	}
-	all := [][]byte{tablePrefix(rel.OID)}
+	all := [][]byte{tablecodec.TablePrefix(rel.OID)}
 	for _, x := range rel.AllIndexes() {
-		all = append(all, append([]byte{'u'}, indexKeyPrefix(x.OID)...))
+		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.OID)...))
 	}
 	t.tx.Cover(alone, all...)
 	t.many = t.tx.Locks() + t.e.locksMost()
@@ -86,7 +87,7 @@ func isLocal(gid string) bool { return strings.HasPrefix(gid, fmt.Sprintf("hx:%d
 
 // afterCatalog is behind the keys of the catalog, which come with the decision: a catalog is
 // read when the record that changes it is applied.
-var afterCatalog = []byte{catalogPrefix + 1}
+var afterCatalog = []byte{tablecodec.CatalogTag + 1}
 
 // ending is how a commit or a prepare went.
 type ending struct {

@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -31,7 +32,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 		return nil, err
 	}
 	scratch := &s.t.c.scratch
-	scratch.values, scratch.key = scratch.values[:0], append(scratch.key[:0], make([]byte, unitPrefixBytes)...)
+	scratch.values, scratch.key = scratch.values[:0], append(scratch.key[:0], make([]byte, tablecodec.UnitPrefixBytes)...)
 	for i, e := range p.Key {
 		v, err := env.KeyValue(e)
 		if err != nil || v.IsNull() {
@@ -44,7 +45,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	t.byKey.scans.Add(1)
 	var row types.Row
 	for _, u := range t.unitsOf(scratch.values, units) { // one, unless the key does not decide the unit
-		putUnitPrefix(scratch.key, t.rel.OID, u)
+		tablecodec.PutUnitPrefix(scratch.key, t.Rel.OID, u)
 		found, ok, err := s.view().Get(scratch.key)
 		if err != nil {
 			return nil, err
@@ -71,17 +72,17 @@ type scratch struct {
 
 // pick decodes some columns of a stored row, which keep pointing into value.
 func (t *table) pick(value []byte, unit uint32, attrs []int, s *scratch) (types.Row, error) {
-	if len(s.full) < len(t.types) {
-		s.full, s.need = make(types.Row, len(t.types)), make([]bool, len(t.types))
+	if len(s.full) < len(t.Types) {
+		s.full, s.need = make(types.Row, len(t.Types)), make([]bool, len(t.Types))
 	}
-	full, need := s.full[:len(t.types)], s.need[:len(t.types)]
+	full, need := s.full[:len(t.Types)], s.need[:len(t.Types)]
 	clear(need)
 	for _, a := range attrs {
 		if a != plan.AttrSlot {
 			need[a] = true
 		}
 	}
-	stored, err := types.DecodeRow(full, value, t.types, need)
+	stored, err := types.DecodeRow(full, value, t.Types, need)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +94,7 @@ func (t *table) pick(value []byte, unit uint32, attrs []int, s *scratch) (types.
 		case a < stored:
 			out[i] = full[a]
 		default:
-			out[i] = t.missing[a]
+			out[i] = t.Missing[a]
 		}
 	}
 	clear(full) // keeps no row alive

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -67,7 +68,7 @@ func (s *Shard) relock(ctx context.Context) error {
 		}
 		o := owners[record.WholeGID(gid)]
 		for _, l := range p.Locks {
-			if _, table := tableOfLock(l.Key); table || o.covers(l.Key) {
+			if _, table := tablecodec.TableOfLock(l.Key); table || o.covers(l.Key) {
 				continue
 			}
 			if _, err := s.regain(ctx, o, gid, l); err != nil {
@@ -87,16 +88,16 @@ func (o *relocked) covers(key []byte) bool {
 
 // tableOfRow reads the table out of a key; false for one that is no row's.
 func tableOfRow(key []byte) (types.OID, bool) {
-	if len(key) < unitPrefixBytes || key[0] != rowPrefix {
+	if len(key) < tablecodec.UnitPrefixBytes || key[0] != tablecodec.RowTag {
 		return 0, false
 	}
-	return tableOfRowKey(key), true
+	return tablecodec.TableOfRowKey(key), true
 }
 
 // relockTables takes the locks of tables that something prepared holds.
 func (s *Shard) relockTables(ctx context.Context, o *relocked, p storage.Prepared) error {
 	for _, l := range p.Locks {
-		table, ok := tableOfLock(l.Key)
+		table, ok := tablecodec.TableOfLock(l.Key)
 		if !ok {
 			continue
 		}
@@ -119,7 +120,7 @@ func (s *Shard) relieveAgain(ctx context.Context, o *relocked) error {
 		if _, whole := o.whole[table]; whole || rows < s.locksMost() {
 			continue
 		}
-		switch err := s.locks.Acquire(ctx, o.id, string(tableLock(table)), txn.Update, txn.NoWait, 0); {
+		switch err := s.locks.Acquire(ctx, o.id, string(tablecodec.TableLock(table)), txn.Update, txn.NoWait, 0); {
 		case err == nil:
 			o.whole[table] = struct{}{}
 		case types.CodeOf(err) != "55P03":
@@ -139,7 +140,7 @@ func (s *Shard) relockRows(ctx context.Context, o *relocked, p storage.Prepared)
 	}
 	var alone []string
 	for _, k := range p.Keys {
-		if k[0] == indexPrefix || o.covers(k) {
+		if k[0] == tablecodec.IndexTag || o.covers(k) {
 			continue
 		}
 		mode, ok := weaker[string(k)]

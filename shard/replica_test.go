@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/wal"
@@ -96,7 +97,7 @@ func TestImportUnderReaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lo := tablePrefix(rel.OID)
+	lo := tablecodec.TablePrefix(rel.OID)
 	count := func(it *txn.Iterator) (n int) {
 		for it.Next() {
 			n++
@@ -116,7 +117,7 @@ func TestImportUnderReaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	it := txn.View{Snapshot: r.snap}.Scan(lo, prefixEnd(lo), false)
+	it := txn.View{Snapshot: r.snap}.Scan(lo, tablecodec.PrefixEnd(lo), false)
 	if !it.Next() {
 		t.Fatal("the copy has no rows")
 	}
@@ -145,7 +146,7 @@ func TestImportUnderReaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := count(txn.View{Snapshot: now.snap}.Scan(lo, prefixEnd(lo), false)); got != 500 {
+	if got := count(txn.View{Snapshot: now.snap}.Scan(lo, tablecodec.PrefixEnd(lo), false)); got != 500 {
 		t.Errorf("a new statement reads %d rows of the new store, want 500", got)
 	}
 	now.close()

@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -10,15 +11,15 @@ import (
 
 // claim notes that a row gets a value of a deferrable unique key. Others may give it to rows of
 // theirs, too: who is right is seen when the key is checked (txn/settle.go).
-func (t *Tx) claim(ctx context.Context, e entry) error {
-	key := e.valueKey()
+func (t *Tx) claim(ctx context.Context, e tablecodec.Entry) error {
+	key := e.ValueLock()
 	if err := t.tx.Lock(ctx, key, txn.KeyShare, txn.Block, 0); err != nil {
 		return err
 	}
 	if t.claims == nil {
 		t.claims = make(map[types.OID][]string)
 	}
-	t.claims[e.index.OID] = append(t.claims[e.index.OID], string(key))
+	t.claims[e.Index.OID] = append(t.claims[e.Index.OID], string(key))
 	return nil
 }
 

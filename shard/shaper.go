@@ -25,8 +25,8 @@ type shaper struct {
 const firstRows = 8
 
 func newShaper(t *table, attrs []int, need []bool) *shaper {
-	m := &shaper{t: t, attrs: attrs, need: need, full: make(types.Row, len(t.types))}
-	for i, typ := range t.types {
+	m := &shaper{t: t, attrs: attrs, need: need, full: make(types.Row, len(t.Types))}
+	for i, typ := range t.Types {
 		m.points = m.points || (need == nil || need[i]) && types.ColumnKind(typ) == types.KindRecord
 	}
 	return m
@@ -41,12 +41,12 @@ func (m *shaper) decode(row txn.Row) (types.Row, error) {
 		m.stored = append(m.stored[:0], value...)
 		value = m.stored
 	}
-	stored, err := types.DecodeRow(m.full, value, m.t.types, m.need)
+	stored, err := types.DecodeRow(m.full, value, m.t.Types, m.need)
 	if err != nil {
 		return nil, err
 	}
 	for i := stored; i < len(m.full); i++ {
-		m.full[i] = m.t.missing[i]
+		m.full[i] = m.t.Missing[i]
 	}
 	return m.full, nil
 }
@@ -72,7 +72,7 @@ func (m *shaper) shape(unit uint32) types.Row {
 	for i, a := range m.attrs {
 		switch a {
 		case plan.AttrTableOID:
-			out[i] = types.Int(int64(m.t.rel.OID))
+			out[i] = types.Int(int64(m.t.Rel.OID))
 		case plan.AttrSlot:
 			out[i] = types.Int(int64(unit))
 		case plan.AttrWritten:

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -203,22 +204,22 @@ func TestUnits(t *testing.T) {
 func TestKeys(t *testing.T) {
 	rel := &catalog.Relation{OID: 17000, Columns: []catalog.Column{{Num: 1, Name: "id", Type: types.T(types.Int8OID)}}}
 	rel.PrimaryKey = &catalog.Index{Keys: []catalog.IndexKey{{Column: 1}}}
-	lo, hi := unitRange(rel.OID, placement.Unit{N: 7})
+	lo, hi := tablecodec.UnitRange(rel.OID, placement.Unit{N: 7})
 	for _, unit := range []uint32{6, 7, 8} {
 		for _, id := range []int64{-1 << 63, -1, 0, 1, 1<<63 - 1} {
-			key := rowKey(rel, unit, types.Row{types.Int(id)})
+			key := tablecodec.RowKey(rel, unit, types.Row{types.Int(id)})
 			if inside := string(key) >= string(lo) && string(key) < string(hi); inside != (unit == 7) {
 				t.Errorf("row %d of unit %d: inside %v", id, unit, inside)
 			}
-			if unitOfRowKey(key) != unit || tableOfRowKey(key) != rel.OID {
-				t.Errorf("row %d of unit %d reads as unit %d of table %d", id, unit, unitOfRowKey(key), tableOfRowKey(key))
+			if tablecodec.UnitOfRowKey(key) != unit || tablecodec.TableOfRowKey(key) != rel.OID {
+				t.Errorf("row %d of unit %d reads as unit %d of table %d", id, unit, tablecodec.UnitOfRowKey(key), tablecodec.TableOfRowKey(key))
 			}
 		}
 	}
-	if end := prefixEnd([]byte{'r', 0xff, 0xff}); string(end) != "s" {
+	if end := tablecodec.PrefixEnd([]byte{'r', 0xff, 0xff}); string(end) != "s" {
 		t.Errorf("the end of r ff ff is %q", end)
 	}
-	if end := prefixEnd([]byte{0xff}); end != nil {
+	if end := tablecodec.PrefixEnd([]byte{0xff}); end != nil {
 		t.Errorf("nothing lies behind ff, but %q", end)
 	}
 }

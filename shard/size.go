@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -33,7 +34,7 @@ func (q *sequences) Size(function string, args []types.Value) (bytes int64, ok b
 func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (prefixes [][]byte) {
 	var indexes []*catalog.Index
 	if function != "pg_indexes_size" {
-		prefixes = append(prefixes, tablePrefix(rel.OID))
+		prefixes = append(prefixes, tablecodec.TablePrefix(rel.OID))
 		if table, ok := cat.ByOID(rel.Parent); ok && rel.Kind == catalog.KindIndex {
 			if x, ok := table.IndexByOID(rel.OID); ok {
 				indexes = append(indexes, x)
@@ -44,9 +45,9 @@ func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (p
 		indexes = append(indexes, rel.AllIndexes()...)
 	}
 	for _, x := range indexes {
-		prefixes = append(prefixes, indexKeyPrefix(x.OID))
+		prefixes = append(prefixes, tablecodec.IndexPrefix(x.OID))
 		if x.Global != 0 {
-			prefixes = append(prefixes, tablePrefix(x.Global))
+			prefixes = append(prefixes, tablecodec.TablePrefix(x.Global))
 		}
 	}
 	return prefixes
@@ -59,13 +60,13 @@ const countedBytes = 32 << 20
 // bytesUnder is what the keys with a prefix take in the store's files, and no less than those that
 // are there now are long with their values.
 func (s *Shard) bytesUnder(prefix []byte) (int64, error) {
-	flushed, err := s.store().Size(prefix, prefixEnd(prefix))
+	flushed, err := s.store().Size(prefix, tablecodec.PrefixEnd(prefix))
 	if err != nil || flushed >= countedBytes {
 		return int64(flushed), err
 	}
 	sn := s.store().Snapshot(s.store().Visible(), skipIntents)
 	defer sn.Close()
-	it, counted := sn.Scan(prefix, prefixEnd(prefix), false), 0
+	it, counted := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false), 0
 	for counted < countedBytes && it.Next() {
 		v := it.Version()
 		counted += len(v.Key) + len(v.Value)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -140,14 +141,14 @@ func (s *source) prepare(ctx context.Context, n *plan.Scan, filter func(types.Ro
 // units gives the units of a table that the statement reads here: those the shard owns,
 // after a move that is about to end has ended.
 func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error) {
-	if !t.placer.Spread() {
+	if !t.Placer.Spread() {
 		return unspread, nil
 	}
 	space := uint32(0)
-	if t.placer.Own() {
-		space = uint32(t.rel.OID)
+	if t.Placer.Own() {
+		space = uint32(t.Rel.OID)
 	}
-	only, restricted := s.m.cells[t.rel.OID]
+	only, restricted := s.m.cells[t.Rel.OID]
 	if err := t.inForce(only); err != nil {
 		return nil, err
 	}
@@ -195,7 +196,7 @@ type scan struct {
 	rows   *shaper
 	out    []types.Row
 
-	byIndex *index
+	byIndex *tablecodec.Index
 	behind  behind   // rows of its entries
 	top     *topRows // nil: all rows are wanted
 }
@@ -215,7 +216,7 @@ const (
 
 func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	var err error
-	c.count = c.s.e.scanned(c.t.rel.OID)
+	c.count = c.s.e.scanned(c.t.Rel.OID)
 	a := c.n.Access
 	if a != nil {
 		if narrows, err := exec.Narrows(ctx, env, a); err != nil {
@@ -244,16 +245,16 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 		c.openBehind()
 	}
 	c.count.scans.Add(1)
-	c.rows = newShaper(c.t, c.n.Attrs, c.t.columnsOf(c.byIndex, c.n.Attrs))
+	c.rows = newShaper(c.t, c.n.Attrs, c.t.ColumnsOf(c.byIndex, c.n.Attrs))
 	return nil
 }
 
 // unitRanges covers the owned units, neighbours together.
 func (c *scan) unitRanges() []keyRange {
-	lo := tablePrefix(c.t.rel.OID)
+	lo := tablecodec.TablePrefix(c.t.Rel.OID)
 	all := c.units.list
 	if len(all) > 64 {
-		return []keyRange{{lo: lo, hi: prefixEnd(lo), wanted: func(key []byte) bool { return c.units.has(unitOfRowKey(key)) }}}
+		return []keyRange{{lo: lo, hi: tablecodec.PrefixEnd(lo), wanted: func(key []byte) bool { return c.units.has(tablecodec.UnitOfRowKey(key)) }}}
 	}
 	var out []keyRange
 	for i := 0; i < len(all); {
@@ -261,8 +262,8 @@ func (c *scan) unitRanges() []keyRange {
 		for j+1 < len(all) && all[j+1] == all[j]+1 {
 			j++
 		}
-		first, last := unitPrefix(c.t.rel.OID, all[i]), unitPrefix(c.t.rel.OID, all[j])
-		out = append(out, keyRange{lo: first, hi: prefixEnd(last)})
+		first, last := tablecodec.UnitPrefix(c.t.Rel.OID, all[i]), tablecodec.UnitPrefix(c.t.Rel.OID, all[j])
+		out = append(out, keyRange{lo: first, hi: tablecodec.PrefixEnd(last)})
 		i = j + 1
 	}
 	return out
@@ -300,7 +301,7 @@ func (c *scan) nextRows(ctx context.Context) error {
 		if _, err := c.rows.decode(row); err != nil {
 			return err
 		}
-		shown, err := c.passing(unitOfRowKey(row.Key))
+		shown, err := c.passing(tablecodec.UnitOfRowKey(row.Key))
 		if err != nil {
 			return err
 		}
@@ -323,7 +324,7 @@ func (c *scan) passing(unit uint32) (types.Row, error) {
 	}
 	c.rows.keep()
 	if c.top != nil {
-		c.top.take(c.walk.Row().Key[unitPrefixBytes:])
+		c.top.take(c.walk.Row().Key[tablecodec.UnitPrefixBytes:])
 	}
 	return shown, nil
 }
@@ -355,7 +356,7 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 		wanted := c.ranges[0].wanted
 		for walk := c.walking(ctx); walk.Next(); {
 			row := walk.Row()
-			if c.top != nil && c.top.past(row.Key[unitPrefixBytes:]) {
+			if c.top != nil && c.top.past(row.Key[tablecodec.UnitPrefixBytes:]) {
 				break
 			}
 			if wanted == nil || wanted(row.Key) {
@@ -401,19 +402,19 @@ func (c *scan) Close() error {
 
 // accessRanges turns an access path into key ranges. Values of an IN list give a range
 // each; NULLs match nothing.
-func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access, units *ownedSet) ([]keyRange, *index, error) {
+func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access, units *ownedSet) ([]keyRange, *tablecodec.Index, error) {
 	prefixes, err := exec.KeyPrefixes(ctx, env, a)
 	if err != nil {
 		return nil, nil, err
 	}
-	if a.Index.OID != t.rel.PrimaryKey.OID {
-		i := slices.IndexFunc(t.indexes, func(x *index) bool { return x.OID == a.Index.OID })
+	if a.Index.OID != t.Rel.PrimaryKey.OID {
+		i := slices.IndexFunc(t.Indexes, func(x *tablecodec.Index) bool { return x.OID == a.Index.OID })
 		if i < 0 {
-			return nil, nil, types.Errorf("XX000", "the plan uses an index that table %q does not have", t.rel.Name)
+			return nil, nil, types.Errorf("XX000", "the plan uses an index that table %q does not have", t.Rel.Name)
 		}
 		var out []keyRange
 		for _, p := range prefixes {
-			r, ok, err := exec.Bounded(ctx, env, a, append(indexKeyPrefix(a.Index.OID), p.Key...))
+			r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.OID), p.Key...))
 			if err != nil {
 				return nil, nil, err
 			}
@@ -421,11 +422,11 @@ func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access,
 				out = append(out, keyRange{lo: r.Lo, hi: r.Hi})
 			}
 		}
-		return out, t.indexes[i], nil
+		return out, t.Indexes[i], nil
 	}
 	var out []keyRange
 	for _, p := range prefixes {
-		r, ok, err := exec.Bounded(ctx, env, a, append(unitPrefix(t.rel.OID, 0), p.Key...))
+		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.OID, 0), p.Key...))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -441,30 +442,30 @@ func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access,
 
 // inUnit gives the end of a range of keys in unit 0 as it is in another unit.
 func (t *table) inUnit(key []byte, unit uint32) []byte {
-	if len(key) < unitPrefixBytes || unitOfRowKey(key) != 0 {
-		return prefixEnd(unitPrefix(t.rel.OID, unit))
+	if len(key) < tablecodec.UnitPrefixBytes || tablecodec.UnitOfRowKey(key) != 0 {
+		return tablecodec.PrefixEnd(tablecodec.UnitPrefix(t.Rel.OID, unit))
 	}
 	key = slices.Clone(key)
-	putUnitPrefix(key, t.rel.OID, unit)
+	tablecodec.PutUnitPrefix(key, t.Rel.OID, unit)
 	return key
 }
 
 // unitsOf narrows the units of a primary-key prefix when it fixes the shard key.
 func (t *table) unitsOf(values []types.Value, units *ownedSet) []uint32 {
 	all := units.list
-	if t.placer.Own() && t.rel.Placement.Strategy != catalog.Range || !t.placer.Spread() || len(t.rel.Placement.KeyColumns) == 0 {
+	if t.Placer.Own() && t.Rel.Placement.Strategy != catalog.Range || !t.Placer.Spread() || len(t.Rel.Placement.KeyColumns) == 0 {
 		return all
 	}
 	var room [4]types.Value
-	key := append(room[:0], make([]types.Value, len(t.rel.Placement.KeyColumns))...)
-	for i, num := range t.rel.Placement.KeyColumns {
-		at := slices.IndexFunc(t.rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return k.Column == num })
+	key := append(room[:0], make([]types.Value, len(t.Rel.Placement.KeyColumns))...)
+	for i, num := range t.Rel.Placement.KeyColumns {
+		at := slices.IndexFunc(t.Rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return k.Column == num })
 		if at < 0 || at >= len(values) {
 			return all
 		}
 		key[i] = values[at]
 	}
-	u, ok := t.placer.Key(key)
+	u, ok := t.Placer.Key(key)
 	if !ok {
 		return all
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -55,21 +56,21 @@ func (s *source) keyFiller(ctx context.Context, tb *table, x *catalog.Index) (*k
 	if err != nil {
 		return nil, err
 	}
-	index, err := exec.CompileIndex(ctx, tb.rel, x, indexEnv(cat, tb.rel))
+	index, err := exec.CompileIndex(ctx, tb.Rel, x, tablecodec.IndexEnv(cat, tb.Rel))
 	return &keyFiller{s, tb, index, keys}, err
 }
 
 // fill writes the entry of one row as it is now, unless whoever wrote the row has; free is false
 // when another transaction has the row or its key.
 func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error) {
-	if cluster.IsBorder(unitOfRowKey(key)) {
+	if cluster.IsBorder(tablecodec.UnitOfRowKey(key)) {
 		return true, nil
 	}
 	row, free, err := f.s.rowToFill(ctx, f.tb, key)
 	if row == nil || err != nil {
 		return free, err
 	}
-	entry, err := f.index.KeyRow(row, unitOfRowKey(key))
+	entry, err := f.index.KeyRow(row, tablecodec.UnitOfRowKey(key))
 	if entry == nil || err != nil {
 		return err == nil, err
 	}
@@ -77,7 +78,7 @@ func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error)
 	if err != nil {
 		return false, err
 	}
-	at := rowKey(f.keys.rel, unit, entry)
+	at := tablecodec.RowKey(f.keys.Rel, unit, entry)
 	if err := f.s.t.tx.Lock(ctx, at, txn.Update, txn.Skip, 0); err != nil {
 		return false, taken(err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
@@ -70,16 +71,16 @@ func (t *Tail) Run(ctx context.Context, emit func(end uint64, versions []storage
 }
 
 func (t *Tail) inside(key []byte) bool {
-	if len(key) < 9 || key[0] != rowPrefix {
+	if len(key) < 9 || key[0] != tablecodec.RowTag {
 		return false
 	}
-	n := unitOfRowKey(key)
-	return t.moving[placement.Unit{N: n}] && !t.s.ownSpace(key) || t.moving[placement.Unit{Space: uint32(tableOfRowKey(key)), N: n}]
+	n := tablecodec.UnitOfRowKey(key)
+	return t.moving[placement.Unit{N: n}] && !t.s.ownSpace(key) || t.moving[placement.Unit{Space: uint32(tablecodec.TableOfRowKey(key)), N: n}]
 }
 
 // ownSpace tells whether a row's unit is one of its table's own, not a slot.
 func (s *Shard) ownSpace(key []byte) bool {
-	rel, ok := s.Catalog().ByOID(tableOfRowKey(key))
+	rel, ok := s.Catalog().ByOID(tablecodec.TableOfRowKey(key))
 	return ok && (rel.Placement.Strategy == "range" || rel.Placement.Strategy == "geo" || rel.Placement.Strategy == "vector" || rel.Placement.Strategy == "reference")
 }
 

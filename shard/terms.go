@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
@@ -26,7 +27,7 @@ func (t TermStart) put(b *storage.Batch) {
 // TermStarts gives all terms that the applied log began, oldest first.
 func (s *Shard) TermStarts() (out []TermStart, err error) {
 	lo := []byte(termMeta)
-	err = s.store().MetaRange(lo, prefixEnd(lo), func(key, value []byte) error {
+	err = s.store().MetaRange(lo, tablecodec.PrefixEnd(lo), func(key, value []byte) error {
 		if len(key) != len(lo)+4 || len(value) < 8 {
 			return record.ErrDamaged
 		}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -150,7 +151,7 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWai
 		wait = txn.NoWait
 	}
 	alone := !t.tx.Dirty()
-	return t.lost(t.lock(ctx, tableLock(rel.OID), strength, wait, 0), alone)
+	return t.lost(t.lock(ctx, tablecodec.TableLock(rel.OID), strength, wait, 0), alone)
 }
 
 // lock is the lock of a statement that says how it waits. NOWAIT and SKIP LOCKED take for free

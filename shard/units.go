@@ -64,12 +64,12 @@ func (u *units) may(unit placement.Unit, write bool) error {
 // answersFor tells whether a unit of a table is this shard's, though it may be about to move. Rows
 // of others are on their way here, or left behind: their owner may have changed them since.
 func (s *Shard) answersFor(t *table, n uint32) bool {
-	if !t.placer.Spread() {
+	if !t.Placer.Spread() {
 		return true
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.units.has(t.unit(n))
+	return s.mu.units.has(t.Unit(n))
 }
 
 // has tells whether a unit is the shard's, in whatever state.

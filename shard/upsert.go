@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -28,7 +29,7 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 		return row, s.insert(ctx, t, row)
 	}
 	mode := txn.Update
-	if o.KeepsKeys(t.rel) {
+	if o.KeepsKeys(t.Rel) {
 		mode = txn.NoKeyUpdate
 	}
 	if err := s.t.tx.Lock(ctx, key, mode, txn.Block|txn.Pass, s.t.conflictAt(s.r)); err != nil {
@@ -45,7 +46,7 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 	if !ok { // deleted while we waited
 		return row, s.insert(ctx, t, row)
 	}
-	old, err := t.decode(value, nil)
+	old, err := t.Decode(value, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +76,7 @@ func (s *source) conflicting(ctx context.Context, t *table, o *plan.OnConflict, 
 	}
 	before := s.t.tx.LockMark()
 	key, err := s.meets(ctx, t, o, unit, row)
-	if key != nil && err == nil && t.placer.Spread() {
+	if key != nil && err == nil && t.Placer.Spread() {
 		s.t.tx.Unlock(before)
 	}
 	return key, err
@@ -86,30 +87,30 @@ func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit u
 	arbiter := func(oid types.OID) bool {
 		return len(o.Arbiters) == 0 || slices.ContainsFunc(o.Arbiters, func(x *catalog.Index) bool { return x.OID == oid })
 	}
-	if arbiter(t.rel.PrimaryKey.OID) {
-		key := rowKey(t.rel, unit, row)
-		found, err := s.settled(ctx, t, o, t.keyLock(key), func(storage.Resolver) ([]byte, error) { return s.keyHolder(t, key) })
+	if arbiter(t.Rel.PrimaryKey.OID) {
+		key := tablecodec.RowKey(t.Rel, unit, row)
+		found, err := s.settled(ctx, t, o, t.KeyLock(key), func(storage.Resolver) ([]byte, error) { return s.keyHolder(t, key) })
 		if err != nil || found != nil {
 			return found, err
 		}
 	}
-	entries, err := t.entries(unit, row)
+	entries, err := t.Entries(unit, row)
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		if !arbiter(e.index.OID) || !e.distinct() {
+		if !arbiter(e.Index.OID) || !e.Distinct() {
 			continue
 		}
-		e.key = nil // the entry of a row with the same primary key counts, too
-		other, err := s.settled(ctx, t, o, e.valueKey(), func(resolve storage.Resolver) ([]byte, error) {
+		e.Key = nil // the entry of a row with the same primary key counts, too
+		other, err := s.settled(ctx, t, o, e.ValueLock(), func(resolve storage.Resolver) ([]byte, error) {
 			return s.holder(t, e, nil, resolve)
 		})
 		if err != nil {
 			return nil, err
 		}
 		if other != nil {
-			key, _, err := e.index.rowKeyOf(t.rel.OID, other)
+			key, _, err := e.Index.RowKeyOf(t.Rel.OID, other)
 			return key, err
 		}
 	}
@@ -130,7 +131,7 @@ func (s *source) settled(ctx context.Context, t *table, o *plan.OnConflict, key 
 		return nil, err
 	}
 	if found != nil {
-		if t.placer.Spread() && (o.DoUpdate || !s.e.locks.HeldByOther(tx.ID, string(key), txn.KeyShare)) {
+		if t.Placer.Spread() && (o.DoUpdate || !s.e.locks.HeldByOther(tx.ID, string(key), txn.KeyShare)) {
 			return found, nil
 		}
 		before := tx.LockMark()

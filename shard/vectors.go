@@ -8,9 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/exec"
-	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
@@ -51,82 +49,15 @@ type openVectors struct {
 // vectorRoom is how much memory indexes may keep codes and vectors in.
 const vectorRoom = 1 << 30
 
-// compileVectors compiles a vector index; nil is one that is in the catalog alone.
-func compileVectors(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*index, error) {
-	op, ok := x.Nearest()
-	if !ok {
-		return nil, nil
-	}
-	c, err := exec.CompileIndex(ctx, rel, x, env)
-	if err != nil {
-		return nil, err
-	}
-	t := c.Types[0]
-	shape, err := vecindex.ShapeFor(op, int(t.Mod))
-	fits := t.OID == types.VectorOID || t.OID == types.HalfvecOID
-	if shape.Bits() {
-		fits = t.OID == types.BitOID
-	}
-	if err != nil || !fits || t.Mod <= 0 {
-		return nil, err
-	}
-	out := &index{Index: x, where: c.Where, shape: shape, value: c.Values[0]}
-	if column := x.Keys[0].Column; column != 0 && c.Where == nil {
-		out.reads = make([]bool, len(rel.Columns))
-		out.reads[column-1] = true
-	}
-	return out, nil
-}
-
-// vectorOf gives the vector of a row, nil for NULL; in is false for a row that is not in the
-// index.
-func (x *index) vectorOf(row types.Row) (vector []float32, in bool, err error) {
-	if x.where != nil {
-		if in, err := x.where(row); err != nil || !in {
-			return nil, false, err
-		}
-	}
-	v, err := x.value(row)
-	if err != nil || v.IsNull() {
-		return nil, err == nil, err
-	}
-	return x.asVector(v), true, nil
-}
-
-// asVector gives a value of the index's type, not NULL, as the index has it.
-func (x *index) asVector(v types.Value) []float32 {
-	if !x.shape.Bits() {
-		return v.AsVector()
-	}
-	digits := v.AsBytes()
-	vector := make([]float32, len(digits))
-	for i, d := range digits {
-		vector[i] = float32(d - '0')
-	}
-	return vector
-}
-
-// asValue is the inverse of asVector.
-func (x *index) asValue(vector []float32) types.Value {
-	if !x.shape.Bits() {
-		return types.Vector(vector)
-	}
-	digits := make([]byte, len(vector))
-	for i, bit := range vector {
-		digits[i] = '0' + byte(bit)
-	}
-	return types.Text(string(digits))
-}
-
 // vectorIndex gives an index in memory, and reads it from the store the first time. nil is
 // one that cannot be used now.
-func (s *Shard) vectorIndex(ctx context.Context, x *index) (*vecindex.Index, error) {
-	o := s.openVectors(x.OID, x.shape)
+func (s *Shard) vectorIndex(ctx context.Context, x *tablecodec.Index) (*vecindex.Index, error) {
+	o := s.openVectors(x.OID, x.Shape)
 	return s.vectorsWhen(ctx, x, o, o.loaded)
 }
 
 // vectorsWhen gives an index when it has come so far, nil if it cannot be used.
-func (s *Shard) vectorsWhen(ctx context.Context, x *index, o *openVectors, there <-chan struct{}) (*vecindex.Index, error) {
+func (s *Shard) vectorsWhen(ctx context.Context, x *tablecodec.Index, o *openVectors, there <-chan struct{}) (*vecindex.Index, error) {
 	select {
 	case <-there:
 	case <-ctx.Done():
@@ -134,7 +65,7 @@ func (s *Shard) vectorsWhen(ctx context.Context, x *index, o *openVectors, there
 	case <-s.ctx.Done():
 		return nil, types.Errorf("57P01", "terminating connection due to administrator command")
 	}
-	if o.failed() || o.index.Shape() != x.shape {
+	if o.failed() || o.index.Shape() != x.Shape {
 		return nil, nil
 	}
 	return o.index, nil
@@ -151,9 +82,9 @@ func (o *openVectors) failed() bool {
 }
 
 // vectorsLoaded tells whether an index is in memory, and has it read if it is not.
-func (s *Shard) vectorsLoaded(x *index) bool {
+func (s *Shard) vectorsLoaded(x *tablecodec.Index) bool {
 	select {
-	case <-s.openVectors(x.OID, x.shape).loaded:
+	case <-s.openVectors(x.OID, x.Shape).loaded:
 		return true
 	default:
 		return false
@@ -229,9 +160,9 @@ func (s *Shard) loadVectors(o *openVectors, placed func()) error {
 		return err
 	}
 	o.index.Since(uint64(at))
-	prefix := indexKeyPrefix(o.oid)
+	prefix := tablecodec.IndexPrefix(o.oid)
 	meta := binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta)
-	if err := s.readVectors(o, sn, meta, prefixEnd(prefix)); err != nil {
+	if err := s.readVectors(o, sn, meta, tablecodec.PrefixEnd(prefix)); err != nil {
 		return err
 	}
 	placed()
@@ -263,7 +194,7 @@ func (s *Shard) readVectors(o *openVectors, sn *storage.Snapshot, lo, hi []byte)
 		}
 		v := it.Version()
 		key := len(bytes)
-		bytes = append(bytes, v.Key[indexPrefixBytes:]...)
+		bytes = append(bytes, v.Key[tablecodec.IndexPrefixBytes:]...)
 		value := len(bytes)
 		bytes = append(bytes, v.Value...)
 		ops = append(ops, vecindex.Op{Key: bytes[key:value:value], Value: bytes[value:], Time: uint64(v.Time)})
@@ -291,12 +222,12 @@ func (s *Shard) entriesOf(oid types.OID) (vecindex.Entries, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &entries{l, indexKeyPrefix(oid)}, nil
+	return &entries{l, tablecodec.IndexPrefix(oid)}, nil
 }
 
 // At implements vecindex.Entries.
 func (e *entries) At(key string, time uint64) (value []byte, ok bool, err error) {
-	e.key = append(e.key[:indexPrefixBytes], key...)
+	e.key = append(e.key[:tablecodec.IndexPrefixBytes], key...)
 	v, ok, err := e.Lookup.At(e.key, hlc.Timestamp(time))
 	return v.Value, ok && uint64(v.Time) == time && !v.Tombstone, err
 }
@@ -305,21 +236,13 @@ func (e *entries) At(key string, time uint64) (value []byte, ok bool, err error)
 func (s *Shard) undecidedVectors(o *openVectors) error {
 	return s.store().Prepared(func(p storage.Prepared) error {
 		for _, k := range p.Keys {
-			if oid, ok := indexOfKey(k); ok && oid == o.oid {
+			if oid, ok := tablecodec.IndexOfKey(k); ok && oid == o.oid {
 				o.prepared[p.GID] = append(o.prepared[p.GID], slices.Clone(k[5:]))
 			}
 		}
 		o.index.Hold(p.GID, o.prepared[p.GID])
 		return nil
 	})
-}
-
-// indexOfKey reads the index out of an entry's key.
-func indexOfKey(key []byte) (types.OID, bool) {
-	if len(key) < 5 || key[0] != indexPrefix {
-		return 0, false
-	}
-	return types.OID(binary.BigEndian.Uint32(key[1:])), true
 }
 
 // indexOps are what a batch does to an index; they point into the batch.
@@ -336,7 +259,7 @@ func (v *vectors) byIndex(out []indexOps, b *storage.Batch, ts hlc.Timestamp) []
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for op := range b.Ops() {
-		oid, ok := indexOfKey(op.Key)
+		oid, ok := tablecodec.IndexOfKey(op.Key)
 		if !ok || v.mu.open[oid] == nil {
 			continue
 		}
@@ -412,7 +335,7 @@ func (v *vectors) resolve(s *storage.Store, gid string, ts hlc.Timestamp) error 
 	for _, o := range concerned {
 		var ops []vecindex.Op
 		for _, k := range o.prepared[gid] {
-			in, ok, err := s.IntentAt(append(indexKeyPrefix(o.oid), k...))
+			in, ok, err := s.IntentAt(append(tablecodec.IndexPrefix(o.oid), k...))
 			if err != nil {
 				return err
 			}
@@ -429,16 +352,16 @@ func (v *vectors) resolve(s *storage.Store, gid string, ts hlc.Timestamp) error 
 
 // vectorEntry gives the value of a row's entry. It waits for no more of the index than the centres:
 // an entry may name a list that was given up since.
-func (s *Shard) vectorEntry(ctx context.Context, x *index, row types.Row) (placedVector, error) {
-	o := s.openVectors(x.OID, x.shape)
+func (s *Shard) vectorEntry(ctx context.Context, x *tablecodec.Index, row types.Row) (placedVector, error) {
+	o := s.openVectors(x.OID, x.Shape)
 	ix, err := s.vectorsWhen(ctx, x, o, o.placed)
 	if err != nil {
 		return placedVector{}, err
 	}
 	if ix == nil { // its type is being changed: the row will be moved to a list
-		ix = vecindex.New(x.shape, vecindex.NewRoom(0), nil)
+		ix = vecindex.New(x.Shape, vecindex.NewRoom(0), nil)
 	}
-	v, _, err := x.vectorOf(row)
+	v, _, err := x.VectorOf(row)
 	if err != nil {
 		return placedVector{}, err
 	}
@@ -453,16 +376,16 @@ type placedVector struct {
 }
 
 // putEntry writes an index entry of a row.
-func (s *source) putEntry(ctx context.Context, e entry, row types.Row) error {
-	if !e.index.vector() {
-		return s.t.tx.Put(e.key, nil)
+func (s *source) putEntry(ctx context.Context, e tablecodec.Entry, row types.Row) error {
+	if !e.Index.IsVector() {
+		return s.t.tx.Put(e.Key, nil)
 	}
-	p, err := s.e.vectorEntry(ctx, e.index, row)
+	p, err := s.e.vectorEntry(ctx, e.Index, row)
 	if err != nil {
 		return err
 	}
-	p.key, s.t.placed = e.key, &p
-	return s.t.tx.Put(e.key, p.value)
+	p.key, s.t.placed = e.Key, &p
+	return s.t.tx.Put(e.Key, p.value)
 }
 
 // placedLast gives the vector that the transaction has placed last, unless that was taken back.
@@ -480,13 +403,13 @@ func (t *Tx) placedLast() *placedVector {
 // to read it from the store costs ten times as much.
 func (p *placedVector) keep(ts hlc.Timestamp) {
 	if p != nil {
-		p.index.Keep([]vecindex.Op{{Key: p.key[indexPrefixBytes:], Time: uint64(ts)}}, [][]float32{p.vector})
+		p.index.Keep([]vecindex.Op{{Key: p.key[tablecodec.IndexPrefixBytes:], Time: uint64(ts)}}, [][]float32{p.vector})
 	}
 }
 
 // entryValue is what an index entry holds beside its key: nothing, but for a vector index.
-func (s *Shard) entryValue(ctx context.Context, x *index, row types.Row) ([]byte, error) {
-	if !x.vector() {
+func (s *Shard) entryValue(ctx context.Context, x *tablecodec.Index, row types.Row) ([]byte, error) {
+	if !x.IsVector() {
 		return nil, nil
 	}
 	p, err := s.vectorEntry(ctx, x, row)

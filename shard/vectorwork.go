@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
@@ -65,14 +66,14 @@ func (s *Shard) tendAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for _, x := range t.vectors {
+		for _, x := range t.Vectors {
 			there[x.OID] = true
 		}
 		tables = append(tables, t)
 	}
 	s.trimVectors(there)
 	for _, t := range tables {
-		for _, x := range t.vectors {
+		for _, x := range t.Vectors {
 			ix, err := s.vectorIndex(ctx, x) // on a standby, too: when it leads, searches find it there
 			if err != nil {
 				return err
@@ -122,7 +123,7 @@ func (v *vectors) left(there map[types.OID]bool) (out []*vecindex.Index) {
 const tendSteps = 64
 
 // tend does what there is to do for one index, or a part of it.
-func (s *Shard) tend(ctx context.Context, t *table, x *index, ix *vecindex.Index) error {
+func (s *Shard) tend(ctx context.Context, t *table, x *tablecodec.Index, ix *vecindex.Index) error {
 	if !ix.View().State().Ready {
 		s.beginBuild(t, x, ix)
 		return nil
@@ -145,16 +146,16 @@ func (s *Shard) tend(ctx context.Context, t *table, x *index, ix *vecindex.Index
 }
 
 // vectorSince reads the vector that a row has had since a time.
-func (s *Shard) vectorSince(t *table, x *index, key string, since uint64) ([]float32, bool, error) {
-	v, ok, err := s.store().Newest(append(tablePrefix(t.rel.OID), key...))
+func (s *Shard) vectorSince(t *table, x *tablecodec.Index, key string, since uint64) ([]float32, bool, error) {
+	v, ok, err := s.store().Newest(append(tablecodec.TablePrefix(t.Rel.OID), key...))
 	if err != nil || !ok || v.Tombstone || uint64(v.Time) != since {
 		return nil, false, err
 	}
-	row, err := t.decode(v.Value, x.reads)
+	row, err := t.Decode(v.Value, x.Reads)
 	if err != nil {
 		return nil, false, err
 	}
-	vector, _, err := x.vectorOf(row)
+	vector, _, err := x.VectorOf(row)
 	return vector, vector != nil, err
 }
 
@@ -162,7 +163,7 @@ func (s *Shard) vectorSince(t *table, x *index, key string, since uint64) ([]flo
 // entry that has a time takes the place of that version: it needs no lock, since whoever changes the
 // row writes a younger one. Of units that were dropped since nothing is written: the entries would
 // outlive their rows.
-func (s *Shard) logVectors(ctx context.Context, t *table, x *index, ops []vecindex.Op, since hlc.Timestamp) error {
+func (s *Shard) logVectors(ctx context.Context, t *table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error {
 	if len(ops) == 0 {
 		return nil
 	}
@@ -170,9 +171,9 @@ func (s *Shard) logVectors(ctx context.Context, t *table, x *index, ops []vecind
 	units := unitSet{}
 	for _, op := range ops {
 		if !vecindex.IsMeta(op.Key) {
-			units[t.unit(binary.BigEndian.Uint32(op.Key))] = struct{}{}
+			units[t.Unit(binary.BigEndian.Uint32(op.Key))] = struct{}{}
 		}
-		key := append(indexKeyPrefix(x.OID), op.Key...)
+		key := append(tablecodec.IndexPrefix(x.OID), op.Key...)
 		switch {
 		case op.Time != 0:
 			b.PutVersion(storage.Version{Key: key, Value: op.Value, Time: hlc.Timestamp(op.Time), WriteTime: hlc.Timestamp(op.Time)})
@@ -206,7 +207,7 @@ func (s *Shard) logVectors(ctx context.Context, t *table, x *index, ops []vecind
 		return err
 	}
 	left := slices.DeleteFunc(slices.Clone(ops), func(op vecindex.Op) bool {
-		_, dropped := gone[t.unit(binary.BigEndian.Uint32(op.Key))]
+		_, dropped := gone[t.Unit(binary.BigEndian.Uint32(op.Key))]
 		return dropped && !vecindex.IsMeta(op.Key)
 	})
 	return s.logVectors(ctx, t, x, left, since)
@@ -228,29 +229,29 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 	if err != nil {
 		return true, err
 	}
-	x := tb.index(f.Index)
+	x := tb.Index(f.Index)
 	if _, old := before.ByOID(f.Table); !old || x == nil { // a new table has no rows
 		return true, nil
 	}
 	// Clients may have been answered for what is prepared here still.
-	if _, err := t.endDecided(ctx, t.e.locks.Holders(string(tableLock(f.Table)))); err != nil {
+	if _, err := t.endDecided(ctx, t.e.locks.Holders(string(tablecodec.TableLock(f.Table)))); err != nil {
 		return true, err
 	}
 	since := t.e.Visible()
 	err = t.ownRows(ctx, tb, func(row types.Row) error {
-		_, _, err := x.vectorOf(row)
+		_, _, err := x.VectorOf(row)
 		return err
 	})
 	if err != nil {
 		return true, err
 	}
 	return true, t.e.eachVersion(ctx, tb, func(v storage.Version) error {
-		if v.Time <= since || !t.e.answersFor(tb, unitOfRowKey(v.Key)) {
+		if v.Time <= since || !t.e.answersFor(tb, tablecodec.UnitOfRowKey(v.Key)) {
 			return nil
 		}
-		row, err := tb.decode(v.Value, x.reads)
+		row, err := tb.Decode(v.Value, x.Reads)
 		if err == nil {
-			_, _, err = x.vectorOf(row)
+			_, _, err = x.VectorOf(row)
 		}
 		return err
 	})
@@ -259,7 +260,7 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 // eachVersion calls f with the newest version of each row of a table. It reads a part at a
 // time, each as of its own moment, so that it holds up no clean-up.
 func (s *Shard) eachVersion(ctx context.Context, t *table, f func(storage.Version) error) error {
-	prefix := tablePrefix(t.rel.OID)
+	prefix := tablecodec.TablePrefix(t.Rel.OID)
 	for lo := prefix; lo != nil; {
 		if err := ctx.Err(); err != nil {
 			return context.Cause(ctx)
@@ -268,7 +269,7 @@ func (s *Shard) eachVersion(ctx context.Context, t *table, f func(storage.Versio
 			return err
 		}
 		var err error
-		if lo, err = s.somePart(lo, prefixEnd(prefix), f); err != nil {
+		if lo, err = s.somePart(lo, tablecodec.PrefixEnd(prefix), f); err != nil {
 			return err
 		}
 	}
@@ -298,7 +299,7 @@ func (s *Shard) somePart(lo, hi []byte, f func(storage.Version) error) (next []b
 // clearEntries deletes the vector indexes' entries of all rows: those, too, that are still
 // to be written by a build that has seen the rows. What is written next is all there is.
 func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
-	if len(tb.vectors) == 0 {
+	if len(tb.Vectors) == 0 {
 		return nil
 	}
 	s, err := t.newest(ctx)
@@ -306,27 +307,27 @@ func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 		return err
 	}
 	defer s.r.close()
-	prefix := tablePrefix(tb.rel.OID)
-	it := s.view().Scan(prefix, prefixEnd(prefix), false)
+	prefix := tablecodec.TablePrefix(tb.Rel.OID)
+	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
 		if err := t.shrink(); err != nil {
 			return err
 		}
-		for _, x := range tb.vectors {
-			if err := t.tx.Delete(append(indexKeyPrefix(x.OID), it.Row().Key[5:]...)); err != nil {
+		for _, x := range tb.Vectors {
+			if err := t.tx.Delete(append(tablecodec.IndexPrefix(x.OID), it.Row().Key[5:]...)); err != nil {
 				return err
 			}
 		}
 	}
-	for _, x := range tb.vectors {
+	for _, x := range tb.Vectors {
 		state := vecindex.State{Ready: true}
 		if ix, err := t.e.vectorIndex(ctx, x); err != nil {
 			return err
 		} else if ix != nil {
 			state.Next = ix.View().State().Next
 		}
-		if err := t.tx.Put(append(indexKeyPrefix(x.OID), vecindex.StateKey()...), state.Append(nil)); err != nil {
+		if err := t.tx.Put(append(tablecodec.IndexPrefix(x.OID), vecindex.StateKey()...), state.Append(nil)); err != nil {
 			return err
 		}
 	}
@@ -379,8 +380,8 @@ func (s *Shard) vectorStatus(o *openVectors) VectorStatus {
 	if state.MeasuredAt != 0 {
 		status.MeasuredAt = hlc.Timestamp(state.MeasuredAt).Time()
 	}
-	prefix := indexKeyPrefix(o.oid)
-	if bytes, err := s.store().Size(prefix, prefixEnd(prefix)); err == nil { // a store that is closed has none
+	prefix := tablecodec.IndexPrefix(o.oid)
+	if bytes, err := s.store().Size(prefix, tablecodec.PrefixEnd(prefix)); err == nil { // a store that is closed has none
 		status.DiskBytes = int64(bytes)
 	}
 	return status

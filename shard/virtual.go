@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -105,7 +106,7 @@ func (e *Engine) storedCatalog(at hlc.Timestamp) (catalog.Stored, error) {
 		return catalog.Stored{}, sqlError(err)
 	}
 	out := catalog.Stored{Version: uint64(mark.Time)}
-	it := sn.Scan([]byte{catalogPrefix}, []byte{catalogPrefix + 1}, false)
+	it := sn.Scan([]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}, false)
 	defer it.Close()
 	for it.Next() {
 		v := it.Version()

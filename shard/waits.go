@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -39,7 +40,7 @@ func (s *Shard) stillRunning(g twophase.GID) bool {
 // WaitWriters returns when every transaction that has written to a table here by now is
 // over. Nobody waits for it: who writes later does so by the newest catalog.
 func (s *Shard) WaitWriters(ctx context.Context, table types.OID) error {
-	key := string(tableLock(table))
+	key := string(tablecodec.TableLock(table))
 	before := s.locks.Holders(key)
 	tick := time.NewTicker(writersTick)
 	defer tick.Stop()

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -29,7 +30,7 @@ func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, erro
 	if err := s.t.writable(); err != nil {
 		return nil, err
 	}
-	if err := s.t.tx.Lock(ctx, tableLock(rel.OID), txn.KeyShare, txn.Block, 0); err != nil {
+	if err := s.t.tx.Lock(ctx, tablecodec.TableLock(rel.OID), txn.KeyShare, txn.Block, 0); err != nil {
 		return nil, err
 	}
 	if err := s.unchanged(rel); err != nil {
@@ -67,21 +68,10 @@ func (s *source) unchanged(rel *catalog.Relation) error {
 	return session.Replan(changed)
 }
 
-// tableLock is the key that writers share and DDL takes alone.
-func tableLock(rel types.OID) []byte { return append([]byte{'t'}, tablePrefix(rel)[1:]...) }
-
-// tableOfLock reads the table out of such a key; false for any other.
-func tableOfLock(key []byte) (types.OID, bool) {
-	if len(key) != 5 || key[0] != 't' {
-		return 0, false
-	}
-	return tableOfRowKey(key), true
-}
-
 // place finds the unit of a row and waits while the unit is moving; a row that belongs
 // to another shard is STALE_MAP.
 func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, error) {
-	u, err := t.placer.Row(row)
+	u, err := t.Placer.Row(row)
 	if err != nil {
 		return 0, err
 	}
@@ -90,7 +80,7 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 
 // touch notes that the transaction writes a unit.
 func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
-	if !t.placer.Spread() {
+	if !t.Placer.Spread() {
 		if !s.e.whole(s.t.o.Info) {
 			return notHere("writing a reference table")
 		}
@@ -112,14 +102,6 @@ func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 	return err
 }
 
-func (t *table) unit(n uint32) placement.Unit {
-	u := placement.Unit{N: n}
-	if t.placer.Own() {
-		u.Space = uint32(t.rel.OID)
-	}
-	return u
-}
-
 // Insert writes new rows.
 func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows []types.Row, conflict exec.Conflict) ([]types.Row, error) {
 	t, err := s.begin(ctx, n.Rel)
@@ -129,7 +111,7 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	if err := s.t.grow(); err != nil {
 		return nil, err
 	}
-	if n.OnConflict == nil && len(rows) >= manyRows && !t.loose {
+	if n.OnConflict == nil && len(rows) >= manyRows && !t.KeySpansUnits {
 		return s.insertMany(ctx, t, rows)
 	}
 	out := make([]types.Row, len(rows))
@@ -167,19 +149,19 @@ func (s *source) insert(ctx context.Context, t *table, row types.Row) error {
 	if err != nil {
 		return err
 	}
-	key := rowKey(t.rel, unit, row)
-	if s.e.locks.SharedByOthers(s.t.tx.ID, t.keyLock(key)) { // they are not about to remove a row
+	key := tablecodec.RowKey(t.Rel, unit, row)
+	if s.e.locks.SharedByOthers(s.t.tx.ID, t.KeyLock(key)) { // they are not about to remove a row
 		if err := s.vacant(t, key, row); err != nil {
 			return err
 		}
 	}
-	if err := s.t.tx.Lock(ctx, t.keyLock(key), txn.Update, txn.Block, 0); err != nil {
+	if err := s.t.tx.Lock(ctx, t.KeyLock(key), txn.Update, txn.Block, 0); err != nil {
 		return err
 	}
 	if err := s.vacant(t, key, row); err != nil {
 		return err
 	}
-	if t.loose { // only now: who has the row there may wait for its key
+	if t.KeySpansUnits { // only now: who has the row there may wait for its key
 		if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
@@ -193,7 +175,7 @@ func (s *source) vacant(t *table, key []byte, row types.Row) error {
 	if err != nil || other == nil {
 		return err
 	}
-	return exec.DuplicateKey(t.rel, exec.PrimaryKey(t.rel), row)
+	return exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row)
 }
 
 // store writes a new row with its index entries.
@@ -201,12 +183,12 @@ func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, r
 	if err := s.storeEntries(ctx, t, unit, row); err != nil {
 		return err
 	}
-	return s.t.tx.Put(key, t.encode(row))
+	return s.t.tx.Put(key, t.Encode(row))
 }
 
 // storeEntries writes the index entries of a new row.
 func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row types.Row) error {
-	entries, err := t.entries(unit, row)
+	entries, err := t.Entries(unit, row)
 	if err != nil {
 		return err
 	}
@@ -226,21 +208,21 @@ func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row ty
 // unique takes the lock of a unique entry's value and looks at the newest entries, not
 // at the snapshot: 23505 when another row has it. except is the row's own former entry. The
 // session looks for equal values of a deferrable key later on.
-func (s *source) unique(ctx context.Context, t *table, e entry, row types.Row, except []byte) error {
-	if e.index.Deferrable && e.distinct() {
+func (s *source) unique(ctx context.Context, t *table, e tablecodec.Entry, row types.Row, except []byte) error {
+	if e.Index.Deferrable && e.Distinct() {
 		return s.t.claim(ctx, e)
 	}
 	other, err := s.uniqueHolder(ctx, t, e, except)
 	if err != nil || other == nil {
 		return err
 	}
-	return exec.DuplicateKey(t.rel, e.index.compiled(), row)
+	return exec.DuplicateKey(t.Rel, e.Index.Compiled(), row)
 }
 
 // uniqueHolder finds the entry of another row with the same unique value, under the value's
 // lock: nobody can add or remove one meanwhile, prepared transactions included.
-func (s *source) uniqueHolder(ctx context.Context, t *table, e entry, except []byte) ([]byte, error) {
-	if !e.distinct() {
+func (s *source) uniqueHolder(ctx context.Context, t *table, e tablecodec.Entry, except []byte) ([]byte, error) {
+	if !e.Distinct() {
 		return nil, nil
 	}
 	if err := s.lockValue(ctx, e); err != nil {
@@ -255,30 +237,24 @@ func refusePrepared(in storage.Intent) (hlc.Timestamp, error) {
 	return 0, types.Errorf("40001", "could not serialize access due to the prepared transaction %q", in.GID)
 }
 
-// distinct tells whether no other row may have the entry's value.
-func (e entry) distinct() bool { return e.index.Unique && (!e.nulls || e.index.NullsNotDistinct) }
-
 // lockValue takes the lock of a unique value, which whoever gives it to a row or takes it away
 // holds to the end: only then is it known whether it is free. Rows are locked before it.
-func (s *source) lockValue(ctx context.Context, e entry) error {
-	return s.t.tx.Lock(ctx, e.valueKey(), txn.Update, txn.Block, 0)
+func (s *source) lockValue(ctx context.Context, e tablecodec.Entry) error {
+	return s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, txn.Block, 0)
 }
 
-// valueKey is the lock of a unique value.
-func (e entry) valueKey() []byte { return append([]byte{'u'}, e.prefix...) }
-
 // holder finds the entry of another row with the same value among the newest ones.
-func (s *source) holder(t *table, e entry, except []byte, resolve storage.Resolver) ([]byte, error) {
+func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve storage.Resolver) ([]byte, error) {
 	sn := s.e.store().Snapshot(s.e.store().Visible(), resolve)
 	defer sn.Close()
-	it := txn.View{Snapshot: sn, Tx: s.t.tx}.Scan(e.prefix, prefixEnd(e.prefix), false)
+	it := txn.View{Snapshot: sn, Tx: s.t.tx}.Scan(e.Prefix, tablecodec.PrefixEnd(e.Prefix), false)
 	defer it.Close()
 	for it.Next() {
 		k := it.Row().Key
-		if bytes.Equal(k, e.key) || bytes.Equal(k, except) {
+		if bytes.Equal(k, e.Key) || bytes.Equal(k, except) {
 			continue
 		}
-		live, err := s.live(t, e.index, k)
+		live, err := s.live(t, e.Index, k)
 		if err != nil {
 			return nil, err
 		}
@@ -290,20 +266,20 @@ func (s *source) holder(t *table, e entry, except []byte, resolve storage.Resolv
 }
 
 // live tells whether an index entry leads to a row of this shard that has its value.
-func (s *source) live(t *table, x *index, key []byte) (bool, error) {
-	rk, unit, err := x.rowKeyOf(t.rel.OID, key)
-	if err != nil || !s.e.owns(t.unit(unit), t) {
+func (s *source) live(t *table, x *tablecodec.Index, key []byte) (bool, error) {
+	rk, unit, err := x.RowKeyOf(t.Rel.OID, key)
+	if err != nil || !s.e.owns(t.Unit(unit), t) {
 		return false, err
 	}
 	value, ok, err := s.t.tx.Newest(rk)
 	if err != nil || !ok {
 		return false, err
 	}
-	row, err := t.decode(value, nil)
+	row, err := t.Decode(value, nil)
 	if err != nil {
 		return false, err
 	}
-	return t.hasEntry(x, unit, row, key)
+	return t.HasEntry(x, unit, row, key)
 }
 
 // Update replaces rows.
@@ -332,10 +308,10 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 	}
 	done := make([]bool, len(changes))
 	for i, c := range changes {
-		if err := s.touch(ctx, t, t.unit(uint32(c.Slot))); err != nil {
+		if err := s.touch(ctx, t, t.Unit(uint32(c.Slot))); err != nil {
 			return nil, err
 		}
-		key := rowKey(rel, uint32(c.Slot), c.Old)
+		key := tablecodec.RowKey(rel, uint32(c.Slot), c.Old)
 		if exists, err := s.t.tx.LockRow(ctx, key, t.lockFor(c), txn.Block, s.t.conflictAt(s.r)); err != nil {
 			return nil, err
 		} else if !exists {
@@ -364,18 +340,10 @@ func (s *source) change(ctx context.Context, rel *catalog.Relation, changes []ex
 // lockFor is the lock that a change needs: one that leaves the row's keys alone lets others
 // point to it.
 func (t *table) lockFor(c exec.Change) txn.Mode {
-	if c.New != nil && t.sameKeys(c.Old, c.New) {
+	if c.New != nil && t.SameKeys(c.Old, c.New) {
 		return txn.NoKeyUpdate
 	}
 	return txn.Update
-}
-
-// sameKeys tells whether two rows are equal in all columns that a foreign key may point to.
-func (t *table) sameKeys(a, b types.Row) bool {
-	var room [2][64]byte
-	return !slices.ContainsFunc(t.keyed, func(i int) bool {
-		return !bytes.Equal(types.AppendKey(room[0][:0], a[i], false, false), types.AppendKey(room[1][:0], b[i], false, false))
-	})
 }
 
 // remove deletes a locked row and its index entries.
@@ -383,7 +351,7 @@ func (s *source) remove(ctx context.Context, t *table, key []byte, old types.Row
 	if err := s.lockLoose(ctx, t, key); err != nil {
 		return err
 	}
-	entries, err := t.entries(unitOfRowKey(key), old)
+	entries, err := t.Entries(tablecodec.UnitOfRowKey(key), old)
 	if err != nil {
 		return err
 	}
@@ -395,19 +363,19 @@ func (s *source) remove(ctx context.Context, t *table, key []byte, old types.Row
 	return s.t.tx.Delete(key)
 }
 
-func (s *source) removeEntry(ctx context.Context, e entry) error {
+func (s *source) removeEntry(ctx context.Context, e tablecodec.Entry) error {
 	var err error
 	switch {
-	case !e.distinct():
-	case e.index.Deferrable:
-		err = s.t.tx.Lock(ctx, e.valueKey(), txn.Share, txn.Block, 0)
+	case !e.Distinct():
+	case e.Index.Deferrable:
+		err = s.t.tx.Lock(ctx, e.ValueLock(), txn.Share, txn.Block, 0)
 	default:
 		err = s.lockValue(ctx, e)
 	}
 	if err != nil {
 		return err
 	}
-	return s.t.tx.Delete(e.key)
+	return s.t.tx.Delete(e.Key)
 }
 
 // replace writes a new row in the place of a locked one; a row whose unit or primary key
@@ -421,49 +389,49 @@ func (s *source) replace(ctx context.Context, t *table, key []byte, old, row typ
 
 // replaceIn is replace for a row that belongs in a unit.
 func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byte, old, row types.Row) error {
-	next := rowKey(t.rel, unit, row)
+	next := tablecodec.RowKey(t.Rel, unit, row)
 	if !bytes.Equal(next, key) {
 		if err := s.remove(ctx, t, key, old); err != nil {
 			return err
 		}
 		return s.insert(ctx, t, row)
 	}
-	before, err := t.entries(unit, old)
+	before, err := t.Entries(unit, old)
 	if err != nil {
 		return err
 	}
-	after, err := t.entries(unit, row)
+	after, err := t.Entries(unit, row)
 	if err != nil {
 		return err
 	}
 	for _, e := range after {
-		if slices.ContainsFunc(before, func(b entry) bool { return bytes.Equal(b.key, e.key) }) {
+		if slices.ContainsFunc(before, func(b tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
 			continue
 		}
-		i := slices.IndexFunc(before, func(b entry) bool { return b.index == e.index })
+		i := slices.IndexFunc(before, func(b tablecodec.Entry) bool { return b.Index == e.Index })
 		var former []byte
 		if i >= 0 {
-			former = before[i].key
+			former = before[i].Key
 		}
 		if err := s.unique(ctx, t, e, row, former); err != nil {
 			return err
 		}
 	}
 	for _, b := range before {
-		if !slices.ContainsFunc(after, func(e entry) bool { return bytes.Equal(b.key, e.key) }) {
+		if !slices.ContainsFunc(after, func(e tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
 			if err := s.removeEntry(ctx, b); err != nil {
 				return err
 			}
 		}
 	}
 	for _, e := range after { // an entry of a vector index has a version for each of its row's
-		if e.index.vector() || !slices.ContainsFunc(before, func(b entry) bool { return bytes.Equal(b.key, e.key) }) {
+		if e.Index.IsVector() || !slices.ContainsFunc(before, func(b tablecodec.Entry) bool { return bytes.Equal(b.Key, e.Key) }) {
 			if err := s.putEntry(ctx, e, row); err != nil {
 				return err
 			}
 		}
 	}
-	return s.t.tx.Put(key, t.encode(row))
+	return s.t.tx.Put(key, t.Encode(row))
 }
 
 // Lock locks the rows that a batch carries.
@@ -504,10 +472,10 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 		}
 		unit = uint32(row[target.Slot].AsInt())
 	}
-	if err := s.touch(ctx, t, t.unit(unit)); err != nil {
+	if err := s.touch(ctx, t, t.Unit(unit)); err != nil {
 		return err
 	}
-	key := unitPrefix(target.Rel.OID, unit)
+	key := tablecodec.UnitPrefix(target.Rel.OID, unit)
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		key = types.AppendKey(key, row[target.Key[i]], k.Desc, k.NullsFirst)
 	}
@@ -534,10 +502,10 @@ func (s *source) keysUnchanged(t *table, key []byte) (bool, error) {
 	if err != nil || !ok || bytes.Equal(value, seen.Value) {
 		return ok, err
 	}
-	now, err := t.decode(value, nil)
+	now, err := t.Decode(value, nil)
 	if err != nil {
 		return false, err
 	}
-	then, err := t.decode(seen.Value, nil)
-	return err == nil && t.sameKeys(now, then), err
+	then, err := t.Decode(seen.Value, nil)
+	return err == nil && t.SameKeys(now, then), err
 }

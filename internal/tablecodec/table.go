@@ -1,0 +1,176 @@
+// Package tablecodec maps the rows of a table to storage keys, stored values and index entries.
+//
+// It depends only on the catalog and the cluster's slot count, so that code which copies or
+// follows a shard's data can interpret it without a shard.
+package tablecodec
+
+import (
+	"bytes"
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// Table is a relation at one catalog version, compiled for reading and writing. It is immutable
+// and safe for concurrent use.
+type Table struct {
+	Rel     *catalog.Relation
+	Placer  *placement.Placer
+	Types   []types.Type // of the columns
+	Missing types.Row    // the values of columns in rows that were written before the column was added
+	Indexes []*Index     // all secondary indexes that have entries
+	Vectors []*Index     // the vector indexes among them
+
+	// KeySpansUnits is set if the primary key lacks the shard key and no global unique index
+	// enforces it, as on a cluster of one shard. A row with an equal key can then be in any unit.
+	KeySpansUnits bool
+
+	referable []int // positions of the columns that a foreign key may reference
+}
+
+// Compile compiles a relation and its indexes for a cluster with the given number of slots.
+func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, slots int) (*Table, error) {
+	t, err := CompileColumns(ctx, cat, rel)
+	if err != nil {
+		return nil, err
+	}
+	if t.Placer, err = placement.For(rel, slots); err != nil {
+		return nil, err
+	}
+	env := IndexEnv(cat, rel)
+	for _, x := range rel.Indexes {
+		if x.Method != "btree" {
+			v, err := compileVectorIndex(ctx, rel, x, env)
+			if err != nil {
+				return nil, err
+			}
+			if v != nil {
+				t.Indexes, t.Vectors = append(t.Indexes, v), append(t.Vectors, v)
+			}
+			continue
+		}
+		ix, err := exec.CompileIndex(ctx, rel, x, env)
+		if err != nil {
+			return nil, err
+		}
+		t.Indexes = append(t.Indexes, &Index{Index: x, keys: ix.Values, types: ix.Types, where: ix.Where})
+	}
+	t.referable, t.KeySpansUnits = rel.Referable(), keySpansUnits(rel, slots)
+	return t, nil
+}
+
+// CompileColumns compiles only what encoding and decoding rows needs. The table has no Placer and
+// no indexes.
+func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*Table, error) {
+	t := &Table{Rel: rel}
+	for _, c := range rel.Columns {
+		t.Types = append(t.Types, c.Type)
+	}
+	var err error
+	t.Missing, err = exec.MissingValues(ctx, rel, IndexEnv(cat, rel))
+	return t, err
+}
+
+// IndexEnv returns the environment in which a relation's index expressions are compiled. It takes
+// nothing from a session, so that every writer computes the same entries.
+func IndexEnv(cat *catalog.Catalog, rel *catalog.Relation) plan.Env {
+	return plan.Env{Catalog: cat.In(rel.Database), SearchPath: []string{"public"}, Builtin: &builtin.Context{}}
+}
+
+// keySpansUnits computes Table.KeySpansUnits.
+func keySpansUnits(rel *catalog.Relation, slots int) bool {
+	if rel.PrimaryKey == nil || rel.PrimaryKey.Gathered() {
+		return false
+	}
+	primary, _ := rel.PrimaryKey.Columns()
+	outside := func(num int16) bool { return !slices.Contains(primary, num) }
+	switch p := rel.Placement; p.Strategy {
+	case catalog.Hash:
+		return slots > 1 && slices.ContainsFunc(p.KeyColumns, outside)
+	case catalog.Range:
+		return slices.ContainsFunc(p.KeyColumns, outside)
+	case catalog.Geo:
+		return outside(p.ZoneColumn)
+	}
+	return false // a vector-placed table without cells places its rows by primary key
+}
+
+// Index returns the secondary index with an OID, or nil if no such index has entries.
+func (t *Table) Index(oid types.OID) *Index {
+	for _, x := range t.Indexes {
+		if x.OID == oid {
+			return x
+		}
+	}
+	return nil
+}
+
+// Unit qualifies the unit number in a row key: it is a slot, unless the table has its own units.
+func (t *Table) Unit(n uint32) placement.Unit {
+	u := placement.Unit{N: n}
+	if t.Placer.Own() {
+		u.Space = uint32(t.Rel.OID)
+	}
+	return u
+}
+
+// Encode returns the stored form of a row.
+func (t *Table) Encode(row types.Row) []byte { return types.AppendRow(nil, t.Types, row) }
+
+// Decode decodes the columns of a stored row that need marks, or all if need is nil. The row points
+// into a copy of value, so the caller may reuse value.
+func (t *Table) Decode(value []byte, need []bool) (types.Row, error) {
+	row := make(types.Row, len(t.Types))
+	stored, err := types.DecodeRow(row, slices.Clone(value), t.Types, need)
+	if err != nil {
+		return nil, err
+	}
+	for i := stored; i < len(row); i++ {
+		row[i] = t.Missing[i]
+	}
+	return row, nil
+}
+
+// ColumnsOf marks the columns that a scan must decode: its output attrs and, if x is not nil, the
+// key columns of the index that it uses. It returns nil, meaning all columns, for an expression
+// index or a partial index.
+func (t *Table) ColumnsOf(x *Index, attrs []int) []bool {
+	need := make([]bool, len(t.Types))
+	if x != nil {
+		for _, k := range x.Keys {
+			if k.Column == 0 || x.where != nil {
+				return nil
+			}
+			need[k.Column-1] = true
+		}
+	}
+	for _, a := range attrs {
+		if a >= 0 {
+			need[a] = true
+		}
+	}
+	return need
+}
+
+// SameKeys reports whether two rows are equal in all columns that a foreign key may reference.
+func (t *Table) SameKeys(a, b types.Row) bool {
+	var buf [2][64]byte
+	return !slices.ContainsFunc(t.referable, func(i int) bool {
+		return !bytes.Equal(types.AppendKey(buf[0][:0], a[i], false, false), types.AppendKey(buf[1][:0], b[i], false, false))
+	})
+}
+
+// KeyLock returns the lock key that guards the uniqueness of the primary key in a row key. That is
+// the row key itself, unless the primary key spans units: then it is a lock on the value alone.
+func (t *Table) KeyLock(key []byte) []byte {
+	if !t.KeySpansUnits {
+		return key
+	}
+	return Entry{Prefix: append(IndexPrefix(t.Rel.PrimaryKey.OID), key[UnitPrefixBytes:]...)}.ValueLock()
+}

@@ -1,0 +1,79 @@
+package tablecodec
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// compileVectorIndex compiles a vector index. It returns nil for an index that exists only in the
+// catalog and has no entries.
+func compileVectorIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*Index, error) {
+	op, ok := x.Nearest()
+	if !ok {
+		return nil, nil
+	}
+	c, err := exec.CompileIndex(ctx, rel, x, env)
+	if err != nil {
+		return nil, err
+	}
+	t := c.Types[0]
+	shape, err := vecindex.ShapeFor(op, int(t.Mod))
+	fits := t.OID == types.VectorOID || t.OID == types.HalfvecOID
+	if shape.Bits() {
+		fits = t.OID == types.BitOID
+	}
+	if err != nil || !fits || t.Mod <= 0 {
+		return nil, err
+	}
+	out := &Index{Index: x, where: c.Where, Shape: shape, value: c.Values[0]}
+	if column := x.Keys[0].Column; column != 0 && c.Where == nil {
+		out.Reads = make([]bool, len(rel.Columns))
+		out.Reads[column-1] = true
+	}
+	return out, nil
+}
+
+// VectorOf returns the indexed vector of a row, or nil if it is NULL; in is false if the index
+// excludes the row.
+func (x *Index) VectorOf(row types.Row) (vector []float32, in bool, err error) {
+	if x.where != nil {
+		if in, err := x.where(row); err != nil || !in {
+			return nil, false, err
+		}
+	}
+	v, err := x.value(row)
+	if err != nil || v.IsNull() {
+		return nil, err == nil, err
+	}
+	return x.AsVector(v), true, nil
+}
+
+// AsVector converts a non-NULL value of the indexed type to the form that package vecindex uses.
+func (x *Index) AsVector(v types.Value) []float32 {
+	if !x.Shape.Bits() {
+		return v.AsVector()
+	}
+	digits := v.AsBytes()
+	vector := make([]float32, len(digits))
+	for i, d := range digits {
+		vector[i] = float32(d - '0')
+	}
+	return vector
+}
+
+// AsValue is the inverse of AsVector.
+func (x *Index) AsValue(vector []float32) types.Value {
+	if !x.Shape.Bits() {
+		return types.Vector(vector)
+	}
+	digits := make([]byte, len(vector))
+	for i, bit := range vector {
+		digits[i] = '0' + byte(bit)
+	}
+	return types.Text(string(digits))
+}
