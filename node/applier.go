@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/logtail"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -20,7 +21,7 @@ type applier struct {
 	engine   *shard.Engine
 	serve    func(term uint32) // the term has begun for good
 	stepDown func()
-	retained *retention
+	retained *logtail.Retention
 }
 
 var _ ha.Applier = (*applier)(nil)
@@ -61,7 +62,7 @@ func (a *applier) Export(ctx context.Context, begin func(wal.LSN) error, has fun
 	done := func() {}
 	defer func() { done() }()
 	keep := func(at wal.LSN) error {
-		done = a.retained.open(fmt.Sprintf("base copy %p", &done), at)
+		done = a.retained.Open(fmt.Sprintf("base copy %p", &done), at)
 		return begin(at)
 	}
 	parts := func() (storage.Part, error) {

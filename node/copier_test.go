@@ -90,7 +90,7 @@ func TestCopyOfPrepared(t *testing.T) {
 			at["between"] = a.shard.Visible()
 			mustExec(t, conn, "UPDATE t SET n = 2") // more than gRPC takes at first
 			mustExec(t, conn, "UPDATE v SET n = 2")
-			if none := ^wal.LSN(0); a.retained.lowest(none) == none {
+			if none := ^wal.LSN(0); a.retained.Lowest(none) == none {
 				t.Error("the log is not kept for the copy")
 			}
 		}

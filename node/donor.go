@@ -87,7 +87,7 @@ func (d *donor) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.T
 		return err
 	}
 	name := reader(wire.Context())
-	defer d.m.retained.open(name, d.m.shard.Applied())()
+	defer d.m.retained.Open(name, d.m.shard.Applied())()
 	follow, err := shard.NewTail(d.m.shard, unitsOf(req.GetMoving()))
 	if err != nil {
 		return err
@@ -97,7 +97,7 @@ func (d *donor) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.T
 		for _, v := range versions {
 			payload = rpc.AppendEntry(payload, v.Key, shard.AppendVersion(nil, v))
 		}
-		d.m.retained.move(name, wal.LSN(end))
+		d.m.retained.Advance(name, wal.LSN(end))
 		return wire.Send(&rpc.TailRecord{Fence: fence, End: end, Type: uint32(len(versions)), Payload: payload, Commit: end})
 	})
 	if errors.Is(err, context.Canceled) {

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/logtail"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
@@ -90,7 +91,7 @@ type member struct {
 	failed     chan error
 	started    time.Time
 	copies     copiers
-	retained   *retention
+	retained   *logtail.Retention
 	built      chan struct{} // closed when all parts are there
 	running    bool          // the threads were started
 
@@ -113,7 +114,7 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	}
 	m = &member{
 		o: o, log: o.world.Logger.With("node", o.id), changed: make(chan struct{}, 1), forwardNow: make(chan struct{}, 1),
-		failed: make(chan error, 4), started: time.Now(), built: make(chan struct{}), retained: newRetention(time.Now),
+		failed: make(chan error, 4), started: time.Now(), built: make(chan struct{}), retained: logtail.NewRetention(time.Now),
 	}
 	m.copies.running = map[string]*copier{}
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))

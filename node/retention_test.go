@@ -4,45 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
-	"time"
-
-	"github.com/heliosdb/helios/wal"
 )
-
-// A copy keeps the log from where it was taken until its tail reads it, and what nobody
-// comes for is given up.
-func TestRetention(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newRetention(time.Now)
-		check := func(when string, want wal.LSN) {
-			t.Helper()
-			if got := r.lowest(1000); got != want {
-				t.Errorf("%s: the log is kept from %v on, want %v", when, got, want)
-			}
-		}
-		check("nobody reads", 1000)
-		one := r.open("move", 100)
-		two := r.open("move", 200)
-		base := r.open("base", 300)
-		check("two streams of a move", 100)
-		one()
-		two()
-		time.Sleep(retainedAfter)
-		check("before the tail begins", 100)
-		tail := r.open("move", 100)
-		time.Sleep(2 * retainedAfter)
-		r.move("move", 700)
-		check("a base copy is taken", 300)
-		base()
-		base()
-		time.Sleep(retainedAfter + 1)
-		check("the tail has come to 700", 700)
-		tail()
-		time.Sleep(retainedAfter + 1)
-		check("all have ended", 1000)
-	})
-}
 
 // A primary keeps what a standby has not got, though it is away.
 func TestHoldForStandby(t *testing.T) {
