@@ -68,7 +68,8 @@ var layers = map[string]layer{
 
 	"internal/tablecodec": {5, []string{"cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "types", "vecindex"}},
 
-	"internal/logtail": {6, []string{"internal/record", "internal/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
+	"internal/logtail":  {6, []string{"internal/record", "internal/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
+	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
@@ -76,7 +77,7 @@ var layers = map[string]layer{
 	"shard": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
-		"internal/logtail", "internal/record", "internal/tablecodec",
+		"internal/logtail", "internal/record", "internal/tablecodec", "internal/vecstore",
 	}},
 	"router": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",

@@ -348,8 +348,8 @@ type change struct {
 
 // written adds what a batch does to vector indexes.
 func (c change) written(s *Shard, b *storage.Batch, ts hlc.Timestamp) change {
-	if s.vectors.count.Load() > 0 {
-		c.vectors = func() error { s.vectors.commit(b, ts); return nil }
+	if s.vectors.AnyOpen() {
+		c.vectors = func() error { s.vectors.Commit(b, ts); return nil }
 	}
 	return c
 }
@@ -457,7 +457,7 @@ func touchesCatalog(op storage.Op) bool {
 
 func (s *Shard) prepareChange(p record.Txn, ts hlc.Timestamp) change {
 	b := p.Batch
-	return change{effect: storage.Prepare(p.GID, ts, b), vectors: func() error { s.vectors.prepare(p.GID, b); return nil }, after: func() error {
+	return change{effect: storage.Prepare(p.GID, ts, b), vectors: func() error { s.vectors.Prepare(p.GID, b); return nil }, after: func() error {
 		x := s.mu.prepared[p.GID]
 		if x == nil {
 			x = &preparedTx{}
@@ -501,7 +501,7 @@ func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 		return change{}, err
 	}
 	s.noteResolution(r.GID, ts) // ahead of the effect: who passes over a version of it looks here
-	return change{effect: storage.Resolve(r.GID, ts, nil), vectors: func() error { return s.vectors.resolve(s.store(), r.GID, ts) }, after: func() error {
+	return change{effect: storage.Resolve(r.GID, ts, nil), vectors: func() error { return s.vectors.Resolve(r.GID, ts) }, after: func() error {
 		if p := s.mu.prepared[r.GID]; p != nil {
 			delete(s.mu.prepared, r.GID)
 			if p.locks != 0 && !s.holdsLocks(p.locks) {

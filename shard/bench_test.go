@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
 )
@@ -127,9 +128,7 @@ func BenchmarkInsertVector(b *testing.B) {
 func vectorsOf(b *testing.B, rows int, room int64) (*sqlShard, *sqlSession) {
 	b.Helper()
 	db := openSQL(b, vfs.NewMem())
-	db.vectors.mu.Lock()
-	db.vectors.room = vecindex.NewRoom(room)
-	db.vectors.mu.Unlock()
+	db.vectors.Cache = vecindex.NewRoom(room)
 	s := db.session()
 	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(64)); CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 	s.run(fmt.Sprintf(`INSERT INTO v SELECT g, ('[' || repeat(g %% 101 || ',' || g %% 89 || ',', 31) || g %% 67 || ',' || g %% 13 || ']')::vector
@@ -142,7 +141,7 @@ func vectorsOf(b *testing.B, rows int, room int64) (*sqlShard, *sqlSession) {
 
 // BenchmarkNearest searches with room for all codes and vectors, and with none.
 func BenchmarkNearest(b *testing.B) {
-	for _, room := range []int64{vectorRoom, 0} {
+	for _, room := range []int64{vecstore.CacheBytes, 0} {
 		b.Run(fmt.Sprintf("room=%d", room), func(b *testing.B) {
 			db, s := vectorsOf(b, 50_000, room)
 			defer closeShard(b, db.Shard)
@@ -160,7 +159,7 @@ func BenchmarkNearest(b *testing.B) {
 func BenchmarkFirstNearest(b *testing.B) {
 	for _, rows := range []int{20_000, 100_000} {
 		b.Run(fmt.Sprintf("rows=%d", rows), func(b *testing.B) {
-			db, _ := vectorsOf(b, rows, vectorRoom)
+			db, _ := vectorsOf(b, rows, vecstore.CacheBytes)
 			defer closeShard(b, db.Shard)
 			oid := types.OID(0)
 			for rel := range db.Catalog().Relations() {
@@ -169,7 +168,7 @@ func BenchmarkFirstNearest(b *testing.B) {
 				}
 			}
 			for b.Loop() {
-				db.closeVectors(oid)
+				db.vectors.Evict(oid)
 				db.ready("near")
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/vecstore"
 )
 
 // eventually waits until something is so, for much longer than it takes.
@@ -54,7 +55,7 @@ func TestDropWhileBuilt(t *testing.T) {
 	s.run("DROP INDEX near")
 	dropped := b.Done.Load()
 	eventually(t, "the end of the filling", func() bool { return len(db.Buildings()) == 0 })
-	if done := b.Done.Load(); done > dropped+2*buildRows {
+	if done := b.Done.Load(); done > dropped+2*vecstore.BackfillBatch {
 		t.Errorf("%d entries are written after the drop", done-dropped)
 	}
 	sn := db.store().Snapshot(db.Visible(), nil)

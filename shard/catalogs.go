@@ -59,7 +59,7 @@ func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogWrite) error {
 		s.threads.Go(s.keepCatalog)
 	}
 	if written.touchesVectorIndex(old, next) {
-		s.vectors.wakeUp()
+		s.vectors.Wake()
 	}
 	if n := len(s.mu.catalogs); n > catalogsKept {
 		s.mu.catalogs = slices.Clone(s.mu.catalogs[n-catalogsKept:])

@@ -132,7 +132,7 @@ func (c *checking) open(ctx context.Context) error {
 		}
 	}
 	for _, x := range c.t.Vectors {
-		ix, err := c.s.e.vectorIndex(ctx, x)
+		ix, err := c.s.e.vectors.Index(ctx, x)
 		if err != nil {
 			return err
 		}

@@ -136,9 +136,7 @@ func TestCheck(t *testing.T) {
 	ix := db.ready("near")
 	op := storage.Batch{}
 	op.Delete(nearKey)
-	for _, o := range db.vectors.byIndex(nil, &op, db.store().Visible()) { // heard of by the index alone
-		o.apply(o.ops)
-	}
+	db.vectors.Commit(&op, db.store().Visible()) // heard of by the index alone
 	if got := s.check(cat, rel); got != "near: the in-memory index differs from the stored entries" || ix.View().Rows() != 1999 {
 		t.Errorf("with a row that only the store has: %s", got)
 	}

@@ -38,7 +38,7 @@ func (t *Tx) commit(ctx context.Context) error {
 	placed := t.placedLast()
 	ts, err := t.log(ctx, wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return payload, nil })
 	if err == nil {
-		placed.keep(ts)
+		placed.Cache(ts)
 		t.c.committed(ts)
 	}
 	return err

@@ -342,7 +342,7 @@ func TestDropVectorEntries(t *testing.T) {
 	}
 	s.moveAway()
 	empty("after a drop")
-	if err := s.logVectors(t.Context(), tb, x, ops, since); err != nil {
+	if err := (vectorHost{s.Shard}).LogOps(t.Context(), tb.Table, x, ops, since); err != nil {
 		t.Fatal(err)
 	}
 	empty("after late upkeep")

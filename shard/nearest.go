@@ -66,11 +66,11 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	if ok, err := n.wanted(ctx, env); !ok || err != nil {
 		return nil, err
 	}
-	if n.k == all && !s.e.vectorsLoaded(n.x) { // to compare all rows takes no longer
+	if n.k == all && !s.e.vectors.Loaded(n.x) { // to compare all rows takes no longer
 		n.passOver("the index is not loaded")
 		return nil, nil
 	}
-	ix, err := s.e.vectorIndex(ctx, n.x)
+	ix, err := s.e.vectors.Index(ctx, n.x)
 	if err != nil || ix == nil {
 		return nil, err
 	}
@@ -293,7 +293,7 @@ var errAmiss = errors.New("a vector index has an entry without a row")
 // rows would be compared one by one and the index read anew.
 func (n *near) amiss(key string) {
 	n.s.e.logger.Error("vector index is inconsistent with its table", "index", n.x.Name, "key", []byte(key))
-	n.s.e.closeVectors(n.x.OID)
+	n.s.e.vectors.Evict(n.x.OID)
 }
 
 // describe is what EXPLAIN ANALYZE shows of a search.

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/vecindex"
@@ -34,7 +35,7 @@ func (s *sqlShard) ready(name string) *vecindex.Index {
 				if x.Name != name {
 					continue
 				}
-				ix, err := s.vectorIndex(s.t.Context(), x)
+				ix, err := s.vectors.Index(s.t.Context(), x)
 				if err != nil || ix == nil {
 					s.t.Fatalf("index %s: %v", name, err)
 				}
@@ -62,15 +63,15 @@ func TestDroppedIndexGivesMemoryBack(t *testing.T) {
 		s.run("CREATE INDEX v_e_idx ON v USING hnsw (e vector_l2_ops)")
 		db.ready("v_e_idx")
 		s.run("SELECT id FROM v ORDER BY e <-> '[1,2,3]' LIMIT 5")
-		if got := db.vectors.room.Used(); got < 500*3*4 {
+		if got := db.vectors.Cache.Used(); got < 500*3*4 {
 			t.Fatalf("the index keeps %d bytes", got)
 		}
 		s.run(drop)
-		for db.vectors.room.Used() > 0 {
+		for db.vectors.Cache.Used() > 0 {
 			select {
 			case <-time.After(time.Millisecond):
 			case <-t.Context().Done():
-				t.Fatalf("after %s %d bytes are kept", drop, db.vectors.room.Used())
+				t.Fatalf("after %s %d bytes are kept", drop, db.vectors.Cache.Used())
 			}
 		}
 	}
@@ -84,7 +85,7 @@ func TestCommitKeepsItsVector(t *testing.T) {
 	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(3)); CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 	db.ready("near")
 	s.run("INSERT INTO v VALUES (1, '[2,2,2]')")
-	if got := db.vectors.room.Used(); got != 3*4 {
+	if got := db.vectors.Cache.Used(); got != 3*4 {
 		t.Errorf("the index keeps %d bytes", got)
 	}
 	s.run("BEGIN; INSERT INTO v VALUES (2, '[9,9,9]'); SAVEPOINT p; UPDATE v SET e = '[1,1,1]' WHERE id = 2; ROLLBACK TO p; COMMIT")
@@ -121,7 +122,7 @@ func TestStandbyHasIndexes(t *testing.T) {
 // TestNearest compares searches by an index with the same ones over all rows, while rows come,
 // change and go, whether there is room for its codes or not.
 func TestNearest(t *testing.T) {
-	for _, room := range []int64{vectorRoom, 1 << 12} {
+	for _, room := range []int64{vecstore.CacheBytes, 1 << 12} {
 		t.Run(fmt.Sprintf("room=%d", room), func(t *testing.T) { searches(t, room) })
 	}
 }
@@ -129,9 +130,7 @@ func TestNearest(t *testing.T) {
 func searches(t *testing.T, room int64) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
-	db.vectors.mu.Lock()
-	db.vectors.room = vecindex.NewRoom(room)
-	db.vectors.mu.Unlock()
+	db.vectors.Cache = vecindex.NewRoom(room)
 	s := db.session()
 	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(3), k int)")
 	s.run("INSERT INTO v SELECT g, ARRAY[g * 7 % 101, g * 13 % 89, g % 67]::vector, g % 10 FROM generate_series(1, 3000) g")
@@ -183,7 +182,7 @@ func searches(t *testing.T, room int64) {
 		}
 	})
 	db.sound()
-	if read := strings.Contains(s.run("EXPLAIN ANALYZE SELECT id FROM v ORDER BY e <-> '[1,2,3]' LIMIT 5"), "lists read="); read != (room < vectorRoom) {
+	if read := strings.Contains(s.run("EXPLAIN ANALYZE SELECT id FROM v ORDER BY e <-> '[1,2,3]' LIMIT 5"), "lists read="); read != (room < vecstore.CacheBytes) {
 		t.Errorf("lists are read from the store: %v", read)
 	}
 }

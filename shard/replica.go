@@ -146,7 +146,7 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	s.breaks.Add(1)
 	s.mu.Lock()
 	old := s.data.Swap(store)
-	s.vectors.reset()
+	s.vectors.Reset()
 	s.mu.units, s.mu.catalogs, s.mu.read = newUnits(), nil, rowsRead{}
 	s.mu.decided, s.mu.prepared = map[string]decided{}, map[string]*preparedTx{}
 	s.mu.inflight = nil

@@ -26,6 +26,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -33,7 +34,6 @@ import (
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/vecindex"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -65,7 +65,7 @@ type Shard struct {
 	txids     atomic.Uint64
 	counters  counters
 	space     *space
-	vectors   vectors
+	vectors   *vecstore.Indexes
 
 	applier struct {
 		turn  chan struct{} // holds one: who has taken it applies, the applier or a lone client
@@ -246,10 +246,7 @@ func Open(o Options) (*Shard, error) {
 	s.mu.fixed = map[*Tx]struct{}{}
 	s.mu.running, s.mu.labels = map[string]time.Time{}, map[txn.ID]string{}
 	s.mu.units = newUnits()
-	s.vectors.wake = make(chan struct{}, 1)
-	s.vectors.room, s.vectors.mu.open = vecindex.NewRoom(vectorRoom), map[types.OID]*openVectors{}
-	s.vectors.turn, s.vectors.mu.building = make(chan struct{}, 1), map[types.OID]*Building{}
-	s.vectors.turn <- struct{}{}
+	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.Logger.With("shard", o.ID))
 	s.applier.turn = make(chan struct{}, 1)
 	s.applier.turn <- struct{}{}
 	s.locks.Reset(errNotPrimary())
@@ -260,7 +257,7 @@ func Open(o Options) (*Shard, error) {
 	s.threads.Go(s.apply)
 	s.threads.Go(s.keep)
 	s.threads.Go(s.collect)
-	s.threads.Go(s.tendVectors)
+	s.threads.Go(s.vectors.Maintain)
 	return s, nil
 }
 

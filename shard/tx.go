@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -49,7 +50,7 @@ type Tx struct {
 
 	claims map[types.OID][]string // locks of the values of deferrable keys, by index, that it has given to rows since it last settled them
 
-	placed *placedVector // the last one that it has written
+	placed *vecstore.Placed // the last one that it has written
 
 	searches *[]string // what EXPLAIN ANALYZE shows of searches by vector indexes; nil: nobody asks
 

@@ -1,11 +1,14 @@
 package shard
 
 import (
-	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/vecindex"
 )
 
@@ -46,32 +49,44 @@ func TestNearestOfExpression(t *testing.T) {
 	db.sound()
 }
 
-// TestInsertWhileIndexIsRead holds that an insert waits for no more of an index than its centres.
+// stalledHost stalls the loader of an index after the centroids: when it asks to pause the applier
+// for the second time, to finish loading.
+type stalledHost struct {
+	vectorHost
+	pauses  atomic.Int32
+	release chan struct{}
+}
+
+func (h *stalledHost) PauseApply() (resume func()) {
+	if h.pauses.Add(1) == 2 {
+		<-h.release
+	}
+	return h.vectorHost.PauseApply()
+}
+
+// TestInsertWhileIndexIsRead checks that an insert waits only for the centroids of an index that is
+// being loaded, and that the loaded index has the row.
 func TestInsertWhileIndexIsRead(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
 	s := db.session()
-	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(3)); INSERT INTO v SELECT g, ARRAY[g, g % 7, g % 5]::vector FROM generate_series(1, 500) g")
+	// Too few rows to train on, so the worker of the replaced indexes never writes.
+	s.run(fmt.Sprintf("CREATE TABLE v (id int PRIMARY KEY, e vector(3)); INSERT INTO v SELECT g, ARRAY[g, g %% 7, g %% 5]::vector FROM generate_series(2, %d) g", vecindex.TrainRows/2))
 	s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
-	v, shape := &db.vectors, db.ready("near").Shape()
-	half := &openVectors{
-		index: vecindex.New(shape, v.room, nil), placed: make(chan struct{}), loaded: make(chan struct{}), loading: true,
-		prepared: map[string][][]byte{},
-	}
-	close(half.placed)
-	v.mu.Lock()
-	for half.oid = range v.mu.open { // there is one
-		v.forget(v.mu.open[half.oid])
-	}
-	v.mu.open[half.oid] = half
-	v.count.Add(1)
-	v.mu.Unlock()
+	rows := db.ready("near").View().Rows()
+
+	host := &stalledHost{vectorHost: vectorHost{db.Shard}, release: make(chan struct{})}
+	release := sync.OnceFunc(func() { close(host.release) })
+	defer release()
+	db.applying.Lock()
+	db.vectors = vecstore.New(db.ctx, host, db.logger)
+	db.applying.Unlock()
 	s.run("SET statement_timeout = '10s'")
 	s.run("INSERT INTO v VALUES (1001, '[1,1,1]')")
-	half.err = errors.New("given up by the test")
-	close(half.loaded)
-	db.closeVectors(half.oid)
-	db.ready("near")
+	release()
+	if got := db.ready("near").View().Rows(); got != rows+1 {
+		t.Errorf("the index has %d rows, want %d", got, rows+1)
+	}
 	s.same("SELECT id FROM v ORDER BY e <-> '[1,1,1]' LIMIT 5")
 	db.sound()
 }

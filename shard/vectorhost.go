@@ -1,0 +1,145 @@
+package shard
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/wal"
+)
+
+// VectorStatus describes a vector index that is in memory on this node.
+type VectorStatus struct {
+	Table, Index string
+	Ready        bool // the backfill is complete
+	Rows, Lists  int
+	Bytes        int64     // size of the codes
+	DiskBytes    int64     // size in the store's files, which excludes unflushed entries
+	Measured     int       // number of rows at the last calibration; 0 before the first
+	MeasuredAt   time.Time // time of the last calibration
+	Recall       float64   // recall that it measured for the default target; 0 if unknown
+}
+
+// VectorIndexes describes the vector indexes in memory, ordered by table and name.
+func (s *Shard) VectorIndexes() []VectorStatus {
+	var out []VectorStatus
+	for _, status := range s.vectors.Statuses() {
+		out = append(out, VectorStatus(status))
+	}
+	return out
+}
+
+// Building is the progress of the backfill of a vector index.
+type Building struct {
+	Table, Index types.OID
+	Phase        atomic.Pointer[string] // as pg_stat_progress_create_index shows it
+	Total, Done  atomic.Int64           // rows
+	Lockers      atomic.Int64           // transactions that the backfill waits for
+}
+
+// Buildings returns the progress of the running backfills, ordered by index OID.
+func (s *Shard) Buildings() []*Building {
+	var out []*Building
+	for _, p := range s.vectors.Backfills() {
+		out = append(out, (*Building)(p))
+	}
+	return out
+}
+
+// vectorHost adapts a Shard to vecstore.Host without adding to the Shard's exported methods.
+type vectorHost struct{ *Shard }
+
+func (s vectorHost) Store() *storage.Store { return s.store() }
+func (s vectorHost) Serving() error        { return s.serving() }
+func (s vectorHost) Go(f func())           { s.threads.Go(f) }
+
+func (s vectorHost) Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error) {
+	t, err := s.table(ctx, cat, rel)
+	if err != nil {
+		return nil, err
+	}
+	return t.Table, nil
+}
+
+func (s vectorHost) PauseApply() (resume func()) {
+	s.applying.Lock()
+	return s.applying.Unlock
+}
+
+func (s vectorHost) Writers(table types.OID) []txn.ID {
+	return s.locks.Holders(string(tablecodec.TableLock(table)))
+}
+
+func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {
+	var b storage.Batch
+	b.DeleteRange(lo, hi)
+	_, err := s.logRecord(ctx, wal.TypeDrop, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
+	return err
+}
+
+// LogOps logs index changes that were computed from rows read at or after since. An op with a time
+// replaces that version of the entry. It needs no row lock, because a writer of the row creates a
+// newer version. Under the log latch, LogOps omits the ops of units that were dropped after since:
+// their entries would outlive the rows.
+func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	var b storage.Batch
+	units := unitSet{}
+	for _, op := range ops {
+		if !vecindex.IsMeta(op.Key) {
+			units[t.Unit(binary.BigEndian.Uint32(op.Key))] = struct{}{}
+		}
+		key := append(tablecodec.IndexPrefix(x.OID), op.Key...)
+		switch {
+		case op.Time != 0:
+			b.PutVersion(storage.Version{Key: key, Value: op.Value, Time: hlc.Timestamp(op.Time), WriteTime: hlc.Timestamp(op.Time)})
+		case op.Delete:
+			b.Delete(key)
+		default:
+			b.Put(key, op.Value)
+		}
+	}
+	if err := s.space.take(int64(b.Size())); err != nil {
+		return err
+	}
+	gone := unitSet{}
+	var last hlc.Timestamp
+	_, err := s.logRecord(ctx, wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) {
+		for u := range units {
+			if at := s.mu.dropped[u]; at > since {
+				gone[u], last = struct{}{}, max(last, at)
+			}
+		}
+		if len(gone) > 0 {
+			return nil, errDropped
+		}
+		return b.Encode(), nil
+	})
+	if !errors.Is(err, errDropped) {
+		return err
+	}
+	// Wait for the drop to be applied: until then the caller would compute the same changes again.
+	if err := s.waitFor(ctx, func() (bool, error) { return len(s.mu.inflight) == 0 || s.mu.inflight[0].time > last, nil }); err != nil {
+		return err
+	}
+	left := slices.DeleteFunc(slices.Clone(ops), func(op vecindex.Op) bool {
+		_, dropped := gone[t.Unit(binary.BigEndian.Uint32(op.Key))]
+		return dropped && !vecindex.IsMeta(op.Key)
+	})
+	return s.LogOps(ctx, t, x, left, since)
+}
+
+// errDropped aborts a record that has index entries for dropped units.
+var errDropped = errors.New("the units were dropped")
