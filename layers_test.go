@@ -34,7 +34,8 @@ var layers = map[string]layer{
 	"socket":   {0, nil},
 	"mux":      {0, nil},
 
-	"internal/protocol": {0, nil},
+	"internal/protocol":   {0, nil},
+	"internal/copystatus": {0, nil},
 
 	"sql":         {1, []string{"types"}},
 	"sql/builtin": {1, []string{"distance", "types"}},
@@ -82,6 +83,10 @@ var layers = map[string]layer{
 	"router": {7, []string{
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
+	}},
+
+	"reshard/stream": {8, []string{
+		"internal/copystatus", "internal/logtail", "internal/record", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
 	"admin": {8, []string{"sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},

@@ -245,7 +245,7 @@ func (v *mover) caughtUp(ctx context.Context, job *reshard.Job, m *reshard.Move,
 			return err
 		}
 		v.agreed.marks = source.Marks
-		if s.reached >= uint64(source.End) {
+		if s.Reached >= uint64(source.End) {
 			return nil
 		}
 		if err := errors.Join(ctx.Err(), v.wanted(ctx, job)); err != nil {

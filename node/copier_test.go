@@ -1,9 +1,7 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"sync/atomic"
@@ -13,23 +11,53 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/copystatus"
 	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/reshard/stream"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
 
+// sourceOf returns the service from which other shards copy a node's rows.
+func sourceOf(m *member) rpc.ReshardServer { return stream.NewSource(m.o.cluster, m.shard, m.retained) }
+
+// callOn calls an SQL function on a node as a router does, whether or not the node is in the map.
+func (p *pair) callOn(m *member, call string) (string, error) {
+	rows, err := p.front.peers.ask(p.t.Context(), m.sqlAddr, firstDatabase, "SELECT "+call+"::text")
+	if err != nil {
+		return "", err
+	}
+	return rows[0][0].AsText(), nil
+}
+
+// copyCatalog makes a node copy the catalog of shard 1, and returns the units of the reference tables.
+func (p *pair) copyCatalog(m *member) ([]placement.Unit, error) {
+	text, err := p.callOn(m, "helios.copy_catalog(1, true)")
+	if err != nil || text == "" {
+		return nil, err
+	}
+	return shard.ParseUnits(text)
+}
+
+func (p *pair) copyStatus(m *member, key string) (copystatus.Status, error) {
+	text, err := p.callOn(m, "helios.copy_status('"+key+"')")
+	if err != nil {
+		return copystatus.Status{}, err
+	}
+	return copystatus.Parse(text)
+}
+
 // countingDonor has something done before it gives a range away.
 type countingDonor struct {
-	donor
+	rpc.ReshardServer
 	asked  atomic.Int64
 	before func(n int)
 }
 
 func (d *countingDonor) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.CopyChunk]) error {
 	d.before(int(d.asked.Add(1)))
-	return d.donor.Copy(req, wire)
+	return d.ReshardServer.Copy(req, wire)
 }
 
 // TestCopyOfPrepared holds that a copy has the rows of a transaction that was prepared before it
@@ -51,7 +79,7 @@ func TestCopyOfPrepared(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, server := &countingDonor{donor: donor{m: a}}, newGRPCServer(a.o.world)
+	source, server := &countingDonor{ReshardServer: sourceOf(a)}, newGRPCServer(a.o.world)
 	rpc.RegisterReshardServer(server, source)
 	go server.Serve(listener) //nolint:errcheck // it ends with the test
 	defer server.Stop()
@@ -71,7 +99,7 @@ func TestCopyOfPrepared(t *testing.T) {
 	})
 	source.before = func(int) {}
 	eventually(t, "the catalog", func() error {
-		_, err := b.copyCatalog(t.Context(), 1, true)
+		_, err := p.copyCatalog(b)
 		return err
 	})
 
@@ -97,11 +125,11 @@ func TestCopyOfPrepared(t *testing.T) {
 	}
 	mustExec(t, conn, "BEGIN; UPDATE t SET n = 1; UPDATE v SET n = 1; PREPARE TRANSACTION 'x'")
 	eventually(t, "the copy", func() error {
-		if err := b.startCopy("1.1", units, 1, 1); err != nil {
+		if _, err := p.callOn(b, fmt.Sprintf("helios.copy_start('1.1', '%s', 1, 1)", shard.FormatUnits(units))); err != nil {
 			return err
 		}
-		s, err := parseCopyStatus(b.copyStatus("1.1"))
-		if err == nil && (s.state != "following" || s.reached < uint64(a.shard.Log().End())) {
+		s, err := p.copyStatus(b, "1.1")
+		if err == nil && (s.State != copystatus.Following || s.Reached < uint64(a.shard.Log().End())) {
 			err = fmt.Errorf("%+v", s)
 		}
 		return err
@@ -133,74 +161,4 @@ func unitsOfMap(m *member) (units []placement.Unit) {
 		}
 	}
 	return units
-}
-
-// burst is a source's log that has many records at once, and no more until ctx ends.
-type burst struct {
-	grpc.ServerStreamingClient[rpc.TailRecord]
-	ctx     context.Context
-	records []*rpc.TailRecord
-}
-
-func (b *burst) Recv() (*rpc.TailRecord, error) {
-	if len(b.records) == 0 {
-		<-b.ctx.Done()
-		return nil, b.ctx.Err()
-	}
-	r := b.records[0]
-	b.records = b.records[1:]
-	return r, nil
-}
-
-// TestFollowInBatches holds that a target takes what has arrived of the source's log at once, and not
-// each record in a commit of its own: it would stay behind a source that is written to.
-func TestFollowInBatches(t *testing.T) {
-	const records = 500
-	p := newPair(t)
-	_, b, _, m := p.moving("CREATE TABLE t (id int PRIMARY KEY)")
-	lo := b.shard.Ranges(unitsOfMove(m))[0][0]
-	ctx, cancel := context.WithCancel(t.Context())
-	log := &burst{ctx: ctx}
-	for i := range records {
-		v := storage.Version{Key: fmt.Appendf(bytes.Clone(lo), "%d", i), Time: b.shard.Visible() + hlc.Timestamp(i), Tombstone: true}
-		log.records = append(log.records, &rpc.TailRecord{End: uint64(i + 1), Type: 1, Payload: rpc.AppendEntry(nil, v.Key, shard.AppendVersion(nil, v))})
-	}
-	c := &copier{m: b}
-	before := b.shard.Log().End()
-	ended := make(chan error, 1)
-	go func() { ended <- c.follow(ctx, log, cancel) }()
-	eventually(t, "the end of the log", func() error {
-		if n := c.reached.upTo(b.kept()); n != records {
-			return fmt.Errorf("at %d", n)
-		}
-		return nil
-	})
-	cancel()
-	if err := <-ended; !errors.Is(err, context.Canceled) {
-		t.Error(err)
-	}
-	r, err := b.shard.Log().ReadFrom(before)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer r.Close()
-	ingests, versions := 0, 0
-	for end := b.shard.Log().End(); r.Pos() < end; {
-		rec, err := r.Next(t.Context())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if rec.Type != wal.TypeIngest {
-			continue
-		}
-		ingests++
-		batch, err := storage.DecodeBatch(rec.Payload)
-		if err != nil {
-			t.Fatal(err)
-		}
-		versions += batch.Count()
-	}
-	if versions != records || ingests > records/10 {
-		t.Errorf("%d versions came in %d records, want %d in few", versions, ingests, records)
-	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strconv"
 	"strings"
 	"time"
 
@@ -253,11 +252,3 @@ func setFunction(fn admin.Function) *builtin.Func {
 }
 
 var errNoSuchCopy = errors.New("the target has no such copy under way")
-
-func parseCopyStatus(text string) (s copyStatus, err error) {
-	_, err = fmt.Sscanf(text, "%s %d %d %d", &s.state, &s.rows, &s.bytes, &s.reached)
-	if err != nil {
-		return s, fmt.Errorf("copy status %s: %w", strconv.Quote(text), err)
-	}
-	return s, nil
-}

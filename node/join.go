@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
@@ -14,10 +12,7 @@ import (
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
-	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/types"
 )
 
 // join makes a registered shard a member of the cluster: it gets the catalog and the reference
@@ -326,50 +321,6 @@ func (v *mover) adopted(ctx context.Context, m *cluster.Map) error {
 		}
 	}
 	return nil
-}
-
-// functions are what operators, routers and the driver of a reshard call on a node.
-func (m *member) functions() []*builtin.Func {
-	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copyFunctions())
-}
-
-// copyFunctions are what the driver of a reshard calls on a target.
-func (m *member) copyFunctions() []*builtin.Func {
-	text, number := types.TextOID, types.Int4OID
-	return []*builtin.Func{
-		shard.RouterFunction("copy_start", types.VoidOID, []types.OID{text, text, number, number}, func(_ context.Context, a []types.Value) (types.Value, error) {
-			units, err := shard.ParseUnits(a[1].AsText())
-			if err == nil {
-				err = m.startCopy(a[0].AsText(), units, cluster.ShardID(a[2].AsInt()), int(a[3].AsInt()))
-			}
-			return types.Text(""), err
-		}),
-		shard.RouterFunction("copy_status", text, []types.OID{text}, func(_ context.Context, a []types.Value) (types.Value, error) {
-			return types.Text(m.copyStatus(a[0].AsText())), nil
-		}),
-		shard.RouterFunction("copy_reach", text, []types.OID{text, types.Int8OID, text}, func(ctx context.Context, a []types.Value) (types.Value, error) {
-			if err := m.copySequences(ctx, a[0].AsText(), a[2].AsText()); err != nil {
-				return types.Null, err
-			}
-			return types.Text(m.awaitCopy(ctx, a[0].AsText(), uint64(a[1].AsInt()))), nil
-		}),
-		shard.RouterFunction("copy_stop", types.VoidOID, []types.OID{text}, func(_ context.Context, a []types.Value) (types.Value, error) {
-			m.stopCopy(a[0].AsText())
-			return types.Text(""), nil
-		}),
-		shard.RouterFunction("copy_catalog", text, []types.OID{number, types.BoolOID}, func(ctx context.Context, a []types.Value) (types.Value, error) {
-			units, err := m.copyCatalog(ctx, cluster.ShardID(a[0].AsInt()), a[1].AsBool())
-			return types.Text(shard.FormatUnits(units)), err
-		}),
-		shard.RouterFunction("copy_safe", types.BoolOID, nil, func(ctx context.Context, _ []types.Value) (types.Value, error) {
-			ctx, cancel := context.WithTimeout(ctx, copyWait)
-			defer cancel()
-			return types.Bool(m.awaitKept(ctx) == nil), nil
-		}),
-		shard.RouterFunction("observers", text, nil, func(context.Context, []types.Value) (types.Value, error) {
-			return types.Text(strings.Join(m.o.observers, ",")), nil
-		}),
-	}
 }
 
 // undo gives units back whose move stands still, with the epochs that the map has now.

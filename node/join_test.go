@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/copystatus"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
@@ -75,7 +75,7 @@ func TestJoinAgain(t *testing.T) {
 	b := p.start("s2a", first, func(o *memberOptions) { o.shard = 2 })
 	var units []placement.Unit
 	eventually(t, "the first copy of the catalog", func() (err error) {
-		units, err = b.copyCatalog(t.Context(), 1, true)
+		units, err = p.copyCatalog(b)
 		return err
 	})
 	var left []storage.Version
@@ -102,7 +102,7 @@ func TestJoinAgain(t *testing.T) {
 			t.Errorf("%s has %d rows, want 2", m.o.id, n)
 		}
 	}
-	if _, err := b.copyCatalog(t.Context(), 1, true); err == nil {
+	if _, err := p.copyCatalog(b); err == nil {
 		t.Error("a shard that serves a reference table gives it away")
 	}
 }
@@ -141,18 +141,19 @@ func TestAbortedJoin(t *testing.T) {
 // busyDonor has something done before it gives rows away: those that a table has, and the first that
 // its log brings.
 type busyDonor struct {
-	donor
+	rpc.ReshardServer
+	m    *member
 	rows func(start []byte)
 	log  func()
 }
 
 func (d *busyDonor) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.CopyChunk]) error {
 	d.rows(req.GetRange().GetStart())
-	return d.donor.Copy(req, wire)
+	return d.ReshardServer.Copy(req, wire)
 }
 
 func (d *busyDonor) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.TailRecord]) error {
-	return d.donor.Tail(req, busyTail{wire, d.log})
+	return d.ReshardServer.Tail(req, busyTail{wire, d.log})
 }
 
 // serve has a node that is to be started find the donor in the place of its member.
@@ -213,7 +214,7 @@ func TestJoinHoldsNobodyUp(t *testing.T) {
 	}
 	run("SET statement_timeout = '10s'")
 	copied := map[string]int{} // by table
-	source := &busyDonor{donor: donor{m: a}}
+	source := &busyDonor{ReshardServer: sourceOf(a), m: a}
 	source.rows = func(start []byte) {
 		for _, table := range []string{"ref", "small"} {
 			rel, _ := a.shard.Catalog().Relation("public", table)
@@ -235,8 +236,8 @@ func TestJoinHoldsNobodyUp(t *testing.T) {
 	}
 	source.log = sync.OnceFunc(func() {
 		eventually(t, "all rows", func() error {
-			if s := b.copyStatus("1.0"); !strings.HasPrefix(s, "following") {
-				return errors.New(s)
+			if s, err := p.copyStatus(b, "1.0"); err != nil || s.State != copystatus.Following {
+				return errors.Join(err, errors.New(s.String()))
 			}
 			return nil
 		})

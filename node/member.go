@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/reshard/stream"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/session"
@@ -90,7 +91,7 @@ type member struct {
 	threads    sync.WaitGroup
 	failed     chan error
 	started    time.Time
-	copies     copiers
+	copies     *stream.Target
 	retained   *logtail.Retention
 	built      chan struct{} // closed when all parts are there
 	running    bool          // the threads were started
@@ -116,7 +117,6 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 		o: o, log: o.world.Logger.With("node", o.id), changed: make(chan struct{}, 1), forwardNow: make(chan struct{}, 1),
 		failed: make(chan error, 4), started: time.Now(), built: make(chan struct{}), retained: logtail.NewRetention(time.Now),
 	}
-	m.copies.running = map[string]*copier{}
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
 		if err != nil {
@@ -191,6 +191,7 @@ func (m *member) build() error {
 	if err != nil {
 		return err
 	}
+	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.viewRows, Functions: m.functions(), Password: newVerifier, Call: callOf(m.procedures()), Signature: admin.Signature,
 		Shards: func() int {
@@ -222,7 +223,7 @@ func (m *member) build() error {
 	close(m.built)
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
 	m.ha.Register(m.grpc)
-	rpc.RegisterReshardServer(m.grpc, &donor{m: m})
+	rpc.RegisterReshardServer(m.grpc, stream.NewSource(o.cluster, m.shard, m.retained))
 	return m.buildSQL()
 }
 
@@ -491,7 +492,9 @@ func (m *member) stop() {
 		m.handOver()
 	}
 	m.cancel()
-	m.stopCopies()
+	if m.copies != nil {
+		m.copies.Close()
+	}
 	m.web.close()
 	if m.wire != nil {
 		m.wire.Close()

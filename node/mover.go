@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hashring"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/copystatus"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/shard"
@@ -135,7 +136,7 @@ func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, uni
 		if err != nil {
 			return err
 		}
-		if s.state == "following" {
+		if s.State == copystatus.Following {
 			m.CopyMS = max(1, time.Since(began).Milliseconds())
 			return nil
 		}
@@ -159,20 +160,20 @@ func (v *mover) wanted(ctx context.Context, job *reshard.Job) error {
 	return nil
 }
 
-func (v *mover) status(ctx context.Context, job *reshard.Job, m *reshard.Move) (copyStatus, error) {
+func (v *mover) status(ctx context.Context, job *reshard.Job, m *reshard.Move) (copystatus.Status, error) {
 	text, err := v.one(ctx, m.To, "SELECT helios.copy_status($1)", copyKey(job, m))
 	if err != nil {
-		return copyStatus{}, err
+		return copystatus.Status{}, err
 	}
 	return noted(m, text)
 }
 
 // noted reads the status of a copy, and notes in the move how far it has come.
-func noted(m *reshard.Move, text string) (copyStatus, error) {
-	s, err := parseCopyStatus(text)
+func noted(m *reshard.Move, text string) (copystatus.Status, error) {
+	s, err := copystatus.Parse(text)
 	if err == nil {
-		m.Rows, m.Bytes = s.rows, s.bytes
-		if s.state == "none" || s.state == "failed" {
+		m.Rows, m.Bytes = s.Rows, s.Bytes
+		if !s.Running() {
 			err = errNoSuchCopy
 		}
 	}

@@ -31,7 +31,7 @@ func TestMoveWaitsForStandby(t *testing.T) {
 	p := newPair(t)
 	p.options.mode, p.options.profile = ha.Async, ha.DefaultProfile
 	p.options.profile.Degrade = time.Hour // it is behind, not gone
-	a, _, v, m := p.moving("CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 1000)",
+	a, b, v, m := p.moving("CREATE TABLE t (id int PRIMARY KEY)", "INSERT INTO t SELECT generate_series(1, 1000)",
 		"CREATE SEQUENCE q", "CREATE SEQUENCE r", "CREATE SEQUENCE s", "CREATE SEQUENCE u")
 	var gate sync.RWMutex
 	p.start("s2b", func(o *memberOptions) {
@@ -65,9 +65,9 @@ func TestMoveWaitsForStandby(t *testing.T) {
 
 	mustExec(t, p.connect(p.front.addr), "SELECT nextval('q'), nextval('r'), nextval('s'), nextval('u')")
 	eventually(t, "the log of the source", func() error {
-		s, err := v.status(t.Context(), &reshard.Job{ID: 1}, m)
-		if end := uint64(a.shard.Log().End()); err == nil && s.reached < end {
-			err = fmt.Errorf("at %d of %d", s.reached, end)
+		s, err := p.copyStatus(b, "1.1")
+		if end := uint64(a.shard.Log().End()); err == nil && s.Reached < end {
+			err = fmt.Errorf("at %d of %d", s.Reached, end)
 		}
 		return err
 	})

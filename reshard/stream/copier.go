@@ -1,0 +1,288 @@
+package stream
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/copystatus"
+	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/storage"
+)
+
+// copier is one running copy on its target. It first opens the tail, which fixes the source's log
+// position and prepared transactions. It then fetches the existing versions over parallel streams,
+// and finally applies the tail until it is stopped.
+type copier struct {
+	target *Target
+	from   cluster.ShardID
+	units  []placement.Unit
+	term   uint32 // the target's term when the copy began
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	keys        map[string]struct{} // if not nil, collects the fetched keys; requires a single stream
+	rows, bytes atomic.Int64
+	progress    progress
+	state       atomic.Value // a copystatus.State
+	unreachable time.Time    // since when the source has been unavailable; only run's goroutine uses it
+}
+
+// sourceTimeout is how long a copy waits for its source to have a reachable primary again.
+const sourceTimeout = time.Minute
+
+// run copies the units and follows the source's log. If the source becomes unavailable during the
+// fetch, run starts over. If that happens while it follows, run fails: the source's new primary may
+// lack changes that the copy has applied.
+func (c *copier) run(ctx context.Context, streams int) error {
+	for {
+		err := c.attempt(ctx, streams)
+		if c.state.Load() != copystatus.Copying || status.Code(err) != codes.Unavailable {
+			return err
+		}
+		if c.unreachable.IsZero() {
+			c.unreachable = time.Now()
+		}
+		if time.Since(c.unreachable) > sourceTimeout || sleep(ctx, 200*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+// attempt runs the copy from the beginning, over a new connection.
+func (c *copier) attempt(ctx context.Context, streams int) error {
+	// The source may have deleted rows of an earlier copy, and collected their tombstones since.
+	if err := c.target.o.Shard.DropUnits(ctx, c.units); err != nil {
+		return fmt.Errorf("drop an earlier copy: %w", err)
+	}
+	conn, fence, err := c.target.dial(c.from)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	client := rpc.NewReshardClient(conn)
+	// The tail is not read during the fetch. gRPC flow control bounds what it buffers here.
+	tail, err := client.Tail(ctx, &rpc.TailRequest{Fence: fence, Moving: movingOf(c.units)})
+	if err != nil {
+		return err
+	}
+	begin, err := tail.Recv()
+	if err != nil {
+		return err
+	}
+	c.unreachable = time.Time{}
+	c.rows.Store(0)
+	c.bytes.Store(0)
+	if err := c.fetch(ctx, client, fence, c.target.o.Shard.Ranges(c.units), streams); err != nil {
+		return err
+	}
+	c.progress.add(begin.GetEnd(), c.target.o.Shard.Log().End())
+	c.state.Store(copystatus.Following)
+	return c.follow(ctx, tail, cancel)
+}
+
+// fetch copies key ranges over parallel streams. Each stream keeps receiving while its previous
+// batch is logged, and what it receives meanwhile goes into one record, even across ranges.
+func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, ranges [][2][]byte, streams int) error {
+	work := make(chan [2][]byte)
+	g, running := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer close(work)
+		for _, r := range ranges {
+			select {
+			case work <- r:
+			case <-running.Done():
+				return running.Err()
+			}
+		}
+		return nil
+	})
+	for range streams {
+		queue := make(chan batch, 1)
+		g.Go(func() error {
+			defer close(queue)
+			for r := range work {
+				if err := c.fetchRange(running, client, fence, r, queue); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		g.Go(func() error {
+			for x := range queue {
+				if err := c.ingest(running, x); err != nil {
+					return fmt.Errorf("copy a key range: %w", err)
+				}
+			}
+			return nil
+		})
+	}
+	return g.Wait()
+}
+
+// fetchRange copies one range, and after an error resumes behind the last key that it received. It
+// does not retry if the source is unavailable, because the tail has then ended too.
+func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, queue chan batch) error {
+	var after []byte
+	for tries := 0; ; tries++ {
+		var last bool
+		var err error
+		after, last, err = c.fetchStream(ctx, client, fence, r, after, queue)
+		if err == nil && last {
+			return nil
+		}
+		if tries > 20 || ctx.Err() != nil || status.Code(err) == codes.Unavailable {
+			return fmt.Errorf("copy a key range: %w", err)
+		}
+		if err := sleep(ctx, 50*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
+// fetchStream makes one Copy call. It returns the key after which to resume, and whether it
+// received the last chunk of the range.
+func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fence *rpc.Fence, r [2][]byte, after []byte, queue chan batch) (resume []byte, last bool, err error) {
+	stream, err := client.Copy(ctx, &rpc.CopyRequest{
+		Fence: fence, Range: &rpc.KeyRange{Start: r[0], End: r[1]}, ResumeAfter: after,
+	})
+	if err != nil {
+		return after, false, err
+	}
+	for {
+		chunk, err := stream.Recv()
+		if err == io.EOF {
+			return after, last, nil
+		}
+		if err != nil {
+			return after, false, err
+		}
+		x, err := decodeChunk(chunk.GetChunk())
+		if err != nil {
+			return after, false, err
+		}
+		if c.keys != nil {
+			for _, v := range x.versions {
+				c.keys[string(v.Key)] = struct{}{}
+			}
+		}
+		if err := enqueue(ctx, queue, x); err != nil {
+			return after, false, err
+		}
+		if k := chunk.GetChunk().GetLastKey(); len(k) > 0 {
+			after = slices.Clone(k)
+		}
+		last = chunk.GetLast()
+	}
+}
+
+// batch holds received versions that are not logged yet: from key ranges, or from the tail.
+type batch struct {
+	versions []storage.Version
+	bytes    int
+	end      uint64 // for the tail, the source LSN up to which the batch is complete
+}
+
+// batchBytes is the size up to which batches are merged into one log record.
+const batchBytes = 1 << 20
+
+// decodeChunk decodes the versions of a chunk. They point into the chunk.
+func decodeChunk(chunk *rpc.Chunk) (x batch, err error) {
+	pairs, err := chunk.All()
+	if err != nil {
+		return x, err
+	}
+	x.versions = make([]storage.Version, 0, chunk.GetCount())
+	for k, b := range pairs {
+		v, err := record.DecodeVersion(k, b)
+		if err != nil {
+			return x, err
+		}
+		x.versions, x.bytes = append(x.versions, v), x.bytes+len(k)+len(b)
+	}
+	return x, nil
+}
+
+// ingest logs a batch and adds it to the counters.
+func (c *copier) ingest(ctx context.Context, x batch) error {
+	if err := c.target.o.Shard.Ingest(ctx, x.versions); err != nil {
+		return err
+	}
+	c.rows.Add(int64(len(x.versions)))
+	c.bytes.Add(int64(x.bytes))
+	return nil
+}
+
+// follow applies the tail until ctx ends or an error occurs. It logs everything received so far as
+// one record, because each record waits for the standby. closeTail must unblock tail.Recv.
+func (c *copier) follow(ctx context.Context, tail grpc.ServerStreamingClient[rpc.TailRecord], closeTail func()) error {
+	g, ctx := errgroup.WithContext(ctx)
+	defer context.AfterFunc(ctx, closeTail)()
+	queue := make(chan batch, 1)
+	g.Go(func() error { return receive(ctx, tail, queue) })
+	g.Go(func() error {
+		for {
+			select {
+			case x := <-queue:
+				if err := c.ingest(ctx, x); err != nil {
+					return err
+				}
+				c.progress.add(x.end, c.target.o.Shard.Log().End())
+			case <-ctx.Done():
+				return context.Cause(ctx)
+			}
+		}
+	})
+	return g.Wait()
+}
+
+// receive decodes the records of the tail into queue.
+func receive(ctx context.Context, tail grpc.ServerStreamingClient[rpc.TailRecord], queue chan batch) error {
+	for {
+		rec, err := tail.Recv()
+		if err != nil {
+			return err
+		}
+		x, err := decodeChunk(rpc.NewChunk(rec.GetPayload(), int(rec.GetType()), nil))
+		if err != nil {
+			return err
+		}
+		x.end = rec.GetEnd()
+		if err := enqueue(ctx, queue, x); err != nil {
+			return err
+		}
+	}
+}
+
+// enqueue merges x into the batch that waits in queue, or blocks if the result would exceed
+// batchBytes. queue must have capacity one and no other sender.
+func enqueue(ctx context.Context, queue chan batch, x batch) error {
+	select {
+	case old := <-queue:
+		if old.bytes+x.bytes > batchBytes {
+			queue <- old
+			break
+		}
+		x.versions, x.bytes = append(old.versions, x.versions...), old.bytes+x.bytes
+	default:
+	}
+	select {
+	case queue <- x:
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}

@@ -1,0 +1,160 @@
+package stream
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/heliosdb/helios/internal/logtail"
+	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/shard"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/wal"
+)
+
+// source is the gRPC service from which the target of a move copies.
+type source struct {
+	rpc.UnimplementedReshardServer
+	cluster   string
+	shard     *shard.Shard
+	retention *logtail.Retention
+}
+
+// NewSource returns the service that streams a shard's rows and log to the targets of moves. It
+// serves only callers from the named cluster, and only while the node is primary. Each open tail
+// retains the log that it has yet to send.
+func NewSource(cluster string, s *shard.Shard, retention *logtail.Retention) rpc.ReshardServer {
+	return &source{cluster: cluster, shard: s, retention: retention}
+}
+
+// chunkBytes is the size at which the source sends a chunk.
+const chunkBytes = 1 << 20
+
+// chunkBuffer is where a chunk is assembled, since its size is not known in advance. The slack
+// holds the version that crosses chunkBytes.
+type chunkBuffer [chunkBytes + chunkBytes/8]byte
+
+var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
+
+// checkFence rejects a request that is meant for another cluster or shard, or that reaches a node
+// which is not the current primary. It returns the fence for the responses.
+func (s *source) checkFence(f *rpc.Fence) (*rpc.Fence, error) {
+	id := uint32(s.shard.ID())
+	term, leading := s.shard.Leading()
+	switch {
+	case f.GetCluster() != s.cluster || f.GetShard() != id:
+		return nil, status.Errorf(codes.FailedPrecondition, "this is shard %d of cluster %s", id, s.cluster)
+	case !leading || f.GetTerm() > term:
+		return nil, status.Error(codes.Unavailable, "this node is not the primary")
+	}
+	return &rpc.Fence{Cluster: s.cluster, Shard: id, Term: term}, nil
+}
+
+// Copy sends every version in a key range that a read above the garbage collection horizon can see.
+func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.CopyChunk]) error {
+	fence, err := s.checkFence(req.GetFence())
+	if err != nil {
+		return err
+	}
+	lo := req.GetRange().GetStart()
+	if after := req.GetResumeAfter(); bytes.Compare(after, lo) > 0 {
+		lo = after
+	}
+	versions := s.shard.ExportUnits(lo, req.GetRange().GetEnd())
+	defer versions.Close()
+	pooled := chunkBuffers.Get().(*chunkBuffer)
+	defer chunkBuffers.Put(pooled)
+	var last, value []byte
+	buf, count := pooled[:0], 0
+	send := func(end bool) error {
+		err := wire.Send(&rpc.CopyChunk{Fence: fence, Last: end, Chunk: rpc.NewChunk(bytes.Clone(buf), count, bytes.Clone(last))})
+		buf, count = pooled[:0], 0
+		return err
+	}
+	for versions.Next() {
+		v := versions.Version()
+		value = record.AppendVersion(value[:0], v)
+		buf, last = rpc.AppendEntry(buf, v.Key, value), append(last[:0], v.Key...)
+		if count++; len(buf) >= chunkBytes {
+			if err := send(false); err != nil {
+				return err
+			}
+		}
+	}
+	if err := versions.Err(); err != nil {
+		return status.Error(codes.Internal, err.Error())
+	}
+	return send(true)
+}
+
+// Tail sends the current log position, and then the versions that each later record commits in the
+// moving units. A prepared transaction is sent when it commits, even if it was prepared before the
+// call. While the target fetches rows it does not read this stream: Send then blocks, and the
+// backlog stays in the log on disk rather than in memory.
+func (s *source) Tail(req *rpc.TailRequest, wire grpc.ServerStreamingServer[rpc.TailRecord]) error {
+	fence, err := s.checkFence(req.GetFence())
+	if err != nil {
+		return err
+	}
+	name := readerName(wire.Context())
+	defer s.retention.Open(name, s.shard.Applied())()
+	tail, err := shard.NewTail(s.shard, unitsOf(req.GetMoving()))
+	if err != nil {
+		return err
+	}
+	err = tail.Run(wire.Context(), func(end uint64, versions []storage.Version) error {
+		var payload []byte
+		for _, v := range versions {
+			payload = rpc.AppendEntry(payload, v.Key, record.AppendVersion(nil, v))
+		}
+		s.retention.Advance(name, wal.LSN(end))
+		return wire.Send(&rpc.TailRecord{Fence: fence, End: end, Type: uint32(len(versions)), Payload: payload, Commit: end})
+	})
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
+}
+
+// readerName identifies a tail for log retention. The peer address is unique, because each copy
+// has its own connection.
+func readerName(ctx context.Context) string {
+	p, ok := peer.FromContext(ctx)
+	if !ok {
+		return "move"
+	}
+	return "move to " + p.Addr.String()
+}
+
+// unitsOf is the inverse of movingOf.
+func unitsOf(m *rpc.Moving) []placement.Unit {
+	var units []placement.Unit
+	for _, n := range m.GetSlots() {
+		units = append(units, placement.Unit{N: n})
+	}
+	for _, c := range m.GetCells() {
+		units = append(units, placement.Unit{Space: c.GetTable(), N: c.GetCell()})
+	}
+	return units
+}
+
+// movingOf returns the wire form of a set of units.
+func movingOf(units []placement.Unit) *rpc.Moving {
+	m := &rpc.Moving{}
+	for _, u := range units {
+		if u.Space == 0 {
+			m.Slots = append(m.Slots, u.N)
+		} else {
+			m.Cells = append(m.Cells, &rpc.Cell{Table: u.Space, Cell: u.N})
+		}
+	}
+	return m
+}
