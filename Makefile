@@ -63,7 +63,7 @@ CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir diffte
 # It makes these packages too slow for a default run. There, all of their tests run without it, and
 # every RACE_PARTS-th with it.
 SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
-              ./bench ./centroids ./cmd/helios ./consensus ./ha ./sql ./storage ./wal
+              ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal
 RACE_PARTS := $(if $(HELIOS_LONG),1,8)
 RACED       = $(shell grep -ho '^func Test\w*' $(SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | awk '(NR + $(HELIOS_SAMPLE)) % $(RACE_PARTS) == 0' | paste -sd '|')
 

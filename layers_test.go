@@ -85,6 +85,9 @@ var layers = map[string]layer{
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},
 
+	"reshard/driver": {8, []string{
+		"internal/copystatus", "cluster", "consensus", "hashring", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
+	}},
 	"reshard/stream": {8, []string{
 		"internal/copystatus", "internal/logtail", "internal/record", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},

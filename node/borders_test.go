@@ -35,7 +35,7 @@ func TestCopiesOverMoveAndFailover(t *testing.T) {
 	b.counted("at first", 2)
 
 	p.start("s3a", first, func(o *memberOptions) { o.shard = 3 })
-	moves, err := p.front.planJob(t.Context(), 3)
+	moves, err := p.front.procedures().Plan(t.Context(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -47,15 +48,7 @@ func (f *front) keepCells() {
 
 // unlessMoving runs work if no reshard job is open, and cuts it short when one is started.
 func (f *front) unlessMoving(ctx context.Context, work func(context.Context) error) error {
-	moving := func() bool {
-		jobs, err := jobHeads(ctx, f.o.store)
-		for _, j := range jobs {
-			if !j.State.Ended() {
-				return true
-			}
-		}
-		return err != nil
-	}
+	moving := func() bool { return !driver.Idle(ctx, f.o.store) }
 	if moving() {
 		return nil
 	}

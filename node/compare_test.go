@@ -7,17 +7,21 @@ import (
 	"net"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"
 )
 
 // moving starts two shards, each of one node, and names a move of all slots of the first. Nobody
 // could take over, so that their leases may be long: large rows keep a busy machine from renewing them.
-func (p *pair) moving(setup ...string) (a, b *member, v *mover, m *reshard.Move) {
+func (p *pair) moving(setup ...string) (a, b *member, v reshard.Calls, m *reshard.Move) {
 	p.t.Helper()
 	p.options.profile.TTL = time.Hour
 	a, b = p.start("s1a", first), p.start("s2a", first, func(o *memberOptions) { o.shard = 2 })
@@ -31,11 +35,28 @@ func (p *pair) moving(setup ...string) (a, b *member, v *mover, m *reshard.Move)
 			m.Units = append(m.Units, reshard.Unit{N: uint32(n)})
 		}
 	}
-	return a, b, &mover{f: p.front}, m
+	return a, b, p.calls(driverOptions(p.front)), m
+}
+
+// calls returns the driver's calls for job 1, with which a test takes the steps itself.
+func (p *pair) calls(o driver.Options) reshard.Calls {
+	p.t.Helper()
+	_, calls, err := driver.New(o).Open(p.t.Context(), 1)
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	return calls
+}
+
+func unitsOfMove(m *reshard.Move) (units []placement.Unit) {
+	for _, u := range m.Units {
+		units = append(units, placement.Unit{Space: u.Space, N: u.N})
+	}
+	return units
 }
 
 // step has an effect carried out, and wants its outcome.
-func step(t *testing.T, v *mover, m *reshard.Move, effect, want reshard.Kind) {
+func step(t *testing.T, v reshard.Calls, m *reshard.Move, effect, want reshard.Kind) {
 	t.Helper()
 	e := v.Do(t.Context(), &reshard.Job{ID: 1, Streams: 2}, m, reshard.Effect{Kind: effect})
 	if e.Kind != want {
@@ -69,9 +90,7 @@ func TestSealReadsChanges(t *testing.T) {
 		before := reads()
 		step(t, v, m, reshard.Drain, reshard.IsDrained)
 		least = min(least, reads()-before)
-		if err := undoMove(t.Context(), v.f.o.store, m.From, unitsOfMove(m), m.Epochs); err != nil {
-			t.Fatal(err)
-		}
+		step(t, v, m, reshard.Unseal, "")
 	}
 	t.Logf("blocks=%d", least)
 	if least > 200 {
@@ -169,7 +188,16 @@ func TestCompareFromAfar(t *testing.T) {
 // a client has left a transaction prepared that holds rows of the move.
 func TestCompareWaitsForPrepared(t *testing.T) {
 	p := newPair(t)
-	a, _, v, m := p.moving("CREATE TABLE t (id int PRIMARY KEY, n int)", "INSERT INTO t SELECT g, 0 FROM generate_series(1, 100) g")
+	a, _, _, m := p.moving("CREATE TABLE t (id int PRIMARY KEY, n int)", "INSERT INTO t SELECT g, 0 FROM generate_series(1, 100) g")
+	var comparing atomic.Int64 // calls that belong to a comparison
+	o := driverOptions(p.front)
+	o.Query = func(ctx context.Context, id cluster.ShardID, text string, args ...string) (string, error) {
+		if strings.Contains(text, "helios.standing") || strings.Contains(text, "helios.digest") {
+			comparing.Add(1)
+		}
+		return p.front.peers.one(ctx, id, text, args...)
+	}
+	v := p.calls(o)
 	conn := p.connect(p.front.addr)
 	step(t, v, m, reshard.Copy, reshard.Copied)
 	for _, text := range []string{"UPDATE t SET n = 1", "SELECT FROM t FOR UPDATE"} {
@@ -185,11 +213,13 @@ func TestCompareWaitsForPrepared(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		e := v.Do(ctx, &reshard.Job{ID: 1, Streams: 2}, m, reshard.Effect{Kind: reshard.Compare})
 		cancel()
-		if e.Kind != reshard.Failed || v.agreed != (comparison{}) {
-			t.Errorf("with a prepared %s: %s %s, compared at %v", text, e.Kind, e.Text, v.agreed.at)
+		if n := comparing.Load(); e.Kind != reshard.Failed || n != 0 {
+			t.Errorf("with a prepared %s: %s %s, after %d calls to compare", text, e.Kind, e.Text, n)
 		}
-		v.agreed = comparison{}
 		mustExec(t, conn, "COMMIT PREPARED 'x'")
 	}
 	step(t, v, m, reshard.Compare, reshard.Equal)
+	if comparing.Load() == 0 {
+		t.Error("the test does not recognize the calls of a comparison")
+	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/reshard/driver"
 )
 
 // steps are the states of a reshard job, each told once when it has been stored.
@@ -60,7 +61,7 @@ func (s steppingStore) Swap(ctx context.Context, writes ...consensus.Write) (int
 	if !storedJobAt(ctx, s.Store, rev) {
 		return rev, nil
 	}
-	jobs, err := loadJobs(ctx, s.Store)
+	jobs, err := driver.Jobs(ctx, s.Store)
 	if err != nil || !s.steps.isNew(&jobs[len(jobs)-1]) {
 		return rev, nil
 	}
@@ -119,7 +120,7 @@ func (p *pair) grow(conn *pgx.Conn, meanwhile func(step int, conn *pgx.Conn)) *p
 			t.Fatalf("no step after %d, the job is %s", step-1, state)
 		}
 		p.front.stop()
-		jobs, err := loadJobs(t.Context(), p.store.Client("test"))
+		jobs, err := driver.Jobs(t.Context(), p.store.Client("test"))
 		if err != nil {
 			t.Fatal(err)
 		}

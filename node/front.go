@@ -19,9 +19,9 @@ import (
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -104,7 +104,7 @@ func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
 		return f, errors.Join(err, l.Close())
 	}
 	f.threads.Go(func() { f.serve(l) })
-	f.threads.Go(f.driveJobs)
+	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, o.id+"-"+f.addr, jobTTL) })
 	if !o.proxy && !o.world.Quiet {
 		f.threads.Go(f.keepCells)
 	}
@@ -142,7 +142,7 @@ func (f *front) open(ctx context.Context) error {
 	procedures := f.procedures()
 	views := &admin.ClusterViews{
 		Map: f.current.Load, Started: f.started, Ask: f.ask, Store: f.o.store,
-		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return loadJobs(ctx, f.o.store) },
+		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, f.o.store) },
 		Nodes: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
 		Observer: func(ctx context.Context, addr string) error {
 			return f.o.world.storeCredentials().Alive(ctx, addr)
@@ -350,23 +350,15 @@ func decodeRow(rows *remote.Rows) (types.Row, error) {
 
 // procedures are what operators CALL.
 func (f *front) procedures() *admin.Procedures {
+	jobs := driver.New(driverOptions(f))
 	return &admin.Procedures{
 		Superuser:  func(info *session.Info) bool { return f.isSuperuser(info.User()) },
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
-		Reshard: f.startJob, Abort: f.abortJob, Plan: f.planJob,
+		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan,
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)
 		},
 	}
-}
-
-// setFunctions turns the operators' functions into functions of the executor.
-func setFunctions(list []admin.Function) []*builtin.Func {
-	var out []*builtin.Func
-	for _, fn := range list {
-		out = append(out, setFunction(fn))
-	}
-	return out
 }
 
 // stop ends sessions, jobs, then the router.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -17,11 +18,15 @@ import (
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/copystatus"
 	"github.com/heliosdb/helios/placement"
-	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/storage"
 )
+
+// joinShard makes one shard join. The job counts as planned, so the driver does nothing else.
+func joinShard(ctx context.Context, calls reshard.Calls, id cluster.ShardID) error {
+	return calls.Prepare(ctx, &reshard.Job{ID: 1, Shards: []cluster.ShardID{id}, Moves: make([]reshard.Move, 1)})
+}
 
 // TestStandStill: a router that lets a shard join locks reference tables that it has not
 // heard of, too.
@@ -40,24 +45,24 @@ func TestStandStill(t *testing.T) {
 	defer other.stop()
 	mustExec(t, p.connect(other.addr), "CREATE TABLE unheard (id int PRIMARY KEY) WITH (helios.strategy = 'reference')")
 
-	link, err := p.front.peers.shards.Get(t.Context(), 1, remote.Primary)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer link.Discard()
-	v := &mover{f: p.front}
-	if err := v.standStill(t.Context(), link); err != nil {
-		t.Fatal(err)
-	}
+	p.start("s2a", first, func(o *memberOptions) { o.shard = 2 })
 	direct := p.connect(a.sqlAddr)
-	var waits []string
-	for _, table := range []string{"known", "unheard"} {
-		ctx, cancel := context.WithCancel(t.Context())
-		if _, err := direct.Exec(ctx, "BEGIN; LOCK TABLE "+table+" IN ROW EXCLUSIVE MODE NOWAIT"); err != nil {
-			waits = append(waits, table)
+	var waits []string // the tables that are locked during the last copy of the catalog
+	o := driverOptions(p.front)
+	o.Query = func(ctx context.Context, id cluster.ShardID, text string, args ...string) (string, error) {
+		if strings.Contains(text, "helios.copy_catalog") {
+			waits = nil
+			for _, table := range []string{"known", "unheard"} {
+				if _, err := direct.Exec(ctx, "BEGIN; LOCK TABLE "+table+" IN ROW EXCLUSIVE MODE NOWAIT"); err != nil {
+					waits = append(waits, table)
+				}
+				mustExec(t, direct, "ROLLBACK")
+			}
 		}
-		cancel()
-		mustExec(t, direct, "ROLLBACK")
+		return p.front.peers.one(ctx, id, text, args...)
+	}
+	if err := joinShard(t.Context(), p.calls(o), 2); err != nil {
+		t.Fatal(err)
 	}
 	if want := []string{"known", "unheard"}; !slices.Equal(waits, want) {
 		t.Errorf("locked are %v, want %v", waits, want)
@@ -94,7 +99,7 @@ func TestJoinAgain(t *testing.T) {
 		t.Fatal(len(left), err)
 	}
 
-	if err := (&mover{f: p.front}).join(t.Context(), &reshard.Job{ID: 1}, 2); err != nil {
+	if err := joinShard(t.Context(), p.calls(driverOptions(p.front)), 2); err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range []*member{a, b} {
@@ -114,10 +119,10 @@ func TestAbortedJoin(t *testing.T) {
 	a := p.start("s1a", first)
 	p.route()
 	p.start("s2b", func(o *memberOptions) { o.shard = 2 })
-	v := &mover{f: p.front}
+	v := p.calls(driverOptions(p.front))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if err := v.join(ctx, &reshard.Job{ID: 1}, 2); err == nil {
+	if err := joinShard(ctx, v, 2); err == nil {
 		t.Fatal("a shard without a primary has joined")
 	}
 	direct := p.connect(a.sqlAddr)
@@ -245,7 +250,7 @@ func TestJoinHoldsNobodyUp(t *testing.T) {
 		run("INSERT INTO ref VALUES (101, 'third')")
 	})
 	b = p.start("s2a", first, source.serve(t), func(o *memberOptions) { o.shard = 2 })
-	if err := (&mover{f: p.front}).join(t.Context(), &reshard.Job{ID: 1}, 2); err != nil {
+	if err := joinShard(t.Context(), p.calls(driverOptions(p.front)), 2); err != nil {
 		t.Fatal(err)
 	}
 	direct := p.connect(b.sqlAddr)

@@ -19,8 +19,10 @@ import (
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/logtail"
 	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/reshard/stream"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/rpc"
@@ -186,7 +188,10 @@ func (m *member) build() error {
 		OnFlush:   bell.Flushed,
 		OnApply:   bell.Ring,
 		Fatal:     m.fail,
-		Relations: admin.Relations(), Undo: m.undo, Hold: m.hold,
+		Relations: admin.Relations(), Hold: m.hold,
+		Undo: func(ctx context.Context, units []placement.Unit) error {
+			return driver.Undo(ctx, o.store, o.shard, units)
+		},
 	})
 	if err != nil {
 		return err
@@ -217,7 +222,7 @@ func (m *member) build() error {
 		Peers: &admin.ClusterViews{Map: m.oneShard, Ask: func(ctx context.Context, addr, text string) ([]types.Row, error) {
 			return peers.ask(ctx, addr, firstDatabase, text)
 		}},
-		Map: m.current.Load, Jobs: func(ctx context.Context) ([]reshard.Job, error) { return loadJobs(ctx, o.store) }, Started: m.started,
+		Map: m.current.Load, Jobs: func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, o.store) }, Started: m.started,
 		Store: o.store,
 	}
 	close(m.built)

@@ -5,28 +5,47 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strings"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/rpc"
-	"github.com/heliosdb/helios/shard"
-	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/wal"
 )
 
-// functions returns the SQL functions that operators, routers and the reshard driver call on a
-// shard node.
-func (m *member) functions() []*builtin.Func {
-	observers := shard.RouterFunction("observers", types.TextOID, nil, func(context.Context, []types.Value) (types.Value, error) {
-		return types.Text(strings.Join(m.o.observers, ",")), nil
-	})
-	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copies.Functions(), []*builtin.Func{observers})
+// jobTTL is the lease of a router on reshard jobs and on other exclusive work. Another router takes
+// over if the lease is not renewed for that long.
+const jobTTL = 5 * time.Second
+
+// defaultWeight is the weight of a shard for which none is configured.
+const defaultWeight = 100
+
+// driverOptions connects the reshard driver to a router process. The functions read f.router when
+// they are called, because the router is built after the procedures that use the driver.
+func driverOptions(f *front) driver.Options {
+	return driver.Options{
+		Store: f.o.store, Logger: f.log, Map: f.current.Load, Refresh: f.refresh, AddShards: f.o.addShards, Weight: defaultWeight,
+		Registered: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
+		Query:      f.peers.one,
+		QueryRows:  f.askIn,
+		Conn: func(ctx context.Context, id cluster.ShardID) (*remote.Conn, error) {
+			return f.peers.shards.Get(ctx, id, remote.Primary)
+		},
+		Catalog: func() *catalog.Catalog { return f.router.Catalog() },
+		Renew: func(ctx context.Context) error {
+			_, err := f.router.Renew(ctx, nil)
+			return err
+		},
+		SpreadKeys: func(ctx context.Context) error { return f.router.SpreadKeys(ctx) },
+	}
 }
 
 // dialPrimary connects to the replication port of a shard's primary.

@@ -25,7 +25,7 @@ func TestZonesOfNewShards(t *testing.T) {
 	mustExec(t, conn, "INSERT INTO t SELECT g, CASE WHEN g % 10 = 0 THEN 'us' ELSE 'de' END FROM generate_series(1, 1000) g")
 	p.start("s2a", first, func(o *memberOptions) { o.shard, o.zone = 2, "us" })
 
-	moves, err := p.front.planJob(t.Context(), 2)
+	moves, err := p.front.procedures().Plan(t.Context(), 2)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"context"
@@ -23,7 +23,7 @@ func largeJob(moves int) *reshard.Job {
 	return job
 }
 
-// TestLargeJob holds that a job of 96,000 cells can be stored in etcd, and that a step of a move
+// TestLargeJob checks that a job of 96,000 cells can be stored in etcd, and that a step of a move
 // writes no more than that move: etcd keeps each write for minutes.
 func TestLargeJob(t *testing.T) {
 	store, err := consensus.OpenEmbedded(t.Context(), consensus.Options{
@@ -34,7 +34,7 @@ func TestLargeJob(t *testing.T) {
 	}
 	t.Cleanup(func() { store.Close() })
 	job := largeJob(1500)
-	v := &mover{f: &front{o: frontOptions{store: store}}}
+	v := &mover{Driver: New(Options{Store: store})}
 	if _, err := v.Save(t.Context(), job); err != nil {
 		t.Fatal(err)
 	}
@@ -52,9 +52,9 @@ func TestLargeJob(t *testing.T) {
 	if written > 4096 {
 		t.Errorf("a step of one move wrote %d bytes", written)
 	}
-	jobs, err := loadJobs(t.Context(), store)
+	jobs, err := Jobs(t.Context(), store)
 	if err != nil || len(jobs) != 1 || !reflect.DeepEqual(jobs[0], *job) {
-		t.Errorf("what was stored is not what is read: %d jobs, %v", len(jobs), err)
+		t.Errorf("the loaded job differs from the stored one: %d jobs, %v", len(jobs), err)
 	}
 }
 
@@ -71,7 +71,7 @@ func revisions(t *testing.T, store consensus.Store) map[string]consensus.Item {
 	return out
 }
 
-// TestJobWithListedMoves drives a job on that has its moves in its own document.
+// TestJobWithListedMoves resumes a job in the first format, which lists the moves in the head.
 func TestJobWithListedMoves(t *testing.T) {
 	store := consensus.NewFake().Client("a")
 	text := `{"id":1,"target":2,"streams":4,"state":"copying","started":"2026-01-02T03:04:05Z","shards":[1,2],
@@ -95,14 +95,14 @@ func TestJobWithListedMoves(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(again, job) {
 		t.Errorf("stored %+v, read %+v, %v", job, again, err)
 	}
-	// Whoever expects the list refuses the job, so that it does not plan it anew.
+	// A release that expects the list must reject the job rather than plan it again.
 	if _, err := consensus.Jobs[reshard.Job](store).List(t.Context()); err == nil || !strings.Contains(err.Error(), "moves") {
 		t.Errorf("a reader of listed moves gets %v", err)
 	}
 }
 
-// TestJobOfTwoDrivers holds that a driver learns of the operator's wish to end the job, and that one
-// which has been replaced stores nothing.
+// TestJobOfTwoDrivers checks that a driver sees an operator's abort request, and that a driver
+// which has been replaced cannot store anything.
 func TestJobOfTwoDrivers(t *testing.T) {
 	store := consensus.NewFake().Client("a")
 	var first storedJob
@@ -116,14 +116,14 @@ func TestJobOfTwoDrivers(t *testing.T) {
 		return abort
 	}
 	if save(&first, job) {
-		t.Error("nobody has asked to end the job")
+		t.Error("save reports an abort that was not requested")
 	}
 	if _, err := jobDoc(store, 1).Update(t.Context(), func(j *jobHead) error { j.Abort = true; return nil }); err != nil {
 		t.Fatal(err)
 	}
 	job.Moves[0].State = reshard.Copying
 	if !save(&first, job) {
-		t.Error("the wish to end the job is not heard")
+		t.Error("save does not report the abort request")
 	}
 	taken, second, err := openJob(t.Context(), store, 1)
 	if err != nil || !taken.Abort {

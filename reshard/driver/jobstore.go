@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"context"
@@ -12,15 +12,16 @@ import (
 	"github.com/heliosdb/helios/reshard"
 )
 
-// jobHead is a reshard job as the control store keeps it: its moves lie in documents of their own,
-// so that each step writes the move that it is about, however many units the job has.
+// jobHead is the document that the control store keeps for a job. Each move is a separate document,
+// so that the size of a step's write does not depend on the size of the job.
 type jobHead struct {
 	reshard.Job
-	Moves plannedMoves `json:"moves"` // in place of the job's
+	Moves plannedMoves `json:"moves"` // shadows Job.Moves
 }
 
-// plannedMoves tell how many moves a job has; 0: it is not planned yet. The first form of a job had
-// its moves there as a list, which is read, too; who knows that form alone refuses a number.
+// plannedMoves is the number of a job's moves, which is 0 until the job is planned. The first
+// format stored the list of moves in this field, and is still read. A release that knows only that
+// format fails on the number, instead of planning the job again.
 type plannedMoves struct {
 	count  int
 	listed []reshard.Move
@@ -48,7 +49,7 @@ func jobDoc(store consensus.Store, id uint64) consensus.Doc[jobHead] {
 
 func moveKey(id int) string { return fmt.Sprintf("%06d", id) }
 
-// jobHeads lists the reshard jobs, oldest first, without their moves.
+// jobHeads returns all reshard jobs without their moves, oldest first.
 func jobHeads(ctx context.Context, store consensus.Store) ([]reshard.Job, error) {
 	entries, err := consensus.Jobs[jobHead](store).List(ctx)
 	var out []reshard.Job
@@ -59,25 +60,14 @@ func jobHeads(ctx context.Context, store consensus.Store) ([]reshard.Job, error)
 	return out, err
 }
 
-// loadJobs lists the reshard jobs with their moves, oldest first.
-func loadJobs(ctx context.Context, store consensus.Store) ([]reshard.Job, error) {
-	jobs, err := jobHeads(ctx, store)
-	for i := range jobs {
-		if jobs[i], _, err = openJob(ctx, store, jobs[i].ID); err != nil {
-			return nil, err
-		}
-	}
-	return jobs, err
-}
-
-// storedJob is what the control store has of a job that is being driven.
+// storedJob caches the documents of a job with their revisions, for compare-and-set writes.
 type storedJob struct {
 	head  jobHead
 	rev   int64                                    // of head
-	moves map[string]consensus.Entry[reshard.Move] // also those of a plan that was not stored whole
+	moves map[string]consensus.Entry[reshard.Move] // includes those of a partly stored plan
 }
 
-// openJob reads a job, to be driven from where it is.
+// openJob loads a job with its moves, and the state that is needed to store its next step.
 func openJob(ctx context.Context, store consensus.Store, id uint64) (reshard.Job, storedJob, error) {
 	s := storedJob{moves: map[string]consensus.Entry[reshard.Move]{}}
 	var err error
@@ -96,18 +86,18 @@ func openJob(ctx context.Context, store consensus.Store, id uint64) (reshard.Job
 	for n := range s.head.Moves.count {
 		e, ok := s.moves[moveKey(n+1)]
 		if !ok {
-			return job, s, fmt.Errorf("the control store lacks move %d of reshard job %d", n+1, id)
+			return job, s, fmt.Errorf("move %d of reshard job %d is missing from the control store", n+1, id)
 		}
 		job.Moves = append(job.Moves, e.Value)
 	}
 	return job, s, nil
 }
 
-// movesPerWrite is how many moves are stored at once: etcd takes 128 writes of 1.5 MB in all.
+// movesPerWrite bounds the moves in one transaction, which etcd limits to 128 writes and 1.5 MB.
 const movesPerWrite = 100
 
-// save stores what has changed of a job, the head last: it says that the plan is whole. It tells
-// whether an operator has asked to end the job.
+// save stores the changes to a job and reports whether an operator has asked to abort it. It writes
+// the head last, because the count of moves there marks the plan as complete.
 func (s *storedJob) save(ctx context.Context, store consensus.Store, job *reshard.Job) (abort bool, err error) {
 	var changed []reshard.Move
 	for _, m := range job.Moves {
@@ -126,7 +116,8 @@ func (s *storedJob) save(ctx context.Context, store consensus.Store, job *reshar
 	return s.head.Abort, err
 }
 
-// swap stores moves and the head at once. It fails when another driver has stored any of the moves.
+// swap stores the head and some moves atomically. It fails if another driver has written one of the
+// moves, which fences a driver that has lost its lease.
 func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, head jobHead, moves []reshard.Move) error {
 	for {
 		head.Abort = head.Abort || s.head.Abort
@@ -137,7 +128,7 @@ func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, 
 		}
 		rev, err := store.Swap(ctx, writes...)
 		if err == nil {
-			s.note(head, same, moves, rev)
+			s.remember(head, same, moves, rev)
 			return nil
 		}
 		if !errors.Is(err, consensus.ErrConflict) {
@@ -148,12 +139,13 @@ func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, 
 			return err
 		}
 		if at == s.rev {
-			return fmt.Errorf("another router has taken up reshard job %d", id)
+			return fmt.Errorf("another router has taken over reshard job %d", id)
 		}
-		s.head, s.rev = now, at // an operator has asked to end the job
+		s.head, s.rev = now, at // an operator has asked to abort the job
 	}
 }
 
+// writes builds the transaction for swap. If the head is the same, it only checks its revision.
 func (s *storedJob) writes(store consensus.Store, id uint64, head jobHead, same bool, moves []reshard.Move) ([]consensus.Write, error) {
 	writes := []consensus.Write{jobDoc(store, id).Check(s.rev)}
 	if !same {
@@ -174,8 +166,8 @@ func (s *storedJob) writes(store consensus.Store, id uint64, head jobHead, same 
 	return writes, nil
 }
 
-// note keeps what was stored at a revision.
-func (s *storedJob) note(head jobHead, same bool, moves []reshard.Move, rev int64) {
+// remember updates the cache after a successful write at revision rev.
+func (s *storedJob) remember(head jobHead, same bool, moves []reshard.Move, rev int64) {
 	if !same {
 		s.head, s.rev = head, rev
 	}

@@ -1,0 +1,126 @@
+// Package driver runs reshard jobs: it adds shards to a cluster and moves units between shards.
+//
+// It is the part of resharding that a router process runs, not an API for applications, which call
+// the SQL procedure helios.reshard instead.
+//
+// Package reshard decides each step. This package carries the steps out, with SQL calls on shards
+// and compare-and-set writes to the control store. Jobs live in the control store, so any router
+// can resume a job when the router that drove it fails.
+package driver
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Driver starts, aborts and runs reshard jobs. It keeps no state of its own and is safe for
+// concurrent use.
+type Driver struct{ o Options }
+
+// Options connect a Driver to its router. All fields but AddShards are required.
+type Options struct {
+	Store  consensus.Store
+	Logger *slog.Logger
+
+	// Map returns the newest cluster map that the router has seen.
+	Map func() *cluster.Map
+	// Refresh waits for a map above a version. If ctx ends first, it returns the newest one.
+	Refresh func(ctx context.Context, newerThan uint64) (*cluster.Map, error)
+	// Registered lists the nodes that have registered, including those that are not in the map.
+	Registered func(context.Context) ([]consensus.Node, error)
+	// AddShards starts the nodes of new shards. It is nil if the operator starts them.
+	AddShards func(context.Context, []cluster.ShardID) error
+	// Weight is the weight that a new shard gets.
+	Weight int
+
+	// Query runs a statement on a shard's primary and returns its single value as text.
+	Query func(ctx context.Context, id cluster.ShardID, text string, args ...string) (string, error)
+	// QueryRows runs a query in one database of the node at an SQL address.
+	QueryRows func(ctx context.Context, addr string, database types.OID, text string) ([]types.Row, error)
+	// Conn returns a connection to a shard's primary. The driver discards it after use.
+	Conn func(context.Context, cluster.ShardID) (*remote.Conn, error)
+
+	// Catalog returns the router's cached catalog.
+	Catalog func() *catalog.Catalog
+	// Renew brings the cached catalog up to date.
+	Renew func(context.Context) error
+	// SpreadKeys builds the global unique indexes that a cluster of one shard does without.
+	SpreadKeys func(context.Context) error
+}
+
+// New returns a Driver. It does nothing in the background until Run is called.
+func New(o Options) *Driver { return &Driver{o} }
+
+// Run drives unfinished jobs until ctx ends. Every router calls it with a unique holder name; a
+// lease in the control store elects one of them, and passes to another after ttl without renewal.
+func (d *Driver) Run(ctx context.Context, holder string, ttl time.Duration) {
+	lock := consensus.NewLock(d.o.Store, "reshard", holder, ttl)
+	for {
+		if err := lock.Run(ctx, d.pollJobs); err != nil && ctx.Err() == nil {
+			d.o.Logger.Info("reshard driver interrupted, retrying", "err", err)
+		}
+		if sleep(ctx, time.Second) != nil {
+			return
+		}
+	}
+}
+
+// pollJobs runs jobs as they appear, until one fails or ctx ends with the lease.
+func (d *Driver) pollJobs(ctx context.Context) error {
+	for {
+		if err := d.runUnfinished(ctx); err != nil {
+			return err
+		}
+		if sleep(ctx, 200*time.Millisecond) != nil {
+			return ctx.Err()
+		}
+	}
+}
+
+func (d *Driver) runUnfinished(ctx context.Context) error {
+	jobs, err := jobHeads(ctx, d.o.Store)
+	if err != nil {
+		return err
+	}
+	for _, head := range jobs {
+		if head.State.Ended() {
+			continue
+		}
+		job, calls, err := d.Open(ctx, head.ID)
+		if err != nil {
+			return err
+		}
+		if err := reshard.NewManager(calls, d.o.Logger).Run(ctx, &job); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Open loads a job, and returns it with the calls through which a reshard.Manager advances it. The
+// calls are for one goroutine. Their Save fails once another driver has stored the same moves.
+func (d *Driver) Open(ctx context.Context, id uint64) (reshard.Job, reshard.Calls, error) {
+	job, stored, err := openJob(ctx, d.o.Store, id)
+	if err != nil {
+		return reshard.Job{}, nil, err
+	}
+	return job, &mover{Driver: d, stored: stored}, nil
+}
+
+// sleep waits for d, or returns the cause if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
