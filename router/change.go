@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
@@ -166,7 +167,7 @@ func (c *changing) updating(x exec.Change) remote.Statement {
 			continue
 		}
 		st.Params = append(st.Params, param(col.Type, x.New[i]))
-		set = append(set, sql.QuoteIdent(col.Name)+" = $"+itoa(len(st.Params)))
+		set = append(set, sql.QuoteIdent(col.Name)+" = $"+strconv.Itoa(len(st.Params)))
 	}
 	where, params := c.t.where(x.Old, len(st.Params)+1)
 	st.SQL = "UPDATE " + c.t.name + " AS t SET " + strings.Join(set, ", ") + " WHERE " + where

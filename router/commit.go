@@ -251,7 +251,7 @@ func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
 	l := d.t.links[e.Shard]
 	parts := make([]string, len(d.coordinator.Participants))
 	for i, p := range d.coordinator.Participants {
-		parts[i] = itoa(int(p))
+		parts[i] = strconv.Itoa(int(p))
 	}
 	order := fmt.Sprintf("%s@%d;%s", d.coordinator.GID, uint64(max(e.Time, d.r.Heard())), strings.Join(parts, ","))
 	tag := ""

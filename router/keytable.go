@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
@@ -175,7 +176,7 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed) error {
 		c := k.tableSQL.rel.Columns[i]
 		if types.Compare(before.row[i], after.row[i]) != 0 {
 			st.Params = append(st.Params, param(c.Type, after.row[i]))
-			set = append(set, sql.QuoteIdent(c.Name)+" = $"+itoa(len(st.Params)))
+			set = append(set, sql.QuoteIdent(c.Name)+" = $"+strconv.Itoa(len(st.Params)))
 		}
 	}
 	if len(set) == 0 {

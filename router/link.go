@@ -269,7 +269,7 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 
 // savepointName is what shards call the savepoint with a number: a client may give one name to
 // several, and what it has released is still there until the next flight.
-func savepointName(i int) string { return "s" + itoa(i) }
+func savepointName(i int) string { return "s" + strconv.Itoa(i) }
 
 func textParam(s string) remote.Param {
 	return remote.Param{Type: types.TextOID, Format: remote.Text, Value: []byte(s)}

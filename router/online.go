@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strconv"
 	"sync"
 	"time"
 
@@ -72,7 +73,7 @@ func (r *Router) fillShard(ctx context.Context, id cluster.ShardID, index types.
 
 // useIndex marks the index as valid in the catalog of all shards.
 func (r *Router) useIndex(ctx context.Context, index types.OID) error {
-	return r.redefine(ctx, "helios.use_index("+itoa(int(index))+")")
+	return r.redefine(ctx, "helios.use_index("+strconv.Itoa(int(index))+")")
 }
 
 // redefine has all shards change their catalogs by a function.

@@ -154,7 +154,7 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	shards := serving(m)
 	list := make([]string, 0, len(shards))
 	for _, id := range shards[1:] {
-		list = append(list, itoa(int(id)))
+		list = append(list, strconv.Itoa(int(id)))
 	}
 	text, err := askWaiting(ctx, r, shards[0], "SELECT helios.finish_prepared($1, $2, $3, $4, $5)", textParam(name),
 		param(types.T(types.BoolOID), types.Bool(commit)), param(types.T(types.OIDOID), types.Int(int64(info.DatabaseOID))),

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
@@ -441,7 +442,7 @@ func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, 
 			continue
 		}
 		st.Params = append(st.Params, param(keys.Types[i], v))
-		conds = append(conds, text+" = $"+itoa(len(st.Params)))
+		conds = append(conds, text+" = $"+strconv.Itoa(len(st.Params)))
 	}
 	if x.Where != "" {
 		conds = append(conds, "("+x.Where+")")

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -323,7 +324,7 @@ func (t tableSQL) insertText(rows int) string {
 			}
 			n++
 			b.WriteByte('$')
-			b.WriteString(itoa(n))
+			b.WriteString(strconv.Itoa(n))
 		}
 		b.WriteByte(')')
 	}
@@ -339,9 +340,9 @@ func (t tableSQL) where(row types.Row, first int) (text string, params []remote.
 		}
 		c := t.rel.Columns[k.Column-1]
 		if row[k.Column-1].IsNull() { // a hidden key includes the shard key, which may be NULL
-			b.WriteString(column(c.Name) + " IS NULL AND $" + itoa(first+i) + " IS NULL")
+			b.WriteString(column(c.Name) + " IS NULL AND $" + strconv.Itoa(first+i) + " IS NULL")
 		} else {
-			b.WriteString(column(c.Name) + " = $" + itoa(first+i))
+			b.WriteString(column(c.Name) + " = $" + strconv.Itoa(first+i))
 		}
 		params = append(params, param(c.Type, row[k.Column-1]))
 	}
