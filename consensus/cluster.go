@@ -16,6 +16,7 @@ import (
 //
 //	map                 the cluster map
 //	map/<table>/<page>  the owners of a table's cells
+//	serial              the map's versions, by which clients recognize a stale store
 //	protocol            the cluster's protocol version, and that of each process
 //	nodes/<id>          registered nodes
 //	shards/<id>/lease   term, holder, renewals and sync set of a shard

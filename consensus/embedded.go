@@ -34,6 +34,8 @@ type Options struct {
 	// Members maps each founding member's name to its host:port for peers.
 	// Empty: this one is alone.
 	Members map[string]string
+	// Join says that Members have initialized the store already, and that this member was added to it.
+	Join bool
 	// Host is how others reach this member; empty: as it listens.
 	Host string
 	// TLS names certificate files for both ports; nil: no TLS, loopback only.
@@ -55,6 +57,7 @@ type TLSFiles struct{ Cert, Key, CA, ServerName string }
 type Embedded struct {
 	etcdStore
 	server *embed.Etcd
+	failed chan error
 }
 
 // segmentBytes is how much of its log the store lays out in advance. etcd's
@@ -83,7 +86,7 @@ func OpenEmbedded(ctx context.Context, o Options) (*Embedded, error) {
 		return nil, fmt.Errorf("consensus: start member %s: %w", o.Name, err)
 	}
 	client := v3client.New(server.Server)
-	e := &Embedded{etcdStore{client: client, prefix: root(o.Cluster)}, server}
+	e := &Embedded{etcdStore{client: client, prefix: root(o.Cluster)}, server, make(chan error, 2)}
 	var keeper sync.WaitGroup
 	e.done = func() error {
 		up.Store(false)
@@ -93,18 +96,40 @@ func OpenEmbedded(ctx context.Context, o Options) (*Embedded, error) {
 		server.Close()
 		return err
 	}
+	keeper.Go(func() { e.awaitFailure(clients) })
+	if cfg.ListenPeerUrls == nil {
+		keeper.Go(func() {
+			if err := servePeersLater(clients, server, o.ListenPeers); err != nil {
+				e.failed <- fmt.Errorf("peer port: %w", err)
+			}
+		})
+	}
 	select {
 	case <-server.Server.ReadyNotify():
 		up.Store(true)
 		keeper.Go(func() { e.keepRoom(clients, o) })
 		return e, nil
-	case err = <-server.Err():
+	case err = <-e.failed:
 		err = fmt.Errorf("consensus: member %s: %w", o.Name, err)
 	case <-ctx.Done():
 		err = fmt.Errorf("consensus: member %s did not find the others: %w", o.Name, ctx.Err())
 	}
 	server.Server.HardStop() // Close alone waits for a server of clients, which waits for a leader
 	return nil, errors.Join(err, e.Close())
+}
+
+// ErrStopped is delivered by Failed when a member has stopped itself, which it does after its removal.
+var ErrStopped = errors.New("the member has stopped: it was removed from the control store, or its log says why")
+
+// awaitFailure passes on why the member stops, unless ctx ends first.
+func (e *Embedded) awaitFailure(ctx context.Context) {
+	select {
+	case err := <-e.server.Err():
+		e.failed <- err
+	case <-e.server.Server.StopNotify():
+		e.failed <- ErrStopped
+	case <-ctx.Done():
+	}
 }
 
 // until ends the streams of a server with ctx: Close would wait seconds for clients that
@@ -134,7 +159,7 @@ func (e *Embedded) Address() string { return e.server.Clients[0].Addr().String()
 
 // Failed delivers the error that stopped the member by itself, such as a full
 // disk. A process that hosts a member should end when it comes.
-func (e *Embedded) Failed() <-chan error { return e.server.Err() }
+func (e *Embedded) Failed() <-chan error { return e.failed }
 
 func (o Options) config() (*embed.Config, error) {
 	scheme := "http"
@@ -163,9 +188,13 @@ func (o Options) config() (*embed.Config, error) {
 	if cfg.ListenPeerUrls, err = resolved(peers); err != nil {
 		return nil, err
 	}
-	if len(o.Members) == 0 && o.TLS == nil { // it has no peers, and the port would ask nothing of callers
+	if len(o.Members) == 0 && o.TLS == nil { // see servePeersLater
 		cfg.ListenPeerUrls = nil
 	}
+	if o.Join {
+		cfg.ClusterState = embed.ClusterStateFlagExisting
+	}
+	cfg.MaxLearners = 8
 	cfg.InitialClusterToken = o.Cluster
 	cfg.InitialCluster = o.Name + "=" + cfg.AdvertisePeerUrls[0].String()
 	for _, name := range slices.Sorted(maps.Keys(o.Members)) {

@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
@@ -25,6 +26,7 @@ const watchRetry = 200 * time.Millisecond
 type etcdStore struct {
 	client *clientv3.Client
 	prefix string
+	seen   *highWater // nil: any store is accepted
 	done   func() error
 }
 
@@ -67,6 +69,9 @@ func (c Credentials) dialOne(endpoints []string, cluster string) (*etcdStore, er
 
 func (c Credentials) client(endpoints []string) (*clientv3.Client, error) {
 	options := []grpc.DialOption{grpc.WithNoProxy()} // HTTPS_PROXY is for the internet, not for a cluster
+	retry := backoff.DefaultConfig
+	retry.BaseDelay, retry.MaxDelay = 100*time.Millisecond, time.Second // gRPC's own limit is two minutes
+	options = append(options, grpc.WithConnectParams(grpc.ConnectParams{Backoff: retry, MinConnectTimeout: 5 * time.Second}))
 	if c.Token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(token(c.Token)))
 	}
@@ -91,7 +96,7 @@ func root(cluster string) string { return roots + cluster + "/" }
 
 // Clusters is the function of that name with these credentials.
 func (c Credentials) Clusters(ctx context.Context, endpoints []string) ([]string, error) {
-	m, err := connectMembers(c, endpoints, "")
+	m, err := connectMembers(c, endpoints, "", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -133,10 +138,11 @@ func (c Credentials) Alive(ctx context.Context, endpoint string) error {
 }
 
 func (s *etcdStore) Get(ctx context.Context, key string) (Item, error) {
-	resp, err := s.client.Get(clientv3.WithRequireLeader(ctx), s.prefix+key)
+	answer, _, err := s.do(ctx, clientv3.OpGet(s.prefix+key), false)
 	if err != nil {
 		return Item{}, fmt.Errorf("consensus: get %s: %w", key, err)
 	}
+	resp := answer.GetResponseRange()
 	if len(resp.Kvs) == 0 {
 		return Item{Key: key}, nil
 	}
@@ -158,14 +164,14 @@ func (s *etcdStore) Swap(ctx context.Context, writes ...Write) (int64, error) {
 			then = append(then, clientv3.OpDelete(key))
 		}
 	}
-	resp, err := s.client.Txn(clientv3.WithRequireLeader(ctx)).If(compare...).Then(then...).Commit()
+	resp, rev, err := s.do(ctx, clientv3.OpTxn(compare, then, nil), false)
 	switch {
 	case err != nil:
 		return 0, fmt.Errorf("consensus: swap: %w", err)
-	case !resp.Succeeded:
+	case !resp.GetResponseTxn().Succeeded:
 		return 0, ErrConflict
 	}
-	return resp.Header.Revision, nil
+	return rev, nil
 }
 
 func (s *etcdStore) List(ctx context.Context, prefix string) ([]Item, error) {
@@ -174,16 +180,16 @@ func (s *etcdStore) List(ctx context.Context, prefix string) ([]Item, error) {
 }
 
 func (s *etcdStore) list(ctx context.Context, prefix string) ([]Item, int64, error) {
-	resp, err := s.client.Get(clientv3.WithRequireLeader(ctx), s.prefix+prefix, clientv3.WithPrefix(),
-		clientv3.WithSort(clientv3.SortByKey, clientv3.SortAscend))
+	answer, rev, err := s.do(ctx, clientv3.OpGet(s.prefix+prefix, clientv3.WithPrefix(), clientv3.WithSort(clientv3.SortByKey, clientv3.SortAscend)), false)
 	if err != nil {
 		return nil, 0, fmt.Errorf("consensus: list %s: %w", prefix, err)
 	}
+	resp := answer.GetResponseRange()
 	items := make([]Item, len(resp.Kvs))
 	for i, kv := range resp.Kvs {
 		items[i] = Item{Key: string(kv.Key[len(s.prefix):]), Value: present(kv.Value), Rev: kv.ModRevision}
 	}
-	return items, resp.Header.Revision, nil
+	return items, rev, nil
 }
 
 func (s *etcdStore) Watch(ctx context.Context, prefix string, fn func([]Item)) error {

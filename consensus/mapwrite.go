@@ -50,7 +50,7 @@ func (m Map) write(ctx context.Context, old storedMap, next *cluster.Map) error 
 			return err
 		}
 	}
-	if stored.head.Rev, err = m.store.Swap(ctx, append(pages, Put(mapKey, stored.head.Value, old.head.Rev))...); err != nil {
+	if stored.head.Rev, err = m.store.Swap(ctx, append(pages, serialWrite(next), Put(mapKey, stored.head.Value, old.head.Rev))...); err != nil {
 		return err
 	}
 	m.seen.Store(&stored)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
@@ -29,47 +30,78 @@ const (
 // Threads: one that probes the current member, and one for each member that calls it now and then.
 // Close waits for them.
 type members struct {
-	all     []*etcdStore
+	seen    *highWater
+	log     *slog.Logger
 	stop    context.CancelFunc
 	threads sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
+		all     []*etcdStore // only appended to
 		current int
-		tenure  context.Context // ends when another member becomes the current one
+		tenure  context.Context // ends when another member becomes the current one, or none answers
 		depose  context.CancelFunc
 	}
 }
 
 // connectMembers makes a client of each endpoint.
-func connectMembers(c Credentials, endpoints []string, cluster string) (*members, error) {
+func connectMembers(c Credentials, endpoints []string, cluster string, seen *highWater) (*members, error) {
 	if len(endpoints) == 0 {
 		return nil, errors.New("consensus: no endpoints")
 	}
-	m := &members{stop: func() {}}
+	m := &members{seen: seen, stop: func() {}}
 	m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
 	for _, endpoint := range endpoints {
 		one, err := c.dialOne([]string{endpoint}, cluster)
 		if err != nil {
 			return nil, errors.Join(err, m.Close())
 		}
-		m.all = append(m.all, one)
+		m.add(one)
 	}
 	return m, nil
 }
 
+func (m *members) add(one *etcdStore) {
+	one.seen = m.seen
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.all = append(m.mu.all, one)
+}
+
+func (m *members) all() []*etcdStore {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.all
+}
+
 func dialMembers(c Credentials, endpoints []string, cluster string) (Store, error) {
-	m, err := connectMembers(c, endpoints, cluster)
+	m, err := connectMembers(c, endpoints, cluster, nil)
 	if err != nil {
 		return nil, err
 	}
-	var ctx context.Context
-	ctx, m.stop = context.WithCancel(context.Background())
-	m.threads.Go(func() { every(ctx, probeEvery, func(ctx context.Context) { _, _ = m.responsive(ctx) }) })
-	for _, one := range m.all {
-		m.threads.Go(func() { every(ctx, touchEvery, func(ctx context.Context) { _, _ = one.probe(ctx) }) })
-	}
+	m.start()
 	return m, nil
+}
+
+// start starts the threads, and returns the context that Close ends.
+func (m *members) start() (ctx context.Context) {
+	ctx, m.stop = context.WithCancel(context.Background())
+	m.threads.Go(func() { every(ctx, probeEvery, m.check) })
+	for _, one := range m.all() {
+		m.threads.Go(func() { m.touch(ctx, one) })
+	}
+	return ctx
+}
+
+// check restarts the watches if no member answers. etcd's client would resume them at their last
+// revision, which a store that was replaced meanwhile may not reach for days.
+func (m *members) check(ctx context.Context) {
+	if _, err := m.responsive(ctx); err != nil {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.mu.depose()
+		m.mu.tenure, m.mu.depose = context.WithCancel(context.Background())
+	}
 }
 
 // every calls f with pauses between until ctx ends. Each call has touchEvery at most.
@@ -86,9 +118,9 @@ func every(ctx context.Context, pause time.Duration, f func(context.Context)) {
 	}
 }
 
-// probe returns s if its member answers and has a leader. The member asks no other for that.
+// probe returns s if its member answers, has a leader and is not stale. The member asks no other for that.
 func (s *etcdStore) probe(ctx context.Context) (*etcdStore, error) {
-	_, err := s.client.Get(clientv3.WithRequireLeader(ctx), s.prefix, clientv3.WithSerializable(), clientv3.WithCountOnly())
+	_, _, err := s.do(ctx, clientv3.OpGet(s.prefix, clientv3.WithSerializable(), clientv3.WithCountOnly()), true)
 	return s, err
 }
 
@@ -125,14 +157,15 @@ func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, contex
 	var tries sync.WaitGroup
 	defer tries.Wait()
 	defer cancel()
-	answers := make(chan answer, len(m.all))
 	first, _ := m.current()
+	all := m.all()
+	answers := make(chan answer, len(all))
 	for asked, failed := 0, 0; ; {
 		var next <-chan time.Time
-		if asked < len(m.all) {
-			member := (first + asked) % len(m.all)
+		if asked < len(all) {
+			member := (first + asked) % len(all)
 			tries.Go(func() {
-				value, err := read(m.all[member], ctx)
+				value, err := read(all[member], ctx)
 				answers <- answer{member, value, err}
 			})
 			asked, next = asked+1, time.After(hedgeAfter)
@@ -144,7 +177,7 @@ func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, contex
 				m.prefer(a.member, first)
 				return a.value, nil
 			}
-			if failed++; failed == len(m.all) {
+			if failed++; failed == len(all) {
 				return a.value, a.err
 			}
 		}
@@ -184,7 +217,7 @@ func (m *members) Watch(ctx context.Context, prefix string, fn func([]Item)) err
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(tenure, cancel)()
-		w.round(ctx, m.all[member])
+		w.round(ctx, m.all()[member])
 	})
 }
 
@@ -192,7 +225,7 @@ func (m *members) Close() error {
 	m.stop()
 	m.threads.Wait()
 	var errs []error
-	for _, one := range m.all {
+	for _, one := range m.all() {
 		errs = append(errs, one.Close())
 	}
 	return errors.Join(errs...)
