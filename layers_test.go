@@ -92,8 +92,9 @@ var layers = map[string]layer{
 		"internal/copystatus", "internal/logtail", "internal/record", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin": {8, []string{"sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},
-	"node":  {9, below},
+	"admin":            {8, []string{"sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},
+	"internal/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/protocol", "internal/record", "placement"}},
+	"node":             {9, below},
 
 	"cmd/helios":              {10, below},
 	"bench":                   {10, below},

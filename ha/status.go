@@ -266,6 +266,13 @@ func (n *Node) Lease() Lease {
 	return l
 }
 
+// Self returns how leases name this node.
+func (n *Node) Self() Member {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.mu.core.me().Member
+}
+
 // reply is this node's answer to a health check.
 func (n *Node) reply() *rpc.NodeReply {
 	s := n.Status()

@@ -3,7 +3,6 @@ package shard
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -139,16 +138,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 // that this node had appended in an earlier one may be lost. Whoever sealed units or turned
 // their reads off may be gone, so their deadlines begin anew. mu is held.
 func (s *Shard) takeUnits(term uint32) error {
-	own := newUnits()
-	err := s.store().MetaRange([]byte(versionMeta), tablecodec.PrefixEnd([]byte(ownedMeta)), func(key, value []byte) error {
-		if string(key) == versionMeta {
-			own.version = binary.BigEndian.Uint64(value)
-			return nil
-		}
-		x, err := loadOwned(key, value)
-		own.state[x.Unit] = x
-		return err
-	})
+	own, err := loadUnits(s.store())
 	if err != nil {
 		return err
 	}
