@@ -32,6 +32,10 @@ type Procedures struct {
 	// Train makes cells for a vector-placed table, as named in the statement; cells 0 lets
 	// it choose their number. It reports progress by notices.
 	Train func(ctx context.Context, info *session.Info, table string, cells int) error
+	// Observers changes the control store's members.
+	Observers Observers
+	// Drill switches the shard of a standby, or every shard if it is "", over and back.
+	Drill func(ctx context.Context, standby string) ([]DrillStep, error)
 	// Plan gives the moves that Reshard would make.
 	Plan func(ctx context.Context, target int) ([]reshard.Move, error)
 }
@@ -77,7 +81,7 @@ type param struct {
 	low, high int64 // of a bigint
 }
 
-var procedures = []procedure{
+var procedures = append([]procedure{
 	{"helios.switchover", []param{
 		{name: "node", typ: types.TextOID, optional: true, def: types.Text("")},
 	}, (*Procedures).switchover, false},
@@ -95,7 +99,7 @@ var procedures = []procedure{
 		{name: "table_name", typ: types.TextOID},
 		{name: "cells", typ: types.Int8OID, optional: true, def: types.Int(0), low: 1, high: cellsMax},
 	}, (*Procedures).train, true},
-}
+}, observerProcedures...)
 
 // Names lists the procedures, with their schema.
 func (p *Procedures) Names() []string {
@@ -201,7 +205,7 @@ func oneShard(what string) error {
 
 // Functions are the set-returning functions of schema helios.
 func (p *Procedures) Functions() []Function {
-	return []Function{p.planFunction(), p.verifyFunction(), p.checkFunction()}
+	return []Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction()}
 }
 
 // planFunction is helios.reshard_plan: it shows what a reshard would move.

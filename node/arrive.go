@@ -16,6 +16,7 @@ type arrival struct {
 	observers []string
 	name      string
 	patience  time.Duration // for somebody to found a cluster of that name; 0: this process may
+	inPrimary bool          // the store may be the one that a primary runs for lack of observers
 }
 
 // patience is how long a process waits until its cluster is founded, where there are others: a
@@ -27,7 +28,7 @@ func (a arrival) store(ctx context.Context) (consensus.Store, error) {
 	if err := sameAuthority(ctx, a.world, a.observers); err != nil {
 		return nil, err
 	}
-	store, err := dialObservers(ctx, a.world, a.observers, a.name)
+	store, err := dialObservers(ctx, a.world, a.observers, a.name, !a.inPrimary)
 	if err != nil {
 		return nil, fmt.Errorf("observers: %w", err)
 	}

@@ -19,7 +19,7 @@ func TestClusterName(t *testing.T) {
 	}
 	defer b.stop()
 	arrive := func(name string, patience time.Duration) error {
-		s, err := arrival{World{}.withDefaults(), []string{b.addr}, name, patience}.store(t.Context())
+		s, err := arrival{World{}.withDefaults(), []string{b.addr}, name, patience, false}.store(t.Context())
 		if err == nil {
 			s.Close()
 		}

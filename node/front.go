@@ -34,13 +34,15 @@ type frontOptions struct {
 	listen string
 	http   string // address of health and metrics; "" for none
 	store  consensus.Store
-	secret string
-	first  *cluster.Map // founds the cluster if nobody has
-	limits cluster.Limits
-	door   doorOptions
-	hold   time.Duration // how long a statement waits for a primary (30 s)
-	cells  time.Duration // how often the keeper of cells looks at the tables (cellsEvery)
-	proxy  bool          // the cluster is one shard, and all its nodes answer reads
+	// observers are the addresses of store as configured; none if it runs in this process or in a primary.
+	observers []string
+	secret    string
+	first     *cluster.Map // founds the cluster if nobody has
+	limits    cluster.Limits
+	door      doorOptions
+	hold      time.Duration // how long a statement waits for a primary (30 s)
+	cells     time.Duration // how often the keeper of cells looks at the tables (cellsEvery)
+	proxy     bool          // the cluster is one shard, and all its nodes answer reads
 	// addShards starts the pairs of further shards where this process can (the demo); nil
 	// elsewhere: they must have been started.
 	addShards func(ctx context.Context, ids []cluster.ShardID) error
@@ -354,6 +356,7 @@ func (f *front) procedures() *admin.Procedures {
 	return &admin.Procedures{
 		Superuser:  func(info *session.Info) bool { return f.isSuperuser(info.User()) },
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
+		Observers: newObserverAdmin(f.o.world, f.o.store, f.o.observers, f.current.Load), Drill: drill{f.peers, f.current.Load}.run,
 		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan,
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)

@@ -36,7 +36,12 @@ const (
 // procedures are what operators CALL on a node of a shard. Routers and other nodes hand on
 // orders that they have checked.
 func (m *member) procedures() *admin.Procedures {
+	observers := m.o.observers
+	if m.o.inPrimary {
+		observers = nil
+	}
 	return &admin.Procedures{
+		Observers:  newObserverAdmin(m.o.world, m.o.store, observers, m.current.Load),
 		Superuser:  func(info *session.Info) bool { return info.Login == shard.RouterRole || m.isSuperuser(info.User()) },
 		Switchover: m.switchover, Failover: m.failover, Remove: m.remove, Verify: m.verify, Check: m.check,
 	}
@@ -185,7 +190,7 @@ func (m *member) refusal(err error) error {
 		if m.o.lodger {
 			return e.WithHint(keptByPrimary)
 		}
-		return e.WithHint("A majority of the observers must be up: %s.", strings.Join(m.o.observers, ", "))
+		return e.WithHint("A majority of the observers must be up: %s. If they have lost their data, run helios observer rebuild.", strings.Join(m.o.observers, ", "))
 	}
 	return e
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/logtail"
+	"github.com/heliosdb/helios/internal/rebuild"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -45,6 +46,7 @@ type memberOptions struct {
 	store       consensus.Store
 	observers   []string // where the store is
 	lodger      bool     // the store is the primary's own
+	inPrimary   bool     // the store runs inside the shard's first primary, which may be this node
 	primary     string   // address where the primary may be, until the map says so
 	first       bool     // may be the first primary of its shard
 	alone       bool     // its shard is the whole cluster: its first primary founds that
@@ -228,6 +230,7 @@ func (m *member) build() error {
 	close(m.built)
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
 	m.ha.Register(m.grpc)
+	rebuild.Register(m.grpc, o.cluster, witness{m})
 	rpc.RegisterReshardServer(m.grpc, stream.NewSource(o.cluster, m.shard, m.retained))
 	return m.buildSQL()
 }
@@ -438,13 +441,18 @@ type firstStart struct {
 	OneShard bool   `json:"oneShard,omitempty"`
 }
 
-func (m *member) firstStart(ctx context.Context, current *cluster.Map) (firstStart, error) {
-	first, err := consensus.At[firstStart](m.o.store, "bootstrap").Update(ctx, func(f *firstStart) error {
+// storeFirstStart stores proposal unless there is a firstStart, and returns the one in force.
+func storeFirstStart(ctx context.Context, store consensus.Store, proposal firstStart) (firstStart, error) {
+	return consensus.At[firstStart](store, "bootstrap").Update(ctx, func(f *firstStart) error {
 		if f.Database == "" {
-			*f = firstStart{Database: m.o.database, Verifier: m.o.verifier, OneShard: len(current.Shards) == 1}
+			*f = proposal
 		}
 		return nil
 	})
+}
+
+func (m *member) firstStart(ctx context.Context, current *cluster.Map) (firstStart, error) {
+	first, err := storeFirstStart(ctx, m.o.store, firstStart{Database: m.o.database, Verifier: m.o.verifier, OneShard: len(current.Shards) == 1})
 	// A verifier has a salt of its own: an equal one is this node's.
 	if tell := m.o.founded; err == nil && first.Verifier == m.o.verifier && tell != nil {
 		m.o.founded = nil

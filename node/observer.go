@@ -8,10 +8,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/auth"
@@ -66,9 +64,6 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	if err != nil {
 		return nil, errors.Join(err, dir.close())
 	}
-	if n := len(members); n > 0 && n%2 == 0 {
-		w.Logger.Warn("an even number of observers tolerates no more failures than the next smaller odd number", "observers", n)
-	}
 	name := o.id
 	if len(members) > 0 {
 		name = memberName(w.reachedAt(o.listen)) // the others know its address alone
@@ -83,6 +78,11 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	if options.TLS, err = trustFiles(w.Trust, dir.sub("certs")); err != nil {
 		return nil, errors.Join(err, dir.close())
 	}
+	if !exists(filepath.Join(options.Dir, "member", "wal")) {
+		if err := o.awaitSeat(ctx, w, &options); err != nil {
+			return nil, errors.Join(err, dir.close())
+		}
+	}
 	store, err := consensus.OpenEmbedded(ctx, options)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("control store: %w", err), dir.close())
@@ -94,7 +94,7 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	}
 	b.web.serve(admin.NewObserverHandler(o.id, store), nil, &b.threads, func(err error) { b.broken <- err })
 	if len(members) > 0 {
-		if err := sameMembers(ctx, store, o.all); err != nil {
+		if err := errors.Join(becomeVoter(ctx, w, store, b.addr), oneStore(ctx, w, o.all)); err != nil {
 			b.stop()
 			return nil, fmt.Errorf("--observers: %w", err)
 		}
@@ -152,6 +152,9 @@ func (o observerOptions) members(self string) (map[string]string, error) {
 	if !mine {
 		return nil, fmt.Errorf("--observers: %s does not include this observer (--ha-bind %s): every observer needs the same, complete list", strings.Join(o.all, ","), self)
 	}
+	if n := len(members); n%2 == 0 {
+		o.world.withDefaults().Logger.Warn("an even number of observers tolerates no more failures than the next smaller odd number", "observers", n)
+	}
 	return members, nil
 }
 
@@ -208,68 +211,3 @@ func sameHostPort(a, b string) bool { return hostPort(a) == hostPort(b) }
 
 // memberName names one of several observers by its address.
 func memberName(addr string) string { return "observer-" + hostPort(addr) }
-
-// sameMembers refuses a list of observers that is not the store's own. The store's members
-// are fixed when it is founded: an observer that was alone and is told of others would
-// stay alone, and the others would decide without it.
-func sameMembers(ctx context.Context, store consensus.Store, all []string) error {
-	have, err := store.Members(ctx)
-	if err != nil {
-		return err
-	}
-	var missing []string
-	for _, addr := range all {
-		if !slices.ContainsFunc(have, func(m consensus.Member) bool { return serves(m, addr) }) {
-			missing = append(missing, addr)
-		}
-	}
-	if len(missing) == 0 && len(have) == len(all) {
-		return nil
-	}
-	var names []string
-	for _, m := range have {
-		names = append(names, strings.Join(append(slices.Clone(m.Clients), m.Peers...), "/"))
-	}
-	return fmt.Errorf("the control store has the members %s, not %s: give every observer, node and router the list with which the observers were first started",
-		strings.Join(names, ", "), strings.Join(all, ", "))
-}
-
-// serves tells whether a member answers clients at an address. One that has not started
-// yet is known by the address for its peers.
-func serves(m consensus.Member, addr string) bool {
-	peers, err := nextPort(addr)
-	same := func(other string) bool { return sameHostPort(other, addr) }
-	return slices.ContainsFunc(m.Clients, same) ||
-		err == nil && slices.ContainsFunc(m.Peers, func(other string) bool { return sameHostPort(other, peers) })
-}
-
-// observerCheck is how long one observer may take to name the others.
-const observerCheck = 2 * time.Second
-
-// dialObservers reaches the control store. Several addresses must be those of one store:
-// two would each elect a primary. Observers that do not answer now are believed.
-func dialObservers(ctx context.Context, w World, addrs []string, name string) (consensus.Store, error) {
-	trust := w.storeCredentials()
-	if len(addrs) > 1 {
-		for _, addr := range addrs {
-			if err := checkObserver(ctx, addr, addrs, name, trust); err != nil {
-				return nil, err
-			}
-		}
-	}
-	return trust.Dial(addrs, name)
-}
-
-func checkObserver(ctx context.Context, addr string, all []string, name string, trust consensus.Credentials) error {
-	one, err := trust.Dial([]string{addr}, name)
-	if err != nil {
-		return err
-	}
-	defer one.Close()
-	ctx, cancel := context.WithTimeout(ctx, observerCheck)
-	defer cancel()
-	if _, err := one.Members(ctx); err != nil {
-		return nil //nolint:nilerr // it is down or has no leader yet: that is no contradiction
-	}
-	return sameMembers(ctx, one, all)
-}

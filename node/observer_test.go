@@ -28,7 +28,7 @@ func TestThreeObservers(t *testing.T) {
 	observers, options := startObservers(t, all)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	store, err := dialObservers(ctx, World{}, all, "three")
+	store, err := dialObservers(ctx, World{}, all, "three", true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +50,8 @@ func TestThreeObservers(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer alone.stop()
-	for _, list := range [][]string{{addr(0), addr(3)}, {addr(0), addr(1), addr(2), addr(3)}, {addr(0), addr(1)}} {
-		if s, err := dialObservers(ctx, World{}, list, "three"); err == nil {
+	for _, list := range [][]string{{addr(0), addr(3)}, {addr(0), addr(1), addr(2), addr(3)}} {
+		if s, err := dialObservers(ctx, World{}, list, "three", true); err == nil {
 			s.Close()
 			t.Errorf("%v were taken for one store", list)
 		}
@@ -150,7 +150,7 @@ func TestDeadObserver(t *testing.T) {
 	}
 }
 
-// An observer that was founded alone stays alone: a list that says otherwise is refused.
+// TestObserverLists requires that malformed lists are refused, and a list that names another store.
 func TestObserverLists(t *testing.T) {
 	base := freeBlock(t, 6)
 	addr := func(i int) string { return fmt.Sprintf("127.0.0.1:%d", base+2*i) }
@@ -161,8 +161,13 @@ func TestObserverLists(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.stop()
+	other, err := startObserver(t.Context(), observerOptions{id: "other", cluster: "one", listen: addr(2), data: t.TempDir()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.stop()
 	for want, list := range map[string][]string{
-		"has the members":       {addr(0), addr(1), addr(2)},
+		"different control":     {addr(0), addr(2)},
 		"does not include this": {addr(1), addr(2)},
 		"is used twice":         {addr(0), addr(0)},
 		"or its peer port":      {addr(0), fmt.Sprint("127.0.0.1:", base+1)},
@@ -224,7 +229,7 @@ func TestObserverAmongStrangers(t *testing.T) {
 	}
 	defer b.stop()
 	ask := func(w World) error {
-		s, err := dialObservers(ctx, w, []string{b.addr}, "c")
+		s, err := dialObservers(ctx, w, []string{b.addr}, "c", true)
 		if err != nil {
 			return err
 		}

@@ -60,12 +60,13 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	if err := mayOpen(o.Listen, o.TLSCert != "", o.DataDir); err != nil {
 		return err
 	}
-	if len(o.Observers) == 0 {
+	asked := len(o.Observers) == 0
+	if asked {
 		if o.Observers, err = askObservers(ctx, world, secret, o.Nodes); err != nil {
 			return err
 		}
 	}
-	to := arrival{world, o.Observers, o.Cluster, patience}
+	to := arrival{world, o.Observers, o.Cluster, patience, asked && len(o.Observers) == 1}
 	answered := to.waiting(ctx)
 	defer answered()
 	store, err := to.store(ctx)
@@ -73,10 +74,13 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 		return err
 	}
 	defer store.Close()
+	if to.inPrimary {
+		o.Observers = nil
+	}
 	limits := cluster.DefaultLimits
 	limits.MaxConnections = o.MaxConnections
 	f, err := startPatiently(ctx, frontOptions{
-		world: world, id: "proxy", listen: o.Listen, http: o.Admin, store: store,
+		world: world, id: "proxy", listen: o.Listen, http: o.Admin, store: store, observers: o.Observers,
 		secret: secret, limits: limits, hold: o.WriteTimeout, proxy: true,
 		door: doorOptions{cert: o.TLSCert, key: o.TLSKey, ca: o.TLSCA, rules: o.RulesFile, own: o.DataDir, hosts: serverHosts(o.Listen, "")},
 	})

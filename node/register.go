@@ -89,6 +89,7 @@ func (m *member) join(ctx context.Context) error {
 	if err := m.drawIncarnation(ctx); err != nil {
 		return err
 	}
+	warnOfLostStore(ctx, m)
 	if err := m.found(ctx); err != nil {
 		return fmt.Errorf("cluster map: %w", err)
 	}

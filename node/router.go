@@ -108,7 +108,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if err := mayOpen(file.Listen, file.TLS.Cert != "", o.DataDir); err != nil {
 		return err
 	}
-	to := arrival{world, file.Observers, file.Cluster, patience}
+	to := arrival{world, file.Observers, file.Cluster, patience, false}
 	answered := to.waiting(ctx)
 	defer answered()
 	store, err := to.store(ctx)
@@ -116,13 +116,16 @@ func Router(ctx context.Context, o RouterOptions) error {
 		return fmt.Errorf("%s: %w", o.Config, err)
 	}
 	defer store.Close()
+	if err := refuseLostStore(ctx, world, store, file); err != nil {
+		return fmt.Errorf("%s: %w", o.Config, err)
+	}
 	if first == nil {
 		if err := founded(ctx, store, file.Cluster); err != nil {
 			return fmt.Errorf("%s: %w", o.Config, err)
 		}
 	}
 	f, err := startFront(ctx, frontOptions{
-		world: world, id: "router", listen: file.Listen, http: file.HTTP, store: store,
+		world: world, id: "router", listen: file.Listen, http: file.HTTP, store: store, observers: file.Observers,
 		secret: secret, first: first, limits: file.Limits, door: o.door(file),
 	})
 	answered()

@@ -68,7 +68,7 @@ func TestObserverOnLoopback(t *testing.T) {
 			t.Errorf("secret %q, a caller without one: %v", given, err)
 		}
 		arrive := func(secret string) error {
-			store, err := arrival{holding(t, secret), []string{b.addr}, "c", patience}.store(t.Context())
+			store, err := arrival{holding(t, secret), []string{b.addr}, "c", patience, false}.store(t.Context())
 			if err != nil {
 				return err
 			}

@@ -30,22 +30,40 @@ and their clients should retry them.`,
 
 func failoverCommand() *cobra.Command {
 	var c client
-	var allowLoss bool
+	var allowLoss, drill bool
 	cmd := &cobra.Command{
 		Use:   "failover [NODE]",
 		Short: "Promote a standby after its primary has failed",
 		Long: `Promote a standby after its primary has failed. The new primary is NODE, or the most
 up-to-date standby. The command waits for the old primary's lease to expire. It refuses a
-standby that may lack acknowledged commits, unless you pass --allow-data-loss.`,
+standby that may lack acknowledged commits, unless you pass --allow-data-loss.
+
+With --drill, the primaries must be running. The command then switches each shard over and back,
+or only the shard of the standby NODE, and reports how long the shard accepted no transaction.`,
 		Example: "  helios failover standby-sync",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if drill {
+				return c.drill(cmd, strings.Join(args, ""))
+			}
 			return c.order(cmd, "CALL helios.failover($1, $2)", args, allowLoss)
 		},
 	}
 	c.flags(cmd)
 	cmd.Flags().BoolVar(&allowLoss, "allow-data-loss", false, "promote the standby even if that loses acknowledged commits")
+	cmd.Flags().BoolVar(&drill, "drill", false, "rehearse: switch over and back without losing a write, and report the gap")
+	cmd.MarkFlagsMutuallyExclusive("drill", "allow-data-loss")
 	return cmd
+}
+
+func (c *client) drill(cmd *cobra.Command, standby string) error {
+	ctx := cmd.Context()
+	conn, err := c.connect(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(context.WithoutCancel(ctx))
+	return c.table(ctx, conn, cmd.OutOrStdout(), "SELECT * FROM helios.failover_drill($1)", standby)
 }
 
 // order has the cluster change its primary, and shows the nodes as they are then. args may name
