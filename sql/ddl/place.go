@@ -63,7 +63,7 @@ func (b *builder) setCopies(share float64) error {
 	p := &b.rel.Placement
 	if share > 0 && p.Strategy != catalog.Vector {
 		return types.Errorf("22023", "parameter %q needs a table that is placed by vector", "helios.border_copies").
-			WithHint("helios.shard_key with a vector column places rows by it.")
+			WithHint("Set helios.strategy = 'vector', too.")
 	}
 	if p.Copies != share {
 		p.Copies = share
@@ -142,8 +142,10 @@ func withoutFormerStrategy(options []sql.Option, present catalog.Strategy, set [
 	if next == "" || next == present {
 		return options
 	}
-	// A shard key serves hash and range alike, and names the column of a new geo or vector placement.
-	keepsKey := next != catalog.Reference && next != catalog.Single && value("zone_column") == ""
+	// A shard key serves hash and range alike, and names the column of a new geo placement. A vector
+	// column serves no other strategy, and no other column serves that one.
+	keepsKey := next != catalog.Reference && next != catalog.Single && value("zone_column") == "" &&
+		next != catalog.Vector && present != catalog.Vector
 	return slices.DeleteFunc(options, func(o sql.Option) bool {
 		return o.Namespace == "helios" && (o.Name != "shard_key" || !keepsKey)
 	})
