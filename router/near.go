@@ -88,7 +88,11 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		if err := s.routeTargets(ctx, env, g, g.Rels[0], &all); err != nil {
 			return search{}, err
 		}
-		s.note(g, len(all.shards), 0, 0, "")
+		if rel.Placement.Strategy == catalog.Vector {
+			s.note(g, len(all.shards), placement.UntrainedCells, placement.UntrainedCells, "all cells: not trained yet")
+		} else {
+			s.note(g, len(all.shards), 0, 0, "")
+		}
 		return search{near: all.list()}, nil
 	}
 	route, x, err := s.nearCells(ctx, env, g, p)

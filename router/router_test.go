@@ -112,7 +112,7 @@ func TestTraining(t *testing.T) {
 		}
 	}
 	out := c.must("EXPLAIN SELECT id FROM v ORDER BY e <-> '[1,2,3,1]' LIMIT 3")
-	if !strings.Contains(out, "cells=") {
+	if !strings.Contains(out, "cells=") || strings.Contains(out, "not trained") {
 		t.Errorf("EXPLAIN shows no cells:\n%s", out)
 	}
 	near := c.must("SELECT id FROM v ORDER BY e <-> '[1,2,3,1]', id LIMIT 1")

@@ -136,7 +136,7 @@ func (s dumpSides) testQualifiedSearch(t *testing.T) {
 	explain := "EXPLAIN SELECT id FROM words ORDER BY embedding OPERATOR(ext.<=>) '" + vector + "'::ext.vector LIMIT 3"
 	for deadline := time.Now().Add(startLimit); ; time.Sleep(100 * time.Millisecond) { // the index fills in the background
 		plan := strings.Join(s.cluster.query(t, explain), "\n")
-		if !strings.Contains(plan, "Gather Nearest") || !strings.Contains(plan, "cells=") || time.Now().After(deadline) {
+		if !strings.Contains(plan, "Gather Nearest") || !strings.Contains(plan, "cells=") || strings.Contains(plan, "not trained") || time.Now().After(deadline) {
 			t.Fatalf("the search does not use cells and the index:\n%s", plan)
 		}
 		if strings.Contains(plan, "Nearest Scan using words_qualified") {
