@@ -66,7 +66,7 @@ func (n *Node) askSeal(e sendSeal) {
 	switch {
 	case n.ctx.Err() != nil:
 	case err != nil:
-		n.log.Info("no promise", "peer", e.peer, "term", e.term, "err", err)
+		n.log.Info("peer did not answer the election request", "peer", e.peer, "term", e.term, "err", err)
 		n.post(sealFailed(e))
 	default:
 		n.post(sealReplied{r, term, refused})

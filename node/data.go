@@ -44,7 +44,7 @@ func openData(f vfs.FS, path string, want identity) (*dataDir, error) {
 	}
 	lock, err := f.Lock(f.PathJoin(path, "LOCK"))
 	if err != nil {
-		return nil, fmt.Errorf("data directory %s is in use by another process: %w", path, err)
+		return nil, fmt.Errorf("data directory %s is in use by another process (%w)", path, err)
 	}
 	d := &dataDir{fs: f, path: path, lock: lock}
 	if err := d.identify(want); err != nil {

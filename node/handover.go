@@ -127,8 +127,8 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 	}
 	for began := time.Now(); ; {
 		if primary, hears := m.ha.Hears(ctx); hears { // it may have come back meanwhile
-			return types.Errorf("55000", "%s is primary, and this node follows it", primary).
-				WithHint("Use switchover: it loses nothing and fails no statement.")
+			return types.Errorf("55000", "shard %d has a working primary, %s", m.o.shard, primary).
+				WithHint("Run helios switchover %s, which loses nothing and fails no statement.", m.o.id)
 		}
 		err := m.ha.Promote(ctx, allowLoss)
 		if err == nil && m.shard.WaitLeading(ctx) != nil { // else its client's next statement would look for the old primary

@@ -141,7 +141,7 @@ func TestPrimaryBackBeforePromotion(t *testing.T) {
 		ended <- err
 	}()
 	p.start("s1a", alone)
-	if err := <-ended; codeOf(err) != "55000" || !strings.Contains(err.Error(), "this node follows it") {
+	if err := <-ended; codeOf(err) != "55000" || !strings.Contains(err.Error(), "has a working primary") {
 		t.Errorf("the order ends with %v", err)
 	}
 }

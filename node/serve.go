@@ -237,7 +237,7 @@ func (o ServerOptions) observer(ctx context.Context, w World) error {
 		w.Logger.Warn("without --cluster-secret-file this observer trusts the first secret that a node presents")
 	}
 	b.register(ctx, o.NodeID, w.Logger)
-	fmt.Fprintf(o.Out, "helios %s observes on %s\n", o.Version, b.addr)
+	fmt.Fprintf(o.Out, "helios %s: observer is listening on %s\n", o.Version, b.addr)
 	select {
 	case err := <-b.broken:
 		return err

@@ -57,7 +57,7 @@ func (r *Router) Train(ctx context.Context, info *session.Info, table string, ce
 	}
 	if rel.Placement.Strategy != catalog.Vector {
 		return types.Errorf("42809", "table %q is not placed by vector", rel.Name).
-			WithHint("CREATE TABLE … WITH (helios.shard_key = 'column') with a vector column places rows by it.")
+			WithHint("Run ALTER TABLE … SET (helios.strategy = 'vector') first.")
 	}
 	if r.o.AssignUnits == nil {
 		return types.Errorf("0A000", "this router cannot write the cluster map")
@@ -182,7 +182,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	if err != nil {
 		return types.Errorf("22000", "cannot train table %q: %w", t.rel.Name, err)
 	}
-	t.notice(fmt.Sprintf("%d cells trained on %d of %d vectors", len(set.Cells), len(sample), rows))
+	t.notice(fmt.Sprintf("%d cells trained on a sample of %d of the %d vectors", len(set.Cells), len(sample), rows))
 	return t.enforce(ctx, m, set, sample)
 }
 

@@ -53,7 +53,7 @@ func (s *Shard) Lead(ctx context.Context, term uint32) error {
 	if err := s.take(term); err != nil {
 		return err
 	}
-	s.logger.Info("primary", "shard", s.opts.ID, "term", term, "visible", s.store().Visible())
+	s.logger.Info("promoted to primary", "shard", s.opts.ID, "term", term, "visible", s.store().Visible())
 	// The clock may have jumped over the ceiling that the old log allows.
 	return s.raiseCeiling(ctx)
 }

@@ -300,7 +300,7 @@ func (n *near) amiss(key string) {
 func (n *near) describe(st vecindex.Stats) string {
 	stopped := "the next list is too far away"
 	if st.All {
-		stopped = "all lists were searched"
+		stopped = "no further list can contribute"
 	}
 	read := ""
 	if st.Read > 0 {

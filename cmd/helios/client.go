@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"syscall"
 	"text/tabwriter"
 	"time"
 
@@ -34,7 +35,7 @@ func (c *client) connect(ctx context.Context, onNotice func(string)) (*pgx.Conn,
 	}
 	config, err := pgx.ParseConfig(c.url)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("--url must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE: %w", err)
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = 10 * time.Second
@@ -125,6 +126,9 @@ func failureOf(err error) failure {
 	var unreachable *pgconn.ConnectError
 	if errors.As(err, &unreachable) {
 		f.SQLSTATE = "08001"
+		if errors.Is(err, syscall.ECONNREFUSED) {
+			f.Message = fmt.Sprintf("cannot connect to %s:%d: connection refused", unreachable.Config.Host, unreachable.Config.Port)
+		}
 	}
 	return f
 }

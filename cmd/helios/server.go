@@ -98,7 +98,7 @@ func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.StringVar(&o.Host, "advertise", "", "host name or IP address at which other machines reach this node (default the host name)")
 	f.StringVar(&o.Primary, "ha-primary", "", "the primary's --ha-bind address, which a standby uses until the cluster map names a primary")
 	f.StringVar(&o.Upstream, "ha-upstream", "", "name of another standby to replicate from instead of the primary; cascading replication is asynchronous")
-	f.StringVar(&o.SyncMode, "ha-sync-mode", "", "async, semi-sync, sync or quorum: on a primary, what a commit waits for; on a standby, the mode in which its acknowledgements count (default semi-sync; a restarted primary keeps its mode)")
+	f.StringVar(&o.SyncMode, "ha-sync-mode", "", "async, semi-sync, sync or quorum: on a primary, what a commit waits for; on a standby, async means that no commit waits for it, and sync that a sync primary prefers it (default semi-sync; a restarted primary keeps its mode)")
 	f.IntVar(&o.SyncCount, "ha-sync-count", 0, "number of standbys that must acknowledge a commit in sync mode (default 1)")
 	f.IntVar(&o.QuorumSize, "ha-quorum-size", 0, "number of nodes, including the primary, that must store a commit in quorum mode (default a majority)")
 	f.StringVar(&o.Failover, "failover", "", "auto: a standby in the sync set is promoted when the primary fails; manual: only an operator promotes a standby (default auto; manual without --observers)")

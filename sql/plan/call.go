@@ -44,8 +44,11 @@ func noFunction(name sql.Name, args []Expr) error {
 		}
 		text += x.Type().OID.Name()
 	}
-	return types.Errorf("42883", "function %s) does not exist", text).
-		WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
+	hint := "No function matches the given name and argument types. You might need to add explicit type casts."
+	if len(name) == 2 && name[0] == "helios" {
+		hint += " To run a procedure, such as helios.train, use CALL."
+	}
+	return types.Errorf("42883", "function %s) does not exist", text).WithHint("%s", hint)
 }
 
 // funcCall binds a call of a function, aggregate or window function.
