@@ -55,6 +55,13 @@ var layers = map[string]layer{
 	"internal/extension": {2, []string{"sql/builtin", "types"}},
 	"internal/portable":  {2, []string{"sql", "types"}},
 
+	"internal/console":    {2, []string{"pgwire", "types"}},
+	"internal/sqltext":    {2, []string{"sql"}},
+	"internal/sqlmetrics": {2, []string{"remote", "sql", "types"}},
+	"internal/stmtstats":  {2, []string{"types"}},
+	"internal/stmtlog":    {3, []string{"internal/sqltext", "sql"}},
+	"internal/routers":    {3, []string{"internal/sqlmetrics", "internal/stmtstats", "types"}},
+
 	"placement": {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
 	"sql/plan":  {3, []string{"internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":   {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
@@ -73,6 +80,7 @@ var layers = map[string]layer{
 	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
+		"internal/routers", "internal/sqlmetrics", "internal/sqltext", "internal/stmtlog", "internal/stmtstats",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},
 	"shard": {7, []string{
@@ -81,6 +89,7 @@ var layers = map[string]layer{
 		"internal/logtail", "internal/record", "internal/tablecodec", "internal/vecstore",
 	}},
 	"router": {7, []string{
+		"internal/routers", "internal/sqlmetrics",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},
@@ -92,7 +101,7 @@ var layers = map[string]layer{
 		"internal/copystatus", "internal/logtail", "internal/record", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":            {8, []string{"sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},
+	"admin":            {8, []string{"internal/routers", "internal/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},
 	"internal/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/protocol", "internal/record", "placement"}},
 	"node":             {9, below},
 
@@ -103,6 +112,7 @@ var layers = map[string]layer{
 	"bench/ratio":             {10, []string{"bench/page", "distance", "internal/test/vectordata"}},
 	"internal/test/simtest":   {10, below},
 	"internal/test/clients":   {10, below},
+	"internal/test/browser":   {10, below},
 	"internal/test/e2e":       {10, below},
 	"internal/test/install":   {10, nil},
 	"internal/test/difftest":  {10, below},
