@@ -56,12 +56,19 @@ const (
 // Rows gives the rows of a view; ok is false for relations that are not of this package. A
 // node that does not answer within a second has its row in pg_replication_status and
 // helios.cluster_nodes as the map knows it, state down, and none elsewhere.
-func (v *ClusterViews) Rows(ctx context.Context, _ *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error) {
+func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error) {
 	def := byOID[rel.OID]
 	if def == nil {
 		return nil, false, nil
 	}
-	rows, err = v.rows(ctx, def)
+	switch m := v.Map(); {
+	case def.name == statementHistory && info != nil:
+		rows = statementHistoryRows(info)
+	case def.name == shardTraffic && info != nil && m != nil:
+		rows = v.shardTrafficRows(ctx, info, m)
+	default:
+		rows, err = v.rows(ctx, def)
+	}
 	return rows, true, err
 }
 

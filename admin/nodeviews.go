@@ -53,6 +53,9 @@ func (v *NodeViews) Rows(ctx context.Context, info *session.Info, rel *catalog.R
 	if def == nil {
 		return nil, false, nil
 	}
+	if def.name == statementHistory && info != nil {
+		return statementHistoryRows(info), true, nil
+	}
 	// Lost writes lie on the disk of the primary that had them. Who asks for a router, or for
 	// another node, asks everybody.
 	if def.name == lostWrites && v.Peers != nil && info.Login != shard.RouterRole && v.Peers.Map() != nil {

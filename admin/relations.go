@@ -82,6 +82,9 @@ var views = []view{
 		table_name text, operation text, row_data jsonb`},
 	{16421, 16461, baseCopies, `node_id text, shard integer, state text, bytes_done bigint, bytes_total bigint, bytes_sent bigint,
 		started_at timestamptz, finished_at timestamptz`},
+	{16447, 16487, statementHistory, `started_at timestamptz, seconds integer, statements bigint, errors bigint,
+		p50_ms double precision, p95_ms double precision, p99_ms double precision`},
+	{16448, 16488, shardTraffic, `shard integer, statements bigint, disk_bytes bigint`},
 	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},
 }
 

@@ -51,11 +51,13 @@ var (
 	reshardRows      = describe("reshard_rows_copied", "Rows copied by a reshard job.", "job")
 	reshardBytes     = describe("reshard_bytes_copied", "Bytes copied by a reshard job.", "job")
 	reshardMovesLeft = describe("reshard_moves_left", "Moves of a reshard job that have not ended.", "job")
+	reshardMovesAll  = describe("reshard_moves", "Moves of a reshard job.", "job")
+	reshardRunning   = describe("reshard_running", "1 until a reshard job has ended.", "job")
 )
 
 // Describe is part of prometheus.Collector.
 func (v *ClusterViews) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{routerUptime, mapVersion, shardSlots, shardHasPrimary, nodeUp, observerUp, reshardRows, reshardBytes, reshardMovesLeft} {
+	for _, d := range []*prometheus.Desc{routerUptime, mapVersion, shardSlots, shardHasPrimary, nodeUp, observerUp, reshardRows, reshardBytes, reshardMovesLeft, reshardMovesAll, reshardRunning} {
 		to <- d
 	}
 	for _, m := range trafficMetrics {
@@ -132,6 +134,8 @@ func (v *ClusterViews) collectJobs(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(reshardRows, gauge, float64(rows), id)
 		to <- prometheus.MustNewConstMetric(reshardBytes, gauge, float64(bytes), id)
 		to <- prometheus.MustNewConstMetric(reshardMovesLeft, gauge, float64(total-done), id)
+		to <- prometheus.MustNewConstMetric(reshardMovesAll, gauge, float64(total), id)
+		to <- prometheus.MustNewConstMetric(reshardRunning, gauge, number(j.Finished.IsZero()), id)
 	}
 }
 

@@ -74,6 +74,7 @@ func (l Limits) withDefaults() Limits {
 // Status counts what a Server has seen.
 type Status struct {
 	Conns     int   // authenticated connections now
+	Peers     int   // of these, those of other nodes
 	Strangers int   // connections now that are not authenticated yet
 	Accepted  int64 // connections accepted since the start
 	Refused   int64 // of these, closed by a limit or a failed authentication
@@ -299,7 +300,7 @@ func (s *Server) Status() Status {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return Status{
-		Conns: s.mu.admitted, Strangers: s.mu.waiting,
+		Conns: s.mu.admitted, Peers: s.mu.peers, Strangers: s.mu.waiting,
 		Accepted: s.accepted.Load(), Refused: s.refused.Load(), Panics: s.panics.Load(),
 	}
 }

@@ -139,6 +139,17 @@ func (c *Client) Pool(addr, database string) *Pool {
 	return p
 }
 
+// Status counts the connections of each pool.
+func (c *Client) Status() []PoolStatus {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := make([]PoolStatus, 0, len(c.mu.pools))
+	for _, p := range c.mu.pools {
+		all = append(all, p.Status())
+	}
+	return all
+}
+
 // Forget closes the pools of an address that serves no longer. It does not wait; their
 // connections close when they are released.
 func (c *Client) Forget(addr string) {

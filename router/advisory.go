@@ -263,27 +263,20 @@ func (r *Router) eachSession(f func(*session.Info, *sessionState)) {
 // backend names a session of a shard: sessionState.alone.
 func backend(id cluster.ShardID, pid uint32) uint64 { return uint64(id)<<32 | uint64(pid) }
 
-// Locks are the locks on each shard, with the processes of this router's sessions. With an error
+// Locks are the locks on each shard, with the processes of all routers' sessions. With an error
 // come those of the shards that have answered.
 func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 	m, err := r.clusterMap()
 	if err != nil {
 		return nil, err
 	}
-	pids, backends := map[string]uint32{}, map[uint64]uint32{}
-	r.eachSession(func(info *session.Info, s *sessionState) {
-		s.names.Lock()
-		defer s.names.Unlock()
-		pids[s.names.session], pids[s.names.transaction], backends[s.alone.Load()] = info.PID, info.PID, info.PID
-	})
-	delete(pids, "")
-	delete(backends, 0)
 	shards := serving(m)
 	texts, errs := make([]string, len(shards)), make([]error, len(shards))
 	var asked sync.WaitGroup
 	for i, id := range shards {
 		asked.Go(func() { texts[i], errs[i] = r.ask(ctx, id, "SELECT helios.locks()") })
 	}
+	owners := clusterLockOwners(ctx, r)
 	asked.Wait()
 	var out [][]session.Lock
 	for i, id := range shards {
@@ -296,9 +289,9 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 			if err != nil {
 				return nil, err
 			}
-			pid, ok := pids[name]
+			pid, ok := owners.Names[name]
 			if !ok {
-				pid = backends[backend(id, l.PID)]
+				pid = owners.Backends[backend(id, l.PID)]
 			}
 			l.PID = pid
 			locks = append(locks, l)

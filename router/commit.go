@@ -123,6 +123,7 @@ type driver struct {
 func (d *driver) run(effects []twophase.Effect) error {
 	d.r.watched.add(d.t.gid(), nil)
 	defer d.r.watched.remove(d.t.gid())
+	began := time.Now()
 	for {
 		for _, e := range effects {
 			d.do(e)
@@ -132,6 +133,7 @@ func (d *driver) run(effects []twophase.Effect) error {
 		}
 		effects = d.coordinator.Step(d.await())
 	}
+	d.r.o.Metrics.Commit(began, d.err)
 	if t := d.t; t.ddl && d.err == nil {
 		d.finish() // the next statement is planned for the new catalog: every shard must have it
 	} else if d.pending > 0 {

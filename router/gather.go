@@ -332,6 +332,7 @@ func (s *spoolSource) next(ctx context.Context) ([]types.Row, error) { return s.
 func (gr *gatherRows) others(found []types.Row) ([]target, error) {
 	targets, err := gr.more(found, gr.g.MergeKeys, gr.k)
 	gr.s.r.asked.note(gr.s.m, gr.table, targets)
+	gr.s.r.o.Metrics.Search(distinctShards(gr.near, targets))
 	return targets, err
 }
 

@@ -252,3 +252,15 @@ func shareMisses(recall float64) (cells, within float64) {
 const missedWithin = 0.2
 
 var metricOperators = map[string]string{"l2": "<->", "cosine": "<=>", "ip": "<#>"}
+
+// distinctShards counts the shards that the two passes of a search ask.
+func distinctShards(first, second []target) int {
+	asked := make([]cluster.ShardID, 0, 16)
+	for _, pass := range [][]target{first, second} {
+		for _, t := range pass {
+			asked = append(asked, t.shard)
+		}
+	}
+	slices.Sort(asked)
+	return len(slices.Compact(asked))
+}

@@ -19,6 +19,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/routers"
+	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -106,6 +108,11 @@ type Options struct {
 	// OneShard tells that Map shows one shard of several: what belongs to another one is
 	// refused, not looked for.
 	OneShard func() bool
+
+	// Routers are the other routers, whose sessions pg_locks names; nil: there are none.
+	Routers *routers.Group
+	// Metrics counts searches and two-phase commits; nil: nothing does.
+	Metrics *sqlmetrics.Router
 
 	Logger *slog.Logger
 	Limits Limits

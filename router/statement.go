@@ -443,6 +443,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 		return nil, types.Errorf("40001", "the transaction's snapshot covers shard %d alone, the statement needs shard %d", s.t.scope, id).
 			WithHint("SET helios.tx_scope = cluster covers all shards.")
 	}
+	s.t.o.Info.UsedShard(uint16(id))
 	s.mu.Lock()
 	own := s.t.links[id]
 	s.mu.Unlock()

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/pgwire"
@@ -79,12 +80,13 @@ func (h *Host) usersOf(database types.OID, but *Info) []*Info {
 }
 
 // startSettings gives a new session what ALTER DATABASE and ALTER ROLE … SET have said, the
-// most particular last. What is not valid any more is left out.
+// most particular last. What is not valid any more is left out. The privilege to change a setting
+// was checked when it was stored, so a superuser's log_statement applies to every role.
 func (s *Session) startSettings(db *catalog.Database, role *catalog.Role) {
 	apply := func(list []catalog.Setting, of types.OID) {
 		for _, each := range list {
 			if each.Database == of {
-				s.startupSettings([]pgwire.Parameter{{Name: each.Name, Value: each.Value}}) //nolint:errcheck // left out
+				startWith(s, pgwire.Parameter{Name: each.Name, Value: each.Value}) //nolint:errcheck // left out
 			}
 		}
 	}
@@ -100,6 +102,12 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 		if err := s.mayChange(x.Set.Name); err != nil {
 			return nil, err
 		}
+	} else {
+		for _, stored := range storedSettings(s.catalog(), x, s.info.User()) {
+			if err := s.mayChange(stored.Name); types.CodeOf(err) == "42501" {
+				return nil, err
+			}
+		}
 	}
 	if x.Set.Reset || len(x.Set.Values) == 0 {
 		return x, nil
@@ -114,6 +122,23 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 	next := *x
 	next.Set = &sql.Set{Name: s.settingName(x.Set.Name), Values: []sql.Expr{&sql.Literal{Kind: 's', Text: value, At: -1}}}
 	return &next, nil
+}
+
+// storedSettings returns the settings that ALTER ROLE or DATABASE … RESET ALL would remove.
+func storedSettings(cat *catalog.Catalog, x *sql.AlterSettings, user string) []catalog.Setting {
+	var list []catalog.Setting
+	var scope types.OID
+	if db, ok := cat.FindDatabase(x.Database); ok && x.Database != "" {
+		list, scope = db.Settings, db.OID
+	}
+	name := x.Role
+	if name == "current_user" || name == "current_role" || name == "session_user" {
+		name = user
+	}
+	if role, ok := cat.Role(name); ok {
+		list = role.Settings
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(s catalog.Setting) bool { return s.Database != scope })
 }
 
 // leavingWait is how long a statement that needs a database for itself waits for sessions

@@ -240,9 +240,14 @@ func (s *Session) executePortal(ctx context.Context, po *portal, maxRows int, la
 		}
 		return w.CommandComplete("INSERT 0 0")
 	}
+	s.info.tracker.begin(po)
 	tag, err := s.run(ctx, po, maxRows, w)
 	if err != nil {
 		return s.cause(ctx, err)
+	}
+	s.info.tracker.ran(po, tag)
+	if !last { // otherwise Sync ends it, after the commit
+		s.info.tracker.end("")
 	}
 	if tag == "" {
 		return w.Suspended()

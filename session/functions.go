@@ -65,6 +65,8 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "pg_cancel_backend", "pg_terminate_backend":
 		done, err := f.signal(function, uint32(args[0].AsInt()))
 		return []types.Row{{types.Bool(done)}}, true, err
+	case "pg_stat_statements_reset":
+		return []types.Row{{types.Text("")}}, true, f.resetStatements(args)
 	case "pg_reload_conf":
 		done, err := f.reload()
 		return []types.Row{{types.Bool(done)}}, true, err
@@ -125,28 +127,6 @@ func (f *functions) reload() (bool, error) {
 		}
 	}
 	return true, nil
-}
-
-// signal ends another session or its statement: 42501 unless the user has the privileges of
-// that session's role, or those of pg_signal_backend and that one is no superuser.
-func (f *functions) signal(function string, pid uint32) (bool, error) {
-	host := f.session.host
-	for _, other := range host.Sessions() {
-		if other.PID != pid {
-			continue
-		}
-		if err := f.maySignal(function, other.SessionUser()); err != nil {
-			return false, err
-		}
-		if function == "pg_cancel_backend" {
-			return host.Cancel(pid), nil
-		}
-		return host.Terminate(pid), nil
-	}
-	warning := types.Errorf("01000", "PID %d is not a PostgreSQL server process", pid)
-	warning.Severity = "WARNING"
-	f.session.info.Notice(warning)
-	return false, nil
 }
 
 func (f *functions) maySignal(function, user string) error {

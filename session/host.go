@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509/pkix"
 	"fmt"
+	"log/slog"
 	"maps"
 	"net"
 	"slices"
@@ -14,8 +15,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/routers"
+	"github.com/heliosdb/helios/internal/sqlmetrics"
+	"github.com/heliosdb/helios/internal/stmtlog"
+	"github.com/heliosdb/helios/internal/stmtstats"
 	"github.com/heliosdb/helios/pgwire"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -50,6 +54,15 @@ type Options struct {
 	// StatementMemory bounds what a statement's sorts, groups and joins hold, or a cursor's
 	// rows (256 MiB); four times work_mem if that is more.
 	StatementMemory int64
+
+	// Logger receives the lines of log_statement and the like; nil discards them.
+	Logger *slog.Logger
+
+	// Metrics counts clients' statements; nil if nothing exports them.
+	Metrics *sqlmetrics.Statements
+
+	// Routers are the other routers, which statistics views cover; nil unless this is a router.
+	Routers *routers.Group
 }
 
 // Host makes the sessions of one node and knows those that live. It is safe for
@@ -58,6 +71,10 @@ type Host struct {
 	options Options
 	plans   *planCache
 	started time.Time
+
+	statements *stmtstats.Store
+	metrics    *sqlmetrics.Statements
+	log        stmtlog.Log
 
 	tempPlans atomic.Uint64 // numbers of Session.tempPlans
 	changes   changes
@@ -75,6 +92,7 @@ func NewHost(o Options) *Host {
 	o.TempBytes = cmp.Or(o.TempBytes, 256<<20)
 	o.StatementMemory = cmp.Or(o.StatementMemory, 256<<20)
 	h := &Host{options: o, plans: newPlanCache(o.PlanCacheBytes), started: time.Now()}
+	h.statements, h.metrics, h.log = stmtstats.New(), cmp.Or(o.Metrics, sqlmetrics.NewStatements()), stmtlog.Log{Logger: o.Logger}
 	h.mu.sessions = make(map[*Session]bool)
 	return h
 }
@@ -105,6 +123,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 			host: h, own: own, notice: client.Notice, status: client.ParameterStatus,
 		},
 	}
+	s.info.tracker = newTracker(s, client)
 	s.counts = h.counts(db.OID)
 	s.counts.sessions.Add(1)
 	s.left, s.objects = s.leave, s.objectRows
@@ -139,16 +158,33 @@ func (s *Session) startupSettings(wanted []pgwire.Parameter) error {
 		if err := s.mayChange(p.Name); err != nil {
 			return err
 		}
-		value, err := s.checkSetting(p.Name, p.Value)
-		if err != nil {
+		if err := startWith(s, p); err != nil {
 			return err
 		}
-		next := s.values.clone()
-		next.start = maps.Clone(s.values.start)
-		next.start[strings.ToLower(p.Name)] = value
-		s.setValues(next)
 	}
 	return nil
+}
+
+// startWith makes a value the one that RESET goes back to. The caller has checked the privilege.
+func startWith(s *Session, p pgwire.Parameter) error {
+	value, err := s.checkSetting(p.Name, p.Value)
+	if err != nil {
+		return err
+	}
+	next := s.values.clone()
+	next.start = maps.Clone(s.values.start)
+	next.start[strings.ToLower(p.Name)] = value
+	s.setValues(next)
+	return nil
+}
+
+// CheckDefault returns the canonical form of a value for Options.Defaults.
+func CheckDefault(name, value string) (string, error) {
+	decl, ok := findSetting(name)
+	if !ok {
+		return "", unknownSetting(name)
+	}
+	return decl.check(value)
 }
 
 func (h *Host) standby() bool { return h.options.Standby != nil && h.options.Standby() }
@@ -199,61 +235,6 @@ func (h *Host) with(pid uint32, f func(*Session)) bool {
 		}
 	}
 	return false
-}
-
-// activityRows are the rows of pg_stat_activity.
-func (h *Host) activityRows(asks *Info) []types.Row {
-	var rows []types.Row
-	sessions := h.Sessions()
-	waits := h.waits(asks, sessions)
-	for _, i := range sessions {
-		a := i.Activity()
-		wait := waits[i.PID]
-		if strings.HasPrefix(a.State, "idle") {
-			wait = [2]types.Value{types.Text("Client"), types.Text("ClientRead")}
-		}
-		if !h.maySee(asks, i) {
-			a, wait = Activity{Query: "<insufficient privilege>"}, [2]types.Value{}
-		}
-		var usesysid types.Value
-		if engine, err := h.options.Engine(); err == nil {
-			if role, ok := engine.Catalog().Role(i.SessionUser()); ok {
-				usesysid = types.Int(int64(role.OID))
-			}
-		}
-		application, _ := i.Setting("application_name")
-		address, port := remoteOf(i.Remote)
-		rows = append(rows, types.Row{
-			types.Int(int64(i.DatabaseOID)), types.Text(i.Database), types.Int(int64(i.PID)), types.Null, usesysid, types.Text(i.SessionUser()),
-			types.Text(application), address, types.Null, port, timestamp(i.Started), timestamp(a.TxStart),
-			timestamp(a.QueryStart), timestamp(a.StateChange), wait[0], wait[1], types.Text(a.State),
-			types.Null, types.Null, types.Null, types.Text(a.Query), types.Text("client backend"),
-		})
-	}
-	return rows
-}
-
-// waitsTimeout bounds the look at the locks of all shards, of which one may be away.
-const waitsTimeout = time.Second
-
-// waits tells the type and name of the locks that sessions wait for, by process; nothing of a
-// shard that does not answer. Nobody is asked while no other session is at work.
-func (h *Host) waits(asks *Info, sessions []*Info) map[uint32][2]types.Value {
-	engine, err := h.options.Engine()
-	lister, ok := engine.(LockLister)
-	if err != nil || !ok || !slices.ContainsFunc(sessions, func(i *Info) bool { return i != asks && i.Activity().State == "active" }) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), waitsTimeout)
-	defer cancel()
-	shards, _ := lister.Locks(ctx) // of those that answer
-	out := make(map[uint32][2]types.Value)
-	for _, l := range slices.Concat(shards...) {
-		if !l.Granted {
-			out[l.PID] = [2]types.Value{types.Text("Lock"), types.Text(l.kind())}
-		}
-	}
-	return out
 }
 
 // tlsRows are the rows of pg_stat_ssl.
@@ -312,9 +293,7 @@ func (h *Host) maySee(asks, other *Info) bool {
 		return false
 	}
 	cat := engine.Catalog()
-	self, ok := cat.Role(asks.User())
-	role, known := cat.Role(other.SessionUser())
-	return ok && (cat.Acts(self.OID, catalog.ReadAllStatsOID) || known && cat.Acts(self.OID, role.OID))
+	return maySeeRole(cat, asks, cat.RoleOID(other.SessionUser()))
 }
 
 func remoteOf(a net.Addr) (address, port types.Value) {

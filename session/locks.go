@@ -102,10 +102,9 @@ func (s *Session) blocking(ctx context.Context, pid uint32) (types.Value, error)
 			if locks[i].PID != pid || locks[i].Granted {
 				continue
 			}
-			for j := range locks {
-				holder := types.Int(int64(locks[j].PID))
-				if locks[j].blocks(&locks[i]) && !slices.Contains(out, holder) {
-					out = append(out, holder)
+			for _, holder := range holders(locks, &locks[i]) {
+				if v := types.Int(int64(holder)); !slices.Contains(out, v) {
+					out = append(out, v)
 				}
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/heliosdb/helios/internal/sqltext"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/plan"
 )
@@ -42,6 +43,8 @@ type planEntry struct {
 
 	permitted atomic.Bool // key's user may run it
 	bytes     int
+
+	normalized atomic.Pointer[sqltext.Fingerprint] // of the only statement; nil until it has run
 }
 
 func newPlanCache(limit int) *planCache {

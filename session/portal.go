@@ -28,6 +28,8 @@ type portal struct {
 	whole  bool  // the call that begins it ends it, and its transaction
 	level  int   // savepoints open when it was made
 
+	elapsed time.Duration // of the calls that left it suspended
+
 	found    rowReader // of a brief statement: rows, without a stream behind
 	foundRow [1]types.Row
 	env      exec.Env       // of a brief statement

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sqltext"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -37,6 +38,8 @@ type prepared struct {
 	rowIDs   bool            // it reads the ctids behind views: see currentof.go
 	own      bool            // the session's, not the user's: it asks for no privileges
 	made     time.Time
+
+	normalized *sqltext.Fingerprint // nil until it has run
 }
 
 // isQuery tells whether a statement is planned and run by exec.

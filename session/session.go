@@ -144,7 +144,9 @@ func (s *Session) simpleStatement(ctx context.Context, st *prepared, several, la
 	}
 	s.tx.only = s.tx.state == implicit && !several
 	po := &portal{statement: st, internal: true}
+	s.info.tracker.begin(po)
 	tag, err := s.run(ctx, po, 0, w)
+	s.info.tracker.ran(po, tag)
 	s.discard(po)
 	if err == nil && last && s.tx.state == implicit {
 		err = s.commit(ctx)
@@ -152,6 +154,7 @@ func (s *Session) simpleStatement(ctx context.Context, st *prepared, several, la
 	if err != nil {
 		return s.cause(ctx, err)
 	}
+	s.info.tracker.end("")
 	return w.CommandComplete(tag)
 }
 
@@ -167,12 +170,16 @@ func (s *Session) Sync(ctx context.Context) error {
 			err = s.fail(ctx, err)
 		}
 	}
+	s.info.tracker.end("")
 	s.report()
 	return err
 }
 
 // Fail treats the running transaction as after an error of a statement.
 func (s *Session) Fail(err *types.Error) {
+	if err != nil {
+		s.info.tracker.failed(err)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
 	s.abort(ctx)
@@ -184,6 +191,7 @@ const cleanupTimeout = 10 * time.Second
 // fail rolls back what the error ends and gives the error to report.
 func (s *Session) fail(ctx context.Context, err error) error {
 	err = s.discreet(s.cause(ctx, err))
+	s.info.tracker.failed(err)
 	if types.CodeOf(err) == "40P01" {
 		s.counts.deadlocks.Add(1)
 	}

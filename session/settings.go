@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/stmtlog"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -100,6 +101,11 @@ type knownValues struct {
 	idleTxTimeout     time.Duration
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
 	avoid             plan.Avoid
+
+	logStatement                  stmtlog.Level
+	logMinDuration                time.Duration // negative: off
+	logLockWaits                  bool
+	trackStatements, trackUtility bool
 }
 
 // often gives the settings that are asked for often.
@@ -127,6 +133,11 @@ func (v *values) often() *knownValues {
 		SeqScan: !v.on("enable_seqscan"), IndexScan: !v.on("enable_indexscan"), BitmapScan: !v.on("enable_bitmapscan"),
 		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"),
 	}
+	level, _ := v.get("log_statement")
+	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")
+	k.logMinDuration = time.Duration(v.number("log_min_duration_statement")) * time.Millisecond
+	track, _ := v.get("pg_stat_statements.track")
+	k.trackStatements, k.trackUtility = track != "none", v.on("pg_stat_statements.track_utility")
 	v.known.Store(k)
 	return k
 }

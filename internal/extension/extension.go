@@ -15,15 +15,17 @@ import (
 
 // The extensions that have members.
 const (
-	Vector = "vector"
-	UUID   = "uuid-ossp"
+	Vector     = "vector"
+	UUID       = "uuid-ossp"
+	Statements = "pg_stat_statements"
 )
 
 // The OIDs of the extensions' members, as sql/builtin/data assigns them.
 const (
-	firstUUID   types.OID = 16300
-	lastUUID    types.OID = 16309
-	firstVector types.OID = 16384
+	firstUUID       types.OID = 16300
+	lastUUID        types.OID = 16309
+	statementsReset types.OID = 16299
+	firstVector     types.OID = 16384
 )
 
 // Of returns the extension of a built-in type, function, operator, operator class or access
@@ -32,6 +34,8 @@ func Of(oid types.OID) string {
 	switch {
 	case oid >= firstUUID && oid <= lastUUID:
 		return UUID
+	case oid == statementsReset:
+		return Statements
 	case oid >= firstVector && oid < types.FirstUserOID:
 		return Vector
 	}

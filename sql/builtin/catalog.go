@@ -132,13 +132,14 @@ var catalogCalls = []string{
 	"pg_current_wal_insert_lsn", "pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn", "pg_last_xact_replay_timestamp",
 	"pg_is_wal_replay_paused", "txid_current", "txid_current_if_assigned", "pg_current_xact_id", "pg_current_xact_id_if_assigned",
 	"inet_client_addr", "inet_client_port", "inet_server_addr", "inet_server_port", "pg_export_snapshot", "current_query", "pg_blocking_pids", "pg_column_compression", "pg_promote",
+	"pg_stat_statements_reset",
 }
 
 // OfServer tells whether a function does something to the very server that the client is
 // connected to: no other one can answer in its stead.
 func (f *Func) OfServer() bool {
 	switch f.Name {
-	case "pg_promote", "pg_cancel_backend", "pg_terminate_backend", "pg_reload_conf":
+	case "pg_promote", "pg_cancel_backend", "pg_terminate_backend", "pg_reload_conf", "pg_stat_statements_reset":
 		return true
 	}
 	return false

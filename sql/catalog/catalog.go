@@ -64,6 +64,7 @@ type Schema struct {
 // AvailableExtensions are those that CREATE EXTENSION knows. What is in them is always there.
 var AvailableExtensions = []AvailableExtension{
 	{plpgsql.Name, plpgsql.Version, "PL/pgSQL procedural language"},
+	{"pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed"},
 	{"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"},
 	{"vector", "0.8.6", "vector data type and ivfflat and hnsw access methods"},
 }
