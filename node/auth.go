@@ -40,21 +40,33 @@ func newGatekeeper(secret string, d *door, current func() *catalog.Catalog) (*ga
 		if user == shard.RouterRole {
 			return router, true, nil
 		}
-		cat := current()
-		if cat == nil {
-			return auth.Verifier{}, false, types.Errorf("57P03", "the database system is starting up")
-		}
-		role, ok := cat.Role(user)
-		if !ok || role.Password == "" {
-			return auth.Verifier{}, false, nil
-		}
-		if until, ok := role.PasswordUntil(); ok && types.Compare(until, types.FromTime(time.Now())) <= 0 {
-			return auth.Verifier{}, false, nil
-		}
-		v, err := auth.ParseVerifier(role.Password)
-		return v, err == nil, err
+		return roleVerifier(current(), user)
 	}, salts)
 	return &gatekeeper{door: d, catalog: current, scram: scram}, err
+}
+
+// roleVerifier returns the verifier of a role that has a password which has not expired.
+func roleVerifier(cat *catalog.Catalog, user string) (auth.Verifier, bool, error) {
+	if cat == nil {
+		return auth.Verifier{}, false, types.Errorf("57P03", "the database system is starting up")
+	}
+	role, ok := cat.Role(user)
+	if !ok || role.Password == "" {
+		return auth.Verifier{}, false, nil
+	}
+	if until, ok := role.PasswordUntil(); ok && types.Compare(until, types.FromTime(time.Now())) <= 0 {
+		return auth.Verifier{}, false, nil
+	}
+	v, err := auth.ParseVerifier(role.Password)
+	return v, err == nil, err
+}
+
+// remoteHost returns the client's address without its port, "" if it has none.
+func remoteHost(info *pgwire.ConnInfo) (host string) {
+	if info.Remote != nil {
+		host, _, _ = net.SplitHostPort(info.Remote.String())
+	}
+	return host
 }
 
 // Begin looks which rule means a client, and starts an exchange unless the rule lets it in;
@@ -67,10 +79,7 @@ func (g *gatekeeper) Begin(ctx context.Context, info *pgwire.ConnInfo) (pgwire.E
 	if err != nil || in {
 		return nil, err
 	}
-	host := ""
-	if info.Remote != nil {
-		host, _, _ = net.SplitHostPort(info.Remote.String())
-	}
+	host := remoteHost(info)
 	if wait := g.throttle.Wait(info.User, host, time.Now()); wait > 0 && info.User != shard.RouterRole {
 		select {
 		case <-time.After(wait):

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -43,6 +44,7 @@ func cancelElsewhere(t *testing.T, p *pair) {
 		t.Fatal(err)
 	}
 	defer other.stop()
+	expectSelected(t, p.connect(other.addr), fmt.Sprintf("SELECT state FROM pg_stat_activity WHERE pid = %d", c.PID()), "idle")
 	started := time.Now()
 	ended := make(chan error, 1)
 	go func() {
@@ -115,6 +117,18 @@ func TestCancelForNobody(t *testing.T) {
 				t.Errorf("round %d: %d reads and %d dials, want 2 and 1", round, store.reads, dials)
 			}
 			time.Sleep(routersKnown)
+		}
+	})
+}
+
+func TestRouterAddressIsRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store := consensus.NewFake().Client("router")
+		f := &front{ctx: t.Context(), number: 7, addr: "127.0.0.1:5432", log: slog.New(slog.DiscardHandler), o: frontOptions{store: store}}
+		go f.keepNumber()
+		time.Sleep(announceEvery + time.Second)
+		if got, _, err := consensus.RouterAddress(store, 7).Load(t.Context()); got != f.addr || err != nil {
+			t.Errorf("the address is %q, %v", got, err)
 		}
 	})
 }

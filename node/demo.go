@@ -24,6 +24,7 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/console"
 	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/pgenv"
 	"github.com/heliosdb/helios/internal/protocol"
@@ -33,6 +34,7 @@ import (
 type DemoOptions struct {
 	Version      string
 	Listen       string
+	HTTP         string // of the console and metrics; "" for none
 	DataDir      string // "" for a temporary one, removed at the end
 	PasswordFile string
 	Shards       int
@@ -90,6 +92,11 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	}
 	if err := l.Close(); err != nil {
 		return err
+	}
+	if o.HTTP != "" {
+		if err := onLoopback("HTTP", o.HTTP); err != nil {
+			return err
+		}
 	}
 	defer d.stop()
 	password, err := d.start(ctx)
@@ -153,7 +160,7 @@ func (d *demo) start(ctx context.Context) (password string, err error) {
 	limits := cluster.DefaultLimits
 	limits.MaxConnections = cmp.Or(d.o.MaxConnections, limits.MaxConnections)
 	d.front, err = startFront(ctx, frontOptions{
-		world: d.world, id: "router", listen: d.o.Listen, store: d.observer.store,
+		world: d.world, id: "router", listen: d.o.Listen, http: d.o.HTTP, store: d.observer.store,
 		secret: d.secret, addShards: d.addShards, limits: limits,
 	})
 	return password, err
@@ -357,6 +364,9 @@ Helios %s is ready: a router, %d shards of two nodes each, and an observer. Conn
 
   psql '%s'
 `, d.o.Version, len(d.front.current.Load().Shards), url)
+	if addr := d.front.web.addr; addr != "" {
+		fmt.Fprintf(d.o.Out, "\nThe web console takes the same user and password:\n\n  http://%s%s\n", addr, console.Path)
+	}
 	if !d.o.Empty {
 		fmt.Fprint(d.o.Out, `
 Queries to try:

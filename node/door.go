@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/session"
 )
 
@@ -41,10 +42,12 @@ type door struct {
 	log    *slog.Logger
 	config atomic.Pointer[tls.Config] // nil: no TLS
 	rules  atomic.Pointer[auth.Rules] // nil: everyone by password
+
+	metrics *sqlmetrics.Statements // of the port's clients
 }
 
 func openDoor(o doorOptions, log *slog.Logger) (*door, error) {
-	d := &door{o: o, log: log}
+	d := &door{o: o, log: log, metrics: sqlmetrics.NewStatements()}
 	if o.own != "" {
 		if err := d.makeOwn(time.Now()); err != nil {
 			return nil, err

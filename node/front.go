@@ -15,13 +15,17 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hashring"
+	"github.com/heliosdb/helios/internal/console"
 	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/routers"
+	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -59,7 +63,11 @@ type front struct {
 	router  *router.Router
 	door    *door
 	wire    *pgwire.Server
+	host    *session.Host
+	keeper  *gatekeeper
+	group   *routers.Group // the other routers
 	web     web
+	console *console.Console
 	fleet   *fleet // of a proxy; else nil
 	addr    string
 	number  uint32 // tells its sessions from other routers'
@@ -106,6 +114,7 @@ func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
 		return f, errors.Join(err, l.Close())
 	}
 	f.threads.Go(func() { f.serve(l) })
+	f.threads.Go(f.keepNumber)
 	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, o.id+"-"+f.addr, jobTTL) })
 	if !o.proxy && !o.world.Quiet {
 		f.threads.Go(f.keepCells)
@@ -156,6 +165,8 @@ func (f *front) open(ctx context.Context) error {
 		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
+	f.group = f.routerGroup()
+	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(o.Functions, f.routerRequest())
 	if f.fleet != nil {
 		o.Led = f.fleet.led
 	}
@@ -174,15 +185,10 @@ func (f *front) open(ctx context.Context) error {
 		views.State = f.fleet.state
 	}
 	f.threads.Go(func() { views.Follow(f.ctx) })
-	handler, err := admin.NewHandler(views, f.o.world.HTTPAllow)
-	if err != nil {
+	if err := f.openSQL(); err != nil {
 		return err
 	}
-	if f.web, err = openWeb(f.o.world, f.o.http); err != nil {
-		return err
-	}
-	f.web.serve(handler, f.door.httpTLS(), &f.threads, f.fail)
-	return f.openSQL()
+	return f.openHTTP(views, o.Metrics)
 }
 
 // reach makes the connections to shards; a proxy has others for reads, nil for a router.
@@ -210,19 +216,20 @@ func (f *front) openSQL() error {
 	if err != nil {
 		return err
 	}
-	host := session.NewHost(f.door.sessions(session.Options{Work: work, Engine: func() (session.Engine, error) { return f.router, nil }}))
-	keepStatistics(f.ctx, f.o.world, &f.threads, host)
+	f.host = openHost(f.ctx, f.o.world, f.door, &f.threads, session.Options{
+		Work: work, Routers: f.group, Engine: func() (session.Engine, error) { return f.router, nil },
+	})
 	f.threads.Go(f.renewStatistics)
 	keeper, err := newGatekeeper(f.o.secret, f.door, f.router.Catalog)
 	if err != nil {
 		return err
 	}
-	keeper.renew = f.renewRoles
+	keeper.renew, f.keeper = f.renewRoles, keeper
 	f.wire, err = pgwire.New(pgwire.Options{
 		Auth: keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: f.door.o.connections.wire(),
-		Node: f.number, ForwardCancel: f.forwardCancel,
+		Node: f.number, ForwardCancel: f.forwardCancel, Peer: func(user string) bool { return user == shard.RouterRole },
 		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
-			return host.Open(ctx, info, client)
+			return f.host.Open(ctx, info, client)
 		},
 	})
 	return err
@@ -371,7 +378,11 @@ func (f *front) stop() {
 		f.wire.Close()
 	}
 	f.web.close()
+	if f.console != nil {
+		f.console.Close()
+	}
 	f.threads.Wait()
+	f.group.Close()
 	if f.router != nil {
 		f.router.Close()
 	}

@@ -159,7 +159,7 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 		return m, errors.Join(err, sqlListener.Close(), nativeListener.Close())
 	}
 	m.run(sqlListener, nativeListener)
-	handler, err := admin.NewHandler(m.views, o.world.HTTPAllow)
+	handler, err := admin.NewHandler(withSQLMetrics(m.views, m.door, m.wire), o.world.HTTPAllow)
 	if err != nil {
 		return m, err
 	}
@@ -249,11 +249,10 @@ func (m *member) buildSQL() error {
 	if err != nil {
 		return err
 	}
-	host := session.NewHost(m.door.sessions(session.Options{Work: work, Engine: m.engineNow, Standby: func() bool {
+	host := openHost(m.ctx, m.o.world, m.door, &m.threads, session.Options{Work: work, Engine: m.engineNow, Standby: func() bool {
 		_, leading := m.shard.Leading()
 		return !leading
-	}}))
-	keepStatistics(m.ctx, m.o.world, &m.threads, host)
+	}})
 	keeper, err := newGatekeeper(m.o.secret, m.door, m.catalog)
 	if err != nil {
 		return err

@@ -34,12 +34,19 @@ type Common struct {
 	MaxProtocol     int      // highest protocol version to announce; 0 for the newest
 	HTTPAllow       []string // networks whose machines may read metrics and nodes over HTTP
 	Out             io.Writer
+
+	// Defaults of log_statement, log_min_duration_statement and log_lock_waits; "" keeps PostgreSQL's.
+	LogStatement, LogMinDuration string
+	LogLockWaits                 bool
 }
 
 // world returns the real world with what the common flags say.
 func (c Common) world(log *slog.Logger) (w World, err error) {
 	w.Logger = log
 	if w.versions, err = c.versionGate(); err != nil {
+		return w, err
+	}
+	if w.settings, err = c.logSettings(); err != nil {
 		return w, err
 	}
 	w.HTTPAllow, err = parseNetworks(c.HTTPAllow)

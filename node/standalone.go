@@ -99,17 +99,12 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		return err
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
-	handler, err := admin.NewHandler(views, o.world.HTTPAllow)
-	if err != nil {
-		return err
-	}
 	engine := s.engine(views)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err
 	}
-	host := session.NewHost(s.door.sessions(session.Options{Work: work, Engine: func() (session.Engine, error) { return engine, nil }}))
-	keepStatistics(ctx, o.world, &s.threads, host)
+	host := openHost(ctx, o.world, s.door, &s.threads, session.Options{Work: work, Engine: func() (session.Engine, error) { return engine, nil }})
 	keeper, err := newGatekeeper(s.secret, s.door, func() *catalog.Catalog { return s.shard.Catalog() })
 	if err != nil {
 		return err
@@ -120,6 +115,10 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 			return host.Open(ctx, info, client)
 		},
 	})
+	if err != nil {
+		return err
+	}
+	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire), o.world.HTTPAllow)
 	if err == nil {
 		s.web.serve(handler, s.door.httpTLS(), &s.threads, s.fail)
 	}

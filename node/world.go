@@ -34,7 +34,8 @@ type World struct {
 	Host  string
 	proof string // shown to nodes of this machine, and asked of them, where there is no Trust
 
-	versions *versionGate // nil: one that supports protocol.Newest
+	versions *versionGate      // nil: one that supports protocol.Newest
+	settings map[string]string // defaults of all sessions, from flags
 
 	HTTPAllow []netip.Prefix // who may read metrics without a certificate, beside this machine
 

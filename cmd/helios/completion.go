@@ -5,11 +5,12 @@ import "github.com/spf13/cobra"
 // flagChoices lists the values that shells offer for flags with a fixed set of values. Cobra derives
 // all other completions from the commands and flags.
 var flagChoices = map[string][]string{
-	"log-level":    {"debug", "info", "warn", "error"},
-	"ha-mode":      {"standalone", "primary", "standby", "observer"},
-	"ha-sync-mode": {"async", "semi-sync", "sync", "quorum"},
-	"ha-profile":   {"default", "fast"},
-	"failover":     {"auto", "manual"},
+	"log-level":     {"debug", "info", "warn", "error"},
+	"log-statement": {"none", "ddl", "mod", "all"},
+	"ha-mode":       {"standalone", "primary", "standby", "observer"},
+	"ha-sync-mode":  {"async", "semi-sync", "sync", "quorum"},
+	"ha-profile":    {"default", "fast"},
+	"failover":      {"auto", "manual"},
 }
 
 // completeChoices registers flagChoices with each subcommand of root that has the flag.

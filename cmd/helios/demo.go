@@ -29,6 +29,7 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Listen, "listen", "127.0.0.1:5432", "address on which the router accepts SQL clients")
+	f.StringVar(&o.HTTP, "http", "127.0.0.1:0", "address of the web console and the router's metrics; port 0 picks a free one")
 	f.StringVar(&o.DataDir, "data", "", "directory that keeps the data between runs (default a temporary directory)")
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password of user helios; created with a random password if missing")
 	f.IntVar(&o.Shards, "shards", 3, "number of shards of a new cluster")

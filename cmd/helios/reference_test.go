@@ -17,6 +17,7 @@ import (
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -152,10 +153,12 @@ func columnTable() string {
 func metricTables(t *testing.T) string {
 	described := regexp.MustCompile(`fqName: "(\w+)", help: "(.*?)", .*variableLabels: \{(.*)\}\}$`)
 	var b strings.Builder
-	table := func(title string, c prometheus.Collector) {
+	table := func(title string, collectors ...prometheus.Collector) {
 		fmt.Fprintf(&b, "\n| metric of %s | labels | meaning |\n|---|---|---|\n", title)
 		descs := make(chan *prometheus.Desc, 1000)
-		c.Describe(descs)
+		for _, c := range collectors {
+			c.Describe(descs)
+		}
 		close(descs)
 		for d := range descs {
 			m := described.FindStringSubmatch(d.String())
@@ -166,7 +169,8 @@ func metricTables(t *testing.T) string {
 		}
 	}
 	table("a node", new(admin.NodeViews))
-	table("a router or proxy", new(admin.ClusterViews))
+	table("a router or proxy", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
+	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil))
 	return b.String()
 }
 

@@ -1,0 +1,98 @@
+# Prometheus alert rules for Helios. They expect the scrape job "helios"; see docs/monitoring.md.
+groups:
+  - name: helios
+    rules:
+      - alert: HeliosProcessDown
+        expr: up{job="helios"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer"
+          description: "Prometheus cannot scrape this router or node."
+
+      - alert: HeliosShardWithoutPrimary
+        expr: (max by (job, shard) (helios_lease_valid) or 0 * max by (job, shard) (helios_shard_slots)) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has no primary"
+          description: "The shard cannot serve writes. Run helios status."
+
+      - alert: HeliosReplicationLag
+        expr: helios_standby_lag_seconds > 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Standby {{ $labels.standby }} is more than 30 s behind"
+          description: "Check the disk and the network of the standby."
+
+      - alert: HeliosStandbyDisconnected
+        expr: helios_standby_connected == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Standby {{ $labels.standby }} is disconnected"
+          description: "The primary retains its log for the standby, up to a limit. Start the standby, or remove it with helios remove."
+
+      - alert: HeliosCommitsWithoutStandby
+        expr: helios_degraded == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} commits without a standby"
+          description: "New commits exist only on the primary, and the shard cannot fail over automatically."
+
+      - alert: HeliosObserverDown
+        expr: max by (job, node) (helios_observer_up) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "No router reaches observer {{ $labels.node }}"
+          description: "Failover needs a majority of the observers."
+
+      - alert: HeliosServerErrors
+        expr: increase(helios_sql_errors_total{sqlstate=~"XX...|58...|53100|40003"}[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients of {{ $labels.instance }} receive error {{ $labels.sqlstate }}"
+          description: "An internal or I/O error, a full disk (53100), or a commit with an unknown outcome (40003)."
+
+      - alert: HeliosConnectionsNearLimit
+        expr: helios_sql_connections / helios_sql_max_connections > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90% of max_connections"
+          description: "At the limit, new clients are refused with 53300."
+
+      - alert: HeliosSlowStatements
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(helios_sql_statement_duration_seconds_bucket{kind!~"copy|other"}[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 1% of statements take over a second"
+          description: "Look at pg_stat_statements and pg_stat_activity."
+
+      - alert: HeliosCrossShardCommitsFail
+        expr: |
+          sum by (job) (rate(helios_router_distributed_commit_duration_seconds_count{result="error"}[5m]))
+            / sum by (job) (rate(helios_router_distributed_commit_duration_seconds_count[5m])) > 0.05
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "More than 5% of cross-shard commits fail"
+          description: "The errors by SQLSTATE give the reason."
+
+      # Prometheus renames the metrics' own label "job" to "exported_job".
+      - alert: HeliosReshardStalled
+        expr: |
+          max by (job, reshard) (label_replace(
+            helios_reshard_running == 1
+            and changes(helios_reshard_bytes_copied[15m]) == 0
+            and changes(helios_reshard_moves_left[15m]) == 0,
+            "reshard", "$1", "exported_job", "(.*)"))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Reshard job {{ $labels.reshard }} makes no progress"
+          description: "Run helios reshard status."

@@ -1,0 +1,167 @@
+# Unit tests of alerts.yml: "make test-alerts". Each alert is silent at first and fires at the end.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="helios", instance="db1"}', values: '1 1 0x20'}
+      - {series: 'up{job="helios", instance="db2"}', values: '1x22'}
+    alert_rule_test:
+      - {alertname: HeliosProcessDown, eval_time: 2m}
+      - alertname: HeliosProcessDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "helios", instance: "db1"}
+            exp_annotations:
+              summary: "db1 does not answer"
+              description: "Prometheus cannot scrape this router or node."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_shard_slots{job="helios", shard="1"}', values: '8x22'}
+      - {series: 'helios_shard_slots{job="helios", shard="2"}', values: '8x22'}
+      - {series: 'helios_lease_valid{job="helios", shard="1", node="s1a"}', values: '1 1 stale'}
+      - {series: 'helios_lease_valid{job="helios", shard="2", node="s2a"}', values: '1x22'}
+      - {series: 'helios_lease_valid{job="helios", shard="2", node="s2b"}', values: '0x22'}
+    alert_rule_test:
+      - {alertname: HeliosShardWithoutPrimary, eval_time: 2m}
+      - alertname: HeliosShardWithoutPrimary
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "helios", shard: "1"}
+            exp_annotations:
+              summary: "Shard 1 has no primary"
+              description: "The shard cannot serve writes. Run helios status."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_standby_lag_seconds{standby="s1b"}', values: '0+20x22'}
+      - {series: 'helios_standby_lag_seconds{standby="s2b"}', values: '0 90 90 0x19'}
+    alert_rule_test:
+      - {alertname: HeliosReplicationLag, eval_time: 2m}
+      - alertname: HeliosReplicationLag
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", standby: "s1b"}
+            exp_annotations:
+              summary: "Standby s1b is more than 30 s behind"
+              description: "Check the disk and the network of the standby."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_standby_connected{standby="s1b"}', values: '1 1 0x20'}
+    alert_rule_test:
+      - {alertname: HeliosStandbyDisconnected, eval_time: 2m}
+      - alertname: HeliosStandbyDisconnected
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", standby: "s1b"}
+            exp_annotations:
+              summary: "Standby s1b is disconnected"
+              description: "The primary retains its log for the standby, up to a limit. Start the standby, or remove it with helios remove."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_degraded{shard="1"}', values: '0 0 1x20'}
+    alert_rule_test:
+      - {alertname: HeliosCommitsWithoutStandby, eval_time: 2m}
+      - alertname: HeliosCommitsWithoutStandby
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", shard: "1"}
+            exp_annotations:
+              summary: "Shard 1 commits without a standby"
+              description: "New commits exist only on the primary, and the shard cannot fail over automatically."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_observer_up{node="o1", instance="r1"}', values: '1 1 0x20'}
+      - {series: 'helios_observer_up{node="o2", instance="r1"}', values: '0x22'}
+      - {series: 'helios_observer_up{node="o2", instance="r2"}', values: '1x22'}
+    alert_rule_test:
+      - {alertname: HeliosObserverDown, eval_time: 2m}
+      - alertname: HeliosObserverDown
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", node: "o1"}
+            exp_annotations:
+              summary: "No router reaches observer o1"
+              description: "Failover needs a majority of the observers."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_sql_errors_total{instance="r1", sqlstate="53100"}', values: '0x14 1x7'}
+      - {series: 'helios_sql_errors_total{instance="r1", sqlstate="23505"}', values: '0+100x22'}
+    alert_rule_test:
+      - {alertname: HeliosServerErrors, eval_time: 2m}
+      - alertname: HeliosServerErrors
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "critical", instance: "r1", sqlstate: "53100"}
+            exp_annotations:
+              summary: "Clients of r1 receive error 53100"
+              description: "An internal or I/O error, a full disk (53100), or a commit with an unknown outcome (40003)."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_sql_connections{instance="r1"}', values: '10 10 95x20'}
+      - {series: 'helios_sql_max_connections{instance="r1"}', values: '100x22'}
+    alert_rule_test:
+      - {alertname: HeliosConnectionsNearLimit, eval_time: 2m}
+      - alertname: HeliosConnectionsNearLimit
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", instance: "r1"}
+            exp_annotations:
+              summary: "r1 uses more than 90% of max_connections"
+              description: "At the limit, new clients are refused with 53300."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_sql_statement_duration_seconds_bucket{job="helios", kind="select", le="1"}', values: '0+90x22'}
+      - {series: 'helios_sql_statement_duration_seconds_bucket{job="helios", kind="select", le="2.5"}', values: '0+100x22'}
+      - {series: 'helios_sql_statement_duration_seconds_bucket{job="helios", kind="select", le="+Inf"}', values: '0+100x22'}
+    alert_rule_test:
+      - {alertname: HeliosSlowStatements, eval_time: 2m}
+      - alertname: HeliosSlowStatements
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios"}
+            exp_annotations:
+              summary: "More than 1% of statements take over a second"
+              description: "Look at pg_stat_statements and pg_stat_activity."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_router_distributed_commit_duration_seconds_count{job="helios", result="ok"}', values: '0+90x22'}
+      - {series: 'helios_router_distributed_commit_duration_seconds_count{job="helios", result="error"}', values: '0+10x22'}
+    alert_rule_test:
+      - {alertname: HeliosCrossShardCommitsFail, eval_time: 2m}
+      - alertname: HeliosCrossShardCommitsFail
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios"}
+            exp_annotations:
+              summary: "More than 5% of cross-shard commits fail"
+              description: "The errors by SQLSTATE give the reason."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_reshard_running{job="helios", exported_job="1"}', values: '0x22'}
+      - {series: 'helios_reshard_bytes_copied{job="helios", exported_job="1"}', values: '5x22'}
+      - {series: 'helios_reshard_moves_left{job="helios", exported_job="1"}', values: '0x22'}
+      - {series: 'helios_reshard_running{job="helios", exported_job="2"}', values: '1x22'}
+      - {series: 'helios_reshard_bytes_copied{job="helios", exported_job="2"}', values: '5x22'}
+      - {series: 'helios_reshard_moves_left{job="helios", exported_job="2"}', values: '3x22'}
+      - {series: 'helios_reshard_running{job="helios", exported_job="3"}', values: '1x22'}
+      - {series: 'helios_reshard_bytes_copied{job="helios", exported_job="3"}', values: '0+5x22'}
+      - {series: 'helios_reshard_moves_left{job="helios", exported_job="3"}', values: '3x22'}
+    alert_rule_test:
+      - {alertname: HeliosReshardStalled, eval_time: 2m}
+      - alertname: HeliosReshardStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", reshard: "2"}
+            exp_annotations:
+              summary: "Reshard job 2 makes no progress"
+              description: "Run helios reshard status."
