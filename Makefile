@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test test-long processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
+.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -100,6 +100,14 @@ clients: build
 # Installs Helios in each documented way and runs it. Not part of "test": .ci/run calls it.
 test-install: dist
 	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 2 -skip TestCompose ./internal/test/install
+
+# Checks the alert rules and the dashboard's queries. It needs promtool, or its path in PROMTOOL.
+test-alerts:
+	deploy/monitoring/check
+
+# Drives the web console in a headless browser. It needs chromium.
+test-console:
+	$(GO) test -tags e2e -count 1 ./internal/test/browser $(CONSOLE)
 
 # Starts and reshards the tarball's Compose cluster. It needs a Docker engine.
 test-compose: dist
