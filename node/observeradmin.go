@@ -59,8 +59,8 @@ func seatAddress(seat consensus.Seat) string {
 	return net.JoinHostPort(host, strconv.Itoa(n-1))
 }
 
-// with calls f with a connection to the observers and the store's present members.
-func (a observerAdmin) with(ctx context.Context, f func(*consensus.Membership, runningStore) error) error {
+// with calls f with the store's present members, and a connection to those other than except.
+func (a observerAdmin) with(ctx context.Context, except string, f func(*consensus.Membership, runningStore) error) error {
 	limited, cancel := context.WithTimeout(ctx, storeAnswer)
 	defer cancel()
 	_, err := a.store.Get(limited, "bootstrap") // fails for a stale store, too
@@ -74,7 +74,9 @@ func (a observerAdmin) with(ctx context.Context, f func(*consensus.Membership, r
 	}
 	var addrs []string
 	for _, m := range voters {
-		addrs = append(addrs, m.Clients...)
+		if except == "" || !serves(m, except) {
+			addrs = append(addrs, m.Clients...)
+		}
 	}
 	m, err := a.world.storeCredentials().Membership(addrs)
 	if err != nil {
@@ -90,7 +92,7 @@ func (a observerAdmin) with(ctx context.Context, f func(*consensus.Membership, r
 
 // List implements admin.Observers.
 func (a observerAdmin) List(ctx context.Context) (list []admin.Observer, err error) {
-	err = a.with(ctx, func(_ *consensus.Membership, s runningStore) error {
+	err = a.with(ctx, "", func(_ *consensus.Membership, s runningStore) error {
 		nodes, err := registered(ctx, a.store)
 		list = make([]admin.Observer, len(s.seats))
 		var probes sync.WaitGroup
@@ -135,7 +137,7 @@ func (a observerAdmin) Add(ctx context.Context, addr string) (joined bool, err e
 	if err != nil {
 		return false, err
 	}
-	err = a.with(ctx, func(m *consensus.Membership, s runningStore) error {
+	err = a.with(ctx, "", func(m *consensus.Membership, s runningStore) error {
 		for _, seat := range s.seats {
 			other := seatAddress(seat)
 			switch {
@@ -209,7 +211,8 @@ func (a observerAdmin) Remove(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	return a.with(ctx, func(m *consensus.Membership, s runningStore) error {
+	// The request goes to the others: an observer that removes itself may stop before it answers.
+	return a.with(ctx, old.Address, func(m *consensus.Membership, s runningStore) error {
 		ctx, cancel := context.WithTimeout(ctx, changeLimit)
 		defer cancel()
 		if err := a.unregister(ctx, old); err != nil { // first: the store may be electing a leader afterwards

@@ -74,14 +74,20 @@ func TestChangeObservers(t *testing.T) {
 	}
 
 	running[1].stop()
+	running[1] = nil
 	started := start(1, all) // with an empty directory
 	changed(a.Replace(ctx, all[1], ""))
 	started()
 
-	changed(true, a.Remove(ctx, all[0]))
+	if err := a.Remove(ctx, all[0]); err != nil {
+		t.Fatal(err)
+	}
 	if err := <-running[0].store.Failed(); !errors.Is(err, consensus.ErrStopped) {
 		t.Errorf("the removed observer ends with %v", err)
 	}
+	running[0].stop() // as its process does
+	running[0] = nil
+	increment(ctx, t, count)
 	list, err := a.List(ctx)
 	if err != nil || len(list) != 2 || !list[0].Voter || !list[0].Up || !list[1].Voter || !list[1].Up {
 		t.Errorf("observers: %+v, %v, want two voters that are up", list, err)
