@@ -52,7 +52,7 @@ func (m *Map) sameOwners(old *Map) bool {
 func (m *Map) active() []ShardID {
 	var ids []ShardID
 	for _, s := range m.Shards {
-		if s.State != Joining {
+		if s.Serves() {
 			ids = append(ids, s.ID)
 		}
 	}

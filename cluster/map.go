@@ -91,6 +91,12 @@ type Shard struct {
 	Primary string     `json:"primary,omitempty"` // node ID, empty while nobody claimed Term
 	Term    uint32     `json:"term"`
 	SyncSet []string   `json:"sync_set,omitempty"` // node IDs that may be promoted, in order
+
+	// Pinned lists the slots that planners leave on this shard although its weight is 0.
+	Pinned []uint32 `json:"pinned,omitempty"`
+	// Yielding is set on the lowest serving shard while its duties pass to another shard. It then
+	// accepts no new advisory locks and no transactions that clients prepare.
+	Yielding bool `json:"yielding,omitempty"`
 }
 
 // Node is one process. An empty address is not served.
@@ -138,6 +144,21 @@ func (m *Map) Shard(id ShardID) (Shard, bool) {
 		return Shard{}, false
 	}
 	return m.Shards[i], true
+}
+
+// Serves reports whether the shard has the catalog and the reference tables, and takes part in
+// transactions.
+func (s Shard) Serves() bool { return s.State == Active || s.State == Draining }
+
+// Lowest returns the serving shard with the lowest number. It holds the catalog lock, advisory locks
+// and the transactions that clients prepare. Its ID is None if no shard serves.
+func (m *Map) Lowest() Shard {
+	for _, s := range m.Shards {
+		if s.Serves() {
+			return s
+		}
+	}
+	return Shard{}
 }
 
 // Node returns a node by its id and the shard it belongs to.
@@ -217,6 +238,7 @@ func (m *Map) clone() *Map {
 func (s Shard) clone() Shard {
 	s.Nodes = slices.Clone(s.Nodes)
 	s.SyncSet = slices.Clone(s.SyncSet)
+	s.Pinned = slices.Clone(s.Pinned)
 	return s
 }
 

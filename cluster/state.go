@@ -30,7 +30,7 @@ const (
 	Active
 	// Draining: gives away what it owns and gets nothing new.
 	Draining
-	// Dead: given up by an operator.
+	// Dead: owns nothing and commits nothing. It only reports past decisions until it is removed.
 	Dead
 )
 

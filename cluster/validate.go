@@ -66,6 +66,8 @@ func (m *Map) validateShards() error {
 			return fmt.Errorf("%w: weight of shard %d is %d, not 0 to %d", ErrInvalid, s.ID, s.Weight, maxWeight)
 		case s.State > Dead:
 			return fmt.Errorf("%w: shard %d has state %v", ErrInvalid, s.ID, s.State)
+		case len(s.Pinned) > 0 && int(slices.Max(s.Pinned)) >= len(m.Slots):
+			return fmt.Errorf("%w: shard %d pins slot %d of %d", ErrInvalid, s.ID, slices.Max(s.Pinned), len(m.Slots))
 		}
 		for _, n := range s.Nodes {
 			if err := n.validate(); err != nil {
@@ -156,8 +158,10 @@ func (m *Map) validateOwner(o Owner, kind string, name any) error {
 		}
 		return nil
 	}
-	if _, ok := m.Shard(o.Shard); !ok {
+	if s, ok := m.Shard(o.Shard); !ok {
 		return fmt.Errorf("%w: %s %v is owned by shard %d, which is not there", ErrInvalid, kind, name, o.Shard)
+	} else if s.State == Dead {
+		return fmt.Errorf("%w: %s %v is owned by shard %d, which is being removed", ErrInvalid, kind, name, o.Shard)
 	}
 	if o.Epoch == 0 {
 		return fmt.Errorf("%w: %s %v has an owner at epoch 0", ErrInvalid, kind, name)

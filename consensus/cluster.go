@@ -20,6 +20,7 @@ import (
 //	protocol            the cluster's protocol version, and that of each process
 //	nodes/<id>          registered nodes
 //	shards/<id>/lease   term, holder, renewals and sync set of a shard
+//	removed/<id>        nodes whose shard was removed from the cluster
 //	routers             the last router incarnation given out
 //	routers/<number>    where the router of a number takes cancel requests
 //	jobs/<id>           reshard jobs, without their moves
@@ -207,3 +208,11 @@ func NextIncarnation(ctx context.Context, store Store) (uint32, error) {
 		return nil
 	})
 }
+
+// RemovedNode marks a node whose shard was removed, so that its data directory is refused.
+type RemovedNode struct {
+	Shard cluster.ShardID `json:"shard"`
+}
+
+// RemovedNodes returns the marks by node ID. A node that starts with an empty directory deletes its mark.
+func RemovedNodes(store Store) Docs[RemovedNode] { return Under[RemovedNode](store, "removed/") }

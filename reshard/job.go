@@ -64,6 +64,10 @@ type Job struct {
 	Finished time.Time         `json:"finished,omitzero"`
 	Shards   []cluster.ShardID `json:"shards"` // all shards afterwards
 	Moves    []Move            `json:"moves"`
+
+	Goal   Goal `json:"goal,omitzero"`
+	Paused bool `json:"paused,omitempty"` // set by operators, like Abort and Limit
+	Limit  Rate `json:"limit,omitempty"`
 }
 
 // Move is a batch of units that goes from one shard to another as a whole.

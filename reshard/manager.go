@@ -20,6 +20,13 @@ type Calls interface {
 	Save(ctx context.Context, job *Job) (abort bool, err error)
 }
 
+// Finisher is implemented by Calls that have work to do after the last move.
+type Finisher interface {
+	// Finish stores new weights and removes the shards that the job has emptied. If such a shard has
+	// received units since the plan was made, it appends moves to the job instead. It is idempotent.
+	Finish(ctx context.Context, job *Job) error
+}
+
 // Manager drives reshard jobs. One Manager at a time drives a
 // job; another one may take it up where the last left it.
 type Manager struct {
@@ -43,7 +50,12 @@ func (g *Manager) Run(ctx context.Context, job *Job) error {
 		return err
 	}
 	job.State, job.Error = Copying, ""
-	for i := range job.Moves {
+	for i := 0; ; i++ {
+		if i == len(job.Moves) {
+			if err := g.finish(ctx, job); err != nil || job.State.Ended() {
+				return err
+			}
+		}
 		m := &job.Moves[i]
 		if m.State == Planned && job.Abort {
 			job.Error = canceled
@@ -57,6 +69,34 @@ func (g *Manager) Run(ctx context.Context, job *Job) error {
 			job.Error = m.Error
 			g.cancelRest(job, i+1)
 			return g.end(ctx, job, Aborted)
+		}
+	}
+}
+
+// finish runs after the last move. Unless it fails, it either ends the job or appends moves to it. It
+// retries until an operator aborts the job, because it may be waiting for clients.
+func (g *Manager) finish(ctx context.Context, job *Job) error {
+	finisher, ok := g.calls.(Finisher)
+	for tries, planned := 0, len(job.Moves); ok; tries++ {
+		err := finisher.Finish(ctx, job)
+		if len(job.Moves) > planned {
+			job.Error = ""
+			return nil
+		}
+		if err == nil {
+			break
+		}
+		job.Error = err.Error()
+		g.log.Info("reshard is waiting", "job", job.ID, "err", err)
+		if err := errors.Join(ctx.Err(), g.save(ctx, job)); err != nil {
+			return err
+		}
+		if job.Abort {
+			job.Error = canceled
+			return g.end(ctx, job, Aborted)
+		}
+		if err := g.wait(ctx, tries); err != nil {
+			return err
 		}
 	}
 	job.Error = ""
@@ -78,7 +118,7 @@ func (g *Manager) prepare(ctx context.Context, job *Job) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if job.Error = err.Error(); !job.begun() && (tries >= maxRetries || errors.Is(err, ErrRefused)) {
+		if job.Error = err.Error(); !job.begun() && (tries >= maxRetries && !errors.Is(err, ErrBusy) || errors.Is(err, ErrRefused)) {
 			g.cancelRest(job, 0)
 			return g.end(ctx, job, Aborted)
 		}
@@ -101,6 +141,9 @@ func (g *Manager) save(ctx context.Context, job *Job) error {
 
 // ErrRefused is wrapped by what makes a job impossible, so that trying again is no use.
 var ErrRefused = errors.New("the reshard cannot be done")
+
+// ErrBusy is wrapped by a failure that lasts until clients release something. The job does not give up.
+var ErrBusy = errors.New("waiting for clients")
 
 func (g *Manager) cancelRest(job *Job, from int) {
 	for i := from; i < len(job.Moves); i++ {

@@ -31,7 +31,6 @@ func Plan(m *cluster.Map, shards []hashring.Shard, weights Weights, zones Zones)
 	if len(shards) == 0 {
 		return nil, errors.New("a cluster needs at least one shard")
 	}
-	var all []Move
 	old := make([]cluster.ShardID, len(m.Slots))
 	for i, o := range m.Slots {
 		old[i] = o.Shard
@@ -55,6 +54,12 @@ func Plan(m *cluster.Map, shards []hashring.Shard, weights Weights, zones Zones)
 			planCells(t, p.cells, p.shards, weights, moves)
 		}
 	}
+	return batches(moves), nil
+}
+
+// batches turns the units of each pair of source and target into moves of at most UnitsPerMove.
+func batches(moves map[[2]cluster.ShardID][]Unit) []Move {
+	var all []Move
 	pairs := make([][2]cluster.ShardID, 0, len(moves))
 	for p := range moves {
 		pairs = append(pairs, p)
@@ -65,7 +70,7 @@ func Plan(m *cluster.Map, shards []hashring.Shard, weights Weights, zones Zones)
 			all = append(all, Move{ID: len(all) + 1, From: p[0], To: p[1], Units: chunk, State: Planned})
 		}
 	}
-	return all, nil
+	return all
 }
 
 // part is what of a table spreads over some shards.

@@ -25,9 +25,11 @@ const (
 	Announced Version = 2
 	// PagedMap stores the owners of cells and ranges in pages beside the cluster map.
 	PagedMap Version = 3
+	// Elastic adds the removal of shards, weights, rebalancing, and the pausing and throttling of jobs.
+	Elastic Version = 4
 
 	// Newest is the highest version that this build supports.
-	Newest = PagedMap
+	Newest = Elastic
 )
 
 // Key is where the control store keeps the Cluster.

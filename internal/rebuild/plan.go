@@ -129,7 +129,8 @@ func (p *planner) shards() []cluster.Shard {
 	byID := map[cluster.ShardID]cluster.Shard{}
 	for _, s := range known {
 		s.Nodes = slices.DeleteFunc(slices.Clone(s.Nodes), func(n cluster.Node) bool { return slices.Contains(p.Without, n.ID) })
-		if p.remembered == nil {
+		s.Yielding = false // the job that was draining a shard is lost with the store
+		if p.remembered == nil || s.State == cluster.Draining {
 			s.State = cluster.Active
 		}
 		byID[s.ID] = s
