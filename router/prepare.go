@@ -27,7 +27,7 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 		return t.refusePrepare(ctx, types.Errorf("0A000", "cannot PREPARE a transaction that has changed the schema").
 			WithHint("COMMIT is atomic over all shards; no prepared transaction is needed for it."))
 	}
-	m, err := t.r.clusterMap()
+	m, err := awaitDuties(ctx, t.r)
 	if err != nil {
 		return t.refusePrepare(ctx, err)
 	}
@@ -49,6 +49,20 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 		return public(err)
 	}
 	return nil
+}
+
+// awaitDuties returns the cluster map once its lowest shard is not yielding its duties, or after
+// Limits.Hold; the shard then refuses the transaction.
+func awaitDuties(ctx context.Context, r *Router) (*cluster.Map, error) {
+	for deadline := time.Now().Add(r.o.Limits.Hold); ; {
+		m, err := r.clusterMap()
+		if err != nil || !m.Lowest().Yielding || time.Now().After(deadline) {
+			return m, err
+		}
+		if err := sleep(ctx, 10*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
 }
 
 func (t *Tx) refusePrepare(ctx context.Context, err error) error {

@@ -459,3 +459,8 @@ func (t *trainer) moveRows(ctx context.Context) error {
 	return types.Errorf("55P03", "training did not finish: rows of table %q are still locked", t.rel.Name).
 		WithHint("End the transactions that hold them and CALL helios.train again.")
 }
+
+// ResolveTable finds the table that an argument of a procedure names, which the session must own.
+func ResolveTable(r *Router, info *session.Info, name string) (*catalog.Relation, error) {
+	return r.ownTable(name, info)
+}

@@ -176,6 +176,11 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
+			done, err := admitAdvisory(e, c)
+			if err != nil {
+				return types.Null, err
+			}
+			defer done()
 			id, err := e.advisoryID(c)
 			if err != nil {
 				return types.Null, err

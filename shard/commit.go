@@ -101,6 +101,9 @@ func (t *Tx) mayCommit() error {
 		return err
 	}
 	err := t.e.mayWrite(&t.units)
+	if err == nil {
+		err = t.e.mu.roster.mayCommit(t.e.opts.ID)
+	}
 	if err != nil && t.last.schema != 0 {
 		return types.Errorf("ZH001", "stale map: %w", err) // a router runs a statement again that was alone
 	}

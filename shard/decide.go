@@ -299,6 +299,9 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 		if _, working := s.mu.inParts[gid]; !t.Spilled() && (working || s.isPrepared(gid)) {
 			return nil, errGIDInUse(gid)
 		}
+		if err := s.mu.roster.mayPrepare(gid, own.Own()); err != nil {
+			return nil, err
+		}
 		if own.Own() {
 			if _, used := s.preparedAs(own.Name); used {
 				return nil, errGIDInUse(own.Name)

@@ -146,7 +146,7 @@ func (d *dropping) flush(ctx context.Context) error {
 	}
 	s := d.s
 	_, err := s.logRecord(ctx, wal.TypeDrop, 0, func(ts hlc.Timestamp) ([]byte, error) {
-		if d.common && s.mu.joined {
+		if d.common && s.mu.roster.joined(s.opts.ID) {
 			return nil, errJoined
 		}
 		for _, u := range d.units {

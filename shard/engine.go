@@ -30,6 +30,7 @@ type Engine struct {
 	o         EngineOptions
 	functions []*builtin.Func
 	rowIDs    atomic.Int64
+	lockers   atomic.Int64 // requests of routers for advisory locks that are in progress
 
 	held struct {
 		sync.Mutex

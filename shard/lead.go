@@ -386,6 +386,13 @@ func (s *Shard) askLater(gid string) {
 
 // tell tells a participant what became of a transaction.
 func (s *Shard) tell(ctx context.Context, participant twophase.ShardID, gid twophase.GID, o twophase.Outcome) {
+	s.mu.Lock()
+	removed := s.mu.roster.lacks(participant) // it left with nothing prepared
+	s.mu.Unlock()
+	if removed {
+		s.heard(gid.String(), participant)
+		return
+	}
 	if err := s.opts.Peers.Resolve(ctx, participant, gid, o); err != nil {
 		s.logger.Debug("deliver", "gid", gid, "shard", participant, "err", err)
 		return

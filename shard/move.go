@@ -67,8 +67,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 // noteMap takes what the shard need not log of a map; mu is held.
 func (s *Shard) noteMap(m *cluster.Map) {
 	s.mu.adopted, s.mu.members = max(s.mu.adopted, m.Ownership), max(s.mu.members, m.Members)
-	me, ok := m.Shard(s.opts.ID)
-	s.mu.joined = ok && me.State != cluster.Joining
+	s.mu.roster = roster{m}
 }
 
 // OwnAll makes a shard that is a cluster of its own the owner of every slot; units of

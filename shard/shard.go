@@ -106,7 +106,7 @@ type Shard struct {
 		read        rowsRead           // of the one that was read last
 		adopted     uint64             // ownership version of the map adopted last
 		members     uint64             // and the version in which its set of shards changed last
-		joined      bool               // it says that this shard has what every shard has
+		roster      roster             // the shards of that map
 		closed      hlc.Timestamp
 		horizon     hlc.Timestamp // the primary's for garbage, as a standby heard of it
 		draining    bool
@@ -206,6 +206,7 @@ type preparedTx struct {
 type counters struct {
 	logWrites atomic.Int64
 	restarts  atomic.Int64
+	accesses  accessLog
 }
 
 const (

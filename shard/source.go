@@ -152,6 +152,11 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	if err := t.inForce(only); err != nil {
 		return nil, err
 	}
+	if restricted && sampled() {
+		for _, n := range only {
+			t.accesses.add(t, placement.Unit{Space: space, N: n}, nil)
+		}
+	}
 	err = s.e.waitFor(ctx, func() (bool, error) {
 		if s.e.mu.leading { // a move may have ended since the statement began, while this waited above all
 			if err := s.e.notBefore(s.m.version); err != nil {
@@ -471,6 +476,9 @@ func (t *table) unitsOf(values []types.Value, units *ownedSet) []uint32 {
 	}
 	if u.Space != units.space || !units.has(u.N) {
 		return nil
+	}
+	if sampled() {
+		t.accesses.add(t, u, key)
 	}
 	i, _ := slices.BinarySearch(all, u.N)
 	return all[i : i+1]

@@ -12,6 +12,8 @@ import (
 type table struct {
 	*tablecodec.Table
 	byKey *scanCount // counts reads by primary key; nil if the table has none
+
+	accesses *accessLog
 }
 
 // table returns the compiled form of a relation, from the cache if possible.
@@ -23,7 +25,7 @@ func (s *Shard) table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Re
 	if err != nil {
 		return nil, err
 	}
-	t := &table{Table: compiled}
+	t := &table{Table: compiled, accesses: &s.counters.accesses}
 	if rel.PrimaryKey != nil {
 		t.byKey = s.scanned(rel.PrimaryKey.OID)
 	}

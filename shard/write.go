@@ -75,6 +75,9 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 	if err != nil {
 		return 0, err
 	}
+	if sampled() && t.Placer.Spread() {
+		t.accesses.addRow(t, u, row)
+	}
 	return u.N, s.touch(ctx, t, u)
 }
 

@@ -1,0 +1,150 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
+)
+
+// roster answers questions about the set of shards from the map that a shard adopted last. It
+// enforces the rules under which a shard leaves the cluster (T26). Without a map it permits everything.
+type roster struct{ m *cluster.Map }
+
+// joined reports whether a shard is in the map and has received the catalog and reference tables.
+func (r roster) joined(id cluster.ShardID) bool {
+	if r.m == nil {
+		return false
+	}
+	s, ok := r.m.Shard(id)
+	return ok && s.State != cluster.Joining
+}
+
+// lacks reports whether a shard is known not to be in the map.
+func (r roster) lacks(id cluster.ShardID) bool {
+	if r.m == nil {
+		return false
+	}
+	_, ok := r.m.Shard(id)
+	return !ok
+}
+
+// left reports whether a shard is leaving the map, or is not in it.
+func (r roster) left(id cluster.ShardID) bool {
+	if r.m == nil {
+		return false
+	}
+	s, ok := r.m.Shard(id)
+	return !ok || s.State == cluster.Dead
+}
+
+// hasDuties reports whether a shard accepts new advisory locks and clients' prepared transactions.
+func (r roster) hasDuties(id cluster.ShardID) bool {
+	if r.m == nil {
+		return true
+	}
+	lowest := r.m.Lowest()
+	return lowest.ID == id && !lowest.Yielding
+}
+
+// mayCommit refuses a commit or a prepare on a shard that has left. Such a shard owns no rows, but it
+// could still coordinate a transaction whose first statement changed nothing.
+func (r roster) mayCommit(self cluster.ShardID) error {
+	if r.left(self) {
+		return errShardLeft(self)
+	}
+	return nil
+}
+
+// mayPrepare refuses a transaction whose coordinator shard has left, because nobody could decide it.
+// own is true if a client prepares the transaction and this shard coordinates it.
+func (r roster) mayPrepare(gid string, own bool) error {
+	coordinator := deciderOf(gid)
+	switch {
+	case coordinator != 0 && r.left(coordinator):
+		return errShardLeft(coordinator)
+	case own && !r.hasDuties(coordinator):
+		return types.Errorf("40001", "could not prepare: prepared transactions are moving to another shard").WithHint("Run the transaction again.")
+	}
+	return nil
+}
+
+func errShardLeft(id cluster.ShardID) error {
+	return types.Errorf("40001", "could not commit: shard %d has left the cluster", id).WithHint("Run the transaction again.")
+}
+
+// admitAdvisory admits a router's request for an advisory lock, and counts it until done is called.
+// A shard that has yielded its duties admits only sessions that hold a lock, so that they can finish.
+// Other sessions get 57P03, on which their router retries with a newer map.
+func admitAdvisory(e *Engine, c *conn) (done func(), err error) {
+	c.mu.Lock()
+	holds := len(c.mu.locks.keys) > 0
+	c.mu.Unlock()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !holds && routes(c.info) && !e.mu.roster.hasDuties(e.opts.ID) {
+		return nil, types.Errorf("57P03", "advisory locks are moving to another shard")
+	}
+	e.lockers.Add(1)
+	return func() { e.lockers.Add(-1) }, nil
+}
+
+// duties returns the version of the adopted map, the advisory locks that are held or requested, and
+// the transactions that clients have prepared here. If that map makes the shard yield and both counts
+// are 0, they stay 0.
+func duties(e *Engine) (version uint64, locks, prepared int) {
+	e.mu.Lock()
+	if m := e.mu.roster.m; m != nil {
+		version = m.Version
+	}
+	for name := range e.mu.prepared {
+		if gid, err := twophase.ParseGID(name); err == nil && gid.Own() && gid.Owner == e.opts.ID {
+			prepared++
+		}
+	}
+	e.mu.Unlock()
+	requests := int(e.lockers.Load()) // read first: a request enters the lock table before it ends
+	for _, h := range e.locks.List() {
+		if h.Key[0] == 'a' {
+			locks++
+		}
+	}
+	return version, max(locks, requests), prepared
+}
+
+// involving counts what a shard must finish before the shard leaving can be removed: the prepared
+// transactions that leaving coordinates or, on that shard itself, everything prepared or being decided.
+func involving(e *Engine, leaving cluster.ShardID) (n int) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if leaving == e.opts.ID {
+		return len(e.mu.prepared) + len(e.mu.deciding) + len(e.mu.inParts)
+	}
+	for gid := range e.mu.prepared {
+		if deciderOf(gid) == leaving {
+			n++
+		}
+	}
+	for gid := range e.mu.inParts {
+		if deciderOf(gid) == leaving {
+			n++
+		}
+	}
+	return n
+}
+
+// rosterFunctions tell the reshard driver when the set of shards may change.
+func rosterFunctions(e *Engine) []*builtin.Func {
+	return []*builtin.Func{
+		function("duties", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+			version, locks, prepared := duties(e)
+			return types.Text(fmt.Sprint(version, locks, prepared)), e.serving()
+		}),
+		function("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+			return types.Int(int64(involving(e, cluster.ShardID(a[0].AsInt())))), e.serving()
+		}),
+	}
+}

@@ -1,0 +1,188 @@
+package shard
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// A shard samples accesses to measure the load on its units and shard keys. An access is a lookup by
+// shard key, an inserted or updated row, or a cell that a statement names.
+const (
+	accessSampling = 16      // one access in so many is recorded
+	accessesKept   = 1 << 14 // samples
+	accessWindow   = time.Minute
+	accessKeyBytes = 128 // at which the text of a key is cut
+)
+
+// sampled decides whether to record an access. It is all that the other accesses pay.
+func sampled() bool { return rand.Uint32()%accessSampling == 0 }
+
+// accessed identifies what was accessed. key is empty if the table has no visible shard key.
+type accessed struct {
+	unit  placement.Unit
+	table types.OID
+	key   string
+}
+
+type accessSample struct {
+	accessed
+	at time.Time
+}
+
+// accessLog is a ring of the newest samples. The zero value is empty.
+type accessLog struct {
+	mu struct {
+		sync.Mutex
+		ring []accessSample
+		next int // the oldest sample, once the ring is full
+	}
+}
+
+// addRow records an access to the shard key of a row.
+func (l *accessLog) addRow(t *table, u placement.Unit, row types.Row) {
+	var room [4]types.Value
+	key := room[:0]
+	for _, n := range t.Rel.Placement.KeyColumns {
+		if t.Rel.Columns[n-1].Hidden {
+			key = nil
+			break
+		}
+		key = append(key, row[n-1])
+	}
+	l.add(t, u, key)
+}
+
+// add records an access. key holds the values of the table's shard key, or is nil.
+func (l *accessLog) add(t *table, u placement.Unit, key []types.Value) {
+	var room [64]byte
+	text := room[:0]
+	for i, v := range key {
+		if i > 0 {
+			text = append(text, ", "...)
+		}
+		if !v.IsNull() {
+			text = types.AppendText(text, t.Rel.Columns[t.Rel.Placement.KeyColumns[i]-1].Type, v, nil)
+		}
+	}
+	sample := accessSample{accessed{u, t.Rel.OID, string(text[:min(len(text), accessKeyBytes)])}, time.Now()}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.mu.ring) < accessesKept {
+		l.mu.ring = append(l.mu.ring, sample)
+		return
+	}
+	l.mu.ring[l.mu.next] = sample
+	l.mu.next = (l.mu.next + 1) % accessesKept
+}
+
+// perMinute estimates the accesses of the last minute. If the ring covers less, it extrapolates.
+func (l *accessLog) perMinute(now time.Time) map[accessed]int64 {
+	l.mu.Lock()
+	ring, oldest := slices.Clone(l.mu.ring), l.mu.next
+	l.mu.Unlock()
+	span := accessWindow
+	if len(ring) == accessesKept {
+		span = max(time.Millisecond, min(span, now.Sub(ring[oldest].at)))
+	}
+	counts := map[accessed]int64{}
+	for _, s := range ring {
+		if now.Sub(s.at) <= accessWindow {
+			counts[s.accessed] += accessSampling
+		}
+	}
+	for a, n := range counts {
+		counts[a] = int64(float64(n) * float64(time.Minute) / float64(span))
+	}
+	return counts
+}
+
+// sizeSampleBytes is how much of one table's rows in one unit is read to measure them.
+const sizeSampleBytes = 512 << 10
+
+// unitSizes measures the live rows of each unit that the shard owns, a line each: space, number and
+// bytes before compression. Unlike UnitBytes it counts rows that are not flushed, and is exact for
+// small units.
+func unitSizes(ctx context.Context, s *Shard) (string, error) {
+	s.mu.Lock()
+	var owned []placement.Unit
+	for u, x := range s.mu.units.state {
+		if x.State != record.UnitGone {
+			owned = append(owned, u)
+		}
+	}
+	s.mu.Unlock()
+	flush := sync.OnceValue(s.store().Flush)
+	var b strings.Builder
+	for _, u := range owned {
+		var sum int64
+		for _, r := range s.Ranges([]placement.Unit{u}) {
+			n, err := rangeSize(ctx, s.store(), r[0], r[1], flush)
+			if err != nil {
+				return "", err
+			}
+			sum += n
+		}
+		fmt.Fprintln(&b, u.Space, u.N, sum)
+	}
+	return b.String(), ctx.Err()
+}
+
+// rangeSize reads the first rows of a key range, and extrapolates by their share of its size on disk.
+func rangeSize(ctx context.Context, store *storage.Store, lo, hi []byte, flush func() error) (int64, error) {
+	sn := store.Snapshot(store.Visible(), skipIntents)
+	defer sn.Close()
+	it := sn.Scan(lo, hi, false)
+	it.Heed(ctx)
+	var read int64
+	var last []byte
+	for last == nil && it.Next() {
+		v := it.Version()
+		if read += int64(len(v.Key) + len(v.Value)); read >= sizeSampleBytes {
+			last = append(slices.Clone(v.Key), 0)
+		}
+	}
+	if err := it.Close(); err != nil || last == nil {
+		return read, err
+	}
+	if err := flush(); err != nil {
+		return 0, err
+	}
+	part, err := store.Size(lo, last)
+	if err != nil || part == 0 {
+		return read, err
+	}
+	whole, err := store.Size(lo, hi)
+	return max(read, int64(float64(read)*float64(whole)/float64(part))), err
+}
+
+// usageFunctions report sizes and load to the reshard driver.
+func usageFunctions(e *Engine) []*builtin.Func {
+	return []*builtin.Func{
+		function("unit_sizes", types.TextOID, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
+			text, err := unitSizes(ctx, e.Shard)
+			if err != nil {
+				return types.Null, sqlError(err)
+			}
+			return types.Text(text), e.serving()
+		}),
+		// A line for each key: space, unit, accesses per minute, table, and the key as a Go string literal.
+		function("accesses", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+			var b strings.Builder
+			for a, n := range e.counters.accesses.perMinute(time.Now()) {
+				fmt.Fprintf(&b, "%d %d %d %d %q\n", a.unit.Space, a.unit.N, n, a.table, a.key)
+			}
+			return types.Text(b.String()), e.serving()
+		}),
+	}
+}
