@@ -95,13 +95,13 @@ var layers = map[string]layer{
 	}},
 
 	"reshard/driver": {8, []string{
-		"internal/copystatus", "cluster", "consensus", "hashring", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
+		"internal/copystatus", "internal/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
 		"internal/copystatus", "internal/logtail", "internal/record", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":            {8, []string{"internal/routers", "internal/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "reshard", "router", "session", "shard", "types"}},
+	"admin":            {8, []string{"internal/routers", "internal/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
 	"internal/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/protocol", "internal/record", "placement"}},
 	"node":             {9, below},
 

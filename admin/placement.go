@@ -153,6 +153,7 @@ func jobRows(jobs []reshard.Job) []types.Row {
 			lsn(j.ID), types.Text(string(j.State)), types.Int(int64(j.Target)), types.Int(int64(j.Streams)),
 			types.Int(int64(done)), types.Int(int64(total)), types.Int(copied), types.Int(bytes), moment(j.Started), moment(j.Finished),
 			pause, types.Int(int64(retries)), text(failure),
+			types.Text(j.Goal.Operation()), types.Bool(j.Paused && !j.State.Ended()), types.Int(int64(j.Limit.MBPerSecond())),
 		})
 	}
 	return rows

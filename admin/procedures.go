@@ -38,6 +38,8 @@ type Procedures struct {
 	Drill func(ctx context.Context, standby string) ([]DrillStep, error)
 	// Plan gives the moves that Reshard would make.
 	Plan func(ctx context.Context, target int) ([]reshard.Move, error)
+	// Mover runs the other operations that move data.
+	Mover *Mover
 }
 
 // Table is what a procedure returns.
@@ -92,14 +94,14 @@ var procedures = append([]procedure{
 	{"helios.remove_node", []param{{name: "node", typ: types.TextOID}}, (*Procedures).remove, false},
 	{"helios.reshard", []param{
 		{name: "target_shards", typ: types.Int8OID, low: 1, high: shardsMax},
-		{name: "parallel_streams", typ: types.Int8OID, optional: true, def: types.Int(streamsDefault), low: 1, high: streamsMax},
+		streamsParam, limitParam,
 	}, (*Procedures).reshard, false},
 	{"helios.reshard_abort", nil, (*Procedures).abort, false},
 	{"helios.train", []param{
 		{name: "table_name", typ: types.TextOID},
 		{name: "cells", typ: types.Int8OID, optional: true, def: types.Int(0), low: 1, high: cellsMax},
 	}, (*Procedures).train, true},
-}, observerProcedures...)
+}, append(moverProcedures(), observerProcedures...)...)
 
 // Names lists the procedures, with their schema.
 func (p *Procedures) Names() []string {
@@ -174,6 +176,9 @@ func noStandby() error {
 }
 
 func (p *Procedures) reshard(ctx context.Context, _ *session.Info, args []types.Value) (*Table, error) {
+	if !args[2].IsNull() {
+		return p.submit(ctx, reshard.Request{Shards: int(args[0].AsInt())}, args[1], args[2])
+	}
 	if p.Reshard == nil {
 		return nil, oneShard("resharding")
 	}
@@ -205,7 +210,7 @@ func oneShard(what string) error {
 
 // Functions are the set-returning functions of schema helios.
 func (p *Procedures) Functions() []Function {
-	return []Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction()}
+	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction()}, p.moverFunctions()...)
 }
 
 // planFunction is helios.reshard_plan: it shows what a reshard would move.

@@ -86,7 +86,7 @@ func TestProceduresRefuse(t *testing.T) {
 		{"helios.reshard", nil, "42883", "procedure helios.reshard() does not exist"},
 		{"helios.reshard", []session.Arg{integer("shards", 3)}, "42883", "procedure helios.reshard(shards => integer) does not exist"},
 		{"helios.reshard", []session.Arg{integer("", 3), integer("target_shards", 4)}, "42883", "procedure helios.reshard(integer, target_shards => integer) does not exist"},
-		{"helios.reshard", []session.Arg{integer("", 1), integer("", 2), integer("", 3)}, "42883", "procedure helios.reshard(integer, integer, integer) does not exist"},
+		{"helios.reshard", []session.Arg{integer("", 1), integer("", 2), integer("", 3), integer("", 4)}, "42883", "procedure helios.reshard(integer, integer, integer, integer) does not exist"},
 		{"helios.reshard", []session.Arg{numeric}, "42883", "procedure helios.reshard(numeric) does not exist"},
 		{"helios.reshard", []session.Arg{integer("target_shards", 3), integer("", 4)}, "42601", "positional argument cannot follow named argument"},
 		{"helios.reshard", []session.Arg{integer("target_shards", 3), integer("target_shards", 4)}, "42601", `argument name "target_shards" used more than once`},

@@ -72,7 +72,7 @@ var views = []view{
 		log_term bigint`},
 	{16417, 16457, reshardJobs, `id bigint, state text, target_shards integer, parallel_streams integer, moves_done integer,
 		moves_total integer, rows_copied bigint, bytes_copied bigint, started_at timestamptz, finished_at timestamptz,
-		last_pause_ms bigint, retries integer, error text`},
+		last_pause_ms bigint, retries integer, error text, operation text, paused boolean, max_mb_per_second integer`},
 	{16418, 16458, reshardMoves, `job bigint, move integer, from_shard integer, to_shard integer, units integer, state text,
 		rows_copied bigint, bytes_copied bigint, pause_ms bigint, retries integer, error text, copy_ms bigint`},
 	{16419, 16459, vectorIndexes, `node_id text, shard integer, table_name text, index_name text, state text, rows bigint,

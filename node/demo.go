@@ -14,6 +14,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -142,6 +143,10 @@ func (d *demo) start(ctx context.Context) (password string, err error) {
 	var founding []cluster.Shard
 	for _, id := range shards {
 		s, err := d.startPair(ctx, id)
+		if errors.Is(err, errShardRemoved) { // the demo stopped during the removal
+			d.discard(id, nil)
+			continue
+		}
 		if err != nil {
 			return "", err
 		}
@@ -173,7 +178,7 @@ func (d *demo) passwords() (string, error) {
 	if path == "" {
 		path = filepath.Join(d.dir, "password")
 	}
-	if !exists(path) && exists(filepath.Join(d.dir, nodeID(1, "a"))) {
+	if !exists(path) && len(d.stored()) > 0 {
 		return "", fmt.Errorf("%s holds a cluster, but %s has no password for it: pass the --password-file that it was created with", d.dir, path)
 	}
 	password, _, err := secretFile(path, "password")
@@ -188,13 +193,23 @@ func (d *demo) passwords() (string, error) {
 	return password, err
 }
 
+// stored lists the shards that the data directory has. Their numbers have gaps after a drain.
+func (d *demo) stored() (ids []cluster.ShardID) {
+	entries, _ := os.ReadDir(d.dir) // start has created it
+	for _, e := range entries {
+		var id cluster.ShardID
+		if _, err := fmt.Sscanf(e.Name(), "s%da", &id); err == nil && e.Name() == nodeID(id, "a") {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // known lists the shards that the data directory has, or those of a new cluster.
 func (d *demo) known() []cluster.ShardID {
-	var ids []cluster.ShardID
-	for id := cluster.ShardID(1); exists(filepath.Join(d.dir, nodeID(id, "a"))); id++ {
-		ids = append(ids, id)
-	}
-	for len(ids) < d.o.Shards && !exists(filepath.Join(d.dir, nodeID(1, "a"))) {
+	ids := d.stored()
+	for isNew := len(ids) == 0; isNew && len(ids) < d.o.Shards; {
 		ids = append(ids, cluster.ShardID(len(ids)+1))
 	}
 	return ids
@@ -223,6 +238,10 @@ func (d *demo) startPair(ctx context.Context, id cluster.ShardID) (cluster.Shard
 		go func() { // ends with the process: a node that fails ends the demo
 			select {
 			case err := <-m.failed:
+				if errors.Is(err, errShardRemoved) {
+					d.discard(id, m)
+					return
+				}
 				select {
 				case d.failed <- err:
 				default:
@@ -238,11 +257,37 @@ func (d *demo) startPair(ctx context.Context, id cluster.ShardID) (cluster.Shard
 // addShards starts pairs for a reshard.
 func (d *demo) addShards(ctx context.Context, ids []cluster.ShardID) error {
 	for _, id := range ids {
+		if wasRemoved(ctx, memberOptions{id: nodeID(id, "a"), store: d.observer.store}) {
+			d.discard(id, nil) // unless its nodes have noticed already
+		} else if slices.Contains(d.stored(), id) { // still running after an aborted job
+			continue
+		}
 		if _, err := d.startPair(context.WithoutCancel(ctx), id); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// discard stops the nodes of a shard that is not in the cluster, and deletes their directories. If
+// reporter is not nil, it does so only while that node is still running.
+func (d *demo) discard(id cluster.ShardID, reporter *member) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if reporter != nil && reporter.ctx.Err() != nil {
+		return
+	}
+	d.members = slices.DeleteFunc(d.members, func(m *member) bool {
+		if m.o.shard == id {
+			m.stop()
+		}
+		return m.o.shard == id
+	})
+	for _, letter := range []string{"b", "a"} {
+		if err := os.RemoveAll(filepath.Join(d.dir, nodeID(id, letter))); err != nil {
+			d.world.Logger.Warn("could not delete the data of a removed shard", "err", err)
+		}
+	}
 }
 
 func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.o.Out, format+"\n", args...) }

@@ -323,6 +323,9 @@ func storeCells(ctx context.Context, maps consensus.Map, table uint32, set clust
 		return nil, types.Errorf("54000", "the table has too many cells or ranges: %w", err).
 			WithHint("Use fewer ranges or centroids. If helios.protocol_versions shows an old version, finish the upgrade.")
 	}
+	if errors.Is(err, cluster.ErrInvalid) && ownedByLeaver(ctx, maps, set) {
+		return nil, types.Errorf("40001", "could not place the table: a shard has left the cluster").WithHint("Run the transaction again.")
+	}
 	return m, err
 }
 
@@ -364,7 +367,7 @@ func (f *front) procedures() *admin.Procedures {
 		Superuser:  func(info *session.Info) bool { return f.isSuperuser(info.User()) },
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
 		Observers: newObserverAdmin(f.o.world, f.o.store, f.o.observers, f.current.Load), Drill: drill{f.peers, f.current.Load}.run,
-		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan,
+		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan, Mover: moverOf(f, jobs),
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)
 		},

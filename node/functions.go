@@ -18,7 +18,10 @@ func (m *member) functions() []*builtin.Func {
 	observers := shard.RouterFunction("observers", types.TextOID, nil, func(context.Context, []types.Value) (types.Value, error) {
 		return types.Text(strings.Join(m.o.observers, ",")), nil
 	})
-	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copies.Functions(), []*builtin.Func{observers})
+	hostsStore := shard.RouterFunction("hosts_store", types.BoolOID, nil, func(context.Context, []types.Value) (types.Value, error) {
+		return types.Bool(m.o.inPrimary), nil
+	})
+	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copies.Functions(), []*builtin.Func{hostsStore, observers})
 }
 
 // setFunctions turns the operators' functions into functions of the executor.

@@ -40,6 +40,7 @@ type memberOptions struct {
 	id, cluster string
 	shard       cluster.ShardID
 	zone        string // in which the shard is when it enters the map
+	weight      int    // with which it enters; 0 is defaultWeight
 	sql, native string // addresses; port 0 takes a free one
 	http        string // of health and metrics; "" for none
 	data        string
@@ -348,6 +349,9 @@ func (m *member) wake() {
 
 func (m *member) watchMap() {
 	err := consensus.ClusterMap(m.o.store).Watch(m.ctx, func(next *cluster.Map) {
+		if _, _, listed := next.Node(m.o.id); !listed && wasRemoved(m.ctx, m.o) {
+			m.fail(errShardRemoved)
+		}
 		if old, ok := m.current.take(next); ok {
 			m.ha.SetPeers(peersOf(next, m.o.shard))
 			m.wires.leave(old, next)

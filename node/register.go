@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,6 +38,9 @@ func (m *member) alone(ctx context.Context) error {
 		return err
 	}
 	if err := sameSecret(ctx, m.o); err != nil {
+		return err
+	}
+	if err := admitAfterRemoval(ctx, m.o, m.dir.id.Slots > 0); err != nil {
 		return err
 	}
 	return m.onlyOne(ctx)
@@ -105,7 +109,7 @@ func (m *member) join(ctx context.Context) error {
 func (m *member) register(ctx context.Context) error {
 	n := m.node()
 	_, err := consensus.Register(ctx, m.o.store, consensus.Node{
-		ID: n.ID, Shard: m.o.shard, SQL: n.SQL, Native: n.Native, HTTP: n.HTTP, Zone: m.o.zone, Weight: defaultWeight, Class: n.Class,
+		ID: n.ID, Shard: m.o.shard, SQL: n.SQL, Native: n.Native, HTTP: n.HTTP, Zone: m.o.zone, Weight: cmp.Or(m.o.weight, defaultWeight), Class: n.Class,
 	})
 	return err
 }
@@ -125,7 +129,7 @@ func (m *member) found(ctx context.Context) error {
 	if !m.o.alone || !m.o.first {
 		return nil
 	}
-	first, err := firstMap(m.o.cluster, m.o.slots, []cluster.Shard{{ID: m.o.shard, Weight: defaultWeight, Zone: m.o.zone, Nodes: []cluster.Node{m.node()}}})
+	first, err := firstMap(m.o.cluster, m.o.slots, []cluster.Shard{{ID: m.o.shard, Weight: cmp.Or(m.o.weight, defaultWeight), Zone: m.o.zone, Nodes: []cluster.Node{m.node()}}})
 	if err != nil {
 		return err
 	}

@@ -11,12 +11,15 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard/driver"
+	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/wal"
 )
@@ -46,6 +49,26 @@ func driverOptions(f *front) driver.Options {
 		},
 		SpreadKeys: func(ctx context.Context) error { return f.router.SpreadKeys(ctx) },
 	}
+}
+
+// moverOf connects the procedures that move data to the driver.
+func moverOf(f *front, jobs *driver.Driver) *admin.Mover {
+	return &admin.Mover{
+		Jobs: jobs, Map: f.current.Load,
+		Catalog: func() *catalog.Catalog { return f.router.Catalog() },
+		Table: func(info *session.Info, name string) (*catalog.Relation, error) {
+			return router.ResolveTable(f.router, info, name)
+		},
+	}
+}
+
+// ownedByLeaver reports whether a set of units names an owner that has left the cluster.
+func ownedByLeaver(ctx context.Context, maps consensus.Map, set cluster.CellSet) bool {
+	m, _, err := maps.Load(ctx)
+	return err == nil && slices.ContainsFunc(set.Cells, func(c cluster.CellOwner) bool {
+		s, _ := m.Shard(c.Shard)
+		return !s.Serves()
+	})
 }
 
 // dialPrimary connects to the replication port of a shard's primary.

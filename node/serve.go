@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/hashring"
 	"github.com/heliosdb/helios/internal/memlimit"
 )
 
@@ -73,6 +74,7 @@ type ServerOptions struct {
 	NodeID         string
 	Shard          uint16 // 0: the cluster is this shard alone
 	Zone           string // of geo-placed tables, whose rows a new shard may get; "" for none
+	Weight         int    // of a new shard: its share of the data; 0 is 100
 	Database       string
 	PasswordFile   string
 	FreeSpaceMin   string      // size such as 512MB; empty for the default, 0 for none
@@ -317,7 +319,7 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 			o.checkPassword(n)
 		}
 	})
-	return waitFor(ctx, n.failed)
+	return exitAfterRemoval(waitFor(ctx, n.failed), n.log)
 }
 
 // withoutObservers lets a primary keep the control store itself, at the port after --ha-bind,
@@ -421,6 +423,10 @@ func (o ServerOptions) memberOptions() (memberOptions, error) {
 	m := memberOptions{
 		id: o.NodeID, cluster: o.Cluster, shard: o.Shard, sql: o.Listen, native: o.Native, data: o.DataDir,
 		http: o.HTTP, first: o.Mode == "primary", alone: o.Shard == 0, primary: o.Primary, database: o.Database, zone: o.Zone,
+		weight: o.Weight,
+	}
+	if o.Weight < 0 || o.Weight > hashring.MaxWeight {
+		return m, fmt.Errorf("--weight %d: use 1 to %d", o.Weight, hashring.MaxWeight)
 	}
 	if m.alone {
 		m.shard = 1

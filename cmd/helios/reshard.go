@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,45 +17,31 @@ import (
 func reshardCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reshard",
-		Short: "Add shards while the cluster stays online",
-		Long: `Add shards while the cluster stays online.
+		Short: "Add, remove and rebalance shards while clients work",
+		Long: `Add, remove and rebalance shards while clients work.
 
-A reshard job copies rows to their new shards over parallel streams. When the checksums of
-source and target match, the moving slots and cells pause for at most half a second for the
-cutover. A job survives the crash of any process, and ends as "done" or "aborted".`,
+Rows move over parallel streams; the moving slots and cells pause for at most half a
+second when their digests are equal on both sides. A job survives the death of any
+process: it ends as "done" or "aborted".`,
 	}
 	cmd.AddCommand(reshardStart(), reshardPlan(), reshardStatus(), reshardAbort())
+	cmd.AddCommand(operationCommands()...)
+	cmd.AddCommand(steeringCommands()...)
 	return cmd
 }
 
 func reshardStart() *cobra.Command {
-	var c client
-	var shards, streams int
-	var wait bool
+	var j jobFlags
+	var shards int
 	cmd := &cobra.Command{
-		Use: "start --shards N", Short: "Start a job that redistributes the data over N shards", Args: cobra.NoArgs,
+		Use: "start --shards N", Short: "Start a job that spreads the data over N shards, more or fewer than there are", Args: cobra.NoArgs,
 		Example: "  helios reshard start --shards 4 --wait",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx := cmd.Context()
-			conn, err := c.connect(ctx, func(m string) { fmt.Fprintln(cmd.ErrOrStderr(), m) })
-			if err != nil {
-				return err
-			}
-			defer conn.Close(context.WithoutCancel(ctx))
-			call := fmt.Sprintf("CALL helios.reshard(target_shards => %d, parallel_streams => %d)", shards, streams)
-			if _, err := conn.Exec(ctx, call, pgx.QueryExecModeSimpleProtocol); err != nil {
-				return err
-			}
-			if !wait {
-				return c.table(ctx, conn, cmd.OutOrStdout(), lastJob)
-			}
-			return c.wait(ctx, conn, cmd.OutOrStdout())
+			return j.start(cmd, "reshard", strconv.Itoa(shards))
 		},
 	}
-	c.flags(cmd)
-	cmd.Flags().IntVar(&shards, "shards", 0, "target number of shards (required)")
-	cmd.Flags().IntVar(&streams, "parallel-streams", 4, "number of copy streams between each source and target shard")
-	cmd.Flags().BoolVar(&wait, "wait", false, "show progress until the job ends")
+	j.flags(cmd)
+	cmd.Flags().IntVar(&shards, "shards", 0, "number of shards afterwards")
 	_ = cmd.MarkFlagRequired("shards")
 	return cmd
 }
@@ -146,13 +133,19 @@ func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (sta
 	var last string
 	for {
 		var movesDone, movesAll, rows, bytes int64
-		err = conn.QueryRow(ctx, `SELECT state, coalesce(error, ''), moves_done, moves_total, rows_copied, bytes_copied
+		var paused bool
+		err = conn.QueryRow(ctx, `SELECT state, coalesce(error, ''), moves_done, moves_total, rows_copied, bytes_copied, paused
 			FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1`, pgx.QueryExecModeSimpleProtocol).
-			Scan(&state, &failure, &movesDone, &movesAll, &rows, &bytes)
+			Scan(&state, &failure, &movesDone, &movesAll, &rows, &bytes, &paused)
 		if err != nil {
 			return "", "", err
 		}
 		line := fmt.Sprintf("%-10s %d of %d moves, %d rows, %d bytes copied", state, movesDone, movesAll, rows, bytes)
+		if paused {
+			line += ", paused"
+		} else if failure != "" && state != "aborted" {
+			line += ", retrying: " + failure
+		}
 		switch {
 		case bar:
 			fmt.Fprintf(out, "\r%s %s\x1b[K", progressBar(movesDone, movesAll), line)

@@ -1,4 +1,4 @@
-// Package driver runs reshard jobs: it adds shards to a cluster and moves units between shards.
+// Package driver runs reshard jobs: it adds and removes shards, and moves units between shards.
 //
 // It is the part of resharding that a router process runs, not an API for applications, which call
 // the SQL procedure helios.reshard instead.
@@ -75,9 +75,13 @@ func (d *Driver) Run(ctx context.Context, holder string, ttl time.Duration) {
 
 // pollJobs runs jobs as they appear, until one fails or ctx ends with the lease.
 func (d *Driver) pollJobs(ctx context.Context) error {
+	balancer := autoBalancer{Driver: d, checked: time.Now()}
 	for {
 		if err := d.runUnfinished(ctx); err != nil {
 			return err
+		}
+		if err := balancer.tick(ctx); err != nil && ctx.Err() == nil {
+			d.o.Logger.Warn("the balancer could not check the cluster", "err", err)
 		}
 		if sleep(ctx, 200*time.Millisecond) != nil {
 			return ctx.Err()

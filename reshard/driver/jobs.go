@@ -11,10 +11,15 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Start stores a job that grows the cluster to target shards, with the given number of parallel
-// streams for each copy, and returns its ID. The router that holds the lease picks the job up. Start
-// fails with SQLSTATE 55006 while another job is unfinished.
+// Start stores a job that brings the cluster to target shards, with the given number of parallel
+// streams for each copy, and returns its ID. It is Submit without further options.
 func (d *Driver) Start(ctx context.Context, target, streams int) (uint64, error) {
+	return d.Submit(ctx, reshard.Request{Shards: target, Streams: streams})
+}
+
+// Submit stores a job and returns its ID. The router that holds the lease picks the job up. Submit
+// fails with SQLSTATE 55006 while another job is unfinished.
+func (d *Driver) Submit(ctx context.Context, r reshard.Request) (uint64, error) {
 	jobs, err := jobHeads(ctx, d.o.Store)
 	if err != nil {
 		return 0, err
@@ -27,11 +32,14 @@ func (d *Driver) Start(ctx context.Context, target, streams int) (uint64, error)
 		}
 		last = max(last, j.ID)
 	}
-	ids, err := d.targetShards(ctx, target)
+	job, m, err := d.resolve(ctx, r)
 	if err != nil {
 		return 0, err
 	}
-	job := reshard.Job{ID: last + 1, Target: target, Streams: streams, State: reshard.Planned, Started: time.Now().UTC(), Shards: ids}
+	if err := d.awaitNodes(ctx, m, job.Shards); err != nil {
+		return 0, err
+	}
+	job.ID, job.State, job.Started = last+1, reshard.Planned, time.Now().UTC()
 	_, swapped, err := jobDoc(d.o.Store, job.ID).Swap(ctx, jobHead{Job: job}, 0)
 	if err == nil && !swapped {
 		err = types.Errorf("55006", "another reshard job was started concurrently")
@@ -39,49 +47,52 @@ func (d *Driver) Start(ctx context.Context, target, streams int) (uint64, error)
 	return job.ID, err
 }
 
-// targetShards returns the IDs of a cluster of target shards: the existing ones, then the lowest
-// unused ones. The nodes of each new shard must have registered, or be started by AddShards.
-func (d *Driver) targetShards(ctx context.Context, target int) ([]cluster.ShardID, error) {
-	m := d.o.Map()
-	var ids []cluster.ShardID
-	for _, s := range m.Shards {
-		ids = append(ids, s.ID)
-	}
-	if target < len(ids) {
-		return nil, types.Errorf("0A000", "reducing the number of shards is not supported").
-			WithHint("The cluster has %d shards. Specify at least that many.", len(ids))
-	}
-	var missing []cluster.ShardID
-	for next := cluster.ShardID(1); len(ids)+len(missing) < target; next++ {
-		if _, ok := m.Shard(next); !ok {
-			missing = append(missing, next)
-		}
-	}
+// awaitNodes checks that each shard which is not in the map has registered nodes. It first starts
+// them if the process can.
+func (d *Driver) awaitNodes(ctx context.Context, m *cluster.Map, ids []cluster.ShardID) error {
+	missing := slices.DeleteFunc(slices.Clone(ids), func(id cluster.ShardID) bool { _, ok := m.Shard(id); return ok })
 	if len(missing) > 0 && d.o.AddShards != nil {
 		if err := d.o.AddShards(ctx, missing); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	nodes, err := d.o.Registered(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, id := range missing {
-		found := false
-		for _, n := range nodes {
-			found = found || n.Shard == id
-		}
-		if !found {
-			return nil, types.Errorf("55000", "shard %d has no nodes", id).
+		if !slices.ContainsFunc(nodes, func(n consensus.Node) bool { return n.Shard == id }) {
+			return types.Errorf("55000", "shard %d has no nodes", id).
 				WithHint("Start its primary and standby with --shard %d; they register automatically.", id)
 		}
 	}
-	return append(ids, missing...), nil
+	return nil
 }
 
 // Abort asks the driver of the unfinished job to abort it, and does not wait for that. It fails with
-// SQLSTATE 55000 if there is no such job.
+// SQLSTATE 55000 if there is no such job, as do SetPaused and SetLimit.
 func (d *Driver) Abort(ctx context.Context) error {
+	return d.steer(ctx, func(j *jobHead) { j.Abort = true })
+}
+
+// SetPaused pauses or resumes the unfinished job, and does not wait for its driver.
+func (d *Driver) SetPaused(ctx context.Context, paused bool) error {
+	if err := d.requireElastic(ctx); err != nil {
+		return err
+	}
+	return d.steer(ctx, func(j *jobHead) { j.Paused = paused })
+}
+
+// SetLimit changes the rate limit of the unfinished job, including the copy that is running.
+func (d *Driver) SetLimit(ctx context.Context, limit reshard.Rate) error {
+	if err := d.requireElastic(ctx); err != nil {
+		return err
+	}
+	return d.steer(ctx, func(j *jobHead) { j.Limit = limit })
+}
+
+// steer changes what operators control in the head of the unfinished job.
+func (d *Driver) steer(ctx context.Context, change func(*jobHead)) error {
 	jobs, err := jobHeads(ctx, d.o.Store)
 	if err != nil {
 		return err
@@ -89,7 +100,7 @@ func (d *Driver) Abort(ctx context.Context) error {
 	for _, j := range jobs {
 		if !j.State.Ended() {
 			_, err := jobDoc(d.o.Store, j.ID).Update(ctx, func(j *jobHead) error {
-				j.Abort = true
+				change(j)
 				return nil
 			})
 			return err

@@ -121,6 +121,9 @@ func (s *storedJob) save(ctx context.Context, store consensus.Store, job *reshar
 func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, head jobHead, moves []reshard.Move) error {
 	for {
 		head.Abort = head.Abort || s.head.Abort
+		if s.rev != 0 {
+			head.Paused, head.Limit = s.head.Paused, s.head.Limit
+		}
 		same := s.rev != 0 && reflect.DeepEqual(head, s.head)
 		writes, err := s.writes(store, id, head, same, moves)
 		if err != nil {
@@ -141,7 +144,7 @@ func (s *storedJob) swap(ctx context.Context, store consensus.Store, id uint64, 
 		if at == s.rev {
 			return fmt.Errorf("another router has taken over reshard job %d", id)
 		}
-		s.head, s.rev = now, at // an operator has asked to abort the job
+		s.head, s.rev = now, at // an operator has aborted, paused or throttled the job
 	}
 }
 

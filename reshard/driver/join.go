@@ -27,7 +27,7 @@ func (v *mover) join(ctx context.Context, job *reshard.Job, id cluster.ShardID) 
 	if s, _ := m.Shard(id); s.State != cluster.Joining { // an earlier driver has activated it
 		return v.awaitAdopted(ctx, m)
 	}
-	j := &joiner{mover: v, job: job, from: v.o.Map().Shards[0].ID, to: id}
+	j := &joiner{mover: v, job: job, from: m.Lowest().ID, to: id}
 	if err := j.stop(ctx); err != nil { // copies of an earlier attempt
 		return err
 	}
@@ -48,7 +48,10 @@ func (v *mover) join(ctx context.Context, job *reshard.Job, id cluster.ShardID) 
 			return err
 		}
 	}
-	return j.admit(ctx)
+	if id > j.from {
+		return j.admit(ctx, 0)
+	}
+	return v.withDutiesYielded(ctx, j.from, func(yielded uint64) error { return j.admit(ctx, yielded) })
 }
 
 // joiner holds the state of one attempt to join a shard.
@@ -152,8 +155,11 @@ func (j *joiner) copyCatalog(ctx context.Context, restart bool) (units string, e
 }
 
 // admit blocks DDL and writes to reference tables, finishes the copies and activates the shard. It
-// also copies the tables that were created or redefined since the last copy began.
-func (j *joiner) admit(ctx context.Context) error {
+// also copies the tables that were created or redefined since the last copy began. yielded is as
+// for setState.
+func (j *joiner) admit(ctx context.Context, yielded uint64) error {
+	j.blocking = true
+	defer func() { j.blocking = false }()
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	conn, err := j.o.Conn(ctx, j.from)
@@ -184,18 +190,29 @@ func (j *joiner) admit(ctx context.Context) error {
 			return err
 		}
 	}
-	return j.activate(ctx, j.to)
+	return j.setState(ctx, j.to, cluster.Active, yielded)
 }
 
-// activate marks a shard as active in the map, and waits until all shards have adopted that map.
-func (v *mover) activate(ctx context.Context, id cluster.ShardID) error {
+// setState adds a shard to those that serve or takes it out, and waits until all shards have adopted
+// that map. If the change gives the cluster another lowest shard, yielded is the version of the map
+// in which the present one was found to hold nothing; otherwise it is 0.
+func (v *mover) setState(ctx context.Context, id cluster.ShardID, state cluster.ShardState, yielded uint64) error {
 	m, err := consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
-		s, ok := now.Shard(id)
-		if !ok || s.State == cluster.Active {
+		if s, ok := now.Shard(id); !ok || s.State == state {
 			return now, nil
 		}
-		s.State = cluster.Active
-		return now.WithShard(s)
+		if yielded != 0 && now.Version != yielded {
+			return nil, errors.New("the cluster map changed while the lowest shard yielded its duties")
+		}
+		return now.Edit(func(next *cluster.Map) error {
+			for i := range next.Shards {
+				s := &next.Shards[i]
+				if s.Yielding = false; s.ID == id {
+					s.State = state
+				}
+			}
+			return nil
+		})
 	})
 	if err != nil {
 		return err
@@ -299,6 +316,9 @@ func (d *Driver) newShard(nodes []consensus.Node, id cluster.ShardID) cluster.Sh
 		s.Nodes = append(s.Nodes, cluster.Node{ID: n.ID, Role: cluster.Candidate, SQL: n.SQL, Native: n.Native, HTTP: n.HTTP, Class: n.Class})
 		if n.Zone != "" {
 			s.Zone = n.Zone
+		}
+		if n.Weight != 0 && n.Weight != d.o.Weight { // a node without --weight registers the default
+			s.Weight = n.Weight
 		}
 	}
 	return s

@@ -21,13 +21,18 @@ type mover struct {
 	stored      storedJob     // the job as last stored
 	verified    comparison    // of the current move
 	compareTime time.Duration // how long its last comparison took
+	blocking    bool          // clients wait for the current copy, so it is neither paused nor limited
 }
 
 // Save stores a job and reports whether an operator has asked to abort it. Before it stores an
-// aborted job, it removes the shards that have not finished joining.
+// aborted job, it removes the shards that have not finished joining, and returns draining shards to
+// service.
 func (v *mover) Save(ctx context.Context, job *reshard.Job) (bool, error) {
 	if job.State == reshard.Aborted {
 		if err := v.removeUnjoined(ctx, job); err != nil {
+			return false, err
+		}
+		if err := v.cancelDrain(ctx); err != nil {
 			return false, err
 		}
 	}
@@ -36,7 +41,17 @@ func (v *mover) Save(ctx context.Context, job *reshard.Job) (bool, error) {
 
 // Do carries out one effect. It reports an error as a Failed event.
 func (v *mover) Do(ctx context.Context, job *reshard.Job, m *reshard.Move, e reshard.Effect) reshard.Event {
-	ev, err := v.do(ctx, job, m, e)
+	var ev reshard.Event
+	attempt := func() (err error) {
+		ev, err = v.do(ctx, job, m, e)
+		return err
+	}
+	var err error
+	if e.Kind == reshard.Copy || e.Kind == reshard.Compare { // later effects hold a seal, or clean up
+		err = v.unlessPaused(ctx, job, attempt)
+	} else {
+		err = attempt()
+	}
 	if err != nil {
 		v.o.Logger.Debug("reshard step failed", "job", job.ID, "move", m.ID, "effect", e.Kind, "err", err)
 		return reshard.Event{Kind: reshard.Failed, Text: err.Error()}
@@ -114,6 +129,9 @@ func copyKey(job *reshard.Job, m *reshard.Move) string { return fmt.Sprintf("%d.
 // the source's log.
 func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, units string) error {
 	v.verified = comparison{}
+	if err := v.obey(ctx, job, m); err != nil {
+		return err
+	}
 	began := time.Now()
 	_, err := v.o.Query(ctx, m.To, "SELECT helios.copy_start($1, $2, $3::int, $4::int)",
 		copyKey(job, m), units, strconv.Itoa(int(m.From)), strconv.Itoa(job.Streams))
@@ -129,9 +147,9 @@ func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, uni
 			m.CopyMS = max(1, time.Since(began).Milliseconds())
 			return nil
 		}
-		if time.Since(checked) > time.Second {
+		if time.Since(checked) > obeyEvery {
 			checked = time.Now()
-			if err := v.checkAbort(ctx, job); err != nil {
+			if err := errors.Join(v.obey(ctx, job, m), v.saveProgress(ctx, job, m)); err != nil {
 				return err
 			}
 		}
@@ -145,7 +163,7 @@ func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, uni
 // can take minutes call it periodically.
 func (v *mover) checkAbort(ctx context.Context, job *reshard.Job) error {
 	if now, _, err := jobDoc(v.o.Store, job.ID).Load(ctx); err == nil && now.Abort && !job.Abort {
-		return errors.New("the job is being aborted")
+		return errAborting
 	}
 	return nil
 }

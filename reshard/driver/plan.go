@@ -3,11 +3,10 @@ package driver
 import (
 	"context"
 	"fmt"
-	"strings"
+	"slices"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/hashring"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql"
@@ -15,9 +14,17 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Prepare joins the new shards of a job and plans its moves. It is idempotent: a driver that resumes
-// the job keeps the stored plan.
+// Prepare joins the new shards of a job, marks those that leave, and plans the moves. It is
+// idempotent: a driver that resumes the job keeps the stored plan.
 func (v *mover) Prepare(ctx context.Context, job *reshard.Job) error {
+	if err := v.editShards(ctx, func(s *cluster.Shard) {
+		s.Yielding = false // left by a driver that failed
+		if s.State == cluster.Active && slices.Contains(job.Goal.Remove, s.ID) {
+			s.State = cluster.Draining
+		}
+	}); err != nil {
+		return err
+	}
 	if len(job.Shards) > 1 {
 		if err := v.o.SpreadKeys(ctx); types.CodeOf(err) == "0A000" {
 			return fmt.Errorf("%w: %w", reshard.ErrRefused, err)
@@ -28,7 +35,7 @@ func (v *mover) Prepare(ctx context.Context, job *reshard.Job) error {
 	m := v.o.Map()
 	for _, id := range job.Shards {
 		if s, ok := m.Shard(id); !ok || s.State == cluster.Joining {
-			if err := v.join(ctx, job, id); err != nil {
+			if err := v.unlessPaused(ctx, job, func() error { return v.join(ctx, job, id) }); err != nil {
 				return fmt.Errorf("shard %d: %w", id, err)
 			}
 		}
@@ -40,61 +47,59 @@ func (v *mover) Prepare(ctx context.Context, job *reshard.Job) error {
 	if err != nil {
 		return err
 	}
-	var shards []hashring.Shard
-	for _, s := range now.Shards {
-		shards = append(shards, hashring.Shard{ID: s.ID, Weight: s.Weight})
-	}
-	weights, err := v.weights(ctx)
-	if err != nil {
-		return err
-	}
-	moves, err := reshard.Plan(now, shards, weights, v.zones(now))
-	if err != nil {
-		return fmt.Errorf("%w: %w", reshard.ErrRefused, err)
-	}
-	bytes, err := v.unitBytes(ctx)
-	if err != nil {
-		return err
-	}
-	job.Moves = reshard.Cut(moves, bytes)
-	return nil
+	job.Moves, err = v.plan(ctx, now, job.Goal)
+	return err
 }
 
 // Plan returns the moves that a job for target shards would make. It changes nothing.
 func (d *Driver) Plan(ctx context.Context, target int) ([]reshard.Move, error) {
-	m := d.o.Map()
-	nodes, err := d.o.Registered(ctx)
+	return d.planRequest(ctx, reshard.Request{Shards: target})
+}
+
+// Preview returns the moves that Submit would plan, each with the size of its rows in Bytes. It
+// changes nothing.
+func (d *Driver) Preview(ctx context.Context, r reshard.Request) ([]reshard.Move, error) {
+	moves, err := d.planRequest(ctx, r)
+	if err != nil || len(moves) == 0 {
+		return nil, err
+	}
+	sizes, err := d.measure(ctx, reshard.ByBytes)
+	for i := range moves {
+		moves[i].Bytes = sizes.Sum(moves[i].Units)
+	}
+	return moves, err
+}
+
+func (d *Driver) planRequest(ctx context.Context, r reshard.Request) ([]reshard.Move, error) {
+	job, m, err := d.resolve(ctx, r)
 	if err != nil {
 		return nil, err
 	}
-	var shards []hashring.Shard
-	for _, s := range m.Shards {
-		shards = append(shards, hashring.Shard{ID: s.ID, Weight: s.Weight})
+	if m, err = d.withNewShards(ctx, m, job.Shards); err != nil {
+		return nil, err
 	}
-	if target < len(shards) {
-		return nil, types.Errorf("0A000", "reducing the number of shards is not supported")
+	return d.plan(ctx, m, job.Goal)
+}
+
+// plan surveys the cluster and returns the moves that reach a goal on map m.
+func (d *Driver) plan(ctx context.Context, m *cluster.Map, goal reshard.Goal) (moves []reshard.Move, err error) {
+	if err := d.o.Renew(ctx); err != nil {
+		return nil, err
 	}
-	for next := cluster.ShardID(1); len(shards) < target; next++ {
-		if _, ok := m.Shard(next); ok {
-			continue
-		}
-		s := d.newShard(nodes, next)
-		shards = append(shards, hashring.Shard{ID: next, Weight: s.Weight})
-		if len(s.Nodes) > 0 { // a plan may include shards that are not started yet
-			if m, err = m.WithShard(s); err != nil {
-				return nil, err
-			}
-		}
+	survey := reshard.Survey{Zones: d.zones(m)}
+	switch {
+	case goal.By != "":
+		survey.Cost, err = d.measure(ctx, goal.By)
+	case len(goal.Units) == 0 || goal.Isolate:
+		survey.Rows, err = d.weights(ctx)
 	}
-	weights, err := d.weights(ctx)
 	if err != nil {
 		return nil, err
 	}
-	moves, err := reshard.Plan(m, shards, weights, d.zones(m))
-	if err != nil {
-		return nil, err
+	if moves, err = goal.Plan(m, survey); err != nil {
+		return nil, fmt.Errorf("%w: %w", reshard.ErrRefused, err)
 	}
-	bytes, err := d.unitBytes(ctx)
+	bytes, err := d.perUnit(ctx, "SELECT helios.unit_bytes()")
 	if err != nil {
 		return nil, err
 	}
@@ -111,6 +116,9 @@ func (d *Driver) weights(ctx context.Context) (reshard.Weights, error) {
 		}
 		text := fmt.Sprintf("SELECT helios_slot, count(*) FROM %s GROUP BY helios_slot", sql.Name{rel.Schema, rel.Name})
 		for _, s := range d.o.Map().Shards {
+			if !s.Serves() {
+				continue
+			}
 			n, ok := s.PrimaryNode()
 			if !ok {
 				return nil, types.Errorf("57P03", "shard %d has no primary", s.ID)
@@ -141,27 +149,4 @@ func (d *Driver) zones(m *cluster.Map) reshard.Zones {
 		}
 	}
 	return out
-}
-
-// unitBytes returns the estimated size of each unit in the cluster.
-func (d *Driver) unitBytes(ctx context.Context) (reshard.Weights, error) {
-	out := reshard.Weights{}
-	for _, s := range d.o.Map().Shards {
-		if s.State == cluster.Joining {
-			continue
-		}
-		text, err := d.o.Query(ctx, s.ID, "SELECT helios.unit_bytes()")
-		if err != nil {
-			return nil, err
-		}
-		for line := range strings.Lines(text) {
-			var u reshard.Unit
-			var bytes int64
-			if _, err := fmt.Sscan(line, &u.Space, &u.N, &bytes); err != nil {
-				return nil, fmt.Errorf("parse the size of a unit: %w", err)
-			}
-			out[u] = bytes
-		}
-	}
-	return out, nil
 }

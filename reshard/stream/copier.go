@@ -126,6 +126,12 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 				if err := c.ingest(running, x); err != nil {
 					return fmt.Errorf("copy a key range: %w", err)
 				}
+				if len(c.units) == 0 { // the catalog, which is copied under a lock
+					continue
+				}
+				if err := c.target.throttle.pay(running, x.bytes); err != nil {
+					return err
+				}
 			}
 			return nil
 		})

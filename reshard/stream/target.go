@@ -33,6 +33,8 @@ type Target struct {
 	ctx context.Context // bounds all copies
 	o   TargetOptions
 
+	throttle throttle // of fetched rows; the tail and the catalog are never limited
+
 	mu struct {
 		sync.Mutex
 		copies map[string]*copier // by the key that the driver derives from job and move
@@ -88,6 +90,10 @@ func (t *Target) Functions() []*builtin.Func {
 				return types.Null, err
 			}
 			return types.Text(t.await(ctx, a[0].AsText(), uint64(a[1].AsInt())).String()), nil
+		}),
+		shard.RouterFunction("copy_limit", types.VoidOID, []types.OID{types.Int8OID}, func(_ context.Context, a []types.Value) (types.Value, error) {
+			t.throttle.setRate(max(0, a[0].AsInt()))
+			return types.Text(""), nil
 		}),
 		shard.RouterFunction("copy_stop", types.VoidOID, []types.OID{text}, func(_ context.Context, a []types.Value) (types.Value, error) {
 			t.stop(a[0].AsText())

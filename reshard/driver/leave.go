@@ -1,0 +1,309 @@
+package driver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/reshard"
+)
+
+// Finish implements reshard.Finisher.
+func (v *mover) Finish(ctx context.Context, job *reshard.Job) error {
+	if job.Goal.IsZero() {
+		return nil
+	}
+	return v.unlessPaused(ctx, job, func() error {
+		if added, err := v.planLeftovers(ctx, job); added || err != nil {
+			return err
+		}
+		if err := v.editShards(ctx, func(s *cluster.Shard) {
+			if !slices.Contains(job.Goal.Remove, s.ID) {
+				*s = job.Goal.Apply(*s)
+			}
+		}); err != nil {
+			return err
+		}
+		// Highest first, so that the duties of the lowest shard move only once.
+		for _, id := range slices.Backward(job.Goal.Remove) {
+			if err := v.remove(ctx, id); err != nil {
+				return fmt.Errorf("remove shard %d: %w", id, err)
+			}
+		}
+		return nil
+	})
+}
+
+// planLeftovers appends moves for the units that DDL or training has placed on an emptied shard since
+// the job was planned.
+func (v *mover) planLeftovers(ctx context.Context, job *reshard.Job) (added bool, err error) {
+	m, _, err := consensus.ClusterMap(v.o.Store).Load(ctx)
+	if err != nil || !slices.ContainsFunc(m.Shards, func(s cluster.Shard) bool { return job.Goal.Empties(s.ID) }) {
+		return false, err
+	}
+	if err := v.o.Renew(ctx); err != nil {
+		return false, err
+	}
+	moves, err := job.Goal.Plan(m, reshard.Survey{Zones: v.zones(m)})
+	for _, move := range moves {
+		move.ID = len(job.Moves) + 1
+		job.Moves = append(job.Moves, move)
+	}
+	return len(moves) > 0, err
+}
+
+// editShards applies change to each shard of the stored map, and writes the map if that changed it.
+func (v *mover) editShards(ctx context.Context, change func(*cluster.Shard)) error {
+	_, err := v.editShardsMap(ctx, change)
+	return err
+}
+
+func (v *mover) editShardsMap(ctx context.Context, change func(*cluster.Shard)) (*cluster.Map, error) {
+	return consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
+		next, err := now.Edit(func(next *cluster.Map) error {
+			for i := range next.Shards {
+				change(&next.Shards[i])
+			}
+			return nil
+		})
+		if err == nil && reflect.DeepEqual(next.Shards, now.Shards) {
+			return now, nil
+		}
+		return next, err
+	})
+}
+
+// cancelDrain returns draining shards to service when a job is aborted. A shard that has stopped
+// serving has missed changes to the catalog and the reference tables, so its removal is completed.
+func (v *mover) cancelDrain(ctx context.Context) error {
+	m, err := v.editShardsMap(ctx, func(s *cluster.Shard) {
+		if s.Yielding = false; s.State == cluster.Draining {
+			s.State = cluster.Active
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, s := range m.Shards {
+		if s.State == cluster.Dead {
+			err = errors.Join(err, v.remove(ctx, s.ID))
+		}
+	}
+	return err
+}
+
+// remove takes an empty shard out of the cluster (T26). It resumes from what the control store shows.
+func (v *mover) remove(ctx context.Context, id cluster.ShardID) error {
+	m, _, err := consensus.ClusterMap(v.o.Store).Load(ctx)
+	if err != nil {
+		return err
+	}
+	s, ok := m.Shard(id)
+	switch lowest := m.Lowest().ID; {
+	case !ok:
+		return nil
+	case s.State == cluster.Dead:
+	case id == lowest:
+		err = v.withDutiesYielded(ctx, id, func(yielded uint64) error { return v.stopServing(ctx, lowest, id, yielded) })
+	default:
+		err = v.stopServing(ctx, lowest, id, 0)
+	}
+	if err != nil {
+		return err
+	}
+	if err := v.markNodes(ctx, s); err != nil {
+		return err
+	}
+	return v.forget(ctx, id)
+}
+
+// leaveLockTimeout bounds how long one attempt to remove a shard blocks DDL and writes to reference tables.
+const leaveLockTimeout = 5 * time.Second
+
+// stopServing makes a shard Dead, while DDL and writes to reference tables are blocked. The map refuses
+// that if the shard owns a unit.
+func (v *mover) stopServing(ctx context.Context, lowest, id cluster.ShardID, yielded uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveLockTimeout)
+	defer cancel()
+	lockOn := []cluster.ShardID{lowest}
+	if id == lowest { // writers with the new map begin on its successor
+		shards := v.o.Map().Shards
+		if i := slices.IndexFunc(shards, func(s cluster.Shard) bool { return s.Serves() && s.ID != id }); i >= 0 {
+			lockOn = append(lockOn, shards[i].ID)
+		}
+	}
+	for _, on := range lockOn {
+		conn, err := v.o.Conn(ctx, on)
+		if err != nil {
+			return err
+		}
+		defer conn.Discard() // closing the connection releases the locks
+		if err := v.lockReplicated(ctx, conn); err != nil {
+			return fmt.Errorf("lock the catalog and the reference tables: %w", err)
+		}
+	}
+	return v.setState(ctx, id, cluster.Dead, yielded)
+}
+
+// The lowest shard yields for at most yieldTimeout at a time, during which new advisory locks and
+// PREPARE TRANSACTION wait. If clients still hold something then, they get yieldRest without waiting.
+const (
+	yieldTimeout = time.Second
+	yieldRest    = 2 * time.Second
+)
+
+// withDutiesYielded makes the lowest shard yield, waits until it holds no advisory lock and no
+// client's prepared transaction, and calls change with the version of that map. It fails with
+// reshard.ErrBusy if clients keep holding one.
+func (v *mover) withDutiesYielded(ctx context.Context, lowest cluster.ShardID, change func(yielded uint64) error) error {
+	m, err := v.editShardsMap(ctx, func(s *cluster.Shard) { s.Yielding = s.ID == lowest })
+	if err == nil {
+		err = v.awaitNoDuties(ctx, lowest, m.Version)
+	}
+	if err == nil {
+		err = change(m.Version)
+	}
+	if err == nil {
+		return nil
+	}
+	if undo := v.editShards(ctx, func(s *cluster.Shard) { s.Yielding = false }); undo != nil || !errors.Is(err, reshard.ErrBusy) {
+		return errors.Join(err, undo)
+	}
+	return errors.Join(err, sleep(ctx, yieldRest))
+}
+
+func (v *mover) awaitNoDuties(ctx context.Context, id cluster.ShardID, version uint64) error {
+	for deadline := time.Now().Add(yieldTimeout); ; {
+		text, err := v.o.Query(ctx, id, "SELECT helios.duties()")
+		if err != nil {
+			return err
+		}
+		var adopted uint64
+		var locks, prepared int
+		if _, err := fmt.Sscan(text, &adopted, &locks, &prepared); err != nil {
+			return fmt.Errorf("parse the duties of shard %d: %w", id, err)
+		}
+		if adopted >= version && locks == 0 && prepared == 0 {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%w: shard %d holds %d advisory locks and %d prepared transactions (see pg_locks and pg_prepared_xacts)",
+				reshard.ErrBusy, id, locks, prepared)
+		}
+		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
+// markNodes waits until no shard needs a Dead one any more, and then marks its nodes as removed. The
+// marks are the point after which its primary may be gone, so a resumed removal does not ask it again.
+func (v *mover) markNodes(ctx context.Context, s cluster.Shard) error {
+	marks := consensus.RemovedNodes(v.o.Store)
+	_, begun, err := marks.At(s.Primary).Load(ctx)
+	if err == nil && begun == 0 {
+		err = v.awaitUninvolved(ctx, s.ID)
+	}
+	if err != nil {
+		return err
+	}
+	registered, err := v.o.Registered(ctx)
+	if err != nil {
+		return err
+	}
+	names := []string{s.Primary}
+	for _, n := range slices.Concat(s.Nodes, v.newShard(registered, s.ID).Nodes) {
+		if !slices.Contains(names, n.ID) {
+			names = append(names, n.ID)
+		}
+	}
+	for _, name := range names {
+		if _, err := marks.At(name).Update(ctx, func(mark *consensus.RemovedNode) error {
+			mark.Shard = s.ID
+			return nil
+		}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitUninvolved waits until every shard has durably resolved the transactions that a Dead shard
+// coordinates, and that shard has nothing prepared. A shard that has adopted the map accepts no more.
+func (v *mover) awaitUninvolved(ctx context.Context, id cluster.ShardID) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	m, _, err := consensus.ClusterMap(v.o.Store).Load(ctx)
+	if err != nil {
+		return err
+	}
+	if err := v.awaitAdopted(ctx, m); err != nil {
+		return err
+	}
+	for _, s := range m.Shards {
+		for _, want := range []struct{ query, answer string }{
+			{"SELECT helios.involving(" + strconv.Itoa(int(id)) + ")", "0"},
+			{"SELECT helios.copy_safe()", "t"},
+		} {
+			for {
+				text, err := v.o.Query(ctx, s.ID, want.query)
+				if text == want.answer {
+					break
+				}
+				if err = errors.Join(err, sleep(ctx, 20*time.Millisecond)); err != nil {
+					return fmt.Errorf("wait for the prepared transactions of shard %d: %w", s.ID, err)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// forget deletes the registrations and the lease of a Dead shard, so that new nodes can take its
+// number, and then its entry in the map.
+func (v *mover) forget(ctx context.Context, id cluster.ShardID) error {
+	for clean := false; !clean; {
+		nodes, err := consensus.Nodes(v.o.Store).List(ctx)
+		if err != nil {
+			return err
+		}
+		lease := consensus.Lease[consensus.Holder](v.o.Store, id)
+		_, rev, err := lease.Load(ctx)
+		if err != nil {
+			return err
+		}
+		// Read last: a driver that was frozen must not delete what belongs to a new shard of this number.
+		m, _, err := consensus.ClusterMap(v.o.Store).Load(ctx)
+		if err != nil {
+			return err
+		}
+		if s, _ := m.Shard(id); s.State != cluster.Dead {
+			return nil
+		}
+		nodes = slices.DeleteFunc(nodes, func(n consensus.Entry[consensus.Node]) bool { return n.Value.Shard != id })
+		clean = rev == 0 && len(nodes) == 0
+		for _, n := range nodes {
+			if _, err := consensus.Nodes(v.o.Store).At(n.ID).Remove(ctx, n.Rev); err != nil {
+				return err
+			}
+		}
+		if rev != 0 {
+			if _, err := lease.Remove(ctx, rev); err != nil {
+				return err
+			}
+		}
+	}
+	_, err := consensus.ClusterMap(v.o.Store).Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
+		if s, _ := now.Shard(id); s.State != cluster.Dead {
+			return now, nil
+		}
+		return now.WithoutShard(id)
+	})
+	return err
+}
