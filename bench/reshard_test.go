@@ -122,7 +122,7 @@ type reshardResult struct {
 // reshard runs a job to its end and adds its moves.
 func (r *reshardResult) reshard(b *testing.B, pool *pgxpool.Pool, shards, streams int) {
 	b.Helper()
-	run(b, pool, fmt.Sprintf("CALL helios.reshard(target_shards => %d, parallel_streams => %d)", shards, streams))
+	run(b, pool, fmt.Sprintf("CALL helios.reshard(target_shards => %d, parallel_streams => %d, max_mb_per_second => 0)", shards, streams))
 	moves, _ := pool.Query(b.Context(), "SELECT rows_copied, bytes_copied, retries, copy_ms, pause_ms FROM helios.reshard_moves WHERE job = $1", waitReshard(b, pool))
 	var rows, bytes, retries, copyMS, pauseMS int64
 	_, err := pgx.ForEachRow(moves, []any{&rows, &bytes, &retries, &copyMS, &pauseMS}, func() error {

@@ -1,0 +1,227 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// elastic is a cluster whose shards change while clients work and processes fail.
+type elastic struct {
+	*cluster
+	t      *testing.T
+	random *rand.Rand
+	faults int // in each job
+}
+
+// TestElasticCluster goes from 3 to 6 shards, changes a weight, shrinks to 2 and grows to 4, while
+// clients transfer money, insert unique ids and search vectors. During each job processes are killed
+// and frozen; HELIOS_SEED selects which. The default form has one fault in each job.
+// HELIOS_LONG=1 selects four, more rows and busier clients.
+func TestElasticCluster(t *testing.T) {
+	rows, faults, pause := 500, 1, 100*time.Millisecond
+	if os.Getenv("HELIOS_LONG") != "" {
+		rows, faults, pause = 20_000, 4, 20*time.Millisecond
+	}
+	seed, _ := strconv.ParseUint(os.Getenv("HELIOS_SEED"), 10, 64)
+	t.Logf("HELIOS_SEED=%d", seed)
+	e := startElastic(t, seed, faults)
+	check := e.startClients(rows, pause)
+
+	e.add(4, 5, 6)
+	e.run("start", "--shards", "6")
+	e.run("weight", "2", "200")
+	e.wantShares(100, 200, 100, 100, 100, 100)
+	e.run("start", "--shards", "2")
+	e.wantShares(100, 200)
+	e.discard(3, 4, 5, 6)
+	e.add(3, 4)
+	e.run("start", "--shards", "4")
+	e.wantShares(100, 200, 100, 100)
+	check()
+}
+
+func startElastic(t *testing.T, seed uint64, faults int) *elastic {
+	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 70), env: []string{"HELIOS_PROFILE=fast"}}
+	guard(t, c.dir)
+	t.Cleanup(c.end)
+	c.url = strings.TrimSpace(c.script("up", c.dir))
+	return &elastic{cluster: c, t: t, random: rand.New(rand.NewPCG(seed, 0)), faults: faults}
+}
+
+// startClients creates the tables and starts the clients. check stops them and audits the data.
+func (e *elastic) startClients(rows int, pause time.Duration) (check func()) {
+	t, conn := e.t, connect(e.t, e.url)
+	mustExec(t, conn, "CREATE TABLE places (id bigint PRIMARY KEY, embedding vector(8)) WITH (helios.shard_key = 'embedding')")
+	set := clustered(rows, 0, 8)
+	copyVectors(t, e.url, "places", set.base)
+	mustExec(t, conn, "CALL helios.train('places', 24)", pgx.QueryExecModeSimpleProtocol)
+	mustExec(t, conn, "CREATE TABLE live (id bigint PRIMARY KEY, drawn bigserial UNIQUE)")
+	b, places := newBank(t, conn, 60), checksum(t, conn, "SELECT * FROM places ORDER BY id")
+	var live ids
+	insert := func(ctx context.Context, conn *pgx.Conn) error {
+		id := live.next.Add(1)
+		_, err := conn.Exec(ctx, "INSERT INTO live VALUES ($1)", id)
+		if err == nil {
+			live.ack(id)
+		}
+		return err
+	}
+	search := func(ctx context.Context, conn *pgx.Conn) error { return readNearest(ctx, conn, set) }
+	l := newLoad(t)
+	for _, work := range []func(context.Context, *pgx.Conn) error{insert, insert, b.transfer, b.transfer, b.sum, search} {
+		l.client(e.url, func(ctx context.Context, conn *pgx.Conn) error {
+			time.Sleep(pause) // leaves the processors to the cluster
+			return work(ctx, conn)
+		})
+	}
+	return func() {
+		l.stop()
+		l.check("40001", "40003", "57P01", "57P03", "08006", "connection")
+		conn := connect(t, e.url)
+		if now := checksum(t, conn, "SELECT * FROM places ORDER BY id"); now != places {
+			t.Errorf("the vectors were %s, and are %s", places, now)
+		}
+		if lost := live.missing(t, conn, "live"); len(lost) > 0 || live.count() == 0 || b.moved.count() == 0 {
+			t.Errorf("of %d acknowledged rows, these are lost: %v; %d transfers", live.count(), lost, b.moved.count())
+		}
+		b.audit(t, conn)
+		e.sound()
+		eventually(t, time.Minute, "equal standbys", func() (bool, string) {
+			out, err := exec.Command(helios, "verify", "--url", e.url).CombinedOutput()
+			if strings.Contains(string(out), "different") {
+				t.Fatalf("helios verify:\n%s", out)
+			}
+			return err == nil, string(out)
+		})
+		t.Logf("rows=%d transfers=%d %s", live.count(), b.moved.count(), l.failures())
+	}
+}
+
+// ask runs a query of one text value on a new connection, since the router may have been killed.
+func (e *elastic) ask(query string) (text string) {
+	e.t.Helper()
+	eventually(e.t, time.Minute, query, func() (bool, string) {
+		conn, err := pgx.Connect(e.t.Context(), e.url)
+		if err == nil {
+			err = errors.Join(conn.QueryRow(e.t.Context(), query).Scan(&text), conn.Close(e.t.Context()))
+		}
+		return err == nil, errorText(err)
+	})
+	return text
+}
+
+func (e *elastic) add(shards ...int) {
+	for _, shard := range shards {
+		e.do("start", fmt.Sprint("s", shard, "a"))
+		e.do("start", fmt.Sprint("s", shard, "b"))
+	}
+	for _, shard := range shards {
+		e.do("add", itoa(shard))
+	}
+}
+
+// run starts a job with "helios reshard", injects faults while it runs, and waits until it is done.
+func (e *elastic) run(args ...string) {
+	t, began := e.t, time.Now()
+	t.Helper()
+	if out, err := exec.Command(helios, slices.Concat([]string{"reshard"}, args, []string{"--url", e.url})...).CombinedOutput(); err != nil {
+		t.Fatalf("helios reshard %v: %v\n%s", args, err, out)
+	}
+	for range e.faults {
+		time.Sleep(time.Duration(e.random.IntN(200*e.faults)) * time.Millisecond)
+		e.injectFault()
+	}
+	eventually(t, 5*time.Minute, "the end of the job", func() (bool, string) {
+		time.Sleep(150 * time.Millisecond)
+		state := e.ask("SELECT concat_ws(' ', state, moves_done, moves_total, error) FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1")
+		if strings.HasPrefix(state, "aborted") {
+			t.Fatalf("helios reshard %v: %s", args, state)
+		}
+		return strings.HasPrefix(state, "done"), state
+	})
+	t.Logf("helios reshard %v took %.1f s", args, time.Since(began).Seconds())
+}
+
+// injectFault kills and restarts a process, or freezes it for longer than a lease.
+func (e *elastic) injectFault() {
+	names := strings.Fields("router observer " + e.ask("SELECT string_agg(format('s%sa s%sb', shard, shard), ' ' ORDER BY shard) FROM helios.shards"))
+	name, freeze := names[e.random.IntN(len(names))], e.random.IntN(2) == 0
+	pid, running := e.pid(name)
+	if !running { // its shard has just been removed
+		return
+	}
+	e.t.Logf("%s: freeze=%t", name, freeze)
+	if !freeze {
+		e.do("kill", name)
+		e.do("start", name)
+		return
+	}
+	if syscall.Kill(pid, syscall.SIGSTOP) == nil {
+		time.Sleep(1500 * time.Millisecond)
+		if err := syscall.Kill(pid, syscall.SIGCONT); err != nil && !errors.Is(err, syscall.ESRCH) { // it may have been exiting
+			e.t.Error(err)
+		}
+	}
+}
+
+// pid returns the process of a node, and whether it is running.
+func (e *elastic) pid(name string) (int, bool) {
+	out, err := e.try("pid", e.dir, name)
+	pid, _ := strconv.Atoi(strings.TrimSpace(out))
+	return pid, err == nil && pid > 0
+}
+
+// discard waits until the nodes of removed shards have stopped by themselves. It checks that one of
+// them is refused with its old directory, and deletes the directories.
+func (e *elastic) discard(shards ...int) {
+	t := e.t
+	awaitExit := func(name string) {
+		eventually(t, time.Minute, "the exit of "+name, func() (bool, string) { _, running := e.pid(name); return !running, "it is running" })
+	}
+	for _, shard := range shards {
+		for _, letter := range []string{"a", "b"} {
+			name := fmt.Sprint("s", shard, letter)
+			awaitExit(name)
+			if shard == shards[0] && letter == "a" {
+				e.do("start", name)
+				awaitExit(name)
+				if log := e.script("logs", e.dir, name); !strings.Contains(log, "start the node with an empty directory") {
+					t.Errorf("%s was not refused with its old directory:\n%s", name, log)
+				}
+			}
+			if err := errors.Join(os.RemoveAll(filepath.Join(e.dir, name)), os.RemoveAll(filepath.Join(e.dir, name+".pid"))); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// wantShares checks that shards 1, 2, … are the active ones, with these weights and their quota of slots.
+func (e *elastic) wantShares(weights ...int) {
+	e.t.Helper()
+	var want []string
+	total := 0
+	for i, w := range weights {
+		want, total = append(want, fmt.Sprint(i+1, " active ", w, " t")), total+w
+	}
+	query := fmt.Sprintf("SELECT string_agg(concat_ws(' ', shard, state, weight, abs(slots - weight * 1024.0 / %d) < 1), ', ' ORDER BY shard) FROM helios.shards", total)
+	eventually(e.t, 10*time.Second, "the shares "+strings.Join(want, ", "), func() (bool, string) {
+		got := e.ask(query)
+		return got == strings.Join(want, ", "), got
+	})
+}
