@@ -28,6 +28,9 @@ func (s *Session) run(ctx context.Context, po *portal, limit int, w pgwire.Resul
 		return tag, err
 	}
 	switch x := stmt.(type) {
+	case *sql.Select: // it is no query
+		call, _ := citusCall(x)
+		return runCitus(ctx, s, call, po, w)
 	case *sql.Copy:
 		return s.copy(ctx, x, po, w)
 	case *sql.Explain:

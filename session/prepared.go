@@ -45,7 +45,10 @@ type prepared struct {
 // isQuery tells whether a statement is planned and run by exec.
 func isQuery(stmt sql.Statement) bool {
 	switch stmt.(type) {
-	case *sql.Select, *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge:
+	case *sql.Select:
+		_, citus := citusCall(stmt)
+		return !citus
+	case *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge:
 		return true
 	}
 	return false
@@ -330,6 +333,10 @@ func innerQuery(stmt sql.Statement) sql.Statement {
 		return innerQuery(x.Statement)
 	case *sql.DeclareCursor:
 		return x.Query
+	case *sql.Select:
+		if call, ok := citusCall(x); ok {
+			return innerQuery(&sql.Call{Func: call})
+		}
 	case *sql.CreateTable:
 		if x.Query != nil {
 			return x.Query
@@ -359,6 +366,10 @@ func textColumns(names ...string) []pgwire.Column {
 // utilityColumns gives the result columns of a statement that is no query, nil for none.
 func (s *Session) utilityColumns(stmt sql.Statement) ([]pgwire.Column, error) {
 	switch x := stmt.(type) {
+	case *sql.Select:
+		if call, ok := citusCall(x); ok {
+			return citusColumns(x, call), nil
+		}
 	case *sql.Show:
 		if x.Name == "all" {
 			return textColumns("name", "setting", "description"), nil

@@ -18,6 +18,10 @@ func (a *applier) createExtension(s *sql.CreateExtension) error {
 		}
 		return types.Errorf("42710", "extension %q already exists", s.Name)
 	}
+	if s.Name == "citus" { // so that a schema written for Citus loads
+		a.notice("00000", "extension \"citus\" is not installed: create_distributed_table and create_reference_table are built in")
+		return nil
+	}
 	known, ok := catalog.FindExtension(s.Name)
 	if !ok {
 		return types.Errorf("0A000", "extension %q is not available", s.Name).WithHint("pg_available_extensions lists the available extensions.")
