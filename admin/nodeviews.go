@@ -129,6 +129,10 @@ func sharedRows(ctx context.Context, name string, m *cluster.Map, cat *catalog.C
 		return slotRows(m), nil
 	case cells:
 		return cellRows(m, cat, nil), nil
+	case ranges:
+		return rangeRows(m, cat), nil
+	case placementChanges:
+		return changeRows(cat), nil
 	}
 	if load == nil {
 		return nil, nil

@@ -58,7 +58,7 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 	}
 	var rows []types.Row
 	for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
-		if cat != nil && cat.Dropped(types.OID(table)) {
+		if cat != nil && (cat.Dropped(types.OID(table)) || isHidden(cat, types.OID(table))) {
 			continue
 		}
 		name, kind := tableName(cat, types.OID(table))

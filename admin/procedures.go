@@ -2,9 +2,11 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -32,6 +34,8 @@ type Procedures struct {
 	// Train makes cells for a vector-placed table, as named in the statement; cells 0 lets
 	// it choose their number. It reports progress by notices.
 	Train func(ctx context.Context, info *session.Info, table string, cells int) error
+	// Placements returns what changes the placement and the ranges of tables.
+	Placements func() *router.Placements
 	// Observers changes the control store's members.
 	Observers Observers
 	// Drill switches the shard of a standby, or every shard if it is "", over and back.
@@ -101,7 +105,7 @@ var procedures = append([]procedure{
 		{name: "table_name", typ: types.TextOID},
 		{name: "cells", typ: types.Int8OID, optional: true, def: types.Int(0), low: 1, high: cellsMax},
 	}, (*Procedures).train, true},
-}, append(moverProcedures(), observerProcedures...)...)
+}, slices.Concat(moverProcedures(), placementProcedures(), observerProcedures)...)
 
 // Names lists the procedures, with their schema.
 func (p *Procedures) Names() []string {
@@ -172,7 +176,7 @@ func (p *Procedures) remove(ctx context.Context, _ *session.Info, args []types.V
 }
 
 func noStandby() error {
-	return types.Errorf("0A000", "this server has no standby").WithHint("A standalone server cannot have standbys. Start a primary (--ha-mode primary) in a new data directory, then its standbys.")
+	return types.Errorf("0A000", "this server has no standby").WithHint("A standalone server cannot have standbys. Restart it with --ha-mode primary --convert-standalone, then start them.")
 }
 
 func (p *Procedures) reshard(ctx context.Context, _ *session.Info, args []types.Value) (*Table, error) {

@@ -26,6 +26,8 @@ const (
 	shards              = "shards"
 	slots               = "slots"
 	cells               = "cells"
+	ranges              = "ranges"
+	placementChanges    = "placement_changes"
 	failoverHistory     = "failover_history"
 	lostWrites          = "lost_writes"
 	walStats            = "wal_stats"
@@ -65,6 +67,9 @@ var views = []view{
 	{16413, 16453, slots, `slot integer, shard integer, epoch bigint, state text, to_shard integer`},
 	{16414, 16454, cells, `table_name text, cell bigint, shard integer, epoch bigint, kind text, generation bigint, state text,
 		to_shard integer, rows bigint, bytes bigint, radius double precision, queries bigint`},
+	{16440, 16480, ranges, `table_name text, range integer, lower_bound text, upper_bound text, cell bigint, shard integer`},
+	{16441, 16481, placementChanges, `table_name text, strategy text, state text, rows_copied bigint, rows_estimated bigint,
+		rows_per_second bigint`},
 	{16415, 16455, failoverHistory, `happened_at timestamptz, shard integer, term bigint, old_primary text, new_primary text,
 		start_lsn bigint, planned boolean, lossy boolean, forced boolean`},
 	{16416, 16456, walStats, `node_id text, shard integer, current_lsn bigint, flush_lsn bigint, commit_lsn bigint,

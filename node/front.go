@@ -119,6 +119,9 @@ func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	if !o.proxy && !o.world.Quiet {
 		f.threads.Go(f.keepCells)
 	}
+	if !o.world.Quiet {
+		f.threads.Go(f.keepPlacements)
+	}
 	return f, nil
 }
 
@@ -162,7 +165,7 @@ func (f *front) open(ctx context.Context) error {
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
-		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads,
+		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads, OnlinePlacement: f.permitsOnlinePlacement,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
 	f.group = f.routerGroup()
@@ -368,6 +371,7 @@ func (f *front) procedures() *admin.Procedures {
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
 		Observers: newObserverAdmin(f.o.world, f.o.store, f.o.observers, f.current.Load), Drill: drill{f.peers, f.current.Load}.run,
 		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan, Mover: moverOf(f, jobs),
+		Placements: f.placements,
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)
 		},

@@ -207,14 +207,14 @@ func (p *Placer) Key(key []types.Value) (u Unit, ok bool) {
 	case catalog.Single:
 		return p.slotOf(nil), true
 	case catalog.Range:
-		return Unit{Space: uint32(p.rel.OID), N: uint32(p.rangeOf(key[0]))}, true
+		return p.rangeUnit(p.rangeOf(key[0])), true
 	case catalog.Hash:
 		return p.slotOf(key), true
 	}
 	return Unit{}, false
 }
 
-// rangeOf gives the number of the range that a key lies in; NULL lies in the last.
+// rangeOf gives the index of the range that a key lies in; NULL lies in the last.
 func (p *Placer) rangeOf(key types.Value) int {
 	return sort.Search(len(p.splits), func(i int) bool {
 		return !key.IsNull() && types.Compare(p.splits[i], key) > 0 || i >= len(p.splits)
@@ -233,7 +233,7 @@ func (p *Placer) Between(low, high *types.Value) []Unit {
 	}
 	var units []Unit
 	for n := first; n <= last; n++ {
-		units = append(units, Unit{Space: uint32(p.rel.OID), N: uint32(n)})
+		units = append(units, p.rangeUnit(n))
 	}
 	return units
 }
@@ -331,7 +331,7 @@ func (p *Placer) Units() []Unit {
 	var n int
 	switch p.p.Strategy {
 	case catalog.Range:
-		n = len(p.splits) + 1
+		return p.Between(nil, nil)
 	case catalog.Geo:
 		n = len(p.p.Zones) * zoneParts
 	case catalog.Vector:

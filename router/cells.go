@@ -68,7 +68,7 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 	errs = append(errs, k.forget(ctx, cat))
 	rows := make(map[types.OID]float64, len(k.rows))
 	for rel := range cat.Relations() {
-		if rel.Placement.Strategy != catalog.Vector || ctx.Err() != nil {
+		if rel.Placement.Strategy != catalog.Vector || rel.Hidden || ctx.Err() != nil {
 			continue
 		}
 		if s := cat.Statistics(rel.OID); s != nil {
@@ -112,7 +112,7 @@ func (k *CellKeeper) recount(ctx context.Context) error {
 	var errs []error
 	for rel := range cat.Relations() {
 		s, p := cat.Statistics(rel.OID), rel.Placement
-		if p.Strategy != catalog.Vector || p.State != catalog.Untrained || s != nil && s.Rows >= k.from {
+		if p.Strategy != catalog.Vector || rel.Hidden || p.State != catalog.Untrained || s != nil && s.Rows >= k.from {
 			continue
 		}
 		rows, err := (&trainer{r: k.r, rel: rel}).count(ctx, m, "")

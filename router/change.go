@@ -79,7 +79,7 @@ func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes [
 	if err := c.follow(ctx); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), rel, withoutLines(err))
 	}
-	return c.done, nil
+	return c.done, c.writeShadow(ctx)
 }
 
 // locate finds where each row is and where its new version belongs.

@@ -123,3 +123,28 @@ func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore
 		})
 	}, nil
 }
+
+// Upkeep does the work on rows that Run would find now.
+func (p *Placements) Upkeep(ctx context.Context) error {
+	if _, err := p.r.renew(ctx); err != nil {
+		return err
+	}
+	for rel := range p.r.Catalog().Relations() {
+		if work := p.due(rel); work != nil {
+			if err := work(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// WithoutDelay returns operations that checkpoint every batch and keep no retired table.
+func (p *Placements) WithoutDelay() *Placements { return &Placements{r: p.r, now: p.now} }
+
+// At returns operations with another clock.
+func (p *Placements) At(now func() time.Time) *Placements {
+	next := *p
+	next.now = now
+	return &next
+}

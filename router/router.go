@@ -92,6 +92,10 @@ type Options struct {
 	// when that can no longer be held, and it fails with 40001 then. nil: there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
+	// OnlinePlacement returns an error while the cluster's protocol version does not permit the
+	// catalog fields of online placement changes and range operations. nil permits them.
+	OnlinePlacement func(ctx context.Context) error
+
 	// Password is ddl.Env.Password.
 	Password func(password string) (verifier string, err error)
 	// Procedures answer CALL by qualified name ("helios.train").

@@ -37,13 +37,14 @@ func (d *definition) assignUnits(ctx context.Context) error {
 // not DDL, changes the cells of a vector-placed table.
 func sameUnits(a, b catalog.Placement) bool {
 	sameName := func(x, y catalog.Zone) bool { return x.Name == y.Name }
-	return a.Strategy == b.Strategy && len(a.SplitAt) == len(b.SplitAt) && slices.EqualFunc(a.Zones, b.Zones, sameName)
+	return a.Strategy == b.Strategy && len(a.SplitAt) == len(b.SplitAt) && slices.Equal(a.RangeUnits, b.RangeUnits) &&
+		slices.EqualFunc(a.Zones, b.Zones, sameName)
 }
 
 // lacksRange reports whether the last range of a table has no owner. Release 0.1.0 could store a
 // split without one; the next definition of the table repairs that.
 func lacksRange(m *cluster.Map, rel *catalog.Relation) bool {
-	_, owned := m.Cell(uint32(rel.OID), uint32(len(rel.Placement.SplitAt)))
+	_, owned := m.Cell(uint32(rel.OID), rel.Placement.RangeUnit(len(rel.Placement.SplitAt)))
 	return rel.Placement.Strategy == catalog.Range && !owned
 }
 

@@ -197,7 +197,10 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 			k.remove(w, e)
 		}
 	}
-	return w.run(ctx, false)
+	if err := w.run(ctx, false); err != nil {
+		return err
+	}
+	return s.writeShadow(ctx, n.Rel, nil, placedRows(fresh))
 }
 
 // addNewRows adds INSERT … ON CONFLICT DO NOTHING of rows to the work.

@@ -435,7 +435,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	if err != nil {
 		return nil, err
 	}
-	if s.q != nil && s.q.PointWrite() != nil && len(keys) == 0 && len(at[0].shards) == 1 && s.t.explain == "" && !env.Moved {
+	if s.q != nil && s.q.PointWrite() != nil && n.Rel.Placement.Shadow == 0 && len(keys) == 0 && len(at[0].shards) == 1 && s.t.explain == "" && !env.Moved {
 		err = s.insertDirect(ctx, n.Rel, at[0].shards[0], rows[0])
 	} else {
 		err = s.insertAll(ctx, env, n, keys, at)
@@ -462,6 +462,9 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert
 		return err
 	}
 	s.addInserts(w, n.Rel, at, env.Moved)
+	if n.Rel.Placement.Shadow != 0 {
+		return s.insertShadowed(ctx, w, n.Rel, keys, at)
+	}
 	if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && s.q != nil && oneBatch(n, s.q.Root) {
 		if s.patient {
 			return s.insertInOrder(ctx, n.Rel, keys, at)

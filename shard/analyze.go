@@ -47,7 +47,7 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 			space = uint32(rel.OID)
 		}
 		e.mu.Lock()
-		units = slices.Clone(e.mu.units.of(space).list)
+		units = slices.Clone(visibleUnits(tb, e.mu.units.of(space), nil, false).list)
 		e.mu.Unlock()
 	}
 	rand.Shuffle(len(units), func(i, j int) { units[i], units[j] = units[j], units[i] })

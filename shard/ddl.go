@@ -55,6 +55,9 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if t.o.Info.Login != RouterRole && slices.ContainsFunc(change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillKeys }) {
 		return "", notHere("creating a global unique index")
 	}
+	if t.o.Info.Login != RouterRole && change.SetsPolicy {
+		return "", types.Errorf("0A000", "helios.range_interval and helios.retention need a router, which applies them")
+	}
 	for _, n := range change.Notices {
 		t.o.Info.Notice(n)
 	}
@@ -212,6 +215,8 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		return err
 	}
 	switch f.Kind {
+	case ddl.FillRange:
+		return t.checkRange(ctx, after, f)
 	case ddl.FillNotNull, ddl.FillCheck:
 		return t.checkRows(ctx, before, after, f)
 	case ddl.FillReplace, ddl.FillConvert:

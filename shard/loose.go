@@ -32,7 +32,7 @@ func (s *source) keyHolder(t *table, key []byte) (found []byte, err error) {
 		return key, nil
 	}
 	s.e.mu.Lock()
-	units := s.e.mu.units.of(t.Unit(0).Space)
+	units := visibleUnits(t, s.e.mu.units.of(t.Unit(0).Space), nil, false)
 	s.e.mu.Unlock()
 	there, err := s.t.tx.Exists()
 	if err != nil {

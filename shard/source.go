@@ -163,10 +163,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 				return false, err
 			}
 		}
-		set = s.e.mu.units.of(space)
-		if restricted {
-			set = set.only(only)
-		}
+		set = visibleUnits(t, s.e.mu.units.of(space), only, restricted)
 		if len(set.readsOff) > 0 && s.e.mu.leading {
 			return false, nil
 		}

@@ -92,8 +92,12 @@ func (f *keyFiller) fill(ctx context.Context, key []byte) (free bool, err error)
 // to those who look after its key tables: routers, and this shard's standbys while it is the only
 // one.
 func (e *Engine) keptByRouters(info *session.Info, rel *catalog.Relation) error {
-	if !keptElsewhere(rel) || info.Login == RouterRole && e.whole(info) {
+	if !keptElsewhere(rel) && rel.Placement.Shadow == 0 || info.Login == RouterRole && e.whole(info) {
 		return nil
+	}
+	if rel.Placement.Shadow != 0 {
+		return types.Errorf("0A000", "writing table %q is not possible here while its placement is being changed", rel.Name).
+			WithHint("Connect to a router.")
 	}
 	return types.Errorf("0A000", "writing table %q is not possible here: it has a global unique index, which routers maintain", rel.Name).
 		WithHint("Connect to a router.")

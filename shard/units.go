@@ -69,7 +69,7 @@ func (s *Shard) answersFor(t *table, n uint32) bool {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.mu.units.has(t.Unit(n))
+	return s.mu.units.has(t.Unit(n)) && !t.Placer.Dropped(n)
 }
 
 // has tells whether a unit is the shard's, in whatever state.

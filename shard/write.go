@@ -285,7 +285,7 @@ func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve sto
 // live tells whether an index entry leads to a row of this shard that has its value.
 func (s *source) live(t *table, x *tablecodec.Index, key []byte) (bool, error) {
 	rk, unit, err := x.RowKeyOf(t.Rel.OID, key)
-	if err != nil || !s.e.owns(t.Unit(unit), t) {
+	if err != nil || !s.e.owns(t.Unit(unit), t) || t.Placer.Dropped(unit) {
 		return false, err
 	}
 	value, ok, err := s.t.tx.Newest(rk)

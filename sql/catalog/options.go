@@ -22,11 +22,13 @@ type PlacementOptions struct {
 	Zones        []Zone
 	Given        bool // any of them was said
 
-	Copies float64 // share of the rows with a copy; it places no row
+	Copies float64     // share of the rows with a copy; it places no row
+	Policy RangePolicy // it places no row either
 }
 
 const placementHint = "Placement options are helios.shard_key, helios.strategy, helios.colocate_with, " +
-	"helios.num_centroids, helios.metric, helios.border_copies, helios.split_at, helios.zone_column and helios.zones."
+	"helios.num_centroids, helios.metric, helios.border_copies, helios.split_at, helios.range_interval, helios.ranges_ahead, " +
+	"helios.retention, helios.zone_column and helios.zones."
 
 // ParsePlacement reads the placement options of WITH (…), with or without the helios.
 // prefix; values are case-insensitive where they are words. It checks the names of all
@@ -70,6 +72,7 @@ const copiesMost = 0.25
 
 var placementNames = []string{
 	"shard_key", "strategy", "colocate_with", "num_centroids", "metric", "border_copies", "split_at", "zone_column", "zones",
+	"range_interval", "ranges_ahead", "retention",
 }
 
 // NormalOptions writes all placement options with their prefix.
@@ -116,6 +119,8 @@ func (p *PlacementOptions) set(o sql.Option) error {
 		if err != nil || !(p.Copies >= 0 && p.Copies <= copiesMost) {
 			return badValue(o, "a fraction of the rows, from 0 to 0.25")
 		}
+	case "range_interval", "ranges_ahead", "retention":
+		return p.Policy.set(o, value)
 	case "metric":
 		p.Metric, err = parseMetric(value)
 	case "split_at":
@@ -291,6 +296,8 @@ var needs = []struct {
 	{"num_centroids", func(p *PlacementOptions) bool { return p.NumCentroids != 0 }, []Strategy{Vector}},
 	{"metric", func(p *PlacementOptions) bool { return p.Metric != "" }, []Strategy{Vector}},
 	{"shard_key", func(p *PlacementOptions) bool { return p.ShardKey != nil }, []Strategy{Hash, Range, Vector, Geo}},
+	{"range_interval", func(p *PlacementOptions) bool { return p.Policy.Interval != types.Interval{} }, []Strategy{Range}},
+	{"retention", func(p *PlacementOptions) bool { return p.Policy.Retention != types.Interval{} }, []Strategy{Range}},
 	{"colocate_with", func(p *PlacementOptions) bool { return p.ColocateWith != nil }, []Strategy{Hash}},
 }
 
@@ -314,6 +321,9 @@ func (p *PlacementOptions) check() error {
 		if n.given(p) && !slices.Contains(n.of, strategy) {
 			return types.Errorf("22023", "parameter %q cannot be used with strategy %q", "helios."+n.name, strategy)
 		}
+	}
+	if p.Policy.Ahead != 0 && p.Policy.Interval == (types.Interval{}) {
+		return types.Errorf("22023", "parameter %q needs helios.range_interval", "helios.ranges_ahead")
 	}
 	if strategy == Geo && (p.ZoneColumn == "" || p.Zones == nil) {
 		return types.Errorf("22023", "strategy %q needs helios.zone_column and helios.zones", strategy).

@@ -1,6 +1,10 @@
 package catalog
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/types"
+)
 
 // Strategy is how a table's rows find their shard.
 type Strategy string
@@ -44,6 +48,31 @@ type Placement struct {
 	Copies       float64  `json:"copies,omitempty"`       // share of the rows that may have a copy on a second shard
 	Borders      []byte   `json:"borders,omitempty"`      // which these are, once that is learned
 	BordersTerms uint64   `json:"bordersTerms,omitempty"` // the shards and their terms at that time, summed up
+
+	RangeUnits    []uint32  `json:"rangeUnits,omitempty"`    // the unit of each range, in key order; empty: its index
+	NextRange     uint32    `json:"nextRange,omitempty"`     // the unit of the next new range, if RangeUnits is set
+	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
+	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
+}
+
+// RangeUnit returns the unit number of the range with an index in key order.
+func (p *Placement) RangeUnit(index int) uint32 {
+	if p.RangeUnits == nil {
+		return uint32(index)
+	}
+	return p.RangeUnits[index]
+}
+
+// RangeBounds returns the inclusive lower and the exclusive upper bound of the range with an index
+// in key order; "" where it is unbounded.
+func (p *Placement) RangeBounds(index int) (lower, upper string) {
+	if index > 0 {
+		lower = p.SplitAt[index-1]
+	}
+	if index < len(p.SplitAt) {
+		upper = p.SplitAt[index]
+	}
+	return lower, upper
 }
 
 // DropBorders puts the copies of the table's rows out of use, for good.
@@ -58,6 +87,7 @@ type Zone struct {
 func (p Placement) clone() Placement {
 	p.KeyColumns = slices.Clone(p.KeyColumns)
 	p.SplitAt = slices.Clone(p.SplitAt)
+	p.RangeUnits, p.DroppedRanges = slices.Clone(p.RangeUnits), slices.Clone(p.DroppedRanges)
 	p.Zones = slices.Clone(p.Zones)
 	for i := range p.Zones {
 		p.Zones[i].Values = slices.Clone(p.Zones[i].Values)

@@ -46,7 +46,8 @@ type Relation struct {
 	Sequence    *Sequence    `json:"sequence,omitempty"`
 	Comment     string       `json:"comment,omitempty"`
 	ACL         []Grant      `json:"acl,omitempty"`
-	RowType     types.OID    `json:"rowType,omitempty"` // number of its composite type
+	RowType     types.OID    `json:"rowType,omitempty"`    // number of its composite type
+	Transition  *Transition  `json:"transition,omitempty"` // of a shadow or retired table; never changed in place
 
 	viewQuery *sql.Select
 }
@@ -168,7 +169,8 @@ func (r *Relation) Same(other *Relation) bool {
 func (r *Relation) Materialized() bool { return r.Kind == KindTable && r.View != "" }
 
 // Keeps tells whether rows that are written as another value of the relation says have all
-// that this one wants: it may differ in which indexes are in use.
+// that this one wants: it may differ in which indexes are in use, and in the progress of
+// background work.
 func (r *Relation) Keeps(other *Relation) bool {
 	return r.Same(other) || r.inUse().Same(other.inUse())
 }
@@ -179,6 +181,7 @@ func (r *Relation) inUse() *Relation {
 	for _, x := range next.Indexes {
 		x.Filling = false
 	}
+	next.Transition, next.Placement.DroppedRanges = nil, nil
 	return next
 }
 

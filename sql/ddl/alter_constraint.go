@@ -158,7 +158,7 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 		return err
 	}
 	b.rel.Options = options
-	if before.Copies = after.Copies; !sql.Equal(before, after) {
+	if before.Copies, before.Policy = after.Copies, after.Policy; !sql.Equal(before, after) {
 		return b.replace(after)
 	}
 	if err := b.setCopies(after.Copies); err != nil {

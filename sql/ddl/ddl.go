@@ -6,6 +6,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
@@ -47,6 +48,8 @@ type Change struct {
 	Online  []types.OID
 	Notices []*types.Error // with Severity NOTICE or WARNING
 	Tag     string         // command tag; of CREATE TABLE AS "SELECT", the count to follow
+	// SetsPolicy reports that a table gets a range policy, which only routers can apply.
+	SetsPolicy bool
 }
 
 // FillKind says what a Fill asks for.
@@ -58,6 +61,7 @@ const (
 	FillNotNull  FillKind = "check not null" // 23502 if a row has NULL in Column
 	FillCheck    FillKind = "check rows"     // 23514 if a row violates Constraint
 	FillKeys     FillKind = "fill keys"      // a router writes the key table of Index from the table's rows; 23505 if two are equal
+	FillRange    FillKind = "check range"    // 23514 unless all rows of the unit Value still belong there
 	LockTable    FillKind = "lock table"     // nothing but to keep writers out
 	FillReplace  FillKind = "replace rows"   // every row moves to its place under the new primary key and placement; its key tables are filled with it
 	FillConvert  FillKind = "convert rows"   // columns of every row get the values of Convert, over the row as it was
@@ -104,6 +108,9 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 		return Change{}, err
 	}
 	if err := a.apply(stmt); err != nil {
+		return Change{}, err
+	}
+	if err := cmp.Or(a.protectChanges(), a.checkPolicies()); err != nil {
 		return Change{}, err
 	}
 	a.tellCascades()

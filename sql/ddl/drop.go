@@ -185,6 +185,9 @@ func (a *applier) dropWith(r *catalog.Relation, cascade bool) error {
 	case catalog.KindTable:
 		a.fill(Fill{Kind: DropTable, Table: r.OID})
 		a.dropKeyTables(r.Clone())
+		if err := a.retire(r.Placement.Shadow); err != nil {
+			return err
+		}
 		for _, s := range a.ownedSequences(r.OID, 0) {
 			if err := a.dropWith(s, cascade); err != nil {
 				return err

@@ -170,10 +170,15 @@ func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
 		return nil
 	}
 	var deps []dependent
-	for r := range a.cat().Relations() {
+	for _, r := range slices.Collect(a.cat().Relations()) {
 		for _, c := range r.Visible() {
 			if c.Type.OID != e.OID && c.Type.OID != e.OID+1 {
 				continue
+			}
+			if r.Retired() { // only older snapshots read it
+				a.edit.DropRelation(r.OID)
+				a.fill(Fill{Kind: DropTable, Table: r.OID})
+				break
 			}
 			if r.Kind == catalog.KindView {
 				deps = append(deps, dependent{what: a.described(r), oid: r.OID, drop: func() error { return a.dropWith(r, true) }})

@@ -80,6 +80,9 @@ func SpreadKeys(cat *catalog.Catalog, env Env) (Change, error) {
 }
 
 func (a *applier) spreadKeys(rel *catalog.Relation) error {
+	if rel.Placement.Shadow != 0 { // the shadow would lack its key tables
+		return errChanging(rel)
+	}
 	b := &builder{applier: a, rel: rel.Clone()}
 	for _, x := range b.rel.AllIndexes() {
 		if x.Global != 0 || b.covered(b.rel, x) {

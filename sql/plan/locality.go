@@ -38,7 +38,7 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 // shards: there are none, or an UPDATE changes neither them nor the row's place. n nil is any
 // change.
 func keysStayLocal(rel *catalog.Relation, n Node) bool {
-	if rel.Placement.Strategy == catalog.Vector {
+	if rel.Placement.Strategy == catalog.Vector || rel.Placement.Shadow != 0 { // a router writes the shadow
 		return false
 	}
 	u, _ := n.(*Update)

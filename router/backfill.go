@@ -1,0 +1,299 @@
+package router
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/types"
+)
+
+// One transaction of a walk takes at most so many rows, bytes and units. A writer of one of its
+// rows waits until it commits.
+const (
+	walkRows  = 512
+	walkBytes = 1 << 20
+	walkUnits = 64
+)
+
+// exclusive runs work on a table while no other router does.
+func (p *Placements) exclusive(ctx context.Context, table types.OID, work func(context.Context) error) error {
+	if p.r.o.Exclusive == nil {
+		return work(ctx)
+	}
+	return p.r.o.Exclusive(ctx, fmt.Sprintf("placement-%d", table), work)
+}
+
+// drive copies the rows of a shadow's source and makes the switch. It returns early, without
+// error, if the change is paused or has ended. Copying a row twice is harmless, so the lock only
+// saves work, and the cursor in the catalog may lag.
+func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(rows int64)) error {
+	return p.exclusive(ctx, shadow, func(ctx context.Context) error {
+		if _, err := p.r.renew(ctx); err != nil {
+			return err
+		}
+		state := p.stateOf(shadow)
+		if state == nil {
+			return nil
+		}
+		w := &walk{p: p, table: state.Source, shadow: shadow, at: state.Cursor, rows: state.Rows}
+		err := w.copyAll(ctx, progress)
+		if err == nil && w.done {
+			progress(w.rows)
+			err = p.finish(ctx, w.table, shadow)
+		}
+		if hopeless(err) {
+			if failed := p.transition(ctx, ddl.AbortChange, shadow, w.table, 0, func(*catalog.Transition) {}); failed == nil {
+				return types.AsError(err).WithDetail("The placement change was aborted.")
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			if _, renewed := p.r.renew(ctx); renewed == nil && p.stateOf(shadow) == nil {
+				return nil // it was aborted, or the commit of the switch succeeded after all
+			}
+		}
+		return err
+	})
+}
+
+// stateOf returns the state of a shadow, or nil if the table is none.
+func (p *Placements) stateOf(shadow types.OID) *catalog.Transition {
+	if rel, ok := p.r.Catalog().ByOID(shadow); ok && !rel.Retired() {
+		return rel.Transition
+	}
+	return nil
+}
+
+// walk visits the rows of a table in storage order, in short transactions. It copies them to a
+// shadow or, without one, deletes them.
+type walk struct {
+	p      *Placements
+	table  types.OID
+	shadow types.OID
+	only   []uint32 // the units to visit; nil for all
+
+	at   catalog.Cursor
+	rows int64
+	done bool
+}
+
+// copyAll copies until the walk is done, or the change is paused or has ended.
+func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
+	for saved := time.Now(); !w.done; {
+		state := w.p.stateOf(w.shadow)
+		if state == nil {
+			return nil
+		}
+		if state.Paused && state.Rows != w.rows || time.Since(saved) >= w.p.checkpoint {
+			err := w.p.transition(ctx, ddl.SetTransition, w.shadow, w.table, 0, func(t *catalog.Transition) { t.Cursor, t.Rows = w.at, w.rows })
+			if err != nil {
+				return err
+			}
+			progress(w.rows)
+			saved = time.Now()
+		}
+		if state.Paused {
+			return nil
+		}
+		limit, before, start := walkRows, w.rows, time.Now()
+		if state.RowsPerSecond > 0 {
+			limit = int(min(walkRows, state.RowsPerSecond/10+1))
+		}
+		if err := w.step(ctx, limit); err != nil {
+			return err
+		}
+		if state.RowsPerSecond > 0 {
+			due := time.Duration(w.rows-before) * time.Second / time.Duration(state.RowsPerSecond)
+			if err := sleep(ctx, due-time.Since(start)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// purge deletes the rows of some units of a table, or of all for nil. Older snapshots keep them.
+func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32) error {
+	for w := (&walk{p: p, table: table, only: units}); !w.done; {
+		if err := w.step(ctx, walkRows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step runs one transaction. After a transient failure it returns nil with the cursor unchanged.
+func (w *walk) step(ctx context.Context, limit int) error {
+	r := w.p.r
+	m, err := r.clusterMap()
+	if err != nil {
+		return err
+	}
+	cat := r.Catalog()
+	rel, ok := cat.ByOID(w.table)
+	if !ok || rel.Placement.Shadow != w.shadow && w.shadow != 0 {
+		return types.Errorf("55000", "table with OID %d has changed while its rows were read", w.table)
+	}
+	tx := r.internal(rel.Database)
+	tx.then = cat.In(rel.Database)
+	s := &statement{t: tx, r: r, m: m, settings: tx.settings(), schema: cat.Version()}
+	working, done := s.watched(ctx)
+	defer s.cancel(nil)
+	defer done()
+	next := *w
+	if err = deadlocked(working, next.advance(working, s, rel, limit)); err != nil {
+		err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx)))
+	} else if err = tx.Commit(ctx); err == nil {
+		*w = next
+		return nil
+	}
+	if types.CodeOf(err) == "40003" || w.p.retryable(ctx, err) { // repeating a committed batch is harmless
+		return nil
+	}
+	return err
+}
+
+// advance takes up to limit rows from the cursor on, and moves the cursor behind them.
+func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation, limit int) error {
+	units, err := unitsOf(s, rel)
+	if err != nil {
+		return err
+	}
+	units = slices.DeleteFunc(units, func(u placement.Unit) bool {
+		return u.N < w.at.Unit || cluster.IsBorder(u.N) || w.only != nil && !slices.Contains(w.only, u.N) ||
+			w.shadow != 0 && slices.Contains(rel.Placement.DroppedRanges, u.N)
+	})
+	var stored [][]byte
+	w.done = len(units) == 0
+	for i, size := 0, 0; i < min(len(units), walkUnits) && len(stored) < limit && size < walkBytes; i++ {
+		if units[i].N != w.at.Unit {
+			w.at = catalog.Cursor{Unit: units[i].N}
+		}
+		list, err := w.read(ctx, s, rel, units[i], limit-len(stored), len(stored) == 0)
+		if err != nil {
+			return err
+		}
+		for _, row := range list[1:] {
+			stored, size = append(stored, row.AsBytes()), size+len(row.AsBytes())
+		}
+		if !list[0].IsNull() {
+			w.at.Key = list[0].AsBytes()
+			break
+		}
+		w.at, w.done = catalog.Cursor{Unit: units[i].N + 1}, i == len(units)-1
+	}
+	if w.rows += int64(len(stored)); w.shadow == 0 {
+		return nil
+	}
+	rows, columns := make([]types.Row, len(stored)), columnTypes(rel)
+	for i, b := range stored {
+		rows[i] = make(types.Row, len(columns))
+		if _, err := types.DecodeRow(rows[i], b, columns, nil); err != nil {
+			return err
+		}
+	}
+	return s.writeShadow(ctx, rel, nil, rows)
+}
+
+// read calls helios.walk_rows for one unit, and returns the elements of its result.
+func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u placement.Unit, limit int, wait bool) (list []types.Value, err error) {
+	shards := serving(s.m)
+	switch {
+	case rel.Placement.Strategy != catalog.Reference:
+		id, err := s.owner(u)
+		if err != nil {
+			return nil, err
+		}
+		shards = []cluster.ShardID{id}
+	case w.shadow != 0:
+		shards = shards[:1] // writers lock a row there first
+	}
+	flag := func(on bool) remote.Param { return param(types.T(types.BoolOID), types.Bool(on)) }
+	work := s.newWork()
+	for _, id := range shards {
+		work.add(id, remote.Statement{SQL: "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)", Result: remote.Binary, Params: []remote.Param{
+			oidParam(rel.OID), bigParam(int64(u.N)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.shadow == 0),
+		}}, nil, func(a answer) error {
+			v, err := types.ParseBinary(rowListType, a.rows[0][0])
+			if err == nil {
+				list = v.AsArray().Elems
+			}
+			return err
+		})
+	}
+	return list, work.run(ctx, false)
+}
+
+// compareCounts fails with XX001 unless a table and its shadow have equally many rows at one
+// snapshot. A lossy failover of one shard can take copied rows out of the shadow, and the switch
+// would then lose rows that were committed long before.
+func (p *Placements) compareCounts(ctx context.Context, table, shadow types.OID) error {
+	m, err := p.r.clusterMap()
+	if err != nil {
+		return err
+	}
+	at, told, err := p.r.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(serving(m), func(id cluster.ShardID) bool { _, ok := told[id]; return !ok }) {
+		return types.Errorf("40001", "a shard is missing from the snapshot")
+	}
+	var counts [2]int64
+	for i, oid := range []types.OID{table, shadow} {
+		rel, ok := p.r.Catalog().ByOID(oid)
+		if !ok {
+			return types.Errorf("42P01", "table with OID %d does not exist", oid)
+		}
+		shards, tx := serving(m), p.r.internal(rel.Database)
+		if rel.Placement.Strategy == catalog.Reference {
+			shards = shards[:1]
+		}
+		w := (&statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: pinned}).newWork()
+		w.reads = true
+		for _, id := range shards {
+			w.add(id, remote.Statement{SQL: "SELECT count(*) FROM " + sqlOf(rel).name}, nil, func(a answer) error {
+				n, err := strconv.ParseInt(string(a.rows[0][0]), 10, 64)
+				counts[i] += n
+				return err
+			})
+		}
+		if err := w.run(ctx, false); err != nil {
+			return err
+		}
+	}
+	if counts[0] != counts[1] {
+		return types.Errorf("XX001", "the table has %d rows and its copy %d", counts[0], counts[1]).
+			WithHint("A failover may have lost writes. Start the change again.")
+	}
+	return nil
+}
+
+// finish verifies a complete shadow and makes the switch.
+func (p *Placements) finish(ctx context.Context, table, shadow types.OID) error {
+	for {
+		err := p.compareCounts(ctx, table, shadow)
+		if err == nil {
+			return p.transition(ctx, ddl.FinishChange, shadow, table, 0, func(*catalog.Transition) {})
+		}
+		if !p.retryable(ctx, err) {
+			return err
+		}
+	}
+}
+
+// hopeless reports whether a change can never succeed: a row has no place in the new placement, or
+// the shadow differs from its table.
+func hopeless(err error) bool {
+	code := types.CodeOf(err)
+	return strings.HasPrefix(code, "22") || strings.HasPrefix(code, "23") || code == "XX001"
+}

@@ -1,0 +1,100 @@
+package shard
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+// reslotRows bounds the rows of one transaction of reslot.
+const reslotRows = 4096
+
+// reslot is helios.reslot(), which returns the number of slots.
+//
+// A standalone server keeps all rows of hash-placed and single tables in
+// slot 0. Once it is opened with a cluster's number of slots, reslot moves each such row to its
+// slot, in transactions of its own. It can be repeated after a crash. No client may be connected.
+func reslot(ctx context.Context, e *Engine, info *session.Info) error {
+	if !e.o.Alone {
+		return types.Errorf("55000", "helios.reslot applies only to a standalone server")
+	}
+	err := e.store().Prepared(func(storage.Prepared) error {
+		return types.Errorf("55000", "the server has prepared transactions").
+			WithHint("Start it as a standalone server, and commit or roll back what pg_prepared_xacts lists.")
+	})
+	if err != nil {
+		return err
+	}
+	for rel := range e.Catalog().Relations() {
+		strategy := rel.Placement.Strategy
+		if rel.Virtual || strategy != catalog.Hash && strategy != catalog.Single {
+			continue
+		}
+		for from := tablecodec.UnitPrefix(rel.OID, 0); from != nil; {
+			tx, err := e.Begin(ctx, session.TxOptions{Info: info, Implicit: true})
+			if err != nil {
+				return err
+			}
+			if from, err = reslotSome(ctx, tx.(*Tx), rel, from); err != nil {
+				return errors.Join(err, tx.Rollback(ctx))
+			}
+			if err := tx.Commit(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// reslotSome moves rows of slot 0 from a key on, and returns the key at which to go on, or nil.
+func reslotSome(ctx context.Context, t *Tx, rel *catalog.Relation, from []byte) ([]byte, error) {
+	tb, err := t.e.table(ctx, t.e.Catalog(), rel)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.grow(); err != nil {
+		return nil, err
+	}
+	s, err := t.newest(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.r.close()
+	it := s.view().Scan(from, tablecodec.PrefixEnd(tablecodec.UnitPrefix(rel.OID, 0)), false)
+	defer it.Close()
+	for n, size := 0, 0; it.Next(); n++ {
+		key := slices.Clone(it.Row().Key)
+		if size += len(it.Row().Value); n == reslotRows || n > 0 && size > 4*batchBytes {
+			return key, nil
+		}
+		row, err := tb.Decode(it.Row().Value, nil)
+		if err != nil {
+			return nil, err
+		}
+		slot, err := tb.Placer.Row(row)
+		if err != nil {
+			return nil, err
+		}
+		if bytes.Equal(key, tablecodec.RowKey(rel, slot.N, row)) {
+			continue
+		}
+		if err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+			return nil, err
+		}
+		if err := s.erase(tb, key); err != nil {
+			return nil, err
+		}
+		if err := s.writeShadowRow(ctx, tb, row, false); err != nil {
+			return nil, err
+		}
+	}
+	return nil, it.Err()
+}

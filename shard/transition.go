@@ -1,0 +1,275 @@
+package shard
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+// transitionFunctions are a shard's part in online placement changes and range operations.
+// Lists of rows are arrays of bytea, each element a stored row.
+func transitionFunctions(e *Engine) []*builtin.Func {
+	oid, raw, list := types.OIDOID, types.ByteaOID, types.ArrayOf(types.ByteaOID)
+	inTx := func(name string, ret types.OID, args []types.OID, f func(context.Context, *Tx, []types.Value) (types.Value, error)) *builtin.Func {
+		return function(name, ret, args, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+			t := c.tx()
+			if t == nil {
+				return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)
+			}
+			v, err := f(ctx, t, a)
+			if err != nil {
+				return types.Null, sqlError(err)
+			}
+			return v, nil
+		})
+	}
+	return []*builtin.Func{
+		function("reslot", types.Int4OID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
+			return types.Int(int64(e.opts.Slots)), reslot(ctx, e, c.info)
+		}),
+		inTx("placement_step", types.VoidOID, []types.OID{types.TextOID, types.Int8OID}, placementStep),
+		inTx("write_shadow", types.VoidOID, []types.OID{oid, list, types.BoolOID}, writeShadow),
+		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
+	}
+}
+
+// placementStep is helios.placement_step(step, ownership version). It applies a ddl.Step.
+func placementStep(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	var step ddl.Step
+	if err := json.Unmarshal([]byte(a[0].AsText()), &step); err != nil {
+		return types.Null, types.Errorf("22023", "invalid placement step: %w", err)
+	}
+	if err := t.lockCatalog(ctx); err != nil {
+		return types.Null, err
+	}
+	before := t.Catalog()
+	change, err := ddl.ApplyStep(before, step, ddl.Env{Bind: plan.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}}})
+	if err != nil {
+		return types.Null, err
+	}
+	t.defining = message{version: uint64(a[1].AsInt())}
+	return types.Text(""), t.alter(ctx, before, change)
+}
+
+// tableToWrite locks a table against DDL and returns it with a source that has no snapshot.
+func tableToWrite(ctx context.Context, t *Tx, oid types.Value) (*source, *table, error) {
+	rel, ok := t.Catalog().ByOID(types.OID(oid.AsInt()))
+	if !ok || rel.Kind != catalog.KindTable || rel.Virtual {
+		return nil, nil, types.Errorf("42P01", "table with OID %d does not exist", oid.AsInt())
+	}
+	s := &source{e: t.e, t: t}
+	tb, err := s.begin(ctx, rel)
+	return s, tb, err
+}
+
+// writeShadow is helios.write_shadow(table, rows, remove). It works on the newest
+// rows under their locks, and not at a snapshot: a writer must replace a row that was copied after
+// its snapshot. It checks no constraint, because the source table has.
+func writeShadow(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	s, tb, err := tableToWrite(ctx, t, a[0])
+	if err != nil {
+		return types.Null, err
+	}
+	if !tb.Rel.Hidden {
+		return types.Null, types.Errorf("42809", "%q is not a shadow table", tb.Rel.Name)
+	}
+	if err := t.grow(); err != nil {
+		return types.Null, err
+	}
+	for _, stored := range a[1].AsArray().Elems {
+		row, err := tb.Decode(stored.AsBytes(), nil)
+		if err != nil {
+			return types.Null, err
+		}
+		if err := s.writeShadowRow(ctx, tb, row, a[2].AsBool()); err != nil {
+			return types.Null, err
+		}
+	}
+	return types.Text(""), nil
+}
+
+func (s *source) writeShadowRow(ctx context.Context, tb *table, row types.Row, remove bool) error {
+	unit, err := s.place(ctx, tb, row)
+	if err != nil {
+		return err
+	}
+	key := tablecodec.RowKey(tb.Rel, unit, row)
+	if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+		return err
+	}
+	if err := s.erase(tb, key); err != nil || remove {
+		return err
+	}
+	entries, err := tb.Entries(unit, row)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if err := s.putEntry(ctx, e, row); err != nil {
+			return err
+		}
+	}
+	return s.t.tx.Put(key, tb.Encode(row))
+}
+
+// erase deletes the newest version of a locked row, if there is one, with its index entries.
+func (s *source) erase(tb *table, key []byte) error {
+	value, exists, err := s.t.tx.Newest(key)
+	if err != nil || !exists {
+		return err
+	}
+	if len(tb.Indexes) > 0 {
+		row, err := tb.Decode(value, nil)
+		if err != nil {
+			return err
+		}
+		for _, e := range tb.EntriesOfCopy(tablecodec.UnitOfRowKey(key), row) {
+			if err := s.t.tx.Delete(e.Key); err != nil {
+				return err
+			}
+		}
+	}
+	return s.t.tx.Delete(key)
+}
+
+// walkRows is helios.walk_rows(table, unit, from, limit, wait, purge). It visits up to limit rows
+// of a unit, starting at the encoded primary key from. The first element of the result is the key
+// at which to go on, or NULL after the unit's last row. One element follows for each row.
+//
+// With purge it deletes the rows, and their elements are empty. Otherwise it locks them against
+// writers, and stops at a row that another transaction holds. Only for the first row, and with
+// wait, does it wait instead, so that a caller without other locks cannot cause a deadlock.
+func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	s, tb, err := tableToWrite(ctx, t, a[0])
+	if err != nil {
+		return types.Null, err
+	}
+	unit, limit, wait, purge := uint32(a[1].AsInt()), int(a[3].AsInt()), a[4].AsBool(), a[5].AsBool()
+	if purge && !tb.Rel.Retired() && !tb.Placer.Dropped(unit) {
+		return types.Null, types.Errorf("55000", "unit %d of table %q is in use", unit, tb.Rel.Name)
+	}
+	if err := s.touch(ctx, tb, tb.Unit(unit)); err != nil {
+		return types.Null, err
+	}
+	if s, err = t.newest(ctx); err != nil {
+		return types.Null, err
+	}
+	defer s.r.close()
+	prefix := tablecodec.UnitPrefix(tb.Rel.OID, unit)
+	it := s.view().Scan(slices.Concat(prefix, a[2].AsBytes()), tablecodec.PrefixEnd(prefix), false)
+	defer it.Close()
+	out := []types.Value{types.Null}
+	for size := 0; it.Next(); wait = false {
+		key := slices.Clone(it.Row().Key)
+		var row []byte
+		free := len(out) <= limit && size < batchBytes
+		if free && purge {
+			row, err = []byte{}, s.purgeRow(ctx, tb, key)
+		} else if free {
+			row, free, err = s.holdRow(ctx, tb, key, wait)
+		}
+		if err != nil {
+			return types.Null, err
+		}
+		if !free {
+			out[0] = types.Bytes(key[len(prefix):])
+			break
+		}
+		if row != nil {
+			out, size = append(out, types.Bytes(row)), size+len(row)
+		}
+	}
+	return types.NewArray(types.ByteaOID, out), it.Err()
+}
+
+func (s *source) purgeRow(ctx context.Context, tb *table, key []byte) error {
+	if err := s.t.shrink(); err != nil {
+		return err
+	}
+	if err := s.t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+		return err
+	}
+	return s.erase(tb, key)
+}
+
+// holdRow locks a row against writers and returns it with all its columns; nil if it is gone.
+func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait bool) (stored []byte, free bool, err error) {
+	if wait {
+		if err := s.t.tx.Lock(ctx, key, txn.Share, txn.Block, 0); err != nil {
+			return nil, false, err
+		}
+	}
+	row, free, err := s.rowToFill(ctx, tb, key)
+	if row == nil {
+		return nil, free, err
+	}
+	return tb.Encode(row), true, nil
+}
+
+// rangeCheckRows bounds the rows that checkRange reads while writers wait.
+const rangeCheckRows = 10_000
+
+// checkRange verifies that the rows of a unit still belong there after a split or merge; 23514 if
+// they do not, or if there are too many to tell. Where the primary key begins with the shard key,
+// the first and the last row decide.
+func (t *Tx) checkRange(ctx context.Context, after *catalog.Catalog, f ddl.Fill) error {
+	rel, _ := after.ByOID(f.Table)
+	tb, err := t.e.table(ctx, after, rel)
+	if err != nil {
+		return err
+	}
+	unit := uint32(f.Value)
+	if !t.e.answersFor(tb, unit) {
+		return nil
+	}
+	s, err := t.newest(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.r.close()
+	sorted := rel.PrimaryKey.Keys[0].Column == rel.Placement.KeyColumns[0]
+	if err := s.rowsStay(tb, unit, sorted, false); err != nil || !sorted {
+		return err
+	}
+	return s.rowsStay(tb, unit, true, true)
+}
+
+func (s *source) rowsStay(tb *table, unit uint32, firstOnly, backward bool) error {
+	prefix := tablecodec.UnitPrefix(tb.Rel.OID, unit)
+	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), backward)
+	defer it.Close()
+	for n := 0; (n == 0 || !firstOnly) && it.Next(); n++ {
+		row, err := tb.Decode(it.Row().Value, nil)
+		if err != nil {
+			return err
+		}
+		home, err := tb.Placer.Row(row)
+		if err != nil {
+			return err
+		}
+		if home.N != unit || n == rangeCheckRows {
+			return types.Errorf("23514", "rows of table %q may have to move to another range", tb.Rel.Name)
+		}
+	}
+	return it.Err()
+}
+
+// visibleUnits returns the owned units of a table, or those of only if restricted, without the
+// units of dropped ranges.
+func visibleUnits(t *table, owned *ownedSet, only []uint32, restricted bool) *ownedSet {
+	switch {
+	case restricted:
+		return owned.only(only)
+	case len(t.Rel.Placement.DroppedRanges) > 0:
+		return owned.only(slices.DeleteFunc(slices.Clone(owned.list), t.Placer.Dropped))
+	}
+	return owned
+}

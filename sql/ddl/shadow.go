@@ -1,0 +1,172 @@
+package ddl
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// A table changes its placement online through a shadow: a hidden table with the same columns and
+// indexes and the new placement. Routers write both and copy the existing rows. Then the shadow
+// takes the table's name and definition. Storage keys begin with the table's OID, so the OID
+// changes. See docs/internals/sharding.md.
+
+func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
+	switch {
+	case rel.Kind != catalog.KindTable || rel.Materialized() || rel.Hidden || rel.Virtual:
+		return types.Errorf("42809", "%q is not a table", rel.Name)
+	case rel.Placement.Shadow != 0:
+		return errChanging(rel)
+	case slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool { return x.Filling || x.GlobalFilling }):
+		return types.Errorf("55006", "an index of table %q is not built yet", rel.Name).WithHint("Wait for it, or drop it.")
+	}
+	set := &sql.AlterCmd{Kind: "set options", Options: step.Options}
+	if step.Reset {
+		set.Kind = "reset options"
+	}
+
+	// A trial on the table itself gives errors that name it, and not the shadow.
+	trial := &applier{env: a.env, user: a.user, before: a.before, edit: catalog.NewEdit(a.before)}
+	if err := cmp.Or(trial.alterTable(withStrategy(rel), set), trial.checkPolicies()); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(trial.change.Fills, Fill.TakesOut) {
+		return types.Errorf("22023", "these options do not move any row of table %q", rel.Name).
+			WithHint("ALTER TABLE … SET changes such options without blocking writers.")
+	}
+
+	shadow := withStrategy(rel)
+	shadow.OID = a.edit.NextOID()
+	for _, x := range shadow.AllIndexes() {
+		x.OID, x.Global = a.edit.NextOID(), 0
+	}
+	hide(shadow)
+	shadow.Placement.Zones = nil // its units are new, so its zones are numbered afresh
+	shadow.Transition = &catalog.Transition{Source: rel.OID, RowsPerSecond: step.State.RowsPerSecond}
+	if err := a.edit.AddRelation(shadow); err != nil {
+		return err
+	}
+	if err := a.alterTable(shadow, set); err != nil {
+		return err
+	}
+	a.change.Fills = []Fill{{Kind: LockTable, Table: rel.OID}} // later writers see the shadow
+	next := rel.Clone()
+	next.Placement.Shadow = shadow.OID
+	return a.edit.ReplaceRelation(next)
+}
+
+// hide reduces a relation to its storage, under names that no user can take. Nothing in the
+// catalog depends on the result.
+func hide(r *catalog.Relation) {
+	if !r.Hidden { // a key table keeps its name, so that a stale plan binds, and is then found stale
+		r.Schema, r.Name, r.Hidden = "helios", "rows_"+itoa(int(r.OID)), true
+	}
+	r.Constraints, r.Referenced, r.ACL, r.Comment, r.RowType, r.Parent = nil, nil, nil, "", 0, 0
+	for i, c := range r.Columns {
+		r.Columns[i] = catalog.Column{
+			Num: c.Num, Name: c.Name, Type: c.Type, Collation: c.Collation, NotNull: c.NotNull, Missing: c.Missing, Dropped: c.Dropped, Hidden: c.Hidden,
+		}
+	}
+	for _, x := range r.AllIndexes() {
+		x.Name = "index_" + itoa(int(x.OID))
+	}
+}
+
+// retire hides a table and its key tables, for routers to delete their rows.
+func (a *applier) retire(oid types.OID) error {
+	rel, ok := a.cat().ByOID(oid)
+	if !ok {
+		return nil
+	}
+	next := rel.Clone()
+	for _, x := range next.AllIndexes() {
+		if err := a.retire(x.Global); err != nil {
+			return err
+		}
+		x.Global, x.GlobalFilling = 0, false
+	}
+	hide(next)
+	next.Options, next.Transition, next.Placement.Shadow = nil, &catalog.Transition{}, 0
+	next.Placement.DropBorders()
+	return a.edit.ReplaceRelation(next)
+}
+
+func (a *applier) abortChange(shadow *catalog.Relation) error {
+	source, _ := a.cat().ByOID(shadow.Transition.Source)
+	next := source.Clone()
+	next.Placement.Shadow = 0
+	a.fill(Fill{Kind: LockTable, Table: source.OID})
+	return cmp.Or(a.edit.ReplaceRelation(next), a.retire(shadow.OID))
+}
+
+// finishChange gives the shadow its source's definition, and retires the source.
+func (a *applier) finishChange(shadow *catalog.Relation) error {
+	source, _ := a.cat().ByOID(shadow.Transition.Source)
+	next := source.Clone()
+	next.OID, next.Options, next.Placement = shadow.OID, shadow.Options, shadow.Placement
+	if source.PrimaryKey.Hidden { // it includes the shard key
+		next.PrimaryKey = shadow.Clone().PrimaryKey
+		next.PrimaryKey.Name = hiddenName(next)
+	}
+	renumbered := map[types.OID]types.OID{source.OID: shadow.OID}
+	for i, x := range next.AllIndexes() {
+		twin := shadow.AllIndexes()[i]
+		renumbered[x.OID] = twin.OID
+		x.OID, x.Global, x.GlobalFilling = twin.OID, twin.Global, false
+	}
+	renumber(next, renumbered)
+
+	a.fill(Fill{Kind: LockTable, Table: source.OID})
+	for _, oid := range a.referrers(source) {
+		other, _ := a.cat().ByOID(oid)
+		other = other.Clone()
+		renumber(other, renumbered)
+		if other.Kind == catalog.KindTable { // its writers check foreign keys against the source
+			a.fill(Fill{Kind: LockTable, Table: oid})
+		}
+		if err := a.edit.ReplaceRelation(other); err != nil {
+			return err
+		}
+	}
+	if s := a.cat().Statistics(source.OID); s != nil {
+		a.edit.PutStatistics(&catalog.Statistics{Table: next.OID, Rows: s.Rows, Bytes: s.Bytes, Auto: s.Auto, Columns: s.Columns, Analyzed: s.Analyzed})
+	}
+	if err := a.retire(source.OID); err != nil {
+		return err
+	}
+	return a.edit.ReplaceRelation(next)
+}
+
+// referrers returns the other relations that hold the OID of a table or of its indexes, ascending.
+func (a *applier) referrers(rel *catalog.Relation) []types.OID {
+	var oids []types.OID
+	for _, k := range rel.Constraints {
+		oids = append(oids, k.RefTable)
+	}
+	for _, ref := range rel.Referenced {
+		oids = append(oids, ref.Table)
+	}
+	for _, s := range a.cat().OwnedSequences(rel.OID) {
+		oids = append(oids, s.OID)
+	}
+	slices.Sort(oids)
+	return slices.DeleteFunc(slices.Compact(oids), func(oid types.OID) bool { return oid == 0 || oid == rel.OID })
+}
+
+// renumber replaces the OIDs by which a relation refers to tables and indexes.
+func renumber(r *catalog.Relation, to map[types.OID]types.OID) {
+	replace := func(oid *types.OID) { *oid = cmp.Or(to[*oid], *oid) }
+	for i := range r.Constraints {
+		replace(&r.Constraints[i].Index)
+		replace(&r.Constraints[i].RefTable)
+	}
+	for i := range r.Referenced {
+		replace(&r.Referenced[i].Table)
+	}
+	if r.Sequence != nil {
+		replace(&r.Sequence.OwnerTable)
+	}
+}
