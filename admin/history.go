@@ -19,6 +19,9 @@ func historyRows(id cluster.ShardID, terms []shard.TermStart) ([]types.Row, erro
 	var rows []types.Row
 	last := ""
 	for _, t := range terms {
+		if len(t.Note) == 0 { // a term of the standalone server that the shard once was
+			continue
+		}
 		note, err := ha.ParseTermNote(t.Note)
 		if err != nil {
 			return nil, types.Errorf("XX001", "term %d: %w", t.Term, err)

@@ -78,11 +78,11 @@ func (c *Core) placed() bool {
 }
 
 // fresh reports whether this node may found the shard: it is told to, and no
-// log has anything in it. A store that lost the lease of a shard with data is
+// log has anything in it but what a standalone server wrote. A store that lost the lease of a shard with data is
 // for an operator to judge.
 func (c *Core) fresh() bool {
-	return c.rules.Bootstrap && len(c.log.terms) == 0 &&
-		!slices.ContainsFunc(c.candidate.recruits, func(r recruit) bool { return r.Position.LastTerm > 0 })
+	return c.rules.Bootstrap && lastTerm(c.log.terms) == c.rules.Inherited &&
+		!slices.ContainsFunc(c.candidate.recruits, func(r recruit) bool { return r.Position.LastTerm > c.rules.Inherited })
 }
 
 // Why a promotion is refused, as far as the operator can do something about it.

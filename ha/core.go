@@ -37,6 +37,7 @@ type Rules struct {
 	Upstream    string // the standby that this one follows instead of the primary; empty: none
 	Auto        bool   // take over when a primary is gone, without being told
 	Bootstrap   bool   // be the first primary of a shard that never had one
+	Inherited   uint32 // the last term of a log that a standalone server wrote; it does not count against Bootstrap
 	Profile     Profile
 	Drain       time.Duration // how long open transactions may go on in a switchover, before they are ended
 }

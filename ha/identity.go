@@ -33,7 +33,7 @@ type identity struct {
 	Copy        *wal.Base `json:"copy,omitempty"`   // a base copy whose state may be in place while the log is not
 }
 
-// openIdentity reads the identity, or draws a new one in an empty directory.
+// openIdentity reads the identity, or draws a new one if no shard has written to the log yet.
 func openIdentity(fs vfs.FS, dir string, emptyLog bool) (identity, error) {
 	id, err := readIdentity(fs, dir)
 	if errors.Is(err, os.ErrNotExist) {

@@ -122,7 +122,7 @@ func NewNode(o Options) (*Node, error) {
 	if o.Rules.Mode == "" || o.Rules.Class == "" || o.Rules.Node == "" || o.Rules.Profile.TTL == 0 {
 		return nil, errors.New("ha: a node needs a name, a mode, a class and a profile")
 	}
-	id, err := openIdentity(o.FS, o.Dir, o.Log.End() == 0)
+	id, err := openIdentity(o.FS, o.Dir, o.Log.End() == 0 || o.Log.LastTerm() == o.Rules.Inherited)
 	if err != nil {
 		return nil, err
 	}

@@ -20,6 +20,9 @@ type identity struct {
 	Cluster string `json:"cluster"`
 	Shard   uint16 `json:"shard,omitempty"`
 	Slots   int    `json:"slots,omitempty"` // of the cluster, once the node has seen its map
+
+	// StandaloneTerm is the last term that the directory's log had as that of a standalone server.
+	StandaloneTerm uint32 `json:"standaloneTerm,omitempty"`
 }
 
 var nodeName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]*$`)
@@ -74,7 +77,7 @@ func (d *dataDir) identify(want identity) error {
 		return fmt.Errorf("data directory %s: %w", d.path, err)
 	}
 	have := file.identity
-	have.Format, want.Slots = dataFormat, have.Slots
+	have.Format, want.Slots, want.StandaloneTerm = dataFormat, have.Slots, have.StandaloneTerm
 	d.id, d.formats = have, file.Formats
 	if have == want && file.Format < dataFormat {
 		return d.write(want) // from now on older builds refuse the directory
@@ -85,7 +88,11 @@ func (d *dataDir) identify(want identity) error {
 	err = fmt.Errorf("data directory %s belongs to %s %s of cluster %s, shard %d, not to %s %s of cluster %s, shard %d",
 		d.path, have.Kind, have.Node, have.Cluster, have.Shard, want.Kind, want.Node, want.Cluster, want.Shard)
 	if have.Kind == "standalone" && want.Kind == "node" {
-		err = fmt.Errorf("%w: the directory of a standalone server cannot be used by a primary or standby; use a new directory", err)
+		err = fmt.Errorf("%w: the directory of a standalone server cannot be used by a primary or standby; "+
+			"use a new directory, or make it a primary's with --ha-mode primary --convert-standalone", err)
+	}
+	if have.Kind == kindConverting {
+		err = fmt.Errorf("%w: its conversion was interrupted; finish it with --ha-mode primary --convert-standalone", err)
 	}
 	return err
 }

@@ -201,6 +201,9 @@ func warnOfLostStore(ctx context.Context, m *member) {
 	if err != nil || m.o.inPrimary {
 		return // a base backup may be replacing the log
 	}
+	if m.shard.Log().LastTerm() == m.dir.id.StandaloneTerm {
+		return // no cluster has written to this log yet
+	}
 	if stored, err := storedOwnership(ctx, m.o.store); err == nil && owned.Version > stored {
 		m.log.Error("the control store is empty or older than this node's data; run helios observer rebuild")
 	}

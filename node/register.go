@@ -130,6 +130,9 @@ func (m *member) found(ctx context.Context) error {
 		return nil
 	}
 	first, err := firstMap(m.o.cluster, m.o.slots, []cluster.Shard{{ID: m.o.shard, Weight: cmp.Or(m.o.weight, defaultWeight), Zone: m.o.zone, Nodes: []cluster.Node{m.node()}}})
+	if err == nil && m.dir.id.StandaloneTerm != 0 {
+		first, err = withOwnUnits(first, m.o.shard, m.shard.Catalog())
+	}
 	if err != nil {
 		return err
 	}

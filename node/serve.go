@@ -84,6 +84,8 @@ type ServerOptions struct {
 	Busy           func() bool // World.Busy
 	MaxConnections int         // of SQL clients; 0: 500
 
+	ConvertStandalone bool // make the directory of a standalone server that of this primary
+
 	storeAddr string // of a primary that keeps the control store
 }
 
@@ -297,6 +299,13 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 		return err
 	}
 	defer m.store.Close()
+	if o.ConvertStandalone {
+		answered()
+		if err := convertStandalone(ctx, m, o.Out); err != nil {
+			return fmt.Errorf("--convert-standalone: %w", err)
+		}
+		m.slots = stored(o.DataDir).Slots
+	}
 	if m.slots == 0 {
 		m.slots, err = slotCount(ctx, m.store)
 	}

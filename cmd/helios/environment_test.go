@@ -11,7 +11,7 @@ import (
 // TestEnvironment sets each flag of the processes by its variable, and has a process judge
 // what it got so.
 func TestEnvironment(t *testing.T) {
-	samples := map[string]string{"string": "x", "int": "7", "uint16": "7", "stringSlice": "a,b", "duration": "7s"}
+	samples := map[string]string{"string": "x", "int": "7", "uint16": "7", "stringSlice": "a,b", "duration": "7s", "bool": "true"}
 	for _, name := range []string{"server", "router", "proxy"} {
 		cmd, _, err := command().Find([]string{name})
 		if err != nil {

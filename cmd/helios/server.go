@@ -107,6 +107,7 @@ func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.DurationSliceVar(&o.Backoff, "reconnect-backoff", nil, "delays between a standby's attempts to reconnect to its primary, with 10% jitter; the last one repeats (default 5s,10s,20s,40s,1m)")
 	f.StringVar(&o.SlotSize, "max-slot-wal-keep-size", "", "write-ahead log retained for lagging or disconnected standbys, at least 64MB; a standby further behind takes a new base backup (default 4GB)")
 	f.Uint16Var(&o.Shard, "shard", 0, "number of the node's shard in a sharded cluster (default unsharded)")
+	f.BoolVar(&o.ConvertStandalone, "convert-standalone", false, "make the data directory of a standalone server that of this primary, the first of a new cluster; this cannot be undone")
 	f.StringVar(&o.Zone, "zone", "", "zone of a new shard, for tables with helios.strategy = 'geo'; a shard that has joined the cluster keeps its zone")
 	f.IntVar(&o.Weight, "weight", 0, "weight of a new shard, 1 to 10000, which sets its share of the data; a shard that has joined the cluster keeps its weight (default 100)")
 }
@@ -150,10 +151,10 @@ a difference.`,
 // on it.
 func refuseUnused(cmd *cobra.Command, mode string) error {
 	unused := map[string][]string{
-		"standalone": {"ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
-		"observer":   {"listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
+		"standalone": {"convert-standalone", "ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
+		"observer":   {"convert-standalone", "listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
 		"primary":    {"ha-primary", "ha-upstream"},
-		"standby":    {"ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
+		"standby":    {"convert-standalone", "ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
 	}
 	for _, name := range unused[mode] {
 		if !cmd.Flags().Changed(name) {

@@ -56,6 +56,9 @@ func TestRollingUpgrade(t *testing.T) {
 		u.restart(shard + "a")
 	}
 	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %d, node %[2]d, node %[2]d, node %[2]d", old, newest), false)
+	if os.Getenv("HELIOS_OLD") == "" { // an older binary lacks the command
+		oneError(t, "needs protocol version", "placement", "plan", "ledger", "strategy = 'single'", "--url", u.url)
+	}
 	u.restart("router")
 	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %[1]d, node %[1]d, node %[1]d, node %[1]d", newest), true)
 
