@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -14,14 +15,16 @@ func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*c
 	var units []placement.Unit
 	for _, rel := range changed {
 		old, was := before.ByOID(rel.OID)
-		if was && old.Placement.Strategy == rel.Placement.Strategy || rel.Virtual || rel.Kind != catalog.KindTable {
+		if was && sameUnits(old.Placement, rel.Placement) || rel.Virtual || rel.Kind != catalog.KindTable {
 			continue
 		}
 		p, err := placement.For(rel, t.e.opts.Slots)
 		if err != nil {
 			return err
 		}
-		units = append(units, p.Units()...)
+		if !was || old.Placement.Strategy != rel.Placement.Strategy || !t.e.Owns(p.Units()) {
+			units = append(units, p.Units()...)
+		}
 	}
 	switch {
 	case len(units) == 0, t.o.Info.Login == RouterRole:
@@ -31,4 +34,11 @@ func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*c
 	}
 	return types.Errorf("0A000", "a table cannot be placed by range, zone or vector through a direct connection to a node").
 		WithHint("Connect to a router: it writes the cluster map.")
+}
+
+// sameUnits reports whether a change of a table certainly needs no new unit. Routers assign cells.
+func sameUnits(a, b catalog.Placement) bool {
+	sameZone := func(x, y catalog.Zone) bool { return x.Name == y.Name }
+	return a.Strategy == b.Strategy && len(a.SplitAt) == len(b.SplitAt) && slices.Equal(a.RangeUnits, b.RangeUnits) &&
+		slices.EqualFunc(a.Zones, b.Zones, sameZone)
 }

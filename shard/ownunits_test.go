@@ -1,16 +1,18 @@
 package shard
 
-import (
-	"testing"
+import "testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-)
-
-// A shard that is alone has the units of a table before its rows go there.
-func TestPlacedAnewAlone(t *testing.T) {
-	s := openSQL(t, vfs.NewMem()).session()
-	s.run("CREATE TABLE t (id int PRIMARY KEY, x int)")
-	s.run("INSERT INTO t VALUES (1, 1), (2, 150)")
-	s.run("ALTER TABLE t SET (strategy = 'range', shard_key = 'x', split_at = '100')")
-	s.expect("SELECT id FROM t WHERE x >= 100", "2")
+// TestStandaloneOwnsNewUnits requires that a standalone server can write the ranges and zones that
+// ALTER TABLE adds without changing the strategy.
+func TestStandaloneOwnsNewUnits(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	c := s.session()
+	c.run("CREATE TABLE r (id int PRIMARY KEY) WITH (strategy = range, split_at = '10')")
+	c.run("INSERT INTO r SELECT generate_series(1, 50)")
+	c.run("ALTER TABLE r SET (split_at = '10, 20, 30')")
+	c.run("CREATE TABLE g (id int, z text, PRIMARY KEY (id, z)) WITH (strategy = geo, zone_column = z, zones = 'a, b')")
+	c.run("ALTER TABLE g SET (zones = 'a, b, c')")
+	c.run("INSERT INTO g VALUES (1, 'c')")
+	c.expect("SELECT (SELECT count(*) FROM r) + (SELECT count(*) FROM g)", "51")
 }
