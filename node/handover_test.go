@@ -323,3 +323,15 @@ func TestSwitchoverTargets(t *testing.T) {
 	}
 	mustExec(t, front, "INSERT INTO t VALUES (1)")
 }
+
+// TestCallWithUntypedLiterals requires that quoted literals and NULL fit parameters of any type.
+func TestCallWithUntypedLiterals(t *testing.T) {
+	p := newPair(t)
+	p.start("s1a", first)
+	conn := p.route()
+	for call, code := range map[string]string{"failover('nobody', 'true')": "42704", "failover('nobody', NULL)": "42704", "reshard('many')": "22P02"} {
+		if _, err := conn.Exec(t.Context(), "CALL helios."+call); codeOf(err) != code {
+			t.Errorf("%s: %v, want %s", call, err, code)
+		}
+	}
+}

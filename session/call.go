@@ -53,6 +53,9 @@ func (s *Session) call(ctx context.Context, x *sql.Call, po *portal, w pgwire.Re
 			return "", positioned(err, po.statement.parsed, po.statement.text)
 		}
 		args[i].Type = e.Type()
+		if l, ok := a.(*sql.Literal); ok && (l.Kind == 's' || l.Kind == 'n') {
+			args[i].Type = types.T(types.UnknownOID) // the procedure gives it its parameter's type
+		}
 		if x.Func.ArgNames != nil {
 			args[i].Name = x.Func.ArgNames[i]
 		}
