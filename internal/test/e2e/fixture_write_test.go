@@ -49,7 +49,8 @@ func TestWriteFixture(t *testing.T) {
 }
 
 // populate starts an empty deployment and fills it. It leaves a prepared transaction and, in a
-// cluster, border copies and a reshard that waits for that transaction.
+// cluster, border copies, a dropped range, a paused change of placement, and a reshard that waits for
+// that transaction.
 func populate(t *testing.T, d deployment) {
 	url := d.up(fixturePort)
 	psql(t, url, string(readFile(t, filepath.Join(fixtures, "load.sql"))), "-q", "-v", "ON_ERROR_STOP=1")
@@ -61,6 +62,14 @@ func populate(t *testing.T, d deployment) {
 	s, isCluster := d.(*sharded)
 	if isCluster {
 		await("border copies", "SELECT count(DISTINCT shard) = 2 FROM helios.cells WHERE kind = 'copies' AND rows > 0")
+		psql(t, url, `CREATE TABLE series (id int PRIMARY KEY) WITH (helios.split_at = '10, 20');
+			INSERT INTO series SELECT generate_series(1, 30);
+			CALL helios.drop_range('series', '5');
+			CALL helios.split_range('series', '100');
+			CREATE TABLE changing (id int PRIMARY KEY, tenant int);
+			INSERT INTO changing SELECT i, i % 7 FROM generate_series(1, 300) i;
+			CALL helios.alter_placement('changing', $$shard_key = 'tenant'$$, wait => false, rows_per_second => 1);
+			CALL helios.placement_pause('changing')`, "-v", "ON_ERROR_STOP=1")
 	}
 	psql(t, url, `BEGIN;
 		UPDATE pending SET v = 'prepared' WHERE id <= 10;
