@@ -34,6 +34,7 @@ func TestGoInstall(t *testing.T) {
 	compiled := sh.with(
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+repo+".insteadOf", "GIT_CONFIG_VALUE_0=https://"+module,
 		"GIT_ALLOW_PROTOCOL=file", "GOPRIVATE="+module, "GONOPROXY="+module, "GOPROXY=off", "GOSUMDB=off", "GOBIN="+bin,
+		"GODEBUG=goindex=0", // the go command caches a version's list of files, and this version's files change
 	).run("go", "install", "-v", "-trimpath", "-modcacherw", "-ldflags=-s -w", module+"/cmd/helios@v"+testVersion)
 	t.Logf("go install -v printed %d lines, one for each package that was not in the build cache", strings.Count(compiled, "\n")+1)
 
