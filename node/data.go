@@ -104,20 +104,28 @@ func (d *dataDir) settle(slots int) error {
 	}
 	next := d.id
 	next.Slots = slots
-	return d.write(next)
+	if err := d.store(next); err != nil {
+		return err
+	}
+	d.id.Slots = slots // only this field: the node is running, and other threads read the rest
+	return nil
 }
 
 func (d *dataDir) write(id identity) error {
-	name := d.sub("NODE")
-	b, err := json.Marshal(nodeFile{identity: id, Formats: d.formats})
-	if err != nil {
-		return err
-	}
-	if err := replaceFile(d.fs, name, append(b, '\n')); err != nil {
+	if err := d.store(id); err != nil {
 		return err
 	}
 	d.id = id
 	return nil
+}
+
+// store replaces the file NODE.
+func (d *dataDir) store(id identity) error {
+	b, err := json.Marshal(nodeFile{identity: id, Formats: d.formats})
+	if err != nil {
+		return err
+	}
+	return replaceFile(d.fs, d.sub("NODE"), append(b, '\n'))
 }
 
 // replaceFile writes a file, whole or not at all, so that it stays through a power loss.
