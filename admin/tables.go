@@ -48,7 +48,7 @@ func placementProcedures() []procedure {
 			func(p *router.Placements, ctx context.Context, info *session.Info, a []types.Value) error {
 				return p.MergeRanges(ctx, info, a[0].AsText(), a[1].AsText(), copying(a))
 			}),
-		placementProcedure("drop_range", []param{table, value},
+		placementProcedure("drop_range", []param{table, {name: "upper_bound", typ: types.TextOID}},
 			func(p *router.Placements, ctx context.Context, info *session.Info, a []types.Value) error {
 				return p.DropRange(ctx, info, a[0].AsText(), a[1].AsText())
 			}),

@@ -256,7 +256,9 @@ func TestRangeOperations(t *testing.T) {
 
 	old := w.connect(o.r)
 	old.gives("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t", "30\n")
-	o.ok(o.DropRange(ctx, o.info, "t", "15"))
+	o.fails("42704", o.DropRange(ctx, o.info, "t", "15"))
+	o.ok(o.DropRange(ctx, o.info, "t", "20"))
+	o.fails("42704", o.DropRange(ctx, o.info, "t", "20")) // a retry must not drop the next range
 	o.gives(oid, before) // no step has copied the table
 	o.must("INSERT INTO t VALUES (15, 1); CREATE UNIQUE INDEX ON t (k, n)")
 	for range 2 { // before and after the rows are deleted
@@ -269,23 +271,23 @@ func TestRangeOperations(t *testing.T) {
 	}
 	old.must("COMMIT")
 
-	o.ok(o.DropRange(ctx, o.info, "t", "0"))
+	o.ok(o.DropRange(ctx, o.info, "t", "10"))
 	o.ok(o.SplitRange(ctx, o.info, "t", "25", waiting))
 	o.gives(bounds, "helios.split_at=25, 30\n")
 	o.gives("SELECT count(*) FROM t GROUP BY helios_slot ORDER BY min(k)", "6\n5\n")
-	o.ok(o.DropRange(ctx, o.info, "t", "99"))
+	o.ok(o.MergeRanges(ctx, o.info, "t", "30", waiting))
 	o.ok(o.MergeRanges(ctx, o.info, "t", "25", waiting))
 	o.gives("SELECT count(*), count(DISTINCT helios_slot) FROM t", "11|1\n")
-	o.fails("55000", o.DropRange(ctx, o.info, "t", "0"))
+	o.fails("42704", o.DropRange(ctx, o.info, "t", "0"))
 
 	o.ok(o.SplitRange(ctx, o.info, "t", "22", waiting))
-	o.ok(o.DropRange(ctx, o.info, "t", "0"))
+	o.ok(o.DropRange(ctx, o.info, "t", "22"))
 	o.must("ALTER TABLE t SET (split_at = '5, 26')") // numbers the units afresh
 	o.gives("SELECT count(*), min(k) FROM t", "8|22\n")
 	o.must("CREATE TABLE child (k int REFERENCES t)")
-	o.fails("0A000", o.DropRange(ctx, o.info, "t", "0"))
+	o.fails("0A000", o.DropRange(ctx, o.info, "t", "5"))
 	o.must("CREATE TABLE u (k int, id int PRIMARY KEY) WITH (shard_key = 'k', split_at = '1'); INSERT INTO u VALUES (5, 1), (NULL, 2)")
-	o.fails("0A000", o.DropRange(ctx, o.info, "u", "0"))
+	o.fails("0A000", o.DropRange(ctx, o.info, "u", "1"))
 	o.ok(o.SplitRange(ctx, o.info, "u", "9", waiting)) // NULL is above every bound
 	o.gives("SELECT count(DISTINCT helios_slot) FROM u", "2\n")
 	o.consistent()

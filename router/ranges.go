@@ -55,20 +55,25 @@ func (p *Placements) withoutMoving(ctx context.Context, step ddl.Step, limit tim
 	return false, nil
 }
 
-// DropRange removes the range that contains a value, with its rows. The rows are invisible when
-// it returns; Run deletes them later.
+// DropRange removes the range whose upper bound is value, with its rows. The rows are invisible when
+// it returns; Run deletes them later. The bound goes with the range, so a call that is repeated
+// after a lost reply fails instead of dropping the next range.
 func (p *Placements) DropRange(ctx context.Context, info *session.Info, table, value string) error {
 	rel, at, err := p.resolveRange(ctx, info, table, value)
 	if err != nil {
 		return err
 	}
-	return p.dropRange(ctx, rel, at.Index, at.Value, info.LockTimeout())
+	if !at.IsBound {
+		return types.Errorf("42704", "no range of table %q ends at %s", rel.Name, at.Value).
+			WithHint("Name the range by its upper_bound in helios.ranges.")
+	}
+	return p.dropRange(ctx, rel, at.Index-1, info.LockTimeout())
 }
 
 // dropRange drops the range with an index in rel, unless its bounds have changed since.
-func (p *Placements) dropRange(ctx context.Context, rel *catalog.Relation, index int, value string, limit time.Duration) error {
+func (p *Placements) dropRange(ctx context.Context, rel *catalog.Relation, index int, limit time.Duration) error {
 	lower, upper := rel.Placement.RangeBounds(index)
-	_, err := p.apply(ctx, ddl.Step{Kind: ddl.DropRange, Table: rel.OID, Value: value, Bounds: [2]string{lower, upper}}, limit)
+	_, err := p.apply(ctx, ddl.Step{Kind: ddl.DropRange, Table: rel.OID, Value: upper, Bounds: [2]string{lower, upper}}, limit)
 	return err
 }
 
@@ -116,7 +121,7 @@ func (p *Placements) applyPolicy(ctx context.Context, rel *catalog.Relation, lim
 		if err != nil || at.Index == 0 || rel.RangePolicy() != policy {
 			return err
 		}
-		if err := p.dropRange(ctx, rel, 0, "-infinity", limit); err != nil && types.CodeOf(err) != "55000" {
+		if err := p.dropRange(ctx, rel, 0, limit); err != nil && types.CodeOf(err) != "55000" {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func rangeCommand() *cobra.Command {
 		tableCall{use: "list", short: "List the ranges with their bounds", show: rangesQuery}.command(),
 		tableCall{use: "split TABLE VALUE", short: "Add a split point", call: "split_range($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: rangesQuery}.command(),
 		tableCall{use: "merge TABLE VALUE", short: "Remove a split point", call: "merge_ranges($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: rangesQuery}.command(),
-		tableCall{use: "drop TABLE VALUE", short: "Drop the range that contains a value, with its rows", call: "drop_range($1, $2)", args: 2, show: rangesQuery}.command(),
+		tableCall{use: "drop TABLE UPPER_BOUND", short: "Drop the range that ends at a bound, with its rows", call: "drop_range($1, $2)", args: 2, show: rangesQuery}.command(),
 		tableCall{use: "maintain TABLE", short: "Apply the table's interval and retention at once", call: "maintain_ranges($1)", args: 1, show: rangesQuery}.command(),
 	)
 	return cmd

@@ -54,15 +54,12 @@ func (a *applier) changeRanges(rel *catalog.Relation, step Step) error {
 		if err := mayDropRanges(rel); err != nil {
 			return err
 		}
-		if lower, upper := p.RangeBounds(i); step.Bounds != [2]string{lower, upper} {
+		i = max(i-1, 0) // the range below the bound; the next one takes over its values
+		if lower, upper := p.RangeBounds(i); !at.IsBound || step.Bounds != [2]string{lower, upper} {
 			return types.Errorf("55000", "the ranges of table %q were changed concurrently", rel.Name)
 		}
-		if len(p.SplitAt) == 0 {
-			return types.Errorf("55000", "cannot drop the only range of table %q", rel.Name).WithHint("Use TRUNCATE.")
-		}
-		bound := min(i, len(p.SplitAt)-1) // the next range takes over; of the last, the previous
 		fill.Kind, p.DroppedRanges = LockTable, append(p.DroppedRanges, p.RangeUnits[i])
-		p.SplitAt, p.RangeUnits = slices.Delete(p.SplitAt, bound, bound+1), slices.Delete(p.RangeUnits, i, i+1)
+		p.SplitAt, p.RangeUnits = slices.Delete(p.SplitAt, i, i+1), slices.Delete(p.RangeUnits, i, i+1)
 	}
 	a.fill(fill)
 	return a.edit.ReplaceRelation(withStrategy(next))

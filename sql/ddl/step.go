@@ -39,7 +39,7 @@ const (
 	DropRetired   StepKind = "retired" // drop the retired Table
 	SplitRange    StepKind = "split"   // add the split point Value; one side must be empty
 	MergeRanges   StepKind = "merge"   // remove the split point Value; one side must be empty
-	DropRange     StepKind = "drop"    // remove the range that contains Value, with its rows
+	DropRange     StepKind = "drop"    // remove the range that ends at Value, with its rows
 	ForgetRange   StepKind = "forget"  // the rows of the dropped range Unit are deleted
 )
 

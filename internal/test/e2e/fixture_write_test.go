@@ -64,7 +64,7 @@ func populate(t *testing.T, d deployment) {
 		await("border copies", "SELECT count(DISTINCT shard) = 2 FROM helios.cells WHERE kind = 'copies' AND rows > 0")
 		psql(t, url, `CREATE TABLE series (id int PRIMARY KEY) WITH (helios.split_at = '10, 20');
 			INSERT INTO series SELECT generate_series(1, 30);
-			CALL helios.drop_range('series', '5');
+			CALL helios.drop_range('series', '10');
 			CALL helios.split_range('series', '100');
 			CREATE TABLE changing (id int PRIMARY KEY, tenant int);
 			INSERT INTO changing SELECT i, i % 7 FROM generate_series(1, 300) i;
