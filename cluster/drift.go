@@ -28,7 +28,7 @@ func (f *File) Differences(m *Map) []*FileError {
 		if running, ok := m.Shard(s.ID); ok {
 			d.shard(s, running)
 		} else {
-			d.add(d.paths[shardName(s.ID)]+".id", "the cluster has no shard %d: helios reshard adds shards", s.ID)
+			d.add(d.paths[shardName(s.ID)]+".id", "the cluster has no shard %d: add it with helios reshard, or delete the entry", s.ID)
 		}
 	}
 	for _, running := range m.Shards {

@@ -77,7 +77,7 @@ func TestDifferences(t *testing.T) {
 		{"zone: eu", "zone: us", `f:7: shards[0].zone: the file says "us", shard 2 has "eu"`},
 		{"b:5433", "c:5433", `f:9: shards[0].nodes[0].native: the file says c:5433, node b is at "b:5433"`},
 		{"id: a", "id: c", "f:11: shards[1].nodes: shard 1 has a node a, which the file lacks; f:12: shards[1].nodes[0].id: shard 1 has no node c"},
-		{"id: 1", "id: 3", "f:4: shards: the cluster has a shard 1, which the file lacks; f:10: shards[1].id: the cluster has no shard 3: helios reshard adds shards"},
+		{"id: 1", "id: 3", "f:4: shards: the cluster has a shard 1, which the file lacks; f:10: shards[1].id: the cluster has no shard 3: add it with helios reshard, or delete the entry"},
 	} {
 		var got []string
 		for _, d := range parse(strings.Replace(sampleFile, test.old, test.text, 1)).Differences(running) {

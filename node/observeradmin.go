@@ -68,8 +68,8 @@ func (a observerAdmin) with(ctx context.Context, except string, f func(*consensu
 	if err == nil {
 		voters, err = a.store.Members(limited)
 	}
-	if err != nil {
-		return types.Errorf("57P03", "the control store is unavailable: %w", err).
+	if err != nil { // not 57P03, which a router would retry for as long as it waits for a primary
+		return types.Errorf("55000", "the control store is unavailable: %w", err).
 			WithHint("A majority of the observers must be up. If they are lost for good, start new ones and run helios observer rebuild.")
 	}
 	var addrs []string
@@ -85,7 +85,7 @@ func (a observerAdmin) with(ctx context.Context, except string, f func(*consensu
 	defer m.Close()
 	_, seats, err := m.Seats(limited)
 	if err != nil {
-		return types.Errorf("57P03", "the control store is unavailable: %w", err)
+		return types.Errorf("55000", "the control store is unavailable: %w", err)
 	}
 	return f(m, runningStore{seats: seats})
 }

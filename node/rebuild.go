@@ -92,7 +92,7 @@ func rebuildStore(ctx context.Context, w World, observers []string, in rebuild.I
 	}
 	defer store.Close()
 	if !answers(ctx, store) {
-		return types.Errorf("57P03", "the observers do not answer").
+		return types.Errorf("55000", "the observers do not answer").
 			WithHint("Start all observers with empty data directories, and with the same list in --observers.")
 	}
 	in.Without, in.AssignUnowned = o.Without, o.AssignUnowned
