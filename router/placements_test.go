@@ -259,7 +259,7 @@ func TestRangeOperations(t *testing.T) {
 	o.fails("42704", o.DropRange(ctx, o.info, "t", "15"))
 	o.ok(o.DropRange(ctx, o.info, "t", "20"))
 	o.fails("42704", o.DropRange(ctx, o.info, "t", "20")) // a retry must not drop the next range
-	o.gives(oid, before) // no step has copied the table
+	o.gives(oid, before)                                  // no step has copied the table
 	o.must("INSERT INTO t VALUES (15, 1); CREATE UNIQUE INDEX ON t (k, n)")
 	for range 2 { // before and after the rows are deleted
 		o.gives("SELECT count(*), count(*) FILTER (WHERE k BETWEEN 10 AND 19) FROM t", "21|1\n")

@@ -73,7 +73,20 @@ func start(t testing.TB, env ...string) *cluster {
 	guard(t, c.dir)
 	t.Cleanup(c.end)
 	c.url = strings.TrimSpace(c.script("up", c.dir))
+	c.awaitStandbys()
 	return c
+}
+
+// awaitStandbys waits until every standby streams. The script returns as soon as the router answers.
+func (c *cluster) awaitStandbys() {
+	c.t.Helper()
+	conn := connect(c.t, c.url)
+	defer conn.Close(c.t.Context())
+	eventually(c.t, time.Minute, "the standbys", func() (bool, string) {
+		missing := value[string](c.t, conn, `SELECT coalesce(string_agg(shard::text, ' '), '') FROM helios.shards s WHERE NOT EXISTS (
+			SELECT FROM helios.cluster_nodes n WHERE n.shard = s.shard AND role = 'standby' AND state = 'streaming')`)
+		return missing == "", "none streams in shards " + missing
+	})
 }
 
 // guard kills what is left of a cluster when the test's process ends, however it ends: it
@@ -160,20 +173,28 @@ next:
 	for range 200 {
 		first := 12000 + n*rand.IntN(19000/n)
 		for port := first; port < first+n; port++ {
-			if _, taken := reserved.LoadOrStore(port, true); taken {
+			if !reserve(t, port) {
 				continue next
 			}
-			t.Cleanup(func() { reserved.Delete(port) })
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-			if err != nil {
-				continue next
-			}
-			l.Close()
 		}
 		return first
 	}
 	t.Fatal("no block of free ports")
 	return 0
+}
+
+// reserve keeps a port from other tests until t ends. It returns false if the port is reserved, in use,
+// or one that the system hands out by itself.
+func reserve(t testing.TB, port int) bool {
+	if port >= 32768 {
+		return false
+	}
+	if _, taken := reserved.LoadOrStore(port, true); taken {
+		return false
+	}
+	t.Cleanup(func() { reserved.Delete(port) })
+	l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+	return err == nil && l.Close() == nil
 }
 
 // nodeURL is where a node of a shard answers SQL itself: nodeURL(1, "a").

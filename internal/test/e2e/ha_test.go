@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,11 +58,9 @@ next:
 	for {
 		offset := freePorts(t, 120) - 15400
 		for _, http := range []int{18080, 18081, 18082, 18083, 18084, 19090} {
-			l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", http+offset))
-			if err != nil {
+			if !reserve(t, http+offset) { // these lie outside the block
 				continue next
 			}
-			l.Close()
 		}
 		return offset
 	}
