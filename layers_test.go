@@ -67,7 +67,7 @@ var layers = map[string]layer{
 	"reshard":   {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":      {4, []string{"sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/extension", "internal/portable", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":       {4, []string{"internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog": {4, []string{"internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
@@ -89,6 +89,7 @@ var layers = map[string]layer{
 		"internal/logtail", "internal/record", "internal/tablecodec", "internal/vecstore",
 	}},
 	"router": {7, []string{
+		"internal/protocol",
 		"internal/routers", "internal/sqlmetrics",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",

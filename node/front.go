@@ -165,7 +165,7 @@ func (f *front) open(ctx context.Context) error {
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
-		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads, OnlinePlacement: f.permitsOnlinePlacement,
+		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
 	f.group = f.routerGroup()

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
@@ -29,13 +30,23 @@ func (f *front) keepPlacements() {
 	}
 }
 
-// permitsOnlinePlacement refuses while a process of the cluster may be unable to read the catalog
-// fields of placement changes and range operations.
-func (f *front) permitsOnlinePlacement(ctx context.Context) error {
-	now, _, err := consensus.At[protocol.Cluster](f.o.store, protocol.Key).Load(ctx)
-	if err == nil && now.Version < protocol.Elastic {
-		return types.Errorf("55000", "this operation needs protocol version %d, and the cluster uses version %d", protocol.Elastic, now.Version).
-			WithHint("Finish the upgrade. helios.protocol_versions shows the processes that hold it back.")
+// requireProtocol returns the function that refuses an operation until the cluster has reached its
+// protocol version. The version never falls, so the store is read only until it has.
+func requireProtocol(store consensus.Store) func(context.Context, protocol.Version) error {
+	var reached atomic.Int64
+	return func(ctx context.Context, needed protocol.Version) error {
+		if int64(needed) <= reached.Load() {
+			return nil
+		}
+		now, _, err := consensus.At[protocol.Cluster](store, protocol.Key).Load(ctx)
+		if err != nil {
+			return err
+		}
+		reached.Store(int64(now.Version))
+		if now.Version < needed {
+			return types.Errorf("55000", "this operation needs protocol version %d, and the cluster uses version %d", needed, now.Version).
+				WithHint("Finish the upgrade. helios.protocol_versions shows the processes that hold it back.")
+		}
+		return nil
 	}
-	return err
 }

@@ -63,8 +63,8 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password,
 		Bind: plan.Env{Functions: t.r.Functions(), Builtin: env.Builtin},
 	})
-	if err == nil && d.change.SetsPolicy {
-		err = permitsOnlinePlacement(ctx, t.r)
+	if err == nil {
+		err = requireProtocol(ctx, t.r, d.change.Protocol)
 	}
 	if err != nil {
 		return "", err

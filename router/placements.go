@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -58,7 +59,7 @@ func (p *Placements) Alter(ctx context.Context, info *session.Info, table, optio
 
 // resolve finds a table of the session's user in the newest catalog.
 func (p *Placements) resolve(ctx context.Context, info *session.Info, table string) (*catalog.Relation, error) {
-	if err := permitsOnlinePlacement(ctx, p.r); err != nil {
+	if err := requireProtocol(ctx, p.r, protocol.Elastic); err != nil {
 		return nil, err
 	}
 	if _, err := p.r.renew(ctx); err != nil {
@@ -71,11 +72,12 @@ func (p *Placements) resolve(ctx context.Context, info *session.Info, table stri
 	return rel, err
 }
 
-func permitsOnlinePlacement(ctx context.Context, r *Router) error {
-	if r.o.OnlinePlacement == nil {
+// requireProtocol refuses while the cluster is below the needed version; 0 needs none.
+func requireProtocol(ctx context.Context, r *Router, needed protocol.Version) error {
+	if r.o.RequireProtocol == nil || needed == 0 {
 		return nil
 	}
-	return r.o.OnlinePlacement(ctx)
+	return r.o.RequireProtocol(ctx, needed)
 }
 
 // change begins an online change of a table's options, which are those of step.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/internal/routers"
 	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/remote"
@@ -92,9 +93,9 @@ type Options struct {
 	// when that can no longer be held, and it fails with 40001 then. nil: there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
-	// OnlinePlacement returns an error while the cluster's protocol version does not permit the
-	// catalog fields of online placement changes and range operations. nil permits them.
-	OnlinePlacement func(ctx context.Context) error
+	// RequireProtocol returns an error while the cluster's protocol version is below the needed one,
+	// so that no process receives a format that it cannot read. nil permits everything.
+	RequireProtocol func(ctx context.Context, needed protocol.Version) error
 
 	// Password is ddl.Env.Password.
 	Password func(password string) (verifier string, err error)

@@ -27,9 +27,12 @@ const (
 	PagedMap Version = 3
 	// Elastic adds the removal of shards, weights, rebalancing, and the pausing and throttling of jobs.
 	Elastic Version = 4
+	// Extensible adds pins and the change stream, functions, triggers, inverted indexes and the
+	// types of text search and extensions.
+	Extensible Version = 5
 
 	// Newest is the highest version that this build supports.
-	Newest = Elastic
+	Newest = Extensible
 )
 
 // Key is where the control store keeps the Cluster.

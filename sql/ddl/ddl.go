@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -50,6 +51,8 @@ type Change struct {
 	Tag     string         // command tag; of CREATE TABLE AS "SELECT", the count to follow
 	// SetsPolicy reports that a table gets a range policy, which only routers can apply.
 	SetsPolicy bool
+	// Protocol is the version that the cluster must have reached before the change is stored; 0 for any.
+	Protocol protocol.Version
 }
 
 // FillKind says what a Fill asks for.
@@ -491,3 +494,6 @@ func (a *applier) relationTaken(schema string, also ...string) func(string) bool
 		return ok || slices.Contains(also, name)
 	}
 }
+
+// needs records that the change writes a format of that protocol version.
+func (a *applier) needs(v protocol.Version) { a.change.Protocol = max(a.change.Protocol, v) }

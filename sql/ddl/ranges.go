@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -126,7 +127,10 @@ func (a *applier) checkPolicies() error {
 			}
 		}
 		old, existed := a.before.ByOID(rel.OID)
-		a.change.SetsPolicy = a.change.SetsPolicy || !existed || old.RangePolicy() != policy
+		if !existed || old.RangePolicy() != policy {
+			a.change.SetsPolicy = true
+			a.needs(protocol.Elastic)
+		}
 	}
 	return nil
 }
