@@ -149,13 +149,13 @@ func (s *setting) withUnit(value string) string {
 
 // specialChecks are the settings whose values need more than their type.
 var specialChecks = map[string]func(*setting, string) (string, error){
-	"client_encoding":               checkEncoding,
-	"TimeZone":                      checkTimeZone,
-	"search_path":                   checkSearchPath,
-	"standard_conforming_strings":   onlyNow,
-	"transform_null_equals":         onlyNow,
-	"array_nulls":                   onlyNow,
-	"session_replication_role":      onlyNow,
+	"client_encoding":             checkEncoding,
+	"TimeZone":                    checkTimeZone,
+	"search_path":                 checkSearchPath,
+	"standard_conforming_strings": onlyNow,
+	"transform_null_equals":       onlyNow,
+	"array_nulls":                 onlyNow,
+
 	"default_with_oids":             onlyNow,
 	"temp_tablespaces":              checkTablespace,
 	"quote_all_identifiers":         onlyNow,

@@ -171,6 +171,7 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	if err := s.mayWrite("COPY FROM"); err != nil {
 		return "", err
 	}
+	s.tx.only = s.tx.only && !plansCopy(s) // no batch may commit by itself
 	tx, err := s.begun(ctx)
 	if err != nil {
 		return "", err
@@ -208,12 +209,7 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	}
 	env := s.execEnv(nil)
 	env.Log, env.Moved = &exec.KeyLog{Keep: true}, format.moved
-	if rel.Temp {
-		load.sink, err = s.copyIntoTemp(tx, rel, nums, x.Where)
-	} else {
-		load.sink, err = tx.CopyIn(ctx, rel, nums, x.Where, env)
-	}
-	if err != nil {
+	if load.sink, err = openCopy(ctx, s, rel, nums, x.Where, env); err != nil {
 		tx.EndStatement(err)
 		return "", err
 	}

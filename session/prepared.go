@@ -89,6 +89,9 @@ func (s *Session) planPlace() string {
 		if avoid := s.values.often().avoid; avoid != (plan.Avoid{}) {
 			s.place += fmt.Sprint("\x00", avoid)
 		}
+		if s.values.often().replica {
+			s.place += "\x00replica"
+		}
 		if s.temp != nil {
 			s.place += "\x00" + strconv.FormatUint(s.tempPlans, 10)
 		}
@@ -216,7 +219,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 	env := plan.Env{
 		Catalog: cat, SearchPath: cat.UsablePath(role, s.info.SearchPath()), Role: role, ParamTypes: declared,
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
-		Avoid: s.values.often().avoid,
+		Avoid: s.values.often().avoid, Replica: s.values.often().replica,
 	}
 	env.Builtin.Ctx = s.info.Context()
 	if e, ok := s.engine.(InOrderer); ok {

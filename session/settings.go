@@ -101,6 +101,7 @@ type knownValues struct {
 	idleTxTimeout     time.Duration
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
 	avoid             plan.Avoid
+	replica           bool // session_replication_role is replica
 
 	logStatement                  stmtlog.Level
 	logMinDuration                time.Duration // negative: off
@@ -133,6 +134,8 @@ func (v *values) often() *knownValues {
 		SeqScan: !v.on("enable_seqscan"), IndexScan: !v.on("enable_indexscan"), BitmapScan: !v.on("enable_bitmapscan"),
 		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"),
 	}
+	role, _ := v.get("session_replication_role")
+	k.replica = role == "replica"
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")
 	k.logMinDuration = time.Duration(v.number("log_min_duration_statement")) * time.Millisecond

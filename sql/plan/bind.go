@@ -37,6 +37,9 @@ type Env struct {
 	ParamTypes []types.OID
 	// Spread says that a router asks: rows of several shards have to travel to be joined.
 	Spread bool
+	// Replica reports that session_replication_role is replica: foreign keys are neither checked
+	// nor acted on.
+	Replica bool
 	// Avoid says what plans shall not do where there is another way.
 	Avoid Avoid
 	// InOrder says which indexes give rows in their order, nil for none: sorts by them are left

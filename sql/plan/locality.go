@@ -21,7 +21,8 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 		if len(watchesOf(n)) > 0 {
 			watched = append(watched, rel)
 		}
-		if !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
+		// Shards enforce the keys of writes that are not spread, whatever the replication role.
+		if env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
 			out[rel] = true
 		}
 		return true
@@ -32,6 +33,11 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 		}
 	}
 	return out
+}
+
+// hasForeignKeys reports whether a table is on either side of a foreign key.
+func hasForeignKeys(rel *catalog.Relation) bool {
+	return len(rel.Referenced) > 0 || slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Kind == 'f' })
 }
 
 // keysStayLocal tells whether a change leaves the unique keys alone that are held up over all
