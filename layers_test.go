@@ -62,6 +62,8 @@ var layers = map[string]layer{
 	"internal/stmtlog":    {3, []string{"internal/sqltext", "sql"}},
 	"internal/routers":    {3, []string{"internal/sqlmetrics", "internal/stmtstats", "types"}},
 
+	"internal/history": {3, []string{"hlc", "sql/catalog", "types"}},
+
 	"placement": {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
 	"sql/plan":  {3, []string{"internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":   {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
@@ -83,13 +85,18 @@ var layers = map[string]layer{
 		"internal/routers", "internal/sqlmetrics", "internal/sqltext", "internal/stmtlog", "internal/stmtstats",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},
+	"change": {6, []string{"internal/history", "internal/tablecodec", "hlc", "sql/catalog", "types"}},
+	"internal/feed": {7, []string{
+		"internal/history", "internal/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
+	}},
 	"shard": {7, []string{
+		"internal/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
 		"internal/logtail", "internal/record", "internal/tablecodec", "internal/vecstore",
 	}},
 	"router": {7, []string{
-		"internal/protocol",
+		"internal/history", "internal/protocol",
 		"internal/routers", "internal/sqlmetrics",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
@@ -111,6 +118,7 @@ var layers = map[string]layer{
 	"bench/page":              {9, nil},
 	"bench/failover":          {10, []string{"bench/page"}},
 	"bench/ratio":             {10, []string{"bench/page", "distance", "internal/test/vectordata"}},
+	"internal/test/alone":     {10, below},
 	"internal/test/simtest":   {10, below},
 	"internal/test/clients":   {10, below},
 	"internal/test/browser":   {10, below},

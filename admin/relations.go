@@ -36,6 +36,7 @@ const (
 	vectorIndexes       = "vector_indexes"
 	createIndex         = "pg_stat_progress_create_index"
 	replicationSlots    = "pg_replication_slots"
+	pins                = "replication_slots" // package feed provides the rows
 	baseCopies          = "base_copies"
 	protocolVersions    = "protocol_versions"
 )
@@ -90,6 +91,8 @@ var views = []view{
 	{16447, 16487, statementHistory, `started_at timestamptz, seconds integer, statements bigint, errors bigint,
 		p50_ms double precision, p95_ms double precision, p99_ms double precision`},
 	{16448, 16488, shardTraffic, `shard integer, statements bigint, disk_bytes bigint`},
+	{16445, 16485, pins, `slot_name text, kind text, plugin text, database text, temporary boolean, active boolean, status text,
+		pinned_ts bigint, lsn pg_lsn, lag_seconds bigint, max_lag_seconds bigint`},
 	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},
 }
 

@@ -61,6 +61,7 @@ type front struct {
 	wires   wires      // of data
 	data    *forwarder // the router's: its connections know an ownership version
 	router  *router.Router
+	changes changes
 	door    *door
 	wire    *pgwire.Server
 	host    *session.Host
@@ -165,11 +166,11 @@ func (f *front) open(ctx context.Context) error {
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
-		Relations: admin.Relations(), Virtual: views.Rows, Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
+		Relations: admin.Relations(), Virtual: f.changes.views(views.Rows), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
 	f.group = f.routerGroup()
-	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(o.Functions, f.routerRequest())
+	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest()), f.changes.functions()...)
 	if f.fleet != nil {
 		o.Led = f.fleet.led
 	}
@@ -182,6 +183,7 @@ func (f *front) open(ctx context.Context) error {
 	if f.router, err = router.New(ctx, o); err != nil {
 		return f.refusedAs(ctx, err)
 	}
+	f.changes.open(router.NewHistory(f.router), f.router.Catalog, false, f.log)
 	views.Catalog, views.Cells = f.router.Catalog, f.router.CellStats
 	views.Traffic = func() admin.Traffic { return admin.Traffic(f.router.Stats()) }
 	if f.fleet != nil {
@@ -219,7 +221,7 @@ func (f *front) openSQL() error {
 	if err != nil {
 		return err
 	}
-	f.host = openHost(f.ctx, f.o.world, f.door, &f.threads, session.Options{
+	f.host = f.changes.host(f.ctx, f.o.world, f.door, &f.threads, session.Options{
 		Work: work, Routers: f.group, Engine: func() (session.Engine, error) { return f.router, nil },
 	})
 	f.threads.Go(f.renewStatistics)

@@ -77,6 +77,7 @@ type member struct {
 	dir        *dataDir
 	shard      *shard.Shard
 	engine     *shard.Engine
+	changes    changes
 	forward    *forwarder
 	ha         *ha.Node
 	grpc       *grpc.Server
@@ -201,7 +202,7 @@ func (m *member) build() error {
 	}
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
-		Views: m.viewRows, Functions: m.functions(), Password: newVerifier, Call: callOf(m.procedures()), Signature: admin.Signature,
+		Views: m.changes.views(m.viewRows), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.procedures()), Signature: admin.Signature,
 		Shards: func() int {
 			if c := m.current.Load(); c != nil {
 				return len(c.Shards)
@@ -209,6 +210,7 @@ func (m *member) build() error {
 			return 1
 		},
 	})
+	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, false, m.log)
 	m.ha, err = ha.NewNode(ha.Options{
 		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, PrimaryHint: o.primary,
 		Rules: ha.Rules{Node: o.id, Mode: o.mode, Class: o.class, Upstream: o.upstream, Auto: o.auto, Bootstrap: o.first, Inherited: m.dir.id.StandaloneTerm, Profile: o.profile, Drain: o.drain, Count: o.count, Decrees: o.decrees},
@@ -250,7 +252,7 @@ func (m *member) buildSQL() error {
 	if err != nil {
 		return err
 	}
-	host := openHost(m.ctx, m.o.world, m.door, &m.threads, session.Options{Work: work, Engine: m.engineNow, Standby: func() bool {
+	host := m.changes.host(m.ctx, m.o.world, m.door, &m.threads, session.Options{Work: work, Engine: m.engineNow, Standby: func() bool {
 		_, leading := m.shard.Leading()
 		return !leading
 	}})

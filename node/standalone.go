@@ -25,6 +25,7 @@ type standalone struct {
 	dir     *dataDir
 	door    *door
 	shard   *shard.Shard
+	changes changes
 	wire    *pgwire.Server
 	web     web
 	addr    string
@@ -100,11 +101,12 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
 	engine := s.engine(views)
+	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, true, s.log)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err
 	}
-	host := openHost(ctx, o.world, s.door, &s.threads, session.Options{Work: work, Engine: func() (session.Engine, error) { return engine, nil }})
+	host := s.changes.host(ctx, o.world, s.door, &s.threads, session.Options{Work: work, Engine: func() (session.Engine, error) { return engine, nil }})
 	keeper, err := newGatekeeper(s.secret, s.door, func() *catalog.Catalog { return s.shard.Catalog() })
 	if err != nil {
 		return err
@@ -118,7 +120,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	if err != nil {
 		return err
 	}
-	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire), o.world.HTTPAllow)
+	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire, s.changes.pins), o.world.HTTPAllow)
 	if err == nil {
 		s.web.serve(handler, s.door.httpTLS(), &s.threads, s.fail)
 	}
@@ -134,8 +136,8 @@ func (s *standalone) engine(views *admin.NodeViews) (e *shard.Engine) {
 		},
 	}
 	return shard.NewEngine(s.shard, shard.EngineOptions{
-		Alone: true, Views: views.Rows, Password: newVerifier, Signature: admin.Signature,
-		Call: callOf(procedures), Functions: setFunctions(procedures.Functions()),
+		Alone: true, Views: s.changes.views(views.Rows), Password: newVerifier, Signature: admin.Signature,
+		Call: callOf(procedures), Functions: append(setFunctions(procedures.Functions()), s.changes.functions()...),
 	})
 }
 

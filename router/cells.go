@@ -5,9 +5,11 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -28,6 +30,8 @@ type CellKeeper struct {
 	counted time.Time // when the rows of tables without cells were counted
 
 	trials map[types.OID]trial // of young rows
+
+	pinned hlc.Timestamp // the oldest pin at the last look; units that it can see stay on the map
 
 	copiers map[types.OID]*copier
 	rest    time.Duration // restFactor
@@ -55,7 +59,7 @@ const (
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
 		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
-		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor,
+		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max,
 	}
 }
 
@@ -131,8 +135,19 @@ func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 	if err != nil {
 		return err
 	}
+	pins, err := NewHistory(k.r).Pins(ctx)
+	if k.pinned = pins.Oldest(); err != nil {
+		k.pinned = 0
+		return err
+	}
+	pinned := sync.OnceValues(func() (*catalog.Catalog, error) { return k.r.catalogAt(ctx, k.pinned) })
 	for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
 		if !cat.Dropped(types.OID(table)) {
+			continue
+		}
+		if then, err := pinned(); err != nil {
+			return err
+		} else if !then.Dropped(types.OID(table)) {
 			continue
 		}
 		delete(k.fits, types.OID(table))
@@ -174,7 +189,7 @@ func (k *CellKeeper) gone(rel *catalog.Relation) (cells []uint32) {
 		if !ok {
 			since = time.Now()
 		}
-		if seen[c.Cell] = since; ok && time.Since(since) > k.keep {
+		if seen[c.Cell] = since; ok && time.Since(since) > k.keep && since.Add(k.keep).UnixMilli() < k.pinned.Millis() {
 			cells = append(cells, c.Cell)
 		}
 	}

@@ -360,7 +360,7 @@ func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 	t.running = nil
 	t.savepoints = t.savepoints[:i+1]
 	if kept := t.drafts[i]; kept != t.draft {
-		t.draft = kept
+		t.draft, t.ddl = kept, kept != nil
 		t.made = slices.DeleteFunc(t.made, func(seq types.OID) bool {
 			if kept == nil {
 				return true

@@ -95,6 +95,9 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "pg_blocking_pids":
 		pids, err := f.session.blocking(ctx, uint32(args[0].AsInt()))
 		return []types.Row{{pids}}, true, err
+	case "pg_export_snapshot":
+		name, err := exportSnapshot(ctx, f.session)
+		return []types.Row{{types.Text(name)}}, true, err
 	case "current_query":
 		return []types.Row{{types.Text(f.session.info.Activity().Query)}}, true, nil
 	}

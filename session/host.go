@@ -61,6 +61,9 @@ type Options struct {
 	// Metrics counts clients' statements; nil if nothing exports them.
 	Metrics *sqlmetrics.Statements
 
+	// Snapshots exports and imports snapshots; nil refuses both.
+	Snapshots Snapshots
+
 	// Routers are the other routers, which statistics views cover; nil unless this is a router.
 	Routers *routers.Group
 }

@@ -32,6 +32,8 @@ type Info struct {
 	notice func(*types.Error)
 	status func(name, value string)
 
+	atClose []func()
+
 	tracker *tracker // nil if the session's statements are not tracked
 
 	token atomic.Uint64 // see SetToken

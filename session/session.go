@@ -242,6 +242,9 @@ func (s *Session) Close() {
 		s.closePortal(name)
 	}
 	s.dropTemp()
+	for _, f := range s.info.atClose {
+		f()
+	}
 	s.engine.Forget(ctx, s.info, ForgetAll)
 	s.host.forget(s)
 	if s.within.cancel != nil {

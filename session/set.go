@@ -22,8 +22,7 @@ func (s *Session) set(ctx context.Context, x *sql.Set) (string, error) {
 	case "session characteristics":
 		return tag, s.setTransaction(x, "default_transaction_")
 	case "transaction snapshot":
-		return "", types.Errorf("0A000", "SET TRANSACTION SNAPSHOT is not supported").
-			WithHint("Use helios.session_token to let another session see this session's commits.")
+		return tag, importSnapshot(ctx, s, x)
 	case "constraints":
 		return "SET CONSTRAINTS", s.setConstraints(ctx, x)
 	case "all":

@@ -33,6 +33,7 @@ type transaction struct {
 	start      time.Time
 	writes     bool        // it has run a statement that may write
 	id         types.Value // txid_current(), once asked for
+	exported   []func()    // release its exported snapshots
 
 	deferred    []keyWork       // checks of foreign keys put off until its end
 	constraints constraintModes // what SET CONSTRAINTS has said
@@ -95,6 +96,9 @@ func (s *Session) begun(ctx context.Context) (Tx, error) {
 
 // endBlock forgets the transaction and its portals; v are the settings from now on.
 func (s *Session) endBlock(v *values) {
+	for _, release := range s.tx.exported {
+		release()
+	}
 	s.tx = transaction{}
 	if v != s.values {
 		s.setValues(v)

@@ -31,7 +31,7 @@ func catalogKeys(keys iter.Seq[[]byte]) (w catalogWrite) {
 }
 
 func isCatalogKey(key []byte) bool {
-	return len(key) > 0 && (key[0] == tablecodec.CatalogTag || key[0] == catalogMark[0])
+	return len(key) > 0 && (key[0] == tablecodec.CatalogTag || string(key) == string(catalogMark))
 }
 
 // catalogWriteOf returns what a batch does to the catalog. Versions that are copied from another

@@ -46,7 +46,7 @@ func (s *Shard) KeepCatalog(ctx context.Context, sent map[string]struct{}) error
 }
 
 // ReferenceTables gives the unit that stands for the rows of each reference table, and since when
-// the table is defined as it is.
+// the table is defined as it is. A dropped table whose rows a pin may need has hlc.Max.
 func (s *Shard) ReferenceTables() (map[placement.Unit]hlc.Timestamp, error) {
 	out := map[placement.Unit]hlc.Timestamp{}
 	cat := s.Catalog()
@@ -65,5 +65,11 @@ func (s *Shard) ReferenceTables() (map[placement.Unit]hlc.Timestamp, error) {
 		}
 		out[placement.Unit{Space: uint32(rel.OID)}] = row.Time
 	}
-	return out, nil
+	dropped, err := droppedTables(s)
+	for _, rel := range dropped {
+		if rel.Placement.Strategy == catalog.Reference {
+			out[placement.Unit{Space: uint32(rel.OID)}] = hlc.Max
+		}
+	}
+	return out, err
 }

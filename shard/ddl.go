@@ -64,6 +64,9 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if err := t.alter(ctx, before, change); err != nil {
 		return "", err
 	}
+	if err := logDefinition(t, stmt, env.Builtin.SearchPath, before, change); err != nil {
+		return "", err
+	}
 	if env.Log != nil {
 		env.Log.Online = change.Online
 	}

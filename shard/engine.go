@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -71,8 +72,9 @@ type conn struct {
 	info    *session.Info
 	session uint64 // its number in the log's records
 	scratch scratch
-	told    hlc.Timestamp // reported to a router last
-	lost    session.Lost  // what the shard had lost when the session began
+	told    hlc.Timestamp  // reported to a router last
+	window  history.Cursor // that a router is reading; nil for none
+	lost    session.Lost   // what the shard had lost when the session began
 
 	mu struct {
 		sync.Mutex
@@ -385,6 +387,7 @@ func (e *Engine) Forget(_ context.Context, info *session.Info, what session.Forg
 		return
 	}
 	e.forgetAdvisory(c)
+	c.closeWindow()
 	e.held.Lock()
 	defer e.held.Unlock()
 	delete(e.held.conns, info)

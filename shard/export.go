@@ -230,6 +230,9 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts
 // with a column more.
 func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*table, error) {
 	cat := s.catalogAt(ts)
+	if cat == nil { // a pin can keep versions that are older than the catalogs in memory
+		cat = s.catalogOf(max(ts, s.store().Horizon()))
+	}
 	if cat == nil {
 		return t, nil
 	}

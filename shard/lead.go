@@ -404,7 +404,7 @@ func (s *Shard) tell(ctx context.Context, participant twophase.ShardID, gid twop
 // and removes log that nobody needs.
 func (s *Shard) Collect() { s.collector.round(s, true) }
 
-// garbageHorizon is below what anyone reads: the primary chooses it, behind its clock and
+// garbageHorizon is below what anyone reads: the primary chooses it, behind its clock, pins and
 // the snapshots that its standbys hold; a standby takes the primary's. On both it stays at or
 // below what is visible, at which whoever comes next reads: a standby may be behind, and nothing
 // gets visible on a primary, however long, while its commits wait for a standby. It is 0, so
@@ -412,6 +412,9 @@ func (s *Shard) Collect() { s.collector.round(s, true) }
 func (s *Shard) garbageHorizon() hlc.Timestamp {
 	serving := s.serving() == nil
 	horizon := s.Visible()
+	if serving {
+		horizon = min(horizon, pinnedHorizon(s))
+	}
 	s.mu.Lock()
 	switch {
 	case serving:

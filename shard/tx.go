@@ -46,6 +46,8 @@ type Tx struct {
 	defining  message          // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
 
+	logged loggedDefinitions
+
 	shrunk int64 // bytes of its writes when it last asked whether it may remove more
 
 	claims map[types.OID][]string // locks of the values of deferrable keys, by index, that it has given to rows since it last settled them

@@ -19,6 +19,8 @@ type units struct {
 	state   map[placement.Unit]record.OwnedUnit
 	sets    map[uint32]*ownedSet // by space, made when asked for since the last change
 
+	readable unitSet // what ownedUnits returned since the last change; immutable
+
 	// settled holds the cells of each table as a map had them when they needed no record. While
 	// later maps have the same, and no unit of the table changes here, adopt skips the table.
 	settled map[uint32]cluster.CellSet
@@ -30,7 +32,7 @@ func newUnits() *units {
 
 // set changes one unit.
 func (u *units) set(x record.OwnedUnit) {
-	u.state[x.Unit] = x
+	u.state[x.Unit], u.readable = x, nil
 	delete(u.sets, x.Unit.Space)
 	delete(u.settled, x.Unit.Space)
 }

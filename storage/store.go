@@ -46,6 +46,7 @@ type Store struct {
 
 		changes     Changes // since TakeChanges
 		uncollected Changes // versions that Collect has not seen at or below its horizon
+		journal     journal
 	}
 	open struct {
 		sync.Mutex

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
+	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -86,7 +87,11 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 	c.unreachable = time.Time{}
 	c.rows.Store(0)
 	c.bytes.Store(0)
-	if err := c.fetch(ctx, client, fence, c.target.o.Shard.Ranges(c.units), streams); err != nil {
+	ranges, err := shard.RangesToCopy(c.target.o.Shard, c.units)
+	if err != nil {
+		return err
+	}
+	if err := c.fetch(ctx, client, fence, ranges, streams); err != nil {
 		return err
 	}
 	c.progress.add(begin.GetEnd(), c.target.o.Shard.Log().End())

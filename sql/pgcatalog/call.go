@@ -14,9 +14,6 @@ func (l *lookup) Call(_ context.Context, function string, args []types.Value) ([
 	switch function {
 	case "pg_partition_ancestors", "pg_partition_tree":
 		return nil, true, nil // no table is partitioned in PostgreSQL's sense
-	case "pg_export_snapshot":
-		return nil, true, types.Errorf("0A000", "exporting a snapshot is not supported").
-			WithHint("Run pg_dump without --jobs. Use helios.session_token to let another session see this session's commits.")
 	case "txid_current":
 		return one(types.Int(l.NextID()))
 	case "pg_promote": // standbys answer themselves

@@ -208,10 +208,10 @@ func (s dumpSides) testFormats(t *testing.T) {
 	}
 	sameLines(t, "-n", only(target.facts(t, "rSvm")), only(want))
 
-	_, said, err := source.try(t, "", "pg_dump", "-Fd", "-j", "2", "-f", filepath.Join(dir, "parallel"))
-	if err == nil || !strings.Contains(said, "without --jobs") {
-		t.Errorf("pg_dump -j: %v\n%s", err, said)
-	}
+	parallel := filepath.Join(dir, "parallel")
+	source.run(t, "", "pg_dump", "-Fd", "-j", "2", "-f", parallel)
+	sameLines(t, "pg_dump -j", strings.Split(source.run(t, "", "pg_restore", "-a", "-f", "-", parallel), "\n\nCOPY ")[1:2],
+		strings.Split(source.run(t, "", "pg_restore", "-a", "-f", "-", directory), "\n\nCOPY ")[1:2])
 }
 
 // testVectors dumps members of the extension vector wherever the extension is, or is not.

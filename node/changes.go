@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/feed"
+	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/shard"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// changes is a process's part in the change stream. An engine takes its functions and views when it
+// is built, and open then connects them to the engine's history, before any session begins.
+type changes struct{ pins *feed.Pins }
+
+func (c *changes) functions() []*builtin.Func {
+	return feed.Functions(func() *feed.Pins { return c.pins })
+}
+
+func (c *changes) views(others feed.Views) feed.Views {
+	return func(ctx context.Context, info *session.Info, rel *catalog.Relation) ([]types.Row, bool, error) {
+		return c.pins.WithViews(others)(ctx, info, rel)
+	}
+}
+
+// open serves a history; alone is true on a standalone server.
+func (c *changes) open(source history.Source, newest func() *catalog.Catalog, alone bool, log *slog.Logger) {
+	c.pins = feed.NewPins(feed.PinsOptions{Source: source, Catalog: newest, Alone: alone, Logger: log})
+}
+
+// host is openHost for sessions that can use the change stream.
+func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
+	o.Snapshots = c.pins
+	threads.Go(func() { c.pins.Run(ctx, !w.Quiet) })
+	return openHost(ctx, w, d, threads, o)
+}
+
+// memberHistory is the history that a shard node offers its own clients, if it is the primary of
+// the only shard.
+func memberHistory(e *shard.Engine, store consensus.Store) history.Source {
+	require := requireProtocol(store)
+	return shard.NewHistory(e, func(ctx context.Context) error { return require(ctx, protocol.Extensible) })
+}

@@ -1,0 +1,297 @@
+package router
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// NewHistory returns the history of all shards.
+func NewHistory(r *Router) history.Source { return clusterHistory{r} }
+
+type clusterHistory struct{ r *Router }
+
+// retryPause separates the attempts of a reader of history.
+const retryPause = 50 * time.Millisecond
+
+// Recover waits for a newer map. It does not give up while a shard lacks a primary: a consumer of
+// changes has nothing better to do than wait.
+func (h clusterHistory) Recover(ctx context.Context, err error) error {
+	switch v := judge(err); {
+	case ctx.Err() != nil:
+		return cancelled(ctx)
+	case v == final && !remote.Held(err):
+		return err
+	}
+	wait, cancel := context.WithTimeout(ctx, 5*retryPause)
+	defer cancel()
+	if err := h.r.refresh(wait, h.r.o.Map()); err != nil {
+		return err
+	}
+	if sleep(ctx, retryPause) != nil {
+		return cancelled(ctx)
+	}
+	return nil
+}
+
+// repeat calls f with the newest map until it succeeds, fails for good, or Limits.Hold has passed.
+func (h clusterHistory) repeat(ctx context.Context, f func(m *cluster.Map) error) error {
+	for limit := time.Now().Add(h.r.o.Limits.Hold); ; {
+		m, err := h.r.clusterMap()
+		if err == nil {
+			err = f(m)
+		}
+		if err == nil {
+			return nil
+		}
+		if time.Now().After(limit) && judge(err) != final {
+			return unavailable(err)
+		}
+		if err := h.Recover(ctx, err); err != nil {
+			return err
+		}
+	}
+}
+
+// eachShard calls f for all serving shards at once; i counts from the lowest.
+func eachShard(m *cluster.Map, f func(i int, id cluster.ShardID) error) error {
+	var g errgroup.Group
+	for i, id := range serving(m) {
+		g.Go(func() error { return types.Guarded(func() error { return f(i, id) }) })
+	}
+	return g.Wait()
+}
+
+// Now gathers a timestamp as T7 does, but leaves no shard out.
+func (h clusterHistory) Now(ctx context.Context) (at hlc.Timestamp, err error) {
+	err = h.repeat(ctx, func(m *cluster.Map) error {
+		views := make([]view, len(m.Shards))
+		err := eachShard(m, func(i int, id cluster.ShardID) (err error) {
+			views[i], err = h.r.view(ctx, id, h.r.Heard())
+			h.r.hear(views[i].visible)
+			return err
+		})
+		if at = h.r.Heard(); err != nil {
+			return err
+		}
+		return eachShard(m, func(i int, id cluster.ShardID) (err error) {
+			if views[i].clock < at {
+				_, err = h.r.view(ctx, id, at)
+			}
+			return err
+		})
+	})
+	return at, err
+}
+
+func (h clusterHistory) CatalogAt(ctx context.Context, at hlc.Timestamp) (cat *catalog.Catalog, err error) {
+	err = h.repeat(ctx, func(m *cluster.Map) error {
+		// An empty window waits for the definitions that commit at or below its timestamp.
+		c, err := openWindow(ctx, h.r, serving(m)[0], history.Request{After: at, Until: at, Ownership: m.Ownership})
+		if err != nil {
+			return err
+		}
+		c.Close()
+		if _, err := h.r.renew(ctx); err != nil {
+			return err
+		}
+		cat, err = h.r.catalogAt(ctx, at)
+		return err
+	})
+	return cat, err
+}
+
+func (h clusterHistory) Open(ctx context.Context, request history.Request) ([]history.Cursor, error) {
+	m, err := h.r.clusterMap()
+	if err != nil {
+		return nil, err
+	}
+	cursors := make([]history.Cursor, len(serving(m)))
+	err = eachShard(m, func(i int, id cluster.ShardID) (err error) {
+		r := request
+		r.Ownership, r.Common = m.Ownership, i == 0
+		cursors[i], err = openWindow(ctx, h.r, id, r)
+		return err
+	})
+	if err == nil {
+		return cursors, nil
+	}
+	for _, c := range cursors {
+		if c != nil {
+			c.Close()
+		}
+	}
+	return nil, err
+}
+
+// remoteWindow reads a window that a shard keeps in one session. It holds that connection only
+// while chunks remain to be fetched.
+type remoteWindow struct {
+	conn    *remote.Conn
+	chunk   []byte
+	fetched bool // chunk is yet to be returned
+}
+
+func openWindow(ctx context.Context, r *Router, id cluster.ShardID, request history.Request) (history.Cursor, error) {
+	conn, err := r.o.Shards.GetMore(ctx, id, remote.Primary)
+	if err != nil {
+		return nil, err
+	}
+	w := &remoteWindow{conn: conn}
+	if err := w.fetch(ctx, "SELECT helios.open_window($1)", textParam(string(history.Encode(request)))); err != nil {
+		return nil, err
+	}
+	return w, nil
+}
+
+func (w *remoteWindow) fetch(ctx context.Context, query string, params ...remote.Param) error {
+	rows, err := askOn(ctx, w.conn, remote.Statement{SQL: query, Params: params, Result: remote.Binary})
+	if err == nil && (len(rows) != 1 || len(rows[0][0]) == 0) {
+		err = types.Errorf("XX000", "a shard returned no chunk of changes")
+	}
+	if err != nil {
+		w.Close()
+		return err
+	}
+	reply := rows[0][0]
+	w.chunk, w.fetched = reply[:len(reply)-1], true
+	if bytes.HasSuffix(reply, []byte{0}) {
+		w.conn.Release()
+		w.conn = nil
+	}
+	return nil
+}
+
+func (w *remoteWindow) Next(ctx context.Context) (chunk []byte, more bool, err error) {
+	if !w.fetched {
+		if err := w.fetch(ctx, "SELECT helios.read_window()"); err != nil {
+			return nil, false, err
+		}
+	}
+	w.fetched = false
+	return w.chunk, w.conn != nil, nil
+}
+
+// Close ends the shard's session if that has the window open still, which frees it.
+func (w *remoteWindow) Close() {
+	if w.conn != nil {
+		w.conn.Discard()
+		w.conn = nil
+	}
+}
+
+// Pins returns the pins of the lowest shard, which decides every change of them, and the greatest
+// floor of all shards.
+func (h clusterHistory) Pins(ctx context.Context) (state history.State, err error) {
+	if err := requireProtocol(ctx, h.r, protocol.Extensible); types.CodeOf(err) == "55000" {
+		return state, nil // none can exist, and shards may lack the function
+	}
+	ask := func(id cluster.ShardID) (history.State, error) {
+		text, err := h.r.ask(ctx, id, "SELECT helios.pin_state()")
+		if err != nil {
+			return history.State{}, err
+		}
+		return history.Decode[history.State]([]byte(text))
+	}
+	err = h.repeat(ctx, func(m *cluster.Map) (err error) {
+		if state, err = ask(serving(m)[0]); err != nil || len(state.Pins) == 0 {
+			return err
+		}
+		others := make([]history.State, len(m.Shards))
+		err = eachShard(m, func(i int, id cluster.ShardID) (err error) {
+			if i > 0 {
+				others[i], err = ask(id)
+			}
+			return err
+		})
+		for _, other := range others {
+			state.Floor = max(state.Floor, other.Floor)
+		}
+		return err
+	})
+	return state, err
+}
+
+func (h clusterHistory) UpdatePin(ctx context.Context, name string, exclusive bool, edit history.Edit) error {
+	if err := requireProtocol(ctx, h.r, protocol.Extensible); err != nil {
+		return err
+	}
+	return h.repeat(ctx, func(m *cluster.Map) error {
+		tx := h.r.internal(0)
+		err := writePin(ctx, &statement{t: tx, r: h.r, m: m, settings: tx.settings()}, name, exclusive, edit)
+		if err == nil {
+			err = tx.Commit(ctx)
+		} else {
+			err = errors.Join(err, tx.Rollback(context.WithoutCancel(ctx)))
+		}
+		if types.CodeOf(err) == "40001" { // a failover, or a change of the set of shards
+			return types.Errorf("57P03", "could not write pin %q: %w", name, err)
+		}
+		return err
+	})
+}
+
+// writePin edits a pin under its lock on the lowest shard, and writes the result on all shards.
+func writePin(ctx context.Context, s *statement, name string, exclusive bool, edit history.Edit) error {
+	ids := serving(s.m)
+	for _, id := range ids {
+		if !exclusive {
+			break
+		}
+		w := s.newWork()
+		w.add(id, remote.Statement{SQL: "SELECT helios.lock_catalog()"}, nil, nil)
+		if err := w.run(ctx, false); err != nil {
+			return err
+		}
+	}
+	var state history.State
+	w := s.newWork()
+	w.add(ids[0], remote.Statement{SQL: "SELECT helios.lock_pin($1)", Params: []remote.Param{textParam(name)}}, nil, func(a answer) (err error) {
+		state, err = history.Decode[history.State](a.rows[0][0])
+		return err
+	})
+	if err := w.run(ctx, false); err != nil {
+		return err
+	}
+	next, err := edit(state.Find(name), state.Now)
+	if err != nil {
+		return err
+	}
+	text := ""
+	if next != nil {
+		text = string(history.Encode(*next))
+	}
+	w = s.newWork()
+	for _, id := range ids {
+		w.add(id, remote.Statement{SQL: "SELECT helios.write_pin($1, $2)", Params: []remote.Param{textParam(name), textParam(text)}}, nil, nil)
+	}
+	return w.run(ctx, false)
+}
+
+// ShareSnapshot implements session.SnapshotSharer.
+func (t *Tx) ShareSnapshot() uint64 {
+	t.shown = t.fixed != 0
+	return uint64(t.fixed)
+}
+
+// UseSnapshot implements session.SnapshotSharer.
+func (t *Tx) UseSnapshot(ctx context.Context, at uint64) error {
+	cat, err := clusterHistory{t.r}.CatalogAt(ctx, hlc.Timestamp(at))
+	if err != nil {
+		return err
+	}
+	t.fixed, t.then, t.shown = hlc.Timestamp(at), cat.In(t.database), true
+	t.r.snapshots.add(t, t.fixed)
+	return nil
+}

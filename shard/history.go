@@ -1,0 +1,205 @@
+package shard
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/wal"
+)
+
+// NewHistory returns the history of a shard that is the only one: a standalone server, or the
+// primary of a one-shard cluster. mayWrite refuses pins while the cluster's protocol lacks them.
+func NewHistory(e *Engine, mayWrite func(context.Context) error) history.Source {
+	return localHistory{e, mayWrite}
+}
+
+type localHistory struct {
+	e        *Engine
+	mayWrite func(context.Context) error
+}
+
+func (h localHistory) check() error {
+	if h.e.o.Shards != nil && h.e.o.Shards() > 1 {
+		return notHere("using pins, replication slots and exported snapshots")
+	}
+	return h.e.serving()
+}
+
+func (h localHistory) Now(context.Context) (hlc.Timestamp, error) { return h.e.Visible(), h.check() }
+
+func (h localHistory) CatalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Catalog, error) {
+	if err := settleUpTo(ctx, h.e.Shard, at, at); err != nil {
+		return nil, historyError(err)
+	}
+	if cat := h.e.catalogOf(at); cat != nil {
+		return cat, nil
+	}
+	return nil, historyError(storage.ErrTooOld)
+}
+
+func (h localHistory) Open(ctx context.Context, r history.Request) ([]history.Cursor, error) {
+	r.Common = true
+	c, err := openCursor(ctx, h.e, r)
+	if err != nil {
+		return nil, err
+	}
+	return []history.Cursor{c}, nil
+}
+
+func (h localHistory) Recover(_ context.Context, err error) error {
+	if types.CodeOf(err) == "ZH001" {
+		return notHere("reading the change stream")
+	}
+	return err
+}
+
+func (h localHistory) Pins(context.Context) (history.State, error) {
+	if err := h.check(); err != nil {
+		return history.State{}, err
+	}
+	return pinState(h.e.Shard)
+}
+
+func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool, edit history.Edit) error {
+	if err := h.check(); err != nil {
+		return err
+	}
+	if err := h.mayWrite(ctx); err != nil {
+		return err
+	}
+	s, id, term := h.e.Shard, txn.ID(h.e.txids.Add(1)), h.e.termNow()
+	release := func() { s.locks.Release(id) }
+	b, err := h.editPin(ctx, id, name, exclusive, edit)
+	if err != nil {
+		release()
+		return err
+	}
+	_, err = s.logHolding(ctx, wal.TypeTxn, 0, func(hlc.Timestamp) ([]byte, error) {
+		if term != s.mu.term {
+			return nil, errLostLocks()
+		}
+		return b.Encode(), nil
+	}, release)
+	return err
+}
+
+// editPin locks a pin and returns the write that edit asks for.
+func (h localHistory) editPin(ctx context.Context, id txn.ID, name string, exclusive bool, edit history.Edit) (*storage.Batch, error) {
+	keys := [][]byte{pinKey(name)}
+	if exclusive {
+		keys = [][]byte{catalogMark, pinKey(name)}
+	}
+	for _, key := range keys {
+		if err := h.e.locks.Acquire(ctx, id, string(key), txn.Update, txn.Block, 0); err != nil {
+			return nil, err
+		}
+	}
+	state, err := pinState(h.e.Shard)
+	if err != nil {
+		return nil, err
+	}
+	next, err := edit(state.Find(name), state.Now)
+	var b storage.Batch
+	if next == nil {
+		b.Delete(pinKey(name))
+	} else {
+		b.Put(pinKey(name), history.Encode(*next))
+	}
+	return &b, err
+}
+
+// historyFunctions are a shard's part in the history that a router serves.
+func historyFunctions(e *Engine) []*builtin.Func {
+	text := types.TextOID
+	return []*builtin.Func{
+		function("pin_state", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) { return pinStateText(e) }),
+		function("lock_pin", text, []types.OID{text}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+			if _, err := lockPin(ctx, c, a[0].AsText()); err != nil {
+				return types.Null, err
+			}
+			return pinStateText(e)
+		}),
+		function("write_pin", types.VoidOID, []types.OID{text, text}, writePin),
+		function("open_window", types.ByteaOID, []types.OID{text}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+			c.closeWindow()
+			r, err := history.Decode[history.Request]([]byte(a[0].AsText()))
+			if err == nil {
+				c.window, err = openCursor(ctx, e, r)
+			}
+			if err != nil {
+				return types.Null, err
+			}
+			return readWindow(ctx, c, nil)
+		}),
+		function("read_window", types.ByteaOID, nil, readWindow),
+	}
+}
+
+func pinStateText(e *Engine) (types.Value, error) {
+	state, err := pinState(e.Shard)
+	if err == nil {
+		err = e.serving()
+	}
+	return types.Text(string(history.Encode(state))), err
+}
+
+func lockPin(ctx context.Context, c *conn, name string) (*Tx, error) {
+	t := c.tx()
+	if t == nil {
+		return nil, types.Errorf("25P01", "a pin can be changed only in a transaction")
+	}
+	t.writesEverywhere()
+	return t, t.tx.Lock(ctx, pinKey(name), txn.Update, txn.Block, 0)
+}
+
+// writePin is helios.write_pin(name, pin). An empty pin deletes it.
+func writePin(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+	name, value := a[0].AsText(), []byte(a[1].AsText())
+	t, err := lockPin(ctx, c, name)
+	if err != nil {
+		return types.Null, err
+	}
+	if len(value) == 0 {
+		return types.Text(""), t.tx.Delete(pinKey(name))
+	}
+	if _, err := history.Decode[history.Pin](value); err != nil {
+		return types.Null, err
+	}
+	return types.Text(""), t.tx.Put(pinKey(name), value)
+}
+
+// readWindow is helios.read_window(). It returns the next chunk of the session's window, followed
+// by one byte that is 1 if there is more.
+func readWindow(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
+	if c.window == nil {
+		return types.Null, types.Errorf("55000", "no window is open")
+	}
+	chunk, more, err := c.window.Next(ctx)
+	if more && err == nil {
+		return types.Bytes(append(chunk, 1)), nil
+	}
+	c.closeWindow()
+	return types.Bytes(append(chunk, 0)), err
+}
+
+func (c *conn) closeWindow() {
+	if c.window != nil {
+		c.window.Close()
+		c.window = nil
+	}
+}
+
+// ShareSnapshot implements session.SnapshotSharer.
+func (t *Tx) ShareSnapshot() uint64 { return uint64(t.fixed) }
+
+// UseSnapshot implements session.SnapshotSharer.
+func (t *Tx) UseSnapshot(_ context.Context, at uint64) error {
+	t.e.fix(t, hlc.Timestamp(at))
+	return nil
+}

@@ -1,0 +1,95 @@
+package shard
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/heliosdb/helios/storage"
+)
+
+// keySorter returns the distinct keys that were added, in order. It sorts in files once they exceed
+// keySorterBytes.
+type keySorter struct {
+	spill func() (*storage.Scratch, error)
+	keys  [][]byte
+	bytes int
+	files *storage.Scratch // nil while all keys are in memory
+	scan  *storage.Drafts  // over files; nil at its end
+}
+
+const keySorterBytes = 16 << 20
+
+func (s *keySorter) add(key []byte) error {
+	const overhead = 32
+	s.keys = append(s.keys, bytes.Clone(key))
+	if s.bytes += len(key) + overhead; s.bytes < keySorterBytes {
+		return nil
+	}
+	return s.flush()
+}
+
+func (s *keySorter) flush() (err error) {
+	if s.files == nil {
+		if s.files, err = s.spill(); err != nil {
+			return err
+		}
+	}
+	slices.SortFunc(s.keys, bytes.Compare)
+	keys := s.keys
+	s.keys, s.bytes = nil, 0
+	return s.files.Write(func(yield func(storage.Draft) bool) {
+		for _, key := range keys {
+			if !yield(storage.Draft{Key: key}) {
+				return
+			}
+		}
+	})
+}
+
+// finish ends the input and moves to the first key.
+func (s *keySorter) finish() error {
+	if s.files == nil {
+		slices.SortFunc(s.keys, bytes.Compare)
+		s.keys = slices.CompactFunc(s.keys, bytes.Equal)
+		return nil
+	}
+	if err := s.flush(); err != nil {
+		return err
+	}
+	s.scan = s.files.Scan(nil, nil, false, func(int) bool { return true })
+	return s.advance()
+}
+
+// current returns the key at the current position, or nil at the end. It is valid until advance.
+func (s *keySorter) current() []byte {
+	switch {
+	case s.scan != nil:
+		return s.scan.Draft().Key
+	case len(s.keys) > 0:
+		return s.keys[0]
+	}
+	return nil
+}
+
+func (s *keySorter) advance() error {
+	if s.scan == nil {
+		s.keys = s.keys[1:]
+		return nil
+	}
+	if s.scan.Next() {
+		return nil
+	}
+	scan := s.scan
+	s.scan = nil
+	return scan.Close()
+}
+
+func (s *keySorter) close() {
+	if s.scan != nil {
+		s.scan.Close() //nolint:errcheck // the files are removed next
+	}
+	if s.files != nil {
+		s.files.Close()
+	}
+	*s = keySorter{}
+}

@@ -1,0 +1,228 @@
+package shard
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// Pins and logged definitions are versioned rows behind the catalog mark. Every shard has them, and
+// one that joins copies them with the catalog. They make no new version of the catalog.
+var (
+	definitionPrefix = []byte{catalogMark[0], 'd'}
+	pinPrefix        = []byte{catalogMark[0], 'p'}
+)
+
+func pinKey(name string) []byte { return append(slices.Clone(pinPrefix), name...) }
+
+// pinState reads the pins that are applied on this node.
+func pinState(s *Shard) (history.State, error) {
+	s.mu.Lock()
+	state := history.State{Now: s.Visible(), Floor: max(s.store().Horizon(), s.mu.lossy)}
+	s.mu.Unlock()
+	sn := s.store().Snapshot(state.Now, skipIntents)
+	defer sn.Close()
+	it := sn.Scan(pinPrefix, tablecodec.PrefixEnd(pinPrefix), false)
+	defer it.Close()
+	for it.Next() {
+		p, err := history.Decode[history.Pin](it.Version().Value)
+		if err != nil {
+			return state, err
+		}
+		state.Pins = append(state.Pins, p)
+	}
+	return state, it.Err()
+}
+
+// pinnedHorizon returns the limit that pins put on garbage collection. A shard that has yet to join
+// collects nothing, because it will receive versions for pins that it does not know. A shard that
+// is short of disk space ignores pins: their readers then get an error.
+func pinnedHorizon(s *Shard) hlc.Timestamp {
+	s.mu.Lock()
+	joining := s.mu.roster.m != nil && !s.mu.roster.joined(s.opts.ID)
+	s.mu.Unlock()
+	if joining {
+		return 0
+	}
+	state, err := pinState(s)
+	if err != nil {
+		s.logger.Warn("read pins", "err", err)
+		return 0
+	}
+	oldest := state.Oldest()
+	if oldest != hlc.Max && s.Cramped() {
+		s.logger.Warn("the disk is nearly full: garbage collection ignores replication slots and pins", "shard", s.opts.ID)
+		return hlc.Max
+	}
+	return oldest
+}
+
+// logDefinition records a statement for the change stream, if a pin exists. The keys repeat
+// in every transaction, so the log consists of their versions and needs no clean-up of its own.
+func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Catalog, change ddl.Change) error {
+	if t.draft == nil || t.draft == before {
+		return nil // IF EXISTS or IF NOT EXISTS made it do nothing
+	}
+	state, err := pinState(t.e.Shard)
+	if err != nil || len(state.Pins) == 0 {
+		return err
+	}
+	d := history.Definition{Database: before.Database().OID}
+	if text := sql.Print(ddl.Effective(stmt)); ddl.Replayable(stmt) && text != t.logged.rest {
+		d.Statement, d.Role, d.SearchPath = text, t.o.Info.User(), path
+	}
+	if t.logged.rest = ""; change.Rest != nil {
+		t.logged.rest = sql.Print(ddl.Effective(change.Rest))
+	}
+	for _, f := range change.Fills {
+		if f.Kind == ddl.FillEmpty || f.Kind == ddl.FillReplace || f.Kind == ddl.FillConvert {
+			d.Emptied = append(d.Emptied, f.Table)
+		}
+	}
+	var relocated []types.OID
+	for _, rel := range change.Edit.Relations() {
+		old, ok := before.ByOID(rel.OID)
+		if !ok || rel.Kind != catalog.KindTable || rel.Hidden {
+			continue
+		}
+		d.Defaults = append(d.Defaults, computedDefaults(old, rel)...)
+		if unitClass(old) != unitClass(rel) {
+			relocated = append(relocated, rel.OID)
+		}
+	}
+	if relocated != nil {
+		d.Relocated = relocation(t.e.Shard, relocated)
+	}
+	t.logged.count++
+	return t.tx.Put(binary.BigEndian.AppendUint32(slices.Clone(definitionPrefix), t.logged.count), history.Encode(d))
+}
+
+// loggedDefinitions is a transaction's part of the log of definitions.
+type loggedDefinitions struct {
+	count uint32
+	rest  string // what the last ALTER TABLE left to do; its logged text includes that
+}
+
+// computedDefaults returns the values that existing rows got for new columns, except for literals.
+func computedDefaults(old, rel *catalog.Relation) (out []history.Default) {
+	for _, c := range rel.Columns[min(len(old.Columns), len(rel.Columns)):] {
+		e := c.DefaultExpr()
+		if cast, ok := e.(*sql.Cast); ok {
+			e = cast.Arg
+		}
+		if _, literal := e.(*sql.Literal); c.Missing != "" && !literal && !c.Dropped {
+			out = append(out, history.Default{Schema: rel.Schema, Table: rel.Name, Column: c.Name, Value: c.Missing})
+		}
+	}
+	return out
+}
+
+// unitClass returns what the unit numbers in a table's row keys stand for: catalog.Hash for slots,
+// catalog.Range for units of the table's own, or catalog.Reference.
+func unitClass(rel *catalog.Relation) catalog.Strategy {
+	switch rel.Placement.Strategy {
+	case catalog.Range, catalog.Geo, catalog.Vector:
+		return catalog.Range
+	case catalog.Reference:
+		return catalog.Reference
+	}
+	return catalog.Hash
+}
+
+// relocation counts the moves of slots and of the tables' units that this shard has taken part in.
+func relocation(s *Shard, tables []types.OID) *history.Relocation {
+	r := &history.Relocation{Tables: tables, Shard: uint16(s.opts.ID)}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for u, x := range s.mu.units.state {
+		if u.Space == 0 || slices.Contains(tables, types.OID(u.Space)) {
+			r.Moves += uint64(max(x.Epoch, 1) - 1)
+		}
+	}
+	return r
+}
+
+// checkRelocations refuses a window that begins before tables were relocated, if units have moved since.
+func checkRelocations(s *Shard, r history.Request) error {
+	if r.Ownership == 0 || hlc.Timestamp(s.Catalog().Version()) <= r.After {
+		return nil
+	}
+	it := s.store().Versions(storage.Export{Lo: definitionPrefix, Hi: tablecodec.PrefixEnd(definitionPrefix), Above: r.After})
+	defer it.Close()
+	for it.Next() {
+		d, err := history.Decode[history.Definition](it.Version().Value)
+		if err != nil {
+			return err
+		}
+		if d.Relocated == nil || r.Database != 0 && r.Database != d.Database {
+			continue
+		}
+		if now := relocation(s, d.Relocated.Tables); now.Shard != d.Relocated.Shard || now.Moves != d.Relocated.Moves {
+			return history.ErrLost("ALTER TABLE changed a table's placement strategy, and rows moved between shards before the earlier changes were read.")
+		}
+	}
+	return it.Err()
+}
+
+// droppedTables returns the dropped tables whose row versions a pin may still need.
+func droppedTables(s *Shard) ([]*catalog.Relation, error) {
+	if state, err := pinState(s); err != nil || len(state.Pins) == 0 {
+		return nil, err
+	}
+	lo := []byte{tablecodec.CatalogTag, catalog.RelationKey(0)[0]}
+	it := s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
+	defer it.Close()
+	var out []*catalog.Relation
+	for deleted := ""; it.Next(); {
+		v := it.Version()
+		if v.Tombstone {
+			deleted = string(v.Key)
+			continue
+		}
+		if string(v.Key) != deleted {
+			continue
+		}
+		deleted = ""
+		rel, err := catalog.ParseRelation(v.Key[1:], v.Value)
+		if err != nil {
+			return nil, err
+		}
+		if rel != nil && rel.Kind == catalog.KindTable {
+			out = append(out, rel)
+		}
+	}
+	return out, it.Err()
+}
+
+// RangesToCopy returns the key ranges that a move of units must copy: those of Shard.Ranges, and
+// those of dropped tables while pins exist.
+func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
+	ranges := s.Ranges(units)
+	dropped, err := droppedTables(s)
+	for _, rel := range dropped {
+		for _, u := range units {
+			if u.Space == spaceOf(rel) {
+				lo, hi := tablecodec.UnitRange(rel.OID, u)
+				ranges = append(ranges, [2][]byte{lo, hi})
+			}
+		}
+	}
+	return ranges, err
+}
+
+// spaceOf returns the placement.Unit.Space of a table's units.
+func spaceOf(rel *catalog.Relation) uint32 {
+	if unitClass(rel) == catalog.Hash {
+		return 0
+	}
+	return uint32(rel.OID)
+}

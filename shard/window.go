@@ -1,0 +1,455 @@
+package shard
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
+)
+
+// window is a shard's part of the changes between two timestamps. It first sorts the keys and
+// times of the versions, and then looks up the rows chunk by chunk. Between chunks it holds no
+// state of the store, so a slow reader keeps no files from being deleted.
+type window struct {
+	e     *Engine
+	store *storage.Store
+	r     history.Request
+	owned unitSet
+	keys  keySorter // item keys
+	marks []byte    // the items of sequences, which begin the first chunk
+
+	at      hlc.Timestamp    // of the commit being sent
+	cat     *catalog.Catalog // as of that commit
+	pending []catalog.Change // its catalog rows, until all are read
+	emptied map[types.OID]bool
+	dropped [][]byte // for each range that it dropped, the row key at which to go on
+	key     []byte   // buffer
+}
+
+const (
+	windowChunkBytes = 256 << 10
+	windowChunkKeys  = 16 << 10 // bounds a call that skips most keys
+)
+
+// windowTags are the first bytes of the keys that a window reads.
+var windowTags = string([]byte{catalogMark[0], tablecodec.CatalogTag, tablecodec.RowTag})
+
+// openCursor begins to answer a request.
+func openCursor(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {
+	if r.Table != 0 {
+		return &storedRows{e: e, r: r}, nil
+	}
+	w := &window{e: e, store: e.store(), r: r, keys: keySorter{spill: e.spill}, emptied: map[types.OID]bool{}}
+	if err := w.open(ctx); err != nil {
+		w.Close()
+		return nil, historyError(err)
+	}
+	return w, nil
+}
+
+// historyError translates errors of the store for readers of history.
+func historyError(err error) error {
+	if _, ok := errors.AsType[*lossyError](err); ok {
+		return history.ErrLost("A failover may have lost commits since then.")
+	}
+	switch {
+	case errors.Is(err, storage.ErrTooOld), types.CodeOf(err) == "72000":
+		return history.ErrLost("Garbage collection has removed the row versions, because the pin was too old or a disk was nearly full.")
+	case errors.Is(err, storage.ErrClosed):
+		return errNotPrimary()
+	}
+	return err
+}
+
+func (w *window) open(ctx context.Context) error {
+	if err := w.e.agree(ctx, message{version: w.r.Ownership}); err != nil {
+		return err
+	}
+	if err := settleUpTo(ctx, w.e.Shard, w.r.After, w.r.Until); err != nil {
+		return err
+	}
+	written, err := w.store.Written(windowTags, w.r.After, w.r.Until)
+	if err != nil {
+		return err
+	}
+	defer written.Close()
+	if w.owned, err = ownedUnits(w.e, w.r.Ownership); err != nil {
+		return err
+	}
+	if err := checkRelocations(w.e.Shard, w.r); err != nil {
+		return err
+	}
+	if w.cat = w.e.catalogOf(w.r.After); w.cat == nil {
+		return storage.ErrTooOld
+	}
+	if w.r.Sequences {
+		if err := w.readMarks(); err != nil {
+			return err
+		}
+	}
+	if err := written.Each(ctx, w.collect); err != nil {
+		return err
+	}
+	return w.keys.finish()
+}
+
+// settleUpTo returns when every commit at or below until is stored as versions, and no other can
+// follow (T3, T8).
+func settleUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error {
+	if err := s.serving(); err != nil {
+		return err
+	}
+	if err := s.admit(ctx, until, nil); err != nil {
+		return err
+	}
+	var waiting []preparation
+	s.mu.Lock()
+	lossy := s.mu.lossy
+	for gid, p := range s.mu.prepared {
+		if p.time != 0 && p.time <= until {
+			waiting = append(waiting, preparation{gid, p.time})
+		}
+	}
+	s.mu.Unlock()
+	if after < lossy {
+		return errLossy(lossy)
+	}
+	for _, p := range waiting {
+		o, err := s.resolve(ctx, p, until)
+		if err != nil {
+			return err
+		}
+		if _, done := s.resolved(p); done || o.State != twophase.Committed || o.Time > until {
+			continue
+		}
+		if err := s.ResolvePrepared(ctx, record.WholeGID(p.gid), o); err != nil && types.CodeOf(err) != "42704" {
+			return err
+		}
+	}
+	return nil
+}
+
+// ownedUnits returns the units that the shard owns in a version of the cluster map. A reader calls
+// it after it has opened its iterator, which then holds all versions of these units (T19).
+func ownedUnits(e *Engine, version uint64) (unitSet, error) {
+	if version == 0 && e.o.Shards != nil && e.o.Shards() > 1 {
+		return nil, notHere("reading the change stream")
+	}
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !e.mu.leading {
+		return nil, errNotPrimary()
+	}
+	if err := e.notBefore(version); err != nil {
+		return nil, err
+	}
+	u := e.mu.units
+	if u.readable != nil {
+		return u.readable, nil
+	}
+	owned := unitSet{}
+	for unit, x := range u.state {
+		if x.State == record.UnitGone {
+			continue
+		}
+		if err := u.may(unit, false); err != nil {
+			return nil, err
+		}
+		owned[unit] = struct{}{}
+	}
+	u.readable = owned
+	return owned, nil
+}
+
+// sends reports whether this shard is the one that reports a table's rows in a unit.
+func sends(owned unitSet, common bool, rel *catalog.Relation, unit uint32) bool {
+	if rel.Placement.Strategy == catalog.Reference {
+		return common
+	}
+	_, ok := owned[placement.Unit{Space: spaceOf(rel), N: unit}]
+	return ok && !cluster.IsBorder(unit) && !slices.Contains(rel.Placement.DroppedRanges, unit)
+}
+
+// shows reports whether a relation belongs to the requested database, and is not Helios' own.
+func (w *window) shows(rel *catalog.Relation) bool {
+	return !rel.Hidden && (w.r.Database == 0 || w.cat.In(rel.Database).Database().OID == w.r.Database)
+}
+
+// readMarks encodes the marks of the sequences that this shard owns.
+func (w *window) readMarks() error {
+	cat := w.e.Catalog()
+	return w.store.MetaRange([]byte(sequenceMeta), tablecodec.PrefixEnd([]byte(sequenceMeta)), func(key, value []byte) error {
+		oid := key[len(sequenceMeta):]
+		rel, ok := cat.ByOID(types.OID(binary.BigEndian.Uint32(oid)))
+		if !ok || rel.Sequence == nil || w.r.Database != 0 && cat.In(rel.Database).Database().OID != w.r.Database {
+			return nil
+		}
+		if _, own := w.owned[placement.SequenceUnit(rel.OID, w.e.opts.Slots)]; !own && w.r.Ownership != 0 {
+			return nil
+		}
+		m, err := readMark(value)
+		state := append(binary.BigEndian.AppendUint64(nil, uint64(m.value)), 0)
+		if m.called {
+			state[8] = 1
+		}
+		w.marks = history.AppendItem(w.marks, history.Item{Key: append(history.AppendHead(nil, 0, history.KindSequence), oid...), New: state})
+		return err
+	})
+}
+
+// collect adds a version to those to send.
+func (w *window) collect(key []byte, ts hlc.Timestamp) error {
+	switch {
+	case key[0] == tablecodec.RowTag:
+		w.key = appendRowItemKey(w.key[:0], ts, history.KindRow, key)
+	case key[0] == tablecodec.CatalogTag && key[1] != catalog.StatisticsKey:
+		w.key = append(history.AppendHead(w.key[:0], ts, history.KindCatalog), key[1:]...)
+	case bytes.HasPrefix(key, definitionPrefix):
+		w.key = append(history.AppendHead(w.key[:0], ts, history.KindDefinition), key[len(definitionPrefix):]...)
+	default:
+		return nil
+	}
+	return w.keys.add(w.key)
+}
+
+// appendRowItemKey puts the unit of a row key last, so that the old and new location of a row that
+// has moved sort next to each other.
+func appendRowItemKey(dst []byte, ts hlc.Timestamp, kind byte, key []byte) []byte {
+	dst = append(history.AppendHead(dst, ts, kind), key[1:tablecodec.IndexPrefixBytes]...)
+	dst = append(dst, key[tablecodec.UnitPrefixBytes:]...)
+	return append(dst, key[tablecodec.IndexPrefixBytes:tablecodec.UnitPrefixBytes]...)
+}
+
+// Next implements history.Cursor.
+func (w *window) Next(ctx context.Context) (chunk []byte, more bool, err error) {
+	chunk, more, err = w.fill(ctx)
+	return chunk, more, historyError(err)
+}
+
+func (w *window) fill(ctx context.Context) (chunk []byte, more bool, err error) {
+	versions, err := w.store.Revisions(w.r.After)
+	if err != nil {
+		return nil, false, err
+	}
+	defer versions.Close()
+	chunk, w.marks = w.marks, nil
+	for n := 0; err == nil && len(chunk) < windowChunkBytes && n < windowChunkKeys; n++ {
+		it := history.Item{Key: w.keys.current()}
+		switch {
+		case w.pending != nil && (it.Key == nil || it.Time() != w.at || it.Kind() != history.KindCatalog):
+			err = w.applyCatalog()
+		case len(w.dropped) > 0:
+			chunk, err = w.appendDropped(chunk)
+		case it.Key == nil:
+			return chunk, false, nil
+		default:
+			if it.Time() != w.at {
+				w.at = it.Time()
+				clear(w.emptied)
+			}
+			if chunk, err = w.appendVersion(chunk, it, versions); err == nil {
+				err = w.keys.advance()
+			}
+		}
+	}
+	if err == nil {
+		err = context.Cause(ctx)
+	}
+	return chunk, true, err
+}
+
+// appendVersion looks up the version that an item's key names, and appends the item if this shard
+// is to send it.
+func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.Revisions) ([]byte, error) {
+	emptied := false
+	switch it.Kind() {
+	case history.KindDefinition:
+		w.key = append(append(w.key[:0], definitionPrefix...), it.Body()...)
+	case history.KindCatalog:
+		w.key = append(append(w.key[:0], tablecodec.CatalogTag), it.Body()...)
+	default:
+		table, primaryKey, unit := it.Row()
+		if rel, ok := w.cat.ByOID(table); !ok || !w.shows(rel) || !sends(w.owned, w.r.Common, rel, unit) {
+			return chunk, nil
+		}
+		w.key = slices.Grow(w.key[:0], tablecodec.UnitPrefixBytes)[:tablecodec.UnitPrefixBytes]
+		tablecodec.PutUnitPrefix(w.key, table, unit)
+		w.key, emptied = append(w.key, primaryKey...), w.emptied[table]
+	}
+	before, after, found, err := versions.At(w.key, w.at)
+	if err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, errMovedAway()
+	}
+	it.New = after
+	switch it.Kind() {
+	case history.KindDefinition:
+		d, err := history.Decode[history.Definition](after)
+		if err != nil {
+			return nil, err
+		}
+		for _, table := range d.Emptied {
+			w.emptied[table] = true
+		}
+	case history.KindCatalog:
+		w.pending = append(w.pending, catalog.Change{Key: bytes.Clone(it.Body()), Value: bytes.Clone(after)})
+	default:
+		if !emptied {
+			it.Old = before
+		}
+		if it.Old != nil || it.New != nil {
+			chunk = history.AppendItem(chunk, it)
+		}
+		return chunk, nil
+	}
+	if w.r.Common {
+		chunk = history.AppendItem(chunk, it)
+	}
+	return chunk, nil
+}
+
+func errMovedAway() error {
+	return types.Errorf("ZH001", "stale map: rows have moved to another shard")
+}
+
+// applyCatalog advances to the catalog of the current commit, and notes the ranges that it dropped.
+func (w *window) applyCatalog() error {
+	next, err := w.cat.Apply(uint64(w.at), w.pending)
+	if err != nil {
+		return err
+	}
+	for _, row := range w.pending {
+		if !catalog.IsRelation(row.Key) {
+			continue
+		}
+		oid := types.OID(binary.BigEndian.Uint32(row.Key[1:]))
+		old, existed := w.cat.ByOID(oid)
+		rel, exists := next.ByOID(oid)
+		if !existed || !exists || !w.shows(rel) {
+			continue
+		}
+		for _, unit := range rel.Placement.DroppedRanges {
+			if sends(w.owned, w.r.Common, old, unit) {
+				w.dropped = append(w.dropped, tablecodec.UnitPrefix(oid, unit))
+			}
+		}
+	}
+	w.cat, w.pending = next, nil
+	return nil
+}
+
+// appendDropped appends a deletion for the next rows of a dropped range. The rows vanish for clients
+// at this commit. The purge removes them later, when another range may hold the same keys.
+func (w *window) appendDropped(chunk []byte) ([]byte, error) {
+	from := w.dropped[0]
+	sn := w.store.Snapshot(w.at-1, skipIntents)
+	defer sn.Close()
+	it := sn.Scan(from, tablecodec.PrefixEnd(from[:tablecodec.UnitPrefixBytes]), false)
+	defer it.Close()
+	w.e.mu.Lock()
+	here := w.e.mu.units.has(placement.Unit{Space: uint32(tablecodec.TableOfRowKey(from)), N: tablecodec.UnitOfRowKey(from)})
+	w.e.mu.Unlock()
+	if !here {
+		return nil, errMovedAway()
+	}
+	for it.Next() {
+		v := it.Version()
+		if len(chunk) >= windowChunkBytes {
+			w.dropped[0] = bytes.Clone(v.Key)
+			return chunk, nil
+		}
+		w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, v.Key)
+		chunk = history.AppendItem(chunk, history.Item{Key: w.key, Old: v.Value})
+	}
+	w.dropped = w.dropped[1:]
+	return chunk, it.Err()
+}
+
+// Close implements history.Cursor.
+func (w *window) Close() { w.keys.close() }
+
+// storedRows is a shard's part of a table's rows at a timestamp.
+type storedRows struct {
+	e *Engine
+	r history.Request // Start advances with each chunk
+}
+
+// Next implements history.Cursor.
+func (c *storedRows) Next(ctx context.Context) (chunk []byte, more bool, err error) {
+	chunk, more, err = c.fill(ctx)
+	return chunk, more, historyError(err)
+}
+
+func (c *storedRows) fill(ctx context.Context) (chunk []byte, more bool, err error) {
+	if err := c.e.agree(ctx, message{version: c.r.Ownership}); err != nil {
+		return nil, false, err
+	}
+	if err := c.e.serving(); err != nil {
+		return nil, false, err
+	}
+	r, err := c.e.read(ctx, c.r.Until, &start{}, true)
+	if err != nil {
+		return nil, false, err
+	}
+	defer r.close()
+	prefix := tablecodec.TablePrefix(c.r.Table)
+	it := r.snap.Scan(slices.Concat(prefix, c.r.Start), tablecodec.PrefixEnd(tablecodec.UnitPrefix(c.r.Table, c.r.LastUnit)), false)
+	defer it.Close()
+	owned, rel, err := c.table(ctx)
+	if err != nil {
+		return nil, false, err
+	}
+	var key []byte
+	for n := 0; it.Next(); n++ {
+		v := it.Version()
+		if len(chunk) >= windowChunkBytes || n == windowChunkKeys {
+			c.r.Start = bytes.Clone(v.Key[len(prefix):])
+			return chunk, true, nil
+		}
+		if sends(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
+			key = append(history.AppendHead(key[:0], 0, history.KindStored), v.Key[len(prefix):]...)
+			chunk = history.AppendItem(chunk, history.Item{Key: key, New: v.Value})
+		}
+	}
+	return chunk, false, it.Err()
+}
+
+// table returns the shard's units, and the table as it was at the requested timestamp.
+func (c *storedRows) table(ctx context.Context) (unitSet, *catalog.Relation, error) {
+	owned, err := ownedUnits(c.e, c.r.Ownership)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := settleUpTo(ctx, c.e.Shard, c.r.Until, c.r.Until); err != nil { // the catalog may be prepared
+		return nil, nil, err
+	}
+	cat := c.e.catalogOf(c.r.Until)
+	if cat == nil {
+		return nil, nil, storage.ErrTooOld
+	}
+	rel, ok := cat.ByOID(c.r.Table)
+	if !ok || rel.Kind != catalog.KindTable || rel.Virtual {
+		return nil, nil, types.Errorf("42P01", "table with OID %d does not exist at timestamp %d", c.r.Table, uint64(c.r.Until))
+	}
+	if now, ok := c.e.Catalog().ByOID(rel.OID); ok && unitClass(now) != unitClass(rel) {
+		err = checkRelocations(c.e.Shard, history.Request{After: c.r.Until, Ownership: c.r.Ownership})
+	}
+	return owned, rel, err
+}
+
+// Close implements history.Cursor.
+func (c *storedRows) Close() {}
