@@ -151,7 +151,7 @@ func (p *pair) keepBusy(statements ...string) (stop func()) {
 }
 
 // TestShrinkAndGrow drains the lowest shard, shrinks to one shard, and adds the lowest number again.
-// Meanwhile no read, single-row insert, reference write or advisory lock fails.
+// Meanwhile no read, write or advisory lock fails.
 func TestShrinkAndGrow(t *testing.T) {
 	t.Parallel()
 	p := newPair(t)
@@ -160,7 +160,7 @@ func TestShrinkAndGrow(t *testing.T) {
 	mustExec(t, conn, "CALL helios.train('near', 6)")
 	mustExec(t, conn, "CREATE TABLE drawn (id bigserial PRIMARY KEY)")
 	stop := p.keepBusy("INSERT INTO drawn DEFAULT VALUES", "SELECT sum(n) FROM everywhere", "SELECT pg_advisory_xact_lock(1)", "SELECT count(*) FROM hashed")
-	stopWriter := p.keepBusy("UPDATE everywhere SET n = n + 1 WHERE id = 1")
+	stopWriter := p.keepBusy("UPDATE everywhere SET n = n + 1 WHERE id = 1", "UPDATE hashed SET u = -u WHERE id < 9", "UPDATE ranged SET id = id RETURNING id")
 
 	wantText(t, conn, "SELECT count(*) FILTER (WHERE from_shard <> 1) || ' ' || (sum(bytes) > 0) FROM helios.drain_shard_plan(1)", "0 true")
 	runJob(t, conn, "drain_shard(1)")
@@ -429,4 +429,67 @@ func TestCrashAtEachStep(t *testing.T) {
 	p.awaitRemoved("s1a")
 	wantShards(t, conn, "2 active 15, 3 active 1")
 	check(conn)
+}
+
+// TestAutocommitSurvivesCutover makes autocommit writes wait, after they have written on one shard,
+// while those rows move. The router repeats each, and the client sees one result.
+func TestAutocommitSurvivesCutover(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn := p.sharded(2)
+	holder, writer := p.connect(p.front.addr), p.connect(p.front.addr)
+	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int) WITH (strategy = 'range', shard_key = 'id', split_at = '100')")
+	mustExec(t, conn, "INSERT INTO t VALUES (1, 0), (101, 0)")
+	returning := func(mode pgx.QueryExecMode) func() (string, error) {
+		return func() (string, error) {
+			rows, _ := writer.Query(t.Context(), "UPDATE t SET n = n + 1 RETURNING 't'::regclass, n", mode)
+			got, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct {
+				Table string
+				N     int
+			}])
+			return fmt.Sprint(got), err
+		}
+	}
+	plain := func(text string) func() (string, error) {
+		return func() (string, error) {
+			tag, err := writer.Exec(t.Context(), text)
+			return tag.String(), err
+		}
+	}
+	mustExec(t, writer, "PREPARE bump AS UPDATE t SET n = n + 1")
+	for _, c := range []struct {
+		block string
+		write func() (string, error)
+		want  string
+	}{
+		{"UPDATE t SET n = n WHERE id = 101", returning(pgx.QueryExecModeSimpleProtocol), "[{t 1} {t 1}]"},
+		{"UPDATE t SET n = n WHERE id = 101", returning(pgx.QueryExecModeCacheStatement), "[{t 2} {t 2}]"},
+		{"UPDATE t SET n = n WHERE id = 101", plain("EXECUTE bump"), "UPDATE 2"},
+		{"INSERT INTO t VALUES (102)", plain("INSERT INTO t VALUES (2, 0), (102, 0)"), "INSERT 0 2"},
+		{"INSERT INTO t VALUES (103)", func() (string, error) {
+			tag, err := writer.PgConn().CopyFrom(t.Context(), strings.NewReader("3\t0\n103\t0\n"), "COPY t FROM STDIN")
+			return tag.String(), err
+		}, "COPY 2"},
+	} {
+		mustExec(t, holder, "BEGIN; "+c.block)
+		var got string
+		done := make(chan error, 1)
+		go func() {
+			var err error
+			got, err = c.write()
+			done <- err
+		}()
+		eventually(t, "a waiting write", func() error {
+			return conn.QueryRow(t.Context(), "SELECT 1 FROM pg_locks WHERE NOT granted").Scan(nil)
+		})
+		// The first range goes away and returns, so that the next case finds two shards again.
+		from := textOf(t, conn, "SELECT shard FROM helios.ranges WHERE upper_bound = '100'")
+		runJob(t, conn, "move_cell('t', 0, 3 - "+from+")")
+		mustExec(t, holder, "ROLLBACK")
+		if err := <-done; err != nil || got != c.want {
+			t.Errorf("got %q, %v; want %q", got, err, c.want)
+		}
+		runJob(t, conn, "move_cell('t', 0, "+from+")")
+	}
+	wantText(t, conn, "SELECT count(*) || ' ' || sum(n) FROM t", "6 6")
 }

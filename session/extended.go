@@ -241,7 +241,7 @@ func (s *Session) executePortal(ctx context.Context, po *portal, maxRows int, la
 		return w.CommandComplete("INSERT 0 0")
 	}
 	s.info.tracker.begin(po)
-	tag, err := s.run(ctx, po, maxRows, w)
+	tag, err := runTopLevel(ctx, s, po, maxRows, w)
 	if err != nil {
 		return s.cause(ctx, err)
 	}

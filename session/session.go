@@ -145,7 +145,7 @@ func (s *Session) simpleStatement(ctx context.Context, st *prepared, several, la
 	s.tx.only = s.tx.state == implicit && !several
 	po := &portal{statement: st, internal: true}
 	s.info.tracker.begin(po)
-	tag, err := s.run(ctx, po, 0, w)
+	tag, err := runTopLevel(ctx, s, po, 0, w)
 	s.info.tracker.ran(po, tag)
 	s.discard(po)
 	if err == nil && last && s.tx.state == implicit {

@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -97,18 +98,20 @@ func (t *Tx) mayCommit() error {
 	if t.ended.Load() {
 		return errNotPrimary()
 	}
-	if err := t.e.sameShards(t.everywhere); err != nil {
+	if err := cmp.Or(t.e.sameShards(t.everywhere), t.e.mayWrite(&t.units), t.e.mu.roster.mayCommit(t.e.opts.ID)); err != nil {
+		return t.mapChanged(err)
+	}
+	t.sent = true
+	return nil
+}
+
+// mapChanged turns a refusal that a new cluster map has caused into ZH001 for a router, which then
+// repeats an autocommit statement.
+func (t *Tx) mapChanged(err error) error {
+	if t.last.schema == 0 {
 		return err
 	}
-	err := t.e.mayWrite(&t.units)
-	if err == nil {
-		err = t.e.mu.roster.mayCommit(t.e.opts.ID)
-	}
-	if err != nil && t.last.schema != 0 {
-		return types.Errorf("ZH001", "stale map: %w", err) // a router runs a statement again that was alone
-	}
-	t.sent = t.sent || err == nil
-	return err
+	return types.Errorf("ZH001", "stale map: %w", err)
 }
 
 // writesEverywhere notes that what is written has to be on every shard.

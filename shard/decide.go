@@ -300,6 +300,9 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 			return nil, errGIDInUse(gid)
 		}
 		if err := s.mu.roster.mayPrepare(gid, own.Own()); err != nil {
+			if !own.Own() {
+				err = x.mapChanged(err)
+			}
 			return nil, err
 		}
 		if own.Own() {
