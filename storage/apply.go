@@ -142,13 +142,20 @@ func (s *Store) write(b *pebble.Batch, eff Effect) error {
 	return nil
 }
 
-func (s *Store) writeCommit(b *pebble.Batch, ts hlc.Timestamp, batch *Batch) error {
+func (s *Store) writeCommit(b *pebble.Batch, ts hlc.Timestamp, batch *Batch) (err error) {
 	if batch == nil {
 		return nil
 	}
+	ranges := rangeDeleter{store: s, b: b}
+	defer func() { err = errors.Join(err, ranges.close()) }()
 	for op := range batch.Ops() {
 		s.noteChange(op, ts)
-		if err := writeOp(b, ts, op); err != nil {
+		if op.Kind == OpDeleteRange {
+			err = ranges.delete(prefixOf(spaceData, op.Key), endOf(spaceData, op.Value))
+		} else {
+			err = writeOp(b, ts, op)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -52,7 +52,16 @@ func (d *Digest) add(hi, lo uint64) {
 // Digest returns the digest of the rows from lo to before hi that a snapshot at ts sees:
 // the sum of a hash of each row's key, commit time and value, whatever their order and
 // whatever else either holder keeps.
-func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (d Digest, err error) {
+func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (Digest, error) {
+	return s.DigestPaced(lo, hi, ts, func(int) error { return nil })
+}
+
+// paceBytes is how much DigestPaced reads between two calls of pace.
+const paceBytes = 64 << 10
+
+// DigestPaced is Digest for background work. It reports the bytes that it has read to pace, which
+// may wait, or end the digest with an error.
+func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
 	sn := s.Snapshot(ts, func(in Intent) (hlc.Timestamp, error) {
 		if in.Time <= ts {
 			d.Intents++
@@ -63,10 +72,16 @@ func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (d Digest, err error) {
 	it := sn.Scan(lo, hi, false)
 	defer func() { err = errors.Join(err, it.Close()) }()
 	var buf []byte
+	var paced uint64
 	for it.Next() {
-		buf = d.version(it.Version(), buf)
+		if buf = d.version(it.Version(), buf); d.Bytes-paced >= paceBytes {
+			if err := pace(int(d.Bytes - paced)); err != nil {
+				return d, err
+			}
+			paced = d.Bytes
+		}
 	}
-	return d, nil
+	return d, pace(int(d.Bytes - paced))
 }
 
 // Changes returns the digest of all versions, tombstones too, that were committed above since and

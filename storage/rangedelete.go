@@ -1,0 +1,75 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// pointDeleteKeys is the most keys in a range that are deleted one by one.
+const pointDeleteKeys = 8
+
+// rangeDeleter adds the range deletions of one record to a Pebble batch. It deletes a range of a few
+// keys, such as the versions of one index entry, by point deletions. Pebble fragments all range
+// tombstones of a memtable again for the first read after each new one, so thousands of them make
+// every read slow. The store's apply lock must be held.
+type rangeDeleter struct {
+	store *Store
+	b     *pebble.Batch
+
+	it      *pebble.Iterator // over the store without b; nil before the first range
+	pending [][]byte         // sorted keys that b had when it was opened
+	count   uint32           // of b after the last range; another count means that pending is incomplete
+	mixed   bool             // the record writes between its ranges, which are then left as they are
+}
+
+func (d *rangeDeleter) delete(lo, hi []byte) (err error) {
+	if d.it == nil {
+		if err := d.open(); err != nil {
+			return err
+		}
+	}
+	d.mixed = d.mixed || d.count != d.b.Count()
+	defer func() { d.count = d.b.Count() }()
+	if i, _ := slices.BinarySearchFunc(d.pending, lo, compare); d.mixed || compare(lo, hi) >= 0 || i < len(d.pending) && compare(d.pending[i], hi) < 0 {
+		return d.b.DeleteRange(lo, hi, nil)
+	}
+	var keys [][]byte
+	d.it.SetBounds(lo, hi)
+	for ok := d.it.First(); ok; ok = d.it.Next() {
+		if len(keys) == pointDeleteKeys {
+			return d.b.DeleteRange(lo, hi, nil)
+		}
+		keys = append(keys, slices.Clone(d.it.Key()))
+	}
+	for _, key := range keys {
+		if err := d.b.Delete(key, nil); err != nil {
+			return err
+		}
+	}
+	return d.it.Error()
+}
+
+func (d *rangeDeleter) open() (err error) {
+	for r := d.b.Reader(); ; {
+		_, key, _, ok, err := r.Next()
+		if err != nil {
+			return err
+		}
+		if !ok {
+			break
+		}
+		d.pending = append(d.pending, slices.Clone(key))
+	}
+	slices.SortFunc(d.pending, compare)
+	d.count = d.b.Count()
+	d.it, err = d.store.newIter(nil)
+	return err
+}
+
+func (d *rangeDeleter) close() error {
+	if d.it == nil {
+		return nil
+	}
+	return d.store.closeIter(d.it)
+}
