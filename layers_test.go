@@ -35,6 +35,7 @@ var layers = map[string]layer{
 	"mux":      {0, nil},
 
 	"internal/protocol":   {0, nil},
+	"internal/throttle":   {0, nil},
 	"internal/copystatus": {0, nil},
 
 	"sql":         {1, []string{"types"}},
@@ -93,7 +94,7 @@ var layers = map[string]layer{
 		"internal/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
-		"internal/logtail", "internal/record", "internal/tablecodec", "internal/vecstore",
+		"internal/logtail", "internal/record", "internal/tablecodec", "internal/throttle", "internal/vecstore",
 	}},
 	"router": {7, []string{
 		"internal/history", "internal/protocol",
@@ -106,7 +107,7 @@ var layers = map[string]layer{
 		"internal/copystatus", "internal/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
-		"internal/copystatus", "internal/logtail", "internal/record", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
+		"internal/copystatus", "internal/logtail", "internal/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
 	"admin":            {8, []string{"internal/routers", "internal/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "placement", "reshard", "router", "session", "shard", "types"}},

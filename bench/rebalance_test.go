@@ -14,10 +14,11 @@ import (
 )
 
 // loadedShards starts two shards with a table of rows of 200 bytes.
-func loadedShards(b *testing.B, rows int) (pool *pgxpool.Pool, end func()) {
+func loadedShards(b *testing.B, rows int, definitions ...string) (pool *pgxpool.Pool, end func()) {
 	b.Helper()
 	pool, end = briefCluster(b, shape{shards: 2}, 3)
 	run(b, pool, "DROP TABLE IF EXISTS bench_events", "CREATE TABLE bench_events "+eventColumns)
+	run(b, pool, definitions...)
 	copyPadded(b, pool, rows, 200)
 	run(b, pool, "ANALYZE bench_events", "CHECKPOINT")
 	return pool, end
@@ -48,11 +49,18 @@ func every(interval time.Duration, f, work func()) {
 // while one of two shards is drained.
 func BenchmarkDrainLatency(b *testing.B) {
 	const rows = 600_000
-	for _, limit := range []struct{ name, argument string }{{"default", ""}, {"none", ", max_mb_per_second => 0"}} {
+	for _, limit := range []struct {
+		name, argument string
+		definitions    []string
+	}{
+		{"default/index=none", "", nil},
+		{"default/index=btree", "", []string{"CREATE INDEX ON bench_events (at)"}},
+		{"none/index=none", ", max_mb_per_second => 0", nil},
+	} {
 		b.Run("limit="+limit.name, func(b *testing.B) {
 			var idle, busy []float64
 			for b.Loop() {
-				pool, end := loadedShards(b, rows)
+				pool, end := loadedShards(b, rows, limit.definitions...)
 				update := func(latencies *[]float64) func() {
 					return func() {
 						began := time.Now()
@@ -75,6 +83,7 @@ func BenchmarkDrainLatency(b *testing.B) {
 			b.ReportMetric(p99(idle), "idle-p99-ms")
 			b.ReportMetric(p99(busy), "drain-p99-ms")
 			b.ReportMetric(p99(busy)/p99(idle), "p99-ratio")
+			b.ReportMetric(float64(len(busy)), "updates")
 		})
 	}
 }

@@ -37,7 +37,7 @@ type Rate int
 // Special rates.
 const (
 	Unlimited   Rate = -1
-	DefaultRate Rate = 32
+	DefaultRate Rate = 16
 )
 
 // MBPerSecond returns the limit in force, or 0 if there is none.

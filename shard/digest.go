@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/storage"
@@ -27,6 +28,11 @@ func (s *Shard) Settled(units []placement.Unit) (hlc.Timestamp, error) {
 // Digest sums up the rows of units at a timestamp that nothing can commit at or below; with since,
 // what has been committed there after it. 72000 if old versions of that time may be gone.
 func (s *Shard) Digest(ctx context.Context, units []placement.Unit, since, at hlc.Timestamp) (storage.Digest, error) {
+	return digestUnits(ctx, s, units, since, at, throttle.New(0))
+}
+
+// digestUnits is Digest with a rate limit on reading all rows.
+func digestUnits(ctx context.Context, s *Shard, units []placement.Unit, since, at hlc.Timestamp, limit *throttle.Limiter) (storage.Digest, error) {
 	if _, leading := s.Leading(); leading {
 		s.clock.Observe(at)
 	}
@@ -39,7 +45,7 @@ func (s *Shard) Digest(ctx context.Context, units []placement.Unit, since, at hl
 		if err := ctx.Err(); err != nil {
 			return sum, err
 		}
-		d, err := s.store().Digest(r[0], r[1], at)
+		d, err := s.store().DigestPaced(r[0], r[1], at, func(bytes int) error { return limit.Pay(ctx, bytes) })
 		if err != nil {
 			return sum, sqlError(err)
 		}
@@ -55,6 +61,18 @@ func (s *Shard) Digest(ctx context.Context, units []placement.Unit, since, at hl
 // of the primary that has made it: what two of them say does not add up.
 func (e *Engine) digestFunctions() []*builtin.Func {
 	text, big := types.TextOID, types.Int8OID
+	digest := func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		units, err := ParseUnits(a[0].AsText())
+		if err != nil {
+			return types.Null, err
+		}
+		term, _ := e.Leading()
+		d, err := digestUnits(ctx, e.Shard, units, hlc.Timestamp(a[1].AsInt()), hlc.Timestamp(a[2].AsInt()), rateArgument(a, 3))
+		if now, leading := e.Leading(); err == nil && (!leading || now != term) {
+			err = errNotPrimary()
+		}
+		return types.Text(fmt.Sprintf("%s %d", d, term)), err
+	}
 	return []*builtin.Func{
 		function("settled", big, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			units, err := ParseUnits(a[0].AsText())
@@ -67,17 +85,15 @@ func (e *Engine) digestFunctions() []*builtin.Func {
 			}
 			return types.Int(int64(at)), err
 		}),
-		function("digest", text, []types.OID{text, big, big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			units, err := ParseUnits(a[0].AsText())
-			if err != nil {
-				return types.Null, err
-			}
-			term, _ := e.Leading()
-			d, err := e.Digest(ctx, units, hlc.Timestamp(a[1].AsInt()), hlc.Timestamp(a[2].AsInt()))
-			if now, leading := e.Leading(); err == nil && (!leading || now != term) {
-				err = errNotPrimary()
-			}
-			return types.Text(fmt.Sprintf("%s %d", d, term)), err
-		}),
+		function("digest", text, []types.OID{text, big, big}, digest),
+		function("digest", text, []types.OID{text, big, big, big}, digest),
 	}
+}
+
+// rateArgument returns the limiter for the optional argument i, in bytes per second.
+func rateArgument(a []types.Value, i int) *throttle.Limiter {
+	if i < len(a) {
+		return throttle.New(a[i].AsInt())
+	}
+	return throttle.New(0)
 }

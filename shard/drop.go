@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/record"
 	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -20,8 +21,23 @@ import (
 // a move left behind, or copied in vain. It may be repeated, and goes on where it ended. Entries
 // that a copied row had before it changed stay: readers pass them over.
 func (s *Shard) DropUnits(ctx context.Context, units []placement.Unit) error {
-	d := &dropping{s: s, units: units}
-	for _, u := range units {
+	return (&dropping{s: s, units: units, limit: throttle.New(0)}).run(ctx)
+}
+
+// dropUnitsCall implements helios.drop_units(units [, bytes per second of log]).
+func dropUnitsCall(s *Shard) func(context.Context, *conn, []types.Value) (types.Value, error) {
+	return func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		units, err := ParseUnits(a[0].AsText())
+		if err != nil {
+			return types.Null, err
+		}
+		return types.Text(""), (&dropping{s: s, units: units, limit: rateArgument(a, 1)}).run(ctx)
+	}
+}
+
+func (d *dropping) run(ctx context.Context) error {
+	s := d.s
+	for _, u := range d.units {
 		for _, rel := range s.tablesOf(u) {
 			d.common = d.common || rel.Placement.Strategy == catalog.Reference
 			t, err := s.table(ctx, s.Catalog(), rel)
@@ -42,10 +58,12 @@ type dropping struct {
 	units  []placement.Unit
 	common bool // of what every shard has
 	b      storage.Batch
+	limit  *throttle.Limiter
 }
 
-// dropBytes is how much one record of a drop holds, and a little more.
-const dropBytes = 1 << 20
+// dropBytes is the size at which a record of a drop is logged. Applying it looks up each index entry,
+// and clients' commits wait meanwhile.
+const dropBytes = 128 << 10
 
 // drop removes the rows of a unit in one table, then the entries of its vector indexes.
 func (d *dropping) drop(ctx context.Context, t *table, u placement.Unit) error {
@@ -72,7 +90,7 @@ func (d *dropping) vectors(ctx context.Context, x *tablecodec.Index, u placement
 			continue
 		}
 		last = append(last[:0], key...)
-		if d.erase(last); d.b.Size() < dropBytes {
+		if d.erase(last); d.b.Size() < d.limit.Batch(dropBytes) {
 			continue
 		}
 		if err := ctx.Err(); err != nil {
@@ -101,7 +119,7 @@ func (d *dropping) rows(ctx context.Context, t *table, u placement.Unit) error {
 			if err := ctx.Err(); err != nil {
 				return context.Cause(ctx)
 			}
-			if d.b.Size() >= dropBytes {
+			if d.b.Size() >= d.limit.Batch(dropBytes) {
 				d.b.DeleteRange(lo, v.Key)
 				if err := d.flush(ctx); err != nil {
 					return err
@@ -159,6 +177,9 @@ func (d *dropping) flush(ctx context.Context) error {
 		}
 		return d.b.Encode(), nil
 	})
-	d.b = storage.Batch{}
-	return err
+	size := d.b.Size()
+	if d.b = (storage.Batch{}); err != nil {
+		return err
+	}
+	return d.limit.Pay(ctx, size)
 }

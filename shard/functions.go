@@ -192,13 +192,8 @@ func (e *Engine) moveFunctions() []*builtin.Func {
 			units, err := ParseUnits(a[0].AsText())
 			return types.Bool(err == nil && e.Owns(units)), err
 		}),
-		function("drop_units", types.VoidOID, []types.OID{text}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			units, err := ParseUnits(a[0].AsText())
-			if err != nil {
-				return types.Null, err
-			}
-			return types.Text(""), e.DropUnits(ctx, units)
-		}),
+		function("drop_units", types.VoidOID, []types.OID{text}, dropUnitsCall(e.Shard)),
+		function("drop_units", types.VoidOID, []types.OID{text, types.Int8OID}, dropUnitsCall(e.Shard)),
 	}
 }
 

@@ -119,7 +119,7 @@ func (v *mover) compare(ctx context.Context, job *reshard.Job, m *reshard.Move, 
 	var differ string
 	if c := &v.verified; c.units == len(m.Units) {
 		at = max(at, c.at)
-		if differ, err = v.compareDigests(ctx, m, units, c.at, at); err == nil {
+		if differ, err = v.compareDigests(ctx, m, units, c.at, at, 0); err == nil {
 			c.at = at
 		}
 		if differ != "" && same == reshard.Equal { // TRUNCATE can leave an extra tombstone on the target, so compare the rows
@@ -157,7 +157,7 @@ func (v *mover) compareRows(ctx context.Context, job *reshard.Job, m *reshard.Mo
 	for n := 1; c.units < len(all); {
 		began := time.Now()
 		end := min(c.units+n, len(all))
-		differ, err := v.compareDigests(ctx, m, shard.FormatUnits(all[c.units:end]), 0, c.at)
+		differ, err := v.compareDigests(ctx, m, shard.FormatUnits(all[c.units:end]), 0, c.at, v.backgroundRate(ctx, job)*compareFactor)
 		if differ != "" || err != nil {
 			return differ, err
 		}
@@ -174,13 +174,14 @@ func (v *mover) compareRows(ctx context.Context, job *reshard.Job, m *reshard.Mo
 }
 
 // compareDigests has both sides compute a digest in parallel: of the units as of at or, if since is
-// not 0, of the changes between since and at. differ is empty if the digests match.
-func (v *mover) compareDigests(ctx context.Context, m *reshard.Move, units string, since, at hlc.Timestamp) (differ string, err error) {
+// not 0, of the changes between since and at. rate limits their reading; 0 is unlimited. differ is empty
+// if the digests match.
+func (v *mover) compareDigests(ctx context.Context, m *reshard.Move, units string, since, at hlc.Timestamp, rate int64) (differ string, err error) {
 	var sums, terms [2]string
 	g, both := errgroup.WithContext(ctx)
 	for i, id := range []cluster.ShardID{m.From, m.To} {
 		g.Go(func() error {
-			text, err := v.o.Query(both, id, "SELECT helios.digest($1, $2, $3)", units, strconv.FormatUint(uint64(since), 10), strconv.FormatUint(uint64(at), 10))
+			text, err := v.callThrottled(both, id, "digest", rate, units, strconv.FormatUint(uint64(since), 10), strconv.FormatUint(uint64(at), 10))
 			sums[i], terms[i], _ = strings.Cut(text, " ")
 			return err
 		})

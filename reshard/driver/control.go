@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -47,6 +51,38 @@ func (v *mover) obey(ctx context.Context, job *reshard.Job, m *reshard.Move) err
 	}
 	_, err = v.o.Query(ctx, m.To, "SELECT helios.copy_limit($1)", strconv.FormatInt(limit, 10))
 	return err
+}
+
+// A job's limit is of copied bytes. Comparing a byte costs less than copying it, and logging a byte of
+// deleted index entries more.
+const (
+	compareFactor = 2
+	dropDivisor   = 8
+)
+
+// backgroundRate returns the bytes per second from which the limits of comparing and deleting derive,
+// or 0 for none. It is never below the default: a slower comparison would outlast its snapshot.
+func (v *mover) backgroundRate(ctx context.Context, job *reshard.Job) int64 {
+	head, _, err := jobDoc(v.o.Store, job.ID).Load(ctx)
+	if err != nil || v.blocking || head.Limit.MBPerSecond() == 0 {
+		return 0
+	}
+	if now, _, err := consensus.At[protocol.Cluster](v.o.Store, protocol.Key).Load(ctx); err != nil || now.Version < protocol.Extensible {
+		return 0 // a shard may not accept the argument
+	}
+	return int64(max(head.Limit.MBPerSecond(), int(reshard.DefaultRate))) * 1e6
+}
+
+// callThrottled calls a function of a shard, with a rate as its last argument unless that is 0.
+func (v *mover) callThrottled(ctx context.Context, id cluster.ShardID, function string, rate int64, args ...string) (string, error) {
+	if rate > 0 {
+		args = append(args, strconv.FormatInt(rate, 10))
+	}
+	params := make([]string, len(args))
+	for i := range params {
+		params[i] = "$" + strconv.Itoa(i+1)
+	}
+	return v.o.Query(ctx, id, "SELECT helios."+function+"("+strings.Join(params, ", ")+")", args...)
 }
 
 // saveProgress stores the counters of a running copy, for helios.reshard_moves.

@@ -97,7 +97,7 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 		if _, err := v.o.Query(ctx, m.To, "SELECT helios.copy_stop($1)", copyKey(job, m)); err != nil {
 			return reshard.Event{}, err
 		}
-		_, err := v.o.Query(ctx, m.From, "SELECT helios.drop_units($1)", units)
+		_, err := v.callThrottled(ctx, m.From, "drop_units", v.backgroundRate(ctx, job)/dropDivisor, units)
 		return event(reshard.Cleaned), err
 	case reshard.Discard:
 		return event(reshard.Cleaned), v.discard(ctx, job, m, units)
@@ -109,7 +109,7 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 var effectTimeout = map[reshard.Kind]time.Duration{
 	reshard.Copy: 10 * time.Minute, reshard.Compare: 10 * time.Minute, reshard.Seal: 5 * time.Second,
 	reshard.StopRead: 2 * time.Second, reshard.Flip: 5 * time.Second,
-	reshard.Unseal: 5 * time.Second, reshard.Await: 5 * time.Second, reshard.Clean: time.Minute, reshard.Discard: time.Minute,
+	reshard.Unseal: 5 * time.Second, reshard.Await: 5 * time.Second, reshard.Clean: 10 * time.Minute, reshard.Discard: time.Minute,
 }
 
 func event(k reshard.Kind) reshard.Event { return reshard.Event{Kind: k} }

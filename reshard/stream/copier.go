@@ -131,12 +131,6 @@ func (c *copier) fetch(ctx context.Context, client rpc.ReshardClient, fence *rpc
 				if err := c.ingest(running, x); err != nil {
 					return fmt.Errorf("copy a key range: %w", err)
 				}
-				if len(c.units) == 0 { // the catalog, which is copied under a lock
-					continue
-				}
-				if err := c.target.throttle.pay(running, x.bytes); err != nil {
-					return err
-				}
 			}
 			return nil
 		})
@@ -190,7 +184,7 @@ func (c *copier) fetchStream(ctx context.Context, client rpc.ReshardClient, fenc
 				c.keys[string(v.Key)] = struct{}{}
 			}
 		}
-		if err := enqueue(ctx, queue, x); err != nil {
+		if err := c.enqueueThrottled(ctx, queue, x); err != nil {
 			return after, false, err
 		}
 		if k := chunk.GetChunk().GetLastKey(); len(k) > 0 {
@@ -205,6 +199,17 @@ type batch struct {
 	versions []storage.Version
 	bytes    int
 	end      uint64 // for the tail, the source LSN up to which the batch is complete
+}
+
+// cut removes and returns the first versions of x, at least one, that have about size bytes.
+func (x *batch) cut(size int) (head batch) {
+	n := len(x.versions)
+	if size < x.bytes {
+		n = max(1, n*size/x.bytes)
+	}
+	head = batch{versions: x.versions[:n:n], bytes: x.bytes * n / len(x.versions)}
+	x.versions, x.bytes = x.versions[n:], x.bytes-head.bytes
+	return head
 }
 
 // batchBytes is the size up to which batches are merged into one log record.
@@ -234,6 +239,26 @@ func (c *copier) ingest(ctx context.Context, x batch) error {
 	}
 	c.rows.Add(int64(len(x.versions)))
 	c.bytes.Add(int64(x.bytes))
+	return nil
+}
+
+// enqueueThrottled queues fetched rows at the target's rate limit, in records of the size that the
+// limit allows: a client's commit waits for all records before it. The stream receives nothing
+// meanwhile, which slows the source too.
+func (c *copier) enqueueThrottled(ctx context.Context, queue chan batch, x batch) error {
+	if len(c.units) == 0 { // the catalog, which is copied under a lock
+		return enqueue(ctx, queue, x, batchBytes)
+	}
+	for limit := &c.target.throttle; len(x.versions) > 0; {
+		size := limit.Batch(batchBytes)
+		part := x.cut(size)
+		if err := limit.Pay(ctx, part.bytes); err != nil {
+			return err
+		}
+		if err := enqueue(ctx, queue, part, size); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -272,18 +297,18 @@ func receive(ctx context.Context, tail grpc.ServerStreamingClient[rpc.TailRecord
 			return err
 		}
 		x.end = rec.GetEnd()
-		if err := enqueue(ctx, queue, x); err != nil {
+		if err := enqueue(ctx, queue, x, batchBytes); err != nil {
 			return err
 		}
 	}
 }
 
 // enqueue merges x into the batch that waits in queue, or blocks if the result would exceed
-// batchBytes. queue must have capacity one and no other sender.
-func enqueue(ctx context.Context, queue chan batch, x batch) error {
+// size bytes. queue must have capacity one and no other sender.
+func enqueue(ctx context.Context, queue chan batch, x batch, size int) error {
 	select {
 	case old := <-queue:
-		if old.bytes+x.bytes > batchBytes {
+		if old.bytes+x.bytes > size {
 			queue <- old
 			break
 		}

@@ -35,8 +35,9 @@ func NewSource(cluster string, s *shard.Shard, retention *logtail.Retention) rpc
 	return &source{cluster: cluster, shard: s, retention: retention}
 }
 
-// chunkBytes is the size at which the source sends a chunk.
-const chunkBytes = 1 << 20
+// chunkBytes is the size at which the source sends a chunk. Small chunks let a throttled target slow
+// the source evenly; the target merges them when it can go faster.
+const chunkBytes = 128 << 10
 
 // chunkBuffer is where a chunk is assembled, since its size is not known in advance. The slack
 // holds the version that crosses chunkBytes.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/copystatus"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
@@ -33,7 +34,7 @@ type Target struct {
 	ctx context.Context // bounds all copies
 	o   TargetOptions
 
-	throttle throttle // of fetched rows; the tail and the catalog are never limited
+	throttle throttle.Limiter // of fetched rows; the tail and the catalog are never limited
 
 	mu struct {
 		sync.Mutex
@@ -92,7 +93,7 @@ func (t *Target) Functions() []*builtin.Func {
 			return types.Text(t.await(ctx, a[0].AsText(), uint64(a[1].AsInt())).String()), nil
 		}),
 		shard.RouterFunction("copy_limit", types.VoidOID, []types.OID{types.Int8OID}, func(_ context.Context, a []types.Value) (types.Value, error) {
-			t.throttle.setRate(max(0, a[0].AsInt()))
+			t.throttle.SetRate(a[0].AsInt())
 			return types.Text(""), nil
 		}),
 		shard.RouterFunction("copy_stop", types.VoidOID, []types.OID{text}, func(_ context.Context, a []types.Value) (types.Value, error) {

@@ -1,4 +1,4 @@
-package stream
+package throttle
 
 import (
 	"sync"
@@ -9,7 +9,7 @@ import (
 
 func TestThrottle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var limit throttle
+		var limit Limiter
 		// took returns how long four streams need to pay for 10 MB each.
 		took := func() time.Duration {
 			began := time.Now()
@@ -17,7 +17,7 @@ func TestThrottle(t *testing.T) {
 			for range 4 {
 				streams.Go(func() {
 					for range 10 {
-						if err := limit.pay(t.Context(), 1e6); err != nil {
+						if err := limit.Pay(t.Context(), 1e6); err != nil {
 							t.Error(err)
 						}
 					}
@@ -29,13 +29,13 @@ func TestThrottle(t *testing.T) {
 		if got := took(); got != 0 {
 			t.Errorf("without a limit: %v", got)
 		}
-		limit.setRate(10e6)
+		limit.SetRate(10e6)
 		time.Sleep(time.Hour) // earns no burst
 		if got := took(); got != 4*time.Second {
 			t.Errorf("at 10 MB/s: %v, want 4s", got)
 		}
-		limit.setRate(1e6)
-		time.AfterFunc(10*time.Second, func() { limit.setRate(30e6) })
+		limit.SetRate(1e6)
+		time.AfterFunc(10*time.Second, func() { limit.SetRate(30e6) })
 		if got := took(); got != 11*time.Second {
 			t.Errorf("at 1 MB/s, and 30 MB/s after 10 s: %v, want 11s", got)
 		}

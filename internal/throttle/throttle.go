@@ -1,0 +1,83 @@
+// Package throttle limits the rate of background work, so that it leaves processors and disks to clients.
+package throttle
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Limiter limits the bytes that concurrent workers process. Idle time earns no burst, so the limit
+// also holds over a series of small jobs. The zero value has no limit.
+type Limiter struct {
+	mu struct {
+		sync.Mutex
+		rate       float64 // bytes per second; 0 is unlimited
+		owed, paid float64 // bytes since the start
+		at         time.Time
+	}
+}
+
+// New returns a Limiter with a rate in bytes per second; 0 is unlimited.
+func New(bytesPerSecond int64) *Limiter {
+	t := &Limiter{}
+	t.SetRate(bytesPerSecond)
+	return t
+}
+
+// minBatch keeps the overhead of a batch small at low rates.
+const minBatch = 16 << 10
+
+// Batch returns how many bytes, up to most, a worker should process between two payments: about 2 ms
+// of the rate. Larger batches would reach the same average in bursts, which clients wait behind.
+func (t *Limiter) Batch(most int) int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.rate == 0 {
+		return most
+	}
+	return min(most, max(minBatch, int(t.mu.rate/500)))
+}
+
+// throttleCheck bounds how long a waiting worker takes to notice a new rate.
+const throttleCheck = 50 * time.Millisecond
+
+// SetRate changes the limit, also for workers that are waiting.
+func (t *Limiter) SetRate(bytesPerSecond int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.accrue()
+	t.mu.rate = float64(max(0, bytesPerSecond))
+}
+
+// accrue credits the time since the last call. Idle time earns nothing. mu must be held.
+func (t *Limiter) accrue() {
+	now := time.Now()
+	t.mu.paid = min(t.mu.owed, t.mu.paid+t.mu.rate*now.Sub(t.mu.at).Seconds())
+	if t.mu.at = now; t.mu.rate == 0 {
+		t.mu.paid = t.mu.owed
+	}
+}
+
+// Pay waits until the rate has covered bytes and everything before them.
+func (t *Limiter) Pay(ctx context.Context, bytes int) error {
+	t.mu.Lock()
+	t.accrue()
+	t.mu.owed += float64(bytes)
+	due := t.mu.owed
+	t.mu.Unlock()
+	for {
+		t.mu.Lock()
+		t.accrue()
+		left, rate := due-t.mu.paid, t.mu.rate
+		t.mu.Unlock()
+		if left < 1 {
+			return nil
+		}
+		select {
+		case <-time.After(min(throttleCheck, time.Duration(left/rate*float64(time.Second))+time.Microsecond)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
