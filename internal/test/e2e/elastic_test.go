@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
@@ -26,11 +27,15 @@ type elastic struct {
 	t      *testing.T
 	random *rand.Rand
 	faults int // in each job
+	net    *segment
+	store  string // the name of the observer
+	struck int    // faults so far, from a random start: their kinds take turns
 }
 
-// TestElasticCluster goes from 3 to 6 shards, changes a weight, shrinks to 2 and grows to 4, while
-// clients transfer money, insert unique ids and search vectors. During each job processes are killed
-// and frozen; HELIOS_SEED selects which. The default form has one fault in each job.
+// TestElasticCluster goes from 3 to 6 shards, changes a weight, shrinks to 2, changes a table's placement,
+// replaces the observer and grows to 4, while clients transfer money, insert unique ids and search
+// vectors. During each job processes are killed, frozen or cut off; HELIOS_SEED selects which. The
+// default form has one fault in each job.
 // HELIOS_LONG=1 selects four, more rows and busier clients.
 func TestElasticCluster(t *testing.T) {
 	rows, faults, pause := 500, 1, 100*time.Millisecond
@@ -49,6 +54,8 @@ func TestElasticCluster(t *testing.T) {
 	e.run("start", "--shards", "2")
 	e.wantShares(100, 200)
 	e.discard(3, 4, 5, 6)
+	e.changePlacement("live", "shard_key = 'drawn'")
+	e.replaceObserver()
 	e.add(3, 4)
 	e.run("start", "--shards", "4")
 	e.wantShares(100, 200, 100, 100)
@@ -57,10 +64,68 @@ func TestElasticCluster(t *testing.T) {
 
 func startElastic(t *testing.T, seed uint64, faults int) *elastic {
 	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 70), env: []string{"HELIOS_PROFILE=fast"}}
+	e := &elastic{cluster: c, t: t, random: rand.New(rand.NewPCG(seed, 0)), faults: faults, net: newSegment(t), store: "observer"}
+	e.struck = e.random.IntN(3)
 	guard(t, c.dir)
 	t.Cleanup(c.end)
+	e.addHost("observer")
+	for shard := 1; shard <= 6; shard++ {
+		e.addHost(fmt.Sprint("s", shard, "a"))
+		e.addHost(fmt.Sprint("s", shard, "b"))
+	}
 	c.url = strings.TrimSpace(c.script("up", c.dir))
-	return &elastic{cluster: c, t: t, random: rand.New(rand.NewPCG(seed, 0)), faults: faults}
+	c.awaitStandbys()
+	return e
+}
+
+// addHost gives a node a machine of its own, and returns its address.
+func (e *elastic) addHost(name string) string {
+	addr, namespace := e.net.host(name), ""
+	if e.net.real {
+		namespace = e.net.prefix + name
+	}
+	e.editFile("hosts", func(text string) string { return text + fmt.Sprintln(name, addr, namespace) })
+	return addr
+}
+
+func (e *elastic) editFile(name string, edit func(string) string) {
+	path := filepath.Join(e.dir, name)
+	text, err := os.ReadFile(path)
+	if err == nil || errors.Is(err, os.ErrNotExist) {
+		err = os.WriteFile(path, []byte(edit(string(text))), 0o600)
+	}
+	if err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+// changePlacement changes a table's placement in the background, injects faults, and waits for the switch.
+func (e *elastic) changePlacement(table, options string) {
+	e.expect(true, "", "placement", "start", table, options, "--rows-per-second", "200", "--url", e.url)
+	for range e.faults {
+		e.injectFault()
+	}
+	eventually(e.t, 5*time.Minute, "the new placement", func() (bool, string) {
+		got := e.ask("SELECT concat(reloptions) FROM pg_class WHERE relname = '" + table + "'")
+		return strings.Contains(got, strings.NewReplacer(" ", "", "'", "").Replace(options)), got
+	})
+}
+
+// replaceObserver moves the control store to another machine, and waits for the old observer to exit.
+func (e *elastic) replaceObserver() {
+	old, next := fmt.Sprint(e.net.hosts[e.store], ":", e.port), fmt.Sprint(e.addHost("observer2"), ":", e.port)
+	e.do("start", "observer2")
+	eventually(e.t, time.Minute, "the observer", func() (bool, string) {
+		out, ok := cli("observer", "list", "--url", e.url)
+		return ok && strings.Contains(out, " up"), out
+	})
+	e.expect(true, "", "observer", "replace", old, next, "--url", e.url)
+	e.editFile("cluster.yaml", func(text string) string { return strings.Replace(text, "["+old+"]", "["+next+"]", 1) })
+	eventually(e.t, time.Minute, "the exit of the old observer", func() (bool, string) { _, running := e.pid(e.store); return !running, "it is running" })
+	if err := os.Remove(filepath.Join(e.dir, e.store+".pid")); err != nil {
+		e.t.Fatal(err)
+	}
+	e.store = "observer2"
 }
 
 // startClients creates the tables and starts the clients. check stops them and audits the data.
@@ -157,22 +222,30 @@ func (e *elastic) run(args ...string) {
 	t.Logf("helios reshard %v took %.1f s", args, time.Since(began).Seconds())
 }
 
-// injectFault kills and restarts a process, or freezes it for longer than a lease.
+// injectFault kills and restarts a process, or freezes it or cuts it off for longer than a lease.
 func (e *elastic) injectFault() {
-	names := strings.Fields("router observer " + e.ask("SELECT string_agg(format('s%sa s%sb', shard, shard), ' ' ORDER BY shard) FROM helios.shards"))
-	name, freeze := names[e.random.IntN(len(names))], e.random.IntN(2) == 0
+	names := strings.Fields("router " + e.store + " " + e.ask("SELECT string_agg(format('s%sa s%sb', shard, shard), ' ' ORDER BY shard) FROM helios.shards"))
+	e.struck++
+	name, kind := names[e.random.IntN(len(names))], []string{"kill", "freeze", "cut"}[e.struck%3]
 	pid, running := e.pid(name)
 	if !running { // its shard has just been removed
 		return
 	}
-	e.t.Logf("%s: freeze=%t", name, freeze)
-	if !freeze {
+	e.t.Log(kind, name)
+	const outage = 1500 * time.Millisecond
+	switch hosts := slices.Collect(maps.Keys(e.net.hosts)); {
+	case kind == "kill":
 		e.do("kill", name)
 		e.do("start", name)
-		return
-	}
-	if syscall.Kill(pid, syscall.SIGSTOP) == nil {
-		time.Sleep(1500 * time.Millisecond)
+	case kind == "cut" && e.net.real && name == "router": // it runs in the test's namespace
+		defer e.net.cutFromTest(hosts)()
+		time.Sleep(outage)
+	case kind == "cut" && e.net.real:
+		defer e.net.cut([]string{name}, hosts)()
+		defer e.net.cutFromTest([]string{name})()
+		time.Sleep(outage)
+	case syscall.Kill(pid, syscall.SIGSTOP) == nil:
+		time.Sleep(outage)
 		if err := syscall.Kill(pid, syscall.SIGCONT); err != nil && !errors.Is(err, syscall.ESRCH) { // it may have been exiting
 			e.t.Error(err)
 		}

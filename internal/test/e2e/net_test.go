@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -23,9 +24,16 @@ type segment struct {
 	real   bool
 }
 
+// subnets holds the numbers of the segments that running tests use.
+var subnets sync.Map
+
 func newSegment(t testing.TB) *segment {
 	t.Helper()
 	n := rand.IntN(250) + 1
+	for _, taken := subnets.LoadOrStore(n, true); taken; _, taken = subnets.LoadOrStore(n, true) {
+		n = rand.IntN(250) + 1
+	}
+	t.Cleanup(func() { subnets.Delete(n) })
 	s := &segment{t: t, prefix: fmt.Sprintf("hx%d", n), subnet: fmt.Sprintf("10.213.%d", n), hosts: map[string]string{}}
 	t.Cleanup(func() {
 		for host := range s.hosts {
