@@ -66,6 +66,8 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = statementHistoryRows(info)
 	case def.name == shardTraffic && info != nil && m != nil:
 		rows = v.shardTrafficRows(ctx, info, m)
+	case def.name == ranges && info != nil && m != nil && v.Catalog != nil: // bounds are data of their database
+		rows = rangeRows(m, v.Catalog().In(info.DatabaseOID))
 	default:
 		rows, err = v.rows(ctx, def)
 	}

@@ -52,12 +52,13 @@ var (
 	reshardBytes     = describe("reshard_bytes_copied", "Bytes copied by a reshard job.", "job")
 	reshardMovesLeft = describe("reshard_moves_left", "Moves of a reshard job that have not ended.", "job")
 	reshardMovesAll  = describe("reshard_moves", "Moves of a reshard job.", "job")
+	reshardPaused    = describe("reshard_paused", "1 while a reshard job is paused.", "job")
 	reshardRunning   = describe("reshard_running", "1 until a reshard job has ended.", "job")
 )
 
 // Describe is part of prometheus.Collector.
 func (v *ClusterViews) Describe(to chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{routerUptime, mapVersion, shardSlots, shardHasPrimary, nodeUp, observerUp, reshardRows, reshardBytes, reshardMovesLeft, reshardMovesAll, reshardRunning} {
+	for _, d := range []*prometheus.Desc{routerUptime, mapVersion, shardSlots, shardHasPrimary, nodeUp, observerUp, reshardRows, reshardBytes, reshardMovesLeft, reshardMovesAll, reshardPaused, reshardRunning} {
 		to <- d
 	}
 	for _, m := range trafficMetrics {
@@ -135,6 +136,7 @@ func (v *ClusterViews) collectJobs(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(reshardBytes, gauge, float64(bytes), id)
 		to <- prometheus.MustNewConstMetric(reshardMovesLeft, gauge, float64(total-done), id)
 		to <- prometheus.MustNewConstMetric(reshardMovesAll, gauge, float64(total), id)
+		to <- prometheus.MustNewConstMetric(reshardPaused, gauge, number(j.Paused), id)
 		to <- prometheus.MustNewConstMetric(reshardRunning, gauge, number(j.Finished.IsZero()), id)
 	}
 }

@@ -19,7 +19,8 @@ type drill struct {
 // probeEvery is the resolution of a drill's measurement.
 const probeEvery = 2 * time.Millisecond
 
-// run drills the shard of the standby that is named, or every shard in turn with its best standby.
+// run drills the shard of the node that is named, or every shard in turn. It uses the best standby
+// unless one is named.
 func (d drill) run(ctx context.Context, standby string) (steps []admin.DrillStep, err error) {
 	shards := d.current().Shards
 	if standby != "" {
@@ -28,7 +29,9 @@ func (d drill) run(ctx context.Context, standby string) (steps []admin.DrillStep
 			return nil, types.Errorf("42704", "node %q does not exist in any shard", standby).WithHint("helios status lists the nodes.")
 		}
 		s, _ := d.current().Shard(id)
-		shards = []cluster.Shard{s}
+		if shards = []cluster.Shard{s}; s.Primary == standby {
+			standby = ""
+		}
 	}
 	for _, s := range shards {
 		over, err := d.switchover(ctx, s.ID, standby, 0)

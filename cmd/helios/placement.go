@@ -3,26 +3,33 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
 )
 
 const (
 	changesQuery = "SELECT * FROM helios.placement_changes ORDER BY table_name"
 	rangesQuery  = "SELECT * FROM helios.ranges ORDER BY table_name, range"
+	// ofTable selects the rows of one table, whose name in the views has no quotes.
+	ofTable = ` WHERE table_name = (SELECT concat(nullif(nspname, 'public') || '.', relname)
+		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1::regclass)`
+	tableRangesQuery = "SELECT * FROM helios.ranges" + ofTable + " ORDER BY range"
+	tableChangeQuery = "SELECT * FROM helios.placement_changes" + ofTable
 )
 
 func placementCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "placement", Short: "Change a table's placement while clients write it"}
 	const example = ` orders "shard_key = 'tenant_id'"`
 	plan := tableCall{use: "plan TABLE OPTIONS", short: "Show what a change would do", call: "alter_placement($1, $2, dry_run => true)", args: 2}.command()
-	start := tableCall{use: "start TABLE OPTIONS", short: "Start a change", call: "alter_placement($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: changesQuery}.command()
+	start := tableCall{use: "start TABLE OPTIONS", short: "Start a change", call: "alter_placement($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: tableChangeQuery}.command()
 	plan.Example, start.Example = "  helios placement plan"+example, "  helios placement start"+example+" --wait"
 	cmd.AddCommand(plan, start,
 		tableCall{use: "status", short: "List the changes under way", show: changesQuery}.command(),
-		tableCall{use: "pause TABLE", short: "Stop copying rows", call: "placement_pause($1)", args: 1, show: changesQuery}.command(),
-		tableCall{use: "resume TABLE", short: "Go on copying rows, or change the rate", call: "placement_resume($1, $2)", args: 1, rate: true, show: changesQuery}.command(),
-		tableCall{use: "abort TABLE", short: "Abandon a change", call: "placement_abort($1)", args: 1, show: changesQuery}.command(),
+		tableCall{use: "pause TABLE", short: "Stop copying rows", call: "placement_pause($1)", args: 1, show: tableChangeQuery}.command(),
+		tableCall{use: "resume TABLE", short: "Go on copying rows, or change the rate", call: "placement_resume($1, $2)", args: 1, rate: true, show: tableChangeQuery}.command(),
+		tableCall{use: "abort TABLE", short: "Abandon a change", call: "placement_abort($1)", args: 1, show: tableChangeQuery}.command(),
 	)
 	return cmd
 }
@@ -31,10 +38,10 @@ func rangeCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "range", Short: "List, split, merge and drop the ranges of tables"}
 	cmd.AddCommand(
 		tableCall{use: "list", short: "List the ranges with their bounds", show: rangesQuery}.command(),
-		tableCall{use: "split TABLE VALUE", short: "Add a split point", call: "split_range($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: rangesQuery}.command(),
-		tableCall{use: "merge TABLE VALUE", short: "Remove a split point", call: "merge_ranges($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: rangesQuery}.command(),
-		tableCall{use: "drop TABLE UPPER_BOUND", short: "Drop the range that ends at a bound, with its rows", call: "drop_range($1, $2)", args: 2, show: rangesQuery}.command(),
-		tableCall{use: "maintain TABLE", short: "Apply the table's interval and retention at once", call: "maintain_ranges($1)", args: 1, show: rangesQuery}.command(),
+		tableCall{use: "split TABLE VALUE", short: "Add a split point", call: "split_range($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: tableRangesQuery}.command(),
+		tableCall{use: "merge TABLE VALUE", short: "Remove a split point", call: "merge_ranges($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: tableRangesQuery}.command(),
+		tableCall{use: "drop TABLE UPPER_BOUND", short: "Drop the range that ends at a bound, with its rows", call: "drop_range($1, $2)", args: 2, show: tableRangesQuery}.command(),
+		tableCall{use: "maintain TABLE", short: "Apply the table's interval and retention at once", call: "maintain_ranges($1)", args: 1, show: tableRangesQuery}.command(),
 	)
 	return cmd
 }
@@ -45,7 +52,7 @@ type tableCall struct {
 	call       string // its parameters are the arguments, then --wait, then --rows-per-second; "" for none
 	args       int
 	wait, rate bool   // whether the command has the flag
-	show       string // "" for none
+	show       string // its parameter is the table, if the command has arguments; "" for none
 }
 
 func (t tableCall) command() *cobra.Command {
@@ -80,26 +87,79 @@ func (t tableCall) command() *cobra.Command {
 
 func (t tableCall) run(cmd *cobra.Command, c *client, params []any) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
-	var notices [][]any
-	conn, err := c.connect(ctx, func(text string) {
-		if notices = append(notices, []any{text}); !c.json {
-			fmt.Fprintln(out, text)
-		}
-	})
+	notices := noticePrinter{out: out, quiet: c.json, bar: isTerminal(out)}
+	conn, err := c.connect(ctx, notices.print)
 	if err != nil {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
+	table := params[:min(1, t.args)]
+	if t.wait && notices.bar {
+		if err := conn.QueryRow(ctx, "SELECT reltuples::bigint FROM pg_class WHERE oid = $1::text::regclass", table...).Scan(&notices.rows); err != nil {
+			return err
+		}
+	}
 	if t.call != "" {
-		if _, err := conn.Exec(ctx, "CALL helios."+t.call, params...); err != nil {
+		_, err := conn.Exec(ctx, "CALL helios."+t.call, params...)
+		if notices.endBar(); err != nil {
 			return err
 		}
 	}
 	switch {
-	case t.show != "":
-		return c.table(ctx, conn, out, t.show)
-	case c.json:
-		return printJSON(out, []string{"plan"}, notices)
+	case t.show == "" && c.json:
+		return printJSON(out, []string{"plan"}, notices.all)
+	case t.show == "":
+		return nil
+	case c.json || t.args == 0:
+		return c.table(ctx, conn, out, t.show, table...)
 	}
-	return nil
+	return t.showTable(ctx, c, conn, out, table)
+}
+
+// showTable prints the state of one table for people, and says whether its rows are still being copied.
+func (t tableCall) showTable(ctx context.Context, c *client, conn *pgx.Conn, out io.Writer, table []any) error {
+	var copying bool
+	if err := conn.QueryRow(ctx, "SELECT EXISTS ("+tableChangeQuery+")", pgx.QueryExecModeSimpleProtocol, table[0]).Scan(&copying); err != nil {
+		return err
+	}
+	switch {
+	case copying && t.show == tableRangesQuery:
+		fmt.Fprintln(out, "The ranges change once the rows are copied; helios placement status shows the progress.")
+		return c.table(ctx, conn, out, tableChangeQuery, table...)
+	case !copying && t.show == tableChangeQuery:
+		_, err := fmt.Fprintln(out, "done")
+		return err
+	}
+	return c.table(ctx, conn, out, t.show, table...)
+}
+
+// noticePrinter prints a procedure's notices. On a terminal it draws those of progress as a bar.
+type noticePrinter struct {
+	out        io.Writer
+	quiet, bar bool
+	rows       int64 // the table's estimate; 0 or less if there is none
+	drawn      bool
+	all        [][]any
+}
+
+func (p *noticePrinter) print(text string) {
+	if p.quiet {
+		p.all = append(p.all, []any{text})
+		return
+	}
+	var copied int64
+	if _, err := fmt.Sscanf(text, "%d rows copied", &copied); err == nil && p.bar {
+		p.drawn = true
+		fmt.Fprintf(p.out, "\r%s %s\x1b[K", progressBar(min(copied, p.rows), p.rows), text)
+		return
+	}
+	p.endBar()
+	fmt.Fprintln(p.out, text)
+}
+
+func (p *noticePrinter) endBar() {
+	if p.drawn {
+		p.drawn = false
+		fmt.Fprintln(p.out)
+	}
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/spf13/cobra"
@@ -20,11 +22,30 @@ func statusCommand() *cobra.Command {
 				return err
 			}
 			defer conn.Close(context.WithoutCancel(ctx))
-			return c.nodes(ctx, conn, cmd.OutOrStdout())
+			if err := c.nodes(ctx, conn, cmd.OutOrStdout()); err != nil || c.json {
+				return err
+			}
+			warnOfStore(ctx, conn, cmd.ErrOrStderr())
+			return nil
 		},
 	}
 	c.flags(cmd)
 	return cmd
+}
+
+// warnOfStore reports a control store that is unavailable or refused: the nodes look healthy then, but
+// cannot fail over. It is silent if the server has no observers, or the role may not list them.
+func warnOfStore(ctx context.Context, conn *pgx.Conn, out io.Writer) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	var down string
+	err := conn.QueryRow(ctx, "SELECT coalesce(string_agg(address, ', '), '') FROM helios.observer_list() WHERE state = 'down'").Scan(&down)
+	switch {
+	case err == nil && down != "":
+		fmt.Fprintln(out, "warning: observers are down:", down)
+	case err != nil && !slices.Contains([]string{"0A000", "42501", "42883"}, failureOf(err).SQLSTATE):
+		fmt.Fprintln(out, "warning: the control store is unavailable or refused, so no shard can fail over; run helios observer list")
+	}
 }
 
 // nodes shows the cluster's nodes: to scripts the whole view, to people what they look for

@@ -89,7 +89,8 @@ groups:
           max by (job, reshard) (label_replace(
             helios_reshard_running == 1
             and changes(helios_reshard_bytes_copied[15m]) == 0
-            and changes(helios_reshard_moves_left[15m]) == 0,
+            and changes(helios_reshard_moves_left[15m]) == 0
+            unless max_over_time(helios_reshard_paused[15m]) == 1,
             "reshard", "$1", "exported_job", "(.*)"))
         for: 15m
         labels: {severity: warning}

@@ -156,6 +156,10 @@ tests:
       - {series: 'helios_reshard_running{job="helios", exported_job="3"}', values: '1x22'}
       - {series: 'helios_reshard_bytes_copied{job="helios", exported_job="3"}', values: '0+5x22'}
       - {series: 'helios_reshard_moves_left{job="helios", exported_job="3"}', values: '3x22'}
+      - {series: 'helios_reshard_running{job="helios", exported_job="4"}', values: '1x22'}
+      - {series: 'helios_reshard_paused{job="helios", exported_job="4"}', values: '1x22'}
+      - {series: 'helios_reshard_bytes_copied{job="helios", exported_job="4"}', values: '5x22'}
+      - {series: 'helios_reshard_moves_left{job="helios", exported_job="4"}', values: '3x22'}
     alert_rule_test:
       - {alertname: HeliosReshardStalled, eval_time: 2m}
       - alertname: HeliosReshardStalled

@@ -101,6 +101,7 @@ func TestControlStoreLost(t *testing.T) {
 	c.loseObserver(copied)
 	c.awaitLog("s2a", "refusing an observer", 1)
 	works()
+	c.expect(true, "warning: the control store is unavailable or refused", "status", "--url", c.url)
 	c.expect(true, "was not changed", "observer", "rebuild", "--dry-run", "--url", c.url)
 	c.expect(true, "is rebuilt", "observer", "rebuild", "--url", c.url)
 	works()
