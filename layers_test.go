@@ -103,6 +103,9 @@ var layers = map[string]layer{
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},
 
+	"internal/walsender": {8, []string{
+		"internal/feed", "internal/history", "internal/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
+	}},
 	"reshard/driver": {8, []string{
 		"internal/copystatus", "internal/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},

@@ -9,6 +9,8 @@ import (
 	"github.com/heliosdb/helios/internal/feed"
 	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/walsender"
+	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -18,7 +20,10 @@ import (
 
 // changes is a process's part in the change stream. An engine takes its functions and views when it
 // is built, and open then connects them to the engine's history, before any session begins.
-type changes struct{ pins *feed.Pins }
+type changes struct {
+	pins   *feed.Pins
+	sender *walsender.Server
+}
 
 func (c *changes) functions() []*builtin.Func {
 	return feed.Functions(func() *feed.Pins { return c.pins })
@@ -31,13 +36,14 @@ func (c *changes) views(others feed.Views) feed.Views {
 }
 
 // open serves a history; alone is true on a standalone server.
-func (c *changes) open(source history.Source, newest func() *catalog.Catalog, alone bool, log *slog.Logger) {
+func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cluster string, alone bool, log *slog.Logger) {
 	c.pins = feed.NewPins(feed.PinsOptions{Source: source, Catalog: newest, Alone: alone, Logger: log})
+	c.sender = walsender.New(c.pins, cluster)
 }
 
 // host is openHost for sessions that can use the change stream.
 func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
-	o.Snapshots = c.pins
+	o.Snapshots, o.Slots = c.pins, c.sender
 	threads.Go(func() { c.pins.Run(ctx, !w.Quiet) })
 	return openHost(ctx, w, d, threads, o)
 }
@@ -47,4 +53,15 @@ func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.Wait
 func memberHistory(e *shard.Engine, store consensus.Store) history.Source {
 	require := requireProtocol(store)
 	return shard.NewHistory(e, func(ctx context.Context) error { return require(ctx, protocol.Extensible) })
+}
+
+// sessions returns pgwire.Options.NewSession for a host.
+func (c *changes) sessions(host *session.Host) func(context.Context, *pgwire.ConnInfo, pgwire.Client) (pgwire.Session, error) {
+	return func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
+		s, err := host.Open(ctx, info, client)
+		if err != nil || !info.Replication {
+			return s, err
+		}
+		return c.sender.Wrap(ctx, s)
+	}
 }

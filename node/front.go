@@ -183,7 +183,7 @@ func (f *front) open(ctx context.Context) error {
 	if f.router, err = router.New(ctx, o); err != nil {
 		return f.refusedAs(ctx, err)
 	}
-	f.changes.open(router.NewHistory(f.router), f.router.Catalog, false, f.log)
+	f.changes.open(router.NewHistory(f.router), f.router.Catalog, m.ClusterID, false, f.log)
 	views.Catalog, views.Cells = f.router.Catalog, f.router.CellStats
 	views.Traffic = func() admin.Traffic { return admin.Traffic(f.router.Stats()) }
 	if f.fleet != nil {
@@ -233,9 +233,7 @@ func (f *front) openSQL() error {
 	f.wire, err = pgwire.New(pgwire.Options{
 		Auth: keeper, TLS: f.door.tls(), Log: f.log, Superuser: f.isSuperuser, Limits: f.door.o.connections.wire(),
 		Node: f.number, ForwardCancel: f.forwardCancel, Peer: func(user string) bool { return user == shard.RouterRole },
-		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
-			return f.host.Open(ctx, info, client)
-		},
+		NewSession: f.changes.sessions(f.host),
 	})
 	return err
 }

@@ -210,7 +210,7 @@ func (m *member) build() error {
 			return 1
 		},
 	})
-	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, false, m.log)
+	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, m.log)
 	m.ha, err = ha.NewNode(ha.Options{
 		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, PrimaryHint: o.primary,
 		Rules: ha.Rules{Node: o.id, Mode: o.mode, Class: o.class, Upstream: o.upstream, Auto: o.auto, Bootstrap: o.first, Inherited: m.dir.id.StandaloneTerm, Profile: o.profile, Drain: o.drain, Count: o.count, Decrees: o.decrees},
@@ -262,10 +262,8 @@ func (m *member) buildSQL() error {
 	}
 	m.wire, err = pgwire.New(pgwire.Options{
 		Auth: keeper, TLS: m.door.tls(), Log: m.log, Superuser: m.isSuperuser, Limits: m.door.o.connections.wire(),
-		Peer: func(user string) bool { return user == shard.RouterRole },
-		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
-			return host.Open(ctx, info, client)
-		},
+		Peer:       func(user string) bool { return user == shard.RouterRole },
+		NewSession: m.changes.sessions(host),
 	})
 	return err
 }

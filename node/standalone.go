@@ -101,7 +101,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
 	engine := s.engine(views)
-	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, true, s.log)
+	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, s.log)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err
@@ -113,9 +113,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	}
 	s.wire, err = pgwire.New(pgwire.Options{
 		Auth: keeper, TLS: s.door.tls(), Log: s.log, Superuser: s.isSuperuser, Limits: s.door.o.connections.wire(),
-		NewSession: func(ctx context.Context, info *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
-			return host.Open(ctx, info, client)
-		},
+		NewSession: s.changes.sessions(host),
 	})
 	if err != nil {
 		return err

@@ -158,6 +158,9 @@ type ConnInfo struct {
 	// first; a later one wins. The Session checks them.
 	Settings []Parameter
 
+	// Replication is set if the client asked for replication=database.
+	Replication bool
+
 	Remote net.Addr
 	Local  net.Addr
 

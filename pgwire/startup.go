@@ -225,8 +225,9 @@ func firstSupported(certs []tls.Certificate, hello *tls.ClientHelloInfo) (*tls.C
 type startup struct {
 	user, database string
 	settings       []Parameter // those of "options" first
-	newer          bool        // the client speaks a newer minor version
-	unknown        []string    // its protocol options (_pq_.…), none of which is known here
+	replication    bool
+	newer          bool     // the client speaks a newer minor version
+	unknown        []string // its protocol options (_pq_.…), none of which is known here
 }
 
 // parseStartup decodes a startup packet's parameters.
@@ -258,8 +259,8 @@ func parseStartup(code uint32, body []byte) (*startup, error) {
 		case name == "options":
 			options = value
 		case name == booleanReplicas:
-			if !isFalse(value) {
-				return nil, fatalf("0A000", "replication connections are not supported")
+			if s.replication = value == "database"; !s.replication && !isFalse(value) {
+				return nil, fatalf("0A000", "physical replication connections are not supported").WithHint("Use replication=database.")
 			}
 		case strings.HasPrefix(name, "_pq_."):
 			s.unknown = append(s.unknown, name)
@@ -397,7 +398,7 @@ func (c *conn) login(ctx context.Context) error {
 	if c.server.opts.RequireTLS && c.info.TLS == nil {
 		return fatalf("28000", "connection requires TLS").WithHint("Use sslmode=require or stronger.")
 	}
-	c.info.User, c.info.Database, c.info.Settings = s.user, s.database, s.settings
+	c.info.User, c.info.Database, c.info.Settings, c.info.Replication = s.user, s.database, s.settings, s.replication
 	c.info.PID = c.reserve()
 	if err := c.authenticate(ctx); err != nil {
 		return err

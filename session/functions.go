@@ -101,6 +101,11 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "current_query":
 		return []types.Row{{types.Text(f.session.info.Activity().Query)}}, true, nil
 	}
+	if slots := f.session.host.options.Slots; slots != nil {
+		if rows, ok, err := slots.Call(ctx, callerOf(f.session), function, args); ok {
+			return rows, true, err
+		}
+	}
 	return f.Catalog.Call(ctx, function, args)
 }
 

@@ -64,6 +64,9 @@ type Options struct {
 	// Snapshots exports and imports snapshots; nil refuses both.
 	Snapshots Snapshots
 
+	// Slots provides logical replication slots; nil refuses them.
+	Slots Slots
+
 	// Routers are the other routers, which statistics views cover; nil unless this is a router.
 	Routers *routers.Group
 }

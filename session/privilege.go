@@ -24,6 +24,11 @@ func (s *Session) permitted(st *prepared) error {
 	if err := plan.Permitted(cat, s.roleOID(cat), e.query.Permissions); err != nil {
 		return err
 	}
+	if !s.inner() { // a router has checked its client's statement, and its own moves change no row
+		if err := plan.Replicable(cat, e.query.Permissions); err != nil {
+			return err
+		}
+	}
 	e.permitted.Store(true)
 	return nil
 }

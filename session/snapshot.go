@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/heliosdb/helios/sql"
@@ -59,19 +60,33 @@ func exportSnapshot(ctx context.Context, s *Session) (string, error) {
 // importSnapshot is SET TRANSACTION SNAPSHOT.
 func importSnapshot(ctx context.Context, s *Session, x *sql.Set) error {
 	name, err := settingText(x)
-	switch {
-	case err != nil:
+	if err = cmp.Or(err, MayImportSnapshot(s)); err != nil {
 		return err
-	case s.tx.ran || s.tx.tx != nil && s.tx.writes || len(s.tx.savepoints) > 0:
+	}
+	if _, err := sharerOf(ctx, s); err != nil {
+		return err
+	}
+	at, err := s.host.options.Snapshots.Import(ctx, s.info, name)
+	if err != nil {
+		return err
+	}
+	return UseSnapshot(ctx, s, at)
+}
+
+// MayImportSnapshot requires that a session's transaction is REPEATABLE READ and has done nothing.
+func MayImportSnapshot(s *Session) error {
+	switch {
+	case s.tx.state == idle || s.tx.ran || s.tx.writes || len(s.tx.savepoints) > 0:
 		return types.Errorf("25001", "SET TRANSACTION SNAPSHOT must be called before any query")
 	case s.values.often().isolation != RepeatableRead:
 		return types.Errorf("0A000", "a snapshot-importing transaction must have isolation level SERIALIZABLE or REPEATABLE READ")
 	}
+	return nil
+}
+
+// UseSnapshot makes a transaction that MayImportSnapshot read at a pinned timestamp.
+func UseSnapshot(ctx context.Context, s *Session, at uint64) error {
 	sharer, err := sharerOf(ctx, s)
-	if err != nil {
-		return err
-	}
-	at, err := s.host.options.Snapshots.Import(ctx, s.info, name)
 	if err != nil {
 		return err
 	}
@@ -82,12 +97,15 @@ func importSnapshot(ctx context.Context, s *Session, x *sql.Set) error {
 // Caller is what an engine's function may know about the session that calls it.
 type Caller struct {
 	Info     *Info
-	Memory   exec.Memory // what the statement may hold
-	Defining bool        // the transaction has changed the schema, and holds the catalog lock
+	Memory   exec.Memory     // what the statement may hold
+	Settings *types.Settings // by which it prints values
+	Defining bool            // the transaction has changed the schema, and holds the catalog lock
 }
 
 // callerOf describes a session in its present state.
-func callerOf(s *Session) Caller { return Caller{Info: s.info, Memory: s.memory(), Defining: s.tx.ddl} }
+func callerOf(s *Session) Caller {
+	return Caller{Info: s.info, Memory: s.memory(), Settings: s.Settings(), Defining: s.tx.ddl}
+}
 
 // CallerOf returns the session in which a function runs; 0A000 if it runs in none.
 func CallerOf(c *builtin.Context) (Caller, error) {

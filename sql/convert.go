@@ -85,6 +85,9 @@ func (c *converter) statement(n *pg.Node) Statement {
 	if s := c.definition(n); s != nil {
 		return s
 	}
+	if s := c.replication(n); s != nil {
+		return s
+	}
 	if s := c.utility(n); s != nil {
 		return s
 	}

@@ -63,7 +63,7 @@ func objectWords(o pg.ObjectType) string {
 
 func alterKind(o pg.ObjectType) string {
 	switch kind := objectKinds[o]; kind {
-	case "table", "index", "sequence", "view", "materialized view", "schema", "database", "type", "domain", "extension":
+	case "table", "index", "sequence", "view", "materialized view", "schema", "database", "type", "domain", "extension", "publication":
 		return kind
 	}
 	unsupported("ALTER " + objectWords(o))
@@ -129,6 +129,8 @@ func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
 		cmd.Kind, cmd.Options = "set options", c.options(x.Def.GetList().GetItems())
 	case pg.AlterTableType_AT_ResetRelOptions:
 		cmd.Kind, cmd.Options = "reset options", c.options(x.Def.GetList().GetItems())
+	case pg.AlterTableType_AT_ReplicaIdentity:
+		cmd = replicaIdentity(x.Def.GetReplicaIdentityStmt())
 	case pg.AlterTableType_AT_ChangeOwner:
 		cmd.Kind, cmd.Name = "owner", roleName(x.Newowner)
 	default:

@@ -47,10 +47,6 @@ func storageCommand(x *pg.AlterTableCmd) string {
 		return "SET ACCESS METHOD"
 	case pg.AlterTableType_AT_DropOids:
 		return "SET WITHOUT OIDS"
-	case pg.AlterTableType_AT_ReplicaIdentity:
-		if x.Def.GetReplicaIdentityStmt().GetIdentityType() == "d" {
-			return "REPLICA IDENTITY DEFAULT"
-		}
 	}
 	return alterWhat(x.Subtype)
 }

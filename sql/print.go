@@ -120,7 +120,7 @@ func (p *Printer) statement(s Statement) {
 	case *Merge:
 		p.merge(s)
 	default:
-		if !p.definition(s) && !p.utility(s) {
+		if !p.definition(s) && !p.replication(s) && !p.utility(s) {
 			panic(fmt.Sprintf("sql: %T cannot be printed", s))
 		}
 	}

@@ -38,6 +38,9 @@ func (p *Printer) alterCmd(kind string, c *AlterCmd) {
 		p.w("OWNER TO ", printRole(c.Name))
 	case "set schema":
 		p.w("SET SCHEMA ", QuoteIdent(c.Name))
+	case ReplicaIdentity + "default", ReplicaIdentity + "full", ReplicaIdentity + "nothing", ReplicaIdentity + "using index":
+		p.w(strings.ToUpper(c.Kind))
+		p.wIf(c.Name != "", " "+QuoteIdent(c.Name))
 	case "unsupported":
 		p.w(c.Name)
 	default:

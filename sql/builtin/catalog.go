@@ -132,7 +132,7 @@ var catalogCalls = []string{
 	"pg_current_wal_insert_lsn", "pg_last_wal_receive_lsn", "pg_last_wal_replay_lsn", "pg_last_xact_replay_timestamp",
 	"pg_is_wal_replay_paused", "txid_current", "txid_current_if_assigned", "pg_current_xact_id", "pg_current_xact_id_if_assigned",
 	"inet_client_addr", "inet_client_port", "inet_server_addr", "inet_server_port", "pg_export_snapshot", "current_query", "pg_blocking_pids", "pg_column_compression", "pg_promote",
-	"pg_stat_statements_reset",
+	"pg_stat_statements_reset", "pg_create_logical_replication_slot", "pg_drop_replication_slot", "pg_replication_slot_advance",
 }
 
 // OfServer tells whether a function does something to the very server that the client is
@@ -305,6 +305,7 @@ func catalogSetFuncs() map[string]evalSetFunc {
 		"pg_prepared_xact", "pg_listening_channels", "aclexplode", "pg_sequence_parameters", "pg_get_publication_tables",
 		"pg_tablespace_databases", "pg_hba_file_rules", "pg_ident_file_mappings", "pg_show_all_file_settings", "pg_config",
 		"pg_extension_update_paths", "pg_get_catalog_foreign_keys", "pg_get_replication_slots",
+		"pg_logical_slot_get_changes", "pg_logical_slot_peek_changes", "pg_logical_slot_get_binary_changes", "pg_logical_slot_peek_binary_changes",
 	} {
 		m[name] = func(ctx *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
 			rows, err := callCatalog(ctx, name, a)

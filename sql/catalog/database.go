@@ -22,6 +22,8 @@ type Database struct {
 	Closed    bool      `json:"closed,omitempty"`    // nobody may connect
 	ConnLimit int       `json:"connLimit,omitempty"` // sessions at a time and more by one; 0: any number
 	Settings  []Setting `json:"settings,omitempty"`  // of ALTER DATABASE … SET
+
+	Publications []Publication `json:"publications,omitempty"`
 }
 
 // Setting is what sessions begin with: those of a role in any database (0) or in one.

@@ -49,6 +49,9 @@ type Relation struct {
 	RowType     types.OID    `json:"rowType,omitempty"`    // number of its composite type
 	Transition  *Transition  `json:"transition,omitempty"` // of a shadow or retired table; never changed in place
 
+	Published       []PublishedTable `json:"published,omitempty"`
+	ReplicaIdentity byte             `json:"replicaIdentity,omitempty"`
+
 	viewQuery *sql.Select
 }
 
@@ -94,6 +97,8 @@ type Index struct {
 	GlobalFilling    bool         `json:"globalFilling,omitempty"` // that table is written, not yet read: one shard has all rows still
 	Filling          bool         `json:"filling,omitempty"`       // written, not yet read: its fill is under way
 	Comment          string       `json:"comment,omitempty"`
+
+	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
 
 	whereExpr sql.Expr
 }
@@ -366,6 +371,7 @@ func (r *Relation) Clone() *Relation {
 	c.Referenced = slices.Clone(r.Referenced)
 	c.Options = slices.Clone(r.Options)
 	c.ACL = slices.Clone(r.ACL)
+	c.Published = slices.Clone(r.Published)
 	if r.PrimaryKey != nil {
 		c.PrimaryKey = r.PrimaryKey.clone()
 	}

@@ -354,6 +354,9 @@ func (r *Relation) parse() (err error) {
 	for i := range r.Constraints {
 		r.Constraints[i].parsed = parse(r.Constraints[i].Expr)
 	}
+	for _, t := range r.Published {
+		parse(t.Where)
+	}
 	for _, x := range r.AllIndexes() {
 		x.whereExpr = parse(x.Where)
 		for i := range x.Keys {

@@ -19,6 +19,8 @@ func (a *applier) alter(s *sql.AlterTable) error {
 		return a.alterOwner(s)
 	case "type":
 		return a.alterTypeOf(s)
+	case "publication":
+		return a.givePublication(s.Name[0], s.Cmds[0].Name)
 	case "extension":
 		return a.moveExtension(s.Name[0], s.Cmds[0].Name)
 	case "domain":
@@ -83,7 +85,7 @@ func (a *applier) altered(kind string, name sql.Name, ifExists bool) (*catalog.R
 // withoutEffect are commands about how PostgreSQL stores a table: nothing to do here.
 var withoutEffect = []string{
 	"SET STATISTICS", "SET STORAGE", "SET COMPRESSION", "SET OPTIONS", "RESET OPTIONS", "CLUSTER ON", "DROP CLUSTER",
-	"SET LOGGED", "SET UN LOGGED", "SET TABLESPACE", "SET ACCESS METHOD", "SET WITHOUT OIDS", "REPLICA IDENTITY DEFAULT",
+	"SET LOGGED", "SET UN LOGGED", "SET TABLESPACE", "SET ACCESS METHOD", "SET WITHOUT OIDS",
 }
 
 // Effective gives a statement without commands that have no effect, for those who run it after
@@ -157,6 +159,9 @@ func (a *applier) alterTable(r *catalog.Relation, c *sql.AlterCmd) error {
 	case "set options", "reset options":
 		return b.tableOptions(c)
 	}
+	if strings.HasPrefix(c.Kind, sql.ReplicaIdentity) {
+		return a.replicaIdentity(b.rel, c)
+	}
 	col, ok := b.rel.Column(c.Name)
 	if !ok || col.Hidden {
 		return types.Errorf("42703", "column %q of relation %q does not exist", c.Name, r.Name)
@@ -176,6 +181,9 @@ func (b *builder) alterColumn(col *catalog.Column, c *sql.AlterCmd) error {
 		}
 		col.NotNull = true
 	case "drop not null":
+		if inIdentityIndex(b.rel, col) {
+			return types.Errorf("42P16", "column %q is in index used as replica identity", col.Name)
+		}
 		if err := b.dropNotNull(col); err != nil {
 			return err
 		}

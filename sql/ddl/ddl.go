@@ -97,6 +97,7 @@ func Is(stmt sql.Statement) bool {
 	case *sql.CreateTable, *sql.CreateIndex, *sql.CreateSchema, *sql.CreateSequence, *sql.CreateView,
 		*sql.CreateExtension, *sql.AlterExtension, *sql.CreateDomain, *sql.AlterDomain, *sql.CreateEnum, *sql.AlterEnum, *sql.Reindex, *sql.Refresh, *sql.CreateDatabase, *sql.AlterDatabase,
 		*sql.AlterSettings, *sql.CreateRole, *sql.AlterRole, *sql.Drop, *sql.AlterTable, *sql.Rename, *sql.Truncate, *sql.Comment, *sql.Grant,
+		*sql.Publication,
 		*sql.DefaultPrivileges, *sql.DropOwned, *sql.ReassignOwned:
 		return true
 	}
@@ -211,6 +212,8 @@ func (a *applier) apply(stmt sql.Statement) error {
 		return a.dropOwned(s)
 	case *sql.ReassignOwned:
 		return a.reassignOwned(s)
+	case *sql.Publication:
+		return a.publication(s)
 	case *sql.Unsupported:
 		return types.Errorf("0A000", "%s is not supported", s.What)
 	}
@@ -219,7 +222,9 @@ func (a *applier) apply(stmt sql.Statement) error {
 
 // FixedTag is the command tag of a statement whose tag does not depend on what it names, else empty.
 func FixedTag(stmt sql.Statement) string {
-	switch stmt.(type) {
+	switch s := stmt.(type) {
+	case *sql.Publication:
+		return publicationTag(s)
 	case *sql.CreateTable:
 		return "CREATE TABLE"
 	case *sql.CreateIndex:

@@ -42,6 +42,8 @@ func (a *applier) drop(s *sql.Drop) error {
 			err = a.dropType(name, s)
 		case "domain":
 			err = a.dropDomainNamed(name, s)
+		case "publication":
+			err = a.dropPublication(name[0], s.IfExists)
 		case "extension":
 			err = a.dropExtension(name[0], s)
 		case "database":
@@ -360,6 +362,7 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 		return err
 	}
 	a.edit.DropSchema(name)
+	a.unpublishSchema(schema.OID)
 	for _, r := range a.cat().Roles() {
 		if slices.ContainsFunc(r.Defaults, func(d catalog.Default) bool { return d.Schema == schema.OID }) {
 			next := *r
@@ -402,6 +405,9 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 		return notYet("dropping a column of the shard key", "Change the table's placement first, with ALTER TABLE … SET or RESET.")
 	}
 	col, _ = rel.Column(c.Name)
+	if err := a.unpublishColumn(rel, col, what, c.Cascade); err != nil {
+		return err
+	}
 	for _, x := range slices.Clone(rel.Indexes) {
 		if usesColumn(rel, x, col) {
 			a.dropIndexOf(rel, x.OID)

@@ -69,6 +69,8 @@ func (a *applier) comment(s *sql.Comment) error {
 		next.Comment = text
 		a.edit.PutRole(&next)
 		return nil
+	case "publication":
+		return a.alterPublication(last, func(p *catalog.Publication) { p.Comment = text })
 	case "column", "constraint":
 		return a.commentPart(s, last, text)
 	case "index":

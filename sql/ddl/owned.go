@@ -23,6 +23,9 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 	here := a.cat().Database().OID
 	for _, d := range a.cat().Databases() {
 		add(d.Access(), "database "+d.Name)
+		for _, name := range publicationsOf(*d, func(owner types.OID) bool { return owner == oid }) {
+			out = append(out, "owner of publication "+name)
+		}
 		if n := a.objectsOf(oid, d.OID); n > 0 && d.OID != here {
 			what := "objects"
 			if n == 1 {
@@ -110,6 +113,11 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 	}
 	owned := func(oid types.OID) bool {
 		return slices.ContainsFunc(roles, func(r *catalog.Role) bool { return r.OID == oid })
+	}
+	for _, name := range publicationsOf(a.cat().Database(), owned) {
+		if err := a.dropPublication(name, false); err != nil {
+			return err
+		}
 	}
 	for _, r := range a.relationsOf(owned) {
 		deps, err := a.dependents(r)
@@ -215,6 +223,11 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 	}
 	owned := func(oid types.OID) bool {
 		return slices.ContainsFunc(roles, func(r *catalog.Role) bool { return r.OID == oid })
+	}
+	for _, name := range publicationsOf(a.cat().Database(), owned) {
+		if err := a.givePublication(name, to.Name); err != nil {
+			return err
+		}
 	}
 	for _, r := range a.relationsOf(owned) {
 		if err := a.giveTo(r, to.OID); err != nil {

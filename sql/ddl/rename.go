@@ -24,6 +24,8 @@ func (a *applier) rename(s *sql.Rename) error {
 			return a.renameDomainCheck(s.Name, s.Constraint, to)
 		}
 		return notYet("renaming a domain", "Create a new one.")
+	case "publication":
+		return a.alterPublication(s.Name[0], func(p *catalog.Publication) { p.Name = to })
 	case "type":
 		return a.renameEnum(s.Name, to)
 	}

@@ -60,6 +60,9 @@ func (b *builder) mayChangeType(col *catalog.Column, using sql.Expr) error {
 		return types.Errorf("42611", "cannot specify USING when altering type of generated column").
 			WithDetail("Column %q is a generated column.", col.Name)
 	}
+	if slices.ContainsFunc(b.rel.Published, func(t catalog.PublishedTable) bool { return filtersBy(t, col) }) {
+		return types.Errorf("0A000", "cannot alter type of a column used by a publication WHERE clause")
+	}
 	if views := b.viewsOf(b.rel, col.Num); len(views) > 0 {
 		return types.Errorf("0A000", "cannot alter type of a column used by a view or rule").
 			WithDetail("view %s depends on table %s", views[0].Name, b.rel.Name)

@@ -65,6 +65,7 @@ func hide(r *catalog.Relation) {
 		r.Schema, r.Name, r.Hidden = "helios", "rows_"+itoa(int(r.OID)), true
 	}
 	r.Constraints, r.Referenced, r.ACL, r.Comment, r.RowType, r.Parent = nil, nil, nil, "", 0, 0
+	r.Published = nil
 	for i, c := range r.Columns {
 		r.Columns[i] = catalog.Column{
 			Num: c.Num, Name: c.Name, Type: c.Type, Collation: c.Collation, NotNull: c.NotNull, Missing: c.Missing, Dropped: c.Dropped, Hidden: c.Hidden,

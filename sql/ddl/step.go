@@ -101,7 +101,7 @@ func (a *applier) protectChanges() error {
 			continue
 		}
 		same := rel.Clone()
-		same.ACL, same.Comment, same.Referenced = old.ACL, old.Comment, old.Referenced
+		same.ACL, same.Comment, same.Referenced, same.Published = old.ACL, old.Comment, old.Referenced, old.Published
 		if !same.Same(old) {
 			return errChanging(old)
 		}

@@ -259,6 +259,9 @@ func followRules(next *catalog.Relation, follow func(e sql.Expr, text *string)) 
 	for i := range next.Constraints {
 		follow(next.Constraints[i].CheckExpr(), &next.Constraints[i].Expr)
 	}
+	for i := range next.Published {
+		follow(next.Published[i].Filter(), &next.Published[i].Where)
+	}
 	for _, x := range next.AllIndexes() {
 		follow(x.WhereExpr(), &x.Where)
 		for i := range x.Keys {

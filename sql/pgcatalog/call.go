@@ -21,7 +21,10 @@ func (l *lookup) Call(_ context.Context, function string, args []types.Value) ([
 			WithHint("Recovery control functions can only be executed during recovery.")
 	case "pg_relation_is_publishable":
 		r, ok := l.relationArg(args[0])
-		return one(types.Bool(ok && r.Kind == catalog.KindTable && !r.Virtual))
+		return one(types.Bool(ok && r.Publishable()))
+	case "pg_get_publication_tables":
+		rows, err := l.view.publishedTables(args[0].AsText())
+		return rows, true, err
 	case "pg_sequence_last_value":
 		if n, ok := l.view.node.LastValue(types.OID(args[0].AsInt())); ok {
 			return one(types.Int(n))
@@ -75,7 +78,7 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 	case "row_security_active":
 		return one(types.Bool(false))
 	case "pg_get_replica_identity_index":
-		if key := r.PrimaryKey; key != nil && !key.Hidden {
+		if _, key := r.Identity(); key != nil {
 			return one(types.Int(int64(key.OID)))
 		}
 	}

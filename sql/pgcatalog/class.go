@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -82,7 +83,7 @@ func (v *View) class(r *catalog.Relation) fields {
 		}
 		f["relhasindex"] = hasIndex(r)
 		if !r.Virtual {
-			f["relreplident"] = byte('d')
+			f["relreplident"] = cmp.Or(r.ReplicaIdentity, catalog.IdentityDefault)
 		}
 	case catalog.KindSequence:
 		f["relnatts"], f["relpages"], f["reltuples"], f["relfilenode"] = len(sequenceColumns), 1, 1.0, r.OID
@@ -313,7 +314,7 @@ func (v *View) indexes(emit func(fields)) {
 			}
 		}
 		f["indkey"], f["indoption"] = append(key, x.Include...), option
-		f["indclass"], f["indcollation"] = class, coll
+		f["indclass"], f["indcollation"], f["indisreplident"] = class, coll, x.ReplicaIdentity
 		if exprs != nil {
 			f["indexprs"] = strings.Join(exprs, ", ")
 		}

@@ -121,6 +121,9 @@ func (v *View) descriptions(emit func(fields)) {
 		}
 	})
 	v.eachIndex(func(_ *catalog.Relation, x *catalog.Index) { describe(pgClass, x.OID, 0, x.Comment) })
+	for _, p := range v.cat.Database().Publications {
+		describe(pgPublication, p.OID, 0, p.Comment)
+	}
 	for _, e := range v.cat.Enums() {
 		describe(pgType, e.OID, 0, e.Comment)
 	}

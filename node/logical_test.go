@@ -1,0 +1,146 @@
+package node
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
+
+const postgresBin = "/usr/lib/postgresql/15/bin"
+
+// startPostgres starts a stock PostgreSQL that listens only on a socket in a temporary directory.
+func startPostgres(t *testing.T) (conn *pgx.Conn) {
+	t.Helper()
+	if _, err := os.Stat(postgresBin + "/initdb"); err != nil {
+		t.Skip("PostgreSQL 15 is not installed")
+	}
+	dir, err := os.MkdirTemp("", "pg") // the server's user must reach it, and the socket's path be short
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) }) //nolint:errcheck // a temporary directory
+	var as syscall.SysProcAttr
+	if u, err := user.Lookup("postgres"); os.Getuid() == 0 && err == nil { // it refuses to run as root
+		uid, _ := strconv.Atoi(u.Uid)
+		gid, _ := strconv.Atoi(u.Gid)
+		as.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+		if err := os.Chown(dir, uid, gid); err != nil {
+			t.Fatal(err)
+		}
+	}
+	data, log := filepath.Join(dir, "data"), filepath.Join(dir, "log")
+	run := func(tool string, args ...string) {
+		cmd := exec.Command(filepath.Join(postgresBin, tool), append(args, "-D", data)...)
+		cmd.Dir, cmd.SysProcAttr = dir, &as
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", tool, err, out)
+		}
+	}
+	run("initdb", "-N", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale", "C")
+	run("pg_ctl", "start", "-w", "-l", log, "-o", "-c listen_addresses= -c port=5432 -c fsync=off -c wal_retrieve_retry_interval=200ms -k "+dir)
+	t.Cleanup(func() {
+		if text, _ := os.ReadFile(log); t.Failed() {
+			t.Logf("%s", text[:min(len(text), 4000)])
+		}
+		run("pg_ctl", "stop", "-m", "immediate")
+	})
+	if conn, err = pgx.Connect(t.Context(), "user=postgres dbname=postgres port=5432 host="+dir); err != nil {
+		t.Fatal(err)
+	}
+	return conn
+}
+
+func conninfo(addr string) string {
+	host, port, _ := net.SplitHostPort(addr)
+	return fmt.Sprintf("host=%s port=%s user=helios dbname=heliosdb password='%s'", host, port, testPassword)
+}
+
+// TestPostgresSubscribes has stock PostgreSQL copy and follow cross-shard transfers through a
+// failover and a reshard, with a row filter, a column list and a table without a key.
+func TestPostgresSubscribes(t *testing.T) {
+	t.Parallel()
+	pg, p := startPostgres(t), newPair(t)
+	p.start("s1a", first)
+	p.start("s1b")
+	p.startShard(2)
+	conn := p.route()
+	p.published("s1a", "s1b")
+	const tables = `CREATE TABLE bank (id int PRIMARY KEY, n int); CREATE TABLE keyless (a int, b text);
+		CREATE TABLE part (id int PRIMARY KEY, n int, secret text)`
+	mustExec(t, pg, tables)
+	mustExec(t, conn, tables+`; INSERT INTO bank SELECT g, 0 FROM generate_series(1, 8) g;
+		INSERT INTO keyless VALUES (1, 'x'), (1, 'x'); INSERT INTO part VALUES (1, 1, 's'), (2, -1, 's'), (3, 1, 's');
+		CREATE PUBLICATION pub FOR TABLE bank, keyless, part (id, n) WHERE (n > 0)`)
+	stop := p.keepTrying(p.front.addr, "UPDATE bank SET n = n + CASE id WHEN 1 THEN -7 ELSE 1 END")
+	mustExec(t, pg, "CREATE SUBSCRIPTION sub CONNECTION $$"+conninfo(p.front.addr)+"$$ PUBLICATION pub")
+	awaitText(t, pg, "SELECT count(*) FROM pg_subscription_rel WHERE srsubstate = 'r'", "3")
+	wantText(t, conn, "SELECT plugin || ' ' || active FROM pg_replication_slots WHERE slot_name = 'sub'", "pgoutput true")
+	wantCode(t, conn, "SELECT pg_drop_replication_slot('sub')", "55006")
+	mustExec(t, conn, "UPDATE part SET n = -n WHERE id < 3; INSERT INTO part VALUES (4, 4, 's'); UPDATE keyless SET b = NULL")
+
+	p.kill("s1a")
+	p.startShard(3)
+	awaitText(t, conn, "SELECT primary_node FROM helios.shards WHERE shard = 1", "s1b")
+	mustExec(t, conn, "CALL helios.reshard(3)")
+	eventually(t, "the reshard", func() error {
+		wantText(t, pg, "SELECT sum(n) FROM bank", "0")
+		if state := textOf(t, conn, "SELECT state FROM helios.reshard_jobs"); state != "done" {
+			return fmt.Errorf("the job is %s", state)
+		}
+		return nil
+	})
+	stop()
+	const bank = "SELECT string_agg(n::text, ' ' ORDER BY id) FROM bank"
+	awaitText(t, pg, bank, textOf(t, conn, bank))
+	wantText(t, pg, "SELECT string_agg(part::text, ' ' ORDER BY id) FROM part", "(2,1,) (3,1,) (4,4,)")
+	wantText(t, pg, "SELECT string_agg(keyless::text, ' ') FROM keyless", "(1,) (1,)")
+	mustExec(t, conn, "TRUNCATE keyless")
+	awaitText(t, pg, "SELECT count(*) FROM keyless", "0")
+	mustExec(t, pg, "DROP SUBSCRIPTION sub")
+	wantText(t, conn, "SELECT count(*) FROM helios.replication_slots", "0")
+}
+
+func TestLogicalSlots(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, x text); CREATE ROLE plain")
+		wantText(t, conn, "SELECT slot_name FROM pg_create_logical_replication_slot('s', 'test_decoding')", "s")
+		mustExec(t, conn, "INSERT INTO t VALUES (1, 'it''s')")
+		const inserted = "BEGIN\ntable public.t: INSERT: id[integer]:1 x[text]:'it''s'\nCOMMIT"
+		for _, step := range [][2]string{{"peek", inserted}, {"get", inserted}, {"get", ""}} {
+			wantText(t, conn, "SELECT string_agg(data, E'\\n') FROM pg_logical_slot_"+step[0]+"_changes('s', NULL, NULL, 'include-xids', '0')", step[1])
+		}
+		mustExec(t, conn, "CREATE PUBLICATION p FOR TABLE t (x) WHERE (x <> ''); ALTER TABLE t RENAME x TO y")
+		wantText(t, conn, "SELECT attnames::text || ' ' || (rowfilter LIKE '(y <>%') FROM pg_publication_tables", "{y} true")
+		for text, code := range map[string]string{
+			"DELETE FROM t": "42P10",
+			"ALTER TABLE t REPLICA IDENTITY NOTHING; UPDATE t SET y = ''": "55000",
+			"ALTER TABLE t DROP y": "2BP01",
+			"CREATE PUBLICATION p": "42710",
+			"CREATE PUBLICATION q FOR TABLE t WHERE (random() > 0)":      "0A000",
+			"SELECT pg_create_logical_replication_slot('w', 'wal2json')": "58P01",
+			"SET LOCAL ROLE plain; SELECT pg_drop_replication_slot('s')": "42501",
+			"CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p":          "0A000",
+		} {
+			wantCode(t, conn, text, code)
+		}
+		mustExec(t, conn, "DROP PUBLICATION p; UPDATE t SET y = NULL")
+		tool, err := exec.LookPath(postgresBin + "/pg_recvlogical")
+		if err != nil {
+			t.Skip(err)
+		}
+		out, err := exec.CommandContext(t.Context(), tool, "-d", conninfo(addr), "-S", "s", "--start", "-n", "-f", "-", "-o", "include-xids=0",
+			"-o", "skip-empty-xacts", "-E", textOf(t, conn, "SELECT pg_current_wal_lsn()")).CombinedOutput()
+		if want := "BEGIN\ntable public.t: UPDATE: id[integer]:1 y[text]:null\nCOMMIT\n"; string(out) != want || err != nil {
+			t.Errorf("pg_recvlogical: %v\n%s", err, out)
+		}
+	})
+}

@@ -1,0 +1,105 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/types"
+)
+
+// Publication is a set of tables whose changes subscribers get. It is stored with its database.
+// Tables that are members by name say so themselves, in Relation.Published.
+type Publication struct {
+	OID       types.OID         `json:"oid"`
+	Name      string            `json:"name"`
+	Owner     types.OID         `json:"owner"`
+	AllTables bool              `json:"allTables,omitempty"`
+	Schemas   []PublishedSchema `json:"schemas,omitempty"`
+	Actions   string            `json:"actions,omitempty"` // of "IUDT": insert, update, delete, truncate
+	ViaRoot   bool              `json:"viaRoot,omitempty"`
+	Comment   string            `json:"comment,omitempty"`
+}
+
+// PublishedSchema makes all tables of a schema members of a publication.
+type PublishedSchema struct {
+	OID    types.OID `json:"oid"`
+	Schema types.OID `json:"schema"`
+}
+
+// PublishedTable is a table's membership in a publication.
+type PublishedTable struct {
+	OID         types.OID `json:"oid"`
+	Publication types.OID `json:"publication"`
+	Columns     []int16   `json:"columns,omitempty"` // ascending; nil for all
+	Where       string    `json:"where,omitempty"`   // SQL text of the row filter
+}
+
+// Filter parses the row filter; nil if there is none.
+func (t PublishedTable) Filter() sql.Expr {
+	if t.Where == "" {
+		return nil
+	}
+	e, err := sql.ParseExpr(t.Where)
+	if err != nil { // Relation.parse has parsed it before
+		panic("catalog: a row filter does not parse: " + err.Error())
+	}
+	return e
+}
+
+// Publication finds a publication of the catalog's database.
+func (c *Catalog) Publication(name string) (Publication, bool) {
+	list := c.Database().Publications
+	if i := slices.IndexFunc(list, func(p Publication) bool { return p.Name == name }); i >= 0 {
+		return list[i], true
+	}
+	return Publication{}, false
+}
+
+// Publishable reports whether a relation can be a member of a publication.
+func (r *Relation) Publishable() bool {
+	return r.Kind == KindTable && !r.Virtual && !r.Hidden && !r.Temp && !r.Unlogged && !r.Materialized()
+}
+
+// Publishes reports whether a table of the catalog's database is in a publication, and with which
+// columns and row filter.
+func (c *Catalog) Publishes(p Publication, r *Relation) (PublishedTable, bool) {
+	if !r.Publishable() {
+		return PublishedTable{}, false
+	}
+	s, ok := c.Schema(r.Schema)
+	if p.AllTables || ok && slices.ContainsFunc(p.Schemas, func(x PublishedSchema) bool { return x.Schema == s.OID }) {
+		return PublishedTable{}, true
+	}
+	if i := slices.IndexFunc(r.Published, func(t PublishedTable) bool { return t.Publication == p.OID }); i >= 0 {
+		return r.Published[i], true
+	}
+	return PublishedTable{}, false
+}
+
+// Values of Relation.ReplicaIdentity, as in pg_class.relreplident. The default is stored as 0.
+const (
+	IdentityDefault = 'd'
+	IdentityFull    = 'f'
+	IdentityNothing = 'n'
+	IdentityIndex   = 'i'
+)
+
+// Identity returns how subscribers find a table's rows, and the index that they use for it, if any.
+// A table without a primary key counts as full, and one whose index was dropped as nothing.
+func (r *Relation) Identity() (kind byte, key *Index) {
+	switch r.ReplicaIdentity {
+	case IdentityFull, IdentityNothing:
+		return r.ReplicaIdentity, nil
+	case IdentityIndex:
+		for _, x := range r.AllIndexes() {
+			if x.ReplicaIdentity {
+				return IdentityIndex, x
+			}
+		}
+		return IdentityNothing, nil
+	}
+	if r.PrimaryKey == nil || r.PrimaryKey.Hidden {
+		return IdentityFull, nil
+	}
+	return IdentityDefault, r.PrimaryKey
+}
