@@ -23,7 +23,7 @@ type layer struct {
 var below = []string{"*"}
 
 var layers = map[string]layer{
-	"types":    {0, nil},
+	"types":    {-1, nil},
 	"distance": {0, nil},
 	"hashring": {0, nil},
 	"hlc":      {0, nil},
@@ -38,8 +38,14 @@ var layers = map[string]layer{
 	"internal/throttle":   {0, nil},
 	"internal/copystatus": {0, nil},
 
+	"internal/pgcrypto": {0, []string{"types"}},
+	"internal/trigram":  {0, nil},
+	"internal/tsearch":  {0, []string{"types"}},
+	"internal/inverted": {1, []string{"internal/trigram", "internal/tsearch", "types"}},
+	"internal/postings": {6, []string{"internal/inverted", "internal/tablecodec", "internal/tsearch", "sql/exec", "sql/plan", "txn", "types"}},
+
 	"sql":         {1, []string{"types"}},
-	"sql/builtin": {1, []string{"distance", "types"}},
+	"sql/builtin": {1, []string{"internal/pgcrypto", "internal/trigram", "internal/tsearch", "distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
@@ -66,18 +72,18 @@ var layers = map[string]layer{
 	"internal/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
 	"placement": {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
-	"sql/plan":  {3, []string{"internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
+	"sql/plan":  {3, []string{"internal/inverted", "internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":   {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":      {4, []string{"sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog": {4, []string{"internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":       {4, []string{"internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog": {4, []string{"internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
-	"internal/tablecodec": {5, []string{"cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "types", "vecindex"}},
+	"internal/tablecodec": {5, []string{"internal/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "types", "vecindex"}},
 
 	"internal/logtail":  {6, []string{"internal/record", "internal/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
@@ -91,6 +97,7 @@ var layers = map[string]layer{
 		"internal/history", "internal/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
+		"internal/postings",
 		"internal/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",

@@ -177,7 +177,8 @@ func holdsText(oid types.OID) bool {
 		oid = elem
 	}
 	switch oid {
-	case types.JSONOID, types.JSONBOID, types.JSONPathOID, types.RecordOID, types.UnknownOID, types.CStringOID, types.ACLItemOID, types.PGNodeTreeOID:
+	case types.JSONOID, types.JSONBOID, types.JSONPathOID, types.RecordOID, types.UnknownOID, types.CStringOID, types.ACLItemOID, types.PGNodeTreeOID,
+		types.TSVectorOID, types.TSQueryOID, types.HstoreOID:
 		return true
 	}
 	info := types.Lookup(oid)

@@ -167,6 +167,7 @@ var specialChecks = map[string]func(*setting, string) (string, error){
 	"transaction_isolation":         checkIsolation,
 	"default_tablespace":            checkTablespace,
 	"default_table_access_method":   checkAccessMethod,
+	"default_text_search_config":    checkSearchConfig,
 	"application_name":              checkPrintable,
 }
 
@@ -312,4 +313,14 @@ func checkPrintable(_ *setting, value string) (string, error) {
 		}
 	}
 	return types.TruncateName(string(clean)), nil
+}
+
+// checkSearchConfig accepts the name of a text search configuration, and qualifies it.
+func checkSearchConfig(s *setting, value string) (string, error) {
+	regconfig := types.T(types.RegconfigOID)
+	v, err := types.ParseText(regconfig, value, nil)
+	if err != nil || !slices.ContainsFunc(types.TSObjects(regconfig.OID), func(o types.TSObject) bool { return int64(o.OID) == v.AsInt() }) {
+		return "", types.Errorf("22023", "invalid value for parameter \"%s\": \"%s\"", s.name, value)
+	}
+	return "pg_catalog." + types.ToText(regconfig, v), nil
 }

@@ -94,7 +94,7 @@ func (w catalogWrite) touchesVectorIndex(old, next *catalog.Catalog) bool {
 		}
 		oid := types.OID(binary.BigEndian.Uint32(key[2:]))
 		for _, cat := range []*catalog.Catalog{old, next} {
-			if rel, ok := cat.ByOID(oid); ok && slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.Method != "btree" }) {
+			if rel, ok := cat.ByOID(oid); ok && slices.ContainsFunc(rel.Indexes, (*catalog.Index).IsVector) {
 				return true
 			}
 		}

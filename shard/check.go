@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -19,7 +20,7 @@ import (
 )
 
 // A table is checked at one snapshot: every row must have its entry in each index, and a
-// vector index none besides. Other indexes may have some of rows that were copied here and
+// vector or inverted index none besides. Other indexes may have some of rows that were copied here and
 // have changed since: readers pass them over.
 
 // checking is a check of the rows of a table that this shard has.
@@ -32,6 +33,8 @@ type checking struct {
 	keys    []keyed                       // the indexes with a key table
 	vectors map[types.OID]*vecindex.Index // in memory
 	found   exec.TableCheck
+
+	postings map[types.OID]int64 // how many entries the rows should have in each index
 }
 
 // keyed is an index with the columns of its key table.
@@ -63,7 +66,7 @@ func (t *Tx) check(ctx context.Context, oid types.OID) (*exec.TableCheck, error)
 				return err
 			}
 		}
-		return nil
+		return c.extraPostings(ctx)
 	})
 	return found, err
 }
@@ -100,7 +103,7 @@ func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*
 	if err != nil {
 		return err
 	}
-	c := &checking{s: &source{e: t.e, t: t, r: r, m: t.last}, cat: cat, t: tb, vectors: map[types.OID]*vecindex.Index{}}
+	c := &checking{s: &source{e: t.e, t: t, r: r, m: t.last}, cat: cat, t: tb, vectors: map[types.OID]*vecindex.Index{}, postings: map[types.OID]int64{}}
 	if c.units, err = c.s.units(ctx, tb); err != nil {
 		return err
 	}
@@ -191,17 +194,20 @@ func (c *checking) row(unit uint32, row types.Row) error {
 		if found.Filling {
 			continue
 		}
-		e, in, err := c.t.Entry(x, unit, row)
+		entries, err := c.t.AppendEntries(nil, x, unit, row)
 		if err != nil {
 			return err
 		}
-		if !in {
+		if len(entries) == 0 {
 			continue
 		}
 		found.Rows++
-		there, right, err := c.entry(x, e, row)
-		if err != nil {
-			return err
+		c.postings[x.OID] += int64(len(entries))
+		there, right := true, true
+		for i := 0; i < len(entries) && right; i++ {
+			if there, right, err = c.entry(x, entries[i], row); err != nil {
+				return err
+			}
 		}
 		switch {
 		case right:
@@ -222,6 +228,7 @@ func (c *checking) row(unit uint32, row types.Row) error {
 func (c *checking) entry(x *tablecodec.Index, e tablecodec.Entry, row types.Row) (there, right bool, err error) {
 	stored, there, err := c.entries.Get(e.Key)
 	if err != nil || !there || !x.IsVector() {
+		there = there && bytes.Equal(stored.Value, e.Value)
 		return there, there, err
 	}
 	vector, _, err := x.VectorOf(row)

@@ -16,7 +16,7 @@ var _ exec.ColumnSource = (*source)(nil)
 
 // ScanColumns reads a table as columns, straight out of the stored rows.
 func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Columns, bool, error) {
-	if len(n.Union) > 0 {
+	if len(n.Union) > 0 || n.Access.Inverted() {
 		return nil, false, nil
 	}
 	for i, a := range n.Attrs {

@@ -367,17 +367,14 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 		}
 	}
 	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) error {
-		e, in, err := tb.Entry(x, unit, row)
-		if err != nil && own {
+		entries, err := tb.AppendEntries(nil, x, unit, row)
+		if err != nil && own { // see tablecodec.Table.EntriesOfCopy
 			return err
 		}
-		if err != nil || !in {
-			return nil //nolint:nilerr // see tablecodec.Table.EntriesOfCopy
-		}
-		if err := t.grow(); err != nil {
+		if err := cmp.Or(context.Cause(ctx), t.grow()); err != nil {
 			return err
 		}
-		return t.tx.Put(e.Key, nil)
+		return putEntries(t.tx, entries)
 	})
 	if err == nil && x.Unique {
 		err = t.checkUnique(ctx, tb, x)

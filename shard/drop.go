@@ -147,7 +147,8 @@ func (d *dropping) entries(t *table, u placement.Unit, value []byte) {
 		if x.IsVector() {
 			continue
 		}
-		if e, in, err := t.Entry(x, u.N, row); in && err == nil {
+		entries, _ := t.AppendEntries(nil, x, u.N, row) // see tablecodec.Table.EntriesOfCopy
+		for _, e := range entries {
 			d.erase(e.Key)
 		}
 	}

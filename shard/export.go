@@ -33,7 +33,7 @@ func (s *Shard) Ingest(ctx context.Context, versions []storage.Version) error {
 	id := txn.ID(s.txids.Add(1))
 	release := func() { s.locks.Release(id) }
 	err := s.shareTables(ctx, id, tablesIn(versions))
-	a := arrival{s: s, units: unitSet{}}
+	a := arrival{s: s, units: unitSet{}, postings: copiedPostings{locker: id}}
 	if err == nil {
 		err = a.takeAll(ctx, versions)
 	}
@@ -66,6 +66,8 @@ type arrival struct {
 	s     *Shard
 	b     storage.Batch
 	units unitSet // of its rows: another shard's
+
+	postings copiedPostings
 
 	// Rows come unit by unit, and many have one time. The table's lock keeps its definition.
 	last struct {
@@ -153,8 +155,13 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		}
 		last.time, last.then = v.Time, then
 	}
-	if len(last.then.Indexes) == 0 {
+	if len(last.then.Indexes)+len(last.table.Inverted) == 0 {
 		return nil
+	}
+	if len(last.table.Inverted) > 0 {
+		if err := a.postings.add(ctx, a, v); err != nil {
+			return err
+		}
 	}
 	return a.entries(ctx, last.then, v)
 }
@@ -175,7 +182,12 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 	if err != nil {
 		return err
 	}
-	entries := t.EntriesOfCopy(tablecodec.UnitOfRowKey(v.Key), row)
+	var entries []tablecodec.Entry
+	for _, x := range t.Indexes {
+		if !x.Inverted {
+			entries, _ = t.AppendEntries(entries, x, tablecodec.UnitOfRowKey(v.Key), row) // see tablecodec.Table.EntriesOfCopy
+		}
+	}
 	for _, x := range t.Vectors {
 		if !slices.ContainsFunc(entries, func(e tablecodec.Entry) bool { return e.Index == x }) {
 			gone(x)

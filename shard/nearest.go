@@ -182,14 +182,21 @@ func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
 		return false, nil
 	}
 	var ranges []keyRange
+	left := int(2 * math.Sqrt(float64(n.k)*float64(n.view.Rows())))
 	for _, a := range paths {
+		if a.Inverted() {
+			found, err := countCandidates(ctx, env, n.scan, a, left)
+			if left -= found; err != nil || left == 0 {
+				return false, err
+			}
+			continue
+		}
 		r, _, err := n.t.accessRanges(ctx, env, a, n.units)
 		if err != nil {
 			return false, err
 		}
 		ranges = append(ranges, r...)
 	}
-	left := int(2 * math.Sqrt(float64(n.k)*float64(n.view.Rows())))
 	for _, r := range ranges {
 		it := n.s.view().Scan(r.lo, r.hi, false)
 		for left > 0 && it.Next() {

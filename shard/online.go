@@ -127,15 +127,15 @@ func (s *source) fillRow(ctx context.Context, tb *table, x *tablecodec.Index, ke
 	if row == nil || err != nil {
 		return free, err
 	}
-	e, in, err := tb.Entry(x, tablecodec.UnitOfRowKey(key), row)
+	entries, err := tb.AppendEntries(nil, x, tablecodec.UnitOfRowKey(key), row)
 	own := s.e.answersFor(tb, tablecodec.UnitOfRowKey(key))
 	if err != nil && own {
 		return false, err
 	}
-	if err != nil || !in {
-		return true, nil //nolint:nilerr // see tablecodec.Table.EntriesOfCopy
+	if len(entries) == 0 {
+		return true, nil // see tablecodec.Table.EntriesOfCopy
 	}
-	if own && e.Distinct() {
+	if e := entries[0]; own && e.Distinct() {
 		if err := s.t.tx.Lock(ctx, e.ValueLock(), txn.Update, txn.Skip, 0); err != nil {
 			return false, taken(err)
 		}
@@ -147,7 +147,7 @@ func (s *source) fillRow(ctx context.Context, tb *table, x *tablecodec.Index, ke
 			return false, exec.DuplicatedKey(tb.Rel, x.Compiled(), row)
 		}
 	}
-	return true, s.t.tx.Put(e.Key, nil)
+	return true, putEntries(s.t.tx, entries)
 }
 
 // taken passes over that a lock is not free.

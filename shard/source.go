@@ -198,6 +198,7 @@ type scan struct {
 	rows   *shaper
 	out    []types.Row
 
+	byTerms *invertedScan // in place of ranges
 	byIndex *tablecodec.Index
 	behind  behind   // rows of its entries
 	top     *topRows // nil: all rows are wanted
@@ -220,6 +221,14 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	var err error
 	c.count = c.s.e.scanned(c.t.Rel.OID)
 	a := c.n.Access
+	if a.Inverted() {
+		if c.byTerms, err = openInverted(ctx, env, c); err != nil {
+			return err
+		}
+		if a = nil; c.byTerms != nil {
+			c.count = c.s.e.scanned(c.n.Access.Index.OID)
+		}
+	}
 	if a != nil {
 		if narrows, err := exec.Narrows(ctx, env, a); err != nil {
 			return err
@@ -240,7 +249,7 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 				return err
 			}
 		}
-	} else {
+	} else if c.byTerms == nil {
 		c.ranges = c.unitRanges()
 	}
 	if c.byIndex != nil {
@@ -325,6 +334,9 @@ func (c *scan) passing(unit uint32) (types.Row, error) {
 		return nil, err
 	}
 	c.rows.keep()
+	if c.byTerms != nil {
+		c.byTerms.candidates.Accept()
+	}
 	if c.top != nil {
 		c.top.take(c.walk.Row().Key[tablecodec.UnitPrefixBytes:])
 	}
@@ -351,6 +363,9 @@ func (s *source) kept(units *ownedSet) error {
 
 // nextStored moves to the next key of the ranges.
 func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
+	if c.byTerms != nil {
+		return c.byTerms.next(ctx)
+	}
 	for len(c.ranges) > 0 {
 		if c.steps++; c.steps%batchRows == 1 && ctx.Err() != nil {
 			return txn.Row{}, false, context.Cause(ctx)
@@ -394,7 +409,8 @@ func (c *scan) leaveRange() error {
 // Close frees the iterator.
 func (c *scan) Close() error {
 	c.ranges = nil
-	err := c.closeBehind()
+	err := cmp.Or(c.closeBehind(), c.byTerms.close())
+	c.byTerms = nil
 	if w := c.walk; w != nil {
 		c.walk = nil
 		err = cmp.Or(w.Close(), err)

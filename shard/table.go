@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/postings"
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 )
@@ -14,6 +15,7 @@ type table struct {
 	byKey *scanCount // counts reads by primary key; nil if the table has none
 
 	accesses *accessLog
+	terms    postings.Counter
 }
 
 // table returns the compiled form of a relation, from the cache if possible.

@@ -94,7 +94,7 @@ func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit u
 			return found, err
 		}
 	}
-	entries, err := t.Entries(unit, row)
+	entries, err := t.SingleEntries(unit, row)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 // putEntry writes an index entry of a row.
 func (s *source) putEntry(ctx context.Context, e tablecodec.Entry, row types.Row) error {
 	if !e.Index.IsVector() {
-		return s.t.tx.Put(e.Key, nil)
+		return s.t.tx.Put(e.Key, e.Value)
 	}
 	p, err := s.e.vectors.Place(ctx, e.Index, row)
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *Shard) entryValue(ctx context.Context, x *tablecodec.Index, row types.R
 // index was known, is not refused: such a row counts as one without a vector.
 func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) (done bool, err error) {
 	rel, _ := after.ByOID(f.Table)
-	if x, ok := rel.IndexByOID(f.Index); !ok || x.Method == "btree" {
+	if x, ok := rel.IndexByOID(f.Index); !ok || x.Backfilled() {
 		return false, nil
 	}
 	tb, err := t.e.table(ctx, after, rel)

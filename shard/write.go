@@ -413,11 +413,14 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 		}
 		return s.insert(ctx, t, row)
 	}
-	before, err := t.Entries(unit, old)
+	before, err := t.SingleEntries(unit, old)
 	if err != nil {
 		return err
 	}
-	after, err := t.Entries(unit, row)
+	after, err := t.SingleEntries(unit, row)
+	if err == nil {
+		err = replacePostings(s.t.tx, t, unit, old, row)
+	}
 	if err != nil {
 		return err
 	}

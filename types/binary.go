@@ -41,7 +41,15 @@ func AppendBinary(dst []byte, t Type, v Value) []byte {
 		if RangeElem(t.OID) != 0 || t.OID == AnyRangeOID {
 			return appendRangeBinary(dst, v.AsRange())
 		}
+		if t.OID == TSVectorOID {
+			return appendTSVectorBinary(dst, v.AsTSVector())
+		}
+		if t.OID == TSQueryOID {
+			return append(append(dst, v.AsBytes()[:4]...), v.AsBytes()[8:]...)
+		}
 		return append(dst, v.AsBytes()...)
+	case KindCIText:
+		return append(dst, v.AsText()...)
 	case KindDate:
 		return be.AppendUint32(dst, uint32(int32(v.n)))
 	case KindTime:
@@ -174,7 +182,7 @@ func parseBaseBinary(t Type, b []byte) (Value, error) {
 	}
 	switch t.OID {
 	case TextOID, VarcharOID, BPCharOID, NameOID, UnknownOID, JSONOID, CStringOID, BitOID, VarbitOID, JSONBOID, ByteaOID, TIDOID, NumericOID, VoidOID, RecordOID,
-		VectorOID, HalfvecOID, SparsevecOID, InetOID, CIDROID, JSONPathOID:
+		VectorOID, HalfvecOID, SparsevecOID, InetOID, CIDROID, JSONPathOID, TSVectorOID, TSQueryOID, CITextOID, HstoreOID:
 		return parseVariable(t, b)
 	}
 	width := 0
@@ -204,6 +212,12 @@ func parseVariable(t Type, b []byte) (Value, error) {
 		return parseSparseBinary(t, b)
 	case BitOID, VarbitOID:
 		return parseBitBinary(b)
+	case TSVectorOID:
+		return parseTSVectorBinary(b)
+	case TSQueryOID:
+		return parseTSQueryBinary(b)
+	case HstoreOID:
+		return parseHstoreBinary(b)
 	case VoidOID:
 		return Text(""), nil
 	case RecordOID:

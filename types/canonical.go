@@ -3,6 +3,7 @@ package types
 import (
 	"encoding/binary"
 	"math"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/apd/v3"
@@ -23,6 +24,8 @@ func AppendCanonical(dst []byte, v Value, t Type) []byte {
 		return appendCanonicalNumeric(dst, v.AsNumeric())
 	case KindText:
 		return append(dst, v.AsText()...)
+	case KindCIText:
+		return append(dst, strings.ToLower(v.AsText())...)
 	case KindBytes:
 		return append(dst, v.AsBytes()...)
 	case KindInterval:

@@ -129,7 +129,7 @@ func (c *Column) Append(from *Column, sel []int32, n int) (size int64) {
 // held is the text or bytes that a value points at.
 func (v Value) held() []byte {
 	switch v.kind {
-	case KindText, KindBytes, KindJSONB:
+	case KindText, KindCIText, KindBytes, KindJSONB:
 		return v.AsBytes()
 	}
 	return nil

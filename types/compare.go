@@ -27,6 +27,8 @@ func Compare(a, b Value) int {
 		return compareNumerics(a.AsNumeric(), b.AsNumeric())
 	case KindText:
 		return strings.Compare(a.AsText(), b.AsText())
+	case KindCIText:
+		return compareFolded(a.AsText(), b.AsText())
 	case KindBytes:
 		return bytes.Compare(a.AsBytes(), b.AsBytes())
 	case KindInterval:

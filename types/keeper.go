@@ -18,7 +18,7 @@ const (
 // Keep gives a value with memory of its own.
 func (k *Keeper) Keep(v Value) Value {
 	switch v.kind {
-	case KindText, KindBytes, KindJSONB:
+	case KindText, KindCIText, KindBytes, KindJSONB:
 		v.p = unsafe.Pointer(unsafe.SliceData(k.copy(v.AsBytes())))
 	case KindArray:
 		a := v.AsArray()
@@ -54,7 +54,7 @@ func (k *Keeper) KeepAll(values []Value) []Value {
 // points tells whether a value may point into the memory of others.
 func (v Value) points() bool {
 	switch v.kind {
-	case KindText, KindBytes, KindJSONB, KindArray, KindRecord:
+	case KindText, KindCIText, KindBytes, KindJSONB, KindArray, KindRecord:
 		return true
 	}
 	return false

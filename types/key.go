@@ -64,6 +64,8 @@ func appendKeyValue(dst []byte, v Value) []byte {
 		return appendKeyNumeric(append(dst, keyNumeric), v.AsNumeric())
 	case KindText:
 		return appendKeyString(append(dst, keyText), v.AsText())
+	case KindCIText:
+		return appendKeyString(append(dst, keyText), strings.ToLower(v.AsText()))
 	case KindBytes:
 		return appendKeyString(append(dst, keyBytes), v.AsText())
 	case KindInterval:

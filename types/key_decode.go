@@ -158,9 +158,13 @@ func (k *keyReader) value(t Type) Value {
 	case NumericOID:
 		k.mark(keyNumeric)
 		return Numeric(k.numeric())
-	case ByteaOID, UUIDOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, Int4RangeOID, Int8RangeOID, NumRangeOID, TSRangeOID, TSTZRangeOID, DateRangeOID:
+	case ByteaOID, UUIDOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, Int4RangeOID, Int8RangeOID, NumRangeOID, TSRangeOID, TSTZRangeOID, DateRangeOID,
+		TSVectorOID, TSQueryOID, HstoreOID:
 		k.mark(keyBytes)
 		return Bytes([]byte(k.string()))
+	case CITextOID:
+		k.mark(keyText)
+		return CIText(k.string())
 	case IntervalOID:
 		k.mark(keyInterval)
 		return IntervalValue(intervalOfSpan(int64(k.fixed(8)^1<<63), k.fixed(8)))

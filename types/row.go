@@ -87,7 +87,7 @@ func storedWidth(oid OID) int {
 	case Int2OID:
 		return 2
 	case Int4OID, OIDOID, DateOID, Float4OID, RegclassOID, RegtypeOID, RegprocOID, XIDOID, CIDOID,
-		RegprocedureOID, RegoperOID, RegoperatorOID, RegroleOID, RegnamespaceOID, RegcollationOID:
+		RegprocedureOID, RegoperOID, RegoperatorOID, RegroleOID, RegnamespaceOID, RegcollationOID, RegconfigOID, RegdictionaryOID:
 		return 4
 	case Int8OID, Float8OID, TimeOID, TimeTZOID, TimestampOID, TimestampTZOID, PGLSNOID, XID8OID:
 		return 8
@@ -125,7 +125,7 @@ func appendStored(dst []byte, t Type, v Value) []byte {
 		return append(dst, v.AsBytes()[:16]...)
 	}
 	switch v.kind {
-	case KindText, KindBytes, KindJSONB:
+	case KindText, KindCIText, KindBytes, KindJSONB:
 		dst = binary.AppendUvarint(dst, uint64(v.n))
 		return append(dst, v.AsBytes()...)
 	case KindVector:
@@ -278,8 +278,11 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return Null
 	}
 	switch t.OID {
-	case ByteaOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, Int4RangeOID, Int8RangeOID, NumRangeOID, TSRangeOID, TSTZRangeOID, DateRangeOID:
+	case ByteaOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, Int4RangeOID, Int8RangeOID, NumRangeOID, TSRangeOID, TSTZRangeOID, DateRangeOID,
+		TSVectorOID, TSQueryOID, HstoreOID:
 		return Bytes(b)
+	case CITextOID:
+		return CIText(Bytes(b).AsText())
 	case JSONBOID:
 		v := Bytes(b)
 		v.kind = KindJSONB

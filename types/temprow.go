@@ -31,7 +31,7 @@ func (c *TempRows) append(dst []byte, v Value) []byte {
 		dst = binary.AppendVarint(dst, v.n)
 	case KindFloat:
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(v.n))
-	case KindText, KindBytes, KindJSONB:
+	case KindText, KindCIText, KindBytes, KindJSONB:
 		dst = binary.AppendUvarint(dst, uint64(v.n))
 		dst = append(dst, v.AsBytes()...)
 	case KindNumeric:
@@ -158,7 +158,7 @@ func (r *tempReader) any() Value {
 		if b = r.take(8); !r.fail {
 			return Value{kind: kind, n: int64(binary.LittleEndian.Uint64(b))}
 		}
-	case KindText, KindBytes, KindJSONB:
+	case KindText, KindCIText, KindBytes, KindJSONB:
 		v := Bytes(r.take(r.uvarint()))
 		v.kind = kind
 		return v

@@ -40,6 +40,12 @@ func AppendText(dst []byte, t Type, v Value, s *Settings) []byte {
 			return appendInet(dst, t, v)
 		case MACAddrOID, MACAddr8OID:
 			return appendMACAddr(dst, v.AsBytes())
+		case TSVectorOID:
+			return appendTSVector(dst, v.AsTSVector())
+		case TSQueryOID:
+			return append(dst, v.AsTSQuery().String()...)
+		case HstoreOID:
+			return appendHstore(dst, v)
 		}
 		if RangeElem(t.OID) != 0 {
 			return appendRange(dst, v.AsRange(), s)
@@ -64,7 +70,7 @@ func AppendText(dst []byte, t Type, v Value, s *Settings) []byte {
 		return appendArray(dst, t, v.AsArray(), s)
 	case KindRecord:
 		return appendRecord(dst, v, s)
-	case KindJSONB:
+	case KindJSONB, KindCIText:
 		return append(dst, v.AsText()...)
 	case KindEnum:
 		return append(dst, v.AsEnum().Name...)
@@ -89,6 +95,8 @@ func appendIntText(dst []byte, oid OID, n int64) []byte {
 		dst = strconv.AppendUint(dst, uint64(n)&0xffffffff, 16)
 		upperHex(dst[start:])
 		return dst
+	case RegconfigOID, RegdictionaryOID:
+		return appendTSObject(dst, oid, n)
 	case XID8OID:
 		return strconv.AppendUint(dst, uint64(n), 10)
 	case RegprocOID, RegprocedureOID, RegoperOID, RegoperatorOID, RegclassOID, RegtypeOID, RegroleOID, RegnamespaceOID, RegcollationOID:

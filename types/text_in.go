@@ -86,6 +86,17 @@ func parseBase(t Type, s string, set *Settings) (Value, error) {
 		return parseLSN(s)
 	case XID8OID:
 		return parseXID8(s)
+	}
+	return parseRare(t, s, set)
+}
+
+// parseRare continues parseBase for the less common types.
+func parseRare(t Type, s string, set *Settings) (Value, error) {
+	switch t.OID {
+	case TSVectorOID, TSQueryOID, CITextOID, HstoreOID:
+		return parseSearchText(t.OID, s)
+	case RegconfigOID, RegdictionaryOID:
+		return parseTSObject(t.OID, s)
 	case VoidOID:
 		return Text(""), nil
 	case RecordOID:

@@ -29,6 +29,7 @@ const (
 	KindJSONB          // jsonb: its normalised text, held as a string
 	KindEnum           // enumerated types: *EnumLabel
 	KindSparse         // *Sparse
+	KindCIText         // citext: a string that compares as its lower case
 )
 
 // Value is one SQL value, 24 bytes. The zero Value is NULL. A Value does not know
@@ -210,6 +211,8 @@ func naturalType(v Value) OID {
 		return RecordOID
 	case KindJSONB:
 		return JSONBOID
+	case KindCIText:
+		return CITextOID
 	}
 	return TextOID
 }

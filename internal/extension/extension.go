@@ -28,6 +28,38 @@ const (
 	firstVector     types.OID = 16384
 )
 
+// contrib lists the extensions that PostgreSQL ships, other than those above. Each has the OIDs from
+// its own first one up to the next's.
+var contrib = []struct {
+	first types.OID
+	name  string
+}{
+	{14000, "pg_trgm"},
+	{14100, "unaccent"},
+	{14120, "pgcrypto"},
+	{14200, "citext"},
+	{14400, "hstore"},
+	{14600, "btree_gin"},
+	{14700, "btree_gist"},
+	{14800, ""},
+}
+
+// IsContrib reports whether an extension is in the list contrib. The members of those must not change
+// what a statement means in a database that has not created the extension.
+func IsContrib(name string) bool {
+	for _, x := range contrib {
+		if x.name == name {
+			return name != ""
+		}
+	}
+	return false
+}
+
+// HidesType reports whether a built-in type takes precedence over a user's type of the same name.
+func HidesType(name string) bool {
+	return types.LookupName(name) != nil && !IsContrib(OfType(name))
+}
+
 // Of returns the extension of a built-in type, function, operator, operator class or access
 // method, or "" if the object belongs to PostgreSQL itself or to a user.
 func Of(oid types.OID) string {
@@ -38,6 +70,11 @@ func Of(oid types.OID) string {
 		return Statements
 	case oid >= firstVector && oid < types.FirstUserOID:
 		return Vector
+	}
+	for i := len(contrib) - 1; i >= 0; i-- {
+		if oid >= contrib[i].first {
+			return contrib[i].name
+		}
 	}
 	return ""
 }
@@ -50,20 +87,22 @@ func OfType(name string) string {
 	return ""
 }
 
-// OfFunction returns the extension that has an overload of this function or aggregate, or "".
-func OfFunction(name string) string {
+// OfFunction returns the extensions that have an overload of this function or aggregate.
+func OfFunction(name string) (owners []string) {
 	for _, f := range builtin.FuncsByName(name) {
-		if owner := Of(f.OID); owner != "" {
-			return owner
+		if owner := Of(f.OID); owner != "" && !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
 		}
 	}
-	return ""
+	return owners
 }
 
-// OfOperator returns the extension that has an overload of this operator, or "".
-func OfOperator(name string) string {
-	if slices.ContainsFunc(builtin.Operators(), func(o *builtin.Operator) bool { return o.Name == name && Of(o.OID) != "" }) {
-		return Vector
+// OfOperator returns the extensions that have an overload of this operator.
+func OfOperator(name string) (owners []string) {
+	for _, o := range builtin.Operators() {
+		if owner := Of(o.OID); o.Name == name && owner != "" && !slices.Contains(owners, owner) {
+			owners = append(owners, owner)
+		}
 	}
-	return ""
+	return owners
 }

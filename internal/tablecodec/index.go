@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/inverted"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -18,11 +19,12 @@ type Index struct {
 	keys  []func(types.Row) (types.Value, error)
 	types []types.Type
 	where func(types.Row) (bool, error) // nil unless the index is partial
+	kinds []inverted.Kind               // of the keys of an inverted index
 
 	// The remaining fields describe a vector index. Its entries have no key columns, and unlike
 	// those of a B-tree they have a value.
 	Shape vecindex.Shape
-	Reads []bool                               // the columns that VectorOf needs; nil means all
+	Reads []bool                               // the columns that VectorOf, or an inverted index, needs; nil means all
 	value func(types.Row) (types.Value, error) // computes the vector
 }
 
@@ -34,12 +36,13 @@ func (x *Index) Compiled() *exec.Index {
 // IsVector reports whether x is a vector index.
 func (x *Index) IsVector() bool { return x.Shape.Dims > 0 }
 
-// Entry is the entry of one row in one index.
+// Entry is an entry of one row in one index. Only an inverted index has several for a row.
 type Entry struct {
 	Index  *Index
 	Prefix []byte // Key up to the end of the key columns; rows with equal values share it
 	Key    []byte
-	nulls  bool // a key column is NULL
+	Value  []byte // the payload of a posting
+	nulls  bool   // a key column is NULL
 }
 
 // Distinct reports whether the index forbids another row with the entry's value.
@@ -49,34 +52,46 @@ func (e Entry) Distinct() bool { return e.Index.Unique && (!e.nulls || e.Index.N
 func (e Entry) ValueLock() []byte { return append([]byte{'u'}, e.Prefix...) }
 
 // Entries returns the index entries of a row in a unit.
-func (t *Table) Entries(unit uint32, row types.Row) ([]Entry, error) {
-	var out []Entry
-	for _, x := range t.Indexes {
-		e, in, err := t.Entry(x, unit, row)
-		if err != nil {
-			return nil, err
-		}
-		if in {
-			out = append(out, e)
+func (t *Table) Entries(unit uint32, row types.Row) (out []Entry, err error) {
+	for i := 0; i < len(t.Indexes) && err == nil; i++ {
+		out, err = t.AppendEntries(out, t.Indexes[i], unit, row)
+	}
+	return out, err
+}
+
+// SingleEntries is like Entries, but leaves out inverted indexes.
+func (t *Table) SingleEntries(unit uint32, row types.Row) (out []Entry, err error) {
+	for i := 0; i < len(t.Indexes) && err == nil; i++ {
+		if !t.Indexes[i].Inverted {
+			out, err = t.AppendEntries(out, t.Indexes[i], unit, row)
 		}
 	}
-	return out, nil
+	return out, err
 }
 
 // EntriesOfCopy returns the index entries of a row that another shard owns. It skips an index
 // whose expression fails for the row: the owner has then rejected the row, or replaced it before
 // it created the index.
-func (t *Table) EntriesOfCopy(unit uint32, row types.Row) []Entry {
-	var out []Entry
+func (t *Table) EntriesOfCopy(unit uint32, row types.Row) (out []Entry) {
 	for _, x := range t.Indexes {
-		if e, in, err := t.Entry(x, unit, row); err == nil && in {
-			out = append(out, e)
-		}
+		out, _ = t.AppendEntries(out, x, unit, row)
 	}
 	return out
 }
 
-// Entry returns the entry of a row in one index; in is false if the index excludes the row.
+// AppendEntries appends the entries of a row in one index, in key order. On an error it appends none.
+func (t *Table) AppendEntries(dst []Entry, x *Index, unit uint32, row types.Row) ([]Entry, error) {
+	if x.Inverted {
+		return t.appendPostings(dst, x, unit, row)
+	}
+	e, in, err := t.Entry(x, unit, row)
+	if err != nil || !in {
+		return dst, err
+	}
+	return append(dst, e), nil
+}
+
+// Entry returns the entry of a row in an index that is not inverted; in is false if the index excludes the row.
 func (t *Table) Entry(x *Index, unit uint32, row types.Row) (e Entry, in bool, err error) {
 	if cluster.IsBorder(unit) && !x.IsVector() { // only vector searches read boundary replicas
 		return Entry{}, false, nil

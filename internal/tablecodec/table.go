@@ -20,12 +20,13 @@ import (
 // Table is a relation at one catalog version, compiled for reading and writing. It is immutable
 // and safe for concurrent use.
 type Table struct {
-	Rel     *catalog.Relation
-	Placer  *placement.Placer
-	Types   []types.Type // of the columns
-	Missing types.Row    // the values of columns in rows that were written before the column was added
-	Indexes []*Index     // all secondary indexes that have entries
-	Vectors []*Index     // the vector indexes among them
+	Rel      *catalog.Relation
+	Placer   *placement.Placer
+	Types    []types.Type // of the columns
+	Missing  types.Row    // the values of columns in rows that were written before the column was added
+	Indexes  []*Index     // all secondary indexes that have entries
+	Vectors  []*Index     // the vector indexes among them
+	Inverted []*Index     // the inverted indexes among them
 
 	// KeySpansUnits is set if the primary key lacks the shard key and no global unique index
 	// enforces it, as on a cluster of one shard. A row with an equal key can then be in any unit.
@@ -45,6 +46,14 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 	}
 	env := IndexEnv(cat, rel)
 	for _, x := range rel.Indexes {
+		if x.Inverted {
+			v, err := compileInvertedIndex(ctx, rel, x, env)
+			if err != nil {
+				return nil, err
+			}
+			t.Indexes, t.Inverted = append(t.Indexes, v), append(t.Inverted, v)
+			continue
+		}
 		if x.Method != "btree" {
 			v, err := compileVectorIndex(ctx, rel, x, env)
 			if err != nil {

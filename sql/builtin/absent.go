@@ -31,8 +31,6 @@ func Absent(kind, name string) error {
 	switch {
 	case strings.HasPrefix(name, "lo_") || name == "loread" || name == "lowrite":
 		return err.WithHint("Large objects are not supported. Store the data in a bytea column.")
-	case strings.HasPrefix(name, "ts_") || strings.Contains(name, "tsquery") || strings.Contains(name, "tsvector"):
-		return err.WithHint("Full-text search is not supported. Use LIKE, ILIKE or regular expressions.")
 	}
 	return err.WithHint("It exists in PostgreSQL, but Helios does not have it yet.")
 }

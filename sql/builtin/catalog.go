@@ -14,7 +14,7 @@ func noCatalog(function string) error {
 }
 
 // firstExtensionOID is the least OID of a member of an extension. The catalog knows its schema.
-const firstExtensionOID types.OID = 16300
+const firstExtensionOID types.OID = 14000
 
 // typeName prints a type as format_type does, the catalog's own types included.
 func (c *Context) typeName(t types.Type) string {

@@ -87,7 +87,7 @@ func arrayAggArrays(fn *Func) *Aggregate {
 // elementSize is about what a value takes in an array that is stored or sent.
 func elementSize(v types.Value) int64 {
 	switch v.Kind() {
-	case types.KindText, types.KindBytes, types.KindJSONB:
+	case types.KindText, types.KindCIText, types.KindBytes, types.KindJSONB:
 		return int64(len(v.AsBytes())) + 4
 	case types.KindVector:
 		return int64(4*len(v.AsVector())) + 4

@@ -17,6 +17,9 @@ func converter(from, to types.OID) convertFunc {
 	if from == to {
 		return func(_ *Context, v types.Value) (types.Value, error) { return v, nil }
 	}
+	if convert := extensionConverter(from, to); convert != nil {
+		return convert
+	}
 	if from == types.JSONBOID && to == types.JSONOID {
 		return func(_ *Context, v types.Value) (types.Value, error) { return types.Text(v.AsText()), nil }
 	}
@@ -44,7 +47,7 @@ func converter(from, to types.OID) convertFunc {
 	case types.Int2OID, types.Int4OID, types.Int8OID:
 		return toInt(from, to)
 	case types.OIDOID, types.RegclassOID, types.RegprocOID, types.RegtypeOID, types.RegoperOID, types.RegoperatorOID,
-		types.RegprocedureOID, types.RegroleOID, types.RegnamespaceOID, types.RegcollationOID:
+		types.RegprocedureOID, types.RegroleOID, types.RegnamespaceOID, types.RegcollationOID, types.RegconfigOID, types.RegdictionaryOID:
 		least := int64(math.MinInt32) // whose bits are taken as they are
 		if from == types.Int8OID {
 			least = 0
@@ -79,7 +82,7 @@ func signChanges(from, to types.OID) bool {
 
 func isOID(oid types.OID) bool {
 	_, named := regClass(oid)
-	return named || oid == types.OIDOID
+	return named || oid == types.OIDOID || types.TSObjects(oid) != nil
 }
 
 // castFunc makes the functions of casts: type(value), and type(value, modifier[, explicit]);

@@ -25,15 +25,16 @@ func implementations() (map[string]evalFunc, map[string]evalSetFunc, map[string]
 		boolFuncs(), intFuncs(), floatFuncs(), mathFuncs(), numericFuncs(), textFuncs(), padFuncs(), likeFuncs(), regexpFuncs(), byteaFuncs(), bitFuncs(),
 		dateFuncs(), intervalFuncs(), timeFieldFuncs(), toCharFuncs(), jsonFuncs(), jsonBuildFuncs(), jsonEditFuncs(), jsonPathFuncs(),
 		arrayFuncs(), vectorFuncs(), systemFuncs(), catalogFuncs(), sequenceFuncs(), miscFuncs(), enumFuncs(), overlapsFuncs(), uuidFuncs(), rowIDFuncs(), hashFuncs(), inetFuncs(), normalizeFuncs(), rangeFuncs(), macaddrFuncs(),
+		searchFuncs(),
 	} {
 		maps.Copy(evals, group)
 	}
 	sets := make(map[string]evalSetFunc)
-	for _, group := range []map[string]evalSetFunc{seriesFuncs(), jsonSetFuncs(), jsonPathSetFuncs(), textSetFuncs(), catalogSetFuncs()} {
+	for _, group := range []map[string]evalSetFunc{seriesFuncs(), jsonSetFuncs(), jsonPathSetFuncs(), textSetFuncs(), catalogSetFuncs(), searchSetFuncs()} {
 		maps.Copy(sets, group)
 	}
 	aggs := make(map[string]aggFunc)
-	for _, group := range []map[string]aggFunc{countAggregates(), sumAggregates(), vectorAggregates(), momentAggregates(), pickAggregates(), collectAggregates(), orderedAggregates()} {
+	for _, group := range []map[string]aggFunc{countAggregates(), sumAggregates(), vectorAggregates(), momentAggregates(), pickAggregates(), collectAggregates(), orderedAggregates(), bm25Aggregates()} {
 		maps.Copy(aggs, group)
 	}
 	return evals, sets, aggs, retTypes()

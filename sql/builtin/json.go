@@ -25,6 +25,8 @@ func (c *Context) jsonOf(dst []byte, t types.Type, v types.Value) []byte {
 		return append(dst, "null"...)
 	case t.OID == types.JSONOID || t.OID == types.JSONBOID:
 		return append(dst, jsonText(v)...)
+	case t.OID == types.HstoreOID:
+		return appendHstoreJSON(dst, v, false)
 	}
 	switch v.Kind() {
 	case types.KindBool:

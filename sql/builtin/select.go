@@ -154,6 +154,11 @@ func lastGasp(args []types.OID, params [][]types.OID, left []int) int {
 // call's Args are the types to which the operands must be cast. Errors: 42883, 42725,
 // 42804, 0A000.
 func ResolveOperator(name string, left, right types.OID) (*Operator, *Call, error) {
+	return ResolveOperatorAmong(func(*Operator) bool { return true }, name, left, right)
+}
+
+// ResolveOperatorAmong is ResolveOperator over the operators that visible accepts.
+func ResolveOperatorAmong(visible func(*Operator) bool, name string, left, right types.OID) (*Operator, *Call, error) {
 	args := []types.OID{left, right}
 	if left == 0 {
 		args = args[1:]
@@ -161,7 +166,7 @@ func ResolveOperator(name string, left, right types.OID) (*Operator, *Call, erro
 	var found []*Operator
 	var params [][]types.OID
 	for _, op := range builtins().operatorByName[name] {
-		if (op.Left == 0) != (left == 0) {
+		if (op.Left == 0) != (left == 0) || !visible(op) {
 			continue
 		}
 		found = append(found, op)

@@ -143,7 +143,7 @@ func (t *table) addOperator(f []string) {
 // addCast takes a row of casts.tsv: source, target, function, context, method.
 func (t *table) addCast(f []string) {
 	c := &Cast{From: oidOf(f[0]), To: oidOf(f[1]), Context: f[3][0]}
-	if f[4] != "b" || signChanges(c.From, c.To) {
+	if f[4] != "b" || signChanges(c.From, c.To) || c.From == types.CITextOID || c.To == types.CITextOID {
 		c.Eval = converter(c.From, c.To)
 	}
 	if fn := oidOf(f[2]); fn != 0 {

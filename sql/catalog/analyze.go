@@ -74,7 +74,7 @@ func width(t types.Type, v types.Value) int {
 	switch v.Kind() {
 	case types.KindNull:
 		return 0
-	case types.KindText, types.KindBytes, types.KindJSONB:
+	case types.KindText, types.KindCIText, types.KindBytes, types.KindJSONB:
 		return len(v.AsBytes())
 	case types.KindVector:
 		return 4 * len(v.AsVector())

@@ -64,7 +64,14 @@ type Schema struct {
 // AvailableExtensions are those that CREATE EXTENSION knows. What is in them is always there.
 var AvailableExtensions = []AvailableExtension{
 	{plpgsql.Name, plpgsql.Version, "PL/pgSQL procedural language"},
+	{"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
+	{"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
+	{"citext", "1.6", "data type for case-insensitive character strings"},
+	{"hstore", "1.8", "data type for storing sets of (key, value) pairs"},
 	{"pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed"},
+	{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},
+	{"pgcrypto", "1.3", "cryptographic functions"},
+	{"unaccent", "1.1", "text search dictionary that removes accents"},
 	{"uuid-ossp", "1.1", "generate universally unique identifiers (UUIDs)"},
 	{"vector", "0.8.6", "vector data type and ivfflat and hnsw access methods"},
 }

@@ -86,7 +86,7 @@ type Index struct {
 	Primary          bool         `json:"primary,omitempty"`
 	Constraint       bool         `json:"constraint,omitempty"` // declared as PRIMARY KEY or UNIQUE
 	Hidden           bool         `json:"hidden,omitempty"`     // the key on a hidden row id
-	Method           string       `json:"method"`               // btree, hnsw, ivfflat
+	Method           string       `json:"method"`               // btree, hnsw, ivfflat, gin, gist, spgist, brin
 	Keys             []IndexKey   `json:"keys"`
 	Include          []int16      `json:"include,omitempty"`
 	Where            string       `json:"where,omitempty"` // SQL text
@@ -96,6 +96,7 @@ type Index struct {
 	Global           types.OID    `json:"global,omitempty"`        // hidden table that keeps it unique over all shards; 0: every shard can
 	GlobalFilling    bool         `json:"globalFilling,omitempty"` // that table is written, not yet read: one shard has all rows still
 	Filling          bool         `json:"filling,omitempty"`       // written, not yet read: its fill is under way
+	Inverted         bool         `json:"inverted,omitempty"`      // it has an entry for each term of a row; other indexes of its method may have none
 	Comment          string       `json:"comment,omitempty"`
 
 	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
@@ -280,6 +281,13 @@ func (x *Index) Columns() (nums []int16, ok bool) {
 // Gathered tells whether the index has a key table that knows all keys: only then may they be
 // looked up there.
 func (x *Index) Gathered() bool { return x.Global != 0 && !x.GlobalFilling }
+
+// IsVector reports whether the index is one of pgvector's that is not built as an inverted index.
+func (x *Index) IsVector() bool { return (x.Method == "hnsw" || x.Method == "ivfflat") && !x.Inverted }
+
+// Backfilled reports whether the index gets the entries of existing rows from the definition that
+// creates it: it is a B-tree or an inverted index.
+func (x *Index) Backfilled() bool { return x.Method == "btree" || x.Inverted }
 
 // Nearest tells for which operator an index finds the nearest vectors. Those of other classes
 // are in the catalog alone: their searches read rows.

@@ -52,7 +52,7 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 			add(inSharedGroup, fmt.Sprint(r.KeyClass()), p.ColocationID)
 		}
 	}
-	if slices.ContainsFunc(r.Indexes, func(x *Index) bool { return x.Method != "btree" }) {
+	if slices.ContainsFunc(r.Indexes, (*Index).IsVector) {
 		keys = append(keys, searchKey{property: vectorIndexed, relation: r.OID})
 	}
 	return keys

@@ -196,6 +196,9 @@ func (a *applier) indexOptions(r *catalog.Relation, c *sql.AlterCmd) error {
 		}
 		known := vectorOptions[x.Method]
 		if known == nil {
+			known = invertedOptions[x.Method]
+		}
+		if known == nil {
 			known = btreeOptions
 		}
 		if err := checkIndexOptions(c.Options, known); err != nil {

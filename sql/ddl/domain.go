@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -31,6 +32,7 @@ func (a *applier) createDomain(s *sql.CreateDomain) error {
 	if info := types.Lookup(t.OID); info == nil || info.Kind == 'p' {
 		return place(types.Errorf("42804", "%q is not a valid base type for a domain", t.OID.Name()), s.Type.At)
 	}
+	a.needsType(t)
 	if err := setCollation(&catalog.Column{Type: t}, s.Collation); err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (a *applier) domain(name sql.Name) (*catalog.Domain, error) {
 		return d, a.owns(d.Owner, "domain", d.Name)
 	}
 	_, enum := a.cat().Enum(a.env.SearchPath, name)
-	if enum || types.LookupName(name[len(name)-1]) != nil {
+	if enum || extension.HidesType(name[len(name)-1]) {
 		return nil, types.Errorf("42809", "%q is not a domain", name.String())
 	}
 	return nil, types.Errorf("42704", "type %q does not exist", name.String())

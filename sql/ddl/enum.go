@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -315,7 +316,7 @@ func (a *applier) alterTypeOf(s *sql.AlterTable) error {
 func (a *applier) qualifyType(t sql.TypeName) sql.TypeName {
 	if d := plan.FindDomain(t, a.cat(), a.env.SearchPath); d != nil {
 		t.Name = sql.Name{d.Schema, d.Name}
-	} else if e, ok := a.cat().Enum(a.env.SearchPath, t.Name); ok && types.LookupName(t.Name[len(t.Name)-1]) == nil {
+	} else if e, ok := a.cat().Enum(a.env.SearchPath, t.Name); ok && !extension.HidesType(t.Name[len(t.Name)-1]) {
 		t.Name = sql.Name{e.Schema, e.Name}
 	} else if r, err := a.cat().Resolve(a.env.SearchPath, t.Name); err == nil && r.RowType != 0 && types.LookupName(r.Name) == nil {
 		t.Name = sql.Name{r.Schema, r.Name}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -46,6 +47,9 @@ func (a *applier) createExtension(s *sql.CreateExtension) error {
 	d := a.cat().Database()
 	if !a.cat().May(a.user.OID, d.Access(), "C") {
 		return types.Errorf("42501", "permission denied to create extension %q", s.Name)
+	}
+	if extension.IsContrib(s.Name) {
+		a.needs(protocol.Extensible)
 	}
 	x.OID = a.edit.NextOID()
 	a.edit.PutExtension(x)
@@ -157,13 +161,12 @@ func (a *applier) dropExtension(name string, s *sql.Drop) error {
 // dropExtensionSchema removes from one node of a text to be stored the schema of an extension's
 // member. The bare name resolves under every search path, wherever the extension moves later.
 func (a *applier) dropExtensionSchema(node any) {
-	installed := func(name, schema string) bool {
-		x, ok := a.cat().Extension(name)
-		return ok && x.Schema == schema && schema != "pg_catalog"
+	installed := func(owners []string, schema string) bool {
+		return schema != "pg_catalog" && slices.ContainsFunc(a.extensionsOf(schema), func(x *catalog.Extension) bool { return slices.Contains(owners, x.Name) })
 	}
 	switch n := node.(type) {
 	case *sql.TypeName:
-		if last := len(n.Name) - 1; last > 0 && installed(extension.OfType(n.Name[last]), n.Name[last-1]) {
+		if last := len(n.Name) - 1; last > 0 && installed([]string{extension.OfType(n.Name[last])}, n.Name[last-1]) {
 			n.Name = n.Name[last:]
 		}
 	case *sql.FuncCall:
@@ -181,13 +184,14 @@ func (a *applier) dropExtensionSchema(node any) {
 	}
 }
 
-// checkClassSchema refuses an operator class in a schema that is not that of the extension vector.
+// checkClassSchema refuses an operator class in a schema that is not that of an extension.
 func (a *applier) checkClassSchema(class sql.Name, method string) error {
 	if len(class) < 2 {
 		return nil
 	}
 	schema := class[len(class)-2]
-	if x, ok := a.cat().Extension(extension.Vector); schema == "pg_catalog" || schema == "public" || !ok || x.Schema == schema {
+	_, created := a.cat().Extension(extension.Vector)
+	if schema == "pg_catalog" || schema == "public" || !created || len(a.extensionsOf(schema)) > 0 {
 		return nil
 	}
 	if _, ok := a.cat().Schema(schema); !ok {

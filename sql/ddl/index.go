@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/inverted"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -47,7 +48,7 @@ func (a *applier) createIndex(s *sql.CreateIndex) error {
 		a.notice("00000", "writers wait while unique index %q is built: rows with equal keys can be on different shards", name)
 	}
 	switch {
-	case x.Method != "btree":
+	case !x.Backfilled():
 		if _, ok := x.Nearest(); ok && (x.Keys[0].Column == 0 || x.Where != "") { // which may fail for a row
 			a.fill(Fill{Kind: FillIndex, Table: table.OID, Index: x.OID})
 		}
@@ -100,8 +101,8 @@ var methods = map[string]string{"btree": "btree", "hash": "btree", "hnsw": "hnsw
 func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIndex) (*catalog.Index, error) {
 	method, ok := methods[s.Method]
 	switch {
-	case slices.Contains([]string{"gin", "gist", "spgist", "brin"}, s.Method):
-		return nil, notYet("access method \""+s.Method+"\"", "Use btree, hnsw or ivfflat.")
+	case inverted.IsMethod(s.Method):
+		method = s.Method
 	case !ok:
 		return nil, types.Errorf("42704", "access method %q does not exist", s.Method)
 	case s.Method == "hash":
@@ -118,6 +119,7 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 	if x.Include, err = includeColumns(table, s.Include); err != nil {
 		return nil, err
 	}
+	var keyTypes []types.Type
 	for i := range s.Keys {
 		k, t, err := a.indexKey(table, &s.Keys[i])
 		if err != nil {
@@ -126,15 +128,10 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 		if err := a.checkClassSchema(s.Keys[i].OpClass, s.Method); err != nil {
 			return nil, err
 		}
-		if method == "btree" {
-			err = checkBtreeKey(t, k)
-		} else {
-			err = checkVectorKey(method, t, &s.Keys[i])
-		}
-		if err != nil {
+		if err := checkKeyOf(method, t, k, &s.Keys[i]); err != nil {
 			return nil, err
 		}
-		x.Keys = append(x.Keys, k)
+		x.Keys, keyTypes = append(x.Keys, k), append(keyTypes, t)
 	}
 	if s.Where != nil {
 		if x.Where, err = a.predicate(s.Where, table); err != nil {
@@ -144,7 +141,21 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 	if method == "btree" {
 		return x, checkIndexOptions(s.Options, btreeOptions)
 	}
+	if inverted.IsMethod(method) {
+		return x, a.checkInvertedIndex(s, table, x, keyTypes)
+	}
 	return x, a.checkVectorIndex(s, table, x)
+}
+
+// checkKeyOf applies the rules of an access method to a key, in its stored and its written form.
+func checkKeyOf(method string, t types.Type, k catalog.IndexKey, written *sql.IndexKey) error {
+	switch {
+	case method == "btree":
+		return checkBtreeKey(t, k)
+	case inverted.IsMethod(method):
+		return checkInvertedKey(method, t, written)
+	}
+	return checkVectorKey(method, t, written)
 }
 
 // predicate keeps the condition of a partial index, which must be immutable.
@@ -229,13 +240,10 @@ func (b *builder) checkIndexes(col *catalog.Column) error {
 // checkKey holds that an index may have a key that it has.
 func (b *builder) checkKey(method string, k catalog.IndexKey) error {
 	t, err := b.keyType(k)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case method == "btree":
-		return checkBtreeKey(t, k)
 	}
-	return checkVectorKey(method, t, &sql.IndexKey{OpClass: sqlName(k.OpClass)})
+	return checkKeyOf(method, t, k, &sql.IndexKey{OpClass: sqlName(k.OpClass)})
 }
 
 func sqlName(dotted string) sql.Name {
@@ -251,7 +259,7 @@ var btreeClasses = strings.Fields(`
 	bool_ops bpchar_ops bpchar_pattern_ops bytea_ops char_ops date_ops float4_ops float8_ops int2_ops int4_ops
 	cidr_ops inet_ops int8_ops interval_ops jsonb_ops name_ops numeric_ops oid_ops text_ops text_pattern_ops time_ops timestamp_ops
 	timestamptz_ops timetz_ops uuid_ops range_ops macaddr_ops macaddr8_ops varchar_ops varchar_pattern_ops array_ops record_ops
-	bit_ops varbit_ops vector_ops halfvec_ops sparsevec_ops`)
+	bit_ops varbit_ops vector_ops halfvec_ops sparsevec_ops tsvector_ops tsquery_ops citext_ops citext_pattern_ops btree_hstore_ops`)
 
 // bounds are the least and greatest value of a numeric option.
 type bounds struct{ least, greatest int }

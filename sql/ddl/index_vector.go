@@ -86,7 +86,7 @@ func (a *applier) checkVectorIndex(s *sql.CreateIndex, table *catalog.Relation, 
 		a.notice("00000", "index %q is built online as a Helios vector index; until it is ready, searches scan all rows", x.Name)
 		return nil
 	}
-	a.notice("00000", "index %q exists only in the catalog: searches scan all rows of %q, and are exact", x.Name, table.Name)
+	a.invertSparse(x)
 	return nil
 }
 

@@ -16,8 +16,14 @@ func (a *applier) reindex(s *sql.Reindex) error {
 	for _, t := range tables {
 		next := t.Clone()
 		for _, x := range next.Indexes {
-			if x.Method != "btree" || only != 0 && x.OID != only {
+			if only != 0 && x.OID != only {
 				continue
+			}
+			if !x.Backfilled() {
+				a.invertSparse(x) // earlier releases kept it in the catalog only
+				if x.Filling = x.Inverted; !x.Inverted {
+					continue
+				}
 			}
 			if s.Verbose {
 				a.notice("00000", "index %q was reindexed", x.Name).Severity = "INFO"

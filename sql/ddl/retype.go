@@ -44,6 +44,7 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 		return err
 	}
 	class := b.rel.KeyClass()
+	b.needsType(to)
 	col.Type, col.Missing = to, ""
 	if err := b.placeAgain(col, class); err != nil {
 		return err

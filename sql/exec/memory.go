@@ -48,7 +48,7 @@ func largeIn(row types.Row) (bytes int64) {
 // payload estimates the bytes that a value points at.
 func payload(v types.Value) int64 {
 	switch v.Kind() {
-	case types.KindText, types.KindJSONB:
+	case types.KindText, types.KindCIText, types.KindJSONB:
 		return int64(len(v.AsText()))
 	case types.KindBytes:
 		return int64(len(v.AsBytes()))

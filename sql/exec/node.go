@@ -47,7 +47,7 @@ func (env *Env) openNode(n plan.Node) (Rows, error) {
 	case *plan.Limit:
 		return env.openLimit(n)
 	case *plan.Aggregate:
-		return env.openAggregate(n)
+		return env.openCounting(n)
 	case *plan.Distinct:
 		return env.openDistinct(n)
 	case *plan.WindowAgg:

@@ -72,7 +72,7 @@ func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, path []str
 		out += " COLLATE " + sql.QuoteIdent(collationName(collationOID(k.Collation)))
 	}
 	t := v.indexColumns(r, x)[i].Type.OID
-	if class := opclassOID(x.Method, k.OpClass, t); k.OpClass != "" && !isDefaultClass(class, accessMethodOID(x.Method), t) {
+	if class := opclassOID(x.Method, k.OpClass, t); k.OpClass != "" && class != opclassOID(x.Method, "", t) {
 		out += " " + v.memberName(class, k.OpClass[strings.LastIndexByte(k.OpClass, '.')+1:], path)
 	}
 	switch {
@@ -84,15 +84,6 @@ func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, path []str
 		out += " NULLS FIRST"
 	}
 	return out
-}
-
-func isDefaultClass(class, am, t types.OID) bool {
-	for i := range opclassList {
-		if c := &opclassList[i]; c.oid == class {
-			return c.standard && c.method == am && class == defaultOpclass(am, t)
-		}
-	}
-	return false
 }
 
 func (v *View) keyColumnCollation(r *catalog.Relation, k catalog.IndexKey) types.OID {

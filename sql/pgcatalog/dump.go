@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 
@@ -110,7 +111,7 @@ func (v *View) dumpedRelation(r *catalog.Relation, group []sql.Name, edit *catal
 // usedExtensions returns the extensions whose members a definition refers to.
 func (v *View) usedExtensions() map[string]bool {
 	q := v.qualifying(nil)
-	q.used[extension.Vector] = v.storesVectors()
+	maps.Copy(q.used, v.storedExtensions())
 	expr := func(text string, rel *catalog.Relation) {
 		if text != "" {
 			q.expr(text, rel)

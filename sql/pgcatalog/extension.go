@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/inverted"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -49,14 +50,27 @@ func (v *View) memberName(oid types.OID, name string, path []string) string {
 	return name
 }
 
-// storesVectors reports whether a column or a domain has a type of the extension vector.
-func (v *View) storesVectors() bool {
+// extensionsOfColumns returns the extensions whose types a column or a domain has, or whose operator
+// classes an index of the methods gin and gist has.
+func (v *View) extensionsOfColumns() map[string]bool {
+	used := map[string]bool{}
 	for r := range v.cat.Relations() {
-		if !r.Virtual && slices.ContainsFunc(r.Visible(), func(c *catalog.Column) bool { return extension.Of(c.Type.OID) != "" }) {
-			return true
+		if r.Virtual {
+			continue
+		}
+		for _, c := range r.Visible() {
+			used[extension.Of(c.Type.OID)] = true
+		}
+		for _, x := range r.Indexes {
+			for i := 0; i < len(x.Keys) && inverted.IsMethod(x.Method); i++ {
+				used[extension.Of(opclassOID(x.Method, x.Keys[i].OpClass, v.indexColumns(r, x)[i].Type.OID))] = true
+			}
 		}
 	}
-	return slices.ContainsFunc(v.cat.Domains(), func(d *catalog.Domain) bool { return extension.Of(d.Type.OID) != "" })
+	for _, d := range v.cat.Domains() {
+		used[extension.Of(d.Type.OID)] = true
+	}
+	return used
 }
 
 // bindEnv is the environment in which a text of the catalog is bound to learn what it refers to.
@@ -177,8 +191,8 @@ func (q *qualifying) name(name sql.Name, owner string) sql.Name {
 	return sql.Name{bare}
 }
 
-// compareAsArrays casts the vector operands of a comparison to real[], which orders alike. The
-// syntax of such a comparison has no place for the schema of its operator.
+// compareAsArrays casts the vector operands of a comparison to real[], which orders alike, and
+// those of other extensions to text. The syntax of such a comparison has no place for the schema of its operator.
 func (q *qualifying) compareAsArrays(comparison sql.Expr, operands ...*sql.Expr) {
 	owner := q.owner(comparison)
 	if q.schema("", owner) == "" {
@@ -186,16 +200,24 @@ func (q *qualifying) compareAsArrays(comparison sql.Expr, operands ...*sql.Expr)
 	}
 	compared := sql.TypeName{Name: sql.Name{q.calls[comparison].Args[0].Name()}, At: -1}
 	casts := []sql.TypeName{compared}
-	if compared.Name[0] != "vector" {
+	switch {
+	case owner != extension.Vector:
+		casts = append(casts, sql.TypeName{Name: sql.Name{"pg_catalog", "text"}, At: -1})
+	case compared.Name[0] != "vector":
 		casts = append(casts, sql.TypeName{Name: sql.Name{"vector"}, At: -1})
+		fallthrough
+	default:
+		casts = append(casts, sql.TypeName{Name: sql.Name{"pg_catalog", "float4"}, Dims: 1, At: -1})
 	}
-	casts = append(casts, sql.TypeName{Name: sql.Name{"pg_catalog", "float4"}, Dims: 1, At: -1})
 	for _, operand := range operands {
 		if _, row := (*operand).(*sql.RowExpr); row {
 			continue
 		}
 		for _, to := range casts {
 			*operand = &sql.Cast{Arg: *operand, Type: to, At: -1}
+		}
+		if owner == "citext" {
+			*operand = &sql.FuncCall{Name: sql.Name{"lower"}, Args: []sql.Expr{*operand}, At: -1}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package pgcatalog
 import (
 	"strings"
 
+	"github.com/heliosdb/helios/internal/inverted"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -23,6 +24,10 @@ var methods = []struct {
 }{
 	{heapOID, "heap", 't', 3},
 	{btreeOID, "btree", 'i', 330},
+	{783, "gist", 'i', 332},
+	{2742, "gin", 'i', 333},
+	{3580, "brin", 'i', 335},
+	{4000, "spgist", 'i', 334},
 	{hnswOID, "hnsw", 'i', 16604}, // hnswhandler
 	{ivfflatOID, "ivfflat", 'i', 16603},
 }
@@ -94,7 +99,7 @@ var opclassList = append([]opclass{
 	{10043, btreeOID, "varbit_ops", 2002, "varbit_ops", 1562, true},
 	{10044, btreeOID, "varchar_ops", 1994, "text_ops", types.TextOID, false},
 	{4218, btreeOID, "varchar_pattern_ops", 2095, "text_pattern_ops", types.TextOID, false},
-}, vectorClasses()...)
+}, append(invertedClasses(), vectorClasses()...)...)
 
 func (v *View) opclasses(emit func(fields)) {
 	for i := range opclassList {
@@ -124,6 +129,9 @@ func (v *View) opfamilies(emit func(fields)) {
 
 // opclassOID finds the class of an index key: the named one, or the standard one of the type.
 func opclassOID(method, name string, t types.OID) types.OID {
+	if c, err := inverted.Find(method, name, t); err == nil {
+		return c.OID
+	}
 	am := accessMethodOID(method)
 	name = name[strings.LastIndexByte(name, '.')+1:]
 	if name == "" {

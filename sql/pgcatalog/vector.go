@@ -6,21 +6,22 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// hasVector reports whether the catalogs show the members of the extension vector. Queries can
-// always use them; the catalogs show them after CREATE EXTENSION, or once a column needs its type.
-func (v *View) hasVector() bool {
-	_, created := v.cat.Extension(extension.Vector)
-	return created || v.storesVectors()
+// builtinSchema returns the schema of a built-in object, and whether the catalogs show it. Queries can
+// always use the members of vector and of the contrib extensions. The catalogs show them after CREATE
+// EXTENSION, or once a column or an index needs one.
+func (v *View) builtinSchema(oid types.OID) (schema types.OID, shown bool) {
+	owner := extension.Of(oid)
+	_, created := v.cat.Extension(owner)
+	return v.namespaceOID(v.builtinSchemaName(oid)), !hiddenUntilUsed(owner) || created || v.storedExtensions()[owner]
 }
 
-// builtinSchema returns the schema of a built-in object, and whether the catalogs show it.
-func (v *View) builtinSchema(oid types.OID) (schema types.OID, shown bool) {
-	return v.namespaceOID(v.builtinSchemaName(oid)), extension.Of(oid) != extension.Vector || v.showsVector()
+func hiddenUntilUsed(owner string) bool {
+	return owner == extension.Vector || extension.IsContrib(owner)
 }
 
 func (v *View) builtinSchemaName(oid types.OID) string {
 	owner := extension.Of(oid)
-	if _, created := v.cat.Extension(owner); created || owner == extension.Vector {
+	if _, created := v.cat.Extension(owner); created || hiddenUntilUsed(owner) {
 		return v.extensionSchema(owner)
 	}
 	return "pg_catalog"

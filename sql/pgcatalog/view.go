@@ -19,7 +19,7 @@ type View struct {
 
 	// These derive their results from the catalog once, on first use.
 	dumpView         func() (*View, error)
-	showsVector      func() bool
+	storedExtensions func() map[string]bool
 	foreignKeyed     func() map[types.OID]bool
 	constraintTables func() map[types.OID]*catalog.Relation
 	engineFunctions  func() []*builtin.Func
@@ -53,7 +53,7 @@ type Node interface {
 // New makes the view of a catalog.
 func New(cat *catalog.Catalog, node Node) *View {
 	v := &View{cat: cat, node: node}
-	v.dumpView, v.showsVector = sync.OnceValues(v.newDumpView), sync.OnceValue(v.hasVector)
+	v.dumpView, v.storedExtensions = sync.OnceValues(v.newDumpView), sync.OnceValue(v.extensionsOfColumns)
 	v.constraintTables, v.engineFunctions = sync.OnceValue(v.tablesByConstraint), sync.OnceValue(v.numberedFunctions)
 	v.foreignKeyed = sync.OnceValue(v.foreignKeyTables)
 	v.mu.rows = make(map[types.OID][]types.Row)

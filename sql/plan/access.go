@@ -17,6 +17,8 @@ func (e *estimator) chooseAccess(n Node) Node {
 	switch n := n.(type) {
 	case *Scan:
 		return e.reach(e.scanAccess(n))
+	case *Aggregate:
+		return countByIndex(e, n)
 	case *Join:
 		c := *n
 		if c.Probe = e.probe(n); c.Probe != nil {
@@ -151,6 +153,11 @@ func (e *estimator) byIndex(s *Scan) Node {
 		a.part = part
 		if _, cost := e.scanCost(s, a); known && (best == nil || cost < least) || !known && points > score {
 			best, score, least = a, points, cost
+		}
+	}
+	if a := invertedAccess(e, s); a != nil {
+		if _, cost := e.scanCost(s, a); best == nil || known && cost < least || !known && invertedPoints > score {
+			best = a
 		}
 	}
 	if best == nil {
@@ -336,6 +343,9 @@ func (s *Scan) unindexed() []Expr {
 	if a := s.Access; a != nil {
 		for _, k := range a.Prefix {
 			used[k.source] = true
+		}
+		for _, leaf := range a.Terms.leaves() {
+			used[leaf.source] = true
 		}
 		for _, b := range []*Bound{a.Low, a.High} {
 			if b != nil {

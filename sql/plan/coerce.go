@@ -195,7 +195,7 @@ func ResolveType(t sql.TypeName, cat *catalog.Catalog, searchPath []string) (typ
 	t.Name = inDatabase(cat, t.Name)
 	name := t.Name[len(t.Name)-1]
 	info := types.LookupName(name)
-	if info == nil || len(t.Name) > 1 && t.Name[0] != "pg_catalog" {
+	if !extension.HidesType(name) || len(t.Name) > 1 && t.Name[0] != "pg_catalog" {
 		if typ, ok, err := enumType(t, cat, searchPath); ok {
 			return typ, err
 		}

@@ -124,6 +124,7 @@ func (d *deparser) call(e *Call, cols []sql.Expr) sql.Expr {
 		// now(), current_user: of the session, and the same on every shard.
 		return d.known(e)
 	}
+	e = withConfig(e)
 	args := d.exprs(e.Args, cols)
 	switch {
 	case e.Op != "" && len(args) == 1:

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -11,7 +12,7 @@ import (
 
 // FindDomain finds the domain that a type's name means, nil for any other type.
 func FindDomain(t sql.TypeName, cat *catalog.Catalog, searchPath []string) *catalog.Domain {
-	if cat == nil || len(t.Name) == 0 || len(t.Name) == 1 && types.LookupName(t.Name[0]) != nil {
+	if cat == nil || len(t.Name) == 0 || len(t.Name) == 1 && extension.HidesType(t.Name[0]) {
 		return nil
 	}
 	d, _ := cat.Domain(searchPath, t.Name)

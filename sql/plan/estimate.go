@@ -206,7 +206,7 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 	if a == nil {
 		return 0, bytes/pageBytes*costPage + rows*(costRow+tests)
 	}
-	share, seeks := e.selectivity(n, a.part), 1.0
+	share, seeks := e.selectivity(n, a.part)*a.Terms.share(e, n), 1.0
 	for _, k := range a.Prefix {
 		share *= e.selectivity(n, k.source)
 		if k.Array != nil {

@@ -375,7 +375,7 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 	switch {
 	case n.Nearest != nil:
 		s.title, s.kind = "Nearest Scan on ", "Custom Scan"
-		if i := n.Nearest.Index; i != nil {
+		if i := n.nearestIndex(); i != nil {
 			s.title = "Nearest Scan using " + sql.QuoteIdent(i.Name) + " on "
 			s.about = append(s.about, property{name: "Index Name", value: i.Name})
 		}
@@ -397,7 +397,7 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 		if n.Access.Backward {
 			how, direction = "Index Scan Backward", "Backward"
 		}
-		s.title, s.kind = how+" using "+sql.QuoteIdent(n.Access.Index.Name)+" on ", "Index Scan"
+		s.title, s.kind = how+" using "+n.Access.indexNames()+" on ", "Index Scan"
 		s.about = append(s.about, property{name: "Scan Direction", value: direction}, property{name: "Index Name", value: n.Access.Index.Name})
 	}
 	s.about = append(s.about, x.table(n.Rel, n.Alias)...)
@@ -409,6 +409,9 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 	p := x.printer(n)
 	if n.Access != nil {
 		s.add("Index Cond", p.access(n, n.Access))
+		if r := n.Access.Ranking; r != nil && r.Func != nil {
+			s.add("Best by "+r.Func.Name, p.count(r.K))
+		}
 		if n.Access.First != nil {
 			s.add("First by Key", p.count(n.Access.First))
 		}

@@ -245,6 +245,9 @@ func (p *exprPrinter) count(e Expr) string {
 
 // access prints the conditions that an index scan uses.
 func (p *exprPrinter) access(n *Scan, a *Access) string {
+	if a.Inverted() {
+		return p.expr(a.Terms.expr())
+	}
 	var parts []string
 	name := func(i int) string {
 		k := a.Index.Keys[i]

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -41,13 +43,15 @@ func (b *binder) checkOverload(f *sql.FuncCall, fn *builtin.Func, args []Expr) e
 func (b *binder) builtinName(name sql.Name) (bare string, ok bool) {
 	name = inDatabase(b.env.Catalog, name)
 	bare, ok = bareName(name)
-	return bare, ok || len(name) == 2 && installedIn(b.env.Catalog, extension.OfFunction(bare), name[0])
+	return bare, ok || len(name) == 2 && slices.ContainsFunc(extension.OfFunction(bare), func(owner string) bool {
+		return installedIn(b.env.Catalog, owner, name[0])
+	})
 }
 
 // resolveOperator finds an operator, which schema qualifies unless it is empty. left is 0 for
 // a prefix operator.
 func (b *binder) resolveOperator(name, schema string, left, right types.OID) (*builtin.Operator, *builtin.Call, error) {
-	op, call, err := builtin.ResolveOperator(name, left, right)
+	op, call, err := findOperator(b.env.Catalog, name, left, right)
 	if schema != "" && !isSystemSchema(schema) && (err != nil || !installedIn(b.env.Catalog, extension.Of(op.OID), schema)) {
 		operands := schema + "." + name + " " + right.Name()
 		if left != 0 {
@@ -57,6 +61,23 @@ func (b *binder) resolveOperator(name, schema string, left, right types.OID) (*b
 	}
 	if err == nil {
 		b.env.Meanings.operator(op.Fn)
+	}
+	return op, call, err
+}
+
+// findOperator resolves an operator. One of a contrib extension that the database has not created is a
+// candidate only for that extension's types, or if no other exists: it would make '{}' ? 'a' ambiguous.
+func findOperator(cat *catalog.Catalog, name string, left, right types.OID) (*builtin.Operator, *builtin.Call, error) {
+	op, call, err := builtin.ResolveOperatorAmong(func(op *builtin.Operator) bool {
+		owner := extension.Of(op.OID)
+		if !extension.IsContrib(owner) || owner == extension.Of(left) || owner == extension.Of(right) || cat == nil {
+			return true
+		}
+		_, created := cat.Extension(owner)
+		return created
+	}, name, left, right)
+	if types.CodeOf(err) == "42883" {
+		return builtin.ResolveOperator(name, left, right)
 	}
 	return op, call, err
 }

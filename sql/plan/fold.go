@@ -72,7 +72,7 @@ const foldedMax = 64 << 10
 
 func isLong(v types.Value) bool {
 	switch v.Kind() {
-	case types.KindText, types.KindJSONB:
+	case types.KindText, types.KindCIText, types.KindJSONB:
 		return len(v.AsText()) > foldedMax
 	case types.KindBytes:
 		return len(v.AsBytes()) > foldedMax

@@ -9,7 +9,7 @@ import (
 // distanceOps are the operators of a nearest-neighbour search.
 var distanceOps = map[string]bool{"<->": true, "<#>": true, "<=>": true, "<+>": true, "<~>": true, "<%>": true}
 
-// nearest marks the scan under a sort by distance; it gives the sort's input.
+// nearest marks the scan under a sort by distance or by a text rank; it gives the sort's input.
 func (e *estimator) nearest(s *Sort, l *Limit) Node {
 	key, in := s.Keys[0], s.Input
 	var between []*Project
@@ -26,13 +26,14 @@ func (e *estimator) nearest(s *Sort, l *Limit) Node {
 	if !ok {
 		return s.Input
 	}
-	k := e.knnBy(key, scan)
-	if k == nil {
+	marked := *scan
+	if k := e.knnBy(key, scan); k != nil {
+		k.K, k.Share = limitBound(l), e.selectivity(scan, scan.Filter)
+		marked.Nearest, marked.Reach = k, nil
+		marked.Access = sparseAccess(e, &marked)
+	} else if marked.Access = rankText(e, scan, key, limitBound(l), len(s.Keys) > 1); marked.Access == nil {
 		return s.Input
 	}
-	k.K, k.Share = limitBound(l), e.selectivity(scan, scan.Filter)
-	marked := *scan
-	marked.Nearest, marked.Reach = k, nil
 	var out Node = &marked
 	for i := len(between) - 1; i >= 0; i-- {
 		out = &Project{out, between[i].Exprs, between[i].Columns}

@@ -125,6 +125,12 @@ type Access struct {
 	// First, when not nil, says how many rows are wanted, the first ones in the order of the
 	// index: a source may leave out others. It may give them in any order.
 	First Expr
+
+	// These replace the key ranges if Index is inverted. With Counts the scan is the input of
+	// bm25_statistics, which a source may compute from the postings of that key.
+	Terms   *TermCond
+	Ranking *Ranking
+	Counts  *TermKey
 }
 
 // KeyCond says that a key column equals one of Values or, when Array is set, one of

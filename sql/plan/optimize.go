@@ -14,7 +14,7 @@ func (b *binder) optimize(root Node) Node {
 	root = b.foldNode(root)
 	root = inlineCTEs(root)
 	l := &lifter{b: b}
-	root = b.rewrite(l.lift(root))
+	root = b.rewrite(l.lift(rewriteTextSearch(l, root)))
 	if len(l.plans) == 0 {
 		return root
 	}

@@ -221,6 +221,7 @@ func (a *Access) mapExprs(f func(Expr) Expr) *Access {
 		return &Bound{f(b.Value), b.Inclusive, b.source}
 	}
 	c.Low, c.High = bound(a.Low), bound(a.High)
+	c.Terms, c.Ranking = a.Terms.mapExprs(f), a.Ranking.mapExprs(f)
 	if a.First != nil {
 		c.First = f(a.First)
 	}

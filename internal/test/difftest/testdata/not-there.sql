@@ -3,13 +3,9 @@
 SELECT lo_get(1);
 --@ differs: there are no large objects
 SELECT lo_unlink(oid) FROM pg_database WHERE false;
---@ differs: there is no text search
 SELECT to_tsquery('english', 'cat') IS NULL;
---@ differs: there is no text search
 SELECT ts_rank(to_tsvector('a cat'), plainto_tsquery('cat')) > 0;
---@ differs: there is no text search
 SELECT 'a cat'::tsvector;
---@ differs: there is no text search
 CREATE TABLE doc (body tsvector);
 --@ differs: there are no multiranges
 SELECT int4multirange(int4range(1, 3));

@@ -81,17 +81,11 @@ CREATE TABLE part (id int, day date) PARTITION BY RANGE (day);
 CREATE TABLE kid () INHERITS (jobs);
 --@ differs: exclusion constraints are not there
 CREATE TABLE stay (during tstzrange, EXCLUDE USING gist (during WITH &&));
---@ differs: text search is not there
 SELECT to_tsvector('english', 'the cats');
---@ differs: the extension is not there
 CREATE EXTENSION IF NOT EXISTS pgcrypto;
---@ differs: the extension is not there
 CREATE EXTENSION IF NOT EXISTS citext;
---@ differs: gin is not there
 CREATE INDEX ON doc USING gin (body);
---@ differs: gin is not there
 CREATE INDEX ON doc USING gin (body jsonb_path_ops);
---@ differs: brin is not there
 CREATE INDEX ON jobs USING brin (at);
 CREATE TABLE fresh (LIKE jobs INCLUDING ALL, more int);
 INSERT INTO fresh (id) VALUES (1) RETURNING state, tries;

@@ -1,0 +1,228 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/postings"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+var _ exec.TermCounter = (*source)(nil)
+
+// invertedScan reads the rows that inverted indexes propose. They come in key order, so one
+// iterator steps through the table.
+type invertedScan struct {
+	candidates *postings.Reader
+	rows       *txn.Reader
+}
+
+// openInverted returns nil if the indexes exclude no row.
+func openInverted(ctx context.Context, env *exec.Env, c *scan) (*invertedScan, error) {
+	candidates, err := postings.Open(ctx, env, c.s.view(), c.n, c.units.has)
+	if candidates == nil {
+		return nil, sqlError(err)
+	}
+	return &invertedScan{candidates, c.s.view().Reader()}, nil
+}
+
+// next returns the stored form of the next candidate.
+func (v *invertedScan) next(ctx context.Context) (txn.Row, bool, error) {
+	for ctx.Err() == nil {
+		key, err := v.candidates.Next(ctx)
+		if key == nil {
+			return txn.Row{}, false, err
+		}
+		if row, ok, err := v.rows.Get(key); ok || err != nil {
+			return row, ok, err
+		}
+	}
+	return txn.Row{}, false, context.Cause(ctx)
+}
+
+func (v *invertedScan) close() error {
+	if v == nil {
+		return nil
+	}
+	return cmp.Or(v.candidates.Close(), v.rows.Close())
+}
+
+// countCandidates counts the rows that an access path by inverted indexes proposes, up to limit.
+func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int) (n int, err error) {
+	one := *c.n
+	one.Access = a
+	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has)
+	if candidates == nil {
+		return limit, sqlError(err)
+	}
+	for ; n < limit; n++ {
+		var key []byte
+		if key, err = candidates.Next(ctx); key == nil {
+			break
+		}
+	}
+	return n, sqlError(cmp.Or(err, candidates.Close()))
+}
+
+// CountTerms answers bm25_statistics from the postings of the units that the statement reads.
+func (s *source) CountTerms(ctx context.Context, n *plan.Scan, query types.Value) (types.Value, bool, error) {
+	c, err := s.prepare(ctx, n, nil)
+	if err != nil {
+		return types.Null, false, err
+	}
+	v, ok, err := c.t.terms.Statistics(ctx, s.view(), *n.Access.Counts, query, c.units.list)
+	return v, ok, cmp.Or(sqlError(err), s.r.check(), s.kept(c.units))
+}
+
+// replacePostings updates the inverted indexes for a row that keeps its key.
+func replacePostings(tx *txn.Tx, t *table, unit uint32, old, row types.Row) error {
+	put, deleted, err := t.ChangedPostings(unit, old, row)
+	for i := 0; i < len(deleted) && err == nil; i++ {
+		err = tx.Delete(deleted[i].Key)
+	}
+	if err != nil {
+		return err
+	}
+	return putEntries(tx, put)
+}
+
+// putEntries writes entries of B-trees and inverted indexes.
+func putEntries(tx *txn.Tx, entries []tablecodec.Entry) (err error) {
+	for i := 0; i < len(entries) && err == nil; i++ {
+		err = tx.Put(entries[i].Key, entries[i].Value)
+	}
+	return err
+}
+
+// copiedPostings maintains the postings of row versions that another shard sends. A B-tree keeps the
+// entries of replaced versions, and its readers skip them. Postings are also counted and scored without
+// their rows, so each must end at the time of the version that replaces it, in whatever order versions arrive.
+type copiedPostings struct {
+	locker  txn.ID
+	pending map[string][]storage.Version // the versions in the batch, by row key
+}
+
+func (p *copiedPostings) add(ctx context.Context, a *arrival, v storage.Version) error {
+	t := a.last.table
+	if slices.ContainsFunc(t.Inverted, func(x *tablecodec.Index) bool { return x.Filling }) {
+		// A backfill must not commit the postings of an older version after this one has been stored.
+		if err := a.s.locks.Acquire(ctx, p.locker, string(v.Key), txn.Update, txn.Block, 0); err != nil {
+			return err
+		}
+	}
+	previous, next, err := p.neighbours(a.s, v)
+	if err != nil {
+		return err
+	}
+	for _, x := range t.Inverted {
+		before, own, after := postingsOf(ctx, a, x, previous), postingsOf(ctx, a, x, v), postingsOf(ctx, a, x, next)
+		times := []hlc.Timestamp{v.Time}
+		if len(before) > 0 && next.Time == 0 {
+			// A backfill has written the previous version's postings at its own time, which can be later.
+			filled, err := versionsOf(a.s, before[0].Key)
+			if err != nil {
+				return err
+			}
+			if len(filled) > 0 && filled[0].Time > v.Time {
+				times = append(times, filled[0].Time)
+			}
+		}
+		for _, at := range times {
+			putPostings(&a.b, own, at, false)
+			putPostings(&a.b, tablecodec.Without(before, own), at, true)
+		}
+		if next.Time != 0 {
+			putPostings(&a.b, tablecodec.Without(own, after), next.Time, true)
+		}
+	}
+	return nil
+}
+
+// neighbours records a version, and returns those of its row that are just before and after it. Their
+// time is 0 if there is none.
+func (p *copiedPostings) neighbours(s *Shard, v storage.Version) (previous, next storage.Version, err error) {
+	known, ok := p.pending[string(v.Key)]
+	if !ok {
+		known, err = versionsOf(s, v.Key)
+	}
+	for _, other := range known {
+		if other.Time < v.Time && other.Time > previous.Time {
+			previous = other
+		} else if other.Time > v.Time && (next.Time == 0 || other.Time < next.Time) {
+			next = other
+		}
+	}
+	if p.pending == nil {
+		p.pending = map[string][]storage.Version{}
+	}
+	p.pending[string(v.Key)] = append(known, v)
+	return previous, next, err
+}
+
+// versionsOf returns the stored versions of a key, newest first.
+func versionsOf(s *Shard, key []byte) (out []storage.Version, err error) {
+	it := s.store().Versions(storage.Export{Lo: key, Hi: append(slices.Clone(key), 0), Base: true})
+	defer it.Close()
+	for it.Next() {
+		v := it.Version()
+		v.Key, v.Value = key, slices.Clone(v.Value)
+		out = append(out, v)
+	}
+	return out, it.Err()
+}
+
+// postingsOf returns the postings of a row version in one index. One that cannot be read or indexed has
+// none; see tablecodec.Table.EntriesOfCopy.
+func postingsOf(ctx context.Context, a *arrival, x *tablecodec.Index, v storage.Version) []tablecodec.Entry {
+	if v.Time == 0 || v.Tombstone {
+		return nil
+	}
+	t, err := a.s.tableThen(ctx, a.last.table, v.Time)
+	if err != nil || t.Index(x.OID) == nil {
+		return nil
+	}
+	row, err := t.Decode(v.Value, nil)
+	if err != nil {
+		return nil
+	}
+	entries, _ := t.AppendEntries(nil, t.Index(x.OID), tablecodec.UnitOfRowKey(v.Key), row)
+	return entries
+}
+
+func putPostings(b *storage.Batch, entries []tablecodec.Entry, at hlc.Timestamp, deleted bool) {
+	for _, e := range entries {
+		if deleted {
+			e.Value = nil
+		}
+		b.PutVersion(storage.Version{Key: e.Key, Value: e.Value, Time: at, WriteTime: at, Tombstone: deleted})
+	}
+}
+
+// extraPostings counts the postings that belong to no row.
+func (c *checking) extraPostings(ctx context.Context) error {
+	for _, x := range c.t.Inverted {
+		found, prefix := c.found.Index(x.OID), tablecodec.IndexPrefix(x.OID)
+		if found.Filling {
+			continue
+		}
+		it, stored := c.s.r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false), int64(0)
+		for it.Next() && ctx.Err() == nil {
+			if row := tablecodec.PostingRow(it.Version().Key); len(row) < 4 || c.units.has(binary.BigEndian.Uint32(row)) {
+				stored++
+			}
+		}
+		if err := cmp.Or(it.Err(), it.Close(), context.Cause(ctx)); err != nil {
+			return err
+		}
+		found.Extra = max(0, stored-c.postings[x.OID])
+	}
+	return nil
+}

@@ -1,0 +1,87 @@
+package ddl
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/inverted"
+	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// invertedOptions are PostgreSQL's storage parameters. None has an effect: postings are written in
+// the row's transaction.
+var invertedOptions = map[string]map[string]bounds{
+	"gin":    {"fastupdate": {}, "gin_pending_list_limit": {64, 1<<31 - 1}},
+	"gist":   {"fillfactor": {10, 100}, "buffering": {}},
+	"spgist": {"fillfactor": {10, 100}},
+	"brin":   {"pages_per_range": {1, 131072}, "autosummarize": {}},
+}
+
+func checkInvertedKey(method string, t types.Type, k *sql.IndexKey) error {
+	if k.Desc || k.NullsFirst || k.NullsLast {
+		return types.Errorf("0A000", "access method %q does not support ASC/DESC options", method)
+	}
+	class := ""
+	if len(k.OpClass) > 0 {
+		class = k.OpClass[len(k.OpClass)-1]
+	}
+	_, err := inverted.Find(method, class, t.OID)
+	return err
+}
+
+// checkInvertedIndex checks an index of the methods gin, gist, spgist and brin, and decides whether
+// it has postings. A GiST index has them if it serves the operators of a GIN class.
+func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation, x *catalog.Index, keyTypes []types.Type) error {
+	switch {
+	case s.Unique:
+		return types.Errorf("0A000", "access method %q does not support unique indexes", s.Method)
+	case len(s.Include) > 0 && (s.Method == "gin" || s.Method == "brin"):
+		return types.Errorf("0A000", "access method %q does not support included columns", s.Method)
+	case len(s.Keys) > 1 && s.Method == "spgist":
+		return types.Errorf("0A000", "access method %q does not support multicolumn indexes", s.Method)
+	}
+	a.needs(protocol.Extensible)
+	x.Inverted = s.Method == "gin"
+	for i, k := range x.Keys {
+		x.Inverted = x.Inverted || inverted.KindOf(x.Method, k.OpClass, keyTypes[i].OID) > inverted.Scalar
+	}
+	if !x.Inverted {
+		a.notice("00000", "index %q exists only in the catalog: queries scan %q, or use its other indexes", x.Name, table.Name)
+	} else if s.Method != "gin" {
+		a.notice("00000", "index %q is built as gin, which answers the same conditions but does not order by distance", x.Name)
+	}
+	return checkIndexOptions(s.Options, invertedOptions[s.Method])
+}
+
+// invertSparse makes an index over sparse vectors an inverted one. Other indexes stay as they are.
+func (a *applier) invertSparse(x *catalog.Index) {
+	class := sqlName(x.Keys[0].OpClass)
+	if class != nil && vectorClasses[x.Method][class[len(class)-1]] == types.SparsevecOID {
+		a.needs(protocol.Extensible)
+		x.Inverted = true
+	}
+}
+
+// needsType requires the protocol version in which all processes know a type.
+func (a *applier) needsType(t types.Type) {
+	search := []types.OID{types.TSVectorOID, types.TSQueryOID, types.RegconfigOID, types.RegdictionaryOID, types.CITextOID, types.HstoreOID}
+	if slices.Contains(search, cmp.Or(types.ElemOf(t.OID), t.OID)) {
+		a.needs(protocol.Extensible)
+	}
+}
+
+// needsFor requires the protocol version in which all processes can evaluate a stored expression.
+func (a *applier) needsFor(e plan.Expr) {
+	plan.Walk(e, func(e plan.Expr) bool {
+		if call, ok := e.(*plan.Call); ok && extension.IsContrib(extension.Of(call.Fn.OID)) {
+			a.needs(protocol.Extensible)
+		}
+		a.needsType(e.Type())
+		return true
+	})
+}

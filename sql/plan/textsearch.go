@@ -1,0 +1,266 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// This file has the rewrites that bring the usual forms of text search queries into the one that an
+// index can serve: a bounded sort over a scan whose filter compares with a constant query.
+
+// inlineQueries removes the join from "FROM documents, to_tsquery(…) q".
+func inlineQueries(n Node) Node {
+	n = withInputs(n, inlineQueries)
+	j, ok := n.(*Join)
+	if !ok || j.Kind != InnerJoin || len(j.Args) > 0 || len(j.Keys) > 0 {
+		return n
+	}
+	hasQuery := func(row []Expr) bool {
+		return slices.ContainsFunc(row, func(e Expr) bool { return e.Type().OID == types.TSQueryOID })
+	}
+	p := &Project{Columns: j.Columns}
+	if row, ok := constantRow(j.Right); ok && hasQuery(row) {
+		p.Input, p.Exprs = j.Left, append(columnsFrom(j.Left), row...)
+	} else if row, ok := constantRow(j.Left); ok && hasQuery(row) {
+		p.Input, p.Exprs = j.Right, append(row, columnsFrom(j.Right)...)
+	} else {
+		return n
+	}
+	return filtered(p, conjuncts(j.Cond))
+}
+
+// constantRow returns the expressions of a plan that has exactly one row, of values that are
+// constant during a statement.
+func constantRow(n Node) (row []Expr, ok bool) {
+	switch n := n.(type) {
+	case *Values:
+		if ok = len(n.Rows) == 1 && n.Given == nil; ok {
+			row = slices.Clone(n.Rows[0])
+		}
+	case *FuncScan:
+		row, ok = slices.Clone(n.Funcs), !n.Ordinality && len(n.Columns) == 1 && n.Funcs[0].Type().OID == types.TSQueryOID
+	case *Project:
+		var below []Expr
+		below, ok = constantRow(n.Input)
+		for _, e := range n.Exprs {
+			if ok = ok && !swells(e, below); ok {
+				row = append(row, substitute(e, below))
+			}
+		}
+	}
+	return row, ok && !slices.ContainsFunc(row, func(e Expr) bool { return !OneValue(e) })
+}
+
+// limitRanks moves a LIMIT below rank(), dense_rank() or row_number() over the same order. The first
+// rows have the same ranks without the others, so each half of a rank fusion reads only its best rows.
+func limitRanks(n Node) Node {
+	n = withInputs(n, limitRanks)
+	l, ok := n.(*Limit)
+	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(limitBound(l)) {
+		return n
+	}
+	s, ok := belowProjects(l.Input).(*Sort)
+	if !ok {
+		return n
+	}
+	keys, in := s.Keys, s.Input
+	for p, ok := in.(*Project); ok; p, ok = in.(*Project) {
+		if keys, ok = throughProject(keys, p); !ok {
+			return n
+		}
+		in = p.Input
+	}
+	w, ok := in.(*WindowAgg)
+	if !ok {
+		return n
+	}
+	if keys = keysBelowRanks(w, keys); keys == nil {
+		return n
+	}
+	limited := *w
+	limited.Input = firstRowsBy(w.Input, keys, limitBound(l))
+	var replace func(Node) Node
+	replace = func(n Node) Node {
+		if n == in {
+			return &limited
+		}
+		return withInputs(n, replace)
+	}
+	return replace(n)
+}
+
+func belowProjects(n Node) Node {
+	for p, ok := n.(*Project); ok; p, ok = n.(*Project) {
+		n = p.Input
+	}
+	return n
+}
+
+// keysBelowRanks returns sort keys over a window's output as keys over its input, or nil if a limit
+// cannot move below the window. Sorts by the distance of vectors themselves are left to widen.
+func keysBelowRanks(w *WindowAgg, keys []SortKey) []SortKey {
+	other := func(f WindowCall) bool { return f.Name != "rank" && f.Name != "dense_rank" && f.Name != "row_number" }
+	if len(w.Partition) > 0 || len(w.Order) == 0 || slices.ContainsFunc(w.Funcs, other) {
+		return nil
+	}
+	width := len(w.Input.Cols())
+	_, first, _ := traceToScan(w.Input, w.Order[0].Expr)
+	_, _, text := textScore(first)
+	if c, ok := keys[0].Expr.(*Column); ok && c.Index >= width && !keys[0].Desc {
+		if _, distance := scoreOf(first); !text && !distance {
+			return nil
+		}
+		keys = slices.Concat(w.Order, keys[1:])
+	} else if !text || len(keys) < len(w.Order) {
+		return nil
+	}
+	for i, k := range keys {
+		if fixed(k.Expr) || !readsBetween(k.Expr, 0, width) {
+			return nil
+		}
+		if i < len(w.Order) && (Key(k.Expr) != Key(w.Order[i].Expr) || k.Desc != w.Order[i].Desc || k.NullsFirst != w.Order[i].NullsFirst) {
+			return nil
+		}
+	}
+	return keys
+}
+
+// firstRowsBy returns the first rows of a plan. It sorts by columns, because a router merges only those.
+func firstRowsBy(n Node, keys []SortKey, count Expr) Node {
+	p, width := passThrough(n), len(n.Cols())
+	p.Columns, keys = slices.Clone(p.Columns), slices.Clone(keys)
+	for i, k := range keys {
+		keys[i].Expr = &Column{len(p.Exprs), k.Expr.Type(), ""}
+		p.Exprs, p.Columns = append(p.Exprs, k.Expr), append(p.Columns, Col{Name: "?column?", Type: k.Expr.Type()})
+	}
+	out := passThrough(&Limit{Input: &Sort{Input: p, Keys: keys}, Count: count})
+	out.Exprs, out.Columns = out.Exprs[:width], out.Columns[:width]
+	return out
+}
+
+// traceToScan rewrites an expression over the rows of n as one over the scan that its columns come
+// from. The scan is nil if it then reads no column; ok is false if they have no single source.
+func traceToScan(n Node, e Expr) (s *Scan, traced Expr, ok bool) {
+	if !readsColumn(e) {
+		return nil, e, true
+	}
+	switch n := n.(type) {
+	case *Scan:
+		return n, e, true
+	case *Project:
+		if !swells(e, n.Exprs) {
+			return traceToScan(n.Input, substitute(e, n.Exprs))
+		}
+	case *CTEScan:
+		if n.CTE.Recursive == nil {
+			return traceToScan(n.CTE.Plan, e)
+		}
+	case *Filter, *Sort, *Limit, *Distinct, *Lock, *WindowAgg, *ProjectSet, *Join:
+		in := n.Inputs()
+		width := len(in[0].Cols())
+		if readsBetween(e, 0, width) {
+			return traceToScan(in[0], e)
+		}
+		if j, ok := n.(*Join); ok && !j.Lateral && readsBetween(e, width, width+len(j.Right.Cols())) {
+			return traceToScan(j.Right, shift(e, -width))
+		}
+	}
+	return nil, e, false
+}
+
+// statistician gives each call of bm25(vector, query) a third argument: the statistics of the table
+// that the vector comes from. They are an aggregate over all shards, so scores do not depend on placement.
+type statistician struct {
+	lifter *lifter
+	known  map[string]Expr
+}
+
+func (st *statistician) node(n Node) Node {
+	if !st.lifter.b.budget.spend() {
+		return n
+	}
+	n = mapSubPlans(withInputs(n, st.node), st.node)
+	switch n.(type) {
+	case *Project, *Filter, *Sort, *WindowAgg, *Aggregate:
+		var rewrite func(Expr) Expr
+		rewrite = func(e Expr) Expr { return st.call(n.Inputs()[0], mapArgs(e, rewrite)) }
+		return withExprs(n, rewrite)
+	}
+	return n
+}
+
+func (st *statistician) call(in Node, e Expr) Expr {
+	c, ok := e.(*Call)
+	if !ok || !isTableBM25(c.Fn) {
+		return e
+	}
+	s, vector, _ := traceToScan(in, c.Args[0])
+	_, query, _ := traceToScan(in, c.Args[1])
+	if s == nil || readsColumn(query) || hasOuter(query) || hasOuter(vector) || isVolatile(query) || fixed(vector) {
+		return e // the function reports it
+	}
+	array := types.T(types.ArrayOf(types.Int8OID))
+	name := itoa(int(s.Rel.OID)) + " " + Key(remap(vector, func(i int) int { return s.Attrs[i] })) + " " + Key(query)
+	if st.known[name] == nil {
+		count := AggCall{Agg: builtin.AggregateOf(builtin.FuncsByName("bm25_statistics")[0].OID), Args: []Expr{vector, query}, Typ: array}
+		all := &Scan{Rel: s.Rel, Alias: s.Alias, Attrs: s.Attrs, Columns: s.Columns}
+		plan := &Aggregate{Input: all, Aggs: []AggCall{count}, Columns: []Col{{Name: count.Agg.Name, Type: array}}}
+		st.known[name] = st.lifter.value(&SubPlan{Kind: ScalarPlan, Plan: st.lifter.lift(plan), Typ: array})
+	}
+	return &Call{Fn: builtin.FuncsByName("bm25")[1], Args: []Expr{c.Args[0], c.Args[1], st.known[name]}, Typ: c.Typ}
+}
+
+func isTableBM25(fn *builtin.Func) bool {
+	return fn.Name == "bm25" && fn.OID == builtin.FuncsByName("bm25")[0].OID
+}
+
+// searchesText reports whether a plan has a tsquery or a window function, without which the rewrites
+// of this file change nothing.
+func searchesText(n Node) (found bool) {
+	EachNode(n, func(n Node) bool {
+		_, window := n.(*WindowAgg)
+		eachExpr(n, func(e Expr) {
+			found = found || anyExpr(e, func(e Expr) bool { return e.Type().OID == types.TSQueryOID })
+		})
+		found = found || window
+		return !found
+	})
+	return found
+}
+
+// rewriteTextSearch applies the rewrites of this file.
+func rewriteTextSearch(l *lifter, root Node) Node {
+	if !searchesText(root) {
+		return root
+	}
+	root = l.b.deep(l.b.deep(root, inlineQueries), limitRanks)
+	return (&statistician{l, map[string]Expr{}}).node(root)
+}
+
+// withConfig returns a call that depends on default_text_search_config with that configuration as
+// an argument. The router then sends its session's along, which shards do not know.
+func withConfig(e *Call) *Call {
+	named := func(name string, args ...Expr) *Call {
+		call, err := builtin.Resolve(name, typeOIDs(args))
+		if err != nil {
+			return e
+		}
+		return &Call{Fn: call.Func, Args: args, Typ: types.T(call.Ret)}
+	}
+	if e.Fn.Volatility != 's' || builtin.FuncByOID(e.Fn.OID) == nil {
+		return e
+	}
+	switch e.Fn.Name {
+	case "ts_match_tt", "ts_match_tq":
+		config, query := named("get_current_ts_config"), e.Args[1]
+		if e.Fn.Name == "ts_match_tt" {
+			query = named("plainto_tsquery", config, query)
+		}
+		return named("ts_match_vq", named("to_tsvector", config, e.Args[0]), query)
+	case "to_tsvector", "json_to_tsvector", "jsonb_to_tsvector", "to_tsquery", "plainto_tsquery", "phraseto_tsquery", "websearch_to_tsquery", "ts_headline":
+		return named(e.Fn.Name, append([]Expr{named("get_current_ts_config")}, e.Args...)...)
+	}
+	return e
+}
