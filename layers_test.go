@@ -71,13 +71,14 @@ var layers = map[string]layer{
 
 	"internal/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
-	"placement": {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
-	"sql/plan":  {3, []string{"internal/inverted", "internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
-	"reshard":   {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
+	"placement":        {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
+	"sql/plan":         {3, []string{"internal/inverted", "internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
+	"internal/plpgsql": {3, []string{"sql/builtin", "sql/catalog", "sql", "types"}},
+	"reshard":          {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
-	"sql/exec":      {4, []string{"sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog": {4, []string{"internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/exec":      {4, []string{"internal/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"sql/ddl":       {4, []string{"internal/plpgsql", "sql/builtin", "internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog": {4, []string{"internal/plpgsql", "internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
@@ -89,6 +90,7 @@ var layers = map[string]layer{
 	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
+		"internal/plpgsql",
 		"internal/routers", "internal/sqlmetrics", "internal/sqltext", "internal/stmtlog", "internal/stmtstats",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},

@@ -109,6 +109,9 @@ func (s *statement) watchedBy(cancel context.CancelCauseFunc) (done func()) {
 		s.t.s.writes.Store(around)
 		if s.t.seq != 0 {
 			s.r.watched.remove(s.t.gid())
+			if around != nil {
+				around.watch()
+			}
 		}
 	}
 }
@@ -559,8 +562,8 @@ func (s *statement) undo(ctx context.Context, keepLocks bool) bool {
 }
 
 // releaseMarks forgets the savepoints that the statement made for itself.
-func (s *statement) releaseMarks() {
-	for _, l := range s.t.links {
+func (t *Tx) releaseMarks() {
+	for _, l := range t.links {
 		if l.marked {
 			l.marked = false
 			l.queued = append(l.queued, "RELEASE SAVEPOINT "+twophase.StatementMark)

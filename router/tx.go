@@ -120,7 +120,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		if s.t != nil || !t.o.Alone { // others may still be read
 			s = &statement{}
 		}
-		s.t, s.r, s.q, s.env, s.gather, s.patient = t, t.r, d, env, tries.pin, tries.patient
+		s.t, s.r, s.q, s.env, s.gather, s.patient = t, t.r, d, env, tries.pin || env.Nested != nil && !d.ReadOnly || d.Nests && d.Volatile, tries.patient || d.Nests
 		t.running = s
 		cat := t.Catalog()
 		res, err := s.runWatched(ctx)
@@ -146,6 +146,9 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 				return exec.Changed(s.q, d.rows), nil
 			}
 			return nil, err
+		}
+		if !env.Nested.Repeatable() && d.Volatile || !env.Nested.Repeatable() && !d.ReadOnly { // the session undoes what its routines did
+			return nil, session.Replan(public(err))
 		}
 	}
 }
@@ -194,6 +197,9 @@ func (t *Tx) verdictOn(s *statement, err error) verdict {
 
 // retry undoes a failed attempt and waits for what it needs; the error ends the statement.
 func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) error {
+	if s.env.Nested.Final() {
+		return err
+	}
 	if errors.Is(err, errTooBig) {
 		a.pin = true
 		return nil
@@ -222,7 +228,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
-	if !s.undo(ctx, v == newer) {
+	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer) {
 		return public(err)
 	}
 	if v == staleMade && s.mode == fixed && s.q.ReadOnly && t.draft == nil && (t.shown || t.replans >= 2) {
@@ -337,10 +343,8 @@ func (t *Tx) replanThen(ctx context.Context, cause error) error {
 
 // EndStatement notes that a statement is over.
 func (t *Tx) EndStatement(error) {
-	if s := t.running; s != nil {
-		s.releaseMarks()
-		t.running = nil
-	}
+	t.releaseMarks()
+	t.running = nil
 }
 
 // Savepoint notes a savepoint; shards hear of it with the next statement they get.
@@ -355,6 +359,9 @@ func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 	i := t.findSavepoint(name)
 	if i < 0 {
 		return types.Errorf("3B001", "savepoint \"%s\" does not exist", name)
+	}
+	for _, l := range t.links { // a statement whose function has caught an error reads on
+		_ = l.free() // its stream reports the error
 	}
 	t.closeStreams()
 	t.running = nil

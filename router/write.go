@@ -498,7 +498,7 @@ func (s *statement) oneWriter(n plan.Node) bool { return s.q == nil || s.q.Root 
 // oneBatch tells whether an INSERT hands all its rows to one call and computes nothing
 // afterwards that could fail.
 func oneBatch(n *plan.Insert, root plan.Node) bool {
-	if root != plan.Node(n) {
+	if root != plan.Node(n) || n.Triggers != nil && n.Triggers.Nests {
 		return false
 	}
 	for _, e := range n.Returning {

@@ -22,7 +22,9 @@ type asked struct {
 
 // Asked is the value of AskedSetting for a statement of the session.
 func (i *Info) Asked(b *builtin.Context) string {
-	text, err := json.Marshal(asked{b.SessionUser, b.TxnStart, b.Now, i.values().custom()})
+	custom := i.values().custom()
+	custom["check_function_bodies"] = "off" // the router has checked them
+	text, err := json.Marshal(asked{b.SessionUser, b.TxnStart, b.Now, custom})
 	if err != nil {
 		panic(err) // a struct of texts and times has a JSON form
 	}

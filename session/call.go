@@ -43,6 +43,11 @@ func (s *Session) callTypes(x *sql.Call, declared []types.OID) []types.OID {
 
 // call is CALL. The procedure runs outside a transaction block.
 func (s *Session) call(ctx context.Context, x *sql.Call, po *portal, w pgwire.ResultWriter) (string, error) {
+	if call, err := bindProcedure(s, x, po.statement); err != nil {
+		return "", err
+	} else if call != nil {
+		return "CALL", callProcedure(ctx, s, x, call, po, w)
+	}
 	if err := s.outsideBlock("CALL"); err != nil {
 		return "", err
 	}

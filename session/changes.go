@@ -26,7 +26,7 @@ type tableChanges struct {
 
 // changed notes what a statement has done to a table, and to its database as a whole.
 func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
-	if rel.Local() || rows == 0 {
+	if rel.Local() || rows == 0 || rel.Kind != catalog.KindTable {
 		return
 	}
 	h, all, statistics := s.host, s.counts, s.engine.Catalog().Statistics(rel.OID)

@@ -56,6 +56,9 @@ func (s *Session) deferrable(name sql.Name) ([]*catalog.Constraint, error) {
 	for _, schema := range schemas {
 		var found []*catalog.Constraint
 		for rel := range s.catalog().Relations() {
+			if t, ok := rel.Trigger(bare); ok && rel.Schema == schema && t.Deferrable {
+				found = append(found, t.AsConstraint())
+			}
 			for i := range rel.Constraints {
 				if c := &rel.Constraints[i]; rel.Schema == schema && c.Name == bare {
 					if !c.Deferrable {

@@ -171,7 +171,9 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	if err := s.mayWrite("COPY FROM"); err != nil {
 		return "", err
 	}
-	s.tx.only = s.tx.only && !plansCopy(s) // no batch may commit by itself
+	if rel, err := s.relation(s.catalog(), x.Table); err == nil && plansCopy(s, rel, x.Where) {
+		s.tx.only = false // no batch may commit by itself
+	}
 	tx, err := s.begun(ctx)
 	if err != nil {
 		return "", err
@@ -224,7 +226,7 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	}
 	tx.EndStatement(err)
 	if err == nil {
-		err = s.watchKeys(ctx, env.Log)
+		err = endCopy(ctx, s, load.sink, env.Log)
 	}
 	return tagCount("COPY", n), err
 }

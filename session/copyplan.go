@@ -11,7 +11,7 @@ import (
 )
 
 // plannedSink stores the rows of COPY FROM by an INSERT that the session plans. The engines' own
-// sinks know nothing of the session's replication role.
+// sinks know nothing of triggers, functions that run statements, or the replication role.
 type plannedSink struct {
 	session *Session
 	table   types.OID
@@ -22,20 +22,34 @@ type plannedSink struct {
 	rows    int64
 }
 
-// openCopy returns the sink for the rows of COPY FROM.
+// openCopy returns the sink for the rows of COPY FROM, and fires the BEFORE STATEMENT triggers.
 func openCopy(ctx context.Context, s *Session, rel *catalog.Relation, columns []int16, where sql.Expr, env *exec.Env) (RowSink, error) {
 	switch {
+	case plansCopy(s, rel, where):
 	case rel.Temp:
 		return s.copyIntoTemp(s.tx.tx, rel, columns, where)
-	case !plansCopy(s):
+	default:
 		return s.tx.tx.CopyIn(ctx, rel, columns, where, env)
 	}
 	sink := &plannedSink{session: s, table: rel.OID, columns: columns, where: where, log: env.Log}
-	return sink, sink.plan()
+	if err := sink.plan(); err != nil {
+		return nil, err
+	}
+	return sink, fireBefore(ctx, s, sink.query.Triggers)
 }
 
 // plansCopy reports whether COPY FROM needs a plannedSink.
-func plansCopy(s *Session) bool { return s.values.often().replica }
+func plansCopy(s *Session, rel *catalog.Relation, where sql.Expr) bool {
+	return !s.inner() && (s.values.often().replica || len(rel.Triggers) > 0 || rel.CallsFunctions() || where != nil && len(s.catalog().Functions()) > 0)
+}
+
+// endCopy enforces foreign keys and fires the AFTER triggers.
+func endCopy(ctx context.Context, s *Session, sink RowSink, log *exec.KeyLog) error {
+	if planned, ok := sink.(*plannedSink); ok {
+		return afterStatement(ctx, s, planned.query.Triggers, log)
+	}
+	return s.watchKeys(ctx, log)
+}
 
 func (c *plannedSink) plan() (err error) {
 	rel, ok := c.session.catalog().ByOID(c.table)
@@ -57,12 +71,16 @@ func (c *plannedSink) Write(ctx context.Context, rows []types.Row) error {
 		}
 		stale = true
 		env := s.execEnv(nil)
-		env.Log = c.log
-		res, err := s.tx.tx.Query(ctx, plan.WithRows(c.query, rows), env)
-		if err == nil {
+		env.Log = &exec.KeyLog{}
+		err := runNesting(ctx, s, c.query, nil, env, func() error {
+			res, err := s.tx.tx.Query(ctx, plan.WithRows(c.query, rows), env)
+			if err != nil {
+				return err
+			}
 			c.rows += res.Count()
-			err = res.Rows.Close()
-		}
+			c.log.Append(env.Log)
+			return res.Rows.Close()
+		})
 		s.tx.tx.EndStatement(err)
 		return err
 	})

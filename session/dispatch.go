@@ -39,6 +39,10 @@ func (s *Session) run(ctx context.Context, po *portal, limit int, w pgwire.Resul
 		return s.execute(ctx, x, po, limit, w)
 	case *sql.Call:
 		return s.call(ctx, x, po, w)
+	case *sql.Do:
+		return "DO", doBlock(ctx, s, x)
+	case *sql.Truncate:
+		return truncate(ctx, s, x, po)
 	case *sql.LockTable:
 		return "LOCK TABLE", s.lock(ctx, x)
 	case *sql.CreateTable:
@@ -155,6 +159,10 @@ func (s *Session) prepareDDL(ctx context.Context, stmt sql.Statement) (sql.State
 	switch x := stmt.(type) {
 	case *sql.AlterSettings:
 		return s.checkedSettings(x)
+	case *sql.CreateRoutine:
+		return stmt, checkRoutineSettings(s, x.Options)
+	case *sql.AlterRoutine:
+		return stmt, checkRoutineSettings(s, x.Options)
 	case *sql.AlterTable:
 		if s.spread() {
 			return s.settleUsing(ctx, x)
@@ -348,7 +356,7 @@ func (s *Session) execute(ctx context.Context, x *sql.Execute, po *portal, limit
 
 // lock is LOCK TABLE.
 func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
-	if s.tx.state != inBlock {
+	if s.tx.state != inBlock && !s.routines.running() {
 		return errNeedsBlock("LOCK TABLE")
 	}
 	if x.Mode != "access share" && x.Mode != "row share" && x.Mode != "row exclusive" {

@@ -59,12 +59,15 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 			return nil, err
 		}
 	}
+	if err := prepareNesting(ctx, s, q); err != nil {
+		return nil, err
+	}
 	tx, err := s.begun(ctx)
 	if err != nil {
 		return nil, err
 	}
 	s.tx.ran = true
-	env := s.execEnv(params)
+	env := s.execEnv(inner.values(params))
 	env.Log = &exec.KeyLog{}
 	out := &plan.Explanation{ExplainOptions: options, Catalog: s.catalog(), Planning: time.Since(start)}
 	if options.Analyze {
@@ -75,20 +78,24 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 		out.Changed = s.changedPlanning()
 	}
 	start = time.Now()
-	err = tx.Explain(ctx, q, env, out)
+	var triggers []*plan.Triggers
+	if options.Analyze {
+		triggers = q.Triggers
+	}
+	err = runNesting(ctx, s, q, triggers, env, func() error { return tx.Explain(ctx, q, env, out) })
 	out.Execution = time.Since(start)
 	tx.EndStatement(err)
 	if err != nil {
 		return nil, err
 	}
-	return out, s.watchKeys(ctx, env.Log)
+	return out, afterStatement(ctx, s, triggers, env.Log)
 }
 
 // explained finds the query in an EXPLAIN, and its parameters.
 func (s *Session) explained(ctx context.Context, x *sql.Explain, po *portal, analyze bool) (*prepared, []types.Value, error) {
 	inner := &prepared{text: po.statement.text, parsed: sql.Parsed{
 		Statement: x.Statement, Text: po.statement.parsed.Text, Offset: po.statement.parsed.Offset,
-	}, fromSQL: true, declared: po.statement.declared}
+	}, fromSQL: true, variables: po.statement.variables, declared: po.statement.declared}
 	params := po.params
 	switch y := x.Statement.(type) {
 	case *sql.Execute:

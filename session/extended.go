@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -132,7 +133,7 @@ func paramError(err error, portalName string, i int, format int16) error {
 // the like are what they name now, which may be another than at Parse.
 func (s *Session) columnsOf(st *prepared, formats []int16) ([]pgwire.Column, error) {
 	stmt := st.parsed.Statement
-	if stmt == nil || isQuery(stmt) {
+	if _, call := stmt.(*sql.Call); stmt == nil || call || isQuery(stmt) {
 		return st.formatted(formats)
 	}
 	columns, err := s.utilityColumns(stmt)

@@ -278,6 +278,9 @@ func (s *Session) pointing(ctx context.Context, k *plan.ForeignKey, keys []types
 // lookAfterDeferred makes the checks that were put off until the end of the transaction, or
 // of those constraints that are immediate now.
 func (s *Session) lookAfterDeferred(ctx context.Context, all bool) error {
+	if err := fireDeferred(ctx, s, all); err != nil {
+		return err
+	}
 	var rest, due []keyWork
 	for _, w := range s.tx.deferred {
 		if !all && s.tx.constraints.deferred(w.key.Constraint) {

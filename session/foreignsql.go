@@ -240,11 +240,14 @@ func (s *Session) keyStatementOnce(ctx context.Context, st *prepared, g keyGroup
 	}
 	env := s.execEnv(g.params)
 	env.Follows, env.Log = follows, log
-	res, err := tx.Query(ctx, q, env)
+	res, err := runPlan(ctx, s, q, env)
 	var rows []types.Row
 	if err == nil {
 		rows, err = exec.ReadAll(ctx, res.Rows)
 	}
 	tx.EndStatement(err)
+	if err == nil && log != nil {
+		s.routines.pending = append(s.routines.pending, afterFirings(q.Triggers, log)...)
+	}
 	return rows, err
 }

@@ -98,6 +98,12 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "pg_export_snapshot":
 		name, err := exportSnapshot(ctx, f.session)
 		return []types.Row{{types.Text(name)}}, true, err
+	case "pg_trigger_depth":
+		depth := 0
+		if in := f.session.routines.interpreter; in != nil {
+			depth = in.TriggerDepth()
+		}
+		return []types.Row{{types.Int(int64(depth))}}, true, nil
 	case "current_query":
 		return []types.Row{{types.Text(f.session.info.Activity().Query)}}, true, nil
 	}

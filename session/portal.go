@@ -48,6 +48,7 @@ type rowReader struct {
 	cancel context.CancelCauseFunc
 	within bool // ctx ends with that of the call
 	batch  []types.Row
+	busy   bool // it is reading: a function of its query is under way
 }
 
 func newRowReader(ctx context.Context, rows exec.Rows) *rowReader {
@@ -72,8 +73,13 @@ func (r *rowReader) next(ctx context.Context) (row types.Row, ok bool, err error
 		if r.rows == nil {
 			return nil, false, nil
 		}
+		if r.busy {
+			return nil, false, types.Errorf("55000", "a function cannot read the cursor that calls it")
+		}
+		r.busy = true
 		stop := r.link(ctx)
 		r.batch, err = r.rows.Next(r.ctx)
+		r.busy = false
 		stop()
 		if err == io.EOF {
 			return nil, false, nil
@@ -146,6 +152,10 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if err := s.permitted(po.statement); err != nil {
 		return err
 	}
+	po.params = po.statement.values(po.params)
+	if err := prepareNesting(ctx, s, q); err != nil {
+		return err
+	}
 	if po.internal && len(po.params) < len(q.ParamTypes) { // a query string has no parameters
 		return types.Errorf("42P02", "there is no parameter $%d", len(po.params)+1)
 	}
@@ -169,7 +179,7 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if q.Watched {
 		env.Log = &exec.KeyLog{}
 	}
-	po.result, err = tx.Query(reader.ctx, q, env)
+	po.result, err = runPlan(reader.ctx, s, q, env)
 	if err != nil {
 		if env.Local != nil {
 			env.Local.Undo()
@@ -198,7 +208,7 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *portal) error {
 	var err error
 	if po.env = (exec.Env{Params: po.params, Memory: s.memory()}); !q.ReadOnly {
-		po.env.Builtin = s.builtinContext()
+		po.env.Builtin, po.env.Routines = s.builtinContext(), routinesOf(s)
 	}
 	if po.result, err = tx.Query(ctx, q, &po.env); err != nil {
 		tx.EndStatement(err)
@@ -230,7 +240,7 @@ func (s *Session) endWatched(ctx context.Context, po *portal, q *plan.Query, log
 		}
 	}
 	s.tx.tx.EndStatement(nil)
-	return s.watchKeys(ctx, log)
+	return afterStatement(ctx, s, q.Triggers, log)
 }
 
 // finish closes a portal's query; err is how it ended.
@@ -434,7 +444,7 @@ func (s *Session) closePortalsSince(ctx context.Context, i int) {
 			s.closePortal(name)
 			continue
 		}
-		if po.rows == nil {
+		if po.rows == nil || po.rows.busy {
 			continue
 		}
 		if err := s.complete(ctx, po); err != nil {

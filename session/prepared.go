@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/plpgsql"
 	"github.com/heliosdb/helios/internal/sqltext"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
@@ -21,23 +22,24 @@ import (
 
 // prepared is a statement that has been parsed: of Parse, of PREPARE, or of a query string.
 type prepared struct {
-	name     string
-	text     string          // the whole text it came in
-	parsed   sql.Parsed      // its tree; Statement nil for an empty one
-	declared []types.OID     // types of parameters: the client's, once described those of all
-	entry    *planEntry      // the plan it was given last, nil for a statement that is no query
-	params   []types.OID     // as described, and as Bind reads them
-	columns  []pgwire.Column // as described first; a later plan must give the same
-	binary   []pgwire.Column // the same in binary format, once asked for
-	fixed    bool            // columns are set
-	sole     bool            // the only statement of its text: its plan is cached by the text
-	fromSQL  bool            // made by PREPARE
-	fills    bool            // it fills a materialized view
-	kept     bool            // it is the query of a definition that does not run it
-	renewed  bool            // it runs a query that the catalog keeps
-	rowIDs   bool            // it reads the ctids behind views: see currentof.go
-	own      bool            // the session's, not the user's: it asks for no privileges
-	made     time.Time
+	name      string
+	text      string            // the whole text it came in
+	parsed    sql.Parsed        // its tree; Statement nil for an empty one
+	declared  []types.OID       // types of parameters: the client's, once described those of all
+	entry     *planEntry        // the plan it was given last, nil for a statement that is no query
+	params    []types.OID       // as described, and as Bind reads them
+	columns   []pgwire.Column   // as described first; a later plan must give the same
+	binary    []pgwire.Column   // the same in binary format, once asked for
+	fixed     bool              // columns are set
+	sole      bool              // the only statement of its text: its plan is cached by the text
+	fromSQL   bool              // made by PREPARE
+	fills     bool              // it fills a materialized view
+	kept      bool              // it is the query of a definition that does not run it
+	renewed   bool              // it runs a query that the catalog keeps
+	rowIDs    bool              // it reads the ctids behind views: see currentof.go
+	own       bool              // the session's, not the user's: it asks for no privileges
+	variables *plpgsql.Bindings // of the routine that it belongs to
+	made      time.Time
 
 	normalized *sqltext.Fingerprint // nil until it has run
 }
@@ -180,6 +182,7 @@ func (s *Session) placeOf(st *prepared) string {
 func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	env := s.bindEnv(st.declared)
 	env.Fills, env.RowIDs, env.Defines, env.Kept = env.Fills || st.fills, st.rowIDs, st.kept, st.renewed
+	st.bindIn(&env)
 	if st.own {
 		env.Role, env.Checked = 0, false
 	}
@@ -219,7 +222,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 	env := plan.Env{
 		Catalog: cat, SearchPath: cat.UsablePath(role, s.info.SearchPath()), Role: role, ParamTypes: declared,
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
-		Avoid: s.values.often().avoid, Replica: s.values.often().replica,
+		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(),
 	}
 	env.Builtin.Ctx = s.info.Context()
 	if e, ok := s.engine.(InOrderer); ok {
@@ -245,7 +248,7 @@ func (s *Session) spread() bool {
 func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
 		Params: params, Builtin: s.builtinContext(), Local: s.localTables(),
-		Memory: s.memory(),
+		Memory: s.memory(), Routines: routinesOf(s),
 	}
 }
 
@@ -301,6 +304,14 @@ func (s *Session) describeNow(st *prepared) error {
 		}
 		st.params, st.columns, st.fixed = q.ParamTypes, queryColumns(q), true
 		return nil
+	}
+	if x, ok := stmt.(*sql.Call); ok {
+		if call, err := bindProcedure(s, x, st); err != nil {
+			return err
+		} else if call != nil {
+			st.params, st.columns, st.fixed = call.ParamTypes, procedureColumns(call), true
+			return nil
+		}
 	}
 	columns, err := s.utilityColumns(stmt)
 	if err != nil {
@@ -554,6 +565,7 @@ func (s *Session) builtinContext() *builtin.Context {
 	case s.tx.state == implicit: // it began with the statement
 		c.Now = c.TxnStart
 	}
+	c.Now = s.routines.statementTime(c.Now)
 	return &c
 }
 

@@ -53,6 +53,7 @@ type Session struct {
 	lastDrawn types.OID                         // the sequence that lastval is about
 
 	advisory advisory
+	routines routineHost
 
 	mu struct {
 		sync.Mutex

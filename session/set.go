@@ -144,6 +144,8 @@ func (s *Session) mayChange(name string) error {
 	switch {
 	case !ok:
 		return nil
+	case s.routines.mayChange(decl.name) != nil:
+		return s.routines.mayChange(decl.name)
 	case decl.context == "internal":
 		return types.Errorf("55P02", "parameter \"%s\" cannot be changed", decl.name)
 	case decl.context == "postmaster":

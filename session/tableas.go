@@ -28,6 +28,7 @@ func (s *Session) createTableAs(ctx context.Context, x *sql.CreateTable, po *por
 	}
 	env := s.bindEnv(po.statement.params)
 	env.Defines = x.NoData
+	po.statement.bindIn(&env)
 	q, err := plan.Bind(x.Query, env)
 	if err != nil {
 		return "", positioned(err, po.statement.parsed, po.statement.text)
@@ -70,7 +71,7 @@ func (s *Session) newTable(x *sql.CreateTable) (sql.Name, error) {
 // fillTable inserts what a query gives, one that the catalog has kept or a new one, and tells how many
 // rows that was.
 func (s *Session) fillTable(ctx context.Context, table sql.Name, query *sql.Select, kept bool, po *portal) (int64, error) {
-	fill := &prepared{text: po.statement.text, fromSQL: true, fills: true, renewed: kept, declared: po.statement.params, parsed: sql.Parsed{
+	fill := &prepared{variables: po.statement.variables, text: po.statement.text, fromSQL: true, fills: true, renewed: kept, declared: po.statement.params, parsed: sql.Parsed{
 		Statement: &sql.Insert{Table: &sql.Table{Name: table, At: -1}, Query: query},
 		Text:      po.statement.parsed.Text, Offset: po.statement.parsed.Offset,
 	}}

@@ -35,6 +35,7 @@ type transaction struct {
 	id         types.Value // txid_current(), once asked for
 	exported   []func()    // release its exported snapshots
 
+	triggers    []firing        // deferred constraint triggers
 	deferred    []keyWork       // checks of foreign keys put off until its end
 	constraints constraintModes // what SET CONSTRAINTS has said
 }
@@ -46,6 +47,7 @@ type savepoint struct {
 	deferred    []keyWork
 	constraints constraintModes
 	advisory    int // locks of the transaction
+	triggers    []firing
 }
 
 // startStatement puts the session into a transaction for a statement, or refuses it in a
@@ -349,7 +351,7 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 		s.temp.Savepoint(name)
 	}
 	s.tx.savepoints = append(s.tx.savepoints, savepoint{
-		name, s.values, slices.Clip(s.tx.deferred), s.tx.constraints, len(s.advisory.log),
+		name, s.values, slices.Clip(s.tx.deferred), s.tx.constraints, len(s.advisory.log), slices.Clip(s.tx.triggers),
 	})
 	return nil
 }
@@ -409,6 +411,7 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	}
 	s.setValues(s.tx.savepoints[i].values)
 	s.tx.deferred, s.tx.constraints = s.tx.savepoints[i].deferred, s.tx.savepoints[i].constraints
+	s.tx.triggers = s.tx.savepoints[i].triggers
 	s.tx.savepoints = s.tx.savepoints[:i+1]
 	s.tx.state = inBlock
 	return nil

@@ -140,6 +140,9 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	mark, first := t.tx.Mark(), t.fixed == 0
 	from := start{reads: readSetOf(q)}
 	for {
+		if !env.Nested.Repeatable() { // the session undoes what its routines did
+			return nil, session.Replan(types.Errorf("40001", "could not serialize access due to concurrent update"))
+		}
 		r, err := t.reading(ctx, m, &from, rows)
 		if err != nil {
 			return nil, err

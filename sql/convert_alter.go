@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -95,7 +96,7 @@ var alterKinds = map[pg.AlterTableType]string{
 
 func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
 	cmd := AlterCmd{Name: x.Name, IfExists: x.MissingOk, Cascade: cascade(x.Behavior)}
-	if kind, ok := alterKinds[x.Subtype]; ok {
+	if kind := cmp.Or(alterKinds[x.Subtype], triggerSwitches[x.Subtype]); kind != "" {
 		cmd.Kind = kind
 		return cmd
 	}

@@ -374,6 +374,7 @@ func (c *converter) createView(x *pg.ViewStmt) *CreateView {
 
 // objectKinds are the objects that DROP, COMMENT, GRANT and ALTER … RENAME may name.
 var objectKinds = map[pg.ObjectType]string{
+	pg.ObjectType_OBJECT_FUNCTION: "function", pg.ObjectType_OBJECT_PROCEDURE: "procedure", pg.ObjectType_OBJECT_ROUTINE: "routine",
 	pg.ObjectType_OBJECT_TABLE: "table", pg.ObjectType_OBJECT_INDEX: "index", pg.ObjectType_OBJECT_SCHEMA: "schema",
 	pg.ObjectType_OBJECT_SEQUENCE: "sequence", pg.ObjectType_OBJECT_VIEW: "view",
 	pg.ObjectType_OBJECT_DATABASE: "database", pg.ObjectType_OBJECT_ROLE: "role",

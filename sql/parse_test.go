@@ -155,17 +155,12 @@ func TestGuard(t *testing.T) {
 
 func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
-		"CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()": "CREATE TRIGGER",
-		"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS 'select 1'":            "CREATE FUNCTION",
 		"LISTEN x": "LISTEN",
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN DELETE RETURNING b": "RETURNING of MERGE",
-		"DO 'x'": "DO",
-		"CREATE TABLE t (a int) PARTITION BY HASH (a)": "PARTITION BY",
-		"CREATE TYPE m AS (a int)":                     "CREATE TYPE",
-		"DROP FUNCTION f":                              "DROP FUNCTION",
-		"SELECT * FROM t TABLESAMPLE system(1)":        "TABLESAMPLE",
-		"UPDATE t SET a.b = 2":                         "assignment to a field",
-		"ALTER SYSTEM SET a = 1":                       "ALTER SYSTEM",
+		"CREATE TABLE t (a int) PARTITION BY HASH (a)":                   "PARTITION BY",
+		"SELECT * FROM t TABLESAMPLE system(1)":                          "TABLESAMPLE",
+		"UPDATE t SET a.b = 2":                                           "assignment to a field",
+		"ALTER SYSTEM SET a = 1":                                         "ALTER SYSTEM",
 	} {
 		s, err := ParseOne(text)
 		if err != nil {

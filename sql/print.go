@@ -119,6 +119,10 @@ func (p *Printer) statement(s Statement) {
 		p.delete(s)
 	case *Merge:
 		p.merge(s)
+	case RoutineStatement:
+		s.print(p)
+	case *Do:
+		p.w("DO LANGUAGE ", QuoteLiteral(s.Language), " ", QuoteLiteral(s.Body))
 	default:
 		if !p.definition(s) && !p.replication(s) && !p.utility(s) {
 			panic(fmt.Sprintf("sql: %T cannot be printed", s))

@@ -10,6 +10,11 @@ func (p *Printer) alterTable(s *AlterTable) {
 }
 
 func (p *Printer) alterCmd(kind string, c *AlterCmd) {
+	if c.SwitchesTriggers() {
+		p.w(strings.ToUpper(c.Kind))
+		p.wIf(c.Name != "", " "+QuoteIdent(c.Name))
+		return
+	}
 	switch c.Kind {
 	case "add column":
 		p.w("ADD COLUMN ", ifNotExists(c.IfExists))

@@ -15,6 +15,8 @@ func (p *Printer) grant(s *Grant) {
 	} else {
 		p.privileges(s.Privileges)
 		p.w(" ON ", strings.ToUpper(s.Kind))
+		p.wIf(len(s.Routines) > 0, " ")
+		p.signatures(s.Routines...)
 		if len(s.Objects) > 0 {
 			p.w(" ")
 			p.names(s.Objects)

@@ -180,6 +180,7 @@ type (
 		Privileges  []Privilege // empty means ALL
 		Roles       []string
 		Objects     []Name
+		Routines    []Signature // in place of Objects
 		Grantees    []string
 		GrantOption bool // of roles: ADMIN OPTION
 		Cascade     bool

@@ -182,7 +182,7 @@ func parseBaseBinary(t Type, b []byte) (Value, error) {
 	}
 	switch t.OID {
 	case TextOID, VarcharOID, BPCharOID, NameOID, UnknownOID, JSONOID, CStringOID, BitOID, VarbitOID, JSONBOID, ByteaOID, TIDOID, NumericOID, VoidOID, RecordOID,
-		VectorOID, HalfvecOID, SparsevecOID, InetOID, CIDROID, JSONPathOID, TSVectorOID, TSQueryOID, CITextOID, HstoreOID:
+		VectorOID, HalfvecOID, SparsevecOID, InetOID, CIDROID, JSONPathOID, TSVectorOID, TSQueryOID, CITextOID, HstoreOID, RefcursorOID:
 		return parseVariable(t, b)
 	}
 	width := 0

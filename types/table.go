@@ -76,6 +76,8 @@ var builtinTypes = []Info{
 	{1562, "varbit", "bit varying", -1, false, 'i', 'x', 'b', 'V', true, 0, 1563, 0},
 	{1563, "_varbit", "bit varying[]", -1, false, 'i', 'x', 'b', 'A', false, 1562, 0, 0},
 	{1700, "numeric", "numeric", -1, false, 'i', 'm', 'b', 'N', false, 0, 1231, 0},
+	{1790, "refcursor", "refcursor", -1, false, 'i', 'x', 'b', 'U', false, 0, 2201, 0},
+	{2201, "_refcursor", "refcursor[]", -1, false, 'i', 'x', 'b', 'A', false, 1790, 0, 0},
 	{2202, "regprocedure", "regprocedure", 4, true, 'i', 'p', 'b', 'N', false, 0, 2207, 0},
 	{2203, "regoper", "regoper", 4, true, 'i', 'p', 'b', 'N', false, 0, 2208, 0},
 	{2204, "regoperator", "regoperator", 4, true, 'i', 'p', 'b', 'N', false, 0, 2209, 0},

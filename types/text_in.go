@@ -43,7 +43,7 @@ func parseBase(t Type, s string, set *Settings) (Value, error) {
 		return parseFloat(t.OID, s)
 	case NumericOID:
 		return ParseNumeric(s)
-	case TextOID, VarcharOID, BPCharOID, UnknownOID, CStringOID, PGNodeTreeOID, ACLItemOID:
+	case TextOID, VarcharOID, BPCharOID, UnknownOID, CStringOID, PGNodeTreeOID, ACLItemOID, RefcursorOID:
 		return Text(s), CheckUTF8(s)
 	case NameOID:
 		return Text(TruncateName(s)), CheckUTF8(s)

@@ -43,6 +43,7 @@ const (
 	IntervalOID     OID = 1186
 	TimeTZOID       OID = 1266
 	NumericOID      OID = 1700
+	RefcursorOID    OID = 1790
 	RegprocedureOID OID = 2202
 	RegoperOID      OID = 2203
 	RegclassOID     OID = 2205

@@ -39,6 +39,8 @@ type Func struct {
 	EvalSet func(ctx *Context, args []types.Value) (iter.Seq2[types.Row, error], error)
 	// RetType gives the result's type where it is not Ret (polymorphic, or with a modifier).
 	RetType func(args []types.Type) types.Type
+	// Routine is set for a function that a user has created.
+	Routine Routine
 }
 
 // Column is an output column of a function that returns rows.

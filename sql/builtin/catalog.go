@@ -122,6 +122,7 @@ func namingFuncs() map[string]evalFunc {
 
 // catalogCalls are answered by Catalog.Call.
 var catalogCalls = []string{
+	"pg_trigger_depth",
 	"acldefault", "pg_relation_is_publishable", "pg_relation_is_updatable", "pg_column_is_updatable", "pg_relation_filenode",
 	"pg_filenode_relation", "pg_sequence_last_value", "pg_index_column_has_property", "pg_index_has_property",
 	"pg_indexam_has_property", "pg_cancel_backend", "pg_terminate_backend", "pg_reload_conf", "pg_collation_actual_version",

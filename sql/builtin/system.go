@@ -69,8 +69,8 @@ func systemFuncs() map[string]evalFunc {
 		"pg_sleep_until": func(ctx *Context, a []types.Value) (types.Value, error) {
 			return sleep(ctx, float64(a[0].AsInt()-types.FromTime(ctx.clock()).AsInt())/1e6)
 		},
-		"pg_jit_available":  constant(types.Bool(false)),
-		"pg_trigger_depth":  constant(types.Int(0)),
+		"pg_jit_available": constant(types.Bool(false)),
+
 		"pg_my_temp_schema": constant(types.Int(0)), "pg_is_other_temp_schema": constant(types.Bool(false)),
 	}
 }

@@ -20,6 +20,7 @@ const (
 	SchemaObject   ObjectKind = 'n'
 	DatabaseObject ObjectKind = 'd'
 	ColumnObject   ObjectKind = 'c'
+	FunctionObject ObjectKind = 'f'
 )
 
 // letterOrder is the order in which aclitem prints privileges.
@@ -38,6 +39,8 @@ func AllPrivileges(kind ObjectKind) string {
 		return "CTc"
 	case ColumnObject:
 		return "arwx"
+	case FunctionObject:
+		return "X"
 	}
 	return ""
 }
@@ -65,6 +68,9 @@ func DefaultACL(kind ObjectKind, owner types.OID) []Grant {
 	var acl []Grant
 	if kind == DatabaseObject {
 		acl = append(acl, Grant{Grantor: owner, Privileges: "Tc"})
+	}
+	if kind == FunctionObject {
+		acl = append(acl, Grant{Grantor: owner, Privileges: "X"})
 	}
 	if kind != ColumnObject {
 		acl = append(acl, Grant{Grantee: owner, Grantor: owner, Privileges: AllPrivileges(kind)})

@@ -34,7 +34,7 @@ func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 		switch kind := change.Key[0]; {
 		case kind == databaseRow && change.Value == nil && oid != 0:
 			delete(e.draft.spaces, oid)
-		case kind == enumRow && c.enums[oid] != nil, kind == domainRow && c.domains[oid] != nil:
+		case kind == enumRow && c.enums[oid] != nil, kind == domainRow && c.domains[oid] != nil, kind == functionRow && c.functions.byOID.has(oid):
 			retyped = true
 		}
 	}
@@ -77,6 +77,8 @@ func (e *Edit) forgetRow(key []byte) error {
 		maps.DeleteFunc(c.roles, func(_ string, r *Role) bool { return r.OID == oid })
 	case enumRow:
 		delete(c.enums, oid)
+	case functionRow:
+		c.functions.remove(oid)
 	case domainRow:
 		delete(c.domains, oid)
 	case schemaRow, extensionRow, databaseRow:

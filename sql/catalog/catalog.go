@@ -27,6 +27,7 @@ type Catalog struct {
 	search     *tree[searchKey, struct{}]  // secondary index of relations
 	enums      map[types.OID]*Enum         // of all databases
 	domains    map[types.OID]*Domain       // of all databases
+	functions  functions                   // of all databases
 	spaces     map[types.OID]*space        // the databases
 	*space                                 // the one whose names the catalog answers for
 	whole      bool                        // Relations gives those of all databases

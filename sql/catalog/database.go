@@ -236,6 +236,9 @@ func (e *Edit) DropDatabase(oid types.OID) {
 		for _, t := range e.draft.Enums() {
 			e.DropEnum(t.OID)
 		}
+		for _, f := range e.draft.Functions() {
+			e.DropFunction(f.OID)
+		}
 		for _, d := range e.draft.Domains() {
 			e.DropDomain(d.OID)
 		}

@@ -33,6 +33,7 @@ func NewEdit(c *Catalog) *Edit {
 	draft.roles = maps.Clone(c.roles)
 	draft.enums = maps.Clone(c.enums)
 	draft.domains = maps.Clone(c.domains)
+	draft.functions = c.functions.clone()
 	draft.statistics = c.statistics.clone()
 	draft.spaces = maps.Clone(c.spaces)
 	e := &Edit{base: c, draft: &draft, changed: make(map[string]bool), own: make(map[types.OID]bool)}

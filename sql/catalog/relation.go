@@ -33,6 +33,7 @@ type Relation struct {
 	Indexes     []*Index     `json:"indexes,omitempty"`    // all others, in order of OID
 	Constraints []Constraint `json:"constraints,omitempty"`
 	Referenced  []ForeignRef `json:"referenced,omitempty"` // foreign keys that point here, in order of their numbers
+	Triggers    []Trigger    `json:"triggers,omitempty"`   // in order of name
 	Placement   Placement    `json:"placement"`
 	Options     []sql.Option `json:"options,omitempty"` // WITH (…) as written: pg_class.reloptions
 	Hidden      bool         `json:"hidden,omitempty"`  // kept by Helios itself, such as a location table
@@ -377,6 +378,7 @@ func (r *Relation) Clone() *Relation {
 	c.Columns = slices.Clone(r.Columns)
 	c.Constraints = slices.Clone(r.Constraints)
 	c.Referenced = slices.Clone(r.Referenced)
+	c.Triggers = slices.Clone(r.Triggers)
 	c.Options = slices.Clone(r.Options)
 	c.ACL = slices.Clone(r.ACL)
 	c.Published = slices.Clone(r.Published)

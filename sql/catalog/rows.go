@@ -22,6 +22,7 @@ const (
 	databaseRow   = 'd'
 	domainRow     = 'm'
 	extensionRow  = 'e'
+	functionRow   = 'f'
 	enumRow       = 'n'
 	relationRow   = 'r'
 	schemaRow     = 's'
@@ -38,6 +39,7 @@ type row struct {
 	Extension *Extension `json:"extension,omitempty"`
 	Enum      *Enum      `json:"enum,omitempty"`
 	Domain    *Domain    `json:"domain,omitempty"`
+	Function  *Function  `json:"function,omitempty"`
 	Relation  *Relation  `json:"relation,omitempty"`
 	Schema    *Schema    `json:"schema,omitempty"`
 	Role      *Role      `json:"role,omitempty"`
@@ -96,6 +98,9 @@ func (c *Catalog) row(key string) (row, bool) {
 	case enumRow:
 		t, ok := c.enums[oid]
 		return row{Enum: t}, ok
+	case functionRow:
+		f, ok := c.FunctionByOID(oid)
+		return row{Function: f}, ok
 	case domainRow:
 		d, ok := c.domains[oid]
 		return row{Domain: d}, ok
@@ -152,6 +157,9 @@ func (c *Catalog) Rows() ([]Change, error) {
 	}
 	for oid := range c.enums {
 		e.changed[oidKey(enumRow, oid)] = true
+	}
+	for oid := range c.functions.byOID.all() {
+		e.changed[oidKey(functionRow, oid)] = true
 	}
 	for oid := range c.domains {
 		e.changed[oidKey(domainRow, oid)] = true
@@ -249,6 +257,8 @@ func (c *Catalog) addRow(key []byte, r row) error {
 		c.spaceOf(r.Extension.Database).extensions[r.Extension.Name] = r.Extension
 	case r.Enum != nil:
 		c.enums[r.Enum.OID] = r.Enum
+	case r.Function != nil:
+		c.functions.put(r.Function)
 	case r.Domain != nil:
 		c.domains[r.Domain.OID] = r.Domain
 	case r.Schema != nil:
@@ -273,6 +283,7 @@ func empty() *Catalog {
 		roles:      make(map[string]*Role),
 		enums:      make(map[types.OID]*Enum),
 		domains:    make(map[types.OID]*Domain),
+		functions:  newFunctions(),
 		statistics: newOIDTree[*Statistics](),
 		spaces:     map[types.OID]*space{0: first},
 		space:      first,
@@ -350,6 +361,9 @@ func (r *Relation) parse() (err error) {
 	for i := range r.Columns {
 		c := &r.Columns[i]
 		c.defaultExpr, c.missingExpr = parse(c.Default), parse(c.Missing)
+	}
+	for i := range r.Triggers {
+		r.Triggers[i].when = parse(r.Triggers[i].When)
 	}
 	for i := range r.Constraints {
 		r.Constraints[i].parsed = parse(r.Constraints[i].Expr)

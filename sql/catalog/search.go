@@ -26,6 +26,7 @@ type property uint8
 
 const (
 	mentions      property = iota // text: a qualified name in one of the relation's SQL texts
+	calls                         // text: a qualified function name in a SQL text; or number: the function of a trigger
 	ownedBy                       // number: the table that owns this sequence
 	inGroup                       // number: the colocation group of this hash-placed table
 	inSharedGroup                 // the same for a group that other tables may join; text: its key class
@@ -42,7 +43,10 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	add := func(p property, text string, number uint32) {
 		keys = append(keys, searchKey{p, r.Database, text, number, r.OID})
 	}
-	r.mentioned(func(name string) { add(mentions, name, 0) })
+	r.mentioned(func(name string) { add(mentions, name, 0) }, func(name string) { add(calls, name, 0) })
+	for _, t := range r.Triggers {
+		add(calls, "", uint32(t.Function))
+	}
 	if r.Sequence != nil {
 		add(ownedBy, "", uint32(r.Sequence.OwnerTable))
 	}
@@ -67,9 +71,13 @@ func (c *Catalog) index(r *Relation) {
 
 // mentioned calls found with each name of a relation in r's SQL texts: in FROM, as a row type, or
 // in a regclass constant.
-func (r *Relation) mentioned(found func(name string)) {
+func (r *Relation) mentioned(found, called func(name string)) {
 	visit := func(n any) bool {
 		switch n := n.(type) {
+		case *sql.FuncCall:
+			if len(n.Name) == 2 && n.Name[0] != "pg_catalog" {
+				called(n.Name.String())
+			}
 		case *sql.Table:
 			found(n.Name.String())
 		case *sql.Cast:
@@ -100,6 +108,9 @@ func (r *Relation) mentioned(found func(name string)) {
 		for _, key := range x.Keys {
 			inspect(key.parsed)
 		}
+	}
+	for i := range r.Triggers {
+		inspect(r.Triggers[i].when)
 	}
 	if r.viewQuery != nil {
 		sql.Inspect(r.viewQuery, visit)

@@ -106,6 +106,9 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 		return types.Errorf("42809", "ALTER action %s cannot be performed on relation %q", strings.ToUpper(c.Kind), r.Name).
 			WithDetail("This operation is not supported for materialized views.")
 	}
+	if c.SwitchesTriggers() && r.Kind == catalog.KindTable {
+		return a.switchTriggers(r, c)
+	}
 	switch c.Kind {
 	case "owner":
 		return a.changeOwner(r, c.Name)

@@ -81,8 +81,8 @@ func (a *applier) copyTemplate(from *catalog.Catalog, to types.OID) error {
 			return notYet("copying a database that has tables, views or sequences", "Dump it with pg_dump and restore it into a new one.")
 		}
 	}
-	if len(from.Enums()) > 0 || len(from.Domains()) > 0 {
-		return notYet("copying a database that has types", "Dump it with pg_dump and restore it into a new one.")
+	if len(from.Enums()) > 0 || len(from.Domains()) > 0 || len(from.Functions()) > 0 {
+		return notYet("copying a database that has types or functions", "Dump it with pg_dump and restore it into a new one.")
 	}
 	a.edit.Within(to, func() {
 		for _, s := range from.Schemas() {
@@ -248,6 +248,11 @@ func (a *applier) objectsOf(role, database types.OID) (n int) {
 	}
 	for r := range cat.Relations() {
 		if !r.Virtual && !r.Hidden && r.Kind != catalog.KindIndex && mentions(cat.Access(r)) {
+			n++
+		}
+	}
+	for _, f := range cat.Functions() {
+		if mentions(f.Access()) {
 			n++
 		}
 	}

@@ -94,7 +94,7 @@ func (f Fill) TakesOut() bool { return f.Kind == FillReplace || f.Moves }
 // Is tells whether a statement is one that Apply takes.
 func Is(stmt sql.Statement) bool {
 	switch stmt.(type) {
-	case *sql.CreateTable, *sql.CreateIndex, *sql.CreateSchema, *sql.CreateSequence, *sql.CreateView,
+	case sql.RoutineStatement, *sql.CreateTable, *sql.CreateIndex, *sql.CreateSchema, *sql.CreateSequence, *sql.CreateView,
 		*sql.CreateExtension, *sql.AlterExtension, *sql.CreateDomain, *sql.AlterDomain, *sql.CreateEnum, *sql.AlterEnum, *sql.Reindex, *sql.Refresh, *sql.CreateDatabase, *sql.AlterDatabase,
 		*sql.AlterSettings, *sql.CreateRole, *sql.AlterRole, *sql.Drop, *sql.AlterTable, *sql.Rename, *sql.Truncate, *sql.Comment, *sql.Grant,
 		*sql.Publication,
@@ -158,6 +158,8 @@ func newApplier(cat *catalog.Catalog, env Env) (*applier, error) {
 func (a *applier) apply(stmt sql.Statement) error {
 	a.change.Tag = FixedTag(stmt)
 	switch s := stmt.(type) {
+	case sql.RoutineStatement:
+		return a.applyRoutine(s)
 	case *sql.CreateTable:
 		return a.createTable(s)
 	case *sql.CreateIndex:
@@ -222,6 +224,9 @@ func (a *applier) apply(stmt sql.Statement) error {
 
 // FixedTag is the command tag of a statement whose tag does not depend on what it names, else empty.
 func FixedTag(stmt sql.Statement) string {
+	if s, ok := stmt.(sql.RoutineStatement); ok {
+		return s.Tag()
+	}
 	switch s := stmt.(type) {
 	case *sql.Publication:
 		return publicationTag(s)
@@ -430,7 +435,7 @@ func kindOf(r *catalog.Relation) byte {
 
 // words are the kinds of relations in messages.
 var words = map[byte]string{
-	materialized:      "materialized view",
+	materialized: "materialized view", catalog.KindComposite: "type",
 	catalog.KindTable: "table", catalog.KindIndex: "index", catalog.KindSequence: "sequence", catalog.KindView: "view",
 }
 

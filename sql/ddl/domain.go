@@ -224,7 +224,7 @@ func (a *applier) dropDomain(d *catalog.Domain, cascade bool) error {
 	if _, ok := a.cat().DomainByOID(d.OID); !ok {
 		return nil
 	}
-	var deps []dependent
+	deps := a.routinesUsing(d.OID)
 	for r := range a.cat().Relations() {
 		for _, c := range r.Visible() {
 			if c.Domain == d.OID {

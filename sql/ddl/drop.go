@@ -215,7 +215,7 @@ func dependencyError(what string, deps []dependent) error {
 // defaults that draw from a sequence. Defaults of the table that owns the sequence go with it
 // and do not count when the table itself is gone.
 func (a *applier) dependents(r *catalog.Relation) ([]dependent, error) {
-	var out []dependent
+	out := a.routinesUsing(r.OID)
 	for _, v := range a.dependentViews(r) {
 		if a.dropping[v.OID] {
 			continue
@@ -345,6 +345,7 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 			deps = append(deps, dependent{what: a.described(r), oid: r.OID, drop: func() error { return a.dropWith(r, true) }})
 		}
 	}
+	deps = append(deps, a.routinesWhere(func(f *catalog.Function) bool { return f.Schema == name })...)
 	enums := a.enumsOf(name)
 	for _, e := range enums {
 		deps = append(deps, dependent{what: "type " + e.Name, drop: func() error { return a.dropEnum(e, true) }})
@@ -389,6 +390,10 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if err := a.dropViews(a.viewsOf(rel, col.Num), what, c.Cascade); err != nil {
 		return err
 	}
+	if err := a.releaseTriggers(rel, col, what, c.Cascade); err != nil {
+		return err
+	}
+	rel = a.renewed(rel)
 	if err := a.dropGenerated(rel, col, c.Cascade); err != nil {
 		return err
 	}

@@ -154,6 +154,9 @@ func (a *applier) enumsOf(schema string) []*catalog.Enum {
 }
 
 func (a *applier) dropType(name sql.Name, s *sql.Drop) error {
+	if found, err := a.onComposite(name, func(r *catalog.Relation) error { return a.dropWith(r, s.Cascade) }); found {
+		return err
+	}
 	if _, ok := a.cat().Enum(a.env.SearchPath, name); !ok && types.LookupName(name[len(name)-1]) == nil {
 		return a.missing("type", name.String(), s.IfExists, "42704")
 	}
@@ -170,7 +173,7 @@ func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
 	if _, ok := a.cat().EnumByOID(e.OID); !ok {
 		return nil
 	}
-	var deps []dependent
+	deps := a.routinesUsing(e.OID)
 	for _, r := range slices.Collect(a.cat().Relations()) {
 		for _, c := range r.Visible() {
 			if c.Type.OID != e.OID && c.Type.OID != e.OID+1 {
@@ -287,6 +290,9 @@ func (a *applier) followType(from, to sql.Name) error {
 
 // alterTypeOf is ALTER TYPE … OWNER TO and SET SCHEMA.
 func (a *applier) alterTypeOf(s *sql.AlterTable) error {
+	if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error { return a.alterComposite(r, &s.Cmds[0]) }); found {
+		return err
+	}
 	e, err := a.enum(s.Name)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -19,6 +20,7 @@ var privilegeLetters = map[string]string{
 
 // grantKinds are the kinds of objects that GRANT knows.
 var grantKinds = map[string]catalog.ObjectKind{
+	"function": catalog.FunctionObject, "procedure": catalog.FunctionObject, "routine": catalog.FunctionObject,
 	"table": catalog.TableObject, "sequence": catalog.SequenceObject,
 	"schema": catalog.SchemaObject, "database": catalog.DatabaseObject,
 }
@@ -26,7 +28,7 @@ var grantKinds = map[string]catalog.ObjectKind{
 // kindWords are kinds of objects in messages.
 var kindWords = map[catalog.ObjectKind]string{
 	catalog.TableObject: "relation", catalog.SequenceObject: "sequence", catalog.SchemaObject: "schema",
-	catalog.DatabaseObject: "database", catalog.ColumnObject: "column",
+	catalog.DatabaseObject: "database", catalog.ColumnObject: "column", catalog.FunctionObject: "function",
 }
 
 func (a *applier) grant(s *sql.Grant) error {
@@ -41,6 +43,9 @@ func (a *applier) grant(s *sql.Grant) error {
 	kind, schemas := strings.CutPrefix(s.Kind, "all ")
 	if schemas {
 		kind = strings.TrimSuffix(kind, "s in schema")
+	}
+	if grantKinds[kind] == catalog.FunctionObject {
+		return a.grantRoutines(s, kind, schemas)
 	}
 	if grantKinds[kind] == 0 {
 		return notYet("GRANT ON "+strings.ToUpper(s.Kind), "Grant on tables, sequences, schemas and the database.")
@@ -322,6 +327,9 @@ func (a *applier) defaultPrivileges(s *sql.DefaultPrivileges) error {
 	kind, known := grantKinds[s.Grant.Kind]
 	if !known || kind == catalog.DatabaseObject {
 		return notYet("ALTER DEFAULT PRIVILEGES … ON "+strings.ToUpper(s.Grant.Kind)+"S", "Tables, sequences and schemas have default privileges.")
+	}
+	if kind == catalog.FunctionObject {
+		a.needs(protocol.Extensible)
 	}
 	if kind == catalog.SchemaObject && len(s.Schemas) > 0 {
 		return types.Errorf("0LP01", "cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")

@@ -34,6 +34,9 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 			out = append(out, fmt.Sprintf("%d %s in database %s", n, what, d.Name))
 		}
 	}
+	for _, f := range a.cat().Functions() {
+		add(f.Access(), a.routineDependent(f).what)
+	}
 	for _, s := range a.cat().Schemas() {
 		add(s.Access(), "schema "+s.Name)
 	}
@@ -135,6 +138,13 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 			return err
 		}
 	}
+	for _, f := range a.cat().Functions() {
+		if owned(f.Owner) {
+			if err := a.dropRoutine(f, s.Cascade); err != nil {
+				return err
+			}
+		}
+	}
 	if !s.Cascade {
 		a.cascades = nil // what went besides was theirs, too
 	}
@@ -175,6 +185,10 @@ func (a *applier) forgetGrants(role types.OID) error {
 			a.edit.PutSchema(&next)
 		}
 	}
+	a.changeRoutines(func(f *catalog.Function) bool {
+		f.ACL = f.Access().Forgotten(role)
+		return f.Owner != role
+	})
 	var changed []*catalog.Relation
 	for r := range a.cat().Relations() {
 		if r.Virtual || r.Kind == catalog.KindIndex || r.Owner == role {
@@ -234,6 +248,11 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 			return err
 		}
 	}
+	a.changeRoutines(func(f *catalog.Function) bool {
+		was := f.Owner
+		f.ACL, f.Owner = catalog.Reowned(f.ACL, was, to.OID), to.OID
+		return owned(was)
+	})
 	for _, schema := range a.cat().Schemas() {
 		if owned(schema.Owner) {
 			a.giveSchema(schema, to.OID)

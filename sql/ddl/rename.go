@@ -27,6 +27,9 @@ func (a *applier) rename(s *sql.Rename) error {
 	case "publication":
 		return a.alterPublication(s.Name[0], func(p *catalog.Publication) { p.Name = to })
 	case "type":
+		if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error { return a.move(r, sql.Name{r.Schema, to}) }); found {
+			return err
+		}
 		return a.renameEnum(s.Name, to)
 	}
 	r, err := a.altered(s.Kind, s.Name, s.IfExists)
@@ -116,6 +119,7 @@ func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 		}
 	}
 	followRules(next, follow)
+	renameInTriggers(next, from, to)
 	next.Options = renameOption(next.Options, from, to)
 	return a.edit.ReplaceRelation(next)
 }
@@ -250,6 +254,9 @@ func (a *applier) renameSchema(from, to string) error {
 		if err := a.move(now, sql.Name{to, r.Name}); err != nil {
 			return err
 		}
+	}
+	if err := a.moveRoutines(from, to); err != nil {
+		return err
 	}
 	for _, x := range a.extensionsOf(from) {
 		a.putExtensionIn(x, to)

@@ -55,6 +55,7 @@ func (a *applier) expression(e sql.Expr, rel *catalog.Relation, want types.Type,
 	if failed != nil {
 		return "", nil, place(failed, sql.At(e.Pos()))
 	}
+	a.qualifyCallsIn(text, rel)
 	bound, err := plan.BindExpr(a.numbered(text), rel, want, a.bind())
 	if err != nil {
 		return "", nil, err
@@ -257,6 +258,9 @@ func columnsOf(e sql.Expr) []string {
 // followRules calls follow with each expression that the constraints and indexes of a relation
 // keep, and its text.
 func followRules(next *catalog.Relation, follow func(e sql.Expr, text *string)) {
+	for i := range next.Triggers {
+		follow(next.Triggers[i].WhenExpr(), &next.Triggers[i].When)
+	}
 	for i := range next.Constraints {
 		follow(next.Constraints[i].CheckExpr(), &next.Constraints[i].Expr)
 	}

@@ -155,6 +155,7 @@ func (a *applier) spellOut(q *sql.Select) error {
 	if _, err := plan.Bind(q, env); err != nil {
 		return err
 	}
+	qualifyCalls(env.Meanings)
 	number := func(list []sql.Expr) {
 		for i, e := range list {
 			if ref, ok := e.(*sql.ColumnRef); ok && env.Meanings.Groups[ref] > 0 {
@@ -230,6 +231,7 @@ func (a *applier) replaceView(old, v *catalog.Relation) error {
 			return types.Errorf("42P16", "cannot change data type of view column %q from %s to %s", c.Name, types.FormatType(c.Type), types.FormatType(now.Type))
 		}
 	}
+	v.Triggers = slices.Clone(old.Triggers)
 	v.OID, v.Database, v.RowType, v.Owner, v.ACL, v.Comment = old.OID, old.Database, old.RowType, old.Owner, old.ACL, old.Comment
 	return a.edit.ReplaceRelation(v)
 }

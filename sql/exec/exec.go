@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/heliosdb/helios/internal/plpgsql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -86,6 +87,10 @@ type Env struct {
 	Actuals plan.Actuals
 	// Log takes the keys that the statement changes; nil when nobody asks.
 	Log *KeyLog
+	// Routines runs functions and triggers in the client's session. Without it they may only compute.
+	Routines *plpgsql.Interpreter
+	// Nested is set for a statement whose functions or triggers may run others.
+	Nested *Nesting
 	// Follows says that the statement belongs to one that has just run.
 	Follows Follows
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
@@ -279,6 +284,9 @@ func (env *Env) start(ctx context.Context) *Env {
 
 // tables gives what holds the rows of a relation.
 func (env *Env) tables(rel *catalog.Relation) Tables {
+	if rel.Kind == catalog.KindView && !rel.Virtual {
+		return viewTables{}
+	}
 	if rel.Temp {
 		return env.Local
 	}

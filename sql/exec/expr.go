@@ -133,6 +133,9 @@ func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
 	if e.Fn.SRF {
 		return nil, types.Errorf("0A000", "set-valued function %s called in context that cannot accept a set", e.Fn.Name)
 	}
+	if e.Fn.Routine != nil {
+		return env.compileRoutine(e)
+	}
 	if e.Fn.Eval == nil {
 		return nil, types.Errorf("0A000", "function %s is not supported", e.Fn.Name).
 			WithHint("It exists in PostgreSQL, but Helios does not have it yet.")

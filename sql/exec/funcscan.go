@@ -10,11 +10,12 @@ import (
 
 // setFunc is a compiled set-returning call; a plain call gives one row.
 type setFunc struct {
-	call   *plan.Call
-	args   []evaluator
-	scalar evaluator // instead of call
-	width  int       // columns wanted; 1 takes several as one record
-	typs   []types.Type
+	call    *plan.Call
+	args    []evaluator
+	scalar  evaluator // instead of call
+	width   int       // columns wanted; 1 takes several as one record
+	typs    []types.Type
+	routine *invoker // of a user's function
 }
 
 func (env *Env) setFunc(e plan.Expr, width int) (*setFunc, error) {
@@ -23,12 +24,15 @@ func (env *Env) setFunc(e plan.Expr, width int) (*setFunc, error) {
 		f, err := env.compile(e)
 		return &setFunc{scalar: f, width: width}, err
 	}
-	if call.Fn.EvalSet == nil {
+	if call.Fn.EvalSet == nil && call.Fn.Routine == nil {
 		return nil, types.Errorf("0A000", "function %s is not supported", call.Fn.Name).
 			WithHint("It exists in PostgreSQL, but Helios does not have it yet.")
 	}
 	args, err := env.compileAll(call.Args)
 	s := &setFunc{call: call, args: args, width: width}
+	if r := plan.RoutineOf(call.Fn); r != nil {
+		s.routine = &invoker{routine: r}
+	}
 	for _, c := range plan.OutColumns(call) {
 		s.typs = append(s.typs, c.Type)
 	}
@@ -50,6 +54,9 @@ func (s *setFunc) rows(env *Env, row types.Row) (iter.Seq2[types.Row, error], er
 	}
 	if s.call.Fn.Strict && hasNull(args) {
 		return func(func(types.Row, error) bool) {}, nil
+	}
+	if s.routine != nil {
+		return s.routine.rows(env, args), nil
 	}
 	return s.call.Fn.EvalSet(env.Builtin, args)
 }

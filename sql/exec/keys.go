@@ -17,7 +17,10 @@ type KeyLog struct {
 	// others write.
 	Online []types.OID
 
-	byWatch map[watchKey]*KeyEntry
+	// Events are the AFTER ROW triggers to fire, in order.
+	Events      []RowEvent
+	transitions []*Transition
+	byWatch     map[watchKey]*KeyEntry
 }
 
 // KeyEntry is what happened to the keys of one foreign key.
@@ -41,7 +44,7 @@ type watchKey struct {
 // reset forgets what a run that is repeated has done.
 func (l *KeyLog) reset() {
 	if l != nil && !l.Keep {
-		l.Entries, l.byWatch = nil, nil
+		l.Entries, l.byWatch, l.Events, l.transitions = nil, nil, nil, nil
 	}
 }
 
@@ -62,8 +65,9 @@ func (l *KeyLog) entry(w *plan.Watch) *KeyEntry {
 
 // watcher notes changes of rows in the statement's log.
 type watcher struct {
-	env  *Env
-	keys []watchedKey
+	env      *Env
+	keys     []watchedKey
+	triggers *rowTriggers
 }
 
 type watchedKey struct {
@@ -74,11 +78,11 @@ type watchedKey struct {
 
 // watcher makes the notes for a writing node; nil when there is nothing to note, or nobody
 // who reads it.
-func (env *Env) watcher(list []*plan.Watch) (*watcher, error) {
-	if env.Log == nil || len(list) == 0 {
+func (env *Env) watcher(list []*plan.Watch, triggers *rowTriggers) (*watcher, error) {
+	if env.Log == nil || len(list) == 0 && triggers == nil {
 		return nil, nil
 	}
-	w := &watcher{env: env}
+	w := &watcher{env: env, triggers: triggers}
 	for _, watch := range list {
 		k := watchedKey{Watch: watch, entry: env.Log.entry(watch)}
 		var err error
@@ -101,7 +105,7 @@ func (w *watcher) changed(old, fresh types.Row) error {
 			return err
 		}
 	}
-	return nil
+	return w.triggers.after(old, fresh)
 }
 
 func (k *watchedKey) changed(env *Env, old, fresh types.Row) error {

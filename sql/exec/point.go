@@ -49,6 +49,15 @@ func (env *Env) insertPoint(ctx context.Context, w *plan.PointWrite) (err error)
 			return err
 		}
 	}
+	triggers, err := env.rowTriggers(n.Triggers)
+	if err == nil {
+		row, err = triggers.before(nil, row)
+	}
+	if errors.Is(err, errSkipped) {
+		return nil
+	} else if err != nil {
+		return err
+	}
 	check, err := env.checker(n.Rel, n.Checks)
 	if err != nil {
 		return err

@@ -113,7 +113,11 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	watch, err := env.watcher(n.Watches)
+	triggers, err := env.rowTriggers(n.Triggers)
+	if err != nil {
+		return nil, err
+	}
+	watch, err := env.watcher(n.Watches, triggers)
 	if err != nil {
 		return nil, err
 	}
@@ -121,9 +125,16 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	if triggers.oneAtATime() {
+		in = &oneByOne{cursor: cursor{rows: in}}
+	}
 	out := newReturner(env, returning, n.Returning)
 	return &deferred{inputs: []Rows{in}, start: func(ctx context.Context) (Rows, error) {
 		err := eachBatch(ctx, in, func(batch []types.Row) error {
+			batch, err := triggers.beforeInserts(batch)
+			if err != nil || len(batch) == 0 {
+				return err
+			}
 			for _, row := range batch {
 				if err := check.check(row); err != nil {
 					return err
@@ -218,10 +229,14 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 		return nil, nil, err
 	}
 	done := &updates{env: env, old: make(map[*types.Value]types.Row)}
-	if done.watch, err = env.watcher(o.Watches); err != nil {
+	triggers, err := env.rowTriggers(o.Triggers)
+	if err != nil {
 		return nil, nil, err
 	}
-	width, noted := len(n.Rel.Columns), len(n.Watches) > 0 || len(o.Watches) > 0 || n.ReadsXmax()
+	if done.watch, err = env.watcher(o.Watches, triggers); err != nil {
+		return nil, nil, err
+	}
+	width, noted := len(n.Rel.Columns), len(n.Watches) > 0 || len(o.Watches) > 0 || n.ReadsXmax() || plan.TriggersOf(n) != nil
 	return func(existing, proposed types.Row, own bool) (types.Row, error) {
 		if own {
 			return nil, types.Errorf("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time").
@@ -237,6 +252,12 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 			}
 		}
 		row, err := set.apply(env, both, width)
+		if err == nil {
+			row, err = triggers.before(existing, row)
+		}
+		if errors.Is(err, errSkipped) {
+			return nil, nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -331,7 +352,11 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	if err != nil {
 		return w, err
 	}
-	watch, err := env.watcher(n.Watches)
+	triggers, err := env.rowTriggers(n.Triggers)
+	if err != nil {
+		return w, err
+	}
+	watch, err := env.watcher(n.Watches, triggers)
 	if err != nil {
 		return w, err
 	}
@@ -339,6 +364,9 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	change := func(row types.Row, rest []types.Row) (types.Row, error) {
 		over.coming(rest)
 		fresh, err := set.apply(over, row, width)
+		if err == nil {
+			fresh, err = triggers.before(row[:width:width], fresh)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -347,19 +375,25 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Update(ctx, env, n, changes)
 	}
-	return writer{table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
+	return writer{strength: "no key update", single: triggers.oneAtATime(), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
-	watch, err := env.watcher(n.Watches)
+	triggers, err := env.rowTriggers(n.Triggers)
 	if err != nil {
 		return w, err
 	}
-	change := func(types.Row, []types.Row) (types.Row, error) { return nil, nil }
+	watch, err := env.watcher(n.Watches, triggers)
+	if err != nil {
+		return w, err
+	}
+	change := func(row types.Row, _ []types.Row) (types.Row, error) {
+		return triggers.before(row[:len(n.Rel.Columns)], nil)
+	}
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Delete(ctx, env, n, changes)
 	}
-	return writer{table: n.Rel, rel: len(n.Rel.Columns), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
+	return writer{strength: "update", single: triggers.oneAtATime(), table: n.Rel, rel: len(n.Rel.Columns), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 // writer is what UPDATE and DELETE differ in.
@@ -371,7 +405,9 @@ type writer struct {
 	change    func(row types.Row, rest []types.Row) (types.Row, error) // rest come after it
 	apply     func(context.Context, []Change) ([]bool, error)
 	watch     *watcher
-	merges    bool // for MERGE, which may not change a row twice
+	strength  string // of the lock that lockFirst takes
+	single    bool   // each row is written before the next is looked at
+	merges    bool   // for MERGE, which may not change a row twice
 }
 
 // openChange reads all source rows first, so that the statement never meets its own
@@ -397,6 +433,9 @@ func (env *Env) openChange(n plan.Node) (Rows, error) {
 			batch, err := once(ctx, batch)
 			if err == nil {
 				batch, err = env.run.changed.fresh(ctx, env, w, batch)
+			}
+			if err == nil {
+				batch, err = w.lockFirst(ctx, env, batch)
 			}
 			return errors.Join(err, rows.Add(batch...))
 		})
@@ -433,7 +472,7 @@ func newChangedRows(root plan.Node) *changedRows {
 
 // fresh gives the rows that no other node has changed, and notes them.
 func (c *changedRows) fresh(ctx context.Context, env *Env, w writer, rows []types.Row) ([]types.Row, error) {
-	if c == nil {
+	if c == nil || w.table.Kind == catalog.KindView {
 		return rows, nil
 	}
 	seen := c.seen[w.table.OID]
@@ -460,7 +499,7 @@ func (w *writer) once(env *Env) func(context.Context, []types.Row) ([]types.Row,
 		joins = joins || join
 		return !joins
 	})
-	if !joins {
+	if !joins || w.table.Kind == catalog.KindView { // a view has no key
 		return func(_ context.Context, rows []types.Row) ([]types.Row, error) { return rows, nil }
 	}
 	seen := env.NewKeySet()
@@ -491,6 +530,15 @@ func (env *Env) changeBatch(ctx context.Context, w writer, batch []types.Row, ou
 	changes, size, first := make([]Change, 0, len(batch)), int64(0), 0
 	for i, row := range batch {
 		fresh, err := w.change(row, batch[i+1:])
+		if errors.Is(err, errSkipped) {
+			if len(changes) > 0 {
+				if err := env.applyChanges(ctx, w, batch[first:i], changes, out); err != nil {
+					return err
+				}
+			}
+			changes, size, first = changes[:0], 0, i+1
+			continue
+		}
 		if err != nil {
 			return err
 		}
@@ -502,7 +550,7 @@ func (env *Env) changeBatch(ctx context.Context, w writer, batch []types.Row, ou
 		for _, v := range fresh {
 			size += payload(v)
 		}
-		if size >= batchBytes || i == len(batch)-1 {
+		if w.single || size >= batchBytes || i == len(batch)-1 {
 			if err := env.applyChanges(ctx, w, batch[first:i+1], changes, out); err != nil {
 				return err
 			}

@@ -89,7 +89,7 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 // PostgreSQL's letters.
 func (v *View) defaultACL(kind byte, owner types.OID) types.Value {
 	acl := catalog.DefaultACL(catalog.ObjectKind(kind), owner)
-	own := map[byte]string{'f': "X", 'l': "U", 't': "C", 'T': "U", 'F': "U", 'S': "U", 'L': "rw"}
+	own := map[byte]string{'l': "U", 't': "C", 'T': "U", 'F': "U", 'S': "U", 'L': "rw"}
 	if p := own[kind]; p != "" {
 		if strings.IndexByte("flT", kind) >= 0 {
 			acl = append(acl, catalog.Grant{Grantor: owner, Privileges: p})

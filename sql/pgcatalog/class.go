@@ -101,7 +101,7 @@ func (v *View) class(r *catalog.Relation) fields {
 // hasTriggers tells whether PostgreSQL would keep triggers for a table: those of foreign
 // keys, on both sides. psql asks for foreign keys only where there are triggers.
 func (v *View) hasTriggers(r *catalog.Relation) bool {
-	return v.foreignKeyed()[r.OID]
+	return len(r.Triggers) > 0 || v.foreignKeyed()[r.OID]
 }
 
 // foreignKeyTables returns the tables on either side of a foreign key.

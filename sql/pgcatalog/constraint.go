@@ -124,6 +124,10 @@ func (v *View) descriptions(emit func(fields)) {
 	for _, p := range v.cat.Database().Publications {
 		describe(pgPublication, p.OID, 0, p.Comment)
 	}
+	for _, f := range v.cat.Functions() {
+		describe(pgProc, f.OID, 0, f.Comment)
+	}
+	v.eachTrigger(func(_ *catalog.Relation, t *catalog.Trigger) { describe(pgTrigger, t.OID, 0, t.Comment) })
 	for _, e := range v.cat.Enums() {
 		describe(pgType, e.OID, 0, e.Comment)
 	}

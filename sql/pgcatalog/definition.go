@@ -46,6 +46,15 @@ func (l *lookup) Definition(function string, args []types.Value) (string, bool, 
 		return "", false, nil
 	}
 	oid, pretty := types.OID(args[0].AsInt()), args[len(args)-1].IsTrue()
+	if f, ok := l.view.cat.FunctionByOID(oid); ok {
+		text, ok := l.view.routineDefinition(function, f, args, path)
+		return text, ok, nil
+	}
+	if t, ok := l.view.triggersByOID()[oid]; ok && function == "pg_get_triggerdef" {
+		return l.view.triggerDef(t, path, pretty), true, nil
+	} else if ok && function == "pg_get_constraintdef" {
+		return triggerConstraintDef(t.Trigger), true, nil
+	}
 	switch function {
 	case "pg_describe_object":
 		text, ok := l.describe(oid, types.OID(args[1].AsInt()), int16(args[2].AsInt()))

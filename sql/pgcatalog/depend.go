@@ -63,6 +63,10 @@ func (v *View) dependencies(emit func(fields)) {
 		}
 	})
 	v.eachIndex(d.ofIndex)
+	v.eachTrigger(d.ofTrigger)
+	for _, f := range v.cat.Functions() {
+		d.ofRoutine(f)
+	}
 }
 
 func (d dependencyRows) ofDomain(domain *catalog.Domain) {
@@ -197,7 +201,7 @@ func (d dependencyRows) groupsByKey(query *sql.Select, table *catalog.Relation) 
 
 // named returns the users' relations and the types that a stored expression or query names,
 // each once.
-func (v *View) named(node interface{ Pos() int }) []object {
+func (v *View) named(node any) []object {
 	var out []object
 	add := func(class, oid types.OID) {
 		if o := (object{class, oid, 0}); !slices.Contains(out, o) {
@@ -218,6 +222,10 @@ func (v *View) named(node interface{ Pos() int }) []object {
 				if name, ok := splitName(literal.Text); ok {
 					relation(name, nobody{}.SearchPath())
 				}
+			}
+		case *sql.FuncCall:
+			for _, f := range v.cat.Overloads(nil, n.Name) {
+				add(pgProc, f.OID)
 			}
 		case *sql.TypeName:
 			if e, ok := v.cat.Enum(nil, n.Name); ok {

@@ -134,6 +134,12 @@ func (q *qualifying) visit(node any) bool {
 			n.Name = q.name(n.Name, extension.OfType(n.Name[len(n.Name)-1]))
 		}
 	case *sql.FuncCall:
+		if r := plan.RoutineOf(q.calls[n]); r != nil {
+			if slices.Contains(q.path, r.Schema) {
+				n.Name, q.changed = sql.Name{r.Name}, true
+			}
+			break
+		}
 		owner := q.owner(n)
 		if q.calls[n] == nil { // a cast in function notation
 			owner = extension.OfType(n.Name[len(n.Name)-1])

@@ -160,6 +160,9 @@ func (l *lookup) findFunction(parts sql.Name, text string) (types.OID, bool) {
 	if !ok {
 		return 0, false
 	}
+	if oid, ok := l.findRoutine(parts, want, typed); ok {
+		return oid, true
+	}
 	found := types.OID(0)
 	for _, f := range l.view.functions() {
 		schema, bare := l.view.funcSchema(f)
@@ -241,6 +244,9 @@ func (l *lookup) Name(class string, oid types.OID) (string, bool) {
 			return v.memberName(oid, o.Name, path), true
 		}
 	case builtin.ClassFunction:
+		if f, ok := v.cat.FunctionByOID(oid); ok {
+			return l.routineName(f, false), true
+		}
 		if f := builtin.FuncByOID(oid); f != nil && extension.Of(oid) != "" {
 			return v.memberName(oid, f.Name, path), true
 		}
@@ -340,6 +346,9 @@ func (l *lookup) Visible(class string, oid types.OID) (visible, ok bool) {
 		}
 		return false, false
 	case builtin.ClassFunction:
+		if f, ok := l.view.cat.FunctionByOID(oid); ok {
+			return l.inPath(f.Schema), true
+		}
 		f, ok := l.view.functionByOID(oid)
 		if !ok {
 			return false, false
@@ -387,6 +396,14 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 			text = e.Comment
 		} else if d, ok := l.view.cat.DomainByOID(oid); ok {
 			text = d.Comment
+		}
+	case builtin.ClassFunction:
+		if f, ok := l.view.cat.FunctionByOID(oid); ok {
+			text = f.Comment
+		}
+	case "pg_trigger":
+		if t, ok := l.view.triggersByOID()[oid]; ok {
+			text = t.Comment
 		}
 	case "pg_constraint":
 		if _, c, ok := l.constraint(oid); ok {

@@ -125,6 +125,9 @@ func (l *lookup) may(class string, role types.OID, object types.Value, sub int, 
 		d, ok := v.databaseByOID(oid)
 		return v.allowed(role, d.Access(), letter, grant), ok, nil
 	}
+	if f, ok := v.cat.FunctionByOID(oid); ok {
+		return v.allowed(role, f.Access(), letter, grant), true, nil
+	}
 	// Functions and types: everyone may use them, a superuser alone may grant.
 	return !grant && (letter == "X" || letter == "U") || v.isSuper(role), true, nil
 }

@@ -60,6 +60,9 @@ func (v *View) funcSchema(f *builtin.Func) (schema, name string) {
 }
 
 func (v *View) procs(emit func(fields)) {
+	for _, f := range v.cat.Functions() {
+		emit(v.routine(f))
+	}
 	for _, f := range v.functions() {
 		schema, name := v.funcSchema(f)
 		row := fields{

@@ -211,6 +211,7 @@ func collationName(oid types.OID) string {
 }
 
 func (v *View) languages(emit func(fields)) {
+	emit(fields{"oid": plpgsqlLanguage, "lanname": "plpgsql", "lanowner": catalog.SuperuserOID, "lanispl": true, "lanpltrusted": true})
 	for i, name := range []string{"internal", "c", "sql"} {
 		emit(fields{
 			"oid": internalLanguage + types.OID(i), "lanname": name, "lanowner": catalog.SuperuserOID,

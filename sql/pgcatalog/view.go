@@ -22,6 +22,7 @@ type View struct {
 	storedExtensions func() map[string]bool
 	foreignKeyed     func() map[types.OID]bool
 	constraintTables func() map[types.OID]*catalog.Relation
+	triggersByOID    func() map[types.OID]ownedTrigger
 	engineFunctions  func() []*builtin.Func
 
 	mu struct {
@@ -56,6 +57,7 @@ func New(cat *catalog.Catalog, node Node) *View {
 	v.dumpView, v.storedExtensions = sync.OnceValues(v.newDumpView), sync.OnceValue(v.extensionsOfColumns)
 	v.constraintTables, v.engineFunctions = sync.OnceValue(v.tablesByConstraint), sync.OnceValue(v.numberedFunctions)
 	v.foreignKeyed = sync.OnceValue(v.foreignKeyTables)
+	v.triggersByOID = sync.OnceValue(v.indexTriggers)
 	v.mu.rows = make(map[types.OID][]types.Row)
 	return v
 }

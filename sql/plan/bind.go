@@ -37,6 +37,10 @@ type Env struct {
 	ParamTypes []types.OID
 	// Spread says that a router asks: rows of several shards have to travel to be joined.
 	Spread bool
+	// Fires reports that the statement fires triggers, as only those of a client's session do.
+	Fires bool
+	// Variables are those of the routine that the statement belongs to; nil for none.
+	Variables Variables
 	// Replica reports that session_replication_role is replica: foreign keys are neither checked
 	// nor acted on.
 	Replica bool
@@ -99,6 +103,8 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 		q.Watched = q.Watched || len(watchesOf(n)) > 0
 		return true
 	})
+	q.Triggers, q.Nests = queuedTriggers(q.Root), nests(q.Root)
+	q.Watched = q.Watched || len(q.Triggers) > 0
 	q.spread = spreadWrites(env, q.Root)
 	q.point, q.write = findPoint(q), findPointWrite(q)
 	q.brief = q.point != nil || q.write != nil
@@ -162,6 +168,9 @@ type binder struct {
 
 	budget   budget
 	depth    int
+	names    names             // nil outside the body of a routine
+	inlining []types.OID       // the functions whose bodies are being bound
+	inlined  int               // calls replaced so far
 	literals map[*Const]sql.At // where untyped literals stand, for those that do not fit their type
 }
 
@@ -173,6 +182,9 @@ func newBinder(env Env) *binder {
 		env.Builtin = &builtin.Context{}
 	}
 	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]sql.At)}
+	if env.Variables != nil {
+		b.names = parameterNames{env.Variables}
+	}
 	b.params = append(b.params, env.ParamTypes...)
 	for i, p := range b.params {
 		if p == types.UnknownOID {
@@ -251,7 +263,7 @@ func (k *block) inner() *block {
 
 // framed is a block with a frame of its own, whose outer names are found by up.
 func (k *block) framed(up func(sql.Name) (*scopeCol, error)) *block {
-	return &block{b: k.b, frame: &frame{up: up}, ctes: k.ctes, clause: clauseSelect}
+	return &block{b: k.b, frame: &frame{up: up, parent: k.frame}, ctes: k.ctes, clause: clauseSelect}
 }
 
 func (b *binder) statement(stmt sql.Statement) (Node, error) {

@@ -84,6 +84,9 @@ func (k *block) bindExpr(e sql.Expr) (Expr, error) {
 	case *sql.Literal:
 		return k.literal(e)
 	case *sql.Param:
+		if k.b.names != nil {
+			return positional(k, e.N)
+		}
 		return k.param(e.N)
 	case *sql.ColumnRef:
 		c, err := k.columnRef(e)
@@ -268,6 +271,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 		return k.rowOfStar(e)
 	}
 	c, err := k.resolve(e.Parts)
+	c, err = columnOrVariable(k, e.Parts, c, err)
 	if err == nil && c == nil {
 		err = k.noColumn(e.Parts)
 	}

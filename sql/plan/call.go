@@ -56,6 +56,9 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	if f.Over != nil {
 		return k.windowCall(f)
 	}
+	if x, err := routineCall(k, f); x != nil || err != nil {
+		return x, err
+	}
 	name, system := k.b.builtinName(f.Name)
 	switch {
 	case system && isAggregate(name) && (f.Within || len(f.Args) > 0 || !isWindowFunction(name)):

@@ -144,9 +144,9 @@ func (b *binder) readDated(t types.Type, text string) (types.Value, error) {
 
 // ofCatalog has texts of the catalog bound until its result is called.
 func (b *binder) ofCatalog() (done func()) {
-	around := b.env.Kept
-	b.env.Kept = true
-	return func() { b.env.Kept = around }
+	around, names := b.env.Kept, b.names
+	b.env.Kept, b.names = true, nil
+	return func() { b.env.Kept, b.names = around, names }
 }
 
 func isRegType(oid types.OID) bool {
@@ -198,6 +198,9 @@ func ResolveType(t sql.TypeName, cat *catalog.Catalog, searchPath []string) (typ
 	if !extension.HidesType(name) || len(t.Name) > 1 && t.Name[0] != "pg_catalog" {
 		if typ, ok, err := enumType(t, cat, searchPath); ok {
 			return typ, err
+		}
+		if err := compositeRefusal(t.Name, cat, searchPath); err != nil {
+			return types.Type{}, err
 		}
 		if d := FindDomain(t, cat, searchPath); d != nil {
 			return types.Type{}, types.Errorf("0A000", "domain %q is not supported here", d.Name).

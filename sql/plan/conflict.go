@@ -62,10 +62,13 @@ func (k *block) onConflict(o *sql.OnConflict, w *written) (*OnConflict, error) {
 			return nil, err
 		}
 	}
+	if out.Triggers, out.Set, err = updateTriggers(k.b, rel, out.Set); err != nil {
+		return nil, err
+	}
 	if out.Watches, err = k.watches(rel, updateOf(out.Set)); err != nil {
 		return nil, err
 	}
-	out.Checks, err = k.checks(rel, out.Set)
+	out.Checks, err = k.checks(rel, checkedColumns(out.Triggers, out.Set))
 	return out, err
 }
 

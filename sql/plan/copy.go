@@ -42,6 +42,7 @@ func filterCopy(q *Query, rel *catalog.Relation, where sql.Expr, env Env) (*Quer
 	next, insert := *q, *q.Root.(*Insert)
 	insert.Source = &Filter{insert.Source, k.b.fold(cond)}
 	next.Root = &insert
+	next.Nests = nests(next.Root)
 	return &next, nil
 }
 

@@ -120,7 +120,7 @@ func (d *deparser) number(e Expr) int {
 }
 
 func (d *deparser) call(e *Call, cols []sql.Expr) sql.Expr {
-	if e.Fn.Volatility == 's' && !readsColumn(e) && !hasSubPlan(e) {
+	if (e.Fn.Volatility == 's' || e.Fn.Routine != nil) && !readsColumn(e) && !hasSubPlan(e) {
 		// now(), current_user: of the session, and the same on every shard.
 		return d.known(e)
 	}
@@ -133,6 +133,9 @@ func (d *deparser) call(e *Call, cols []sql.Expr) sql.Expr {
 		return &sql.Op{Name: e.Op, Left: args[0], Right: args[1], At: -1}
 	}
 	f := &sql.FuncCall{Name: sql.Name(strings.Split(e.Fn.Name, ".")), Args: args, Variadic: e.Variadic, At: -1}
+	if r := RoutineOf(e.Fn); r != nil {
+		f.Name = sql.Name{r.Schema, r.Name}
+	}
 	if n := len(e.Fn.Args); e.Fn.Variadic && n == len(args) && e.Fn.Args[n-1] != types.AnyOID {
 		f.Variadic = true
 	}

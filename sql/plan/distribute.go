@@ -288,7 +288,7 @@ func pushable(list ...Expr) bool {
 					return false
 				}
 			case *Call:
-				ok = ok && x.Fn.Volatility != 'v' && !x.Fn.SRF && !isExtra(x.Fn.Name) && !(x.Fn.OfSession() && readsColumn(x))
+				ok = ok && pushableCall(x) && x.Fn.Volatility != 'v' && !x.Fn.SRF && !isExtra(x.Fn.Name) && !(x.Fn.OfSession() && readsColumn(x))
 			case *Cast: // it is sent as one that was written
 				ok = ok && !((x.refuses() || x.names()) && readsColumn(x))
 			}

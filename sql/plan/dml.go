@@ -33,7 +33,9 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 		alias, schema = rel.Name, rel.Schema
 	}
 	switch {
-	case rel.Kind == catalog.KindView && !rel.Virtual:
+	case rel.Kind == catalog.KindComposite:
+		return nil, types.Errorf("42809", "%q is a composite type", rel.Name)
+	case rel.Kind == catalog.KindView && !rel.Virtual && !hasInstead(k.b, rel, letter):
 		w, err := k.through(rel, alias, verb, letter)
 		if err == nil {
 			w.schema = schema
@@ -206,7 +208,10 @@ func (k *block) updating(w *written, source Node, list []sql.Assign) (*Update, e
 	for _, a := range n.Set {
 		w.writes([]int{a.Attr}, updated)
 	}
-	if n.Checks, err = k.checks(rel, n.Set); err != nil {
+	if n.Triggers, n.Set, err = updateTriggers(k.b, rel, n.Set); err != nil {
+		return nil, err
+	}
+	if n.Checks, err = k.checks(rel, checkedColumns(n.Triggers, n.Set)); err != nil {
 		return nil, err
 	}
 	n.Checks = append(n.Checks, w.checks()...)
@@ -225,6 +230,9 @@ func (k *block) delete(s *sql.Delete) (Node, error) {
 		return nil, err
 	}
 	n := &Delete{Rel: rel, Source: source}
+	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerDelete, nil); err != nil {
+		return nil, err
+	}
 	if n.Watches, err = k.watches(rel, write{kind: 'd'}); err != nil {
 		return nil, err
 	}
@@ -234,8 +242,11 @@ func (k *block) delete(s *sql.Delete) (Node, error) {
 
 // writeSource is the target table joined to the other items, filtered.
 func (k *block) writeSource(w *written, others []sql.TableExpr, where sql.Expr) (Node, error) {
-	node, sc := Node(newScan(w.rel, w.alias)), w.scope()
-	var err error
+	node, err := targetRows(k.b, w)
+	if err != nil {
+		return nil, err
+	}
+	sc := w.scope()
 	for _, item := range others {
 		if node, sc, err = k.crossJoin(node, sc, item); err != nil {
 			return nil, err

@@ -81,6 +81,7 @@ func (k *block) domainChecks(d *catalog.Domain) ([]Check, error) {
 	if d.NotNull {
 		out = append(out, Check{Domain: d})
 	}
+	defer k.b.ofCatalog()()
 	row := d.Row()
 	in := k.b.topBlock()
 	in.scope = relationScope(row, row.Name)

@@ -128,9 +128,17 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 			return n, sc, err
 		}
 	}
+	if len(t.Name) == 1 {
+		if n, sc, err := transitionTable(k, t); n != nil || err != nil {
+			return n, sc, err
+		}
+	}
 	rel, err := k.b.relation(t.Name, t.At)
 	if err != nil {
 		return nil, nil, err
+	}
+	if rel.Kind == catalog.KindComposite {
+		return nil, nil, types.Errorf("42809", "%q is a composite type", rel.Name)
 	}
 	alias := rel.Name
 	if t.Alias != nil {

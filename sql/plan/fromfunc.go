@@ -47,7 +47,7 @@ func (k *block) fromFunction(t *sql.FuncTable) (Node, *scope, error) {
 		// A scalar function's column is called like its alias.
 		alias = &sql.Alias{Name: alias.Name, Columns: []string{alias.Name}}
 	}
-	return k.aliased(scan, sc, nil, alias)
+	return k.aliased(inlineTable(k, scan), sc, nil, alias)
 }
 
 // fromSequence reads a sequence as a table of one row.
@@ -156,6 +156,9 @@ func withFields(x Expr, cols []Col) Expr {
 	if call, ok := x.(*Call); ok {
 		if len(call.Fn.Columns) > 0 { // which are these
 			return x
+		}
+		if call.Fn.Routine != nil {
+			return withListedColumns(call, cols)
 		}
 		fn, ok := builtin.PopulateOf(call.Fn, fieldTypes(cols), true)
 		if !ok {

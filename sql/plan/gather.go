@@ -93,11 +93,13 @@ type Query struct {
 	ParamTypes []types.OID
 	// Kind is "SELECT", "INSERT", "UPDATE", "DELETE" or "MERGE": the first word of the command tag.
 	Kind     string
-	ReadOnly bool // writes nothing and locks nothing
-	Volatile bool // calls a volatile function
-	OfServer bool // calls one about the server that the client is connected to
-	Watched  bool // changes rows that foreign keys concern
-	Framed   bool // of a distributed query: shards are asked for what belongs to single rows
+	ReadOnly bool        // writes nothing and locks nothing
+	Volatile bool        // calls a volatile function
+	OfServer bool        // calls one about the server that the client is connected to
+	Watched  bool        // changes rows that foreign keys concern
+	Nests    bool        // functions or triggers may run other statements while it runs
+	Triggers []*Triggers // those that the session fires before and after it
+	Framed   bool        // of a distributed query: shards are asked for what belongs to single rows
 	// Target is the relation that the statement writes to, nil for none.
 	Target *catalog.Relation
 	// Relations are all relations read or written, views expanded.

@@ -38,6 +38,9 @@ func (k *block) insert(s *sql.Insert) (Node, error) {
 	if n.Watches, err = k.watches(rel, write{kind: 'i'}); err != nil {
 		return nil, err
 	}
+	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerInsert, nil); err != nil {
+		return nil, err
+	}
 	if n.OnConflict, err = k.onConflict(s.OnConflict, w); err != nil {
 		return nil, err
 	}

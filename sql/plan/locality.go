@@ -22,7 +22,7 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 			watched = append(watched, rel)
 		}
 		// Shards enforce the keys of writes that are not spread, whatever the replication role.
-		if env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
+		if TriggersOf(n) != nil || rel.Kind == catalog.KindView || env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
 			out[rel] = true
 		}
 		return true
@@ -114,7 +114,7 @@ func staysLocal(env Env, k *ForeignKey, side Side, w write, seen map[*catalog.Co
 	default:
 		return true
 	}
-	if !keysStayLocal(k.Child, nil) || next.kind == 'u' && (movesColumns(k.Child, next.set) || asksSession(env, k.Child)) {
+	if len(k.Child.Triggers) > 0 || !keysStayLocal(k.Child, nil) || next.kind == 'u' && (movesColumns(k.Child, next.set) || asksSession(env, k.Child)) {
 		return false
 	}
 	ok := true

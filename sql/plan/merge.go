@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -175,6 +176,9 @@ func (m *merging) branch(i int) (Node, error) {
 	}
 	m.w.need.add("d")
 	n := &Delete{Rel: m.w.rel, Source: rows, Once: true}
+	if n.Triggers, err = bindTriggers(k.b, m.w.rel, catalog.TriggerDelete, nil); err != nil {
+		return nil, err
+	}
 	n.Watches, err = k.watches(m.w.rel, write{kind: 'd'})
 	return n, err
 }
@@ -212,6 +216,9 @@ func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
 		return nil, err
 	}
 	if n.Checks, err = k.checks(rel, nil); err != nil {
+		return nil, err
+	}
+	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerInsert, nil); err != nil {
 		return nil, err
 	}
 	n.Watches, err = k.watches(rel, write{kind: 'i'})

@@ -365,6 +365,7 @@ type (
 		Rel        *catalog.Relation
 		Source     Node
 		Checks     []Check
+		Triggers   *Triggers
 		Watches    []*Watch
 		OnConflict *OnConflict
 		Returning  []Expr // over the written row
@@ -378,6 +379,7 @@ type (
 		Once      bool     // a row that Source gives again is an error, as in MERGE
 		Set       []Assign // over the Source row, but for generated columns
 		Checks    []Check
+		Triggers  *Triggers
 		Watches   []*Watch
 		Returning []Expr
 		Columns   []Col
@@ -387,6 +389,7 @@ type (
 		Rel       *catalog.Relation
 		Source    Node
 		Once      bool
+		Triggers  *Triggers
 		Watches   []*Watch
 		Returning []Expr
 		Columns   []Col
@@ -426,5 +429,6 @@ type OnConflict struct {
 	Set      []Assign
 	Where    Expr
 	Checks   []Check
+	Triggers *Triggers
 	Watches  []*Watch // of the update
 }

@@ -78,7 +78,7 @@ func (q *Query) PointWrite() *PointWrite {
 func (q *Query) Brief() bool { return q.brief }
 
 func findPointWrite(q *Query) *PointWrite {
-	if q.Columns != nil || q.Watched || q.Target == nil || q.Target.Local() {
+	if q.Columns != nil || q.Watched || q.Nests || q.Target == nil || q.Target.Local() || q.Target.Kind != catalog.KindTable {
 		return nil
 	}
 	w := &PointWrite{Node: q.Root}

@@ -23,6 +23,7 @@ func (k *block) rowOfStar(e *sql.ColumnRef) (*scopeCol, error) {
 		return row, nil
 	}
 	c, err := k.resolve(e.Parts)
+	c, err = columnOrVariable(k, e.Parts, c, err)
 	if err == nil && c == nil {
 		err = k.noTable(e.Parts)
 	}
@@ -32,6 +33,9 @@ func (k *block) rowOfStar(e *sql.ColumnRef) (*scopeCol, error) {
 // outerStar expands t.* of a table around the query.
 func (k *block) outerStar(ref *sql.ColumnRef) ([]target, error) {
 	c, err := k.frame.outer(ref.Parts)
+	if c == nil {
+		c, err = columnOrVariable(k, ref.Parts, c, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +126,7 @@ func (k *block) castToRow(e *sql.Cast) (Expr, error) {
 	if k.b.env.Catalog == nil || e.Type.Dims > 0 || len(e.Type.Mods) > 0 {
 		return nil, nil
 	}
-	if rel, err := k.b.env.Catalog.Resolve(k.b.env.SearchPath, e.Type.Name); err != nil || rel.Kind != catalog.KindTable && rel.Kind != catalog.KindView {
+	if rel, err := k.b.env.Catalog.Resolve(k.b.env.SearchPath, e.Type.Name); err != nil || rel.Kind != catalog.KindTable && rel.Kind != catalog.KindView && rel.Kind != catalog.KindComposite {
 		return nil, nil
 	}
 	rel, err := k.b.relation(e.Type.Name, e.Type.At)

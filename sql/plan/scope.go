@@ -255,10 +255,11 @@ func (s *scope) findIn(qualifier sql.Name, name string) (*scopeCol, error) {
 // frame is the values that a plan gets from the row outside it. up resolves a name
 // in the surrounding block; nil at the top of a statement.
 type frame struct {
-	up    func(parts sql.Name) (*scopeCol, error)
-	knows func(parts sql.Name) bool // whether up would find it; asking takes no value
-	args  []Expr
-	keys  map[string]int
+	up     func(parts sql.Name) (*scopeCol, error)
+	knows  func(parts sql.Name) bool // whether up would find it; asking takes no value
+	parent *frame
+	args   []Expr
+	keys   map[string]int
 	// aggregate binds in the surrounding block an aggregate that belongs to it or further out.
 	aggregate func(e sql.Expr) (Expr, error)
 }

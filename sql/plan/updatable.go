@@ -144,7 +144,7 @@ func (c Check) ofSession() bool {
 			return true // the search path says how much of a name is shown
 		}
 		call, ok := e.(*Call)
-		return ok && !call.Immutable()
+		return ok && (!call.Immutable() || call.Fn.Routine != nil && !RoutineOf(call.Fn).OnShards)
 	})
 }
 

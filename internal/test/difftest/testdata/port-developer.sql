@@ -60,11 +60,8 @@ CREATE OR REPLACE VIEW active AS SELECT id, state, tries FROM jobs WHERE state <
 INSERT INTO active (id, state) VALUES (30, 'via view');
 UPDATE active SET tries = 4 WHERE id = 30 RETURNING *;
 CREATE OR REPLACE VIEW active AS SELECT id FROM jobs;
---@ differs: functions of users are not there
 CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1';
---@ differs: DO is not there
 DO $$ BEGIN NULL; END $$;
---@ differs: triggers are not there
 CREATE TRIGGER t BEFORE INSERT ON jobs FOR EACH ROW EXECUTE FUNCTION nothing();
 --@ differs: LISTEN is not there
 LISTEN jobs;

@@ -1,0 +1,235 @@
+package plpgsql
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// target is what a value is assigned to: a variable or a field, or an element of either.
+type target struct {
+	decl       *declaration
+	field      string
+	subscripts []*query
+}
+
+// convert casts a value as an assignment does, or through text where no such cast exists.
+func (f *frame) convert(v types.Value, from, to types.Type) (types.Value, error) {
+	switch {
+	case v.IsNull(), from == to, from.OID == to.OID && to.Mod < 0:
+		return v, nil
+	case to.OID == types.RecordOID:
+		return v, errNotComposite()
+	}
+	ctx := f.in.host.Context()
+	if cast, ok := builtin.FindCast(from.OID, to.OID, 'a'); ok {
+		return cast.Apply(ctx, v, to, false)
+	}
+	return ctx.Input(to, ctx.Output(from, v))
+}
+
+func errNotComposite() error {
+	return types.Errorf("42804", "cannot assign non-composite value to a row variable")
+}
+
+// reshape converts values by position to the fields of a shape; missing ones are NULL.
+func (f *frame) reshape(values []types.Value, from []types.Type, to *shape) (types.Value, error) {
+	if slices.Equal(from, to.types) {
+		return to.record(values), nil
+	}
+	fields := make([]types.Value, len(to.types))
+	for i := range min(len(values), len(fields)) {
+		var err error
+		if fields[i], err = f.convert(values[i], from[i], to.types[i]); err != nil {
+			return types.Null, err
+		}
+	}
+	return to.record(fields), nil
+}
+
+// set stores a value in a whole variable.
+func (f *frame) set(d *declaration, value types.Value, typ types.Type) (err error) {
+	v := &f.vars[d.index]
+	switch {
+	case value.IsNull() && d.notNull:
+		return types.Errorf("22004", "null value cannot be assigned to variable %q declared NOT NULL", d.name)
+	case !v.isRecord():
+		if value, err = f.convert(value, typ, v.typ.Type); err == nil {
+			err = f.checkDomain(value, v.typ)
+		}
+	case value.IsNull():
+	case value.Kind() != types.KindRecord:
+		return errNotComposite()
+	case v.typ.Row != 0:
+		value, err = f.reshape(value.AsRecord(), value.RecordTypes(), v.shape)
+	default:
+		v.shape = shapeOfRecord(value)
+		value = v.shape.record(value.AsRecord())
+	}
+	if err == nil {
+		v.value = value
+	}
+	return err
+}
+
+// checkDomain applies the rules of a domain to a value of its base type.
+func (f *frame) checkDomain(v types.Value, t catalog.TypeRef) error {
+	if t.Domain == 0 {
+		return nil
+	}
+	d, ok := f.in.host.Catalog().DomainByOID(t.Domain)
+	if !ok {
+		return nil
+	}
+	text := "SELECT $1::" + sql.Name{d.Schema, d.Name}.String()
+	q := f.in.domains[t.Domain]
+	if q == nil || q.parsed.Text != text {
+		parsed, err := sql.Parse(text)
+		if err != nil {
+			return err
+		}
+		q = &query{parsed: parsed[0], scope: positionalScope(1)}
+		f.in.domains[t.Domain] = q
+	}
+	_, _, err := f.with([]variable{{value: v, typ: catalog.TypeRef{Type: t.Type}}}).value(q)
+	return err
+}
+
+// typeOf returns the present value of a target without its subscripts, and its type.
+func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
+	v := &f.vars[t.decl.index]
+	if t.field == "" {
+		return v.value, v.typ.Type, nil
+	}
+	i, err := fieldIndex(t.decl, v, t.field)
+	if err != nil {
+		return types.Null, types.Type{}, err
+	}
+	return v.field(i), v.shape.types[i], nil
+}
+
+// assign stores a value in a target.
+func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) {
+	if len(t.subscripts) > 0 {
+		if value, typ, err = f.withElement(t, value, typ); err != nil {
+			return err
+		}
+	}
+	if t.field == "" {
+		return f.set(t.decl, value, typ)
+	}
+	v := &f.vars[t.decl.index]
+	i, err := fieldIndex(t.decl, v, t.field)
+	if err != nil {
+		return err
+	}
+	if value, err = f.convert(value, typ, v.shape.types[i]); err != nil {
+		return err
+	}
+	fields := make([]types.Value, len(v.shape.types))
+	if !v.value.IsNull() {
+		copy(fields, v.value.AsRecord())
+	}
+	fields[i] = value
+	v.value = v.shape.record(fields)
+	return nil
+}
+
+// withElement returns the array or jsonb value of a target with one element replaced.
+func (f *frame) withElement(t target, value types.Value, typ types.Type) (types.Value, types.Type, error) {
+	base, whole, err := f.typeOf(t)
+	if err != nil {
+		return base, whole, err
+	}
+	place := builtin.Place{JSON: whole.OID == types.JSONBOID, Elem: types.ElemOf(whole.OID)}
+	element := types.Type{OID: place.Elem, Mod: whole.Mod}
+	if place.JSON {
+		element = whole
+	} else if place.Elem == 0 {
+		return base, whole, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting", whole.OID.Name())
+	}
+	if value, err = f.convert(value, typ, element); err != nil {
+		return base, whole, err
+	}
+	args := []types.Value{base, value}
+	for _, q := range t.subscripts {
+		index, indexType, err := f.value(q)
+		if err == nil && !(place.JSON && index.Kind() == types.KindText) {
+			index, err = f.convert(index, indexType, types.T(types.Int4OID))
+		}
+		if err != nil {
+			return base, whole, err
+		}
+		args, place.Low, place.High = append(args, index), append(place.Low, true), append(place.High, false)
+	}
+	out, err := place.Func().Eval(f.in.host.Context(), args)
+	return out, whole, err
+}
+
+// assignRow stores a row in one record, or its columns in a list of targets. A nil row stands for NULLs.
+func (f *frame) assignRow(targets []target, row types.Row, s *shape) (err error) {
+	if row == nil {
+		row = make(types.Row, len(s.types))
+	}
+	if t := targets[0]; len(targets) == 1 && t.field == "" && f.vars[t.decl.index].isRecord() {
+		v := &f.vars[t.decl.index]
+		if v.typ.Row == 0 {
+			v.shape = s
+		}
+		v.value, err = f.reshape(row, s.types, v.shape)
+		return err
+	}
+	for i, t := range targets {
+		value, typ := types.Null, types.T(types.UnknownOID)
+		if i < len(row) {
+			value, typ = row[i], s.types[i]
+		}
+		if err := f.assign(t, value, typ); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// declare gives a variable its type and initial value on entry to its block.
+func (f *frame) declare(d *declaration) error {
+	v, err := f.resolve(d.typ)
+	if err != nil {
+		return err
+	}
+	f.vars[d.index] = v
+	switch {
+	case d.cursor != nil:
+		f.vars[d.index].value = types.Text(d.name)
+		return nil
+	case d.initial == nil:
+		return f.checkDomain(types.Null, v.typ)
+	}
+	value, typ, err := f.value(d.initial)
+	if err != nil {
+		return err
+	}
+	return f.set(d, value, typ)
+}
+
+func (f *frame) resolve(t *typeSpec) (variable, error) {
+	if t.like != nil && t.like.field == "" {
+		v := f.vars[t.like.decl.index]
+		return variable{typ: v.typ, shape: v.shape}, nil
+	}
+	if t.like != nil {
+		_, typ, err := f.typeOf(*t.like)
+		return variable{typ: catalog.TypeRef{Type: typ}}, err
+	}
+	if epoch := f.in.host.Epoch(); t.epoch != epoch {
+		typ, err := f.in.host.Type(t.name, t.ofColumn)
+		if err != nil {
+			return variable{}, withoutPosition(err)
+		}
+		t.epoch, t.resolved = epoch, declared(epoch.Catalog, typ)
+	}
+	return t.resolved, nil
+}

@@ -1,0 +1,42 @@
+-- Functions, procedures, DO and triggers.
+CREATE TABLE t (id int PRIMARY KEY, n int, note text);
+CREATE TABLE log (what text);
+INSERT INTO t SELECT i, i * 10, 'r' || i FROM generate_series(1, 6) i;
+CREATE FUNCTION plus(a int, b int DEFAULT 1) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT a + b';
+CREATE FUNCTION plus(a text) RETURNS text RETURN a || '+';
+SELECT plus(1), plus(b => 5, a => 2), plus('x'::text);
+CREATE FUNCTION fact(n int) RETURNS numeric LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN IF n < 2 THEN RETURN 1; END IF; RETURN n * fact(n - 1); END $$;
+CREATE INDEX ON t (fact(id));
+SELECT id FROM t WHERE fact(id) = 24;
+DROP FUNCTION fact;
+CREATE FUNCTION above(x int) RETURNS SETOF t LANGUAGE sql STABLE AS 'SELECT * FROM t WHERE n > x';
+SELECT v, a.id FROM (VALUES (40), (50)) v (v), above(v) a ORDER BY 1, 2;
+CREATE FUNCTION sums(OUT total int, OUT last text) LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN total := 0; FOR r IN SELECT * FROM t ORDER BY id LOOP total := total + r.n; last := r.note; END LOOP; END $$;
+SELECT * FROM sums();
+CREATE FUNCTION try(k int) RETURNS text LANGUAGE plpgsql AS $$ BEGIN INSERT INTO log VALUES ('try ' || k); EXECUTE 'INSERT INTO t VALUES ($1)' USING k; RETURN 'new'; EXCEPTION WHEN unique_violation THEN RETURN SQLSTATE; END $$;
+SELECT k, try(k) FROM generate_series(5, 8) k ORDER BY k;
+SELECT * FROM log;
+CREATE FUNCTION walk() RETURNS SETOF int LANGUAGE plpgsql AS $$ DECLARE c CURSOR (top int) FOR SELECT id FROM t WHERE id <= top ORDER BY id; BEGIN FOR r IN c(3) LOOP RETURN NEXT r.id; END LOOP; END $$;
+SELECT walk();
+CREATE FUNCTION endless(n int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN RETURN endless(n + 1); END $$;
+SELECT endless(1);
+SET statement_timeout = 200;
+DO $$ BEGIN LOOP END LOOP; END $$;
+RESET statement_timeout;
+CREATE PROCEDURE batch(INOUT done int) LANGUAGE plpgsql AS $$ BEGIN DELETE FROM log; COMMIT; INSERT INTO log VALUES ('lost'); ROLLBACK; done := done + 1; END $$;
+CALL batch(1);
+CREATE FUNCTION bump() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.id := NEW.id + 100; RETURN NEW; END $$;
+CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO log VALUES (concat(TG_WHEN, TG_OP, OLD.id, '>', NEW.id)); RETURN coalesce(NEW, OLD); END $$;
+CREATE TRIGGER bump BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION bump();
+CREATE TRIGGER first BEFORE UPDATE OR DELETE ON t FOR EACH ROW EXECUTE FUNCTION audit();
+CREATE TRIGGER last AFTER INSERT OR UPDATE ON t FOR EACH ROW EXECUTE FUNCTION audit();
+UPDATE t SET n = 0 WHERE id < 3 RETURNING id;
+INSERT INTO t VALUES (3), (9) ON CONFLICT (id) DO UPDATE SET n = 1;
+COPY t (id) FROM STDIN;
+20
+\.
+CREATE VIEW v AS SELECT id FROM t;
+CREATE TRIGGER instead INSTEAD OF DELETE ON v FOR EACH ROW EXECUTE FUNCTION audit();
+DELETE FROM v WHERE id = 4;
+SELECT * FROM log;
+SELECT id FROM t;

@@ -1,0 +1,337 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// routineHost runs the SQL of a session's functions, procedures and triggers inside the session's
+// transaction. It implements plpgsql.Host.
+type routineHost struct {
+	session     *Session
+	interpreter *plpgsql.Interpreter
+	now         time.Time // statement_timestamp() of the client's statement
+	definers    int       // SECURITY DEFINER functions under way
+	pending     []firing  // AFTER triggers of the statement whose foreign keys are being enforced
+
+	cached struct { // what Context returned last, and for which
+		context *builtin.Context
+		values  *values
+		catalog *catalog.Catalog
+	}
+}
+
+// routinesOf returns the session's interpreter. A router's session on a shard has none: it sees one
+// shard's rows, so its functions may only compute.
+func routinesOf(s *Session) *plpgsql.Interpreter {
+	h := &s.routines
+	if h.interpreter == nil && !s.inner() {
+		h.session, h.interpreter = s, plpgsql.New(h)
+	}
+	return h.interpreter
+}
+
+func (h *routineHost) running() bool { return h.interpreter != nil && h.interpreter.Running() }
+
+// statementTime makes the statements of a routine share the time of the client's statement.
+func (h *routineHost) statementTime(now time.Time) time.Time {
+	if !h.running() {
+		h.now, h.cached.context = now, nil
+	}
+	return h.now
+}
+
+func (h *routineHost) Catalog() *catalog.Catalog { return h.session.catalog() }
+func (h *routineHost) NewRows() plpgsql.Rows     { return exec.NewSpool(h.session.memory()) }
+func (h *routineHost) Notice(e *types.Error)     { h.session.info.Notice(e) }
+
+func (h *routineHost) Epoch() plpgsql.Epoch {
+	return plpgsql.Epoch{Catalog: h.session.catalog(), Settings: h.session.planPlace()}
+}
+
+func (h *routineHost) Context() *builtin.Context {
+	s, c := h.session, &h.cached
+	if cat := s.catalog(); c.context == nil || c.values != s.values || c.catalog != cat {
+		context := s.builtinContext()
+		c.context, c.values, c.catalog = context, s.values, cat
+	}
+	return c.context
+}
+
+// env is the environment of a computation.
+func (h *routineHost) env(ctx context.Context) exec.Env {
+	functions := h.Context()
+	if functions.Ctx != ctx {
+		own := *functions
+		own.Ctx = ctx
+		functions, h.cached.context = &own, &own
+	}
+	return exec.Env{Builtin: functions, Memory: h.session.memory(), Routines: h.interpreter}
+}
+
+func (h *routineHost) Interrupted(ctx context.Context) error {
+	if ctx.Err() == nil {
+		return nil
+	}
+	return h.session.cause(ctx, errCanceled)
+}
+
+func (h *routineHost) Type(name sql.TypeName, ofColumn bool) (catalog.TypeRef, error) {
+	return plan.ResolveDeclared(name, ofColumn, h.session.catalog(), h.session.info.SearchPath())
+}
+
+func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.Bindings) (plpgsql.Query, error) {
+	stmt.Offset = 0
+	st := &prepared{text: stmt.Text, parsed: stmt, variables: vars, fromSQL: true}
+	switch x := stmt.Statement.(type) {
+	case *sql.Transaction:
+		return nil, types.Errorf("0A000", "%s is not allowed here", strings.ToUpper(x.Kind)).
+			WithHint("Use a block with an EXCEPTION clause. COMMIT and ROLLBACK are statements of PL/pgSQL.")
+	case *sql.Copy:
+		return nil, types.Errorf("0A000", "cannot COPY to or from the client in a function")
+	}
+	if !isQuery(stmt.Statement) {
+		return &routineCommand{h, st}, nil
+	}
+	q, err := h.session.planned(st)
+	if err != nil {
+		return nil, err
+	}
+	if len(q.Relations) == 0 {
+		return exec.NewComputation(q, vars, h.env)
+	}
+	return &routineQuery{h, st}, nil
+}
+
+// nest prepares the transaction for a statement inside another one. The outer statement gives up
+// the savepoints by which the engine would have retried it.
+func (h *routineHost) nest() {
+	s := h.session
+	if s.tx.only = false; s.tx.tx != nil {
+		s.tx.tx.EndStatement(nil)
+	}
+}
+
+func (h *routineHost) Enter(ctx context.Context, f *catalog.Function) (leave func(), err error) {
+	s := h.session
+	before, definers := s.values, h.definers
+	var keys []string
+	if f.Definer {
+		owner, ok := s.catalog().RoleByOID(f.Owner)
+		if !ok {
+			return nil, types.Errorf("42704", "the owner of function %s was dropped", f.Name)
+		}
+		s.setValues(s.values.with("role", owner.Name, true).with("is_superuser", onOff(owner.Superuser), true))
+		h.definers++
+	}
+	for _, setting := range f.Settings {
+		keys = append(keys, strings.ToLower(setting.Name))
+		if err == nil {
+			err = s.change(ctx, setting.Name, setting.Value, true)
+		}
+	}
+	if f.Definer || slices.Contains(keys, "role") || slices.Contains(keys, "session_authorization") {
+		keys = append(keys, "role", "is_superuser")
+	}
+	entered := s.values
+	leave = func() {
+		h.definers = definers
+		s.setValues(withLocalsOf(before, entered, s.values, keys))
+	}
+	if err != nil {
+		leave()
+	}
+	return leave, err
+}
+
+// withLocalsOf returns the settings after a call: now, with the keys that entering the function
+// changed as they were before it.
+func withLocalsOf(before, entered, now *values, keys []string) *values {
+	if now == entered {
+		return before
+	}
+	next := now.clone()
+	for _, key := range keys {
+		if value, ok := before.local[key]; ok {
+			next.local[key] = value
+		} else {
+			delete(next.local, key)
+		}
+	}
+	return next
+}
+
+// mayChange keeps a SECURITY DEFINER function from changing who the session is.
+func (h *routineHost) mayChange(name string) error {
+	if h.definers > 0 && (name == "role" || name == "session_authorization") {
+		return types.Errorf("42501", "cannot set parameter \"%s\" within security-definer function", name)
+	}
+	return nil
+}
+
+func (h *routineHost) Subtransaction(ctx context.Context, run func() error) (failure, err error) {
+	sub, err := beginSubtransaction(ctx, h)
+	if err != nil {
+		return nil, err
+	}
+	if failure = run(); failure == nil {
+		return nil, sub.release(ctx)
+	}
+	if ctx.Err() != nil || sub.rollback(ctx) != nil { // the whole statement fails
+		sub.abandon()
+		return nil, failure
+	}
+	return failure, nil
+}
+
+func (h *routineHost) EndTransaction(ctx context.Context, commit, chain bool) (err error) {
+	s := h.session
+	if s.tx.state != implicit || s.tx.several {
+		return types.Errorf("2D000", "invalid transaction termination")
+	}
+	kept := s.characteristics(chain)
+	if commit {
+		err = s.commit(ctx)
+	} else {
+		s.rollback(ctx)
+	}
+	s.startBlock(implicit)
+	for name, value := range kept {
+		s.setValues(s.values.with(name, value, true))
+	}
+	h.cached.context = nil
+	return err
+}
+
+// subtransaction is a savepoint that the session makes for itself, also outside a transaction block.
+type subtransaction struct {
+	host  *routineHost
+	name  string
+	level int
+}
+
+func beginSubtransaction(ctx context.Context, h *routineHost) (subtransaction, error) {
+	s := h.session
+	sub := subtransaction{h, "\x00" + strconv.Itoa(len(s.tx.savepoints)), len(s.tx.savepoints)} // no client can write this name
+	h.nest()
+	if _, err := s.begun(ctx); err != nil {
+		return sub, err
+	}
+	return sub, sub.asBlock(ctx, s.savepoint)
+}
+
+func (sub subtransaction) asBlock(ctx context.Context, command func(context.Context, string) error) error {
+	s := sub.host.session
+	sub.host.nest()
+	state := s.tx.state
+	s.tx.state = inBlock
+	defer func() { s.tx.state = state }()
+	return command(ctx, sub.name)
+}
+
+func (sub subtransaction) release(ctx context.Context) error {
+	return sub.asBlock(ctx, sub.host.session.release)
+}
+
+func (sub subtransaction) rollback(ctx context.Context) error {
+	if err := sub.asBlock(ctx, sub.host.session.rollbackTo); err != nil {
+		return err
+	}
+	return sub.release(ctx)
+}
+
+// abandon forgets the savepoint after an error that the enclosing transaction or savepoint rolls back.
+func (sub subtransaction) abandon() {
+	s := sub.host.session
+	s.tx.savepoints = s.tx.savepoints[:min(sub.level, len(s.tx.savepoints))]
+}
+
+// prepareNesting keeps a statement that may run others from committing by itself. A transaction
+// that was begun for an earlier plan of it has done nothing, and begins again.
+func prepareNesting(ctx context.Context, s *Session, q *plan.Query) error {
+	if !q.Nests && len(q.Triggers) == 0 {
+		return nil
+	}
+	tx, begunAlone := s.tx.tx, s.tx.only && !s.tx.ddl
+	if s.tx.only = false; tx == nil || !begunAlone {
+		return nil
+	}
+	s.tx.tx = nil
+	return tx.Rollback(ctx)
+}
+
+// runNesting calls run, which executes q with env, after the BEFORE STATEMENT triggers in before.
+// If q may run other statements and has to be retried, a savepoint undoes all of them, so that
+// functions and triggers take effect exactly once.
+func runNesting(ctx context.Context, s *Session, q *plan.Query, before []*plan.Triggers, env *exec.Env, run func() error) error {
+	if !q.Nests {
+		return run()
+	}
+	env.Nested = &exec.Nesting{}
+	if env.Routines == nil || len(q.Relations) == 0 || q.ReadOnly && !q.Volatile {
+		return run()
+	}
+	sub, err := beginSubtransaction(ctx, &s.routines)
+	if err != nil {
+		return err
+	}
+	if err = fireBefore(ctx, s, before); err == nil {
+		err = run()
+	}
+	switch {
+	case err == nil:
+		return sub.release(ctx)
+	case WantsReplan(err):
+		return cmp.Or(sub.rollback(ctx), err)
+	}
+	sub.abandon()
+	return err
+}
+
+// runPlan is Tx.Query under runNesting.
+func runPlan(ctx context.Context, s *Session, q *plan.Query, env *exec.Env) (res *exec.Result, err error) {
+	if !q.Nests {
+		return s.tx.tx.Query(ctx, q, env)
+	}
+	err = runNesting(ctx, s, q, q.Triggers, env, func() (err error) {
+		res, err = s.tx.tx.Query(ctx, q, env)
+		return err
+	})
+	if err != nil && res != nil {
+		err = errors.Join(err, res.Rows.Close())
+	}
+	return res, err
+}
+
+// checkRoutineSettings validates the SET clauses of a definition.
+func checkRoutineSettings(s *Session, o sql.RoutineOptions) error {
+	for _, x := range o.Settings {
+		if x.Reset || x.Values == nil {
+			continue
+		}
+		value, err := settingText(x)
+		if err == nil {
+			err = s.mayChange(x.Name)
+		}
+		if err == nil {
+			_, err = s.checkSetting(x.Name, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,219 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// routineQuery is a query of a routine that the engine runs.
+type routineQuery struct {
+	host      *routineHost
+	statement *prepared
+}
+
+func (q *routineQuery) Writes() bool { return !q.statement.entry.query.ReadOnly }
+
+func (q *routineQuery) Run(ctx context.Context, limit int) (*plpgsql.Result, error) {
+	s := q.host.session
+	q.host.nest()
+	po := &portal{statement: q.statement, internal: true, whole: true}
+	if err := s.open(ctx, po); err != nil {
+		return nil, err
+	}
+	planned := po.statement.entry.query
+	res := &plpgsql.Result{Columns: planned.Fields(), Rows: q.host.NewRows()}
+	var err error
+	for more := true; more && err == nil; {
+		var row types.Row
+		if row, more, err = po.rows.next(ctx); more && (limit == 0 || res.Rows.Len() < limit) {
+			err = res.Rows.Add(row)
+		}
+		more = more && (planned.Target != nil || res.Rows.Len() != limit)
+	}
+	if err = s.finish(po, err); err != nil {
+		return nil, errors.Join(err, res.Rows.Close())
+	}
+	if res.Count = int64(res.Rows.Len()); planned.Kind != "SELECT" {
+		res.Count = po.result.Count()
+	}
+	return res, nil
+}
+
+// routineCommand is a statement of a routine that is not a query.
+type routineCommand struct {
+	host      *routineHost
+	statement *prepared
+}
+
+func (c *routineCommand) Writes() bool {
+	switch c.statement.parsed.Statement.(type) {
+	case *sql.DeclareCursor, *sql.Fetch, *sql.CloseCursor, *sql.Show, *sql.Explain, *sql.Call:
+		return false
+	}
+	return true
+}
+
+func (c *routineCommand) Run(ctx context.Context, _ int) (*plpgsql.Result, error) {
+	s := c.host.session
+	c.host.nest()
+	out := &collector{session: s, result: &plpgsql.Result{Rows: c.host.NewRows()}}
+	switch c.statement.parsed.Statement.(type) {
+	case *sql.Call, *sql.Do: // they may end the transaction
+	default:
+		several := s.tx.several
+		s.tx.several = true
+		defer func() { s.tx.several = several }()
+	}
+	po := &portal{statement: c.statement, internal: true}
+	tag, err := s.run(ctx, po, 0, out)
+	if s.discard(po); err != nil {
+		return nil, errors.Join(err, out.result.Rows.Close())
+	}
+	count, _ := strconv.ParseInt(tag[strings.LastIndexByte(tag, ' ')+1:], 10, 64) // 0 for a tag without one
+	out.result.Count = max(count, int64(out.result.Rows.Len()))
+	return out.result, nil
+}
+
+// collector takes what a statement of a routine would send to the client.
+type collector struct {
+	silent
+	session *Session
+	result  *plpgsql.Result
+}
+
+func (c *collector) RowDescription(columns []pgwire.Column) error {
+	c.result.Columns = []builtin.Field{}
+	for _, column := range columns {
+		c.result.Columns = append(c.result.Columns, builtin.Field{Name: column.Name, Type: column.Type})
+	}
+	return nil
+}
+
+func (c *collector) DataRow(row types.Row) error { return c.result.Rows.Add(row) }
+
+// RawDataRow reads back a row that was printed because it has names of catalog objects.
+func (c *collector) RawDataRow(cells [][]byte) (err error) {
+	row := make(types.Row, len(cells))
+	for i, cell := range cells {
+		if cell != nil && err == nil {
+			row[i], err = c.session.inputContext().Input(c.result.Columns[i].Type, string(cell))
+		}
+	}
+	return cmp.Or(err, c.DataRow(row))
+}
+
+// doBlock is DO.
+func doBlock(ctx context.Context, s *Session, x *sql.Do) error {
+	switch {
+	case x.Language == "sql", x.Language == "c", x.Language == "internal":
+		return types.Errorf("0A000", "language %q does not support inline code execution", x.Language)
+	case x.Language != "plpgsql":
+		return types.Errorf("42704", "language %q does not exist", x.Language)
+	case s.inner():
+		return types.Errorf("0A000", "a router's session cannot run DO")
+	}
+	s.tx.only = false
+	s.builtinContext() // notes the statement's time
+	return routinesOf(s).Do(ctx, x.Body)
+}
+
+// bindProcedure binds a CALL of a user's procedure; it returns nil for the engine's procedures.
+func bindProcedure(s *Session, x *sql.Call, st *prepared) (*plan.ProcedureCall, error) {
+	if name := x.Func.Name; s.inner() || len(name) > 1 && name[len(name)-2] == "helios" {
+		return nil, nil
+	}
+	bind := func() (*plan.ProcedureCall, error) {
+		env := s.bindEnv(st.declared)
+		st.bindIn(&env)
+		return plan.BindCall(x.Func, env)
+	}
+	version := s.catalog().Version()
+	call, err := bind()
+	if call == nil {
+		if again, _ := s.renewed(cmp.Or[error](err, types.Errorf("42883", "no such procedure")), version); again {
+			call, err = bind()
+		}
+	}
+	return call, positioned(err, st.parsed, st.text)
+}
+
+// procedureColumns describes the row of a procedure's outputs; nil if it has none.
+func procedureColumns(call *plan.ProcedureCall) (out []pgwire.Column) {
+	for _, c := range call.Routine.Columns {
+		out = append(out, pgwire.Column{Name: c.Name, Type: c.Type})
+	}
+	return out
+}
+
+// callProcedure runs a user's procedure and sends the row of its outputs.
+func callProcedure(ctx context.Context, s *Session, x *sql.Call, call *plan.ProcedureCall, po *portal, w pgwire.ResultWriter) (err error) {
+	s.tx.only = false
+	env := s.execEnv(po.statement.values(po.params))
+	args := make([]types.Value, len(call.Args))
+	for i, e := range call.Args {
+		if args[i], err = exec.EvalConst(ctx, e, env); err != nil {
+			return err
+		}
+	}
+	outputs, err := env.Routines.Call(ctx, call.Routine, args)
+	if err != nil || call.Routine.Columns == nil {
+		return err
+	}
+	if c, ok := w.(*collector); ok {
+		c.result.Outputs = outputArguments(x.Func, call.Routine)
+	}
+	columns, row := po.columns, make(types.Row, len(call.Routine.Columns))
+	if columns == nil {
+		columns = procedureColumns(call)
+	}
+	if !outputs.IsNull() {
+		row = outputs.AsRecord()
+	}
+	if err := w.RowDescription(columns); err != nil {
+		return err
+	}
+	return s.rowSender(columns, w)(row)
+}
+
+// outputArguments returns the position among the written arguments of each output, or -1.
+func outputArguments(f *sql.FuncCall, r *catalog.Routine) (out []int) {
+	for i, p := range r.Params {
+		switch {
+		case !p.Output():
+		case i < len(f.Args) && (f.ArgNames == nil || f.ArgNames[i] == ""):
+			out = append(out, i)
+		default:
+			out = append(out, slices.IndexFunc(f.ArgNames, func(name string) bool { return name != "" && name == p.Name }))
+		}
+	}
+	return out
+}
+
+// bindIn makes the variables of a routine's statement known to the binder.
+func (st *prepared) bindIn(env *plan.Env) {
+	if st.variables != nil {
+		env.Variables = st.variables
+	}
+}
+
+// values returns the parameters of a statement that has just been planned: a routine's variables,
+// or else those given.
+func (st *prepared) values(given []types.Value) []types.Value {
+	if st.variables == nil {
+		return given
+	}
+	return st.variables.Values()
+}

@@ -1,0 +1,176 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// The executor fires BEFORE ROW and INSTEAD OF triggers, and logs the rows for AFTER ROW triggers.
+// The session fires those and the statement triggers. All of them run where the client is
+// connected: shards never fire a trigger for a router, so moving rows fires none.
+
+// firing is a call of a trigger that waits for the end of its statement or transaction.
+type firing struct {
+	trigger  *plan.Trigger
+	of       *plan.Triggers
+	old, new types.Row
+	tables   *transitionTables // nil if no trigger reads them
+}
+
+// transitionTables are the changed rows of a statement, as trigger functions read them.
+type transitionTables struct{ old, new types.Value }
+
+// statementOrder is the order in which the BEFORE STATEMENT triggers of several events fire.
+var statementOrder = []catalog.TriggerType{catalog.TriggerInsert, catalog.TriggerUpdate, catalog.TriggerDelete, catalog.TriggerTruncate}
+
+// statementFirings lists the statement triggers that pick selects, each once per event.
+func statementFirings(list []*plan.Triggers, events []catalog.TriggerType, pick func(*plan.Triggers) []plan.Trigger) (out []firing) {
+	for _, event := range events {
+		for _, of := range list {
+			for i, triggers := 0, pick(of); of.Event == event && i < len(triggers); i++ {
+				if !slices.ContainsFunc(out, func(f firing) bool { return f.trigger.OID == triggers[i].OID && f.of.Event == event }) {
+					out = append(out, firing{trigger: &triggers[i], of: of})
+				}
+			}
+		}
+	}
+	return out
+}
+
+// fireBefore fires BEFORE STATEMENT triggers.
+func fireBefore(ctx context.Context, s *Session, list []*plan.Triggers) error {
+	return fireAll(ctx, s, statementFirings(list, statementOrder, func(t *plan.Triggers) []plan.Trigger { return t.BeforeStatement }))
+}
+
+// afterFirings lists the AFTER triggers of a statement that has run: those of its rows, then its own.
+func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
+	if len(list) == 0 {
+		return nil
+	}
+	for _, e := range log.Events {
+		out = append(out, firing{trigger: e.Trigger, of: e.Of, old: e.Old, new: e.New})
+	}
+	events := slices.Clone(statementOrder)
+	slices.Reverse(events)
+	out = append(out, statementFirings(list, events, func(t *plan.Triggers) []plan.Trigger { return t.AfterStatement })...)
+	made := map[*exec.Transition]*transitionTables{}
+	for i, f := range out {
+		if !f.of.Transitions {
+			continue
+		}
+		rows := log.TransitionOf(f.of)
+		if made[rows] == nil {
+			made[rows] = &transitionTables{plpgsql.TransitionTable(f.of.Rel, rows.Old), plpgsql.TransitionTable(f.of.Rel, rows.New)}
+		}
+		out[i].tables = made[rows]
+	}
+	return out
+}
+
+// afterStatement enforces the foreign keys that a statement concerns, and then fires its AFTER
+// triggers and those of the keys' actions.
+func afterStatement(ctx context.Context, s *Session, list []*plan.Triggers, log *exec.KeyLog) error {
+	h := &s.routines
+	around := h.pending
+	h.pending = afterFirings(list, log)
+	err := s.watchKeys(ctx, log)
+	due := h.pending
+	if h.pending = around; err != nil {
+		return err
+	}
+	return fireOrDefer(ctx, s, due)
+}
+
+func fireOrDefer(ctx context.Context, s *Session, list []firing) error {
+	for i, f := range list {
+		if f.trigger.Deferrable && s.tx.constraints.deferred(f.trigger.AsConstraint()) {
+			s.tx.triggers = append(s.tx.triggers, f)
+		} else if err := fireAll(ctx, s, list[i:i+1]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func fireAll(ctx context.Context, s *Session, list []firing) error {
+	for _, f := range list {
+		s.routines.nest()
+		env := s.routines.env(ctx)
+		if f.trigger.Cond != nil && !f.trigger.Type.Has(catalog.TriggerRow) { // the executor tests that of a row
+			v, err := exec.EvalConst(ctx, f.trigger.Cond, &env)
+			if err != nil {
+				return err
+			}
+			if !v.IsTrue() {
+				continue
+			}
+		}
+		call := &plpgsql.Firing{Trigger: f.trigger.Trigger, Rel: f.of.Rel, Event: f.of.Event, Old: f.old, New: f.new}
+		if f.tables != nil {
+			call.OldTable, call.NewTable = f.tables.old, f.tables.new
+		}
+		if _, err := exec.Fire(&env, f.trigger, call); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fireDeferred fires the deferred triggers that are immediate by now or, with all, every one,
+// including those that they queue in turn.
+func fireDeferred(ctx context.Context, s *Session, all bool) error {
+	for {
+		var due, rest []firing
+		for _, f := range s.tx.triggers {
+			rel, ok := s.catalog().ByOID(f.of.Rel.OID)
+			switch {
+			case !ok || !slices.ContainsFunc(rel.Triggers, func(t catalog.Trigger) bool { return t.OID == f.trigger.OID }): // dropped
+			case all || !s.tx.constraints.deferred(f.trigger.AsConstraint()):
+				due = append(due, f)
+			default:
+				rest = append(rest, f)
+			}
+		}
+		if s.tx.triggers = rest; due == nil {
+			return nil
+		}
+		if err := fireAll(ctx, s, due); err != nil {
+			return err
+		}
+	}
+}
+
+// truncate is TRUNCATE between its triggers.
+func truncate(ctx context.Context, s *Session, x *sql.Truncate, po *portal) (string, error) {
+	var list []*plan.Triggers
+	_, tables := s.redefined(x)
+	for _, rel := range tables {
+		if len(rel.Triggers) == 0 {
+			continue
+		}
+		t, err := plan.TruncateTriggers(rel, s.bindEnv(nil))
+		if err := cmp.Or(err, s.mayRelation(s.catalog(), rel, "D")); err != nil {
+			return "", err
+		}
+		if t != nil {
+			list, s.tx.only = append(list, t), false
+		}
+	}
+	routinesOf(s)
+	if err := fireBefore(ctx, s, list); err != nil {
+		return "", err
+	}
+	tag, err := s.ddl(ctx, x, po)
+	if err != nil {
+		return "", err
+	}
+	return tag, afterStatement(ctx, s, list, &exec.KeyLog{})
+}

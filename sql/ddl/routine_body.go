@@ -1,0 +1,213 @@
+package ddl
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// checksBodies is the setting check_function_bodies.
+func (a *applier) checksBodies() bool {
+	b := a.env.Bind.Builtin
+	if b == nil || b.Settings == nil {
+		return true
+	}
+	value, _ := b.Settings("check_function_bodies")
+	return value != "off"
+}
+
+// examineBody checks the body of a new routine and stores what it shows. What is stored does not
+// depend on check_function_bodies, because only the router checks.
+func (a *applier) examineBody(f *catalog.Function) error {
+	analysis, err := plpgsql.Analyze(f)
+	checks := a.checksBodies() || f.Standard != ""
+	if err != nil {
+		if checks {
+			return err
+		}
+		return nil
+	}
+	next := *f
+	next.Computes, next.Calls = analysis.Computes, analysis.Calls
+	polymorphic := f.Uses(func(t catalog.TypeRef) bool { return builtin.IsPolymorphic(t.Type.OID) })
+	if polymorphic && f.Standard != "" {
+		return errDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
+	}
+	if checks && f.Language == "sql" && !polymorphic {
+		if err := a.bindBody(f, analysis.Statements); err != nil {
+			e := types.AsError(unplaced(err))
+			e.Where = fmt.Sprintf("SQL function %q", f.Name)
+			return e
+		}
+	}
+	if f.Standard != "" {
+		next.Source = printStatements(analysis.Statements)
+	}
+	a.edit.PutFunction(&next)
+	return nil
+}
+
+// bindBody binds the queries of a function in SQL, and qualifies the names in a standard body.
+func (a *applier) bindBody(f *catalog.Function, body []sql.Statement) error {
+	var last *plan.Query
+	for _, stmt := range body {
+		last = nil
+		switch stmt.(type) {
+		case *sql.Select, *sql.Insert, *sql.Update, *sql.Delete, *sql.Merge:
+		default:
+			if f.Standard != "" {
+				return types.Errorf("0A000", "only queries are supported in an unquoted SQL function body")
+			}
+			continue
+		}
+		env := a.bind()
+		env.Variables, env.Meanings, env.Fires = plpgsql.Arguments(a.cat(), f), &plan.Meanings{}, true
+		if i := slices.IndexFunc(f.Settings, func(s catalog.Setting) bool { return s.Name == "search_path" }); i >= 0 && f.Standard == "" {
+			env.SearchPath = f.Settings[i].Names()
+		}
+		var err error
+		if last, err = plan.Bind(stmt, env); err != nil {
+			return err
+		}
+		if f.Standard != "" {
+			qualifyCalls(env.Meanings)
+			a.qualifyNames(stmt)
+		}
+	}
+	return a.checkResult(f, last)
+}
+
+// qualifyNames writes the schemas of the relations and types in a statement.
+func (a *applier) qualifyNames(stmt sql.Statement) {
+	ctes := map[string]bool{}
+	sql.Inspect(stmt, func(n any) bool {
+		switch n := n.(type) {
+		case *sql.CTE:
+			ctes[n.Name] = true
+		case *sql.Cast:
+			n.Type = a.qualifyType(n.Type)
+		case *sql.Table:
+			if r, err := a.cat().Resolve(a.env.SearchPath, n.Name); err == nil && !ctes[n.Name.String()] {
+				n.Name = sql.Name{r.Schema, r.Name}
+			}
+		}
+		return true
+	})
+}
+
+// checkResult compares the last statement of a function in SQL with the declared result.
+func (a *applier) checkResult(f *catalog.Function, last *plan.Query) error {
+	if f.Result.Type.OID == types.VoidOID {
+		return nil
+	}
+	mismatch := errDefinition("return type mismatch in function declared to return %s", a.cat().TypeText(f.Result, a.env.SearchPath))
+	if last == nil || last.Columns == nil {
+		return mismatch.WithDetail("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
+	}
+	want := []types.Type{f.Result.Type}
+	if f.Result.Type.OID == types.RecordOID && (len(last.Columns) != 1 || last.Columns[0].Type.OID != types.RecordOID) {
+		want = nil
+		for _, c := range a.cat().RowColumns(f.Result) {
+			want = append(want, c.Type)
+		}
+		for _, p := range f.Outputs() {
+			if f.Result.Row == 0 {
+				want = append(want, p.Type)
+			}
+		}
+		if want == nil {
+			return nil
+		}
+	}
+	if len(last.Columns) != len(want) {
+		return mismatch.WithDetail("Final statement returns %d columns instead of %d.", len(last.Columns), len(want))
+	}
+	for i, c := range last.Columns {
+		// Planning has given untyped literals the type text; they are converted when the function runs.
+		if _, ok := builtin.FindCast(c.Type.OID, want[i].OID, 'a'); !ok && !last.Untyped(i) {
+			return mismatch.WithDetail("Final statement returns %s instead of %s at column %d.", c.Type, want[i], i+1)
+		}
+	}
+	return nil
+}
+
+// qualifyCalls writes the schema into each call that has resolved to a user's function, so that a
+// stored text means the same under any search path.
+func qualifyCalls(m *plan.Meanings) {
+	for e, fn := range m.Calls {
+		if call, ok := e.(*sql.FuncCall); ok && fn.Routine != nil {
+			call.Name = sql.Name{plan.RoutineOf(fn).Schema, fn.Name}
+		}
+	}
+}
+
+// qualifyCallsIn applies qualifyCalls to an expression over the columns of rel, which may be nil.
+func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
+	env := a.bind()
+	env.Meanings = &plan.Meanings{}
+	_, _ = plan.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
+	qualifyCalls(env.Meanings)
+}
+
+// createComposite is CREATE TYPE … AS (…).
+func (a *applier) createComposite(s *sql.CreateComposite) error {
+	a.needs(protocol.Extensible)
+	schema, name, err := a.cat().ResolveNew(a.env.SearchPath, s.Name)
+	if err != nil {
+		return err
+	}
+	name = types.TruncateName(name)
+	if err := cmp.Or(a.mayCreateIn(schema, name), a.freeTypeName(schema, name)); err != nil {
+		return err
+	}
+	r := &catalog.Relation{Schema: schema, Name: name, Kind: catalog.KindComposite, Owner: a.user.OID}
+	for i, d := range s.Columns {
+		t, err := plan.ResolveDeclared(d.Type, false, a.cat(), a.env.SearchPath)
+		if err != nil {
+			return place(err, d.Type.At)
+		}
+		if t.Row != 0 {
+			return notYet("a composite type inside another", "List the fields in the outer type, or use jsonb.")
+		}
+		if info := types.Lookup(t.Type.OID); info.Kind == 'p' {
+			return types.Errorf("42P16", "column %q has pseudo-type %s", d.Name, info.SQL)
+		}
+		if _, taken := r.Column(d.Name); taken {
+			return types.Errorf("42701", "column %q specified more than once", d.Name)
+		}
+		r.Columns = append(r.Columns, catalog.Column{Num: int16(i + 1), Name: d.Name, Type: t.Type, Dims: d.Type.Dims, Domain: t.Domain})
+	}
+	r.OID, r.RowType = a.edit.NextOID(), a.edit.NextOID()
+	return a.edit.AddRelation(r)
+}
+
+// onComposite calls change if a name means a composite type, which the user must own.
+func (a *applier) onComposite(name sql.Name, change func(*catalog.Relation) error) (found bool, err error) {
+	r, err := a.resolve(name)
+	if err != nil || r.Kind != catalog.KindComposite {
+		return false, nil
+	}
+	if err := a.owns(r.Owner, "type", r.Name); err != nil {
+		return true, err
+	}
+	return true, change(r)
+}
+
+// alterComposite is ALTER TYPE … OWNER TO and SET SCHEMA.
+func (a *applier) alterComposite(r *catalog.Relation, c *sql.AlterCmd) error {
+	switch c.Kind {
+	case "owner":
+		return a.changeOwner(r, c.Name)
+	case "set schema":
+		return a.moveSchema(r, c.Name)
+	}
+	return notYet("changing the attributes of a composite type", "Drop the type and create it again.")
+}

@@ -1,0 +1,262 @@
+package ddl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// storedText is a SQL text of the catalog that may call a user's function.
+type storedText struct {
+	dependent
+	text *string      // in a copy of its object
+	save func() error // stores that copy
+	// bind parses the text, binds it and returns its tree.
+	bind func(text string, env plan.Env) (sql.Tree, error)
+}
+
+func exprOver(rel *catalog.Relation) func(string, plan.Env) (sql.Tree, error) {
+	return func(text string, env plan.Env) (sql.Tree, error) {
+		e, err := sql.ParseExpr(text)
+		if err == nil {
+			_, err = plan.BindExpr(e, rel, types.Type{}, env)
+		}
+		return e, err
+	}
+}
+
+// textsOf lists the texts of a relation.
+func (a *applier) textsOf(r *catalog.Relation) (out []storedText) {
+	next, of := r.Clone(), a.described(r)
+	add := func(text *string, what string, bind func(string, plan.Env) (sql.Tree, error), drop func() error) {
+		save := func() error { return a.edit.ReplaceRelation(next.Clone()) }
+		out = append(out, storedText{dependent{what: what, oid: r.OID, drop: drop}, text, save, bind})
+	}
+	for i, c := range next.Columns {
+		what, drop := "column "+c.Name+" of "+of, func() error { return a.dropColumnOf(r.OID, c.Name) }
+		if c.Generated == 0 {
+			what, drop = "default value for "+what, func() error { return a.clearDefault(r.OID, c.Num) }
+		}
+		add(&next.Columns[i].Default, what, exprOver(r), drop)
+	}
+	for i, c := range next.Constraints {
+		add(&next.Constraints[i].Expr, "constraint "+c.Name+" on "+of, exprOver(r), func() error {
+			now := a.renewed(r)
+			now.Constraints = slices.DeleteFunc(now.Constraints, func(k catalog.Constraint) bool { return k.OID == c.OID })
+			return a.edit.ReplaceRelation(now)
+		})
+	}
+	for _, x := range next.Indexes {
+		drop := func() error {
+			now := a.renewed(r)
+			a.dropIndexOf(now, x.OID)
+			return a.edit.ReplaceRelation(now)
+		}
+		add(&x.Where, "index "+x.Name, exprOver(r), drop)
+		for i := range x.Keys {
+			add(&x.Keys[i].Expr, "index "+x.Name, exprOver(r), drop)
+		}
+	}
+	for i, t := range next.Triggers {
+		d := a.triggerDependent(r, t)
+		add(&next.Triggers[i].When, d.what, func(text string, env plan.Env) (sql.Tree, error) {
+			e, err := sql.ParseExpr(text)
+			if err == nil {
+				_, err = plan.BindWhen(e, r, env)
+			}
+			return e, err
+		}, d.drop)
+	}
+	add(&next.View, of, func(_ string, env plan.Env) (sql.Tree, error) {
+		q := sql.Clone(r.ViewQuery())
+		_, err := plan.Bind(q, env)
+		return q, err
+	}, func() error { return a.dropWith(r, true) })
+	return out
+}
+
+// textsOfTypes lists the texts of domains and the defaults of parameters.
+func (a *applier) textsOfTypes() (out []storedText) {
+	for _, old := range a.cat().Domains() {
+		d := *old
+		d.Checks = slices.Clone(d.Checks)
+		save := func() error { saved := d; a.edit.PutDomain(&saved); return a.renewDomain(&saved, Fill{}) }
+		whole := dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(old, true) }}
+		out = append(out, storedText{whole, &d.Default, save, exprOver(nil)})
+		for i, c := range d.Checks {
+			check := dependent{what: "constraint " + c.Name, drop: func() error {
+				return a.alterDomain(&sql.AlterDomain{Name: sql.Name{d.Schema, d.Name}, Kind: "drop", Constraint: sql.Constraint{Name: c.Name}})
+			}}
+			out = append(out, storedText{check, &d.Checks[i].Expr, save, exprOver(d.Row())})
+		}
+	}
+	for _, old := range a.cat().Functions() {
+		f := *old
+		f.Params = slices.Clone(f.Params)
+		save := func() error { saved := f; a.edit.PutFunction(&saved); return nil }
+		for i := range f.Params {
+			out = append(out, storedText{a.routineDependent(old), &f.Params[i].Default, save, exprOver(nil)})
+		}
+	}
+	return out
+}
+
+// callSite is a stored text with its tree and the calls of one function in it.
+type callSite struct {
+	storedText
+	tree  sql.Tree
+	calls []*sql.FuncCall
+}
+
+// callSites finds the stored texts that call a function, and not merely one of its overloads.
+func (a *applier) callSites(f *catalog.Function) (out []callSite) {
+	texts := a.textsOfTypes()
+	for _, r := range a.cat().Calling(f) {
+		texts = append(texts, a.textsOf(r)...)
+	}
+	name := sql.Name{f.Schema, f.Name}
+	for _, t := range texts {
+		if !strings.Contains(*t.text, name.String()) {
+			continue
+		}
+		env := a.bindKept()
+		env.Role, env.Meanings = 0, &plan.Meanings{}
+		site := callSite{storedText: t}
+		site.tree, _ = t.bind(*t.text, env) // a call that has not been resolved counts by its name
+		sql.Inspect(site.tree, func(n any) bool {
+			if call, ok := n.(*sql.FuncCall); ok && slices.Equal(call.Name, name) {
+				if fn := env.Meanings.Calls[call]; fn == nil || fn.OID == f.OID {
+					site.calls = append(site.calls, call)
+				}
+			}
+			return true
+		})
+		if site.calls != nil {
+			out = append(out, site)
+		}
+	}
+	return out
+}
+
+// moveRoutine gives a routine another schema or name, which stored calls follow.
+func (a *applier) moveRoutine(f *catalog.Function, schema, name string) error {
+	next := *f
+	next.Schema, next.Name = schema, name
+	if err := a.mayCreateIn(schema, name); err != nil {
+		return err
+	}
+	if other := a.sameSignature(&next); other != nil {
+		return types.Errorf("42723", "function %s already exists in schema %q", a.cat().Signature(other, []string{schema}), schema)
+	}
+	for _, site := range a.callSites(f) {
+		for _, call := range site.calls {
+			call.Name = sql.Name{schema, name}
+		}
+		*site.text = sql.Print(site.tree)
+		if err := site.save(); err != nil {
+			return err
+		}
+	}
+	a.edit.PutFunction(&next)
+	return nil
+}
+
+// moveRoutines moves all routines of a schema that is renamed.
+func (a *applier) moveRoutines(from, to string) error {
+	for _, f := range a.cat().Functions() {
+		if now, _ := a.cat().FunctionByOID(f.OID); f.Schema == from { // an earlier move may have changed its defaults
+			if err := a.moveRoutine(now, to, f.Name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (a *applier) dropRoutines(s *sql.DropRoutine) error {
+	for _, signature := range s.Routines {
+		f, err := a.findRoutine(s.Kind, signature)
+		if code := types.CodeOf(err); s.IfExists && (code == "42883" || code == "42704") {
+			a.notice("00000", "%s %s() does not exist, skipping", s.Kind, strings.Join(signature.Name, "."))
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if schema, _ := a.cat().Schema(f.Schema); !a.cat().Acts(a.user.OID, schema.Owner) {
+			err = a.owns(f.Owner, f.Kind(), f.Name)
+		}
+		if err == nil {
+			err = a.dropRoutine(f, s.Cascade)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropRoutine drops a routine, and with cascade what depends on it: else 2BP01.
+func (a *applier) dropRoutine(f *catalog.Function, cascade bool) error {
+	if _, ok := a.cat().FunctionByOID(f.OID); !ok {
+		return nil
+	}
+	var deps []dependent
+	add := func(d dependent) {
+		if !slices.ContainsFunc(deps, func(o dependent) bool { return o.what == d.what }) {
+			deps = append(deps, d)
+		}
+	}
+	for _, site := range a.callSites(f) {
+		if r, ok := a.cat().ByOID(site.oid); ok && r.Hidden { // a shadow or retired copy of a table
+			if err := site.drop(); err != nil {
+				return err
+			}
+			continue
+		}
+		add(site.dependent)
+	}
+	for _, r := range a.cat().Calling(f) {
+		for _, t := range r.Triggers {
+			if t.Function == f.OID {
+				add(a.triggerDependent(r, t))
+			}
+		}
+	}
+	if len(deps) > 0 && !cascade {
+		return dependencyError(a.routineDependent(f).what, deps)
+	}
+	if err := a.dropAll(deps); err != nil {
+		return err
+	}
+	a.edit.DropFunction(f.OID)
+	return nil
+}
+
+func (a *applier) routineDependent(f *catalog.Function) dependent {
+	return dependent{what: "function " + a.cat().Signature(f, a.env.SearchPath), drop: func() error { return a.dropRoutine(f, true) }}
+}
+
+// routinesWhere lists the routines that match as dependents.
+func (a *applier) routinesWhere(matches func(*catalog.Function) bool) (out []dependent) {
+	for _, f := range a.cat().Functions() {
+		if matches(f) {
+			out = append(out, a.routineDependent(f))
+		}
+	}
+	return out
+}
+
+// routinesUsing lists the routines that take or return a type, or an array of it: an enumerated
+// type, a domain, or the row type of the relation with that OID.
+func (a *applier) routinesUsing(oid types.OID) []dependent {
+	return a.routinesWhere(func(f *catalog.Function) bool {
+		return f.Uses(func(t catalog.TypeRef) bool {
+			return t.Row == oid || t.Domain == oid || t.Type.OID == oid || types.ElemOf(t.Type.OID) == oid
+		})
+	})
+}
