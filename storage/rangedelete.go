@@ -9,10 +9,28 @@ import (
 // pointDeleteKeys is the most keys in a range that are deleted one by one.
 const pointDeleteKeys = 8
 
-// rangeDeleter adds the range deletions of one record to a Pebble batch. It deletes a range of a few
-// keys, such as the versions of one index entry, by point deletions. Pebble fragments all range
+// tombstonesPerFlush is how many ranges between two flushes are deleted without being read.
+const tombstonesPerFlush = 512
+
+// tombstoneBudget counts the range deletions since the last flush.
+type tombstoneBudget struct {
+	flush *flushed
+	used  int
+}
+
+// take reports whether another range tombstone is cheap.
+func (b *tombstoneBudget) take(last *flushed) bool {
+	if b.flush != last {
+		*b = tombstoneBudget{flush: last}
+	}
+	b.used++
+	return b.used <= tombstonesPerFlush
+}
+
+// rangeDeleter adds the range deletions of one record to a Pebble batch. Pebble fragments all range
 // tombstones of a memtable again for the first read after each new one, so thousands of them make
-// every read slow. The store's apply lock must be held.
+// every read slow. Beyond a budget, a range of a few keys, such as the versions of one index entry, is
+// therefore read and deleted by point deletions. The store's apply lock must be held.
 type rangeDeleter struct {
 	store *Store
 	b     *pebble.Batch
@@ -25,6 +43,9 @@ type rangeDeleter struct {
 
 func (d *rangeDeleter) delete(lo, hi []byte) (err error) {
 	if d.it == nil {
+		if d.store.apply.tombstones.take(d.store.flushes.through.Load()) {
+			return d.b.DeleteRange(lo, hi, nil)
+		}
 		if err := d.open(); err != nil {
 			return err
 		}

@@ -41,8 +41,9 @@ type Store struct {
 
 	apply struct {
 		sync.Mutex
-		applied Position
-		ramp    ramp
+		applied    Position
+		tombstones tombstoneBudget
+		ramp       ramp
 
 		changes     Changes // since TakeChanges
 		uncollected Changes // versions that Collect has not seen at or below its horizon
