@@ -8,6 +8,10 @@ import (
 )
 
 func TestOwners(t *testing.T) {
+	joined := func(of func(string) []string) func(string) string {
+		return func(name string) string { return strings.Join(of(name), " ") }
+	}
+	ofFunction, ofOperator := joined(OfFunction), joined(OfOperator)
 	for _, c := range []struct {
 		of         func(string) string
 		name, want string
@@ -16,11 +20,12 @@ func TestOwners(t *testing.T) {
 		{OfType, "_vector", Vector},
 		{OfType, "uuid", ""},
 		{OfType, "nothing", ""},
-		{OfFunction, "avg", Vector},
-		{OfFunction, "uuid_nil", UUID},
-		{OfFunction, "gen_random_uuid", ""},
-		{OfOperator, "<~>", Vector},
-		{OfOperator, "@>", ""},
+		{ofFunction, "avg", Vector},
+		{ofFunction, "uuid_nil", UUID},
+		{ofFunction, "gen_random_uuid", ""},
+		{ofOperator, "<~>", Vector},
+		{ofOperator, "@>", "hstore"},
+		{ofOperator, "|/", ""},
 	} {
 		if got := c.of(c.name); got != c.want {
 			t.Errorf("%s belongs to %q, want %q", c.name, got, c.want)
