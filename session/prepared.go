@@ -325,6 +325,9 @@ func (s *Session) describeNow(st *prepared) error {
 		case *sql.Call:
 			inner.declared = s.callTypes(x, st.declared)
 		case *sql.CreateTable:
+			if x.Materialized && s.inner() { // it has no parameters, and is not qualified as fragments are
+				return nil
+			}
 			inner.kept = x.NoData
 		}
 		q, err := s.planned(inner)

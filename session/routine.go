@@ -157,6 +157,15 @@ func (h *routineHost) Enter(ctx context.Context, f *catalog.Function) (leave fun
 	return leave, err
 }
 
+// actAsOwner gives the session the role of a relation's owner until leave is called, so that
+// functions which the owner chose do not run with the privileges of the caller.
+func actAsOwner(ctx context.Context, s *Session, rel *catalog.Relation) (leave func(), err error) {
+	if routinesOf(s) == nil || rel.Owner == s.roleOID(s.catalog()) {
+		return func() {}, nil
+	}
+	return s.routines.Enter(ctx, &catalog.Function{Name: rel.Name, Owner: rel.Owner, Definer: true})
+}
+
 // withLocalsOf returns the settings after a call: now, with the keys that entering the function
 // changed as they were before it.
 func withLocalsOf(before, entered, now *values, keys []string) *values {

@@ -93,6 +93,11 @@ func (s *Session) refreshView(ctx context.Context, x *sql.Refresh, po *portal) (
 	if err != nil {
 		return "", err
 	}
+	leave, err := actAsOwner(ctx, s, rel)
+	if err != nil {
+		return "", err
+	}
+	defer leave()
 	_, err = s.fillTable(ctx, sql.Name{rel.Schema, rel.Name}, rel.ViewQuery(), true, po)
 	return tag, err
 }

@@ -213,12 +213,13 @@ func (c *Catalog) SelfContained(f *Function) bool {
 }
 
 // Portable reports whether a function returns the same result without the caller's session. It
-// then finds the functions that it calls in its own schema or in public.
+// then finds the functions that it calls in its own schema or in public. Shards do not check
+// EXECUTE inside a body, so PUBLIC must have it on each of them.
 func (c *Catalog) Portable(f *Function, needsSession func(name string) bool) bool {
 	return c.allCalled(f, func(g *Function) bool {
 		namesakes := c.FunctionsNamed(g.Name)
 		return g.Computes && g.Volatility == 'i' && !g.Definer && len(g.Settings) == 0 && !slices.ContainsFunc(g.Calls, needsSession) &&
-			(g == f || (g.Schema == f.Schema || g.Schema == "public") &&
+			(g == f || (g.Schema == f.Schema || g.Schema == "public") && c.May(0, g.Access(), "X") &&
 				!slices.ContainsFunc(namesakes, func(o *Function) bool { return o.Schema != g.Schema }))
 	})
 }

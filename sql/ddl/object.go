@@ -88,6 +88,13 @@ func (a *applier) comment(s *sql.Comment) error {
 		if types.LookupName(last) != nil {
 			return notYet("COMMENT ON a built-in type", "Comment on enumerated types.")
 		}
+		if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error {
+			next := r.Clone()
+			next.Comment = text
+			return a.edit.ReplaceRelation(next)
+		}); found {
+			return err
+		}
 		e, err := a.enum(s.Name)
 		if err != nil {
 			return err

@@ -110,7 +110,11 @@ func (v *View) descriptions(emit func(fields)) {
 		describe(pgNamespace, s.OID, 0, s.Comment)
 	}
 	v.relations(func(r *catalog.Relation) {
-		describe(pgClass, r.OID, 0, r.Comment)
+		if r.Kind == catalog.KindComposite {
+			describe(pgType, r.RowType, 0, r.Comment)
+		} else {
+			describe(pgClass, r.OID, 0, r.Comment)
+		}
 		for _, c := range userColumns(r) {
 			if !c.Dropped {
 				describe(pgClass, r.OID, c.Num, c.Comment)

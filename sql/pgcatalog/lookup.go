@@ -396,6 +396,8 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 			text = e.Comment
 		} else if d, ok := l.view.cat.DomainByOID(oid); ok {
 			text = d.Comment
+		} else {
+			text = compositeComment(l.view.cat, oid)
 		}
 	case builtin.ClassFunction:
 		if f, ok := l.view.cat.FunctionByOID(oid); ok {

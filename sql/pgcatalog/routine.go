@@ -322,3 +322,13 @@ func (v *View) infoParameters(emit func(fields)) {
 		}
 	}
 }
+
+// compositeComment returns the comment on the composite type with this OID, if there is one.
+func compositeComment(cat *catalog.Catalog, oid types.OID) string {
+	for r := range cat.Relations() {
+		if r.Kind == catalog.KindComposite && r.RowType == oid {
+			return r.Comment
+		}
+	}
+	return ""
+}
