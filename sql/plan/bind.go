@@ -383,7 +383,7 @@ func (b *binder) relation(name sql.Name, at sql.At) (*catalog.Relation, error) {
 // mayLookIn refuses names in a schema that the role may not use; names in a view were found
 // when it was made.
 func (b *binder) mayLookIn(name sql.Name) error {
-	if b.env.Role == 0 || b.viewed > 0 {
+	if b.env.Role == 0 || b.viewed > 0 || b.env.Kept && b.env.Fills { // the last is REFRESH
 		return nil
 	}
 	return b.env.Catalog.MayLookIn(b.env.Role, name)

@@ -66,5 +66,7 @@ REFRESH MATERIALIZED VIEW refreshed;
 SELECT * FROM refreshed;
 DELETE FROM leader;
 SELECT *, current_user = session_user AS restored FROM follower;
+DO $$ BEGIN EXECUTE format('REVOKE ALL ON SCHEMA %I FROM routines_user', current_schema); END $$;
+REFRESH MATERIALIZED VIEW refreshed;
 DROP OWNED BY routines_user;
 DROP ROLE routines_user;
