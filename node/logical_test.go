@@ -123,8 +123,10 @@ func TestLogicalSlots(t *testing.T) {
 		for text, code := range map[string]string{
 			"DELETE FROM t": "42P10",
 			"ALTER TABLE t REPLICA IDENTITY NOTHING; UPDATE t SET y = ''": "55000",
+
 			"ALTER TABLE t DROP y": "2BP01",
 			"CREATE PUBLICATION p": "42710",
+
 			"CREATE PUBLICATION q FOR TABLE t WHERE (random() > 0)":      "0A000",
 			"SELECT pg_create_logical_replication_slot('w', 'wal2json')": "58P01",
 			"SET LOCAL ROLE plain; SELECT pg_drop_replication_slot('s')": "42501",

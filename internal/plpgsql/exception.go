@@ -235,7 +235,8 @@ func (s *diagnostics) run(f *frame) (flow, error) {
 		return flowNext, types.Errorf("0Z002", "GET STACKED DIAGNOSTICS cannot be used outside an exception handler")
 	}
 	for i, item := range s.items {
-		v, typ := types.Null, types.TextOID
+		var v types.Value
+		typ := types.TextOID
 		switch item {
 		case "row_count":
 			v, typ = types.Int(f.count), types.Int8OID

@@ -1,0 +1,99 @@
+package exec
+
+import (
+	"strings"
+
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// checker tests new rows of a relation.
+type checker struct {
+	env    *Env
+	rel    *catalog.Relation
+	checks []plan.Check
+	tests  []evaluator // of those that have an expression, in order
+}
+
+func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (checker, error) {
+	c := checker{env: env, rel: rel, checks: checks}
+	for i := range checks {
+		if e := checks[i].Expr; e != nil {
+			f, err := env.compile(e)
+			if err != nil {
+				return checker{}, err
+			}
+			c.tests = append(c.tests, f)
+		}
+	}
+	return c, nil
+}
+
+// check gives 23502 or 23514 for a row that breaks a rule.
+func (c *checker) check(row types.Row) error {
+	tests := c.tests
+	for i := range c.checks {
+		t := &c.checks[i]
+		if t.Expr == nil {
+			if row[t.Attr].IsNull() {
+				if t.Domain != nil {
+					return builtin.DomainViolation(t.Domain.Schema, t.Domain.Name, "")
+				}
+				column := c.rel.Columns[t.Attr].Name
+				e := types.Errorf("23502", "null value in column %q of relation %q violates not-null constraint", column, c.rel.Name)
+				e = e.WithDetail("Failing row contains %s.", c.describe(row))
+				e.Schema, e.Table, e.Column = c.rel.Schema, c.rel.Name, column
+				return e
+			}
+			continue
+		}
+		v, err := tests[0](c.env, row)
+		if tests = tests[1:]; err != nil {
+			return err
+		}
+		if t.View && (v.IsNull() || !v.AsBool()) {
+			e := types.Errorf("44000", "new row violates check option for view %q", t.Name).
+				WithDetail("Failing row contains %s.", c.describe(row))
+			e.Schema, e.Table = c.rel.Schema, c.rel.Name // for the session alone, which shows rows to those who may read them
+			return e
+		}
+		if !v.IsNull() && !v.AsBool() {
+			if t.Domain != nil {
+				return builtin.DomainViolation(t.Domain.Schema, t.Domain.Name, t.Name)
+			}
+			e := types.Errorf("23514", "new row for relation %q violates check constraint %q", c.rel.Name, t.Name)
+			e = e.WithDetail("Failing row contains %s.", c.describe(row))
+			e.Schema, e.Table, e.Constraint = c.rel.Schema, c.rel.Name, t.Name
+			return e
+		}
+	}
+	return nil
+}
+
+// maxDescribed is how much of a value an error's detail shows, as in PostgreSQL.
+const maxDescribed = 64
+
+func (c *checker) describe(row types.Row) string {
+	cols, shown := plan.RowOf(c.rel)
+	var parts []string
+	for i, v := range row {
+		if !shown[i] {
+			continue
+		}
+		text := "null"
+		if !v.IsNull() {
+			text = types.ToText(cols[i].Type, v)
+		}
+		if len(text) > maxDescribed {
+			cut := maxDescribed
+			for cut > 0 && text[cut]&0xC0 == 0x80 {
+				cut--
+			}
+			text = text[:cut] + "..."
+		}
+		parts = append(parts, text)
+	}
+	return "(" + strings.Join(parts, ", ") + ")"
+}
