@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
@@ -107,7 +108,7 @@ func putEntries(tx *txn.Tx, entries []tablecodec.Entry) (err error) {
 // their rows, so each must end at the time of the version that replaces it, in whatever order versions arrive.
 type copiedPostings struct {
 	locker  txn.ID
-	pending map[string][]storage.Version // the versions in the batch, by row key
+	pending map[string]*copiedRow // the rows in the batch, by key
 }
 
 func (p *copiedPostings) add(ctx context.Context, a *arrival, v storage.Version) error {
@@ -118,21 +119,23 @@ func (p *copiedPostings) add(ctx context.Context, a *arrival, v storage.Version)
 			return err
 		}
 	}
-	previous, next, err := p.neighbours(a.s, v)
+	row, err := p.row(a.s, v.Key)
 	if err != nil {
 		return err
 	}
+	previous, next := row.neighbours(v.Time)
+	row.all = append(row.all, v)
 	for _, x := range t.Inverted {
 		before, own, after := postingsOf(ctx, a, x, previous), postingsOf(ctx, a, x, v), postingsOf(ctx, a, x, next)
 		times := []hlc.Timestamp{v.Time}
-		if len(before) > 0 && next.Time == 0 {
-			// A backfill has written the previous version's postings at its own time, which can be later.
-			filled, err := versionsOf(a.s, before[0].Key)
+		if next.Time == 0 {
+			// A backfill has written an earlier version's postings at its own time, which can be later.
+			filled, err := row.lastPosted(ctx, a, x)
 			if err != nil {
 				return err
 			}
-			if len(filled) > 0 && filled[0].Time > v.Time {
-				times = append(times, filled[0].Time)
+			if filled > v.Time {
+				times = append(times, filled)
 			}
 		}
 		for _, at := range times {
@@ -146,31 +149,62 @@ func (p *copiedPostings) add(ctx context.Context, a *arrival, v storage.Version)
 	return nil
 }
 
-// neighbours records a version, and returns those of its row that are just before and after it. Their
-// time is 0 if there is none.
-func (p *copiedPostings) neighbours(s *Shard, v storage.Version) (previous, next storage.Version, err error) {
-	known, ok := p.pending[string(v.Key)]
-	if !ok {
-		known, err = versionsOf(s, v.Key)
+// copiedRow holds the versions of a row that a batch adds to.
+type copiedRow struct {
+	stored []storage.Version // newest first
+	all    []storage.Version // with those in the batch, in any order
+}
+
+func (p *copiedPostings) row(s *Shard, key []byte) (*copiedRow, error) {
+	if row := p.pending[string(key)]; row != nil {
+		return row, nil
 	}
-	for _, other := range known {
-		if other.Time < v.Time && other.Time > previous.Time {
+	stored, err := versionsOf(s, key)
+	if err != nil {
+		return nil, err
+	}
+	if p.pending == nil {
+		p.pending = map[string]*copiedRow{}
+	}
+	row := &copiedRow{stored: stored, all: slices.Clip(stored)}
+	p.pending[string(key)] = row
+	return row, nil
+}
+
+// neighbours returns the versions just before and after a time. Their time is 0 if there is none.
+func (r *copiedRow) neighbours(at hlc.Timestamp) (previous, next storage.Version) {
+	for _, other := range r.all {
+		if other.Time < at && other.Time > previous.Time {
 			previous = other
-		} else if other.Time > v.Time && (next.Time == 0 || other.Time < next.Time) {
+		} else if other.Time > at && (next.Time == 0 || other.Time < next.Time) {
 			next = other
 		}
 	}
-	if p.pending == nil {
-		p.pending = map[string][]storage.Version{}
-	}
-	p.pending[string(v.Key)] = append(known, v)
-	return previous, next, err
+	return previous, next
 }
 
-// versionsOf returns the stored versions of a key, newest first.
+// lastPosted returns the time at which the row's stored postings in an index last changed, or 0.
+// Each change writes or deletes all postings of a version, so one of them tells.
+func (r *copiedRow) lastPosted(ctx context.Context, a *arrival, x *tablecodec.Index) (hlc.Timestamp, error) {
+	for _, v := range r.stored {
+		if entries := postingsOf(ctx, a, x, v); len(entries) > 0 {
+			versions, err := versionsOf(a.s, entries[0].Key)
+			if len(versions) == 0 {
+				return 0, err
+			}
+			return versions[0].Time, err
+		}
+	}
+	return 0, nil
+}
+
+// versionsOf returns the versions of a key that a snapshot can still see, newest first.
 func versionsOf(s *Shard, key []byte) (out []storage.Version, err error) {
-	it := s.store().Versions(storage.Export{Lo: key, Hi: append(slices.Clone(key), 0), Base: true})
+	it := s.ExportUnits(key, append(slices.Clone(key), 0))
 	defer it.Close()
+	if errors.Is(it.Err(), storage.ErrTooOld) { // the horizon advanced while the iterator was opened
+		return versionsOf(s, key)
+	}
 	for it.Next() {
 		v := it.Version()
 		v.Key, v.Value = key, slices.Clone(v.Value)

@@ -1,0 +1,43 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/heliosdb/helios/internal/record"
+)
+
+// TestPostingsOfCopiedRows sends the versions of a row, oldest first, to a shard that has a garbage
+// horizon. The index is built after the first has arrived, so its postings are newer than all of them.
+func TestPostingsOfCopiedRows(t *testing.T) {
+	for name, batch := range map[string]int{"separate batches": 1, "one batch": 4} {
+		t.Run(name, func(t *testing.T) {
+			s := openSQL(t, syncedRoot(t))
+			defer closeShard(t, s.Shard)
+			a := s.session()
+			a.run("CREATE TABLE t (id int PRIMARY KEY, tags int[])")
+			if _, err := s.store().GC(t.Context(), nil, nil, s.Visible(), nil); err != nil {
+				t.Fatal(err)
+			}
+			for _, text := range []string{
+				"INSERT INTO t VALUES (1, '{1}')", "UPDATE t SET tags = '{2}'", "DELETE FROM t", "INSERT INTO t VALUES (1, '{3}')", "UPDATE t SET tags = '{1}'",
+			} {
+				a.run(text)
+			}
+			copied := s.moveAway()
+			slices.Reverse(copied)
+			if err := s.Ingest(t.Context(), copied[:1]); err != nil {
+				t.Fatal(err)
+			}
+			a.run("CREATE INDEX ON t USING gin (tags)")
+			for versions := range slices.Chunk(copied[1:], batch) {
+				if err := s.Ingest(t.Context(), versions); err != nil {
+					t.Fatal(err)
+				}
+			}
+			s.turnUnits(3, record.UnitOwned)
+			a.run("SET enable_seqscan = off")
+			a.expect("SELECT count(*) FROM t WHERE tags @> '{1}'", "1")
+		})
+	}
+}
