@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -26,7 +27,7 @@ func CatalogRanges() (rows, mark [][2][]byte) {
 
 // KeepCatalog removes the catalog's rows but those whose keys another shard has sent.
 func (s *Shard) KeepCatalog(ctx context.Context, sent map[string]struct{}) error {
-	d := &dropping{s: s, common: true}
+	d := &dropping{s: s, common: true, limit: throttle.New(0)}
 	rows, _ := CatalogRanges()
 	it := s.ExportUnits(rows[0][0], rows[0][1])
 	defer it.Close()
