@@ -10,7 +10,7 @@ import (
 const pointDeleteKeys = 8
 
 // tombstonesPerFlush is how many ranges between two flushes are deleted without being read.
-const tombstonesPerFlush = 512
+const tombstonesPerFlush = 1024
 
 // tombstoneBudget counts the range deletions since the last flush.
 type tombstoneBudget struct {
