@@ -80,7 +80,6 @@ SELECT table_name, view_definition IS NOT NULL AS def, check_option FROM informa
 SELECT catalog_name = current_database() AS c, schema_name = current_schema() AS s FROM information_schema.schemata WHERE schema_name = current_schema();
 SELECT grantee = current_user AS g, privilege_type, is_grantable FROM information_schema.table_privileges WHERE table_name = 'region' AND table_schema = current_schema() ORDER BY 2;
 SELECT domain_name, data_type FROM information_schema.domains WHERE domain_schema = current_schema();
---@ differs: information_schema.routines is not there
 SELECT routine_name FROM information_schema.routines WHERE routine_schema = current_schema();
 SELECT trigger_name FROM information_schema.triggers WHERE trigger_schema = current_schema();
 -- monitoring

@@ -119,7 +119,6 @@ INSERT INTO c (id) VALUES (2) RETURNING c;
 SELECT 'red'::text::colour::text::varchar(2);
 DROP TYPE colour CASCADE;
 SELECT * FROM c ORDER BY 1;
---@ differs: composite types are not there
 CREATE TYPE comp AS (a int, b text);
 CREATE DOMAIN dom AS int CHECK (VALUE > 0);
 CREATE SCHEMA enums_apart;
