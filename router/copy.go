@@ -16,6 +16,7 @@ import (
 type copySink struct {
 	t       *Tx
 	rel     types.OID
+	opened  *catalog.Relation // as the session saw it
 	cols    []int16
 	q       *plan.Query // distributed
 	where   sql.Expr    // which rows are stored, nil for all
@@ -33,7 +34,7 @@ const (
 
 // CopyIn opens a table for COPY FROM.
 func (t *Tx) CopyIn(_ context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
-	c := &copySink{t: t, rel: rel.OID, cols: cols, where: where, env: env}
+	c := &copySink{t: t, rel: rel.OID, opened: rel, cols: cols, where: where, env: env}
 	return c, c.bind()
 }
 
@@ -43,6 +44,9 @@ func (c *copySink) bind() error {
 	rel, ok := c.t.Catalog().ByOID(c.rel)
 	if !ok {
 		return types.Errorf("42P01", "the table of the COPY was dropped")
+	}
+	if err := session.CheckCopyTriggers(c.opened, rel); err != nil {
+		return err
 	}
 	q, err := plan.CopyInto(rel, c.cols, c.where, plan.Env{
 		Catalog: c.t.Catalog(), SearchPath: c.env.Builtin.SearchPath, Functions: c.t.r.Functions(), Builtin: c.env.Builtin,

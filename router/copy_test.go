@@ -40,3 +40,21 @@ func TestCopiesWithoutPrimary(t *testing.T) {
 	w.node(1).refuse.Store(true)
 	w.crowd(r, "COPY t FROM STDIN", strings.Repeat("1\t"+strings.Repeat("x", 1<<20)+"\n", 5))
 }
+
+// TestCopyMeetsNewTrigger copies through a router that has not heard of the table's trigger. The COPY
+// may fail, but it stores no row that the trigger has not seen.
+func TestCopyMeetsNewTrigger(t *testing.T) {
+	w := newWorld(t, 2)
+	a, b := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))
+	a.must("CREATE TABLE t (id int PRIMARY KEY, seen bool)")
+	a.must("CREATE FUNCTION see() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.seen := true; RETURN NEW; END'")
+	b.must("SELECT * FROM t")
+	a.must("CREATE TRIGGER see BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION see()")
+	b.copy = "1\tf\n2\tf\n"
+	if out := b.run("COPY t FROM STDIN"); strings.Contains(out, "ERROR 40001") {
+		b.must("COPY t FROM STDIN")
+	}
+	if got := a.must("SELECT count(*) FROM t WHERE seen"); got != "2\n" {
+		t.Errorf("the trigger saw %s rows, want 2", got)
+	}
+}

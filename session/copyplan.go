@@ -43,6 +43,16 @@ func plansCopy(s *Session, rel *catalog.Relation, where sql.Expr) bool {
 	return !s.inner() && (s.values.often().replica || len(rel.Triggers) > 0 || rel.CallsFunctions() || where != nil && len(s.catalog().Functions()) > 0)
 }
 
+// CheckCopyTriggers returns 40001 if a table has got a trigger since the session passed it to
+// Tx.CopyIn. An engine calls it when it plans the COPY again, because its sink fires no triggers.
+func CheckCopyTriggers(opened, now *catalog.Relation) error {
+	if len(now.Triggers) <= len(opened.Triggers) {
+		return nil
+	}
+	return types.Errorf("40001", "could not serialize access: table %q got a trigger during COPY", now.Name).
+		WithHint("Run the transaction again.")
+}
+
 // endCopy enforces foreign keys and fires the AFTER triggers.
 func endCopy(ctx context.Context, s *Session, sink RowSink, log *exec.KeyLog) error {
 	if planned, ok := sink.(*plannedSink); ok {

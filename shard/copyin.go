@@ -40,9 +40,13 @@ func (c *copyIn) plan() (err error) {
 
 // Write stores rows.
 func (c *copyIn) Write(ctx context.Context, rows []types.Row) error {
+	opened := c.rel
 	res, err := c.insert(ctx, rows)
 	if session.WantsReplan(err) && c.renew() { // only the first batch can wait for DDL
-		if err = c.plan(); err == nil {
+		if err = c.plan(); err == nil && c.t.o.Info.Login != RouterRole {
+			err = session.CheckCopyTriggers(opened, c.rel)
+		}
+		if err == nil {
 			res, err = c.insert(ctx, rows)
 		}
 	}
