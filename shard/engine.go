@@ -313,6 +313,9 @@ func (e *Engine) agree(ctx context.Context, m message) error {
 		if err := e.notBefore(m.version); err != nil {
 			return false, err
 		}
+		if !e.mu.leading && !m.anyNode {
+			return false, errNotPrimary()
+		}
 		return m.version == e.mu.adopted || !e.mu.leading, nil
 	}
 	e.mu.Lock()

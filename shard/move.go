@@ -135,13 +135,20 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 
 // takeUnits makes the ownership in memory that of the log, at the start of a term: a record
 // that this node had appended in an earlier one may be lost. Whoever sealed units or turned
-// their reads off may be gone, so their deadlines begin anew. mu is held.
+// their reads off may be gone, so their deadlines begin anew. A map that the node received as a
+// standby stops counting as adopted if the log lacks its changes: routers that have it wait for Adopt,
+// because the shard would not find the rows that it has just been given. mu is held.
 func (s *Shard) takeUnits(term uint32) error {
 	own, err := loadUnits(s.store())
 	if err != nil {
 		return err
 	}
 	s.mu.units = own
+	if m := s.mu.roster.m; m != nil {
+		if gained, lost := own.adopt(m, s.opts.ID); len(gained.Units)+len(lost.Units) > 0 {
+			s.mu.adopted = 0
+		}
+	}
 	byState := map[record.UnitState][]placement.Unit{}
 	for u, x := range own.state {
 		byState[x.State] = append(byState[x.State], u)

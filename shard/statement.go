@@ -115,27 +115,9 @@ const hastyWait = 10 * time.Millisecond
 // since its snapshot runs again above it, keeping its locks, unless the snapshot is the
 // transaction's or the router's.
 func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
-	m := t.heed(env)
-	if m.hasty {
-		t.tx.SetLockTimeout(hastyWait)
-	}
-	if m.explain != "" {
-		env.Actuals, t.searches = make(plan.Actuals), new([]string)
-	}
-	if m.gid != "" {
-		t.e.enlist(t, m.gid)
-	}
-	if q.Watched && q.Spread() && !t.e.whole(t.o.Info) {
-		return nil, notHere("writing a table with cross-shard foreign keys")
-	}
-	rows := slices.ContainsFunc(q.Relations, stored)
-	if rows { // only rows have owners: a setting may come ahead of the map's version
-		if err := t.admit(ctx, m, q); err != nil {
-			return nil, err
-		}
-	}
-	if t.tx.Dirty() && t.lostLocks() {
-		return nil, errLostLocks()
+	m, rows := t.heed(env), slices.ContainsFunc(q.Relations, stored)
+	if err := t.admit(ctx, m, q, env, rows); err != nil {
+		return nil, err
 	}
 	mark, first := t.tx.Mark(), t.fixed == 0
 	from := start{reads: readSetOf(q)}
@@ -188,12 +170,33 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 	}
 }
 
-// admit waits until the shard can run a statement on rows.
-func (t *Tx) admit(ctx context.Context, m message, q *plan.Query) error {
-	if err := t.e.agree(ctx, m); err != nil {
-		return err
+// admit applies a statement's context, and waits until the shard can run the statement. rows is
+// true if it touches stored rows.
+func (t *Tx) admit(ctx context.Context, m message, q *plan.Query, env *exec.Env, rows bool) error {
+	if m.hasty {
+		t.tx.SetLockTimeout(hastyWait)
 	}
-	return t.settle(ctx, m, q)
+	if m.explain != "" {
+		env.Actuals, t.searches = make(plan.Actuals), new([]string)
+	}
+	if m.gid != "" {
+		t.e.enlist(t, m.gid)
+	}
+	if q.Watched && q.Spread() && !t.e.whole(t.o.Info) {
+		return notHere("writing a table with cross-shard foreign keys")
+	}
+	if rows { // only rows have owners: a setting may come ahead of the map's version
+		if err := t.e.agree(ctx, m); err != nil {
+			return err
+		}
+		if err := t.settle(ctx, m, q); err != nil {
+			return err
+		}
+	}
+	if t.tx.Dirty() && t.lostLocks() {
+		return errLostLocks()
+	}
+	return nil
 }
 
 // began is where the client's statement began, of which a router sends this one as a part.
