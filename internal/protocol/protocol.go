@@ -30,9 +30,11 @@ const (
 	// Extensible adds pins and the change stream, functions, triggers, inverted indexes and the
 	// types of text search and extensions.
 	Extensible Version = 5
+	// Migration adds what moves data into a cluster: catalog imports and subscriptions.
+	Migration Version = 6
 
 	// Newest is the highest version that this build supports.
-	Newest = Extensible
+	Newest = Migration
 )
 
 // Key is where the control store keeps the Cluster.
