@@ -28,6 +28,7 @@ func (b *binder) rewrite(root Node) Node {
 	root = b.deep(root, func(n Node) Node { return push(&b.budget, n, nil) })
 	e := newEstimator(b.env.Catalog)
 	e.avoid, e.budget = b.env.Avoid, &b.budget
+	root = b.deep(root, e.searchJoins)
 	root = b.deep(root, joinOrderer{e, b.env.Spread, make(map[Node]bool)}.order)
 	root = pruneRoot(&b.budget, root)
 	if !b.env.Spread {

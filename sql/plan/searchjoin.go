@@ -1,0 +1,190 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// A nearest-neighbour search often joins its table to very few rows: one that holds the query vector,
+// or the collection or owner that the results must belong to. The planner turns such a join into a
+// parameterized search for each of those rows. The vector and the join condition then reach the scan,
+// where an index and the placement can use them. The first rows of the join are among the first rows
+// of these searches.
+
+// The most rows, by estimate, for which a search is repeated.
+const (
+	maxQueryRows  = 32 // that supply the query vector: the alternative compares all pairs
+	maxFilterRows = 2  // that only restrict the results: the alternative is a Widen
+)
+
+// searchJoins parameterizes the joins below each sort by distance that has a limit.
+func (e *estimator) searchJoins(n Node) Node {
+	if !e.budget.spend() || e.avoid.IndexScan {
+		return n
+	}
+	n = withInputs(n, e.searchJoins)
+	l, ok := n.(*Limit)
+	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(l.Count) || l.Offset != nil && fixed(l.Offset) {
+		return n
+	}
+	var below func(Node) Node
+	below = func(n Node) Node {
+		switch n := n.(type) {
+		case *Project:
+			return withInputs(n, below)
+		case *Sort:
+			return e.parameterized(n, limitBound(l))
+		}
+		return n
+	}
+	return withInputs(l, below)
+}
+
+// parameterized returns a sort whose first bound rows are those of s, or s if no join qualifies.
+func (e *estimator) parameterized(s *Sort, bound Expr) *Sort {
+	if isScan(s.Input) || !Repeatable(s) {
+		return s
+	}
+	p := joinParameters{e: e, frame: frameOf(&Limit{Input: s, Count: bound})}
+	in := p.remove(s.Input, s.Keys[0])
+	if in == nil {
+		return s
+	}
+	search := e.parameterized(&Sort{push(e.budget, in, nil), s.Keys, s.Bound}, bound)
+	if p.source == nil {
+		return search
+	}
+	width := len(p.source.Cols())
+	out := passThrough(&Join{
+		Kind: InnerJoin, Left: p.source, Right: &Limit{Input: search, Count: bound},
+		Lateral: true, Args: p.frame, Columns: slices.Concat(p.source.Cols(), s.Cols()),
+	})
+	out.Exprs, out.Columns = out.Exprs[width:], out.Columns[width:]
+	return &Sort{out, s.Keys, s.Bound}
+}
+
+// joinParameters removes one side of one join from a plan.
+type joinParameters struct {
+	e      *estimator
+	frame  []Expr // of the search: the enclosing frame, then the columns of source
+	source Node   // the side that was removed; nil if it was a row of constants
+}
+
+// remove returns n without the small side of a join, or nil. key is the sort key over n's row.
+func (p *joinParameters) remove(n Node, key SortKey) Node {
+	switch n := n.(type) {
+	case *Join:
+		return p.removeFromJoin(n, key)
+	case *Project:
+		if swells(key.Expr, n.Exprs) {
+			return nil
+		}
+		key.Expr = substitute(key.Expr, n.Exprs)
+	case *Filter:
+	default:
+		return nil
+	}
+	in := p.remove(n.Inputs()[0], key)
+	if in == nil {
+		return nil
+	}
+	return withInputs(n, func(Node) Node { return in })
+}
+
+func (p *joinParameters) removeFromJoin(j *Join, key SortKey) Node {
+	if j.Lateral || j.Kind == RightJoin || j.Kind == FullJoin || !readsColumn(key.Expr) {
+		return nil
+	}
+	if j.Kind == InnerJoin {
+		if out := p.removeRight(j, key); out != nil {
+			return out
+		}
+		t := turned(j)
+		if t.Input = p.removeRight(t.Input.(*Join), SortKey{substitute(key.Expr, t.Exprs), key.Desc, key.NullsFirst}); t.Input != nil {
+			return t
+		}
+	}
+	c, width := *j, len(j.Left.Cols())
+	switch {
+	case readsBetween(key.Expr, 0, width):
+		if c.Left = p.remove(j.Left, key); c.Left != nil {
+			return &c
+		}
+	case j.Kind == InnerJoin && readsBetween(key.Expr, width, len(j.Columns)):
+		key.Expr = shift(key.Expr, -width)
+		if c.Right = p.remove(j.Right, key); c.Right != nil {
+			return &c
+		}
+	}
+	return nil
+}
+
+// removeRight returns an inner join as a filter of its left side, in which parameters stand for the
+// right row. It returns nil if the right side is too large, or if the left is no table to search.
+func (p *joinParameters) removeRight(j *Join, key SortKey) Node {
+	out := passThrough(j.Left)
+	width, conds := len(out.Exprs), conjuncts(j.Cond)
+	hasQuery := !readsBetween(key.Expr, 0, width)
+	row, constant := oneRow(j.Right)
+	if constant = constant && !slices.ContainsFunc(row, fixed); !constant {
+		rows := p.e.node(j.Right).Rows
+		if rows > maxQueryRows || rows > maxFilterRows && !hasQuery || slices.ContainsFunc(j.Right.Cols(), isRecord) {
+			return nil
+		}
+		row = nil
+		for i, c := range j.Right.Cols() {
+			row = append(row, &Outer{len(p.frame) + i, c.Type, c.Name})
+		}
+	}
+	out.Exprs, out.Columns = append(out.Exprs, row...), j.Columns
+	for _, k := range j.Keys {
+		conds = append(conds, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, shift(k.Right, width)}, Typ: boolType})
+	}
+	searched := narrowed(out, key, func(scan *Scan, key SortKey) Node {
+		if k := p.e.knnBy(key, scan); k == nil || !hasQuery && k.Index == nil && !placedBy(scan.Rel, k.Column) {
+			return nil
+		}
+		return scan
+	})
+	if searched == nil {
+		return nil
+	}
+	if !constant {
+		p.source, p.frame = j.Right, append(p.frame, passThrough(j.Right).Exprs...)
+	}
+	return filtered(out, conds)
+}
+
+// isRecord reports whether a column is an anonymous record, which cannot be sent to a shard.
+func isRecord(c Col) bool {
+	return c.Type.OID == types.RecordOID || types.ElemOf(c.Type.OID) == types.RecordOID
+}
+
+// frameOf returns the arguments that pass the frame of a plan on to a lateral join, each at its own
+// index. Values that the plan does not read are NULL.
+func frameOf(n Node) (args []Expr) {
+	var visit func(Node)
+	visit = func(n Node) {
+		eachExpr(n, func(e Expr) {
+			Walk(e, func(x Expr) bool {
+				if o, ok := x.(*Outer); ok {
+					for len(args) <= o.Index {
+						args = append(args, &Const{types.Null, boolType})
+					}
+					args[o.Index] = o
+				}
+				return true
+			})
+		})
+		inputs := n.Inputs()
+		if j, ok := n.(*Join); ok && j.Lateral {
+			inputs = inputs[:1]
+		}
+		for _, in := range inputs {
+			visit(in)
+		}
+	}
+	visit(n)
+	return args
+}
