@@ -27,7 +27,7 @@ func (p *Placer) Borders() *vectorpart.Borders { return p.borders }
 
 // CopyOf names the copy that a whole row in a cell has or is to get; false if it gets none.
 func (p *Placer) CopyOf(cell uint32, row types.Row) (c Copy, ok bool) {
-	if p.borders == nil || row[p.vector].IsNull() {
+	if p.borders == nil || row[p.vector].IsNull() || len(row[p.vector].AsVector()) != p.Dims() {
 		return c, false
 	}
 	if c.Cell, ok = p.borders.Of(cell, row[p.vector].AsVector()); !ok {

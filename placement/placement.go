@@ -86,6 +86,9 @@ func For(rel *catalog.Relation, slots int) (*Placer, error) {
 			if p.former, p.formerCoverage, err = vectorpart.Decode(p.p.Former); err != nil {
 				return nil, fmt.Errorf("former cells of table %s: %w", rel.Name, err)
 			}
+			if p.former.Dims != p.Dims() { // they cannot route the same queries; searches ask all of them
+				p.former, p.formerCoverage = nil, nil
+			}
 		}
 	case catalog.Geo:
 		nums, _ = rel.PrimaryKey.Columns()
@@ -177,6 +180,14 @@ func (p *Placer) Stays(cell uint32) bool {
 func (p *Placer) Cell(vector types.Value) (uint32, error) {
 	u, err := p.cell(vector, nil)
 	return u.N, err
+}
+
+// Dims returns the length of the vectors in a table's trained cells, or 0 if it has no such cells.
+func (p *Placer) Dims() int {
+	if p.set == nil {
+		return 0
+	}
+	return p.set.Dims
 }
 
 // Row places a whole row (its columns in the relation's order).
@@ -314,7 +325,7 @@ func ZoneOf(n uint32) int { return int(n / zoneParts) }
 // training and for rows without a vector, by the hash of the primary key.
 func (p *Placer) cell(v types.Value, key []types.Value) (Unit, error) {
 	u := Unit{Space: uint32(p.rel.OID)}
-	if p.set == nil || v.IsNull() {
+	if p.set == nil || v.IsNull() || len(v.AsVector()) != p.set.Dims && p.rel.Columns[p.vector].Type.Mod < 1 {
 		u.N = uint32(hashring.Slot(p.hash(key), UntrainedCells))
 		return u, nil
 	}

@@ -144,7 +144,10 @@ func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 
 // which is the condition of a source's rows.
 func (t *trainer) which(from source) string {
-	text := " WHERE " + t.vector() + " IS NOT NULL"
+	text := " WHERE " + t.fits()
+	if t.declaredDims() == 0 { // a retired cell is emptied whatever its vectors' length
+		text = fmt.Sprintf(" WHERE (t.helios_slot >= %d OR %s)", placement.UntrainedCells, t.fits())
+	}
 	if from.strays {
 		text += fmt.Sprintf(" AND helios.strays(%d, t.helios_slot, %s::vector)", t.rel.OID, t.vector())
 	}

@@ -59,14 +59,14 @@ func (t *trainer) sample(ctx context.Context) (sample [][]float32, rows int64, e
 		return nil, 0, types.Errorf("55000", "table %q has no vectors to train on", t.rel.Name)
 	}
 	t.sampled, t.rows = at, rows
-	want := trainRows(t.cellCount(m, rows), int(t.rel.Columns[t.rel.Placement.VectorColumn-1].Type.Mod))
+	want := trainRows(t.cellCount(m, rows), t.dims())
 	sample, err = t.some(ctx, m, "", float64(want)/float64(rows))
 	return sample, rows, err
 }
 
 // withVector is FROM and WHERE for the rows that have a vector.
 func (t *trainer) withVector() string {
-	return " FROM " + sqlOf(t.rel).name + " AS t WHERE " + t.vector() + " IS NOT NULL"
+	return " FROM " + sqlOf(t.rel).name + " AS t WHERE " + t.fits()
 }
 
 // some reads a random share of the vectors that count would count.

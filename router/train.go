@@ -45,6 +45,8 @@ type trainer struct {
 
 	sampled hlc.Timestamp // just before its last sample
 	rows    int64         // with a vector, at that time
+
+	commonDims int // while makeCells runs on a column without declared dimensions
 }
 
 // Train makes cells for a vector-placed table: cells of them or, for 0, as many as its
@@ -165,6 +167,10 @@ func (r *Router) ownTable(table string, info *session.Info) (*catalog.Relation, 
 
 // makeCells trains, and puts the new cells in force.
 func (t *trainer) makeCells(ctx context.Context) error {
+	if err := t.chooseDims(ctx); err != nil {
+		return err
+	}
+	defer func() { t.commonDims = 0 }()
 	sample, rows, err := t.sample(ctx)
 	if err != nil {
 		return err

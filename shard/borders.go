@@ -1,11 +1,13 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -93,6 +95,21 @@ func vectorPlaced(cat *catalog.Catalog, oid types.Value) (*catalog.Relation, err
 		return nil, types.Errorf("42P01", "vector-placed table with OID %d does not exist", oid.AsInt())
 	}
 	return rel, nil
+}
+
+// sameMetric refuses cells that were trained for a metric that the table no longer has.
+func sameMetric(rel *catalog.Relation, cells []byte) error {
+	if len(cells) == 0 {
+		return nil
+	}
+	set, _, err := vectorpart.Decode(cells)
+	if err != nil {
+		return err
+	}
+	if want, err := distance.Parse(cmp.Or(rel.Placement.Metric, "l2")); err != nil || want != set.Metric {
+		return types.Errorf("40001", "the metric of table %q was changed concurrently", rel.Name)
+	}
+	return nil
 }
 
 func errBorders(rel *catalog.Relation) error {

@@ -523,6 +523,9 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 	if again {
 		return types.Text(""), nil
 	}
+	if err := sameMetric(rel, blob); err != nil {
+		return types.Null, err
+	}
 	next.Placement.State, next.Placement.Generation, next.Placement.Former = args[1].AsText(), generation, nil
 	next.Placement.Learned = uint64(args[4].AsInt())
 	if len(blob) > 0 {

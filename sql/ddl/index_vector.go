@@ -81,23 +81,13 @@ func (a *applier) checkVectorIndex(s *sql.CreateIndex, table *catalog.Relation, 
 	if s.Method == "hnsw" && optionOr(s.Options, "ef_construction", 64) < 2*optionOr(s.Options, "m", 16) {
 		return types.Errorf("22023", "ef_construction must be greater than or equal to 2 * m")
 	}
-	if op, ok := x.Nearest(); ok {
-		a.noticeOtherMetric(table, x, op)
+	if _, ok := x.Nearest(); ok {
+		a.matchMetric(table, x)
 		a.notice("00000", "index %q is built online as a Helios vector index; until it is ready, searches scan all rows", x.Name)
 		return nil
 	}
 	a.invertSparse(x)
 	return nil
-}
-
-// noticeOtherMetric warns that searches by an index on the placing column will ask every shard, because
-// the table's cells are made for another distance.
-func (a *applier) noticeOtherMetric(table *catalog.Relation, x *catalog.Index, op string) {
-	metric := map[string]string{"<->": "l2", "<=>": "cosine", "<#>": "ip"}[op]
-	if p := table.Placement; p.Strategy == catalog.Vector && x.Keys[0].Column == p.VectorColumn && metric != "" && metric != p.Metric {
-		a.notice("00000", "table %q is placed by metric %s, so searches with %s ask every shard; ALTER TABLE … SET (helios.metric = '%s') changes that",
-			table.Name, p.Metric, op, metric)
-	}
 }
 
 var vectorOptions = map[string]map[string]bounds{

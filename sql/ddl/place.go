@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -288,14 +289,10 @@ func (b *builder) vectorPlacement(p catalog.Placement, key []int16, o catalog.Pl
 		return p, types.Errorf("22023", "strategy \"vector\" needs a vector column, %q is of type %s", c.Name, types.FormatType(c.Type))
 	}
 	if c.Type.Mod < 1 {
-		return p, types.Errorf("22023", "column %q does not have dimensions", c.Name).
-			WithHint("Declare it as %s(n) to place rows by it.", c.Type.OID.Name())
+		b.needs(protocol.Migration)
 	}
 	p.VectorColumn = c.Num
-	p.NumCentroids, p.Metric, p.State = o.NumCentroids, o.Metric, catalog.Untrained
-	if p.Metric == "" {
-		p.Metric = "l2"
-	}
+	p.NumCentroids, p.Metric, p.State = o.NumCentroids, b.chooseMetric(c.Num, o.Metric), catalog.Untrained
 	return p, nil
 }
 

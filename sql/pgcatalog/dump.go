@@ -175,6 +175,10 @@ func dumpedPlacement(r *catalog.Relation, group []sql.Name) *portable.Placement 
 	key := r.Placement.KeyColumns
 	if r.Placement.Strategy == catalog.Vector {
 		key = []int16{r.Placement.VectorColumn}
+		given := slices.ContainsFunc(p.Options, func(o sql.Option) bool { return o.Name == "metric" })
+		if metric := r.Placement.Metric; !given && metric != "" && metric != "l2" { // taken from an index, which is restored later
+			p.Options = append(p.Options, sql.Option{Namespace: "helios", Name: "metric", Value: &metric})
+		}
 	}
 	primary, _ := r.PrimaryKey.Columns()
 	switch {
