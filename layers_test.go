@@ -59,8 +59,9 @@ var layers = map[string]layer{
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
-	"internal/extension": {2, []string{"sql/builtin", "types"}},
-	"internal/portable":  {2, []string{"sql", "types"}},
+	"internal/extension":   {2, []string{"sql/builtin", "types"}},
+	"internal/catalogcopy": {3, []string{"sql", "sql/catalog", "types"}},
+	"internal/portable":    {2, []string{"sql", "types"}},
 
 	"internal/console":    {2, []string{"pgwire", "types"}},
 	"internal/sqltext":    {2, []string{"sql"}},
@@ -77,7 +78,7 @@ var layers = map[string]layer{
 	"reshard":          {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":      {4, []string{"internal/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/plpgsql", "sql/builtin", "internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":       {4, []string{"internal/catalogcopy", "internal/plpgsql", "sql/builtin", "internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog": {4, []string{"internal/plpgsql", "internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
@@ -90,6 +91,7 @@ var layers = map[string]layer{
 	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
+		"internal/catalogcopy",
 		"internal/plpgsql",
 		"internal/routers", "internal/sqlmetrics", "internal/sqltext", "internal/stmtlog", "internal/stmtstats",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
@@ -125,6 +127,11 @@ var layers = map[string]layer{
 	"admin":            {8, []string{"internal/routers", "internal/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
 	"internal/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/protocol", "internal/record", "placement"}},
 	"node":             {9, below},
+
+	"internal/objstore": {0, nil},
+	"backup": {8, []string{
+		"internal/catalogcopy", "internal/feed", "internal/history", "internal/objstore", "internal/tablecodec", "hlc", "sql", "sql/catalog", "types",
+	}},
 
 	"cmd/helios":              {10, below},
 	"bench":                   {10, below},

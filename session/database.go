@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/catalogcopy"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -45,6 +46,12 @@ func (h *Host) admit(cat *catalog.Catalog, conn *pgwire.ConnInfo, db *catalog.Da
 		return types.Errorf("28000", "role \"%s\" is not permitted to log in", conn.User)
 	case conn.User == RouterRole:
 		return nil
+	case db.Importing != "":
+		if role.Superuser && slices.Contains(conn.Settings, pgwire.Parameter{Name: "application_name", Value: catalogcopy.LoaderName}) {
+			return nil
+		}
+		return types.Errorf("55000", "database \"%s\" is not completely restored", db.Name).
+			WithHint("Wait for helios restore. If it has failed, run it again or drop the database.")
 	case db.Closed:
 		return types.Errorf("55000", "database \"%s\" is not currently accepting connections", db.Name)
 	case !cat.May(role.OID, db.Access(), "c"):

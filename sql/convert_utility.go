@@ -43,7 +43,7 @@ func (c *converter) utility(n *pg.Node) Statement {
 	case *pg.Node_ClosePortalStmt:
 		return &CloseCursor{Name: x.ClosePortalStmt.Portalname}
 	case *pg.Node_CallStmt:
-		return &Call{Func: c.call(x.CallStmt.Funccall)}
+		return callStatement(c.call(x.CallStmt.Funccall))
 	case *pg.Node_DiscardStmt:
 		return &Discard{What: strings.ToLower(strings.TrimPrefix(x.DiscardStmt.Target.String(), "DISCARD_"))}
 	case *pg.Node_UnlistenStmt:

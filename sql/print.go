@@ -121,6 +121,8 @@ func (p *Printer) statement(s Statement) {
 		p.merge(s)
 	case RoutineStatement:
 		s.print(p)
+	case *ImportCatalog:
+		p.w("CALL helios.import_catalog(", QuoteLiteral(s.Request), ")")
 	case *Do:
 		p.w("DO LANGUAGE ", QuoteLiteral(s.Language), " ", QuoteLiteral(s.Body))
 	default:

@@ -22,6 +22,7 @@ type Database struct {
 	Closed    bool      `json:"closed,omitempty"`    // nobody may connect
 	ConnLimit int       `json:"connLimit,omitempty"` // sessions at a time and more by one; 0: any number
 	Settings  []Setting `json:"settings,omitempty"`  // of ALTER DATABASE … SET
+	Importing string    `json:"importing,omitempty"` // ID of the unfinished restore that keeps it closed
 
 	Publications []Publication `json:"publications,omitempty"`
 }
@@ -224,6 +225,14 @@ func (e *Edit) PutDatabase(d Database) {
 // DropDatabase removes a database with its schemas, extensions and types; its relations are
 // the caller's matter.
 func (e *Edit) DropDatabase(oid types.OID) {
+	e.ClearDatabase(oid)
+	delete(e.draft.spaces, numberOf(oid))
+	e.changed[keyOfDatabase(numberOf(oid))] = true
+}
+
+// ClearDatabase removes a database's schemas, extensions, types and functions. The caller removes
+// its relations.
+func (e *Edit) ClearDatabase(oid types.OID) {
 	e.Within(oid, func() {
 		for name, s := range e.draft.schemas {
 			if !s.System {
@@ -243,8 +252,6 @@ func (e *Edit) DropDatabase(oid types.OID) {
 			e.DropDomain(d.OID)
 		}
 	})
-	delete(e.draft.spaces, numberOf(oid))
-	e.changed[keyOfDatabase(numberOf(oid))] = true
 }
 
 // Within makes the edits of f in another database.

@@ -119,7 +119,9 @@ func (a *applier) databaseOption(d *catalog.Database, o sql.Option) error {
 	case "allow_connections":
 		open := !d.Closed
 		err := setOption(&open, o.Name, value)
-		d.Closed = !open
+		if d.Closed = !open; open {
+			d.Importing = ""
+		}
 		return err
 	case "encoding":
 		if name := strings.ReplaceAll(strings.ToLower(value), "-", ""); name != "utf8" && name != "unicode" && name != "6" {
@@ -212,7 +214,20 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 		return types.Errorf("2BP01", "cannot drop database %s because it is required by the database system", name).
 			WithHint("It is the cluster's first database. It can be renamed.")
 	}
-	for r := range a.before.In(d.OID).Relations() {
+	a.dropRelationsOf(d.OID)
+	a.edit.DropDatabase(d.OID)
+	for _, r := range a.cat().Roles() {
+		if kept := without(r.Settings, func(s catalog.Setting) bool { return s.Database == d.OID }); len(kept) < len(r.Settings) {
+			next := *r
+			next.Settings = kept
+			a.edit.PutRole(&next)
+		}
+	}
+	return nil
+}
+
+func (a *applier) dropRelationsOf(database types.OID) {
+	for r := range a.before.In(database).Relations() {
 		if r.Virtual || r.Kind == catalog.KindIndex {
 			continue
 		}
@@ -224,15 +239,6 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 			a.fill(Fill{Kind: DropSequence, Table: r.OID})
 		}
 	}
-	a.edit.DropDatabase(d.OID)
-	for _, r := range a.cat().Roles() {
-		if kept := without(r.Settings, func(s catalog.Setting) bool { return s.Database == d.OID }); len(kept) < len(r.Settings) {
-			next := *r
-			next.Settings = kept
-			a.edit.PutRole(&next)
-		}
-	}
-	return nil
 }
 
 // objectsOf counts what a role owns or has privileges for in a database.

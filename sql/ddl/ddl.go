@@ -98,7 +98,7 @@ func Is(stmt sql.Statement) bool {
 		*sql.CreateExtension, *sql.AlterExtension, *sql.CreateDomain, *sql.AlterDomain, *sql.CreateEnum, *sql.AlterEnum, *sql.Reindex, *sql.Refresh, *sql.CreateDatabase, *sql.AlterDatabase,
 		*sql.AlterSettings, *sql.CreateRole, *sql.AlterRole, *sql.Drop, *sql.AlterTable, *sql.Rename, *sql.Truncate, *sql.Comment, *sql.Grant,
 		*sql.Publication,
-		*sql.DefaultPrivileges, *sql.DropOwned, *sql.ReassignOwned:
+		*sql.DefaultPrivileges, *sql.DropOwned, *sql.ReassignOwned, *sql.ImportCatalog:
 		return true
 	}
 	return false
@@ -160,6 +160,8 @@ func (a *applier) apply(stmt sql.Statement) error {
 	switch s := stmt.(type) {
 	case sql.RoutineStatement:
 		return a.applyRoutine(s)
+	case *sql.ImportCatalog:
+		return a.importCatalog(s)
 	case *sql.CreateTable:
 		return a.createTable(s)
 	case *sql.CreateIndex:
@@ -230,6 +232,8 @@ func FixedTag(stmt sql.Statement) string {
 	switch s := stmt.(type) {
 	case *sql.Publication:
 		return publicationTag(s)
+	case *sql.ImportCatalog:
+		return "CALL"
 	case *sql.CreateTable:
 		return "CREATE TABLE"
 	case *sql.CreateIndex:

@@ -15,7 +15,7 @@ func Replayable(stmt sql.Statement) bool {
 		return strings.Contains(" role database publication ", " "+kind+" ")
 	}
 	switch s := stmt.(type) {
-	case *sql.CreateRole, *sql.AlterRole, *sql.AlterSettings, *sql.CreateDatabase, *sql.AlterDatabase,
+	case *sql.ImportCatalog, *sql.CreateRole, *sql.AlterRole, *sql.AlterSettings, *sql.CreateDatabase, *sql.AlterDatabase,
 		*sql.DropOwned, *sql.ReassignOwned, *sql.Truncate, *sql.Publication:
 		return false
 	case *sql.Drop:

@@ -1,0 +1,128 @@
+// Package catalogcopy takes the definitions of one database out of a catalog, so that
+// helios.import_catalog can create them under new OIDs in any database of any cluster.
+package catalogcopy
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Objects are the definitions of one database under their original OIDs. They hold nothing that
+// depends on the cluster: no hidden tables, no trained cells, no unit numbers and no passwords.
+type Objects struct {
+	Database   catalog.Database     `json:"database"`
+	Roles      []*catalog.Role      `json:"roles,omitempty"`
+	Schemas    []*catalog.Schema    `json:"schemas,omitempty"`
+	Extensions []*catalog.Extension `json:"extensions,omitempty"`
+	Enums      []*catalog.Enum      `json:"enums,omitempty"`
+	Domains    []*catalog.Domain    `json:"domains,omitempty"`
+	Functions  []*catalog.Function  `json:"functions,omitempty"`
+	Relations  []*catalog.Relation  `json:"relations,omitempty"`
+}
+
+// routerRole belongs to the cluster's processes, and every cluster has its own.
+const routerRole = "helios_router"
+
+// Export returns a deep copy of a database's definitions, with all roles.
+func Export(cat *catalog.Catalog, database types.OID) (*Objects, error) {
+	cat = cat.In(database)
+	d := cat.Database()
+	shared := Objects{
+		Database: catalog.Database{
+			OID: d.OID, Name: d.Name, Owner: d.Owner, Comment: d.Comment, ACL: d.ACL, Template: d.Template, Closed: d.Closed,
+			ConnLimit: d.ConnLimit, Settings: d.Settings, Publications: d.Publications,
+		},
+		Roles:      slices.DeleteFunc(cat.Roles(), func(r *catalog.Role) bool { return r.Name == routerRole }),
+		Schemas:    slices.DeleteFunc(cat.Schemas(), func(s *catalog.Schema) bool { return s.System }),
+		Extensions: slices.DeleteFunc(cat.Extensions(), (*catalog.Extension).Builtin),
+		Enums:      cat.Enums(), Domains: cat.Domains(), Functions: cat.Functions(),
+	}
+	for r := range cat.Relations() {
+		if !r.Virtual && !r.Hidden && r.Kind != catalog.KindIndex {
+			shared.Relations = append(shared.Relations, r.Clone())
+			detach(shared.Relations[len(shared.Relations)-1])
+		}
+	}
+	text, err := json.Marshal(shared)
+	if err != nil {
+		return nil, err
+	}
+	o := &Objects{}
+	if err := json.Unmarshal(text, o); err != nil {
+		return nil, err
+	}
+	for _, r := range o.Roles {
+		r.Password = ""
+		r.Settings = slices.DeleteFunc(r.Settings, func(s catalog.Setting) bool { return s.Database != 0 && s.Database != d.OID })
+		r.Defaults = slices.DeleteFunc(r.Defaults, func(x catalog.Default) bool {
+			return x.Schema != 0 && !slices.ContainsFunc(o.Schemas, func(s *catalog.Schema) bool { return s.OID == x.Schema })
+		})
+	}
+	return o, nil
+}
+
+// detach removes from a relation what describes its storage in the source cluster.
+func detach(r *catalog.Relation) {
+	p := r.Placement
+	r.Placement = catalog.Placement{
+		Strategy: p.Strategy, Chosen: p.Chosen, KeyColumns: p.KeyColumns, ColocationID: p.ColocationID, Alone: p.Alone, SplitAt: p.SplitAt,
+		ZoneColumn: p.ZoneColumn, Zones: slices.DeleteFunc(p.Zones, func(z catalog.Zone) bool { return z.Name == "" }),
+		VectorColumn: p.VectorColumn, NumCentroids: p.NumCentroids, Metric: p.Metric, Copies: p.Copies,
+	}
+	if p.Strategy == catalog.Vector {
+		r.Placement.State = catalog.Untrained
+	}
+	// The rows may violate a unique index whose concurrent build has not succeeded.
+	r.Indexes = slices.DeleteFunc(r.Indexes, func(x *catalog.Index) bool { return x.Filling && x.Unique })
+	for _, x := range r.AllIndexes() {
+		x.Global, x.GlobalFilling, x.Filling = 0, false, false
+	}
+	for i := range r.Columns {
+		r.Columns[i].Missing = "" // loaded rows have all columns
+	}
+}
+
+// Empty reports whether a database holds no more than a new one, apart from extensions.
+func Empty(cat *catalog.Catalog) bool {
+	for r := range cat.Relations() {
+		if !r.Virtual {
+			return false
+		}
+	}
+	return len(cat.Enums())+len(cat.Domains())+len(cat.Functions())+len(cat.Database().Publications) == 0 &&
+		!slices.ContainsFunc(cat.Schemas(), func(s *catalog.Schema) bool { return !s.System && s.Name != "public" })
+}
+
+// Stage is a step of an import.
+type Stage string
+
+const (
+	// Begin creates the roles, the database and its objects. Tables accept any row that fits their
+	// columns and unique keys: they lack checks, foreign keys, triggers, generation expressions,
+	// range policies and vector indexes.
+	Begin Stage = "begin"
+	// Finish completes the tables without checking their rows, and opens the database.
+	Finish Stage = "finish"
+)
+
+// Request is the argument of helios.import_catalog, as JSON.
+type Request struct {
+	Stage    Stage    `json:"stage"`
+	Database string   `json:"database"` // the target
+	Objects  *Objects `json:"objects"`
+
+	// ID identifies the import of a whole database, which refuses connections between the stages.
+	// Begin does nothing if it has already run with this ID, and discards an unfinished import with
+	// another. Without an ID the objects are added to an existing database, and the caller runs both
+	// stages in one transaction.
+	ID string `json:"id,omitempty"`
+
+	// MergeRoles gives existing roles the memberships, settings and default privileges that they lack.
+	MergeRoles bool `json:"mergeRoles,omitempty"`
+}
+
+// LoaderName is the application_name with which a superuser can connect between the stages.
+const LoaderName = "helios restore"
