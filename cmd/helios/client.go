@@ -29,9 +29,11 @@ func (c *client) flags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&c.json, "json", false, "print results as JSON, and errors as a JSON object on standard error")
 }
 
+var errNoServer = errors.New("no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL")
+
 func (c *client) connect(ctx context.Context, onNotice func(string)) (*pgx.Conn, error) {
 	if c.url == "" {
-		return nil, errors.New("no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL")
+		return nil, errNoServer
 	}
 	config, err := pgx.ParseConfig(c.url)
 	if err != nil {

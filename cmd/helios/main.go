@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/heliosdb/helios/backup"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -39,7 +40,7 @@ func main() {
 }
 
 // bypassProxies keeps HTTP_PROXY and HTTPS_PROXY from applying to this process, which talks only to its
-// own cluster. etcd offers no other way for the connections between observers.
+// own cluster and its backup repository. etcd offers no other way for the connections between observers.
 func bypassProxies() { _ = os.Setenv("NO_PROXY", "*") } // fails only for an invalid name
 
 // profile begins to write where the process spends its time, to a new file in a folder.
@@ -73,6 +74,7 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	}
 	add("run", demoCommand(), serverCommand(), routerCommand(), proxyCommand())
 	add("operate", reshardCommand(), placementCommand(), rangeCommand(), mapCommand(), statusCommand(), switchoverCommand(), failoverCommand(), removeCommand(), observerCommand(), verifyCommand(), checkCommand())
+	add("operate", backupCommand(), restoreCommand())
 	root.AddCommand(certCommand(), healthCommand(), versionCommand())
 	for _, later := range laterCommands {
 		root.AddCommand(later.command())
@@ -86,8 +88,6 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 type later struct{ name, instead string }
 
 var laterCommands = []later{
-	{"backup", "use pg_dump, or stop the cluster and copy its data directories"},
-	{"restore", "use pg_restore, or stop the cluster and restore copies of its data directories"},
 	{"region", "each shard has a single primary"},
 }
 
@@ -100,13 +100,13 @@ func (l later) command() *cobra.Command {
 	}
 }
 
-// exitCode is 130 after Ctrl-C, 3 when helios verify, check or router --check has found a difference, 1
-// for every other error.
+// exitCode is 130 after Ctrl-C, 3 when helios verify, check or router --check has found a difference or a
+// backup is damaged, 1 for every other error.
 func exitCode(err error) int {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return 130
-	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers):
+	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers), errors.Is(err, backup.ErrDamaged):
 		return 3
 	}
 	return 1

@@ -122,7 +122,7 @@ func TestMistakes(t *testing.T) {
 		{"a count of a standby", []string{"server", "--data", fresh, "--ha-mode", "standby", "--ha-sync-count", "2"}, `--ha-sync-count: does not apply to .*standby`},
 		{"standby of nobody", []string{"server", "--data", fresh, "--ha-mode", "standby"}, `--observers, or --ha-primary`},
 		{"standby out of reach", []string{"server", "--data", fresh, "--ha-mode", "standby", "--ha-primary", "db1.example:5433", "--ha-bind", "127.0.0.1:0"}, `--ha-bind 127\.0\.0\.1:0: .*other machines cannot reach it`},
-		{"backup with flags", []string{"backup", "--to", "/x"}, `"helios backup" is not supported`},
+		{"backup without a server", []string{"backup", "--to", "/x", "--url", ""}, "no server specified"},
 		{"unknown command", []string{"demmo"}, `unknown command "demmo"`},
 		{"unknown flag", []string{"demo", "--port", "1"}, `unknown flag: --port`},
 		{"readable password", []string{"server", "--data", fresh, "--listen", "127.0.0.1:0", "--password-file", open}, `is readable by other users: chmod 600`},

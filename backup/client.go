@@ -1,0 +1,125 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/heliosdb/helios/internal/catalogcopy"
+)
+
+// server opens superuser sessions at one URL, and reports for the operation that uses them.
+type server struct {
+	config *pgx.ConnConfig
+	*reporter
+}
+
+func newServer(url, application string, r Reporter) (*server, error) {
+	config, err := pgx.ParseConfig(url)
+	if err != nil {
+		return nil, fmt.Errorf("the URL must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE: %w", err)
+	}
+	if config.ConnectTimeout == 0 {
+		config.ConnectTimeout = 10 * time.Second
+	}
+	// These override what ALTER ROLE and ALTER DATABASE have set for other work.
+	for name, value := range map[string]string{
+		"application_name": application, "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
+		"client_encoding": "UTF8", "default_transaction_isolation": "read committed",
+	} {
+		config.RuntimeParams[name] = value
+	}
+	s := &server{config, &reporter{to: r}}
+	if application == catalogcopy.LoaderName {
+		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
+			if n.Severity == "WARNING" {
+				s.notice("%s", n.Message)
+			}
+		}
+	}
+	return s, nil
+}
+
+// connect opens a session in a database; "" is the URL's.
+func (s *server) connect(ctx context.Context, database string) (*pgx.Conn, error) {
+	config := s.config.Copy()
+	if database != "" {
+		config.Database = database
+	}
+	return pgx.ConnectConfig(ctx, config)
+}
+
+func disconnect(conn *pgx.Conn) {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	conn.Close(ctx) //nolint:errcheck // the work is done, or has failed with a better error
+}
+
+// task is work for one session.
+type task func(context.Context, *pgx.Conn) error
+
+// parallel runs tasks on up to workers new sessions, until one fails.
+func (s *server) parallel(ctx context.Context, database string, tasks []task) error {
+	queue := make(chan task, len(tasks))
+	for _, t := range tasks {
+		queue <- t
+	}
+	close(queue)
+	g, ctx := errgroup.WithContext(ctx)
+	for range min(workers, len(tasks)) {
+		g.Go(func() error {
+			conn, err := s.connect(ctx, database)
+			if err != nil {
+				return err
+			}
+			defer disconnect(conn)
+			for t := range queue {
+				if err := t(ctx, conn); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return g.Wait()
+}
+
+// reporter serializes the calls of a Reporter, and keeps the count of the current phase.
+type reporter struct {
+	to Reporter
+	mu struct {
+		sync.Mutex
+		Progress
+	}
+}
+
+func (r *reporter) notice(format string, args ...any) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.to.Notice != nil {
+		r.to.Notice(strings.Join(strings.Fields(fmt.Sprintf(format, args...)), " ")) // pgx's errors span lines
+	}
+}
+
+func (r *reporter) begin(phase string, total int64) {
+	r.mu.Lock()
+	r.mu.Progress = Progress{Phase: phase, Total: total}
+	r.mu.Unlock()
+	r.advance(0, 0)
+}
+
+func (r *reporter) advance(steps, rows int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.mu.Done += steps
+	r.mu.Rows += rows
+	if r.to.Progress != nil {
+		r.to.Progress(r.mu.Progress)
+	}
+}

@@ -1,0 +1,263 @@
+package backup
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	chunkBytes    = 256 << 10 // on average
+	maxChunkBytes = 2 << 20   // a chunk ends with the row that reaches it
+	packBytes     = 16 << 20
+
+	// workers is the number of connections that read or load rows, and of concurrent downloads.
+	workers = 4
+)
+
+// extent is where a sealed chunk is stored.
+type extent struct {
+	pack           string
+	offset, length int64
+}
+
+type chunkIndex map[chunkID]extent
+
+func packName(pack string) string  { return packFolder + "/" + pack }
+func indexName(pack string) string { return indexFolder + "/" + pack }
+
+// packIndex lists the chunks of one pack in order.
+type packIndex struct {
+	ids     []chunkID
+	extents []extent
+	size    int64
+}
+
+func (r *Repository) readPackIndex(ctx context.Context, pack string) (x packIndex, err error) {
+	data, err := r.read(ctx, indexName(pack))
+	if err != nil {
+		return x, err
+	}
+	const entry = len(chunkID{}) + 4
+	if len(data)%entry != 0 {
+		return x, errCorrupt(indexName(pack))
+	}
+	for e := range slices.Chunk(data, entry) {
+		length := int64(binary.BigEndian.Uint32(e[entry-4:]))
+		x.ids, x.extents = append(x.ids, chunkID(e)), append(x.extents, extent{pack, x.size, length})
+		x.size += length
+	}
+	return x, nil
+}
+
+// readIndex merges the indexes of packs; of two copies of a chunk the later one counts. If usable is
+// not nil, it leaves out the packs that usable rejects and those whose index is damaged.
+func (r *Repository) readIndex(ctx context.Context, packs []string, usable func(pack string, size int64) bool) (chunkIndex, error) {
+	each := make([]packIndex, len(packs))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(4 * workers)
+	for i, pack := range packs {
+		g.Go(func() (err error) {
+			each[i], err = r.readPackIndex(ctx, pack)
+			if usable != nil && (errors.Is(err, ErrDamaged) || err == nil && !usable(pack, each[i].size)) {
+				each[i], err = packIndex{}, nil
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	index := chunkIndex{}
+	for _, x := range each {
+		for i, id := range x.ids {
+			index[id] = x.extents[i]
+		}
+	}
+	return index, nil
+}
+
+// storedPacks returns the size of each pack.
+func (r *Repository) storedPacks(ctx context.Context) (map[string]int64, error) {
+	objects, err := r.list(ctx, packFolder)
+	sizes := map[string]int64{}
+	for _, o := range objects {
+		sizes[path.Base(o.Name)] = o.Size
+	}
+	return sizes, err
+}
+
+// reusableChunks returns the chunks of all packs that have the size that their index expects.
+func (r *Repository) reusableChunks(ctx context.Context) (chunkIndex, error) {
+	sizes, err := r.storedPacks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return r.readIndex(ctx, slices.Sorted(maps.Keys(sizes)), func(pack string, size int64) bool { return sizes[pack] == size })
+}
+
+func (r *Repository) readChunk(ctx context.Context, index chunkIndex, id chunkID) ([]byte, error) {
+	at, ok := index[id]
+	if !ok {
+		return nil, errMissing("chunk " + id.String())
+	}
+	sealed, err := r.store.GetRange(ctx, packName(at.pack), at.offset, at.length)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		return nil, fmt.Errorf("%w: %s is truncated", ErrDamaged, packName(at.pack))
+	} else if err != nil {
+		return nil, r.readError(packName(at.pack), err)
+	}
+	return r.openChunk(id, at, sealed)
+}
+
+func (r *Repository) openChunk(id chunkID, at extent, sealed []byte) ([]byte, error) {
+	plain, ok := r.codec.open(id.String(), sealed)
+	if !ok || r.codec.identify(plain) != id {
+		return nil, fmt.Errorf("%w at byte %d", errCorrupt(packName(at.pack)), at.offset)
+	}
+	return plain, nil
+}
+
+// eachRecord calls f with the keys and values of chunks.
+func (r *Repository) eachRecord(ctx context.Context, index chunkIndex, chunks []chunkID, f func(key, value []byte) error) error {
+	for _, id := range chunks {
+		plain, err := r.readChunk(ctx, index, id)
+		if err != nil {
+			return err
+		}
+		for in := (fields{rest: plain}); in.more(); {
+			key, value := in.bytes(), in.bytes()
+			if in.malformed {
+				return errCorrupt(packName(index[id].pack))
+			}
+			if err := f(key, value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// packer stores the chunks of one snapshot that the repository lacks. It is safe for concurrent use.
+type packer struct {
+	r  *Repository
+	mu struct {
+		sync.Mutex
+		known   chunkIndex
+		used    map[string]bool // packs that hold a chunk of the snapshot
+		open    *openPack
+		written int64
+	}
+}
+
+type openPack struct {
+	name        string
+	data, index []byte
+}
+
+func newPacker(r *Repository, known chunkIndex) *packer {
+	p := &packer{r: r}
+	p.mu.known, p.mu.used = known, map[string]bool{}
+	return p
+}
+
+func (p *packer) reuse(id chunkID) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	at, ok := p.mu.known[id]
+	if ok {
+		p.mu.used[at.pack] = true
+	}
+	return ok
+}
+
+// add stores a chunk, at the latest in flush.
+func (p *packer) add(ctx context.Context, plain []byte) (chunkID, error) {
+	id := p.r.codec.identify(plain)
+	if p.reuse(id) {
+		return id, nil
+	}
+	sealed := p.r.codec.seal(id.String(), plain)
+	p.mu.Lock()
+	if p.mu.open == nil { // names ascend with time, so that later backups prefer a newer copy
+		p.mu.open = &openPack{name: fmt.Sprintf("%012x-%s", time.Now().UnixMilli(), randomID(10))}
+	}
+	pack := p.mu.open
+	p.mu.known[id], p.mu.used[pack.name] = extent{pack.name, int64(len(pack.data)), int64(len(sealed))}, true
+	pack.data = append(pack.data, sealed...)
+	pack.index = binary.BigEndian.AppendUint32(append(pack.index, id[:]...), uint32(len(sealed)))
+	full := len(pack.data) >= packBytes
+	if full {
+		p.mu.open = nil
+	}
+	p.mu.Unlock()
+	if full {
+		return id, p.upload(ctx, pack)
+	}
+	return id, nil
+}
+
+// upload writes the index after the pack, so that no index promises what is not stored.
+func (p *packer) upload(ctx context.Context, pack *openPack) error {
+	if err := p.r.put(ctx, packName(pack.name), pack.data); err != nil {
+		return err
+	}
+	n, err := p.r.write(ctx, indexName(pack.name), pack.index)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.written += n + int64(len(pack.data))
+	return err
+}
+
+// flush stores the last pack, after all calls of add have returned. It returns the packs that the
+// snapshot needs, and the bytes written.
+func (p *packer) flush(ctx context.Context) (packs []string, written int64, err error) {
+	if p.mu.open != nil {
+		err = p.upload(ctx, p.mu.open)
+	}
+	return slices.Sorted(maps.Keys(p.mu.used)), p.mu.written, err
+}
+
+// chunker cuts a sequence of rows into chunks. Whether a chunk ends at a row depends on that row
+// alone, so a changed row changes only its own chunk.
+type chunker struct {
+	packer *packer
+	buffer []byte
+	extract
+}
+
+// extract is a sequence of rows as chunks.
+type extract struct {
+	Chunks []chunkID `json:"chunks,omitempty"`
+	Rows   int64     `json:"rows"`
+	Bytes  int64     `json:"bytes"`
+}
+
+func (c *chunker) add(ctx context.Context, key, value []byte) error {
+	c.buffer = appendField(appendField(c.buffer, key), value)
+	c.Rows++
+	if xxhash.Sum64(key)%chunkBytes < uint64(len(key)+len(value)) || len(c.buffer) >= maxChunkBytes {
+		return c.cut(ctx)
+	}
+	return nil
+}
+
+// cut ends the current chunk, if it has a row.
+func (c *chunker) cut(ctx context.Context) error {
+	if len(c.buffer) == 0 {
+		return nil
+	}
+	id, err := c.packer.add(ctx, c.buffer)
+	c.Chunks, c.Bytes, c.buffer = append(c.Chunks, id), c.Bytes+int64(len(c.buffer)), c.buffer[:0]
+	return err
+}

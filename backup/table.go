@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/internal/catalogcopy"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+)
+
+// restoreTable restores one table in one transaction. It creates the target database if need be.
+func (r *restorer) restoreTable(ctx context.Context, database, as, table string) error {
+	objects, err := r.export(database)
+	if err != nil {
+		return err
+	}
+	rel, err := r.findTable(objects, table)
+	if err != nil {
+		return err
+	}
+	foreign := objects.KeepTable(rel.OID)
+	objects.KeepUsedRoles()
+	request := catalogcopy.Request{Database: cmp.Or(as, database), Objects: objects}
+	r.result.Databases = []string{request.Database}
+	conn, err := r.connect(ctx, request.Database)
+	if missing, ok := errors.AsType[*pgconn.PgError](err); ok && missing.Code == "3D000" {
+		if _, err = r.conn.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(request.Database)); err == nil {
+			conn, err = r.connect(ctx, request.Database)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	defer disconnect(conn)
+	return pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		if err := r.loadTable(ctx, conn, request, rel); err != nil {
+			return err
+		}
+		return r.addForeignKeys(ctx, tx, rel, foreign)
+	})
+}
+
+func (r *restorer) findTable(objects *catalogcopy.Objects, table string) (*catalog.Relation, error) {
+	e, _ := sql.ParseExpr(table) // a qualified name parses as a column's
+	name := sql.Name{table}      // a reserved word, or a name that SQL would quote
+	if ref, ok := e.(*sql.ColumnRef); ok {
+		name = ref.Parts
+	}
+	rel, err := r.state.cat.In(objects.Database.OID).Resolve([]string{"public"}, name)
+	if err != nil || !isUserTable(rel) {
+		return nil, fmt.Errorf("the backup has no table %s in database %q at %s", table, objects.Database.Name, r.state.at)
+	}
+	if rel.Materialized() {
+		return nil, fmt.Errorf("%s is a materialized view: restore its database, or create it again", table)
+	}
+	return rel, nil
+}
+
+func (r *restorer) loadTable(ctx context.Context, conn *pgx.Conn, request catalogcopy.Request, rel *catalog.Relation) error {
+	var created []*catalog.Relation // an existing sequence keeps its position
+	for _, each := range request.Objects.Relations {
+		var absent bool
+		if err := conn.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NULL", qualified(each.Schema, each.Name)).Scan(&absent); err != nil {
+			return err
+		}
+		if absent {
+			created = append(created, each)
+		} else if each.Sequence != nil && each.Sequence.OwnerTable == rel.OID {
+			r.notice("the table shares the existing sequence %s", qualified(each.Schema, each.Name))
+		}
+	}
+	requests := []catalogcopy.Request{request}
+	if err := r.beginImports(ctx, conn, requests); err != nil {
+		return err
+	}
+	l, err := newTableLoader(ctx, conn, r.state, rel, r.reporter)
+	if err != nil {
+		return err
+	}
+	err = r.load([]*tableLoader{l}, func(tasks []task) error {
+		for _, t := range tasks {
+			if err := t(ctx, conn); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := importStage(ctx, conn, catalogcopy.Finish, requests); err != nil {
+		return err
+	}
+	return r.setSequences(ctx, conn, created)
+}
+
+// addForeignKeys adds the keys to other tables that the target's present rows satisfy, and reports
+// the others.
+func (r *restorer) addForeignKeys(ctx context.Context, tx pgx.Tx, rel *catalog.Relation, keys []catalog.Constraint) error {
+	for _, key := range keys {
+		parent, _ := r.state.cat.ByOID(key.RefTable)
+		statement := foreignKeyStatement(rel, parent, key)
+		err := pgx.BeginFunc(ctx, tx, func(savepoint pgx.Tx) error {
+			_, err := savepoint.Exec(ctx, statement)
+			return err
+		})
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && (strings.HasPrefix(refusal.Code, "42") || refusal.Code == "23503" || refusal.Code == "3F000") {
+			r.notice("foreign key %q is not restored: %s. To add it later: %s", key.Name, refusal.Message, statement)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func foreignKeyStatement(rel, parent *catalog.Relation, key catalog.Constraint) string {
+	names := func(of *catalog.Relation, nums []int16) (all []string) {
+		for _, num := range nums {
+			all = append(all, of.Columns[num-1].Name)
+		}
+		return all
+	}
+	return sql.Print(&sql.AlterTable{Kind: "table", Name: sql.Name{rel.Schema, rel.Name}, Cmds: []sql.AlterCmd{{Kind: "add constraint", Constraint: &sql.Constraint{
+		Kind: "foreign key", Name: key.Name, Columns: names(rel, key.Columns), RefTable: sql.Name{parent.Schema, parent.Name}, RefColumns: names(parent, key.RefColumns),
+		Match: key.Match, OnDelete: key.OnDelete, OnUpdate: key.OnUpdate, SetColumns: names(rel, key.SetColumns),
+		Deferrable: key.Deferrable, InitiallyDeferred: key.InitiallyDeferred, NotValid: !key.Valid,
+	}}}})
+}

@@ -1,0 +1,411 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/backup"
+)
+
+// repository holds the flags that name a backup repository.
+type repository struct {
+	client
+	location, keyFile string
+}
+
+const locationHelp = "directory or s3://BUCKET/PREFIX of the repository"
+
+// flags adds the location under the given names, of which all but the first are hidden aliases.
+func (r *repository) flags(cmd *cobra.Command, names ...string) {
+	for i, name := range names {
+		cmd.Flags().StringVar(&r.location, name, os.Getenv("HELIOS_REPOSITORY"), locationHelp+" (env HELIOS_REPOSITORY)")
+		flag := cmd.Flags().Lookup(name)
+		flag.DefValue, flag.Hidden = "", i > 0
+	}
+	cmd.Flags().StringVar(&r.keyFile, "key-file", "", "file with the repository's encryption key, at least 32 random bytes; only its owner may read it")
+}
+
+// offlineFlags are those of a command that needs no cluster.
+func (r *repository) offlineFlags(cmd *cobra.Command) {
+	r.flags(cmd, "from", "to")
+	r.client.flags(cmd)
+	cmd.Flags().Lookup("url").Hidden = true // accepted, so that scripts can pass the same flags to every command
+}
+
+func (r *repository) open(cmd *cobra.Command, flag string, create bool) (*backup.Repository, error) {
+	if r.location == "" {
+		return nil, fmt.Errorf("no repository specified: pass --%s DIRECTORY or --%[1]s s3://BUCKET/PREFIX, or set HELIOS_REPOSITORY", flag)
+	}
+	o := backup.Options{Create: create}
+	if r.keyFile != "" || cmd.Flags().Changed("key-file") {
+		var err error
+		if o.Key, err = readKey(r.keyFile); err != nil {
+			return nil, fmt.Errorf("--key-file: %w", err)
+		}
+	}
+	repo, err := backup.Open(cmd.Context(), r.location, o)
+	if errors.Is(err, backup.ErrWrongKey) {
+		err = fmt.Errorf("%w (check --key-file)", err)
+	}
+	return repo, err
+}
+
+// readKey ignores a byte order mark and line ends after the key, which editors add and remove.
+func readKey(path string) ([]byte, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0:
+		return nil, fmt.Errorf("others can access %s: run chmod 600 on it", path)
+	}
+	key, err := os.ReadFile(path)
+	return append([]byte{}, bytes.TrimRight(bytes.TrimPrefix(key, []byte("\ufeff")), "\r\n")...), err
+}
+
+// checkServer fails before a repository is created for a cluster that cannot be reached.
+func (r *repository) checkServer(cmd *cobra.Command) error {
+	conn, err := r.connect(cmd.Context(), nil)
+	if err != nil {
+		return err
+	}
+	return conn.Close(cmd.Context())
+}
+
+func backupCommand() *cobra.Command {
+	var r repository
+	var follow bool
+	var o backup.FollowOptions
+	cmd := &cobra.Command{
+		Use:   "backup",
+		Short: "Back up all databases while the cluster runs",
+		Long: `Back up all databases at one timestamp while the cluster runs. Only the chunks that the
+repository lacks are stored. The first backup creates the repository, encrypted if it is
+given --key-file.
+
+With --follow the command keeps running and archives every commit, so that "helios restore"
+can reach any point in time. It takes a snapshot only if the archive needs one.
+
+For S3, set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and if needed AWS_REGION and
+AWS_ENDPOINT_URL.`,
+		Example: "  helios backup --to /backup/helios\n  helios backup --to s3://backups/helios --key-file backup.key --follow",
+		Args:    cobra.NoArgs,
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if o.Interval <= 0 || cmd.Flags().Changed("interval") && !follow {
+			return errors.New("--interval must be positive, and needs --follow")
+		}
+		if err := r.checkServer(cmd); err != nil {
+			return err
+		}
+		repo, err := r.open(cmd, "to", true)
+		if err != nil {
+			return err
+		}
+		p := newProgressPrinter(cmd, r.json)
+		defer p.endBar()
+		o.Reporter = p.reporter()
+		o.OnSnapshot = func(s backup.Snapshot) {
+			p.result(snapshotOf(s), "snapshot at %s (LSN %s): %d rows, %s; wrote %s", s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written))
+		}
+		if follow {
+			return repo.Follow(cmd.Context(), r.url, o)
+		}
+		snapshot, err := repo.Backup(cmd.Context(), r.url, o.BackupOptions)
+		if err == nil {
+			o.OnSnapshot(snapshot)
+		}
+		return err
+	}
+	r.flags(cmd, "to")
+	r.client.flags(cmd)
+	cmd.Flags().BoolVar(&follow, "follow", false, "keep running, and archive every commit")
+	cmd.Flags().DurationVar(&o.Interval, "interval", 10*time.Second, "time between two uploads of --follow")
+	cmd.Flags().BoolVar(&o.Full, "full", false, "store all rows again, and share nothing with earlier snapshots")
+	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupPruneCommand())
+	return cmd
+}
+
+// pointJSON is a point in the output of --json.
+type pointJSON struct {
+	Time string `json:"time"`
+	LSN  string `json:"lsn"`
+}
+
+func pointOf(p backup.Point) pointJSON { return pointJSON{p.String(), p.LSN()} }
+
+type snapshotJSON struct {
+	pointJSON
+	Rows    int64 `json:"rows"`
+	Bytes   int64 `json:"bytes"`
+	Written int64 `json:"written_bytes"`
+}
+
+func snapshotOf(s backup.Snapshot) snapshotJSON {
+	return snapshotJSON{pointOf(s.At), s.Rows, s.Bytes, s.Written}
+}
+
+func backupListCommand() *cobra.Command {
+	var r repository
+	cmd := &cobra.Command{
+		Use:   "list",
+		Short: "List the snapshots, the restorable intervals and the schema changes",
+		Long: `List the snapshots, the restorable intervals and the archived schema changes. Pass the LSN of
+a schema change to "helios restore --until" to stop just before it.`,
+		Example: "  helios backup list --from /backup/helios",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			repo, err := r.open(cmd, "from", false)
+			if err != nil {
+				return err
+			}
+			l, err := repo.List(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return printListing(cmd.OutOrStdout(), l, r.json)
+		},
+	}
+	r.offlineFlags(cmd)
+	return cmd
+}
+
+func printListing(out io.Writer, l backup.Listing, asJSON bool) error {
+	names := []string{"kind", "time", "lsn", "until", "until_lsn", "rows", "bytes", "written_bytes", "statement"}
+	var snapshots, intervals, definitions, all [][]any
+	for _, s := range l.Snapshots {
+		snapshots = append(snapshots, []any{s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written)})
+		all = append(all, []any{"snapshot", s.At.String(), s.At.LSN(), nil, nil, s.Rows, s.Bytes, s.Written, nil})
+	}
+	for _, i := range l.Intervals {
+		intervals = append(intervals, []any{i.From, i.To})
+		all = append(all, []any{"interval", i.From.String(), i.From.LSN(), i.To.String(), i.To.LSN(), nil, nil, nil, nil})
+	}
+	for _, d := range l.Definitions {
+		definitions = append(definitions, []any{d.At, d.LSN(), d.Statement})
+		all = append(all, []any{"ddl", d.At.String(), d.LSN(), nil, nil, nil, nil, nil, d.Statement})
+	}
+	if asJSON {
+		return printJSON(out, names, all)
+	}
+	err := printTable(out, []string{"snapshot", "lsn", "rows", "size", "written"}, snapshots)
+	if err == nil && len(intervals) > 0 {
+		fmt.Fprintln(out)
+		err = printTable(out, []string{"restorable from", "until"}, intervals)
+	}
+	if err == nil && len(definitions) > 0 {
+		fmt.Fprintln(out)
+		err = printTable(out, []string{"schema change", "lsn", "statement"}, definitions)
+	}
+	return err
+}
+
+func backupVerifyCommand() *cobra.Command {
+	var r repository
+	cmd := &cobra.Command{
+		Use:   "verify",
+		Short: "Read the whole repository, and name each missing or corrupt object",
+		Long: `Read the whole repository, and name each missing or corrupt object.
+
+The exit code is 0 if the repository is intact, 3 if it is damaged, and 1 if it could not be read.`,
+		Example: "  helios backup verify --from /backup/helios",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			repo, err := r.open(cmd, "from", false)
+			if err != nil {
+				return err
+			}
+			p := newProgressPrinter(cmd, r.json)
+			defer p.endBar()
+			if err := repo.Verify(cmd.Context(), p.reporter()); err != nil {
+				return oneLine{err}
+			}
+			p.result(map[string]bool{"intact": true}, "the repository is intact")
+			return nil
+		},
+	}
+	r.offlineFlags(cmd)
+	return cmd
+}
+
+// oneLine separates joined errors by semicolons, because report prints one line.
+type oneLine struct{ error }
+
+func (e oneLine) Error() string {
+	return strings.ReplaceAll(e.error.Error(), "\n"+backup.ErrDamaged.Error()+":", ";")
+}
+
+func (e oneLine) Unwrap() error { return e.error }
+
+func backupPruneCommand() *cobra.Command {
+	var r repository
+	var keep string
+	cmd := &cobra.Command{
+		Use:   "prune",
+		Short: "Remove what is not needed to restore the recent past",
+		Long: `Remove what is not needed to restore any point within --keep. The last snapshot before that
+period remains, and so does the newest. It is safe while backups run.`,
+		Example: "  helios backup prune --from /backup/helios --keep 14d",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			period, err := parsePeriod(keep)
+			if err != nil {
+				return err
+			}
+			repo, err := r.open(cmd, "from", false)
+			if err != nil {
+				return err
+			}
+			pruned, err := repo.Prune(cmd.Context(), time.Now().Add(-period))
+			if err != nil {
+				return err
+			}
+			p := newProgressPrinter(cmd, r.json)
+			if pruned.Deferred {
+				p.notice("a backup is running or ended abruptly in the last five minutes, so unused packs remain until the next prune")
+			}
+			p.result(map[string]int64{"snapshots": int64(pruned.Snapshots), "objects": int64(pruned.Objects), "bytes": pruned.Bytes},
+				"removed %d snapshots: %d objects, %s", pruned.Snapshots, pruned.Objects, size(pruned.Bytes))
+			return nil
+		},
+	}
+	r.offlineFlags(cmd)
+	cmd.Flags().StringVar(&keep, "keep", "", "period to keep restorable, such as 14d or 36h")
+	return cmd
+}
+
+func parsePeriod(text string) (time.Duration, error) {
+	if days, err := strconv.ParseUint(strings.TrimSuffix(text, "d"), 10, 16); err == nil && strings.HasSuffix(text, "d") {
+		return time.Duration(days) * 24 * time.Hour, nil
+	}
+	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
+		return d, nil
+	}
+	return 0, fmt.Errorf("--keep must be a period such as 14d or 36h, not %q", text)
+}
+
+func restoreCommand() *cobra.Command {
+	var r repository
+	var o backup.RestoreOptions
+	var until string
+	cmd := &cobra.Command{
+		Use:   "restore",
+		Short: "Restore a backup into a running cluster",
+		Long: `Restore a backup into a running cluster of any number of shards, or a standalone server.
+
+Each target database must be empty or absent. It refuses connections until all its rows have
+been read back and compared. After an interruption, run the same command again. A single table
+is restored in one transaction.`,
+		Example: `  helios restore --from /backup/helios
+  helios restore --from /backup/helios --until 2026-03-01T14:30:00Z --database shop --as shop_before
+  helios restore --from /backup/helios --database shop --table orders`,
+		Args: cobra.NoArgs,
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
+		for _, name := range []string{"until", "database", "as", "table"} { // an unset shell variable must not widen the restore
+			if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
+				return fmt.Errorf("--%s is empty", name)
+			}
+		}
+		if o.As != "" && o.Database == "" && o.Table == "" {
+			return errors.New("--as needs --database or --table")
+		}
+		if until != "" {
+			if o.Until, err = backup.ParsePoint(until); err != nil {
+				return fmt.Errorf("--until: %w", err)
+			}
+		}
+		repo, err := r.open(cmd, "from", false)
+		if err != nil {
+			return err
+		}
+		if r.url == "" {
+			return errNoServer
+		}
+		p := newProgressPrinter(cmd, r.json)
+		defer p.endBar()
+		o.Reporter = p.reporter()
+		done, err := repo.Restore(cmd.Context(), r.url, o)
+		if err == nil {
+			p.result(restoredJSON{pointOf(done.At), done.Databases, done.Tables, done.Rows}, "restored %d rows in %d tables into %s, as of %s (LSN %s)",
+				done.Rows, done.Tables, strings.Join(done.Databases, ", "), done.At, done.At.LSN())
+		}
+		return err
+	}
+	r.flags(cmd, "from")
+	r.client.flags(cmd)
+	cmd.Flags().StringVar(&until, "until", "", "time with a zone, or LSN, at which to stop (default the latest)")
+	cmd.Flags().StringVar(&o.Database, "database", "", "restore only this database (with --table, default that of --url)")
+	cmd.Flags().StringVar(&o.As, "as", "", "name of the target database (default its name in the backup)")
+	cmd.Flags().StringVar(&o.Table, "table", "", "restore only this table, as TABLE or SCHEMA.TABLE")
+	return cmd
+}
+
+type restoredJSON struct {
+	pointJSON
+	Databases []string `json:"databases"`
+	Tables    int      `json:"tables"`
+	Rows      int64    `json:"rows"`
+}
+
+// progressPrinter draws a bar on a terminal. Notices go to standard error, so that scripts can
+// parse the result.
+type progressPrinter struct {
+	noticePrinter
+	errs   io.Writer
+	phase  string
+	redraw time.Time
+}
+
+func newProgressPrinter(cmd *cobra.Command, asJSON bool) *progressPrinter {
+	out := cmd.OutOrStdout()
+	return &progressPrinter{noticePrinter: noticePrinter{out: out, quiet: asJSON, bar: !asJSON && isTerminal(out)}, errs: cmd.ErrOrStderr()}
+}
+
+func (p *progressPrinter) reporter() backup.Reporter {
+	return backup.Reporter{Progress: p.draw, Notice: p.notice}
+}
+
+func (p *progressPrinter) draw(at backup.Progress) {
+	if !p.bar || at.Phase == p.phase && at.Done != at.Total && time.Now().Before(p.redraw) {
+		return
+	}
+	p.drawn, p.phase, p.redraw = true, at.Phase, time.Now().Add(100*time.Millisecond)
+	text := at.Phase
+	if at.Rows > 0 {
+		text += fmt.Sprintf(": %d rows", at.Rows)
+	}
+	fmt.Fprintf(p.out, "\r%s %s\x1b[K", progressBar(min(at.Done, at.Total), at.Total), text)
+}
+
+func (p *progressPrinter) notice(text string) {
+	p.endBar()
+	if p.quiet {
+		json.NewEncoder(p.errs).Encode(map[string]string{"notice": text}) //nolint:errcheck // as with Fprintln
+		return
+	}
+	fmt.Fprintln(p.errs, "helios:", text)
+}
+
+// result prints a line for people, or value as JSON.
+func (p *progressPrinter) result(value any, format string, args ...any) {
+	p.endBar()
+	if p.quiet {
+		json.NewEncoder(p.out).Encode(value) //nolint:errcheck // as with Fprintf
+		return
+	}
+	fmt.Fprintf(p.out, format+"\n", args...)
+}
+
+// size formats a number of bytes in binary units.
+func size(n int64) string { return humanize.IBytes(uint64(n)) }
