@@ -424,9 +424,8 @@ func (t *trainer) again(ctx context.Context, err error) bool {
 	case newer:
 		t.r.hear(restartAt(err))
 	case staleMade: // a column or an index has come or gone
-		if t.r.reload(ctx, 0) != nil || t.look(t.rel.OID) != nil {
-			return false
-		}
+		// The pause comes first, because a catalog that was loaded before it could be stale again.
+		return sleep(ctx, 10*time.Millisecond) == nil && t.r.reload(ctx, 0) == nil && t.look(t.rel.OID) == nil
 	case staleMap, noPrimary, neverSent, lostAnswer:
 		if m := t.r.o.Map(); m != nil && t.r.refresh(ctx, m) != nil {
 			return false
