@@ -23,22 +23,7 @@ func (e *estimator) searchJoins(n Node) Node {
 	if !e.budget.spend() || e.avoid.IndexScan {
 		return n
 	}
-	n = withInputs(n, e.searchJoins)
-	l, ok := n.(*Limit)
-	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(l.Count) || l.Offset != nil && fixed(l.Offset) {
-		return n
-	}
-	var below func(Node) Node
-	below = func(n Node) Node {
-		switch n := n.(type) {
-		case *Project:
-			return withInputs(n, below)
-		case *Sort:
-			return e.parameterized(n, limitBound(l))
-		}
-		return n
-	}
-	return withInputs(l, below)
+	return mapLimitedSort(withInputs(n, e.searchJoins), func(s *Sort, bound Expr) Node { return e.parameterized(s, bound) })
 }
 
 // parameterized returns a sort whose first bound rows are those of s, or s if no join qualifies.

@@ -44,7 +44,12 @@ func (e *estimator) widen(n Node) Node {
 	if !e.budget.spend() {
 		return n
 	}
-	n = withInputs(n, e.widen)
+	return mapLimitedSort(withInputs(n, e.widen), e.widened)
+}
+
+// mapLimitedSort replaces the sort below a limit by what f returns for it and the number of rows that
+// the limit reads. It returns any other node unchanged.
+func mapLimitedSort(n Node, f func(s *Sort, bound Expr) Node) Node {
 	l, ok := n.(*Limit)
 	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(l.Count) || l.Offset != nil && fixed(l.Offset) {
 		return n
@@ -55,7 +60,7 @@ func (e *estimator) widen(n Node) Node {
 		case *Project:
 			return withInputs(n, below)
 		case *Sort:
-			return e.widened(n, limitBound(l))
+			return f(n, limitBound(l))
 		}
 		return n
 	}
