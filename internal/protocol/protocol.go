@@ -30,7 +30,7 @@ const (
 	// Extensible adds pins and the change stream, functions, triggers, inverted indexes and the
 	// types of text search and extensions.
 	Extensible Version = 5
-	// Migration adds what moves data into a cluster: catalog imports and subscriptions.
+	// Migration adds catalog imports, and placement by a vector column without dimensions.
 	Migration Version = 6
 
 	// Newest is the highest version that this build supports.
