@@ -32,9 +32,11 @@ const (
 	Extensible Version = 5
 	// Migration adds catalog imports, and placement by a vector column without dimensions.
 	Migration Version = 6
+	// Replication adds subscriptions, branches and regions.
+	Replication Version = 7
 
 	// Newest is the highest version that this build supports.
-	Newest = Migration
+	Newest = Replication
 )
 
 // Key is where the control store keeps the Cluster.
