@@ -38,6 +38,7 @@ var layers = map[string]layer{
 	"internal/throttle":   {0, nil},
 	"internal/copystatus": {0, nil},
 
+	"internal/feature":  {0, []string{"types"}},
 	"internal/pgcrypto": {0, []string{"types"}},
 	"internal/trigram":  {0, nil},
 	"internal/tsearch":  {0, []string{"types"}},
@@ -118,7 +119,7 @@ var layers = map[string]layer{
 		"internal/feed", "internal/history", "internal/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
 	}},
 	"reshard/driver": {8, []string{
-		"internal/copystatus", "internal/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
+		"internal/copystatus", "internal/feature", "internal/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
 		"internal/copystatus", "internal/logtail", "internal/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
@@ -130,7 +131,7 @@ var layers = map[string]layer{
 
 	"internal/objstore": {0, nil},
 	"backup": {8, []string{
-		"internal/catalogcopy", "internal/feed", "internal/history", "internal/objstore", "internal/tablecodec", "hlc", "sql", "sql/catalog", "types",
+		"internal/catalogcopy", "internal/feature", "internal/feed", "internal/history", "internal/objstore", "internal/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 
 	"cmd/helios":              {10, below},

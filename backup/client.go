@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/internal/catalogcopy"
+	"github.com/heliosdb/helios/internal/feature"
 )
 
 // server opens superuser sessions at one URL, and reports for the operation that uses them.
@@ -53,6 +55,24 @@ func (s *server) connect(ctx context.Context, database string) (*pgx.Conn, error
 		config.Database = database
 	}
 	return pgx.ConnectConfig(ctx, config)
+}
+
+// mayBackUp refuses a deduplicating backup if the server has that feature disabled.
+func (s *server) mayBackUp(ctx context.Context, full bool) error {
+	if full {
+		return nil
+	}
+	conn, err := s.connect(ctx, "")
+	if err != nil {
+		return err
+	}
+	defer disconnect(conn)
+	var text string
+	if err := conn.QueryRow(ctx, feature.Query).Scan(&text); err != nil {
+		return err
+	}
+	enabled, err := feature.Parse(text)
+	return cmp.Or(err, enabled.Require(feature.Dedup, "a backup without --full"))
 }
 
 func disconnect(conn *pgx.Conn) {

@@ -43,6 +43,9 @@ func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) er
 	if err != nil {
 		return err
 	}
+	if err := s.mayBackUp(ctx, o.Full); err != nil {
+		return err
+	}
 	o.Interval = cmp.Or(o.Interval, defaultInterval)
 	f := &follower{r: r, server: s, o: o}
 	for pause := 100 * time.Millisecond; ; pause = min(2*pause, o.Interval) {

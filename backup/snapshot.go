@@ -61,6 +61,9 @@ func (r *Repository) Backup(ctx context.Context, url string, o BackupOptions) (S
 	if err != nil {
 		return Snapshot{}, err
 	}
+	if err := s.mayBackUp(ctx, o.Full); err != nil {
+		return Snapshot{}, err
+	}
 	return r.backup(ctx, s, o.Full)
 }
 

@@ -24,6 +24,7 @@ type File struct {
 	Shards    []Shard // ascending by ID, all Joining, nodes Candidates
 	Limits    Limits
 	TLS       TLS
+	Features  []string // enabled feature flags; nil for all
 
 	source source
 }
@@ -148,12 +149,18 @@ func (p *parser) file(root *yaml.Node, f *File) {
 		"slots":     func(n *yaml.Node, key string) { f.Slots = p.slots(n, key) },
 		"observers": func(n *yaml.Node, key string) { f.Observers = p.observers(n, key) },
 		"shards":    func(n *yaml.Node, key string) { f.Shards = p.shards(n, key) },
+		"features":  func(n *yaml.Node, key string) { f.Features = p.texts(n, key) },
 		"limits":    func(n *yaml.Node, key string) { p.limits(n, key, &f.Limits) },
 		"tls":       func(n *yaml.Node, key string) { p.tls(n, key, &f.TLS) },
 	}, "cluster")
 	if root.Kind == yaml.MappingNode && find(root, "observers") == nil && find(root, "shards") == nil {
 		p.fail(root.Line, "", "the file lists neither observers nor shards")
 	}
+}
+
+func (p *parser) texts(list *yaml.Node, key string) (texts []string) {
+	p.list(list, key, func(n *yaml.Node, key string) { texts = append(texts, p.text(n, key)) })
+	return texts
 }
 
 func (p *parser) observers(list *yaml.Node, key string) (addrs []string) {

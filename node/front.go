@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,7 +138,7 @@ func (f *front) open(ctx context.Context) error {
 	maps := consensus.ClusterMap(f.o.store) // shared, so that an edit starts from what the watch has read
 	f.threads.Go(func() { f.watchMap(maps) })
 	m, err := f.refresh(ctx, 0)
-	if err != nil {
+	if err = cmp.Or(err, checkMapFeatures(f.o.world.features, m)); err != nil {
 		return err
 	}
 	if f.o.proxy && len(m.Shards) > 1 {

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/feature"
 	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
@@ -40,6 +41,7 @@ func openHost(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o 
 	o = d.sessions(o)
 	o.Logger, o.Metrics = d.log, d.metrics
 	maps.Copy(o.Defaults, w.settings)
+	o.Defaults[feature.Setting] = w.features.String()
 	host := session.NewHost(o)
 	keepStatistics(ctx, w, threads, host)
 	if !w.Quiet {

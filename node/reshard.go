@@ -35,7 +35,7 @@ const defaultWeight = 100
 // they are called, because the router is built after the procedures that use the driver.
 func driverOptions(f *front) driver.Options {
 	return driver.Options{
-		Store: f.o.store, Logger: f.log, Map: f.current.Load, Refresh: f.refresh, AddShards: f.o.addShards, Weight: defaultWeight,
+		Store: f.o.store, Logger: f.log, Map: f.current.Load, Refresh: f.refresh, AddShards: f.o.addShards, Weight: defaultWeight, Features: f.o.world.features,
 		Registered: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
 		Query:      f.peers.one,
 		QueryRows:  f.askIn,

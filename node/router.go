@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
@@ -90,8 +91,9 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if err != nil {
 		return err
 	}
+	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
 	world, err := o.world(log)
-	if err != nil {
+	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
 		return err
 	}
 	if o.Check {

@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hashring"
+	"github.com/heliosdb/helios/internal/feature"
 	"github.com/heliosdb/helios/internal/memlimit"
 )
 
@@ -32,6 +33,7 @@ type Common struct {
 	TLSCA           string
 	RulesFile       string
 	LogLevel        string
+	Features        string   // enabled feature flags, separated by commas; "" for all
 	MaxProtocol     int      // highest protocol version to announce; 0 for the newest
 	HTTPAllow       []string // networks whose machines may read metrics and nodes over HTTP
 	Out             io.Writer
@@ -49,6 +51,9 @@ func (c Common) world(log *slog.Logger) (w World, err error) {
 	}
 	if w.settings, err = c.logSettings(); err != nil {
 		return w, err
+	}
+	if w.features, err = feature.Parse(c.Features); err != nil {
+		return w, fmt.Errorf("--features: %w", err)
 	}
 	w.HTTPAllow, err = parseNetworks(c.HTTPAllow)
 	return w, err
@@ -97,6 +102,9 @@ func Server(ctx context.Context, o ServerOptions) error {
 	}
 	world, err := o.world(log)
 	if err != nil {
+		return err
+	}
+	if err := o.checkFeatures(world.features); err != nil {
 		return err
 	}
 	world.Busy = o.Busy

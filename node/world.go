@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/feature"
 	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/socket"
 )
@@ -36,6 +37,7 @@ type World struct {
 
 	versions *versionGate      // nil: one that supports protocol.Newest
 	settings map[string]string // defaults of all sessions, from flags
+	features feature.Set
 
 	HTTPAllow []netip.Prefix // who may read metrics without a certificate, beside this machine
 

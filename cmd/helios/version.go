@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/internal/feature"
 )
 
 // version is what "helios version" and the startup messages print. The Makefile sets it at link
@@ -31,8 +33,18 @@ func moduleVersion(info *debug.BuildInfo) string {
 }
 
 func versionCommand() *cobra.Command {
-	return &cobra.Command{
+	var features bool
+	cmd := &cobra.Command{
 		Use: "version", Short: "Print the version", Args: cobra.NoArgs,
-		Run: func(cmd *cobra.Command, _ []string) { fmt.Fprintln(cmd.OutOrStdout(), "helios", version) },
+		Run: func(cmd *cobra.Command, _ []string) {
+			fmt.Fprintln(cmd.OutOrStdout(), "helios", version)
+			if features {
+				for _, flag := range feature.Flags {
+					fmt.Fprintln(cmd.OutOrStdout(), flag)
+				}
+			}
+		},
 	}
+	cmd.Flags().BoolVar(&features, "features", false, "also list the feature flags of this build")
+	return cmd
 }

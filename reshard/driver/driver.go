@@ -15,6 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/feature"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -40,6 +41,8 @@ type Options struct {
 	AddShards func(context.Context, []cluster.ShardID) error
 	// Weight is the weight that a new shard gets.
 	Weight int
+	// Features are the router's feature flags.
+	Features feature.Set
 
 	// Query runs a statement on a shard's primary and returns its single value as text.
 	Query func(ctx context.Context, id cluster.ShardID, text string, args ...string) (string, error)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/feature"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/types"
 )
@@ -35,6 +36,11 @@ func (d *Driver) Submit(ctx context.Context, r reshard.Request) (uint64, error) 
 	job, m, err := d.resolve(ctx, r)
 	if err != nil {
 		return 0, err
+	}
+	if slices.ContainsFunc(job.Shards, func(id cluster.ShardID) bool { return id != m.Shards[0].ID }) {
+		if err := d.o.Features.Require(feature.Sharding, "a second shard"); err != nil {
+			return 0, err
+		}
 	}
 	if err := d.awaitNodes(ctx, m, job.Shards); err != nil {
 		return 0, err
