@@ -78,7 +78,7 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 	}
 	d := history.Definition{Database: before.Database().OID}
 	if text := sql.Print(ddl.Effective(stmt)); ddl.Replayable(stmt) && text != t.logged.rest {
-		d.Statement, d.Role, d.SearchPath = text, t.o.Info.User(), path
+		d.Statement, d.Role, d.SearchPath = sql.Print(ddl.Qualified(ddl.Effective(stmt), before, path)), t.o.Info.User(), path
 	}
 	if t.logged.rest = ""; change.Rest != nil {
 		t.logged.rest = sql.Print(ddl.Effective(change.Rest))

@@ -18,7 +18,26 @@ type Publication struct {
 	Actions   string            `json:"actions,omitempty"` // of "IUDT": insert, update, delete, truncate
 	ViaRoot   bool              `json:"viaRoot,omitempty"`
 	Comment   string            `json:"comment,omitempty"`
+	Follow    string            `json:"follow,omitempty"`
+	Named     []PublishedName   `json:"named,omitempty"` // only with Follow
 }
+
+// Values of Publication.Follow.
+const (
+	FollowColumns = "columns" // column lists gain added columns, and lose dropped ones
+	FollowTables  = "tables"  // new tables also join
+)
+
+// PublishedName lets a table that is dropped and created again rejoin a publication, and keeps
+// columns of the omitted names out of it.
+type PublishedName struct {
+	Schema  string   `json:"schema"`
+	Table   string   `json:"table"`
+	Omitted []string `json:"omitted,omitempty"`
+}
+
+// ReplicationSchema holds the positions of subscriptions and pipelines. It is never published.
+const ReplicationSchema = "helios_replication"
 
 // PublishedSchema makes all tables of a schema members of a publication.
 type PublishedSchema struct {
@@ -57,7 +76,7 @@ func (c *Catalog) Publication(name string) (Publication, bool) {
 
 // Publishable reports whether a relation can be a member of a publication.
 func (r *Relation) Publishable() bool {
-	return r.Kind == KindTable && !r.Virtual && !r.Hidden && !r.Temp && !r.Unlogged && !r.Materialized()
+	return r.Kind == KindTable && !r.Virtual && !r.Hidden && !r.Temp && !r.Unlogged && !r.Materialized() && r.Schema != ReplicationSchema
 }
 
 // Publishes reports whether a table of the catalog's database is in a publication, and with which

@@ -114,7 +114,7 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := a.apply(stmt); err != nil {
 		return Change{}, err
 	}
-	if err := cmp.Or(a.protectChanges(), a.checkPolicies()); err != nil {
+	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications()); err != nil {
 		return Change{}, err
 	}
 	a.tellCascades()

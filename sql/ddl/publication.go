@@ -53,6 +53,12 @@ func (a *applier) publication(s *sql.Publication) error {
 				WithDetail("Column lists cannot be specified in publications containing FOR TABLES IN SCHEMA elements.")
 		}
 	}
+	if p.Follow != "" {
+		if !a.user.Superuser { // it may come to hold other owners' tables
+			return types.Errorf("42501", "must be superuser to define a publication with the follow parameter")
+		}
+		a.rememberMembers(&p)
+	}
 	a.putPublication(p.OID, &p)
 	return nil
 }
@@ -134,6 +140,10 @@ func publicationOptions(p *catalog.Publication, options []sql.Option) error {
 					return types.Errorf("42601", "unrecognized value for publication option \"publish\": %q", word)
 				}
 				p.Actions += letters[word]
+			}
+		case "follow":
+			if p.Follow = optionText(o); p.Follow != catalog.FollowColumns && p.Follow != catalog.FollowTables {
+				return types.Errorf("22023", "publication parameter \"follow\" must be columns or tables")
 			}
 		case "publish_via_partition_root":
 			if err := setOption(&p.ViaRoot, o.Name, optionText(o)); err != nil {
@@ -303,6 +313,7 @@ func filtersBy(t catalog.PublishedTable, col *catalog.Column) bool {
 // unpublishColumn takes a table out of the publications that name a column which is dropped;
 // 2BP01 without cascade.
 func (a *applier) unpublishColumn(rel *catalog.Relation, col *catalog.Column, what string, cascade bool) error {
+	a.unlistColumn(rel, col)
 	uses := func(t catalog.PublishedTable) bool { return slices.Contains(t.Columns, col.Num) || filtersBy(t, col) }
 	var deps []dependent
 	for _, p := range a.cat().Database().Publications {
