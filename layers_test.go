@@ -129,6 +129,13 @@ var layers = map[string]layer{
 	"internal/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/protocol", "internal/record", "placement"}},
 	"node":             {9, below},
 
+	"internal/conninfo":   {0, nil},
+	"internal/pgclient":   {3, []string{"sql", "sql/catalog"}},
+	"internal/tablediff":  {4, []string{"internal/pgclient", "sql"}},
+	"internal/schemacopy": {4, []string{"internal/conninfo", "internal/pgclient", "internal/portable", "sql", "sql/catalog"}},
+	"internal/applier":    {5, []string{"internal/history", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "types"}},
+	"logical":             {6, []string{"internal/applier", "internal/pgclient", "internal/schemacopy", "sql"}},
+
 	"internal/objstore": {0, nil},
 	"backup": {8, []string{
 		"internal/catalogcopy", "internal/feature", "internal/feed", "internal/history", "internal/objstore", "internal/tablecodec", "hlc", "sql", "sql/catalog", "types",
@@ -146,6 +153,7 @@ var layers = map[string]layer{
 	"internal/test/e2e":       {10, below},
 	"internal/test/install":   {10, nil},
 	"internal/test/difftest":  {10, below},
+	"internal/test/postgres":  {0, nil},
 	"internal/test/sample":    {0, nil},
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},

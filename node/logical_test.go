@@ -3,56 +3,19 @@ package node
 import (
 	"fmt"
 	"net"
-	"os"
 	"os/exec"
-	"os/user"
-	"path/filepath"
-	"strconv"
-	"syscall"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/test/postgres"
 )
 
-const postgresBin = "/usr/lib/postgresql/15/bin"
-
-// startPostgres starts a stock PostgreSQL that listens only on a socket in a temporary directory.
-func startPostgres(t *testing.T) (conn *pgx.Conn) {
+// startPostgres returns a session of a new stock PostgreSQL.
+func startPostgres(t *testing.T) *pgx.Conn {
 	t.Helper()
-	if _, err := os.Stat(postgresBin + "/initdb"); err != nil {
-		t.Skip("PostgreSQL 15 is not installed")
-	}
-	dir, err := os.MkdirTemp("", "pg") // the server's user must reach it, and the socket's path be short
+	conn, err := pgx.Connect(t.Context(), postgres.Start(t))
 	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) }) //nolint:errcheck // a temporary directory
-	var as syscall.SysProcAttr
-	if u, err := user.Lookup("postgres"); os.Getuid() == 0 && err == nil { // it refuses to run as root
-		uid, _ := strconv.Atoi(u.Uid)
-		gid, _ := strconv.Atoi(u.Gid)
-		as.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
-		if err := os.Chown(dir, uid, gid); err != nil {
-			t.Fatal(err)
-		}
-	}
-	data, log := filepath.Join(dir, "data"), filepath.Join(dir, "log")
-	run := func(tool string, args ...string) {
-		cmd := exec.Command(filepath.Join(postgresBin, tool), append(args, "-D", data)...)
-		cmd.Dir, cmd.SysProcAttr = dir, &as
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", tool, err, out)
-		}
-	}
-	run("initdb", "-N", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale", "C")
-	run("pg_ctl", "start", "-w", "-l", log, "-o", "-c listen_addresses= -c port=5432 -c fsync=off -c wal_retrieve_retry_interval=200ms -k "+dir)
-	t.Cleanup(func() {
-		if text, _ := os.ReadFile(log); t.Failed() {
-			t.Logf("%s", text[:min(len(text), 4000)])
-		}
-		run("pg_ctl", "stop", "-m", "immediate")
-	})
-	if conn, err = pgx.Connect(t.Context(), "user=postgres dbname=postgres port=5432 host="+dir); err != nil {
 		t.Fatal(err)
 	}
 	return conn
@@ -135,7 +98,7 @@ func TestLogicalSlots(t *testing.T) {
 			wantCode(t, conn, text, code)
 		}
 		mustExec(t, conn, "DROP PUBLICATION p; UPDATE t SET y = NULL")
-		tool, err := exec.LookPath(postgresBin + "/pg_recvlogical")
+		tool, err := exec.LookPath(postgres.Bin + "/pg_recvlogical")
 		if err != nil {
 			t.Skip(err)
 		}

@@ -116,6 +116,11 @@ type failure struct {
 }
 
 func failureOf(err error) failure {
+	if full, ok := errors.AsType[fullError](err); ok {
+		f := failureOf(full.error)
+		f.Message = strings.ReplaceAll(strings.Join(strings.Fields(err.Error()), " "), " (SQLSTATE "+f.SQLSTATE+")", "")
+		return f
+	}
 	var pg *pgconn.PgError
 	if errors.As(err, &pg) {
 		f := failure{pg.Message, pg.Hint, pg.Code}

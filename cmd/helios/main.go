@@ -74,7 +74,7 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	}
 	add("run", demoCommand(), serverCommand(), routerCommand(), proxyCommand())
 	add("operate", reshardCommand(), placementCommand(), rangeCommand(), mapCommand(), statusCommand(), switchoverCommand(), failoverCommand(), removeCommand(), observerCommand(), verifyCommand(), checkCommand())
-	add("operate", backupCommand(), restoreCommand())
+	add("operate", backupCommand(), restoreCommand(), pipelineCommand())
 	root.AddCommand(certCommand(), healthCommand(), versionCommand())
 	for _, later := range laterCommands {
 		root.AddCommand(later.command())

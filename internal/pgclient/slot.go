@@ -1,0 +1,111 @@
+package pgclient
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// LSN is a position in a source's stream. The commits before it are those with a lower LSN.
+type LSN = pglogrepl.LSN
+
+// Replicate opens a connection that takes replication commands.
+func (s Server) Replicate(ctx context.Context) (*pgconn.PgConn, error) {
+	config := s.Config.Config.Copy()
+	config.RuntimeParams["replication"] = "database"
+	return pgconn.ConnectConfig(ctx, config)
+}
+
+// Snapshot is an exported snapshot that shows exactly the commits before LSN. Sessions can import
+// it until Close.
+type Snapshot struct {
+	Name string
+	LSN  LSN
+	conn *pgconn.PgConn
+}
+
+// Close releases the snapshot.
+func (s *Snapshot) Close() { Disconnect(s.conn) }
+
+// UniqueName appends a random suffix, of characters that a slot's name may have.
+func UniqueName(prefix string) string { return prefix + "_" + strings.ToLower(rand.Text()[:10]) }
+
+// CreateSlot creates a pgoutput slot, and returns the snapshot at which its stream begins.
+func (s Server) CreateSlot(ctx context.Context, name string) (*Snapshot, error) {
+	return s.createSlot(ctx, name, false)
+}
+
+// Snapshot exports the present state. It takes a temporary slot, because PostgreSQL has no other
+// way to relate a snapshot to an LSN.
+func (s Server) Snapshot(ctx context.Context) (*Snapshot, error) {
+	return s.createSlot(ctx, UniqueName("helios_snapshot"), true)
+}
+
+func (s Server) createSlot(ctx context.Context, name string, temporary bool) (*Snapshot, error) {
+	conn, err := s.Replicate(ctx)
+	if err != nil {
+		return nil, err
+	}
+	slot, err := pglogrepl.CreateReplicationSlot(ctx, conn, pgx.Identifier{name}.Sanitize(), "pgoutput",
+		pglogrepl.CreateReplicationSlotOptions{Temporary: temporary, SnapshotAction: "EXPORT_SNAPSHOT"})
+	snapshot := &Snapshot{Name: slot.SnapshotName, conn: conn}
+	if err == nil {
+		snapshot.LSN, err = pglogrepl.ParseLSN(slot.ConsistentPoint)
+	}
+	if err != nil {
+		snapshot.Close()
+		return nil, fmt.Errorf("could not create replication slot %q: %w", name, err)
+	}
+	return snapshot, nil
+}
+
+// DropSlot drops a slot if it exists. It waits up to 15 s for the slot's reader to leave.
+func (c *Conn) DropSlot(ctx context.Context, name string) error {
+	deadline := time.Now().Add(15 * time.Second)
+	return Poll(ctx, func() (bool, error) {
+		switch err := c.Run(ctx, "SELECT pg_drop_replication_slot($1)", name); {
+		case Code(err) == "55006" && time.Now().Before(deadline):
+			return false, nil
+		case Code(err) == "42704":
+			return true, nil
+		default:
+			return true, err
+		}
+	})
+}
+
+// Mark returns a position behind all acknowledged commits, which the stream is sure to reach. On
+// PostgreSQL it commits a marker, which also flushes earlier asynchronous commits.
+func (c *Conn) Mark(ctx context.Context) (LSN, error) {
+	if c.Helios {
+		return Value[LSN](ctx, c, "SELECT pg_current_wal_lsn()")
+	}
+	return Value[LSN](ctx, c, "SELECT pg_logical_emit_message(true, 'helios.marker', '')")
+}
+
+// Published is a table's membership in one publication.
+type Published struct {
+	Name
+	Columns []string // nil for all
+	Filter  string   // an SQL condition
+}
+
+// Published lists the tables of publications.
+func (c *Conn) Published(ctx context.Context, publications []string) ([]Published, error) {
+	version, err := Value[int](ctx, c, "SELECT current_setting('server_version_num')::int")
+	if err != nil {
+		return nil, err
+	}
+	lists := "attnames::text[], coalesce(rowfilter, 'true')"
+	if version < 150000 {
+		lists = "NULL::text[], 'true'"
+	}
+	return Rows[Published](ctx, c, "SELECT schemaname::text, tablename::text, "+lists+
+		" FROM pg_publication_tables WHERE pubname::text = ANY ($1::text[]) ORDER BY 1, 2", publications)
+}

@@ -1,0 +1,207 @@
+package pgclient
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+)
+
+// Name is the name of a table or sequence.
+type Name struct {
+	Schema string `json:"schema"`
+	Name   string `json:"name"`
+}
+
+// String returns the name as SQL.
+func (n Name) String() string { return sql.QuoteIdent(n.Schema) + "." + sql.QuoteIdent(n.Name) }
+
+// Literal quotes a string constant.
+func Literal(s string) string { return sql.QuoteLiteral(s) }
+
+// List quotes identifiers and joins them with commas.
+func List(names []string) string {
+	quoted := make([]string, len(names))
+	for i, name := range names {
+		quoted[i] = sql.QuoteIdent(name)
+	}
+	return strings.Join(quoted, ", ")
+}
+
+// Table describes a table.
+type Table struct {
+	Name
+	Columns      []Column
+	Key          []string // of the primary key, unless it is deferrable
+	Identity     []string // of the replica identity's index
+	FullIdentity bool     // changes carry the whole old row
+	Partitioned  bool
+	Unlogged     bool
+	Triggers     bool // some fire under session_replication_role = replica
+}
+
+// Column describes a column.
+type Column struct {
+	Name      string
+	Type      string // without its modifier, so that a cast to it never truncates
+	Declared  string // with its modifier
+	Equals    string // the type's equality operator
+	Generated bool
+	Always    bool // GENERATED ALWAYS AS IDENTITY
+}
+
+// Column finds a column by name.
+func (t *Table) Column(name string) (Column, bool) {
+	if i := slices.IndexFunc(t.Columns, func(c Column) bool { return c.Name == name }); i >= 0 {
+		return t.Columns[i], true
+	}
+	return Column{}, false
+}
+
+// Stored names the columns that are not generated.
+func (t *Table) Stored() (names []string) {
+	for _, c := range t.Columns {
+		if !c.Generated {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+// Only returns the table as a FROM item that leaves out the tables which inherit from it.
+func (t *Table) Only() string {
+	if t.Partitioned {
+		return t.String()
+	}
+	return "ONLY " + t.String()
+}
+
+// Tables lists the users' tables that store rows.
+func (c *Conn) Tables(ctx context.Context) ([]Name, error) { return c.relations(ctx, "r") }
+
+func (c *Conn) relations(ctx context.Context, kind string) ([]Name, error) {
+	return Rows[Name](ctx, c, `SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
+		WHERE relkind::text = $1 AND nspname !~ '^pg_' AND nspname::text NOT IN ('information_schema', $2) AND NOT (nspname = 'helios' AND $3::bool)
+		AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e' AND classid = 'pg_class'::regclass) ORDER BY 1, 2`,
+		kind, catalog.ReplicationSchema, c.Helios)
+}
+
+// ErrNoTable is wrapped by the error of Describe for a missing table.
+var ErrNoTable = errors.New("does not exist")
+
+// Describe reads a table's definition.
+func (c *Conn) Describe(ctx context.Context, name Name) (*Table, error) {
+	type class struct {
+		OID                             int64
+		Identity                        string
+		Partitioned, Unlogged, Triggers bool
+	}
+	found, err := Rows[class](ctx, c, `SELECT c.oid::int8, relreplident::text, relkind = 'p', relpersistence = 'u',
+		EXISTS (SELECT FROM pg_trigger WHERE tgrelid = c.oid AND tgenabled IN ('A', 'R'))
+		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = $1 AND relname = $2 AND relkind IN ('r', 'p')`, name.Schema, name.Name)
+	if err != nil || len(found) == 0 {
+		return nil, cmp.Or(err, fmt.Errorf("table %s %w", name, ErrNoTable))
+	}
+	r := found[0]
+	t := &Table{Name: name, Partitioned: r.Partitioned, Unlogged: r.Unlogged, Triggers: r.Triggers}
+	equals := "'='" // Helios finds the operators of extensions on any search path
+	if !c.Helios {
+		equals = `coalesce((SELECT format('OPERATOR(%s.=)', oprnamespace::regnamespace) FROM pg_operator JOIN pg_type y ON typnamespace = oprnamespace
+			WHERE y.oid = atttypid AND oprname = '=' AND oprleft = y.oid AND oprright = y.oid), '=')`
+	}
+	t.Columns, err = Rows[Column](ctx, c, `SELECT attname::text, format_type(atttypid, -1), format_type(atttypid, atttypmod), `+equals+`,
+		attgenerated <> '', attidentity = 'a' FROM pg_attribute WHERE attrelid = $1::oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum`, r.OID)
+	if err != nil {
+		return nil, err
+	}
+	const key = `SELECT attname::text FROM pg_index, generate_series(0, indnkeyatts - 1) i, pg_attribute
+		WHERE indrelid = $1::oid AND attrelid = $1::oid AND attnum = indkey[i] AND indimmediate AND %s ORDER BY i`
+	if t.Key, err = Values[string](ctx, c, fmt.Sprintf(key, "indisprimary"), r.OID); err != nil {
+		return nil, err
+	}
+	switch r.Identity {
+	case "d":
+		t.Identity, t.FullIdentity = t.Key, c.Helios && len(t.Key) == 0
+	case "f":
+		t.FullIdentity = true
+	case "i":
+		t.Identity, err = Values[string](ctx, c, fmt.Sprintf(key, "indisreplident"), r.OID)
+	}
+	return t, err
+}
+
+// HasRows reports whether a table has a row.
+func (c *Conn) HasRows(ctx context.Context, table Name) (bool, error) {
+	return Value[bool](ctx, c, "SELECT EXISTS (SELECT FROM "+table.String()+")")
+}
+
+// CopyInto returns the COPY statement that loads columns of a table.
+func CopyInto(table Name, columns []string) string {
+	if len(columns) == 0 {
+		return "COPY " + table.String() + " FROM STDIN"
+	}
+	return "COPY " + table.String() + " (" + List(columns) + ") FROM STDIN"
+}
+
+// Copy streams the rows of a query on one session into a table on another, and counts them.
+func Copy(ctx context.Context, from *Conn, query string, to *Conn, table Name, columns []string) (int64, error) {
+	r, w := io.Pipe()
+	read := make(chan error, 1)
+	go func() {
+		buffered := bufio.NewWriterSize(w, 60<<10)
+		_, err := from.PgConn().CopyTo(ctx, buffered, "COPY ("+query+") TO STDOUT")
+		err = cmp.Or(err, buffered.Flush())
+		w.CloseWithError(err)
+		read <- err
+	}()
+	tag, err := to.PgConn().CopyFrom(ctx, r, CopyInto(table, columns))
+	r.CloseWithError(err)
+	return tag.RowsAffected(), cmp.Or(<-read, err)
+}
+
+// AdvanceSequence is setval, except that it never moves a used sequence back and ignores a missing one.
+func (c *Conn) AdvanceSequence(ctx context.Context, name Name, value int64, called bool) error {
+	ascending, err := Values[bool](ctx, c, "SELECT seqincrement > 0 FROM pg_sequence WHERE seqrelid = to_regclass($1)", name.String())
+	if err != nil || len(ascending) == 0 {
+		return err
+	}
+	last, used, err := c.sequence(ctx, name)
+	if err != nil || used && (last == value || last > value == ascending[0]) {
+		return err
+	}
+	return c.Run(ctx, "SELECT setval($1::regclass, $2::int8, $3::bool)", name.String(), value, called)
+}
+
+func (c *Conn) sequence(ctx context.Context, name Name) (value int64, called bool, err error) {
+	err = c.QueryRow(ctx, "SELECT last_value, is_called FROM "+name.String()).Scan(&value, &called)
+	return value, called, err
+}
+
+// CopySequences advances each sequence that both sides have to the source's position.
+func CopySequences(ctx context.Context, from, to *Conn) error {
+	names, err := from.relations(ctx, "S")
+	wanted, wantedErr := to.relations(ctx, "S")
+	if err = cmp.Or(err, wantedErr); err != nil {
+		return err
+	}
+	for _, name := range names {
+		if !slices.Contains(wanted, name) {
+			continue
+		}
+		value, called, err := from.sequence(ctx, name)
+		if err == nil {
+			err = to.AdvanceSequence(ctx, name, value, called)
+		}
+		if err != nil {
+			return fmt.Errorf("sequence %s: %w", name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,65 @@
+// Package postgres runs a stock PostgreSQL 15 for tests and benchmarks of logical replication.
+package postgres
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"testing"
+)
+
+// Bin holds PostgreSQL's programs.
+const Bin = "/usr/lib/postgresql/15/bin"
+
+// Start starts a server on a free loopback port until the test ends, and returns a superuser's URL.
+// Settings are name=value. It skips the test if PostgreSQL is not installed.
+func Start(t testing.TB, settings ...string) (url string) {
+	t.Helper()
+	if _, err := os.Stat(Bin + "/initdb"); err != nil {
+		t.Skip("PostgreSQL 15 is not installed")
+	}
+	must := func(err error) {
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	dir, err := os.MkdirTemp("", "pg") // the server's user cannot reach t.TempDir
+	must(err)
+	t.Cleanup(func() { must(os.RemoveAll(dir)) })
+	var as syscall.SysProcAttr
+	if u, err := user.Lookup("postgres"); os.Getuid() == 0 && err == nil { // it refuses to run as root
+		uid, _ := strconv.Atoi(u.Uid)
+		gid, _ := strconv.Atoi(u.Gid)
+		as.Credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
+		must(os.Chown(dir, uid, gid))
+	}
+	data, log := filepath.Join(dir, "data"), filepath.Join(dir, "log")
+	run := func(tool string, args ...string) {
+		cmd := exec.Command(filepath.Join(Bin, tool), append(args, "-D", data)...)
+		cmd.Dir, cmd.SysProcAttr = dir, &as
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%s: %v\n%s", tool, err, out)
+		}
+	}
+	run("initdb", "-N", "-U", "postgres", "-A", "trust", "-E", "UTF8", "--locale", "C")
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	must(err)
+	must(l.Close())
+	options := fmt.Sprintf("-h 127.0.0.1 -p %d -k %s", l.Addr().(*net.TCPAddr).Port, dir)
+	for _, s := range append([]string{"fsync=off", "wal_level=logical", "wal_retrieve_retry_interval=200ms"}, settings...) {
+		options += " -c " + s
+	}
+	run("pg_ctl", "start", "-w", "-l", log, "-o", options)
+	t.Cleanup(func() {
+		if text, _ := os.ReadFile(log); t.Failed() {
+			t.Logf("%s", text[max(0, len(text)-2000):])
+		}
+		run("pg_ctl", "stop", "-m", "immediate")
+	})
+	return "postgres://postgres:unchecked@" + l.Addr().String() + "/postgres"
+}
