@@ -21,6 +21,7 @@ type item struct {
 func items(o options) (list []*item) {
 	list = append(list, queries(o, "shard", "postgres", "shard")...)
 	list = append(list, copies("shard", "postgres", "shard", 0.5, 1.5), restarted(), started())
+	list = append(list, applications()...)
 	list = append(list, updates("primary", "primary")...)
 	list = append(list, updates("router/shards=1", "router")...)
 	list = append(list, queries(o, "router/shards=2", "postgres+standby", "router")...)

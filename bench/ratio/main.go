@@ -35,6 +35,7 @@ type options struct {
 	seconds  int
 	rows     int // of the large table
 	vectors  int // rows of each made-up table of vectors
+	docs     int // rows of the tables for text search and GIN
 	helios   string
 	postgres string
 	save     string
@@ -57,12 +58,13 @@ func parseOptions() (o options, err error) {
 	flag.IntVar(&o.seconds, "seconds", 3, "length of one run")
 	flag.IntVar(&o.rows, "rows", 1_000_000, "rows of the large table; the small one has a tenth")
 	flag.IntVar(&o.vectors, "vectors", 30_000, "rows of each made-up table of vectors")
+	flag.IntVar(&o.docs, "documents", 1_000_000, "rows of the table for keyword search; the jsonb table has a fifth, the hybrid one a tenth")
 	flag.StringVar(&o.helios, "helios", "bin/helios", "the helios binary")
 	flag.StringVar(&o.postgres, "postgres", "/usr/lib/postgresql/15/bin", "directory of PostgreSQL's binaries")
 	flag.StringVar(&o.save, "save", "", "write the table to bench/results/DATE-NAME.md, too")
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
 	flag.Parse()
-	if o.rounds < 1 || o.seconds < 1 || o.rows < 1000 || o.vectors < 1000 || flag.NArg() > 0 {
+	if o.rounds < 1 || o.seconds < 1 || o.rows < 1000 || o.docs < 1000 || o.vectors < 1000 || flag.NArg() > 0 {
 		return o, errors.New("at least one round of one second over 1,000 rows, and no further arguments")
 	}
 	if o.helios, err = page.Binary(o.helios); err != nil {
