@@ -59,6 +59,7 @@ type loadColumn struct {
 	target types.OID        // that type in the target
 
 	references map[int64]int64 // of regclass and its kin: source OID → target OID
+	composite  *compositeEncoder
 }
 
 // storedType decodes enumerated values as the numbers that are stored. The process-wide registry of
@@ -100,6 +101,9 @@ func newTableLoader(ctx context.Context, conn *pgx.Conn, s *state, rel *catalog.
 				return nil, err
 			}
 		}
+		if column.composite, err = newCompositeEncoder(ctx, conn, s.cat.In(rel.Database), c.Type); err != nil {
+			return nil, err
+		}
 		if kind, ok := referenceType(c.Type); ok {
 			if column.references, err = resolveReferences(ctx, conn, s.cat.In(rel.Database), kind); err != nil {
 				return nil, err
@@ -139,6 +143,9 @@ func (l *tableLoader) appendTuple(dst, stored []byte, row types.Row) ([]byte, er
 }
 
 func (c loadColumn) appendValue(dst []byte, v types.Value) []byte {
+	if c.composite != nil {
+		return c.composite.append(dst, c.Type, v)
+	}
 	if c.references != nil {
 		v = renumber(v, c.references)
 	}

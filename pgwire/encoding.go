@@ -182,7 +182,7 @@ func holdsText(oid types.OID) bool {
 		return true
 	}
 	info := types.Lookup(oid)
-	return types.IsEnum(oid) || info == nil || info.Category == 'S'
+	return types.IsUserDefined(oid) || info == nil || info.Category == 'S'
 }
 
 // mayBinary refuses parameters in binary that hold text; others mean the same in any encoding.

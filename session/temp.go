@@ -183,11 +183,11 @@ func typesIn(cat *catalog.Catalog, schemas []sql.Name) (out []sql.Name) {
 func (s *Session) tempColumns(name sql.Name) iter.Seq2[*catalog.Relation, string] {
 	cat, path, tables := s.catalog(), s.info.SearchPath(), s.temp.Objects().Relations()
 	d, isDomain := cat.Domain(path, name)
-	e, isEnum := cat.Enum(path, name)
+	t, _ := plan.ResolveType(sql.TypeName{Name: name}, cat, path) // no column has a type that does not exist
 	return func(yield func(*catalog.Relation, string) bool) {
 		for _, r := range tables {
 			for _, c := range r.Visible() {
-				has := isDomain && c.Domain == d.OID || isEnum && (c.Type.OID == e.OID || c.Type.OID == e.OID+1)
+				has := isDomain && c.Domain == d.OID || types.IsUserDefined(t.OID) && c.Type.OID&^1 == t.OID
 				if has && r.Kind == catalog.KindTable && !yield(r, c.Name) {
 					return
 				}

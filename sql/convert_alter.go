@@ -91,7 +91,8 @@ var alterKinds = map[pg.AlterTableType]string{
 	pg.AlterTableType_AT_DropNotNull: "drop not null", pg.AlterTableType_AT_SetNotNull: "set not null",
 	pg.AlterTableType_AT_DropColumn: "drop column", pg.AlterTableType_AT_DropConstraint: "drop constraint",
 	pg.AlterTableType_AT_ValidateConstraint: "validate constraint", pg.AlterTableType_AT_DropIdentity: "drop identity",
-	pg.AlterTableType_AT_DropExpression: "drop expression",
+	pg.AlterTableType_AT_DropExpression:    "drop expression",
+	pg.AlterTableType_AT_EnableRowSecurity: "enable row level security", pg.AlterTableType_AT_DisableRowSecurity: "disable row level security",
 }
 
 func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
@@ -179,6 +180,8 @@ func rename(x *pg.RenameStmt) *Rename {
 			return r
 		}
 		r.Kind, r.Column = alterKind(x.RelationType), x.Subname
+	case pg.ObjectType_OBJECT_ATTRIBUTE:
+		r.Kind, r.Name, r.Column = "type", rangeName(x.Relation), x.Subname
 	case pg.ObjectType_OBJECT_DOMCONSTRAINT:
 		r.Kind, r.Name, r.Constraint = "domain", objectName(x.Object), x.Subname
 	case pg.ObjectType_OBJECT_SCHEMA, pg.ObjectType_OBJECT_DATABASE, pg.ObjectType_OBJECT_ROLE:

@@ -239,8 +239,8 @@ var overridings = map[pg.OverridingKind]string{
 func (c *converter) place(columns []string, places []Expr, r *pg.ResTarget) ([]string, []Expr) {
 	if len(r.Indirection) > 0 {
 		for _, n := range r.Indirection {
-			if n.GetAIndices() == nil {
-				unsupported("assignment to a field")
+			if n.GetAStar() != nil {
+				unsupported("row expansion via \"*\" in an assignment")
 			}
 		}
 		for len(places) < len(columns) {

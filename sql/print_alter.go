@@ -17,9 +17,13 @@ func (p *Printer) alterCmd(kind string, c *AlterCmd) {
 	}
 	switch c.Kind {
 	case "add column":
-		p.w("ADD COLUMN ", ifNotExists(c.IfExists))
+		p.w("ADD ", columnWord(kind), ifNotExists(c.IfExists))
 		p.columnDef(*c.Column)
-	case "drop column", "drop constraint":
+	case "drop column":
+		p.w("DROP ", columnWord(kind), ifExists(c.IfExists), QuoteIdent(c.Name))
+	case "enable row level security", "disable row level security":
+		p.w(strings.ToUpper(c.Kind))
+	case "drop constraint":
 		p.w(strings.ToUpper(c.Kind), " ", ifExists(c.IfExists), QuoteIdent(c.Name))
 	case "add constraint":
 		p.w("ADD ")
@@ -49,10 +53,18 @@ func (p *Printer) alterCmd(kind string, c *AlterCmd) {
 	case "unsupported":
 		p.w(c.Name)
 	default:
-		p.w("ALTER COLUMN ", QuoteIdent(c.Name), " ")
+		p.w("ALTER ", columnWord(kind), QuoteIdent(c.Name), " ")
 		p.alterColumn(c)
 	}
 	p.wIf(c.Cascade, " CASCADE")
+}
+
+// columnWord is the keyword for a column of a kind of object.
+func columnWord(kind string) string {
+	if kind == "type" {
+		return "ATTRIBUTE "
+	}
+	return "COLUMN "
 }
 
 func (p *Printer) alterColumn(c *AlterCmd) {
@@ -104,7 +116,7 @@ func (p *Printer) rename(s *Rename) {
 	p.w("ALTER ", strings.ToUpper(s.Kind), " ", ifExists(s.IfExists))
 	p.name(s.Name)
 	p.w(" RENAME ")
-	p.wIf(s.Column != "", "COLUMN "+QuoteIdent(s.Column)+" ")
+	p.wIf(s.Column != "", columnWord(s.Kind)+QuoteIdent(s.Column)+" ")
 	p.wIf(s.Constraint != "", "CONSTRAINT "+QuoteIdent(s.Constraint)+" ")
 	p.w("TO ", QuoteIdent(s.NewName))
 }

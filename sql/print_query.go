@@ -283,11 +283,32 @@ func (p *Printer) assigns(list []Assign) {
 func (p *Printer) places(columns []string, places []Expr) {
 	p.list(len(columns), func(i int) {
 		if places != nil && places[i] != nil {
-			p.expr(places[i], 0)
+			p.place(places[i])
 		} else {
 			p.ident(columns[i])
 		}
 	})
+}
+
+// place writes fields and subscripts without the parentheses that an expression needs.
+func (p *Printer) place(e Expr) {
+	switch e := e.(type) {
+	case *Field:
+		p.place(e.Arg)
+		p.w(".", QuoteIdent(e.Name))
+	case *Subscript:
+		p.place(e.Arg)
+		p.w("[")
+		if e.Low != nil {
+			p.expr(e.Low, 0)
+		}
+		if p.wIf(e.Slice, ":"); e.High != nil {
+			p.expr(e.High, 0)
+		}
+		p.w("]")
+	default:
+		p.expr(e, 0)
+	}
 }
 
 func (p *Printer) returning(list []Target) {

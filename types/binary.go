@@ -174,6 +174,9 @@ func ParseBinary(t Type, b []byte) (Value, error) {
 }
 
 func parseBaseBinary(t Type, b []byte) (Value, error) {
+	if c := CompositeOf(t.OID); c != nil {
+		return c.parseBinary(b)
+	}
 	if IsEnum(t.OID) {
 		return parseEnum(t.OID, string(b))
 	}

@@ -54,8 +54,6 @@ func EnumOID(schema, name string, labels []string, counter OID, taken func(OID) 
 // IsEnum tells whether a number is that of an enumerated type.
 func IsEnum(oid OID) bool { return oid >= firstEnumOID && oid <= lastEnumOID && oid&1 == 0 }
 
-func isEnumArray(oid OID) bool { return oid >= firstEnumOID && oid <= lastEnumOID && oid&1 == 1 }
-
 // registered are the enumerated types of the catalogs that this process has read: values
 // are read and written, and messages name types, where no catalog is at hand.
 var registered struct {

@@ -12,11 +12,11 @@ var errKey = Errorf("XX001", "damaged key encoding")
 // every value of the type; otherwise only an equal one.
 func KeyIsExact(t Type) bool {
 	switch t.OID {
-	case Float4OID, Float8OID, NumericOID, IntervalOID, VectorOID, HalfvecOID, JSONBOID, RecordOID:
+	case Float4OID, Float8OID, NumericOID, IntervalOID, VectorOID, HalfvecOID, JSONBOID, RecordOID, CITextOID:
 		return false
 	}
 	elem := ElemOf(t.OID)
-	return elem == 0 || KeyIsExact(T(elem))
+	return !IsComposite(t.OID) && (elem == 0 || KeyIsExact(T(elem)))
 }
 
 // DecodeKey reads one part that AppendKey wrote with the same desc for a column of
@@ -174,6 +174,9 @@ func (k *keyReader) value(t Type) Value {
 		return k.sparse()
 	case JSONBOID:
 		return k.jsonb()
+	}
+	if IsComposite(t.OID) {
+		return k.composite(CompositeOf(t.OID))
 	}
 	if IsEnum(t.OID) {
 		v, known := storedEnum(t.OID, k.int())

@@ -2,6 +2,7 @@ package types
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -53,10 +54,13 @@ func init() {
 	}
 }
 
-// Lookup finds a built-in or enumerated type by its OID; nil if there is none.
+// Lookup finds a built-in, enumerated or composite type by its OID; nil if there is none.
 func Lookup(oid OID) *Info {
 	if oid >= firstEnumOID {
 		return lookupEnum(oid)
+	}
+	if c := findComposite(oid &^ 1); c != nil {
+		return &c.infos[oid&1]
 	}
 	return infoByOID[oid]
 }
@@ -74,7 +78,7 @@ func ArrayOf(elem OID) OID {
 
 // ElemOf gives the element type of a true array type, int2vector or oidvector; 0 for others.
 func ElemOf(array OID) OID {
-	if isEnumArray(array) {
+	if IsUserDefined(array) && array&1 == 1 {
 		return array - 1
 	}
 	if info := Lookup(array); info != nil && (info.Category == 'A' || info.Elem == RecordOID) {
@@ -87,7 +91,12 @@ func ElemOf(array OID) OID {
 func IsArray(oid OID) bool { return ElemOf(oid) != 0 }
 
 // Comparable tells whether values of the type can be compared, as sorts, groups and keys do.
-func Comparable(oid OID) bool { return oid != JSONOID && oid != JSONPathOID }
+func Comparable(oid OID) bool {
+	if c := CompositeOf(oid); c != nil {
+		return !slices.ContainsFunc(c.Types, func(t Type) bool { return !Comparable(t.OID) })
+	}
+	return oid != JSONOID && oid != JSONPathOID
+}
 
 // Name gives the SQL spelling of a type without modifier, as error messages show it.
 func (o OID) Name() string {

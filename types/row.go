@@ -167,6 +167,10 @@ func appendStoredNested(dst []byte, t Type, v Value) []byte {
 		body = AppendRow(body, elem, a.Elems)
 	case KindRecord:
 		fields := v.RecordTypes()
+		if IsComposite(t.OID) {
+			body = AppendRow(body, fields, v.AsRecord())
+			break
+		}
 		body = binary.AppendUvarint(body, uint64(len(fields)))
 		for _, f := range fields {
 			body = binary.AppendUvarint(body, uint64(f.OID))
@@ -312,6 +316,9 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return r.sparse(b)
 	case RecordOID:
 		return r.record(b)
+	}
+	if IsComposite(t.OID) {
+		return r.composite(CompositeOf(t.OID), b)
 	}
 	if elem := ElemOf(t.OID); elem != 0 {
 		return r.array(elem, b)

@@ -102,6 +102,9 @@ func parseRare(t Type, s string, set *Settings) (Value, error) {
 	case RecordOID:
 		return Null, Errorf("0A000", "input of anonymous composite types is not implemented")
 	}
+	if c := CompositeOf(t.OID); c != nil {
+		return c.Parse(s, func(t Type, field string) (Value, error) { return ParseText(t, field, set) })
+	}
 	if IsEnum(t.OID) {
 		return parseEnum(t.OID, s)
 	}

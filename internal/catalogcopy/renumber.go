@@ -10,11 +10,11 @@ import (
 )
 
 // Renumber replaces every OID of the objects. known maps those whose target exists, and must
-// include all enumerated types and their arrays. The others are drawn from next in ascending order,
+// include all enumerated and composite types and their arrays. The others are drawn from next in ascending order,
 // which preserves the order of indexes and constraints.
 func (o *Objects) Renumber(known map[types.OID]types.OID, next func() types.OID) {
 	for _, oid := range slices.Sorted(maps.Keys(mentioned(o))) {
-		if _, ok := known[oid]; !ok && !isEnumType(oid) {
+		if _, ok := known[oid]; !ok && !types.IsUserDefined(oid) {
 			known[oid] = next()
 		}
 	}
@@ -24,9 +24,6 @@ func (o *Objects) Renumber(known map[types.OID]types.OID, next func() types.OID)
 		}
 	})
 }
-
-// isEnumType reports whether an OID is that of an enumerated type or of an array of one.
-func isEnumType(oid types.OID) bool { return types.IsEnum(oid &^ 1) }
 
 // mentioned returns the OIDs of and in a value.
 func mentioned[T any](v *T) map[types.OID]bool {
@@ -54,7 +51,7 @@ func visitOIDs(v reflect.Value, f func(*types.OID)) {
 	case reflect.Struct:
 		switch x := v.Addr().Interface().(type) {
 		case *types.Type: // the other types are built in
-			if isEnumType(x.OID) {
+			if types.IsUserDefined(x.OID) {
 				f(&x.OID)
 			}
 		case *catalog.Sequence:

@@ -108,7 +108,7 @@ func (n *needs) addRelation(r *catalog.Relation) {
 // wants reports whether an object is needed, and then notes its schema.
 func (n *needs) wants(oid types.OID, schema, name string) bool {
 	named := func(text string) bool { return hasWord(text, sql.QuoteIdent(name)) }
-	if n.oids[oid] || isEnumType(oid) && n.oids[oid+1] || slices.ContainsFunc(n.texts, named) {
+	if n.oids[oid] || types.IsUserDefined(oid) && n.oids[oid+1] || slices.ContainsFunc(n.texts, named) {
 		n.oids[oid], n.schemas[schema] = true, true
 	}
 	return n.oids[oid]
@@ -118,7 +118,7 @@ func (n *needs) wants(oid types.OID, schema, name string) bool {
 func (n *needs) grow(o *Objects, table *catalog.Relation) {
 	for _, r := range o.Relations {
 		owned := r.Sequence != nil && r.Sequence.OwnerTable == table.OID
-		if isSupport(r) && (owned || n.wants(r.OID, r.Schema, r.Name)) {
+		if isSupport(r) && (owned || types.IsComposite(r.RowType) && n.wants(r.RowType, r.Schema, r.Name) || n.wants(r.OID, r.Schema, r.Name)) {
 			n.addRelation(r)
 		}
 	}

@@ -9,17 +9,19 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// target is what a value is assigned to: a variable or a field, or an element of either.
+// target is what a value is assigned to: a variable or a field, or a part of either.
 type target struct {
-	decl       *declaration
-	field      string
-	subscripts []*query
+	decl  *declaration
+	field string
+	path  []step
 }
 
 // convert casts a value as an assignment does, or through text where no such cast exists.
 func (f *frame) convert(v types.Value, from, to types.Type) (types.Value, error) {
 	switch {
 	case v.IsNull(), from == to, from.OID == to.OID && to.Mod < 0:
+		return v, nil
+	case to.OID == types.RecordOID && v.Kind() == types.KindRecord:
 		return v, nil
 	case to.OID == types.RecordOID:
 		return v, errNotComposite()
@@ -38,7 +40,7 @@ func errNotComposite() error {
 // reshape converts values by position to the fields of a shape; missing ones are NULL.
 func (f *frame) reshape(values []types.Value, from []types.Type, to *shape) (types.Value, error) {
 	if slices.Equal(from, to.types) {
-		return to.record(values), nil
+		return f.checkedRecord(values, to)
 	}
 	fields := make([]types.Value, len(to.types))
 	for i := range min(len(values), len(fields)) {
@@ -47,7 +49,17 @@ func (f *frame) reshape(values []types.Value, from []types.Type, to *shape) (typ
 			return types.Null, err
 		}
 	}
-	return to.record(fields), nil
+	return f.checkedRecord(fields, to)
+}
+
+// checkedRecord returns a record after applying the rules of its fields' domains.
+func (f *frame) checkedRecord(fields []types.Value, s *shape) (types.Value, error) {
+	for _, d := range s.domains {
+		if err := f.checkDomain(fields[d.field], catalog.TypeRef{Type: s.types[d.field], Domain: d.domain}); err != nil {
+			return types.Null, err
+		}
+	}
+	return s.record(fields), nil
 }
 
 // set stores a value in a whole variable.
@@ -56,23 +68,38 @@ func (f *frame) set(d *declaration, value types.Value, typ types.Type) (err erro
 	switch {
 	case value.IsNull() && d.notNull:
 		return types.Errorf("22004", "null value cannot be assigned to variable %q declared NOT NULL", d.name)
-	case !v.isRecord():
-		if value, err = f.convert(value, typ, v.typ.Type); err == nil {
-			err = f.checkDomain(value, v.typ)
-		}
 	case value.IsNull():
+	case v.elements != nil:
+		value, err = f.asRows(value, typ, v.elements)
+	case !v.isRecord():
+		value, err = f.convert(value, typ, v.typ.Type)
+	case value.Kind() == types.KindText && v.hasRowType():
+		value, err = (&types.Composite{Names: v.shape.names, Types: v.shape.types}).Parse(value.AsText(), f.in.host.Context().Input)
 	case value.Kind() != types.KindRecord:
 		return errNotComposite()
-	case v.typ.Row != 0:
+	case v.hasRowType():
 		value, err = f.reshape(value.AsRecord(), value.RecordTypes(), v.shape)
 	default:
 		v.shape = shapeOfRecord(value)
 		value = v.shape.record(value.AsRecord())
 	}
 	if err == nil {
+		err = f.checkDomain(value, v.typ)
+	}
+	if err == nil {
 		v.value = value
 	}
 	return err
+}
+
+// asRows converts a value to an array of a table's rows.
+func (f *frame) asRows(v types.Value, typ types.Type, row *types.Composite) (_ types.Value, err error) {
+	if !types.IsRow(types.ElemOf(typ.OID)) {
+		if v, err = f.convert(v, typ, types.T(types.ArrayOf(types.TextOID))); err != nil {
+			return v, err
+		}
+	}
+	return builtin.RowConversion(row).Eval(f.in.host.Context(), []types.Value{v})
 }
 
 // checkDomain applies the rules of a domain to a value of its base type.
@@ -98,7 +125,7 @@ func (f *frame) checkDomain(v types.Value, t catalog.TypeRef) error {
 	return err
 }
 
-// typeOf returns the present value of a target without its subscripts, and its type.
+// typeOf returns the present value of a target without its path, and its type.
 func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
 	v := &f.vars[t.decl.index]
 	if t.field == "" {
@@ -113,10 +140,15 @@ func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
 
 // assign stores a value in a target.
 func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) {
-	if len(t.subscripts) > 0 {
-		if value, typ, err = f.withElement(t, value, typ); err != nil {
+	if len(t.path) > 0 {
+		base, whole, err := f.typeOf(t)
+		if err != nil {
 			return err
 		}
+		if value, err = f.replace(part{base, whole, f.vars[t.decl.index].elements}, t.path, part{value: value, typ: typ}); err != nil {
+			return err
+		}
+		typ = whole
 	}
 	if t.field == "" {
 		return f.set(t.decl, value, typ)
@@ -134,39 +166,13 @@ func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) 
 		copy(fields, v.value.AsRecord())
 	}
 	fields[i] = value
-	v.value = v.shape.record(fields)
-	return nil
-}
-
-// withElement returns the array or jsonb value of a target with one element replaced.
-func (f *frame) withElement(t target, value types.Value, typ types.Type) (types.Value, types.Type, error) {
-	base, whole, err := f.typeOf(t)
-	if err != nil {
-		return base, whole, err
+	if value, err = f.checkedRecord(fields, v.shape); err == nil {
+		err = f.checkDomain(value, v.typ)
 	}
-	place := builtin.Place{JSON: whole.OID == types.JSONBOID, Elem: types.ElemOf(whole.OID)}
-	element := types.Type{OID: place.Elem, Mod: whole.Mod}
-	if place.JSON {
-		element = whole
-	} else if place.Elem == 0 {
-		return base, whole, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting", whole.OID.Name())
+	if err == nil {
+		v.value = value
 	}
-	if value, err = f.convert(value, typ, element); err != nil {
-		return base, whole, err
-	}
-	args := []types.Value{base, value}
-	for _, q := range t.subscripts {
-		index, indexType, err := f.value(q)
-		if err == nil && !(place.JSON && index.Kind() == types.KindText) {
-			index, err = f.convert(index, indexType, types.T(types.Int4OID))
-		}
-		if err != nil {
-			return base, whole, err
-		}
-		args, place.Low, place.High = append(args, index), append(place.Low, true), append(place.High, false)
-	}
-	out, err := place.Func().Eval(f.in.host.Context(), args)
-	return out, whole, err
+	return err
 }
 
 // assignRow stores a row in one record, or its columns in a list of targets. A nil row stands for NULLs.
@@ -176,10 +182,16 @@ func (f *frame) assignRow(targets []target, row types.Row, s *shape) (err error)
 	}
 	if t := targets[0]; len(targets) == 1 && t.field == "" && f.vars[t.decl.index].isRecord() {
 		v := &f.vars[t.decl.index]
-		if v.typ.Row == 0 {
+		if !v.hasRowType() {
 			v.shape = s
 		}
-		v.value, err = f.reshape(row, s.types, v.shape)
+		value, err := f.reshape(row, s.types, v.shape)
+		if err == nil {
+			err = f.checkDomain(value, v.typ)
+		}
+		if err == nil {
+			v.value = value
+		}
 		return err
 	}
 	for i, t := range targets {
@@ -218,11 +230,11 @@ func (f *frame) declare(d *declaration) error {
 func (f *frame) resolve(t *typeSpec) (variable, error) {
 	if t.like != nil && t.like.field == "" {
 		v := f.vars[t.like.decl.index]
-		return variable{typ: v.typ, shape: v.shape}, nil
+		return variable{typ: v.typ, shape: v.shape, elements: v.elements}, nil
 	}
 	if t.like != nil {
 		_, typ, err := f.typeOf(*t.like)
-		return variable{typ: catalog.TypeRef{Type: typ}}, err
+		return declared(f.in.host.Catalog(), catalog.TypeRef{Type: typ}), err
 	}
 	if epoch := f.in.host.Epoch(); t.epoch != epoch {
 		typ, err := f.in.host.Type(t.name, t.ofColumn)

@@ -374,7 +374,7 @@ func checkStructure(r *catalog.Routine, got []builtin.Field) error {
 	const message = "structure of query does not match function result type"
 	want := r.Columns
 	switch {
-	case r.Returns.Type.OID != types.RecordOID:
+	case !types.IsRow(r.Returns.Type.OID):
 		want = []catalog.Column{{Type: r.Returns.Type}}
 	case want == nil:
 		return nil

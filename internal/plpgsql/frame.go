@@ -178,7 +178,7 @@ func (f *frame) resultShape() *shape {
 func (f *frame) asResult(v types.Value, typ types.Type) (types.Value, error) {
 	r := f.routine
 	switch {
-	case f.firing == nil && r.Returns.Type.OID != types.RecordOID:
+	case f.firing == nil && !types.IsRow(r.Returns.Type.OID):
 		v, err := f.convert(v, typ, r.Returns.Type)
 		if err != nil {
 			return v, err
@@ -193,7 +193,11 @@ func (f *frame) asResult(v types.Value, typ types.Type) (types.Value, error) {
 	case len(v.AsRecord()) != len(r.Columns):
 		return v, errColumnCount("returned record type does not match expected record type", len(v.AsRecord()), len(r.Columns))
 	}
-	return f.reshape(v.AsRecord(), v.RecordTypes(), f.resultShape())
+	v, err := f.reshape(v.AsRecord(), v.RecordTypes(), f.resultShape())
+	if err != nil {
+		return v, err
+	}
+	return v, f.checkDomain(v, r.Returns)
 }
 
 func errColumnCount(message string, got, want int) error {
@@ -204,7 +208,7 @@ func errColumnCount(message string, got, want int) error {
 // rowAsResult converts a row of a query to the routine's result type.
 func (f *frame) rowAsResult(row types.Row, s *shape) (types.Value, error) {
 	r := f.routine
-	if r.Returns.Type.OID != types.RecordOID || len(row) == 1 && s.types[0].OID == types.RecordOID {
+	if !types.IsRow(r.Returns.Type.OID) || len(row) == 1 && types.IsRow(s.types[0].OID) && (len(r.Columns) != 1 || r.Columns[0].Type.OID != s.types[0].OID) {
 		return f.asResult(row[0], s.types[0])
 	}
 	return f.asResult(s.record(row), r.Returns.Type)
@@ -255,7 +259,7 @@ func (f *frame) sqlStatement(q *query, last bool) error {
 	if !last {
 		return nil
 	}
-	if len(res.Columns) == 0 || len(res.Columns) > 1 && f.routine.Returns.Type.OID != types.RecordOID {
+	if len(res.Columns) == 0 || len(res.Columns) > 1 && !types.IsRow(f.routine.Returns.Type.OID) {
 		return errResultMismatch(f.routine)
 	}
 	s := shapeOfFields(res.Columns)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -382,13 +383,14 @@ func (p *parser) typeSpec(stops ...string) *typeSpec {
 // mayBeRecord reports whether a variable is not certainly a scalar.
 func (p *parser) mayBeRecord(d *declaration) bool {
 	if i := slices.Index(p.params, d); i >= 0 {
-		return p.function.Params[i].Type.OID == types.RecordOID
+		oid := p.function.Params[i].Type.OID
+		return types.IsRow(oid) || builtin.IsPolymorphic(oid)
 	}
-	if d.typ == nil || d.typ.like != nil {
+	if d.typ == nil || d.typ.like != nil || d.typ.ofColumn {
 		return true
 	}
 	name := d.typ.name.Name[len(d.typ.name.Name)-1]
-	return !d.typ.ofColumn && (name == "record" || types.LookupName(name) == nil)
+	return name == "record" || types.LookupName(name) == nil
 }
 
 func (p *parser) scrollOption() string {
@@ -422,13 +424,18 @@ func (p *parser) cursorDeclaration() *cursorDeclaration {
 func (p *parser) target() target {
 	name := p.qualifiedName()
 	d, field := p.scope.resolve(name)
+	var path []step
+	for n := len(name) - 1; d == nil && n > 1; n-- { // fields of a field
+		d, field = p.scope.resolve(name[:n])
+		path = slices.Insert(path, 0, step{field: name[n]})
+	}
 	switch {
 	case d == nil, field != "" && !p.mayBeRecord(d):
 		p.fail("42601", "%q is not a known variable", strings.Join(name, "."))
 	case d.constant:
 		p.fail("22005", "variable %q is declared CONSTANT", d.name)
 	}
-	return target{decl: d, field: field}
+	return target{d, field, path}
 }
 
 func (p *parser) targets() []target {

@@ -95,16 +95,7 @@ func (p *parser) statement(name string) (statement, string) {
 
 func (p *parser) assignment() statement {
 	s := &assignment{target: p.target()}
-	for p.accept("[") {
-		s.target.subscripts = append(s.target.subscripts, p.expression("]", ":"))
-		if p.at(":") {
-			p.check(types.Errorf("0A000", "assignment to a slice of an array is not supported").WithHint("Concatenate slices with ||."))
-		}
-		p.expect("]")
-	}
-	if p.at(".") {
-		p.check(types.Errorf("0A000", "assignment to a field of an array element is not supported").WithHint("Assign the whole element."))
-	}
+	s.target.path = append(s.target.path, p.path()...)
 	p.expect(":=", "=")
 	s.value = p.expression()
 	return s

@@ -119,10 +119,10 @@ func (in *Interpreter) Fire(ctx context.Context, r *catalog.Routine, e *Firing) 
 	known := t.constants(e)
 	copy(f.vars[t.first:], known.vars)
 	row, table := catalog.TypeRef{Type: types.T(types.RecordOID), Row: e.Rel.OID}, plainType(types.ArrayOf(types.RecordOID))
-	f.vars[t.old.index] = variable{visibleRecord(e.Rel, known.shape, e.Old), row, known.shape}
-	f.vars[t.new.index] = variable{visibleRecord(e.Rel, known.shape, e.New), row, known.shape}
-	f.vars[t.oldTable.index] = variable{e.OldTable, table, known.shape}
-	f.vars[t.newTable.index] = variable{e.NewTable, table, known.shape}
+	f.vars[t.old.index] = variable{visibleRecord(e.Rel, known.shape, e.Old), row, known.shape, nil}
+	f.vars[t.new.index] = variable{visibleRecord(e.Rel, known.shape, e.New), row, known.shape, nil}
+	f.vars[t.oldTable.index] = variable{e.OldTable, table, known.shape, nil}
+	f.vars[t.newTable.index] = variable{e.NewTable, table, known.shape, nil}
 	f.firing = e
 	in.triggers++
 	defer func() { in.triggers-- }()

@@ -15,25 +15,43 @@ type variable struct {
 	value types.Value
 	typ   catalog.TypeRef
 	shape *shape // of a row or record; nil for a scalar, and for a record before its first assignment
+
+	elements *types.Composite // the row type of an array of a table's rows
 }
 
 // shape is the names and types of a record's fields. It is immutable.
 type shape struct {
-	names []string
-	types []types.Type
+	names   []string
+	types   []types.Type
+	domains []fieldDomain
+}
+
+// fieldDomain says that a field was declared with a domain.
+type fieldDomain struct {
+	field  int
+	domain types.OID
 }
 
 func plainType(oid types.OID) catalog.TypeRef { return catalog.TypeRef{Type: types.T(oid)} }
 
 func declared(cat *catalog.Catalog, t catalog.TypeRef) variable {
 	v := variable{typ: t}
-	if t.Row != 0 && v.isRecord() {
+	if v.hasRowType() {
 		v.shape = shapeOfColumns(cat.RowColumns(t))
+	} else if t.Row != 0 && !types.IsUserDefined(t.Type.OID) {
+		if rel, ok := cat.ByOID(t.Row); ok {
+			v.elements = rel.Composite()
+		}
 	}
 	return v
 }
 
-func (v *variable) isRecord() bool { return v.typ.Type.OID == types.RecordOID }
+func (v *variable) isRecord() bool { return types.IsRow(v.typ.Type.OID) }
+
+// hasRowType reports whether the declaration fixes the fields of a record.
+func (v *variable) hasRowType() bool {
+	return v.typ.Row != 0 && v.isRecord() || types.IsComposite(v.typ.Type.OID)
+}
 
 func (v *variable) field(i int) types.Value {
 	if v.value.IsNull() {
@@ -44,7 +62,10 @@ func (v *variable) field(i int) types.Value {
 
 func shapeOfColumns(columns []catalog.Column) *shape {
 	s := &shape{}
-	for _, c := range columns {
+	for i, c := range columns {
+		if c.Domain != 0 {
+			s.domains = append(s.domains, fieldDomain{i, c.Domain})
+		}
 		s.names, s.types = append(s.names, c.Name), append(s.types, c.Type)
 	}
 	return s
@@ -171,7 +192,7 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 		}
 		return &builtin.Variable{Name: field, Type: v.shape.types[i], Param: b.param(d.index, i)}, nil
 	case v.shape == nil:
-		return &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue)}, nil
+		return &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements}, nil
 	}
 	row := &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, presence), Row: true}
 	for i, name := range v.shape.names {

@@ -241,6 +241,9 @@ func (p *pgoutput) typeName(oid types.OID) (schema, name string) {
 	if e, ok := p.cat.EnumByOID(oid); ok {
 		return e.Schema, prefix + e.Name
 	}
+	if r, ok := p.cat.CompositeByOID(oid); ok {
+		return r.Schema, prefix + r.Name
+	}
 	return "public", prefix + oid.Name()
 }
 

@@ -44,13 +44,16 @@ func FindCast(from, to types.OID, context byte) (*Cast, bool) {
 	if c := castRow(from, to); c != nil {
 		return c, rank(context) >= rank(c.Context) && (c.Eval != nil || !isFunctionCast(c))
 	}
+	if c := rowCast(from, to); c != nil {
+		return c, true
+	}
 	if c, ok := arrayCast(from, to, context); ok {
 		return c, true
 	}
 	switch {
 	case from == types.UnknownOID:
 		return throughText(from, to, 'i'), true
-	case isPseudo(to) || isPseudo(from) && from != types.RecordOID && from != types.VoidOID:
+	case isPseudo(to) || isPseudo(from) && from != types.RecordOID && types.ElemOf(from) != types.RecordOID && from != types.VoidOID:
 		return nil, false
 	case category(to) == 'S' && rank(context) >= rank('a'):
 		return throughText(from, to, 'a'), true

@@ -18,7 +18,7 @@ const firstExtensionOID types.OID = 14000
 
 // typeName prints a type as format_type does, the catalog's own types included.
 func (c *Context) typeName(t types.Type) string {
-	made := types.IsEnum(t.OID) || types.IsEnum(types.ElemOf(t.OID)) // its schema may have to be told
+	made := types.IsUserDefined(t.OID) // its schema may have to be told
 	if name := types.FormatType(t); name != "???" && (!made || c.Catalog == nil) {
 		if c.Catalog != nil && t.OID >= firstExtensionOID {
 			qualified, _ := c.Catalog.Name(ClassType, t.OID)
@@ -175,7 +175,7 @@ func visible(class string) evalFunc {
 		oid := types.OID(a[0].AsInt())
 		switch {
 		case oid >= firstExtensionOID && ctx.Catalog != nil:
-		case class == ClassType && types.Lookup(oid) != nil && !types.IsEnum(oid) && !types.IsEnum(types.ElemOf(oid)),
+		case class == ClassType && types.Lookup(oid) != nil && !types.IsUserDefined(oid),
 			class == ClassFunction && FuncByOID(oid) != nil,
 			class == ClassOperator && OperatorByOID(oid) != nil:
 			return types.Bool(true), nil

@@ -80,6 +80,11 @@ func compareRecords(_ *Context, a, b types.Value) (int, error) {
 	if len(a.AsRecord()) != len(b.AsRecord()) {
 		return 0, types.Errorf("42804", "cannot compare record types with different numbers of columns")
 	}
+	for i, x := range a.AsRecord() {
+		if y := b.AsRecord()[i]; !x.IsNull() && !y.IsNull() && x.Kind() != y.Kind() {
+			return 0, types.Errorf("42804", "cannot compare dissimilar column types %s and %s at record column %d", a.RecordTypes()[i], b.RecordTypes()[i], i+1)
+		}
+	}
 	return types.Compare(a, b), nil
 }
 

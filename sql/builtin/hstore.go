@@ -19,7 +19,8 @@ func hstoreFuncs() map[string]evalFunc {
 		return types.Bool(!v.IsNull())
 	})
 	m := map[string]evalFunc{
-		"exist": exists, "isexists": exists, "defined": defined, "isdefined": defined,
+		"populate_record": withoutFields,
+		"exist":           exists, "isexists": exists, "defined": defined, "isdefined": defined,
 		"fetchval": plain(func(a []types.Value) types.Value {
 			v, _ := hstoreGet(a[0], a[1])
 			return v
@@ -126,6 +127,16 @@ func hstoreMinus(x, y types.Value) []types.HstorePair {
 	})
 }
 
+// SetHstoreKey returns the function of an assignment to a subscript. It takes the hstore, the value and the key.
+func SetHstoreKey() *Func {
+	return &Func{Name: "helios.set_key", Kind: 'f', Volatility: 'i', Eval: func(_ *Context, a []types.Value) (types.Value, error) {
+		if a[2].IsNull() {
+			return types.Null, types.Errorf("22004", "hstore subscript in assignment must not be null")
+		}
+		return types.NewHstore(append([]types.HstorePair{{Key: a[2].AsText(), Value: a[1]}}, a[0].AsHstore()...)), nil
+	}}
+}
+
 func hstoreOfPair(a []types.Value) types.Value {
 	if a[0].IsNull() {
 		return types.Null
@@ -195,6 +206,19 @@ func hstoreOfRecord(ctx *Context, a []types.Value) (types.Value, error) {
 		}
 	}
 	return types.NewHstore(pairs), nil
+}
+
+// hstoreFields replaces the fields of a row that an hstore has keys for.
+func (c *Context) hstoreFields(h types.Value, fields []Field, row types.Row) (err error) {
+	values := hstoreMap(h)
+	for i := 0; i < len(fields) && err == nil; i++ {
+		if v, ok := values[fields[i].Name]; !v.IsNull() {
+			row[i], err = c.Input(fields[i].Type, v.AsText())
+		} else if ok {
+			row[i] = types.Null
+		}
+	}
+	return err
 }
 
 func hstoreToJSON(binary, loose bool) evalFunc {

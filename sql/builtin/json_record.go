@@ -54,13 +54,13 @@ func RecordsOf(fn *Func, fields []Field) (*Func, bool) {
 	return &out, true
 }
 
-// PopulateOf is one of json_populate_record, jsonb_populate_record and their …set twins for
+// PopulateOf is hstore's populate_record, or one of json_populate_record, jsonb_populate_record and their …set twins for
 // the fields of the row that they are given; false for any other function. As a value one
 // row is a record; rows says that the function stands in FROM.
 func PopulateOf(fn *Func, fields []Field, rows bool) (*Func, bool) {
 	many := false
 	switch fn.Name {
-	case "json_populate_record", "jsonb_populate_record":
+	case "json_populate_record", "jsonb_populate_record", "populate_record":
 	case "json_populate_recordset", "jsonb_populate_recordset":
 		many = true
 	default:
@@ -109,6 +109,9 @@ func (c *Context) populate(name string, a []types.Value, fields []Field, many bo
 			return nil, nil
 		}
 		return []types.Row{base}, nil
+	}
+	if name == "populate_record" {
+		return []types.Row{base}, c.hstoreFields(a[1], fields, base)
 	}
 	d, err := openJSON(a[1])
 	if err != nil {
@@ -180,6 +183,8 @@ func (c *Context) fromJSON(j document, t types.Type) (types.Value, error) {
 		return j.Value(), nil
 	case t.OID == types.JSONOID:
 		return types.Text(j.value().AsText()), nil
+	case types.CompositeOf(t.OID) != nil && j.Kind != types.JSONString:
+		return c.compositeFromJSON(j, types.CompositeOf(t.OID))
 	case elem != 0 && j.Kind == types.JSONArray:
 		a := &types.Array{Elem: elem}
 		for first := j.JSON; first.Kind == types.JSONArray; first = first.Elems[0] {

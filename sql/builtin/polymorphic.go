@@ -213,6 +213,10 @@ func CommonType(args []types.OID, what string) (types.OID, error) {
 			best = arg
 			continue
 		}
+		if MixesRows(arg, best) {
+			best = max(arg, best)
+			continue
+		}
 		if category(arg) != category(best) {
 			return 0, noCommonType(what, best, arg)
 		}
@@ -229,6 +233,11 @@ func CommonType(args []types.OID, what string) (types.OID, error) {
 		}
 	}
 	return best, nil
+}
+
+// MixesRows reports whether one type is record and the other a composite type, which has the higher OID.
+func MixesRows(a, b types.OID) bool {
+	return min(a, b) == types.RecordOID && types.IsComposite(max(a, b))
 }
 
 func noCommonType(what string, a, b types.OID) error {

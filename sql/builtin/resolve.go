@@ -242,7 +242,7 @@ func castCall(name string, args []types.OID) (types.OID, bool) {
 	switch {
 	case from == types.UnknownOID, from == info.OID:
 		return info.OID, true
-	case from == types.RecordOID:
+	case types.IsRow(from):
 		return 0, false
 	}
 	c := castRow(from, info.OID)

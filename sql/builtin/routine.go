@@ -17,8 +17,10 @@ type Routine interface {
 // Variable is what a name in the body of a routine stands for: a parameter of the statement, or
 // a row of them.
 type Variable struct {
-	Name string
-	Type types.Type
+	// Elements is the row type of an array of a table's rows.
+	Elements *types.Composite
+	Name     string
+	Type     types.Type
 	// Param is the number of the parameter. For a row it is NULL when the row is NULL, else true.
 	Param  int
 	Row    bool

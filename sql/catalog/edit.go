@@ -50,6 +50,7 @@ func (e *Edit) Finish(version uint64) *Catalog {
 	next := *e.draft
 	next.version, next.within = version, &withins{}
 	next.registerEnums()
+	next.registerComposites()
 	return &next
 }
 

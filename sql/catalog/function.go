@@ -14,7 +14,7 @@ const KindComposite = 'c'
 
 // TypeRef is a type as a routine declares it.
 type TypeRef struct {
-	Type   types.Type `json:"type"`             // record, or record[], for a row type; the base type of a domain
+	Type   types.Type `json:"type"`             // record, or record[], for a table's row type; the base type of a domain
 	Row    types.OID  `json:"row,omitempty"`    // the relation whose row type it is
 	Domain types.OID  `json:"domain,omitempty"` // the domain that it is
 }
@@ -259,7 +259,10 @@ func (r *Routine) SelfContained() bool { return r.Contained }
 // RowColumns returns the columns of the row type that t refers to, nil for another type.
 func (c *Catalog) RowColumns(t TypeRef) []Column {
 	rel, ok := c.ByOID(t.Row)
-	if !ok || t.Type.OID != types.RecordOID {
+	if types.IsComposite(t.Type.OID) { // also one that a column or a polymorphic argument supplies
+		rel, ok = c.CompositeByOID(t.Type.OID)
+	}
+	if !ok || !types.IsRow(t.Type.OID) {
 		return nil
 	}
 	columns := []Column{}

@@ -203,6 +203,7 @@ func (c *Catalog) LoadBeside(version uint64, rows iter.Seq2[[]byte, []byte]) (*C
 	}
 	c.shareSystemSchemas(nil)
 	c.registerEnums()
+	c.registerComposites()
 	c.history = newHistory()
 	return c, nil
 }
@@ -297,6 +298,9 @@ func empty() *Catalog {
 func (c *Catalog) put(r *Relation) error {
 	if err := r.parse(); err != nil {
 		return err
+	}
+	if types.IsComposite(r.RowType) && types.CompositeOf(r.RowType) == nil { // a new type can be used at once
+		types.RegisterComposite(r.Composite(), 0)
 	}
 	return c.enter(r)
 }

@@ -31,6 +31,7 @@ const (
 	inGroup                       // number: the colocation group of this hash-placed table
 	inSharedGroup                 // the same for a group that other tables may join; text: its key class
 	vectorIndexed                 // the table has a vector index; the database is left 0
+	compositeType                 // number: the OID of this composite type; the database is left 0
 )
 
 func compareSearchKeys(a, b searchKey) int {
@@ -46,6 +47,9 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	r.mentioned(func(name string) { add(mentions, name, 0) }, func(name string) { add(calls, name, 0) })
 	for _, t := range r.Triggers {
 		add(calls, "", uint32(t.Function))
+	}
+	if types.IsComposite(r.RowType) {
+		keys = append(keys, searchKey{property: compositeType, number: uint32(r.RowType), relation: r.OID})
 	}
 	if r.Sequence != nil {
 		add(ownedBy, "", uint32(r.Sequence.OwnerTable))

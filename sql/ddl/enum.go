@@ -173,24 +173,7 @@ func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
 	if _, ok := a.cat().EnumByOID(e.OID); !ok {
 		return nil
 	}
-	deps := a.routinesUsing(e.OID)
-	for _, r := range slices.Collect(a.cat().Relations()) {
-		for _, c := range r.Visible() {
-			if c.Type.OID != e.OID && c.Type.OID != e.OID+1 {
-				continue
-			}
-			if r.Retired() { // only older snapshots read it
-				a.edit.DropRelation(r.OID)
-				a.fill(Fill{Kind: DropTable, Table: r.OID})
-				break
-			}
-			if r.Kind == catalog.KindView {
-				deps = append(deps, dependent{what: a.described(r), oid: r.OID, drop: func() error { return a.dropWith(r, true) }})
-				break
-			}
-			deps = append(deps, dependent{what: "column " + c.Name + " of " + a.described(r), oid: r.OID, drop: func() error { return a.dropColumnOf(r.OID, c.Name) }})
-		}
-	}
+	deps := append(a.routinesUsing(e.OID), a.columnsOfType(e.OID)...)
 	if len(deps) > 0 && !cascade {
 		return dependencyError("type "+e.Name, deps)
 	}
@@ -210,6 +193,15 @@ func (a *applier) dropColumnOf(table types.OID, column string) error {
 	r, ok := a.cat().ByOID(table)
 	if !ok {
 		return nil
+	}
+	if _, ok := r.Column(column); !ok {
+		return nil
+	}
+	if a.dropping[table] {
+		return a.dropWith(r, true)
+	}
+	if r.Kind == catalog.KindComposite {
+		return a.alterComposite(r, []sql.AlterCmd{{Kind: "drop column", Name: column}})
 	}
 	tag := a.change.Tag
 	defer func() { a.change.Tag = tag }()
@@ -290,7 +282,7 @@ func (a *applier) followType(from, to sql.Name) error {
 
 // alterTypeOf is ALTER TYPE … OWNER TO and SET SCHEMA.
 func (a *applier) alterTypeOf(s *sql.AlterTable) error {
-	if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error { return a.alterComposite(r, &s.Cmds[0]) }); found {
+	if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error { return a.alterComposite(r, s.Cmds) }); found {
 		return err
 	}
 	e, err := a.enum(s.Name)

@@ -228,6 +228,7 @@ func (im *importer) renumber() {
 		}
 	}
 	im.matchEnums()
+	im.matchComposites()
 	for _, d := range o.Domains {
 		if have, ok := cat.Domain(nil, sql.Name{d.Schema, d.Name}); ok && have.Type == im.typeOf(d.Type) {
 			im.known[d.OID] = have.OID
@@ -252,7 +253,7 @@ func (im *importer) renumber() {
 }
 
 func (im *importer) typeOf(t types.Type) types.Type {
-	if types.IsEnum(t.OID &^ 1) {
+	if types.IsUserDefined(t.OID) {
 		t.OID = im.known[t.OID]
 	}
 	return t
@@ -270,6 +271,23 @@ func (im *importer) matchEnums() {
 			oid = types.EnumOID(e.Schema, e.Name, []string{im.ID, im.Database}, im.edit.NextOID(), taken)
 		}
 		im.known[e.OID], im.known[e.OID+1], drawn[oid] = oid, oid+1, true
+	}
+}
+
+// matchComposites does for composite types what matchEnums does for enumerated ones.
+func (im *importer) matchComposites() {
+	drawn := map[types.OID]bool{}
+	for _, r := range im.Objects.Relations {
+		if !types.IsComposite(r.RowType) {
+			continue
+		}
+		var oid types.OID
+		if have, ok := im.cat().Relation(r.Schema, r.Name); ok && types.IsComposite(have.RowType) {
+			oid = have.RowType
+		} else {
+			oid = im.compositeOID(r, im.ID+" "+im.Database, drawn)
+		}
+		im.known[r.RowType], im.known[r.RowType+1], drawn[oid] = oid, oid+1, true
 	}
 }
 

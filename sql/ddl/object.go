@@ -58,17 +58,7 @@ func (a *applier) comment(s *sql.Comment) error {
 	case "database":
 		return a.commentDatabase(last, text)
 	case "role":
-		r, err := a.role(last)
-		if err != nil {
-			return err
-		}
-		if err := a.mayManage("alter", r.Superuser); err != nil {
-			return err
-		}
-		next := *r
-		next.Comment = text
-		a.edit.PutRole(&next)
-		return nil
+		return a.commentRole(last, text)
 	case "publication":
 		return a.alterPublication(last, func(p *catalog.Publication) { p.Comment = text })
 	case "column", "constraint":
@@ -85,24 +75,7 @@ func (a *applier) comment(s *sql.Comment) error {
 		a.edit.PutDomain(&next)
 		return nil
 	case "type":
-		if types.LookupName(last) != nil {
-			return notYet("COMMENT ON a built-in type", "Comment on enumerated types.")
-		}
-		if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error {
-			next := r.Clone()
-			next.Comment = text
-			return a.edit.ReplaceRelation(next)
-		}); found {
-			return err
-		}
-		e, err := a.enum(s.Name)
-		if err != nil {
-			return err
-		}
-		next := *e
-		next.Comment = text
-		a.edit.PutEnum(&next)
-		return nil
+		return a.commentType(s.Name, text)
 	case "table", "view", "sequence", "materialized view":
 		kind := map[string]byte{
 			"materialized view": materialized, "table": catalog.KindTable, "view": catalog.KindView, "sequence": catalog.KindSequence,
@@ -121,6 +94,41 @@ func (a *applier) comment(s *sql.Comment) error {
 		return types.Errorf("42704", "extension %q does not exist", last)
 	}
 	return notYet("COMMENT ON "+strings.ToUpper(s.Kind), "Comment on tables, columns, indexes, views, sequences, constraints, schemas, roles and the database.")
+}
+
+func (a *applier) commentRole(name, text string) error {
+	r, err := a.role(name)
+	if err != nil {
+		return err
+	}
+	if err := a.mayManage("alter", r.Superuser); err != nil {
+		return err
+	}
+	next := *r
+	next.Comment = text
+	a.edit.PutRole(&next)
+	return nil
+}
+
+func (a *applier) commentType(name sql.Name, text string) error {
+	if types.LookupName(name[len(name)-1]) != nil {
+		return notYet("COMMENT ON a built-in type", "Comment on enumerated and composite types.")
+	}
+	if found, err := a.onComposite(name, func(r *catalog.Relation) error {
+		next := r.Clone()
+		next.Comment = text
+		return a.edit.ReplaceRelation(next)
+	}); found {
+		return err
+	}
+	e, err := a.enum(name)
+	if err != nil {
+		return err
+	}
+	next := *e
+	next.Comment = text
+	a.edit.PutEnum(&next)
+	return nil
 }
 
 func (a *applier) commentDatabase(name, text string) error {
@@ -156,7 +164,7 @@ func (a *applier) commentPart(s *sql.Comment, part, text string) error {
 	if len(s.Name) < 2 {
 		return types.Errorf("42601", "column name must be qualified")
 	}
-	r, err := a.relation(s.Name[:len(s.Name)-1], false, catalog.KindTable, catalog.KindView, materialized)
+	r, err := a.relation(s.Name[:len(s.Name)-1], false, catalog.KindTable, catalog.KindView, materialized, catalog.KindComposite)
 	if err != nil {
 		return err
 	}

@@ -27,8 +27,11 @@ func (a *applier) rename(s *sql.Rename) error {
 	case "publication":
 		return a.alterPublication(s.Name[0], func(p *catalog.Publication) { p.Name = to })
 	case "type":
-		if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error { return a.move(r, sql.Name{r.Schema, to}) }); found {
+		if found, err := a.onComposite(s.Name, func(r *catalog.Relation) error { return a.renameComposite(r, s.Column, to) }); found {
 			return err
+		}
+		if s.Column != "" {
+			return types.Errorf("42P01", "composite type %q does not exist", s.Name.String())
 		}
 		return a.renameEnum(s.Name, to)
 	}

@@ -1,12 +1,10 @@
 package ddl
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/plpgsql"
-	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -113,7 +111,7 @@ func (a *applier) checkResult(f *catalog.Function, last *plan.Query) error {
 		return mismatch.WithDetail("Function's final statement must be SELECT or INSERT/UPDATE/DELETE RETURNING.")
 	}
 	want := []types.Type{f.Result.Type}
-	if f.Result.Type.OID == types.RecordOID && (len(last.Columns) != 1 || last.Columns[0].Type.OID != types.RecordOID) {
+	if types.IsRow(f.Result.Type.OID) && (len(last.Columns) != 1 || !types.IsRow(last.Columns[0].Type.OID)) {
 		want = nil
 		for _, c := range a.cat().RowColumns(f.Result) {
 			want = append(want, c.Type)
@@ -155,59 +153,4 @@ func (a *applier) qualifyCallsIn(e sql.Expr, rel *catalog.Relation) {
 	env.Meanings = &plan.Meanings{}
 	_, _ = plan.BindExpr(e, rel, types.Type{}, env) // the caller binds it again and reports errors
 	qualifyCalls(env.Meanings)
-}
-
-// createComposite is CREATE TYPE … AS (…).
-func (a *applier) createComposite(s *sql.CreateComposite) error {
-	a.needs(protocol.Extensible)
-	schema, name, err := a.cat().ResolveNew(a.env.SearchPath, s.Name)
-	if err != nil {
-		return err
-	}
-	name = types.TruncateName(name)
-	if err := cmp.Or(a.mayCreateIn(schema, name), a.freeTypeName(schema, name)); err != nil {
-		return err
-	}
-	r := &catalog.Relation{Schema: schema, Name: name, Kind: catalog.KindComposite, Owner: a.user.OID}
-	for i, d := range s.Columns {
-		t, err := plan.ResolveDeclared(d.Type, false, a.cat(), a.env.SearchPath)
-		if err != nil {
-			return place(err, d.Type.At)
-		}
-		if t.Row != 0 {
-			return notYet("a composite type inside another", "List the fields in the outer type, or use jsonb.")
-		}
-		if info := types.Lookup(t.Type.OID); info.Kind == 'p' {
-			return types.Errorf("42P16", "column %q has pseudo-type %s", d.Name, info.SQL)
-		}
-		if _, taken := r.Column(d.Name); taken {
-			return types.Errorf("42701", "column %q specified more than once", d.Name)
-		}
-		r.Columns = append(r.Columns, catalog.Column{Num: int16(i + 1), Name: d.Name, Type: t.Type, Dims: d.Type.Dims, Domain: t.Domain})
-	}
-	r.OID, r.RowType = a.edit.NextOID(), a.edit.NextOID()
-	return a.edit.AddRelation(r)
-}
-
-// onComposite calls change if a name means a composite type, which the user must own.
-func (a *applier) onComposite(name sql.Name, change func(*catalog.Relation) error) (found bool, err error) {
-	r, err := a.resolve(name)
-	if err != nil || r.Kind != catalog.KindComposite {
-		return false, nil
-	}
-	if err := a.owns(r.Owner, "type", r.Name); err != nil {
-		return true, err
-	}
-	return true, change(r)
-}
-
-// alterComposite is ALTER TYPE … OWNER TO and SET SCHEMA.
-func (a *applier) alterComposite(r *catalog.Relation, c *sql.AlterCmd) error {
-	switch c.Kind {
-	case "owner":
-		return a.changeOwner(r, c.Name)
-	case "set schema":
-		return a.moveSchema(r, c.Name)
-	}
-	return notYet("changing the attributes of a composite type", "Drop the type and create it again.")
 }

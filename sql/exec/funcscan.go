@@ -15,6 +15,7 @@ type setFunc struct {
 	scalar  evaluator // instead of call
 	width   int       // columns wanted; 1 takes several as one record
 	typs    []types.Type
+	names   []string
 	routine *invoker // of a user's function
 }
 
@@ -34,7 +35,7 @@ func (env *Env) setFunc(e plan.Expr, width int) (*setFunc, error) {
 		s.routine = &invoker{routine: r}
 	}
 	for _, c := range plan.OutColumns(call) {
-		s.typs = append(s.typs, c.Type)
+		s.typs, s.names = append(s.typs, c.Type), append(s.names, c.Name)
 	}
 	return s, err
 }
@@ -77,7 +78,7 @@ func (s *setFunc) one(v types.Value) iter.Seq2[types.Row, error] {
 // fit brings a row of the function to the wanted width.
 func (s *setFunc) fit(row types.Row) types.Row {
 	if s.width == 1 && len(row) > 1 {
-		return types.Row{types.RecordOf(row, s.typs)}
+		return types.Row{types.RecordNamed(row, s.typs, s.names)}
 	}
 	return row
 }

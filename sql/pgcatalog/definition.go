@@ -45,6 +45,12 @@ func (l *lookup) Definition(function string, args []types.Value) (string, bool, 
 	if args[0].Kind() != types.KindInt {
 		return "", false, nil
 	}
+	return l.definitionByOID(function, args)
+}
+
+// definitionByOID answers the functions whose first argument is an OID.
+func (l *lookup) definitionByOID(function string, args []types.Value) (string, bool, error) {
+	path := l.session.SearchPath()
 	oid, pretty := types.OID(args[0].AsInt()), args[len(args)-1].IsTrue()
 	if f, ok := l.view.cat.FunctionByOID(oid); ok {
 		text, ok := l.view.routineDefinition(function, f, args, path)

@@ -163,8 +163,8 @@ func defaultText(c *catalog.Column) string {
 		return text
 	}
 	name := types.FormatType(t)
-	if e := types.EnumOf(base); e != nil {
-		name = sql.QuoteIdent(e.Schema) + "." + name
+	if schema, _, ok := types.UserTypeName(base); ok {
+		name = sql.QuoteIdent(schema) + "." + name
 	}
 	return "'" + strings.ReplaceAll(text, "'", "''") + "'::" + name
 }

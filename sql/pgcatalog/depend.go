@@ -83,8 +83,13 @@ func (d dependencyRows) ofDomain(domain *catalog.Domain) {
 func (d dependencyRows) ofRelation(r *catalog.Relation) {
 	self := object{pgClass, r.OID, 0}
 	d.onSchema(self, r.Schema)
-	if r.RowType != 0 {
+	if r.Kind == catalog.KindComposite {
+		d.add(self, object{pgType, r.RowType, 0}, 'i')
+	} else if r.RowType != 0 {
 		d.add(object{pgType, r.RowType, 0}, self, 'i')
+	}
+	if types.IsComposite(r.RowType) {
+		d.add(object{pgType, r.RowType + 1, 0}, object{pgType, r.RowType, 0}, 'i')
 	}
 	if s := r.Sequence; s != nil && s.OwnerTable != 0 {
 		kind := byte('a')
@@ -234,6 +239,8 @@ func (v *View) named(node any) []object {
 				add(pgType, d.OID)
 			} else if len(n.Name) > 0 && extension.OfType(n.Name[len(n.Name)-1]) != "" {
 				add(pgType, types.LookupName(n.Name[len(n.Name)-1]).OID)
+			} else if r, err := v.cat.Resolve(nil, n.Name); err == nil && r.Kind == catalog.KindComposite {
+				add(pgType, r.RowType)
 			} else if len(n.Name) > 1 {
 				relation(n.Name, nil)
 			}

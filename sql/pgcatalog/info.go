@@ -125,8 +125,8 @@ func (v *View) describeType(f fields, t types.Type) {
 	if t.OID >= catalog.HeliosSchemaOID {
 		f["udt_schema"] = v.builtinSchemaName(t.OID)
 	}
-	if e := types.EnumOf(cmp.Or(types.ElemOf(t.OID), t.OID)); e != nil {
-		f["udt_schema"] = e.Schema
+	if schema, _, ok := types.UserTypeName(t.OID); ok {
+		f["udt_schema"] = schema
 	}
 	switch {
 	case types.IsArray(t.OID) && info.Len == -1 && strings.HasPrefix(info.Name, "_"):

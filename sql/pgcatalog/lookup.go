@@ -145,9 +145,13 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 	if d, ok := l.view.cat.Domain(l.session.SearchPath(), parts); ok {
 		return d.OID, true
 	}
+	parts[len(parts)-1] = bare
 	r, err := l.view.cat.Resolve(l.session.SearchPath(), parts)
 	if err != nil || r.RowType == 0 {
 		return 0, false
+	}
+	if isArray {
+		return r.RowType + 1, types.IsComposite(r.RowType)
 	}
 	return r.RowType, true
 }
@@ -291,6 +295,9 @@ func (l *lookup) typeName(oid types.OID) (string, bool) {
 		}
 		return sql.Name{d.Schema, d.Name}.String(), true
 	}
+	if r, ok := l.view.cat.CompositeByOID(oid); ok {
+		return l.view.relationName(r.Schema, r.Name, l.session.SearchPath()) + strings.Repeat("[]", int(oid&1)), true
+	}
 	if types.Lookup(oid) != nil {
 		return l.view.memberName(oid, oid.Name(), l.session.SearchPath()), true
 	}
@@ -335,6 +342,9 @@ func (l *lookup) Visible(class string, oid types.OID) (visible, ok bool) {
 		}
 		if d, ok := l.view.cat.DomainByOID(oid); ok {
 			return l.domainVisible(d), true
+		}
+		if r, ok := l.view.cat.CompositeByOID(oid); ok {
+			return l.view.visible(r.Schema, r.Name, l.session.SearchPath()), true
 		}
 		if types.Lookup(oid) != nil {
 			return true, true

@@ -22,7 +22,7 @@ const (
 
 // typeOID is the number in pg_type of a declared type.
 func (v *View) typeOID(t catalog.TypeRef) types.OID {
-	if r, ok := v.cat.ByOID(t.Row); ok && t.Type.OID == types.RecordOID {
+	if r, ok := v.cat.ByOID(t.Row); ok && types.IsRow(t.Type.OID) {
 		return r.RowType
 	}
 	return cmp.Or(t.Domain, t.Type.OID)
@@ -271,7 +271,7 @@ func specificName(f *catalog.Function) string { return f.Name + "_" + text(int64
 func (v *View) describeDeclared(row fields, prefix string, t catalog.TypeRef) {
 	described := fields{}
 	v.describeType(described, t.Type)
-	if r, ok := v.cat.ByOID(t.Row); ok && t.Type.OID == types.RecordOID {
+	if r, ok := v.cat.ByOID(t.Row); ok && types.IsRow(t.Type.OID) {
 		described = fields{"data_type": "USER-DEFINED", "udt_schema": r.Schema, "udt_name": r.Name}
 	}
 	row["data_type"], row[prefix+"udt_catalog"] = described["data_type"], v.cat.Database().Name

@@ -149,6 +149,8 @@ func defaultOpclass(am, t types.OID) types.OID {
 	switch {
 	case t == types.VarcharOID:
 		t = types.TextOID
+	case types.IsComposite(t):
+		t = types.RecordOID
 	case t == types.CIDROID:
 		t = types.InetOID
 	case t >= types.RegprocedureOID && t <= types.RegtypeOID, t == types.RegprocOID, t == types.RegroleOID, t == types.RegnamespaceOID:
@@ -282,6 +284,11 @@ func (v *View) types(emit func(fields)) {
 		if r.RowType != 0 {
 			emit(v.rowType(r))
 		}
+		if types.IsComposite(r.RowType) {
+			array := v.builtinType(types.Lookup(r.RowType+1), v.namespaceOID(r.Schema))
+			array["typname"], array["typowner"] = "_"+r.Name, r.Owner
+			emit(array)
+		}
 	})
 }
 
@@ -379,6 +386,6 @@ func (v *View) rowType(r *catalog.Relation) fields {
 	return fields{
 		"oid": r.RowType, "typname": r.Name, "typnamespace": v.namespaceOID(r.Schema), "typowner": r.Owner,
 		"typlen": -1, "typtype": byte('c'), "typcategory": byte('C'), "typisdefined": true, "typdelim": byte(','),
-		"typrelid": r.OID, "typalign": byte('d'), "typstorage": byte('x'), "typtypmod": -1,
+		"typrelid": r.OID, "typarray": types.ArrayOf(r.RowType), "typalign": byte('d'), "typstorage": byte('x'), "typtypmod": -1,
 	}
 }

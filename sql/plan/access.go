@@ -192,7 +192,7 @@ func keyTerms(s *Scan, exprs []keyExpr) terms {
 		case *Call:
 			t.addCall(s, e)
 		case *IsNull:
-			if num, ok := t.keyOf(s, e.Arg, e.Arg.Type().OID); ok && e.Not {
+			if num, ok := t.keyOf(s, e.Arg, e.Arg.Type().OID); ok && e.Not && !types.IsRow(e.Arg.Type().OID) {
 				t.notNull[num] = true
 			}
 		case *AnyAll:

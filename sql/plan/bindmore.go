@@ -285,11 +285,20 @@ func (k *block) subscript(e *sql.Subscript) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	x = k.settle(x)
+	return applySubscripts(k, k.settle(x), chain)
+}
+
+func applySubscripts(k *block, x Expr, chain []*sql.Subscript) (_ Expr, err error) {
 	elem := types.ElemOf(x.Type().OID)
 	switch x.Type().OID {
 	case types.JSONBOID:
 		return k.jsonSubscript(x, chain)
+	case types.HstoreOID:
+		key, err := hstoreKey(k, chain)
+		if err != nil {
+			return nil, err
+		}
+		return k.callNamed("fetchval", x, key)
 	case types.NameOID:
 		elem = types.CharOID
 	}
@@ -399,7 +408,15 @@ func (k *block) fieldsOf(e sql.Expr, x Expr) []Col {
 
 // rowFields gives the fields of a record, nil if they are not known.
 func rowFields(x Expr) []Col {
+	if c := types.CompositeOf(x.Type().OID); c != nil {
+		return compositeCols(c)
+	}
+	if types.IsArray(x.Type().OID) {
+		return nil
+	}
 	switch x := x.(type) {
+	case *Subscript:
+		return elementFields(x.Arg)
 	case *Row:
 		cols := make([]Col, len(x.Fields))
 		for i, f := range x.Fields {
@@ -407,6 +424,9 @@ func rowFields(x Expr) []Col {
 		}
 		return cols
 	case *Call:
+		if x.Fn.Name == "unnest" && x.Fn.Routine == nil && len(x.Fn.Columns) == 0 {
+			return elementFields(x.Args[0])
+		}
 		return OutColumns(x)
 	case *Case:
 		var results []Expr

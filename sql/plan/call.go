@@ -105,6 +105,9 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	}
 	call, err := builtin.ResolveCall(name, typeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
 	if err != nil {
+		if x := attributeCall(f.Name, args); x != nil {
+			return x, nil
+		}
 		return nil, err
 	}
 	k.b.env.Meanings.call(f, call.Func)
@@ -187,7 +190,7 @@ func (k *block) finishCall(c *Call) (Expr, error) {
 	}
 	k.b.ofServer = k.b.ofServer || c.Fn.OfServer()
 	inFrom := k.clause == clauseFrom && k.setOK
-	if len(c.Args) > 1 && c.Typ.OID == types.RecordOID {
+	if len(c.Args) > 1 && c.Fn.Routine == nil && types.IsRow(c.Typ.OID) {
 		fields := rowFields(c.Args[0])
 		switch fn, ok := builtin.PopulateOf(c.Fn, fieldTypes(fields), inFrom); {
 		case !ok, inFrom && len(fields) == 0: // the column definition list has the fields
@@ -258,7 +261,7 @@ func (b *binder) onPath(qualified, bare string) bool {
 
 // OutColumns are the columns of a function that returns rows; nil for one value.
 func OutColumns(c *Call) []Col {
-	if len(c.Fn.Columns) < 2 && (len(c.Fn.Columns) == 0 || c.Typ.OID != types.RecordOID) {
+	if len(c.Fn.Columns) < 2 && (len(c.Fn.Columns) == 0 || !types.IsRow(c.Typ.OID)) {
 		return nil
 	}
 	cols := make([]Col, len(c.Fn.Columns))
@@ -311,6 +314,11 @@ func (k *block) prefixOperator(name, schema string, arg Expr) (Expr, error) {
 }
 
 func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Call, args []Expr) (Expr, error) {
+	if op.Left == types.RecordOID {
+		if err := matchRows(k, args); err != nil {
+			return nil, err
+		}
+	}
 	for i := range args {
 		var err error
 		if args[i], err = k.implicit(args[i], types.T(call.Args[i])); err != nil {
@@ -323,6 +331,9 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 	typ := types.T(call.Ret)
 	if op.Fn.RetType != nil {
 		typ = op.Fn.RetType(typesOf(args))
+	}
+	if call.Func.Name == "populate_record" { // needs the fields of its row
+		return k.finishCall(&Call{Fn: call.Func, Args: args, Typ: typ})
 	}
 	return &Call{Fn: call.Func, Op: name, Args: args, Typ: typ}, nil
 }
@@ -345,6 +356,9 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 	}
 	if call.Ret != types.BoolOID {
 		return nil, types.Errorf("42809", "op ANY/ALL (array) requires operator to yield boolean")
+	}
+	if row := max(left.Type().OID, elem); call.Args[0] == types.RecordOID && types.IsComposite(row) {
+		call = &builtin.Call{Func: call.Func, Args: []types.OID{row, row}}
 	}
 	if left, err = k.implicit(left, types.T(call.Args[0])); err != nil {
 		return nil, err

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -78,6 +80,9 @@ func stableCast(from, to types.OID) bool {
 	zoned := func(oid types.OID) bool { return oid == types.TimestampTZOID || oid == types.TimeTZOID }
 	if from == to {
 		return true
+	}
+	if c := cmp.Or(types.CompositeOf(from&^1), types.CompositeOf(to&^1)); c != nil && from != types.RecordOID {
+		return !slices.ContainsFunc(c.Types, func(t types.Type) bool { return !stableCast(t.OID, types.TextOID) })
 	}
 	if (from == types.ByteaOID || types.ElemOf(from) == types.ByteaOID) && isString(to) {
 		return false

@@ -49,7 +49,13 @@ func (k *block) assign(x Expr, to types.Type, column string) (Expr, error) {
 // Untyped literals are read as the type, untyped parameters take it.
 func (k *block) coerce(x Expr, to types.Type, context byte) (Expr, error) {
 	from := x.Type()
+	if row, ok := x.(*Row); ok && from.OID == types.RecordOID && types.CompositeOf(to.OID) != nil {
+		row, err := coerceFields(k, row, types.CompositeOf(to.OID), context)
+		return &Cast{row, to, context == 'e'}, err
+	}
 	switch {
+	case to.OID == types.RecordOID && types.IsComposite(from.OID):
+		return x, nil
 	case to.OID == types.AnyOID, to.OID == types.UnknownOID:
 		return k.settle(x), nil
 	case from.OID == types.UnknownOID:
@@ -199,12 +205,13 @@ func ResolveType(t sql.TypeName, cat *catalog.Catalog, searchPath []string) (typ
 		if typ, ok, err := enumType(t, cat, searchPath); ok {
 			return typ, err
 		}
-		if err := compositeRefusal(t.Name, cat, searchPath); err != nil {
-			return types.Type{}, err
-		}
+
 		if d := FindDomain(t, cat, searchPath); d != nil {
 			return types.Type{}, types.Errorf("0A000", "domain %q is not supported here", d.Name).
 				WithHint("Domains can be the types of columns, and casts can name them.")
+		}
+		if typ, ok, err := compositeType(t, cat, searchPath); ok {
+			return typ, err
 		}
 	}
 	if info == nil && (len(t.Name) == 1 || t.Name[0] == "pg_catalog") {
@@ -260,7 +267,7 @@ func (k *block) cast(e *sql.Cast) (Expr, error) {
 	}
 	typ, err := k.b.typeName(e.Type)
 	if err != nil {
-		if x, rowErr := k.castToRow(e); x != nil || rowErr != nil {
+		if x, rowErr := castToRow(k, e); x != nil || rowErr != nil {
 			return x, rowErr
 		}
 		return nil, err
@@ -299,6 +306,10 @@ func commonType(list []types.Type, context string) (types.Type, error) {
 			continue
 		}
 		sameMod = false
+		if builtin.MixesRows(best.OID, t.OID) {
+			best.OID = max(best.OID, t.OID)
+			continue
+		}
 		a, b := types.Lookup(best.OID), types.Lookup(t.OID)
 		if a == nil || b == nil || a.Category != b.Category {
 			return best, types.Errorf("42804", "%s types %s and %s cannot be matched",

@@ -67,8 +67,11 @@ func (d *deparser) rareExpr(e Expr, cols []sql.Expr) sql.Expr {
 			c.Else = d.expr(e.Else, cols)
 		}
 		return c
-	case *Field: // of an InitValue
-		return d.known(e)
+	case *Field:
+		if _, known := e.Arg.(*InitValue); known {
+			return d.known(e)
+		}
+		return &sql.Field{Arg: d.expr(e.Arg, cols), Name: e.Name, At: -1}
 	case *Once: // what is left of it can be computed again
 		return d.expr(e.Arg, cols)
 	case *Coalesce:
@@ -167,11 +170,8 @@ func (d *deparser) constant(c *Const) sql.Expr {
 var typeNames sync.Map // types.Type → sql.TypeName
 
 func (d *deparser) typeName(t types.Type) sql.TypeName {
-	if e := types.EnumOf(t.OID); e != nil {
-		return sql.TypeName{Name: sql.Name{e.Schema, e.Name}, At: -1}
-	}
-	if e := types.EnumOf(types.ElemOf(t.OID)); e != nil {
-		return sql.TypeName{Name: sql.Name{e.Schema, e.Name}, Dims: 1, At: -1}
+	if schema, name, ok := types.UserTypeName(t.OID); ok {
+		return sql.TypeName{Name: sql.Name{schema, name}, Dims: int(t.OID & 1), At: -1}
 	}
 	if name, ok := typeNames.Load(t); ok {
 		return name.(sql.TypeName)

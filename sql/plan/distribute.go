@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
 // Distribute turns a plan for one place into a plan for a router: the largest parts
@@ -278,7 +279,7 @@ func pushable(list ...Expr) bool {
 				ok = false
 			case *Field:
 				_, known := x.Arg.(*InitValue)
-				ok = ok && known
+				ok = ok && (known || types.IsComposite(x.Arg.Type().OID) && pushable(x.Arg))
 				return false
 			case *Row:
 				ok = ok && !x.Named // on its way it would lose the names

@@ -30,12 +30,14 @@ func (k *block) fromFunction(t *sql.FuncTable) (Node, *scope, error) {
 		}
 		if len(t.Columns) > 0 {
 			x = withFields(x, cols)
+		} else if spreadsRows(x) != nil {
+			x = spreadRows(x, cols)
 		}
 		scan.Funcs = append(scan.Funcs, x)
 		scan.Widths = append(scan.Widths, len(cols))
 		scan.Columns = append(scan.Columns, cols...)
 	}
-	value := len(scan.Columns) == 1 && len(scan.Funcs) == 1 && scan.Funcs[0].Type().OID != types.RecordOID
+	value := len(scan.Columns) == 1 && len(scan.Funcs) == 1 && !types.IsRow(scan.Funcs[0].Type().OID)
 	scalar := value && !namesColumns(scan.Funcs[0])
 	if t.Ordinality {
 		scan.Columns = append(scan.Columns, Col{Name: "ordinality", Type: types.T(types.Int8OID)})
@@ -104,7 +106,10 @@ func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, erro
 		}
 		listed = append(listed, Col{Name: d.Name, Type: typ})
 	}
-	if call, ok := x.(*Call); ok {
+	if cols := spreadsRows(x); cols != nil && listed == nil {
+		return cols, nil
+	}
+	if call, ok := x.(*Call); ok && !types.IsArray(call.Typ.OID) {
 		cols := OutColumns(call)
 		_, populates := builtin.PopulateOf(call.Fn, nil, true)
 		switch {
@@ -167,6 +172,18 @@ func withFields(x Expr, cols []Col) Expr {
 		if ok {
 			return &Call{Fn: fn, Args: call.Args, Typ: call.Typ}
 		}
+	}
+	return &Call{Fn: builtin.RecordColumns(fieldTypes(cols)), Args: []Expr{x}, Typ: x.Type()}
+}
+
+// spreadRows makes columns of the fields of the rows that an expression yields.
+func spreadRows(x Expr, cols []Col) Expr {
+	call, ok := x.(*Call)
+	switch {
+	case ok && call.Fn.SRF:
+		return withFields(x, cols)
+	case ok && len(cols) > 1: // the scan does it
+		return x
 	}
 	return &Call{Fn: builtin.RecordColumns(fieldTypes(cols)), Args: []Expr{x}, Typ: x.Type()}
 }

@@ -28,7 +28,7 @@ func implies(g, c Expr) bool {
 	case *Or:
 		return slices.ContainsFunc(c.Args, func(arm Expr) bool { return implied(arm, g) })
 	case *IsNull:
-		return c.Not && needs(g, Key(c.Arg))
+		return c.Not && !types.IsRow(c.Arg.Type().OID) && needs(g, Key(c.Arg))
 	}
 	x, ok := comparisonOf(c)
 	if !ok {

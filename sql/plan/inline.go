@@ -59,7 +59,7 @@ func inlinableBody(b *binder, call *Call) *sql.Select {
 	case r.Language != "sql", r.Definer, len(r.Settings) > 0, b.env.Meanings != nil, b.env.Defines && r.SetOf,
 		len(b.inlining) >= inlineDepth, b.inlined >= inlineBudget, slices.Contains(b.inlining, r.OID),
 		r.Result.Type.OID == types.VoidOID, r.Result.Domain != 0,
-		slices.ContainsFunc(r.Params, func(p catalog.Parameter) bool { return p.Domain != 0 || p.Type.OID == types.RecordOID }),
+		slices.ContainsFunc(r.Params, func(p catalog.Parameter) bool { return p.Domain != 0 || types.IsRow(p.Type.OID) }),
 		slices.ContainsFunc(call.Args, func(x Expr) bool { return fixed(x) || isPlaceholder(x) }):
 		return nil
 	}
@@ -95,7 +95,7 @@ func withArguments(b *binder, a *arguments, bind func() error) bool {
 // inlineValue returns the expression of a SQL function of the form SELECT expression in place of
 // its call, or nil. The function's declared volatility must cover that of the expression.
 func inlineValue(k *block, call *Call) Expr {
-	if call.Fn.SRF || call.Typ.OID == types.RecordOID || k.clause == clauseFrom && k.setOK {
+	if call.Fn.SRF || types.IsRow(call.Typ.OID) || k.clause == clauseFrom && k.setOK {
 		return nil
 	}
 	q := inlinableBody(k.b, call)

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -31,25 +33,100 @@ func subscripts(place sql.Expr) (list []*sql.Subscript, slice bool) {
 	}
 }
 
-// placeType is the type of what is assigned to a place of a column.
-func placeType(c *catalog.Column, place sql.Expr) (types.Type, error) {
-	if place == nil || c.Type.OID == types.JSONBOID {
-		return c.Type, nil
+// container returns the place of which another is a field, an element or a slice; nil for a column.
+func container(place sql.Expr) sql.Expr {
+	if f, ok := place.(*sql.Field); ok {
+		return f.Arg
 	}
-	elem := types.ElemOf(c.Type.OID)
-	if elem == 0 {
-		return c.Type, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting",
-			c.Type.OID.Name())
+	if list, _ := subscripts(place); list != nil {
+		return list[0].Arg
 	}
-	if _, slice := subscripts(place); slice {
-		return c.Type, nil
-	}
-	return types.Type{OID: elem, Mod: c.Type.Mod}, nil
+	return nil
 }
 
-// setPlace is base with value put at a place of it.
+// placeType is the type of what is assigned to a place of a column.
+func placeType(c *catalog.Column, place sql.Expr) (types.Type, error) {
+	if container(place) == nil {
+		return c.Type, nil
+	}
+	t, err := placeType(c, container(place))
+	if err != nil {
+		return t, err
+	}
+	if f, ok := place.(*sql.Field); ok {
+		row := types.CompositeOf(t.OID)
+		if row == nil {
+			return t, types.Errorf("42804", "cannot assign to field %q of column %q because its type %s is not a composite type", f.Name, c.Name, t)
+		}
+		if i := slices.Index(row.Names, f.Name); i >= 0 {
+			return row.Types[i], nil
+		}
+		return t, types.Errorf("42703", "cannot assign to field %q of column %q because there is no such column in data type %s", f.Name, c.Name, t)
+	}
+	_, slice := subscripts(place)
+	switch elem := types.ElemOf(t.OID); {
+	case t.OID == types.HstoreOID:
+		return types.T(types.TextOID), nil
+	case t.OID == types.JSONBOID, elem != 0 && slice:
+		return t, nil
+	case elem != 0:
+		return types.Type{OID: elem, Mod: t.Mod}, nil
+	}
+	return t, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting", t.OID.Name())
+}
+
+// setPlace is base with value put at a place of it, which placeType has accepted.
 func (k *block) setPlace(base Expr, place sql.Expr, value Expr) (Expr, error) {
+	for ; container(place) != nil; place = container(place) {
+		old, err := readPlace(k, base, container(place))
+		if err != nil {
+			return nil, err
+		}
+		if f, ok := place.(*sql.Field); ok {
+			row := types.CompositeOf(old.Type().OID)
+			value = &Call{Fn: builtin.SetField(row, slices.Index(row.Names, f.Name)), Args: []Expr{old, value}, Typ: old.Type()}
+		} else if value, err = setSubscripts(k, old, place, value); err != nil {
+			return nil, err
+		}
+	}
+	return value, nil
+}
+
+// readPlace is the value at a place of base.
+func readPlace(k *block, base Expr, place sql.Expr) (Expr, error) {
+	if container(place) == nil {
+		return base, nil
+	}
+	x, err := readPlace(k, base, container(place))
+	if err != nil {
+		return nil, err
+	}
+	if f, ok := place.(*sql.Field); ok {
+		return attributeCall(sql.Name{f.Name}, []Expr{x}), nil
+	}
+	list, _ := subscripts(place)
+	return applySubscripts(k, x, list)
+}
+
+// hstoreKey binds the subscript of an hstore.
+func hstoreKey(k *block, list []*sql.Subscript) (Expr, error) {
+	if len(list) > 1 || list[0].Slice {
+		return nil, types.Errorf("0A000", "hstore allows only one subscript")
+	}
+	key, err := k.expr(list[0].Low)
+	if err != nil {
+		return nil, err
+	}
+	return k.assign(key, types.T(types.TextOID), "")
+}
+
+// setSubscripts is base with value put where the last brackets of a place say.
+func setSubscripts(k *block, base Expr, place sql.Expr, value Expr) (Expr, error) {
 	list, slice := subscripts(place)
+	if base.Type().OID == types.HstoreOID {
+		key, err := hstoreKey(k, list)
+		return &Call{Fn: builtin.SetHstoreKey(), Args: []Expr{base, value, key}, Typ: base.Type()}, err
+	}
 	args := []Expr{base, value}
 	add := func(e sql.Expr) error {
 		x, err := k.subscriptBound(e)

@@ -171,6 +171,11 @@ func routineArgs(k *block, call *builtin.Call, args []Expr) ([]Expr, error) {
 				return nil, err
 			}
 		}
+		if rel, ok := k.b.env.Catalog.ByOID(p.Row); ok && p.Type.OID == types.ArrayOf(types.RecordOID) {
+			if out[i], err = asRow(k, out[i], rel.Composite(), true); err != nil {
+				return nil, err
+			}
+		}
 		out[i] = k.settle(out[i])
 	}
 	return out, nil

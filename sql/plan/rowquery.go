@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -118,47 +117,4 @@ func (k *block) compareRow(op, schema string, left []Expr, s *SubPlan) error {
 		s.Plan = &Project{s.Plan, []Expr{x}, []Col{{Name: "compared", Type: boolType}}}
 	}
 	return err
-}
-
-// castToRow binds a cast to the row type of a table: of NULL, or of ROW(…) field by field.
-// Without such a table it gives nil.
-func (k *block) castToRow(e *sql.Cast) (Expr, error) {
-	if k.b.env.Catalog == nil || e.Type.Dims > 0 || len(e.Type.Mods) > 0 {
-		return nil, nil
-	}
-	if rel, err := k.b.env.Catalog.Resolve(k.b.env.SearchPath, e.Type.Name); err != nil || rel.Kind != catalog.KindTable && rel.Kind != catalog.KindView && rel.Kind != catalog.KindComposite {
-		return nil, nil
-	}
-	rel, err := k.b.relation(e.Type.Name, e.Type.At)
-	if err != nil {
-		return nil, err
-	}
-	out := &Row{Typ: types.T(types.RecordOID), Named: true}
-	var given []Expr
-	switch arg := e.Arg.(type) {
-	case *sql.Literal:
-		if arg.Kind != 'n' {
-			return nil, types.Errorf("0A000", "a row of %q cannot be read from text", rel.Name).WithHint("Write ROW(…)::%s.", rel.Name)
-		}
-		out.Present = nullOf(boolType)
-	case *sql.RowExpr:
-		if given, err = k.exprs(arg.Fields); err != nil {
-			return nil, err
-		}
-		if len(given) != len(rel.Visible()) {
-			return nil, types.Errorf("42846", "cannot cast type record to %s", rel.Name)
-		}
-	default:
-		return nil, types.Errorf("0A000", "only NULL and ROW(…) can be cast to the row type of a table")
-	}
-	for i, c := range rel.Visible() {
-		x := nullOf(c.Type)
-		if given != nil {
-			if x, err = k.explicit(given[i], c.Type); err != nil {
-				return nil, err
-			}
-		}
-		out.Names, out.Fields = append(out.Names, c.Name), append(out.Fields, x)
-	}
-	return out, nil
 }

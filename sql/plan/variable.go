@@ -43,10 +43,14 @@ func (p parameterNames) find(k *block, name sql.Name) (Expr, error) {
 }
 
 func variableExpr(b *binder, v *builtin.Variable) Expr {
+	if v.Elements != nil {
+		param := typedParam(b, v.Param, v.Type)
+		return &Call{Fn: builtin.RowConversion(v.Elements), Args: []Expr{param}, Typ: param.Type()}
+	}
 	if !v.Row {
 		return typedParam(b, v.Param, v.Type)
 	}
-	row := &Row{Typ: types.T(types.RecordOID), Named: true, Present: typedParam(b, v.Param, boolType)}
+	row := &Row{Typ: v.Type, Named: true, Present: typedParam(b, v.Param, boolType)}
 	for i := range v.Fields {
 		row.Names, row.Fields = append(row.Names, v.Fields[i].Name), append(row.Fields, variableExpr(b, &v.Fields[i]))
 	}
@@ -129,6 +133,9 @@ func ResolveDeclared(t sql.TypeName, ofColumn bool, cat *catalog.Catalog, search
 	}
 	typ, err := ResolveType(t, cat, searchPath)
 	if err == nil {
+		if rel, ok := cat.CompositeByOID(typ.OID); ok {
+			return catalog.TypeRef{Type: typ, Row: rel.OID}, nil
+		}
 		return catalog.TypeRef{Type: typ}, nil
 	}
 	rel, relErr := cat.Resolve(searchPath, t.Name)
@@ -155,17 +162,4 @@ func columnType(name sql.Name, cat *catalog.Catalog, searchPath []string) (catal
 		return catalog.TypeRef{}, types.Errorf("42703", "column %q of relation %q does not exist", name[last], rel.Name)
 	}
 	return catalog.TypeRef{Type: c.Type, Domain: c.Domain}, nil
-}
-
-// compositeRefusal is the error for a composite type in a place that cannot have one; nil if the
-// name is not that of a composite type.
-func compositeRefusal(name sql.Name, cat *catalog.Catalog, searchPath []string) error {
-	if cat == nil {
-		return nil
-	}
-	if rel, err := cat.Resolve(searchPath, name); err != nil || rel.Kind != catalog.KindComposite {
-		return nil
-	}
-	return types.Errorf("0A000", "composite type %q is not supported here", name.String()).
-		WithHint("Functions, their variables and casts can use composite types. In a table, use a column per field, or jsonb.")
 }
