@@ -40,8 +40,8 @@ var layers = map[string]layer{
 
 	"internal/feature":  {0, []string{"types"}},
 	"internal/pgcrypto": {0, []string{"types"}},
-	"internal/trigram":  {0, nil},
-	"internal/tsearch":  {0, []string{"types"}},
+	"internal/trigram":  {-1, nil},
+	"internal/tsearch":  {0, []string{"internal/trigram", "types"}},
 	"internal/inverted": {1, []string{"internal/trigram", "internal/tsearch", "types"}},
 	"internal/postings": {6, []string{"internal/inverted", "internal/tablecodec", "internal/tsearch", "sql/exec", "sql/plan", "txn", "types"}},
 

@@ -18,15 +18,21 @@ import (
 
 // Gather runs a fragment on the shards that it concerns. Nothing is computed or sent before
 // the first row is asked for: what nobody reads cannot fail, and a statement that reads
-// several Gathers over one connection reads them one after the other.
-func (s *statement) Gather(_ context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
+// several Gathers over one connection reads them one after the other. An eager Gather is the exception.
+func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
 	gr := &gatherRows{s: s, env: env, g: g, columns: g.Columns}
 	gr.write, gr.count = writes(g.Fragment)
 	if gr.count {
 		gr.columns = []plan.Col{{Type: types.T(types.Int8OID)}}
 	}
+	if g.Eager && s.q != nil && s.q.ReadOnly && s.at != 0 && !s.flowing && !s.linked() { // each stream then has its own connection
+		gr.early = &earlySend{gr.send(ctx)}
+	}
 	return gr, nil
 }
+
+// earlySend is the outcome of sending an eager Gather. Its error is reported with the first row.
+type earlySend struct{ err error }
 
 // rowsWanted is how many rows a nearest-neighbour search gives; NULL is all.
 func rowsWanted(ctx context.Context, env *exec.Env, n *plan.KNN) (int64, error) {
@@ -100,6 +106,7 @@ type gatherRows struct {
 	k            int64 // rows wanted of a nearest-neighbour search
 	held         int64 // memory of its rows
 
+	early   *earlySend
 	streams []*stream
 	source  interface {
 		next(ctx context.Context) ([]types.Row, error)
@@ -110,8 +117,15 @@ type gatherRows struct {
 func (gr *gatherRows) Next(ctx context.Context) ([]types.Row, error) {
 	if gr.source == nil {
 		err := gr.s.byNewestMap(ctx, func(s *statement) error {
-			gr.s = s
-			gr.closeStreams()
+			early := gr.early
+			if gr.early = nil; early == nil || s != gr.s {
+				gr.s = s
+				gr.closeStreams()
+				early = &earlySend{gr.send(ctx)}
+			}
+			if early.err != nil {
+				return early.err
+			}
 			return gr.start(ctx)
 		})
 		if err != nil {
@@ -157,13 +171,15 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-func (gr *gatherRows) start(ctx context.Context) error {
+func (gr *gatherRows) send(ctx context.Context) error {
 	if err := gr.prepare(ctx); err != nil {
 		return err
 	}
-	if err := gr.ask(ctx, gr.near); err != nil {
-		return err
-	}
+	return gr.ask(ctx, gr.near)
+}
+
+// start begins to read what send has asked for.
+func (gr *gatherRows) start(ctx context.Context) error {
 	if gr.s.remaps() { // no shard's rows are given while another may still refuse
 		for _, x := range gr.streams {
 			if err := x.begun(ctx); judge(err) != final {

@@ -160,9 +160,11 @@ func (s *Session) prepareDDL(ctx context.Context, stmt sql.Statement) (sql.State
 	case *sql.AlterSettings:
 		return s.checkedSettings(x)
 	case *sql.CreateRoutine:
-		return stmt, checkRoutineSettings(s, x.Options)
+		next := *x
+		return &next, checkRoutineSettings(s, &next.Options)
 	case *sql.AlterRoutine:
-		return stmt, checkRoutineSettings(s, x.Options)
+		next := *x
+		return &next, checkRoutineSettings(s, &next.Options)
 	case *sql.AlterTable:
 		if s.spread() {
 			return s.settleUsing(ctx, x)

@@ -248,7 +248,7 @@ func (s *Session) spread() bool {
 func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
 		Params: params, Builtin: s.builtinContext(), Local: s.localTables(),
-		Memory: s.memory(), Routines: routinesOf(s),
+		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers,
 	}
 }
 

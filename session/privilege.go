@@ -45,6 +45,9 @@ func (s *Session) mayRelation(cat *catalog.Catalog, rel *catalog.Relation, lette
 // mayRead tells whether the current role may read some columns of a relation.
 func (s *Session) mayRead(cat *catalog.Catalog, rel *catalog.Relation, columns []int16) bool {
 	role := s.roleOID(cat)
+	if cat.RowSecurityApplies(role, rel) {
+		return false
+	}
 	return cat.May(role, cat.Access(rel), "r") || len(columns) > 0 && !slices.ContainsFunc(columns, func(n int16) bool {
 		return !cat.MayColumn(role, rel, &rel.Columns[n-1], "r")
 	})
@@ -91,6 +94,9 @@ func (s *Session) relation(cat *catalog.Catalog, name sql.Name) (*catalog.Relati
 // mayCopyInto holds that the current role may insert into these columns.
 func (s *Session) mayCopyInto(cat *catalog.Catalog, rel *catalog.Relation, columns []*catalog.Column) error {
 	role := s.roleOID(cat)
+	if err := plan.CheckRowSecurity(cat, role, rel); err != nil {
+		return err
+	}
 	if cat.May(role, cat.Access(rel), "a") {
 		return nil
 	}

@@ -27,6 +27,8 @@ type routineHost struct {
 	definers    int       // SECURITY DEFINER functions under way
 	pending     []firing  // AFTER triggers of the statement whose foreign keys are being enforced
 
+	writers exec.Writers
+
 	cached struct { // what Context returned last, and for which
 		context *builtin.Context
 		values  *values
@@ -196,9 +198,11 @@ func (h *routineHost) Subtransaction(ctx context.Context, run func() error) (fai
 	if err != nil {
 		return nil, err
 	}
+	mark := h.writers.Mark()
 	if failure = run(); failure == nil {
 		return nil, sub.release(ctx)
 	}
+	h.writers.Undo(mark)
 	if ctx.Err() != nil || sub.rollback(ctx) != nil { // the whole statement fails
 		sub.abandon()
 		return nil, failure
@@ -325,9 +329,25 @@ func runPlan(ctx context.Context, s *Session, q *plan.Query, env *exec.Env) (res
 	return res, err
 }
 
-// checkRoutineSettings validates the SET clauses of a definition.
-func checkRoutineSettings(s *Session, o sql.RoutineOptions) error {
-	for _, x := range o.Settings {
+// checkRoutineSettings validates the SET clauses of a definition, and gives FROM CURRENT its value.
+func checkRoutineSettings(s *Session, o *sql.RoutineOptions) error {
+	o.Settings = slices.Clone(o.Settings)
+	for i, x := range o.Settings {
+		if x.Current {
+			value, ok := s.inputContext().Settings(x.Name)
+			if !ok {
+				return unknownSetting(x.Name)
+			}
+			words := []string{value}
+			if names := (catalog.Setting{Value: value}).Names(); x.Name == "search_path" && names != nil {
+				words = names
+			}
+			x = &sql.Set{Name: x.Name}
+			for _, word := range words {
+				x.Values = append(x.Values, &sql.Literal{Kind: 's', Text: word, At: -1})
+			}
+			o.Settings[i] = x
+		}
 		if x.Reset || x.Values == nil {
 			continue
 		}

@@ -164,6 +164,9 @@ func callProcedure(ctx context.Context, s *Session, x *sql.Call, call *plan.Proc
 	env := s.execEnv(po.statement.values(po.params))
 	args := make([]types.Value, len(call.Args))
 	for i, e := range call.Args {
+		if !call.Routine.Params[i].Input() {
+			continue
+		}
 		if args[i], err = exec.EvalConst(ctx, e, env); err != nil {
 			return err
 		}

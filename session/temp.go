@@ -247,6 +247,14 @@ func (s *Session) splitTemp(stmt sql.Statement) (own, rest sql.Statement, err er
 			n.Severity = "NOTICE"
 			s.info.Notice(n)
 		}
+	case *sql.CreateTrigger:
+		mine = s.isTemp(x.Table)
+	case *sql.DropTrigger:
+		mine = s.isTemp(x.Table)
+	case *sql.RenameTrigger:
+		mine = s.isTemp(x.Table)
+	case *sql.CommentTrigger:
+		mine = s.isTemp(x.Table)
 	case *sql.CreateIndex:
 		mine = s.isTemp(x.Table)
 	case *sql.AlterTable:

@@ -328,8 +328,10 @@ func (c *converter) createIndex(x *pg.IndexStmt) *CreateIndex {
 }
 
 func (c *converter) indexKey(e *pg.IndexElem) IndexKey {
-	if len(e.Opclassopts) > 0 {
-		unsupported("options of an operator class")
+	for _, o := range e.Opclassopts {
+		if name := o.GetDefElem().GetDefname(); name != "siglen" { // no index has GiST's signatures
+			unsupported("the operator class option " + name)
+		}
 	}
 	return IndexKey{
 		Column: e.Name, Expr: c.expr(e.Expr), OpClass: strs(e.Opclass), Collation: strs(e.Collation),

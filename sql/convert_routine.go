@@ -199,7 +199,11 @@ func (c *converter) routineOptions(list []*pg.Node) RoutineOptions {
 		case "rows":
 			o.Rows = optionText(c.option(d))
 		case "set":
-			o.Settings = append(o.Settings, c.set(d.Arg.GetVariableSetStmt()))
+			if x := d.Arg.GetVariableSetStmt(); x.Kind == pg.VariableSetKind_VAR_SET_CURRENT {
+				o.Settings = append(o.Settings, &Set{Name: x.Name, Current: true})
+			} else {
+				o.Settings = append(o.Settings, c.set(x))
+			}
 		default:
 			unsupported("the function option " + strings.ToUpper(d.Defname))
 		}

@@ -130,6 +130,8 @@ func (p *Printer) set(s *Set) {
 	case s.Name == "transaction snapshot":
 		p.w("TRANSACTION SNAPSHOT ")
 		p.exprs(s.Values)
+	case s.Current:
+		p.w(settingName(s.Name), " FROM CURRENT")
 	case len(s.Values) == 0:
 		p.w(settingName(s.Name), " TO DEFAULT")
 	default:

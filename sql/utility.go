@@ -226,10 +226,11 @@ type (
 	// is "transaction snapshot"; SET CONSTRAINTS is "constraints", its first value
 	// "deferred" or "immediate", the others the constraints' names (none means ALL).
 	Set struct {
-		Name   string
-		Local  bool
-		Reset  bool
-		Values []Expr
+		Name    string
+		Local   bool
+		Reset   bool
+		Values  []Expr
+		Current bool // FROM CURRENT, in the definition of a routine
 	}
 	// Show is SHOW name; "all" for SHOW ALL.
 	Show struct{ Name string }

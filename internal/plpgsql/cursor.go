@@ -50,6 +50,9 @@ func (s *openCursor) run(f *frame) (flow, error) {
 		return flowNext, types.Errorf("0A000", "a cursor over anything but one SELECT is not supported").WithHint("Use a FOR loop.")
 	}
 	name := &f.vars[s.cursor.index].value
+	if name.IsNull() && s.cursor.constant {
+		return flowNext, types.Errorf("22005", "variable %q is declared CONSTANT", s.cursor.name)
+	}
 	if name.IsNull() {
 		f.in.portals++
 		*name = types.Text(fmt.Sprintf("<unnamed portal %d>", f.in.portals))
@@ -133,16 +136,22 @@ type cursorLoop struct {
 	record *declaration
 }
 
-func (s *cursorLoop) run(f *frame) (flow, error) {
+func (s *cursorLoop) run(f *frame) (after flow, err error) {
+	name := f.vars[s.open.cursor.index].value
 	if _, err := s.open.run(f); err != nil {
 		return flowNext, err
 	}
 	f.vars[s.record.index] = variable{typ: plainType(types.RecordOID)}
-	next := &fetch{cursor: s.open.cursor, command: sql.Fetch{Direction: "forward", Count: 1}, into: []target{{decl: s.record}}}
-	after, found := flowNext, false
+	c, found := &loopCursor{frame: f, cursor: s.open.cursor}, false
+	f.in.loops = append(f.in.loops, c)
+	defer func() {
+		if f.in.loops = f.in.loops[:len(f.in.loops)-1]; c.held != nil {
+			c.held.close()
+		}
+	}()
 	for over := false; !over; {
-		_, err := next.run(f)
-		if over = f.count == 0; err == nil && !over {
+		ok, err := c.next([]target{{decl: s.record}})
+		if over = !ok; ok && err == nil {
 			found = true
 			over, after, err = s.iterate(f)
 		}
@@ -150,9 +159,43 @@ func (s *cursorLoop) run(f *frame) (flow, error) {
 			return flowNext, err
 		}
 	}
-	f.setFound(found)
-	_, err := (&closeCursor{cursor: s.open.cursor}).run(f)
+	if f.setFound(found); c.held == nil {
+		_, err = (&closeCursor{cursor: c.cursor}).run(f)
+	}
+	f.vars[c.cursor.index].value = name
 	return after, err
+}
+
+// loopCursor is the cursor of a FOR loop, which outlives the transactions that the body ends.
+type loopCursor struct {
+	frame  *frame
+	cursor *declaration
+	held   *Result // the remaining rows, once the cursor's transaction has ended
+	read   int     // of held
+}
+
+// hold reads the remaining rows before the transaction ends.
+func (c *loopCursor) hold() (err error) {
+	if c.held == nil {
+		c.held, err = c.frame.onCursor(c.cursor, func(name string) sql.Statement { return &sql.Fetch{Cursor: name, Direction: "forward", All: true} })
+	}
+	return err
+}
+
+// next assigns the next row, and reports whether there was one.
+func (c *loopCursor) next(into []target) (bool, error) {
+	if c.held == nil {
+		_, err := (&fetch{cursor: c.cursor, command: fetchWords["next"], into: into}).run(c.frame)
+		return c.frame.count > 0, err
+	}
+	if c.read++; c.read > c.held.Rows.Len() {
+		return false, nil
+	}
+	row, err := c.held.Rows.Row(c.read - 1)
+	if err != nil {
+		return false, err
+	}
+	return true, c.frame.assignRow(into, row, shapeOfFields(c.held.Columns))
 }
 
 // atCursor returns q, or if it says WHERE CURRENT OF a variable, a copy with the cursor's name.

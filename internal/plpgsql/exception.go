@@ -199,6 +199,9 @@ type assertion struct {
 }
 
 func (s *assertion) run(f *frame) (flow, error) {
+	if f.in.setting("plpgsql.check_asserts") == "off" {
+		return flowNext, nil
+	}
 	ok, err := f.holds(s.condition)
 	if ok || err != nil {
 		return flowNext, err

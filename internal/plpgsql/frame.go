@@ -34,17 +34,18 @@ type frame struct {
 
 // program is a parsed body. It caches plans, so it belongs to one Interpreter.
 type program struct {
-	function  *catalog.Function
-	body      *block   // nil for SQL
-	queries   []*query // all expressions and statements; for SQL, the body
-	effects   bool     // it has a statement that does more than compute
-	prefers   string
-	variables int
-	scope     *scope // the parameters and predefined variables
-	params    []*declaration
-	found     *declaration
-	returned  *declaration // $0, if the result is polymorphic
-	trigger   *triggerVariables
+	function   *catalog.Function
+	body       *block   // nil for SQL
+	queries    []*query // all expressions and statements; for SQL, the body
+	effects    bool     // it has a statement that does more than compute
+	prefers    string
+	prefersOwn bool // the body has #variable_conflict
+	variables  int
+	scope      *scope // the parameters and predefined variables
+	params     []*declaration
+	found      *declaration
+	returned   *declaration // $0, if the result is polymorphic
+	trigger    *triggerVariables
 }
 
 func newProgram(f *catalog.Function) *program {
@@ -229,9 +230,7 @@ func (f *frame) emit(v types.Value) error {
 func (f *frame) runSQL() error {
 	r, queries := f.routine, f.program.queries
 	void := r.Returns.Type.OID == types.VoidOID
-	if void {
-		f.result = types.Text("")
-	} else if len(queries) == 0 {
+	if !void && len(queries) == 0 {
 		return errResultMismatch(r)
 	}
 	for i, q := range queries {

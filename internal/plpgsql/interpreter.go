@@ -23,9 +23,10 @@ type Interpreter struct {
 	domains  map[types.OID]*query
 	top      *frame // the routine that is running
 	depth    int
-	triggers int // trigger functions on the stack
-	atomic   int // functions and exception blocks on the stack, under which no transaction may end
-	portals  int // unnamed cursors opened so far
+	triggers int           // trigger functions on the stack
+	atomic   int           // functions and exception blocks on the stack, under which no transaction may end
+	portals  int           // unnamed cursors opened so far
+	loops    []*loopCursor // of the FOR loops under way
 }
 
 // Host is where a routine's SQL runs.
@@ -161,6 +162,9 @@ func (in *Interpreter) newFrame(ctx context.Context, r *catalog.Routine) (*frame
 		if p, err = compile(r.Function); err != nil {
 			return nil, err
 		}
+		if !p.prefersOwn && r.Language != "sql" {
+			p.prefers = preferences[in.setting("plpgsql.variable_conflict")]
+		}
 		if len(in.programs) >= programsMax {
 			clear(in.programs)
 		}
@@ -171,6 +175,14 @@ func (in *Interpreter) newFrame(ctx context.Context, r *catalog.Routine) (*frame
 	f := &frame{in: in, ctx: ctx, routine: r, program: p, vars: make([]variable, p.variables)}
 	f.vars[p.found.index] = variable{value: types.Bool(false), typ: plainType(types.BoolOID)}
 	return f, nil
+}
+
+// setting returns a setting of the session, or "" without one.
+func (in *Interpreter) setting(name string) (value string) {
+	if c := in.host.Context(); c != nil && c.Settings != nil {
+		value, _ = c.Settings(name)
+	}
+	return value
 }
 
 // run executes the body of a frame whose parameters are set.
@@ -240,7 +252,7 @@ func (a *Analysis) note(stmt sql.Statement) {
 			a.Computes = false
 		case *sql.FuncCall:
 			name := n.Name[len(n.Name)-1]
-			a.Calls, a.Computes = append(a.Calls, name), a.Computes && name != "set_config"
+			a.Calls, a.Computes = append(a.Calls, name), a.Computes && name != "set_config" && name != "ts_stat" && (name != "ts_rewrite" || len(n.Args) == 3)
 		case *sql.CurrentValue:
 			a.Calls = append(a.Calls, n.Name)
 		}

@@ -224,9 +224,12 @@ func (p *parser) options() {
 			p.name() // these two only change what is logged
 			continue
 		}
-		p.prefers = map[string]string{"use_variable": "variable", "use_column": "column"}[p.expect("error", "use_variable", "use_column")]
+		p.prefers, p.prefersOwn = preferences[p.expect("error", "use_variable", "use_column")], true
 	}
 }
+
+// preferences maps the values of variable_conflict to those of Bindings.Prefers.
+var preferences = map[string]string{"use_variable": "variable", "use_column": "column"}
 
 func (p *parser) optionalLabel() string {
 	if !p.accept("<<") {

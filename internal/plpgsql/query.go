@@ -323,5 +323,10 @@ func (s *endTransaction) run(f *frame) (flow, error) {
 	if f.in.atomic > 0 {
 		return flowNext, types.Errorf("2D000", "invalid transaction termination")
 	}
+	for _, c := range f.in.loops {
+		if err := c.hold(); err != nil {
+			return flowNext, err
+		}
+	}
 	return flowNext, f.in.host.EndTransaction(f.ctx, s.commit, s.chain)
 }

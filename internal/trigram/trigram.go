@@ -43,7 +43,7 @@ func appendRuns(dst []Trigram, word []rune) []Trigram {
 		if a|b|c <= unicode.MaxASCII {
 			dst = append(dst, Trigram{byte(a), byte(b), byte(c)})
 		} else {
-			dst = append(dst, checksum(string([]rune{a, b, c})))
+			dst = append(dst, abbreviate(string([]rune{a, b, c})))
 		}
 	}
 	return dst

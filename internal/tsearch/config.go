@@ -1,6 +1,7 @@
 package tsearch
 
 import (
+	"cmp"
 	"context"
 	"embed"
 	"strings"
@@ -86,9 +87,12 @@ func (d *Dictionary) Lexize(word string) string {
 	if d.stop[lower] {
 		return ""
 	}
+	if d.Name == "russian_stem" { // a step that the library's version of the algorithm lacks
+		lower = strings.ReplaceAll(lower, "ё", "е")
+	}
 	env := snowballstem.NewEnv(lower)
 	d.stem(env)
-	return env.Current()
+	return cmp.Or(env.Current(), lower)
 }
 
 // Config is a text search configuration: a dictionary for each type of token.

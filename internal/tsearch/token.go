@@ -164,7 +164,7 @@ func isLetter(r rune) bool {
 func isAlnum(r rune) bool { return isDigit(r) || isLetter(r) }
 
 // isMark reports whether r continues a word although it cannot begin one.
-func isMark(r rune) bool { return r >= utf8.RuneSelf && unicode.In(r, unicode.M, unicode.Cf) }
+func isMark(r rune) bool { return r >= utf8.RuneSelf && unicode.IsMark(r) }
 
 func isSpace(r rune) bool {
 	return unicode.IsSpace(r) && r != 0x85 && r != 0xA0 && r != 0x2007 && r != 0x202F

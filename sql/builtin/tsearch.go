@@ -78,6 +78,11 @@ func toVector(ctx context.Context, c *tsearch.Config, a []types.Value) (types.Va
 	return c.Vector(ctx, a[0].AsText())
 }
 
+// TSVector is to_tsvector.
+func (c *Context) TSVector(config types.Value, text string) (types.Value, error) {
+	return configFunc(toVector).explicit(c, []types.Value{config, types.Text(text)})
+}
+
 // configFuncs are the functions with an optional configuration, by their signature without it.
 func configFuncs() map[string]configFunc {
 	m := map[string]configFunc{
@@ -140,6 +145,13 @@ func tsqueryFuncs() map[string]evalFunc {
 	}
 	return map[string]evalFunc{
 		"tsquery_and": combine(types.TSAnd), "tsquery_or": combine(types.TSOr), "tsquery_phrase": combine(types.TSPhrase),
+		"ts_rewrite(tsquery,tsquery,tsquery)": func(_ *Context, a []types.Value) (types.Value, error) {
+			q, err := tsearch.Rewrite(a[0].AsTSQuery(), a[1].AsTSQuery(), a[2].AsTSQuery())
+			if err != nil {
+				return types.Null, err
+			}
+			return q.Value()
+		},
 		"tsquery_not": func(_ *Context, a []types.Value) (types.Value, error) {
 			if q := a[0].AsTSQuery(); q != nil {
 				return (&types.TSQuery{Op: types.TSNot, Right: q}).Value()

@@ -53,6 +53,10 @@ type Relation struct {
 	Published       []PublishedTable `json:"published,omitempty"`
 	ReplicaIdentity byte             `json:"replicaIdentity,omitempty"`
 
+	RowSecurity bool `json:"rowSecurity,omitempty"` // see Catalog.RowSecurityApplies
+	// DisabledKeys are the foreign keys that changes of this table neither check nor act on.
+	DisabledKeys []types.OID `json:"disabledKeys,omitempty"`
+
 	viewQuery *sql.Select
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -108,6 +109,12 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 	}
 	if c.SwitchesTriggers() && r.Kind == catalog.KindTable {
 		return a.switchTriggers(r, c)
+	}
+	if strings.HasSuffix(c.Kind, " row level security") && r.Kind == catalog.KindTable {
+		a.needs(protocol.Replication)
+		next := r.Clone()
+		next.RowSecurity = strings.HasPrefix(c.Kind, "enable")
+		return a.edit.ReplaceRelation(next)
 	}
 	switch c.Kind {
 	case "owner":

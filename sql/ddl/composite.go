@@ -136,7 +136,7 @@ func (a *applier) alterAttribute(r *catalog.Relation, c *sql.AlterCmd) error {
 	case !ok:
 		return a.missing("column", c.Name, c.IfExists, "42703")
 	case c.Kind == "alter type":
-		return a.setAttributeType(r, column, c.Column.Type)
+		return a.setAttributeType(r, column, *c.Type)
 	}
 	r.Columns = slices.DeleteFunc(r.Columns, func(column catalog.Column) bool { return column.Name == c.Name })
 	for i := range r.Columns {

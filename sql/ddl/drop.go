@@ -341,7 +341,7 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 					continue // goes with its table
 				}
 			}
-			a.dropping[r.OID] = kindOf(r) == catalog.KindTable // views are told where they depend on one
+			a.dropping[r.OID] = kindOf(r) == catalog.KindTable || r.Kind == catalog.KindComposite // views are told where they depend on one
 			deps = append(deps, dependent{what: a.described(r), oid: r.OID, drop: func() error { return a.dropWith(r, true) }})
 		}
 	}

@@ -39,7 +39,7 @@ func (a *applier) examineBody(f *catalog.Function) error {
 	if polymorphic && f.Standard != "" {
 		return errDefinition("SQL function with unquoted function body cannot have polymorphic arguments")
 	}
-	if checks && f.Language == "sql" && !polymorphic {
+	if checks && f.Language == "sql" && !polymorphic && (f.Standard != "" || !slices.ContainsFunc(analysis.Statements, a.namesTempTable)) {
 		if err := a.bindBody(f, analysis.Statements); err != nil {
 			e := types.AsError(unplaced(err))
 			e.Where = fmt.Sprintf("SQL function %q", f.Name)
@@ -51,6 +51,20 @@ func (a *applier) examineBody(f *catalog.Function) error {
 	}
 	a.edit.PutFunction(&next)
 	return nil
+}
+
+// namesTempTable reports whether a statement names a table that only the session's catalog has.
+func (a *applier) namesTempTable(stmt sql.Statement) (found bool) {
+	b := a.env.Bind.Builtin
+	sql.Inspect(stmt, func(n any) bool {
+		if t, ok := n.(*sql.Table); ok && b != nil && b.Catalog != nil {
+			oid, exists := b.Catalog.Lookup(builtin.ClassRelation, t.Name.String())
+			_, shared := a.cat().ByOID(oid)
+			found = found || exists && !shared
+		}
+		return !found
+	})
+	return found
 }
 
 // bindBody binds the queries of a function in SQL, and qualifies the names in a standard body.

@@ -13,8 +13,13 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// builtinTriggers are PostgreSQL's own trigger functions that Helios has.
-var builtinTriggers = []string{"suppress_redundant_updates_trigger"}
+// builtinTriggers are PostgreSQL's own trigger functions that Helios has, with the protocol
+// version in which all processes do.
+var builtinTriggers = map[string]protocol.Version{
+	"suppress_redundant_updates_trigger": protocol.Extensible,
+	"tsvector_update_trigger":            protocol.Replication,
+	"tsvector_update_trigger_column":     protocol.Replication,
+}
 
 func (a *applier) createTrigger(s *sql.CreateTrigger) error {
 	r, err := a.resolve(s.Table)
@@ -129,7 +134,7 @@ func checkTriggerClauses(r *catalog.Relation, t catalog.TriggerType, s *sql.Crea
 func (a *applier) triggerFunction(name sql.Name) (types.OID, error) {
 	if bare := name[len(name)-1]; len(name) == 1 || name[0] == "pg_catalog" {
 		if own := builtin.FuncsByName(bare); len(own) > 0 && own[0].Ret == types.TriggerOID {
-			if !slices.Contains(builtinTriggers, bare) {
+			if a.needs(builtinTriggers[bare]); builtinTriggers[bare] == 0 {
 				return 0, notYet("the trigger function "+bare, "Use a generated column, or a function in PL/pgSQL.")
 			}
 			return own[0].OID, nil
@@ -253,17 +258,35 @@ func (a *applier) switchTriggers(r *catalog.Relation, c *sql.AlterCmd) error {
 	if _, ok := r.Trigger(c.Name); !ok && c.Name != "" {
 		return errNoTrigger(c.Name, r)
 	}
-	keyed := len(r.Referenced) > 0 || slices.ContainsFunc(r.Constraints, func(k catalog.Constraint) bool { return k.Kind == 'f' })
-	if keyed && c.Kind == "disable trigger all" {
-		a.notice("00000", "the foreign keys of table %q stay in force", r.Name).Hint = "SET session_replication_role = replica suspends them."
-	}
 	next := r.Clone()
+	if keys := foreignKeyOIDs(r); keys != nil && strings.HasSuffix(c.Kind, " all") {
+		if !a.user.Superuser {
+			return types.Errorf("42501", "permission denied: only a superuser can switch the foreign keys of table %q", r.Name)
+		}
+		if next.DisabledKeys = nil; state == 'D' {
+			a.needs(protocol.Replication)
+			next.DisabledKeys = keys
+		}
+	}
 	for i := range next.Triggers {
 		if t := &next.Triggers[i]; c.Name == "" || c.Name == t.Name {
 			t.Enabled = state
 		}
 	}
 	return a.storeTriggers(next)
+}
+
+// foreignKeyOIDs lists the foreign keys from and to a table.
+func foreignKeyOIDs(r *catalog.Relation) (keys []types.OID) {
+	for _, ref := range r.Referenced {
+		keys = append(keys, ref.Constraint)
+	}
+	for _, k := range r.Constraints {
+		if k.Kind == 'f' {
+			keys = append(keys, k.OID)
+		}
+	}
+	return keys
 }
 
 func (a *applier) triggerDependent(r *catalog.Relation, t catalog.Trigger) dependent {

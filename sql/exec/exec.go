@@ -89,6 +89,8 @@ type Env struct {
 	Log *KeyLog
 	// Routines runs functions and triggers in the client's session. Without it they may only compute.
 	Routines *plpgsql.Interpreter
+	// Writers is shared by the statements of a session; it may be nil.
+	Writers *Writers
 	// Nested is set for a statement whose functions or triggers may run others.
 	Nested *Nesting
 	// Follows says that the statement belongs to one that has just run.

@@ -16,6 +16,7 @@ type setFunc struct {
 	width   int       // columns wanted; 1 takes several as one record
 	typs    []types.Type
 	names   []string
+	packs   bool     // even a single column is wanted as a record
 	routine *invoker // of a user's function
 }
 
@@ -77,7 +78,7 @@ func (s *setFunc) one(v types.Value) iter.Seq2[types.Row, error] {
 
 // fit brings a row of the function to the wanted width.
 func (s *setFunc) fit(row types.Row) types.Row {
-	if s.width == 1 && len(row) > 1 {
+	if s.width == 1 && len(row) > 1 || s.packs {
 		return types.Row{types.RecordNamed(row, s.typs, s.names)}
 	}
 	return row
@@ -175,6 +176,7 @@ func (env *Env) openProjectSet(n *plan.ProjectSet) (Rows, error) {
 		if funcs[i], err = env.setFunc(f, 1); err != nil {
 			return nil, err
 		}
+		funcs[i].packs = len(funcs[i].typs) == 1 && funcs[i].routine == nil
 	}
 	in, err := env.open(n.Input)
 	if err != nil {

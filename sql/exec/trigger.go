@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/plpgsql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -177,8 +178,11 @@ func Fire(env *Env, t *plan.Trigger, firing *plpgsql.Firing) (types.Row, error) 
 }
 
 // fireBuiltin runs one of PostgreSQL's own trigger functions.
-func fireBuiltin(_ *Env, e *plpgsql.Firing) (types.Row, error) {
+func fireBuiltin(env *Env, e *plpgsql.Firing) (types.Row, error) {
 	name := builtin.FuncByOID(e.Trigger.Function).Name
+	if strings.HasPrefix(name, "tsvector_update_trigger") {
+		return updateTSVector(env, e, strings.HasSuffix(name, "_column"))
+	}
 	if t := e.Trigger.Type; !t.Has(catalog.TriggerRow) || !t.Has(catalog.TriggerBefore) || e.Event != catalog.TriggerUpdate {
 		return nil, types.Errorf("39P01", "%s: must be fired before each row of an update", name)
 	}
@@ -190,6 +194,49 @@ func fireBuiltin(_ *Env, e *plpgsql.Firing) (types.Row, error) {
 		return nil, nil
 	}
 	return e.New, nil
+}
+
+// updateTSVector is tsvector_update_trigger. Its arguments name the tsvector column, a configuration
+// or with byColumn the column that has one, and the text columns.
+func updateTSVector(env *Env, e *plpgsql.Firing, byColumn bool) (_ types.Row, err error) {
+	args := e.Trigger.Args
+	if e.New == nil || !e.Trigger.Type.Has(catalog.TriggerBefore) || len(args) < 3 {
+		return nil, types.Errorf("39P01", "tsvector_update_trigger must be fired before each inserted or updated row, with at least three arguments")
+	}
+	row := slices.Clone(e.New)
+	column := func(name string, allowed ...types.OID) *types.Value {
+		switch c, ok := e.Rel.Column(name); {
+		case err != nil:
+		case !ok:
+			err = types.Errorf("42703", "column %q does not exist", name)
+		case !slices.Contains(allowed, c.Type.OID):
+			err = types.Errorf("42804", "column %q is not of %s type", name, allowed[0].Name())
+		default:
+			return &row[c.Num-1]
+		}
+		return new(types.Value)
+	}
+	var config types.Value
+	switch {
+	case byColumn:
+		config = *column(args[1], types.RegconfigOID)
+	case strings.Contains(args[1], "."):
+		config, err = env.Builtin.Input(types.T(types.RegconfigOID), args[1])
+	default:
+		err = types.Errorf("22023", "text search configuration name %q must be schema-qualified", args[1])
+	}
+	vector := column(args[0], types.TSVectorOID)
+	var texts []string
+	for _, name := range args[2:] {
+		texts = append(texts, column(name, types.TextOID, types.VarcharOID, types.CITextOID).AsText())
+	}
+	if err == nil && config.IsNull() {
+		err = types.Errorf("22004", "configuration column %q must not be null", args[1])
+	}
+	if err == nil {
+		*vector, err = env.Builtin.TSVector(config, strings.Join(texts, " "))
+	}
+	return row, err
 }
 
 // lockFirst locks the rows that a statement is about to change, before it calls a routine for any

@@ -317,6 +317,9 @@ type writer struct {
 	strength  string // of the lock that lockFirst takes
 	single    bool   // each row is written before the next is looked at
 	merges    bool   // for MERGE, which may not change a row twice
+
+	overtaken map[string]int // see Writers: by key, the number of the change
+	depth     int            // in Writers.active
 }
 
 // openChange reads all source rows first, so that the statement never meets its own
@@ -351,6 +354,7 @@ func (env *Env) openChange(n plan.Node) (Rows, error) {
 		if err := closing(err, in); err != nil {
 			return nil, errors.Join(err, rows.Close())
 		}
+		defer env.Writers.enter(&w)()
 		err = eachBatch(ctx, rows.Batches(), func(batch []types.Row) error { return env.changeBatch(ctx, w, batch, out) })
 		return out.rows.Batches(), errors.Join(err, rows.Close())
 	}}, nil
@@ -448,6 +452,9 @@ func (env *Env) changeBatch(ctx context.Context, w writer, batch []types.Row, ou
 			changes, size, first = changes[:0], 0, i+1
 			continue
 		}
+		if err == nil {
+			err = w.checkUnchanged(row)
+		}
 		if err != nil {
 			return err
 		}
@@ -479,6 +486,7 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 			continue
 		}
 		env.run.affected++
+		env.Writers.changed(&w, row)
 		if err := w.watch.changed(changes[i].Old, changes[i].New); err != nil {
 			return err
 		}

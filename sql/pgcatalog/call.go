@@ -76,7 +76,7 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 	case "pg_column_is_updatable":
 		return one(types.Bool(updatable))
 	case "row_security_active":
-		return one(types.Bool(false))
+		return one(types.Bool(l.view.cat.RowSecurityApplies(l.view.cat.RoleOID(l.session.User()), r)))
 	case "pg_get_replica_identity_index":
 		if _, key := r.Identity(); key != nil {
 			return one(types.Int(int64(key.OID)))

@@ -50,7 +50,7 @@ func (v *View) statistics(emit func(fields)) {
 func (v *View) statsView(s Session, emit func(fields)) {
 	user := v.roleOID(s.User())
 	v.eachStatistic(func(r *catalog.Relation, c *catalog.Column, x *catalog.ColumnStatistics) {
-		if !v.mayRelation(user, r, "r", false) && !v.mayColumn(user, r, int(c.Num), "r", false) {
+		if v.cat.RowSecurityApplies(user, r) || !v.mayRelation(user, r, "r", false) && !v.mayColumn(user, r, int(c.Num), "r", false) {
 			return
 		}
 		f := fields{

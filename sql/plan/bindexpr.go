@@ -272,6 +272,11 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 	}
 	c, err := k.resolve(e.Parts)
 	c, err = columnOrVariable(k, e.Parts, c, err)
+	if c == nil && (err == nil || types.CodeOf(err) == "42703") {
+		if computed := computedColumn(k, e); computed != nil {
+			return computed, nil
+		}
+	}
 	if err == nil && c == nil {
 		err = k.noColumn(e.Parts)
 	}

@@ -190,6 +190,11 @@ func (k *block) finishCall(c *Call) (Expr, error) {
 	}
 	k.b.ofServer = k.b.ofServer || c.Fn.OfServer()
 	inFrom := k.clause == clauseFrom && k.setOK
+	if c.Fn.Name == "hstore" && c.Fn.Routine == nil {
+		if row, ok := c.Args[0].(*Row); ok { // a null row has its keys too
+			c.Args[0] = &Row{row.Fields, row.Names, row.Typ, row.Named, nil}
+		}
+	}
 	if len(c.Args) > 1 && c.Fn.Routine == nil && types.IsRow(c.Typ.OID) {
 		fields := rowFields(c.Args[0])
 		switch fn, ok := builtin.PopulateOf(c.Fn, fieldTypes(fields), inFrom); {
@@ -261,6 +266,13 @@ func (b *binder) onPath(qualified, bare string) bool {
 
 // OutColumns are the columns of a function that returns rows; nil for one value.
 func OutColumns(c *Call) []Col {
+	if r := RoutineOf(c.Fn); r != nil && len(r.Columns) > 0 && len(c.Fn.Columns) > 0 { // with their modifiers
+		cols := make([]Col, len(r.Columns))
+		for i, column := range r.Columns {
+			cols[i] = Col{Name: column.Name, Type: column.Type}
+		}
+		return cols
+	}
 	if len(c.Fn.Columns) < 2 && (len(c.Fn.Columns) == 0 || !types.IsRow(c.Typ.OID)) {
 		return nil
 	}

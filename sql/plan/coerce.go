@@ -37,7 +37,7 @@ func (k *block) explicit(x Expr, to types.Type) (Expr, error) { return k.coerce(
 // that there is none to name.
 func (k *block) assign(x Expr, to types.Type, column string) (Expr, error) {
 	out, err := k.coerce(x, to, 'a')
-	if err != nil && types.CodeOf(err) == "42846" && column != "" {
+	if err != nil && types.CodeOf(err) == "42846" && column != "" && !builtin.MixesRows(x.Type().OID, to.OID) {
 		return nil, types.Errorf("42804", "column %q is of type %s but expression is of type %s",
 			column, to.OID.Name(), x.Type().OID.Name()).
 			WithHint("You will need to rewrite or cast the expression.")

@@ -164,3 +164,30 @@ func attributeCall(name sql.Name, args []Expr) Expr {
 	}
 	return nil
 }
+
+// computedColumn binds table.name as name(table); nil if no user's function takes that row. A stored
+// text cannot use this notation, which has no place for the function's schema.
+func computedColumn(k *block, e *sql.ColumnRef) *scopeCol {
+	if len(e.Parts) != 2 || k.b.env.Defines {
+		return nil
+	}
+	x, err := routineCall(k, &sql.FuncCall{Name: e.Parts[1:], Args: []sql.Expr{&sql.ColumnRef{Parts: e.Parts[:1], Star: true, At: e.At}}, At: e.At})
+	if x == nil || err != nil {
+		return nil
+	}
+	return &scopeCol{name: e.Parts[1], expr: x}
+}
+
+// rowArguments reads the untyped literals that are passed for rows of tables.
+func rowArguments(k *block, call *builtin.Call, args []Expr) (err error) {
+	for i, p := range RoutineOf(call.Func).Passed() {
+		if call.Order != nil {
+			i = call.Order[i]
+		}
+		rel, ok := k.b.env.Catalog.ByOID(p.Row)
+		if ok && err == nil && i >= 0 && i < len(args) && args[i].Type().OID == types.UnknownOID && !types.IsUserDefined(p.Type.OID) {
+			args[i], err = asRow(k, args[i], rel.Composite(), types.IsArray(call.Args[i]))
+		}
+	}
+	return err
+}

@@ -21,6 +21,7 @@ func distribute(ctx context.Context, q *Query) (*Query, error) {
 	if err := cmp.Or(d.budget.err, d.err); err != nil {
 		return nil, err
 	}
+	markFusion(out.Root)
 	out.Framed = d.framed
 	out.direct, out.write = findDirect(&out), findPointWrite(&out)
 	return &out, nil

@@ -97,6 +97,9 @@ func (x *explainer) details(s *explained, n Node) {
 		s.add("Merge Key", x.printer(n.Fragment).keyList(n.MergeKeys))
 		text, _ := n.SQL()
 		s.add("Shard Query", text)
+		if n.Eager {
+			s.add("Runs", "beside the other searches")
+		}
 		if n.Each != nil {
 			text, _ = n.Each.Gather.SQL()
 			s.add("Query for Several Rows", text)

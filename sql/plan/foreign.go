@@ -125,7 +125,7 @@ func (k *block) watches(rel *catalog.Relation, w write) ([]*Watch, error) {
 	var out []*Watch
 	var err error
 	foreignKeys(k.b.env.Catalog, rel, func(key *ForeignKey, side Side) {
-		if err != nil || !w.concerns(key, side) || k.b.env.Replica && !key.Unique() {
+		if err != nil || !w.concerns(key, side) || k.b.env.Replica && !key.Unique() || slices.Contains(rel.DisabledKeys, key.OID) {
 			return
 		}
 		watch := &Watch{ForeignKey: key, Side: side}

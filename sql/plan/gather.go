@@ -32,6 +32,9 @@ type Gather struct {
 	// Dated tells that the last column of its rows is helios_written.
 	Dated   bool
 	Columns []Col
+	// Eager asks to send the fragment when the plan is opened instead of when its first row is
+	// wanted, so that it runs beside the statement's other searches.
+	Eager bool
 	// Each is set when the fragment reads the frame that it runs in, and shards can answer for
 	// several frames at once.
 	Each *Each

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -33,8 +34,20 @@ func Permitted(cat *catalog.Catalog, role types.OID, permissions []*Permission) 
 		if as := p.As; as != 0 && !p.granted(cat, as) || as == 0 && !p.granted(cat, role) {
 			return Denied(p.Rel)
 		}
+		if err := CheckRowSecurity(cat, cmp.Or(p.As, role), p.Rel); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// CheckRowSecurity refuses a role that row security restricts, as PostgreSQL does with row_security off.
+func CheckRowSecurity(cat *catalog.Catalog, role types.OID, rel *catalog.Relation) error {
+	if !cat.RowSecurityApplies(role, rel) {
+		return nil
+	}
+	return types.Errorf("42501", "query would be affected by row-level security policy for table %q", rel.Name).
+		WithHint("Policies are not supported. Use the table's owner or a role with BYPASSRLS, or disable row level security.")
 }
 
 // Denied is the error for a relation that the privileges do not reach.

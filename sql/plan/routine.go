@@ -23,6 +23,9 @@ func RoutineOf(fn *builtin.Func) *catalog.Routine {
 
 // overloadsOf returns the users' routines that a name can mean.
 func overloadsOf(b *binder, name sql.Name) []*catalog.Function {
+	if own := queryFunctions()[name[len(name)-1]]; own != nil && b.env.Catalog != nil && (len(name) == 1 || name[0] == "pg_catalog") {
+		return own
+	}
 	if b.env.Catalog == nil || len(name) == 1 && (b.env.Kept || b.env.Checked && len(b.inlining) == 0) { // stored texts and fragments qualify them
 		return nil
 	}
@@ -63,7 +66,7 @@ func candidates(k *block, name sql.Name, routines []*catalog.Function, args []Ex
 			case !fn.Supported():
 			case extension.Of(fn.OID) != "":
 				members = append(members, fn)
-			case len(name) == 1:
+			case len(name) == 1, name[0] == "pg_catalog":
 				own = append(own, fn)
 			}
 		}
@@ -159,6 +162,9 @@ func mayCall(b *binder, f *catalog.Function, procedure bool) error {
 
 // routineArgs puts the arguments into the order of the parameters, casts them and adds defaults.
 func routineArgs(k *block, call *builtin.Call, args []Expr) ([]Expr, error) {
+	if err := rowArguments(k, call, args); err != nil {
+		return nil, err
+	}
 	out, err := k.callArgs(call, args)
 	if err != nil {
 		return nil, err

@@ -239,6 +239,30 @@ func rewriteTextSearch(l *lifter, root Node) Node {
 	return (&statistician{l, map[string]Expr{}}).node(root)
 }
 
+// markFusion makes the top-k searches of a distributed plan run at the same time, if it has a few.
+// Each holds a connection to its shards until they have answered.
+func markFusion(root Node) {
+	const searchesMax = 4
+	var searches []*Gather
+	var visit func(Node)
+	visit = func(n Node) {
+		switch n := n.(type) {
+		case *Gather:
+			if (n.KNN != nil || n.Bound != nil && searchesText(n.Fragment)) && !ReadsOuter(n) {
+				searches = append(searches, n)
+			}
+		default:
+			for _, in := range n.Inputs() {
+				visit(in)
+			}
+		}
+	}
+	visit(root)
+	for _, g := range searches {
+		g.Eager = len(searches) > 1 && len(searches) <= searchesMax
+	}
+}
+
 // withConfig returns a call that depends on default_text_search_config with that configuration as
 // an argument. The router then sends its session's along, which shards do not know.
 func withConfig(e *Call) *Call {

@@ -1,0 +1,101 @@
+-- Composite types, and the row types of tables.
+CREATE TYPE mood AS ENUM ('low', 'high');
+CREATE TYPE spot AS (x int, y numeric(4,1));
+CREATE TYPE address AS (street varchar(8), at spot, tags text[], feel mood);
+CREATE TABLE house (id int PRIMARY KEY, home address, at spot DEFAULT ROW(0, 0), route spot[], CHECK ((at).x < 100));
+INSERT INTO house VALUES (1, ROW('Elm "x"', ROW(1, 2.25), '{a,"b c"}', 'low'), (3, 4), ARRAY[ROW(1, 1), ROW(2, 2)]::spot[]);
+INSERT INTO house VALUES (2, '("a,b","(5,)",{},high)', '(,)', '{"(7,8)",NULL}'), (3, NULL, NULL, NULL), (4, ROW('', NULL, NULL, NULL), ROW(3, NULL), '{}');
+INSERT INTO house (id, home.street, home.at.x, route[2].y) VALUES (5, 'Oak', 9, 1);
+INSERT INTO house (id, at) SELECT i, ROW(i, i)::spot FROM generate_series(6, 9) i;
+SELECT * FROM house ORDER BY id;
+SELECT id, (home).street, (home).at.y, (home).tags[2], route[1].x, x(at), (at).* FROM house ORDER BY id;
+SELECT id, at IS NULL, at IS NOT NULL, at IS DISTINCT FROM NULL FROM house ORDER BY id;
+SELECT at, count(*) FROM house GROUP BY at ORDER BY at DESC;
+SELECT (at).x, count(*) FROM house GROUP BY 1 ORDER BY 1;
+SELECT pg_typeof(home), pg_typeof(route), to_jsonb(home), to_json(route), home::text FROM house WHERE id = 1;
+SELECT array_agg(at ORDER BY id), count(DISTINCT at) FROM house;
+SELECT id, r.* FROM house, unnest(route) r ORDER BY 1, 2, 3;
+SELECT (unnest(route)).x FROM house WHERE id = 1;
+SELECT coalesce(at, ROW(1, 1)::spot), route || ROW(0, 0)::spot FROM house WHERE id < 4 ORDER BY id;
+INSERT INTO house (id, at) VALUES (10, ROW(100, 1));
+INSERT INTO house (id, at) VALUES (10, ROW(1, 2, 3));
+INSERT INTO house (id, at) VALUES (10, ROW(1, 12345));
+INSERT INTO house (id, home) VALUES (10, ROW('much too long', NULL, NULL, NULL));
+SELECT '(1)'::spot;
+SELECT '(1,2,3)'::spot;
+SELECT '(1,2) x'::spot;
+SELECT '(1,"2'::spot;
+SELECT (at).z FROM house;
+UPDATE house SET at.z = 1;
+UPDATE house SET at.x = (at).x + 10, at.y = 0.55, home.tags[1] = 'z', route[1].x = 0 WHERE id IN (1, 3) RETURNING *;
+CREATE UNIQUE INDEX ON house (at);
+CREATE INDEX ON house (((home).street));
+INSERT INTO house (id, at) VALUES (11, (6, 6));
+INSERT INTO house (id, at) VALUES (11, (6, 6)) ON CONFLICT (at) DO UPDATE SET home.feel = 'high' RETURNING *;
+SET enable_seqscan = off;
+SELECT id FROM house WHERE at = ROW(7, 7)::spot OR (home).street = 'Oak';
+SELECT at FROM house WHERE at > '(3,)'::spot ORDER BY at;
+SELECT id FROM house WHERE at IS NULL;
+SELECT id FROM house WHERE at = ANY (ARRAY['(6,6)', '(8,8)']::spot[]);
+SELECT id FROM house WHERE at IN (SELECT at FROM house WHERE id < 5);
+RESET enable_seqscan;
+--@ params (6,6)
+SELECT id FROM house WHERE at = $1::spot;
+--@ binary
+SELECT at FROM house WHERE id < 5 ORDER BY id;
+CREATE TABLE keyed (at spot PRIMARY KEY, n int);
+COPY keyed FROM STDIN;
+(6,6)	1
+(7,7.04)	2
+(,)	3
+\.
+SELECT n, id FROM keyed JOIN house USING (at) ORDER BY n;
+SELECT n FROM keyed WHERE at = ROW(7, 7)::spot;
+ALTER TABLE keyed ADD COLUMN home address DEFAULT '(new,"(1,1)",,low)';
+CREATE VIEW streets AS SELECT at, (home).street FROM keyed;
+SELECT * FROM streets;
+SELECT * FROM jsonb_populate_record(NULL::address, '{"street": "s", "at": {"x": 1}, "feel": "low"}');
+SELECT jsonb_populate_recordset(NULL::spot, '[{"x": 1}, {"y": 2}]');
+SELECT column_name, data_type, udt_name FROM information_schema.columns WHERE table_name = 'house' AND table_schema = current_schema ORDER BY 1;
+CREATE FUNCTION moved(a address, by int) RETURNS address LANGUAGE plpgsql IMMUTABLE AS $$ BEGIN a.at.x := (a.at).x + by; a.tags[2:3] := '{p,q}'; RETURN a; END $$;
+SELECT moved(home, id), (moved(home, 1)).at FROM house WHERE id < 3 ORDER BY id;
+CREATE FUNCTION line(n int) RETURNS spot[] LANGUAGE plpgsql AS $$ DECLARE r spot[]; s spot; BEGIN s := '(0,0)'; FOR i IN 1..n LOOP r[i].x := i; r[i].y := 1; END LOOP; RETURN r || s; END $$;
+SELECT * FROM unnest(line(2));
+CREATE FUNCTION spots() RETURNS SETOF spot LANGUAGE sql STABLE AS 'SELECT at FROM keyed';
+SELECT s, s.x FROM spots() s;
+CREATE FUNCTION nudge() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.at.y := 9; RETURN NEW; END $$;
+CREATE TRIGGER nudge BEFORE INSERT ON keyed FOR EACH ROW EXECUTE FUNCTION nudge();
+INSERT INTO keyed VALUES ((1, 1), 4) RETURNING at;
+DROP TYPE spot;
+DROP TYPE mood;
+ALTER TYPE spot ALTER ATTRIBUTE x TYPE bigint;
+--@ differs: the attributes of a type are fixed while a column has it
+ALTER TYPE address RENAME ATTRIBUTE feel TO felt;
+ALTER TYPE spot RENAME TO position2;
+INSERT INTO house (id) VALUES (12) ON CONFLICT DO NOTHING;
+SELECT pg_typeof(at), at FROM house WHERE at = '(6,6)'::position2;
+CREATE TYPE pair AS (a int);
+CREATE FUNCTION same(p pair) RETURNS pair LANGUAGE plpgsql AS 'BEGIN RETURN p; END';
+SELECT * FROM unnest(ARRAY[same(ROW(1))]);
+SELECT jsonb_populate_recordset(NULL::pair, '[{"a": 1}]');
+BEGIN;
+ALTER TYPE pair ADD ATTRIBUTE lost text;
+SELECT same(ROW(1, 'x'));
+ROLLBACK;
+ALTER TYPE pair ADD ATTRIBUTE b text, ADD ATTRIBUTE c int, DROP ATTRIBUTE a;
+ALTER TYPE pair RENAME ATTRIBUTE c TO d;
+ALTER TYPE pair ALTER ATTRIBUTE d TYPE date;
+ALTER TYPE pair ADD ATTRIBUTE self pair;
+SELECT * FROM same(ROW('x', '2020-01-02'));
+ALTER TABLE keyed ADD COLUMN p pair;
+DROP TYPE pair CASCADE;
+SELECT * FROM keyed WHERE n = 1;
+-- Rows of tables.
+CREATE TABLE item (id int PRIMARY KEY, name text);
+INSERT INTO item SELECT * FROM unnest('{"(1,a)","(2,b)"}'::item[]);
+SELECT ('(3,c)'::item).name, (i::item).id, array_agg(i) OVER (ORDER BY id)::text, ARRAY[ROW(1, 'a b')]::text FROM item i ORDER BY 2;
+CREATE FUNCTION names(list item[]) RETURNS text LANGUAGE plpgsql AS $$ DECLARE more item[] := '{}'; BEGIN more[1].name := 'z'; RETURN list[1].id || (SELECT string_agg(name, '') FROM unnest(list)) || more[1].name; END $$;
+SELECT names(array_agg(item ORDER BY id)) FROM item;
+CREATE FUNCTION label(item) RETURNS text LANGUAGE sql AS $$ SELECT $1.id || $1.name $$;
+SELECT label(i), i.label FROM item i;
+SELECT label('(5,e)'), names('{"(6,f)"}');

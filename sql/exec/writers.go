@@ -1,0 +1,77 @@
+package exec
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// Writers tracks a session's UPDATE and DELETE statements while their BEFORE triggers run. Each has
+// read its rows already, so it would overwrite what the triggers' statements do to them.
+type Writers struct {
+	active  []*writer
+	changes int // made by nested statements so far
+}
+
+// Mark returns the point to which Undo goes back.
+func (ws *Writers) Mark() int { return ws.changes }
+
+// Undo forgets the changes since a mark, which have been rolled back.
+func (ws *Writers) Undo(mark int) {
+	if ws.changes == mark {
+		return
+	}
+	for _, w := range ws.active {
+		maps.DeleteFunc(w.overtaken, func(_ string, number int) bool { return number > mark })
+	}
+}
+
+// enter tracks a statement until leave is called, if its triggers may run others.
+func (ws *Writers) enter(w *writer) (leave func()) {
+	if ws == nil || !w.single || w.table.Kind != catalog.KindTable {
+		return func() {}
+	}
+	w.overtaken, w.depth = map[string]int{}, len(ws.active)
+	ws.active = append(ws.active, w)
+	return func() { ws.active = slices.Delete(ws.active, w.depth, len(ws.active)) }
+}
+
+// changed reports a row that w has changed to the statements around it.
+func (ws *Writers) changed(w *writer, old types.Row) {
+	if ws == nil {
+		return
+	}
+	around := ws.active
+	if w.overtaken != nil {
+		around = around[:w.depth]
+	}
+	for _, outer := range around {
+		if outer.table.OID != w.table.OID {
+			continue
+		}
+		if key := w.keyOf(old); outer.overtaken[key] == 0 {
+			ws.changes++
+			outer.overtaken[key] = ws.changes
+		}
+	}
+}
+
+func (w *writer) keyOf(row types.Row) string {
+	var key []byte
+	for _, i := range plan.KeyPositions(w.table) {
+		key = types.AppendKey(key, row[i], false, false)
+	}
+	return string(key)
+}
+
+// checkUnchanged refuses to write a row that a trigger's statement has changed.
+func (w *writer) checkUnchanged(row types.Row) error {
+	if len(w.overtaken) == 0 || w.overtaken[w.keyOf(row)] == 0 {
+		return nil
+	}
+	return types.Errorf("27000", "tuple to be changed was already modified by an operation triggered by the current command").
+		WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
+}
