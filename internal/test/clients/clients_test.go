@@ -45,6 +45,7 @@ var clients = []client{
 	{name: "libpq", needs: "Go", program: golang},
 	{name: "gorm", needs: "Go", program: golang},
 	{name: "pgvector", needs: "Go", program: golang, vectors: true},
+	{name: "langchain", needs: "Go", program: golang, vectors: true},
 }
 
 // built is the folder of binaries that serve several clients.

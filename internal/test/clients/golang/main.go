@@ -1,7 +1,7 @@
-// Command golang is one day with each of four Go clients: pgx, lib/pq, GORM and pgvector-go.
+// Command golang is one day with each of five Go clients: pgx, lib/pq, GORM, pgvector-go and langchaingo.
 // It prints what it sees; internal/test/clients compares that with what PostgreSQL shows.
 //
-//	golang pgx|libpq|gorm|pgvector URL core|vector
+//	golang pgx|libpq|gorm|pgvector|langchain URL core|vector
 package main
 
 import (
@@ -30,13 +30,13 @@ type part struct {
 
 func main() {
 	if len(os.Args) != 4 {
-		fmt.Fprintln(os.Stderr, "usage: golang pgx|libpq|gorm|pgvector URL core|vector")
+		fmt.Fprintln(os.Stderr, "usage: golang pgx|libpq|gorm|pgvector|langchain URL core|vector")
 		os.Exit(2)
 	}
 	time.Local = time.UTC
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	days := map[string]func(context.Context, string) (core []part, vector part){"pgx": pgxDay, "libpq": libpqDay, "gorm": gormDay, "pgvector": pgvectorDay}
+	days := map[string]func(context.Context, string) (core []part, vector part){"pgx": pgxDay, "libpq": libpqDay, "gorm": gormDay, "pgvector": pgvectorDay, "langchain": langchainDay}
 	core, vector := days[os.Args[1]](ctx, os.Args[2])
 	if os.Args[3] == "vector" {
 		vector.run()
