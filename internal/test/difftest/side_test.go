@@ -279,7 +279,7 @@ func typeName(oid uint32) string {
 	if t, ok := typeMap.TypeForOID(oid); ok {
 		return t.Name
 	}
-	if oid >= 16384 {
+	if oid >= 14000 { // also the types of extensions, whose OIDs differ between servers
 		return "user"
 	}
 	return fmt.Sprint(oid)
