@@ -43,7 +43,7 @@ var layers = map[string]layer{
 	"internal/trigram":  {-1, nil},
 	"internal/tsearch":  {0, []string{"internal/trigram", "types"}},
 	"internal/inverted": {1, []string{"internal/trigram", "internal/tsearch", "types"}},
-	"internal/postings": {6, []string{"internal/inverted", "internal/tablecodec", "internal/tsearch", "sql/exec", "sql/plan", "txn", "types"}},
+	"internal/postings": {6, []string{"internal/inverted", "internal/tablecodec", "internal/tsearch", "sql/exec", "sql/plan", "storage", "txn", "types"}},
 
 	"sql":         {1, []string{"types"}},
 	"sql/builtin": {1, []string{"internal/pgcrypto", "internal/trigram", "internal/tsearch", "distance", "types"}},

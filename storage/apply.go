@@ -89,6 +89,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		visible = max(visible, eff.time)
 	}
 	size := b.Len()
+	s.lists.note(b)
 	if err := s.commitAt(b, encodeApplied(pos, visible)); err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type Store struct {
 	flushes  *flushes
 	vacant   vacancies
 	gathered gathered
+	lists    listCache
 
 	visible atomic.Uint64
 	horizon atomic.Uint64
@@ -129,6 +130,7 @@ func Open(opts Options) (*Store, error) {
 		return nil, fmt.Errorf("open store %s: %w", opts.Dir, err)
 	}
 	s := &Store{db: db, fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: flushes}
+	s.lists.budget = int(opts.CacheBytes / listCacheShare)
 	s.users.count.Store(1)
 	s.open.snapshots = make(map[hlc.Timestamp]int)
 	if err := s.load(); err != nil {

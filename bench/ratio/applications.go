@@ -32,7 +32,7 @@ func applications() (list []*item) {
 		name, operator string
 		terms          int
 	}{{"one", "", 1}, {"all", " & ", 2}, {"any", " | ", 3}} {
-		w := workload{statement: fmt.Sprintf(keyword, "ts_rank"), batch: 20, args: func(r *rand.Rand) []string {
+		w := workload{statement: fmt.Sprintf(keyword, "ts_rank"), batch: 100, args: func(r *rand.Rand) []string {
 			return []string{keywords(r, kind.terms, kind.operator)}
 		}}
 		add("app-keyword/rank=ts_rank/words="+kind.name, "shard", 1, documents, w)

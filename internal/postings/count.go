@@ -29,6 +29,7 @@ type Counter struct {
 type count struct {
 	rows, length int64
 	expires      time.Time
+	list         uint64 // the ID of the list in memory that was counted, if any
 }
 
 const (
@@ -72,11 +73,29 @@ func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units 
 	}
 	name, start := string(tablecodec.TermBound(key.Index.OID, key.Number, q.End)), time.Now()
 	shared := r.view.Tx == nil || r.view.Tx.Writes() == 0
-	if cached := c.get(name, units); shared && start.Before(cached.expires) {
+	cached := c.get(name, units)
+	if shared && start.Before(cached.expires) {
 		return cached
 	}
+	each := func(f func(row, payload []byte) bool) bool { return r.eachOf(key, q, f) }
+	if !term.Prefix {
+		prefix := tablecodec.TermPrefix(key.Index.OID, key.Number, term.Word)
+		switch list := r.cached(prefix); {
+		case list == nil:
+			defer func() { r.view.Snapshot.Scanned(prefix, int(n.rows)) }()
+		case list.ID() == cached.list:
+			return cached
+		default:
+			n.list, each = list.ID(), func(f func(row, payload []byte) bool) bool {
+				for i := range list.Len() {
+					f(list.Row(i))
+				}
+				return true
+			}
+		}
+	}
 	unit, owned := int64(-1), false
-	complete := r.eachOf(key, q, func(row, payload []byte) bool {
+	complete := each(func(row, payload []byte) bool {
 		if len(row) >= 4 && int64(binary.BigEndian.Uint32(row)) != unit {
 			unit = int64(binary.BigEndian.Uint32(row))
 			_, owned = slices.BinarySearch(units, uint32(unit))
@@ -94,6 +113,8 @@ func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units 
 	}
 	if shared && r.err == nil && n.rows > exactRowsMax {
 		n.expires = time.Now().Add(min(restFactor*time.Since(start), reuseMax))
+	}
+	if n.list != 0 || !n.expires.IsZero() {
 		c.put(name, units, n)
 	}
 	return n

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 )
 
@@ -19,7 +20,10 @@ type cursor interface {
 type termCursor struct {
 	r       *Reader
 	prefix  []byte
+	list    *storage.List // the postings, if they are in memory
+	next    int           // in list: the position of row
 	it      *txn.Iterator
+	read    int // postings from it
 	row     []byte
 	payload []byte
 	done    bool
@@ -30,6 +34,9 @@ type termCursor struct {
 const stepsBeforeSeek = 12
 
 func (c *termCursor) seek(target []byte) []byte {
+	if c.list != nil {
+		return c.moveTo(c.list.Search(c.next, target))
+	}
 	for steps := 0; !c.done && (c.row == nil || bytes.Compare(c.row, target) < 0); steps++ {
 		if c.it == nil {
 			c.it = c.r.scan(slices.Concat(c.prefix, target), tablecodec.PrefixEnd(c.prefix))
@@ -40,23 +47,54 @@ func (c *termCursor) seek(target []byte) []byte {
 			c.row = nil
 		} else {
 			entry := c.it.Row()
+			c.read++
 			c.row, c.payload = entry.Key[len(c.prefix):], entry.Value
 		}
 	}
 	return c.row
 }
 
+func (c *termCursor) moveTo(i int) []byte {
+	if c.next, c.row = i, nil; i < c.list.Len() {
+		c.row, c.payload = c.list.Row(i)
+	}
+	return c.row
+}
+
 // at reports whether a row has the term.
-func (c *termCursor) at(row []byte) bool { return bytes.Equal(c.seek(row), row) }
+func (c *termCursor) at(row []byte) bool {
+	if order := bytes.Compare(c.row, row); order >= 0 {
+		return order == 0
+	}
+	return bytes.Equal(c.seek(row), row)
+}
 
 // intersection has the rows that all of its cursors have.
 type intersection struct {
 	cursors []cursor
 	row     []byte
+	lists   []*termCursor // those of cursors that are in memory, the shortest first
+}
+
+func newIntersection(cursors []cursor) *intersection {
+	c := &intersection{cursors: cursors}
+	for _, each := range cursors {
+		if term, ok := each.(*termCursor); ok && term.list != nil {
+			c.lists = append(c.lists, term)
+		}
+	}
+	slices.SortFunc(c.lists, func(a, b *termCursor) int { return a.list.Len() - b.list.Len() })
+	return c
 }
 
 func (c *intersection) seek(target []byte) []byte {
 	c.row = append(c.row[:0], target...)
+	if len(c.lists) > 1 {
+		a, b := c.lists[0], c.lists[1]
+		i, j := a.list.SkipDisjoint(a.list.Search(a.next, target), b.list, b.next)
+		a.moveTo(i)
+		b.moveTo(j)
+	}
 	for i, agreed := 0, 0; agreed < len(c.cursors); i = (i + 1) % len(c.cursors) {
 		row := c.cursors[i].seek(c.row)
 		if row == nil {
@@ -129,7 +167,7 @@ func combine(n int, cursors []cursor) cursor {
 	case len(cursors) == 1:
 		return cursors[0]
 	case n == len(cursors):
-		return &intersection{cursors: cursors}
+		return newIntersection(cursors)
 	}
 	return &quorum{cursors: cursors, least: n}
 }

@@ -68,7 +68,7 @@ func (r *Reader) ranked(rank *plan.Ranking) cursor {
 	if rank.Key.Kind == inverted.Sparse {
 		c = r.sparseRanking(rank, b, values[1].AsSparse())
 	} else {
-		c = r.textRanking(rank, b, values[1], values[2:])
+		c = r.shortlisted(b, func(b *best) cursor { return r.textRanking(rank, b, values[1], values[2:]) })
 	}
 	if c != nil {
 		r.best = b
@@ -184,7 +184,7 @@ func (t *textRanking) byPositions(rank *plan.Ranking, q *tsearch.Query, query ty
 	}
 	args = slices.Insert(slices.Clone(args), at, types.Null, query)
 	var vector types.TSVectorBuilder
-	return func(row []byte) float64 {
+	compute := func(row []byte) float64 {
 		for i, c := range t.terms {
 			if c.at(row) {
 				_, positions := inverted.TextPayload(c.payload)
@@ -197,5 +197,24 @@ func (t *textRanking) byPositions(rank *plan.Ranking, q *tsearch.Query, query ty
 			return math.NaN() // the sort reports the error, if the row passes the filter
 		}
 		return score.AsFloat()
+	}
+	// Most candidates have one occurrence of one term. Their score depends only on its weight.
+	known := make([][len(tsearch.DefaultWeights)]float64, len(q.Terms))
+	return func(row []byte) float64 {
+		var score *float64
+		for i, c := range t.terms {
+			if !c.at(row) {
+				continue
+			}
+			_, positions := inverted.TextPayload(c.payload)
+			if score != nil || positions.Len() != 1 {
+				return compute(row)
+			}
+			score = &known[i][positions.At(0).Weight()]
+		}
+		if *score == 0 {
+			*score = compute(row)
+		}
+		return *score
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -32,7 +33,7 @@ type Reader struct {
 	key    []byte
 
 	iterators []*txn.Iterator
-	terms     int   // term cursors made
+	terms     []*termCursor
 	held      int64 // bytes of lists that are charged to the statement
 	steps     int
 	err       error
@@ -84,7 +85,10 @@ func (r *Reader) Close() error {
 	for _, it := range r.iterators {
 		err = cmp.Or(it.Close(), err)
 	}
-	r.iterators, r.held = nil, 0
+	for _, c := range r.terms {
+		r.view.Snapshot.Scanned(c.prefix, c.read)
+	}
+	r.iterators, r.terms, r.held = nil, nil, 0
 	return err
 }
 
@@ -129,8 +133,17 @@ func (r *Reader) value(e plan.Expr) (v types.Value, ok bool) {
 }
 
 func (r *Reader) term(key plan.TermKey, term string) *termCursor {
-	r.terms++
-	return &termCursor{r: r, prefix: tablecodec.TermPrefix(key.Index.OID, key.Number, term)}
+	c := &termCursor{r: r, prefix: tablecodec.TermPrefix(key.Index.OID, key.Number, term)}
+	c.list, r.terms = r.cached(c.prefix), append(r.terms, c)
+	return c
+}
+
+// cached returns the postings of a term from the store's memory, which lacks a transaction's own writes.
+func (r *Reader) cached(prefix []byte) *storage.List {
+	if r.view.Tx != nil && r.view.Tx.Writes() > 0 {
+		return nil
+	}
+	return r.view.Snapshot.List(prefix)
 }
 
 // The limits of a reader. Beyond them it ignores a condition, which the filter checks anyway.
@@ -191,7 +204,7 @@ func (r *Reader) termsOf(c *plan.TermCond) inverted.Query {
 
 // query returns the cursor for a query on one key, or nil for all rows.
 func (r *Reader) query(key plan.TermKey, q inverted.Query, limit int) cursor {
-	switch crowded := r.terms+max(1, len(q.Args)) > termsMax; {
+	switch crowded := len(r.terms)+max(1, len(q.Args)) > termsMax; {
 	case q.Op == inverted.OpAll:
 		return nil
 	case q.Op == inverted.OpRange, crowded && q.Least < len(q.Args):

@@ -1,0 +1,107 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"sync/atomic"
+)
+
+// List is an immutable copy of the rows under a key prefix, in key order. Its keys omit the prefix.
+type List struct {
+	id    uint64
+	heads []uint64 // the first eight bytes of each key, which decide most comparisons
+	ends  []uint32 // in data: 0, then the end of each key and of its value
+	data  []byte
+}
+
+var listIDs atomic.Uint64
+
+func newList(rows, bytes int) *List {
+	return &List{listIDs.Add(1), make([]uint64, 0, rows), make([]uint32, 1, 2*rows+1), make([]byte, 0, bytes)}
+}
+
+// ID differs between any two lists, so it can key what is derived from one.
+func (l *List) ID() uint64 { return l.id }
+
+// Len returns the number of rows.
+func (l *List) Len() int { return len(l.heads) }
+
+// Row returns row i; read only.
+func (l *List) Row(i int) (key, value []byte) {
+	e := l.ends[2*i : 2*i+3]
+	return l.data[e[0]:e[1]:e[1]], l.data[e[1]:e[2]:e[2]]
+}
+
+// Search returns the first row, at or after from, whose key is not less than target, or Len.
+func (l *List) Search(from int, target []byte) int {
+	head := headOf(target)
+	below := func(i int) bool {
+		if l.heads[i] != head {
+			return l.heads[i] < head
+		}
+		key, _ := l.Row(i)
+		return bytes.Compare(key, target) < 0
+	}
+	end := from
+	for step := 1; end < len(l.heads) && below(end); step *= 2 {
+		from, end = end+1, min(end+step, len(l.heads))
+	}
+	for from < end {
+		if mid := (from + end) / 2; below(mid) {
+			from = mid + 1
+		} else {
+			end = mid
+		}
+	}
+	return from
+}
+
+// SkipDisjoint advances position i of l and position j of other over keys that only one of the lists
+// has. It stops at the end of either, or where their keys may be equal.
+func (l *List) SkipDisjoint(i int, other *List, j int) (int, int) {
+	a, b := l.heads, other.heads
+	for i < len(a) && j < len(b) && a[i] != b[j] {
+		if a[i] < b[j] {
+			i = skipBelow(a, i+1, b[j])
+		} else {
+			j = skipBelow(b, j+1, a[i])
+		}
+	}
+	return i, j
+}
+
+func skipBelow(heads []uint64, i int, head uint64) int {
+	const stride = 16
+	for i+stride < len(heads) && heads[i+stride] < head {
+		i += stride
+	}
+	for i < len(heads) && heads[i] < head {
+		i++
+	}
+	return i
+}
+
+func headOf(key []byte) uint64 {
+	if len(key) >= 8 {
+		return binary.BigEndian.Uint64(key)
+	}
+	var padded [8]byte
+	copy(padded[:], key)
+	return binary.BigEndian.Uint64(padded[:])
+}
+
+func (l *List) add(key, value []byte) {
+	l.data = append(append(l.data, key...), value...)
+	l.heads, l.ends = append(l.heads, headOf(key)), append(l.ends, uint32(len(l.data)-len(value)), uint32(len(l.data)))
+}
+
+// addRange adds the rows of another list from lo to before hi.
+func (l *List) addRange(from *List, lo, hi int) {
+	shift := uint32(len(l.data)) - from.ends[2*lo] // may wrap around
+	for _, end := range from.ends[2*lo+1 : 2*hi+1] {
+		l.ends = append(l.ends, end+shift)
+	}
+	l.heads, l.data = append(l.heads, from.heads[lo:hi]...), append(l.data, from.data[from.ends[2*lo]:from.ends[2*hi]]...)
+}
+
+func (l *List) bytes() int { return 8*cap(l.heads) + 4*cap(l.ends) + cap(l.data) }
