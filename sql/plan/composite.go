@@ -114,7 +114,9 @@ func elementFields(x Expr) []Col {
 	}
 	switch x := x.(type) {
 	case *ArrayExpr:
-		return fieldsOfAll(x.Elems)
+		if !slices.ContainsFunc(x.Elems, func(e Expr) bool { row, ok := e.(*Row); return ok && !row.Named }) {
+			return fieldsOfAll(x.Elems)
+		}
 	case *Subscript:
 		return elementFields(x.Arg)
 	case *Call:

@@ -44,6 +44,9 @@ func (k *block) fromFunction(t *sql.FuncTable) (Node, *scope, error) {
 	}
 	sc := tableScope(scan.Alias, nil, scan.Columns)
 	sc.tables[0].scalar = value && !t.Ordinality
+	if oid := scan.Funcs[0].Type().OID; types.IsComposite(oid) && len(scan.Funcs) == 1 && !t.Ordinality {
+		sc.tables[0].rowType = oid
+	}
 	alias := t.Alias
 	if alias != nil && scalar && len(alias.Columns) == 0 && len(t.Columns) == 0 {
 		// A scalar function's column is called like its alias.

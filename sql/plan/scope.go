@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
@@ -19,14 +20,15 @@ type scope struct {
 
 // scopeTable is one item of FROM under its name.
 type scopeTable struct {
-	name   string
-	schema string // of a table named without alias
-	rel    *catalog.Relation
-	cols   []scopeCol
-	later  []scopeCol          // columns that a view does not know: of its whole row alone
-	system map[string]scopeCol // tableoid, helios_slot
-	key    []int               // row columns of the primary key, for functional dependency
-	scalar bool                // a function of one column: its name means the value
+	rowType types.OID // of a function that returns a composite type; else 0
+	name    string
+	schema  string // of a table named without alias
+	rel     *catalog.Relation
+	cols    []scopeCol
+	later   []scopeCol          // columns that a view does not know: of its whole row alone
+	system  map[string]scopeCol // tableoid, helios_slot
+	key     []int               // row columns of the primary key, for functional dependency
+	scalar  bool                // a function of one column: its name means the value
 	// locked says that a subquery or view locks its rows itself, nullable that an outer join
 	// may put NULLs in the place of the row.
 	locked, nullable bool
@@ -151,7 +153,7 @@ func (t *scopeTable) wholeRow() Expr {
 	if t.scalar {
 		return t.cols[0].expr
 	}
-	row := &Row{Typ: types.T(types.RecordOID), Named: true, Present: t.present}
+	row := &Row{Typ: types.T(cmp.Or(t.rowType, types.RecordOID)), Named: true, Present: t.present}
 	for _, c := range t.rowCols() {
 		row.Fields = append(row.Fields, c.expr)
 		row.Names = append(row.Names, c.name)
