@@ -80,7 +80,7 @@ var layers = map[string]layer{
 
 	"sql/exec":      {4, []string{"internal/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
 	"sql/ddl":       {4, []string{"internal/catalogcopy", "internal/plpgsql", "sql/builtin", "internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog": {4, []string{"internal/plpgsql", "internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/plpgsql", "internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
@@ -135,6 +135,9 @@ var layers = map[string]layer{
 	"internal/schemacopy": {4, []string{"internal/conninfo", "internal/pgclient", "internal/portable", "sql", "sql/catalog"}},
 	"internal/applier":    {5, []string{"internal/history", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "types"}},
 	"logical":             {6, []string{"internal/applier", "internal/pgclient", "internal/schemacopy", "sql"}},
+
+	"internal/migrate":      {6, []string{"internal/applier", "internal/conninfo", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql"}},
+	"internal/subscription": {7, []string{"internal/applier", "internal/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "types"}},
 
 	"internal/objstore": {0, nil},
 	"backup": {8, []string{

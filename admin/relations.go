@@ -60,6 +60,14 @@ var views = []view{
 		active boolean, active_pid integer, xmin xid, catalog_xmin xid, restart_lsn pg_lsn, confirmed_flush_lsn pg_lsn,
 		wal_status text, safe_wal_size bigint, two_phase boolean`},
 
+	// Package subscription provides the rows of these.
+	{16407, 0, "pg_subscription_rel", `srsubid oid, srrelid oid, srsubstate "char", srsublsn pg_lsn`},
+	{16408, 0, "pg_stat_subscription", `subid oid, subname name, pid integer, relid oid, received_lsn pg_lsn,
+		last_msg_send_time timestamptz, last_msg_receipt_time timestamptz, latest_end_lsn pg_lsn, latest_end_time timestamptz`},
+	{16409, 0, "pg_stat_subscription_stats", `subid oid, subname name, apply_error_count bigint, sync_error_count bigint, stats_reset timestamptz`},
+	{16437, 16477, "subscriptions", `name text, state text, tables integer, tables_copied integer, transactions bigint, lsn pg_lsn,
+		lag_ms bigint, last_error text`},
+
 	{16411, 16451, clusterNodes, `node_id text, shard integer, role text, sync_mode text, state text, sql_address text,
 		native_address text, http_address text, term bigint, current_lsn bigint, flush_lsn bigint, apply_lsn bigint,
 		lag_bytes bigint, lag_ms bigint, is_leader boolean, published boolean, uptime_seconds bigint`},

@@ -44,7 +44,7 @@ func TestRelations(t *testing.T) {
 		for _, c := range rel.Columns {
 			if strings.HasSuffix(c.Name, "_lsn") || strings.HasPrefix(c.Name, "lag_") {
 				want := types.Int8OID
-				if rel.Name == "pg_replication_slots" { // PostgreSQL's own
+				if rel.Name == "pg_replication_slots" || rel.Name == "pg_stat_subscription" { // PostgreSQL's own
 					want = types.PGLSNOID
 				}
 				if got := c.Type.OID; got != want {

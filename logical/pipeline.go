@@ -112,7 +112,7 @@ func (p Pipeline) Start(ctx context.Context) (*Running, error) {
 		return nil, err
 	}
 	a := &applier.Applier{
-		Source: l.source, Destination: l.destination, Name: l.store.Name, Publications: []string{slot},
+		Source: l.source, Destination: l.destination, Name: l.store.Name, Slot: slot, Publications: []string{slot},
 		FollowSchema: true, Overwrite: p.Overwrite, Skip: skip, Snapshot: snapshot, Notice: l.Notice,
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -197,12 +197,12 @@ func (p *plan) create(ctx context.Context, slot, publication string) (*pgclient.
 			if err := p.store.Define(ctx, schema, p.Notice); err != nil {
 				return fmt.Errorf("destination: %w", err)
 			}
+			var names []pgclient.Name
 			for _, t := range p.tables {
-				if err := p.store.AddTable(ctx, t.Name, true); err != nil {
-					return err
-				}
+				names = append(names, t.Name)
 			}
-			return cmp.Or(pgclient.CopySequences(ctx, p.from, p.to), p.store.SetRules(ctx, &p.rules), p.store.Begin(ctx, slot, snapshot.LSN))
+			return cmp.Or(pgclient.CopySequences(ctx, p.from, p.to),
+				p.store.SetTables(ctx, names, true), p.store.SetRules(ctx, &p.rules), p.store.Begin(ctx, snapshot.LSN))
 		})
 	}
 	if err != nil {

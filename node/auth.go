@@ -75,6 +75,9 @@ func (g *gatekeeper) Begin(ctx context.Context, info *pgwire.ConnInfo) (pgwire.E
 	if g.renew != nil && info.User != shard.RouterRole {
 		g.renew(ctx)
 	}
+	if inProcess(info.Remote) {
+		return nil, nil
+	}
 	in, err := g.door.admits(info, g.member)
 	if err != nil || in {
 		return nil, err

@@ -23,6 +23,8 @@ import (
 type changes struct {
 	pins   *feed.Pins
 	sender *walsender.Server
+
+	subscriber *subscriber
 }
 
 func (c *changes) functions() []*builtin.Func {
@@ -31,6 +33,9 @@ func (c *changes) functions() []*builtin.Func {
 
 func (c *changes) views(others feed.Views) feed.Views {
 	return func(ctx context.Context, info *session.Info, rel *catalog.Relation) ([]types.Row, bool, error) {
+		if rows, ok, err := c.subscriber.Rows(ctx, info, rel); ok {
+			return rows, true, err
+		}
 		return c.pins.WithViews(others)(ctx, info, rel)
 	}
 }
@@ -39,11 +44,12 @@ func (c *changes) views(others feed.Views) feed.Views {
 func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cluster string, alone bool, log *slog.Logger) {
 	c.pins = feed.NewPins(feed.PinsOptions{Source: source, Catalog: newest, Alone: alone, Logger: log})
 	c.sender = walsender.New(c.pins, cluster)
+	c.subscriber = newSubscriber(newest, log)
 }
 
 // host is openHost for sessions that can use the change stream.
 func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
-	o.Snapshots, o.Slots = c.pins, c.sender
+	o.Snapshots, o.Slots, o.Subscriptions = c.pins, c.sender, c.subscriber
 	threads.Go(func() { c.pins.Run(ctx, !w.Quiet) })
 	return openHost(ctx, w, d, threads, o)
 }

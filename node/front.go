@@ -115,6 +115,8 @@ func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	if err := f.open(ctx); err != nil {
 		return f, errors.Join(err, l.Close())
 	}
+	f.changes.subscriber.join(o.store, o.id+"-"+name)
+	f.changes.subscriber.start(f.ctx, o.world, f.wire, &f.threads)
 	f.threads.Go(func() { f.serve(l) })
 	f.threads.Go(f.keepNumber)
 	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, o.id+"-"+f.addr, jobTTL) })

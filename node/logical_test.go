@@ -93,7 +93,7 @@ func TestLogicalSlots(t *testing.T) {
 			"CREATE PUBLICATION q FOR TABLE t WHERE (random() > 0)":      "0A000",
 			"SELECT pg_create_logical_replication_slot('w', 'wal2json')": "58P01",
 			"SET LOCAL ROLE plain; SELECT pg_drop_replication_slot('s')": "42501",
-			"CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p":          "0A000",
+			"CREATE SUBSCRIPTION s CONNECTION '' PUBLICATION p":          "42601",
 		} {
 			wantCode(t, conn, text, code)
 		}

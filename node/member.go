@@ -271,6 +271,7 @@ func (m *member) buildSQL() error {
 // run starts the threads.
 func (m *member) run(sqlListener, nativeListener net.Listener) {
 	m.running = true
+	startMemberSubscriber(m)
 	m.threads.Go(func() {
 		if err := m.grpc.Serve(nativeListener); err != nil && m.ctx.Err() == nil {
 			m.fail(fmt.Errorf("replication port: %w", err))

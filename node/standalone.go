@@ -74,6 +74,7 @@ func startStandalone(ctx context.Context, o standaloneOptions) (s *standalone, e
 	if err := s.open(ctx, o); err != nil {
 		return s, errors.Join(err, l.Close())
 	}
+	s.changes.subscriber.start(ctx, o.world, s.wire, &s.threads)
 	s.threads.Go(func() { s.serve(ctx, l) })
 	return s, nil
 }

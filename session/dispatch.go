@@ -41,6 +41,8 @@ func (s *Session) run(ctx context.Context, po *portal, limit int, w pgwire.Resul
 		return s.call(ctx, x, po, w)
 	case *sql.Do:
 		return "DO", doBlock(ctx, s, x)
+	case *sql.Subscription:
+		return subscribe(ctx, s, x, po)
 	case *sql.Truncate:
 		return truncate(ctx, s, x, po)
 	case *sql.LockTable:

@@ -67,6 +67,9 @@ type Options struct {
 	// Slots provides logical replication slots; nil refuses them.
 	Slots Slots
 
+	// Subscriptions runs subscriptions; nil refuses them.
+	Subscriptions Subscriptions
+
 	// Routers are the other routers, which statistics views cover; nil unless this is a router.
 	Routers *routers.Group
 }

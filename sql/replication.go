@@ -46,7 +46,7 @@ func (c *converter) replication(n *pg.Node) Statement {
 		}
 		return p
 	}
-	return nil
+	return c.subscription(n)
 }
 
 func (c *converter) publicationObjects(list []*pg.Node) (out []PublicationObject) {
@@ -76,11 +76,15 @@ func replicaIdentity(x *pg.ReplicaIdentityStmt) AlterCmd {
 
 // replication writes the statements of logical replication; false for anything else.
 func (p *Printer) replication(s Statement) bool {
-	x, ok := s.(*Publication)
-	if ok {
+	switch x := s.(type) {
+	case *Publication:
 		p.publication(x)
+	case *Subscription:
+		p.subscription(x)
+	default:
+		return false
 	}
-	return ok
+	return true
 }
 
 func (p *Printer) publication(s *Publication) {

@@ -21,6 +21,7 @@ import (
 type Applier struct {
 	Source, Destination pgclient.Server
 	Name                string // of the Store
+	Slot                string
 	Publications        []string
 
 	// FollowSchema applies the DDL and sequences of a Helios source, and the changes of tables
@@ -34,6 +35,8 @@ type Applier struct {
 	Snapshot *pgclient.Snapshot
 	// Notice is told of progress and of errors that are retried. Calls do not overlap.
 	Notice func(string)
+	// Superseded, if set, is asked before each commit. True rolls the commit back.
+	Superseded func() bool
 
 	failed   pgclient.LSN // the transaction that last failed; those before it commit without it
 	reported string       // the last error, until the position moves
@@ -79,7 +82,7 @@ func (a *Applier) Run(ctx context.Context) error {
 		case pgclient.Code(err) == "55006" && pause < retryMax: // the source has not noticed yet that the last reader left
 		case refused != nil && refused.LSN != a.failed:
 			a.failed = refused.LSN
-		case pgclient.Transient(err) || errors.Is(err, ErrSchemaDiffers):
+		case pgclient.Transient(err) || errors.Is(err, ErrSchemaDiffers) || errors.Is(err, errUnpublished):
 			if a.record(ctx, err); err.Error() != a.reported {
 				a.reported = err.Error()
 				a.Notice("retrying: " + a.reported)
@@ -173,13 +176,17 @@ func (a *Applier) checkSlot(ctx context.Context, store Store, state *State) (hel
 		return false, fmt.Errorf("source: %w", err)
 	}
 	defer conn.Close()
-	confirmed, err := pgclient.Values[pgclient.LSN](ctx, conn, "SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = $1", state.Slot)
-	if err != nil || len(confirmed) == 0 || state.LSN == 0 || confirmed[0] <= state.LSN {
+	confirmed, err := pgclient.Values[pgclient.LSN](ctx, conn, "SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = $1", a.Slot)
+	if err != nil || len(confirmed) == 0 || confirmed[0] <= state.LSN {
 		return conn.Helios, err // START_REPLICATION reports a missing slot
+	}
+	if state.LSN == 0 { // a new stream begins wherever its slot is
+		state.LSN = confirmed[0]
+		return conn.Helios, store.Begin(ctx, state.LSN)
 	}
 	if now, err := store.Load(ctx); err != nil || now.LSN != state.LSN {
 		return false, cmp.Or(err, errSuperseded)
 	}
 	return false, fmt.Errorf("replication slot %q is at %s, but the destination only at %s: the changes between are lost, so copy the tables again",
-		state.Slot, confirmed[0], state.LSN)
+		a.Slot, confirmed[0], state.LSN)
 }

@@ -19,6 +19,9 @@ const copyWorkers = 4
 
 var errCopy = errors.New("cannot copy table")
 
+// errUnpublished is retried, because ALTER SUBSCRIPTION stores new tables before their publications.
+var errUnpublished = errors.New("the source does not publish it")
+
 // copyTables copies the remaining tables at one snapshot. Each commits with the snapshot's LSN, and
 // the stream skips its earlier changes, so an interrupted copy keeps the tables that are complete.
 func (a *Applier) copyTables(ctx context.Context, state *State) (err error) {
@@ -60,7 +63,7 @@ func (a *Applier) copyTable(ctx context.Context, c TableCopy, published []pgclie
 		}
 	}
 	if c.filters == nil {
-		return 0, errors.New("the source no longer publishes it")
+		return 0, errUnpublished
 	}
 	if c.From, err = a.Source.ConnectAt(ctx, a.Snapshot.Name); err != nil {
 		return 0, err

@@ -54,7 +54,7 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 	if messages {
 		options = append(options, "messages 'true'")
 	}
-	err = pglogrepl.StartReplication(ctx, conn, pgx.Identifier{state.Slot}.Sanitize(), state.LSN, pglogrepl.StartReplicationOptions{PluginArgs: options})
+	err = pglogrepl.StartReplication(ctx, conn, pgx.Identifier{a.Slot}.Sanitize(), state.LSN, pglogrepl.StartReplicationOptions{PluginArgs: options})
 	if err != nil {
 		pgclient.Disconnect(conn)
 		return nil, err

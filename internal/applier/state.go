@@ -17,7 +17,7 @@ const stateSchema = `CREATE SCHEMA helios_replication;
 CREATE TABLE helios_replication.streams (
 	name text PRIMARY KEY, format int NOT NULL DEFAULT 1, slot text NOT NULL, config text NOT NULL, rules text NOT NULL DEFAULT '{}',
 	lsn pg_lsn NOT NULL DEFAULT '0/0', commits bigint NOT NULL DEFAULT 0, source_time timestamptz, applied_time timestamptz,
-	hold_lsn pg_lsn, hold_until timestamptz, last_error text, apply_errors bigint NOT NULL DEFAULT 0, copy_errors bigint NOT NULL DEFAULT 0);
+	pid int NOT NULL DEFAULT 0, hold_lsn pg_lsn, hold_until timestamptz, last_error text, apply_errors bigint NOT NULL DEFAULT 0, copy_errors bigint NOT NULL DEFAULT 0);
 CREATE TABLE helios_replication.tables (
 	stream text, schema_name text, table_name text, lsn pg_lsn, copied_rows bigint NOT NULL DEFAULT 0,
 	PRIMARY KEY (stream, schema_name, table_name));
@@ -42,6 +42,7 @@ type Progress struct {
 	Commits     int64
 	SourceTime  *time.Time // when the source was at LSN
 	AppliedTime *time.Time
+	PID         int64         // of the session that last moved LSN
 	Hold        *pgclient.LSN // which the applier does not pass
 	LastError   string
 	ApplyErrors int64
@@ -132,7 +133,7 @@ func (s Store) Load(ctx context.Context) (*State, error) {
 	if ok, err := s.installed(ctx); err != nil || !ok {
 		return nil, cmp.Or(err, ErrNoStream)
 	}
-	rows, err := pgclient.Rows[Progress](ctx, s.Conn, `SELECT format, slot, config, rules::json, lsn, commits, source_time, applied_time,
+	rows, err := pgclient.Rows[Progress](ctx, s.Conn, `SELECT format, slot, config, rules::json, lsn, commits, source_time, applied_time, pid,
 		CASE WHEN hold_until > now() THEN hold_lsn END, coalesce(last_error, ''), apply_errors, copy_errors,
 		(SELECT count(*) FROM helios_replication.statements WHERE stream = $1) FROM helios_replication.streams WHERE name = $1`, s.Name)
 	if err != nil || len(rows) == 0 {
@@ -176,9 +177,9 @@ func (s Store) set(ctx context.Context, assignments string, args ...any) error {
 	return s.Conn.Run(ctx, "UPDATE helios_replication.streams SET "+assignments+" WHERE name = $1", append([]any{s.Name}, args...)...)
 }
 
-// Begin sets the slot and the position from which the stream is applied.
-func (s Store) Begin(ctx context.Context, slot string, lsn pgclient.LSN) error {
-	return s.set(ctx, "slot = $2, lsn = $3::pg_lsn", slot, lsn.String())
+// Begin sets the position from which the stream is applied.
+func (s Store) Begin(ctx context.Context, lsn pgclient.LSN) error {
+	return s.change(ctx, "UPDATE helios_replication.streams SET lsn = $2::pg_lsn WHERE name = $1 AND lsn = '0/0'", lsn.String())
 }
 
 // SetRules stores the table filter and the column mapping.
@@ -190,15 +191,20 @@ func (s Store) SetRules(ctx context.Context, rules *schemacopy.Rules) error {
 	return s.set(ctx, "rules = $2", string(text))
 }
 
-// AddTable adds a table unless the stream has it. The applier copies its rows first if copyRows is set.
-func (s Store) AddTable(ctx context.Context, t pgclient.Name, copyRows bool) error {
-	return s.Conn.Run(ctx, `INSERT INTO helios_replication.tables VALUES ($1, $2, $3, CASE WHEN NOT $4::bool THEN '0/0'::pg_lsn END)
-		ON CONFLICT DO NOTHING`, s.Name, t.Schema, t.Name, copyRows)
-}
-
-// RemoveTable takes a table out of the stream.
-func (s Store) RemoveTable(ctx context.Context, t pgclient.Name) error {
-	return s.Conn.Run(ctx, "DELETE FROM helios_replication.tables WHERE stream = $1 AND schema_name = $2 AND table_name = $3", s.Name, t.Schema, t.Name)
+// SetTables makes these the stream's tables. If copyRows is set, the applier first copies the new ones.
+func (s Store) SetTables(ctx context.Context, tables []pgclient.Name, copyRows bool) error {
+	var schemas, names []string
+	for _, t := range tables {
+		schemas, names = append(schemas, t.Schema), append(names, t.Name)
+	}
+	err := s.Conn.Run(ctx, `DELETE FROM helios_replication.tables WHERE stream = $1
+		AND (schema_name, table_name) NOT IN (SELECT * FROM unnest($2::text[], $3::text[]))`, s.Name, schemas, names)
+	if err != nil {
+		return err
+	}
+	return s.Conn.Run(ctx, `INSERT INTO helios_replication.tables SELECT DISTINCT $1::text, s, n, CASE WHEN NOT $4::bool THEN '0/0'::pg_lsn END
+		FROM unnest($2::text[], $3::text[]) t (s, n) WHERE (s, n) NOT IN (SELECT schema_name, table_name FROM helios_replication.tables WHERE stream = $1)`,
+		s.Name, schemas, names, copyRows)
 }
 
 // Define runs a schema's statements in the open transaction, except for the late ones. It stores
@@ -238,6 +244,7 @@ func (s Store) change(ctx context.Context, text string, args ...any) error {
 // advance moves the position by compare-and-set, in the transaction that applies the commits. So
 // no commit is applied twice, even by two appliers or after a COMMIT of unknown outcome.
 func (s Store) advance(ctx context.Context, from, to pgclient.LSN, commits int, sourceTime time.Time) error {
-	return s.change(ctx, `UPDATE helios_replication.streams SET lsn = $3::pg_lsn, commits = commits + $4, source_time = $5, applied_time = now(), last_error = NULL
-		WHERE name = $1 AND lsn = $2::pg_lsn AND (hold_until > now() AND hold_lsn < $3::pg_lsn) IS NOT TRUE`, from.String(), to.String(), commits, sourceTime)
+	return s.change(ctx, `UPDATE helios_replication.streams SET lsn = $3::pg_lsn, commits = commits + $4, source_time = $5, applied_time = now(),
+		pid = $6, last_error = NULL WHERE name = $1 AND lsn = $2::pg_lsn AND (hold_until > now() AND hold_lsn < $3::pg_lsn) IS NOT TRUE`,
+		from.String(), to.String(), commits, sourceTime, int32(s.Conn.PgConn().PID()))
 }

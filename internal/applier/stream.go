@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	batchBytes  = 4 << 20               // of messages, held in memory before they are written
-	commitDelay = 20 * time.Millisecond // that a source transaction waits for others to join it
-	idleDelay   = time.Second           // before a position without changes is stored
+	batchBytes  = 4 << 20                // of messages, held in memory before they are written
+	commitDelay = 20 * time.Millisecond  // that a source transaction waits for others to join it
+	idleDelay   = 500 * time.Millisecond // before a position without changes is stored
 )
 
 // session applies the messages of one START_REPLICATION. It commits only between source transactions.
@@ -145,8 +145,9 @@ func (s *session) end(ctx context.Context, m *pglogrepl.CommitMessage) error {
 	if s.current == s.Skip {
 		s.Notice(fmt.Sprint("skipped the transaction at LSN ", s.current))
 	}
-	s.current = 0
-	s.commits++
+	if s.current = 0; s.touched {
+		s.commits++
+	}
 	s.reach(m.TransactionEndLSN, m.CommitTime, commitDelay)
 	if s.isolated || s.batch.bytes >= batchBytes/2 || time.Since(s.due) > 10*commitDelay {
 		return s.commit(ctx)
@@ -243,6 +244,9 @@ func (s *session) commit(ctx context.Context) error {
 	}
 	if err := s.store.advance(ctx, s.state.LSN, s.reached, s.commits, s.sourceTime); err != nil {
 		return err
+	}
+	if s.Superseded != nil && s.Superseded() {
+		return errSuperseded
 	}
 	if err := s.store.Conn.Run(ctx, "COMMIT"); err != nil {
 		return err

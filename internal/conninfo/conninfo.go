@@ -1,4 +1,4 @@
-// Package conninfo removes passwords from libpq connection strings.
+// Package conninfo removes and adds the passwords of libpq connection strings.
 package conninfo
 
 import (
@@ -31,4 +31,18 @@ func WithoutPassword(text string) string {
 		}
 	}
 	return strings.Join(kept, " ")
+}
+
+// WithLogin adds a user and a password, which a client may have taken from its environment, so
+// that a server can use the connection string too.
+func WithLogin(text, user, password string) string {
+	if !location.MatchString(text) {
+		quote := strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace
+		return text + " user='" + quote(user) + "' password='" + quote(password) + "'"
+	}
+	separator := "?"
+	if text = strings.TrimRight(text, "?&"); strings.Contains(text, "?") {
+		separator = "&"
+	}
+	return text + separator + strings.ReplaceAll(url.Values{"user": {user}, "password": {password}}.Encode(), "+", "%20")
 }

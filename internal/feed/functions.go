@@ -188,7 +188,7 @@ func emitCommit(ctx context.Context, c *Commit, emit func(...types.Value) error)
 		return err
 	}
 	for _, r := range c.CatalogRows {
-		err = row("catalog", 0, r.Key, nil, r.Value, null)
+		err = row("catalog", 0, r.Key, nil, catalog.WithoutSubscriptions(r.Key, r.Value), null)
 	}
 	for _, d := range c.Definitions {
 		err = row("ddl", 0, nil, nil, nil, types.Text(string(history.Encode(d))))
@@ -221,7 +221,7 @@ func pinCatalog(c call, emit func(...types.Value) error) error {
 	rows, err := cat.Rows()
 	for _, r := range rows {
 		if err == nil && r.Key[0] != catalog.StatisticsKey {
-			err = emit(types.Bytes(r.Key), types.Bytes(r.Value))
+			err = emit(types.Bytes(r.Key), types.Bytes(catalog.WithoutSubscriptions(r.Key, r.Value)))
 		}
 	}
 	return err

@@ -32,6 +32,9 @@ var settings = map[string]string{
 	"default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
 }
 
+// libpqOnly are tuning options of libpq that pgx would send to the server as settings.
+var libpqOnly = strings.Fields("keepalives keepalives_idle keepalives_interval keepalives_count fallback_application_name sslcompression")
+
 // ErrURL does not quote the text, in which a password cannot be told from the rest.
 var ErrURL = errors.New("invalid connection string: use postgres://USER:PASSWORD@HOST:PORT/DATABASE or key=value pairs, and readable certificate files")
 
@@ -49,7 +52,9 @@ func Parse(url, application string) (Server, error) {
 func New(config *pgx.ConnConfig, application string) Server {
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 10*time.Second)
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // cached statements would not survive replicated DDL
-	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return settings[strings.ToLower(name)] != "" })
+	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool {
+		return settings[strings.ToLower(name)] != "" || slices.Contains(libpqOnly, name)
+	})
 	maps.Copy(config.RuntimeParams, settings)
 	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], application)
 	return Server{config}

@@ -10,6 +10,8 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // LSN is a position in a source's stream. The commits before it are those with a lower LSN.
@@ -107,5 +109,5 @@ func (c *Conn) Published(ctx context.Context, publications []string) ([]Publishe
 		lists = "NULL::text[], 'true'"
 	}
 	return Rows[Published](ctx, c, "SELECT schemaname::text, tablename::text, "+lists+
-		" FROM pg_publication_tables WHERE pubname::text = ANY ($1::text[]) ORDER BY 1, 2", publications)
+		" FROM pg_publication_tables WHERE pubname::text = ANY ($1::text[]) AND schemaname <> $2 ORDER BY 1, 2", publications, catalog.ReplicationSchema)
 }

@@ -150,8 +150,8 @@ func Truncate(text string, limit int) string {
 	return text[:end] + mark
 }
 
-// Redact replaces each string constant that follows the word PASSWORD, and each that contains the
-// word, as a connection string or the body of a DO block may. The text need not be valid SQL.
+// Redact replaces each string constant that follows PASSWORD or CONNECTION, and each that contains
+// the first word, as the body of a DO block may. The text need not be valid SQL.
 func Redact(text string) string {
 	const keyword = "password"
 	var out strings.Builder
@@ -165,7 +165,7 @@ func Redact(text string) string {
 			copied = end
 		}
 		if kind != blank && token != "=" {
-			follows = strings.EqualFold(token, keyword)
+			follows = strings.EqualFold(token, keyword) || strings.EqualFold(token, "connection")
 		}
 		i = end
 	}
@@ -173,4 +173,12 @@ func Redact(text string) string {
 		return text
 	}
 	return out.String() + text[copied:]
+}
+
+// RedactSubscription is Redact for a text that may define a subscription, and leaves others as they are.
+func RedactSubscription(text string) string {
+	if strings.Contains(strings.ToLower(text), "subscription") {
+		return Redact(text)
+	}
+	return text
 }

@@ -24,7 +24,8 @@ type Database struct {
 	Settings  []Setting `json:"settings,omitempty"`  // of ALTER DATABASE … SET
 	Importing string    `json:"importing,omitempty"` // ID of the unfinished restore that keeps it closed
 
-	Publications []Publication `json:"publications,omitempty"`
+	Publications  []Publication  `json:"publications,omitempty"`
+	Subscriptions []Subscription `json:"subscriptions,omitempty"`
 }
 
 // Setting is what sessions begin with: those of a role in any database (0) or in one.

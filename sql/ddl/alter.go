@@ -20,6 +20,8 @@ func (a *applier) alter(s *sql.AlterTable) error {
 		return a.alterOwner(s)
 	case "type":
 		return a.alterTypeOf(s)
+	case "subscription":
+		return a.giveSubscription(s.Name[0], s.Cmds[0].Name)
 	case "publication":
 		return a.givePublication(s.Name[0], s.Cmds[0].Name)
 	case "extension":

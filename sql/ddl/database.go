@@ -210,6 +210,8 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 		return types.Errorf("42809", "cannot drop a template database")
 	case d.OID == a.cat().Database().OID:
 		return types.Errorf("55006", "cannot drop the currently open database")
+	case len(d.Subscriptions) > 0:
+		return types.Errorf("55006", "database %q is being used by logical replication subscription", name)
 	case d.OID == catalog.DatabaseOID:
 		return types.Errorf("2BP01", "cannot drop database %s because it is required by the database system", name).
 			WithHint("It is the cluster's first database. It can be renamed.")

@@ -59,6 +59,8 @@ func (a *applier) comment(s *sql.Comment) error {
 		return a.commentDatabase(last, text)
 	case "role":
 		return a.commentRole(last, text)
+	case "subscription":
+		return a.alterSubscription(last, func(s *catalog.Subscription) { s.Comment = text })
 	case "publication":
 		return a.alterPublication(last, func(p *catalog.Publication) { p.Comment = text })
 	case "column", "constraint":

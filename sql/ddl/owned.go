@@ -26,6 +26,9 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 		for _, name := range publicationsOf(*d, func(owner types.OID) bool { return owner == oid }) {
 			out = append(out, "owner of publication "+name)
 		}
+		for _, name := range subscriptionsOf(*d, func(owner types.OID) bool { return owner == oid }) {
+			out = append(out, "owner of subscription "+name)
+		}
 		if n := a.objectsOf(oid, d.OID); n > 0 && d.OID != here {
 			what := "objects"
 			if n == 1 {
@@ -237,6 +240,11 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 	}
 	owned := func(oid types.OID) bool {
 		return slices.ContainsFunc(roles, func(r *catalog.Role) bool { return r.OID == oid })
+	}
+	for _, name := range subscriptionsOf(a.cat().Database(), owned) {
+		if err := a.giveSubscription(name, to.Name); err != nil {
+			return err
+		}
 	}
 	for _, name := range publicationsOf(a.cat().Database(), owned) {
 		if err := a.givePublication(name, to.Name); err != nil {

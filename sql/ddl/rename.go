@@ -24,6 +24,8 @@ func (a *applier) rename(s *sql.Rename) error {
 			return a.renameDomainCheck(s.Name, s.Constraint, to)
 		}
 		return notYet("renaming a domain", "Create a new one.")
+	case "subscription":
+		return a.alterSubscription(s.Name[0], func(s *catalog.Subscription) { s.Name = to })
 	case "publication":
 		return a.alterPublication(s.Name[0], func(p *catalog.Publication) { p.Name = to })
 	case "type":

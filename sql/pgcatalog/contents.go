@@ -33,6 +33,7 @@ var contents = map[string]func(*View, func(fields)){
 	"pg_catalog.pg_ts_template":                  (*View).searchTemplates,
 	"pg_catalog.pg_opfamily":                     (*View).opfamilies,
 	"pg_catalog.pg_proc":                         (*View).procs,
+	"pg_catalog.pg_subscription":                 (*View).subscriptions,
 	"pg_catalog.pg_publication":                  (*View).publications,
 	"pg_catalog.pg_publication_namespace":        (*View).publicationSchemas,
 	"pg_catalog.pg_publication_rel":              (*View).publicationRelations,

@@ -413,6 +413,8 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 		if f, ok := l.view.cat.FunctionByOID(oid); ok {
 			text = f.Comment
 		}
+	case "pg_publication", "pg_subscription":
+		text = l.view.replicationComment(oid)
 	case "pg_trigger":
 		if t, ok := l.view.triggersByOID()[oid]; ok {
 			text = t.Comment

@@ -76,7 +76,7 @@ func inDatabase(url, name string) string { return strings.Replace(url, "/heliosd
 // sortedDump returns the lines of a pg_dump. It leaves out the positions of sequences, which a
 // restore may set ahead.
 func sortedDump(t *testing.T, url string, args ...string) ([]string, error) {
-	out, err := exec.CommandContext(t.Context(), "pg_dump", append(args, "-d", url)...).CombinedOutput()
+	out, err := exec.CommandContext(t.Context(), "pg_dump", append(args, "--no-subscriptions", "-d", url)...).CombinedOutput()
 	if err != nil {
 		return nil, fmt.Errorf("pg_dump: %w\n%s", err, out)
 	}

@@ -2,6 +2,7 @@
 package postgres
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -13,8 +14,8 @@ import (
 	"testing"
 )
 
-// Bin holds PostgreSQL's programs.
-const Bin = "/usr/lib/postgresql/15/bin"
+// Bin holds PostgreSQL's programs. HELIOS_POSTGRES_BIN selects others, such as a copy with pgvector.
+var Bin = cmp.Or(os.Getenv("HELIOS_POSTGRES_BIN"), "/usr/lib/postgresql/15/bin")
 
 // Start starts a server on a free loopback port until the test ends, and returns a superuser's URL.
 // Settings are name=value. It skips the test if PostgreSQL is not installed.
