@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
+	"github.com/heliosdb/helios/internal/migrate"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -74,7 +75,7 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	}
 	add("run", demoCommand(), serverCommand(), routerCommand(), proxyCommand())
 	add("operate", reshardCommand(), placementCommand(), rangeCommand(), mapCommand(), statusCommand(), switchoverCommand(), failoverCommand(), removeCommand(), observerCommand(), verifyCommand(), checkCommand())
-	add("operate", backupCommand(), restoreCommand(), pipelineCommand())
+	add("operate", backupCommand(), restoreCommand(), pipelineCommand(), migrateCommand())
 	root.AddCommand(certCommand(), healthCommand(), versionCommand())
 	for _, later := range laterCommands {
 		root.AddCommand(later.command())
@@ -106,7 +107,8 @@ func exitCode(err error) int {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return 130
-	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers), errors.Is(err, backup.ErrDamaged):
+	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers), errors.Is(err, backup.ErrDamaged),
+		errors.Is(err, errRowsDiffer), errors.Is(err, migrate.ErrObstacles):
 		return 3
 	}
 	return 1
