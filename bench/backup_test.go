@@ -2,7 +2,6 @@ package bench
 
 import (
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
@@ -15,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/heliosdb/helios/backup"
+	"github.com/heliosdb/helios/internal/test/postgres"
 )
 
 func must(b *testing.B, err error) {
@@ -24,18 +24,13 @@ func must(b *testing.B, err error) {
 	}
 }
 
-// postgresDatabase creates a database on the server that HELIOS_POSTGRES names, and returns its
-// connection string.
-func postgresDatabase(b *testing.B, name string) (dsn string, pool *pgxpool.Pool) {
-	server := os.Getenv("HELIOS_POSTGRES")
-	if server == "" {
-		b.Skip("HELIOS_POSTGRES names no PostgreSQL server, as in 'host=127.0.0.1 port=5432 user=postgres'")
-	}
+// postgresDatabase creates a database on a server of postgres.Start, and returns its URL.
+func postgresDatabase(b *testing.B, server, name string) (dsn string, pool *pgxpool.Pool) {
 	admin, err := pgxpool.New(b.Context(), server)
 	must(b, err)
 	defer admin.Close()
 	run(b, admin, "DROP DATABASE IF EXISTS "+name+" WITH (FORCE)", "CREATE DATABASE "+name)
-	dsn = server + " dbname=" + name
+	dsn = strings.TrimSuffix(server, "postgres") + name
 	pool, err = pgxpool.New(b.Context(), dsn)
 	must(b, err)
 	b.Cleanup(pool.Close)
@@ -72,9 +67,10 @@ func takeSnapshot(b *testing.B, pool *pgxpool.Pool) (*backup.Repository, backup.
 // BenchmarkBackup compares a first snapshot with pg_dump -Fd -j2 of the same rows on PostgreSQL, and
 // reports what a second snapshot stores.
 func BenchmarkBackup(b *testing.B) {
-	dsn, postgres := postgresDatabase(b, "bench_backup")
+	server := postgres.Start(b, "fsync=on", "wal_level=replica", "maintenance_work_mem=1GB")
+	dsn, pg := postgresDatabase(b, server, "bench_backup")
 	pool := cluster(b, shape{shards: 3}, 1)
-	insertOrders(b, postgres, 0, 500_000)
+	insertOrders(b, pg, 0, 500_000)
 	insertOrders(b, pool, 0, 500_000)
 	var ours, theirs time.Duration
 	for b.Loop() {
@@ -92,13 +88,14 @@ func BenchmarkBackup(b *testing.B) {
 // BenchmarkRestore compares a restore of vectors, until their HNSW index is ready, with pg_restore
 // -j2. If the PostgreSQL server lacks pgvector, it reports only the time of Helios.
 func BenchmarkRestore(b *testing.B) {
-	dsn, postgres := postgresDatabase(b, "bench_backup")
+	server := postgres.Start(b, "fsync=on", "wal_level=replica", "maintenance_work_mem=1GB")
+	dsn, pg := postgresDatabase(b, server, "bench_backup")
 	pool := cluster(b, shape{shards: 3}, 1)
 	var pgvector bool
-	must(b, postgres.QueryRow(b.Context(), "SELECT count(*) > 0 FROM pg_available_extensions WHERE name = 'vector'").Scan(&pgvector))
+	must(b, pg.QueryRow(b.Context(), "SELECT count(*) > 0 FROM pg_available_extensions WHERE name = 'vector'").Scan(&pgvector))
 	sides := []*pgxpool.Pool{pool}
 	if pgvector {
-		sides = append(sides, postgres)
+		sides = append(sides, pg)
 	}
 	for _, p := range sides {
 		run(b, p, "CREATE EXTENSION vector", "CREATE TABLE items (id int PRIMARY KEY, e vector(96))")
@@ -119,8 +116,8 @@ func BenchmarkRestore(b *testing.B) {
 		awaitIndexes(b, strings.Replace(url, "/heliosdb", "/restored", 1))
 		ours += time.Since(began)
 		run(b, pool, "DROP DATABASE restored WITH (FORCE)")
-		target, _ := postgresDatabase(b, "bench_restore")
-		theirs += timeTool(b, "pg_restore", "-j2", "--exit-on-error", "-d", target+" options='-c maintenance_work_mem=1GB'", dump)
+		target, _ := postgresDatabase(b, server, "bench_restore")
+		theirs += timeTool(b, "pg_restore", "-j2", "--exit-on-error", "-d", target, dump)
 	}
 	b.ReportMetric(ours.Seconds()/float64(b.N), "restore-s")
 	if pgvector {
@@ -141,35 +138,40 @@ func awaitIndexes(b *testing.B, url string) {
 // during a snapshot, for two sizes of a table.
 func BenchmarkBackupMemory(b *testing.B) {
 	pool := cluster(b, shape{shards: 3}, 1)
+	have := 0
+	for _, rows := range []int{200_000, 2_000_000} {
+		insertOrders(b, pool, have, rows)
+		have = rows
+		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
+			for b.Loop() {
+				b.ReportMetric(heapGrowthMB(func() { takeSnapshot(b, pool) }), "heap-growth-MB")
+			}
+		})
+	}
+}
+
+// heapGrowthMB returns the peak growth of the live heap during work.
+func heapGrowthMB(work func()) float64 {
 	live := func() float64 {
 		runtime.GC()
 		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 		metrics.Read(sample)
 		return float64(sample[0].Value.Uint64()) / (1 << 20)
 	}
-	have := 0
-	for _, rows := range []int{200_000, 2_000_000} {
-		insertOrders(b, pool, have, rows)
-		have = rows
-		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
-			before, peak, done := live(), 0.0, make(chan struct{})
-			var sampler sync.WaitGroup
-			sampler.Go(func() {
-				for {
-					select {
-					case <-done:
-						return
-					case <-time.After(50 * time.Millisecond):
-						peak = max(peak, live())
-					}
-				}
-			})
-			for b.Loop() {
-				takeSnapshot(b, pool)
+	before, peak, done := live(), 0.0, make(chan struct{})
+	var sampler sync.WaitGroup
+	sampler.Go(func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(50 * time.Millisecond):
+				peak = max(peak, live())
 			}
-			close(done)
-			sampler.Wait()
-			b.ReportMetric(peak-before, "heap-growth-MB")
-		})
-	}
+		}
+	})
+	work()
+	close(done)
+	sampler.Wait()
+	return peak - before
 }
