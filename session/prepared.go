@@ -98,7 +98,11 @@ func (s *Session) planPlace() string {
 			s.place += "\x00" + strconv.FormatUint(s.tempPlans, 10)
 		}
 	}
-	return s.place
+	place := s.place
+	for _, table := range s.routines.writers.Tables() {
+		place += "\x00changing " + strconv.Itoa(int(table))
+	}
+	return place
 }
 
 // cached finds a plan, unless the transaction has a catalog of its own.
@@ -222,7 +226,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 	env := plan.Env{
 		Catalog: cat, SearchPath: cat.UsablePath(role, s.info.SearchPath()), Role: role, ParamTypes: declared,
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
-		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(),
+		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
 	}
 	env.Builtin.Ctx = s.info.Context()
 	if e, ok := s.engine.(InOrderer); ok {

@@ -153,7 +153,7 @@ var statementNames = map[string]string{
 	"CreateStatsStmt":          "CREATE STATISTICS",
 	"CreateTableSpaceStmt":     "CREATE TABLESPACE",
 	"CreateTrigStmt":           "CREATE TRIGGER",
-	"DefineStmt":               "CREATE AGGREGATE, OPERATOR, TYPE or COLLATION",
+	"DefineStmt":               "CREATE AGGREGATE, OPERATOR, TYPE, COLLATION or TEXT SEARCH …",
 	"DropTableSpaceStmt":       "DROP TABLESPACE",
 	"RuleStmt":                 "CREATE RULE",
 	"SecLabelStmt":             "SECURITY LABEL",

@@ -215,7 +215,7 @@ func dependencyError(what string, deps []dependent) error {
 // defaults that draw from a sequence. Defaults of the table that owns the sequence go with it
 // and do not count when the table itself is gone.
 func (a *applier) dependents(r *catalog.Relation) ([]dependent, error) {
-	out := append(a.routinesUsing(r.OID), a.columnsOfType(r.RowType)...)
+	out := slices.Concat(a.routinesUsing(r.OID), a.routinesNaming(r), a.columnsOfType(r.RowType))
 	for _, v := range a.dependentViews(r) {
 		if a.dropping[v.OID] {
 			continue

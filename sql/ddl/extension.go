@@ -134,8 +134,16 @@ func (a *applier) dropExtension(name string, s *sql.Drop) error {
 	if err := a.owns(a.cat().Database().Owner, "extension", name); err != nil {
 		return err
 	}
-	var deps []dependent
+	deps := a.routinesWhere(func(f *catalog.Function) bool {
+		return f.Uses(func(t catalog.TypeRef) bool { return extension.Of(t.Type.OID) == name })
+	})
+	for _, d := range a.cat().Domains() {
+		if extension.Of(d.Type.OID) == name {
+			deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
+		}
+	}
 	for r := range a.cat().Relations() {
+		deps = append(deps, a.indexesOfExtension(r, name)...)
 		for _, c := range r.Visible() {
 			if r.Virtual || r.Hidden || extension.Of(c.Type.OID) != name {
 				continue

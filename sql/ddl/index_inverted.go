@@ -3,6 +3,7 @@ package ddl
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/extension"
 	"github.com/heliosdb/helios/internal/inverted"
@@ -84,4 +85,23 @@ func (a *applier) needsFor(e plan.Expr) {
 		a.needsType(e.Type())
 		return true
 	})
+}
+
+// indexesOfExtension lists the indexes of a table that name an operator class of an extension.
+func (a *applier) indexesOfExtension(r *catalog.Relation, name string) (deps []dependent) {
+	for _, x := range r.Indexes {
+		named := func(k catalog.IndexKey) bool {
+			return slices.ContainsFunc(inverted.Classes, func(c inverted.Class) bool {
+				return c.Method == x.Method && strings.HasSuffix("."+k.OpClass, "."+c.Name) && extension.Of(c.OID) == name
+			})
+		}
+		if !r.Hidden && slices.ContainsFunc(x.Keys, named) {
+			deps = append(deps, dependent{what: "index " + x.Name, oid: r.OID, drop: func() error {
+				now := a.renewed(r)
+				a.dropIndexOf(now, x.OID)
+				return a.edit.ReplaceRelation(now)
+			}})
+		}
+	}
+	return deps
 }

@@ -73,6 +73,7 @@ func (a *applier) move(r *catalog.Relation, to sql.Name) error {
 	if err := a.edit.ReplaceRelation(next); err != nil {
 		return err
 	}
+	a.followInBodies(from, to)
 	var changed []*catalog.Relation
 	for _, other := range a.cat().Mentioning(from) {
 		if twin := retarget(other, from, to); twin != nil {

@@ -260,3 +260,39 @@ func (a *applier) routinesUsing(oid types.OID) []dependent {
 		})
 	})
 }
+
+// rewrittenBody returns a body in the standard's form after a change of its nodes. Other bodies are
+// text, in which names are not tracked.
+func rewrittenBody(f *catalog.Function, change func(any)) (source string, changed bool) {
+	if f.Standard == "" {
+		return f.Source, false
+	}
+	parsed, _ := sql.Parse(f.Source) // it was printed from trees
+	var before, after []sql.Statement
+	for _, p := range parsed {
+		before, after = append(before, p.Statement), append(after, applied(p.Statement, change))
+	}
+	return printStatements(after), printStatements(after) != printStatements(before)
+}
+
+// routinesNaming lists the routines whose standard bodies name a relation.
+func (a *applier) routinesNaming(r *catalog.Relation) []dependent {
+	return a.routinesWhere(func(f *catalog.Function) bool {
+		_, names := rewrittenBody(f, relationRenamer(sql.Name{r.Schema, r.Name}, sql.Name{""}))
+		return names
+	})
+}
+
+// followInBodies gives a relation its new name in standard bodies. The old one stays as its alias.
+func (a *applier) followInBodies(from, to sql.Name) {
+	rename := relationRenamer(from, to)
+	a.changeRoutines(func(f *catalog.Function) (changed bool) {
+		f.Source, changed = rewrittenBody(f, func(n any) {
+			if t, ok := n.(*sql.Table); ok && t.Alias == nil && slices.Equal(t.Name, from) {
+				t.Alias = &sql.Alias{Name: from[1]}
+			}
+			rename(n)
+		})
+		return changed
+	})
+}

@@ -179,7 +179,7 @@ func Run(ctx context.Context, q *plan.Query, env *Env) (*Result, error) {
 		e.Local.Begin()
 	}
 	e.Log.reset()
-	if w := e.pointWrite(q); w != nil {
+	if w := e.pointWrite(q); w != nil && e.Writers.Tables() == nil {
 		return e.runPoint(ctx, q, w)
 	}
 	if !q.ReadOnly {

@@ -79,6 +79,9 @@ func (env *Env) openValues(n *plan.Values) (Rows, error) {
 	if n.Given != nil {
 		return sliceRows(n.Given), nil
 	}
+	if env.rowByRow(n) {
+		return &lazyValues{env, n.Rows}, nil
+	}
 	rows := make([]types.Row, len(n.Rows))
 	later := make([][]evaluator, len(n.Rows)) // of the rows that are not of constants alone
 	for i, r := range n.Rows {

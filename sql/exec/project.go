@@ -22,6 +22,9 @@ func (env *Env) openProject(n *plan.Project) (Rows, error) {
 		return nil, err
 	}
 	p := &projection{env: env.foreseeing(), input: env.together(n.Input, in), exprs: exprs, large: makesLarge(n.Exprs), most: batchBytes}
+	if env.rowByRow(n) {
+		p.input = &oneByOne{cursor: cursor{rows: p.input}}
+	}
 	if OneBatch(n.Input) {
 		p.most = math.MaxInt64
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io"
 	"iter"
 	"sync"
 
@@ -35,6 +36,29 @@ func (n *Nesting) note(r *catalog.Routine, err error) error {
 	}
 	return err
 }
+
+// rowByRow reports whether a node must pass on or write each row before it computes the next.
+func (env *Env) rowByRow(n plan.Node) bool { return env.Nested != nil && plan.SeesEarlierRows(n) }
+
+// lazyValues is VALUES that computes a row only when it is asked for.
+type lazyValues struct {
+	env  *Env
+	rows [][]plan.Expr
+}
+
+func (v *lazyValues) Next(context.Context) ([]types.Row, error) {
+	if len(v.rows) == 0 {
+		return nil, io.EOF
+	}
+	exprs, err := v.env.compileOnce(v.rows[0])
+	if v.rows = v.rows[1:]; err != nil {
+		return nil, err
+	}
+	row, err := evalRow(v.env, exprs, nil)
+	return []types.Row{row}, err
+}
+
+func (*lazyValues) Close() error { return nil }
 
 // invoker runs one routine in the session's interpreter or, without one, in detached ones.
 type invoker struct {

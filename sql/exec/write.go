@@ -34,7 +34,7 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	if triggers.oneAtATime() {
+	if triggers.oneAtATime() || env.rowByRow(n) {
 		in = &oneByOne{cursor: cursor{rows: in}}
 	}
 	out := newReturner(env, returning, n.Returning)
@@ -284,7 +284,7 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Update(ctx, env, n, changes)
 	}
-	return writer{strength: "no key update", single: triggers.oneAtATime(), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
+	return writer{strength: "no key update", single: triggers.oneAtATime() || env.rowByRow(n), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 func (env *Env) deleter(n *plan.Delete) (w writer, err error) {

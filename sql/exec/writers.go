@@ -9,11 +9,21 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Writers tracks a session's UPDATE and DELETE statements while their BEFORE triggers run. Each has
-// read its rows already, so it would overwrite what the triggers' statements do to them.
+// Writers tracks a session's UPDATE and DELETE statements while their triggers and functions run. Each has
+// read its rows already, so it would overwrite what nested statements do to them.
 type Writers struct {
 	active  []*writer
 	changes int // made by nested statements so far
+}
+
+// Tables returns the tables of the tracked statements. ws may be nil.
+func (ws *Writers) Tables() (tables []types.OID) {
+	for i := 0; ws != nil && i < len(ws.active); i++ {
+		if oid := ws.active[i].table.OID; !slices.Contains(tables, oid) {
+			tables = append(tables, oid)
+		}
+	}
+	return tables
 }
 
 // Mark returns the point to which Undo goes back.

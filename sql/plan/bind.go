@@ -44,6 +44,9 @@ type Env struct {
 	// Replica reports that session_replication_role is replica: foreign keys are neither checked
 	// nor acted on.
 	Replica bool
+	// Changing are the tables that enclosing statements are updating or deleting from. Writes to
+	// them are not left to the shards, because exec.Writers must see their rows.
+	Changing []types.OID
 	// Avoid says what plans shall not do where there is another way.
 	Avoid Avoid
 	// InOrder says which indexes give rows in their order, nil for none: sorts by them are left

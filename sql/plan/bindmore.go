@@ -244,10 +244,16 @@ func (k *block) arrayLiteral(e *sql.ArrayExpr, typ types.Type) (Expr, error) {
 func (k *block) row(e *sql.RowExpr) (Expr, error) {
 	r := &Row{Typ: types.T(types.RecordOID)}
 	for _, f := range e.Fields {
-		if ref, ok := f.(*sql.ColumnRef); ok && ref.Star {
-			cols, err := k.star(ref)
+		if isStar(f) {
+			var cols []target
+			var err error
+			if ref, ok := f.(*sql.ColumnRef); ok {
+				cols, err = k.star(ref)
+			} else {
+				cols, err = k.fieldStar(f.(*sql.Field))
+			}
 			if err != nil {
-				return nil, errorAt(err, ref.At)
+				return nil, errorAt(err, sql.At(f.Pos()))
 			}
 			for _, c := range cols {
 				r.Fields = append(r.Fields, c.expr)

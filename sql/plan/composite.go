@@ -193,3 +193,43 @@ func rowArguments(k *block, call *builtin.Call, args []Expr) (err error) {
 	}
 	return err
 }
+
+func isStar(e sql.Expr) bool {
+	ref, isRef := e.(*sql.ColumnRef)
+	field, isField := e.(*sql.Field)
+	return isRef && ref.Star || isField && field.Star
+}
+
+// expandStars replaces name.* and (row).* in lists of VALUES by their fields.
+func expandStars(k *block, lists [][]sql.Expr) ([][]sql.Expr, error) {
+	if !slices.ContainsFunc(lists, func(list []sql.Expr) bool { return slices.ContainsFunc(list, isStar) }) {
+		return lists, nil
+	}
+	out := make([][]sql.Expr, len(lists))
+	for i, list := range lists {
+		for _, e := range list {
+			if !isStar(e) {
+				out[i] = append(out[i], e)
+				continue
+			}
+			row, err := k.expr(e)
+			if err != nil {
+				return nil, err
+			}
+			if f, ok := e.(*sql.Field); ok {
+				e = f.Arg
+			}
+			fields := k.fieldsOf(e, row)
+			if len(fields) == 0 {
+				return nil, types.Errorf("42809", "type %s is not composite", row.Type())
+			}
+			for j, c := range fields {
+				if slices.ContainsFunc(fields[:j], func(other Col) bool { return other.Name == c.Name }) {
+					return nil, types.Errorf("42702", "column reference %q is ambiguous", c.Name)
+				}
+				out[i] = append(out[i], &sql.Field{Arg: e, Name: c.Name, At: -1})
+			}
+		}
+	}
+	return out, nil
+}

@@ -137,13 +137,15 @@ func checkWidth(got, want int, listed bool) error {
 // insertValues binds VALUES lists straight to the types of the columns; DEFAULT is
 // allowed in them.
 func (k *block) insertValues(s *sql.Insert, rel *catalog.Relation, attrs []int) (*Values, error) {
-	lists := s.Query.Values
+	k.scope, k.clause = &scope{}, clauseValues
+	lists, err := expandStars(k, s.Query.Values)
+	if err != nil {
+		return nil, err
+	}
 	if err := checkWidth(len(lists[0]), len(attrs), len(s.Columns) > 0); err != nil {
 		return nil, err
 	}
-	k.scope, k.clause = &scope{}, clauseValues
 	n := &Values{}
-	var err error
 	if n.Columns, err = insertCols(s, rel, attrs[:len(lists[0])]); err != nil {
 		return nil, err
 	}

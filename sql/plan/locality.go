@@ -21,8 +21,7 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 		if len(watchesOf(n)) > 0 {
 			watched = append(watched, rel)
 		}
-		// exec.Writers must see what a routine changes in a table whose triggers may be firing.
-		if _, inserts := n.(*Insert); !inserts && env.Variables != nil && len(rel.Triggers) > 0 {
+		if slices.Contains(env.Changing, rel.OID) {
 			out[rel] = true
 		}
 		// Shards enforce the keys of writes that are not spread, whatever the replication role.

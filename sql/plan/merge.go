@@ -195,17 +195,21 @@ func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
 	if when.Values == nil {
 		attrs = nil
 	} else {
-		s.Query = &sql.Select{Values: [][]sql.Expr{when.Values}}
-		if err := checkWidth(len(when.Values), len(attrs), len(when.Columns) > 0); err != nil {
+		m.within(when, clauseValues)
+		lists, err := expandStars(k, [][]sql.Expr{when.Values})
+		if err != nil {
 			return nil, err
 		}
-		attrs = attrs[:len(when.Values)]
+		s.Query = &sql.Select{Values: lists}
+		if err := checkWidth(len(lists[0]), len(attrs), len(when.Columns) > 0); err != nil {
+			return nil, err
+		}
+		attrs = attrs[:len(lists[0])]
 		p := &Project{Input: rows}
 		if p.Columns, err = insertCols(s, rel, attrs); err != nil {
 			return nil, err
 		}
-		m.within(when, clauseValues)
-		if p.Exprs, err = k.insertRow(when.Values, rel, attrs, p.Columns, when.Overriding); err != nil {
+		if p.Exprs, err = k.insertRow(lists[0], rel, attrs, p.Columns, when.Overriding); err != nil {
 			return nil, err
 		}
 		rows = p

@@ -292,6 +292,18 @@ func runsStatements(e Expr) bool {
 	})
 }
 
+// SeesEarlierRows reports whether a node calls a volatile routine that may run statements. Those
+// must see the rows that the node's statement has written so far, so it cannot work in batches.
+func SeesEarlierRows(n Node) (found bool) {
+	eachExpr(n, func(e Expr) {
+		found = found || anyExpr(e, func(x Expr) bool {
+			c, ok := x.(*Call)
+			return ok && RoutineOf(c.Fn) != nil && c.Fn.Volatility == 'v' && !c.Fn.Routine.SelfContained()
+		})
+	})
+	return found
+}
+
 // nests reports whether a plan may run other statements while it runs.
 func nests(root Node) (found bool) {
 	EachNode(root, func(n Node) bool {

@@ -115,6 +115,10 @@ func (k *block) valuesQuery(q *sql.Select) (Node, error) {
 // valuesRows binds VALUES lists without bringing their types together.
 func (k *block) valuesRows(lists [][]sql.Expr) ([][]Expr, error) {
 	k.scope, k.clause = &scope{}, clauseValues
+	lists, err := expandStars(k, lists)
+	if err != nil {
+		return nil, err
+	}
 	rows := make([][]Expr, len(lists))
 	for i, list := range lists {
 		if len(list) != len(lists[0]) {

@@ -56,5 +56,6 @@ SELECT a, encrypt('sixteen bytes ok', 'key', a), decrypt_iv(encrypt_iv('sixteen 
 SELECT o, pgp_sym_decrypt(pgp_sym_encrypt('tëxt', 'k', o), 'k') FROM unnest(ARRAY['', 'cipher-algo=aes256, compress-algo=1', 'compress-algo=2', 's2k-count=2048', 'unicode-mode=1', 'sess-key=1']) o;
 SELECT pgp_sym_decrypt(pgp_sym_encrypt('text', 'k'), 'wrong');
 SELECT armor('abc'), dearmor(armor('abc'));
+DROP EXTENSION pg_trgm;
 SELECT pgp_sym_decrypt('\xc30d0407030295520ace7194173461d240012cb1eb52686486862cd6c62d9bfeca8bbcc85c5a87980f3ad25724e978ceec851370119153b718ab479d0ad2f862b49298db6f2213e9568cac13160f8d393c', 'k');
 SELECT pgp_sym_decrypt('\xc32e040903021f4ea7debe0578f37b7387d8ec706a49bf76231fd232868024e103af2f2f8b00407f392c1b7e1628018fd2450197fa72eb0671038f0fe20af129a3e9ec89048c5728e046daf24a12ad4b1099eddcd29b86c6e062d6bf7fb9bfe1ceb1c8a7519d097ae348daab49bdf94eee5bfe12aa43ba', 'k');

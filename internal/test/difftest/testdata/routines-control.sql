@@ -48,6 +48,28 @@ INSERT INTO entry VALUES (1), (10);
 SELECT enter(100);
 SELECT * FROM total;
 DROP TABLE total, entry;
+-- Volatile functions see the earlier rows of their statement.
+CREATE TABLE ticket (id int PRIMARY KEY, number bigint UNIQUE);
+CREATE FUNCTION next_number() RETURNS bigint BEGIN ATOMIC SELECT coalesce(max(ticket.number), 0) + 1 FROM ticket; END;
+INSERT INTO ticket VALUES (1, next_number()), (2, next_number()) RETURNING *;
+INSERT INTO ticket SELECT i, next_number() FROM generate_series(3, 5) i RETURNING *;
+UPDATE ticket SET number = next_number() RETURNING number;
+CREATE TABLE counter (id int PRIMARY KEY, n int);
+INSERT INTO counter VALUES (1, 0);
+CREATE FUNCTION bump(int) RETURNS int LANGUAGE sql AS 'UPDATE counter SET n = n + 1 WHERE id = $1 RETURNING n';
+SELECT bump(1);
+UPDATE counter SET n = n + bump(id);
+UPDATE counter SET n = n + bump(1) WHERE id = 1;
+ALTER TABLE ticket RENAME TO stub;
+SELECT next_number();
+DROP TABLE stub;
+-- Rows expand in VALUES.
+CREATE TABLE history (op text, id int, n int);
+CREATE FUNCTION remember() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN INSERT INTO history VALUES ('old', OLD.*), ('new', (NEW).*); EXECUTE 'INSERT INTO history VALUES ($1, $2.*)' USING TG_OP, NEW; RETURN NULL; END $$;
+CREATE TRIGGER remember AFTER UPDATE ON counter FOR EACH ROW EXECUTE FUNCTION remember();
+UPDATE counter SET n = 5;
+MERGE INTO history USING counter c ON false WHEN NOT MATCHED THEN INSERT VALUES ('merged', c.*);
+SELECT v.*, ROW(0, (h).*) FROM history h, LATERAL (VALUES (h.*)) v;
 -- Row security without policies.
 CREATE ROLE diff_secured;
 DO $$ BEGIN EXECUTE format('GRANT USAGE ON SCHEMA %I TO diff_secured', current_schema); END $$;
