@@ -1,3 +1,5 @@
+//go:build !arm64
+
 package distance
 
 import "github.com/viterin/vek/vek32"

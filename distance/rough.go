@@ -68,9 +68,15 @@ func roughSquaresPlain(dst []float32, q, rough []int8, scales, norms []float32, 
 		for j, x := range rough[i*len(q):][:len(q)] {
 			sum += int(x) * int(q[j])
 		}
-		dst[i] = (t.length+norms[i])*t.short - (float32(sum)+t.slack)*t.product*scales[i]
-		if dst[i] < t.least {
-			t.least = dst[i]
-		}
+		dst[i] = t.square(sum, scales[i], norms[i])
 	}
+}
+
+// square returns the bound for an inner product in steps, and keeps the least one.
+func (t *roughTerms) square(sum int, scale, norm float32) float32 {
+	bound := (t.length+norm)*t.short - (float32(sum)+t.slack)*t.product*scale
+	if bound < t.least {
+		t.least = bound
+	}
+	return bound
 }
