@@ -110,7 +110,7 @@ var layers = map[string]layer{
 	}},
 	"router": {7, []string{
 		"internal/history", "internal/protocol",
-		"internal/routers", "internal/sqlmetrics",
+		"internal/memlimit", "internal/routers", "internal/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},
@@ -146,6 +146,7 @@ var layers = map[string]layer{
 
 	"cmd/helios":              {10, below},
 	"bench":                   {10, below},
+	"bench/search":            {10, nil},
 	"bench/page":              {9, nil},
 	"bench/failover":          {10, []string{"bench/page"}},
 	"bench/ratio":             {10, []string{"bench/page", "distance", "internal/test/vectordata"}},

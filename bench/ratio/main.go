@@ -10,8 +10,8 @@
 // in PostgreSQL. They count by the processor time of the servers, which must run on this machine.
 //
 // PostgreSQL comes from -postgres (a bin directory) and runs in a directory of its own; as
-// root it runs as user postgres. HELIOS_BENCH_POSTGRES names one that runs already instead,
-// for the items without a standby. The load comes from pgbench on both sides, so that both
+// root it runs as user postgres. -peer (or HELIOS_BENCH_POSTGRES) names any running server
+// instead, such as a Citus coordinator; its replication is then the caller's to match. The load comes from pgbench on both sides, so that both
 // have the same client. Machines differ, and one machine from minute to minute: only the
 // ratios mean anything.
 package main
@@ -38,6 +38,7 @@ type options struct {
 	docs     int // rows of the tables for text search and GIN
 	helios   string
 	postgres string
+	peer     string // connection string
 	save     string
 	keep     bool
 }
@@ -61,6 +62,7 @@ func parseOptions() (o options, err error) {
 	flag.IntVar(&o.docs, "documents", 1_000_000, "rows of the table for keyword search; the jsonb table has a fifth, the hybrid one a tenth")
 	flag.StringVar(&o.helios, "helios", "bin/helios", "the helios binary")
 	flag.StringVar(&o.postgres, "postgres", "/usr/lib/postgresql/15/bin", "directory of PostgreSQL's binaries")
+	flag.StringVar(&o.peer, "peer", "", "connection string of a running PostgreSQL to compare with; the items replace their tables there")
 	flag.StringVar(&o.save, "save", "", "write the table to bench/results/DATE-NAME.md, too")
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
 	flag.Parse()
@@ -90,7 +92,7 @@ func compare(ctx context.Context, o options) (err error) {
 	}
 	w := &world{o: o, dir: dir}
 	defer func() { err = errors.Join(err, w.stop()) }()
-	r := &report{o: o, began: time.Now(), command: page.Command("ratio", "helios", "postgres", "keep")}
+	r := &report{o: o, began: time.Now(), command: page.Command("ratio", "helios", "postgres", "peer", "keep")}
 	r.Print(r.head())
 	for _, it := range items(o) {
 		if !o.run.MatchString(it.name) {
@@ -99,10 +101,6 @@ func compare(ctx context.Context, o options) (err error) {
 		helios, postgres, err := w.servers(ctx, it)
 		if err != nil {
 			return fmt.Errorf("%s: %w", it.name, err)
-		}
-		if postgres == nil {
-			r.Print(fmt.Sprintf("| %s | skipped: it wants a PostgreSQL with a standby |", it.name))
-			continue
 		}
 		l, err := it.measure(ctx, o, helios, postgres)
 		if err != nil {

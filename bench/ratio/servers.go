@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,12 +60,9 @@ type world struct {
 }
 
 // servers gives an item's two sides, started if they do not run. What the item does not
-// want is stopped first. postgres is nil if it cannot be had.
+// want is stopped first.
 func (w *world) servers(ctx context.Context, it *item) (helios, postgres *server, err error) {
-	foreign := os.Getenv("HELIOS_BENCH_POSTGRES")
-	if foreign != "" && it.postgres != "postgres" {
-		return nil, nil, nil
-	}
+	foreign := cmp.Or(w.o.peer, os.Getenv("HELIOS_BENCH_POSTGRES"))
 	for name, s := range w.running {
 		if name != it.helios && name != it.postgres {
 			delete(w.running, name)

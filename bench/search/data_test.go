@@ -1,0 +1,151 @@
+//go:build linux
+
+package search
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/test/vectordata"
+)
+
+const (
+	limit         = 10  // rows per search
+	recallQueries = 300 // queries whose exact answers are computed
+)
+
+// filter is a WHERE clause and its equivalent over a row's number and topic.
+type filter struct {
+	name, where string
+	keeps       func(id, topic int) bool
+}
+
+var filters = []filter{
+	{"none", "", func(int, int) bool { return true }},
+	{"86%", "WHERE kind <> 0", func(id, _ int) bool { return id%7 != 0 }},
+	{"14%", "WHERE kind = 0", func(id, _ int) bool { return id%7 == 0 }},
+	{"14%-jsonb", `WHERE meta @> '{"kind": 0}'`, func(id, _ int) bool { return id%7 == 0 }},
+	{"topics", "WHERE topic % 7 = 3", func(_, topic int) bool { return topic%7 == 3 }}, // correlated with the vector
+}
+
+// dataset produces rows and queries by number. All vectors have length 1.
+type dataset struct {
+	rows, dims int
+	row        func(n int) (v []float32, topic int)
+	query      func(n int) []float32
+	truth      func() map[string][][]neighbour // by filter and query
+}
+
+type neighbour struct {
+	id         int
+	similarity float32
+}
+
+func newDataset(b *testing.B) *dataset {
+	e := vectordata.NewEmbeddings(*dims, *seed)
+	d := &dataset{rows: *rows, dims: *dims, row: e.At, query: func(n int) []float32 {
+		v, _ := e.At(-2 - n)
+		return v
+	}}
+	d.truth = sync.OnceValue(d.exactAnswers)
+	if *fvecs == "" {
+		return d
+	}
+	base := vectordata.Read(b, filepath.Join(*fvecs, "base.fvecs"), *rows)
+	queries := vectordata.Read(b, filepath.Join(*fvecs, "query.fvecs"), *rows)
+	if len(base) == 0 || len(queries) == 0 {
+		b.Fatalf("-fvecs: a file in %s is empty", *fvecs)
+	}
+	for _, v := range slices.Concat(base, queries) {
+		distance.Normalize(v)
+	}
+	d.rows, d.dims = len(base), len(base[0])
+	d.query = func(n int) []float32 { return queries[n%len(queries)] }
+	d.row = func(n int) ([]float32, int) {
+		v := base[n%len(base)]
+		return v, slices.Index(v, slices.Max(v))
+	}
+	return d
+}
+
+// exactAnswers compares the first recallQueries queries with all rows, in one pass.
+func (d *dataset) exactAnswers() map[string][][]neighbour {
+	var queries []float32
+	for n := range recallQueries {
+		queries = append(queries, d.query(n)...)
+	}
+	answers, similarities := map[string][][]neighbour{}, make([]float32, recallQueries)
+	for _, f := range filters {
+		answers[f.name] = make([][]neighbour, recallQueries)
+	}
+	for id := range d.rows {
+		v, topic := d.row(id)
+		distance.Dots(similarities, v, queries, d.dims)
+		for _, f := range filters {
+			if !f.keeps(id, topic) {
+				continue
+			}
+			for q, best := range answers[f.name] {
+				if len(best) < limit || similarities[q] > best[limit-1].similarity {
+					best = append(best, neighbour{id, similarities[q]})
+					slices.SortFunc(best, func(a, b neighbour) int { return cmp.Compare(b.similarity, a.similarity) })
+					answers[f.name][q] = best[:min(limit, len(best))]
+				}
+			}
+		}
+	}
+	return answers
+}
+
+// columns defines the table whose rows fields returns.
+const columns = "id bigint PRIMARY KEY, kind bigint NOT NULL, topic bigint NOT NULL, body text NOT NULL, meta jsonb NOT NULL, v vector(%d)"
+
+// fields returns a row in the binary format.
+func (d *dataset) fields(id int) [][]byte {
+	v, topic := d.row(id)
+	body, random := make([]byte, 160), rand.NewPCG(1, uint64(id))
+	for i := range body {
+		body[i] = "etaoinshrdlu cm "[random.Uint64()%16]
+	}
+	meta := fmt.Appendf([]byte{1}, `{"kind": %d, "source": "file-%d.pdf"}`, id%7, id/20)
+	return [][]byte{encodeInt(id), encodeInt(id % 7), encodeInt(topic), body, meta, encodeVector(v)}
+}
+
+func encodeInt(n int) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
+
+func encodeVector(v []float32) []byte {
+	out := binary.BigEndian.AppendUint32(make([]byte, 0, 4+4*len(v)), uint32(len(v))<<16)
+	for _, x := range v {
+		out = binary.BigEndian.AppendUint32(out, math.Float32bits(x))
+	}
+	return out
+}
+
+// writeCopy writes all rows as the input of a binary COPY.
+func (d *dataset) writeCopy(to io.Writer) error {
+	w := bufio.NewWriterSize(to, 1<<16)
+	w.WriteString("PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00")
+	var row []byte
+	for id := range d.rows {
+		fields := d.fields(id)
+		row = binary.BigEndian.AppendUint16(row[:0], uint16(len(fields)))
+		for _, field := range fields {
+			row = append(binary.BigEndian.AppendUint32(row, uint32(len(field))), field...)
+		}
+		if _, err := w.Write(row); err != nil {
+			return err
+		}
+	}
+	w.WriteString("\xff\xff")
+	return w.Flush()
+}

@@ -1,0 +1,10 @@
+// Package search measures vector search as an application runs it: through a router, with every
+// node a process of its own, on rows with text and jsonb beside the vector.
+//
+//	make build
+//	go test ./bench/search -bench 'Load|Search' -benchtime 5x -timeout 0 -rows 100000 -peer postgres://…
+//
+// Costs are the processor time of all server processes, which must run on this Linux machine. The
+// peer is any PostgreSQL with pgvector. The benchmarks replace the tables bench_hash, bench_vector
+// and bench_peer. "go test ./bench/search -args -help" lists the flags.
+package search

@@ -1,0 +1,93 @@
+//go:build linux
+
+package search
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+)
+
+// plot is a line chart with linear axes.
+type plot struct {
+	xLabel, yLabel string
+	relative       bool // each line is divided by its first value
+	lines          []line
+}
+
+type line struct {
+	label  string
+	unit   float64
+	points []point
+}
+
+type point struct{ x, y float64 }
+
+func (p *plot) add(label string, at point) {
+	i := slices.IndexFunc(p.lines, func(l line) bool { return l.label == label })
+	if i < 0 {
+		if i, p.lines = len(p.lines), append(p.lines, line{label: label, unit: 1}); p.relative {
+			p.lines[i].unit = at.y
+		}
+	}
+	p.lines[i].points = append(p.lines[i].points, point{at.x, at.y / p.lines[i].unit})
+}
+
+// axis is a list of round numbers at equal distances.
+type axis []float64
+
+func axisOver(values []float64) (ticks axis) {
+	low := slices.Min(values)
+	high := max(slices.Max(values), low+0.01)
+	step := math.Pow(10, math.Floor(math.Log10((high-low)/8)))
+	for _, factor := range []float64{2, 2.5, 2} {
+		if (high-low)/step > 8 {
+			step *= factor
+		}
+	}
+	for n := math.Floor(low / step); n <= math.Ceil(high/step); n++ {
+		ticks = append(ticks, n*step)
+	}
+	return ticks
+}
+
+func (a axis) share(value float64) float64 { return (value - a[0]) / (a[len(a)-1] - a[0]) }
+
+// save writes the plot as SVG if -plots is set.
+func (p *plot) save(b *testing.B, name string) {
+	if *plots == "" || len(p.lines) == 0 {
+		return
+	}
+	xs, ys := []float64{}, []float64{0}
+	for _, l := range p.lines {
+		for _, at := range l.points {
+			xs, ys = append(xs, at.x), append(ys, at.y)
+		}
+	}
+	across, up := axisOver(xs), axisOver(ys)
+	x := func(value float64) float64 { return 70 + 450*across.share(value) }
+	y := func(value float64) float64 { return 310 - 290*up.share(value) }
+	svg := fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="720" height="360" font-family="sans-serif" font-size="13" text-anchor="middle">
+<rect width="720" height="360" fill="white"/>
+<text x="295" y="350">%s</text><text transform="translate(18 165) rotate(-90)">%s</text>
+`, p.xLabel, p.yLabel)
+	for _, tick := range across {
+		svg = fmt.Appendf(svg, `<path d="M%.1f 20V310" stroke="#ddd"/><text x="%.1f" y="328">%.6g</text>`+"\n", x(tick), x(tick), tick)
+	}
+	for _, tick := range up {
+		svg = fmt.Appendf(svg, `<path d="M70 %.1fH520" stroke="#ddd"/><text x="64" y="%.1f" text-anchor="end">%.6g</text>`+"\n", y(tick), y(tick)+4, tick)
+	}
+	for i, l := range p.lines {
+		colour, path := []string{"#0072b2", "#d55e00", "#009e73", "#555555"}[i%4], ""
+		for _, at := range l.points {
+			path += fmt.Sprintf("%.1f,%.1f ", x(at.x), y(at.y))
+			svg = fmt.Appendf(svg, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`, x(at.x), y(at.y), colour)
+		}
+		svg = fmt.Appendf(svg, `<polyline points="%s" fill="none" stroke="%s" stroke-width="2"/>`, path, colour)
+		svg = fmt.Appendf(svg, `<text x="535" y="%d" fill="%s" text-anchor="start">%s</text>`+"\n", 32+20*i, colour, l.label)
+	}
+	check(b, os.WriteFile(filepath.Join(*plots, name), append(svg, "</svg>\n"...), 0o644))
+}

@@ -1,0 +1,203 @@
+//go:build linux
+
+package search
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sys/unix"
+)
+
+// server is a Helios cluster or the peer.
+type server struct {
+	url       string
+	dir       string                // of a cluster
+	processes func() map[string]int // process IDs by name
+	idle      usage                 // per second
+}
+
+func clusterScript(verb, dir string, env ...string) (string, error) {
+	cmd := exec.Command("../../scripts/cluster", verb, dir)
+	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("scripts/cluster %s %s: %w", verb, dir, err)
+	}
+	return strings.TrimSpace(string(out)), nil
+}
+
+// startCluster starts a cluster in dir, or in a temporary directory if dir is empty.
+func startCluster(b *testing.B, dir string, shards int) *server {
+	s := &server{dir: dir}
+	var err error
+	if dir == "" {
+		s.dir, err = os.MkdirTemp("", "helios-search-")
+		check(b, err)
+	}
+	s.url, err = clusterScript("up", s.dir,
+		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 10*shards+10)), "HELIOS_MEMORY="+*memory)
+	if err != nil {
+		_, _ = clusterScript("down", s.dir) // keeps the logs, and reports its own failure
+		b.Fatal(err)
+	}
+	s.url += "?sslmode=disable"
+	s.processes = func() map[string]int {
+		files, _ := filepath.Glob(filepath.Join(s.dir, "*.pid"))
+		pids := map[string]int{}
+		for _, file := range files {
+			pids[strings.TrimSuffix(filepath.Base(file), ".pid")] = numberIn(file, "")
+		}
+		return pids
+	}
+	s.measureIdle()
+	return s
+}
+
+// stop ends a cluster and deletes its data.
+func (s *server) stop() error {
+	if _, err := clusterScript("down", s.dir); err != nil {
+		return err
+	}
+	return os.RemoveAll(s.dir)
+}
+
+// freePorts returns the first of n consecutive free loopback ports below the ephemeral range.
+func freePorts(b *testing.B, n int) int {
+	first := 10_000 + rand.IntN(10_000)
+	for port := first; port < 32_000; port++ {
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err != nil {
+			first = port + 1
+		} else if l.Close(); port-first+1 == n {
+			return first
+		}
+	}
+	b.Fatalf("no %d consecutive ports are free", n)
+	return 0
+}
+
+// findPeer finds the processes of running PostgreSQL servers. Clients connect to the first.
+func findPeer(b *testing.B, urls []string) *server {
+	var postmasters []int
+	for _, url := range urls {
+		backend := (&server{url: url}).connect(b).PgConn().PID()
+		if name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", backend)); !strings.HasPrefix(string(name), "post") {
+			b.Fatal("-peer: the server's processes are not visible on this machine, so their processor time is unknown")
+		}
+		postmasters = append(postmasters, numberIn(fmt.Sprintf("/proc/%d/status", backend), "PPid:"))
+	}
+	return &server{url: urls[0], processes: func() map[string]int {
+		pids := map[string]int{}
+		for _, parent := range postmasters {
+			children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", parent))
+			for _, pid := range append(strings.Fields(string(children)), strconv.Itoa(parent)) {
+				pids[pid], _ = strconv.Atoi(pid)
+			}
+		}
+		return pids
+	}}
+}
+
+// numberIn returns the number that follows a label in a file, or 0 if there is none.
+func numberIn(file, label string) (n int) {
+	text, _ := os.ReadFile(file)
+	_, rest, _ := strings.Cut(string(text), label)
+	_, _ = fmt.Sscan(rest, &n)
+	return n
+}
+
+// connect opens a connection that lasts as long as the benchmark.
+func (s *server) connect(b *testing.B) *pgx.Conn {
+	conn, err := pgx.Connect(b.Context(), s.url)
+	check(b, err)
+	b.Cleanup(func() { conn.Close(context.Background()) })
+	return conn
+}
+
+func execute(b *testing.B, conn *pgx.Conn, statements ...string) {
+	b.Helper()
+	for _, text := range statements {
+		if _, err := conn.Exec(b.Context(), text); err != nil {
+			b.Fatalf("%s: %v", text, err)
+		}
+	}
+}
+
+// usage is processor time by process name.
+type usage map[string]time.Duration
+
+func (u usage) total() (sum time.Duration) {
+	for _, d := range u {
+		sum += d
+	}
+	return sum
+}
+
+func (s *server) usage() usage {
+	u := usage{}
+	for name, pid := range s.processes() {
+		var t unix.Timespec
+		if unix.ClockGettime(int32(^pid<<3|2), &t) == nil { // Linux's clock_getcpuclockid
+			u[name] = time.Duration(t.Nano())
+		}
+	}
+	return u
+}
+
+// during returns the elapsed time of work, and the processor time that the server uses meanwhile
+// beyond its idle rate. Heartbeats and leases would otherwise count more on a busier machine.
+func (s *server) during(work func()) (usage, time.Duration) {
+	before, began := s.usage(), time.Now()
+	work()
+	elapsed, after := time.Since(began), s.usage()
+	for name := range after {
+		after[name] -= before[name] + time.Duration(float64(s.idle[name])*elapsed.Seconds())
+	}
+	return after, elapsed
+}
+
+// measureIdle records each process's lowest processor time in one of several seconds.
+func (s *server) measureIdle() {
+	idle := usage{}
+	for range 4 {
+		used, _ := s.during(func() { time.Sleep(time.Second) })
+		for name, d := range used {
+			idle[name] = min(cmp.Or(idle[name], d), d)
+		}
+	}
+	s.idle = idle
+}
+
+// awaitIdle waits until no process has background work left.
+func (s *server) awaitIdle(b *testing.B) {
+	for busy, began := true, time.Now(); busy; {
+		if time.Since(began) > 15*time.Minute {
+			b.Fatal("the server's background work does not end")
+		}
+		used, elapsed := s.during(func() { time.Sleep(1500 * time.Millisecond) })
+		busy = false
+		for name, d := range used {
+			busy = busy || d > elapsed/30 && name != "observer"
+		}
+	}
+}
+
+// memoryMB returns the proportional set of all processes, and the highest resident set that any had.
+func (s *server) memoryMB() (all, peak float64) {
+	for _, pid := range s.processes() {
+		all += float64(numberIn(fmt.Sprintf("/proc/%d/smaps_rollup", pid), "Pss:")) / 1024
+		peak = max(peak, float64(numberIn(fmt.Sprintf("/proc/%d/status", pid), "VmHWM:"))/1024)
+	}
+	return all, peak
+}
