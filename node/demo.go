@@ -77,7 +77,8 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	if _, err := parseConnectionLimit(o.MaxConnections); err != nil {
 		return err
 	}
-	d := &demo{o: o, world: World{Logger: log, CacheBytes: 16 << 20, SegmentBytes: 8 << 20, WorkBytes: workMemory() / 8, TxBytes: workMemory() / 32}, dir: o.DataDir, failed: make(chan error, 1)}
+	d := &demo{o: o, world: sharedWorld(2*o.Shards + 1), dir: o.DataDir, failed: make(chan error, 1)}
+	d.world.Logger, d.world.SegmentBytes = log, 8<<20
 	d.world.versions = &versionGate{supported: protocol.Newest, release: o.Version}
 	memlimit.LimitHeap(int64(2*o.Shards) * (d.world.CacheBytes + memTableBytes))
 	if d.dir == "" {

@@ -85,7 +85,8 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		ID: 1, FS: o.world.FS, Dir: o.data, Logger: s.log,
 		Wall: o.world.Wall, Busy: o.world.Busy,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
-		Fatal: s.fail, Relations: admin.Relations(),
+		VectorCacheBytes: vectorMemory(o.world),
+		Fatal:            s.fail, Relations: admin.Relations(),
 	})
 	if err != nil {
 		return err

@@ -59,14 +59,18 @@ func keepStatistics(ctx context.Context, w World, threads *sync.WaitGroup, host 
 }
 
 // txMemory bounds what the open transactions of a node hold together.
-func txMemory(w World) *txn.Budget { return txn.NewBudget(cmp.Or(w.TxBytes, workMemory()/4)) }
+func txMemory(w World) *txn.Budget {
+	return txn.NewBudget(cmp.Or(w.TxBytes, max(txLeast, memlimit.Divide(1).Transactions)))
+}
 
-// workMemory is half of what the process may use: the rest is for transactions, for the
-// store, for connections and for what the collector has not found yet.
-func workMemory() int64 {
-	memory := memoryBytes()
-	if memory == 0 { // a system that tells nothing
-		memory = 8 << 30
-	}
-	return min(memory, memlimit.Configured()) / 2
+// vectorMemory bounds the cache of a node's vector indexes.
+func vectorMemory(w World) int64 { return cmp.Or(w.vectorBytes, memlimit.Divide(1).Vectors) }
+
+// workMemory bounds what the statements of a node hold together.
+func workMemory() int64 { return memlimit.Divide(1).Statements }
+
+// sharedWorld returns the world of one of several nodes that divide the memory of this process.
+func sharedWorld(nodes int) World {
+	s := memlimit.Divide(nodes)
+	return World{CacheBytes: min(s.Blocks, cacheMost), vectorBytes: s.Vectors, WorkBytes: s.Statements, TxBytes: max(txLeast, s.Transactions)}
 }

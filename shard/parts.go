@@ -65,8 +65,9 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	return nil
 }
 
-// partBytes is about how much of a transaction one part has.
-const partBytes = 8 << 20
+// partBytes is about how much of a transaction one part has. The store reuses the buffer of such a
+// batch; from 8 MiB on, Pebble would flush each by itself and keep it on the heap long afterwards.
+const partBytes = 3 << 20
 
 // localRouter is the incarnation in the names of transactions of one shard: no router has it.
 const localRouter = 0

@@ -143,6 +143,8 @@ type Options struct {
 	// TxSpillBytes is what a transaction changes in memory before that goes to files; if 0 it is
 	// 256 MiB, and no more than a quarter of TxMemory.
 	TxSpillBytes int64
+	// VectorCacheBytes bounds the cache that the vector indexes share; 1 GiB if 0.
+	VectorCacheBytes int64
 	// Busy is wal.Options.Busy.
 	Busy func() bool
 	// Lease tells whether this node may still serve as primary; nil: always.
@@ -247,7 +249,7 @@ func Open(o Options) (*Shard, error) {
 	s.mu.fixed = map[*Tx]struct{}{}
 	s.mu.running, s.mu.labels = map[string]time.Time{}, map[txn.ID]string{}
 	s.mu.units = newUnits()
-	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.Logger.With("shard", o.ID))
+	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
 	s.applier.turn = make(chan struct{}, 1)
 	s.applier.turn <- struct{}{}
 	s.locks.Reset(errNotPrimary())

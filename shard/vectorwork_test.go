@@ -79,7 +79,7 @@ func TestInsertWhileIndexIsRead(t *testing.T) {
 	release := sync.OnceFunc(func() { close(host.release) })
 	defer release()
 	db.applying.Lock()
-	db.vectors = vecstore.New(db.ctx, host, db.logger)
+	db.vectors = vecstore.New(db.ctx, host, 0, db.logger)
 	db.applying.Unlock()
 	s.run("SET statement_timeout = '10s'")
 	s.run("INSERT INTO v VALUES (1001, '[1,1,1]')")

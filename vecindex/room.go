@@ -30,6 +30,9 @@ type Room struct {
 // NewRoom makes room for so many bytes.
 func NewRoom(bytes int64) *Room { return &Room{limit: bytes} }
 
+// Limit returns the budget in bytes.
+func (m *Room) Limit() int64 { return m.limit }
+
 // Used is how many bytes are taken.
 func (m *Room) Used() int64 { return m.codes.Load() + m.vectors.Load() + m.conditions.Load() }
 

@@ -41,6 +41,9 @@ func (c *coder) train(sample [][]float32, lists int) ([][]float32, error) {
 // sampleRows is how many of n rows training for them looks at.
 func sampleRows(n int) int { return max(TrainRows, min(n/listRows, trainLists)*sampled) }
 
+// SampleSize returns about how many of n rows Sample chooses.
+func SampleSize(n int) int { return min(n, sampleRows(n)) }
+
 // Sample chooses which of n rows training for them looks at.
 func Sample(n int, seed uint64) func() bool {
 	want := float64(sampleRows(n))

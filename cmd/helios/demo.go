@@ -23,6 +23,9 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 			if o.Shards < 1 {
 				return fmt.Errorf("--shards %d: a cluster needs at least one shard", o.Shards)
 			}
+			if err := applyMemory(cmd.Flags(), 2*o.Shards+1); err != nil {
+				return err
+			}
 			o.Out = cmd.OutOrStdout()
 			return node.Demo(cmd.Context(), o)
 		},
@@ -33,6 +36,7 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 	f.StringVar(&o.DataDir, "data", "", "directory that keeps the data between runs (default a temporary directory)")
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password of user helios; created with a random password if missing")
 	f.IntVar(&o.Shards, "shards", 3, "number of shards of a new cluster")
+	memoryFlag(f)
 	connectionsFlag(f, &o.MaxConnections, "1000")
 	f.BoolVar(&o.Empty, "empty", false, "do not load the sample data")
 	f.StringVar(&o.LogLevel, "log-level", "warn", "minimum log level: debug, info, warn or error")

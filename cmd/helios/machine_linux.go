@@ -25,7 +25,7 @@ const (
 // asks, and the runtime does not: a node that takes rows in bulk then spends a tenth of its time on
 // faults. The advice stays with the addresses, which are freed untouched.
 func adviseHugePages() {
-	bytes := min(hugeBytes, min(memlimit.Available(), memlimit.Configured())/hugeShare)
+	bytes := min(hugeBytes, min(memlimit.Budget(), memlimit.Configured())/hugeShare)
 	syscall.Madvise(make([]byte, bytes), syscall.MADV_HUGEPAGE) //nolint:errcheck // a system may have none
 	debug.FreeOSMemory()
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
+	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/migrate"
 	"github.com/heliosdb/helios/node"
 )
@@ -27,6 +28,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
+	memlimit.KeepHeadroom(ballastBytes)
 	bypassProxies()
 	if dir := os.Getenv("HELIOS_CPU_PROFILE"); dir != "" {
 		if err := profile(dir); err != nil {

@@ -43,6 +43,9 @@ The admin address serves /health, /ready, /ready?role=primary, /nodes and /metri
 				o.Nodes = append(o.Nodes, primary)
 			}
 			o.Nodes = append(o.Nodes, standbys...)
+			if err := applyMemory(cmd.Flags(), 1); err != nil {
+				return err
+			}
 			o.Out = cmd.OutOrStdout()
 			_, unwatch := watchMachine()
 			defer unwatch()

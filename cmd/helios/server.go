@@ -59,6 +59,9 @@ func serverCommand() *cobra.Command {
 			if err := refuseUnused(cmd, o.Mode); err != nil {
 				return err
 			}
+			if err := applyMemory(cmd.Flags(), 1); err != nil {
+				return err
+			}
 			o.Out = cmd.OutOrStdout()
 			busy, unwatch := watchMachine()
 			defer unwatch()
@@ -87,8 +90,8 @@ func nodeFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the initial password of user helios; change it later with ALTER ROLE (default a random password, printed once)")
 	connectionsFlag(f, &o.MaxConnections, "500; connections from routers, proxies and other nodes do not count")
 	f.StringVar(&o.FreeSpaceMin, "free-space-min", "", "free disk space below which writes are refused, such as 512MB; 0 disables the check (default 5% of the disk, between 256MB and 1GB)")
-	f.StringVar(&o.CacheSize, "cache-size", "", "size of the block cache, such as 512MB (default 1/16 of memory, between 64MB and 1GB)")
-	f.StringVar(&o.TxMemory, "transaction-memory", "", "memory limit for the writes and locks of all open transactions, such as 512MB; at least 64MB (default 1/8 of memory)")
+	f.StringVar(&o.CacheSize, "cache-size", "", "size of the block cache, such as 512MB (default 1/16 of --memory, between 16MB and 1GB)")
+	f.StringVar(&o.TxMemory, "transaction-memory", "", "memory limit for the writes and locks of all open transactions, such as 512MB; at least 64MB (default 1/8 of --memory)")
 }
 
 // haFlags say what part a node plays among others.
@@ -128,6 +131,9 @@ a difference.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := fromEnvironment(cmd.Flags()); err != nil {
+				return err
+			}
+			if err := applyMemory(cmd.Flags(), 1); err != nil {
 				return err
 			}
 			o.Out = cmd.OutOrStdout()

@@ -1,4 +1,5 @@
-// Package memlimit finds how much memory this process may use, and tells Go's garbage collector.
+// Package memlimit finds how much memory this process may use, divides it among its consumers, and
+// tells Go's garbage collector.
 package memlimit
 
 import (
@@ -7,7 +8,7 @@ import (
 	"os"
 	"runtime/debug"
 	"strconv"
-	"sync/atomic"
+	"sync"
 
 	cgroups "github.com/KimMachineGun/automemlimit/memlimit"
 )
@@ -45,25 +46,33 @@ func cgroup() int64 {
 	return int64(min(limit, math.MaxInt64))
 }
 
-// chosen is the limit that LimitHeap has set, 0 for none.
-var chosen atomic.Int64
+// heap is Go's memory limit as this package has set it, 0 for none.
+var heap struct {
+	sync.Mutex
+	target int64 // by the budget
+	chosen int64 // in force
+}
 
 // LimitHeap sets Go's soft memory limit, so that the collector runs before the kernel kills the process.
-// outside is memory that the process takes from C, such as the store's cache. The limit is nine tenths
-// of what is available less that, and half of it at least. GOMEMLIMIT, also "off", takes precedence.
+// outside is memory that the process takes from C, such as the store's cache. The limit is the budget
+// less that, and 5/9 of the budget at least. GOMEMLIMIT, also "off", takes precedence.
 func LimitHeap(outside int64) {
-	available := Available()
-	if available == 0 || os.Getenv("GOMEMLIMIT") != "" || Configured() != math.MaxInt64 {
+	all := knownBudget()
+	if all == 0 || os.Getenv("GOMEMLIMIT") != "" || Configured() != math.MaxInt64 {
 		return
 	}
-	limit := max(available/10*9-outside, available/2)
-	chosen.Store(limit)
+	limit := max(all-outside, all/9*5)
+	heap.Lock()
+	defer heap.Unlock()
+	heap.target, heap.chosen = limit, limit
 	debug.SetMemoryLimit(limit)
 }
 
 // Configured returns the Go memory limit that the user has set, math.MaxInt64 for none.
 func Configured() int64 {
-	if limit := debug.SetMemoryLimit(-1); limit != chosen.Load() {
+	heap.Lock()
+	defer heap.Unlock()
+	if limit := debug.SetMemoryLimit(-1); limit != heap.chosen {
 		return limit
 	}
 	return math.MaxInt64

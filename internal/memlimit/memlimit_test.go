@@ -2,6 +2,7 @@ package memlimit
 
 import (
 	"math"
+	"runtime"
 	"runtime/debug"
 	"testing"
 
@@ -50,5 +51,42 @@ func TestLimitHeap(t *testing.T) {
 	debug.SetMemoryLimit(700 * mb)
 	if LimitHeap(0); debug.SetMemoryLimit(-1) != 700*mb || Configured() != 700*mb {
 		t.Errorf("a limit that was set has become %d", debug.SetMemoryLimit(-1))
+	}
+}
+
+func TestBudget(t *testing.T) {
+	const mb = 1 << 20
+	inCgroup(t, 1000*mb)
+	t.Setenv("GOMEMLIMIT", "")
+	t.Cleanup(func() { SetBudget(0) })
+	for set, want := range map[int64]int64{0: 900 * mb, 480 * mb: 480 * mb} {
+		SetBudget(set)
+		LimitHeap(100 * mb)
+		if got := debug.SetMemoryLimit(-1); Budget() != want || got != want-100*mb {
+			t.Errorf("after SetBudget(%d) the budget is %d and the heap limit %d", set, Budget(), got)
+		}
+		for _, nodes := range []int{1, 7} {
+			s := Divide(nodes)
+			if sum := int64(nodes) * (s.Blocks + s.Vectors + s.Transactions + s.Statements); sum < want/2 || sum > want/10*8 {
+				t.Errorf("%d nodes get %d of %d bytes", nodes, sum, want)
+			}
+		}
+	}
+}
+
+func TestHeadroom(t *testing.T) {
+	const mb = 1 << 20
+	inCgroup(t, 100*mb)
+	t.Setenv("GOMEMLIMIT", "")
+	LimitHeap(0)
+	live := make([]byte, 120*mb)
+	runtime.GC()
+	if adjust(0); debug.SetMemoryLimit(-1) < 140*mb || Configured() != math.MaxInt64 {
+		t.Errorf("with a live heap over the budget the limit is %d", debug.SetMemoryLimit(-1))
+	}
+	runtime.KeepAlive(live)
+	runtime.GC()
+	if adjust(0); debug.SetMemoryLimit(-1) != 90*mb {
+		t.Errorf("afterwards the limit is %d", debug.SetMemoryLimit(-1))
 	}
 }

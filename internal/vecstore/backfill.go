@@ -3,6 +3,7 @@ package vecstore
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -147,12 +148,18 @@ func (b *backfill) eachRow(ctx context.Context, f func(storage.Version) error) e
 	})
 }
 
+// sampleBytesMin is the memory that training may take however small the cache is.
+const sampleBytesMin = 64 << 20
+
 // train creates the first lists by k-means over a sample of the table's rows.
 func (b *backfill) train(ctx context.Context, rows int) error {
 	in := vecindex.Sample(rows, uint64(b.Index))
+	// Training holds the sample twice, and is to take no more than the cache may.
+	share := float64(max(b.v.Cache.Limit(), sampleBytesMin)) / float64(2*4*b.x.Shape.Dims*vecindex.SampleSize(rows))
+	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
 	var sample [][]float32
 	err := b.eachRow(ctx, func(v storage.Version) error {
-		if !in() {
+		if !in() || random.Float64() >= share {
 			return nil
 		}
 		row, err := b.t.Decode(v.Value, b.x.Reads)

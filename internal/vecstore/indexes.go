@@ -7,6 +7,7 @@
 package vecstore
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync"
@@ -71,9 +72,9 @@ const CacheBytes = 1 << 30
 
 // New returns an empty set of indexes. Its background work stops when ctx ends. The host runs
 // Maintain once its store is open.
-func New(ctx context.Context, host Host, logger *slog.Logger) *Indexes {
+func New(ctx context.Context, host Host, cacheBytes int64, logger *slog.Logger) *Indexes {
 	v := &Indexes{
-		Cache: vecindex.NewRoom(CacheBytes), ctx: ctx, host: host, logger: logger,
+		Cache: vecindex.NewRoom(cmp.Or(cacheBytes, CacheBytes)), ctx: ctx, host: host, logger: logger,
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 	v.mu.open, v.mu.backfills = map[types.OID]*openIndex{}, map[types.OID]*Progress{}

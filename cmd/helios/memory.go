@@ -1,0 +1,31 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/pflag"
+
+	"github.com/heliosdb/helios/internal/memlimit"
+)
+
+// memoryFlag adds --memory. The budget belongs to the process, so it is not among a node's options.
+func memoryFlag(f *pflag.FlagSet) {
+	f.String("memory", "", "memory budget of the process, such as 4GB, for caches, statements, transactions and the heap (default 90% of the cgroup's limit or of the machine's memory)")
+}
+
+// applyMemory sets the budget of a process that runs a number of nodes.
+func applyMemory(f *pflag.FlagSet, nodes int) error {
+	text := f.Lookup("memory").Value.String()
+	if text == "" {
+		return nil
+	}
+	bytes, err := memlimit.ParseSize(text)
+	if err != nil {
+		return fmt.Errorf("--memory %q: %w", text, err)
+	}
+	if least := int64(nodes) * memlimit.MinBudget; bytes < least {
+		return fmt.Errorf("--memory %q: must be at least %dMB", text, least>>20)
+	}
+	memlimit.SetBudget(bytes)
+	return nil
+}
