@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -24,22 +23,18 @@ type search struct {
 	table  types.OID
 	recall float64 // that shards aim at in these cells; 0: helios.recall_target
 
-	// What was learned of a table says where the neighbours of a query lie, not where those are
-	// that a condition lets pass. filtered tells that there is one, mayHold which cells may have
-	// a row nearer than a distance.
-	filtered bool
-	mayHold  func(distance float64) (func(cell uint32) bool, error)
+	// whole says that a shard which is asked searches all its cells, so that none is asked twice.
+	whole bool
 
-	// Nor does it say where rows are that have come since. beyond is what to ask besides if those
-	// found are young, or so near that they are of a crowd, and why; after copies that is anew, too.
+	// Calibration does not say where newer rows are. beyond is what to ask besides if those found are
+	// young, or nearer or farther than predicted, and why; after copies it replaces the first pass.
 	ages
 	beyond func(vectorpart.Found) (_ []target, why string, _ error)
 	why    string // of its second step
 }
 
 // more gives what a search has to ask besides, after it has found rows: all other cells if they
-// are fewer than k, with a condition those that may hold a nearer row than the last, and among a crowd
-// or young rows those that these reach.
+// are fewer than k, and those within their reach if calibration does not hold for them.
 func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
 	if k == 0 || int64(len(found)) >= k && x.beyond == nil {
 		return nil, nil
@@ -52,27 +47,13 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 		x.why = "the last result has a NULL distance"
 		return x.rest, nil
 	}
-	if !x.filtered {
-		out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met})
-		return out, err
+	out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met})
+	if x.whole {
+		out = slices.DeleteFunc(out, func(t target) bool {
+			return slices.ContainsFunc(x.near, func(asked target) bool { return asked.shard == t.shard })
+		})
 	}
-	x.why = "other cells may hold closer rows that pass the filter"
-	holds, err := x.mayHold(last.AsFloat())
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range x.rest {
-		var cells []uint32
-		for _, c := range t.cells[x.table] {
-			if c >= placement.UntrainedCells && holds(c) { // those below have rows without a vector
-				cells = append(cells, c)
-			}
-		}
-		if len(cells) > 0 {
-			out = append(out, target{t.shard, cellChoice{x.table: cells}})
-		}
-	}
-	return out, nil
+	return out, err
 }
 
 // nearTargets chooses the cells of a nearest-neighbour search: those that hold the wanted
@@ -110,7 +91,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		unsettled := (other || rel.Placement.State != catalog.Trained) && !slices.Contains(route.Rest, cell)
 		switch {
 		case cluster.IsBorder(cell):
-		case slices.Contains(route.Cells, cell) || unsettled:
+		case x.whole && slices.Contains(route.Shards, o.Shard) && slices.Contains(route.Rest, cell), slices.Contains(route.Cells, cell), unsettled:
 			chosen.addCell(o.Shard, rel.OID, cell)
 			if total++; x.copies {
 				others.addCell(o.Shard, rel.OID, cell)
@@ -185,17 +166,13 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		all.Reason = "all cells: the query has no LIMIT"
 		return all, x, nil
 	}
-	// The k nearest of one row in a hundred lie where the k × 100 nearest of all do.
-	wide := float64(max(k, 1)) / max(g.KNN.Share, 1e-6)
 	if g.KNN.Index != nil {
 		recall, x.recall = shareMisses(recall)
 	}
+	// An index spans the cells of its shard, so more of them cost little, and a second search much.
+	x.whole = g.KNN.Filtered && g.KNN.Index != nil && rel.Placement.State == catalog.Trained
 	part = part.Holding(s.vectorsOf(rel))
-	find := part.Route
-	if s.countsOnCopies(g, p) {
-		find = part.RouteByCopies
-	}
-	route, err := find(q.AsVector(), int(min(math.Ceil(wide), 1<<20)), recall)
+	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.countsOnCopies(g, p))
 	if err != nil {
 		return all, x, types.Errorf("22000", "%s", err)
 	}
@@ -218,16 +195,21 @@ func (s *statement) secondStep(x *search, g *plan.Gather, part *vectorpart.Parti
 		err = s.addCells(rel, slices.Concat(next.Cells, next.Copies), &found)
 		return found.list(), next.Reason, err
 	}
-	if g.KNN.Filtered {
-		x.filtered = true
-		x.mayHold = func(distance float64) (func(uint32) bool, error) {
-			op := cmp.Or(metricOperators[rel.Placement.Metric], "<->")
-			if op != g.KNN.Op || op == "<#>" || rel.Placement.State != catalog.Trained {
-				return func(uint32) bool { return true }, nil // distances say nothing of these cells
-			}
-			return part.MayHold(q, distance)
-		}
+}
+
+// routedMax bounds the rows that a route is chosen for.
+const routedMax = 1 << 20
+
+// firstRoute chooses the cells of a search's first pass.
+func firstRoute(part *vectorpart.Partitioner, by *plan.KNN, q []float32, k int, recall float64, replicas bool) (vectorpart.Route, error) {
+	if by.Filtered {
+		return part.RouteFiltered(q, k, by.Share, recall)
 	}
+	k = int(min(math.Ceil(float64(k)/max(by.Share, 1e-6)), routedMax))
+	if replicas {
+		return part.RouteByCopies(q, k, recall)
+	}
+	return part.Route(q, k, recall)
 }
 
 // vectorsOf is how many vectors a table has by its statistics, 0 without any.

@@ -42,6 +42,7 @@ type Partitioner struct {
 	borders  *Borders     // nil: no copies count
 	rows     float64      // with a vector; 0: not known
 	variance float64      // of the set's centroids
+	fewest   int          // rows that a filtered search finds within its distance if all pass; 0: it has no filter
 	trying   bool         // all queries get the common threshold
 
 	curves []curve // of the coverage, for the shards that there are

@@ -1,6 +1,7 @@
 package vectorpart
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -90,7 +91,7 @@ func (l *learner) usualOutlying(trials []trial) float64 {
 func (p *Partitioner) first(c *Coverage, q []float32, seen sight, k int, recall float64) Route {
 	bound := c.nearness.outlying
 	return Route{
-		Crowded: c.crowded(q, seen, k, p.rows),
+		Crowded: c.crowded(q, seen, cmp.Or(p.fewest, k), p.rows),
 		sparse:  c.sparse(q, seen, k, p.rows),
 		k:       k, recall: recall, outlying: bound > 0 && outlying(seen.near, p.variance) > bound,
 	}

@@ -25,7 +25,7 @@ func (d *distributor) nearest(n *Sort, input Node) Node {
 // cells, and tells whether it has: that says nothing of rows that were written since.
 func date(fragment *Project, k *KNN) bool {
 	s := fragment.Input.(*Scan)
-	if !HasWritten(s.Rel) || k.Column != s.Rel.Placement.VectorColumn || !k.ByDistance() || k.Filtered {
+	if !HasWritten(s.Rel) || k.Column != s.Rel.Placement.VectorColumn || !k.ByDistance() {
 		return false
 	}
 	at := slices.Index(s.Attrs, AttrWritten)
