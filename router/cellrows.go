@@ -167,6 +167,16 @@ func (a *askedCells) on(m *cluster.Map) *cellCounters {
 	return next
 }
 
+// of returns how often searches have asked any cell of a table.
+func (a *askedCells) of(m *cluster.Map, table types.OID) (sum int64) {
+	for cell, n := range a.on(m).cells {
+		if cell.Space == uint32(table) {
+			sum += n.Load()
+		}
+	}
+	return sum
+}
+
 // note counts a search that asks targets for rows of a table.
 func (a *askedCells) note(m *cluster.Map, table types.OID, targets []target) {
 	set, ok := m.CellSets[uint32(table)]

@@ -1,7 +1,9 @@
 package router
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -21,6 +23,7 @@ type copySink struct {
 	q       *plan.Query // distributed
 	where   sql.Expr    // which rows are stored, nil for all
 	env     *exec.Env
+	first   *pretrainer // while it holds rows back
 	pending []types.Row
 	bytes   int64 // of the pending
 	rows    int64
@@ -35,6 +38,8 @@ const (
 // CopyIn opens a table for COPY FROM.
 func (t *Tx) CopyIn(_ context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
 	c := &copySink{t: t, rel: rel.OID, opened: rel, cols: cols, where: where, env: env}
+	c.first = newPretrainer(c)
+	t.pretrainer = c.first
 	return c, c.bind()
 }
 
@@ -64,12 +69,42 @@ func (c *copySink) bind() error {
 
 // Write takes rows; they go out in batches.
 func (c *copySink) Write(ctx context.Context, rows []types.Row) error {
+	if p := c.first; p != nil {
+		if held, err := p.hold(rows); held || err != nil {
+			return err
+		}
+		if err := c.release(ctx); err != nil {
+			return err
+		}
+	}
 	c.pending = append(c.pending, rows...)
 	c.bytes += rowsBytes(rows)
 	for len(c.pending) >= copyBatch || c.bytes >= copyHeld {
 		c.t.o.Alone = false // the next line may be bad
 		if err := c.flush(ctx, min(copyBatch, len(c.pending))); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+// release trains the table on the rows that were held back for that, if any, and sends them.
+func (c *copySink) release(ctx context.Context) error {
+	p := c.first
+	if p == nil {
+		return nil
+	}
+	c.first, c.t.pretrainer = nil, nil
+	defer p.close()
+	p.train(ctx)
+	if err := c.bind(); err != nil {
+		return err
+	}
+	for i := range p.rows {
+		if err := c.Write(ctx, p.rows[i:i+1]); err != nil { // the session would blame the lines that it has just read
+			e := *types.AsError(err)
+			e.Where = cmp.Or(e.Where, fmt.Sprintf("COPY %s, one of the first %d rows", c.opened.Name, i+1))
+			return &e
 		}
 	}
 	return nil
@@ -102,6 +137,9 @@ func (c *copySink) flush(ctx context.Context, n int) error {
 
 // Close sends what is left and gives the number of rows.
 func (c *copySink) Close(ctx context.Context) (int64, error) {
+	if err := c.release(ctx); err != nil {
+		return 0, err
+	}
 	if len(c.pending) > 0 {
 		if err := c.flush(ctx, len(c.pending)); err != nil {
 			return 0, err

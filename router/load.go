@@ -39,7 +39,10 @@ func (t tableSQL) copies(rows []types.Row, moved bool) (out []remote.Statement) 
 		data, n := []byte(copyHead), 0
 		for n < len(rows) && n < most && len(data) < copyBytes {
 			data = t.appendCopy(data, rows[n])
-			n++
+			if n++; n == 1 { // growing by append would copy the data five times
+				row := len(data) - len(copyHead)
+				data = slices.Grow(data, min(min(len(rows), most)*row, copyBytes)/8*9)
+			}
 		}
 		out = append(out, remote.Statement{SQL: text, Copy: binary.BigEndian.AppendUint16(data, 1<<16-1)})
 		rows = rows[n:]

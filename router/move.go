@@ -7,10 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
@@ -48,18 +50,15 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 	for _, from := range sources {
 		byShard[from.shard] = append(byShard[from.shard], from)
 	}
-	var all atomic.Int64
+	table := t.rel.OID
+	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.of(m, table) })}
 	var g errgroup.Group // none is cut short by what befalls another
 	for _, own := range byShard {
 		mover := *t // it looks at the table by itself
-		g.Go(func() error {
-			n, err := mover.emptyAll(ctx, own)
-			all.Add(int64(n))
-			return err
-		})
+		g.Go(func() error { return mover.emptyAll(ctx, own, pass) })
 	}
-	err = g.Wait()
-	moved = int(all.Load())
+	err = t.awaitMovers(&g, pass)
+	moved = int(pass.moved.Load())
 	if rel, ok := t.r.Catalog().ByOID(t.rel.OID); ok { // it may have got another name meanwhile
 		t.rel = rel
 	}
@@ -73,37 +72,52 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 	return moved, left, err
 }
 
-// emptyAll moves the rows of the sources of one shard.
-func (t *trainer) emptyAll(ctx context.Context, sources []source) (moved int, err error) {
-	for _, from := range sources {
-		parts := []source{from}
-		if from.strays { // found by looking at each row: one cell after the other, not all for each batch
-			parts = nil
-			for _, cell := range from.cells {
-				parts = append(parts, source{from.shard, []uint32{cell}, true})
-			}
+// movingRows is what the workers of one pass share.
+type movingRows struct {
+	yielder *throttle.Yielder // to searches of the table through this router
+	moved   atomic.Int64
+}
+
+const progressEvery = 10 * time.Second
+
+// awaitMovers waits for the workers of a pass, and reports their progress meanwhile.
+func (t *trainer) awaitMovers(g *errgroup.Group, pass *movingRows) error {
+	done := make(chan error)
+	go func() { done <- g.Wait() }()
+	for {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(progressEvery):
+			t.notice(fmt.Sprintf("moving rows to their cells: %d so far", pass.moved.Load()))
 		}
-		for _, part := range parts {
-			n, err := t.empty(ctx, part)
-			if moved += n; err != nil {
-				return moved, err
+	}
+}
+
+// emptyAll moves the rows of the sources of one shard.
+func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRows) error {
+	for _, from := range sources {
+		for _, cell := range from.cells { // each batch scans its source from the start, over the rows that have left
+			if err := t.empty(ctx, source{from.shard, []uint32{cell}, from.strays}, pass); err != nil {
+				return err
 			}
 		}
 	}
-	return moved, nil
+	return nil
 }
 
 // empty moves rows of a source until it finds none, or has to wait for others.
-func (t *trainer) empty(ctx context.Context, from source) (moved int, err error) {
+func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err error) {
 	for rows := moveBatch; ; {
-		n, bytes, err := t.moveSome(ctx, from, rows)
-		moved += n
+		var n, bytes int
+		pass.yielder.Step(ctx, func() { n, bytes, err = t.moveSome(ctx, from, rows) })
+		pass.moved.Add(int64(n))
 		rows = nextBatch(n, bytes)
 		switch {
 		case types.CodeOf(err) == "40001" || types.CodeOf(err) == "40P01" || passing(err) || judge(err) == staleMap:
-			return moved, nil // the next pass tries again, with the newest map
+			return nil // the next pass tries again, with the newest map
 		case err != nil || n == 0:
-			return moved, err
+			return err
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -19,7 +20,7 @@ const (
 
 // trainRows is how many vectors training for so many cells looks at.
 func trainRows(cells, dims int) int {
-	return min(max(sampleMin, samplePerCell*cells), sampleBytes/(4*max(dims, 1)))
+	return min(max(sampleMin, samplePerCell*cells), int(min(sampleBytes, memlimit.Divide(1).Statements/2))/(4*max(dims, 1)))
 }
 
 // count counts the table's vectors on all shards; and is more of the condition, if any.

@@ -43,6 +43,8 @@ type trainer struct {
 	left   map[uint32]bool // cells with rows that are still to be moved; nil: not known
 	notice func(string)
 
+	lockWait time.Duration // bounds each change of the catalog; 0: nothing does
+
 	sampled hlc.Timestamp // just before its last sample
 	rows    int64         // with a vector, at that time
 
@@ -179,17 +181,25 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	first := t.nextCell(m)
-	generation := uint64(t.rel.Placement.Generation) + 1
-	set, err := centroids.Train(sample, centroids.Options{
-		K: t.cellCount(m, rows), Metric: metrics[t.rel.Placement.Metric], FirstID: first, Generation: generation, Seed: generation,
-		HoldOut: true,
-	})
+	set, err := t.centroidsOf(m, sample, t.cellCount(m, rows))
 	if err != nil {
-		return types.Errorf("22000", "cannot train table %q: %w", t.rel.Name, err)
+		return err
 	}
 	t.notice(fmt.Sprintf("%d cells trained on a sample of %d of the %d vectors", len(set.Cells), len(sample), rows))
 	return t.enforce(ctx, m, set, sample)
+}
+
+// centroidsOf computes the table's next generation of cells.
+func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, cells int) (*centroids.Set, error) {
+	generation := uint64(t.rel.Placement.Generation) + 1
+	set, err := centroids.Train(sample, centroids.Options{
+		K: cells, Metric: metrics[t.rel.Placement.Metric], FirstID: t.nextCell(m), Generation: generation, Seed: generation,
+		HoldOut: true,
+	})
+	if err != nil {
+		return nil, types.Errorf("22000", "cannot train table %q: %w", t.rel.Name, err)
+	}
+	return set, nil
 }
 
 // nextCell is above the number of every cell on the map, in force or not, but for border cells.
@@ -222,8 +232,12 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 	if err != nil {
 		return false, err
 	}
-	mean := len(sample) / t.cellCount(m, rows)
 	before := *part.Set()
+	cells := t.cellCount(m, rows)
+	if len(before.Cells) >= t.cellCount(m, rows/outgrown) {
+		cells = min(cells, len(before.Cells))
+	}
+	mean := len(sample) / cells
 	before.NextID = max(before.NextID, t.nextCell(m))
 	set := &before
 	if t.rel.Placement.NumCentroids == 0 { // else the table's owner has said how many
@@ -246,6 +260,10 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 	t.notice(fmt.Sprintf("%s, from a sample of %d of %d vectors", what, len(sample), rows))
 	return true, t.enforce(ctx, m, set, sample)
 }
+
+// outgrown is how many times rowsPerCell the average cell may hold before all are split. That
+// moves every row, which a table that was trained at the start of its load should be spared.
+const outgrown = 16
 
 // crowded is how many times as many rows as it should have a cell has when it is split.
 const crowded = 3
@@ -364,6 +382,11 @@ func (t *trainer) setPlacement(ctx context.Context, state string, generation uin
 
 // define runs a statement that changes the table in the catalog on all shards.
 func (t *trainer) define(ctx context.Context, st remote.Statement) error {
+	if t.lockWait > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.lockWait)
+		defer cancel()
+	}
 	err := t.r.until(ctx, func() error {
 		tx := t.r.internal(t.rel.Database)
 		err := t.defineIn(ctx, tx, st)

@@ -56,6 +56,8 @@ type Tx struct {
 	replans int
 	copying int64 // bytes of the rows that a COPY holds
 
+	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure
+
 	first statement // of a transaction that has no other
 	room  directRoom
 }
@@ -344,7 +346,8 @@ func (t *Tx) replanThen(ctx context.Context, cause error) error {
 // EndStatement notes that a statement is over.
 func (t *Tx) EndStatement(error) {
 	t.releaseMarks()
-	t.running = nil
+	t.pretrainer.close()
+	t.running, t.pretrainer = nil, nil
 }
 
 // Savepoint notes a savepoint; shards hear of it with the next statement they get.

@@ -46,12 +46,17 @@ func (a *applier) matchMetric(table *catalog.Relation, x *catalog.Index) {
 	if p.Strategy != catalog.Vector || len(metrics) == 0 || metrics[0] == p.Metric {
 		return
 	}
-	given := slices.ContainsFunc(table.Options, func(o sql.Option) bool { return o.Namespace == "helios" && o.Name == "metric" })
-	if given || p.State != catalog.Untrained || len(indexMetrics(table.Indexes, p.VectorColumn)) > 0 {
+	if p.State != catalog.Untrained || MetricChosen(table) {
 		a.noticeOtherMetric(table.Name, p.Metric, metrics[0])
 		return
 	}
 	p.Metric = metrics[0]
+}
+
+// MetricChosen reports whether an option or an index has fixed the metric of a vector-placed table.
+func MetricChosen(table *catalog.Relation) bool {
+	given := slices.ContainsFunc(table.Options, func(o sql.Option) bool { return o.Namespace == "helios" && o.Name == "metric" })
+	return given || len(indexMetrics(table.Indexes, table.Placement.VectorColumn)) > 0
 }
 
 // noticeOtherMetric warns that searches by an index will ask every shard, because the table's cells are

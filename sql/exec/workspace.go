@@ -47,6 +47,9 @@ func (w *Workspace) Usage() (memory, files, written int64) {
 	return w.held.Load(), w.files.Load(), w.written.Load()
 }
 
+// Limit returns the memory that all statements may hold, or 0 if there is no limit.
+func (w *Workspace) Limit() int64 { return w.o.Memory }
+
 // crowded tells that little is left for everyone: who can go to a file does so early.
 func (w *Workspace) crowded() bool { return w.o.Memory > 0 && w.held.Load() > w.o.Memory/4*3 }
 
