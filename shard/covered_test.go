@@ -36,6 +36,9 @@ func TestCovered(t *testing.T) {
 		keys, some, whole := "SELECT k, id, e FROM "+v+order, "SELECT k, e FROM "+v+" WHERE id = 1 OR id + 0 = 2"+order, "SELECT * FROM "+v+order
 		s.same(keys, some, whole)
 		for query, want := range map[string]bool{keys: c.covered, some: c.covered, whole: false} {
+			db.vectors.Reset() // forgets cached rows; the next search caches all vectors, and only a distant row
+			db.ready(v + "_e")
+			s.run("SELECT id FROM " + v + " ORDER BY e <-> '[0,0,0]' LIMIT 1")
 			if plan := s.run("EXPLAIN ANALYZE " + query); strings.Contains(plan, "rows read=0") != want {
 				t.Errorf("%s: %s\n%s", c.typ, query, plan)
 			}

@@ -39,6 +39,7 @@ type near struct {
 	beside  []bool // need without the index's vector
 	covered bool   // the primary key has all of those
 	fetched int    // rows that were read from the store
+	payload []byte // buffer of payloadOf
 }
 
 // all is more rows than there are.
@@ -85,9 +86,6 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
 	n.reader, n.covered = s.view().Reader(), t.KeyCovers(n.beside)
-	if c.n.Filter != nil && slices.Contains(c.n.Attrs, plan.AttrWritten) { // the index tells it of hits alone
-		n.covered = false
-	}
 	defer n.reader.Close()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
@@ -218,7 +216,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 		return nil, err
 	}
 	q := vecindex.Query{
-		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, Accept: n.accept, Load: n.load,
+		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, AcceptHit: n.accept, Load: n.load,
 		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(1000, n.view.Rows()/8),
 		Check: func() error {
 			if ctx.Err() != nil {
@@ -236,8 +234,8 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	if n.x.Shape.Order == vecindex.Taxicab { // it wants most rows of its lists
 		q.Loads = q.Most
 	}
-	if n.n.Filter == nil { // what is found in the end is read then
-		q.Accept = nil
+	if n.n.Filter != nil { // otherwise only the final hits are read
+		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
 	}
 	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
 	found, err := n.view.Search(q)
@@ -279,8 +277,7 @@ func (n *near) rowsOf(ctx context.Context, found vecindex.Found, own map[string]
 		if i%256 == 255 && ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		n.shapes.written = hlc.Timestamp(h.Created)
-		ok, err := n.accept(h.Key, h.Vector)
+		ok, err := n.accept(h)
 		if err != nil {
 			return nil, err
 		}
@@ -343,7 +340,8 @@ func (n *near) uncertain() (map[string]bool, error) {
 
 // accept tells whether a row is one that the statement asks for. With a vector the index vouches for
 // the row at the snapshot.
-func (n *near) accept(key string, vector []float32) (bool, error) {
+func (n *near) accept(h vecindex.Hit) (bool, error) {
+	key := h.Key
 	if _, ok := n.shown[key]; ok {
 		return true, nil
 	}
@@ -351,7 +349,7 @@ func (n *near) accept(key string, vector []float32) (bool, error) {
 	if !n.units.has(unit) {
 		return false, nil
 	}
-	if ok, err := n.decode(key, vector); !ok || err != nil {
+	if ok, err := n.decode(h); !ok || err != nil {
 		return false, err
 	}
 	row := n.shapes.shape(unit)
@@ -367,15 +365,17 @@ func (n *near) accept(key string, vector []float32) (bool, error) {
 
 // decode makes a row the one at hand of shapes; ok is false if it is not there. What the index has
 // of it is not read from the store.
-func (n *near) decode(key string, vector []float32) (ok bool, err error) {
+func (n *near) decode(h vecindex.Hit) (ok bool, err error) {
+	vector := h.Vector
+	n.shapes.written = hlc.Timestamp(h.Created)
 	if n.shapes.need = n.need; vector != nil {
 		n.shapes.need = n.beside
 	}
 	if n.covered && vector != nil {
-		err = n.t.DecodeKey(n.shapes.full, key)
+		err = n.t.DecodeKey(n.shapes.full, h.Key)
 	} else {
 		var found txn.Row
-		if found, ok, err = n.fetch(key); !ok || err != nil {
+		if found, ok, err = n.stored(h); !ok || err != nil {
 			return false, err
 		}
 		_, err = n.shapes.decode(found)

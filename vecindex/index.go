@@ -70,6 +70,7 @@ type row struct {
 	created uint64
 	deleted atomic.Uint64
 	vector  atomic.Pointer[float32] // its first element; nil: not in memory
+	payload atomic.Pointer[[]byte]  // nil: not in memory
 	first   uint64                  // when the oldest version of the key was created that was here
 	list    uint32
 	square  float32 // distance to the list's centre

@@ -173,7 +173,7 @@ func (p *part) strip(rows []*row, dims int) (bytes int64) {
 	}
 	for _, r := range rows {
 		if !r.gone && r.vector.Swap(nil) != nil {
-			bytes += int64(4 * dims)
+			bytes += int64(4*dims) + payloadBytes(r.payload.Swap(nil))
 		}
 	}
 	p.vectors(-bytes)
@@ -186,6 +186,7 @@ func (p *part) hand(from, to *row) {
 	defer p.mu.Unlock()
 	if !from.gone {
 		to.vector.Store(from.vector.Load())
+		to.payload.Store(from.payload.Load())
 		from.gone = true
 	}
 }

@@ -26,6 +26,8 @@ type Query struct {
 	Skip func(key string) bool
 	// Accept, when set, tells whether a row counts. Its vector is given as in a Hit.
 	Accept func(key string, vector []float32) (bool, error)
+	// AcceptHit, when set, replaces Accept for rows with a distance, and can use their payloads.
+	AcceptHit func(Hit) (bool, error)
 	// Memo, when set, remembers what Accept says.
 	Memo *Memo
 	// Most, when not 0, bounds how many rows Accept is asked about: ErrMany beyond.
@@ -47,6 +49,7 @@ type Hit struct {
 
 	far   float64 // how far the list was that had it, as enough counts
 	young bool    // it came after efforts were measured
+	row   *row
 }
 
 // Found is what a search gives: the K nearest rows, in the order of their distances and
@@ -395,11 +398,12 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		return nil
 	}
 	kept, _ := r.kept(s.v.c.Dims)
+	h := Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured, r}
 	if !accepted && s.Accept != nil {
 		if s.asked++; s.Most > 0 && s.asked > s.Most {
 			return ErrMany
 		}
-		ok, err := s.Accept(r.key, kept)
+		ok, err := s.accepts(h)
 		if err != nil {
 			return err
 		}
@@ -409,8 +413,15 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		}
 		s.passed++
 	}
-	s.hit(Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured})
+	s.hit(h)
 	return nil
+}
+
+func (s *search) accepts(h Hit) (bool, error) {
+	if s.AcceptHit != nil {
+		return s.AcceptHit(h)
+	}
+	return s.Accept(h.Key, h.Vector)
 }
 
 // load reads the vector of a row, and keeps it if there is room; ok is false if the store has

@@ -1,0 +1,40 @@
+package shard
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A repeated search reads no rows, and what it has cached follows changes of rows and columns.
+func TestCachedRows(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, gone text, e vector(2), meta jsonb, n numeric)")
+	s.run(`INSERT INTO v SELECT g, 'x' || g, ARRAY[g, 1]::vector, jsonb_build_object('g', g), nullif(g % 3, 0) / 2.0 FROM generate_series(1, 200) g`)
+	s.run("CREATE INDEX v_e ON v USING hnsw (e vector_l2_ops)")
+	for _, change := range []string{
+		"SELECT 1", "UPDATE v SET n = 7.10 WHERE id = 2", "ALTER TABLE v ADD more text DEFAULT 'new'", "ALTER TABLE v DROP gone",
+		"UPDATE v SET more = NULL WHERE id < 4", "ALTER TABLE v ALTER n TYPE text",
+	} {
+		if out := s.run(change); strings.Contains(out, "ERROR") {
+			t.Fatal(out)
+		}
+		db.ready("v_e")
+		const search = "SELECT * FROM v WHERE n IS NOT NULL ORDER BY (e <-> '[0,0]')"
+		want := s.run(search + " + 0 LIMIT 5")
+		for range 2 {
+			if got := s.run(search + " LIMIT 5"); got != want {
+				t.Errorf("after %s\n got %s\nwant %s", change, got, want)
+			}
+		}
+		if plan := s.run("EXPLAIN ANALYZE " + search + " LIMIT 5"); !strings.Contains(plan, "rows read=0") {
+			t.Errorf("after %s:\n%s", change, plan)
+		}
+	}
+	if db.vectors.Reset(); db.vectors.Cache.Used() != 0 {
+		t.Errorf("%d bytes remain in the cache", db.vectors.Cache.Used())
+	}
+}

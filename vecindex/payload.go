@@ -1,0 +1,44 @@
+package vecindex
+
+// A payload is what the caller wants to know of a row besides its key and vector. A version of a
+// row never changes, so a payload needs no invalidation. It is cached only beside the row's vector,
+// and is evicted with it.
+
+// payloadOverhead approximates the slice header and the allocator's rounding.
+const payloadOverhead = 48
+
+// Payload returns what KeepPayload has cached for the hit's row, or nil. It must not be modified.
+func (h Hit) Payload() []byte {
+	if h.row != nil {
+		if p := h.row.payload.Load(); p != nil {
+			return *p
+		}
+	}
+	return nil
+}
+
+// KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing:
+// encode is not called if the cache is nearly full.
+func (v *View) KeepPayload(h Hit, encode func() []byte) {
+	p, r := v.x.room, h.row
+	if r == nil || r.vector.Load() == nil || p.room.Used()+2*p.room.slack() > p.room.limit {
+		return
+	}
+	payload := encode()
+	size := payloadBytes(&payload)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if payload == nil || p.mu.closed || r.gone || r.vector.Load() == nil || p.room.Used()+size > p.room.limit {
+		return
+	}
+	if r.payload.CompareAndSwap(nil, &payload) {
+		p.vectors(size)
+	}
+}
+
+func payloadBytes(payload *[]byte) int64 {
+	if payload == nil {
+		return 0
+	}
+	return int64(len(*payload) + payloadOverhead)
+}
