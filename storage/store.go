@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -155,6 +156,8 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 		Logger:                      pebbleLogger{opts.Logger},
 		BlockPropertyCollectors:     []func() pebble.BlockPropertyCollector{newCommitTimes},
 	}
+	compactions := max(1, runtime.GOMAXPROCS(0)/2) // Pebble adds them as its backlog grows
+	o.CompactionConcurrencyRange = func() (lower, upper int) { return 1, compactions }
 	o.EventListener = &pebble.EventListener{}
 	if opts.survive {
 		o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}

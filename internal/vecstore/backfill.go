@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -196,15 +198,30 @@ func (b *backfill) add(ctx context.Context, v storage.Version) error {
 		return nil
 	}
 	key := slices.Clone(v.Key[tablecodec.IndexPrefixBytes:])
-	b.ops = append(b.ops, vecindex.Op{Key: key, Value: b.ix.View().Entry(vector), Time: uint64(v.Time)})
+	b.ops = append(b.ops, vecindex.Op{Key: key, Time: uint64(v.Time)})
 	if b.vectors = append(b.vectors, vector); len(b.ops) < BackfillBatch {
 		return nil
 	}
 	return b.flush(ctx)
 }
 
+// encode computes the buffered entries on all processors.
+func (b *backfill) encode() {
+	view, count := b.ix.View(), runtime.GOMAXPROCS(0)
+	var workers sync.WaitGroup
+	for first := range count {
+		workers.Go(func() {
+			for i := first; i < len(b.ops); i += count {
+				b.ops[i].Value = view.Entry(b.vectors[i])
+			}
+		})
+	}
+	workers.Wait()
+}
+
 // flush logs the buffered entries and caches their vectors.
 func (b *backfill) flush(ctx context.Context) error {
+	b.encode()
 	if err := b.log(ctx, b.ops); err != nil {
 		return err
 	}
