@@ -106,7 +106,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 
 // sweepKey adds the deletions of one key's garbage to b.
 func (c *collection) sweepKey(it *pebble.Iterator, prefix []byte, b *pebble.Batch) error {
-	var w sweep
+	w := sweep{overlays: c.store.overlays.Load()}
 	for ok := it.SeekGE(prefix); ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
 		doomed, err := w.next(it, c.horizon)
 		if err == nil {

@@ -32,7 +32,7 @@ func (s *Store) GC(ctx context.Context, lo, hi []byte, horizon hlc.Timestamp, li
 	}
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(it)) }()
-	sweep := sweep{live: live}
+	sweep := sweep{live: live, overlays: s.overlays.Load()}
 	for ok := it.First(); ok; ok = it.Next() {
 		doomed, err := sweep.next(it, horizon)
 		if err != nil {
@@ -105,6 +105,9 @@ type sweep struct {
 	grave  []byte // its physical key, if it is a tombstone
 	met    bool   // the newest version was passed
 	live   func(key []byte, bytes int)
+
+	overlays *overlays
+	newer    hlc.Timestamp // of the version passed last
 }
 
 // next returns the physical keys to remove now that it stands where it does.
@@ -121,7 +124,12 @@ func (w *sweep) next(it *pebble.Iterator, horizon hlc.Timestamp) (doomed [][]byt
 	if !isVersion {
 		return doomed, nil
 	}
-	if w.kept {
+	until := w.newer
+	if w.newer = ts; w.kept {
+		if w.overlays.retains(userKey(w.prefix), ts, until) {
+			w.grave = nil // it must go on hiding this version
+			return doomed, nil
+		}
 		return append(doomed, k), nil
 	}
 	newest := !w.met
@@ -137,7 +145,7 @@ func (w *sweep) next(it *pebble.Iterator, horizon hlc.Timestamp) (doomed [][]byt
 	if err != nil {
 		return nil, err
 	}
-	if w.kept && v.Tombstone {
+	if _, hidesBase := w.overlays.of(userKey(w.prefix)); w.kept && v.Tombstone && !hidesBase {
 		w.grave = append([]byte{}, k...)
 	}
 	if newest && !v.Tombstone && w.live != nil {

@@ -25,6 +25,9 @@ type Iterator struct {
 
 	prefix []byte // of the key at hand
 	value  []byte // backing of row.Value when reversed
+
+	base       *baseScan // nil unless the keys belong to an overlay
+	tombstones bool      // nextOwn returns them too
 }
 
 // Scan returns an iterator over the keys from lo to before hi; an empty hi means no
@@ -32,6 +35,7 @@ type Iterator struct {
 func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 	i := &Iterator{snap: sn, reverse: reverse}
 	i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
+	i.openBase(lo, hi)
 	return i
 }
 
@@ -43,10 +47,18 @@ func (i *Iterator) Reach(lo, hi []byte) {
 	}
 	i.it.SetBounds(prefixOf(spaceData, lo), endOf(spaceData, hi))
 	i.begun, i.valid = false, false
+	i.openBase(lo, hi)
 }
 
 // Next moves to the next row, and reports whether there is one.
 func (i *Iterator) Next() bool {
+	if i.base != nil {
+		return i.nextMerged()
+	}
+	return i.nextOwn()
+}
+
+func (i *Iterator) nextOwn() bool {
 	if i.err != nil {
 		return false
 	}
@@ -130,7 +142,7 @@ func (i *Iterator) settleForward() (ok bool) {
 	if i.err != nil {
 		return false
 	}
-	if !ok || i.row.Tombstone {
+	if !ok || i.row.Tombstone && !i.tombstones {
 		i.leave()
 		return false
 	}
@@ -156,7 +168,7 @@ func (i *Iterator) settleBackward() (ok bool) {
 		}
 		i.valid = i.it.Prev()
 	}
-	return ok && !i.row.Tombstone
+	return ok && (!i.row.Tombstone || i.tombstones)
 }
 
 // look returns the version or intent under the iterator if the snapshot sees it.
@@ -239,7 +251,7 @@ func (i *Iterator) gather(v *Values, n int, wanted func(key []byte) bool, keys b
 // tells how many they were. It does nothing unless the iterator stands on the row given last. Scans
 // spend most of their time here: it calls little, and notes a row's prefix only when it stays there.
 func (i *Iterator) gatherPlain(v *Values, n int, wanted func(key []byte) bool, keys bool) (rows int) {
-	if i.reverse || !i.valid || i.err != nil || !samePrefix(i.it.Key(), i.prefix) {
+	if i.reverse || i.base != nil || !i.valid || i.err != nil || !samePrefix(i.it.Key(), i.prefix) {
 		return 0
 	}
 	it, at := i.it, i.snap.at
@@ -285,6 +297,7 @@ func (i *Iterator) Close() error {
 	if i.it == nil {
 		return i.err
 	}
+	i.closeBase()
 	err := i.snap.store.closeIter(i.it)
 	i.it = nil
 	if i.err == nil {

@@ -201,7 +201,14 @@ func (r *Revisions) At(key []byte, ts hlc.Timestamp) (before, after []byte, foun
 		after = r.value
 	}
 	if !r.it.Next() {
-		return nil, after, true, r.it.Error()
+		if err := r.it.Error(); err != nil {
+			return nil, nil, false, err
+		}
+		v, ok, err := r.store.inherited(&near{it: r.it}, key)
+		if ok {
+			before = v.Value
+		}
+		return before, after, true, err
 	}
 	before, err = r.current()
 	return before, after, true, err

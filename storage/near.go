@@ -86,19 +86,31 @@ func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, 
 	if run && it.Next() && samePrefix(it.Key(), prefix) { // as rows do that were written in an index's order
 		r.seek, r.near.from = r.near.from, r.seek
 	} else if !r.near.find(r.seek) {
-		return nil, 0, false, it.Error()
+		return r.inherited(key)
 	} else if !samePrefix(it.Key(), prefix) {
-		return nil, 0, false, nil
+		return r.inherited(key)
 	}
 	if value, written, ok, err = r.snap.newest(it, it.Key()[len(prefix):]); ok || err != nil {
 		r.run = r.near.apart == 0
 		return value, written, ok, err
 	}
 	v, ok, err := r.snap.settle(it, prefix)
-	if err != nil || !ok || v.Tombstone {
+	if err == nil && !ok {
+		return r.inherited(key)
+	}
+	if err != nil || v.Tombstone {
 		return nil, 0, false, err
 	}
 	return v.Value, v.WriteTime, true, nil
+}
+
+// inherited completes Get for a key without a visible version of its own.
+func (r *Reader) inherited(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
+	if err := r.near.it.Error(); err != nil {
+		return nil, 0, false, err
+	}
+	v, ok, err := r.snap.store.inherited(&r.near, key)
+	return v.Value, v.WriteTime, ok, err
 }
 
 // Close ends the reader.
@@ -127,11 +139,11 @@ func (s *Store) Lookup() (*Lookup, error) {
 func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
 	l.seek = appendTime(appendPrefix(l.seek[:0], spaceData, key), ts)
 	it := l.near.it
-	if !l.near.find(l.seek) {
-		return Version{}, false, it.Error()
-	}
-	if !samePrefix(it.Key(), l.seek[:len(l.seek)-suffixBytes]) {
-		return Version{}, false, nil
+	if !l.near.find(l.seek) || !samePrefix(it.Key(), l.seek[:len(l.seek)-suffixBytes]) {
+		if err := it.Error(); err != nil {
+			return Version{}, false, err
+		}
+		return l.store.inherited(&l.near, key)
 	}
 	value, err := it.ValueAndErr()
 	if err != nil {

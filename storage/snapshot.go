@@ -132,10 +132,14 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 	}
 	defer func() { err = errors.Join(err, sn.store.closeIter(it)) }()
 	seek := appendIntent(prefixOf(spaceData, key))
-	if !it.SeekPrefixGE(seek) {
-		return Version{}, false, it.Error()
+	if it.SeekPrefixGE(seek) {
+		v, ok, err = sn.settle(it, seek[:len(seek)-suffixBytes])
+	} else {
+		err = it.Error()
 	}
-	v, ok, err = sn.settle(it, seek[:len(seek)-suffixBytes])
+	if err == nil && !ok {
+		v, ok, err = sn.store.inherited(&near{it: it}, key)
+	}
 	if err != nil || !ok || v.Tombstone {
 		return Version{}, false, err
 	}
@@ -239,6 +243,9 @@ func (sn *Snapshot) met(ts hlc.Timestamp) {
 // Newest returns the newest version of key, tombstone or not, whatever its time: what a
 // writer compares its snapshot with, by WriteTime (T12). The value is the caller's.
 func (s *Store) Newest(key []byte) (v Version, ok bool, err error) {
+	if _, overlaid := s.OverlayOf(key); overlaid {
+		return s.newestOverlaid(key)
+	}
 	prefix := prefixOf(spaceData, key)
 	if s.vacant.has(prefix) && !s.users.closing.Load() {
 		return Version{}, false, nil

@@ -38,8 +38,9 @@ type Store struct {
 	gathered gathered
 	lists    listCache
 
-	visible atomic.Uint64
-	horizon atomic.Uint64
+	visible  atomic.Uint64
+	horizon  atomic.Uint64
+	overlays atomic.Pointer[overlays]
 
 	apply struct {
 		sync.Mutex
