@@ -7,6 +7,7 @@
 package placement
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 	"sync"
@@ -256,7 +257,7 @@ func (p *Placer) slotOf(key []types.Value) Unit {
 	if key != nil {
 		h = p.hash(key)
 	} else {
-		h = hashring.Hash(types.AppendCanonical(nil, types.Int(int64(p.rel.OID)), types.T(types.OIDOID)))
+		h = hashring.Hash(types.AppendCanonical(nil, types.Int(int64(cmp.Or(p.p.SlotOf, p.rel.OID))), types.T(types.OIDOID)))
 	}
 	return Unit{N: uint32(hashring.Slot(h, p.slots))}
 }

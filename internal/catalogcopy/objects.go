@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -28,6 +29,20 @@ const routerRole = "helios_router"
 
 // Export returns a deep copy of a database's definitions, with all roles.
 func Export(cat *catalog.Catalog, database types.OID) (*Objects, error) {
+	return export(cat, database, func(r *catalog.Relation) bool {
+		detach(r)
+		return !r.Hidden
+	})
+}
+
+// ExportStored is Export for a branch, which reads the rows where they are: it keeps placements and
+// global unique indexes as they are stored.
+func ExportStored(cat *catalog.Catalog, database types.OID) (*Objects, error) {
+	return export(cat, database, func(r *catalog.Relation) bool { return r.Transition == nil && !r.RegionState() })
+}
+
+// export includes the relations that keep accepts, which may change them.
+func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relation) bool) (*Objects, error) {
 	cat = cat.In(database)
 	d := cat.Database()
 	shared := Objects{
@@ -41,9 +56,11 @@ func Export(cat *catalog.Catalog, database types.OID) (*Objects, error) {
 		Enums:      cat.Enums(), Domains: cat.Domains(), Functions: cat.Functions(),
 	}
 	for r := range cat.Relations() {
-		if !r.Virtual && !r.Hidden && r.Kind != catalog.KindIndex {
-			shared.Relations = append(shared.Relations, r.Clone())
-			detach(shared.Relations[len(shared.Relations)-1])
+		if r.Virtual || r.Kind == catalog.KindIndex {
+			continue
+		}
+		if r = r.Clone(); keep(r) {
+			shared.Relations = append(shared.Relations, r)
 		}
 	}
 	text, err := json.Marshal(shared)
@@ -78,7 +95,7 @@ func detach(r *catalog.Relation) {
 	// The rows may violate a unique index whose concurrent build has not succeeded.
 	r.Indexes = slices.DeleteFunc(r.Indexes, func(x *catalog.Index) bool { return x.Filling && x.Unique })
 	for _, x := range r.AllIndexes() {
-		x.Global, x.GlobalFilling, x.Filling = 0, false, false
+		x.Global, x.GlobalFilling, x.Filling, x.Unbuilt = 0, false, false, false
 	}
 	for i := range r.Columns {
 		r.Columns[i].Missing = "" // loaded rows have all columns
@@ -106,6 +123,14 @@ const (
 	Begin Stage = "begin"
 	// Finish completes the tables without checking their rows, and opens the database.
 	Finish Stage = "finish"
+
+	// Fork makes the target a branch of the session's database at Request.At. It takes no objects, nor
+	// do the next two.
+	Fork Stage = "fork"
+	// Retire empties a branch that is being merged, until the next Fork.
+	Retire Stage = "retire"
+	// DefineRegion gives the session's database Request.Region.
+	DefineRegion Stage = "region"
 )
 
 // Request is the argument of helios.import_catalog, as JSON.
@@ -122,6 +147,15 @@ type Request struct {
 
 	// MergeRoles gives existing roles the memberships, settings and default privileges that they lack.
 	MergeRoles bool `json:"mergeRoles,omitempty"`
+
+	At     uint64          `json:"at,omitempty"`
+	Region *catalog.Region `json:"region,omitempty"` // with Begin, it permits an import into a region
+}
+
+// Statement returns the call that carries out the request.
+func (r Request) Statement() string {
+	text, _ := json.Marshal(r) // the types have nothing that could fail
+	return sql.Print(&sql.ImportCatalog{Request: string(text)})
 }
 
 // LoaderName is the application_name with which a superuser can connect between the stages.

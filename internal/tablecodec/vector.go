@@ -14,7 +14,7 @@ import (
 // catalog and has no entries.
 func compileVectorIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*Index, error) {
 	op, ok := x.Nearest()
-	if !ok {
+	if !ok || x.Unbuilt {
 		return nil, nil
 	}
 	c, err := exec.CompileIndex(ctx, rel, x, env)

@@ -23,6 +23,8 @@ type Database struct {
 	ConnLimit int       `json:"connLimit,omitempty"` // sessions at a time and more by one; 0: any number
 	Settings  []Setting `json:"settings,omitempty"`  // of ALTER DATABASE … SET
 	Importing string    `json:"importing,omitempty"` // ID of the unfinished restore that keeps it closed
+	Branch    *Branch   `json:"branch,omitempty"`
+	Region    *Region   `json:"region,omitempty"`
 
 	Publications  []Publication  `json:"publications,omitempty"`
 	Subscriptions []Subscription `json:"subscriptions,omitempty"`

@@ -54,6 +54,8 @@ func ParsePlacement(options []sql.Option) (PlacementOptions, error) {
 			if err := p.set(o); err != nil {
 				return p, err
 			}
+		case IsConflictOption(o):
+			seen[full] = true
 		case o.Namespace == "helios":
 			return p, types.Errorf("22023", "unrecognized parameter %q", full).WithHint(placementHint)
 		case o.Namespace != "" && o.Namespace != "toast":

@@ -53,6 +53,7 @@ type Placement struct {
 	NextRange     uint32    `json:"nextRange,omitempty"`     // the unit of the next new range, if RangeUnits is set
 	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
+	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch: the table whose OID chooses the slot
 }
 
 // RangeUnit returns the unit number of the range with an index in key order.

@@ -76,7 +76,7 @@ func (c *Catalog) Publication(name string) (Publication, bool) {
 
 // Publishable reports whether a relation can be a member of a publication.
 func (r *Relation) Publishable() bool {
-	return r.Kind == KindTable && !r.Virtual && !r.Hidden && !r.Temp && !r.Unlogged && !r.Materialized() && r.Schema != ReplicationSchema
+	return r.Kind == KindTable && !r.Virtual && !r.Hidden && !r.Temp && !r.Unlogged && !r.Materialized() && !r.RegionState() && r.Schema != ReplicationSchema
 }
 
 // Publishes reports whether a table of the catalog's database is in a publication, and with which

@@ -52,6 +52,7 @@ type Relation struct {
 
 	Published       []PublishedTable `json:"published,omitempty"`
 	ReplicaIdentity byte             `json:"replicaIdentity,omitempty"`
+	Region          RegionTable      `json:"region,omitzero"`
 
 	RowSecurity bool `json:"rowSecurity,omitempty"` // see Catalog.RowSecurityApplies
 	// DisabledKeys are the foreign keys that changes of this table neither check nor act on.
@@ -105,6 +106,7 @@ type Index struct {
 	Comment          string       `json:"comment,omitempty"`
 
 	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
+	Unbuilt         bool `json:"unbuilt,omitempty"`         // a vector index that a branch inherited; it has no entries until REINDEX
 
 	whereExpr sql.Expr
 }

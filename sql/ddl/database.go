@@ -216,6 +216,9 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 		return types.Errorf("2BP01", "cannot drop database %s because it is required by the database system", name).
 			WithHint("It is the cluster's first database. It can be renamed.")
 	}
+	if err := a.withoutBranches(d); err != nil {
+		return err
+	}
 	a.dropRelationsOf(d.OID)
 	a.edit.DropDatabase(d.OID)
 	for _, r := range a.cat().Roles() {

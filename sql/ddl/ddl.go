@@ -114,7 +114,7 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := a.apply(stmt); err != nil {
 		return Change{}, err
 	}
-	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications()); err != nil {
+	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.identifyTables()); err != nil {
 		return Change{}, err
 	}
 	a.tellCascades()
@@ -134,8 +134,9 @@ type applier struct {
 	// dropping are the tables and views that the statement drops.
 	dropping map[types.OID]bool
 	// later are the commands of an ALTER TABLE that wait until those before it are done with the rows.
-	later []sql.AlterCmd
-	kept  bool // what is bound is a text of the catalog
+	later  []sql.AlterCmd
+	kept   bool // what is bound is a text of the catalog
+	system bool // it may create objects in system schemas
 }
 
 // DroppedRole is the error for a user who was dropped while logged in, and so can own nothing.
@@ -367,7 +368,7 @@ func (a *applier) mayCreateIn(schema, name string) error {
 	if !ok {
 		return types.Errorf("3F000", "schema %q does not exist", schema)
 	}
-	if s.System {
+	if s.System && !a.system {
 		return types.Errorf("42501", "permission denied to create %q", schema+"."+name).
 			WithDetail("System catalog modifications are currently disallowed.")
 	}
@@ -469,7 +470,7 @@ func (a *applier) relation(name sql.Name, ifExists bool, kinds ...byte) (*catalo
 	if !slices.Contains(kinds, kindOf(r)) {
 		return nil, types.Errorf("42809", "%q is not %s", r.Name, article(words[kinds[0]]))
 	}
-	if r.Virtual || r.Hidden {
+	if r.Virtual || r.Hidden || r.RegionState() {
 		return nil, types.Errorf("42501", "permission denied: %q is a system catalog", r.Name)
 	}
 	return r, a.owns(r.Owner, words[kindOf(r)], r.Name)

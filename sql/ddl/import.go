@@ -29,6 +29,12 @@ func (a *applier) importCatalog(s *sql.ImportCatalog) (err error) {
 	if err := json.Unmarshal([]byte(s.Request), &im.Request); err != nil {
 		return types.Errorf("22023", "invalid catalog import: %w", err)
 	}
+	if stage := map[catalogcopy.Stage]func() error{
+		catalogcopy.Fork: im.fork, catalogcopy.Retire: im.retireBranch, catalogcopy.DefineRegion: im.defineRegion,
+	}[im.Stage]; stage != nil {
+		a.needs(protocol.Replication)
+		return stage()
+	}
 	if im.Stage != catalogcopy.Begin && im.Stage != catalogcopy.Finish || im.Objects == nil || im.Database == "" || im.Database != types.TruncateName(im.Database) {
 		return types.Errorf("22023", "invalid catalog import: it needs a stage, objects and a database name of at most 63 bytes")
 	}
@@ -38,6 +44,8 @@ func (a *applier) importCatalog(s *sql.ImportCatalog) (err error) {
 	switch {
 	case im.ID == "" && err != nil:
 		return err
+	case d.Branch != nil, d.Region != nil && im.Region == nil:
+		return notYet("restoring into a branch or a region", "Restore into another database, and copy from there with pg_dump.")
 	case im.ID == "":
 	case im.Stage == catalogcopy.Finish && d.Importing != im.ID:
 		return types.Errorf("55000", "database %q was dropped, opened or taken over by another restore", im.Database)
@@ -88,6 +96,13 @@ func (im *importer) begin() error {
 	}
 	im.renumber()
 	im.importRoles()
+	im.addDefinitions()
+	return im.addRelations()
+}
+
+// addDefinitions creates the missing schemas, extensions, types and functions.
+func (im *importer) addDefinitions() {
+	o := im.Objects
 	for _, s := range o.Schemas {
 		if _, ok := im.cat().Schema(s.Name); !ok {
 			im.edit.PutSchema(s)
@@ -113,7 +128,6 @@ func (im *importer) begin() error {
 			im.edit.PutFunction(f)
 		}
 	}
-	return im.addRelations()
 }
 
 // stripForLoad removes from a table what would check, compute or delete rows while they are loaded.

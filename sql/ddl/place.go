@@ -148,7 +148,7 @@ func withoutFormerStrategy(options []sql.Option, present catalog.Strategy, set [
 	keepsKey := next != catalog.Reference && next != catalog.Single && value("zone_column") == "" &&
 		next != catalog.Vector && present != catalog.Vector
 	return slices.DeleteFunc(options, func(o sql.Option) bool {
-		return o.Namespace == "helios" && (o.Name != "shard_key" || !keepsKey)
+		return o.Namespace == "helios" && !catalog.IsConflictOption(o) && (o.Name != "shard_key" || !keepsKey)
 	})
 }
 

@@ -19,7 +19,7 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			if only != 0 && x.OID != only {
 				continue
 			}
-			if !x.Backfilled() {
+			if x.Unbuilt = false; !x.Backfilled() {
 				a.invertSparse(x) // earlier releases kept it in the catalog only
 				if x.Filling = x.Inverted; !x.Inverted {
 					continue

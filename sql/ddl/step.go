@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
@@ -54,7 +55,7 @@ func ApplyStep(cat *catalog.Catalog, step Step, env Env) (Change, error) {
 	if err := a.step(rel, step); err != nil {
 		return Change{}, err
 	}
-	if err := a.checkPolicies(); err != nil {
+	if err := cmp.Or(a.checkPolicies(), a.checkInherited()); err != nil {
 		return Change{}, err
 	}
 	a.change.Edit = a.edit

@@ -62,6 +62,10 @@ func (v *View) newDumpView() (*View, error) {
 	}
 	groups := v.separateGroups()
 	for r := range v.cat.Relations() {
+		if r.RegionState() && r.Kind == catalog.KindTable {
+			edit.DropRelation(r.OID)
+			continue
+		}
 		if r.Local() || r.Hidden || r.Kind != catalog.KindTable && r.Kind != catalog.KindView {
 			continue
 		}

@@ -108,7 +108,7 @@ func (e *estimator) knnOf(call *Call, scan *Scan) *KNN {
 // key; one with a condition has fewer others.
 func (e *estimator) vectorIndex(scan *Scan, key Expr, op string) (found *catalog.Index) {
 	for _, x := range scan.Rel.Indexes {
-		if by, ok := x.Nearest(); !ok || by != op || found != nil && x.Where == "" {
+		if by, ok := x.Nearest(); !ok || x.Unbuilt || by != op || found != nil && x.Where == "" {
 			continue
 		}
 		b, err := e.bind(scan.Rel, x)

@@ -1,0 +1,148 @@
+package catalog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/types"
+)
+
+// Branch describes a database whose tables began as copy-on-write clones of another's. It is never
+// changed in place. The maps go by the branch's OIDs, and keep objects that it has dropped.
+type Branch struct {
+	Parent      types.OID                 `json:"parent"`
+	At          uint64                    `json:"at,omitempty"` // the branch point; 0 between a merge and the new start
+	Tables      map[types.OID]BranchTable `json:"tables,omitempty"`
+	Indexes     map[types.OID]types.OID   `json:"indexes,omitempty"`
+	Sequences   map[types.OID]types.OID   `json:"sequences,omitempty"`   // those that draw from the parent's
+	Definitions []BranchDefinition        `json:"definitions,omitempty"` // what a merge replays
+}
+
+// BranchTable is a table at the branch point.
+type BranchTable struct {
+	Base            types.OID `json:"base"` // the parent's table
+	Name            sql.Name  `json:"name"`
+	Columns         []Column  `json:"columns,omitempty"` // absent for a hidden table
+	Key             []int16   `json:"key,omitempty"`
+	Fingerprint     uint64    `json:"fingerprint"`
+	BaseFingerprint uint64    `json:"baseFingerprint"`
+}
+
+// BranchDefinition is a statement that changed a branch's schema.
+type BranchDefinition struct {
+	Statement  string   `json:"statement"`
+	Role       string   `json:"role"`
+	SearchPath []string `json:"searchPath,omitempty"`
+	Rest       string   `json:"rest,omitempty"` // the part of an ALTER TABLE that is applied next, and not logged again
+}
+
+// Relation returns enough of the table's definition to decode inherited rows.
+func (t BranchTable) Relation() (*Relation, error) {
+	r := &Relation{Schema: t.Name[0], Name: t.Name[1], Kind: KindTable, Columns: slices.Clone(t.Columns), PrimaryKey: &Index{}}
+	for _, num := range t.Key {
+		r.PrimaryKey.Keys = append(r.PrimaryKey.Keys, IndexKey{Column: num})
+	}
+	return r, r.parse()
+}
+
+// Fingerprint summarizes a table's name, columns, constraints, indexes and triggers. It is stored.
+func (r *Relation) Fingerprint() uint64 {
+	h := xxhash.New()
+	fmt.Fprintf(h, "%q %q", r.Schema, r.Name)
+	for _, c := range r.Columns {
+		fmt.Fprintf(h, " c%q %d %d %t %q", c.Name, c.Type.OID, c.Type.Mod, c.NotNull, c.Default)
+	}
+	for _, c := range r.Constraints {
+		fmt.Fprintf(h, " k%q %q", c.Name, c.Expr)
+	}
+	for _, x := range r.Indexes {
+		fmt.Fprintf(h, " i%q", x.Name)
+	}
+	for _, t := range r.Triggers {
+		fmt.Fprintf(h, " t%q", t.Name)
+	}
+	return h.Sum64()
+}
+
+// BranchOf returns the branch that a relation belongs to, or nil.
+func (c *Catalog) BranchOf(r *Relation) *Branch {
+	if d, ok := c.DatabaseByOID(r.Database); ok {
+		return d.Branch
+	}
+	return nil
+}
+
+// BaseOf returns the table from which a branch's table inherits rows, or 0.
+func (c *Catalog) BaseOf(r *Relation) types.OID {
+	if b := c.BranchOf(r); b != nil {
+		return b.Tables[r.OID].Base
+	}
+	return 0
+}
+
+// CounterOf returns the sequence whose position a sequence advances: the parent's if a branch shares
+// it, and otherwise itself.
+func (c *Catalog) CounterOf(r *Relation) *Relation {
+	if b := c.BranchOf(r); b != nil && b.Sequences[r.OID] != 0 {
+		if counter, ok := c.Counter(b.Sequences[r.OID]); ok {
+			return counter
+		}
+	}
+	return r
+}
+
+// Counter is ByOID for the result of CounterOf. It also finds a sequence that was dropped while
+// branches draw from it, since its position stays stored.
+func (c *Catalog) Counter(oid types.OID) (*Relation, bool) {
+	if r, ok := c.ByOID(oid); ok {
+		return r, true
+	}
+	for _, r := range c.Sharers(oid) {
+		counter := *r
+		counter.OID, counter.Database = oid, numberOf(c.BranchOf(r).Parent)
+		return &counter, true
+	}
+	return nil, false
+}
+
+// MaySetSequence refuses setval in a branch if it would move the parent's sequence.
+func (c *Catalog) MaySetSequence(oid types.OID) error {
+	if r, ok := c.ByOID(oid); ok && c.CounterOf(r) != r {
+		return types.Errorf("0A000", "setval is not supported for sequence %q, which the branch shares with its parent", r.Name).
+			WithHint("ALTER SEQUENCE … RESTART WITH ends the sharing.")
+	}
+	return nil
+}
+
+// Sharers returns the sequences of branches that draw from a sequence.
+func (c *Catalog) Sharers(counter types.OID) (out []*Relation) {
+	for _, s := range c.spaces {
+		if s.database.Branch == nil {
+			continue
+		}
+		for own, base := range s.database.Branch.Sequences {
+			if base != counter {
+				continue
+			}
+			if r, ok := c.ByOID(own); ok {
+				out = append(out, r)
+			}
+		}
+	}
+	return out
+}
+
+// DatabaseKey is the first byte of the keys of databases.
+const DatabaseKey = databaseRow
+
+// ParseBranch returns the branch that a stored row describes, or nil.
+func ParseBranch(key, value []byte) (*Branch, error) {
+	r, err := parseRow(key, value)
+	if err != nil || r.Database == nil {
+		return nil, err
+	}
+	return r.Database.Branch, nil
+}
