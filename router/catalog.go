@@ -74,7 +74,7 @@ func (r *Router) LastValue(seq types.OID) (int64, bool) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, callTimeout)
 	defer cancel()
-	value, called, err := r.sequenceState(ctx, rel)
+	value, called, err := r.sequenceState(ctx, r.Catalog().CounterOf(rel))
 	return value, called && err == nil
 }
 

@@ -72,7 +72,7 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 	errs = append(errs, k.forget(ctx, cat))
 	rows := make(map[types.OID]float64, len(k.rows))
 	for rel := range cat.Relations() {
-		if rel.Placement.Strategy != catalog.Vector || rel.Hidden || ctx.Err() != nil {
+		if rel.Placement.Strategy != catalog.Vector || rel.Hidden || cat.BaseOf(rel) != 0 || ctx.Err() != nil { // moving inherited rows would copy them
 			continue
 		}
 		if s := cat.Statistics(rel.OID); s != nil {

@@ -83,7 +83,7 @@ func (r *Router) block(ctx context.Context, seq types.OID) (*sequenceBlock, erro
 	if err != nil {
 		return nil, err
 	}
-	if _, committed := r.Catalog().ByOID(seq); committed && b.fresh {
+	if _, committed := r.Catalog().Counter(seq); committed && b.fresh {
 		b.left, b.fresh = 0, false
 	}
 	return b, nil
@@ -153,7 +153,7 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, err
 		return 0, err
 	}
 	now := rel.Sequence
-	if committed, ok := r.Catalog().ByOID(rel.OID); ok { // by which the shard counts
+	if committed, ok := r.Catalog().Counter(rel.OID); ok { // by which the shard counts
 		now = committed.Sequence
 	}
 	if b.left > 0 && !now.CountsAs(&b.of) {
@@ -189,8 +189,8 @@ func (r *Router) giver(seq types.OID) (giver, error) {
 
 // refill takes a block; the turn is its.
 func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceBlock) error {
-	want := max(blockDefault, rel.Sequence.Cache)
-	if _, committed := r.Catalog().ByOID(rel.OID); !committed {
+	want := max(blockDefault*r.Catalog().RegionOf(rel).Stripes(), rel.Sequence.Cache)
+	if _, committed := r.Catalog().Counter(rel.OID); !committed {
 		return r.startNew(ctx, rel, b, want)
 	}
 	answer, err := r.askSequence(ctx, rel.OID, "SELECT helios.sequence_block($1::oid, $3::bigint, $2::int)", strconv.FormatInt(want, 10))
@@ -209,7 +209,7 @@ func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceB
 // the value given last, unless another router has drawn a block since. The turn is its.
 func (r *Router) giveBack(ctx context.Context, seq types.OID, b *sequenceBlock) error {
 	end, last := b.next+(b.left-1)*b.step, b.next-b.step
-	if _, committed := r.Catalog().ByOID(seq); committed {
+	if _, committed := r.Catalog().Counter(seq); committed {
 		_, err := r.askSequence(ctx, seq, "SELECT helios.sequence_return($1::oid, $3::bigint, $4::bigint, $2::int)",
 			strconv.FormatInt(end, 10), strconv.FormatInt(last, 10))
 		if err != nil {
@@ -356,7 +356,7 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	if rel.Sequence == nil {
 		return nil, types.Errorf("42809", "%q is not a sequence", rel.Name)
 	}
-	return rel, nil
+	return q.cat.CounterOf(rel), nil
 }
 
 // Nextval draws the next value.
@@ -366,7 +366,10 @@ func (q *sequences) Nextval(seq types.OID) (int64, error) {
 		return 0, err
 	}
 	var v int64
-	err = q.ask(func(ctx context.Context) (err error) { v, err = q.r.nextval(ctx, rel); return err })
+	err = q.ask(func(ctx context.Context) (err error) {
+		v, err = q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.r.nextval(ctx, rel) })
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -409,6 +412,9 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	if err != nil {
 		return err
 	}
+	if err := q.cat.MaySetSequence(seq); err != nil {
+		return err
+	}
 	d := rel.Sequence
 	if value < d.Min || value > d.Max {
 		return types.Errorf("22003", "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", value, rel.Name, d.Min, d.Max)
@@ -416,7 +422,7 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	if err := q.ask(func(ctx context.Context) error { return q.r.setSequence(ctx, seq, value, called) }); err != nil {
 		return err
 	}
-	_, committed := q.r.Catalog().ByOID(seq)
+	_, committed := q.r.Catalog().Counter(seq)
 	q.r.sequences.goOn(seq, value, called, !committed)
 	if called {
 		q.s.mu.Lock()

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -22,6 +23,12 @@ func (d *definition) assignUnits(ctx context.Context) error {
 		if rel.Virtual || rel.Kind != catalog.KindTable {
 			continue
 		}
+		if base := d.newBase(rel); base != 0 {
+			if err := d.inheritUnits(ctx, rel.OID, base); err != nil {
+				return err
+			}
+			continue
+		}
 		old, existed := d.before.ByOID(rel.OID)
 		if existed && sameUnits(old.Placement, rel.Placement) && !lacksRange(d.s.m, rel) {
 			continue
@@ -30,7 +37,7 @@ func (d *definition) assignUnits(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.renewMap(ctx)
+	return cmp.Or(d.renewMap(ctx), d.checkInheritedUnits())
 }
 
 // sameUnits reports whether a definition leaves the set of a table's units as it is. Training,

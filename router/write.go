@@ -541,7 +541,7 @@ func (r *Router) fillRowIDs(rel *catalog.Relation, rows []types.Row) []types.Row
 		out[i] = row
 		if row[c.Num-1].IsNull() {
 			out[i] = slices.Clone(row)
-			out[i][c.Num-1] = types.Int(r.rowIDs.next(r.o.Wall()))
+			out[i][c.Num-1] = types.Int(r.Catalog().RegionOf(rel).RowID(r.rowIDs.next(r.o.Wall())))
 		}
 	}
 	return out

@@ -53,6 +53,9 @@ func (s *Shard) loadCatalog(ts hlc.Timestamp, written catalogWrite) error {
 		}
 		s.mu.catalogs = append(s.mu.catalogs, between...)
 	}
+	if err := openBranches(s, old, next, len(written.keys) == 0); err != nil {
+		return err
+	}
 	s.mu.catalogs = append(s.mu.catalogs, next)
 	s.tables.Clear() // of relations that were replaced, and of drafts
 	if s.mu.read.applied++; s.mu.read.applied%definitionsPerFlush == 0 {

@@ -31,6 +31,9 @@ func (c *collector) round(s *Shard, exact bool) {
 	if _, err := s.store().Collect(s.ctx, s.garbageHorizon()); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("garbage collection", "err", err)
 	}
+	if err := releaseBranches(s); err != nil && s.ctx.Err() == nil {
+		s.logger.Warn("release dropped branches", "err", err)
+	}
 	s.releaseLog()
 }
 

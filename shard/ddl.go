@@ -61,6 +61,9 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	for _, n := range change.Notices {
 		t.o.Info.Notice(n)
 	}
+	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath); err != nil {
+		return "", err
+	}
 	if err := t.alter(ctx, before, change); err != nil {
 		return "", err
 	}
@@ -205,6 +208,9 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		if err := t.tx.Lock(ctx, tablecodec.TableLock(f.Table), txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
+	}
+	if rel, ok := before.ByOID(f.Table); ok && f.Kind == ddl.DropTable && before.BaseOf(rel) != 0 {
+		return dropOverlay(ctx, t, storedPrefixes(rel)...)
 	}
 	switch f.Kind {
 	case ddl.FillEmpty, ddl.DropTable:

@@ -44,6 +44,9 @@ func (d *dropping) run(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
+			if err := d.unshare(ctx, rel.OID, u.N); err != nil {
+				return err
+			}
 			if err := d.drop(ctx, t, u); err != nil {
 				return err
 			}

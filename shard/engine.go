@@ -534,6 +534,7 @@ func (e *Engine) LastValue(seq types.OID) (int64, bool) {
 	if !ok || rel.Sequence == nil {
 		return 0, false
 	}
+	seq = e.Catalog().CounterOf(rel).OID
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	m, used := e.mu.marks[seq]

@@ -30,10 +30,15 @@ func (s *Shard) ExportUnits(lo, hi []byte) *storage.Versions {
 // Rows of units that this shard has taken over by now are passed over: it has had all of them, and
 // what their former owner does to what it has left is of no concern.
 func (s *Shard) Ingest(ctx context.Context, versions []storage.Version) error {
+	return ingest(ctx, s, versions, false)
+}
+
+// ingest is Ingest; with local, the versions come from this shard and belong to its own units.
+func ingest(ctx context.Context, s *Shard, versions []storage.Version, local bool) error {
 	id := txn.ID(s.txids.Add(1))
 	release := func() { s.locks.Release(id) }
 	err := s.shareTables(ctx, id, tablesIn(versions))
-	a := arrival{s: s, units: unitSet{}, postings: copiedPostings{locker: id}}
+	a := arrival{s: s, local: local, units: unitSet{}, postings: copiedPostings{locker: id}}
 	if err == nil {
 		err = a.takeAll(ctx, versions)
 	}
@@ -66,6 +71,7 @@ type arrival struct {
 	s     *Shard
 	b     storage.Batch
 	units unitSet // of its rows: another shard's
+	local bool    // see ingest
 
 	postings copiedPostings
 
@@ -139,7 +145,7 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		if err != nil {
 			return err
 		}
-		if t.Placer.Spread() {
+		if t.Placer.Spread() && !a.local {
 			if a.s.answersFor(t, tablecodec.UnitOfRowKey(v.Key)) {
 				return nil
 			}
@@ -155,7 +161,7 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		}
 		last.time, last.then = v.Time, then
 	}
-	if len(last.then.Indexes)+len(last.table.Inverted) == 0 {
+	if len(last.then.Indexes)+len(last.table.Inverted) == 0 || convertedSince(a.s, last.then, v) {
 		return nil
 	}
 	if len(last.table.Inverted) > 0 {

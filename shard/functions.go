@@ -209,7 +209,7 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	if !ok || rel.Sequence == nil {
 		return nil, types.Errorf("42P01", "sequence with OID %d does not exist", seq)
 	}
-	return rel, nil
+	return q.cat.CounterOf(rel), nil
 }
 
 // Nextval draws the next value.
@@ -222,7 +222,7 @@ func (q *sequences) Nextval(seq types.OID) (int64, error) {
 		return 0, err
 	}
 	ctx := q.c.info.Context()
-	first, err := q.e.nextValue(ctx, rel)
+	first, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.e.nextValue(ctx, rel) })
 	if ctx.Err() != nil { // a value that nobody has got is lost, which is no matter
 		return 0, context.Cause(ctx)
 	}
@@ -267,6 +267,9 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	if err != nil {
 		return err
 	}
+	if err := q.cat.MaySetSequence(seq); err != nil {
+		return err
+	}
 	if value < rel.Sequence.Min || value > rel.Sequence.Max {
 		return types.Errorf("22003", "setval: value %d is out of bounds for sequence %q (%d..%d)", value, rel.Name, rel.Sequence.Min, rel.Sequence.Max)
 	}
@@ -288,7 +291,7 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	if err != nil {
 		return 0, false, err
 	}
-	state, err := q.e.SequenceState(seq, 0)
+	state, err := q.e.SequenceState(rel.OID, 0)
 	if err != nil || state == "" {
 		return rel.Sequence.Start, false, err
 	}

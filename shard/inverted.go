@@ -220,7 +220,7 @@ func postingsOf(ctx context.Context, a *arrival, x *tablecodec.Index, v storage.
 		return nil
 	}
 	t, err := a.s.tableThen(ctx, a.last.table, v.Time)
-	if err != nil || t.Index(x.OID) == nil {
+	if err != nil || t.Index(x.OID) == nil || convertedSince(a.s, t, v) {
 		return nil
 	}
 	row, err := t.Decode(v.Value, nil)

@@ -26,6 +26,11 @@ func reslot(ctx context.Context, e *Engine, info *session.Info) error {
 	if !e.o.Alone {
 		return types.Errorf("55000", "helios.reslot applies only to a standalone server")
 	}
+	for _, d := range e.Catalog().Databases() {
+		if d.Branch != nil {
+			return types.Errorf("55000", "the server has the branch %q", d.Name).WithHint("Start it as a standalone server, and drop its branches.")
+		}
+	}
 	err := e.store().Prepared(func(storage.Prepared) error {
 		return types.Errorf("55000", "the server has prepared transactions").
 			WithHint("Start it as a standalone server, and commit or roll back what pg_prepared_xacts lists.")

@@ -47,7 +47,7 @@ func parseMark(text string) (m mark, err error) {
 // there are and how far apart; none of them, nor anything before, is handed out again after a failover or a move. slots
 // is the cluster's number of slots, which says who owns the sequence; 0 asks nobody.
 func (s *Shard) SequenceBlock(ctx context.Context, seq types.OID, n int64, slots int) (first, count, step int64, err error) {
-	rel, ok := s.Catalog().ByOID(seq)
+	rel, ok := s.Catalog().Counter(seq)
 	if !ok || rel.Sequence == nil {
 		return 0, 0, 0, types.Errorf("42P01", "sequence with OID %d does not exist", seq)
 	}

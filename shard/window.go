@@ -30,12 +30,13 @@ type window struct {
 	keys  keySorter // item keys
 	marks []byte    // the items of sequences, which begin the first chunk
 
-	at      hlc.Timestamp    // of the commit being sent
-	cat     *catalog.Catalog // as of that commit
-	pending []catalog.Change // its catalog rows, until all are read
-	emptied map[types.OID]bool
-	dropped [][]byte // for each range that it dropped, the row key at which to go on
-	key     []byte   // buffer
+	at        hlc.Timestamp    // of the commit being sent
+	cat       *catalog.Catalog // as of that commit
+	pending   []catalog.Change // its catalog rows, until all are read
+	emptied   map[types.OID]bool
+	dropped   [][]byte // for each range that it dropped, the row key at which to go on
+	inherited [][]byte // the same for each table of a branch that it created
+	key       []byte   // buffer
 }
 
 const (
@@ -48,6 +49,9 @@ var windowTags = string([]byte{catalogMark[0], tablecodec.CatalogTag, tablecodec
 
 // openCursor begins to answer a request.
 func openCursor(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {
+	if r.Diff {
+		return openDiff(ctx, e, r)
+	}
 	if r.Table != 0 {
 		return &storedRows{e: e, r: r}, nil
 	}
@@ -191,12 +195,12 @@ func (w *window) shows(rel *catalog.Relation) bool {
 func (w *window) readMarks() error {
 	cat := w.e.Catalog()
 	return w.store.MetaRange([]byte(sequenceMeta), tablecodec.PrefixEnd([]byte(sequenceMeta)), func(key, value []byte) error {
-		oid := key[len(sequenceMeta):]
-		rel, ok := cat.ByOID(types.OID(binary.BigEndian.Uint32(oid)))
-		if !ok || rel.Sequence == nil || w.r.Database != 0 && cat.In(rel.Database).Database().OID != w.r.Database {
-			return nil
+		oid := types.OID(binary.BigEndian.Uint32(key[len(sequenceMeta):]))
+		sequences := cat.Sharers(oid)
+		if rel, ok := cat.ByOID(oid); ok && rel.Sequence != nil && cat.CounterOf(rel) == rel {
+			sequences = append(sequences, rel)
 		}
-		if _, own := w.owned[placement.SequenceUnit(rel.OID, w.e.opts.Slots)]; !own && w.r.Ownership != 0 {
+		if _, own := w.owned[placement.SequenceUnit(oid, w.e.opts.Slots)]; !own && w.r.Ownership != 0 {
 			return nil
 		}
 		m, err := readMark(value)
@@ -204,7 +208,12 @@ func (w *window) readMarks() error {
 		if m.called {
 			state[8] = 1
 		}
-		w.marks = history.AppendItem(w.marks, history.Item{Key: append(history.AppendHead(nil, 0, history.KindSequence), oid...), New: state})
+		for _, rel := range sequences {
+			if w.r.Database == 0 || cat.In(rel.Database).Database().OID == w.r.Database {
+				key := binary.BigEndian.AppendUint32(history.AppendHead(nil, 0, history.KindSequence), uint32(rel.OID))
+				w.marks = history.AppendItem(w.marks, history.Item{Key: key, New: state})
+			}
+		}
 		return err
 	})
 }
@@ -252,6 +261,8 @@ func (w *window) fill(ctx context.Context) (chunk []byte, more bool, err error) 
 			err = w.applyCatalog()
 		case len(w.dropped) > 0:
 			chunk, err = w.appendDropped(chunk)
+		case len(w.inherited) > 0:
+			chunk, err = w.appendInherited(chunk)
 		case it.Key == nil:
 			return chunk, false, nil
 		default:
@@ -339,6 +350,9 @@ func (w *window) applyCatalog() error {
 		oid := types.OID(binary.BigEndian.Uint32(row.Key[1:]))
 		old, existed := w.cat.ByOID(oid)
 		rel, exists := next.ByOID(oid)
+		if !existed && exists && next.BaseOf(rel) != 0 && w.shows(rel) {
+			w.inherited = append(w.inherited, tablecodec.TablePrefix(oid))
+		}
 		if !existed || !exists || !w.shows(rel) {
 			continue
 		}

@@ -156,7 +156,7 @@ func (e *Engine) fillHidden(rel *catalog.Relation, row types.Row) (types.Row, er
 		return row, nil
 	}
 	row = slices.Clone(row)
-	row[c.Num-1] = types.Int(e.rowID())
+	row[c.Num-1] = types.Int(e.Catalog().RegionOf(rel).RowID(e.rowID()))
 	return row, nil
 }
 

@@ -229,6 +229,15 @@ func (c *Commit) Len() (n int) {
 // reading. The order of statements is not stored, so if several updates of a table change a unique
 // key, each is reported as a delete and an insert: applied one by one, they could collide.
 func (c *Commit) Changes(ctx context.Context, f func(Change) error) error {
+	return c.each(ctx, true, f)
+}
+
+// NetChanges is Changes for a consumer that writes rows as a set: every update stays one.
+func (c *Commit) NetChanges(ctx context.Context, f func(Change) error) error {
+	return c.each(ctx, false, f)
+}
+
+func (c *Commit) each(ctx context.Context, splitting bool, f func(Change) error) error {
 	for _, pass := range [...]struct {
 		class int
 		op    Op
@@ -245,7 +254,7 @@ func (c *Commit) Changes(ctx context.Context, f func(Change) error) error {
 				return err
 			}
 			for _, row := range batch {
-				if split := c.rekeyed[types.OID(row[0].AsInt())] > 1; pass.class == rekeys && split == (pass.op == Update) {
+				if split := splitting && c.rekeyed[types.OID(row[0].AsInt())] > 1; pass.class == rekeys && split == (pass.op == Update) {
 					continue
 				}
 				if err := f(c.changeOf(row, pass.op)); err != nil {

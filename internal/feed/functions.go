@@ -101,6 +101,14 @@ func (d declarer) set(name string, columns []builtin.Column, eval func(c call, e
 	return f
 }
 
+// SetFunction declares another set-returning function of schema helios that only superusers may call.
+func SetFunction(name string, args []types.OID, columns []builtin.Column,
+	eval func(ctx context.Context, info *session.Info, args []types.Value, emit func(...types.Value) error) error,
+) *builtin.Func {
+	d := declarer{pins: func() *Pins { return nil }}
+	return d.set(name, columns, func(c call, emit func(...types.Value) error) error { return eval(c.ctx, c.Info, c.args, emit) }, args)
+}
+
 // CheckCaller refuses to create or drop a pin in a transaction that holds the catalog lock, for
 // which it would wait for ever.
 func CheckCaller(c session.Caller) error {

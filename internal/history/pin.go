@@ -94,9 +94,17 @@ func (s State) Oldest() hlc.Timestamp {
 	return oldest
 }
 
+const lostMessage = "the requested changes are no longer available"
+
+// IsLost reports whether an error is one of ErrLost. It may have come from a shard, which sends only
+// the SQLSTATE and the message.
+func IsLost(err error) bool {
+	return types.CodeOf(err) == "55000" && types.AsError(err).Message == lostMessage
+}
+
 // ErrLost returns the error for history that can no longer be read; why is a whole sentence.
 func ErrLost(why string) *types.Error {
-	return types.Errorf("55000", "the requested changes are no longer available").WithDetail("%s", why).
+	return types.Errorf("55000", lostMessage).WithDetail("%s", why).
 		WithHint("Drop the slot or pin, create it again, and copy the data from its new snapshot.")
 }
 

@@ -49,6 +49,7 @@ type Request struct {
 	Table    types.OID `json:"table,omitempty"`
 	Start    []byte    `json:"start,omitempty"` // the unit, and optionally a primary key, to begin at
 	LastUnit uint32    `json:"lastUnit,omitempty"`
+	Diff     bool      `json:"diff,omitempty"` // only the rows written after After, which is a branch point
 
 	// The Source sets these.
 	Ownership uint64 `json:"ownership,omitempty"` // version of the cluster map; 0 for a sole shard
@@ -95,7 +96,7 @@ type Item struct{ Key, Old, New []byte }
 const (
 	KindDefinition = 'C' // New is a Definition
 	KindCatalog    = 'c' // the body is a catalog key
-	KindDropped    = 'd' // a row of a dropped range; the body is as for KindRow
+	KindDropped    = 'd' // a row of a dropped range or of a new branch; the body is as for KindRow
 	KindRow        = 'r' // the body is table, primary key and unit
 	KindSequence   = 's' // at timestamp 0; the body is the OID, New the value and whether it was used
 	KindStored     = 't' // at timestamp 0; the body is unit and primary key

@@ -69,8 +69,6 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 	if after := req.GetResumeAfter(); bytes.Compare(after, lo) > 0 {
 		lo = after
 	}
-	versions := s.shard.ExportUnits(lo, req.GetRange().GetEnd())
-	defer versions.Close()
 	pooled := chunkBuffers.Get().(*chunkBuffer)
 	defer chunkBuffers.Put(pooled)
 	var last, value []byte
@@ -80,17 +78,15 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 		buf, count = pooled[:0], 0
 		return err
 	}
-	for versions.Next() {
-		v := versions.Version()
+	err = shard.EachToCopy(s.shard, lo, req.GetRange().GetEnd(), func(v storage.Version) error {
 		value = record.AppendVersion(value[:0], v)
 		buf, last = rpc.AppendEntry(buf, v.Key, value), append(last[:0], v.Key...)
-		if count++; len(buf) >= chunkBytes {
-			if err := send(false); err != nil {
-				return err
-			}
+		if count++; len(buf) < chunkBytes {
+			return nil
 		}
-	}
-	if err := versions.Err(); err != nil {
+		return send(false)
+	})
+	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
 	return send(true)

@@ -1,0 +1,207 @@
+package shard
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// addOverlays adds the overlays of a branch, which may be nil, to a set.
+func addOverlays(all map[storage.OverlayPrefix]storage.Overlay, b *catalog.Branch) {
+	if b == nil {
+		return
+	}
+	add := func(own, base []byte) {
+		all[storage.OverlayPrefix(own)] = storage.Overlay{Base: storage.OverlayPrefix(base), At: hlc.Timestamp(b.At)}
+	}
+	for oid, t := range b.Tables {
+		add(tablecodec.TablePrefix(oid), tablecodec.TablePrefix(t.Base))
+	}
+	for oid, base := range b.Indexes {
+		add(tablecodec.IndexPrefix(oid), tablecodec.IndexPrefix(base))
+	}
+}
+
+// readableOverlays returns the overlays of all branches that a snapshot can still see, dropped ones included.
+func readableOverlays(s *Shard) (map[storage.OverlayPrefix]storage.Overlay, error) {
+	all, lo := map[storage.OverlayPrefix]storage.Overlay{}, []byte{tablecodec.CatalogTag, catalog.DatabaseKey}
+	err := s.store().EachToCopy(lo, tablecodec.PrefixEnd(lo), func(v storage.Version) error {
+		if v.Tombstone {
+			return nil
+		}
+		b, err := catalog.ParseBranch(v.Key[1:], v.Value)
+		addOverlays(all, b)
+		return err
+	})
+	if errors.Is(err, storage.ErrTooOld) { // the horizon advanced while the iterator was opened
+		return readableOverlays(s)
+	}
+	return all, err
+}
+
+// openBranches gives the store the overlays of a catalog, before any statement can use that. With
+// reloaded, the shard may not have seen the catalogs before it.
+func openBranches(s *Shard, old, next *catalog.Catalog, reloaded bool) error {
+	if reloaded {
+		all, err := readableOverlays(s)
+		s.store().UpdateOverlays(all, nil)
+		return err
+	}
+	added := map[storage.OverlayPrefix]storage.Overlay{}
+	for _, d := range next.Databases() {
+		if was, ok := old.DatabaseByOID(d.OID); d.Branch != nil && (!ok || was.Branch == nil || was.Branch.At != d.Branch.At) {
+			addOverlays(added, d.Branch)
+		}
+	}
+	s.store().UpdateOverlays(added, nil)
+	return nil
+}
+
+// releaseBranches removes the overlays that no snapshot can see any more.
+func releaseBranches(s *Shard) error {
+	held := slices.Collect(maps.Keys(s.store().Overlays()))
+	if len(held) == 0 {
+		return nil
+	}
+	readable, err := readableOverlays(s)
+	if err != nil {
+		return err
+	}
+	s.store().UpdateOverlays(nil, slices.DeleteFunc(held, func(p storage.OverlayPrefix) bool { return readable[p].At != 0 }))
+	return nil
+}
+
+// EachToCopy calls f with the versions of a key range that a move sends. A branch's range includes
+// the rows that it inherits, so its units move independently of the parent's.
+func EachToCopy(s *Shard, lo, hi []byte, f func(storage.Version) error) error {
+	return s.store().EachToCopy(lo, hi, f)
+}
+
+// unshare copies a unit of a table into the branches that still read it on this shard, so that the
+// table's own rows can be dropped.
+func (d *dropping) unshare(ctx context.Context, table types.OID, unit uint32) error {
+	s := d.s
+	for prefix, o := range s.store().Overlays() {
+		if o.Base != storage.OverlayPrefix(tablecodec.TablePrefix(table)) {
+			continue
+		}
+		u := placement.Unit{Space: uint32(tablecodec.TableOfRowKey(prefix[:])), N: unit}
+		lo, hi := tablecodec.UnitRange(types.OID(u.Space), u)
+		everywhere := false
+		if rel, ok := s.Catalog().ByOID(types.OID(u.Space)); ok {
+			u.Space, everywhere = spaceOf(rel), rel.Placement.Strategy == catalog.Reference && !d.common
+		}
+		s.mu.Lock()
+		here := everywhere || s.mu.units.has(u)
+		s.mu.Unlock()
+		if !here {
+			continue
+		}
+		if err := d.storeInherited(ctx, lo, hi); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *dropping) storeInherited(ctx context.Context, lo, hi []byte) error {
+	var batch []storage.Version
+	size := 0
+	flush := func() error {
+		err := cmp.Or(ingest(ctx, d.s, batch, true), d.limit.Pay(ctx, size))
+		batch, size = nil, 0
+		return err
+	}
+	err := d.s.store().EachToCopy(lo, hi, func(v storage.Version) error {
+		v.Key, v.Value = slices.Clone(v.Key), slices.Clone(v.Value)
+		batch, size = append(batch, v), size+len(v.Key)+len(v.Value)
+		if size < d.limit.Batch(dropBytes) {
+			return nil
+		}
+		return flush()
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+// convertedSince reports whether a version is an inherited row that the branch has converted since,
+// so that t cannot decode it.
+func convertedSince(s *Shard, t *table, v storage.Version) bool {
+	if o, ok := s.store().OverlayOf(v.Key); !ok || v.Time > o.At {
+		return false
+	}
+	b := s.Catalog().BranchOf(t.Rel)
+	return b == nil || slices.ContainsFunc(b.Tables[t.Rel.OID].Columns, func(c catalog.Column) bool { return !ddl.SameStored(c.Type, t.Rel.Columns[c.Num-1].Type) })
+}
+
+// dropOverlay deletes the keys that a branch has written under prefixes that are dropped.
+// Inherited keys need no tombstones then, so the cost follows the branch's changes.
+func dropOverlay(ctx context.Context, t *Tx, prefixes ...[]byte) error {
+	s, err := t.newest(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.r.close()
+	for _, prefix := range prefixes {
+		it := s.r.snap.ScanOwn(prefix, tablecodec.PrefixEnd(prefix))
+		for err == nil && it.Next() {
+			if v := it.Version(); !v.Tombstone {
+				err = cmp.Or(t.shrink(), t.tx.Delete(slices.Clone(v.Key)))
+			}
+		}
+		if err := cmp.Or(err, it.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// storedPrefixes returns the prefixes of a table's rows and index entries.
+func storedPrefixes(rel *catalog.Relation) [][]byte {
+	out := [][]byte{tablecodec.TablePrefix(rel.OID)}
+	for _, x := range rel.Indexes {
+		out = append(out, tablecodec.IndexPrefix(x.OID))
+	}
+	return out
+}
+
+// appendInherited appends inserts for the next rows with which a new branch begins. A consumer of the
+// change stream, such as a backup's archive, has no other way to get them.
+func (w *window) appendInherited(chunk []byte) ([]byte, error) {
+	from := w.inherited[0]
+	rel, _ := w.cat.ByOID(tablecodec.TableOfRowKey(from))
+	sn := w.store.Snapshot(w.at, skipIntents)
+	defer sn.Close()
+	it := sn.Scan(from, tablecodec.PrefixEnd(tablecodec.TablePrefix(rel.OID)), false)
+	defer it.Close()
+	if _, err := ownedUnits(w.e, w.r.Ownership); err != nil {
+		return nil, err
+	}
+	for it.Next() {
+		v := it.Version()
+		if len(chunk) >= windowChunkBytes {
+			w.inherited[0] = bytes.Clone(v.Key)
+			return chunk, nil
+		}
+		if sends(w.owned, w.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
+			w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, v.Key)
+			chunk = history.AppendItem(chunk, history.Item{Key: w.key, New: v.Value})
+		}
+	}
+	w.inherited = w.inherited[1:]
+	return chunk, it.Err()
+}
