@@ -128,6 +128,9 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if stmt == nil {
 		return tag, nil
 	}
+	if forwarded, err := forwardToTrunk(ctx, s, stmt); forwarded || err != nil {
+		return command, err
+	}
 	if online(stmt) && !s.inner() {
 		tag, err := s.defineOnline(ctx, stmt)
 		return tag, positioned(err, po.statement.parsed, po.statement.text)

@@ -70,6 +70,9 @@ type Options struct {
 	// Subscriptions runs subscriptions; nil refuses them.
 	Subscriptions Subscriptions
 
+	// Trunk runs the definitions of a region that is not the trunk; nil refuses them.
+	Trunk Trunk
+
 	// Routers are the other routers, which statistics views cover; nil unless this is a router.
 	Routers *routers.Group
 }

@@ -26,6 +26,11 @@ func (s *Session) createTableAs(ctx context.Context, x *sql.CreateTable, po *por
 			return "CREATE TABLE AS", nil
 		}
 	}
+	if name, _ := s.newTable(x); name[0] != "" && !x.Temp && !s.catalog().IsTemp(name[0]) {
+		if forwarded, err := forwardToTrunk(ctx, s, x); forwarded || err != nil {
+			return commandOf(x), err
+		}
+	}
 	env := s.bindEnv(po.statement.params)
 	env.Defines = x.NoData
 	po.statement.bindIn(&env)
@@ -85,6 +90,9 @@ func (s *Session) fillTable(ctx context.Context, table sql.Name, query *sql.Sele
 
 // refreshView is REFRESH MATERIALIZED VIEW: its rows go and come again, in one transaction.
 func (s *Session) refreshView(ctx context.Context, x *sql.Refresh, po *portal) (string, error) {
+	if forwarded, err := forwardToTrunk(ctx, s, x); forwarded || err != nil {
+		return commandOf(x), err
+	}
 	tag, err := s.ddl(ctx, x, po)
 	if err != nil || x.NoData {
 		return tag, err

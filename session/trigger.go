@@ -164,6 +164,11 @@ func truncate(ctx context.Context, s *Session, x *sql.Truncate, po *portal) (str
 			list, s.tx.only = append(list, t), false
 		}
 	}
+	if len(list) > 0 { // the triggers fire in the trunk
+		if forwarded, err := forwardToTrunk(ctx, s, x); forwarded || err != nil {
+			return commandOf(x), err
+		}
+	}
 	routinesOf(s)
 	if err := fireBefore(ctx, s, list); err != nil {
 		return "", err

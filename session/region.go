@@ -1,0 +1,54 @@
+package session
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/types"
+)
+
+// Trunk runs definitions in the region that owns the schema.
+type Trunk interface {
+	// AwaitJoin waits while the first database is about to be replaced by a copy of the trunk's.
+	AwaitJoin(ctx context.Context) error
+	// Define returns once the trunk has committed a statement and this region has applied it.
+	Define(ctx context.Context, statement, role string, searchPath []string) error
+}
+
+// forwardToTrunk runs a definition in the trunk, if the session's database is another region.
+func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwarded bool, err error) {
+	here := func() bool {
+		region := s.catalog().Database().Region
+		return region == nil || region.Trunk
+	}
+	name, _ := s.info.Setting("application_name")
+	if s.inner() || s.info.own && name == RegionApplierName || s.info.DatabaseOID != catalog.DatabaseOID || !ddl.SharedByRegions(stmt) {
+		return false, nil
+	}
+	if trunk := s.host.options.Trunk; trunk != nil && s.catalog().Database().Region == nil {
+		if err := trunk.AwaitJoin(ctx); err != nil {
+			return false, err
+		}
+	}
+	if here() {
+		return false, nil
+	}
+	if r, lags := s.engine.(Renewer); lags { // another router may have promoted the region
+		if _, err := r.Renew(ctx, s.info); err != nil || here() {
+			return false, err
+		}
+	}
+	const hint = "Connect to the trunk, which helios.regions names."
+	switch {
+	case s.host.options.Trunk == nil || s.info.own:
+		return true, types.Errorf("55000", "only the trunk region can change the schema").WithHint(hint)
+	case s.outsideBlock("") != nil || s.routines.running():
+		return true, types.Errorf("0A000", "%s inside a transaction block is supported only in the trunk region", commandOf(stmt)).WithHint(hint)
+	}
+	if err := s.mayWrite(commandOf(stmt)); err != nil {
+		return true, err
+	}
+	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath())
+}
