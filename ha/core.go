@@ -484,7 +484,11 @@ func (c *Core) storeWentBack(ev leaseLoaded) {
 	if !c.belongs(ev.lease) {
 		return
 	}
-	c.warn("the control store was restored from an older copy, or initialized again")
+	if ev.rev == 0 {
+		c.warn("the control store has no lease of this shard: the shard was removed, or the store is older than it")
+	} else {
+		c.warn("the control store was restored from an older copy, or initialized again")
+	}
 	c.lease, c.rev, c.seen, c.unsure = ev.lease, ev.rev, c.now, nil
 	switch c.role {
 	case Primary:
