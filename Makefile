@@ -85,7 +85,7 @@ seeds:
 
 # Seeded bugs, each of which a test must find.
 bugs:
-	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./ha ./shard ./router
+	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./ha ./shard ./router ./node
 
 quick:
 	$(GO) test ./...

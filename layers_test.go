@@ -144,6 +144,21 @@ var layers = map[string]layer{
 		"internal/catalogcopy", "internal/feature", "internal/feed", "internal/history", "internal/objstore", "internal/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 
+	"conflict": {1, []string{"hlc", "types"}},
+	"region":   {2, []string{"conflict"}},
+	"internal/rowsync": {7, []string{
+		"conflict", "internal/tablecodec", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types",
+	}},
+	"internal/branch": {8, []string{
+		"conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql/builtin", "sql/catalog", "types",
+	}},
+	"internal/regionsync": {8, []string{
+		"auth", "conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
+	}},
+	"internal/branchpush": {9, []string{
+		"internal/applier", "internal/feature", "internal/pgclient", "internal/schemacopy", "logical", "sql",
+	}},
+
 	"cmd/helios":              {10, below},
 	"bench":                   {10, below},
 	"bench/search":            {10, nil},

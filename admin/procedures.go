@@ -44,6 +44,9 @@ type Procedures struct {
 	Plan func(ctx context.Context, target int) ([]reshard.Move, error)
 	// Mover runs the other operations that move data.
 	Mover *Mover
+	// Branches and Regions serve the procedures of their names.
+	Branches Branches
+	Regions  Regions
 }
 
 // Table is what a procedure returns.
@@ -105,7 +108,7 @@ var procedures = append([]procedure{
 		{name: "table_name", typ: types.TextOID},
 		{name: "cells", typ: types.Int8OID, optional: true, def: types.Int(0), low: 1, high: cellsMax},
 	}, (*Procedures).train, true},
-}, slices.Concat(moverProcedures(), placementProcedures(), observerProcedures)...)
+}, slices.Concat(moverProcedures(), placementProcedures(), observerProcedures, branchProcedures(), regionProcedures())...)
 
 // Names lists the procedures, with their schema.
 func (p *Procedures) Names() []string {
@@ -214,7 +217,7 @@ func oneShard(what string) error {
 
 // Functions are the set-returning functions of schema helios.
 func (p *Procedures) Functions() []Function {
-	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction()}, p.moverFunctions()...)
+	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction(), p.verifyRegionsFunction()}, p.moverFunctions()...)
 }
 
 // planFunction is helios.reshard_plan: it shows what a reshard would move.

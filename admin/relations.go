@@ -101,6 +101,9 @@ var views = []view{
 	{16448, 16488, shardTraffic, `shard integer, statements bigint, disk_bytes bigint`},
 	{16445, 16485, pins, `slot_name text, kind text, plugin text, database text, temporary boolean, active boolean, status text,
 		pinned_ts bigint, lsn pg_lsn, lag_seconds bigint, max_lag_seconds bigint`},
+	{16442, 16482, "branches", `branch text, parent text, branched_at timestamptz, schema_changes integer`}, // package branch provides the rows
+	{16443, 16483, "regions", `region text, number integer, endpoint text, role text, state text, is_local boolean, lag_ms bigint,
+		conflict_strategy text, error text`}, // and package regionsync these
 	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},
 }
 

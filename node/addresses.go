@@ -49,7 +49,7 @@ func networked(addrs ...string) bool {
 // machines is reached from there, or not at all: loopback is refused then.
 func (o *ServerOptions) ownAddresses() error {
 	host := "127.0.0.1"
-	if o.Mode == "standalone" {
+	if o.Mode == "standalone" || o.Mode == "multi-primary" {
 		o.Listen = cmp.Or(o.Listen, net.JoinHostPort(host, "5432"))
 		return nil
 	}

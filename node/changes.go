@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/branch"
 	"github.com/heliosdb/helios/internal/feed"
 	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/internal/protocol"
@@ -25,15 +26,20 @@ type changes struct {
 	sender *walsender.Server
 
 	subscriber *subscriber
+	branches   branch.Manager
+	region     regionPart
 }
 
 func (c *changes) functions() []*builtin.Func {
-	return feed.Functions(func() *feed.Pins { return c.pins })
+	return append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches))
 }
 
 func (c *changes) views(others feed.Views) feed.Views {
 	return func(ctx context.Context, info *session.Info, rel *catalog.Relation) ([]types.Row, bool, error) {
 		if rows, ok, err := c.subscriber.Rows(ctx, info, rel); ok {
+			return rows, true, err
+		}
+		if rows, ok, err := c.regionViews(ctx, info, rel); ok {
 			return rows, true, err
 		}
 		return c.pins.WithViews(others)(ctx, info, rel)
@@ -51,7 +57,11 @@ func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cl
 func (c *changes) host(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
 	o.Snapshots, o.Slots, o.Subscriptions = c.pins, c.sender, c.subscriber
 	threads.Go(func() { c.pins.Run(ctx, !w.Quiet) })
-	return openHost(ctx, w, d, threads, o)
+	if w.region != nil {
+		o.Trunk = &c.region
+	}
+	c.branches = branch.Manager{Host: openHost(ctx, w, d, threads, o), Pins: c.pins}
+	return c.branches.Host
 }
 
 // memberHistory is the history that a shard node offers its own clients, if it is the primary of

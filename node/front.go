@@ -157,7 +157,7 @@ func (f *front) open(ctx context.Context) error {
 	if err := f.takeNumber(ctx, incarnation); err != nil {
 		return err
 	}
-	procedures := f.procedures()
+	procedures := f.changes.withProcedures(f.o.world, f.procedures())
 	views := &admin.ClusterViews{
 		Map: f.current.Load, Started: f.started, Ask: f.ask, Store: f.o.store,
 		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, f.o.store) },
@@ -194,6 +194,9 @@ func (f *front) open(ctx context.Context) error {
 	}
 	f.threads.Go(func() { views.Follow(f.ctx) })
 	if err := f.openSQL(); err != nil {
+		return err
+	}
+	if err := startRouterRegion(ctx, f); err != nil {
 		return err
 	}
 	return f.openHTTP(views, o.Metrics)

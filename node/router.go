@@ -24,6 +24,8 @@ type RouterOptions struct {
 
 	MaxConnections int  // of SQL clients; 0: as the file says
 	Check          bool // check the file and compare it with the running cluster; serve nothing
+
+	Region RegionOptions
 }
 
 // clusterAddrs are the addresses that a router talks to.
@@ -94,6 +96,9 @@ func Router(ctx context.Context, o RouterOptions) error {
 	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
 	world, err := o.world(log)
 	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
+		return err
+	}
+	if world.region, err = o.Region.config(world, file.Cluster, o.SecretFile); err != nil {
 		return err
 	}
 	if o.Check {

@@ -62,7 +62,7 @@ func (c Common) world(log *slog.Logger) (w World, err error) {
 // ServerOptions are the flags of "helios server".
 type ServerOptions struct {
 	Common
-	Mode           string // standalone, primary, standby, observer
+	Mode           string // standalone, primary, standby, observer, multi-primary
 	DataDir        string
 	Listen, Native string
 	HTTP           string // of health and metrics; "" for none
@@ -91,6 +91,8 @@ type ServerOptions struct {
 
 	ConvertStandalone bool // make the directory of a standalone server that of this primary
 
+	Region RegionOptions // of the mode multi-primary
+
 	storeAddr string // of a primary that keeps the control store
 }
 
@@ -106,6 +108,9 @@ func Server(ctx context.Context, o ServerOptions) error {
 	}
 	if err := o.checkFeatures(world.features); err != nil {
 		return err
+	}
+	if o.Mode == "standalone" && o.Region.Name != "" {
+		return errors.New("--ha-region needs --ha-mode multi-primary")
 	}
 	world.Busy = o.Busy
 	if world.FreeBytesMin, err = freeSpaceMin(o.FreeSpaceMin); err != nil {
@@ -134,12 +139,14 @@ func Server(ctx context.Context, o ServerOptions) error {
 	switch o.Mode {
 	case "standalone":
 		return o.standalone(ctx, world)
+	case "multi-primary":
+		return o.multiPrimary(ctx, world)
 	case "observer":
 		return o.observer(ctx, world)
 	case "primary", "standby":
 		return o.member(ctx, world)
 	}
-	return fmt.Errorf("--ha-mode %q: must be standalone, primary, standby or observer", o.Mode)
+	return fmt.Errorf("--ha-mode %q: must be standalone, primary, standby, observer or multi-primary", o.Mode)
 }
 
 // stored is what a data directory was made for: a node's name stays when its port changes. It is

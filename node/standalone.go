@@ -102,7 +102,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		return err
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
-	engine := s.engine(views)
+	engine := s.engine(o.world, views)
 	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, s.log)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
@@ -120,7 +120,10 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	if err != nil {
 		return err
 	}
-	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire, s.changes.pins), o.world.HTTPAllow)
+	if err := s.changes.startRegion(ctx, o.world, s.secret, nil, &s.threads, s.fail); err != nil {
+		return err
+	}
+	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire, s.changes.pins, s.changes.region), o.world.HTTPAllow)
 	if err == nil {
 		s.web.serve(handler, s.door.httpTLS(), &s.threads, s.fail)
 	}
@@ -128,7 +131,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 }
 
 // engine serves sessions, with those of the operators' procedures that one node has a use for.
-func (s *standalone) engine(views *admin.NodeViews) (e *shard.Engine) {
+func (s *standalone) engine(w World, views *admin.NodeViews) (e *shard.Engine) {
 	procedures := &admin.Procedures{
 		Superuser: func(info *session.Info) bool { return s.isSuperuser(info.User()) },
 		Check: func(ctx context.Context) ([]admin.Checked, error) {
@@ -137,7 +140,7 @@ func (s *standalone) engine(views *admin.NodeViews) (e *shard.Engine) {
 	}
 	return shard.NewEngine(s.shard, shard.EngineOptions{
 		Alone: true, Views: s.changes.views(views.Rows), Password: newVerifier, Signature: admin.Signature,
-		Call: callOf(procedures), Functions: append(setFunctions(procedures.Functions()), s.changes.functions()...),
+		Call: callOf(s.changes.withProcedures(w, procedures)), Functions: append(setFunctions(procedures.Functions()), s.changes.functions()...),
 	})
 }
 

@@ -38,6 +38,7 @@ type World struct {
 	versions *versionGate      // nil: one that supports protocol.Newest
 	settings map[string]string // defaults of all sessions, from flags
 	features feature.Set
+	region   *regionConfig // nil unless the process is part of a region
 
 	HTTPAllow []netip.Prefix // who may read metrics without a certificate, beside this machine
 

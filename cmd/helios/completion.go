@@ -7,7 +7,8 @@ import "github.com/spf13/cobra"
 var flagChoices = map[string][]string{
 	"log-level":     {"debug", "info", "warn", "error"},
 	"log-statement": {"none", "ddl", "mod", "all"},
-	"ha-mode":       {"standalone", "primary", "standby", "observer"},
+	"ha-mode":       {"standalone", "primary", "standby", "observer", "multi-primary"},
+	"ha-conflict":   {"last_write_wins", "branch_wins", "merge"},
 	"ha-sync-mode":  {"async", "semi-sync", "sync", "quorum"},
 	"ha-profile":    {"default", "fast"},
 	"failover":      {"auto", "manual"},

@@ -30,7 +30,7 @@ func TestEnvironment(t *testing.T) {
 	}
 	for variable, want := range map[string]string{
 		"HELIOS_HA_MODE=boss":          `--ha-mode "boss"`,
-		"HELIOS_HA_MODE=multi-primary": "multi-primary regions are not supported",
+		"HELIOS_HA_MODE=multi-primary": "needs --ha-region",
 		"HELIOS_HA_REGION=eu":          "--ha-region",
 		"HELIOS_SHARD=many":            `HELIOS_SHARD="many"`,
 	} {

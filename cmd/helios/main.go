@@ -79,28 +79,9 @@ To try it, run "helios demo", which starts a complete cluster in one process.`,
 	add("operate", reshardCommand(), placementCommand(), rangeCommand(), mapCommand(), statusCommand(), switchoverCommand(), failoverCommand(), removeCommand(), observerCommand(), verifyCommand(), checkCommand())
 	add("operate", backupCommand(), restoreCommand(), pipelineCommand(), migrateCommand())
 	root.AddCommand(certCommand(), healthCommand(), versionCommand())
-	for _, later := range laterCommands {
-		root.AddCommand(later.command())
-	}
+	add("operate", branchCommand(), regionCommand())
 	completeChoices(root)
 	return root
-}
-
-// later is a command of the documents that Helios does not have yet: it is refused by
-// name, never accepted and ignored.
-type later struct{ name, instead string }
-
-var laterCommands = []later{
-	{"region", "each shard has a single primary"},
-}
-
-func (l later) command() *cobra.Command {
-	return &cobra.Command{
-		Use: l.name, Hidden: true, DisableFlagParsing: true,
-		RunE: func(*cobra.Command, []string) error {
-			return fmt.Errorf("%q is not supported: %s", "helios "+l.name, l.instead)
-		},
-	}
 }
 
 // exitCode is 130 after Ctrl-C, 3 when helios verify, check or router --check has found a difference or a
@@ -110,7 +91,7 @@ func exitCode(err error) int {
 	case errors.Is(err, context.Canceled):
 		return 130
 	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers), errors.Is(err, backup.ErrDamaged),
-		errors.Is(err, errRowsDiffer), errors.Is(err, migrate.ErrObstacles):
+		errors.Is(err, errRowsDiffer), errors.Is(err, errRegionsDiffer), errors.Is(err, migrate.ErrObstacles):
 		return 3
 	}
 	return 1

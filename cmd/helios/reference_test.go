@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/feed"
+	"github.com/heliosdb/helios/internal/regionsync"
 	"github.com/heliosdb/helios/internal/sqlmetrics"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -171,7 +172,7 @@ func metricTables(t *testing.T) string {
 	}
 	table("a node", new(admin.NodeViews))
 	table("a router or proxy", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
-	table("a router, proxy or standalone server", new(feed.Pins))
+	table("a router, proxy or standalone server", new(feed.Pins), new(regionsync.Agent))
 	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil))
 	return b.String()
 }

@@ -3,7 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -20,6 +20,9 @@ complete cluster. With --shard, it is one of several behind a router.
 
 A primary without --observers runs the control store itself, on the two ports after
 --ha-bind. Automatic failover is then not possible.
+
+With --ha-mode multi-primary, the node is a standalone database that replicates with the
+regions in --ha-peers, all of which take writes.
 
 One observer is enough for correctness; three tolerate the loss of one. Give every observer
 the same --observers list, which includes its own --ha-bind address. Observers also use the
@@ -39,7 +42,6 @@ const serverExample = `  helios server --data ./pg
 
 func serverCommand() *cobra.Command {
 	var o node.ServerOptions
-	var later laterFlags
 	cmd := &cobra.Command{
 		Use:     "server",
 		Short:   "Run one node: standalone, primary, standby or observer",
@@ -48,9 +50,6 @@ func serverCommand() *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := fromEnvironment(cmd.Flags()); err != nil {
-				return err
-			}
-			if err := later.refuse(o.Mode); err != nil {
 				return err
 			}
 			if o.Database == "" {
@@ -74,8 +73,7 @@ func serverCommand() *cobra.Command {
 	memberFlags(f, &o.Common)
 	nodeFlags(f, &o)
 	haFlags(f, &o)
-	later.add(f, "ha-region", "multi-primary regions")
-	later.add(f, "ha-peers", "multi-primary regions")
+	regionFlags(f, &o.Region)
 	listEnvironment(cmd)
 	return cmd
 }
@@ -96,8 +94,8 @@ func nodeFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 
 // haFlags say what part a node plays among others.
 func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
-	f.StringVar(&o.Mode, "ha-mode", "standalone", "role at the first start: standalone, primary, standby or observer")
-	f.StringVar(&o.Native, "ha-bind", "", "address for replication and base backups, or for the control store on an observer (default port 5433: on loopback, or on all interfaces if the primary or an observer is remote)")
+	f.StringVar(&o.Mode, "ha-mode", "standalone", "role at the first start: standalone, primary, standby, observer or multi-primary")
+	f.StringVar(&o.Native, "ha-bind", "", "address for replication and base backups, for other regions, or for the control store on an observer (default port 5433: on loopback, or on all interfaces if the primary, an observer or a peer is remote)")
 	f.StringVar(&o.Host, "advertise", "", "host name or IP address at which other machines reach this node (default the host name)")
 	f.StringVar(&o.Primary, "ha-primary", "", "the primary's --ha-bind address, which a standby uses until the cluster map names a primary")
 	f.StringVar(&o.Upstream, "ha-upstream", "", "name of another standby to replicate from instead of the primary; cascading replication is asynchronous")
@@ -137,6 +135,9 @@ a difference.`,
 				return err
 			}
 			o.Out = cmd.OutOrStdout()
+			if o.Region.Name == "" && !slices.ContainsFunc(append([]string{"ha-bind", "advertise"}, regionOnly...), cmd.Flags().Changed) {
+				o.Region = node.RegionOptions{} // the variables are meant for other processes
+			}
 			_, unwatch := watchMachine()
 			defer unwatch()
 			return node.Router(cmd.Context(), o)
@@ -149,6 +150,9 @@ a difference.`,
 	f.StringVar(&o.Listen, "listen", "", "address for SQL clients (default listen in the cluster file, else 127.0.0.1:5432)")
 	connectionsFlag(f, &o.MaxConnections, "limits.max_connections in the cluster file, else 1000")
 	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for the TLS certificate and HBA rules generated at the first start")
+	regionFlags(f, &o.Region)
+	f.StringVar(&o.Region.Bind, "ha-bind", "", "address for other regions (default port 5433: on loopback, or on all interfaces if a peer is remote)")
+	f.StringVar(&o.Region.Advertise, "advertise", "", "HOST or HOST:PORT at which other regions reach this router (default the host name)")
 	listEnvironment(cmd)
 	return cmd
 }
@@ -162,6 +166,12 @@ func refuseUnused(cmd *cobra.Command, mode string) error {
 		"primary":    {"ha-primary", "ha-upstream"},
 		"standby":    {"convert-standalone", "ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
 	}
+	unused["multi-primary"] = slices.DeleteFunc(slices.Clone(unused["standalone"]), func(name string) bool {
+		return name == "ha-bind" || name == "advertise" || name == "cluster-secret-file"
+	})
+	if mode != "multi-primary" {
+		unused[mode] = append(unused[mode], regionOnly...)
+	}
 	for _, name := range unused[mode] {
 		if !cmd.Flags().Changed(name) {
 			continue
@@ -170,33 +180,6 @@ func refuseUnused(cmd *cobra.Command, mode string) error {
 			return fmt.Errorf("--%s: does not apply to a standalone node (one without --ha-mode)", name)
 		}
 		return fmt.Errorf("--%s: does not apply to a node with --ha-mode %s", name, mode)
-	}
-	return nil
-}
-
-// laterFlags are flags of the documents that do nothing yet: giving one is an error that
-// names it.
-type laterFlags []laterFlag
-
-type laterFlag struct {
-	name, what string
-	value      *string
-}
-
-func (l *laterFlags) add(f *pflag.FlagSet, name, what string) {
-	value := f.String(name, "", what+" (not supported)")
-	_ = f.MarkHidden(name)
-	*l = append(*l, laterFlag{name, what, value})
-}
-
-func (l laterFlags) refuse(mode string) error {
-	for _, f := range l {
-		if *f.value != "" {
-			return fmt.Errorf("--%s: %s are not supported", f.name, f.what)
-		}
-	}
-	if strings.EqualFold(mode, "multi-primary") {
-		return fmt.Errorf("--ha-mode multi-primary: multi-primary regions are not supported")
 	}
 	return nil
 }

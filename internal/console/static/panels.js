@@ -95,11 +95,20 @@ function drawMoves(job, moves) {
   ], moves) : '');
 }
 
+function drawRegions(regions) {
+  byId('regions-card').hidden = !regions.length;
+  byId('regions').replaceChildren(table([
+    ['Region', r => r.region + (r.is_local ? ' (this one)' : '')], ['Endpoint', r => r.endpoint], ['Role', r => r.role],
+    ['State', r => [r.state, r.error].filter(Boolean).join(': ')], ['Lag', r => duration(r.lag_ms)],
+  ], regions));
+}
+
 export function drawCluster(data, before) {
   const session = data.session.rows[0];
   byId('who').textContent = session ? `${session.role} @ ${session.database}` : '';
   drawSummary(data);
   drawTopology(data, before);
+  drawRegions(data.regions.rows);
   drawHistory(data.history.rows);
   drawMoves(data.jobs.rows[0], data.moves.rows);
 }

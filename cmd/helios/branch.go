@@ -1,0 +1,74 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/internal/branchpush"
+	"github.com/heliosdb/helios/logical"
+	"github.com/heliosdb/helios/sql"
+)
+
+const branchList = "SELECT branch, parent, branched_at::text, schema_changes FROM helios.branches ORDER BY branch"
+
+func branchCommand() *cobra.Command {
+	var onConflict string
+	merge := connectedCommand("merge NAME", "Apply a branch's changes to its parent in one transaction", "helios branch merge dev --on-conflict branch_wins", func(ctx context.Context, in invocation) error {
+		_, err := in.conn.Exec(ctx, "CALL helios.merge_branch($1, $2)", in.args[0], onConflict)
+		return in.show(ctx, err, branchList)
+	})
+	merge.Flags().StringVar(&onConflict, "on-conflict", "fail", "for rows that both sides changed: fail, branch_wins, parent_wins, last_write_wins, merge or custom")
+	cmd := &cobra.Command{Use: "branch", Short: "Create, compare, merge and push branches of a database", Args: cobra.NoArgs, RunE: showHelp}
+	cmd.AddCommand(merge, pushCommand(),
+		connectedCommand("create NAME", "Branch the database of --url, without copying rows", "helios branch create dev", func(ctx context.Context, in invocation) error {
+			_, err := in.conn.Exec(ctx, "CALL helios.create_branch($1)", in.args[0])
+			return in.show(ctx, err, branchList)
+		}),
+		connectedCommand("list", "Show the branches of all databases", "helios branch list", func(ctx context.Context, in invocation) error {
+			return in.show(ctx, nil, branchList)
+		}),
+		connectedCommand("diff NAME", "Show what a branch has changed", "helios branch diff dev", func(ctx context.Context, in invocation) error {
+			return in.show(ctx, nil, "SELECT table_name, operation, key::text, old::text, new::text FROM helios.diff("+sql.QuoteLiteral(in.args[0])+")")
+		}),
+		connectedCommand("drop NAME", "Drop a branch with its unmerged changes", "helios branch drop dev", dropBranch),
+	)
+	return cmd
+}
+
+func dropBranch(ctx context.Context, in invocation) error {
+	var exists bool
+	if err := in.conn.QueryRow(ctx, "SELECT EXISTS (SELECT FROM helios.branches WHERE branch = $1)", in.args[0]).Scan(&exists); err != nil {
+		return err
+	}
+	if !exists {
+		return fmt.Errorf("branch %q does not exist", in.args[0])
+	}
+	_, err := in.conn.Exec(ctx, "DROP DATABASE "+sql.QuoteIdent(in.args[0]))
+	return in.show(ctx, err, branchList)
+}
+
+func pushCommand() *cobra.Command {
+	var p branchpush.Push
+	cmd := connectedCommand("push NAME", "Send a branch to a database of another server", `helios branch push dev --to "$STAGING" --follow`, func(ctx context.Context, in invocation) error {
+		printer := newProgressPrinter(in.cmd, in.json)
+		p.Branch, p.Source, p.Notice = in.args[0], in.url, printer.notice
+		done, err := p.Run(ctx)
+		if errors.Is(err, logical.ErrNotEmpty) {
+			err = fmt.Errorf("%w; --overwrite replaces its rows", err)
+		}
+		if err == nil && !p.Follow {
+			printer.result(map[string]int64{"tables": int64(done.Tables), "sent": done.Sent, "deleted": done.Deleted},
+				"pushed %d tables: %d rows sent, %d deleted or replaced", done.Tables, done.Sent, done.Deleted)
+		}
+		return inFull(err)
+	})
+	f := cmd.Flags()
+	f.StringVar(&p.Destination, "to", "", "URL of the Helios or PostgreSQL database to write (required)")
+	f.BoolVar(&p.Follow, "follow", false, "go on sending the branch's changes until interrupted")
+	f.BoolVar(&p.Overwrite, "overwrite", false, "replace the rows of tables that no earlier push of this branch has filled")
+	_ = cmd.MarkFlagRequired("to") // the flag exists
+	return cmd
+}
