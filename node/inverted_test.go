@@ -1,7 +1,9 @@
 package node
 
 import (
+	"context"
 	"fmt"
+	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -68,4 +70,73 @@ func TestInvertedIndexesFollowRows(t *testing.T) {
 		runJob(t, conn, call)
 		p.wantInverted(conn)
 	}
+}
+
+// TestRankingsFollowWrites compares rankings over posting lists that are long enough to be kept in
+// memory with those of a scan, between writes and moves. The moves must fire no trigger.
+func TestRankingsFollowWrites(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn := p.sharded(2)
+	mustExec(t, conn, `CREATE TYPE origin AS (file text, page int);
+		CREATE TABLE doc (id int PRIMARY KEY, at origin UNIQUE, w tsvector); CREATE INDEX ON doc USING gin (w);
+		CREATE TABLE plain (id int PRIMARY KEY, at origin, w tsvector);
+		CREATE FUNCTION words(n int) RETURNS tsvector IMMUTABLE RETURN setweight(to_tsvector('simple', 'c' || n % 5), 'A') ||
+			to_tsvector('simple', repeat('a' || n % 2 || ' ', 1 + n % 7 / 5) || repeat('x ', n % 11) || 'b' || n % 3);
+		CREATE FUNCTION mirror() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO plain TABLE added; RETURN NULL; END';
+		CREATE TRIGGER mirror AFTER INSERT ON doc REFERENCING NEW TABLE added EXECUTE FUNCTION mirror();
+		SET enable_seqscan = off`)
+	mustExec(t, conn, "INSERT INTO doc SELECT n, ROW('f', n)::origin, words(n) FROM generate_series(1, 1200) n")
+	compare := func() {
+		t.Helper()
+		for rank, queries := range map[string][]string{
+			"bm25": {"a0 & b1", "b0 | c1 | a1"}, "ts_rank": {"a1 & b2 & c3", "a1 & !b1"}, "ts_rank_cd": {"a0 <-> b2", "b0 | c1"},
+		} {
+			for _, words := range queries {
+				for _, form := range [][3]string{{"at,", "true", ", id"}, {"", "true", ""}, {"", "(at).page % 13 = 0", ""}} {
+					query := func(table string) string {
+						return fmt.Sprintf("SELECT json_agg(q) FROM (SELECT %s %s(w, '%s') r FROM %s WHERE w @@ '%[3]s' AND %[5]s ORDER BY r DESC%s LIMIT 7) q",
+							form[0], rank, words, table, form[1], form[2])
+					}
+					wantText(t, conn, query("doc"), textOf(t, conn, query("plain")))
+				}
+			}
+		}
+	}
+	compare()
+	for i, call := range []string{"set_weight(2, 130)", "set_weight(2, 100)"} {
+		for _, table := range []string{"doc", "plain"} {
+			mustExec(t, conn, fmt.Sprintf("UPDATE %s SET w = words(id + 1) || w WHERE id %% 17 = %d; DELETE FROM %[1]s WHERE id %% 10 = %[2]d", table, i))
+		}
+		compare()
+		runJob(t, conn, call)
+		compare()
+	}
+}
+
+// TestFusionSearchesRunTogether holds both halves of a rank fusion on the shards at once.
+func TestFusionSearchesRunTogether(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	shard := p.startShard(1)
+	p.startShard(2)
+	conn := p.route()
+	mustExec(t, conn, `CREATE TABLE doc (id int PRIMARY KEY, w tsvector, e vector(1));
+		CREATE FUNCTION endless(int) RETURNS bool IMMUTABLE LANGUAGE plpgsql AS 'BEGIN LOOP END LOOP; END'`)
+	mustExec(t, conn, "INSERT INTO doc SELECT n, 'a:1', ARRAY[n] FROM generate_series(1, 20) n")
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	defer running.Wait()
+	defer cancel()
+	running.Go(func() {
+		_, err := conn.Exec(ctx, `WITH near AS (
+				SELECT id, rank() OVER (ORDER BY e <-> '[1]') FROM doc WHERE endless(id) ORDER BY e <-> '[1]' LIMIT 3
+			), worded AS (
+				SELECT id, rank() OVER (ORDER BY ts_rank(w, 'a') DESC) FROM doc WHERE w @@ 'a' AND endless(id) ORDER BY ts_rank(w, 'a') DESC LIMIT 3
+			) SELECT * FROM near FULL JOIN worded USING (id)`)
+		if ctx.Err() == nil {
+			t.Errorf("the search ended with %v", err)
+		}
+	})
+	awaitSelected(t, p.connect(shard.sqlAddr), "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE '%end' || 'less%'", "2")
 }

@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"encoding/binary"
+	"math/bits"
 	"sync/atomic"
 )
 
@@ -57,23 +58,25 @@ func (l *List) Search(from int, target []byte) int {
 }
 
 // SkipDisjoint advances position i of l and position j of other over keys that only one of the lists
-// has. It stops at the end of either, or where their keys may be equal.
+// has. It stops at the end of either, or where their keys may be equal. l should be the shorter one.
 func (l *List) SkipDisjoint(i int, other *List, j int) (int, int) {
 	a, b := l.heads, other.heads
-	for i < len(a) && j < len(b) && a[i] != b[j] {
-		if a[i] < b[j] {
-			i = skipBelow(a, i+1, b[j])
-		} else {
-			j = skipBelow(b, j+1, a[i])
+	for ; i < len(a); i++ {
+		if j = skipBelow(b, j, a[i]); j == len(b) || b[j] == a[i] {
+			break
 		}
 	}
 	return i, j
 }
 
+// skipBelow returns the first position from i whose head is not less. Within a block it counts
+// instead of searching, because those branches cannot be predicted.
 func skipBelow(heads []uint64, i int, head uint64) int {
-	const stride = 16
-	for i+stride < len(heads) && heads[i+stride] < head {
-		i += stride
+	below := func(x uint64) uint64 { _, borrow := bits.Sub64(x, head, 0); return borrow }
+	for ; i+8 <= len(heads); i += 8 {
+		if b := heads[i : i+8]; b[7] >= head {
+			return i + int(below(b[0])+below(b[1])+below(b[2])+below(b[3])+below(b[4])+below(b[5])+below(b[6]))
+		}
 	}
 	for i < len(heads) && heads[i] < head {
 		i++

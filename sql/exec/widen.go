@@ -16,11 +16,17 @@ func (env *Env) openWiden(n *plan.Widen) (Rows, error) {
 	if bound < 1 || bound > plan.WidenedMost {
 		return env.open(n.All)
 	}
-	return &deferred{start: func(ctx context.Context) (Rows, error) {
-		for _, try := range n.Tries {
-			rows, err := env.open(try)
-			if err != nil {
-				return nil, err
+	// The first try is opened at once, so that it can run beside the statement's other searches.
+	rows, err := env.open(n.Tries[0])
+	if err != nil {
+		return nil, err
+	}
+	return &deferred{inputs: []Rows{rows}, start: func(ctx context.Context) (Rows, error) {
+		for i, try := range n.Tries {
+			if i > 0 {
+				if rows, err = env.open(try); err != nil {
+					return nil, err
+				}
 			}
 			first := env.run.ledger.newSpool()
 			enough, err := settled(ctx, &cursor{rows: rows}, n.Key, bound, first)

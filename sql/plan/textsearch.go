@@ -55,8 +55,9 @@ func constantRow(n Node) (row []Expr, ok bool) {
 
 // limitRanks moves a LIMIT below rank(), dense_rank() or row_number() over the same order. The first
 // rows have the same ranks without the others, so each half of a rank fusion reads only its best rows.
-func limitRanks(n Node) Node {
-	n = withInputs(n, limitRanks)
+// hybrid reports that the statement searches text.
+func limitRanks(n Node, hybrid bool) Node {
+	n = withInputs(n, func(in Node) Node { return limitRanks(in, hybrid) })
 	l, ok := n.(*Limit)
 	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(limitBound(l)) {
 		return n
@@ -76,7 +77,7 @@ func limitRanks(n Node) Node {
 	if !ok {
 		return n
 	}
-	if keys = keysBelowRanks(w, keys); keys == nil {
+	if keys = keysBelowRanks(w, keys, hybrid); keys == nil {
 		return n
 	}
 	limited := *w
@@ -99,8 +100,8 @@ func belowProjects(n Node) Node {
 }
 
 // keysBelowRanks returns sort keys over a window's output as keys over its input, or nil if a limit
-// cannot move below the window. Sorts by the distance of vectors themselves are left to widen.
-func keysBelowRanks(w *WindowAgg, keys []SortKey) []SortKey {
+// cannot move below the window. Outside hybrid searches, sorts by a distance itself are left to widen.
+func keysBelowRanks(w *WindowAgg, keys []SortKey, hybrid bool) []SortKey {
 	other := func(f WindowCall) bool { return f.Name != "rank" && f.Name != "dense_rank" && f.Name != "row_number" }
 	if len(w.Partition) > 0 || len(w.Order) == 0 || slices.ContainsFunc(w.Funcs, other) {
 		return nil
@@ -108,12 +109,13 @@ func keysBelowRanks(w *WindowAgg, keys []SortKey) []SortKey {
 	width := len(w.Input.Cols())
 	_, first, _ := traceToScan(w.Input, w.Order[0].Expr)
 	_, _, text := textScore(first)
+	_, distance := scoreOf(first)
 	if c, ok := keys[0].Expr.(*Column); ok && c.Index >= width && !keys[0].Desc {
-		if _, distance := scoreOf(first); !text && !distance {
+		if !text && !distance {
 			return nil
 		}
 		keys = slices.Concat(w.Order, keys[1:])
-	} else if !text || len(keys) < len(w.Order) {
+	} else if !text && !(hybrid && distance) || len(keys) < len(w.Order) {
 		return nil
 	}
 	for i, k := range keys {
@@ -216,26 +218,29 @@ func isTableBM25(fn *builtin.Func) bool {
 	return fn.Name == "bm25" && fn.OID == builtin.FuncsByName("bm25")[0].OID
 }
 
-// searchesText reports whether a plan has a tsquery or a window function, without which the rewrites
-// of this file change nothing.
+// searchesText reports whether a plan has a tsquery.
 func searchesText(n Node) (found bool) {
 	EachNode(n, func(n Node) bool {
-		_, window := n.(*WindowAgg)
 		eachExpr(n, func(e Expr) {
 			found = found || anyExpr(e, func(e Expr) bool { return e.Type().OID == types.TSQueryOID })
 		})
-		found = found || window
 		return !found
 	})
 	return found
 }
 
-// rewriteTextSearch applies the rewrites of this file.
+// rewriteTextSearch applies the rewrites of this file, which need a tsquery or a window function.
 func rewriteTextSearch(l *lifter, root Node) Node {
-	if !searchesText(root) {
+	hybrid, ranks := searchesText(root), false
+	EachNode(root, func(n Node) bool {
+		_, window := n.(*WindowAgg)
+		ranks = ranks || window
+		return !ranks
+	})
+	if !hybrid && !ranks {
 		return root
 	}
-	root = l.b.deep(l.b.deep(root, inlineQueries), limitRanks)
+	root = l.b.deep(l.b.deep(root, inlineQueries), func(n Node) Node { return limitRanks(n, hybrid) })
 	return (&statistician{l, map[string]Expr{}}).node(root)
 }
 
@@ -251,6 +256,8 @@ func markFusion(root Node) {
 			if (n.KNN != nil || n.Bound != nil && searchesText(n.Fragment)) && !ReadsOuter(n) {
 				searches = append(searches, n)
 			}
+		case *Widen: // the others run only if it falls short
+			visit(n.Inputs()[0])
 		default:
 			for _, in := range n.Inputs() {
 				visit(in)
