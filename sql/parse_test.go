@@ -159,7 +159,7 @@ func TestUnsupported(t *testing.T) {
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN DELETE RETURNING b": "RETURNING of MERGE",
 		"CREATE TABLE t (a int) PARTITION BY HASH (a)":                   "PARTITION BY",
 		"SELECT * FROM t TABLESAMPLE system(1)":                          "TABLESAMPLE",
-		"UPDATE t SET a.b = 2":                                           "assignment to a field",
+		"UPDATE t SET a.* = 2":                                           `row expansion via "*" in an assignment`,
 		"ALTER SYSTEM SET a = 1":                                         "ALTER SYSTEM",
 	} {
 		s, err := ParseOne(text)
