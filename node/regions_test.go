@@ -442,3 +442,19 @@ func TestRegionFlags(t *testing.T) {
 		}
 	}
 }
+
+// TestPromotionBesideWriters promotes a region whose transactions lock tables against the order of
+// their creation. Neither the promotion nor a transaction fails with a deadlock.
+func TestPromotionBesideWriters(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, false)
+	a, b := g.start("a", 0, 0), g.start("b", 1, 0)
+	mustExec(t, a.conn, "CREATE TABLE early (n int); CREATE TABLE late (n int)")
+	g.settle()
+	stop := b.keepBusy("INSERT INTO late VALUES (1); SELECT pg_sleep(0.03); INSERT INTO early VALUES (1)")
+	mustExec(t, b.conn, "CALL helios.promote_region()")
+	stop()
+	g.settle()
+	g.want(trunkQuery, "b")
+	g.wantEqual("early", "late")
+}

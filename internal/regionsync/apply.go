@@ -125,10 +125,8 @@ func (t *txn) applyDefinitions(ctx context.Context, e entry) error {
 	for _, a := range e.Rows {
 		ids = append(ids, a.Table)
 	}
-	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
-		if err := t.claimTable(ctx, id); err != nil {
-			return err
-		}
+	if err := t.claimTables(ctx, slices.Compact(slices.Sorted(slices.Values(ids)))...); err != nil {
+		return err
 	}
 	if err := t.capture(ctx, nil); err != nil {
 		return err
@@ -158,14 +156,17 @@ func (t *txn) applyDefinitions(ctx context.Context, e entry) error {
 	return err
 }
 
-// claimTable locks a table, if it exists yet, and marks all its changes in this commit as the applier's.
-func (t *txn) claimTable(ctx context.Context, id uint64) error {
-	t.Wrote.Tables = append(t.Wrote.Tables, id)
-	table, err := t.table(ctx, id)
-	if table == nil {
-		return err
+// claimTables locks those of the tables that exist yet, and marks all their changes in this commit as
+// the applier's.
+func (t *txn) claimTables(ctx context.Context, ids ...uint64) error {
+	t.Wrote.Tables = append(t.Wrote.Tables, ids...)
+	var oids []types.OID
+	for _, id := range ids {
+		if oid, ok := t.currentSchema().oids[id]; ok {
+			oids = append(oids, oid)
+		}
 	}
-	return t.db.LockTable(ctx, table.Name)
+	return t.db.LockTables(ctx, oids...)
 }
 
 // replay runs a definition. With evict it removes the unmerged local rows if they are in its way.
@@ -189,7 +190,7 @@ func (t *txn) replay(ctx context.Context, d history.Definition, evict bool) erro
 			return errDiverged
 		}
 		if c, ok := rel.Column(added.Column); ok && c.Missing != added.Value {
-			if err := t.claimTable(ctx, rel.Region.ID); err != nil {
+			if err := t.claimTables(ctx, rel.Region.ID); err != nil {
 				return err
 			}
 			err = t.db.Exec(ctx, fmt.Sprintf("UPDATE %s SET %s = %s", rowsync.Name(rel), sql.QuoteIdent(added.Column), added.Value))

@@ -3,6 +3,7 @@ package regionsync
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math/rand/v2"
 	"slices"
 
@@ -218,16 +219,8 @@ func (t *txn) written(ctx context.Context, set *rowsync.Set) error {
 
 // lockAll keeps local writers out of all tables.
 func (t *txn) lockAll(ctx context.Context) error {
-	for rel := range t.db.Catalog().Relations() {
-		if rel.Region.ID == 0 || rel.Hidden {
-			continue
-		}
-		if err := t.db.LockTable(ctx, rowsync.Name(rel)); err != nil {
-			return err
-		}
-	}
 	t.Wrote.All = true
-	return nil
+	return t.db.LockTables(ctx, slices.Collect(maps.Values(t.currentSchema().oids))...)
 }
 
 // setRole stores in the catalog whether the region is the trunk. That takes the catalog's lock, so

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/session"
@@ -18,8 +19,9 @@ import (
 // DB reads and writes whole rows in one session. It is for one goroutine.
 type DB struct {
 	*session.Local
-	cat    *catalog.Catalog // that tables belong to
-	tables map[types.OID]*Table
+	cat     *catalog.Catalog // that tables belong to
+	tables  map[types.OID]*Table
+	blocked map[types.OID]time.Time // when a lock in the table last had to wait
 }
 
 // Open begins a superuser's session in which triggers and foreign keys are off.
@@ -32,7 +34,7 @@ func Open(ctx context.Context, host *session.Host, database types.OID, applicati
 		s.Close()
 		return nil, err
 	}
-	return &DB{Local: s}, nil
+	return &DB{Local: s, blocked: map[types.OID]time.Time{}}, nil
 }
 
 // Table returns a table as the open transaction sees it.

@@ -65,46 +65,25 @@ func (s *Set) addStored(t *Table, row conflict.Row) *Change {
 	return c
 }
 
-// byTable calls f for each table with the rows that choose returns, leaving out nil.
-func (s *Set) byTable(choose func(*Change) conflict.Row, f func(*Table, []conflict.Row) error) error {
+// group sorts the rows that choose returns by table, leaving out nil.
+func (s *Set) group(choose func(*Change) conflict.Row) (map[types.OID]*Table, map[types.OID][]conflict.Row) {
 	tables, rows := map[types.OID]*Table{}, map[types.OID][]conflict.Row{}
 	for _, c := range s.Changes {
 		if row, oid := choose(c), c.Table.Rel.OID; row != nil {
 			tables[oid], rows[oid] = c.Table, append(rows[oid], row)
 		}
 	}
+	return tables, rows
+}
+
+func (s *Set) byTable(choose func(*Change) conflict.Row, f func(*Table, []conflict.Row) error) error {
+	tables, rows := s.group(choose)
 	for _, oid := range slices.Sorted(maps.Keys(tables)) {
 		if err := f(tables[oid], rows[oid]); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// Lock reads and locks the rows. Without wholeTables, others may still insert a key that is absent;
-// a write then fails with 40001.
-func (s *Set) Lock(ctx context.Context, wholeTables bool) error {
-	return s.byTable(func(c *Change) conflict.Row { return c.Key }, func(t *Table, keys []conflict.Row) error {
-		if wholeTables {
-			if err := s.db.LockTable(ctx, t.Name); err != nil {
-				return err
-			}
-		}
-		stored, err := s.db.Lock(ctx, t, keys)
-		for key, row := range stored {
-			c := s.byKey[rowID{t.Rel.OID, key}]
-			if c == nil {
-				return errConcurrent() // the key's type has changed
-			}
-			c.Old, c.New = row, row
-		}
-		return err
-	})
-}
-
-// LockTable keeps other writers out of a table, whose name is quoted.
-func (db *DB) LockTable(ctx context.Context, name string) error {
-	return db.Exec(ctx, "LOCK TABLE "+name+" IN EXCLUSIVE MODE")
 }
 
 // Written reports whether a write has changed the row.
