@@ -54,7 +54,7 @@ type Options struct {
 const defaultStride = 8
 
 const (
-	stepEvery   = 50 * time.Millisecond
+	stepEvery   = 100 * time.Millisecond
 	pollEvery   = 500 * time.Millisecond
 	upkeepEvery = 2 * time.Second
 )

@@ -63,7 +63,7 @@ func (a *Agent) await(ctx context.Context, self status, region member, done func
 		if r.Status.TrunkSilent {
 			return types.Errorf("08006", "region %q cannot reach the trunk", region.Name)
 		}
-		if err := pause(ctx, stepEvery/2); err != nil {
+		if err := pause(ctx, stepEvery/4); err != nil {
 			return err
 		}
 	}

@@ -105,15 +105,23 @@ func decodeAll[T batch | entry](page []json.RawMessage) (items []T, err error) {
 }
 
 // loadState returns the zero state if the database is not a region yet.
-func loadState(ctx context.Context, s *session.Local, locking string) (state, error) {
-	rows, err := s.Query(ctx, "SELECT state FROM helios.region_state WHERE id = 1"+locking)
+func loadState(ctx context.Context, s *session.Local, forUpdate bool) (state, error) {
+	query := "SELECT state, '{}' FROM helios.region_state WHERE id = 1"
+	if forUpdate {
+		query = "SELECT state, wrote FROM helios.region_state WHERE id = 1 FOR UPDATE"
+	}
+	rows, err := s.Query(ctx, query)
 	if types.CodeOf(err) == "42P01" || err == nil && (len(rows) == 0 || s.Catalog().Database().Region == nil) {
 		return state{}, nil
 	}
 	if err != nil {
 		return state{}, err
 	}
-	return decode[state]([]byte(*rows[0][0]))
+	st, err := decode[state]([]byte(*rows[0][0]))
+	if err == nil {
+		st.Wrote, err = decode[marker]([]byte(*rows[0][1]))
+	}
+	return st, err
 }
 
 // keyIndex summarizes the queues in memory.

@@ -22,7 +22,7 @@ type state struct {
 	Group   group  `json:"group"`
 
 	Captured hlc.Timestamp `json:"captured"`         // the outbox has all local commits up to it
-	Wrote    marker        `json:"wrote,omitzero"`   // by the transaction that stored this state
+	Wrote    marker        `json:"-"`                // by the transaction that stored this state; it has its own column, being large
 	Sent     uint64        `json:"sent"`             // the outbox's last batch
 	Settled  uint64        `json:"settled"`          // the region is eligible once this batch is merged
 	Seen     uint64        `json:"seen"`             // commits after Captured saw the log at least up to this index
@@ -118,7 +118,7 @@ func shapeOf(t *rowsync.Table) shape {
 func shownName(t *rowsync.Table) string { return strings.TrimPrefix(t.Name, "public.") }
 
 // decode refuses fields that this version does not know.
-func decode[T state | batch | entry](text []byte) (v T, err error) {
+func decode[T state | marker | batch | entry](text []byte) (v T, err error) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&v); err != nil {
@@ -127,7 +127,7 @@ func decode[T state | batch | entry](text []byte) (v T, err error) {
 	return v, nil
 }
 
-func encode[T state | batch | entry](v T) string {
+func encode[T state | marker | batch | entry](v T) string {
 	text, _ := json.Marshal(v) // the types have nothing that could fail
 	return string(text)
 }

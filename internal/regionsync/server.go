@@ -121,7 +121,7 @@ func (a *Agent) handle(ctx context.Context, r request, send func(snapshotPart) e
 			return out, err
 		}
 	}
-	st, err := loadState(ctx, s, "")
+	st, err := loadState(ctx, s, false)
 	if err != nil {
 		return out, err
 	}

@@ -114,7 +114,7 @@ func (t *txn) begin(ctx context.Context) (err error) {
 		t.ID, t.Name, t.index = t.o.ID, t.o.Name, newKeyIndex()
 		return nil
 	}
-	if t.state, err = loadState(ctx, t.db.Local, " FOR UPDATE"); err != nil {
+	if t.state, err = loadState(ctx, t.db.Local, true); err != nil {
 		return err
 	}
 	t.began, t.previous, t.Wrote = t.Group.position(), t.Wrote, marker{}
@@ -137,7 +137,7 @@ func (t *txn) commit(ctx context.Context) error {
 	}
 	t.Version = rand.Uint64()
 	slices.Sort(t.Wrote.Keys)
-	_, err := t.db.Query(ctx, "INSERT INTO helios.region_state VALUES (1, $1) ON CONFLICT (id) DO UPDATE SET state = excluded.state", new(encode(t.state)))
+	_, err := t.db.Query(ctx, "INSERT INTO helios.region_state VALUES (1, $1, $2) ON CONFLICT (id) DO UPDATE SET state = $1, wrote = $2", new(encode(t.state)), new(encode(t.Wrote)))
 	if err != nil {
 		return err
 	}

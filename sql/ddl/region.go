@@ -13,7 +13,7 @@ import (
 
 // regionTables hold a region's state; docs/format/regions.md describes them.
 const regionTables = `
-CREATE TABLE helios.region_state (id integer PRIMARY KEY, state text NOT NULL) WITH (helios.strategy = 'single');
+CREATE TABLE helios.region_state (id integer PRIMARY KEY, state text NOT NULL, wrote text NOT NULL) WITH (helios.strategy = 'single');
 CREATE TABLE helios.region_queue (queue text, number bigint, part integer, last boolean NOT NULL, data text NOT NULL,
 	PRIMARY KEY (queue, number, part)) WITH (helios.strategy = 'single');
 CREATE TABLE helios.conflicts (id text PRIMARY KEY, detected_at timestamptz, table_name text, key jsonb, reason text,
