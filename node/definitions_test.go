@@ -62,3 +62,11 @@ func TestCompareDecidesByRows(t *testing.T) {
 		row.Tombstone = false
 	}
 }
+
+func TestLockInsideSavepoint(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(1)
+	mustExec(t, conn, "CREATE TABLE t (n int)")
+	mustExec(t, conn, "BEGIN; INSERT INTO t VALUES (1); SAVEPOINT s; LOCK t; RELEASE s; SELECT FROM t; INSERT INTO t VALUES (2); COMMIT")
+	wantText(t, conn, "SELECT sum(n) FROM t", "3")
+}

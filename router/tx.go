@@ -500,5 +500,6 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWai
 	if noWait {
 		text += " NOWAIT"
 	}
+	defer t.releaseMarks() // a later RELEASE of an enclosing savepoint would remove them on the shards
 	return t.onAll(ctx, text, true)
 }
