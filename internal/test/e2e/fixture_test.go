@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -127,16 +128,17 @@ func holdStoredPorts(t *testing.T) {
 
 // standalone is one server without replication.
 type standalone struct {
-	t      *testing.T
-	dir    string
-	server *exec.Cmd
+	t          *testing.T
+	dir        string
+	server     *exec.Cmd
+	flags, env []string // further ones
 }
 
 func (s *standalone) up(port int) string {
 	var log bytes.Buffer
 	addr := fmt.Sprint("127.0.0.1:", port)
 	s.server = exec.Command(helios, "server", "--data", s.dir, "--listen", addr, "--node-id", "standalone")
-	s.server.Env = append(os.Environ(), "HELIOS_PASSWORD=fixture")
+	s.server.Args, s.server.Env = append(s.server.Args, s.flags...), slices.Concat(os.Environ(), s.env, []string{"HELIOS_PASSWORD=fixture"})
 	s.server.Stdout, s.server.Stderr = &log, &log
 	if err := s.server.Start(); err != nil {
 		s.t.Fatal(err)

@@ -26,6 +26,9 @@ func TestWriteFixture(t *testing.T) {
 	if err := os.Mkdir(out, 0o755); err != nil {
 		t.Fatal(err)
 	}
+	regions := &regionPair{t: t, dir: t.TempDir(), port: fixturePort}
+	regions.diverge()
+	writeFile(t, filepath.Join(out, "regions.tar.gz"), pack(t, regions.dir))
 	for kind, deploy := range deployments {
 		t.Run(kind, func(t *testing.T) {
 			dir, answers := t.TempDir(), t.TempDir()
