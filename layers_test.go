@@ -136,7 +136,7 @@ var layers = map[string]layer{
 	"internal/applier":    {5, []string{"internal/history", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "types"}},
 	"logical":             {6, []string{"internal/applier", "internal/pgclient", "internal/schemacopy", "sql"}},
 
-	"internal/migrate":      {6, []string{"internal/applier", "internal/conninfo", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql"}},
+	"internal/migrate":      {6, []string{"internal/applier", "internal/conninfo", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "sql/builtin"}},
 	"internal/subscription": {7, []string{"internal/applier", "internal/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "types"}},
 
 	"internal/objstore": {0, nil},

@@ -146,9 +146,19 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 
 // tryBodies has Helios check the bodies of routines, now that everything they may use exists.
 func (c *checker) tryBodies(ctx context.Context) error {
+	unsupported := "error"
+	if c.skipUnsupported {
+		unsupported = "warning"
+	}
 	for _, s := range c.accepted {
-		if _, ok := s.Tree.(*sql.CreateRoutine); !ok {
+		routine, ok := s.Tree.(*sql.CreateRoutine)
+		if !ok {
 			continue
+		}
+		if routine.Options.Language == "plpgsql" {
+			if lacked := lackedBy(s.Text); lacked != nil {
+				c.add(unsupported, s.Summary(), errors.New("it will fail where it uses "+strings.Join(lacked, ", ")))
+			}
 		}
 		again := schemacopy.Statement{
 			Text: "SET LOCAL check_function_bodies = on; CREATE OR REPLACE" + strings.TrimPrefix(s.Text, "CREATE"), SearchPath: []string{"public"},
@@ -156,8 +166,8 @@ func (c *checker) tryBodies(ctx context.Context) error {
 		switch err := again.Run(ctx, c.to, c.notice); {
 		case pgclient.Transient(err):
 			return err
-		case pgclient.Code(err) == "0A000" && !c.skipUnsupported:
-			c.add("error", s.Summary(), err)
+		case pgclient.Code(err) == "0A000":
+			c.add(unsupported, s.Summary(), err)
 		case err != nil:
 			c.add("warning", s.Summary(), err)
 		}
