@@ -145,25 +145,32 @@ func (s Side) digests(ctx context.Context, prefixes []string, group string) ([]d
 	}
 	return pgclient.Rows[digest](ctx, s.Conn, fmt.Sprintf(
 		"SELECT %s, count(*), sum(('x' || substr(md5(convert_to(%s, 'UTF8')), 1, 15))::bit(60)::int8)::text FROM %s WHERE %s GROUP BY 1",
-		group, rowText(s.Columns), s.Table.Only(), where))
+		group, s.rowText(s.Columns), s.Table.Only(), where))
 }
 
 func (s Side) key() string {
 	if len(s.Key) == 0 {
-		return rowText(s.Columns)
+		return s.rowText(s.Columns)
 	}
-	return rowText(s.Key)
+	return s.rowText(s.Key)
 }
 
 func (s Side) prefix(width int) string {
 	return fmt.Sprintf("substr(md5(convert_to(%s, 'UTF8')), 1, %d)", s.key(), width)
 }
 
-// rowText casts each column first, which removes the padding of char(n) that Helios does not store.
-func rowText(columns []string) string {
+// rowText prints columns without what Helios does not store: the padding of char(n), which a cast
+// removes, and trailing zeros in a numrange.
+func (s Side) rowText(columns []string) string {
 	texts := make([]string, len(columns))
 	for i, name := range columns {
 		texts[i] = sql.QuoteIdent(name) + "::text"
+		switch c, _ := s.Table.Column(name); c.Type {
+		case "bpchar[]":
+			texts[i] += "[]"
+		case "numrange", "numrange[]":
+			texts[i] = "regexp_replace(" + texts[i] + `, '(?:(\.\d*[1-9])|\.)0*', '\1', 'g')`
+		}
 	}
 	return "ROW(" + strings.Join(texts, ", ") + ")::text"
 }
