@@ -56,23 +56,35 @@ func BenchmarkApplier(b *testing.B) {
 		awaitTrue(b, pool, "SELECT bool_and(srsubstate = 'r') FROM pg_subscription_rel")
 		run(b, pool, "ALTER SUBSCRIPTION s DISABLE", "ANALYZE")
 	}
-	took := make([]time.Duration, len(pools))
+	took, cpu := make([]time.Duration, len(pools)), make([]time.Duration, len(pools))
 	for round := 1; b.Loop(); round++ {
 		timeTool(b, postgres.Bin+"/pgbench", "-n", "-Mprepared", fmt.Sprint("-t", transactions), url)
 		run(b, source, fmt.Sprintf("INSERT INTO marker VALUES (%d)", round))
 		for i, pool := range pools {
 			run(b, pool, "ALTER SUBSCRIPTION s ENABLE")
 			awaitTrue(b, source, "SELECT active FROM pg_replication_slots WHERE slot_name = '"+names[i]+"'")
-			began := time.Now()
+			began, used := time.Now(), processorTime(b)
 			awaitTrue(b, pool, fmt.Sprint("SELECT count(*) > 0 FROM marker WHERE round = ", round))
 			took[i] += time.Since(began)
+			if used = processorTime(b) - used; i == 0 {
+				used += workerTime(b, pool)
+			}
+			cpu[i] += used
 			run(b, pool, "ALTER SUBSCRIPTION s DISABLE")
 		}
 	}
 	b.ReportMetric(float64(b.N*transactions)/took[0].Seconds(), "postgres-tx/s")
 	for i := 1; i < len(pools); i++ {
 		b.ReportMetric(took[0].Seconds()/took[i].Seconds(), names[i]+"-x-postgres")
+		b.ReportMetric(cpu[i].Seconds()/cpu[0].Seconds(), names[i]+"-x-cpu")
 	}
+}
+
+// workerTime returns the processor time of PostgreSQL's apply worker, on Linux.
+func workerTime(b *testing.B, pool *pgxpool.Pool) time.Duration {
+	var ns int64
+	must(b, pool.QueryRow(b.Context(), "SELECT split_part(pg_read_file('/proc/' || pid || '/schedstat'), ' ', 1)::int8 FROM pg_stat_subscription").Scan(&ns))
+	return time.Duration(ns)
 }
 
 // consume reads pgoutput from a new slot until stop, which returns the lag of each commit.

@@ -39,6 +39,7 @@ func (p Pipeline) Copy(ctx context.Context) (done Copied, err error) {
 		return done, err
 	}
 	err = l.to.Transaction(ctx, func() error {
+		done = Copied{}
 		if err := l.define(ctx, schema, false); err != nil {
 			return err
 		}

@@ -78,6 +78,9 @@ func newDatabase(t *testing.T, server string) database {
 func (d database) run(text string) string {
 	d.t.Helper()
 	results, err := d.conn.Exec(d.t.Context(), text).ReadAll()
+	for pgclient.Code(err) == "40001" { // an applier ran DDL in the same cluster
+		results, err = d.conn.Exec(d.t.Context(), text).ReadAll()
+	}
 	if err != nil {
 		d.t.Fatalf("%s: %v", text, err)
 	}

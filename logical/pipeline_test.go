@@ -10,12 +10,13 @@ import (
 
 	"github.com/heliosdb/helios/internal/applier"
 	"github.com/heliosdb/helios/internal/test/postgres"
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // TestPipeline runs each case between new databases of PostgreSQL and of a sharded cluster.
 func TestPipeline(t *testing.T) {
 	pg, helios := postgres.Start(t, "max_replication_slots=32", "max_wal_senders=32"), startCluster(t)
-	for _, c := range []struct {
+	for i, c := range []struct {
 		name     string
 		from, to string
 		test     func(t *testing.T, from, to database)
@@ -33,6 +34,9 @@ func TestPipeline(t *testing.T) {
 		{"overwrite/in", pg, helios, testOverwrite},
 		{"overwrite/out", helios, pg, testOverwrite},
 	} {
+		if strings.HasPrefix(c.name, "crashes") && !sample.Has(t, i, 2) {
+			continue
+		}
 		t.Run(c.name, func(t *testing.T) { c.test(t, newDatabase(t, c.from), newDatabase(t, c.to)) })
 	}
 }
@@ -114,6 +118,8 @@ func testValues(t *testing.T, from, to database) {
 			c char(3), bits bit(3), at timestamptz, i interval, PRIMARY KEY ("select", k));
 		CREATE TABLE docs (id int PRIMARY KEY, n int, serial int GENERATED ALWAYS AS IDENTITY, twice int GENERATED ALWAYS AS (2 * n) STORED, big text);
 		CREATE TABLE keyless (a int, j json); ALTER TABLE keyless REPLICA IDENTITY FULL; CREATE TABLE emptied (id int PRIMARY KEY);
+		CREATE TABLE bare (); ALTER TABLE bare REPLICA IDENTITY FULL;
+		CREATE TABLE swapped (id int PRIMARY KEY DEFERRABLE, n int); ALTER TABLE swapped REPLICA IDENTITY FULL; INSERT INTO swapped VALUES (1, 1), (2, 2);
 		INSERT INTO docs (id, n, big) SELECT i, 0, string_agg(md5((g * i)::text), '') FROM generate_series(1, 300) g, generate_series(1, 4) i GROUP BY i;
 		INSERT INTO keyless VALUES (1, '{}'), (1, '{}'), (NULL, NULL), (NULL, NULL); INSERT INTO emptied VALUES (1);
 		INSERT INTO ` + odd + ` VALUES ('', '2026-01-02'), ('NULL', 'infinity')`)
@@ -124,11 +130,12 @@ func testValues(t *testing.T, from, to database) {
 		UPDATE docs SET n = 1; UPDATE docs SET big = big || 'x' WHERE id = 1; UPDATE docs SET n = 2 WHERE id < 3`,
 		`UPDATE docs SET serial = DEFAULT WHERE id = 2; UPDATE docs SET id = 9 WHERE id = 3; UPDATE docs SET n = n;
 		DELETE FROM keyless WHERE ctid = (SELECT ctid FROM keyless WHERE a = 1 LIMIT 1); UPDATE keyless SET j = '1' WHERE a IS NULL;
-		INSERT INTO emptied VALUES (2); TRUNCATE emptied; INSERT INTO emptied VALUES (1), (3)`,
+		INSERT INTO emptied VALUES (2); TRUNCATE emptied; INSERT INTO emptied VALUES (1), (3);
+		INSERT INTO bare DEFAULT VALUES; UPDATE swapped SET id = 3 - id`,
 	} {
 		from.run(change)
 		must(t, catchUp(t, r))
-		to.equals(from, odd, "docs", "keyless", "emptied")
+		to.equals(from, odd, "docs", "keyless", "emptied", "bare", "swapped")
 	}
 }
 
@@ -241,7 +248,8 @@ func testRefusals(t *testing.T, from, to database) {
 
 // testOverwrite requires a second copy to send only the rows that differ.
 func testOverwrite(t *testing.T, from, to database) {
-	from.run(`CREATE TABLE t (id int PRIMARY KEY, x text UNIQUE, c char(4), f float4); CREATE TABLE keyless (a int REFERENCES t);
+	from.run(`CREATE TABLE t (id int PRIMARY KEY, x text UNIQUE, c char(4), f float4, r numrange DEFAULT '[1.050,20.0)', a char(2)[] DEFAULT '{a}');
+		CREATE TABLE keyless (a int REFERENCES t);
 		INSERT INTO t SELECT g, 'é ' || g, 'a', g / 7.0 FROM generate_series(1, 500) g; INSERT INTO keyless VALUES (1), (1), (NULL)`)
 	for _, step := range []struct {
 		change string
@@ -257,5 +265,6 @@ func testOverwrite(t *testing.T, from, to database) {
 			t.Fatalf("after %q: got %+v, %v, want %+v", step.change, got, err, step.want)
 		}
 	}
-	to.want("TABLE t; TABLE keyless", from.run("TABLE t; TABLE keyless"))
+	const rows = "SELECT id, x, c, f, a, r = '[1.05,20)' FROM t; TABLE keyless"
+	to.want(rows, from.run(rows))
 }

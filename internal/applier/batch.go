@@ -14,18 +14,19 @@ import (
 type batch struct {
 	changes []change // in the source's order
 	targets []*target
-	tables  map[*target][]change
+	tables  map[*target][]int // positions in changes
 	bytes   int
 }
 
 func (b *batch) add(t *target, c change, bytes int) {
 	if b.tables == nil {
-		b.tables = map[*target][]change{}
+		b.tables = map[*target][]int{}
 	}
 	if b.tables[t] == nil {
 		b.targets = append(b.targets, t)
 	}
-	b.changes, b.tables[t], b.bytes = append(b.changes, c), append(b.tables[t], c), b.bytes+bytes
+	b.tables[t] = append(b.tables[t], len(b.changes))
+	b.changes, b.bytes = append(b.changes, c), b.bytes+bytes
 }
 
 func (b *batch) has(table pgclient.Name) bool {
@@ -41,7 +42,10 @@ var errNoRow = errors.New("row not found")
 // unique index, so after any failure it applies them one by one, which also finds the change at
 // fault. Triggers must see every change, so their tables take the second way at once.
 func (b *batch) write(ctx context.Context, conn *pgclient.Conn) (missed []change, err error) {
-	defer func() { *b = batch{} }()
+	defer func() {
+		clear(b.changes)
+		*b = batch{changes: b.changes[:0]}
+	}()
 	if len(b.changes) > 1 && !slices.ContainsFunc(b.targets, func(t *target) bool { return t.table.Triggers }) {
 		if err := conn.Attempt(ctx, func() error { return b.writeSets(ctx, conn) }); err == nil || pgclient.Transient(err) {
 			return nil, err
@@ -63,10 +67,10 @@ func (b *batch) write(ctx context.Context, conn *pgclient.Conn) (missed []change
 func (b *batch) writeSets(ctx context.Context, conn *pgclient.Conn) (err error) {
 	for _, t := range b.targets {
 		for rest := b.tables[t]; len(rest) > 0 && err == nil; {
-			if net, n := t.net(rest); n > 1 {
+			if net, n := b.net(t, rest); n > 1 {
 				err, rest = writer{t, conn}.sets(ctx, net), rest[n:]
 			} else {
-				err, rest = writer{t, conn}.one(ctx, rest[0]), rest[1:]
+				err, rest = writer{t, conn}.one(ctx, b.changes[rest[0]]), rest[1:]
 			}
 		}
 	}
@@ -97,12 +101,13 @@ func (n *netChange) absorb(c change) bool {
 	return true
 }
 
-// net folds the first n changes into one for each key. It stops before an update of the key, and
+// net folds the first n of a table's changes into one for each key. It stops before an update of the key, and
 // in a table without a unique key before anything but an insert.
-func (t *target) net(changes []change) (net []netChange, n int) {
+func (b *batch) net(t *target, positions []int) (net []netChange, n int) {
 	index := map[string]int{}
 	var key []byte
-	for n, c := range changes {
+	for n, at := range positions {
+		c := b.changes[at]
 		if c.before != nil && (!t.unique || c.after != nil && slices.ContainsFunc(t.key, c.alters)) {
 			return net, n
 		}
@@ -123,7 +128,7 @@ func (t *target) net(changes []change) (net []netChange, n int) {
 			return net, n
 		}
 	}
-	return net, len(changes)
+	return net, len(positions)
 }
 
 // alters reports whether an update changes a column of the key.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/internal/pgclient"
@@ -76,7 +77,7 @@ func (a *Applier) copyTable(ctx context.Context, c TableCopy, published []pgclie
 	store := Store{c.To, a.Name}
 	const mark = `UPDATE helios_replication.tables SET lsn = $4::pg_lsn, copied_rows = $5
 		WHERE stream = $1 AND schema_name = $2 AND table_name = $3 AND lsn IS NULL`
-	err = c.To.Transaction(ctx, func() error {
+	err = pgx.BeginFunc(ctx, c.To.Conn, func(pgx.Tx) error { // Run retries, with a new session of the source
 		if err := store.change(ctx, mark, c.Table.Schema, c.Table.Name, nil, 0); err != nil { // locks out another applier
 			return err
 		}

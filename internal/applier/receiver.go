@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/heliosdb/helios/internal/pgclient"
 	"github.com/heliosdb/helios/types"
@@ -21,15 +22,8 @@ const (
 	reportEvery = 200 * time.Millisecond
 	silenceMax  = 2 * time.Minute // the source answers every report, unless it is busy decoding
 	chunkBytes  = 32 << 10
-	chunksAhead = 64
+	chunksAhead = 16 << 10 // a chunk may be a single message
 )
-
-// event is a message of pgoutput or, if that is nil, a keepalive.
-type event struct {
-	message   pglogrepl.Message
-	keepalive pglogrepl.PrimaryKeepaliveMessage
-	bytes     int
-}
 
 // receiver reads a slot ahead of the applier.
 //
@@ -37,10 +31,11 @@ type event struct {
 // connection alive while the destination is slow.
 type receiver struct {
 	conn    *pgconn.PgConn
-	chunks  chan []event // closed after err is set
+	chunks  chan []event        // closed after err is set
+	room    *semaphore.Weighted // bounds the bytes in chunks
 	err     error
 	stored  atomic.Uint64 // LSN
-	done    chan struct{}
+	stop    context.CancelFunc
 	running sync.WaitGroup
 }
 
@@ -59,10 +54,11 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 		pgclient.Disconnect(conn)
 		return nil, err
 	}
-	r := &receiver{conn: conn, chunks: make(chan []event, chunksAhead), done: make(chan struct{})}
+	ctx, stop := context.WithCancel(ctx)
+	r := &receiver{conn: conn, chunks: make(chan []event, chunksAhead), room: semaphore.NewWeighted(batchBytes), stop: stop}
 	r.stored.Store(uint64(state.LSN))
 	r.running.Go(func() {
-		r.err = types.Guarded(r.read) // the decoder panics on a truncated message
+		r.err = types.Guarded(func() error { return r.read(ctx) }) // the decoder panics on a truncated message
 		close(r.chunks)
 	})
 	r.running.Go(func() { r.report(ctx) })
@@ -70,13 +66,13 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 }
 
 func (r *receiver) close() {
-	close(r.done)
+	r.stop()
 	r.conn.Conn().Close() //nolint:errcheck // it only interrupts the goroutines
 	r.running.Wait()
 	pgclient.Disconnect(r.conn)
 }
 
-func (r *receiver) read() error {
+func (r *receiver) read(ctx context.Context) error {
 	for {
 		if err := r.conn.Conn().SetReadDeadline(time.Now().Add(silenceMax)); err != nil {
 			return err
@@ -89,12 +85,23 @@ func (r *receiver) read() error {
 			}
 			chunk, size = append(chunk, e), size+e.bytes
 		}
+		if err := r.room.Acquire(ctx, weight(chunk)); err != nil {
+			return err
+		}
 		select {
 		case r.chunks <- chunk:
-		case <-r.done:
-			return nil
+		case <-ctx.Done():
+			return ctx.Err()
 		}
 	}
+}
+
+// weight returns the room that a chunk takes. The largest take all of it.
+func weight(chunk []event) (bytes int64) {
+	for _, e := range chunk {
+		bytes += int64(e.bytes)
+	}
+	return min(bytes, batchBytes)
 }
 
 func (r *receiver) next() (e event, err error) {
@@ -109,25 +116,10 @@ func (r *receiver) next() (e event, err error) {
 		case *pgproto3.CopyDone, *pgproto3.CommandComplete: // the source shuts down
 			return e, io.EOF
 		case *pgproto3.CopyData:
-			return decode(m.Data)
+			decoded, err := decode(m.Data)
+			return event{decoded, len(m.Data)}, err
 		}
 	}
-}
-
-// decode returns an event that does not refer to data.
-func decode(data []byte) (e event, err error) {
-	if e.bytes = len(data); data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
-		e.keepalive, err = pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
-		return e, err
-	}
-	x, err := pglogrepl.ParseXLogData(data[1:])
-	if err == nil {
-		e.message, err = pglogrepl.Parse(x.WALData)
-	}
-	if m, ok := e.message.(*pglogrepl.LogicalDecodingMessage); ok {
-		m.Content = append([]byte(nil), m.Content...)
-	}
-	return e, err
 }
 
 func (r *receiver) report(ctx context.Context) {
@@ -138,7 +130,7 @@ func (r *receiver) report(ctx context.Context) {
 		}
 		select {
 		case <-time.After(reportEvery):
-		case <-r.done:
+		case <-ctx.Done():
 			return
 		}
 	}

@@ -77,6 +77,7 @@ func (s *session) next(ctx context.Context) ([]event, error) {
 		if !ok {
 			return nil, fmt.Errorf("source: %w", s.in.err)
 		}
+		s.in.room.Release(weight(chunk))
 		return chunk, nil
 	case <-due:
 		return nil, s.commit(ctx)
@@ -87,9 +88,9 @@ func (s *session) next(ctx context.Context) ([]event, error) {
 
 func (s *session) handle(ctx context.Context, e event) error {
 	switch m := e.message.(type) {
-	case nil:
-		if s.current == 0 && e.keepalive.ServerWALEnd >= s.reached {
-			s.reach(e.keepalive.ServerWALEnd, e.keepalive.ServerTime, idleDelay)
+	case *keepalive:
+		if s.current == 0 && m.ServerWALEnd >= s.reached {
+			s.reach(m.ServerWALEnd, m.ServerTime, idleDelay)
 		}
 	case *pglogrepl.BeginMessage:
 		if m.FinalLSN >= s.until {
@@ -157,15 +158,8 @@ func (s *session) end(ctx context.Context, m *pglogrepl.CommitMessage) error {
 
 func (s *session) apply(ctx context.Context, e event) error {
 	switch m := e.message.(type) {
-	case *pglogrepl.InsertMessage:
-		return s.add(ctx, m.RelationID, nil, m.Tuple, e.bytes)
-	case *pglogrepl.UpdateMessage:
-		if m.OldTuple == nil { // the key is unchanged
-			m.OldTuple = m.NewTuple
-		}
-		return s.add(ctx, m.RelationID, m.OldTuple, m.NewTuple, e.bytes)
-	case *pglogrepl.DeleteMessage:
-		return s.add(ctx, m.RelationID, m.OldTuple, nil, e.bytes)
+	case *rowMessage:
+		return s.add(ctx, m, e.bytes)
 	case *pglogrepl.TruncateMessage:
 		return s.truncate(ctx, m)
 	case *pglogrepl.LogicalDecodingMessage:
@@ -174,12 +168,12 @@ func (s *session) apply(ctx context.Context, e event) error {
 	return nil
 }
 
-func (s *session) add(ctx context.Context, id uint32, before, after *pglogrepl.TupleData, bytes int) error {
-	t, err := s.target(ctx, id)
+func (s *session) add(ctx context.Context, m *rowMessage, bytes int) error {
+	t, err := s.target(ctx, m.relation)
 	if t == nil {
 		return err
 	}
-	c, err := t.change(s.current, before, after)
+	c, err := t.change(s.current, m.before, m.after)
 	if err != nil {
 		return err
 	}
@@ -226,7 +220,13 @@ func (s *session) truncate(ctx context.Context, m *pglogrepl.TruncateMessage) er
 // flush begins the destination's transaction if need be, and writes the batch.
 func (s *session) flush(ctx context.Context) error {
 	if !s.open {
-		if err := s.store.Conn.Run(ctx, "BEGIN"); err != nil {
+		begin := "BEGIN"
+		if s.store.Conn.Helios {
+			// A batch looks its rows up by key, whatever the statistics say. A deferrable key holds
+			// only after the source's whole statement; PostgreSQL does not check it for a replica.
+			begin += "; SET LOCAL enable_hashjoin = off; SET CONSTRAINTS ALL DEFERRED"
+		}
+		if err := s.store.Conn.Run(ctx, begin); err != nil {
 			return err
 		}
 		s.open = true

@@ -116,7 +116,7 @@ func (s *session) sourceType(ctx context.Context, r *relation, c *pglogrepl.Rela
 }
 
 // row has a value for each column of a target. Data is nil for NULL.
-type row []*pglogrepl.TupleDataColumn
+type row []pglogrepl.TupleDataColumn
 
 // absent reports whether PostgreSQL left a value out, because it is stored out of line and unchanged.
 func (r row) absent(i int) bool { return r[i].DataType == pglogrepl.TupleDataTypeToast }
@@ -139,19 +139,19 @@ type change struct {
 	before, after row
 }
 
-func (t *target) change(lsn pgclient.LSN, before, after *pglogrepl.TupleData) (change, error) {
+func (t *target) change(lsn pgclient.LSN, before, after row) (change, error) {
 	var rows [2]row
-	for i, tuple := range [2]*pglogrepl.TupleData{before, after} {
+	for i, tuple := range [2]row{before, after} {
 		switch {
 		case tuple == nil:
-		case len(tuple.Columns) != t.width:
-			return change{}, fmt.Errorf("the source sent %d values for the %d columns of %s", len(tuple.Columns), t.width, t.table)
-		case len(t.sources) == t.width && t.width > 0:
-			rows[i] = tuple.Columns
+		case len(tuple) != t.width:
+			return change{}, fmt.Errorf("the source sent %d values for the %d columns of %s", len(tuple), t.width, t.table)
+		case len(t.sources) == t.width:
+			rows[i] = tuple
 		default:
 			rows[i] = make(row, len(t.sources))
 			for j, source := range t.sources {
-				rows[i][j] = tuple.Columns[source]
+				rows[i][j] = tuple[source]
 			}
 		}
 	}

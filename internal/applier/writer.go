@@ -204,7 +204,7 @@ func (w writer) replace(ctx context.Context, c change) error {
 	}
 	var old row
 	for _, value := range result.Rows[0] {
-		old = append(old, &pglogrepl.TupleDataColumn{Data: value})
+		old = append(old, pglogrepl.TupleDataColumn{Data: value})
 	}
 	return w.insert(ctx, []row{c.after.over(old)})
 }

@@ -126,9 +126,15 @@ func (c *Conn) Run(ctx context.Context, text string, args ...any) error {
 	return err
 }
 
-// Transaction commits what f does on c, or rolls it back if f fails.
-func (c *Conn) Transaction(ctx context.Context, f func() error) error {
-	return pgx.BeginFunc(ctx, c.Conn, func(pgx.Tx) error { return f() })
+// Transaction commits what f does on c, or rolls it back if f fails. It calls f again, a few
+// times, after a deadlock or a conflict with other DDL.
+func (c *Conn) Transaction(ctx context.Context, f func() error) (err error) {
+	for range 5 {
+		if err = pgx.BeginFunc(ctx, c.Conn, func(pgx.Tx) error { return f() }); !HasCode(err, "40001", "40P01") {
+			break
+		}
+	}
+	return err
 }
 
 // Attempt runs f under a savepoint, so that the open transaction survives its failure.

@@ -1,0 +1,75 @@
+package applier
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/jackc/pglogrepl"
+)
+
+// event is a message of the source.
+type event struct {
+	message pglogrepl.Message
+	bytes   int
+}
+
+// keepalive reports the source's position between two transactions.
+type keepalive pglogrepl.PrimaryKeepaliveMessage
+
+func (*keepalive) Type() pglogrepl.MessageType { return pglogrepl.PrimaryKeepaliveMessageByteID }
+
+// rowMessage is an insert, update or delete. pglogrepl's own decoder allocates twice for each value,
+// and refuses a row without columns.
+type rowMessage struct {
+	kind          pglogrepl.MessageType
+	relation      uint32
+	before, after row
+}
+
+func (m *rowMessage) Type() pglogrepl.MessageType { return m.kind }
+
+// decode returns a message that does not refer to data. Like pglogrepl, it panics if data is truncated.
+func decode(data []byte) (pglogrepl.Message, error) {
+	if data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
+		k, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
+		return (*keepalive)(&k), err
+	}
+	x, err := pglogrepl.ParseXLogData(data[1:])
+	if err != nil {
+		return nil, err
+	}
+	switch data = bytes.Clone(x.WALData); pglogrepl.MessageType(data[0]) {
+	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete:
+		return decodeRows(data)
+	}
+	return pglogrepl.Parse(data)
+}
+
+func decodeRows(data []byte) (*rowMessage, error) {
+	m := &rowMessage{kind: pglogrepl.MessageType(data[0]), relation: binary.BigEndian.Uint32(data[1:])}
+	if data = data[5:]; data[0] != pglogrepl.UpdateMessageTupleTypeNew {
+		m.before, data = decodeRow(data[1:])
+	}
+	if m.kind != pglogrepl.MessageTypeDelete {
+		m.after, data = decodeRow(data[1:])
+	}
+	if m.kind == pglogrepl.MessageTypeUpdate && m.before == nil { // the key is unchanged
+		m.before = m.after
+	}
+	if len(data) > 0 {
+		return nil, errors.New("malformed row in the replication stream")
+	}
+	return m, nil
+}
+
+func decodeRow(data []byte) (r row, rest []byte) {
+	r, data = make(row, binary.BigEndian.Uint16(data)), data[2:]
+	for i := range r {
+		if r[i].DataType, data = data[0], data[1:]; r[i].DataType == pglogrepl.TupleDataTypeText {
+			end := 4 + int(binary.BigEndian.Uint32(data))
+			r[i].Data, data = data[4:end], data[end:]
+		}
+	}
+	return r, data
+}
