@@ -13,11 +13,11 @@ import (
 )
 
 // compositeEncoder writes the values of a composite type, or of its array, in binary format for the
-// target, where user-defined types and the objects of regclass and its kin have other OIDs.
+// target, where user-defined types have other OIDs.
 type compositeEncoder struct {
-	cat        *catalog.Catalog
-	targets    map[types.OID]types.OID       // of user-defined types and their arrays
-	references map[types.OID]map[int64]int64 // by the type of a field
+	cat     *catalog.Catalog
+	targets map[types.OID]types.OID // of user-defined types and their arrays
+
 }
 
 // newCompositeEncoder returns nil for other types.
@@ -25,15 +25,11 @@ func newCompositeEncoder(ctx context.Context, conn *pgx.Conn, cat *catalog.Catal
 	if !types.IsComposite(t.OID &^ 1) {
 		return nil, nil
 	}
-	e := &compositeEncoder{cat, map[types.OID]types.OID{}, map[types.OID]map[int64]int64{}}
+	e := &compositeEncoder{cat, map[types.OID]types.OID{}}
 	return e, e.resolve(ctx, conn, t)
 }
 
 func (e *compositeEncoder) resolve(ctx context.Context, conn *pgx.Conn, t types.Type) (err error) {
-	if kind, ok := referenceType(t); ok {
-		e.references[t.OID], err = resolveReferences(ctx, conn, e.cat, kind)
-		return err
-	}
 	oid, name := t.OID&^1, ""
 	if !types.IsUserDefined(oid) || e.targets[oid] != 0 {
 		return nil
@@ -68,8 +64,6 @@ func (e *compositeEncoder) append(dst []byte, t types.Type, v types.Value) []byt
 		}
 	}
 	switch {
-	case e.references[t.OID] != nil:
-		return types.AppendBinary(dst, t, renumber(v, e.references[t.OID]))
 	case !types.IsUserDefined(t.OID):
 		return types.AppendBinary(dst, t, v)
 	case types.IsEnum(t.OID): // with the label of the restored point

@@ -172,18 +172,19 @@ func followGroup(k *plan.ForeignKey, changes []exec.KeyChange) keyGroup {
 	return g
 }
 
-// followText gives the rows of the child the new keys of an exchange.
+// followText gives the rows of the child the new keys of an exchange. It calls unnest in a select
+// list, because in FROM that spreads a composite key over columns.
 func followText(k *plan.ForeignKey) string {
 	var params, names, set, where []string
 	for i := range 2 * len(k.Columns) {
-		params, names = append(params, "$"+strconv.Itoa(i+1)), append(names, "k"+strconv.Itoa(i+1))
+		params, names = append(params, "unnest($"+strconv.Itoa(i+1)+")"), append(names, "k"+strconv.Itoa(i+1))
 	}
 	for i, num := range k.Columns {
 		set = append(set, sql.QuoteIdent(k.Child.Columns[num-1].Name)+" = k."+names[len(k.Columns)+i])
 		where = append(where, columnText(k.Child, num)+" = k."+names[i])
 	}
 	return "UPDATE " + tableText(k.Child) + " SET " + strings.Join(set, ", ") +
-		" FROM unnest(" + strings.Join(params, ", ") + ") AS k(" + strings.Join(names, ", ") + ") WHERE " + strings.Join(where, " AND ")
+		" FROM (SELECT " + strings.Join(params, ", ") + ") AS k(" + strings.Join(names, ", ") + ") WHERE " + strings.Join(where, " AND ")
 }
 
 // allKeysText reads all keys of the child that must point to a row.

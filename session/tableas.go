@@ -146,6 +146,9 @@ func typeNameOf(t types.Type) (sql.TypeName, error) {
 	if t.OID == types.UnknownOID {
 		t = types.T(types.TextOID)
 	}
+	if schema, name, ok := types.UserTypeName(t.OID); ok {
+		return sql.TypeName{Name: sql.Name{schema, name}, Dims: int(t.OID & 1), At: -1}, nil
+	}
 	e, err := sql.ParseExpr("NULL::" + types.FormatType(t))
 	if cast, ok := e.(*sql.Cast); ok && err == nil {
 		return cast.Type, nil

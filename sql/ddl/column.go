@@ -56,10 +56,10 @@ func (b *builder) addColumn(d *sql.ColumnDef) error {
 // columnType finds the type that is named for a column; of a domain, what it is over.
 func (b *builder) columnType(name sql.TypeName) (types.Type, *catalog.Domain, error) {
 	if d := plan.FindDomain(name, b.cat(), b.env.SearchPath); d != nil && name.Dims == 0 {
-		return d.Type, d, b.checkFieldDomains(d.Type)
+		return d.Type, d, b.checkStoredFields(d.Type)
 	}
 	t, err := plan.ResolveType(name, b.cat(), b.env.SearchPath)
-	return t, nil, place(cmp.Or(err, b.checkFieldDomains(t)), name.At)
+	return t, nil, place(cmp.Or(err, b.checkStoredFields(t)), name.At)
 }
 
 // nextvalOf is the default that draws from a sequence.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
@@ -89,12 +90,17 @@ func (a *applier) nestedTypes(t types.Type) (levels [][]*catalog.Relation) {
 	}
 }
 
-// checkFieldDomains refuses to store a composite type with a field of a domain, whose constraints
-// nothing would check.
-func (a *applier) checkFieldDomains(t types.Type) error {
+// checkStoredFields refuses to store a composite type with a field of a domain, whose constraints
+// nothing would check, or of regclass and its kin, which a dump would write as a number.
+func (a *applier) checkStoredFields(t types.Type) error {
 	for _, r := range slices.Concat(a.nestedTypes(t)...) {
 		if slices.ContainsFunc(r.Visible(), func(c *catalog.Column) bool { return c.Domain != 0 }) {
 			return notYet("a column of a composite type that has a field of a domain", "Use the domain's base type in the field, and a CHECK constraint.")
+		}
+		for _, field := range r.Composite().Types {
+			if info := types.Lookup(cmp.Or(types.ElemOf(field.OID), field.OID)); info.Kind == 'b' && strings.HasPrefix(info.Name, "reg") {
+				return notYet("a column of a composite type that has a field of type "+info.Name, "Store the name as text.")
+			}
 		}
 	}
 	return nil

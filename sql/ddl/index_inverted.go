@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/inverted"
 	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -76,11 +77,24 @@ func (a *applier) needsType(t types.Type) {
 	}
 }
 
+// needsFunction requires the protocol version in which all processes have a function.
+func (a *applier) needsFunction(fn *builtin.Func) {
+	switch {
+	case slices.Contains([]string{"ts_stat", "ts_rewrite", "populate_record"}, fn.Name):
+		a.needs(protocol.Replication)
+	case extension.IsContrib(extension.Of(fn.OID)):
+		a.needs(protocol.Extensible)
+	}
+	for _, oid := range append([]types.OID{fn.Ret}, fn.Args...) {
+		a.needsType(types.T(oid))
+	}
+}
+
 // needsFor requires the protocol version in which all processes can evaluate a stored expression.
 func (a *applier) needsFor(e plan.Expr) {
 	plan.Walk(e, func(e plan.Expr) bool {
-		if call, ok := e.(*plan.Call); ok && extension.IsContrib(extension.Of(call.Fn.OID)) {
-			a.needs(protocol.Extensible)
+		if call, ok := e.(*plan.Call); ok {
+			a.needsFunction(call.Fn)
 		}
 		a.needsType(e.Type())
 		return true

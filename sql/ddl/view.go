@@ -156,6 +156,9 @@ func (a *applier) spellOut(q *sql.Select) error {
 		return err
 	}
 	qualifyCalls(env.Meanings)
+	for _, fn := range env.Meanings.Calls {
+		a.needsFunction(fn)
+	}
 	number := func(list []sql.Expr) {
 		for i, e := range list {
 			if ref, ok := e.(*sql.ColumnRef); ok && env.Meanings.Groups[ref] > 0 {

@@ -117,7 +117,7 @@ func listable(oid types.OID) bool {
 	case types.RecordOID, types.VectorOID, types.HalfvecOID, types.SparsevecOID:
 		return false
 	}
-	return types.ArrayOf(oid) != 0 && !types.IsArray(oid)
+	return types.ArrayOf(oid) != 0 && !types.IsArray(oid) && !types.IsComposite(oid) // unnest would spread its fields
 }
 
 // groups tells whether shards can compute an aggregate over a part, as takes does.

@@ -90,6 +90,11 @@ SELECT * FROM same(ROW('x', '2020-01-02'));
 ALTER TABLE keyed ADD COLUMN p pair;
 DROP TYPE pair CASCADE;
 SELECT * FROM keyed WHERE n = 1;
+CREATE TABLE visit (id int PRIMARY KEY, at position2);
+INSERT INTO visit VALUES (1, (6, 6)), (2, (7, 7));
+ALTER TABLE visit ADD FOREIGN KEY (at) REFERENCES keyed ON UPDATE CASCADE;
+UPDATE keyed SET at.x = (at).x + 10;
+SELECT at, (SELECT n FROM keyed k WHERE k.at = v.at), (SELECT count(*) FROM house h WHERE h.at < v.at) FROM visit v;
 -- Rows of tables.
 CREATE TABLE item (id int PRIMARY KEY, name text);
 INSERT INTO item SELECT * FROM unnest('{"(1,a)","(2,b)"}'::item[]);
