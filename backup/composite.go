@@ -17,7 +17,6 @@ import (
 type compositeEncoder struct {
 	cat     *catalog.Catalog
 	targets map[types.OID]types.OID // of user-defined types and their arrays
-
 }
 
 // newCompositeEncoder returns nil for other types.

@@ -382,7 +382,7 @@ var objectKinds = map[pg.ObjectType]string{
 	pg.ObjectType_OBJECT_DATABASE: "database", pg.ObjectType_OBJECT_ROLE: "role",
 	pg.ObjectType_OBJECT_MATVIEW: "materialized view", pg.ObjectType_OBJECT_EXTENSION: "extension", pg.ObjectType_OBJECT_TYPE: "type",
 	pg.ObjectType_OBJECT_PUBLICATION: "publication", pg.ObjectType_OBJECT_SUBSCRIPTION: "subscription",
-	pg.ObjectType_OBJECT_DOMAIN:      "domain", pg.ObjectType_OBJECT_COLUMN: "column", pg.ObjectType_OBJECT_TABCONSTRAINT: "constraint",
+	pg.ObjectType_OBJECT_DOMAIN: "domain", pg.ObjectType_OBJECT_COLUMN: "column", pg.ObjectType_OBJECT_TABCONSTRAINT: "constraint",
 }
 
 func objectKind(o pg.ObjectType, verb string) string {
