@@ -147,7 +147,7 @@ var layers = map[string]layer{
 	"conflict": {1, []string{"hlc", "types"}},
 	"region":   {2, []string{"conflict"}},
 	"internal/rowsync": {7, []string{
-		"conflict", "internal/tablecodec", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types",
+		"conflict", "internal/history", "internal/tablecodec", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types",
 	}},
 	"internal/branch": {8, []string{
 		"conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql/builtin", "sql/catalog", "types",

@@ -272,6 +272,7 @@ func TestRegionSchema(t *testing.T) {
 		"INSERT INTO t (id, u) SELECT g, g FROM generate_series(1, 20) g", "SELECT setval('t_id_seq', 20)", "INSERT INTO rewritten (n) VALUES (1)",
 		"INSERT INTO near SELECT g, ARRAY[g, g % 7] FROM generate_series(1, 200) g",
 		"CREATE TABLE copied AS SELECT id FROM t", "CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM t", "CREATE TEMP TABLE mine AS SELECT 1",
+		"SET TimeZone = 'Asia/Tokyo'", "ALTER TABLE near ADD since timestamptz DEFAULT '2026-01-01 09:00'", "RESET TimeZone",
 	} {
 		mustExec(t, b.conn, statement)
 	}
@@ -295,6 +296,7 @@ func TestRegionSchema(t *testing.T) {
 	g.wantEqual("renamed", "keyless", "rewritten", "near", "copied", "counted")
 	g.want("SELECT (count(*), sum(filled), count(*) FILTER (WHERE m = 'sad')) FROM renamed", "(52,83,1)")
 	g.want("SELECT count(*) FROM keyless", "54")
+	g.want("SELECT DISTINCT since FROM near", "2026-01-01 00:00:00+00")
 	g.want("SELECT n FROM rewritten", "100")
 	g.want("SELECT string_agg(table_name, ' ' ORDER BY table_name) FROM helios.conflicts", "renamed renamed rewritten")
 	g.want("SELECT id FROM near ORDER BY e <-> '[499, 0]' LIMIT 1", "1")

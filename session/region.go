@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/heliosdb/helios/sql"
@@ -14,7 +15,7 @@ type Trunk interface {
 	// AwaitJoin waits while the first database is about to be replaced by a copy of the trunk's.
 	AwaitJoin(ctx context.Context) error
 	// Define returns once the trunk has committed a statement and this region has applied it.
-	Define(ctx context.Context, statement, role string, searchPath []string) error
+	Define(ctx context.Context, statement, role string, searchPath []string, settings map[string]string) error
 }
 
 // forwardToTrunk runs a definition in the trunk, if the session's database is another region.
@@ -26,6 +27,9 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	name, _ := s.info.Setting("application_name")
 	if s.inner() || s.info.own && name == RegionApplierName || s.info.DatabaseOID != catalog.DatabaseOID || !ddl.SharedByRegions(stmt) {
 		return false, nil
+	}
+	if alter, ok := stmt.(*sql.AlterRole); ok && namesFirstSuperuser(s, alter.Name) {
+		return false, nil // each region has its own
 	}
 	if trunk := s.host.options.Trunk; trunk != nil && s.catalog().Database().Region == nil {
 		if err := trunk.AwaitJoin(ctx); err != nil {
@@ -50,5 +54,23 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	if err := s.mayWrite(commandOf(stmt)); err != nil {
 		return true, err
 	}
-	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath())
+	settings := ConstantSettings(s.info)
+	for _, name := range []string{"check_function_bodies", "lock_timeout"} {
+		settings[name], _ = s.info.Setting(name)
+	}
+	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
+}
+
+func namesFirstSuperuser(s *Session, role string) bool {
+	special := map[string]string{"current_user": s.info.User(), "current_role": s.info.User(), "session_user": s.info.SessionUser()}
+	return s.catalog().RoleOID(cmp.Or(special[role], role)) == catalog.SuperuserOID
+}
+
+// ConstantSettings returns the settings on which the meaning of a definition's constants depends.
+func ConstantSettings(info *Info) map[string]string {
+	settings := map[string]string{}
+	for _, name := range []string{"TimeZone", "DateStyle", "IntervalStyle"} {
+		settings[name], _ = info.Setting(name)
+	}
+	return settings
 }

@@ -61,7 +61,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	for _, n := range change.Notices {
 		t.o.Info.Notice(n)
 	}
-	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath); err != nil {
+	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath, session.ConstantSettings(t.o.Info)); err != nil {
 		return "", err
 	}
 	if err := t.alter(ctx, before, change); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -79,6 +80,9 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 	d := history.Definition{Database: before.Database().OID}
 	if text := sql.Print(ddl.Effective(stmt)); ddl.Replayable(stmt) && text != t.logged.rest {
 		d.Statement, d.Role, d.SearchPath = sql.Print(ddl.Qualified(ddl.Effective(stmt), before, path)), t.o.Info.User(), path
+	}
+	if before.Database().Region != nil {
+		d.Settings = session.ConstantSettings(t.o.Info)
 	}
 	if t.logged.rest = ""; change.Rest != nil {
 		t.logged.rest = sql.Print(ddl.Effective(change.Rest))

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/catalogcopy"
 	"github.com/heliosdb/helios/internal/feed"
+	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/internal/rowsync"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -167,7 +168,7 @@ func (g *merge) checkDefinitions(ctx context.Context) error {
 // rows violate, and later ones that fail for their lack: the branch may have backfilled rows in between.
 func (g *merge) replay(ctx context.Context, definitions []catalog.BranchDefinition, last bool) (failed []catalog.BranchDefinition, err error) {
 	for _, d := range definitions {
-		err := g.db.Replay(ctx, d.Statement, d.Role, d.SearchPath)
+		err := g.db.Replay(ctx, history.Definition{Statement: d.Statement, Role: d.Role, SearchPath: d.SearchPath, Settings: d.Settings})
 		if !last && (rowsync.IsViolation(err) || len(failed) > 0 && strings.HasPrefix(types.CodeOf(err), "42")) {
 			failed = append(failed, d)
 		} else if err != nil {

@@ -62,6 +62,8 @@ type Definition struct {
 	Statement  string    `json:"statement,omitempty"` // empty if it is not to be replayed
 	Role       string    `json:"role,omitempty"`
 	SearchPath []string  `json:"searchPath,omitempty"`
+	// Settings are those by which the statement's constants were read. Only regions log them.
+	Settings map[string]string `json:"settings,omitempty"`
 
 	// Emptied are the tables that lost all their rows. Those that remain at the commit are new.
 	Emptied []types.OID `json:"emptied,omitempty"`

@@ -174,7 +174,7 @@ func (t *txn) replay(ctx context.Context, d history.Definition, evict bool) erro
 	if d.Role == "" {
 		return t.replayRole(ctx, d.Statement)
 	}
-	err := t.db.Replay(ctx, d.Statement, d.Role, d.SearchPath)
+	err := t.db.Replay(ctx, d)
 	if evict && rowsync.IsViolation(err) {
 		if err = t.evictUnmerged(ctx); err == nil {
 			return t.replay(ctx, d, false)

@@ -138,7 +138,7 @@ func (a *Agent) AwaitJoin(ctx context.Context) error {
 }
 
 // Define implements session.Trunk. The trunk first gets the session's earlier writes.
-func (a *Agent) Define(ctx context.Context, statement, role string, searchPath []string) error {
+func (a *Agent) Define(ctx context.Context, statement, role string, searchPath []string, settings map[string]string) error {
 	self, err := a.joined(ctx)
 	if err != nil {
 		return err
@@ -146,7 +146,7 @@ func (a *Agent) Define(ctx context.Context, statement, role string, searchPath [
 	if err := a.tryExchange(ctx, self, self.Self); err != nil && ctx.Err() == nil {
 		return types.Errorf("55000", "the schema cannot be changed without the trunk: %s", types.AsError(err).Message).WithHint("See helios.regions.")
 	}
-	err = a.command(ctx, request{Op: opDefine, Definition: history.Definition{Statement: statement, Role: role, SearchPath: searchPath}})
+	err = a.command(ctx, request{Op: opDefine, Definition: history.Definition{Statement: statement, Role: role, SearchPath: searchPath, Settings: settings}})
 	if types.CodeOf(err) == "08006" {
 		return types.Errorf("40003", "the trunk may or may not have run the statement: %w", err)
 	}

@@ -185,7 +185,7 @@ func (a *Agent) runDefinition(ctx context.Context, d history.Definition) error {
 		return err
 	}
 	defer s.Close()
-	if err := s.Exec(ctx, "SET search_path = "+rowsync.Path(d.SearchPath)); err != nil {
+	if err := s.Exec(ctx, rowsync.Settings(d)); err != nil {
 		return err
 	}
 	if err := s.Exec(ctx, d.Statement); err != nil {

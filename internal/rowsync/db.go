@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/conflict"
+	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -224,8 +225,8 @@ func (db *DB) Complete(ctx context.Context, t *Table, row, stored conflict.Row) 
 }
 
 // Replay runs a logged definition as its author did.
-func (db *DB) Replay(ctx context.Context, statement, role string, searchPath []string) error {
-	stmt, err := sql.ParseOne(statement)
+func (db *DB) Replay(ctx context.Context, d history.Definition) error {
+	stmt, err := sql.ParseOne(d.Statement)
 	if err != nil {
 		return err
 	}
@@ -238,23 +239,27 @@ func (db *DB) Replay(ctx context.Context, statement, role string, searchPath []s
 		return nil
 	}
 	return db.Attempt(ctx, func() error {
-		if err := db.Exec(ctx, "SET LOCAL check_function_bodies = off; SET LOCAL ROLE "+sql.QuoteIdent(role)+"; SET LOCAL search_path = "+Path(searchPath)); err != nil {
+		if err := db.Exec(ctx, Settings(d)+"; SET LOCAL check_function_bodies = off; SET LOCAL ROLE "+sql.QuoteIdent(d.Role)); err != nil {
 			return err
 		}
 		if err := db.Exec(ctx, sql.Print(stmt)); err != nil {
 			return err
 		}
-		return db.Exec(ctx, "SET LOCAL ROLE NONE; SET LOCAL search_path = public")
+		return db.Exec(ctx, "SET LOCAL ROLE NONE; RESET search_path; RESET TimeZone; RESET DateStyle; RESET IntervalStyle")
 	})
 }
 
-// Path prints a search path as SET takes it.
-func Path(schemas []string) string {
-	quoted := make([]string, len(schemas))
-	for i, s := range schemas {
+// Settings returns the statements that give a session the search path and the settings of a definition.
+func Settings(d history.Definition) string {
+	quoted := make([]string, len(d.SearchPath))
+	for i, s := range d.SearchPath {
 		quoted[i] = sql.QuoteLiteral(s)
 	}
-	return cmp.Or(strings.Join(quoted, ", "), "''")
+	text := "SET search_path = " + cmp.Or(strings.Join(quoted, ", "), "''")
+	for name, value := range d.Settings {
+		text += "; SET " + sql.QuoteIdent(name) + " = " + sql.QuoteLiteral(value)
+	}
+	return text
 }
 
 // RaiseSequence moves a sequence past a value, and never back. It draws the values of a short

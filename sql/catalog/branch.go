@@ -33,10 +33,11 @@ type BranchTable struct {
 
 // BranchDefinition is a statement that changed a branch's schema.
 type BranchDefinition struct {
-	Statement  string   `json:"statement"`
-	Role       string   `json:"role"`
-	SearchPath []string `json:"searchPath,omitempty"`
-	Rest       string   `json:"rest,omitempty"` // the part of an ALTER TABLE that is applied next, and not logged again
+	Statement  string            `json:"statement"`
+	Role       string            `json:"role"`
+	SearchPath []string          `json:"searchPath,omitempty"`
+	Settings   map[string]string `json:"settings,omitempty"` // by which its constants were read
+	Rest       string            `json:"rest,omitempty"`     // the part of an ALTER TABLE that is applied next, and not logged again
 }
 
 // Relation returns enough of the table's definition to decode inherited rows.

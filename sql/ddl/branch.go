@@ -144,7 +144,7 @@ func (a *applier) checkInherited() error {
 }
 
 // LogInBranch adds an applied statement to those that a merge replays, if the database is a branch.
-func LogInBranch(change Change, stmt sql.Statement, role string, searchPath []string) error {
+func LogInBranch(change Change, stmt sql.Statement, role string, searchPath []string, settings map[string]string) error {
 	d := change.Edit.Catalog().Database()
 	if _, reindex := stmt.(*sql.Reindex); d.Branch == nil || !Replayable(stmt) || reindex {
 		return nil
@@ -164,7 +164,7 @@ func LogInBranch(change Change, stmt sql.Statement, role string, searchPath []st
 	case len(rows) == 0:
 		return nil
 	default:
-		next.Definitions = append(next.Definitions, catalog.BranchDefinition{Statement: text, Role: role, SearchPath: searchPath, Rest: rest})
+		next.Definitions = append(next.Definitions, catalog.BranchDefinition{Statement: text, Role: role, SearchPath: searchPath, Settings: settings, Rest: rest})
 	}
 	d.Branch = &next
 	change.Edit.PutDatabase(d)

@@ -97,10 +97,8 @@ func (a *applier) rewrites(old, rel *catalog.Relation) bool {
 // trunk must run it.
 func SharedByRegions(stmt sql.Statement) bool {
 	switch s := stmt.(type) {
-	case *sql.Truncate, *sql.CreateRole:
+	case *sql.Truncate, *sql.CreateRole, *sql.AlterRole:
 		return true
-	case *sql.AlterRole:
-		return s.Name != "helios" // each region has its own first superuser
 	case *sql.Drop:
 		return s.Kind == "role" || Replayable(s)
 	case *sql.Grant:
