@@ -183,6 +183,9 @@ func indexedTable(name, columns string, divisor int, row func(*rand.Rand) string
 		if err := execute(ctx, s.url, append(statements, "ANALYZE "+name, "CHECKPOINT")...); err != nil {
 			return err
 		}
+		if !strings.HasPrefix(s.name, "router") {
+			return s.rest(ctx)
+		}
 		limited, cancel := context.WithTimeout(ctx, time.Minute) // the processes of a cluster never quite rest
 		defer cancel()
 		_ = s.rest(limited)
