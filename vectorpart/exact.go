@@ -44,19 +44,40 @@ func (e *exact) nearest(from, to, k int) [][]int32 {
 	var wg sync.WaitGroup
 	for w := range workers {
 		wg.Go(func() {
-			keys, dots := make([]float64, len(e.rows)), make([]float32, len(e.rows))
-			for i := len(out) * w / workers; i < len(out)*(w+1)/workers; i++ {
-				e.keys(from+i, keys, dots)
-				keys[from+i] = math.Inf(1)
-				out[i] = smallest(keys, min(k, len(keys)-1))
-			}
+			e.eachKeys(from+len(out)*w/workers, from+len(out)*(w+1)/workers, func(i int, keys []float64) {
+				keys[i] = math.Inf(1)
+				out[i-from] = smallest(keys, min(k, len(keys)-1))
+			})
 		})
 	}
 	wg.Wait()
 	return out
 }
 
-// keys writes for each row a number that orders it as its distance from row i.
+// A block of queries meets a tile of rows while both are in the processor's cache. Reading the
+// whole sample for each query is bound by memory.
+const blockQueries, tileRows = 32, 32
+
+// eachKeys calls f for each of the rows from..to, with numbers that order all rows as their
+// distances from it do. f may change them.
+func (e *exact) eachKeys(from, to int, f func(i int, keys []float64)) {
+	n := len(e.rows)
+	keys, dots := make([]float64, n), make([]float32, blockQueries*n)
+	for ; from < to; from += blockQueries {
+		count := min(blockQueries, to-from)
+		for tile := 0; tile < n && e.metric != distance.L1; tile += tileRows {
+			for q := range count {
+				distance.Dots(dots[q*n:][tile:min(tile+tileRows, n)], e.row(from+q), e.packed[tile*e.stride:], e.stride)
+			}
+		}
+		for q := range count {
+			e.keys(from+q, keys, dots[q*n:][:n])
+			f(from+q, keys)
+		}
+	}
+}
+
+// keys computes the keys of row i from its inner products with all rows.
 func (e *exact) keys(i int, keys []float64, dots []float32) {
 	if e.metric == distance.L1 {
 		for j := range keys {
@@ -64,7 +85,6 @@ func (e *exact) keys(i int, keys []float64, dots []float32) {
 		}
 		return
 	}
-	distance.Dots(dots, e.row(i), e.packed, e.stride)
 	for j, d := range dots {
 		keys[j] = -float64(d)
 		if e.metric != distance.InnerProduct {

@@ -80,6 +80,7 @@ func newSearch(t testing.TB, p *Partitioner, m distance.Metric, base, queries []
 	all := newExact(m, slices.Concat(base, queries))
 	keys, dots := make([]float64, len(all.rows)), make([]float32, len(all.rows))
 	for i := range queries {
+		distance.Dots(dots, all.row(len(base)+i), all.packed, all.stride)
 		all.keys(len(base)+i, keys, dots)
 		var cells []uint32
 		s.around = append(s.around, smallest(keys[:len(base)], min(5*k, len(base))))

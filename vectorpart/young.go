@@ -121,16 +121,15 @@ func (p *Partitioner) Holds(sample, young [][]float32) (bool, error) {
 		queries = append(queries, young[i*len(young)/n])
 	}
 	all := newExact(p.set.Metric, slices.Concat(l.base, queries))
-	keys, dots := make([]float64, len(all.rows)), make([]float32, len(all.rows))
 	truth := make([][]int32, len(queries))
-	for i, q := range queries {
-		all.keys(len(l.base)+i, keys, dots)
+	all.eachKeys(len(l.base), len(all.rows), func(i int, keys []float64) {
+		q := all.rows[i]
 		near := smallest(keys[:len(l.base)], learnedK+1)
 		if own := slices.IndexFunc(near, func(row int32) bool { return slices.Equal(l.base[row], q) }); own >= 0 {
 			near = slices.Delete(near, own, own+1)
 		}
-		truth[i] = near[:learnedK]
-	}
+		truth[i-len(l.base)] = near[:learnedK]
+	})
 	return p.passes(l, queries, truth, func(s score) bool {
 		return s.mean-s.standardError >= checkedRecall-slack && s.strange <= strangeMost
 	})
