@@ -39,7 +39,6 @@ type near struct {
 	beside  []bool // need without the index's vector
 	covered bool   // the primary key has all of those
 	fetched int    // rows that were read from the store
-	payload []byte // buffer of payloadOf
 }
 
 // all is more rows than there are.

@@ -15,6 +15,10 @@ func TestCachedRows(t *testing.T) {
 	s.run("CREATE TABLE v (id int PRIMARY KEY, gone text, e vector(2), meta jsonb, n numeric)")
 	s.run(`INSERT INTO v SELECT g, 'x' || g, ARRAY[g, 1]::vector, jsonb_build_object('g', g), nullif(g % 3, 0) / 2.0 FROM generate_series(1, 200) g`)
 	s.run("CREATE INDEX v_e ON v USING hnsw (e vector_l2_ops)")
+	db.ready("v_e")
+	if plan := s.run("EXPLAIN ANALYZE SELECT * FROM v ORDER BY e <-> '[0,0]' LIMIT 5"); !strings.Contains(plan, "rows read=0") {
+		t.Errorf("after the backfill:\n%s", plan)
+	}
 	for _, change := range []string{
 		"SELECT 1", "UPDATE v SET n = 7.10 WHERE id = 2", "ALTER TABLE v ADD more text DEFAULT 'new'", "ALTER TABLE v DROP gone",
 		"UPDATE v SET more = NULL WHERE id < 4", "ALTER TABLE v ALTER n TYPE text",

@@ -36,6 +36,19 @@ func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	}
 }
 
+// KeepPayloads caches the payloads of entries whose vectors Keep has just cached.
+func (x *Index) KeepPayloads(ops []Op, payloads [][]byte) {
+	v := x.View()
+	for i, op := range ops {
+		x.mu.Lock()
+		r := x.mu.rows[string(op.Key)]
+		x.mu.Unlock()
+		if r != nil && r.created == op.Time {
+			v.KeepPayload(Hit{row: r}, func() []byte { return payloads[i] })
+		}
+	}
+}
+
 func payloadBytes(payload *[]byte) int64 {
 	if payload == nil {
 		return 0

@@ -28,8 +28,9 @@ type backfill struct {
 	ix    *vecindex.Index
 	since hlc.Timestamp // all rows are read at or after this time
 
-	ops     []vecindex.Op // entries that are not logged yet
-	vectors [][]float32   // their vectors
+	ops      []vecindex.Op // entries that are not logged yet
+	vectors  [][]float32   // their vectors
+	payloads [][]byte      // and other columns
 }
 
 // BackfillBatch is the number of entries that a backfill writes per log record.
@@ -199,6 +200,7 @@ func (b *backfill) add(ctx context.Context, v storage.Version) error {
 	}
 	key := slices.Clone(v.Key[tablecodec.IndexPrefixBytes:])
 	b.ops = append(b.ops, vecindex.Op{Key: key, Time: uint64(v.Time)})
+	b.payloads = append(b.payloads, Payload(b.t, b.x, txn.Row{Value: v.Value, Written: v.WriteTime}))
 	if b.vectors = append(b.vectors, vector); len(b.ops) < BackfillBatch {
 		return nil
 	}
@@ -226,8 +228,11 @@ func (b *backfill) flush(ctx context.Context) error {
 		return err
 	}
 	b.ix.Keep(b.ops, b.vectors)
+	if rel, _ := b.v.host.Catalog().ByOID(b.Table); rel != nil && sameTypes(rel, b.t.Rel) {
+		b.ix.KeepPayloads(b.ops, b.payloads)
+	}
 	b.Done.Add(int64(len(b.ops)))
-	b.ops, b.vectors = nil, nil
+	b.ops, b.vectors, b.payloads = nil, nil, nil
 	return nil
 }
 
