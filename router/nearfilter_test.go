@@ -14,6 +14,9 @@ import (
 // A filtered search asks only some shards, and keeps its recall even if the filter depends on the
 // vector or the planner's estimate is wrong.
 func TestFilterKeepsRouting(t *testing.T) {
+	if raced {
+		t.Skip("it counts recall, which the race detector only slows")
+	}
 	const shards, rows, queries = 8, 4000, 40
 	b := &bordered{world: newWorld(t, shards)}
 	b.r = b.newRouter(1)
@@ -30,6 +33,7 @@ func TestFilterKeepsRouting(t *testing.T) {
 	b.train()
 	b.c.must("ANALYZE v")
 	asked := regexp.MustCompile(`shards=(\d+)/`)
+	exact := map[string][]string{} // by search
 	for _, indexed := range []bool{false, true} {
 		if indexed {
 			b.c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops)")
@@ -42,7 +46,10 @@ func TestFilterKeepsRouting(t *testing.T) {
 			for n := range queries {
 				q, _ := data.At(rows + n)
 				search := fmt.Sprintf("SELECT id FROM v WHERE %s ORDER BY (e <-> '%s')", filter, literal(q))
-				got, want := strings.Fields(b.c.must(search+" LIMIT 10")), strings.Fields(b.c.must(search+" + 0 LIMIT 10"))
+				if !indexed {
+					exact[search] = strings.Fields(b.c.must(search + " + 0 LIMIT 10"))
+				}
+				got, want := strings.Fields(b.c.must(search+" LIMIT 10")), exact[search]
 				if len(got) != len(want) {
 					t.Fatalf("%s: got %v, want %v", filter, got, want)
 				}
@@ -51,12 +58,15 @@ func TestFilterKeepsRouting(t *testing.T) {
 						recall += 1 / float64(queries*len(want))
 					}
 				}
+				if mostShards == shards {
+					continue
+				}
 				count, _ := strconv.Atoi(asked.FindStringSubmatch(b.c.must("EXPLAIN ANALYZE " + search + " LIMIT 10"))[1])
 				fanOut += float64(count)
 			}
 			fanOut /= queries
-			if t.Logf("%s, indexed %t: recall %.3f from %.1f shards", filter, indexed, recall, fanOut); recall < 0.95 || fanOut > mostShards {
-				t.Errorf("want recall 0.95 from at most %v shards", mostShards)
+			if recall < 0.95 || fanOut > mostShards {
+				t.Errorf("%s, indexed %t: recall %.3f from %.1f shards, want 0.95 from at most %v", filter, indexed, recall, fanOut, mostShards)
 			}
 		}
 	}
