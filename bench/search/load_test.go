@@ -110,6 +110,7 @@ func (t *table) awaitValidation(b *testing.B, conn *pgx.Conn) {
 			b.Fatal("the recall of the loaded rows was not validated")
 		}
 	}
+	time.Sleep(12 * time.Second) // its next pass checks the cells against the new statistics
 }
 
 // unvalidated reports whether a search still asks more cells because it finds new rows.
