@@ -65,7 +65,8 @@ func (sn *Snapshot) Scanned(prefix []byte, rows int) {
 // No prefix may begin with another one, or end with the byte 0xFF.
 func (sn *Snapshot) List(prefix []byte) *List {
 	c := &sn.store.lists
-	if sn.err != nil || sn.at < sn.store.Horizon() {
+	// A move can add to the base of an overlay, which the cache would not note.
+	if _, overlaid := sn.store.OverlayOf(prefix); overlaid || sn.err != nil || sn.at < sn.store.Horizon() {
 		return nil
 	}
 	rows, known := c.current(prefix, sn.at)
