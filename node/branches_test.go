@@ -180,6 +180,9 @@ func TestBranchConflicts(t *testing.T) {
 			{"DELETE FROM t WHERE id = 2", setB, "branch_wins", "23503", "(1,1,2) (2,2,)"},
 			{"TRUNCATE t; INSERT INTO t VALUES (5)", "ALTER TABLE t DROP b, ADD c int DEFAULT 4", "fail", "", "(5,,4)"},
 			{"ALTER TABLE t ADD c int", "ALTER TABLE t DROP b", "fail", "55000", "(1,1) (2,2)"},
+			{"ALTER TABLE t ADD c int; UPDATE t SET c = b + 1, a = -a; ALTER TABLE t DROP b", setB, "fail", "23000", "(1,1,2) (2,2,)"},
+			{"ALTER TABLE t ADD c int; UPDATE t SET c = a; ALTER TABLE t ALTER c SET NOT NULL; ALTER TABLE t RENAME c TO d", "SELECT", "fail", "", "(1,1,,1) (2,2,,2)"},
+			{"INSERT INTO t VALUES (3, 3)", "ALTER TABLE t ALTER a TYPE bigint USING a * 100", "fail", "55000", "(1,100,) (2,200,)"},
 			{"DROP TABLE t", setA, "fail", "23000", "(1,7,) (2,2,)"},
 		} {
 			mustExec(t, conn, `DROP TABLE IF EXISTS t; CREATE TABLE t (id int PRIMARY KEY, a int UNIQUE, b int REFERENCES t) WITH (helios.resolve = 'a = earlier.a + later.a');
@@ -197,6 +200,10 @@ func TestBranchConflicts(t *testing.T) {
 			wantText(t, conn, allRows("helios.diff('dev')"), diff)
 			mustExec(t, conn, "DROP DATABASE dev WITH (FORCE)")
 		}
+		mustExec(t, createBranch(t, conn, "dev"), "ALTER TABLE t ADD s serial")
+		mustExec(t, conn, "INSERT INTO t SELECT generate_series(-20, 0)")
+		mustExec(t, conn, "CALL helios.merge_branch('dev')")
+		wantText(t, conn, "SELECT count(DISTINCT s) FROM t", "23")
 	})
 }
 

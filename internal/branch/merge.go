@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/internal/rowsync"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -104,6 +105,9 @@ func (g *merge) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := g.raiseSequences(ctx); err != nil {
+		return err
+	}
 	for _, tm := range tables {
 		if err := tm.write(ctx); errors.Is(err, errShape) && len(failed) > 0 {
 			_, cause := g.replay(ctx, failed, true)
@@ -175,9 +179,27 @@ func (g *merge) replay(ctx context.Context, definitions []catalog.BranchDefiniti
 			e := *types.AsError(err)
 			e.Position, e.Where = 0, "merging "+d.Statement
 			return nil, &e
+		} else if undo, ok := undoRename(d); ok && len(failed) > 0 { // those that wait use the former name
+			failed = slices.Concat([]catalog.BranchDefinition{undo}, failed, []catalog.BranchDefinition{d})
 		}
 	}
 	return failed, nil
+}
+
+// undoRename returns the inverse of a definition that renames a table or a column.
+func undoRename(d catalog.BranchDefinition) (catalog.BranchDefinition, bool) {
+	stmt, _ := sql.ParseOne(d.Statement) // it has been replayed
+	r, ok := stmt.(*sql.Rename)
+	if !ok || r.Kind != "table" || r.Constraint != "" {
+		return d, false
+	}
+	former := &r.Column
+	if r.Column == "" {
+		former = &r.Name[len(r.Name)-1]
+	}
+	*former, r.NewName = r.NewName, *former
+	d.Statement = sql.Print(r)
+	return d, true
 }
 
 // raiseSequences moves the parent's sequences past the values that the branch's own have handed out.

@@ -3,12 +3,15 @@ package branch
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/feed"
 	"github.com/heliosdb/helios/internal/rowsync"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -95,6 +98,12 @@ func (m *tableMerge) parent(ctx context.Context) (*rowsync.Table, error) {
 				WithHint("Change the key in the parent, and create a new branch.")
 		}
 	}
+	for i, c := range inherited.Columns {
+		if now := base.Columns[i]; !now.Dropped && c.Type.OID < types.FirstUserOID && now.Type.OID != c.Type.OID {
+			return nil, types.Errorf("55000", "the branch has changed rows of table %q, whose column %q the parent has converted", base.Name, now.Name).
+				WithHint("Create a new branch, and repeat the change there.")
+		}
+	}
 	m.into = base.OID
 	return m.db.Table(ctx, base.OID)
 }
@@ -117,8 +126,31 @@ func (m *tableMerge) target(ctx context.Context) (*rowsync.Table, error) {
 	return t, nil
 }
 
+// renumber draws new values for the serial columns that the branch has added. The replay has numbered the
+// parent's rows from the start, and those that the branch lacks would keep numbers that it has used.
+func (m *tableMerge) renumber(ctx context.Context) error {
+	if m.into == 0 {
+		return nil
+	}
+	t, err := m.db.Table(ctx, m.into)
+	if err != nil {
+		return err
+	}
+	for _, c := range t.Rel.Columns[len(m.from.origin.Rel.Columns):min(len(t.Rel.Columns), len(m.from.Rel.Columns))] {
+		if !c.Dropped && (c.Identity != 0 || strings.Contains(c.Default, "nextval(")) && c.Missing == "" {
+			if err := m.db.Exec(ctx, fmt.Sprintf("UPDATE %s SET %s = DEFAULT WHERE %[2]s IS NOT NULL", t.Name, sql.QuoteIdent(c.Name))); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
 // write replaces the rows. One whose unique value is taken waits until the others have given theirs up.
 func (m *tableMerge) write(ctx context.Context) error {
+	if err := m.renumber(ctx); err != nil {
+		return err
+	}
 	var t *rowsync.Table
 	var waiting []conflict.Row
 	err := m.each(ctx, m.from, func(chunk []difference) (err error) {
@@ -184,7 +216,9 @@ func (m *tableMerge) decide(ctx context.Context, t *rowsync.Table, d difference,
 		parent.Stamp.Time = hlc.Max
 	}
 	out := m.engine.Merge(base, parent, conflict.Version{Row: theirs, Stamp: conflict.Stamp{Time: d.written}})
-	if len(out.Losers) == 0 {
+	// The branch may have derived its row from a column that it then dropped.
+	discarded := !theirs.Equal(ours) && slices.ContainsFunc(c.columns, func(i int) bool { return t.Rel.Columns[i].Dropped })
+	if len(out.Losers) == 0 && !discarded {
 		return out.Row, nil
 	}
 	key := *t.KeyJSON(rowsync.Either(ours, theirs))

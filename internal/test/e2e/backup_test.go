@@ -154,7 +154,7 @@ func TestRestoreEveryKindOfObject(t *testing.T) {
 	url, stop := alone.Start()
 	defer stop()
 	mustRun(t, "restore", "--from", repository, "--url", url)
-	for _, name := range []string{"heliosdb", "second"} {
+	for _, name := range []string{"heliosdb", "second", "branched"} {
 		sameDump(t, name, mustDump(t, inDatabase(url, name), "--create"), mustDump(t, inDatabase(c.url, name), "--create"))
 	}
 	const asClerk = "SELECT concat_ws(' ', current_setting('work_mem'), current_setting('search_path'), (SELECT count(mail) FROM account))"
