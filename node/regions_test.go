@@ -265,7 +265,7 @@ func TestRegionSchema(t *testing.T) {
 	for _, statement := range []string{
 		"CREATE ROLE app LOGIN PASSWORD 'secret'", "CREATE TYPE mood AS ENUM ('sad', 'ok')",
 		"CREATE TABLE t (id serial PRIMARY KEY, u text, m mood DEFAULT 'ok', gone int)", "ALTER TABLE t OWNER TO app",
-		"CREATE TABLE keyless (n int)", "CREATE TABLE rewritten (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int)",
+		"CREATE TABLE keyless (n int)", "CREATE TABLE vacant (n int)", "CREATE TABLE rewritten (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int)",
 		"CREATE TABLE near (id int PRIMARY KEY, e vector(2)) WITH (shard_key = 'e')", "CREATE INDEX CONCURRENTLY ON near USING hnsw (e vector_l2_ops)",
 		"CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO keyless VALUES (1); RETURN NULL; END'",
 		"CREATE TRIGGER note AFTER INSERT ON t FOR EACH ROW EXECUTE FUNCTION note()",
@@ -284,6 +284,8 @@ func TestRegionSchema(t *testing.T) {
 	mustExec(t, a.conn, "ALTER TABLE t ADD filled int; UPDATE t SET filled = 1; ALTER TABLE t ALTER filled SET DEFAULT 2, ALTER filled SET NOT NULL")
 	mustExec(t, a.conn, "CREATE UNIQUE INDEX ON t (lower(u)); ALTER TABLE t RENAME TO renamed; ALTER TABLE rewritten ALTER n TYPE numeric USING n * 100")
 	mustExec(t, b.conn, "INSERT INTO t (u) VALUES ('SAME'), ('b'), ('B'); UPDATE t SET m = 'sad' WHERE id = 1; UPDATE rewritten SET n = 2; UPDATE near SET e = '[500, 0]' WHERE id = 1")
+	mustExec(t, a.conn, "ALTER TABLE vacant ADD r float8 DEFAULT random()")
+	mustExec(t, b.conn, "INSERT INTO vacant VALUES (1)")
 	before := textOf(t, b.conn, "SELECT 'near'::regclass::oid")
 	g.settle()
 	wantText(t, b.conn, "SELECT 'near'::regclass::oid", before) // it did not copy the database anew
@@ -293,7 +295,7 @@ func TestRegionSchema(t *testing.T) {
 		mustExec(t, r.conn, "INSERT INTO renamed (u) SELECT '"+r.name+"' || g FROM generate_series(1, 10) g")
 	}
 	g.settle()
-	g.wantEqual("renamed", "keyless", "rewritten", "near", "copied", "counted")
+	g.wantEqual("renamed", "keyless", "rewritten", "near", "copied", "counted", "vacant")
 	g.want("SELECT (count(*), sum(filled), count(*) FILTER (WHERE m = 'sad')) FROM renamed", "(52,83,1)")
 	g.want("SELECT count(*) FROM keyless", "54")
 	g.want("SELECT DISTINCT since FROM near", "2026-01-01 00:00:00+00")

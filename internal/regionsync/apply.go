@@ -132,12 +132,21 @@ func (t *txn) applyDefinitions(ctx context.Context, e entry) error {
 		return err
 	}
 	var later []history.Definition
+	before := t.db.Catalog()
 	for _, d := range e.Definitions {
 		err := t.replay(ctx, d, len(e.Truncated) > 0)
 		if errors.Is(err, errDiverged) && len(e.Truncated) == 0 {
 			later = append(later, d)
 		} else if err != nil {
 			return err
+		}
+	}
+	for id, oid := range t.currentSchema().oids { // filling a new column of unmerged rows is no local change
+		old, existed := before.ByOID(oid)
+		if rel, _ := t.db.Catalog().ByOID(oid); existed && len(rel.Columns) > len(old.Columns) {
+			if err := t.claimTables(ctx, id); err != nil {
+				return err
+			}
 		}
 	}
 	for _, id := range e.Truncated {

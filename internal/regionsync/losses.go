@@ -56,7 +56,7 @@ func lossOfShape(s shape, c change, region string) loss {
 		text, _ := json.Marshal(values) // strings and nulls
 		return new(string(text))
 	}
-	return loss{table: s.Name, reason: "the table was dropped or rewritten", loserRegion: region, base: object(c.Old), loser: object(c.New)}
+	return loss{table: s.Name, reason: "the trunk has dropped or rewritten the table, or lacks one of its columns", loserRegion: region, base: object(c.Old), loser: object(c.New)}
 }
 
 // recordLosses inserts losses at the trunk, and adds them to the entry being filled.
