@@ -1,6 +1,7 @@
 package applier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,8 +136,8 @@ func (c TableCopy) Sides(ctx context.Context) (source, target tablediff.Side, er
 	source.Key, target.Key = c.Rules.Map(c.Table, source.Table.Key)
 	for i, name := range target.Columns {
 		if _, ok := target.Table.Column(name); !ok {
-			original, _ := source.Table.Column(source.Columns[i])
-			return source, target, missingColumn(c.Table, name, original.Declared)
+			remedy, err := c.From.AddColumn(ctx, c.Table, source.Columns[i], name)
+			return source, target, cmp.Or(err, missingColumn(name, remedy))
 		}
 	}
 	return source, target, nil

@@ -73,7 +73,7 @@ func (s *session) newTarget(ctx context.Context, r *relation) (*target, error) {
 		if name == "" {
 			continue
 		} else if !ok {
-			return nil, missingColumn(r.name, name, s.sourceType(ctx, r, c))
+			return nil, missingColumn(name, s.addColumn(ctx, r, c, name))
 		}
 		if c.Flags&1 != 0 {
 			t.key = append(t.key, len(t.columns))
@@ -99,20 +99,22 @@ func describeTarget(ctx context.Context, conn *pgclient.Conn, name pgclient.Name
 	return t, err
 }
 
-func missingColumn(table pgclient.Name, name, typeName string) error {
-	return fmt.Errorf("column %s is missing; %w: ALTER TABLE %s ADD COLUMN %[1]s %[4]s", sql.QuoteIdent(name), ErrSchemaDiffers, table, typeName)
+func missingColumn(name, remedy string) error {
+	return fmt.Errorf("column %s is missing; %w: %s", sql.QuoteIdent(name), ErrSchemaDiffers, remedy)
 }
 
-// sourceType returns what follows a column's name in ADD COLUMN, as far as the source answers.
-func (s *session) sourceType(ctx context.Context, r *relation, c *pglogrepl.RelationMessageColumn) string {
-	text := "…"
+// addColumn returns the SQL that adds a column to the destination, as far as the source answers.
+func (s *session) addColumn(ctx context.Context, r *relation, c *pglogrepl.RelationMessageColumn, as string) string {
+	declared := "…"
 	if conn, err := s.Source.Connect(ctx); err == nil {
 		defer conn.Close()
-		_ = conn.QueryRow(ctx, `SELECT format_type($1::oid, $2::int) || coalesce((SELECT ' DEFAULT ' || pg_get_expr(adbin, adrelid)
-			FROM pg_attrdef JOIN pg_attribute ON attrelid = adrelid AND attnum = adnum WHERE adrelid = $3::oid AND attname = $4), '')`,
-			int64(c.DataType), c.TypeModifier, int64(r.RelationID), c.Name).Scan(&text) // it only improves a message
+		if text, err := conn.AddColumn(ctx, r.name, c.Name, as); err == nil {
+			return text
+		}
+		// The source may have dropped the column since. The type only improves a message.
+		_ = conn.QueryRow(ctx, "SELECT format_type($1::oid, $2::int)", int64(c.DataType), c.TypeModifier).Scan(&declared)
 	}
-	return text
+	return fmt.Sprintf("ALTER TABLE %s ADD COLUMN %s %s", r.name, sql.QuoteIdent(as), declared)
 }
 
 // row has a value for each column of a target. Data is nil for NULL.

@@ -78,6 +78,12 @@ func (m *Migration) drain(ctx context.Context, timeout time.Duration) error {
 		}
 		return uint64(state.Commits), nil
 	})
+	if err == nil {
+		_, err = m.streaming(ctx) // the last writer may have run DDL
+	}
+	if err == nil {
+		err = m.compareAltered(ctx, m.from, m.to, state.Slot)
+	}
 	if err != nil {
 		return err
 	}
@@ -117,6 +123,13 @@ func awaitQuiet(ctx context.Context, publisher *pgclient.Conn, timeout time.Dura
 // change can travel in a circle.
 func (m *Migration) turnAround(ctx context.Context, url, slot string) error {
 	server, err := pgclient.Parse(url, reverse)
+	tables, tablesErr := m.from.Tables(ctx)
+	if err = cmp.Or(err, tablesErr); err == nil {
+		err = checkColumns(ctx, m.to, m.from, tables...)
+	}
+	if err == nil {
+		err = silenceLog(ctx, m.from, m.notice) // CREATE SUBSCRIPTION holds the password
+	}
 	if err == nil {
 		err = m.to.Run(ctx, "ALTER SUBSCRIPTION "+forward+" DISABLE")
 	}
@@ -142,23 +155,19 @@ func (m *Migration) Rollback(ctx context.Context, timeout time.Duration) error {
 	if back == nil {
 		return cmp.Or(err, errors.New("PostgreSQL does not follow Helios: that needs a cutover with --reverse"))
 	}
-	tables, err := m.to.Tables(ctx)
-	published, publishedErr := m.to.Published(ctx, []string{back.Slot})
-	if err = cmp.Or(err, publishedErr); err != nil {
-		return err
+	tables, err := m.reversedTables(ctx, back.Slot)
+	if err == nil {
+		err = checkColumns(ctx, m.to, m.from, tables...)
 	}
-	if extra := len(tables) - len(published); extra > 0 {
-		m.notice(fmt.Sprintf("%d tables of Helios were not part of the migration, and PostgreSQL does not get them", extra))
+	if err == nil {
+		err = m.drainReverse(ctx, back.Slot, timeout)
 	}
-	m.notice("waiting for the writers of Helios to stop")
-	err = awaitQuiet(ctx, m.to, timeout, func(ctx context.Context, mark pgclient.LSN) (uint64, error) {
-		err := pgclient.Poll(ctx, func() (bool, error) {
-			return pgclient.Value[bool](ctx, m.to, "SELECT count(*) > 0 FROM pg_replication_slots WHERE slot_name = $1 AND confirmed_flush_lsn >= $2::pg_lsn", back.Slot, mark.String())
-		})
-		lsn, lsnErr := pgclient.Value[pgclient.LSN](ctx, m.from,
-			"SELECT coalesce(pg_replication_origin_progress('pg_' || oid, true), '0/0') FROM pg_subscription WHERE subslotname = $1", back.Slot)
-		return uint64(lsn), cmp.Or(err, lsnErr)
-	})
+	if err == nil {
+		err = checkColumns(ctx, m.to, m.from, tables...) // the last writer may have run DDL
+	}
+	if err == nil {
+		err = m.compareAltered(ctx, m.to, m.from, back.Slot)
+	}
 	if err == nil {
 		err = pgclient.CopySequences(ctx, m.to, m.from)
 	}
@@ -166,4 +175,36 @@ func (m *Migration) Rollback(ctx context.Context, timeout time.Duration) error {
 		return err
 	}
 	return m.dropReverse(ctx, back)
+}
+
+// drainReverse brings the last commits to PostgreSQL.
+func (m *Migration) drainReverse(ctx context.Context, slot string, timeout time.Duration) error {
+	first, err := findWorker(ctx, m.from, slot)
+	if err != nil {
+		return err
+	}
+	if !first.running {
+		m.notice(first.problem())
+	}
+	m.notice("waiting for the writers of Helios to stop")
+	last := first
+	err = awaitQuiet(ctx, m.to, timeout, func(ctx context.Context, mark pgclient.LSN) (uint64, error) {
+		err := pgclient.Poll(ctx, func() (bool, error) {
+			w, err := findWorker(ctx, m.from, slot)
+			if err != nil {
+				return false, err
+			}
+			if last = w; w.failures-first.failures >= workerFailuresMax {
+				return false, errors.New(w.problem())
+			}
+			return pgclient.Value[bool](ctx, m.to, "SELECT count(*) > 0 FROM pg_replication_slots WHERE slot_name = $1 AND confirmed_flush_lsn >= $2::pg_lsn", slot, mark.String())
+		})
+		lsn, lsnErr := pgclient.Value[pgclient.LSN](ctx, m.from,
+			"SELECT coalesce(pg_replication_origin_progress('pg_' || oid, true), '0/0') FROM pg_subscription WHERE subslotname = $1", slot)
+		return uint64(lsn), cmp.Or(err, lsnErr)
+	})
+	if err != nil && ctx.Err() == nil && (!last.running || last.failures > first.failures) {
+		return errors.New("no rollback, because " + last.problem())
+	}
+	return err
 }

@@ -202,7 +202,11 @@ func (m *Migration) Status(ctx context.Context) (s Status, err error) {
 	if back, err := findLink(ctx, m.from, reverse); err != nil {
 		return s, err
 	} else if back != nil {
-		s.Phase = "reversed"
+		w, err := findWorker(ctx, m.from, back.Slot)
+		if err != nil {
+			return s, err
+		}
+		s.Phase, s.Error = "reversed", w.problem()
 		s.LagMs, err = pgclient.Value[int64](ctx, m.to, "SELECT 1000 * lag_seconds FROM helios.replication_slots WHERE slot_name = $1", back.Slot)
 		return s, err
 	}

@@ -45,7 +45,7 @@ func (m *Migration) streaming(ctx context.Context) (*applier.State, error) {
 			return nil, fmt.Errorf("table %s is newer than the migration: create it in Helios, run ALTER PUBLICATION %s ADD TABLE %[1]s in PostgreSQL, "+
 				"and then ALTER SUBSCRIPTION %[3]s REFRESH PUBLICATION in Helios", name, state.Slot, forward)
 		}
-		if _, _, err := (applier.TableCopy{From: m.from, To: m.to, Table: name, Rules: &state.Rules}).Sides(ctx); err != nil {
+		if err := checkColumns(ctx, m.from, m.to, name); err != nil {
 			return nil, err
 		}
 	}

@@ -64,20 +64,79 @@ func sameTables(t *testing.T, a, b string, tables ...string) {
 	}
 }
 
-// TestMigration moves a database in under load and back, and then kills a pipeline from it (S36).
-func TestMigration(t *testing.T) {
-	t.Parallel()
-	from, c := postgres.Start(t), start(t, "HELIOS_SHARDS=2")
-	pg, conn := loadSource(t, from), connect(t, c.url)
-	step := func(line string, wantCode int, want ...string) {
+// migrateSteps returns a function that runs a step of helios migrate, and checks and returns its output.
+func migrateSteps(t *testing.T, from, to string) func(line string, wantCode int, want ...string) string {
+	return func(line string, wantCode int, want ...string) string {
 		t.Helper()
-		out, errs, code := command(t, append(strings.Fields("migrate "+line), "--from", from, "--url", c.url)...)
+		out, errs, code := command(t, append(strings.Fields("migrate "+line), "--from", from, "--url", to)...)
 		for _, text := range want {
 			if code != wantCode || !strings.Contains(out+errs, text) {
 				t.Fatalf("migrate %s: exit code %d, want %d and %q:\n%s%s", line, code, wantCode, text, out, errs)
 			}
 		}
+		return out + errs
 	}
+}
+
+// TestMigrationWithSchemaChanges follows the hints of each refusal, on the way in and on the way back.
+func TestMigrationWithSchemaChanges(t *testing.T) {
+	t.Parallel()
+	from, c := postgres.Start(t, "log_statement=all", "log_min_duration_statement=0", "log_transaction_sample_rate=1"), start(t, "HELIOS_SHARDS=1")
+	pg, conn, step := connect(t, from), connect(t, c.url), migrateSteps(t, from, c.url)
+	follow := func(line, want string, side *pgx.Conn) {
+		t.Helper()
+		_, hint, _ := strings.Cut(step(line, 1, want), "run there: ")
+		mustExec(t, side, hint)
+	}
+	awaitStatus := func(want string) {
+		t.Helper()
+		eventually(t, time.Minute, want, func() (bool, string) { out := step("status", 0); return strings.Contains(out, want), out })
+	}
+	mustExec(t, pg, `CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1);
+		CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('ok'); CREATE DOMAIN code AS varchar(3) NOT NULL;
+		CREATE TABLE kinds (id serial PRIMARY KEY, a citext, b mood[], c code, d numeric(5), e timestamptz(3), f char(2)[][], g interval day to second(1), h bit(3))`)
+	step("start", 0, "streaming")
+	mustExec(t, pg, "ALTER TABLE t ADD z int NOT NULL DEFAULT 7; INSERT INTO t VALUES (2, 2)")
+	const hint = "ALTER TABLE public.t ADD COLUMN z integer DEFAULT 7 NOT NULL"
+	awaitStatus(hint)
+	step("verify", 1, hint)
+	step("cutover", 1, hint)
+	mustExec(t, conn, "ALTER TABLE t ADD z bigint DEFAULT 8")
+	follow("cutover", "has type bigint", conn)
+	follow("cutover", "allows NULL", conn)
+	step("cutover", 1, "row (1) of public.t is changed in Helios")
+	mustExec(t, pg, `UPDATE t SET z = z; ALTER TABLE t ADD seen timestamptz DEFAULT now(), ADD tags text[] NOT NULL DEFAULT '{it''s,b}';
+		ALTER TABLE t ALTER tags DROP DEFAULT`)
+	follow("cutover", "SET DEFAULT now()", conn)
+	follow("cutover", "DROP DEFAULT", conn)
+	mustExec(t, pg, "ALTER TABLE t ADD twice int GENERATED ALWAYS AS (2 * v) STORED")
+	follow("cutover", "STORED", conn)
+	step("cutover --reverse-url "+inDatabase(c.url, "absent"), 1, "PostgreSQL cannot subscribe")
+	if out := step("cutover --reverse", 0, "Helios has every commit"); strings.Contains(out, "kinds") {
+		t.Errorf("cutover compared an unaltered table:\n%s", out)
+	}
+	if log := value[string](t, pg, "SELECT pg_read_file('../log')"); strings.Contains(log, "CREATE SUBSCRIPTION") {
+		t.Error("PostgreSQL has logged the statement with the password")
+	}
+	step("verify", 1, "reversed")
+
+	mustExec(t, pg, "ALTER TABLE t ADD CONSTRAINT small CHECK (v < 9)")
+	mustExec(t, conn, "UPDATE t SET v = 9")
+	awaitStatus("see PostgreSQL's log")
+	step("rollback", 1, "no rollback, because PostgreSQL's apply worker", "pg_stat_subscription_stats")
+	mustExec(t, pg, "ALTER TABLE t DROP CONSTRAINT small")
+	eventually(t, time.Minute, "the update", func() (bool, string) { return value[int](t, pg, "SELECT min(v) FROM t") == 9, "" })
+	mustExec(t, conn, "ALTER TABLE t ADD y int NOT NULL DEFAULT 3; CREATE TABLE late (id int)")
+	follow("rollback", "ADD COLUMN y integer DEFAULT 3 NOT NULL", pg)
+	step("rollback", 0, "table public.late of Helios", "comparing the rows of public.t", "PostgreSQL has every commit")
+}
+
+// TestMigration moves a database in under load and back, and then kills a pipeline from it (S36).
+func TestMigration(t *testing.T) {
+	t.Parallel()
+	from, c := postgres.Start(t), start(t, "HELIOS_SHARDS=2")
+	pg, conn := loadSource(t, from), connect(t, c.url)
+	step := migrateSteps(t, from, c.url)
 	mustExec(t, pg, "CREATE TABLE shapes (id int PRIMARY KEY, p polygon); CREATE RULE quiet AS ON DELETE TO docs DO ALSO NOTHING")
 	step("check", 3, "polygon", "CREATE RULE", "ALTER TABLE public.pgbench_history REPLICA IDENTITY FULL")
 	step("start --skip-unsupported", 3, "nothing was changed")
