@@ -395,7 +395,10 @@ func TestPruneBesideBackup(t *testing.T) {
 
 func TestLargeTransactionIsArchivedInParts(t *testing.T) {
 	w := newWorld(t, nil, smallTable)
-	w.archive("UPDATE t SET v = repeat(v, 3000)")
+	w.archive()
+	// Between two runs, so that an ordinary segment holds it: the last one of a run has a deadline.
+	w.exec("heliosdb", "UPDATE t SET v = repeat(v, 3000)")
+	w.archive()
 	if parts := w.objects("parts/*"); len(parts) != 1 {
 		t.Fatalf("got parts %v, want one", parts)
 	}
