@@ -77,6 +77,7 @@ func TestConvertStandalone(t *testing.T) {
 	spawn(t, "server", "--ha-mode", "observer", "--data", filepath.Join(dir, "o"), "--node-id", "o", "--ha-bind", addr(0))
 	t.Setenv("HELIOS_CLUSTER_SECRET", "a-secret-of-this-test-and-long-enough")
 	primary := node("a", 2, "--ha-mode", "primary", "--convert-standalone")
+	command(t, primary[:len(primary)-1]...) // waits for the observer, and warns if that takes long
 	oneError(t, "--convert-standalone", primary[:len(primary)-1]...)
 	if _, errs, _ := command(t, primary...); !strings.Contains(errs, "prepared transactions") {
 		t.Fatalf("a conversion with a prepared transaction says: %s", errs)
