@@ -150,7 +150,7 @@ var layers = map[string]layer{
 		"conflict", "internal/history", "internal/tablecodec", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types",
 	}},
 	"internal/branch": {8, []string{
-		"conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql/builtin", "sql/catalog", "types",
+		"conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql", "sql/builtin", "sql/catalog", "types",
 	}},
 	"internal/regionsync": {8, []string{
 		"auth", "conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
