@@ -462,3 +462,19 @@ func TestPromotionBesideWriters(t *testing.T) {
 	g.want(trunkQuery, "b")
 	g.wantEqual("early", "late")
 }
+
+// TestEmptyRegionStaysInItsGroup has an empty region learn of another through add_region alone.
+func TestEmptyRegionStaysInItsGroup(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, true)
+	alone := func(c *regionConfig) { c.Peers = nil }
+	a, b := g.start("a", 0, 0, alone), g.start("b", 0, 0, alone)
+	a.step()
+	b.step()
+	wantCode(t, b.conn, "CALL helios.add_region('misnamed', '"+a.endpoint+"')", "22023")
+	b.step()
+	wantText(t, b.conn, trunkQuery, "b")
+	mustExec(t, b.conn, "CALL helios.add_region('a', '"+a.endpoint+"')")
+	g.settle()
+	g.want(trunkQuery, "b")
+}

@@ -177,7 +177,7 @@ func (a *Agent) Step(ctx context.Context) error {
 		return err
 	}
 	complete, refusal := a.configuredPeers(self)
-	next, peer, err := decide(self, a.peers.responding(self.Self.ID), complete)
+	next, peer, err := decide(self, a.relevantPeers(self), complete)
 	switch next {
 	case actWait:
 		err = cmp.Or(err, a.capture(ctx))
@@ -197,6 +197,20 @@ func (a *Agent) Step(ctx context.Context) error {
 		err = a.applyLog(ctx, self, peer)
 	}
 	return cmp.Or(a.repair(ctx, err), refusal)
+}
+
+// relevantPeers returns the responding regions that decide may act on. An empty region leaves its group
+// only for one that Options.Peers lead to or that has admitted it, so it never joins a region that it is adding.
+func (a *Agent) relevantPeers(self status) []status {
+	groups := []string{self.Group.ID}
+	for _, p := range a.peers.all() {
+		if slices.Contains(a.o.Peers, p.address) {
+			groups = append(groups, p.status.Group.ID)
+		}
+	}
+	return slices.DeleteFunc(a.peers.responding(self.Self.ID), func(p status) bool {
+		return self.Group.ID != "" && !slices.Contains(groups, p.Group.ID) && p.Group.member(self.Self.ID).ID == ""
+	})
 }
 
 // configuredPeers reports whether all of Options.Peers respond, and why one cannot be a peer.
