@@ -478,3 +478,20 @@ func TestEmptyRegionStaysInItsGroup(t *testing.T) {
 	g.settle()
 	g.want(trunkQuery, "b")
 }
+
+// TestRegionsIgnoreOutputSettings requires exact values where the database's defaults round or reformat them.
+// The regtype column makes the session format the whole row.
+func TestRegionsIgnoreOutputSettings(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, false)
+	a := g.start("a", 0, 0)
+	mustExec(t, a.conn, "ALTER DATABASE heliosdb SET extra_float_digits = -10; ALTER DATABASE heliosdb SET bytea_output = escape")
+	mustExec(t, a.conn, "CREATE TABLE t (id bytea PRIMARY KEY, x float8, n int, kind regtype DEFAULT 'text'); INSERT INTO t VALUES ('a', pi(), 0)")
+	b := g.start("b", 0, 0)
+	g.settle()
+	g.want("SELECT count(*) FROM t WHERE x = pi()", "1")
+	mustExec(t, b.conn, "UPDATE t SET n = 1")
+	g.settle()
+	g.want("SELECT sum(n) FROM t WHERE x = pi()", "1")
+	g.want("SELECT count(*) FROM helios.verify_regions() WHERE result <> 'equal'", "0")
+}

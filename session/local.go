@@ -30,6 +30,7 @@ func (h *Host) OpenLocal(ctx context.Context, database types.OID, user, applicat
 	conn := &pgwire.ConnInfo{User: user, Database: catalog.Address(database)}
 	for name, value := range map[string]string{
 		"application_name": application, "search_path": "public", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres", "TimeZone": "UTC",
+		"extra_float_digits": "1", "bytea_output": "hex", // RawDataRow gets text in the formats of the session
 		"enable_seqscan":    "off", // its lookups by key must not depend on statistics
 		"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0",
 		"default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
