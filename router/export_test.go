@@ -25,6 +25,19 @@ func (r *Router) Victimize() int {
 	return len(running)
 }
 
+// SnapshotLacksShard reports whether an idle session's transaction took its snapshot without a shard.
+func (r *Router) SnapshotLacksShard(pid uint32) bool {
+	shards := len(serving(r.o.Map()))
+	r.snapshots.mu.Lock()
+	defer r.snapshots.mu.Unlock()
+	for t := range r.snapshots.open {
+		if t.o.Info.PID == pid {
+			return t.covered != nil && len(t.covered) < shards
+		}
+	}
+	return false
+}
+
 // SetExclusive sets Options.Exclusive.
 func (r *Router) SetExclusive(f func(context.Context, string, func(context.Context) error) error) {
 	r.o.Exclusive = f

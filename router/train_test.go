@@ -201,6 +201,24 @@ func TestTrainAmidDefinitions(t *testing.T) {
 	}
 }
 
+// beginOnAllShards runs the first query of a REPEATABLE READ transaction whose snapshot covers every
+// shard. On a busy machine a shard can answer too late, and later statements may then get 40001 (T7).
+func (c *client) beginOnAllShards(query string) string {
+	c.t.Helper()
+	for range 10 {
+		out := c.run("BEGIN ISOLATION LEVEL REPEATABLE READ; " + query)
+		if strings.Contains(out, "ERROR") {
+			c.t.Error(out)
+		}
+		if !c.r.SnapshotLacksShard(c.pid) {
+			return out
+		}
+		c.run("ROLLBACK")
+	}
+	c.t.Error("ten snapshots in a row lack a shard")
+	return ""
+}
+
 // TestCellsFollowRows: a trained table gets rows of another kind while clients insert and search.
 // Its cells are split where they crowd, all others stay, and searches find as much meanwhile.
 func TestCellsFollowRows(t *testing.T) {
@@ -254,7 +272,7 @@ func TestCellsFollowRows(t *testing.T) {
 	tend()
 	trained := table().Placement
 	before := w.connect(r) // sees the table as it is now
-	before.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM t")
+	before.beginOnAllShards("SELECT count(*) FROM t")
 
 	var wg sync.WaitGroup
 	var stop atomic.Bool
@@ -271,7 +289,7 @@ func TestCellsFollowRows(t *testing.T) {
 	var samples recallSamples
 	search := func(c *client, rng *rand.Rand) {
 		query := "SELECT id FROM t ORDER BY e <-> '" + vector(rng, rng.IntN(2*groups)) + "' LIMIT 10"
-		near := c.run("BEGIN ISOLATION LEVEL REPEATABLE READ; " + query)
+		near := c.beginOnAllShards(query)
 		truth := c.run("SET LOCAL helios.vector_exact = on; " + query + "; COMMIT")
 		rows, found := 0, 0
 		for id := range strings.Lines(truth) {
