@@ -464,8 +464,7 @@ func TestThroughStandby(t *testing.T) {
 		t.Errorf("a view made through the standby shows %d rows there", n)
 	}
 
-	mustExec(t, standby, "CREATE ROLE reader LOGIN PASSWORD 'r'")
-	mustExec(t, standby, "GRANT SELECT ON t TO reader")
+	mustExec(t, standby, "CREATE ROLE reader LOGIN PASSWORD 'r'; GRANT SELECT ON t TO reader") // one commit, so both arrive together
 	var reader *pgx.Conn
 	eventually(t, "the role arrives", func() (err error) {
 		reader, err = pgx.Connect(ctx, fmt.Sprintf("postgres://reader:r@%s/heliosdb", p.nodes["s1b"].sqlAddr))
