@@ -117,10 +117,9 @@ func TestS20RegionsConverge(t *testing.T) {
 	if sample.Long() {
 		seeds = 120
 	}
-	strategies := []string{"conflict = 'last_write_wins'", "conflict = 'branch_wins'", "conflict = 'merge'", "resolve = 'v = least(earlier.v, later.v)'"}
 	for i := range seeds {
 		seed := 4*sample.Number(t) + i
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulateRegions(t, "helios."+strategies[seed%4], seed) })
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulateRegions(t, "helios."+regionStrategies[seed%4], seed) })
 	}
 }
 
