@@ -33,7 +33,7 @@ func (s *Shard) load() error {
 
 // loadLocked is load with mu held.
 func (s *Shard) loadLocked() error {
-	s.mu.applied = s.store().Applied().LSN
+	defer s.applied.Store(uint64(s.store().Applied().LSN))
 	s.clock.SetCeiling(hlc.At(s.store().Visible().Millis()+ceilingAhead, 0))
 	s.clock.Observe(s.store().Visible())
 	s.mu.recent.reset(s.store().Visible())
@@ -320,7 +320,7 @@ func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, err
 
 // noteApplied lets go who waited for the record that ends at an LSN; mu is held.
 func (s *Shard) noteApplied(end wal.LSN) {
-	s.mu.applied = end
+	s.applied.Store(uint64(end))
 	for len(s.mu.inflight) > 0 && s.mu.inflight[0].end <= end {
 		s.mu.inflight = s.mu.inflight[1:]
 	}

@@ -129,8 +129,9 @@ func (t *Tx) commitAsOwner(ctx context.Context, o *commitOrder) error {
 	if !seeded("T10 a commit is above its prepares") {
 		t.e.clock.Observe(o.above)
 	}
+	rows := t.tx.Batch(false) // sorts the writes, which must not happen under the log latch
 	ts, err := t.log(ctx, wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
-		return t.decide(ts, o, *t.tx.Batch(false))
+		return t.decide(ts, o, *rows)
 	})
 	if err == nil {
 		t.c.committed(ts)

@@ -292,7 +292,8 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 	} else {
 		p.Batch = t.Batch(true).Encode()
 	}
-	if err := fits(p.Encode()); err != nil {
+	payload := p.Encode()
+	if err := fits(payload); err != nil {
 		return 0, err
 	}
 	return s.logRecord(ctx, wal.TypePrepare, p.TxID, func(hlc.Timestamp) ([]byte, error) {
@@ -317,7 +318,7 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 			return nil, err
 		}
 		s.mu.prepared[gid] = newPrepared(t.ID)
-		return p.Encode(), nil
+		return payload, nil
 	})
 }
 

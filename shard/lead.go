@@ -212,7 +212,7 @@ func (s *Shard) SetClosed(closed hlc.Timestamp, sent wal.LSN, horizon hlc.Timest
 		return
 	}
 	s.mu.horizon = max(s.mu.horizon, horizon)
-	if s.mu.applied < sent {
+	if s.Applied() < sent {
 		return
 	}
 	s.mu.closed = max(s.mu.closed, closed)

@@ -215,7 +215,7 @@ func TestSealOfLostCaller(t *testing.T) {
 	limit, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	if err := s.waitFor(limit, func() (bool, error) {
-		return s.mu.units.state[sealed[0]].State == record.UnitOwned && s.mu.applied == s.log.End(), nil
+		return s.mu.units.state[sealed[0]].State == record.UnitOwned && s.Applied() == s.log.End(), nil
 	}); err != nil {
 		t.Errorf("the seal stands: %v", err)
 	}

@@ -57,6 +57,7 @@ type Shard struct {
 	losses    atomic.Pointer[session.Lost] // what lossy promotions took from the history
 	breaks    atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
 	committed atomic.Uint64                // LSN: what is below may be applied
+	applied   atomic.Uint64                // LSN: written under mu, but read without it, so that a busy shard renews its lease
 	advanced  chan struct{}                // wakes the applier
 	collector collector
 	ctx       context.Context
@@ -81,8 +82,7 @@ type Shard struct {
 		sync.Mutex
 		leading   bool
 		term      uint32
-		permitted uint32 // the term in which this node may lead, 0 for none
-		applied   wal.LSN
+		permitted uint32        // the term in which this node may lead, 0 for none
 		moved     chan struct{} // closed at the next apply or change of role; nil if nobody waits
 		inflight  []flight      // appended and not yet applied, in log order
 		pending   map[wal.LSN]func(error)
@@ -346,11 +346,7 @@ func (s *Shard) WaitVisible(ctx context.Context, ts hlc.Timestamp) error {
 }
 
 // Applied is the LSN below which every record is applied.
-func (s *Shard) Applied() wal.LSN {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.applied
-}
+func (s *Shard) Applied() wal.LSN { return wal.LSN(s.applied.Load()) }
 
 // Visible is the greatest timestamp of what is applied.
 func (s *Shard) Visible() hlc.Timestamp { return s.store().Visible() }
@@ -437,7 +433,7 @@ func (s *Shard) waitFor(ctx context.Context, cond func() (bool, error)) error {
 
 // waitApplied returns when every record below end is applied.
 func (s *Shard) waitApplied(ctx context.Context, end wal.LSN) error {
-	return s.waitFor(ctx, func() (bool, error) { return s.mu.applied >= end, nil })
+	return s.waitFor(ctx, func() (bool, error) { return s.Applied() >= end, nil })
 }
 
 // errNotPrimary is what a statement gets that needs the primary; a router looks for the
