@@ -7,60 +7,17 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/blevesearch/snowballstem"
-	"github.com/blevesearch/snowballstem/arabic"
-	"github.com/blevesearch/snowballstem/danish"
-	"github.com/blevesearch/snowballstem/dutch"
-	"github.com/blevesearch/snowballstem/english"
-	"github.com/blevesearch/snowballstem/finnish"
-	"github.com/blevesearch/snowballstem/french"
-	"github.com/blevesearch/snowballstem/german"
-	"github.com/blevesearch/snowballstem/hungarian"
-	"github.com/blevesearch/snowballstem/irish"
-	"github.com/blevesearch/snowballstem/italian"
-	"github.com/blevesearch/snowballstem/norwegian"
-	"github.com/blevesearch/snowballstem/portuguese"
-	"github.com/blevesearch/snowballstem/romanian"
-	"github.com/blevesearch/snowballstem/russian"
-	"github.com/blevesearch/snowballstem/spanish"
-	"github.com/blevesearch/snowballstem/swedish"
-	"github.com/blevesearch/snowballstem/tamil"
-	"github.com/blevesearch/snowballstem/turkish"
-
 	"github.com/heliosdb/helios/types"
 )
 
 //go:embed data/*.stop data/unaccent.rules
 var data embed.FS
 
-// stemmers are the Snowball languages. Stored tsvectors and indexes depend on their output, so
-// a new version of one is a change of format.
-var stemmers = map[string]func(*snowballstem.Env) bool{
-	"arabic":     arabic.Stem,
-	"danish":     danish.Stem,
-	"dutch":      dutch.Stem,
-	"english":    english.Stem,
-	"finnish":    finnish.Stem,
-	"french":     french.Stem,
-	"german":     german.Stem,
-	"hungarian":  hungarian.Stem,
-	"irish":      irish.Stem,
-	"italian":    italian.Stem,
-	"norwegian":  norwegian.Stem,
-	"portuguese": portuguese.Stem,
-	"romanian":   romanian.Stem,
-	"russian":    russian.Stem,
-	"spanish":    spanish.Stem,
-	"swedish":    swedish.Stem,
-	"tamil":      tamil.Stem,
-	"turkish":    turkish.Stem,
-}
-
 // Dictionary normalizes words: it folds case, drops stop words and stems.
 type Dictionary struct {
 	types.TSObject
-	stem func(*snowballstem.Env) bool // nil for simple
-	stop map[string]bool
+	stemmer *stemmer // nil for simple
+	stop    map[string]bool
 }
 
 // Options returns the dictionary's options as pg_ts_dict shows them.
@@ -81,18 +38,13 @@ const stemmedBytesMax = 1000
 // Lexize returns the lexeme of a word, or "" for a stop word.
 func (d *Dictionary) Lexize(word string) string {
 	lower := strings.ToLower(word)
-	if d.stem == nil || len(word) > stemmedBytesMax {
+	if d.stemmer == nil || len(word) > stemmedBytesMax {
 		return lower
 	}
 	if d.stop[lower] {
 		return ""
 	}
-	if d.Name == "russian_stem" { // a step that the library's version of the algorithm lacks
-		lower = strings.ReplaceAll(lower, "ё", "е")
-	}
-	env := snowballstem.NewEnv(lower)
-	d.stem(env)
-	return cmp.Or(env.Current(), lower)
+	return cmp.Or(d.stemmer.stem(lower), lower)
 }
 
 // Config is a text search configuration: a dictionary for each type of token.
@@ -105,9 +57,12 @@ var configs = sync.OnceValue(func() []*Config {
 	var out []*Config
 	byName := map[string]*Dictionary{}
 	for i, object := range types.TSObjects(types.RegconfigOID) {
-		d := &Dictionary{TSObject: types.TSObjects(types.RegdictionaryOID)[i], stem: stemmers[object.Name]}
-		if d.stem == nil && object.Name != "simple" {
+		if object.Name == "nepali" { // data lacks its stop words
 			continue
+		}
+		d := &Dictionary{TSObject: types.TSObjects(types.RegdictionaryOID)[i]}
+		if object.Name != "simple" {
+			d.stemmer = &stemmer{language: object.Name}
 		}
 		if list, err := data.ReadFile("data/" + object.Name + ".stop"); err == nil {
 			d.stop = map[string]bool{}
@@ -117,7 +72,7 @@ var configs = sync.OnceValue(func() []*Config {
 		}
 		byName[object.Name] = d
 		c := &Config{TSObject: object, ascii: d, words: d, other: byName["simple"]}
-		if object.Name == "russian" {
+		if object.Name == "russian" || object.Name == "hindi" {
 			c.ascii = byName["english"]
 		}
 		out = append(out, c)
@@ -200,8 +155,9 @@ const positionsMax = 255
 
 // Vector returns the tsvector of texts. No phrase matches across two of them.
 func (c *Config) Vector(ctx context.Context, texts ...string) (types.Value, error) {
-	var lexemes []types.Lexeme
-	numbers, base := map[string]int{}, 0
+	const usualLexemes = 48
+	lexemes := make([]types.Lexeme, 0, usualLexemes)
+	numbers, base := make(map[string]int, usualLexemes), 0
 	for _, text := range texts {
 		words, gap := 0, 0
 		err := c.analyze(ctx, text, func(_ Token, lexeme string, position int) {
