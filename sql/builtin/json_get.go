@@ -241,16 +241,21 @@ func jsonHas(test func(has func(types.Value) bool, keys types.Value) bool) evalF
 
 func jsonContains(swap bool) evalFunc {
 	return func(_ *Context, a []types.Value) (types.Value, error) {
-		x, err := parseJSON(a[0])
-		if err != nil {
-			return types.Null, err
-		}
-		y, err := parseJSON(a[1])
-		if err != nil {
-			return types.Null, err
-		}
+		outer, inner := jsonText(a[0]), jsonText(a[1])
 		if swap {
-			x, y = y, x
+			outer, inner = inner, outer
+		}
+		if strings.HasPrefix(outer, "{") && strings.HasPrefix(inner, "{") {
+			contains, err := objectContains(outer, inner)
+			return types.Bool(contains), err
+		}
+		x, err := types.ParseJSON(outer)
+		if err != nil {
+			return types.Null, err
+		}
+		y, err := types.ParseJSON(inner)
+		if err != nil {
+			return types.Null, err
 		}
 		scalar := y.Kind != types.JSONArray && y.Kind != types.JSONObject
 		if x.Kind == types.JSONArray && scalar { // an array contains a bare scalar, at the top only
