@@ -331,14 +331,17 @@ func appendTSVectorBinary(dst []byte, v TSVector) []byte {
 
 func parseTSVectorBinary(b []byte) (Value, error) {
 	r := wireReader{rest: string(b)}
-	var lexemes []Lexeme
-	for n := r.uint(4); n > 0 && !r.failed; n-- {
-		l := Lexeme{Word: r.cstring()}
+	const reservedMax = 1024 // the count is not checked yet
+	n := r.uint(4)
+	lexemes := make([]Lexeme, 0, min(n, reservedMax))
+	positions := make([]TSPosition, 0, 2*cap(lexemes))
+	for ; n > 0 && !r.failed; n-- {
+		word, first := r.cstring(), len(positions)
 		for k := r.uint(2); k > 0 && !r.failed; k-- {
 			p := r.uint(2)
-			l.Positions = append(l.Positions, NewTSPosition(p&MaxTSPosition, p>>14))
+			positions = append(positions, NewTSPosition(p&MaxTSPosition, p>>14))
 		}
-		lexemes = append(lexemes, l)
+		lexemes = append(lexemes, Lexeme{word, slices.Clip(positions[first:])})
 	}
 	if !r.done() {
 		return Null, errBinary("tsvector")

@@ -79,6 +79,9 @@ func (r *Reader) Accept() {
 	}
 }
 
+// openCost is about how many postings can be read in the time that opening an iterator takes.
+const openCost = 64
+
 // Close releases the reader's iterators and memory.
 func (r *Reader) Close() error {
 	err := r.env.Grow(-r.held)
@@ -86,6 +89,9 @@ func (r *Reader) Close() error {
 		err = cmp.Or(it.Close(), err)
 	}
 	for _, c := range r.terms {
+		if r.best != nil && c.list == nil { // a shortlist needs all terms in memory, the rare ones too
+			c.read += openCost
+		}
 		r.view.Snapshot.Scanned(c.prefix, c.read)
 	}
 	r.iterators, r.terms, r.held = nil, nil, 0

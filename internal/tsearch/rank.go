@@ -163,7 +163,7 @@ func newCovers(q *Query, v vector) *covers {
 		lexeme  int
 		operand *types.TSQuery
 	}
-	var matches []match
+	matches := make([]match, 0, 16) // on the stack
 	for _, operand := range q.operands {
 		v.each(operand, func(lexeme int, positions types.TSPositions) {
 			for i := range positions.Len() {
@@ -176,6 +176,7 @@ func newCovers(q *Query, v vector) *covers {
 	order := func(a, b match) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.lexeme, b.lexeme)) }
 	slices.SortFunc(matches, order)
 	c := &covers{root: q.Root, hits: make(excerpt, len(matches))}
+	c.words, c.starts = make([]types.TSPosition, 0, len(matches)), make([]int, 0, len(matches)+1)
 	for i, m := range matches {
 		if c.hits[i] = (hit{m.operand, m.at.Position()}); i == 0 || order(matches[i-1], m) != 0 {
 			c.words, c.starts = append(c.words, m.at), append(c.starts, i)
