@@ -344,6 +344,22 @@ func TestRestoreOneTable(t *testing.T) {
 	}
 }
 
+// TestRestoreKeepsSearchAndTriggers restores rows from a snapshot and from the archived change stream.
+// Both must reach the inverted index, and neither may fire a trigger again.
+func TestRestoreKeepsSearchAndTriggers(t *testing.T) {
+	w := newWorld(t, nil, `CREATE EXTENSION hstore; CREATE EXTENSION citext; CREATE TYPE origin AS (file text, page int);
+		CREATE TABLE doc (id citext PRIMARY KEY, body text, fired int DEFAULT 0, at origin DEFAULT '(f,1)', tags hstore DEFAULT 'a=>1',
+			words tsvector GENERATED ALWAYS AS (to_tsvector('english', body)) STORED);
+		CREATE INDEX ON doc USING gin (words);
+		CREATE FUNCTION fire() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.fired := NEW.fired + 1; RETURN NEW; END';
+		CREATE TRIGGER fire BEFORE INSERT OR UPDATE ON doc FOR EACH ROW EXECUTE FUNCTION fire();
+		INSERT INTO doc VALUES ('A', 'kettles'), ('B', 'ovens'), ('C', 'kettle')`)
+	w.archive("UPDATE doc SET body = 'hot kettle' WHERE id = 'b'", "DELETE FROM doc WHERE id = 'c'", "INSERT INTO doc VALUES ('D', 'kettle')")
+	w.must(w.restoreAs("copy", 0))
+	w.want("copy", `INSERT INTO doc VALUES ('E', 'kettle'); SET enable_seqscan = off;
+		SELECT string_agg(concat(id, fired), ' ' ORDER BY id) FROM doc WHERE words @@ 'kettl' AND tags ? 'a' AND (at).page = 1`, "A1 B2 D1 E1")
+}
+
 func TestOnlySuperusers(t *testing.T) {
 	w := newWorld(t, nil, smallTable+"; CREATE ROLE clerk LOGIN CREATEDB PASSWORD 'clerk'")
 	w.backup()

@@ -6,6 +6,9 @@ WITH space AS (
 )
 SELECT concat_ws(' ', 'schema', nspname, obj_description(oid, 'pg_namespace')) FROM space
 UNION ALL
+SELECT concat_ws(' ', 'trigger', name, tgname, tgtype, tgenabled, proname, prosecdef)
+FROM rel JOIN pg_trigger ON tgrelid = rel.oid JOIN pg_proc p ON p.oid = tgfoid WHERE NOT tgisinternal
+UNION ALL
 SELECT concat_ws(' ', 'relation', name, relkind, relpersistence, relispopulated, obj_description(oid, 'pg_class'),
   ARRAY(SELECT o FROM unnest(reloptions) o WHERE o !~ '^(helios|toast)\.|^oids=' ORDER BY 1))
 FROM rel

@@ -129,3 +129,15 @@ INSERT INTO a_member TABLE z_group;
 INSERT INTO m_member SELECT id, 1 FROM z_group;
 CREATE MATERIALIZED VIEW placed (k) WITH (helios.strategy = 'reference') AS WITH t AS (TABLE by_range) SELECT id FROM t ORDER BY id;
 CREATE MATERIALIZED VIEW placed_union WITH (helios.shard_key = 'id') AS SELECT id FROM by_range UNION SELECT id FROM by_zone;
+
+-- A restore must not fire the trigger again.
+CREATE TYPE page_ref AS (file text, page int);
+CREATE TABLE searched (id int PRIMARY KEY, body text, fired int DEFAULT 0, origin page_ref, meta jsonb,
+  words tsvector GENERATED ALWAYS AS (to_tsvector('english', body)) STORED);
+CREATE INDEX ON searched USING gin (words);
+CREATE INDEX ON searched USING gin (meta jsonb_path_ops) WHERE id > 1;
+CREATE FUNCTION count_firing() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER AS 'BEGIN NEW.fired := NEW.fired + 1; RETURN NEW; END';
+CREATE TRIGGER counted BEFORE INSERT ON searched FOR EACH ROW WHEN (NEW.id > 1) EXECUTE FUNCTION count_firing();
+CREATE TRIGGER resting BEFORE UPDATE OF body ON searched FOR EACH ROW EXECUTE FUNCTION count_firing();
+ALTER TABLE searched DISABLE TRIGGER resting;
+INSERT INTO searched (id, body, origin, meta) SELECT i, 'boiling kettles', ROW('a b', i)::page_ref, '{"a": 1}' FROM generate_series(1, 9) i;
