@@ -35,6 +35,7 @@ var layers = map[string]layer{
 	"mux":      {0, nil},
 
 	"internal/protocol":   {0, nil},
+	"internal/extsort":    {0, nil},
 	"internal/throttle":   {0, nil},
 	"internal/copystatus": {0, nil},
 
@@ -102,7 +103,7 @@ var layers = map[string]layer{
 		"internal/history", "internal/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/postings",
+		"internal/postings", "internal/extsort",
 		"internal/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",

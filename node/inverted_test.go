@@ -140,3 +140,35 @@ func TestFusionSearchesRunTogether(t *testing.T) {
 	})
 	awaitSelected(t, p.connect(shard.sqlAddr), "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE '%end' || 'less%'", "2")
 }
+
+// TestBulkLoadedIndexOnStandby builds an index through a router, after a build under the same OID was
+// rolled back. A standby then searches it from a function, and sees what a trigger has written.
+func TestBulkLoadedIndexOnStandby(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.start("s1a", first)
+	p.start("s1b")
+	conn := p.route()
+	mustExec(t, conn, `CREATE TABLE doc (id int PRIMARY KEY, body text, w tsvector); SET enable_seqscan = off;
+		CREATE TRIGGER w BEFORE INSERT ON doc FOR EACH ROW EXECUTE FUNCTION tsvector_update_trigger(w, 'pg_catalog.simple', body);
+		CREATE FUNCTION matches(q tsquery) RETURNS bigint STABLE LANGUAGE plpgsql SET enable_seqscan = off
+			AS 'BEGIN RETURN (SELECT count(*) FROM doc WHERE w @@ q); END'`)
+	mustExec(t, conn, "INSERT INTO doc SELECT n, repeat('long', 450) || ' a' || n % 7 FROM generate_series(1, 700) n")
+	log := p.nodes["s1a"].shard.Log()
+	for level, bulk := range map[string]bool{"READ COMMITTED": true, "REPEATABLE READ": false} {
+		mustExec(t, conn, "BEGIN ISOLATION LEVEL "+level+"; SELECT count(*) FROM doc")
+		before := log.End()
+		mustExec(t, conn, "CREATE INDEX ON doc USING gin ((w || 'orphan'))")
+		if logged := log.End() - before; (logged > 1<<20) != bulk {
+			t.Errorf("%s: %d bytes were logged before the commit", level, logged)
+		}
+		wantText(t, conn, "SELECT count(*) FROM doc WHERE (w || 'orphan') @@ 'orphan'", "700")
+		mustExec(t, conn, "ROLLBACK")
+	}
+	mustExec(t, conn, "CREATE INDEX ON doc USING gin (w)")
+	mustExec(t, conn, "INSERT INTO doc VALUES (0, 'a3')")
+	standby := p.connect(p.nodes["s1b"].sqlAddr)
+	awaitSelected(t, standby, "SELECT matches('a3')", "101")
+	wantText(t, standby, "SELECT id FROM doc WHERE w @@ 'a3' ORDER BY bm25(w, 'a3') DESC LIMIT 1", "0")
+	wantText(t, standby, "SELECT bm25_statistics(w, 'orphan')::text FROM doc", "{701,1401,0}")
+}

@@ -157,3 +157,7 @@ func (g *versionGate) serverOptions() []grpc.ServerOption {
 		}),
 	}
 }
+
+func (g *versionGate) bulkIndexes() bool {
+	return protocol.Version(g.cluster.Load()) >= protocol.BulkIndex
+}

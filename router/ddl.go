@@ -3,11 +3,13 @@ package router
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -156,12 +158,16 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 // onShards runs a text on every shard inside the transaction: on the lowest one first,
 // where the catalog's lock is, then on the others at the same time.
 func (d *definition) onShards(ctx context.Context, text string) error {
+	bulk := d.mayBulkLoad(ctx)
 	for i, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
 		w := d.s.newWork()
 		for _, id := range part {
 			statements := d.preamble(text)
 			if i == 0 { // its settings are made
 				statements = statements[len(statements)-1:]
+			}
+			if bulk {
+				statements = slices.Insert(statements, len(statements)-1, setLocal(session.BulkIndexSetting, "on"))
 			}
 			for _, st := range append(statements, lockTimeout(d.t.o.Info.LockTimeout())) {
 				w.add(id, st, nil, nil)
@@ -172,6 +178,17 @@ func (d *definition) onShards(ctx context.Context, text string) error {
 		}
 	}
 	return nil
+}
+
+// mayBulkLoad reports whether shards may log index entries ahead of the commit. A fixed snapshot
+// would not see them. A definition does not wait long for the control store to permit that.
+func (d *definition) mayBulkLoad(ctx context.Context) bool {
+	if d.t.Repeats() || !slices.ContainsFunc(d.change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillIndex }) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return requireProtocol(ctx, d.t.r, protocol.BulkIndex) == nil
 }
 
 // lock takes the catalog's lock on the lowest shard, and looks whether the catalog that the

@@ -206,3 +206,7 @@ type RowSink interface {
 	// has failed: nothing may be written then that Write has kept back.
 	Close(ctx context.Context) (rows int64, err error)
 }
+
+// BulkIndexSetting follows AskedSetting, and permits a shard to log the entries of the next
+// definition's new indexes before its transaction commits.
+const BulkIndexSetting = "helios.bulk_index"

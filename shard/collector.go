@@ -34,6 +34,9 @@ func (c *collector) round(s *Shard, exact bool) {
 	if err := releaseBranches(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("release dropped branches", "err", err)
 	}
+	if err := collectOrphans(s); err != nil && s.ctx.Err() == nil {
+		s.logger.Warn("drop the entries of an abandoned index", "err", err)
+	}
 	s.releaseLog()
 }
 

@@ -89,10 +89,12 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	return change.Tag, err
 }
 
-// askClient has the functions of a router's definition see the session of its client.
+// askClient has the functions of a router's definition see the session of its client, and takes
+// the router's permission to bulk load.
 func (t *Tx) askClient(functions *builtin.Context) error {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
+	t.defining.bulk, t.c.mu.bulk = t.c.mu.bulk, false
 	text := t.c.mu.asked
 	if t.c.mu.asked = ""; text == "" {
 		return nil
@@ -140,6 +142,11 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 	rows, err := change.Edit.Rows()
 	if err != nil || len(rows) == 0 && len(change.Fills) == 0 {
 		return err
+	}
+	if change.Edit.Catalog().NextOID() > before.NextOID() {
+		if err := dropOrphans(ctx, t.e.Shard, t.term, before); err != nil {
+			return t.lost(err, false)
+		}
 	}
 	for _, r := range rows {
 		key := append([]byte{tablecodec.CatalogTag}, r.Key...)
@@ -372,16 +379,7 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 			return err
 		}
 	}
-	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) error {
-		entries, err := tb.AppendEntries(nil, x, unit, row)
-		if err != nil && own { // see tablecodec.Table.EntriesOfCopy
-			return err
-		}
-		if err := cmp.Or(context.Cause(ctx), t.grow()); err != nil {
-			return err
-		}
-		return putEntries(t.tx, entries)
-	})
+	err = buildIndex(ctx, t, tb, x, x.OID >= before.NextOID() && mayBulkLoad(t))
 	if err == nil && x.Unique {
 		err = t.checkUnique(ctx, tb, x)
 	}

@@ -47,6 +47,8 @@ type EngineOptions struct {
 	// Alone tells that the shard is the whole cluster: clients may change the schema here
 	// and the shard owns every unit.
 	Alone bool
+	// BulkIndexes reports whether the cluster's protocol version permits bulk loads of indexes; nil: only if Alone.
+	BulkIndexes func() bool
 	// Views gives the rows of virtual relations that the node provides, or knows better; ok is
 	// false for others. Relations are their definitions.
 	Views     func(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error)
@@ -83,6 +85,7 @@ type conn struct {
 		next    message
 		older   bool   // and it is planned with an older catalog
 		asked   string // session.AskedSetting of the next definition, "" for none
+		bulk    bool   // session.BulkIndexSetting of the next definition
 		commit  *commitOrder
 		current map[types.OID]int64
 		last    types.OID
@@ -94,6 +97,7 @@ type conn struct {
 
 // message is what a router says ahead of one statement.
 type message struct {
+	bulk    bool // a definition may bulk load its indexes
 	at      hlc.Timestamp
 	fixed   bool               // the transaction's snapshot: whoever has written above it comes first
 	pinned  bool               // a complete one: nothing above it concerns a reader
@@ -417,7 +421,7 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	switch {
 	case session.IsToken(name):
 		return true, e.takeToken(ctx, info, name, value)
-	case name != "helios.ctx" && name != "helios.commit" && name != session.AskedSetting:
+	case name != "helios.ctx" && name != "helios.commit" && name != session.AskedSetting && name != session.BulkIndexSetting:
 		return false, nil
 	}
 	if !e.trusted(info) {
@@ -432,7 +436,12 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	case session.AskedSetting:
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.mu.asked = value
+		c.mu.asked, c.mu.bulk = value, false
+		return true, nil
+	case session.BulkIndexSetting:
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.mu.bulk = value == "on"
 		return true, nil
 	}
 	o, err := parseCommitOrder(value)

@@ -64,7 +64,7 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	defer it.Close()
 	for n := 0; it.Next(); n++ {
 		key := slices.Clone(it.Row().Key)
-		if n == fillPartRows {
+		if n == fillPartRows || n > 0 && t.tx.Bytes() >= bulkRecordBytes {
 			return key, nil
 		}
 		if free, err := fill(ctx, key); err != nil || !free {

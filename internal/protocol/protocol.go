@@ -34,9 +34,11 @@ const (
 	Migration Version = 6
 	// Replication adds subscriptions, branches and regions.
 	Replication Version = 7
+	// BulkIndex adds index entries that are logged before their definition commits.
+	BulkIndex Version = 8
 
 	// Newest is the highest version that this build supports.
-	Newest = Replication
+	Newest = BulkIndex
 )
 
 // Key is where the control store keeps the Cluster.

@@ -151,6 +151,9 @@ func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
 	return r, ok
 }
 
+// NextOID returns the number that the next new object gets.
+func (c *Catalog) NextOID() types.OID { return c.nextOID }
+
 // Dropped tells whether a number was a relation's and is no more. One that a transaction
 // under way has made is above all numbers of the catalog.
 func (c *Catalog) Dropped(oid types.OID) bool {

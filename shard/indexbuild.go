@@ -1,0 +1,210 @@
+package shard
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"strconv"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/extsort"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/wal"
+)
+
+// An index that is built under its table's lock has its entries sorted first. Those of a large new
+// index are then bulk loaded: logged in small records of their own, before the transaction ends.
+// No other transaction reads them, because only this one's catalog has the index. If it does not
+// commit, they are orphans under an OID that will be given again. See docs/internals/storage.md.
+
+const (
+	sortRunBytes = 32 << 20
+	// bulkRecordBytes is the size of a record of a bulk load. Commits and heartbeats wait for at most one.
+	bulkRecordBytes = 1 << 20
+)
+
+// bulkLock is held while a record that loads or drops uncommitted entries is in flight, which can
+// outlast a cancelled transaction.
+const bulkLock = "bulk index"
+
+// buildIndex writes the entries of all rows. With bulk it may do so outside the transaction.
+func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk bool) (err error) {
+	s := t.e.Shard
+	sorter := extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes)), func() (extsort.File, error) { return createSortFile(s) })
+	defer func() { err = cmp.Or(err, sorter.Close()) }()
+	var entries []tablecodec.Entry
+	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) (err error) {
+		if entries, err = tb.AppendEntries(entries[:0], x, unit, row); err != nil && own { // see tablecodec.Table.EntriesOfCopy
+			return err
+		}
+		if !own { // copiedPostings needs one commit time for all entries of a row that is still arriving
+			return cmp.Or(context.Cause(ctx), t.grow(), putEntries(t.tx, entries))
+		}
+		for _, e := range entries {
+			if err := sorter.Add(e.Key, e.Value); err != nil {
+				return err
+			}
+		}
+		return context.Cause(ctx)
+	})
+	if err != nil {
+		return err
+	}
+	if size := min(bulkRecordBytes, s.opts.TxSpillBytes); bulk && sorter.Bytes() > size {
+		return bulkLoad(ctx, t, sorter, int(size))
+	}
+	const checkEvery = 1024
+	written := 0
+	return sorter.Each(func(key, value []byte) error {
+		if written++; written%checkEvery == 1 {
+			if err := cmp.Or(context.Cause(ctx), t.grow()); err != nil {
+				return err
+			}
+		}
+		return t.tx.Put(key, bytes.Clone(value))
+	})
+}
+
+// mayBulkLoad reports whether the current definition may bulk load its indexes: later statements of
+// the transaction must take new snapshots, and every node that could take over must drop orphans.
+func mayBulkLoad(t *Tx) bool {
+	if t.o.Info.Login == RouterRole { // only the router knows the isolation level
+		return t.defining.bulk
+	}
+	return t.o.Isolation != session.RepeatableRead && (t.e.o.Alone || t.e.o.BulkIndexes != nil && t.e.o.BulkIndexes())
+}
+
+func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes int) error {
+	var b storage.Batch
+	flush := func() error {
+		if err := cmp.Or(context.Cause(ctx), t.e.space.take(int64(b.Size()))); err != nil {
+			return err
+		}
+		return t.lost(logBulk(ctx, t.e.Shard, t.term, wal.TypeIngest, &b), false)
+	}
+	err := sorted.Each(func(key, value []byte) error {
+		if b.Size()+len(key)+len(value) > recordBytes {
+			if err := flush(); err != nil {
+				return err
+			}
+			b = storage.Batch{}
+			b.Grow(1, int64(recordBytes))
+		}
+		b.Put(key, value)
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return flush()
+}
+
+// logBulk logs a batch for a caller that took the catalog's lock in a term, and waits until it is applied.
+func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storage.Batch) error {
+	id := txn.ID(s.txids.Add(1))
+	if err := s.locks.Acquire(ctx, id, bulkLock, txn.Update, txn.Block, 0); err != nil {
+		return err
+	}
+	_, err := s.logHolding(ctx, typ, 0, func(hlc.Timestamp) ([]byte, error) {
+		if s.mu.term != term {
+			return nil, errLostLocks()
+		}
+		return b.Encode(), nil
+	}, func() { s.locks.Release(id) })
+	return harmless(ctx, err)
+}
+
+// firstOrphan returns the prefix of the first stored index whose OID a catalog has not given yet, or nil.
+func firstOrphan(s *Shard, cat *catalog.Catalog) ([]byte, error) {
+	lo := tablecodec.IndexPrefix(cat.NextOID())
+	it := s.ExportUnits(lo, tablecodec.PrefixEnd(lo[:1]))
+	defer it.Close()
+	if it.Next() {
+		return bytes.Clone(it.Version().Key[:len(lo)]), nil
+	}
+	if errors.Is(it.Err(), storage.ErrTooOld) { // the horizon advanced while the iterator was opened
+		return firstOrphan(s, cat)
+	}
+	return nil, it.Err()
+}
+
+// dropOrphans removes what bulk loads have left that were rolled back or interrupted. The caller
+// took the catalog's lock in a term, and cat includes its own definitions.
+func dropOrphans(ctx context.Context, s *Shard, term uint32, cat *catalog.Catalog) error {
+	id := txn.ID(s.txids.Add(1))
+	if err := s.locks.Acquire(ctx, id, bulkLock, txn.Update, txn.Block, 0); err != nil {
+		return err
+	}
+	s.locks.Release(id)
+	for {
+		prefix, err := firstOrphan(s, cat)
+		if prefix == nil {
+			return err
+		}
+		if newest := s.Catalog(); newest.NextOID() > cat.NextOID() { // a joining shard receives it without the lock
+			cat = newest
+			continue
+		}
+		var b storage.Batch
+		b.DeleteRange(prefix, tablecodec.PrefixEnd(prefix))
+		if err := logBulk(ctx, s, term, wal.TypeDrop, &b); err != nil {
+			return err
+		}
+	}
+}
+
+// collectOrphans frees the space of orphans on a primary, unless a definition is under way.
+func collectOrphans(s *Shard) error {
+	term, leading := s.Leading()
+	if !leading || s.Catalog() == nil {
+		return nil
+	}
+	if prefix, err := firstOrphan(s, s.Catalog()); prefix == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, errandsLimit)
+	defer cancel()
+	id := txn.ID(s.txids.Add(1))
+	defer s.locks.Release(id)
+	if err := s.locks.Acquire(ctx, id, string(catalogMark), txn.Update, txn.Skip, 0); err != nil {
+		return taken(err)
+	}
+	return dropOrphans(ctx, s, term, s.Catalog())
+}
+
+// sortFile is a temporary file that respects the floor of free space. Close removes it.
+type sortFile struct {
+	vfs.File
+	s    *Shard
+	path string
+}
+
+func createSortFile(s *Shard) (extsort.File, error) {
+	fs := s.opts.FS
+	path := fs.PathJoin(s.opts.Dir, spillDir, strconv.FormatUint(s.txids.Add(1), 10))
+	if err := fs.MkdirAll(fs.PathDir(path), 0o700); err != nil {
+		return nil, err
+	}
+	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	return sortFile{f, s, path}, nil
+}
+
+func (f sortFile) Write(p []byte) (int, error) {
+	if err := f.s.Room(int64(len(p))); err != nil {
+		return 0, err
+	}
+	return f.File.Write(p)
+}
+
+func (f sortFile) Close() error { return errors.Join(f.File.Close(), f.s.opts.FS.Remove(f.path)) }
