@@ -176,11 +176,14 @@ func indexedTable(name, columns string, divisor int, row func(*rand.Rand) string
 		}); err != nil {
 			return err
 		}
-		statements := []string{"SET maintenance_work_mem = '1GB'"}
 		for _, index := range indexes {
-			statements = append(statements, "CREATE INDEX ON "+name+" USING "+index)
+			create, began := "CREATE INDEX ON "+name+" USING "+index, time.Now()
+			if err := execute(ctx, s.url, "SET maintenance_work_mem = '1GB'", create); err != nil {
+				return err
+			}
+			fmt.Fprintf(os.Stderr, "%s: %s took %.1f s\n", s.name, create, time.Since(began).Seconds())
 		}
-		if err := execute(ctx, s.url, append(statements, "ANALYZE "+name, "CHECKPOINT")...); err != nil {
+		if err := execute(ctx, s.url, "ANALYZE "+name, "CHECKPOINT"); err != nil {
 			return err
 		}
 		if !strings.HasPrefix(s.name, "router") {
