@@ -41,3 +41,18 @@ func TestPostingsOfCopiedRows(t *testing.T) {
 		})
 	}
 }
+
+// TestIntersectionsInMemory repeats searches until their lists are cached, over keys that begin alike
+// to several degrees.
+func TestIntersectionsInMemory(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	a := s.session()
+	a.run("CREATE TABLE t (id text PRIMARY KEY, tags int[]); CREATE INDEX ON t USING gin (tags); SET enable_seqscan = off")
+	a.run("INSERT INTO t SELECT p || n, ARRAY[n % 2, 10 + n % 3, 20 + n % 5] FROM generate_series(1, 900) n, unnest('{a,bb,common}'::text[]) p")
+	for range 4 {
+		for tags, want := range map[string]string{"{0,11}": "450", "{12,24}": "180", "{1,10,22}": "90", "{0,1}": "0", "{1,1}": "1350"} {
+			a.expect("SELECT count(*) FROM t WHERE tags @> '"+tags+"'", want)
+		}
+	}
+}

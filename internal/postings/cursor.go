@@ -73,28 +73,30 @@ func (c *termCursor) at(row []byte) bool {
 type intersection struct {
 	cursors []cursor
 	row     []byte
-	lists   []*termCursor // those of cursors that are in memory, the shortest first
 }
 
-func newIntersection(cursors []cursor) *intersection {
-	c := &intersection{cursors: cursors}
+// newIntersection pairs the two shortest lists that are in memory, if there are two.
+func newIntersection(cursors []cursor) cursor {
+	var lists []*termCursor
 	for _, each := range cursors {
 		if term, ok := each.(*termCursor); ok && term.list != nil {
-			c.lists = append(c.lists, term)
+			lists = append(lists, term)
 		}
 	}
-	slices.SortFunc(c.lists, func(a, b *termCursor) int { return a.list.Len() - b.list.Len() })
-	return c
+	if len(lists) < 2 {
+		return &intersection{cursors: cursors}
+	}
+	slices.SortFunc(lists, func(a, b *termCursor) int { return a.list.Len() - b.list.Len() })
+	pair := &listPair{short: lists[0], long: lists[1]}
+	if len(cursors) == 2 {
+		return pair
+	}
+	cursors = slices.DeleteFunc(cursors, func(c cursor) bool { return c == pair.short || c == pair.long })
+	return &intersection{cursors: slices.Insert(cursors, 0, cursor(pair))}
 }
 
 func (c *intersection) seek(target []byte) []byte {
 	c.row = append(c.row[:0], target...)
-	if len(c.lists) > 1 {
-		a, b := c.lists[0], c.lists[1]
-		i, j := a.list.SkipDisjoint(a.list.Search(a.next, target), b.list, b.next)
-		a.moveTo(i)
-		b.moveTo(j)
-	}
 	for i, agreed := 0, 0; agreed < len(c.cursors); i = (i + 1) % len(c.cursors) {
 		row := c.cursors[i].seek(c.row)
 		if row == nil {
