@@ -107,8 +107,7 @@ func (c *collection) step(ctx context.Context) (err error) {
 // sweepKey adds the deletions of one key's garbage to b.
 func (c *collection) sweepKey(it *pebble.Iterator, prefix []byte, b *pebble.Batch) error {
 	w := sweep{overlays: c.store.overlays.Load()}
-	there := it.Valid() && samePrefix(it.Key(), prefix) // the previous sweep stopped at this key
-	for ok := there || it.SeekGE(prefix); ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
+	for ok := it.SeekGE(prefix); ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
 		doomed, err := w.next(it, c.horizon)
 		if err == nil {
 			err = c.remove(b, doomed...)
