@@ -33,11 +33,14 @@ func (e *estimator) chooseAccess(n Node) Node {
 // tables.
 const fewProbes = 64
 
+// allProbes looks partners up for any number of left rows: enable_hashjoin is off.
+const allProbes = math.MaxInt32
+
 // probes is up to how many left rows it costs less to look partners up than to read the
 // whole right side.
 func (e *estimator) probes(n *Join, probe Node) int {
 	if e.avoid.HashJoin {
-		return math.MaxInt32
+		return allProbes
 	}
 	known := false
 	EachNode(n.Right, func(x Node) bool {

@@ -29,9 +29,12 @@ func (d *distributor) join(n *Join) part {
 			return p.with(&c)
 		}
 	}
+	if n.Probe != nil && n.Probes == allProbes && len(n.Keys) > 1 && r.remote() {
+		return d.probeEach(n, l)
+	}
 	c.Left, c.Right = d.pull(l), d.pull(r)
 	if g := d.partners(n, r); g != nil {
-		c.Probe, c.Probes = g, partnersMost
+		c.Probe, c.Probes = g, max(partnersMost, n.Probes)
 	}
 	return part{node: d.subPlans(&c), site: router}
 }

@@ -276,6 +276,9 @@ func (r *region) travel(j *joined) float64 {
 // mostProbes bounds the left rows for which partners are looked up through an index.
 const mostProbes = 10_000
 
+// costAvoided makes any order with index lookups win while enable_hashjoin is off.
+const costAvoided = 1e10
+
 // join estimates the join of two sets.
 func (r *region) join(a, b *joined) *joined {
 	out := &joined{set: a.set | b.set, left: a, right: b, place: r.meet(a, b)}
@@ -299,7 +302,10 @@ func (r *region) join(a, b *joined) *joined {
 	if apart {
 		out.cost += r.travel(a) + r.travel(b)
 	}
-	if probes && a.rows <= mostProbes {
+	if r.o.avoid.HashJoin {
+		out.cost += costAvoided
+	}
+	if probes && (a.rows <= mostProbes || r.o.avoid.HashJoin) {
 		cost := a.cost + a.rows*costSeek + pairs*(costFetch+costRow)
 		if apart {
 			cost += r.travel(a) + costAsk + pairs*costTravel

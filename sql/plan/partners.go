@@ -35,3 +35,13 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 	}
 	return g
 }
+
+// probeEach looks up the partners of each left row, for many rows in one request. With a key of
+// several columns, partners would have the shards try every combination of their values.
+func (d *distributor) probeEach(n *Join, left part) part {
+	c := &Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(n.Probe, true), Cond: n.Cond, Columns: n.Columns}
+	for _, k := range n.Keys {
+		c.Args = append(c.Args, k.Left)
+	}
+	return part{node: d.subPlans(c), site: router}
+}
