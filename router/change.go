@@ -70,9 +70,7 @@ func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes [
 		return nil, err
 	}
 	w := s.newLocking()
-	for i := range changes {
-		c.addOld(w, i)
-	}
+	c.addOld(w)
 	if err := w.run(ctx, false); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), rel, err)
 	}
@@ -131,25 +129,23 @@ func (c *changing) cellsOf(p placed) cellChoice {
 	return cellChoice{c.t.rel.OID: {p.unit.N}}
 }
 
-// addOld adds what happens at the old row's place.
-func (c *changing) addOld(w *work, i int) {
-	x := c.changes[i]
-	st := c.deletion(x.Old)
-	if x.New != nil && !c.moves[i] {
-		st = c.updating(x)
+// addRow adds the statement for one change.
+func (c *changing) addRow(w *work, id cluster.ShardID, i int) {
+	var st remote.Statement
+	if c.inPlace(i) {
+		st = c.updating(c.changes[i])
+	} else {
+		st = c.deletion(c.changes[i].Old)
 	}
-	w.copies = w.copies || len(c.old[i].shards) > 1
-	for j, id := range c.old[i].shards {
-		var done func(answer) error
-		if j == 0 {
-			done = func(a answer) error {
-				n, _ := affected(a.tag)
-				c.done[i] = n > 0
-				return nil
-			}
+	var done func(answer) error
+	if id == c.old[i].shards[0] {
+		done = func(a answer) error {
+			n, _ := affected(a.tag)
+			c.done[i] = n > 0
+			return nil
 		}
-		w.add(id, st, c.cellsOf(c.old[i]), done)
 	}
+	w.add(id, st, c.cellsOf(c.old[i]), done)
 }
 
 func (c *changing) deletion(row types.Row) remote.Statement {

@@ -1,5 +1,7 @@
 package router
 
+import "slices"
+
 // passed are the settings that shards need to compute as the router would, to wait as long
 // for locks, and to plan as the client asks.
 var passed = [...]string{
@@ -12,10 +14,25 @@ var passed = [...]string{
 // settings are the values of passed; "" is one that is not known.
 type settings [len(passed)]string
 
+// byKey returns settings under which a join probes an index for each row, in the rows' order.
+func (s settings) byKey() settings {
+	for i, name := range passed {
+		switch name {
+		case "enable_hashjoin":
+			s[i] = "off"
+		case "enable_indexscan", "enable_nestloop":
+			s[i] = "on"
+		}
+	}
+	return s
+}
+
 // settings are the session's, read anew when one has changed.
 func (t *Tx) settings() settings {
 	if t.o.Info == nil {
-		return settings{"UTC"}
+		own := settings{"UTC"}
+		own[slices.Index(passed[:], "enable_hashjoin")] = "on" // byKey may have left it off
+		return own
 	}
 	now := t.o.Info.Settings()
 	if known := t.s.passed.Load(); known != nil && known.of == now {

@@ -25,6 +25,7 @@ type work struct {
 	reads  bool    // it only reads
 	copies bool    // it writes or locks rows that several shards have
 	inTurn bool    // one shard after the other, in their order
+	byKey  bool    // its joins look rows up by an index, whatever the statistics say
 	recall float64 // that nearest-neighbour searches aim at on shards; 0: helios.recall_target
 }
 
@@ -213,7 +214,11 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 		x.orders[i].recall = w.recall
 		x.orders[i].part = w.reads && w.s.q != nil && w.s.partOn(l)
 	}
-	rows, lead, err := l.send(ctx, w.s.settings, len(w.s.t.savepoints), x.orders)
+	set := w.s.settings
+	if w.byKey {
+		set = set.byKey()
+	}
+	rows, lead, err := l.send(ctx, set, len(w.s.t.savepoints), x.orders)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,128 @@
+package router
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// setMin is the number of changes from which one statement over arrays costs a shard less than one
+// statement for each.
+const setMin = 16
+
+// addOld adds what happens at the places of the old rows. Each shard gets its changes in their
+// order, on which unique indexes depend, and consecutive ones of one kind as a single statement.
+func (c *changing) addOld(w *work) {
+	byShard := map[cluster.ShardID][]int{}
+	for i, p := range c.old {
+		w.copies = w.copies || len(p.shards) > 1
+		for _, id := range p.shards {
+			byShard[id] = append(byShard[id], i)
+		}
+	}
+	for id, rest := range byShard {
+		for len(rest) > 0 {
+			n := c.setLength(rest)
+			if n >= setMin {
+				c.addSet(w, id, rest[:n])
+			} else {
+				for _, i := range rest[:n] {
+					c.addRow(w, id, i)
+				}
+			}
+			rest = rest[n:]
+		}
+	}
+}
+
+// inPlace reports whether a change is an UPDATE at the old row's place, and not a DELETE.
+func (c *changing) inPlace(i int) bool { return c.changes[i].New != nil && !c.moves[i] }
+
+// setLength returns how many of the first changes one statement can make, at least 1.
+func (c *changing) setLength(changes []int) int {
+	first, rel := changes[0], c.t.rel
+	if len(changes) < setMin || !c.fitsArrays(c.inPlace(first)) {
+		return 1
+	}
+	for n, i := range changes {
+		nullKey := slices.ContainsFunc(rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return c.changes[i].Old[k.Column-1].IsNull() })
+		otherCell := rel.Placement.Strategy == catalog.Vector && c.old[i].unit != c.old[first].unit
+		if nullKey || otherCell || c.inPlace(i) != c.inPlace(first) {
+			return max(n, 1)
+		}
+	}
+	return len(changes)
+}
+
+// fitsArrays reports whether unnest returns the values of the key, and those that an update sets,
+// as they are. It flattens arrays and spreads composite values.
+func (c *changing) fitsArrays(update bool) bool {
+	unfit := func(attr int) bool {
+		oid := c.t.rel.Columns[attr].Type.OID
+		return types.ArrayOf(oid) == 0 || types.IsArray(oid) || types.IsComposite(oid)
+	}
+	if update && slices.ContainsFunc(c.set, unfit) {
+		return false
+	}
+	return !slices.ContainsFunc(c.t.rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return unfit(int(k.Column) - 1) })
+}
+
+// addSet adds one statement for several changes.
+func (c *changing) addSet(w *work, id cluster.ShardID, changes []int) {
+	at := c.old[changes[0]]
+	w.byKey = true
+	w.add(id, c.setStatement(changes), c.cellsOf(at), func(a answer) error {
+		if id != at.shards[0] { // of several copies the first counts
+			return nil
+		}
+		for _, row := range a.rows {
+			n, err := strconv.Atoi(string(row[0]))
+			if err != nil || n < 1 || n > len(changes) {
+				return types.Errorf("08P01", "shard %d reported change %q of %d", id, row[0], len(changes))
+			}
+			c.done[changes[n-1]] = true
+		}
+		return nil
+	})
+}
+
+// setStatement joins the table with one array for each column. The statement returns the positions,
+// from 1, of the changes that found their row.
+func (c *changing) setStatement(changes []int) remote.Statement {
+	st := remote.Statement{Result: remote.Text}
+	var arrays, names, keys, set []string
+	send := func(attr int, from []placed) (ref string) {
+		oid, values := c.t.rel.Columns[attr].Type.OID, make([]types.Value, len(changes))
+		for n, i := range changes {
+			values[n] = from[i].row[attr]
+		}
+		st.Params = append(st.Params, param(types.T(types.ArrayOf(oid)), types.NewArray(oid, values)))
+		n := strconv.Itoa(len(st.Params))
+		arrays, names = append(arrays, "pg_catalog.unnest($"+n+")"), append(names, "c"+n)
+		return "v.c" + n
+	}
+	for _, k := range c.t.rel.PrimaryKey.Keys {
+		keys = append(keys, column(c.t.rel.Columns[k.Column-1].Name)+" = "+send(int(k.Column)-1, c.old))
+	}
+	head := "DELETE FROM " + c.t.name + " AS t USING"
+	if c.inPlace(changes[0]) {
+		for _, attr := range c.set {
+			value := "DEFAULT"
+			if c.t.rel.Columns[attr].Generated == 0 {
+				value = send(attr, c.fresh)
+			}
+			set = append(set, sql.QuoteIdent(c.t.rel.Columns[attr].Name)+" = "+value)
+		}
+		head = "UPDATE " + c.t.name + " AS t SET " + strings.Join(set, ", ") + " FROM"
+	}
+	st.SQL = fmt.Sprintf("%s ROWS FROM (%s) WITH ORDINALITY v (%s, n) WHERE %s RETURNING v.n",
+		head, strings.Join(arrays, ", "), strings.Join(names, ", "), strings.Join(keys, " AND "))
+	return st
+}
