@@ -40,7 +40,7 @@ type receiver struct {
 }
 
 func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*receiver, error) {
-	conn, err := a.Source.Replicate(ctx)
+	conn, err := coalescing(a.Source).Replicate(ctx)
 	if err != nil {
 		return nil, err
 	}
