@@ -257,6 +257,9 @@ func (env *Env) KeyValue(e plan.Expr) (types.Value, error) {
 	if c, ok := e.(*plan.Const); ok {
 		return c.Value, nil
 	}
+	if o, ok := e.(*plan.Outer); ok {
+		return env.frame[o.Index], nil
+	}
 	n := e.(*plan.Param).N
 	if n > len(env.Params) {
 		return types.Null, types.Errorf("42P02", "there is no parameter $%d", n)

@@ -143,6 +143,9 @@ func (j *joiner) look(ctx context.Context, left []types.Row) (Rows, error) {
 	if g, ok := j.n.Probe.(*plan.Gather); ok {
 		return j.partners(ctx, left, g)
 	}
+	if rows := j.byPrimaryKey(left); rows != nil {
+		return rows, nil
+	}
 	return j.repeat(sliceRows(left), j.n.Probe, j.left), nil
 }
 

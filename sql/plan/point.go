@@ -28,6 +28,10 @@ func findPoint(q *Query) *Point {
 	return pointOf(q.Root)
 }
 
+// PointProbe returns how a join finds a left row's partner by its primary key, or nil if its Probe
+// needs operators. The key reads the Probe's frame.
+func PointProbe(n *Join) *Point { return pointOf(n.Probe) }
+
 func pointOf(root Node) *Point {
 	project, projected := root.(*Project)
 	if projected {
@@ -132,7 +136,7 @@ func wholeKey(s *Scan) []Expr {
 		}
 		column := s.Rel.Columns[a.Index.Keys[i].Column-1].Type.OID
 		switch e := k.Values[0].(type) {
-		case *Const, *Param:
+		case *Const, *Param, *Outer:
 			if !sameKey(column, e.Type().OID) {
 				return nil
 			}
