@@ -107,7 +107,7 @@ func layOut(fn *Func, n int, how Notation) *candidate {
 		return nil
 	case fn.Variadic && n >= len(fn.Args):
 		return expand(fn, n)
-	case (!fn.Variadic || fn.Routine != nil) && n >= required && n < len(fn.Args):
+	case n >= required && n < len(fn.Args):
 		return &candidate{fn: fn, params: fn.Args[:n], defaults: fn.Defaults[n-required:]}
 	}
 	return nil
