@@ -214,6 +214,26 @@ func TestOpenRefuses(t *testing.T) {
 	w.fails(open(w.dir, Options{Key: testKey}), "has format 2")
 }
 
+// TestSecretsAreNotShown searches the errors of malformed URLs and the decrypted manifest.
+func TestSecretsAreNotShown(t *testing.T) {
+	for _, url := range []string{"postgres://u:SECRET/x@127.0.0.1/d", "postgres://u:a@SECRET%zz@127.0.0.1/d", "password = SECRET port=x", "postgres://127.0.0.1/d?password=SECRET&sslmode=x"} {
+		if _, err := newServer(url, "test", Reporter{}); err == nil || strings.Contains(err.Error(), "SECRET") {
+			t.Errorf("%s: got error %v, want one without the password", url, err)
+		}
+	}
+	w := newWorld(t, testKey, smallTable)
+	w.backup()
+	config, err := pgx.ParseConfig(w.url)
+	w.must(err)
+	manifest, err := w.r.read(t.Context(), w.objects(snapshotFolder + "/*")[0])
+	w.must(err)
+	settings, err := os.ReadFile(filepath.Join(w.dir, configName))
+	w.must(err)
+	if text := append(manifest, settings...); bytes.Contains(text, testKey) || bytes.Contains(text, []byte(config.Password)) {
+		t.Errorf("the repository shows a secret: %s", text)
+	}
+}
+
 func TestFullDestination(t *testing.T) {
 	w := newWorld(t, nil, smallTable)
 	for _, folder := range []string{packFolder, indexFolder, snapshotFolder} {

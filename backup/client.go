@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -24,8 +25,8 @@ type server struct {
 
 func newServer(url, application string, r Reporter) (*server, error) {
 	config, err := pgx.ParseConfig(url)
-	if err != nil {
-		return nil, fmt.Errorf("the URL must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE: %w", err)
+	if err != nil { // which quotes the text, and cannot always find the password in it
+		return nil, errors.New("the URL must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE, with valid options and readable certificate files")
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = 10 * time.Second

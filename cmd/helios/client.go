@@ -36,8 +36,8 @@ func (c *client) connect(ctx context.Context, onNotice func(string)) (*pgx.Conn,
 		return nil, errNoServer
 	}
 	config, err := pgx.ParseConfig(c.url)
-	if err != nil {
-		return nil, fmt.Errorf("--url must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE: %w", err)
+	if err != nil { // which quotes the text, and cannot always find the password in it
+		return nil, errors.New("--url must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE, with valid options and readable certificate files")
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = 10 * time.Second

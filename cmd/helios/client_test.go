@@ -20,6 +20,7 @@ func TestReport(t *testing.T) {
 		{[]string{"status"}, refused, "helios: standby <a> is behind (Wait.) [55000]\n"},
 		{[]string{"status", "--json"}, refused, `{"message":"standby <a> is behind","hint":"Wait.","sqlstate":"55000"}` + "\n"},
 		{[]string{"status", "--json"}, nil, `{"message":"no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL"}` + "\n"},
+		{[]string{"status", "--url", "password = SECRET port=x"}, nil, "helios: --url must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE, with valid options and readable certificate files\n"},
 		{[]string{"status"}, nil, "helios: no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL\n"},
 	} {
 		t.Setenv("HELIOS_URL", "")
