@@ -41,6 +41,7 @@ type DemoOptions struct {
 	Shards       int
 	Empty        bool // load no words
 	LogLevel     string
+	Features     string // enabled feature flags, separated by commas; "" for all
 	Out          io.Writer
 
 	MaxConnections int // of SQL clients, at the router and at each node; 0: their defaults
@@ -80,6 +81,9 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	d := &demo{o: o, world: sharedWorld(2*o.Shards + 1), dir: o.DataDir, failed: make(chan error, 1)}
 	d.world.Logger, d.world.SegmentBytes = log, 8<<20
 	d.world.versions = &versionGate{supported: protocol.Newest, release: o.Version}
+	if d.world.features, err = o.enabledFeatures(); err != nil {
+		return err
+	}
 	memlimit.LimitHeap(int64(2*o.Shards) * (d.world.CacheBytes + memTableBytes))
 	if d.dir == "" {
 		if d.dir, err = os.MkdirTemp("", "helios-demo-"); err != nil {

@@ -35,3 +35,15 @@ func checkMapFeatures(enabled feature.Set, m *cluster.Map) error {
 	}
 	return nil
 }
+
+// enabledFeatures refuses a list without the features that the demo's shape needs.
+func (o DemoOptions) enabledFeatures() (feature.Set, error) {
+	enabled, err := feature.Parse(o.Features)
+	if err != nil {
+		return enabled, fmt.Errorf("--features: %w", err)
+	}
+	if err := enabled.Require(feature.Standbys, "the standby of each demo shard"); err != nil || o.Shards <= 1 {
+		return enabled, err
+	}
+	return enabled, enabled.Require(feature.Sharding, fmt.Sprint("--shards ", o.Shards))
+}

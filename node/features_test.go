@@ -22,6 +22,10 @@ func TestDisabledFeatures(t *testing.T) {
 	common := Common{Features: "none", LogLevel: "error"}
 	refused(Server(t.Context(), ServerOptions{Common: common, Mode: "standby"}), feature.Standbys)
 	refused(Server(t.Context(), ServerOptions{Common: common, Mode: "primary", Shard: 2}), feature.Sharding)
+	demo := DemoOptions{Listen: "127.0.0.1:0", Shards: 2, LogLevel: "error", Features: "none"}
+	refused(Demo(t.Context(), demo), feature.Standbys)
+	demo.Features = "ha-tier1"
+	refused(Demo(t.Context(), demo), feature.Sharding)
 	file := filepath.Join(t.TempDir(), "cluster.yaml")
 	if err := os.WriteFile(file, []byte(`{cluster: c, features: [ha-tier1], observers: ["127.0.0.1:1"], shards: [
   {id: 1, nodes: [{id: a, sql: "127.0.0.1:3", native: "127.0.0.1:4"}]},

@@ -37,6 +37,7 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password of user helios; created with a random password if missing")
 	f.IntVar(&o.Shards, "shards", 3, "number of shards of a new cluster")
 	memoryFlag(f)
+	featuresFlag(f, &o.Features)
 	connectionsFlag(f, &o.MaxConnections, "1000")
 	f.BoolVar(&o.Empty, "empty", false, "do not load the sample data")
 	f.StringVar(&o.LogLevel, "log-level", "warn", "minimum log level: debug, info, warn or error")

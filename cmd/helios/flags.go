@@ -17,7 +17,7 @@ func commonFlags(f *pflag.FlagSet, o *node.Common) {
 	f.StringVar(&o.RulesFile, "hba-file", "", "client authentication rules in pg_hba.conf format (default hba.conf in the data directory, else password authentication for all)")
 	f.StringSliceVar(&o.HTTPAllow, "http-allow", nil, "networks, such as 10.0.0.0/8, that may read /metrics and /nodes without a client certificate")
 	f.IntVar(&o.MaxProtocol, "max-protocol", 0, "highest cluster protocol version to announce; holds the cluster at that version so that an upgrade can be rolled back (default the newest)")
-	f.StringVar(&o.Features, "features", "", "comma-separated feature flags to enable, or none; \"helios version --features\" lists them (default all)")
+	featuresFlag(f, &o.Features)
 	f.StringVar(&o.LogStatement, "log-statement", "", "statements to log: none, ddl, mod or all (default none)")
 	f.StringVar(&o.LogMinDuration, "log-min-duration-statement", "", "log statements that take at least this long, such as 250ms")
 	switchFlag(f, &o.LogLockWaits, "log-lock-waits", "log statements that wait for a lock for more than a second")
@@ -77,3 +77,7 @@ func (t *toggle) String() string {
 
 func (*toggle) Type() string     { return "bool" }
 func (*toggle) IsBoolFlag() bool { return true }
+
+func featuresFlag(f *pflag.FlagSet, list *string) {
+	f.StringVar(list, "features", "", "comma-separated feature flags to enable, or none; \"helios version --features\" lists them (default all)")
+}
