@@ -134,11 +134,11 @@ var layers = map[string]layer{
 	"internal/pgclient":   {3, []string{"sql", "sql/catalog"}},
 	"internal/tablediff":  {4, []string{"internal/pgclient", "sql"}},
 	"internal/schemacopy": {4, []string{"internal/conninfo", "internal/pgclient", "internal/portable", "sql", "sql/catalog"}},
-	"internal/applier":    {5, []string{"internal/history", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "types"}},
+	"internal/applier":    {5, []string{"internal/history", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "sql/exec", "types"}},
 	"logical":             {6, []string{"internal/applier", "internal/pgclient", "internal/schemacopy", "sql"}},
 
 	"internal/migrate":      {6, []string{"internal/applier", "internal/conninfo", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "sql/builtin"}},
-	"internal/subscription": {7, []string{"internal/applier", "internal/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "types"}},
+	"internal/subscription": {7, []string{"internal/applier", "internal/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
 	"internal/objstore": {0, nil},
 	"backup": {8, []string{

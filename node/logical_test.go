@@ -5,6 +5,7 @@ import (
 	"net"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -12,9 +13,9 @@ import (
 )
 
 // startPostgres returns a session of a new stock PostgreSQL.
-func startPostgres(t *testing.T) *pgx.Conn {
+func startPostgres(t *testing.T, settings ...string) *pgx.Conn {
 	t.Helper()
-	conn, err := pgx.Connect(t.Context(), postgres.Start(t))
+	conn, err := pgx.Connect(t.Context(), postgres.Start(t, settings...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -108,4 +109,51 @@ func TestLogicalSlots(t *testing.T) {
 			t.Errorf("pg_recvlogical: %v\n%s", err, out)
 		}
 	})
+}
+
+// kindsTable has columns whose binary formats differ in kind, and kindsRows fills it.
+const (
+	kindsTable = `CREATE TYPE mood AS ENUM ('ok'); CREATE TYPE pair AS (n int, m mood); CREATE DOMAIN code AS varchar(3); SET timezone = 'UTC';
+		CREATE TABLE kinds (id int PRIMARY KEY, x text, n numeric(9,3), f float8, at timestamptz, i interval, b bytea, j jsonb, a int[],
+			c char(3), bits bit(3), r int4range, ip inet, m mood, ms mood[], p pair, d code)`
+	kindsRows = `INSERT INTO kinds SELECT g, '', -1.5, 0.1::float8 + 0.2, now(), '-1 day 2 s', '\x005c', '{"é": [1]}', '{{1},{NULL}}',
+		'ab', '101', '[1,5)', '::1', 'ok', '{ok}', '(1,ok)', 'abc' FROM generate_series(1, 4) g`
+	kindsChanges = "UPDATE kinds SET n = NULL WHERE id < 3; UPDATE kinds SET id = 9 WHERE id = 3; DELETE FROM kinds WHERE id = 4"
+	kindsShown   = "SELECT string_agg(kinds::text, ' ' ORDER BY id) FROM kinds"
+)
+
+// TestSlotBehindProxy has PostgreSQL read binary values through a proxy. A failover then loses a
+// commit that PostgreSQL has applied, so the slot must be lost, and not continue on another history.
+func TestSlotBehindProxy(t *testing.T) {
+	t.Parallel()
+	pg, p := startPostgres(t), newPair(t)
+	p.start("s1a", first, alone)
+	p.start("s1b", alone)
+	p.published("s1a", "s1b")
+	conn, _ := p.proxied(20 * time.Second)
+	mustExec(t, pg, kindsTable)
+	mustExec(t, conn, kindsTable+"; CREATE PUBLICATION pub FOR ALL TABLES")
+	mustExec(t, pg, "CREATE SUBSCRIPTION sub CONNECTION $$"+conninfo(p.front.addr)+"$$ PUBLICATION pub WITH (binary, streaming)")
+	awaitText(t, pg, "SELECT srsubstate FROM pg_subscription_rel", "r")
+	mustExec(t, conn, kindsRows)
+	awaitText(t, pg, kindsShown, textOf(t, conn, kindsShown))
+	p.kill("s1b")
+	mustExec(t, conn, kindsChanges)
+	applied := textOf(t, conn, kindsShown)
+	awaitText(t, pg, kindsShown, applied)
+
+	p.kill("s1a")
+	if err := p.start("s1b", alone).failover(t.Context(), "s1b", true); err != nil {
+		t.Fatal(err)
+	}
+	conn = p.connect(p.front.addr)
+	mustExec(t, conn, "INSERT INTO kinds VALUES (100)")
+	awaitText(t, conn, "SELECT wal_status FROM pg_replication_slots WHERE slot_name = 'sub'", "lost")
+	awaitText(t, pg, "SELECT pg_read_file('../log') LIKE '%may have lost commits%'", "true")
+	wantText(t, pg, kindsShown, applied)
+	mustExec(t, pg, "DROP SUBSCRIPTION sub")
+
+	mustExec(t, conn, "SELECT pg_create_logical_replication_slot('again', 'test_decoding')")
+	mustExec(t, conn, "INSERT INTO kinds VALUES (101)")
+	wantText(t, conn, "SELECT count(*) FROM pg_logical_slot_get_changes('again', NULL, NULL)", "3")
 }

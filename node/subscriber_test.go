@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"github.com/heliosdb/helios/internal/test/postgres"
 )
 
@@ -136,4 +138,42 @@ func TestSubscriptionDefinitions(t *testing.T) {
 		wantCode(t, conn, text, codeOf(err))
 		wantText(t, conn, shown, textOf(t, pg, shown))
 	}
+}
+
+// TestSubscriptionBinaryAndStreaming interleaves transactions that PostgreSQL sends before they
+// end. One rolls back, and another undoes savepoints and outlasts a lost connection.
+func TestSubscriptionBinaryAndStreaming(t *testing.T) {
+	t.Parallel()
+	pg, p := startPostgres(t, "logical_decoding_work_mem=64kB", "log_replication_commands=on"), newPair(t)
+	conn := p.connect(p.alone())
+	long, err := pgx.ConnectConfig(t.Context(), pg.Config())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const tables = kindsTable + "; CREATE TABLE log (step int, filler text)"
+	mustExec(t, conn, tables)
+	mustExec(t, pg, tables+"; CREATE PUBLICATION pub FOR ALL TABLES")
+	mustExec(t, conn, "CREATE SUBSCRIPTION sub CONNECTION '"+pg.Config().ConnString()+"' PUBLICATION pub WITH (binary, streaming, copy_data = false)")
+	write := func(step int) string {
+		return fmt.Sprintf("; INSERT INTO log SELECT %d, repeat('x', 999) FROM generate_series(1, 400); ", step)
+	}
+	catchUp := func() { // with a commit, after which PostgreSQL has sent all that came before
+		t.Helper()
+		mustExec(t, pg, "INSERT INTO log VALUES (0)")
+		const steps = "SELECT string_agg(s::text, ' ' ORDER BY step) FROM (SELECT step, count(*) FROM log GROUP BY 1) s"
+		awaitText(t, conn, steps, textOf(t, pg, steps))
+		wantText(t, conn, kindsShown, textOf(t, pg, kindsShown))
+	}
+	mustExec(t, pg, kindsRows)
+	mustExec(t, long, "BEGIN"+write(1))
+	catchUp()
+	mustExec(t, pg, "SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots")
+	mustExec(t, long, "SAVEPOINT a; SAVEPOINT b"+write(2)+"RELEASE b; DELETE FROM kinds"+write(3))
+	mustExec(t, pg, "BEGIN"+write(4)+"COMMIT")
+	catchUp()
+	mustExec(t, long, "ROLLBACK TO a; "+kindsChanges+write(5)+"COMMIT; BEGIN"+write(6))
+	catchUp()
+	mustExec(t, long, "ROLLBACK")
+	catchUp()
+	awaitText(t, pg, "SELECT stream_txns > 0 AND pg_read_file('../log') LIKE '%binary ''true''%' FROM pg_stat_replication_slots", "true")
 }

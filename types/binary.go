@@ -349,7 +349,7 @@ func parseArrayBinary(t Type, elem OID, b []byte) (Value, error) {
 	if flags != 0 && flags != 1 {
 		return Null, Errorf("22P03", "invalid array flags")
 	}
-	if sent != elem && !r.fail {
+	if sent != elem && max(sent, elem) < firstAssignedOID && !r.fail {
 		return Null, Errorf("42804", "binary data has array element type %d (%s) instead of expected %d (%s)", sent, sent.Name(), elem, elem.Name())
 	}
 	a := &Array{Elem: elem}
@@ -416,3 +416,7 @@ func parseRecordBinary(b []byte) (Value, error) {
 	}
 	return RecordOf(fields, fieldTypes), nil
 }
+
+// firstAssignedOID is the least OID that may differ between servers. As in PostgreSQL, binary input
+// does not compare such OIDs.
+const firstAssignedOID = 10000

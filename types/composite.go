@@ -156,7 +156,6 @@ func scanRecordField(s string) (field string, n int) {
 // parseBinary checks the OIDs of fields only among PostgreSQL's own types, as PostgreSQL does: the
 // others differ from server to server.
 func (c *Composite) parseBinary(b []byte) (_ Value, err error) {
-	const firstAssignedOID = 10000
 	r := &binaryReader{b: b}
 	if n := r.int32(); r.fail {
 		return Null, errBinary("record")

@@ -15,6 +15,8 @@ import (
 
 	"github.com/heliosdb/helios/internal/pgclient"
 	"github.com/heliosdb/helios/internal/schemacopy"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
 )
 
 // Applier runs one stream, whose Store and slot the caller has created.
@@ -29,6 +31,11 @@ type Applier struct {
 	FollowSchema bool
 	// Overwrite makes the first copy replace the rows that a table has, and not add to them.
 	Overwrite bool
+	// Binary, if set, asks the source for binary values. It returns the base type of a column of the
+	// destination, which must be this process.
+	Binary func(table pgclient.Name, column string) types.OID
+	// Streaming, if set, asks for large transactions while they are in progress, and holds them.
+	Streaming *exec.Workspace
 	// Skip is the LSN of a source transaction to leave out.
 	Skip pgclient.LSN
 	// Snapshot, if set, serves the first attempt to copy tables. The applier closes it.

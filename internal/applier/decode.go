@@ -10,7 +10,7 @@ import (
 
 // event is a message of the source.
 type event struct {
-	message pglogrepl.Message
+	message pglogrepl.Message // nil for one that the reassembler has taken
 	bytes   int
 }
 
@@ -31,15 +31,7 @@ func (m *rowMessage) Type() pglogrepl.MessageType { return m.kind }
 
 // decode returns a message that does not refer to data. Like pglogrepl, it panics if data is truncated.
 func decode(data []byte) (pglogrepl.Message, error) {
-	if data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
-		k, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
-		return (*keepalive)(&k), err
-	}
-	x, err := pglogrepl.ParseXLogData(data[1:])
-	if err != nil {
-		return nil, err
-	}
-	switch data = bytes.Clone(x.WALData); pglogrepl.MessageType(data[0]) {
+	switch data = bytes.Clone(data); pglogrepl.MessageType(data[0]) {
 	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete:
 		return decodeRows(data)
 	}
@@ -66,7 +58,7 @@ func decodeRows(data []byte) (*rowMessage, error) {
 func decodeRow(data []byte) (r row, rest []byte) {
 	r, data = make(row, binary.BigEndian.Uint16(data)), data[2:]
 	for i := range r {
-		if r[i].DataType, data = data[0], data[1:]; r[i].DataType == pglogrepl.TupleDataTypeText {
+		if r[i].DataType, data = data[0], data[1:]; r[i].DataType == pglogrepl.TupleDataTypeText || r[i].DataType == pglogrepl.TupleDataTypeBinary {
 			end := 4 + int(binary.BigEndian.Uint32(data))
 			r[i].Data, data = data[4:end], data[end:]
 		}

@@ -2,6 +2,7 @@ package applier
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"strings"
 	"sync"
@@ -33,6 +34,7 @@ type receiver struct {
 	conn    *pgconn.PgConn
 	chunks  chan []event        // closed after err is set
 	room    *semaphore.Weighted // bounds the bytes in chunks
+	whole   reassembler         // owned by read
 	err     error
 	stored  atomic.Uint64 // LSN
 	stop    context.CancelFunc
@@ -44,11 +46,7 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 	if err != nil {
 		return nil, err
 	}
-	// The replication grammar has no E'' strings.
-	options := []string{"proto_version '1'", "publication_names '" + strings.ReplaceAll(pgclient.List(a.Publications), "'", "''") + "'"}
-	if messages {
-		options = append(options, "messages 'true'")
-	}
+	options := a.pluginOptions(conn, messages)
 	err = pglogrepl.StartReplication(ctx, conn, pgx.Identifier{a.Slot}.Sanitize(), state.LSN, pglogrepl.StartReplicationOptions{PluginArgs: options})
 	if err != nil {
 		pgclient.Disconnect(conn)
@@ -56,13 +54,34 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 	}
 	ctx, stop := context.WithCancel(ctx)
 	r := &receiver{conn: conn, chunks: make(chan []event, chunksAhead), room: semaphore.NewWeighted(batchBytes), stop: stop}
+	r.whole = reassembler{work: a.Streaming, open: map[uint32]*streamed{}}
 	r.stored.Store(uint64(state.LSN))
 	r.running.Go(func() {
 		r.err = types.Guarded(func() error { return r.read(ctx) }) // the decoder panics on a truncated message
+		r.whole.close()
 		close(r.chunks)
 	})
 	r.running.Go(func() { r.report(ctx) })
 	return r, nil
+}
+
+// pluginOptions returns the options of pgoutput. Like PostgreSQL, it leaves out binary values and
+// streaming if the source is older than version 14.
+func (a *Applier) pluginOptions(conn *pgconn.PgConn, messages bool) []string {
+	var major int
+	_, _ = fmt.Sscanf(conn.ParameterStatus("server_version"), "%d", &major) // an unknown version counts as old
+	// The replication grammar has no E'' strings.
+	options := []string{"publication_names '" + strings.ReplaceAll(pgclient.List(a.Publications), "'", "''") + "'"}
+	if messages {
+		options = append(options, "messages 'true'")
+	}
+	if a.Binary != nil && major >= 14 {
+		options = append(options, "binary 'true'")
+	}
+	if a.Streaming != nil && major >= 14 {
+		return append(options, "proto_version '2'", "streaming 'on'")
+	}
+	return append(options, "proto_version '1'")
 }
 
 func (r *receiver) close() {
@@ -78,12 +97,17 @@ func (r *receiver) read(ctx context.Context) error {
 			return err
 		}
 		var chunk []event
-		for size := 0; size == 0 || size < chunkBytes && r.conn.Frontend().ReadBufferLen() > 0; {
+		for size := 0; size == 0 || size < chunkBytes && (r.whole.committed != nil || r.conn.Frontend().ReadBufferLen() > 0); {
 			e, err := r.next()
 			if err != nil {
 				return err
 			}
-			chunk, size = append(chunk, e), size+e.bytes
+			if size += e.bytes; e.message != nil {
+				chunk = append(chunk, e)
+			}
+		}
+		if chunk == nil {
+			continue
 		}
 		if err := r.room.Acquire(ctx, weight(chunk)); err != nil {
 			return err
@@ -105,6 +129,12 @@ func weight(chunk []event) (bytes int64) {
 }
 
 func (r *receiver) next() (e event, err error) {
+	if held, err := r.whole.replay(); err != nil {
+		return e, err
+	} else if held != nil {
+		decoded, err := decode(held)
+		return event{decoded, len(held)}, err
+	}
 	for {
 		message, err := r.conn.Frontend().Receive()
 		if err != nil {
@@ -116,10 +146,26 @@ func (r *receiver) next() (e event, err error) {
 		case *pgproto3.CopyDone, *pgproto3.CommandComplete: // the source shuts down
 			return e, io.EOF
 		case *pgproto3.CopyData:
-			decoded, err := decode(m.Data)
+			decoded, err := r.unwrap(m.Data)
 			return event{decoded, len(m.Data)}, err
 		}
 	}
+}
+
+// unwrap decodes a message of the replication protocol. It returns nil if there is nothing to apply yet.
+func (r *receiver) unwrap(data []byte) (pglogrepl.Message, error) {
+	if data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
+		k, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
+		return (*keepalive)(&k), err
+	}
+	x, err := pglogrepl.ParseXLogData(data[1:])
+	if err != nil {
+		return nil, err
+	}
+	if data, err = r.whole.take(x.WALData); data == nil {
+		return nil, err
+	}
+	return decode(data)
 }
 
 func (r *receiver) report(ctx context.Context) {

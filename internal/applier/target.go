@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/pgclient"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/types"
 )
 
 // relation is a table as the source last described it.
@@ -40,6 +41,7 @@ type target struct {
 	table   *pgclient.Table
 	columns []pgclient.Column // that the stream fills
 	sources []int             // of each column, its position in the source's tuples
+	binary  []types.Type      // of each column, the type of its binary values; nil if they are text
 	width   int               // of those tuples
 	key     []int             // the columns that find a row
 	unique  bool              // no two rows have the same key
@@ -82,6 +84,9 @@ func (s *session) newTarget(ctx context.Context, r *relation) (*target, error) {
 			primary = append(primary, len(t.columns))
 		}
 		t.columns, t.sources = append(t.columns, column), append(t.sources, i)
+		if s.Binary != nil {
+			t.binary = append(t.binary, s.binaryType(r.name, name, types.OID(c.DataType)))
+		}
 	}
 	if r.ReplicaIdentity != 'f' {
 		t.unique = t.key != nil
@@ -155,6 +160,9 @@ func (t *target) change(lsn pgclient.LSN, before, after row) (change, error) {
 			for j, source := range t.sources {
 				rows[i][j] = tuple[source]
 			}
+		}
+		if err := t.toText(rows[i]); err != nil {
+			return change{}, err
 		}
 	}
 	c := change{lsn, t, rows[0], rows[1]}

@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/internal/pgenv"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -38,7 +39,9 @@ type Manager struct {
 	Exclusive func(ctx context.Context, work func(context.Context) error) error
 	// Allowed fails until all processes of the cluster know subscriptions.
 	Allowed func(context.Context) error
-	Logger  *slog.Logger
+	// Work holds the transactions that a publisher streams before they commit.
+	Work   *exec.Workspace
+	Logger *slog.Logger
 }
 
 const (
@@ -153,7 +156,25 @@ func (m *Manager) apply(ctx context.Context, s subscription, log *slog.Logger) e
 		Source: source, Destination: destination, Name: s.Stream, Slot: s.Slot, Publications: s.Publications, Skip: pgclient.LSN(s.Skip),
 		Notice: func(text string) { log.Info(text) }, Superseded: func() bool { return !m.current(s) },
 	}
+	if s.Binary {
+		a.Binary = func(table pgclient.Name, column string) types.OID {
+			return columnType(m.Catalog().In(s.database), table, column)
+		}
+	}
+	if s.Streaming {
+		a.Streaming = m.Work
+	}
 	return a.Run(ctx)
+}
+
+// columnType returns the base type of a column, or 0 if it does not exist.
+func columnType(cat *catalog.Catalog, table pgclient.Name, column string) types.OID {
+	if rel, ok := cat.Relation(table.Schema, table.Name); ok {
+		if c, ok := rel.Column(column); ok {
+			return c.Type.OID
+		}
+	}
+	return 0
 }
 
 // publisher reads a subscription's connection string, without regard to the process's environment.

@@ -37,8 +37,8 @@ func (a *applier) subscription(s *sql.Subscription) error {
 	default:
 		a.putSubscription(p.OID, &p.Subscription)
 		for _, o := range s.Options {
-			if o.Name == "binary" && p.Binary || o.Name == "streaming" && p.Streaming || o.Name == "synchronous_commit" {
-				a.warning("01000", "subscription parameter %q has no effect: changes travel as text after their commit, and are applied durably", o.Name)
+			if o.Name == "synchronous_commit" {
+				a.warning("01000", "subscription parameter %q has no effect: every commit is flushed, and waits for standbys as --ha-sync-mode says", o.Name)
 			}
 		}
 	}
