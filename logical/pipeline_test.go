@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -29,6 +30,7 @@ func TestPipeline(t *testing.T) {
 		{"values/out", helios, pg, testValues},
 		{"migrations/out", helios, pg, testMigrations},
 		{"migrations/within", helios, helios, testMigrations},
+		{"django", helios, pg, testDjango},
 		{"conflicts", pg, helios, testConflicts},
 		{"refusals", pg, helios, testRefusals},
 		{"overwrite/in", pg, helios, testOverwrite},
@@ -176,6 +178,35 @@ func testMigrations(t *testing.T, from, to database) {
 	to.want("SELECT attnotnull FROM pg_attribute WHERE attrelid = 'people'::regclass AND attname = 'slug'", "t")
 	to.equals(from, "orders")
 	whole.equals(from, "people", "orders", "other.cards")
+	if wire.saw("SECRET") {
+		t.Error("an excluded value was on the wire")
+	}
+}
+
+// testDjango replays a recorded run of Django's migrations through a mapping, and without one.
+func testDjango(t *testing.T, from, to database) {
+	script, err := os.ReadFile("testdata/django.sql")
+	must(t, err)
+	replay := func(part string) {
+		for transaction := range strings.SplitSeq(part, "\n\n") {
+			from.run(transaction)
+		}
+	}
+	first, later, _ := strings.Cut(string(script), "-- The pipelines start here.")
+	replay(first)
+	wire, whole := newTap(t, from.url), newDatabase(t, to.url)
+	mapping := ColumnMapping{}.Exclude("auth_user.password").Rename("auth_user.username", "login")
+	mapped, plain := start(t, Pipeline{Source: wire.url, Destination: to.url, Columns: mapping}), start(t, Pipeline{Source: from.url, Destination: whole.url})
+	must(t, errors.Join(catchUp(t, mapped), catchUp(t, plain)))
+	replay(later)
+	must(t, errors.Join(catchUp(t, mapped), catchUp(t, plain)))
+	const schema = `SELECT table_name, column_name, data_type, character_maximum_length, is_nullable FROM information_schema.columns WHERE table_schema = 'public';
+		SELECT indexdef FROM pg_indexes WHERE schemaname = 'public';
+		SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint WHERE connamespace = 'public'::regnamespace`
+	whole.want(schema, from.run(schema))
+	whole.equals(from, strings.Fields(from.run("SELECT tablename FROM pg_tables WHERE schemaname = 'public'"))...)
+	to.want("SELECT id, login, last_login FROM auth_user", from.run("SELECT id, username, last_login FROM auth_user"))
+	to.equals(from, "auth_user_groups", "auth_permission", "django_site")
 	if wire.saw("SECRET") {
 		t.Error("an excluded value was on the wire")
 	}

@@ -41,7 +41,7 @@ func netChanges(t *testing.T, conn *pgx.Conn) (transactions []string) {
 }
 
 // TestDecodingMatchesPostgres runs one random workload on PostgreSQL and on three shards, where a
-// prepared transaction stays open all the while.
+// prepared transaction stays open all the while. It then starts a connector on both.
 func TestDecodingMatchesPostgres(t *testing.T) {
 	t.Parallel()
 	pg, p := startPostgres(t), newPair(t)
@@ -72,18 +72,8 @@ func TestDecodingMatchesPostgres(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 
-	// Questions of the kinds that a change-data-capture connector asks before it streams.
-	both("CREATE TYPE mood AS ENUM ('ok'); CREATE PUBLICATION connector FOR ALL TABLES")
-	for _, query := range []string{
-		"SELECT current_setting('wal_level')",
-		"SELECT (rolsuper, rolcanlogin, rolreplication) FROM pg_roles WHERE rolname = current_user AND pg_has_role(current_user, oid, 'member')",
-		"SELECT (plugin, confirmed_flush_lsn >= restart_lsn) FROM pg_replication_slots WHERE slot_name = 's' AND database = current_database()",
-		"SELECT CASE pg_is_in_recovery() WHEN 't' THEN pg_last_wal_receive_lsn() ELSE pg_current_wal_lsn() END > '0/0' AND txid_current() > 0",
-		"SELECT (count(1), bool_and(puballtables)) FROM pg_publication JOIN pg_publication_tables USING (pubname)",
-		"SELECT relreplident FROM pg_class c LEFT JOIN pg_namespace n ON relnamespace = n.oid WHERE nspname = 'public' AND relname = 't'",
-		`SELECT (typelem, typbasetype, typtypmod, typcategory, labels) FROM pg_type t
-			LEFT JOIN (SELECT enumtypid, array_agg(enumlabel) labels FROM pg_enum GROUP BY 1) e ON t.oid = enumtypid WHERE typname = 'mood'`,
-	} {
-		wantText(t, conn, query, textOf(t, pg, query))
+	mustExec(t, conn, "ROLLBACK PREPARED 'open'")
+	if got, want := startConnector(t, conn), startConnector(t, pg); !slices.Equal(got, want) {
+		t.Errorf("a connector learns\n%q, want\n%q", got, want)
 	}
 }
