@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/internal/objstore"
 	"github.com/heliosdb/helios/internal/test/alone"
@@ -231,6 +233,32 @@ func TestSecretsAreNotShown(t *testing.T) {
 	w.must(err)
 	if text := append(manifest, settings...); bytes.Contains(text, testKey) || bytes.Contains(text, []byte(config.Password)) {
 		t.Errorf("the repository shows a secret: %s", text)
+	}
+}
+
+// TestPackBuffersAreReused stores more packs than there are buffers, from several goroutines.
+func TestPackBuffersAreReused(t *testing.T) {
+	w := &world{T: t, dir: t.TempDir()}
+	w.open(nil)
+	p := newPacker(w.r, chunkIndex{})
+	var adders errgroup.Group
+	adders.SetLimit(workers)
+	for i := range (packBuffers + 1) * packBytes / maxChunkBytes {
+		adders.Go(func() error {
+			chunk := make([]byte, maxChunkBytes)
+			rand.NewChaCha8([32]byte{byte(i)}).Read(chunk) //nolint:errcheck // it never fails
+			_, err := p.add(t.Context(), chunk)
+			return err
+		})
+	}
+	w.must(adders.Wait())
+	packs, _, err := p.flush(t.Context())
+	if err != nil || len(packs) <= packBuffers {
+		t.Fatalf("%d packs, %v; want more than %d", len(packs), err, packBuffers)
+	}
+	for id := range p.mu.known {
+		_, err := w.r.readChunk(t.Context(), p.mu.known, id)
+		w.must(err)
 	}
 }
 

@@ -21,6 +21,9 @@ const (
 	maxChunkBytes = 2 << 20   // a chunk ends with the row that reaches it
 	packBytes     = 16 << 20
 
+	// packBuffers is the number of packs in memory, being filled or uploaded.
+	packBuffers = 3
+
 	// workers is the number of connections that read or load rows, and of concurrent downloads.
 	workers = 4
 )
@@ -150,8 +153,9 @@ func (r *Repository) eachRecord(ctx context.Context, index chunkIndex, chunks []
 
 // packer stores the chunks of one snapshot that the repository lacks. It is safe for concurrent use.
 type packer struct {
-	r  *Repository
-	mu struct {
+	r    *Repository
+	free chan []byte // the buffers that no pack uses; nil ones are yet to be allocated
+	mu   struct {
 		sync.Mutex
 		known   chunkIndex
 		used    map[string]bool // packs that hold a chunk of the snapshot
@@ -166,7 +170,10 @@ type openPack struct {
 }
 
 func newPacker(r *Repository, known chunkIndex) *packer {
-	p := &packer{r: r}
+	p := &packer{r: r, free: make(chan []byte, packBuffers)}
+	for range packBuffers {
+		p.free <- nil
+	}
 	p.mu.known, p.mu.used = known, map[string]bool{}
 	return p
 }
@@ -191,6 +198,7 @@ func (p *packer) add(ctx context.Context, plain []byte) (chunkID, error) {
 	p.mu.Lock()
 	if p.mu.open == nil { // names ascend with time, so that later backups prefer a newer copy
 		p.mu.open = &openPack{name: fmt.Sprintf("%012x-%s", time.Now().UnixMilli(), randomID(10))}
+		p.mu.open.data = slices.Grow(<-p.free, packBytes+maxChunkBytes) // upload frees one without the lock
 	}
 	pack := p.mu.open
 	p.mu.known[id], p.mu.used[pack.name] = extent{pack.name, int64(len(pack.data)), int64(len(sealed))}, true
@@ -210,8 +218,10 @@ func (p *packer) add(ctx context.Context, plain []byte) (chunkID, error) {
 // upload writes the index after the pack, so that no index promises what is not stored.
 func (p *packer) upload(ctx context.Context, pack *openPack) error {
 	if err := p.r.put(ctx, packName(pack.name), pack.data); err != nil {
+		p.free <- nil // an abandoned request may still read the buffer
 		return err
 	}
+	p.free <- pack.data[:0]
 	n, err := p.r.write(ctx, indexName(pack.name), pack.index)
 	p.mu.Lock()
 	defer p.mu.Unlock()
