@@ -63,6 +63,9 @@ func TestChangesByKeyScanNoTable(t *testing.T) {
 		if after := scans(); after != before || !strings.Contains(got, "UPDATE 200") {
 			t.Errorf("key (%s): %q, with scans %q before and %q after", key, got, before, after)
 		}
+		if c.must("SELECT sum(n) FROM t"); scans() == before {
+			t.Error("the shards do not count scans")
+		}
 		c.must("DROP TABLE t")
 	}
 }
