@@ -135,14 +135,17 @@ func awaitIndexes(b *testing.B, url string) {
 }
 
 // BenchmarkBackupMemory reports how much the live heap of the client and the cluster together grows
-// during a snapshot, for two sizes of a table.
+// during a snapshot, for two sizes of a table. Both fill several packs, the largest buffers.
 func BenchmarkBackupMemory(b *testing.B) {
 	pool := cluster(b, shape{shards: 3}, 1)
-	have := 0
-	for _, rows := range []int{200_000, 2_000_000} {
-		insertOrders(b, pool, have, rows)
-		have = rows
-		b.Run(fmt.Sprint("rows=", rows), func(b *testing.B) {
+	run(b, pool, "CREATE EXTENSION pgcrypto", "CREATE TABLE blobs (id int PRIMARY KEY, body bytea)")
+	rows := 0
+	for _, megabytes := range []int{80, 800} {
+		for ; rows < 1000*megabytes; rows += 10_000 {
+			run(b, pool, fmt.Sprintf("INSERT INTO blobs SELECT %d + g, gen_random_bytes(1000) FROM generate_series(1, 10000) g", rows))
+		}
+		run(b, pool, "ANALYZE blobs") // or the automatic one would count
+		b.Run(fmt.Sprint("MB=", megabytes), func(b *testing.B) {
 			for b.Loop() {
 				b.ReportMetric(heapGrowthMB(func() { takeSnapshot(b, pool) }), "heap-growth-MB")
 			}
@@ -150,7 +153,8 @@ func BenchmarkBackupMemory(b *testing.B) {
 	}
 }
 
-// heapGrowthMB returns the peak growth of the live heap during work.
+// heapGrowthMB returns the peak growth of the live heap during work. Unless GODEBUG has
+// gcstoptheworld=1, it includes the garbage that is allocated during a collection.
 func heapGrowthMB(work func()) float64 {
 	live := func() float64 {
 		runtime.GC()

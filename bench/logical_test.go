@@ -185,8 +185,13 @@ func BenchmarkLargeCommit(b *testing.B) {
 			}
 			pipe()
 			for b.Loop() {
+				began := time.Now()
 				run(b, pool, fmt.Sprintf("INSERT INTO big (body) SELECT repeat(md5(g::text), 125) FROM generate_series(1, %d) g", 250*megabytes))
+				b.ReportMetric(time.Since(began).Seconds(), "write-s")
+				run(b, pool, "ANALYZE big") // or the automatic one would count
+				began = time.Now()
 				b.ReportMetric(heapGrowthMB(pipe), "heap-growth-MB")
+				b.ReportMetric(time.Since(began).Seconds(), "pipe-s")
 			}
 			var rows int
 			if must(b, poolOf(b, p.Destination).QueryRow(b.Context(), "SELECT count(*) FROM big").Scan(&rows)); rows != 250*megabytes*b.N {
