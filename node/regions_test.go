@@ -495,3 +495,20 @@ func TestRegionsIgnoreOutputSettings(t *testing.T) {
 	g.want("SELECT sum(n) FROM t WHERE x = pi()", "1")
 	g.want("SELECT count(*) FROM helios.verify_regions() WHERE result <> 'equal'", "0")
 }
+
+// TestRegionTemporaryTables hides a table behind a temporary one, which the trunk cannot see.
+func TestRegionTemporaryTables(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, false)
+	a, b := g.start("a", 0, 0), g.start("b", 0, 0)
+	mustExec(t, a.conn, "CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE other (); CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END'")
+	g.settle()
+	mustExec(t, b.conn, "CREATE TEMP TABLE t AS SELECT 2 AS n; CREATE TRIGGER f AFTER TRUNCATE ON t EXECUTE FUNCTION f()")
+	mustExec(t, b.conn, "TRUNCATE t")
+	wantText(t, b.conn, "SELECT count(*) FROM t", "0")
+	for _, statement := range []string{"TRUNCATE t, other", "CREATE TABLE copied AS SELECT * FROM t", "CREATE MATERIALIZED VIEW v AS TABLE t", "REFRESH MATERIALIZED VIEW t"} {
+		wantCode(t, b.conn, statement, "0A000")
+	}
+	g.settle()
+	g.want(allRows("public.t"), "(1)")
+}

@@ -31,6 +31,10 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	if alter, ok := stmt.(*sql.AlterRole); ok && namesFirstSuperuser(s, alter.Name) {
 		return false, nil // each region has its own
 	}
+	temporary, onlyTemporary := usesTemporary(s, stmt)
+	if onlyTemporary {
+		return false, nil
+	}
 	if trunk := s.host.options.Trunk; trunk != nil && s.catalog().Database().Region == nil {
 		if err := trunk.AwaitJoin(ctx); err != nil {
 			return false, err
@@ -48,6 +52,8 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	switch {
 	case s.host.options.Trunk == nil || s.info.own:
 		return true, types.Errorf("55000", "only the trunk region can change the schema").WithHint(hint)
+	case temporary:
+		return true, types.Errorf("0A000", "%s can use a temporary table only in the trunk region", commandOf(stmt)).WithHint(hint)
 	case s.outsideBlock("") != nil || s.routines.running():
 		return true, types.Errorf("0A000", "%s inside a transaction block is supported only in the trunk region", commandOf(stmt)).WithHint(hint)
 	}
@@ -59,6 +65,21 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 		settings[name], _ = s.info.Setting(name)
 	}
 	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
+}
+
+// usesTemporary reports whether a statement names temporary tables, and whether it names no others. The
+// trunk would take such a name for a permanent table. Session.tempDDL handles the statements not listed.
+func usesTemporary(s *Session, stmt sql.Statement) (some, only bool) {
+	switch x := stmt.(type) {
+	case *sql.Truncate:
+		own, rest := s.splitNames(x)
+		return own != nil, rest == nil
+	case *sql.CreateTable:
+		return x.Query != nil && s.readsTemp(x.Query), false
+	case *sql.Refresh:
+		return s.isTemp(x.Name), false
+	}
+	return false, false
 }
 
 func namesFirstSuperuser(s *Session, role string) bool {
