@@ -20,9 +20,14 @@ func (f *front) withConsole(others http.Handler) http.Handler {
 			return f.host.Open(ctx, conn, client)
 		},
 	})
+	return consoleRoutes(f.console, others)
+}
+
+// consoleRoutes serves a console beside other routes, and redirects the root to it.
+func consoleRoutes(c *console.Console, others http.Handler) http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("/", others)
-	mux.Handle(console.Path, f.console)
+	mux.Handle(console.Path, c)
 	mux.Handle("/{$}", http.RedirectHandler(console.Path, http.StatusFound))
 	return mux
 }
@@ -32,7 +37,9 @@ func (g *gatekeeper) admitsPerson(ctx context.Context, info *pgwire.ConnInfo) (i
 	if info.User == shard.RouterRole {
 		return false, types.Errorf("28000", "role %q cannot use the console", info.User)
 	}
-	g.renew(ctx)
+	if g.renew != nil {
+		g.renew(ctx)
+	}
 	return g.door.admits(info, g.member)
 }
 

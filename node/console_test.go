@@ -138,3 +138,26 @@ func TestShippedMetricsExist(t *testing.T) {
 		}
 	}
 }
+
+func TestConsoleOfStandalone(t *testing.T) {
+	t.Parallel()
+	o := newPair(t).options
+	s, err := startStandalone(t.Context(), standaloneOptions{
+		world: o.world, id: "alone", cluster: "test", sql: "127.0.0.1:0", http: "127.0.0.1:0", data: t.TempDir(), database: "heliosdb", verifier: o.verifier,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.stop()
+	api := "http://" + s.web.addr + "/console/api/"
+	for password, want := range map[string]int{"wrong": 401, testPassword: 200} {
+		_, body := httpText(t, "POST", api+"login", "", fmt.Sprintf(`{"user": "helios", "password": %q, "database": "heliosdb"}`, password))
+		var reply struct{ Token string }
+		if err := json.Unmarshal([]byte(body), &reply); err != nil {
+			t.Fatal(err)
+		}
+		if status, body := httpText(t, "GET", api+"cluster", reply.Token, ""); status != want || want == 200 && strings.Contains(body, `"error":"`) {
+			t.Errorf("password %q: %d %s", password, status, body)
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/console"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
@@ -28,6 +29,7 @@ type standalone struct {
 	changes changes
 	wire    *pgwire.Server
 	web     web
+	console *console.Console
 	addr    string
 	secret  string // as that of a cluster
 	founded bool   // at this start, with the password that it was given
@@ -125,7 +127,13 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	}
 	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire, s.changes.pins, s.changes.region), o.world.HTTPAllow)
 	if err == nil {
-		s.web.serve(handler, s.door.httpTLS(), &s.threads, s.fail)
+		s.console = console.New(console.Options{
+			Authenticate: keeper.checkPassword, Recheck: keeper.recheck,
+			Open: func(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Client) (pgwire.Session, error) {
+				return host.Open(ctx, conn, client)
+			},
+		})
+		s.web.serve(consoleRoutes(s.console, handler), s.door.httpTLS(), &s.threads, s.fail)
 	}
 	return err
 }
@@ -175,6 +183,9 @@ func (s *standalone) fail(err error) {
 func (s *standalone) stop() {
 	s.cancel()
 	s.web.close()
+	if s.console != nil {
+		s.console.Close()
+	}
 	if s.wire != nil {
 		s.wire.Close()
 	}

@@ -61,7 +61,7 @@ function drawSummary(data) {
     ['Latency, 99th percentile', duration(latest.p99_ms)],
     ['Errors in 10 minutes', count(data.history.rows.reduce((sum, r) => sum + r.errors, 0))],
     ['Greatest replication lag', duration(lags.length ? Math.max(...lags) : null)],
-    ['On disk, primaries', bytes(shards.reduce((sum, s) => sum + s.disk_bytes, 0))],
+    ['On disk, primaries', shards.length ? bytes(shards.reduce((sum, s) => sum + s.disk_bytes, 0)) : '–'],
   ].map(([label, value]) => html('div', {class: 'card'}, html('span', {class: 'muted'}, label), html('strong', {}, value))));
 }
 
@@ -106,6 +106,9 @@ function drawRegions(regions) {
 export function drawCluster(data, before) {
   const session = data.session.rows[0];
   byId('who').textContent = session ? `${session.role} @ ${session.database}` : '';
+  const standalone = !data.shards.error && !data.shards.rows.length;
+  for (const card of document.querySelectorAll('.sharded')) card.hidden = standalone;
+  document.querySelector('.column').classList.toggle('wide', standalone);
   drawSummary(data);
   drawTopology(data, before);
   drawRegions(data.regions.rows);
