@@ -41,20 +41,21 @@ TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
 # Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again
 # at the end, and does not keep the rest from running.
-test: lint plain race processes
+# Two targets run at a time, because the end-to-end tests mostly wait; each prints when it ends.
+test: build
+	@$(MAKE) --no-print-directory --jobs 2 --output-sync --assume-old build e2e lint bugs clients plain race
 
-# The end-to-end tests mostly wait, so the last two targets run beside them.
-processes:
-	@$(MAKE) --no-print-directory --jobs 2 --output-sync e2e bugs clients
+processes: e2e bugs clients
 
 # The same with whole matrices, and every test under the race detector. It takes hours.
 test-long:
 	HELIOS_LONG=1 $(MAKE) test
 
 # gotestsum says at the end of each run what failed. Many tests wait for leases and disks, so
-# more packages run at once than there are processors.
+# more packages run at once than there are processors. "lint" runs vet, and a larger heap
+# spares the linker and the tests most of their garbage collection.
 SUM   := $(TOOL) gotestsum --format
-UNITS := $(SUM) pkgname -- -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
+UNITS := GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -parallel 3
 
 # The race detector watches packages that start goroutines, and with them all that they call.
 # The corpus of SQL asks for answers, which it only delays.
