@@ -42,7 +42,7 @@ func BenchmarkLoad(b *testing.B) {
 func (t *table) ensureLoaded(b *testing.B) {
 	if !t.loaded && *keep != "" {
 		var last, dims int
-		err := t.server.connect(b).QueryRow(b.Context(), "SELECT id, vector_dims(v) FROM "+t.name()+" WHERE id IN ($1, $1 + 1) ORDER BY id DESC",
+		err := t.server.connect(b).QueryRow(b.Context(), "SELECT id, vector_dims(v) FROM "+t.name()+" WHERE id IN ($1::bigint, $1::bigint + 1) ORDER BY id DESC",
 			t.data.rows-1).Scan(&last, &dims)
 		t.loaded = err == nil && last == t.data.rows-1 && dims == t.data.dims
 	}
