@@ -67,7 +67,8 @@ func (c *collection) step(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.closeIter(recent)) }()
-	all, err := s.newIter(&pebble.IterOptions{LowerBound: c.from, UpperBound: end})
+	// The filter skips blocks of intents, which a large commit leaves behind until their compaction.
+	all, err := s.newIter(&pebble.IterOptions{LowerBound: c.from, UpperBound: end, PointKeyFilters: committedAbove(0)})
 	if err != nil {
 		return err
 	}
@@ -107,7 +108,8 @@ func (c *collection) step(ctx context.Context) (err error) {
 // sweepKey adds the deletions of one key's garbage to b.
 func (c *collection) sweepKey(it *pebble.Iterator, prefix []byte, b *pebble.Batch) error {
 	w := sweep{overlays: c.store.overlays.Load()}
-	for ok := it.SeekGE(prefix); ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
+	ok := it.Valid() && samePrefix(it.Key(), prefix) || it.SeekGE(prefix) // the last sweep may have ended here
+	for ; ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
 		doomed, err := w.next(it, c.horizon)
 		if err == nil {
 			err = c.remove(b, doomed...)

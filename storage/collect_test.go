@@ -111,3 +111,30 @@ func TestCollectReadsWhatChanged(t *testing.T) {
 		}
 	}
 }
+
+// TestCollectSkipsIntents: the resolved intents of a large commit cost the collector no reads.
+func TestCollectSkipsIntents(t *testing.T) {
+	blocksRead := func(effects ...Effect) int64 {
+		s := openTest(t, vfs.NewMem())
+		defer closeTest(t, s)
+		for i, effect := range effects {
+			mustApply(t, s, wal.LSN(i+1), effect)
+			flushStore(t, s)
+		}
+		before := s.Stats()
+		if removed, err := s.Collect(t.Context(), 30); removed != 0 || err != nil {
+			t.Fatalf("Collect removed %d (%v)", removed, err)
+		}
+		after := s.Stats()
+		return after.CacheHits + after.CacheMisses - before.CacheHits - before.CacheMisses
+	}
+	rows := batchOf(func(b *Batch) {
+		for i := range 2000 {
+			b.Put(serialKey(i), make([]byte, 3000))
+		}
+	})
+	plain, resolved := blocksRead(Commit(20, rows)), blocksRead(Prepare("g", 10, rows), Resolve("g", 20, nil))
+	if resolved > plain*5/4 {
+		t.Errorf("%d blocks read after a two-phase commit, %d after a plain one", resolved, plain)
+	}
+}
