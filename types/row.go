@@ -137,10 +137,7 @@ func appendStored(dst []byte, t Type, v Value) []byte {
 			return dst
 		}
 		dst = binary.AppendUvarint(slices.Grow(dst, binary.MaxVarintLen32+4*len(v.AsVector())), uint64(4*v.n))
-		for _, x := range v.AsVector() {
-			dst = le.AppendUint32(dst, math.Float32bits(x))
-		}
-		return dst
+		return appendStoredFloats(dst, v.AsVector())
 	}
 	return appendStoredNested(dst, t, v)
 }
@@ -300,11 +297,7 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 			r.fail = true
 			return Null
 		}
-		out := make([]float32, len(b)/4)
-		for i := range out {
-			out[i] = math.Float32frombits(binary.LittleEndian.Uint32(b[4*i:]))
-		}
-		return Vector(out)
+		return Vector(storedFloats(b))
 	case HalfvecOID:
 		out := make([]float32, len(b)/2)
 		for i := range out {

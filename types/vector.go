@@ -201,12 +201,11 @@ func goFloat(text string) string {
 func appendVectorBinary(dst []byte, oid OID, v []float32) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(v)))
 	dst = append(dst, 0, 0)
+	if oid != HalfvecOID {
+		return appendWireFloats(dst, v)
+	}
 	for _, x := range v {
-		if oid == HalfvecOID {
-			dst = binary.BigEndian.AppendUint16(dst, HalfBits(x))
-		} else {
-			dst = binary.BigEndian.AppendUint32(dst, math.Float32bits(x))
-		}
+		dst = binary.BigEndian.AppendUint16(dst, HalfBits(x))
 	}
 	return dst
 }
