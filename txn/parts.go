@@ -22,6 +22,7 @@ func (t *Tx) Parts(lo, hi []byte, bytes int, each func(*storage.Batch) error) (e
 		}
 		last := b
 		b = new(storage.Batch)
+		b.Grow(0, int64(bytes+bytes/16)) // growing by append would copy each part five times
 		return each(last)
 	}
 	for !own.empty() {
