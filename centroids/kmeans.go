@@ -104,9 +104,14 @@ func (cs *centers) assign(pts *points) bool {
 	before := cs.cell
 	cs.cell = make([]int32, pts.n)
 	parallel(pts.n, func(from, to int) {
-		dots := make([]float32, cs.k)
+		const blockPoints = 32 // that share one pass over the centers
+		block := make([]float32, blockPoints*cs.k)
 		for i := from; i < to; i++ {
-			distance.Dots(dots, pts.row(i), cs.data, cs.stride)
+			at := (i - from) % blockPoints
+			if at == 0 {
+				distance.CrossDots(block, pts.data[i*cs.stride:min(i+blockPoints, to)*cs.stride], cs.data[:cs.k*cs.stride], cs.stride)
+			}
+			dots := block[at*cs.k:][:cs.k]
 			halfNorms := cs.halfNorms[:len(dots)]
 			best, most := 0, dots[0]-halfNorms[0]
 			for c, d := range dots {

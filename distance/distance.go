@@ -152,6 +152,21 @@ func Dots(dst, q, rows []float32, stride int) bool {
 	return true
 }
 
+// CrossDots writes the inner products of each query with all rows to dst, query by query, with the
+// same bits as Dots. Queries and rows are consecutive vectors of dims floats. It panics if dst is
+// too short.
+func CrossDots(dst, queries, rows []float32, dims int) {
+	// A tile of rows stays in the first-level cache while the queries pass. Its size is a multiple
+	// of what the kernels take at once, so that each row meets the same kernel as in Dots.
+	const tileFloats, kernelRows = 6 << 10, 8
+	n, tile := len(rows)/dims, max(1, tileFloats/dims/kernelRows)*kernelRows
+	for from := 0; from < n; from += tile {
+		for q := range len(queries) / dims {
+			dots(dst[q*n+from:q*n+min(from+tile, n)], queries[q*dims:][:dims], rows[from*dims:], dims)
+		}
+	}
+}
+
 // Prefetch has the processor fetch so many bytes from p on into its cache, without waiting for
 // them. It reads nothing: p may be nil, and the bytes need not be there.
 func Prefetch[T any](p *T, bytes int) { prefetch(unsafe.Pointer(p), bytes) }

@@ -286,3 +286,25 @@ func BenchmarkDots(b *testing.B) {
 		})
 	}
 }
+
+// TestCrossDotsEqualsDots: tiling must not change a bit, or training would choose other centroids.
+func TestCrossDotsEqualsDots(t *testing.T) {
+	const queries = 3
+	for _, dims := range []int{1, 8, 100, 104, 768, 1536} {
+		for _, n := range []int{0, 1, 7, 8, 13, 131} {
+			data := make([]float32, (queries+n)*dims)
+			for i := range data {
+				data[i] = float32(math.Sin(float64(i)))
+			}
+			rows := data[queries*dims:]
+			got, want := make([]float32, queries*n), make([]float32, queries*n)
+			CrossDots(got, data[:queries*dims], rows, dims)
+			for q := range queries {
+				Dots(want[q*n:][:n], data[q*dims:][:dims], rows, dims)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("%d rows of %d dimensions: got %v, want %v", n, dims, got, want)
+			}
+		}
+	}
+}

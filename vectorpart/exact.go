@@ -54,9 +54,8 @@ func (e *exact) nearest(from, to, k int) [][]int32 {
 	return out
 }
 
-// A block of queries meets a tile of rows while both are in the processor's cache. Reading the
-// whole sample for each query is bound by memory.
-const blockQueries, tileRows = 32, 32
+// blockQueries is how many queries share one pass over the sample, which is bound by memory.
+const blockQueries = 64
 
 // eachKeys calls f for each of the rows from..to, with numbers that order all rows as their
 // distances from it do. f may change them.
@@ -65,10 +64,8 @@ func (e *exact) eachKeys(from, to int, f func(i int, keys []float64)) {
 	keys, dots := make([]float64, n), make([]float32, blockQueries*n)
 	for ; from < to; from += blockQueries {
 		count := min(blockQueries, to-from)
-		for tile := 0; tile < n && e.metric != distance.L1; tile += tileRows {
-			for q := range count {
-				distance.Dots(dots[q*n:][tile:min(tile+tileRows, n)], e.row(from+q), e.packed[tile*e.stride:], e.stride)
-			}
+		if e.metric != distance.L1 {
+			distance.CrossDots(dots, e.packed[from*e.stride:][:count*e.stride], e.packed, e.stride)
 		}
 		for q := range count {
 			e.keys(from+q, keys, dots[q*n:][:n])
