@@ -105,6 +105,7 @@ group:
 	MOVQ   R9, R12
 
 word:
+	PREFETCHT0  2048(SI) // a list is too short for the hardware's prefetcher
 	VMOVDQU64   (SI), Z4
 	VPANDQ.BCST 0(R11), Z4, Z5
 	VPANDQ.BCST 8(R11), Z4, Z6

@@ -1,5 +1,11 @@
 package vecindex
 
+import (
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
+)
+
 // A payload is what the caller wants to know of a row besides its key and vector. A version of a
 // row never changes, so a payload needs no invalidation. It is cached only beside the row's vector,
 // and is evicted with it.
@@ -15,6 +21,21 @@ func (h Hit) Payload() []byte {
 		}
 	}
 	return nil
+}
+
+// prefetchPayloads overlaps the cache misses that the caller would take one by one.
+func prefetchPayloads(hits []Hit) {
+	hits = hits[:min(len(hits), fewHits)]
+	for _, h := range hits {
+		if p := h.row.payload.Load(); p != nil {
+			distance.Prefetch(p, 1)
+		}
+	}
+	for _, h := range hits {
+		if p := h.Payload(); p != nil {
+			distance.Prefetch(unsafe.SliceData(p), min(len(p), aheadBytes/4))
+		}
+	}
 }
 
 // KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing:

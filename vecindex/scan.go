@@ -87,6 +87,8 @@ func (s *search) sift(l *list, at ranked) []bounded {
 	if s.Memo != nil && n > 0 {
 		distance.Prefetch(&l.ids[0], min(4*n, aheadBytes))
 	}
+	distance.Prefetch(unsafe.SliceData(l.codes), min(8*len(l.codes), 2*aheadBytes))
+	distance.Prefetch(unsafe.SliceData(l.factors), min(4*len(l.factors), aheadBytes))
 	s.Codes += n
 	s.bounds = s.bounds[:n]
 	bounds := s.bounds

@@ -141,6 +141,7 @@ func (v *View) Search(q Query) (Found, error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
 	s := v.begin(q, memory)
+	s.Hits = make([]Hit, 0, fewHits/2)
 	if err := s.plain(v.lists.at(int(Plain))); err != nil {
 		return Found{}, err
 	}
@@ -152,6 +153,7 @@ func (v *View) Search(q Query) (Found, error) {
 		s.All = true
 	}
 	s.settle()
+	prefetchPayloads(s.Hits)
 	if s.wantsVoid() {
 		if err := s.void(slices.Concat(s.undefined, v.lists.at(int(Void)).rows)); err != nil {
 			return Found{}, err
