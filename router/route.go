@@ -312,8 +312,10 @@ func staleUnit(m *cluster.Map, u placement.Unit) error {
 // allOwners adds every shard that owns rows of a relation.
 func (s *statement) allOwners(p *placement.Placer, rel *catalog.Relation, found *targetSet) error {
 	if !p.Own() {
+		var added [64]cluster.ShardID // spares most slots a lookup in the set
 		for _, o := range s.m.Slots {
-			if o.Shard != cluster.None {
+			if last := &added[int(o.Shard)%len(added)]; o.Shard != cluster.None && o.Shard != *last {
+				*last = o.Shard
 				found.add(o.Shard)
 			}
 		}
