@@ -84,7 +84,7 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	if d.world.features, err = o.enabledFeatures(); err != nil {
 		return err
 	}
-	memlimit.LimitHeap(int64(2*o.Shards) * (d.world.CacheBytes + memTableBytes))
+	memlimit.LimitHeap(int64(2*o.Shards)*(d.world.CacheBytes+memTableBytes) + programBytes)
 	if d.dir == "" {
 		if d.dir, err = os.MkdirTemp("", "helios-demo-"); err != nil {
 			return err

@@ -104,7 +104,7 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if o.Check {
 		return o.check(ctx, world, file)
 	}
-	memlimit.LimitHeap(0)
+	memlimit.LimitHeap(programBytes)
 	secret, err := clusterSecret(o.SecretFile)
 	if err != nil {
 		return err

@@ -119,7 +119,7 @@ func Server(ctx context.Context, o ServerOptions) error {
 	if world.CacheBytes, err = cacheSize(o.CacheSize); err != nil {
 		return err
 	}
-	memlimit.LimitHeap(world.CacheBytes + memTableBytes)
+	memlimit.LimitHeap(world.CacheBytes + memTableBytes + programBytes)
 	if world.TxBytes, err = txSize(o.TxMemory); err != nil {
 		return err
 	}

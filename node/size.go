@@ -75,3 +75,6 @@ func slotSize(text string) (int64, error) {
 
 // memTableBytes is about what the store takes from C beside its cache.
 const memTableBytes = 64 << 20
+
+// programBytes is about what the program's code adds to the resident set.
+const programBytes = 64 << 20
