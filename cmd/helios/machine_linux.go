@@ -15,7 +15,7 @@ func ownTime() time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-// So much of a node's heap may lie in huge pages, and no more than a share of the memory it may use.
+// Bounds of the heap that gets huge pages: at most hugeBytes, and at least a share of the budget.
 const (
 	hugeBytes = 1 << 30
 	hugeShare = 8
@@ -23,9 +23,11 @@ const (
 
 // adviseHugePages asks for huge pages where the heap grows next. Many systems give them only to who
 // asks, and the runtime does not: a node that takes rows in bulk then spends a tenth of its time on
-// faults. The advice stays with the addresses, which are freed untouched.
+// faults, and a search misses the TLB for each cached vector. The advice stays with the addresses,
+// which are freed untouched. It ends below the heap's limit, since the kernel may fill such pages.
 func adviseHugePages() {
-	bytes := min(hugeBytes, min(memlimit.Budget(), memlimit.Configured())/hugeShare)
+	budget := min(memlimit.Budget(), memlimit.Configured())
+	bytes := min(hugeBytes, max(budget/hugeShare, (budget-memlimit.MinBudget)/8*7))
 	syscall.Madvise(make([]byte, bytes), syscall.MADV_HUGEPAGE) //nolint:errcheck // a system may have none
 	debug.FreeOSMemory()
 }
