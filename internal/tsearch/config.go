@@ -57,9 +57,6 @@ var configs = sync.OnceValue(func() []*Config {
 	var out []*Config
 	byName := map[string]*Dictionary{}
 	for i, object := range types.TSObjects(types.RegconfigOID) {
-		if object.Name == "nepali" { // data lacks its stop words
-			continue
-		}
 		d := &Dictionary{TSObject: types.TSObjects(types.RegdictionaryOID)[i]}
 		if object.Name != "simple" {
 			d.stemmer = &stemmer{language: object.Name}

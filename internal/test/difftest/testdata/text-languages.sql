@@ -20,5 +20,4 @@ SELECT language, words, q, words @@ q, ts_rank(words, q, 1), ts_rank_cd(words, q
   FROM sentence, websearch_to_tsquery(language, sought) q;
 INSERT INTO sentence VALUES (NULL, 'text');
 SELECT to_tsvector('french', 'mosaïque archaïque');
---@ differs: Nepali is not supported
 SELECT to_tsvector('nepali', 'किताबहरू');
