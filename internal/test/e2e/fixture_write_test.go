@@ -74,6 +74,7 @@ func populate(t *testing.T, d deployment) {
 			CALL helios.alter_placement('changing', $$shard_key = 'tenant'$$, wait => false, rows_per_second => 1);
 			CALL helios.placement_pause('changing')`, "-v", "ON_ERROR_STOP=1")
 	}
+	psql(t, url, "BEGIN; CREATE INDEX abandoned ON bulk (lpad(id::text, 2000)); ROLLBACK", "-v", "ON_ERROR_STOP=1")
 	psql(t, url, `BEGIN;
 		UPDATE pending SET v = 'prepared' WHERE id <= 10;
 		DELETE FROM pending WHERE id = 20;
