@@ -512,3 +512,18 @@ func TestRegionTemporaryTables(t *testing.T) {
 	g.settle()
 	g.want(allRows("public.t"), "(1)")
 }
+
+// TestRegionDeleteMeetsNewColumn records a write to a column that the deleting region has not seen.
+func TestRegionDeleteMeetsNewColumn(t *testing.T) {
+	t.Parallel()
+	g := newRegions(t, true)
+	a, b := g.start("a", 0, 0), g.start("b", 0, time.Minute)
+	g.settle()
+	mustExec(t, a.conn, "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1), (2)")
+	g.settle()
+	mustExec(t, a.conn, "ALTER TABLE t ADD c int DEFAULT 0; UPDATE t SET c = 4 WHERE id = 1")
+	mustExec(t, b.conn, "DELETE FROM t")
+	g.settle()
+	g.want(allRows("t"), "")
+	g.want("SELECT string_agg(loser_row::text, ' ') FROM helios.conflicts", `{"c": 4, "id": 1}`)
+}

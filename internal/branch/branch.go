@@ -85,7 +85,7 @@ func (m *Manager) fork(ctx context.Context, info *session.Info, s *session.Local
 	if _, err := feed.Marks(ctx, m.Pins.Source()); err != nil {
 		return err
 	}
-	return s.Exec(ctx, catalogcopy.Request{Stage: catalogcopy.Fork, Database: name, At: uint64(pin.At)}.Statement())
+	return s.Exec(ctx, catalogcopy.Request{Stage: catalogcopy.Fork, Database: name, At: uint64(pin.At), Fingerprints: true}.Statement())
 }
 
 // Rows returns the view helios.branches.

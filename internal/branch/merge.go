@@ -33,6 +33,7 @@ type merge struct {
 	info            *session.Info
 	strategy        conflict.Strategy
 	references      rowsync.References
+	enums           enumChanges
 	rows, conflicts int
 }
 
@@ -73,7 +74,7 @@ func (m *Manager) commit(ctx context.Context, g *merge, d *catalog.Database) err
 		return err
 	}
 	if err := g.run(ctx); err != nil {
-		return err
+		return g.enums.explain(err)
 	}
 	if err := g.db.Exec(ctx, "COMMIT"); err != nil {
 		return err
@@ -87,9 +88,11 @@ func (g *merge) notice(format string, args ...any) {
 }
 
 func (g *merge) run(ctx context.Context) error {
-	if err := g.checkDefinitions(ctx); err != nil {
+	if err := cmp.Or(g.checkReplaced(), g.checkDefinitions(ctx)); err != nil {
 		return err
 	}
+	var definitions []catalog.BranchDefinition
+	definitions, g.enums = reconcileEnums(g.cat, g.db.Catalog(), g.Definitions)
 	var tables []*tableMerge
 	for _, t := range g.tables {
 		if t.Rel.Materialized() {
@@ -101,7 +104,7 @@ func (g *merge) run(ctx context.Context) error {
 		}
 		tables = append(tables, tm)
 	}
-	failed, err := g.replay(ctx, g.Definitions, false)
+	failed, err := g.replay(ctx, definitions, false)
 	if err != nil {
 		return err
 	}
@@ -142,7 +145,7 @@ func (g *merge) baseOf(t catalog.BranchTable) (*catalog.Relation, bool) {
 }
 
 // checkDefinitions refuses a table that both sides have altered. By default it also refuses to drop a
-// table that the parent has written to.
+// table or column that the parent has written to.
 func (g *merge) checkDefinitions(ctx context.Context) error {
 	for oid, t := range g.Tables {
 		own, kept := g.cat.ByOID(oid)
@@ -153,6 +156,11 @@ func (g *merge) checkDefinitions(ctx context.Context) error {
 		if !ok || base.Fingerprint() != t.BaseFingerprint {
 			return types.Errorf("55000", "the definition of table %q has changed in both the branch and its parent", t.Name[1]).
 				WithHint("Create a new branch, and repeat the change there.")
+		}
+		if kept {
+			if err := g.checkDroppedColumns(ctx, own, base); err != nil {
+				return err
+			}
 		}
 		if kept || g.strategy == conflict.BranchWins || base.Materialized() {
 			continue

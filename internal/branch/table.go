@@ -56,9 +56,13 @@ func (m *tableMerge) compare(ctx context.Context) error {
 			return err
 		}
 		stored, err := m.db.Lock(ctx, parent, keysOf(chunk))
+		dropped := droppedColumns(m.from.Rel, parent.Rel)
 		for _, d := range chunk {
+			if err := checkUnwritten(m.from.Rel, dropped, d.old, d.new); err != nil && m.strategy == failOnConflict {
+				return err
+			}
 			ours := stored[parent.Key(rowsync.Either(d.new, d.old))]
-			if base := parent.Fit(d.old, ours); !base.Equal(ours) {
+			if base := parent.Base(d.old, d.new, ours); !base.Equal(ours) {
 				c := &parentChange{written: hlc.Timestamp(m.At)}
 				for i := range min(len(base), len(ours)) {
 					if !base[i : i+1].Equal(ours[i : i+1]) {
@@ -99,6 +103,9 @@ func (m *tableMerge) parent(ctx context.Context) (*rowsync.Table, error) {
 		}
 	}
 	for i, c := range inherited.Columns {
+		if err := m.enums.checkInherited(c.Type, base.Columns[i].Type); err != nil && !base.Columns[i].Dropped {
+			return nil, err
+		}
 		if now := base.Columns[i]; !now.Dropped && c.Type.OID < types.FirstUserOID && now.Type.OID != c.Type.OID {
 			return nil, types.Errorf("55000", "the branch has changed rows of table %q, whose column %q the parent has converted", base.Name, now.Name).
 				WithHint("Create a new branch, and repeat the change there.")
@@ -123,7 +130,7 @@ func (m *tableMerge) target(ctx context.Context) (*rowsync.Table, error) {
 		}
 		m.engine.Strategy = m.strategy
 	}
-	return t, nil
+	return t, m.enums.checkTable(m.from.Rel)
 }
 
 // renumber draws new values for the serial columns that the branch has added. The replay has numbered the

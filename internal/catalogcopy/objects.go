@@ -148,6 +148,9 @@ type Request struct {
 	// MergeRoles gives existing roles the memberships, settings and default privileges that they lack.
 	MergeRoles bool `json:"mergeRoles,omitempty"`
 
+	// Fingerprints has Fork fill catalog.Branch.Replaceable. Processes of protocol version 7 do not set it.
+	Fingerprints bool `json:"fingerprints,omitempty"`
+
 	At     uint64          `json:"at,omitempty"`
 	Region *catalog.Region `json:"region,omitempty"` // with Begin, it permits an import into a region
 }

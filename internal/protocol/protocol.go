@@ -34,7 +34,8 @@ const (
 	Migration Version = 6
 	// Replication adds subscriptions, branches and regions.
 	Replication Version = 7
-	// BulkIndex adds index entries that are logged before their definition commits.
+	// BulkIndex adds index entries that are logged before their definition commits, and the
+	// fingerprints of a branch's functions and views.
 	BulkIndex Version = 8
 
 	// Newest is the highest version that this build supports.

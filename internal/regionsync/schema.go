@@ -73,7 +73,7 @@ func (t *txn) mergeChange(ctx context.Context, table *rowsync.Table, ours confli
 	if err != nil {
 		return out, err
 	}
-	return engine.Merge(table.Fit(c.Old, ours.Row), ours, conflict.Version{Row: theirs, Stamp: conflict.Stamp{Time: c.Time, Region: region}}), nil
+	return engine.Merge(table.Base(c.Old, c.New, ours.Row), ours, conflict.Version{Row: theirs, Stamp: conflict.Stamp{Time: c.Time, Region: region}}), nil
 }
 
 // raiseSequences moves sequences past the values of this region's stripe that other regions have

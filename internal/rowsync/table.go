@@ -74,6 +74,21 @@ func (t *Table) Fit(row, like conflict.Row) conflict.Row {
 	return out
 }
 
+// Base is Fit for the row that a change has replaced, to be compared with the stored row. An update
+// keeps the columns that it lacks, so they cannot conflict; a delete would discard writes to them.
+func (t *Table) Base(before, after, stored conflict.Row) conflict.Row {
+	if after != nil {
+		return t.Fit(before, stored)
+	}
+	base := t.Fit(before, nil)
+	for i := len(before); i < min(len(base), len(stored)); i++ {
+		if t.Rel.Columns[i].Generated != 0 {
+			base[i] = stored[i]
+		}
+	}
+	return base
+}
+
 // Key returns a string that is the same for all rows with an equal primary key.
 func (t *Table) Key(row conflict.Row) string { return t.identity(t.key, pick(row, t.key)) }
 

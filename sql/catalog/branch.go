@@ -19,6 +19,7 @@ type Branch struct {
 	Indexes     map[types.OID]types.OID   `json:"indexes,omitempty"`
 	Sequences   map[types.OID]types.OID   `json:"sequences,omitempty"`   // those that draw from the parent's
 	Definitions []BranchDefinition        `json:"definitions,omitempty"` // what a merge replays
+	Replaceable map[string]uint64         `json:"replaceable,omitzero"`  // Catalog.ReplaceableFingerprints at the branch point; nil if unknown
 }
 
 // BranchTable is a table at the branch point.
@@ -66,6 +67,29 @@ func (r *Relation) Fingerprint() uint64 {
 		fmt.Fprintf(h, " t%q", t.Name)
 	}
 	return h.Sum64()
+}
+
+// ReplaceableFingerprints summarizes the database's functions and views by kind and name, without OIDs.
+// The result is stored.
+func (c *Catalog) ReplaceableFingerprints() map[string]uint64 {
+	all := map[string]uint64{}
+	for _, f := range c.Functions() {
+		h := xxhash.New()
+		fmt.Fprintf(h, "%q %q %q %t %c %t %t", f.Language, f.Source, c.TypeText(f.Result, nil), f.SetOf, f.Volatility, f.Strict, f.Definer)
+		for _, p := range f.Params {
+			fmt.Fprintf(h, " p%q %q", p.Name, p.Default)
+		}
+		for _, s := range f.Settings {
+			fmt.Fprintf(h, " s%q %q", s.Name, s.Value)
+		}
+		all["function "+c.Signature(f, nil)] = h.Sum64()
+	}
+	for r := range c.Relations() {
+		if r.Kind == KindView && r.OID >= types.FirstUserOID && !r.Local() {
+			all["view "+sql.QuoteIdent(r.Schema)+"."+sql.QuoteIdent(r.Name)] = xxhash.Sum64String(r.View)
+		}
+	}
+	return all
 }
 
 // BranchOf returns the branch that a relation belongs to, or nil.

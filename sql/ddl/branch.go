@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/catalogcopy"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -35,6 +36,10 @@ func (im *importer) fork() error {
 	im.known[parent.OID] = d.OID
 	d.Closed, d.Branch = false, &catalog.Branch{
 		Parent: parent.OID, At: im.At, Tables: map[types.OID]catalog.BranchTable{}, Indexes: map[types.OID]types.OID{}, Sequences: map[types.OID]types.OID{},
+	}
+	if im.Fingerprints {
+		im.needs(protocol.BulkIndex)
+		d.Branch.Replaceable = im.before.ReplaceableFingerprints()
 	}
 	im.edit.Within(d.OID, func() {
 		im.renumber()
