@@ -288,3 +288,28 @@ func TestChangesSurviveMoves(t *testing.T) {
 		}
 	}
 }
+
+// TestUpdatesOfUniqueKeys requires that they stay updates, in an order in which none collides.
+func TestUpdatesOfUniqueKeys(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, u int); CREATE UNIQUE INDEX ON t (abs(u)); INSERT INTO t VALUES (1, 1), (2, 2), (3, 3)")
+		f := follow(t, p.connect(addr), "all")
+		const vacate = "UPDATE t SET u = NULL; "
+		for _, step := range [][2]string{
+			{"UPDATE t SET u = -u", "update t 1,1 1,-1; update t 2,2 2,-2; update t 3,3 3,-3"},
+			{vacate + "UPDATE t SET u = id + 1", "update t 3,-3 3,4; update t 2,-2 2,3; update t 1,-1 1,2"},
+			{vacate + "UPDATE t SET u = 4 - id", "delete t 1,2; delete t 2,3; update t 3,4 3,1; insert t 1,3; insert t 2,2"},
+		} {
+			mustExec(t, conn, step[0])
+			if got := f.read(nil); got != step[1] {
+				t.Errorf("%s:\n got %s\nwant %s", step[0], got, step[1])
+			}
+		}
+		mustExec(t, conn, "CREATE PUBLICATION updates FOR TABLE t WITH (publish = 'update')")
+		mustExec(t, conn, "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
+		mustExec(t, conn, vacate+"UPDATE t SET u = id")
+		wantText(t, conn, `SELECT string_agg(chr(get_byte(data, 0)), '')
+			FROM pg_logical_slot_get_binary_changes('s', NULL, NULL, 'proto_version', '1', 'publication_names', 'updates')`, "BRUUUC")
+	})
+}

@@ -2,6 +2,7 @@ package feed
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -25,10 +26,9 @@ type Commit struct {
 	Truncated   []types.OID
 	Marks       []Mark // that changed
 
-	tables  map[types.OID]*tablecodec.Table // compiled for Catalog
-	memory  exec.Memory
-	spools  [classes]*exec.Spool
-	rekeyed map[types.OID]int // updates that change a unique key, by table
+	tables map[types.OID]*tablecodec.Table // compiled for Catalog
+	memory exec.Memory
+	spools [classes]*exec.Spool
 }
 
 // Op is what happened to a row.
@@ -191,10 +191,7 @@ func (c *Commit) add(ch Change) error {
 		if rekeyed, err := changesKey(ch); err != nil {
 			return err
 		} else if rekeyed {
-			if class = rekeys; c.rekeyed == nil {
-				c.rekeyed = map[types.OID]int{}
-			}
-			c.rekeyed[ch.Table.Rel.OID]++
+			class = rekeys
 		}
 	}
 	if c.spools[class] == nil {
@@ -210,60 +207,97 @@ func bytesOrNull(b []byte) types.Value {
 	return types.Bytes(b)
 }
 
-// Len returns the number of changes that Changes reports.
-func (c *Commit) Len() (n int) {
-	for _, s := range c.spools {
-		if s != nil {
-			n += s.Len()
-		}
+func (c *Commit) count(class int) int {
+	if c.spools[class] == nil {
+		return 0
 	}
-	for _, count := range c.rekeyed {
-		if count > 1 {
-			n += count
-		}
+	return c.spools[class].Len()
+}
+
+// Len returns an upper bound of the number of changes that Changes reports, and 0 for none.
+func (c *Commit) Len() int {
+	n := c.count(deletes) + c.count(updates) + c.count(rekeys) + c.count(inserts)
+	if c.count(rekeys) > 1 {
+		n += c.count(rekeys)
 	}
 	return n
 }
 
 // Changes calls f with the deletes, then the updates, then the inserts, in the same order at every
-// reading. The order of statements is not stored, so if several updates of a table change a unique
-// key, each is reported as a delete and an insert: applied one by one, they could collide.
+// reading. Applied one by one, they violate no unique index: updates for which no order ensures that,
+// such as a swap of two values, are each split into a delete and an insert.
 func (c *Commit) Changes(ctx context.Context, f func(Change) error) error {
-	return c.each(ctx, true, f)
+	return c.ChangesSplitting(ctx, func(*catalog.Relation) bool { return true }, f)
+}
+
+// ChangesSplitting is Changes, but splits updates only in the tables that maySplit accepts.
+func (c *Commit) ChangesSplitting(ctx context.Context, maySplit func(*catalog.Relation) bool, f func(Change) error) error {
+	order, err := c.orderRekeys(ctx)
+	if err != nil {
+		return err
+	}
+	return c.each(ctx, order, maySplit, f)
 }
 
 // NetChanges is Changes for a consumer that writes rows as a set: every update stays one.
 func (c *Commit) NetChanges(ctx context.Context, f func(Change) error) error {
-	return c.each(ctx, false, f)
+	return c.each(ctx, rekeyOrder{}, func(*catalog.Relation) bool { return false }, f)
 }
 
-func (c *Commit) each(ctx context.Context, splitting bool, f func(Change) error) error {
+func (c *Commit) each(ctx context.Context, order rekeyOrder, maySplit func(*catalog.Relation) bool, f func(Change) error) error {
 	for _, pass := range [...]struct {
 		class int
 		op    Op
 	}{{deletes, Delete}, {rekeys, Delete}, {updates, Update}, {rekeys, Update}, {rekeys, Insert}, {inserts, Insert}} {
-		if c.spools[pass.class] == nil {
-			continue
+		err := c.eachOf(ctx, pass.class, pass.op, func(i int, ch Change) error {
+			if pass.class == rekeys && (order.has(i) || maySplit(ch.Table.Rel) == (pass.op == Update)) {
+				return nil
+			}
+			return f(ch)
+		})
+		if err == nil && pass.class == updates {
+			err = c.eachSorted(ctx, order, f)
 		}
-		for rows := c.spools[pass.class].Read(); ; {
-			batch, err := rows.Next(ctx)
-			if err == io.EOF {
-				break
-			}
-			if err != nil {
-				return err
-			}
-			for _, row := range batch {
-				if split := splitting && c.rekeyed[types.OID(row[0].AsInt())] > 1; pass.class == rekeys && split == (pass.op == Update) {
-					continue
-				}
-				if err := f(c.changeOf(row, pass.op)); err != nil {
-					return err
-				}
-			}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+func (c *Commit) eachSorted(ctx context.Context, order rekeyOrder, f func(Change) error) error {
+	for _, i := range order.sorted {
+		row, err := c.spools[rekeys].Row(int(i))
+		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		if err := f(c.changeOf(row, Update)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachOf calls f with the changes of a class as an operation, and with their positions in the spool.
+func (c *Commit) eachOf(ctx context.Context, class int, op Op, f func(int, Change) error) error {
+	if c.spools[class] == nil {
+		return nil
+	}
+	for rows, i := c.spools[class].Read(), 0; ; {
+		batch, err := rows.Next(ctx)
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, row := range batch {
+			if err := f(i, c.changeOf(row, op)); err != nil {
+				return err
+			}
+			i++
+		}
+	}
 }
 
 func (c *Commit) changeOf(spooled types.Row, op Op) Change {

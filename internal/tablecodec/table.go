@@ -64,14 +64,31 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 			}
 			continue
 		}
-		ix, err := exec.CompileIndex(ctx, rel, x, env)
-		if err != nil {
+		if err := t.addBTree(ctx, cat, x); err != nil {
 			return nil, err
 		}
-		t.Indexes = append(t.Indexes, &Index{Index: x, keys: ix.Values, types: ix.Types, where: ix.Where})
 	}
 	t.referable, t.KeySpansUnits = rel.Referable(), keySpansUnits(rel, slots)
 	return t, nil
+}
+
+// CompileUnique is CompileColumns with the unique indexes.
+func CompileUnique(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*Table, error) {
+	t, err := CompileColumns(ctx, cat, rel)
+	for _, x := range rel.Indexes {
+		if x.Unique && err == nil {
+			err = t.addBTree(ctx, cat, x)
+		}
+	}
+	return t, err
+}
+
+func (t *Table) addBTree(ctx context.Context, cat *catalog.Catalog, x *catalog.Index) error {
+	ix, err := exec.CompileIndex(ctx, t.Rel, x, IndexEnv(cat, t.Rel))
+	if err == nil {
+		t.Indexes = append(t.Indexes, &Index{Index: x, keys: ix.Values, types: ix.Types, where: ix.Where})
+	}
+	return err
 }
 
 // CompileColumns compiles only what encoding and decoding rows needs. The table has no Placer and

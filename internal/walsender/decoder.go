@@ -55,9 +55,9 @@ func xidOf(ts hlc.Timestamp) uint32 { return max(3, uint32(ts.Millis())*64+uint3
 func firstLSN(c *feed.Commit) uint64 { return feed.CommitLSN(c.Time) - 2*uint64(c.Len()) - 1 }
 
 // eachRow calls f with the decoded rows of the changes in tables that wanted accepts.
-func eachRow(ctx context.Context, c *feed.Commit, wanted func(*catalog.Relation) (bool, error), f func(lsn uint64, ch feed.Change, before, after types.Row) error) error {
+func eachRow(ctx context.Context, c *feed.Commit, wanted func(*catalog.Relation) (bool, error), maySplit func(*catalog.Relation) bool, f func(lsn uint64, ch feed.Change, before, after types.Row) error) error {
 	lsn := firstLSN(c)
-	return c.Changes(ctx, func(ch feed.Change) error {
+	return c.ChangesSplitting(ctx, maySplit, func(ch feed.Change) error {
 		lsn += 2
 		ok, err := wanted(ch.Table.Rel)
 		var rows [2]types.Row

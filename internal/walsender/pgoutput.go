@@ -113,7 +113,11 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 		table, err = p.table(ctx, rel)
 		return table != nil, err
 	}
-	err := eachRow(ctx, c, wanted, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+	maySplit := func(rel *catalog.Relation) bool { // only if the subscriber would get both halves, and the update
+		t, _ := p.table(ctx, rel) // wanted reports the error
+		return t != nil && t.filters[feed.Insert] != nil && t.filters[feed.Update] != nil && t.filters[feed.Delete] != nil
+	}
+	err := eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
 		op, err := table.filtered(ch.Op, before, after)
 		if err != nil || op == 0 {
 			return err

@@ -60,7 +60,7 @@ func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
 		}
 	}
 	wanted := func(rel *catalog.Relation) (bool, error) { return rel.Publishable(), nil }
-	err := eachRow(ctx, c, wanted, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+	err := eachRow(ctx, c, wanted, (*catalog.Relation).Publishable, func(lsn uint64, ch feed.Change, before, after types.Row) error {
 		p.buf = p.appendChange(p.buf[:0], ch.Table.Rel, ch.Op, before, after)
 		return p.write(c, lsn, p.buf)
 	})
