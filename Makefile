@@ -41,11 +41,11 @@ TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
 # Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again
 # at the end, and does not keep the rest from running.
-# Two targets run at a time, because the end-to-end tests mostly wait; each prints when it ends.
-test: build
-	@$(MAKE) --no-print-directory --jobs 2 --output-sync --assume-old build e2e lint bugs clients plain race
+test: lint plain race processes
 
-processes: e2e bugs clients
+# The end-to-end tests mostly wait, so the last two targets run beside them.
+processes:
+	@$(MAKE) --no-print-directory --jobs 2 --output-sync e2e bugs clients
 
 # The same with whole matrices, and every test under the race detector. It takes hours.
 test-long:
