@@ -109,14 +109,18 @@ func TestDamagedMember(t *testing.T) {
 		paths, _ := filepath.Glob(filepath.Join(dir, "member", test.files))
 		b, err := os.ReadFile(paths[0])
 		if err == nil {
-			err = os.WriteFile(paths[0], test.damage(b), 0o600)
+			b = test.damage(b)
+			err = os.WriteFile(paths[0], b, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
 		_, err = OpenEmbedded(t.Context(), loneOptions(t, Options{Dir: dir, Log: slog.New(slog.DiscardHandler)}))
-		if err == nil || !strings.Contains(err.Error(), dir) {
-			t.Errorf("%s: %v, want an error that names %s", name, err, dir)
+		if err == nil || !strings.Contains(err.Error(), paths[0]) {
+			t.Errorf("%s: %v, want an error that names %s", name, err, paths[0])
+		}
+		if after, err := os.ReadFile(paths[0]); err != nil || !bytes.Equal(after, b) {
+			t.Errorf("%s: the failed start changed the damaged file: %v", name, err)
 		}
 		t.Log(name, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -14,8 +15,11 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.etcd.io/etcd/server/v3/storage/datadir"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/etcd/server/v3/storage/wal/walpb"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 )
@@ -28,6 +32,9 @@ func startEtcd(cfg *embed.Config, log *slog.Logger, up *atomic.Bool) (*embed.Etc
 	if err := checkDatabase(datadir.ToBackendFileName(cfg.Dir)); err != nil {
 		return nil, err
 	}
+	if err := checkLog(datadir.ToWALDir(cfg.Dir)); err != nil {
+		return nil, err
+	}
 	hook := &startHook{failed: make(chan error, 1)}
 	defer hook.over.Store(true)
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.New(&slogCore{log: log, up: up}, zap.WithPanicHook(hook), zap.WithFatalHook(hook)))
@@ -38,7 +45,7 @@ func startEtcd(cfg *embed.Config, log *slog.Logger, up *atomic.Bool) (*embed.Etc
 	started := make(chan result, 1)
 	go func() {
 		defer func() {
-			if p := recover(); p != nil { // as on a log without a valid first record
+			if p := recover(); p != nil {
 				started <- result{nil, fmt.Errorf("the files are probably damaged: etcd failed with %v", p)}
 			}
 		}()
@@ -107,4 +114,24 @@ func checkDatabase(path string) (err error) {
 	return db.View(func(tx *bbolt.Tx) error {
 		return tx.ForEach(func(_ []byte, b *bbolt.Bucket) error { return b.ForEach(func(_, _ []byte) error { return nil }) })
 	})
+}
+
+// checkLog reads the first record of each log segment. etcd syncs that record before it names a
+// segment, so no crash can tear it; yet etcd would take its damage for a torn write and truncate the file.
+func checkLog(dir string) error {
+	names, err := fileutil.ReadDir(dir, fileutil.WithExt(".wal"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, name := range names {
+		path := filepath.Join(dir, name)
+		file, err := os.Open(path)
+		if err == nil {
+			err = errors.Join(wal.NewDecoder(fileutil.NewFileReader(file)).Decode(new(walpb.Record)), file.Close())
+		}
+		if err != nil {
+			return fmt.Errorf("the file %s is damaged or cannot be read: %w", path, err)
+		}
+	}
+	return err
 }
