@@ -64,6 +64,10 @@ type Embedded struct {
 // own 64 MB is meant for more than a few writes per second.
 const segmentBytes = 4 << 20
 
+// handoverTimeout bounds how long a closing leader waits for a successor. It is about what an
+// election takes. etcd would wait 7 s, in vain whenever all members stop together.
+const handoverTimeout = time.Second
+
 var setSegment = sync.OnceFunc(func() { wal.SegmentSizeBytes = segmentBytes })
 
 // OpenEmbedded starts a member and waits until it is part of a store that has
@@ -93,6 +97,7 @@ func OpenEmbedded(ctx context.Context, o Options) (*Embedded, error) {
 		hangUp()
 		keeper.Wait()
 		err := client.Close()
+		defer time.AfterFunc(handoverTimeout, server.Server.HardStop).Stop()
 		server.Close()
 		return err
 	}
