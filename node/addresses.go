@@ -153,10 +153,14 @@ func (w World) reachedAt(listening string) string {
 // of the log are, with two more packets each.
 const streamWindow = 16 << 20
 
+// socketBuffer is the most that gRPC reads or writes in one system call.
+const socketBuffer = 256 << 10
+
 // dialOptions are those of gRPC to other nodes.
 func dialOptions(w World) []grpc.DialOption {
 	options := []grpc.DialOption{
 		grpc.WithContextDialer(w.Dial), grpc.WithStaticStreamWindowSize(streamWindow), grpc.WithStaticConnWindowSize(streamWindow),
+		grpc.WithReadBufferSize(socketBuffer), grpc.WithWriteBufferSize(socketBuffer),
 		grpc.WithPerRPCCredentials(w.withDefaults().versions),
 	}
 	if w.Trust != nil {
@@ -167,6 +171,7 @@ func dialOptions(w World) []grpc.DialOption {
 
 func newGRPCServer(w World, options ...grpc.ServerOption) *grpc.Server {
 	options = append(options, w.withDefaults().versions.serverOptions()...)
+	options = append(options, grpc.ReadBufferSize(socketBuffer), grpc.WriteBufferSize(socketBuffer))
 	options = append(options, grpc.MaxRecvMsgSize(rpc.MaxMessageBytes), grpc.StaticStreamWindowSize(streamWindow), grpc.StaticConnWindowSize(streamWindow))
 	if w.Trust != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(w.Trust.Server)))
