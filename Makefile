@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
+.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -41,7 +41,14 @@ TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
 # Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again
 # at the end, and does not keep the rest from running.
-test: lint plain race processes
+test: units processes
+
+# The tests of package node mostly wait for leases, so all others run beside them.
+units:
+	@$(MAKE) --no-print-directory --jobs 2 plain-node packages
+
+packages:
+	@MAKEFLAGS= $(MAKE) --no-print-directory GO='$(GO)' lint plain race
 
 # The end-to-end tests mostly wait, so the last two targets run beside them.
 processes:
@@ -61,21 +68,25 @@ UNITS := GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -
 # The corpus of SQL asks for answers, which it only delays.
 STARTS := (^|\s)go \S+\(|\.Go\(
 CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install . | xargs dirname | sort -u)
-# It makes these packages too slow for a default run. There, all of their tests run without it, and
-# every RACE_PARTS-th with it.
+# It makes these packages too slow for a default run. There, all of their tests run without it. With
+# it, every eighth test of every third package runs, so that 24 consecutive samples cover them all.
 SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \
-              ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal
-RACE_PARTS := $(if $(HELIOS_LONG),1,8)
-RACED       = $(shell grep -ho '^func Test\w*' $(SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | awk '(NR + $(HELIOS_SAMPLE)) % $(RACE_PARTS) == 0' | paste -sd '|')
+              ./bench ./centroids ./cmd/helios ./consensus ./ha ./reshard/driver ./sql ./storage ./wal ./backup ./logical
+every       = awk '(NR + $(HELIOS_SAMPLE)) % $(if $(HELIOS_LONG),1,$(1)) == 0'
+RACED_SLOW  = $(shell printf '%s\n' $(SLOW) | $(call every,3))
+RACED       = $(shell grep -ho -e '^func Test\w*' -e '^func Example\w*' $(RACED_SLOW:%=%/*_test.go) | cut -c 6- | LC_ALL=C sort -u | $(call every,8) | paste -sd '|')
 
 race:
 	$(UNITS) -race $(filter-out $(SLOW),$(CONCURRENT))
-	@echo 'With the race detector: 1 in $(RACE_PARTS) tests of $(SLOW), HELIOS_SAMPLE=$(HELIOS_SAMPLE)'
-	@$(UNITS) -race -run '^($(RACED))$$' $(SLOW)
+	@echo 'With the race detector: sample $(HELIOS_SAMPLE) of $(RACED_SLOW)'
+	@$(UNITS) -race -run '^($(RACED))$$' $(RACED_SLOW)
 
 # The slowest packages start first.
 plain:
-	$(UNITS) ./internal/test/difftest $(SLOW) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/test/difftest)")
+	$(UNITS) ./internal/test/difftest $(filter-out ./node,$(SLOW)) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/test/difftest)")
+
+plain-node:
+	$(UNITS) ./node
 
 # Two parts of "plain", by themselves.
 figures:

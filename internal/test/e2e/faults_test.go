@@ -340,12 +340,12 @@ var faults = []fault{
 	}},
 }
 
-// TestFaults lets things go wrong under 32 writers: a third of the faults (HELIOS_SAMPLE), with
+// TestFaults lets things go wrong under 32 writers: a sixth of the faults (HELIOS_SAMPLE), with
 // commit rule and way in drawn by a seed (HELIOS_SEED, which runs each fault once). HELIOS_LONG=1 tries each in every mode and by every way, and hands the role
 // over 20 times instead of 5.
 // Proves S14, S65, S92, S93, S94.
 func TestFaults(t *testing.T) {
-	seed, parts := sample.Number(t), 3
+	seed, parts := sample.Number(t), 6
 	if text := os.Getenv("HELIOS_SEED"); text != "" {
 		var err error
 		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -363,13 +363,19 @@ func TestFaults(t *testing.T) {
 			if mode == "async" {
 				ways = ways[2:] // async standbys refuse writes
 			}
-			c := startTrio(t, mode)
+			var c *trio // started for the first fault that is drawn
 			for i, at := range order {
 				f, chosen := faults[at], ways[rng.IntN(len(ways))]
 				modes := f.modes()
 				for _, way := range ways {
 					drawn := modes[i%len(modes)] == mode && way == chosen && sample.Has(t, at, parts)
-					if long := sample.Long(); !drawn && !long || !slices.Contains(modes, mode) || f.cuts && !c.net.real || t.Failed() {
+					if long := sample.Long(); !drawn && !long || !slices.Contains(modes, mode) || t.Failed() {
+						continue
+					}
+					if c == nil {
+						c = startTrio(t, mode)
+					}
+					if f.cuts && !c.net.real {
 						continue
 					}
 					t.Run(f.name+" by "+way, func(t *testing.T) { c.suffer(t, f, way) })

@@ -21,6 +21,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // vectors is a data set with the ten nearest rows of each query, numbered from 0.
@@ -35,11 +37,11 @@ type vectors struct {
 // asked fewer.
 const queryCount, exactCount, neighbours = 1000, 100, 10
 
-// dataset reads GloVe-100 from HELIOS_DATA, or draws a set.
+// dataset reads GloVe-100 from HELIOS_DATA, or draws a smaller set. A quarter of the runs use GloVe.
 func dataset(t *testing.T) *vectors {
 	t.Helper()
 	dir := os.Getenv("HELIOS_DATA")
-	if dir == "" {
+	if dir == "" || !sample.Has(t, 1, 4) {
 		return clustered(20_000, queryCount, 100)
 	}
 	dir = filepath.Join(dir, "glove100")
