@@ -139,7 +139,7 @@ func (r *reshardResult) reshard(b *testing.B, pool *pgxpool.Pool, shards, stream
 // waitReshard waits for the end of the newest job, and gives its number.
 func waitReshard(b *testing.B, pool *pgxpool.Pool) (id int64) {
 	b.Helper()
-	tick := time.NewTicker(50 * time.Millisecond)
+	tick := time.NewTicker(200 * time.Millisecond) // as "helios reshard" polls
 	defer tick.Stop()
 	deadline := time.Now().Add(10 * time.Minute)
 	for {

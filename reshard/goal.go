@@ -37,7 +37,7 @@ type Rate int
 // Special rates.
 const (
 	Unlimited   Rate = -1
-	DefaultRate Rate = 16
+	DefaultRate Rate = 8
 )
 
 // MBPerSecond returns the limit in force, or 0 if there is none.
