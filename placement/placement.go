@@ -284,7 +284,7 @@ func (p *Placer) zone(v types.Value, key []types.Value) (Unit, error) {
 	if v.IsNull() {
 		return Unit{}, types.Errorf("23502", "null value in zone column %q of relation %q", col.Name, p.rel.Name)
 	}
-	text := string(types.AppendText(nil, col.Type, v, nil))
+	text := string(types.AppendText(nil, col.Type, types.Relabel(col.Type, v, nil), nil))
 	z, ok := p.zones[text]
 	if !ok {
 		return Unit{}, types.Errorf("23514", "no zone of table %q has the value %q", p.rel.Name, text).
@@ -308,7 +308,7 @@ func (p *Placer) ZoneKey(key []types.Value) (u Unit, ok bool) {
 // ZoneUnits gives the units of the zone with this value, for statements that fix it.
 func (p *Placer) ZoneUnits(v types.Value) []Unit {
 	col := &p.rel.Columns[p.p.ZoneColumn-1]
-	z, ok := p.zones[string(types.AppendText(nil, col.Type, v, nil))]
+	z, ok := p.zones[string(types.AppendText(nil, col.Type, types.Relabel(col.Type, v, nil), nil))]
 	if v.IsNull() || !ok {
 		return nil
 	}

@@ -71,7 +71,7 @@ func paramIn(room []byte, t types.Type, v types.Value) (remote.Param, []byte) {
 	p := remote.Param{Type: t.OID, Format: remote.Binary}
 	if !v.IsNull() {
 		at := len(room)
-		room = types.AppendBinary(room, t, v)
+		room = types.AppendBinary(room, t, types.Relabel(t, v, nil))
 		p.Value = room[at:len(room):len(room)]
 	}
 	return p, room

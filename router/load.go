@@ -69,7 +69,7 @@ func (t tableSQL) appendCopy(data []byte, row types.Row) []byte {
 		at := len(data)
 		data = binary.BigEndian.AppendUint32(data, 1<<32-1)
 		if v := row[c]; !v.IsNull() {
-			data = types.AppendBinary(data, t.rel.Columns[c].Type, v)
+			data = types.AppendBinary(data, t.rel.Columns[c].Type, types.Relabel(t.rel.Columns[c].Type, v, nil))
 			binary.BigEndian.PutUint32(data[at:], uint32(len(data)-at-4))
 		}
 	}

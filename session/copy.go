@@ -467,7 +467,7 @@ func (l *copyLoad) binaryRow(r *binaryCopy) (types.Row, error) {
 	for i, c := range l.columns {
 		raw, null, err := r.field()
 		if err == nil && !null {
-			row[i], err = types.ParseBinary(c.Type, raw)
+			row[i], err = parseBinary(l.session, c.Type, raw)
 		}
 		if err == nil {
 			row[i], err = l.stored(i, row[i])

@@ -127,7 +127,7 @@ func (w *copyWriter) binaryRow(row types.Row) []byte {
 		}
 		at := len(w.buf)
 		w.buf = append(w.buf, 0, 0, 0, 0)
-		w.buf = types.AppendBinary(w.buf, w.columns[i], v)
+		w.buf = types.AppendBinary(w.buf, w.columns[i], types.Relabel(w.columns[i], v, w.functions.Labels))
 		binary.BigEndian.PutUint32(w.buf[at:], uint32(len(w.buf)-at-4))
 	}
 	return w.buf

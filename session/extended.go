@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -88,10 +89,14 @@ func (s *Session) readParams(room []types.Value, portalName string, st *prepared
 			}
 		case 1:
 			if err = checkLength(st.params[i], raw, i); err == nil {
-				out[i], err = types.ParseBinary(types.T(st.params[i]), raw)
+				out[i], err = parseBinary(s, types.T(st.params[i]), raw)
 			}
 		default:
 			err = types.Errorf("22023", "unsupported format code: %d", format)
+		}
+		if errors.Is(err, types.ErrUnknownLabel) {
+			out[i], err = readRenewed(s, types.T(st.params[i]), raw, format, err)
+			functions = s.inputContext()
 		}
 		if err != nil {
 			return nil, paramError(err, portalName, i, format)

@@ -39,7 +39,7 @@ func Renewed(b *builtin.Context) *builtin.Context {
 	if !ok {
 		return b
 	}
-	next := *b
+	next := *b.WithLabels(f.session.catalog())
 	next.Catalog = f.session.functions(f.session.catalog())
 	return &next
 }

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -117,7 +118,13 @@ func (s *Session) open(ctx context.Context, po *portal) (err error) {
 	if po.statement, err = s.atCursor(po.statement); err != nil {
 		return err
 	}
-	return s.replanning(ctx, func() error { return s.openOnce(ctx, po) })
+	return s.replanning(ctx, func() error {
+		err := s.openOnce(ctx, po)
+		if err != nil && !po.internal && WantsReplan(err) {
+			return cmp.Or(rereadLabels(s, po), err)
+		}
+		return err
+	})
 }
 
 // replanning plans and runs a statement, again as long as the engine asks for that.
@@ -336,7 +343,7 @@ func (s *Session) complete(ctx context.Context, po *portal) error {
 
 // sendRows gives rows to the client; more is true if the limit came first.
 func (s *Session) sendRows(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (sent int64, more bool, err error) {
-	if limit <= 0 && po.rows.rows == nil && len(po.rows.batch) == 1 && !printsNames(po.columns) { // a point query
+	if limit <= 0 && po.rows.rows == nil && len(po.rows.batch) == 1 && !printsNames(po.columns) && !mayHaveLabels(po.columns) { // a point query
 		return 1, false, po.sendFound(w)
 	}
 	send := s.rowSender(po.columns, w)
@@ -359,11 +366,11 @@ func (s *Session) sendRows(ctx context.Context, po *portal, limit int, w pgwire.
 // prints by names that only the catalog knows.
 func (s *Session) rowSender(columns []pgwire.Column, w pgwire.ResultWriter) func(types.Row) error {
 	if !printsNames(columns) {
-		return w.DataRow
+		return relabelling(s, columns, w.DataRow)
 	}
 	functions := s.builtinContext()
 	cells := make([][]byte, len(columns))
-	return func(row types.Row) error {
+	return relabelling(s, columns, func(row types.Row) error {
 		for i, v := range row {
 			switch {
 			case v.IsNull():
@@ -375,7 +382,7 @@ func (s *Session) rowSender(columns []pgwire.Column, w pgwire.ResultWriter) func
 			}
 		}
 		return w.RawDataRow(cells)
-	}
+	})
 }
 
 // sendFound sends the row of a point query.

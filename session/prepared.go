@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -205,7 +206,7 @@ const renewTimeout = 5 * time.Second
 // Else it gives the error to tell: that there is no telling, where the engine says so.
 func (s *Session) renewed(err error, version uint64) (bool, error) {
 	r, ok := s.engine.(Renewer)
-	if !ok || s.tx.ddl || !strings.HasPrefix(types.CodeOf(err), "42") && !strings.HasPrefix(types.CodeOf(err), "3F") {
+	if !ok || s.tx.ddl || !strings.HasPrefix(types.CodeOf(err), "42") && !strings.HasPrefix(types.CodeOf(err), "3F") && !errors.Is(err, types.ErrUnknownLabel) {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), renewTimeout)
@@ -585,7 +586,7 @@ func (s *Session) inputContext() *builtin.Context {
 		s.asked.context = builtin.Context{
 			User: s.info.User(), SessionUser: s.info.SessionUser(), Database: s.info.Database, SearchPath: s.info.SearchPath(),
 			Location: s.Settings().Location, BackendPID: int32(s.info.PID), Version: version, Started: s.host.started,
-			Settings: s.info.Setting, SetSetting: s.setFunction, Catalog: s.functions(cat),
+			Settings: s.info.Setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat,
 		}
 	}
 	s.asked.context.TxnStart, s.asked.context.InRecovery = s.tx.start, s.host.standby()

@@ -41,7 +41,7 @@ func (s *Session) createTableAs(ctx context.Context, x *sql.CreateTable, po *por
 	table := *x
 	if !x.Materialized {
 		table.Query, table.NoData = nil, false
-		if table.Columns, err = columnsFor(x.Columns, q); err != nil {
+		if table.Columns, err = columnsFor(env.Catalog, x.Columns, q); err != nil {
 			return "", err
 		}
 	}
@@ -122,7 +122,7 @@ func (s *Session) drain(ctx context.Context, po *portal) error {
 
 // columnsFor makes the columns of CREATE TABLE AS: the query's types under its names or
 // those that were given.
-func columnsFor(names []sql.ColumnDef, q *plan.Query) ([]sql.ColumnDef, error) {
+func columnsFor(cat *catalog.Catalog, names []sql.ColumnDef, q *plan.Query) ([]sql.ColumnDef, error) {
 	if len(names) > len(q.Columns) {
 		return nil, types.Errorf("42601", "too many column names were specified")
 	}
@@ -132,7 +132,7 @@ func columnsFor(names []sql.ColumnDef, q *plan.Query) ([]sql.ColumnDef, error) {
 		if i < len(names) {
 			name = names[i].Name
 		}
-		t, err := typeNameOf(c.Type)
+		t, err := typeNameOf(cat, c.Type)
 		if err != nil {
 			return nil, err
 		}
@@ -142,11 +142,11 @@ func columnsFor(names []sql.ColumnDef, q *plan.Query) ([]sql.ColumnDef, error) {
 }
 
 // typeNameOf writes a type as the parser would have read it.
-func typeNameOf(t types.Type) (sql.TypeName, error) {
+func typeNameOf(cat *catalog.Catalog, t types.Type) (sql.TypeName, error) {
 	if t.OID == types.UnknownOID {
 		t = types.T(types.TextOID)
 	}
-	if schema, name, ok := types.UserTypeName(t.OID); ok {
+	if schema, name, ok := cat.UserTypeName(t.OID); ok {
 		return sql.TypeName{Name: sql.Name{schema, name}, Dims: int(t.OID & 1), At: -1}, nil
 	}
 	e, err := sql.ParseExpr("NULL::" + types.FormatType(t))

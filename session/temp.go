@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -98,7 +99,7 @@ func (s *Session) dropOnCommit(ctx context.Context) error {
 // tempDDL runs a definition as far as it is about temporary objects; rest is what is left of
 // it for the engine, nil for nothing.
 func (s *Session) tempDDL(ctx context.Context, stmt sql.Statement, po *portal) (tag string, rest sql.Statement, err error) {
-	if err := s.leaveTypes(ctx, stmt); err != nil {
+	if err := cmp.Or(s.leaveTypes(ctx, stmt), relabelTemp(ctx, s, stmt)); err != nil {
 		return "", nil, err
 	}
 	own, rest, err := s.splitTemp(stmt)

@@ -162,23 +162,26 @@ func appendRecordBinary(dst []byte, v Value) []byte {
 
 // ParseBinary reads the binary form of a value of type t and fits it to t's modifier.
 // It copies what it keeps of b. Errors: 22P03 and the checks of ParseText.
-func ParseBinary(t Type, b []byte) (Value, error) {
+func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryWith(t, b, nil) }
+
+// ParseBinaryWith is ParseBinary with the enum labels of a catalog.
+func ParseBinaryWith(t Type, b []byte, names Labels) (Value, error) {
 	if elem := ElemOf(t.OID); elem != 0 {
-		return parseArrayBinary(t, elem, b)
+		return parseArrayBinary(t, elem, b, names)
 	}
-	v, err := parseBaseBinary(t, b)
+	v, err := parseBaseBinary(t, b, names)
 	if err != nil || t.Mod < 0 && t.OID != BPCharOID {
 		return v, err
 	}
 	return Coerce(v, t, false)
 }
 
-func parseBaseBinary(t Type, b []byte) (Value, error) {
+func parseBaseBinary(t Type, b []byte, names Labels) (Value, error) {
 	if c := CompositeOf(t.OID); c != nil {
-		return c.parseBinary(b)
+		return c.parseBinary(b, names)
 	}
 	if IsEnum(t.OID) {
-		return parseEnum(t.OID, string(b))
+		return parseEnum(t.OID, string(b), names)
 	}
 	if RangeElem(t.OID) != 0 {
 		return parseRangeBinary(t.OID, b)
@@ -186,7 +189,7 @@ func parseBaseBinary(t Type, b []byte) (Value, error) {
 	switch t.OID {
 	case TextOID, VarcharOID, BPCharOID, NameOID, UnknownOID, JSONOID, CStringOID, BitOID, VarbitOID, JSONBOID, ByteaOID, TIDOID, NumericOID, VoidOID, RecordOID,
 		VectorOID, HalfvecOID, SparsevecOID, InetOID, CIDROID, JSONPathOID, TSVectorOID, TSQueryOID, CITextOID, HstoreOID, RefcursorOID:
-		return parseVariable(t, b)
+		return parseVariable(t, b, names)
 	}
 	width := 0
 	if info := Lookup(t.OID); info != nil {
@@ -201,7 +204,7 @@ func parseBaseBinary(t Type, b []byte) (Value, error) {
 	return parseFixed(t, b)
 }
 
-func parseVariable(t Type, b []byte) (Value, error) {
+func parseVariable(t Type, b []byte, names Labels) (Value, error) {
 	switch t.OID {
 	case ByteaOID, TIDOID:
 		return Bytes(slices.Clone(b)), nil
@@ -224,7 +227,7 @@ func parseVariable(t Type, b []byte) (Value, error) {
 	case VoidOID:
 		return Text(""), nil
 	case RecordOID:
-		return parseRecordBinary(b)
+		return parseRecordBinary(b, names)
 	case JSONBOID, JSONPathOID:
 		if len(b) == 0 || b[0] != 1 {
 			return Null, Errorf("22P03", "unsupported %s version number", t.OID.Name())
@@ -340,7 +343,7 @@ func (r *binaryReader) field() []byte {
 	return f
 }
 
-func parseArrayBinary(t Type, elem OID, b []byte) (Value, error) {
+func parseArrayBinary(t Type, elem OID, b []byte, names Labels) (Value, error) {
 	r := &binaryReader{b: b}
 	dims, flags, sent := r.int32(), r.int32(), OID(r.int32())
 	if dims < 0 || dims > maxArrayDims {
@@ -373,7 +376,7 @@ func parseArrayBinary(t Type, elem OID, b []byte) (Value, error) {
 		a.Dims, a.Lower = []int{size}, []int{0}
 	}
 	for range size {
-		v, err := parseElementBinary(Type{elem, t.Mod}, r)
+		v, err := parseElementBinary(Type{elem, t.Mod}, r, names)
 		if err != nil {
 			return Null, err
 		}
@@ -385,7 +388,7 @@ func parseArrayBinary(t Type, elem OID, b []byte) (Value, error) {
 	return ArrayValue(a), nil
 }
 
-func parseElementBinary(t Type, r *binaryReader) (Value, error) {
+func parseElementBinary(t Type, r *binaryReader, names Labels) (Value, error) {
 	f := r.field()
 	if r.fail {
 		return Null, Errorf("22P03", "insufficient data left in message")
@@ -393,10 +396,10 @@ func parseElementBinary(t Type, r *binaryReader) (Value, error) {
 	if f == nil {
 		return Null, nil
 	}
-	return ParseBinary(t, f)
+	return ParseBinaryWith(t, f, names)
 }
 
-func parseRecordBinary(b []byte) (Value, error) {
+func parseRecordBinary(b []byte, names Labels) (Value, error) {
 	r := &binaryReader{b: b}
 	n := r.int32()
 	if r.fail || n < 0 || n > len(r.b)/8 {
@@ -405,7 +408,7 @@ func parseRecordBinary(b []byte) (Value, error) {
 	fields, fieldTypes := make([]Value, n), make([]Type, n)
 	for i := range fields {
 		fieldTypes[i] = T(OID(r.int32()))
-		v, err := parseElementBinary(fieldTypes[i], r)
+		v, err := parseElementBinary(fieldTypes[i], r, names)
 		if err != nil {
 			return Null, err
 		}

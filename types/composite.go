@@ -155,7 +155,7 @@ func scanRecordField(s string) (field string, n int) {
 
 // parseBinary checks the OIDs of fields only among PostgreSQL's own types, as PostgreSQL does: the
 // others differ from server to server.
-func (c *Composite) parseBinary(b []byte) (_ Value, err error) {
+func (c *Composite) parseBinary(b []byte, names Labels) (_ Value, err error) {
 	r := &binaryReader{b: b}
 	if n := r.int32(); r.fail {
 		return Null, errBinary("record")
@@ -167,7 +167,7 @@ func (c *Composite) parseBinary(b []byte) (_ Value, err error) {
 		if sent := OID(r.int32()); !r.fail && sent != t.OID && max(sent, t.OID) < firstAssignedOID {
 			return Null, Errorf("42804", "binary data has type %d (%s) instead of expected %d (%s) in record column %d", sent, sent.Name(), t.OID, t.OID.Name(), i+1)
 		}
-		if fields[i], err = parseElementBinary(t, r); err != nil {
+		if fields[i], err = parseElementBinary(t, r, names); err != nil {
 			return Null, err
 		}
 	}

@@ -2,7 +2,6 @@ package types
 
 import (
 	"hash/fnv"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -132,28 +131,10 @@ func EnumOf(oid OID) *Enum {
 	return nil
 }
 
-// parseEnum reads a label; 22P02 if the type has none of that name.
-func parseEnum(oid OID, s string) (Value, error) {
-	e := EnumOf(oid)
-	if e == nil {
-		return Null, Errorf("42704", "type %d does not exist", oid)
-	}
-	if i := slices.IndexFunc(e.Labels, func(l *EnumLabel) bool { return l.Name == s }); i >= 0 {
-		return EnumValue(e.Labels[i]), nil
-	}
-	return Null, Errorf("22P02", "invalid input value for enum %s: \"%s\"", quoteName(e.Name), s)
-}
-
 // storedEnum finds a stored value; false if the type or its label is not known.
 func storedEnum(oid OID, order int64) (Value, bool) {
-	e := EnumOf(oid)
-	if e == nil {
-		return Null, false
-	}
-	for _, l := range e.Labels {
-		if l.Order == order {
-			return EnumValue(l), true
-		}
+	if l := EnumOf(oid).byOrder(order); l != nil {
+		return EnumValue(l), true
 	}
 	return Null, false
 }

@@ -17,6 +17,7 @@ type Settings struct {
 	DateStyle     DateStyle        // how dates print, and the order of their numbers
 	Encoding      string           // of the client's texts, which the server converts; "" is UTF8
 	FloatDigits   int              // significant digits of float8 (15 + extra_float_digits when that is ≤ 0); 0 is shortest
+	Labels        Labels           // names of enum labels; nil reads the committed ones, and prints those that values carry
 }
 
 func (s *Settings) location() *time.Location {

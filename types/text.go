@@ -73,6 +73,9 @@ func AppendText(dst []byte, t Type, v Value, s *Settings) []byte {
 	case KindJSONB, KindCIText:
 		return append(dst, v.AsText()...)
 	case KindEnum:
+		if names := s.labels(); names != nil {
+			v = Relabel(t, v, names)
+		}
 		return append(dst, v.AsEnum().Name...)
 	}
 	return dst

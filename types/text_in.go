@@ -106,7 +106,7 @@ func parseRare(t Type, s string, set *Settings) (Value, error) {
 		return c.Parse(s, func(t Type, field string) (Value, error) { return ParseText(t, field, set) })
 	}
 	if IsEnum(t.OID) {
-		return parseEnum(t.OID, s)
+		return parseEnum(t.OID, s, set.labels())
 	}
 	if RangeElem(t.OID) != 0 {
 		return parseRange(t.OID, s, set)

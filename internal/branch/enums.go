@@ -89,7 +89,7 @@ func (c enumChanges) checkTable(rel *catalog.Relation) error {
 
 // explain replaces the error of a row or definition that uses a label that the merge adds.
 func (c enumChanges) explain(err error) error {
-	if types.CodeOf(err) != "22P02" || len(c.added)+len(c.renamed) == 0 {
+	if code := types.CodeOf(err); code != "22P02" && code != "55P04" || len(c.added)+len(c.renamed) == 0 {
 		return err
 	}
 	return types.Errorf("0A000", "a merge cannot use a label that it adds to a type: %s", types.AsError(err).Message).WithHint(labelHint)

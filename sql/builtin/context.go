@@ -32,6 +32,8 @@ type Context struct {
 	// Catalog answers what needs the catalog; nil makes such functions answer 0A000.
 	Catalog Catalog
 	Rand    *rand.Rand // random(); nil is the process's own
+	// Labels names enum labels in input and output. Use WithLabels to change it.
+	Labels types.Labels
 
 	io *types.Settings
 }
@@ -39,7 +41,7 @@ type Context struct {
 // IO gives the settings that reading and printing values need.
 func (c *Context) IO() *types.Settings {
 	if c.io == nil {
-		c.io = &types.Settings{Location: c.Location, Now: func() time.Time { return c.TxnStart }}
+		c.io = &types.Settings{Location: c.Location, Labels: c.Labels, Now: func() time.Time { return c.TxnStart }}
 		if c.Settings != nil {
 			if style, ok := c.Settings("bytea_output"); ok {
 				c.io.ByteaEscape = style == "escape"
@@ -53,6 +55,19 @@ func (c *Context) IO() *types.Settings {
 		}
 	}
 	return c.io
+}
+
+// WithLabels returns the context, or a copy of it, with the enum labels of a catalog. c may be nil.
+func (c *Context) WithLabels(names types.Labels) *Context {
+	if c == nil {
+		return &Context{Labels: names}
+	}
+	if c.Labels == names {
+		return c
+	}
+	next := *c
+	next.Labels, next.io = names, nil
+	return &next
 }
 
 // SetTime has now(), and input such as 'now', say other times than the session's own.

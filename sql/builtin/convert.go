@@ -116,9 +116,13 @@ func sendFunc(fn *Func) evalFunc {
 	if !strings.HasSuffix(fn.Name, "send") || fn.Ret != types.ByteaOID || len(fn.Args) != 1 || fn.Args[0] == types.BPCharOID {
 		return nil
 	}
-	return plain(func(a []types.Value) types.Value {
-		return types.Bytes(types.AppendBinary(nil, types.T(fn.Args[0]), a[0]))
-	})
+	return sendAs(types.T(fn.Args[0]))
+}
+
+func sendAs(t types.Type) evalFunc {
+	return func(c *Context, a []types.Value) (types.Value, error) {
+		return types.Bytes(types.AppendBinary(nil, t, types.Relabel(t, a[0], c.Labels))), nil
+	}
 }
 
 func outOfRange(oid types.OID) error {

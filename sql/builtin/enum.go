@@ -28,7 +28,7 @@ func enumFuncs() map[string]evalFunc {
 func enumTypedFuncs() map[string]typedFunc {
 	end := func(label func(e *types.Enum) *types.EnumLabel) typedFunc {
 		return func(args []types.OID, _ bool) evalFunc {
-			return func(*Context, []types.Value) (types.Value, error) {
+			return func(c *Context, _ []types.Value) (types.Value, error) {
 				e, err := enumOf(args[0])
 				if err != nil {
 					return types.Null, err
@@ -36,7 +36,7 @@ func enumTypedFuncs() map[string]typedFunc {
 				if len(e.Labels) == 0 {
 					return types.Null, types.Errorf("55000", "enum %s contains no values", e.Name)
 				}
-				return types.EnumValue(label(e)), nil
+				return types.Relabel(types.T(e.OID), types.EnumValue(label(e)), c.Labels), nil
 			}
 		}
 	}
@@ -44,6 +44,7 @@ func enumTypedFuncs() map[string]typedFunc {
 		"enum_first": end(func(e *types.Enum) *types.EnumLabel { return e.Labels[0] }),
 		"enum_last":  end(func(e *types.Enum) *types.EnumLabel { return e.Labels[len(e.Labels)-1] }),
 		"enum_range": enumRange,
+		"enum_send":  func(args []types.OID, _ bool) evalFunc { return sendAs(types.T(args[0])) },
 	}
 }
 
@@ -57,7 +58,7 @@ func enumOf(oid types.OID) (*types.Enum, error) {
 
 // enumRange gives all labels, or those between two, of which NULL is no bound.
 func enumRange(args []types.OID, _ bool) evalFunc {
-	return func(_ *Context, a []types.Value) (types.Value, error) {
+	return func(c *Context, a []types.Value) (types.Value, error) {
 		e, err := enumOf(args[0])
 		if err != nil {
 			return types.Null, err
@@ -70,6 +71,6 @@ func enumRange(args []types.OID, _ bool) evalFunc {
 			}
 			out = append(out, v)
 		}
-		return types.NewArray(e.OID, out), nil
+		return types.Relabel(types.T(e.OID+1), types.NewArray(e.OID, out), c.Labels), nil
 	}
 }

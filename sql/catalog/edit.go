@@ -178,8 +178,8 @@ func (e *Edit) DropExtension(name string) {
 	}
 }
 
-// PutEnum adds an enumerated type, or replaces the one with its number. A new one can be
-// used at once, a changed one when its catalog is finished or loaded.
+// PutEnum adds an enumerated type, or replaces the one with its number. A new one is
+// registered at once, a changed one when its catalog is finished or loaded; see types.Labels.
 func (e *Edit) PutEnum(t *Enum) {
 	if _, ok := e.draft.enums[t.OID]; !ok {
 		t.Database = e.draft.number

@@ -114,7 +114,7 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := a.apply(stmt); err != nil {
 		return Change{}, err
 	}
-	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.identifyTables()); err != nil {
+	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.checkPlacedLabels(), a.identifyTables()); err != nil {
 		return Change{}, err
 	}
 	a.tellCascades()
@@ -320,7 +320,7 @@ func (a *applier) io() *types.Settings {
 	if a.env.Bind.Builtin == nil {
 		return nil
 	}
-	return a.env.Bind.Builtin.IO()
+	return a.env.Bind.Builtin.WithLabels(a.cat()).IO()
 }
 
 // ofCatalog has texts of the catalog bound until its result is called.

@@ -103,14 +103,11 @@ func (a *applier) alterEnum(s *sql.AlterEnum) error {
 		if err != nil {
 			return err
 		}
-		if err := a.relabel(e, s.Old, s.New); err != nil {
-			return err
-		}
 		label := *next.Labels[i]
 		label.Name = s.New
 		next.Labels[i] = &label
 		a.edit.PutEnum(&next)
-		return nil
+		return a.relabel(e.OID, s.Old)
 	}
 	i := len(next.Labels)
 	if s.Neighbor != "" {

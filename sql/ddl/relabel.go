@@ -1,166 +1,200 @@
 package ddl
 
 import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/internal/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
-// relabeller has kept expressions follow the new name of an enumerated type's label. They are
-// text, in which a literal does not say its type: that is found by binding them.
+// relabeller has stored definitions follow the new name of an enumerated type's label. They are
+// text, in which a literal does not say its type: that is found by binding them to the catalog
+// before the rename.
 type relabeller struct {
-	env      plan.Env
-	enum     *catalog.Enum // before the change
-	from, to string
+	*applier
+	enum types.OID
+	from string
 }
 
-// relabel changes defaults, checks, and the keys and conditions of indexes. It runs before the
-// type is changed.
-func (a *applier) relabel(e *catalog.Enum, from, to string) error {
-	l := &relabeller{env: a.bindKept(), enum: e, from: from, to: to}
-	var changed []*catalog.Relation
-	for r := range a.cat().Relations() {
-		if next := l.relation(r); next != nil {
-			changed = append(changed, next)
+// relabel runs after the type has been changed.
+func (a *applier) relabel(enum types.OID, from string) error {
+	l := relabeller{a, enum, from}
+	for _, r := range slices.Collect(a.cat().Relations()) {
+		if r.Virtual || r.Kind == catalog.KindIndex {
+			continue
+		}
+		if err := cmp.Or(l.checkIndexes(r), l.checkOptions(r), l.follow(a.textsOf(r))); err != nil {
+			return err
 		}
 	}
-	for _, r := range changed {
-		if err := a.edit.ReplaceRelation(r); err != nil {
+	if err := l.follow(a.textsOfTypes()); err != nil {
+		return err
+	}
+	for _, f := range a.cat().Functions() {
+		if err := l.followBody(f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// relation gives a copy of a relation with the new label, nil if it does not have the old one.
-func (l *relabeller) relation(r *catalog.Relation) *catalog.Relation {
-	if r.Virtual {
-		return nil
-	}
-	next, changed := r.Clone(), false
-	follow := func(e sql.Expr, of *catalog.Relation, want types.Type, text *string) {
-		if e == nil {
-			return
-		}
-		if now := l.expr(e, of, want); now != nil {
-			*text, changed = sql.PrintExpr(now), true
-		}
-	}
-	for i := range next.Columns {
-		c, of := &next.Columns[i], r
-		if c.Generated == 0 {
-			of = nil
-		}
-		follow(c.DefaultExpr(), of, c.Type, &c.Default)
-		follow(c.MissingExpr(), nil, c.Type, &c.Missing)
-	}
-	for i := range next.Constraints {
-		follow(next.Constraints[i].CheckExpr(), r, types.T(types.BoolOID), &next.Constraints[i].Expr)
-	}
-	for _, x := range next.AllIndexes() {
-		follow(x.WhereExpr(), r, types.T(types.BoolOID), &x.Where)
-		for i := range x.Keys {
-			follow(x.Keys[i].ParsedExpr(), r, types.Type{}, &x.Keys[i].Expr)
-		}
-	}
-	if !changed {
-		return nil
-	}
-	return next
+var dropQuoting = strings.NewReplacer(`'`, "", `"`, "", `\`, "")
+
+// mayName reports whether a text can contain the label, however it is quoted.
+func (l relabeller) mayName(text string) bool {
+	return text != "" && strings.Contains(dropQuoting.Replace(text), dropQuoting.Replace(l.from))
 }
 
-// expr gives a copy of an expression with the new label, nil if it does not have the old one.
-func (l *relabeller) expr(e sql.Expr, of *catalog.Relation, want types.Type) sql.Expr {
-	out := sql.Clone(e)
-	texts := map[*sql.Literal]string{} // as they are, and then as they are to be
-	sql.Inspect(out, func(n any) bool {
-		if lit, ok := n.(*sql.Literal); ok && lit.Kind == 's' {
-			texts[lit] = lit.Text
-			lit.Text = l.known(lit.Text)
+func (l relabeller) bindBefore() plan.Env {
+	env := l.bindKept()
+	env.Catalog, env.Role, env.Meanings = l.before, 0, &plan.Meanings{}
+	return env
+}
+
+func (l relabeller) refuse(user string) *types.Error {
+	return types.Errorf("0A000", "cannot rename enum label %q because %s depends on its name", l.from, user)
+}
+
+// renameIn rewrites the literals of a bound tree that have the label. If binding has failed, their
+// types are unknown, so it refuses any literal that may have the label.
+func renameIn[Tree any](l relabeller, what string, tree Tree, m *plan.Meanings, failure error) (changed bool, err error) {
+	sql.Inspect(tree, func(n any) bool {
+		lit, ok := n.(*sql.Literal)
+		if !ok || lit.Kind != 's' || !l.mayName(lit.Text) {
+			return true
+		}
+		if failure != nil {
+			err = l.refuse(what).WithDetail("Its definition is invalid: %s.", types.AsError(failure).Message).WithHint("Drop or replace it first.")
+		} else if c := m.Literals[lit]; c != nil {
+			if text := types.ToText(c.Typ, types.Relabel(c.Typ, c.Value, l.cat())); text != types.ToText(c.Typ, c.Value) {
+				lit.Text, changed = text, true
+			}
 		}
 		return true
 	})
-	changed := false
-	for lit, text := range texts {
-		now, nobody, oid := l.text(text)
-		if now == text {
+	return changed, err
+}
+
+func (l relabeller) follow(texts []storedText) error {
+	for _, t := range texts {
+		if !l.mayName(*t.text) {
 			continue
 		}
-		bound := lit.Text
-		lit.Text = nobody
-		_, err := plan.BindExpr(out, of, want, l.env)
-		lit.Text = bound
-		if types.CodeOf(err) == "22P02" && l.typed(out, lit, oid, of, want) {
-			texts[lit], changed = now, true
+		env := l.bindBefore()
+		tree, err := t.bind(*t.text, env)
+		changed, err := renameIn(l, t.what, tree, env.Meanings, err)
+		if changed {
+			*t.text = sql.Print(tree)
+			err = t.save()
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if !changed {
+	return nil
+}
+
+// followBody rewrites a body in the standard's form. Quoted bodies stay, as in PostgreSQL.
+func (l relabeller) followBody(f *catalog.Function) error {
+	if f.Standard == "" || !l.mayName(f.Source) {
 		return nil
 	}
-	for lit, text := range texts {
-		lit.Text = text
-	}
-	return out
-}
-
-// known is what values of the type are still called by which expressions are bound: a label that
-// the transaction has renamed before has its old name there until the commit.
-func (l *relabeller) known(text string) string {
-	for _, label := range l.enum.Labels {
-		if label.Name != text {
-			continue
-		}
-		if e := types.EnumOf(l.enum.OID); e != nil {
-			for _, old := range e.Labels {
-				if old.Order == label.Order {
-					return old.Name
-				}
-			}
-		}
-	}
-	return text
-}
-
-// text gives a literal with the new label, if it may be a value of the type or an array of them
-// that has the old one; one of the same kind that no type takes; and the type that it would have.
-func (l *relabeller) text(s string) (now, nobody string, oid types.OID) {
-	const label = "\x01"
-	if s == l.from {
-		return l.to, label, l.enum.OID
-	}
-	v, err := types.ParseText(types.T(l.enum.OID+1), s, nil)
+	body, err := plpgsql.Analyze(f)
 	if err != nil {
-		return s, "", 0
+		return err
 	}
-	array, found := v.AsArray(), false
-	elems := make([]types.Value, len(array.Elems))
-	for i, e := range array.Elems {
-		if elems[i] = e; !e.IsNull() && e.AsEnum().Name == l.from {
-			elems[i], found = types.EnumValue(&types.EnumLabel{Name: l.to, Order: e.AsEnum().Order}), true
+	for _, stmt := range body.Statements {
+		env := l.bindBefore()
+		env.Variables, env.Fires = plpgsql.Arguments(l.before, f), true
+		_, err := plan.Bind(stmt, env)
+		changed, err := renameIn(l, l.routineDependent(f).what, stmt, env.Meanings, err)
+		if err != nil {
+			return err
+		}
+		if changed {
+			next := *f
+			next.Source = printStatements(body.Statements)
+			l.edit.PutFunction(&next)
 		}
 	}
-	if !found {
-		return s, "", 0
-	}
-	next := *array
-	next.Elems = elems
-	return types.ToText(types.T(l.enum.OID+1), types.ArrayValue(&next)), "{" + label + "}", l.enum.OID + 1
+	return nil
 }
 
-// typed tells whether a literal of some enumerated type has this one: whether the expression
-// still binds when that is said.
-func (l *relabeller) typed(e sql.Expr, lit *sql.Literal, oid types.OID, of *catalog.Relation, want types.Type) bool {
-	name := sql.TypeName{Name: sql.Name{l.enum.Schema, l.enum.Name}, At: -1}
-	if oid != l.enum.OID {
-		name.Dims = 1
-	}
-	said := sql.Rewrite(e, func(x sql.Expr) sql.Expr {
-		if same, ok := x.(*sql.Literal); ok && same.At == lit.At {
-			return &sql.Cast{Arg: same, Type: name, At: -1}
+// inType reports whether the values of a type contain those of the enumerated one.
+func (l relabeller) inType(t types.Type) bool {
+	c := types.CompositeOf(t.OID &^ 1)
+	return t.OID&^1 == l.enum || c != nil && slices.ContainsFunc(c.Types, l.inType)
+}
+
+// checkIndexes refuses the rename if an index casts between the type and text, which PostgreSQL
+// does not allow: its entries would no longer match the rows.
+func (l relabeller) checkIndexes(r *catalog.Relation) error {
+	for _, x := range r.Indexes {
+		if l.castsLabel(x.WhereExpr(), r) || slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return l.castsLabel(k.ParsedExpr(), r) }) {
+			return l.refuse("index " + x.Name).WithHint("Drop the index, and create it again after the rename.")
 		}
-		return x
-	})
-	_, err := plan.BindExpr(said, of, want, l.env)
-	return err == nil
+	}
+	return nil
+}
+
+func (l relabeller) castsLabel(e sql.Expr, r *catalog.Relation) (found bool) {
+	if e == nil {
+		return false
+	}
+	if bound, err := plan.BindExpr(e, r, types.Type{}, l.bindBefore()); err == nil {
+		plan.Walk(bound, func(e plan.Expr) bool {
+			c, ok := e.(*plan.Cast)
+			found = found || ok && l.inType(c.Typ) != l.inType(c.Arg.Type())
+			return !found
+		})
+	}
+	return found
+}
+
+// checkOptions refuses the rename if a table's placement or conflict rule names the label.
+func (l relabeller) checkOptions(r *catalog.Relation) error {
+	if !placedByCommittedLabels(l.cat(), r) {
+		return l.refuse("the placement of " + l.described(r)).WithHint("Change the table's placement first, or add a new label.")
+	}
+	names := func(o sql.Option) bool {
+		return o.Namespace == "helios" && o.Name == "resolve" && o.Value != nil && strings.Contains(*o.Value, "'") && l.mayName(*o.Value)
+	}
+	if slices.ContainsFunc(r.Options, names) && slices.ContainsFunc(r.Visible(), func(c *catalog.Column) bool { return l.inType(c.Type) }) {
+		return l.refuse("helios.resolve of " + l.described(r)).WithHint("Reset the option, and set it again after the rename.")
+	}
+	return nil
+}
+
+// placedByCommittedLabels reports whether the range bounds and zone values of a table mean the same
+// in cat as under the committed labels, by which package placement reads them.
+func placedByCommittedLabels(cat *catalog.Catalog, r *catalog.Relation) bool {
+	differ := func(column int16, texts []string) bool {
+		t := r.Columns[column-1].Type
+		return types.IsUserDefined(t.OID) && slices.ContainsFunc(texts, func(text string) bool {
+			own, err := types.ParseText(t, text, &types.Settings{Labels: cat})
+			return err != nil || types.ToText(t, types.Relabel(t, own, nil)) != text
+		})
+	}
+	switch p := r.Placement; p.Strategy {
+	case catalog.Range:
+		return !differ(p.KeyColumns[0], p.SplitAt)
+	case catalog.Geo:
+		return !slices.ContainsFunc(p.Zones, func(z catalog.Zone) bool { return differ(p.ZoneColumn, z.Values) })
+	}
+	return true
+}
+
+// checkPlacedLabels refuses to place rows by a label that the transaction has renamed.
+func (a *applier) checkPlacedLabels() error {
+	for _, r := range a.edit.Relations() {
+		if !placedByCommittedLabels(a.cat(), r) {
+			return notYet("placing a table by an enum label that its transaction has renamed", "Commit the rename first.")
+		}
+	}
+	return nil
 }

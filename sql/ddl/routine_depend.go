@@ -5,12 +5,13 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
-// storedText is a SQL text of the catalog that may call a user's function.
+// storedText is a SQL text of the catalog that may call a user's function or name an enum label.
 type storedText struct {
 	dependent
 	text *string      // in a copy of its object
@@ -20,10 +21,18 @@ type storedText struct {
 }
 
 func exprOver(rel *catalog.Relation) func(string, plan.Env) (sql.Tree, error) {
+	return valueOver(rel, types.Type{})
+}
+
+// valueOver is exprOver for an expression that is assigned to a type.
+func valueOver(rel *catalog.Relation, want types.Type) func(string, plan.Env) (sql.Tree, error) {
+	if builtin.IsPolymorphic(want.OID) {
+		want = types.Type{}
+	}
 	return func(text string, env plan.Env) (sql.Tree, error) {
 		e, err := sql.ParseExpr(text)
 		if err == nil {
-			_, err = plan.BindExpr(e, rel, types.Type{}, env)
+			_, err = plan.BindExpr(e, rel, want, env)
 		}
 		return e, err
 	}
@@ -41,7 +50,11 @@ func (a *applier) textsOf(r *catalog.Relation) (out []storedText) {
 		if c.Generated == 0 {
 			what, drop = "default value for "+what, func() error { return a.clearDefault(r.OID, c.Num) }
 		}
-		add(&next.Columns[i].Default, what, exprOver(r), drop)
+		add(&next.Columns[i].Default, what, valueOver(r, c.Type), drop)
+		add(&next.Columns[i].Missing, what, valueOver(nil, c.Type), nil) // a constant calls nothing
+	}
+	for i := range next.Published {
+		add(&next.Published[i].Where, "publication of "+of, exprOver(r), nil) // it may call only built-in functions
 	}
 	for i, c := range next.Constraints {
 		add(&next.Constraints[i].Expr, "constraint "+c.Name+" on "+of, exprOver(r), func() error {
@@ -86,7 +99,7 @@ func (a *applier) textsOfTypes() (out []storedText) {
 		d.Checks = slices.Clone(d.Checks)
 		save := func() error { saved := d; a.edit.PutDomain(&saved); return a.renewDomain(&saved, Fill{}) }
 		whole := dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(old, true) }}
-		out = append(out, storedText{whole, &d.Default, save, exprOver(nil)})
+		out = append(out, storedText{whole, &d.Default, save, valueOver(nil, d.Type)})
 		for i, c := range d.Checks {
 			check := dependent{what: "constraint " + c.Name, drop: func() error {
 				return a.alterDomain(&sql.AlterDomain{Name: sql.Name{d.Schema, d.Name}, Kind: "drop", Constraint: sql.Constraint{Name: c.Name}})
@@ -99,7 +112,7 @@ func (a *applier) textsOfTypes() (out []storedText) {
 		f.Params = slices.Clone(f.Params)
 		save := func() error { saved := f; a.edit.PutFunction(&saved); return nil }
 		for i := range f.Params {
-			out = append(out, storedText{a.routineDependent(old), &f.Params[i].Default, save, exprOver(nil)})
+			out = append(out, storedText{a.routineDependent(old), &f.Params[i].Default, save, valueOver(nil, f.Params[i].Type)})
 		}
 	}
 	return out

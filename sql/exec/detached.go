@@ -37,7 +37,7 @@ func newDetachedHost(r *catalog.Routine) *detachedHost {
 // begin prepares a call and returns its context. An index keeps the environment that it was
 // compiled in, whose context has ended long since.
 func (h *detachedHost) begin(env *Env) context.Context {
-	h.functions, h.memory, h.steps = builtin.Context{Ctx: context.Background()}, env.Memory, detachedSteps
+	h.functions, h.memory, h.steps = builtin.Context{Ctx: context.Background(), Labels: h.catalog}, env.Memory, detachedSteps
 	if env.Builtin.Settings != nil {
 		h.functions, h.steps = *env.Builtin, -1
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -33,7 +34,7 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 		if err != nil {
 			return nil, err
 		}
-		f, err := CompileExpr(ctx, e, &Env{})
+		f, err := CompileExpr(ctx, e, &Env{Builtin: &builtin.Context{Labels: env.Catalog}})
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +45,7 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 		if err != nil {
 			return nil, err
 		}
-		if out.Where, err = CompileFilter(ctx, cond, &Env{}); err != nil {
+		if out.Where, err = CompileFilter(ctx, cond, &Env{Builtin: &builtin.Context{Labels: env.Catalog}}); err != nil {
 			return nil, err
 		}
 	}
@@ -90,7 +91,7 @@ func MissingValues(ctx context.Context, rel *catalog.Relation, env plan.Env) (ty
 		if err != nil {
 			return nil, err
 		}
-		if out[i], err = EvalConst(ctx, x, &Env{}); err != nil {
+		if out[i], err = EvalConst(ctx, x, &Env{Builtin: &builtin.Context{Labels: env.Catalog}}); err != nil {
 			return nil, err
 		}
 	}
@@ -110,7 +111,7 @@ func NewConverter(ctx context.Context, old, rel *catalog.Relation, changed []pla
 		if err != nil {
 			return nil, err
 		}
-		if values[i], err = CompileExpr(ctx, x, &Env{Builtin: env.Builtin}); err != nil {
+		if values[i], err = CompileExpr(ctx, x, &Env{Builtin: env.Builtin.WithLabels(env.Catalog)}); err != nil {
 			return nil, err
 		}
 	}
@@ -184,7 +185,7 @@ func newDomainRule(ctx context.Context, table *catalog.Relation, c *catalog.Colu
 	if err != nil {
 		return nil, err
 	}
-	f, err := CompileExpr(ctx, x, &Env{Builtin: env.Builtin})
+	f, err := CompileExpr(ctx, x, &Env{Builtin: env.Builtin.WithLabels(env.Catalog)})
 	fault := types.Errorf("23514", "column %q of table %q contains values that violate the new constraint", c.Name, table.Name)
 	fault.Schema, fault.Table, fault.Column, fault.Constraint = table.Schema, table.Name, c.Name, check
 	return func(row types.Row) error {
@@ -225,7 +226,7 @@ func NewRule(ctx context.Context, table, rel *catalog.Relation, column int16, co
 		if err != nil {
 			return nil, err
 		}
-		f, err := CompileExpr(ctx, x, &Env{Builtin: env.Builtin})
+		f, err := CompileExpr(ctx, x, &Env{Builtin: env.Builtin.WithLabels(env.Catalog)})
 		fault := types.Errorf("23514", "check constraint %q of relation %q is violated by some row", constraint, table.Name)
 		fault.Schema, fault.Table, fault.Constraint = table.Schema, table.Name, constraint
 		return func(row types.Row) error {

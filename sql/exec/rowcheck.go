@@ -84,7 +84,7 @@ func (c *checker) describe(row types.Row) string {
 		}
 		text := "null"
 		if !v.IsNull() {
-			text = types.ToText(cols[i].Type, v)
+			text = types.ToText(cols[i].Type, types.Relabel(cols[i].Type, v, c.env.Builtin.Labels))
 		}
 		if len(text) > maxDescribed {
 			cut := maxDescribed

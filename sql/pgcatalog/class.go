@@ -287,7 +287,7 @@ func (v *View) defaults(emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		for _, c := range userColumns(r) {
 			if c.Default != "" && !c.Dropped {
-				emit(fields{"oid": derivedOID(r.OID, c.Num), "adrelid": r.OID, "adnum": c.Num, "adbin": defaultText(c)})
+				emit(fields{"oid": derivedOID(r.OID, c.Num), "adrelid": r.OID, "adnum": c.Num, "adbin": defaultText(v.cat, c)})
 			}
 		}
 	})

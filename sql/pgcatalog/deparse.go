@@ -143,7 +143,7 @@ func bracketed(expr string) string {
 // defaultText writes a column's default or generation expression as PostgreSQL does: a text
 // by itself is a value of the column's type and says so. Dates and times stay as they were
 // written, for they are read anew each time.
-func defaultText(c *catalog.Column) string {
+func defaultText(cat *catalog.Catalog, c *catalog.Column) string {
 	lit, ok := c.DefaultExpr().(*sql.Literal)
 	if !ok || lit.Kind != 's' {
 		return c.Default
@@ -163,8 +163,10 @@ func defaultText(c *catalog.Column) string {
 		return text
 	}
 	name := types.FormatType(t)
-	if schema, _, ok := types.UserTypeName(base); ok {
-		name = sql.QuoteIdent(schema) + "." + name
+	if schema, bare, ok := cat.UserTypeName(base); ok {
+		if name = (sql.Name{schema, bare}).String(); base != t.OID {
+			name += "[]"
+		}
 	}
 	return "'" + strings.ReplaceAll(text, "'", "''") + "'::" + name
 }

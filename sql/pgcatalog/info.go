@@ -97,9 +97,9 @@ func (v *View) infoColumn(r *catalog.Relation, c *catalog.Column) fields {
 	}
 	switch {
 	case c.Generated != 0:
-		f["is_generated"], f["generation_expression"] = "ALWAYS", bracketed(defaultText(c))
+		f["is_generated"], f["generation_expression"] = "ALWAYS", bracketed(defaultText(v.cat, c))
 	case c.Default != "" && c.Identity == 0:
-		f["column_default"] = bracketed(defaultText(c))
+		f["column_default"] = bracketed(defaultText(v.cat, c))
 	}
 	v.describeType(f, c.Type)
 	if d, ok := v.cat.DomainByOID(c.Domain); ok {
@@ -125,8 +125,11 @@ func (v *View) describeType(f fields, t types.Type) {
 	if t.OID >= catalog.HeliosSchemaOID {
 		f["udt_schema"] = v.builtinSchemaName(t.OID)
 	}
-	if schema, _, ok := types.UserTypeName(t.OID); ok {
-		f["udt_schema"] = schema
+	if schema, name, ok := v.cat.UserTypeName(t.OID); ok {
+		if types.IsArray(t.OID) {
+			name = "_" + name
+		}
+		f["udt_schema"], f["udt_name"] = schema, name
 	}
 	switch {
 	case types.IsArray(t.OID) && info.Len == -1 && strings.HasPrefix(info.Name, "_"):

@@ -108,7 +108,7 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 	})
 	q.Triggers, q.Nests = queuedTriggers(q.Root), nests(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
-	q.spread = spreadWrites(env, q.Root)
+	q.spread, q.catalog = spreadWrites(env, q.Root), namingCatalog(q, env.Catalog)
 	q.point, q.write = findPoint(q), findPointWrite(q)
 	q.brief = q.point != nil || q.write != nil
 	q.distributed = new(atomic.Pointer[Query])
@@ -171,20 +171,18 @@ type binder struct {
 
 	budget   budget
 	depth    int
-	names    names             // nil outside the body of a routine
-	inlining []types.OID       // the functions whose bodies are being bound
-	inlined  int               // calls replaced so far
-	literals map[*Const]sql.At // where untyped literals stand, for those that do not fit their type
+	names    names                   // nil outside the body of a routine
+	inlining []types.OID             // the functions whose bodies are being bound
+	inlined  int                     // calls replaced so far
+	literals map[*Const]*sql.Literal // the source of each untyped literal
 }
 
 // maxDepth bounds the nesting of expressions and queries, with the chains that the parser accepts.
 const maxDepth = 6000
 
 func newBinder(env Env) *binder {
-	if env.Builtin == nil {
-		env.Builtin = &builtin.Context{}
-	}
-	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]sql.At)}
+	env.Builtin = env.Builtin.WithLabels(env.Catalog)
+	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]*sql.Literal)}
 	if env.Variables != nil {
 		b.names = parameterNames{env.Variables}
 	}

@@ -204,7 +204,7 @@ func (k *block) literal(e *sql.Literal) (Expr, error) {
 	switch e.Kind {
 	case 's':
 		c := &Const{types.Text(e.Text), types.T(types.UnknownOID)}
-		k.b.literals[c] = e.At
+		k.b.literals[c] = e
 		return c, nil
 	case 'n':
 		return &Const{types.Null, types.T(types.UnknownOID)}, nil

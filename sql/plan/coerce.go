@@ -78,6 +78,7 @@ func (k *block) coerceUnknown(x Expr, to types.Type, context byte) (Expr, error)
 		if err != nil {
 			return nil, errorAt(err, k.literalAt(x))
 		}
+		k.b.env.Meanings.literal(k.b.literals[x], v, to)
 		if to.Mod >= 0 {
 			return foldCast(k.b.env.Builtin, &Cast{&Const{v, types.T(to.OID)}, to, context == 'e'}), nil
 		}
@@ -91,8 +92,8 @@ func (k *block) coerceUnknown(x Expr, to types.Type, context byte) (Expr, error)
 // literalAt is where an untyped literal stands in the statement, -1 for one that was
 // made elsewhere.
 func (k *block) literalAt(c *Const) sql.At {
-	if at, ok := k.b.literals[c]; ok {
-		return at
+	if lit, ok := k.b.literals[c]; ok {
+		return lit.At
 	}
 	return -1
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // printFragment writes a plan as one SQL statement; $1… are args.
-func printFragment(n Node) (text string, args []Expr, err error) {
-	d := &deparser{numbers: make(map[string]int)}
+func printFragment(n Node, cat *catalog.Catalog) (text string, args []Expr, err error) {
+	d := &deparser{catalog: cat, numbers: make(map[string]int)}
 	stmt := d.statement(n)
 	if d.err != nil {
 		return "", nil, d.err
@@ -21,6 +21,7 @@ func printFragment(n Node) (text string, args []Expr, err error) {
 
 // deparser turns plan nodes into syntax trees.
 type deparser struct {
+	catalog *catalog.Catalog // names types and labels; nil: the committed names
 	args    []Expr
 	numbers map[string]int // of args, by key
 	aliases int

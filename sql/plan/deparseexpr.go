@@ -162,7 +162,7 @@ func (d *deparser) constant(c *Const) sql.Expr {
 		}
 		return row
 	}
-	text := types.ToText(types.T(c.Typ.OID), v)
+	text := types.ToText(types.T(c.Typ.OID), types.Relabel(c.Typ, v, d.catalog))
 	return &sql.Cast{Arg: &sql.Literal{Kind: 's', Text: text, At: -1}, Type: d.typeName(types.T(c.Typ.OID)), At: -1}
 }
 
@@ -170,7 +170,7 @@ func (d *deparser) constant(c *Const) sql.Expr {
 var typeNames sync.Map // types.Type → sql.TypeName
 
 func (d *deparser) typeName(t types.Type) sql.TypeName {
-	if schema, name, ok := types.UserTypeName(t.OID); ok {
+	if schema, name, ok := d.catalog.UserTypeName(t.OID); ok {
 		return sql.TypeName{Name: sql.Name{schema, name}, Dims: int(t.OID & 1), At: -1}
 	}
 	if name, ok := typeNames.Load(t); ok {

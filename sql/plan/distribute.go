@@ -14,7 +14,7 @@ import (
 func Distribute(q *Query) (*Query, error) { return distribute(context.Background(), q) }
 
 func distribute(ctx context.Context, q *Query) (*Query, error) {
-	d := &distributor{root: q.Root, spread: q.spread, ctes: map[*CTE]*CTE{}, budget: &budget{ctx: ctx}}
+	d := &distributor{root: q.Root, catalog: q.catalog, spread: q.spread, ctes: map[*CTE]*CTE{}, budget: &budget{ctx: ctx}}
 	out := *q
 	out.distributed = nil
 	out.Root = d.whole(q.Root)
@@ -97,14 +97,15 @@ func (p part) mapped(n Node, index func(int) int) part {
 }
 
 type distributor struct {
-	root   Node
-	spread map[*catalog.Relation]bool
-	ctes   map[*CTE]*CTE // the query's to those of the new plan
-	ahead  bool          // the plan runs in frames that exec knows some ahead
-	framed bool          // some Gather reads its frame
-	sites  map[siteKey]site
-	budget *budget
-	err    error
+	catalog *catalog.Catalog
+	root    Node
+	spread  map[*catalog.Relation]bool
+	ctes    map[*CTE]*CTE // the query's to those of the new plan
+	ahead   bool          // the plan runs in frames that exec knows some ahead
+	framed  bool          // some Gather reads its frame
+	sites   map[siteKey]site
+	budget  *budget
+	err     error
 }
 
 // siteKey is everything that the site of a plan depends on.
@@ -189,11 +190,11 @@ func (d *distributor) gather(g *Gather) *Gather {
 		g.Rels = routesOf(g.Fragment, framed)
 	}
 	var err error
-	if g.text, g.args, err = printFragment(g.Fragment); err != nil && d.err == nil {
+	if g.text, g.args, err = printFragment(g.Fragment, d.catalog); err != nil && d.err == nil {
 		d.err = err
 	}
 	if framed && d.ahead && g.KNN == nil && d.err == nil {
-		g.Each, d.err = eachOf(g)
+		g.Each, d.err = eachOf(g, d.catalog)
 	}
 	return g
 }

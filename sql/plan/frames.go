@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -147,9 +148,9 @@ func (a AggCall) mayFail() bool {
 
 // eachOf makes the question for several frames of a Gather that reads its frame; nil where an array
 // cannot have the values.
-func eachOf(g *Gather) (*Each, error) {
+func eachOf(g *Gather, cat *catalog.Catalog) (*Each, error) {
 	v := &frameValues{numbers: make(map[string]int)}
-	d := &deparser{numbers: make(map[string]int), frame: v}
+	d := &deparser{catalog: cat, numbers: make(map[string]int), frame: v}
 	inner := d.finish(d.node(g.Fragment), g.Columns)
 	if len(v.list) == 0 || slices.ContainsFunc(v.list, func(e Expr) bool { return !listable(e.Type().OID) }) {
 		return nil, d.err

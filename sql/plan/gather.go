@@ -112,11 +112,12 @@ type Query struct {
 	// CatalogVersion is the version of the catalog it was bound to.
 	CatalogVersion uint64
 
-	point  *Point
-	write  *PointWrite
-	brief  bool
-	direct *Direct                    // of a distributed query
-	spread map[*catalog.Relation]bool // written relations whose writes need the router
+	catalog *catalog.Catalog // names the types in fragments
+	point   *Point
+	write   *PointWrite
+	brief   bool
+	direct  *Direct                    // of a distributed query
+	spread  map[*catalog.Relation]bool // written relations whose writes need the router
 
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
 }

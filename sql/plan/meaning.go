@@ -3,16 +3,18 @@ package plan
 import (
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
 )
 
 // Meanings is what names of a statement mean that would mean another thing, or nothing, if the
 // relations of the statement got more columns.
 type Meanings struct {
-	Columns map[*sql.ColumnRef]string     // the item of FROM that a bare name finds its column in
-	Joins   map[*sql.Join][]string        // the columns of a NATURAL join
-	Groups  map[*sql.ColumnRef]int        // the select item, counted from 1, that a name in GROUP BY stands for
-	Stars   map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
-	Calls   map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
+	Columns  map[*sql.ColumnRef]string     // the item of FROM that a bare name finds its column in
+	Joins    map[*sql.Join][]string        // the columns of a NATURAL join
+	Groups   map[*sql.ColumnRef]int        // the select item, counted from 1, that a name in GROUP BY stands for
+	Stars    map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
+	Calls    map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
+	Literals map[*sql.Literal]*Const       // the value of a string that is read as a user-defined type
 
 	current sql.Expr // the expression being bound
 }
@@ -32,6 +34,16 @@ func (m *Meanings) call(e sql.Expr, fn *builtin.Func) {
 		m.Calls = make(map[sql.Expr]*builtin.Func)
 	}
 	m.Calls[e] = fn
+}
+
+func (m *Meanings) literal(e *sql.Literal, v types.Value, t types.Type) {
+	if m == nil || !types.IsUserDefined(t.OID) {
+		return
+	}
+	if m.Literals == nil {
+		m.Literals = make(map[*sql.Literal]*Const)
+	}
+	m.Literals[e] = &Const{v, t}
 }
 
 // operator records the function of an operator for the expression being bound.
