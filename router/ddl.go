@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -23,6 +24,9 @@ import (
 // errStaleCatalog tells that somebody else has changed the catalog since it was loaded.
 var errStaleCatalog = types.Errorf("ZH003", "the catalog has changed")
 
+// errOvertaken is errStaleCatalog for a definition that holds the catalog's lock.
+var errOvertaken = types.Errorf("ZH003", "the catalog has changed before it was locked")
+
 func isStaleCatalog(err error) bool { return types.CodeOf(err) == "ZH003" }
 
 // definition is one DDL under way.
@@ -34,6 +38,7 @@ type definition struct {
 	change ddl.Change
 	text   string
 	wait   time.Duration // for each lock; 0 for as long as it takes
+	locked uint64        // the catalog's version when its lock was taken
 }
 
 // define runs one DDL, which waits for no lock longer than wait; 0 is for ever.
@@ -47,6 +52,9 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 	ctx, done := d.s.watched(ctx)
 	defer done()
 	tag, err := d.run(ctx, stmt)
+	if errors.Is(err, errOvertaken) {
+		tag, err = d.rerun(ctx, stmt)
+	}
 	if err = deadlocked(ctx, err); err == nil && d.change.Rest != nil {
 		t.EndStatement(nil)
 		return t.define(ctx, d.change.Rest, env, t.o.Info.LockTimeout())
@@ -92,7 +100,9 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 	}
 	after := d.change.Edit.Catalog().WithVirtual(t.r.catalogs.relations)
 	if err := d.send(ctx, after); err != nil {
-		d.letGo(context.WithoutCancel(ctx))
+		if !errors.Is(err, errOvertaken) {
+			d.letGo(context.WithoutCancel(ctx))
+		}
 		return "", err
 	}
 	d.tell()
@@ -100,6 +110,17 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		env.Log.Added, env.Log.Online = append(env.Log.Added, d.change.Keys...), d.change.Online
 	}
 	return d.follow(ctx)
+}
+
+// rerun is run with the newest catalog. The catalog's lock stays held meanwhile, so that no other
+// definition can come first again.
+func (d *definition) rerun(ctx context.Context, stmt sql.Statement) (string, error) {
+	defer d.letGo(context.WithoutCancel(ctx)) // unless the definition is made
+	if err := d.t.r.reload(ctx, d.locked); err != nil {
+		return "", err
+	}
+	d.before, d.env.Builtin = d.t.Catalog(), session.Renewed(d.env.Builtin)
+	return d.run(ctx, stmt)
 }
 
 // tell sends the notices, once the definition is made: it may be tried several times.
@@ -204,8 +225,8 @@ func (d *definition) lock(ctx context.Context) error {
 	}
 	w.add(ids[0], remote.Statement{SQL: versionQuery}, nil, func(a answer) error {
 		version, err := parseTimestamp(string(a.rows[0][0]))
-		if err == nil && d.t.draft == nil && uint64(version) != d.before.Version() {
-			return errStaleCatalog
+		if d.locked = uint64(version); err == nil && d.t.draft == nil && d.locked != d.before.Version() {
+			return errOvertaken
 		}
 		return err
 	})

@@ -52,7 +52,7 @@ func passing(err error) bool {
 	return v == noPrimary || v == neverSent || v == lostAnswer
 }
 
-// restartAt reads the timestamp of ZH002.
+// restartAt reads the timestamp of ZH002 or ZH003; 0 if there is none.
 func restartAt(err error) hlc.Timestamp {
 	n, perr := strconv.ParseUint(types.AsError(err).Detail, 10, 63)
 	if perr != nil {

@@ -109,6 +109,7 @@ type message struct {
 	above     hlc.Timestamp     // what the shard commits from now on has to be above it
 	gid       string
 	schema    uint64
+	replanned bool // see refusal
 	cells     cellChoice
 	part      bool // the shard may have written for this statement, and shows the rows from before
 	keys      bool // the router looks after the keys that it changes
@@ -144,6 +145,9 @@ func (m message) text(known *told) string {
 	}
 	if m.ownership != known.ownership {
 		field("v", strconv.FormatUint(m.ownership, 10))
+	}
+	if m.replanned { // ahead of the mode: older shards read it as fresh, and stay strict
+		field("f", "3")
 	}
 	if m.at != 0 {
 		field("t", strconv.FormatUint(uint64(m.at), 10))

@@ -37,6 +37,7 @@ type statement struct {
 
 	settings  settings
 	schema    uint64 // catalog version of the plan, 0 while the transaction has its own
+	replanned bool   // DDL after schema is concurrent with the statement: see refusal
 	at        hlc.Timestamp
 	mode      snapshotMode
 	covered   covered
@@ -399,6 +400,7 @@ func (s *statement) message(l *link, cells cellChoice) message {
 	m.keys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
 	m.anyNode, m.floor = s.node != "", s.floor
 	m.settled = s.env != nil && s.env.Follows == exec.FollowsSettled
+	m.replanned = s.replanned && s.mode != fixed // a fixed snapshot needs its own catalog
 	m.explain, m.hasty = s.t.explain, s.hasty
 	m.mode, m.silent = s.covered.reading(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {

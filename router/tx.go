@@ -54,6 +54,7 @@ type Tx struct {
 	running *statement
 	explain string // options of the EXPLAIN ANALYZE under way
 	replans int
+	refused refusals
 	copying int64 // bytes of the rows that a COPY holds
 
 	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure
@@ -117,16 +118,20 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
 	tries := attempts{limit: time.Now().Add(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0}
+	replanned := t.refused.take(d)
 	for {
 		s := &t.first
 		if s.t != nil || !t.o.Alone { // others may still be read
 			s = &statement{}
 		}
 		s.t, s.r, s.q, s.env, s.gather, s.patient = t, t.r, d, env, tries.pin || env.Nested != nil && !d.ReadOnly || d.Nests && d.Volatile, tries.patient || d.Nests
-		t.running = s
+		t.running, s.replanned = s, replanned
 		cat := t.Catalog()
 		res, err := s.runWatched(ctx)
 		if err == nil {
+			if replanned {
+				t.replans = 0
+			}
 			if t.fixed != 0 && t.draft == nil && cat.Version() == d.CatalogVersion {
 				t.then = cat // shards show the snapshot by no other
 			}
@@ -233,7 +238,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer) {
 		return public(err)
 	}
-	if v == staleMade && s.mode == fixed && s.q.ReadOnly && t.draft == nil && (t.shown || t.replans >= 2) {
+	if v == staleMade && s.mode == fixed && (s.q.ReadOnly || t.then == nil && isStaleCatalog(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
 		return t.replanThen(ctx, err)
 	}
 	again := t.dropSnapshot() || s.mode != fixed // a check of keys reads what is newest
@@ -244,6 +249,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		}
 	case staleMade:
 		t.r.stats.staleSchemas.Add(1)
+		t.refused.note(s, err)
 		return t.replan(ctx, err)
 	case newer:
 		t.r.stats.restarts.Add(1)

@@ -115,6 +115,8 @@ type message struct {
 	floor   hlc.Timestamp          // the snapshot that the node chooses is not below it
 	explain string                 // the router wants to see how it ran: options of EXPLAIN ANALYZE
 	recall  float64                // what a search by a vector index aims at; 0: helios.recall_target
+
+	replanned bool // DDL after schema is concurrent with the statement: see Tx.routerSchema
 }
 
 func (e *Engine) conn(info *session.Info) *conn {
@@ -229,7 +231,7 @@ func (c *conn) tell(text string, clock *hlc.Clock) error {
 		case "n":
 			clock.Observe(hlc.Timestamp(n))
 		case "f":
-			m.fixed, m.pinned = n == 1, n == 2
+			m.fixed, m.pinned, m.replanned = n == 1, n == 2, m.replanned || n == 3
 		case "o":
 			m.silent, err = parseShards(value)
 		case "s":

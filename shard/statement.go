@@ -129,7 +129,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if err != nil {
 			return nil, err
 		}
-		if err := t.sameSchema(q, m, r); err != nil {
+		if err := t.sameSchema(q, env.Params, m, r); err != nil {
 			r.close()
 			return nil, err
 		}
@@ -301,32 +301,6 @@ func (a *aheadOf) Close() error {
 		a.first = nil
 	}
 	return a.Rows.Close()
-}
-
-// sameSchema refuses to run a plan that was made for another catalog than the snapshot's.
-func (t *Tx) sameSchema(q *plan.Query, m message, r *reading) error {
-	if t.draft != nil {
-		return nil
-	}
-	cat := t.e.catalogOf(r.at)
-	if cat == nil {
-		return types.Errorf("57P03", "the shard is not set up yet")
-	}
-	if m.schema != 0 && m.schema != cat.Version() {
-		return types.Errorf("ZH003", "stale schema: the shard's catalog is %d, the plan's %d", cat.Version(), m.schema)
-	}
-	if q.CatalogVersion == cat.Version() {
-		return nil
-	}
-	for _, rel := range q.Relations { // the rows may be of other types now
-		if now, ok := cat.ByOID(rel.OID); stored(rel) && rel.Kind == catalog.KindTable && (!ok || !now.Same(rel)) {
-			if m.schema != 0 {
-				return types.Errorf("ZH003", "stale schema: %q differs between the snapshot and the plan", rel.Name)
-			}
-			return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
-		}
-	}
-	return nil
 }
 
 // readRows closes the statement's snapshot with its rows, and ends with RESTART when the

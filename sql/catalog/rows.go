@@ -54,6 +54,17 @@ func oidKey(kind byte, oid types.OID) string {
 // RelationKey is the key of a relation's row.
 func RelationKey(oid types.OID) []byte { return []byte(oidKey(relationRow, oid)) }
 
+// FunctionKey is the key of a function's row.
+func FunctionKey(oid types.OID) []byte { return []byte(oidKey(functionRow, oid)) }
+
+// UserTypeKey is the key of the row of an enumerated or composite type.
+func (c *Catalog) UserTypeKey(oid types.OID) []byte {
+	if r, ok := c.CompositeByOID(oid); ok {
+		return RelationKey(r.OID)
+	}
+	return []byte(oidKey(enumRow, oid))
+}
+
 // IsRelation tells whether a key is that of a relation's row.
 func IsRelation(key []byte) bool { return len(key) == 5 && key[0] == relationRow }
 

@@ -1,0 +1,85 @@
+package shard
+
+import (
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// sameSchema refuses to run a plan that was made for other definitions than the snapshot's.
+func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m message, r *reading) error {
+	if t.draft != nil {
+		return nil
+	}
+	cat := t.e.catalogOf(r.at)
+	if cat == nil {
+		return types.Errorf("57P03", "the shard is not set up yet")
+	}
+	if m.schema != 0 && m.schema != cat.Version() {
+		if err := t.routerSchema(q, params, m, cat, r.at); err != nil {
+			return err
+		}
+	}
+	if q.CatalogVersion == cat.Version() {
+		return nil
+	}
+	for _, rel := range q.Relations { // the rows may be of other types now
+		if now, ok := cat.ByOID(rel.OID); stored(rel) && rel.Kind == catalog.KindTable && (!ok || !now.Same(rel)) {
+			if m.schema != 0 {
+				return types.Errorf("ZH003", "stale schema: %q differs between the snapshot and the plan", rel.Name)
+			}
+			return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
+		}
+	}
+	return nil
+}
+
+// routerSchema refuses a fragment that its router planned for another version than cat, the catalog
+// at a snapshot (T22). If cat is newer, the error's detail is its version.
+func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m message, cat *catalog.Catalog, at hlc.Timestamp) error {
+	stale := types.Errorf("ZH003", "stale schema: the shard's catalog is %d, the plan's %d", cat.Version(), m.schema)
+	if m.schema > cat.Version() || t.e.lostSpans().Check(m.schema) != nil {
+		return stale
+	}
+	if stale = stale.WithDetail("%d", cat.Version()); !m.replanned {
+		return stale
+	}
+	// The timestamps of catalog rows show what has changed, even if the plan's catalog is gone.
+	sn := t.e.store().Snapshot(at, skipIntents)
+	defer sn.Close()
+	for _, key := range usedRows(q, params, cat) {
+		row, ok, err := sn.Get(append([]byte{tablecodec.CatalogTag}, key...))
+		if err != nil {
+			return sqlError(err)
+		}
+		if !ok || uint64(row.Time) > m.schema {
+			return stale
+		}
+	}
+	return nil
+}
+
+// usedRows returns the keys of the catalog rows of a plan's relations, types and functions.
+func usedRows(q *plan.Query, params []types.Value, cat *catalog.Catalog) (keys [][]byte) {
+	if len(q.Relations) == 0 && len(q.ParamTypes) > 0 && q.ParamTypes[0] == types.OIDOID && !params[0].IsNull() {
+		keys = append(keys, catalog.RelationKey(types.OID(params[0].AsInt()))) // a function of the shard writes this table
+	}
+	for _, rel := range q.Relations {
+		if stored(rel) {
+			keys = append(keys, catalog.RelationKey(rel.OID))
+		}
+	}
+	userTypes, functions := q.UserObjects()
+	for _, oid := range userTypes {
+		keys = append(keys, cat.UserTypeKey(oid))
+	}
+	for _, oid := range functions {
+		if oid >= types.FirstUserOID {
+			keys = append(keys, catalog.FunctionKey(oid))
+		}
+	}
+	return keys
+}
