@@ -18,14 +18,14 @@ func branchCommand() *cobra.Command {
 	var onConflict string
 	merge := connectedCommand("merge NAME", "Apply a branch's changes to its parent in one transaction", "helios branch merge dev --on-conflict branch_wins", func(ctx context.Context, in invocation) error {
 		_, err := in.conn.Exec(ctx, "CALL helios.merge_branch($1, $2)", in.args[0], onConflict)
-		return in.show(ctx, err, branchList)
+		return reportBranch(in, "merged", err)
 	})
 	merge.Flags().StringVar(&onConflict, "on-conflict", "fail", "for rows that both sides changed: fail, branch_wins, parent_wins, last_write_wins, merge or custom")
 	cmd := &cobra.Command{Use: "branch", Short: "Create, compare, merge and push branches of a database", Args: cobra.NoArgs, RunE: showHelp}
 	cmd.AddCommand(merge, pushCommand(),
 		connectedCommand("create NAME", "Branch the database of --url, without copying rows", "helios branch create dev", func(ctx context.Context, in invocation) error {
 			_, err := in.conn.Exec(ctx, "CALL helios.create_branch($1)", in.args[0])
-			return in.show(ctx, err, branchList)
+			return reportBranch(in, "created", err)
 		}),
 		connectedCommand("list", "Show the branches of all databases", "helios branch list", func(ctx context.Context, in invocation) error {
 			return in.show(ctx, nil, branchList)
@@ -47,7 +47,15 @@ func dropBranch(ctx context.Context, in invocation) error {
 		return fmt.Errorf("branch %q does not exist", in.args[0])
 	}
 	_, err := in.conn.Exec(ctx, "DROP DATABASE "+sql.QuoteIdent(in.args[0]))
-	return in.show(ctx, err, branchList)
+	return reportBranch(in, "dropped", err)
+}
+
+// reportBranch prints what a command has done to its branch, unless it has failed.
+func reportBranch(in invocation, done string, failed error) error {
+	if failed == nil {
+		newProgressPrinter(in.cmd, in.json).result(map[string]string{"branch": in.args[0], "result": done}, "%s branch %q", done, in.args[0])
+	}
+	return failed
 }
 
 func pushCommand() *cobra.Command {

@@ -36,7 +36,7 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 	f.StringVar(&o.DataDir, "data", "", "directory that keeps the data between runs (default a temporary directory)")
 	f.StringVar(&o.PasswordFile, "password-file", "", "file with the password of user helios; created with a random password if missing")
 	f.IntVar(&o.Shards, "shards", 3, "number of shards of a new cluster")
-	memoryFlag(f)
+	memoryFlag(f, fmt.Sprintf("%s for %d shards, and %s for each further one", minimumMemory(2*o.Shards+1), o.Shards, minimumMemory(2)))
 	featuresFlag(f, &o.Features)
 	connectionsFlag(f, &o.MaxConnections, "1000")
 	f.BoolVar(&o.Empty, "empty", false, "do not load the sample data")

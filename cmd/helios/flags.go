@@ -12,7 +12,7 @@ import (
 // commonFlags are those of every process but the demo.
 func commonFlags(f *pflag.FlagSet, o *node.Common) {
 	o.Version = version
-	memoryFlag(f)
+	memoryFlag(f, minimumMemory(1))
 	f.StringVar(&o.SecretFile, "cluster-secret-file", "", "file with the secret that all processes of the cluster share; only its owner may read it")
 	f.StringVar(&o.RulesFile, "hba-file", "", "client authentication rules in pg_hba.conf format (default hba.conf in the data directory, else password authentication for all)")
 	f.StringSliceVar(&o.HTTPAllow, "http-allow", nil, "networks, such as 10.0.0.0/8, that may read /metrics and /nodes without a client certificate")

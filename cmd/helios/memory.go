@@ -9,9 +9,12 @@ import (
 )
 
 // memoryFlag adds --memory. The budget belongs to the process, so it is not among a node's options.
-func memoryFlag(f *pflag.FlagSet) {
-	f.String("memory", "", "memory budget of the process, such as 4GB, for caches, statements, transactions and the heap (default 90% of the cgroup's limit or of the machine's memory)")
+func memoryFlag(f *pflag.FlagSet, minimum string) {
+	f.String("memory", "", "memory budget of the process, such as 4GB, for caches, statements, transactions and the heap; at least "+minimum+" (default 90% of the cgroup's limit or of the machine's memory)")
 }
+
+// minimumMemory formats the smallest budget for a number of nodes.
+func minimumMemory(nodes int) string { return fmt.Sprintf("%dMB", int64(nodes)*memlimit.MinBudget>>20) }
 
 // applyMemory sets the budget of a process that runs a number of nodes.
 func applyMemory(f *pflag.FlagSet, nodes int) error {
@@ -23,8 +26,8 @@ func applyMemory(f *pflag.FlagSet, nodes int) error {
 	if err != nil {
 		return fmt.Errorf("--memory %q: %w", text, err)
 	}
-	if least := int64(nodes) * memlimit.MinBudget; bytes < least {
-		return fmt.Errorf("--memory %q: must be at least %dMB", text, least>>20)
+	if bytes < int64(nodes)*memlimit.MinBudget {
+		return fmt.Errorf("--memory %q: must be at least %s", text, minimumMemory(nodes))
 	}
 	memlimit.SetBudget(bytes)
 	return nil

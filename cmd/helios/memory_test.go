@@ -19,3 +19,9 @@ func TestMemoryRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestDemoHelpStatesMinimum(t *testing.T) {
+	if help := demoCommand().UsageString(); !strings.Contains(help, "1792MB") {
+		t.Errorf("the minimum of --memory is missing:\n%s", help)
+	}
+}
