@@ -71,6 +71,15 @@ func (s Server) createSlot(ctx context.Context, name string, temporary bool) (*S
 func (c *Conn) DropSlot(ctx context.Context, name string) error {
 	deadline := time.Now().Add(15 * time.Second)
 	return Poll(ctx, func() (bool, error) {
+		if !c.Helios && time.Now().Before(deadline) { // PostgreSQL would log each failed attempt as an error
+			active, err := Values[bool](ctx, c, "SELECT active FROM pg_replication_slots WHERE slot_name = $1", name)
+			if err != nil || len(active) == 0 {
+				return true, err
+			}
+			if active[0] {
+				return false, nil
+			}
+		}
 		switch err := c.Run(ctx, "SELECT pg_drop_replication_slot($1)", name); {
 		case Code(err) == "55006" && time.Now().Before(deadline):
 			return false, nil
