@@ -273,7 +273,7 @@ func (c *converter) constraint(x *pg.Constraint) Constraint {
 	kind, ok := constraintKinds[x.Contype]
 	switch {
 	case !ok:
-		unsupported("EXCLUDE constraints")
+		unsupported("an EXCLUDE constraint")
 	case x.IsNoInherit:
 		unsupported("NO INHERIT")
 	}

@@ -90,7 +90,7 @@ func (c *converter) rareExpr(n *pg.Node) Expr {
 	case *pg.Node_CurrentOfExpr:
 		return &CurrentOf{Cursor: x.CurrentOfExpr.CursorName, At: -1}
 	case *pg.Node_XmlExpr, *pg.Node_XmlSerialize:
-		unsupported("XML functions")
+		unsupported("XML syntax")
 	case *pg.Node_JsonIsPredicate, *pg.Node_JsonObjectConstructor, *pg.Node_JsonArrayConstructor,
 		*pg.Node_JsonArrayQueryConstructor, *pg.Node_JsonObjectAgg, *pg.Node_JsonArrayAgg, *pg.Node_JsonFuncExpr,
 		*pg.Node_JsonParseExpr, *pg.Node_JsonScalarExpr, *pg.Node_JsonSerializeExpr:

@@ -34,7 +34,7 @@ func grantRole(x *pg.GrantRoleStmt) *Grant {
 	for _, n := range x.Opt {
 		o := n.GetDefElem()
 		if o.Defname != "admin" {
-			unsupported("WITH INHERIT and WITH SET of role membership")
+			unsupported("WITH INHERIT or WITH SET of role membership")
 		}
 		g.GrantOption = true
 	}

@@ -368,7 +368,7 @@ func (c *converter) typeName(x *pg.TypeName) TypeName {
 		if mask, ok := t.Mods[0].(*Literal); ok && mask.Kind == 'i' {
 			fields, known := intervalFields[mask.Text]
 			if !known {
-				unsupported("these fields of interval")
+				unsupported("this combination of interval fields")
 			}
 			t.Fields, t.Mods = fields, t.Mods[1:]
 		}

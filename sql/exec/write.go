@@ -284,7 +284,7 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Update(ctx, env, n, changes)
 	}
-	return writer{strength: "no key update", single: triggers.oneAtATime() || env.rowByRow(n), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
+	return writer{action: "updated", strength: "no key update", single: triggers.oneAtATime() || env.rowByRow(n), table: n.Rel, rel: width, source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
@@ -302,7 +302,7 @@ func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
 	apply := func(ctx context.Context, changes []Change) ([]bool, error) {
 		return env.tables(n.Rel).Delete(ctx, env, n, changes)
 	}
-	return writer{strength: "update", single: triggers.oneAtATime(), table: n.Rel, rel: len(n.Rel.Columns), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
+	return writer{action: "deleted", strength: "update", single: triggers.oneAtATime(), table: n.Rel, rel: len(n.Rel.Columns), source: n.Source, returning: n.Returning, change: change, apply: apply, watch: watch, merges: n.Once}, nil
 }
 
 // writer is what UPDATE and DELETE differ in.
@@ -314,6 +314,7 @@ type writer struct {
 	change    func(row types.Row, rest []types.Row) (types.Row, error) // rest come after it
 	apply     func(context.Context, []Change) ([]bool, error)
 	watch     *watcher
+	action    string // "updated" or "deleted", for messages
 	strength  string // of the lock that lockFirst takes
 	single    bool   // each row is written before the next is looked at
 	merges    bool   // for MERGE, which may not change a row twice

@@ -82,6 +82,6 @@ func (w *writer) checkUnchanged(row types.Row) error {
 	if len(w.overtaken) == 0 || w.overtaken[w.keyOf(row)] == 0 {
 		return nil
 	}
-	return types.Errorf("27000", "tuple to be changed was already modified by an operation triggered by the current command").
+	return types.Errorf("27000", "tuple to be %s was already modified by an operation triggered by the current command", w.action).
 		WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")
 }
