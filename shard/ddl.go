@@ -37,7 +37,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if tag, ok, err := t.maintain(ctx, stmt, env.Builtin.SearchPath); ok {
 		return tag, err
 	}
-	if err := t.lockCatalog(ctx); err != nil {
+	if err := t.lockNewestCatalog(ctx); err != nil {
 		return "", err
 	}
 	before := t.Catalog()
@@ -127,8 +127,7 @@ func (t *Tx) follow(ctx context.Context, stmt sql.Statement, env *exec.Env) (int
 // committed since this transaction's catalog was taken.
 func (t *Tx) lockCatalog(ctx context.Context) error {
 	before := t.Catalog().Version()
-	t.writesEverywhere()
-	if err := t.tx.Lock(ctx, catalogMark, txn.Update, txn.Block, 0); err != nil {
+	if err := t.lockMark(ctx); err != nil {
 		return err
 	}
 	if t.draft == nil && t.fixed != 0 && t.e.Catalog().Version() != before {

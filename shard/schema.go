@@ -1,22 +1,28 @@
 package shard
 
 import (
+	"context"
+
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
 // sameSchema refuses to run a plan that was made for other definitions than the snapshot's.
 func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m message, r *reading) error {
-	if t.draft != nil {
+	if t.draft != nil && !t.repeatable(m) && !m.fixed {
 		return nil
 	}
 	cat := t.e.catalogOf(r.at)
 	if cat == nil {
 		return types.Errorf("57P03", "the shard is not set up yet")
+	}
+	if t.draft != nil {
+		return sameTables(q, cat, t.e.Catalog())
 	}
 	if m.schema != 0 && m.schema != cat.Version() {
 		if err := t.routerSchema(q, params, m, cat, r.at); err != nil {
@@ -35,6 +41,38 @@ func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m message, r *readi
 		}
 	}
 	return nil
+}
+
+// sameTables refuses tables that others have defined since a fixed snapshot. A transaction with DDL
+// of its own plans by the newest catalog, which does not describe their rows at that snapshot.
+func sameTables(q *plan.Query, snapshot, newest *catalog.Catalog) error {
+	for _, rel := range q.Relations {
+		now, committed := newest.ByOID(rel.OID)
+		if !committed || !stored(rel) || rel.Kind != catalog.KindTable {
+			continue
+		}
+		if then, ok := snapshot.ByOID(rel.OID); !ok || !then.Same(now) {
+			return types.Errorf("40001", "could not serialize access due to a concurrent schema change")
+		}
+	}
+	return nil
+}
+
+// lockNewestCatalog is lockCatalog for a definition, which builds on the newest catalog even if the
+// transaction's snapshot is older.
+func (t *Tx) lockNewestCatalog(ctx context.Context) error {
+	if err := t.lockMark(ctx); err != nil {
+		return err
+	}
+	if newest := t.e.Catalog(); t.draft == nil && t.fixed != 0 && newest.Version() != t.Catalog().Version() {
+		t.draft = newest.In(t.o.Info.DatabaseOID)
+	}
+	return nil
+}
+
+func (t *Tx) lockMark(ctx context.Context) error {
+	t.writesEverywhere()
+	return t.tx.Lock(ctx, catalogMark, txn.Update, txn.Block, 0)
 }
 
 // routerSchema refuses a fragment that its router planned for another version than cat, the catalog
