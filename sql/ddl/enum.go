@@ -242,7 +242,7 @@ func (a *applier) nameEnum(e *catalog.Enum, to sql.Name) error {
 	return a.followType(sql.Name{e.Schema, e.Name}, to)
 }
 
-// followType has kept expressions and queries, those of domains too, follow a type's new name.
+// followType has kept expressions and queries, also of domains and routines, follow a type's new name.
 func (a *applier) followType(from, to sql.Name) error {
 	rename := typeRenamer(from, to)
 	var changed []*catalog.Relation
@@ -256,22 +256,20 @@ func (a *applier) followType(from, to sql.Name) error {
 			return err
 		}
 	}
-	for _, d := range a.cat().Domains() {
-		next, renamed := *d, false
-		follow := func(text *string) {
-			if e, err := sql.ParseExpr(*text); *text != "" && err == nil {
-				now := sql.PrintExpr(applied(e, rename))
-				renamed = renamed || now != *text
-				*text = now
+	a.changeRoutines(func(f *catalog.Function) (changed bool) {
+		f.Source, changed = rewrittenBody(f, rename)
+		return changed
+	})
+	for _, t := range a.textsOfTypes() {
+		e, err := sql.ParseExpr(*t.text)
+		if *t.text == "" || err != nil {
+			continue
+		}
+		if now := sql.PrintExpr(applied(e, rename)); now != sql.PrintExpr(e) {
+			*t.text = now
+			if err := t.save(); err != nil {
+				return err
 			}
-		}
-		follow(&next.Default)
-		next.Checks = slices.Clone(d.Checks)
-		for i := range next.Checks {
-			follow(&next.Checks[i].Expr)
-		}
-		if renamed {
-			a.edit.PutDomain(&next)
 		}
 	}
 	return nil

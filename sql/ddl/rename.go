@@ -73,6 +73,11 @@ func (a *applier) move(r *catalog.Relation, to sql.Name) error {
 	if err := a.edit.ReplaceRelation(next); err != nil {
 		return err
 	}
+	if r.Kind == catalog.KindComposite {
+		if err := a.followType(from, to); err != nil {
+			return err
+		}
+	}
 	a.followInBodies(from, to)
 	var changed []*catalog.Relation
 	for _, other := range a.cat().Mentioning(from) {

@@ -86,6 +86,7 @@ SELECT 'a'::d;
 DO $$ DECLARE x e = 'z'; BEGIN ALTER TYPE e RENAME VALUE 'z' TO 'y'; INSERT INTO t (id, m, note) VALUES (30, 'y', x); END $$;
 SELECT m, note FROM t WHERE id = 30;
 -- The name of a type passes to another one.
+CREATE FUNCTION named(x bool DEFAULT 'b'::e < 'a', y text DEFAULT ('(b,a)'::pair).s) RETURNS text RETURN concat(x, y, 'b'::e < 'a');
 BEGIN;
 ALTER TYPE e RENAME TO e_old;
 CREATE TYPE e AS ENUM ('y', 'a', 'b');
@@ -99,7 +100,7 @@ CREATE TABLE copied AS SELECT id, m, p FROM t;
 SELECT udt_name FROM information_schema.columns WHERE table_name = 'copied' AND table_schema = current_schema;
 ALTER TABLE copied ALTER m TYPE e USING m::text::e;
 SELECT m, (p).s FROM copied ORDER BY m, id;
-SELECT is_first(), first_label();
+SELECT is_first(), first_label(), named();
 COMMIT;
 -- Types that are made and changed in one transaction.
 BEGIN;
