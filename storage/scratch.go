@@ -24,7 +24,10 @@ type Draft struct {
 // Scratch keeps the changes of one open transaction that have no room in memory, in files that
 // are gone with it. It is a store in which numbers take the place of commit timestamps. One
 // goroutine writes; many may read.
-type Scratch struct{ store *Store }
+type Scratch struct {
+	store  *Store // its values are references into values
+	values valueLog
+}
 
 const (
 	scratchMemTable = 8 << 20
@@ -39,10 +42,14 @@ func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Scratch{s}, nil
+	file, err := fs.Create(fs.PathJoin(dir, "values"), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, errors.Join(err, s.Close(), fs.RemoveAll(dir))
+	}
+	return &Scratch{store: s, values: valueLog{file: file}}, nil
 }
 
-// Write adds changes. Their bytes are copied.
+// Write adds changes. Their bytes are copied. Scans read sequentially what was added in key order.
 func (s *Scratch) Write(drafts iter.Seq[Draft]) error {
 	if err := s.store.enter(); err != nil {
 		return err
@@ -50,20 +57,32 @@ func (s *Scratch) Write(drafts iter.Seq[Draft]) error {
 	defer s.store.leave()
 	b := s.store.db.NewBatch()
 	defer func() { b.Close() }()
+	var ref []byte
 	for d := range drafts {
-		if err := setVersion(b, d.Key, numbered(d.Number), d.Deleted, d.Written, d.Value); err != nil {
+		if ref = ref[:0]; !d.Deleted {
+			ref = s.values.add(ref, d.Value)
+		}
+		if err := setVersion(b, d.Key, numbered(d.Number), d.Deleted, d.Written, ref); err != nil {
 			return err
 		}
-		if b.Len() < scratchBatch {
+		if b.Len()+len(s.values.pending) < scratchBatch {
 			continue
 		}
-		if err := s.store.commit(b); err != nil {
+		if err := s.commit(b); err != nil {
 			return err
 		}
 		if err := b.Close(); err != nil {
 			return err
 		}
 		b = s.store.db.NewBatch()
+	}
+	return s.commit(b)
+}
+
+// commit writes a batch after the values that it refers to.
+func (s *Scratch) commit(b *pebble.Batch) error {
+	if err := s.values.flush(); err != nil {
+		return err
 	}
 	return s.store.commit(b)
 }
@@ -81,16 +100,16 @@ func (s *Scratch) Find(key []byte, sees func(number int) bool) (d Draft, ok bool
 	defer func() { err = errors.Join(err, s.store.closeIter(it)) }()
 	prefix := prefixOf(spaceData, key)
 	for valid := it.SeekPrefixGE(prefix); valid; valid = it.Next() {
-		if d, ok, err = draftAt(it, len(prefix), sees); ok || err != nil {
-			d.Key, d.Value = key, append([]byte{}, d.Value...)
+		if d, ok, err = s.draftAt(it, len(prefix), sees, []byte{}); ok || err != nil {
+			d.Key = key
 			return d, ok, err
 		}
 	}
 	return Draft{}, false, it.Error()
 }
 
-// draftAt reads the change under an iterator if sees tells of it; its bytes are the iterator's.
-func draftAt(it *pebble.Iterator, prefix int, sees func(int) bool) (Draft, bool, error) {
+// draftAt reads the change under an iterator if sees tells of it; its value is in buf if it fits.
+func (s *Scratch) draftAt(it *pebble.Iterator, prefix int, sees func(int) bool, buf []byte) (Draft, bool, error) {
 	ts, _ := suffixTime(it.Key()[prefix:])
 	n := int(ts) - 1
 	if !sees(n) {
@@ -100,8 +119,10 @@ func draftAt(it *pebble.Iterator, prefix int, sees func(int) bool) (Draft, bool,
 	if err != nil {
 		return Draft{}, false, err
 	}
-	d := Draft{Number: n}
-	d.Deleted, d.Written, d.Value, err = decodeHead(value)
+	d := Draft{Number: n, Value: buf[:0]}
+	if d.Deleted, d.Written, value, err = decodeHead(value); err == nil && !d.Deleted {
+		d.Value, err = s.values.resolve(buf, value)
+	}
 	return d, err == nil, err
 }
 
@@ -109,7 +130,7 @@ func draftAt(it *pebble.Iterator, prefix int, sees func(int) bool) (Draft, bool,
 func (s *Scratch) Close() {
 	fs, dir, logger := s.store.fs, s.store.dir, s.store.logger
 	s.store.Retire(func(error) {
-		if err := fs.RemoveAll(dir); err != nil { // the next start tries again
+		if err := errors.Join(s.values.file.Close(), fs.RemoveAll(dir)); err != nil { // the next start tries again
 			logger.Warn("remove the files of a transaction", "err", err)
 		}
 	})
@@ -117,7 +138,7 @@ func (s *Scratch) Close() {
 
 // Drafts walks over the last change of each key. It is used by one goroutine.
 type Drafts struct {
-	store   *Store
+	scratch *Scratch
 	it      *pebble.Iterator
 	reverse bool
 	sees    func(int) bool
@@ -132,7 +153,7 @@ type Drafts struct {
 // Scan walks over the keys from lo to before hi; an empty hi means no end. Of each it gives
 // the last change that sees tells of. It must be closed.
 func (s *Scratch) Scan(lo, hi []byte, reverse bool, sees func(number int) bool) *Drafts {
-	d := &Drafts{store: s.store, reverse: reverse, sees: sees}
+	d := &Drafts{scratch: s, reverse: reverse, sees: sees}
 	d.it, d.err = s.store.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
 	return d
 }
@@ -167,14 +188,13 @@ func (d *Drafts) settle() (found bool) {
 	k := d.it.Key()
 	d.prefix = append(d.prefix[:0], k[:split(k)]...)
 	for d.valid && samePrefix(d.it.Key(), d.prefix) {
-		next, ok, err := draftAt(d.it, len(d.prefix), d.sees)
+		next, ok, err := d.scratch.draftAt(d.it, len(d.prefix), d.sees, d.value)
 		if err != nil {
 			d.err = err
 			return false
 		}
 		if ok {
-			d.value = append(d.value[:0], next.Value...)
-			next.Key, next.Value = userKey(d.prefix), d.value
+			next.Key, d.value = userKey(d.prefix), next.Value
 			d.draft, found = next, true
 		}
 		switch {
@@ -200,7 +220,7 @@ func (d *Drafts) Close() error {
 	if d.it == nil {
 		return d.err
 	}
-	err := d.store.closeIter(d.it)
+	err := d.scratch.store.closeIter(d.it)
 	d.it = nil
 	return errors.Join(d.err, err)
 }

@@ -69,10 +69,12 @@ func (s *spilled) take(b *buffer) error {
 		return s.failed
 	}
 	err := s.files.Write(func(yield func(storage.Draft) bool) {
-		for i := range b.log.n {
-			c := b.log.at(i)
-			if !yield(storage.Draft{Key: []byte(c.key), Value: c.value, Number: b.first + i, Deleted: c.deleted, Written: c.kept}) {
-				return
+		for i := range b.keys(nil, nil) {
+			for ; i != none; i = b.log.at(int(i)).before {
+				c := b.log.at(int(i))
+				if !yield(storage.Draft{Key: []byte(c.key), Value: c.value, Number: b.first + int(i), Deleted: c.deleted, Written: c.kept}) {
+					return
+				}
 			}
 		}
 	})
