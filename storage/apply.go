@@ -285,6 +285,10 @@ func (s *Store) resolveAll(b *pebble.Batch, eff Effect, prepared []byte) (err er
 	if err != nil {
 		return err
 	}
+	spanned, err := s.resolveSpan(b, eff, kept)
+	if err != nil {
+		return err
+	}
 	there, err := s.intents(kept.Count())
 	if err != nil {
 		return err
@@ -293,6 +297,9 @@ func (s *Store) resolveAll(b *pebble.Batch, eff Effect, prepared []byte) (err er
 	for op := range kept.Ops() {
 		if eff.time != 0 {
 			s.noteChange(op, eff.time)
+		}
+		if spanned && op.Kind == opIntent {
+			continue
 		}
 		if err := resolveOp(b, there, eff, op); err != nil {
 			return err
@@ -312,17 +319,25 @@ func resolveOp(b *pebble.Batch, there *intents, eff Effect, op Op) error {
 	if err != nil || !found { // cleaned up with its range
 		return err
 	}
-	in, gid, err := decodeNameless(op.Key, value)
+	if err := b.Delete(there.key, nil); err != nil {
+		return err
+	}
+	return commitIntent(b, eff, op.Key, value)
+}
+
+// commitIntent adds the version that a stored intent becomes, unless eff aborts it.
+func commitIntent(b *pebble.Batch, eff Effect, key, value []byte) error {
+	in, gid, err := decodeNameless(key, value)
 	if err != nil {
 		return err
 	}
 	if string(gid) != eff.gid {
-		return fmt.Errorf("%w: key %x", ErrIntent, op.Key)
+		return fmt.Errorf("%w: key %x", ErrIntent, key)
 	}
-	if err := b.Delete(there.key, nil); err != nil || eff.time == 0 {
-		return err
+	if eff.time == 0 {
+		return nil
 	}
-	return setVersion(b, op.Key, eff.time, in.Tombstone, in.written, in.Value)
+	return setVersion(b, key, eff.time, in.Tombstone, in.written, in.Value)
 }
 
 // ramp watches the first writes after a start. Pebble begins with a tiny memtable,
