@@ -152,6 +152,9 @@ func (h *heldResult) Read(p []byte) (int, error) {
 	if h.overflow = h.overflow || len(h.recorded)+n > copyReplayBytes; h.overflow {
 		h.recorded = nil
 	} else {
+		if len(h.recorded)+n > cap(h.recorded) { // growing by append would copy the input five times
+			h.recorded = slices.Grow(h.recorded, min(3*len(h.recorded), copyReplayBytes-len(h.recorded)))
+		}
 		h.recorded = append(h.recorded, p[:n]...)
 	}
 	return n, err

@@ -54,16 +54,18 @@ type newRows struct {
 	keys  []string
 	there []bool // that a row, or an earlier one of these, has the key; nil: none
 	room  []byte // for stored forms
+	last  int    // length of the last one
 }
 
 // encode gives a row's stored form, many in one piece of memory.
 func (n *newRows) encode(t *table, row types.Row) []byte {
 	const piece = 16 << 10
-	if cap(n.room)-len(n.room) < piece/8 {
-		n.room = make([]byte, 0, piece)
+	if likely := min(n.last+n.last/8, piece); cap(n.room)-len(n.room) < max(piece/8, likely) { // outgrowing a piece would copy it
+		n.room = make([]byte, 0, max(piece, 8*likely))
 	}
 	at := len(n.room)
 	n.room = types.AppendRow(n.room, t.Types, row)
+	n.last = len(n.room) - at
 	return n.room[at:len(n.room):len(n.room)]
 }
 

@@ -227,6 +227,10 @@ func parseVectorBinary(t Type, b []byte) (Value, error) {
 	width := 4
 	if t.OID == HalfvecOID {
 		width = 2
+	} else if len(b) == 4+4*dims {
+		if v, finite := wireFloats(b[4:]); finite {
+			return Vector(v), nil
+		}
 	}
 	out := make([]float32, 0, dims)
 	for b = b[4:]; len(out) < dims; b = b[width:] {
