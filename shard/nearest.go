@@ -39,6 +39,7 @@ type near struct {
 	beside  []bool // need without the index's vector
 	covered bool   // the primary key has all of those
 	fetched int    // rows that were read from the store
+	loaded  loadedRows
 }
 
 // all is more rows than there are.
@@ -413,7 +414,7 @@ func (n *near) load(key string) ([]float32, error) {
 	if err != nil || !ok {
 		return nil, cmp.Or(err, errAmiss)
 	}
-	row, err := n.t.Decode(found.Value, n.x.Reads)
+	row, err := n.t.DecodeInPlace(n.loaded.add(key, found), n.x.Reads)
 	if err != nil {
 		return nil, err
 	}

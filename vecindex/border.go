@@ -34,7 +34,7 @@ func (s *search) borders() error {
 	known := nowhere // the nearest open list of those that are reviewed
 	for i := range reviewed - int(FirstList) {
 		if s.outdoes(i, known) {
-			known = s.ranked(i, s.dots[i])
+			known = s.refined(i)
 		}
 	}
 	older := nowhere // and of those before the one at hand
@@ -43,7 +43,10 @@ func (s *search) borders() error {
 		if !(square <= limit) {
 			continue
 		}
-		at := s.ranked(i, s.dots[i])
+		at := s.refined(i)
+		if at.square > limit {
+			continue
+		}
 		l, rival := s.v.lists.at(at.at), older
 		if at.at < reviewed && l.open {
 			rival = known
@@ -65,7 +68,7 @@ var nowhere = ranked{at: int(FirstList), square: math.MaxFloat32}
 
 // outdoes tells whether the i-th list with a centre is open, and nearer than another.
 func (s *search) outdoes(i int, other ranked) bool {
-	return s.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open
+	return s.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
 }
 
 // limit is a squared distance beyond which no list is of use that has this rival, or a nearer one.

@@ -39,10 +39,10 @@ func prefetchPayloads(hits []Hit) {
 }
 
 // KeepPayload caches the result of encode for a hit, unless that is nil. A payload evicts nothing:
-// encode is not called if the cache is nearly full.
+// encode is not called if the cache has no room for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	p, r := v.x.room, h.row
-	if r == nil || r.vector.Load() == nil || p.room.Used()+2*p.room.slack() > p.room.limit {
+	if r == nil || r.vector.Load() == nil || p.room.Used()+int64(4*v.c.Dims) > p.room.limit {
 		return
 	}
 	payload := encode()

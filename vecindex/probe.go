@@ -197,7 +197,7 @@ func (s *standings) of(hits []Hit, borders bool) []float64 {
 // turnOf tells how many lists come before the one at a place.
 func (s *standings) turnOf(place int) int {
 	for s.turns[place] == 0 {
-		next, _ := s.order.next()
+		next, _ := s.order.next(s.search)
 		s.lists = append(s.lists, next)
 		s.turns[next.at] = int32(len(s.lists))
 	}

@@ -12,10 +12,15 @@ type ranked struct {
 	rank   float64 // less is better; -infinity for lists without a centre
 	square float32 // squared distance of the centre to the query
 	dot    float32 // inner product of the two
+	rough  bool    // rank is only a lower bound, and square and dot are not set
 }
 
 // ranking gives the lists in order, and sorts no more of them than are asked for.
 type ranking struct{ heap []ranked }
+
+// roughFrom is the number of elements in all centres from which they outgrow the processor's caches,
+// so that a search ranks by the rough ones and reads only the nearest exactly.
+const roughFrom = 1 << 16
 
 // rank orders the lists with centres for the query.
 func (s *search) rank() *ranking {
@@ -24,15 +29,41 @@ func (s *search) rank() *ranking {
 	s.dots, r.heap = grow(s.dots[:0], len(v.norms)), grow(r.heap[:0], len(v.norms))
 	s.squares, s.taken = grow(s.squares[:0], len(v.norms)), grow(s.taken[:0], len(v.norms))
 	clear(s.taken)
-	distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
-	for i, dot := range s.dots {
-		r.heap[i] = s.ranked(i, dot)
-		s.squares[i] = r.heap[i].square
+	if len(v.exact) >= roughFrom && s.codes && v.c.Metric != distance.InnerProduct {
+		s.rankRoughly()
+	} else {
+		distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
+		for i, dot := range s.dots {
+			r.heap[i] = s.ranked(i, dot)
+			s.squares[i] = r.heap[i].square
+		}
 	}
 	for i := len(r.heap)/2 - 1; i >= 0; i-- {
 		r.sink(i)
 	}
 	return r
+}
+
+// rankRoughly fills the heap with lower bounds.
+func (s *search) rankRoughly() {
+	v, r := s.v, &s.order
+	distance.SquaresAtLeast(s.squares, s.rotated, v.rough, v.scales, v.norms)
+	for i, bound := range s.squares {
+		s.dots[i] = float32(math.NaN())
+		if r.heap[i] = (ranked{at: i + int(FirstList), rank: float64(bound), rough: true}); bound != bound {
+			r.heap[i] = s.refined(i)
+		}
+	}
+}
+
+// refined returns the exact rank of the i-th list with a centre.
+func (s *search) refined(i int) ranked {
+	if s.dots[i] != s.dots[i] {
+		s.dots[i] = distance.Dot(s.rotated, s.v.centre(i+int(FirstList)))
+	}
+	at := s.ranked(i, s.dots[i])
+	s.squares[i] = at.square
+	return at
 }
 
 // ranked tells how promising the i-th list with a centre is, by the centre's inner product with
@@ -50,9 +81,14 @@ func (s *search) ranked(i int, dot float32) ranked {
 	return x
 }
 
-func (r *ranking) next() (ranked, bool) {
+// next takes the most promising list that is left for a search.
+func (r *ranking) next(s *search) (ranked, bool) {
 	if len(r.heap) == 0 {
 		return ranked{}, false
+	}
+	for r.heap[0].rough {
+		r.heap[0] = s.refined(r.heap[0].at - int(FirstList))
+		r.sink(0)
 	}
 	top, last := r.heap[0], len(r.heap)-1
 	r.heap[0], r.heap = r.heap[last], r.heap[:last]

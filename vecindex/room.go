@@ -18,6 +18,7 @@ type Room struct {
 	codes      atomic.Int64
 	vectors    atomic.Int64
 	conditions atomic.Int64
+	refused    atomic.Int64  // bytes of vectors that found no room since some was made for them
 	age        atomic.Uint32 // how often room had to be made
 	memos      memos
 
@@ -108,12 +109,17 @@ type part struct {
 	}
 }
 
+// refusedPerAdmitted slows the turnover of a full cache. Vectors that are read often still get in,
+// and the others do not cost a copy and its collection each.
+const refusedPerAdmitted = 7
+
 // keep remembers a row's vector, of which it takes a copy, if there is room. If there is none
-// it makes some for the next.
+// it makes some for the next, once enough have been refused.
 func (p *part) keep(r *row, v []float32) {
 	size := int64(4 * len(v))
 	if p.room.Used()+size > p.room.limit {
-		if p.room.vectors.Load() > p.room.slack() { // codes make no room for vectors
+		if p.room.vectors.Load() > p.room.slack() && p.room.refused.Add(size) > refusedPerAdmitted*p.room.slack() { // codes make no room for vectors
+			p.room.refused.Store(0)
 			p.room.fit(size)
 		}
 		return
@@ -154,6 +160,19 @@ func (p *part) over() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mu.closed
+}
+
+// exceedsCache reports whether over an eighth of the vectors are neither cached nor have room, so
+// that reading them is most of a search's cost.
+func (v *View) exceedsCache() bool {
+	p := v.x.room
+	all, free := cmp.Or(int64(v.state.Rows), int64(v.next))*int64(4*v.c.Dims), p.room.limit-p.room.Used()
+	if all <= free {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.mu.vectors+free < all/8*7
 }
 
 // kept gives a row's vector if it is in memory.

@@ -134,4 +134,6 @@ func (b bounded) bound() float64 {
 
 func (b bounded) row() int { return int(uint32(b) >> 1) }
 
+func (b bounded) withRow(row int) bounded { return b>>32<<32 | bounded(row)<<1 | b&1 }
+
 func (b bounded) accepted() bool { return b&1 != 0 }

@@ -96,41 +96,42 @@ type search struct {
 	v *View
 	Query
 	Found
+	tally
 	asked   int     // rows that Accept was asked about
 	loaded  int     // rows that Load was asked for
 	turns   int     // rows that were looked at one by one
-	passed  int     // rows that count
-	refused int     // and those near enough that do not
+	idle    int     // lists of rows that are near and do not count: as if they were not there
 	worst   float64 // distance of the K-th hit, infinity before there is one
 	far     float64 // of the list at hand
-	hits    int     // rows that were among the nearest when they were found
-	aligned int     // of them, those from lists in the direction of the query; by inner product only
+	aligned int     // hits from lists in the direction of the query; by inner product only
 	dense   float64 // greatest reach of a search that is not in an empty region
 	sigmas  float32 // of a code's error that are allowed for
 	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
 	room    int     // how many hits there may be before some go
 	rotated []float32
 	*scratch
-	length float32 // of the query, where the metric is the inner product
-	square float32 // of the query's length
-	coded  distance.CodeQuery
-	codes  bool // they say something about the query
-	others bool // rows with the query's own vector do not count
-	skips  bool // Skip has passed over a row
-	since  Load // in the place of Query.Load, for a search that has no snapshot of the store
+	length    float32 // of the query, where the metric is the inner product
+	square    float32 // of the query's length
+	coded     distance.CodeQuery
+	codes     bool // they say something about the query
+	others    bool // rows with the query's own vector do not count
+	postpones bool // candidates go to the backlog
+	skips     bool // Skip has passed over a row
+	since     Load // in the place of Query.Load, for a search that has no snapshot of the store
 
 	undefined []*row // whose distance is not a number, found while such were wanted
 }
 
 // scratch is memory that a search needs for one list, or for one pass over the lists.
 type scratch struct {
-	bounds []float32 // of the rows of the list that was sifted last
-	places []int32
-	near   []bounded
-	dots   []float32
-	order  ranking
+	bounds  []float32 // of the rows of the list that was sifted last
+	places  []int32
+	near    []bounded
+	dots    []float32
+	order   ranking
+	backlog backlog
 
-	squares []float32 // of the distances to the centres
+	squares []float32 // of the distances to the centres; lower bounds where dots has NaN
 	taken   []bool    // the lists that the search has come to
 }
 
@@ -197,40 +198,59 @@ func (s *search) bound() float64 {
 // lists goes through the lists with a centre, the most promising first.
 func (s *search) lists() error {
 	order := s.rank()
-	idle := 0 // lists of rows that are near and do not count: as if they were not there
+	s.postpones = s.Effort < thorough && s.v.exceedsCache()
+	defer s.backlog.reset()
 	for i := 0; ; i++ {
-		next, ok := order.next()
+		next, ok := order.next(s)
 		if !ok {
 			s.All = true
-			return nil
+			return s.drain()
 		}
 		l := s.v.lists.at(next.at)
 		if len(l.rows) == 0 {
 			continue
 		}
-		if s.far = s.distant(i-idle, next); s.enough() {
-			if s.inEmptyRegion() {
-				if err := s.remaining(next, order); err != nil {
-					return err
-				}
+		if s.far = s.distant(i-s.idle, next); s.postpones && (s.mayEnd() || len(s.backlog.rows) >= backlogMax) {
+			if err := s.drain(); err != nil {
+				return err
 			}
-			return s.borders()
+			s.far = s.distant(i-s.idle, next)
+		}
+		if len(s.backlog.lists) == 0 && s.enough() {
+			return s.finish(next, order)
 		}
 		s.taken[next.at-int(FirstList)] = true
 		if s.beyond(l, next) {
 			continue
 		}
-		passed, refused, hits := s.passed, s.refused, s.hits
+		before, waiting := s.tally, len(s.backlog.lists)
 		if err := s.enter(l, next); err != nil {
 			return err
 		}
-		if s.hits > hits {
-			s.noteHits(l, next, s.hits-hits)
-		}
-		if s.passed == passed && s.refused-refused > len(l.rows)/4 {
-			idle++
+		if len(s.backlog.lists) == waiting {
+			s.account(l, next, s.minus(before))
 		}
 	}
+}
+
+// account records what a list has yielded.
+func (s *search) account(l *list, at ranked, t tally) {
+	if t.hits > 0 {
+		s.noteHits(l, at, t.hits)
+	}
+	if t.passed == 0 && t.refused > len(l.rows)/4 {
+		s.idle++
+	}
+}
+
+// finish visits those lists from next on that may have near rows although the effort is spent.
+func (s *search) finish(next ranked, order *ranking) error {
+	if s.postpones = false; s.inEmptyRegion() {
+		if err := s.remaining(next, order); err != nil {
+			return err
+		}
+	}
+	return s.borders()
 }
 
 // enter visits one list more, if the search is to go on.
@@ -273,6 +293,10 @@ func (s *search) visit(l *list, at ranked) error {
 	if read {
 		s.Read++
 	}
+	if s.postpones {
+		s.postpone(full, at)
+		return nil
+	}
 	return s.scan(full, at)
 }
 
@@ -301,14 +325,16 @@ func (s *search) distant(i int, at ranked) float64 {
 }
 
 // reach is the squared distance of the K-th hit, by which distant lists are measured.
-func (s *search) reach() float64 {
+func (s *search) reach() float64 { return s.reachOf(s.worst) }
+
+func (s *search) reachOf(worst float64) float64 {
 	switch s.v.c.Metric {
 	case distance.InnerProduct:
 		return 1
 	case distance.Cosine:
-		return 2 * s.worst
+		return 2 * worst
 	}
-	return s.worst
+	return worst
 }
 
 // farther is how much more effort a condition asks for: the K nearest of one row in a hundred

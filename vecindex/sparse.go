@@ -51,7 +51,7 @@ func (s *search) euclidean() float64 {
 // remaining goes through the list at hand and those after it, but skips each that is unlikely to
 // hold a nearer row.
 func (s *search) remaining(next ranked, order *ranking) error {
-	for ok := true; ok; next, ok = order.next() {
+	for ok := true; ok; next, ok = order.next(s) {
 		if l := s.v.lists.at(next.at); len(l.rows) > 0 && s.mayHoldNearer(l, next) {
 			s.taken[next.at-int(FirstList)] = true
 			if err := s.enter(l, next); err != nil {

@@ -152,8 +152,13 @@ func (t *Table) Encode(row types.Row) []byte { return types.AppendRow(nil, t.Typ
 // Decode decodes the columns of a stored row that need marks, or all if need is nil. The row points
 // into a copy of value, so the caller may reuse value.
 func (t *Table) Decode(value []byte, need []bool) (types.Row, error) {
+	return t.DecodeInPlace(slices.Clone(value), need)
+}
+
+// DecodeInPlace is Decode without the copy: the row points into value.
+func (t *Table) DecodeInPlace(value []byte, need []bool) (types.Row, error) {
 	row := make(types.Row, len(t.Types))
-	stored, err := types.DecodeRow(row, slices.Clone(value), t.Types, need)
+	stored, err := types.DecodeRow(row, value, t.Types, need)
 	if err != nil {
 		return nil, err
 	}

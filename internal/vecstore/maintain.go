@@ -140,7 +140,7 @@ func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Inde
 	if err != nil || !ok || v.Tombstone || uint64(v.Time) != at {
 		return nil, false, err
 	}
-	row, err := t.Decode(v.Value, x.Reads)
+	row, err := t.DecodeInPlace(v.Value, x.Reads)
 	if err != nil {
 		return nil, false, err
 	}

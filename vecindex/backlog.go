@@ -1,0 +1,100 @@
+package vecindex
+
+import "slices"
+
+// backlog holds the candidates of lists that a search has sifted but not compared yet. Comparing
+// list by list reads many rows that a later list supersedes. Where vectors must come from the store,
+// the search therefore first sifts the lists that it is sure to need, and then compares their
+// candidates in the order of their bounds.
+type backlog struct {
+	lists []postponed
+	rows  []candidate
+	order []bounded // positions in rows
+	hope  top       // the K least of the bounds and of the hits' distances
+}
+
+// postponed is a list in a backlog.
+type postponed struct {
+	*list
+	at ranked
+	tally
+}
+
+type candidate struct{ list, row int32 }
+
+// backlogMax bounds the candidates of a backlog, give or take a list.
+const backlogMax = 1 << 14
+
+// postpone adds the candidates of a list to the backlog.
+func (s *search) postpone(l *list, at ranked) {
+	b, before := &s.backlog, s.tally
+	if len(b.lists) == 0 {
+		b.hope.heap = append(b.hope.heap[:0], s.nearest.heap...)
+	}
+	for _, c := range s.sift(l, at) {
+		b.hope.add(placed{distance: c.bound()}, s.K)
+		b.order = append(b.order, c.withRow(len(b.rows)))
+		b.rows = append(b.rows, candidate{int32(len(b.lists)), int32(c.row())})
+	}
+	b.lists = append(b.lists, postponed{l, at, s.tally.minus(before)})
+}
+
+// mayEnd reports whether the search would end before the list at hand if every postponed candidate
+// were as near as its bound.
+func (s *search) mayEnd() bool {
+	hope := s.backlog.hope.heap
+	return len(hope) == s.K && s.far > s.Effort*s.reachOf(hope[0].distance)
+}
+
+// drain compares the postponed candidates, as long as they may be near enough.
+func (s *search) drain() error {
+	b := &s.backlog
+	defer b.reset()
+	for rest, n := b.order, 2*min(s.K, backlogMax); len(rest) > 0; n *= 4 {
+		if n < len(rest) && n <= 8*foremostMax {
+			foremost(rest, n)
+		} else {
+			n = len(rest)
+			slices.Sort(rest)
+		}
+		for _, c := range rest[:n] {
+			if c.bound() > s.worst {
+				break
+			}
+			if err := s.turn(); err != nil {
+				return err
+			}
+			row, before := b.rows[c.row()], s.tally
+			p := &b.lists[row.list]
+			if err := s.consider(p.list, int(row.row), c.accepted()); err != nil {
+				return err
+			}
+			p.tally = p.plus(s.tally.minus(before))
+		}
+		rest = slices.DeleteFunc(rest[n:], func(c bounded) bool { return c.bound() > s.worst })
+	}
+	for _, p := range b.lists {
+		s.account(p.list, p.at, p.tally)
+	}
+	return nil
+}
+
+func (b *backlog) reset() {
+	clear(b.lists)
+	b.lists, b.rows, b.order = b.lists[:0], b.rows[:0], b.order[:0]
+}
+
+// tally counts what became of the rows that a search has looked at.
+type tally struct {
+	passed  int // rows that count
+	refused int // and those near enough that do not
+	hits    int // rows that were among the nearest when they were found
+}
+
+func (t tally) plus(o tally) tally {
+	return tally{t.passed + o.passed, t.refused + o.refused, t.hits + o.hits}
+}
+
+func (t tally) minus(o tally) tally {
+	return tally{t.passed - o.passed, t.refused - o.refused, t.hits - o.hits}
+}
