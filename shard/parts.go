@@ -47,6 +47,13 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	if t.tx.Locks() < cmp.Or(t.many, t.e.locksMost()) {
 		return nil
 	}
+	all := [][]byte{tablecodec.TablePrefix(rel.OID)}
+	for _, x := range rel.AllIndexes() {
+		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.OID)...))
+	}
+	if t.tx.Covers(all...) { // the locks are of another table, whose next write escalates
+		return nil
+	}
 	alone := tablecodec.TableLock(rel.OID)
 	err := t.tx.Lock(ctx, alone, txn.Update, txn.NoWait, 0)
 	if types.CodeOf(err) == "55P03" {
@@ -55,10 +62,6 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	}
 	if err != nil {
 		return err
-	}
-	all := [][]byte{tablecodec.TablePrefix(rel.OID)}
-	for _, x := range rel.AllIndexes() {
-		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.OID)...))
 	}
 	t.tx.Cover(alone, all...)
 	t.many = t.tx.Locks() + t.e.locksMost()

@@ -25,6 +25,11 @@ func (t *Tx) Cover(key []byte, prefixes ...[]byte) {
 	}
 }
 
+// Covers reports whether all keys with these prefixes are covered.
+func (t *Tx) Covers(prefixes ...[]byte) bool {
+	return !slices.ContainsFunc(prefixes, func(p []byte) bool { return !t.covered(string(p)) })
+}
+
 func (t *Tx) covered(key string) bool {
 	return slices.ContainsFunc(t.covers, func(c cover) bool { return strings.HasPrefix(key, c.prefix) })
 }
