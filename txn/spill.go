@@ -15,7 +15,8 @@ type spilled struct {
 	end    int             // the number behind its last change; files of a failed write may have more
 	failed error           // the write that failed: there is no other
 	kinds  map[string]keys // by the first bytes of keys: loads ask for what is behind all of a table
-	count  int             // of changes, those undone included
+	filter *keyFilter
+	count  int // of changes, those undone included
 	bytes  int64
 }
 
@@ -56,7 +57,7 @@ func (s *spilled) find(key []byte, mark int) (storage.Draft, bool, error) {
 	if s == nil {
 		return storage.Draft{}, false, nil
 	}
-	if k, ok := s.kinds[kindOf(string(key))]; !ok || string(key) < k.least || string(key) > k.most {
+	if k, ok := s.kinds[kindOf(string(key))]; !ok || string(key) < k.least || string(key) > k.most || !s.filter.mayHave(key) {
 		return storage.Draft{}, false, nil
 	}
 	return s.files.Find(key, s.sees(mark))
@@ -85,6 +86,7 @@ func (s *spilled) take(b *buffer) error {
 	s.end = b.first + b.log.n
 	for i := range b.log.n {
 		key := b.log.at(i).key
+		s.filter.add(key)
 		kind := kindOf(key)
 		k, ok := s.kinds[kind]
 		if !ok {
@@ -106,7 +108,7 @@ func (b *buffer) spill(open func() (*storage.Scratch, error)) error {
 		if err != nil {
 			return err
 		}
-		b.spilled = &spilled{files: files, kinds: map[string]keys{}}
+		b.spilled = &spilled{files: files, kinds: map[string]keys{}, filter: new(keyFilter)}
 	}
 	if err := b.spilled.take(b); err != nil {
 		return err
