@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	chunkSize = 8 << 10  // bytes read at once; messages are carved from such chunks
-	growStep  = 64 << 10 // a longer body gets memory as its bytes arrive, not as announced
+	chunkSize  = 8 << 10  // bytes read at once; messages are carved from such chunks
+	growStep   = 64 << 10 // a longer body gets memory as its bytes arrive, not as announced
+	trustedMax = 1 << 20  // unless one half as long has arrived before, of at most this length
 )
 
 // reader is the pgproto3.ChunkReader of a connection. A slice from Next is never
@@ -17,6 +18,8 @@ type reader struct {
 	limit int   // longest body, bytes
 	err   error // the first error of src or of the limit; it stays
 	kind  byte  // first byte of the last header: the message's type
+
+	longest int // body that has arrived in full, up to trustedMax
 
 	buf  []byte
 	r, w int // buf[r:w] is read but not handed out
@@ -45,6 +48,7 @@ func (r *reader) Next(n int) ([]byte, error) {
 		r.err = err
 		return nil, err
 	}
+	r.longest = max(r.longest, min(n, trustedMax))
 	b := r.buf[r.r : r.r+n : r.r+n]
 	if r.r += n; r.r == len(r.buf) { // a chunk that is used up goes with its messages
 		r.buf, r.r, r.w = nil, 0, 0
@@ -75,7 +79,7 @@ func (r *reader) fill(n int) error {
 		if r.r+n > len(r.buf) {
 			// Grow by doubling: an announced length alone claims no memory.
 			have := r.w - r.r
-			size := max(chunkSize, min(n, max(growStep, 2*have)))
+			size := max(chunkSize, min(n, max(growStep, 2*have, 2*r.longest)))
 			if size > len(r.buf)-r.r {
 				chunk := make([]byte, size)
 				r.w = copy(chunk, r.buf[r.r:r.w])
