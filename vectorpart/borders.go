@@ -266,11 +266,6 @@ func (p *Partitioner) RouteByCopies(q []float32, k int, recall float64) (Route, 
 	if !ok {
 		return p.Route(q, k, recall)
 	}
-	if b.coverage.nearness.strange(seen) {
-		r, err := p.Route(q, k, 1)
-		r.Reason, r.strange = strangeReason, true
-		return r, err
-	}
 	predicted := b.coverage.predict(b.coverage.shape, seen)
 	c, r := b.choose(b.steps(seen, predicted), predicted, threshold), p.first(b.coverage, q, seen, k, recall)
 	for i, m := range predicted {

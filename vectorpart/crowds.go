@@ -13,7 +13,6 @@ import (
 type nearness struct {
 	least [2]float64 // distance of the learnedK-th neighbour in each of the query's units; 0: any may be
 	slope float64    // the distance of the k-th goes with k to this power
-	far   float64    // a query that is farther from the nearest landmark is unlike the rows; 0: none is
 
 	outlying float64 // beyond it few rows were like a query, see [outlying]; 0: not known
 }

@@ -66,7 +66,7 @@ func Encode(set *centroids.Set, c *Coverage) []byte {
 		}
 	}
 	if c != nil {
-		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, c.nearness.far, c.nearness.outlying} {
+		for _, x := range []float64{c.nearness.least[0], c.nearness.least[1], c.nearness.slope, 0, c.nearness.outlying} {
 			out = le.AppendUint64(out, math.Float64bits(x))
 		}
 		out = appendCeilings(c.appendStrata(out), c.ceilings)
@@ -200,7 +200,7 @@ func (r *reader) nearness(v uint32) (n nearness) {
 		n.least, n.slope = [2]float64{r.share(math.MaxFloat32), r.share(math.MaxFloat32)}, r.share(1)
 	}
 	if v > trustingVersion {
-		n.far = r.share(math.MaxFloat32)
+		r.share(math.MaxFloat32) // unused
 	}
 	if v > agelessVersion {
 		n.outlying = r.share(math.MaxFloat32)

@@ -9,13 +9,11 @@ const (
 	// checkedRecall is the target for which Outdated tries searches, checkedQueries how many.
 	checkedRecall  = 0.95
 	checkedQueries = 2000
-	// strangeMost is the share of them that may be unlike what was learned from.
-	strangeMost = 5 * unusualShare
 )
 
 // Outdated tells whether the table has drifted from what was learned of it: searches for rows of a
 // sample, as for [Learn], find less than they aim at in their first step, with copies or without, by
-// more than two standard errors; or many ask all cells, since they are unlike what was learned from.
+// more than two standard errors.
 func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	if p.coverage == nil || len(sample) < minSample {
 		return false, nil
@@ -26,13 +24,13 @@ func (p *Partitioner) Outdated(sample [][]float32) (bool, error) {
 	}
 	truth := l.rows.nearest(0, min(l.held, checkedQueries), learnedK)
 	ok, err := p.passes(l, l.base, truth, func(s score) bool {
-		return s.mean+2*s.standardError >= checkedRecall && s.strange <= strangeMost
+		return s.mean+2*s.standardError >= checkedRecall
 	})
 	return !ok && err == nil, err
 }
 
-// score is the recall of some searches, and the share of them that is unlike what was learned from.
-type score struct{ mean, standardError, strange float64 }
+// score is the recall of some searches.
+type score struct{ mean, standardError float64 }
 
 // passes tells whether searches are good, with copies and without. Truth are the nearest rows of the
 // first queries in a sample. They go by the common threshold: rows of a new kind look hard, and would
@@ -54,9 +52,6 @@ func (p *Partitioner) try(l *learner, queries [][]float32, truth [][]int32, rout
 		r, err := route(queries[i], len(rows), checkedRecall)
 		if err != nil {
 			return s, err
-		}
-		if r.strange {
-			s.strange += 1 / n
 		}
 		recall := 0.0
 		for _, row := range rows {

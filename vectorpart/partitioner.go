@@ -64,7 +64,6 @@ type Route struct {
 	k        int     // rows that it is for; 0 unless it goes by what was learned
 	recall   float64 // that it aims at
 	outlying bool    // few of the rows that were learned from are like the query
-	strange  bool    // next to none are, and it asks all cells
 }
 
 // New joins centroids, coverage and owners. A nil set means that nothing was
@@ -180,9 +179,7 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
 		reason = fmt.Sprintf("all cells: recall %g for %d rows is outside the calibrated range", recall, k)
-		if p.coverage.nearness.strange(seen) {
-			reason, r.strange = strangeReason, true
-		} else if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
+		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
 			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
 			some = fmt.Sprintf("enough for the recall target, threshold %.2g", threshold)
 		}

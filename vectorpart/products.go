@@ -7,7 +7,7 @@ import (
 )
 
 // An inner product has no geometry to go by: a long row is the neighbour of queries in many directions.
-// So a search that is unlike the held-out ones asks all cells, be it by its query or by what it finds.
+// So a search whose results are unlike those of the held-out ones asks all cells.
 
 // unusualShare is the share of the held-out queries that is beyond each of the bounds.
 const unusualShare = 0.01
@@ -16,10 +16,9 @@ const unusualShare = 0.01
 // products with the learnedK-th neighbour, in each of the query's units.
 func (l *learner) products(trials []trial) nearness {
 	var along [2][]float64
-	var slopes, far []float64
+	var slopes []float64
 	for i, t := range trials {
 		q := l.base[i]
-		far = append(far, t.marks[0].Distance)
 		first, last := product(q, l.base[t.rows[0]]), product(q, l.base[t.rows[learnedK-1]])
 		units := productUnits(q, t.sight)
 		if x := last / units[1]; !(last > 0 && x > 0 && x < math.MaxFloat32) {
@@ -33,7 +32,7 @@ func (l *learner) products(trials []trial) nearness {
 		}
 	}
 	most := 1 - unusualShare
-	return nearness{least: [2]float64{quantile(along[0], most), quantile(along[1], most)}, slope: quantile(slopes, 0.5), far: quantile(far, most)}
+	return nearness{least: [2]float64{quantile(along[0], most), quantile(along[1], most)}, slope: quantile(slopes, 0.5)}
 }
 
 func product(a, b []float32) float64 { return -distance.InnerProduct.Distance(a, b) }
@@ -50,8 +49,3 @@ func (n nearness) crowdedProduct(q []float32, seen sight, share float64) float64
 	units := productUnits(q, seen)
 	return -min(n.least[0]*units[0], n.least[1]*units[1]) * math.Pow(share, -n.slope)
 }
-
-// strange tells whether a query is farther from all landmarks than what was learned holds for.
-func (n nearness) strange(seen sight) bool { return n.far > 0 && seen.marks[0].Distance > n.far }
-
-const strangeReason = "all cells: the query is unlike the calibration sample"

@@ -131,6 +131,6 @@ func (p *Partitioner) Holds(sample, young [][]float32) (bool, error) {
 		truth[i-len(l.base)] = near[:learnedK]
 	})
 	return p.passes(l, queries, truth, func(s score) bool {
-		return s.mean-s.standardError >= checkedRecall-slack && s.strange <= strangeMost
+		return s.mean-s.standardError >= checkedRecall-slack
 	})
 }

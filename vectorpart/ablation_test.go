@@ -1,0 +1,102 @@
+package vectorpart
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/test/vectordata"
+)
+
+// ablations each switch off one mechanism of the routing. The upper bound on the distance stays.
+var ablations = map[string]func(*Partitioner, *search){
+	"nothing":     func(*Partitioner, *search) {},
+	"lower-bound": func(p *Partitioner, _ *search) { p.coverage.nearness.least = [2]float64{} },
+	"ages":        func(_ *Partitioner, s *search) { s.young = 0 },
+	"outlying":    func(p *Partitioner, _ *search) { p.coverage.nearness.outlying = 0 },
+	"strata":      func(p *Partitioner, _ *search) { p.trying = true },
+}
+
+// BenchmarkAblation counts recall and shards asked at a target of 0.95, for 12,000 rows on 8 shards,
+// without each mechanism in the cases that it exists for.
+func BenchmarkAblation(b *testing.B) {
+	const n, added, queries = 12_000, 1200, 500
+	for _, set := range vectordata.Sets(b, n+added+queries, 1) {
+		rand.New(rand.NewPCG(1, 1)).Shuffle(len(set.Rows), func(i, j int) { set.Rows[i], set.Rows[j] = set.Rows[j], set.Rows[i] })
+		rows, same := set.Rows[:n], set.Rows[n:]
+		for _, m := range []distance.Metric{distance.L2, distance.InnerProduct} {
+			b.Run(fmt.Sprintf("%s/%v", set.Name, m), func(b *testing.B) {
+				p, _ := placedBy(b, m, rows, 8)
+				with := func(young, queries [][]float32) search {
+					s := newSearch(b, p, m, slices.Concat(rows, young), queries, 10)
+					s.young = len(young)
+					return s
+				}
+				usual, other := with(nil, same), blends(same)
+				ablate(b, "usual", p, usual, "lower-bound", "strata")
+				b.Run("usual/without=bias", func(b *testing.B) { reportRoutes(b, withoutBias(b, p, rows), usual) })
+				ablate(b, "new-queries", p, with(nil, other[added:]))
+				ablate(b, "few-new-rows", p, with(other[:added/10], other[added:]), "ages", "outlying")
+				ablate(b, "new-rows", p, with(other[:added], other[added:]), "lower-bound", "ages", "outlying")
+
+				var burst, near [][]float32
+				_, spots := betweenShards(p, rows, 10)
+				for _, spot := range spots {
+					burst, near = append(burst, crowd(p, spot, 0.5, added/10)...), append(near, crowd(p, spot, 0.5, queries/10)...)
+				}
+				s := with(burst, near)
+				ablate(b, "bursts", p, s, "lower-bound", "ages")
+				s.young = 0 // as after a validation in which other rows prevailed
+				ablate(b, "validated-bursts", p, s, "lower-bound")
+
+				mixed := slices.Concat(rows, other[:added])
+				p, _ = placedBy(b, m, mixed, 8)
+				ablate(b, "calibrated-minority", p, newSearch(b, p, m, mixed, other[added:], 10), "strata")
+			})
+		}
+	}
+}
+
+func ablate(b *testing.B, name string, p *Partitioner, s search, mechanisms ...string) {
+	for _, mechanism := range append([]string{"nothing"}, mechanisms...) {
+		b.Run(name+"/without="+mechanism, func(b *testing.B) {
+			p, coverage, s := *p, *p.coverage, s
+			p.coverage = &coverage
+			ablations[mechanism](&p, &s)
+			reportRoutes(b, &p, s)
+		})
+	}
+}
+
+func reportRoutes(b *testing.B, p *Partitioner, s search) {
+	var m measured
+	for b.Loop() {
+		m = s.route(b, p, 0.95)
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(m.recall, "recall")
+	b.ReportMetric(m.shards, "shards")
+}
+
+// withoutBias calibrates the same cells on the same shards again, without the per-cell bias.
+func withoutBias(b *testing.B, p *Partitioner, rows [][]float32) *Partitioner {
+	c, err := Learn(p.set, rows, 1)
+	if err != nil {
+		b.Fatal(err)
+	}
+	for i := range c.tried.trials {
+		c.tried.trials[i].leans = nil
+	}
+	c.leaning, c.shape = leaning{}, c.tune(c.tried.trials)
+	owners := map[uint32]cluster.ShardID{}
+	for _, o := range p.owners.Cells {
+		owners[o.Cell] = o.Shard
+	}
+	if p, err = New(p.set, c.Settle(p.set, owners), p.owners); err != nil {
+		b.Fatal(err)
+	}
+	return p
+}
