@@ -175,6 +175,7 @@ func (c *changing) updating(x exec.Change) remote.Statement {
 func (c *changing) follow(ctx context.Context) error {
 	w := c.s.newWork()
 	var fresh []placed
+	relocated := make([]changing, len(c.keys))
 	for i, x := range c.changes {
 		if !c.done[i] {
 			continue
@@ -182,11 +183,14 @@ func (c *changing) follow(ctx context.Context) error {
 		if c.moves[i] {
 			fresh, c.changes[i].Slot = append(fresh, c.fresh[i]), int32(c.fresh[i].unit.N)
 		}
-		for _, k := range c.keys {
-			if err := k.follow(w, x, c.old[i], c.fresh[i]); err != nil {
+		for n, k := range c.keys {
+			if err := k.follow(w, x, c.old[i], c.fresh[i], &relocated[n]); err != nil {
 				return err
 			}
 		}
+	}
+	for n := range relocated {
+		relocated[n].addOld(w)
 	}
 	c.s.addInserts(w, c.t.rel, fresh, true)
 	if err := c.dropCopies(ctx, w); err != nil {

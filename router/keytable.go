@@ -4,13 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -151,8 +149,9 @@ func (k *keyTable) remove(w *work, e entry) {
 }
 
 // follow adds what a change of a row does to its entry: gone with the row or its key, new
-// with the new one, or leading to its new place.
-func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed) error {
+// with the new one, or leading to its new place. The last kind is collected in relocated, so that many
+// share a statement.
+func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *changing) error {
 	before, err := w.s.entryOf(k, x.Old, old.unit.N)
 	if err != nil {
 		return err
@@ -170,22 +169,19 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed) error {
 		}
 		return nil
 	}
-	var set []string
-	st := remote.Statement{}
+	c, differs := relocated, false
 	for i := len(k.index.Values); i < len(after.row); i++ {
-		c := k.tableSQL.rel.Columns[i]
 		if types.Compare(before.row[i], after.row[i]) != 0 {
-			st.Params = append(st.Params, param(c.Type, after.row[i]))
-			set = append(set, sql.QuoteIdent(c.Name)+" = $"+strconv.Itoa(len(st.Params)))
+			if differs = true; !slices.Contains(c.set, i) {
+				c.set = append(c.set, i)
+			}
 		}
 	}
-	if len(set) == 0 {
-		return nil
+	if differs {
+		c.s, c.t, c.changes = w.s, k.tableSQL, append(c.changes, exec.Change{Old: before.row, New: after.row})
+		c.old, c.fresh = append(c.old, before.placed), append(c.fresh, after.placed)
+		c.moves, c.done = append(c.moves, false), append(c.done, false)
 	}
-	where, params := k.tableSQL.where(before.row, len(st.Params)+1)
-	st.SQL = "UPDATE " + k.name + " AS t SET " + strings.Join(set, ", ") + " WHERE " + where
-	st.Params = append(st.Params, params...)
-	w.add(before.shards[0], st, nil, nil)
 	return nil
 }
 

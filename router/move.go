@@ -33,6 +33,9 @@ type source struct {
 	shard  cluster.ShardID
 	cells  []uint32
 	strays bool
+	// resume is the first key column of the last row moved out of a single cell, or NULL. Without it
+	// each batch would scan the versions of all rows that have left.
+	resume types.Value
 }
 
 // movePass moves the rows that lie in other cells than theirs, as far as nobody holds them
@@ -97,8 +100,8 @@ func (t *trainer) awaitMovers(g *errgroup.Group, pass *movingRows) error {
 // emptyAll moves the rows of the sources of one shard.
 func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRows) error {
 	for _, from := range sources {
-		for _, cell := range from.cells { // each batch scans its source from the start, over the rows that have left
-			if err := t.empty(ctx, source{from.shard, []uint32{cell}, from.strays}, pass); err != nil {
+		for _, cell := range from.cells {
+			if err := t.empty(ctx, source{shard: from.shard, cells: []uint32{cell}, strays: from.strays}, pass); err != nil {
 				return err
 			}
 		}
@@ -110,7 +113,7 @@ func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRo
 func (t *trainer) empty(ctx context.Context, from source, pass *movingRows) (err error) {
 	for rows := moveBatch; ; {
 		var n, bytes int
-		pass.yielder.Step(ctx, func() { n, bytes, err = t.moveSome(ctx, from, rows) })
+		pass.yielder.Step(ctx, func() { n, bytes, err = t.moveSome(ctx, &from, rows) })
 		pass.moved.Add(int64(n))
 		rows = nextBatch(n, bytes)
 		switch {
@@ -176,8 +179,14 @@ func (t *trainer) rowsOf(from source, most int) (remote.Statement, []types.Type)
 		text += column(t.rel.Columns[i].Name) + ", "
 		columns = append(columns, t.rel.Columns[i].Type)
 	}
-	text += "t.helios_slot FROM " + sqlOf(t.rel).name + " AS t" + t.which(from) + " LIMIT " + strconv.Itoa(most) + " FOR UPDATE SKIP LOCKED"
-	return remote.Statement{SQL: text, Result: remote.Binary}, append(columns, types.T(types.Int4OID))
+	text += "t.helios_slot FROM " + sqlOf(t.rel).name + " AS t" + t.which(from)
+	var params []remote.Param
+	if !from.resume.IsNull() {
+		key := t.rel.Columns[t.rel.PrimaryKey.Keys[0].Column-1]
+		text, params = text+" AND "+column(key.Name)+" >= $1", []remote.Param{param(key.Type, from.resume)}
+	}
+	text += " LIMIT " + strconv.Itoa(most) + " FOR UPDATE SKIP LOCKED"
+	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, append(columns, types.T(types.Int4OID))
 }
 
 func (t *trainer) vector() string {
@@ -185,7 +194,7 @@ func (t *trainer) vector() string {
 }
 
 // moveSome moves some rows of a source in one transaction, and tells how many and how large.
-func (t *trainer) moveSome(ctx context.Context, from source, most int) (rows, bytes int, err error) {
+func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, bytes int, err error) {
 	tx := t.r.internal(t.rel.Database)
 	m, err := t.r.clusterMap()
 	if err != nil {
@@ -196,12 +205,14 @@ func (t *trainer) moveSome(ctx context.Context, from source, most int) (rows, by
 	if !ok {
 		return 0, 0, types.Errorf("42P01", "table %q was dropped while its rows were moved", t.rel.Name)
 	}
-	t.rel = rel
+	if rel != t.rel { // it may have another key
+		t.rel, from.resume = rel, types.Null
+	}
 	s := &statement{t: tx, r: t.r, m: m, settings: tx.settings(), schema: cat.Version()}
 	working, done := s.watched(ctx) // it waits for keys while it has rows, and for nothing when it commits
 	defer s.cancel(nil)
 	defer done()
-	changes, bytes, err := t.lockSome(working, s, from, most)
+	changes, bytes, err := t.lockSome(working, s, *from, most)
 	if err == nil && len(changes) > 0 {
 		_, err = s.change(working, t.rel, changes, nil)
 	}
@@ -212,6 +223,7 @@ func (t *trainer) moveSome(ctx context.Context, from source, most int) (rows, by
 	if err := tx.Commit(ctx); err != nil {
 		return 0, 0, err
 	}
+	from.resume = changes[len(changes)-1].Old[rel.PrimaryKey.Keys[0].Column-1]
 	return len(changes), bytes, nil
 }
 

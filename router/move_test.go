@@ -1,0 +1,29 @@
+package router_test
+
+import (
+	"fmt"
+	"testing"
+)
+
+// TestMoveInBatches empties cells of several batches, which resume within equal first key columns.
+// Afterwards the global unique indexes lead to every row.
+func TestMoveInBatches(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (a varchar(3), id int UNIQUE, e vector(2), PRIMARY KEY (a, id)) WITH (helios.strategy = 'vector')")
+	c.must("INSERT INTO t SELECT g % 3, g, ARRAY[g % 7, g % 11]::real[]::vector FROM generate_series(1, 700) g")
+	queries := "SELECT count(*), sum(id) FROM t"
+	for id := 1; id <= 700; id += 23 {
+		queries += fmt.Sprintf("; SELECT e FROM t WHERE id = %d; SELECT e FROM t WHERE a = '%d' AND id = %[1]d", id, id%3)
+	}
+	want := c.run(queries)
+	for _, cells := range []int{2, 4} {
+		if err := r.Train(t.Context(), c.s.Info(), "public.t", cells); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.run(queries); got != want {
+			t.Errorf("with %d cells:\n%s\nwant:\n%s", cells, got, want)
+		}
+	}
+}
