@@ -370,7 +370,7 @@ func (x *Index) Keep(ops []Op, vectors [][]float32) {
 	rows := make([]*row, len(ops))
 	x.mu.Lock()
 	for i, op := range ops {
-		if len(vectors[i]) == x.c.Dims && !x.gathered.keep(op, vectors[i]) {
+		if len(vectors[i]) == x.c.Dims && !x.gathered.keep(op, vectors[i], x.room.heap) {
 			rows[i] = x.mu.rows[string(op.Key)]
 		}
 	}

@@ -65,7 +65,7 @@ func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
 				delete(x.mu.rows, r.key)
 			}
 			l.dead--
-			x.room.free(r, x.c.Dims)
+			x.room.free(r)
 			return true
 		}, c.v.c.size/64)
 	}

@@ -1,7 +1,6 @@
 package vecindex
 
 import (
-	"slices"
 	"sync/atomic"
 )
 
@@ -74,12 +73,12 @@ func (g *gathered) own(b []byte) []byte {
 }
 
 // keep notes the vector of an entry, if that is the last one that waits; Index.mu is held.
-func (g *gathered) keep(op Op, vector []float32) bool {
+func (g *gathered) keep(op Op, vector []float32, heap vectorHeap) bool {
 	last := len(g.ops) - 1
 	if last < 0 || g.ops[last].Time != op.Time || string(g.ops[last].Key) != string(op.Key) {
 		return false
 	}
-	g.vectors[last] = slices.Clone(vector)
+	g.vectors[last] = heap.clone(vector)
 	return true
 }
 

@@ -135,7 +135,7 @@ type list struct {
 // New makes an empty index; what it keeps of codes and vectors counts in room until Close. Codes
 // that have no room are read by entries; without it they all stay.
 func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
-	x := &Index{c: newCoder(s), entries: entries, room: &part{room: room}, alike: map[uint32]int{}}
+	x := &Index{c: newCoder(s), entries: entries, room: &part{room: room, heap: newVectorHeap(s.Dims)}, alike: map[uint32]int{}}
 	x.mu.rows = map[string]*row{}
 	plain := newList(Plain)
 	plain.open = true

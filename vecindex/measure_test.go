@@ -50,7 +50,7 @@ func TestMeasureKeepsOwnVectors(t *testing.T) {
 	x := built(t, distance.L2, rows)
 	v := x.View()
 	for _, l := range v.lists.from(0) {
-		x.room.strip(l.rows, v.c.Dims)
+		x.room.strip(l.rows)
 	}
 	_, _, err := v.measure(func(key string, since uint64) ([]float32, bool, error) {
 		if i := rowOf(key); i%2 == 1 {

@@ -42,7 +42,7 @@ func prefetchPayloads(hits []Hit) {
 // encode is not called if the cache has no room for another vector.
 func (v *View) KeepPayload(h Hit, encode func() []byte) {
 	p, r := v.x.room, h.row
-	if r == nil || r.vector.Load() == nil || p.room.Used()+int64(4*v.c.Dims) > p.room.limit {
+	if r == nil || r.vector.Load() == nil || p.room.Used()+p.heap.bytes > p.room.limit {
 		return
 	}
 	payload := encode()

@@ -18,6 +18,7 @@ type Room struct {
 	codes      atomic.Int64
 	vectors    atomic.Int64
 	conditions atomic.Int64
+	reserved   atomic.Int64
 	refused    atomic.Int64  // bytes of vectors that found no room since some was made for them
 	age        atomic.Uint32 // how often room had to be made
 	memos      memos
@@ -35,7 +36,17 @@ func NewRoom(bytes int64) *Room { return &Room{limit: bytes} }
 func (m *Room) Limit() int64 { return m.limit }
 
 // Used is how many bytes are taken.
-func (m *Room) Used() int64 { return m.codes.Load() + m.vectors.Load() + m.conditions.Load() }
+func (m *Room) Used() int64 {
+	return m.codes.Load() + m.vectors.Load() + m.conditions.Load() + m.reserved.Load()
+}
+
+// Reserve lends up to so many bytes to other work until release. It evicts vectors, but no codes.
+func (m *Room) Reserve(bytes int64) (release func()) {
+	bytes = max(0, min(bytes, m.limit-m.slack()-(m.Used()-m.vectors.Load())))
+	m.reserved.Add(bytes)
+	m.fit(0)
+	return func() { m.reserved.Add(-bytes) }
+}
 
 // slack is the part of a room that is free when room has been made: to make it costs a look at
 // all lists.
@@ -60,7 +71,7 @@ func (m *Room) fit(bytes int64) {
 		if over <= 0 || m.vectors.Load() == 0 {
 			break
 		}
-		over -= h.x.room.strip(h.rows, h.x.c.Dims)
+		over -= h.x.room.strip(h.rows)
 	}
 	drop := map[*Index][]uint32{}
 	for _, h := range lists {
@@ -102,6 +113,7 @@ func (m *Room) lists() []held {
 // keep nothing any more.
 type part struct {
 	room *Room
+	heap vectorHeap
 	mu   struct {
 		sync.Mutex
 		codes, vectors int64
@@ -116,7 +128,7 @@ const refusedPerAdmitted = 7
 // keep remembers a row's vector, of which it takes a copy, if there is room. If there is none
 // it makes some for the next, once enough have been refused.
 func (p *part) keep(r *row, v []float32) {
-	size := int64(4 * len(v))
+	size := p.heap.bytes
 	if p.room.Used()+size > p.room.limit {
 		if p.room.vectors.Load() > p.room.slack() && p.room.refused.Add(size) > refusedPerAdmitted*p.room.slack() { // codes make no room for vectors
 			p.room.refused.Store(0)
@@ -124,12 +136,12 @@ func (p *part) keep(r *row, v []float32) {
 		}
 		return
 	}
-	p.attach(r, slices.Clone(v))
+	p.attach(r, p.heap.clone(v))
 }
 
 // attach makes a vector a row's own, if there is room as it is.
 func (p *part) attach(r *row, v []float32) {
-	size := int64(4 * len(v))
+	size := p.heap.bytes
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.closed || r.gone || r.vector.Load() != nil || p.room.Used()+size > p.room.limit {
@@ -166,7 +178,7 @@ func (p *part) over() bool {
 // that reading them is most of a search's cost.
 func (v *View) exceedsCache() bool {
 	p := v.x.room
-	all, free := cmp.Or(int64(v.state.Rows), int64(v.next))*int64(4*v.c.Dims), p.room.limit-p.room.Used()
+	all, free := cmp.Or(int64(v.state.Rows), int64(v.next))*p.heap.bytes, p.room.limit-p.room.Used()
 	if all <= free {
 		return false
 	}
@@ -184,7 +196,7 @@ func (r *row) kept(dims int) ([]float32, bool) {
 }
 
 // strip drops the vectors of rows, and tells how many bytes that gave.
-func (p *part) strip(rows []*row, dims int) (bytes int64) {
+func (p *part) strip(rows []*row) (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.mu.closed {
@@ -192,7 +204,7 @@ func (p *part) strip(rows []*row, dims int) (bytes int64) {
 	}
 	for _, r := range rows {
 		if !r.gone && r.vector.Swap(nil) != nil {
-			bytes += int64(4*dims) + payloadBytes(r.payload.Swap(nil))
+			bytes += p.heap.bytes + payloadBytes(r.payload.Swap(nil))
 		}
 	}
 	p.vectors(-bytes)
@@ -211,8 +223,8 @@ func (p *part) hand(from, to *row) {
 }
 
 // free gives a forgotten row's room back.
-func (p *part) free(r *row, dims int) {
-	p.strip([]*row{r}, dims)
+func (p *part) free(r *row) {
+	p.strip([]*row{r})
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	r.gone = true

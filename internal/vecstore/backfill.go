@@ -157,8 +157,10 @@ const sampleBytesMin = 64 << 20
 // train creates the first lists by k-means over a sample of the table's rows.
 func (b *backfill) train(ctx context.Context, rows int) error {
 	in := vecindex.Sample(rows, uint64(b.Index))
-	// Training holds the sample twice, and is to take no more than the cache may.
-	share := float64(max(b.v.Cache.Limit(), sampleBytesMin)) / float64(2*4*b.x.Shape.Dims*vecindex.SampleSize(rows))
+	// Training holds the sample twice, in memory that it borrows from the cache.
+	bytes := 2 * 4 * int64(b.x.Shape.Dims) * int64(vecindex.SampleSize(rows))
+	defer b.v.Cache.Reserve(bytes)()
+	share := float64(max(b.v.Cache.Limit(), sampleBytesMin)) / float64(bytes)
 	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
 	var sample [][]float32
 	err := b.eachRow(ctx, func(v storage.Version) error {
