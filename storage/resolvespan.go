@@ -12,7 +12,7 @@ const spanBytesMin = 1 << 20
 
 // resolveSpan resolves the intents that kept lists if they are large together and adjacent, as a bulk
 // load leaves them, and removes them with one range tombstone. Reads then skip their blocks, and
-// Pebble drops their files unread; under point tombstones both would read every row a second time.
+// Pebble drops whole files of them unread; under point tombstones both would read every row twice.
 // b must be empty, and stays so unless done.
 func (s *Store) resolveSpan(b *pebble.Batch, eff Effect, kept *Batch) (done bool, err error) {
 	if kept.Count() <= fewIntents {

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime/debug"
 	"strings"
 	"sync"
 	"testing"
@@ -44,6 +45,7 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, "-rows must be at least 1000, and -dims, -shards and -clients at least 1")
 		os.Exit(2)
 	}
+	debug.SetGCPercent(800) // the clients have a tiny heap, and share the processors with the servers
 	code := m.Run()
 	if shared.cluster != nil && *keep == "" {
 		if err := shared.cluster.stop(); err != nil {

@@ -84,6 +84,10 @@ func BenchmarkRetrain(b *testing.B) {
 			}
 			check(b, <-done)
 		}
+		_, peak := t.server.memoryMB()
+		b.ReportMetric(peak, "process-peak-MB")
+		b.ReportMetric(busy.used.total().Seconds()/float64(b.N), "cpu-s")
+		b.ReportMetric(busy.latencyMillis(99), "busy-p99-ms")
 		b.ReportMetric(idle.perSecond(), "idle-searches/s")
 		b.ReportMetric(busy.perSecond(), "busy-searches/s")
 		return
