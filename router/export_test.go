@@ -161,3 +161,12 @@ func (p *Placements) At(now func() time.Time) *Placements {
 	next.now = now
 	return &next
 }
+
+// BeginTraining puts new cells in force, and moves no rows.
+func (r *Router) BeginTraining(ctx context.Context, info *session.Info, table string, cells int) error {
+	rel, err := r.ownTable(table, info)
+	if err != nil {
+		return err
+	}
+	return (&trainer{r: r, rel: rel, cells: cells, notice: func(string) {}}).makeCells(ctx)
+}

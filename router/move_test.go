@@ -2,6 +2,7 @@ package router_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -25,5 +26,27 @@ func TestMoveInBatches(t *testing.T) {
 		if got := c.run(queries); got != want {
 			t.Errorf("with %d cells:\n%s\nwant:\n%s", cells, got, want)
 		}
+	}
+}
+
+// TestSearchWhileMovingTakesWholeShards holds that no index is searched for a few cells alone while
+// these may be empty: it would visit all its rows to find none.
+func TestSearchWhileMovingTakesWholeShards(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, e vector(2)) WITH (helios.strategy = 'vector')")
+	c.must("CREATE INDEX ON t USING hnsw (e vector_l2_ops)")
+	c.must("INSERT INTO t SELECT g, ARRAY[g % 20, g / 20]::real[]::vector FROM generate_series(1, 400) g")
+	const search = "SELECT id FROM t ORDER BY e <-> '[3.1,3.2]' LIMIT 3"
+	want := c.run(search)
+	if err := r.BeginTraining(t.Context(), c.s.Info(), "public.t", 16); err != nil {
+		t.Fatal(err)
+	}
+	if plan := c.run("EXPLAIN " + search); !strings.Contains(plan, "cells=32/32") {
+		t.Error(plan)
+	}
+	if got := c.run(search); got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

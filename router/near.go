@@ -86,6 +86,9 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	x.copies = len(route.Copies) > 0
 	var chosen, others targetSet
 	set, total := s.m.CellSets[uint32(rel.OID)], 0
+	if g.KNN.Index != nil && rel.Placement.State == catalog.Moving && !x.copies {
+		x.whole, route.Shards = true, shardsWhileMoving(set, route)
+	}
 	for _, o := range set.Cells {
 		cell, trained := o.Cell, o.Cell >= placement.UntrainedCells
 		unsettled := (other || rel.Placement.State != catalog.Trained) && !slices.Contains(route.Rest, cell)
@@ -110,6 +113,17 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	s.note(g, len(chosen.shards), asked, total, route.Reason)
 	x.near, x.rest, x.table = chosen.list(), others.list(), rel.OID
 	return x, nil
+}
+
+// shardsWhileMoving returns the shards that a route asks while rows move. They search all their cells:
+// those of the route may be empty, and an index would then visit every row to find none.
+func shardsWhileMoving(set cluster.CellSet, route vectorpart.Route) (shards []cluster.ShardID) {
+	for _, o := range set.Cells {
+		if !cluster.IsBorder(o.Cell) && !slices.Contains(shards, o.Shard) && !slices.Contains(route.Rest, o.Cell) {
+			shards = append(shards, o.Shard)
+		}
+	}
+	return shards
 }
 
 // addCells adds cells of a table, each on its shard.
