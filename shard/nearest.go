@@ -87,6 +87,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
 	n.reader, n.covered = s.view().Reader(), t.KeyCovers(n.beside)
 	defer n.reader.Close()
+	defer n.loaded.release()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
 		env.Grow(-n.held) // to give back never fails
@@ -414,7 +415,12 @@ func (n *near) load(key string) ([]float32, error) {
 	if err != nil || !ok {
 		return nil, cmp.Or(err, errAmiss)
 	}
-	row, err := n.t.DecodeInPlace(n.loaded.add(key, found), n.x.Reads)
+	n.loaded.add(key, found)
+	decode := n.t.DecodeInPlace
+	if n.x.Keys[0].Column == 0 || n.x.Where != "" { // an expression may retain its arguments
+		decode = n.t.Decode
+	}
+	row, err := decode(found.Value, n.x.Reads)
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,7 @@
 package shard
 
 import (
-	"slices"
+	"sync"
 
 	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/txn"
@@ -26,18 +26,33 @@ func (n *near) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 // loadedRows are the rows that a search has lately read for their vectors, so that it need not
 // read them again for its filter or its result.
 type loadedRows struct {
-	rows  map[string]txn.Row
-	bytes int
+	rows map[string]txn.Row
+	buf  *[loadedBytesMax]byte // has their values; nil before the first
+	used int
 }
 
 const loadedBytesMax = 512 << 10
 
-// add keeps a copy of a row, and returns the copy's value.
-func (l *loadedRows) add(key string, row txn.Row) []byte {
-	if l.bytes += len(row.Value); l.rows == nil || l.bytes > loadedBytesMax {
-		*l = loadedRows{map[string]txn.Row{}, len(row.Value)}
+var loadedBuffers = sync.Pool{New: func() any { return new([loadedBytesMax]byte) }}
+
+// add keeps a copy of a row, unless it is very long. Earlier ones may be dropped for it.
+func (l *loadedRows) add(key string, row txn.Row) {
+	switch {
+	case len(row.Value) > loadedBytesMax/4:
+		return
+	case l.buf == nil:
+		l.rows, l.buf = map[string]txn.Row{}, loadedBuffers.Get().(*[loadedBytesMax]byte)
+	case l.used+len(row.Value) > loadedBytesMax:
+		clear(l.rows)
+		l.used = 0
 	}
-	row.Value = slices.Clone(row.Value)
-	l.rows[key] = row
-	return row.Value
+	row.Value = append(l.buf[l.used:l.used], row.Value...)
+	l.rows[key], l.used = row, l.used+len(row.Value)
+}
+
+func (l *loadedRows) release() {
+	if l.buf != nil {
+		loadedBuffers.Put(l.buf)
+	}
+	*l = loadedRows{}
 }

@@ -40,6 +40,7 @@ type change struct {
 	left    map[uint32]bool // lists that rows have moved out of
 	owned   []*list         // versions of lists that are the change's own
 	bytes   int64           // what codes take more than before, but for those
+	rows    int             // that the owned lists had before
 }
 
 // Apply takes the changes of one record, all or, for the views there are, none.
@@ -90,7 +91,9 @@ func (c *change) publish() {
 	}
 	for _, l := range c.owned {
 		c.bytes += l.bytes()
+		c.v.rows += l.size()
 	}
+	c.v.rows -= c.rows
 	c.x.room.code(c.bytes)
 	c.x.view.Store(c.v)
 }
@@ -239,6 +242,7 @@ func (c *change) own(number uint32) *list {
 		mine.batch = c.x.mu.batch
 		c.v.lists.set(at, &mine, c.x.mu.batch)
 		c.owned, c.bytes = append(c.owned, &mine), c.bytes-l.bytes()
+		c.rows += l.size()
 	}
 	return c.v.lists.at(at)
 }

@@ -102,6 +102,7 @@ type View struct {
 	c     *coder
 	x     *Index
 	lists lists
+	rows  int // the sum of their sizes
 
 	centres       // of the lists from FirstList on
 	state   State // Next is above all lists there are or were

@@ -178,7 +178,7 @@ func (p *part) over() bool {
 // that reading them is most of a search's cost.
 func (v *View) exceedsCache() bool {
 	p := v.x.room
-	all, free := cmp.Or(int64(v.state.Rows), int64(v.next))*p.heap.bytes, p.room.limit-p.room.Used()
+	all, free := int64(v.rows)*p.heap.bytes, p.room.limit-p.room.Used()
 	if all <= free {
 		return false
 	}

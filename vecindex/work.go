@@ -102,13 +102,7 @@ func (x *Index) unchanged() {
 }
 
 // Rows is how many rows the index has.
-func (v *View) Rows() int {
-	n := 0
-	for _, l := range v.lists.from(0) {
-		n += l.size()
-	}
-	return n
-}
+func (v *View) Rows() int { return v.rows }
 
 // Unlisted is how many of them lie in no list yet, or far outside of all: each is compared with every
 // query.
