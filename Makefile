@@ -37,6 +37,8 @@ dist: static
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 # Which part of each long matrix runs: see internal/test/sample.
 export HELIOS_SAMPLE ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
+# Debian's psql is a Perl wrapper, whose start costs more than most statements of the tests.
+export PATH := $(addsuffix :,$(wildcard /usr/lib/postgresql/15/bin))$(PATH)
 TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
 
 # Everything that CI runs: each test, and a sample of each long matrix. What fails is shown again

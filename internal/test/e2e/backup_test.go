@@ -239,10 +239,7 @@ func TestBackupUnderFaults(t *testing.T) {
 		CREATE INDEX ON items USING hnsw (e vector_l2_ops)`, "-v", "ON_ERROR_STOP=1")
 	writers := newLoad(t)
 	writers.client(c.url, churn)
-	writers.client(c.url, func(ctx context.Context, conn *pgx.Conn) error {
-		time.Sleep(10 * time.Millisecond)
-		return b.transfer(ctx, conn)
-	})
+	writers.client(c.url, paced(b.transfer))
 	a := startArchiver(t, c.url, repository)
 	call := func(text string) func() { return func() { psql(t, c.url, text, "-v", "ON_ERROR_STOP=1") } }
 	var moments []moment

@@ -115,12 +115,22 @@ func (h *pairs) one(port int, query string) (string, error) {
 // TestTutorial follows the tutorial of high availability from its first part to its last.
 // Proves S45, S47, S48, S49, S73, S74, S75, S76, S77, S78, S80, S81, S82, S83, S84, S85.
 func TestTutorial(t *testing.T) {
-	t.Parallel()
 	if os.Getenv("HELIOS_TUTORIAL") == "docker" {
 		t.Skip("it is followed in Docker (.ci/run)")
 	}
 	h := startPairs(t)
-	out := h.run("deploy/ha_interactive_tutorial.sh", "--yes")
+	var printed strings.Builder
+	cmd := exec.Command("../../../deploy/ha_interactive_tutorial.sh", "--yes")
+	cmd.Env, cmd.Stdout, cmd.Stderr = h.env, &printed, &printed
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Parallel() // only now: the script mostly sleeps, for minutes, and need not wait for its turn
+	err := cmd.Wait()
+	out := printed.String()
+	if err != nil {
+		t.Fatalf("the tutorial ends with %v:\n%s", err, out)
+	}
 	if n := strings.Count(out, "ok\x1b[0m"); n < 30 {
 		t.Errorf("it checked %d things, want 30:\n%s", n, out)
 	}

@@ -55,10 +55,10 @@ func TestKeysOverGrowth(t *testing.T) {
 	var made ids
 	routed, direct := newLoad(t), newLoad(t)
 	for range 4 {
-		routed.client(c.url, member(&made))
+		routed.client(c.url, paced(member(&made)))
 	}
 	for _, node := range []string{"a", "a", "b", "b"} {
-		direct.client(c.nodeURL(1, node), member(&made))
+		direct.client(c.nodeURL(1, node), paced(member(&made)))
 	}
 	eventually(t, time.Minute, "writes", func() (bool, string) {
 		return routed.done.Load() > 100 && direct.done.Load() > 100, "too few"

@@ -195,7 +195,7 @@ func TestNearest(t *testing.T) {
 	l.client(c.url, s.one)
 	added := &outliers{dims: len(set.base[0])}
 	for range 8 {
-		l.client(c.url, added.insert)
+		l.client(c.url, paced(added.insert))
 	}
 	mustExec(t, conn, "CALL helios.train('items')", pgx.QueryExecModeSimpleProtocol)
 	trained := time.Since(began)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
 // load runs clients that do one piece of work after the other until it is stopped.
@@ -298,5 +300,17 @@ func (b *bank) audit(t testing.TB, conn *pgx.Conn) {
 	}
 	if lost := b.moved.missing(t, conn, "ledger"); len(lost) > 0 {
 		t.Errorf("%d acknowledged transfers are lost, such as %d", len(lost), lost[0])
+	}
+}
+
+// paced adds think time to a client, except in the long form. Without it, a few clients take the
+// processors from the job that they accompany, and from the tests that run beside it.
+func paced(work func(context.Context, *pgx.Conn) error) func(context.Context, *pgx.Conn) error {
+	if sample.Long() {
+		return work
+	}
+	return func(ctx context.Context, conn *pgx.Conn) error {
+		time.Sleep(rand.N(40 * time.Millisecond))
+		return work(ctx, conn)
 	}
 }

@@ -3,11 +3,8 @@
 package e2e
 
 import (
-	"context"
 	"testing"
 	"time"
-
-	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/test/postgres"
 	"github.com/heliosdb/helios/internal/test/sample"
@@ -32,12 +29,6 @@ func TestPublisherUnderFaults(t *testing.T) {
 		CREATE TABLE items (id int PRIMARY KEY, e vector(2)) WITH (helios.strategy = 'vector', helios.num_centroids = 6);
 		INSERT INTO items SELECT i, ARRAY[random(), random()]::vector FROM generate_series(1, 600) i;
 		CREATE PUBLICATION everything FOR ALL TABLES`, "-v", "ON_ERROR_STOP=1")
-	paced := func(work func(context.Context, *pgx.Conn) error) func(context.Context, *pgx.Conn) error {
-		return func(ctx context.Context, conn *pgx.Conn) error {
-			time.Sleep(10 * time.Millisecond)
-			return work(ctx, conn)
-		}
-	}
 	await := func(query string) {
 		t.Helper()
 		eventually(t, time.Minute, query, func() (bool, string) { return value[bool](t, pg, query), "" })

@@ -29,15 +29,15 @@ func TestReshardOverFailover(t *testing.T) {
 	var live ids
 	l := newLoad(t)
 	for range 4 {
-		l.client(c.url, func(ctx context.Context, conn *pgx.Conn) error {
+		l.client(c.url, paced(func(ctx context.Context, conn *pgx.Conn) error {
 			id := live.next.Add(1)
 			_, err := conn.Exec(ctx, "INSERT INTO live VALUES ($1)", id)
 			if err == nil {
 				live.ack(id)
 			}
 			return err
-		})
-		l.client(c.url, b.transfer)
+		}))
+		l.client(c.url, paced(b.transfer))
 	}
 	c.do("add", "3")
 	if out, err := exec.Command(helios, "reshard", "start", "--shards", "3", "--url", c.url).CombinedOutput(); err != nil {
