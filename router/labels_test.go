@@ -60,3 +60,30 @@ func TestRenamedLabel(t *testing.T) {
 		t.Errorf("the publication's filter is %s", got)
 	}
 }
+
+// TestRenamedLabelInTemporary: a session's temporary definitions follow its own renames, and are
+// refused after those of another session.
+func TestRenamedLabelInTemporary(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	a, b := w.connect(r), w.connect(r)
+	a.must("CREATE TYPE e AS ENUM ('a', 'c', 'TestRenamedLabelInTemporary')")
+	const define = `CREATE TEMP TABLE d (m e DEFAULT 'a'); CREATE TEMP TABLE k (m e CHECK (m = ANY ('{a}')));
+		CREATE TEMP VIEW v AS SELECT 'a'::e`
+	a.must(define)
+	b.must(define + "; CREATE TEMP TABLE plain (m e, note text DEFAULT 'cab'); INSERT INTO plain VALUES ('a')")
+	a.must(reuseLabel)
+	b.must("CREATE TEMP TABLE later (m e DEFAULT 'a'); INSERT INTO later DEFAULT VALUES")
+	for _, query := range []string{"INSERT INTO d DEFAULT VALUES RETURNING m", "INSERT INTO k VALUES ('b') RETURNING m", "TABLE v"} {
+		if got := a.must(query); !strings.HasPrefix(got, "b\n") {
+			t.Errorf("in the renaming session, %s: %q", query, got)
+		}
+		if got := b.run(query); !strings.Contains(got, "ERROR 0A000") {
+			t.Errorf("in the other session, %s: %q", query, got)
+		}
+	}
+	b.must("DROP VIEW v; DROP TABLE d, k; " + define)
+	if got, want := b.must("SELECT plain.m, later.m, v.* FROM plain, later, v"), "b | a | a\n"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -19,24 +19,25 @@ import (
 // Catalog is everything the database knows about its objects at one version. It is
 // immutable and safe to share; so is whatever its methods return.
 type Catalog struct {
-	version    uint64
-	nextOID    types.OID
-	oneShard   bool
-	roles      map[string]*Role
-	relations  *tree[types.OID, *Relation] // of all databases
-	search     *tree[searchKey, struct{}]  // secondary index of relations
-	enums      map[types.OID]*Enum         // of all databases
-	domains    map[types.OID]*Domain       // of all databases
-	functions  functions                   // of all databases
-	spaces     map[types.OID]*space        // the databases
-	*space                                 // the one whose names the catalog answers for
-	whole      bool                        // Relations gives those of all databases
-	within     *withins                    // nil for a catalog in the making
-	statistics *tree[types.OID, *Statistics]
-	sizes      uint64   // of statistics, see PlanVersion
-	history    *history // nil for a catalog in the making
-	virtual    *virtual
-	temp       string // schema of the session's temporary objects, "" for none
+	version     uint64
+	nextOID     types.OID
+	oneShard    bool
+	roles       map[string]*Role
+	relations   *tree[types.OID, *Relation] // of all databases
+	search      *tree[searchKey, struct{}]  // secondary index of relations
+	enums       map[types.OID]*Enum         // of all databases
+	domains     map[types.OID]*Domain       // of all databases
+	functions   functions                   // of all databases
+	spaces      map[types.OID]*space        // the databases
+	*space                                  // the one whose names the catalog answers for
+	whole       bool                        // Relations gives those of all databases
+	within      *withins                    // nil for a catalog in the making
+	statistics  *tree[types.OID, *Statistics]
+	sizes       uint64   // of statistics, see PlanVersion
+	history     *history // nil for a catalog in the making
+	virtual     *virtual
+	temp        string     // schema of the session's temporary objects, "" for none
+	staleLabels []labelUse // of the temporary relations
 }
 
 // qualified is a schema and a name in it.

@@ -22,6 +22,7 @@ type Temporary struct {
 	schema    Schema
 	nextOID   types.OID
 	relations []*Relation // in order of OID, without those of indexes
+	labels    []labelUse
 }
 
 // NewTemporary makes the empty schema of a session's temporary objects. number tells
@@ -43,6 +44,7 @@ func (c *Catalog) WithTemporary(t *Temporary) *Catalog {
 	next.space = c.space.clone()
 	next.spaces[c.number] = next.space
 	next.temp, next.nextOID = t.schema.Name, t.nextOID
+	next.staleLabels = c.renamedLabels(t.labels)
 	next.schemas[t.schema.Name] = &t.schema
 	add := func(r *Relation) { // its texts are parsed: an Edit has made it
 		next.relations.put(r.OID, r)
@@ -60,10 +62,11 @@ func (c *Catalog) WithTemporary(t *Temporary) *Catalog {
 
 // Temporary gives the temporary objects of an edited catalog that WithTemporary made.
 func (c *Catalog) Temporary() *Temporary {
-	out := &Temporary{schema: *c.schemas[c.temp], nextOID: c.nextOID}
+	out := &Temporary{schema: *c.schemas[c.temp], nextOID: c.nextOID, labels: slices.Clone(c.staleLabels)}
 	for _, r := range c.relations.from(firstTempOID) {
 		if r.Temp && r.Kind != KindIndex {
 			out.relations = append(out.relations, r)
+			out.labels = append(out.labels, c.labelsIn(r)...)
 		}
 	}
 	return out

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/sql"
@@ -72,7 +73,7 @@ type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin bool }
 func Bind(stmt sql.Statement, env Env) (*Query, error) {
 	b := newBinder(env)
 	root, err := b.statement(stmt)
-	if err != nil {
+	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {
 		return nil, err
 	}
 	q := &Query{
