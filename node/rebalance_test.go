@@ -59,6 +59,8 @@ func TestRebalanceByBytes(t *testing.T) {
 	mustExec(t, conn, "CALL helios.reshard_pause()")
 	mustExec(t, conn, "CALL helios.reshard_abort()")
 	awaitJob(t, conn, "state = 'aborted' AND NOT paused")
+	wantText(t, conn, `SELECT moves_done - (SELECT count(*) FROM helios.reshard_moves m WHERE job = j.id AND m.state = 'done')
+		FROM helios.reshard_jobs j WHERE state = 'aborted'`, "0")
 	mustExec(t, conn, "ROLLBACK PREPARED 'holds up the moves'")
 	wantText(t, conn, "SELECT count(*) FROM t", "3000")
 }

@@ -93,10 +93,10 @@ func (j *Job) begun() bool {
 	return slices.ContainsFunc(j.Moves, func(m Move) bool { return m.State != Planned && m.State != Aborted })
 }
 
-// Progress sums the moves up.
+// Progress sums the moves up. Aborted moves are not done.
 func (j *Job) Progress() (done, total int, rows, bytes int64) {
 	for _, m := range j.Moves {
-		if m.State.Ended() {
+		if m.State == Done {
 			done++
 		}
 		rows, bytes = rows+m.Rows, bytes+m.Bytes
