@@ -15,6 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // client holds the flags that every operator's command shares.
@@ -130,6 +132,9 @@ func failureOf(err error) failure {
 		return f
 	}
 	f := failure{Message: strings.Join(strings.Fields(err.Error()), " ")}
+	if own, ok := errors.AsType[*types.Error](err); ok {
+		f.Hint = own.Hint
+	}
 	var unreachable *pgconn.ConnectError
 	if errors.As(err, &unreachable) {
 		f.SQLSTATE = "08001"

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // TestReport: people get an error as a line, and scripts, which say --json, as an object.
@@ -18,6 +20,7 @@ func TestReport(t *testing.T) {
 		want string
 	}{
 		{[]string{"status"}, refused, "helios: standby <a> is behind (Wait.) [55000]\n"},
+		{[]string{"status"}, types.Errorf("55000", "it has a branch").WithHint("Drop it."), "helios: 55000: it has a branch (Drop it.)\n"},
 		{[]string{"status", "--json"}, refused, `{"message":"standby <a> is behind","hint":"Wait.","sqlstate":"55000"}` + "\n"},
 		{[]string{"status", "--json"}, nil, `{"message":"no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL"}` + "\n"},
 		{[]string{"status", "--url", "password = SECRET port=x"}, nil, "helios: --url must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE, with valid options and readable certificate files\n"},

@@ -127,7 +127,7 @@ func (t tableCall) showTable(ctx context.Context, c *client, conn *pgx.Conn, out
 		fmt.Fprintln(out, "The ranges change once the rows are copied; helios placement status shows the progress.")
 		return c.table(ctx, conn, out, tableChangeQuery, table...)
 	case !copying && t.show == tableChangeQuery:
-		_, err := fmt.Fprintln(out, "done")
+		_, err := fmt.Fprintln(out, "no change is in progress")
 		return err
 	}
 	return c.table(ctx, conn, out, t.show, table...)
