@@ -55,7 +55,7 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	case temporary:
 		return true, types.Errorf("0A000", "%s can use a temporary table only in the trunk region", commandOf(stmt)).WithHint(hint)
 	case s.outsideBlock("") != nil || s.routines.running():
-		return true, types.Errorf("0A000", "%s inside a transaction block is supported only in the trunk region", commandOf(stmt)).WithHint(hint)
+		return true, types.Errorf("0A000", "%s inside a transaction block, or together with temporary objects, is supported only in the trunk region", commandOf(stmt)).WithHint(hint)
 	}
 	if err := s.mayWrite(commandOf(stmt)); err != nil {
 		return true, err
