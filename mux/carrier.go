@@ -78,14 +78,17 @@ func Serve(ctx context.Context, conn net.Conn, idle time.Duration, accept func(n
 	c.run()
 }
 
-// run works until the carrier ends.
+// run works until the carrier ends. Streams learn of a failed write only after they have been given
+// the frames that were already read.
 func (c *carrier) run() {
 	var sender sync.WaitGroup
+	cause := make(chan error, 2) // the first error causes the second
 	sender.Go(func() {
-		c.fail(c.send())
+		cause <- c.send()
 		c.conn.Close()
 	})
-	c.fail(c.receive())
+	cause <- c.receive()
+	c.fail(<-cause)
 	c.conn.Close()
 	sender.Wait()
 }

@@ -310,3 +310,27 @@ func TestStreamsAreBounded(t *testing.T) {
 		t.Errorf("%d streams on one carrier", streams)
 	}
 }
+
+// TestFailedWriteKeepsReceivedFrames: a peer that sends and hangs up makes this side's next write
+// fail, possibly before the frames that have arrived reach their stream.
+func TestFailedWriteKeepsReceivedFrames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ours, theirs := net.Pipe()
+		accepted := make(chan net.Conn)
+		go Serve(t.Context(), theirs, idle, func(c net.Conn) {
+			accepted <- c
+			time.Sleep(time.Millisecond) // holds back the next frames until the reader waits
+		})
+		peer := newCarrier(ours)
+		peer.say(frameOpen, 1, 0, nil)
+		peer.say(frameData, 1, 4, []byte("last"))
+		peer.say(frameClose, 1, 0, nil)
+		if _, err := ours.Write(peer.mu.out); err != nil {
+			t.Fatal(err)
+		}
+		ours.Close()
+		if got, err := io.ReadAll(<-accepted); string(got) != "last" || err != nil {
+			t.Errorf("read %q, %v", got, err)
+		}
+	})
+}
