@@ -26,7 +26,7 @@ type Draft struct {
 // goroutine writes; many may read.
 type Scratch struct {
 	store  *Store // its values are references into values
-	values valueLog
+	values *valueLog
 }
 
 const (
@@ -46,7 +46,7 @@ func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
 	if err != nil {
 		return nil, errors.Join(err, s.Close(), fs.RemoveAll(dir))
 	}
-	return &Scratch{store: s, values: valueLog{file: file}}, nil
+	return &Scratch{store: s, values: &valueLog{file: file}}, nil
 }
 
 // Write adds changes. Their bytes are copied. Scans read sequentially what was added in key order.
