@@ -369,8 +369,8 @@ func (m *member) watchMap() {
 	}
 }
 
-// govern does what a change of role or map demands: a new primary opens the shard, sets
-// it up at the first start of all, takes over its units and tells the cluster.
+// govern does what a change of role or map demands: a new primary opens the shard, takes
+// over its units, sets it up at the first start of all and tells the cluster.
 func (m *member) govern() {
 	var led uint32
 	for {
@@ -411,10 +411,13 @@ func (m *member) rule(term uint32, led *uint32) error {
 		}
 		*led = term
 	}
-	if m.shard.Catalog() == nil {
-		if current == nil {
-			return nil // the map says how many shards there are
-		}
+	if current == nil {
+		return nil
+	}
+	if err := m.shard.Adopt(ctx, current); err != nil {
+		return err
+	}
+	if m.shard.Catalog() == nil { // after Adopt, because a node with a catalog admits clients
 		first, err := m.firstStart(ctx, current)
 		if err != nil {
 			return err
@@ -422,12 +425,6 @@ func (m *member) rule(term uint32, led *uint32) error {
 		if err := m.shard.Bootstrap(ctx, first.Database, "helios", first.Verifier, first.OneShard); err != nil {
 			return err
 		}
-	}
-	if current == nil {
-		return nil
-	}
-	if err := m.shard.Adopt(ctx, current); err != nil {
-		return err
 	}
 	if err := m.enlist(ctx, current); err != nil {
 		return err
