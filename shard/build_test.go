@@ -1,6 +1,8 @@
 package shard
 
 import (
+	"context"
+	"runtime"
 	"testing"
 	"time"
 
@@ -69,5 +71,28 @@ func TestDropWhileBuilt(t *testing.T) {
 	}
 	if left > 0 {
 		t.Errorf("%d entries are left", left)
+	}
+}
+
+// TestMaintenanceDuringApply checks that an index is trained even if the maintenance worker first
+// sees a commit while the applier has passed it to the index but not yet to the store.
+func TestMaintenanceDuringApply(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	go func() {
+		for ctx.Err() == nil {
+			db.vectors.Wake()
+			runtime.Gosched()
+		}
+	}()
+	s := db.session()
+	for range 5 {
+		s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(2)); CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+		db.ready("near")
+		s.run("INSERT INTO v SELECT g, ARRAY[g % 71, g % 73]::vector FROM generate_series(1, 3000) g")
+		eventually(t, "lists", func() bool { return db.ready("near").View().Lists() > 0 })
+		s.run("DROP TABLE v")
 	}
 }

@@ -122,7 +122,15 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		}
 		store := v.host.Store()
 		since := store.Visible()
-		w, ok, err := ix.Work(func(key string, at uint64) ([]float32, bool, error) { return currentVector(store, t, x, key, at) })
+		w, ok, err := ix.Work(func(key string, at uint64) ([]float32, bool, error) {
+			if vector, ok, err := currentVector(store, t, x, key, at); ok || err != nil {
+				return vector, ok, err
+			}
+			// The applier updates the index before the store. Wait for it, or a list of new rows
+			// would yield an empty sample and count as impossible to train.
+			v.host.PauseApply()()
+			return currentVector(store, t, x, key, at)
+		})
 		if err != nil || !ok {
 			return err
 		}
