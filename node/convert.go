@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -60,7 +62,7 @@ func convertStandalone(ctx context.Context, o memberOptions, out io.Writer) (err
 			return err
 		}
 	}
-	fmt.Fprintf(out, "Converting the standalone server in %s: its rows move into %d slots.\n", o.data, have.Slots)
+	fmt.Fprintf(out, "Converting the standalone server in %s to the first shard of a cluster.\n", o.data)
 	term, _, err := reslot(ctx, world, o.data, have.Slots)
 	if err != nil {
 		return err
@@ -68,8 +70,8 @@ func convertStandalone(ctx context.Context, o memberOptions, out io.Writer) (err
 	return dir.write(identity{Format: dataFormat, Kind: "node", Node: o.id, Cluster: o.cluster, Shard: o.shard, Slots: have.Slots, StandaloneTerm: term})
 }
 
-// reslot opens a standalone store with a number of slots, or with its own for 0, and moves its rows
-// into them. It returns the last term of the log, and the number of slots.
+// reslot opens a standalone store with a number of slots, or with its own for 0, and moves the rows
+// of small tables into them. It returns the last term of the log, and the number of slots.
 func reslot(ctx context.Context, world World, data string, slots int) (term uint32, count int, err error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
@@ -98,7 +100,11 @@ func reslot(ctx context.Context, world World, data string, slots int) (term uint
 	}
 	defer s.Close()
 	// The checkpoint lets the primary read the catalog before it has applied its log.
-	for _, statement := range []string{"SELECT helios.reslot()", "CHECKPOINT"} {
+	statements := []string{"SELECT helios.reslot()", "CHECKPOINT"}
+	if slots > 1 && world.versions.supported >= protocol.Rehash {
+		statements = slices.Insert(statements, 0, "SELECT helios.defer_reslot()")
+	}
+	for _, statement := range statements {
 		if err := s.SimpleQuery(ctx, statement, ownClient{count: &count}); err != nil {
 			return 0, 0, err
 		}
@@ -119,7 +125,9 @@ func (ownClient) RowDescription([]pgwire.Column) error { return nil }
 func (ownClient) CommandComplete(string) error         { return nil }
 
 func (c ownClient) DataRow(row types.Row) error {
-	*c.count = int(row[0].AsInt())
+	if row[0].Kind() == types.KindInt {
+		*c.count = int(row[0].AsInt())
+	}
 	return nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/rpc"
@@ -48,6 +49,9 @@ func driverOptions(f *front) driver.Options {
 			return err
 		},
 		SpreadKeys: func(ctx context.Context) error { return f.router.SpreadKeys(ctx) },
+		Rehash: func(ctx context.Context, job *reshard.Job) (string, error) {
+			return f.placements().Rehash(ctx, router.RehashOptions{Paused: job.Paused, Abort: job.Abort, BytesPerSecond: int64(job.Limit.MBPerSecond()) * 1e6})
+		},
 	}
 }
 

@@ -253,6 +253,9 @@ func (p *Placer) Between(low, high *types.Value) []Unit {
 // slotOf hashes the canonical encoding of a key; a table on a single shard hashes its
 // own number instead.
 func (p *Placer) slotOf(key []types.Value) Unit {
+	if p.p.OneSlot {
+		return Unit{}
+	}
 	var h uint64
 	if key != nil {
 		h = p.hash(key)

@@ -373,7 +373,7 @@ func (e *Engine) Functions() []*builtin.Func { return e.functions }
 // primary key they come unit by unit.
 func (e *Engine) InOrder(rel *catalog.Relation, x *catalog.Index) (parts int) {
 	hashed := rel.Placement.Strategy == catalog.Hash
-	if x != rel.PrimaryKey || rel.Placement.Strategy == catalog.Reference || rel.Placement.Strategy == catalog.Single || hashed && e.opts.Slots == 1 {
+	if x != rel.PrimaryKey || rel.Placement.Strategy == catalog.Reference || rel.Placement.Strategy == catalog.Single || hashed && e.opts.Slots == 1 || rel.Placement.OneSlot {
 		return 1
 	}
 	space := uint32(0)

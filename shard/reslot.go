@@ -9,13 +9,17 @@ import (
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
-// reslotRows bounds the rows of one transaction of reslot.
-const reslotRows = 4096
+// Limits of one transaction of reslot.
+const (
+	reslotRows  = 4096
+	reslotBytes = 4 * batchBytes
+)
 
 // reslot is helios.reslot(), which returns the number of slots.
 //
@@ -39,8 +43,7 @@ func reslot(ctx context.Context, e *Engine, info *session.Info) error {
 		return err
 	}
 	for rel := range e.Catalog().Relations() {
-		strategy := rel.Placement.Strategy
-		if rel.Virtual || strategy != catalog.Hash && strategy != catalog.Single {
+		if !usesSlots(rel) {
 			continue
 		}
 		for from := tablecodec.UnitPrefix(rel.OID, 0); from != nil; {
@@ -57,6 +60,59 @@ func reslot(ctx context.Context, e *Engine, info *session.Info) error {
 		}
 	}
 	return nil
+}
+
+// usesSlots reports whether the number of slots decides where a relation's rows are stored.
+func usesSlots(rel *catalog.Relation) bool {
+	p := rel.Placement
+	return !rel.Virtual && !p.OneSlot && (p.Strategy == catalog.Hash || p.Strategy == catalog.Single)
+}
+
+// deferReslot is helios.defer_reslot(). It marks large tables as staying in slot 0, so that the time
+// of reslot does not depend on their size. Routers rehash them online when the cluster grows.
+func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, error) {
+	if !t.e.o.Alone || t.e.opts.Slots == 1 {
+		return types.Null, types.Errorf("55000", "helios.defer_reslot applies only to a standalone server that is being converted")
+	}
+	if err := t.lockCatalog(ctx); err != nil {
+		return types.Null, err
+	}
+	s, err := t.newest(ctx)
+	if err != nil {
+		return types.Null, err
+	}
+	defer s.r.close()
+	before := t.Catalog()
+	edit := catalog.NewEdit(before)
+	for rel := range t.e.Catalog().Relations() { // of all databases
+		if !usesSlots(rel) {
+			continue
+		}
+		large, err := largeInOneSlot(s, rel.OID)
+		if err == nil && large {
+			next := rel.Clone()
+			next.Placement.OneSlot = true
+			err = edit.ReplaceRelation(next)
+		}
+		if err != nil {
+			return types.Null, err
+		}
+	}
+	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
+}
+
+// largeInOneSlot reports whether a table exceeds one transaction of reslot, and has no row that an
+// interrupted reslot has moved. Such rows come first in a backward scan.
+func largeInOneSlot(s *source, table types.OID) (bool, error) {
+	prefix := tablecodec.TablePrefix(table)
+	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), true)
+	defer it.Close()
+	for n, size := 0, 0; it.Next() && tablecodec.UnitOfRowKey(it.Row().Key) == 0; n++ {
+		if size += len(it.Row().Value); n == reslotRows || size > reslotBytes {
+			return true, nil
+		}
+	}
+	return false, it.Err()
 }
 
 // reslotSome moves rows of slot 0 from a key on, and returns the key at which to go on, or nil.
@@ -77,7 +133,7 @@ func reslotSome(ctx context.Context, t *Tx, rel *catalog.Relation, from []byte) 
 	defer it.Close()
 	for n, size := 0, 0; it.Next(); n++ {
 		key := slices.Clone(it.Row().Key)
-		if size += len(it.Row().Value); n == reslotRows || n > 0 && size > 4*batchBytes {
+		if size += len(it.Row().Value); n == reslotRows || n > 0 && size > reslotBytes {
 			return key, nil
 		}
 		row, err := tb.Decode(it.Row().Value, nil)

@@ -471,7 +471,7 @@ func (t *table) inUnit(key []byte, unit uint32) []byte {
 // unitsOf narrows the units of a primary-key prefix when it fixes the shard key.
 func (t *table) unitsOf(values []types.Value, units *ownedSet) []uint32 {
 	all := units.list
-	if t.Rel.Placement.Strategy == catalog.Single {
+	if t.Rel.Placement.Strategy == catalog.Single || t.Rel.Placement.OneSlot {
 		u, _ := t.Placer.Key(nil)
 		if i, owned := slices.BinarySearch(all, u.N); owned {
 			return all[i : i+1]

@@ -35,6 +35,7 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 		function("reslot", types.Int4OID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
 			return types.Int(int64(e.opts.Slots)), reslot(ctx, e, c.info)
 		}),
+		inTx("defer_reslot", types.VoidOID, nil, deferReslot),
 		inTx("placement_step", types.VoidOID, []types.OID{types.TextOID, types.Int8OID}, placementStep),
 		inTx("write_shadow", types.VoidOID, []types.OID{oid, list, types.BoolOID}, writeShadow),
 		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),

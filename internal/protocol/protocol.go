@@ -37,9 +37,12 @@ const (
 	// BulkIndex adds index entries that are logged before their definition commits, and the
 	// fingerprints of a branch's functions and views.
 	BulkIndex Version = 8
+	// Rehash adds tables that stay in one slot when a standalone server is converted, and the
+	// placement step that spreads them.
+	Rehash Version = 9
 
 	// Newest is the highest version that this build supports.
-	Newest = BulkIndex
+	Newest = Rehash
 )
 
 // Key is where the control store keeps the Cluster.

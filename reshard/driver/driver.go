@@ -57,6 +57,9 @@ type Options struct {
 	Renew func(context.Context) error
 	// SpreadKeys builds the global unique indexes that a cluster of one shard does without.
 	SpreadKeys func(context.Context) error
+	// Rehash advances the spreading of tables that are in one slot, as the job's controls permit. It
+	// returns the name of the table that is next or in progress, or "" if none is left. It may be nil.
+	Rehash func(context.Context, *reshard.Job) (table string, err error)
 }
 
 // New returns a Driver. It does nothing in the background until Run is called.

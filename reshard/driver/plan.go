@@ -26,6 +26,9 @@ func (v *mover) Prepare(ctx context.Context, job *reshard.Job) error {
 		return err
 	}
 	if len(job.Shards) > 1 {
+		if err := v.rehash(ctx, job); err != nil {
+			return err
+		}
 		if err := v.o.SpreadKeys(ctx); types.CodeOf(err) == "0A000" {
 			return fmt.Errorf("%w: %w", reshard.ErrRefused, err)
 		} else if err != nil {

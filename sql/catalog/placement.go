@@ -54,6 +54,16 @@ type Placement struct {
 	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
 	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch: the table whose OID chooses the slot
+	OneSlot       bool      `json:"oneSlot,omitempty"`       // hash, single: all rows are in slot 0, as a standalone server stored them
+}
+
+// ColocationGroup returns a number that is equal for hash-placed tables whose equal keys are on one
+// shard. A table joins the group of its ColocationID only once it is no longer in one slot.
+func (p *Placement) ColocationGroup() uint32 {
+	if p.OneSlot {
+		return p.ColocationID | 1<<31
+	}
+	return p.ColocationID
 }
 
 // RangeUnit returns the unit number of the range with an index in key order.

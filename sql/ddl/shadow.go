@@ -14,7 +14,8 @@ import (
 // takes the table's name and definition. Storage keys begin with the table's OID, so the OID
 // changes. See docs/internals/sharding.md.
 
-func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
+// checkShadowable returns an error if a relation cannot get a shadow now.
+func checkShadowable(rel *catalog.Relation) error {
 	switch {
 	case rel.Kind != catalog.KindTable || rel.Materialized() || rel.Hidden || rel.Virtual:
 		return types.Errorf("42809", "%q is not a table", rel.Name)
@@ -22,6 +23,13 @@ func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
 		return errChanging(rel)
 	case slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool { return x.Filling || x.GlobalFilling }):
 		return types.Errorf("55006", "an index of table %q is not built yet", rel.Name).WithHint("Wait for it, or drop it.")
+	}
+	return nil
+}
+
+func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
+	if err := checkShadowable(rel); err != nil {
+		return err
 	}
 	set := &sql.AlterCmd{Kind: "set options", Options: step.Options}
 	if step.Reset {
@@ -37,8 +45,25 @@ func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
 		return types.Errorf("22023", "these options do not move any row of table %q", rel.Name).
 			WithHint("ALTER TABLE … SET changes such options without blocking writers.")
 	}
+	return a.addShadow(rel, withStrategy(rel), step, func(shadow *catalog.Relation) error { return a.alterTable(shadow, set) })
+}
 
-	shadow := withStrategy(rel)
+func (a *applier) beginRehash(rel *catalog.Relation, step Step) error {
+	if err := checkShadowable(rel); err != nil {
+		return err
+	}
+	return a.addShadow(rel, rel.Clone(), step, func(shadow *catalog.Relation) error {
+		b := &builder{applier: a, rel: shadow.Clone()}
+		b.rel.Placement.OneSlot = false
+		if err := b.addKeyTables(); err != nil {
+			return err
+		}
+		return a.edit.ReplaceRelation(b.rel)
+	})
+}
+
+// addShadow makes a copy of a table's definition its shadow, and calls place to give it the new placement.
+func (a *applier) addShadow(rel, shadow *catalog.Relation, step Step, place func(*catalog.Relation) error) error {
 	shadow.OID = a.edit.NextOID()
 	for _, x := range shadow.AllIndexes() {
 		x.OID, x.Global = a.edit.NextOID(), 0
@@ -49,7 +74,7 @@ func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
 	if err := a.edit.AddRelation(shadow); err != nil {
 		return err
 	}
-	if err := a.alterTable(shadow, set); err != nil {
+	if err := place(shadow); err != nil {
 		return err
 	}
 	a.change.Fills = []Fill{{Kind: LockTable, Table: rel.OID}} // later writers see the shadow

@@ -19,7 +19,7 @@ type Step struct {
 	Reset      bool         `json:"reset,omitempty"`      // BeginChange: as in RESET instead
 	SearchPath []string     `json:"searchPath,omitempty"` // BeginChange: resolves helios.colocate_with
 
-	// State is the next state of a shadow or retired table (BeginChange, SetTransition).
+	// State is the next state of a shadow or retired table (BeginChange, BeginRehash, SetTransition).
 	State catalog.Transition `json:"state,omitzero"`
 
 	Value     string    `json:"value,omitempty"`     // a value of the shard key, as text
@@ -34,6 +34,7 @@ type StepKind string
 // Kinds of Step.
 const (
 	BeginChange   StepKind = "begin"   // give Table a shadow with another placement
+	BeginRehash   StepKind = "rehash"  // give Table, which is in one slot, a shadow that uses all slots
 	SetTransition StepKind = "set"     // store the state of the hidden Table
 	FinishChange  StepKind = "finish"  // the shadow Table replaces its source
 	AbortChange   StepKind = "abort"   // retire the shadow Table
@@ -66,6 +67,8 @@ func (a *applier) step(rel *catalog.Relation, step Step) error {
 	switch step.Kind {
 	case BeginChange:
 		return a.beginChange(rel, step)
+	case BeginRehash:
+		return a.beginRehash(rel, step)
 	case SplitRange, MergeRanges, DropRange:
 		return a.changeRanges(rel, step)
 	case ForgetRange:

@@ -337,7 +337,7 @@ func (d *distributor) scan(n *Scan) part {
 		p.site, p.pinned = oneShard, r.signature()
 	}
 	if hashPlaced(n.Rel) {
-		p.group = n.Rel.Placement.ColocationID
+		p.group = n.Rel.Placement.ColocationGroup()
 		for _, num := range n.Rel.Placement.KeyColumns {
 			at := slices.Index(s.Attrs, int(num)-1)
 			if at < 0 {

@@ -234,7 +234,7 @@ func (r *region) place(l *leaf) joinPlace {
 	for _, num := range s.Rel.Placement.KeyColumns {
 		p.keys = append(p.keys, []int{l.from + slices.Index(s.Attrs, int(num)-1)})
 	}
-	p.group = s.Rel.Placement.ColocationID
+	p.group = s.Rel.Placement.ColocationGroup()
 	return p
 }
 

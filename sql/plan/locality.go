@@ -146,7 +146,7 @@ func referenceOnOneShard(child *catalog.Relation, columns []int16, parent *catal
 		return true
 	case parent.Placement.Strategy == catalog.Single && parent.OID == child.OID:
 		return true
-	case !hashPlaced(child) || !hashPlaced(parent) || child.Placement.ColocationID != parent.Placement.ColocationID:
+	case !hashPlaced(child) || !hashPlaced(parent) || child.Placement.ColocationGroup() != parent.Placement.ColocationGroup():
 		return false
 	}
 	for i, num := range child.Placement.KeyColumns {

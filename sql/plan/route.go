@@ -99,7 +99,7 @@ func (r Route) pinned() bool {
 // signature identifies the values of a pinned route, to compare it with another of the
 // same colocation group.
 func (r Route) signature() string {
-	out := itoa(int(r.Rel.Placement.ColocationID))
+	out := itoa(int(r.Rel.Placement.ColocationGroup()))
 	for _, k := range r.Keys {
 		out += "|" + Key(k.Values[0])
 	}

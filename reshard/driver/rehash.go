@@ -1,0 +1,42 @@
+package driver
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/heliosdb/helios/reshard"
+)
+
+// rehash waits until the tables of a converted standalone server use all slots; before that, moving
+// slots would not spread their rows. The job's status names the table meanwhile.
+func (v *mover) rehash(ctx context.Context, job *reshard.Job) error {
+	if v.o.Rehash == nil || len(job.Moves) > 0 {
+		return nil
+	}
+	for status := ""; ; {
+		head, _, err := jobDoc(v.o.Store, job.ID).Load(ctx)
+		if err != nil {
+			return err
+		}
+		table, err := v.o.Rehash(ctx, &head.Job)
+		switch {
+		case err != nil:
+			return err
+		case table == "" && head.Abort:
+			return errAborting
+		case table == "":
+			job.Error = ""
+			return nil
+		}
+		if job.Error = fmt.Sprintf("waiting for table %q to be rehashed: see helios.placement_changes", table); job.Error != status {
+			if _, err := v.Save(ctx, job); err != nil {
+				return err
+			}
+			status = job.Error
+		}
+		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
