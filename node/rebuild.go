@@ -201,8 +201,8 @@ func warnOfLostStore(ctx context.Context, m *member) {
 	if err != nil || m.o.inPrimary {
 		return // a base backup may be replacing the log
 	}
-	if m.shard.Log().LastTerm() == m.dir.id.StandaloneTerm {
-		return // no cluster has written to this log yet
+	if term := m.dir.id.StandaloneTerm; m.shard.Log().LastTerm() == term || term != 0 && owned.Version == 1 && m.ha.Status().Role == ha.Primary {
+		return // a converted standalone server is founding its cluster, and may already lead it
 	}
 	if stored, err := storedOwnership(ctx, m.o.store); err == nil && owned.Version > stored {
 		m.log.Error("the control store is empty or older than this node's data; run helios observer rebuild")
