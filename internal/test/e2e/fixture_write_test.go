@@ -26,9 +26,18 @@ func TestWriteFixture(t *testing.T) {
 	if err := os.Mkdir(out, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	regions := &regionPair{t: t, dir: t.TempDir(), port: fixturePort}
-	regions.diverge()
-	writeFile(t, filepath.Join(out, "regions.tar.gz"), pack(t, regions.dir))
+	t.Run("regions", func(t *testing.T) {
+		regions := &regionPair{t: t, dir: t.TempDir(), port: fixturePort}
+		regions.diverge()
+		writeFile(t, filepath.Join(out, "regions.tar.gz"), pack(t, regions.dir))
+	})
+	t.Run("converted", func(t *testing.T) {
+		c := converted{t, t.TempDir(), fixturePort}
+		c.load()
+		kill := c.start()
+		kill()
+		writeFile(t, filepath.Join(out, "converted.tar.gz"), pack(t, c.dir))
+	})
 	for kind, deploy := range deployments {
 		t.Run(kind, func(t *testing.T) {
 			dir, answers := t.TempDir(), t.TempDir()

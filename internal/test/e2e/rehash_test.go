@@ -90,6 +90,23 @@ func (c converted) verify(n int, database string, spread bool) {
 	}
 }
 
+// TestConvertedFixtures opens the directories of converted servers whose large tables are in one slot.
+func TestConvertedFixtures(t *testing.T) {
+	t.Parallel()
+	holdStoredPorts(t)
+	archives, _ := filepath.Glob(filepath.Join(fixtures, "*", "converted.tar.gz")) // the pattern is valid
+	if len(archives) == 0 {
+		t.Error("there is no fixture")
+	}
+	for _, archive := range archives {
+		c := converted{t, t.TempDir(), freePorts(t, 20)}
+		unpack(t, readFile(t, archive), c.dir)
+		c.start()
+		c.verify(convertedPrimary, "heliosdb", false)
+		c.verify(convertedPrimary, "other", false)
+	}
+}
+
 // TestRehash checks that a conversion leaves large tables in one slot, and that the job which adds a
 // shard spreads them online. A database with a branch waits for a later job, and is right meanwhile.
 func TestRehash(t *testing.T) {
