@@ -56,10 +56,11 @@ type Set struct {
 	Spread     float64 // mean distance of trained rows to their centroid
 	Cells      []Cell  // ascending by ID
 
-	stride  int       // floats from one centroid to the next in packed
-	packed  []float32 // all centroids behind each other
-	norms   []float64 // squared length of each
-	longest float64   // length of the longest
+	stride  int        // floats from one centroid to the next in packed
+	packed  []float32  // all centroids behind each other
+	norms   []float64  // squared length of each
+	longest float64    // length of the longest
+	bytes   *quantized // nil if packed is small enough to be read whole
 }
 
 // Cell is the rows nearest one centroid.
@@ -104,6 +105,9 @@ func (s *Set) prepare() error {
 	s.stride = strideOf(s.Dims)
 	s.packed = make([]float32, len(s.Cells)*s.stride)
 	s.norms = make([]float64, len(s.Cells))
+	if s.bytes = nil; len(s.packed) >= quantizedFrom {
+		s.bytes = new(quantized)
+	}
 	for i, c := range s.Cells {
 		switch {
 		case c.ID == NoCell || c.ID >= s.NextID || (i > 0 && s.Cells[i-1].ID >= c.ID):
@@ -154,8 +158,8 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 		return nil, ErrNotFinite
 	}
 	q := s.query(v)
-	squares := q.squares()
-	n = max(1, min(n, len(squares)))
+	n = max(1, min(n, len(s.Cells)))
+	squares := q.nearSquares(n)
 	limit := nthSmallest(squares, n)
 	near := make([]Neighbour, 0, n+1)
 	close := slices.Min(squares) + q.slack

@@ -1,0 +1,66 @@
+package centroids
+
+import (
+	"math"
+	"sync"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// quantized is a copy of a set's centroids with one byte per dimension. Ranking a large set waits for
+// memory, so it first bounds all distances by this copy, and then reads only the nearest centroids.
+// The copy is made on first use.
+type quantized struct {
+	once          sync.Once
+	stride        int
+	steps         []int8
+	scales, norms []float32
+}
+
+// quantizedFrom is the number of elements in all centroids from which a set has a quantized copy.
+const quantizedFrom = 1 << 16
+
+// moderate reports whether float32 can hold the square of a length without overflow or underflow.
+func moderate(length float64) bool { return length > 1e-12 && length < 1e12 }
+
+func (z *quantized) fill(s *Set) {
+	z.stride = (s.Dims + 63) &^ 63 // as the kernel requires
+	z.steps, z.scales, z.norms = make([]int8, len(s.Cells)*z.stride), make([]float32, len(s.Cells)), make([]float32, len(s.Cells))
+	padded := make([]float32, z.stride)
+	for i, c := range s.Cells {
+		copy(padded, c.Centroid)
+		z.scales[i], z.norms[i] = distance.Roughen(z.steps[i*z.stride:], padded), float32(s.norms[i])
+	}
+}
+
+// nearSquares is like squares, but may return only a lower bound for a centroid that is farther than
+// the n-th nearest by more than q.slack.
+func (q query) nearSquares(n int) []float64 {
+	s, z := q.set, q.set.bytes
+	if z == nil || 4*n > len(s.Cells) || !moderate(q.scale) || !moderate(math.Sqrt(q.norm)) || !moderate(s.longest) {
+		return q.squares()
+	}
+	z.once.Do(func() { z.fill(s) })
+	buf := make([]float32, len(s.Cells)+z.stride)
+	bounds, scaled := buf[:len(s.Cells)], buf[len(s.Cells):]
+	for i, x := range q.v {
+		scaled[i] = x * float32(q.scale)
+	}
+	distance.SquaresAtLeast(bounds, scaled, z.steps, z.scales, z.norms)
+	squares := make([]float64, len(bounds))
+	for i, bound := range bounds {
+		squares[i] = float64(bound)
+	}
+	refine := func(above, upTo float64) (greatest float64) {
+		for i, bound := range bounds {
+			if above < float64(bound) && float64(bound) <= upTo {
+				squares[i] = q.norm - 2*q.scale*float64(distance.Dot(q.v, s.Cells[i].Centroid)) + s.norms[i]
+				greatest = max(greatest, squares[i])
+			}
+		}
+		return greatest
+	}
+	first := nthSmallest(squares, n)
+	refine(first, refine(math.Inf(-1), first)+2*q.slack)
+	return squares
+}
