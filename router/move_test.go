@@ -50,3 +50,29 @@ func TestSearchWhileMovingTakesWholeShards(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// While a trained table gets new cells, its vectors are in the cells of two generations only. The
+// cells from before the first training, which every shard has, must not widen a search.
+func TestSearchWhileRetrainingKeepsRouting(t *testing.T) {
+	w := newWorld(t, 4)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, e vector(2)) WITH (helios.strategy = 'vector')")
+	c.must("CREATE INDEX ON t USING hnsw (e vector_l2_ops)")
+	c.must("INSERT INTO t SELECT g, ARRAY[g % 8 * 100 + sin(g), cos(g * 7)]::real[]::vector FROM generate_series(1, 1200) g")
+	c.must("INSERT INTO t VALUES (0, NULL)")
+	const search = "SELECT id FROM t ORDER BY e <-> '[300,0]' LIMIT "
+	want := c.run(search+"3") + c.run(search+"2000")
+	if err := r.Train(t.Context(), c.s.Info(), "public.t", 8); err != nil {
+		t.Fatal(err)
+	}
+	if err := r.BeginTraining(t.Context(), c.s.Info(), "public.t", 8); err != nil {
+		t.Fatal(err)
+	}
+	if plan := c.run("EXPLAIN " + search + "3"); strings.Contains(plan, "shards=4/4") || !strings.Contains(plan, "being moved") {
+		t.Error(plan)
+	}
+	if got := c.run(search+"3") + c.run(search+"2000"); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}

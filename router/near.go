@@ -91,7 +91,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	}
 	for _, o := range set.Cells {
 		cell, trained := o.Cell, o.Cell >= placement.UntrainedCells
-		unsettled := (other || rel.Placement.State != catalog.Trained) && !slices.Contains(route.Rest, cell)
+		unsettled := (other || rel.Placement.State != catalog.Trained && !route.WithFormer) && !slices.Contains(route.Rest, cell)
 		switch {
 		case cluster.IsBorder(cell):
 		case x.whole && slices.Contains(route.Shards, o.Shard) && slices.Contains(route.Rest, cell), slices.Contains(route.Cells, cell), unsettled:
@@ -118,6 +118,9 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 // shardsWhileMoving returns the shards that a route asks while rows move. They search all their cells:
 // those of the route may be empty, and an index would then visit every row to find none.
 func shardsWhileMoving(set cluster.CellSet, route vectorpart.Route) (shards []cluster.ShardID) {
+	if route.WithFormer {
+		return route.Shards
+	}
 	for _, o := range set.Cells {
 		if !cluster.IsBorder(o.Cell) && !slices.Contains(shards, o.Shard) && !slices.Contains(route.Rest, o.Cell) {
 			shards = append(shards, o.Shard)

@@ -24,6 +24,7 @@ func (r Route) and(was Route) Route {
 	}
 	r.k, r.recall = max(r.k, was.k), max(r.recall, was.recall)
 	r.outlying = r.outlying || was.outlying
+	r.WithFormer = true
 	r.Reason += "; rows are being moved to new cells"
 	return r
 }

@@ -56,6 +56,10 @@ type Route struct {
 	Shards []cluster.ShardID // owners of Cells, ascending
 	Reason string            // why so many, for EXPLAIN
 
+	// WithFormer reports that Cells and Rest include the generation from which rows are moving, so
+	// that no other cell has a vector to search.
+	WithFormer bool
+
 	// Crowded is a distance by the metric of the set. A search that finds all its rows nearer has met
 	// others than were learned from, and has to ask the cells that they reach ([Partitioner.Beyond]).
 	Crowded float64
