@@ -28,6 +28,7 @@ func (p *Procedures) moverFunctions() []Function {
 		function("helios.shard_usage", nil, "shard integer, weight integer, bytes bigint, accesses_per_minute bigint, pinned_slots text", (*Mover).usageRows),
 		function("helios.hot_keys", nil, "table_name text, key text, unit bigint, shard integer, accesses_per_minute bigint", (*Mover).hotRows),
 		function("helios.heavy_keys", columns("table_name regclass"), "table_name text, key text, unit bigint, shard integer, rows bigint", (*Mover).heavyRows),
+		function("helios.rehash_plan", nil, "database text, table_name text", (*Mover).rehashRows),
 		function("helios.balancer", nil, "measure text, interval_seconds integer, max_mb_per_second integer", (*Mover).balancerRows),
 	}
 	for _, o := range operations {
@@ -81,6 +82,15 @@ func (v *Mover) relation(oid types.Value) (*catalog.Relation, error) {
 		return nil, types.Errorf("42P01", "relation with OID %d does not exist", oid.AsInt())
 	}
 	return rel, nil
+}
+
+func (v *Mover) rehashRows(context.Context, []types.Value) (rows []types.Row, err error) {
+	cat := v.Catalog()
+	for _, rel := range cat.ToRehash() {
+		name, _ := tableName(cat, rel.OID)
+		rows = append(rows, types.Row{types.Text(cat.In(rel.Database).Database().Name), name})
+	}
+	return rows, nil
 }
 
 func (v *Mover) usageRows(ctx context.Context, _ []types.Value) (rows []types.Row, err error) {

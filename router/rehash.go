@@ -27,10 +27,11 @@ func (p *Placements) Rehash(ctx context.Context, o RehashOptions) (table string,
 		return "", public(err)
 	}
 	cat := p.r.Catalog()
-	rel := nextToRehash(cat)
-	if rel == nil {
+	left := cat.ToRehash()
+	if len(left) == 0 {
 		return "", nil
 	}
+	rel := left[0]
 	rate := rowsPerSecond(cat.Statistics(rel.OID), o.BytesPerSecond)
 	shadow, changing := cat.ByOID(rel.Placement.Shadow)
 	own := changing && sql.Equal(shadow.Options, rel.Options) // a user's change has other options
@@ -50,27 +51,6 @@ func (p *Placements) Rehash(ctx context.Context, o RehashOptions) (table string,
 		err = nil
 	}
 	return rel.Name, err
-}
-
-// nextToRehash returns a hash-placed table that is in one slot, preferably one that has a shadow, or
-// nil. It leaves out branches, which have no placement changes, and their parents, whose rows they share.
-func nextToRehash(cat *catalog.Catalog) (next *catalog.Relation) {
-	branched := map[types.OID]bool{}
-	for _, d := range cat.Databases() {
-		if d.Branch != nil {
-			branched[d.OID], branched[d.Branch.Parent] = true, true
-		}
-	}
-	for rel := range cat.Relations() {
-		switch p := rel.Placement; {
-		case !p.OneSlot, p.Strategy != catalog.Hash, rel.Hidden, rel.Materialized(), rel.RegionState():
-		case p.Shadow != 0:
-			return rel
-		case next == nil && !branched[rel.Database]:
-			next = rel
-		}
-	}
-	return next
 }
 
 // assumedRowBytes is the size of a row of a table without statistics.

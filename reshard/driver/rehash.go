@@ -29,7 +29,8 @@ func (v *mover) rehash(ctx context.Context, job *reshard.Job) error {
 			job.Error = ""
 			return nil
 		}
-		if job.Error = fmt.Sprintf("waiting for table %q to be rehashed: see helios.placement_changes", table); job.Error != status {
+		if job.Error = fmt.Sprintf("waiting for table %q to be rehashed (tables left: %d)", table, len(v.o.Catalog().ToRehash())); job.Error != status {
+			v.o.Logger.Info("reshard is rehashing a table", "job", job.ID, "table", table)
 			if _, err := v.Save(ctx, job); err != nil {
 				return err
 			}

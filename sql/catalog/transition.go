@@ -26,3 +26,26 @@ type Cursor struct {
 
 // Retired reports whether the relation only holds rows for older snapshots.
 func (r *Relation) Retired() bool { return r.Transition != nil && r.Transition.Source == 0 }
+
+// ToRehash returns the hash-placed tables in one slot that a reshard job spreads, first those that
+// have a shadow. It omits branches, which have no placement changes, and their parents, whose rows
+// they share.
+func (c *Catalog) ToRehash() []*Relation {
+	branched := map[types.OID]bool{}
+	for _, d := range c.Databases() {
+		if d.Branch != nil {
+			branched[d.OID], branched[d.Branch.Parent] = true, true
+		}
+	}
+	var changing, waiting []*Relation
+	for rel := range c.Relations() {
+		switch p := rel.Placement; {
+		case !p.OneSlot, p.Strategy != Hash, rel.Hidden, rel.Materialized(), rel.RegionState():
+		case p.Shadow != 0:
+			changing = append(changing, rel)
+		case !branched[c.In(rel.Database).Database().OID]:
+			waiting = append(waiting, rel)
+		}
+	}
+	return append(changing, waiting...)
+}

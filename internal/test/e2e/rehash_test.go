@@ -124,7 +124,12 @@ func TestRehash(t *testing.T) {
 		awaitTrue(t, url, "SELECT "+condition+" FROM helios.reshard_jobs ORDER BY 1 LIMIT 1")
 	}
 	awaitTrue(t, url, "SELECT count(*) = 1 FROM helios.cluster_nodes WHERE shard = 2")
-	run(other, "CALL helios.create_branch('trial')")
+	run(url, "CALL helios.create_branch('early')")
+	awaitTrue(t, url, "SELECT array_agg(database || '.' || table_name) = '{other.orders}' FROM helios.rehash_plan()")
+	run(other, "DROP DATABASE early; CALL helios.create_branch('trial')")
+	if _, errs, _ := command(t, "reshard", "plan", "--shards", "2", "--url", url); !strings.Contains(errs, "rehash before these moves: 1.") {
+		t.Errorf("the plan says: %s", errs)
+	}
 
 	// An open transaction keeps the change from starting, but not the job from being aborted.
 	holder := connect(t, url)
