@@ -85,7 +85,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	}
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
-	n.reader, n.covered = s.view().Reader(), t.KeyCovers(n.beside)
+	n.reader, n.covered = s.view().ScatteredReader(), t.KeyCovers(n.beside)
 	defer n.reader.Close()
 	defer n.loaded.release()
 	rows, err := n.search(ctx, ix, at)

@@ -77,6 +77,10 @@ func (sn *Snapshot) Reader() (*Reader, error) {
 	return &Reader{snap: sn, near: near{it: it}}, nil
 }
 
+// ExpectScattered tells the reader that its keys are far apart, so that it uses the bloom filters
+// from the first one on.
+func (r *Reader) ExpectScattered() { r.near.apart = apartMax }
+
 // Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
 	r.seek = appendIntent(appendPrefix(r.seek[:0], spaceData, key))

@@ -37,12 +37,16 @@ func (v View) Get(key []byte) (r Row, ok bool, err error) {
 
 // Reader gets many keys of a view by one iterator of the storage. It must be closed.
 type Reader struct {
-	view   View
-	stored *storage.Reader // nil before the first key
+	scattered bool
+	view      View
+	stored    *storage.Reader // nil before the first key
 }
 
 // Reader makes a reader, which opens nothing yet.
 func (v View) Reader() *Reader { return &Reader{view: v} }
+
+// ScatteredReader is like Reader, for keys that are far apart.
+func (v View) ScatteredReader() *Reader { return &Reader{view: v, scattered: true} }
 
 // Get is View.Get, but for the row's bytes: they are valid until the next call.
 func (r *Reader) Get(key []byte) (Row, bool, error) {
@@ -56,6 +60,9 @@ func (r *Reader) Get(key []byte) (Row, bool, error) {
 		var err error
 		if r.stored, err = v.Snapshot.Reader(); err != nil {
 			return Row{}, false, err
+		}
+		if r.scattered {
+			r.stored.ExpectScattered()
 		}
 	}
 	value, written, ok, err := r.stored.Get(key)
