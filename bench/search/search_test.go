@@ -105,6 +105,7 @@ func BenchmarkScaleOut(b *testing.B) {
 		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
 			cluster := startCluster(b, "", shards)
 			b.Cleanup(func() { check(b, cluster.stop()) })
+			cluster.clients = *clients * shards // a node with fewer would pay for waking up at each statement
 			measure := func(name, label string, w *workload) {
 				b.Run("work="+name, func(b *testing.B) { chart.add(label, point{float64(shards), capacity(b, w)}) })
 			}

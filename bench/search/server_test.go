@@ -25,6 +25,7 @@ type server struct {
 	url       string
 	dir       string                // of a cluster
 	processes func() map[string]int // process IDs by name
+	clients   int                   // concurrent ones; 0 for -clients
 	idle      usage                 // per second
 }
 
@@ -188,7 +189,7 @@ func (s *server) awaitIdle(b *testing.B) {
 		used, elapsed := s.during(func() { time.Sleep(1500 * time.Millisecond) })
 		busy = false
 		for name, d := range used {
-			busy = busy || d > elapsed/30 && name != "observer"
+			busy = busy || d > elapsed/30+s.idle[name] && name != "observer"
 		}
 	}
 }

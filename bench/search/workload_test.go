@@ -3,6 +3,7 @@
 package search
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -31,7 +32,7 @@ type workload struct {
 func (t *table) prepare(b *testing.B, text string, params func(n int) [][]byte) *workload {
 	t.ensureLoaded(b)
 	w := &workload{table: t, params: params, next: recallQueries, used: usage{}}
-	for range *clients {
+	for range cmp.Or(t.server.clients, *clients) {
 		conn := t.server.connect(b)
 		_, err := conn.PgConn().Prepare(b.Context(), "work", text, nil)
 		check(b, err)
