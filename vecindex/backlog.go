@@ -50,13 +50,14 @@ func (s *search) mayEnd() bool {
 func (s *search) drain() error {
 	b := &s.backlog
 	defer b.reset()
-	for rest, n := b.order, 2*min(s.K, backlogMax); len(rest) > 0; n *= 4 {
+	for rest, n := b.order, 6*min(s.K, backlogMax); len(rest) > 0; n *= 4 {
 		if n < len(rest) && n <= 8*foremostMax {
 			foremost(rest, n)
 		} else {
 			n = len(rest)
 			slices.Sort(rest)
 		}
+		s.refine(rest[:n])
 		for _, c := range rest[:n] {
 			if c.bound() > s.worst {
 				break
@@ -77,6 +78,13 @@ func (s *search) drain() error {
 		s.account(p.list, p.at, p.tally)
 	}
 	return nil
+}
+
+// at returns the list and the row of a candidate.
+func (b *backlog) at(c bounded) (*postponed, *row) {
+	at := b.rows[c.row()]
+	p := &b.lists[at.list]
+	return p, p.rows[at.row]
 }
 
 func (b *backlog) reset() {

@@ -71,6 +71,7 @@ type row struct {
 	deleted atomic.Uint64
 	vector  atomic.Pointer[float32] // its first element; nil: not in memory
 	payload atomic.Pointer[[]byte]  // nil: not in memory
+	fine    atomic.Pointer[byte]    // the first byte of its fine code; nil: none
 	first   uint64                  // when the oldest version of the key was created that was here
 	list    uint32
 	square  float32 // distance to the list's centre
@@ -137,6 +138,7 @@ type list struct {
 // that have no room are read by entries; without it they all stay.
 func New(s Shape, room *Room, entries func() (Entries, error)) *Index {
 	x := &Index{c: newCoder(s), entries: entries, room: &part{room: room, heap: newVectorHeap(s.Dims)}, alike: map[uint32]int{}}
+	x.room.fineBytes = int64(cap(slices.Grow([]byte(nil), x.c.fineBytes())))
 	x.mu.rows = map[string]*row{}
 	plain := newList(Plain)
 	plain.open = true

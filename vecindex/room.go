@@ -17,6 +17,7 @@ type Room struct {
 	limit      int64
 	codes      atomic.Int64
 	vectors    atomic.Int64
+	fine       atomic.Int64
 	conditions atomic.Int64
 	reserved   atomic.Int64
 	refused    atomic.Int64  // bytes of vectors that found no room since some was made for them
@@ -37,12 +38,12 @@ func (m *Room) Limit() int64 { return m.limit }
 
 // Used is how many bytes are taken.
 func (m *Room) Used() int64 {
-	return m.codes.Load() + m.vectors.Load() + m.conditions.Load() + m.reserved.Load()
+	return m.codes.Load() + m.vectors.Load() + m.fine.Load() + m.conditions.Load() + m.reserved.Load()
 }
 
-// Reserve lends up to so many bytes to other work until release. It evicts vectors, but no codes.
+// Reserve lends up to so many bytes to other work until release. It evicts no stored codes.
 func (m *Room) Reserve(bytes int64) (release func()) {
-	bytes = max(0, min(bytes, m.limit-m.slack()-(m.Used()-m.vectors.Load())))
+	bytes = max(0, min(bytes, m.limit-m.slack()-(m.Used()-m.vectors.Load()-m.fine.Load())))
 	m.reserved.Add(bytes)
 	m.fit(0)
 	return func() { m.reserved.Add(-bytes) }
@@ -65,13 +66,20 @@ func (m *Room) fit(bytes int64) {
 		return
 	}
 	over += m.slack()
-	m.age.Add(1)
+	age := m.age.Add(1)
 	lists := m.lists()
 	for _, h := range lists {
 		if over <= 0 || m.vectors.Load() == 0 {
 			break
 		}
-		over -= h.x.room.strip(h.rows)
+		if over -= h.x.room.strip(h.rows); age-h.seen > fineAgeMax {
+			over -= h.x.room.dropFine(h.rows...)
+		}
+	}
+	for _, h := range lists {
+		if over > 0 {
+			over -= h.x.room.dropFine(h.rows...)
+		}
 	}
 	drop := map[*Index][]uint32{}
 	for _, h := range lists {
@@ -87,6 +95,10 @@ func (m *Room) fit(bytes int64) {
 		x.uncode(numbers)
 	}
 }
+
+// fineAgeMax is the number of evictions after which a list that nobody searches loses its fine codes
+// to the vectors of others.
+const fineAgeMax = 64
 
 // held is a list that may have something in a room.
 type held struct {
@@ -112,12 +124,13 @@ func (m *Room) lists() []held {
 // part is what one index has of a room. Searches may go on when the index is closed; they
 // keep nothing any more.
 type part struct {
-	room *Room
-	heap vectorHeap
-	mu   struct {
+	room      *Room
+	heap      vectorHeap
+	fineBytes int64 // that one fine code takes
+	mu        struct {
 		sync.Mutex
-		codes, vectors int64
-		closed         bool
+		codes, vectors, fine int64
+		closed               bool
 	}
 }
 
@@ -213,6 +226,7 @@ func (p *part) strip(rows []*row) (bytes int64) {
 
 // hand gives a row's vector to the one that takes its place.
 func (p *part) hand(from, to *row) {
+	defer p.dropFine(from) // it is relative to the old list's centre
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !from.gone {
@@ -224,6 +238,7 @@ func (p *part) hand(from, to *row) {
 
 // free gives a forgotten row's room back.
 func (p *part) free(r *row) {
+	defer p.dropFine(r)
 	p.strip([]*row{r})
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -243,6 +258,7 @@ func (x *Index) Close() {
 	if !p.mu.closed {
 		p.mu.closed = true
 		p.vectors(-p.mu.vectors)
+		p.countFine(-p.mu.fine)
 		m.codes.Add(-p.mu.codes)
 	}
 }

@@ -130,6 +130,7 @@ type scratch struct {
 	dots    []float32
 	order   ranking
 	backlog backlog
+	levels  []float32 // of one fine code
 
 	squares []float32 // of the distances to the centres; lower bounds where dots has NaN
 	taken   []bool    // the lists that the search has come to
@@ -409,6 +410,9 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		var err error
 		if v, ok, err = s.load(r); !ok || err != nil {
 			return err
+		}
+		if s.postpones {
+			s.v.keepFine(r, v)
 		}
 	}
 	s.Compared++

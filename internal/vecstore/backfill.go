@@ -229,13 +229,22 @@ func (b *backfill) flush(ctx context.Context) error {
 	if err := b.log(ctx, b.ops); err != nil {
 		return err
 	}
+	b.cache()
+	b.Done.Add(int64(len(b.ops)))
+	b.ops, b.vectors, b.payloads = nil, nil, nil
+	return nil
+}
+
+// cache keeps the buffered rows in memory, or only their fine codes if the table exceeds the cache.
+func (b *backfill) cache() {
+	if b.Total.Load()*4*int64(b.x.Shape.Dims) > b.v.Cache.Limit() {
+		b.ix.KeepFineCodes(b.ops, b.vectors)
+		return
+	}
 	b.ix.Keep(b.ops, b.vectors)
 	if rel, _ := b.v.host.Catalog().ByOID(b.Table); rel != nil && sameTypes(rel, b.t.Rel) {
 		b.ix.KeepPayloads(b.ops, b.payloads)
 	}
-	b.Done.Add(int64(len(b.ops)))
-	b.ops, b.vectors, b.payloads = nil, nil, nil
-	return nil
 }
 
 func (b *backfill) log(ctx context.Context, ops []vecindex.Op) error {

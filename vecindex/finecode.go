@@ -1,0 +1,161 @@
+package vecindex
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sort"
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// A fine code is a row's code with four bits per dimension (extended RaBitQ, arXiv 2409.09913). Its
+// error is about a seventh of the stored code's. An index whose vectors exceed the cache keeps fine
+// codes there, and then reads hardly more rows than a search returns. They are never stored.
+//
+// Layout: the scale and the error as float32, then two dimensions per byte.
+const (
+	fineHeader = 8
+	fineMiddle = 7.5   // the level that stands for zero
+	fineStep   = 0.335 // in standard deviations: the best for 16 uniform levels of a normal distribution
+	fineSigmas = 3.5   // least margin of a bound, so that fine codes add no measurable misses
+)
+
+func (c *coder) fineBytes() int { return fineHeader + c.size/2 }
+
+// encodeFine codes a rotated vector as seen from a centre, and overwrites it. It returns nil if the
+// two are too close for float32.
+func (c *coder) encodeFine(v, centre []float32) []byte {
+	for i, x := range centre {
+		v[i] -= x
+	}
+	square := float64(distance.Dot(v, v))
+	if !(square > 1e-30) {
+		return nil
+	}
+	perStep := float32(math.Sqrt(float64(c.size)/square) / fineStep)
+	out := make([]byte, c.fineBytes())
+	var product, levels float32
+	for i, x := range v {
+		level := min(max(int(x*perStep+fineMiddle+0.5), 0), 15)
+		out[fineHeader+i/2] |= byte(level << (i & 1 * 4))
+		k := float32(level) - fineMiddle
+		product, levels = product+k*x, levels+k*k
+	}
+	scale := square / float64(product)
+	deviation := math.Sqrt(max(0, scale*scale*float64(levels)-square) / float64(c.size-1))
+	binary.LittleEndian.PutUint32(out, math.Float32bits(float32(scale)))
+	binary.LittleEndian.PutUint32(out[4:], math.Float32bits(float32(deviation)))
+	return out
+}
+
+// finePairs decodes a byte of a fine code.
+var finePairs = func() (pairs [256][2]float32) {
+	for b := range pairs {
+		pairs[b] = [2]float32{float32(b&15) - fineMiddle, float32(b>>4) - fineMiddle}
+	}
+	return pairs
+}()
+
+// fineBound returns a lower bound of a row's distance by its fine code.
+func (s *search) fineBound(r *row, code []byte, at ranked) float32 {
+	s.levels = grow(s.levels[:0], s.v.c.size)
+	levels, packed := s.levels, code[fineHeader:]
+	pairs := unsafe.Slice((*[2]float32)(levels), len(packed))
+	for i, b := range packed {
+		pairs[i] = finePairs[b]
+	}
+	product := distance.Dot(levels, s.rotated)
+	if s.v.c.Metric != distance.InnerProduct {
+		product -= distance.Dot(levels, s.v.centre(at.at))
+	}
+	scale, deviation := math.Float32frombits(binary.LittleEndian.Uint32(code)), math.Float32frombits(binary.LittleEndian.Uint32(code[4:]))
+	t := s.terms(at)
+	return t.Square*r.square + t.Base - t.Product*scale*product - t.Error*deviation*max(1, fineSigmas/s.sigmas)
+}
+
+// refine replaces the bounds of sorted candidates of the backlog by those of their fine codes, and
+// sorts them again. A row with a cached vector keeps its bound, because it costs no read.
+func (s *search) refine(near []bounded) {
+	count := sort.Search(len(near), func(i int) bool { return near[i].bound() > s.worst })
+	for _, c := range near[:count] { // overlaps the cache misses, as in compare
+		_, r := s.backlog.at(c)
+		distance.Prefetch(r, int(unsafe.Sizeof(row{})))
+	}
+	fetched := 0
+	for i, c := range near[:count] {
+		for ; fetched < min(i+aheadRows, count); fetched++ {
+			_, r := s.backlog.at(near[fetched])
+			if code := r.fine.Load(); code != nil {
+				distance.Prefetch(code, s.v.c.fineBytes())
+			}
+		}
+		p, r := s.backlog.at(c)
+		if code := r.fine.Load(); code != nil && r.vector.Load() == nil {
+			near[i] = boundedRow(s.fineBound(r, unsafe.Slice(code, s.v.c.fineBytes()), p.at), c.row(), c.accepted())
+		}
+	}
+	slices.Sort(near)
+}
+
+// KeepFineCodes caches the fine codes of entries that were just applied. A backfill calls it instead
+// of Keep if the vectors will not fit in the cache.
+func (x *Index) KeepFineCodes(ops []Op, vectors [][]float32) {
+	v := x.View()
+	for i, op := range ops {
+		x.mu.Lock()
+		r := x.mu.rows[string(op.Key)]
+		x.mu.Unlock()
+		if r != nil && r.created == op.Time && vectors[i] != nil {
+			v.keepFine(r, vectors[i])
+		}
+	}
+}
+
+// keepFine caches a row's fine code. It evicts vectors for it, but no codes of either kind.
+func (v *View) keepFine(r *row, vector []float32) {
+	p, m := v.x.room, v.x.room.room
+	if r.fine.Load() != nil || r.list < FirstList || m.Used()-m.vectors.Load()+p.fineBytes > m.limit-2*m.slack() {
+		return
+	}
+	at, ok := v.position(r.list)
+	if !ok || !v.known(v.lists.at(at)) {
+		return
+	}
+	b := v.c.buffer()
+	defer v.c.buffers.Put(b)
+	if b.floats = grow(b.floats[:0], v.c.size); !v.c.rotate(b.floats, vector) {
+		return
+	}
+	code := v.c.encodeFine(b.floats, v.centre(at))
+	v.x.touch(v.lists.at(at))
+	m.fit(p.fineBytes)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if code != nil && !p.mu.closed && !r.gone && r.fine.CompareAndSwap(nil, &code[0]) {
+		p.countFine(p.fineBytes)
+	}
+}
+
+// countFine accounts for bytes of fine codes; mu is held.
+func (p *part) countFine(bytes int64) {
+	p.mu.fine += bytes
+	p.room.fine.Add(bytes)
+}
+
+// dropFine evicts the fine codes of rows, and returns their bytes.
+func (p *part) dropFine(rows ...*row) (bytes int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.fine == 0 {
+		return 0
+	}
+	for _, r := range rows {
+		if r.fine.Swap(nil) != nil {
+			bytes += p.fineBytes
+		}
+	}
+	p.countFine(-bytes)
+	return bytes
+}
