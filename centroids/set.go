@@ -174,7 +174,10 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 		}
 	}
 	slices.SortFunc(near, func(a, b Neighbour) int {
-		return cmp.Or(cmp.Compare(a.Distance, b.Distance), cmp.Compare(a.Cell, b.Cell))
+		if order := cmp.Compare(a.Distance, b.Distance); order != 0 {
+			return order
+		}
+		return cmp.Compare(a.Cell, b.Cell)
 	})
 	return near[:n], nil
 }
@@ -245,18 +248,24 @@ func exactDot(a, b []float32) float64 {
 
 // nthSmallest returns the n-th smallest value, n from 1 to their number.
 func nthSmallest(values []float64, n int) float64 {
+	if n == len(values) {
+		return slices.Max(values)
+	}
 	if n > 64 {
 		sorted := slices.Clone(values)
 		slices.Sort(sorted)
 		return sorted[n-1]
 	}
-	smallest := make([]float64, 0, n+1) // ascending
+	smallest := make([]float64, 0, 65) // ascending
 	for _, v := range values {
 		if len(smallest) == n && v >= smallest[n-1] {
 			continue
 		}
-		at, _ := slices.BinarySearch(smallest, v)
-		smallest = slices.Insert(smallest, at, v)
+		at := len(smallest)
+		for smallest = append(smallest, v); at > 0 && smallest[at-1] > v; at-- {
+			smallest[at] = smallest[at-1]
+		}
+		smallest[at] = v
 		smallest = smallest[:min(n, len(smallest))]
 	}
 	return smallest[n-1]

@@ -17,9 +17,9 @@ import (
 
 // search is what a nearest-neighbour search asks.
 type search struct {
-	near   []target // at first
-	rest   []target // all others
-	copies bool     // near has border cells; rest is all cells then, and what was found before does not count
+	near   []target        // at first
+	rest   func() []target // all others, which few searches need
+	copies bool            // near has border cells; rest is all cells then, and what was found before does not count
 	table  types.OID
 	recall float64 // that shards aim at in these cells; 0: helios.recall_target
 
@@ -40,12 +40,12 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 		return nil, nil
 	}
 	if int64(len(found)) < k {
-		return x.rest, nil
+		return x.rest(), nil
 	}
 	last := found[k-1][keys[0].Expr.(*plan.Column).Index]
 	if last.IsNull() || last.Kind() != types.KindFloat {
 		x.why = "the last result has a NULL distance"
-		return x.rest, nil
+		return x.rest(), nil
 	}
 	out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met})
 	if x.whole {
@@ -74,7 +74,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		} else {
 			s.note(g, len(all.shards), 0, 0, "")
 		}
-		return search{near: all.list()}, nil
+		return search{near: all.list(), rest: func() []target { return nil }}, nil
 	}
 	route, x, err := s.nearCells(ctx, env, g, p)
 	if err != nil {
@@ -84,49 +84,25 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	// among them. These rows are wanted, too, where they may come first.
 	other := g.KNN.Column != rel.Placement.VectorColumn || !g.KNN.ByDistance()
 	x.copies = len(route.Copies) > 0
-	var chosen, others targetSet
-	set, total := s.m.CellSets[uint32(rel.OID)], 0
-	if g.KNN.Index != nil && rel.Placement.State == catalog.Moving && !x.copies {
-		x.whole, route.Shards = true, shardsWhileMoving(set, route)
+	// While rows move, the route's cells may be empty, and an index would visit every row to find none.
+	x.whole = x.whole || g.KNN.Index != nil && rel.Placement.State == catalog.Moving && !x.copies
+	passes := newCellPasses(s.m.CellSets[uint32(rel.OID)], route, other || rel.Placement.State != catalog.Trained && !route.WithFormer)
+	if x.whole {
+		passes.widenToShards()
 	}
-	for _, o := range set.Cells {
-		cell, trained := o.Cell, o.Cell >= placement.UntrainedCells
-		unsettled := (other || rel.Placement.State != catalog.Trained && !route.WithFormer) && !slices.Contains(route.Rest, cell)
-		switch {
-		case cluster.IsBorder(cell):
-		case x.whole && slices.Contains(route.Shards, o.Shard) && slices.Contains(route.Rest, cell), slices.Contains(route.Cells, cell), unsettled:
-			chosen.addCell(o.Shard, rel.OID, cell)
-			if total++; x.copies {
-				others.addCell(o.Shard, rel.OID, cell)
-			}
-		case slices.Contains(route.Rest, cell):
-			others.addCell(o.Shard, rel.OID, cell)
-			total++
-		case !trained: // rows without a vector
-			others.addCell(o.Shard, rel.OID, cell)
-		}
-	}
+	chosen := passes.targets(rel.OID, firstPass)
 	asked := chosen.cells(rel.OID)
-	if err := s.addCells(rel, route.Copies, &chosen); err != nil {
+	if err := s.addCells(rel, route.Copies, chosen); err != nil {
 		return search{}, err
 	}
-	s.note(g, len(chosen.shards), asked, total, route.Reason)
-	x.near, x.rest, x.table = chosen.list(), others.list(), rel.OID
+	s.note(g, len(chosen.shards), asked, passes.routed(), route.Reason)
+	rest := secondPass | withoutVectors
+	if x.copies {
+		rest |= firstPass
+	}
+	x.near, x.table = chosen.list(), rel.OID
+	x.rest = func() []target { return passes.targets(rel.OID, rest).list() }
 	return x, nil
-}
-
-// shardsWhileMoving returns the shards that a route asks while rows move. They search all their cells:
-// those of the route may be empty, and an index would then visit every row to find none.
-func shardsWhileMoving(set cluster.CellSet, route vectorpart.Route) (shards []cluster.ShardID) {
-	if route.WithFormer {
-		return route.Shards
-	}
-	for _, o := range set.Cells {
-		if !cluster.IsBorder(o.Cell) && !slices.Contains(shards, o.Shard) && !slices.Contains(route.Rest, o.Cell) {
-			shards = append(shards, o.Shard)
-		}
-	}
-	return shards
 }
 
 // addCells adds cells of a table, each on its shard.

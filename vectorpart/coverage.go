@@ -107,8 +107,16 @@ func (m *model) see(q []float32, near []centroids.Neighbour) (sight, error) {
 // predict returns all cells with their share of the neighbours, the greatest
 // first.
 func (m *model) predict(s shape, q sight) []cellMass {
-	out := m.shares(s, q)
-	slices.SortStableFunc(out, func(a, b cellMass) int { return cmp.Compare(b.mass, a.mass) })
+	shares := m.shares(s, q)
+	keys := make([]uint64, len(shares)) // a stable sort as one of integers: masses are not negative
+	for i, c := range shares {
+		keys[i] = uint64(^math.Float32bits(c.mass))<<32 | uint64(i)
+	}
+	slices.Sort(keys)
+	out := make([]cellMass, len(shares))
+	for i, key := range keys {
+		out[i] = shares[uint32(key)]
+	}
 	return out
 }
 

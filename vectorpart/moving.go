@@ -30,5 +30,10 @@ func (r Route) and(was Route) Route {
 }
 
 func without(cells, gone []uint32) []uint32 {
-	return slices.DeleteFunc(slices.Clone(cells), func(c uint32) bool { return slices.Contains(gone, c) })
+	gone = slices.Clone(gone)
+	slices.Sort(gone)
+	return slices.DeleteFunc(slices.Clone(cells), func(c uint32) bool {
+		_, found := slices.BinarySearch(gone, c)
+		return found
+	})
 }

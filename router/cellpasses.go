@@ -1,0 +1,87 @@
+package router
+
+import (
+	"sort"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vectorpart"
+)
+
+// cellPass says when a search asks a cell; 0 is never.
+type cellPass uint8
+
+const (
+	firstPass      cellPass = 1 << iota
+	secondPass              // only if the first one is not enough
+	withoutVectors          // likewise, for the rows whose vector is NULL
+)
+
+// cellPasses assigns the cells of a table to the passes of one search.
+type cellPasses struct {
+	cells  []cluster.CellOwner // ascending
+	passes []cellPass
+}
+
+// newCellPasses follows a route. With unrouted, the cells that the route does not know may hold wanted
+// rows, and are asked first. Border cells are left to the caller.
+func newCellPasses(set cluster.CellSet, route vectorpart.Route, unrouted bool) cellPasses {
+	p := cellPasses{set.Cells, make([]cellPass, len(set.Cells))}
+	for i, o := range p.cells {
+		switch {
+		case cluster.IsBorder(o.Cell):
+		case unrouted:
+			p.passes[i] = firstPass
+		case o.Cell < placement.UntrainedCells:
+			p.passes[i] = withoutVectors
+		}
+	}
+	p.assign(route.Rest, secondPass)
+	p.assign(route.Cells, firstPass)
+	return p
+}
+
+func (p cellPasses) assign(cells []uint32, pass cellPass) {
+	for _, cell := range cells {
+		if i := sort.Search(len(p.cells), func(i int) bool { return p.cells[i].Cell >= cell }); i < len(p.cells) && p.cells[i].Cell == cell {
+			p.passes[i] = pass
+		}
+	}
+}
+
+// widenToShards makes each shard of the first pass search its cells of the second pass too.
+func (p cellPasses) widenToShards() {
+	asked := map[cluster.ShardID]bool{}
+	for i, o := range p.cells {
+		if p.passes[i] == firstPass {
+			asked[o.Shard] = true
+		}
+	}
+	for i, o := range p.cells {
+		if p.passes[i] == secondPass && asked[o.Shard] {
+			p.passes[i] = firstPass
+		}
+	}
+}
+
+// routed counts the cells of both passes.
+func (p cellPasses) routed() (n int) {
+	for _, pass := range p.passes {
+		if pass&(firstPass|secondPass) != 0 {
+			n++
+		}
+	}
+	return n
+}
+
+// targets returns the cells of any of the wanted passes, by shard.
+func (p cellPasses) targets(table types.OID, wanted cellPass) *targetSet {
+	found := new(targetSet)
+	for i, o := range p.cells {
+		if p.passes[i]&wanted != 0 {
+			found.addCell(o.Shard, table, o.Cell)
+		}
+	}
+	return found
+}
