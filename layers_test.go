@@ -87,7 +87,7 @@ var layers = map[string]layer{
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
-	"internal/tablecodec": {5, []string{"internal/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "types", "vecindex"}},
+	"internal/tablecodec": {5, []string{"internal/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
 	"internal/logtail":  {6, []string{"internal/record", "internal/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},

@@ -188,6 +188,7 @@ func (m *member) build() error {
 		Wall: o.world.Wall, Busy: o.world.Busy,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
+		OutOfLine:        o.world.versions.outOfLine,
 		Lease:            func() bool { return m.ha != nil && m.ha.LeaseValid() },
 		AskClosed:        m.askClosed,
 		OnFlush:          bell.Flushed,

@@ -84,7 +84,13 @@ func (g *versionGate) announce(ctx context.Context, store consensus.Store, kind 
 // renew repeats announce until ctx ends. It calls fail if the cluster has moved beyond this
 // process, which happens to a router that was cut off until its announcement expired.
 func (g *versionGate) renew(ctx context.Context, store consensus.Store, kind protocol.Kind, name string, fail func(error)) {
-	for sleep(ctx, announceEvery) == nil {
+	for wait := announceEvery / 32; ; wait = min(2*wait, announceEvery) { // a new cluster's version rises soon
+		if protocol.Version(g.cluster.Load()) >= g.supported {
+			wait = announceEvery
+		}
+		if sleep(ctx, wait) != nil {
+			return
+		}
 		attempt, cancel := context.WithTimeout(ctx, announceEvery)
 		err := g.announce(attempt, store, kind, name)
 		cancel()
@@ -161,3 +167,10 @@ func (g *versionGate) serverOptions() []grpc.ServerOption {
 func (g *versionGate) bulkIndexes() bool {
 	return protocol.Version(g.cluster.Load()) >= protocol.BulkIndex
 }
+
+func (g *versionGate) outOfLine() bool {
+	return protocol.Version(g.cluster.Load()) >= protocol.OutOfLine
+}
+
+// outOfLineAlone is outOfLine for a standalone server, which only its own --max-protocol holds back.
+func (g *versionGate) outOfLineAlone() bool { return g.supported >= protocol.OutOfLine }

@@ -88,6 +88,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		Wall: o.world.Wall, Busy: o.world.Busy,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
+		OutOfLine:        o.world.versions.outOfLineAlone,
 		Fatal:            s.fail, Relations: admin.Relations(),
 	})
 	if err != nil {

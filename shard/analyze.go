@@ -173,13 +173,13 @@ func (s *sampling) piece(ctx context.Context, lo, hi []byte, places []int) (n in
 
 // read takes rows one after the other, up to most, and tells where it has ended.
 func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, bytes int, last []byte, err error) {
-	it := s.view.Scan(lo, hi, false)
+	it := s.view.Summaries(storage.AnyLayout).Scan(lo, hi, false)
 	defer func() { err = cmp.Or(err, it.Close()) }()
 	for rows < most && it.Next() {
 		v := it.Row()
 		s.seen++
 		rows++
-		bytes += len(v.Key) + len(v.Value)
+		bytes += len(v.Key) + it.WholeLen()
 		if s.seen%1024 == 0 && ctx.Err() != nil {
 			return rows, bytes, nil, context.Cause(ctx)
 		}
@@ -191,6 +191,9 @@ func (s *sampling) read(ctx context.Context, lo, hi []byte, most int) (rows, byt
 			if at = rand.IntN(s.seen); at >= s.want {
 				continue
 			}
+		}
+		if v, err = it.Whole(); err != nil {
+			return rows, bytes, nil, err
 		}
 		row, err := s.t.Decode(v.Value, nil)
 		if err != nil {

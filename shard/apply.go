@@ -266,7 +266,7 @@ func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
 	}
 	effects, ts := slices.Grow(effectRoom[:0], len(changes)), hlc.Timestamp(0)
 	for i, c := range changes {
-		effects, ts = append(effects, c.effect), max(ts, hlc.Timestamp(records[i].Time))
+		effects, ts = append(effects, summarized(s, records[i], c.effect)), max(ts, hlc.Timestamp(records[i].Time))
 	}
 	for i, c := range changes {
 		if c.vectors == nil {

@@ -181,7 +181,7 @@ func (b *behind) rowKey(c *scan, entry []byte) (key []byte, owned bool, err erro
 // it is gone or has changed since.
 func (b *behind) get(c *scan, key, entry []byte) ([]byte, error) {
 	if b.reader == nil {
-		b.reader = c.s.view().Reader()
+		b.reader = c.view().Reader()
 	}
 	found, ok, err := b.reader.Get(key)
 	if err != nil || !ok {

@@ -28,6 +28,9 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 	if err != nil {
 		return nil, false, err
 	}
+	if t.HasSummaries() && t.SummariesWith(n.Attrs) == 0 { // a scan by rows reads vectors only after its filter
+		return nil, false, nil
+	}
 	units, err := s.units(ctx, t)
 	if err != nil {
 		return nil, false, err

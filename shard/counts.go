@@ -68,9 +68,10 @@ func countRows(ctx context.Context, store *storage.Store, lo, hi []byte) (n unit
 	defer sn.Close()
 	it := sn.Scan(lo, hi, false)
 	it.Heed(ctx)
+	it.Summaries(storage.AnyLayout)
 	for it.Next() {
 		v := it.Version()
-		n.rows, n.bytes = n.rows+1, n.bytes+int64(len(v.Key)+len(v.Value))
+		n.rows, n.bytes = n.rows+1, n.bytes+int64(len(v.Key)+it.WholeLen())
 	}
 	return n, it.Close()
 }

@@ -32,7 +32,7 @@ func openInverted(ctx context.Context, env *exec.Env, c *scan) (*invertedScan, e
 	if candidates == nil {
 		return nil, sqlError(err)
 	}
-	return &invertedScan{candidates, c.s.view().Reader()}, nil
+	return &invertedScan{candidates, c.s.view().Summaries(c.t.SummariesWith(c.n.Attrs)).Reader()}, nil
 }
 
 // next returns the stored form of the next candidate.

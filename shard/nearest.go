@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
@@ -35,11 +36,12 @@ type near struct {
 	env    *exec.Env
 	held   int64 // bytes of shown that the statement was told of
 
-	shapes  *shaper
-	beside  []bool // need without the index's vector
-	covered bool   // the primary key has all of those
-	fetched int    // rows that were read from the store
-	loaded  loadedRows
+	shapes   *shaper
+	beside   []bool // need without the index's vector
+	covered  bool   // the primary key has all of those
+	fetched  int    // rows that were read from the store
+	loaded   loadedRows
+	versions *storage.Lookup // nil before the first row that may be out of line
 }
 
 // all is more rows than there are.
@@ -86,8 +88,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
 	n.reader, n.covered = s.view().ScatteredReader(), t.KeyCovers(n.beside)
-	defer n.reader.Close()
-	defer n.loaded.release()
+	defer n.release()
 	rows, err := n.search(ctx, ix, at)
 	if rows == nil {
 		env.Grow(-n.held) // to give back never fails
@@ -217,7 +218,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 		return nil, err
 	}
 	q := vecindex.Query{
-		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, AcceptHit: n.accept, Load: n.load,
+		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load,
 		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(1000, n.view.Rows()/8),
 		Check: func() error {
 			if ctx.Err() != nil {
@@ -403,19 +404,13 @@ func unitOfKey(key string) uint32 {
 	return uint32(key[0])<<24 | uint32(key[1])<<16 | uint32(key[2])<<8 | uint32(key[3])
 }
 
-// fetch reads a row from the store; its bytes are valid until the next call.
-func (n *near) fetch(key string) (txn.Row, bool, error) {
-	n.fetched++
-	return n.reader.Get(append(tablecodec.TablePrefix(n.t.Rel.OID), key...))
-}
-
 // load reads the vector of a row that the index does not have in memory.
-func (n *near) load(key string) ([]float32, error) {
-	found, ok, err := n.fetch(key)
+func (n *near) load(h vecindex.Hit) ([]float32, error) {
+	found, ok, err := n.fetch(h)
 	if err != nil || !ok {
 		return nil, cmp.Or(err, errAmiss)
 	}
-	n.loaded.add(key, found)
+	n.loaded.add(h.Key, found)
 	decode := n.t.DecodeInPlace
 	if n.x.Keys[0].Column == 0 || n.x.Where != "" { // an expression may retain its arguments
 		decode = n.t.Decode

@@ -3,6 +3,8 @@ package shard
 import (
 	"sync"
 
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/internal/vecstore"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
@@ -15,12 +17,39 @@ func (n *near) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 		return vecstore.PayloadRow(p), true, nil
 	}
 	if row, ok = n.loaded.rows[h.Key]; !ok {
-		row, ok, err = n.fetch(h.Key)
+		row, ok, err = n.fetch(h)
 	}
 	if ok && err == nil {
 		n.view.KeepPayload(h, func() []byte { return vecstore.Payload(n.t.Table, n.x, row) })
 	}
 	return row, ok, err
+}
+
+// fetch reads the row of a hit from the store; its bytes are valid until the next call. A version
+// that the index names needs no visibility check, which spares an out-of-line row its stub.
+func (n *near) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
+	n.fetched++
+	key := append(tablecodec.TablePrefix(n.t.Rel.OID), h.Key...)
+	if h.Created != 0 && n.t.HasSummaries() {
+		if n.versions == nil {
+			if n.versions, err = n.s.e.store().Lookup(); err != nil {
+				return row, false, err
+			}
+		}
+		if v, ok, err := n.versions.Committed(key, hlc.Timestamp(h.Created)); ok || err != nil {
+			return txn.Row{Key: key, Value: v.Value, Written: v.WriteTime}, ok, err
+		}
+	}
+	return n.reader.Get(key)
+}
+
+// release frees what the search needed to read rows.
+func (n *near) release() {
+	n.loaded.release()
+	n.reader.Close()
+	if n.versions != nil {
+		n.versions.Close()
+	}
 }
 
 // loadedRows are the rows that a search has lately read for their vectors, so that it need not

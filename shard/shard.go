@@ -145,6 +145,8 @@ type Options struct {
 	TxSpillBytes int64
 	// VectorCacheBytes bounds the cache that the vector indexes share; 1 GiB if 0.
 	VectorCacheBytes int64
+	// OutOfLine reports whether the protocol version permits rows stored out of line; nil: it does.
+	OutOfLine func() bool
 	// Busy is wal.Options.Busy.
 	Busy func() bool
 	// Lease tells whether this node may still serve as primary; nil: always.

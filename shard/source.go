@@ -122,7 +122,10 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 	if rows, err := sc.nearest(ctx, env); rows != nil || err != nil {
 		return rows, err
 	}
-	return sc, sc.open(ctx, env)
+	if err = sc.open(ctx, env); err == nil {
+		sc.prefilter = sc.newPrefilter()
+	}
+	return sc, err
 }
 
 // prepare makes a scan of a stored table that has read nothing yet.
@@ -197,6 +200,8 @@ type scan struct {
 	read   int64 // rows that count does not have yet
 	rows   *shaper
 	out    []types.Row
+
+	prefilter *shaper // nil unless the filter is applied to summaries
 
 	byTerms *invertedScan // in place of ranges
 	byIndex *tablecodec.Index
@@ -309,6 +314,13 @@ func (c *scan) nextRows(ctx context.Context) error {
 		if err != nil || !ok {
 			return err
 		}
+		if c.prefilter != nil {
+			if row, ok, err = c.prefiltered(row); err != nil {
+				return err
+			} else if !ok {
+				continue
+			}
+		}
 		if _, err := c.rows.decode(row); err != nil {
 			return err
 		}
@@ -329,9 +341,10 @@ func (c *scan) nextRows(ctx context.Context) error {
 func (c *scan) passing(unit uint32) (types.Row, error) {
 	c.read++
 	shown := c.rows.shape(unit)
-	pass, err := c.filter(shown)
-	if err != nil || !pass {
-		return nil, err
+	if c.prefilter == nil {
+		if pass, err := c.filter(shown); err != nil || !pass {
+			return nil, err
+		}
 	}
 	c.rows.keep()
 	if c.byTerms != nil {
@@ -390,7 +403,7 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 // walking gives the walk over the first range that is left. It ends with ctx.
 func (c *scan) walking(ctx context.Context) *txn.Iterator {
 	if c.walk == nil {
-		c.walk = c.s.view().Scan(c.ranges[0].lo, c.ranges[0].hi, c.n.Access != nil && c.n.Access.Backward)
+		c.walk = c.view().Scan(c.ranges[0].lo, c.ranges[0].hi, c.n.Access != nil && c.n.Access.Backward)
 	}
 	c.walk.Heed(ctx)
 	return c.walk

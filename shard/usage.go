@@ -144,11 +144,12 @@ func rangeSize(ctx context.Context, store *storage.Store, lo, hi []byte, flush f
 	defer sn.Close()
 	it := sn.Scan(lo, hi, false)
 	it.Heed(ctx)
+	it.Summaries(storage.AnyLayout)
 	var read int64
 	var last []byte
 	for last == nil && it.Next() {
 		v := it.Version()
-		if read += int64(len(v.Key) + len(v.Value)); read >= sizeSampleBytes {
+		if read += int64(len(v.Key) + it.WholeLen()); read >= sizeSampleBytes {
 			last = append(slices.Clone(v.Key), 0)
 		}
 	}

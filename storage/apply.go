@@ -17,6 +17,8 @@ type Effect struct {
 	gid   string
 	time  hlc.Timestamp
 	batch *Batch
+
+	summarizer Summarizer
 }
 
 type effectKind uint8
@@ -48,6 +50,11 @@ func Resolve(gid string, commit hlc.Timestamp, b *Batch) Effect {
 // Pass changes no rows: a record that only moves the position and, with ts, visible.
 func Pass(ts hlc.Timestamp) Effect { return Effect{time: ts} }
 
+// brings reports whether the effect has so many bytes of rows in its own batch.
+func (e Effect) brings(bytes int) bool {
+	return e.kind != effectResolve && e.batch != nil && e.batch.Size() >= bytes
+}
+
 // Errors of Apply. They mean that the log holds what its writer must not have written:
 // the record is not applied and neither must be any after it.
 var (
@@ -78,15 +85,19 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	defer s.leave()
 	b := s.db.NewBatchWithSize(roomFor(effects), keepBatch)
 	defer b.Close()
+	w := writer{Batch: b, store: s, bulk: len(effects) == 1 && effects[0].brings(s.outOfLine.bulkBytes)}
 	visible := s.Visible()
 	for _, eff := range effects {
 		if len(effects) > 1 && eff.kind != effectCommit { // others read the store, which has nothing of b
 			return fmt.Errorf("%w: only commits go together", ErrEffect)
 		}
-		if err := s.write(b, eff); err != nil {
+		if err := s.write(&w, eff); err != nil {
 			return fmt.Errorf("apply the record before %v: %w", pos.LSN, err)
 		}
 		visible = max(visible, eff.time)
+	}
+	if err := w.finish(); err != nil {
+		return err
 	}
 	size := b.Len()
 	s.lists.note(b)
@@ -128,11 +139,11 @@ func roomFor(effects []Effect) int {
 	return room
 }
 
-func (s *Store) write(b *pebble.Batch, eff Effect) error {
+func (s *Store) write(b *writer, eff Effect) error {
 	if eff.time > hlc.Max {
 		return fmt.Errorf("%w: timestamp %d", ErrEffect, uint64(eff.time))
 	}
-	switch eff.kind {
+	switch b.summarizer = eff.summarizer; eff.kind {
 	case effectCommit:
 		return s.writeCommit(b, eff.time, eff.batch)
 	case effectPrepare:
@@ -143,16 +154,16 @@ func (s *Store) write(b *pebble.Batch, eff Effect) error {
 	return nil
 }
 
-func (s *Store) writeCommit(b *pebble.Batch, ts hlc.Timestamp, batch *Batch) (err error) {
+func (s *Store) writeCommit(b *writer, ts hlc.Timestamp, batch *Batch) (err error) {
 	if batch == nil {
 		return nil
 	}
-	ranges := rangeDeleter{store: s, b: b}
+	ranges := rangeDeleter{store: s, b: b.Batch}
 	defer func() { err = errors.Join(err, ranges.close()) }()
 	for op := range batch.Ops() {
 		s.noteChange(op, ts)
 		if op.Kind == OpDeleteRange {
-			err = ranges.delete(prefixOf(spaceData, op.Key), endOf(spaceData, op.Value))
+			err = b.deleteRange(&ranges, op.Key, op.Value)
 		} else {
 			err = writeOp(b, ts, op)
 		}
@@ -164,17 +175,15 @@ func (s *Store) writeCommit(b *pebble.Batch, ts hlc.Timestamp, batch *Batch) (er
 }
 
 // writeOp adds what op does at commit timestamp ts.
-func writeOp(b *pebble.Batch, ts hlc.Timestamp, op Op) error {
+func writeOp(b *writer, ts hlc.Timestamp, op Op) error {
 	switch op.Kind {
 	case OpPut, OpDelete, OpPutMoved, OpDeleteMoved:
 		if ts == 0 {
 			return fmt.Errorf("%w: a row without a commit timestamp", ErrEffect)
 		}
-		return setVersion(b, op.Key, ts, op.Tombstone, op.WriteTime, op.Value)
+		return b.setVersion(op.Key, ts, op.Tombstone, op.WriteTime, op.Value)
 	case OpVersion:
-		return setVersion(b, op.Key, op.Time, op.Tombstone, op.WriteTime, op.Value)
-	case OpDeleteRange:
-		return b.DeleteRange(prefixOf(spaceData, op.Key), endOf(spaceData, op.Value), nil)
+		return b.setVersion(op.Key, op.Time, op.Tombstone, op.WriteTime, op.Value)
 	case OpPutMeta:
 		return b.Set(prefixOf(spaceMeta, op.Key), op.Value, nil)
 	case OpDeleteMeta:
@@ -186,19 +195,17 @@ func writeOp(b *pebble.Batch, ts hlc.Timestamp, op Op) error {
 }
 
 // setVersion adds a version, encoding it in place.
-func setVersion(b *pebble.Batch, key []byte, ts hlc.Timestamp, tombstone bool, written hlc.Timestamp, value []byte) error {
-	head := 1
-	if written != 0 {
-		head += 8
-	}
-	op := b.SetDeferred(len(key)+2+suffixBytes, head+len(value))
+func setVersion(b *pebble.Batch, s stub, key []byte, ts hlc.Timestamp, tombstone bool, written hlc.Timestamp, value []byte) error {
+	var buf [stubBytes + 9]byte
+	head := appendVersionHead(s.append(buf[:0]), tombstone, written)
+	op := b.SetDeferred(len(key)+2+suffixBytes, len(head)+len(value))
 	appendTime(appendPrefix(op.Key[:0], spaceData, key), ts)
-	copy(op.Value[len(appendVersionHead(op.Value[:0], tombstone, written)):], value)
+	copy(op.Value[copy(op.Value, head):], value)
 	return op.Finish()
 }
 
 // writePrepare adds the intents and the prepared transaction's own row.
-func (s *Store) writePrepare(b *pebble.Batch, eff Effect) (err error) {
+func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	if eff.batch == nil || eff.time == 0 || eff.gid == "" {
 		return fmt.Errorf("%w: a prepare without gid, timestamp or batch", ErrEffect)
 	}
@@ -240,14 +247,22 @@ func (s *Store) writePrepare(b *pebble.Batch, eff Effect) (err error) {
 	return set.Finish()
 }
 
-func writeIntent(b *pebble.Batch, there *intents, eff Effect, op Op) error {
+// writeIntent adds an intent. A bulk record's values go out of line now, so that they are written
+// once. Others do when they commit, so that readers find them by their commit time.
+func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
 	if _, found, err := there.find(op.Key); err != nil {
 		return err
 	} else if found {
 		return fmt.Errorf("%w: key %x", ErrIntent, op.Key)
 	}
-	var room [96]byte
-	head := appendIntentHead(room[:0], op.Tombstone, op.WriteTime, eff.time, eff.gid)
+	var s stub
+	if b.bulk {
+		if s, op.Value, err = b.separate(heldValue{preparedRef(eff.time), op.WriteTime, op.Key, op.Value}); err != nil {
+			return err
+		}
+	}
+	var room [128]byte
+	head := appendIntentHead(s.append(room[:0]), op.Tombstone, op.WriteTime, eff.time, eff.gid)
 	set := b.SetDeferred(len(there.key), len(head)+len(op.Value))
 	copy(set.Key, there.key)
 	copy(set.Value[copy(set.Value, head):], op.Value)
@@ -255,7 +270,7 @@ func writeIntent(b *pebble.Batch, there *intents, eff Effect, op Op) error {
 }
 
 // writeResolve adds what a decision makes of a prepared transaction.
-func (s *Store) writeResolve(b *pebble.Batch, eff Effect) error {
+func (s *Store) writeResolve(b *writer, eff Effect) error {
 	if eff.batch != nil {
 		for op := range eff.batch.Ops() {
 			if op.Kind != OpPutMeta && op.Kind != OpDeleteMeta {
@@ -280,7 +295,7 @@ func (s *Store) writeResolve(b *pebble.Batch, eff Effect) error {
 }
 
 // resolveAll resolves what the row of a prepared transaction lists.
-func (s *Store) resolveAll(b *pebble.Batch, eff Effect, prepared []byte) (err error) {
+func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 	_, kept, err := decodePrepared(prepared)
 	if err != nil {
 		return err
@@ -308,7 +323,7 @@ func (s *Store) resolveAll(b *pebble.Batch, eff Effect, prepared []byte) (err er
 	return nil
 }
 
-func resolveOp(b *pebble.Batch, there *intents, eff Effect, op Op) error {
+func resolveOp(b *writer, there *intents, eff Effect, op Op) error {
 	if op.Kind != opIntent {
 		if eff.time == 0 {
 			return nil
@@ -326,7 +341,8 @@ func resolveOp(b *pebble.Batch, there *intents, eff Effect, op Op) error {
 }
 
 // commitIntent adds the version that a stored intent becomes, unless eff aborts it.
-func commitIntent(b *pebble.Batch, eff Effect, key, value []byte) error {
+func commitIntent(b *writer, eff Effect, key, value []byte) error {
+	s, value := cutStub(value)
 	in, gid, err := decodeNameless(key, value)
 	if err != nil {
 		return err
@@ -334,10 +350,13 @@ func commitIntent(b *pebble.Batch, eff Effect, key, value []byte) error {
 	if string(gid) != eff.gid {
 		return fmt.Errorf("%w: key %x", ErrIntent, key)
 	}
-	if eff.time == 0 {
-		return nil
+	switch {
+	case eff.time == 0:
+		return deleteValue(b.Batch, key, s)
+	case s.ref == 0:
+		return b.setVersion(key, eff.time, in.Tombstone, in.written, in.Value)
 	}
-	return setVersion(b, key, eff.time, in.Tombstone, in.written, in.Value)
+	return setVersion(b.Batch, s, key, eff.time, in.Tombstone, in.written, in.Value)
 }
 
 // ramp watches the first writes after a start. Pebble begins with a tiny memtable,

@@ -106,8 +106,8 @@ func (c *collection) step(ctx context.Context) (err error) {
 }
 
 // sweepKey adds the deletions of one key's garbage to b.
-func (c *collection) sweepKey(it *pebble.Iterator, prefix []byte, b *pebble.Batch) error {
-	w := sweep{overlays: c.store.overlays.Load()}
+func (c *collection) sweepKey(it *cursor, prefix []byte, b *pebble.Batch) error {
+	w := sweep{b: b, overlays: c.store.overlays.Load()}
 	ok := it.Valid() && samePrefix(it.Key(), prefix) || it.SeekGE(prefix) // the last sweep may have ended here
 	for ; ok && bytes.Equal(it.Key()[:split(it.Key())], prefix); ok = it.Next() {
 		doomed, err := w.next(it, c.horizon)

@@ -140,7 +140,7 @@ func (s *Store) SizeUpTo(end []byte) (uint64, error) {
 	}
 	defer s.leave()
 	if len(end) == 0 {
-		end = endOf(spaceData, nil)
+		end = endOf(spaceValues, nil)
 	}
 	return s.db.EstimateDiskUsage(prefixOf(0, nil), end)
 }
@@ -188,7 +188,7 @@ func (s *Store) parts(give func(Part) error) (err error) {
 			}
 		}
 		last = append(last[:0], prefix...)
-		if err := sum.add(it); err != nil {
+		if err := sum.add(it.Iterator); err != nil {
 			return fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
 	}

@@ -135,7 +135,7 @@ func appendHashed(dst []byte, v Version) []byte {
 // goroutine.
 type Versions struct {
 	store  *Store
-	it     *pebble.Iterator
+	it     *cursor
 	above  hlc.Timestamp
 	base   bool
 	prefix []byte

@@ -42,8 +42,8 @@ func checkVersion(db *pebble.DB) error {
 	if err != nil {
 		return err
 	}
-	if len(format) != 4 || binary.LittleEndian.Uint32(format) != formatVersion {
-		err = fmt.Errorf("%w: %x, this program reads %d", ErrFormat, format, formatVersion)
+	if len(format) != 4 || binary.LittleEndian.Uint32(format) < formatVersion || binary.LittleEndian.Uint32(format) > formatOutOfLine {
+		err = fmt.Errorf("%w: %x, this program reads %d to %d", ErrFormat, format, formatVersion, formatOutOfLine)
 	}
 	return errors.Join(err, closer.Close())
 }

@@ -67,18 +67,20 @@ func (f *Frozen) Intents(wanted func(key []byte) bool, take func(Intent)) (err e
 }
 
 func (f *Frozen) intent(key []byte, take func(Intent)) error {
-	value, closer, err := f.sn.Get(appendIntent(prefixOf(spaceData, key)))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil // its table was dropped
-	}
+	it, err := f.newIter(pointRead)
 	if err != nil {
 		return err
 	}
-	in, err := decodeIntent(slices.Clone(key), slices.Clone(value))
-	if err == nil {
+	in, ok, err := it.intentAt(slices.Clone(key))
+	if ok { // else its table was dropped
 		take(in)
 	}
-	return errors.Join(err, closer.Close())
+	return errors.Join(err, it.Close())
+}
+
+func (f *Frozen) newIter(o *pebble.IterOptions) (*cursor, error) {
+	it, err := f.sn.NewIter(o)
+	return &cursor{Iterator: it}, err
 }
 
 // Rows sums up the keys from lo to before hi, and stops ahead of one when it has limit bytes;
@@ -86,7 +88,7 @@ func (f *Frozen) intent(key []byte, take func(Intent)) error {
 // tombstone, and with its intent: what is behind them each node removes in its own time. An
 // empty hi means no end.
 func (f *Frozen) Rows(lo, hi []byte, limit uint64) (d Digest, next []byte, err error) {
-	it, err := f.sn.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
+	it, err := f.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
 	if err != nil {
 		return d, nil, err
 	}

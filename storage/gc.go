@@ -32,7 +32,7 @@ func (s *Store) GC(ctx context.Context, lo, hi []byte, horizon hlc.Timestamp, li
 	}
 	b := s.db.NewBatch()
 	defer func() { err = errors.Join(err, b.Close(), s.closeIter(it)) }()
-	sweep := sweep{live: live, overlays: s.overlays.Load()}
+	sweep := sweep{b: b, live: live, overlays: s.overlays.Load()}
 	for ok := it.First(); ok; ok = it.Next() {
 		doomed, err := sweep.next(it, horizon)
 		if err != nil {
@@ -100,6 +100,7 @@ func (s *Store) raiseHorizon(ts hlc.Timestamp) error {
 // that everyone sees goes last, in the same batch as or after all that it hides, so
 // that at no moment an older version comes to light.
 type sweep struct {
+	b      *pebble.Batch // gets the deletions of out-of-line values; the caller adds those of their stubs
 	prefix []byte
 	kept   bool   // the newest version at or below the horizon was passed
 	grave  []byte // its physical key, if it is a tombstone
@@ -111,7 +112,7 @@ type sweep struct {
 }
 
 // next returns the physical keys to remove now that it stands where it does.
-func (w *sweep) next(it *pebble.Iterator, horizon hlc.Timestamp) (doomed [][]byte, err error) {
+func (w *sweep) next(it *cursor, horizon hlc.Timestamp) (doomed [][]byte, err error) {
 	k := it.Key()
 	n := split(k)
 	if string(k[:n]) != string(w.prefix) {
@@ -130,14 +131,18 @@ func (w *sweep) next(it *pebble.Iterator, horizon hlc.Timestamp) (doomed [][]byt
 			w.grave = nil // it must go on hiding this version
 			return doomed, nil
 		}
-		return append(doomed, k), nil
+		s, _, err := it.stub()
+		if err != nil {
+			return nil, err
+		}
+		return append(doomed, k), deleteValue(w.b, userKey(w.prefix), s)
 	}
 	newest := !w.met
 	w.met, w.kept = true, ts <= horizon
 	if !w.kept && (!newest || w.live == nil) {
 		return doomed, nil
 	}
-	value, err := it.ValueAndErr()
+	s, value, err := it.stub()
 	if err != nil {
 		return nil, err
 	}
@@ -150,7 +155,7 @@ func (w *sweep) next(it *pebble.Iterator, horizon hlc.Timestamp) (doomed [][]byt
 	}
 	if newest && !v.Tombstone && w.live != nil {
 		key := userKey(w.prefix)
-		w.live(key, len(key)+len(v.Value))
+		w.live(key, len(key)+max(len(v.Value), int(s.length)))
 	}
 	return doomed, nil
 }

@@ -13,7 +13,7 @@ import (
 // used by one goroutine.
 type Iterator struct {
 	snap    *Snapshot
-	it      *pebble.Iterator
+	it      *cursor
 	reverse bool
 	begun   bool
 	valid   bool // the Pebble iterator stands on something

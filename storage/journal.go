@@ -76,7 +76,7 @@ type Written struct {
 	tags         string
 	after, until hlc.Timestamp
 	listed       []journalEntry
-	scan         *pebble.Iterator // nil if the journal covers the window
+	scan         *cursor // nil if the journal covers the window
 }
 
 // Written returns the versions committed above after and at or below until, of the keys whose
@@ -170,7 +170,7 @@ func (w *Written) Close() error {
 // one goroutine, and must be closed.
 type Revisions struct {
 	store       *Store
-	it          *pebble.Iterator
+	it          *cursor
 	seek, value []byte
 }
 

@@ -16,6 +16,7 @@ const (
 	spaceMeta     byte = 2
 	spacePrepared byte = 3
 	spaceData     byte = 4
+	spaceValues   byte = 5
 )
 
 const suffixBytes = 9

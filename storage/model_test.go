@@ -27,11 +27,11 @@ func (r record) effect(t interface{ Fatal(...any) }) Effect {
 	}
 	switch r.kind {
 	case "commit":
-		return Commit(r.ts, b)
+		return Commit(r.ts, b).Summarized(firstBytes{})
 	case "prepare":
-		return Prepare(r.gid, r.ts, b)
+		return Prepare(r.gid, r.ts, b).Summarized(firstBytes{})
 	case "resolve":
-		return Resolve(r.gid, r.ts, b)
+		return Resolve(r.gid, r.ts, b).Summarized(firstBytes{})
 	}
 	return Pass(r.ts)
 }
@@ -205,19 +205,27 @@ func (h *history) next(rt *rapid.T) record {
 	case "copy":
 		r.kind = "commit"
 		if key := h.key(rt); h.locked[string(key)] == "" {
-			b.PutVersion(Version{Key: key, Value: []byte("copied"), Time: h.clock, WriteTime: rapid.SampledFrom([]hlc.Timestamp{h.clock, 1}).Draw(rt, "written")})
+			b.PutVersion(Version{Key: key, Value: h.value(key), Time: h.clock, WriteTime: rapid.SampledFrom([]hlc.Timestamp{h.clock, 1}).Draw(rt, "written")})
 		}
 	}
 	r.payload = bytes.Clone(b.Encode())
 	return r
 }
 
+// value is long enough to be stored out of line at every other tick.
+func (h *history) value(key []byte) []byte {
+	return fmt.Appendf(nil, "v%d%x%*s", h.clock, key, int(h.clock%2)*OutOfLineBytesMin, "")
+}
+
 func (h *history) write(rt *rapid.T, b *Batch, gid string) {
+	long := map[string]bool{} // a second write of such a key would orphan its value; a shard makes none
 	for range rapid.IntRange(0, 3).Draw(rt, "ops") {
-		key, value := h.key(rt), []byte(fmt.Sprintf("v%d", h.clock))
-		if h.locked[string(key)] != "" {
+		key := h.key(rt)
+		value := h.value(key)
+		if h.locked[string(key)] != "" || long[string(key)] {
 			continue
 		}
+		long[string(key)] = len(value) >= OutOfLineBytesMin
 		if gid != "" {
 			h.locked[string(key)] = gid
 		}

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/heliosdb/helios/hlc"
 )
 
@@ -13,7 +11,7 @@ import (
 // ascend, a few steps lead from one to the next, or show that there is nothing between;
 // others are searched for each by itself, with the help of filters.
 type near struct {
-	it    *pebble.Iterator
+	it    *cursor
 	from  []byte // what was looked for last, empty if the iterator knows nothing of what follows
 	apart int    // keys in a row to which no steps led
 }
@@ -182,7 +180,7 @@ func (s *Store) intents(n int) (in *intents, err error) {
 	return in, err
 }
 
-// find gives the stored intent at key, valid until the next call.
+// find gives the stored intent at key with its stub, valid until the next call.
 func (in *intents) find(key []byte) (value []byte, found bool, err error) {
 	in.key = appendIntent(appendPrefix(slices.Grow(in.key[:0], len(key)+2+suffixBytes), spaceData, key))
 	it := in.near.it
@@ -192,7 +190,7 @@ func (in *intents) find(key []byte) (value []byte, found bool, err error) {
 	if !in.near.find(in.key) || !bytes.Equal(it.Key(), in.key) {
 		return nil, false, it.Error()
 	}
-	value, err = it.ValueAndErr()
+	value, err = it.Iterator.ValueAndErr()
 	return value, err == nil, err
 }
 

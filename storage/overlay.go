@@ -124,15 +124,18 @@ func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 
 // scanRetained opens an iterator over the same state of the store as it, at an overlay's timestamp.
 // That may lie below the horizon.
-func (s *Store) scanRetained(it *pebble.Iterator, at hlc.Timestamp, lo, hi []byte, reverse bool) *Iterator {
+func (s *Store) scanRetained(it *cursor, at hlc.Timestamp, lo, hi []byte, reverse bool) *Iterator {
 	i := &Iterator{snap: &Snapshot{store: s, at: at, resolve: func(Intent) (hlc.Timestamp, error) { return 0, nil }}, reverse: reverse}
 	if i.err = s.enter(); i.err != nil {
 		return i
 	}
 	bounds := &pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)}
-	if i.it, i.err = it.Clone(pebble.CloneOptions{IterOptions: bounds}); i.err != nil {
+	clone, err := it.Clone(pebble.CloneOptions{IterOptions: bounds})
+	if i.err = err; err != nil {
 		s.leave()
+		return i
 	}
+	i.it = &cursor{Iterator: clone, layout: it.layout}
 	return i
 }
 

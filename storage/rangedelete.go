@@ -35,10 +35,10 @@ type rangeDeleter struct {
 	store *Store
 	b     *pebble.Batch
 
-	it      *pebble.Iterator // over the store without b; nil before the first range
-	pending [][]byte         // sorted keys that b had when it was opened
-	count   uint32           // of b after the last range; another count means that pending is incomplete
-	mixed   bool             // the record writes between its ranges, which are then left as they are
+	it      *cursor  // over the store without b; nil before the first range
+	pending [][]byte // sorted keys that b had when it was opened
+	count   uint32   // of b after the last range; another count means that pending is incomplete
+	mixed   bool     // the record writes between its ranges, which are then left as they are
 }
 
 func (d *rangeDeleter) delete(lo, hi []byte) (err error) {

@@ -3,8 +3,6 @@ package storage
 import (
 	"bytes"
 	"errors"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // spanBytesMin is about the least size of intents that are worth a range tombstone.
@@ -14,7 +12,7 @@ const spanBytesMin = 1 << 20
 // load leaves them, and removes them with one range tombstone. Reads then skip their blocks, and
 // Pebble drops whole files of them unread; under point tombstones both would read every row twice.
 // b must be empty, and stays so unless done.
-func (s *Store) resolveSpan(b *pebble.Batch, eff Effect, kept *Batch) (done bool, err error) {
+func (s *Store) resolveSpan(b *writer, eff Effect, kept *Batch) (done bool, err error) {
 	if kept.Count() <= fewIntents {
 		return false, nil
 	}
@@ -43,7 +41,7 @@ func (s *Store) resolveSpan(b *pebble.Batch, eff Effect, kept *Batch) (done bool
 		if key = appendIntent(appendPrefix(key[:0], spaceData, op.Key)); !it.Valid() || !bytes.Equal(it.Key(), key) {
 			return false, it.Error()
 		}
-		value, err := it.ValueAndErr()
+		value, err := it.Iterator.ValueAndErr()
 		if err == nil {
 			err = commitIntent(b, eff, op.Key, value)
 		}
@@ -58,7 +56,7 @@ func (s *Store) resolveSpan(b *pebble.Batch, eff Effect, kept *Batch) (done bool
 // spanOf returns the range from the first intent of kept to behind the last, unless they are small.
 // If another intent follows, the range extends to it: the tombstones of a transaction's parts must
 // abut to cover whole files.
-func spanOf(it *pebble.Iterator, kept *Batch) (lo, hi []byte, ok bool) {
+func spanOf(it *cursor, kept *Batch) (lo, hi []byte, ok bool) {
 	var last []byte
 	count := 0
 	for op := range kept.Ops() {

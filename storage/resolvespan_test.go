@@ -46,7 +46,7 @@ func TestResolveSpan(t *testing.T) {
 				mustApply(t, s, 3, Prepare("load", 20, load))
 				b := s.db.NewBatch()
 				defer b.Close()
-				if err := s.write(b, Resolve("load", commit, nil)); err != nil {
+				if err := s.write(&writer{Batch: b, store: s}, Resolve("load", commit, nil)); err != nil {
 					t.Fatal(err)
 				}
 				if got := b.Count() < rows || commit != 0 && b.Count() < 2*rows; got != c.spanned {

@@ -62,7 +62,7 @@ func (s *Scratch) Write(drafts iter.Seq[Draft]) error {
 		if ref = ref[:0]; !d.Deleted {
 			ref = s.values.add(ref, d.Value)
 		}
-		if err := setVersion(b, d.Key, numbered(d.Number), d.Deleted, d.Written, ref); err != nil {
+		if err := setVersion(b, stub{}, d.Key, numbered(d.Number), d.Deleted, d.Written, ref); err != nil {
 			return err
 		}
 		if b.Len()+len(s.values.pending) < scratchBatch {
@@ -109,7 +109,7 @@ func (s *Scratch) Find(key []byte, sees func(number int) bool) (d Draft, ok bool
 }
 
 // draftAt reads the change under an iterator if sees tells of it; its value is in buf if it fits.
-func (s *Scratch) draftAt(it *pebble.Iterator, prefix int, sees func(int) bool, buf []byte) (Draft, bool, error) {
+func (s *Scratch) draftAt(it *cursor, prefix int, sees func(int) bool, buf []byte) (Draft, bool, error) {
 	ts, _ := suffixTime(it.Key()[prefix:])
 	n := int(ts) - 1
 	if !sees(n) {
@@ -139,7 +139,7 @@ func (s *Scratch) Close() {
 // Drafts walks over the last change of each key. It is used by one goroutine.
 type Drafts struct {
 	scratch *Scratch
-	it      *pebble.Iterator
+	it      *cursor
 	reverse bool
 	sees    func(int) bool
 	begun   bool

@@ -104,7 +104,7 @@ func (s *Store) OldestSnapshot() (ts hlc.Timestamp, ok bool) {
 
 // iterator opens a Pebble iterator and then looks at the horizon: whatever clean-up it
 // may have seen had raised the horizon before.
-func (sn *Snapshot) iterator(o *pebble.IterOptions) (*pebble.Iterator, error) {
+func (sn *Snapshot) iterator(o *pebble.IterOptions) (*cursor, error) {
 	if sn.err != nil {
 		return nil, sn.err
 	}
@@ -149,7 +149,7 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 
 // newest gives the value of the version under the iterator, whose suffix this is, if the
 // snapshot sees it and it is a row that was never moved. Nearly all are: settle is for others.
-func (sn *Snapshot) newest(it *pebble.Iterator, suffix []byte) (value []byte, ts hlc.Timestamp, ok bool, err error) {
+func (sn *Snapshot) newest(it *cursor, suffix []byte) (value []byte, ts hlc.Timestamp, ok bool, err error) {
 	ts, isVersion := suffixTime(suffix)
 	if !isVersion || ts > sn.at {
 		return nil, 0, false, nil
@@ -167,7 +167,7 @@ const nextsBeforeSeek = 4
 // settle finds the snapshot's version of the key whose prefix the iterator has reached.
 // It leaves the iterator at that version or intent, or behind the key. The version
 // aliases the iterator; tombstones are returned.
-func (sn *Snapshot) settle(it *pebble.Iterator, prefix []byte) (v Version, ok bool, err error) {
+func (sn *Snapshot) settle(it *cursor, prefix []byte) (v Version, ok bool, err error) {
 	steps := 0
 	for valid := true; valid && samePrefix(it.Key(), prefix); steps++ {
 		k := it.Key()
@@ -202,7 +202,7 @@ func samePrefix(k, prefix []byte) bool {
 
 // meet asks the resolver about the intent under the iterator; ok says that the snapshot
 // sees it.
-func (sn *Snapshot) meet(it *pebble.Iterator, prefix []byte) (v Version, ok bool, err error) {
+func (sn *Snapshot) meet(it *cursor, prefix []byte) (v Version, ok bool, err error) {
 	value, err := it.ValueAndErr()
 	if err != nil {
 		return Version{}, false, err
@@ -267,6 +267,14 @@ func (s *Store) IntentAt(key []byte) (in Intent, ok bool, err error) {
 	value, found, err := s.read(appendIntent(prefixOf(spaceData, key)))
 	if err != nil || !found {
 		return Intent{}, false, err
+	}
+	if hasStub(value) { // its value must come from the same state of the store
+		it, err := s.newIter(pointRead)
+		if err != nil {
+			return Intent{}, false, err
+		}
+		in, ok, err = it.intentAt(key)
+		return in, ok, errors.Join(err, s.closeIter(it))
 	}
 	in, err = decodeIntent(key, value)
 	return in, err == nil, err

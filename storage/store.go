@@ -2,7 +2,7 @@
 // prepared transactions ahead of them, and one log record, or several, applied as one atomic batch
 // with the position inside.
 //
-// The shard's log is in front: Apply never waits for a disk, and after a crash the
+// The shard's log is in front: Apply waits for a disk only in a bulk load, and after a crash the
 // store holds exactly the effects of the records up to Applied, from which the log is
 // replayed. The bytes on disk are drawn in docs/format/storage.md.
 package storage
@@ -37,6 +37,8 @@ type Store struct {
 	vacant   vacancies
 	gathered gathered
 	lists    listCache
+
+	outOfLine outOfLine
 
 	visible  atomic.Uint64
 	horizon  atomic.Uint64
@@ -82,6 +84,7 @@ type Options struct {
 
 const (
 	formatVersion     = 2
+	formatOutOfLine   = 3 // from the first stub on
 	defaultCacheBytes = 64 << 20
 	memTableBytes     = 16 << 20
 	memTablesMax      = 4 // in memory, about
@@ -178,12 +181,14 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 	return o
 }
 
-// dataApart ends a table where versions begin. Every flush has the applied position, which sorts
+// dataApart ends a table where versions begin or end. Every flush has the applied position, which sorts
 // first: a table with it and the newest rows would lie over all older ones, for reads to look into
 // and for compactions to write again.
 func dataApart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 	if len(first) == 0 || first[0] < spaceData {
 		end = prefixOf(spaceData, nil)
+	} else if first[0] == spaceData {
+		end = prefixOf(spaceValues, nil)
 	}
 	return pebble.SpanPolicy{}, end, nil
 }
@@ -201,6 +206,9 @@ func (l pebbleLogger) Fatalf(format string, args ...any) {
 
 // load reads what the store knows about itself.
 func (s *Store) load() error {
+	if err := errors.Join(s.removeIngestFile(), s.outOfLine.load(s.db)); err != nil {
+		return err
+	}
 	_, found, err := s.read(keyFormat) // checkFormat has compared it
 	if err != nil {
 		return err
@@ -318,7 +326,11 @@ func (s *Store) Size(lo, hi []byte) (bytes uint64, err error) {
 		return 0, err
 	}
 	defer s.leave()
-	return s.db.EstimateDiskUsage(prefixOf(spaceData, lo), endOf(spaceData, hi))
+	if bytes, err = s.db.EstimateDiskUsage(prefixOf(spaceData, lo), endOf(spaceData, hi)); err != nil || !s.HasOutOfLine() {
+		return bytes, err
+	}
+	values, err := s.db.EstimateDiskUsage(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
+	return bytes + values, err
 }
 
 // Stats returns the store's sizes and counts, zeros for a closed one; it is not meant for

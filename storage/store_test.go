@@ -23,6 +23,7 @@ func openTest(t testing.TB, fs vfs.FS) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.outOfLine.bulkBytes = 2 * OutOfLineBytesMin
 	return s
 }
 
@@ -88,6 +89,7 @@ func TestStoreIsItsModel(t *testing.T) {
 			compareAt(rt, s, m, hlc.Timestamp(rapid.Uint64Range(1, uint64(h.clock)+6).Draw(rt, "ts")), commits)
 		}
 		comparePoints(rt, s, m)
+		checkNoOrphans(rt, s)
 		comparePrepared(rt, s, m)
 	})
 }
@@ -134,6 +136,7 @@ func compareAt(rt *rapid.T, s *Store, m *model, ts hlc.Timestamp, commits map[st
 	}
 	sn := s.Snapshot(ts, resolve)
 	defer sn.Close()
+	compareSummaries(rt, sn, want)
 	lo, hi := newHistory().key(rt), newHistory().key(rt)
 	in := slices.DeleteFunc(slices.Clone(want), func(v Version) bool {
 		return bytes.Compare(v.Key, lo) < 0 || (len(hi) > 0 && bytes.Compare(v.Key, hi) >= 0)
@@ -164,6 +167,7 @@ func comparePoints(rt *rapid.T, s *Store, m *model) {
 			rt.Fatalf("newest of %x: %s %v %v, want %s", k, show([]Version{got}), ok, err, show([]Version{want}))
 		}
 	}
+	compareCommitted(rt, s, all)
 	for k, want := range m.intents {
 		got, ok, err := s.IntentAt([]byte(k))
 		if err != nil || !ok || got.GID != want.GID || got.Time != want.Time || string(got.Value) != string(want.Value) || got.Tombstone != want.Tombstone {
@@ -282,6 +286,7 @@ func TestRecoveredPrefix(t *testing.T) {
 			}
 		}
 		compareAll(rt, s, m)
+		checkNoOrphans(rt, s)
 	})
 }
 
@@ -311,6 +316,7 @@ func TestGCKeepsWhatCanBeRead(t *testing.T) {
 		if _, err := s.GC(t.Context(), nil, nil, horizon, nil); err != nil {
 			rt.Fatal(err)
 		}
+		checkNoOrphans(rt, s)
 		for ts := horizon; ts <= h.clock; ts++ {
 			compareScan(rt, s, m, ts)
 		}

@@ -30,7 +30,7 @@ func committedAbove(ts hlc.Timestamp) []pebble.BlockPropertyFilter {
 func (commitTimes) MapPointKey(key pebble.InternalKey, _ []byte) (sstable.BlockInterval, error) {
 	k := key.UserKey
 	n := split(k)
-	if len(k)-n != suffixBytes {
+	if len(k)-n != suffixBytes || k[0] != spaceData {
 		return sstable.BlockInterval{}, nil
 	}
 	ts, isVersion := suffixTime(k[n:])

@@ -59,18 +59,19 @@ func (s *Store) leave() {
 }
 
 // newIter opens an iterator that counts as a user; closeIter ends it.
-func (s *Store) newIter(o *pebble.IterOptions) (*pebble.Iterator, error) {
+func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
 	if err := s.visit(); err != nil {
 		return nil, err
 	}
 	it, err := s.db.NewIter(o)
 	if err != nil {
 		s.leave()
+		return nil, err
 	}
-	return it, err
+	return &cursor{Iterator: it}, nil
 }
 
-func (s *Store) closeIter(it *pebble.Iterator) error {
+func (s *Store) closeIter(it *cursor) error {
 	defer s.leave()
 	return it.Close()
 }

@@ -85,7 +85,7 @@ func (s *Store) missed(prefix []byte) (err error) {
 	if misses%surveyEvery != 0 {
 		return nil
 	}
-	it, err := s.newIter(nil)
+	it, err := s.newIter(&pebble.IterOptions{UpperBound: endOf(spaceData, nil)})
 	if err != nil {
 		return err
 	}

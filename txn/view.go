@@ -38,6 +38,7 @@ func (v View) Get(key []byte) (r Row, ok bool, err error) {
 // Reader gets many keys of a view by one iterator of the storage. It must be closed.
 type Reader struct {
 	scattered bool
+	layout    storage.Layout
 	view      View
 	stored    *storage.Reader // nil before the first key
 }
@@ -61,7 +62,7 @@ func (r *Reader) Get(key []byte) (Row, bool, error) {
 		if r.stored, err = v.Snapshot.Reader(); err != nil {
 			return Row{}, false, err
 		}
-		if r.scattered {
+		if r.stored.Summaries(r.layout); r.scattered {
 			r.stored.ExpectScattered()
 		}
 	}

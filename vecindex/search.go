@@ -36,6 +36,8 @@ type Query struct {
 	Loads int
 	// Load reads a row's vector as of At. It may use it again after the call.
 	Load func(key string) ([]float32, error)
+	// LoadHit, when set, replaces Load. Its argument has the key and the timestamp of the version.
+	LoadHit func(Hit) ([]float32, error)
 	// Check, when set, is asked for each list and now and then within one; its error ends the search.
 	Check func() error
 }
@@ -465,7 +467,12 @@ func (s *search) load(r *row) (v []float32, ok bool, err error) {
 	if s.loaded++; s.Loads > 0 && s.loaded > s.Loads {
 		return nil, false, ErrMany
 	}
-	if v, err = s.Load(r.key); err != nil {
+	if s.LoadHit != nil {
+		v, err = s.LoadHit(Hit{Key: r.key, Created: r.created})
+	} else {
+		v, err = s.Load(r.key)
+	}
+	if err != nil {
 		return nil, false, err
 	}
 	if len(v) != s.v.c.Dims {

@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -32,7 +33,8 @@ type Table struct {
 	// enforces it, as on a cluster of one shard. A row with an equal key can then be in any unit.
 	KeySpansUnits bool
 
-	referable []int // positions of the columns that a foreign key may reference
+	referable []int          // positions of the columns that a foreign key may reference
+	layout    storage.Layout // of the summaries of its rows; 0 if they have none
 }
 
 // Compile compiles a relation and its indexes for a cluster with the given number of slots.
@@ -98,6 +100,7 @@ func CompileColumns(ctx context.Context, cat *catalog.Catalog, rel *catalog.Rela
 	for _, c := range rel.Columns {
 		t.Types = append(t.Types, c.Type)
 	}
+	t.layout = layoutOf(summarized(t.Types))
 	var err error
 	t.Missing, err = exec.MissingValues(ctx, rel, IndexEnv(cat, rel))
 	return t, err

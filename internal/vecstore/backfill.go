@@ -81,7 +81,7 @@ func (b *backfill) run(ctx context.Context) error {
 	}
 	b.since = b.v.host.Store().Visible()
 	b.setPhase("building index: counting rows")
-	if err := b.eachRow(ctx, func(storage.Version) error { b.Total.Add(1); return nil }); err != nil {
+	if err := b.eachRow(ctx, func() bool { b.Total.Add(1); return false }, nil); err != nil {
 		return err
 	}
 	if rows := int(b.Total.Load()); b.ix.View().Lists() == 0 && rows >= vecindex.TrainRows {
@@ -91,7 +91,7 @@ func (b *backfill) run(ctx context.Context) error {
 		}
 	}
 	b.setPhase("building index: loading tuples")
-	err := b.eachRow(ctx, func(v storage.Version) error { return b.add(ctx, v) })
+	err := b.eachRow(ctx, func() bool { return true }, func(v storage.Version) error { return b.add(ctx, v) })
 	if err == nil {
 		err = b.flush(ctx)
 	}
@@ -138,17 +138,17 @@ func (b *backfill) waitWriters(ctx context.Context) error {
 	}
 }
 
-// eachRow calls f with the newest version of each row, and stops early if the index is dropped.
-func (b *backfill) eachRow(ctx context.Context, f func(storage.Version) error) error {
+// eachRow calls f with the newest version of each chosen row, and stops early if the index is dropped.
+func (b *backfill) eachRow(ctx context.Context, choose func() bool, f func(storage.Version) error) error {
 	rows := 0
-	return EachRow(ctx, b.v.host, b.Table, func(v storage.Version) error {
+	return eachChosen(ctx, b.v.host, b.Table, func() (bool, error) {
 		if rows++; rows%BackfillBatch == 0 {
 			if err := b.checkDropped(); err != nil {
-				return err
+				return false, err
 			}
 		}
-		return f(v)
-	})
+		return choose(), nil
+	}, f)
 }
 
 // sampleBytesMin is the memory that training may take however small the cache is.
@@ -163,10 +163,7 @@ func (b *backfill) train(ctx context.Context, rows int) error {
 	share := float64(max(b.v.Cache.Limit(), sampleBytesMin)) / float64(bytes)
 	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
 	var sample [][]float32
-	err := b.eachRow(ctx, func(v storage.Version) error {
-		if !in() || random.Float64() >= share {
-			return nil
-		}
+	err := b.eachRow(ctx, func() bool { return in() && random.Float64() < share }, func(v storage.Version) error {
 		row, err := b.t.Decode(v.Value, b.x.Reads)
 		if err != nil {
 			return err

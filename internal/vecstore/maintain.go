@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -142,13 +143,19 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 	return nil
 }
 
-// currentVector reads the vector of a row, provided that its newest version has the commit time at.
+// currentVector reads the vector of a row, provided that the store has its version of commit time at.
+// The index asks only for versions that nothing has superseded.
 func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Index, key string, at uint64) ([]float32, bool, error) {
-	v, ok, err := store.Newest(append(tablecodec.TablePrefix(t.Rel.OID), key...))
-	if err != nil || !ok || v.Tombstone || uint64(v.Time) != at {
+	versions, err := store.Lookup()
+	if err != nil {
 		return nil, false, err
 	}
-	row, err := t.DecodeInPlace(v.Value, x.Reads)
+	defer versions.Close()
+	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.OID), key...), hlc.Timestamp(at))
+	if err != nil || !ok {
+		return nil, false, err
+	}
+	row, err := t.Decode(v.Value, x.Reads)
 	if err != nil {
 		return nil, false, err
 	}

@@ -13,6 +13,11 @@ import (
 // chunk of rows, so that a long scan does not hold back garbage collection. It fails if the host
 // stops serving as primary.
 func EachRow(ctx context.Context, host Host, table types.OID, f func(storage.Version) error) error {
+	return eachChosen(ctx, host, table, func() (bool, error) { return true, nil }, f)
+}
+
+// eachChosen is EachRow for the rows at which choose returns true. It reads no out-of-line value of others.
+func eachChosen(ctx context.Context, host Host, table types.OID, choose func() (bool, error), f func(storage.Version) error) error {
 	prefix := tablecodec.TablePrefix(table)
 	for lo := prefix; lo != nil; {
 		if err := ctx.Err(); err != nil {
@@ -22,7 +27,7 @@ func EachRow(ctx context.Context, host Host, table types.OID, f func(storage.Ver
 			return err
 		}
 		var err error
-		if lo, err = scanChunk(host.Store(), lo, tablecodec.PrefixEnd(prefix), f); err != nil {
+		if lo, err = scanChunk(host.Store(), lo, tablecodec.PrefixEnd(prefix), choose, f); err != nil {
 			return err
 		}
 	}
@@ -33,17 +38,24 @@ func EachRow(ctx context.Context, host Host, table types.OID, f func(storage.Ver
 const chunkRows = 10_000
 
 // scanChunk returns the key at which the next chunk starts, or nil after the last one.
-func scanChunk(store *storage.Store, lo, hi []byte, f func(storage.Version) error) (next []byte, err error) {
+func scanChunk(store *storage.Store, lo, hi []byte, choose func() (bool, error), f func(storage.Version) error) (next []byte, err error) {
 	sn := store.Snapshot(store.Visible(), skipIntents)
 	defer sn.Close()
 	it := sn.Scan(lo, hi, false)
 	defer it.Close()
+	it.Summaries(storage.AnyLayout)
 	for n := 0; it.Next(); n++ {
 		v := it.Version()
 		if n == chunkRows {
 			return slices.Clone(v.Key), nil
 		}
-		if err := f(v); err != nil {
+		chosen, err := choose()
+		if chosen {
+			if v.Value, err = it.Whole(); err == nil {
+				err = f(v)
+			}
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

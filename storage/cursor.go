@@ -1,0 +1,97 @@
+package storage
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// cursor is a Pebble iterator that follows stubs to their out-of-line values.
+type cursor struct {
+	*pebble.Iterator
+	layout Layout     // of the summaries that ValueAndErr may return
+	values *valueIter // nil before the first use
+}
+
+// valueIter reads out-of-line values in the same state of the store as its cursor.
+type valueIter struct {
+	*pebble.Iterator
+	key, intent []byte // buffers
+}
+
+// ValueAndErr returns the current value without a stub, valid until the next call or move.
+func (c *cursor) ValueAndErr() ([]byte, error) {
+	stored, err := c.Iterator.ValueAndErr()
+	if !hasStub(stored) || c.Key()[0] != spaceData {
+		return stored, err
+	}
+	s, summarized := cutStub(stored)
+	if c.layout == s.layout || c.layout == AnyLayout {
+		return summarized, nil
+	}
+	whole, err := c.follow(s)
+	if _, isVersion := suffixTime(c.Key()[split(c.Key()):]); isVersion || err != nil {
+		return whole, err
+	}
+	in, _, err := decodeNameless(nil, summarized)
+	head, value := summarized[:len(summarized)-len(in.Value)], whole[len(whole)-int(s.length):]
+	c.values.intent = append(append(c.values.intent[:0], head...), value...)
+	return c.values.intent, err
+}
+
+// stub returns the stub of the current version or intent, and what follows it.
+func (c *cursor) stub() (stub, []byte, error) {
+	stored, err := c.Iterator.ValueAndErr()
+	s, rest := cutStub(stored)
+	return s, rest, err
+}
+
+// follow returns the stored version that the current key's stub refers to.
+func (c *cursor) follow(s stub) ([]byte, error) {
+	v, err := c.openValues()
+	if err != nil {
+		return nil, err
+	}
+	v.key = s.ref.appendKey(v.key[:0], userKey(c.Key()[:split(c.Key())]))
+	if !v.SeekPrefixGE(v.key) || !bytes.Equal(v.Key(), v.key) {
+		return nil, cmp.Or(v.Error(), corrupt("stub without an out-of-line value"))
+	}
+	whole, err := v.ValueAndErr()
+	if err == nil && len(whole) <= int(s.length) {
+		err = corrupt("length of an out-of-line value")
+	}
+	return whole, err
+}
+
+func (c *cursor) openValues() (*valueIter, error) {
+	if c.values == nil {
+		it, err := c.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{}})
+		if err != nil {
+			return nil, err
+		}
+		c.values = &valueIter{Iterator: it}
+	}
+	return c.values, nil
+}
+
+// Close releases the state of the store that the cursor reads.
+func (c *cursor) Close() error {
+	if c.values == nil {
+		return c.Iterator.Close()
+	}
+	return errors.Join(c.values.Close(), c.Iterator.Close())
+}
+
+// intentAt returns a copy of the intent at key.
+func (c *cursor) intentAt(key []byte) (in Intent, ok bool, err error) {
+	if at := appendIntent(prefixOf(spaceData, key)); !c.SeekPrefixGE(at) || !bytes.Equal(c.Key(), at) {
+		return Intent{}, false, c.Error()
+	}
+	value, err := c.ValueAndErr()
+	if err == nil {
+		in, err = decodeIntent(key, bytes.Clone(value))
+	}
+	return in, err == nil, err
+}

@@ -1,0 +1,107 @@
+package storage
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+const (
+	// bulkBytesMin is the size from which a record's out-of-line values are worth a table and its syncs.
+	bulkBytesMin = 1 << 20
+	// ingestBlockBytes is a compromise between searches, which read single values, and scans.
+	ingestBlockBytes = 16 << 10
+	ingestFile       = "ingest.tmp"
+)
+
+// ingest writes out-of-line values as a sorted table and links it into Pebble, so that they pass
+// through no memtable, flush or compaction. It does so only if they ascend, and no other value lies
+// among them: overlapping tables would be compacted more often than flushed ones.
+//
+// The table is durable before the batch with the stubs. After a crash between the two, replaying
+// the record writes the same keys again.
+func (s *Store) ingest(values []heldValue) (done bool, err error) {
+	size := 0
+	for i, v := range values {
+		if size += len(v.value); i > 0 && bytes.Compare(values[i-1].key, v.key) >= 0 {
+			return false, nil
+		}
+	}
+	if size < s.outOfLine.bulkBytes {
+		return false, nil
+	}
+	if found, err := s.hasValues(values[0].key, values[len(values)-1].key); found || err != nil {
+		return false, err
+	}
+	path := s.fs.PathJoin(s.dir, ingestFile)
+	if err = s.writeTable(path, values); err == nil {
+		err = s.db.Ingest(context.Background(), []string{path})
+	}
+	if err != nil {
+		return false, errors.Join(err, s.removeIngestFile())
+	}
+	return true, nil
+}
+
+// hasValues reports whether a key from first to last has an out-of-line value. Like every read it
+// hands gathered records to Pebble, so that none of their range deletions follows an ingestion.
+func (s *Store) hasValues(first, last []byte) (bool, error) {
+	it, err := s.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, first), UpperBound: append(prefixOf(spaceValues, last), 0)})
+	if err != nil {
+		return false, err
+	}
+	found := it.First()
+	return found, errors.Join(it.Error(), s.closeIter(it))
+}
+
+func (s *Store) writeTable(path string, values []heldValue) error {
+	file, err := s.fs.Create(path, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	w := sstable.NewWriter(tableFile{file, bufio.NewWriterSize(file, tableWriteBytes)}, sstable.WriterOptions{
+		Comparer: comparer, TableFormat: s.db.TableFormat(), Compression: sstable.NoCompression,
+		BlockSize: ingestBlockBytes, BlockSizeThreshold: 50, IndexBlockSize: blockBytes,
+	})
+	var key, stored []byte
+	for _, v := range values {
+		key, stored = v.ref.appendKey(key[:0], v.key), append(appendVersionHead(stored[:0], false, v.written), v.value...)
+		if err = w.Set(key, stored); err != nil {
+			break
+		}
+	}
+	return errors.Join(err, w.Close())
+}
+
+func (s *Store) removeIngestFile() error {
+	if err := s.fs.Remove(s.fs.PathJoin(s.dir, ingestFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// tableFile writes a table in large pieces. Pebble's own writer makes a system call for each block.
+type tableFile struct {
+	file vfs.File
+	buf  *bufio.Writer
+}
+
+const tableWriteBytes = 256 << 10
+
+// Write implements objstorage.Writable.
+func (t tableFile) Write(p []byte) error {
+	_, err := t.buf.Write(p)
+	return err
+}
+
+// Finish implements objstorage.Writable.
+func (t tableFile) Finish() error { return errors.Join(t.buf.Flush(), t.file.Sync(), t.file.Close()) }
+
+// Abort implements objstorage.Writable.
+func (t tableFile) Abort() { _ = t.file.Close() }

@@ -1,0 +1,128 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"sync"
+	"sync/atomic"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/hlc"
+)
+
+// outOfLine is what a store knows of its out-of-line values.
+type outOfLine struct {
+	used      atomic.Bool // the store has such values, or has had some since Open
+	bulkBytes int         // bulkBytesMin, but for tests
+
+	// Guarded by Store.apply.
+	first, last []byte // bounds of their keys, inclusive
+	formatted   bool   // the format version has been raised since Open
+
+	mu struct {
+		sync.RWMutex
+		commits map[valueRef]hlc.Timestamp // cache of the commit times of prepared values
+	}
+}
+
+// commitsMax bounds the cache of commit times. One entry serves a whole part of a transaction.
+const commitsMax = 1 << 16
+
+// HasOutOfLine reports whether the store has values out of line, or has had some since Open.
+func (s *Store) HasOutOfLine() bool { return s.outOfLine.used.Load() }
+
+func (o *outOfLine) load(db *pebble.DB) error {
+	o.bulkBytes = bulkBytesMin
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, nil)})
+	if err != nil {
+		return err
+	}
+	for _, seek := range []func() bool{it.First, it.Last} {
+		if !seek() {
+			break
+		}
+		o.include(userKey(it.Key()[:split(it.Key())]))
+	}
+	return errors.Join(it.Error(), it.Close())
+}
+
+// include widens the bounds to a key.
+func (o *outOfLine) include(key []byte) {
+	if !o.used.Swap(true) || bytes.Compare(key, o.first) < 0 {
+		o.first = append(o.first[:0], key...)
+	}
+	if bytes.Compare(key, o.last) > 0 {
+		o.last = append(o.last[:0], key...)
+	}
+}
+
+// overlaps reports whether keys from lo to before hi may have out-of-line values.
+func (o *outOfLine) overlaps(lo, hi []byte) bool {
+	return o.used.Load() && bytes.Compare(lo, o.last) <= 0 && (len(hi) == 0 || bytes.Compare(o.first, hi) < 0)
+}
+
+// committedAt reports whether a value is known to be that of the version committed at ts.
+func (o *outOfLine) committedAt(ref valueRef, ts hlc.Timestamp) bool {
+	if ref == committedRef(ts) {
+		return true
+	}
+	o.mu.RLock()
+	defer o.mu.RUnlock()
+	known, ok := o.mu.commits[ref]
+	return ok && known == ts
+}
+
+// noteCommit records the commit time of a stub. All values with its reference share it, because no
+// two records have the same prepare time.
+func (o *outOfLine) noteCommit(s stub, ts hlc.Timestamp) {
+	if s.ref == 0 || s.ref == committedRef(ts) {
+		return
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.commits == nil || len(o.mu.commits) == commitsMax {
+		o.mu.commits = map[valueRef]hlc.Timestamp{}
+	}
+	o.mu.commits[s.ref] = ts
+}
+
+// Committed returns the version of a key that the caller knows to have been committed at ts; ok is
+// false if it is gone or a tombstone. An out-of-line value usually costs one read, where At takes
+// two. The value is valid until the next call.
+func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
+	if v, ok, err = l.direct(key, ts); ok || err != nil {
+		return v, ok, err
+	}
+	l.near.apart, l.near.from = apartMax, l.near.from[:0]
+	if v, ok, err = l.At(key, ts); !ok || v.Tombstone || v.Time != ts {
+		return Version{}, false, err
+	}
+	s, _, err := l.near.it.stub()
+	l.store.outOfLine.noteCommit(s, ts)
+	return v, err == nil, err
+}
+
+// direct looks for a version among the first out-of-line values of its key, without reading a stub.
+func (l *Lookup) direct(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
+	if !l.store.HasOutOfLine() {
+		return Version{}, false, nil
+	}
+	it, err := l.near.it.openValues()
+	if err != nil {
+		return Version{}, false, err
+	}
+	it.key = appendPrefix(it.key[:0], spaceValues, key)
+	for steps, valid := 0, it.SeekPrefixGE(it.key); valid && steps < nextsBeforeSeek; steps, valid = steps+1, it.Next() {
+		if !l.store.outOfLine.committedAt(valueRef(binary.BigEndian.Uint64(it.Key()[len(it.key):])), ts) {
+			continue
+		}
+		stored, err := it.ValueAndErr()
+		if err == nil {
+			v, err = decodeVersion(key, ts, stored)
+		}
+		return v, err == nil, err
+	}
+	return Version{}, false, it.Error()
+}

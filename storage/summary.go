@@ -1,0 +1,47 @@
+package storage
+
+// Summaries lets the reader return summaries of a layout in place of whole values.
+func (r *Reader) Summaries(layout Layout) { r.near.it.layout = layout }
+
+// Summaries lets the iterator return summaries of a layout in place of whole values. It must be
+// called before Next.
+func (i *Iterator) Summaries(layout Layout) {
+	if i.it != nil {
+		i.it.layout = layout
+	}
+	if i.base != nil {
+		i.base.rows.Summaries(layout)
+	}
+}
+
+// Whole returns the value of the current row of a forward iterator, even if Next gave a summary.
+// It is valid until the iterator moves.
+func (i *Iterator) Whole() ([]byte, error) {
+	it := i.current()
+	s, _, err := it.stub()
+	if err != nil || int(s.length) <= len(i.row.Value) {
+		return i.row.Value, err
+	}
+	whole, err := it.follow(s)
+	if err != nil {
+		return nil, err
+	}
+	return whole[len(whole)-int(s.length):], nil
+}
+
+// WholeLen returns the length of what Whole returns, without reading that.
+func (i *Iterator) WholeLen() int {
+	s, _, _ := i.current().stub() // Next has read it
+	return max(int(s.length), len(i.row.Value))
+}
+
+// current returns the cursor that is positioned at the current row.
+func (i *Iterator) current() *cursor {
+	if i.reverse {
+		panic("storage: a reverse iterator has already left its current row")
+	}
+	if i.base != nil && i.base.ownFresh {
+		return i.base.rows.it
+	}
+	return i.it
+}

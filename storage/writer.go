@@ -1,0 +1,111 @@
+package storage
+
+import (
+	"encoding/binary"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/hlc"
+)
+
+// writer builds the Pebble batch of one Apply. The store's apply lock must be held.
+type writer struct {
+	*pebble.Batch
+	store      *Store
+	summarizer Summarizer // of the current effect; nil keeps its values in line
+	summary    []byte     // buffer
+
+	bulk bool        // out-of-line values go to held instead of the batch
+	held []heldValue // they alias the effect's batch
+}
+
+// heldValue is an out-of-line value that is not written yet.
+type heldValue struct {
+	ref        valueRef
+	written    hlc.Timestamp
+	key, value []byte
+}
+
+// setVersion adds a version, out of line if the summarizer chooses so.
+func (w *writer) setVersion(key []byte, ts hlc.Timestamp, tombstone bool, written hlc.Timestamp, value []byte) (err error) {
+	var s stub
+	if !tombstone {
+		if s, value, err = w.separate(heldValue{committedRef(ts), written, key, value}); err != nil {
+			return err
+		}
+	}
+	return setVersion(w.Batch, s, key, ts, tombstone, written, value)
+}
+
+// separate stores a value out of line, and returns its stub and summary. If the value stays in line
+// it returns the zero stub and the value.
+func (w *writer) separate(v heldValue) (s stub, inLine []byte, err error) {
+	if w.summarizer == nil || len(v.value) < OutOfLineBytesMin {
+		return stub{}, v.value, nil
+	}
+	if w.summary, s.layout = w.summarizer.Summarize(w.summary[:0], v.key, v.value); s.layout == 0 || len(w.summary) >= len(v.value) {
+		return stub{}, v.value, nil
+	}
+	s.ref, s.length = v.ref, uint32(len(v.value))
+	if w.store.outOfLine.include(v.key); w.bulk {
+		w.held = append(w.held, v)
+		return s, w.summary, nil
+	}
+	return s, w.summary, w.setValue(v)
+}
+
+func (w *writer) setValue(v heldValue) error {
+	var buf [9]byte
+	head := appendVersionHead(buf[:0], false, v.written)
+	op := w.SetDeferred(len(v.key)+2+suffixBytes, len(head)+len(v.value))
+	v.ref.appendKey(op.Key[:0], v.key)
+	copy(op.Value[copy(op.Value, head):], v.value)
+	return op.Finish()
+}
+
+// endBulk adds the held values to the batch, where later ones go too.
+func (w *writer) endBulk() error {
+	for _, v := range w.held {
+		if err := w.setValue(v); err != nil {
+			return err
+		}
+	}
+	w.bulk, w.held = false, nil
+	return nil
+}
+
+// deleteRange removes all versions, intents and out-of-line values of the keys from lo to before hi.
+func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
+	if err := w.endBulk(); err != nil { // an ingested table would precede the whole batch
+		return err
+	}
+	if err := ranges.delete(prefixOf(spaceData, lo), endOf(spaceData, hi)); err != nil || !w.store.outOfLine.overlaps(lo, hi) {
+		return err
+	}
+	return ranges.delete(prefixOf(spaceValues, lo), endOf(spaceValues, hi))
+}
+
+// finish writes the held values, and has the batch with the first stub raise the format version.
+func (w *writer) finish() error {
+	if o := &w.store.outOfLine; !o.formatted && o.used.Load() {
+		if err := w.Set(keyFormat, binary.LittleEndian.AppendUint32(nil, formatOutOfLine), nil); err != nil {
+			return err
+		}
+		o.formatted = true
+	}
+	switch done, err := w.store.ingest(w.held); {
+	case done:
+		return nil
+	case err != nil: // if the disk is at fault, the next flush ends the process
+		w.store.logger.Warn("could not ingest a sorted table, writing through the memtable", "err", err)
+	}
+	return w.endBulk()
+}
+
+// deleteValue removes the out-of-line value of a stub. Its size makes Pebble compact the table soon.
+func deleteValue(b *pebble.Batch, key []byte, s stub) error {
+	if s.ref == 0 {
+		return nil
+	}
+	return b.DeleteSized(s.ref.appendKey(nil, key), 1+s.length, nil)
+}
