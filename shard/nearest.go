@@ -320,13 +320,20 @@ func (n *near) describe(st vecindex.Stats) string {
 // more the table is read.
 const mostUncertain = 4000
 
-// uncertain are the rows that only the store can tell about: those of undecided transactions
-// and the transaction's own. They are all read.
+// uncertain are the rows that only the store can tell about: those of prepared transactions that
+// the snapshot may see, and the transaction's own. They are all read.
 func (n *near) uncertain() (map[string]bool, error) {
 	own := map[string]bool{}
-	for key := range n.view.Undecided() {
-		if own[key] = true; len(own) > mostUncertain {
-			return nil, vecindex.ErrMany
+	for gid, keys := range n.view.Prepared() {
+		if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.OID), keys[0]...)); err != nil {
+			return nil, err
+		} else if hidden {
+			continue
+		}
+		for _, key := range keys {
+			if own[key] = true; len(own) > mostUncertain {
+				return nil, vecindex.ErrMany
+			}
 		}
 	}
 	if n.s.t.tx.Writes() > 0 {

@@ -42,3 +42,22 @@ func TestCachedRows(t *testing.T) {
 		t.Errorf("%d bytes remain in the cache", db.vectors.Cache.Used())
 	}
 }
+
+// A search asks once whether it sees a prepared transaction, and reads none of its rows if not.
+func TestSearchBesidePreparedLoad(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(2)); INSERT INTO v SELECT g, ARRAY[g, 1]::vector FROM generate_series(1, 200) g")
+	s.run("CREATE INDEX v_e ON v USING hnsw (e vector_l2_ops)")
+	db.ready("v_e")
+	s.run(`BEGIN; DELETE FROM v WHERE id = 1; INSERT INTO v SELECT -g, ARRAY[-g, 0]::vector FROM generate_series(1, 5000) g;
+		PREPARE TRANSACTION 'load'`)
+	const search = "SELECT id FROM v ORDER BY e <-> '[0,0]' LIMIT 2"
+	if plan := s.run("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "rows read=0") {
+		t.Error(plan)
+	}
+	s.expect(search, "1|2")
+	s.run("COMMIT PREPARED 'load'")
+	s.same(search)
+}

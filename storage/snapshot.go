@@ -222,6 +222,18 @@ func (sn *Snapshot) meet(it *cursor, prefix []byte) (v Version, ok bool, err err
 	return in.At(c), true, nil
 }
 
+// Hides reports whether key has an intent of gid that the snapshot does not see. It then sees no
+// other write of that transaction either.
+func (sn *Snapshot) Hides(gid string, key []byte) (bool, error) {
+	in, ok, err := sn.store.IntentAt(key)
+	if !ok || in.GID != gid {
+		return false, err
+	}
+	c, err := sn.resolve(in)
+	sn.Met(c)
+	return err == nil && (c == 0 || c > sn.at), err
+}
+
 // Met is for readers of something that is kept beside the store: it notes that they have
 // passed over a commit above the snapshot's timestamp, as reads of the store do themselves.
 func (sn *Snapshot) Met(ts hlc.Timestamp) {

@@ -201,6 +201,17 @@ func (v *View) Undecided() iter.Seq[string] {
 	}
 }
 
+// Prepared returns the undecided keys by transaction. Each has at least one; read only.
+func (v *View) Prepared() iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		for _, u := range v.undecided {
+			if !yield(u.gid, u.keys) {
+				return
+			}
+		}
+	}
+}
+
 // Entry gives the value of a new row's entry, for the list that is nearest now or, if the row
 // is outside of all, for the plain one. A nil vector is NULL.
 func (v *View) Entry(vector []float32) []byte { return v.entry(vector, v.outside) }
