@@ -42,6 +42,7 @@ type near struct {
 	fetched  int    // rows that were read from the store
 	loaded   loadedRows
 	versions *storage.Lookup // nil before the first row that may be out of line
+	vector   []float32       // buffer of load
 }
 
 // all is more rows than there are.
@@ -418,15 +419,10 @@ func (n *near) load(h vecindex.Hit) ([]float32, error) {
 		return nil, cmp.Or(err, errAmiss)
 	}
 	n.loaded.add(h.Key, found)
-	decode := n.t.DecodeInPlace
-	if n.x.Keys[0].Column == 0 || n.x.Where != "" { // an expression may retain its arguments
-		decode = n.t.Decode
+	if n.vector == nil {
+		n.vector = make([]float32, n.x.Shape.Dims)
 	}
-	row, err := decode(found.Value, n.x.Reads)
-	if err != nil {
-		return nil, err
-	}
-	vector, _, err := n.x.VectorOf(row)
+	vector, _, err := n.t.StoredVector(n.x, n.vector, found.Value)
 	return vector, err
 }
 

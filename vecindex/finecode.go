@@ -104,10 +104,7 @@ func (s *search) refine(near []bounded) {
 func (x *Index) KeepFineCodes(ops []Op, vectors [][]float32) {
 	v := x.View()
 	for i, op := range ops {
-		x.mu.Lock()
-		r := x.mu.rows[string(op.Key)]
-		x.mu.Unlock()
-		if r != nil && r.created == op.Time && vectors[i] != nil {
+		if r := x.rowOf(op); r != nil && vectors[i] != nil {
 			v.keepFine(r, vectors[i])
 		}
 	}

@@ -61,13 +61,20 @@ func (v *View) KeepPayload(h Hit, encode func() []byte) {
 func (x *Index) KeepPayloads(ops []Op, payloads [][]byte) {
 	v := x.View()
 	for i, op := range ops {
-		x.mu.Lock()
-		r := x.mu.rows[string(op.Key)]
-		x.mu.Unlock()
-		if r != nil && r.created == op.Time {
+		if r := x.rowOf(op); r != nil {
 			v.KeepPayload(Hit{row: r}, func() []byte { return payloads[i] })
 		}
 	}
+}
+
+// rowOf returns the row that an applied op has made, or nil if another has superseded it.
+func (x *Index) rowOf(op Op) *row {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if r := x.mu.rows[string(op.Key)]; r != nil && r.created == op.Time {
+		return r
+	}
+	return nil
 }
 
 func payloadBytes(payload *[]byte) int64 {

@@ -14,7 +14,7 @@ const (
 	mergeRows  = listRows / 8 // a shorter one is given up
 	trainLists = 1024         // for which training looks at so many vectors each as it likes to:
 	sampled    = 48
-	sampledMin = 16 // for more lists it looks at fewer, at least at these
+	sampledMin = 10 // for more lists it looks at fewer, at least at these
 )
 
 // TrainRows is how many rows an index has before it has lists: fewer are all compared as
@@ -39,7 +39,9 @@ func (c *coder) train(sample [][]float32, lists int) ([][]float32, error) {
 }
 
 // sampleRows is how many of n rows training for them looks at.
-func sampleRows(n int) int { return max(TrainRows, min(n/listRows, trainLists)*sampled) }
+func sampleRows(n int) int {
+	return max(TrainRows, min(n/listRows, trainLists)*sampled, n/listRows*sampledMin)
+}
 
 // SampleSize returns about how many of n rows Sample chooses.
 func SampleSize(n int) int { return min(n, sampleRows(n)) }

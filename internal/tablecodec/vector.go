@@ -2,6 +2,8 @@ package tablecodec
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -51,6 +53,26 @@ func (x *Index) VectorOf(row types.Row) (vector []float32, in bool, err error) {
 		return nil, err == nil, err
 	}
 	return x.AsVector(v), true, nil
+}
+
+// ErrExpression wraps a failure of an index's expression or predicate for a stored row.
+var ErrExpression = errors.New("evaluate the index")
+
+// StoredVector is VectorOf for a stored row, which it does not retain. The vector may be in buf.
+func (t *Table) StoredVector(x *Index, buf []float32, value []byte) (vector []float32, in bool, err error) {
+	if x.Reads != nil {
+		if vector = types.CopyVector(buf, value, t.Types[:x.Keys[0].Column]); vector != nil {
+			return vector, true, nil
+		}
+	}
+	row, err := t.Decode(value, x.Reads)
+	if err != nil {
+		return nil, false, err
+	}
+	if vector, in, err = x.VectorOf(row); err != nil {
+		return nil, false, fmt.Errorf("%w: %w", ErrExpression, err)
+	}
+	return vector, in, nil
 }
 
 // AsVector converts a non-NULL value of the indexed type to the form that package vecindex uses.

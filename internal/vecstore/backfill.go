@@ -31,6 +31,8 @@ type backfill struct {
 	ops      []vecindex.Op // entries that are not logged yet
 	vectors  [][]float32   // their vectors
 	payloads [][]byte      // and other columns
+
+	excluded int64 // rows so far that a partial index leaves out
 }
 
 // BackfillBatch is the number of entries that a backfill writes per log record.
@@ -154,21 +156,21 @@ func (b *backfill) eachRow(ctx context.Context, choose func() bool, f func(stora
 // sampleBytesMin is the memory that training may take however small the cache is.
 const sampleBytesMin = 64 << 20
 
+// entryBytes is about what an entry takes in memory outside the cache.
+const entryBytes = 150
+
 // train creates the first lists by k-means over a sample of the table's rows.
 func (b *backfill) train(ctx context.Context, rows int) error {
 	in := vecindex.Sample(rows, uint64(b.Index))
-	// Training holds the sample twice, in memory that it borrows from the cache.
+	// Training holds the sample twice, in memory that it borrows from the cache and from the entries
+	// to come. With too small a sample, most lists would be split right after the backfill.
 	bytes := 2 * 4 * int64(b.x.Shape.Dims) * int64(vecindex.SampleSize(rows))
 	defer b.v.Cache.Reserve(bytes)()
-	share := float64(max(b.v.Cache.Limit(), sampleBytesMin)) / float64(bytes)
+	share := float64(max(b.v.Cache.Limit()+entryBytes*int64(rows), sampleBytesMin)) / float64(bytes)
 	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
 	var sample [][]float32
 	err := b.eachRow(ctx, func() bool { return in() && random.Float64() < share }, func(v storage.Version) error {
-		row, err := b.t.Decode(v.Value, b.x.Reads)
-		if err != nil {
-			return err
-		}
-		if vector, _, err := b.x.VectorOf(row); err == nil && vector != nil {
+		if vector, _, _ := b.t.StoredVector(b.x, nil, v.Value); vector != nil { // add reports a failure
 			sample = append(sample, vector)
 		}
 		return nil
@@ -185,17 +187,14 @@ func (b *backfill) train(ctx context.Context, rows int) error {
 
 // add buffers the entry of a row, and flushes a full batch.
 func (b *backfill) add(ctx context.Context, v storage.Version) error {
-	row, err := b.t.Decode(v.Value, b.x.Reads)
-	if err != nil {
-		return err
-	}
-	vector, in, err := b.x.VectorOf(row)
-	if err != nil { // the row was committed after CREATE INDEX validated the table
+	vector, in, err := b.t.StoredVector(b.x, nil, v.Value)
+	if errors.Is(err, tablecodec.ErrExpression) { // the row was committed after CREATE INDEX validated the table
 		b.v.logger.Warn("vector index expression failed for a row, which is indexed as NULL", "index", b.x.Name, "key", v.Key, "err", err)
-		vector, in = nil, true
+		vector, in, err = nil, true, nil
 	}
-	if !in {
-		return nil
+	if !in || err != nil {
+		b.excluded++
+		return err
 	}
 	key := slices.Clone(v.Key[tablecodec.IndexPrefixBytes:])
 	b.ops = append(b.ops, vecindex.Op{Key: key, Time: uint64(v.Time)})
@@ -226,15 +225,16 @@ func (b *backfill) flush(ctx context.Context) error {
 	if err := b.log(ctx, b.ops); err != nil {
 		return err
 	}
-	b.cache()
 	b.Done.Add(int64(len(b.ops)))
+	b.cache()
 	b.ops, b.vectors, b.payloads = nil, nil, nil
 	return nil
 }
 
-// cache keeps the buffered rows in memory, or only their fine codes if the table exceeds the cache.
+// cache keeps the buffered rows in memory, or only their fine codes if the index will exceed the cache.
 func (b *backfill) cache() {
-	if b.Total.Load()*4*int64(b.x.Shape.Dims) > b.v.Cache.Limit() {
+	included := float64(b.Done.Load()) / float64(max(1, b.Done.Load()+b.excluded))
+	if int64(included*float64(b.Total.Load()))*4*int64(b.x.Shape.Dims) > b.v.Cache.Limit() {
 		b.ix.KeepFineCodes(b.ops, b.vectors)
 		return
 	}

@@ -155,10 +155,6 @@ func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Inde
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	row, err := t.Decode(v.Value, x.Reads)
-	if err != nil {
-		return nil, false, err
-	}
-	vector, _, err := x.VectorOf(row)
+	vector, _, err := t.StoredVector(x, nil, v.Value)
 	return vector, vector != nil, err
 }
