@@ -37,8 +37,8 @@ func TestNearestUnlisted(t *testing.T) {
 	}
 }
 
-// TestNearestUndecided holds that a search reads the table when a prepared transaction, or its own, has
-// written many rows, and goes by the index beside a few.
+// TestNearestUndecided holds that a search reads the table when its transaction has written many rows,
+// and uses the index beside a few, or beside prepared rows that it does not see.
 func TestNearestUndecided(t *testing.T) {
 	db := openSQL(t, vfs.NewMem())
 	defer closeShard(t, db.Shard)
@@ -58,7 +58,7 @@ func TestNearestUndecided(t *testing.T) {
 		other.run(fmt.Sprintf("BEGIN; INSERT INTO v SELECT g, ARRAY[g, 1]::vector FROM generate_series(3001, 3000 + %d) g", rows))
 		by(other, few, fmt.Sprintf("%d rows of its own", rows))
 		other.run("PREPARE TRANSACTION 'many'")
-		by(s, few, fmt.Sprintf("%d rows prepared", rows))
+		by(s, true, fmt.Sprintf("%d rows prepared", rows))
 		s.run("ROLLBACK PREPARED 'many'")
 		by(s, true, "none")
 	}

@@ -102,10 +102,13 @@ func (s *source) union(ctx context.Context, env *exec.Env, n *plan.Scan, filter 
 	return exec.Chain(all...), nil
 }
 
-// ScanLeading leaves out columns that only conditions read which an index has answered.
+// ScanLeading leaves out columns that only conditions read which an index or summaries answer.
 func (s *source) ScanLeading(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (exec.Rows, bool, error) {
-	if n.Rel.Virtual || !n.Exact() {
+	if n.Rel.Virtual {
 		return nil, false, nil
+	}
+	if !n.Exact() {
+		return s.scanPrefiltered(ctx, env, n, width)
 	}
 	short := *n
 	short.Attrs, short.Filter = n.Attrs[:width], nil
@@ -122,10 +125,8 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 	if rows, err := sc.nearest(ctx, env); rows != nil || err != nil {
 		return rows, err
 	}
-	if err = sc.open(ctx, env); err == nil {
-		sc.prefilter = sc.newPrefilter()
-	}
-	return sc, err
+	sc.prefilter = newPrefilter(sc.t, n)
+	return sc, sc.open(ctx, env)
 }
 
 // prepare makes a scan of a stored table that has read nothing yet.

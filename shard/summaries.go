@@ -1,7 +1,10 @@
 package shard
 
 import (
+	"context"
+
 	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -22,34 +25,63 @@ func summarized(s *Shard, rec wal.Record, effect storage.Effect) storage.Effect 
 
 // view returns the statement's view, with summaries if they have all columns that the scan decodes first.
 func (c *scan) view() txn.SummaryView {
-	first := c.rows
 	if c.prefilter != nil {
-		first = c.prefilter
+		return c.s.view().Summaries(c.t.SummariesWith(nil))
 	}
-	return c.s.view().Summaries(c.t.SummariesFor(first.need))
+	return c.s.view().Summaries(c.t.SummariesFor(c.rows.need))
 }
 
-// newPrefilter returns a shaper for the columns of the scan's filter, if summaries have those but not
-// all that the scan returns. The scan then reads large vectors only of the rows that pass.
-func (c *scan) newPrefilter() *shaper {
-	if c.n.Filter == nil || c.n.Access != nil || !c.t.HasSummaries() || c.t.SummariesFor(c.rows.need) != 0 {
+// newPrefilter returns a shaper for the columns of a sequential scan's filter, if summaries answer
+// that but lack a column of the scan. The scan then reads large vectors only of the rows that pass.
+func newPrefilter(t *table, n *plan.Scan) *shaper {
+	if n.Filter == nil || n.Access != nil || !t.HasSummaries() || t.SummariesWith(n.Attrs) != 0 {
 		return nil
 	}
-	var attrs []int
-	plan.Walk(c.n.Filter, func(e plan.Expr) bool {
-		if e, ok := e.(*plan.Column); ok {
-			attrs = append(attrs, c.n.Attrs[e.Index])
+	var values, nulls []int // a summary shows whether a vector is NULL
+	plan.Walk(n.Filter, func(e plan.Expr) bool {
+		switch e := e.(type) {
+		case *plan.Column:
+			values = append(values, n.Attrs[e.Index])
+		case *plan.IsNull:
+			if column, ok := e.Arg.(*plan.Column); ok {
+				nulls = append(nulls, n.Attrs[column.Index])
+				return false
+			}
 		}
 		return true
 	})
-	need := c.t.ColumnsOf(nil, attrs)
-	if c.t.SummariesFor(need) == 0 {
+	if t.SummariesWith(values) == 0 {
 		return nil
 	}
-	return newShaper(c.t, c.n.Attrs, need)
+	return newShaper(t, n.Attrs, t.ColumnsOf(nil, append(values, nulls...)))
 }
 
-// prefiltered returns the walk's current row whole, if its summary passes the filter.
+// scanPrefiltered is ScanLeading for a scan with a prefilter; ok is false for any other.
+func (s *source) scanPrefiltered(ctx context.Context, env *exec.Env, n *plan.Scan, width int) (_ exec.Rows, ok bool, err error) {
+	if n.Access != nil || len(n.Union) > 0 || n.Nearest != nil || n.Reach != nil {
+		return nil, false, nil
+	}
+	t, err := s.e.table(ctx, s.t.Catalog(), n.Rel)
+	if err != nil {
+		return nil, false, err
+	}
+	short, prefilter := *n, newPrefilter(t, n)
+	if short.Attrs = n.Attrs[:width]; prefilter == nil {
+		return nil, false, nil
+	}
+	filter, err := exec.CompileFilter(ctx, n.Filter, env)
+	if err != nil {
+		return nil, false, err
+	}
+	c, err := s.prepare(ctx, &short, filter)
+	if err != nil {
+		return nil, false, err
+	}
+	c.prefilter = prefilter
+	return c, true, c.open(ctx, env)
+}
+
+// prefiltered returns the walk's current row with the scan's columns, if its summary passes the filter.
 func (c *scan) prefiltered(summary txn.Row) (row txn.Row, ok bool, err error) {
 	if _, err := c.prefilter.decode(summary); err != nil {
 		return row, false, err
@@ -57,6 +89,9 @@ func (c *scan) prefiltered(summary txn.Row) (row txn.Row, ok bool, err error) {
 	if ok, err = c.filter(c.prefilter.shape(tablecodec.UnitOfRowKey(summary.Key))); !ok || err != nil {
 		c.read++
 		return row, false, err
+	}
+	if c.t.SummariesFor(c.rows.need) != 0 {
+		return summary, true, nil
 	}
 	row, err = c.walk.Whole()
 	return row, err == nil, err

@@ -36,6 +36,8 @@ func TestOutOfLineRowsAnswerAlike(t *testing.T) {
 			"SELECT md5(v::text) FROM v WHERE id % 30 = 3", "SELECT id FROM v WHERE vector_norm(e) < 200",
 			"SELECT vector_norm(e) FROM v WHERE id % 30 = (SELECT 3 WHERE v.e IS NOT NULL)",
 			"SELECT tags FROM v WHERE n = 3", "SELECT md5(v::text) FROM v WHERE n = 3", "SELECT n FROM v WHERE tags @> '{3}'",
+			"SELECT count(*) FROM v WHERE e IS NOT NULL", "SELECT id FROM v WHERE e IS NULL OR id % 99 = 0", "SELECT count(*) FROM v WHERE v IS NOT NULL",
+			"SELECT e FROM v WHERE e IS NOT NULL AND id % 100 = 0", "SELECT count(*) FROM v WHERE e IS NOT NULL AND vector_norm(e) > 99",
 			"SELECT tags, body FROM v WHERE id = 123", "SELECT e FROM v WHERE id = 123",
 			"SELECT tags FROM v ORDER BY id DESC LIMIT 5", "SELECT vector_norm(e) FROM v WHERE n <> 3 ORDER BY id DESC LIMIT 5",
 			"SELECT id, tags FROM v WHERE n <> 14 ORDER BY e <-> array_fill(63.2, '{768}')::vector LIMIT 5",

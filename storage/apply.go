@@ -247,7 +247,10 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	return set.Finish()
 }
 
-// writeIntent adds an intent. A bulk record's values go out of line now, so that they are written
+// preparedBytesMin is the size from which a prepare counts as large.
+const preparedBytesMin = 128 << 10
+
+// writeIntent adds an intent. A large record's values go out of line now, so that they are written
 // once. Others do when they commit, so that readers find them by their commit time.
 func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
 	if _, found, err := there.find(op.Key); err != nil {
@@ -256,7 +259,7 @@ func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
 		return fmt.Errorf("%w: key %x", ErrIntent, op.Key)
 	}
 	var s stub
-	if b.bulk {
+	if b.bulk || eff.brings(preparedBytesMin) {
 		if s, op.Value, err = b.separate(heldValue{preparedRef(eff.time), op.WriteTime, op.Key, op.Value}); err != nil {
 			return err
 		}

@@ -137,6 +137,13 @@ func compareAt(rt *rapid.T, s *Store, m *model, ts hlc.Timestamp, commits map[st
 	sn := s.Snapshot(ts, resolve)
 	defer sn.Close()
 	compareSummaries(rt, sn, want)
+	for key, in := range m.intents {
+		for gid, c := range commits {
+			if hidden, err := sn.Hides(gid, []byte(key)); err != nil || hidden != (gid == in.GID && (c == 0 || c > ts)) {
+				rt.Fatalf("at %d, Hides(%s, %x) = %t, %v for an intent of %s", ts, gid, key, hidden, err, in.GID)
+			}
+		}
+	}
 	lo, hi := newHistory().key(rt), newHistory().key(rt)
 	in := slices.DeleteFunc(slices.Clone(want), func(v Version) bool {
 		return bytes.Compare(v.Key, lo) < 0 || (len(hi) > 0 && bytes.Compare(v.Key, hi) >= 0)

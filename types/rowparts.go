@@ -36,7 +36,7 @@ func CopyVector(buf []float32, src []byte, columns []Type) []float32 {
 }
 
 // AppendEmptied appends a copy of a stored row in which the values of some variable-length types are
-// empty. Those can no longer be decoded; all others can. columns may end before the row does.
+// empty. A vector then decodes as one without dimensions. columns may end before the row does.
 func AppendEmptied(dst, src []byte, columns []Type, emptied func(Type) bool) ([]byte, error) {
 	r, count, nulls := openRow(src)
 	for i := 0; i < min(count, len(columns)) && !r.fail; i++ {

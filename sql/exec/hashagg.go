@@ -46,7 +46,7 @@ func (env *Env) openAggregate(n *plan.Aggregate) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := env.open(n.Input)
+	in, err := env.openAggregated(n)
 	if err != nil {
 		return nil, err
 	}
@@ -59,6 +59,16 @@ func (env *Env) openAggregate(n *plan.Aggregate) (Rows, error) {
 		}
 		return h.rows(), nil
 	}}, nil
+}
+
+// openAggregated opens the input of an aggregate. A scan need not return any column to count(*).
+func (env *Env) openAggregated(n *plan.Aggregate) (Rows, error) {
+	if _, scan := n.Input.(*plan.Scan); scan && len(n.Group) == 0 && len(n.Aggs) == 1 {
+		if a := n.Aggs[0]; len(a.Args) == 0 && len(a.OrderBy) == 0 && a.Filter == nil {
+			return env.openLeading(&plan.Project{Input: n.Input})
+		}
+	}
+	return env.open(n.Input)
 }
 
 func (env *Env) hashAggregate(n *plan.Aggregate) (*hashAggregate, error) {
