@@ -85,7 +85,7 @@ func (g *versionGate) announce(ctx context.Context, store consensus.Store, kind 
 // process, which happens to a router that was cut off until its announcement expired.
 func (g *versionGate) renew(ctx context.Context, store consensus.Store, kind protocol.Kind, name string, fail func(error)) {
 	for wait := announceEvery / 32; ; wait = min(2*wait, announceEvery) { // a new cluster's version rises soon
-		if protocol.Version(g.cluster.Load()) >= g.supported {
+		if g.inForce() >= g.supported {
 			wait = announceEvery
 		}
 		if sleep(ctx, wait) != nil {
@@ -137,7 +137,7 @@ func (g *versionGate) admitCaller(ctx context.Context) error {
 		}
 		return protocol.Unannounced
 	}
-	needed, caller := max(protocol.Version(g.cluster.Load()), header(clusterHeader)), header(supportedHeader)
+	needed, caller := max(g.inForce(), header(clusterHeader)), header(supportedHeader)
 	if min(caller, g.supported) >= needed {
 		return nil
 	}
@@ -164,12 +164,14 @@ func (g *versionGate) serverOptions() []grpc.ServerOption {
 	}
 }
 
+func (g *versionGate) inForce() protocol.Version { return protocol.Version(g.cluster.Load()) }
+
 func (g *versionGate) bulkIndexes() bool {
-	return protocol.Version(g.cluster.Load()) >= protocol.BulkIndex
+	return g.inForce() >= protocol.BulkIndex
 }
 
 func (g *versionGate) outOfLine() bool {
-	return protocol.Version(g.cluster.Load()) >= protocol.OutOfLine
+	return g.inForce() >= protocol.OutOfLine
 }
 
 // outOfLineAlone is outOfLine for a standalone server, which only its own --max-protocol holds back.

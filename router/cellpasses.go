@@ -65,6 +65,16 @@ func (p cellPasses) widenToShards() {
 	}
 }
 
+// onShard returns a shard's cells of a pass.
+func (p cellPasses) onShard(id cluster.ShardID, pass cellPass) (cells []uint32) {
+	for i, o := range p.cells {
+		if p.passes[i] == pass && o.Shard == id {
+			cells = append(cells, o.Cell)
+		}
+	}
+	return cells
+}
+
 // routed counts the cells of both passes.
 func (p cellPasses) routed() (n int) {
 	for _, pass := range p.passes {

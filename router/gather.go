@@ -175,7 +175,8 @@ func (gr *gatherRows) send(ctx context.Context) error {
 	if err := gr.prepare(ctx); err != nil {
 		return err
 	}
-	return gr.ask(ctx, gr.near)
+	lead, _ := gr.stages()
+	return gr.ask(ctx, lead)
 }
 
 // start begins to read what send has asked for.
@@ -281,7 +282,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	orders := []order{{message: s.message(l, t.cells), Statement: gr.order}}
-	orders[0].part, orders[0].recall = s.partOn(l), gr.recall
+	orders[0].part, orders[0].recall, orders[0].bound = s.partOn(l), gr.recall, gr.bound
 	if s.together && t.shard != s.t.order[0] {
 		orders = append(orders, order{message: message{ownership: s.m.Ownership}, Statement: s.t.prepareOrder(), bare: true})
 	}
@@ -350,69 +351,6 @@ func (gr *gatherRows) others(found []types.Row) ([]target, error) {
 	gr.s.r.asked.note(gr.s.m, gr.table, targets)
 	gr.s.r.o.Metrics.Search(distinctShards(gr.near, targets))
 	return targets, err
-}
-
-// startNearest reads the nearest rows of the cells that were asked, and goes on with others where
-// these may have nearer ones.
-func (gr *gatherRows) startNearest(ctx context.Context) error {
-	rows, err := gr.readNearest(ctx)
-	if err != nil {
-		return err
-	}
-	others, err := gr.others(rows)
-	if err != nil {
-		return err
-	}
-	if len(others) > 0 {
-		gr.closeStreams()
-		if err := gr.ask(ctx, others); err != nil {
-			return err
-		}
-		gr.s.noteMore(gr.g, gr.near, others, int64(len(rows)) < gr.k, gr.why)
-		more, err := gr.readNearest(ctx)
-		if err != nil {
-			return err
-		}
-		if gr.copies {
-			rows = nil
-		}
-		rows = mergeSorted(gr.g.MergeKeys, rows, more)
-	}
-	gr.source = &sliceSource{rows: rows}
-	return nil
-}
-
-func (gr *gatherRows) readNearest(ctx context.Context) ([]types.Row, error) {
-	m := newMerge(gr.g.MergeKeys, gr.streams)
-	var rows []types.Row
-	for int64(len(rows)) < gr.k {
-		batch, err := m.next(ctx)
-		if err == io.EOF {
-			break
-		}
-		if err != nil {
-			return nil, err
-		}
-		if len(rows) > 0 { // a search for few rows gets them in one batch
-			size := rowsBytes(batch)
-			gr.held += size
-			if err := gr.env.Grow(size); err != nil {
-				return nil, err
-			}
-		}
-		rows = append(rows, batch...)
-	}
-	gr.meet(rows)
-	for _, h := range m.heads {
-		gr.meet(h.batch)
-	}
-	// All shards must have answered: one may yet ask for a restart.
-	for _, x := range gr.streams {
-		if err := x.each(ctx, func(rest ...types.Row) error { gr.meet(rest); return nil }); err != nil {
-			return nil, err
-		}
-	}
-	return rows, nil
 }
 
 // each reads to the end; keep gets the rows, nil for nobody.

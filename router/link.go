@@ -119,6 +119,7 @@ type message struct {
 	floor     hlc.Timestamp
 	explain   string  // options of EXPLAIN ANALYZE: the shard tells how it ran
 	recall    float64 // what it aims at in its vector indexes; 0: helios.recall_target
+	bound     float64 // see search.bound
 }
 
 // cellChoice restricts reads of vector-placed tables to cells, by table.
@@ -184,6 +185,9 @@ func (m message) text(known *told) string {
 	}
 	if m.recall != 0 {
 		field("r", strconv.FormatFloat(m.recall, 'g', 6, 64))
+	}
+	if m.bound != 0 {
+		field("d", strconv.FormatFloat(m.bound, 'g', -1, 64))
 	}
 	if m.schema != known.schema {
 		field("s", strconv.FormatUint(m.schema, 10))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/protocol"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -24,7 +25,13 @@ type search struct {
 	recall float64 // that shards aim at in these cells; 0: helios.recall_target
 
 	// whole says that a shard which is asked searches all its cells, so that none is asked twice.
-	whole bool
+	whole  bool
+	passes cellPasses
+
+	// bounded says that shards which are asked later get a bound: the distance of the k-th row found
+	// so far, or 0 for none. They may omit rows beyond it.
+	bounded bool
+	bound   float64
 
 	// Calibration does not say where newer rows are. beyond is what to ask besides if those found are
 	// young, or nearer or farther than predicted, and why; after copies it replaces the first pass.
@@ -52,6 +59,9 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 		out = slices.DeleteFunc(out, func(t target) bool {
 			return slices.ContainsFunc(x.near, func(asked target) bool { return asked.shard == t.shard })
 		})
+		for i, t := range out {
+			out[i].cells = cellChoice{x.table: x.passes.onShard(t.shard, secondPass)}
+		}
 	}
 	return out, err
 }
@@ -95,12 +105,20 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	if err := s.addCells(rel, route.Copies, chosen); err != nil {
 		return search{}, err
 	}
-	s.note(g, len(chosen.shards), asked, passes.routed(), route.Reason)
+	if asked == passes.routed() && !x.copies && x.beyond != nil { // no cell is left to choose
+		x.beyond = func(vectorpart.Found) ([]target, string, error) { return nil, "", nil }
+	}
 	rest := secondPass | withoutVectors
 	if x.copies {
 		rest |= firstPass
 	}
-	x.near, x.table = chosen.list(), rel.OID
+	x.near, x.table, x.passes = chosen.list(), rel.OID, passes
+	if x.bounded && len(x.near) > 1 && len(route.Cells) > 0 {
+		best, _ := s.m.Cell(uint32(rel.OID), route.Cells[0])
+		x.leadWith(best.Shard)
+		route.Reason += "; nearest shard first"
+	}
+	s.note(g, len(chosen.shards), asked, passes.routed(), route.Reason)
 	x.rest = func() []target { return passes.targets(rel.OID, rest).list() }
 	return x, nil
 }
@@ -159,11 +177,16 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		all.Reason = "all cells: the query has no LIMIT"
 		return all, x, nil
 	}
+	if rel.Placement.State != catalog.Trained && !part.HasFormer() { // unmoved rows may be on any shard
+		all.Reason = "all cells: rows are being moved to new cells"
+		return all, x, nil
+	}
 	if g.KNN.Index != nil {
 		recall, x.recall = shareMisses(recall)
 	}
 	// An index spans the cells of its shard, so more of them cost little, and a second search much.
 	x.whole = g.KNN.Filtered && g.KNN.Index != nil && rel.Placement.State == catalog.Trained
+	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1 && (s.r.o.Protocol == nil || s.r.o.Protocol() >= protocol.OutOfLine)
 	part = part.Holding(s.vectorsOf(rel))
 	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.countsOnCopies(g, p))
 	if err != nil {

@@ -93,6 +93,8 @@ type Options struct {
 	// when that can no longer be held, and it fails with 40001 then. nil: there is no other router.
 	Exclusive func(ctx context.Context, name string, work func(context.Context) error) error
 
+	// Protocol returns the cluster's protocol version as last read, without waiting; nil: the newest.
+	Protocol func() protocol.Version
 	// RequireProtocol returns an error while the cluster's protocol version is below the needed one,
 	// so that no process receives a format that it cannot read. nil permits everything.
 	RequireProtocol func(ctx context.Context, needed protocol.Version) error

@@ -115,6 +115,7 @@ type message struct {
 	floor   hlc.Timestamp          // the snapshot that the node chooses is not below it
 	explain string                 // the router wants to see how it ran: options of EXPLAIN ANALYZE
 	recall  float64                // what a search by a vector index aims at; 0: helios.recall_target
+	bound   float64                // distance within which the router has enough rows of the table in cells; 0: none
 
 	replanned bool // DDL after schema is concurrent with the statement: see Tx.routerSchema
 }
@@ -252,6 +253,8 @@ func (c *conn) tell(text string, clock *hlc.Clock) error {
 			m.explain, err = value, nil
 		case "r":
 			m.recall, err = strconv.ParseFloat(value, 64)
+		case "d":
+			m.bound, err = strconv.ParseFloat(value, 64)
 		case "c":
 			m.cells, err = parseCells(value)
 		default:

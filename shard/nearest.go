@@ -234,6 +234,9 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	} else if name, ok := condition(n.n, n.env.Params); ok {
 		q.Memo = n.view.Memo(name)
 	}
+	if bound := n.s.m.bound; bound > 0 && n.k != all && n.s.m.cells[n.t.Rel.OID] != nil {
+		q.Bound = bound * (1 + 1e-6) // rows at the same distance may win by their keys
+	}
 	if n.x.Shape.Order == vecindex.Taxicab { // it wants most rows of its lists
 		q.Loads = q.Most
 	}

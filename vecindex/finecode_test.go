@@ -16,9 +16,17 @@ func TestFineCodes(t *testing.T) {
 		rows[i], _ = e.At(i)
 	}
 	for _, m := range []distance.Metric{distance.L2, distance.Cosine, distance.InnerProduct} {
-		room := NewRoom(n * dims)
+		room, backfilled := NewRoom(n*dims), m == distance.Cosine
 		coarse, fine := New(Shape{Metric: m, Dims: dims}, NewRoom(0), nil), New(Shape{Metric: m, Dims: dims}, room, nil)
-		built(t, m, rows[:n], func(ops []Op) { write(t, coarse, ops, nil); write(t, fine, ops, nil) })
+		built(t, m, rows[:n], func(ops []Op) {
+			write(t, coarse, ops, nil)
+			write(t, fine, ops, nil)
+			for _, op := range ops {
+				if backfilled && !IsMeta(op.Key) {
+					fine.KeepFineCodes([]Op{op}, rows[rowOf(string(op.Key)):])
+				}
+			}
+		})
 		searchAll := func(x *Index) (spare int, hits map[[2]int]bool) {
 			hits = map[[2]int]bool{}
 			for i, vector := range rows[n:] {
@@ -33,7 +41,9 @@ func TestFineCodes(t *testing.T) {
 			}
 			return spare, hits
 		}
-		searchAll(fine) // fills the cache
+		if !backfilled {
+			searchAll(fine) // fills the cache
+		}
 		without, lost := searchAll(coarse)
 		with, hits := searchAll(fine)
 		for hit := range hits {

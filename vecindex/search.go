@@ -15,6 +15,9 @@ type Query struct {
 	K      int
 	Within float64 // rows that are farther do not count; 0 or infinite: all do
 	At     uint64  // the snapshot's timestamp
+	// Bound, when positive, is a distance within which the caller has K rows from elsewhere. The search
+	// proceeds as if it had found those itself, and returns only rows that are no farther.
+	Bound float64
 	// VoidAlways asks for the rows without a distance however many others there are; VoidWithin says
 	// that they count whatever Within is.
 	VoidAlways, VoidWithin bool
@@ -178,6 +181,9 @@ func (v *View) begin(q Query, memory *scratch) *search {
 	default:
 		s.sigmas = trust(q.Recall)
 	}
+	if q.Bound > 0 {
+		s.assumeHits(v.c.measured(q.Bound))
+	}
 	if s.codes = v.c.rotate(s.rotated, q.Vector); !s.codes {
 		s.Effort = Exact
 	}
@@ -238,7 +244,7 @@ func (s *search) lists() error {
 
 // account records what a list has yielded.
 func (s *search) account(l *list, at ranked, t tally) {
-	if t.hits > 0 {
+	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
 		s.noteHits(l, at, t.hits)
 	}
 	if t.passed == 0 && t.refused > len(l.rows)/4 {

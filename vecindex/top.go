@@ -65,6 +65,15 @@ func (s *search) hit(h Hit) {
 	}
 }
 
+// assumeHits fills the heap with K distances that have no hit. They count as written since calibration
+// if many rows are, because the rows that they displace would have told so.
+func (s *search) assumeHits(distance float64) {
+	s.worst = min(s.worst, distance)
+	for range s.K {
+		s.nearest.add(placed{s.worst, s.v.changed > s.v.rows/16}, s.K)
+	}
+}
+
 // cut drops the hits that are beyond the K-th.
 func (s *search) cut() {
 	s.Hits = slices.DeleteFunc(s.Hits, func(h Hit) bool { return h.Distance > s.worst })

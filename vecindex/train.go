@@ -40,7 +40,7 @@ func (c *coder) train(sample [][]float32, lists int) ([][]float32, error) {
 
 // sampleRows is how many of n rows training for them looks at.
 func sampleRows(n int) int {
-	return max(TrainRows, min(n/listRows, trainLists)*sampled, n/listRows*sampledMin)
+	return max(TrainRows, min(n/listRows, trainLists)*sampled)
 }
 
 // SampleSize returns about how many of n rows Sample chooses.

@@ -11,6 +11,9 @@ func (p *Partitioner) After(former *Partitioner) *Partitioner {
 	return &next
 }
 
+// HasFormer reports whether the placement comes from After.
+func (p *Partitioner) HasFormer() bool { return p.former != nil }
+
 // and asks what either route asks.
 func (r Route) and(was Route) Route {
 	r.Cells = slices.Concat(r.Cells, without(was.Cells, r.Cells))

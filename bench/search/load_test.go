@@ -89,11 +89,13 @@ func (t *table) create(b *testing.B, conn *pgx.Conn) {
 	}
 }
 
-func (t *table) copy(b *testing.B, conn *pgx.Conn) {
+func (t *table) copy(b *testing.B, conn *pgx.Conn) { t.copyWhere(b, conn, "") }
+
+func (t *table) copyWhere(b *testing.B, conn *pgx.Conn, where string) {
 	r, w := io.Pipe()
 	defer r.Close()
 	go func() { w.CloseWithError(t.data.writeCopy(w)) }()
-	_, err := conn.PgConn().CopyFrom(b.Context(), r, "COPY "+t.name()+" FROM STDIN (FORMAT binary)")
+	_, err := conn.PgConn().CopyFrom(b.Context(), r, "COPY "+t.name()+" FROM STDIN (FORMAT binary)"+where)
 	check(b, err)
 }
 

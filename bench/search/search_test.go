@@ -64,37 +64,6 @@ func compare(b *testing.B, f filter, wanted float64) (points []point) {
 	return points
 }
 
-// BenchmarkRetrain searches while helios.train moves every row to a new cell.
-func BenchmarkRetrain(b *testing.B) {
-	for _, t := range tables(b) {
-		if t.side != "vector" {
-			continue
-		}
-		idle, busy, conn := t.searches(b, filters[0]), t.searches(b, filters[0]), t.server.connect(b)
-		idle.warm(b)
-		idle.round(b, 5*roundSize)
-		for b.Loop() {
-			done := make(chan error, 1)
-			go func() {
-				_, err := conn.Exec(b.Context(), "CALL helios.train('bench_vector')")
-				done <- err
-			}()
-			for training := true; training; training = len(done) == 0 {
-				busy.round(b, roundSize/10)
-			}
-			check(b, <-done)
-		}
-		_, peak := t.server.memoryMB()
-		b.ReportMetric(peak, "process-peak-MB")
-		b.ReportMetric(busy.used.total().Seconds()/float64(b.N), "cpu-s")
-		b.ReportMetric(busy.latencyMillis(99), "busy-p99-ms")
-		b.ReportMetric(idle.perSecond(), "idle-searches/s")
-		b.ReportMetric(busy.perSecond(), "busy-searches/s")
-		return
-	}
-	b.Skip("-placements does not include vector")
-}
-
 // BenchmarkScaleOut measures the processor time per statement of the router and of the busiest
 // shard node, with the same rows on more and more shards. The derived rate is what that node would
 // permit with one core to itself and enough routers.

@@ -40,7 +40,8 @@ const (
 	// Rehash adds tables that stay in one slot when a standalone server is converted, and the
 	// placement step that spreads them.
 	Rehash Version = 9
-	// OutOfLine adds store format 3, which a base backup passes from node to node.
+	// OutOfLine adds store format 3, which a base backup passes from node to node, and the distance
+	// bound of a vector search.
 	OutOfLine Version = 10
 
 	// Newest is the highest version that this build supports.

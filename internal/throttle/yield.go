@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Yielder makes concurrent background workers pause together, for longer than they have worked,
+// Yielder makes concurrent background workers pause together, for three times as long as they have worked,
 // while there is foreground work. Without any they run at full speed.
 type Yielder struct {
 	foreground func() int64
@@ -19,8 +19,8 @@ type Yielder struct {
 }
 
 const (
-	yieldAfter = time.Second
-	pauseMax   = 5 * time.Second // a step may have taken long only because it waited for a lock
+	yieldAfter = 300 * time.Millisecond // after a long pause, a vector index would take the writes for finished
+	pauseMax   = 5 * time.Second        // a step may have taken long only because it waited for a lock
 )
 
 // NewYielder returns a Yielder. foreground returns a counter of the work that has precedence.
@@ -52,7 +52,7 @@ func (y *Yielder) pause(ctx context.Context) {
 	if count := y.foreground(); count != y.mu.seen {
 		y.mu.seen = count
 		select {
-		case <-time.After(min(worked*3/2, pauseMax)):
+		case <-time.After(min(3*worked, pauseMax)):
 		case <-ctx.Done():
 		}
 	}

@@ -7,7 +7,7 @@ import (
 )
 
 func TestYielder(t *testing.T) {
-	for perStep, want := range []time.Duration{3 * time.Second, 6 * time.Second} {
+	for perStep, want := range []time.Duration{3 * time.Second, 11100 * time.Millisecond} {
 		synctest.Test(t, func(t *testing.T) {
 			var foreground int64
 			y, began := NewYielder(func() int64 { return foreground }), time.Now()

@@ -1,0 +1,104 @@
+package router
+
+import (
+	"context"
+	"io"
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// stages divides the first pass. A bounded search asks the most promising shard ahead of the others:
+// their rows are mostly far away, and the nearest of those would be the most expensive to find.
+func (x *search) stages() (lead, later []target) {
+	if !x.bounded || len(x.near) < 2 {
+		return x.near, nil
+	}
+	return x.near[:1], x.near[1:]
+}
+
+// leadWith makes a shard the first of those asked.
+func (x *search) leadWith(id cluster.ShardID) {
+	if i := slices.IndexFunc(x.near, func(t target) bool { return t.shard == id }); i > 0 {
+		x.near[0], x.near[i] = x.near[i], x.near[0]
+	}
+}
+
+// startNearest reads the nearest rows of the cells that were asked, and goes on with others where
+// these may have nearer ones.
+func (gr *gatherRows) startNearest(ctx context.Context) error {
+	rows, err := gr.readNearest(ctx)
+	if _, later := gr.stages(); err == nil && len(later) > 0 {
+		rows, err = gr.improve(ctx, rows, later)
+	}
+	if err != nil {
+		return err
+	}
+	others, err := gr.others(rows)
+	if err != nil {
+		return err
+	}
+	if len(others) > 0 {
+		gr.s.noteMore(gr.g, gr.near, others, int64(len(rows)) < gr.k, gr.why)
+		if gr.copies {
+			rows = nil
+		}
+		if rows, err = gr.improve(ctx, rows, others); err != nil {
+			return err
+		}
+	}
+	gr.source = &sliceSource{rows: rows}
+	return nil
+}
+
+// improve asks more shards, and merges their rows with those found.
+func (gr *gatherRows) improve(ctx context.Context, found []types.Row, targets []target) ([]types.Row, error) {
+	gr.closeStreams()
+	if gr.bound = 0; gr.bounded && gr.k > 0 && int64(len(found)) >= gr.k {
+		last := found[gr.k-1][gr.g.MergeKeys[0].Expr.(*plan.Column).Index]
+		if last.Kind() == types.KindFloat && last.AsFloat() < math.MaxFloat32 {
+			gr.bound = last.AsFloat()
+		}
+	}
+	if err := gr.ask(ctx, targets); err != nil {
+		return nil, err
+	}
+	more, err := gr.readNearest(ctx)
+	return mergeSorted(gr.g.MergeKeys, found, more), err
+}
+
+func (gr *gatherRows) readNearest(ctx context.Context) ([]types.Row, error) {
+	m := newMerge(gr.g.MergeKeys, gr.streams)
+	var rows []types.Row
+	for int64(len(rows)) < gr.k {
+		batch, err := m.next(ctx)
+		if err == io.EOF {
+			break
+		}
+		if err != nil {
+			return nil, err
+		}
+		if len(rows) > 0 { // a search for few rows gets them in one batch
+			size := rowsBytes(batch)
+			gr.held += size
+			if err := gr.env.Grow(size); err != nil {
+				return nil, err
+			}
+		}
+		rows = append(rows, batch...)
+	}
+	gr.meet(rows)
+	for _, h := range m.heads {
+		gr.meet(h.batch)
+	}
+	// All shards must have answered: one may yet ask for a restart.
+	for _, x := range gr.streams {
+		if err := x.each(ctx, func(rest ...types.Row) error { gr.meet(rest); return nil }); err != nil {
+			return nil, err
+		}
+	}
+	return rows, nil
+}
