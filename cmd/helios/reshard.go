@@ -59,7 +59,7 @@ func reshardPlan() *cobra.Command {
 			}
 			defer conn.Close(context.WithoutCancel(ctx))
 			var rehashed int // stays 0 for an older server, and for a user who may not ask
-			if conn.QueryRow(ctx, "SELECT count(*) FROM helios.rehash_plan()").Scan(&rehashed) == nil && rehashed > 0 && shards > 1 && !c.json {
+			if conn.QueryRow(ctx, "SELECT count(*) FROM helios.rehash_plan()").Scan(&rehashed) == nil && rehashed > 0 && shards > 1 {
 				fmt.Fprintf(cmd.ErrOrStderr(), "Tables to rehash before these moves: %d. SELECT * FROM helios.rehash_plan() lists them.\n", rehashed)
 			}
 			return c.table(ctx, conn, cmd.OutOrStdout(), fmt.Sprintf("SELECT * FROM helios.reshard_plan(%d)", shards))
