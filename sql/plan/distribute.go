@@ -381,10 +381,18 @@ func (d *distributor) project(n *Project) part {
 // sort lets each shard sort (and cut, when only the first rows are wanted); the router
 // merges.
 func (d *distributor) sort(n *Sort) part {
+	if merged, ok := mergedSearch(n.Input); ok {
+		n = &Sort{merged, n.Keys, n.Bound}
+		if search, above := postponed(n, merged); above != nil {
+			p := d.sort(search)
+			return d.over(p, above, p.takes(above.Exprs...))
+		}
+	}
 	if asksEach(n) {
 		if out := d.nearest(n, n.Input); out != nil {
 			return part{node: out, site: router}
 		}
+		return d.merge(n, n.Input)
 	}
 	p := d.part(n.Input)
 	if !p.remote() || p.single() || !pushableKeys(n.Keys) || !pushable(n.Bound) {
@@ -398,7 +406,12 @@ func (d *distributor) sort(n *Sort) part {
 	if out := d.nearest(n, p.node); out != nil {
 		return part{node: out, site: router}
 	}
-	g := &Gather{Fragment: &Sort{p.node, n.Keys, n.Bound}, MergeKeys: n.Keys, Bound: n.Bound}
+	return d.merge(n, p.node)
+}
+
+// merge runs a sort of input on the shards, and merges their rows.
+func (d *distributor) merge(n *Sort, input Node) part {
+	g := &Gather{Fragment: &Sort{input, n.Keys, n.Bound}, MergeKeys: n.Keys, Bound: n.Bound}
 	if n.Bound != nil {
 		g.Fragment = &Limit{Input: g.Fragment, Count: n.Bound}
 	}
