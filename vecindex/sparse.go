@@ -37,7 +37,23 @@ func (s *search) noteHits(l *list, at ranked, n int) {
 // inEmptyRegion reports whether the hits are too far for the effort to hold. A condition thins out
 // the rows everywhere, which farther allows for.
 func (s *search) inEmptyRegion() bool {
-	return s.Effort > 0 && s.codes && s.euclidean() > s.dense*s.farther()
+	return s.Effort > 0 && s.codes && (s.euclidean() > s.dense*s.farther() || s.lacksContrast())
+}
+
+// flat bounds the product of two ratios of the last hit's squared distance: to the mean within its
+// list, and to the mean of all centres. Ordinary queries of embeddings mostly stay below 1.5.
+const flat = 1.65
+
+// lacksContrast covers lists that mix several small topics. They are so wide that a hit of the wrong
+// topic stays below the ratio sparse, but it is hardly nearer than an average centre.
+func (s *search) lacksContrast() bool {
+	sum, count := 0.0, 0.0
+	for _, square := range s.squares {
+		if square >= 0 { // NaN for a list without a centre
+			sum, count = sum+float64(square), count+1
+		}
+	}
+	return s.euclidean()*s.euclidean() > flat*(s.dense/sparse)*(sum/count)
 }
 
 // euclidean estimates the squared Euclidean distance of the last hit, as lists measure it.

@@ -1,6 +1,7 @@
 package vecindex
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 
@@ -48,6 +49,61 @@ func TestRecallAfterDeletes(t *testing.T) {
 		hole, other := search(holes), search(others[:80])
 		if t.Log(c, hole, other); hole.recall < UsualTarget || other.codes > n/10 {
 			t.Errorf("%v: around deleted topics %v, around others %v", c, hole, other)
+		}
+	}
+}
+
+// smallTopics returns rows of well-separated topics that are smaller than a list, so that lists mix
+// them. Each row also has two of some traits that all topics share.
+func smallTopics(n, dims, topics int) [][]float32 {
+	random := rand.New(rand.NewPCG(1, 2))
+	normal := func(count int, sigma float64) (out [][]float32) {
+		for range count {
+			v := make([]float32, dims)
+			for i := range v {
+				v[i] = float32(sigma * random.NormFloat64())
+			}
+			out = append(out, v)
+		}
+		return out
+	}
+	centres, traits, rows := normal(topics, 1), normal(60, 0.5), normal(n, 0.3)
+	for i, row := range rows {
+		a, b := traits[random.IntN(len(traits))], traits[random.IntN(len(traits))]
+		for d := range row {
+			row[d] += centres[i%topics][d] + a[d] + b[d]
+		}
+	}
+	return rows
+}
+
+// TestRecallWithoutOwnTopic searches for rows whose whole topic a filter rejects, or that is gone.
+func TestRecallWithoutOwnTopic(t *testing.T) {
+	const n, queries, k = 4800, 60, 10
+	for _, topics := range []int{15, 30, 40, 60, 80, 120} {
+		all := smallTopics(n+queries, 256, topics)
+		x := built(t, distance.Cosine, all[:n])
+		for _, how := range []string{"filtered", "gone"} {
+			found := 0
+			for i, vector := range all[n:] {
+				q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Load: loader(all)}
+				own := func(key string) bool { return rowOf(key)%topics == i%topics }
+				if how == "gone" {
+					q.Skip = own
+				} else {
+					q.Accept = func(key string, _ []float32) (bool, error) { return !own(key), nil }
+				}
+				exact, exactErr := x.View().Search(q)
+				q.Effort = x.View().Effort(UsualTarget, k)
+				got, err := x.View().Search(q)
+				if err != nil || exactErr != nil {
+					t.Fatal(err, exactErr)
+				}
+				found += len(slices.DeleteFunc(got.Hits, func(h Hit) bool { return h.Distance > exact.Hits[k-1].Distance }))
+			}
+			if recall := float64(found) / (queries * k); recall < UsualTarget {
+				t.Errorf("%d topics, %s: recall %.3f", topics, how, recall)
+			}
 		}
 	}
 }
