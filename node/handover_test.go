@@ -101,7 +101,15 @@ func TestFailoverFromFrozenPrimary(t *testing.T) {
 	p.published("s1a", "s1b")
 	p.store.Cut("s1a", consensus.CutOff)
 	frozen.Store(true)
-	mustExec(t, standby, "CALL helios.failover()")
+	for refusals := 0; ; refusals++ { // messages from before the freeze may still be queued
+		_, err := standby.Exec(t.Context(), "CALL helios.failover()")
+		if err == nil {
+			break
+		}
+		if refusals == 5 || !strings.Contains(err.Error(), "has a working primary") {
+			t.Fatal(err)
+		}
+	}
 	if _, leading := b.shard.Leading(); !leading {
 		t.Error("the order is answered before the node serves")
 	}

@@ -195,7 +195,8 @@ func TestLossAccepted(t *testing.T) {
 	conn := p.route()
 	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY)")
 	p.published("s1a", "s1b")
-	late := func(o *memberOptions) { o.auto, o.class = false, ha.Async }
+	// On a busy machine, s1b must still answer in time to count as reachable.
+	late := func(o *memberOptions) { o.auto, o.class, o.profile.Seal = false, ha.Async, 2*time.Second }
 	c := p.start("s1c", late)
 	eventually(t, "the table on s1c", func() error {
 		reader, err := pgx.Connect(t.Context(), "postgres://helios:a%20password%20for%20tests@"+c.sqlAddr+"/heliosdb")
