@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -68,12 +69,19 @@ func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
 		s.leave()
 		return nil, err
 	}
-	return &cursor{Iterator: it}, nil
+	c := cursors.Get().(*cursor)
+	c.Iterator = it
+	return c, nil
 }
+
+var cursors = sync.Pool{New: func() any { return new(cursor) }}
 
 func (s *Store) closeIter(it *cursor) error {
 	defer s.leave()
-	return it.Close()
+	err := it.Close()
+	*it = cursor{}
+	cursors.Put(it)
+	return err
 }
 
 // Close flushes nothing: what is not on disk is replayed from the log. Whoever still uses
