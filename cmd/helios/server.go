@@ -161,7 +161,7 @@ a difference.`,
 // on it.
 func refuseUnused(cmd *cobra.Command, mode string) error {
 	unused := map[string][]string{
-		"standalone": {"convert-standalone", "ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
+		"standalone": {"convert-standalone", "ha-bind", "advertise", "ha-primary", "observers", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "cluster-secret-file", "max-slot-wal-keep-size", "ha-upstream"},
 		"observer":   {"features", "convert-standalone", "listen", "max-connections", "http-allow", "free-space-min", "cache-size", "transaction-memory", "ha-primary", "ha-sync-mode", "ha-sync-count", "ha-quorum-size", "failover", "drain-timeout", "ha-profile", "reconnect-backoff", "shard", "zone", "weight", "database", "password-file", "tls-cert", "tls-key", "tls-ca", "hba-file", "max-slot-wal-keep-size", "ha-upstream", "max-protocol"},
 		"primary":    {"ha-primary", "ha-upstream"},
 		"standby":    {"convert-standalone", "ha-sync-count", "ha-quorum-size"}, // its primary's go on when it takes over
