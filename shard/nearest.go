@@ -30,6 +30,7 @@ type near struct {
 	k      int     // all is for those within a distance
 	within float64 // rows that are farther do not count
 	recall float64
+	among  []string // if not nil, the only keys that can match the filter
 	reader *txn.Reader
 	need   []bool               // columns of the table that the scan gives
 	shown  map[string]types.Row // rows that passed the filter, by what follows the index's prefix
@@ -105,10 +106,11 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 func (n *near) useless(ctx context.Context, env *exec.Env, at uint64) (why string, err error) {
 	few, err := n.few(ctx, env)
 	switch {
-	case few:
+	case few && n.among == nil:
 		why = "the filter matches few rows"
 	case !n.view.Serves(at):
 		why = "the index does not cover the snapshot"
+	case few:
 	case n.k != all && n.k > n.view.Rows()/4:
 		why = "the query asks for more than a quarter of the rows"
 	case n.view.Unlisted() > max(mostUnlisted, n.view.Rows()/8):
@@ -172,46 +174,6 @@ func finite(ctx context.Context, e plan.Expr, env *exec.Env) (x float64, ok bool
 	return x, !math.IsInf(x, 0) && !math.IsNaN(x)
 }
 
-// few tells whether the scan's condition leaves so few rows, found by other indexes, that
-// comparing them all is quicker than going through lists for some of them.
-func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
-	paths := n.n.Union
-	if n.n.Access != nil {
-		paths = []*plan.Access{n.n.Access}
-	}
-	if len(paths) == 0 {
-		return false, nil
-	}
-	var ranges []keyRange
-	left := int(2 * math.Sqrt(float64(n.k)*float64(n.view.Rows())))
-	for _, a := range paths {
-		if a.Inverted() {
-			found, err := countCandidates(ctx, env, n.scan, a, left)
-			if left -= found; err != nil || left == 0 {
-				return false, err
-			}
-			continue
-		}
-		r, _, err := n.t.accessRanges(ctx, env, a, n.units)
-		if err != nil {
-			return false, err
-		}
-		ranges = append(ranges, r...)
-	}
-	for _, r := range ranges {
-		it := n.s.view().Scan(r.lo, r.hi, false)
-		for left > 0 && it.Next() {
-			if left--; left%1024 == 0 && ctx.Err() != nil {
-				return false, cmp.Or(context.Cause(ctx), it.Close())
-			}
-		}
-		if err := it.Close(); err != nil || left == 0 {
-			return false, sqlError(err)
-		}
-	}
-	return true, nil
-}
-
 // search gives the rows found, in the order of their keys as a scan would.
 func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.Rows, error) {
 	own, err := n.uncertain()
@@ -244,7 +206,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
 	}
 	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
-	found, err := n.view.Search(q)
+	found, err := n.find(q, own)
 	if errors.Is(err, errAmiss) {
 		n.amiss("")
 		return nil, nil
@@ -308,6 +270,9 @@ func (n *near) amiss(key string) {
 
 // describe is what EXPLAIN ANALYZE shows of a search.
 func (n *near) describe(st vecindex.Stats) string {
+	if n.among != nil {
+		return fmt.Sprintf("Vector Index %s: the filter matches few rows: rows compared=%d rows read=%d", n.x.Name, st.Compared, n.fetched)
+	}
 	stopped := "the next list is too far away"
 	if st.All {
 		stopped = "no further list can contribute"

@@ -40,6 +40,7 @@ func TestOutOfLineRowsAnswerAlike(t *testing.T) {
 			"SELECT e FROM v WHERE e IS NOT NULL AND id % 100 = 0", "SELECT count(*) FROM v WHERE e IS NOT NULL AND vector_norm(e) > 99",
 			"SELECT tags, body FROM v WHERE id = 123", "SELECT e FROM v WHERE id = 123",
 			"SELECT tags FROM v ORDER BY id DESC LIMIT 5", "SELECT vector_norm(e) FROM v WHERE n <> 3 ORDER BY id DESC LIMIT 5",
+			"SELECT id FROM v WHERE n IN (3, 40) AND id <> 53 ORDER BY e <-> array_fill(63.2, '{768}')::vector, id LIMIT 22",
 			"SELECT id, tags FROM v WHERE n <> 14 ORDER BY e <-> array_fill(63.2, '{768}')::vector LIMIT 5",
 		} {
 			if got, want := sessions[0].run(query), sessions[1].run(query); got != want {

@@ -1,0 +1,101 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// few reports whether the scan's condition leaves so few rows, found by other indexes, that comparing
+// them all is quicker than going through lists. If b-trees find them and they may be out of line, it
+// sets among, because a cached vector costs far less than such a row.
+func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
+	paths := n.n.Union
+	if n.n.Access != nil {
+		paths = []*plan.Access{n.n.Access}
+	}
+	if len(paths) == 0 {
+		return false, nil
+	}
+	m := matches{left: int(2 * math.Sqrt(float64(n.k)*float64(n.view.Rows())))}
+	if n.k != all && n.t.HasSummaries() && !slices.ContainsFunc(paths, (*plan.Access).Inverted) {
+		m.keys = []string{}
+	}
+	for _, a := range paths {
+		if err := m.add(ctx, env, n.scan, a); err != nil || m.left == 0 {
+			return false, sqlError(err)
+		}
+	}
+	slices.Sort(m.keys) // several paths, or a stale entry, may lead to one row
+	n.among = slices.Compact(m.keys)
+	return true, nil
+}
+
+// matches counts the rows that access paths find, up to a limit.
+type matches struct {
+	left int      // until the limit
+	keys []string // of the rows, without the table's prefix; nil if they are not collected
+	key  []byte   // buffer
+}
+
+// matchesMax is the number of keys above which matches only counts.
+const matchesMax = 1 << 16
+
+func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
+	if a.Inverted() {
+		found, err := countCandidates(ctx, env, c, a, m.left)
+		m.left -= found
+		return err
+	}
+	if narrows, err := exec.Narrows(ctx, env, a); err != nil || !narrows {
+		m.left = 0
+		return err
+	}
+	ranges, by, err := c.t.accessRanges(ctx, env, a, c.units)
+	for ; err == nil && len(ranges) > 0 && m.left > 0; ranges = ranges[1:] {
+		it := c.s.view().Summaries(storage.AnyLayout).Scan(ranges[0].lo, ranges[0].hi, false)
+		for err == nil && m.left > 0 && it.Next() {
+			if m.left--; m.left%1024 == 0 {
+				err = context.Cause(ctx)
+			}
+			err = cmp.Or(err, m.collect(c.t, by, it.Row().Key))
+		}
+		err = cmp.Or(err, it.Close())
+	}
+	return err
+}
+
+// collect adds the row of an entry of an index, or of a row key if that is nil.
+func (m *matches) collect(t *table, by *tablecodec.Index, key []byte) (err error) {
+	if m.keys == nil || len(m.keys) == matchesMax {
+		m.keys = nil
+		return nil
+	}
+	if by != nil {
+		if m.key, _, err = by.AppendRowKeyOf(m.key[:0], t.Rel.OID, key); err != nil {
+			return err
+		}
+		key = m.key
+	}
+	m.keys = append(m.keys, string(key[tablecodec.IndexPrefixBytes:]))
+	return nil
+}
+
+// find searches the index, and adds the keys that it cannot answer for to uncertain.
+func (n *near) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found, error) {
+	if n.among == nil {
+		return n.view.Search(q)
+	}
+	found, unknown, err := n.view.SearchAmong(q, n.among)
+	for _, key := range unknown {
+		uncertain[key] = true
+	}
+	return found, err
+}
