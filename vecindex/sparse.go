@@ -53,7 +53,8 @@ func (s *search) lacksContrast() bool {
 			sum, count = sum+float64(square), count+1
 		}
 	}
-	return s.euclidean()*s.euclidean() > flat*(s.dense/sparse)*(sum/count)
+	fewer := math.Pow(min(1, float64(s.K)/neighbours), 0.2) // the last of fewer hits is nearer
+	return s.euclidean()*s.euclidean() > fewer*flat*(s.dense/sparse)*(sum/count)
 }
 
 // euclidean estimates the squared Euclidean distance of the last hit, as lists measure it.

@@ -79,11 +79,12 @@ func smallTopics(n, dims, topics int) [][]float32 {
 
 // TestRecallWithoutOwnTopic searches for rows whose whole topic a filter rejects, or that is gone.
 func TestRecallWithoutOwnTopic(t *testing.T) {
-	const n, queries, k = 4800, 60, 10
+	const n, queries = 4800, 60
 	for _, topics := range []int{15, 30, 40, 60, 80, 120} {
 		all := smallTopics(n+queries, 256, topics)
 		x := built(t, distance.Cosine, all[:n])
-		for _, how := range []string{"filtered", "gone"} {
+		for c := range 6 {
+			how, k := []string{"filtered", "gone"}[c%2], []int{1, 4, 10}[c/2]
 			found := 0
 			for i, vector := range all[n:] {
 				q := Query{Vector: vector, K: k, At: 5, Effort: Exact, Recall: UsualTarget, Load: loader(all)}
@@ -101,8 +102,8 @@ func TestRecallWithoutOwnTopic(t *testing.T) {
 				}
 				found += len(slices.DeleteFunc(got.Hits, func(h Hit) bool { return h.Distance > exact.Hits[k-1].Distance }))
 			}
-			if recall := float64(found) / (queries * k); recall < UsualTarget {
-				t.Errorf("%d topics, %s: recall %.3f", topics, how, recall)
+			if recall := float64(found) / float64(queries*k); recall < UsualTarget {
+				t.Errorf("%d topics, %s, k = %d: recall %.3f", topics, how, k, recall)
 			}
 		}
 	}
