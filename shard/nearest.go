@@ -294,6 +294,9 @@ const mostUncertain = 4000
 func (n *near) uncertain() (map[string]bool, error) {
 	own := map[string]bool{}
 	for gid, keys := range n.view.Prepared() {
+		if !slices.ContainsFunc(keys, func(key string) bool { return n.units.has(unitOfKey(key)) }) {
+			continue // its coordinator shard need not be available
+		}
 		if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.OID), keys[0]...)); err != nil {
 			return nil, err
 		} else if hidden {
