@@ -13,6 +13,7 @@ type cursor struct {
 	*pebble.Iterator
 	layout Layout     // of the summaries that ValueAndErr may return
 	values *valueIter // nil before the first use
+	last   stub       // of the value that ValueAndErr returned last, which a second read would invalidate
 }
 
 // valueIter reads out-of-line values in the same state of the store as its cursor.
@@ -24,11 +25,11 @@ type valueIter struct {
 // ValueAndErr returns the current value without a stub, valid until the next call or move.
 func (c *cursor) ValueAndErr() ([]byte, error) {
 	stored, err := c.Iterator.ValueAndErr()
-	if !hasStub(stored) || c.Key()[0] != spaceData {
+	if c.last = (stub{}); !hasStub(stored) || c.Key()[0] != spaceData {
 		return stored, err
 	}
 	s, summarized := cutStub(stored)
-	if c.layout == s.layout || c.layout == AnyLayout {
+	if c.last = s; c.layout == s.layout || c.layout == AnyLayout {
 		return summarized, nil
 	}
 	whole, err := c.follow(s)

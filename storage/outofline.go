@@ -99,9 +99,8 @@ func (l *Lookup) Committed(key []byte, ts hlc.Timestamp) (v Version, ok bool, er
 	if v, ok, err = l.At(key, ts); !ok || v.Tombstone || v.Time != ts {
 		return Version{}, false, err
 	}
-	s, _, err := l.near.it.stub()
-	l.store.outOfLine.noteCommit(s, ts)
-	return v, err == nil, err
+	l.store.outOfLine.noteCommit(l.near.it.last, ts)
+	return v, true, nil
 }
 
 // direct looks for a version among the first out-of-line values of its key, without reading a stub.

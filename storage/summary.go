@@ -18,9 +18,9 @@ func (i *Iterator) Summaries(layout Layout) {
 // It is valid until the iterator moves.
 func (i *Iterator) Whole() ([]byte, error) {
 	it := i.current()
-	s, _, err := it.stub()
-	if err != nil || int(s.length) <= len(i.row.Value) {
-		return i.row.Value, err
+	s := it.last
+	if int(s.length) <= len(i.row.Value) {
+		return i.row.Value, nil
 	}
 	whole, err := it.follow(s)
 	if err != nil {
@@ -31,8 +31,7 @@ func (i *Iterator) Whole() ([]byte, error) {
 
 // WholeLen returns the length of what Whole returns, without reading that.
 func (i *Iterator) WholeLen() int {
-	s, _, _ := i.current().stub() // Next has read it
-	return max(int(s.length), len(i.row.Value))
+	return max(int(i.current().last.length), len(i.row.Value))
 }
 
 // current returns the cursor that is positioned at the current row.
