@@ -30,12 +30,17 @@ func (x *Index) View() *View {
 		g.looked.Store(true)
 	}
 	if g.some.Load() {
-		defer x.room.room.fit(0)
-		x.mu.Lock()
-		defer x.mu.Unlock()
-		x.catchUp()
+		x.publishGathered()
 	}
 	return x.published()
+}
+
+// publishGathered publishes the waiting commits, and then evicts what no longer fits in the cache.
+func (x *Index) publishGathered() {
+	defer x.room.room.fit(0)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.catchUp()
 }
 
 // published is the last view that was made: it has all centres, and may lack the newest rows.

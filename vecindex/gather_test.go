@@ -50,3 +50,26 @@ func TestDamagedEntryDoesNotWait(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// When waiting commits overflow the cache, the view that includes them holds no evicted codes.
+func TestViewFollowsEviction(t *testing.T) {
+	room := NewRoom(1 << 10)
+	m := &model{}
+	m.x = New(Shape{Metric: distance.L2, Dims: 2}, room, m.open)
+	apply := func(op Op) {
+		if err := m.x.Apply([]Op{op}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	apply(Op{Key: ListKey(FirstList), Value: appendCentre(nil, make([]float32, m.x.c.size), true), Time: 1})
+	entry := m.x.Entry([]float32{1, 1})
+	for row := range gatherOps {
+		apply(Op{Key: rowKey(row), Value: entry, Time: uint64(row + 2)})
+	}
+	if room.Used() == 0 || !m.x.gathered.some.Load() {
+		t.Fatal("the test needs cached codes and waiting commits")
+	}
+	if codes, _ := m.taken(); codes != 0 || room.Used() != 0 {
+		t.Errorf("the view has %d bytes of codes and the cache counts %d, want none", codes, room.Used())
+	}
+}
