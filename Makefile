@@ -37,6 +37,8 @@ dist: static
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 # Which part of each long matrix runs: see internal/test/sample.
 export HELIOS_SAMPLE ?= $(shell git rev-list --count HEAD 2>/dev/null || echo 0)
+# The sample also seeds the property tests, so that a failure repeats. 0 picks a random seed.
+export RAPID_SEED ?= $(if $(HELIOS_LONG),0,1$(HELIOS_SAMPLE)000000)
 # Debian's psql is a Perl wrapper, whose start costs more than most statements of the tests.
 export PATH := $(addsuffix :,$(wildcard /usr/lib/postgresql/15/bin))$(PATH)
 TIMEOUT := $(if $(HELIOS_LONG),24h,20m)
