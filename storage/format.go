@@ -47,3 +47,8 @@ func checkVersion(db *pebble.DB) error {
 	}
 	return errors.Join(err, closer.Close())
 }
+
+// raiseFormat records that the store may have out-of-line values.
+func raiseFormat(w pebble.Writer) error {
+	return w.Set(keyFormat, binary.LittleEndian.AppendUint32(nil, formatOutOfLine), pebble.NoSync)
+}

@@ -39,6 +39,9 @@ func (s *Store) ingest(values []heldValue) (done bool, err error) {
 	if found, err := s.hasValues(values[0].key, values[len(values)-1].key); found || err != nil {
 		return false, err
 	}
+	if err := s.syncFormat(); err != nil {
+		return false, err
+	}
 	path := s.fs.PathJoin(s.dir, ingestFile)
 	if err = s.writeTable(path, values); err == nil {
 		err = s.db.Ingest(context.Background(), []string{path})
@@ -47,6 +50,20 @@ func (s *Store) ingest(values []heldValue) (done bool, err error) {
 		return false, errors.Join(err, s.removeIngestFile())
 	}
 	return true, nil
+}
+
+// syncFormat makes the raised format version durable ahead of the first ingested table, so that no
+// release opens the store that would ignore that table.
+func (s *Store) syncFormat() error {
+	if s.outOfLine.formatSynced {
+		return nil
+	}
+	err := raiseFormat(s.db)
+	if err == nil {
+		err = s.flush()
+	}
+	s.outOfLine.formatSynced = err == nil
+	return err
 }
 
 // hasValues reports whether a key from first to last has an out-of-line value. Like every read it

@@ -18,8 +18,9 @@ type outOfLine struct {
 	bulkBytes int         // bulkBytesMin, but for tests
 
 	// Guarded by Store.apply.
-	first, last []byte // bounds of their keys, inclusive
-	formatted   bool   // the format version has been raised since Open
+	first, last  []byte // bounds of their keys, inclusive
+	formatted    bool   // the format version has been raised since Open
+	formatSynced bool   // and flushed
 
 	mu struct {
 		sync.RWMutex

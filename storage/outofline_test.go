@@ -184,3 +184,16 @@ func TestFailedIngestionFallsBack(t *testing.T) {
 		closeTest(t, s)
 	}
 }
+
+// A release that knows no out-of-line values must refuse a store as soon as one is durable.
+func TestFormatPrecedesIngestion(t *testing.T) {
+	fs := vfs.NewCrashableMem()
+	s := openTest(t, fs)
+	defer closeTest(t, s)
+	applyLoad(t, s, 1)
+	crashed := openTest(t, fs.CrashClone(vfs.CrashCloneCfg{}))
+	defer closeTest(t, crashed)
+	if format, _, err := crashed.read(keyFormat); err != nil || !crashed.HasOutOfLine() || format[0] != formatOutOfLine {
+		t.Errorf("after a crash: format %x, out-of-line values %t, %v", format, crashed.HasOutOfLine(), err)
+	}
+}

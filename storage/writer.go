@@ -1,8 +1,6 @@
 package storage
 
 import (
-	"encoding/binary"
-
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
@@ -88,7 +86,7 @@ func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
 // finish writes the held values, and has the batch with the first stub raise the format version.
 func (w *writer) finish() error {
 	if o := &w.store.outOfLine; !o.formatted && o.used.Load() {
-		if err := w.Set(keyFormat, binary.LittleEndian.AppendUint32(nil, formatOutOfLine), nil); err != nil {
+		if err := raiseFormat(w.Batch); err != nil {
 			return err
 		}
 		o.formatted = true
