@@ -25,7 +25,7 @@ func (s *statement) NearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.Gather) ([][]types.Row, error) {
 	all := make([]*gatherRows, len(envs))
 	for i, env := range envs {
-		all[i] = &gatherRows{s: s, env: env, g: g}
+		all[i] = &gatherRows{s: s, env: env, g: g, batched: true}
 		if err := all[i].prepare(ctx); err != nil {
 			return nil, err
 		}
@@ -40,6 +40,9 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 		if others[i], err = gr.others(found[i]); err != nil {
 			return nil, err
 		}
+		if i == len(all)-1 && len(others[i]) > 0 { // EXPLAIN shows the route of the last search
+			s.noteMore(g, gr.near, others[i], int64(len(found[i])) < gr.k, gr.why)
+		}
 		if gr.copies && len(others[i]) > 0 {
 			found[i] = nil
 		}
@@ -51,6 +54,9 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][]types.Row, targets func(i int) []target) error {
 	w := s.newWork()
 	w.reads = true
+	if s.t.explain != "" {
+		w.answered = func(l *link) { s.heardPlan(all[0].g, l.conn.Parameter("helios.plan")) }
+	}
 	for i, gr := range all {
 		w.recall = max(w.recall, gr.recall) // 0 for a search that finds nothing
 		for _, t := range targets(i) {

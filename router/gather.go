@@ -105,6 +105,7 @@ type gatherRows struct {
 	search             // what it asks: near alone but for nearest neighbours
 	k            int64 // rows wanted of a nearest-neighbour search
 	held         int64 // memory of its rows
+	batched      bool  // it is one of the searches of a NearestEach
 
 	early   *earlySend
 	streams []*stream
@@ -157,7 +158,7 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	if g.KNN != nil {
-		if gr.search, err = s.nearTargets(ctx, gr.env, g); err != nil {
+		if gr.search, err = s.nearTargets(ctx, gr.env, g, gr.batched); err != nil {
 			return err
 		}
 		s.r.asked.note(s.m, g.Rels[0].Rel.OID, gr.near)

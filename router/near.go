@@ -68,7 +68,8 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 
 // nearTargets chooses the cells of a nearest-neighbour search: those that hold the wanted
 // share of the neighbours, and every cell whose rows are not where their vectors belong.
-func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gather) (search, error) {
+// A batched search shares its round trips with others, so it asks no shard ahead.
+func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gather, batched bool) (search, error) {
 	rel := g.Rels[0].Rel
 	p, err := s.r.placer(s.m, rel)
 	if err != nil {
@@ -113,7 +114,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		rest |= firstPass
 	}
 	x.near, x.table, x.passes = chosen.list(), rel.OID, passes
-	if x.bounded && len(x.near) > 1 && len(route.Cells) > 0 {
+	if x.bounded && !batched && len(x.near) > 1 && len(route.Cells) > 0 {
 		best, _ := s.m.Cell(uint32(rel.OID), route.Cells[0])
 		x.leadWith(best.Shard)
 		route.Reason += "; nearest shard first"

@@ -32,4 +32,12 @@ func TestBoundKeepsTies(t *testing.T) {
 	if plan := b.c.must("EXPLAIN ANALYZE SELECT id FROM v ORDER BY e <-> '[15,15]' LIMIT 120"); !strings.Contains(plan, "outside the calibrated range; nearest shard first") {
 		t.Error(plan)
 	}
+	const lateral = "EXPLAIN ANALYZE SELECT n.id FROM v q, LATERAL (SELECT id FROM v ORDER BY e <-> q.e LIMIT 120) n WHERE q.id < 5"
+	plan := b.c.must(lateral)
+	if !strings.Contains(plan, "Vector Searches") {
+		t.Errorf("batched searches lack the plan that a shard ran:\n%s", plan)
+	}
+	if !strings.Contains(plan, "shards=3/3 cells=12/12") || strings.Contains(plan, "nearest shard first") {
+		t.Errorf("batched searches ask all shards at once:\n%s", plan)
+	}
 }

@@ -32,7 +32,7 @@ func (s *statement) targets(ctx context.Context, env *exec.Env, g *plan.Gather) 
 	case g.One || len(g.Rels) == 0:
 		return s.anywhere()
 	case g.KNN != nil:
-		search, err := s.nearTargets(ctx, env, g)
+		search, err := s.nearTargets(ctx, env, g, false)
 		return search.near, err
 	}
 	var found targetSet

@@ -27,6 +27,8 @@ type work struct {
 	inTurn bool    // one shard after the other, in their order
 	byKey  bool    // its joins look rows up by an index, whatever the statistics say
 	recall float64 // that nearest-neighbour searches aim at on shards; 0: helios.recall_target
+
+	answered func(*link) // if not nil, it is called after each shard's last answer
 }
 
 // shardWork is one shard's flight. Each order's answer goes to its done.
@@ -110,6 +112,9 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		return err
 	}
 	for i, id := range ids {
+		if w.answered != nil {
+			w.answered(links[i])
+		}
 		for j, done := range w.shards[id].done {
 			if done == nil {
 				continue
