@@ -1,6 +1,9 @@
 package node
 
-import "testing"
+import (
+	"errors"
+	"testing"
+)
 
 // A branch inherits rows that are stored out of line, for scans, point reads and searches.
 func TestBranchOfLargeVectors(t *testing.T) {
@@ -17,11 +20,19 @@ func TestBranchOfLargeVectors(t *testing.T) {
 			"SELECT (vector_norm(e) / 20)::text FROM t WHERE id = 7":                       "7",
 			"SELECT n::text FROM t WHERE id = 7":                                           "7",
 			"SELECT n::text FROM t ORDER BY e <-> array_fill(48, '{400}')::vector LIMIT 1": "8",
-			"SELECT count(*)::text FROM helios.check() WHERE result <> 'equal'":            "0",
 		} {
 			if got := textOf(t, branch, query); got != want {
 				t.Errorf("%s: %s, want %s", query, got, want)
 			}
+		}
+		eventually(t, "the index build", func() error {
+			if building := textOf(t, branch, "SELECT concat(array_agg(c)) FROM helios.check() c WHERE result = 'not compared'"); building != "" {
+				return errors.New(building)
+			}
+			return nil
+		})
+		if got := textOf(t, branch, "SELECT concat(array_agg(c)) FROM helios.check() c WHERE result <> 'equal'"); got != "" {
+			t.Errorf("helios.check reports %s", got)
 		}
 	})
 }

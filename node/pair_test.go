@@ -104,7 +104,10 @@ func first(o *memberOptions) { o.first = true }
 // kill ends a node that cannot tell anybody.
 func (p *pair) kill(id string) {
 	p.store.Cut(id, consensus.CutOff)
-	p.nodes[id].stop()
+	m := p.nodes[id]
+	m.stop()
+	reservePort(p.t, m.sqlAddr)
+	reservePort(p.t, m.nativeAddr)
 	delete(p.nodes, id)
 }
 
