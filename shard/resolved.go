@@ -76,7 +76,8 @@ func (s *Shard) noteResolution(gid string, ts hlc.Timestamp) {
 	s.mu.resolutions.note(prepared, o, time.Now(), s.oldestSnapshot())
 }
 
-// resolved tells what became of a transaction that was prepared here and is not any more.
+// resolved returns the outcome of a transaction whose RESOLVE record the applier has reached. The
+// store may still hold its intents.
 func (s *Shard) resolved(p preparation) (twophase.Outcome, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -135,14 +135,29 @@ func settleUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error
 		if err != nil {
 			return err
 		}
-		if _, done := s.resolved(p); done || o.State != twophase.Committed || o.Time > until {
+		if o.State != twophase.Committed || o.Time > until {
 			continue
 		}
-		if err := s.ResolvePrepared(ctx, record.WholeGID(p.gid), o); err != nil && types.CodeOf(err) != "42704" {
+		if err := commitIntents(ctx, s, p, o); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// commitIntents returns when the intents of a committed transaction are stored as versions. The
+// applier notes an outcome before it writes them, and removes the prepared transaction afterwards,
+// so only the removal proves that.
+func commitIntents(ctx context.Context, s *Shard, p preparation, o twophase.Outcome) error {
+	if _, noted := s.resolved(p); !noted {
+		if err := s.ResolvePrepared(ctx, record.WholeGID(p.gid), o); err != nil && types.CodeOf(err) != "42704" {
+			return err
+		}
+	}
+	return s.waitFor(ctx, func() (bool, error) {
+		now := s.mu.prepared[p.gid]
+		return now == nil || now.time != p.at, nil
+	})
 }
 
 // ownedUnits returns the units that the shard owns in a version of the cluster map. A reader calls

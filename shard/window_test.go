@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/history"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -75,6 +77,33 @@ func TestPinHoldsUntilDiskIsFull(t *testing.T) {
 		c.run("UPDATE t SET n = n + 1")
 		if _, _, err := readChanges(t.Context(), s.Shard, pin.At); types.CodeOf(err) != "55000" {
 			t.Errorf("reading a pin that was given up: %v, want 55000", err)
+		}
+	})
+}
+
+// TestWindowDuringResolve opens a window while the applier is inside a RESOLVE record: the outcome
+// is noted, and the store still has intents in place of the versions.
+func TestWindowDuringResolve(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, vfs.NewMem())
+		defer closeShard(t, s.Shard)
+		const gid = "hx:1:1:2"
+		s.session().run("CREATE TABLE t (id int PRIMARY KEY)")
+		after := s.Visible()
+		s.sessionOf(RouterRole).run("BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION '" + gid + "'")
+		outcome := twophase.Outcome{State: twophase.Committed, Time: s.Visible()}
+		s.noteResolution(gid, outcome.Time)
+
+		var reader sync.WaitGroup
+		defer reader.Wait()
+		reader.Go(func() {
+			if _, n, err := readChanges(t.Context(), s.Shard, after); n != 1 || err != nil {
+				t.Errorf("%d changes, want 1: %v", n, err)
+			}
+		})
+		synctest.Wait()
+		if err := s.ResolvePrepared(t.Context(), gid, outcome); err != nil {
+			t.Error(err)
 		}
 	})
 }
