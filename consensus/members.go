@@ -106,15 +106,20 @@ func (m *members) check(ctx context.Context) {
 
 // every calls f with pauses between until ctx ends. Each call has touchEvery at most.
 func every(ctx context.Context, pause time.Duration, f func(context.Context)) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause):
-		}
+	for sleep(ctx, pause) {
 		limited, cancel := context.WithTimeout(ctx, touchEvery)
 		f(limited)
 		cancel()
+	}
+}
+
+// sleep reports whether d passed before ctx ended.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
 	}
 }
 
@@ -146,7 +151,8 @@ func (m *members) prefer(member, was int) {
 }
 
 // hedged runs a read on the current member, and on one more after each error or hedgeAfter of
-// silence. It returns the first success, or the last error when all have failed.
+// silence. It returns the first success, or the last error when all have failed. Until then it
+// repeats the read on those that failed, because a member that was removed stays silent forever.
 func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, context.Context) (T, error)) (T, error) {
 	type answer struct {
 		member int
@@ -159,7 +165,7 @@ func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, contex
 	defer cancel()
 	first, _ := m.current()
 	all := m.all()
-	answers := make(chan answer, len(all))
+	answers := make(chan answer, 2*len(all)) // each member's first error, and its success
 	for asked, failed := 0, 0; ; {
 		var next <-chan time.Time
 		if asked < len(all) {
@@ -167,6 +173,11 @@ func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, contex
 			tries.Go(func() {
 				value, err := read(all[member], ctx)
 				answers <- answer{member, value, err}
+				for err != nil && sleep(ctx, hedgeAfter) {
+					if value, err = read(all[member], ctx); err == nil {
+						answers <- answer{member, value, nil}
+					}
+				}
 			})
 			asked, next = asked+1, time.After(hedgeAfter)
 		}

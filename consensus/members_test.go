@@ -2,11 +2,13 @@ package consensus
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -122,4 +124,35 @@ func TestFrozenMember(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestReadBesideRemovedMember: the client of a removed member waits for it forever, so a read must
+// return to the remaining member after an error, such as a broken connection.
+func TestReadBesideRemovedMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		live, removed := new(etcdStore), new(etcdStore)
+		var m members
+		m.add(live)
+		m.add(removed)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		calls := 0
+		_, err := hedged(ctx, &m, func(s *etcdStore, ctx context.Context) (Item, error) {
+			if s == removed {
+				<-ctx.Done()
+				return Item{}, ctx.Err()
+			}
+			if calls++; calls <= 3 {
+				return Item{}, io.ErrUnexpectedEOF
+			}
+			return Item{}, nil
+		})
+		if err != nil {
+			t.Errorf("after %d calls of the live member: %v", calls, err)
+		}
+		_, err = hedged(t.Context(), &m, func(*etcdStore, context.Context) (Item, error) { return Item{}, ErrStale })
+		if !errors.Is(err, ErrStale) {
+			t.Errorf("when all members fail: %v, want ErrStale", err)
+		}
+	})
 }
