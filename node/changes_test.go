@@ -157,6 +157,23 @@ func TestChangeStream(t *testing.T) {
 	})
 }
 
+// TestChangesRightAfterCommit reads each cross-shard commit while its participants resolve it.
+func TestChangesRightAfterCommit(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	p.sharded(3)
+	conn := p.connect(p.front.addr)
+	const rows = 300
+	mustExec(t, conn, fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT g, 0 FROM generate_series(1, %d) g", rows))
+	f := follow(t, p.connect(p.front.addr), "all")
+	for commit := range 100 {
+		mustExec(t, conn, "UPDATE t SET n = n + 1")
+		if got := strings.Count(f.read(nil), "update"); got != rows {
+			t.Fatalf("commit %d has %d updates, want %d", commit, got, rows)
+		}
+	}
+}
+
 func TestPins(t *testing.T) {
 	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
 		conn, other := p.connect(addr), p.connect(addr)
