@@ -123,7 +123,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 		payload, err := s.turn(units, record.UnitOwned, record.UnitSealed, ts)
 		if err == nil { // writes wait from here on, whether or not the caller hears of it
 			term := s.mu.term
-			s.threads.Go(func() { s.unsealAfter(term, units, deadline) })
+			s.threads.Go(func() { s.unsealAfter(term, ts, units, deadline) })
 		}
 		return payload, err
 	})
@@ -149,23 +149,23 @@ func (s *Shard) takeUnits(term uint32) error {
 			s.mu.adopted = 0
 		}
 	}
-	byState := map[record.UnitState][]placement.Unit{}
+	now, byState := s.clock.Last(), map[record.UnitState][]placement.Unit{}
 	for u, x := range own.state {
 		byState[x.State] = append(byState[x.State], u)
 	}
 	if units := byState[record.UnitSealed]; len(units) > 0 {
-		s.threads.Go(func() { s.unsealAfter(term, units, SealDeadline) })
+		s.threads.Go(func() { s.unsealAfter(term, now, units, SealDeadline) })
 	}
 	if units := byState[record.UnitReadsOff]; len(units) > 0 && s.opts.Undo != nil {
-		s.threads.Go(func() { s.undoAfter(term, units, SealDeadline) })
+		s.threads.Go(func() { s.undoAfter(term, now, units, SealDeadline) })
 	}
 	return nil
 }
 
 // unsealAfter gives units back when the move's driver is not heard of before the deadline.
-func (s *Shard) unsealAfter(term uint32, units []placement.Unit, deadline time.Duration) {
+func (s *Shard) unsealAfter(term uint32, since hlc.Timestamp, units []placement.Unit, deadline time.Duration) {
 	for s.passed(deadline) {
-		left := s.still(term, record.UnitSealed, units) // after reads-off the control store decides
+		left := s.still(term, since, record.UnitSealed, units) // after reads-off the control store decides
 		if len(left) == 0 {
 			return
 		}
@@ -189,14 +189,18 @@ func (s *Shard) passed(deadline time.Duration) bool {
 	}
 }
 
-// still lists the units that are in a state, none unless this node leads in the term.
-func (s *Shard) still(term uint32, state record.UnitState, units []placement.Unit) []placement.Unit {
+// still lists the units that have been in a state since a timestamp or longer, none unless this node
+// leads in the term. A unit that entered the state again later has a deadline of its own.
+func (s *Shard) still(term uint32, since hlc.Timestamp, state record.UnitState, units []placement.Unit) []placement.Unit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.mu.leading || s.mu.term != term {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(units), func(u placement.Unit) bool { return s.mu.units.state[u].State != state })
+	return slices.DeleteFunc(slices.Clone(units), func(u placement.Unit) bool {
+		x := s.mu.units.state[u]
+		return x.State != state || x.Since > since
+	})
 }
 
 var errUnitState = types.Errorf("55000", "the units are not in the state that the move expects")
@@ -290,7 +294,7 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 		payload, err := s.turn(units, record.UnitSealed, record.UnitReadsOff, ts)
 		if err == nil && s.opts.Undo != nil {
 			term := s.mu.term
-			s.threads.Go(func() { s.undoAfter(term, units, deadline) })
+			s.threads.Go(func() { s.undoAfter(term, ts, units, deadline) })
 		}
 		return payload, err
 	})
@@ -299,9 +303,9 @@ func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline t
 
 // undoAfter has the control store give the units back when the move's driver is not heard
 // of: the flip or this, whichever is first, decides.
-func (s *Shard) undoAfter(term uint32, units []placement.Unit, deadline time.Duration) {
+func (s *Shard) undoAfter(term uint32, since hlc.Timestamp, units []placement.Unit, deadline time.Duration) {
 	for s.passed(deadline) {
-		left := s.still(term, record.UnitReadsOff, units)
+		left := s.still(term, since, record.UnitReadsOff, units)
 		if len(left) == 0 {
 			return
 		}

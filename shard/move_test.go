@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -133,6 +134,37 @@ func TestUnitsOfLostRecords(t *testing.T) {
 	defer s.mu.Unlock()
 	if got := s.mu.units.state[u]; got.State != record.UnitOwned || got.Epoch != 1 || s.mu.units.version != version {
 		t.Errorf("the unit is %+v, the version %d; want %d", got, s.mu.units.version, version)
+	}
+}
+
+// TestRetriedCutoverKeepsDeadline: the timers of an abandoned cutover do not end the next one.
+func TestRetriedCutoverKeepsDeadline(t *testing.T) {
+	for _, state := range []record.UnitState{record.UnitSealed, record.UnitReadsOff} {
+		synctest.Test(t, func(t *testing.T) {
+			units := []placement.Unit{{N: 1}}
+			var s *Shard
+			undo := func(ctx context.Context, units []placement.Unit) error {
+				return s.setState(ctx, wal.TypeSeal, units, state, record.UnitOwned)
+			}
+			s = openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.Undo = undo })
+			defer closeShard(t, s)
+			begin := func(deadline time.Duration) error {
+				_, err := s.Seal(t.Context(), units, []uint32{1}, deadline)
+				if err == nil && state == record.UnitReadsOff {
+					_, err = s.ReadsOff(t.Context(), units, deadline)
+				}
+				return err
+			}
+			if err := errors.Join(begin(SealDeadline), undo(t.Context(), units), begin(SealDeadlineMax)); err != nil {
+				t.Fatal(err)
+			}
+			if time.Sleep(2 * SealDeadline); s.Owns(units) {
+				t.Errorf("state %v ended before its deadline", state)
+			}
+			if time.Sleep(SealDeadlineMax); !s.Owns(units) {
+				t.Errorf("state %v outlasted its deadline", state)
+			}
+		})
 	}
 }
 
