@@ -277,8 +277,5 @@ func TestLoneStandby(t *testing.T) {
 	p.kill("s1a")
 	a = p.start("s1a", alone)
 	p.published("s1b", "s1a")
-	var n int
-	if err := p.connect(a.sqlAddr).QueryRow(t.Context(), "SELECT count(*) FROM t").Scan(&n); n != 2 || err != nil {
-		t.Errorf("the old primary follows with %d rows, %v, want 2", n, err)
-	}
+	awaitText(t, p.connect(a.sqlAddr), "SELECT count(*) FROM t", "2") // the sync set has flushed it, and applies it later
 }
