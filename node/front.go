@@ -326,12 +326,16 @@ func (f *front) assigner(maps consensus.Map) func(context.Context, uint32, clust
 	}
 }
 
-// storeCells writes the owners of a table's units into the map; 54000 if they do not fit.
+// storeCells writes the owners of a table's units into the map; 54000 if they do not fit, and
+// 40001 if a reshard has outdated them.
 func storeCells(ctx context.Context, maps consensus.Map, table uint32, set cluster.CellSet) (*cluster.Map, error) {
 	m, err := maps.Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) { return now.WithCells(table, set) })
 	if errors.Is(err, consensus.ErrTooLarge) {
 		return nil, types.Errorf("54000", "the table has too many cells or ranges: %w", err).
 			WithHint("Use fewer ranges or centroids. If helios.protocol_versions shows an old version, finish the upgrade.")
+	}
+	if errors.Is(err, cluster.ErrStale) {
+		return nil, types.Errorf("40001", "could not place the table, because its rows moved to another shard meanwhile").WithHint("Run the transaction again.")
 	}
 	if errors.Is(err, cluster.ErrInvalid) && ownedByLeaver(ctx, maps, set) {
 		return nil, types.Errorf("40001", "could not place the table: a shard has left the cluster").WithHint("Run the transaction again.")

@@ -493,3 +493,22 @@ func TestAutocommitSurvivesCutover(t *testing.T) {
 	}
 	wantText(t, conn, "SELECT count(*) || ' ' || sum(n) FROM t", "6 6")
 }
+
+// TestStaleCellsAreRetryable stores a table's cells as they were before a reshard, as a definition
+// does that a cutover overtakes.
+func TestStaleCellsAreRetryable(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn := p.sharded(2)
+	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, e vector(2)) WITH (shard_key = 'e')")
+	var table uint32
+	if err := conn.QueryRow(t.Context(), "SELECT 't'::regclass::oid").Scan(&table); err != nil {
+		t.Fatal(err)
+	}
+	before := p.front.current.Load().CellSets[table]
+	p.startShard(3)
+	runJob(t, conn, "reshard(3)")
+	if _, err := storeCells(t.Context(), consensus.ClusterMap(p.front.o.store), table, before); types.CodeOf(err) != "40001" {
+		t.Errorf("got %v, want 40001", err)
+	}
+}

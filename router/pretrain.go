@@ -135,7 +135,7 @@ func (t *trainer) trainEmpty(ctx context.Context, sample [][]float32) error {
 	if err != nil {
 		return err
 	}
-	if err := t.enforce(ctx, m, set, sample); err != nil {
+	if err := t.enforce(ctx, set, sample); err != nil {
 		return err
 	}
 	t.notice(fmt.Sprintf("%d cells trained on the first %d vectors", len(set.Cells), len(sample)))

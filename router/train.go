@@ -186,7 +186,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 		return err
 	}
 	t.notice(fmt.Sprintf("%d cells trained on a sample of %d of the %d vectors", len(set.Cells), len(sample), rows))
-	return t.enforce(ctx, m, set, sample)
+	return t.enforce(ctx, set, sample)
 }
 
 // centroidsOf computes the table's next generation of cells.
@@ -258,7 +258,7 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 		what = "searches miss their recall target: recalibrating"
 	}
 	t.notice(fmt.Sprintf("%s, from a sample of %d of %d vectors", what, len(sample), rows))
-	return true, t.enforce(ctx, m, set, sample)
+	return true, t.enforce(ctx, set, sample)
 }
 
 // outgrown is how many times rowsPerCell the average cell may hold before all are split. That
@@ -269,14 +269,14 @@ const outgrown = 16
 const crowded = 3
 
 // enforce learns where neighbours lie, gives the new cells to shards, and puts the set in force.
-func (t *trainer) enforce(ctx context.Context, m *cluster.Map, set *centroids.Set, sample [][]float32) (err error) {
+func (t *trainer) enforce(ctx context.Context, set *centroids.Set, sample [][]float32) (err error) {
 	var coverage *vectorpart.Coverage
 	if len(sample) >= learnMin {
 		if coverage, err = vectorpart.Learn(set, sample, set.Generation); err != nil {
 			return types.Errorf("22000", "cannot calibrate the routing of table %q: %w", t.rel.Name, err)
 		}
 	}
-	owners, err := t.assign(ctx, m, set, coverage)
+	owners, err := t.assignCurrent(ctx, set, coverage)
 	if err != nil {
 		return err
 	}
@@ -322,6 +322,24 @@ func (t *trainer) cellCount(m *cluster.Map, rows int64) int {
 		return t.rel.Placement.NumCentroids
 	}
 	return int(max(int64(16*len(serving(m))), rows/rowsPerCell))
+}
+
+// assignCurrent is assign on the newest map. It retries if a reshard changes that map, because
+// repeating the whole training would take long enough to meet the next cutover.
+func (t *trainer) assignCurrent(ctx context.Context, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
+	for try := 1; ; try++ {
+		m, err := t.r.clusterMap()
+		if err != nil {
+			return nil, err
+		}
+		owners, err := t.assign(ctx, m, set, coverage)
+		if stale := errors.Is(err, cluster.ErrStale) || types.CodeOf(err) == "40001"; !stale || try == mapTries {
+			return owners, err
+		}
+		if err := t.r.refresh(ctx, m); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // assign deals the new cells to the active shards; those that have an owner stay where they are.

@@ -3,9 +3,11 @@ package router_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -70,4 +72,36 @@ func TestTrainGoesOn(t *testing.T) {
 		}
 		w.sound(r)
 	}
+}
+
+// TestTrainAcrossCutover changes a cell's epoch, as a reshard does, while the centroids are computed.
+// The training neither fails nor computes them again.
+func TestTrainAcrossCutover(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.fillAnew(50, 2)
+	rel, err := router.ResolveTable(r, c.s.Info(), "t")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cutover := func(m *cluster.Map) (*cluster.Map, error) {
+		set := m.CellSets[uint32(rel.OID)]
+		set.Cells = slices.Clone(set.Cells)
+		set.Cells[0].Epoch++
+		return m.WithCells(uint32(rel.OID), set)
+	}
+	trainings := 0
+	err = r.TrainTelling(t.Context(), c.s.Info(), "t", func(text string) {
+		if strings.Contains(text, "cells trained") {
+			trainings++
+			if err := w.change(cutover); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	if state := placementOf(t, r).State; err != nil || trainings != 1 || state != catalog.Trained {
+		t.Errorf("%s after %d trainings: %v", state, trainings, err)
+	}
+	w.sound(r)
 }
