@@ -75,8 +75,9 @@ func BenchmarkScaleOut(b *testing.B) {
 			cluster := startCluster(b, "", shards)
 			b.Cleanup(func() { check(b, cluster.stop()) })
 			cluster.clients = *clients * shards // a node with fewer would pay for waking up at each statement
+			statements := roundSize * shards    // equally many for each client, so that starting a round weighs the same
 			measure := func(name, label string, w *workload) {
-				b.Run("work="+name, func(b *testing.B) { chart.add(label, point{float64(shards), capacity(b, w)}) })
+				b.Run("work="+name, func(b *testing.B) { chart.add(label, point{float64(shards), capacity(b, w, statements)}) })
 			}
 			all := heliosTables(b, cluster, data)
 			for _, t := range all {
@@ -95,10 +96,10 @@ func BenchmarkScaleOut(b *testing.B) {
 }
 
 // capacity measures a workload, and returns its statements per processor second of the busiest node.
-func capacity(b *testing.B, w *workload) float64 {
+func capacity(b *testing.B, w *workload, statements int) float64 {
 	w.warm(b)
 	for b.Loop() {
-		w.round(b, roundSize)
+		w.round(b, statements)
 	}
 	var busiest time.Duration
 	for name, d := range w.used {
