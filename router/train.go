@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -322,64 +321,6 @@ func (t *trainer) cellCount(m *cluster.Map, rows int64) int {
 		return t.rel.Placement.NumCentroids
 	}
 	return int(max(int64(16*len(serving(m))), rows/rowsPerCell))
-}
-
-// assignCurrent is assign on the newest map. It retries if a reshard changes that map, because
-// repeating the whole training would take long enough to meet the next cutover.
-func (t *trainer) assignCurrent(ctx context.Context, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
-	for try := 1; ; try++ {
-		m, err := t.r.clusterMap()
-		if err != nil {
-			return nil, err
-		}
-		owners, err := t.assign(ctx, m, set, coverage)
-		if stale := errors.Is(err, cluster.ErrStale) || types.CodeOf(err) == "40001"; !stale || try == mapTries {
-			return owners, err
-		}
-		if err := t.r.refresh(ctx, m); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// assign deals the new cells to the active shards; those that have an owner stay where they are.
-// It gives the owners of all.
-func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage) (map[uint32]cluster.ShardID, error) {
-	var shards []vectorpart.Shard
-	for _, s := range m.Shards {
-		if s.State == cluster.Active {
-			shards = append(shards, vectorpart.Shard{ID: s.ID, Weight: s.Weight})
-		}
-	}
-	old := m.CellSets[uint32(t.rel.OID)]
-	owners, owned := map[uint32]cluster.ShardID{}, map[uint32]cluster.ShardID{}
-	for _, c := range old.Cells {
-		if _, ok := set.Cell(c.Cell); ok {
-			owned[c.Cell] = c.Shard
-		}
-	}
-	var err error
-	if len(owned) == 0 {
-		owners, err = vectorpart.Assign(set, coverage, shards)
-	} else {
-		var moves []vectorpart.Move
-		moves, err = vectorpart.Rebalance(set, owned, shards)
-		for _, v := range moves {
-			owners[v.Cell] = v.To
-		}
-	}
-	if err != nil {
-		return nil, types.Errorf("XX000", "cannot assign the cells of table %q to shards: %w", t.rel.Name, err)
-	}
-	// A table that was placed anew counts its generations from 1 again; the map never goes back.
-	next := cluster.CellSet{Generation: max(set.Generation, old.Generation), Cells: slices.Clone(old.Cells)}
-	for _, c := range set.Cells {
-		if _, ok := owned[c.ID]; !ok {
-			next.Cells = append(next.Cells, cluster.CellOwner{Cell: c.ID, Owner: cluster.Owner{Shard: owners[c.ID], Epoch: 1}})
-		}
-	}
-	maps.Copy(owners, owned)
-	return owners, t.r.o.AssignUnits(ctx, uint32(t.rel.OID), next)
 }
 
 // internal begins a transaction of the router's own in a database.
