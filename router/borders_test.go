@@ -185,9 +185,7 @@ func (b *bordered) gone(rows int64) {
 	b.t.Helper()
 	b.keeper.Keep(0)
 	b.tend()
-	for _, n := range b.nodes {
-		n.now().shard.Collect()
-	}
+	b.recount()
 	stats, err := b.r.CellStats(b.t.Context())
 	for _, x := range stats {
 		rows -= x.Rows

@@ -3,9 +3,26 @@ package router_test
 import (
 	"math"
 	"testing"
+	"time"
 
 	"github.com/heliosdb/helios/router"
 )
+
+// recount has every shard count its cells' rows. It first waits for the participants of acknowledged
+// commits to resolve them, because the count skips intents.
+func (w *world) recount() {
+	w.t.Helper()
+	for _, s := range w.mapNow().Shards {
+		c, limit := w.connectShard(s.ID), time.Now().Add(time.Minute)
+		for c.must("SELECT count(*) FROM pg_prepared_xacts") != "0\n" {
+			if time.Now().After(limit) {
+				w.t.Fatalf("shard %d still has a prepared transaction", s.ID)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		w.node(s.ID).now().shard.Collect()
+	}
+}
 
 // TestCellStats: rows are counted by the shards, searches where they are routed.
 func TestCellStats(t *testing.T) {
@@ -19,9 +36,7 @@ func TestCellStats(t *testing.T) {
 	}
 	stats := func() (rows, bytes, queries int64, cells []router.CellStats) {
 		t.Helper()
-		for _, n := range w.nodes {
-			n.now().shard.Collect()
-		}
+		w.recount()
 		all, err := r.CellStats(t.Context())
 		if err != nil {
 			t.Fatal(err)
