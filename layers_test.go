@@ -34,26 +34,26 @@ var layers = map[string]layer{
 	"socket":   {0, nil},
 	"mux":      {0, nil},
 
-	"internal/protocol":   {0, nil},
-	"internal/extsort":    {0, nil},
-	"internal/throttle":   {0, nil},
-	"internal/copystatus": {0, nil},
+	"internal/cluster/protocol":   {0, nil},
+	"internal/shard/extsort":      {0, nil},
+	"internal/throttle":           {0, nil},
+	"internal/cluster/copystatus": {0, nil},
 
-	"internal/feature":  {0, []string{"types"}},
-	"internal/pgcrypto": {0, []string{"types"}},
-	"internal/trigram":  {-1, nil},
-	"internal/tsearch":  {0, []string{"internal/trigram", "types"}},
-	"internal/inverted": {1, []string{"internal/trigram", "internal/tsearch", "types"}},
-	"internal/postings": {6, []string{"internal/inverted", "internal/tablecodec", "internal/tsearch", "sql/exec", "sql/plan", "storage", "txn", "types"}},
+	"internal/cluster/feature": {0, []string{"types"}},
+	"internal/sql/pgcrypto":    {0, []string{"types"}},
+	"internal/sql/trigram":     {-1, nil},
+	"internal/sql/tsearch":     {0, []string{"internal/sql/trigram", "types"}},
+	"internal/sql/inverted":    {1, []string{"internal/sql/trigram", "internal/sql/tsearch", "types"}},
+	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/exec", "sql/plan", "storage", "txn", "types"}},
 
 	"sql":         {1, []string{"types"}},
-	"sql/builtin": {1, []string{"internal/pgcrypto", "internal/trigram", "internal/tsearch", "distance", "types"}},
+	"sql/builtin": {1, []string{"internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"mux", "types"}},
 	"remote":      {1, []string{"cluster", "internal/pgenv", "mux", "types"}},
-	"consensus":   {1, []string{"internal/protocol", "cluster"}},
+	"consensus":   {1, []string{"internal/cluster/protocol", "cluster"}},
 	"ha":          {1, []string{"cluster", "rpc", "wal"}},
 
 	"sql/catalog": {2, []string{"sql", "types"}},
@@ -61,103 +61,103 @@ var layers = map[string]layer{
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
-	"internal/extension":   {2, []string{"sql/builtin", "types"}},
-	"internal/catalogcopy": {3, []string{"sql", "sql/catalog", "types"}},
-	"internal/portable":    {2, []string{"sql", "types"}},
+	"internal/sql/extension":   {2, []string{"sql/builtin", "types"}},
+	"internal/sql/catalogcopy": {3, []string{"sql", "sql/catalog", "types"}},
+	"internal/sql/portable":    {2, []string{"sql", "types"}},
 
-	"internal/console":    {2, []string{"pgwire", "types"}},
-	"internal/sqltext":    {2, []string{"sql"}},
-	"internal/sqlmetrics": {2, []string{"remote", "sql", "types"}},
-	"internal/stmtstats":  {2, []string{"types"}},
-	"internal/stmtlog":    {3, []string{"internal/sqltext", "sql"}},
-	"internal/routers":    {3, []string{"internal/sqlmetrics", "internal/stmtstats", "types"}},
+	"internal/monitor/console":    {2, []string{"pgwire", "types"}},
+	"internal/monitor/sqltext":    {2, []string{"sql"}},
+	"internal/monitor/sqlmetrics": {2, []string{"remote", "sql", "types"}},
+	"internal/monitor/stmtstats":  {2, []string{"types"}},
+	"internal/monitor/stmtlog":    {3, []string{"internal/monitor/sqltext", "sql"}},
+	"internal/monitor/routers":    {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "types"}},
 
-	"internal/history": {3, []string{"hlc", "sql/catalog", "types"}},
+	"internal/changes/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
-	"placement":        {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
-	"sql/plan":         {3, []string{"internal/inverted", "internal/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
-	"internal/plpgsql": {3, []string{"sql/builtin", "sql/catalog", "sql", "types"}},
-	"reshard":          {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
+	"placement":            {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
+	"sql/plan":             {3, []string{"internal/sql/inverted", "internal/sql/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
+	"internal/sql/plpgsql": {3, []string{"sql/builtin", "sql/catalog", "sql", "types"}},
+	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
-	"sql/exec":      {4, []string{"internal/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/catalogcopy", "internal/plpgsql", "sql/builtin", "internal/inverted", "internal/extension", "internal/portable", "internal/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/plpgsql", "internal/inverted", "internal/tsearch", "internal/extension", "internal/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/exec":      {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"sql/ddl":       {4, []string{"internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
-	"internal/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
+	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
-	"internal/tablecodec": {5, []string{"internal/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
+	"internal/shard/tablecodec": {5, []string{"internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
-	"internal/logtail":  {6, []string{"internal/record", "internal/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
-	"internal/vecstore": {6, []string{"internal/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
+	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
-		"internal/catalogcopy",
-		"internal/plpgsql",
-		"internal/routers", "internal/sqlmetrics", "internal/sqltext", "internal/stmtlog", "internal/stmtstats",
+		"internal/sql/catalogcopy",
+		"internal/sql/plpgsql",
+		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},
-	"change": {6, []string{"internal/history", "internal/tablecodec", "hlc", "sql/catalog", "types"}},
-	"internal/feed": {7, []string{
-		"internal/history", "internal/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
+	"change": {6, []string{"internal/changes/history", "internal/shard/tablecodec", "hlc", "sql/catalog", "types"}},
+	"internal/changes/feed": {7, []string{
+		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/postings", "internal/extsort",
-		"internal/history",
+		"internal/shard/postings", "internal/shard/extsort",
+		"internal/changes/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
-		"internal/logtail", "internal/record", "internal/tablecodec", "internal/throttle", "internal/vecstore",
+		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
-		"internal/history", "internal/protocol",
-		"internal/memlimit", "internal/routers", "internal/sqlmetrics", "internal/throttle",
+		"internal/changes/history", "internal/cluster/protocol",
+		"internal/memlimit", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},
 
-	"internal/walsender": {8, []string{
-		"internal/feed", "internal/history", "internal/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
+	"internal/changes/walsender": {8, []string{
+		"internal/changes/feed", "internal/changes/history", "internal/shard/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
 	}},
 	"reshard/driver": {8, []string{
-		"internal/copystatus", "internal/feature", "internal/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
+		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
-		"internal/copystatus", "internal/logtail", "internal/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
+		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":            {8, []string{"internal/routers", "internal/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
-	"internal/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/protocol", "internal/record", "placement"}},
-	"node":             {9, below},
+	"admin":                    {8, []string{"internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
+	"internal/cluster/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/cluster/protocol", "internal/shard/record", "placement"}},
+	"node":                     {9, below},
 
-	"internal/conninfo":   {0, nil},
-	"internal/pgclient":   {3, []string{"sql", "sql/catalog"}},
-	"internal/tablediff":  {4, []string{"internal/pgclient", "sql"}},
-	"internal/schemacopy": {4, []string{"internal/conninfo", "internal/pgclient", "internal/portable", "sql", "sql/catalog"}},
-	"internal/applier":    {5, []string{"internal/history", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "sql/exec", "types"}},
-	"logical":             {6, []string{"internal/applier", "internal/pgclient", "internal/schemacopy", "sql"}},
+	"internal/conninfo":           {0, nil},
+	"internal/changes/pgclient":   {3, []string{"sql", "sql/catalog"}},
+	"internal/changes/tablediff":  {4, []string{"internal/changes/pgclient", "sql"}},
+	"internal/changes/schemacopy": {4, []string{"internal/conninfo", "internal/changes/pgclient", "internal/sql/portable", "sql", "sql/catalog"}},
+	"internal/changes/applier":    {5, []string{"internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/exec", "types"}},
+	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "sql"}},
 
-	"internal/migrate":      {6, []string{"internal/applier", "internal/conninfo", "internal/pgclient", "internal/schemacopy", "internal/tablediff", "sql", "sql/builtin"}},
-	"internal/subscription": {7, []string{"internal/applier", "internal/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
+	"internal/changes/migrate":      {6, []string{"internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
+	"internal/changes/subscription": {7, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
 	"internal/objstore": {0, nil},
 	"backup": {8, []string{
-		"internal/catalogcopy", "internal/feature", "internal/feed", "internal/history", "internal/objstore", "internal/tablecodec", "hlc", "sql", "sql/catalog", "types",
+		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 
 	"conflict": {1, []string{"hlc", "types"}},
 	"region":   {2, []string{"conflict"}},
-	"internal/rowsync": {7, []string{
-		"conflict", "internal/history", "internal/tablecodec", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types",
+	"internal/changes/rowsync": {7, []string{
+		"conflict", "internal/changes/history", "internal/shard/tablecodec", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types",
 	}},
-	"internal/branch": {8, []string{
-		"conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql", "sql/builtin", "sql/catalog", "types",
+	"internal/changes/branch": {8, []string{
+		"conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/builtin", "sql/catalog", "types",
 	}},
-	"internal/regionsync": {8, []string{
-		"auth", "conflict", "hlc", "internal/catalogcopy", "internal/feed", "internal/history", "internal/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
+	"internal/changes/regionsync": {8, []string{
+		"auth", "conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
 	}},
-	"internal/branchpush": {9, []string{
-		"internal/applier", "internal/feature", "internal/pgclient", "internal/schemacopy", "logical", "sql",
+	"internal/changes/branchpush": {9, []string{
+		"internal/changes/applier", "internal/cluster/feature", "internal/changes/pgclient", "internal/changes/schemacopy", "logical", "sql",
 	}},
 
 	"cmd/helios":              {10, below},

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/routers"
-	"github.com/heliosdb/helios/internal/sqlmetrics"
+	"github.com/heliosdb/helios/internal/monitor/routers"
+	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )

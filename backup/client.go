@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heliosdb/helios/internal/catalogcopy"
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 )
 
 // server opens superuser sessions at one URL, and reports for the operation that uses them.

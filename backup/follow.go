@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/feed"
+	"github.com/heliosdb/helios/internal/changes/feed"
 )
 
 // Point is a moment in a cluster's history: the state after all commits up to that timestamp.

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/feed"
+	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/types"
 )
 

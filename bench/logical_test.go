@@ -13,8 +13,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/heliosdb/helios/internal/migrate"
-	"github.com/heliosdb/helios/internal/pgclient"
+	"github.com/heliosdb/helios/internal/changes/migrate"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/test/alone"
 	"github.com/heliosdb/helios/internal/test/postgres"
 	"github.com/heliosdb/helios/logical"

@@ -14,8 +14,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/history"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // etcd takes 128 operations and 1.5 MiB in one transaction. The limits leave room for keys, and

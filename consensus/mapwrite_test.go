@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // cells returns n cells of shard 1 whose numbers are a stride apart.

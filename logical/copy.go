@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/heliosdb/helios/internal/applier"
-	"github.com/heliosdb/helios/internal/pgclient"
-	"github.com/heliosdb/helios/internal/schemacopy"
+	"github.com/heliosdb/helios/internal/changes/applier"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 )
 
 // Copied counts the work of Pipeline.Copy. A replaced row counts as deleted and as sent.

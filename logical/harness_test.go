@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/internal/pgclient"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/node"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
-	"github.com/heliosdb/helios/internal/applier"
-	"github.com/heliosdb/helios/internal/pgclient"
+	"github.com/heliosdb/helios/internal/changes/applier"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/sql"
 )
 

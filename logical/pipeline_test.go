@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/heliosdb/helios/internal/applier"
+	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/test/postgres"
 	"github.com/heliosdb/helios/internal/test/sample"
 )

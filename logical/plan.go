@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/pgclient"
-	"github.com/heliosdb/helios/internal/schemacopy"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/sql"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/logtail"
+	"github.com/heliosdb/helios/internal/shard/logtail"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"

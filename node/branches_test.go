@@ -11,8 +11,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/internal/branchpush"
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/changes/branchpush"
+	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/test/postgres"
 	"github.com/heliosdb/helios/internal/test/sample"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/auth"
-	"github.com/heliosdb/helios/internal/console"
+	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"

@@ -10,7 +10,7 @@ import (
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"

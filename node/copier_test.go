@@ -11,7 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/copystatus"
+	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard/stream"
 	"github.com/heliosdb/helios/rpc"

@@ -19,7 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/auth"
-	"github.com/heliosdb/helios/internal/sqlmetrics"
+	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/session"
 )
 

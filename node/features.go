@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/cluster/feature"
 )
 
 // checkFeatures refuses a node whose role needs a disabled feature.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/backup"
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/cluster/feature"
 )
 
 // TestDisabledFeatures requires each refusal to name its flag (S5, S7, S8).

@@ -10,8 +10,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/heliosdb/helios/admin"
-	"github.com/heliosdb/helios/internal/feature"
-	"github.com/heliosdb/helios/internal/sqlmetrics"
+	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"

@@ -12,7 +12,7 @@ import (
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/rebuild"
+	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/types"
 )
 

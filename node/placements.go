@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/types"
 )

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // TestNodeFileFormats: a directory of b9ead5c is taken over; one that holds anything newer than this

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/protocol"
-	"github.com/heliosdb/helios/internal/routers"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/builtin"

@@ -19,7 +19,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/hashring"
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/memlimit"
 )
 

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/admin"
-	"github.com/heliosdb/helios/internal/console"
+	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/protocol"
-	"github.com/heliosdb/helios/internal/subscription"
+	"github.com/heliosdb/helios/internal/changes/subscription"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/catalog"
 )

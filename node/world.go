@@ -12,8 +12,8 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/feature"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/socket"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"

@@ -10,8 +10,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/history"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

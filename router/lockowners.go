@@ -4,7 +4,7 @@ import (
 	"context"
 	"maps"
 
-	"github.com/heliosdb/helios/internal/routers"
+	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/session"
 )
 

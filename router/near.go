@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"

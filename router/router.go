@@ -19,9 +19,9 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/protocol"
-	"github.com/heliosdb/helios/internal/routers"
-	"github.com/heliosdb/helios/internal/sqlmetrics"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/monitor/routers"
+	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/internal/routers"
-	"github.com/heliosdb/helios/internal/sqltext"
-	"github.com/heliosdb/helios/internal/stmtstats"
+	"github.com/heliosdb/helios/internal/monitor/routers"
+	"github.com/heliosdb/helios/internal/monitor/sqltext"
+	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )

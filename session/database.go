@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/internal/catalogcopy"
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/heliosdb/helios/internal/sqltext"
+	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/plan"
 )

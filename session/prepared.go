@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/internal/plpgsql"
-	"github.com/heliosdb/helios/internal/sqltext"
+	"github.com/heliosdb/helios/internal/monitor/sqltext"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"

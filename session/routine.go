@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"

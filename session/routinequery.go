@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"

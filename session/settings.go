@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/heliosdb/helios/internal/stmtlog"
+	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"

@@ -5,7 +5,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

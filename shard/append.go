@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"

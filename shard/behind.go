@@ -6,7 +6,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"

@@ -12,7 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"

@@ -8,8 +8,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 )
 
 // eventually waits until something is so, for much longer than it takes.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"

@@ -9,7 +9,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"

@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 )
 
 // TestRollbackOfDDL holds that ROLLBACK TO SAVEPOINT takes the transaction's own catalog back:

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"

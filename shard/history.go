@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"

@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/extsort"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/extsort"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/postings"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/postings"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"

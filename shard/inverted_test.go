@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 )
 
 // TestPostingsOfCopiedRows sends the versions of a row, oldest first, to a shard that has a garbage

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )

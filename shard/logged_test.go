@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/wal"
 )

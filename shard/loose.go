@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )

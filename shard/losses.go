@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"

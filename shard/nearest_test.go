@@ -12,8 +12,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/vecindex"

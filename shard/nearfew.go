@@ -6,7 +6,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"

@@ -4,8 +4,8 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/tablecodec"
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
 )

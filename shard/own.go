@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/history"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"

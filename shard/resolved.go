@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 )

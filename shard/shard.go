@@ -26,7 +26,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"

@@ -3,7 +3,7 @@ package shard
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"

@@ -3,8 +3,8 @@ package shard
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/postings"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/postings"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 

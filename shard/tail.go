@@ -3,7 +3,7 @@ package shard
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/logtail"
+	"github.com/heliosdb/helios/internal/shard/logtail"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"

@@ -3,8 +3,8 @@ package shard
 import (
 	"encoding/binary"
 
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/tablecodec"
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
 )

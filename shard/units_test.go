@@ -3,7 +3,7 @@ package shard
 import (
 	"testing"
 
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 )
 

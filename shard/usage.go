@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/storage"

@@ -3,8 +3,8 @@ package shard
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
-	"github.com/heliosdb/helios/internal/vecstore"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"

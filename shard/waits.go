@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/history"
+	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"

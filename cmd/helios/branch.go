@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/internal/branchpush"
+	"github.com/heliosdb/helios/internal/changes/branchpush"
 	"github.com/heliosdb/helios/logical"
 	"github.com/heliosdb/helios/sql"
 )

@@ -18,8 +18,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
+	"github.com/heliosdb/helios/internal/changes/migrate"
 	"github.com/heliosdb/helios/internal/memlimit"
-	"github.com/heliosdb/helios/internal/migrate"
 	"github.com/heliosdb/helios/node"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
-	"github.com/heliosdb/helios/internal/migrate"
+	"github.com/heliosdb/helios/internal/changes/migrate"
 )
 
 func migrateCommand() *cobra.Command {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/internal/applier"
+	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/logical"
 )
 

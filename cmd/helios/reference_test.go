@@ -17,9 +17,9 @@ import (
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/feed"
-	"github.com/heliosdb/helios/internal/regionsync"
-	"github.com/heliosdb/helios/internal/sqlmetrics"
+	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/internal/changes/regionsync"
+	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/cluster/feature"
 )
 
 // version is what "helios version" and the startup messages print. The Makefile sets it at link

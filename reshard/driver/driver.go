@@ -15,7 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/feature"
+	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql/catalog"

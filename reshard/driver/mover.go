@@ -9,7 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/copystatus"
+	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/shard"

@@ -14,8 +14,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/copystatus"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/cluster/copystatus"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"

@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/record"
-	"github.com/heliosdb/helios/internal/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/storage"

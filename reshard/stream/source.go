@@ -11,8 +11,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
-	"github.com/heliosdb/helios/internal/logtail"
-	"github.com/heliosdb/helios/internal/record"
+	"github.com/heliosdb/helios/internal/shard/logtail"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"

@@ -19,7 +19,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/internal/copystatus"
+	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"

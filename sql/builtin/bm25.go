@@ -3,7 +3,7 @@ package builtin
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/tsearch"
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/types"
 )
 

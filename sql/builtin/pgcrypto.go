@@ -3,7 +3,7 @@ package builtin
 import (
 	"crypto/hmac"
 
-	"github.com/heliosdb/helios/internal/pgcrypto"
+	"github.com/heliosdb/helios/internal/sql/pgcrypto"
 	"github.com/heliosdb/helios/types"
 )
 

@@ -3,7 +3,7 @@ package builtin
 import (
 	"strconv"
 
-	"github.com/heliosdb/helios/internal/trigram"
+	"github.com/heliosdb/helios/internal/sql/trigram"
 	"github.com/heliosdb/helios/types"
 )
 

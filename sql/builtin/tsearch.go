@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/heliosdb/helios/internal/tsearch"
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/types"
 )
 

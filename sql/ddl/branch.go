@@ -4,8 +4,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/catalogcopy"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

@@ -3,8 +3,8 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/extension"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

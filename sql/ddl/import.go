@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/heliosdb/helios/internal/catalogcopy"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/extension"
-	"github.com/heliosdb/helios/internal/inverted"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/sql/extension"
+	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"

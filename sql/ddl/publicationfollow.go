@@ -3,7 +3,7 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"

@@ -3,7 +3,7 @@ package ddl
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/portable"
+	"github.com/heliosdb/helios/internal/sql/portable"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 )

@@ -8,7 +8,7 @@ import (
 	"iter"
 	"sync"
 
-	"github.com/heliosdb/helios/internal/plpgsql"
+	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"

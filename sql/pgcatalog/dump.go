@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/extension"
-	"github.com/heliosdb/helios/internal/portable"
+	"github.com/heliosdb/helios/internal/sql/extension"
+	"github.com/heliosdb/helios/internal/sql/portable"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

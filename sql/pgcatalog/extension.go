@@ -3,8 +3,8 @@ package pgcatalog
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/extension"
-	"github.com/heliosdb/helios/internal/inverted"
+	"github.com/heliosdb/helios/internal/sql/extension"
+	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"

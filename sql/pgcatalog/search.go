@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"github.com/heliosdb/helios/internal/inverted"
-	"github.com/heliosdb/helios/internal/tsearch"
+	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )

@@ -3,7 +3,7 @@ package pgcatalog
 import (
 	"strings"
 
-	"github.com/heliosdb/helios/internal/inverted"
+	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )

@@ -1,7 +1,7 @@
 package pgcatalog
 
 import (
-	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )

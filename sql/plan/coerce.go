@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"

@@ -3,7 +3,7 @@ package plan
 import (
 	"slices"
 
-	"github.com/heliosdb/helios/internal/extension"
+	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"

@@ -15,7 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
-	"github.com/heliosdb/helios/internal/protocol"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // TestRollingUpgrade takes a cluster from the previous protocol version to the newest, one process

@@ -1,0 +1,199 @@
+// Package applier applies a pgoutput stream exactly once. Source and destination are each
+// PostgreSQL or Helios. Subscriptions, pipelines and migrations all run it.
+//
+// It copies tables at a snapshot, builds their indexes, and then applies many source transactions
+// in each transaction of its own, together with its position.
+package applier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/schemacopy"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
+)
+
+// Applier runs one stream, whose Store and slot the caller has created.
+type Applier struct {
+	Source, Destination pgclient.Server
+	Name                string // of the Store
+	Slot                string
+	Publications        []string
+
+	// FollowSchema applies the DDL and sequences of a Helios source, and the changes of tables
+	// that the Store does not list.
+	FollowSchema bool
+	// Overwrite makes the first copy replace the rows that a table has, and not add to them.
+	Overwrite bool
+	// Binary, if set, asks the source for binary values. It returns the base type of a column of the
+	// destination, which must be this process.
+	Binary func(table pgclient.Name, column string) types.OID
+	// Streaming, if set, asks for large transactions while they are in progress, and holds them.
+	Streaming *exec.Workspace
+	// Skip is the LSN of a source transaction to leave out.
+	Skip pgclient.LSN
+	// Snapshot, if set, serves the first attempt to copy tables. The applier closes it.
+	Snapshot *pgclient.Snapshot
+	// Notice is told of progress and of errors that are retried. Calls do not overlap.
+	Notice func(string)
+	// Superseded, if set, is asked before each commit. True rolls the commit back.
+	Superseded func() bool
+
+	failed   pgclient.LSN // the transaction that last failed; those before it commit without it
+	reported string       // the last error, until the position moves
+}
+
+// Error is a source transaction that the destination refuses.
+type Error struct {
+	LSN pgclient.LSN
+	Err error
+}
+
+func (e *Error) Error() string {
+	return fmt.Sprintf("cannot apply the transaction at LSN %s: %v", e.LSN, e.Err)
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// ErrSchemaDiffers is wrapped by errors that last until somebody alters the destination.
+var ErrSchemaDiffers = errors.New("replication resumes when the destination has it")
+
+const (
+	retryMin = 50 * time.Millisecond
+	retryMax = 2 * time.Second
+	endless  = pgclient.LSN(math.MaxUint64)
+)
+
+// Run applies the stream until ctx ends or an error needs an operator. It outlasts lost
+// connections, failovers, and tables or columns that the destination does not have yet.
+func (a *Applier) Run(ctx context.Context) error {
+	defer a.releaseSnapshot()
+	for pause := retryMin; ; pause = min(2*pause, retryMax) {
+		began := time.Now()
+		err := a.attempt(ctx)
+		if time.Since(began) > retryMax {
+			pause = retryMin
+		}
+		refused, _ := errors.AsType[*Error](err)
+		switch {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case errors.Is(err, errSuperseded):
+			pause = retryMin
+		case pgclient.Code(err) == "55006" && pause < retryMax: // the source has not noticed yet that the last reader left
+		case refused != nil && refused.LSN != a.failed:
+			a.failed = refused.LSN
+		case pgclient.Transient(err) || errors.Is(err, ErrSchemaDiffers) || errors.Is(err, errUnpublished):
+			if a.record(ctx, err); err.Error() != a.reported {
+				a.reported = err.Error()
+				a.Notice("retrying: " + a.reported)
+			}
+		default:
+			a.record(ctx, err)
+			return err
+		}
+		if err := pgclient.Sleep(ctx, pause); err != nil {
+			return err
+		}
+	}
+}
+
+// record shows an error in the stream's row, if the destination can be reached.
+func (a *Applier) record(ctx context.Context, cause error) {
+	conn, err := a.Destination.Connect(ctx)
+	if err != nil {
+		return
+	}
+	defer conn.Close()
+	counter := "apply_errors"
+	if errors.Is(cause, errCopy) {
+		counter = "copy_errors"
+	}
+	_ = Store{conn, a.Name}.set(ctx, fmt.Sprintf("last_error = $2, %s = %[1]s + 1", counter), cause.Error()) // the caller reports cause too
+}
+
+// attempt does whatever the stored state calls for next, until that fails.
+func (a *Applier) attempt(ctx context.Context) error {
+	conn, err := a.Destination.ConnectReplica(ctx)
+	if err != nil {
+		return fmt.Errorf("destination: %w", err)
+	}
+	defer conn.Close()
+	store := Store{conn, a.Name}
+	for {
+		state, err := store.Load(ctx)
+		switch {
+		case err != nil:
+		case state.Uncopied() != nil:
+			err = a.copyTables(ctx, state)
+		case state.Hold != nil && *state.Hold <= state.LSN:
+			err = pgclient.Sleep(ctx, retryMin)
+		case state.Hold != nil:
+			err = a.stream(ctx, store, state, *state.Hold)
+		case state.Statements == 0:
+			err = a.stream(ctx, store, state, endless)
+		case state.LSN < state.consistentAt(): // foreign keys may not hold yet
+			err = a.stream(ctx, store, state, state.consistentAt())
+		default:
+			err = a.finishSchema(ctx, store)
+		}
+		if a.releaseSnapshot(); err != nil {
+			return err
+		}
+	}
+}
+
+func (a *Applier) releaseSnapshot() {
+	if a.Snapshot != nil {
+		a.Snapshot.Close()
+		a.Snapshot = nil
+	}
+}
+
+// finishSchema runs each stored statement in the transaction that deletes it.
+func (a *Applier) finishSchema(ctx context.Context, store Store) error {
+	type stored struct {
+		Number   int
+		Text     string
+		Optional bool
+	}
+	list, err := pgclient.Rows[stored](ctx, store.Conn, "SELECT number, statement, optional FROM helios_replication.statements WHERE stream = $1 ORDER BY 1", a.Name)
+	for i := 0; i < len(list) && err == nil; i++ {
+		err = store.Conn.Transaction(ctx, func() error {
+			if err := store.change(ctx, "DELETE FROM helios_replication.statements WHERE stream = $1 AND number = $2", list[i].Number); err != nil {
+				return err
+			}
+			return schemacopy.Statement{Text: list[i].Text, Optional: list[i].Optional}.Run(ctx, store.Conn, a.Notice)
+		})
+	}
+	return err
+}
+
+// checkSlot reports whether the source is Helios. It refuses a slot that is past the stored
+// position, because the source would silently start from there.
+func (a *Applier) checkSlot(ctx context.Context, store Store, state *State) (helios bool, err error) {
+	conn, err := a.Source.Connect(ctx)
+	if err != nil {
+		return false, fmt.Errorf("source: %w", err)
+	}
+	defer conn.Close()
+	confirmed, err := pgclient.Values[pgclient.LSN](ctx, conn, "SELECT confirmed_flush_lsn FROM pg_replication_slots WHERE slot_name = $1", a.Slot)
+	if err != nil || len(confirmed) == 0 || confirmed[0] <= state.LSN {
+		return conn.Helios, err // START_REPLICATION reports a missing slot
+	}
+	if state.LSN == 0 { // a new stream begins wherever its slot is
+		state.LSN = confirmed[0]
+		return conn.Helios, store.Begin(ctx, state.LSN)
+	}
+	if now, err := store.Load(ctx); err != nil || now.LSN != state.LSN {
+		return false, cmp.Or(err, errSuperseded)
+	}
+	return false, fmt.Errorf("replication slot %q is at %s, but the destination only at %s: the changes between are lost, so copy the tables again",
+		a.Slot, confirmed[0], state.LSN)
+}

@@ -1,0 +1,339 @@
+package feed
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
+)
+
+// Commit is everything that was committed at one timestamp, on all shards: one transaction, or
+// several concurrent ones. A consumer applies its definitions, then its truncations, then Changes.
+type Commit struct {
+	Time        hlc.Timestamp
+	Catalog     *catalog.Catalog // of all databases, including this commit's definitions
+	CatalogRows []catalog.Change
+	Definitions []history.Definition // those with a statement
+	Truncated   []types.OID
+	Marks       []Mark // that changed
+
+	tables map[types.OID]*tablecodec.Table // compiled for Catalog
+	memory exec.Memory
+	spools [classes]*exec.Spool
+}
+
+// Op is what happened to a row.
+type Op byte
+
+// Kinds of changes.
+const (
+	Insert Op = 'I'
+	Update Op = 'U'
+	Delete Op = 'D'
+)
+
+// Change is the net change of one row. Table.Decode reads both stored rows.
+type Change struct {
+	Op       Op
+	Table    *tablecodec.Table
+	Key      []byte // the encoded primary key
+	Old, New []byte // nil before an insert, and after a delete
+}
+
+// Classes of changes, which are spooled apart.
+const (
+	deletes = iota
+	updates
+	rekeys // updates that change a unique key
+	inserts
+	classes
+)
+
+// read takes the items at the commit's timestamp from m.
+func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error {
+	var emptied []types.OID
+	for it, ok := m.current(); ok && it.Time() == c.Time && it.Kind() <= history.KindCatalog; it, ok = m.current() {
+		if it.Kind() == history.KindCatalog {
+			c.CatalogRows = append(c.CatalogRows, catalog.Change{Key: it.Body(), Value: it.New})
+		} else if d, err := history.Decode[history.Definition](it.New); err != nil {
+			return err
+		} else if database == 0 || d.Database == database {
+			if emptied = append(emptied, d.Emptied...); d.Statement != "" {
+				d.Relocated = nil
+				c.Definitions = append(c.Definitions, d)
+			}
+		}
+		if err := m.advance(ctx); err != nil {
+			return err
+		}
+	}
+	if len(c.CatalogRows) > 0 {
+		next, err := c.Catalog.Apply(uint64(c.Time), c.CatalogRows)
+		if err != nil {
+			return err
+		}
+		c.Catalog, c.tables = next, map[types.OID]*tablecodec.Table{}
+	}
+	slices.Sort(emptied)
+	c.Truncated = slices.DeleteFunc(slices.Compact(emptied), func(oid types.OID) bool {
+		rel, ok := c.Catalog.ByOID(oid)
+		return !ok || rel.Hidden
+	})
+	return c.readRows(ctx, m)
+}
+
+// readRows spools the commit's rows. A row that changed its unit comes as two adjacent items.
+func (c *Commit) readRows(ctx context.Context, m *merger) error {
+	for it, ok := m.current(); ok && it.Time() == c.Time; it, ok = m.current() {
+		oid, key, _ := it.Row()
+		table, err := c.Table(ctx, oid)
+		if err != nil {
+			return err
+		}
+		if err := m.advance(ctx); err != nil {
+			return err
+		}
+		next, ok := m.current()
+		if same := len(it.Key) - 4; ok && len(next.Key) == len(it.Key) && bytes.Equal(next.Key[:same], it.Key[:same]) {
+			if it.Old == nil {
+				it.Old = next.Old
+			} else {
+				it.New = next.New
+			}
+			if err := m.advance(ctx); err != nil {
+				return err
+			}
+			if equal, err := sameRow(table, it.Old, it.New); err != nil {
+				return err
+			} else if equal {
+				continue
+			}
+		}
+		if err := c.add(Change{Table: table, Key: key, Old: it.Old, New: it.New}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Table returns a table of the commit's catalog, compiled for decoding.
+func (c *Commit) Table(ctx context.Context, oid types.OID) (*tablecodec.Table, error) {
+	if t := c.tables[oid]; t != nil {
+		return t, nil
+	}
+	rel, ok := c.Catalog.ByOID(oid)
+	if !ok {
+		return nil, types.Errorf("XX000", "table %d has changes at %v, but no definition", oid, c.Time)
+	}
+	t, err := tablecodec.CompileColumns(ctx, c.Catalog, rel)
+	if err == nil {
+		c.tables[oid] = t
+	}
+	return t, err
+}
+
+// sameRow reports whether two stored rows hold the same values. Their bytes may still differ, if
+// columns were added or dropped between the two writes.
+func sameRow(t *tablecodec.Table, a, b []byte) (bool, error) {
+	if a == nil || b == nil || bytes.Equal(a, b) {
+		return a != nil && b != nil, nil
+	}
+	differ, err := differIn(t, a, b, func(c *catalog.Column) bool { return !c.Dropped })
+	return !differ, err
+}
+
+// differIn reports whether two stored rows differ in any of the chosen columns.
+func differIn(t *tablecodec.Table, a, b []byte, chosen func(*catalog.Column) bool) (bool, error) {
+	var encoded [2][]byte
+	for i, stored := range [2][]byte{a, b} {
+		row, err := t.Decode(stored, nil)
+		if err != nil {
+			return false, err
+		}
+		for n := range row {
+			if !chosen(&t.Rel.Columns[n]) {
+				row[n] = types.Null
+			}
+		}
+		encoded[i] = t.Encode(row)
+	}
+	return !bytes.Equal(encoded[0], encoded[1]), nil
+}
+
+// changesKey reports whether an update may change the row's entry in a unique index.
+func changesKey(ch Change) (bool, error) {
+	indexes := ch.Table.Rel.Indexes
+	if !slices.ContainsFunc(indexes, func(x *catalog.Index) bool { return x.Unique }) {
+		return false, nil
+	}
+	return differIn(ch.Table, ch.Old, ch.New, func(c *catalog.Column) bool {
+		return slices.ContainsFunc(indexes, func(x *catalog.Index) bool { return x.Unique && indexReads(x, c) })
+	})
+}
+
+func (c *Commit) add(ch Change) error {
+	class := updates
+	switch {
+	case ch.New == nil:
+		class = deletes
+	case ch.Old == nil:
+		class = inserts
+	default:
+		if rekeyed, err := changesKey(ch); err != nil {
+			return err
+		} else if rekeyed {
+			class = rekeys
+		}
+	}
+	if c.spools[class] == nil {
+		c.spools[class] = exec.NewSpool(c.memory)
+	}
+	return c.spools[class].Add(types.Row{types.Int(int64(ch.Table.Rel.OID)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New)})
+}
+
+func bytesOrNull(b []byte) types.Value {
+	if b == nil {
+		return types.Null
+	}
+	return types.Bytes(b)
+}
+
+func (c *Commit) count(class int) int {
+	if c.spools[class] == nil {
+		return 0
+	}
+	return c.spools[class].Len()
+}
+
+// Len returns an upper bound of the number of changes that Changes reports, and 0 for none.
+func (c *Commit) Len() int {
+	n := c.count(deletes) + c.count(updates) + c.count(rekeys) + c.count(inserts)
+	if c.count(rekeys) > 1 {
+		n += c.count(rekeys)
+	}
+	return n
+}
+
+// Changes calls f with the deletes, then the updates, then the inserts, in the same order at every
+// reading. Applied one by one, they violate no unique index: updates for which no order ensures that,
+// such as a swap of two values, are each split into a delete and an insert.
+func (c *Commit) Changes(ctx context.Context, f func(Change) error) error {
+	return c.ChangesSplitting(ctx, func(*catalog.Relation) bool { return true }, f)
+}
+
+// ChangesSplitting is Changes, but splits updates only in the tables that maySplit accepts.
+func (c *Commit) ChangesSplitting(ctx context.Context, maySplit func(*catalog.Relation) bool, f func(Change) error) error {
+	order, err := c.orderRekeys(ctx)
+	if err != nil {
+		return err
+	}
+	return c.each(ctx, order, maySplit, f)
+}
+
+// NetChanges is Changes for a consumer that writes rows as a set: every update stays one.
+func (c *Commit) NetChanges(ctx context.Context, f func(Change) error) error {
+	return c.each(ctx, rekeyOrder{}, func(*catalog.Relation) bool { return false }, f)
+}
+
+func (c *Commit) each(ctx context.Context, order rekeyOrder, maySplit func(*catalog.Relation) bool, f func(Change) error) error {
+	for _, pass := range [...]struct {
+		class int
+		op    Op
+	}{{deletes, Delete}, {rekeys, Delete}, {updates, Update}, {rekeys, Update}, {rekeys, Insert}, {inserts, Insert}} {
+		err := c.eachOf(ctx, pass.class, pass.op, func(i int, ch Change) error {
+			if pass.class == rekeys && (order.has(i) || maySplit(ch.Table.Rel) == (pass.op == Update)) {
+				return nil
+			}
+			return f(ch)
+		})
+		if err == nil && pass.class == updates {
+			err = c.eachSorted(ctx, order, f)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Commit) eachSorted(ctx context.Context, order rekeyOrder, f func(Change) error) error {
+	for _, i := range order.sorted {
+		row, err := c.spools[rekeys].Row(int(i))
+		if err := cmp.Or(err, context.Cause(ctx)); err != nil {
+			return err
+		}
+		if err := f(c.changeOf(row, Update)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// eachOf calls f with the changes of a class as an operation, and with their positions in the spool.
+func (c *Commit) eachOf(ctx context.Context, class int, op Op, f func(int, Change) error) error {
+	if c.spools[class] == nil {
+		return nil
+	}
+	for rows, i := c.spools[class].Read(), 0; ; {
+		batch, err := rows.Next(ctx)
+		if err == io.EOF {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, row := range batch {
+			if err := f(i, c.changeOf(row, op)); err != nil {
+				return err
+			}
+			i++
+		}
+	}
+}
+
+func (c *Commit) changeOf(spooled types.Row, op Op) Change {
+	ch := Change{Op: op, Table: c.tables[types.OID(spooled[0].AsInt())], Key: spooled[1].AsBytes()}
+	if op != Insert {
+		ch.Old = spooled[2].AsBytes()
+	}
+	if op != Delete {
+		ch.New = spooled[3].AsBytes()
+	}
+	return ch
+}
+
+func (c *Commit) close() {
+	for _, s := range c.spools {
+		if s != nil {
+			s.Close() //nolint:errcheck // a temporary file
+		}
+	}
+}
+
+// indexReads reports whether an index's entries depend on a column.
+func indexReads(x *catalog.Index, c *catalog.Column) bool {
+	return mentions(x.WhereExpr(), c.Name) || slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool {
+		return k.Column == c.Num || mentions(k.ParsedExpr(), c.Name)
+	})
+}
+
+func mentions(e sql.Expr, column string) (found bool) {
+	if e == nil {
+		return false
+	}
+	sql.Inspect(e, func(n any) bool {
+		ref, ok := n.(*sql.ColumnRef)
+		found = found || ok && slices.Contains(ref.Parts, column)
+		return !found
+	})
+	return found
+}

@@ -1,0 +1,293 @@
+package walsender
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// pgoutput is PostgreSQL's standard output plugin, in protocol versions 1 to 3. It sends every
+// transaction whole, so the versions differ in nothing that it uses.
+// https://www.postgresql.org/docs/15/protocol-logicalrep-message-formats.html
+type pgoutput struct {
+	output
+	publications     []string
+	binary, messages bool
+
+	cat    *catalog.Catalog // for which tables were worked out
+	tables map[types.OID]*publishedTable
+	open   bool // Begin was sent for the current commit
+	buf    []byte
+}
+
+func newPgoutput(out output, options []option) (plugin, error) {
+	p := &pgoutput{output: out}
+	version := 0
+	for _, o := range options {
+		var err error
+		var on bool
+		switch o.name {
+		case "proto_version":
+			if version, err = strconv.Atoi(o.value); err != nil || version < 1 || version > 3 {
+				err = types.Errorf("0A000", "client sent proto_version=%s but we only support protocols 1 to 3", o.value)
+			}
+		case "publication_names":
+			p.publications, err = splitNames(o.value)
+		case "binary":
+			p.binary, err = o.boolean()
+		case "messages":
+			p.messages, err = o.boolean()
+		case "streaming": // permits sending transactions in progress, and does not require it
+			_, err = o.boolean()
+		case "two_phase":
+			if on, err = o.boolean(); on {
+				err = errTwoPhase()
+			}
+		default:
+			err = types.Errorf("22023", "unrecognized pgoutput option: %s", o.name)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	if version == 0 || len(p.publications) == 0 {
+		return nil, types.Errorf("22023", "pgoutput needs the options proto_version and publication_names")
+	}
+	for _, name := range p.publications {
+		if _, ok := out.newest.Publication(name); !ok {
+			return nil, types.Errorf("42704", "publication %q does not exist", name)
+		}
+	}
+	return p, nil
+}
+
+// splitNames parses a list of identifiers with commas between them.
+func splitNames(text string) (names []string, err error) {
+	for rest := text; ; {
+		var name string
+		if rest = strings.TrimSpace(rest); strings.HasPrefix(rest, `"`) {
+			m := nextToken.FindStringSubmatch(rest)
+			if m == nil {
+				break
+			}
+			name, rest = strings.ReplaceAll(m[2], `""`, `"`), rest[len(m[0]):]
+		} else {
+			end := strings.IndexAny(rest+",", ", ")
+			name, rest = strings.ToLower(rest[:end]), rest[end:]
+		}
+		names, rest = append(names, name), strings.TrimSpace(rest)
+		if rest == "" && name != "" {
+			return names, nil
+		}
+		var comma bool
+		if rest, comma = strings.CutPrefix(rest, ","); !comma {
+			break
+		}
+	}
+	return nil, types.Errorf("42602", "invalid publication_names syntax")
+}
+
+func (p *pgoutput) wantsSequences() bool { return p.messages }
+
+func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
+	if cat := c.Catalog.In(p.database); p.cat == nil || len(c.CatalogRows) > 0 || cat.Version() != p.cat.Version() {
+		p.cat, p.tables = cat, map[types.OID]*publishedTable{}
+	}
+	p.open = false
+	if err := p.sendMessages(c); err != nil {
+		return err
+	}
+	if err := p.truncate(ctx, c); err != nil {
+		return err
+	}
+	var table *publishedTable
+	wanted := func(rel *catalog.Relation) (_ bool, err error) {
+		table, err = p.table(ctx, rel)
+		return table != nil, err
+	}
+	maySplit := func(rel *catalog.Relation) bool { // only if the subscriber would get both halves, and the update
+		t, _ := p.table(ctx, rel) // wanted reports the error
+		return t != nil && t.filters[feed.Insert] != nil && t.filters[feed.Update] != nil && t.filters[feed.Delete] != nil
+	}
+	err := eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+		op, err := table.filtered(ch.Op, before, after)
+		if err != nil || op == 0 {
+			return err
+		}
+		if err := p.describe(c, lsn, table); err != nil {
+			return err
+		}
+		return p.write(c, lsn, p.appendChange(p.buf[:0], table, op, before, after))
+	})
+	if err != nil || !p.open {
+		return err
+	}
+	b := binary.BigEndian.AppendUint64(append(p.buf[:0], 'C', 0), feed.CommitLSN(c.Time))
+	b = appendTime(binary.BigEndian.AppendUint64(b, feed.EndLSN(c.Time)), c.Time.Time())
+	return p.write(c, feed.EndLSN(c.Time), b)
+}
+
+// write sends a message of a commit, after Begin if it is the first. A commit without published
+// changes is thus not sent at all.
+func (p *pgoutput) write(c *feed.Commit, lsn uint64, message []byte) error {
+	if p.buf = message; !p.open {
+		p.open = true
+		begin := appendTime(binary.BigEndian.AppendUint64([]byte{'B'}, feed.CommitLSN(c.Time)), c.Time.Time())
+		if err := p.send(firstLSN(c), c.Time, binary.BigEndian.AppendUint32(begin, xidOf(c.Time))); err != nil {
+			return err
+		}
+	}
+	return p.send(lsn, c.Time, message)
+}
+
+func (p *pgoutput) table(ctx context.Context, rel *catalog.Relation) (t *publishedTable, err error) {
+	t, known := p.tables[rel.OID]
+	if !known {
+		if t, err = newPublishedTable(ctx, p.cat, rel, p.publications); err == nil {
+			p.tables[rel.OID] = t
+		}
+	}
+	return t, err
+}
+
+// sendMessages sends definitions and the marks of sequences as transactional messages.
+func (p *pgoutput) sendMessages(c *feed.Commit) error {
+	if !p.messages {
+		return nil
+	}
+	message := func(prefix string, content []byte) error {
+		b := appendString(binary.BigEndian.AppendUint64(append(p.buf[:0], 'M', 1), firstLSN(c)), prefix)
+		return p.write(c, firstLSN(c), append(binary.BigEndian.AppendUint32(b, uint32(len(content))), content...))
+	}
+	for _, d := range c.Definitions {
+		if err := message(history.DDLPrefix, history.Encode(d)); err != nil {
+			return err
+		}
+	}
+	for _, m := range c.Marks {
+		rel, _ := p.cat.ByOID(m.Sequence)
+		content, err := json.Marshal(history.SequenceMessage{Schema: rel.Schema, Name: rel.Name, Value: m.Value, Called: m.Called})
+		if err == nil {
+			err = message(history.SequencePrefix, content)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {
+	var oids []byte
+	for _, oid := range c.Truncated {
+		rel, _ := p.cat.ByOID(oid)
+		t, err := p.table(ctx, rel)
+		if err == nil && t != nil && t.truncates {
+			oids, err = binary.BigEndian.AppendUint32(oids, uint32(oid)), p.describe(c, firstLSN(c), t)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if oids == nil {
+		return nil
+	}
+	b := binary.BigEndian.AppendUint32(append(p.buf[:0], 'T'), uint32(len(oids)/4))
+	return p.write(c, firstLSN(c), append(append(b, 0), oids...))
+}
+
+// firstCustomType is the least OID that is not the same in every PostgreSQL.
+const firstCustomType = 10_000
+
+// describe sends Type and Relation messages before a table's first change under a catalog.
+func (p *pgoutput) describe(c *feed.Commit, lsn uint64, t *publishedTable) error {
+	if t.described {
+		return nil
+	}
+	t.described = true
+	for _, col := range t.columns {
+		if col.Type.OID < firstCustomType {
+			continue
+		}
+		schema, name := p.typeName(col.Type.OID)
+		b := binary.BigEndian.AppendUint32(append(p.buf[:0], 'Y'), uint32(col.Type.OID))
+		if err := p.write(c, lsn, appendString(appendString(b, schema), name)); err != nil {
+			return err
+		}
+	}
+	b := binary.BigEndian.AppendUint32(append(p.buf[:0], 'R'), uint32(t.rel.OID))
+	b = append(appendString(appendString(b, t.rel.Schema), t.rel.Name), t.identity.kind)
+	b = binary.BigEndian.AppendUint16(b, uint16(len(t.columns)))
+	for _, col := range t.columns {
+		if b = append(b, 0); t.identity.includes(col) {
+			b[len(b)-1] = 1
+		}
+		b = binary.BigEndian.AppendUint32(appendString(b, col.Name), uint32(col.Type.OID))
+		b = binary.BigEndian.AppendUint32(b, uint32(col.Type.Mod))
+	}
+	return p.write(c, lsn, b)
+}
+
+// typeName names an enumerated type, a type of an extension, or an array of either.
+func (p *pgoutput) typeName(oid types.OID) (schema, name string) {
+	prefix := ""
+	if types.IsArray(oid) {
+		prefix, oid = "_", types.ElemOf(oid)
+	}
+	if e, ok := p.cat.EnumByOID(oid); ok {
+		return e.Schema, prefix + e.Name
+	}
+	if r, ok := p.cat.CompositeByOID(oid); ok {
+		return r.Schema, prefix + r.Name
+	}
+	return "public", prefix + oid.Name()
+}
+
+func appendString(dst []byte, s string) []byte { return append(append(dst, s...), 0) }
+
+func (p *pgoutput) appendChange(b []byte, t *publishedTable, op feed.Op, before, after types.Row) []byte {
+	b = binary.BigEndian.AppendUint32(append(b, byte(op)), uint32(t.rel.OID))
+	if op == feed.Delete || op == feed.Update && t.identity.needsOld(before, after) {
+		key := slices.Clone(before)
+		for _, col := range t.columns {
+			if !t.identity.includes(col) {
+				key[col.Num-1] = types.Null
+			}
+		}
+		kind := byte('K')
+		if t.identity.kind == catalog.IdentityFull {
+			kind = 'O'
+		}
+		b = p.appendTuple(append(b, kind), t, key)
+	}
+	if op != feed.Delete {
+		b = p.appendTuple(append(b, 'N'), t, after)
+	}
+	return b
+}
+
+func (p *pgoutput) appendTuple(b []byte, t *publishedTable, row types.Row) []byte {
+	b = binary.BigEndian.AppendUint16(b, uint16(len(t.columns)))
+	for _, col := range t.columns {
+		v, at := row[col.Num-1], len(b)
+		switch {
+		case v.IsNull():
+			b = append(b, 'n')
+			continue
+		case p.binary:
+			b = types.AppendBinary(append(b, 'b', 0, 0, 0, 0), col.Type, v)
+		default:
+			b = types.AppendText(append(b, 't', 0, 0, 0, 0), col.Type, v, p.settings)
+		}
+		binary.BigEndian.PutUint32(b[at+1:], uint32(len(b)-at-5))
+	}
+	return b
+}

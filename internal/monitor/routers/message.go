@@ -1,0 +1,58 @@
+package routers
+
+import (
+	"net/netip"
+	"time"
+
+	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
+	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/types"
+)
+
+// Op is what a Request asks for. docs/format/routers.md describes the messages.
+type Op string
+
+// The operations, each with the fields that it uses.
+const (
+	Sessions   Op = "sessions"   // Reply.Sessions: all, or the one with Request.PID
+	Cancel     Op = "cancel"     // Request.PID, Reply.Found
+	Terminate  Op = "terminate"  // Request.PID, Reply.Found
+	LockOwners Op = "locks"      // Reply.LockOwners
+	Statements Op = "statements" // Reply.Statements
+	Reset      Op = "reset"      // Request.Match
+	Load       Op = "load"       // Reply.Load
+)
+
+// Request is a question or a command from one router to another. The sender has checked its
+// client's privileges.
+type Request struct {
+	Op    Op
+	PID   uint32        `json:",omitzero"`
+	Match stmtstats.Key `json:",omitzero"`
+}
+
+// Reply is a router's answer. It covers that router alone.
+type Reply struct {
+	From       string             `json:"-"` // address, set by the receiver
+	Router     uint32             // the answering router's number
+	Found      bool               `json:",omitzero"`
+	Sessions   []Session          `json:",omitzero"`
+	LockOwners Owners             `json:",omitzero"`
+	Statements stmtstats.Snapshot `json:",omitzero"`
+	Load       sqlmetrics.Load    `json:",omitzero"`
+}
+
+// Session is a row of pg_stat_activity, before the reader's privileges are applied.
+type Session struct {
+	PID                                       uint32
+	DatabaseOID                               types.OID
+	Database, User, Application, State, Query string
+	Client                                    netip.AddrPort
+	Started, TxStart, QueryStart, StateChange time.Time
+}
+
+// Owners maps the identities under which shards know lock holders to the PIDs of sessions.
+type Owners struct {
+	Names    map[string]uint32 // by the name of a transaction, or of a session with advisory locks
+	Backends map[uint64]uint32 // by shard << 32 | PID on that shard, for autocommit writes
+}

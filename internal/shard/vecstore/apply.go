@@ -1,0 +1,123 @@
+package vecstore
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// AnyOpen reports whether any index is in memory. If none is, the applier can skip Commit.
+func (v *Indexes) AnyOpen() bool { return v.count.Load() > 0 }
+
+// Commit applies the index entries in a committed batch to the open indexes. The applier calls it
+// before it updates the store, so that no reader sees ts while an index lacks the batch.
+func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
+	var buf [1]indexOps
+	for _, o := range v.groupByIndex(buf[:0], b, ts) {
+		o.apply(o.ops)
+	}
+	clear(v.scratch[:]) // lets the record be garbage collected
+}
+
+// Prepare marks the index entries of a prepared transaction as undecided, so that searches read
+// those rows from the store. Only the applier calls it.
+func (v *Indexes) Prepare(gid string, b *storage.Batch) {
+	defer clear(v.scratch[:])
+	for _, o := range v.groupByIndex(nil, b, 0) {
+		for _, op := range o.ops {
+			o.prepared[gid] = append(o.prepared[gid], slices.Clone(op.Key))
+		}
+		o.index.Hold(gid, o.prepared[gid])
+	}
+}
+
+// Resolve applies the outcome of a prepared transaction: a commit at ts, or an abort if ts is 0.
+// The applier calls it before it updates the store, because the entries are read from the intents.
+func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
+	if !v.AnyOpen() {
+		return nil
+	}
+	v.mu.Lock()
+	var affected []*openIndex
+	for _, o := range v.mu.open {
+		if len(o.prepared[gid]) > 0 {
+			affected = append(affected, o)
+		}
+	}
+	v.mu.Unlock()
+	store := v.host.Store()
+	for _, o := range affected {
+		var ops []vecindex.Op
+		for _, k := range o.prepared[gid] {
+			in, ok, err := store.IntentAt(append(tablecodec.IndexPrefix(o.oid), k...))
+			if err != nil {
+				return err
+			}
+			if ok && ts != 0 {
+				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone})
+			}
+		}
+		o.apply(ops)
+		o.index.Release(gid)
+		delete(o.prepared, gid)
+	}
+	return nil
+}
+
+// indexOps are the changes that one batch makes to one index. They point into the batch.
+type indexOps struct {
+	*openIndex
+	ops []vecindex.Op
+}
+
+// groupByIndex appends a batch's changes to the open indexes to out. The result uses v.scratch, so
+// it is valid only until the next call.
+func (v *Indexes) groupByIndex(out []indexOps, b *storage.Batch, ts hlc.Timestamp) []indexOps {
+	if !v.AnyOpen() {
+		return nil
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for op := range b.Ops() {
+		oid, ok := tablecodec.IndexOfKey(op.Key)
+		if !ok || v.mu.open[oid] == nil {
+			continue
+		}
+		x := vecindex.Op{Key: op.Key[tablecodec.IndexPrefixBytes:], Value: op.Value, Time: uint64(ts), Delete: op.Tombstone}
+		switch op.Kind {
+		case storage.OpVersion:
+			x.Time = uint64(op.Time)
+		case storage.OpDeleteRange: // a shard that drops a unit erases each entry with a range of one key
+			x.Value, x.Erase = nil, true
+		case storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved:
+		default:
+			continue
+		}
+		at := slices.IndexFunc(out, func(o indexOps) bool { return o.oid == oid })
+		if at < 0 {
+			if at, out = len(out), append(out, indexOps{openIndex: v.mu.open[oid]}); at == 0 {
+				out[0].ops = v.scratch[:0]
+			}
+		}
+		out[at].ops = append(out[at].ops, x)
+	}
+	return out
+}
+
+// apply changes the index, or queues the changes while it loads. A failure marks the index as
+// broken but does not stop the shard, because the table is complete without the index.
+func (o *openIndex) apply(ops []vecindex.Op) {
+	switch {
+	case o.loading:
+		ops = slices.Clone(ops)
+		for i, op := range ops { // copied so that the queue does not pin whole records
+			ops[i].Key, ops[i].Value = slices.Clone(op.Key), slices.Clone(op.Value)
+		}
+		o.queue = append(o.queue, ops)
+	case o.err == nil && !o.broken.Load():
+		o.broken.Store(o.index.Apply(ops) != nil)
+	}
+}

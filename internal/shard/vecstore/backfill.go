@@ -1,0 +1,252 @@
+package vecstore
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// backfill adds the existing rows of a table to a new index, without blocking writers. It first
+// waits for the transactions that started writing before the index existed; later ones write their
+// own entries. Each backfilled entry has the commit time of its row, so a concurrent change of the
+// row supersedes it.
+type backfill struct {
+	*Progress
+	v     *Indexes
+	t     *tablecodec.Table
+	x     *tablecodec.Index
+	ix    *vecindex.Index
+	since hlc.Timestamp // all rows are read at or after this time
+
+	ops      []vecindex.Op // entries that are not logged yet
+	vectors  [][]float32   // their vectors
+	payloads [][]byte      // and other columns
+
+	excluded int64 // rows so far that a partial index leaves out
+}
+
+// BackfillBatch is the number of entries that a backfill writes per log record.
+const BackfillBatch = 2000
+
+// errIndexDropped ends the backfill of an index that has been dropped.
+var errIndexDropped = errors.New("the index was dropped")
+
+// startBackfill starts the backfill of an index in the background, unless it is running already.
+// After a failure the maintenance worker starts it again.
+func (v *Indexes) startBackfill(t *tablecodec.Table, x *tablecodec.Index, ix *vecindex.Index) {
+	b := &backfill{Progress: &Progress{Table: t.Rel.OID, Index: x.OID}, v: v, t: t, x: x, ix: ix}
+	b.setPhase("waiting for writers before build")
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.mu.backfills[x.OID] != nil {
+		return
+	}
+	v.mu.backfills[x.OID] = b.Progress
+	v.host.Go(func() {
+		err := b.run(v.ctx)
+		if errors.Is(err, errIndexDropped) { // DROP INDEX did not remove the entries logged after it
+			prefix := tablecodec.IndexPrefix(x.OID)
+			err = v.host.LogDrop(v.ctx, prefix, tablecodec.PrefixEnd(prefix))
+		}
+		v.mu.Lock()
+		delete(v.mu.backfills, x.OID)
+		v.mu.Unlock()
+		if err == nil {
+			v.Wake() // the new lists may need maintenance
+		} else if v.ctx.Err() == nil && v.host.Serving() == nil {
+			v.logger.Warn("vector index backfill failed", "index", x.Name, "err", err)
+		}
+	})
+}
+
+// run backfills the index and marks it ready. Backfills run one at a time, but each waits for its
+// writers before it queues, so that an idle transaction delays only its own table.
+func (b *backfill) run(ctx context.Context) error {
+	if err := b.waitWriters(ctx); err != nil {
+		return err
+	}
+	select {
+	case <-b.v.turn:
+		defer func() { b.v.turn <- struct{}{} }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+	b.since = b.v.host.Store().Visible()
+	b.setPhase("building index: counting rows")
+	if err := b.eachRow(ctx, func() bool { b.Total.Add(1); return false }, nil); err != nil {
+		return err
+	}
+	if rows := int(b.Total.Load()); b.ix.View().Lists() == 0 && rows >= vecindex.TrainRows {
+		b.setPhase("building index: performing k-means")
+		if err := b.train(ctx, rows); err != nil {
+			return err
+		}
+	}
+	b.setPhase("building index: loading tuples")
+	err := b.eachRow(ctx, func() bool { return true }, func(v storage.Version) error { return b.add(ctx, v) })
+	if err == nil {
+		err = b.flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	state := b.ix.View().State()
+	state.Ready = true
+	if err := b.log(ctx, []vecindex.Op{{Key: vecindex.StateKey(), Value: state.Append(nil)}}); err != nil {
+		return err
+	}
+	return b.checkDropped() // a drop may have preceded the last record
+}
+
+// checkDropped returns errIndexDropped if the index is not in the catalog.
+func (b *backfill) checkDropped() error {
+	if rel, ok := b.v.host.Catalog().ByOID(b.Table); ok {
+		if _, ok := rel.IndexByOID(b.Index); ok {
+			return nil
+		}
+	}
+	return errIndexDropped
+}
+
+// waitWriters waits for the transactions that have written to the table so far.
+func (b *backfill) waitWriters(ctx context.Context) error {
+	host := b.v.host
+	before := host.Writers(b.Table)
+	for {
+		now := host.Writers(b.Table)
+		before = slices.DeleteFunc(before, func(id txn.ID) bool { return !slices.Contains(now, id) })
+		b.Lockers.Store(int64(len(before)))
+		if len(before) == 0 {
+			return nil
+		}
+		if err := errors.Join(host.Serving(), b.checkDropped()); err != nil {
+			return err
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// eachRow calls f with the newest version of each chosen row, and stops early if the index is dropped.
+func (b *backfill) eachRow(ctx context.Context, choose func() bool, f func(storage.Version) error) error {
+	rows := 0
+	return eachChosen(ctx, b.v.host, b.Table, func() (bool, error) {
+		if rows++; rows%BackfillBatch == 0 {
+			if err := b.checkDropped(); err != nil {
+				return false, err
+			}
+		}
+		return choose(), nil
+	}, f)
+}
+
+// sampleBytesMin is the memory that training may take however small the cache is.
+const sampleBytesMin = 64 << 20
+
+// entryBytes is about what an entry takes in memory outside the cache.
+const entryBytes = 150
+
+// train creates the first lists by k-means over a sample of the table's rows.
+func (b *backfill) train(ctx context.Context, rows int) error {
+	in := vecindex.Sample(rows, uint64(b.Index))
+	// Training holds the sample twice, in memory that it borrows from the cache and from the entries
+	// to come. With too small a sample, most lists would be split right after the backfill.
+	bytes := 2 * 4 * int64(b.x.Shape.Dims) * int64(vecindex.SampleSize(rows))
+	defer b.v.Cache.Reserve(bytes)()
+	share := float64(max(b.v.Cache.Limit()+entryBytes*int64(rows), sampleBytesMin)) / float64(bytes)
+	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
+	var sample [][]float32
+	err := b.eachRow(ctx, func() bool { return in() && random.Float64() < share }, func(v storage.Version) error {
+		if vector, _, _ := b.t.StoredVector(b.x, nil, v.Value); vector != nil { // add reports a failure
+			sample = append(sample, vector)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	ops, err := b.ix.View().NewLists(sample, rows)
+	if err != nil {
+		return err
+	}
+	return b.log(ctx, ops)
+}
+
+// add buffers the entry of a row, and flushes a full batch.
+func (b *backfill) add(ctx context.Context, v storage.Version) error {
+	vector, in, err := b.t.StoredVector(b.x, nil, v.Value)
+	if errors.Is(err, tablecodec.ErrExpression) { // the row was committed after CREATE INDEX validated the table
+		b.v.logger.Warn("vector index expression failed for a row, which is indexed as NULL", "index", b.x.Name, "key", v.Key, "err", err)
+		vector, in, err = nil, true, nil
+	}
+	if !in || err != nil {
+		b.excluded++
+		return err
+	}
+	key := slices.Clone(v.Key[tablecodec.IndexPrefixBytes:])
+	b.ops = append(b.ops, vecindex.Op{Key: key, Time: uint64(v.Time)})
+	b.payloads = append(b.payloads, Payload(b.t, b.x, txn.Row{Value: v.Value, Written: v.WriteTime}))
+	if b.vectors = append(b.vectors, vector); len(b.ops) < BackfillBatch {
+		return nil
+	}
+	return b.flush(ctx)
+}
+
+// encode computes the buffered entries on all processors.
+func (b *backfill) encode() {
+	view, count := b.ix.View(), runtime.GOMAXPROCS(0)
+	var workers sync.WaitGroup
+	for first := range count {
+		workers.Go(func() {
+			for i := first; i < len(b.ops); i += count {
+				b.ops[i].Value = view.Entry(b.vectors[i])
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// flush logs the buffered entries and caches their vectors.
+func (b *backfill) flush(ctx context.Context) error {
+	b.encode()
+	if err := b.log(ctx, b.ops); err != nil {
+		return err
+	}
+	b.Done.Add(int64(len(b.ops)))
+	b.cache()
+	b.ops, b.vectors, b.payloads = nil, nil, nil
+	return nil
+}
+
+// cache keeps the buffered rows in memory, or only their fine codes if the index will exceed the cache.
+func (b *backfill) cache() {
+	included := float64(b.Done.Load()) / float64(max(1, b.Done.Load()+b.excluded))
+	if int64(included*float64(b.Total.Load()))*4*int64(b.x.Shape.Dims) > b.v.Cache.Limit() {
+		b.ix.KeepFineCodes(b.ops, b.vectors)
+		return
+	}
+	b.ix.Keep(b.ops, b.vectors)
+	if rel, _ := b.v.host.Catalog().ByOID(b.Table); rel != nil && sameTypes(rel, b.t.Rel) {
+		b.ix.KeepPayloads(b.ops, b.payloads)
+	}
+}
+
+func (b *backfill) log(ctx context.Context, ops []vecindex.Op) error {
+	if err := b.checkDropped(); err != nil {
+		return err
+	}
+	return b.v.host.LogOps(ctx, b.t, b.x, ops, b.since)
+}

@@ -1,0 +1,212 @@
+// Package vecstore keeps a shard's vector indexes in memory and consistent with its store.
+//
+// An index is loaded from its stored entries on first use. From then on the shard's applier passes
+// every committed batch to both the store and the index. On a primary, a maintenance worker
+// backfills new indexes and reorganizes existing ones. It writes through the log, so standbys
+// receive the same changes.
+package vecstore
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// Indexes is the set of vector indexes of one shard. It is safe for concurrent use, except that
+// Commit, Prepare and Resolve belong to the applier.
+type Indexes struct {
+	// Cache is the memory budget that the indexes share for codes and vectors. The owner may
+	// replace it until the first index is opened.
+	Cache *vecindex.Room
+
+	ctx     context.Context // ends when the shard closes
+	host    Host
+	logger  *slog.Logger
+	count   atomic.Int32   // len(mu.open), so that the applier takes no lock if there is no index
+	wake    chan struct{}  // wakes the maintenance worker
+	turn    chan struct{}  // holds one token; a backfill runs only while it has the token
+	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
+
+	mu struct {
+		sync.Mutex
+		open      map[types.OID]*openIndex
+		backfills map[types.OID]*Progress
+	}
+}
+
+// Host is the shard that owns the indexes.
+type Host interface {
+	// Store returns the current store. A base backup may replace it; the host then calls Reset.
+	Store() *storage.Store
+	// Catalog returns the newest applied catalog, or nil if there is none yet.
+	Catalog() *catalog.Catalog
+	// Table returns the compiled form of a relation.
+	Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error)
+	// Serving returns an error unless the node is the primary and holds its lease.
+	Serving() error
+	// PauseApply stops the applier between two records until resume is called.
+	PauseApply() (resume func())
+	// LogOps logs changes to an index and waits until they are applied. The caller computed them
+	// from rows read at or after since; the host omits those of units that it has dropped since.
+	LogOps(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ops []vecindex.Op, since hlc.Timestamp) error
+	// LogDrop logs the removal of a key range and waits until it is applied.
+	LogDrop(ctx context.Context, lo, hi []byte) error
+	// Writers returns the open transactions that hold a table's lock.
+	Writers(table types.OID) []txn.ID
+	// Go runs f in a goroutine that the host waits for when it closes.
+	Go(f func())
+}
+
+// CacheBytes is the default size of Indexes.Cache.
+const CacheBytes = 1 << 30
+
+// New returns an empty set of indexes. Its background work stops when ctx ends. The host runs
+// Maintain once its store is open.
+func New(ctx context.Context, host Host, cacheBytes int64, logger *slog.Logger) *Indexes {
+	v := &Indexes{
+		Cache: vecindex.NewRoom(cmp.Or(cacheBytes, CacheBytes)), ctx: ctx, host: host, logger: logger,
+		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+	}
+	v.mu.open, v.mu.backfills = map[types.OID]*openIndex{}, map[types.OID]*Progress{}
+	v.turn <- struct{}{}
+	return v
+}
+
+// openIndex is an index that is loaded or being loaded.
+type openIndex struct {
+	oid       types.OID
+	index     *vecindex.Index
+	centroids chan struct{} // closed when the centroids are loaded, which is all that writers need
+	loaded    chan struct{} // closed when index can be searched, or err is set
+	err       error
+
+	// The applier owns these fields. The loader uses them only while the applier is paused.
+	loading  bool
+	queue    [][]vecindex.Op     // changes applied since the loader took its snapshot
+	prepared map[string][][]byte // entry keys of prepared transactions, by GID
+
+	broken atomic.Bool // the index rejected a change, so searches must scan the table
+}
+
+// failed reports whether the index could not be loaded or has rejected a change.
+func (o *openIndex) failed() bool { return o.isLoaded() && (o.err != nil || o.broken.Load()) }
+
+func (o *openIndex) isLoaded() bool {
+	select {
+	case <-o.loaded:
+		return true
+	default:
+		return false
+	}
+}
+
+// Index returns an index for searching, and waits for it to be loaded on first use. It returns nil
+// if the index is damaged or was built for another column type; the caller then scans the table.
+func (v *Indexes) Index(ctx context.Context, x *tablecodec.Index) (*vecindex.Index, error) {
+	o := v.open(x.OID, x.Shape)
+	return v.await(ctx, x, o, o.loaded)
+}
+
+// Loaded reports whether Index would return at once. If not, it starts loading the index.
+func (v *Indexes) Loaded(x *tablecodec.Index) bool { return v.open(x.OID, x.Shape).isLoaded() }
+
+// await returns an index once stage is closed, or nil if the index is unusable.
+func (v *Indexes) await(ctx context.Context, x *tablecodec.Index, o *openIndex, stage <-chan struct{}) (*vecindex.Index, error) {
+	select {
+	case <-stage:
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	case <-v.ctx.Done():
+		return nil, types.Errorf("57P01", "terminating connection due to administrator command")
+	}
+	if o.failed() || o.index.Shape() != x.Shape {
+		return nil, nil
+	}
+	return o.index, nil
+}
+
+// open returns the state of an index, and starts its loader if the index is not open yet.
+func (v *Indexes) open(oid types.OID, shape vecindex.Shape) *openIndex {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	o := v.mu.open[oid]
+	if o == nil {
+		o = &openIndex{
+			oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string][][]byte{},
+		}
+		o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
+		v.mu.open[oid] = o
+		v.count.Add(1)
+		v.startLoader(o)
+	}
+	return o
+}
+
+// Evict removes an index from memory. Its next use loads it from the store again.
+func (v *Indexes) Evict(oid types.OID) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if o := v.mu.open[oid]; o != nil {
+		v.evictLocked(o)
+	}
+}
+
+// Reset evicts all indexes. The host calls it when a base backup has replaced the store.
+func (v *Indexes) Reset() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, o := range v.mu.open {
+		v.evictLocked(o)
+	}
+}
+
+func (v *Indexes) evictLocked(o *openIndex) {
+	delete(v.mu.open, o.oid)
+	v.count.Add(-1)
+	o.index.Close()
+}
+
+// Placed is a row's vector together with the entry that assigns it to a list of an index.
+type Placed struct {
+	Key    []byte // the entry's key, which the caller sets before it calls Cache
+	Value  []byte // the entry's value
+	index  *vecindex.Index
+	vector []float32
+}
+
+// Place computes the entry value of a row. It waits only for the centroids of the index, so that
+// writes proceed while a large index loads. The entry may therefore name a list that has been
+// retired since.
+func (v *Indexes) Place(ctx context.Context, x *tablecodec.Index, row types.Row) (Placed, error) {
+	o := v.open(x.OID, x.Shape)
+	ix, err := v.await(ctx, x, o, o.centroids)
+	if err != nil {
+		return Placed{}, err
+	}
+	if ix == nil { // the column's type is changing; maintenance assigns the row to a list later
+		ix = vecindex.New(x.Shape, vecindex.NewRoom(0), nil)
+	}
+	vector, _, err := x.VectorOf(row)
+	if err != nil {
+		return Placed{}, err
+	}
+	return Placed{index: ix, vector: vector, Value: ix.Entry(vector)}, nil
+}
+
+// Cache hands the vector to its index after the entry was committed at ts. A search or a list split
+// will soon need it, and reading it from the store costs ten times as much. p may be nil.
+func (p *Placed) Cache(ts hlc.Timestamp) {
+	if p != nil {
+		p.index.Keep([]vecindex.Op{{Key: p.Key[tablecodec.IndexPrefixBytes:], Time: uint64(ts)}}, [][]float32{p.vector})
+	}
+}

@@ -1,0 +1,136 @@
+package vecstore
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"sync"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// startLoader loads an index in the background. Waiters are released even if loading fails.
+func (v *Indexes) startLoader(o *openIndex) {
+	v.host.Go(func() {
+		defer close(o.loaded)
+		haveCentroids := sync.OnceFunc(func() { close(o.centroids) })
+		defer haveCentroids()
+		if err := v.load(o, haveCentroids); err != nil {
+			resume := v.host.PauseApply()
+			o.err, o.loading, o.queue = err, false, nil
+			resume()
+			if v.ctx.Err() == nil {
+				v.logger.Warn("could not load a vector index", "index", o.oid, "err", err)
+			}
+		}
+	})
+}
+
+// load reads an index from a snapshot, centroids first, and then replays the changes that the
+// applier queued meanwhile. The applier is paused only for the snapshot and for the replay.
+func (v *Indexes) load(o *openIndex, haveCentroids func()) error {
+	resume := v.host.PauseApply()
+	store := v.host.Store()
+	at := store.Visible()
+	sn := store.Snapshot(at, skipIntents)
+	defer sn.Close()
+	o.queue = nil
+	err := o.loadPrepared(store)
+	resume()
+	if err != nil {
+		return err
+	}
+	o.index.Since(uint64(at))
+	prefix := tablecodec.IndexPrefix(o.oid)
+	meta := binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta)
+	if err := o.loadRange(v.ctx, sn, meta, tablecodec.PrefixEnd(prefix)); err != nil {
+		return err
+	}
+	haveCentroids()
+	if err := o.loadRange(v.ctx, sn, prefix, meta); err != nil {
+		return err
+	}
+	resume = v.host.PauseApply()
+	defer resume()
+	for _, ops := range o.queue {
+		if err := o.index.Apply(ops); err != nil {
+			return err
+		}
+	}
+	o.loading, o.queue = false, nil
+	return nil
+}
+
+// skipIntents makes a snapshot ignore the writes of prepared transactions.
+func skipIntents(storage.Intent) (hlc.Timestamp, error) { return 0, nil }
+
+// loadBatch is the number of entries that the loader passes to the index at once.
+const loadBatch = 1 << 14
+
+// loadRange adds the stored entries in a key range to the index.
+func (o *openIndex) loadRange(ctx context.Context, sn *storage.Snapshot, lo, hi []byte) error {
+	it := sn.Scan(lo, hi, false)
+	defer it.Close()
+	var ops []vecindex.Op
+	var buf []byte // backs the keys and values of ops; reusable because the index retains neither
+	for it.Next() {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		v := it.Version()
+		key := len(buf)
+		buf = append(buf, v.Key[tablecodec.IndexPrefixBytes:]...)
+		value := len(buf)
+		buf = append(buf, v.Value...)
+		ops = append(ops, vecindex.Op{Key: buf[key:value:value], Value: buf[value:], Time: uint64(v.Time)})
+		if len(ops) == loadBatch {
+			if err := o.index.Apply(ops); err != nil {
+				return err
+			}
+			ops, buf = ops[:0], buf[:0]
+		}
+	}
+	if err := it.Close(); err != nil {
+		return err
+	}
+	return o.index.Apply(ops)
+}
+
+// loadPrepared registers the entries that prepared transactions have written. The applier must be
+// paused.
+func (o *openIndex) loadPrepared(store *storage.Store) error {
+	return store.Prepared(func(p storage.Prepared) error {
+		for _, k := range p.Keys {
+			if oid, ok := tablecodec.IndexOfKey(k); ok && oid == o.oid {
+				o.prepared[p.GID] = append(o.prepared[p.GID], slices.Clone(k[tablecodec.IndexPrefixBytes:]))
+			}
+		}
+		o.index.Hold(p.GID, o.prepared[p.GID])
+		return nil
+	})
+}
+
+// storedEntries lets an index read back entries whose codes did not fit in the cache.
+type storedEntries struct {
+	*storage.Lookup
+	key []byte // buffer that starts with the index prefix
+}
+
+func (v *Indexes) storedEntries(oid types.OID) (vecindex.Entries, error) {
+	l, err := v.host.Store().Lookup()
+	if err != nil {
+		return nil, err
+	}
+	return &storedEntries{l, tablecodec.IndexPrefix(oid)}, nil
+}
+
+// At implements vecindex.Entries.
+func (e *storedEntries) At(key string, time uint64) (value []byte, ok bool, err error) {
+	e.key = append(e.key[:tablecodec.IndexPrefixBytes], key...)
+	v, ok, err := e.Lookup.At(e.key, hlc.Timestamp(time))
+	return v.Value, ok && uint64(v.Time) == time && !v.Tombstone, err
+}

@@ -1,0 +1,160 @@
+package vecstore
+
+import (
+	"context"
+	"time"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// Maintain is the maintenance worker; it runs until the context given to New ends. Every second,
+// and after Wake, it loads the indexes in the catalog, so that a search rarely waits for one. On
+// the primary it also starts backfills and reorganizes lists, in small steps that take no locks.
+func (v *Indexes) Maintain() {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		wake := v.wake
+		if cat := v.host.Catalog(); cat != nil && len(cat.VectorIndexed()) > wakeTablesMax {
+			wake = nil
+		}
+		select {
+		case <-tick.C:
+		case <-wake:
+		case <-v.ctx.Done():
+			return
+		}
+		if err := v.maintainAll(v.ctx); err != nil && v.ctx.Err() == nil && v.host.Serving() == nil {
+			v.logger.Warn("vector index maintenance failed", "err", err)
+		}
+	}
+}
+
+// wakeTablesMax is the number of tables with vector indexes above which the worker ignores Wake
+// and waits for its next tick. A pass visits every table, which is too costly to repeat for each
+// DDL statement.
+const wakeTablesMax = 64
+
+// Wake asks the maintenance worker for a pass without delay. It never blocks.
+func (v *Indexes) Wake() {
+	select {
+	case v.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (v *Indexes) maintainAll(ctx context.Context) error {
+	cat := v.host.Catalog()
+	if cat == nil {
+		return nil
+	}
+	var tables []*tablecodec.Table
+	defined := map[types.OID]bool{}
+	for _, rel := range cat.VectorIndexed() {
+		t, err := v.host.Table(ctx, cat, rel)
+		if err != nil {
+			return err
+		}
+		for _, x := range t.Vectors {
+			defined[x.OID] = true
+		}
+		tables = append(tables, t)
+	}
+	v.trim(defined)
+	for _, t := range tables {
+		for _, x := range t.Vectors {
+			ix, err := v.Index(ctx, x) // a standby loads it too, to be ready for promotion
+			if err != nil {
+				return err
+			}
+			if ix == nil { // damaged, or built for the column's previous type
+				v.Evict(x.OID)
+				continue
+			}
+			if v.host.Serving() != nil {
+				continue
+			}
+			if err := v.maintainIndex(ctx, t, x, ix); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// trim frees the memory of dropped indexes, and of entries that no snapshot can see.
+func (v *Indexes) trim(defined map[types.OID]bool) {
+	horizon := uint64(v.host.Store().Horizon())
+	for _, x := range v.evictDropped(defined) { // outside mu, which the applier needs for every commit
+		x.Forget(horizon)
+	}
+}
+
+// evictDropped evicts the indexes that are not defined, and returns the others that are loaded.
+func (v *Indexes) evictDropped(defined map[types.OID]bool) (loaded []*vecindex.Index) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for oid, o := range v.mu.open {
+		if !defined[oid] {
+			v.evictLocked(o)
+		} else if o.isLoaded() {
+			loaded = append(loaded, o.index)
+		}
+	}
+	return loaded
+}
+
+// stepsPerPass bounds the steps for one index in a pass, so that it cannot starve the others.
+const stepsPerPass = 64
+
+// maintainIndex starts the backfill of a new index, or runs the pending steps of a ready one.
+func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ix *vecindex.Index) error {
+	if !ix.View().State().Ready {
+		v.startBackfill(t, x, ix)
+		return nil
+	}
+	for range stepsPerPass {
+		if v.host.Serving() != nil {
+			return nil
+		}
+		store := v.host.Store()
+		since := store.Visible()
+		w, ok, err := ix.Work(func(key string, at uint64) ([]float32, bool, error) {
+			if vector, ok, err := currentVector(store, t, x, key, at); ok || err != nil {
+				return vector, ok, err
+			}
+			// The applier updates the index before the store. Wait for it, or a list of new rows
+			// would yield an empty sample and count as impossible to train.
+			v.host.PauseApply()()
+			return currentVector(store, t, x, key, at)
+		})
+		if err != nil || !ok {
+			return err
+		}
+		if err := v.host.LogOps(ctx, t, x, w.Ops, since); err != nil {
+			return err
+		}
+	}
+	v.Wake() // steps may remain
+	return nil
+}
+
+// currentVector reads the vector of a row, provided that the store has its version of commit time at.
+// The index asks only for versions that nothing has superseded.
+func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Index, key string, at uint64) ([]float32, bool, error) {
+	versions, err := store.Lookup()
+	if err != nil {
+		return nil, false, err
+	}
+	defer versions.Close()
+	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.OID), key...), hlc.Timestamp(at))
+	if err != nil || !ok {
+		return nil, false, err
+	}
+	vector, _, err := t.StoredVector(x, nil, v.Value)
+	return vector, vector != nil, err
+}

@@ -1,0 +1,63 @@
+package vecstore
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// EachRow calls f with the newest version of each row of a table. It takes a new snapshot for each
+// chunk of rows, so that a long scan does not hold back garbage collection. It fails if the host
+// stops serving as primary.
+func EachRow(ctx context.Context, host Host, table types.OID, f func(storage.Version) error) error {
+	return eachChosen(ctx, host, table, func() (bool, error) { return true, nil }, f)
+}
+
+// eachChosen is EachRow for the rows at which choose returns true. It reads no out-of-line value of others.
+func eachChosen(ctx context.Context, host Host, table types.OID, choose func() (bool, error), f func(storage.Version) error) error {
+	prefix := tablecodec.TablePrefix(table)
+	for lo := prefix; lo != nil; {
+		if err := ctx.Err(); err != nil {
+			return context.Cause(ctx)
+		}
+		if err := host.Serving(); err != nil {
+			return err
+		}
+		var err error
+		if lo, err = scanChunk(host.Store(), lo, tablecodec.PrefixEnd(prefix), choose, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// chunkRows is the number of rows that EachRow reads from one snapshot.
+const chunkRows = 10_000
+
+// scanChunk returns the key at which the next chunk starts, or nil after the last one.
+func scanChunk(store *storage.Store, lo, hi []byte, choose func() (bool, error), f func(storage.Version) error) (next []byte, err error) {
+	sn := store.Snapshot(store.Visible(), skipIntents)
+	defer sn.Close()
+	it := sn.Scan(lo, hi, false)
+	defer it.Close()
+	it.Summaries(storage.AnyLayout)
+	for n := 0; it.Next(); n++ {
+		v := it.Version()
+		if n == chunkRows {
+			return slices.Clone(v.Key), nil
+		}
+		chosen, err := choose()
+		if chosen {
+			if v.Value, err = it.Whole(); err == nil {
+				err = f(v)
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, it.Err()
+}
