@@ -43,9 +43,12 @@ const (
 	// OutOfLine adds store format 3, which a base backup passes from node to node, and the distance
 	// bound of a vector search.
 	OutOfLine Version = 10
+	// Identity adds catalog fields and change stream marks that keep the identity of tables, rows,
+	// functions and privileges apart from their names and storage.
+	Identity Version = 11
 
 	// Newest is the highest version that this build supports.
-	Newest = OutOfLine
+	Newest = Identity
 )
 
 // Key is where the control store keeps the Cluster.
