@@ -36,6 +36,7 @@ var layers = map[string]layer{
 
 	"internal/cluster/protocol":   {0, nil},
 	"internal/shard/extsort":      {0, nil},
+	"internal/retry":              {0, nil},
 	"internal/throttle":           {0, nil},
 	"internal/cluster/copystatus": {0, nil},
 
@@ -51,10 +52,10 @@ var layers = map[string]layer{
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
-	"pgwire":      {1, []string{"mux", "types"}},
-	"remote":      {1, []string{"cluster", "internal/pgenv", "mux", "types"}},
-	"consensus":   {1, []string{"internal/cluster/protocol", "cluster"}},
-	"ha":          {1, []string{"cluster", "rpc", "wal"}},
+	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
+	"remote":      {1, []string{"internal/retry", "cluster", "internal/pgenv", "mux", "types"}},
+	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
+	"ha":          {1, []string{"internal/retry", "cluster", "rpc", "wal"}},
 
 	"sql/catalog": {2, []string{"sql", "types"}},
 	"txn":         {2, []string{"hlc", "storage", "types"}},
@@ -110,6 +111,7 @@ var layers = map[string]layer{
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
+		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol",
 		"internal/memlimit", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
@@ -117,12 +119,15 @@ var layers = map[string]layer{
 	}},
 
 	"internal/changes/walsender": {8, []string{
+		"internal/retry",
 		"internal/changes/feed", "internal/changes/history", "internal/shard/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
 	}},
 	"reshard/driver": {8, []string{
+		"internal/retry",
 		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
+		"internal/retry",
 		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
@@ -131,17 +136,18 @@ var layers = map[string]layer{
 	"node":                     {9, below},
 
 	"internal/conninfo":           {0, nil},
-	"internal/changes/pgclient":   {3, []string{"sql", "sql/catalog"}},
+	"internal/changes/pgclient":   {3, []string{"internal/retry", "sql", "sql/catalog"}},
 	"internal/changes/tablediff":  {4, []string{"internal/changes/pgclient", "sql"}},
 	"internal/changes/schemacopy": {4, []string{"internal/conninfo", "internal/changes/pgclient", "internal/sql/portable", "sql", "sql/catalog"}},
-	"internal/changes/applier":    {5, []string{"internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/exec", "types"}},
+	"internal/changes/applier":    {5, []string{"internal/retry", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/exec", "types"}},
 	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "sql"}},
 
-	"internal/changes/migrate":      {6, []string{"internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
-	"internal/changes/subscription": {7, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
+	"internal/changes/migrate":      {6, []string{"internal/retry", "internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
+	"internal/changes/subscription": {7, []string{"internal/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
 	"internal/objstore": {0, nil},
 	"backup": {8, []string{
+		"internal/retry",
 		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 
@@ -154,6 +160,7 @@ var layers = map[string]layer{
 		"conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/builtin", "sql/catalog", "types",
 	}},
 	"internal/changes/regionsync": {8, []string{
+		"internal/retry",
 		"auth", "conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
 	}},
 	"internal/changes/branchpush": {9, []string{

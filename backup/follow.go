@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -48,7 +49,7 @@ func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) er
 	}
 	o.Interval = cmp.Or(o.Interval, defaultInterval)
 	f := &follower{r: r, server: s, o: o}
-	for pause := 100 * time.Millisecond; ; pause = min(2*pause, o.Interval) {
+	for backoff := retry.NewBackoff(100*time.Millisecond, o.Interval); ; {
 		before := f.at
 		err := f.run(ctx)
 		if !f.started {
@@ -58,10 +59,10 @@ func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) er
 			return f.stop(ctx)
 		}
 		if f.at != before {
-			pause = 100 * time.Millisecond
+			backoff.Reset()
 		}
 		s.notice("archiving is interrupted after %s, and will be retried: %v", f.at, err)
-		if sleep(ctx, pause) != nil {
+		if retry.Sleep(ctx, backoff.Next()) != nil {
 			return f.stop(ctx)
 		}
 	}
@@ -114,7 +115,7 @@ func (f *follower) run(ctx context.Context) error {
 		if err := f.writeSegment(ctx, conn); err != nil {
 			return err
 		}
-		if err := sleep(ctx, time.Until(next)); err != nil {
+		if err := retry.Sleep(ctx, time.Until(next)); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // A backup reuses chunks that a prune would delete, so the two exclude each other. Each writes its
@@ -42,7 +44,7 @@ func (r *Repository) acquire(ctx context.Context, kind string) (*lock, error) {
 	}
 	ctx, l.stop = context.WithCancel(ctx)
 	l.renewer.Go(func() {
-		for sleep(ctx, lockRenewal) == nil {
+		for retry.Sleep(ctx, lockRenewal) == nil {
 			l.renew(ctx) //nolint:errcheck // held reports it, if it lasts
 		}
 	})
@@ -99,13 +101,4 @@ func (l *lock) release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
 	l.r.store.Delete(ctx, l.name) //nolint:errcheck // it expires
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -108,8 +109,8 @@ func awaitPrune(ctx context.Context, l *lock, report *reporter) error {
 		if tries == 0 {
 			report.notice("waiting for a prune to finish")
 		}
-		if err := sleep(ctx, min(time.Duration(tries+1)*100*time.Millisecond, 2*time.Second)); err != nil {
-			return err
+		if retry.Sleep(ctx, min(time.Duration(tries+1)*100*time.Millisecond, 2*time.Second)) != nil {
+			return ctx.Err()
 		}
 	}
 }

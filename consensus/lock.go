@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // Lock lets one process at a time do some work, such as driving reshard jobs.
@@ -86,8 +88,8 @@ func (l *Lock) acquire(ctx context.Context) (rev int64, until time.Time, err err
 				}
 			}
 		}
-		if err := pause(ctx, l.ttl/4); err != nil {
-			return 0, time.Time{}, err
+		if retry.Sleep(ctx, l.ttl/4) != nil {
+			return 0, time.Time{}, ctx.Err()
 		}
 	}
 }
@@ -115,14 +117,5 @@ func (l *Lock) release(ctx context.Context) {
 	defer stop()
 	if doc, at, err := l.doc.Load(free); err == nil && doc.Holder == l.holder {
 		l.doc.Swap(free, lockDoc{Renewal: doc.Renewal}, at) //nolint:errcheck // the work is done all the same
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 const (
@@ -106,20 +108,10 @@ func (m *members) check(ctx context.Context) {
 
 // every calls f with pauses between until ctx ends. Each call has touchEvery at most.
 func every(ctx context.Context, pause time.Duration, f func(context.Context)) {
-	for sleep(ctx, pause) {
+	for retry.Sleep(ctx, pause) == nil {
 		limited, cancel := context.WithTimeout(ctx, touchEvery)
 		f(limited)
 		cancel()
-	}
-}
-
-// sleep reports whether d passed before ctx ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
 	}
 }
 
@@ -173,7 +165,7 @@ func hedged[T any](ctx context.Context, m *members, read func(*etcdStore, contex
 			tries.Go(func() {
 				value, err := read(all[member], ctx)
 				answers <- answer{member, value, err}
-				for err != nil && sleep(ctx, hedgeAfter) {
+				for err != nil && retry.Sleep(ctx, hedgeAfter) == nil {
 					if value, err = read(all[member], ctx); err == nil {
 						answers <- answer{member, value, nil}
 					}

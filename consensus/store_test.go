@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // TestStore holds all three stores to the same promises.
@@ -434,7 +435,7 @@ func TestLock(t *testing.T) {
 			return lock.Run(t.Context(), func(ctx context.Context) error {
 				note(name+" begins", 1)
 				defer note(name+" ends", -1)
-				return pause(ctx, work)
+				return retry.Sleep(ctx, work)
 			})
 		}
 		var wg sync.WaitGroup

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/wal"
 )
@@ -130,9 +131,9 @@ func (n *Node) remember(change func(*identity)) error {
 // can tell it shows at least that: often at first, then now and then, and when the node stops.
 func (n *Node) noter() {
 	profile := n.opts.Rules.Profile
-	noted, every := wal.LSN(0), profile.Heartbeat
-	for over := false; !over; every = min(2*every, profile.TTL/2) {
-		over = pause(n.ctx, every) != nil
+	noted, backoff := wal.LSN(0), retry.NewBackoff(profile.Heartbeat, profile.TTL/2)
+	for over := false; !over; {
+		over = retry.Sleep(n.ctx, backoff.Next()) != nil
 		n.mu.Lock()
 		commit, safe := n.mu.core.commit, n.mu.core.safe
 		n.mu.Unlock()
@@ -262,7 +263,7 @@ func (n *Node) cut(e truncate) {
 		if !errors.Is(err, wal.ErrRefused) {
 			break
 		}
-		err = pause(n.ctx, time.Millisecond)
+		err = retry.Sleep(n.ctx, time.Millisecond)
 	}
 	if n.ctx.Err() != nil {
 		return
@@ -357,22 +358,11 @@ func (n *Node) storeWatcher() {
 		err := n.opts.Authority.Watch(n.ctx, func(lease Lease, rev int64) { n.post(leaseSeen{lease, rev}) })
 		if n.ctx.Err() == nil {
 			n.log.Warn("watch of the lease broke", "err", err)
-			_ = pause(n.ctx, n.opts.Rules.Profile.Heartbeat)
+			_ = retry.Sleep(n.ctx, n.opts.Rules.Profile.Heartbeat)
 		}
 	}
 }
 
 func (n *Node) fence(term uint32) *rpc.Fence {
 	return &rpc.Fence{Cluster: n.opts.Cluster, Shard: uint32(n.opts.Shard), Term: term}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
 }

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/wal"
 )
@@ -188,7 +189,7 @@ func (s *sender) announce(ctx context.Context) {
 			s.tell(sendHeartbeat{})
 		}
 		for s.crowded.Swap(false) {
-			if pause(ctx, lull) != nil {
+			if retry.Sleep(ctx, lull) != nil {
 				return
 			}
 		}

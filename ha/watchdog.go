@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -19,7 +20,7 @@ func (n *Node) watchdog() {
 	every, limit := min(time.Second, profile.Renew), max(profile.TTL, minStall)
 	meter := stallMeter{interval: every}
 	stuck, beat := false, wal.LSN(0)
-	for pause(n.ctx, every) == nil {
+	for retry.Sleep(n.ctx, every) == nil {
 		n.mu.Lock()
 		primary := n.mu.core.role == Primary // one that does not serve yet renews its lease, too
 		serving := primary && n.mu.core.primary.serving

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // arrival is how a process that starts comes to its cluster: by the observers, under a name.
@@ -58,7 +59,7 @@ func (a arrival) founded(ctx context.Context) error {
 		default:
 			return a.unknown(names)
 		}
-		if err := sleep(ctx, min(checkEvery, a.patience)); err != nil {
+		if err := retry.Sleep(ctx, min(checkEvery, a.patience)); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/types"
 )
@@ -32,7 +33,7 @@ func (f *front) keepCells() {
 	for f.ctx.Err() == nil {
 		err := f.exclusive(f.ctx, "cells", func(ctx context.Context) error {
 			keeper := f.router.NewCellKeeper()
-			for sleep(ctx, cmp.Or(f.o.cells, cellsEvery)) == nil {
+			for retry.Sleep(ctx, cmp.Or(f.o.cells, cellsEvery)) == nil {
 				if err := f.unlessMoving(ctx, keeper.Tend); err != nil && ctx.Err() == nil {
 					f.log.Warn("cells", "err", err)
 				}
@@ -41,7 +42,7 @@ func (f *front) keepCells() {
 		})
 		if err != nil && f.ctx.Err() == nil {
 			f.log.Info("keeper of cells", "err", err)
-			sleep(f.ctx, time.Second) //nolint:errcheck // the loop looks
+			retry.Sleep(f.ctx, time.Second) //nolint:errcheck // the loop looks
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/internal/monitor/console"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"
@@ -51,7 +52,7 @@ func (g *gatekeeper) checkPassword(ctx context.Context, info *pgwire.ConnInfo, p
 	}
 	host := remoteHost(info)
 	if wait := g.throttle.Wait(info.User, host, time.Now()); wait > 0 {
-		if err := sleep(ctx, wait); err != nil {
+		if err := retry.Sleep(ctx, wait); err != nil {
 			return "", err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -58,12 +59,12 @@ func (d drill) switchover(ctx context.Context, id cluster.ShardID, target string
 	go func() { gap <- d.longestGap(ctx, id, switched) }()
 	for deadline := time.Now().Add(patience); ; {
 		err = tellPrimary(ctx, d.peers, id, "switchover", target)
-		if types.CodeOf(err) != "55000" || time.Now().After(deadline) || sleep(ctx, 100*time.Millisecond) != nil {
+		if types.CodeOf(err) != "55000" || time.Now().After(deadline) || retry.Sleep(ctx, 100*time.Millisecond) != nil {
 			break
 		}
 	}
 	for err == nil && primary() == step.From {
-		err = sleep(ctx, probeEvery)
+		err = retry.Sleep(ctx, probeEvery)
 	}
 	if close(switched); err != nil {
 		cancel()
@@ -89,7 +90,7 @@ func (d drill) longestGap(ctx context.Context, id cluster.ShardID, done <-chan s
 		if err == nil {
 			gap, last = max(gap, time.Since(last)), time.Now()
 		}
-		if err == nil && ending || sleep(ctx, probeEvery) != nil {
+		if err == nil && ending || retry.Sleep(ctx, probeEvery) != nil {
 			return gap
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -108,7 +109,7 @@ func (m *member) drawIncarnation(ctx context.Context) error {
 func (m *member) assign(ctx context.Context, table uint32, set cluster.CellSet) error {
 	next, err := storeCells(ctx, consensus.ClusterMap(m.o.store), table, set)
 	for err == nil && m.current.Load().Version < next.Version {
-		err = sleep(ctx, 5*time.Millisecond)
+		err = retry.Sleep(ctx, 5*time.Millisecond)
 	}
 	return err
 }

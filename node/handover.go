@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
@@ -147,7 +148,7 @@ func (m *member) failover(ctx context.Context, node string, allowLoss bool) erro
 		if !refused.Later && !early {
 			return m.refusal(err)
 		}
-		if sleep(ctx, 500*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 500*time.Millisecond) != nil {
 			return m.refusal(err)
 		}
 	}
@@ -369,7 +370,7 @@ func (m *member) isPrimary(ctx context.Context) (bool, error) {
 				return false, nil
 			}
 		}
-		if sleep(ctx, 10*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 10*time.Millisecond) != nil {
 			return false, noPrimary(m.o.shard)
 		}
 	}

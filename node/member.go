@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/logtail"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/placement"
@@ -308,7 +309,7 @@ func (m *member) answering() bool {
 			m.log.Warn("not ready yet", "why", why)
 			told = why
 		}
-		if sleep(m.ctx, 100*time.Millisecond) != nil {
+		if retry.Sleep(m.ctx, 100*time.Millisecond) != nil {
 			return false
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -164,7 +165,7 @@ func (a observerAdmin) Add(ctx context.Context, addr string) (joined bool, err e
 func awaitVoter(ctx context.Context, m *consensus.Membership, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, joinLimit)
 	defer cancel()
-	for sleep(ctx, 100*time.Millisecond) == nil {
+	for retry.Sleep(ctx, 100*time.Millisecond) == nil {
 		_, seats, _ := m.Seats(ctx) // it is asked again
 		if seat, ok := (runningStore{seats: seats}).seat(addr); ok && !seat.Learner {
 			return true
@@ -207,7 +208,7 @@ func (a observerAdmin) Remove(ctx context.Context, name string) error {
 			WithHint("Add another observer first, or remove those that are down.")
 	}
 	if old.Up { // running processes first learn the addresses of observers that were just added
-		if err := sleep(ctx, 3*consensus.MemberRefresh); err != nil {
+		if err := retry.Sleep(ctx, 3*consensus.MemberRefresh); err != nil {
 			return err
 		}
 	}
@@ -226,7 +227,7 @@ func (a observerAdmin) Remove(ctx context.Context, name string) error {
 			return types.Errorf("55000", "cannot remove observer %s: %w", name, err)
 		}
 		for { // until the remaining members have a leader
-			if _, _, err := m.Seats(ctx); err == nil || sleep(ctx, 100*time.Millisecond) != nil {
+			if _, _, err := m.Seats(ctx); err == nil || retry.Sleep(ctx, 100*time.Millisecond) != nil {
 				return nil //nolint:nilerr // the observer is removed either way
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // observerCheck is how long one observer may take to name the others.
@@ -149,7 +150,7 @@ func (o observerOptions) awaitSeat(ctx context.Context, w World, options *consen
 				logged = advice
 			}
 		}
-		if err := sleep(ctx, 250*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 250*time.Millisecond); err != nil {
 			return err
 		}
 	}

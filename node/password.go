@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/wal"
 )
@@ -64,7 +65,7 @@ func (m *member) upToDate() bool {
 				return true
 			}
 		}
-		if sleep(m.ctx, time.Second) != nil {
+		if retry.Sleep(m.ctx, time.Second) != nil {
 			return false
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/types"
 )
@@ -24,7 +25,7 @@ func (f *front) keepPlacements() {
 			f.placements().Run(ctx, cmp.Or(f.o.cells, placementsEvery))
 			return ctx.Err()
 		})
-		if err != nil && sleep(f.ctx, time.Second) == nil {
+		if err != nil && retry.Sleep(f.ctx, time.Second) == nil {
 			f.log.Info("placement upkeep", "err", err)
 		}
 	}

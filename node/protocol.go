@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // versionGate announces the protocol version of a process, and keeps the process out of a cluster
@@ -84,11 +85,12 @@ func (g *versionGate) announce(ctx context.Context, store consensus.Store, kind 
 // renew repeats announce until ctx ends. It calls fail if the cluster has moved beyond this
 // process, which happens to a router that was cut off until its announcement expired.
 func (g *versionGate) renew(ctx context.Context, store consensus.Store, kind protocol.Kind, name string, fail func(error)) {
-	for wait := announceEvery / 32; ; wait = min(2*wait, announceEvery) { // a new cluster's version rises soon
+	for backoff := retry.NewBackoff(announceEvery/32, announceEvery); ; { // a new cluster's version rises soon
+		wait := backoff.Next()
 		if g.inForce() >= g.supported {
 			wait = announceEvery
 		}
-		if sleep(ctx, wait) != nil {
+		if retry.Sleep(ctx, wait) != nil {
 			return
 		}
 		attempt, cancel := context.WithTimeout(ctx, announceEvery)

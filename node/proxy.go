@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/memlimit"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -117,7 +118,7 @@ func askObservers(ctx context.Context, w World, secret string, nodes []string) (
 			return nil, ctx.Err()
 		}
 		w.Logger.Warn("could not get the observers' addresses from a node", "address", addr, "err", err)
-		if err := sleep(ctx, checkEvery); err != nil {
+		if err := retry.Sleep(ctx, checkEvery); err != nil {
 			return nil, err
 		}
 	}
@@ -131,7 +132,7 @@ func startPatiently(ctx context.Context, o frontOptions) (*front, error) {
 			return f, err
 		}
 		o.world.Logger.Warn("no node of the shard can be reached yet", "err", err)
-		if err := sleep(ctx, time.Second); err != nil {
+		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return nil, err
 		}
 	}

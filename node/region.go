@@ -20,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/branch"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -177,7 +178,7 @@ func runAgent(ctx context.Context, agent *regionsync.Agent, sole soleRunner) {
 			agent.Run(ctx)
 			return nil
 		})
-		_ = sleep(ctx, time.Second)
+		_ = retry.Sleep(ctx, time.Second)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/test/postgres"
 	"github.com/heliosdb/helios/internal/test/sample"
 )
@@ -90,7 +91,7 @@ func (l *regionLoad) start(g *testRegions) (stop func()) {
 	for i, r := range g.all {
 		conn, random := r.connect(r.addr), rand.New(rand.NewPCG(sample.Number(g.t), uint64(i)))
 		writers.Go(func() {
-			for sleep(writing, slower*10*time.Millisecond) == nil && !g.t.Failed() {
+			for retry.Sleep(writing, slower*10*time.Millisecond) == nil && !g.t.Failed() {
 				l.write(g.t, conn, random)
 			}
 		})

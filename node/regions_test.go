@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/region"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -381,7 +382,7 @@ func TestRegionsUnderLoad(t *testing.T) {
 	for _, r := range g.all {
 		conn := r.connect(r.addr)
 		writers.Go(func() {
-			for i := 0; sleep(writing, 5*time.Millisecond) == nil; i++ {
+			for i := 0; retry.Sleep(writing, 5*time.Millisecond) == nil; i++ {
 				if tag, err := conn.Exec(t.Context(), "UPDATE counters SET n = n + 1 WHERE id = $1", i%5); err == nil && tag.RowsAffected() == 1 {
 					added.Add(1)
 				} else if codeOf(err) != "40P01" {

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // storeAnswer is how long a node whose directory knows the cluster waits for the control store
@@ -63,7 +64,7 @@ func (m *member) arrive(ctx context.Context, known, away bool) error {
 // joinLater tries again and again. What speaks against this node ends it, as it would have at its start;
 // but for its upstream: a relay that leads nowhere is left by a detour.
 func (m *member) joinLater() {
-	for sleep(m.ctx, time.Second) == nil {
+	for retry.Sleep(m.ctx, time.Second) == nil {
 		if !answers(m.ctx, m.o.store) {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/routers"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -66,7 +67,7 @@ func (f *front) routerRequest() *builtin.Func {
 
 // keepNumber restores the router's address in a control store that has been rebuilt without it.
 func (f *front) keepNumber() {
-	for sleep(f.ctx, announceEvery) == nil {
+	for retry.Sleep(f.ctx, announceEvery) == nil {
 		ctx, cancel := context.WithTimeout(f.ctx, announceEvery)
 		doc := consensus.RouterAddress(f.o.store, f.number)
 		addr, rev, err := doc.Load(ctx)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql"
@@ -136,7 +137,7 @@ func (c *comparing) arrive(ctx context.Context) error {
 		if now > applied {
 			moved, applied = time.Now(), now
 		}
-		if time.Since(moved) > compareStall || sleep(ctx, 50*time.Millisecond) != nil {
+		if time.Since(moved) > compareStall || retry.Sleep(ctx, 50*time.Millisecond) != nil {
 			return types.Errorf("57014", "replay is stalled at LSN %d of %d; state: %s", now, c.at, rows[0][1].AsText())
 		}
 	}

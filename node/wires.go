@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/mux"
 	"github.com/heliosdb/helios/remote"
 )
@@ -131,7 +132,7 @@ func (w *wires) heard(addr string, asked time.Time, answers bool, hold time.Dura
 // guard asks the nodes that somebody waits for whether they are there, until ctx ends. Each has as
 // long as a login may take, and what it answers does not matter.
 func (w *wires) guard(ctx context.Context, ask func(ctx context.Context, addr string) error, hold time.Duration) {
-	for sleep(ctx, checkEvery) == nil {
+	for retry.Sleep(ctx, checkEvery) == nil {
 		var checks sync.WaitGroup
 		for _, addr := range w.awaited() {
 			checks.Go(func() {

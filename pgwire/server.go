@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -169,11 +170,11 @@ func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 
 // accept starts a goroutine per connection until l fails for good.
 func (s *Server) accept(ctx context.Context, l net.Listener) error {
-	retry := time.Duration(0)
+	backoff := retry.NewBackoff(5*time.Millisecond, acceptRetryMax)
 	for {
 		nc, err := l.Accept()
 		if err == nil {
-			retry = 0
+			backoff.Reset()
 			s.welcome(nc)
 			continue
 		}
@@ -181,12 +182,10 @@ func (s *Server) accept(ctx context.Context, l net.Listener) error {
 			return err
 		}
 		// Out of file descriptors, for instance: wait for connections to end.
-		retry = min(max(2*retry, 5*time.Millisecond), acceptRetryMax)
-		s.log.Warn("accept failed", "err", err, "retry", retry)
-		select {
-		case <-ctx.Done():
+		pause := backoff.Next()
+		s.log.Warn("accept failed", "err", err, "retry", pause)
+		if retry.Sleep(ctx, pause) != nil {
 			return ctx.Err()
-		case <-time.After(retry):
 		}
 	}
 }

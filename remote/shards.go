@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -98,7 +99,7 @@ func (s *Shards) get(ctx context.Context, shard cluster.ShardID, from ReadFrom, 
 	var last error
 	var left func() // nil before it waits
 	var room [1]cluster.Node
-	for pause := retryMin; ; pause = min(2*pause, retryMax) {
+	for backoff := retry.NewBackoff(retryMin, retryMax); ; {
 		seen := s.current()
 		nodes, err := s.nodes(room[:0], shard, from)
 		if err != nil {
@@ -114,6 +115,7 @@ func (s *Shards) get(ctx context.Context, shard cluster.ShardID, from ReadFrom, 
 			}
 			last = err
 		}
+		pause := backoff.Next()
 		if time.Until(limit) < pause {
 			return nil, unavailable(shard, from, last)
 		}
@@ -127,7 +129,7 @@ func (s *Shards) get(ctx context.Context, shard cluster.ShardID, from ReadFrom, 
 			return nil, err
 		}
 		if s.current() != seen {
-			pause = retryMin / 2
+			backoff.Reset()
 		}
 	}
 }

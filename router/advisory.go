@@ -32,7 +32,7 @@ type advisoryLink struct {
 func (r *Router) AdvisoryLock(ctx context.Context, info *session.Info, key session.AdvisoryKey, exclusive, wait bool) (ok bool, err error) {
 	s := r.session(info)
 	var limit time.Time // since when there was no primary, and some more
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	for backoff := statementBackoff(); ; {
 		m, _ := r.clusterMap()
 		began := time.Now()
 		ok, err = r.advisoryLock(ctx, info, s, key, exclusive, wait)
@@ -45,7 +45,7 @@ func (r *Router) AdvisoryLock(ctx context.Context, info *session.Info, key sessi
 		if err := r.refresh(ctx, m); err != nil {
 			return false, err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, backoff.Next()); err != nil {
 			return false, err
 		}
 	}

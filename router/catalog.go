@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -143,7 +144,7 @@ func (r *Router) reload(ctx context.Context, atLeast uint64) error {
 		return nil
 	}
 	limit := time.Now().Add(r.o.Limits.Hold)
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for backoff := retry.NewBackoff(10*time.Millisecond, time.Second); ; {
 		cat, err := r.load(ctx)
 		if err == nil && cat.Version() >= atLeast {
 			r.adopt(cat)
@@ -152,6 +153,7 @@ func (r *Router) reload(ctx context.Context, atLeast uint64) error {
 		if err == nil {
 			err = types.Errorf("57P03", "no shard has catalog version %d yet", atLeast)
 		}
+		pause := backoff.Next()
 		if !passing(err) || remote.Held(err) || time.Until(limit) < pause {
 			return err
 		}

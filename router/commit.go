@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/twophase"
@@ -337,7 +338,7 @@ func (r *Router) tell(id cluster.ShardID, gid twophase.GID, o twophase.Outcome) 
 
 // until calls f again while it fails for a reason that passes.
 func (r *Router) until(ctx context.Context, f func() error) error {
-	for pause := 10 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	for backoff := retry.NewBackoff(10*time.Millisecond, time.Second); ; {
 		err := types.Guarded(f)
 		if err == nil || !passing(err) {
 			return err
@@ -347,7 +348,7 @@ func (r *Router) until(ctx context.Context, f func() error) error {
 				return err
 			}
 		}
-		if sleep(ctx, pause) != nil {
+		if sleep(ctx, backoff.Next()) != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -22,7 +23,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 		return t.maintenance(ctx, stmt)
 	}
 	t.then = nil // a definition builds on the newest
-	limit, pause := time.Now().Add(t.r.o.Limits.Hold), 5*time.Millisecond
+	limit, backoff := time.Now().Add(t.r.o.Limits.Hold), retry.NewBackoff(10*time.Millisecond, 250*time.Millisecond)
 	for tries := 0; ; {
 		tag, err := t.defineWaiting(ctx, stmt, env)
 		if err == nil || t.draft != nil || len(t.order) > 0 {
@@ -34,8 +35,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 			} else if late || remote.Held(err) {
 				return tag, unavailable(err)
 			}
-			pause = min(2*pause, 250*time.Millisecond)
-			if err := cmp.Or(t.r.refresh(ctx, t.r.o.Map()), sleep(ctx, pause)); err != nil {
+			if err := cmp.Or(t.r.refresh(ctx, t.r.o.Map()), sleep(ctx, backoff.Next())); err != nil {
 				return tag, err
 			}
 			continue

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -98,16 +99,17 @@ func unknownOutcome(cause error) *types.Error {
 	return e
 }
 
-// sleep waits, or fails when ctx ends.
+// statementBackoff spaces the attempts of a statement that waits for a new primary or cluster map.
+func statementBackoff() retry.Backoff {
+	return retry.NewBackoff(5*time.Millisecond, 250*time.Millisecond)
+}
+
+// sleep is retry.Sleep for statements: its error has a SQLSTATE.
 func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
+	if retry.Sleep(ctx, d) != nil {
 		return cancelled(ctx)
 	}
+	return nil
 }
 
 // cancelled words the end of a context.

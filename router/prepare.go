@@ -204,7 +204,7 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 // certainly had no effect because the shard has no serving primary. A lost reply is not retried.
 func askWaiting(ctx context.Context, r *Router, id cluster.ShardID, query string, params ...remote.Param) (string, error) {
 	deadline := time.Now().Add(r.o.Limits.Hold)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	for backoff := statementBackoff(); ; {
 		m := r.o.Map()
 		text, err := r.ask(ctx, id, query, params...)
 		if v := judge(err); v != noPrimary && v != neverSent || remote.Held(err) || time.Now().After(deadline) {
@@ -213,7 +213,7 @@ func askWaiting(ctx context.Context, r *Router, id cluster.ShardID, query string
 		if err := r.refresh(ctx, m); err != nil {
 			return "", err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, backoff.Next()); err != nil {
 			return "", err
 		}
 	}

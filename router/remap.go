@@ -22,7 +22,7 @@ func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error
 		return part(s)
 	}
 	limit := time.Now().Add(s.r.o.Limits.Hold)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	for backoff := statementBackoff(); ; {
 		m, err := s.r.clusterMap()
 		if err != nil {
 			return err
@@ -34,7 +34,7 @@ func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error
 		if err := s.r.refresh(ctx, m); err != nil {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, backoff.Next()); err != nil {
 			return err
 		}
 	}

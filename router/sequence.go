@@ -293,7 +293,7 @@ func (r *Router) sequenceState(ctx context.Context, rel *catalog.Relation) (valu
 func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, args ...string) (answer string, err error) {
 	r.stats.flights.Add(1)
 	limit := time.Now().Add(r.o.Limits.Hold)
-	for pause := 5 * time.Millisecond; ; pause = min(2*pause, 250*time.Millisecond) {
+	for backoff := statementBackoff(); ; {
 		m, err := r.clusterMap()
 		if err != nil {
 			return "", err
@@ -319,7 +319,7 @@ func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, a
 		if err := r.refresh(ctx, m); err != nil {
 			return "", err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := sleep(ctx, backoff.Next()); err != nil {
 			return "", err
 		}
 	}

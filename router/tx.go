@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -117,7 +118,7 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 // run is Query for a plan that is the router's already.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
-	tries := attempts{limit: time.Now().Add(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0}
+	tries := attempts{limit: time.Now().Add(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
 	replanned := t.refused.take(d)
 	for {
 		s := &t.first
@@ -169,7 +170,7 @@ type attempts struct {
 	restarts int
 	victims  int  // of deadlocks
 	whole    bool // the statement is all that the transaction has done: no check or action behind another
-	pause    time.Duration
+	backoff  retry.Backoff
 }
 
 const (
@@ -270,8 +271,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 			return err
 		}
 	}
-	a.pause = min(max(2*a.pause, 5*time.Millisecond), 250*time.Millisecond)
-	return sleep(ctx, a.pause)
+	return sleep(ctx, a.backoff.Next())
 }
 
 // remap gets a newer map for a statement that a shard has refused, unless that is of no use.

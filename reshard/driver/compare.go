@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/types"
@@ -69,7 +70,7 @@ func (v *mover) verify(ctx context.Context, job *reshard.Job, m *reshard.Move, u
 			return e, err
 		}
 		last = v.compareTime
-		if err := errors.Join(v.checkAbort(ctx, job), sleep(ctx, 20*time.Millisecond)); err != nil {
+		if err := errors.Join(v.checkAbort(ctx, job), retry.Sleep(ctx, 20*time.Millisecond)); err != nil {
 			return reshard.Event{}, err
 		}
 	}
@@ -87,7 +88,7 @@ func (v *mover) awaitSettled(ctx context.Context, job *reshard.Job, m *reshard.M
 		if err != nil || time.Duration(seen.Millis()-at.Millis())*time.Millisecond < shard.SealDeadline {
 			return err
 		}
-		if err := errors.Join(v.checkAbort(ctx, job), sleep(ctx, 100*time.Millisecond)); err != nil {
+		if err := errors.Join(v.checkAbort(ctx, job), retry.Sleep(ctx, 100*time.Millisecond)); err != nil {
 			return err
 		}
 	}
@@ -219,7 +220,7 @@ func (v *mover) holdSnapshot(ctx context.Context, job *reshard.Job, m *reshard.M
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		for sleep(ctx, 5*time.Second) == nil {
+		for retry.Sleep(ctx, 5*time.Second) == nil {
 			if err := ask(ctx); err != nil && ctx.Err() == nil {
 				v.o.Logger.Debug("could not renew the snapshot hold of a move", "job", job.ID, "move", m.ID, "err", err)
 			}

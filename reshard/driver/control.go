@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -109,7 +110,7 @@ func (v *mover) unlessPaused(ctx context.Context, job *reshard.Job, work func() 
 				return err
 			}
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}

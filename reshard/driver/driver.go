@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/feature"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -73,7 +74,7 @@ func (d *Driver) Run(ctx context.Context, holder string, ttl time.Duration) {
 		if err := lock.Run(ctx, d.pollJobs); err != nil && ctx.Err() == nil {
 			d.o.Logger.Info("reshard driver interrupted, retrying", "err", err)
 		}
-		if sleep(ctx, time.Second) != nil {
+		if retry.Sleep(ctx, time.Second) != nil {
 			return
 		}
 	}
@@ -89,7 +90,7 @@ func (d *Driver) pollJobs(ctx context.Context) error {
 		if err := balancer.tick(ctx); err != nil && ctx.Err() == nil {
 			d.o.Logger.Warn("the balancer could not check the cluster", "err", err)
 		}
-		if sleep(ctx, 200*time.Millisecond) != nil {
+		if retry.Sleep(ctx, 200*time.Millisecond) != nil {
 			return ctx.Err()
 		}
 	}
@@ -123,14 +124,4 @@ func (d *Driver) Open(ctx context.Context, id uint64) (reshard.Job, reshard.Call
 		return reshard.Job{}, nil, err
 	}
 	return job, &mover{Driver: d, stored: stored}, nil
-}
-
-// sleep waits for d, or returns the cause if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

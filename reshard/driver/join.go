@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -337,7 +338,7 @@ func (v *mover) awaitAdopted(ctx context.Context, m *cluster.Map) error {
 			} else if n >= m.Ownership {
 				break
 			}
-			if err := sleep(ctx, 5*time.Millisecond); err != nil {
+			if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
 				return err
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -175,7 +176,7 @@ func (v *mover) withDutiesYielded(ctx context.Context, lowest cluster.ShardID, c
 	if undo := v.editShards(ctx, func(s *cluster.Shard) { s.Yielding = false }); undo != nil || !errors.Is(err, reshard.ErrBusy) {
 		return errors.Join(err, undo)
 	}
-	return errors.Join(err, sleep(ctx, yieldRest))
+	return errors.Join(err, retry.Sleep(ctx, yieldRest))
 }
 
 func (v *mover) awaitNoDuties(ctx context.Context, id cluster.ShardID, version uint64) error {
@@ -196,7 +197,7 @@ func (v *mover) awaitNoDuties(ctx context.Context, id cluster.ShardID, version u
 			return fmt.Errorf("%w: shard %d holds %d advisory locks and %d prepared transactions (see pg_locks and pg_prepared_xacts)",
 				reshard.ErrBusy, id, locks, prepared)
 		}
-		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -256,7 +257,7 @@ func (v *mover) awaitUninvolved(ctx context.Context, id cluster.ShardID) error {
 				if text == want.answer {
 					break
 				}
-				if err = errors.Join(err, sleep(ctx, 20*time.Millisecond)); err != nil {
+				if err = errors.Join(err, retry.Sleep(ctx, 20*time.Millisecond)); err != nil {
 					return fmt.Errorf("wait for the prepared transactions of shard %d: %w", s.ID, err)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/shard"
@@ -153,7 +154,7 @@ func (v *mover) copy(ctx context.Context, job *reshard.Job, m *reshard.Move, uni
 				return err
 			}
 		}
-		if err := sleep(ctx, min(2*time.Millisecond+time.Since(began)/32, 20*time.Millisecond)); err != nil {
+		if err := retry.Sleep(ctx, min(2*time.Millisecond+time.Since(began)/32, 20*time.Millisecond)); err != nil {
 			return err
 		}
 	}
@@ -225,11 +226,12 @@ func (v *mover) timestamp(ctx context.Context, id cluster.ShardID, text string, 
 // awaitOwner waits for the target to learn of the cutover. It polls briefly before it fails, because
 // the new map normally takes a few milliseconds to arrive.
 func (v *mover) awaitOwner(ctx context.Context, m *reshard.Move, units string) error {
-	for pause := time.Millisecond; pause < 100*time.Millisecond; pause *= 2 {
+	backoff := retry.NewBackoff(time.Millisecond, 64*time.Millisecond)
+	for range 7 {
 		if text, err := v.o.Query(ctx, m.To, "SELECT helios.owns($1)", units); err != nil || text == "t" {
 			return err
 		}
-		if err := sleep(ctx, pause); err != nil {
+		if err := retry.Sleep(ctx, backoff.Next()); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -36,7 +37,7 @@ func (v *mover) rehash(ctx context.Context, job *reshard.Job) error {
 			}
 			status = job.Error
 		}
-		if err := sleep(ctx, 200*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 200*time.Millisecond); err != nil {
 			return err
 		}
 	}

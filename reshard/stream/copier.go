@@ -15,6 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
@@ -55,7 +56,7 @@ func (c *copier) run(ctx context.Context, streams int) error {
 		if c.unreachable.IsZero() {
 			c.unreachable = time.Now()
 		}
-		if time.Since(c.unreachable) > sourceTimeout || sleep(ctx, 200*time.Millisecond) != nil {
+		if time.Since(c.unreachable) > sourceTimeout || retry.Sleep(ctx, 200*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -152,7 +153,7 @@ func (c *copier) fetchRange(ctx context.Context, client rpc.ReshardClient, fence
 		if tries > 20 || ctx.Err() != nil || status.Code(err) == codes.Unavailable {
 			return fmt.Errorf("copy a key range: %w", err)
 		}
-		if err := sleep(ctx, 50*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return err
 		}
 	}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
@@ -195,7 +196,7 @@ func (t *Target) await(ctx context.Context, key string, end uint64) copystatus.S
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
 	for {
-		if s := t.status(key); !s.Running() || s.Reached >= end || sleep(ctx, time.Millisecond) != nil {
+		if s := t.status(key); !s.Running() || s.Reached >= end || retry.Sleep(ctx, time.Millisecond) != nil {
 			return s
 		}
 	}
@@ -204,7 +205,7 @@ func (t *Target) await(ctx context.Context, key string, end uint64) copystatus.S
 // awaitDurable waits until everything that is in the log now would survive a failover.
 func (t *Target) awaitDurable(ctx context.Context) error {
 	for end := t.o.Shard.Log().End(); t.o.Durable() < end; {
-		if err := sleep(ctx, 5*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 5*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -215,14 +216,4 @@ func (t *Target) awaitDurable(ctx context.Context) error {
 func (t *Target) dial(from cluster.ShardID) (*grpc.ClientConn, *rpc.Fence, error) {
 	conn, err := t.o.Dial(from)
 	return conn, &rpc.Fence{Cluster: t.o.Cluster, Shard: uint32(from)}, err
-}
-
-// sleep waits for d, or returns the cause if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

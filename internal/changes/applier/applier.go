@@ -15,6 +15,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -74,18 +75,18 @@ const (
 // connections, failovers, and tables or columns that the destination does not have yet.
 func (a *Applier) Run(ctx context.Context) error {
 	defer a.releaseSnapshot()
-	for pause := retryMin; ; pause = min(2*pause, retryMax) {
+	for backoff := retry.NewBackoff(retryMin, retryMax); ; {
 		began := time.Now()
 		err := a.attempt(ctx)
-		if time.Since(began) > retryMax {
-			pause = retryMin
+		if time.Since(began) > retryMax || errors.Is(err, errSuperseded) {
+			backoff.Reset()
 		}
+		pause := backoff.Next()
 		refused, _ := errors.AsType[*Error](err)
 		switch {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, errSuperseded):
-			pause = retryMin
 		case pgclient.Code(err) == "55006" && pause < retryMax: // the source has not noticed yet that the last reader left
 		case refused != nil && refused.LSN != a.failed:
 			a.failed = refused.LSN
@@ -98,7 +99,7 @@ func (a *Applier) Run(ctx context.Context) error {
 			a.record(ctx, err)
 			return err
 		}
-		if err := pgclient.Sleep(ctx, pause); err != nil {
+		if err := retry.Sleep(ctx, pause); err != nil {
 			return err
 		}
 	}
@@ -133,7 +134,7 @@ func (a *Applier) attempt(ctx context.Context) error {
 		case state.Uncopied() != nil:
 			err = a.copyTables(ctx, state)
 		case state.Hold != nil && *state.Hold <= state.LSN:
-			err = pgclient.Sleep(ctx, retryMin)
+			err = retry.Sleep(ctx, retryMin)
 		case state.Hold != nil:
 			err = a.stream(ctx, store, state, *state.Hold)
 		case state.Statements == 0:

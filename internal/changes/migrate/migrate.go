@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/conninfo"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -261,7 +262,7 @@ func (m *Migration) AwaitCopy(ctx context.Context, progress func(Status)) (Statu
 			return s, fmt.Errorf("the migration is %s", s.Phase)
 		}
 		progress(s)
-		if err := cmp.Or(stalled.check(s.state), pgclient.Sleep(ctx, 250*time.Millisecond)); err != nil {
+		if err := cmp.Or(stalled.check(s.state), retry.Sleep(ctx, 250*time.Millisecond)); err != nil {
 			return s, err
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -96,22 +97,13 @@ func (a *Agent) statusOf(st state, cat *catalog.Catalog) status {
 	return s
 }
 
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 // Watch polls the other regions until ctx ends. A slow address does not delay the others.
 func (a *Agent) Watch(ctx context.Context) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
 	for ctx.Err() == nil {
 		polls.Go(func() { a.Poll(ctx) }) // at most pollTimeout / pollEvery run at once
-		_ = pause(ctx, pollEvery)        // the loop checks ctx
+		_ = retry.Sleep(ctx, pollEvery)  // the loop checks ctx
 	}
 }
 
@@ -161,7 +153,7 @@ func (a *Agent) Run(ctx context.Context) {
 		if last := a.problem.Swap(&problem); err != nil && *last != problem && ctx.Err() == nil {
 			a.o.Logger.Warn("region", "name", a.o.Name, "err", problem)
 		}
-		_ = pause(ctx, rest-time.Since(began)) // the loop checks ctx
+		_ = retry.Sleep(ctx, rest-time.Since(began)) // the loop checks ctx
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -33,7 +34,7 @@ func (a *Agent) ask(ctx context.Context, self status, region member, r request) 
 
 // joined returns the status of a region that belongs to a group.
 func (a *Agent) joined(ctx context.Context) (self status, err error) {
-	for limit := time.Now().Add(patience); err == nil; err = pause(ctx, stepEvery) {
+	for limit := time.Now().Add(patience); err == nil; err = retry.Sleep(ctx, stepEvery) {
 		if self, err = a.status(ctx); err != nil || self.Group.ID != "" {
 			break
 		}
@@ -63,7 +64,7 @@ func (a *Agent) await(ctx context.Context, self status, region member, done func
 		if r.Status.TrunkSilent {
 			return types.Errorf("08006", "region %q cannot reach the trunk", region.Name)
 		}
-		if err := pause(ctx, stepEvery/4); err != nil {
+		if err := retry.Sleep(ctx, stepEvery/4); err != nil {
 			return err
 		}
 	}

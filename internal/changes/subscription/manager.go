@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/pgenv"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -79,13 +80,13 @@ func (m *Manager) current(s subscription) bool {
 // Run runs the appliers until ctx ends. It competes for the lock only while there is one to run.
 // The lock only saves work: two appliers of one subscription would still apply each commit once.
 func (m *Manager) Run(ctx context.Context) {
-	for pgclient.Sleep(ctx, watchEvery) == nil {
+	for retry.Sleep(ctx, watchEvery) == nil {
 		if m.enabled() == nil {
 			continue
 		}
 		if err := m.Exclusive(ctx, m.supervise); err != nil && ctx.Err() == nil {
 			m.Logger.Info("subscriptions are interrupted", "err", err)
-			_ = pgclient.Sleep(ctx, retryEvery) // the loop notices the end
+			_ = retry.Sleep(ctx, retryEvery) // the loop notices the end
 		}
 	}
 }
@@ -113,7 +114,7 @@ func (m *Manager) supervise(ctx context.Context) error {
 				running.Go(func() { m.work(ctx, s) })
 			}
 		}
-		if err := pgclient.Sleep(ctx, watchEvery); err != nil || len(workers) == 0 {
+		if err := retry.Sleep(ctx, watchEvery); err != nil || len(workers) == 0 {
 			return err
 		}
 	}
@@ -136,7 +137,7 @@ func (m *Manager) work(ctx context.Context, s subscription) {
 			logged = err.Error()
 			log.Warn("the subscription has stopped", "err", logged)
 		}
-		if pgclient.Sleep(ctx, retryEvery) != nil {
+		if retry.Sleep(ctx, retryEvery) != nil {
 			return
 		}
 	}

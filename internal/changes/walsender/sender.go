@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -135,7 +136,7 @@ func (x *sender) stream(ctx context.Context, d *decoder) error {
 			err = x.keepalive(false)
 			x.mu.Unlock()
 		}
-		if err = cmp.Or(err, pause(ctx, pollEvery-time.Since(began))); err != nil {
+		if err = cmp.Or(err, retry.Sleep(ctx, pollEvery-time.Since(began))); err != nil {
 			return err
 		}
 	}
@@ -195,7 +196,7 @@ func (x *sender) supervise(ctx context.Context) error {
 	timeout := x.timeout()
 	interval := min(keepaliveEvery, cmp.Or(timeout/4, keepaliveEvery))
 	for last := time.Now(); ; {
-		if err := pause(ctx, superviseEvery); err != nil {
+		if err := retry.Sleep(ctx, superviseEvery); err != nil {
 			return err
 		}
 		if !x.wantsPing.Swap(false) && time.Since(last) < interval {
@@ -230,7 +231,7 @@ func (x *sender) watch(ctx context.Context, client pgwire.Client) error {
 
 func (x *sender) confirm(ctx context.Context) error {
 	for {
-		if err := pause(ctx, advanceEvery); err != nil {
+		if err := retry.Sleep(ctx, advanceEvery); err != nil {
 			return err
 		}
 		switch err := x.advance(ctx); types.CodeOf(err) {

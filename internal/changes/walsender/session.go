@@ -14,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -218,7 +219,7 @@ func (s *replicationSession) dropSlot(ctx context.Context, c *command) error {
 		if !wait || types.CodeOf(err) != "55006" {
 			return err
 		}
-		if err := pause(ctx, 100*time.Millisecond); err != nil {
+		if err := retry.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -252,13 +253,4 @@ func (s *Server) acquire(ctx context.Context, info *session.Info, name string) (
 			s.pins.Release(info, name)
 		}
 	}, err
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

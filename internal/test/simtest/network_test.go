@@ -9,6 +9,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // network connects processes by streams that take time. What was written before a
@@ -156,7 +158,7 @@ func (h *host) listen(addr string) (net.Listener, error) {
 
 // dial is World.Dial.
 func (h *host) dial(ctx context.Context, addr string) (net.Conn, error) {
-	if err := pause(ctx, h.net.delay()); err != nil {
+	if err := retry.Sleep(ctx, h.net.delay()); err != nil {
 		return nil, err
 	}
 	for {
@@ -268,14 +270,3 @@ func (c *conn) SetReadDeadline(t time.Time) error {
 
 // SetWriteDeadline has no effect: a write never waits.
 func (c *conn) SetWriteDeadline(time.Time) error { return nil }
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

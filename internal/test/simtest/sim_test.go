@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -173,7 +174,7 @@ func (s *sim) within(limit time.Duration, what string, try func(context.Context)
 			s.describe()
 			return err
 		}
-		_ = pause(ctx, 50*time.Millisecond)
+		_ = retry.Sleep(ctx, 50*time.Millisecond)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // outcome is what a client knows of a write.
@@ -188,11 +189,11 @@ func (w *workload) client(ctx context.Context, rng *rand.Rand, way func() string
 				limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), statementTimeout)
 				work(limited, conn, rng)
 				cancel()
-				_ = pause(ctx, time.Duration(rng.Int64N(int64(most))))
+				_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(most))))
 			}
 			return nil
 		})
-		_ = pause(ctx, time.Duration(rng.Int64N(int64(100*time.Millisecond))))
+		_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(100*time.Millisecond))))
 	}
 }
 
@@ -283,7 +284,7 @@ func (w *workload) transaction(ctx context.Context, conn *pgconn.PgConn, x *writ
 			}
 			return
 		}
-		_ = pause(ctx, time.Duration(rng.Int64N(int64(5*time.Millisecond))))
+		_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(5*time.Millisecond))))
 	}
 	tag, err := run(ctx, conn, "COMMIT")
 	switch {
