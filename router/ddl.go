@@ -180,17 +180,15 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 // where the catalog's lock is, then on the others at the same time.
 func (d *definition) onShards(ctx context.Context, text string) error {
 	bulk := d.mayBulkLoad(ctx)
-	for i, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
+	for _, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
 		w := d.s.newWork()
 		for _, id := range part {
 			statements := d.preamble(text)
-			if i == 0 { // its settings are made
-				statements = statements[len(statements)-1:]
-			}
 			if bulk {
 				statements = slices.Insert(statements, len(statements)-1, setLocal(session.BulkIndexSetting, "on"))
 			}
-			for _, st := range append(statements, lockTimeout(d.t.o.Info.LockTimeout())) {
+			// The transaction's later statements may be those of another role.
+			for _, st := range append(statements, lockTimeout(d.t.o.Info.LockTimeout()), setLocal("role", "none")) {
 				w.add(id, st, nil, nil)
 			}
 		}
@@ -269,7 +267,7 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 	d.t.EndStatement(nil) // running it again must not undo the definition
 	d.env.Builtin = session.Renewed(d.env.Builtin)
 	q, err := plan.Bind(d.change.Then, plan.Env{
-		Catalog: d.t.Catalog(), SearchPath: d.t.o.Info.SearchPath(), Functions: d.t.r.Functions(), Builtin: d.env.Builtin,
+		Catalog: d.t.Catalog(), SearchPath: d.t.o.Info.SearchPath(), Functions: d.t.r.Functions(), Builtin: d.env.Builtin, Backfill: true,
 	})
 	if err != nil {
 		return "", err

@@ -19,14 +19,14 @@ import (
 // Each repetition needs another change of the cluster map, and statement_timeout covers them all.
 func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
 	if !s.tx.only || s.tx.state != implicit || limit > 0 || po.rows != nil || !s.spread() || s.values.often().isolation != ReadCommitted {
-		return s.run(ctx, po, limit, w)
+		return s.restrictor.runStatement(ctx, po, limit, w)
 	}
 	writes, talks, err := autocommitWrite(s, po.statement)
 	if err != nil {
 		return "", err
 	}
 	if !writes {
-		return s.run(ctx, po, limit, w)
+		return s.restrictor.runStatement(ctx, po, limit, w)
 	}
 	var held *heldResult
 	if talks {
@@ -36,7 +36,7 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 	}
 	locks, statement, params := s.advisory.sessionCount(), po.statement, po.params
 	for {
-		tag, err := s.run(ctx, po, limit, w)
+		tag, err := s.restrictor.runStatement(ctx, po, limit, w)
 		if err == nil {
 			err = s.commit(ctx)
 		}

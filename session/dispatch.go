@@ -24,6 +24,9 @@ func (s *Session) run(ctx context.Context, po *portal, limit int, w pgwire.Resul
 		}
 		return s.runQuery(ctx, po, limit, w)
 	}
+	if err := s.restrictor.mayRun(stmt); err != nil {
+		return "", err
+	}
 	if tag, done, err := s.runSession(ctx, po, w); done || err != nil {
 		return tag, err
 	}

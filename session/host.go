@@ -135,7 +135,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 			host: h, own: own, notice: client.Notice, status: client.ParameterStatus,
 		},
 	}
-	s.info.tracker = newTracker(s, client)
+	s.info.tracker, s.restrictor.session = newTracker(s, client), s
 	s.counts = h.counts(db.OID)
 	s.counts.sessions.Add(1)
 	s.left, s.objects = s.leave, s.objectRows

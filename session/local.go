@@ -17,6 +17,9 @@ type Local struct{ s *Session }
 // alone changes the schema of a region that is not the trunk.
 const RegionApplierName = "helios region"
 
+// localSearchPath keeps users' overloads from capturing the calls of a Local (CVE-2018-1058).
+const localSearchPath = "pg_catalog"
+
 // OpenLocal begins a session in a database. The empty user is the first superuser. The settings of
 // the role and the database that would disturb background work are overridden.
 func (h *Host) OpenLocal(ctx context.Context, database types.OID, user, application string) (*Local, error) {
@@ -29,7 +32,7 @@ func (h *Host) OpenLocal(ctx context.Context, database types.OID, user, applicat
 	}
 	conn := &pgwire.ConnInfo{User: user, Database: catalog.Address(database)}
 	for name, value := range map[string]string{
-		"application_name": application, "search_path": "public", "DateStyle": "ISO, MDY", "IntervalStyle": "postgres", "TimeZone": "UTC",
+		"application_name": application, "search_path": localSearchPath, "DateStyle": "ISO, MDY", "IntervalStyle": "postgres", "TimeZone": "UTC",
 		"extra_float_digits": "1", "bytea_output": "hex", // RawDataRow gets text in the formats of the session
 		"enable_seqscan":    "off", // its lookups by key must not depend on statistics
 		"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0",
@@ -83,6 +86,21 @@ func (l *Local) Query(ctx context.Context, text string, args ...*string) (rows [
 		return nil
 	})
 	return rows, err
+}
+
+// AsRole runs f, which must not end the transaction, as a restricted operation of a role. The settings
+// that f changes are restored.
+func (l *Local) AsRole(role string, f func() error) error {
+	r, ok := l.Catalog().Role(role)
+	if !ok {
+		return types.Errorf("22023", "role %q does not exist", role)
+	}
+	return l.s.restrictor.run(r.OID, f)
+}
+
+// AsOwner is AsRole for queries that evaluate the stored expressions of a table.
+func (l *Local) AsOwner(rel *catalog.Relation, f func() error) error {
+	return l.s.restrictor.runForOwner(rel, f)
 }
 
 // Attempt runs f under a savepoint, which it rolls back to if f fails.

@@ -100,6 +100,9 @@ func (s *Session) planPlace() string {
 		}
 	}
 	place := s.place
+	if s.restrictor.waives() {
+		place += "\x00for the owner " + strconv.FormatBool(s.info.own)
+	}
 	for _, table := range s.routines.writers.Tables() {
 		place += "\x00changing " + strconv.Itoa(int(table))
 	}
@@ -187,6 +190,7 @@ func (s *Session) placeOf(st *prepared) string {
 func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	env := s.bindEnv(st.declared)
 	env.Fills, env.RowIDs, env.Defines, env.Kept = env.Fills || st.fills, st.rowIDs, st.kept, st.renewed
+	env.Kept = env.Kept || s.info.own && s.restrictor.waives() // a Local quotes stored expressions
 	st.bindIn(&env)
 	if st.own {
 		env.Role, env.Checked = 0, false
@@ -229,7 +233,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
 	}
-	env.Builtin.Ctx = s.info.Context()
+	env.Builtin.Ctx, env.AnySchema = s.info.Context(), s.restrictor.waives()
 	if e, ok := s.engine.(InOrderer); ok {
 		env.InOrder = e.InOrder
 	}

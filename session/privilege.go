@@ -21,7 +21,7 @@ func (s *Session) permitted(st *prepared) error {
 		return nil
 	}
 	cat := s.catalog()
-	if err := plan.Permitted(cat, s.roleOID(cat), e.query.Permissions); err != nil {
+	if err := plan.Permitted(cat, s.roleOID(cat), s.restrictor.required(e.query.Permissions)); err != nil {
 		return err
 	}
 	if !s.inner() { // a router has checked its client's statement, and its own moves change no row
@@ -85,7 +85,7 @@ func shown(rel *catalog.Relation, e *types.Error) (columns []int16) {
 // relation finds what a name means to the current role.
 func (s *Session) relation(cat *catalog.Catalog, name sql.Name) (*catalog.Relation, error) {
 	role := s.roleOID(cat)
-	if err := cat.MayLookIn(role, name); err != nil {
+	if err := cat.MayLookIn(role, name); err != nil && !s.restrictor.waives() {
 		return nil, err
 	}
 	return cat.Resolve(cat.UsablePath(role, s.info.SearchPath()), name)
@@ -93,6 +93,9 @@ func (s *Session) relation(cat *catalog.Catalog, name sql.Name) (*catalog.Relati
 
 // mayCopyInto holds that the current role may insert into these columns.
 func (s *Session) mayCopyInto(cat *catalog.Catalog, rel *catalog.Relation, columns []*catalog.Column) error {
+	if s.restrictor.waivesFor(rel) {
+		return nil
+	}
 	role := s.roleOID(cat)
 	if err := plan.CheckRowSecurity(cat, role, rel); err != nil {
 		return err

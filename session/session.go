@@ -52,8 +52,9 @@ type Session struct {
 	tempPlans uint64                            // tells plans for other temporary objects apart, 0 for none
 	lastDrawn types.OID                         // the sequence that lastval is about
 
-	advisory advisory
-	routines routineHost
+	advisory   advisory
+	routines   routineHost
+	restrictor restrictor
 
 	mu struct {
 		sync.Mutex

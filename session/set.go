@@ -144,6 +144,8 @@ func (s *Session) mayChange(name string) error {
 	switch {
 	case !ok:
 		return nil
+	case s.restrictor.active() && (decl.name == "role" || decl.name == "session_authorization"):
+		return s.restrictor.refuse(`set parameter "` + decl.name + `"`)
 	case s.routines.mayChange(decl.name) != nil:
 		return s.routines.mayChange(decl.name)
 	case decl.context == "internal":

@@ -102,6 +102,7 @@ type knownValues struct {
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
 	avoid             plan.Avoid
 	replica           bool // session_replication_role is replica
+	runAsOwner        bool // RunAsOwnerSetting
 
 	logStatement                  stmtlog.Level
 	logMinDuration                time.Duration // negative: off
@@ -135,7 +136,7 @@ func (v *values) often() *knownValues {
 		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"),
 	}
 	role, _ := v.get("session_replication_role")
-	k.replica = role == "replica"
+	k.replica, k.runAsOwner = role == "replica", v.on(RunAsOwnerSetting)
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")
 	k.logMinDuration = time.Duration(v.number("log_min_duration_statement")) * time.Millisecond

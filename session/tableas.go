@@ -58,7 +58,16 @@ func (s *Session) createTableAs(ctx context.Context, x *sql.CreateTable, po *por
 	if err != nil {
 		return "", err
 	}
-	n, err := s.fillTable(ctx, name, x.Query, false, po)
+	var n int64
+	fill := func() (err error) {
+		n, err = s.fillTable(ctx, name, x.Query, false, po)
+		return err
+	}
+	if x.Materialized { // what REFRESH would refuse fails at once
+		err = s.restrictor.run(s.roleOID(s.catalog()), fill)
+	} else {
+		err = fill()
+	}
 	return tagCount("SELECT", n), err
 }
 
@@ -101,13 +110,10 @@ func (s *Session) refreshView(ctx context.Context, x *sql.Refresh, po *portal) (
 	if err != nil {
 		return "", err
 	}
-	leave, err := actAsOwner(ctx, s, rel)
-	if err != nil {
-		return "", err
-	}
-	defer leave()
-	_, err = s.fillTable(ctx, sql.Name{rel.Schema, rel.Name}, rel.ViewQuery(), true, po)
-	return tag, err
+	return tag, s.restrictor.run(rel.Owner, func() error {
+		_, err := s.fillTable(ctx, sql.Name{rel.Schema, rel.Name}, rel.ViewQuery(), true, po)
+		return err
+	})
 }
 
 // drain reads a portal's rows and forgets them.

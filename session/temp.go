@@ -106,6 +106,9 @@ func (s *Session) tempDDL(ctx context.Context, stmt sql.Statement, po *portal) (
 	if err != nil || own == nil {
 		return commandOf(stmt), rest, err
 	}
+	if err := s.restrictor.refuse("create or change a temporary object"); err != nil {
+		return "", nil, err
+	}
 	if s.temp == nil {
 		user, ok := s.catalog().Role(s.info.User())
 		if !ok {

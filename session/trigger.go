@@ -92,6 +92,9 @@ func afterStatement(ctx context.Context, s *Session, list []*plan.Triggers, log 
 func fireOrDefer(ctx context.Context, s *Session, list []firing) error {
 	for i, f := range list {
 		if f.trigger.Deferrable && s.tx.constraints.deferred(f.trigger.AsConstraint()) {
+			if err := s.restrictor.mayDefer(); err != nil {
+				return err
+			}
 			s.tx.triggers = append(s.tx.triggers, f)
 		} else if err := fireAll(ctx, s, list[i:i+1]); err != nil {
 			return err
@@ -102,26 +105,33 @@ func fireOrDefer(ctx context.Context, s *Session, list []firing) error {
 
 func fireAll(ctx context.Context, s *Session, list []firing) error {
 	for _, f := range list {
-		s.routines.nest()
-		env := s.routines.env(ctx)
-		if f.trigger.Cond != nil && !f.trigger.Type.Has(catalog.TriggerRow) { // the executor tests that of a row
-			v, err := exec.EvalConst(ctx, f.trigger.Cond, &env)
-			if err != nil {
-				return err
-			}
-			if !v.IsTrue() {
-				continue
-			}
+		var err error
+		if s.restrictor.followsOwners() { // deferred, or of TRUNCATE
+			err = s.restrictor.runForOwner(f.of.Rel, func() error { return f.fire(ctx, &s.routines) })
+		} else {
+			err = f.fire(ctx, &s.routines)
 		}
-		call := &plpgsql.Firing{Trigger: f.trigger.Trigger, Rel: f.of.Rel, Event: f.of.Event, Old: f.old, New: f.new}
-		if f.tables != nil {
-			call.OldTable, call.NewTable = f.tables.old, f.tables.new
-		}
-		if _, err := exec.Fire(&env, f.trigger, call); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (f firing) fire(ctx context.Context, h *routineHost) error {
+	h.nest()
+	env := h.env(ctx)
+	if f.trigger.Cond != nil && !f.trigger.Type.Has(catalog.TriggerRow) { // the executor tests that of a row
+		if v, err := exec.EvalConst(ctx, f.trigger.Cond, &env); err != nil || !v.IsTrue() {
+			return err
+		}
+	}
+	call := &plpgsql.Firing{Trigger: f.trigger.Trigger, Rel: f.of.Rel, Event: f.of.Event, Old: f.old, New: f.new}
+	if f.tables != nil {
+		call.OldTable, call.NewTable = f.tables.old, f.tables.new
+	}
+	_, err := exec.Fire(&env, f.trigger, call)
+	return err
 }
 
 // fireDeferred fires the deferred triggers that are immediate by now or, with all, every one,

@@ -109,7 +109,7 @@ func (t *Tx) follow(ctx context.Context, stmt sql.Statement, env *exec.Env) (int
 	}
 	env.Builtin = session.Renewed(env.Builtin)
 	q, err := plan.Bind(stmt, plan.Env{
-		Catalog: t.Catalog(), SearchPath: env.Builtin.SearchPath, Functions: t.e.Functions(), Builtin: env.Builtin,
+		Catalog: t.Catalog(), SearchPath: env.Builtin.SearchPath, Functions: t.e.Functions(), Builtin: env.Builtin, Backfill: true,
 	})
 	if err != nil {
 		return 0, err
@@ -441,11 +441,13 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 	if err != nil {
 		return err
 	}
-	holds, err := exec.NewRule(ctx, old, rel, f.Column, f.Constraint, plan.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: t.functions})
-	if err != nil {
-		return err
-	}
-	return t.ownRows(ctx, tb, holds)
+	return session.AsOwner(t.functions, f.Author(after), func(b *builtin.Context) error {
+		holds, err := exec.NewRule(ctx, old, rel, f.Column, f.Constraint, plan.Env{Catalog: after, SearchPath: []string{"public"}, Builtin: b})
+		if err != nil {
+			return err
+		}
+		return t.ownRows(ctx, tb, holds)
+	})
 }
 
 // replaceRows writes every row anew: in its place under a new primary key and placement, or

@@ -91,6 +91,17 @@ type Fill struct {
 // TakesOut tells whether rows have to leave their shards for a Fill, where there are several.
 func (f Fill) TakesOut() bool { return f.Kind == FillReplace || f.Moves }
 
+// Author returns the role that controls the check of a FillCheck: the owner of its domain or table.
+func (f Fill) Author(cat *catalog.Catalog) types.OID {
+	rel, _ := cat.ByOID(f.Table)
+	if f.Kind == FillCheck && f.Column != 0 {
+		if d, ok := cat.DomainByOID(rel.Columns[f.Column-1].Domain); ok {
+			return d.Owner
+		}
+	}
+	return rel.Owner
+}
+
 // Is tells whether a statement is one that Apply takes.
 func Is(stmt sql.Statement) bool {
 	switch stmt.(type) {

@@ -29,6 +29,11 @@ type Env struct {
 	// again, because a domain may have got a constraint since that is NOT VALID for them. Nor
 	// are such checks of the table.
 	Moved bool
+	// Backfill reports that an UPDATE gives existing rows the values of new columns. It evaluates
+	// only the checks and generation expressions of the columns that it assigns.
+	Backfill bool
+	// AnySchema lets Role name objects in schemas on which it lacks USAGE.
+	AnySchema bool
 	// Meanings takes what names mean; nil when nobody asks.
 	Meanings *Meanings
 	// RowIDs gives simple views and subqueries that are locked the ctid of the table behind them.
@@ -385,7 +390,7 @@ func (b *binder) relation(name sql.Name, at sql.At) (*catalog.Relation, error) {
 // mayLookIn refuses names in a schema that the role may not use; names in a view were found
 // when it was made.
 func (b *binder) mayLookIn(name sql.Name) error {
-	if b.env.Role == 0 || b.viewed > 0 || b.env.Kept && b.env.Fills { // the last is REFRESH
+	if b.env.Role == 0 || b.env.AnySchema || b.viewed > 0 || b.env.Kept && b.env.Fills { // the last is REFRESH
 		return nil
 	}
 	return b.env.Catalog.MayLookIn(b.env.Role, name)

@@ -141,7 +141,8 @@ func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
 	for i := range rel.Constraints {
 		con := &rel.Constraints[i]
 		e := con.CheckExpr()
-		if e == nil || k.b.env.Moved && !con.Valid {
+		assigned := func(num int16) bool { return assigns(set, num) }
+		if e == nil || k.b.env.Moved && !con.Valid || k.b.env.Backfill && !(con.Valid && slices.ContainsFunc(con.Columns, assigned)) {
 			continue
 		}
 		x, err := in.condition(e, "CHECK")
@@ -399,10 +400,11 @@ func (k *block) assignQuery(e *sql.Subquery, at, width int) ([]valueFunc, error)
 // regenerate adds generated columns to the assignments, computed from the new row; SET … =
 // DEFAULT says no more of them.
 func (k *block) regenerate(set []Assign, rel *catalog.Relation) ([]Assign, error) {
-	set = slices.DeleteFunc(set, func(a Assign) bool { return rel.Columns[a.Attr].Generated != 0 })
+	written := set
+	set = slices.DeleteFunc(slices.Clone(set), func(a Assign) bool { return rel.Columns[a.Attr].Generated != 0 })
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
-		if c.Generated == 0 || c.Dropped {
+		if c.Generated == 0 || c.Dropped || k.b.env.Backfill && !k.b.env.Checked && !assigns(written, c.Num) {
 			continue
 		}
 		x, err := k.generated(rel, c)
@@ -412,6 +414,11 @@ func (k *block) regenerate(set []Assign, rel *catalog.Relation) ([]Assign, error
 		set = append(set, Assign{Attr: i, Expr: x, Generated: true})
 	}
 	return set, nil
+}
+
+// assigns reports whether an UPDATE sets the column with that number.
+func assigns(set []Assign, num int16) bool {
+	return slices.ContainsFunc(set, func(a Assign) bool { return a.Attr == int(num)-1 })
 }
 
 // Conversion is a column's new value as an SQL expression over the row under its old

@@ -82,13 +82,15 @@ func (s Server) Connect(ctx context.Context) (*Conn, error) {
 	return c.unless(err)
 }
 
-// ConnectReplica opens a session whose writes fire neither ordinary triggers nor foreign keys.
+// ConnectReplica opens a session whose writes fire neither ordinary triggers nor foreign keys. On
+// Helios they run with the privileges of each table's owner.
 func (s Server) ConnectReplica(ctx context.Context) (*Conn, error) {
 	c, err := s.Connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return c.unless(c.Run(ctx, "SET session_replication_role = replica"))
+	return c.unless(c.Run(ctx, `SET session_replication_role = replica;
+		SELECT pg_catalog.set_config(name, 'on', false) FROM pg_catalog.pg_settings WHERE name = 'helios.run_as_owner'`))
 }
 
 // ConnectAt opens a session in a read-only transaction at an exported snapshot.

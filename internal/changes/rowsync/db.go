@@ -25,13 +25,14 @@ type DB struct {
 	blocked map[types.OID]time.Time // when a lock in the table last had to wait
 }
 
-// Open begins a superuser's session in which triggers and foreign keys are off.
+// Open begins a superuser's session in which triggers and foreign keys are off, and which writes each
+// table as its owner.
 func Open(ctx context.Context, host *session.Host, database types.OID, application string) (*DB, error) {
 	s, err := host.OpenLocal(ctx, database, "", application)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Exec(ctx, "SET session_replication_role = replica"); err != nil {
+	if err := s.Exec(ctx, "SET session_replication_role = replica; SET "+session.RunAsOwnerSetting+" = on"); err != nil {
 		s.Close()
 		return nil, err
 	}
@@ -215,7 +216,7 @@ func (db *DB) Complete(ctx context.Context, t *Table, row, stored conflict.Row) 
 		if out[i] != nil || value == "" || c.Generated != 0 || c.Dropped {
 			continue
 		}
-		result, err := db.Query(ctx, "SELECT "+value)
+		result, err := db.queryAsOwner(ctx, t, "SELECT "+value)
 		if err != nil {
 			return nil, err
 		}
@@ -224,7 +225,16 @@ func (db *DB) Complete(ctx context.Context, t *Table, row, stored conflict.Row) 
 	return out, nil
 }
 
-// Replay runs a logged definition as its author did.
+// queryAsOwner runs a query that contains a default or an index expression of a table.
+func (db *DB) queryAsOwner(ctx context.Context, t *Table, text string, args ...*string) (rows [][]*string, err error) {
+	err = db.AsOwner(t.Rel, func() error {
+		rows, err = db.Query(ctx, text, args...)
+		return err
+	})
+	return rows, err
+}
+
+// Replay runs a logged definition as its author did, in a restricted operation.
 func (db *DB) Replay(ctx context.Context, d history.Definition) error {
 	stmt, err := sql.ParseOne(d.Statement)
 	if err != nil {
@@ -239,13 +249,12 @@ func (db *DB) Replay(ctx context.Context, d history.Definition) error {
 		return nil
 	}
 	return db.Attempt(ctx, func() error {
-		if err := db.Exec(ctx, Settings(d)+"; SET LOCAL check_function_bodies = off; SET LOCAL ROLE "+sql.QuoteIdent(d.Role)); err != nil {
-			return err
-		}
-		if err := db.Exec(ctx, sql.Print(stmt)); err != nil {
-			return err
-		}
-		return db.Exec(ctx, "SET LOCAL ROLE NONE; RESET search_path; RESET TimeZone; RESET DateStyle; RESET IntervalStyle")
+		return db.AsRole(d.Role, func() error {
+			if err := db.Exec(ctx, Settings(d)+"; SET check_function_bodies = off"); err != nil {
+				return err
+			}
+			return db.Exec(ctx, sql.Print(stmt))
+		})
 	})
 }
 

@@ -44,7 +44,7 @@ func (s *Set) evictFor(ctx context.Context, c *Change, violation *types.Error) e
 		return nil
 	}
 	condition, args := t.collides(t.Rel.Indexes[at], c.Stored)
-	holders, err := s.db.Query(ctx, t.Select()+" WHERE "+condition+" FOR UPDATE", args...)
+	holders, err := s.db.queryAsOwner(ctx, t, t.Select()+" WHERE "+condition+" FOR UPDATE", args...)
 	if err != nil || len(holders) == 0 {
 		return cmp.Or(err, errConcurrent())
 	}

@@ -211,7 +211,7 @@ func (s *Set) action(ctx context.Context, k *foreignKey, child, parent conflict.
 		case "set null":
 			after[num-1] = nil
 		case "set default":
-			rows, err := s.db.Query(ctx, "SELECT "+cmp.Or(k.child.Rel.Columns[num-1].Default, "NULL"))
+			rows, err := s.db.queryAsOwner(ctx, k.child, "SELECT "+cmp.Or(k.child.Rel.Columns[num-1].Default, "NULL"))
 			if err != nil {
 				return nil, false, err
 			}

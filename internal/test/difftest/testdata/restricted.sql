@@ -1,0 +1,48 @@
+-- Nothing of a view's owner outlasts another role's REFRESH.
+CREATE ROLE restricted_owner;
+GRANT ALL ON SCHEMA diff_restricted TO restricted_owner;
+SET ROLE restricted_owner;
+CREATE TABLE seen (who text);
+CREATE TABLE d (id int);
+CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO seen VALUES (current_user); RETURN NULL; END$$;
+CREATE CONSTRAINT TRIGGER later AFTER INSERT ON d INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+CREATE FUNCTION run(q text) RETURNS text LANGUAGE plpgsql AS $$BEGIN EXECUTE q; RETURN current_user; END$$;
+CREATE MATERIALIZED VIEW defers AS SELECT run('INSERT INTO d VALUES (1)') WITH NO DATA;
+CREATE MATERIALIZED VIEW sets AS SELECT run('SET work_mem = 777') WITH NO DATA;
+CREATE MATERIALIZED VIEW creates AS SELECT run('CREATE TEMP TABLE left_over (id int)') WITH NO DATA;
+CREATE MATERIALIZED VIEW holds AS SELECT run('DECLARE c CURSOR WITH HOLD FOR SELECT 1') WITH NO DATA;
+CREATE MATERIALIZED VIEW prepares AS SELECT run('PREPARE p AS SELECT 1') WITH NO DATA;
+CREATE MATERIALIZED VIEW deallocates AS SELECT run('DEALLOCATE ALL') WITH NO DATA;
+CREATE MATERIALIZED VIEW closes AS SELECT run('CLOSE ALL') WITH NO DATA;
+CREATE MATERIALIZED VIEW resets AS SELECT run('RESET ROLE') WITH NO DATA;
+CREATE MATERIALIZED VIEW authorizes AS SELECT set_config('session_authorization', session_user, false) WITH NO DATA;
+CREATE MATERIALIZED VIEW at_once AS SELECT run('CREATE TEMP TABLE left_over (id int)');
+REFRESH MATERIALIZED VIEW creates;
+-- The action of a foreign key evaluates the child's checks as its owner.
+CREATE TABLE parent (id int PRIMARY KEY);
+CREATE TABLE child (id int REFERENCES parent ON UPDATE CASCADE CHECK (run('SELECT 1') = 'restricted_owner'));
+INSERT INTO parent VALUES (1);
+INSERT INTO child VALUES (1);
+RESET ROLE;
+UPDATE parent SET id = 2;
+SET work_mem = 5000;
+REFRESH MATERIALIZED VIEW defers;
+REFRESH MATERIALIZED VIEW sets;
+SELECT run, current_setting('work_mem'), current_user = session_user AS restored FROM sets;
+REFRESH MATERIALIZED VIEW creates;
+REFRESH MATERIALIZED VIEW holds;
+REFRESH MATERIALIZED VIEW prepares;
+REFRESH MATERIALIZED VIEW deallocates;
+REFRESH MATERIALIZED VIEW closes;
+REFRESH MATERIALIZED VIEW resets;
+REFRESH MATERIALIZED VIEW authorizes;
+SELECT count(*) FROM seen;
+-- The caller's own deferred triggers and temporary tables survive.
+BEGIN;
+CREATE TEMP TABLE mine AS SELECT 1 AS n;
+INSERT INTO d VALUES (1);
+REFRESH MATERIALIZED VIEW sets;
+COMMIT;
+SELECT n, who = session_user AS own FROM mine, seen;
+DROP OWNED BY restricted_owner CASCADE;
+DROP ROLE restricted_owner;

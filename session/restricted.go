@@ -1,0 +1,229 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/pgwire"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// RunAsOwnerSetting makes a superuser's session write each table as the table's owner, in a
+// restricted operation. Replication sets it, because it writes rows without choosing the checks,
+// defaults and triggers that they meet.
+const RunAsOwnerSetting = "helios.run_as_owner"
+
+// restrictor runs the work that a session does on another role's behalf, like PostgreSQL's
+// SECURITY_RESTRICTED_OPERATION. The work has that role's privileges, cannot change roles, and
+// leaves nothing behind that the session would later run with its own privileges: no setting,
+// cursor, prepared statement, temporary object or deferred trigger.
+type restrictor struct {
+	session *Session
+	current *restriction // the innermost operation, or nil
+}
+
+// restriction is one restricted operation.
+type restriction struct {
+	role    types.OID
+	portals map[string]*portal // the caller's, which the work cannot use
+	// writesForOwner waives the privileges on the role's own tables and on their schemas for
+	// statements outside routines. An owner who revoked them must not stop replication.
+	writesForOwner bool
+	// defers allows deferred triggers, which RunAsOwnerSetting restricts again when they fire.
+	defers bool
+}
+
+func (r *restrictor) active() bool { return r.current != nil }
+
+// run calls work as a restricted operation of a role.
+func (r *restrictor) run(role types.OID, work func() error) error {
+	return r.within(restriction{role: role}, work)
+}
+
+// runForOwner is run for work that reads or writes the rows of a table.
+func (r *restrictor) runForOwner(rel *catalog.Relation, work func() error) error {
+	s := r.session
+	cat := s.catalog()
+	if !cat.Acts(s.roleOID(cat), rel.Owner) || rel.Temp { // the session must never gain privileges
+		return work()
+	}
+	return r.within(restriction{role: rel.Owner, writesForOwner: true}, work)
+}
+
+func (r *restrictor) within(op restriction, work func() error) error {
+	s := r.session
+	role, ok := s.catalog().RoleByOID(op.role)
+	if !ok {
+		return types.Errorf("42704", "role with OID %d does not exist", op.role)
+	}
+	if temp := s.temp; temp != nil && role.Name != s.info.User() {
+		s.temp = nil
+		s.showTemp()
+		defer func() {
+			s.temp = temp
+			s.showTemp()
+		}()
+	}
+	outer, settings, triggers, modes := r.current, s.values, s.tx.triggers, s.tx.constraints
+	op.portals, op.defers = maps.Clone(s.portals), settings.often().runAsOwner
+	r.current, s.tx.triggers = &op, nil // SET CONSTRAINTS must not fire the caller's
+	s.setValues(settings.with("role", role.Name, false).with("is_superuser", onOff(role.Superuser), false))
+	if path, _ := settings.get("search_path"); s.info.own && path == localSearchPath { // users' functions expect the usual one
+		s.setValues(s.values.with("search_path", settingByName["search_path"].boot, false))
+	}
+	defer func() {
+		for name, po := range s.portals {
+			if op.portals[name] != po {
+				s.closePortal(name)
+			}
+		}
+		r.current, s.tx.triggers, s.tx.constraints = outer, slices.Concat(triggers, s.tx.triggers), modes
+		s.setValues(settings)
+	}()
+	return work()
+}
+
+// followsOwners reports whether RunAsOwnerSetting applies to the next statement or trigger.
+func (r *restrictor) followsOwners() bool {
+	return r.session.values.often().runAsOwner && !r.active() && !r.session.routines.running()
+}
+
+// runStatement runs a client's statement, as the owner of the table that it writes if
+// RunAsOwnerSetting says so.
+func (r *restrictor) runStatement(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (tag string, err error) {
+	s := r.session
+	var name sql.Name
+	if r.followsOwners() {
+		name = writtenTable(po.statement.parsed.Statement)
+	}
+	if name == nil {
+		return s.run(ctx, po, limit, w)
+	}
+	version := s.catalog().Version()
+	rel, err := s.relation(s.catalog(), name)
+	if err != nil {
+		var again bool
+		if again, err = s.renewed(err, version); again {
+			rel, err = s.relation(s.catalog(), name)
+		}
+	}
+	if err != nil {
+		return "", err
+	}
+	err = r.runForOwner(rel, func() (err error) {
+		tag, err = s.run(ctx, po, limit, w)
+		return err
+	})
+	return tag, err
+}
+
+// writtenTable returns the target of a statement that writes rows, or nil.
+func writtenTable(stmt sql.Statement) sql.Name {
+	switch x := stmt.(type) {
+	case *sql.Insert:
+		return x.Table.Name
+	case *sql.Update:
+		return x.Table.Name
+	case *sql.Delete:
+		return x.Table.Name
+	case *sql.Merge:
+		return x.Table.Name
+	case *sql.Copy:
+		if x.From {
+			return x.Table
+		}
+	}
+	return nil
+}
+
+// waives reports whether restriction.writesForOwner applies to the statement being planned.
+func (r *restrictor) waives() bool {
+	return r.active() && r.current.writesForOwner && !r.session.routines.running()
+}
+
+// waivesFor reports whether the statement needs no privileges on a relation.
+func (r *restrictor) waivesFor(rel *catalog.Relation) bool {
+	return r.waives() && rel.Owner == r.current.role
+}
+
+// required returns the permissions that are not waived.
+func (r *restrictor) required(all []*plan.Permission) []*plan.Permission {
+	if !r.waives() {
+		return all
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(p *plan.Permission) bool { return p.As == 0 && r.waivesFor(p.Rel) })
+}
+
+// refuse returns 42501 inside a restricted operation.
+func (r *restrictor) refuse(action string) error {
+	if !r.active() {
+		return nil
+	}
+	return types.Errorf("42501", "cannot %s within security-restricted operation", action)
+}
+
+// mayRun refuses the statements that change the session beyond the operation.
+func (r *restrictor) mayRun(stmt sql.Statement) error {
+	if !r.active() {
+		return nil
+	}
+	switch x := stmt.(type) {
+	case *sql.Prepare:
+		return r.refuse("execute PREPARE")
+	case *sql.Deallocate:
+		return r.refuse("execute DEALLOCATE")
+	case *sql.Discard:
+		return r.refuse("execute DISCARD")
+	case *sql.DeclareCursor:
+		if x.Hold {
+			return r.refuse("create a cursor WITH HOLD")
+		}
+	case *sql.Fetch:
+		if r.current.portals[x.Cursor] != nil {
+			return r.refuse("use the caller's cursor")
+		}
+	case *sql.CloseCursor:
+		if x.Name == "" || r.current.portals[x.Name] != nil {
+			return r.refuse("execute CLOSE")
+		}
+	}
+	return nil
+}
+
+// mayDefer refuses a trigger that would fire after the operation with the caller's privileges.
+func (r *restrictor) mayDefer() error {
+	if r.active() && r.current.defers {
+		return nil
+	}
+	return r.refuse("fire deferred trigger")
+}
+
+// AsOwner calls work, which evaluates expressions that owner has defined, as a restricted operation
+// of that role. b is the context of the running statement, and work gets the one to evaluate in. If
+// the session lacks the owner's privileges, work keeps the session's role.
+func AsOwner(b *builtin.Context, owner types.OID, work func(*builtin.Context) error) error {
+	if b == nil {
+		return work(b)
+	}
+	f, ok := b.Catalog.(*functions)
+	if !ok {
+		return work(b)
+	}
+	s := f.session
+	cat := s.catalog()
+	self := s.roleOID(cat)
+	if !cat.Acts(self, owner) {
+		owner = 0
+	}
+	return s.restrictor.run(cmp.Or(owner, self), func() error {
+		restricted := *b
+		restricted.User, restricted.Catalog = s.info.User(), s.functions(cat)
+		return work(&restricted)
+	})
+}
