@@ -62,6 +62,8 @@ var layers = map[string]layer{
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
+	"internal/cluster/shardproto": {2, []string{"hlc", "sql", "twophase", "types"}},
+
 	"internal/sql/extension":   {2, []string{"sql/builtin", "types"}},
 	"internal/sql/catalogcopy": {3, []string{"sql", "sql/catalog", "types"}},
 	"internal/sql/portable":    {2, []string{"sql", "types"}},
@@ -94,6 +96,7 @@ var layers = map[string]layer{
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
+		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",
 		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats",
@@ -104,6 +107,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
+		"internal/cluster/shardproto",
 		"internal/shard/postings", "internal/shard/extsort",
 		"internal/changes/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
@@ -111,6 +115,7 @@ var layers = map[string]layer{
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
+		"internal/cluster/shardproto",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol",
 		"internal/memlimit", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
@@ -123,6 +128,7 @@ var layers = map[string]layer{
 		"internal/changes/feed", "internal/changes/history", "internal/shard/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
 	}},
 	"reshard/driver": {8, []string{
+		"internal/cluster/shardproto",
 		"internal/retry",
 		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},

@@ -3,13 +3,13 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
 	"time"
 
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -94,7 +94,7 @@ func (f *forwarder) there(ctx context.Context, addr string) error {
 
 // Outcome asks the owner of a distributed transaction.
 func (f *forwarder) Outcome(ctx context.Context, gid twophase.GID, at hlc.Timestamp) (twophase.Outcome, error) {
-	text, err := f.one(ctx, gid.Owner, "SELECT helios.outcome($1, $2)", gid.String(), strconv.FormatUint(uint64(at), 10))
+	text, err := f.one(ctx, gid.Owner, shardproto.Outcome, gid.String(), strconv.FormatUint(uint64(at), 10))
 	if err != nil {
 		return twophase.Outcome{}, err
 	}
@@ -103,7 +103,7 @@ func (f *forwarder) Outcome(ctx context.Context, gid twophase.GID, at hlc.Timest
 
 // Decide has the owner decide.
 func (f *forwarder) Decide(ctx context.Context, gid twophase.GID) (twophase.Outcome, error) {
-	text, err := f.one(ctx, gid.Owner, "SELECT helios.resolve($1)", gid.String())
+	text, err := f.one(ctx, gid.Owner, shardproto.Decide, gid.String())
 	if err != nil {
 		return twophase.Outcome{}, err
 	}
@@ -113,12 +113,8 @@ func (f *forwarder) Decide(ctx context.Context, gid twophase.GID) (twophase.Outc
 // Resolve tells a participant the outcome; one that has heard already knows nothing of
 // the transaction any more.
 func (f *forwarder) Resolve(ctx context.Context, id cluster.ShardID, gid twophase.GID, o twophase.Outcome) error {
-	text := fmt.Sprintf("ROLLBACK PREPARED '%s'", gid)
-	if o.State == twophase.Committed {
-		text = fmt.Sprintf("COMMIT PREPARED '%s@%d'", gid, uint64(o.Time))
-	}
 	err := f.shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
-		_, err := c.Run(ctx, remote.Statement{SQL: text, Once: true})
+		_, err := c.Run(ctx, remote.Statement{SQL: shardproto.Resolve(gid, o), Once: true})
 		return err
 	})
 	if types.CodeOf(err) == "42704" {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/twophase"
@@ -64,7 +65,7 @@ func (r *Router) advisoryLock(ctx context.Context, info *session.Info, s *sessio
 	r.watched.add(name, cancel)
 	defer r.watched.remove(name)
 	rows, err := askOn(ctx, l.link.conn, remote.Statement{
-		SQL: "SELECT helios.advisory_lock($1, $2, $3, $4, $5)",
+		SQL: shardproto.AdvisoryLock,
 		Params: []remote.Param{
 			textParam(l.name), textParam(key.String()), boolParam(exclusive), boolParam(wait),
 			{Type: types.Int8OID, Format: remote.Text, Value: []byte(orZero(timeout))},
@@ -167,7 +168,7 @@ func (l *advisoryLink) unlock(ctx context.Context, key session.AdvisoryKey, keep
 	ctx, cancel := context.WithTimeout(ctx, rollbackTimeout)
 	defer cancel()
 	_, err := askOn(ctx, l.link.conn, remote.Statement{
-		SQL: "SELECT helios.advisory_unlock($1, $2)", Params: []remote.Param{textParam(key.String()), boolParam(keepShared)},
+		SQL: shardproto.AdvisoryUnlock, Params: []remote.Param{textParam(key.String()), boolParam(keepShared)},
 	})
 	if err = l.link.failed(err); err != nil {
 		l.link.discard = true // its locks go with it
@@ -184,7 +185,7 @@ func (r *Router) AdvisoryCheck(ctx context.Context, info *session.Info) error {
 	}
 	err := l.lost()
 	if err == nil {
-		_, err = askOn(ctx, l.link.conn, remote.Statement{SQL: "SELECT helios.advisory_check()"})
+		_, err = askOn(ctx, l.link.conn, remote.Statement{SQL: shardproto.AdvisoryCheck})
 		if err = l.link.failed(err); types.CodeOf(err) != "40001" {
 			err = l.lost()
 		}
@@ -274,7 +275,7 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 	texts, errs := make([]string, len(shards)), make([]error, len(shards))
 	var asked sync.WaitGroup
 	for i, id := range shards {
-		asked.Go(func() { texts[i], errs[i] = r.ask(ctx, id, "SELECT helios.locks()") })
+		asked.Go(func() { texts[i], errs[i] = r.ask(ctx, id, shardproto.Locks) })
 	}
 	owners := clusterLockOwners(ctx, r)
 	asked.Wait()

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -61,7 +62,7 @@ func (t *Tx) samples(ctx context.Context, rel *catalog.Relation) (out []*catalog
 	w := (&statement{t: t, r: t.r, m: m, settings: t.settings()}).newWork()
 	w.reads = true
 	for _, id := range ids {
-		w.add(id, remote.Statement{SQL: "SELECT helios.sample_table($1, $2)", Result: remote.Binary, Params: []remote.Param{
+		w.add(id, remote.Statement{SQL: shardproto.SampleTable, Result: remote.Binary, Params: []remote.Param{
 			param(types.T(types.OIDOID), types.Int(int64(rel.OID))), param(types.T(types.Int4OID), types.Int(int64(sampleRows/len(ids)))),
 		}}, nil, func(a answer) error {
 			s, err := catalog.DecodeSample(rel, a.rows[0][0])
@@ -87,7 +88,7 @@ func (r *Router) setStatistics(ctx context.Context, s *catalog.Statistics) error
 		w := (&statement{t: tx, r: r, m: m, settings: tx.settings()}).newWork()
 		for _, id := range serving(m) {
 			w.add(id, remote.Statement{
-				SQL:    "SELECT helios.set_statistics($1)",
+				SQL:    shardproto.SetStatistics,
 				Params: []remote.Param{param(types.T(types.ByteaOID), types.Bytes(value))},
 			}, nil, nil)
 		}

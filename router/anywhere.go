@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -54,20 +55,20 @@ func (s *statement) chooseNode(ctx context.Context, reads, several bool) error {
 		return nil
 	}
 	if s.t.fixed != 0 {
-		s.at, s.mode, s.floor = s.t.fixed, fixed, s.t.fixed
+		s.at, s.mode, s.floor = s.t.fixed, shardproto.Fixed, s.t.fixed
 		return nil
 	}
-	if _, err := askOn(ctx, conn, remote.Statement{SQL: versionQuery}); err != nil {
+	if _, err := askOn(ctx, conn, remote.Statement{SQL: shardproto.CatalogVersion}); err != nil {
 		return err
 	}
-	now, err := parseTimestamp(conn.Parameter("helios.ts"))
+	now, err := shardproto.ParseTimestamp(conn.Parameter(shardproto.TimestampParameter))
 	if err != nil {
 		return err
 	}
-	s.at, s.mode = max(now, s.floor, hlc.Timestamp(s.q.CatalogVersion)), pinned
+	s.at, s.mode = max(now, s.floor, hlc.Timestamp(s.q.CatalogVersion)), shardproto.Pinned
 	s.t.s.saw(s.at)
 	if s.t.Repeats() {
-		s.t.fixed, s.mode = s.at, fixed
+		s.t.fixed, s.mode = s.at, shardproto.Fixed
 		s.r.snapshots.add(s.t, s.at)
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -220,7 +221,7 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 	flag := func(on bool) remote.Param { return param(types.T(types.BoolOID), types.Bool(on)) }
 	work := s.newWork()
 	for _, id := range shards {
-		work.add(id, remote.Statement{SQL: "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)", Result: remote.Binary, Params: []remote.Param{
+		work.add(id, remote.Statement{SQL: shardproto.WalkRows, Result: remote.Binary, Params: []remote.Param{
 			oidParam(rel.OID), bigParam(int64(u.N)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.shadow == 0),
 		}}, nil, func(a answer) error {
 			v, err := types.ParseBinary(rowListType, a.rows[0][0])
@@ -258,7 +259,7 @@ func (p *Placements) compareCounts(ctx context.Context, table, shadow types.OID)
 		if rel.Placement.Strategy == catalog.Reference {
 			shards = shards[:1]
 		}
-		w := (&statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: pinned}).newWork()
+		w := (&statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}).newWork()
 		w.reads = true
 		for _, id := range shards {
 			w.add(id, remote.Statement{SQL: "SELECT count(*) FROM " + sqlOf(rel).name}, nil, func(a answer) error {

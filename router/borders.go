@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -70,7 +71,7 @@ func (c *changing) dropCopies(ctx context.Context, w *work) error {
 			copies = append(copies, one)
 		}
 	}
-	return w.addCopies("drop_copies", c.t.rel, copies)
+	return w.addCopies(shardproto.DropCopies, c.t.rel, copies)
 }
 
 // knowsBorders holds that no other rows get copies than the statement knows of. Shards see to that,
@@ -90,9 +91,9 @@ func (c *changing) knowsBorders(ctx context.Context) error {
 }
 
 // addCopies adds a call of a function on each shard that some of the copies belong on.
-func (w *work) addCopies(function string, rel *catalog.Relation, copies []placement.Copy) error {
+func (w *work) addCopies(call string, rel *catalog.Relation, copies []placement.Copy) error {
 	return w.s.dealCopies(rel, copies, func(t target, list remote.Param) {
-		w.add(t.shard, remote.Statement{SQL: "SELECT helios." + function + "($1, $2)", Params: []remote.Param{oidParam(rel.OID), list}}, nil, nil)
+		w.add(t.shard, remote.Statement{SQL: call, Params: []remote.Param{oidParam(rel.OID), list}}, nil, nil)
 	})
 }
 

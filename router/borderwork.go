@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -125,7 +126,7 @@ func (c *copier) learn(ctx context.Context, known *catalog.Statistics) error {
 			return err
 		}
 		t.r.log.Info("cells", "table", t.rel.Name, "what", fmt.Sprintf("%d boundary replica cells, from a sample of %d vectors", b.Len(), len(sample)))
-		return t.define(ctx, remote.Statement{SQL: "SELECT helios.set_borders($1, $2, $3, $4)", Params: []remote.Param{
+		return t.define(ctx, remote.Statement{SQL: shardproto.SetBorders, Params: []remote.Param{
 			oidParam(t.rel.OID), param(types.T(types.Int4OID), types.Int(int64(t.rel.Placement.Generation))),
 			bigParam(int64(termsOf(m))), bytesParam(b.Encode()),
 		}})
@@ -199,11 +200,11 @@ func (c *copier) waitWriters(ctx context.Context) error {
 	version := r.Catalog().Version()
 	for _, id := range serving(m) {
 		for {
-			text, err := r.ask(ctx, id, versionQuery)
+			text, err := r.ask(ctx, id, shardproto.CatalogVersion)
 			if err != nil {
 				return err
 			}
-			if has, err := parseTimestamp(text); err == nil && uint64(has) >= version {
+			if has, err := shardproto.ParseTimestamp(text); err == nil && uint64(has) >= version {
 				break
 			}
 			if err := sleep(ctx, 10*time.Millisecond); err != nil {
@@ -225,13 +226,13 @@ func (c *copier) pass(ctx context.Context, cell uint32, all *tally) error {
 		var found placement.BorderRows
 		err := c.transact(ctx, func(ctx context.Context, s *statement) error {
 			found = placement.BorderRows{}
-			err := c.call(ctx, s, cell, "border_rows($1, $2, $3, $4, $5)", func(raw []byte) error { return json.Unmarshal(raw, &found) },
+			err := c.call(ctx, s, cell, shardproto.BorderRows, func(raw []byte) error { return json.Unmarshal(raw, &found) },
 				bigParam(int64(c.first)), bigParam(int64(cell)), bytesParam(from), bigParam(c.since[cell]))
 			if err != nil {
 				return err
 			}
 			w := s.newWork()
-			if err := w.addCopies("put_copies", c.t.rel, found.Copies); err != nil {
+			if err := w.addCopies(shardproto.PutCopies, c.t.rel, found.Copies); err != nil {
 				return err
 			}
 			return w.run(ctx, false)
@@ -254,13 +255,13 @@ func (c *copier) pass(ctx context.Context, cell uint32, all *tally) error {
 }
 
 // call calls a function of the table on the shard of a cell.
-func (c *copier) call(ctx context.Context, s *statement, cell uint32, function string, got func([]byte) error, params ...remote.Param) error {
+func (c *copier) call(ctx context.Context, s *statement, cell uint32, query string, got func([]byte) error, params ...remote.Param) error {
 	id, err := s.owner(placement.Unit{Space: uint32(c.t.rel.OID), N: cell})
 	if err != nil {
 		return err
 	}
 	w := s.newWork()
-	st := remote.Statement{SQL: "SELECT helios." + function, Params: append([]remote.Param{oidParam(c.t.rel.OID)}, params...), Result: remote.Binary}
+	st := remote.Statement{SQL: query, Params: append([]remote.Param{oidParam(c.t.rel.OID)}, params...), Result: remote.Binary}
 	w.add(id, st, nil, func(a answer) error { return got(a.rows[0][0]) })
 	return w.run(ctx, false)
 }
@@ -342,7 +343,7 @@ func (c *copier) sweep(ctx context.Context, keep time.Duration) error {
 func (c *copier) empty(ctx context.Context, cell uint32) error {
 	for more := true; more; {
 		err := c.transact(ctx, func(ctx context.Context, s *statement) error {
-			return c.call(ctx, s, cell, "clear_copies($1, $2)", func(raw []byte) error {
+			return c.call(ctx, s, cell, shardproto.ClearCopies, func(raw []byte) error {
 				n, err := types.ParseBinary(types.T(types.Int8OID), raw)
 				more = err == nil && n.AsInt() > 0
 				return err

@@ -4,13 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -118,7 +118,7 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 	var text string
 	shards, from := r.source()
 	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
-		rows, err := askOn(ctx, c, remote.Statement{SQL: versionQuery})
+		rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.CatalogVersion})
 		if err == nil && len(rows) > 0 {
 			text = string(rows[len(rows)-1][0])
 		}
@@ -127,7 +127,7 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	ts, err := parseTimestamp(text)
+	ts, err := shardproto.ParseTimestamp(text)
 	return uint64(ts), err
 }
 
@@ -242,7 +242,7 @@ func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Cata
 	if err != nil {
 		return nil, err
 	}
-	text, err := r.askSource(ctx, id, fmt.Sprintf("SELECT helios.catalog_at(%d)", at))
+	text, err := r.askSource(ctx, id, shardproto.CatalogAt(at))
 	if err != nil {
 		return nil, err
 	}
@@ -259,15 +259,13 @@ func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Cata
 
 var errChanged = errors.New("the catalog changed while it was read")
 
-const versionQuery = "SELECT helios.catalog_version()"
-
 // readCatalog reads version, rows and version again. The rows come as pairs of key and
 // value, the versions alone.
 func readCatalog(ctx context.Context, c *remote.Conn) (version uint64, rows []catalog.Change, err error) {
 	found, err := askOn(ctx, c,
-		remote.Statement{SQL: versionQuery},
+		remote.Statement{SQL: shardproto.CatalogVersion},
 		remote.Statement{SQL: "SELECT key, value FROM helios.catalog_rows", Result: remote.Binary},
-		remote.Statement{SQL: versionQuery},
+		remote.Statement{SQL: shardproto.CatalogVersion},
 	)
 	if err != nil {
 		return 0, nil, err
@@ -278,7 +276,7 @@ func readCatalog(ctx context.Context, c *remote.Conn) (version uint64, rows []ca
 			rows = append(rows, catalog.Change{Key: raw[0], Value: raw[1]})
 			continue
 		}
-		ts, err := parseTimestamp(string(raw[0]))
+		ts, err := shardproto.ParseTimestamp(string(raw[0]))
 		if err != nil {
 			return 0, nil, err
 		}
@@ -288,15 +286,6 @@ func readCatalog(ctx context.Context, c *remote.Conn) (version uint64, rows []ca
 		return 0, nil, errChanged
 	}
 	return uint64(versions[0]), rows, nil
-}
-
-// parseTimestamp reads a timestamp as shards print it.
-func parseTimestamp(s string) (hlc.Timestamp, error) {
-	v, err := types.ParseText(types.T(types.Int8OID), s, nil)
-	if err != nil {
-		return 0, err
-	}
-	return hlc.Check(uint64(v.AsInt()))
 }
 
 // placer gives the compiled placement of a relation.

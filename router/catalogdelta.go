@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -61,7 +62,7 @@ func (r *catalogReader) changes(ctx context.Context, c *remote.Conn) (delta cata
 	if err != nil {
 		return delta, err
 	}
-	rows, err := askOn(ctx, c, remote.Statement{SQL: "SELECT helios.catalog_changes($1)", Params: []remote.Param{textParam(string(list))}})
+	rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.CatalogChanges, Params: []remote.Param{textParam(string(list))}})
 	if types.CodeOf(err) == "42883" { // a node of release b9ead5c
 		return delta, nil
 	}

@@ -2,13 +2,13 @@ package router
 
 import (
 	"context"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -64,7 +64,7 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	defer cancel()
 	for _, id := range serving(m) {
 		wait.Go(func() {
-			text, err := r.ask(ctx, id, "SELECT helios.unit_rows()")
+			text, err := r.ask(ctx, id, shardproto.UnitRows)
 			if err != nil {
 				r.log.Debug("rows of cells", "shard", id, "err", err)
 				return
@@ -115,14 +115,14 @@ func markUnused(r *Router, m *cluster.Map, rel *catalog.Relation, out map[Cell]C
 // addUnitRows takes what a shard says of the cells that it owns; of others it may know the past.
 func addUnitRows(m *cluster.Map, id cluster.ShardID, text string, out map[Cell]CellStats) {
 	for line := range strings.Lines(text) {
-		var u Cell
-		var rows, bytes int64
-		if _, err := fmt.Sscan(line, &u.Space, &u.N, &rows, &bytes); err != nil {
+		count, err := shardproto.ParseUnitCount(line)
+		if err != nil {
 			continue
 		}
+		u := Cell{Space: count.Space, N: count.Unit}
 		if o, ok := m.Cell(u.Space, u.N); ok && o.Shard == id {
 			x := out[u]
-			x.Counted, x.Rows, x.Bytes = true, rows, bytes
+			x.Counted, x.Rows, x.Bytes = true, count.Rows, count.Bytes
 			out[u] = x
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
@@ -122,11 +123,11 @@ func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row type
 }
 
 // cellsOf restricts a statement by primary key to the cell where the row is.
-func (c *changing) cellsOf(p placed) cellChoice {
+func (c *changing) cellsOf(p placed) shardproto.Cells {
 	if c.t.rel.Placement.Strategy != catalog.Vector {
 		return nil
 	}
-	return cellChoice{c.t.rel.OID: {p.unit.N}}
+	return shardproto.Cells{c.t.rel.OID: {p.unit.N}}
 }
 
 // addRow adds the statement for one change.
@@ -254,9 +255,9 @@ func (s *statement) addLock(w *work, n *plan.Lock, target plan.LockTarget, p *pl
 	if n.Wait != "" {
 		text += " " + strings.ToUpper(n.Wait)
 	}
-	var cells cellChoice
+	var cells shardproto.Cells
 	if target.Rel.Placement.Strategy == catalog.Vector {
-		cells = cellChoice{target.Rel.OID: {at.unit.N}}
+		cells = shardproto.Cells{target.Rel.OID: {at.unit.N}}
 	}
 	if n.Strength == "key share" && !p.Spread() {
 		at.shards = s.oneOf(at.shards)

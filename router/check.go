@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -57,11 +58,11 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 		}
 	}
 	tx := r.internal(rel.Database)
-	s := &statement{t: tx, r: r, m: m, settings: tx.settings(), at: at, mode: pinned}
+	s := &statement{t: tx, r: r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}
 	w := s.newWork()
 	for _, id := range serving(m) {
 		for oid, all := range found {
-			addCheck(w, id, "check_table($1)", nil, all.Add, oidParam(oid))
+			addCheck(w, id, shardproto.CheckTable, nil, all.Add, oidParam(oid))
 		}
 	}
 	if err := w.run(ctx, false); err != nil {
@@ -72,9 +73,9 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 }
 
 // addCheck adds the call of a function that reads, and tells in JSON what it has found.
-func addCheck[T any](w *work, id cluster.ShardID, function string, cells cellChoice, got func(T), params ...remote.Param) {
+func addCheck[T any](w *work, id cluster.ShardID, query string, cells shardproto.Cells, got func(T), params ...remote.Param) {
 	w.reads = true
-	w.add(id, remote.Statement{SQL: "SELECT helios." + function, Result: remote.Binary, Params: params}, cells, func(a answer) error {
+	w.add(id, remote.Statement{SQL: query, Result: remote.Binary, Params: params}, cells, func(a answer) error {
 		var found T
 		err := json.Unmarshal(a.rows[0][0], &found)
 		got(found)
@@ -94,7 +95,7 @@ func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*ex
 		var some placement.BorderRows
 		for more := p.Borders().Has(o.Cell); more; more = some.Next != nil {
 			w := s.newWork()
-			addCheck(w, o.Shard, "list_copies($1, $2, $3)", cellChoice{rel.OID: {o.Cell}}, func(next placement.BorderRows) { some = next },
+			addCheck(w, o.Shard, shardproto.ListCopies, shardproto.Cells{rel.OID: {o.Cell}}, func(next placement.BorderRows) { some = next },
 				oidParam(rel.OID), bigParam(int64(o.Cell)), bytesParam(some.Next))
 			if err := w.run(ctx, false); err != nil {
 				return nil, err
@@ -111,7 +112,7 @@ func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*ex
 func (s *statement) checkOriginals(ctx context.Context, rel *catalog.Relation, border uint32, copies []placement.Copy, all *exec.CopyCheck) error {
 	w := s.newWork()
 	err := s.dealCopies(rel, copies, func(t target, list remote.Param) {
-		addCheck(w, t.shard, "check_copies($1, $2, $3)", t.cells, all.Add, oidParam(rel.OID), bigParam(int64(border)), list)
+		addCheck(w, t.shard, shardproto.CheckCopies, t.cells, all.Add, oidParam(rel.OID), bigParam(int64(border)), list)
 	})
 	if err != nil {
 		return err

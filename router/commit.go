@@ -3,18 +3,16 @@ package router
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
@@ -53,8 +51,8 @@ func (t *Tx) commitOne(ctx context.Context, l *link) error {
 	t.r.stats.flights.Add(1)
 	l.note()
 	statements := make([]remote.Statement, 0, 2)
-	if above := t.r.ahead(); above != 0 && l.conn.TxStatus() == 'T' {
-		statements = append(statements, remote.Statement{SQL: "SELECT helios.ctx($1)", Params: []remote.Param{textParam("n=" + strconv.FormatUint(uint64(above), 10))}})
+	if set, needed := setContext(&shardproto.Context{Above: t.r.ahead()}, shardproto.Versions{}); needed && l.conn.TxStatus() == 'T' {
+		statements = append(statements, set)
 	}
 	under := t.s.lasting(ctx)
 	defer t.s.keep(under)
@@ -220,7 +218,7 @@ func (d *driver) await() twophase.Event {
 func (d *driver) prepare(id cluster.ShardID) twophase.Event {
 	l := d.t.links[id]
 	return l.preparedWith(l.guarded(func() error {
-		return l.exec(d.ctx, "PREPARE TRANSACTION "+sql.QuoteLiteral(d.coordinator.GID.String()))
+		return l.exec(d.ctx, shardproto.Prepare(d.coordinator.GID))
 	}))
 }
 
@@ -252,14 +250,10 @@ func (l *link) preparedWith(err error) twophase.Event {
 // decision and the participants.
 func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
 	l := d.t.links[e.Shard]
-	parts := make([]string, len(d.coordinator.Participants))
-	for i, p := range d.coordinator.Participants {
-		parts[i] = strconv.Itoa(int(p))
-	}
-	order := fmt.Sprintf("%s@%d;%s", d.coordinator.GID, uint64(max(e.Time, d.r.Heard())), strings.Join(parts, ","))
+	request := shardproto.CommitRequest{GID: d.coordinator.GID.String(), Above: max(e.Time, d.r.Heard()), Participants: d.coordinator.Participants}
 	tag := ""
 	err := l.guarded(func() error {
-		rows, err := l.conn.Query(d.ctx, "SET LOCAL helios.commit = "+sql.QuoteLiteral(order)+"; COMMIT")
+		rows, err := l.conn.Query(d.ctx, request.Statement())
 		if err != nil {
 			return err
 		}
@@ -290,7 +284,7 @@ func (d *driver) decide() twophase.Event {
 	defer cancel()
 	var o twophase.Outcome
 	err := d.r.until(ctx, func() error {
-		text, err := d.r.ask(ctx, d.coordinator.GID.Owner, "SELECT helios.abandon($1)", textParam(d.coordinator.GID.String()))
+		text, err := d.r.ask(ctx, d.coordinator.GID.Owner, shardproto.Abandon, textParam(d.coordinator.GID.String()))
 		if err == nil {
 			o, err = twophase.ParseOutcome(text)
 		}
@@ -315,10 +309,7 @@ func (d *driver) resolve(e twophase.Effect) twophase.Event {
 
 // tell tells a participant the outcome; false when it could not be reached in time.
 func (r *Router) tell(id cluster.ShardID, gid twophase.GID, o twophase.Outcome) bool {
-	text := "ROLLBACK PREPARED " + sql.QuoteLiteral(gid.String())
-	if o.State == twophase.Committed {
-		text = "COMMIT PREPARED " + sql.QuoteLiteral(fmt.Sprintf("%s@%d", gid, uint64(o.Time)))
-	}
+	text := shardproto.Resolve(gid, o)
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Limits.Decide)
 	defer cancel()
 	err := r.until(ctx, func() error {
@@ -374,7 +365,7 @@ func (r *Router) askFrom(ctx context.Context, shards *remote.Shards, from remote
 	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
 		var rows [][][]byte
 		rows, err = askOn(ctx, c, remote.Statement{SQL: query, Params: params})
-		if ts, perr := parseTimestamp(c.Parameter("helios.ts")); perr == nil {
+		if ts, perr := shardproto.ParseTimestamp(c.Parameter(shardproto.TimestampParameter)); perr == nil {
 			r.hear(ts)
 		}
 		if err == nil && len(rows) > 0 {
@@ -389,9 +380,10 @@ func (r *Router) askFrom(ctx context.Context, shards *remote.Shards, from remote
 // rows. What the connection was told of the map before does not hold for them.
 func askOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) (out [][][]byte, err error) {
 	ahead := 0
-	if t, ok := c.State.(*told); ok && t.ownership != 0 {
-		t.ownership, ahead = 0, 1
-		statements = append([]remote.Statement{{SQL: "SELECT helios.ctx($1)", Params: []remote.Param{textParam("v=0")}}}, statements...)
+	if t, ok := c.State.(*told); ok && t.Ownership != 0 {
+		set, _ := setContext(&shardproto.Context{}, shardproto.Versions{Ownership: t.Ownership})
+		t.Ownership, ahead = 0, 1
+		statements = append([]remote.Statement{set}, statements...)
 	}
 	rows, err := c.Exec(ctx, statements...)
 	if err != nil {
@@ -497,7 +489,7 @@ func (f *finisher) flush(r *Router) {
 	for owner, list := range gids {
 		for part := range slices.Chunk(list, forgetMax) {
 			ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
-			_, err := r.ask(ctx, owner, "SELECT helios.forget($1)", textParam(strings.Join(part, ",")))
+			_, err := r.ask(ctx, owner, shardproto.Forget, textParam(strings.Join(part, ",")))
 			cancel()
 			if err != nil { // the owner keeps them: nothing is lost but room
 				r.log.Debug("forget", "shard", owner, "err", err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -22,12 +23,12 @@ import (
 )
 
 // errStaleCatalog tells that somebody else has changed the catalog since it was loaded.
-var errStaleCatalog = types.Errorf("ZH003", "the catalog has changed")
+var errStaleCatalog = types.Errorf(shardproto.StaleSchema, "the catalog has changed")
 
 // errOvertaken is errStaleCatalog for a definition that holds the catalog's lock.
-var errOvertaken = types.Errorf("ZH003", "the catalog has changed before it was locked")
+var errOvertaken = types.Errorf(shardproto.StaleSchema, "the catalog has changed before it was locked")
 
-func isStaleCatalog(err error) bool { return types.CodeOf(err) == "ZH003" }
+func isStaleCatalog(err error) bool { return types.CodeOf(err) == shardproto.StaleSchema }
 
 // definition is one DDL under way.
 type definition struct {
@@ -218,11 +219,11 @@ func (d *definition) lock(ctx context.Context) error {
 		return types.Errorf("57P03", "the cluster has no active shard")
 	}
 	w := d.s.newWork()
-	for _, st := range d.preamble("SELECT helios.lock_catalog()") {
+	for _, st := range d.preamble(shardproto.LockCatalog) {
 		w.add(ids[0], st, nil, nil)
 	}
-	w.add(ids[0], remote.Statement{SQL: versionQuery}, nil, func(a answer) error {
-		version, err := parseTimestamp(string(a.rows[0][0]))
+	w.add(ids[0], remote.Statement{SQL: shardproto.CatalogVersion}, nil, func(a answer) error {
+		version, err := shardproto.ParseTimestamp(string(a.rows[0][0]))
 		if d.locked = uint64(version); err == nil && d.t.draft == nil && d.locked != d.before.Version() {
 			return errOvertaken
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -106,7 +107,7 @@ func (r *Router) watchDeadlocks() {
 type wait struct {
 	shard          cluster.ShardID
 	waiter, holder string
-	number         string
+	number         uint64
 }
 
 // lockWaits collects the waits of all shards; one that does not answer has none. Shards hear
@@ -123,15 +124,15 @@ func (r *Router) lockWaits(running []string) map[wait]bool {
 	all := map[wait]bool{}
 	for _, id := range serving(m) {
 		wg.Go(func() {
-			text, err := r.ask(ctx, id, "SELECT helios.lock_waits($1)", textParam(strings.Join(running, " ")))
+			text, err := r.ask(ctx, id, shardproto.LockWaits, textParam(strings.Join(running, " ")))
 			if err != nil {
 				r.log.Debug("collect lock waits", "shard", id, "err", err)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			for line := range strings.Lines(text) {
-				if f := strings.Fields(line); len(f) == 3 {
-					all[wait{id, f[0], f[1], f[2]}] = true
+				if w, err := shardproto.ParseLockWait(line); err == nil {
+					all[wait{id, w.Waiter, w.Holder, w.Number}] = true
 				}
 			}
 		})

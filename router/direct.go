@@ -117,8 +117,8 @@ func (s *statement) flyDirect(ctx context.Context, id cluster.ShardID, columns [
 		s.committed = l
 	}
 	orders := s.t.room.orders[:]
-	orders[0].message = s.message(l, nil)
-	orders[0].part = s.partOn(l)
+	orders[0].Context = s.contextFor(l, nil)
+	orders[0].Continues = s.partOn(l)
 	row, n, err = l.oneAnswer(ctx, s, orders, columns)
 	if !l.bound {
 		if err == nil && what == writesByItself {

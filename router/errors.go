@@ -2,10 +2,9 @@ package router
 
 import (
 	"context"
-	"strconv"
 	"time"
 
-	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
@@ -26,11 +25,11 @@ const (
 
 func judge(err error) verdict {
 	switch types.CodeOf(err) {
-	case "ZH001":
+	case shardproto.StaleMap:
 		return staleMap
-	case "ZH003":
+	case shardproto.StaleSchema:
 		return staleMade
-	case "ZH002":
+	case shardproto.Restart:
 		return newer
 	case "57P03":
 		return noPrimary
@@ -51,15 +50,6 @@ func judge(err error) verdict {
 func passing(err error) bool {
 	v := judge(err)
 	return v == noPrimary || v == neverSent || v == lostAnswer
-}
-
-// restartAt reads the timestamp of ZH002 or ZH003; 0 if there is none.
-func restartAt(err error) hlc.Timestamp {
-	n, perr := strconv.ParseUint(types.AsError(err).Detail, 10, 63)
-	if perr != nil {
-		return 0
-	}
-	return hlc.Timestamp(n)
 }
 
 // public turns what must not reach a client into what may.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -75,7 +76,7 @@ func (r *Router) Copies(ctx context.Context, rel *catalog.Relation, query string
 	if err != nil {
 		return nil, nil, err
 	}
-	s := &statement{t: r.internal(rel.Database), r: r, m: m, mode: pinned}
+	s := &statement{t: r.internal(rel.Database), r: r, m: m, mode: shardproto.Pinned}
 	if s.at, s.covered, err = r.snapshot(ctx); err != nil {
 		return nil, nil, err
 	}
@@ -118,7 +119,7 @@ func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore
 	for _, u := range p.Units() {
 		var found placement.BorderRows
 		err := c.once(ctx, func(ctx context.Context, s *statement) error {
-			return c.call(ctx, s, u.N, "border_rows($1, $2, $3, '', 0)", func(raw []byte) error { return json.Unmarshal(raw, &found) },
+			return c.call(ctx, s, u.N, "SELECT helios.border_rows($1, $2, $3, '', 0)", func(raw []byte) error { return json.Unmarshal(raw, &found) },
 				bigParam(int64(p.Borders().First)), bigParam(int64(u.N)))
 		})
 		if err != nil {
@@ -129,7 +130,7 @@ func (r *Router) KeepCopies(ctx context.Context, rel *catalog.Relation) (restore
 	return func() error {
 		return c.once(ctx, func(ctx context.Context, s *statement) error {
 			w := s.newWork()
-			if err := w.addCopies("put_copies", rel, copies); err != nil {
+			if err := w.addCopies(shardproto.PutCopies, rel, copies); err != nil {
 				return err
 			}
 			return w.run(ctx, false)

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -282,10 +283,10 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		s.committed = l
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	orders := []order{{message: s.message(l, t.cells), Statement: gr.order}}
-	orders[0].part, orders[0].recall, orders[0].bound = s.partOn(l), gr.recall, gr.bound
+	orders := []order{{Context: s.contextFor(l, t.cells), Statement: gr.order}}
+	orders[0].Continues, orders[0].Recall, orders[0].Bound = s.partOn(l), gr.recall, gr.bound
 	if s.together && t.shard != s.t.order[0] {
-		orders = append(orders, order{message: message{ownership: s.m.Ownership}, Statement: s.t.prepareOrder(), bare: true})
+		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: s.t.prepareOrder(), bare: true})
 	}
 	var rows *remote.Rows
 	var lead []int

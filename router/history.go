@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -76,17 +77,17 @@ func eachShard(m *cluster.Map, f func(i int, id cluster.ShardID) error) error {
 // Now gathers a timestamp as T7 does, but leaves no shard out.
 func (h clusterHistory) Now(ctx context.Context) (at hlc.Timestamp, err error) {
 	err = h.repeat(ctx, func(m *cluster.Map) error {
-		views := make([]view, len(m.Shards))
+		views := make([]shardproto.View, len(m.Shards))
 		err := eachShard(m, func(i int, id cluster.ShardID) (err error) {
 			views[i], err = h.r.view(ctx, id, h.r.Heard())
-			h.r.hear(views[i].visible)
+			h.r.hear(views[i].Visible)
 			return err
 		})
 		if at = h.r.Heard(); err != nil {
 			return err
 		}
 		return eachShard(m, func(i int, id cluster.ShardID) (err error) {
-			if views[i].clock < at {
+			if views[i].Clock < at {
 				_, err = h.r.view(ctx, id, at)
 			}
 			return err
@@ -149,7 +150,7 @@ func openWindow(ctx context.Context, r *Router, id cluster.ShardID, request hist
 		return nil, err
 	}
 	w := &remoteWindow{conn: conn}
-	if err := w.fetch(ctx, "SELECT helios.open_window($1)", textParam(string(history.Encode(request)))); err != nil {
+	if err := w.fetch(ctx, shardproto.OpenWindow, textParam(string(history.Encode(request)))); err != nil {
 		return nil, err
 	}
 	return w, nil
@@ -175,7 +176,7 @@ func (w *remoteWindow) fetch(ctx context.Context, query string, params ...remote
 
 func (w *remoteWindow) Next(ctx context.Context) (chunk []byte, more bool, err error) {
 	if !w.fetched {
-		if err := w.fetch(ctx, "SELECT helios.read_window()"); err != nil {
+		if err := w.fetch(ctx, shardproto.ReadWindow); err != nil {
 			return nil, false, err
 		}
 	}
@@ -198,7 +199,7 @@ func (h clusterHistory) Pins(ctx context.Context) (state history.State, err erro
 		return state, nil // none can exist, and shards may lack the function
 	}
 	ask := func(id cluster.ShardID) (history.State, error) {
-		text, err := h.r.ask(ctx, id, "SELECT helios.pin_state()")
+		text, err := h.r.ask(ctx, id, shardproto.PinState)
 		if err != nil {
 			return history.State{}, err
 		}
@@ -250,14 +251,14 @@ func writePin(ctx context.Context, s *statement, name string, exclusive bool, ed
 			break
 		}
 		w := s.newWork()
-		w.add(id, remote.Statement{SQL: "SELECT helios.lock_catalog()"}, nil, nil)
+		w.add(id, remote.Statement{SQL: shardproto.LockCatalog}, nil, nil)
 		if err := w.run(ctx, false); err != nil {
 			return err
 		}
 	}
 	var state history.State
 	w := s.newWork()
-	w.add(ids[0], remote.Statement{SQL: "SELECT helios.lock_pin($1)", Params: []remote.Param{textParam(name)}}, nil, func(a answer) (err error) {
+	w.add(ids[0], remote.Statement{SQL: shardproto.LockPin, Params: []remote.Param{textParam(name)}}, nil, func(a answer) (err error) {
 		state, err = history.Decode[history.State](a.rows[0][0])
 		return err
 	})
@@ -274,7 +275,7 @@ func writePin(ctx context.Context, s *statement, name string, exclusive bool, ed
 	}
 	w = s.newWork()
 	for _, id := range ids {
-		w.add(id, remote.Statement{SQL: "SELECT helios.write_pin($1, $2)", Params: []remote.Param{textParam(name), textParam(text)}}, nil, nil)
+		w.add(id, remote.Statement{SQL: shardproto.WritePin, Params: []remote.Param{textParam(name), textParam(text)}}, nil, nil)
 	}
 	return w.run(ctx, false)
 }

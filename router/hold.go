@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
 // snapshots are the fixed snapshots of open transactions. Shards keep the versions that
@@ -77,7 +78,7 @@ func (r *Router) holdSnapshots() {
 }
 
 func (r *Router) holdAt(ctx context.Context, id cluster.ShardID, oldest hlc.Timestamp) {
-	_, err := r.ask(ctx, id, "SELECT helios.hold_snapshot($1, $2)",
+	_, err := r.ask(ctx, id, shardproto.HoldSnapshot,
 		textParam("router "+strconv.FormatUint(uint64(r.o.Incarnation), 10)), bigintParam(strconv.FormatUint(uint64(oldest), 10)))
 	if err != nil {
 		r.log.Debug("hold a snapshot", "shard", id, "err", err)

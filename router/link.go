@@ -1,16 +1,16 @@
 package router
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -52,17 +52,16 @@ type flightNote struct {
 	heard   hlc.Timestamp
 }
 
-func (l *link) note() { l.last = flightNote{l.conn.Parameter("helios.session"), l.hear()} }
+func (l *link) note() { l.last = flightNote{l.conn.Parameter(shardproto.SessionParameter), l.hear()} }
 
 // unknown is an ownership version that no map has: the shard must be told anew.
 const unknown = ^uint64(0)
 
 // told is what a shard's session knows of its router, kept with the pooled connection.
 type told struct {
-	ownership uint64
-	schema    uint64 // catalog version that statements are planned for, 0 for none
-	settings  settings
-	lost      session.Lost // what failovers have taken from the shard's history
+	shardproto.Versions
+	settings settings
+	lost     session.Lost // what failovers have taken from the shard's history
 
 	statements []remote.Statement // room for the next flight
 	lead       []int
@@ -70,14 +69,14 @@ type told struct {
 
 // forget notes that a flight has failed: what was said in it may not have been heard, and a
 // setting made in it is undone.
-func (t *told) forget() { t.ownership, t.schema, t.settings = unknown, unknown, settings{} }
+func (t *told) forget() { t.Ownership, t.Schema, t.settings = unknown, unknown, settings{} }
 
 func (l *link) told() *told {
 	t, ok := l.conn.State.(*told)
 	if !ok {
 		t = &told{}
 		l.conn.State = t
-		if text := l.conn.Parameter("helios.lost"); text != "" {
+		if text := l.conn.Parameter(shardproto.LostParameter); text != "" {
 			var err error
 			if t.lost, err = session.ParseLost(text); err != nil {
 				l.r.log.Warn("a shard sent a malformed list of lost commits", "shard", l.shard, "err", err)
@@ -100,126 +99,15 @@ func (s *sessionState) survived(l *link) error {
 	return nil
 }
 
-// message is what helios.ctx says ahead of one statement.
-type message struct {
-	ownership uint64
-	at        hlc.Timestamp // 0: the shard chooses
-	mode      snapshotMode
-	silent    []cluster.ShardID // the snapshot may lack what they decided of what was prepared before it
-	above     hlc.Timestamp     // what the shard commits from now on has to be above it
-	gid       string
-	schema    uint64
-	replanned bool // see refusal
-	cells     cellChoice
-	part      bool // the shard may have written for this statement, and shows the rows from before
-	keys      bool // the router looks after the keys that it changes
-	settled   bool // it reads deferrable keys, once the transaction can check them
-	hasty     bool // it waits for a lock for a moment only
-	anyNode   bool // a standby may answer, too, once it shows what is committed at floor
-	floor     hlc.Timestamp
-	explain   string  // options of EXPLAIN ANALYZE: the shard tells how it ran
-	recall    float64 // what it aims at in its vector indexes; 0: helios.recall_target
-	bound     float64 // see search.bound
-}
-
-// cellChoice restricts reads of vector-placed tables to cells, by table.
-type cellChoice map[types.OID][]uint32
-
-// snapshotMode says what a shard does when it meets a version above the snapshot.
-type snapshotMode uint8
-
-const (
-	fresh  snapshotMode = iota // one that was there at the beginning: run again above it
-	fixed                      // REPEATABLE READ: pass over it; to write there is 40001
-	pinned                     // pass over it, since the snapshot is complete; to write there: run again above it
-)
-
-// text writes the fields that the shard does not know yet; "" if there are none. Versions
-// hold until others are said, the rest for the next statement alone.
-func (m message) text(known *told) string {
-	var b strings.Builder
-	field := func(key, value string) {
-		if b.Len() > 0 {
-			b.WriteByte(' ')
-		}
-		b.WriteString(key + "=" + value)
-	}
-	if m.ownership != known.ownership {
-		field("v", strconv.FormatUint(m.ownership, 10))
-	}
-	if m.replanned { // ahead of the mode: older shards read it as fresh, and stay strict
-		field("f", "3")
-	}
-	if m.at != 0 {
-		field("t", strconv.FormatUint(uint64(m.at), 10))
-		if m.mode != fresh {
-			field("f", strconv.Itoa(int(m.mode)))
-		}
-		if len(m.silent) > 0 {
-			field("o", list(m.silent))
-		}
-	}
-	if m.above != 0 {
-		field("n", strconv.FormatUint(uint64(m.above), 10))
-	}
-	if m.anyNode {
-		field("a", strconv.FormatUint(uint64(m.floor), 10))
-	}
-	if m.gid != "" {
-		field("g", m.gid)
-	}
-	if m.part {
-		field("b", "1")
-	}
-	if m.keys {
-		field("k", "1")
-	}
-	if m.settled {
-		field("w", "1")
-	}
-	if m.hasty {
-		field("h", "1")
-	}
-	if m.explain != "" {
-		field("e", m.explain)
-	}
-	if m.recall != 0 {
-		field("r", strconv.FormatFloat(m.recall, 'g', 6, 64))
-	}
-	if m.bound != 0 {
-		field("d", strconv.FormatFloat(m.bound, 'g', -1, 64))
-	}
-	if m.schema != known.schema {
-		field("s", strconv.FormatUint(m.schema, 10))
-	}
-	if len(m.cells) > 0 {
-		var tables []string
-		for oid, cells := range m.cells {
-			tables = append(tables, fmt.Sprintf("%d:%s", oid, list(cells)))
-		}
-		field("c", strings.Join(tables, ";"))
-	}
-	return b.String()
-}
-
-// list writes numbers with commas between them.
-func list[N ~uint16 | ~uint32](numbers []N) string {
-	out := make([]string, len(numbers))
-	for i, n := range numbers {
-		out[i] = strconv.FormatUint(uint64(n), 10)
-	}
-	return strings.Join(out, ",")
-}
-
 // order is a statement for a shard with what is said ahead of it.
 type order struct {
-	message
+	shardproto.Context
 	remote.Statement
 	bare bool // it reads no rows: nothing but the ownership is said ahead
 }
 
 // flight lists what goes out for some orders: settings, BEGIN and savepoints that are
-// due, then each order's message and statement. lead is how many results come before
+// due, then each order's context and statement. lead is how many results come before
 // each order's own. Both are valid until the connection's next flight.
 func (l *link) flight(set settings, savepoints int, orders []order) (all []remote.Statement, lead []int) {
 	before := 0
@@ -252,16 +140,16 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 		}
 	}
 	for _, o := range orders {
-		o.Version = o.schema
+		o.Version = o.Schema
 		if o.bare {
-			o.schema = t.schema
-		} else if o.schema == 0 { // the transaction's own definitions, which may change again
+			o.Schema = t.Schema
+		} else if o.Schema == 0 { // the transaction's own definitions, which may change again
 			o.Once = true
 		}
-		if text := o.text(t); text != "" {
-			add("SELECT helios.ctx($1)", textParam(text))
-			t.ownership, t.schema = o.ownership, o.schema
-			l.named = l.named || o.gid != ""
+		if set, needed := setContext(&o.Context, t.Versions); needed {
+			add(set.SQL, set.Params...)
+			t.Versions = o.Versions
+			l.named = l.named || o.GID != ""
 		}
 		all = append(all, o.Statement)
 		lead = append(lead, before)
@@ -273,6 +161,18 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 	}
 	t.statements, t.lead = all, lead
 	return all, lead
+}
+
+// setContext returns the statement that sends c to a connection that remembers known, and whether
+// the shard needs it.
+func setContext(c *shardproto.Context, known shardproto.Versions) (set remote.Statement, needed bool) {
+	var buffer [128]byte
+	text := c.Append(buffer[:0], known)
+	if len(text) == 0 {
+		return set, false
+	}
+	param := remote.Param{Type: types.TextOID, Format: remote.Text, Value: bytes.Clone(text)}
+	return remote.Statement{SQL: shardproto.SetContext, Params: []remote.Param{param}}, true
 }
 
 // savepointName is what shards call the savepoint with a number: a client may give one name to
@@ -325,7 +225,7 @@ func (l *link) hear() hlc.Timestamp {
 	if l.conn == nil {
 		return 0
 	}
-	ts, err := parseTimestamp(l.conn.Parameter("helios.ts"))
+	ts, err := shardproto.ParseTimestamp(l.conn.Parameter(shardproto.TimestampParameter))
 	if err != nil {
 		return 0 // the shard has reported none yet
 	}

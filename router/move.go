@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -166,7 +167,7 @@ func (t *trainer) which(from source) string {
 		text = fmt.Sprintf(" WHERE (t.helios_slot >= %d OR %s)", placement.UntrainedCells, t.fits())
 	}
 	if from.strays {
-		text += fmt.Sprintf(" AND helios.strays(%d, t.helios_slot, %s::vector)", t.rel.OID, t.vector())
+		text += " AND " + shardproto.Strays(t.rel.OID, t.vector())
 	}
 	return text
 }
@@ -232,7 +233,7 @@ func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most 
 	st, columns := t.rowsOf(from, most)
 	attrs := visibleAttrs(t.rel)
 	w := s.newWork()
-	w.add(from.shard, st, cellChoice{t.rel.OID: slices.Clone(from.cells)}, func(a answer) error {
+	w.add(from.shard, st, shardproto.Cells{t.rel.OID: slices.Clone(from.cells)}, func(a answer) error {
 		for _, raw := range a.rows {
 			row := make(types.Row, len(t.rel.Columns))
 			var slot int64
@@ -278,7 +279,7 @@ func (t *trainer) countLeft(ctx context.Context) (int64, error) {
 	found := map[uint32]bool{}
 	for _, from := range sources {
 		query := "SELECT t.helios_slot, count(*) FROM " + sqlOf(t.rel).name + " AS t" + t.which(from) + " GROUP BY t.helios_slot"
-		w.add(from.shard, remote.Statement{SQL: query}, cellChoice{t.rel.OID: from.cells}, func(a answer) error {
+		w.add(from.shard, remote.Statement{SQL: query}, shardproto.Cells{t.rel.OID: from.cells}, func(a answer) error {
 			for _, row := range a.rows {
 				cell, err := strconv.ParseUint(string(row[0]), 10, 32)
 				if err != nil {

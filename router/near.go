@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -60,7 +61,7 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 			return slices.ContainsFunc(x.near, func(asked target) bool { return asked.shard == t.shard })
 		})
 		for i, t := range out {
-			out[i].cells = cellChoice{x.table: x.passes.onShard(t.shard, secondPass)}
+			out[i].cells = shardproto.Cells{x.table: x.passes.onShard(t.shard, secondPass)}
 		}
 	}
 	return out, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -48,7 +49,7 @@ func (r *Router) fillShard(ctx context.Context, id cluster.ShardID, index types.
 		var next []byte
 		err := r.until(ctx, func() error {
 			return r.o.Shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
-				rows, err := askOn(ctx, c, remote.Statement{SQL: "SELECT helios.fill_index($1, $2)", Result: remote.Binary, Params: []remote.Param{
+				rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.FillIndex, Result: remote.Binary, Params: []remote.Param{
 					param(types.T(types.OIDOID), types.Int(int64(index))), param(types.T(types.ByteaOID), types.Bytes(append([]byte{}, from...))),
 				}})
 				if err == nil {
@@ -79,7 +80,7 @@ func (r *Router) useIndex(ctx context.Context, index types.OID) error {
 // redefine has all shards change their catalogs by a function.
 func (r *Router) redefine(ctx context.Context, call string) error {
 	tx := r.internal(0)
-	err := tx.onAll(ctx, "SELECT helios.lock_catalog()", true)
+	err := tx.onAll(ctx, shardproto.LockCatalog, true)
 	if err == nil {
 		err = tx.onAll(ctx, "SELECT "+call, false)
 	}

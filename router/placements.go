@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -270,7 +271,7 @@ func (p *Placements) applyBuilt(ctx context.Context, limit time.Duration, build 
 }
 
 func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Catalog) ddl.Step) (*catalog.Catalog, error) {
-	if err := tx.onAll(ctx, "SELECT helios.lock_catalog()", true); err != nil {
+	if err := tx.onAll(ctx, shardproto.LockCatalog, true); err != nil {
 		return nil, err
 	}
 	if _, err := p.r.renew(ctx); err != nil {
@@ -292,7 +293,7 @@ func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Ca
 	for _, id := range serving(d.s.m) {
 		w.add(id, lockTimeout(stepLockWait), nil, nil)
 		w.add(id, remote.Statement{
-			SQL: "SELECT helios.placement_step($1, $2)", Params: []remote.Param{textParam(string(text)), bigParam(int64(d.s.m.Ownership))},
+			SQL: shardproto.PlacementStep, Params: []remote.Param{textParam(string(text)), bigParam(int64(d.s.m.Ownership))},
 		}, nil, nil)
 	}
 	return d.change.Edit.Catalog(), w.run(ctx, false)
@@ -306,7 +307,7 @@ func (p *Placements) retryable(ctx context.Context, err error) bool {
 	case ctx.Err() != nil:
 		return false
 	case v == newer:
-		p.r.hear(restartAt(err))
+		p.r.hear(shardproto.TimestampOf(err))
 	case v == staleMade:
 		_, _ = p.r.renew(ctx) // a failure shows in the next attempt
 	case v == staleMap || passing(err):

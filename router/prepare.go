@@ -3,15 +3,13 @@ package router
 import (
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
@@ -125,10 +123,9 @@ func (t *Tx) prepareOwner(ctx context.Context, d *driver, effects []twophase.Eff
 	if !l.open {
 		before = append(before, remote.Statement{SQL: "BEGIN"})
 	}
-	above := "t=" + strconv.FormatUint(uint64(effects[0].Time), 10)
-	before = append(before, remote.Statement{SQL: "SELECT helios.ctx($1)", Params: []remote.Param{textParam(above)}})
+	before = append(before, remote.Statement{SQL: shardproto.SetContext, Params: []remote.Param{textParam(shardproto.PrepareAbove(effects[0].Time))}})
 	l.open = true
-	_, err := l.conn.Run(ctx, append(before, remote.Statement{SQL: "PREPARE TRANSACTION " + sql.QuoteLiteral(gid.String()), Once: true})...)
+	_, err := l.conn.Run(ctx, append(before, remote.Statement{SQL: shardproto.Prepare(gid), Once: true})...)
 	switch e := l.preparedWith(l.failed(err)); e.Kind {
 	case twophase.Prepared:
 		return nil
@@ -166,13 +163,9 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 		}
 	}
 	shards := serving(m)
-	list := make([]string, 0, len(shards))
-	for _, id := range shards[1:] {
-		list = append(list, strconv.Itoa(int(id)))
-	}
-	text, err := askWaiting(ctx, r, shards[0], "SELECT helios.finish_prepared($1, $2, $3, $4, $5)", textParam(name),
+	text, err := askWaiting(ctx, r, shards[0], shardproto.FinishPrepared, textParam(name),
 		param(types.T(types.BoolOID), types.Bool(commit)), param(types.T(types.OIDOID), types.Int(int64(info.DatabaseOID))),
-		param(types.T(types.OIDOID), types.Int(int64(r.Catalog().RoleOID(info.User())))), textParam(strings.Join(list, ",")))
+		param(types.T(types.OIDOID), types.Int(int64(r.Catalog().RoleOID(info.User())))), textParam(shardproto.FormatShards(shards[1:])))
 	switch judge(err) {
 	case lostAnswer:
 		return unknownOutcome(err)
@@ -183,15 +176,11 @@ func (r *Router) finishPrepared(ctx context.Context, info *session.Info, name st
 	if err != nil {
 		return err
 	}
-	head, outcome, _ := strings.Cut(text, " ")
-	gid, err := twophase.ParseGID(head)
+	finished, err := shardproto.ParseFinished(text)
 	if err != nil {
 		return err
 	}
-	o, err := twophase.ParseOutcome(outcome)
-	if err != nil {
-		return err
-	}
+	gid, o := finished.GID, finished.Outcome
 	if o.State == twophase.Committed {
 		r.hear(o.Time)
 		r.session(info).committed(o.Time)

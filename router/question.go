@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
 // questions are the questions for views that are under way, one at a time for each primary. Nobody
@@ -52,7 +53,7 @@ func (q *questions) line(to asked) *line {
 }
 
 // soon asks one primary for its view, and waits for the answer as long as a snapshot may.
-func (r *Router) soon(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (view, error) {
+func (r *Router) soon(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (shardproto.View, error) {
 	to := asked{shard: id}
 	if m := r.o.Map(); m != nil {
 		s, _ := m.Shard(id)
@@ -68,10 +69,10 @@ func (r *Router) soon(ctx context.Context, id cluster.ShardID, least hlc.Timesta
 	select {
 	case l.turn <- struct{}{}:
 	case <-ctx.Done():
-		return view{}, context.Cause(ctx)
+		return shardproto.View{}, context.Cause(ctx)
 	}
 	type answer struct {
-		view view
+		view shardproto.View
 		err  error
 	}
 	answers := make(chan answer, 1)
@@ -86,6 +87,6 @@ func (r *Router) soon(ctx context.Context, id cluster.ShardID, least hlc.Timesta
 	case a := <-answers:
 		return a.view, a.err
 	case <-ctx.Done():
-		return view{}, context.Cause(ctx)
+		return shardproto.View{}, context.Cause(ctx)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 )
 
 // A statement that meets a newer map runs again, as long as the client has seen nothing of it. One
@@ -13,7 +14,9 @@ import (
 // their former versions, so each of its Gathers may go by another map.
 
 // remaps tells whether the statement is of that kind.
-func (s *statement) remaps() bool { return s.q != nil && s.q.ReadOnly && s.at != 0 && s.mode != fresh }
+func (s *statement) remaps() bool {
+	return s.q != nil && s.q.ReadOnly && s.at != 0 && s.mode != shardproto.Fresh
+}
 
 // byNewestMap runs a part of the statement that has given no rows when it fails, again while shards
 // know of a newer map.

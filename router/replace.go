@@ -90,7 +90,7 @@ func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, into *e
 			return err
 		}
 		flight, cancel := context.WithCancel(ctx)
-		rows, lead, err := l.send(flight, d.s.settings, len(d.t.savepoints), []order{{message: d.s.message(l, nil), Statement: st}})
+		rows, lead, err := l.send(flight, d.s.settings, len(d.t.savepoints), []order{{Context: d.s.contextFor(l, nil), Statement: st}})
 		if err != nil {
 			cancel()
 			return err

@@ -3,6 +3,7 @@ package router
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 )
@@ -23,7 +24,7 @@ type refusals []refusal
 func (rs *refusals) note(s *statement, err error) {
 	if s.replanned {
 		*rs = append(*rs, refusal{s.q, s.q.CatalogVersion})
-	} else if version := restartAt(err); version != 0 {
+	} else if version := shardproto.TimestampOf(err); version != 0 {
 		*rs = append(*rs, refusal{s.q, uint64(version)})
 	}
 }

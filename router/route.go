@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -16,7 +17,7 @@ import (
 // target is a shard to ask and the cells to read there, nil for all it owns.
 type target struct {
 	shard cluster.ShardID
-	cells cellChoice
+	cells shardproto.Cells
 }
 
 // targets finds the shards that a Gather's fragment must run on.
@@ -80,12 +81,12 @@ func (s *statement) checkFanout(n int) error {
 
 // targetSet collects shards and, where a statement names them, cells.
 type targetSet struct {
-	shards map[cluster.ShardID]cellChoice
+	shards map[cluster.ShardID]shardproto.Cells
 }
 
 func (t *targetSet) add(id cluster.ShardID) {
 	if t.shards == nil {
-		t.shards = map[cluster.ShardID]cellChoice{}
+		t.shards = map[cluster.ShardID]shardproto.Cells{}
 	}
 	if _, ok := t.shards[id]; !ok {
 		t.shards[id] = nil
@@ -95,7 +96,7 @@ func (t *targetSet) add(id cluster.ShardID) {
 func (t *targetSet) addCell(id cluster.ShardID, table types.OID, cell uint32) {
 	t.add(id)
 	if t.shards[id] == nil {
-		t.shards[id] = cellChoice{}
+		t.shards[id] = shardproto.Cells{}
 	}
 	if !slices.Contains(t.shards[id][table], cell) {
 		t.shards[id][table] = append(t.shards[id][table], cell)
@@ -306,7 +307,7 @@ func ownerOf(m *cluster.Map, u placement.Unit) (cluster.ShardID, error) {
 
 // staleUnit says that a unit has no owner in the router's map: a newer one may name it.
 func staleUnit(m *cluster.Map, u placement.Unit) error {
-	return types.Errorf("ZH001", "%s has no owner in version %d of the cluster map", u, m.Version)
+	return types.Errorf(shardproto.StaleMap, "%s has no owner in version %d of the cluster map", u, m.Version)
 }
 
 // allOwners adds every shard that owns rows of a relation.
@@ -360,7 +361,7 @@ func (r *Router) partitioner(m *cluster.Map, rel *catalog.Relation, p *placement
 	}
 	part, err := p.Partitioner(m.CellSets[uint32(rel.OID)])
 	if err != nil {
-		return nil, types.Errorf("ZH001", "cells of table %q: %w", rel.Name, err)
+		return nil, types.Errorf(shardproto.StaleMap, "cells of table %q: %w", rel.Name, err)
 	}
 	r.catalogs.partitioners.Clear() // older maps are not asked for again
 	r.catalogs.partitioners.Store(key, part)

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -193,15 +193,16 @@ func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceB
 	if _, committed := r.Catalog().Counter(rel.OID); !committed {
 		return r.startNew(ctx, rel, b, want)
 	}
-	answer, err := r.askSequence(ctx, rel.OID, "SELECT helios.sequence_block($1::oid, $3::bigint, $2::int)", strconv.FormatInt(want, 10))
+	answer, err := r.askSequence(ctx, rel.OID, shardproto.SequenceBlock, strconv.FormatInt(want, 10))
 	if err != nil {
 		return err
 	}
-	if _, err := fmt.Sscanf(answer, "%d,%d,%d", &b.next, &b.left, &b.step); err != nil || b.left < 1 {
+	block, ok := shardproto.ParseBlock(answer)
+	if !ok {
 		b.left = 0
 		return types.Errorf("XX000", "a shard gave %q as a block of values of sequence %q", answer, rel.Name)
 	}
-	b.called, b.fresh = false, false
+	b.next, b.left, b.step, b.called, b.fresh = block.First, block.Count, block.Step, false, false
 	return nil
 }
 
@@ -210,7 +211,7 @@ func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceB
 func (r *Router) giveBack(ctx context.Context, seq types.OID, b *sequenceBlock) error {
 	end, last := b.next+(b.left-1)*b.step, b.next-b.step
 	if _, committed := r.Catalog().Counter(seq); committed {
-		_, err := r.askSequence(ctx, seq, "SELECT helios.sequence_return($1::oid, $3::bigint, $4::bigint, $2::int)",
+		_, err := r.askSequence(ctx, seq, shardproto.SequenceReturn,
 			strconv.FormatInt(end, 10), strconv.FormatInt(last, 10))
 		if err != nil {
 			return err
@@ -246,11 +247,7 @@ func (r *Router) startNew(ctx context.Context, rel *catalog.Relation, b *sequenc
 
 // setSequence has a sequence go on behind a value, or with it when it was not called.
 func (r *Router) setSequence(ctx context.Context, seq types.OID, value int64, called bool) error {
-	mark := strconv.FormatInt(value, 10)
-	if called {
-		mark += "+"
-	}
-	_, err := r.askSequence(ctx, seq, "SELECT helios.sequence_set($1::oid, $3::text, $2::int)", mark)
+	_, err := r.askSequence(ctx, seq, shardproto.SequenceSet, shardproto.Mark{Value: value, Called: called}.String())
 	return err
 }
 
@@ -274,14 +271,15 @@ func (r *Router) sequenceState(ctx context.Context, rel *catalog.Relation) (valu
 		return 0, false, err
 	}
 	defer b.leave()
-	state, err := r.askSequence(ctx, rel.OID, "SELECT helios.sequence_state($1::oid, $2::int)")
+	state, err := r.askSequence(ctx, rel.OID, shardproto.SequenceState)
 	if err != nil || state == "" {
 		return rel.Sequence.Start, false, err
 	}
-	digits, called := strings.CutSuffix(state, "+")
-	if value, err = strconv.ParseInt(digits, 10, 64); err != nil {
+	mark, err := shardproto.ParseMark(state)
+	if err != nil {
 		return 0, false, types.Errorf("XX000", "a shard gave %q as the state of sequence %q", state, rel.Name)
 	}
+	value, called = mark.Value, mark.Called
 	if called && b.left > 0 && b.next+(b.left-1)*b.step == value {
 		value = b.next - b.step
 	}
@@ -310,7 +308,7 @@ func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, a
 		if types.CodeOf(err) == "40003" { // the primary gave up its role before it knew: another block is as good
 			v = lostAnswer
 		}
-		if err == nil || v == final || v == lostAnswer && !strings.Contains(query, "block") {
+		if err == nil || v == final || v == lostAnswer && query != shardproto.SequenceBlock {
 			return answer, public(err)
 		}
 		if time.Now().After(limit) || remote.Held(err) {

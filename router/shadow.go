@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -59,7 +60,7 @@ func addShadowRows(w *work, rel *catalog.Relation, at []placed, remove bool) {
 		}
 	}
 	for id, rows := range byShard {
-		w.add(id, remote.Statement{SQL: "SELECT helios.write_shadow($1, $2, $3)", Params: []remote.Param{
+		w.add(id, remote.Statement{SQL: shardproto.WriteShadow, Params: []remote.Param{
 			oidParam(rel.OID), param(rowListType, types.NewArray(types.ByteaOID, rows)), param(types.T(types.BoolOID), types.Bool(remove)),
 		}}, nil, nil)
 	}

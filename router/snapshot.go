@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -30,12 +30,12 @@ type covered map[cluster.ShardID][]cluster.ShardID
 
 // reading says how a shard reads at the snapshot, if it does so in the mode given where that is
 // complete, and of which shards' decisions it may lack some.
-func (c covered) reading(id cluster.ShardID, complete snapshotMode) (snapshotMode, []cluster.ShardID) {
+func (c covered) reading(id cluster.ShardID, complete shardproto.SnapshotMode) (shardproto.SnapshotMode, []cluster.ShardID) {
 	silent, told := c[id]
 	if c == nil || told || seeded("T7 a snapshot without a shard refuses what is newer there") {
 		return complete, silent
 	}
-	return fresh, nil
+	return shardproto.Fresh, nil
 }
 
 // gathers runs one gather at a time; whoever asks before it starts shares it.
@@ -112,12 +112,12 @@ func (r *Router) gatherOnce(ctx context.Context) (hlc.Timestamp, covered, error)
 	}
 	at := r.Heard()
 	for _, v := range views {
-		at = max(at, v.visible)
+		at = max(at, v.Visible)
 	}
 	r.hear(at)
 	var behind []cluster.ShardID
 	for id, v := range views {
-		if v.clock < at {
+		if v.Clock < at {
 			behind = append(behind, id)
 		}
 	}
@@ -127,18 +127,11 @@ func (r *Router) gatherOnce(ctx context.Context) (hlc.Timestamp, covered, error)
 	return at, coveredBy(views), nil
 }
 
-// view is what a primary tells for a snapshot.
-type view struct {
-	visible hlc.Timestamp     // what it has acknowledged is not above it
-	clock   hlc.Timestamp     // what commits there from now on is
-	owners  []cluster.ShardID // that decide what is prepared there
-}
-
 // coveredBy tells what a snapshot from these views covers.
-func coveredBy(views map[cluster.ShardID]view) covered {
+func coveredBy(views map[cluster.ShardID]shardproto.View) covered {
 	out := covered{}
 	for id, v := range views {
-		out[id] = slices.DeleteFunc(v.owners, func(owner cluster.ShardID) bool {
+		out[id] = slices.DeleteFunc(v.Coordinators, func(owner cluster.ShardID) bool {
 			_, told := views[owner]
 			return told || seeded("T7 a snapshot without an owner lacks its participants")
 		})
@@ -148,16 +141,16 @@ func coveredBy(views map[cluster.ShardID]view) covered {
 
 // views asks primaries for their views, all at the same time, and has them push their clocks to
 // least. The error is of those that are silent.
-func (r *Router) views(ctx context.Context, ids []cluster.ShardID, least hlc.Timestamp) (map[cluster.ShardID]view, error) {
+func (r *Router) views(ctx context.Context, ids []cluster.ShardID, least hlc.Timestamp) (map[cluster.ShardID]shardproto.View, error) {
 	r.stats.flights.Add(1)
 	errs := make([]error, len(ids))
-	list := make([]view, len(ids))
+	list := make([]shardproto.View, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
 		wg.Go(func() { list[i], errs[i] = r.soon(ctx, id, least) })
 	}
 	wg.Wait()
-	out := map[cluster.ShardID]view{}
+	out := map[cluster.ShardID]shardproto.View{}
 	for i, id := range ids {
 		if errs[i] != nil {
 			r.log.Debug("snapshot without a shard", "shard", id, "err", errs[i])
@@ -169,27 +162,12 @@ func (r *Router) views(ctx context.Context, ids []cluster.ShardID, least hlc.Tim
 }
 
 // view asks one primary.
-func (r *Router) view(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (v view, err error) {
-	text, err := r.ask(ctx, id, "SELECT helios.snapshot($1)", remote.Param{
+func (r *Router) view(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (shardproto.View, error) {
+	text, err := r.ask(ctx, id, shardproto.Snapshot, remote.Param{
 		Type: types.Int8OID, Format: remote.Text, Value: strconv.AppendUint(nil, uint64(least), 10),
 	})
 	if err != nil {
-		return v, err
+		return shardproto.View{}, err
 	}
-	visible, rest, _ := strings.Cut(text, " ")
-	clock, owners, _ := strings.Cut(rest, " ")
-	if v.visible, err = parseTimestamp(visible); err != nil {
-		return v, err
-	}
-	if v.clock, err = parseTimestamp(clock); err != nil || owners == "" {
-		return v, err
-	}
-	for owner := range strings.SplitSeq(owners, ",") {
-		n, err := strconv.ParseUint(owner, 10, 16)
-		if err != nil {
-			return v, err
-		}
-		v.owners = append(v.owners, cluster.ShardID(n))
-	}
-	return v, nil
+	return shardproto.ParseView(text)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -39,7 +40,7 @@ type statement struct {
 	schema    uint64 // catalog version of the plan, 0 while the transaction has its own
 	replanned bool   // DDL after schema is concurrent with the statement: see refusal
 	at        hlc.Timestamp
-	mode      snapshotMode
+	mode      shardproto.SnapshotMode
 	covered   covered
 	committed *link // a write was sent over it that commits by itself
 	alone     bool  // nothing but this statement is in its transaction
@@ -168,7 +169,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		return res, nil
 	}
 	limit := 0 // rows are let through once the first have come
-	if s.at != 0 && s.mode == fresh {
+	if s.at != 0 && s.mode == shardproto.Fresh {
 		limit = s.r.o.Limits.BufferBytes
 	}
 	held, err := holdRows(ctx, res.Rows, limit)
@@ -280,7 +281,7 @@ func (s *statement) choose(ctx context.Context) error {
 	if s.at, s.covered, err = s.r.snapshot(ctx); err != nil {
 		return err
 	}
-	s.mode = pinned
+	s.mode = shardproto.Pinned
 	return nil
 }
 
@@ -301,7 +302,7 @@ func (s *statement) chooseFixed(ctx context.Context, gather *plan.Gather, severa
 		t.fixed = max(t.fixed, t.s.lastCommit())
 		s.r.snapshots.add(t, t.fixed)
 	}
-	s.at, s.mode, s.covered = t.fixed, fixed, t.covered
+	s.at, s.mode, s.covered = t.fixed, shardproto.Fixed, t.covered
 	return nil
 }
 
@@ -314,8 +315,8 @@ func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
 		return err
 	}
 	v, err := s.r.view(ctx, targets[0].shard, s.r.Heard())
-	if err == nil && len(v.owners) == 0 {
-		s.t.scope, s.t.fixed = targets[0].shard, max(v.visible, s.r.Heard())
+	if err == nil && len(v.Coordinators) == 0 {
+		s.t.scope, s.t.fixed = targets[0].shard, max(v.Visible, s.r.Heard())
 	}
 	return err
 }
@@ -394,22 +395,22 @@ func readsOuter(list []plan.Expr) bool {
 	return found
 }
 
-// message is what is said ahead of each order of the statement to a shard.
-func (s *statement) message(l *link, cells cellChoice) message {
-	m := message{ownership: s.m.Ownership, at: s.at, mode: s.mode, schema: s.schema, cells: cells}
-	m.keys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
-	m.anyNode, m.floor = s.node != "", s.floor
-	m.settled = s.env != nil && s.env.Follows == exec.FollowsSettled
-	m.replanned = s.replanned && s.mode != fixed // a fixed snapshot needs its own catalog
-	m.explain, m.hasty = s.t.explain, s.hasty
-	m.mode, m.silent = s.covered.reading(l.shard, s.mode)
+// contextFor returns the statement context that precedes each of the statement's requests to a shard.
+func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Context {
+	c := shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership, Schema: s.schema}, Snapshot: s.at, Cells: cells}
+	c.RouterChecksKeys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
+	c.AnyNode, c.Floor = s.node != "", s.floor
+	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
+	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
+	c.Explain, c.ShortLockWait = s.t.explain, s.hasty
+	c.Mode, c.Silent = s.covered.reading(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
-		m.above = s.r.ahead()
+		c.Above = s.r.ahead()
 	}
 	if l.bound && !l.named {
-		m.gid, m.above = s.t.gid(), s.r.Heard()
+		c.GID, c.Above = s.t.gid(), s.r.Heard()
 	}
-	return m
+	return c
 }
 
 // partOn tells whether the statement may have written on a shard already: its mark there,
@@ -513,7 +514,7 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (*link, err
 
 // mayRestart tells whether a shard may ask to run the statement again above a version that
 // it has met.
-func (s *statement) mayRestart() bool { return s.at != 0 && s.mode != fixed }
+func (s *statement) mayRestart() bool { return s.at != 0 && s.mode != shardproto.Fixed }
 
 // reuse notes how the statement can be undone on a shard where the transaction has worked
 // before: by a savepoint of its own, if it may succeed there and fail elsewhere. A shard

@@ -3,8 +3,8 @@ package router
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
@@ -18,7 +18,7 @@ import (
 
 // prepareOrder makes a participant's part durable.
 func (t *Tx) prepareOrder() remote.Statement {
-	return remote.Statement{SQL: "PREPARE TRANSACTION " + sql.QuoteLiteral(t.name().String()), Once: true}
+	return remote.Statement{SQL: shardproto.Prepare(t.name()), Once: true}
 }
 
 // preparedEvents gives the participants' answers to the flights that carried PREPARE.

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -295,7 +296,7 @@ func (t *trainer) waitWriters(ctx context.Context) error {
 	}
 	for _, id := range serving(m) {
 		err := t.r.until(ctx, func() error {
-			_, err := t.r.ask(ctx, id, "SELECT helios.wait_writers($1)", param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))))
+			_, err := t.r.ask(ctx, id, shardproto.WaitWriters, param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))))
 			return err
 		})
 		if err != nil {
@@ -333,7 +334,7 @@ func (r *Router) internal(database types.OID) *Tx {
 // setPlacement changes the table's placement in the catalog on all shards. The table's
 // lock keeps writers out meanwhile: whoever writes afterwards has planned with the new one.
 func (t *trainer) setPlacement(ctx context.Context, state string, generation uint32, blob []byte, learned hlc.Timestamp) error {
-	return t.define(ctx, remote.Statement{SQL: "SELECT helios.set_placement($1, $2, $3, $4, $5)", Params: []remote.Param{
+	return t.define(ctx, remote.Statement{SQL: shardproto.SetPlacement, Params: []remote.Param{
 		oidParam(t.rel.OID), textParam(state), param(types.T(types.Int4OID), types.Int(int64(generation))), bytesParam(blob),
 		bigParam(int64(learned)),
 	}})
@@ -367,7 +368,7 @@ func (t *trainer) define(ctx context.Context, st remote.Statement) error {
 }
 
 func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) error {
-	if err := tx.onAll(ctx, "SELECT helios.lock_catalog()", true); err != nil {
+	if err := tx.onAll(ctx, shardproto.LockCatalog, true); err != nil {
 		return err
 	}
 	m, err := t.r.clusterMap()
@@ -404,7 +405,7 @@ func (t *trainer) again(ctx context.Context, err error) bool {
 	}
 	switch v {
 	case newer:
-		t.r.hear(restartAt(err))
+		t.r.hear(shardproto.TimestampOf(err))
 	case staleMade: // a column or an index has come or gone
 		// The pause comes first, because a catalog that was loaded before it could be stale again.
 		return sleep(ctx, 10*time.Millisecond) == nil && t.r.reload(ctx, 0) == nil && t.look(t.rel.OID) == nil

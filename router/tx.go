@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -239,10 +240,10 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer) {
 		return public(err)
 	}
-	if v == staleMade && s.mode == fixed && (s.q.ReadOnly || t.then == nil && isStaleCatalog(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
+	if v == staleMade && s.mode == shardproto.Fixed && (s.q.ReadOnly || t.then == nil && isStaleCatalog(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
 		return t.replanThen(ctx, err)
 	}
-	again := t.dropSnapshot() || s.mode != fixed // a check of keys reads what is newest
+	again := t.dropSnapshot() || s.mode != shardproto.Fixed // a check of keys reads what is newest
 	switch v {
 	case staleMap:
 		if err := t.remap(ctx, s, err, a); err != nil {
@@ -254,7 +255,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		return t.replan(ctx, err)
 	case newer:
 		t.r.stats.restarts.Add(1)
-		t.r.hear(restartAt(err))
+		t.r.hear(shardproto.TimestampOf(err))
 		if a.restarts++; a.restarts > restartTries || !again {
 			return public(err)
 		}

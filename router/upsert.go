@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
@@ -55,7 +56,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 			return out, err
 		}
 		if len(todo) == before { // the statement runs again, at a snapshot that has them
-			return nil, types.Errorf("ZH002", "the conflicting rows of ON CONFLICT are newer than the snapshot")
+			return nil, types.Errorf(shardproto.Restart, "the conflicting rows of ON CONFLICT are newer than the snapshot")
 		}
 	}
 }
@@ -372,7 +373,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	found := make([]exec.Change, len(inserts))
 	w := s.newLocking()
 	for j, i := range inserts {
-		shard, cells := at[i].shards[0], cellChoice(nil)
+		shard, cells := at[i].shards[0], shardproto.Cells(nil)
 		if arbiter.Gathered() {
 			if units[j] == nil {
 				continue
@@ -381,7 +382,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 				return nil, err
 			}
 			if n.Rel.Placement.Strategy == catalog.Vector {
-				cells = cellChoice{n.Rel.OID: {units[j].N}}
+				cells = shardproto.Cells{n.Rel.OID: {units[j].N}}
 			}
 		}
 		st, columns, err := s.selectBy(ctx, t, arbiter, at[i].row)

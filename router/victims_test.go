@@ -20,7 +20,7 @@ func TestVictims(t *testing.T) {
 		waits := map[wait]bool{}
 		for _, edge := range strings.Fields(x.waits) {
 			a, b, _ := strings.Cut(edge, ">")
-			waits[wait{1, a, b, "1"}] = true
+			waits[wait{1, a, b, 1}] = true
 		}
 		if got := fmt.Sprint(victims(waits)); got != x.want {
 			t.Errorf("%s: %s, want %s", x.waits, got, x.want)

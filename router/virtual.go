@@ -2,9 +2,9 @@ package router
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -74,18 +74,17 @@ func (r *Router) Scans(ctx context.Context) (map[types.OID]catalog.ScanCount, er
 	}
 	out := map[types.OID]catalog.ScanCount{}
 	for _, id := range serving(m) {
-		text, err := r.askSource(ctx, id, "SELECT helios.scans()")
+		text, err := r.askSource(ctx, id, shardproto.Scans)
 		if err != nil {
 			return nil, public(err)
 		}
 		for line := range strings.Lines(text) {
-			var oid types.OID
-			var n catalog.ScanCount
-			if _, err := fmt.Sscan(line, &oid, &n.Scans, &n.Rows); err != nil {
+			n, err := shardproto.ParseScanCount(line)
+			if err != nil {
 				return nil, types.Errorf("XX000", "a shard gave %q as a count of scans: %w", line, err)
 			}
-			all := out[oid]
-			out[oid] = catalog.ScanCount{Scans: all.Scans + n.Scans, Rows: all.Rows + n.Rows}
+			all := out[n.Relation]
+			out[n.Relation] = catalog.ScanCount{Scans: all.Scans + n.Scans, Rows: all.Rows + n.Rows}
 		}
 	}
 	return out, nil

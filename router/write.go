@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
@@ -35,7 +36,7 @@ type work struct {
 type shardWork struct {
 	orders []order
 	done   []func(answer) error
-	cells  []cellChoice
+	cells  []shardproto.Cells
 }
 
 // answer is what a shard said to one order: its tag and, when asked for, its rows.
@@ -57,7 +58,7 @@ func (s *statement) newLocking() *work {
 
 // add puts a statement into a shard's flight. cells says in which cells it finds its
 // rows; done may be nil.
-func (w *work) add(id cluster.ShardID, st remote.Statement, cells cellChoice, done func(answer) error) {
+func (w *work) add(id cluster.ShardID, st remote.Statement, cells shardproto.Cells, done func(answer) error) {
 	x := w.shards[id]
 	if x == nil {
 		x = &shardWork{}
@@ -212,12 +213,12 @@ func firstOf(errs []error) error {
 func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error) {
 	for i := range x.orders {
 		if x.orders[i].bare {
-			x.orders[i].ownership = w.s.m.Ownership
+			x.orders[i].Ownership = w.s.m.Ownership
 			continue
 		}
-		x.orders[i].message = w.s.message(l, x.cells[i])
-		x.orders[i].recall = w.recall
-		x.orders[i].part = w.reads && w.s.q != nil && w.s.partOn(l)
+		x.orders[i].Context = w.s.contextFor(l, x.cells[i])
+		x.orders[i].Recall = w.recall
+		x.orders[i].Continues = w.reads && w.s.q != nil && w.s.partOn(l)
 	}
 	set := w.s.settings
 	if w.byKey {

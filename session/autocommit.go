@@ -7,6 +7,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/exec"
@@ -81,7 +82,7 @@ func autocommitWrite(s *Session, st *prepared) (writes, talks bool, err error) {
 // abortedByCutover reports whether a transaction failed only because a shard refused its cluster map.
 func abortedByCutover(err error) bool {
 	e := types.AsError(err)
-	return e.Code == "40001" && e.Cause != nil && types.CodeOf(e.Cause) == "ZH001"
+	return e.Code == "40001" && e.Cause != nil && types.CodeOf(e.Cause) == shardproto.StaleMap
 }
 
 // sessionCount returns how many session-level locks are held, counting each acquisition.

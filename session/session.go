@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 	"unicode/utf8"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -197,7 +197,7 @@ func (s *Session) fail(ctx context.Context, err error) error {
 	if types.CodeOf(err) == "40P01" {
 		s.counts.deadlocks.Add(1)
 	}
-	if s.tx.state == inBlock && undone(err) {
+	if s.tx.state == inBlock && shardproto.AsksRetry(err) {
 		s.closeResults()
 		return err
 	}
@@ -206,10 +206,6 @@ func (s *Session) fail(ctx context.Context, err error) error {
 	s.abort(ctx)
 	return err
 }
-
-// undone tells errors by which a shard asks its router to run a statement again: the shard
-// has taken back what the statement did, and the transaction goes on.
-func undone(err error) bool { return strings.HasPrefix(types.CodeOf(err), "ZH") }
 
 // TxStatus is the transaction's state as ReadyForQuery shows it.
 func (s *Session) TxStatus() byte {

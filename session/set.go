@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -319,7 +320,7 @@ func engineSetting(stmt sql.Statement) (sql.Expr, bool) {
 // in a failed one: the settings that a router gives a pooled connection.
 func (s *Session) outsideTransactions(stmt sql.Statement) bool {
 	if set, ok := stmt.(*sql.Set); ok {
-		return strings.EqualFold(set.Name, "helios.ctx")
+		return strings.EqualFold(set.Name, shardproto.ContextSetting)
 	}
 	_, ok := engineSetting(stmt)
 	return ok
@@ -339,7 +340,7 @@ func (s *Session) setEngine(ctx context.Context, po *portal, value sql.Expr, w p
 	default:
 		return "", types.Errorf("22023", "helios.ctx takes a constant or a parameter")
 	}
-	handled, err := s.engine.Setting(ctx, s.info, "helios.ctx", text)
+	handled, err := s.engine.Setting(ctx, s.info, shardproto.ContextSetting, text)
 	if err == nil && !handled {
 		err = types.Errorf("42883", "function helios.ctx(text) does not exist")
 	}

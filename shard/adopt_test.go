@@ -86,7 +86,7 @@ func TestPromotionKeepsMap(t *testing.T) {
 		promoteAfter(t, s.Shard, m)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if err := NewEngine(s.Shard, EngineOptions{}).agree(ctx, message{version: m.Ownership}); err != nil {
+		if err := NewEngine(s.Shard, EngineOptions{}).agree(ctx, routedBy(m.Ownership)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -99,10 +99,12 @@ func TestStandbyRefusesOwnershipCheck(t *testing.T) {
 	defer closeShard(t, s)
 	s.StepDown()
 	e := NewEngine(s, EngineOptions{})
-	if err := e.agree(t.Context(), message{version: 5}); types.CodeOf(err) != "57P03" {
+	if err := e.agree(t.Context(), routedBy(5)); types.CodeOf(err) != "57P03" {
 		t.Errorf("got %v, want 57P03", err)
 	}
-	if err := e.agree(t.Context(), message{version: 5, anyNode: true}); err != nil {
+	anyNode := routedBy(5)
+	anyNode.AnyNode = true
+	if err := e.agree(t.Context(), anyNode); err != nil {
 		t.Errorf("a read that a standby may answer: %v", err)
 	}
 }

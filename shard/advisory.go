@@ -4,10 +4,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -197,12 +197,12 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			return types.Text(""), err
 		}),
 		function("scans", text, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
-			var b strings.Builder
+			var b []byte
 			counts, err := e.Scans(ctx)
 			for oid, n := range counts {
-				fmt.Fprintln(&b, oid, n.Scans, n.Rows)
+				b = shardproto.ScanCount{Relation: oid, Scans: n.Scans, Rows: n.Rows}.Append(b)
 			}
-			return types.Text(b.String()), err
+			return types.Text(string(b)), err
 		}),
 		function("unit_rows", text, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
 			return types.Text(e.UnitRows(ctx)), e.serving()

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -53,7 +54,7 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 	rand.Shuffle(len(units), func(i, j int) { units[i], units[j] = units[j], units[i] })
 	for from := (&start{}); ; {
 		out, err := t.sampleUnits(ctx, tb, units, want, from)
-		if types.CodeOf(err) != "ZH002" { // else rows were committed, over several shards, when it began
+		if types.CodeOf(err) != shardproto.Restart { // else rows were committed, over several shards, when it began
 			return out, err
 		}
 	}

@@ -549,7 +549,7 @@ func (s *Shard) markChange(rec wal.Record, ts hlc.Timestamp) (change, error) {
 	}
 	var b storage.Batch
 	for _, one := range marks {
-		row := one.payload(one.seq)
+		row := markPayload(one.mark, one.seq)
 		b.PutMeta(append([]byte(sequenceMeta), row[:4]...), row[4:])
 	}
 	return change{effect: storage.Commit(ts, &b), after: func() error {

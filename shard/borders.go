@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -301,7 +302,7 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 func (t *table) inForce(cells []uint32) error {
 	for _, cell := range cells {
 		if cluster.IsBorder(cell) && !t.Placer.Borders().Has(cell) {
-			return types.Errorf("ZH003", "stale schema: table %q has no boundary replica cell %d", t.Rel.Name, cell)
+			return types.Errorf(shardproto.StaleSchema, "stale schema: table %q has no boundary replica cell %d", t.Rel.Name, cell)
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -87,7 +88,7 @@ func (t *Tx) checking(ctx context.Context, oid types.OID, look func(*checking) e
 		}
 		from.floor = max(from.floor, r.decidedAbove())
 		r.close()
-		if t.last.at != 0 || types.CodeOf(err) != "ZH002" {
+		if t.last.Snapshot != 0 || types.CodeOf(err) != shardproto.Restart {
 			return sqlError(err)
 		}
 	}

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -18,9 +18,9 @@ import (
 func (t *Tx) Commit(ctx context.Context) error { return t.lost(t.commit(ctx), t.o.Implicit) }
 
 func (t *Tx) commit(ctx context.Context) error {
-	order := t.c.takeCommit()
+	request := t.c.takeCommit()
 	defer t.e.leave(t)
-	if order == nil && t.tx.Writes() == 0 {
+	if request == nil && t.tx.Writes() == 0 {
 		lost := !t.o.Implicit && t.tx.Dirty() && t.lostLocks()
 		t.tx.End()
 		if lost {
@@ -30,10 +30,10 @@ func (t *Tx) commit(ctx context.Context) error {
 	}
 	if t.tx.Spilled() {
 		t.over = true
-		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.commitInParts(ctx, order, answer) })
+		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.commitInParts(ctx, request, answer) })
 	}
-	if order != nil {
-		return t.commitAsOwner(ctx, order)
+	if request != nil {
+		return t.commitAsOwner(ctx, request)
 	}
 	payload := t.tx.Batch(false).Encode() // ahead of the log latch, which others wait for
 	placed := t.placedLast()
@@ -108,10 +108,10 @@ func (t *Tx) mayCommit() error {
 // mapChanged turns a refusal that a new cluster map has caused into ZH001 for a router, which then
 // repeats an autocommit statement.
 func (t *Tx) mapChanged(err error) error {
-	if t.last.schema == 0 {
+	if t.last.Schema == 0 {
 		return err
 	}
-	return types.Errorf("ZH001", "stale map: %w", err)
+	return types.Errorf(shardproto.StaleMap, "stale map: %w", err)
 }
 
 // writesEverywhere notes that what is written has to be on every shard.
@@ -125,9 +125,9 @@ func (t *Tx) writesEverywhere() {
 
 // commitAsOwner is the commit point of a distributed transaction: one record with this
 // shard's rows, the decision and the participants, above every prepare.
-func (t *Tx) commitAsOwner(ctx context.Context, o *commitOrder) error {
+func (t *Tx) commitAsOwner(ctx context.Context, o *shardproto.CommitRequest) error {
 	if !seeded("T10 a commit is above its prepares") {
-		t.e.clock.Observe(o.above)
+		t.e.clock.Observe(o.Above)
 	}
 	rows := t.tx.Batch(false) // sorts the writes, which must not happen under the log latch
 	ts, err := t.log(ctx, wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
@@ -141,15 +141,15 @@ func (t *Tx) commitAsOwner(ctx context.Context, o *commitOrder) error {
 
 // decide gives the payload of the record that commits a transaction: rows of its owner, the
 // decision and the participants; the shard's mu is held under the log latch.
-func (t *Tx) decide(ts hlc.Timestamp, o *commitOrder, rows storage.Batch) ([]byte, error) {
-	d := record.Decision{GID: o.gid, State: twophase.Committed, Participants: o.participants}
-	rows.PutMeta(decisionKey(o.gid), decisionValue(ts, d))
+func (t *Tx) decide(ts hlc.Timestamp, o *shardproto.CommitRequest, rows storage.Batch) ([]byte, error) {
+	d := record.Decision{GID: o.GID, State: twophase.Committed, Participants: o.Participants}
+	rows.PutMeta(decisionKey(o.GID), decisionValue(ts, d))
 	d.Batch = rows.Encode()
 	payload := d.Encode()
 	if err := fits(payload); err != nil {
 		return nil, err
 	}
-	if err := t.e.claimDecision(o.gid); err != nil {
+	if err := t.e.claimDecision(o.GID); err != nil {
 		return nil, errAbandoned()
 	}
 	return payload, nil
@@ -249,49 +249,4 @@ func (s *Shard) logTx(ctx context.Context, typ wal.Type, flags uint8, session ui
 				WithHint("It was logged and waits for the standby; it may still take effect.")
 		}
 	}
-}
-
-// commitOrder is what SET LOCAL helios.commit says: gid@above;participant,…
-type commitOrder struct {
-	gid          string
-	above        hlc.Timestamp
-	participants []twophase.ShardID
-}
-
-func parseCommitOrder(s string) (*commitOrder, error) {
-	bad := types.Errorf("22023", "invalid value for parameter %q: %q", "helios.commit", s)
-	head, list, _ := cut(s, ';')
-	gid, above, ok := cut(head, '@')
-	ts, err := strconv.ParseUint(above, 10, 63)
-	if _, gerr := twophase.ParseGID(gid); !ok || err != nil || gerr != nil {
-		return nil, bad
-	}
-	o := &commitOrder{gid: gid, above: hlc.Timestamp(ts)}
-	if o.participants, err = parseShards(list); err != nil {
-		return nil, bad
-	}
-	return o, nil
-}
-
-// parseShards reads numbers of shards with commas between.
-func parseShards(list string) (out []twophase.ShardID, err error) {
-	for list != "" {
-		var one string
-		one, list, _ = cut(list, ',')
-		n, err := strconv.ParseUint(one, 10, 16)
-		if err != nil {
-			return nil, types.Errorf("22023", "%q is not a shard ID", one)
-		}
-		out = append(out, twophase.ShardID(n))
-	}
-	return out, nil
-}
-
-func cut(s string, sep byte) (before, after string, found bool) {
-	for i := range len(s) {
-		if s[i] == sep {
-			return s[:i], s[i+1:], true
-		}
-	}
-	return s, "", false
 }

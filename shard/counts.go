@@ -2,10 +2,9 @@ package shard
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -107,9 +106,9 @@ func (s *Shard) UnitRows(ctx context.Context) string {
 	if c == nil {
 		return ""
 	}
-	var b strings.Builder
+	var b []byte
 	for u, n := range c.units {
-		fmt.Fprintln(&b, u.Space, u.N, n.rows, n.bytes)
+		b = shardproto.UnitCount{Space: u.Space, Unit: u.N, Rows: n.rows, Bytes: n.bytes}.Append(b)
 	}
-	return b.String()
+	return string(b)
 }

@@ -23,10 +23,10 @@ import (
 
 // DDL changes the catalog inside the transaction. One DDL at a time: the mark's lock.
 func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
-	m := t.c.take()
+	m := t.c.takeContext()
 	t.defining = m
-	if m.gid != "" {
-		t.e.enlist(t, m.gid)
+	if m.GID != "" {
+		t.e.enlist(t, m.GID)
 	}
 	if err := cmp.Or(t.e.serving(), t.writable()); err != nil {
 		return "", t.lost(err, !t.tx.Dirty())

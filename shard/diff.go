@@ -28,7 +28,7 @@ func openDiff(ctx context.Context, e *Engine, r history.Request) (history.Cursor
 }
 
 func (c *diffCursor) collect(ctx context.Context) error {
-	if err := c.e.agree(ctx, message{version: c.r.Ownership}); err != nil {
+	if err := c.e.agree(ctx, routedBy(c.r.Ownership)); err != nil {
 		return err
 	}
 	owned, rel, err := (&storedRows{e: c.e, r: c.r}).table(ctx)

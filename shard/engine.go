@@ -10,13 +10,13 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/pgcatalog"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -80,44 +80,17 @@ type conn struct {
 
 	mu struct {
 		sync.Mutex
-		version uint64 // ownership, as the router believes; 0 for other clients
-		schema  uint64 // catalog version that the router plans for, 0 for none
-		next    message
-		older   bool   // and it is planned with an older catalog
-		asked   string // session.AskedSetting of the next definition, "" for none
-		bulk    bool   // session.BulkIndexSetting of the next definition
-		commit  *commitOrder
+		next    shardproto.Context // of the next statement; its versions outlast it
+		older   bool               // and it is planned with an older catalog
+		asked   string             // session.AskedSetting of the next definition, "" for none
+		bulk    bool               // session.BulkIndexSetting of the next definition
+		commit  *shardproto.CommitRequest
 		current map[types.OID]int64
 		last    types.OID
 		tx      *Tx    // the transaction that began last
 		txid    txn.ID // its number in the lock table
 		locks   advisoryOwner
 	}
-}
-
-// message is what a router says ahead of one statement.
-type message struct {
-	bulk    bool // a definition may bulk load its indexes
-	at      hlc.Timestamp
-	fixed   bool               // the transaction's snapshot: whoever has written above it comes first
-	pinned  bool               // a complete one: nothing above it concerns a reader
-	silent  []twophase.ShardID // it may lack what they decided of what was prepared here before it
-	gid     string
-	schema  uint64
-	cells   map[types.OID][]uint32 // units that it restricts a table to
-	part    bool                   // of a statement that writes elsewhere, too: see Tx.began
-	version uint64                 // ownership that it planned with, 0 for none
-	keys    bool                   // the router looks after the keys that it changes
-	newest  bool                   // it reads what is newest, whatever the transaction reads
-	settled bool                   // it reads deferrable keys that are to be checked: see Tx.settle
-	hasty   bool                   // it waits for a lock for hastyWait only
-	anyNode bool                   // a standby may answer, too
-	floor   hlc.Timestamp          // the snapshot that the node chooses is not below it
-	explain string                 // the router wants to see how it ran: options of EXPLAIN ANALYZE
-	recall  float64                // what a search by a vector index aims at; 0: helios.recall_target
-	bound   float64                // distance within which the router has enough rows of the table in cells; 0: none
-
-	replanned bool // DDL after schema is concurrent with the statement: see Tx.routerSchema
 }
 
 func (e *Engine) conn(info *session.Info) *conn {
@@ -132,44 +105,6 @@ func (e *Engine) conn(info *session.Info) *conn {
 	return c
 }
 
-// take gives what was said for the statement that begins, once.
-func (c *conn) take() message {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	m := c.mu.next
-	if m.version = c.mu.version; m.version != 0 {
-		m.schema = c.mu.schema
-	}
-	c.mu.next = message{}
-	if c.mu.older {
-		c.mu.older = false
-		c.info.PlanWith(nil)
-	}
-	return m
-}
-
-// planForSnapshot has the statement to come planned with the catalog of the snapshot that the
-// router has named, where that is not the newest.
-func (e *Engine) planForSnapshot(c *conn) {
-	at := c.said()
-	if at == 0 {
-		return
-	}
-	if old := e.catalogOf(at); old != nil && old != e.Shard.Catalog() {
-		c.info.PlanWith(old)
-		c.mu.Lock()
-		c.mu.older = true
-		c.mu.Unlock()
-	}
-}
-
-// said is the snapshot that a router has named for the statement to come, 0 for none.
-func (c *conn) said() hlc.Timestamp {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.next.at
-}
-
 // tx gives the session's transaction, nil if it is over.
 func (c *conn) tx() *Tx {
 	c.mu.Lock()
@@ -180,7 +115,7 @@ func (c *conn) tx() *Tx {
 	return c.mu.tx
 }
 
-func (c *conn) takeCommit() *commitOrder {
+func (c *conn) takeCommit() *shardproto.CommitRequest {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.mu.commit
@@ -196,9 +131,9 @@ func (e *Engine) Report(info *session.Info) [][2]string {
 	}
 	c := e.conn(info)
 	return [][2]string{
-		{"helios.session", strconv.FormatUint(c.session, 10)},
-		{"helios.ts", strconv.FormatUint(uint64(e.Visible()), 10)},
-		{"helios.lost", c.lost.String()},
+		{shardproto.SessionParameter, strconv.FormatUint(c.session, 10)},
+		{shardproto.TimestampParameter, strconv.FormatUint(uint64(e.Visible()), 10)},
+		{shardproto.LostParameter, c.lost.String()},
 	}
 }
 
@@ -212,85 +147,8 @@ func (c *conn) committed(ts hlc.Timestamp) {
 func (c *conn) heard(ts hlc.Timestamp) {
 	if c.info.Login == RouterRole && ts != c.told {
 		c.told = ts
-		c.info.ParameterStatus("helios.ts", strconv.FormatUint(uint64(ts), 10))
+		c.info.ParameterStatus(shardproto.TimestampParameter, strconv.FormatUint(uint64(ts), 10))
 	}
-}
-
-// tell notes what helios.ctx says, and pushes the clock above which the session has to commit.
-func (c *conn) tell(text string, clock *hlc.Clock) error {
-	var m message
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for field := range strings.FieldsSeq(text) {
-		key, value, _ := cut(field, '=')
-		n, err := strconv.ParseUint(value, 10, 63)
-		switch key {
-		case "v":
-			c.mu.version = n
-		case "t":
-			m.at = hlc.Timestamp(n)
-		case "n":
-			clock.Observe(hlc.Timestamp(n))
-		case "f":
-			m.fixed, m.pinned, m.replanned = n == 1, n == 2, m.replanned || n == 3
-		case "o":
-			m.silent, err = parseShards(value)
-		case "s":
-			c.mu.schema = n
-		case "b":
-			m.part = n == 1
-		case "k":
-			m.keys = n == 1
-		case "w":
-			m.settled = n == 1
-		case "h":
-			m.hasty = n == 1
-		case "a":
-			m.anyNode, m.floor = true, hlc.Timestamp(n)
-		case "g":
-			m.gid, err = value, nil
-		case "e":
-			m.explain, err = value, nil
-		case "r":
-			m.recall, err = strconv.ParseFloat(value, 64)
-		case "d":
-			m.bound, err = strconv.ParseFloat(value, 64)
-		case "c":
-			m.cells, err = parseCells(value)
-		default:
-			err = strconv.ErrSyntax
-		}
-		if err != nil {
-			return types.Errorf("22023", "helios.ctx: cannot read %q", field)
-		}
-	}
-	c.mu.next = m
-	return nil
-}
-
-// parseCells reads OID:cell,cell;OID:cell.
-func parseCells(s string) (map[types.OID][]uint32, error) {
-	out := map[types.OID][]uint32{}
-	for table := range strings.SplitSeq(s, ";") {
-		name, list, _ := cut(table, ':')
-		oid, err := strconv.ParseUint(name, 10, 32)
-		if err != nil {
-			return nil, err
-		}
-		cells := []uint32{}
-		for one := range strings.SplitSeq(list, ",") {
-			if one == "" {
-				continue
-			}
-			n, err := strconv.ParseUint(one, 10, 32)
-			if err != nil {
-				return nil, err
-			}
-			cells = append(cells, uint32(n))
-		}
-		out[types.OID(oid)] = cells
-	}
-	return out, nil
 }
 
 // Renew tells whether the catalog is the newest: one that does not know a table may still be
@@ -305,7 +163,7 @@ func (e *Engine) Begin(ctx context.Context, o session.TxOptions) (session.Tx, er
 		return nil, types.Errorf("57P03", "the shard is not set up yet")
 	}
 	// A router draws values of sequences in the middle of its transactions.
-	awaited := o.Info.Login == RouterRole && strings.HasPrefix(o.Info.Activity().Query, "SELECT helios.sequence_")
+	awaited := o.Info.Login == RouterRole && shardproto.IsSequenceCall(o.Info.Activity().Query)
 	if err := e.enter(ctx, awaited); err != nil {
 		return nil, err
 	}
@@ -314,18 +172,19 @@ func (e *Engine) Begin(ctx context.Context, o session.TxOptions) (session.Tx, er
 
 // agree holds that router and shard have the same ownership in mind: an older shard
 // waits for its map, an older router is told.
-func (e *Engine) agree(ctx context.Context, m message) error {
-	if m.version == 0 {
+func (e *Engine) agree(ctx context.Context, m statementContext) error {
+	version, anyNode := m.Ownership, m.AnyNode
+	if version == 0 {
 		return nil
 	}
 	agreed := func() (bool, error) {
-		if err := e.notBefore(m.version); err != nil {
+		if err := e.notBefore(version); err != nil {
 			return false, err
 		}
-		if !e.mu.leading && !m.anyNode {
+		if !e.mu.leading && !anyNode {
 			return false, errNotPrimary()
 		}
-		return m.version == e.mu.adopted || !e.mu.leading, nil
+		return version == e.mu.adopted || !e.mu.leading, nil
 	}
 	e.mu.Lock()
 	ok, err := agreed()
@@ -333,7 +192,7 @@ func (e *Engine) agree(ctx context.Context, m message) error {
 	if ok || err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, types.Errorf("ZH001", "stale map: the shard has not received version %d", m.version))
+	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, types.Errorf(shardproto.StaleMap, "stale map: the shard has not received version %d", version))
 	defer cancel()
 	return e.waitFor(ctx, agreed)
 }
@@ -343,7 +202,7 @@ func (e *Engine) agree(ctx context.Context, m message) error {
 // compared.
 func (e *Engine) notBefore(version uint64) error {
 	if own := max(e.mu.adopted, e.mu.units.version); version != 0 && version < own {
-		return types.Errorf("ZH001", "stale map: version %d is older than the shard's %d", version, own)
+		return types.Errorf(shardproto.StaleMap, "stale map: version %d is older than the shard's %d", version, own)
 	}
 	return nil
 }
@@ -426,7 +285,7 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	switch {
 	case session.IsToken(name):
 		return true, e.takeToken(ctx, info, name, value)
-	case name != "helios.ctx" && name != "helios.commit" && name != session.AskedSetting && name != session.BulkIndexSetting:
+	case name != shardproto.ContextSetting && name != shardproto.CommitSetting && name != session.AskedSetting && name != session.BulkIndexSetting:
 		return false, nil
 	}
 	if !e.trusted(info) {
@@ -434,10 +293,8 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	}
 	c := e.conn(info)
 	switch name {
-	case "helios.ctx":
-		err := c.tell(value, e.clock)
-		e.planForSnapshot(c)
-		return true, err
+	case shardproto.ContextSetting:
+		return true, e.setContext(c, value)
 	case session.AskedSetting:
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -449,7 +306,7 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 		c.mu.bulk = value == "on"
 		return true, nil
 	}
-	o, err := parseCommitOrder(value)
+	o, err := shardproto.ParseCommitRequest(value)
 	if err != nil {
 		return true, err
 	}
@@ -552,7 +409,7 @@ func (e *Engine) LastValue(seq types.OID) (int64, bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	m, used := e.mu.marks[seq]
-	return m.value, used && m.called
+	return m.Value, used && m.Called
 }
 
 // rowID draws the hidden key of a row: 40 bits of seconds and a counter, so that rows

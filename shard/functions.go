@@ -2,13 +2,13 @@ package shard
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -49,9 +49,7 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 	text, big := types.TextOID, types.Int8OID
 	return []*builtin.Func{
 		function("ctx", types.VoidOID, []types.OID{text}, func(_ context.Context, c *conn, a []types.Value) (types.Value, error) {
-			err := c.tell(a[0].AsText(), e.clock)
-			e.planForSnapshot(c)
-			return types.Text(""), err
+			return types.Text(""), e.setContext(c, a[0].AsText())
 		}),
 		function("visible", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			if err := e.serving(); err != nil {
@@ -118,14 +116,14 @@ func (e *Engine) outcomeFunctions() []*builtin.Func {
 			return types.Int(e.sessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), e.serving()
 		}),
 		function("finish_prepared", text, []types.OID{text, types.BoolOID, types.OIDOID, types.OIDOID, text}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			participants, err := parseShards(a[4].AsText())
+			participants, err := shardproto.ParseShards(a[4].AsText())
 			if err != nil {
 				return types.Null, err
 			}
 			gid, o, err := e.FinishOwn(ctx, Ending{
 				Name: a[0].AsText(), Commit: a[1].AsBool(), Database: types.OID(a[2].AsInt()), Role: types.OID(a[3].AsInt()), Participants: participants,
 			})
-			return types.Text(gid.String() + " " + o.String()), err
+			return types.Text(shardproto.Finished{GID: gid, Outcome: o}.String()), err
 		}),
 		function("forget", types.VoidOID, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.Heard(strings.Split(a[0].AsText(), ","))
@@ -143,14 +141,14 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 				return types.Null, notHere("nextval")
 			}
 			first, n, step, err := e.SequenceBlock(ctx, types.OID(a[0].AsInt()), a[1].AsInt(), int(a[2].AsInt()))
-			return types.Text(fmt.Sprintf("%d,%d,%d", first, n, step)), err
+			return types.Text(shardproto.Block{First: first, Count: n, Step: step}.String()), err
 		}),
 		function("sequence_set", types.VoidOID, []types.OID{oid, text, types.Int4OID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			m, err := parseMark(a[1].AsText())
+			m, err := shardproto.ParseMark(a[1].AsText())
 			if err != nil {
 				return types.Null, err
 			}
-			return types.Text(""), e.SetSequence(ctx, types.OID(a[0].AsInt()), m.value, m.called, int(a[2].AsInt()))
+			return types.Text(""), e.SetSequence(ctx, types.OID(a[0].AsInt()), m.Value, m.Called, int(a[2].AsInt()))
 		}),
 		function("sequence_return", types.VoidOID, []types.OID{oid, big, big, types.Int4OID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.ReturnSequence(ctx, types.OID(a[0].AsInt()), a[1].AsInt(), a[2].AsInt(), int(a[3].AsInt()))
@@ -295,8 +293,8 @@ func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error)
 	if err != nil || state == "" {
 		return rel.Sequence.Start, false, err
 	}
-	m, err := parseMark(state)
-	return m.value, m.called, err
+	m, err := shardproto.ParseMark(state)
+	return m.Value, m.Called, err
 }
 
 // NextID draws the number of a transaction.

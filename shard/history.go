@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -53,7 +54,7 @@ func (h localHistory) Open(ctx context.Context, r history.Request) ([]history.Cu
 }
 
 func (h localHistory) Recover(_ context.Context, err error) error {
-	if types.CodeOf(err) == "ZH001" {
+	if types.CodeOf(err) == shardproto.StaleMap {
 		return notHere("reading the change stream")
 	}
 	return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -416,7 +417,7 @@ func FormatUnits(units []placement.Unit) string {
 
 // ParseUnits reads what FormatUnits wrote.
 func ParseUnits(text string) ([]placement.Unit, error) {
-	bySpace, err := parseCells(text)
+	bySpace, err := shardproto.ParseCells(text)
 	if err != nil {
 		return nil, types.Errorf("22023", "cannot read units %q", text)
 	}

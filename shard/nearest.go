@@ -141,8 +141,8 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 		return false, err
 	}
 	n.recall = n.s.t.o.Info.Recall(n.x.Index)
-	if n.s.m.recall != 0 && n.recall < 1 {
-		n.recall = n.s.m.recall
+	if n.s.m.Recall != 0 && n.recall < 1 {
+		n.recall = n.s.m.Recall
 	}
 	n.query = n.x.AsVector(q)
 	if len(n.query) != n.x.Shape.Dims || n.recall >= 1 {
@@ -196,7 +196,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	} else if name, ok := condition(n.n, n.env.Params); ok {
 		q.Memo = n.view.Memo(name)
 	}
-	if bound := n.s.m.bound; bound > 0 && n.k != all && n.s.m.cells[n.t.Rel.OID] != nil {
+	if bound := n.s.m.Bound; bound > 0 && n.k != all && n.s.m.Cells[n.t.Rel.OID] != nil {
 		q.Bound = bound * (1 + 1e-6) // rows at the same distance may win by their keys
 	}
 	if n.x.Shape.Order == vecindex.Taxicab { // it wants most rows of its lists

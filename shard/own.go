@@ -3,9 +3,8 @@ package shard
 import (
 	"context"
 	"errors"
-	"strconv"
 
-	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/twophase"
@@ -119,12 +118,11 @@ func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name st
 	if e.endsOwn(info, name) {
 		return e.finishOwn(ctx, info, name, true)
 	}
-	if gid, ts, told := cut(name, '@'); told {
-		n, err := strconv.ParseUint(ts, 10, 63)
-		if err != nil || info.Login != RouterRole {
+	if gid, o, ok := shardproto.ParseCommitted(name); gid != name {
+		if !ok || info.Login != RouterRole {
 			return errNotPrepared(name)
 		}
-		return e.ResolvePrepared(ctx, gid, twophase.Outcome{State: twophase.Committed, Time: hlc.Timestamp(n)})
+		return e.ResolvePrepared(ctx, gid, o)
 	}
 	o, err := e.resolve(ctx, preparation{gid: name}, 0)
 	if err != nil {
@@ -174,7 +172,7 @@ func (e *Engine) finishOwn(ctx context.Context, info *session.Info, name string,
 // pushed takes the timestamp that a router says ahead of PREPARE TRANSACTION: the greatest
 // at which others have prepared.
 func (t *Tx) pushed() {
-	if m := t.c.take(); m.at != 0 {
-		t.e.clock.Observe(hlc.Timestamp(m.at))
+	if m := t.c.takeContext(); m.Snapshot != 0 {
+		t.e.clock.Observe(m.Snapshot)
 	}
 }

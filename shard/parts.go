@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -119,7 +120,7 @@ func (t *Tx) inBackground(ctx context.Context, work func(answer func(hlc.Timesta
 // commitInParts logs the parts, then the decision, then what becomes of the parts. It is rolled
 // back if the client is gone before the decision. Whatever ends this node's time as primary
 // leaves the rest to the next one, which finds the decision or none.
-func (t *Tx) commitInParts(client context.Context, o *commitOrder, answer func(hlc.Timestamp, error)) {
+func (t *Tx) commitInParts(client context.Context, o *shardproto.CommitRequest, answer func(hlc.Timestamp, error)) {
 	s := t.e.Shard
 	if o == nil {
 		gid, err := s.localGID(s.ctx)
@@ -128,11 +129,11 @@ func (t *Tx) commitInParts(client context.Context, o *commitOrder, answer func(h
 			answer(0, err)
 			return
 		}
-		o = &commitOrder{gid: gid.String()}
+		o = &shardproto.CommitRequest{GID: gid.String()}
 	}
-	s.clock.Observe(o.above)
+	s.clock.Observe(o.Above)
 	var ts hlc.Timestamp
-	done, parts, err := t.logParts(client, o.gid)
+	done, parts, err := t.logParts(client, o.GID)
 	defer done()
 	if err == nil {
 		ts, err = t.logDecision(o)
@@ -140,13 +141,13 @@ func (t *Tx) commitInParts(client context.Context, o *commitOrder, answer func(h
 	t.tx.Clear()
 	if err != nil {
 		answer(0, err)
-		t.dropParts(o.gid, parts, err)
+		t.dropParts(o.GID, parts, err)
 		return
 	}
 	if parts == 0 {
 		t.tx.End()
-	} else if err := s.ResolvePrepared(s.ctx, o.gid, twophase.Outcome{State: twophase.Committed, Time: ts}); err != nil {
-		s.logger.Debug("parts of a transaction are left to the next primary", "shard", s.opts.ID, "gid", o.gid, "err", err)
+	} else if err := s.ResolvePrepared(s.ctx, o.GID, twophase.Outcome{State: twophase.Committed, Time: ts}); err != nil {
+		s.logger.Debug("parts of a transaction are left to the next primary", "shard", s.opts.ID, "gid", o.GID, "err", err)
 	}
 	answer(ts, nil)
 }
@@ -245,7 +246,7 @@ func (s *Shard) claimName(gid string) (done func(), err error) {
 }
 
 // logDecision is the commit point.
-func (t *Tx) logDecision(o *commitOrder) (hlc.Timestamp, error) {
+func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 	catalog, err := t.ownCatalog()
 	if err != nil {
 		return 0, err

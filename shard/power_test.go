@@ -123,8 +123,8 @@ func checkRecovered(t *testing.T, name string, w *logWrite, disk *vfs.MemFS, who
 		t.Errorf("%s: %d versions up to %v, want %d", name, len(got), upTo, len(want))
 	}
 	for _, m := range s.mu.marks {
-		if m.value < w.drawn {
-			t.Errorf("%s: the sequence is at %d, %d was drawn", name, m.value, w.drawn)
+		if m.Value < w.drawn {
+			t.Errorf("%s: the sequence is at %d, %d was drawn", name, m.Value, w.drawn)
 		}
 	}
 	if len(s.mu.marks) == 0 && w.drawn > 0 {

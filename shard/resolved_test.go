@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
@@ -188,7 +189,7 @@ func TestForgottenOutcome(t *testing.T) {
 	const gid = "hx:1:1:1"
 	prepareRow(t, s, gid, "xk", "new")
 	owner := writeRow(t, s, "xo", "new")
-	if err := owner.commitAsOwner(t.Context(), &commitOrder{gid: gid, participants: []twophase.ShardID{2}}); err != nil {
+	if err := owner.commitAsOwner(t.Context(), &shardproto.CommitRequest{GID: gid, Participants: []twophase.ShardID{2}}); err != nil {
 		t.Fatal(err)
 	}
 	r, err := s.read(t.Context(), s.Visible(), &start{}, true)

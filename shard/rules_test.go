@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/twophase"
@@ -170,7 +171,7 @@ func newerIsMet(t *testing.T) {
 // decideHere commits a transaction that is prepared here and owned here.
 func decideHere(t *testing.T, s *Shard, gid string, above hlc.Timestamp) hlc.Timestamp {
 	t.Helper()
-	if err := writeRow(t, s, "xo", "new").commitAsOwner(t.Context(), &commitOrder{gid: gid, above: above}); err != nil {
+	if err := writeRow(t, s, "xo", "new").commitAsOwner(t.Context(), &shardproto.CommitRequest{GID: gid, Above: above}); err != nil {
 		t.Fatal(err)
 	}
 	o, err := s.Outcome(t.Context(), gid, 0)

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -13,8 +14,8 @@ import (
 )
 
 // sameSchema refuses to run a plan that was made for other definitions than the snapshot's.
-func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m message, r *reading) error {
-	if t.draft != nil && !t.repeatable(m) && !m.fixed {
+func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext, r *reading) error {
+	if t.draft != nil && !t.repeatable(m) && !m.fixed() {
 		return nil
 	}
 	cat := t.e.catalogOf(r.at)
@@ -24,7 +25,7 @@ func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m message, r *readi
 	if t.draft != nil {
 		return sameTables(q, cat, t.e.Catalog())
 	}
-	if m.schema != 0 && m.schema != cat.Version() {
+	if m.Schema != 0 && m.Schema != cat.Version() {
 		if err := t.routerSchema(q, params, m, cat, r.at); err != nil {
 			return err
 		}
@@ -34,8 +35,8 @@ func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m message, r *readi
 	}
 	for _, rel := range q.Relations { // the rows may be of other types now
 		if now, ok := cat.ByOID(rel.OID); stored(rel) && rel.Kind == catalog.KindTable && (!ok || !now.Same(rel)) {
-			if m.schema != 0 {
-				return types.Errorf("ZH003", "stale schema: %q differs between the snapshot and the plan", rel.Name)
+			if m.Schema != 0 {
+				return types.Errorf(shardproto.StaleSchema, "stale schema: %q differs between the snapshot and the plan", rel.Name)
 			}
 			return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
 		}
@@ -77,12 +78,12 @@ func (t *Tx) lockMark(ctx context.Context) error {
 
 // routerSchema refuses a fragment that its router planned for another version than cat, the catalog
 // at a snapshot (T22). If cat is newer, the error's detail is its version.
-func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m message, cat *catalog.Catalog, at hlc.Timestamp) error {
-	stale := types.Errorf("ZH003", "stale schema: the shard's catalog is %d, the plan's %d", cat.Version(), m.schema)
-	if m.schema > cat.Version() || t.e.lostSpans().Check(m.schema) != nil {
+func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContext, cat *catalog.Catalog, at hlc.Timestamp) error {
+	stale := types.Errorf(shardproto.StaleSchema, "stale schema: the shard's catalog is %d, the plan's %d", cat.Version(), m.Schema)
+	if m.Schema > cat.Version() || t.e.lostSpans().Check(m.Schema) != nil {
 		return stale
 	}
-	if stale = stale.WithDetail("%d", cat.Version()); !m.replanned {
+	if stale = stale.WithDetail("%d", cat.Version()); !m.Replanned {
 		return stale
 	}
 	// The timestamps of catalog rows show what has changed, even if the plan's catalog is gone.
@@ -93,7 +94,7 @@ func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m message, cat *c
 		if err != nil {
 			return sqlError(err)
 		}
-		if !ok || uint64(row.Time) > m.schema {
+		if !ok || uint64(row.Time) > m.Schema {
 			return stale
 		}
 	}

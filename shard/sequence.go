@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -19,29 +20,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// mark is where a sequence goes on: behind value when that one was handed out (called), with
-// it otherwise. So a sequence that has come to the end of int64 has a mark too.
-type mark struct {
-	value  int64
-	called bool
-}
-
-// String is the form in which marks travel: a plus sign stands for called.
-func (m mark) String() string {
-	if m.called {
-		return strconv.FormatInt(m.value, 10) + "+"
-	}
-	return strconv.FormatInt(m.value, 10)
-}
-
-func parseMark(text string) (m mark, err error) {
-	digits, called := strings.CutSuffix(text, "+")
-	m.called = called
-	if m.value, err = strconv.ParseInt(digits, 10, 64); err != nil {
-		return m, types.Errorf("22023", "cannot read the sequence mark %q", text)
-	}
-	return m, nil
-}
+type mark = shardproto.Mark
 
 // SequenceBlock hands out the next n values of a sequence and returns the first one, how many
 // there are and how far apart; none of them, nor anything before, is handed out again after a failover or a move. slots
@@ -64,13 +43,13 @@ func (s *Shard) drawBlock(ctx context.Context, rel *catalog.Relation, n int64, s
 		}
 		m, used := s.mu.marks[seq]
 		if !used {
-			m = mark{value: q.Start}
+			m = mark{Value: q.Start}
 		}
-		if first, count, err = rel.SequenceBlock(m.value, m.called, max(n, 1)); err != nil {
+		if first, count, err = rel.SequenceBlock(m.Value, m.Called, max(n, 1)); err != nil {
 			return nil, err
 		}
 		// The map moves on now: a second block may be drawn before this one is applied.
-		return s.putMark(seq, mark{value: first + (count-1)*q.Increment, called: true}), nil
+		return s.putMark(seq, mark{Value: first + (count-1)*q.Increment, Called: true}), nil
 	})
 	return first, count, harmless(ctx, err)
 }
@@ -79,7 +58,7 @@ func (s *Shard) drawBlock(ctx context.Context, rel *catalog.Relation, n int64, s
 func (s *Shard) putMark(seq types.OID, m mark) []byte {
 	s.mu.marks[seq] = m
 	delete(s.mu.reserves, seq)
-	return m.payload(seq)
+	return markPayload(m, seq)
 }
 
 // reserve is values of a sequence ahead of its mark in memory and not of the one that is logged:
@@ -116,10 +95,10 @@ func (s *Shard) nextValue(ctx context.Context, rel *catalog.Relation) (int64, er
 			}
 		case r != nil && r.left > 0 && s.mu.leading && r.of.CountsAs(rel.Sequence):
 			r.left--
-			m := mark{value: s.mu.marks[rel.OID].value + rel.Sequence.Increment, called: true}
+			m := mark{Value: s.mu.marks[rel.OID].Value + rel.Sequence.Increment, Called: true}
 			s.mu.marks[rel.OID] = m
 			s.mu.Unlock()
-			return m.value, s.serving()
+			return m.Value, s.serving()
 		}
 		next := &reserve{of: rel.Sequence, size: max(reserveLeast, rel.Sequence.Cache), since: time.Now(), drawn: make(chan struct{})}
 		if r != nil && time.Since(r.since) < reserveSoon {
@@ -137,16 +116,16 @@ func (s *Shard) refill(ctx context.Context, rel *catalog.Relation, r *reserve) (
 	_, err = s.logRecord(ctx, wal.TypeSeqMark, 0, func(hlc.Timestamp) ([]byte, error) {
 		m, used := s.mu.marks[rel.OID]
 		if !used {
-			m = mark{value: rel.Sequence.Start}
+			m = mark{Value: rel.Sequence.Start}
 		}
-		if first, count, err = rel.SequenceBlock(m.value, m.called, r.size); err != nil {
+		if first, count, err = rel.SequenceBlock(m.Value, m.Called, r.size); err != nil {
 			return nil, err
 		}
 		if s.mu.reserves[rel.OID] != r { // the newest record alone says how far a reserve reaches
 			delete(s.mu.reserves, rel.OID)
 		}
-		s.mu.marks[rel.OID] = mark{value: first, called: true}
-		return mark{value: first + (count-1)*rel.Sequence.Increment, called: true}.payload(rel.OID), nil
+		s.mu.marks[rel.OID] = mark{Value: first, Called: true}
+		return markPayload(mark{Value: first + (count-1)*rel.Sequence.Increment, Called: true}, rel.OID), nil
 	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,7 +182,7 @@ func (s *Shard) SetSequence(ctx context.Context, seq types.OID, value int64, cal
 		if err := s.ownsSequence(seq, slots); err != nil {
 			return nil, err
 		}
-		return s.putMark(seq, mark{value, called}), nil
+		return s.putMark(seq, mark{Value: value, Called: called}), nil
 	})
 	return err
 }
@@ -216,8 +195,8 @@ func (s *Shard) ReturnSequence(ctx context.Context, seq types.OID, end, last int
 			return nil, err
 		}
 		m, used := s.mu.marks[seq]
-		if !used || m == (mark{end, true}) {
-			m = mark{last, true}
+		if !used || m == (mark{Value: end, Called: true}) {
+			m = mark{Value: last, Called: true}
 		}
 		return s.putMark(seq, m), nil
 	})
@@ -238,7 +217,7 @@ func (t *Tx) startSequence(ctx context.Context, rel *catalog.Relation) error {
 		if t.term != s.mu.term || t.ended.Load() {
 			return nil, errLostLocks()
 		}
-		return s.putMark(rel.OID, mark{value: rel.Sequence.Start}), nil
+		return s.putMark(rel.OID, mark{Value: rel.Sequence.Start}), nil
 	})
 	return err
 }
@@ -310,7 +289,7 @@ func parseMarks(text string) ([]markOf, error) {
 		if err != nil {
 			return nil, types.Errorf("22023", "cannot read the sequence mark %q", one)
 		}
-		m, err := parseMark(value)
+		m, err := shardproto.ParseMark(value)
 		if err != nil {
 			return nil, err
 		}
@@ -320,10 +299,10 @@ func parseMarks(text string) ([]markOf, error) {
 }
 
 // A mark in a log record: the sequence's OID u32, then the mark's row.
-func (m mark) payload(seq types.OID) []byte {
+func markPayload(m mark, seq types.OID) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(seq))
-	b = binary.BigEndian.AppendUint64(b, uint64(m.value))
-	if m.called {
+	b = binary.BigEndian.AppendUint64(b, uint64(m.Value))
+	if m.Called {
 		return append(b, 1)
 	}
 	return append(b, 0)
@@ -333,9 +312,9 @@ func (m mark) payload(seq types.OID) []byte {
 func readMark(b []byte) (mark, error) {
 	switch {
 	case len(b) == 8, len(b) == 9 && b[8] == 0:
-		return mark{value: int64(binary.BigEndian.Uint64(b))}, nil
+		return mark{Value: int64(binary.BigEndian.Uint64(b))}, nil
 	case len(b) == 9 && b[8] == 1:
-		return mark{value: int64(binary.BigEndian.Uint64(b)), called: true}, nil
+		return mark{Value: int64(binary.BigEndian.Uint64(b)), Called: true}, nil
 	}
 	return mark{}, record.ErrDamaged
 }

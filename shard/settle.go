@@ -25,8 +25,8 @@ func (t *Tx) claim(ctx context.Context, e tablecodec.Entry) error {
 
 // settle waits until the deferrable keys of the tables that a statement reads can be checked, if
 // the statement is to do that.
-func (t *Tx) settle(ctx context.Context, m message, q *plan.Query) error {
-	if !m.settled {
+func (t *Tx) settle(ctx context.Context, m statementContext, q *plan.Query) error {
+	if !m.ChecksDeferred {
 		return nil
 	}
 	for _, rel := range q.Relations {

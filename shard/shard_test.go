@@ -139,7 +139,7 @@ func TestManySequenceMarks(t *testing.T) {
 	if logged := s.log.End() - before; logged > 100*wal.HeaderBytes {
 		t.Errorf("%d bytes of log for %d sequences", logged, len(marks))
 	}
-	if m, err := readMarks(mark{7, true}.payload(9)[:12]); err != nil || len(m) != 1 || m[0].called {
+	if m, err := readMarks(markPayload(mark{Value: 7, Called: true}, 9)[:12]); err != nil || len(m) != 1 || m[0].Called {
 		t.Errorf("a mark without its flag is read as %v, %v", m, err)
 	}
 }

@@ -3,14 +3,12 @@ package shard
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -50,12 +48,6 @@ type start struct {
 	waiting []preparation // prepared when it began
 	known   bool
 	reads   readSet
-}
-
-// restart tells a router that the statement met a version that was there when it began,
-// above its snapshot: it must run again at or above the timestamp in DETAIL.
-func restart(ts hlc.Timestamp) *types.Error {
-	return types.Errorf("ZH002", "a newer row version was found: the statement must be restarted").WithDetail("%d", uint64(ts))
 }
 
 // read opens a statement's snapshot. With at 0 the shard chooses what is visible now:
@@ -121,13 +113,9 @@ func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 		}
 	}
 	owners := s.undecidedOwners() // ahead of what is visible: a transaction is in the one or the other
-	list := make([]string, len(owners))
-	for i, id := range owners {
-		list[i] = strconv.Itoa(int(id))
-	}
 	visible := s.Visible()
 	bound := min(s.clock.Bound(), s.clock.Ceiling())
-	return fmt.Sprintf("%d %d %s", uint64(visible), uint64(bound), strings.Join(list, ",")), s.serving()
+	return shardproto.View{Visible: visible, Clock: bound, Coordinators: owners}.String(), s.serving()
 }
 
 // admit makes at a timestamp that this node can serve to a statement with these reads.
@@ -248,10 +236,10 @@ func (r *reading) check() error {
 		}
 	}
 	if r.mu.decided > 0 && !seeded("T8 a fresh read begins again above a decision") {
-		return restart(r.mu.decided)
+		return shardproto.RestartAt(r.mu.decided)
 	}
 	if n := r.snap.Newer(); !r.fixed && n > 0 && !seeded("T6 a fresh read begins again above what is newer") {
-		return restart(max(n, r.seen))
+		return shardproto.RestartAt(max(n, r.seen))
 	}
 	return nil
 }

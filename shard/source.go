@@ -23,7 +23,7 @@ type source struct {
 	e *Engine
 	t *Tx
 	r *reading
-	m message // of the router, empty for other clients
+	m statementContext // of the router, empty for other clients
 	// before is the statement's begin: its reads see nothing of its writes; nil in DDL.
 	before *txn.Before
 }
@@ -152,7 +152,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	if t.Placer.Own() {
 		space = uint32(t.Rel.OID)
 	}
-	only, restricted := s.m.cells[t.Rel.OID]
+	only, restricted := s.m.Cells[t.Rel.OID]
 	if err := t.inForce(only); err != nil {
 		return nil, err
 	}
@@ -163,7 +163,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	}
 	err = s.e.waitFor(ctx, func() (bool, error) {
 		if s.e.mu.leading { // a move may have ended since the statement began, while this waited above all
-			if err := s.e.notBefore(s.m.version); err != nil {
+			if err := s.e.notBefore(s.m.Ownership); err != nil {
 				return false, err
 			}
 		}

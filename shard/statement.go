@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -25,8 +26,8 @@ func (t *Tx) conflictAt(r *reading) hlc.Timestamp { return r.at }
 // reading opens the snapshot of a statement, not below the floor if nobody has chosen it yet.
 // A router that reads rows takes this node for the primary: by an old map it may be a
 // standby by now, or one that has just been started and is behind.
-func (t *Tx) reading(ctx context.Context, m message, from *start, rows bool) (*reading, error) {
-	at, fixed := m.at, m.fixed || m.pinned
+func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows bool) (*reading, error) {
+	at, fixed := m.Snapshot, m.Mode != shardproto.Fresh
 	if t.repeatable(m) {
 		if t.fixed != 0 {
 			at = t.fixed
@@ -34,10 +35,10 @@ func (t *Tx) reading(ctx context.Context, m message, from *start, rows bool) (*r
 		fixed = true
 	}
 	if _, leading := t.e.Leading(); !leading {
-		if rows && t.c.info.Login == RouterRole && !m.anyNode {
+		if rows && t.c.info.Login == RouterRole && !m.AnyNode {
 			return nil, errNotPrimary()
 		}
-		floor := m.floor
+		floor := m.Floor
 		if rows {
 			floor = max(floor, t.c.token())
 		}
@@ -58,14 +59,14 @@ func (t *Tx) reading(ctx context.Context, m message, from *start, rows bool) (*r
 			return nil, err
 		}
 	}
-	from.floor = max(from.floor, m.floor)
+	from.floor = max(from.floor, m.Floor)
 	r, err := t.e.read(ctx, at, from, fixed)
-	if at != 0 && types.CodeOf(err) == "72000" && !m.fixed && !t.repeatable(m) {
-		return nil, restart(t.e.Visible()) // a router that has heard nothing for long
+	if at != 0 && types.CodeOf(err) == "72000" && !m.fixed() && !t.repeatable(m) {
+		return nil, shardproto.RestartAt(t.e.Visible()) // a router that has heard nothing for long
 	}
 	if lossy, ok := errors.AsType[*lossyError](err); ok {
-		if !m.fixed && !t.repeatable(m) {
-			return nil, restart(lossy.floor)
+		if !m.fixed() && !t.repeatable(m) {
+			return nil, shardproto.RestartAt(lossy.floor)
 		}
 		return nil, types.Errorf("40001", "could not serialize access: writes were lost in a failover since the transaction's snapshot").
 			WithHint("Run the transaction again.")
@@ -73,7 +74,7 @@ func (t *Tx) reading(ctx context.Context, m message, from *start, rows bool) (*r
 	if err != nil {
 		return nil, err
 	}
-	if r.silent = m.silent; t.repeatable(m) {
+	if r.silent = m.Silent; t.repeatable(m) {
 		t.e.fix(t, r.at)
 	}
 	return r, nil
@@ -115,7 +116,7 @@ const hastyWait = 10 * time.Millisecond
 // since its snapshot runs again above it, keeping its locks, unless the snapshot is the
 // transaction's or the router's.
 func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
-	m, rows := t.heed(env), slices.ContainsFunc(q.Relations, stored)
+	m, rows := t.contextOf(env), slices.ContainsFunc(q.Relations, stored)
 	if err := t.admit(ctx, m, q, env, rows); err != nil {
 		return nil, err
 	}
@@ -138,7 +139,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			err = r.check()
 		} else if err == nil {
 			if err = r.settle(ctx, res); err == nil {
-				res.Rows = t.readRows(q, m, r, t.explained(res.Rows, q, env, m.explain), mark)
+				res.Rows = t.readRows(q, m, r, t.explained(res.Rows, q, env, m.Explain), mark)
 				return res, nil
 			}
 			res.Rows.Close() //nolint:errcheck // why it ends says more
@@ -149,7 +150,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if session.WantsReplan(err) {
 			t.tx.Undo(mark)
 		}
-		if decided := r.decidedAbove(); decided > 0 && m.at == 0 && first && types.CodeOf(err) == "ZH002" {
+		if decided := r.decidedAbove(); decided > 0 && m.Snapshot == 0 && first && types.CodeOf(err) == shardproto.Restart {
 			from.floor = max(from.floor, decided)
 			t.e.fix(t, 0)
 			t.tx.Undo(mark)
@@ -160,10 +161,10 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 			return nil, sqlError(err)
 		}
 		switch {
-		case t.repeatable(m) || m.fixed:
+		case t.repeatable(m) || m.fixed():
 			return nil, types.Errorf("40001", "could not serialize access due to concurrent update")
-		case m.at != 0:
-			return nil, restart(newer.Time)
+		case m.Snapshot != 0:
+			return nil, shardproto.RestartAt(newer.Time)
 		}
 		t.e.counters.restarts.Add(1)
 		t.tx.Undo(mark)
@@ -172,15 +173,15 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 
 // admit applies a statement's context, and waits until the shard can run the statement. rows is
 // true if it touches stored rows.
-func (t *Tx) admit(ctx context.Context, m message, q *plan.Query, env *exec.Env, rows bool) error {
-	if m.hasty {
+func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *exec.Env, rows bool) error {
+	if m.ShortLockWait {
 		t.tx.SetLockTimeout(hastyWait)
 	}
-	if m.explain != "" {
+	if m.Explain != "" {
 		env.Actuals, t.searches = make(plan.Actuals), new([]string)
 	}
-	if m.gid != "" {
-		t.e.enlist(t, m.gid)
+	if m.GID != "" {
+		t.e.enlist(t, m.GID)
 	}
 	if q.Watched && q.Spread() && !t.e.whole(t.o.Info) {
 		return notHere("writing a table with cross-shard foreign keys")
@@ -200,8 +201,8 @@ func (t *Tx) admit(ctx context.Context, m message, q *plan.Query, env *exec.Env,
 }
 
 // began is where the client's statement began, of which a router sends this one as a part.
-func (t *Tx) began(m message, here txn.Mark) txn.Mark {
-	if !m.part {
+func (t *Tx) began(m statementContext, here txn.Mark) txn.Mark {
+	if !m.Continues {
 		return here
 	}
 	mark, _ := t.tx.MarkOf(twophase.StatementMark) // without one the transaction began with it
@@ -314,8 +315,8 @@ type readRows struct {
 	mark   txn.Mark // where it began
 }
 
-func (t *Tx) readRows(q *plan.Query, m message, r *reading, rows exec.Rows, mark txn.Mark) *readRows {
-	out := &readRows{Rows: rows, r: r, router: t.c.info.Login == RouterRole, fixed: t.repeatable(m) || m.fixed}
+func (t *Tx) readRows(q *plan.Query, m statementContext, r *reading, rows exec.Rows, mark txn.Mark) *readRows {
+	out := &readRows{Rows: rows, r: r, router: t.c.info.Login == RouterRole, fixed: t.repeatable(m) || m.fixed()}
 	if !q.ReadOnly {
 		out.tx, out.mark = t.tx, mark
 	}
@@ -334,7 +335,7 @@ func (r *readRows) Next(ctx context.Context) ([]types.Row, error) {
 	}
 	if newer, ok := errors.AsType[*txn.NewerError](err); ok { // of a row to be locked
 		if r.router && !r.fixed {
-			return nil, r.again(restart(newer.Time))
+			return nil, r.again(shardproto.RestartAt(newer.Time))
 		}
 		return nil, types.Errorf("40001", "could not serialize access due to concurrent update")
 	}

@@ -56,7 +56,7 @@ func placementStep(ctx context.Context, t *Tx, a []types.Value) (types.Value, er
 	if err != nil {
 		return types.Null, err
 	}
-	t.defining = message{version: uint64(a[1].AsInt())}
+	t.defining = routedBy(uint64(a[1].AsInt()))
 	return types.Text(""), t.alter(ctx, before, change)
 }
 

@@ -43,7 +43,7 @@ type Tx struct {
 	room  grant                    // on the disk, for its records
 	many  int                      // locks at which it tries to do with fewer; 0: locksMost
 
-	defining  message          // said ahead of the definition under way
+	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
 
 	logged loggedDefinitions
@@ -59,8 +59,8 @@ type Tx struct {
 	changes int          // statements that changed rows
 	changed *exec.Result // of the last of them
 
-	last       message // said ahead of the statement that ran last
-	everywhere uint64  // version of the set of shards when it first wrote what is on every shard
+	last       statementContext // said ahead of the statement that ran last
+	everywhere uint64           // version of the set of shards when it first wrote what is on every shard
 }
 
 var _ session.Tx = (*Tx)(nil)
@@ -115,7 +115,7 @@ func (t *Tx) Catalog() *catalog.Catalog {
 	if t.draft != nil {
 		return t.draft
 	}
-	if at := cmp.Or(t.fixed, t.c.said()); at != 0 {
+	if at := cmp.Or(t.fixed, t.c.nextSnapshot()); at != 0 {
 		if c := t.e.catalogOf(at); c != nil {
 			return c.In(t.o.Info.DatabaseOID)
 		}
@@ -139,8 +139,8 @@ func (t *Tx) EndStatement(error) { t.c.heard(t.e.Visible()) }
 
 // Lock is LOCK TABLE: the modes that exclude writers take the table's lock alone.
 func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWait bool) error {
-	if m := t.c.take(); m.gid != "" {
-		t.e.enlist(t, m.gid)
+	if m := t.c.takeContext(); m.GID != "" {
+		t.e.enlist(t, m.GID)
 	}
 	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
 	strength := txn.KeyShare
@@ -199,7 +199,7 @@ func (t *Tx) findSaved(name string) int {
 // the locks, so that each run has more of its rows to itself and one run is the last.
 func (t *Tx) RollbackTo(_ context.Context, name string) error {
 	back := t.tx.RollbackTo
-	if name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.hasty { // that one makes way
+	if name == twophase.StatementMark && t.c.info.Login == RouterRole && !t.last.ShortLockWait { // that one makes way
 		back = t.tx.UndoTo
 	}
 	if !back(name) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/types"
@@ -171,7 +172,7 @@ func (o *ownedSet) has(n uint32) bool {
 
 // staleMap is STALE_MAP: the router's map and the shard's ownership differ.
 func staleMap(unit placement.Unit, epoch uint32, why string) *types.Error {
-	return types.Errorf("ZH001", "stale map: %s: %s", unit, why).
+	return types.Errorf(shardproto.StaleMap, "stale map: %s: %s", unit, why).
 		WithDetail("space=%d unit=%d epoch=%d", unit.Space, unit.N, epoch).
 		WithHint("Connect to a router: it knows which shard has the row.")
 }

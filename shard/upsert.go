@@ -61,7 +61,7 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 // hasSeen refuses to leave an insert out for a row that the snapshot of a REPEATABLE READ
 // transaction does not have: the transaction could not tell why.
 func (s *source) hasSeen(key []byte) error {
-	if !s.m.fixed && !s.t.repeatable(s.m) {
+	if !s.m.fixed() && !s.t.repeatable(s.m) {
 		return nil
 	}
 	return s.t.tx.Unchanged(key, s.t.conflictAt(s.r))

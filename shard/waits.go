@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
@@ -71,11 +71,11 @@ func (s *Shard) LockWaits() string {
 		return ""
 	}
 	name := s.lockNames()
-	var b strings.Builder
+	var b []byte
 	for _, e := range edges {
-		fmt.Fprintf(&b, "%s %s %d\n", name(e.Waiter), name(e.Holder), e.Number)
+		b = shardproto.LockWait{Waiter: name(e.Waiter), Holder: name(e.Holder), Number: e.Number}.Append(b)
 	}
-	return b.String()
+	return string(b)
 }
 
 // lockNames gives the names of holders of locks: that of a router for its transactions and

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -78,7 +79,7 @@ func historyError(err error) error {
 }
 
 func (w *window) open(ctx context.Context) error {
-	if err := w.e.agree(ctx, message{version: w.r.Ownership}); err != nil {
+	if err := w.e.agree(ctx, routedBy(w.r.Ownership)); err != nil {
 		return err
 	}
 	if err := settleUpTo(ctx, w.e.Shard, w.r.After, w.r.Until); err != nil {
@@ -219,8 +220,8 @@ func (w *window) readMarks() error {
 			return nil
 		}
 		m, err := readMark(value)
-		state := append(binary.BigEndian.AppendUint64(nil, uint64(m.value)), 0)
-		if m.called {
+		state := append(binary.BigEndian.AppendUint64(nil, uint64(m.Value)), 0)
+		if m.Called {
 			state[8] = 1
 		}
 		for _, rel := range sequences {
@@ -349,7 +350,7 @@ func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.
 }
 
 func errMovedAway() error {
-	return types.Errorf("ZH001", "stale map: rows have moved to another shard")
+	return types.Errorf(shardproto.StaleMap, "stale map: rows have moved to another shard")
 }
 
 // applyCatalog advances to the catalog of the current commit, and notes the ranges that it dropped.
@@ -424,7 +425,7 @@ func (c *storedRows) Next(ctx context.Context) (chunk []byte, more bool, err err
 }
 
 func (c *storedRows) fill(ctx context.Context) (chunk []byte, more bool, err error) {
-	if err := c.e.agree(ctx, message{version: c.r.Ownership}); err != nil {
+	if err := c.e.agree(ctx, routedBy(c.r.Ownership)); err != nil {
 		return nil, false, err
 	}
 	if err := c.e.serving(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -60,10 +61,10 @@ func (s *source) unchanged(rel *catalog.Relation) error {
 	}
 	changed := types.Errorf("40001", "could not serialize access due to a concurrent schema change")
 	switch {
-	case s.t.fixed != 0 || s.m.fixed: // at this snapshot the schema stays the old one
+	case s.t.fixed != 0 || s.m.fixed(): // at this snapshot the schema stays the old one
 		return changed
-	case s.m.schema != 0:
-		return types.Errorf("ZH003", "stale schema: %q has changed since the plan was made", rel.Name)
+	case s.m.Schema != 0:
+		return types.Errorf(shardproto.StaleSchema, "stale schema: %q has changed since the plan was made", rel.Name)
 	}
 	return session.Replan(changed)
 }
@@ -86,8 +87,8 @@ func (s *source) place(ctx context.Context, t *table, row types.Row) (uint32, er
 func (s *source) knowsShards() error {
 	s.e.mu.Lock()
 	defer s.e.mu.Unlock()
-	if s.m.version != 0 && s.m.version < s.e.mu.members {
-		return s.e.notBefore(s.m.version)
+	if s.m.Ownership != 0 && s.m.Ownership < s.e.mu.members {
+		return s.e.notBefore(s.m.Ownership)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/shard"
@@ -208,7 +209,7 @@ func (v *mover) holdSnapshot(ctx context.Context, job *reshard.Job, m *reshard.M
 	ask := func(ctx context.Context) error {
 		var errs []error
 		for _, id := range []cluster.ShardID{m.From, m.To} {
-			_, err := v.o.Query(ctx, id, "SELECT helios.hold_snapshot($1, $2)", "move "+copyKey(job, m), strconv.FormatUint(uint64(at), 10))
+			_, err := v.o.Query(ctx, id, shardproto.HoldSnapshot, "move "+copyKey(job, m), strconv.FormatUint(uint64(at), 10))
 			errs = append(errs, err)
 		}
 		return errors.Join(errs...)

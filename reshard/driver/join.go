@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
@@ -144,7 +145,7 @@ func (j *joiner) syncCatalog(ctx context.Context, restart bool) (units string, e
 		return "", err
 	}
 	defer conn.Discard() // closing the connection releases the lock
-	if _, err := conn.Run(ctx, remote.Statement{SQL: "BEGIN"}, remote.Statement{SQL: "SELECT helios.lock_catalog()"}); err != nil {
+	if _, err := conn.Run(ctx, remote.Statement{SQL: "BEGIN"}, remote.Statement{SQL: shardproto.LockCatalog}); err != nil {
 		return "", err
 	}
 	return j.copyCatalog(ctx, restart)
@@ -225,7 +226,7 @@ func (v *mover) setState(ctx context.Context, id cluster.ShardID, state cluster.
 // and all reference tables. It renews the router's catalog once that is locked, because another
 // router may have created a table that this one has not seen.
 func (v *mover) lockReplicated(ctx context.Context, conn *remote.Conn) error {
-	if _, err := conn.Run(ctx, remote.Statement{SQL: "BEGIN"}, remote.Statement{SQL: "SELECT helios.lock_catalog()"}); err != nil {
+	if _, err := conn.Run(ctx, remote.Statement{SQL: "BEGIN"}, remote.Statement{SQL: shardproto.LockCatalog}); err != nil {
 		return err
 	}
 	if err := v.o.Renew(ctx); err != nil {

@@ -1,0 +1,109 @@
+package shardproto
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/types"
+)
+
+// The queries by which routers, and shards among themselves, call the functions of a shard. Only
+// the routers' role and superusers may run them.
+
+// Statements and snapshots.
+const (
+	SetContext   = "SELECT helios.ctx($1)"
+	Snapshot     = "SELECT helios.snapshot($1)"
+	HoldSnapshot = "SELECT helios.hold_snapshot($1, $2)"
+	WaitWriters  = "SELECT helios.wait_writers($1)"
+)
+
+// Outcomes of transactions.
+const (
+	Outcome        = "SELECT helios.outcome($1, $2)"
+	Decide         = "SELECT helios.resolve($1)"
+	Abandon        = "SELECT helios.abandon($1)"
+	Forget         = "SELECT helios.forget($1)"
+	FinishPrepared = "SELECT helios.finish_prepared($1, $2, $3, $4, $5)"
+	SessionOutcome = "SELECT helios.session_outcome($1, $2)"
+	SessionRows    = "SELECT helios.session_rows($1, $2)"
+)
+
+// Locks.
+const (
+	LockWaits      = "SELECT helios.lock_waits($1)"
+	Locks          = "SELECT helios.locks()"
+	AdvisoryLock   = "SELECT helios.advisory_lock($1, $2, $3, $4, $5)"
+	AdvisoryUnlock = "SELECT helios.advisory_unlock($1, $2)"
+	AdvisoryCheck  = "SELECT helios.advisory_check()"
+)
+
+// The catalog and definitions.
+const (
+	CatalogVersion = "SELECT helios.catalog_version()"
+	CatalogChanges = "SELECT helios.catalog_changes($1)"
+	LockCatalog    = "SELECT helios.lock_catalog()"
+	FillIndex      = "SELECT helios.fill_index($1, $2)"
+	SampleTable    = "SELECT helios.sample_table($1, $2)"
+	SetStatistics  = "SELECT helios.set_statistics($1)"
+)
+
+// Sequences. The first parameter is the sequence and the second the number of slots in every call.
+const (
+	SequenceBlock  = "SELECT helios.sequence_block($1::oid, $3::bigint, $2::int)"
+	SequenceReturn = "SELECT helios.sequence_return($1::oid, $3::bigint, $4::bigint, $2::int)"
+	SequenceSet    = "SELECT helios.sequence_set($1::oid, $3::text, $2::int)"
+	SequenceState  = "SELECT helios.sequence_state($1::oid, $2::int)"
+)
+
+// Placement and boundary replicas.
+const (
+	SetPlacement  = "SELECT helios.set_placement($1, $2, $3, $4, $5)"
+	PlacementStep = "SELECT helios.placement_step($1, $2)"
+	WalkRows      = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)"
+	WriteShadow   = "SELECT helios.write_shadow($1, $2, $3)"
+	SetBorders    = "SELECT helios.set_borders($1, $2, $3, $4)"
+	BorderRows    = "SELECT helios.border_rows($1, $2, $3, $4, $5)"
+	PutCopies     = "SELECT helios.put_copies($1, $2)"
+	DropCopies    = "SELECT helios.drop_copies($1, $2)"
+	ClearCopies   = "SELECT helios.clear_copies($1, $2)"
+)
+
+// The change stream.
+const (
+	PinState   = "SELECT helios.pin_state()"
+	LockPin    = "SELECT helios.lock_pin($1)"
+	WritePin   = "SELECT helios.write_pin($1, $2)"
+	OpenWindow = "SELECT helios.open_window($1)"
+	ReadWindow = "SELECT helios.read_window()"
+)
+
+// Checks and statistics.
+const (
+	CheckTable  = "SELECT helios.check_table($1)"
+	ListCopies  = "SELECT helios.list_copies($1, $2, $3)"
+	CheckCopies = "SELECT helios.check_copies($1, $2, $3)"
+	Scans       = "SELECT helios.scans()"
+	UnitRows    = "SELECT helios.unit_rows()"
+)
+
+// CatalogAt returns the query for the catalog that a snapshot sees.
+func CatalogAt(at hlc.Timestamp) string { return fmt.Sprintf("SELECT helios.catalog_at(%d)", at) }
+
+// Strays returns the condition that a row, of a table with the alias t, belongs in another cell.
+// vector is the expression of the row's vector.
+func Strays(table types.OID, vector string) string {
+	return fmt.Sprintf("helios.strays(%d, t.helios_slot, %s::vector)", table, vector)
+}
+
+// IsSequenceCall reports whether a query is one of the calls for sequences. A draining shard still
+// admits those, because open transactions wait for them.
+func IsSequenceCall(query string) bool { return strings.HasPrefix(query, "SELECT helios.sequence_") }
+
+// The parameters that a shard reports to a router's connection with ParameterStatus.
+const (
+	SessionParameter   = "helios.session" // the session's number in log records
+	TimestampParameter = "helios.ts"      // of its last commit or prepare; its next one is above
+	LostParameter      = "helios.lost"    // the history that lossy failovers have discarded
+)

@@ -1,0 +1,280 @@
+// Package shardproto defines the text that routers and shards exchange beside the client's SQL: the
+// statement context, the requests of two-phase commit, the functions that routers call with their
+// replies, and the errors that ask a router to retry.
+//
+// Processes of different releases talk to one another, so none of this text may change without a
+// protocol version. docs/format/shardproto.md describes it.
+package shardproto
+
+import (
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
+)
+
+// ContextSetting is the setting that carries a Context. Routers set it with SetContext.
+const ContextSetting = "helios.ctx"
+
+// Context is the statement context: what a router tells a shard before one statement.
+type Context struct {
+	Versions
+
+	Snapshot hlc.Timestamp // 0 lets the shard choose
+	Mode     SnapshotMode
+	// Silent lists the shards that did not answer when the snapshot was gathered. The snapshot may
+	// lack commits that they coordinated.
+	Silent []twophase.ShardID
+	// AnyNode lets a standby answer, with a snapshot at or above Floor.
+	AnyNode bool
+	Floor   hlc.Timestamp
+	// Above is a timestamp that the shard's later commits must exceed (T1).
+	Above hlc.Timestamp
+	// GID names the distributed transaction, without its coordinator shard.
+	GID   string
+	Cells Cells
+
+	// Replanned permits DDL after Schema, which is then concurrent with the statement (T22).
+	Replanned bool
+	// Continues marks a later part of a statement that may have written on this shard. The part
+	// reads the rows as they were before the statement.
+	Continues bool
+	// RouterChecksKeys tells the shard to leave foreign keys to the router.
+	RouterChecksKeys bool
+	// ChecksDeferred marks the check of a deferrable unique key, which waits for rival writers.
+	ChecksDeferred bool
+	// ShortLockWait bounds lock waits, because the transaction may be prepared on other shards already.
+	ShortLockWait bool
+
+	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
+	Recall  float64 // target of vector index searches; 0 for helios.recall_target
+	Bound   float64 // distance within which the router has enough rows; 0 for none
+}
+
+// Versions is the part of a Context that a connection remembers, so that it is sent only when it
+// changes. The rest applies to one statement.
+type Versions struct {
+	Ownership uint64 // of the cluster map that routed the statement; 0 disables both checks
+	Schema    uint64 // of the catalog that it was planned with; 0 for none
+}
+
+// SnapshotMode says what a shard does when it meets a row version above the snapshot.
+type SnapshotMode uint8
+
+const (
+	// Fresh restarts the statement if the version was visible when the statement began.
+	Fresh SnapshotMode = iota
+	// Fixed skips the version, and fails a write to its row with 40001, as REPEATABLE READ requires.
+	Fixed
+	// Pinned skips the version, because the snapshot is complete, and restarts a write to its row.
+	Pinned
+
+	// replannedMode shares the key of the mode so that older shards accept it. They read it as Fresh,
+	// and the real mode follows.
+	replannedMode = 3
+)
+
+// Cells restricts reads of vector-placed tables to some of their cells, by table.
+type Cells map[types.OID][]uint32
+
+// Append appends the text of c for a connection that remembers known. It appends nothing if the
+// shard needs no context.
+func (c *Context) Append(b []byte, known Versions) []byte {
+	w := fields{b, len(b)}
+	if c.Ownership != known.Ownership {
+		w.number('v', c.Ownership)
+	}
+	if c.Replanned {
+		w.number('f', replannedMode)
+	}
+	if c.Snapshot != 0 {
+		w.number('t', uint64(c.Snapshot))
+		if c.Mode != Fresh {
+			w.number('f', uint64(c.Mode))
+		}
+		if len(c.Silent) > 0 {
+			w.text = appendList(w.key('o'), c.Silent)
+		}
+	}
+	if c.Above != 0 {
+		w.number('n', uint64(c.Above))
+	}
+	if c.AnyNode {
+		w.number('a', uint64(c.Floor))
+	}
+	if c.GID != "" {
+		w.text = append(w.key('g'), c.GID...)
+	}
+	w.flag('b', c.Continues)
+	w.flag('k', c.RouterChecksKeys)
+	w.flag('w', c.ChecksDeferred)
+	w.flag('h', c.ShortLockWait)
+	if c.Explain != "" {
+		w.text = append(w.key('e'), c.Explain...)
+	}
+	if c.Recall != 0 {
+		w.text = strconv.AppendFloat(w.key('r'), c.Recall, 'g', 6, 64)
+	}
+	if c.Bound != 0 {
+		w.text = strconv.AppendFloat(w.key('d'), c.Bound, 'g', -1, 64)
+	}
+	if c.Schema != known.Schema {
+		w.number('s', c.Schema)
+	}
+	if len(c.Cells) > 0 {
+		w.text = c.Cells.append(w.key('c'))
+	}
+	return w.text
+}
+
+// fields appends key=value pairs, separated by spaces.
+type fields struct {
+	text  []byte
+	start int
+}
+
+func (w *fields) key(key byte) []byte {
+	if len(w.text) > w.start {
+		return append(w.text, ' ', key, '=')
+	}
+	return append(w.text, key, '=')
+}
+
+func (w *fields) number(key byte, n uint64) { w.text = strconv.AppendUint(w.key(key), n, 10) }
+
+func (w *fields) flag(key byte, set bool) {
+	if set {
+		w.number(key, 1)
+	}
+}
+
+// Parse reads what Append wrote for a connection that remembers known. An unknown key is an error
+// (22023), because ignoring it could weaken a guarantee.
+func Parse(text string, known Versions) (Context, error) {
+	c := Context{Versions: known}
+	for field := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(field, "=")
+		if err := c.set(key, value); err != nil {
+			return Context{}, types.Errorf("22023", "helios.ctx: cannot read %q", field)
+		}
+	}
+	return c, nil
+}
+
+func (c *Context) set(key, value string) (err error) {
+	switch key {
+	case "o":
+		c.Silent, err = ParseShards(value)
+	case "g":
+		c.GID = value
+	case "e":
+		c.Explain = value
+	case "r":
+		c.Recall, err = strconv.ParseFloat(value, 64)
+	case "d":
+		c.Bound, err = strconv.ParseFloat(value, 64)
+	case "c":
+		c.Cells, err = ParseCells(value)
+	default:
+		return c.setNumber(key, value)
+	}
+	return err
+}
+
+func (c *Context) setNumber(key, value string) error {
+	n, err := strconv.ParseUint(value, 10, 63)
+	switch key {
+	case "v":
+		c.Ownership = n
+	case "s":
+		c.Schema = n
+	case "t":
+		c.Snapshot = hlc.Timestamp(n)
+	case "n":
+		c.Above = max(c.Above, hlc.Timestamp(n))
+	case "a":
+		c.AnyNode, c.Floor = true, hlc.Timestamp(n)
+	case "f":
+		c.Mode, c.Replanned = Fresh, c.Replanned || n == replannedMode
+		if n <= uint64(Pinned) {
+			c.Mode = SnapshotMode(n)
+		}
+	case "b":
+		c.Continues = n == 1
+	case "k":
+		c.RouterChecksKeys = n == 1
+	case "w":
+		c.ChecksDeferred = n == 1
+	case "h":
+		c.ShortLockWait = n == 1
+	default:
+		return strconv.ErrSyntax
+	}
+	return err
+}
+
+func (c Cells) append(b []byte) []byte {
+	start := len(b)
+	for table, cells := range c {
+		if len(b) > start {
+			b = append(b, ';')
+		}
+		b = appendList(append(strconv.AppendUint(b, uint64(table), 10), ':'), cells)
+	}
+	return b
+}
+
+// ParseCells reads OID:cell,cell;OID:cell. A table without cells gets an empty list, not nil,
+// because it is restricted to nothing.
+func ParseCells(s string) (Cells, error) {
+	out := Cells{}
+	for table := range strings.SplitSeq(s, ";") {
+		name, list, _ := strings.Cut(table, ":")
+		oid, err := strconv.ParseUint(name, 10, 32)
+		if err != nil {
+			return nil, err
+		}
+		cells := []uint32{}
+		for one := range strings.SplitSeq(list, ",") {
+			if one == "" {
+				continue
+			}
+			n, err := strconv.ParseUint(one, 10, 32)
+			if err != nil {
+				return nil, err
+			}
+			cells = append(cells, uint32(n))
+		}
+		out[types.OID(oid)] = cells
+	}
+	return out, nil
+}
+
+// FormatShards returns shard IDs separated by commas.
+func FormatShards(ids []twophase.ShardID) string { return string(appendList(nil, ids)) }
+
+// ParseShards reads what FormatShards wrote.
+func ParseShards(list string) (out []twophase.ShardID, err error) {
+	for list != "" {
+		var one string
+		one, list, _ = strings.Cut(list, ",")
+		n, err := strconv.ParseUint(one, 10, 16)
+		if err != nil {
+			return nil, types.Errorf("22023", "%q is not a shard ID", one)
+		}
+		out = append(out, twophase.ShardID(n))
+	}
+	return out, nil
+}
+
+func appendList[N ~uint16 | ~uint32](b []byte, numbers []N) []byte {
+	for i, n := range numbers {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = strconv.AppendUint(b, uint64(n), 10)
+	}
+	return b
+}

@@ -1,0 +1,146 @@
+package shardproto
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
+)
+
+// View is the reply to Snapshot: what a router needs from each primary for a snapshot over several.
+type View struct {
+	Visible hlc.Timestamp // no acknowledged commit of the shard is above it
+	Clock   hlc.Timestamp // every later commit is above it
+	// Coordinators decide the transactions that are prepared on the shard. Those may be acknowledged
+	// already, at a timestamp above both.
+	Coordinators []twophase.ShardID
+}
+
+func (v View) String() string {
+	return fmt.Sprintf("%d %d %s", uint64(v.Visible), uint64(v.Clock), FormatShards(v.Coordinators))
+}
+
+// ParseView reads what View.String wrote.
+func ParseView(text string) (v View, err error) {
+	visible, rest, _ := strings.Cut(text, " ")
+	clock, coordinators, _ := strings.Cut(rest, " ")
+	if v.Visible, err = ParseTimestamp(visible); err != nil {
+		return v, err
+	}
+	if v.Clock, err = ParseTimestamp(clock); err != nil {
+		return v, err
+	}
+	v.Coordinators, err = ParseShards(coordinators)
+	return v, err
+}
+
+// ParseTimestamp reads a timestamp of a reply or of TimestampParameter.
+func ParseTimestamp(s string) (hlc.Timestamp, error) {
+	v, err := types.ParseText(types.T(types.Int8OID), s, nil)
+	if err != nil {
+		return 0, err
+	}
+	return hlc.Check(uint64(v.AsInt()))
+}
+
+// Finished is the reply to FinishPrepared.
+type Finished struct {
+	GID     twophase.GID
+	Outcome twophase.Outcome
+}
+
+func (f Finished) String() string { return f.GID.String() + " " + f.Outcome.String() }
+
+// ParseFinished reads what Finished.String wrote.
+func ParseFinished(text string) (f Finished, err error) {
+	gid, outcome, _ := strings.Cut(text, " ")
+	if f.GID, err = twophase.ParseGID(gid); err != nil {
+		return f, err
+	}
+	f.Outcome, err = twophase.ParseOutcome(outcome)
+	return f, err
+}
+
+// Block is the reply to SequenceBlock: Count values from First on, Step apart.
+type Block struct{ First, Count, Step int64 }
+
+func (b Block) String() string { return fmt.Sprintf("%d,%d,%d", b.First, b.Count, b.Step) }
+
+// ParseBlock reads what Block.String wrote. An empty block is not valid.
+func ParseBlock(text string) (b Block, ok bool) {
+	_, err := fmt.Sscanf(text, "%d,%d,%d", &b.First, &b.Count, &b.Step)
+	return b, err == nil && b.Count > 0
+}
+
+// Mark is the position of a sequence: the next value follows Value if that was handed out (Called),
+// and is Value otherwise. The flag lets a sequence at the end of int64 have a position too.
+type Mark struct {
+	Value  int64
+	Called bool
+}
+
+// String returns the argument of SequenceSet and the reply to SequenceState.
+func (m Mark) String() string {
+	if m.Called {
+		return strconv.FormatInt(m.Value, 10) + "+"
+	}
+	return strconv.FormatInt(m.Value, 10)
+}
+
+// ParseMark reads what Mark.String wrote.
+func ParseMark(text string) (Mark, error) {
+	digits, called := strings.CutSuffix(text, "+")
+	value, err := strconv.ParseInt(digits, 10, 64)
+	if err != nil {
+		return Mark{}, types.Errorf("22023", "cannot read the sequence mark %q", text)
+	}
+	return Mark{value, called}, nil
+}
+
+// LockWait is a line of the reply to LockWaits. Number tells a wait from a later one of the same pair.
+type LockWait struct {
+	Waiter, Holder string
+	Number         uint64
+}
+
+// Append appends the line.
+func (w LockWait) Append(b []byte) []byte { return fmt.Appendln(b, w.Waiter, w.Holder, w.Number) }
+
+// ParseLockWait reads a line that LockWait.Append wrote.
+func ParseLockWait(line string) (w LockWait, err error) {
+	_, err = fmt.Sscan(line, &w.Waiter, &w.Holder, &w.Number)
+	return w, err
+}
+
+// ScanCount is a line of the reply to Scans, for a table or an index.
+type ScanCount struct {
+	Relation    types.OID
+	Scans, Rows int64
+}
+
+// Append appends the line.
+func (c ScanCount) Append(b []byte) []byte { return fmt.Appendln(b, c.Relation, c.Scans, c.Rows) }
+
+// ParseScanCount reads a line that ScanCount.Append wrote.
+func ParseScanCount(line string) (c ScanCount, err error) {
+	_, err = fmt.Sscan(line, &c.Relation, &c.Scans, &c.Rows)
+	return c, err
+}
+
+// UnitCount is a line of the reply to UnitRows, for a slot or a cell.
+type UnitCount struct {
+	Space, Unit uint32
+	Rows, Bytes int64
+}
+
+// Append appends the line.
+func (c UnitCount) Append(b []byte) []byte { return fmt.Appendln(b, c.Space, c.Unit, c.Rows, c.Bytes) }
+
+// ParseUnitCount reads a line that UnitCount.Append wrote.
+func ParseUnitCount(line string) (c UnitCount, err error) {
+	_, err = fmt.Sscan(line, &c.Space, &c.Unit, &c.Rows, &c.Bytes)
+	return c, err
+}

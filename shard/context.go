@@ -1,0 +1,102 @@
+package shard
+
+import (
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/exec"
+)
+
+// statementContext is the router's statement context, with what the shard adds to it. It is empty
+// for other clients.
+type statementContext struct {
+	shardproto.Context
+	bulk   bool // a definition may bulk load its indexes
+	newest bool // the statement reads the newest rows, whatever the transaction's snapshot
+}
+
+// routedBy returns the context of a call that names its ownership version in an argument.
+func routedBy(ownership uint64) (m statementContext) {
+	m.Ownership = ownership
+	return m
+}
+
+// fixed reports whether the statement reads at the snapshot of the router's transaction.
+func (m *statementContext) fixed() bool { return m.Mode == shardproto.Fixed }
+
+// setContext stores the context of a session's next statement, and pushes the clock above which
+// the session must commit. If the snapshot is older than the newest catalog, the statement will be
+// planned with the snapshot's catalog.
+func (e *Engine) setContext(c *conn, text string) error {
+	c.mu.Lock()
+	next, err := shardproto.Parse(text, c.mu.next.Versions)
+	if err == nil {
+		c.mu.next = next
+	}
+	c.mu.Unlock()
+	if next.Above != 0 {
+		e.clock.Observe(next.Above)
+	}
+	if next.Snapshot == 0 {
+		return err
+	}
+	if old := e.catalogOf(next.Snapshot); old != nil && old != e.Shard.Catalog() {
+		c.info.PlanWith(old)
+		c.mu.Lock()
+		c.mu.older = true
+		c.mu.Unlock()
+	}
+	return nil
+}
+
+// takeContext returns and clears the statement context that the router sent. The versions remain.
+func (c *conn) takeContext() statementContext {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	m := statementContext{Context: c.mu.next}
+	c.mu.next = shardproto.Context{Versions: m.Versions}
+	if m.Ownership == 0 {
+		m.Schema = 0
+	}
+	if c.mu.older {
+		c.mu.older = false
+		c.info.PlanWith(nil)
+	}
+	return m
+}
+
+// nextSnapshot returns the snapshot that the router has set for the next statement, 0 for none.
+func (c *conn) nextSnapshot() hlc.Timestamp {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.next.Snapshot
+}
+
+// contextOf returns the context of the statement that begins. The router sends none for the foreign
+// key checks and actions that the session runs here, so those inherit the snapshot of the
+// statement that caused them.
+func (t *Tx) contextOf(env *exec.Env) statementContext {
+	m := t.c.takeContext()
+	if env.Follows == exec.FollowsNone {
+		t.last = m
+		if m.RouterChecksKeys {
+			env.Log = nil
+		}
+		return m
+	}
+	m = statementContext{newest: env.Follows >= exec.FollowsNewest}
+	m.ChecksDeferred = env.Follows == exec.FollowsSettled
+	if !m.newest && t.last.fixed() {
+		m.Snapshot, m.Mode = t.last.Snapshot, shardproto.Fixed
+	}
+	return m
+}
+
+// repeatable reports whether a statement reads at the transaction's snapshot.
+func (t *Tx) repeatable(m statementContext) bool {
+	return t.o.Isolation == session.RepeatableRead && !m.newest
+}
+
+// Repeats reports whether the client's statement reads at its transaction's snapshot, on this shard
+// alone or over several.
+func (t *Tx) Repeats() bool { return t.o.Isolation == session.RepeatableRead || t.last.fixed() }
