@@ -92,6 +92,9 @@ var layers = map[string]layer{
 
 	"internal/shard/tablecodec": {5, []string{"internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
+	"internal/shard/commit":   {5, []string{"internal/shard/record", "hlc", "types", "wal"}},
+	"internal/shard/sequence": {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
+
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
@@ -108,6 +111,7 @@ var layers = map[string]layer{
 	}},
 	"shard": {7, []string{
 		"internal/cluster/shardproto",
+		"internal/shard/commit", "internal/shard/sequence",
 		"internal/shard/postings", "internal/shard/extsort",
 		"internal/changes/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
@@ -188,6 +192,7 @@ var layers = map[string]layer{
 	"internal/test/difftest":  {10, below},
 	"internal/test/postgres":  {0, nil},
 	"internal/test/sample":    {0, nil},
+	"internal/test/primary":   {10, []string{"internal/shard/commit", "hlc", "storage", "wal"}},
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},
 

@@ -50,7 +50,7 @@ func (e *Engine) AdvisoryLock(ctx context.Context, info *session.Info, key sessi
 func (e *Engine) advisoryLock(ctx context.Context, c *conn, key session.AdvisoryKey, exclusive, wait bool, limit time.Duration) (bool, error) {
 	id, err := e.advisoryID(c)
 	if err == nil {
-		err = e.serving()
+		err = e.pipeline.Serving()
 	}
 	if err != nil {
 		return false, err
@@ -205,7 +205,7 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			return types.Text(string(b)), err
 		}),
 		function("unit_rows", text, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
-			return types.Text(e.UnitRows(ctx)), e.serving()
+			return types.Text(e.UnitRows(ctx)), e.pipeline.Serving()
 		}),
 		function("locks", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			var b strings.Builder
@@ -213,14 +213,14 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			for _, l := range e.lockList() {
 				b.WriteString(l.Text(name(txn.ID(l.Owner))))
 			}
-			return types.Text(b.String()), e.serving()
+			return types.Text(b.String()), e.pipeline.Serving()
 		}),
 	}
 }
 
 // Locks are the locks of the shard.
 func (e *Engine) Locks(context.Context) ([][]session.Lock, error) {
-	return [][]session.Lock{e.lockList()}, e.serving()
+	return [][]session.Lock{e.lockList()}, e.pipeline.Serving()
 }
 
 // lockList gives the locks of tables, rows and sessions. As in PostgreSQL a row's lock is not

@@ -224,7 +224,7 @@ func (e *Engine) analyzeFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, sqlError(err)
 			}
-			return types.Bytes(s.Encode(rel)), e.serving()
+			return types.Bytes(s.Encode(rel)), e.pipeline.Serving()
 		}),
 		function("set_statistics", types.VoidOID, []types.OID{types.ByteaOID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 			t := c.tx()

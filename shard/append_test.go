@@ -2,7 +2,6 @@ package shard
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -22,7 +21,7 @@ func TestTooLargeForTheLog(t *testing.T) {
 	s := openSQL(t, syncedRoot(t))
 	defer closeShard(t, s.Shard)
 	var large hlc.Timestamp
-	_, err := s.logRecord(t.Context(), wal.TypeDrop, 0, func(ts hlc.Timestamp) ([]byte, error) {
+	_, err := s.pipeline.Log(t.Context(), wal.TypeDrop, func(ts hlc.Timestamp) ([]byte, error) {
 		large = ts
 		return make([]byte, MaxRecordBytes), nil
 	})
@@ -30,15 +29,8 @@ func TestTooLargeForTheLog(t *testing.T) {
 		t.Errorf("too large a record: %v", err)
 	}
 	s.mu.Lock()
-	for _, f := range s.mu.inflight { // records of the shard's own may be among them
-		if f.time == large {
-			t.Error("the record is in flight")
-		}
-	}
-	for end := range s.mu.pending {
-		if !slices.ContainsFunc(s.mu.inflight, func(f flight) bool { return f.end == end }) {
-			t.Errorf("%v is waited for, and will not come", end)
-		}
+	if s.pipeline.InFlightLocked(large, large) {
+		t.Error("the record is in flight")
 	}
 	s.mu.Unlock()
 	a := s.session()

@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -17,12 +19,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// Meta rows of the shard, beside those of units: decisions under "dec/" gid, marks of
-// sequences under "seq/" OID.
-const (
-	decisionMeta = "dec/"
-	sequenceMeta = "seq/"
-)
+const decisionMeta = "dec/"
 
 // load rebuilds in memory what the store knows.
 func (s *Shard) load() error {
@@ -33,8 +30,8 @@ func (s *Shard) load() error {
 
 // loadLocked is load with mu held.
 func (s *Shard) loadLocked() error {
-	defer s.applied.Store(uint64(s.store().Applied().LSN))
-	s.clock.SetCeiling(hlc.At(s.store().Visible().Millis()+ceilingAhead, 0))
+	defer s.pipeline.ResetLocked(s.store().Applied().LSN)
+	s.clock.SetCeiling(commit.Ceiling(s.store().Visible()))
 	s.clock.Observe(s.store().Visible())
 	s.mu.recent.reset(s.store().Visible())
 	s.mu.resolutions.since = s.store().Visible()
@@ -47,8 +44,8 @@ func (s *Shard) loadLocked() error {
 			return err
 		case strings.HasPrefix(k, decisionMeta):
 			return s.loadDecision(k[len(decisionMeta):], value)
-		case strings.HasPrefix(k, sequenceMeta):
-			return s.loadMark(key, value)
+		case strings.HasPrefix(k, sequence.MetaPrefix):
+			return nil // read below
 		case k == lossyMeta:
 			if len(value) != 8 {
 				return record.ErrDamaged
@@ -71,6 +68,9 @@ func (s *Shard) loadLocked() error {
 		return err
 	}
 	s.losses.Store(&lost)
+	if err := s.sequences.LoadLocked(s.store()); err != nil {
+		return err
+	}
 	err = s.store().Prepared(func(p storage.Prepared) error {
 		s.mu.prepared[p.GID] = &preparedTx{time: p.Time, since: time.Now()}
 		return nil
@@ -164,7 +164,7 @@ func (s *Shard) applyInTurn(apply func() error) {
 	}
 	if s.applier.stuck = err != nil; s.applier.stuck && s.ctx.Err() == nil {
 		s.logger.Error("apply failed", "shard", s.opts.ID, "err", err)
-		s.fail(err)
+		s.pipeline.Fail(err)
 	}
 }
 
@@ -281,7 +281,7 @@ func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
 		return 0, err
 	}
 	s.clock.Observe(ts)
-	s.clock.SetCeiling(hlc.At(ts.Millis()+ceilingAhead, 0))
+	s.clock.SetCeiling(commit.Ceiling(ts))
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -291,9 +291,9 @@ func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
 				return i, err
 			}
 		}
-		s.noteApplied(records[i].End())
+		s.pipeline.NoteAppliedLocked(records[i].End())
 	}
-	s.announce()
+	s.pipeline.AnnounceLocked()
 	return len(changes), nil
 }
 
@@ -316,18 +316,6 @@ func (s *Shard) changesOf(changes []change, records []wal.Record) ([]change, err
 		changes = append(changes, c)
 	}
 	return changes, nil
-}
-
-// noteApplied lets go who waited for the record that ends at an LSN; mu is held.
-func (s *Shard) noteApplied(end wal.LSN) {
-	s.applied.Store(uint64(end))
-	for len(s.mu.inflight) > 0 && s.mu.inflight[0].end <= end {
-		s.mu.inflight = s.mu.inflight[1:]
-	}
-	if done := s.mu.pending[end]; done != nil {
-		delete(s.mu.pending, end)
-		done(nil)
-	}
 }
 
 func (s *Shard) tellApplied() {
@@ -378,10 +366,11 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 	case wal.TypeOwn, wal.TypeSeal, wal.TypeReadsOff:
 		return s.ownershipChange(rec, ts)
 	case wal.TypeSeqMark:
-		return s.markChange(rec, ts)
+		marks, err := sequence.DecodeRecord(rec.Payload)
+		return change{effect: storage.Commit(ts, marks.Batch()), after: func() error { s.sequences.ApplyLocked(marks); return nil }}, err
 	case wal.TypeHeartbeat:
 		h, err := record.DecodeHeartbeat(rec.Payload)
-		return change{effect: storage.Pass(ts), after: func() error { s.mu.closed = max(s.mu.closed, h.Closed); return nil }}, err
+		return change{effect: storage.Pass(ts), after: func() error { s.pipeline.NoteClosedLocked(h.Closed); return nil }}, err
 	case wal.TypeTermStart:
 		var b storage.Batch
 		TermStart{rec.Term, rec.LSN, rec.Payload}.put(&b)
@@ -538,26 +527,6 @@ func (s *Shard) ownershipChange(rec wal.Record, ts hlc.Timestamp) (change, error
 	}
 	return change{effect: storage.Commit(ts, &b), after: func() error {
 		s.mu.units.apply(ts, o)
-		return nil
-	}}, nil
-}
-
-func (s *Shard) markChange(rec wal.Record, ts hlc.Timestamp) (change, error) {
-	marks, err := readMarks(rec.Payload)
-	if err != nil {
-		return change{}, err
-	}
-	var b storage.Batch
-	for _, one := range marks {
-		row := markPayload(one.mark, one.seq)
-		b.PutMeta(append([]byte(sequenceMeta), row[:4]...), row[4:])
-	}
-	return change{effect: storage.Commit(ts, &b), after: func() error {
-		if !s.mu.leading { // a primary is ahead of what is applied
-			for _, one := range marks {
-				s.mu.marks[one.seq] = one.mark
-			}
-		}
 		return nil
 	}}, nil
 }

@@ -47,6 +47,6 @@ func (s *Shard) Bootstrap(ctx context.Context, database, superuser, verifier str
 		b.PutVersion(storage.Version{Key: append([]byte{tablecodec.CatalogTag}, c.Key...), Value: c.Value, Time: bootTime, WriteTime: bootTime})
 	}
 	b.PutVersion(storage.Version{Key: catalogMark, Time: bootTime, WriteTime: bootTime})
-	_, err = s.logRecord(ctx, wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
+	_, err = s.pipeline.Log(ctx, wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
 	return err
 }

@@ -231,6 +231,6 @@ func (s *Shard) Catalog() *catalog.Catalog {
 
 // WaitCatalog returns the catalog once there is one.
 func (s *Shard) WaitCatalog(ctx context.Context) (*catalog.Catalog, error) {
-	err := s.waitFor(ctx, func() (bool, error) { return len(s.mu.catalogs) > 0, nil })
+	err := s.pipeline.Wait(ctx, func() (bool, error) { return len(s.mu.catalogs) > 0, nil })
 	return s.Catalog(), err
 }

@@ -97,7 +97,7 @@ func TestCheck(t *testing.T) {
 		t.Helper()
 		var b storage.Batch
 		change(&b)
-		if _, err := db.logRecord(t.Context(), wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil }); err != nil {
+		if _, err := db.pipeline.Log(t.Context(), wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil }); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -54,6 +54,6 @@ func (c *collector) count(s *Shard, exact bool) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.counted.Store(next)
-	s.announce()
+	s.pipeline.AnnounceLocked()
 	return err
 }

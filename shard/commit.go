@@ -3,16 +3,19 @@ package shard
 import (
 	"cmp"
 	"context"
-	"errors"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
+
+// MaxRecordBytes bounds a log record, header included.
+const MaxRecordBytes = commit.MaxRecordBytes
 
 // Commit makes the transaction durable and visible, in that order, and only then returns.
 func (t *Tx) Commit(ctx context.Context) error { return t.lost(t.commit(ctx), t.o.Implicit) }
@@ -50,7 +53,7 @@ func (t *Tx) commit(ctx context.Context) error {
 func (t *Tx) lostLocks() bool {
 	t.e.mu.Lock()
 	defer t.e.mu.Unlock()
-	return t.ended.Load() || t.term != t.e.mu.term || !t.e.mu.leading
+	return t.ended.Load() || !t.e.pipeline.LeadsInLocked(t.term)
 }
 
 // lost words 57P03 for who asked. A router runs again at the new primary what was alone; all
@@ -92,11 +95,11 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 // mayCommit holds that nothing has moved since the writes, nor the locks been lost with a
 // step-down; the shard's mu is held.
 func (t *Tx) mayCommit() error {
-	if t.term != t.e.mu.term && !seeded("T15 a failover ends open transactions") {
+	if t.term != t.e.pipeline.TermLocked() && !seeded("T15 a failover ends open transactions") {
 		return errLostLocks()
 	}
 	if t.ended.Load() {
-		return errNotPrimary()
+		return commit.NotPrimary()
 	}
 	if err := cmp.Or(t.e.sameShards(t.everywhere), t.e.mayWrite(&t.units), t.e.mu.roster.mayCommit(t.e.opts.ID)); err != nil {
 		return t.mapChanged(err)
@@ -146,7 +149,7 @@ func (t *Tx) decide(ts hlc.Timestamp, o *shardproto.CommitRequest, rows storage.
 	rows.PutMeta(decisionKey(o.GID), decisionValue(ts, d))
 	d.Batch = rows.Encode()
 	payload := d.Encode()
-	if err := fits(payload); err != nil {
+	if err := commit.Fits(payload); err != nil {
 		return nil, err
 	}
 	if err := t.e.claimDecision(o.GID); err != nil {
@@ -205,48 +208,34 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 	return nil
 }
 
-// logTx is logRecord for a session's transaction: end runs when its locks may go.
-func (s *Shard) logTx(ctx context.Context, typ wal.Type, flags uint8, session uint64, build func(ts hlc.Timestamp) ([]byte, error), end func()) (hlc.Timestamp, error) {
-	fill := func(ts hlc.Timestamp) ([]byte, error) {
+// logTx commits the record of a session's transaction; end runs when its locks may go.
+func (s *Shard) logTx(ctx context.Context, typ wal.Type, flags uint8, session uint64, build commit.Build, end func()) (hlc.Timestamp, error) {
+	return s.pipeline.Commit(ctx, commit.Header{Type: typ, Flags: flags, TxID: session}, func(ts hlc.Timestamp) ([]byte, error) {
 		if err := s.mayLog(session); err != nil {
 			return nil, err
 		}
-		payload, err := build(ts)
-		if err == nil {
-			err = fits(payload)
-		}
-		if err == nil {
-			s.mu.flying[session]++
-		}
-		return payload, err
-	}
-	for {
-		answer := make(chan error, 1)
-		_, ts, err := s.appendRecord(typ, flags, session, fill, func(err error) {
-			if s.mu.flying[session]--; s.mu.flying[session] == 0 {
-				delete(s.mu.flying, session)
-			}
-			end()
-			answer <- err
-		})
-		if errors.Is(err, errCeiling) {
-			if err = s.raiseCeiling(ctx); err == nil {
-				continue
-			}
-		}
-		if err != nil {
-			end()
-			return 0, err
-		}
-		if seeded("T9 a commit is answered when it is safe and seen") {
-			return ts, nil
-		}
-		select {
-		case err := <-answer:
-			return ts, err
-		case <-ctx.Done():
-			return ts, types.Errorf("40003", "the outcome of the transaction is unknown: %s", context.Cause(ctx)).
-				WithHint("It was logged and waits for the standby; it may still take effect.")
+		return build(ts)
+	}, end)
+}
+
+// mayWrite checks ownership where it matters: under the log latch, against the units
+// written. mu is held.
+func (s *Shard) mayWrite(written *writtenUnits) error {
+	for u := range written.all {
+		if err := s.mu.units.may(u, true); err != nil && !seeded("T19 a commit looks at who owns its rows") {
+			return types.Errorf("40001", "could not commit: %s moved to another shard", u).
+				WithHint("Run the transaction again.")
 		}
 	}
+	return nil
+}
+
+// sameShards holds, under the log latch, that what went to all shards went to all that
+// there are now: reference tables and the catalog. version is that of the set of shards
+// when the transaction first wrote such, 0 for none. mu is held.
+func (s *Shard) sameShards(version uint64) error {
+	if version != 0 && version != s.mu.members {
+		return types.Errorf("40001", "could not commit: the set of shards has changed").WithHint("Run the transaction again.")
+	}
+	return nil
 }

@@ -31,7 +31,7 @@ const frozenKept = 5 * time.Minute
 
 // Checkpoint has all nodes of the shard keep their state at one LSN, and returns that.
 func (s *Shard) Checkpoint(ctx context.Context) (wal.LSN, error) {
-	_, err := s.logRecord(ctx, wal.TypeCheckpoint, 0, func(hlc.Timestamp) ([]byte, error) { return nil, nil })
+	_, err := s.pipeline.Log(ctx, wal.TypeCheckpoint, func(hlc.Timestamp) ([]byte, error) { return nil, nil })
 	if err != nil {
 		return 0, err
 	}
@@ -91,7 +91,7 @@ func (s *Shard) thawUnused() {
 // atCheckpoint runs f with the state that was kept at an LSN, for which it waits: a standby may
 // be behind.
 func (s *Shard) atCheckpoint(ctx context.Context, at wal.LSN, f func(*storage.Frozen) error) error {
-	if err := s.waitApplied(ctx, at); err != nil {
+	if err := s.pipeline.WaitApplied(ctx, at); err != nil {
 		return err
 	}
 	s.mu.Lock()

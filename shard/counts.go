@@ -100,7 +100,7 @@ func (s *Shard) UnitRows(ctx context.Context) string {
 		}
 		ctx, cancel := context.WithTimeout(ctx, countPatience)
 		defer cancel()
-		s.waitFor(ctx, func() (bool, error) { return s.counted.Load().covers(owned), nil }) //nolint:errcheck // the last count serves
+		s.pipeline.Wait(ctx, func() (bool, error) { return s.counted.Load().covers(owned), nil }) //nolint:errcheck // the last count serves
 	}
 	c := s.counted.Load()
 	if c == nil {

@@ -28,7 +28,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if m.GID != "" {
 		t.e.enlist(t, m.GID)
 	}
-	if err := cmp.Or(t.e.serving(), t.writable()); err != nil {
+	if err := cmp.Or(t.e.pipeline.Serving(), t.writable()); err != nil {
 		return "", t.lost(err, !t.tx.Dirty())
 	}
 	if !t.e.whole(t.o.Info) {

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -38,9 +39,9 @@ func (s *Shard) loadDecision(gid string, value []byte) error {
 func (s *Shard) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twophase.Outcome, error) {
 	for {
 		s.mu.Lock()
-		if !s.mu.leading {
+		if !s.pipeline.LeadingLocked() {
 			s.mu.Unlock()
-			return twophase.Outcome{}, errNotPrimary()
+			return twophase.Outcome{}, commit.NotPrimary()
 		}
 		if d, ok := s.mu.decided[gid]; ok {
 			s.mu.Unlock()
@@ -54,17 +55,17 @@ func (s *Shard) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twop
 		s.mu.Unlock()
 		switch {
 		case flying:
-			err := s.waitFor(ctx, func() (bool, error) { _, still := s.mu.deciding[gid]; return !still, nil })
+			err := s.pipeline.Wait(ctx, func() (bool, error) { _, still := s.mu.deciding[gid]; return !still, nil })
 			if err != nil {
 				return twophase.Outcome{}, err
 			}
 		case !within: // the promise must outlive this primary
-			if err := awaitCeiling(ctx, s, at); err != nil {
+			if err := s.pipeline.AwaitCeiling(ctx, at); err != nil {
 				return twophase.Outcome{}, err
 			}
-			return twophase.Outcome{State: twophase.Undecided}, s.serving()
+			return twophase.Outcome{State: twophase.Undecided}, s.pipeline.Serving()
 		default:
-			return twophase.Outcome{State: twophase.Undecided}, s.serving()
+			return twophase.Outcome{State: twophase.Undecided}, s.pipeline.Serving()
 		}
 	}
 }
@@ -115,7 +116,7 @@ func (s *Shard) decide(ctx context.Context, gid string, byRouter bool) (twophase
 // logDecision logs a decision without rows. check runs under the log latch with mu held,
 // before the gid is claimed.
 func (s *Shard) logDecision(ctx context.Context, d record.Decision, check func() error) (hlc.Timestamp, error) {
-	return s.logRecord(ctx, wal.TypeDecision, 0, func(ts hlc.Timestamp) ([]byte, error) {
+	return s.pipeline.Log(ctx, wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
 		if err := check(); err != nil {
 			return nil, err
 		}
@@ -169,7 +170,7 @@ func (s *Shard) ForgetDecisions(ctx context.Context, gids []string) error {
 	if b.Count() == 0 {
 		return nil
 	}
-	_, err := s.logRecord(ctx, wal.TypeDrop, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
+	_, err := s.pipeline.Log(ctx, wal.TypeDrop, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
 	return err
 }
 
@@ -196,7 +197,7 @@ func (s *Shard) ownOutcome(ctx context.Context, gid string, at hlc.Timestamp) (o
 	if _, leading := s.Leading(); leading {
 		return s.Outcome(ctx, gid, at)
 	}
-	err = s.waitFor(ctx, func() (bool, error) {
+	err = s.pipeline.Wait(ctx, func() (bool, error) {
 		d, ok := s.mu.decided[gid]
 		if o = d.outcome; !ok {
 			o.State = twophase.Undecided
@@ -293,10 +294,10 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 		p.Batch = t.Batch(true).Encode()
 	}
 	payload := p.Encode()
-	if err := fits(payload); err != nil {
+	if err := commit.Fits(payload); err != nil {
 		return 0, err
 	}
-	return s.logRecord(ctx, wal.TypePrepare, p.TxID, func(hlc.Timestamp) ([]byte, error) {
+	return s.pipeline.Commit(ctx, commit.Header{Type: wal.TypePrepare, TxID: p.TxID}, func(hlc.Timestamp) ([]byte, error) {
 		if _, working := s.mu.inParts[gid]; !t.Spilled() && (working || s.isPrepared(gid)) {
 			return nil, errGIDInUse(gid)
 		}
@@ -319,7 +320,7 @@ func (s *Shard) prepareTx(ctx context.Context, gid string, x *Tx) (hlc.Timestamp
 		}
 		s.mu.prepared[gid] = newPrepared(t.ID)
 		return payload, nil
-	})
+	}, func() {})
 }
 
 // maxGID bounds a gid: the name that a client gives has at most 199 bytes, escaped.
@@ -364,55 +365,23 @@ func (s *Shard) resolvePart(ctx context.Context, gid string, o twophase.Outcome)
 		return nil
 	case p.resolving || p.time == 0: // another resolution, or the prepare itself, is in flight
 		s.mu.Unlock()
-		return s.waitFor(ctx, func() (bool, error) {
+		return s.pipeline.Wait(ctx, func() (bool, error) {
 			_, still := s.mu.prepared[gid]
-			if still && !s.mu.leading {
-				return false, errNotPrimary()
+			if still && !s.pipeline.LeadingLocked() {
+				return false, commit.NotPrimary()
 			}
 			return !still, nil
 		})
 	}
 	p.resolving = true
 	s.mu.Unlock()
-	err := s.logResolution(ctx, gid, o)
+	err := s.pipeline.LogResolution(ctx, gid, o.Time)
 	if err != nil {
 		s.mu.Lock()
 		p.resolving = false
 		s.mu.Unlock()
 	}
 	return err
-}
-
-// logResolution logs a RESOLVE record. Its time is the commit timestamp, which may be
-// below its neighbours': the clock is pushed above it, and the intents stood in for it.
-func (s *Shard) logResolution(ctx context.Context, gid string, o twophase.Outcome) error {
-	if o.State == twophase.Committed {
-		s.clock.Observe(o.Time)
-	}
-	s.mu.Lock()
-	term := s.mu.term
-	s.mu.Unlock()
-	answer := make(chan error, 1)
-	_, err := s.appendIn(term, wal.TypeResolve, 0, 0, func(lsn wal.LSN) (uint64, []byte, error) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		if !s.mu.leading || s.mu.term != term {
-			return 0, nil, errNotPrimary()
-		}
-		payload := record.Resolution{GID: gid}.Encode()
-		s.mu.pending[lsn+wal.LSN(wal.HeaderBytes+len(payload))] = func(err error) { answer <- err }
-		return uint64(o.Time), payload, nil
-	})
-	if err != nil {
-		return err
-	}
-	s.counters.logWrites.Add(1)
-	select {
-	case err := <-answer:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // preparedNow lists the prepared transactions by gid, for pg_prepared_xacts. What is decided here is

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -69,7 +70,7 @@ func (e *Engine) digestFunctions() []*builtin.Func {
 		term, _ := e.Leading()
 		d, err := digestUnits(ctx, e.Shard, units, hlc.Timestamp(a[1].AsInt()), hlc.Timestamp(a[2].AsInt()), rateArgument(a, 3))
 		if now, leading := e.Leading(); err == nil && (!leading || now != term) {
-			err = errNotPrimary()
+			err = commit.NotPrimary()
 		}
 		return types.Text(fmt.Sprintf("%s %d", d, term)), err
 	}
@@ -81,7 +82,7 @@ func (e *Engine) digestFunctions() []*builtin.Func {
 			}
 			at, err := e.Settled(units)
 			if err == nil {
-				err = e.serving()
+				err = e.pipeline.Serving()
 			}
 			return types.Int(int64(at)), err
 		}),

@@ -32,13 +32,13 @@ func (e *Engine) Drain(ctx context.Context, patience time.Duration) error {
 		}
 		e.end(turn.then)
 	}
-	return e.waitFor(ctx, e.isQuiet)
+	return e.pipeline.Wait(ctx, e.isQuiet)
 }
 
 // isQuiet tells whether no transaction is open and no client waits for its commit; mu is held.
 // From then on sequences, which log outside of transactions, give no more values either.
 func (e *Engine) isQuiet() (bool, error) {
-	e.mu.drained = e.mu.active == 0 && len(e.mu.pending) == 0
+	e.mu.drained = e.mu.active == 0 && e.pipeline.IdleLocked()
 	return e.mu.drained, nil
 }
 
@@ -46,7 +46,7 @@ func (e *Engine) isQuiet() (bool, error) {
 func (e *Engine) quiet(ctx context.Context, patience time.Duration) bool {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	return e.waitFor(ctx, e.isQuiet) == nil
+	return e.pipeline.Wait(ctx, e.isQuiet) == nil
 }
 
 // end takes the right to commit from open transactions, and their locks, for which others wait:
@@ -76,14 +76,14 @@ func (s *Shard) Resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.draining = false
-	s.announce()
+	s.pipeline.AnnounceLocked()
 }
 
 // enter counts a transaction that may write; it waits while the node drains, unless one that is
 // open waits for it.
 func (s *Shard) enter(ctx context.Context, awaited bool) error {
-	return s.waitFor(ctx, func() (bool, error) {
-		if s.mu.draining && s.mu.leading && !awaited {
+	return s.pipeline.Wait(ctx, func() (bool, error) {
+		if s.mu.draining && s.pipeline.LeadingLocked() && !awaited {
 			return false, nil
 		}
 		s.mu.active++
@@ -102,7 +102,7 @@ func (s *Shard) leaves(t *Tx, ended bool) bool {
 	t.left = true
 	t.ended.Store(ended)
 	if s.mu.active--; s.mu.active == 0 && s.mu.draining { // who drains waits for it
-		s.announce()
+		s.pipeline.AnnounceLocked()
 	}
 	return true
 }

@@ -59,9 +59,9 @@ func TestNoMarkBehindDrain(t *testing.T) {
 func TestStepDownAmidHarmlessRecord(t *testing.T) {
 	seq := &catalog.Relation{Sequence: &catalog.Sequence{Start: 1, Increment: 1, Min: 1, Max: 100}}
 	for name, wait := range map[string]func(*Shard) error{
-		"heartbeat": func(s *Shard) error { return s.raiseCeiling(s.ctx) },
+		"heartbeat": func(s *Shard) error { return s.pipeline.RaiseCeiling(s.ctx) },
 		"mark": func(s *Shard) error {
-			_, err := s.refill(s.ctx, seq, &reserve{size: 4, drawn: make(chan struct{})})
+			_, err := s.sequences.Next(s.ctx, seq)
 			return err
 		},
 	} {

@@ -167,7 +167,7 @@ func (d *dropping) flush(ctx context.Context) error {
 		return nil
 	}
 	s := d.s
-	_, err := s.logRecord(ctx, wal.TypeDrop, 0, func(ts hlc.Timestamp) ([]byte, error) {
+	_, err := s.pipeline.Log(ctx, wal.TypeDrop, func(ts hlc.Timestamp) ([]byte, error) {
 		if d.common && s.mu.roster.joined(s.opts.ID) {
 			return nil, errJoined
 		}

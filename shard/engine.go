@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -154,7 +155,7 @@ func (c *conn) heard(ts hlc.Timestamp) {
 // Renew tells whether the catalog is the newest: one that does not know a table may still be
 // on its way through the log, and a statement that needs it is the primary's.
 func (e *Engine) Renew(context.Context, *session.Info) (changed bool, err error) {
-	return false, e.serving()
+	return false, e.pipeline.Serving()
 }
 
 // Begin starts a transaction.
@@ -181,10 +182,10 @@ func (e *Engine) agree(ctx context.Context, m statementContext) error {
 		if err := e.notBefore(version); err != nil {
 			return false, err
 		}
-		if !e.mu.leading && !anyNode {
-			return false, errNotPrimary()
+		if !e.pipeline.LeadingLocked() && !anyNode {
+			return false, commit.NotPrimary()
 		}
-		return version == e.mu.adopted || !e.mu.leading, nil
+		return version == e.mu.adopted || !e.pipeline.LeadingLocked(), nil
 	}
 	e.mu.Lock()
 	ok, err := agreed()
@@ -194,7 +195,7 @@ func (e *Engine) agree(ctx context.Context, m statementContext) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 5*time.Second, types.Errorf(shardproto.StaleMap, "stale map: the shard has not received version %d", version))
 	defer cancel()
-	return e.waitFor(ctx, agreed)
+	return e.pipeline.Wait(ctx, agreed)
 }
 
 // notBefore refuses a statement planned with an older ownership than the shard's; e.mu is
@@ -405,10 +406,7 @@ func (e *Engine) LastValue(seq types.OID) (int64, bool) {
 	if !ok || rel.Sequence == nil {
 		return 0, false
 	}
-	seq = e.Catalog().CounterOf(rel).OID
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	m, used := e.mu.marks[seq]
+	m, used := e.sequences.Position(e.Catalog().CounterOf(rel).OID)
 	return m.Value, used && m.Called
 }
 

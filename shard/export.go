@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -49,7 +50,7 @@ func ingest(ctx context.Context, s *Shard, versions []storage.Version, local boo
 		release()
 		return err
 	}
-	_, err = s.logHolding(ctx, wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) {
+	_, err = s.pipeline.Commit(ctx, commit.Header{Type: wal.TypeIngest}, func(hlc.Timestamp) ([]byte, error) {
 		for u := range a.units {
 			if s.mu.units.has(u) {
 				return nil, errTakenOver

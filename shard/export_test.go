@@ -43,7 +43,7 @@ func (s *sqlShard) turnUnits(epoch uint32, state record.UnitState, units ...plac
 	for _, u := range units {
 		o.Units = append(o.Units, record.OwnedUnit{Unit: u, Epoch: epoch, State: state})
 	}
-	if _, err := s.logRecord(s.t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil }); err != nil {
+	if _, err := s.pipeline.Log(s.t.Context(), wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil }); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -52,7 +52,7 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 			return types.Text(""), e.setContext(c, a[0].AsText())
 		}),
 		function("visible", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
-			if err := e.serving(); err != nil {
+			if err := e.pipeline.Serving(); err != nil {
 				return types.Null, err
 			}
 			return types.Int(int64(e.Visible())), nil
@@ -63,14 +63,14 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 		}),
 		function("lock_waits", text, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.StillRunning(strings.Fields(a[0].AsText()))
-			return types.Text(e.LockWaits()), e.serving()
+			return types.Text(e.LockWaits()), e.pipeline.Serving()
 		}),
 		function("wait_writers", types.VoidOID, []types.OID{types.OIDOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.WaitWriters(ctx, types.OID(a[0].AsInt()))
 		}),
 		function("hold_snapshot", types.VoidOID, []types.OID{text, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.HoldForRouter(a[0].AsText(), hlc.Timestamp(max(0, a[1].AsInt())))
-			return types.Text(""), e.serving()
+			return types.Text(""), e.pipeline.Serving()
 		}),
 		function("catalog_version", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			return types.Int(int64(e.Catalog().Version())), nil
@@ -113,7 +113,7 @@ func (e *Engine) outcomeFunctions() []*builtin.Func {
 			return types.Text(o.String()), err
 		}),
 		function("session_rows", big, []types.OID{big, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			return types.Int(e.sessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), e.serving()
+			return types.Int(e.sessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), e.pipeline.Serving()
 		}),
 		function("finish_prepared", text, []types.OID{text, types.BoolOID, types.OIDOID, types.OIDOID, text}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			participants, err := shardproto.ParseShards(a[4].AsText())
@@ -127,7 +127,7 @@ func (e *Engine) outcomeFunctions() []*builtin.Func {
 		}),
 		function("forget", types.VoidOID, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.Heard(strings.Split(a[0].AsText(), ","))
-			return types.Text(""), e.serving()
+			return types.Text(""), e.pipeline.Serving()
 		}),
 	}
 }
@@ -220,7 +220,7 @@ func (q *sequences) Nextval(seq types.OID) (int64, error) {
 		return 0, err
 	}
 	ctx := q.c.info.Context()
-	first, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.e.nextValue(ctx, rel) })
+	first, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.e.sequences.Next(ctx, rel) })
 	if ctx.Err() != nil { // a value that nobody has got is lost, which is no matter
 		return 0, context.Cause(ctx)
 	}

@@ -94,7 +94,7 @@ func TestSnapshotsAreGivenUp(t *testing.T) {
 	}
 	reader.run("SELECT * FROM t")
 	s.clock.Observe(hlc.At(s.clock.Last().Millis()+holdMax.Milliseconds(), 0))
-	if err := s.raiseCeiling(t.Context()); err != nil { // as time passes, so does the log
+	if err := s.pipeline.RaiseCeiling(t.Context()); err != nil { // as time passes, so does the log
 		t.Fatal(err)
 	}
 	s.Collect()

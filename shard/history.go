@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -29,7 +30,7 @@ func (h localHistory) check() error {
 	if h.e.o.Shards != nil && h.e.o.Shards() > 1 {
 		return notHere("using pins, replication slots and exported snapshots")
 	}
-	return h.e.serving()
+	return h.e.pipeline.Serving()
 }
 
 func (h localHistory) Now(context.Context) (hlc.Timestamp, error) { return h.e.Visible(), h.check() }
@@ -74,15 +75,15 @@ func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool
 	if err := h.mayWrite(ctx); err != nil {
 		return err
 	}
-	s, id, term := h.e.Shard, txn.ID(h.e.txids.Add(1)), h.e.termNow()
+	s, id, term := h.e.Shard, txn.ID(h.e.txids.Add(1)), h.e.pipeline.Term()
 	release := func() { s.locks.Release(id) }
 	b, err := h.editPin(ctx, id, name, exclusive, edit)
 	if err != nil {
 		release()
 		return err
 	}
-	_, err = s.logHolding(ctx, wal.TypeTxn, 0, func(hlc.Timestamp) ([]byte, error) {
-		if term != s.mu.term {
+	_, err = s.pipeline.Commit(ctx, commit.Header{Type: wal.TypeTxn}, func(hlc.Timestamp) ([]byte, error) {
+		if term != s.pipeline.TermLocked() {
 			return nil, errLostLocks()
 		}
 		return b.Encode(), nil
@@ -145,7 +146,7 @@ func historyFunctions(e *Engine) []*builtin.Func {
 func pinStateText(e *Engine) (types.Value, error) {
 	state, err := pinState(e.Shard)
 	if err == nil {
-		err = e.serving()
+		err = e.pipeline.Serving()
 	}
 	return types.Text(string(history.Encode(state))), err
 }

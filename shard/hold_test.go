@@ -15,7 +15,7 @@ func TestHoldForRouter(t *testing.T) {
 		beat := func(d time.Duration) { // time passes, and the log with it
 			for range int(d / time.Second) {
 				time.Sleep(time.Second)
-				go s.raiseCeiling(t.Context())
+				go s.pipeline.RaiseCeiling(t.Context())
 				synctest.Wait()
 				s.Advance(s.log.End())
 				synctest.Wait()

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
@@ -113,13 +114,13 @@ func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storag
 	if err := s.locks.Acquire(ctx, id, bulkLock, txn.Update, txn.Block, 0); err != nil {
 		return err
 	}
-	_, err := s.logHolding(ctx, typ, 0, func(hlc.Timestamp) ([]byte, error) {
-		if s.mu.term != term {
+	_, err := s.pipeline.Commit(ctx, commit.Header{Type: typ}, func(hlc.Timestamp) ([]byte, error) {
+		if s.pipeline.TermLocked() != term {
 			return nil, errLostLocks()
 		}
 		return b.Encode(), nil
 	}, func() { s.locks.Release(id) })
-	return harmless(ctx, err)
+	return commit.Definite(ctx, err)
 }
 
 // firstOrphan returns the prefix of the first stored index whose OID a catalog has not given yet, or nil.

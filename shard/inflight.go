@@ -6,9 +6,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"slices"
-	"time"
 
-	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -21,9 +20,6 @@ import (
 // A read at a timestamp waits for the records in flight at or below it (T3), and for the clock's
 // ceiling to reach it (T2). Both normally take one log write. While commits wait for a standby that
 // does not answer, the functions here keep a read from waiting for more than it needs.
-
-// commitPatience is how long a read waits for the log before it checks whether it has to.
-const commitPatience = 20 * time.Millisecond
 
 // readSet holds the relations that a statement reads. An empty one stands for the whole store.
 type readSet []*catalog.Relation
@@ -39,14 +35,14 @@ func readSetOf(q *plan.Query) readSet {
 // awaitInflight returns when no record below end is left that could change what reads sees.
 func awaitInflight(ctx context.Context, s *Shard, end wal.LSN, reads readSet) error {
 	if end == 0 {
-		return s.waitApplied(ctx, end) // fails if the shard has
+		return s.pipeline.WaitApplied(ctx, end) // fails if the shard has
 	}
-	brief, cancel := context.WithTimeoutCause(ctx, commitPatience, errSlowCommit)
+	brief, cancel := context.WithTimeoutCause(ctx, commit.Patience, errSlowCommit)
 	defer cancel()
-	if err := s.waitApplied(brief, end); !errors.Is(err, errSlowCommit) {
+	if err := s.pipeline.WaitApplied(brief, end); !errors.Is(err, errSlowCommit) {
 		return err
 	}
-	return s.waitApplied(ctx, reads.lastConflict(s.log, s.Applied(), end))
+	return s.pipeline.WaitApplied(ctx, reads.lastConflict(s.log, s.Applied(), end))
 }
 
 var errSlowCommit = errors.New("records in flight are slow to commit")
@@ -122,25 +118,4 @@ func (reads readSet) meets(op storage.Op) bool {
 	return slices.ContainsFunc(reads, func(rel *catalog.Relation) bool {
 		return rel.OID == oid || slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.OID == oid })
 	})
-}
-
-// awaitCeiling returns when the ceiling has reached ts, which the clock has observed. It logs a
-// heartbeat for that, but a lease renewal may raise the ceiling before the heartbeat commits (T2).
-func awaitCeiling(ctx context.Context, s *Shard, ts hlc.Timestamp) error {
-	committed, err := logCeiling(s)
-	if err != nil {
-		return err
-	}
-	poll := time.NewTicker(commitPatience)
-	defer poll.Stop()
-	for s.clock.Ceiling() < ts {
-		select {
-		case err := <-committed:
-			return harmless(ctx, err)
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-poll.C:
-		}
-	}
-	return nil
 }

@@ -3,26 +3,20 @@ package shard
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
 // Permit lets this node lead in a term, until StepDown.
-func (s *Shard) Permit(term uint32) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.mu.permitted = term
-}
+func (s *Shard) Permit(term uint32) { s.pipeline.Permit(term) }
 
 // Lead makes this node the shard's primary in a term that it is permitted and whose
 // TERM_START record is in the log and committed. It returns when everything below is
@@ -35,19 +29,19 @@ func (s *Shard) Permit(term uint32) {
 // still on its way leads no more.
 func (s *Shard) Lead(ctx context.Context, term uint32) error {
 	if now, leading := s.Leading(); leading && now == term {
-		return s.raiseCeiling(ctx)
+		return s.pipeline.RaiseCeiling(ctx)
 	}
-	if err := s.waitApplied(ctx, s.log.End()); err != nil {
+	if err := s.pipeline.WaitApplied(ctx, s.log.End()); err != nil {
 		return err
 	}
 	// Nobody appends between the end above and here: the log belongs to this term.
 	if !seeded("T2 a primary begins above the ceiling") {
-		s.clock.Observe(hlc.At(s.store().Visible().Millis()+ceilingAhead, 0).Next())
+		s.clock.Observe(commit.Ceiling(s.store().Visible()).Next())
 	}
-	s.clock.SetCeiling(hlc.At(s.clock.Last().Millis()+ceilingAhead, 0))
+	s.clock.SetCeiling(commit.Ceiling(s.clock.Last()))
 	s.locks.Reset(nil)
 	if err := s.relock(ctx); err != nil {
-		s.locks.Reset(errNotPrimary())
+		s.locks.Reset(commit.NotPrimary())
 		return err
 	}
 	if err := s.take(term); err != nil {
@@ -55,27 +49,20 @@ func (s *Shard) Lead(ctx context.Context, term uint32) error {
 	}
 	s.logger.Info("promoted to primary", "shard", s.opts.ID, "term", term, "visible", s.store().Visible())
 	// The clock may have jumped over the ceiling that the old log allows.
-	return s.raiseCeiling(ctx)
+	return s.pipeline.RaiseCeiling(ctx)
 }
 
 // WaitLeading returns when a node that was permitted to lead serves statements; 57P03 if it has
 // stepped down before.
-func (s *Shard) WaitLeading(ctx context.Context) error {
-	return s.waitFor(ctx, func() (bool, error) {
-		if s.mu.permitted == 0 {
-			return false, errNotPrimary()
-		}
-		return s.mu.leading, nil
-	})
-}
+func (s *Shard) WaitLeading(ctx context.Context) error { return s.pipeline.WaitLeading(ctx) }
 
 // take is the moment from which statements are served.
 func (s *Shard) take(term uint32) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	err := s.loadMarks()
-	if s.mu.permitted != term {
-		err = errNotPrimary()
+	err := s.sequences.LoadLocked(s.store())
+	if !s.pipeline.PermittedLocked(term) {
+		err = commit.NotPrimary()
 	}
 	if err == nil {
 		err = s.takeUnits(term)
@@ -84,10 +71,9 @@ func (s *Shard) take(term uint32) error {
 		s.unlock()
 		return err
 	}
-	s.mu.leading, s.mu.term = true, term
+	s.pipeline.LeadLocked(term)
 	s.mu.led = time.Now()
 	s.mu.draining = false // a switchover away from this node, terms ago, is over
-	s.announce()
 	return nil
 }
 
@@ -117,49 +103,24 @@ func (s *Shard) holdsLocks(id txn.ID) bool {
 	return false
 }
 
-// loadMarks reads where sequences go on; mu is held.
-func (s *Shard) loadMarks() error {
-	clear(s.mu.marks)
-	clear(s.mu.reserves)
-	return s.store().MetaRange([]byte(sequenceMeta), tablecodec.PrefixEnd([]byte(sequenceMeta)), s.loadMark)
-}
-
-func (s *Shard) loadMark(key, value []byte) error {
-	if len(key) != len(sequenceMeta)+4 {
-		return record.ErrDamaged
-	}
-	m, err := readMark(value)
-	s.mu.marks[types.OID(binary.BigEndian.Uint32(key[len(sequenceMeta):]))] = m
-	return err
-}
-
 // StepDown ends this node's time as primary: open transactions fail, commits that wait
 // have an unknown outcome, and only what is committed will be applied.
 func (s *Shard) StepDown() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer s.announce()
-	s.mu.permitted = 0
-	if !s.mu.leading {
+	if !s.pipeline.StepDownLocked() {
 		return
 	}
-	s.mu.leading = false
-	for end, done := range s.mu.pending {
-		delete(s.mu.pending, end)
-		done(types.Errorf("40003", "the outcome of the statement is unknown: the node stopped being primary").
-			WithHint("The change was logged; the new primary has it if the standby had received it."))
-	}
-	s.mu.inflight = nil
 	clear(s.mu.deciding)
 	clear(s.mu.lost) // a node that leads again has new sessions
 	clear(s.mu.labels)
 	s.unlock()
-	s.logger.Info("stepped down", "shard", s.opts.ID, "term", s.mu.term)
+	s.logger.Info("stepped down", "shard", s.opts.ID, "term", s.pipeline.TermLocked())
 }
 
 // unlock takes all locks away; mu is held.
 func (s *Shard) unlock() {
-	s.locks.Reset(errNotPrimary())
+	s.locks.Reset(commit.NotPrimary())
 	for gid, p := range s.mu.prepared {
 		if p.locks = 0; p.time == 0 { // never applied
 			delete(s.mu.prepared, gid)
@@ -167,56 +128,25 @@ func (s *Shard) unlock() {
 	}
 }
 
-// termNow is the term in which this node leads or led last.
-func (s *Shard) termNow() uint32 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.term
-}
-
-// serving returns an error unless this node is primary and its lease holds. It is asked
-// after a snapshot was chosen: a paused primary must not answer with it.
-func (s *Shard) serving() error {
-	s.mu.Lock()
-	leading := s.mu.leading
-	s.mu.Unlock()
-	if !leading || s.opts.Lease != nil && !s.opts.Lease() && !seeded("T5 a primary looks at its lease") {
-		return errNotPrimary()
-	}
-	return nil
-}
-
 // Closed promises that this primary gives no timestamp at or below the result any more:
 // what a standby may serve once it has applied everything sent before. A standby tells what
 // its primary has promised.
-func (s *Shard) Closed() hlc.Timestamp {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if !s.mu.leading {
-		return s.mu.closed
-	}
-	closed := s.clock.Last()
-	if len(s.mu.inflight) > 0 && !seeded("T17 nothing comes at or below what is closed") {
-		closed = min(closed, s.mu.inflight[0].time-1)
-	}
-	s.mu.closed = max(s.mu.closed, min(closed, s.clock.Ceiling()))
-	return s.mu.closed
-}
+func (s *Shard) Closed() hlc.Timestamp { return s.pipeline.Closed() }
 
 // SetClosed notes the primary's promise on a standby; it counts once all that the
 // primary had sent is applied. The primary's garbage horizon counts at once.
 func (s *Shard) SetClosed(closed hlc.Timestamp, sent wal.LSN, horizon hlc.Timestamp) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.leading {
+	if s.pipeline.LeadingLocked() {
 		return
 	}
 	s.mu.horizon = max(s.mu.horizon, horizon)
 	if s.Applied() < sent {
 		return
 	}
-	s.mu.closed = max(s.mu.closed, closed)
-	s.announce()
+	s.pipeline.NoteClosedLocked(closed)
+	s.pipeline.AnnounceLocked()
 }
 
 // keep is the keeper: what a primary has to see to each second, and on every node the release of
@@ -231,7 +161,7 @@ func (s *Shard) keep() {
 		case <-s.ctx.Done():
 			return
 		}
-		if s.serving() == nil {
+		if s.pipeline.Serving() == nil {
 			if s.opts.OnFlush == nil { // else replication sees to it
 				s.heartbeat()
 			}
@@ -269,7 +199,7 @@ func (s *Shard) collect() {
 func (s *Shard) heartbeat() {
 	ctx, cancel := context.WithTimeout(s.ctx, 5*time.Second)
 	defer cancel()
-	if err := s.raiseCeiling(ctx); err != nil && s.ctx.Err() == nil {
+	if err := s.pipeline.RaiseCeiling(ctx); err != nil && s.ctx.Err() == nil {
 		s.logger.Debug("heartbeat", "shard", s.opts.ID, "err", err)
 	}
 }
@@ -410,7 +340,7 @@ func (s *Shard) Collect() { s.collector.round(s, true) }
 // gets visible on a primary, however long, while its commits wait for a standby. It is 0, so
 // that nothing is removed, when this node does not know, being a primary without a lease.
 func (s *Shard) garbageHorizon() hlc.Timestamp {
-	serving := s.serving() == nil
+	serving := s.pipeline.Serving() == nil
 	horizon := s.Visible()
 	if serving {
 		horizon = min(horizon, pinnedHorizon(s))
@@ -422,7 +352,7 @@ func (s *Shard) garbageHorizon() hlc.Timestamp {
 		if time.Since(s.mu.led) < holdSilence {
 			horizon = 0 // routers have not told yet what they hold
 		}
-	case !s.mu.leading:
+	case !s.pipeline.LeadingLocked():
 		horizon = min(horizon, s.mu.horizon)
 	default:
 		horizon = 0

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -20,14 +21,18 @@ import (
 
 // openReplicated opens a shard whose records are committed by Advance alone, with the
 // start of a term in its log.
-func openReplicated(t *testing.T, fs vfs.FS) (s *Shard, end wal.LSN) {
+func openReplicated(t *testing.T, fs vfs.FS, adjust ...func(*Options)) (s *Shard, end wal.LSN) {
 	t.Helper()
-	s, err := Open(Options{
+	o := Options{
 		ID: 1, Slots: testSlots, FS: fs, Dir: "data", SegmentBytes: 32 << 10, CacheBytes: 1 << 20,
 		Wall:    func() int64 { return time.Now().UnixMilli() },
 		OnFlush: func(wal.LSN) {},
 		Fatal:   func(err error) { t.Errorf("the shard failed: %v", err) },
-	})
+	}
+	for _, f := range adjust {
+		f(&o)
+	}
+	s, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +81,7 @@ func TestAppendInOldTerm(t *testing.T) {
 	if _, err := s.log.Append(2, wal.TypeTermStart, 0, 0, func(wal.LSN) (uint64, []byte, error) { return 0, nil, nil }); err != nil {
 		t.Fatal(err)
 	}
-	_, _, err := s.appendRecord(wal.TypeTxn, 0, 1, func(hlc.Timestamp) ([]byte, error) { return nil, nil }, nil)
+	_, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeTxn, TxID: 1}, func(hlc.Timestamp) ([]byte, error) { return nil, nil }, nil)
 	if types.CodeOf(err) != "57P03" {
 		t.Errorf("got %v, want 57P03", err)
 	}
@@ -167,7 +172,7 @@ func TestStandbyCleansUp(t *testing.T) {
 			}
 		}
 		s.Advance(end)
-		if err := s.waitApplied(t.Context(), end); err != nil {
+		if err := s.pipeline.WaitApplied(t.Context(), end); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.store().Flush(); err != nil {
@@ -242,7 +247,7 @@ func TestLeadWithClashingLocks(t *testing.T) {
 	e := NewEngine(s.Shard, EngineOptions{Alone: true})
 	for i, gid := range []string{"a", "b"} {
 		other := txn.NewLocks(0, nil) // so that nobody sees the clash
-		x := &Tx{e: e, tx: txn.New(txn.ID(100+i), s.store(), other, txn.Options{}), term: s.termNow()}
+		x := &Tx{e: e, tx: txn.New(txn.ID(100+i), s.store(), other, txn.Options{}), term: s.pipeline.Term()}
 		if err := x.tx.Lock(t.Context(), []byte("xk"), txn.Update, txn.Block, 0); err != nil {
 			t.Fatal(err)
 		}
@@ -351,10 +356,10 @@ func (s *Shard) resumeApplier() { s.applier.turn <- struct{}{} }
 // A standby that is to read above what it has asks its primary, and does not wait for a heartbeat.
 func TestStandbyAsksWhatIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := openReplicated(t, syncedRoot(t))
+		const at = 100
+		var s *Shard
+		s, _ = openReplicated(t, syncedRoot(t), func(o *Options) { o.AskClosed = func() { s.SetClosed(at, 0, 0) } })
 		defer closeShard(t, s)
-		at := s.Visible() + 100
-		s.opts.AskClosed = func() { s.SetClosed(at, 0, 0) }
 		r, err := s.readReplica(t.Context(), at, 0, true)
 		if err != nil {
 			t.Fatal(err)

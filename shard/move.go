@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -35,7 +36,7 @@ const (
 // changed; a standby learns of it through the log.
 func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 	s.mu.Lock()
-	if !s.mu.leading {
+	if !s.pipeline.LeadingLocked() {
 		s.noteMap(m)
 		s.mu.Unlock()
 		return nil
@@ -50,7 +51,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 			continue
 		}
 		for chunk := range slices.Chunk(o.Units, 4096) {
-			if _, err := s.logRecord(ctx, wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) {
+			if _, err := s.pipeline.Log(ctx, wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) {
 				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.knows) // the answer of an earlier try may have been lost
 				return o.Encode(), nil
 			}); err != nil {
@@ -61,7 +62,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.noteMap(m)
-	s.announce()
+	s.pipeline.AnnounceLocked()
 	return nil
 }
 
@@ -94,7 +95,7 @@ func (s *Shard) OwnAll(ctx context.Context, tables []placement.Unit) error {
 	if len(o.Units) == 0 {
 		return nil
 	}
-	_, err := s.logRecord(ctx, wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil })
+	_, err := s.pipeline.Log(ctx, wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil })
 	return err
 }
 
@@ -111,11 +112,11 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 	}
 	heard, cancel := context.WithTimeoutCause(ctx, SealDeadline, errUnitState)
 	defer cancel()
-	err := s.waitFor(heard, func() (bool, error) { return s.mu.units.since(units, epochs), nil })
+	err := s.pipeline.Wait(heard, func() (bool, error) { return s.mu.units.since(units, epochs), nil })
 	if err != nil {
 		return 0, err
 	}
-	_, err = s.logRecord(ctx, wal.TypeSeal, 0, func(ts hlc.Timestamp) ([]byte, error) {
+	_, err = s.pipeline.Log(ctx, wal.TypeSeal, func(ts hlc.Timestamp) ([]byte, error) {
 		for i, u := range units {
 			if s.mu.units.state[u].Epoch != epochs[i] {
 				return nil, errUnitState
@@ -123,7 +124,7 @@ func (s *Shard) Seal(ctx context.Context, units []placement.Unit, epochs []uint3
 		}
 		payload, err := s.turn(units, record.UnitOwned, record.UnitSealed, ts)
 		if err == nil { // writes wait from here on, whether or not the caller hears of it
-			term := s.mu.term
+			term := s.pipeline.TermLocked()
 			s.threads.Go(func() { s.unsealAfter(term, ts, units, deadline) })
 		}
 		return payload, err
@@ -195,7 +196,7 @@ func (s *Shard) passed(deadline time.Duration) bool {
 func (s *Shard) still(term uint32, since hlc.Timestamp, state record.UnitState, units []placement.Unit) []placement.Unit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.mu.leading || s.mu.term != term {
+	if !s.pipeline.LeadsInLocked(term) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(units), func(u placement.Unit) bool {
@@ -208,7 +209,7 @@ var errUnitState = types.Errorf("55000", "the units are not in the state that th
 
 // setState logs a change of units that are all in state from.
 func (s *Shard) setState(ctx context.Context, typ wal.Type, units []placement.Unit, from, to record.UnitState) error {
-	_, err := s.logRecord(ctx, typ, 0, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) })
+	_, err := s.pipeline.Log(ctx, typ, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) })
 	return err
 }
 
@@ -225,7 +226,7 @@ func (s *Shard) turn(units []placement.Unit, from, to record.UnitState, ts hlc.T
 		o.Units = append(o.Units, x)
 	}
 	payload := o.Encode()
-	if err := fits(payload); err != nil {
+	if err := commit.Fits(payload); err != nil {
 		return nil, err
 	}
 	for _, x := range o.Units {
@@ -259,7 +260,7 @@ func (s *Shard) sealApplied(units []placement.Unit) (bool, error) {
 		if x.State != record.UnitSealed {
 			return false, errUnitState
 		}
-		applied = applied && !slices.ContainsFunc(s.mu.inflight, func(f flight) bool { return f.time == x.Since })
+		applied = applied && !s.pipeline.InFlightLocked(x.Since, x.Since)
 	}
 	return applied, nil
 }
@@ -290,11 +291,11 @@ func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
 // new owner starts its clock above it. Without a flip the units are given back after deadline.
 func (s *Shard) ReadsOff(ctx context.Context, units []placement.Unit, deadline time.Duration) (hlc.Timestamp, error) {
 	var at hlc.Timestamp
-	_, err := s.logRecord(ctx, wal.TypeReadsOff, 0, func(ts hlc.Timestamp) ([]byte, error) {
+	_, err := s.pipeline.Log(ctx, wal.TypeReadsOff, func(ts hlc.Timestamp) ([]byte, error) {
 		at = ts
 		payload, err := s.turn(units, record.UnitSealed, record.UnitReadsOff, ts)
 		if err == nil && s.opts.Undo != nil {
-			term := s.mu.term
+			term := s.pipeline.TermLocked()
 			s.threads.Go(func() { s.undoAfter(term, ts, units, deadline) })
 		}
 		return payload, err
@@ -325,7 +326,7 @@ func (s *Shard) Owns(units []placement.Unit) bool {
 			return false
 		}
 	}
-	return s.mu.leading
+	return s.pipeline.LeadingLocked()
 }
 
 // tablesOf lists the tables whose rows lie in a unit's space. A reference table has unit 0 of its own.

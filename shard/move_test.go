@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -101,7 +102,7 @@ func TestSealOutlivesProcess(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := s.waitFor(ctx, func() (bool, error) {
+	if err := s.pipeline.Wait(ctx, func() (bool, error) {
 		return s.mu.units.state[sealed[0]].State == record.UnitOwned && s.mu.units.state[sealed[1]].State == record.UnitOwned, nil
 	}); err != nil {
 		t.Errorf("the seal stands: %v", err)
@@ -196,7 +197,7 @@ func TestDrainedAmidWrites(t *testing.T) {
 	}
 	s.pauseApplier() // what is logged from here on stays in flight
 	defer s.resumeApplier()
-	if _, _, err := s.appendRecord(wal.TypeTxn, 0, 0, nothing, nil); err != nil {
+	if _, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeTxn}, nothing, nil); err != nil {
 		t.Fatal(err)
 	}
 	if ok, err := s.Drained(units); !ok || err != nil {
@@ -204,7 +205,7 @@ func TestDrainedAmidWrites(t *testing.T) {
 	}
 	units = []placement.Unit{{N: 2}}
 	answer := make(chan error, 1)
-	if _, _, err := s.appendRecord(wal.TypeSeal, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
+	if _, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeSeal}, func(ts hlc.Timestamp) ([]byte, error) {
 		return s.turn(units, record.UnitOwned, record.UnitSealed, ts)
 	}, func(err error) { answer <- err }); err != nil {
 		t.Fatal(err)
@@ -246,7 +247,7 @@ func TestSealOfLostCaller(t *testing.T) {
 	}
 	limit, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := s.waitFor(limit, func() (bool, error) {
+	if err := s.pipeline.Wait(limit, func() (bool, error) {
 		return s.mu.units.state[sealed[0]].State == record.UnitOwned && s.Applied() == s.log.End(), nil
 	}); err != nil {
 		t.Errorf("the seal stands: %v", err)
@@ -266,7 +267,7 @@ func TestUnitsAheadOfTheLog(t *testing.T) {
 	units := []placement.Unit{{N: 1}}
 	turn := func(from, to record.UnitState) {
 		t.Helper()
-		if _, _, err := s.appendRecord(wal.TypeSeal, 0, 0, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) }, nil); err != nil {
+		if _, _, err := s.pipeline.Append(commit.Header{Type: wal.TypeSeal}, func(ts hlc.Timestamp) ([]byte, error) { return s.turn(units, from, to, ts) }, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -378,7 +379,7 @@ func TestDropVectorEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	empty("after late upkeep")
-	if _, err := s.logRecord(t.Context(), wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) { return late.Encode(), nil }); err != nil {
+	if _, err := s.pipeline.Log(t.Context(), wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) { return late.Encode(), nil }); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.DropUnits(t.Context(), slots()); err != nil {
@@ -462,7 +463,7 @@ func TestSealAtTheEpochsOfTheFlip(t *testing.T) {
 	units := []placement.Unit{{Space: 9, N: 1}, {N: 2}, {N: 1}}
 	own := func(o record.Ownership) {
 		t.Helper()
-		if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil }); err != nil {
+		if _, err := s.pipeline.Log(t.Context(), wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) { return o.Encode(), nil }); err != nil {
 			t.Fatal(err)
 		}
 	}

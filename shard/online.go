@@ -110,7 +110,7 @@ func (s *source) rowToFill(ctx context.Context, tb *table, key []byte) (row type
 func (e *Engine) indexed(ctx context.Context, index types.OID) (rel *catalog.Relation, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, errFillDropped)
 	defer cancel()
-	return rel, e.waitFor(ctx, func() (bool, error) {
+	return rel, e.pipeline.Wait(ctx, func() (bool, error) {
 		cat := e.mu.catalogs[len(e.mu.catalogs)-1]
 		x, ok := cat.ByOID(index)
 		if ok {

@@ -66,7 +66,7 @@ func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase
 	s.mu.Lock()
 	gid, ok := s.preparedAs(e.Name)
 	s.mu.Unlock()
-	if err := s.serving(); err != nil {
+	if err := s.pipeline.Serving(); err != nil {
 		return gid, twophase.Outcome{}, err
 	}
 	switch {

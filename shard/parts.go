@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -80,7 +81,7 @@ const localRouter = 0
 func (s *Shard) localGID(ctx context.Context) (twophase.GID, error) {
 	ts, within := s.clock.Next()
 	if !within { // a successor might draw it again
-		if err := s.raiseCeiling(ctx); err != nil {
+		if err := s.pipeline.RaiseCeiling(ctx); err != nil {
 			return twophase.GID{}, err
 		}
 	}
@@ -208,10 +209,10 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 		}
 		name := record.PartGID(gid, parts)
 		payload := record.Prepared{GID: name, TxID: uint64(t.tx.ID), Batch: b.Encode()}.Encode()
-		if err := fits(payload); err != nil {
+		if err := commit.Fits(payload); err != nil {
 			return err
 		}
-		_, err := t.e.logRecord(t.e.ctx, wal.TypePrepare, uint64(t.tx.ID), func(hlc.Timestamp) ([]byte, error) {
+		_, err := t.e.pipeline.Commit(t.e.ctx, commit.Header{Type: wal.TypePrepare, TxID: uint64(t.tx.ID)}, func(hlc.Timestamp) ([]byte, error) {
 			if t.e.mu.decided[gid].outcome.State == twophase.Aborted {
 				return nil, errAbandoned()
 			}
@@ -220,7 +221,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 			}
 			t.e.mu.prepared[name] = newPrepared(t.tx.ID)
 			return payload, nil
-		})
+		}, func() {})
 		if err == nil || types.CodeOf(err) == "40003" {
 			parts++
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
 )
 
 // TestPowerLossAtEveryByte records what concurrent sessions write, then ends the recording at
@@ -104,7 +105,7 @@ func checkRecovered(t *testing.T, name string, w *logWrite, disk *vfs.MemFS, who
 		return
 	}
 	defer closeShard(t, s)
-	if err := s.waitApplied(t.Context(), s.log.End()); err != nil {
+	if err := s.pipeline.WaitApplied(t.Context(), s.log.End()); err != nil {
 		t.Errorf("%s: %v", name, err)
 		return
 	}
@@ -122,12 +123,14 @@ func checkRecovered(t *testing.T, name string, w *logWrite, disk *vfs.MemFS, who
 	if got := historyOf(t, s); !slices.EqualFunc(got, want, sameVersion) {
 		t.Errorf("%s: %d versions up to %v, want %d", name, len(got), upTo, len(want))
 	}
-	for _, m := range s.mu.marks {
-		if m.Value < w.drawn {
+	var marks []types.OID
+	s.sequences.Export(func(seq types.OID) bool { marks = append(marks, seq); return false })
+	for _, seq := range marks {
+		if m, _ := s.sequences.Position(seq); m.Value < w.drawn {
 			t.Errorf("%s: the sequence is at %d, %d was drawn", name, m.Value, w.drawn)
 		}
 	}
-	if len(s.mu.marks) == 0 && w.drawn > 0 {
+	if len(marks) == 0 && w.drawn > 0 {
 		t.Errorf("%s: the sequence has no mark, %d was drawn", name, w.drawn)
 	}
 	for _, gid := range w.gids {

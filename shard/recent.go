@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -91,11 +92,11 @@ func (s *Shard) SessionOutcome(ctx context.Context, session uint64, after hlc.Ti
 	s.mu.Lock()
 	s.mu.lost[session] = struct{}{} // whatever of it is still to come is refused
 	s.mu.Unlock()
-	err := s.waitFor(ctx, func() (bool, error) {
-		if !s.mu.leading {
-			return false, errNotPrimary()
+	err := s.pipeline.Wait(ctx, func() (bool, error) {
+		if !s.pipeline.LeadingLocked() {
+			return false, commit.NotPrimary()
 		}
-		return s.mu.flying[session] == 0, nil
+		return !s.pipeline.CommittingLocked(session), nil
 	})
 	if err != nil {
 		return twophase.Outcome{}, err
@@ -109,7 +110,7 @@ func (s *Shard) SessionOutcome(ctx context.Context, session uint64, after hlc.Ti
 	case !known:
 		return twophase.Outcome{State: twophase.Undecided}, nil
 	}
-	return twophase.Outcome{State: twophase.Aborted}, s.serving()
+	return twophase.Outcome{State: twophase.Aborted}, s.pipeline.Serving()
 }
 
 // sessionRows tells how many rows the statement changed that a session committed last, above a

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -18,18 +18,13 @@ import (
 // above all that a predecessor, of which ceiling is known, can have given or promised, and above
 // the time of day: what is lost of a predecessor that was not heard of lately lies below, too (T16).
 func (s *Shard) Floor(ceiling hlc.Timestamp) hlc.Timestamp {
-	s.clock.Observe(max(ceiling, hlc.At(s.Visible().Millis()+ceilingAhead, 0)))
+	s.clock.Observe(max(ceiling, commit.Ceiling(s.Visible())))
 	floor, _ := s.clock.Next()
 	return floor
 }
 
 // Beat appends a heartbeat, through the path that commits take, and gives its end.
-func (s *Shard) Beat(context.Context) (wal.LSN, error) {
-	end, _, err := s.appendRecord(wal.TypeHeartbeat, 0, 0, func(ts hlc.Timestamp) ([]byte, error) {
-		return record.Heartbeat{Ceiling: hlc.At(ts.Millis()+ceilingAhead, 0), Closed: s.mu.closed, Horizon: s.store().Horizon()}.Encode(), nil
-	}, nil)
-	return end, err
-}
+func (s *Shard) Beat(context.Context) (wal.LSN, error) { return s.pipeline.Heartbeat(nil) }
 
 // ClosedAt is Closed with the end of the log that goes with it: once everything below is
 // applied, a standby may serve what is closed.
@@ -138,7 +133,7 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	defer s.applying.Unlock()
 	if err := s.moveMarker(name); err != nil {
 		err = errors.Join(fmt.Errorf("%w: %w", ErrHalfway, err), store.Close())
-		s.fail(err)
+		s.pipeline.Fail(err)
 		return err
 	}
 	replaced := s.storeDir(s.stores.name)
@@ -149,13 +144,10 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	s.vectors.Reset()
 	s.mu.units, s.mu.catalogs, s.mu.read = newUnits(), nil, rowsRead{}
 	s.mu.decided, s.mu.prepared = map[string]decided{}, map[string]*preparedTx{}
-	s.mu.inflight = nil
 	s.thaw()
-	clear(s.mu.marks)
-	clear(s.mu.reserves)
 	s.committed.Store(uint64(at))
 	err := s.loadLocked()
-	s.announce()
+	s.pipeline.AnnounceLocked()
 	s.mu.Unlock()
 	old.Retire(func(error) {
 		if err := s.opts.FS.RemoveAll(replaced); err != nil { // the next start tries again
@@ -164,7 +156,7 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	})
 	if err != nil {
 		err = fmt.Errorf("%w: load it: %w", ErrHalfway, err)
-		s.fail(err)
+		s.pipeline.Fail(err)
 	}
 	return err
 }

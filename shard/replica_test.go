@@ -195,7 +195,7 @@ func TestImportHalfway(t *testing.T) {
 	defer closeShard(t, p)
 	var b storage.Batch
 	b.PutMeta([]byte("of a later version"), nil)
-	_, err := p.logRecord(t.Context(), wal.TypeTxn, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
+	_, err := p.pipeline.Log(t.Context(), wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
 	if err != nil {
 		t.Fatal(err)
 	}

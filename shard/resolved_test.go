@@ -73,7 +73,7 @@ func writeRow(t *testing.T, s *Shard, key, value string) *Tx {
 		t.Fatal(err)
 	}
 	e := NewEngine(s, EngineOptions{Alone: true})
-	return &Tx{e: e, c: &conn{info: &session.Info{}, session: newSession()}, tx: tx, term: s.termNow()}
+	return &Tx{e: e, c: &conn{info: &session.Info{}, session: newSession()}, tx: tx, term: s.pipeline.Term()}
 }
 
 func value(t *testing.T, r *reading, key string) string {
@@ -240,7 +240,7 @@ func TestStandbyForgets(t *testing.T) {
 	for i := range 20 {
 		gid := twophase.GID{Incarnation: 1, Seq: uint64(i), Owner: 1}.String()
 		d := record.Decision{GID: gid, State: twophase.Committed, Participants: []twophase.ShardID{2}}
-		_, err := p.logRecord(t.Context(), wal.TypeDecision, 0, func(ts hlc.Timestamp) ([]byte, error) {
+		_, err := p.pipeline.Log(t.Context(), wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
 			var b storage.Batch
 			b.PutMeta(decisionKey(gid), decisionValue(ts, d))
 			d.Batch = b.Encode()
@@ -272,7 +272,7 @@ func TestStandbyForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	st.Advance(end)
-	if err := st.waitApplied(t.Context(), end); err != nil {
+	if err := st.pipeline.WaitApplied(t.Context(), end); err != nil {
 		t.Fatal(err)
 	}
 	for _, s := range []*Shard{p, st} {

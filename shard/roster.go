@@ -141,10 +141,10 @@ func rosterFunctions(e *Engine) []*builtin.Func {
 	return []*builtin.Func{
 		function("duties", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			version, locks, prepared := duties(e)
-			return types.Text(fmt.Sprint(version, locks, prepared)), e.serving()
+			return types.Text(fmt.Sprint(version, locks, prepared)), e.pipeline.Serving()
 		}),
 		function("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			return types.Int(int64(involving(e, cluster.ShardID(a[0].AsInt())))), e.serving()
+			return types.Int(int64(involving(e, cluster.ShardID(a[0].AsInt())))), e.pipeline.Serving()
 		}),
 	}
 }

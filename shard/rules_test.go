@@ -365,7 +365,7 @@ func ownerIsAsked(t *testing.T) {
 	x := writeRow(t, s, "xk", "new")
 	x.units.add(u)
 	gone := record.Ownership{Units: []record.OwnedUnit{{Unit: u, Epoch: 2, State: record.UnitGone}}}
-	if _, err := s.logRecord(t.Context(), wal.TypeOwn, 0, func(hlc.Timestamp) ([]byte, error) { return gone.Encode(), nil }); err != nil {
+	if _, err := s.pipeline.Log(t.Context(), wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) { return gone.Encode(), nil }); err != nil {
 		t.Fatal(err)
 	}
 	_, err := x.log(t.Context(), wal.TypeTxn, func(hlc.Timestamp) ([]byte, error) { return x.tx.Batch(false).Encode(), nil })

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
@@ -116,7 +117,7 @@ func TestNextvalCost(t *testing.T) {
 	s = openSQL(t, next)
 	a = s.session()
 	n := a.number("SELECT nextval('t_id_seq')")
-	if n <= 50002 || n > 50002+reserveMost {
+	if n <= 50002 || n > 50002+sequence.MaxReserve {
 		t.Errorf("after a crash the sequence goes on with %d", n)
 	}
 	closeShard(t, s.Shard)

@@ -26,6 +26,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -33,7 +35,6 @@ import (
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -53,11 +54,14 @@ type Shard struct {
 	locks  *txn.Locks
 	logger *slog.Logger
 
+	// These parts share mu, so that a commit checks term, ownership and decisions atomically.
+	pipeline  *commit.Pipeline
+	sequences *sequence.Allocator
+
 	applying  sync.Mutex                   // held while a record is applied, or a base copy put in place
 	losses    atomic.Pointer[session.Lost] // what lossy promotions took from the history
 	breaks    atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
 	committed atomic.Uint64                // LSN: what is below may be applied
-	applied   atomic.Uint64                // LSN: written under mu, but read without it, so that a busy shard renews its lease
 	advanced  chan struct{}                // wakes the applier
 	collector collector
 	ctx       context.Context
@@ -80,12 +84,7 @@ type Shard struct {
 
 	mu struct {
 		sync.Mutex
-		leading   bool
-		term      uint32
-		permitted uint32        // the term in which this node may lead, 0 for none
-		moved     chan struct{} // closed at the next apply or change of role; nil if nobody waits
-		inflight  []flight      // appended and not yet applied, in log order
-		pending   map[wal.LSN]func(error)
+		permitted uint32 // the term in which this node may lead, 0 for none
 		units     *units
 		dropped   map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
 		deciding  map[string]struct{}              // gids whose decision record is in flight
@@ -94,21 +93,17 @@ type Shard struct {
 		prepared  map[string]*preparedTx
 		inParts   map[string]struct{} // gids of transactions that are being logged in parts here
 		open      map[string]*Tx      // by gid: what a coordinator may still commit here
-		flying    map[uint64]int      // records of sessions that are not applied yet
 		lost      map[uint64]struct{}
 		recent    recent
 
 		resolutions resolutions
-		marks       map[types.OID]mark
-		reserves    map[types.OID]*reserve
 		catalogs    []*catalog.Catalog // ascending by version
 		older       []*catalog.Catalog // read again for old snapshots
 		read        rowsRead           // of the one that was read last
 		adopted     uint64             // ownership version of the map adopted last
 		members     uint64             // and the version in which its set of shards changed last
 		roster      roster             // the shards of that map
-		closed      hlc.Timestamp
-		horizon     hlc.Timestamp // the primary's for garbage, as a standby heard of it
+		horizon     hlc.Timestamp      // the primary's for garbage, as a standby heard of it
 		draining    bool
 		drained     bool                 // while draining: no transaction is left
 		active      int                  // transactions that are open
@@ -119,7 +114,6 @@ type Shard struct {
 		frozen      *frozen              // the state that is kept to be compared; nil: none
 		led         time.Time            // when this node became primary
 		lossy       hlc.Timestamp        // snapshots below are not what they were
-		err         error                // why nothing is applied any more
 	}
 }
 
@@ -184,12 +178,6 @@ type Peers interface {
 	Resolve(ctx context.Context, shard cluster.ShardID, gid twophase.GID, o twophase.Outcome) error
 }
 
-// flight is a record that got its timestamp and is not applied yet.
-type flight struct {
-	time hlc.Timestamp
-	end  wal.LSN
-}
-
 // decided is an entry of the decision table.
 type decided struct {
 	outcome      twophase.Outcome
@@ -208,15 +196,11 @@ type preparedTx struct {
 
 // counters count what the promises about costs are made of.
 type counters struct {
-	logWrites atomic.Int64
-	restarts  atomic.Int64
-	accesses  accessLog
+	restarts atomic.Int64
+	accesses accessLog
 }
 
 const (
-	// ceilingAhead is how far beyond a committed record's time timestamps may be given
-	// or promised: its successor starts above. It is implied by the record, not stored.
-	ceilingAhead = 3000 // ms
 	catalogsKept = 32
 	txSpillBytes = 256 << 20
 )
@@ -238,15 +222,14 @@ func Open(o Options) (*Shard, error) {
 		s.opts.TxSpillBytes = min(txSpillBytes, o.TxMemory.Limit()/4)
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.mu.pending = map[wal.LSN]func(error){}
+	connectParts(s)
 	s.mu.deciding = map[string]struct{}{}
 	s.mu.decided = map[string]decided{}
 	s.mu.prepared = map[string]*preparedTx{}
 	s.mu.dropped = map[placement.Unit]hlc.Timestamp{}
 	s.mu.inParts = map[string]struct{}{}
 	s.mu.open = map[string]*Tx{}
-	s.mu.flying, s.mu.lost = map[uint64]int{}, map[uint64]struct{}{}
-	s.mu.marks, s.mu.reserves = map[types.OID]mark{}, map[types.OID]*reserve{}
+	s.mu.lost = map[uint64]struct{}{}
 	s.mu.holds = map[string]hold{}
 	s.mu.fixed = map[*Tx]struct{}{}
 	s.mu.running, s.mu.labels = map[string]time.Time{}, map[txn.ID]string{}
@@ -254,7 +237,7 @@ func Open(o Options) (*Shard, error) {
 	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
 	s.applier.turn = make(chan struct{}, 1)
 	s.applier.turn <- struct{}{}
-	s.locks.Reset(errNotPrimary())
+	s.locks.Reset(commit.NotPrimary())
 	if err := s.open(); err != nil {
 		s.cancel()
 		return nil, err
@@ -264,6 +247,21 @@ func Open(o Options) (*Shard, error) {
 	s.threads.Go(s.collect)
 	s.threads.Go(s.vectors.Maintain)
 	return s, nil
+}
+
+// connectParts creates the parts that share the shard's mutex.
+func connectParts(s *Shard) {
+	o := commit.Options{
+		Mu: &s.mu.Mutex, Clock: s.clock, Closing: s.ctx.Done(),
+		Lease: s.opts.Lease, Fatal: s.opts.Fatal, AskClosed: s.opts.AskClosed,
+		Horizon:       func() hlc.Timestamp { return s.store().Horizon() },
+		DrainedLocked: func() bool { return s.mu.draining && s.mu.drained },
+	}
+	if s.opts.OnFlush == nil {
+		o.ApplyInline = s.applyFlushed
+	}
+	s.pipeline = commit.New(o)
+	s.sequences = sequence.New(&s.mu.Mutex, s.pipeline, s.ownsSequence)
 }
 
 func (s *Shard) open() error {
@@ -292,9 +290,10 @@ func (s *Shard) open() error {
 	}
 	s.log, err = wal.Open(wal.Options{
 		FS: s.opts.FS, Dir: dir("wal"), SegmentBytes: s.opts.SegmentBytes, Logger: s.logger,
-		OnFlush: onFlush, Busy: s.opts.Busy, Fatal: s.fail,
+		OnFlush: onFlush, Busy: s.opts.Busy, Fatal: s.pipeline.Fail,
 	})
 	if err == nil {
+		s.pipeline.SetLog(s.log)
 		err = s.load()
 	}
 	if err != nil {
@@ -344,21 +343,17 @@ func (s *Shard) Relations() []*catalog.Relation {
 
 // WaitVisible returns when everything at or below ts is applied here.
 func (s *Shard) WaitVisible(ctx context.Context, ts hlc.Timestamp) error {
-	return s.waitFor(ctx, func() (bool, error) { return s.Visible() >= ts || s.mu.closed >= ts, nil })
+	return s.pipeline.Wait(ctx, func() (bool, error) { return s.Visible() >= ts || s.pipeline.ClosedLocked() >= ts, nil })
 }
 
 // Applied is the LSN below which every record is applied.
-func (s *Shard) Applied() wal.LSN { return wal.LSN(s.applied.Load()) }
+func (s *Shard) Applied() wal.LSN { return s.pipeline.Applied() }
 
 // Visible is the greatest timestamp of what is applied.
 func (s *Shard) Visible() hlc.Timestamp { return s.store().Visible() }
 
 // Leading tells whether this node is primary, and in which term.
-func (s *Shard) Leading() (term uint32, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.term, s.mu.leading
-}
+func (s *Shard) Leading() (term uint32, ok bool) { return s.pipeline.Leading() }
 
 // Stats are counters that only grow while the process runs.
 type Stats struct {
@@ -371,76 +366,7 @@ type Stats struct {
 // Stats returns the shard's counters.
 func (s *Shard) Stats() Stats {
 	return Stats{
-		LogWrites: s.counters.logWrites.Load(), Restarts: s.counters.restarts.Load(),
+		LogWrites: s.pipeline.Appended(), Restarts: s.counters.restarts.Load(),
 		Log: s.log.Stats(), Store: s.store().Stats(),
 	}
-}
-
-// fail stops the shard for good: memory and disk no longer agree.
-func (s *Shard) fail(err error) {
-	s.mu.Lock()
-	first := s.mu.err == nil
-	if first {
-		s.mu.err = err
-		s.announce()
-	}
-	s.mu.Unlock()
-	if first && s.opts.Fatal != nil {
-		s.opts.Fatal(err)
-	}
-}
-
-// errFailed is what a session gets that waited for something when the log or the store failed. It
-// may have logged a change before: a router asks the next primary what became of it.
-func errFailed(cause error) error {
-	e := types.Errorf("57P02", "terminating connection: the node is shutting down because its disk has failed")
-	e.Cause = cause
-	return e
-}
-
-// announce wakes everyone who waits for something to be applied; mu is held.
-func (s *Shard) announce() {
-	if s.mu.moved != nil {
-		close(s.mu.moved)
-		s.mu.moved = nil
-	}
-}
-
-// waitFor returns when cond, called with mu held, is true or fails.
-func (s *Shard) waitFor(ctx context.Context, cond func() (bool, error)) error {
-	for {
-		s.mu.Lock()
-		ok, err := cond()
-		if err == nil && !ok && s.mu.err != nil {
-			err = errFailed(s.mu.err)
-		}
-		if ok || err != nil {
-			s.mu.Unlock()
-			return err
-		}
-		if s.mu.moved == nil {
-			s.mu.moved = make(chan struct{})
-		}
-		moved := s.mu.moved
-		s.mu.Unlock()
-		select {
-		case <-moved:
-		case <-ctx.Done():
-			return context.Cause(ctx)
-		case <-s.ctx.Done():
-			return types.Errorf("57P01", "terminating connection due to administrator command")
-		}
-	}
-}
-
-// waitApplied returns when every record below end is applied.
-func (s *Shard) waitApplied(ctx context.Context, end wal.LSN) error {
-	return s.waitFor(ctx, func() (bool, error) { return s.Applied() >= end, nil })
-}
-
-// errNotPrimary is what a statement gets that needs the primary; a router looks for the
-// new one and tries again.
-func errNotPrimary() *types.Error {
-	return types.Errorf("57P03", "this node is not the shard's primary").
-		WithHint("Connect to a router: it finds the primary.")
 }

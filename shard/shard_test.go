@@ -139,9 +139,6 @@ func TestManySequenceMarks(t *testing.T) {
 	if logged := s.log.End() - before; logged > 100*wal.HeaderBytes {
 		t.Errorf("%d bytes of log for %d sequences", logged, len(marks))
 	}
-	if m, err := readMarks(markPayload(mark{Value: 7, Called: true}, 9)[:12]); err != nil || len(m) != 1 || m[0].Called {
-		t.Errorf("a mark without its flag is read as %v, %v", m, err)
-	}
 }
 
 // TestUnits holds what may be done with a unit in each state, and what a map changes.
@@ -231,9 +228,9 @@ func TestWaitWhileDiskFails(t *testing.T) {
 	defer closeShard(t, s)
 	waited := make(chan error, 1)
 	go func() {
-		waited <- s.waitFor(t.Context(), func() (bool, error) { return false, nil })
+		waited <- s.pipeline.Wait(t.Context(), func() (bool, error) { return false, nil })
 	}()
-	s.fail(syscall.EFBIG)
+	s.pipeline.Fail(syscall.EFBIG)
 	if err := <-waited; types.CodeOf(err) != "57P02" || !errors.Is(err, syscall.EFBIG) {
 		t.Errorf("got %v, want 57P02 for %v", err, syscall.EFBIG)
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/wal"
 )
 
 // reading is the snapshot of one statement.
@@ -63,7 +62,7 @@ func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed b
 		r.at, r.fixed, r.chosen, r.waiting = max(r.seen, from.floor), true, true, from.waiting
 	}
 	if at == 0 && from.floor <= r.seen {
-		if err := s.serving(); err != nil {
+		if err := s.pipeline.Serving(); err != nil {
 			return nil, err
 		}
 	} else if err := s.admit(ctx, r.at, from.reads); err != nil {
@@ -108,14 +107,14 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 // clock is pushed to least first.
 func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 	if !s.clock.Observe(least) { // a successor must begin above it, too
-		if err := awaitCeiling(ctx, s, least); err != nil {
+		if err := s.pipeline.AwaitCeiling(ctx, least); err != nil {
 			return "", err
 		}
 	}
 	owners := s.undecidedOwners() // ahead of what is visible: a transaction is in the one or the other
 	visible := s.Visible()
 	bound := min(s.clock.Bound(), s.clock.Ceiling())
-	return shardproto.View{Visible: visible, Clock: bound, Coordinators: owners}.String(), s.serving()
+	return shardproto.View{Visible: visible, Clock: bound, Coordinators: owners}.String(), s.pipeline.Serving()
 }
 
 // admit makes at a timestamp that this node can serve to a statement with these reads.
@@ -129,28 +128,23 @@ func (s *Shard) admit(ctx context.Context, at hlc.Timestamp, reads readSet) erro
 		s.mu.Unlock()
 		return errLossy(floor)
 	}
-	if !s.mu.leading {
+	if !s.pipeline.LeadingLocked() {
 		s.mu.Unlock()
-		return s.admitStandby(ctx, at)
+		return s.pipeline.WaitClosed(ctx, func(closed hlc.Timestamp) bool {
+			return closed >= at || seeded("T17 a standby serves what is closed")
+		})
 	}
-	within := seeded("T3 a read pushes the clock") || s.clock.Observe(at)
-	var end wal.LSN
-	for _, f := range s.mu.inflight {
-		if f.time > at || seeded("T3 a read waits for what is in flight") {
-			break
-		}
-		end = f.end
-	}
+	end, within := s.pipeline.FenceLocked(at)
 	s.mu.Unlock()
 	if !within {
-		if err := awaitCeiling(ctx, s, at); err != nil {
+		if err := s.pipeline.AwaitCeiling(ctx, at); err != nil {
 			return err
 		}
 	}
 	if err := awaitInflight(ctx, s, end, reads); err != nil {
 		return err
 	}
-	return s.serving()
+	return s.pipeline.Serving()
 }
 
 // lossyError says that a snapshot is from before a failover that lost answered writes.
@@ -159,22 +153,6 @@ type lossyError struct{ floor hlc.Timestamp }
 func errLossy(floor hlc.Timestamp) error { return &lossyError{floor} }
 
 func (e *lossyError) Error() string { return "acknowledged writes were lost since the snapshot" }
-
-// admitStandby waits until the primary has closed at.
-func (s *Shard) admitStandby(ctx context.Context, at hlc.Timestamp) error {
-	return s.waitClosed(ctx, func() bool { return s.mu.closed >= at || seeded("T17 a standby serves what is closed") })
-}
-
-// waitClosed waits for what a newer closed timestamp may bring about, and asks for one (T17).
-func (s *Shard) waitClosed(ctx context.Context, reached func() bool) error {
-	s.mu.Lock()
-	there := reached()
-	s.mu.Unlock()
-	if !there && s.opts.AskClosed != nil {
-		s.opts.AskClosed()
-	}
-	return s.waitFor(ctx, func() (bool, error) { return reached(), nil })
-}
 
 // replicaWait is how long a statement waits on a standby for what it must see.
 const replicaWait = time.Second
@@ -190,7 +168,7 @@ func (s *Shard) readReplica(ctx context.Context, at, floor hlc.Timestamp, fixed 
 	if s.store().Visible() < least {
 		wait, cancel := context.WithTimeoutCause(ctx, replicaWait, errBehind())
 		defer cancel()
-		if err := s.waitClosed(wait, func() bool { return s.store().Visible() >= least || s.mu.closed >= least }); err != nil {
+		if err := s.pipeline.WaitClosed(wait, func(closed hlc.Timestamp) bool { return max(s.store().Visible(), closed) >= least }); err != nil {
 			return nil, err
 		}
 	}

@@ -161,14 +161,14 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 			t.accesses.add(t, placement.Unit{Space: space, N: n}, nil)
 		}
 	}
-	err = s.e.waitFor(ctx, func() (bool, error) {
-		if s.e.mu.leading { // a move may have ended since the statement began, while this waited above all
+	err = s.e.pipeline.Wait(ctx, func() (bool, error) {
+		if s.e.pipeline.LeadingLocked() { // a move may have ended since the statement began, while this waited above all
 			if err := s.e.notBefore(s.m.Ownership); err != nil {
 				return false, err
 			}
 		}
 		set = visibleUnits(t, s.e.mu.units.of(space), only, restricted)
-		if len(set.readsOff) > 0 && s.e.mu.leading {
+		if len(set.readsOff) > 0 && s.e.pipeline.LeadingLocked() {
 			return false, nil
 		}
 		if restricted && len(set.list) < len(only) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
@@ -266,7 +267,7 @@ func (t *Tx) shrink() error {
 // ready is asked before a transaction's record is logged.
 func (t *Tx) ready() error {
 	if t.ended.Load() {
-		return errNotPrimary()
+		return commit.NotPrimary()
 	}
 	if t.needsNoRoom() {
 		return nil

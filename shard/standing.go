@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -52,7 +53,7 @@ func (s *Shard) awaitDrained(ctx context.Context, units []placement.Unit) error 
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-s.ctx.Done():
-			return errNotPrimary()
+			return commit.NotPrimary()
 		}
 	}
 }
@@ -89,7 +90,7 @@ func (e *Engine) standingFunctions() []*builtin.Func {
 	standing := func(units []placement.Unit, slots int64) (types.Value, error) {
 		x, err := e.Standing(units, int(slots))
 		if err == nil {
-			err = e.serving()
+			err = e.pipeline.Serving()
 		}
 		return types.Text(x.String()), err
 	}
@@ -98,7 +99,7 @@ func (e *Engine) standingFunctions() []*builtin.Func {
 		function("unit_bytes", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			text, err := e.UnitBytes()
 			if err == nil {
-				err = e.serving()
+				err = e.pipeline.Serving()
 			}
 			return types.Text(text), err
 		}),

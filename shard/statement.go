@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -36,7 +37,7 @@ func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows 
 	}
 	if _, leading := t.e.Leading(); !leading {
 		if rows && t.c.info.Login == RouterRole && !m.AnyNode {
-			return nil, errNotPrimary()
+			return nil, commit.NotPrimary()
 		}
 		floor := m.Floor
 		if rows {
@@ -90,7 +91,7 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if res.Rows != nil {
 			res.Rows.Close() //nolint:errcheck // why it ends says more
 		}
-		err = errNotPrimary()
+		err = commit.NotPrimary()
 	}
 	if err != nil && types.CodeOf(err) == "57P03" {
 		if err = t.lost(err, !worked); t.o.Alone && !worked && types.CodeOf(err) == "40001" {

@@ -59,7 +59,7 @@ func (s *Shard) openStores() error {
 }
 
 func (s *Shard) openStore(name string) (*storage.Store, error) {
-	return storage.Open(storage.Options{FS: s.opts.FS, Dir: s.storeDir(name), CacheBytes: s.opts.CacheBytes, Logger: s.logger, Failed: s.fail})
+	return storage.Open(storage.Options{FS: s.opts.FS, Dir: s.storeDir(name), CacheBytes: s.opts.CacheBytes, Logger: s.logger, Failed: s.pipeline.Fail})
 }
 
 // nextStore names the directory of the next base copy.

@@ -37,5 +37,5 @@ type tailSource struct{ *Shard }
 func (s tailSource) Freeze() (*storage.Frozen, error) { return s.store().Freeze() }
 
 func (s tailSource) WaitApplied(ctx context.Context, end wal.LSN) error {
-	return s.waitApplied(ctx, end)
+	return s.pipeline.WaitApplied(ctx, end)
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
@@ -15,19 +17,26 @@ import (
 func TestAppliedTogether(t *testing.T) {
 	s := openStandby(t, vfs.NewMem())
 	defer s.Close()
+	s.clock.SetCeiling(hlc.Max)
+	s.mu.Lock()
+	s.pipeline.LeadLocked(0) // it appends, but nothing commits: the test is the applier
+	s.mu.Unlock()
 	var records []wal.Record
 	answered, end := 0, s.Applied()
-	for i, key := range []string{"r1", "r2", "r3", "c1", "r4", "", "r5", "r6"} {
-		rec := wal.Record{LSN: end, Term: 1, Type: wal.TypeSyncSet, Time: uint64(i + 1)}
+	for _, key := range []string{"r1", "r2", "r3", "c1", "r4", "", "r5", "r6"} {
+		rec := wal.Record{LSN: end, Type: wal.TypeSyncSet}
 		if key != "" {
 			var b storage.Batch
 			b.Put([]byte(key), nil)
 			rec.Type, rec.Payload = wal.TypeTxn, b.Encode()
 		}
+		if _, _, err := s.pipeline.Append(commit.Header{Type: rec.Type}, func(ts hlc.Timestamp) ([]byte, error) {
+			rec.Time = uint64(ts)
+			return rec.Payload, nil
+		}, func(error) { answered++ }); err != nil {
+			t.Fatal(err)
+		}
 		records, end = append(records, rec), rec.End()
-		s.mu.Lock()
-		s.mu.pending[end] = func(error) { answered++ }
-		s.mu.Unlock()
 	}
 	var counts []int
 	for len(records) > 0 {

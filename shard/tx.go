@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
@@ -96,7 +97,7 @@ func (w *writtenUnits) all(yield func(placement.Unit) bool) {
 
 func (e *Engine) begin(o session.TxOptions) *Tx {
 	id := txn.ID(e.txids.Add(1))
-	t := &Tx{e: e, c: e.conn(o.Info), o: o, term: e.termNow()}
+	t := &Tx{e: e, c: e.conn(o.Info), o: o, term: e.pipeline.Term()}
 	t.c.mu.Lock()
 	t.c.mu.tx = t
 	t.c.mu.txid = id
@@ -126,7 +127,7 @@ func (t *Tx) Catalog() *catalog.Catalog {
 // writable refuses writes of read-only transactions, and of those that are ended.
 func (t *Tx) writable() error {
 	if t.ended.Load() {
-		return errNotPrimary()
+		return commit.NotPrimary()
 	}
 	if t.o.ReadOnly {
 		return types.Errorf("25006", "cannot execute a writing statement in a read-only transaction")

@@ -175,7 +175,7 @@ func usageFunctions(e *Engine) []*builtin.Func {
 			if err != nil {
 				return types.Null, sqlError(err)
 			}
-			return types.Text(text), e.serving()
+			return types.Text(text), e.pipeline.Serving()
 		}),
 		// A line for each key: space, unit, accesses per minute, table, and the key as a Go string literal.
 		function("accesses", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
@@ -183,7 +183,7 @@ func usageFunctions(e *Engine) []*builtin.Func {
 			for a, n := range e.counters.accesses.perMinute(time.Now()) {
 				fmt.Fprintf(&b, "%d %d %d %d %q\n", a.unit.Space, a.unit.N, n, a.table, a.key)
 			}
-			return types.Text(b.String()), e.serving()
+			return types.Text(b.String()), e.pipeline.Serving()
 		}),
 	}
 }

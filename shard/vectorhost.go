@@ -60,7 +60,7 @@ func (s *Shard) Buildings() []*Building {
 type vectorHost struct{ *Shard }
 
 func (s vectorHost) Store() *storage.Store { return s.store() }
-func (s vectorHost) Serving() error        { return s.serving() }
+func (s vectorHost) Serving() error        { return s.pipeline.Serving() }
 func (s vectorHost) Go(f func())           { s.threads.Go(f) }
 
 func (s vectorHost) Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error) {
@@ -83,7 +83,7 @@ func (s vectorHost) Writers(table types.OID) []txn.ID {
 func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {
 	var b storage.Batch
 	b.DeleteRange(lo, hi)
-	_, err := s.logRecord(ctx, wal.TypeDrop, 0, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
+	_, err := s.pipeline.Log(ctx, wal.TypeDrop, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
 	return err
 }
 
@@ -116,7 +116,7 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 	}
 	gone := unitSet{}
 	var last hlc.Timestamp
-	_, err := s.logRecord(ctx, wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) {
+	_, err := s.pipeline.Log(ctx, wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) {
 		for u := range units {
 			if at := s.mu.dropped[u]; at > since {
 				gone[u], last = struct{}{}, max(last, at)
@@ -131,7 +131,7 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 		return err
 	}
 	// Wait for the drop to be applied: until then the caller would compute the same changes again.
-	if err := s.waitFor(ctx, func() (bool, error) { return len(s.mu.inflight) == 0 || s.mu.inflight[0].time > last, nil }); err != nil {
+	if err := s.pipeline.Wait(ctx, func() (bool, error) { return !s.pipeline.InFlightLocked(0, last), nil }); err != nil {
 		return err
 	}
 	left := slices.DeleteFunc(slices.Clone(ops), func(op vecindex.Op) bool {

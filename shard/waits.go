@@ -45,7 +45,7 @@ func (s *Shard) WaitWriters(ctx context.Context, table types.OID) error {
 	tick := time.NewTicker(writersTick)
 	defer tick.Stop()
 	for {
-		if err := s.serving(); err != nil {
+		if err := s.pipeline.Serving(); err != nil {
 			return err
 		}
 		now := s.locks.Holders(key)

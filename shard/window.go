@@ -11,7 +11,9 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -73,7 +75,7 @@ func historyError(err error) error {
 	case errors.Is(err, storage.ErrTooOld), types.CodeOf(err) == "72000":
 		return history.ErrLost("Garbage collection has removed the row versions, because the pin was too old or a disk was nearly full.")
 	case errors.Is(err, storage.ErrClosed):
-		return errNotPrimary()
+		return commit.NotPrimary()
 	}
 	return err
 }
@@ -113,7 +115,7 @@ func (w *window) open(ctx context.Context) error {
 // settleUpTo returns when every commit at or below until is stored as versions, and no other can
 // follow (T3, T8).
 func settleUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error {
-	if err := s.serving(); err != nil {
+	if err := s.pipeline.Serving(); err != nil {
 		return err
 	}
 	if err := s.admit(ctx, until, nil); err != nil {
@@ -155,7 +157,7 @@ func commitIntents(ctx context.Context, s *Shard, p preparation, o twophase.Outc
 			return err
 		}
 	}
-	return s.waitFor(ctx, func() (bool, error) {
+	return s.pipeline.Wait(ctx, func() (bool, error) {
 		now := s.mu.prepared[p.gid]
 		return now == nil || now.time != p.at, nil
 	})
@@ -169,8 +171,8 @@ func ownedUnits(e *Engine, version uint64) (unitSet, error) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.mu.leading {
-		return nil, errNotPrimary()
+	if !e.pipeline.LeadingLocked() {
+		return nil, commit.NotPrimary()
 	}
 	if err := e.notBefore(version); err != nil {
 		return nil, err
@@ -210,8 +212,7 @@ func (w *window) shows(rel *catalog.Relation) bool {
 // readMarks encodes the marks of the sequences that this shard owns.
 func (w *window) readMarks() error {
 	cat := w.e.Catalog()
-	return w.store.MetaRange([]byte(sequenceMeta), tablecodec.PrefixEnd([]byte(sequenceMeta)), func(key, value []byte) error {
-		oid := types.OID(binary.BigEndian.Uint32(key[len(sequenceMeta):]))
+	return sequence.EachStored(w.store, func(oid types.OID, m sequence.Mark) error {
 		sequences := cat.Sharers(oid)
 		if rel, ok := cat.ByOID(oid); ok && rel.Sequence != nil && cat.CounterOf(rel) == rel {
 			sequences = append(sequences, rel)
@@ -219,7 +220,6 @@ func (w *window) readMarks() error {
 		if _, own := w.owned[placement.SequenceUnit(oid, w.e.opts.Slots)]; !own && w.r.Ownership != 0 {
 			return nil
 		}
-		m, err := readMark(value)
 		state := append(binary.BigEndian.AppendUint64(nil, uint64(m.Value)), 0)
 		if m.Called {
 			state[8] = 1
@@ -230,7 +230,7 @@ func (w *window) readMarks() error {
 				w.marks = history.AppendItem(w.marks, history.Item{Key: key, New: state})
 			}
 		}
-		return err
+		return nil
 	})
 }
 
@@ -428,7 +428,7 @@ func (c *storedRows) fill(ctx context.Context) (chunk []byte, more bool, err err
 	if err := c.e.agree(ctx, routedBy(c.r.Ownership)); err != nil {
 		return nil, false, err
 	}
-	if err := c.e.serving(); err != nil {
+	if err := c.e.pipeline.Serving(); err != nil {
 		return nil, false, err
 	}
 	r, err := c.e.read(ctx, c.r.Until, &start{}, true)

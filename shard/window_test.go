@@ -153,7 +153,7 @@ func BenchmarkBacklog(b *testing.B) {
 				batch.PutVersion(v)
 			}
 			s.clock.Observe(after + versions)
-			_, err := s.logRecord(b.Context(), wal.TypeIngest, 0, func(hlc.Timestamp) ([]byte, error) { return batch.Encode(), nil })
+			_, err := s.pipeline.Log(b.Context(), wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) { return batch.Encode(), nil })
 			if err := errors.Join(err, it.Close(), s.store().Flush()); err != nil {
 				b.Fatal(err)
 			}

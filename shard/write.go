@@ -22,7 +22,7 @@ import (
 // begin prepares a statement's first write to a table: the primary, a lock against DDL, a
 // plan that is still the newest schema's, no write to a unit that is about to move.
 func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, error) {
-	if err := s.e.serving(); err != nil {
+	if err := s.e.pipeline.Serving(); err != nil {
 		return nil, err
 	}
 	if err := s.e.keptByRouters(s.t.o.Info, rel); err != nil {
@@ -108,8 +108,8 @@ func (s *source) touch(ctx context.Context, t *table, u placement.Unit) error {
 	if s.t.units.has(u) {
 		return nil
 	}
-	err := s.e.waitFor(ctx, func() (bool, error) {
-		if s.e.mu.units.moving(u) && s.e.mu.leading {
+	err := s.e.pipeline.Wait(ctx, func() (bool, error) {
+		if s.e.mu.units.moving(u) && s.e.pipeline.LeadingLocked() {
 			return false, nil
 		}
 		return true, s.e.mu.units.may(u, true)
