@@ -92,8 +92,10 @@ var layers = map[string]layer{
 
 	"internal/shard/tablecodec": {5, []string{"internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
-	"internal/shard/commit":   {5, []string{"internal/shard/record", "hlc", "types", "wal"}},
-	"internal/shard/sequence": {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
+	"internal/shard/commit":       {5, []string{"internal/shard/record", "hlc", "types", "wal"}},
+	"internal/shard/txntable":     {6, []string{"internal/shard/commit", "internal/shard/record", "hlc", "storage", "twophase", "txn", "types", "wal"}},
+	"internal/shard/catalogcache": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "types"}},
+	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
@@ -111,7 +113,7 @@ var layers = map[string]layer{
 	}},
 	"shard": {7, []string{
 		"internal/cluster/shardproto",
-		"internal/shard/commit", "internal/shard/sequence",
+		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/extsort",
 		"internal/changes/history",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",

@@ -12,7 +12,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -56,12 +55,9 @@ func TestSettleWhileCollecting(t *testing.T) {
 	defer closeShard(t, s)
 	s.upkeep.Lock() // Collect gets no further
 	defer s.upkeep.Unlock()
-	time.Sleep(1500 * time.Millisecond) // it has begun
-	prepareRow(t, s, "hx:1:1:2", "xk", "new")
-	s.mu.Lock()
-	s.mu.prepared["hx:1:1:2"].since = time.Now().Add(-abandonedAfter)
-	s.mu.Unlock()
-	for end := time.Now().Add(5 * time.Second); len(s.preparedNow()) > 0; time.Sleep(10 * time.Millisecond) {
+	time.Sleep(1500 * time.Millisecond)       // it has begun
+	prepareRow(t, s, "hx:0:1:2", "xk", "new") // of no router, so it counts as abandoned at once
+	for end := time.Now().Add(5 * time.Second); len(s.txns.Undecided()) > 0; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatal("the transaction is still prepared")
 		}
@@ -76,21 +72,14 @@ func TestSettleBesideSilentShard(t *testing.T) {
 		peers := &otherShards{told: map[string]int{}}
 		s := openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.Peers = peers })
 		defer closeShard(t, s)
-		decide := func(gid string, state twophase.State, participants ...twophase.ShardID) {
-			t.Helper()
-			d := record.Decision{GID: gid, State: state, Participants: participants}
-			if _, err := s.logDecision(t.Context(), d, func() error { return nil }); err != nil {
-				t.Fatal(err)
-			}
-		}
 		for i := range silent {
 			prepareRow(t, s, fmt.Sprintf("hx:1:%d:3", i), fmt.Sprintf("xs%d", i), "new")
-			decide(fmt.Sprintf("hx:2:%d:1", i), twophase.Committed, 3, 2)
+			logCommitted(t, s, fmt.Sprintf("hx:2:%d:1", i), 3, 2)
 		}
 		prepareRow(t, s, "hx:1:100:2", "xk", "new")
-		decide("hx:2:100:1", twophase.Committed, 2)
+		logCommitted(t, s, "hx:2:100:1", 2)
 		time.Sleep(10 * time.Second)
-		if left := s.preparedNow(); len(left) != silent {
+		if left := s.txns.Undecided(); len(left) != silent {
 			t.Errorf("%d are prepared, want the %d of the silent shard", len(left), silent)
 		}
 		time.Sleep(2 * time.Minute)

@@ -6,12 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/sequence"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -19,22 +20,11 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-const decisionMeta = "dec/"
-
-// load rebuilds in memory what the store knows.
-func (s *Shard) load() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.loadLocked()
-}
-
-// loadLocked is load with mu held.
+// loadLocked rebuilds in memory what the store knows; mu is held.
 func (s *Shard) loadLocked() error {
 	defer s.pipeline.ResetLocked(s.store().Applied().LSN)
 	s.clock.SetCeiling(commit.Ceiling(s.store().Visible()))
 	s.clock.Observe(s.store().Visible())
-	s.mu.recent.reset(s.store().Visible())
-	s.mu.resolutions.since = s.store().Visible()
 	var lost session.Lost
 	err := s.store().MetaRange(nil, nil, func(key, value []byte) error {
 		switch k := string(key); {
@@ -42,9 +32,7 @@ func (s *Shard) loadLocked() error {
 			x, err := loadOwned(key, value)
 			s.mu.units.set(x)
 			return err
-		case strings.HasPrefix(k, decisionMeta):
-			return s.loadDecision(k[len(decisionMeta):], value)
-		case strings.HasPrefix(k, sequence.MetaPrefix):
+		case strings.HasPrefix(k, txntable.MetaPrefix), strings.HasPrefix(k, sequence.MetaPrefix):
 			return nil // read below
 		case k == lossyMeta:
 			if len(value) != 8 {
@@ -71,14 +59,10 @@ func (s *Shard) loadLocked() error {
 	if err := s.sequences.LoadLocked(s.store()); err != nil {
 		return err
 	}
-	err = s.store().Prepared(func(p storage.Prepared) error {
-		s.mu.prepared[p.GID] = &preparedTx{time: p.Time, since: time.Now()}
-		return nil
-	})
-	if err != nil {
+	if err := s.txns.LoadLocked(s.store()); err != nil {
 		return err
 	}
-	return s.loadCatalog(s.store().Visible(), catalogWrite{})
+	return s.loadCatalog(s.store().Visible(), catalogcache.Write{})
 }
 
 const versionMeta = "own"
@@ -396,14 +380,12 @@ func (s *Shard) changeOf(rec wal.Record) (change, error) {
 
 // commitAfter notes whose commit a record was, and reloads the catalog when it changes it.
 func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged func() error) func() error {
-	drop, session, commit := rec.Type == wal.TypeDrop, rec.TxID, lastCommit{hlc.Timestamp(rec.Time), countOf(rec)}
+	drop, committed := rec.Type == wal.TypeDrop, txntable.CommitOf(rec)
 	return func() error {
 		if drop {
-			s.dropDecisions(b)
+			s.txns.ApplyDropLocked(b)
 		}
-		if session != 0 {
-			s.mu.recent.note(session, commit)
-		}
+		s.txns.ApplyCommitLocked(committed)
 		if catalogChanged != nil {
 			return catalogChanged()
 		}
@@ -413,12 +395,12 @@ func (s *Shard) commitAfter(rec wal.Record, b *storage.Batch, catalogChanged fun
 
 // catalogAfter reloads the catalog when a batch changes it.
 func (s *Shard) catalogAfter(ts hlc.Timestamp, b *storage.Batch) func() error {
-	written, touched := catalogWriteOf(b)
+	written, touched := catalogcache.WriteOf(b)
 	if !touched {
 		return nil
 	}
 	return func() error {
-		first := len(s.mu.catalogs) == 0
+		first := s.catalogs.NewestLocked() == nil
 		err := s.loadCatalog(ts, written)
 		if first {
 			s.threads.Go(s.keepCatalog)
@@ -436,23 +418,10 @@ func (s *Shard) keepCatalog() {
 	}
 }
 
-func touchesCatalog(op storage.Op) bool {
-	switch op.Kind {
-	case storage.OpPut, storage.OpDelete, storage.OpVersion:
-		return isCatalogKey(op.Key)
-	}
-	return false
-}
-
 func (s *Shard) prepareChange(p record.Txn, ts hlc.Timestamp) change {
 	b := p.Batch
 	return change{effect: storage.Prepare(p.GID, ts, b), vectors: func() error { s.vectors.Prepare(p.GID, b); return nil }, after: func() error {
-		x := s.mu.prepared[p.GID]
-		if x == nil {
-			x = &preparedTx{}
-			s.mu.prepared[p.GID] = x
-		}
-		x.time, x.since = ts, time.Now()
+		s.txns.ApplyPrepareLocked(p.GID, ts)
 		return nil
 	}}
 }
@@ -463,20 +432,9 @@ func (s *Shard) decisionChange(rec wal.Record, d record.Txn, ts hlc.Timestamp) c
 	if d.State == twophase.Committed {
 		catalogChanged = s.catalogAfter(ts, b)
 	}
-	s.mu.Lock()
-	s.mu.turning = d.GID // its parts count as committed from the moment on at which the store has the decision
-	s.mu.Unlock()
+	s.txns.BeginDecision(d.GID)
 	return change{effect: storage.Commit(ts, b), after: func() error {
-		s.mu.turning = ""
-		delete(s.mu.deciding, d.GID)
-		if rec.TxID != 0 && isLocal(d.GID) {
-			s.mu.recent.note(rec.TxID, lastCommit{ts, countOf(rec)})
-		}
-		o := twophase.Outcome{State: d.State}
-		if d.State == twophase.Committed {
-			o.Time = ts
-		}
-		s.mu.decided[d.GID] = decided{outcome: o, participants: d.Participants, since: time.Now()}
+		s.txns.ApplyDecisionLocked(rec, d)
 		if catalogChanged != nil {
 			return catalogChanged()
 		}
@@ -489,15 +447,10 @@ func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 	if err != nil {
 		return change{}, err
 	}
-	s.noteResolution(r.GID, ts) // ahead of the effect: who passes over a version of it looks here
+	s.txns.BeginResolution(r.GID, ts)
 	return change{effect: storage.Resolve(r.GID, ts, nil), vectors: func() error { return s.vectors.Resolve(r.GID, ts) }, after: func() error {
-		if p := s.mu.prepared[r.GID]; p != nil {
-			delete(s.mu.prepared, r.GID)
-			if p.locks != 0 && !s.holdsLocks(p.locks) {
-				s.locks.Release(p.locks)
-			}
-		}
-		if len(written.keys) > 0 && ts != 0 {
+		s.txns.ApplyResolutionLocked(r.GID)
+		if !written.Empty() && ts != 0 {
 			return s.loadCatalog(s.store().Visible(), written)
 		}
 		return nil
@@ -505,12 +458,12 @@ func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 }
 
 // preparedCatalog returns what a prepared transaction writes to the catalog; no keys if nothing.
-func (s *Shard) preparedCatalog(gid string) (catalogWrite, error) {
+func (s *Shard) preparedCatalog(gid string) (catalogcache.Write, error) {
 	if record.WholeGID(gid) != gid { // a part has rows alone
-		return catalogWrite{}, nil
+		return catalogcache.Write{}, nil
 	}
 	p, _, err := s.store().PreparedAs(gid)
-	return catalogKeys(slices.Values(p.Keys)), err
+	return catalogcache.WriteOfKeys(p.Keys), err
 }
 
 func (s *Shard) ownershipChange(rec wal.Record, ts hlc.Timestamp) (change, error) {

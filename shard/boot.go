@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/pgcatalog"
@@ -46,7 +47,7 @@ func (s *Shard) Bootstrap(ctx context.Context, database, superuser, verifier str
 	for _, c := range rows {
 		b.PutVersion(storage.Version{Key: append([]byte{tablecodec.CatalogTag}, c.Key...), Value: c.Value, Time: bootTime, WriteTime: bootTime})
 	}
-	b.PutVersion(storage.Version{Key: catalogMark, Time: bootTime, WriteTime: bootTime})
+	b.PutVersion(storage.Version{Key: catalogcache.MarkKey, Time: bootTime, WriteTime: bootTime})
 	_, err = s.pipeline.Log(ctx, wal.TypeIngest, func(hlc.Timestamp) ([]byte, error) { return b.Encode(), nil })
 	return err
 }

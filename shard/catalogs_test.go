@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -41,8 +42,8 @@ func TestDefinitionsAreFlushed(t *testing.T) {
 	a := s.session()
 	a.run("CREATE TABLE t (id int PRIMARY KEY)")
 	var halfway wal.LSN
-	for i := range definitionsPerFlush {
-		if i == definitionsPerFlush/2 {
+	for i := range catalogcache.DefinitionsPerFlush {
+		if i == catalogcache.DefinitionsPerFlush/2 {
 			halfway = s.Applied()
 		}
 		a.run(fmt.Sprintf("COMMENT ON TABLE t IS '%d'", i))

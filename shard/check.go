@@ -95,7 +95,7 @@ func (t *Tx) checking(ctx context.Context, oid types.OID, look func(*checking) e
 }
 
 func (t *Tx) checkAt(ctx context.Context, oid types.OID, r *reading, look func(*checking) error) error {
-	cat := t.e.catalogAt(r.at)
+	cat := t.e.catalogs.RecentAt(r.at)
 	rel, ok := cat.ByOID(oid)
 	if !ok || !stored(rel) || rel.Kind != catalog.KindTable {
 		return nil // it is younger, or gone

@@ -7,9 +7,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -79,17 +77,16 @@ func (t *Tx) log(ctx context.Context, typ wal.Type, build func(ts hlc.Timestamp)
 		t.tx.End()
 		return 0, err
 	}
-	flags := uint8(0)
-	if typ == wal.TypeTxn {
-		flags = t.countFlag()
+	h := commit.Header{Type: typ, TxID: t.c.session}
+	if typ == wal.TypeTxn && t.changes == 1 {
+		h.Flags = txntable.CountFlags(t.changed.Count())
 	}
-	ts, err := t.e.logTx(ctx, typ, flags, t.c.session, func(ts hlc.Timestamp) ([]byte, error) {
+	return t.e.txns.LogCommit(ctx, h, func(ts hlc.Timestamp) ([]byte, error) {
 		if err := t.mayCommit(); err != nil {
 			return nil, err
 		}
 		return build(ts)
 	}, t.end)
-	return ts, err
 }
 
 // mayCommit holds that nothing has moved since the writes, nor the locks been lost with a
@@ -134,32 +131,12 @@ func (t *Tx) commitAsOwner(ctx context.Context, o *shardproto.CommitRequest) err
 	}
 	rows := t.tx.Batch(false) // sorts the writes, which must not happen under the log latch
 	ts, err := t.log(ctx, wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
-		return t.decide(ts, o, *rows)
+		return t.e.txns.CommitLocked(ts, o.GID, o.Participants, *rows)
 	})
 	if err == nil {
 		t.c.committed(ts)
 	}
 	return err
-}
-
-// decide gives the payload of the record that commits a transaction: rows of its owner, the
-// decision and the participants; the shard's mu is held under the log latch.
-func (t *Tx) decide(ts hlc.Timestamp, o *shardproto.CommitRequest, rows storage.Batch) ([]byte, error) {
-	d := record.Decision{GID: o.GID, State: twophase.Committed, Participants: o.Participants}
-	rows.PutMeta(decisionKey(o.GID), decisionValue(ts, d))
-	d.Batch = rows.Encode()
-	payload := d.Encode()
-	if err := commit.Fits(payload); err != nil {
-		return nil, err
-	}
-	if err := t.e.claimDecision(o.GID); err != nil {
-		return nil, errAbandoned()
-	}
-	return payload, nil
-}
-
-func errAbandoned() *types.Error {
-	return types.Errorf("40001", "could not continue: the transaction was considered abandoned and rolled back")
 }
 
 // Rollback undoes everything.
@@ -194,7 +171,7 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 	err := t.ready()
 	var ts hlc.Timestamp
 	if err == nil {
-		ts, err = t.e.prepareTx(ctx, gid, t)
+		ts, err = t.logPrepare(ctx, gid)
 		t.e.space.wroteAll(&t.room)
 	}
 	t.tx.Clear()
@@ -206,16 +183,6 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 	}
 	t.c.heard(ts)
 	return nil
-}
-
-// logTx commits the record of a session's transaction; end runs when its locks may go.
-func (s *Shard) logTx(ctx context.Context, typ wal.Type, flags uint8, session uint64, build commit.Build, end func()) (hlc.Timestamp, error) {
-	return s.pipeline.Commit(ctx, commit.Header{Type: typ, Flags: flags, TxID: session}, func(ts hlc.Timestamp) ([]byte, error) {
-		if err := s.mayLog(session); err != nil {
-			return nil, err
-		}
-		return build(ts)
-	}, end)
 }
 
 // mayWrite checks ownership where it matters: under the log latch, against the units

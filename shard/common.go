@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
@@ -22,7 +23,7 @@ var errJoined = types.Errorf("55000", "the shard has joined the cluster already"
 
 // CatalogRanges are the keys of the catalog, and the one that has it read anew.
 func CatalogRanges() (rows, mark [][2][]byte) {
-	return [][2][]byte{{[]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}}}, [][2][]byte{{catalogMark, []byte{catalogMark[0] + 1}}}
+	return [][2][]byte{{[]byte{tablecodec.CatalogTag}, []byte{tablecodec.CatalogTag + 1}}}, [][2][]byte{{catalogcache.MarkKey, []byte{catalogcache.MarkKey[0] + 1}}}
 }
 
 // KeepCatalog removes the catalog's rows but those whose keys another shard has sent.

@@ -40,7 +40,7 @@ func (e *Engine) setContext(c *conn, text string) error {
 	if next.Snapshot == 0 {
 		return err
 	}
-	if old := e.catalogOf(next.Snapshot); old != nil && old != e.Shard.Catalog() {
+	if old := e.catalogs.At(next.Snapshot); old != nil && old != e.Shard.Catalog() {
 		c.info.PlanWith(old)
 		c.mu.Lock()
 		c.mu.older = true

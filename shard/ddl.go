@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -161,7 +162,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 			return err
 		}
 	}
-	if err := t.tx.Put(catalogMark, nil); err != nil {
+	if err := t.tx.Put(catalogcache.MarkKey, nil); err != nil {
 		return err
 	}
 	after := t.e.withVirtual(change.Edit.Catalog())

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -21,19 +22,14 @@ func TestAbortOutlivesPause(t *testing.T) {
 		if o, err := s.Decide(t.Context(), gid.String()); err != nil || o.State != twophase.Aborted {
 			t.Fatalf("%v, %v", o, err)
 		}
-		time.Sleep(2*tombstoneKept + time.Millisecond) // between two looks of the keeper, who forgets it at the next
+		time.Sleep(2*txntable.AbortKept + time.Millisecond) // between two looks of the keeper, who forgets it at the next
 		router.refused("SET LOCAL helios.commit = '"+gid.String()+"@0'; COMMIT", "40001")
 		other.expect("SELECT count(*) FROM t", "0")
-		kept := func() int {
-			s.mu.Lock()
-			defer s.mu.Unlock()
-			return len(s.mu.decided)
-		}
-		if kept() == 0 {
+		if s.txns.Decisions() == 0 {
 			t.Error("the abort was forgotten too early")
 		}
 		time.Sleep(5 * time.Second)
-		if n := kept(); n > 0 {
+		if n := s.txns.Decisions(); n > 0 {
 			t.Errorf("%d aborts are kept for nobody", n)
 		}
 	})

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"context"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -378,7 +380,7 @@ func (e *Engine) view(cat *catalog.Catalog) *pgcatalog.View {
 	defer e.held.Unlock()
 	v := e.held.views[cat]
 	if v == nil {
-		if len(e.held.views) > catalogsKept {
+		if len(e.held.views) > catalogcache.Kept {
 			clear(e.held.views)
 		}
 		v = pgcatalog.New(cat, e)
@@ -423,3 +425,6 @@ func (e *Engine) rowID() int64 {
 		}
 	}
 }
+
+// newSession draws the number of a session, which no other has in the whole cluster.
+func newSession() uint64 { return rand.Uint64()>>1 | 1 }

@@ -224,7 +224,7 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts
 	if e.Index.IsVector() {
 		return 0, nil
 	}
-	for _, cat := range s.catalogsAbove(ts) {
+	for _, cat := range s.catalogs.Above(ts) {
 		rel, ok := cat.ByOID(t.Rel.OID)
 		if !ok {
 			return 0, nil
@@ -248,9 +248,9 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts
 // stored, and found, by the types that their columns had. The version may also be younger than t,
 // with a column more.
 func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*table, error) {
-	cat := s.catalogAt(ts)
+	cat := s.catalogs.RecentAt(ts)
 	if cat == nil { // a pin can keep versions that are older than the catalogs in memory
-		cat = s.catalogOf(max(ts, s.store().Horizon()))
+		cat = s.catalogs.At(max(ts, s.store().Horizon()))
 	}
 	if cat == nil {
 		return t, nil

@@ -113,7 +113,7 @@ func (e *Engine) outcomeFunctions() []*builtin.Func {
 			return types.Text(o.String()), err
 		}),
 		function("session_rows", big, []types.OID{big, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			return types.Int(e.sessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), e.pipeline.Serving()
+			return types.Int(e.txns.SessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), e.pipeline.Serving()
 		}),
 		function("finish_prepared", text, []types.OID{text, types.BoolOID, types.OIDOID, types.OIDOID, text}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			participants, err := shardproto.ParseShards(a[4].AsText())

@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -39,7 +40,7 @@ func (h localHistory) CatalogAt(ctx context.Context, at hlc.Timestamp) (*catalog
 	if err := settleUpTo(ctx, h.e.Shard, at, at); err != nil {
 		return nil, historyError(err)
 	}
-	if cat := h.e.catalogOf(at); cat != nil {
+	if cat := h.e.catalogs.At(at); cat != nil {
 		return cat, nil
 	}
 	return nil, historyError(storage.ErrTooOld)
@@ -95,7 +96,7 @@ func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool
 func (h localHistory) editPin(ctx context.Context, id txn.ID, name string, exclusive bool, edit history.Edit) (*storage.Batch, error) {
 	keys := [][]byte{pinKey(name)}
 	if exclusive {
-		keys = [][]byte{catalogMark, pinKey(name)}
+		keys = [][]byte{catalogcache.MarkKey, pinKey(name)}
 	}
 	for _, key := range keys {
 		if err := h.e.locks.Acquire(ctx, id, string(key), txn.Update, txn.Block, 0); err != nil {

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -171,11 +173,11 @@ func collectOrphans(s *Shard) error {
 	if prefix, err := firstOrphan(s, s.Catalog()); prefix == nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, errandsLimit)
+	ctx, cancel := context.WithTimeout(s.ctx, 3*time.Second)
 	defer cancel()
 	id := txn.ID(s.txids.Add(1))
 	defer s.locks.Release(id)
-	if err := s.locks.Acquire(ctx, id, string(catalogMark), txn.Update, txn.Skip, 0); err != nil {
+	if err := s.locks.Acquire(ctx, id, string(catalogcache.MarkKey), txn.Update, txn.Skip, 0); err != nil {
 		return taken(err)
 	}
 	return dropOrphans(ctx, s, term, s.Catalog())

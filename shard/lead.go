@@ -3,15 +3,10 @@ package shard
 import (
 	"cmp"
 	"context"
-	"errors"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/twophase"
-	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -91,18 +86,6 @@ func (s *Shard) Start(ctx context.Context) error {
 	return s.Lead(ctx, term)
 }
 
-func newPrepared(locks txn.ID) *preparedTx { return &preparedTx{locks: locks, since: time.Now()} }
-
-// holdsLocks tells whether something prepared has the locks of an ID; mu is held.
-func (s *Shard) holdsLocks(id txn.ID) bool {
-	for _, p := range s.mu.prepared {
-		if p.locks == id {
-			return true
-		}
-	}
-	return false
-}
-
 // StepDown ends this node's time as primary: open transactions fail, commits that wait
 // have an unknown outcome, and only what is committed will be applied.
 func (s *Shard) StepDown() {
@@ -111,8 +94,6 @@ func (s *Shard) StepDown() {
 	if !s.pipeline.StepDownLocked() {
 		return
 	}
-	clear(s.mu.deciding)
-	clear(s.mu.lost) // a node that leads again has new sessions
 	clear(s.mu.labels)
 	s.unlock()
 	s.logger.Info("stepped down", "shard", s.opts.ID, "term", s.pipeline.TermLocked())
@@ -121,11 +102,7 @@ func (s *Shard) StepDown() {
 // unlock takes all locks away; mu is held.
 func (s *Shard) unlock() {
 	s.locks.Reset(commit.NotPrimary())
-	for gid, p := range s.mu.prepared {
-		if p.locks = 0; p.time == 0 { // never applied
-			delete(s.mu.prepared, gid)
-		}
-	}
+	s.txns.StepDownLocked()
 }
 
 // Closed promises that this primary gives no timestamp at or below the result any more:
@@ -165,7 +142,7 @@ func (s *Shard) keep() {
 			if s.opts.OnFlush == nil { // else replication sees to it
 				s.heartbeat()
 			}
-			s.settle()
+			s.txns.Recover(s.ctx)
 		}
 		// What is kept for others is to stay near its bound.
 		if end := s.log.End(); end-released >= wal.LSN(cmp.Or(s.opts.SegmentBytes, maxReplay)) && s.upkeep.TryRLock() {
@@ -205,130 +182,9 @@ func (s *Shard) heartbeat() {
 }
 
 const (
-	abandonedAfter = 5 * time.Second  // a coordinator silent for so long is taken for dead
-	tombstoneKept  = 10 * time.Minute // an abort is remembered at least so long
-	forgetMax      = 10_000           // decisions dropped by one record
-	collectEvery   = 30 * time.Second
-	horizonBehind  = 60_000          // ms: no read at a younger timestamp is refused
-	errandsLimit   = 3 * time.Second // for what one shard is asked and told at once
+	collectEvery  = 30 * time.Second
+	horizonBehind = 60_000 // ms: no read at a younger timestamp is refused
 )
-
-// settle ends what coordinators left undone: a participant asks the owner, the owner
-// tells participants that have not heard.
-func (s *Shard) settle() {
-	type undelivered struct {
-		gid twophase.GID
-		d   decided
-	}
-	ask := map[string]twophase.ShardID{}
-	var tell []undelivered
-	var forget []string
-	now := time.Now()
-	s.mu.Lock()
-	for name, p := range s.mu.prepared {
-		whole := record.WholeGID(name)
-		if _, working := s.mu.inParts[whole]; working || p.resolving {
-			continue
-		}
-		gid, err := twophase.ParseGID(whole)
-		if err != nil || gid.Owner != s.opts.ID && s.opts.Peers == nil {
-			continue // there is nobody to ask
-		}
-		// Who was at work on a transaction of this shard alone is gone with the last primary.
-		if _, over := s.mu.decided[whole]; over || now.Sub(p.since) >= abandonedAfter || isLocal(whole) {
-			ask[whole] = gid.Owner
-		}
-	}
-	for name, d := range s.mu.decided {
-		gid, _ := twophase.ParseGID(name)
-		switch {
-		case now.Sub(d.since) < abandonedAfter || len(forget) == forgetMax || s.isPrepared(name):
-		case d.outcome.State == twophase.Aborted && now.Sub(d.since) > tombstoneKept && s.mu.open[gid.Transaction()] == nil,
-			d.outcome.State == twophase.Committed && len(d.participants) == 0 && s.forgettable(d.outcome.Time):
-			forget = append(forget, name)
-		case d.outcome.State == twophase.Committed && len(d.participants) > 0:
-			tell = append(tell, undelivered{gid, d})
-		}
-	}
-	s.mu.Unlock()
-	todo := errands{}
-	for gid, owner := range ask {
-		todo.add(owner, func(ctx context.Context) { s.ask(ctx, gid) })
-	}
-	for _, u := range tell { // to other shards: there are peers
-		for _, p := range u.d.participants {
-			todo.add(p, func(ctx context.Context) { s.tell(ctx, p, u.gid, u.d.outcome) })
-		}
-	}
-	todo.run(s.ctx)
-	if len(forget) > 0 {
-		ctx, cancel := context.WithTimeout(s.ctx, errandsLimit)
-		defer cancel()
-		if err := s.ForgetDecisions(ctx, forget); err != nil && !errors.Is(err, context.Canceled) {
-			s.logger.Debug("forget", "err", err)
-		}
-	}
-}
-
-// errands are what there is to do with each shard.
-type errands map[twophase.ShardID][]func(context.Context)
-
-func (e errands) add(with twophase.ShardID, do func(context.Context)) { e[with] = append(e[with], do) }
-
-// run works on all shards at once, so that one without a primary holds up no other.
-func (e errands) run(ctx context.Context) {
-	var shards sync.WaitGroup
-	for _, list := range e {
-		shards.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, errandsLimit)
-			defer cancel()
-			for _, do := range list {
-				if ctx.Err() != nil {
-					return // the rest has its turn in the next round
-				}
-				do(ctx)
-			}
-		})
-	}
-	shards.Wait()
-}
-
-// ask has the owner of a prepared transaction end it.
-func (s *Shard) ask(ctx context.Context, gid string) {
-	s.logger.Debug("asking for the outcome of a transaction that has been prepared for long", "gid", gid)
-	if err := s.resolveFromOwner(ctx, gid); errors.Is(err, errUndecided) {
-		s.askLater(gid)
-	} else if err != nil {
-		s.logger.Warn("abandoned transaction", "gid", gid, "err", err)
-	}
-}
-
-// askLater leaves a transaction in peace whose client has not decided.
-func (s *Shard) askLater(gid string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for name, p := range s.mu.prepared {
-		if record.WholeGID(name) == gid {
-			p.since = time.Now()
-		}
-	}
-}
-
-// tell tells a participant what became of a transaction.
-func (s *Shard) tell(ctx context.Context, participant twophase.ShardID, gid twophase.GID, o twophase.Outcome) {
-	s.mu.Lock()
-	removed := s.mu.roster.lacks(participant) // it left with nothing prepared
-	s.mu.Unlock()
-	if removed {
-		s.heard(gid.String(), participant)
-		return
-	}
-	if err := s.opts.Peers.Resolve(ctx, participant, gid, o); err != nil {
-		s.logger.Debug("deliver", "gid", gid, "shard", participant, "err", err)
-		return
-	}
-	s.heard(gid.String(), participant)
-}
 
 // Collect removes old versions behind the garbage horizon, brings the row counts of units up to date,
 // and removes log that nobody needs.
@@ -362,11 +218,7 @@ func (s *Shard) garbageHorizon() hlc.Timestamp {
 			horizon = min(horizon, s.givenUp(t.fixed))
 		}
 	}
-	for _, p := range s.mu.prepared {
-		if p.time != 0 {
-			horizon = min(horizon, p.time)
-		}
-	}
+	horizon = min(horizon, s.txns.OldestLocked())
 	s.mu.Unlock()
 	if oldest, ok := s.store().OldestSnapshot(); ok {
 		horizon = min(horizon, s.givenUp(oldest))

@@ -256,7 +256,7 @@ func TestLeadWithClashingLocks(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := s.prepareTx(t.Context(), gid, x); err != nil {
+		if _, err := x.logPrepare(t.Context(), gid); err != nil {
 			t.Fatal(err)
 		}
 	}

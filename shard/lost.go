@@ -16,6 +16,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -324,7 +325,7 @@ func lostTables(records []lostRecord) (map[types.OID][]lostTable, error) {
 	out := map[types.OID][]lostTable{}
 	for _, rec := range records {
 		for op := range rec.batch.Ops() {
-			if !touchesCatalog(op) || op.Key[0] != tablecodec.CatalogTag || op.Tombstone {
+			if !catalogcache.Touches(op) || op.Key[0] != tablecodec.CatalogTag || op.Tombstone {
 				continue
 			}
 			rel, err := catalog.ParseRelation(op.Key[1:], op.Value)
@@ -372,7 +373,7 @@ func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[types.OID
 			Operation: "write",
 		}
 		switch {
-		case touchesCatalog(op):
+		case catalogcache.Touches(op):
 			if w.Operation = "definition"; defined {
 				continue
 			}
@@ -386,7 +387,7 @@ func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[types.OID
 		case op.Tombstone:
 			w.Operation = "delete"
 		}
-		if !touchesCatalog(op) {
+		if !catalogcache.Touches(op) {
 			rel, ok := s.lostTable(tablecodec.TableOfRowKey(op.Key), rec.LSN, tables)
 			if ok && rel.Hidden {
 				continue

@@ -111,7 +111,7 @@ func (e *Engine) indexed(ctx context.Context, index types.OID) (rel *catalog.Rel
 	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Second, errFillDropped)
 	defer cancel()
 	return rel, e.pipeline.Wait(ctx, func() (bool, error) {
-		cat := e.mu.catalogs[len(e.mu.catalogs)-1]
+		cat := e.catalogs.NewestLocked()
 		x, ok := cat.ByOID(index)
 		if ok {
 			rel, ok = cat.ByOID(x.Parent)

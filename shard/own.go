@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -17,14 +17,6 @@ import (
 // and only COMMIT PREPARED or ROLLBACK PREPARED ends it: by a decision in the owner's log, as with
 // any other transaction. It is the same to the owner whether a router or a client of this node asks.
 
-func errGIDInUse(gid string) *types.Error {
-	return types.Errorf("42710", "transaction identifier \"%s\" is already in use", gid)
-}
-
-func errNotPrepared(name string) *types.Error {
-	return types.Errorf("42704", "prepared transaction with identifier \"%s\" does not exist", name)
-}
-
 // gidFor gives the gid under which to prepare: a router says it, a client gives a name.
 func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	info := t.o.Info
@@ -34,21 +26,9 @@ func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	if !t.e.whole(info) {
 		return "", notHere("PREPARE TRANSACTION")
 	}
-	gid, err := t.e.localGID(ctx)
+	gid, err := t.e.txns.LocalGID(ctx)
 	gid.Database, gid.Role, gid.Name = uint32(info.DatabaseOID), uint32(t.e.Catalog().RoleOID(info.User())), name
 	return gid.String(), err
-}
-
-// preparedAs finds the transaction that clients know by a name, among those that this shard
-// owns; mu is held.
-func (s *Shard) preparedAs(name string) (twophase.GID, bool) {
-	for text := range s.mu.prepared {
-		gid, err := twophase.ParseGID(text)
-		if _, over := s.mu.decided[text]; err == nil && gid.Own() && gid.Name == name && gid.Owner == s.opts.ID && !over {
-			return gid, true
-		}
-	}
-	return twophase.GID{}, false
 }
 
 // Ending is what a client says of a transaction that was prepared.
@@ -63,15 +43,13 @@ type Ending struct {
 // FinishOwn decides a transaction that a client has prepared, and gives its gid and the
 // outcome. This shard's own part is ended before the answer.
 func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase.Outcome, error) {
-	s.mu.Lock()
-	gid, ok := s.preparedAs(e.Name)
-	s.mu.Unlock()
+	gid, ok := s.txns.Named(e.Name)
 	if err := s.pipeline.Serving(); err != nil {
 		return gid, twophase.Outcome{}, err
 	}
 	switch {
 	case !ok:
-		return gid, twophase.Outcome{}, errNotPrepared(e.Name)
+		return gid, twophase.Outcome{}, txntable.ErrNotPrepared(e.Name)
 	case uint32(e.Role) != gid.Role && !s.superuser(e.Role):
 		return gid, twophase.Outcome{}, types.Errorf("42501", "permission denied to finish prepared transaction").
 			WithHint("Must be superuser or the user that prepared the transaction.")
@@ -79,29 +57,17 @@ func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase
 		return gid, twophase.Outcome{}, types.Errorf("0A000", "prepared transaction belongs to another database").
 			WithHint("Connect to the database where the transaction was prepared to finish it.")
 	}
-	d := record.Decision{GID: gid.String(), State: twophase.Aborted}
-	if e.Commit {
-		d.State, d.Participants = twophase.Committed, e.Participants
+	state := twophase.Committed
+	if !e.Commit {
+		state, e.Participants = twophase.Aborted, nil
 	}
-	ts, err := s.logDecision(ctx, d, func() error {
-		if s.mu.prepared[d.GID] == nil {
-			return errNotPrepared(e.Name)
-		}
-		return nil
-	})
-	if errors.Is(err, errDecided) { // somebody else ends it at this moment
-		return gid, twophase.Outcome{}, errNotPrepared(e.Name)
-	}
+	o, err := s.txns.DecideNamed(ctx, gid, state, e.Participants)
 	if err != nil {
 		return gid, twophase.Outcome{}, err
 	}
-	o := twophase.Outcome{State: d.State}
-	if e.Commit {
-		o.Time = ts
-	}
 	// The decision is durable. If this node steps down before it has applied it, the next primary
 	// does; 57P03 would tell the client that nothing took effect.
-	if err := s.ResolvePrepared(ctx, d.GID, o); types.CodeOf(err) != "57P03" {
+	if err := s.ResolvePrepared(ctx, gid.String(), o); types.CodeOf(err) != "57P03" {
 		return gid, o, err
 	}
 	return gid, o, nil
@@ -120,11 +86,11 @@ func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name st
 	}
 	if gid, o, ok := shardproto.ParseCommitted(name); gid != name {
 		if !ok || info.Login != RouterRole {
-			return errNotPrepared(name)
+			return txntable.ErrNotPrepared(name)
 		}
 		return e.ResolvePrepared(ctx, gid, o)
 	}
-	o, err := e.resolve(ctx, preparation{gid: name}, 0)
+	o, err := e.txns.Lookup(ctx, txntable.Preparation{GID: name}, 0)
 	if err != nil {
 		return err
 	}
@@ -140,8 +106,8 @@ func (e *Engine) RollbackPrepared(ctx context.Context, info *session.Info, name 
 	if info.Login == RouterRole {
 		return e.ResolvePrepared(ctx, name, twophase.Outcome{State: twophase.Aborted})
 	}
-	err := e.resolveFromOwner(ctx, name)
-	if errors.Is(err, errUndecided) {
+	err := e.txns.ResolveByCoordinator(ctx, name)
+	if errors.Is(err, txntable.ErrUndecided) {
 		return e.ResolvePrepared(ctx, name, twophase.Outcome{State: twophase.Undecided})
 	}
 	return err

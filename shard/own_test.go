@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -38,20 +38,14 @@ func TestPreparedEndsSoon(t *testing.T) {
 	a := s.session()
 	a.run("CREATE TABLE t (id int PRIMARY KEY)")
 	a.run("BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION 'x'")
-	s.mu.Lock()
-	gid, _ := s.preparedAs("x")
-	s.mu.Unlock()
-	if _, err := s.logDecision(t.Context(), record.Decision{GID: gid.String(), State: twophase.Committed}, func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
+	gid, _ := s.txns.Named("x")
+	logCommitted(t, s.Shard, gid.String())
 	a.expect("SELECT count(*) FROM pg_prepared_xacts", "0")
 	a.refused("COMMIT PREPARED 'x'", "42704")
 	a.run("BEGIN; PREPARE TRANSACTION 'x'")
-	s.settle()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.mu.prepared) != 1 {
-		t.Errorf("%d transactions are prepared, want the new one", len(s.mu.prepared))
+	s.txns.Recover(s.ctx)
+	if left := s.txns.PreparedUpTo(hlc.Max); len(left) != 1 {
+		t.Errorf("%d transactions are prepared, want the new one", len(left))
 	}
 }
 
@@ -64,7 +58,7 @@ func TestReadBesideCommitPrepared(t *testing.T) {
 		x := writeRow(t, s, "xk", "new")
 		gid := twophase.GID{Incarnation: 1, Seq: 1, Owner: s.opts.ID, Database: 1, Role: 10, Name: "mine"}
 		waits(t, s, "a prepare", func() error {
-			_, err := s.prepareTx(t.Context(), gid.String(), x)
+			_, err := x.logPrepare(t.Context(), gid.String())
 			return err
 		})
 		at := soon(s)

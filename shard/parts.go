@@ -3,10 +3,7 @@ package shard
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -74,23 +71,6 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 // batch; from 8 MiB on, Pebble would flush each by itself and keep it on the heap long afterwards.
 const partBytes = 3 << 20
 
-// localRouter is the incarnation in the names of transactions of one shard: no router has it.
-const localRouter = 0
-
-// localGID names a transaction that no router knows.
-func (s *Shard) localGID(ctx context.Context) (twophase.GID, error) {
-	ts, within := s.clock.Next()
-	if !within { // a successor might draw it again
-		if err := s.pipeline.RaiseCeiling(ctx); err != nil {
-			return twophase.GID{}, err
-		}
-	}
-	return twophase.GID{Incarnation: localRouter, Seq: uint64(ts), Owner: s.opts.ID}, nil
-}
-
-// isLocal tells whether a shard commits a transaction by itself.
-func isLocal(gid string) bool { return strings.HasPrefix(gid, fmt.Sprintf("hx:%d:", localRouter)) }
-
 // afterCatalog is behind the keys of the catalog, which come with the decision: a catalog is
 // read when the record that changes it is applied.
 var afterCatalog = []byte{tablecodec.CatalogTag + 1}
@@ -124,7 +104,7 @@ func (t *Tx) inBackground(ctx context.Context, work func(answer func(hlc.Timesta
 func (t *Tx) commitInParts(client context.Context, o *shardproto.CommitRequest, answer func(hlc.Timestamp, error)) {
 	s := t.e.Shard
 	if o == nil {
-		gid, err := s.localGID(s.ctx)
+		gid, err := s.txns.LocalGID(s.ctx)
 		if err != nil {
 			t.tx.End()
 			answer(0, err)
@@ -159,7 +139,7 @@ func (t *Tx) prepareInParts(client context.Context, gid string, answer func(hlc.
 	done, parts, err := t.logParts(client, gid)
 	defer done()
 	if err == nil {
-		ts, err = t.e.prepareTx(t.e.ctx, gid, t)
+		ts, err = t.logPrepare(t.e.ctx, gid)
 	}
 	t.tx.Clear()
 	answer(ts, err)
@@ -186,7 +166,7 @@ func (t *Tx) dropParts(gid string, parts int, why error) {
 // logParts logs all but the catalog's rows, as long as the client waits, and counts the parts.
 // Until done is called nobody else takes the name, nor the transaction for abandoned.
 func (t *Tx) logParts(client context.Context, gid string) (done func(), parts int, err error) {
-	unclaim, err := t.e.claimName(gid)
+	unclaim, err := t.e.txns.Claim(gid)
 	done = func() {
 		unclaim()
 		t.e.space.wroteAll(&t.room)
@@ -207,21 +187,8 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 				return err
 			}
 		}
-		name := record.PartGID(gid, parts)
-		payload := record.Prepared{GID: name, TxID: uint64(t.tx.ID), Batch: b.Encode()}.Encode()
-		if err := commit.Fits(payload); err != nil {
-			return err
-		}
-		_, err := t.e.pipeline.Commit(t.e.ctx, commit.Header{Type: wal.TypePrepare, TxID: uint64(t.tx.ID)}, func(hlc.Timestamp) ([]byte, error) {
-			if t.e.mu.decided[gid].outcome.State == twophase.Aborted {
-				return nil, errAbandoned()
-			}
-			if err := t.mayCommit(); err != nil {
-				return nil, err
-			}
-			t.e.mu.prepared[name] = newPrepared(t.tx.ID)
-			return payload, nil
-		}, func() {})
+		part := record.Prepared{GID: record.PartGID(gid, parts), TxID: uint64(t.tx.ID), Batch: b.Encode()}
+		_, err := t.e.txns.Prepare(t.e.ctx, part, func(bool) error { return t.mayCommit() })
 		if err == nil || types.CodeOf(err) == "40003" {
 			parts++
 		}
@@ -231,32 +198,17 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	return done, parts, err
 }
 
-// claimName notes that this node is at work on a transaction in parts, until done.
-func (s *Shard) claimName(gid string) (done func(), err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, working := s.mu.inParts[gid]; working || s.isPrepared(gid) {
-		return func() {}, errGIDInUse(gid)
-	}
-	s.mu.inParts[gid] = struct{}{}
-	return func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.mu.inParts, gid)
-	}, nil
-}
-
 // logDecision is the commit point.
 func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 	catalog, err := t.ownCatalog()
 	if err != nil {
 		return 0, err
 	}
-	return t.e.logTx(t.e.ctx, wal.TypeDecision, 0, t.c.session, func(ts hlc.Timestamp) ([]byte, error) {
+	return t.e.txns.LogCommit(t.e.ctx, commit.Header{Type: wal.TypeDecision, TxID: t.c.session}, func(ts hlc.Timestamp) ([]byte, error) {
 		if err := t.mayCommit(); err != nil {
 			return nil, err
 		}
-		return t.decide(ts, o, catalog)
+		return t.e.txns.CommitLocked(ts, o.GID, o.Participants, catalog)
 	}, func() {})
 }
 
@@ -264,35 +216,4 @@ func (t *Tx) logDecision(o *shardproto.CommitRequest) (hlc.Timestamp, error) {
 func (t *Tx) ownCatalog() (rows storage.Batch, err error) {
 	err = t.tx.Parts(nil, afterCatalog, MaxRecordBytes, func(b *storage.Batch) error { rows = *b; return nil })
 	return rows, err
-}
-
-// preparedParts gives the names under which a transaction is prepared here: its parts, then
-// itself, unless it is prepared in parts alone.
-func (s *Shard) preparedParts(gid string) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var out []string
-	for name := range s.mu.prepared {
-		if name != gid && record.WholeGID(name) == gid {
-			out = append(out, name)
-		}
-	}
-	slices.Sort(out)
-	if s.mu.prepared[gid] != nil {
-		out = append(out, gid)
-	}
-	return out
-}
-
-// isPrepared tells whether a transaction, or a part of it, is prepared here; mu is held.
-func (s *Shard) isPrepared(gid string) bool {
-	if s.mu.prepared[gid] != nil {
-		return true
-	}
-	for name := range s.mu.prepared {
-		if record.WholeGID(name) == gid {
-			return true
-		}
-	}
-	return false
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -19,8 +20,8 @@ import (
 // Pins and logged definitions are versioned rows behind the catalog mark. Every shard has them, and
 // one that joins copies them with the catalog. They make no new version of the catalog.
 var (
-	definitionPrefix = []byte{catalogMark[0], 'd'}
-	pinPrefix        = []byte{catalogMark[0], 'p'}
+	definitionPrefix = []byte{catalogcache.MarkKey[0], 'd'}
+	pinPrefix        = []byte{catalogcache.MarkKey[0], 'p'}
 )
 
 func pinKey(name string) []byte { return append(slices.Clone(pinPrefix), name...) }

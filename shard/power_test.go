@@ -15,8 +15,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -134,7 +135,7 @@ func checkRecovered(t *testing.T, name string, w *logWrite, disk *vfs.MemFS, who
 		t.Errorf("%s: the sequence has no mark, %d was drawn", name, w.drawn)
 	}
 	for _, gid := range w.gids {
-		if _, ok := s.preparedAs(gid); !ok {
+		if _, ok := s.txns.Named(gid); !ok {
 			t.Errorf("%s: %s is not prepared any more", name, gid)
 		}
 	}
@@ -147,14 +148,10 @@ func checkRecovered(t *testing.T, name string, w *logWrite, disk *vfs.MemFS, who
 func endDecided(t *testing.T, name string, s *Shard) {
 	t.Helper()
 	left := func() bool {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		for gid := range s.mu.prepared {
-			if _, over := s.mu.decided[record.WholeGID(gid)]; over || isLocal(gid) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(s.txns.PreparedUpTo(hlc.Max), func(p txntable.Preparation) bool {
+			o, err := s.txns.Lookup(t.Context(), p, 0)
+			return txntable.IsLocal(p.GID) || err == nil && o.State != twophase.Undecided
+		})
 	}
 	if !left() {
 		return
@@ -164,7 +161,7 @@ func endDecided(t *testing.T, name string, s *Shard) {
 		return
 	}
 	for left() {
-		s.settle()
+		s.txns.Recover(s.ctx)
 	}
 	s.StepDown()
 }

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -31,9 +31,7 @@ func (s *Shard) relock(ctx context.Context) error {
 			o = &relocked{txn.ID(s.txids.Add(1)), map[types.OID]int{}, map[types.OID]struct{}{}}
 			owners[record.WholeGID(p.GID)] = o
 		}
-		s.mu.Lock()
-		s.mu.prepared[p.GID] = &preparedTx{time: p.Time, locks: o.id, since: time.Now()}
-		s.mu.Unlock()
+		s.txns.Relock(txntable.Preparation{GID: p.GID, At: p.Time}, o.id)
 		for _, k := range p.Keys {
 			if table, ok := tableOfRow(k); ok {
 				o.rows[table]++

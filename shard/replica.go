@@ -142,8 +142,8 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	s.mu.Lock()
 	old := s.data.Swap(store)
 	s.vectors.Reset()
-	s.mu.units, s.mu.catalogs, s.mu.read = newUnits(), nil, rowsRead{}
-	s.mu.decided, s.mu.prepared = map[string]decided{}, map[string]*preparedTx{}
+	s.mu.units = newUnits()
+	s.catalogs.ResetLocked()
 	s.thaw()
 	s.committed.Store(uint64(at))
 	err := s.loadLocked()

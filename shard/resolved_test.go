@@ -11,7 +11,6 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -58,7 +57,17 @@ func TestTermOfTransaction(t *testing.T) {
 func prepareRow(t *testing.T, s *Shard, gid, key, value string) {
 	t.Helper()
 	x := writeRow(t, s, key, value)
-	if _, err := s.prepareTx(t.Context(), gid, x); err != nil {
+	if _, err := x.logPrepare(t.Context(), gid); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// logCommitted logs the decision to commit a transaction, and resolves nothing.
+func logCommitted(t *testing.T, s *Shard, gid string, participants ...twophase.ShardID) {
+	t.Helper()
+	if _, err := s.pipeline.Log(t.Context(), wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
+		return s.txns.CommitLocked(ts, gid, participants, storage.Batch{})
+	}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -132,7 +141,12 @@ func TestDoubted(t *testing.T) {
 	if err := read("xk"); types.CodeOf(err) != "ZH002" || types.AsError(err).Detail != fmt.Sprint(uint64(answered)) {
 		t.Errorf("past what may have been answered before: %v, want ZH002 and %v", err, answered)
 	}
-	s.mu.resolutions = resolutions{since: answered} // as after a restart
+	s.mu.Lock()
+	err := s.txns.LoadLocked(s.store()) // as after a restart
+	s.mu.Unlock()
+	if err != nil {
+		t.Fatal(err)
+	}
 	if err := read("xk"); types.CodeOf(err) != "ZH002" {
 		t.Errorf("past what may have been answered before, and is forgotten: %v, want ZH002", err)
 	}
@@ -206,7 +220,7 @@ func TestForgottenOutcome(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.Heard([]string{gid})
-	s.settle()
+	s.txns.Recover(s.ctx)
 	if o, _ := s.Outcome(t.Context(), gid, 0); o.State != twophase.Committed {
 		t.Errorf("the owner says %v", o)
 	}
@@ -239,16 +253,7 @@ func TestStandbyForgets(t *testing.T) {
 	defer closeShard(t, st)
 	for i := range 20 {
 		gid := twophase.GID{Incarnation: 1, Seq: uint64(i), Owner: 1}.String()
-		d := record.Decision{GID: gid, State: twophase.Committed, Participants: []twophase.ShardID{2}}
-		_, err := p.pipeline.Log(t.Context(), wal.TypeDecision, func(ts hlc.Timestamp) ([]byte, error) {
-			var b storage.Batch
-			b.PutMeta(decisionKey(gid), decisionValue(ts, d))
-			d.Batch = b.Encode()
-			return d.Encode(), p.claimDecision(gid)
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		logCommitted(t, p, gid, 2)
 		if err := p.ForgetDecisions(t.Context(), []string{gid}); err != nil {
 			t.Fatal(err)
 		}
@@ -276,11 +281,9 @@ func TestStandbyForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range []*Shard{p, st} {
-		s.mu.Lock()
-		if n := len(s.mu.decided); n != 0 {
+		if n := s.txns.Decisions(); n != 0 {
 			t.Errorf("%d decisions are kept", n)
 		}
-		s.mu.Unlock()
 	}
 }
 
@@ -340,9 +343,7 @@ func TestDecidedIsFree(t *testing.T) {
 	s.sessionOf(RouterRole).run("BEGIN; UPDATE t SET b = 1; PREPARE TRANSACTION 'hx:1:1:1'")
 	a.expect("SELECT b FROM t FOR UPDATE SKIP LOCKED", "")
 	a.refused("SELECT b FROM t FOR UPDATE NOWAIT", "55P03")
-	if _, err := s.logDecision(t.Context(), record.Decision{GID: "hx:1:1:1", State: twophase.Committed}, func() error { return nil }); err != nil {
-		t.Fatal(err)
-	}
+	logCommitted(t, s.Shard, "hx:1:1:1")
 	a.expect("SELECT b FROM t FOR UPDATE SKIP LOCKED", "1")
 	a.run("BEGIN; LOCK TABLE t NOWAIT; COMMIT")
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/sql/builtin"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -62,7 +62,7 @@ func (r roster) mayCommit(self cluster.ShardID) error {
 // mayPrepare refuses a transaction whose coordinator shard has left, because nobody could decide it.
 // own is true if a client prepares the transaction and this shard coordinates it.
 func (r roster) mayPrepare(gid string, own bool) error {
-	coordinator := deciderOf(gid)
+	coordinator := txntable.Coordinator(gid)
 	switch {
 	case coordinator != 0 && r.left(coordinator):
 		return errShardLeft(coordinator)
@@ -100,11 +100,7 @@ func duties(e *Engine) (version uint64, locks, prepared int) {
 	if m := e.mu.roster.m; m != nil {
 		version = m.Version
 	}
-	for name := range e.mu.prepared {
-		if gid, err := twophase.ParseGID(name); err == nil && gid.Own() && gid.Owner == e.opts.ID {
-			prepared++
-		}
-	}
+	prepared = e.txns.CountNamedLocked()
 	e.mu.Unlock()
 	requests := int(e.lockers.Load()) // read first: a request enters the lock table before it ends
 	for _, h := range e.locks.List() {
@@ -115,27 +111,6 @@ func duties(e *Engine) (version uint64, locks, prepared int) {
 	return version, max(locks, requests), prepared
 }
 
-// involving counts what a shard must finish before the shard leaving can be removed: the prepared
-// transactions that leaving coordinates or, on that shard itself, everything prepared or being decided.
-func involving(e *Engine, leaving cluster.ShardID) (n int) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if leaving == e.opts.ID {
-		return len(e.mu.prepared) + len(e.mu.deciding) + len(e.mu.inParts)
-	}
-	for gid := range e.mu.prepared {
-		if deciderOf(gid) == leaving {
-			n++
-		}
-	}
-	for gid := range e.mu.inParts {
-		if deciderOf(gid) == leaving {
-			n++
-		}
-	}
-	return n
-}
-
 // rosterFunctions tell the reshard driver when the set of shards may change.
 func rosterFunctions(e *Engine) []*builtin.Func {
 	return []*builtin.Func{
@@ -144,7 +119,7 @@ func rosterFunctions(e *Engine) []*builtin.Func {
 			return types.Text(fmt.Sprint(version, locks, prepared)), e.pipeline.Serving()
 		}),
 		function("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			return types.Int(int64(involving(e, cluster.ShardID(a[0].AsInt())))), e.pipeline.Serving()
+			return types.Int(int64(e.txns.Involving(cluster.ShardID(a[0].AsInt())))), e.pipeline.Serving()
 		}),
 	}
 }

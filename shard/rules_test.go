@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
@@ -245,7 +246,7 @@ func prepareWaits(t *testing.T) {
 	defer closeShard(t, s)
 	x := writeRow(t, s, "xk", "new")
 	waits(t, s, "a prepare", func() error {
-		_, err := s.prepareTx(t.Context(), "hx:1:1:2", x)
+		_, err := x.logPrepare(t.Context(), "hx:1:1:2")
 		return err
 	})
 }
@@ -269,8 +270,8 @@ func ownerAborts(t *testing.T) {
 	s := openSlots(t, vfs.NewMem(), testSlots, func(o *Options) { o.Peers = undecided{} })
 	defer closeShard(t, s)
 	prepareRow(t, s, "hx:1:1:2", "xk", "new")
-	time.Sleep(3 * abandonedAfter)
-	if got := s.preparedNow(); len(got) != 1 {
+	time.Sleep(3 * txntable.AbandonedAfter)
+	if got := s.txns.Undecided(); len(got) != 1 {
 		t.Error("a participant has given up what its owner may still commit")
 	}
 }

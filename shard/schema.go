@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -18,7 +19,7 @@ func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext,
 	if t.draft != nil && !t.repeatable(m) && !m.fixed() {
 		return nil
 	}
-	cat := t.e.catalogOf(r.at)
+	cat := t.e.catalogs.At(r.at)
 	if cat == nil {
 		return types.Errorf("57P03", "the shard is not set up yet")
 	}
@@ -73,7 +74,7 @@ func (t *Tx) lockNewestCatalog(ctx context.Context) error {
 
 func (t *Tx) lockMark(ctx context.Context) error {
 	t.writesEverywhere()
-	return t.tx.Lock(ctx, catalogMark, txn.Update, txn.Block, 0)
+	return t.tx.Lock(ctx, catalogcache.MarkKey, txn.Update, txn.Block, 0)
 }
 
 // routerSchema refuses a fragment that its router planned for another version than cat, the catalog

@@ -26,8 +26,10 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/sequence"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -56,7 +58,9 @@ type Shard struct {
 
 	// These parts share mu, so that a commit checks term, ownership and decisions atomically.
 	pipeline  *commit.Pipeline
+	txns      *txntable.Table
 	sequences *sequence.Allocator
+	catalogs  *catalogcache.Cache
 
 	applying  sync.Mutex                   // held while a record is applied, or a base copy put in place
 	losses    atomic.Pointer[session.Lost] // what lossy promotions took from the history
@@ -84,36 +88,22 @@ type Shard struct {
 
 	mu struct {
 		sync.Mutex
-		permitted uint32 // the term in which this node may lead, 0 for none
-		units     *units
-		dropped   map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
-		deciding  map[string]struct{}              // gids whose decision record is in flight
-		decided   map[string]decided
-		turning   string // the gid whose decision is being applied
-		prepared  map[string]*preparedTx
-		inParts   map[string]struct{} // gids of transactions that are being logged in parts here
-		open      map[string]*Tx      // by gid: what a coordinator may still commit here
-		lost      map[uint64]struct{}
-		recent    recent
-
-		resolutions resolutions
-		catalogs    []*catalog.Catalog // ascending by version
-		older       []*catalog.Catalog // read again for old snapshots
-		read        rowsRead           // of the one that was read last
-		adopted     uint64             // ownership version of the map adopted last
-		members     uint64             // and the version in which its set of shards changed last
-		roster      roster             // the shards of that map
-		horizon     hlc.Timestamp      // the primary's for garbage, as a standby heard of it
-		draining    bool
-		drained     bool                 // while draining: no transaction is left
-		active      int                  // transactions that are open
-		holds       map[string]hold      // what standbys and routers read
-		fixed       map[*Tx]struct{}     // transactions here that read at one snapshot to their end
-		running     map[string]time.Time // transactions that their routers are at work on
-		labels      map[txn.ID]string    // of sessions of routers that have advisory locks
-		frozen      *frozen              // the state that is kept to be compared; nil: none
-		led         time.Time            // when this node became primary
-		lossy       hlc.Timestamp        // snapshots below are not what they were
+		units    *units
+		dropped  map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
+		open     map[string]*Tx                   // by gid: what a coordinator may still commit here
+		adopted  uint64                           // ownership version of the map adopted last
+		members  uint64                           // and the version in which its set of shards changed last
+		roster   roster                           // the shards of that map
+		horizon  hlc.Timestamp                    // the primary's for garbage, as a standby heard of it
+		draining bool
+		drained  bool              // while draining: no transaction is left
+		active   int               // transactions that are open
+		holds    map[string]hold   // what standbys and routers read
+		fixed    map[*Tx]struct{}  // transactions here that read at one snapshot to their end
+		labels   map[txn.ID]string // of sessions of routers that have advisory locks
+		frozen   *frozen           // the state that is kept to be compared; nil: none
+		led      time.Time         // when this node became primary
+		lossy    hlc.Timestamp     // snapshots below are not what they were
 	}
 }
 
@@ -178,32 +168,13 @@ type Peers interface {
 	Resolve(ctx context.Context, shard cluster.ShardID, gid twophase.GID, o twophase.Outcome) error
 }
 
-// decided is an entry of the decision table.
-type decided struct {
-	outcome      twophase.Outcome
-	participants []twophase.ShardID // not known to have heard
-	since        time.Time
-}
-
-// preparedTx is a transaction that waits for its decision and holds its locks, or a part of
-// one: the last to be resolved gives the locks back.
-type preparedTx struct {
-	time      hlc.Timestamp
-	locks     txn.ID
-	since     time.Time
-	resolving bool
-}
-
 // counters count what the promises about costs are made of.
 type counters struct {
 	restarts atomic.Int64
 	accesses accessLog
 }
 
-const (
-	catalogsKept = 32
-	txSpillBytes = 256 << 20
-)
+const txSpillBytes = 256 << 20
 
 // Open opens or makes a shard's data on this node. It follows: Lead makes it primary.
 func Open(o Options) (*Shard, error) {
@@ -223,16 +194,11 @@ func Open(o Options) (*Shard, error) {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	connectParts(s)
-	s.mu.deciding = map[string]struct{}{}
-	s.mu.decided = map[string]decided{}
-	s.mu.prepared = map[string]*preparedTx{}
 	s.mu.dropped = map[placement.Unit]hlc.Timestamp{}
-	s.mu.inParts = map[string]struct{}{}
 	s.mu.open = map[string]*Tx{}
-	s.mu.lost = map[uint64]struct{}{}
 	s.mu.holds = map[string]hold{}
 	s.mu.fixed = map[*Tx]struct{}{}
-	s.mu.running, s.mu.labels = map[string]time.Time{}, map[txn.ID]string{}
+	s.mu.labels = map[txn.ID]string{}
 	s.mu.units = newUnits()
 	s.vectors = vecstore.New(s.ctx, vectorHost{s}, o.VectorCacheBytes, o.Logger.With("shard", o.ID))
 	s.applier.turn = make(chan struct{}, 1)
@@ -262,6 +228,13 @@ func connectParts(s *Shard) {
 	}
 	s.pipeline = commit.New(o)
 	s.sequences = sequence.New(&s.mu.Mutex, s.pipeline, s.ownsSequence)
+	s.catalogs = catalogcache.New(&s.mu.Mutex, s.store, s.withVirtual)
+	s.txns = txntable.New(txntable.Options{
+		ID: s.opts.ID, Mu: &s.mu.Mutex, Pipeline: s.pipeline, Clock: s.clock, Locks: s.locks, Peers: s.opts.Peers, Logger: s.logger,
+		ForgettableLocked: s.forgettable, OldestSnapshotLocked: s.oldestSnapshot,
+		RemovedLocked: func(id twophase.ShardID) bool { return s.mu.roster.lacks(id) },
+		OpenLocked:    func(transaction string) bool { return s.mu.open[transaction] != nil },
+	})
 }
 
 func (s *Shard) open() error {
@@ -294,7 +267,9 @@ func (s *Shard) open() error {
 	})
 	if err == nil {
 		s.pipeline.SetLog(s.log)
-		err = s.load()
+		s.mu.Lock()
+		err = s.loadLocked()
+		s.mu.Unlock()
 	}
 	if err != nil {
 		err = errors.Join(err, store.Close(), s.stores.marker.Close())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -31,20 +32,20 @@ type reading struct {
 	// began, decided is the greatest commit timestamp above the snapshot: the client may have
 	// been answered before the statement began, so the statement must begin again above it.
 	chosen  bool
-	waiting []preparation
+	waiting []txntable.Preparation
 	ctx     context.Context // of asking for outcomes
 
 	mu struct {
 		sync.Mutex
 		decided  hlc.Timestamp
-		outcomes map[preparation]twophase.Outcome // of transactions whose intents were met
+		outcomes map[txntable.Preparation]twophase.Outcome // of transactions whose intents were met
 	}
 }
 
 // start is what a statement keeps of its first snapshot when it begins again.
 type start struct {
 	floor   hlc.Timestamp
-	waiting []preparation // prepared when it began
+	waiting []txntable.Preparation // prepared when it began
 	known   bool
 	reads   readSet
 }
@@ -55,7 +56,7 @@ type start struct {
 // snapshot that the shard chooses is not below the floor that from keeps.
 func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed bool) (*reading, error) {
 	if at == 0 && !from.known {
-		from.waiting, from.known = s.undecidedNow(), true
+		from.waiting, from.known = s.txns.InDoubt(), true
 	}
 	r := &reading{s: s, at: at, fixed: fixed, seen: s.store().Visible()}
 	if at == 0 {
@@ -80,22 +81,22 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := preparation{in.GID, in.Time}
+	p := txntable.Preparation{GID: in.GID, At: in.Time}
 	o, known := r.mu.outcomes[p]
 	if !known {
 		var err error
-		if o, err = r.s.resolve(r.ctx, p, r.at); err != nil {
+		if o, err = r.s.txns.Lookup(r.ctx, p, r.at); err != nil {
 			return 0, err
 		}
 		if r.mu.outcomes == nil {
-			r.mu.outcomes = map[preparation]twophase.Outcome{}
+			r.mu.outcomes = map[txntable.Preparation]twophase.Outcome{}
 		}
 		r.mu.outcomes[p] = o
 	}
 	if o.State != twophase.Committed {
 		return 0, nil
 	}
-	if o.Time > r.at && (slices.Contains(r.silent, deciderOf(p.gid)) || r.chosen && slices.Contains(r.waiting, p)) {
+	if o.Time > r.at && (slices.Contains(r.silent, txntable.Coordinator(p.GID)) || r.chosen && slices.Contains(r.waiting, p)) {
 		r.mu.decided = max(r.mu.decided, o.Time)
 	}
 	return o.Time, nil
@@ -111,7 +112,7 @@ func (s *Shard) View(ctx context.Context, least hlc.Timestamp) (string, error) {
 			return "", err
 		}
 	}
-	owners := s.undecidedOwners() // ahead of what is visible: a transaction is in the one or the other
+	owners := s.txns.Coordinators() // ahead of what is visible: a transaction is in the one or the other
 	visible := s.Visible()
 	bound := min(s.clock.Bound(), s.clock.Ceiling())
 	return shardproto.View{Visible: visible, Clock: bound, Coordinators: owners}.String(), s.pipeline.Serving()
@@ -189,7 +190,7 @@ func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *reading {
 		if in.Time > r.at {
 			return 0, nil
 		}
-		o, err := s.resolve(ctx, preparation{in.GID, in.Time}, r.at)
+		o, err := s.txns.Lookup(ctx, txntable.Preparation{GID: in.GID, At: in.Time}, r.at)
 		if err != nil || o.State != twophase.Committed {
 			return 0, err
 		}
@@ -205,10 +206,10 @@ func (r *reading) check() error {
 	defer r.mu.Unlock()
 	if n := r.snap.Newer(); n > 0 { // among what was passed over may be what has been resolved since
 		if len(r.silent) > 0 {
-			r.mu.decided = max(r.mu.decided, r.s.decidedOver(r.at, n, r.silent))
+			r.mu.decided = max(r.mu.decided, r.s.txns.CommittedAcross(r.at, n, r.silent))
 		}
 		for _, p := range r.waiting {
-			if o, ok := r.s.resolved(p); ok && o.State == twophase.Committed && o.Time > r.at {
+			if o, ok := r.s.txns.Resolved(p); ok && o.State == twophase.Committed && o.Time > r.at {
 				r.mu.decided = max(r.mu.decided, o.Time)
 			}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -36,13 +37,13 @@ type Tx struct {
 	gid   string           // of the distributed transaction it is part of
 	term  uint32           // in which it began; its locks are gone in any later one
 	over  bool
-	left  bool                     // no longer counted; the shard's mu guards it
-	ended atomic.Bool              // by Drain: it cannot commit any more
-	sent  bool                     // its record is logged, or a part of it; the shard's mu guards it
-	held  map[preparation]struct{} // what was found undecided when it held a row
-	grew  bool                     // has written rows, not only deleted some
-	room  grant                    // on the disk, for its records
-	many  int                      // locks at which it tries to do with fewer; 0: locksMost
+	left  bool                              // no longer counted; the shard's mu guards it
+	ended atomic.Bool                       // by Drain: it cannot commit any more
+	sent  bool                              // its record is logged, or a part of it; the shard's mu guards it
+	held  map[txntable.Preparation]struct{} // what was found undecided when it held a row
+	grew  bool                              // has written rows, not only deleted some
+	room  grant                             // on the disk, for its records
+	many  int                               // locks at which it tries to do with fewer; 0: locksMost
 
 	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
@@ -117,7 +118,7 @@ func (t *Tx) Catalog() *catalog.Catalog {
 		return t.draft
 	}
 	if at := cmp.Or(t.fixed, t.c.nextSnapshot()); at != 0 {
-		if c := t.e.catalogOf(at); c != nil {
+		if c := t.e.catalogs.At(at); c != nil {
 			return c.In(t.o.Info.DatabaseOID)
 		}
 	}

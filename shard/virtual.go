@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -101,7 +102,7 @@ func (e *Engine) catalogRows() ([]types.Row, error) {
 func (e *Engine) storedCatalog(at hlc.Timestamp) (catalog.Stored, error) {
 	sn := e.store().Snapshot(min(at, e.store().Visible()), skipIntents)
 	defer sn.Close()
-	mark, _, err := sn.Get(catalogMark)
+	mark, _, err := sn.Get(catalogcache.MarkKey)
 	if err != nil {
 		return catalog.Stored{}, sqlError(err)
 	}
@@ -131,11 +132,11 @@ func (e *Engine) catalogText(_ context.Context, _ *conn, args []types.Value) (ty
 func (e *Engine) preparedRows(t *Tx) ([]types.Row, error) {
 	cat := t.Catalog()
 	var out []types.Row
-	for _, p := range e.preparedNow() {
-		at := types.FromTime(p.at.Time())
-		gid, err := twophase.ParseGID(p.gid)
+	for _, p := range e.txns.Undecided() {
+		at := types.FromTime(p.At.Time())
+		gid, err := twophase.ParseGID(p.GID)
 		if err != nil || !gid.Own() {
-			out = append(out, types.Row{types.Int(0), types.Text(p.gid), at, types.Text(RouterRole), types.Text(cat.Database().Name)})
+			out = append(out, types.Row{types.Int(0), types.Text(p.GID), at, types.Text(RouterRole), types.Text(cat.Database().Name)})
 			continue
 		}
 		row := types.Row{types.Int(int64(uint32(gid.Seq))), types.Text(gid.Name), at, types.Null, types.Null}

@@ -9,33 +9,9 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
-
-// StillRunning notes that a router is at work on transactions, named without their owners:
-// none is taken for abandoned for a while.
-func (s *Shard) StillRunning(gids []string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := time.Now()
-	for gid, at := range s.mu.running {
-		if now.Sub(at) > abandonedAfter {
-			delete(s.mu.running, gid)
-		}
-	}
-	for _, gid := range gids {
-		s.mu.running[gid] = now
-	}
-}
-
-// stillRunning tells whether the router of a transaction is known to be at work on it; mu is
-// held.
-func (s *Shard) stillRunning(g twophase.GID) bool {
-	at, ok := s.mu.running[g.Transaction()]
-	return ok && time.Since(at) <= abandonedAfter
-}
 
 // WaitWriters returns when every transaction that has written to a table here by now is
 // over. Nobody waits for it: who writes later does so by the newest catalog.
@@ -87,12 +63,7 @@ func (s *Shard) lockNames() func(txn.ID) string {
 	for gid, t := range s.mu.open {
 		names[t.tx.ID] = gid
 	}
-	// What is prepared here may wait elsewhere, if it was prepared with its statement.
-	for text, p := range s.mu.prepared {
-		if gid, err := twophase.ParseGID(text); err == nil && !gid.Own() {
-			names[p.locks] = gid.Transaction()
-		}
-	}
+	s.txns.NameLockOwnersLocked(names)
 	s.mu.Unlock()
 	return func(id txn.ID) string {
 		if n, ok := names[id]; ok {

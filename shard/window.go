@@ -11,10 +11,12 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -48,7 +50,7 @@ const (
 )
 
 // windowTags are the first bytes of the keys that a window reads.
-var windowTags = string([]byte{catalogMark[0], tablecodec.CatalogTag, tablecodec.RowTag})
+var windowTags = string([]byte{catalogcache.MarkKey[0], tablecodec.CatalogTag, tablecodec.RowTag})
 
 // openCursor begins to answer a request.
 func openCursor(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {
@@ -98,7 +100,7 @@ func (w *window) open(ctx context.Context) error {
 	if err := checkRelocations(w.e.Shard, w.r); err != nil {
 		return err
 	}
-	if w.cat = w.e.catalogOf(w.r.After); w.cat == nil {
+	if w.cat = w.e.catalogs.At(w.r.After); w.cat == nil {
 		return storage.ErrTooOld
 	}
 	if w.r.Sequences {
@@ -121,20 +123,15 @@ func settleUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error
 	if err := s.admit(ctx, until, nil); err != nil {
 		return err
 	}
-	var waiting []preparation
+	waiting := s.txns.PreparedUpTo(until)
 	s.mu.Lock()
 	lossy := s.mu.lossy
-	for gid, p := range s.mu.prepared {
-		if p.time != 0 && p.time <= until {
-			waiting = append(waiting, preparation{gid, p.time})
-		}
-	}
 	s.mu.Unlock()
 	if after < lossy {
 		return errLossy(lossy)
 	}
 	for _, p := range waiting {
-		o, err := s.resolve(ctx, p, until)
+		o, err := s.txns.Lookup(ctx, p, until)
 		if err != nil {
 			return err
 		}
@@ -148,19 +145,14 @@ func settleUpTo(ctx context.Context, s *Shard, after, until hlc.Timestamp) error
 	return nil
 }
 
-// commitIntents returns when the intents of a committed transaction are stored as versions. The
-// applier notes an outcome before it writes them, and removes the prepared transaction afterwards,
-// so only the removal proves that.
-func commitIntents(ctx context.Context, s *Shard, p preparation, o twophase.Outcome) error {
-	if _, noted := s.resolved(p); !noted {
-		if err := s.ResolvePrepared(ctx, record.WholeGID(p.gid), o); err != nil && types.CodeOf(err) != "42704" {
+// commitIntents returns when the intents of a committed transaction are stored as versions.
+func commitIntents(ctx context.Context, s *Shard, p txntable.Preparation, o twophase.Outcome) error {
+	if _, noted := s.txns.Resolved(p); !noted {
+		if err := s.ResolvePrepared(ctx, record.WholeGID(p.GID), o); err != nil && types.CodeOf(err) != "42704" {
 			return err
 		}
 	}
-	return s.pipeline.Wait(ctx, func() (bool, error) {
-		now := s.mu.prepared[p.gid]
-		return now == nil || now.time != p.at, nil
-	})
+	return s.txns.WaitResolved(ctx, p)
 }
 
 // ownedUnits returns the units that the shard owns in a version of the cluster map. A reader calls
@@ -467,7 +459,7 @@ func (c *storedRows) table(ctx context.Context) (unitSet, *catalog.Relation, err
 	if err := settleUpTo(ctx, c.e.Shard, c.r.Until, c.r.Until); err != nil { // the catalog may be prepared
 		return nil, nil, err
 	}
-	cat := c.e.catalogOf(c.r.Until)
+	cat := c.e.catalogs.At(c.r.Until)
 	if cat == nil {
 		return nil, nil, storage.ErrTooOld
 	}

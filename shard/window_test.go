@@ -92,7 +92,7 @@ func TestWindowDuringResolve(t *testing.T) {
 		after := s.Visible()
 		s.sessionOf(RouterRole).run("BEGIN; INSERT INTO t VALUES (1); PREPARE TRANSACTION '" + gid + "'")
 		outcome := twophase.Outcome{State: twophase.Committed, Time: s.Visible()}
-		s.noteResolution(gid, outcome.Time)
+		s.txns.BeginResolution(gid, outcome.Time)
 
 		var reader sync.WaitGroup
 		defer reader.Wait()

@@ -1,0 +1,329 @@
+package txntable
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/wal"
+)
+
+// preparedTx is a transaction, or a part of a large one, that holds its locks until it is resolved.
+type preparedTx struct {
+	time      hlc.Timestamp // 0 while the PREPARE record is in flight
+	locks     txn.ID        // shared by all parts; 0 on a standby
+	since     time.Time     // from when it counts as abandoned
+	resolving bool
+}
+
+func (p *preparedTx) applied() bool { return p.time != 0 }
+
+// Preparation identifies a prepared transaction or part. The prepare timestamp belongs to it,
+// because a GID can be used again.
+type Preparation struct {
+	GID string
+	At  hlc.Timestamp
+}
+
+// ErrInUse returns the error for a second transaction under one name.
+func ErrInUse(gid string) *types.Error {
+	return types.Errorf("42710", "transaction identifier \"%s\" is already in use", gid)
+}
+
+// ErrNotPrepared returns the error for a name under which nothing is prepared.
+func ErrNotPrepared(name string) *types.Error {
+	return types.Errorf("42704", "prepared transaction with identifier \"%s\" does not exist", name)
+}
+
+// Prepare logs a PREPARE record and returns its timestamp. The transaction's locks stay until
+// Resolve. p.GID may name a part. check runs under the log latch with the mutex held, and may refuse;
+// named tells it that a client prepares the transaction and this shard coordinates it.
+func (t *Table) Prepare(ctx context.Context, p record.Prepared, check func(named bool) error) (hlc.Timestamp, error) {
+	payload := p.Encode()
+	if err := commit.Fits(payload); err != nil {
+		return 0, err
+	}
+	client, _ := twophase.ParseGID(p.GID)
+	named := record.WholeGID(p.GID) == p.GID && client.Own() && client.Owner == t.o.ID
+	return t.o.Pipeline.Commit(ctx, commit.Header{Type: wal.TypePrepare, TxID: p.TxID}, func(hlc.Timestamp) ([]byte, error) {
+		if named {
+			if _, used := t.namedLocked(client.Name); used {
+				return nil, ErrInUse(client.Name)
+			}
+		}
+		if t.abortedLocked(record.WholeGID(p.GID)) {
+			return nil, errAbandoned()
+		}
+		if err := check(named); err != nil {
+			return nil, err
+		}
+		t.prepared[p.GID] = &preparedTx{locks: txn.ID(p.TxID), since: time.Now()}
+		return payload, nil
+	}, func() {})
+}
+
+// ApplyPrepareLocked takes an applied PREPARE record.
+func (t *Table) ApplyPrepareLocked(gid string, ts hlc.Timestamp) {
+	p := t.prepared[gid]
+	if p == nil {
+		p = &preparedTx{}
+		t.prepared[gid] = p
+	}
+	p.time, p.since = ts, time.Now()
+}
+
+// Relock records under which ID a new primary takes the locks of a prepared transaction again.
+func (t *Table) Relock(p Preparation, locks txn.ID) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	t.prepared[p.GID] = &preparedTx{time: p.At, locks: locks, since: time.Now()}
+}
+
+// Claim reserves a GID for a transaction that is logged in parts. Until done is called, nobody else
+// can use the GID or abort the transaction as abandoned.
+func (t *Table) Claim(gid string) (done func(), err error) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	if err := t.UnusedLocked(gid); err != nil {
+		return func() {}, err
+	}
+	t.inParts[gid] = struct{}{}
+	return func() {
+		t.o.Mu.Lock()
+		defer t.o.Mu.Unlock()
+		delete(t.inParts, gid)
+	}, nil
+}
+
+// UnusedLocked returns ErrInUse if a GID is claimed, or prepared as a whole or in parts.
+func (t *Table) UnusedLocked(gid string) error {
+	if _, claimed := t.inParts[gid]; claimed {
+		return ErrInUse(gid)
+	}
+	for name := range t.prepared {
+		if record.WholeGID(name) == gid {
+			return ErrInUse(gid)
+		}
+	}
+	return nil
+}
+
+// Named finds the undecided transaction that a client has prepared under a name, among those that
+// this shard coordinates.
+func (t *Table) Named(name string) (twophase.GID, bool) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	return t.namedLocked(name)
+}
+
+func (t *Table) namedLocked(name string) (twophase.GID, bool) {
+	for text := range t.prepared {
+		gid, err := twophase.ParseGID(text)
+		if _, over := t.decided[text]; err == nil && gid.Own() && gid.Name == name && gid.Owner == t.o.ID && !over {
+			return gid, true
+		}
+	}
+	return twophase.GID{}, false
+}
+
+// Resolve commits or rolls back a prepared transaction with all its parts. It returns ErrNotPrepared
+// if there is none.
+func (t *Table) Resolve(ctx context.Context, gid string, o twophase.Outcome) error {
+	if o.State == twophase.Undecided {
+		return types.Errorf("55000", "transaction %q is not decided yet", gid).
+			WithHint("Its router is still committing it. Retry, or run SELECT helios.resolve('%s') on the coordinator shard.", gid)
+	}
+	parts, whole := t.partsOf(gid)
+	if len(parts) == 0 && !whole {
+		return ErrNotPrepared(gid)
+	}
+	var group errgroup.Group
+	group.SetLimit(partsAtOnce)
+	for _, name := range parts {
+		group.Go(func() error { return t.resolvePart(ctx, name, o) })
+	}
+	if err := group.Wait(); err != nil || !whole {
+		return err
+	}
+	return t.resolvePart(ctx, gid, o)
+}
+
+// partsAtOnce bounds the RESOLVE records of one transaction that are in flight.
+const partsAtOnce = 4
+
+// partsOf lists the prepared parts of a transaction in order, and reports whether it is also
+// prepared under its own GID.
+func (t *Table) partsOf(gid string) (parts []string, whole bool) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	for name := range t.prepared {
+		if name != gid && record.WholeGID(name) == gid {
+			parts = append(parts, name)
+		}
+	}
+	slices.Sort(parts)
+	return parts, t.prepared[gid] != nil
+}
+
+// resolvePart resolves what one PREPARE record holds, unless another caller has done so.
+func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome) error {
+	t.o.Mu.Lock()
+	p, ok := t.prepared[gid]
+	switch {
+	case !ok:
+		t.o.Mu.Unlock()
+		return nil
+	case p.resolving || !p.applied():
+		t.o.Mu.Unlock()
+		return t.o.Pipeline.Wait(ctx, func() (bool, error) {
+			_, still := t.prepared[gid]
+			if still && !t.o.Pipeline.LeadingLocked() {
+				return false, commit.NotPrimary()
+			}
+			return !still, nil
+		})
+	}
+	p.resolving = true
+	t.o.Mu.Unlock()
+	err := t.o.Pipeline.LogResolution(ctx, gid, o.Time)
+	if err != nil {
+		t.o.Mu.Lock()
+		p.resolving = false
+		t.o.Mu.Unlock()
+	}
+	return err
+}
+
+// ApplyResolutionLocked takes an applied RESOLVE record. The last part releases the locks.
+func (t *Table) ApplyResolutionLocked(gid string) {
+	p := t.prepared[gid]
+	delete(t.prepared, gid)
+	if p == nil || p.locks == 0 {
+		return
+	}
+	for _, other := range t.prepared {
+		if other.locks == p.locks {
+			return
+		}
+	}
+	t.o.Locks.Release(p.locks)
+}
+
+// WaitResolved returns when the store holds no intent of p any more. The applier notes an outcome
+// before it writes the versions and removes p afterwards, so only the removal proves that.
+func (t *Table) WaitResolved(ctx context.Context, p Preparation) error {
+	return t.o.Pipeline.Wait(ctx, func() (bool, error) {
+		now := t.prepared[p.GID]
+		return now == nil || now.time != p.At, nil
+	})
+}
+
+// list returns the applied preparations that keep accepts. keep runs with the mutex held.
+func (t *Table) list(keep func(gid string, p *preparedTx) bool) (out []Preparation) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	for gid, p := range t.prepared {
+		if p.applied() && keep(gid, p) {
+			out = append(out, Preparation{gid, p.time})
+		}
+	}
+	return out
+}
+
+// Undecided lists the rows of pg_prepared_xacts, ordered by GID. A transaction that this shard has
+// decided is left out, although its resolution may take a moment.
+func (t *Table) Undecided() []Preparation {
+	out := t.list(func(gid string, _ *preparedTx) bool {
+		_, over := t.decided[gid]
+		return !over && record.WholeGID(gid) == gid
+	})
+	slices.SortFunc(out, func(a, b Preparation) int { return strings.Compare(a.GID, b.GID) })
+	return out
+}
+
+// InDoubt lists the preparations whose clients may already have been acknowledged elsewhere. It omits
+// the parts of local transactions, whose decisions are visible here before they are acknowledged.
+func (t *Table) InDoubt() []Preparation {
+	return t.list(func(gid string, _ *preparedTx) bool { return record.WholeGID(gid) == gid || !IsLocal(gid) })
+}
+
+// Coordinators lists the other shards that decide what is in doubt here.
+func (t *Table) Coordinators() (shards []twophase.ShardID) {
+	for _, p := range t.InDoubt() {
+		if id := Coordinator(p.GID); id != 0 && id != t.o.ID && !slices.Contains(shards, id) {
+			shards = append(shards, id)
+		}
+	}
+	return shards
+}
+
+// PreparedUpTo lists what was prepared at or below ts.
+func (t *Table) PreparedUpTo(ts hlc.Timestamp) []Preparation {
+	return t.list(func(_ string, p *preparedTx) bool { return p.time <= ts })
+}
+
+// Holding lists the preparations that own their locks under one of these IDs.
+func (t *Table) Holding(ids []txn.ID) []Preparation {
+	return t.list(func(_ string, p *preparedTx) bool { return slices.Contains(ids, p.locks) })
+}
+
+// OldestLocked returns the oldest prepare timestamp, or hlc.Max. The garbage horizon stays at or below it.
+func (t *Table) OldestLocked() hlc.Timestamp {
+	oldest := hlc.Max
+	for _, p := range t.prepared {
+		if p.applied() {
+			oldest = min(oldest, p.time)
+		}
+	}
+	return oldest
+}
+
+// NameLockOwnersLocked adds the routers' prepared transactions to the names for deadlock detection.
+// A transaction that was prepared together with its statement may still wait on another shard.
+func (t *Table) NameLockOwnersLocked(names map[txn.ID]string) {
+	for text, p := range t.prepared {
+		if gid, err := twophase.ParseGID(text); err == nil && !gid.Own() {
+			names[p.locks] = gid.Transaction()
+		}
+	}
+}
+
+// CountNamedLocked counts the transactions that clients have prepared and this shard coordinates.
+func (t *Table) CountNamedLocked() (n int) {
+	for name := range t.prepared {
+		if gid, err := twophase.ParseGID(name); err == nil && gid.Own() && gid.Owner == t.o.ID {
+			n++
+		}
+	}
+	return n
+}
+
+// Involving counts what must end here before a shard can be removed: the prepared transactions that
+// it coordinates or, on that shard itself, everything that is prepared or being decided.
+func (t *Table) Involving(leaving twophase.ShardID) (n int) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	if leaving == t.o.ID {
+		return len(t.prepared) + len(t.deciding) + len(t.inParts)
+	}
+	for gid := range t.prepared {
+		if Coordinator(gid) == leaving {
+			n++
+		}
+	}
+	for gid := range t.inParts {
+		if Coordinator(gid) == leaving {
+			n++
+		}
+	}
+	return n
+}
