@@ -350,9 +350,15 @@ func (r *Relation) ViewQuery() *sql.Select { return r.viewQuery }
 
 // SecurityInvoker tells whether a view reads its tables in the name of whoever reads the view,
 // and not of its owner.
-func (r *Relation) SecurityInvoker() bool {
+func (r *Relation) SecurityInvoker() bool { return r.enabled("security_invoker") }
+
+// SecurityBarrier reports whether only leakproof conditions may see the rows that a view hides.
+func (r *Relation) SecurityBarrier() bool { return r.enabled("security_barrier") }
+
+// enabled reports whether a Boolean option is on.
+func (r *Relation) enabled(option string) bool {
 	for _, o := range r.Options {
-		if o.Name == "security_invoker" {
+		if o.Name == option {
 			return o.Value == nil || isTrue(*o.Value)
 		}
 	}
@@ -371,11 +377,8 @@ func (r *Relation) CheckOption() string {
 
 // isTrue reads the value of an option as PostgreSQL reads a boolean.
 func isTrue(v string) bool {
-	switch strings.ToLower(v) {
-	case "true", "on", "yes", "1":
-		return true
-	}
-	return false
+	b, err := types.ParseText(types.T(types.BoolOID), v, nil)
+	return err == nil && b.AsBool()
 }
 
 // Clone gives a copy that may be changed and handed to Edit.ReplaceRelation.

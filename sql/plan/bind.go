@@ -166,6 +166,7 @@ type binder struct {
 	relations []*catalog.Relation
 	volatile  bool
 	ofServer  bool
+	barriers  bool // the plan has one
 
 	permissions []*Permission
 	as          types.OID // Permission.As of what is bound now

@@ -425,7 +425,7 @@ func (d *distributor) limit(n *Limit) part {
 	}
 	p := d.part(n.Input)
 	fits := pushable(n.Count, n.Offset)
-	if p.single() && fits && pushableKeys(n.Ties) {
+	if p.single() && fits && pushableKeys(n.Ties) || p.remote() && n.isFence() {
 		return p.with(&Limit{p.node, n.Count, n.Offset, n.Ties})
 	}
 	if p.site == allShards && fits && n.Count != nil && len(n.Ties) == 0 {

@@ -247,14 +247,14 @@ func (k *block) writeSource(w *written, others []sql.TableExpr, where sql.Expr) 
 	if err != nil {
 		return nil, err
 	}
-	sc := w.scope()
+	node, sc := w.restrict(k.b, node), w.scope()
 	for _, item := range others {
 		if node, sc, err = k.crossJoin(node, sc, item); err != nil {
 			return nil, err
 		}
 	}
 	k.scope, k.hidden = sc, nil
-	return k.where(w.restrict(node), where)
+	return k.where(node, where)
 }
 
 // valueFunc binds what is assigned to a column, or to a place in it of this type.

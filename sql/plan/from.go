@@ -310,6 +310,9 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) 
 	if len(shown) > len(n.Cols()) {
 		return nil, types.Errorf("XX000", "view %q has more columns than its query", rel.Name)
 	}
+	if rel.SecurityBarrier() {
+		n = b.secured(n)
+	}
 	p := passThrough(n)
 	for i, c := range shown {
 		p.Columns[i] = Col{Name: c.Name, Type: p.Columns[i].Type, Table: rel.OID, Num: c.Num}

@@ -26,6 +26,9 @@ func (b *binder) optimize(root Node) Node {
 func (b *binder) rewrite(root Node) Node {
 	root = b.deep(root, func(n Node) Node { return b.unnest(n) })
 	root = b.deep(root, func(n Node) Node { return push(&b.budget, n, nil) })
+	if b.barriers {
+		root = b.deep(root, func(n Node) Node { return lowerBarriers(n, tested{}) })
+	}
 	e := newEstimator(b.env.Catalog)
 	e.avoid, e.budget = b.env.Avoid, &b.budget
 	root = b.deep(root, e.searchJoins)

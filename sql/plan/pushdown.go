@@ -13,6 +13,8 @@ func push(w *budget, n Node, conds []Expr) Node {
 		return push(w, n.Input, slices.Concat(conjuncts(n.Cond), conds))
 	case *Project:
 		return pushProject(w, n, conds)
+	case *barrier:
+		return pushBarrier(w, n, conds)
 	case *Join:
 		return pushJoin(w, n, conds)
 	case *Scan:

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/builtin"
@@ -142,14 +143,15 @@ func firstRowsBy(n Node, keys []SortKey, count Expr) Node {
 	return out
 }
 
-// traceToScan rewrites an expression over the rows of n as one over the scan that its columns come
-// from. The scan is nil if it then reads no column; ok is false if they have no single source.
-func traceToScan(n Node, e Expr) (s *Scan, traced Expr, ok bool) {
+// traceToScan rewrites an expression over the rows of n as one over the scan or the security
+// barrier that its columns come from. The source is nil if it then reads no column; ok is false if
+// they have no single source.
+func traceToScan(n Node, e Expr) (source Node, traced Expr, ok bool) {
 	if !readsColumn(e) {
 		return nil, e, true
 	}
 	switch n := n.(type) {
-	case *Scan:
+	case *Scan, *barrier:
 		return n, e, true
 	case *Project:
 		if !swells(e, n.Exprs) {
@@ -174,6 +176,7 @@ func traceToScan(n Node, e Expr) (s *Scan, traced Expr, ok bool) {
 
 // statistician gives each call of bm25(vector, query) a third argument: the statistics of the table
 // that the vector comes from. They are an aggregate over all shards, so scores do not depend on placement.
+// For a security_barrier view they cover the rows of the view, so scores do not depend on hidden rows.
 type statistician struct {
 	lifter *lifter
 	known  map[string]Expr
@@ -198,20 +201,41 @@ func (st *statistician) call(in Node, e Expr) Expr {
 	if !ok || !isTableBM25(c.Fn) {
 		return e
 	}
-	s, vector, _ := traceToScan(in, c.Args[0])
+	source, vector, _ := traceToScan(in, c.Args[0])
 	_, query, _ := traceToScan(in, c.Args[1])
-	if s == nil || readsColumn(query) || hasOuter(query) || hasOuter(vector) || isVolatile(query) || fixed(vector) {
+	all, name := corpusOf(source, vector)
+	if all == nil || readsColumn(query) || hasOuter(query) || hasOuter(vector) || isVolatile(query) || fixed(vector) {
 		return e // the function reports it
 	}
 	array := types.T(types.ArrayOf(types.Int8OID))
-	name := itoa(int(s.Rel.OID)) + " " + Key(remap(vector, func(i int) int { return s.Attrs[i] })) + " " + Key(query)
+	name += " " + Key(query)
 	if st.known[name] == nil {
 		count := AggCall{Agg: builtin.AggregateOf(builtin.FuncsByName("bm25_statistics")[0].OID), Args: []Expr{vector, query}, Typ: array}
-		all := &Scan{Rel: s.Rel, Alias: s.Alias, Attrs: s.Attrs, Columns: s.Columns}
 		plan := &Aggregate{Input: all, Aggs: []AggCall{count}, Columns: []Col{{Name: count.Agg.Name, Type: array}}}
 		st.known[name] = st.lifter.value(&SubPlan{Kind: ScalarPlan, Plan: st.lifter.lift(plan), Typ: array})
 	}
 	return &Call{Fn: builtin.FuncsByName("bm25")[1], Args: []Expr{c.Args[0], c.Args[1], st.known[name]}, Typ: c.Typ}
+}
+
+// corpusOf returns the rows that the statistics of a vector cover, and a key of both. The rows are nil
+// if they cannot be read a second time.
+func corpusOf(source Node, vector Expr) (rows Node, key string) {
+	switch s := source.(type) {
+	case *Scan:
+		key = itoa(int(s.Rel.OID)) + " " + Key(remap(vector, func(i int) int { return s.Attrs[i] }))
+		return &Scan{Rel: s.Rel, Alias: s.Alias, Attrs: s.Attrs, Columns: s.Columns}, key
+	case *barrier:
+		shareable := Repeatable(s)
+		EachNode(s, func(n Node) bool {
+			_, with := n.(*With) // rewrites change its plans in place
+			shareable = shareable && !with
+			return shareable
+		})
+		if shareable {
+			return s, fmt.Sprintf("%p %s", s, Key(vector))
+		}
+	}
+	return nil, ""
 }
 
 func isTableBM25(fn *builtin.Func) bool {

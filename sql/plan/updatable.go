@@ -30,6 +30,7 @@ type viewCond struct {
 	view    string
 	cond    Expr
 	checked bool
+	barrier bool // a security barrier follows it
 }
 
 // scope is what the statement's expressions see of the table.
@@ -106,9 +107,11 @@ func inserted(p *Permission) *numSet { return &p.inserted }
 func updated(p *Permission) *numSet  { return &p.updated }
 
 // restrict puts the conditions of the views on the rows that are written.
-func (w *written) restrict(node Node) Node {
+func (w *written) restrict(b *binder, node Node) Node {
 	for _, c := range w.conds {
-		node = &Filter{node, c.cond}
+		if node = (&Filter{node, c.cond}); c.barrier {
+			node = b.secured(node)
+		}
 	}
 	return node
 }
@@ -192,7 +195,10 @@ func (k *block) through(view *catalog.Relation, alias, verb, letter string) (*wr
 		if err != nil {
 			return nil, err
 		}
-		w.conds = append(w.conds, viewCond{view.Name, cond, option != ""})
+		w.conds = append(w.conds, viewCond{view: view.Name, cond: cond, checked: option != ""})
+	}
+	if view.SecurityBarrier() && len(w.conds) > 0 {
+		w.conds[len(w.conds)-1].barrier = true
 	}
 	for i := range w.conds {
 		c := &w.conds[i]

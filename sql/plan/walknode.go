@@ -18,6 +18,8 @@ func withInputs(n Node, f func(Node) Node) Node {
 		return n.withInputs(f)
 	case *Filter:
 		return &Filter{f(n.Input), n.Cond}
+	case *barrier:
+		return &barrier{f(n.Input)}
 	case *Project:
 		return &Project{f(n.Input), n.Exprs, n.Columns}
 	case *ProjectSet:
