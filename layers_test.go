@@ -157,10 +157,10 @@ var layers = map[string]layer{
 	"internal/changes/migrate":      {6, []string{"internal/retry", "internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
 	"internal/changes/subscription": {7, []string{"internal/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
-	"internal/objstore": {0, nil},
+	"internal/objstore": {1, []string{"internal/retry"}},
 	"backup": {8, []string{
 		"internal/retry",
-		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
+		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/changes/pgclient", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 
 	"conflict": {1, []string{"hlc", "types"}},

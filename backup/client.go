@@ -31,10 +31,12 @@ func newServer(url, application string, r Reporter) (*server, error) {
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = 10 * time.Second
 	}
-	// These override what ALTER ROLE and ALTER DATABASE have set for other work.
+	// These override what ALTER ROLE and ALTER DATABASE have set for other work. The search path
+	// keeps other roles' functions out of the session's queries.
 	for name, value := range map[string]string{
 		"application_name": application, "statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
-		"client_encoding": "UTF8", "default_transaction_isolation": "read committed",
+		"client_encoding": "UTF8", "default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
+		"search_path": "pg_catalog",
 	} {
 		config.RuntimeParams[name] = value
 	}

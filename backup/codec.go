@@ -24,6 +24,10 @@ type codec struct {
 	keyCheck string
 }
 
+// maxObjectBytes bounds what a frame may claim to hold. An object ends with the row that fills it, and a
+// row comes in one message of the protocol, which has at most 1 GiB.
+const maxObjectBytes = 1<<30 + 2*packBytes
+
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func newCodec(repository string, key []byte) (c *codec, err error) {
@@ -33,7 +37,7 @@ func newCodec(repository string, key []byte) (c *codec, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.decoder, err = zstd.NewReader(nil); err != nil || key == nil {
+	if c.decoder, err = zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxObjectBytes)); err != nil || key == nil {
 		return c, err
 	}
 	keys, err := hkdf.Key(sha256.New, key, []byte(repository), "helios backup 1", 80)

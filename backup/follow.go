@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/types"
 )
@@ -26,11 +27,16 @@ type FollowOptions struct {
 	// later point. Either may be nil.
 	OnSnapshot func(Snapshot)
 	OnArchived func(Point)
+	// OnError, if set, is called with each error that Follow retries.
+	OnError func(error)
 }
 
 const (
 	defaultInterval = 10 * time.Second
 	lastSegmentWait = 10 * time.Second
+	// failuresMax is how often in a row the cluster may fail to read the same commits. With the default
+	// interval that takes 20 s, which outlasts a failover.
+	failuresMax = 9
 )
 
 // Follow archives all commits until ctx ends, then writes a last segment and returns nil. It takes a
@@ -38,7 +44,8 @@ const (
 //
 // Once it has started, Follow reports errors as notices and tries again. The cluster keeps the
 // commits that are not archived yet under a pin, which outlives Follow for helios.max_pin_age. If
-// the pin is lost, Follow begins a new archive with a new snapshot.
+// the pin is lost, or the cluster cannot read its commits, Follow begins a new archive with a new
+// snapshot. It returns ErrOtherCluster whenever the repository is another cluster's.
 func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) error {
 	s, err := newServer(url, "helios backup", o.Reporter)
 	if err != nil {
@@ -52,7 +59,7 @@ func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) er
 	for backoff := retry.NewBackoff(100*time.Millisecond, o.Interval); ; {
 		before := f.at
 		err := f.run(ctx)
-		if !f.started {
+		if !f.started || errors.Is(err, ErrOtherCluster) {
 			return err
 		}
 		if ctx.Err() != nil {
@@ -60,6 +67,9 @@ func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) er
 		}
 		if f.at != before {
 			backoff.Reset()
+		}
+		if o.OnError != nil {
+			o.OnError(err)
 		}
 		s.notice("archiving is interrupted after %s, and will be retried: %v", f.at, err)
 		if retry.Sleep(ctx, backoff.Next()) != nil {
@@ -72,11 +82,12 @@ func (r *Repository) Follow(ctx context.Context, url string, o FollowOptions) er
 type follower struct {
 	r *Repository
 	*server
-	o       FollowOptions
-	started bool
-	archive string
-	at      Point                // the archive holds all commits up to it
-	marks   map[types.OID]string // as last archived
+	o        FollowOptions
+	started  bool
+	failures int // to read the commits after at, for reasons that do not pass
+	archive  string
+	at       Point                // the archive holds all commits up to it
+	marks    map[types.OID]string // as last archived
 }
 
 // archivePin is the range pin of a repository's archive in one cluster.
@@ -139,25 +150,30 @@ func (f *follower) stop(ctx context.Context) error {
 
 // resume finds or creates the pin, and makes sure that a snapshot leads up to the position.
 func (f *follower) resume(ctx context.Context, conn *pgx.Conn) error {
+	if err := f.r.admit(ctx, conn, f.o.Adopt); err != nil {
+		return err
+	}
 	pin, err := f.r.findArchivePin(ctx, conn)
 	if err != nil {
 		return err
 	}
-	if pin.lost {
-		f.notice("the cluster no longer has the commits after %s, so a new archive begins", pin.at)
+	if pin.lost = pin.lost || pin.id != "" && f.failures >= failuresMax; pin.lost {
+		f.notice("the cluster can no longer read the commits after %s, so a new archive begins", pin.at)
 		if _, err := conn.Exec(ctx, "SELECT helios.drop_pin($1)", f.r.pinPrefix()+pin.id); err != nil {
 			return err
 		}
 	}
 	created := pin.id == "" || pin.lost
 	if created {
-		pin.id = randomID(6)
+		pin.id, f.failures = randomID(6), 0
 		if err := conn.QueryRow(ctx, "SELECT helios.create_pin($1)", f.r.pinPrefix()+pin.id).Scan(&pin.at); err != nil {
 			return err
 		}
 	}
 	f.archive, f.at, f.marks = pin.id, pin.at, map[types.OID]string{}
-	err = f.ensureSnapshot(ctx)
+	if err = f.ensureSnapshot(ctx); err == nil {
+		f.o.Adopt = false // only once, so that two clusters do not take turns
+	}
 	if err != nil && created { // nothing can use its commits
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastSegmentWait)
 		defer cancel()
@@ -175,10 +191,10 @@ func (f *follower) ensureSnapshot(ctx context.Context) error {
 		f.at = max(f.at, s.to)
 	}
 	leads := func(m *manifest) bool { _, end := t.chain(m); return m.Archive == f.archive && end >= f.at }
-	if slices.ContainsFunc(t.snapshots, leads) && (f.started || !f.o.Full) {
+	if slices.ContainsFunc(t.snapshots, leads) && (f.started || !f.o.Full) && !f.o.Adopt {
 		return nil
 	}
-	snapshot, err := f.r.backup(ctx, f.server, f.o.Full)
+	snapshot, err := f.r.backup(ctx, f.server, f.o.BackupOptions)
 	if err == nil && f.o.OnSnapshot != nil {
 		f.o.OnSnapshot(snapshot)
 	}
@@ -189,6 +205,7 @@ func (f *follower) ensureSnapshot(ctx context.Context) error {
 func (f *follower) writeSegment(ctx context.Context, conn *pgx.Conn) error {
 	w := &segmentWriter{r: f.r, segment: segment{archive: f.archive, from: f.at}}
 	to, err := f.readChanges(ctx, conn, w)
+	f.noteRead(err)
 	if err == nil && to > f.at {
 		err = w.finish(ctx, to)
 	}
@@ -201,6 +218,18 @@ func (f *follower) writeSegment(ctx context.Context, conn *pgx.Conn) error {
 	}
 	_, err = conn.Exec(ctx, "SELECT helios.advance_pin($1, $2)", f.pin(), int64(f.at))
 	return err
+}
+
+// noteRead counts the failures that only a new archive gets past.
+func (f *follower) noteRead(err error) {
+	switch {
+	case err == nil:
+		f.failures = 0
+	case pgclient.HasCode(err, "55000"): // a shard has lost the history, although the pin may not show that
+		f.failures = failuresMax
+	case pgclient.HasCode(err, "XX", "22"):
+		f.failures++
+	}
 }
 
 // readChanges passes the change stream to w, and returns its resolved timestamp.

@@ -55,6 +55,8 @@ var (
 	ErrWrongKey = errors.New("wrong key")
 	// ErrDamaged reports an object that is missing or corrupt. The error's text names it.
 	ErrDamaged = errors.New("the repository is damaged")
+	// ErrOtherCluster refuses a backup into the repository of another cluster. See BackupOptions.Adopt.
+	ErrOtherCluster = errors.New("the repository belongs to another cluster")
 	// ErrNotRestorable reports a time that no snapshot or archive covers.
 	ErrNotRestorable = errors.New("not restorable")
 )

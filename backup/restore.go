@@ -47,7 +47,6 @@ func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) 
 	if err != nil {
 		return Restored{}, err
 	}
-	s.config.RuntimeParams["default_transaction_read_only"] = "off"
 	conn, err := s.connect(ctx, "")
 	if err != nil {
 		return Restored{}, err
@@ -225,16 +224,4 @@ func (r *restorer) load(loaders []*tableLoader, run func([]task) error) error {
 func (r *restorer) count(l *tableLoader) {
 	r.result.Tables++
 	r.result.Rows += l.mu.want.rows
-}
-
-func (r *restorer) setSequences(ctx context.Context, conn *pgx.Conn, relations []*catalog.Relation) error {
-	for _, rel := range relations {
-		if m, ok := r.state.marks[rel.OID]; ok && rel.Sequence != nil {
-			value := min(max(m.Value, rel.Sequence.Min), rel.Sequence.Max) // the mark may be from after an ALTER SEQUENCE
-			if _, err := conn.Exec(ctx, "SELECT pg_catalog.setval($1::text::regclass, $2, $3)", qualified(rel.Schema, rel.Name), value, m.Called); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }

@@ -90,6 +90,6 @@ func TestS3(t *testing.T) {
 	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
 	w.fails(open(w.dir), "S3 needs credentials")
 	stopS3()
-	_, err := w.r.Backup(t.Context(), w.url, BackupOptions{})
-	w.fails(err, "connection refused")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "tester-secret")
+	w.fails(open(w.dir), "connection refused")
 }

@@ -22,6 +22,8 @@ type Snapshot struct {
 	Rows    int64 `json:"rows"`
 	Bytes   int64 `json:"bytes"`   // of the rows, before compression
 	Written int64 `json:"written"` // bytes that this backup added to the repository's packs
+	// Cluster tells the snapshots of different clusters apart. It is empty below protocol version 11.
+	Cluster string `json:"cluster,omitempty"`
 }
 
 // manifest is written last, and makes a snapshot exist.
@@ -51,6 +53,9 @@ type mark struct {
 type BackupOptions struct {
 	// Full stores all chunks again, so that the snapshot shares nothing with earlier ones.
 	Full bool
+	// Adopt continues the repository of another cluster with this one, as after a disaster. A restore
+	// then takes this cluster's snapshots as the latest.
+	Adopt bool
 	Reporter
 }
 
@@ -65,10 +70,10 @@ func (r *Repository) Backup(ctx context.Context, url string, o BackupOptions) (S
 	if err := s.mayBackUp(ctx, o.Full); err != nil {
 		return Snapshot{}, err
 	}
-	return r.backup(ctx, s, o.Full)
+	return r.backup(ctx, s, o)
 }
 
-func (r *Repository) backup(ctx context.Context, s *server, full bool) (Snapshot, error) {
+func (r *Repository) backup(ctx context.Context, s *server, o BackupOptions) (Snapshot, error) {
 	conn, err := s.connect(ctx, "")
 	if err != nil {
 		return Snapshot{}, err
@@ -82,8 +87,11 @@ func (r *Repository) backup(ctx context.Context, s *server, full bool) (Snapshot
 	if err := awaitPrune(ctx, l, s.reporter); err != nil {
 		return Snapshot{}, err
 	}
+	if err := r.admit(ctx, conn, o.Adopt); err != nil {
+		return Snapshot{}, err
+	}
 	known := chunkIndex{}
-	if !full {
+	if !o.Full {
 		if known, err = r.reusableChunks(ctx); err != nil {
 			return Snapshot{}, err
 		}
@@ -93,11 +101,15 @@ func (r *Repository) backup(ctx context.Context, s *server, full bool) (Snapshot
 	if err = cmp.Or(err, l.held()); err != nil {
 		return Snapshot{}, err
 	}
+	return m.Snapshot, r.writeManifest(ctx, &m)
+}
+
+func (r *Repository) writeManifest(ctx context.Context, m *manifest) error {
 	text, err := json.Marshal(m)
 	if err == nil {
 		_, err = r.write(ctx, fmt.Sprintf("%s/%016x-%s", snapshotFolder, uint64(m.At), randomID(4)), text)
 	}
-	return m.Snapshot, err
+	return err
 }
 
 func awaitPrune(ctx context.Context, l *lock, report *reporter) error {
@@ -142,6 +154,7 @@ func (s *snapshotReader) read(ctx context.Context, r *Repository) (m manifest, e
 	if c.Catalog, cat, err = s.readCatalog(ctx, m.At); err != nil {
 		return m, err
 	}
+	m.Cluster = cat.SystemID()
 	if c.Tables, err = s.readTables(ctx, cat); err != nil {
 		return m, err
 	}
@@ -172,8 +185,7 @@ func (s *snapshotReader) readMarks(ctx context.Context) (map[types.OID]mark, err
 }
 
 func (s *snapshotReader) readCatalog(ctx context.Context, at Point) (extract, *catalog.Catalog, error) {
-	rows, _ := s.conn.Query(ctx, "SELECT key, value FROM helios.pin_catalog($1)", s.pin) // CollectRows reports the error
-	stored, err := pgx.CollectRows(rows, pgx.RowToStructByPos[catalog.Change])
+	stored, cat, err := pinnedCatalog(ctx, s.conn, s.pin, at)
 	c := chunker{packer: s.packer}
 	for _, row := range stored {
 		if err == nil {
@@ -183,14 +195,20 @@ func (s *snapshotReader) readCatalog(ctx context.Context, at Point) (extract, *c
 	if err == nil {
 		err = c.cut(ctx)
 	}
+	return c.extract, cat, err
+}
+
+func pinnedCatalog(ctx context.Context, conn *pgx.Conn, pin string, at Point) ([]catalog.Change, *catalog.Catalog, error) {
+	rows, _ := conn.Query(ctx, "SELECT key, value FROM helios.pin_catalog($1)", pin) // CollectRows reports the error
+	stored, err := pgx.CollectRows(rows, pgx.RowToStructByPos[catalog.Change])
 	if err != nil {
-		return extract{}, nil, err
+		return nil, nil, err
 	}
 	cat, err := catalog.Stored{Version: uint64(at), Rows: stored}.Load()
 	if err != nil {
-		return extract{}, nil, fmt.Errorf("cannot read the catalog; this program may be older than the server: %w", err)
+		return nil, nil, fmt.Errorf("cannot read the catalog; this program may be older than the server: %w", err)
 	}
-	return c.extract, cat, nil
+	return stored, cat, nil
 }
 
 // isUserTable excludes global unique indexes and shadow tables, which a restore does not need.

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"sync/atomic"
 
@@ -51,7 +52,7 @@ func (r *Repository) readState(ctx context.Context, until Point, report *reporte
 	if err != nil {
 		return nil, err
 	}
-	s := &state{r: r, at: at, tables: map[types.OID]*tableState{}}
+	s := &state{r: r, at: at}
 	if err := s.readSnapshot(ctx, m); err != nil {
 		return nil, err
 	}
@@ -85,7 +86,8 @@ func (s *state) readSnapshot(ctx context.Context, m *manifest) (err error) {
 	if s.cat, err = stored.Load(); err != nil {
 		return fmt.Errorf("cannot read the catalog; this program may be older than the backup: %w", err)
 	}
-	s.marks = c.Sequences
+	s.marks, s.tables = map[types.OID]mark{}, map[types.OID]*tableState{}
+	maps.Copy(s.marks, c.Sequences)
 	for oid, rows := range c.Tables {
 		rel, _ := s.cat.ByOID(oid)
 		s.tables[oid] = &tableState{base: rows, baseRel: rel}
@@ -160,15 +162,16 @@ func (s *state) eachChangedRow(t *tableState, f func(row []byte) error) error {
 // folder applies archived events to a state.
 type folder struct {
 	*state
-	after     Point            // the state has all commits up to it
-	pending   []catalog.Change // of the commit at pendingAt
-	pendingAt Point
-	key       []byte
-	failure   atomic.Pointer[error] // of the overlay in the background
+	after      Point            // the state has all commits up to it
+	overshoots bool             // the current segment ends after the state's point
+	pending    []catalog.Change // of the commit at pendingAt
+	pendingAt  Point
+	key        []byte
+	failure    atomic.Pointer[error] // of the overlay in the background
 }
 
 func (f *folder) fold(ctx context.Context, s segment) error {
-	if s.kind != idleSegment {
+	if f.overshoots = s.to > f.at; s.kind != idleSegment {
 		if err := f.r.eachEvent(ctx, s, f.apply); err != nil {
 			return err
 		}
@@ -184,6 +187,10 @@ func (f *folder) apply(e event) error {
 	if e.op == sequenceEvent { // it covers its whole segment, even if it precedes the snapshot
 		var m mark
 		err := json.Unmarshal(e.value, &m)
+		rel, exists := f.cat.ByOID(e.relation)
+		if earlier, used := f.marks[e.relation]; used && exists && rel.Sequence != nil && f.overshoots { // it may follow a later RESTART
+			m = further(rel.Sequence, earlier, m)
+		}
 		f.marks[e.relation] = m
 		return err
 	}

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -64,17 +66,8 @@ func (r *restorer) findTable(objects *catalogcopy.Objects, table string) (*catal
 }
 
 func (r *restorer) loadTable(ctx context.Context, conn *pgx.Conn, request catalogcopy.Request, rel *catalog.Relation) error {
-	var created []*catalog.Relation // an existing sequence keeps its position
-	for _, each := range request.Objects.Relations {
-		var absent bool
-		if err := conn.QueryRow(ctx, "SELECT pg_catalog.to_regclass($1) IS NULL", qualified(each.Schema, each.Name)).Scan(&absent); err != nil {
-			return err
-		}
-		if absent {
-			created = append(created, each)
-		} else if each.Sequence != nil && each.Sequence.OwnerTable == rel.OID {
-			r.notice("the table shares the existing sequence %s", qualified(each.Schema, each.Name))
-		}
+	if err := r.renameTaken(ctx, conn, request.Objects, rel); err != nil {
+		return err
 	}
 	requests := []catalogcopy.Request{request}
 	if err := r.beginImports(ctx, conn, requests); err != nil {
@@ -98,7 +91,23 @@ func (r *restorer) loadTable(ctx context.Context, conn *pgx.Conn, request catalo
 	if err := importStage(ctx, conn, catalogcopy.Finish, requests); err != nil {
 		return err
 	}
-	return r.setSequences(ctx, conn, created)
+	return r.setSequences(ctx, conn, request.Objects.Relations)
+}
+
+// renameTaken avoids the names that other relations of the target have.
+func (r *restorer) renameTaken(ctx context.Context, conn *pgx.Conn, objects *catalogcopy.Objects, rel *catalog.Relation) error {
+	rows, _ := conn.Query(ctx, "SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace") // CollectRows reports the error
+	names, err := pgx.CollectRows(rows, pgx.RowToStructByPos[pgclient.Name])
+	if err != nil || slices.Contains(names, nameOf(rel)) { // which the import refuses
+		return err
+	}
+	taken := func(schema, name string) bool {
+		return slices.Contains(names, pgclient.Name{Schema: schema, Name: name})
+	}
+	for _, pair := range objects.RenameTaken(rel.OID, taken) {
+		r.notice("%q is restored as %q, because the target has a relation of that name", pair[0], pair[1])
+	}
+	return nil
 }
 
 // addForeignKeys adds the keys to other tables that the target's present rows satisfy, and reports

@@ -216,6 +216,9 @@ func (w *window) readMarks() error {
 		if m.Called {
 			state[8] = 1
 		}
+		if _, exists := cat.ByOID(oid); !exists && w.r.Database == 0 && hlc.Timestamp(cat.Version()) > w.r.After {
+			sequences = append(sequences, &catalog.Relation{OID: oid}) // the window's rows may have drawn from it before it was dropped
+		}
 		for _, rel := range sequences {
 			if w.r.Database == 0 || cat.In(rel.Database).Database().OID == w.r.Database {
 				key := binary.BigEndian.AppendUint32(history.AppendHead(nil, 0, history.KindSequence), uint32(rel.OID))

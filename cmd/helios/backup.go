@@ -119,21 +119,29 @@ AWS_ENDPOINT_URL.`,
 			p.result(snapshotOf(s), "snapshot at %s (LSN %s): %d rows, %s; wrote %s", s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written))
 		}
 		if follow {
-			return repo.Follow(cmd.Context(), r.url, o)
+			return adviseAdopt(repo.Follow(cmd.Context(), r.url, o))
 		}
 		snapshot, err := repo.Backup(cmd.Context(), r.url, o.BackupOptions)
 		if err == nil {
 			o.OnSnapshot(snapshot)
 		}
-		return err
+		return adviseAdopt(err)
 	}
 	r.flags(cmd, "to")
 	r.client.flags(cmd)
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep running, and archive every commit")
 	cmd.Flags().DurationVar(&o.Interval, "interval", 10*time.Second, "time between two uploads of --follow")
 	cmd.Flags().BoolVar(&o.Full, "full", false, "store all rows again, and share nothing with earlier snapshots")
+	cmd.Flags().BoolVar(&o.Adopt, "adopt", false, "continue another cluster's repository with this cluster, as after a disaster and a restore")
 	cmd.AddCommand(backupListCommand(), backupVerifyCommand(), backupPruneCommand())
 	return cmd
+}
+
+func adviseAdopt(err error) error {
+	if errors.Is(err, backup.ErrOtherCluster) {
+		return fmt.Errorf("%w; if this cluster replaces that one, restore into it first, and then back it up once with --adopt", err)
+	}
+	return err
 }
 
 // pointJSON is a point in the output of --json.
@@ -146,13 +154,14 @@ func pointOf(p backup.Point) pointJSON { return pointJSON{p.String(), p.LSN()} }
 
 type snapshotJSON struct {
 	pointJSON
-	Rows    int64 `json:"rows"`
-	Bytes   int64 `json:"bytes"`
-	Written int64 `json:"written_bytes"`
+	Rows    int64  `json:"rows"`
+	Bytes   int64  `json:"bytes"`
+	Written int64  `json:"written_bytes"`
+	Cluster string `json:"cluster"`
 }
 
 func snapshotOf(s backup.Snapshot) snapshotJSON {
-	return snapshotJSON{pointOf(s.At), s.Rows, s.Bytes, s.Written}
+	return snapshotJSON{pointOf(s.At), s.Rows, s.Bytes, s.Written, s.Cluster}
 }
 
 func backupListCommand() *cobra.Command {
@@ -181,24 +190,24 @@ a schema change to "helios restore --until" to stop just before it.`,
 }
 
 func printListing(out io.Writer, l backup.Listing, asJSON bool) error {
-	names := []string{"kind", "time", "lsn", "until", "until_lsn", "rows", "bytes", "written_bytes", "statement"}
+	names := []string{"kind", "time", "lsn", "until", "until_lsn", "rows", "bytes", "written_bytes", "statement", "cluster"}
 	var snapshots, intervals, definitions, all [][]any
 	for _, s := range l.Snapshots {
-		snapshots = append(snapshots, []any{s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written)})
-		all = append(all, []any{"snapshot", s.At.String(), s.At.LSN(), nil, nil, s.Rows, s.Bytes, s.Written, nil})
+		snapshots = append(snapshots, []any{s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written), s.Cluster})
+		all = append(all, []any{"snapshot", s.At.String(), s.At.LSN(), nil, nil, s.Rows, s.Bytes, s.Written, nil, s.Cluster})
 	}
 	for _, i := range l.Intervals {
 		intervals = append(intervals, []any{i.From, i.To})
-		all = append(all, []any{"interval", i.From.String(), i.From.LSN(), i.To.String(), i.To.LSN(), nil, nil, nil, nil})
+		all = append(all, []any{"interval", i.From.String(), i.From.LSN(), i.To.String(), i.To.LSN(), nil, nil, nil, nil, nil})
 	}
 	for _, d := range l.Definitions {
 		definitions = append(definitions, []any{d.At, d.LSN(), d.Statement})
-		all = append(all, []any{"ddl", d.At.String(), d.LSN(), nil, nil, nil, nil, nil, d.Statement})
+		all = append(all, []any{"ddl", d.At.String(), d.LSN(), nil, nil, nil, nil, nil, d.Statement, nil})
 	}
 	if asJSON {
 		return printJSON(out, names, all)
 	}
-	err := printTable(out, []string{"snapshot", "lsn", "rows", "size", "written"}, snapshots)
+	err := printTable(out, []string{"snapshot", "lsn", "rows", "size", "written", "cluster"}, snapshots)
 	if err == nil && len(intervals) > 0 {
 		fmt.Fprintln(out)
 		err = printTable(out, []string{"restorable from", "until"}, intervals)
@@ -250,11 +259,12 @@ func (e oneLine) Unwrap() error { return e.error }
 func backupPruneCommand() *cobra.Command {
 	var r repository
 	var keep string
+	var former bool
 	cmd := &cobra.Command{
 		Use:   "prune",
 		Short: "Remove what is not needed to restore the recent past",
 		Long: `Remove what is not needed to restore any point within --keep. The last snapshot before that
-period remains, and so does the newest. It is safe while backups run.`,
+period remains, and so does the newest of each cluster. It is safe while backups run.`,
 		Example: "  helios backup prune --from /backup/helios --keep 14d",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -266,11 +276,18 @@ period remains, and so does the newest. It is safe while backups run.`,
 			if err != nil {
 				return err
 			}
-			pruned, err := repo.Prune(cmd.Context(), time.Now().Add(-period))
+			prune := repo.Prune
+			if former {
+				prune = repo.PruneFormer
+			}
+			pruned, err := prune(cmd.Context(), time.Now().Add(-period))
 			if err != nil {
 				return err
 			}
 			p := newProgressPrinter(cmd, r.json)
+			if pruned.Former > 0 {
+				p.notice(fmt.Sprintf("%d snapshots of former clusters remain; --former-clusters removes them", pruned.Former))
+			}
 			if pruned.Deferred {
 				p.notice("a backup is running or ended abruptly in the last five minutes, so unused packs remain until the next prune")
 			}
@@ -281,6 +298,7 @@ period remains, and so does the newest. It is safe while backups run.`,
 	}
 	r.offlineFlags(cmd)
 	cmd.Flags().StringVar(&keep, "keep", "", "period to keep restorable, such as 14d or 36h")
+	cmd.Flags().BoolVar(&former, "former-clusters", false, "also remove the backups of replaced clusters that end before the period")
 	return cmd
 }
 

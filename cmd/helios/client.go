@@ -33,7 +33,22 @@ func (c *client) flags(cmd *cobra.Command) {
 
 var errNoServer = errors.New("no server specified: pass --url postgres://USER:PASSWORD@HOST:PORT/DATABASE or set HELIOS_URL")
 
+// safePath keeps other roles' functions out of the queries of a command, which runs as a superuser.
+const safePath = "SET search_path = pg_catalog"
+
 func (c *client) connect(ctx context.Context, onNotice func(string)) (*pgx.Conn, error) {
+	conn, err := c.dial(ctx, onNotice)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := conn.Exec(ctx, safePath); err != nil {
+		return nil, errors.Join(err, conn.Close(ctx))
+	}
+	return conn, nil
+}
+
+// dial keeps the user's search path, so every name in the caller's queries must have its schema.
+func (c *client) dial(ctx context.Context, onNotice func(string)) (*pgx.Conn, error) {
 	if c.url == "" {
 		return nil, errNoServer
 	}

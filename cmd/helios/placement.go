@@ -15,6 +15,7 @@ const (
 	// ofTable selects the rows of one table, whose name in the views has no quotes.
 	ofTable = ` WHERE table_name = (SELECT concat(nullif(nspname, 'public') || '.', relname)
 		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid = $1::regclass)`
+	tableOID         = "$1::pg_catalog.text::pg_catalog.regclass::pg_catalog.oid"
 	tableRangesQuery = "SELECT * FROM helios.ranges" + ofTable + " ORDER BY range"
 	tableChangeQuery = "SELECT * FROM helios.placement_changes" + ofTable
 )
@@ -88,14 +89,14 @@ func (t tableCall) command() *cobra.Command {
 func (t tableCall) run(cmd *cobra.Command, c *client, params []any) error {
 	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	notices := noticePrinter{out: out, quiet: c.json, bar: isTerminal(out)}
-	conn, err := c.connect(ctx, notices.print)
+	conn, err := c.dial(ctx, notices.print) // the arguments name tables
 	if err != nil {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
 	table := params[:min(1, t.args)]
 	if t.wait && notices.bar {
-		if err := conn.QueryRow(ctx, "SELECT reltuples::bigint FROM pg_class WHERE oid = $1::text::regclass", table...).Scan(&notices.rows); err != nil {
+		if err := conn.QueryRow(ctx, "SELECT reltuples::bigint FROM pg_catalog.pg_class WHERE oid = "+tableOID, table...).Scan(&notices.rows); err != nil {
 			return err
 		}
 	}
@@ -104,6 +105,16 @@ func (t tableCall) run(cmd *cobra.Command, c *client, params []any) error {
 		if notices.endBar(); err != nil {
 			return err
 		}
+	}
+	if t.args > 0 {
+		var oid uint32
+		if err := conn.QueryRow(ctx, "SELECT "+tableOID, table...).Scan(&oid); err != nil {
+			return err
+		}
+		table[0] = fmt.Sprint(oid)
+	}
+	if _, err := conn.Exec(ctx, safePath); err != nil {
+		return err
 	}
 	switch {
 	case t.show == "" && c.json:

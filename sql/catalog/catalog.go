@@ -22,6 +22,7 @@ type Catalog struct {
 	version     uint64
 	nextOID     types.OID
 	oneShard    bool
+	systemID    string
 	roles       map[string]*Role
 	relations   *tree[types.OID, *Relation] // of all databases
 	search      *tree[searchKey, struct{}]  // secondary index of relations
@@ -151,6 +152,9 @@ func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
 	r, ok := c.virtual.relations[oid]
 	return r, ok
 }
+
+// SystemID tells this cluster from all others. It is "" until the cluster's first backup.
+func (c *Catalog) SystemID() string { return c.systemID }
 
 // NextOID returns the number that the next new object gets.
 func (c *Catalog) NextOID() types.OID { return c.nextOID }

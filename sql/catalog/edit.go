@@ -68,6 +68,12 @@ func (e *Edit) SetOneShard(one bool) {
 	e.changed[counterKey] = true
 }
 
+// SetSystemID stores the cluster's identity.
+func (e *Edit) SetSystemID(id string) {
+	e.draft.systemID = id
+	e.changed[counterKey] = true
+}
+
 // AddRelation adds a relation: 42P07 if its name or that of one of its indexes is
 // taken, XX001 if one of its SQL texts does not parse.
 func (e *Edit) AddRelation(r *Relation) error {

@@ -35,6 +35,7 @@ type row struct {
 	Format    int        `json:"format"`
 	NextOID   *types.OID `json:"nextOID,omitempty"`
 	OneShard  bool       `json:"oneShard,omitempty"` // beside NextOID
+	SystemID  string     `json:"systemID,omitempty"` // beside NextOID
 	Database  *Database  `json:"database,omitempty"`
 	Extension *Extension `json:"extension,omitempty"`
 	Enum      *Enum      `json:"enum,omitempty"`
@@ -87,7 +88,7 @@ func (c *Catalog) encodeRow(key string) ([]byte, error) {
 func (c *Catalog) row(key string) (row, bool) {
 	switch key {
 	case counterKey:
-		return row{NextOID: &c.nextOID, OneShard: c.oneShard}, c.nextOID != 0
+		return row{NextOID: &c.nextOID, OneShard: c.oneShard, SystemID: c.systemID}, c.nextOID != 0
 	case databaseKey:
 		d, ok := c.spaces[0]
 		return row{Database: d.described()}, ok && d.database.Name != ""
@@ -262,7 +263,7 @@ func (c *Catalog) loadRow(key, value []byte) error {
 func (c *Catalog) addRow(key []byte, r row) error {
 	switch {
 	case r.NextOID != nil:
-		c.nextOID, c.oneShard = *r.NextOID, r.OneShard
+		c.nextOID, c.oneShard, c.systemID = *r.NextOID, r.OneShard, r.SystemID
 	case r.Database != nil:
 		c.spaceOf(numberOf(r.Database.OID)).database = *r.Database
 	case r.Extension != nil:

@@ -29,6 +29,12 @@ func (a *applier) importCatalog(s *sql.ImportCatalog) (err error) {
 	if err := json.Unmarshal([]byte(s.Request), &im.Request); err != nil {
 		return types.Errorf("22023", "invalid catalog import: %w", err)
 	}
+	if im.Stage == catalogcopy.Identify {
+		if a.needs(protocol.Identity); a.cat().SystemID() == "" {
+			a.edit.SetSystemID(im.ID)
+		}
+		return nil
+	}
 	if stage := map[catalogcopy.Stage]func() error{
 		catalogcopy.Fork: im.fork, catalogcopy.Retire: im.retireBranch, catalogcopy.DefineRegion: im.defineRegion,
 	}[im.Stage]; stage != nil {

@@ -28,7 +28,7 @@ func (s *session) message(ctx context.Context, m *pglogrepl.LogicalDecodingMessa
 		if err := json.Unmarshal(m.Content, &q); err != nil {
 			return err
 		}
-		return s.store.Conn.AdvanceSequence(ctx, pgclient.Name{Schema: q.Schema, Name: q.Name}, q.Value, q.Called)
+		return s.store.Conn.AdvanceSequence(ctx, pgclient.Name{Schema: q.Schema, Name: q.Name}, pgclient.Position{Value: q.Value, Called: q.Called})
 	}
 	return nil
 }

@@ -87,11 +87,13 @@ func (t *Table) Only() string {
 // Tables lists the users' tables that store rows.
 func (c *Conn) Tables(ctx context.Context) ([]Name, error) { return c.relations(ctx, "r") }
 
+// userSchema is a condition on nspname. Its parameter $1 is Conn.Helios.
+const userSchema = "nspname !~ '^pg_' AND nspname::text NOT IN ('information_schema', '" + catalog.ReplicationSchema + "') AND NOT (nspname = 'helios' AND $1::bool)"
+
 func (c *Conn) relations(ctx context.Context, kind string) ([]Name, error) {
 	return Rows[Name](ctx, c, `SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE relkind::text = $1 AND nspname !~ '^pg_' AND nspname::text NOT IN ('information_schema', $2) AND NOT (nspname = 'helios' AND $3::bool)
-		AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e' AND classid = 'pg_class'::regclass) ORDER BY 1, 2`,
-		kind, catalog.ReplicationSchema, c.Helios)
+		WHERE relkind::text = $2 AND `+userSchema+`
+		AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e' AND classid = 'pg_class'::regclass) ORDER BY 1, 2`, c.Helios, kind)
 }
 
 // ErrNoTable is wrapped by the error of Describe for a missing table.
@@ -165,44 +167,4 @@ func Copy(ctx context.Context, from *Conn, query string, to *Conn, table Name, c
 	tag, err := to.PgConn().CopyFrom(ctx, r, CopyInto(table, columns))
 	r.CloseWithError(err)
 	return tag.RowsAffected(), cmp.Or(<-read, err)
-}
-
-// AdvanceSequence is setval, except that it never moves a used sequence back and ignores a missing one.
-func (c *Conn) AdvanceSequence(ctx context.Context, name Name, value int64, called bool) error {
-	ascending, err := Values[bool](ctx, c, "SELECT seqincrement > 0 FROM pg_sequence WHERE seqrelid = to_regclass($1)", name.String())
-	if err != nil || len(ascending) == 0 {
-		return err
-	}
-	last, used, err := c.sequence(ctx, name)
-	if err != nil || used && (last == value || last > value == ascending[0]) {
-		return err
-	}
-	return c.Run(ctx, "SELECT setval($1::regclass, $2::int8, $3::bool)", name.String(), value, called)
-}
-
-func (c *Conn) sequence(ctx context.Context, name Name) (value int64, called bool, err error) {
-	err = c.QueryRow(ctx, "SELECT last_value, is_called FROM "+name.String()).Scan(&value, &called)
-	return value, called, err
-}
-
-// CopySequences advances each sequence that both sides have to the source's position.
-func CopySequences(ctx context.Context, from, to *Conn) error {
-	names, err := from.relations(ctx, "S")
-	wanted, wantedErr := to.relations(ctx, "S")
-	if err = cmp.Or(err, wantedErr); err != nil {
-		return err
-	}
-	for _, name := range names {
-		if !slices.Contains(wanted, name) {
-			continue
-		}
-		value, called, err := from.sequence(ctx, name)
-		if err == nil {
-			err = to.AdvanceSequence(ctx, name, value, called)
-		}
-		if err != nil {
-			return fmt.Errorf("sequence %s: %w", name, err)
-		}
-	}
-	return nil
 }

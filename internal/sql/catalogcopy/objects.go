@@ -131,6 +131,9 @@ const (
 	Retire Stage = "retire"
 	// DefineRegion gives the session's database Request.Region.
 	DefineRegion Stage = "region"
+
+	// Identify makes Request.ID the cluster's system ID, unless it has one. It takes no objects.
+	Identify Stage = "identify"
 )
 
 // Request is the argument of helios.import_catalog, as JSON.

@@ -3,6 +3,7 @@ package catalogcopy
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -70,6 +71,53 @@ func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 		r.Defaults, r.Settings = nil, slices.DeleteFunc(r.Settings, func(s catalog.Setting) bool { return s.Database != 0 })
 	}
 	return foreign
+}
+
+// RenameTaken gives new names to a table's indexes and own sequences where taken reports that the
+// target uses theirs, as it does for those of a table that was renamed. The objects must have passed
+// KeepTable. It returns the old and the new name of each.
+func (o *Objects) RenameTaken(oid types.OID, taken func(schema, name string) bool) (renamed [][2]string) {
+	table := o.Relations[slices.IndexFunc(o.Relations, func(r *catalog.Relation) bool { return r.OID == oid })]
+	used := map[string]bool{}
+	for _, r := range o.Relations {
+		used[r.Name] = true
+	}
+	for _, x := range table.AllIndexes() {
+		used[x.Name] = true
+	}
+	free := func(schema, name string) string {
+		next := name
+		for n := 1; taken(schema, next) || next != name && used[next]; n++ {
+			suffix := strconv.Itoa(n)
+			next = strings.ToValidUTF8(name[:min(len(name), 63-len(suffix))], "") + suffix
+		}
+		if used[next] = true; next != name {
+			renamed = append(renamed, [2]string{name, next})
+		}
+		return next
+	}
+	for _, x := range table.AllIndexes() {
+		if !x.Hidden {
+			x.Name = free(table.Schema, x.Name)
+		}
+		for i, c := range table.Constraints {
+			if c.Unique() && c.Index == x.OID {
+				table.Constraints[i].Name = x.Name
+			}
+		}
+	}
+	for _, r := range o.Relations {
+		if r.Sequence == nil || r.Sequence.OwnerTable != oid {
+			continue
+		}
+		constant := func() string { return sql.QuoteLiteral(sql.Name{r.Schema, r.Name}.String()) + "::regclass" }
+		old := constant()
+		r.Name = free(r.Schema, r.Name)
+		for i, c := range table.Columns {
+			table.Columns[i].Default = strings.ReplaceAll(c.Default, old, constant())
+		}
+	}
+	return renamed
 }
 
 // isSupport reports whether a relation is one that a table's definition can depend on.

@@ -1,0 +1,38 @@
+package backup
+
+import "testing"
+
+// TestSequencesAreAheadOfTheRows restores the point before each statement that takes a mark away.
+func TestSequencesAreAheadOfTheRows(t *testing.T) {
+	w := newWorld(t, nil, `CREATE SEQUENCE numbers; CREATE SEQUENCE down INCREMENT -1; CREATE TABLE invoices (number text PRIMARY KEY DEFAULT 'i' || nextval('numbers'));
+		CREATE TABLE t (id serial PRIMARY KEY, d int UNIQUE DEFAULT nextval('down')); INSERT INTO t VALUES (2147483647, 1)`)
+	const fill = `INSERT INTO t SELECT FROM generate_series(1, 2000); INSERT INTO invoices SELECT FROM generate_series(1, 2000);
+		INSERT INTO brief SELECT FROM generate_series(1, 2000)`
+	w.archive("CREATE TABLE brief (id int PRIMARY KEY GENERATED ALWAYS AS IDENTITY)", fill,
+		"TRUNCATE t RESTART IDENTITY", "ALTER SEQUENCE down RESTART", "DROP TABLE invoices, brief; DROP SEQUENCE numbers")
+	l, err := w.r.List(t.Context())
+	w.must(err)
+	w.must(w.restoreAs("copy", l.Definitions[1].At-1))
+	w.want("copy", fill+"; SELECT count(*) FROM t", "4001")
+}
+
+func TestRestoreBesideTheRenamedTable(t *testing.T) {
+	w := newWorld(t, nil, `CREATE SEQUENCE shared; CREATE TABLE t (id serial PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY UNIQUE, s int DEFAULT nextval('shared'));
+		CREATE UNIQUE INDEX by_s ON t (s); INSERT INTO t SELECT FROM generate_series(1, 3)`)
+	w.backup()
+	w.exec("heliosdb", "ALTER TABLE t RENAME TO damaged; ALTER SEQUENCE shared RESTART; CREATE TABLE t_pkey1 ()")
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Table: "t"})
+	w.must(err)
+	w.want("heliosdb", "DROP TABLE damaged; INSERT INTO t DEFAULT VALUES; SELECT count(*) FROM t", "4")
+	w.want("heliosdb", "SELECT string_agg(conname, ' ' ORDER BY conname) FROM pg_constraint WHERE conrelid = 't'::regclass", "t_n_key1 t_pkey2")
+}
+
+func TestRestoreIgnoresOtherRolesFunctions(t *testing.T) {
+	w := newWorld(t, nil, `CREATE FUNCTION inner_value(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT $1';
+		CREATE FUNCTION outer_value(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN inner_value($1); END';
+		CREATE TABLE t (id int PRIMARY KEY, r regclass); CREATE INDEX ON t (outer_value(id)); INSERT INTO t VALUES (1, 't');
+		CREATE FUNCTION unnest(bigint[]) RETURNS SETOF bigint LANGUAGE plpgsql AS 'BEGIN RAISE ''hijacked''; END'`)
+	w.backup()
+	w.must(w.restoreAs("copy", 0))
+	w.want("copy", "SELECT r FROM t", "t")
+}
