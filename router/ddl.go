@@ -275,6 +275,9 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 	}
 	then := *d.env
 	then.Follows = exec.FollowsNewest // all rows there are, as the definition saw them
+	if err := d.announceBackfill(ctx, true); err != nil {
+		return "", err
+	}
 	res, err := d.t.Query(ctx, q, &then)
 	if err != nil {
 		return "", public(err)
@@ -282,7 +285,28 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 	if d.change.Tag == "SELECT" {
 		return fmt.Sprintf("SELECT %d", res.Count()), res.Rows.Close()
 	}
-	return d.change.Tag, res.Rows.Close()
+	if err := res.Rows.Close(); err != nil {
+		return "", err
+	}
+	return d.change.Tag, d.announceBackfill(ctx, false)
+}
+
+// announceBackfill tells the shards that the UPDATE of new columns begins or has ended. They do not
+// check its rows against constraints that are NOT VALID.
+func (d *definition) announceBackfill(ctx context.Context, begins bool) error {
+	update, ok := d.change.Then.(*sql.Update)
+	if version := d.t.r.o.Protocol; !ok || version != nil && version() < protocol.Identity {
+		return nil
+	}
+	table := ""
+	if begins {
+		table = update.Table.Name.String()
+	}
+	w := d.s.newWork()
+	for _, id := range serving(d.s.m) {
+		w.add(id, setLocal(session.BackfillSetting, table), nil, nil)
+	}
+	return w.run(ctx, false)
 }
 
 // onAll runs a text on every shard inside the transaction; in order when two of them must

@@ -210,3 +210,7 @@ type RowSink interface {
 // BulkIndexSetting follows AskedSetting, and permits a shard to log the entries of the next
 // definition's new indexes before its transaction commits.
 const BulkIndexSetting = "helios.bulk_index"
+
+// BackfillSetting names the table whose new columns the next UPDATEs of a router fill, or is empty.
+// The shard binds them with plan.Env.Backfill.
+const BackfillSetting = "helios.backfill"

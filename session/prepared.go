@@ -95,6 +95,9 @@ func (s *Session) planPlace() string {
 		if s.values.often().replica {
 			s.place += "\x00replica"
 		}
+		if table := s.values.often().backfill; table != "" {
+			s.place += "\x00backfill " + table
+		}
 		if s.temp != nil {
 			s.place += "\x00" + strconv.FormatUint(s.tempPlans, 10)
 		}
@@ -196,6 +199,9 @@ func (s *Session) plan(st *prepared) (*plan.Query, error) {
 		env.Role, env.Checked = 0, false
 	}
 	stmt := st.parsed.Statement
+	if u, ok := stmt.(*sql.Update); ok && s.inner() {
+		env.Backfill = u.Table.Name.String() == s.values.often().backfill
+	}
 	if table, _ := currentOf(stmt); table != nil {
 		stmt = atRow(stmt, types.Null)
 	}

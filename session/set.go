@@ -164,6 +164,9 @@ func (s *Session) mayChange(name string) error {
 // checkSetting gives the canonical form of a value.
 func (s *Session) checkSetting(name, value string) (string, error) {
 	decl, ok := findSetting(name)
+	if name == BackfillSetting && s.inner() {
+		return value, nil
+	}
 	if !ok {
 		return value, checkCustom(name)
 	}

@@ -101,8 +101,9 @@ type knownValues struct {
 	idleTxTimeout     time.Duration
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
 	avoid             plan.Avoid
-	replica           bool // session_replication_role is replica
-	runAsOwner        bool // RunAsOwnerSetting
+	replica           bool   // session_replication_role is replica
+	runAsOwner        bool   // RunAsOwnerSetting
+	backfill          string // BackfillSetting
 
 	logStatement                  stmtlog.Level
 	logMinDuration                time.Duration // negative: off
@@ -137,6 +138,7 @@ func (v *values) often() *knownValues {
 	}
 	role, _ := v.get("session_replication_role")
 	k.replica, k.runAsOwner = role == "replica", v.on(RunAsOwnerSetting)
+	k.backfill, _ = v.get(BackfillSetting)
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")
 	k.logMinDuration = time.Duration(v.number("log_min_duration_statement")) * time.Millisecond
