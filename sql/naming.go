@@ -20,7 +20,9 @@ func KeyName(e Expr) string {
 func figureName(e Expr) (name string, strength int) {
 	switch e := e.(type) {
 	case *ColumnRef:
-		return e.Parts[len(e.Parts)-1], 2
+		if len(e.Parts) > 0 { // else it is the star of a subquery
+			return e.Parts[len(e.Parts)-1], 2
+		}
 	case *FuncCall:
 		return e.Name[len(e.Name)-1], 2
 	case *Field:
