@@ -3,7 +3,6 @@ module github.com/heliosdb/helios
 go 1.26.0
 
 require (
-	github.com/GehirnInc/crypt v0.0.0-20230320061759-8cc1b52080c5
 	github.com/KimMachineGun/automemlimit v1.0.2
 	github.com/ProtonMail/go-crypto v1.5.2
 	github.com/RaduBerinde/btreemap v0.0.0-20250419174037-3d62b7205d54

@@ -16,7 +16,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/GehirnInc/crypt/md5_crypt"
 	"golang.org/x/crypto/blowfish" //lint:ignore SA1019 bcrypt is defined over Blowfish
 
 	"github.com/heliosdb/helios/types"
@@ -74,7 +73,7 @@ func Crypt(ctx context.Context, password, salt string) (string, error) {
 	switch {
 	case strings.HasPrefix(salt, "$1$"):
 		own, _, _ := strings.Cut(salt[3:], "$")
-		return md5_crypt.New().Generate([]byte(password), []byte("$1$"+own[:min(len(own), 8)]))
+		return md5Crypt(ctx, []byte(password), own[:min(len(own), 8)])
 	case strings.HasPrefix(salt, "$2a$"):
 		return bcrypt(ctx, password, salt)
 	case len(salt) < 2:

@@ -105,6 +105,8 @@ func DecryptPGP(message []byte, password, options string, text bool) ([]byte, er
 	}
 	data, binary, err := readMessage(message, password)
 	switch {
+	case errors.Is(err, errAlgorithm):
+		return nil, errAlgorithm
 	case len(data) > plaintextBytesMax:
 		return nil, types.Errorf("54000", "the decrypted message exceeds %d bytes", plaintextBytesMax)
 	case err != nil: // one message for all causes, so that it is no oracle for the plaintext
@@ -119,6 +121,15 @@ func DecryptPGP(message []byte, password, options string, text bool) ([]byte, er
 
 var errPacket = errors.New("unexpected packet")
 
+var errAlgorithm = types.Errorf("0A000", "PGP messages that use MD5, Blowfish, CAST5 or Twofish are not supported").
+	WithHint("Decrypt the message in PostgreSQL, and encrypt it again with the default options.")
+
+// unreadable reports whether pgcrypto has a cipher, and the library cannot read its messages.
+func unreadable(cipher packet.CipherFunction) bool {
+	const blowfish, twofish = 4, 10
+	return cipher == packet.CipherCAST5 || cipher == blowfish || cipher == twofish
+}
+
 // expect reads a packet of one type.
 func expect[P packet.Packet](r io.Reader) (P, error) {
 	read, err := packet.Read(r)
@@ -131,10 +142,13 @@ func expect[P packet.Packet](r io.Reader) (P, error) {
 
 func readMessage(message []byte, password string) (data []byte, binary bool, err error) {
 	// The key packet is short. Its key derivation must not be Argon2, whose cost the sender chooses.
-	const derivationAt = 4
-	if len(message) <= derivationAt || message[1] >= 192 || message[2] != 4 || message[derivationAt] > byte(s2k.IteratedSaltedS2K) ||
+	const cipherAt, derivationAt, digestAt, digestMD5 = 3, 4, 5, 1
+	if len(message) <= digestAt || message[1] >= 192 || message[2] != 4 || message[derivationAt] > byte(s2k.IteratedSaltedS2K) ||
 		message[0] != 0xC3 && message[0] != 0x8C {
 		return nil, false, errPacket
+	}
+	if message[digestAt] == digestMD5 || unreadable(packet.CipherFunction(message[cipherAt])) {
+		return nil, false, errAlgorithm
 	}
 	r := bytes.NewReader(message)
 	keyPacket, err := expect[*packet.SymmetricKeyEncrypted](r)
