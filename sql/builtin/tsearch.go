@@ -242,7 +242,9 @@ func jsonHeadline(ctx context.Context, c *tsearch.Config, a []types.Value) (type
 		case err != nil:
 		case j.Kind == types.JSONString:
 			j.Str, err = headline(j.Str)
-			out = types.AppendJSONString(out, j.Str)
+			if out = types.AppendJSONString(out, j.Str); err == nil {
+				err = checkSize(int64(len(out)))
+			}
 		case j.Kind < types.JSONArray:
 			out = append(out, j.Raw...)
 		default:

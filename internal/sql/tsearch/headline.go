@@ -51,10 +51,19 @@ func (s *stretch) add(p *piece, sign int) {
 	s.hits += sign * p.hits()
 }
 
+// The limits of a headline: its pieces in memory, and the size of any value.
+const (
+	piecesMax        = 1 << 21
+	headlineBytesMax = 64 << 20
+)
+
 // Headline implements ts_headline: an excerpt of text in which the query's words are marked.
 func (c *Config) Headline(ctx context.Context, text string, q *Query, options *HeadlineOptions) (string, error) {
 	h := &headliner{HeadlineOptions: options, root: q.Root}
 	err := c.analyze(ctx, text, func(t Token, lexeme string, position int) {
+		if len(h.pieces) > piecesMax {
+			return
+		}
 		p := piece{Token: t}
 		for _, operand := range q.operands {
 			if lexeme == "" || !matchesWord(operand, lexeme) {
@@ -71,6 +80,8 @@ func (c *Config) Headline(ctx context.Context, text string, q *Query, options *H
 	switch {
 	case err != nil:
 		return "", err
+	case len(h.pieces) > piecesMax:
+		return "", types.Errorf("54000", "the document has more than %d tokens and matches for a headline", piecesMax)
 	case h.maxFragments != 0:
 		h.showFragments(ctx)
 	case h.highlightAll:
@@ -78,7 +89,10 @@ func (c *Config) Headline(ctx context.Context, text string, q *Query, options *H
 	default:
 		h.showBest(ctx)
 	}
-	return h.String(), context.Cause(ctx)
+	if ctx.Err() != nil {
+		return "", context.Cause(ctx)
+	}
+	return h.text()
 }
 
 // covers yields, for each hit, the shortest stretch from there that satisfies the query.
@@ -240,8 +254,8 @@ func (h *headliner) pad(s stretch) stretch {
 	return s
 }
 
-// String returns the shown pieces.
-func (h *headliner) String() string {
+// text returns the shown pieces.
+func (h *headliner) text() (string, error) {
 	var b strings.Builder
 	gap, begun := false, false
 	for _, p := range h.pieces {
@@ -261,6 +275,9 @@ func (h *headliner) String() string {
 		default:
 			b.WriteString(p.Text)
 		}
+		if b.Len() > headlineBytesMax {
+			return "", types.Errorf("54000", "the headline exceeds %d bytes", headlineBytesMax)
+		}
 	}
-	return b.String()
+	return b.String(), nil
 }

@@ -157,61 +157,113 @@ type covers struct {
 	starts []int              // where the hits of each word begin, then len(hits)
 }
 
-func newCovers(q *Query, v vector) *covers {
-	type match struct {
-		at      types.TSPosition
-		lexeme  int
-		operand *types.TSQuery
-	}
-	matches := make([]match, 0, 16) // on the stack
+// hitsMax bounds the pairs of an operand and an occurrence that it matches, and so the memory of a rank.
+const hitsMax = 1 << 24
+
+// match is a lexeme of the document that an operand matches.
+type match struct {
+	lexeme    int
+	positions types.TSPositions
+	operand   *types.TSQuery
+}
+
+// findMatches appends the matches of a query in the order of their lexemes, and counts their positions.
+func findMatches(matches []match, q *Query, v vector) (_ []match, hits int, err error) {
 	for _, operand := range q.operands {
 		v.each(operand, func(lexeme int, positions types.TSPositions) {
-			for i := range positions.Len() {
-				if p := positions.At(i); matchesWeight(operand, p) {
-					matches = append(matches, match{p, lexeme, operand})
-				}
+			if positions.Len() > 0 {
+				matches, hits = append(matches, match{lexeme, positions, operand}), hits+positions.Len()
 			}
 		})
-	}
-	order := func(a, b match) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.lexeme, b.lexeme)) }
-	slices.SortFunc(matches, order)
-	c := &covers{root: q.Root, hits: make(excerpt, len(matches))}
-	c.words, c.starts = make([]types.TSPosition, 0, len(matches)), make([]int, 0, len(matches)+1)
-	for i, m := range matches {
-		if c.hits[i] = (hit{m.operand, m.at.Position()}); i == 0 || order(matches[i-1], m) != 0 {
-			c.words, c.starts = append(c.words, m.at), append(c.starts, i)
+		if hits > hitsMax || len(matches) > hitsMax/16 {
+			return nil, 0, types.Errorf("54000", "the query has too many matches in the document to rank them")
 		}
 	}
-	c.starts = append(c.starts, len(matches))
-	return c
+	slices.SortFunc(matches, func(a, b match) int { return cmp.Compare(a.lexeme, b.lexeme) })
+	return matches, hits, nil
+}
+
+// newCovers sorts each occurrence once, however many operands match it.
+func newCovers(q *Query, v vector) (*covers, error) {
+	matches, hits, err := findMatches(make([]match, 0, 8), q, v)
+	if err != nil {
+		return nil, err
+	}
+	type word struct {
+		at    types.TSPosition
+		first int // among the matches of its lexeme
+	}
+	words := make([]word, 0, 16) // on the stack
+	for first, m := range matches {
+		for i := 0; i < m.positions.Len() && (first == 0 || matches[first-1].lexeme != m.lexeme); i++ {
+			words = append(words, word{m.positions.At(i), first})
+		}
+	}
+	slices.SortFunc(words, func(a, b word) int { return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.first, b.first)) })
+	c := &covers{root: q.Root, hits: make(excerpt, 0, hits)}
+	c.words, c.starts = make([]types.TSPosition, 0, len(words)), make([]int, 0, len(words)+1)
+	for _, w := range words {
+		start := len(c.hits)
+		for i := w.first; i < len(matches) && matches[i].lexeme == matches[w.first].lexeme; i++ {
+			if matchesWeight(matches[i].operand, w.at) {
+				c.hits = append(c.hits, hit{matches[i].operand, w.at.Position()})
+			}
+		}
+		if len(c.hits) > start {
+			c.words, c.starts = append(c.words, w.at), append(c.starts, start)
+		}
+	}
+	c.starts = append(c.starts, len(c.hits))
+	return c, nil
+}
+
+// watched is an excerpt that looks empty once ctx is done, which ends the evaluation of a large query.
+type watched struct {
+	excerpt
+	ctx context.Context
+}
+
+func (w watched) has(operand *types.TSQuery) bool {
+	return w.ctx.Err() == nil && w.excerpt.has(operand)
+}
+
+func (w watched) positions(operand *types.TSQuery) (list []int, known bool) {
+	if w.ctx.Err() != nil {
+		return nil, true
+	}
+	return w.excerpt.positions(operand)
 }
 
 // next returns the first cover that begins at word from or later; ok is false if there is none, or
 // if ctx is done.
 func (c *covers) next(ctx context.Context, from int) (first, last int, ok bool) {
-	holds := func(first, last int) bool { return satisfies(c.hits[c.starts[first]:c.starts[last+1]], c.root) }
-	for last = from; last < len(c.words) && !holds(from, last); last++ {
-		if last%64 == 63 && ctx.Err() != nil {
-			return 0, 0, false
+	const unwatchedMax = 64
+	ends := func(first, last int) bool { // the search: the words satisfy the query, or ctx is done
+		hits := c.hits[c.starts[first]:c.starts[last+1]]
+		if len(hits) <= unwatchedMax {
+			return satisfies(hits, c.root)
 		}
+		return satisfies(watched{hits, ctx}, c.root) || ctx.Err() != nil
+	}
+	for last = from; last < len(c.words) && !ends(from, last); last++ {
 	}
 	if last == len(c.words) {
 		return 0, 0, false
 	}
-	for first = last; !holds(first, last); first-- {
+	for first = last; !ends(first, last); first-- {
 	}
-	return first, last, true
+	return first, last, ctx.Err() == nil
 }
 
 // RankCoverDensity implements ts_rank_cd: each cover counts by its weights, divided by the number of
 // other words in it.
 func (q *Query) RankCoverDensity(ctx context.Context, v types.TSVector, w *Weights, normalization int) (float32, error) {
-	c := newCovers(q, vector(v))
-	if len(c.words) == 0 {
-		return 0, nil
+	c, err := newCovers(q, vector(v))
+	if err != nil || len(c.words) == 0 {
+		return 0, err
 	}
 	var rank, count, closeness, previous float64
-	for first, last, ok := c.next(ctx, 0); ok && ctx.Err() == nil; first, last, ok = c.next(ctx, first+1) {
+	for first, last, ok := c.next(ctx, 0); ok; first, last, ok = c.next(ctx, first+1) {
 		inverse := 0.0
 		for _, p := range c.words[first : last+1] {
 			inverse += 1 / float64(w[p.Weight()])
