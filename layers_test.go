@@ -43,6 +43,7 @@ var layers = map[string]layer{
 	"internal/cluster/feature": {0, []string{"types"}},
 	"internal/sql/pgcrypto":    {0, []string{"types"}},
 	"internal/sql/trigram":     {-1, nil},
+	"internal/sql/sqlstate":    {0, nil},
 	"internal/sql/tsearch":     {0, []string{"internal/sql/trigram", "types"}},
 	"internal/sql/inverted":    {1, []string{"internal/sql/trigram", "internal/sql/tsearch", "types"}},
 	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/exec", "sql/plan", "storage", "txn", "types"}},
@@ -70,7 +71,7 @@ var layers = map[string]layer{
 
 	"internal/monitor/console":    {2, []string{"pgwire", "types"}},
 	"internal/monitor/sqltext":    {2, []string{"sql"}},
-	"internal/monitor/sqlmetrics": {2, []string{"remote", "sql", "types"}},
+	"internal/monitor/sqlmetrics": {2, []string{"internal/sql/sqlstate", "remote", "sql", "types"}},
 	"internal/monitor/stmtstats":  {2, []string{"types"}},
 	"internal/monitor/stmtlog":    {3, []string{"internal/monitor/sqltext", "sql"}},
 	"internal/monitor/routers":    {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "types"}},
@@ -79,7 +80,7 @@ var layers = map[string]layer{
 
 	"placement":            {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
 	"sql/plan":             {3, []string{"internal/sql/inverted", "internal/sql/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
-	"internal/sql/plpgsql": {3, []string{"sql/builtin", "sql/catalog", "sql", "types"}},
+	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":      {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},

@@ -27,7 +27,8 @@ type routineHost struct {
 	definers    int       // SECURITY DEFINER functions under way
 	pending     []firing  // AFTER triggers of the statement whose foreign keys are being enforced
 
-	writers exec.Writers
+	writers   exec.Writers
+	variables exec.Variables
 
 	cached struct { // what Context returned last, and for which
 		context *builtin.Context
@@ -59,6 +60,10 @@ func (h *routineHost) statementTime(now time.Time) time.Time {
 func (h *routineHost) Catalog() *catalog.Catalog { return h.session.catalog() }
 func (h *routineHost) NewRows() plpgsql.Rows     { return exec.NewSpool(h.session.memory()) }
 func (h *routineHost) Notice(e *types.Error)     { h.session.info.Notice(e) }
+
+func (h *routineHost) Reserve(bytes int64) error {
+	return h.variables.Reserve(h.session.memory().Work, bytes)
+}
 
 func (h *routineHost) Epoch() plpgsql.Epoch {
 	return plpgsql.Epoch{Catalog: h.session.catalog(), Settings: h.session.planPlace()}

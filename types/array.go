@@ -269,8 +269,8 @@ func (p *arrayParser) member(depth int) error {
 	if err != nil {
 		return err
 	}
-	if len(p.array.Elems) == maxArraySize {
-		return Errorf("54000", "array size exceeds the maximum allowed (%d)", maxArraySize)
+	if err := CheckArraySize(int64(len(p.array.Elems)) + 1); err != nil {
+		return err
 	}
 	if !quoted && strings.EqualFold(text, "null") {
 		p.array.Elems = append(p.array.Elems, Null)

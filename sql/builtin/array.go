@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -150,7 +151,7 @@ func arrayAppend(elem types.OID, array, v types.Value) (types.Value, error) {
 	if len(a.Lower) == 1 {
 		next.Lower = a.Lower
 	}
-	return types.ArrayValue(next), checkSize(int64(len(next.Elems)))
+	return types.ArrayValue(next), types.CheckArraySize(int64(len(next.Elems)))
 }
 
 func arrayPrepend(elem types.OID, v, array types.Value) (types.Value, error) {
@@ -162,7 +163,7 @@ func arrayPrepend(elem types.OID, v, array types.Value) (types.Value, error) {
 	if len(a.Lower) == 1 {
 		next.Lower = a.Lower
 	}
-	return types.ArrayValue(next), checkSize(int64(len(next.Elems)))
+	return types.ArrayValue(next), types.CheckArraySize(int64(len(next.Elems)))
 }
 
 // arrayCat joins arrays of equal shape along the first dimension, or adds an array of
@@ -175,6 +176,9 @@ func arrayCat(x, y types.Value) (types.Value, error) {
 		return x, nil
 	}
 	a, b := x.AsArray(), y.AsArray()
+	if err := types.CheckArraySize(int64(len(a.Elems) + len(b.Elems))); err != nil {
+		return types.Null, err
+	}
 	next := &types.Array{Elem: a.Elem, Elems: slices.Concat(a.Elems, b.Elems)}
 	na, nb := len(a.Dims), len(b.Dims)
 	switch {
@@ -194,7 +198,7 @@ func arrayCat(x, y types.Value) (types.Value, error) {
 		return types.Null, types.Errorf("2202E", "cannot concatenate incompatible arrays").
 			WithDetail("Arrays with differing element dimensions are not compatible for concatenation.")
 	}
-	return types.ArrayValue(next), checkSize(int64(len(next.Elems)))
+	return types.ArrayValue(next), nil
 }
 
 func arrayPosition(_ *Context, a []types.Value) (types.Value, error) {
@@ -265,10 +269,15 @@ func arrayToString(ctx *Context, a []types.Value) (types.Value, error) {
 
 // splitText is string_to_array's rule: a NULL separator splits into characters, an
 // empty one not at all.
-func splitText(a []types.Value) []types.Value {
+func splitText(a []types.Value) ([]types.Value, error) {
 	s := a[0].AsText()
 	if s == "" {
-		return nil
+		return nil, nil
+	}
+	if by := a[1].AsText(); a[1].IsNull() || by != "" {
+		if err := types.CheckArraySize(int64(strings.Count(s, by))); err != nil {
+			return nil, err
+		}
 	}
 	parts := []string{s}
 	if a[1].IsNull() {
@@ -283,14 +292,15 @@ func splitText(a []types.Value) []types.Value {
 		}
 		out[i] = types.Text(p)
 	}
-	return out
+	return out, nil
 }
 
 func stringToArray(_ *Context, a []types.Value) (types.Value, error) {
 	if a[0].IsNull() {
 		return types.Null, nil
 	}
-	return types.NewArray(types.TextOID, splitText(a)), nil
+	parts, err := splitText(a)
+	return types.NewArray(types.TextOID, parts), err
 }
 
 func arrayFill(elem types.OID, a []types.Value) (types.Value, error) {
@@ -314,8 +324,11 @@ func arrayFill(elem types.OID, a []types.Value) (types.Value, error) {
 			low = a[2].AsArray().Elems[i].AsInt()
 		}
 		next.Dims, next.Lower = append(next.Dims, int(d.AsInt())), append(next.Lower, int(low))
-		if err := checkSize(size); err != nil || d.AsInt() < 0 || len(next.Dims) > 6 {
-			return types.Null, types.Errorf("54000", "array size exceeds the maximum allowed (134217727)")
+		if d.AsInt() < 0 || len(next.Dims) > 6 {
+			size = math.MaxInt64
+		}
+		if err := types.CheckArraySize(size); err != nil {
+			return types.Null, err
 		}
 	}
 	if size == 0 || len(next.Dims) == 0 {

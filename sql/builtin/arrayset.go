@@ -56,12 +56,8 @@ func (p Place) array(v types.Value) *types.Array {
 	return v.AsArray()
 }
 
-func arraySize(n int) error {
-	if n > 134217727 {
-		return types.Errorf("54000", "array size exceeds the maximum allowed (134217727)")
-	}
-	return nil
-}
+// jsonElementWeight is about how many array elements take the memory of one in a parsed jsonb.
+const jsonElementWeight = 8
 
 // setElement is PostgreSQL's array_set_element.
 func (p Place) setElement(a []types.Value) (types.Value, error) {
@@ -97,7 +93,7 @@ func (p Place) setElement(a []types.Value) (types.Value, error) {
 // where it has to grow.
 func widened(old *types.Array, low, high int, values []types.Value) (types.Value, error) {
 	first, last := min(low, old.Lower[0]), max(high, old.Lower[0]+old.Dims[0]-1)
-	if err := arraySize(last - first + 1); err != nil {
+	if err := types.CheckArraySize(int64(last - first + 1)); err != nil {
 		return types.Null, err
 	}
 	elems := make([]types.Value, last-first+1)
@@ -136,7 +132,7 @@ func (p Place) setSlice(a []types.Value) (types.Value, error) {
 			return types.Null, errSubscript
 		}
 		count *= high[d] - low[d] + 1
-		if err := arraySize(count); err != nil {
+		if err := types.CheckArraySize(int64(count)); err != nil {
 			return types.Null, err
 		}
 	}
@@ -179,7 +175,7 @@ func (p Place) newSlice(from *types.Array, bounds []types.Value) (types.Value, e
 		}
 		out.Dims, out.Lower = append(out.Dims, high-low+1), append(out.Lower, low)
 		count *= high - low + 1
-		if err := arraySize(count); err != nil {
+		if err := types.CheckArraySize(int64(count)); err != nil {
 			return types.Null, err
 		}
 	}
@@ -260,7 +256,7 @@ func assignJSONArray(doc types.JSON, steps []types.Value, next types.JSON, byInd
 			return doc, types.Errorf("22023", "path element at position 1 is out of range: %d", steps[0].AsInt())
 		}
 	}
-	if err := arraySize(i); err != nil {
+	if err := types.CheckArraySize(int64(i) * jsonElementWeight); err != nil {
 		return doc, err
 	}
 	elems := slices.Clone(doc.Elems)

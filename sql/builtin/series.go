@@ -180,7 +180,10 @@ func textSetFuncs() map[string]evalSetFunc {
 	toTable := func(_ *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
 		var parts []types.Value
 		if !a[0].IsNull() {
-			parts = splitText(a)
+			var err error
+			if parts, err = splitText(a); err != nil {
+				return nil, err
+			}
 		}
 		return func(yield func(types.Row, error) bool) {
 			for _, p := range parts {

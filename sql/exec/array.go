@@ -138,7 +138,7 @@ func (env *Env) compileArray(e *plan.ArrayExpr) (evaluator, error) {
 		if nested {
 			return stack(elem, values)
 		}
-		return types.NewArray(elem, values), nil
+		return e.Of(values), nil
 	}, nil
 }
 
@@ -165,6 +165,9 @@ func stack(elem types.OID, values []types.Value) (types.Value, error) {
 			return types.Null, mismatch()
 		}
 		count++
+		if err := types.CheckArraySize(int64(len(all) + len(a.Elems))); err != nil {
+			return types.Null, err
+		}
 		all = append(all, a.Elems...)
 	}
 	if first == nil {

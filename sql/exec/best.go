@@ -23,13 +23,13 @@ func bestSign(a plan.AggCall) int {
 
 // take looks at another value, and tells by how many bytes that makes the best one larger.
 func (b *best) take(v types.Value, sign int) (more int64) {
-	before := payload(b.Value)
+	before := types.Footprint(b.Value)
 	if !b.IsNull() {
 		c := types.Compare(b.Value, v) * sign
-		if c > 0 || c == 0 && v.Kind() == types.KindText && payload(v) == before { // the same text
+		if c > 0 || c == 0 && v.Kind() == types.KindText && types.Footprint(v) == before { // the same text
 			return 0
 		}
 	}
 	b.Value = new(types.Keeper).Keep(v)
-	return payload(v) - before
+	return types.Footprint(v) - before
 }

@@ -231,7 +231,7 @@ func (b *Batch) size() (bytes int64) {
 		bytes += 9 * int64(b.N)
 		if c.Kind == types.KindRecord {
 			for _, v := range c.Values[:b.N] {
-				bytes += valueBytes + payload(v)
+				bytes += valueBytes + types.Footprint(v)
 			}
 		}
 	}

@@ -22,6 +22,7 @@ type detachedHost struct {
 	pathText    string
 	functions   builtin.Context
 	memory      Memory
+	variables   Variables
 	steps       int // left for this call; negative if a statement's context bounds it
 }
 
@@ -52,6 +53,8 @@ func (h *detachedHost) Epoch() plpgsql.Epoch {
 }
 func (h *detachedHost) NewRows() plpgsql.Rows { return NewSpool(h.memory) }
 func (h *detachedHost) Notice(*types.Error)   {}
+
+func (h *detachedHost) Reserve(bytes int64) error { return h.variables.Reserve(h.memory.Work, bytes) }
 
 func (h *detachedHost) Type(name sql.TypeName, ofColumn bool) (catalog.TypeRef, error) {
 	return plan.ResolveDeclared(name, ofColumn, h.catalog, h.functions.SearchPath)

@@ -41,26 +41,36 @@ func (env *Env) setFunc(e plan.Expr, width int) (*setFunc, error) {
 	return s, err
 }
 
+// nextRow returns the next row of a function; ok is false after the last.
+type nextRow func() (row types.Row, ok bool, err error)
+
 // rows starts the function for an input row; the rows have width values.
-func (s *setFunc) rows(env *Env, row types.Row) (iter.Seq2[types.Row, error], error) {
+func (s *setFunc) rows(env *Env, row types.Row) (next nextRow, stop func(), err error) {
 	if s.scalar != nil {
 		v, err := s.scalar(env, row)
-		if err != nil {
-			return nil, err
-		}
-		return s.one(v), nil
+		return pull(s.one(v), err)
 	}
 	args, err := evalRow(env, s.args, row)
-	if err != nil {
-		return nil, err
-	}
-	if s.call.Fn.Strict && hasNull(args) {
-		return func(func(types.Row, error) bool) {}, nil
+	if err != nil || s.call.Fn.Strict && hasNull(args) {
+		return pull(func(func(types.Row, error) bool) {}, err)
 	}
 	if s.routine != nil {
-		return s.routine.rows(env, args), nil
+		next, stop = s.routine.rows(env, args)
+		return next, stop, nil
 	}
-	return s.call.Fn.EvalSet(env.Builtin, args)
+	return pull(s.call.Fn.EvalSet(env.Builtin, args))
+}
+
+// pull starts a sequence of rows, unless making it has failed.
+func pull(rows iter.Seq2[types.Row, error], err error) (nextRow, func(), error) {
+	if err != nil {
+		return nil, nil, err
+	}
+	next, stop := iter.Pull2(rows)
+	return func() (types.Row, bool, error) {
+		row, err, ok := next()
+		return row, ok, err
+	}, stop, nil
 }
 
 // one gives the single row of a plain call; a record spreads over several columns.
@@ -87,7 +97,7 @@ func (s *setFunc) fit(row types.Row) types.Row {
 // sideBySide runs several set-returning functions together: as many rows as the
 // longest gives, the others filled with NULL.
 type sideBySide struct {
-	next  []func() (types.Row, error, bool)
+	next  []nextRow
 	stop  []func()
 	funcs []*setFunc
 }
@@ -95,12 +105,11 @@ type sideBySide struct {
 func (env *Env) sideBySide(funcs []*setFunc, row types.Row) (*sideBySide, error) {
 	s := &sideBySide{funcs: funcs}
 	for _, f := range funcs {
-		rows, err := f.rows(env, row)
+		next, stop, err := f.rows(env, row)
 		if err != nil {
 			s.close()
 			return nil, err
 		}
-		next, stop := iter.Pull2(rows)
 		s.next, s.stop = append(s.next, next), append(s.stop, stop)
 	}
 	return s, nil
@@ -110,7 +119,7 @@ func (env *Env) sideBySide(funcs []*setFunc, row types.Row) (*sideBySide, error)
 func (s *sideBySide) row(head types.Row) (out types.Row, ok bool, err error) {
 	out = append(out, head...)
 	for i, next := range s.next {
-		row, err, more := next()
+		row, more, err := next()
 		if err != nil {
 			return nil, false, err
 		}

@@ -12,7 +12,7 @@ func (env *Env) Grow(bytes int64) error { return env.grow(bytes) }
 func (env *Env) NewSpool() *Spool { return env.run.ledger.newSpool() }
 
 const (
-	valueBytes = 24
+	valueBytes = types.ValueBytes
 	rowBytes   = 24
 )
 
@@ -30,7 +30,7 @@ func RowSize(row types.Row) int64 { return rowSize(row) }
 func rowSize(row types.Row) int64 {
 	n := int64(rowBytes + valueBytes*len(row))
 	for _, v := range row {
-		n += payload(v)
+		n += types.Footprint(v)
 	}
 	return n
 }
@@ -38,36 +38,9 @@ func rowSize(row types.Row) int64 {
 // largeIn gives the bytes of those values of a row that are counted even if they only pass.
 func largeIn(row types.Row) (bytes int64) {
 	for _, v := range row {
-		if n := payload(v); n > largeValue {
+		if n := types.Footprint(v); n > largeValue {
 			bytes += n
 		}
 	}
 	return bytes
-}
-
-// payload estimates the bytes that a value points at.
-func payload(v types.Value) int64 {
-	switch v.Kind() {
-	case types.KindText, types.KindCIText, types.KindJSONB:
-		return int64(len(v.AsText()))
-	case types.KindBytes:
-		return int64(len(v.AsBytes()))
-	case types.KindVector:
-		return int64(4 * len(v.AsVector()))
-	case types.KindSparse:
-		return int64(80 + 8*len(v.AsSparse().Values))
-	case types.KindNumeric:
-		return 56
-	case types.KindInterval:
-		return 16
-	case types.KindArray:
-		n := int64(80)
-		for _, e := range v.AsArray().Elems {
-			n += valueBytes + payload(e)
-		}
-		return n
-	case types.KindRecord:
-		return rowSize(v.AsRecord())
-	}
-	return 0
 }

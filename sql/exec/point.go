@@ -92,7 +92,7 @@ func (env *Env) evalOnce(exprs []plan.Expr, in types.Row) (out types.Row, err er
 
 func (env *Env) compute(e plan.Expr, in types.Row) (types.Value, error) {
 	v, err := env.evaluate(e, in)
-	if size := payload(v); err == nil && size > largeValue {
+	if size := types.Footprint(v); err == nil && size > largeValue {
 		err = env.run.ledger.pass(size)
 	}
 	return v, err

@@ -68,7 +68,7 @@ func (p *projection) Next(ctx context.Context) ([]types.Row, error) {
 				return nil, err
 			}
 			if res[i] = v; p.large != nil && p.large[i] {
-				n := payload(v)
+				n := types.Footprint(v)
 				if size += n; n > largeValue {
 					p.held += n
 					if err := p.env.run.ledger.pass(n); err != nil {

@@ -1,11 +1,8 @@
 package exec
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"io"
-	"iter"
 	"sync"
 
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
@@ -95,88 +92,30 @@ func (env *Env) compileRoutine(e *plan.Call) (evaluator, error) {
 	}, err
 }
 
-// rows calls a user's function for its rows when the first is asked for.
-func (v *invoker) rows(env *Env, args []types.Value) iter.Seq2[types.Row, error] {
-	return func(yield func(types.Row, error) bool) {
-		var rows plpgsql.Rows
-		if err := v.with(env, func(ctx context.Context, in *plpgsql.Interpreter) (err error) {
-			rows, err = in.CallRows(ctx, v.routine, args)
-			return err
-		}); err != nil {
-			yield(nil, err)
-			return
+// rows calls a user's function for its rows when the first is asked for. It is no coroutine, because
+// the interpreter limits recursion by the depth of one stack.
+func (v *invoker) rows(env *Env, args []types.Value) (next nextRow, stop func()) {
+	var rows plpgsql.Rows
+	called, at := false, 0
+	next = func() (row types.Row, ok bool, err error) {
+		if !called {
+			called = true
+			err = v.with(env, func(ctx context.Context, in *plpgsql.Interpreter) (err error) {
+				rows, err = in.CallRows(ctx, v.routine, args)
+				return err
+			})
 		}
-		defer rows.Close() //nolint:errcheck // the rows have been read, or are not wanted
-		for i := range rows.Len() {
-			if row, err := rows.Row(i); !yield(row, err) || err != nil {
-				return
-			}
+		if rows == nil || at == rows.Len() {
+			return nil, false, err
 		}
+		row, err = rows.Row(at)
+		at++
+		return row, true, err
 	}
-}
-
-// Computation is a query of a routine that reads no relation, and so needs no engine. It
-// implements plpgsql.Query.
-type Computation struct {
-	query *plan.Query
-	vars  *plpgsql.Bindings
-	env   func(context.Context) Env
-}
-
-// expression is a Computation of one value, compiled once.
-type expression struct {
-	Computation
-	compiled *run
-	eval     evaluator
-}
-
-// NewComputation prepares a query without relations; env supplies the environment of each run. A
-// query of one plain value becomes a plpgsql.Expression.
-func NewComputation(q *plan.Query, vars *plpgsql.Bindings, env func(context.Context) Env) (plpgsql.Query, error) {
-	c := Computation{q, vars, env}
-	value := q.Value()
-	if value == nil {
-		return &c, nil
-	}
-	once := new(Env).start(context.Background())
-	once.run.once = true // the parameters differ from one evaluation to the next
-	eval, err := once.compile(value)
-	return &expression{c, once.run, eval}, err
-}
-
-// Writes is false.
-func (*Computation) Writes() bool { return false }
-
-// Run executes the query.
-func (c *Computation) Run(ctx context.Context, limit int) (*plpgsql.Result, error) {
-	env := c.env(ctx)
-	env.Params = c.vars.Values()
-	res, err := Run(ctx, c.query, &env)
-	if err != nil {
-		return nil, err
-	}
-	rows := NewSpool(env.Memory)
-	for err == nil && (limit == 0 || rows.Len() < limit) {
-		var batch []types.Row
-		if batch, err = res.Rows.Next(ctx); limit > 0 {
-			batch = batch[:min(len(batch), limit-rows.Len())]
-		}
-		if err == nil {
-			err = cmp.Or(interrupted(ctx), rows.Add(batch...))
+	return next, func() {
+		if called = true; rows != nil {
+			_ = rows.Close() // the rows have been read, or are not wanted
+			rows = nil
 		}
 	}
-	if isEOF(err) {
-		err = nil
-	}
-	if err := errors.Join(err, res.Rows.Close()); err != nil {
-		return nil, errors.Join(err, rows.Close())
-	}
-	return &plpgsql.Result{Columns: c.query.Fields(), Rows: rows, Count: int64(rows.Len())}, nil
-}
-
-func (e *expression) Value(ctx context.Context) (types.Value, types.Type, error) {
-	env := e.env(ctx)
-	env.Params, env.run = e.vars.Values(), e.compiled
-	v, err := e.eval(&env, nil)
-	return v, e.query.Columns[0].Type, err
 }

@@ -153,7 +153,7 @@ func (f *feed) Next(ctx context.Context) ([]types.Row, error) {
 		done, err := f.step(ctx, func(r types.Row) { f.out = append(f.out, r) })
 		for _, row := range f.out[from:] {
 			for _, v := range row {
-				size += payload(v)
+				size += types.Footprint(v)
 			}
 		}
 		if err != nil {

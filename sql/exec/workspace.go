@@ -102,11 +102,37 @@ func (l *ledger) pass(bytes int64) error {
 	if l.Work != nil {
 		all := l.Work.held.Add(bytes)
 		if limit := l.Work.o.Memory; limit > 0 && all > limit && bytes > 0 {
-			return types.Errorf("53200", "out of memory").
-				WithDetail("The running statements of this node have reached their shared limit of %d MB.", limit>>20).
-				WithHint("Retry when other statements have finished, or lower work_mem so that more spills to disk.")
+			return errShared(limit).WithHint("Retry when other statements have finished, or lower work_mem so that more spills to disk.")
 		}
 	}
+	return nil
+}
+
+func errShared(limit int64) *types.Error {
+	return types.Errorf("53200", "out of memory").
+		WithDetail("The running statements of this node have reached their shared limit of %d MB.", limit>>20)
+}
+
+// unsharedVariablesMax bounds the variables of routines where no workspace does, as in an index.
+const unsharedVariablesMax = 512 << 20
+
+// Variables counts the memory of the variables of one interpreter. It is for one goroutine.
+type Variables struct{ held int64 }
+
+// Reserve takes bytes from a workspace, which may be nil, or returns them if negative. Beyond the
+// limit it takes nothing and returns 53200.
+func (v *Variables) Reserve(w *Workspace, bytes int64) error {
+	const hint = "The variables of running functions count towards the limit."
+	switch {
+	case w == nil || w.o.Memory == 0:
+		if v.held+bytes > unsharedVariablesMax {
+			return errShared(unsharedVariablesMax).WithHint(hint)
+		}
+	case w.held.Add(bytes) > w.o.Memory && bytes > 0:
+		w.held.Add(-bytes)
+		return errShared(w.o.Memory).WithHint(hint)
+	}
+	v.held += bytes
 	return nil
 }
 

@@ -465,7 +465,7 @@ func (env *Env) changeBatch(ctx context.Context, w writer, batch []types.Row, ou
 		}
 		changes = append(changes, Change{Old: row[:w.rel:w.rel], New: fresh, Slot: slot})
 		for _, v := range fresh {
-			size += payload(v)
+			size += types.Footprint(v)
 		}
 		if w.single || size >= batchBytes || i == len(batch)-1 {
 			if err := env.applyChanges(ctx, w, batch[first:i+1], changes, out); err != nil {

@@ -118,7 +118,16 @@ func foldArray(e *ArrayExpr) Expr {
 		}
 		values[i] = c.Value
 	}
-	return &Const{types.NewArray(types.ElemOf(e.Typ.OID), values), e.Typ}
+	return &Const{e.Of(values), e.Typ}
+}
+
+// Of returns the value of an array that is not nested. An oidvector counts from 0 like those of the
+// catalog, so that it equals them.
+func (e *ArrayExpr) Of(elems []types.Value) types.Value {
+	if e.Typ.OID == types.OIDVectorOID {
+		return types.ArrayValue(&types.Array{Elem: types.OIDOID, Dims: []int{len(elems)}, Lower: []int{0}, Elems: elems})
+	}
+	return types.NewArray(types.ElemOf(e.Typ.OID), elems)
 }
 
 // OneValue tells whether an expression has the same value throughout a run: it reads no

@@ -87,7 +87,7 @@ func (f *frame) set(d *declaration, value types.Value, typ types.Type) (err erro
 		err = f.checkDomain(value, v.typ)
 	}
 	if err == nil {
-		v.value = value
+		err = f.store(v, value)
 	}
 	return err
 }
@@ -129,7 +129,7 @@ func (f *frame) checkDomain(v types.Value, t catalog.TypeRef) error {
 func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
 	v := &f.vars[t.decl.index]
 	if t.field == "" {
-		return v.value, v.typ.Type, nil
+		return v.read(), v.typ.Type, nil
 	}
 	i, err := fieldIndex(t.decl, v, t.field)
 	if err != nil {
@@ -140,6 +140,9 @@ func (f *frame) typeOf(t target) (types.Value, types.Type, error) {
 
 // assign stores a value in a target.
 func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) {
+	if len(t.path) == 1 && t.field == "" && t.path[0].field == "" && !t.path[0].slice && f.vars[t.decl.index].editable() {
+		return f.assignElement(t.decl, t.path[0], value, typ)
+	}
 	if len(t.path) > 0 {
 		base, whole, err := f.typeOf(t)
 		if err != nil {
@@ -170,7 +173,7 @@ func (f *frame) assign(t target, value types.Value, typ types.Type) (err error) 
 		err = f.checkDomain(value, v.typ)
 	}
 	if err == nil {
-		v.value = value
+		err = f.store(v, value)
 	}
 	return err
 }
@@ -190,7 +193,7 @@ func (f *frame) assignRow(targets []target, row types.Row, s *shape) (err error)
 			err = f.checkDomain(value, v.typ)
 		}
 		if err == nil {
-			v.value = value
+			err = f.store(v, value)
 		}
 		return err
 	}
@@ -212,7 +215,7 @@ func (f *frame) declare(d *declaration) error {
 	if err != nil {
 		return err
 	}
-	f.vars[d.index] = v
+	f.redeclare(d, v)
 	switch {
 	case d.cursor != nil:
 		f.vars[d.index].value = types.Text(d.name)

@@ -88,6 +88,9 @@ type assignment struct {
 }
 
 func (s *assignment) run(f *frame) (flow, error) {
+	if done, err := f.extend(s.target, s.value); done {
+		return flowNext, err
+	}
 	v, typ, err := f.value(s.value)
 	if err != nil {
 		return flowNext, err
@@ -111,7 +114,9 @@ func (s *conditional) run(f *frame) (flow, error) {
 		if err != nil {
 			return flowNext, err
 		}
-		f.vars[s.holder.index] = variable{value: v, typ: catalog.TypeRef{Type: typ}}
+		if err := f.store(f.redeclare(s.holder, variable{typ: catalog.TypeRef{Type: typ}}), v); err != nil {
+			return flowNext, err
+		}
 	}
 	for i, q := range s.conditions {
 		ok, err := f.holds(q)
@@ -327,7 +332,7 @@ func (s *returnValue) run(f *frame) (flow, error) {
 	case s.value == nil:
 		return flowReturn, nil
 	case s.plain != nil:
-		v, typ = f.vars[s.plain.index].value, f.vars[s.plain.index].typ.Type
+		v, typ = f.vars[s.plain.index].read(), f.vars[s.plain.index].typ.Type
 	default:
 		if v, typ, err = f.value(s.value); err != nil {
 			return flowNext, err

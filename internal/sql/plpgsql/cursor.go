@@ -141,7 +141,7 @@ func (s *cursorLoop) run(f *frame) (after flow, err error) {
 	if _, err := s.open.run(f); err != nil {
 		return flowNext, err
 	}
-	f.vars[s.record.index] = variable{typ: plainType(types.RecordOID)}
+	f.redeclare(s.record, variable{typ: plainType(types.RecordOID)})
 	c, found := &loopCursor{frame: f, cursor: s.open.cursor}, false
 	f.in.loops = append(f.in.loops, c)
 	defer func() {

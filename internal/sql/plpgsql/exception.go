@@ -2,28 +2,12 @@ package plpgsql
 
 import (
 	"cmp"
-	_ "embed"
 	"slices"
 	"strings"
-	"sync"
 
+	"github.com/heliosdb/helios/internal/sql/sqlstate"
 	"github.com/heliosdb/helios/types"
 )
-
-// conditionData lists PostgreSQL's condition names with their SQLSTATEs.
-//
-//go:embed conditions.txt
-var conditionData string
-
-// conditions maps a name to its codes; a few names have two.
-var conditions = sync.OnceValue(func() map[string][]string {
-	out := map[string][]string{}
-	for line := range strings.Lines(conditionData) {
-		name, code, _ := strings.Cut(strings.TrimSpace(line), " ")
-		out[name] = append(out[name], code)
-	}
-	return out
-})
 
 func isSQLState(s string) bool {
 	return len(s) == 5 && strings.Trim(s, "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
@@ -145,7 +129,7 @@ func (s *raise) build(f *frame) (e *types.Error, err error) {
 		*fields[o.name] = v.AsText()
 	}
 	if condition = cmp.Or(condition, e.Code); e.Code != "" && !isSQLState(e.Code) {
-		codes := conditions()[e.Code]
+		codes := sqlstate.Codes(e.Code)
 		if codes == nil {
 			return nil, errNoCondition(e.Code)
 		}

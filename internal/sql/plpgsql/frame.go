@@ -21,6 +21,9 @@ type frame struct {
 	vars    []variable
 	firing  *Firing // of a trigger function
 
+	started  bool // the arguments have been passed
+	measured bool // the stack had room for a call from this frame
+
 	at       *position    // the statement under way
 	located  *types.Error // the last error that was given this frame's context
 	handling *types.Error // in an exception handler
@@ -159,7 +162,7 @@ func (f *frame) outputs() types.Value {
 	var values []types.Value
 	for i, d := range f.program.params {
 		if f.routine.Params[i].Output() {
-			values = append(values, f.vars[d.index].value)
+			values = append(values, f.vars[d.index].read())
 		}
 	}
 	if len(values) == 1 && !f.routine.Procedure {

@@ -23,6 +23,7 @@ type Interpreter struct {
 	domains  map[types.OID]*query
 	top      *frame // the routine that is running
 	depth    int
+	memory   account
 	triggers int           // trigger functions on the stack
 	atomic   int           // functions and exception blocks on the stack, under which no transaction may end
 	portals  int           // unnamed cursors opened so far
@@ -41,6 +42,8 @@ type Host interface {
 	// Prepare plans a statement. The Query takes its parameters from vars each time it runs.
 	Prepare(ctx context.Context, stmt sql.Parsed, vars *Bindings) (Query, error)
 	NewRows() Rows
+	// Reserve takes memory for variables from the budget of statements, or with negative bytes returns it.
+	Reserve(bytes int64) error
 	Notice(*types.Error)
 	// Enter applies a routine's SET clauses and SECURITY DEFINER until leave is called.
 	Enter(ctx context.Context, f *catalog.Function) (leave func(), err error)
@@ -89,14 +92,12 @@ type Rows interface {
 	Close() error
 }
 
-const (
-	depthMax    = 1000 // routines on the stack
-	programsMax = 1024 // cached bodies
-)
+// programsMax bounds the cached bodies.
+const programsMax = 1024
 
 // New returns an interpreter over a host.
 func New(host Host) *Interpreter {
-	return &Interpreter{host: host, programs: map[types.OID]*program{}, domains: map[types.OID]*query{}}
+	return &Interpreter{host: host, memory: account{host: host}, programs: map[types.OID]*program{}, domains: map[types.OID]*query{}}
 }
 
 // Running reports whether a routine is under way.
@@ -110,6 +111,7 @@ func (in *Interpreter) Call(ctx context.Context, r *catalog.Routine, args []type
 	if r.Strict && slices.ContainsFunc(args, types.Value.IsNull) {
 		return types.Null, nil
 	}
+	defer in.memory.restore(in.memory.held)
 	f, err := in.newFrame(ctx, r)
 	if err == nil {
 		err = f.pass(args)
@@ -125,6 +127,7 @@ func (in *Interpreter) Call(ctx context.Context, r *catalog.Routine, args []type
 
 // CallRows runs a function for its rows: those of Routine.Columns if it is Spread, else one value each.
 func (in *Interpreter) CallRows(ctx context.Context, r *catalog.Routine, args []types.Value) (Rows, error) {
+	defer in.memory.restore(in.memory.held)
 	f, err := in.newFrame(ctx, r)
 	if err != nil {
 		return nil, err
@@ -148,6 +151,7 @@ func (in *Interpreter) CallRows(ctx context.Context, r *catalog.Routine, args []
 func (in *Interpreter) Do(ctx context.Context, body string) error {
 	void := catalog.TypeRef{Type: types.T(types.VoidOID)}
 	f := &catalog.Function{Language: "plpgsql", Source: body, Procedure: true, Volatility: 'v', Result: void}
+	defer in.memory.restore(in.memory.held)
 	frame, err := in.newFrame(ctx, &catalog.Routine{Function: f, Returns: void})
 	if err != nil {
 		return err
@@ -187,9 +191,8 @@ func (in *Interpreter) setting(name string) (value string) {
 
 // run executes the body of a frame whose parameters are set.
 func (in *Interpreter) run(f *frame) error {
-	if in.depth >= depthMax {
-		return types.Errorf("54001", "stack depth limit exceeded").
-			WithHint("Functions and triggers may call one another at most %d levels deep.", depthMax)
+	if err := in.checkStack(); err != nil {
+		return err
 	}
 	if err := in.host.Interrupted(f.ctx); err != nil {
 		return err
@@ -206,7 +209,7 @@ func (in *Interpreter) run(f *frame) error {
 	if scoped || !r.Procedure || r.Language == "sql" {
 		atomic = 1
 	}
-	f.caller, in.top = in.top, f
+	f.caller, in.top, f.started = in.top, f, true
 	in.depth, in.atomic = in.depth+1, in.atomic+atomic
 	defer func() { in.top, in.depth, in.atomic = f.caller, in.depth-1, in.atomic-atomic }()
 	if r.Language == "sql" {

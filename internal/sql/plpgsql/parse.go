@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/sqlstate"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -323,7 +324,7 @@ func (p *parser) condition() (written string, codes []string) {
 		return code, []string{code}
 	}
 	name := p.name()
-	if codes = conditions()[name]; codes == nil {
+	if codes = sqlstate.Codes(name); codes == nil {
 		p.check(errNoCondition(name))
 	}
 	return name, codes

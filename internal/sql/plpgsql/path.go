@@ -131,16 +131,8 @@ func (f *frame) bounds(s step, container types.OID, place *builtin.Place) (out [
 
 // element returns an element of an array, or NULL if there is none at the subscripts.
 func element(array types.Value, subscripts []types.Value) types.Value {
-	if array.IsNull() || len(array.AsArray().Dims) != len(subscripts) {
-		return types.Null
+	if at, ok := offset(array, subscripts); ok && at < len(array.AsArray().Elems) {
+		return array.AsArray().Elems[at]
 	}
-	a, at := array.AsArray(), 0
-	for d, subscript := range subscripts {
-		i := int(subscript.AsInt()) - a.Lower[d]
-		if i < 0 || i >= a.Dims[d] {
-			return types.Null
-		}
-		at = at*a.Dims[d] + i
-	}
-	return a.Elems[at]
+	return types.Null
 }

@@ -111,6 +111,7 @@ func TransitionTable(rel *catalog.Relation, rows []types.Row) types.Value {
 // Fire runs a trigger function. For a row trigger that fires before the change it returns the row
 // to go on with, or nil to skip the change.
 func (in *Interpreter) Fire(ctx context.Context, r *catalog.Routine, e *Firing) (types.Row, error) {
+	defer in.memory.restore(in.memory.held)
 	f, err := in.newFrame(ctx, r)
 	if err != nil {
 		return nil, err
@@ -119,10 +120,10 @@ func (in *Interpreter) Fire(ctx context.Context, r *catalog.Routine, e *Firing) 
 	known := t.constants(e)
 	copy(f.vars[t.first:], known.vars)
 	row, table := catalog.TypeRef{Type: types.T(types.RecordOID), Row: e.Rel.OID}, plainType(types.ArrayOf(types.RecordOID))
-	f.vars[t.old.index] = variable{visibleRecord(e.Rel, known.shape, e.Old), row, known.shape, nil}
-	f.vars[t.new.index] = variable{visibleRecord(e.Rel, known.shape, e.New), row, known.shape, nil}
-	f.vars[t.oldTable.index] = variable{e.OldTable, table, known.shape, nil}
-	f.vars[t.newTable.index] = variable{e.NewTable, table, known.shape, nil}
+	f.vars[t.old.index] = variable{value: visibleRecord(e.Rel, known.shape, e.Old), typ: row, shape: known.shape}
+	f.vars[t.new.index] = variable{value: visibleRecord(e.Rel, known.shape, e.New), typ: row, shape: known.shape}
+	f.vars[t.oldTable.index] = variable{value: e.OldTable, typ: table, shape: known.shape}
+	f.vars[t.newTable.index] = variable{value: e.NewTable, typ: table, shape: known.shape}
 	f.firing = e
 	in.triggers++
 	defer func() { in.triggers-- }()

@@ -17,6 +17,8 @@ type variable struct {
 	shape *shape // of a row or record; nil for a scalar, and for a record before its first assignment
 
 	elements *types.Composite // the row type of an array of a table's rows
+	bytes    int64            // that Interpreter.memory counts for the value
+	buffer   *buffer          // of an array that has been changed in place
 }
 
 // shape is the names and types of a record's fields. It is immutable.
@@ -238,6 +240,14 @@ func (b *Bindings) Prefers() string { return b.frame.program.prefers }
 
 // Values returns the parameters for the variables as they are now.
 func (b *Bindings) Values() []types.Value {
+	for _, s := range b.slots {
+		b.frame.vars[s.variable].read()
+	}
+	return b.Borrow()
+}
+
+// Borrow is Values for a caller that keeps no array among them, whole or in part, once it has returned.
+func (b *Bindings) Borrow() []types.Value {
 	out := make([]types.Value, len(b.slots))
 	for i, s := range b.slots {
 		switch v := &b.frame.vars[s.variable]; {
