@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/heliosdb/helios/internal/sql/sqlstate"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -20,6 +21,7 @@ type Statements struct {
 		sync.Mutex
 		latency [len(kindNames)]histogram
 		errors  map[string]int64 // by SQLSTATE
+		custom  int              // keys of errors that are not standard, apart from "other"
 		shards  map[uint16]int64
 		history [historyLength]Interval // a ring, indexed by the interval's number
 	}
@@ -77,11 +79,22 @@ func (s *Statements) Observe(kind Kind, now time.Time, elapsed time.Duration, sh
 	}
 }
 
+// customCodesMax bounds the label values for SQLSTATEs that PostgreSQL does not define, because RAISE
+// takes any five characters. Further ones share the value "other".
+const customCodesMax = 64
+
 // Error counts an error that a client received.
-func (s *Statements) Error(sqlstate string, now time.Time) {
+func (s *Statements) Error(code string, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.errors[sqlstate]++
+	if _, seen := s.mu.errors[code]; !seen && !sqlstate.Standard(code) {
+		if s.mu.custom == customCodesMax {
+			code = "other"
+		} else {
+			s.mu.custom++
+		}
+	}
+	s.mu.errors[code]++
 	s.interval(now).Errors++
 }
 
@@ -105,7 +118,7 @@ func (s *Statements) Load() Load {
 
 var (
 	statementSeconds = describe("sql_statement_duration_seconds", "Histogram of the time that clients' statements took.", "kind")
-	errorsTotal      = describe("sql_errors_total", "Errors that clients received after login.", "sqlstate")
+	errorsTotal      = describe("sql_errors_total", "Errors that clients received after login. After 64 SQLSTATEs that PostgreSQL does not define, further ones count as other.", "sqlstate")
 	shardStatements  = describe("sql_shard_statements_total", "Statements of clients that this process sent to a shard.", "to_shard")
 )
 
