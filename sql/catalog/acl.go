@@ -87,8 +87,8 @@ func (a Access) List() []Grant {
 }
 
 // secret are the system relations that hold passwords, rules of access, or values of any table:
-// superusers read them.
-var secret = []string{"pg_authid", "pg_shadow", "pg_hba_file_rules", "pg_statistic", "lost_writes", "helios_lost_writes"}
+// superusers read them, and others only the columns that have an access list.
+var secret = []string{"pg_authid", "pg_shadow", "pg_hba_file_rules", "pg_statistic", "pg_subscription", "lost_writes", "helios_lost_writes"}
 
 // Access is who may do what with a relation. Everyone may read system relations; an index is
 // its table's.

@@ -40,7 +40,11 @@ var parseOnce = sync.OnceValue(func() *system {
 			continue
 		}
 		rel := out.relations[len(out.relations)-1]
-		rel.Columns = append(rel.Columns, parseColumn(words, int16(len(rel.Columns)+1)))
+		c := parseColumn(words, int16(len(rel.Columns)+1))
+		if rel.OID == pgSubscription && c.Name != "subconninfo" {
+			c.ACL = []catalog.Grant{{Grantor: rel.Owner, Privileges: "r"}}
+		}
+		rel.Columns = append(rel.Columns, c)
 	}
 	return out
 })
