@@ -49,10 +49,15 @@ func ParseAdvisoryKey(text string) (k AdvisoryKey, err error) {
 	return k, nil
 }
 
-// advisory counts what a session holds: an engine hears of the first and the last of each.
-type advisory struct {
-	held map[AdvisoryKey]*advisoryCount
-	log  []advisoryStep // taken in the running transaction, oldest first
+// advisoryLocks counts the advisory locks of a session and its transaction. The engine is told only
+// when the strongest mode of a lock changes.
+type advisoryLocks struct {
+	engine Locker
+	info   *Info
+
+	held  map[AdvisoryKey]*advisoryCount
+	log   []advisoryStep // taken in the running transaction, oldest first
+	saved []int          // the length of log, by savepoint level
 }
 
 // advisoryCount is how often a lock is held by the session and by its transaction, shared
@@ -72,136 +77,152 @@ const (
 
 func (c *advisoryCount) has(mode int) bool { return c.session[mode]+c.tx[mode] > 0 }
 
-// advisoryCall runs one of the functions pg_advisory_… and pg_try_advisory_….
-func (s *Session) advisoryCall(ctx context.Context, function string, args []types.Value) (types.Value, error) {
+// call runs one of the functions pg_advisory_… and pg_try_advisory_….
+func (a *advisoryLocks) call(ctx context.Context, function string, args []types.Value) (types.Value, error) {
 	if function == "pg_advisory_unlock_all" {
-		return types.Text(""), s.advisoryUnlockAll(ctx)
+		return types.Text(""), a.unlockAll(ctx)
 	}
-	key := AdvisoryKey{Database: s.info.DatabaseOID, Class: uint32(args[0].AsInt() >> 32), Object: uint32(args[0].AsInt())}
+	key := AdvisoryKey{Database: a.info.DatabaseOID, Class: uint32(args[0].AsInt() >> 32), Object: uint32(args[0].AsInt())}
 	if len(args) == 2 {
-		key = AdvisoryKey{Database: s.info.DatabaseOID, Class: uint32(args[0].AsInt()), Object: uint32(args[1].AsInt()), Two: true}
+		key = AdvisoryKey{Database: a.info.DatabaseOID, Class: uint32(args[0].AsInt()), Object: uint32(args[1].AsInt()), Two: true}
 	}
 	mode := exclusiveLock
 	if strings.HasSuffix(function, "_shared") {
 		mode = sharedLock
 	}
 	if strings.HasPrefix(function, "pg_advisory_unlock") {
-		ok, err := s.advisoryUnlock(ctx, key, mode)
+		ok, err := a.unlock(ctx, key, mode)
 		return types.Bool(ok), err
 	}
 	try := strings.HasPrefix(function, "pg_try_")
-	ok, err := s.advisoryLock(ctx, key, mode, strings.Contains(function, "_xact_"), !try)
+	ok, err := a.lock(ctx, key, mode, strings.Contains(function, "_xact_"), !try)
 	if try {
 		return types.Bool(ok), err
 	}
 	return types.Text(""), err
 }
 
-func (s *Session) advisoryLock(ctx context.Context, key AdvisoryKey, mode int, xact, wait bool) (bool, error) {
-	c := s.advisory.held[key]
+func (a *advisoryLocks) lock(ctx context.Context, key AdvisoryKey, mode int, xact, wait bool) (bool, error) {
+	c := a.held[key]
 	if c == nil || !c.has(exclusiveLock) && !c.has(mode) {
-		if ok, err := s.engine.AdvisoryLock(ctx, s.info, key, mode == exclusiveLock, wait); err != nil || !ok {
+		if ok, err := a.engine.AdvisoryLock(ctx, a.info, key, mode == exclusiveLock, wait); err != nil || !ok {
 			if types.CodeOf(err) == "40001" {
-				_ = s.advisoryCheck(ctx) // it is told now: the next try begins without the lost ones
+				_ = a.check(ctx) // it is told now: the next try begins without the lost ones
 			}
 			return false, err
 		}
 	}
 	if c == nil {
 		c = &advisoryCount{}
-		if s.advisory.held == nil {
-			s.advisory.held = make(map[AdvisoryKey]*advisoryCount)
+		if a.held == nil {
+			a.held = make(map[AdvisoryKey]*advisoryCount)
 		}
-		s.advisory.held[key] = c
+		a.held[key] = c
 	}
 	if xact {
 		c.tx[mode]++
-		s.advisory.log = append(s.advisory.log, advisoryStep{key, mode})
+		a.log = append(a.log, advisoryStep{key, mode})
 	} else {
 		c.session[mode]++
 	}
 	return true, nil
 }
 
-func (s *Session) advisoryUnlock(ctx context.Context, key AdvisoryKey, mode int) (bool, error) {
-	c := s.advisory.held[key]
+func (a *advisoryLocks) unlock(ctx context.Context, key AdvisoryKey, mode int) (bool, error) {
+	c := a.held[key]
 	if c == nil || c.session[mode] == 0 {
-		s.warn("01000", "you don't own a lock of type "+[]string{"ShareLock", "ExclusiveLock"}[mode])
+		a.info.warn("01000", "you don't own a lock of type "+[]string{"ShareLock", "ExclusiveLock"}[mode])
 		return false, nil
 	}
 	was := c.has(exclusiveLock)
 	c.session[mode]--
-	return true, s.advisorySettle(ctx, key, was)
+	return true, a.notifyEngine(ctx, key, was)
 }
 
-// advisorySettle tells the engine what is still held of a lock that was exclusive or not.
-func (s *Session) advisorySettle(ctx context.Context, key AdvisoryKey, was bool) error {
-	c := s.advisory.held[key]
+// notifyEngine tells the engine what is still held of a lock that was exclusive or not.
+func (a *advisoryLocks) notifyEngine(ctx context.Context, key AdvisoryKey, was bool) error {
+	c := a.held[key]
 	switch {
 	case c.has(exclusiveLock):
 		return nil
 	case c.has(sharedLock):
 		if was {
-			return s.engine.AdvisoryUnlock(ctx, s.info, key, true)
+			return a.engine.AdvisoryUnlock(ctx, a.info, key, true)
 		}
 		return nil
 	}
-	delete(s.advisory.held, key)
-	return s.engine.AdvisoryUnlock(ctx, s.info, key, false)
+	delete(a.held, key)
+	return a.engine.AdvisoryUnlock(ctx, a.info, key, false)
 }
 
-func (s *Session) advisoryUnlockAll(ctx context.Context) error {
-	return s.advisoryDrop(ctx, func(c *advisoryCount) { c.session = [2]int{} })
+func (a *advisoryLocks) unlockAll(ctx context.Context) error {
+	return a.drop(ctx, func(c *advisoryCount) { c.session = [2]int{} })
 }
 
-// advisoryDrop takes off counts of every lock and gives back what nobody needs any more.
-func (s *Session) advisoryDrop(ctx context.Context, drop func(*advisoryCount)) (err error) {
-	for key, c := range s.advisory.held {
+// drop takes off counts of every lock and gives back what nobody needs any more.
+func (a *advisoryLocks) drop(ctx context.Context, reset func(*advisoryCount)) (err error) {
+	for key, c := range a.held {
 		was := c.has(exclusiveLock)
-		drop(c)
-		if failed := s.advisorySettle(ctx, key, was); err == nil {
+		reset(c)
+		if failed := a.notifyEngine(ctx, key, was); err == nil {
 			err = failed
 		}
 	}
 	return err
 }
 
-// endAdvisory gives back the locks of the transaction that has ended.
-func (s *Session) endAdvisory(ctx context.Context) {
-	if len(s.advisory.log) == 0 {
-		return
+func (a *advisoryLocks) preCommit(ctx context.Context) error { return a.check(ctx) }
+
+func (a *advisoryLocks) prePrepare() error {
+	if len(a.log) == 0 {
+		return nil
 	}
-	s.advisory.log = nil
-	ctx = context.WithoutCancel(ctx)
-	// An engine that cannot be told has lost the locks already.
-	_ = s.advisoryDrop(ctx, func(c *advisoryCount) { c.tx = [2]int{} })
+	return types.Errorf("0A000", "cannot PREPARE a transaction that holds advisory locks").
+		WithHint("Use session-level locks, with pg_advisory_lock.")
 }
 
-// advisoryBack gives back the locks taken since a savepoint.
-func (s *Session) advisoryBack(ctx context.Context, mark int) error {
-	for i, step := range slices.Backward(s.advisory.log) {
-		if i < mark {
+// end releases the locks of the transaction. A failed block releases them at once, as PostgreSQL does.
+func (a *advisoryLocks) end(ctx context.Context, _ ending) {
+	a.saved = nil
+	if len(a.log) == 0 {
+		return
+	}
+	a.log = nil
+	ctx = context.WithoutCancel(ctx)
+	// An engine that cannot be told has lost the locks already.
+	_ = a.drop(ctx, func(c *advisoryCount) { c.tx = [2]int{} })
+}
+
+func (a *advisoryLocks) savepoint(sp savepointID) { a.saved = append(a.saved[:sp.level], len(a.log)) }
+
+func (a *advisoryLocks) release(sp savepointID) { a.saved = a.saved[:sp.level] }
+
+// rollbackTo releases the transaction's locks that were taken since the savepoint.
+func (a *advisoryLocks) rollbackTo(ctx context.Context, sp savepointID) error {
+	for i, step := range slices.Backward(a.log) {
+		if i < a.saved[sp.level] {
 			break
 		}
-		c := s.advisory.held[step.key]
+		c := a.held[step.key]
 		was := c.has(exclusiveLock)
 		c.tx[step.mode]--
-		s.advisory.log = s.advisory.log[:i]
-		if err := s.advisorySettle(ctx, step.key, was); err != nil {
+		a.log = a.log[:i]
+		if err := a.notifyEngine(ctx, step.key, was); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// advisoryCheck holds that the locks taken by now are still there.
-func (s *Session) advisoryCheck(ctx context.Context) error {
-	if len(s.advisory.held) == 0 {
+// check returns 40001 if a failover has lost the locks, and then forgets them.
+func (a *advisoryLocks) check(ctx context.Context) error {
+	if len(a.held) == 0 {
 		return nil
 	}
-	err := s.engine.AdvisoryCheck(ctx, s.info)
+	err := a.engine.AdvisoryCheck(ctx, a.info)
 	if err != nil {
-		s.advisory = advisory{}
+		a.held, a.log = nil, nil
+		clear(a.saved)
 	}
 	return err
 }

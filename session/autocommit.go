@@ -48,7 +48,7 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 		if !abortedByCutover(err) || ctx.Err() != nil || locks != s.advisory.sessionCount() || !held.reset() {
 			return "", err
 		}
-		s.discard(po)
+		s.portals.discard(po)
 		s.rollback(ctx)
 		s.startBlock(implicit)
 		s.tx.only = true
@@ -86,7 +86,7 @@ func abortedByCutover(err error) bool {
 }
 
 // sessionCount returns how many session-level locks are held, counting each acquisition.
-func (a *advisory) sessionCount() (n int) {
+func (a *advisoryLocks) sessionCount() (n int) {
 	for _, c := range a.held {
 		n += c.session[sharedLock] + c.session[exclusiveLock]
 	}

@@ -17,9 +17,9 @@ func (s *Session) setConstraints(ctx context.Context, x *sql.Set) error {
 		return err
 	}
 	if s.tx.state == implicit && !s.tx.several {
-		s.warn("25P01", "SET CONSTRAINTS can only be used in transaction blocks")
+		s.info.warn("25P01", "SET CONSTRAINTS can only be used in transaction blocks")
 	}
-	before := s.tx.constraints
+	before := s.deferred.modes
 	next := constraintModes{all: mode}
 	if len(x.Values) > 1 {
 		next = constraintModes{all: before.all, each: maps.Clone(before.each)}
@@ -36,11 +36,11 @@ func (s *Session) setConstraints(ctx context.Context, x *sql.Set) error {
 			}
 		}
 	}
-	s.tx.constraints = next
+	s.deferred.modes = next
 	if mode == "deferred" {
 		return nil
 	}
-	return s.lookAfterDeferred(ctx, false)
+	return s.deferred.run(ctx, false)
 }
 
 // deferrable finds the constraints that a name means: all of that name in the first schema

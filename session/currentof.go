@@ -136,7 +136,7 @@ func (s *Session) atCursor(st *prepared) (*prepared, error) {
 // currentRow gives the ctid of the row of a table that a cursor is at, NULL where an outer join
 // has none. 24000 if there is no telling.
 func (s *Session) currentRow(name string, table *sql.Table) (types.Value, error) {
-	po, ok := s.portals[name]
+	po, ok := s.portals.byName[name]
 	if !ok || name == "" {
 		return types.Null, types.Errorf("34000", "cursor \"%s\" does not exist", name)
 	}

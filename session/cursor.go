@@ -20,11 +20,12 @@ type cursor struct {
 	binary  bool
 	created bool // in the running transaction: a rollback takes it away
 
-	kept     *exec.Spool // rows read so far, for SCROLL and after a commit; nil for none
-	first    int64       // number of the first of them, from 0
-	position int64       // of the row fetched last
-	ended    bool        // the query has given its last row
-	read     int64       // rows read from the query
+	memory   func() exec.Memory // the limits for kept
+	kept     *exec.Spool        // rows read so far, for SCROLL and after a commit; nil for none
+	first    int64              // number of the first of them, from 0
+	position int64              // of the row fetched last
+	ended    bool               // the query has given its last row
+	read     int64              // rows read from the query
 
 	locks   bool            // it locks its rows: see currentof.go
 	rowIDs  []pgwire.Column // what it reads of them behind the client's columns
@@ -36,7 +37,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 	if !x.Hold && s.tx.state == implicit && !s.tx.several {
 		return errNeedsBlock("DECLARE CURSOR")
 	}
-	if _, ok := s.portals[x.Name]; ok {
+	if _, ok := s.portals.byName[x.Name]; ok {
 		return types.Errorf("42P03", "cursor \"%s\" already exists", x.Name)
 	}
 	if x.Name == "" {
@@ -50,7 +51,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 	}}
 	out := &portal{
 		name: x.Name, statement: st, params: po.params, made: time.Now(),
-		cursor: &cursor{hold: x.Hold, scroll: x.Scroll == "scroll", binary: x.Binary, created: true},
+		cursor: &cursor{memory: s.memory, hold: x.Hold, scroll: x.Scroll == "scroll", binary: x.Binary, created: true},
 	}
 	added := s.readRowIDs(out, x.Query)
 	if err := s.open(ctx, out); err != nil {
@@ -62,7 +63,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 			out.columns[i].Format = 1
 		}
 	}
-	s.portals[x.Name] = out
+	s.portals.byName[x.Name] = out
 	return nil
 }
 
@@ -82,7 +83,7 @@ func mayLock(x *sql.DeclareCursor) error {
 }
 
 // cursorRow gives the row at a position from 1, reading as far as needed; ok is false past the end.
-func (s *Session) cursorRow(ctx context.Context, po *portal, at int64) (types.Row, bool, error) {
+func (po *portal) cursorRow(ctx context.Context, at int64) (types.Row, bool, error) {
 	c := po.cursor
 	for c.read < at && !c.ended {
 		if po.lost != nil {
@@ -104,7 +105,7 @@ func (s *Session) cursorRow(ctx context.Context, po *portal, at int64) (types.Ro
 			continue
 		}
 		if c.kept == nil {
-			c.kept, c.first = exec.NewSpool(s.memory()), c.read-1
+			c.kept, c.first = exec.NewSpool(c.memory()), c.read-1
 		}
 		if err := c.kept.Add(row); err != nil {
 			return nil, false, err
@@ -125,10 +126,10 @@ func errForwardOnly() error {
 		WithHint("Declare it with SCROLL option to enable backward scan.")
 }
 
-// end reads to the end and gives the number of rows.
-func (s *Session) cursorEnd(ctx context.Context, po *portal) (int64, error) {
+// cursorEnd reads to the end and gives the number of rows.
+func (po *portal) cursorEnd(ctx context.Context) (int64, error) {
 	for !po.cursor.ended {
-		if _, _, err := s.cursorRow(ctx, po, po.cursor.read+1); err != nil {
+		if _, _, err := po.cursorRow(ctx, po.cursor.read+1); err != nil {
 			return 0, err
 		}
 	}
@@ -152,7 +153,7 @@ func (s *Session) fetch(ctx context.Context, x *sql.Fetch, po *portal, w pgwire.
 		}
 		send = s.rowSender(columns, w)
 	}
-	n, err := s.moveCursor(ctx, x, target, send)
+	n, err := target.moveCursor(ctx, x, send)
 	if err != nil {
 		return "", err
 	}
@@ -179,7 +180,7 @@ func cursorColumns(po *portal) []pgwire.Column {
 // protocol that runs a SELECT, which becomes a cursor that goes forward from where it is.
 // asyncpg moves its portals so.
 func (s *Session) cursorNamed(ctx context.Context, name string) (*portal, error) {
-	po, ok := s.portals[name]
+	po, ok := s.portals.byName[name]
 	if !ok || name == "" {
 		return nil, types.Errorf("34000", "cursor \"%s\" does not exist", name)
 	}
@@ -197,7 +198,7 @@ func (s *Session) cursorNamed(ctx context.Context, name string) (*portal, error)
 			return nil, err
 		}
 	}
-	po.cursor = &cursor{read: po.sent, position: po.sent, ended: po.done}
+	po.cursor = &cursor{memory: s.memory, read: po.sent, position: po.sent, ended: po.done}
 	if po.done {
 		po.cursor.position++ // behind the last row
 	}
@@ -205,7 +206,7 @@ func (s *Session) cursorNamed(ctx context.Context, name string) (*portal, error)
 }
 
 // moveCursor moves as the direction says, giving the rows it passes to send (nil for MOVE).
-func (s *Session) moveCursor(ctx context.Context, x *sql.Fetch, po *portal, send func(types.Row) error) (int64, error) {
+func (po *portal) moveCursor(ctx context.Context, x *sql.Fetch, send func(types.Row) error) (int64, error) {
 	c, count := po.cursor, x.Count
 	if x.All {
 		count = math.MaxInt64
@@ -219,30 +220,30 @@ func (s *Session) moveCursor(ctx context.Context, x *sql.Fetch, po *portal, send
 	case "absolute":
 		at := count
 		if at < 0 {
-			end, err := s.cursorEnd(ctx, po)
+			end, err := po.cursorEnd(ctx)
 			if err != nil {
 				return 0, err
 			}
 			at = max(end+1+at, 0)
 		}
-		return s.jump(ctx, po, at, send)
+		return po.jump(ctx, at, send)
 	case "relative":
-		return s.jump(ctx, po, max(c.position+count, 0), send)
+		return po.jump(ctx, max(c.position+count, 0), send)
 	case "backward":
 		if count == 0 {
-			return s.jump(ctx, po, c.position, send)
+			return po.jump(ctx, c.position, send)
 		}
-		return s.backward(ctx, po, count, send)
+		return po.backward(ctx, count, send)
 	}
 	if count == 0 {
-		return s.jump(ctx, po, c.position, send)
+		return po.jump(ctx, c.position, send)
 	}
-	return s.forward(ctx, po, count, send)
+	return po.forward(ctx, count, send)
 }
 
-func (s *Session) forward(ctx context.Context, po *portal, count int64, send func(types.Row) error) (n int64, err error) {
+func (po *portal) forward(ctx context.Context, count int64, send func(types.Row) error) (n int64, err error) {
 	for n < count {
-		row, ok, err := s.cursorRow(ctx, po, po.cursor.position+1)
+		row, ok, err := po.cursorRow(ctx, po.cursor.position+1)
 		if err != nil {
 			return n, err
 		}
@@ -259,13 +260,13 @@ func (s *Session) forward(ctx context.Context, po *portal, count int64, send fun
 	return n, nil
 }
 
-func (s *Session) backward(ctx context.Context, po *portal, count int64, send func(types.Row) error) (n int64, err error) {
+func (po *portal) backward(ctx context.Context, count int64, send func(types.Row) error) (n int64, err error) {
 	if !po.cursor.scroll {
 		return 0, errForwardOnly()
 	}
 	for n < count && po.cursor.position > 0 {
 		po.cursor.position--
-		row, ok, err := s.cursorRow(ctx, po, po.cursor.position)
+		row, ok, err := po.cursorRow(ctx, po.cursor.position)
 		if err != nil || !ok {
 			po.cursor.current = nil
 			return n, err
@@ -279,11 +280,11 @@ func (s *Session) backward(ctx context.Context, po *portal, count int64, send fu
 }
 
 // jump goes to one position and gives the row there, if there is one.
-func (s *Session) jump(ctx context.Context, po *portal, at int64, send func(types.Row) error) (int64, error) {
+func (po *portal) jump(ctx context.Context, at int64, send func(types.Row) error) (int64, error) {
 	if at <= po.cursor.position && !po.cursor.scroll {
 		return 0, errForwardOnly()
 	}
-	row, ok, err := s.cursorRow(ctx, po, at)
+	row, ok, err := po.cursorRow(ctx, at)
 	if err != nil {
 		return 0, err
 	}
@@ -295,22 +296,6 @@ func (s *Session) jump(ctx context.Context, po *portal, at int64, send func(type
 	return 1, po.arrive(row, send)
 }
 
-func (s *Session) closeCursor(name string) (string, error) {
-	if name == "" {
-		for name, po := range s.portals {
-			if _, query := po.statement.parsed.Statement.(*sql.Select); query || po.cursor != nil {
-				s.closePortal(name)
-			}
-		}
-		return "CLOSE CURSOR ALL", nil
-	}
-	if _, ok := s.portals[name]; !ok {
-		return "", types.Errorf("34000", "cursor \"%s\" does not exist", name)
-	}
-	s.closePortal(name)
-	return "CLOSE CURSOR", nil
-}
-
 // executeCursor is Execute of the protocol on a cursor's portal: FETCH FORWARD.
 func (s *Session) executeCursor(ctx context.Context, po *portal, maxRows int, w pgwire.ResultWriter) error {
 	count := int64(math.MaxInt64)
@@ -320,7 +305,7 @@ func (s *Session) executeCursor(ctx context.Context, po *portal, maxRows int, w 
 	if err := w.RowDescription(po.columns); err != nil {
 		return err
 	}
-	n, err := s.forward(ctx, po, count, s.rowSender(po.columns, w))
+	n, err := po.forward(ctx, count, s.rowSender(po.columns, w))
 	if err != nil {
 		return s.cause(ctx, err)
 	}
@@ -328,53 +313,4 @@ func (s *Session) executeCursor(ctx context.Context, po *portal, maxRows int, w 
 		return w.Suspended()
 	}
 	return w.CommandComplete(tagCount("SELECT", n))
-}
-
-// holdCursors reads the rest of the cursors WITH HOLD before their transaction commits.
-func (s *Session) holdCursors(ctx context.Context) error {
-	for _, po := range s.portals {
-		c := po.cursor
-		if c == nil || !c.hold || !c.created {
-			continue
-		}
-		was := c.scroll
-		c.scroll = true // keep what is read
-		_, err := s.cursorEnd(ctx, po)
-		c.scroll = was
-		if err == nil {
-			err = s.finish(po, nil)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// keepHolds makes the cursors WITH HOLD of a transaction that has committed the session's.
-func (s *Session) keepHolds() {
-	for _, po := range s.portals {
-		if c := po.cursor; c != nil && c.hold {
-			c.created, po.level = false, 0
-		}
-	}
-}
-
-// hasHold tells whether the transaction has made a cursor WITH HOLD.
-func (s *Session) hasHold() bool {
-	for _, po := range s.portals {
-		if po.cursor != nil && po.cursor.hold && po.cursor.created {
-			return true
-		}
-	}
-	return false
-}
-
-// dropNewHolds forgets the cursors WITH HOLD of a transaction that is rolled back.
-func (s *Session) dropNewHolds() {
-	for name, po := range s.portals {
-		if po.cursor != nil && po.cursor.hold && po.cursor.created {
-			s.closePortal(name)
-		}
-	}
 }

@@ -90,7 +90,7 @@ func (s *Session) runSession(ctx context.Context, po *portal, w pgwire.ResultWri
 	case *sql.Fetch:
 		tag, err = s.fetch(ctx, x, po, w)
 	case *sql.CloseCursor:
-		tag, err = s.closeCursor(x.Name)
+		tag, err = s.portals.closeCursor(x.Name)
 	case *sql.Unlisten:
 		tag = "UNLISTEN" // there is no LISTEN: nothing to stop, and pools reset sessions with it
 	case *sql.Discard:

@@ -30,8 +30,8 @@ func (s *Session) bind(name, statement string, paramFormats []int16, params [][]
 		return errFailedBlock()
 	}
 	if name == "" {
-		s.closePortal("")
-	} else if _, ok := s.portals[name]; ok {
+		s.portals.close("")
+	} else if _, ok := s.portals.byName[name]; ok {
 		return types.Errorf("42P03", "cursor \"%s\" already exists", name)
 	}
 	if s.tx.state == idle {
@@ -47,7 +47,7 @@ func (s *Session) bind(name, statement string, paramFormats []int16, params [][]
 	if po.columns, err = s.columnsOf(st, resultFormats); err != nil {
 		return err
 	}
-	s.portals[name] = po
+	s.portals.byName[name] = po
 	return nil
 }
 
@@ -183,7 +183,7 @@ func formatted(columns []pgwire.Column, formats []int16) ([]pgwire.Column, error
 
 // portal finds a portal: 34000 if there is none.
 func (s *Session) portal(name string) (*portal, error) {
-	if po, ok := s.portals[name]; ok {
+	if po, ok := s.portals.byName[name]; ok {
 		return po, nil
 	}
 	return nil, types.Errorf("34000", "portal \"%s\" does not exist", name)
@@ -264,6 +264,6 @@ func (s *Session) executePortal(ctx context.Context, po *portal, maxRows int, la
 
 // ClosePortal forgets a portal.
 func (s *Session) ClosePortal(_ context.Context, name string) error {
-	s.closePortal(name)
+	s.portals.close(name)
 	return nil
 }

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -23,26 +22,6 @@ type keyWork struct {
 	key     *plan.ForeignKey
 	side    plan.Side
 	changes []exec.KeyChange
-}
-
-// constraintModes is what SET CONSTRAINTS has said in a transaction.
-type constraintModes struct {
-	all  string // "deferred", "immediate", or "" for nothing
-	each map[types.OID]string
-}
-
-// deferred tells whether a constraint waits for the end of the transaction.
-func (m constraintModes) deferred(c *catalog.Constraint) bool {
-	if !c.Deferrable {
-		return false
-	}
-	if mode, ok := m.each[c.OID]; ok {
-		return mode == "deferred"
-	}
-	if m.all != "" {
-		return m.all == "deferred"
-	}
-	return c.InitiallyDeferred
 }
 
 // workOf gives a log's work: on the parent's side rows that are gone apart from those with
@@ -85,8 +64,8 @@ func (s *Session) lookAfter(ctx context.Context, queue []keyWork) error {
 		queue = queue[1:]
 		action := w.action()
 		switch {
-		case action == "" && s.tx.constraints.deferred(w.key.Constraint):
-			s.tx.deferred = append(s.tx.deferred, w)
+		case action == "" && s.deferred.modes.deferred(w.key.Constraint):
+			s.deferred.keys = append(s.deferred.keys, w)
 		case action == "" || action == "restrict":
 			if err := s.verifyKeys(ctx, w); err != nil {
 				return err
@@ -283,37 +262,6 @@ func (s *Session) pointing(ctx context.Context, k *plan.ForeignKey, keys []types
 	return found, err
 }
 
-// lookAfterDeferred makes the checks that were put off until the end of the transaction, or
-// of those constraints that are immediate now.
-func (s *Session) lookAfterDeferred(ctx context.Context, all bool) error {
-	if err := fireDeferred(ctx, s, all); err != nil {
-		return err
-	}
-	var rest, due []keyWork
-	for _, w := range s.tx.deferred {
-		if !all && s.tx.constraints.deferred(w.key.Constraint) {
-			rest = append(rest, w)
-			continue
-		}
-		i := slices.IndexFunc(due, func(d keyWork) bool { return d.key.OID == w.key.OID && d.side == w.side && d.action() == w.action() })
-		if i < 0 {
-			due = append(due, keyWork{key: w.key, side: w.side})
-			i = len(due) - 1
-		}
-		due[i].changes = append(due[i].changes, w.changes...)
-	}
-	for _, w := range due {
-		if !s.renewKey(&w) {
-			continue
-		}
-		if err := s.verifyKeys(ctx, w); err != nil {
-			return err
-		}
-	}
-	s.tx.deferred = rest
-	return nil
-}
-
 // renewKey takes a key as the transaction's definitions have left it since the rows were written;
 // false when it is gone.
 func (s *Session) renewKey(w *keyWork) (there bool) {
@@ -334,7 +282,7 @@ func (s *Session) validateKeys(ctx context.Context, refs []catalog.ForeignRef) e
 			if err := s.verifyUnique(ctx, k, keyGroup{}, exec.DuplicatedKey); err != nil {
 				return err
 			}
-			s.tx.deferred = slices.DeleteFunc(slices.Clone(s.tx.deferred), func(w keyWork) bool { return w.key.OID == k.OID })
+			s.deferred.dropKeys(func(w keyWork) bool { return w.key.OID == k.OID })
 			continue
 		}
 		if k.Match == "full" {

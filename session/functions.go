@@ -54,7 +54,7 @@ var shownBy = map[string]string{
 // pg_reload_conf, current_query, settings and advisory locks.
 func (f *functions) Call(ctx context.Context, function string, args []types.Value) ([]types.Row, bool, error) {
 	if strings.HasPrefix(function, "pg_advisory_") || strings.HasPrefix(function, "pg_try_advisory_") {
-		v, err := f.session.advisoryCall(ctx, function, args)
+		v, err := f.session.advisory.call(ctx, function, args)
 		return []types.Row{{v}}, true, err
 	}
 	if relation, ok := shownBy[function]; ok {

@@ -129,7 +129,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	role, _ := cat.Role(conn.User)
 	s := &Session{
 		host: h, engine: engine, client: client,
-		statements: make(map[string]*prepared), portals: make(map[string]*portal),
+		statements: make(map[string]*prepared),
 		info: &Info{
 			PID: conn.PID, Login: conn.User, Database: db.Name, DatabaseOID: db.OID, Remote: conn.Remote, Local: conn.Local, Started: time.Now(), TLS: conn.TLS,
 			host: h, own: own, notice: client.Notice, status: client.ParameterStatus,
@@ -138,6 +138,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	s.info.tracker, s.restrictor.session = newTracker(s, client), s
 	s.counts = h.counts(db.OID)
 	s.counts.sessions.Add(1)
+	s.resources = newResources(s)
 	s.left, s.objects = s.leave, s.objectRows
 	start := newValues()
 	for name, value := range h.options.Defaults {

@@ -13,7 +13,7 @@ import (
 // notInUse gives 55006 when a definition would change a table that an open query of the session
 // reads, or that has rows whose deferred checks are still to be made.
 func (s *Session) notInUse(ctx context.Context, stmt sql.Statement) error {
-	if s.inner() || len(s.tx.deferred) == 0 && len(s.portals) == 0 { // a router has looked, or there is nothing
+	if s.inner() || len(s.deferred.keys) == 0 && len(s.portals.byName) == 0 { // a router has looked, or there is nothing
 		return nil
 	}
 	command, tables := s.redefined(stmt)
@@ -83,36 +83,36 @@ func (s *Session) unlinked(rel *catalog.Relation, cmds []sql.AlterCmd) (out []*c
 // dropInUse is notInUse for the tables that a definition has dropped together with others.
 // Deferred checks of keys that are gone are forgotten.
 func (s *Session) dropInUse() error {
-	if s.inner() || len(s.tx.deferred) == 0 && len(s.portals) == 0 {
+	if s.inner() || len(s.deferred.keys) == 0 && len(s.portals.byName) == 0 {
 		return nil
 	}
 	gone := func(rel *catalog.Relation) bool {
 		_, there := s.catalog().ByOID(rel.OID)
 		return !there && rel.Kind == catalog.KindTable && !rel.Virtual
 	}
-	for _, po := range s.portals {
+	for _, po := range s.portals.byName {
 		if i := slices.IndexFunc(po.reading(), gone); i >= 0 {
 			return errBeingRead("DROP TABLE", po.reading()[i])
 		}
 	}
-	for _, w := range s.tx.deferred {
+	for _, w := range s.deferred.keys {
 		if rel := w.written(); gone(rel) && !w.key.Unique() {
 			return errPending("DROP TABLE", rel)
 		}
 	}
-	s.tx.deferred = slices.DeleteFunc(slices.Clone(s.tx.deferred), func(w keyWork) bool { return gone(w.key.Child) || gone(w.key.Parent) })
+	s.deferred.dropKeys(func(w keyWork) bool { return gone(w.key.Child) || gone(w.key.Parent) })
 	return nil
 }
 
 // unused gives 55006 for a table that is in use.
 func (s *Session) unused(ctx context.Context, command string, rel *catalog.Relation) error {
 	same := func(r *catalog.Relation) bool { return r.OID == rel.OID }
-	for _, po := range s.portals {
+	for _, po := range s.portals.byName {
 		if slices.ContainsFunc(po.reading(), same) {
 			return errBeingRead(command, rel)
 		}
 	}
-	for _, w := range s.tx.deferred {
+	for _, w := range s.deferred.keys {
 		if !same(w.written()) {
 			continue
 		}

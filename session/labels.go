@@ -70,10 +70,10 @@ func rereadLabels(s *Session, po *portal) (err error) {
 // relabelTemp has the definitions of the session's temporary objects follow RENAME VALUE.
 func relabelTemp(ctx context.Context, s *Session, stmt sql.Statement) error {
 	x, ok := stmt.(*sql.AlterEnum)
-	if !ok || x.Old == "" || s.temp == nil {
+	if !ok || x.Old == "" || s.temp.store == nil {
 		return nil
 	}
 	s.tx.ran = true
-	_, err := s.changeTemp(ctx, stmt, s.info.Notice)
+	_, err := s.temp.apply(ctx, stmt, s.info.Notice)
 	return err
 }

@@ -266,16 +266,6 @@ func (s *Session) finish(po *portal, err error) error {
 	return err
 }
 
-// discard ends a portal's query, if it still runs.
-func (s *Session) discard(po *portal) {
-	_ = s.finish(po, nil) // closing early: nobody is left to hear of an error
-	if c := po.cursor; c != nil && c.kept != nil {
-		_ = c.kept.Close()
-		c.kept = nil
-	}
-	po.done = true
-}
-
 // runQuery runs a query, or goes on with it, and gives up to limit rows (0: all) to the
 // client. The tag is "" when rows are left.
 func (s *Session) runQuery(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
@@ -414,50 +404,4 @@ func printsName(oid types.OID) bool {
 		return true
 	}
 	return false
-}
-
-// closePortal forgets a portal.
-func (s *Session) closePortal(name string) {
-	if po, ok := s.portals[name]; ok {
-		s.discard(po)
-		delete(s.portals, name)
-	}
-}
-
-// closeResults ends all running queries: the transaction's snapshots are about to go.
-func (s *Session) closeResults() {
-	for _, po := range s.portals {
-		if po.rows != nil {
-			s.discard(po)
-		}
-	}
-}
-
-// closeTransactionPortals forgets the portals that end with the transaction: all but the
-// cursors WITH HOLD.
-func (s *Session) closeTransactionPortals() {
-	for name, po := range s.portals {
-		if po.cursor == nil || !po.cursor.hold {
-			s.closePortal(name)
-		}
-	}
-}
-
-// closePortalsSince forgets the portals made after savepoint number i. The others go on, as
-// in PostgreSQL; what they have not read yet is read now, because the engine goes back.
-func (s *Session) closePortalsSince(ctx context.Context, i int) {
-	for name, po := range s.portals {
-		if po.level > i {
-			s.closePortal(name)
-			continue
-		}
-		if po.rows == nil || po.rows.busy {
-			continue
-		}
-		if err := s.complete(ctx, po); err != nil {
-			s.discard(po)
-			po.lost = types.Errorf("55000", "portal \"%s\" has lost its rows at ROLLBACK TO SAVEPOINT", name).
-				WithDetail("%s", types.AsError(err).Message)
-		}
-	}
 }

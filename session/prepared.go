@@ -98,8 +98,8 @@ func (s *Session) planPlace() string {
 		if table := s.values.often().backfill; table != "" {
 			s.place += "\x00backfill " + table
 		}
-		if s.temp != nil {
-			s.place += "\x00" + strconv.FormatUint(s.tempPlans, 10)
+		if s.temp.store != nil {
+			s.place += "\x00" + strconv.FormatUint(s.temp.version, 10)
 		}
 	}
 	place := s.place
@@ -262,7 +262,7 @@ func (s *Session) spread() bool {
 // execEnv is what statements run with.
 func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
-		Params: params, Builtin: s.builtinContext(), Local: s.localTables(),
+		Params: params, Builtin: s.builtinContext(), Local: s.temp.tables(),
 		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers,
 	}
 }
@@ -416,7 +416,7 @@ func (s *Session) utilityColumns(stmt sql.Statement) ([]pgwire.Column, error) {
 		}
 		return st.columns, nil
 	case *sql.Fetch:
-		po, ok := s.portals[x.Cursor]
+		po, ok := s.portals.byName[x.Cursor]
 		if x.Move || !ok || po.columns == nil {
 			return nil, nil
 		}

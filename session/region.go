@@ -72,12 +72,12 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 func usesTemporary(s *Session, stmt sql.Statement) (some, only bool) {
 	switch x := stmt.(type) {
 	case *sql.Truncate:
-		own, rest := s.splitNames(x)
+		own, rest := s.temp.splitNames(x)
 		return own != nil, rest == nil
 	case *sql.CreateTable:
-		return x.Query != nil && s.readsTemp(x.Query), false
+		return x.Query != nil && s.temp.isReadBy(x.Query), false
 	case *sql.Refresh:
-		return s.isTemp(x.Name), false
+		return s.temp.has(x.Name), false
 	}
 	return false, false
 }

@@ -62,28 +62,24 @@ func (r *restrictor) within(op restriction, work func() error) error {
 	if !ok {
 		return types.Errorf("42704", "role with OID %d does not exist", op.role)
 	}
-	if temp := s.temp; temp != nil && role.Name != s.info.User() {
-		s.temp = nil
-		s.showTemp()
-		defer func() {
-			s.temp = temp
-			s.showTemp()
-		}()
+	if s.temp.store != nil && role.Name != s.info.User() {
+		hidden := s.temp.swap(nil)
+		defer s.temp.swap(hidden)
 	}
-	outer, settings, triggers, modes := r.current, s.values, s.tx.triggers, s.tx.constraints
-	op.portals, op.defers = maps.Clone(s.portals), settings.often().runAsOwner
-	r.current, s.tx.triggers = &op, nil // SET CONSTRAINTS must not fire the caller's
+	outer, settings, triggers, modes := r.current, s.values, s.deferred.triggers, s.deferred.modes
+	op.portals, op.defers = maps.Clone(s.portals.byName), settings.often().runAsOwner
+	r.current, s.deferred.triggers = &op, nil // SET CONSTRAINTS must not fire the caller's
 	s.setValues(settings.with("role", role.Name, false).with("is_superuser", onOff(role.Superuser), false))
 	if path, _ := settings.get("search_path"); s.info.own && path == localSearchPath { // users' functions expect the usual one
 		s.setValues(s.values.with("search_path", settingByName["search_path"].boot, false))
 	}
 	defer func() {
-		for name, po := range s.portals {
+		for name, po := range s.portals.byName {
 			if op.portals[name] != po {
-				s.closePortal(name)
+				s.portals.close(name)
 			}
 		}
-		r.current, s.tx.triggers, s.tx.constraints = outer, slices.Concat(triggers, s.tx.triggers), modes
+		r.current, s.deferred.triggers, s.deferred.modes = outer, slices.Concat(triggers, s.deferred.triggers), modes
 		s.setValues(settings)
 	}()
 	return work()

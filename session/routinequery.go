@@ -79,7 +79,7 @@ func (c *routineCommand) Run(ctx context.Context, _ int) (*plpgsql.Result, error
 	}
 	po := &portal{statement: c.statement, internal: true}
 	tag, err := s.run(ctx, po, 0, out)
-	if s.discard(po); err != nil {
+	if s.portals.discard(po); err != nil {
 		return nil, errors.Join(err, out.result.Rows.Close())
 	}
 	count, _ := strconv.ParseInt(tag[strings.LastIndexByte(tag, ' ')+1:], 10, 64) // 0 for a tag without one

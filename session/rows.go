@@ -46,7 +46,7 @@ func settingRows(v *values) []types.Row {
 func (s *Session) objectRows(relation string) []types.Row {
 	var rows []types.Row
 	if relation == "pg_cursors" {
-		for name, po := range s.portals {
+		for name, po := range s.portals.byName {
 			c := po.cursor
 			rows = append(rows, types.Row{
 				types.Text(name), types.Text(po.statement.parsed.Text), types.Bool(c != nil && c.hold),

@@ -14,7 +14,6 @@ import (
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/temp"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -32,7 +31,6 @@ type Session struct {
 	place      string            // planKey.place of them, "" until asked for
 	told       map[string]string // reported settings as the client knows them
 	statements map[string]*prepared
-	portals    map[string]*portal // of the protocol and of DECLARE CURSOR alike
 	tx         transaction
 
 	within struct { // of the server, under way or over: its context serves the next one, too
@@ -48,11 +46,14 @@ type Session struct {
 	left      func()                            // leave
 	objects   func(relation string) []types.Row // objectRows
 	reported  *values                           // that report has compared last
-	temp      *temp.Store                       // temporary objects; nil until the first is made
-	tempPlans uint64                            // tells plans for other temporary objects apart, 0 for none
 	lastDrawn types.OID                         // the sequence that lastval is about
 
-	advisory   advisory
+	resources resources // the four below
+	deferred  deferredQueue
+	portals   portalSet
+	temp      tempSchema
+	advisory  advisoryLocks
+
 	routines   routineHost
 	restrictor restrictor
 
@@ -88,7 +89,7 @@ func (s *Session) SimpleQuery(ctx context.Context, text string, w pgwire.ResultW
 	defer s.awaitNext()
 	ctx, done := s.enter(ctx, text)
 	defer done()
-	s.closePortal("")
+	s.portals.close("")
 	delete(s.statements, "")
 	err := s.queryString(ctx, text, w)
 	if err != nil {
@@ -149,7 +150,7 @@ func (s *Session) simpleStatement(ctx context.Context, st *prepared, several, la
 	s.info.tracker.begin(po)
 	tag, err := runTopLevel(ctx, s, po, 0, w)
 	s.info.tracker.ran(po, tag)
-	s.discard(po)
+	s.portals.discard(po)
 	if err == nil && last && s.tx.state == implicit {
 		err = s.commit(ctx)
 	}
@@ -198,7 +199,7 @@ func (s *Session) fail(ctx context.Context, err error) error {
 		s.counts.deadlocks.Add(1)
 	}
 	if s.tx.state == inBlock && shardproto.AsksRetry(err) {
-		s.closeResults()
+		s.portals.closeResults()
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
@@ -236,10 +237,8 @@ func (s *Session) Close() {
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
 	defer cancel()
 	s.rollback(ctx)
-	for name := range s.portals {
-		s.closePortal(name)
-	}
-	s.dropTemp()
+	s.portals.closeAll()
+	s.temp.swap(nil)
 	for _, f := range s.info.atClose {
 		f()
 	}

@@ -38,7 +38,7 @@ func (s *Session) set(ctx context.Context, x *sql.Set) (string, error) {
 		return "", err
 	}
 	if x.Local && s.tx.state == implicit && !s.tx.several {
-		s.warn("25P01", "SET LOCAL can only be used in transaction blocks")
+		s.info.warn("25P01", "SET LOCAL can only be used in transaction blocks")
 	}
 	return tag, s.change(ctx, x.Name, value, x.Local)
 }
@@ -246,7 +246,7 @@ func (s *Session) reset(ctx context.Context, name string) error {
 // settings they mean.
 func (s *Session) setTransaction(x *sql.Set, prefix string) error {
 	if prefix == "transaction_" && s.tx.state == implicit && !s.tx.several {
-		s.warn("25P01", "SET TRANSACTION can only be used in transaction blocks")
+		s.info.warn("25P01", "SET TRANSACTION can only be used in transaction blocks")
 		return nil
 	}
 	for _, v := range x.Values {
@@ -362,20 +362,18 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 		s.engine.Forget(ctx, s.info, ForgetSequences)
 		return nil
 	case "temp":
-		s.dropTemp()
+		s.temp.swap(nil)
 		return nil
 	}
 	if err := s.outsideBlock("DISCARD ALL"); err != nil {
 		return err
 	}
-	for name := range s.portals {
-		s.closePortal(name)
-	}
+	s.portals.closeAll()
 	clear(s.statements)
 	next := &values{start: s.values.start, session: map[string]string{}, local: map[string]string{}}
 	s.setValues(next)
-	s.dropTemp()
-	if err := s.advisoryUnlockAll(ctx); err != nil {
+	s.temp.swap(nil)
+	if err := s.advisory.unlockAll(ctx); err != nil {
 		return err
 	}
 	s.engine.Forget(ctx, s.info, ForgetAll)

@@ -34,20 +34,12 @@ type transaction struct {
 	writes     bool        // it has run a statement that may write
 	id         types.Value // txid_current(), once asked for
 	exported   []func()    // release its exported snapshots
-
-	triggers    []firing        // deferred constraint triggers
-	deferred    []keyWork       // checks of foreign keys put off until its end
-	constraints constraintModes // what SET CONSTRAINTS has said
 }
 
-// savepoint remembers the settings at SAVEPOINT, and the checks put off by then.
+// savepoint remembers the settings at SAVEPOINT. The resources save their own state.
 type savepoint struct {
-	name        string
-	values      *values
-	deferred    []keyWork
-	constraints constraintModes
-	advisory    int // locks of the transaction
-	triggers    []firing
+	savepointID
+	values *values
 }
 
 // startStatement puts the session into a transaction for a statement, or refuses it in a
@@ -96,8 +88,13 @@ func (s *Session) begun(ctx context.Context) (Tx, error) {
 	return tx, nil
 }
 
-// endBlock forgets the transaction and its portals; v are the settings from now on.
-func (s *Session) endBlock(v *values) {
+// endBlock ends the resources and forgets the transaction, after the engine's has ended.
+func (s *Session) endBlock(ctx context.Context, how ending) {
+	s.resources.end(ctx, how)
+	v := s.tx.before
+	if how == committed {
+		v = s.values.committed()
+	}
 	for _, release := range s.tx.exported {
 		release()
 	}
@@ -105,44 +102,31 @@ func (s *Session) endBlock(v *values) {
 	if v != s.values {
 		s.setValues(v)
 	}
-	s.closeTransactionPortals()
 	s.info.inTransaction(time.Time{})
+}
+
+// takeTx takes the engine's transaction from the session, to end it. It returns nil if there is none.
+func (s *Session) takeTx() Tx {
+	s.portals.closeResults()
+	tx := s.tx.tx
+	s.tx.tx = nil
+	return tx
 }
 
 // commit commits; if that fails, the transaction is rolled back, its settings too.
 func (s *Session) commit(ctx context.Context) error {
-	if err := s.lookAfterDeferred(ctx, true); err != nil {
+	if err := s.resources.preCommit(ctx); err != nil {
 		s.rollback(ctx)
 		return err
 	}
-	if err := s.holdCursors(ctx); err != nil {
-		s.rollback(ctx)
-		return err
-	}
-	if err := s.dropOnCommit(ctx); err != nil {
-		s.rollback(ctx)
-		return err
-	}
-	if err := s.advisoryCheck(ctx); err != nil {
-		s.rollback(ctx)
-		return err
-	}
-	defer s.endAdvisory(ctx)
-	before, tx := s.tx.before, s.tx.tx
-	s.closeResults()
-	if tx != nil {
-		s.tx.tx = nil
+	if tx := s.takeTx(); tx != nil {
 		if err := tx.Commit(ctx); err != nil {
-			s.endTemp(false)
-			s.dropNewHolds()
-			s.endBlock(before)
+			s.endBlock(ctx, rolledBack)
 			return err
 		}
 	}
 	s.counts.commits.Add(1)
-	s.endTemp(true)
-	s.keepHolds()
-	s.endBlock(s.values.committed())
+	s.endBlock(ctx, committed)
 	return nil
 }
 
@@ -153,16 +137,10 @@ func (s *Session) rollback(ctx context.Context) {
 		return
 	}
 	s.counts.rollbacks.Add(1)
-	before, tx := s.tx.before, s.tx.tx
-	s.closeResults()
-	if tx != nil {
-		s.tx.tx = nil
+	if tx := s.takeTx(); tx != nil {
 		tx.Rollback(ctx)
 	}
-	s.endAdvisory(ctx)
-	s.endTemp(false)
-	s.dropNewHolds()
-	s.endBlock(before)
+	s.endBlock(ctx, rolledBack)
 }
 
 // abort is what an error does: an implicit transaction is rolled back, a block fails. A
@@ -176,13 +154,10 @@ func (s *Session) abort(ctx context.Context) {
 		if len(s.tx.savepoints) > 0 {
 			return // after ROLLBACK TO the portals made before go on
 		}
-		s.closeResults()
-		if s.tx.tx != nil {
-			tx := s.tx.tx
-			s.tx.tx = nil
+		if tx := s.takeTx(); tx != nil {
 			tx.Rollback(ctx)
 		}
-		s.endAdvisory(ctx)
+		s.resources.end(ctx, aborted)
 	}
 }
 
@@ -214,7 +189,7 @@ func (s *Session) control(ctx context.Context, t *sql.Transaction) (string, erro
 // connection without a ROLLBACK.
 func (s *Session) beginBlock(t *sql.Transaction) error {
 	if s.tx.state == inBlock {
-		s.warn("25001", "there is already a transaction in progress")
+		s.info.warn("25001", "there is already a transaction in progress")
 	}
 	if err := s.setModes(t); err != nil {
 		return err
@@ -272,10 +247,10 @@ func (s *Session) setCharacteristic(name, value string) error {
 	return nil
 }
 
-func (s *Session) warn(code, message string) {
+func (i *Info) warn(code, message string) {
 	e := types.Errorf(code, "%s", message)
 	e.Severity = "WARNING"
-	s.info.Notice(e)
+	i.Notice(e)
 }
 
 func (s *Session) commitBlock(ctx context.Context, chain bool) (string, error) {
@@ -286,7 +261,7 @@ func (s *Session) commitBlock(ctx context.Context, chain bool) (string, error) {
 		if chain {
 			return "", errNeedsBlock("COMMIT AND CHAIN")
 		}
-		s.warn("25P01", "there is no transaction in progress")
+		s.info.warn("25P01", "there is no transaction in progress")
 	}
 	kept := s.characteristics(chain)
 	if err := s.commit(ctx); err != nil {
@@ -301,7 +276,7 @@ func (s *Session) rollbackBlock(ctx context.Context, chain bool) (string, error)
 		if chain {
 			return "", errNeedsBlock("ROLLBACK AND CHAIN")
 		}
-		s.warn("25P01", "there is no transaction in progress")
+		s.info.warn("25P01", "there is no transaction in progress")
 	}
 	kept := s.characteristics(chain)
 	s.rollback(ctx)
@@ -347,46 +322,38 @@ func (s *Session) savepoint(ctx context.Context, name string) error {
 	if err := tx.Savepoint(ctx, name); err != nil {
 		return err
 	}
-	if s.temp != nil {
-		s.temp.Savepoint(name)
-	}
-	s.tx.savepoints = append(s.tx.savepoints, savepoint{
-		name, s.values, slices.Clip(s.tx.deferred), s.tx.constraints, len(s.advisory.log), slices.Clip(s.tx.triggers),
-	})
+	sp := savepointID{name, len(s.tx.savepoints)}
+	s.resources.savepoint(sp)
+	s.tx.savepoints = append(s.tx.savepoints, savepoint{sp, s.values})
 	return nil
 }
 
-// findSavepoint gives the place of the newest savepoint of a name.
-func (s *Session) findSavepoint(name string) (int, error) {
-	for i, sp := range slices.Backward(s.tx.savepoints) {
+// findSavepoint returns the newest savepoint of a name.
+func (s *Session) findSavepoint(name string) (savepoint, error) {
+	for _, sp := range slices.Backward(s.tx.savepoints) {
 		if sp.name == name {
-			return i, nil
+			return sp, nil
 		}
 	}
-	return 0, types.Errorf("3B001", "savepoint \"%s\" does not exist", name)
+	return savepoint{}, types.Errorf("3B001", "savepoint \"%s\" does not exist", name)
 }
 
 func (s *Session) release(ctx context.Context, name string) error {
 	if s.tx.state != inBlock {
 		return errNeedsBlock("RELEASE SAVEPOINT")
 	}
-	i, err := s.findSavepoint(name)
+	sp, err := s.findSavepoint(name)
 	if err != nil {
 		return err
 	}
 	if err := s.tx.tx.Release(ctx, name); err != nil {
 		return err
 	}
-	if s.temp != nil {
-		s.temp.Release(name)
-	}
-	if before, _ := s.tx.savepoints[i].values.get("transaction_read_only"); before == "off" && s.values.often().readOnly {
+	s.resources.release(sp.savepointID)
+	if before, _ := sp.values.get("transaction_read_only"); before == "off" && s.values.often().readOnly {
 		s.setValues(s.values.with("transaction_read_only", before, true)) // it was said for what is released
 	}
-	s.tx.savepoints = s.tx.savepoints[:i]
-	for _, po := range s.portals { // those made since belong to what is around the savepoint
-		po.level = min(po.level, i)
-	}
+	s.tx.savepoints = s.tx.savepoints[:sp.level]
 	return nil
 }
 
@@ -394,25 +361,19 @@ func (s *Session) rollbackTo(ctx context.Context, name string) error {
 	if s.tx.state == implicit {
 		return errNeedsBlock("ROLLBACK TO SAVEPOINT")
 	}
-	i, err := s.findSavepoint(name)
+	sp, err := s.findSavepoint(name)
 	if err != nil {
 		return err
 	}
-	s.closePortalsSince(ctx, i)
+	s.portals.detach(ctx, sp.savepointID)
 	if err := s.tx.tx.RollbackTo(ctx, name); err != nil {
 		return err
 	}
-	if s.temp != nil {
-		s.temp.RollbackTo(name)
-		s.showTemp()
-	}
-	if err := s.advisoryBack(ctx, s.tx.savepoints[i].advisory); err != nil {
+	if err := s.resources.rollbackTo(ctx, sp.savepointID); err != nil {
 		return err
 	}
-	s.setValues(s.tx.savepoints[i].values)
-	s.tx.deferred, s.tx.constraints = s.tx.savepoints[i].deferred, s.tx.savepoints[i].constraints
-	s.tx.triggers = s.tx.savepoints[i].triggers
-	s.tx.savepoints = s.tx.savepoints[:i+1]
+	s.setValues(sp.values)
+	s.tx.savepoints = s.tx.savepoints[:sp.level+1]
 	s.tx.state = inBlock
 	return nil
 }
@@ -422,39 +383,28 @@ func (s *Session) prepareTransaction(ctx context.Context, gid string) (string, e
 	case failed:
 		return s.rollbackBlock(ctx, false)
 	case implicit:
-		s.warn("25P01", "there is no transaction in progress")
+		s.info.warn("25P01", "there is no transaction in progress")
 		s.rollback(ctx)
 		return "ROLLBACK", nil
 	}
 	if len(gid) >= 200 {
 		return "", types.Errorf("22023", "transaction identifier \"%s\" is too long", gid)
 	}
-	if s.hasHold() {
-		return "", types.Errorf("0A000", "cannot PREPARE a transaction that has created a cursor WITH HOLD")
+	if err := s.resources.prePrepare(); err != nil {
+		return "", err
 	}
-	if s.temp != nil && s.temp.Changed() {
-		return "", types.Errorf("0A000", "cannot PREPARE a transaction that has operated on temporary objects")
-	}
-	if len(s.advisory.log) > 0 { // they would have to outlive the session
-		return "", types.Errorf("0A000", "cannot PREPARE a transaction that holds advisory locks").
-			WithHint("Use session-level locks, with pg_advisory_lock.")
-	}
-	if err := s.lookAfterDeferred(ctx, true); err != nil {
+	if err := s.deferred.run(ctx, true); err != nil {
 		s.rollback(ctx)
 		return "", err
 	}
-	tx, err := s.begun(ctx)
-	if err != nil {
+	if _, err := s.begun(ctx); err != nil {
 		return "", err
 	}
-	before := s.tx.before
-	s.closeResults()
-	s.tx.tx = nil
-	if err := tx.Prepare(ctx, gid); err != nil {
-		s.endBlock(before)
+	if err := s.takeTx().Prepare(ctx, gid); err != nil {
+		s.endBlock(ctx, rolledBack)
 		return "", err
 	}
-	s.endBlock(s.values.committed())
+	s.endBlock(ctx, committed)
 	return "PREPARE TRANSACTION", nil
 }
 

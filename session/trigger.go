@@ -91,11 +91,11 @@ func afterStatement(ctx context.Context, s *Session, list []*plan.Triggers, log 
 
 func fireOrDefer(ctx context.Context, s *Session, list []firing) error {
 	for i, f := range list {
-		if f.trigger.Deferrable && s.tx.constraints.deferred(f.trigger.AsConstraint()) {
+		if f.trigger.Deferrable && s.deferred.modes.deferred(f.trigger.AsConstraint()) {
 			if err := s.restrictor.mayDefer(); err != nil {
 				return err
 			}
-			s.tx.triggers = append(s.tx.triggers, f)
+			s.deferred.triggers = append(s.deferred.triggers, f)
 		} else if err := fireAll(ctx, s, list[i:i+1]); err != nil {
 			return err
 		}
@@ -132,30 +132,6 @@ func (f firing) fire(ctx context.Context, h *routineHost) error {
 	}
 	_, err := exec.Fire(&env, f.trigger, call)
 	return err
-}
-
-// fireDeferred fires the deferred triggers that are immediate by now or, with all, every one,
-// including those that they queue in turn.
-func fireDeferred(ctx context.Context, s *Session, all bool) error {
-	for {
-		var due, rest []firing
-		for _, f := range s.tx.triggers {
-			rel, ok := s.catalog().ByOID(f.of.Rel.OID)
-			switch {
-			case !ok || !slices.ContainsFunc(rel.Triggers, func(t catalog.Trigger) bool { return t.OID == f.trigger.OID }): // dropped
-			case all || !s.tx.constraints.deferred(f.trigger.AsConstraint()):
-				due = append(due, f)
-			default:
-				rest = append(rest, f)
-			}
-		}
-		if s.tx.triggers = rest; due == nil {
-			return nil
-		}
-		if err := fireAll(ctx, s, due); err != nil {
-			return err
-		}
-	}
 }
 
 // truncate is TRUNCATE between its triggers.
