@@ -88,9 +88,12 @@ func outcomeOf(state twophase.State, ts hlc.Timestamp) twophase.Outcome {
 	return twophase.Outcome{State: state, Time: ts}
 }
 
-// abortedLocked reports whether a participant that waited too long has had a transaction aborted.
+// abortedLocked reports whether a participant that waited too long has had a transaction aborted. A
+// decision in flight counts, because it precedes any later record in the log. It can only be an abort:
+// a commit follows the transaction's last PREPARE record.
 func (t *Table) abortedLocked(gid string) bool {
-	return t.decided[gid].outcome.State == twophase.Aborted
+	_, deciding := t.deciding[gid]
+	return deciding || t.decided[gid].outcome.State == twophase.Aborted
 }
 
 // logDecision logs a decision without rows. check runs under the log latch, and may refuse.

@@ -3,6 +3,7 @@ package txntable
 import (
 	"context"
 	"errors"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +21,7 @@ const (
 	// AbortKept is the least time for which an abort refuses a router that was only paused.
 	AbortKept = 10 * time.Minute
 
+	perLock         = 1024 // decisions that are examined before commits get the mutex again
 	forgetPerRecord = 10_000
 	callsLimit      = 3 * time.Second // for all calls to one shard in a round of Recover
 )
@@ -101,15 +103,18 @@ func (t *Table) abandoned() map[string]twophase.ShardID {
 	return out
 }
 
-// review returns the commits that some participants still lack, and the decisions to forget.
+// review returns the commits that some participants still lack, and the decisions to forget. The table
+// holds at least a minute of commits, so review releases the mutex as it goes. Go permits changes to a
+// map between the steps of a range, and an entry that is missed has its turn in the next round.
 func (t *Table) review() (undelivered map[string]decision, forget []string) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
 	undelivered = map[string]decision{}
 	now, forgettable, prepared := time.Now(), t.o.ForgettableLocked(), t.preparedGIDsLocked()
+	examined := 0
 	for name, d := range t.decided {
 		switch age := now.Sub(d.since); {
-		case age < AbandonedAfter || len(forget) == forgetPerRecord || prepared[name]:
+		case age < AbandonedAfter || prepared[name]:
 		case d.outcome.State == twophase.Aborted:
 			if gid, _ := twophase.ParseGID(name); age > AbortKept && !t.o.OpenLocked(gid.Transaction()) {
 				forget = append(forget, name)
@@ -118,6 +123,12 @@ func (t *Table) review() (undelivered map[string]decision, forget []string) {
 			undelivered[name] = d
 		case d.outcome.Time <= forgettable:
 			forget = append(forget, name)
+		}
+		if examined++; examined%perLock == 0 {
+			t.o.Mu.Unlock()
+			runtime.Gosched()
+			t.o.Mu.Lock()
+			forgettable = t.o.ForgettableLocked() // a router may have reported a snapshot meanwhile
 		}
 	}
 	return undelivered, forget
@@ -134,6 +145,15 @@ func (t *Table) preparedGIDsLocked() map[string]bool {
 
 // Forget drops decisions, except those of transactions that are still prepared here.
 func (t *Table) Forget(ctx context.Context, gids []string) error {
+	for some := range slices.Chunk(gids, forgetPerRecord) {
+		if err := t.logForget(ctx, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Table) logForget(ctx context.Context, gids []string) error {
 	var b storage.Batch
 	t.o.Mu.Lock()
 	prepared := t.preparedGIDsLocked()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -244,5 +245,50 @@ func TestSessionOutcomeIsFinal(t *testing.T) {
 		wantCode(t, err, "40001")
 		n.restart()
 		n.wantState(twophase.Undecided)(n.SessionOutcome(t.Context(), session, before))
+	})
+}
+
+// TestPrepareBehindAbortInFlight has a participant give up on a client's transaction just before its
+// coordinator shard prepares. The client must not be told that the transaction is prepared.
+func TestPrepareBehindAbortInFlight(t *testing.T) {
+	run(t, func(t *testing.T, n, _ *node) {
+		n.Pause()
+		go n.Decide(t.Context(), ofClient)
+		synctest.Wait()
+		time.AfterFunc(time.Second, n.Resume)
+		_, err := n.tryPrepare(ofClient)
+		wantCode(t, err, "40001")
+		n.wantState(twophase.Aborted)(n.Outcome(t.Context(), ofClient, 0))
+	})
+}
+
+// meteredLock records the most work that is done under a lock at a time.
+type meteredLock struct {
+	sync.Locker
+	work, most int
+}
+
+func (l *meteredLock) Unlock() {
+	l.work, l.most = 0, max(l.most, l.work)
+	l.Locker.Unlock()
+}
+
+// TestRecoverKeepsUp has more decisions expire at once than one record drops. One round must forget
+// them all, without holding the mutex that commits need for the whole table.
+func TestRecoverKeepsUp(t *testing.T) {
+	run(t, func(t *testing.T, n, _ *node) {
+		const expired = 2*forgetPerRecord + 1
+		n.Locked(func() {
+			for i := range expired {
+				n.ApplyDecisionLocked(wal.Record{}, record.Txn{GID: fmt.Sprintf("hx:7:%d:1", i), State: twophase.Aborted})
+			}
+		})
+		lock := &meteredLock{Locker: &n.Mu}
+		n.o.Mu, n.o.OpenLocked = lock, func(string) bool { lock.work++; return false }
+		time.Sleep(AbortKept + time.Second)
+		n.Recover(t.Context())
+		if left := n.Decisions(); left > 0 || lock.most > expired/10 {
+			t.Errorf("%d of %d decisions are left; %d were examined under one hold of the mutex", left, expired, lock.most)
+		}
 	})
 }
