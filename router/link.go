@@ -233,6 +233,15 @@ func (l *link) hear() hlc.Timestamp {
 	return ts
 }
 
+// lacks returns ts unless the shard has reported one as great, and 0 otherwise. A session passes its
+// last commit, which its next write must exceed whatever the wall clocks say (T1).
+func (l *link) lacks(ts hlc.Timestamp) hlc.Timestamp {
+	if l.hear() >= ts {
+		return 0
+	}
+	return ts
+}
+
 // failed notes what an error means for the connection.
 func (l *link) failed(err error) error {
 	l.err = err

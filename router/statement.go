@@ -405,7 +405,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.Explain, c.ShortLockWait = s.t.explain, s.hasty
 	c.Mode, c.Silent = s.covered.reading(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
-		c.Above = s.r.ahead()
+		c.Above = max(s.r.ahead(), l.lacks(s.t.s.lastCommit()))
 	}
 	if l.bound && !l.named {
 		c.GID, c.Above = s.t.gid(), s.r.Heard()
