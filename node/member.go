@@ -206,7 +206,7 @@ func (m *member) build() error {
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(m.viewRows), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
-		BulkIndexes: o.world.versions.bulkIndexes,
+		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce,
 		Shards: func() int {
 			if c := m.current.Load(); c != nil {
 				return len(c.Shards)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
@@ -148,7 +149,8 @@ func (s *standalone) engine(w World, views *admin.NodeViews) (e *shard.Engine) {
 		},
 	}
 	return shard.NewEngine(s.shard, shard.EngineOptions{
-		Alone: true, Views: s.changes.views(views.Rows), Password: newVerifier, Signature: admin.Signature,
+		Protocol: func() protocol.Version { return w.versions.supported },
+		Alone:    true, Views: s.changes.views(views.Rows), Password: newVerifier, Signature: admin.Signature,
 		Call: callOf(s.changes.withProcedures(w, procedures)), Functions: append(setFunctions(procedures.Functions()), s.changes.functions()...),
 	})
 }

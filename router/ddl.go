@@ -32,14 +32,15 @@ func isStaleCatalog(err error) bool { return types.CodeOf(err) == shardproto.Sta
 
 // definition is one DDL under way.
 type definition struct {
-	s      *statement
-	t      *Tx
-	env    *exec.Env
-	before *catalog.Catalog
-	change ddl.Change
-	text   string
-	wait   time.Duration // for each lock; 0 for as long as it takes
-	locked uint64        // the catalog's version when its lock was taken
+	s       *statement
+	t       *Tx
+	env     *exec.Env
+	before  *catalog.Catalog
+	change  ddl.Change
+	text    string
+	wait    time.Duration    // for each lock; 0 for as long as it takes
+	locked  uint64           // the catalog's version when its lock was taken
+	version protocol.Version // ddl.Env.Protocol, on the router and on all shards
 }
 
 // define runs one DDL, which waits for no lock longer than wait; 0 is for ever.
@@ -70,8 +71,9 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 	if err != nil {
 		return "", err
 	}
+	d.version = t.r.o.identityProtocol(ctx)
 	d.change, err = ddl.Apply(d.before, stmt, ddl.Env{
-		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password,
+		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password, Protocol: d.version,
 		Bind: plan.Env{Functions: t.r.Functions(), Builtin: env.Builtin},
 	})
 	if err == nil {
@@ -188,6 +190,9 @@ func (d *definition) onShards(ctx context.Context, text string) error {
 			if bulk {
 				statements = slices.Insert(statements, len(statements)-1, setLocal(session.BulkIndexSetting, "on"))
 			}
+			if d.version != 0 {
+				statements = slices.Insert(statements, len(statements)-1, setLocal(session.ProtocolSetting, strconv.Itoa(int(d.version))))
+			}
 			// The transaction's later statements may be those of another role.
 			for _, st := range append(statements, lockTimeout(d.t.o.Info.LockTimeout()), setLocal("role", "none")) {
 				w.add(id, st, nil, nil)
@@ -209,6 +214,17 @@ func (d *definition) mayBulkLoad(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	return requireProtocol(ctx, d.t.r, protocol.BulkIndex) == nil
+}
+
+// identityProtocol returns protocol.Identity if the cluster has reached it, and otherwise 0. It does
+// not wait long for the control store: every cluster accepts the behaviour of the earlier versions.
+func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if o.RequireProtocol != nil && o.RequireProtocol(ctx, protocol.Identity) != nil {
+		return 0
+	}
+	return protocol.Identity
 }
 
 // lock takes the catalog's lock on the lowest shard, and looks whether the catalog that the

@@ -214,3 +214,7 @@ const BulkIndexSetting = "helios.bulk_index"
 // BackfillSetting names the table whose new columns the next UPDATEs of a router fill, or is empty.
 // The shard binds them with plan.Env.Backfill.
 const BackfillSetting = "helios.backfill"
+
+// ProtocolSetting follows AskedSetting, and gives the next definition its ddl.Env.Protocol. The
+// router chooses it, so that all shards apply the definition alike.
+const ProtocolSetting = "helios.protocol"

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
@@ -11,8 +12,9 @@ import (
 // for other clients.
 type statementContext struct {
 	shardproto.Context
-	bulk   bool // a definition may bulk load its indexes
-	newest bool // the statement reads the newest rows, whatever the transaction's snapshot
+	bulk    bool             // a definition may bulk load its indexes
+	version protocol.Version // with which a definition is applied
+	newest  bool             // the statement reads the newest rows, whatever the transaction's snapshot
 }
 
 // routedBy returns the context of a call that names its ownership version in an argument.

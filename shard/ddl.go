@@ -47,7 +47,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	}
 	t.functions = env.Builtin
 	change, err := ddl.Apply(before, stmt, ddl.Env{
-		User: t.o.Info.User(), SearchPath: env.Builtin.SearchPath, Password: t.e.o.Password, Alone: t.e.o.Alone,
+		User: t.o.Info.User(), SearchPath: env.Builtin.SearchPath, Password: t.e.o.Password, Alone: t.e.o.Alone, Protocol: t.defining.version,
 		Bind: plan.Env{Functions: t.e.Functions(), Builtin: env.Builtin},
 	})
 	if err != nil {
@@ -91,11 +91,14 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 }
 
 // askClient has the functions of a router's definition see the session of its client, and takes
-// the router's permission to bulk load.
+// the router's permission to bulk load and its protocol version.
 func (t *Tx) askClient(functions *builtin.Context) error {
 	t.c.mu.Lock()
 	defer t.c.mu.Unlock()
 	t.defining.bulk, t.c.mu.bulk = t.c.mu.bulk, false
+	if t.defining.version, t.c.mu.version = t.c.mu.version, 0; t.o.Info.Login != RouterRole {
+		t.defining.version = t.e.o.protocol()
+	}
 	text := t.c.mu.asked
 	if t.c.mu.asked = ""; text == "" {
 		return nil

@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
@@ -52,6 +54,8 @@ type EngineOptions struct {
 	Alone bool
 	// BulkIndexes reports whether the cluster's protocol version permits bulk loads of indexes; nil: only if Alone.
 	BulkIndexes func() bool
+	// Protocol returns the cluster's protocol version; nil: the newest if Alone, and otherwise none.
+	Protocol func() protocol.Version
 	// Views gives the rows of virtual relations that the node provides, or knows better; ok is
 	// false for others. Relations are their definitions.
 	Views     func(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error)
@@ -60,6 +64,17 @@ type EngineOptions struct {
 	Password  func(password string) (verifier string, err error) // ddl.Env.Password
 	Call      func(ctx context.Context, info *session.Info, name sql.Name, args []session.Arg) (*exec.Result, error)
 	Signature func(name string) []session.Arg // of what Call runs, by its name with schema; nil: unknown
+}
+
+// protocol returns the version with which the definitions of the shard's own clients are applied.
+func (o *EngineOptions) protocol() protocol.Version {
+	switch {
+	case o.Protocol != nil:
+		return o.Protocol()
+	case o.Alone:
+		return protocol.Newest
+	}
+	return 0
 }
 
 // NewEngine serves sessions from a shard.
@@ -87,6 +102,7 @@ type conn struct {
 		older   bool               // and it is planned with an older catalog
 		asked   string             // session.AskedSetting of the next definition, "" for none
 		bulk    bool               // session.BulkIndexSetting of the next definition
+		version protocol.Version   // session.ProtocolSetting of the next definition
 		commit  *shardproto.CommitRequest
 		current map[types.OID]int64
 		last    types.OID
@@ -283,12 +299,15 @@ func (e *Engine) Signature(name sql.Name) []session.Arg {
 	return e.o.Signature(strings.Join(name, "."))
 }
 
+// routerSettings are the settings that only routers and superusers may make.
+var routerSettings = []string{shardproto.ContextSetting, shardproto.CommitSetting, session.AskedSetting, session.BulkIndexSetting, session.ProtocolSetting}
+
 // Setting takes the settings that a router makes, and the session's token.
 func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value string) (bool, error) {
 	switch {
 	case session.IsToken(name):
 		return true, e.takeToken(ctx, info, name, value)
-	case name != shardproto.ContextSetting && name != shardproto.CommitSetting && name != session.AskedSetting && name != session.BulkIndexSetting:
+	case !slices.Contains(routerSettings, name):
 		return false, nil
 	}
 	if !e.trusted(info) {
@@ -301,7 +320,16 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	case session.AskedSetting:
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.mu.asked, c.mu.bulk = value, false
+		c.mu.asked, c.mu.bulk, c.mu.version = value, false, 0
+		return true, nil
+	case session.ProtocolSetting:
+		version, err := strconv.Atoi(value)
+		if err != nil {
+			return true, types.Errorf("22023", "invalid value for parameter %q: %q", name, value)
+		}
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.mu.version = protocol.Version(version)
 		return true, nil
 	case session.BulkIndexSetting:
 		c.mu.Lock()

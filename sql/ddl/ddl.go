@@ -30,7 +30,13 @@ type Env struct {
 	// salt is random, so where several places apply one statement one of them puts the
 	// verifier into it for the others. nil refuses passwords.
 	Password func(password string) (verifier string, err error)
+	// Protocol is a version that the cluster has reached. Below protocol.Identity a statement has
+	// the effect that it has in older releases, which may apply it on other shards.
+	Protocol protocol.Version
 }
+
+// keepsIdentity reports whether the catalog fields and the behaviour of protocol.Identity are permitted.
+func (e Env) keepsIdentity() bool { return e.Protocol >= protocol.Identity }
 
 // Change is the outcome of a statement.
 type Change struct {
