@@ -46,7 +46,7 @@ var layers = map[string]layer{
 	"internal/sql/sqlstate":    {0, nil},
 	"internal/sql/tsearch":     {0, []string{"internal/sql/trigram", "types"}},
 	"internal/sql/inverted":    {1, []string{"internal/sql/trigram", "internal/sql/tsearch", "types"}},
-	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/exec", "sql/plan", "storage", "txn", "types"}},
+	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/catalog", "sql/exec", "sql/plan", "storage", "txn", "types"}},
 
 	"sql":         {1, []string{"types"}},
 	"sql/builtin": {1, []string{"internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
@@ -124,7 +124,7 @@ var layers = map[string]layer{
 	"router": {7, []string{
 		"internal/cluster/shardproto",
 		"internal/retry",
-		"internal/changes/history", "internal/cluster/protocol",
+		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/memlimit", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",

@@ -89,7 +89,7 @@ func moveCellGoal(_ *cluster.Map, table *catalog.Relation, args []types.Value) (
 		return reshard.Goal{}, types.Errorf("42809", "%q is not a table placed by range, zone or vector", table.Name).
 			WithHint("helios.move_slot moves the rows of hash-placed and single tables.")
 	}
-	return reshard.Goal{Units: []reshard.Unit{{Space: uint32(table.OID), N: uint32(args[1].AsInt())}}, To: shardID(args[2])}, nil
+	return reshard.Goal{Units: []reshard.Unit{{Space: table.Space(), N: uint32(args[1].AsInt())}}, To: shardID(args[2])}, nil
 }
 
 func isolateGoal(m *cluster.Map, table *catalog.Relation, args []types.Value) (reshard.Goal, error) {

@@ -58,10 +58,10 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 	}
 	var rows []types.Row
 	for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
-		if cat != nil && (cat.Dropped(types.OID(table)) || isHidden(cat, types.OID(table))) {
+		if cat != nil && (cat.Released(catalog.StorageID(table)) || isHidden(cat, tableOfSpace(cat, table))) {
 			continue
 		}
-		name, kind := tableName(cat, types.OID(table))
+		name, kind := tableName(cat, tableOfSpace(cat, table))
 		set := m.CellSets[table]
 		for _, c := range set.Cells {
 			row := types.Row{
@@ -104,7 +104,7 @@ func (v *ClusterViews) CentroidsFunction() Function {
 			}
 			m, cat := v.Map(), v.Catalog()
 			for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
-				name, _ := tableName(cat, types.OID(table))
+				name, _ := tableName(cat, tableOfSpace(cat, table))
 				for _, c := range m.CellSets[table].Cells {
 					if centre := stats[router.Cell{Space: table, N: c.Cell}].Centroid; centre != nil {
 						rows = append(rows, types.Row{name, types.Int(int64(c.Cell)), positive(c.Shard), types.Vector(centre)})
@@ -114,6 +114,16 @@ func (v *ClusterViews) CentroidsFunction() Function {
 			return rows, nil
 		},
 	}
+}
+
+// tableOfSpace returns the OID of the table that has a space of units, or else the space's number.
+func tableOfSpace(cat *catalog.Catalog, space uint32) types.OID {
+	if cat != nil {
+		if rel, ok := cat.ByStorage(catalog.StorageID(space)); ok {
+			return rel.OID
+		}
+	}
+	return types.OID(space)
 }
 
 // tableName names a table, its schema too unless that is public, and its kind of unit. A

@@ -86,7 +86,7 @@ func rangeRows(m *cluster.Map, cat *catalog.Catalog) []types.Row {
 			unit := rel.Placement.RangeUnit(i)
 			var owner cluster.Owner
 			if m != nil { // a standalone server has no map
-				owner, _ = m.Cell(uint32(rel.OID), unit)
+				owner, _ = m.Cell(rel.Space(), unit)
 			}
 			lower, upper := rel.Placement.RangeBounds(i)
 			rows = append(rows, types.Row{name, types.Int(int64(i + 1)), text(lower), text(upper), types.Int(int64(unit)), positive(owner.Shard)})

@@ -219,7 +219,7 @@ func (f *folder) apply(e event) error {
 }
 
 // applyCatalog applies the catalog rows of one commit. If a shadow table replaces its source there,
-// it takes over the source's rows.
+// as it does below protocol version 11, it takes over the source's rows.
 func (f *folder) applyCatalog() error {
 	if len(f.pending) == 0 {
 		return nil

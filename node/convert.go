@@ -153,7 +153,7 @@ func withOwnUnits(first *cluster.Map, id cluster.ShardID, cat *catalog.Catalog) 
 		for _, u := range p.Units() {
 			set.Cells = append(set.Cells, cluster.CellOwner{Cell: u.N, Owner: cluster.Owner{Shard: id, Epoch: 1}})
 		}
-		if first, err = first.WithCells(uint32(rel.OID), set); err != nil {
+		if first, err = first.WithCells(rel.Space(), set); err != nil {
 			return nil, err
 		}
 	}

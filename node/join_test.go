@@ -223,7 +223,7 @@ func TestJoinHoldsNobodyUp(t *testing.T) {
 	source.rows = func(start []byte) {
 		for _, table := range []string{"ref", "small"} {
 			rel, _ := a.shard.Catalog().Relation("public", table)
-			if !bytes.Equal(start, a.shard.Ranges([]placement.Unit{{Space: uint32(rel.OID)}})[0][0]) {
+			if !bytes.Equal(start, a.shard.Ranges([]placement.Unit{{Space: rel.Space()}})[0][0]) {
 				continue
 			}
 			mu.Lock()

@@ -43,7 +43,7 @@ func (w witness) Report() (rebuild.Report, error) {
 	}
 	if cat := m.shard.Catalog(); cat != nil {
 		for rel := range cat.Relations() {
-			r.Tables[uint32(rel.OID)] = uint64(rel.Placement.Generation)
+			r.Tables[rel.Space()] = uint64(rel.Placement.Generation)
 		}
 	}
 	var err error

@@ -260,7 +260,7 @@ func (p *Placer) slotOf(key []types.Value) Unit {
 	if key != nil {
 		h = p.hash(key)
 	} else {
-		h = hashring.Hash(types.AppendCanonical(nil, types.Int(int64(cmp.Or(p.p.SlotOf, p.rel.OID))), types.T(types.OIDOID)))
+		h = hashring.Hash(types.AppendCanonical(nil, types.Int(int64(cmp.Or(p.p.SlotOf, types.OID(p.rel.StorageID())))), types.T(types.OIDOID)))
 	}
 	return Unit{N: uint32(hashring.Slot(h, p.slots))}
 }
@@ -293,7 +293,7 @@ func (p *Placer) zone(v types.Value, key []types.Value) (Unit, error) {
 		return Unit{}, types.Errorf("23514", "no zone of table %q has the value %q", p.rel.Name, text).
 			WithHint("The table's option helios.zones lists the values of each zone.")
 	}
-	return Unit{Space: uint32(p.rel.OID), N: z*zoneParts + uint32(hashring.Slot(p.hash(key), zoneParts))}, nil
+	return Unit{Space: p.rel.Space(), N: z*zoneParts + uint32(hashring.Slot(p.hash(key), zoneParts))}, nil
 }
 
 // ZoneKey places a row of a geo-placed table by its primary key, which has the zone column
@@ -317,7 +317,7 @@ func (p *Placer) ZoneUnits(v types.Value) []Unit {
 	}
 	units := make([]Unit, zoneParts)
 	for i := range units {
-		units[i] = Unit{Space: uint32(p.rel.OID), N: z*zoneParts + uint32(i)}
+		units[i] = Unit{Space: p.rel.Space(), N: z*zoneParts + uint32(i)}
 	}
 	return units
 }
@@ -328,7 +328,7 @@ func ZoneOf(n uint32) int { return int(n / zoneParts) }
 // cell places a row of a vector-placed table: by its nearest centroid, or, before
 // training and for rows without a vector, by the hash of the primary key.
 func (p *Placer) cell(v types.Value, key []types.Value) (Unit, error) {
-	u := Unit{Space: uint32(p.rel.OID)}
+	u := Unit{Space: p.rel.Space()}
 	if p.set == nil || v.IsNull() || len(v.AsVector()) != p.set.Dims && p.rel.Columns[p.vector].Type.Mod < 1 {
 		u.N = uint32(hashring.Slot(p.hash(key), UntrainedCells))
 		return u, nil
@@ -357,11 +357,11 @@ func (p *Placer) Units() []Unit {
 		if p.p.Strategy == catalog.Geo && p.p.Zones[ZoneOf(uint32(i))].Name == "" {
 			continue // see NumberZones
 		}
-		units = append(units, Unit{Space: uint32(p.rel.OID), N: uint32(i)})
+		units = append(units, Unit{Space: p.rel.Space(), N: uint32(i)})
 	}
 	if p.set != nil {
 		for _, c := range p.set.Cells {
-			units = append(units, Unit{Space: uint32(p.rel.OID), N: c.ID})
+			units = append(units, Unit{Space: p.rel.Space(), N: c.ID})
 		}
 	}
 	return units

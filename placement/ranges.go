@@ -38,7 +38,7 @@ func FindRange(rel *catalog.Relation, text string, settings *types.Settings) (Ra
 
 // rangeUnit returns the unit of the range with an index in key order.
 func (p *Placer) rangeUnit(index int) Unit {
-	return Unit{Space: uint32(p.rel.OID), N: p.p.RangeUnit(index)}
+	return Unit{Space: p.rel.Space(), N: p.p.RangeUnit(index)}
 }
 
 // Dropped reports whether a unit belongs to a dropped range, whose stored rows no statement may see.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -46,7 +47,7 @@ func (p *Placements) drive(ctx context.Context, shadow types.OID, progress func(
 		if state == nil {
 			return nil
 		}
-		w := &walk{p: p, table: state.Source, shadow: shadow, at: state.Cursor, rows: state.Rows}
+		w := &walk{p: p, table: state.Source, shadow: shadow, at: state.Cursor, rows: state.Rows, dated: p.r.o.identityProtocol(ctx) != 0}
 		err := w.copyAll(ctx, progress)
 		if err == nil && w.done {
 			progress(w.rows)
@@ -81,6 +82,7 @@ type walk struct {
 	table  types.OID
 	shadow types.OID
 	only   []uint32 // the units to visit; nil for all
+	dated  bool     // copies keep their write times
 
 	at   catalog.Cursor
 	rows int64
@@ -196,13 +198,19 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 		return nil
 	}
 	rows, columns := make([]types.Row, len(stored)), columnTypes(rel)
+	times := make([]hlc.Timestamp, len(stored))
 	for i, b := range stored {
+		if w.dated {
+			if times[i], b, err = shardproto.CutWriteTime(b); err != nil {
+				return err
+			}
+		}
 		rows[i] = make(types.Row, len(columns))
 		if _, err := types.DecodeRow(rows[i], b, columns, nil); err != nil {
 			return err
 		}
 	}
-	return s.writeShadow(ctx, rel, nil, rows)
+	return s.writeShadow(ctx, rel, nil, rows, times...)
 }
 
 // read calls helios.walk_rows for one unit, and returns the elements of its result.
@@ -219,9 +227,12 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 		shards = shards[:1] // writers lock a row there first
 	}
 	flag := func(on bool) remote.Param { return param(types.T(types.BoolOID), types.Bool(on)) }
-	work := s.newWork()
+	work, call := s.newWork(), shardproto.WalkRows
+	if w.dated {
+		call = shardproto.WalkDatedRows
+	}
 	for _, id := range shards {
-		work.add(id, remote.Statement{SQL: shardproto.WalkRows, Result: remote.Binary, Params: []remote.Param{
+		work.add(id, remote.Statement{SQL: call, Result: remote.Binary, Params: []remote.Param{
 			oidParam(rel.OID), bigParam(int64(u.N)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.shadow == 0),
 		}}, nil, func(a answer) error {
 			v, err := types.ParseBinary(rowListType, a.rows[0][0])

@@ -102,7 +102,7 @@ func (s *statement) dealCopies(rel *catalog.Relation, copies []placement.Copy, e
 	var targets targetSet
 	byShard := map[cluster.ShardID][]placement.Copy{}
 	for _, c := range copies {
-		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: c.Cell})
+		id, err := s.owner(placement.Unit{Space: rel.Space(), N: c.Cell})
 		if err != nil {
 			return err
 		}

@@ -71,7 +71,7 @@ func (k *CellKeeper) tendBorders(ctx context.Context, table types.OID, calm bool
 	if err != nil {
 		return err
 	}
-	if b := p.Borders(); b == nil || !b.InPlace(m.CellSets[uint32(table)]) || c.t.rel.Placement.BordersTerms != termsOf(m) {
+	if b := p.Borders(); b == nil || !b.InPlace(m.CellSets[c.t.rel.Space()]) || c.t.rel.Placement.BordersTerms != termsOf(m) {
 		if !calm {
 			return nil
 		}
@@ -116,7 +116,7 @@ func (c *copier) learn(ctx context.Context, known *catalog.Statistics) error {
 		if err != nil {
 			return err
 		}
-		set := m.CellSets[uint32(t.rel.OID)]
+		set := m.CellSets[t.rel.Space()]
 		first := max(cluster.FirstBorder, set.Cells[len(set.Cells)-1].Cell+1)
 		b, err := vectorpart.LearnBorders(part.Set(), set, sample, t.rel.Placement.Copies, first)
 		if err != nil {
@@ -139,7 +139,7 @@ func (c *copier) deal(ctx context.Context, b *vectorpart.Borders) error {
 	if err != nil {
 		return err
 	}
-	set := m.CellSets[uint32(c.t.rel.OID)]
+	set := m.CellSets[c.t.rel.Space()]
 	shards, ok := b.Owners(set)
 	if !ok || set.Cells[len(set.Cells)-1].Cell >= b.First {
 		return types.Errorf("40001", "the cells changed while boundary replicas were being chosen")
@@ -148,7 +148,7 @@ func (c *copier) deal(ctx context.Context, b *vectorpart.Borders) error {
 	for i, id := range shards {
 		set.Cells = append(set.Cells, cluster.CellOwner{Cell: b.First + uint32(i), Owner: cluster.Owner{Shard: id, Epoch: 1}})
 	}
-	return c.t.r.o.AssignUnits(ctx, uint32(c.t.rel.OID), set)
+	return c.t.r.o.AssignUnits(ctx, c.t.rel.Space(), set)
 }
 
 // keepUp makes the copies that are missing: of all rows if the borders or the statistics are new,
@@ -256,7 +256,7 @@ func (c *copier) pass(ctx context.Context, cell uint32, all *tally) error {
 
 // call calls a function of the table on the shard of a cell.
 func (c *copier) call(ctx context.Context, s *statement, cell uint32, query string, got func([]byte) error, params ...remote.Param) error {
-	id, err := s.owner(placement.Unit{Space: uint32(c.t.rel.OID), N: cell})
+	id, err := s.owner(placement.Unit{Space: c.t.rel.Space(), N: cell})
 	if err != nil {
 		return err
 	}
@@ -309,7 +309,7 @@ func (c *copier) sweep(ctx context.Context, keep time.Duration) error {
 	if err != nil {
 		return err
 	}
-	cells := m.CellSets[uint32(c.t.rel.OID)].Cells
+	cells := m.CellSets[c.t.rel.Space()].Cells
 	if len(cells) == 0 || !cluster.IsBorder(cells[len(cells)-1].Cell) {
 		return nil
 	}

@@ -11,31 +11,32 @@ import (
 
 // inheritUnits gives the ranges, zone units or cells of a new branch's table the owners that those of
 // its base have, because the inherited rows are stored there.
-func (d *definition) inheritUnits(ctx context.Context, table, base types.OID) error {
+func (d *definition) inheritUnits(ctx context.Context, table, base uint32) error {
 	set := inheritedCells(d.s.m, base)
 	if len(set.Cells) == 0 {
 		return nil
 	}
 	for i, c := range set.Cells {
-		left, _ := d.s.m.Cell(uint32(table), c.Cell) // by a definition that was rolled back
+		left, _ := d.s.m.Cell(table, c.Cell) // by a definition that was rolled back
 		set.Cells[i].Owner = cluster.Owner{Shard: c.Shard, Epoch: left.Epoch + 1}
 	}
-	set.Generation = max(set.Generation, d.s.m.CellSets[uint32(table)].Generation)
-	return d.t.r.o.AssignUnits(ctx, uint32(table), set)
+	set.Generation = max(set.Generation, d.s.m.CellSets[table].Generation)
+	return d.t.r.o.AssignUnits(ctx, table, set)
 }
 
-func inheritedCells(m *cluster.Map, base types.OID) cluster.CellSet {
-	set := m.CellSets[uint32(base)]
+func inheritedCells(m *cluster.Map, base uint32) cluster.CellSet {
+	set := m.CellSets[base]
 	set.Cells = slices.DeleteFunc(slices.Clone(set.Cells), func(c cluster.CellOwner) bool { return cluster.IsBorder(c.Cell) })
 	return set
 }
 
-// newBase returns the base of a table that the definition adds to a new branch, or 0.
-func (d *definition) newBase(rel *catalog.Relation) types.OID {
-	if _, existed := d.before.ByOID(rel.OID); existed {
+// newBase returns the space of the base of a table that the definition adds to a new branch, or 0.
+func (d *definition) newBase(rel *catalog.Relation) uint32 {
+	b := d.change.Edit.Catalog().BranchOf(rel)
+	if _, existed := d.before.ByOID(rel.OID); existed || b == nil {
 		return 0
 	}
-	return d.change.Edit.Catalog().BaseOf(rel)
+	return uint32(b.Tables[rel.OID].BaseStorage())
 }
 
 // checkInheritedUnits fails if a base's unit has moved since inheritUnits. The shards refuse the
@@ -43,7 +44,7 @@ func (d *definition) newBase(rel *catalog.Relation) types.OID {
 func (d *definition) checkInheritedUnits() error {
 	for _, rel := range d.change.Edit.Relations() {
 		for _, c := range inheritedCells(d.s.m, d.newBase(rel)).Cells {
-			if own, _ := d.s.m.Cell(uint32(rel.OID), c.Cell); own.Shard != c.Shard {
+			if own, _ := d.s.m.Cell(rel.Space(), c.Cell); own.Shard != c.Shard {
 				return types.Errorf("40001", "could not create the branch, because rows of table %q moved meanwhile", rel.Name)
 			}
 		}

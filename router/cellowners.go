@@ -39,7 +39,7 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 			shards = append(shards, vectorpart.Shard{ID: s.ID, Weight: s.Weight})
 		}
 	}
-	old := m.CellSets[uint32(t.rel.OID)]
+	old := m.CellSets[t.rel.Space()]
 	owners, owned := map[uint32]cluster.ShardID{}, map[uint32]cluster.ShardID{}
 	for _, c := range old.Cells {
 		if _, ok := set.Cell(c.Cell); ok {
@@ -67,5 +67,5 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 		}
 	}
 	maps.Copy(owners, owned)
-	return owners, t.r.o.AssignUnits(ctx, uint32(t.rel.OID), next)
+	return owners, t.r.o.AssignUnits(ctx, t.rel.Space(), next)
 }

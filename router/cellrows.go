@@ -11,7 +11,6 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/types"
 )
 
 // Cell is a unit that a table has for itself.
@@ -43,18 +42,20 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	out := map[Cell]CellStats{}
 	asked := r.asked.on(m)
 	for table, set := range m.CellSets {
+		released := r.Catalog().Released(catalog.StorageID(table))
 		for _, c := range set.Cells {
 			u := Cell{Space: table, N: c.Cell}
-			out[u] = CellStats{}
+			x := CellStats{Unused: released}
 			if n := asked.cells[u]; n != nil {
-				out[u] = CellStats{Queries: n.Load()}
+				x.Queries = n.Load()
 			}
+			out[u] = x
 		}
 	}
 	for rel := range r.Catalog().Relations() {
 		if rel.Placement.Strategy == catalog.Vector {
 			r.addCentroids(m, rel, out)
-		} else if _, ok := m.CellSets[uint32(rel.OID)]; ok {
+		} else if _, ok := m.CellSets[rel.Space()]; ok {
 			markUnused(r, m, rel, out)
 		}
 	}
@@ -84,8 +85,8 @@ func (r *Router) addCentroids(m *cluster.Map, rel *catalog.Relation, out map[Cel
 	if err != nil {
 		return
 	}
-	for _, o := range m.CellSets[uint32(rel.OID)].Cells {
-		u := Cell{Space: uint32(rel.OID), N: o.Cell}
+	for _, o := range m.CellSets[rel.Space()].Cells {
+		u := Cell{Space: rel.Space(), N: o.Cell}
 		x := out[u]
 		c, trained := p.Centroid(o.Cell)
 		x.Centroid, x.Radius, x.Untrained = c.Centroid, c.Radius, o.Cell < placement.UntrainedCells
@@ -104,8 +105,8 @@ func markUnused(r *Router, m *cluster.Map, rel *catalog.Relation, out map[Cell]C
 	for _, u := range p.Units() {
 		used[u.N] = true
 	}
-	for _, o := range m.CellSets[uint32(rel.OID)].Cells {
-		u := Cell{Space: uint32(rel.OID), N: o.Cell}
+	for _, o := range m.CellSets[rel.Space()].Cells {
+		u := Cell{Space: rel.Space(), N: o.Cell}
 		x := out[u]
 		x.Unused = !used[o.Cell]
 		out[u] = x
@@ -168,9 +169,9 @@ func (a *askedCells) on(m *cluster.Map) *cellCounters {
 }
 
 // of returns how often searches have asked any cell of a table.
-func (a *askedCells) of(m *cluster.Map, table types.OID) (sum int64) {
+func (a *askedCells) of(m *cluster.Map, space uint32) (sum int64) {
 	for cell, n := range a.on(m).cells {
-		if cell.Space == uint32(table) {
+		if cell.Space == space {
 			sum += n.Load()
 		}
 	}
@@ -178,19 +179,22 @@ func (a *askedCells) of(m *cluster.Map, table types.OID) (sum int64) {
 }
 
 // note counts a search that asks targets for rows of a table.
-func (a *askedCells) note(m *cluster.Map, table types.OID, targets []target) {
-	set, ok := m.CellSets[uint32(table)]
+func (a *askedCells) note(m *cluster.Map, table *catalog.Relation, targets []target) {
+	if table == nil {
+		return
+	}
+	set, ok := m.CellSets[table.Space()]
 	if !ok {
 		return
 	}
 	counters := a.on(m)
 	count := func(cell uint32) {
-		if n := counters.cells[Cell{Space: uint32(table), N: cell}]; n != nil {
+		if n := counters.cells[Cell{Space: table.Space(), N: cell}]; n != nil {
 			n.Add(1)
 		}
 	}
 	for _, t := range targets {
-		if cells := t.cells[table]; cells != nil {
+		if cells := t.cells[table.OID]; cells != nil {
 			for _, c := range cells {
 				count(c)
 			}

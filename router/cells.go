@@ -3,12 +3,8 @@ package router
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
-	"sync"
 	"time"
 
-	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -30,6 +26,9 @@ type CellKeeper struct {
 	counted time.Time // when the rows of tables without cells were counted
 
 	trials map[types.OID]trial // of young rows
+
+	storage  map[types.OID]catalog.StorageID // of each table at the last look
+	released map[catalog.StorageID]time.Time // when a table was first seen with other storage
 
 	pinned hlc.Timestamp // the oldest pin at the last look; units that it can see stay on the map
 
@@ -59,7 +58,7 @@ const (
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
 		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
-		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max,
+		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[catalog.StorageID]time.Time{},
 	}
 }
 
@@ -128,39 +127,6 @@ func (k *CellKeeper) recount(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// forget takes dropped tables out of the cluster map. The transaction that drops one does not:
-// it may still be rolled back.
-func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
-	m, err := k.r.clusterMap()
-	if err != nil {
-		return err
-	}
-	pins, err := NewHistory(k.r).Pins(ctx)
-	if k.pinned = pins.Oldest(); err != nil {
-		k.pinned = 0
-		return err
-	}
-	pinned := sync.OnceValues(func() (*catalog.Catalog, error) { return k.r.catalogAt(ctx, k.pinned) })
-	for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
-		if !cat.Dropped(types.OID(table)) {
-			continue
-		}
-		if then, err := pinned(); err != nil {
-			return err
-		} else if !then.Dropped(types.OID(table)) {
-			continue
-		}
-		delete(k.fits, types.OID(table))
-		delete(k.former, types.OID(table))
-		delete(k.trials, types.OID(table))
-		delete(k.copiers, types.OID(table))
-		if err := k.r.o.AssignUnits(ctx, table, cluster.CellSet{}); err != nil {
-			return types.Errorf(types.CodeOf(err), "units of the dropped table %d: %w", table, err)
-		}
-	}
-	return nil
-}
-
 // gone lists the former cells of a table that no snapshot needs any more: they were first seen
 // without rows long ago. Those with numbers above all in force stay: the next ones are numbered
 // from there, and no number has two histories of owners.
@@ -181,7 +147,7 @@ func (k *CellKeeper) gone(rel *catalog.Relation) (cells []uint32) {
 		live[u.N], greatest = true, max(greatest, u.N)
 	}
 	seen := map[uint32]time.Time{}
-	for _, c := range m.CellSets[uint32(rel.OID)].Cells {
+	for _, c := range m.CellSets[rel.Space()].Cells {
 		if live[c.Cell] || c.Cell > greatest {
 			continue
 		}

@@ -116,7 +116,7 @@ func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row type
 	}
 	u := placement.Unit{N: uint32(slot)}
 	if p.Own() {
-		u.Space = uint32(rel.OID)
+		u.Space = rel.Space()
 	}
 	id, err := s.owner(u)
 	return placed{row: row, unit: u, shards: []cluster.ShardID{id}}, err

@@ -91,7 +91,7 @@ func (s *statement) checkCopies(ctx context.Context, rel *catalog.Relation) (*ex
 		return nil, err
 	}
 	all := &exec.CopyCheck{}
-	for _, o := range s.m.CellSets[uint32(rel.OID)].Cells {
+	for _, o := range s.m.CellSets[rel.Space()].Cells {
 		var some placement.BorderRows
 		for more := p.Borders().Has(o.Cell); more; more = some.Next != nil {
 			w := s.newWork()

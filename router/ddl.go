@@ -294,6 +294,8 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 	if err := d.announceBackfill(ctx, true); err != nil {
 		return "", err
 	}
+	_, backfill := d.change.Then.(*sql.Update)
+	then.Moved = backfill && d.version != 0
 	res, err := d.t.Query(ctx, q, &then)
 	if err != nil {
 		return "", public(err)

@@ -92,7 +92,7 @@ func (r *Router) Copies(ctx context.Context, rel *catalog.Relation, query string
 		}
 	}
 	var borders targetSet
-	for _, o := range m.CellSets[uint32(rel.OID)].Cells {
+	for _, o := range m.CellSets[rel.Space()].Cells {
 		if cluster.IsBorder(o.Cell) && p.Borders().Has(o.Cell) {
 			borders.addCell(o.Shard, rel.OID, o.Cell)
 		}

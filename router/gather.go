@@ -162,7 +162,7 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 		if gr.search, err = s.nearTargets(ctx, gr.env, g, gr.batched); err != nil {
 			return err
 		}
-		s.r.asked.note(s.m, g.Rels[0].Rel.OID, gr.near)
+		s.r.asked.note(s.m, g.Rels[0].Rel, gr.near)
 		gr.k, err = rowsWanted(ctx, gr.env, g.KNN)
 		return err
 	}

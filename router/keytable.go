@@ -230,7 +230,7 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 	}
 	space := uint32(0)
 	if p.Own() {
-		space = uint32(k.rel.OID)
+		space = k.rel.Space()
 	}
 	units := make([]*placement.Unit, len(some))
 	w := s.newWork()
@@ -285,7 +285,7 @@ func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		return false, err
 	}
 	for _, cell := range cells {
-		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: cell})
+		id, err := s.owner(placement.Unit{Space: rel.Space(), N: cell})
 		if err != nil {
 			return false, err
 		}

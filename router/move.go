@@ -12,10 +12,12 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -54,8 +56,8 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 	for _, from := range sources {
 		byShard[from.shard] = append(byShard[from.shard], from)
 	}
-	table := t.rel.OID
-	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.of(m, table) })}
+	space := t.rel.Space()
+	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.of(m, space) })}
 	var g errgroup.Group // none is cut short by what befalls another
 	for _, own := range byShard {
 		mover := *t // it looks at the table by itself
@@ -146,7 +148,7 @@ func (t *trainer) sources(m *cluster.Map) ([]source, error) {
 		home[u.N] = u.N >= placement.UntrainedCells
 	}
 	var out []source
-	for _, c := range m.CellSets[uint32(t.rel.OID)].Cells {
+	for _, c := range m.CellSets[t.rel.Space()].Cells {
 		if cluster.IsBorder(c.Cell) || home[c.Cell] && !p.Stays(c.Cell) || t.left != nil && !t.left[c.Cell] {
 			continue
 		}
@@ -172,22 +174,22 @@ func (t *trainer) which(from source) string {
 	return text
 }
 
-// rowsOf reads some whole rows of a source with their cells, locking them.
-func (t *trainer) rowsOf(from source, most int) (remote.Statement, []types.Type) {
+// rowsOf reads some whole rows of a source with their cells and write times, locking them.
+func (t *trainer) rowsOf(from source, most int, dated bool) (remote.Statement, []types.Type) {
 	text := "SELECT "
 	var columns []types.Type
 	for _, i := range visibleAttrs(t.rel) {
 		text += column(t.rel.Columns[i].Name) + ", "
 		columns = append(columns, t.rel.Columns[i].Type)
 	}
-	text += "t.helios_slot FROM " + sqlOf(t.rel).name + " AS t" + t.which(from)
+	text += "t.helios_slot, " + writeTimeOf(t.rel, dated) + " FROM " + sqlOf(t.rel).name + " AS t" + t.which(from)
 	var params []remote.Param
 	if !from.resume.IsNull() {
 		key := t.rel.Columns[t.rel.PrimaryKey.Keys[0].Column-1]
 		text, params = text+" AND "+column(key.Name)+" >= $1", []remote.Param{param(key.Type, from.resume)}
 	}
 	text += " LIMIT " + strconv.Itoa(most) + " FOR UPDATE SKIP LOCKED"
-	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, append(columns, types.T(types.Int4OID))
+	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, append(columns, types.T(types.Int4OID), types.T(types.Int8OID))
 }
 
 func (t *trainer) vector() string {
@@ -213,9 +215,12 @@ func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, b
 	working, done := s.watched(ctx) // it waits for keys while it has rows, and for nothing when it commits
 	defer s.cancel(nil)
 	defer done()
-	changes, bytes, err := t.lockSome(working, s, *from, most)
+	changes, written, bytes, err := t.lockSome(working, s, *from, most)
 	if err == nil && len(changes) > 0 {
 		_, err = s.change(working, t.rel, changes, nil)
+	}
+	if err == nil {
+		err = keepMoved(working, s, rel, changes, written)
 	}
 	err = deadlocked(working, err)
 	if err != nil || len(changes) == 0 {
@@ -228,15 +233,35 @@ func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, b
 	return len(changes), bytes, nil
 }
 
-// lockSome locks and reads rows to move, and counts their bytes.
-func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most int) (changes []exec.Change, bytes int, err error) {
-	st, columns := t.rowsOf(from, most)
+// keepMoved has rows that have moved to the cells of their changes keep their write times, also in
+// the table's shadow.
+func keepMoved(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, written []hlc.Timestamp) error {
+	at := make([]placed, len(changes))
+	for i, c := range changes {
+		at[i] = placed{row: c.New, unit: placement.Unit{Space: rel.Space(), N: uint32(c.Slot)}}
+		id, err := s.owner(at[i].unit)
+		if err != nil {
+			return err
+		}
+		at[i].shards = []cluster.ShardID{id}
+	}
+	w := s.newWork()
+	addWriteTimes(w, rel, at, written)
+	if err := w.run(ctx, false); err != nil || rel.Placement.Shadow == 0 {
+		return err
+	}
+	return s.writeShadow(ctx, rel, nil, placedRows(at), written...)
+}
+
+// lockSome locks and reads rows to move with their write times, and counts their bytes.
+func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most int) (changes []exec.Change, written []hlc.Timestamp, bytes int, err error) {
+	st, columns := t.rowsOf(from, most, t.r.o.identityProtocol(ctx) != 0)
 	attrs := visibleAttrs(t.rel)
 	w := s.newWork()
 	w.add(from.shard, st, shardproto.Cells{t.rel.OID: slices.Clone(from.cells)}, func(a answer) error {
 		for _, raw := range a.rows {
 			row := make(types.Row, len(t.rel.Columns))
-			var slot int64
+			var system [2]int64 // cell and write time
 			for i, b := range raw {
 				if b == nil {
 					continue
@@ -249,15 +274,16 @@ func (t *trainer) lockSome(ctx context.Context, s *statement, from source, most 
 				if i < len(attrs) {
 					row[attrs[i]] = v
 				} else {
-					slot = v.AsInt()
+					system[i-len(attrs)] = v.AsInt()
 				}
 			}
-			changes = append(changes, exec.Change{Old: row, New: row, Slot: int32(slot)})
+			changes = append(changes, exec.Change{Old: row, New: row, Slot: int32(system[0])})
+			written = append(written, hlc.Timestamp(system[1]))
 		}
 		return nil
 	})
 	err = w.run(ctx, false)
-	return changes, bytes, err
+	return changes, written, bytes, err
 }
 
 // countLeft counts the rows that are not where their vectors belong, and notes in which cells they

@@ -22,7 +22,7 @@ type search struct {
 	near   []target        // at first
 	rest   func() []target // all others, which few searches need
 	copies bool            // near has border cells; rest is all cells then, and what was found before does not count
-	table  types.OID
+	table  *catalog.Relation
 	recall float64 // that shards aim at in these cells; 0: helios.recall_target
 
 	// whole says that a shard which is asked searches all its cells, so that none is asked twice.
@@ -61,7 +61,7 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 			return slices.ContainsFunc(x.near, func(asked target) bool { return asked.shard == t.shard })
 		})
 		for i, t := range out {
-			out[i].cells = shardproto.Cells{x.table: x.passes.onShard(t.shard, secondPass)}
+			out[i].cells = shardproto.Cells{x.table.OID: x.passes.onShard(t.shard, secondPass)}
 		}
 	}
 	return out, err
@@ -98,7 +98,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	x.copies = len(route.Copies) > 0
 	// While rows move, the route's cells may be empty, and an index would visit every row to find none.
 	x.whole = x.whole || g.KNN.Index != nil && rel.Placement.State == catalog.Moving && !x.copies
-	passes := newCellPasses(s.m.CellSets[uint32(rel.OID)], route, other || rel.Placement.State != catalog.Trained && !route.WithFormer)
+	passes := newCellPasses(s.m.CellSets[rel.Space()], route, other || rel.Placement.State != catalog.Trained && !route.WithFormer)
 	if x.whole {
 		passes.widenToShards()
 	}
@@ -114,9 +114,9 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	if x.copies {
 		rest |= firstPass
 	}
-	x.near, x.table, x.passes = chosen.list(), rel.OID, passes
+	x.near, x.table, x.passes = chosen.list(), rel, passes
 	if x.bounded && !batched && len(x.near) > 1 && len(route.Cells) > 0 {
-		best, _ := s.m.Cell(uint32(rel.OID), route.Cells[0])
+		best, _ := s.m.Cell(rel.Space(), route.Cells[0])
 		x.leadWith(best.Shard)
 		route.Reason += "; nearest shard first"
 	}
@@ -128,7 +128,7 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 // addCells adds cells of a table, each on its shard.
 func (s *statement) addCells(rel *catalog.Relation, cells []uint32, found *targetSet) error {
 	for _, cell := range cells {
-		id, err := s.owner(placement.Unit{Space: uint32(rel.OID), N: cell})
+		id, err := s.owner(placement.Unit{Space: rel.Space(), N: cell})
 		if err != nil {
 			return err
 		}

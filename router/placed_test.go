@@ -35,7 +35,7 @@ func TestRowsNearestCentroid(t *testing.T) {
 		c.must("INSERT INTO v VALUES " + strings.Join(values, ", "))
 	}
 	rel, set := trainedTable(t, r, "v")
-	owners := w.mapNow().CellSets[uint32(rel.OID)]
+	owners := w.mapNow().CellSets[rel.Space()]
 	if len(set.Cells) != 16 || len(owners.Cells) != 16+placement.UntrainedCells {
 		t.Errorf("%d centroids, %d cells on the map", len(set.Cells), len(owners.Cells))
 	}

@@ -163,7 +163,7 @@ func (p *Placements) await(ctx context.Context, info *session.Info, shadow types
 		if err != nil && types.CodeOf(err) != "40001" { // else the router lost its lock
 			return public(err)
 		}
-		switch rel, ok := p.r.Catalog().ByOID(shadow); {
+		switch rel, ok := p.r.Catalog().ByStorage(catalog.StorageID(shadow)); {
 		case !ok || rel.Retired():
 			return types.Errorf("57014", "the placement change was aborted")
 		case rel.Transition == nil:
@@ -279,6 +279,7 @@ func (p *Placements) applyIn(ctx context.Context, tx *Tx, build func(*catalog.Ca
 	}
 	d := &definition{s: &statement{t: tx, r: p.r, settings: tx.settings()}, t: tx, before: p.r.Catalog()}
 	step := build(d.before)
+	step.Protocol = p.r.o.identityProtocol(ctx)
 	text, err := json.Marshal(step)
 	if err != nil {
 		return nil, err
@@ -335,8 +336,8 @@ func unitsOf(s *statement, rel *catalog.Relation) ([]placement.Unit, error) {
 		u, _ := p.Key(nil)
 		units = append(units, u)
 	default:
-		for _, c := range s.m.CellSets[uint32(rel.OID)].Cells {
-			units = append(units, placement.Unit{Space: uint32(rel.OID), N: c.Cell})
+		for _, c := range s.m.CellSets[rel.Space()].Cells {
+			units = append(units, placement.Unit{Space: rel.Space(), N: c.Cell})
 		}
 		for _, u := range p.Units() { // a map that lacks one would hide its rows
 			if _, err := s.owner(u); err != nil {

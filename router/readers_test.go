@@ -71,7 +71,7 @@ func TestReaderOfTwoMaps(t *testing.T) {
 	c := w.connect(w.newRouter(2))
 	c.must("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SELECT count(*) FROM v")
 	rel, _ := c.r.Catalog().Relation("public", "v")
-	table := uint32(rel.OID)
+	table := rel.Space()
 	w.mu.Lock()
 	set := w.current.CellSets[table]
 	set.Generation++

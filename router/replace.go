@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -47,7 +48,7 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 		if err := d.readAll(ctx, rel, rows); err != nil {
 			return err
 		}
-		if rows.Len() == 0 {
+		if rows.Len() == 0 || d.version != 0 { // with that, the shards delete them as part of the definition
 			continue
 		}
 		empty := "TRUNCATE " + name
@@ -62,7 +63,7 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 }
 
 // readAll reads a whole table over the transaction's own connections. Behind the columns that
-// are there a row has the slot or cell where it was.
+// are there a row has the slot or cell where it was, and its write time.
 func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, into *exec.Spool) error {
 	t := sqlOf(rel)
 	var names []string
@@ -71,7 +72,7 @@ func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, into *e
 		names = append(names, column(rel.Columns[i].Name))
 		columns = append(columns, plan.Col{Type: rel.Columns[i].Type})
 	}
-	names, columns = append(names, "t.helios_slot"), append(columns, plan.Col{Type: types.T(types.Int4OID)})
+	names, columns = append(names, "t.helios_slot", writeTimeOf(rel, d.version != 0)), append(columns, plan.Col{Type: types.T(types.Int4OID)}, plan.Col{Type: types.T(types.Int8OID)})
 	st := remote.Statement{SQL: "SELECT " + strings.Join(names, ", ") + " FROM " + t.name + " AS t", Result: remote.Binary}
 	shards := serving(d.s.m)
 	if rel.Placement.Strategy == catalog.Reference {
@@ -123,6 +124,9 @@ func pieces(ctx context.Context, rel *catalog.Relation, rows *exec.Spool, f func
 			}
 			if slot := values[len(attrs)]; !slot.IsNull() {
 				p.unit.N = uint32(slot.AsInt())
+			}
+			if written := values[len(attrs)+1]; !written.IsNull() {
+				p.written = hlc.Timestamp(written.AsInt())
 			}
 			piece = append(piece, p)
 		}
@@ -198,13 +202,16 @@ func (d *definition) putBack(ctx context.Context, f ddl.Fill, taken *exec.Spool)
 	env := *d.env
 	env.Moved = true
 	return pieces(ctx, before, taken, func(at []placed) error {
-		rows := make([]types.Row, len(at))
+		rows, written := make([]types.Row, len(at)), make([]hlc.Timestamp, len(at))
 		for i, p := range at {
+			written[i] = p.written
 			if rows[i], err = convert(p.row); err != nil {
 				return err
 			}
 		}
-		_, err := d.s.Insert(ctx, &env, &plan.Insert{Rel: rel}, rows, nil)
-		return err
+		if rows, err = d.s.Insert(ctx, &env, &plan.Insert{Rel: rel}, rows, nil); err != nil {
+			return err
+		}
+		return d.s.keepWriteTimes(ctx, rel, rows, written)
 	})
 }

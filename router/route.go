@@ -322,9 +322,9 @@ func (s *statement) allOwners(p *placement.Placer, rel *catalog.Relation, found 
 		}
 		return nil
 	}
-	set := s.m.CellSets[uint32(rel.OID)]
+	set := s.m.CellSets[rel.Space()]
 	if len(set.Cells) == 0 {
-		return staleUnit(s.m, placement.Unit{Space: uint32(rel.OID)})
+		return staleUnit(s.m, placement.Unit{Space: rel.Space()})
 	}
 	for _, c := range set.Cells {
 		if c.Shard != cluster.None {
@@ -359,7 +359,7 @@ func (r *Router) partitioner(m *cluster.Map, rel *catalog.Relation, p *placement
 	if part, ok := r.catalogs.partitioners.Load(key); ok {
 		return part.(*vectorpart.Partitioner), nil
 	}
-	part, err := p.Partitioner(m.CellSets[uint32(rel.OID)])
+	part, err := p.Partitioner(m.CellSets[rel.Space()])
 	if err != nil {
 		return nil, types.Errorf(shardproto.StaleMap, "cells of table %q: %w", rel.Name, err)
 	}

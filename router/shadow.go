@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -12,8 +13,9 @@ import (
 
 // writeShadow repeats changes of a table in its shadow, if it has one, and in the shadow's key
 // tables. The caller has made the changes in the table and holds the rows' locks, so writers and
-// the backfill reach the shadow in the same order as the table.
-func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, deleted, written []types.Row) error {
+// the backfill reach the shadow in the same order as the table. times are the write times of rows
+// that are only copied.
+func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, deleted, written []types.Row, times ...hlc.Timestamp) error {
 	if rel.Placement.Shadow == 0 {
 		return nil
 	}
@@ -31,7 +33,9 @@ func (s *statement) writeShadow(ctx context.Context, rel *catalog.Relation, dele
 		if err != nil {
 			return err
 		}
-		addShadowRows(w, shadow, at, i == 0)
+		if addShadowRows(w, shadow, at, i == 0); i == 1 {
+			addWriteTimes(w, shadow, at, times)
+		}
 		for _, k := range keys {
 			var entries []placed
 			for _, p := range at {

@@ -205,7 +205,7 @@ func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, cells int) (*c
 // nextCell is above the number of every cell on the map, in force or not, but for border cells.
 func (t *trainer) nextCell(m *cluster.Map) uint32 {
 	next := uint32(placement.UntrainedCells)
-	for _, c := range m.CellSets[uint32(t.rel.OID)].Cells {
+	for _, c := range m.CellSets[t.rel.Space()].Cells {
 		if !cluster.IsBorder(c.Cell) {
 			next = max(next, c.Cell+1)
 		}
@@ -371,6 +371,12 @@ func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) err
 	if err := tx.onAll(ctx, shardproto.LockCatalog, true); err != nil {
 		return err
 	}
+	if _, err := t.r.renew(ctx); err != nil {
+		return err
+	}
+	if now, ok := t.r.Catalog().ByOID(t.rel.OID); ok && now.StorageID() != t.rel.StorageID() {
+		return types.Errorf("55000", "the placement of table %q was changed while it was trained", now.Name)
+	}
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return err
@@ -388,9 +394,9 @@ func (t *trainer) dropCells(ctx context.Context, empty []uint32) error {
 	if err != nil {
 		return err
 	}
-	next := m.CellSets[uint32(t.rel.OID)]
+	next := m.CellSets[t.rel.Space()]
 	next.Cells = slices.DeleteFunc(slices.Clone(next.Cells), func(c cluster.CellOwner) bool { return slices.Contains(empty, c.Cell) })
-	return t.r.o.AssignUnits(ctx, uint32(t.rel.OID), next)
+	return t.r.o.AssignUnits(ctx, t.rel.Space(), next)
 }
 
 // moveTries bounds how often rows that others hold locked are tried again.

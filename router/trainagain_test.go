@@ -86,10 +86,10 @@ func TestTrainAcrossCutover(t *testing.T) {
 		t.Fatal(err)
 	}
 	cutover := func(m *cluster.Map) (*cluster.Map, error) {
-		set := m.CellSets[uint32(rel.OID)]
+		set := m.CellSets[rel.Space()]
 		set.Cells = slices.Clone(set.Cells)
 		set.Cells[0].Epoch++
-		return m.WithCells(uint32(rel.OID), set)
+		return m.WithCells(rel.Space(), set)
 	}
 	trainings := 0
 	err = r.TrainTelling(t.Context(), c.s.Info(), "t", func(text string) {

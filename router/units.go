@@ -24,12 +24,12 @@ func (d *definition) assignUnits(ctx context.Context) error {
 			continue
 		}
 		if base := d.newBase(rel); base != 0 {
-			if err := d.inheritUnits(ctx, rel.OID, base); err != nil {
+			if err := d.inheritUnits(ctx, rel.Space(), base); err != nil {
 				return err
 			}
 			continue
 		}
-		old, existed := d.before.ByOID(rel.OID)
+		old, existed := d.before.ByStorage(rel.StorageID())
 		if existed && sameUnits(old.Placement, rel.Placement) && !lacksRange(d.s.m, rel) {
 			continue
 		}
@@ -51,7 +51,7 @@ func sameUnits(a, b catalog.Placement) bool {
 // lacksRange reports whether the last range of a table has no owner. Release 0.1.0 could store a
 // split without one; the next definition of the table repairs that.
 func lacksRange(m *cluster.Map, rel *catalog.Relation) bool {
-	_, owned := m.Cell(uint32(rel.OID), rel.Placement.RangeUnit(len(rel.Placement.SplitAt)))
+	_, owned := m.Cell(rel.Space(), rel.Placement.RangeUnit(len(rel.Placement.SplitAt)))
 	return rel.Placement.Strategy == catalog.Range && !owned
 }
 
@@ -79,7 +79,7 @@ func (d *definition) assignTable(ctx context.Context, old, rel *catalog.Relation
 	if err != nil {
 		return err
 	}
-	return d.t.r.o.AssignUnits(ctx, uint32(rel.OID), set)
+	return d.t.r.o.AssignUnits(ctx, rel.Space(), set)
 }
 
 // addedUnits returns those of the units that the table, if it exists, does not use yet or that
@@ -126,7 +126,7 @@ func dealUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (c
 	if len(active) == 0 {
 		return cluster.CellSet{}, types.Errorf("57P03", "the cluster has no active shard")
 	}
-	set := m.CellSets[uint32(rel.OID)]
+	set := m.CellSets[rel.Space()]
 	set.Generation, set.Cells = max(set.Generation, uint64(rel.Placement.Generation)), slices.Clone(set.Cells)
 	at := make(map[uint32]int, len(set.Cells))
 	for i, c := range set.Cells {

@@ -83,11 +83,12 @@ func TestSplitAhead(t *testing.T) {
 		t.Errorf("rows after a merge: %q", got)
 	}
 	stats, err := r.CellStats(t.Context())
-	if err != nil || len(stats) != 3 {
-		t.Fatalf("%d ranges on the map, want 3: %v", len(stats), err)
+	if err != nil || len(stats) != 7 {
+		t.Fatalf("%d ranges on the map, want 2, 3 and 2 of the three storages: %v", len(stats), err)
 	}
+	rel, _ := r.Catalog().Relation("public", "t")
 	for cell, x := range stats {
-		if x.Unused != (cell.N == 2) {
+		if x.Unused != (cell.Space != rel.Space()) {
 			t.Errorf("range %d: unused is %t", cell.N, x.Unused)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -400,6 +401,8 @@ type placed struct {
 	row    types.Row
 	unit   placement.Unit
 	shards []cluster.ShardID
+
+	written hlc.Timestamp // of a row that a definition has read; 0 for unknown
 }
 
 // place finds where rows live.

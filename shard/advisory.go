@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -235,6 +236,9 @@ func (e *Engine) lockList() []session.Lock {
 		switch h.Key[0] {
 		case 't':
 			l.Relation = types.OID(binary.BigEndian.Uint32([]byte(h.Key[1:5])))
+			if rel, ok := e.Catalog().ByStorage(catalog.StorageID(l.Relation)); ok {
+				l.Relation = rel.OID
+			}
 			if l.Mode = "RowExclusiveLock"; h.Mode == txn.Update {
 				l.Mode = "AccessExclusiveLock"
 			}

@@ -45,7 +45,7 @@ func (t *Tx) sample(ctx context.Context, rel *catalog.Relation, want int) (*cata
 	if tb.Placer.Spread() {
 		space := uint32(0)
 		if tb.Placer.Own() {
-			space = uint32(rel.OID)
+			space = rel.Space()
 		}
 		e.mu.Lock()
 		units = slices.Clone(visibleUnits(tb, e.mu.units.of(space), nil, false).list)
@@ -74,7 +74,7 @@ func (t *Tx) sampleUnits(ctx context.Context, tb *table, units []uint32, want in
 		s.most = sampleSeen * want / max(len(units), 1)
 	}
 	for i, u := range units {
-		prefix := tablecodec.UnitPrefix(tb.Rel.OID, u)
+		prefix := tablecodec.UnitPrefix(tb.Rel.StorageID(), u)
 		if err := s.unit(ctx, e.store(), prefix, tablecodec.PrefixEnd(prefix), len(units) < sampleUnits); err != nil {
 			return nil, err
 		}

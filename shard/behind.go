@@ -173,7 +173,7 @@ func (b *behind) walk(ctx context.Context, c *scan) error {
 // tells whether it is of a unit that the scan reads.
 func (b *behind) rowKey(c *scan, entry []byte) (key []byte, owned bool, err error) {
 	var unit uint32
-	b.key, unit, err = c.byIndex.AppendRowKeyOf(b.key[:0], c.t.Rel.OID, entry)
+	b.key, unit, err = c.byIndex.AppendRowKeyOf(b.key[:0], c.t.Rel.StorageID(), entry)
 	return b.key, err == nil && c.units.has(unit), err
 }
 

@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/vecstore"
-	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/vecindex"
 )
 
@@ -161,10 +161,10 @@ func BenchmarkFirstNearest(b *testing.B) {
 		b.Run(fmt.Sprintf("rows=%d", rows), func(b *testing.B) {
 			db, _ := vectorsOf(b, rows, vecstore.CacheBytes)
 			defer closeShard(b, db.Shard)
-			oid := types.OID(0)
+			oid := catalog.StorageID(0)
 			for rel := range db.Catalog().Relations() {
 				if rel.Name == "v" {
-					oid = rel.Indexes[0].OID
+					oid = rel.Indexes[0].StorageID()
 				}
 			}
 			for b.Loop() {

@@ -76,7 +76,7 @@ func (e *Engine) borderFunction(name string, ret types.OID, args []types.OID, wa
 			return types.Null, err
 		}
 		if !waits {
-			if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.OID), txn.KeyShare, txn.NoWait, 0); err != nil {
+			if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.NoWait, 0); err != nil {
 				return types.Null, err
 			}
 		}
@@ -159,7 +159,7 @@ func (s *source) borderRows(ctx context.Context, t *table, cell uint32, from []b
 		return nil, err
 	}
 	defer r.close()
-	prefix := tablecodec.UnitPrefix(t.Rel.OID, cell)
+	prefix := tablecodec.UnitPrefix(t.Rel.StorageID(), cell)
 	it := r.snap.Scan(slices.Concat(prefix, from), tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	out := &placement.BorderRows{At: int64(r.at)}
@@ -229,7 +229,7 @@ func (s *source) lockCopy(ctx context.Context, t *table, c placement.Copy, wait 
 	if err := s.touch(ctx, t, t.Unit(c.Cell)); err != nil {
 		return nil, nil, false, err
 	}
-	key = append(tablecodec.UnitPrefix(t.Rel.OID, c.Cell), c.Key...)
+	key = append(tablecodec.UnitPrefix(t.Rel.StorageID(), c.Cell), c.Key...)
 	if err := s.t.tx.Lock(ctx, key, txn.Update, wait, 0); err != nil {
 		return nil, nil, false, err
 	}
@@ -286,7 +286,7 @@ func (s *source) clearCopies(ctx context.Context, t *table, cell uint32) (n int,
 		return 0, err
 	}
 	defer r.close()
-	prefix := tablecodec.UnitPrefix(t.Rel.OID, cell)
+	prefix := tablecodec.UnitPrefix(t.Rel.StorageID(), cell)
 	it := r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for ; n < copiesMost && it.Next(); n++ {

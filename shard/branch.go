@@ -15,7 +15,6 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 )
 
 // addOverlays adds the overlays of a branch, which may be nil, to a set.
@@ -27,10 +26,10 @@ func addOverlays(all map[storage.OverlayPrefix]storage.Overlay, b *catalog.Branc
 		all[storage.OverlayPrefix(own)] = storage.Overlay{Base: storage.OverlayPrefix(base), At: hlc.Timestamp(b.At)}
 	}
 	for oid, t := range b.Tables {
-		add(tablecodec.TablePrefix(oid), tablecodec.TablePrefix(t.Base))
+		add(tablecodec.TablePrefix(catalog.StorageID(oid)), tablecodec.TablePrefix(t.BaseStorage()))
 	}
 	for oid, base := range b.Indexes {
-		add(tablecodec.IndexPrefix(oid), tablecodec.IndexPrefix(base))
+		add(tablecodec.IndexPrefix(catalog.StorageID(oid)), tablecodec.IndexPrefix(catalog.StorageID(base)))
 	}
 }
 
@@ -91,16 +90,16 @@ func EachToCopy(s *Shard, lo, hi []byte, f func(storage.Version) error) error {
 
 // unshare copies a unit of a table into the branches that still read it on this shard, so that the
 // table's own rows can be dropped.
-func (d *dropping) unshare(ctx context.Context, table types.OID, unit uint32) error {
+func (d *dropping) unshare(ctx context.Context, table catalog.StorageID, unit uint32) error {
 	s := d.s
 	for prefix, o := range s.store().Overlays() {
 		if o.Base != storage.OverlayPrefix(tablecodec.TablePrefix(table)) {
 			continue
 		}
 		u := placement.Unit{Space: uint32(tablecodec.TableOfRowKey(prefix[:])), N: unit}
-		lo, hi := tablecodec.UnitRange(types.OID(u.Space), u)
+		lo, hi := tablecodec.UnitRange(catalog.StorageID(u.Space), u)
 		everywhere := false
-		if rel, ok := s.Catalog().ByOID(types.OID(u.Space)); ok {
+		if rel, ok := s.Catalog().ByStorage(catalog.StorageID(u.Space)); ok {
 			u.Space, everywhere = spaceOf(rel), rel.Placement.Strategy == catalog.Reference && !d.common
 		}
 		s.mu.Lock()
@@ -172,9 +171,9 @@ func dropOverlay(ctx context.Context, t *Tx, prefixes ...[]byte) error {
 
 // storedPrefixes returns the prefixes of a table's rows and index entries.
 func storedPrefixes(rel *catalog.Relation) [][]byte {
-	out := [][]byte{tablecodec.TablePrefix(rel.OID)}
+	out := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
 	for _, x := range rel.Indexes {
-		out = append(out, tablecodec.IndexPrefix(x.OID))
+		out = append(out, tablecodec.IndexPrefix(x.StorageID()))
 	}
 	return out
 }
@@ -183,10 +182,10 @@ func storedPrefixes(rel *catalog.Relation) [][]byte {
 // change stream, such as a backup's archive, has no other way to get them.
 func (w *window) appendInherited(chunk []byte) ([]byte, error) {
 	from := w.inherited[0]
-	rel, _ := w.cat.ByOID(tablecodec.TableOfRowKey(from))
+	rel, _ := w.cat.ByStorage(tablecodec.TableOfRowKey(from))
 	sn := w.store.Snapshot(w.at, skipIntents)
 	defer sn.Close()
-	it := sn.Scan(from, tablecodec.PrefixEnd(tablecodec.TablePrefix(rel.OID)), false)
+	it := sn.Scan(from, tablecodec.PrefixEnd(tablecodec.TablePrefix(rel.StorageID())), false)
 	defer it.Close()
 	if _, err := ownedUnits(w.e, w.r.Ownership); err != nil {
 		return nil, err
@@ -198,7 +197,7 @@ func (w *window) appendInherited(chunk []byte) ([]byte, error) {
 			return chunk, nil
 		}
 		if sends(w.owned, w.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
-			w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, v.Key)
+			w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, rel.OID, v.Key)
 			chunk = history.AppendItem(chunk, history.Item{Key: w.key, New: v.Value})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // eventually waits until something is so, for much longer than it takes.
@@ -62,7 +63,7 @@ func TestDropWhileBuilt(t *testing.T) {
 	}
 	sn := db.store().Snapshot(db.Visible(), nil)
 	defer sn.Close()
-	prefix := tablecodec.IndexPrefix(b.Index)
+	prefix := tablecodec.IndexPrefix(catalog.StorageID(b.Index))
 	it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	left := 0

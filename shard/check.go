@@ -151,7 +151,7 @@ func (c *checking) open(ctx context.Context) error {
 
 // rows looks at every row.
 func (c *checking) rows(ctx context.Context) error {
-	prefix := tablecodec.TablePrefix(c.t.Rel.OID)
+	prefix := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	it := c.s.r.snap.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
@@ -242,7 +242,7 @@ func (c *checking) vectorEntries(ctx context.Context, x *tablecodec.Index) error
 	if ix == nil {
 		return nil
 	}
-	prefix := tablecodec.IndexPrefix(x.OID)
+	prefix := tablecodec.IndexPrefix(x.StorageID())
 	c.s.e.applying.Lock() // both as they are at one moment: rows change their lists at any time
 	view := ix.View()
 	it := c.s.r.snap.Scan(prefix, binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta), false)
@@ -293,7 +293,7 @@ func sumEntry(op vecindex.Op) uint64 {
 // copies lists some copies of a border cell, from a primary key on: each with the cell that its row
 // belongs in, and with a sum in the place of its columns.
 func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, err error) {
-	prefix := tablecodec.UnitPrefix(c.t.Rel.OID, cell)
+	prefix := tablecodec.UnitPrefix(c.t.Rel.StorageID(), cell)
 	it := c.s.r.snap.Scan(slices.Concat(prefix, from), tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for size := 0; it.Next(); {
@@ -320,7 +320,7 @@ func (c *checking) copies(cell uint32, from []byte) (out placement.BorderRows, e
 func (c *checking) originals(cell uint32, copies []placement.Copy) (found exec.CopyCheck, err error) {
 	for _, x := range copies {
 		found.Copies++
-		stored, there, err := c.entries.Get(append(tablecodec.UnitPrefix(c.t.Rel.OID, x.Cell), x.Key...))
+		stored, there, err := c.entries.Get(append(tablecodec.UnitPrefix(c.t.Rel.StorageID(), x.Cell), x.Key...))
 		if err != nil {
 			return found, err
 		}

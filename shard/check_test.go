@@ -69,7 +69,7 @@ func TestCheck(t *testing.T) {
 		t.Helper()
 		sn := db.store().Snapshot(db.store().Visible(), skipIntents)
 		defer sn.Close()
-		prefix := tablecodec.TablePrefix(rel.OID)
+		prefix := tablecodec.TablePrefix(rel.StorageID())
 		it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 		defer it.Close()
 		for it.Next() {

@@ -48,7 +48,7 @@ func (s *Shard) KeepCatalog(ctx context.Context, sent map[string]struct{}) error
 }
 
 // ReferenceTables gives the unit that stands for the rows of each reference table, and since when
-// the table is defined as it is. A dropped table whose rows a pin may need has hlc.Max.
+// the table is defined as it is. Former storage, whose rows a pin or a snapshot may need, has hlc.Max.
 func (s *Shard) ReferenceTables() (map[placement.Unit]hlc.Timestamp, error) {
 	out := map[placement.Unit]hlc.Timestamp{}
 	cat := s.Catalog()
@@ -65,12 +65,12 @@ func (s *Shard) ReferenceTables() (map[placement.Unit]hlc.Timestamp, error) {
 		if err != nil {
 			return nil, err
 		}
-		out[placement.Unit{Space: uint32(rel.OID)}] = row.Time
+		out[placement.Unit{Space: rel.Space()}] = row.Time
 	}
-	dropped, err := droppedTables(s)
+	dropped, err := formerTables(s)
 	for _, rel := range dropped {
 		if rel.Placement.Strategy == catalog.Reference {
-			out[placement.Unit{Space: uint32(rel.OID)}] = hlc.Max
+			out[placement.Unit{Space: rel.Space()}] = hlc.Max
 		}
 	}
 	return out, err

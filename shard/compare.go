@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -184,18 +185,18 @@ func (s *Shard) NameOf(x Stretch) string {
 	case len(key) < 5 || key[0] != tablecodec.RowTag && key[0] != tablecodec.IndexTag:
 		return "the catalog"
 	}
-	oid := types.OID(binary.BigEndian.Uint32(key[1:]))
+	id := catalog.StorageID(binary.BigEndian.Uint32(key[1:]))
 	for rel := range s.Catalog().Relations() {
-		if key[0] == tablecodec.RowTag && rel.OID == oid {
+		if key[0] == tablecodec.RowTag && rel.StorageID() == id {
 			return fmt.Sprintf("table %s.%s", rel.Schema, rel.Name)
 		}
 		for _, i := range rel.Indexes {
-			if key[0] == tablecodec.IndexTag && i.OID == oid {
+			if key[0] == tablecodec.IndexTag && i.StorageID() == id {
 				return fmt.Sprintf("index %s.%s", rel.Schema, i.Name)
 			}
 		}
 	}
-	return fmt.Sprintf("relation %d, which was dropped", oid)
+	return fmt.Sprintf("relation %d, which was dropped", id)
 }
 
 // compareFunctions are what the primary asks the other nodes.

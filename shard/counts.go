@@ -8,8 +8,8 @@ import (
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 )
 
 // unitRows is how many rows a unit has, and the bytes of their keys and values.
@@ -42,7 +42,7 @@ func (c *unitCounter) fill(ctx context.Context, store *storage.Store, last *unit
 		changes = store.TakeChanges()
 	}
 	for u, n := range c.units {
-		lo, hi := tablecodec.UnitRange(types.OID(u.Space), u)
+		lo, hi := tablecodec.UnitRange(catalog.StorageID(u.Space), u)
 		stale, err := last == nil || last.units[u] == nil, error(nil)
 		if !stale && recount {
 			stale, err = store.Touched(changes, lo, hi)

@@ -23,7 +23,7 @@ func TestUnitRows(t *testing.T) {
 			rel, _ := s.Catalog().Relation("public", "t")
 			text := s.UnitRows(t.Context())
 			for n := range uint32(2) {
-				if x := s.counted.Load().units[placement.Unit{Space: uint32(rel.OID), N: n}]; x != nil {
+				if x := s.counted.Load().units[placement.Unit{Space: rel.Space(), N: n}]; x != nil {
 					rows = append(rows, x.rows)
 				}
 			}

@@ -6,9 +6,9 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
@@ -120,6 +120,7 @@ func (t *Tx) follow(ctx context.Context, stmt sql.Statement, env *exec.Env) (int
 	}
 	then := *env
 	then.Follows = exec.FollowsNewest // all rows there are, as the definition saw them
+	_, then.Moved = stmt.(*sql.Update)
 	res, err := t.Query(ctx, q, &then)
 	if err != nil {
 		return 0, err
@@ -203,7 +204,7 @@ func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, change
 func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	switch f.Kind {
 	case ddl.LockTable, ddl.FillKeys: // a router fills them
-		return t.tx.Lock(ctx, tablecodec.TableLock(f.Table), txn.Update, txn.Block, 0)
+		return t.tx.Lock(ctx, tableLock(before, f.Table), txn.Update, txn.Block, 0)
 	case ddl.DropSequence:
 		return nil // its number is never given again, so its mark is never read
 	case ddl.SetSequence:
@@ -215,7 +216,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		}
 	}
 	if !f.Online {
-		if err := t.tx.Lock(ctx, tablecodec.TableLock(f.Table), txn.Update, txn.Block, 0); err != nil {
+		if err := t.tx.Lock(ctx, tableLock(before, f.Table), txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
 	}
@@ -224,9 +225,12 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 	}
 	switch f.Kind {
 	case ddl.FillEmpty, ddl.DropTable:
-		return t.clear(ctx, before, f.Table)
+		return t.clear(ctx, before, f.Table, false)
 	case ddl.DropIndex:
-		return t.clearPrefix(ctx, tablecodec.IndexPrefix(f.Index))
+		if x, ok := before.ByOID(f.Index); ok {
+			return t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false)
+		}
+		return nil // made by this statement
 	case ddl.FillIndex:
 		return t.fillIndex(ctx, before, after, f)
 	}
@@ -239,7 +243,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 	case ddl.FillNotNull, ddl.FillCheck:
 		return t.checkRows(ctx, before, after, f)
 	case ddl.FillReplace, ddl.FillConvert:
-		return t.replaceRows(ctx, before, after, f)
+		return rewriteRows(ctx, t, before, after, f)
 	}
 	return types.Errorf("0A000", "%s is not supported", f.Kind)
 }
@@ -273,14 +277,14 @@ func (t *Tx) answerFor(ctx context.Context, cat *catalog.Catalog, oid types.OID)
 }
 
 // clear deletes all rows of a table and their index entries. They stay readable at older
-// snapshots.
-func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID) error {
+// snapshots. With moved the deletions keep the rows' write times, for a rewrite that puts them back.
+func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID, moved bool) error {
 	rel, ok := cat.ByOID(oid)
 	if !ok {
 		return nil // made in this transaction, or gone
 	}
 	for _, x := range rel.Indexes {
-		if err := t.clearPrefix(ctx, tablecodec.IndexPrefix(x.OID)); err != nil {
+		if err := t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false); err != nil {
 			return err
 		}
 	}
@@ -291,7 +295,7 @@ func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID) err
 	if err := t.clearEntries(ctx, tb); err != nil {
 		return err
 	}
-	return t.clearPrefix(ctx, tablecodec.TablePrefix(oid))
+	return t.clearPrefix(ctx, tablecodec.TablePrefix(rel.StorageID()), moved)
 }
 
 // newest opens a snapshot of everything committed, for work under a table's lock.
@@ -303,7 +307,7 @@ func (t *Tx) newest(ctx context.Context) (*source, error) {
 	return &source{e: t.e, t: t, r: r}, nil
 }
 
-func (t *Tx) clearPrefix(ctx context.Context, prefix []byte) error {
+func (t *Tx) clearPrefix(ctx context.Context, prefix []byte, moved bool) error {
 	s, err := t.newest(ctx)
 	if err != nil {
 		return err
@@ -315,7 +319,11 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte) error {
 		if err := t.shrink(); err != nil {
 			return err
 		}
-		if err := t.tx.Delete(slices.Clone(it.Row().Key)); err != nil {
+		var written hlc.Timestamp
+		if moved {
+			written = it.Row().Written
+		}
+		if err := t.tx.DeleteMoved(slices.Clone(it.Row().Key), written); err != nil {
 			return err
 		}
 	}
@@ -324,7 +332,7 @@ func (t *Tx) clearPrefix(ctx context.Context, prefix []byte) error {
 
 // ownRows calls f with the rows of a table that the shard answers for, not with copies.
 func (t *Tx) ownRows(ctx context.Context, tb *table, f func(row types.Row) error) error {
-	return t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) error {
+	return t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) error {
 		if !own || cluster.IsBorder(unit) {
 			return nil
 		}
@@ -334,13 +342,13 @@ func (t *Tx) ownRows(ctx context.Context, tb *table, f func(row types.Row) error
 
 // eachRow calls f with all rows of a table that the shard holds, and whether it answers for them. One
 // of another shard that cannot be read is from before a conversion: it is about to come converted.
-func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own bool, row types.Row) error) error {
+func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error) error {
 	s, err := t.newest(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.r.close()
-	prefix := tablecodec.TablePrefix(tb.Rel.OID)
+	prefix := tablecodec.TablePrefix(tb.Rel.StorageID())
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	unit, own, known := uint32(0), false, false
@@ -355,7 +363,7 @@ func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own boo
 		if err != nil {
 			return err
 		}
-		if err := f(unit, own, row); err != nil {
+		if err := f(unit, own, row, it.Row().Written); err != nil {
 			return err
 		}
 	}
@@ -382,7 +390,7 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 			return err
 		}
 	}
-	err = buildIndex(ctx, t, tb, x, x.OID >= before.NextOID() && mayBulkLoad(t))
+	err = buildIndex(ctx, t, tb, x, types.OID(x.StorageID()) >= before.NextOID() && mayBulkLoad(t))
 	if err == nil && x.Unique {
 		err = t.checkUnique(ctx, tb, x)
 	}
@@ -397,14 +405,14 @@ func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index) er
 		return err
 	}
 	defer s.r.close()
-	prefix := tablecodec.IndexPrefix(x.OID)
+	prefix := tablecodec.IndexPrefix(x.StorageID())
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	var row, last []byte
 	for it.Next() {
 		key := it.Row().Key
 		var unit uint32
-		if row, unit, err = x.AppendRowKeyOf(row[:0], tb.Rel.OID, key); err != nil {
+		if row, unit, err = x.AppendRowKeyOf(row[:0], tb.Rel.StorageID(), key); err != nil {
 			return err
 		}
 		if !t.e.answersFor(tb, unit) {
@@ -452,61 +460,6 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 		}
 		return t.ownRows(ctx, tb, holds)
 	})
-}
-
-// replaceRows writes every row anew: in its place under a new primary key and placement, or
-// with converted columns. Rows that may have to leave this shard for their new place a router has
-// taken out before.
-func (t *Tx) replaceRows(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
-	old, ok := before.ByOID(f.Table)
-	if !ok {
-		return nil
-	}
-	rel, _ := after.ByOID(f.Table)
-	from, err := t.e.table(ctx, before, old)
-	if err != nil {
-		return err
-	}
-	to, err := t.e.table(ctx, after, rel)
-	if err != nil {
-		return err
-	}
-	s, err := t.newest(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.r.close()
-	convert, err := exec.NewConverter(ctx, old, rel, f.Convert, plan.Env{Catalog: before, SearchPath: []string{"public"}, Builtin: t.functions})
-	if err != nil {
-		return err
-	}
-	whole := t.e.o.Alone || after.OneShard() && old.Placement.Strategy == rel.Placement.Strategy
-	// The old rows go when the walk over them has begun, which sees them to its end. Those that the
-	// shard does not answer for come from their owner, converted.
-	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table) })
-	err = t.ownRows(ctx, from, func(row types.Row) error {
-		if f.TakesOut() && !whole && to.Placer.Spread() {
-			return notHere("changing the placement of a table")
-		}
-		if err := empty(); err != nil {
-			return err
-		}
-		next, err := convert(row)
-		if err != nil {
-			return err
-		}
-		if next, err = t.e.fillHidden(rel, next); err != nil {
-			return err
-		}
-		if err := t.grow(); err != nil {
-			return err
-		}
-		return s.insert(ctx, to, next)
-	})
-	if err != nil {
-		return err
-	}
-	return empty()
 }
 
 // setPlacement is helios.set_placement(table, state, generation, blob, learned): a step of

@@ -7,15 +7,17 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 )
 
 // diffCursor is a shard's part of the rows of one table that were written since a branch point. Like
 // a window, it sorts the keys first, and then looks up the rows chunk by chunk.
 type diffCursor struct {
-	e    *Engine
-	r    history.Request
-	keys keySorter
+	e       *Engine
+	r       history.Request
+	keys    keySorter
+	storage catalog.StorageID // of the table at r.Until
 }
 
 func openDiff(ctx context.Context, e *Engine, r history.Request) (history.Cursor, error) {
@@ -37,14 +39,15 @@ func (c *diffCursor) collect(ctx context.Context) error {
 	}
 	sn := c.e.store().Snapshot(c.r.Until, skipIntents)
 	defer sn.Close()
-	prefix := tablecodec.TablePrefix(rel.OID)
+	c.storage = rel.StorageID()
+	prefix := tablecodec.TablePrefix(c.storage)
 	it := sn.ScanOwn(prefix, tablecodec.PrefixEnd(prefix))
 	defer it.Close()
 	it.Heed(ctx)
 	var key []byte
 	for it.Next() && !it.Interrupted() {
 		if v := it.Version(); v.Time > c.r.After && sends(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
-			key = appendRowItemKey(key[:0], 0, history.KindRow, v.Key)
+			key = appendRowItemKey(key[:0], 0, history.KindRow, rel.OID, v.Key)
 			if err := c.keys.add(key); err != nil {
 				return err
 			}
@@ -68,8 +71,8 @@ func (c *diffCursor) Next(context.Context) (chunk []byte, more bool, err error) 
 	}
 	for c.keys.current() != nil && len(chunk) < windowChunkBytes {
 		item := history.Item{Key: c.keys.current()}
-		table, primaryKey, unit := item.Row()
-		key := append(tablecodec.UnitPrefix(table, unit), primaryKey...)
+		_, primaryKey, unit := item.Row()
+		key := append(tablecodec.UnitPrefix(c.storage, unit), primaryKey...)
 		v, _, err := rows.At(key, c.r.Until)
 		if err != nil {
 			return nil, false, err

@@ -44,7 +44,7 @@ func (d *dropping) run(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if err := d.unshare(ctx, rel.OID, u.N); err != nil {
+			if err := d.unshare(ctx, rel.StorageID(), u.N); err != nil {
 				return err
 			}
 			if err := d.drop(ctx, t, u); err != nil {
@@ -83,7 +83,7 @@ func (d *dropping) drop(ctx context.Context, t *table, u placement.Unit) error {
 
 // vectors removes the entries of a unit in a vector index, whether they have rows or not.
 func (d *dropping) vectors(ctx context.Context, x *tablecodec.Index, u placement.Unit) error {
-	lo := binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(x.OID), u.N)
+	lo := binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(x.StorageID()), u.N)
 	it := d.s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
 	defer it.Close()
 	var last []byte
@@ -109,7 +109,7 @@ func (d *dropping) vectors(ctx context.Context, x *tablecodec.Index, u placement
 // rows removes the rows of a unit in one table. Those with other index entries are looked at one by
 // one, and go in the record of their entries: what is left can be found by what is left of the rows.
 func (d *dropping) rows(ctx context.Context, t *table, u placement.Unit) error {
-	lo, hi := tablecodec.UnitRange(t.Rel.OID, u)
+	lo, hi := tablecodec.UnitRange(t.Rel.StorageID(), u)
 	it := d.s.ExportUnits(lo, hi)
 	defer it.Close()
 	if !it.Next() {

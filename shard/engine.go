@@ -259,7 +259,7 @@ func (e *Engine) InOrder(rel *catalog.Relation, x *catalog.Index) (parts int) {
 	}
 	space := uint32(0)
 	if !hashed {
-		space = uint32(rel.OID)
+		space = rel.Space()
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()

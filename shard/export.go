@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,10 +11,10 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -82,11 +83,13 @@ type arrival struct {
 		table *table
 		time  hlc.Timestamp
 		then  *table // the table at that time
+
+		released hlc.Timestamp // when the table got other storage; 0 if it has not
 	}
 }
 
 // tablesIn lists the tables that have rows among versions.
-func tablesIn(versions []storage.Version) (tables []types.OID) {
+func tablesIn(versions []storage.Version) (tables []catalog.StorageID) {
 	for _, v := range versions {
 		if len(v.Key) >= 9 && v.Key[0] == tablecodec.RowTag && !slices.Contains(tables, tablecodec.TableOfRowKey(v.Key)) {
 			tables = append(tables, tablecodec.TableOfRowKey(v.Key))
@@ -97,7 +100,7 @@ func tablesIn(versions []storage.Version) (tables []types.OID) {
 
 // shareTables takes the locks of a writer to tables. It holds none while it waits for another,
 // so it is in nobody's deadlock.
-func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []types.OID) error {
+func (s *Shard) shareTables(ctx context.Context, id txn.ID, tables []catalog.StorageID) error {
 	for i := 0; i < len(tables); i++ {
 		key := string(tablecodec.TableLock(tables[i]))
 		err := s.locks.Acquire(ctx, id, key, txn.KeyShare, txn.Skip, 0)
@@ -136,9 +139,8 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 	}
 	last := &a.last
 	if unit := v.Key[:tablecodec.UnitPrefixBytes]; !bytes.Equal(unit, last.unit) {
-		cat := a.s.Catalog()
-		rel, ok := cat.ByOID(tablecodec.TableOfRowKey(v.Key))
-		if !ok { // dropped meanwhile
+		cat, rel, released := tableStoredUnder(a.s.Catalog(), a.s.catalogs.Above(0), tablecodec.TableOfRowKey(v.Key))
+		if rel == nil { // dropped meanwhile
 			a.b.PutVersion(v)
 			return nil
 		}
@@ -152,7 +154,7 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 			}
 			a.units[t.Unit(tablecodec.UnitOfRowKey(v.Key))] = struct{}{}
 		}
-		last.unit, last.table, last.then = unit, t, nil
+		last.unit, last.table, last.then, last.released = unit, t, nil, released
 	}
 	a.b.PutVersion(v)
 	if last.then == nil || last.time != v.Time {
@@ -177,7 +179,7 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 // replaced lead to rows that no longer have the value: readers check.
 func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) error {
 	gone := func(x *tablecodec.Index) { // a vector index tells by itself which version of a row it has
-		a.b.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.OID), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})
+		a.b.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.StorageID()), v.Key[5:]...), Time: v.Time, WriteTime: v.WriteTime, Tombstone: true})
 	}
 	if v.Tombstone {
 		for _, x := range t.Vectors {
@@ -210,6 +212,9 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 		if err != nil {
 			return err
 		}
+		if !e.Index.IsVector() { // the row's deletion ends the entry of a vector index
+			end = cmp.Or(end, a.last.released)
+		}
 		if end != 0 {
 			a.b.PutVersion(storage.Version{Key: e.Key, Time: end, WriteTime: end, Tombstone: true})
 		}
@@ -225,7 +230,7 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts
 		return 0, nil
 	}
 	for _, cat := range s.catalogs.Above(ts) {
-		rel, ok := cat.ByOID(t.Rel.OID)
+		rel, ok := cat.ByStorage(t.Rel.StorageID())
 		if !ok {
 			return 0, nil
 		}
@@ -237,7 +242,7 @@ func (s *Shard) unreadable(ctx context.Context, t *table, e tablecodec.Entry, ts
 		if x == nil {
 			return 0, nil
 		}
-		if _, _, err := x.RowKeyOf(rel.OID, e.Key); err != nil {
+		if _, _, err := x.RowKeyOf(rel.StorageID(), e.Key); err != nil {
 			return hlc.Timestamp(cat.Version()), nil
 		}
 	}
@@ -255,7 +260,7 @@ func (s *Shard) tableThen(ctx context.Context, t *table, ts hlc.Timestamp) (*tab
 	if cat == nil {
 		return t, nil
 	}
-	rel, ok := cat.ByOID(t.Rel.OID)
+	rel, ok := cat.ByStorage(t.Rel.StorageID())
 	if !ok || rel == t.Rel {
 		return t, nil
 	}

@@ -108,7 +108,7 @@ func TestArrivingRowsAreWaitedFor(t *testing.T) {
 		t.Errorf("the sender is told %v", err)
 	}
 	waited := make(chan error, 1)
-	go func() { waited <- s.WaitWriters(t.Context(), table) }()
+	go func() { waited <- s.WaitWriters(t.Context(), types.OID(table)) }()
 	select {
 	case err := <-waited:
 		t.Errorf("nobody waits for the rows: %v", err)
@@ -156,7 +156,7 @@ func TestRowsYoungerThanTheirTable(t *testing.T) {
 	a := s.session()
 	a.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)")
 	cat := s.Catalog()
-	rel, _ := cat.ByOID(tablecodec.TableOfRowKey(s.versions()[0].Key))
+	rel, _ := cat.ByStorage(tablecodec.TableOfRowKey(s.versions()[0].Key))
 	before, err := s.table(t.Context(), cat, rel)
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 	sorter := extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes)), func() (extsort.File, error) { return createSortFile(s) })
 	defer func() { err = cmp.Or(err, sorter.Close()) }()
 	var entries []tablecodec.Entry
-	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row) (err error) {
+	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) (err error) {
 		if entries, err = tb.AppendEntries(entries[:0], x, unit, row); err != nil && own { // see tablecodec.Table.EntriesOfCopy
 			return err
 		}
@@ -127,7 +127,7 @@ func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storag
 
 // firstOrphan returns the prefix of the first stored index whose OID a catalog has not given yet, or nil.
 func firstOrphan(s *Shard, cat *catalog.Catalog) ([]byte, error) {
-	lo := tablecodec.IndexPrefix(cat.NextOID())
+	lo := tablecodec.IndexPrefix(catalog.StorageID(cat.NextOID()))
 	it := s.ExportUnits(lo, tablecodec.PrefixEnd(lo[:1]))
 	defer it.Close()
 	if it.Next() {

@@ -13,7 +13,6 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -114,8 +113,8 @@ func (reads readSet) meets(op storage.Op) bool {
 	case len(op.Key) < tablecodec.IndexPrefixBytes || op.Key[0] != tablecodec.RowTag && op.Key[0] != tablecodec.IndexTag:
 		return true // the catalog
 	}
-	oid := types.OID(binary.BigEndian.Uint32(op.Key[1:]))
+	id := catalog.StorageID(binary.BigEndian.Uint32(op.Key[1:]))
 	return slices.ContainsFunc(reads, func(rel *catalog.Relation) bool {
-		return rel.OID == oid || slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.OID == oid })
+		return rel.StorageID() == id || slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.StorageID() == id })
 	})
 }

@@ -243,7 +243,7 @@ func putPostings(b *storage.Batch, entries []tablecodec.Entry, at hlc.Timestamp,
 // extraPostings counts the postings that belong to no row.
 func (c *checking) extraPostings(ctx context.Context) error {
 	for _, x := range c.t.Inverted {
-		found, prefix := c.found.Index(x.OID), tablecodec.IndexPrefix(x.OID)
+		found, prefix := c.found.Index(x.OID), tablecodec.IndexPrefix(x.StorageID())
 		if found.Filling {
 			continue
 		}

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/txn"
-	"github.com/heliosdb/helios/types"
 )
 
 // A row's key begins with its unit. Where the primary key does not say which that is, and no key table
@@ -39,11 +39,11 @@ func (s *source) keyHolder(t *table, key []byte) (found []byte, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, there.Close()) }()
-	return holderIn(there, t.Rel.OID, units.list, slices.Clone(key))
+	return holderIn(there, t.Rel.StorageID(), units.list, slices.Clone(key))
 }
 
 // holderIn tries a key in each of the units.
-func holderIn(there *txn.Exists, table types.OID, units []uint32, key []byte) ([]byte, error) {
+func holderIn(there *txn.Exists, table catalog.StorageID, units []uint32, key []byte) ([]byte, error) {
 	for _, u := range units {
 		tablecodec.PutUnitPrefix(key, table, u)
 		if exists, err := there.Row(key); err != nil {

@@ -321,8 +321,8 @@ type lostTable struct {
 
 // lostTables gives the definitions among lost records, by number, in the order of the log. The
 // history that went on without them may have given the number of a lost table to another one.
-func lostTables(records []lostRecord) (map[types.OID][]lostTable, error) {
-	out := map[types.OID][]lostTable{}
+func lostTables(records []lostRecord) (map[catalog.StorageID][]lostTable, error) {
+	out := map[catalog.StorageID][]lostTable{}
 	for _, rec := range records {
 		for op := range rec.batch.Ops() {
 			if !catalogcache.Touches(op) || op.Key[0] != tablecodec.CatalogTag || op.Tombstone {
@@ -333,7 +333,7 @@ func lostTables(records []lostRecord) (map[types.OID][]lostTable, error) {
 				return nil, err
 			}
 			if rel != nil {
-				out[rel.OID] = append(out[rel.OID], lostTable{rec.LSN, rel})
+				out[rel.StorageID()] = append(out[rel.StorageID()], lostTable{rec.LSN, rel})
 			}
 		}
 	}
@@ -343,9 +343,9 @@ func lostTables(records []lostRecord) (map[types.OID][]lostTable, error) {
 // lostTable is the table that a lost record wrote to: as it was defined then, else as it is today,
 // else as it was soon after (the first rows of a large transaction are logged ahead of its
 // definitions).
-func (s *Shard) lostTable(oid types.OID, at wal.LSN, lost map[types.OID][]lostTable) (*catalog.Relation, bool) {
-	all := lost[oid]
-	now, ok := s.Catalog().ByOID(oid)
+func (s *Shard) lostTable(id catalog.StorageID, at wal.LSN, lost map[catalog.StorageID][]lostTable) (*catalog.Relation, bool) {
+	all := lost[id]
+	now, ok := s.Catalog().ByStorage(id)
 	if len(all) == 0 || ok && at < all[0].from && now.Name == all[0].Name { // it was changed later
 		return now, ok
 	}
@@ -365,7 +365,7 @@ func undo(undone map[wal.LSN]bool, records []wal.LSN) {
 }
 
 // lostOf gives the rows that a record wrote; of a change of definitions, one for all.
-func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[types.OID][]lostTable) (out []LostWrite) {
+func (s *Shard) lostOf(ctx context.Context, rec lostRecord, tables map[catalog.StorageID][]lostTable) (out []LostWrite) {
 	defined := false
 	for op := range rec.batch.Ops() {
 		w := LostWrite{

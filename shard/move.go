@@ -339,7 +339,7 @@ func (s *Shard) tablesOf(u placement.Unit) []*catalog.Relation {
 		own := rel.Placement.Strategy == catalog.Range || rel.Placement.Strategy == catalog.Geo || rel.Placement.Strategy == catalog.Vector
 		own = own || rel.Placement.Strategy == catalog.Reference
 		switch {
-		case own && uint32(rel.OID) == u.Space, !own && u.Space == 0:
+		case own && rel.Space() == u.Space, !own && u.Space == 0:
 			out = append(out, rel)
 		}
 	}
@@ -351,7 +351,7 @@ func (s *Shard) Ranges(units []placement.Unit) [][2][]byte {
 	var out [][2][]byte
 	for _, u := range units {
 		for _, rel := range s.tablesOf(u) {
-			lo, hi := tablecodec.UnitRange(rel.OID, u)
+			lo, hi := tablecodec.UnitRange(rel.StorageID(), u)
 			out = append(out, [2][]byte{lo, hi})
 		}
 	}

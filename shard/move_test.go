@@ -356,11 +356,11 @@ func TestDropVectorEntries(t *testing.T) {
 	for _, v := range s.versions() {
 		op := vecindex.Op{Key: v.Key[5:], Value: ix.View().Entry([]float32{1, 1}), Time: uint64(v.Time)}
 		ops = append(ops, op)
-		late.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.OID), op.Key...), Value: op.Value, Time: v.Time, WriteTime: v.Time})
+		late.PutVersion(storage.Version{Key: append(tablecodec.IndexPrefix(x.StorageID()), op.Key...), Value: op.Value, Time: v.Time, WriteTime: v.Time})
 	}
 	empty := func(when string) {
 		t.Helper()
-		prefix := tablecodec.IndexPrefix(x.OID)
+		prefix := tablecodec.IndexPrefix(x.StorageID())
 		it := s.ExportUnits(prefix, binary.BigEndian.AppendUint32(prefix, vecindex.Meta))
 		left := 0
 		for it.Next() {

@@ -265,7 +265,7 @@ var errAmiss = errors.New("a vector index has an entry without a row")
 // rows would be compared one by one and the index read anew.
 func (n *near) amiss(key string) {
 	n.s.e.logger.Error("vector index is inconsistent with its table", "index", n.x.Name, "key", []byte(key))
-	n.s.e.vectors.Evict(n.x.OID)
+	n.s.e.vectors.Evict(n.x.StorageID())
 }
 
 // describe is what EXPLAIN ANALYZE shows of a search.
@@ -297,7 +297,7 @@ func (n *near) uncertain() (map[string]bool, error) {
 		if !slices.ContainsFunc(keys, func(key string) bool { return n.units.has(unitOfKey(key)) }) {
 			continue // its coordinator shard need not be available
 		}
-		if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.OID), keys[0]...)); err != nil {
+		if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.StorageID()), keys[0]...)); err != nil {
 			return nil, err
 		} else if hidden {
 			continue
@@ -309,7 +309,7 @@ func (n *near) uncertain() (map[string]bool, error) {
 		}
 	}
 	if n.s.t.tx.Writes() > 0 {
-		prefix := tablecodec.TablePrefix(n.t.Rel.OID)
+		prefix := tablecodec.TablePrefix(n.t.Rel.StorageID())
 		for key := range n.s.t.tx.Written(prefix, tablecodec.PrefixEnd(prefix)) {
 			if own[key[len(prefix):]] = true; len(own) > mostUncertain {
 				return nil, vecindex.ErrMany

@@ -79,7 +79,7 @@ func (m *matches) collect(t *table, by *tablecodec.Index, key []byte) (err error
 		return nil
 	}
 	if by != nil {
-		if m.key, _, err = by.AppendRowKeyOf(m.key[:0], t.Rel.OID, key); err != nil {
+		if m.key, _, err = by.AppendRowKeyOf(m.key[:0], t.Rel.StorageID(), key); err != nil {
 			return err
 		}
 		key = m.key

@@ -29,7 +29,7 @@ func (n *near) stored(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 // that the index names needs no visibility check, which spares an out-of-line row its stub.
 func (n *near) fetch(h vecindex.Hit) (row txn.Row, ok bool, err error) {
 	n.fetched++
-	key := append(tablecodec.TablePrefix(n.t.Rel.OID), h.Key...)
+	key := append(tablecodec.TablePrefix(n.t.Rel.StorageID()), h.Key...)
 	if h.Created != 0 && n.t.HasSummaries() {
 		if n.versions == nil {
 			if n.versions, err = n.s.e.store().Lookup(); err != nil {

@@ -37,14 +37,14 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	if err != nil {
 		return nil, err
 	}
-	prefix := tablecodec.TablePrefix(rel.OID)
+	prefix := tablecodec.TablePrefix(rel.StorageID())
 	if len(from) == 0 {
 		from = prefix
 		if err := t.e.WaitWriters(ctx, rel.OID); err != nil {
 			return nil, err
 		}
 	}
-	if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.OID), txn.KeyShare, txn.Skip, 0); err != nil {
+	if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.Skip, 0); err != nil {
 		return from, taken(err) // somebody writes the whole table: it is not free
 	}
 	tb, err := t.e.table(ctx, t.e.Catalog(), rel)
@@ -238,7 +238,7 @@ func (e *Engine) indexFunctions() []*builtin.Func {
 			if err != nil {
 				return types.Null, err
 			}
-			return types.Text(""), t.tx.Lock(ctx, tablecodec.TableLock(types.OID(a[0].AsInt())), txn.Update, txn.Block, 0)
+			return types.Text(""), t.tx.Lock(ctx, tableLock(t.Catalog(), types.OID(a[0].AsInt())), txn.Update, txn.Block, 0)
 		}),
 		function("fill_index", raw, []types.OID{oid, raw}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 			t, err := own(c)

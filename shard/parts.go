@@ -46,14 +46,14 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	if t.tx.Locks() < cmp.Or(t.many, t.e.locksMost()) {
 		return nil
 	}
-	all := [][]byte{tablecodec.TablePrefix(rel.OID)}
+	all := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
 	for _, x := range rel.AllIndexes() {
-		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.OID)...))
+		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.StorageID())...))
 	}
 	if t.tx.Covers(all...) { // the locks are of another table, whose next write escalates
 		return nil
 	}
-	alone := tablecodec.TableLock(rel.OID)
+	alone := tablecodec.TableLock(rel.StorageID())
 	err := t.tx.Lock(ctx, alone, txn.Update, txn.NoWait, 0)
 	if types.CodeOf(err) == "55P03" {
 		t.many = t.tx.Locks() / 4 * 5

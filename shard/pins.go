@@ -6,9 +6,9 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -89,8 +89,15 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 		t.logged.rest = sql.Print(ddl.Effective(change.Rest))
 	}
 	for _, f := range change.Fills {
-		if f.Kind == ddl.FillEmpty || f.Kind == ddl.FillReplace || f.Kind == ddl.FillConvert {
+		rewrites := f.Kind == ddl.FillReplace || f.Kind == ddl.FillConvert
+		if old, ok := before.ByOID(f.Table); rewrites && ok && t.draft.Released(old.StorageID()) {
+			continue // the stream pairs the rows of both storages, as it does for any move
+		}
+		if rewrites || f.Kind == ddl.FillEmpty {
 			d.Emptied = append(d.Emptied, f.Table)
+		}
+		if rewrites && t.defining.version >= protocol.Identity {
+			d.Rewritten = append(d.Rewritten, f.Table)
 		}
 	}
 	var relocated []types.OID
@@ -100,8 +107,8 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 			continue
 		}
 		d.Defaults = append(d.Defaults, computedDefaults(old, rel)...)
-		if unitClass(old) != unitClass(rel) {
-			relocated = append(relocated, rel.OID)
+		if unitClass(old) != unitClass(rel) && old.StorageID() == rel.StorageID() {
+			relocated = append(relocated, types.OID(rel.StorageID()))
 		}
 	}
 	if relocated != nil {
@@ -178,56 +185,10 @@ func checkRelocations(s *Shard, r history.Request) error {
 	return it.Err()
 }
 
-// droppedTables returns the dropped tables whose row versions a pin may still need.
-func droppedTables(s *Shard) ([]*catalog.Relation, error) {
-	if state, err := pinState(s); err != nil || len(state.Pins) == 0 {
-		return nil, err
-	}
-	lo := []byte{tablecodec.CatalogTag, catalog.RelationKey(0)[0]}
-	it := s.ExportUnits(lo, tablecodec.PrefixEnd(lo))
-	defer it.Close()
-	var out []*catalog.Relation
-	for deleted := ""; it.Next(); {
-		v := it.Version()
-		if v.Tombstone {
-			deleted = string(v.Key)
-			continue
-		}
-		if string(v.Key) != deleted {
-			continue
-		}
-		deleted = ""
-		rel, err := catalog.ParseRelation(v.Key[1:], v.Value)
-		if err != nil {
-			return nil, err
-		}
-		if rel != nil && rel.Kind == catalog.KindTable {
-			out = append(out, rel)
-		}
-	}
-	return out, it.Err()
-}
-
-// RangesToCopy returns the key ranges that a move of units must copy: those of Shard.Ranges, and
-// those of dropped tables while pins exist.
-func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
-	ranges := s.Ranges(units)
-	dropped, err := droppedTables(s)
-	for _, rel := range dropped {
-		for _, u := range units {
-			if u.Space == spaceOf(rel) {
-				lo, hi := tablecodec.UnitRange(rel.OID, u)
-				ranges = append(ranges, [2][]byte{lo, hi})
-			}
-		}
-	}
-	return ranges, err
-}
-
 // spaceOf returns the placement.Unit.Space of a table's units.
 func spaceOf(rel *catalog.Relation) uint32 {
 	if unitClass(rel) == catalog.Hash {
 		return 0
 	}
-	return uint32(rel.OID)
+	return rel.Space()
 }

@@ -45,7 +45,7 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	t.byKey.scans.Add(1)
 	var row types.Row
 	for _, u := range t.unitsOf(scratch.values, units) { // one, unless the key does not decide the unit
-		tablecodec.PutUnitPrefix(scratch.key, t.Rel.OID, u)
+		tablecodec.PutUnitPrefix(scratch.key, t.Rel.StorageID(), u)
 		found, ok, err := s.view().Summaries(t.SummariesWith(p.Attrs)).Get(scratch.key)
 		if err != nil {
 			return nil, err

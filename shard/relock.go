@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -16,8 +17,8 @@ import (
 // relocked is a prepared transaction, with all its parts, whose locks are being taken again.
 type relocked struct {
 	id    txn.ID
-	rows  map[types.OID]int      // how many it has written, by table
-	whole map[types.OID]struct{} // tables that it has for itself: one lock stands for all of a row
+	rows  map[catalog.StorageID]int      // how many it has written, by table
+	whole map[catalog.StorageID]struct{} // tables that it has for itself: one lock stands for all of a row
 }
 
 // relock takes the locks of unresolved prepared transactions before anyone else can: first those
@@ -28,7 +29,7 @@ func (s *Shard) relock(ctx context.Context) error {
 	err := s.store().Prepared(func(p storage.Prepared) error {
 		o := owners[record.WholeGID(p.GID)]
 		if o == nil {
-			o = &relocked{txn.ID(s.txids.Add(1)), map[types.OID]int{}, map[types.OID]struct{}{}}
+			o = &relocked{txn.ID(s.txids.Add(1)), map[catalog.StorageID]int{}, map[catalog.StorageID]struct{}{}}
 			owners[record.WholeGID(p.GID)] = o
 		}
 		s.txns.Relock(txntable.Preparation{GID: p.GID, At: p.Time}, o.id)
@@ -85,7 +86,7 @@ func (o *relocked) covers(key []byte) bool {
 }
 
 // tableOfRow reads the table out of a key; false for one that is no row's.
-func tableOfRow(key []byte) (types.OID, bool) {
+func tableOfRow(key []byte) (catalog.StorageID, bool) {
 	if len(key) < tablecodec.UnitPrefixBytes || key[0] != tablecodec.RowTag {
 		return 0, false
 	}

@@ -97,7 +97,7 @@ func TestImportUnderReaders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lo := tablecodec.TablePrefix(rel.OID)
+	lo := tablecodec.TablePrefix(rel.StorageID())
 	count := func(it *txn.Iterator) (n int) {
 		for it.Next() {
 			n++

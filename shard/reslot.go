@@ -46,7 +46,7 @@ func reslot(ctx context.Context, e *Engine, info *session.Info) error {
 		if !usesSlots(rel) {
 			continue
 		}
-		for from := tablecodec.UnitPrefix(rel.OID, 0); from != nil; {
+		for from := tablecodec.UnitPrefix(rel.StorageID(), 0); from != nil; {
 			tx, err := e.Begin(ctx, session.TxOptions{Info: info, Implicit: true})
 			if err != nil {
 				return err
@@ -88,7 +88,7 @@ func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, erro
 		if !usesSlots(rel) {
 			continue
 		}
-		large, err := largeInOneSlot(s, rel.OID)
+		large, err := largeInOneSlot(s, rel.StorageID())
 		if err == nil && large {
 			next := rel.Clone()
 			next.Placement.OneSlot = true
@@ -103,7 +103,7 @@ func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, erro
 
 // largeInOneSlot reports whether a table exceeds one transaction of reslot, and has no row that an
 // interrupted reslot has moved. Such rows come first in a backward scan.
-func largeInOneSlot(s *source, table types.OID) (bool, error) {
+func largeInOneSlot(s *source, table catalog.StorageID) (bool, error) {
 	prefix := tablecodec.TablePrefix(table)
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), true)
 	defer it.Close()
@@ -129,7 +129,7 @@ func reslotSome(ctx context.Context, t *Tx, rel *catalog.Relation, from []byte) 
 		return nil, err
 	}
 	defer s.r.close()
-	it := s.view().Scan(from, tablecodec.PrefixEnd(tablecodec.UnitPrefix(rel.OID, 0)), false)
+	it := s.view().Scan(from, tablecodec.PrefixEnd(tablecodec.UnitPrefix(rel.StorageID(), 0)), false)
 	defer it.Close()
 	for n, size := 0, 0; it.Next(); n++ {
 		key := slices.Clone(it.Row().Key)
@@ -154,6 +154,9 @@ func reslotSome(ctx context.Context, t *Tx, rel *catalog.Relation, from []byte) 
 			return nil, err
 		}
 		if err := s.writeShadowRow(ctx, tb, row, false); err != nil {
+			return nil, err
+		}
+		if err := t.tx.KeepWriteTime(tablecodec.RowKey(rel, slot.N, row), it.Row().Written); err != nil {
 			return nil, err
 		}
 	}

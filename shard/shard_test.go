@@ -201,14 +201,14 @@ func TestUnits(t *testing.T) {
 func TestKeys(t *testing.T) {
 	rel := &catalog.Relation{OID: 17000, Columns: []catalog.Column{{Num: 1, Name: "id", Type: types.T(types.Int8OID)}}}
 	rel.PrimaryKey = &catalog.Index{Keys: []catalog.IndexKey{{Column: 1}}}
-	lo, hi := tablecodec.UnitRange(rel.OID, placement.Unit{N: 7})
+	lo, hi := tablecodec.UnitRange(rel.StorageID(), placement.Unit{N: 7})
 	for _, unit := range []uint32{6, 7, 8} {
 		for _, id := range []int64{-1 << 63, -1, 0, 1, 1<<63 - 1} {
 			key := tablecodec.RowKey(rel, unit, types.Row{types.Int(id)})
 			if inside := string(key) >= string(lo) && string(key) < string(hi); inside != (unit == 7) {
 				t.Errorf("row %d of unit %d: inside %v", id, unit, inside)
 			}
-			if tablecodec.UnitOfRowKey(key) != unit || tablecodec.TableOfRowKey(key) != rel.OID {
+			if tablecodec.UnitOfRowKey(key) != unit || tablecodec.TableOfRowKey(key) != rel.StorageID() {
 				t.Errorf("row %d of unit %d reads as unit %d of table %d", id, unit, tablecodec.UnitOfRowKey(key), tablecodec.TableOfRowKey(key))
 			}
 		}

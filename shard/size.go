@@ -34,7 +34,7 @@ func (q *sequences) Size(function string, args []types.Value) (bytes int64, ok b
 func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (prefixes [][]byte) {
 	var indexes []*catalog.Index
 	if function != "pg_indexes_size" {
-		prefixes = append(prefixes, tablecodec.TablePrefix(rel.OID))
+		prefixes = append(prefixes, tablecodec.TablePrefix(rel.StorageID()))
 		if table, ok := cat.ByOID(rel.Parent); ok && rel.Kind == catalog.KindIndex {
 			if x, ok := table.IndexByOID(rel.OID); ok {
 				indexes = append(indexes, x)
@@ -45,9 +45,9 @@ func prefixesOf(cat *catalog.Catalog, rel *catalog.Relation, function string) (p
 		indexes = append(indexes, rel.AllIndexes()...)
 	}
 	for _, x := range indexes {
-		prefixes = append(prefixes, tablecodec.IndexPrefix(x.OID))
-		if x.Global != 0 {
-			prefixes = append(prefixes, tablecodec.TablePrefix(x.Global))
+		prefixes = append(prefixes, tablecodec.IndexPrefix(x.StorageID()))
+		if keys, ok := cat.ByOID(x.Global); ok {
+			prefixes = append(prefixes, tablecodec.TablePrefix(keys.StorageID()))
 		}
 	}
 	return prefixes

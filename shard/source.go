@@ -150,7 +150,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 	}
 	space := uint32(0)
 	if t.Placer.Own() {
-		space = uint32(t.Rel.OID)
+		space = t.Rel.Space()
 	}
 	only, restricted := s.m.Cells[t.Rel.OID]
 	if err := t.inForce(only); err != nil {
@@ -268,7 +268,7 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 
 // unitRanges covers the owned units, neighbours together.
 func (c *scan) unitRanges() []keyRange {
-	lo := tablecodec.TablePrefix(c.t.Rel.OID)
+	lo := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	all := c.units.list
 	if len(all) > 64 {
 		return []keyRange{{lo: lo, hi: tablecodec.PrefixEnd(lo), wanted: func(key []byte) bool { return c.units.has(tablecodec.UnitOfRowKey(key)) }}}
@@ -279,7 +279,7 @@ func (c *scan) unitRanges() []keyRange {
 		for j+1 < len(all) && all[j+1] == all[j]+1 {
 			j++
 		}
-		first, last := tablecodec.UnitPrefix(c.t.Rel.OID, all[i]), tablecodec.UnitPrefix(c.t.Rel.OID, all[j])
+		first, last := tablecodec.UnitPrefix(c.t.Rel.StorageID(), all[i]), tablecodec.UnitPrefix(c.t.Rel.StorageID(), all[j])
 		out = append(out, keyRange{lo: first, hi: tablecodec.PrefixEnd(last)})
 		i = j + 1
 	}
@@ -446,7 +446,7 @@ func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access,
 		}
 		var out []keyRange
 		for _, p := range prefixes {
-			r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.OID), p.Key...))
+			r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.StorageID()), p.Key...))
 			if err != nil {
 				return nil, nil, err
 			}
@@ -458,7 +458,7 @@ func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access,
 	}
 	var out []keyRange
 	for _, p := range prefixes {
-		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.OID, 0), p.Key...))
+		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.StorageID(), 0), p.Key...))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -475,10 +475,10 @@ func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access,
 // inUnit gives the end of a range of keys in unit 0 as it is in another unit.
 func (t *table) inUnit(key []byte, unit uint32) []byte {
 	if len(key) < tablecodec.UnitPrefixBytes || tablecodec.UnitOfRowKey(key) != 0 {
-		return tablecodec.PrefixEnd(tablecodec.UnitPrefix(t.Rel.OID, unit))
+		return tablecodec.PrefixEnd(tablecodec.UnitPrefix(t.Rel.StorageID(), unit))
 	}
 	key = slices.Clone(key)
-	tablecodec.PutUnitPrefix(key, t.Rel.OID, unit)
+	tablecodec.PutUnitPrefix(key, t.Rel.StorageID(), unit)
 	return key
 }
 

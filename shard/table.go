@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/postings"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
 // table is a compiled relation together with this shard's statistics on it. The shard caches it
@@ -16,6 +17,17 @@ type table struct {
 
 	accesses *accessLog
 	terms    postings.Counter
+}
+
+// tableLock returns the lock key of a table of a catalog, or of one that is newer and so has no
+// other storage id than its OID.
+func tableLock(cat *catalog.Catalog, oid types.OID) []byte {
+	if cat != nil {
+		if rel, ok := cat.ByOID(oid); ok {
+			return tablecodec.TableLock(rel.StorageID())
+		}
+	}
+	return tablecodec.TableLock(catalog.StorageID(oid))
 }
 
 // table returns the compiled form of a relation, from the cache if possible.

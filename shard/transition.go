@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -39,6 +40,8 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 		inTx("placement_step", types.VoidOID, []types.OID{types.TextOID, types.Int8OID}, placementStep),
 		inTx("write_shadow", types.VoidOID, []types.OID{oid, list, types.BoolOID}, writeShadow),
 		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
+		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID, types.BoolOID}, walkRows),
+		inTx("keep_write_times", types.VoidOID, []types.OID{oid, list}, keepWriteTimes),
 	}
 }
 
@@ -141,13 +144,14 @@ func (s *source) erase(tb *table, key []byte) error {
 	return s.t.tx.Delete(key)
 }
 
-// walkRows is helios.walk_rows(table, unit, from, limit, wait, purge). It visits up to limit rows
+// walkRows is helios.walk_rows(table, unit, from, limit, wait, purge [, dated]). It visits up to limit rows
 // of a unit, starting at the encoded primary key from. The first element of the result is the key
 // at which to go on, or NULL after the unit's last row. One element follows for each row.
 //
 // With purge it deletes the rows, and their elements are empty. Otherwise it locks them against
 // writers, and stops at a row that another transaction holds. Only for the first row, and with
-// wait, does it wait instead, so that a caller without other locks cannot cause a deadlock.
+// wait, does it wait instead, so that a caller without other locks cannot cause a deadlock. With
+// dated, each row follows its write time.
 func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
 	s, tb, err := tableToWrite(ctx, t, a[0])
 	if err != nil {
@@ -164,7 +168,7 @@ func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) 
 		return types.Null, err
 	}
 	defer s.r.close()
-	prefix := tablecodec.UnitPrefix(tb.Rel.OID, unit)
+	prefix := tablecodec.UnitPrefix(tb.Rel.StorageID(), unit)
 	it := s.view().Scan(slices.Concat(prefix, a[2].AsBytes()), tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	out := []types.Value{types.Null}
@@ -175,7 +179,7 @@ func walkRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) 
 		if free && purge {
 			row, err = []byte{}, s.purgeRow(ctx, tb, key)
 		} else if free {
-			row, free, err = s.holdRow(ctx, tb, key, wait)
+			row, free, err = s.holdRow(ctx, tb, key, wait, len(a) > 6 && a[6].AsBool())
 		}
 		if err != nil {
 			return types.Null, err
@@ -202,7 +206,7 @@ func (s *source) purgeRow(ctx context.Context, tb *table, key []byte) error {
 }
 
 // holdRow locks a row against writers and returns it with all its columns; nil if it is gone.
-func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait bool) (stored []byte, free bool, err error) {
+func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait, dated bool) (stored []byte, free bool, err error) {
 	if wait {
 		if err := s.t.tx.Lock(ctx, key, txn.Share, txn.Block, 0); err != nil {
 			return nil, false, err
@@ -212,7 +216,14 @@ func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait bool) 
 	if row == nil {
 		return nil, free, err
 	}
-	return tb.Encode(row), true, nil
+	if dated {
+		newest, _, err := s.e.store().Newest(key)
+		if err != nil {
+			return nil, false, err
+		}
+		stored = shardproto.AppendWriteTime(nil, newest.WriteTime)
+	}
+	return types.AppendRow(stored, tb.Types, row), true, nil
 }
 
 // rangeCheckRows bounds the rows that checkRange reads while writers wait.
@@ -244,7 +255,7 @@ func (t *Tx) checkRange(ctx context.Context, after *catalog.Catalog, f ddl.Fill)
 }
 
 func (s *source) rowsStay(tb *table, unit uint32, firstOnly, backward bool) error {
-	prefix := tablecodec.UnitPrefix(tb.Rel.OID, unit)
+	prefix := tablecodec.UnitPrefix(tb.Rel.StorageID(), unit)
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), backward)
 	defer it.Close()
 	for n := 0; (n == 0 || !firstOnly) && it.Next(); n++ {

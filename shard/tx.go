@@ -156,7 +156,7 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWai
 		wait = txn.NoWait
 	}
 	alone := !t.tx.Dirty()
-	return t.lost(t.lock(ctx, tablecodec.TableLock(rel.OID), strength, wait, 0), alone)
+	return t.lost(t.lock(ctx, tablecodec.TableLock(rel.StorageID()), strength, wait, 0), alone)
 }
 
 // lock is the lock of a statement that says how it waits. NOWAIT and SKIP LOCKED take for free

@@ -110,7 +110,7 @@ func (s *source) meets(ctx context.Context, t *table, o *plan.OnConflict, unit u
 			return nil, err
 		}
 		if other != nil {
-			key, _, err := e.Index.RowKeyOf(t.Rel.OID, other)
+			key, _, err := e.Index.RowKeyOf(t.Rel.StorageID(), other)
 			return key, err
 		}
 	}

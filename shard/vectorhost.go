@@ -76,7 +76,7 @@ func (s vectorHost) PauseApply() (resume func()) {
 	return s.applying.Unlock
 }
 
-func (s vectorHost) Writers(table types.OID) []txn.ID {
+func (s vectorHost) Writers(table catalog.StorageID) []txn.ID {
 	return s.locks.Holders(string(tablecodec.TableLock(table)))
 }
 
@@ -101,7 +101,7 @@ func (s vectorHost) LogOps(ctx context.Context, t *tablecodec.Table, x *tablecod
 		if !vecindex.IsMeta(op.Key) {
 			units[t.Unit(binary.BigEndian.Uint32(op.Key))] = struct{}{}
 		}
-		key := append(tablecodec.IndexPrefix(x.OID), op.Key...)
+		key := append(tablecodec.IndexPrefix(x.StorageID()), op.Key...)
 		switch {
 		case op.Time != 0:
 			b.PutVersion(storage.Version{Key: key, Value: op.Value, Time: hlc.Timestamp(op.Time), WriteTime: hlc.Timestamp(op.Time)})

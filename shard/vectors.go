@@ -63,7 +63,7 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 		return true, nil
 	}
 	// Clients may have been answered for what is prepared here still.
-	if _, err := t.endDecided(ctx, t.e.locks.Holders(string(tablecodec.TableLock(f.Table)))); err != nil {
+	if _, err := t.endDecided(ctx, t.e.locks.Holders(string(tablecodec.TableLock(rel.StorageID())))); err != nil {
 		return true, err
 	}
 	since := t.e.Visible()
@@ -74,7 +74,7 @@ func (t *Tx) checkVectors(ctx context.Context, before, after *catalog.Catalog, f
 	if err != nil {
 		return true, err
 	}
-	return true, vecstore.EachRow(ctx, vectorHost{t.e.Shard}, tb.Rel.OID, func(v storage.Version) error {
+	return true, vecstore.EachRow(ctx, vectorHost{t.e.Shard}, tb.Rel.StorageID(), func(v storage.Version) error {
 		if v.Time <= since || !t.e.answersFor(tb, tablecodec.UnitOfRowKey(v.Key)) {
 			return nil
 		}
@@ -97,7 +97,7 @@ func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 		return err
 	}
 	defer s.r.close()
-	prefix := tablecodec.TablePrefix(tb.Rel.OID)
+	prefix := tablecodec.TablePrefix(tb.Rel.StorageID())
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
@@ -105,7 +105,7 @@ func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 			return err
 		}
 		for _, x := range tb.Vectors {
-			if err := t.tx.Delete(append(tablecodec.IndexPrefix(x.OID), it.Row().Key[5:]...)); err != nil {
+			if err := t.tx.Delete(append(tablecodec.IndexPrefix(x.StorageID()), it.Row().Key[5:]...)); err != nil {
 				return err
 			}
 		}
@@ -117,7 +117,7 @@ func (t *Tx) clearEntries(ctx context.Context, tb *table) error {
 		} else if ix != nil {
 			state.Next = ix.View().State().Next
 		}
-		if err := t.tx.Put(append(tablecodec.IndexPrefix(x.OID), vecindex.StateKey()...), state.Append(nil)); err != nil {
+		if err := t.tx.Put(append(tablecodec.IndexPrefix(x.StorageID()), vecindex.StateKey()...), state.Append(nil)); err != nil {
 			return err
 		}
 	}

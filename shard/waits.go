@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -16,7 +15,7 @@ import (
 // WaitWriters returns when every transaction that has written to a table here by now is
 // over. Nobody waits for it: who writes later does so by the newest catalog.
 func (s *Shard) WaitWriters(ctx context.Context, table types.OID) error {
-	key := string(tablecodec.TableLock(table))
+	key := string(tableLock(s.Catalog(), table))
 	before := s.locks.Holders(key)
 	tick := time.NewTicker(writersTick)
 	defer tick.Stop()

@@ -32,16 +32,18 @@ type window struct {
 	store *storage.Store
 	r     history.Request
 	owned unitSet
-	keys  keySorter // item keys
+	oids  tableOIDs
+	keys  keySorter // item keys; those of rows end in the storage id
 	marks []byte    // the items of sequences, which begin the first chunk
 
-	at        hlc.Timestamp    // of the commit being sent
-	cat       *catalog.Catalog // as of that commit
-	pending   []catalog.Change // its catalog rows, until all are read
-	emptied   map[types.OID]bool
-	dropped   [][]byte // for each range that it dropped, the row key at which to go on
-	inherited [][]byte // the same for each table of a branch that it created
-	key       []byte   // buffer
+	at        hlc.Timestamp      // of the commit being sent
+	cat       *catalog.Catalog   // as of that commit
+	before    *catalog.Catalog   // as of just before, if the commit has changed it
+	pending   []catalog.Change   // its catalog rows, until all are read
+	emptied   map[types.OID]bool // the tables that it emptied; true for those that it rewrote
+	dropped   [][]byte           // for each range that it dropped, the row key at which to go on
+	inherited [][]byte           // the same for each table of a branch that it created
+	key       []byte             // buffer
 }
 
 const (
@@ -102,6 +104,9 @@ func (w *window) open(ctx context.Context) error {
 	}
 	if w.cat = w.e.catalogs.At(w.r.After); w.cat == nil {
 		return storage.ErrTooOld
+	}
+	if w.oids, err = newTableOIDs(w.store, w.cat, w.e.Catalog(), w.r.After); err != nil {
+		return err
 	}
 	if w.r.Sequences {
 		if err := w.readMarks(); err != nil {
@@ -233,7 +238,11 @@ func (w *window) readMarks() error {
 func (w *window) collect(key []byte, ts hlc.Timestamp) error {
 	switch {
 	case key[0] == tablecodec.RowTag:
-		w.key = appendRowItemKey(w.key[:0], ts, history.KindRow, key)
+		table := w.oids.of(tablecodec.TableOfRowKey(key))
+		if table == 0 {
+			return nil
+		}
+		w.key = append(appendRowItemKey(w.key[:0], ts, history.KindRow, table, key), key[1:tablecodec.IndexPrefixBytes]...)
 	case key[0] == tablecodec.CatalogTag && key[1] != catalog.StatisticsKey:
 		w.key = append(history.AppendHead(w.key[:0], ts, history.KindCatalog), key[1:]...)
 	case bytes.HasPrefix(key, definitionPrefix):
@@ -244,10 +253,10 @@ func (w *window) collect(key []byte, ts hlc.Timestamp) error {
 	return w.keys.add(w.key)
 }
 
-// appendRowItemKey puts the unit of a row key last, so that the old and new location of a row that
-// has moved sort next to each other.
-func appendRowItemKey(dst []byte, ts hlc.Timestamp, kind byte, key []byte) []byte {
-	dst = append(history.AppendHead(dst, ts, kind), key[1:tablecodec.IndexPrefixBytes]...)
+// appendRowItemKey replaces the storage id of a row key by the table's OID and puts the unit last, so
+// that the old and new location of a row that has moved sort next to each other.
+func appendRowItemKey(dst []byte, ts hlc.Timestamp, kind byte, table types.OID, key []byte) []byte {
+	dst = binary.BigEndian.AppendUint32(history.AppendHead(dst, ts, kind), uint32(table))
 	dst = append(dst, key[tablecodec.UnitPrefixBytes:]...)
 	return append(dst, key[tablecodec.IndexPrefixBytes:tablecodec.UnitPrefixBytes]...)
 }
@@ -278,7 +287,7 @@ func (w *window) fill(ctx context.Context) (chunk []byte, more bool, err error) 
 			return chunk, false, nil
 		default:
 			if it.Time() != w.at {
-				w.at = it.Time()
+				w.at, w.before = it.Time(), nil
 				clear(w.emptied)
 			}
 			if chunk, err = w.appendVersion(chunk, it, versions); err == nil {
@@ -294,54 +303,72 @@ func (w *window) fill(ctx context.Context) (chunk []byte, more bool, err error) 
 
 // appendVersion looks up the version that an item's key names, and appends the item if this shard
 // is to send it.
-func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.Revisions) ([]byte, error) {
-	emptied := false
+func (w *window) appendVersion(chunk []byte, it history.Item, versions *storage.Revisions) (_ []byte, err error) {
 	switch it.Kind() {
 	case history.KindDefinition:
 		w.key = append(append(w.key[:0], definitionPrefix...), it.Body()...)
 	case history.KindCatalog:
 		w.key = append(append(w.key[:0], tablecodec.CatalogTag), it.Body()...)
 	default:
-		table, primaryKey, unit := it.Row()
-		if rel, ok := w.cat.ByOID(table); !ok || !w.shows(rel) || !sends(w.owned, w.r.Common, rel, unit) {
-			return chunk, nil
-		}
-		w.key = slices.Grow(w.key[:0], tablecodec.UnitPrefixBytes)[:tablecodec.UnitPrefixBytes]
-		tablecodec.PutUnitPrefix(w.key, table, unit)
-		w.key, emptied = append(w.key, primaryKey...), w.emptied[table]
+		return w.appendRow(chunk, it, versions)
 	}
-	before, after, found, err := versions.At(w.key, w.at)
-	if err != nil {
+	if _, it.New, err = w.lookUp(versions); err != nil {
 		return nil, err
 	}
-	if !found {
-		return nil, errMovedAway()
-	}
-	it.New = after
-	switch it.Kind() {
-	case history.KindDefinition:
-		d, err := history.Decode[history.Definition](after)
+	if it.Kind() == history.KindCatalog {
+		w.pending = append(w.pending, catalog.Change{Key: bytes.Clone(it.Body()), Value: bytes.Clone(it.New)})
+	} else {
+		d, err := history.Decode[history.Definition](it.New)
 		if err != nil {
 			return nil, err
 		}
 		for _, table := range d.Emptied {
-			w.emptied[table] = true
+			w.emptied[table] = w.emptied[table] || slices.Contains(d.Rewritten, table)
 		}
-	case history.KindCatalog:
-		w.pending = append(w.pending, catalog.Change{Key: bytes.Clone(it.Body()), Value: bytes.Clone(after)})
-	default:
-		if !emptied {
-			it.Old = before
-		}
-		if it.Old != nil || it.New != nil {
-			chunk = history.AppendItem(chunk, it)
-		}
-		return chunk, nil
 	}
 	if w.r.Common {
 		chunk = history.AppendItem(chunk, it)
 	}
 	return chunk, nil
+}
+
+// appendRow is appendVersion for a row.
+func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revisions) (_ []byte, err error) {
+	end := len(it.Key) - 4
+	id := catalog.StorageID(binary.BigEndian.Uint32(it.Key[end:]))
+	it.Key = it.Key[:end]
+	table, primaryKey, unit := it.Row()
+	rel, ok := w.cat.ByStorage(id)
+	if !ok && w.before != nil && !w.cat.Dropped(table) { // the commit has moved the rows out of this storage
+		rel, ok = w.before.ByStorage(id)
+	}
+	if !ok || !w.shows(rel) || !sends(w.owned, w.r.Common, rel, unit) {
+		return chunk, nil
+	}
+	w.key = slices.Grow(w.key[:0], tablecodec.UnitPrefixBytes)[:tablecodec.UnitPrefixBytes]
+	tablecodec.PutUnitPrefix(w.key, id, unit)
+	w.key = append(w.key, primaryKey...)
+	if it.Old, it.New, err = w.lookUp(versions); err != nil {
+		return nil, err
+	}
+	if rewritten, emptied := w.emptied[table]; emptied {
+		if it.Old = nil; rewritten && !versions.Moved() {
+			it.Old = []byte{}
+		}
+	}
+	if it.Old != nil || it.New != nil {
+		chunk = history.AppendItem(chunk, it)
+	}
+	return chunk, nil
+}
+
+// lookUp returns the values of w.key before and after the current commit.
+func (w *window) lookUp(versions *storage.Revisions) (before, after []byte, err error) {
+	before, after, found, err := versions.At(w.key, w.at)
+	if err == nil && !found {
+		err = errMovedAway()
+	}
+	return before, after, err
 }
 
 func errMovedAway() error {
@@ -362,18 +389,18 @@ func (w *window) applyCatalog() error {
 		old, existed := w.cat.ByOID(oid)
 		rel, exists := next.ByOID(oid)
 		if !existed && exists && next.BaseOf(rel) != 0 && w.shows(rel) {
-			w.inherited = append(w.inherited, tablecodec.TablePrefix(oid))
+			w.inherited = append(w.inherited, tablecodec.TablePrefix(rel.StorageID()))
 		}
 		if !existed || !exists || !w.shows(rel) {
 			continue
 		}
 		for _, unit := range rel.Placement.DroppedRanges {
 			if sends(w.owned, w.r.Common, old, unit) {
-				w.dropped = append(w.dropped, tablecodec.UnitPrefix(oid, unit))
+				w.dropped = append(w.dropped, tablecodec.UnitPrefix(rel.StorageID(), unit))
 			}
 		}
 	}
-	w.cat, w.pending = next, nil
+	w.before, w.cat, w.pending = w.cat, next, nil
 	return nil
 }
 
@@ -397,7 +424,7 @@ func (w *window) appendDropped(chunk []byte) ([]byte, error) {
 			w.dropped[0] = bytes.Clone(v.Key)
 			return chunk, nil
 		}
-		w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, v.Key)
+		w.key = appendRowItemKey(w.key[:0], w.at, history.KindDropped, w.oids.of(tablecodec.TableOfRowKey(from)), v.Key)
 		chunk = history.AppendItem(chunk, history.Item{Key: w.key, Old: v.Value})
 	}
 	w.dropped = w.dropped[1:]
@@ -406,75 +433,3 @@ func (w *window) appendDropped(chunk []byte) ([]byte, error) {
 
 // Close implements history.Cursor.
 func (w *window) Close() { w.keys.close() }
-
-// storedRows is a shard's part of a table's rows at a timestamp.
-type storedRows struct {
-	e *Engine
-	r history.Request // Start advances with each chunk
-}
-
-// Next implements history.Cursor.
-func (c *storedRows) Next(ctx context.Context) (chunk []byte, more bool, err error) {
-	chunk, more, err = c.fill(ctx)
-	return chunk, more, historyError(err)
-}
-
-func (c *storedRows) fill(ctx context.Context) (chunk []byte, more bool, err error) {
-	if err := c.e.agree(ctx, routedBy(c.r.Ownership)); err != nil {
-		return nil, false, err
-	}
-	if err := c.e.pipeline.Serving(); err != nil {
-		return nil, false, err
-	}
-	r, err := c.e.read(ctx, c.r.Until, &start{}, true)
-	if err != nil {
-		return nil, false, err
-	}
-	defer r.close()
-	prefix := tablecodec.TablePrefix(c.r.Table)
-	it := r.snap.Scan(slices.Concat(prefix, c.r.Start), tablecodec.PrefixEnd(tablecodec.UnitPrefix(c.r.Table, c.r.LastUnit)), false)
-	defer it.Close()
-	owned, rel, err := c.table(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	var key []byte
-	for n := 0; it.Next(); n++ {
-		v := it.Version()
-		if len(chunk) >= windowChunkBytes || n == windowChunkKeys {
-			c.r.Start = bytes.Clone(v.Key[len(prefix):])
-			return chunk, true, nil
-		}
-		if sends(owned, c.r.Common, rel, tablecodec.UnitOfRowKey(v.Key)) {
-			key = append(history.AppendHead(key[:0], 0, history.KindStored), v.Key[len(prefix):]...)
-			chunk = history.AppendItem(chunk, history.Item{Key: key, New: v.Value})
-		}
-	}
-	return chunk, false, it.Err()
-}
-
-// table returns the shard's units, and the table as it was at the requested timestamp.
-func (c *storedRows) table(ctx context.Context) (unitSet, *catalog.Relation, error) {
-	owned, err := ownedUnits(c.e, c.r.Ownership)
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := settleUpTo(ctx, c.e.Shard, c.r.Until, c.r.Until); err != nil { // the catalog may be prepared
-		return nil, nil, err
-	}
-	cat := c.e.catalogs.At(c.r.Until)
-	if cat == nil {
-		return nil, nil, storage.ErrTooOld
-	}
-	rel, ok := cat.ByOID(c.r.Table)
-	if !ok || rel.Kind != catalog.KindTable || rel.Virtual {
-		return nil, nil, types.Errorf("42P01", "table with OID %d does not exist at timestamp %d", c.r.Table, uint64(c.r.Until))
-	}
-	if now, ok := c.e.Catalog().ByOID(rel.OID); ok && unitClass(now) != unitClass(rel) {
-		err = checkRelocations(c.e.Shard, history.Request{After: c.r.Until, Ownership: c.r.Ownership})
-	}
-	return owned, rel, err
-}
-
-// Close implements history.Cursor.
-func (c *storedRows) Close() {}

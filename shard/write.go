@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -31,7 +32,7 @@ func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, erro
 	if err := s.t.writable(); err != nil {
 		return nil, err
 	}
-	if err := s.t.tx.Lock(ctx, tablecodec.TableLock(rel.OID), txn.KeyShare, txn.Block, 0); err != nil {
+	if err := s.t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.Block, 0); err != nil {
 		return nil, err
 	}
 	if err := s.unchanged(rel); err != nil {
@@ -285,7 +286,7 @@ func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve sto
 
 // live tells whether an index entry leads to a row of this shard that has its value.
 func (s *source) live(t *table, x *tablecodec.Index, key []byte) (bool, error) {
-	rk, unit, err := x.RowKeyOf(t.Rel.OID, key)
+	rk, unit, err := x.RowKeyOf(t.Rel.StorageID(), key)
 	if err != nil || !s.e.owns(t.Unit(unit), t) || t.Placer.Dropped(unit) {
 		return false, err
 	}
@@ -452,6 +453,10 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 			}
 		}
 	}
+	if s.m.Backfill {
+		former, _, err := s.view().Get(key)
+		return cmp.Or(err, s.t.tx.PutMoved(key, t.Encode(row), former.Written))
+	}
 	return s.t.tx.Put(key, t.Encode(row))
 }
 
@@ -496,7 +501,7 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 	if err := s.touch(ctx, t, t.Unit(unit)); err != nil {
 		return err
 	}
-	key := tablecodec.UnitPrefix(target.Rel.OID, unit)
+	key := tablecodec.UnitPrefix(target.Rel.StorageID(), unit)
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		key = types.AppendKey(key, row[target.Key[i]], k.Desc, k.NullsFirst)
 	}

@@ -172,6 +172,7 @@ type Revisions struct {
 	store       *Store
 	it          *cursor
 	seek, value []byte
+	moved       bool
 }
 
 // Revisions returns a reader of the versions above after; ErrTooOld if their predecessors may be gone.
@@ -193,7 +194,7 @@ func (r *Revisions) At(key []byte, ts hlc.Timestamp) (before, after []byte, foun
 	if !r.it.SeekPrefixGE(r.seek) || string(r.it.Key()) != string(r.seek) {
 		return nil, nil, false, r.it.Error()
 	}
-	if after, err = r.current(); err != nil {
+	if after, r.moved, err = r.current(); err != nil {
 		return nil, nil, false, err
 	}
 	if len(after) > 0 {
@@ -210,21 +211,24 @@ func (r *Revisions) At(key []byte, ts hlc.Timestamp) (before, after []byte, foun
 		}
 		return before, after, true, err
 	}
-	before, err = r.current()
+	before, _, err = r.current()
 	return before, after, true, err
 }
 
+// Moved reports whether the version that At found last keeps an earlier write time.
+func (r *Revisions) Moved() bool { return r.moved }
+
 // current returns the value under the iterator, or nil for a tombstone.
-func (r *Revisions) current() ([]byte, error) {
+func (r *Revisions) current() (value []byte, moved bool, err error) {
 	stored, err := r.it.ValueAndErr()
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	tombstone, _, value, err := decodeHead(stored)
+	tombstone, written, value, err := decodeHead(stored)
 	if tombstone {
 		value = nil
 	}
-	return value, err
+	return value, written != 0, err
 }
 
 // Close releases the state of the store that r reads.

@@ -240,6 +240,16 @@ func (t *Tx) DeleteMoved(key []byte, written hlc.Timestamp) error {
 	return t.set(key, write{deleted: true, kept: written})
 }
 
+// KeepWriteTime makes the transaction's write of a row a move: its content was written at written.
+// It does nothing if written is 0, or if the transaction has not put the row.
+func (t *Tx) KeepWriteTime(key []byte, written hlc.Timestamp) error {
+	w, own, err := t.buf.get(key, now)
+	if err != nil || !own || w.deleted || written == 0 {
+		return err
+	}
+	return t.PutMoved(key, w.value, written)
+}
+
 func (t *Tx) set(key []byte, w write) error {
 	t.buf.set(string(key), w)
 	return t.fits()

@@ -131,7 +131,7 @@ func (d *Driver) weights(ctx context.Context) (reshard.Weights, error) {
 				return nil, err
 			}
 			for _, r := range rows {
-				out[reshard.Unit{Space: uint32(rel.OID), N: uint32(r[0].AsInt())}] += r[1].AsInt()
+				out[reshard.Unit{Space: rel.Space(), N: uint32(r[0].AsInt())}] += r[1].AsInt()
 			}
 		}
 	}
@@ -145,9 +145,9 @@ func (d *Driver) zones(m *cluster.Map) reshard.Zones {
 		if rel.Placement.Strategy != catalog.Geo {
 			continue
 		}
-		for _, c := range m.CellSets[uint32(rel.OID)].Cells {
+		for _, c := range m.CellSets[rel.Space()].Cells {
 			if zone := placement.ZoneOf(c.Cell); zone < len(rel.Placement.Zones) {
-				out[reshard.Unit{Space: uint32(rel.OID), N: c.Cell}] = rel.Placement.Zones[zone].Name
+				out[reshard.Unit{Space: rel.Space(), N: c.Cell}] = rel.Placement.Zones[zone].Name
 			}
 		}
 	}

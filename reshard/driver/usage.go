@@ -93,7 +93,7 @@ func (d *Driver) HeavyKeys(ctx context.Context, rel *catalog.Relation, limit int
 		strings.Join(columns, ", "), sql.Name{rel.Schema, rel.Name}, limit)
 	var space uint32
 	if rel.Placement.Strategy == catalog.Range {
-		space = uint32(rel.OID)
+		space = rel.Space()
 	}
 	var keys []reshard.KeyUsage
 	for _, s := range d.o.Map().Shards {

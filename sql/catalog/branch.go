@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -16,7 +17,7 @@ type Branch struct {
 	Parent      types.OID                 `json:"parent"`
 	At          uint64                    `json:"at,omitempty"` // the branch point; 0 between a merge and the new start
 	Tables      map[types.OID]BranchTable `json:"tables,omitempty"`
-	Indexes     map[types.OID]types.OID   `json:"indexes,omitempty"`
+	Indexes     map[types.OID]types.OID   `json:"indexes,omitempty"`     // the storage ids of the parent's
 	Sequences   map[types.OID]types.OID   `json:"sequences,omitempty"`   // those that draw from the parent's
 	Definitions []BranchDefinition        `json:"definitions,omitempty"` // what a merge replays
 	Replaceable map[string]uint64         `json:"replaceable,omitzero"`  // Catalog.ReplaceableFingerprints at the branch point; nil if unknown
@@ -24,13 +25,17 @@ type Branch struct {
 
 // BranchTable is a table at the branch point.
 type BranchTable struct {
-	Base            types.OID `json:"base"` // the parent's table
+	Base            types.OID `json:"base"`              // the parent's table
+	Storage         StorageID `json:"storage,omitempty"` // of the parent's table at the branch point; 0 stands for Base
 	Name            sql.Name  `json:"name"`
 	Columns         []Column  `json:"columns,omitempty"` // absent for a hidden table
 	Key             []int16   `json:"key,omitempty"`
 	Fingerprint     uint64    `json:"fingerprint"`
 	BaseFingerprint uint64    `json:"baseFingerprint"`
 }
+
+// BaseStorage returns the storage id of the inherited rows.
+func (t BranchTable) BaseStorage() StorageID { return cmp.Or(t.Storage, StorageID(t.Base)) }
 
 // BranchDefinition is a statement that changed a branch's schema.
 type BranchDefinition struct {

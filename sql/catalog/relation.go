@@ -50,6 +50,8 @@ type Relation struct {
 	RowType     types.OID    `json:"rowType,omitempty"`    // number of its composite type
 	Transition  *Transition  `json:"transition,omitempty"` // of a shadow or retired table; never changed in place
 
+	Storage StorageID `json:"storage,omitempty"` // 0 stands for the OID: see StorageID
+
 	Published       []PublishedTable `json:"published,omitempty"`
 	ReplicaIdentity byte             `json:"replicaIdentity,omitempty"`
 	Region          RegionTable      `json:"region,omitzero"`
@@ -104,6 +106,8 @@ type Index struct {
 	Filling          bool         `json:"filling,omitempty"`       // written, not yet read: its fill is under way
 	Inverted         bool         `json:"inverted,omitempty"`      // it has an entry for each term of a row; other indexes of its method may have none
 	Comment          string       `json:"comment,omitempty"`
+
+	Storage StorageID `json:"storage,omitempty"` // 0 stands for the OID: see StorageID
 
 	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
 	Unbuilt         bool `json:"unbuilt,omitempty"`         // a vector index that a branch inherited; it has no entries until REINDEX

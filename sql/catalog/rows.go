@@ -358,7 +358,7 @@ func (x *Index) relation(table *Relation) *Relation {
 	return &Relation{
 		OID: x.OID, Database: table.Database, Schema: table.Schema, Name: x.Name, Kind: KindIndex, Owner: table.Owner,
 		Parent: table.OID, Options: x.Options, Hidden: x.Hidden || table.Hidden, Comment: x.Comment,
-		Temp: table.Temp,
+		Temp: table.Temp, Storage: x.Storage,
 	}
 }
 

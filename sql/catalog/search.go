@@ -32,6 +32,7 @@ const (
 	inSharedGroup                 // the same for a group that other tables may join; text: its key class
 	vectorIndexed                 // the table has a vector index; the database is left 0
 	compositeType                 // number: the OID of this composite type; the database is left 0
+	storedUnder                   // number: the storage id of this table, if it is not its OID; the database is left 0
 )
 
 func compareSearchKeys(a, b searchKey) int {
@@ -50,6 +51,9 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	}
 	if types.IsComposite(r.RowType) {
 		keys = append(keys, searchKey{property: compositeType, number: uint32(r.RowType), relation: r.OID})
+	}
+	if r.Storage != 0 {
+		keys = append(keys, searchKey{property: storedUnder, number: uint32(r.Storage), relation: r.OID})
 	}
 	if r.Sequence != nil {
 		add(ownedBy, "", uint32(r.Sequence.OwnerTable))

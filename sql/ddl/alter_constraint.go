@@ -171,7 +171,14 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 func (b *builder) replace(o catalog.PlacementOptions) error {
 	old := b.rel.Clone()
 	b.dropKeyTables(b.rel)
+	// A shadow's storage is new, and the rows that a branch has inherited are tied to theirs.
+	if b.env.keepsIdentity() && !b.rel.Hidden && !b.rel.Temp && b.cat().BaseOf(b.rel) == 0 {
+		renewStorage(b.edit, b.rel)
+	}
 	if b.rel.PrimaryKey.Hidden {
+		if b.env.keepsIdentity() {
+			b.hiddenKey = b.rel.PrimaryKey
+		}
 		b.rel.PrimaryKey = nil
 	}
 	if err := b.place(o); err != nil {

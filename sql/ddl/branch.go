@@ -66,15 +66,15 @@ func (im *importer) inherit(b *catalog.Branch, r *catalog.Relation) error {
 		return types.Errorf("55006", "cannot create a branch while the rows of table %q are being placed anew or purged", r.Name).WithHint("Try again when that has ended.")
 	}
 	if r.Placement.DropBorders(); r.Placement.Strategy == catalog.Single {
-		r.Placement.SlotOf = base.OID
+		r.Placement.SlotOf = types.OID(base.StorageID())
 	}
 	r.Options, r.Published, r.Region = withoutRangePolicy(r.Options), nil, catalog.RegionTable{}
 	for i, x := range r.Indexes {
 		if x.Unbuilt = x.IsVector(); x.Backfilled() {
-			b.Indexes[x.OID] = base.Indexes[i].OID
+			b.Indexes[x.OID] = types.OID(base.Indexes[i].StorageID())
 		}
 	}
-	t := catalog.BranchTable{Base: base.OID, Name: sql.Name{r.Schema, r.Name}, Fingerprint: r.Fingerprint(), BaseFingerprint: base.Fingerprint()}
+	t := catalog.BranchTable{Base: base.OID, Storage: base.Storage, Name: sql.Name{r.Schema, r.Name}, Fingerprint: r.Fingerprint(), BaseFingerprint: base.Fingerprint()}
 	if !r.Hidden {
 		t.Key, _ = r.PrimaryKey.Columns()
 		for _, c := range r.Columns {

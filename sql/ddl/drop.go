@@ -409,6 +409,15 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if slices.Contains(placeColumns(rel), col.Num) {
 		return notYet("dropping a column of the shard key", "Change the table's placement first, with ALTER TABLE … SET or RESET.")
 	}
+	if inHiddenKey(rel, col) {
+		b := &builder{applier: a, rel: rel}
+		b.dropKeyTables(rel)
+		b.hideKey()
+		if err := b.rekeyed(rel.KeyClass()); err != nil {
+			return err
+		}
+		rel = a.renewed(rel)
+	}
 	col, _ = rel.Column(c.Name)
 	if err := a.unpublishColumn(rel, col, what, c.Cascade); err != nil {
 		return err

@@ -138,7 +138,7 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 		return b.lacksPlace(x, "NULLS NOT DISTINCT")
 	}
 	keys := &catalog.Relation{
-		OID: b.edit.NextOID(), Schema: "helios", Name: "key_" + itoa(int(x.OID)), Kind: catalog.KindTable,
+		OID: b.edit.NextOID(), Schema: "helios", Name: "key_" + itoa(int(x.StorageID())), Kind: catalog.KindTable,
 		Owner: b.rel.Owner, Parent: b.rel.OID, Hidden: true, Placement: catalog.Placement{Strategy: catalog.Hash},
 	}
 	keys.PrimaryKey = &catalog.Index{

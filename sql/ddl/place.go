@@ -45,10 +45,12 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 // nothing else does.
 func (b *builder) hideKey() {
 	p := &b.rel.Placement
-	switch p.Strategy {
-	case catalog.Hash, catalog.Range:
+	switch {
+	case b.hiddenKey != nil:
+		b.rel.PrimaryKey = b.hiddenKey
+	case p.Strategy == catalog.Hash, p.Strategy == catalog.Range:
 		b.addRowID(p.KeyColumns)
-	case catalog.Geo:
+	case p.Strategy == catalog.Geo:
 		b.addRowID([]int16{p.ZoneColumn})
 	default:
 		b.addRowID(nil)

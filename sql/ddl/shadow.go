@@ -10,9 +10,8 @@ import (
 )
 
 // A table changes its placement online through a shadow: a hidden table with the same columns and
-// indexes and the new placement. Routers write both and copy the existing rows. Then the shadow
-// takes the table's name and definition. Storage keys begin with the table's OID, so the OID
-// changes. See docs/internals/sharding.md.
+// indexes and the new placement. Routers write both and copy the existing rows. Then the two
+// exchange their storage. See docs/internals/sharding.md.
 
 // checkShadowable returns an error if a relation cannot get a shadow now.
 func checkShadowable(rel *catalog.Relation) error {
@@ -64,9 +63,9 @@ func (a *applier) beginRehash(rel *catalog.Relation, step Step) error {
 
 // addShadow makes a copy of a table's definition its shadow, and calls place to give it the new placement.
 func (a *applier) addShadow(rel, shadow *catalog.Relation, step Step, place func(*catalog.Relation) error) error {
-	shadow.OID = a.edit.NextOID()
+	shadow.OID, shadow.Storage = a.edit.NextOID(), 0
 	for _, x := range shadow.AllIndexes() {
-		x.OID, x.Global = a.edit.NextOID(), 0
+		x.OID, x.Global, x.Storage = a.edit.NextOID(), 0, 0
 	}
 	hide(shadow)
 	shadow.Placement.Zones = nil // its units are new, so its zones are numbered afresh
@@ -129,42 +128,71 @@ func (a *applier) abortChange(shadow *catalog.Relation) error {
 	return cmp.Or(a.edit.ReplaceRelation(next), a.retire(shadow.OID))
 }
 
-// finishChange gives the shadow its source's definition, and retires the source.
+// finishChange gives a table the storage of its shadow, and retires the shadow with the former rows.
 func (a *applier) finishChange(shadow *catalog.Relation) error {
 	source, _ := a.cat().ByOID(shadow.Transition.Source)
-	next := source.Clone()
-	next.OID, next.Options, next.Placement = shadow.OID, shadow.Options, shadow.Placement
-	if source.PrimaryKey.Hidden { // it includes the shard key
-		next.PrimaryKey = shadow.Clone().PrimaryKey
-		next.PrimaryKey.Name = hiddenName(next)
-	}
-	renumbered := map[types.OID]types.OID{source.OID: shadow.OID}
-	for i, x := range next.AllIndexes() {
-		twin := shadow.AllIndexes()[i]
-		renumbered[x.OID] = twin.OID
-		x.OID, x.Global, x.GlobalFilling = twin.OID, twin.Global, false
-	}
-	renumber(next, renumbered)
-
 	a.fill(Fill{Kind: LockTable, Table: source.OID})
 	for _, oid := range a.referrers(source) {
-		other, _ := a.cat().ByOID(oid)
-		other = other.Clone()
-		renumber(other, renumbered)
-		if other.Kind == catalog.KindTable { // its writers check foreign keys against the source
+		if other, _ := a.cat().ByOID(oid); other.Kind == catalog.KindTable { // its writers check foreign keys against the source
 			a.fill(Fill{Kind: LockTable, Table: oid})
 		}
-		if err := a.edit.ReplaceRelation(other); err != nil {
+	}
+	next, former := source.Clone(), shadow.Clone()
+	if a.env.keepsIdentity() {
+		exchangeStorage(next, former)
+	} else {
+		former = source.Clone()
+		if err := takeOver(a.edit, next, shadow, a.referrers(source)); err != nil {
 			return err
 		}
 	}
-	if s := a.cat().Statistics(source.OID); s != nil {
+	if s := a.cat().Statistics(source.OID); s != nil { // without what describes the former placement
 		a.edit.PutStatistics(&catalog.Statistics{Table: next.OID, Rows: s.Rows, Bytes: s.Bytes, Auto: s.Auto, Columns: s.Columns, Analyzed: s.Analyzed})
 	}
-	if err := a.retire(source.OID); err != nil {
+	if err := cmp.Or(adoptKeyTables(a.edit, next), a.edit.ReplaceRelation(former), a.retire(former.OID)); err != nil {
 		return err
 	}
 	return a.edit.ReplaceRelation(next)
+}
+
+// adoptKeyTables makes a table the parent of the key tables that its indexes name.
+func adoptKeyTables(edit *catalog.Edit, rel *catalog.Relation) error {
+	for _, x := range rel.AllIndexes() {
+		if keys, ok := edit.Catalog().ByOID(x.Global); ok {
+			keys = keys.Clone()
+			keys.Parent = rel.OID
+			if err := edit.ReplaceRelation(keys); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// takeOver is the switch below protocol.Identity, where keys begin with OIDs: it gives a copy of a
+// table's definition the shadow's OIDs and placement, and has the referrers follow.
+func takeOver(edit *catalog.Edit, next, shadow *catalog.Relation, referrers []types.OID) error {
+	renumbered := map[types.OID]types.OID{next.OID: shadow.OID}
+	next.OID, next.Storage, next.Options, next.Placement = shadow.OID, 0, shadow.Options, shadow.Placement
+	if next.PrimaryKey.Hidden { // it includes the shard key
+		next.PrimaryKey = shadow.Clone().PrimaryKey
+		next.PrimaryKey.Name = hiddenName(next)
+	}
+	for i, x := range next.AllIndexes() {
+		twin := shadow.AllIndexes()[i]
+		renumbered[x.OID] = twin.OID
+		x.OID, x.Storage, x.Global, x.GlobalFilling = twin.OID, 0, twin.Global, false
+	}
+	renumber(next, renumbered)
+	for _, oid := range referrers {
+		other, _ := edit.Catalog().ByOID(oid)
+		other = other.Clone()
+		renumber(other, renumbered)
+		if err := edit.ReplaceRelation(other); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // referrers returns the other relations that hold the OID of a table or of its indexes, ascending.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -26,6 +27,8 @@ type Step struct {
 	KeepUpper bool      `json:"keepUpper,omitempty"` // SplitRange, MergeRanges: the rows are above Value
 	Bounds    [2]string `json:"bounds,omitzero"`     // DropRange: what the caller takes the range's bounds to be
 	Unit      uint32    `json:"unit,omitempty"`      // ForgetRange
+
+	Protocol protocol.Version `json:"protocol,omitempty"` // as in Env
 }
 
 // StepKind says what a Step does.
@@ -52,7 +55,7 @@ func ApplyStep(cat *catalog.Catalog, step Step, env Env) (Change, error) {
 		return Change{}, types.Errorf("42P01", "table with OID %d does not exist", step.Table)
 	}
 	cat = cat.In(rel.Database)
-	a := &applier{env: Env{SearchPath: step.SearchPath, Bind: env.Bind}, user: &catalog.Role{}, before: cat, edit: catalog.NewEdit(cat)}
+	a := &applier{env: Env{SearchPath: step.SearchPath, Bind: env.Bind, Protocol: step.Protocol}, user: &catalog.Role{}, before: cat, edit: catalog.NewEdit(cat)}
 	if err := a.step(rel, step); err != nil {
 		return Change{}, err
 	}
@@ -97,7 +100,7 @@ func (a *applier) step(rel *catalog.Relation, step Step) error {
 }
 
 // protectChanges refuses a statement that alters or empties a table while it has a shadow, which
-// would not follow. The shadow takes over privileges, comment and references at the switch.
+// would not follow. Privileges, comment and references are not the shadow's concern.
 func (a *applier) protectChanges() error {
 	for _, rel := range a.edit.Relations() {
 		old, ok := a.before.ByOID(rel.OID)

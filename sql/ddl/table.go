@@ -17,6 +17,8 @@ const columnsMax = 1600
 type builder struct {
 	*applier
 	rel *catalog.Relation
+	// hiddenKey is the hidden primary key that a table keeps when its placement changes.
+	hiddenKey *catalog.Index
 	// keys are declared PRIMARY KEY and UNIQUE constraints, made when all columns are known.
 	keys []keyDecl
 	// foreign are declared foreign keys, made when the table and its keys are there.

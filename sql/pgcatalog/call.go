@@ -67,7 +67,7 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 	updatable := r.Kind == catalog.KindTable && !r.Virtual
 	switch function {
 	case "pg_relation_filenode":
-		return one(types.Int(int64(r.OID)))
+		return one(types.Int(int64(r.StorageID())))
 	case "pg_relation_is_updatable":
 		if updatable {
 			return one(types.Int(4 | 8 | 16)) // UPDATE, INSERT, DELETE

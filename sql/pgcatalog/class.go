@@ -53,7 +53,7 @@ func (v *View) classes(emit func(fields)) {
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		emit(fields{
 			"oid": x.OID, "relname": x.Name, "relnamespace": v.namespaceOID(r.Schema), "relowner": r.Owner,
-			"relam": accessMethodOID(x.Method), "relfilenode": x.OID, "relkind": byte('i'),
+			"relam": accessMethodOID(x.Method), "relfilenode": types.OID(x.StorageID()), "relkind": byte('i'),
 			"relpersistence": persistence(r), "relnatts": len(x.Keys) + len(x.Include), "relispopulated": true,
 			"relreplident": byte('n'), "reloptions": optionList(x.Options),
 		})
@@ -77,7 +77,7 @@ func (v *View) class(r *catalog.Relation) fields {
 	}
 	switch kindOf(r) {
 	case catalog.KindTable, 'm':
-		f["relam"], f["relfilenode"], f["reltuples"] = types.OID(heapOID), r.OID, -1.0
+		f["relam"], f["relfilenode"], f["reltuples"] = types.OID(heapOID), types.OID(r.StorageID()), -1.0
 		if s := v.cat.Statistics(r.OID); s != nil {
 			f["reltuples"], f["relpages"] = s.Rows, (s.Bytes+pageBytes-1)/pageBytes
 		}

@@ -169,7 +169,7 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}
 	scan := newScan(rel, alias)
-	sc := relationScope(rel, alias).withWritten(scan).asked(need).asOf(t.Known)
+	sc := relationScope(rel, alias).withWritten(scan, k.b.env.Checked).asked(need).asOf(t.Known)
 	if t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
 	}

@@ -99,13 +99,17 @@ var writtenCol = Col{Name: "helios_written", Type: types.T(types.Int8OID)}
 
 // HasWritten tells whether a relation has helios_written: a column of its own may have taken the name.
 func HasWritten(rel *catalog.Relation) bool {
-	return rel.Placement.Strategy == catalog.Vector && !rel.Local() &&
-		!slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return c.Name == writtenCol.Name })
+	return rel.Placement.Strategy == catalog.Vector && mayHaveWritten(rel)
+}
+
+func mayHaveWritten(rel *catalog.Relation) bool {
+	return !rel.Local() && !slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return c.Name == writtenCol.Name })
 }
 
 // withWritten puts helios_written behind the row of a scan and of its scope, if the table has it.
-func (s *scope) withWritten(scan *Scan) *scope {
-	if HasWritten(scan.Rel) {
+// For a router, which moves rows with their write times, every table has.
+func (s *scope) withWritten(scan *Scan, router bool) *scope {
+	if HasWritten(scan.Rel) || router && mayHaveWritten(scan.Rel) {
 		scan.Attrs, scan.Columns = append(scan.Attrs, AttrWritten), append(scan.Columns, writtenCol)
 		s.tables[0].system[writtenCol.Name] = scopeCol{name: writtenCol.Name, expr: &Column{s.width, writtenCol.Type, writtenCol.Name}}
 		s.width++

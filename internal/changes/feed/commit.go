@@ -21,10 +21,14 @@ import (
 type Commit struct {
 	Time        hlc.Timestamp
 	Catalog     *catalog.Catalog // of all databases, including this commit's definitions
+	Before      *catalog.Catalog // the same without them
 	CatalogRows []catalog.Change
 	Definitions []history.Definition // those with a statement
 	Truncated   []types.OID
-	Marks       []Mark // that changed
+	// Rewritten are those of Truncated whose rows were only converted or given another key. Their
+	// truncation and inserts are no changes for a consumer that has its own table definitions.
+	Rewritten []types.OID
+	Marks     []Mark // that changed
 
 	tables map[types.OID]*tablecodec.Table // compiled for Catalog
 	memory exec.Memory
@@ -60,15 +64,16 @@ const (
 
 // read takes the items at the commit's timestamp from m.
 func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error {
-	var emptied []types.OID
+	var emptied, truncated []types.OID
 	for it, ok := m.current(); ok && it.Time() == c.Time && it.Kind() <= history.KindCatalog; it, ok = m.current() {
 		if it.Kind() == history.KindCatalog {
 			c.CatalogRows = append(c.CatalogRows, catalog.Change{Key: it.Body(), Value: it.New})
 		} else if d, err := history.Decode[history.Definition](it.New); err != nil {
 			return err
 		} else if database == 0 || d.Database == database {
+			truncated = append(truncated, slices.DeleteFunc(slices.Clone(d.Emptied), func(oid types.OID) bool { return slices.Contains(d.Rewritten, oid) })...)
 			if emptied = append(emptied, d.Emptied...); d.Statement != "" {
-				d.Relocated = nil
+				d.Relocated, d.Rewritten = nil, nil
 				c.Definitions = append(c.Definitions, d)
 			}
 		}
@@ -88,6 +93,7 @@ func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error 
 		rel, ok := c.Catalog.ByOID(oid)
 		return !ok || rel.Hidden
 	})
+	c.Rewritten = slices.DeleteFunc(slices.Clone(c.Truncated), func(oid types.OID) bool { return slices.Contains(truncated, oid) })
 	return c.readRows(ctx, m)
 }
 
@@ -102,8 +108,14 @@ func (c *Commit) readRows(ctx context.Context, m *merger) error {
 		if err := m.advance(ctx); err != nil {
 			return err
 		}
+		if it.Old != nil && len(it.Old) == 0 { // a write beside the rewrite
+			c.Rewritten = slices.DeleteFunc(c.Rewritten, func(rewritten types.OID) bool { return rewritten == oid })
+			if it.Old = nil; it.New == nil {
+				continue
+			}
+		}
 		next, ok := m.current()
-		if same := len(it.Key) - 4; ok && len(next.Key) == len(it.Key) && bytes.Equal(next.Key[:same], it.Key[:same]) {
+		if same := len(it.Key) - 4; ok && !slices.Contains(c.Truncated, oid) && len(next.Key) == len(it.Key) && bytes.Equal(next.Key[:same], it.Key[:same]) {
 			if it.Old == nil {
 				it.Old = next.Old
 			} else {

@@ -10,11 +10,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Difference is a row that was written since a branch point. Its stored rows may be equal.
+// Difference is a row that was stored since a branch point. Its stored rows may be equal.
 type Difference struct {
-	Key      []byte // the encoded primary key
-	Old, New []byte // nil where the row does not exist
-	Written  hlc.Timestamp
+	Key      []byte        // the encoded primary key
+	Old, New []byte        // nil where the row does not exist
+	Written  hlc.Timestamp // not above the branch point if the row was only moved, converted or backfilled
 }
 
 // Diff calls f with the rows of a table that were written after a branch point and up to a pinned
@@ -54,12 +54,13 @@ func nextDifference(ctx context.Context, m *merger) (d Difference, err error) {
 		if d.Key != nil && !bytes.Equal(key, d.Key) {
 			break
 		}
-		d.Key, d.Written = key, max(d.Written, hlc.Timestamp(binary.BigEndian.Uint64(it.New)))
-		if it.Old != nil {
+		if d.Key = key; it.Old != nil {
 			d.Old = it.Old
 		}
-		if len(it.New) > 8 {
-			d.New = it.New[8:]
+		if written := hlc.Timestamp(binary.BigEndian.Uint64(it.New)); len(it.New) > 8 {
+			d.New, d.Written = it.New[8:], written
+		} else if d.New == nil { // otherwise the row has only left this unit
+			d.Written = max(d.Written, written)
 		}
 		err = m.advance(ctx)
 	}

@@ -89,7 +89,7 @@ func (s *Stream) readWindow(ctx context.Context, until hlc.Timestamp, emit func(
 	}
 	marks = slices.DeleteFunc(marks, func(m Mark) bool { return s.marks[m.Sequence] == m })
 	for s.at < until {
-		c := &Commit{Time: until, Catalog: s.cat, tables: s.tables, memory: s.o.Memory}
+		c := &Commit{Time: until, Catalog: s.cat, Before: s.cat, tables: s.tables, memory: s.o.Memory}
 		if it, ok := m.current(); ok {
 			c.Time = it.Time()
 		}

@@ -67,6 +67,9 @@ type Definition struct {
 
 	// Emptied are the tables that lost all their rows. Those that remain at the commit are new.
 	Emptied []types.OID `json:"emptied,omitempty"`
+	// Rewritten are those of Emptied that the statement filled again with their rows. A row item of
+	// such a table has an empty Old if the transaction has also written or deleted the row.
+	Rewritten []types.OID `json:"rewritten,omitempty"`
 	// Defaults are the values that existing rows got for added columns, where replaying the
 	// statement could compute others.
 	Defaults []Default `json:"defaults,omitempty"`

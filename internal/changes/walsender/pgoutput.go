@@ -111,7 +111,7 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	var table *publishedTable
 	wanted := func(rel *catalog.Relation) (_ bool, err error) {
 		table, err = p.table(ctx, rel)
-		return table != nil, err
+		return table != nil && !p.hidesRewrite(c, table), err
 	}
 	maySplit := func(rel *catalog.Relation) bool { // only if the subscriber would get both halves, and the update
 		t, _ := p.table(ctx, rel) // wanted reports the error
@@ -185,12 +185,19 @@ func (p *pgoutput) sendMessages(c *feed.Commit) error {
 	return nil
 }
 
+// hidesRewrite reports whether a table's part of a commit is a rewrite, for which PostgreSQL
+// publishes nothing. A client that replays definitions gets the rows, because its own conversion
+// could compute others.
+func (p *pgoutput) hidesRewrite(c *feed.Commit, t *publishedTable) bool {
+	return slices.Contains(c.Rewritten, t.rel.OID) && !(p.messages && t.truncates && t.filters[feed.Insert] != nil)
+}
+
 func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {
 	var oids []byte
 	for _, oid := range c.Truncated {
 		rel, _ := p.cat.ByOID(oid)
 		t, err := p.table(ctx, rel)
-		if err == nil && t != nil && t.truncates {
+		if err == nil && t != nil && t.truncates && !p.hidesRewrite(c, t) {
 			oids, err = binary.BigEndian.AppendUint32(oids, uint32(oid)), p.describe(c, firstLSN(c), t)
 		}
 		if err != nil {

@@ -3,6 +3,7 @@ package walsender
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/changes/feed"
@@ -48,9 +49,10 @@ func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
 			return err
 		}
 	}
+	shown := func(rel *catalog.Relation) bool { return rel.Publishable() && !slices.Contains(c.Rewritten, rel.OID) }
 	var truncated []string
 	for _, oid := range c.Truncated {
-		if rel, _ := c.Catalog.ByOID(oid); rel.Publishable() {
+		if rel, _ := c.Catalog.ByOID(oid); shown(rel) {
 			truncated = append(truncated, sql.Name{rel.Schema, rel.Name}.String())
 		}
 	}
@@ -59,7 +61,7 @@ func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
 			return err
 		}
 	}
-	wanted := func(rel *catalog.Relation) (bool, error) { return rel.Publishable(), nil }
+	wanted := func(rel *catalog.Relation) (bool, error) { return shown(rel), nil }
 	err := eachRow(ctx, c, wanted, (*catalog.Relation).Publishable, func(lsn uint64, ch feed.Change, before, after types.Row) error {
 		p.buf = p.appendChange(p.buf[:0], ch.Table.Rel, ch.Op, before, after)
 		return p.write(c, lsn, p.buf)

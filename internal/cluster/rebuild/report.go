@@ -38,7 +38,7 @@ type Report struct {
 
 	Map      *cluster.Map      // the newest that it has seen; nil after a restart
 	Owned    record.Ownership  // by its whole log, applied or not
-	Tables   map[uint32]uint64 // the generation of each table's cells, by OID
+	Tables   map[uint32]uint64 // the generation of each table's cells, by storage id
 	Protocol protocol.Version  // of the cluster, as last seen
 	Database string            // the name that it would give to the first database
 }

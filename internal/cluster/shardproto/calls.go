@@ -59,15 +59,17 @@ const (
 
 // Placement and boundary replicas.
 const (
-	SetPlacement  = "SELECT helios.set_placement($1, $2, $3, $4, $5)"
-	PlacementStep = "SELECT helios.placement_step($1, $2)"
-	WalkRows      = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)"
-	WriteShadow   = "SELECT helios.write_shadow($1, $2, $3)"
-	SetBorders    = "SELECT helios.set_borders($1, $2, $3, $4)"
-	BorderRows    = "SELECT helios.border_rows($1, $2, $3, $4, $5)"
-	PutCopies     = "SELECT helios.put_copies($1, $2)"
-	DropCopies    = "SELECT helios.drop_copies($1, $2)"
-	ClearCopies   = "SELECT helios.clear_copies($1, $2)"
+	SetPlacement   = "SELECT helios.set_placement($1, $2, $3, $4, $5)"
+	PlacementStep  = "SELECT helios.placement_step($1, $2)"
+	WalkRows       = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)"
+	WalkDatedRows  = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6, true)"
+	KeepWriteTimes = "SELECT helios.keep_write_times($1, $2)"
+	WriteShadow    = "SELECT helios.write_shadow($1, $2, $3)"
+	SetBorders     = "SELECT helios.set_borders($1, $2, $3, $4)"
+	BorderRows     = "SELECT helios.border_rows($1, $2, $3, $4, $5)"
+	PutCopies      = "SELECT helios.put_copies($1, $2)"
+	DropCopies     = "SELECT helios.drop_copies($1, $2)"
+	ClearCopies    = "SELECT helios.clear_copies($1, $2)"
 )
 
 // The change stream.

@@ -1,6 +1,7 @@
 package shardproto
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strconv"
 	"strings"
@@ -143,4 +144,17 @@ func (c UnitCount) Append(b []byte) []byte { return fmt.Appendln(b, c.Space, c.U
 func ParseUnitCount(line string) (c UnitCount, err error) {
 	_, err = fmt.Sscan(line, &c.Space, &c.Unit, &c.Rows, &c.Bytes)
 	return c, err
+}
+
+// AppendWriteTime appends the write time with which an element of WalkDatedRows or KeepWriteTimes begins.
+func AppendWriteTime(b []byte, written hlc.Timestamp) []byte {
+	return binary.BigEndian.AppendUint64(b, uint64(written))
+}
+
+// CutWriteTime returns what AppendWriteTime wrote, and the rest of the element.
+func CutWriteTime(b []byte) (written hlc.Timestamp, rest []byte, err error) {
+	if len(b) < 8 {
+		return 0, nil, types.Errorf("22023", "a row lacks its write time")
+	}
+	return hlc.Timestamp(binary.BigEndian.Uint64(b)), b[8:], nil
 }

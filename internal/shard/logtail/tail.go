@@ -12,7 +12,6 @@ import (
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -98,8 +97,8 @@ func (t *Tail) follows(cat *catalog.Catalog, key []byte) bool {
 
 // hasOwnUnits reports whether the unit numbers in a table's row keys name units of that table
 // rather than slots.
-func hasOwnUnits(cat *catalog.Catalog, table types.OID) bool {
-	rel, ok := cat.ByOID(table)
+func hasOwnUnits(cat *catalog.Catalog, table catalog.StorageID) bool {
+	rel, ok := cat.ByStorage(table)
 	if !ok {
 		return false
 	}

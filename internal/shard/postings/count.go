@@ -71,7 +71,7 @@ func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units 
 	if term.Prefix {
 		q.End, seen = term.Word+"\xff", map[string]struct{}{}
 	}
-	name, start := string(tablecodec.TermBound(key.Index.OID, key.Number, q.End)), time.Now()
+	name, start := string(tablecodec.TermBound(key.Index.StorageID(), key.Number, q.End)), time.Now()
 	shared := r.view.Tx == nil || r.view.Tx.Writes() == 0
 	cached := c.get(name, units)
 	if shared && start.Before(cached.expires) {
@@ -79,7 +79,7 @@ func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units 
 	}
 	each := func(f func(row, payload []byte) bool) bool { return r.eachOf(key, q, f) }
 	if !term.Prefix {
-		prefix := tablecodec.TermPrefix(key.Index.OID, key.Number, term.Word)
+		prefix := tablecodec.TermPrefix(key.Index.StorageID(), key.Number, term.Word)
 		switch list := r.cached(prefix); {
 		case list == nil:
 			defer func() { r.view.Snapshot.Scanned(prefix, int(n.rows)) }()

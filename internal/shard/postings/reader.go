@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
@@ -25,7 +26,7 @@ type Reader struct {
 	env   *exec.Env
 	view  txn.View
 	owns  func(unit uint32) bool
-	table types.OID
+	table catalog.StorageID
 
 	rows   cursor
 	best   *best  // nil unless rows is a ranking
@@ -42,7 +43,7 @@ type Reader struct {
 // Open returns the reader for an access path by inverted indexes, or nil if the values of its
 // conditions exclude no row, so that the table must be scanned. owns selects the units to read.
 func Open(ctx context.Context, env *exec.Env, view txn.View, n *plan.Scan, owns func(unit uint32) bool) (*Reader, error) {
-	r := &Reader{ctx: ctx, env: env, view: view, owns: owns, table: n.Rel.OID}
+	r := &Reader{ctx: ctx, env: env, view: view, owns: owns, table: n.Rel.StorageID()}
 	if rank := n.Access.Ranking; rank != nil {
 		r.rows = r.ranked(rank)
 	}
@@ -139,7 +140,7 @@ func (r *Reader) value(e plan.Expr) (v types.Value, ok bool) {
 }
 
 func (r *Reader) term(key plan.TermKey, term string) *termCursor {
-	c := &termCursor{r: r, prefix: tablecodec.TermPrefix(key.Index.OID, key.Number, term)}
+	c := &termCursor{r: r, prefix: tablecodec.TermPrefix(key.Index.StorageID(), key.Number, term)}
 	c.list, r.terms = r.cached(c.prefix), append(r.terms, c)
 	return c
 }
@@ -262,7 +263,7 @@ func (r *Reader) eachOf(key plan.TermKey, q inverted.Query, f func(row, payload 
 		q.End = q.Term + "\x00"
 		fallthrough
 	case inverted.OpRange:
-		return r.each(tablecodec.TermBound(key.Index.OID, key.Number, q.Term), tablecodec.TermBound(key.Index.OID, key.Number, q.End), f)
+		return r.each(tablecodec.TermBound(key.Index.StorageID(), key.Number, q.Term), tablecodec.TermBound(key.Index.StorageID(), key.Number, q.End), f)
 	}
 	return !slices.ContainsFunc(q.Args, func(arg inverted.Query) bool { return !r.eachOf(key, arg, f) })
 }

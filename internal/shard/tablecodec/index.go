@@ -102,7 +102,7 @@ func (t *Table) Entry(x *Index, unit uint32, row types.Row) (e Entry, in bool, e
 		}
 	}
 	const usualBytes = 32
-	e = Entry{Index: x, Prefix: append(make([]byte, 0, usualBytes), IndexPrefix(x.OID)...)}
+	e = Entry{Index: x, Prefix: append(make([]byte, 0, usualBytes), IndexPrefix(x.StorageID())...)}
 	for i, key := range x.keys {
 		v, err := key(row)
 		if err != nil {
@@ -148,12 +148,12 @@ func (x *Index) Matches(row types.Row, entry, buf []byte) (bool, error) {
 
 // RowKeyOf returns the key and the unit of the row that an entry key refers to. A damaged entry
 // is an error.
-func (x *Index) RowKeyOf(table types.OID, key []byte) (row []byte, unit uint32, err error) {
+func (x *Index) RowKeyOf(table catalog.StorageID, key []byte) (row []byte, unit uint32, err error) {
 	return x.AppendRowKeyOf(nil, table, key)
 }
 
 // AppendRowKeyOf is like RowKeyOf, but appends the row key to dst.
-func (x *Index) AppendRowKeyOf(dst []byte, table types.OID, key []byte) (row []byte, unit uint32, err error) {
+func (x *Index) AppendRowKeyOf(dst []byte, table catalog.StorageID, key []byte) (row []byte, unit uint32, err error) {
 	rest := key[IndexPrefixBytes:]
 	for i, t := range x.types {
 		if rest, err = types.SkipKey(rest, t, x.Keys[i].Desc); err != nil {

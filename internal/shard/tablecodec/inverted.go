@@ -34,12 +34,12 @@ func compileInvertedIndex(ctx context.Context, rel *catalog.Relation, x *catalog
 }
 
 // TermBound returns a key that separates the postings of the terms below term from the others.
-func TermBound(index types.OID, key int, term string) []byte {
+func TermBound(index catalog.StorageID, key int, term string) []byte {
 	return appendTerm(append(IndexPrefix(index), byte(key)), term)
 }
 
 // TermPrefix returns the prefix of the keys of a term's postings.
-func TermPrefix(index types.OID, key int, term string) []byte {
+func TermPrefix(index catalog.StorageID, key int, term string) []byte {
 	return append(TermBound(index, key, term), 0, 1)
 }
 
@@ -74,7 +74,7 @@ func (t *Table) appendPostings(dst []Entry, x *Index, unit uint32, row types.Row
 	}
 	const chunkBytes = 512 // keys share allocations of this size
 	var chunk []byte
-	first, prefix := len(dst), IndexPrefix(x.OID)
+	first, prefix := len(dst), IndexPrefix(x.StorageID())
 	suffix := AppendPrimaryKey(binary.BigEndian.AppendUint32(nil, unit), t.Rel, row)
 	for i, key := range x.keys {
 		v, err := key(row)

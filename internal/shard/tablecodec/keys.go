@@ -12,8 +12,8 @@ import (
 // The first byte of a storage key tells its kind. docs/format/keys.md specifies the layouts:
 //
 //	'c' relative catalog key                               a catalog row
-//	'i' index OID u32, key columns, unit u32, primary key  an index entry
-//	'r' table OID u32, unit u32, primary key               a row
+//	'i' storage id u32, key columns, unit u32, primary key  an index entry
+//	'r' storage id u32, unit u32, primary key               a row
 //
 // Integers are big-endian and columns use the order-preserving encoding of package types, so that
 // byte order is key order.
@@ -30,25 +30,25 @@ const (
 )
 
 // TablePrefix returns the prefix of all row keys of a table.
-func TablePrefix(table types.OID) []byte {
+func TablePrefix(table catalog.StorageID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{RowTag}, uint32(table))
 }
 
 // UnitPrefix returns the prefix of the keys of a table's rows in one unit.
-func UnitPrefix(table types.OID, unit uint32) []byte {
+func UnitPrefix(table catalog.StorageID, unit uint32) []byte {
 	return binary.BigEndian.AppendUint32(TablePrefix(table), unit)
 }
 
 // PutUnitPrefix overwrites the first UnitPrefixBytes of key, so that a caller can probe several
 // units with one buffer.
-func PutUnitPrefix(key []byte, table types.OID, unit uint32) {
+func PutUnitPrefix(key []byte, table catalog.StorageID, unit uint32) {
 	key[0] = RowTag
 	binary.BigEndian.PutUint32(key[1:], uint32(table))
 	binary.BigEndian.PutUint32(key[5:], unit)
 }
 
 // UnitRange returns the half-open key range of a table's rows in one unit.
-func UnitRange(table types.OID, u placement.Unit) (lo, hi []byte) {
+func UnitRange(table catalog.StorageID, u placement.Unit) (lo, hi []byte) {
 	lo = UnitPrefix(table, u.N)
 	return lo, PrefixEnd(lo)
 }
@@ -66,7 +66,7 @@ func RowKey(rel *catalog.Relation, unit uint32, row types.Row) []byte {
 func AppendRowKey(dst []byte, rel *catalog.Relation, unit uint32, row types.Row) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, UnitPrefixBytes)...)
-	PutUnitPrefix(dst[at:], rel.OID, unit)
+	PutUnitPrefix(dst[at:], rel.StorageID(), unit)
 	return AppendPrimaryKey(dst, rel, row)
 }
 
@@ -82,26 +82,28 @@ func AppendPrimaryKey(dst []byte, rel *catalog.Relation, row types.Row) []byte {
 func UnitOfRowKey(key []byte) uint32 { return binary.BigEndian.Uint32(key[5:9]) }
 
 // TableOfRowKey returns the table in a row key.
-func TableOfRowKey(key []byte) types.OID { return types.OID(binary.BigEndian.Uint32(key[1:5])) }
+func TableOfRowKey(key []byte) catalog.StorageID {
+	return catalog.StorageID(binary.BigEndian.Uint32(key[1:5]))
+}
 
 // IndexPrefix returns the prefix of all entry keys of an index.
-func IndexPrefix(index types.OID) []byte {
+func IndexPrefix(index catalog.StorageID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{IndexTag}, uint32(index))
 }
 
 // IndexOfKey returns the index that a key belongs to, or false if it is not an index entry's key.
-func IndexOfKey(key []byte) (types.OID, bool) {
+func IndexOfKey(key []byte) (catalog.StorageID, bool) {
 	if len(key) < IndexPrefixBytes || key[0] != IndexTag {
 		return 0, false
 	}
-	return types.OID(binary.BigEndian.Uint32(key[1:])), true
+	return catalog.StorageID(binary.BigEndian.Uint32(key[1:])), true
 }
 
 // TableLock returns the lock key of a table. Writers share the lock; DDL takes it exclusively.
-func TableLock(table types.OID) []byte { return append([]byte{'t'}, TablePrefix(table)[1:]...) }
+func TableLock(table catalog.StorageID) []byte { return append([]byte{'t'}, TablePrefix(table)[1:]...) }
 
 // TableOfLock is the inverse of TableLock. It returns false for any other lock key.
-func TableOfLock(key []byte) (types.OID, bool) {
+func TableOfLock(key []byte) (catalog.StorageID, bool) {
 	if len(key) != 5 || key[0] != 't' {
 		return 0, false
 	}

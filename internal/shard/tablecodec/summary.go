@@ -20,7 +20,7 @@ func (s Summarizer) Summarize(dst, key, value []byte) ([]byte, storage.Layout) {
 	if len(key) < UnitPrefixBytes || key[0] != RowTag {
 		return dst, 0
 	}
-	rel, ok := s.Catalog.ByOID(TableOfRowKey(key))
+	rel, ok := s.Catalog.ByStorage(TableOfRowKey(key))
 	if !ok {
 		return dst, 0
 	}

@@ -114,7 +114,7 @@ func IndexEnv(cat *catalog.Catalog, rel *catalog.Relation) plan.Env {
 
 // keySpansUnits computes Table.KeySpansUnits.
 func keySpansUnits(rel *catalog.Relation, slots int) bool {
-	if rel.PrimaryKey == nil || rel.PrimaryKey.Gathered() {
+	if rel.PrimaryKey == nil || rel.PrimaryKey.Gathered() || rel.PrimaryKey.Hidden { // no row id is drawn twice
 		return false
 	}
 	primary, _ := rel.PrimaryKey.Columns()
@@ -144,7 +144,7 @@ func (t *Table) Index(oid types.OID) *Index {
 func (t *Table) Unit(n uint32) placement.Unit {
 	u := placement.Unit{N: n}
 	if t.Placer.Own() {
-		u.Space = uint32(t.Rel.OID)
+		u.Space = t.Rel.Space()
 	}
 	return u
 }
@@ -206,5 +206,5 @@ func (t *Table) KeyLock(key []byte) []byte {
 	if !t.KeySpansUnits {
 		return key
 	}
-	return Entry{Prefix: append(IndexPrefix(t.Rel.PrimaryKey.OID), key[UnitPrefixBytes:]...)}.ValueLock()
+	return Entry{Prefix: append(IndexPrefix(t.Rel.PrimaryKey.StorageID()), key[UnitPrefixBytes:]...)}.ValueLock()
 }

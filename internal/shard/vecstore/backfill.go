@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
@@ -48,18 +49,18 @@ func (v *Indexes) startBackfill(t *tablecodec.Table, x *tablecodec.Index, ix *ve
 	b.setPhase("waiting for writers before build")
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.mu.backfills[x.OID] != nil {
+	if v.mu.backfills[x.StorageID()] != nil {
 		return
 	}
-	v.mu.backfills[x.OID] = b.Progress
+	v.mu.backfills[x.StorageID()] = b.Progress
 	v.host.Go(func() {
 		err := b.run(v.ctx)
 		if errors.Is(err, errIndexDropped) { // DROP INDEX did not remove the entries logged after it
-			prefix := tablecodec.IndexPrefix(x.OID)
+			prefix := tablecodec.IndexPrefix(x.StorageID())
 			err = v.host.LogDrop(v.ctx, prefix, tablecodec.PrefixEnd(prefix))
 		}
 		v.mu.Lock()
-		delete(v.mu.backfills, x.OID)
+		delete(v.mu.backfills, x.StorageID())
 		v.mu.Unlock()
 		if err == nil {
 			v.Wake() // the new lists may need maintenance
@@ -110,8 +111,8 @@ func (b *backfill) run(ctx context.Context) error {
 
 // checkDropped returns errIndexDropped if the index is not in the catalog.
 func (b *backfill) checkDropped() error {
-	if rel, ok := b.v.host.Catalog().ByOID(b.Table); ok {
-		if _, ok := rel.IndexByOID(b.Index); ok {
+	if rel, ok := b.v.host.Catalog().ByStorage(b.t.Rel.StorageID()); ok {
+		if slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.StorageID() == b.x.StorageID() }) {
 			return nil
 		}
 	}
@@ -121,9 +122,9 @@ func (b *backfill) checkDropped() error {
 // waitWriters waits for the transactions that have written to the table so far.
 func (b *backfill) waitWriters(ctx context.Context) error {
 	host := b.v.host
-	before := host.Writers(b.Table)
+	before := host.Writers(b.t.Rel.StorageID())
 	for {
-		now := host.Writers(b.Table)
+		now := host.Writers(b.t.Rel.StorageID())
 		before = slices.DeleteFunc(before, func(id txn.ID) bool { return !slices.Contains(now, id) })
 		b.Lockers.Store(int64(len(before)))
 		if len(before) == 0 {
@@ -143,7 +144,7 @@ func (b *backfill) waitWriters(ctx context.Context) error {
 // eachRow calls f with the newest version of each chosen row, and stops early if the index is dropped.
 func (b *backfill) eachRow(ctx context.Context, choose func() bool, f func(storage.Version) error) error {
 	rows := 0
-	return eachChosen(ctx, b.v.host, b.Table, func() (bool, error) {
+	return eachChosen(ctx, b.v.host, b.t.Rel.StorageID(), func() (bool, error) {
 		if rows++; rows%BackfillBatch == 0 {
 			if err := b.checkDropped(); err != nil {
 				return false, err
@@ -239,7 +240,7 @@ func (b *backfill) cache() {
 		return
 	}
 	b.ix.Keep(b.ops, b.vectors)
-	if rel, _ := b.v.host.Catalog().ByOID(b.Table); rel != nil && sameTypes(rel, b.t.Rel) {
+	if rel, _ := b.v.host.Catalog().ByStorage(b.t.Rel.StorageID()); rel != nil && sameTypes(rel, b.t.Rel) {
 		b.ix.KeepPayloads(b.ops, b.payloads)
 	}
 }

@@ -39,8 +39,8 @@ type Indexes struct {
 
 	mu struct {
 		sync.Mutex
-		open      map[types.OID]*openIndex
-		backfills map[types.OID]*Progress
+		open      map[catalog.StorageID]*openIndex
+		backfills map[catalog.StorageID]*Progress
 	}
 }
 
@@ -62,7 +62,7 @@ type Host interface {
 	// LogDrop logs the removal of a key range and waits until it is applied.
 	LogDrop(ctx context.Context, lo, hi []byte) error
 	// Writers returns the open transactions that hold a table's lock.
-	Writers(table types.OID) []txn.ID
+	Writers(table catalog.StorageID) []txn.ID
 	// Go runs f in a goroutine that the host waits for when it closes.
 	Go(f func())
 }
@@ -77,14 +77,14 @@ func New(ctx context.Context, host Host, cacheBytes int64, logger *slog.Logger) 
 		Cache: vecindex.NewRoom(cmp.Or(cacheBytes, CacheBytes)), ctx: ctx, host: host, logger: logger,
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
-	v.mu.open, v.mu.backfills = map[types.OID]*openIndex{}, map[types.OID]*Progress{}
+	v.mu.open, v.mu.backfills = map[catalog.StorageID]*openIndex{}, map[catalog.StorageID]*Progress{}
 	v.turn <- struct{}{}
 	return v
 }
 
 // openIndex is an index that is loaded or being loaded.
 type openIndex struct {
-	oid       types.OID
+	oid       catalog.StorageID
 	index     *vecindex.Index
 	centroids chan struct{} // closed when the centroids are loaded, which is all that writers need
 	loaded    chan struct{} // closed when index can be searched, or err is set
@@ -113,12 +113,12 @@ func (o *openIndex) isLoaded() bool {
 // Index returns an index for searching, and waits for it to be loaded on first use. It returns nil
 // if the index is damaged or was built for another column type; the caller then scans the table.
 func (v *Indexes) Index(ctx context.Context, x *tablecodec.Index) (*vecindex.Index, error) {
-	o := v.open(x.OID, x.Shape)
+	o := v.open(x.StorageID(), x.Shape)
 	return v.await(ctx, x, o, o.loaded)
 }
 
 // Loaded reports whether Index would return at once. If not, it starts loading the index.
-func (v *Indexes) Loaded(x *tablecodec.Index) bool { return v.open(x.OID, x.Shape).isLoaded() }
+func (v *Indexes) Loaded(x *tablecodec.Index) bool { return v.open(x.StorageID(), x.Shape).isLoaded() }
 
 // await returns an index once stage is closed, or nil if the index is unusable.
 func (v *Indexes) await(ctx context.Context, x *tablecodec.Index, o *openIndex, stage <-chan struct{}) (*vecindex.Index, error) {
@@ -136,7 +136,7 @@ func (v *Indexes) await(ctx context.Context, x *tablecodec.Index, o *openIndex, 
 }
 
 // open returns the state of an index, and starts its loader if the index is not open yet.
-func (v *Indexes) open(oid types.OID, shape vecindex.Shape) *openIndex {
+func (v *Indexes) open(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	o := v.mu.open[oid]
@@ -153,7 +153,7 @@ func (v *Indexes) open(oid types.OID, shape vecindex.Shape) *openIndex {
 }
 
 // Evict removes an index from memory. Its next use loads it from the store again.
-func (v *Indexes) Evict(oid types.OID) {
+func (v *Indexes) Evict(oid catalog.StorageID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if o := v.mu.open[oid]; o != nil {
@@ -188,7 +188,7 @@ type Placed struct {
 // writes proceed while a large index loads. The entry may therefore name a list that has been
 // retired since.
 func (v *Indexes) Place(ctx context.Context, x *tablecodec.Index, row types.Row) (Placed, error) {
-	o := v.open(x.OID, x.Shape)
+	o := v.open(x.StorageID(), x.Shape)
 	ix, err := v.await(ctx, x, o, o.centroids)
 	if err != nil {
 		return Placed{}, err

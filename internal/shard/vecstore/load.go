@@ -8,8 +8,8 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
 )
 
@@ -120,7 +120,7 @@ type storedEntries struct {
 	key []byte // buffer that starts with the index prefix
 }
 
-func (v *Indexes) storedEntries(oid types.OID) (vecindex.Entries, error) {
+func (v *Indexes) storedEntries(oid catalog.StorageID) (vecindex.Entries, error) {
 	l, err := v.host.Store().Lookup()
 	if err != nil {
 		return nil, err

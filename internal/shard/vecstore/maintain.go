@@ -6,8 +6,8 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vecindex"
 )
 
@@ -53,14 +53,14 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 		return nil
 	}
 	var tables []*tablecodec.Table
-	defined := map[types.OID]bool{}
+	defined := map[catalog.StorageID]bool{}
 	for _, rel := range cat.VectorIndexed() {
 		t, err := v.host.Table(ctx, cat, rel)
 		if err != nil {
 			return err
 		}
 		for _, x := range t.Vectors {
-			defined[x.OID] = true
+			defined[x.StorageID()] = true
 		}
 		tables = append(tables, t)
 	}
@@ -72,7 +72,7 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 				return err
 			}
 			if ix == nil { // damaged, or built for the column's previous type
-				v.Evict(x.OID)
+				v.Evict(x.StorageID())
 				continue
 			}
 			if v.host.Serving() != nil {
@@ -87,7 +87,7 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 }
 
 // trim frees the memory of dropped indexes, and of entries that no snapshot can see.
-func (v *Indexes) trim(defined map[types.OID]bool) {
+func (v *Indexes) trim(defined map[catalog.StorageID]bool) {
 	horizon := uint64(v.host.Store().Horizon())
 	for _, x := range v.evictDropped(defined) { // outside mu, which the applier needs for every commit
 		x.Forget(horizon)
@@ -95,7 +95,7 @@ func (v *Indexes) trim(defined map[types.OID]bool) {
 }
 
 // evictDropped evicts the indexes that are not defined, and returns the others that are loaded.
-func (v *Indexes) evictDropped(defined map[types.OID]bool) (loaded []*vecindex.Index) {
+func (v *Indexes) evictDropped(defined map[catalog.StorageID]bool) (loaded []*vecindex.Index) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for oid, o := range v.mu.open {
@@ -151,7 +151,7 @@ func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Inde
 		return nil, false, err
 	}
 	defer versions.Close()
-	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.OID), key...), hlc.Timestamp(at))
+	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.StorageID()), key...), hlc.Timestamp(at))
 	if err != nil || !ok {
 		return nil, false, err
 	}

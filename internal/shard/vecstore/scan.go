@@ -5,19 +5,19 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/types"
 )
 
 // EachRow calls f with the newest version of each row of a table. It takes a new snapshot for each
 // chunk of rows, so that a long scan does not hold back garbage collection. It fails if the host
 // stops serving as primary.
-func EachRow(ctx context.Context, host Host, table types.OID, f func(storage.Version) error) error {
+func EachRow(ctx context.Context, host Host, table catalog.StorageID, f func(storage.Version) error) error {
 	return eachChosen(ctx, host, table, func() (bool, error) { return true, nil }, f)
 }
 
 // eachChosen is EachRow for the rows at which choose returns true. It reads no out-of-line value of others.
-func eachChosen(ctx context.Context, host Host, table types.OID, choose func() (bool, error), f func(storage.Version) error) error {
+func eachChosen(ctx context.Context, host Host, table catalog.StorageID, choose func() (bool, error), f func(storage.Version) error) error {
 	prefix := tablecodec.TablePrefix(table)
 	for lo := prefix; lo != nil; {
 		if err := ctx.Err(); err != nil {

@@ -38,7 +38,7 @@ func (v *Indexes) Statuses() []Status {
 	var out []Status
 	for _, rel := range cat.VectorIndexed() {
 		for _, x := range rel.Indexes {
-			if o := open[x.OID]; o != nil {
+			if o := open[x.StorageID()]; o != nil {
 				status := o.status(v.host.Store())
 				status.Table, status.Index = rel.Name, x.Name
 				out = append(out, status)

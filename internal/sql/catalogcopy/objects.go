@@ -60,6 +60,10 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 			continue
 		}
 		if r = r.Clone(); keep(r) {
+			r.Storage = 0 // a copy is stored under its new OIDs
+			for _, x := range r.AllIndexes() {
+				x.Storage = 0
+			}
 			shared.Relations = append(shared.Relations, r)
 		}
 	}

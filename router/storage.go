@@ -1,0 +1,76 @@
+package router
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// forget takes the units of released storage out of the cluster map. The transaction that drops a
+// table or replaces its storage does not: it may still be rolled back.
+func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
+	k.noteStorage(cat)
+	m, err := k.r.clusterMap()
+	if err != nil {
+		return err
+	}
+	pins, err := NewHistory(k.r).Pins(ctx)
+	if k.pinned = pins.Oldest(); err != nil {
+		k.pinned = 0
+		return err
+	}
+	maps.DeleteFunc(k.released, func(id catalog.StorageID, _ time.Time) bool { _, listed := m.CellSets[uint32(id)]; return !listed })
+	pinned := sync.OnceValues(func() (*catalog.Catalog, error) { return k.r.catalogAt(ctx, k.pinned) })
+	for _, space := range slices.Sorted(maps.Keys(m.CellSets)) {
+		id := catalog.StorageID(space)
+		if !cat.Released(id) || k.inGracePeriod(cat, id) {
+			continue
+		}
+		if then, err := pinned(); err != nil {
+			return err
+		} else if !then.Released(id) {
+			continue
+		}
+		if err := k.r.o.AssignUnits(ctx, space, cluster.CellSet{}); err != nil {
+			return types.Errorf(types.CodeOf(err), "units of the released storage %d: %w", space, err)
+		}
+	}
+	return nil
+}
+
+// noteStorage drops what the keeper knows of the cells of tables that are gone or have other storage.
+func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
+	now := map[types.OID]catalog.StorageID{}
+	for rel := range cat.Relations() {
+		if rel.Kind == catalog.KindTable && !rel.Hidden {
+			now[rel.OID] = rel.StorageID()
+		}
+	}
+	for table, id := range k.storage {
+		if now[table] == id {
+			continue
+		}
+		delete(k.fits, table)
+		delete(k.former, table)
+		delete(k.trials, table)
+		delete(k.copiers, table)
+		if now[table] != 0 && cat.Released(id) {
+			k.released[id] = time.Now()
+		}
+	}
+	k.storage = now
+}
+
+// inGracePeriod reports whether snapshots may still read the former storage of a table that exists.
+func (k *CellKeeper) inGracePeriod(cat *catalog.Catalog, id catalog.StorageID) bool {
+	if rel, ok := cat.ByOID(types.OID(id)); ok && !rel.Hidden && k.released[id].IsZero() { // its first storage, replaced before the first look
+		k.released[id] = time.Now()
+	}
+	return time.Since(k.released[id]) < k.keep
+}

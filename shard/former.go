@@ -1,0 +1,116 @@
+package shard
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// Former storage is that of a dropped table, or what a table had before ALTER TABLE changed its
+// placement. Its rows are deleted, but pins and older snapshots read their earlier versions.
+
+// eachRelationVersion calls f with the committed versions of tables' definitions above a timestamp,
+// the newest of each first. With base it includes those that were current at that timestamp.
+func eachRelationVersion(store *storage.Store, above hlc.Timestamp, base bool, f func(rel *catalog.Relation)) error {
+	lo := []byte{tablecodec.CatalogTag, catalog.RelationKey(0)[0]}
+	it := store.Versions(storage.Export{Lo: lo, Hi: tablecodec.PrefixEnd(lo), Above: above, Base: base})
+	defer it.Close()
+	for it.Next() {
+		if v := it.Version(); !v.Tombstone {
+			rel, err := catalog.ParseRelation(v.Key[1:], v.Value)
+			if err != nil {
+				return err
+			}
+			if rel != nil && rel.Kind == catalog.KindTable {
+				f(rel)
+			}
+		}
+	}
+	return it.Err()
+}
+
+// formerTables returns the last definition of each former storage that somebody may still read. It
+// leaves out dropped tables unless there is a pin.
+func formerTables(s *Shard) (out []*catalog.Relation, err error) {
+	state, err := pinState(s)
+	cat := s.Catalog()
+	if err != nil || cat == nil {
+		return nil, err
+	}
+	seen := map[catalog.StorageID]bool{}
+	err = eachRelationVersion(s.store(), s.store().Horizon(), true, func(rel *catalog.Relation) {
+		id := rel.StorageID()
+		if !seen[id] && cat.Released(id) && (len(state.Pins) > 0 || !cat.Dropped(rel.OID)) {
+			seen[id], out = true, append(out, rel)
+		}
+	})
+	if errors.Is(err, storage.ErrTooOld) { // the horizon advanced while the iterator was opened
+		return formerTables(s)
+	}
+	return out, err
+}
+
+// RangesToCopy returns the key ranges that a move of units must copy: those of Shard.Ranges, and
+// those of former storage.
+func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
+	ranges := s.Ranges(units)
+	former, err := formerTables(s)
+	for _, rel := range former {
+		for _, u := range units {
+			if u.Space == spaceOf(rel) {
+				lo, hi := tablecodec.UnitRange(rel.StorageID(), u)
+				ranges = append(ranges, [2][]byte{lo, hi})
+			}
+		}
+	}
+	return ranges, err
+}
+
+// tableStoredUnder finds the table whose rows have a storage id, with its catalog. If the table has
+// other storage by now, it is the last one that had this among the ascending catalogs, and released
+// is the version that followed. rel is nil for a dropped table.
+func tableStoredUnder(newest *catalog.Catalog, catalogs []*catalog.Catalog, id catalog.StorageID) (_ *catalog.Catalog, rel *catalog.Relation, released hlc.Timestamp) {
+	if rel, ok := newest.ByStorage(id); ok {
+		return newest, rel, 0
+	}
+	for _, cat := range slices.Backward(catalogs) {
+		if rel, ok := cat.ByStorage(id); ok && !newest.Dropped(rel.OID) {
+			return cat, rel, released
+		}
+		released = hlc.Timestamp(cat.Version())
+	}
+	return nil, nil, 0
+}
+
+// tableOIDs finds the users' table for each storage id that has rows in a window of changes. A
+// storage id belongs to at most one of them, though a hidden table may have it before or after.
+type tableOIDs struct {
+	start *catalog.Catalog                // at the beginning of the window
+	later map[catalog.StorageID]types.OID // what definitions have assigned since
+}
+
+func newTableOIDs(store *storage.Store, start, newest *catalog.Catalog, after hlc.Timestamp) (tableOIDs, error) {
+	t := tableOIDs{start, map[catalog.StorageID]types.OID{}}
+	if hlc.Timestamp(newest.Version()) <= after {
+		return t, nil
+	}
+	return t, eachRelationVersion(store, after, false, func(rel *catalog.Relation) {
+		if !rel.Hidden {
+			t.later[rel.StorageID()] = rel.OID
+		}
+	})
+}
+
+// of returns 0 if no user's table has the storage.
+func (t tableOIDs) of(id catalog.StorageID) types.OID {
+	if rel, ok := t.start.ByStorage(id); ok && !rel.Hidden {
+		return rel.OID
+	}
+	return t.later[id]
+}

@@ -1,0 +1,122 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"sync"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// A rewrite stores every row of a table again: under another key or placement, or with converted
+// columns. The rows keep their write times, so that merges and streams can tell them from writes.
+
+// rewriteRows carries out a ddl.FillReplace or ddl.FillConvert.
+func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f ddl.Fill) error {
+	old, ok := before.ByOID(f.Table)
+	if !ok {
+		return nil
+	}
+	if f.TakesOut() && t.o.Info.Login == RouterRole && t.defining.version >= protocol.Identity {
+		return vacate(ctx, t, before, after, old)
+	}
+	rel, _ := after.ByOID(f.Table)
+	from, err := t.e.table(ctx, before, old)
+	if err != nil {
+		return err
+	}
+	to, err := t.e.table(ctx, after, rel)
+	if err != nil {
+		return err
+	}
+	s, err := t.newest(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.r.close()
+	convert, err := exec.NewConverter(ctx, old, rel, f.Convert, plan.Env{Catalog: before, SearchPath: []string{"public"}, Builtin: t.functions})
+	if err != nil {
+		return err
+	}
+	whole := t.e.o.Alone || after.OneShard() && old.Placement.Strategy == rel.Placement.Strategy
+	// The old rows go when the walk over them has begun, which sees them to its end. Those that the
+	// shard does not answer for come from their owner, converted.
+	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table, true) })
+	err = t.eachRow(ctx, from, func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error {
+		switch {
+		case !own || cluster.IsBorder(unit):
+			return nil
+		case f.TakesOut() && !whole && to.Placer.Spread():
+			return notHere("changing the placement of a table")
+		}
+		if err := cmp.Or(empty(), t.grow()); err != nil {
+			return err
+		}
+		next, err := convert(row)
+		if err != nil {
+			return err
+		}
+		return s.insertMoved(ctx, to, next, written)
+	})
+	if err != nil {
+		return err
+	}
+	return empty()
+}
+
+// vacate deletes the rows that a router has read and is about to put back, with their entries in
+// the key tables that the definition keeps.
+func vacate(ctx context.Context, t *Tx, before, after *catalog.Catalog, old *catalog.Relation) error {
+	for _, x := range old.AllIndexes() {
+		if _, kept := after.ByOID(x.Global); kept {
+			if err := t.fill(ctx, before, after, ddl.Fill{Kind: ddl.FillEmpty, Table: x.Global}); err != nil {
+				return err
+			}
+		}
+	}
+	return t.clear(ctx, before, old.OID, true)
+}
+
+// insertMoved is insert for a row that was written at an earlier time; 0 is this transaction.
+func (s *source) insertMoved(ctx context.Context, t *table, row types.Row, written hlc.Timestamp) error {
+	row, err := s.e.fillHidden(t.Rel, row)
+	if err != nil {
+		return err
+	}
+	if err := s.insert(ctx, t, row); err != nil {
+		return err
+	}
+	unit, err := t.Placer.Row(row)
+	if err != nil {
+		return err
+	}
+	return s.t.tx.KeepWriteTime(tablecodec.RowKey(t.Rel, unit.N, row), written)
+}
+
+// keepWriteTimes is helios.keep_write_times(table, rows). It makes moves of the transaction's
+// inserts of some rows, each given by its write time, unit and primary key.
+func keepWriteTimes(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	_, tb, err := tableToWrite(ctx, t, a[0])
+	if err != nil {
+		return types.Null, err
+	}
+	for _, element := range a[1].AsArray().Elems {
+		written, key, err := shardproto.CutWriteTime(element.AsBytes())
+		if err == nil {
+			err = t.tx.KeepWriteTime(append(tablecodec.TablePrefix(tb.Rel.StorageID()), key...), written)
+		}
+		if err != nil {
+			return types.Null, err
+		}
+	}
+	return types.Text(""), nil
+}

@@ -1,0 +1,40 @@
+package catalog
+
+import (
+	"cmp"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// StorageID names the stored rows of a table or the stored entries of an index, as PostgreSQL's
+// relfilenode does. It begins their keys and the table's lock. It is drawn like an OID, and equals
+// the object's own until a placement change writes the rows elsewhere. The OID is what users, other
+// catalog objects and the change stream refer to, and never changes.
+type StorageID uint32
+
+// StorageID returns the id under which the table's rows are stored.
+func (r *Relation) StorageID() StorageID { return cmp.Or(r.Storage, StorageID(r.OID)) }
+
+// StorageID returns the id under which the index's entries are stored.
+func (x *Index) StorageID() StorageID { return cmp.Or(x.Storage, StorageID(x.OID)) }
+
+// Space returns the number under which the cluster map lists the table's own ranges, zones or cells.
+func (r *Relation) Space() uint32 { return uint32(r.StorageID()) }
+
+// ByStorage finds the table whose rows are stored under an id, in whichever database it is.
+func (c *Catalog) ByStorage(id StorageID) (*Relation, bool) {
+	if r, ok := c.relations.get(types.OID(id)); ok && r.StorageID() == id && r.Kind != KindIndex {
+		return r, true
+	}
+	if found := c.find(searchKey{property: storedUnder, number: uint32(id)}); len(found) > 0 {
+		return found[0], true
+	}
+	return nil, false
+}
+
+// Released reports whether a table had a storage id, and none has it now. An id that an open
+// transaction has drawn is above all numbers of the catalog.
+func (c *Catalog) Released(id StorageID) bool {
+	_, used := c.ByStorage(id)
+	return !used && types.OID(id) < c.nextOID
+}
