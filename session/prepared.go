@@ -239,6 +239,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
 	}
+	env.Fills = env.Fills || s.info.appliesRegion() && !s.routines.running()
 	env.Builtin.Ctx, env.AnySchema = s.info.Context(), s.restrictor.waives()
 	if e, ok := s.engine.(InOrderer); ok {
 		env.InOrder = e.InOrder

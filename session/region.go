@@ -24,8 +24,7 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 		region := s.catalog().Database().Region
 		return region == nil || region.Trunk
 	}
-	name, _ := s.info.Setting("application_name")
-	if s.inner() || s.info.own && name == RegionApplierName || s.info.DatabaseOID != catalog.DatabaseOID || !ddl.SharedByRegions(stmt) {
+	if s.inner() || s.info.appliesRegion() || s.info.DatabaseOID != catalog.DatabaseOID || !ddl.SharedByRegions(stmt) {
 		return false, nil
 	}
 	if alter, ok := stmt.(*sql.AlterRole); ok && namesFirstSuperuser(s, alter.Name) {
@@ -65,6 +64,15 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 		settings[name], _ = s.info.Setting(name)
 	}
 	return true, s.host.options.Trunk.Define(ctx, sql.Print(ddl.Effective(stmt)), s.info.User(), s.info.SearchPath(), settings)
+}
+
+// appliesRegion reports whether the session is the one that applies the changes of other regions.
+func (i *Info) appliesRegion() bool {
+	if !i.own {
+		return false
+	}
+	name, _ := i.Setting("application_name")
+	return name == RegionApplierName
 }
 
 // usesTemporary reports whether a statement names temporary tables, and whether it names no others. The

@@ -20,6 +20,7 @@ type Branch struct {
 	Indexes     map[types.OID]types.OID   `json:"indexes,omitempty"`     // the storage ids of the parent's
 	Sequences   map[types.OID]types.OID   `json:"sequences,omitempty"`   // those that draw from the parent's
 	Definitions []BranchDefinition        `json:"definitions,omitempty"` // what a merge replays
+	NextOID     types.OID                 `json:"nextOID,omitempty"`     // the parent's objects from it on are younger than the branch; 0 if unknown
 	Replaceable map[string]uint64         `json:"replaceable,omitzero"`  // Catalog.ReplaceableFingerprints at the branch point; nil if unknown
 }
 

@@ -55,6 +55,7 @@ type Relation struct {
 	Published       []PublishedTable `json:"published,omitempty"`
 	ReplicaIdentity byte             `json:"replicaIdentity,omitempty"`
 	Region          RegionTable      `json:"region,omitzero"`
+	Conversions     []Conversion     `json:"conversions,omitempty"` // the oldest first
 
 	RowSecurity bool `json:"rowSecurity,omitempty"` // see Catalog.RowSecurityApplies
 	// DisabledKeys are the foreign keys that changes of this table neither check nor act on.

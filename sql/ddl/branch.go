@@ -37,6 +37,9 @@ func (im *importer) fork() error {
 	d.Closed, d.Branch = false, &catalog.Branch{
 		Parent: parent.OID, At: im.At, Tables: map[types.OID]catalog.BranchTable{}, Indexes: map[types.OID]types.OID{}, Sequences: map[types.OID]types.OID{},
 	}
+	if im.env.keepsIdentity() {
+		d.Branch.NextOID = im.before.NextOID()
+	}
 	if im.Fingerprints {
 		im.needs(protocol.BulkIndex)
 		d.Branch.Replaceable = im.before.ReplaceableFingerprints()

@@ -134,6 +134,9 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.checkPlacedLabels(), a.identifyTables()); err != nil {
 		return Change{}, err
 	}
+	if err := recordConversions(cat, a.edit, env, a.change.Fills); err != nil {
+		return Change{}, err
+	}
 	a.tellCascades()
 	a.change.Edit = a.edit
 	return a.change, nil

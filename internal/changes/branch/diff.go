@@ -1,6 +1,7 @@
 package branch
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"strings"
@@ -36,6 +37,7 @@ type difference struct {
 	key      string // as stored
 	old, new conflict.Row
 	written  hlc.Timestamp
+	moved    bool // only a conversion or a backfill has changed it
 }
 
 // open reads a branch as of now. The caller holds an earlier pin.
@@ -85,7 +87,10 @@ func (s *snapshot) each(ctx context.Context, t *table, f func([]difference) erro
 	var chunk []difference
 	size := 0
 	err := feed.Diff(ctx, s.source, t.Rel.OID, hlc.Timestamp(s.At), s.until, func(stored feed.Difference) (err error) {
-		d := difference{key: string(stored.Key), written: stored.Written}
+		d := difference{key: string(stored.Key), written: stored.Written, moved: stored.Written <= hlc.Timestamp(s.At)}
+		if d.moved && (stored.Old == nil || stored.New == nil || bytes.Equal(stored.Old, stored.New)) {
+			return nil // the replay of the definition does the same in the parent
+		}
 		if d.new, err = t.Decode(stored.New); err == nil && stored.Old != nil {
 			d.old, err = t.origin.Decode(stored.Old)
 		}
@@ -146,6 +151,7 @@ func (t *table) emit(chunk []difference, emit func(...types.Value) error) (err e
 	name := types.Text(strings.TrimPrefix(t.Name, "public."))
 	for i := 0; i < len(chunk) && err == nil; i++ {
 		switch d := chunk[i]; {
+		case d.moved:
 		case d.old == nil:
 			err = emitObjects(emit, name, "insert", t.KeyJSON(d.new), nil, t.JSON(d.new))
 		case d.new == nil:

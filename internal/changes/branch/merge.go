@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/conflict"
-	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/rowsync"
@@ -34,6 +33,8 @@ type merge struct {
 	strategy        conflict.Strategy
 	references      rowsync.References
 	enums           enumChanges
+	before          *catalog.Catalog // of the parent, before the replay
+	marks           []feed.Mark      // of all sequences, at that time
 	rows, conflicts int
 }
 
@@ -91,6 +92,11 @@ func (g *merge) run(ctx context.Context) error {
 	if err := cmp.Or(g.checkReplaced(), g.checkDefinitions(ctx)); err != nil {
 		return err
 	}
+	marks, err := feed.Marks(ctx, g.source)
+	if err != nil {
+		return err
+	}
+	g.marks, g.before = marks, g.db.Catalog()
 	var definitions []catalog.BranchDefinition
 	definitions, g.enums = reconcileEnums(g.cat, g.db.Catalog(), g.Definitions)
 	var tables []*tableMerge
@@ -106,6 +112,9 @@ func (g *merge) run(ctx context.Context) error {
 	}
 	failed, err := g.replay(ctx, definitions, false)
 	if err != nil {
+		return err
+	}
+	if err := cmp.Or(g.checkRemoved(), g.checkNamesakes()); err != nil {
 		return err
 	}
 	if err := g.raiseSequences(ctx); err != nil {
@@ -129,19 +138,23 @@ func (g *merge) run(ctx context.Context) error {
 	if _, err := g.replay(ctx, failed, true); err != nil {
 		return err
 	}
+	if err := cmp.Or(g.checkRemoved(), g.checkIndexes()); err != nil {
+		return err
+	}
 	if err := g.raiseSequences(ctx); err != nil {
 		return err
 	}
 	return g.refreshViews(ctx)
 }
 
-// baseOf finds an inherited table in the parent. A placement change gives it another OID.
+// baseOf finds an inherited table in the parent. Below protocol version 11, a placement change gives
+// it another OID.
 func (g *merge) baseOf(t catalog.BranchTable) (*catalog.Relation, bool) {
 	if rel, ok := g.db.Catalog().ByOID(t.Base); ok && !rel.Hidden {
 		return rel, true
 	}
 	rel, ok := g.db.Catalog().Relation(t.Name[0], t.Name[1])
-	return rel, ok && rel.Fingerprint() == t.BaseFingerprint
+	return rel, ok && g.NextOID == 0 && rel.Fingerprint() == t.BaseFingerprint
 }
 
 // checkDefinitions refuses a table that both sides have altered. By default it also refuses to drop a
@@ -165,7 +178,7 @@ func (g *merge) checkDefinitions(ctx context.Context) error {
 		if kept || g.strategy == conflict.BranchWins || base.Materialized() {
 			continue
 		}
-		err := feed.Diff(ctx, g.source, base.OID, hlc.Timestamp(g.At), g.until, func(feed.Difference) error {
+		err := g.eachParentWrite(ctx, base.OID, g.until, func(feed.Difference) error {
 			return types.Errorf("23000", "the branch has dropped table %q, whose rows have changed in the parent", base.Name).
 				WithHint("To drop it anyway, use on_conflict => 'branch_wins'.")
 		})
@@ -180,7 +193,11 @@ func (g *merge) checkDefinitions(ctx context.Context) error {
 // rows violate, and later ones that fail for their lack: the branch may have backfilled rows in between.
 func (g *merge) replay(ctx context.Context, definitions []catalog.BranchDefinition, last bool) (failed []catalog.BranchDefinition, err error) {
 	for _, d := range definitions {
-		err := g.db.Replay(ctx, history.Definition{Statement: d.Statement, Role: d.Role, SearchPath: d.SearchPath, Settings: d.Settings})
+		statement := withoutRestart(d.Statement)
+		if statement == "" {
+			continue
+		}
+		err := g.db.Replay(ctx, history.Definition{Statement: statement, Role: d.Role, SearchPath: d.SearchPath, Settings: d.Settings})
 		if !last && (rowsync.IsViolation(err) || len(failed) > 0 && strings.HasPrefix(types.CodeOf(err), "42")) {
 			failed = append(failed, d)
 		} else if err != nil {
@@ -208,26 +225,6 @@ func undoRename(d catalog.BranchDefinition) (catalog.BranchDefinition, bool) {
 	*former, r.NewName = r.NewName, *former
 	d.Statement = sql.Print(r)
 	return d, true
-}
-
-// raiseSequences moves the parent's sequences past the values that the branch's own have handed out.
-func (g *merge) raiseSequences(ctx context.Context) error {
-	marks, err := feed.Marks(ctx, g.source)
-	if err != nil {
-		return err
-	}
-	for _, mark := range marks {
-		own, ok := g.cat.ByOID(mark.Sequence)
-		if !ok || own.Database != g.cat.Database().OID || g.Sequences[own.OID] != 0 || !mark.Called {
-			continue
-		}
-		if rel, ok := g.db.Catalog().Relation(own.Schema, own.Name); ok && rel.Sequence != nil {
-			if err := g.db.RaiseSequence(ctx, rel, mark.Value); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // refreshViews refreshes the materialized views that the branch has filled, now that the rows are merged.

@@ -38,8 +38,8 @@ func (g *merge) checkDroppedColumns(ctx context.Context, own, base *catalog.Rela
 	if err != nil {
 		return err
 	}
-	return feed.Diff(ctx, g.source, base.OID, hlc.Timestamp(g.At), g.until, func(d feed.Difference) error {
-		before, err := t.Decode(d.Old) // nil for a row that has moved, which then counts as inserted
+	return g.eachParentWrite(ctx, base.OID, g.until, func(d feed.Difference) error {
+		before, err := t.Decode(d.Old) // nil after a placement change; the row then counts as inserted
 		if err != nil {
 			return err
 		}
@@ -48,6 +48,16 @@ func (g *merge) checkDroppedColumns(ctx context.Context, own, base *catalog.Rela
 			return err
 		}
 		return checkUnwritten(base, dropped, before, after)
+	})
+}
+
+// eachParentWrite calls f with the rows of a parent's table that were written since the branch point.
+func (g *merge) eachParentWrite(ctx context.Context, table types.OID, until hlc.Timestamp, f func(feed.Difference) error) error {
+	return feed.Diff(ctx, g.source, table, hlc.Timestamp(g.At), until, func(d feed.Difference) error {
+		if d.Written <= hlc.Timestamp(g.At) {
+			return nil
+		}
+		return f(d)
 	})
 }
 

@@ -30,6 +30,7 @@ type tableMerge struct {
 type parentChange struct {
 	columns []int // that differ from the branch point
 	written hlc.Timestamp
+	deleted bool // by the parent, while the branch has updated it
 }
 
 // conflictNotices bounds the conflicts that a merge reports one by one.
@@ -55,6 +56,10 @@ func (m *tableMerge) compare(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if m.rekeyed() && slices.ContainsFunc(chunk, func(d difference) bool { return !d.moved }) {
+			return types.Errorf("0A000", "merging rows of table %q is not supported, because the branch has converted its primary key", parent.Rel.Name).
+				WithHint("Convert the key in the parent, and create a new branch.")
+		}
 		stored, err := m.db.Lock(ctx, parent, keysOf(chunk))
 		dropped := droppedColumns(m.from.Rel, parent.Rel)
 		for _, d := range chunk {
@@ -63,7 +68,7 @@ func (m *tableMerge) compare(ctx context.Context) error {
 			}
 			ours := stored[parent.Key(rowsync.Either(d.new, d.old))]
 			if base := parent.Base(d.old, d.new, ours); !base.Equal(ours) {
-				c := &parentChange{written: hlc.Timestamp(m.At)}
+				c := &parentChange{written: hlc.Timestamp(m.At), deleted: ours == nil && d.new != nil && !d.moved}
 				for i := range min(len(base), len(ours)) {
 					if !base[i : i+1].Equal(ours[i : i+1]) {
 						c.columns = append(c.columns, i)
@@ -81,12 +86,28 @@ func (m *tableMerge) compare(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return feed.Diff(ctx, m.source, m.into, hlc.Timestamp(m.At), now, func(d feed.Difference) error {
+	err = m.eachParentWrite(ctx, m.into, now, func(d feed.Difference) error {
 		if c := m.changed[string(d.Key)]; c != nil {
 			c.written = d.Written
 		}
 		return nil
 	})
+	if base, _ := m.db.Catalog().ByOID(m.into); err != nil || base.StorageID() == m.Tables[m.from.Rel.OID].BaseStorage() {
+		return err
+	}
+	for _, c := range m.changed { // the former storage had the tombstone
+		if c.deleted && c.written == hlc.Timestamp(m.At) {
+			return types.Errorf("55000", "the parent has deleted a row of table %q that the branch has written, and its placement change has lost the time of that", m.from.Rel.Name).
+				WithHint("Use on_conflict => 'branch_wins' or 'parent_wins'.")
+		}
+	}
+	return nil
+}
+
+// rekeyed reports whether the branch has converted the values of the table's primary key, so that
+// equal keys may be those of different rows.
+func (m *tableMerge) rekeyed() bool {
+	return slices.ContainsFunc(m.from.Rel.Conversions, func(c catalog.Conversion) bool { return c.Rekeys })
 }
 
 // parent returns the inherited table in the parent, if rows can still be matched with it.
@@ -204,15 +225,25 @@ func (m *tableMerge) write(ctx context.Context) error {
 
 // decide returns the row that stands in the parent.
 func (m *tableMerge) decide(ctx context.Context, t *rowsync.Table, d difference, ours conflict.Row) (conflict.Row, error) {
-	theirs, err := m.db.Complete(ctx, t, d.new, ours)
 	c := m.changed[d.key]
+	if d.moved && (c != nil || ours == nil || m.rekeyed()) {
+		return ours, nil // the parent's write stands, as the replay has converted it
+	}
+	theirs, err := m.db.Complete(ctx, t, d.new, ours)
 	if c == nil && d.old == nil && ours != nil {
 		c = &parentChange{written: hlc.Max} // inserted since the first pass
 	}
 	if err != nil || c == nil {
 		return theirs, err
 	}
-	base := t.Fit(d.old, nil)
+	old, ok, err := m.db.Convert(ctx, t, m.from.Rel.Conversions, d.old)
+	if err != nil {
+		return nil, err
+	}
+	if !ok { // its converted columns then count as written by the branch
+		old = d.old
+	}
+	base := t.Fit(old, nil)
 	for i := range min(len(base), len(ours)) {
 		if !slices.Contains(c.columns, i) {
 			base[i] = ours[i] // as the replayed definitions have converted it

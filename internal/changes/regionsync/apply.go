@@ -189,7 +189,7 @@ func (t *txn) replay(ctx context.Context, d history.Definition, evict bool) erro
 			return t.replay(ctx, d, false)
 		}
 	}
-	if rowsync.IsViolation(err) || err != nil && slices.Contains([]string{"0A", "2B", "3F", "42"}, types.AsError(err).Code[:2]) {
+	if rowsync.IsViolation(err) || rowsync.IsMisfit(err) {
 		return fmt.Errorf("%w: %s: %w", errDiverged, d.Statement, err)
 	}
 	for i := 0; i < len(d.Defaults) && err == nil; i++ { // existing rows take the trunk's value of now() and the like

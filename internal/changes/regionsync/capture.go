@@ -110,12 +110,12 @@ func (r *capturing) definitions(ctx context.Context, c *feed.Commit) error {
 		r.Stale = r.Stale || e.defines()
 		return r.sendLostDefinitions(ctx, e)
 	}
-	before, err := r.o.Pins.Source().CatalogAt(ctx, c.Time-1)
+	views, err := viewContents(ctx, c)
 	if err != nil {
 		return err
 	}
-	altered, dropped := roleStatements(before, c.Catalog)
-	e.Definitions = slices.Concat(altered, e.Definitions, dropped)
+	altered, dropped := roleStatements(c.Before, c.Catalog)
+	e.Definitions = slices.Concat(altered, e.Definitions, views, dropped)
 	r.entry = e
 	return nil
 }
@@ -147,12 +147,34 @@ func (r *capturing) change(ctx context.Context, c *feed.Commit, stored feed.Chan
 		}
 	}
 	if r.send(table, ch); r.trunk() {
-		r.entry.Rows = append(r.entry.Rows, newAnswer(table, key, ch.New, conflict.Stamp{Time: c.Time, Region: r.Group.member(r.ID).Number}))
+		r.entry.Rows = append(r.entry.Rows, newAnswer(table, key, ch.New, r.stampOf(c, table, ch)))
 	}
 	if r.bytes >= splitBytes {
 		return r.flush(ctx)
 	}
 	return nil
+}
+
+// stampOf returns the stamp of a trunk's change. A row that was only converted, or only got the defaults
+// of the commit's new columns, keeps that of its last write.
+func (r *capturing) stampOf(c *feed.Commit, table *rowsync.Table, ch change) conflict.Stamp {
+	if old, existed := c.Before.ByOID(table.Rel.OID); existed && ch.New != nil {
+		if slices.Contains(c.Rewritten, old.OID) || backfilled(len(old.Columns), table.Rel, ch) {
+			return r.stamp(keyHashIn(old.Region.Generation, table, ch.New))
+		}
+	}
+	return conflict.Stamp{Time: c.Time, Region: r.Group.member(r.ID).Number}
+}
+
+// backfilled reports whether an update changes only columns from a position on whose defaults are computed.
+func backfilled(first int, rel *catalog.Relation, ch change) bool {
+	for i, c := range rel.Columns[:len(ch.Old)] {
+		computed := c.Missing == "" && (c.Default != "" || c.Identity != 0 || c.Domain != 0)
+		if !ch.Old[i:i+1].Equal(ch.New[i:i+1]) && (i < first || !computed) {
+			return false
+		}
+	}
+	return ch.Old != nil && first < len(rel.Columns)
 }
 
 // inDependencyOrder is Commit.NetChanges for a commit that may be split. Each part then satisfies the

@@ -10,6 +10,7 @@ import (
 // merging is one row at the trunk while a region's changes are merged into it.
 type merging struct {
 	changes []change
+	schema  uint64 // the columns that the last change lacks were added after this entry of the log
 	stamp   conflict.Stamp
 	losses  []loss
 }
@@ -21,7 +22,7 @@ func (t *txn) merge(ctx context.Context, from member, batches []batch) error {
 	var losses []loss
 	for _, b := range batches {
 		for _, c := range b.Changes {
-			table, err := t.tableFor(ctx, &b, c.Table)
+			table, c, err := t.converted(ctx, &b, c)
 			if err != nil {
 				return err
 			}
@@ -30,7 +31,7 @@ func (t *txn) merge(ctx context.Context, from member, batches []batch) error {
 				if rows[row] == nil {
 					rows[row] = &merging{}
 				}
-				rows[row].changes = append(rows[row].changes, c)
+				rows[row].changes, rows[row].schema = append(rows[row].changes, c), b.Schema.Index
 			} else if !c.Ask {
 				losses = append(losses, lossOfShape(b.Tables[c.Table], c, from.Name))
 			}
@@ -64,10 +65,14 @@ func (t *txn) merge(ctx context.Context, from member, batches []batch) error {
 }
 
 func (t *txn) mergeRow(ctx context.Context, row *rowsync.Change, m *merging, from member) error {
-	m.stamp = t.stamp(keyHash(row.Table, row.Key))
+	last := t.loggedStamp(keyHash(row.Table, row.Key))
+	m.stamp = last.Stamp
 	for _, c := range m.changes {
 		if c.Ask {
 			continue
+		}
+		if c.New == nil && (last.Time == 0 || last.index <= m.schema) { // only a backfill has set the columns that the region lacked
+			c.Old = row.Table.Fit(c.Old, row.New)
 		}
 		out, err := t.mergeChange(ctx, row.Table, conflict.Version{Row: row.New, Stamp: m.stamp}, c, from.Number)
 		if err != nil {

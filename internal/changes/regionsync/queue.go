@@ -1,6 +1,7 @@
 package regionsync
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -155,7 +156,7 @@ func loadKeyIndex(ctx context.Context, s *session.Local) (*keyIndex, error) {
 		return nil, err
 	}
 	return x, eachItem(ctx, s, trunkLog, 0, func(e entry) error {
-		x.addEntry(e)
+		x.addEntry(e, x)
 		return nil
 	})
 }
@@ -169,9 +170,13 @@ func (x *keyIndex) addBatch(b batch) {
 	x.batches = append(x.batches, summary)
 }
 
-func (x *keyIndex) addEntry(e entry) {
+// addEntry notes the stamps of an entry. One that x or an older index has for the key keeps its
+// index: the entry then repeats a write, and is none itself.
+func (x *keyIndex) addEntry(e entry, older *keyIndex) {
 	for _, a := range e.Rows {
-		x.stamps[a.Key] = loggedStamp{a.Stamp, e.Index}
+		if last := cmp.Or(x.stamps[a.Key], older.stamps[a.Key]); last.Stamp != a.Stamp {
+			x.stamps[a.Key] = loggedStamp{a.Stamp, e.Index}
+		}
 	}
 }
 

@@ -102,7 +102,12 @@ func (a answer) value() conflict.Row {
 
 // keyHash identifies a row in all regions.
 func keyHash(t *rowsync.Table, row conflict.Row) uint64 {
-	h := xxhash.NewWithSeed(t.Rel.Region.ID + uint64(t.Rel.Region.Generation))
+	return keyHashIn(t.Rel.Region.Generation, t, row)
+}
+
+// keyHashIn is keyHash in a generation of the table.
+func keyHashIn(generation int, t *rowsync.Table, row conflict.Row) uint64 {
+	h := xxhash.NewWithSeed(t.Rel.Region.ID + uint64(generation))
 	_, _ = h.WriteString(t.Key(row)) // it never fails
 	return h.Sum64()
 }

@@ -57,6 +57,31 @@ func (t *txn) tableFor(ctx context.Context, b *batch, id uint64) (*rowsync.Table
 	return table, err
 }
 
+// converted returns a batch's change under the present types of its table. The table is nil if the
+// change no longer applies.
+func (t *txn) converted(ctx context.Context, b *batch, c change) (*rowsync.Table, change, error) {
+	table, err := t.tableFor(ctx, b, c.Table)
+	if table != nil || err != nil {
+		return table, c, err
+	}
+	was := b.Tables[c.Table]
+	if table, err = t.table(ctx, c.Table); table == nil || !t.Group.contains(b.Schema) || len(was.Columns) > len(table.Rel.Columns) {
+		return nil, c, err
+	}
+	since := slices.DeleteFunc(slices.Clone(table.Rel.Conversions), func(x catalog.Conversion) bool { return x.Generation < was.Generation })
+	if len(since) == 0 || len(since) != table.Rel.Region.Generation-was.Generation || c.Ask { // the primary key has changed, too
+		return nil, c, nil
+	}
+	next := c
+	for _, row := range []*conflict.Row{&next.Old, &next.New} {
+		var ok bool
+		if *row, ok, err = t.db.Convert(ctx, table, since, *row); !ok {
+			return nil, c, err
+		}
+	}
+	return table, next, nil
+}
+
 // mergeChange merges a region's change into a version of its row.
 func (t *txn) mergeChange(ctx context.Context, table *rowsync.Table, ours conflict.Version, c change, region int) (out conflict.Outcome, err error) {
 	s := t.currentSchema()

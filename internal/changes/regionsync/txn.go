@@ -194,13 +194,15 @@ func (t *txn) publish(ctx context.Context) error {
 }
 
 func (t *txn) store(ctx context.Context, e entry) error {
-	t.staged.addEntry(e)
+	t.staged.addEntry(e, t.index)
 	t.Group.progress, t.dirty = e.clone(), true
 	return trunkLog.put(ctx, t.db.Local, e.Index, encode(e))
 }
 
-func (t *txn) stamp(key uint64) conflict.Stamp {
-	return cmp.Or(t.staged.stamps[key], t.index.stamps[key]).Stamp
+func (t *txn) stamp(key uint64) conflict.Stamp { return t.loggedStamp(key).Stamp }
+
+func (t *txn) loggedStamp(key uint64) loggedStamp {
+	return cmp.Or(t.staged.stamps[key], t.index.stamps[key])
 }
 
 // written completes the write of a set: it captures what local writers committed before the locks
