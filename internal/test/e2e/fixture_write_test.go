@@ -38,6 +38,11 @@ func TestWriteFixture(t *testing.T) {
 		kill()
 		writeFile(t, filepath.Join(out, "converted.tar.gz"), pack(t, c.dir))
 	})
+	t.Run("followers", func(t *testing.T) {
+		dir := t.TempDir()
+		writeFollowers(t, dir)
+		writeFile(t, filepath.Join(out, "followers.tar.gz"), pack(t, dir))
+	})
 	for kind, deploy := range deployments {
 		t.Run(kind, func(t *testing.T) {
 			dir, answers := t.TempDir(), t.TempDir()

@@ -16,16 +16,21 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/test/sample"
 )
 
-// TestRollingUpgrade takes a cluster from the previous protocol version to the newest, one process
-// at a time, while clients move money and define tables. No acknowledged write may be lost, and
-// the paged map may appear only after the last process has been upgraded.
+// TestRollingUpgrade takes a cluster from the protocol version of the last release to the newest, one
+// process at a time, while clients move money, define tables and change their placement. No
+// acknowledged write may be lost, and new formats may appear only after the last process has been
+// upgraded. Every fourth run starts from the oldest version that can be upgraded in this way.
 //
-// The old binary is this one under --max-protocol, or the one that HELIOS_OLD names.
+// The old binary is this one under --max-protocol, or the one of the last release that HELIOS_OLD names.
 func TestRollingUpgrade(t *testing.T) {
-	const old, newest = protocol.Announced, protocol.Newest
-	u := &upgrade{cluster: &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}}
+	old, newest := protocol.OutOfLine, protocol.Newest
+	if os.Getenv("HELIOS_OLD") == "" && sample.Number(t)%4 == 0 {
+		old = protocol.Announced
+	}
+	u := &upgrade{cluster: &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}, online: old >= protocol.Elastic}
 	guard(t, u.dir)
 	t.Cleanup(u.end)
 	t.Setenv("HELIOS_SHARDS", "2")
@@ -55,12 +60,15 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		u.restart(shard + "a")
 	}
-	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %d, node %[2]d, node %[2]d, node %[2]d", old, newest), false)
-	if os.Getenv("HELIOS_OLD") == "" { // an older binary lacks the command
+	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %d, node %[2]d, node %[2]d, node %[2]d", old, newest), old >= protocol.PagedMap)
+	u.expectStorageIDs(0)
+	if !u.online {
 		oneError(t, "needs protocol version", "placement", "plan", "ledger", "strategy = 'single'", "--url", u.url)
 	}
 	u.restart("router")
 	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %[1]d, node %[1]d, node %[1]d, node %[1]d", newest), true)
+	u.changeTables()
+	u.expectStorageIDs(1)
 
 	u.load.stop()
 	u.load.check("connection", "40001", "40003", "57P01", "57P03", "08006")
@@ -85,7 +93,8 @@ func TestRollingUpgrade(t *testing.T) {
 type upgrade struct {
 	*cluster
 	load   *load
-	tables int // range-placed ones made so far: each changes the map
+	online bool // placement changes are permitted
+	tables int  // range-placed ones made so far: each changes the map
 }
 
 // restart replaces one process, waits until the cluster is whole and the load goes on, and
@@ -107,10 +116,30 @@ func (u *upgrade) restart(name string) {
 	})
 	before := u.load.done.Load()
 	eventually(u.t, time.Minute, "work after the restart of "+name, func() (bool, string) { return u.load.done.Load() > before+20, u.load.failures() })
+	u.changeTables()
+}
+
+// expectStorageIDs requires that some tables have storage apart from their OIDs, or for 0 that none has.
+func (u *upgrade) expectStorageIDs(least int) {
+	u.t.Helper()
+	n := value[int](u.t, connect(u.t, u.url), "SELECT count(*) FROM pg_class WHERE relname LIKE 'ranged%' AND relkind = 'r' AND relfilenode <> oid")
+	if n < least || least == 0 && n > 0 {
+		u.t.Errorf("%d tables have a storage id of their own", n)
+	}
+}
+
+// changeTables adds a table, and places it again in a transaction and online.
+func (u *upgrade) changeTables() {
+	u.t.Helper()
 	table := fmt.Sprint("ranged", u.tables)
 	conn := connect(u.t, u.url)
 	mustExec(u.t, conn, "CREATE TABLE "+table+" (id int PRIMARY KEY) WITH (helios.strategy = 'range', helios.shard_key = 'id', helios.split_at = '10, 20')")
 	mustExec(u.t, conn, "INSERT INTO "+table+" SELECT generate_series(1, 30)")
+	mustExec(u.t, conn, "ALTER TABLE "+table+" SET (helios.split_at = '5, 15, 25')")
+	mustExec(u.t, conn, "ALTER TABLE "+table+" ADD r float8 DEFAULT random()")
+	if u.online {
+		mustExec(u.t, conn, "CALL helios.alter_placement('"+table+"', $$split_at = '12'$$)")
+	}
 	u.tables++
 }
 
