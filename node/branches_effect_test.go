@@ -4,9 +4,11 @@ import "testing"
 
 // TestBranchMergeEffects merges definitions whose effect in the parent could differ from that in the branch.
 func TestBranchMergeEffects(t *testing.T) {
-	t.Parallel()
-	p := newPair(t)
-	conn := p.connect(p.alone())
+	aloneAndSharded(t, testMergeEffects)
+}
+
+func testMergeEffects(t *testing.T, p *pair, addr string) {
+	conn := p.connect(addr)
 	const prices = "CREATE TABLE t (id int PRIMARY KEY, n int, note text); INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
 	const payments = "CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, "
 	for _, c := range []struct{ name, start, branch, parent, strategy, code, query, want string }{

@@ -294,8 +294,6 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 	if err := d.announceBackfill(ctx, true); err != nil {
 		return "", err
 	}
-	_, backfill := d.change.Then.(*sql.Update)
-	then.Moved = backfill && d.version != 0
 	res, err := d.t.Query(ctx, q, &then)
 	if err != nil {
 		return "", public(err)
@@ -313,7 +311,7 @@ func (d *definition) follow(ctx context.Context) (string, error) {
 // check its rows against constraints that are NOT VALID.
 func (d *definition) announceBackfill(ctx context.Context, begins bool) error {
 	update, ok := d.change.Then.(*sql.Update)
-	if version := d.t.r.o.Protocol; !ok || version != nil && version() < protocol.Identity {
+	if !ok || d.version < protocol.Identity {
 		return nil
 	}
 	table := ""

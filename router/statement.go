@@ -401,7 +401,6 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.RouterChecksKeys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
 	c.AnyNode, c.Floor = s.node != "", s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
-	c.Backfill = s.env != nil && s.env.Moved && s.env.Follows == exec.FollowsNewest
 	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
 	c.Explain, c.ShortLockWait = s.t.explain, s.hasty
 	c.Mode, c.Silent = s.covered.reading(l.shard, s.mode)

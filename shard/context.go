@@ -87,7 +87,7 @@ func (t *Tx) contextOf(env *exec.Env) statementContext {
 		return m
 	}
 	m = statementContext{newest: env.Follows >= exec.FollowsNewest}
-	m.ChecksDeferred, m.Backfill = env.Follows == exec.FollowsSettled, env.Moved
+	m.ChecksDeferred = env.Follows == exec.FollowsSettled
 	if !m.newest && t.last.fixed() {
 		m.Snapshot, m.Mode = t.last.Snapshot, shardproto.Fixed
 	}

@@ -120,7 +120,6 @@ func (t *Tx) follow(ctx context.Context, stmt sql.Statement, env *exec.Env) (int
 	}
 	then := *env
 	then.Follows = exec.FollowsNewest // all rows there are, as the definition saw them
-	_, then.Moved = stmt.(*sql.Update)
 	res, err := t.Query(ctx, q, &then)
 	if err != nil {
 		return 0, err

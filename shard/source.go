@@ -26,6 +26,8 @@ type source struct {
 	m statementContext // of the router, empty for other clients
 	// before is the statement's begin: its reads see nothing of its writes; nil in DDL.
 	before *txn.Before
+
+	backfill bool // plan.Update.Backfill of the statement
 }
 
 func (s *source) view() txn.View { return txn.View{Snapshot: s.r.snap, Tx: s.t.tx, Before: s.before} }

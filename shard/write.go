@@ -303,6 +303,7 @@ func (s *source) live(t *table, x *tablecodec.Index, key []byte) (bool, error) {
 
 // Update replaces rows.
 func (s *source) Update(ctx context.Context, _ *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
+	s.backfill = n.Backfill
 	return s.change(ctx, n.Rel, changes)
 }
 
@@ -453,7 +454,7 @@ func (s *source) replaceIn(ctx context.Context, t *table, unit uint32, key []byt
 			}
 		}
 	}
-	if s.m.Backfill {
+	if s.backfill {
 		former, _, err := s.view().Get(key)
 		return cmp.Or(err, s.t.tx.PutMoved(key, t.Encode(row), former.Written))
 	}

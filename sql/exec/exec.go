@@ -95,8 +95,7 @@ type Env struct {
 	Nested *Nesting
 	// Follows says that the statement belongs to one that has just run.
 	Follows Follows
-	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back. An UPDATE with it
-	// is the backfill of a new column, and keeps the write times of its rows.
+	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
 
 	run    *run

@@ -201,7 +201,7 @@ func (k *block) updating(w *written, source Node, list []sql.Assign) (*Update, e
 	if err != nil {
 		return nil, err
 	}
-	n := &Update{Rel: rel, Source: source}
+	n := &Update{Rel: rel, Source: source, Backfill: k.b.env.Backfill}
 	k.clause = clauseSet
 	if n.Set, err = k.assignments(set, rel); err != nil {
 		return nil, err

@@ -383,6 +383,7 @@ type (
 		Watches   []*Watch
 		Returning []Expr
 		Columns   []Col
+		Backfill  bool // it fills new columns, and its rows keep their write times
 	}
 	// Delete deletes rows; Source as for Update.
 	Delete struct {

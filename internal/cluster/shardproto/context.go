@@ -47,8 +47,6 @@ type Context struct {
 	ChecksDeferred bool
 	// ShortLockWait bounds lock waits, because the transaction may be prepared on other shards already.
 	ShortLockWait bool
-	// Backfill marks the UPDATE that fills a new column. Its rows keep their write times.
-	Backfill bool
 
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
@@ -113,7 +111,6 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	w.flag('k', c.RouterChecksKeys)
 	w.flag('w', c.ChecksDeferred)
 	w.flag('h', c.ShortLockWait)
-	w.flag('m', c.Backfill)
 	if c.Explain != "" {
 		w.text = append(w.key('e'), c.Explain...)
 	}
@@ -212,8 +209,6 @@ func (c *Context) setNumber(key, value string) error {
 		c.ChecksDeferred = n == 1
 	case "h":
 		c.ShortLockWait = n == 1
-	case "m":
-		c.Backfill = n == 1
 	default:
 		return strconv.ErrSyntax
 	}
