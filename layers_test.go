@@ -41,6 +41,7 @@ var layers = map[string]layer{
 	"internal/cluster/copystatus": {0, nil},
 
 	"internal/cluster/feature": {0, []string{"types"}},
+	"internal/sql/quote":       {0, nil},
 	"internal/sql/pgcrypto":    {0, []string{"types"}},
 	"internal/sql/trigram":     {-1, nil},
 	"internal/sql/sqlstate":    {0, nil},
@@ -48,8 +49,8 @@ var layers = map[string]layer{
 	"internal/sql/inverted":    {1, []string{"internal/sql/trigram", "internal/sql/tsearch", "types"}},
 	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/catalog", "sql/exec", "sql/plan", "storage", "txn", "types"}},
 
-	"sql":         {1, []string{"types"}},
-	"sql/builtin": {1, []string{"internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
+	"sql":         {1, []string{"internal/sql/quote", "types"}},
+	"sql/builtin": {1, []string{"internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
@@ -144,7 +145,7 @@ var layers = map[string]layer{
 		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":                    {8, []string{"internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
+	"admin":                    {8, []string{"sql", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
 	"internal/cluster/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/cluster/protocol", "internal/shard/record", "placement"}},
 	"node":                     {9, below},
 
@@ -160,7 +161,7 @@ var layers = map[string]layer{
 
 	"internal/objstore": {1, []string{"internal/retry"}},
 	"backup": {8, []string{
-		"internal/retry",
+		"internal/changes/tablediff", "internal/retry",
 		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/changes/pgclient", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 
@@ -173,7 +174,7 @@ var layers = map[string]layer{
 		"conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/builtin", "sql/catalog", "types",
 	}},
 	"internal/changes/regionsync": {8, []string{
-		"internal/retry",
+		"internal/changes/tablediff", "internal/retry",
 		"auth", "conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
 	}},
 	"internal/changes/branchpush": {9, []string{

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -169,7 +169,7 @@ func (v *ClusterViews) askAll(ctx context.Context, def *view, nodes []nodeInfo) 
 func (v *ClusterViews) ask(ctx context.Context, def *view, n nodeInfo) answer {
 	where := ""
 	if def.name == clusterNodes {
-		where = " WHERE node_id = '" + strings.ReplaceAll(n.id, "'", "''") + "' OR state = '" + copying + "'"
+		where = " WHERE node_id = " + sql.QuoteLiteral(n.id) + " OR state = '" + copying + "'"
 	}
 	rows, err := v.Ask(ctx, n.sql, def.query(where))
 	if err != nil {

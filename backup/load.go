@@ -14,6 +14,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/changes/tablediff"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -26,14 +28,6 @@ const (
 	copyBytes  = 2 << 20
 	taskChunks = 16
 )
-
-// digest summarizes a set of rows in COPY's binary format, in whatever order they come.
-type digest struct {
-	rows int64
-	sum  uint64
-}
-
-func (d *digest) add(tuple []byte) { d.rows, d.sum = d.rows+1, d.sum+xxhash.Sum64(tuple) }
 
 // tableLoader copies one table's rows from a state to the target.
 type tableLoader struct {
@@ -48,7 +42,7 @@ type tableLoader struct {
 
 	mu struct {
 		sync.Mutex
-		want digest
+		want tablediff.Checksum
 	}
 }
 
@@ -170,7 +164,7 @@ func (c loadColumn) appendValue(dst []byte, v types.Value) []byte {
 
 // tasks returns the work of loading the table. With dryRun it only computes the digest.
 func (l *tableLoader) tasks(dryRun bool) (tasks []task) {
-	l.mu.want = digest{}
+	l.mu.want = tablediff.Checksum{}
 	for chunks := range slices.Chunk(l.rows.base.Chunks, taskChunks) {
 		tasks = append(tasks, func(ctx context.Context, conn *pgx.Conn) error {
 			return l.copyIn(ctx, conn, dryRun, func(f func([]byte) error) error { return l.state.eachBaseRow(ctx, l.rows, chunks, f) })
@@ -185,19 +179,19 @@ func (l *tableLoader) tasks(dryRun bool) (tasks []task) {
 }
 
 func (l *tableLoader) copyIn(ctx context.Context, conn *pgx.Conn, dryRun bool, each func(func(stored []byte) error) error) error {
-	var batch digest
+	var batch tablediff.Checksum
 	data, row := []byte(copyHeader), make(types.Row, len(l.types))
 	flush := func() error {
-		if batch.rows > 0 && !dryRun {
+		if batch.Rows > 0 && !dryRun {
 			if _, err := conn.PgConn().CopyFrom(ctx, bytes.NewReader(append(data, 0xff, 0xff)), l.statement("FROM STDIN")); err != nil {
 				return fmt.Errorf("load table %s: %w", l.name, err)
 			}
-			l.report.advance(batch.rows, batch.rows)
+			l.report.advance(batch.Rows, batch.Rows)
 		}
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.mu.want = digest{l.mu.want.rows + batch.rows, l.mu.want.sum + batch.sum}
-		data, batch = data[:len(copyHeader)], digest{}
+		l.mu.want.Merge(batch)
+		data, batch = data[:len(copyHeader)], tablediff.Checksum{}
 		return ctx.Err()
 	}
 	err := each(func(stored []byte) (err error) {
@@ -205,7 +199,7 @@ func (l *tableLoader) copyIn(ctx context.Context, conn *pgx.Conn, dryRun bool, e
 		if data, err = l.appendTuple(data, stored, row); err != nil {
 			return err
 		}
-		if batch.add(data[start:]); len(data) < copyBytes {
+		if batch.Add(xxhash.Sum64(data[start:])); len(data) < copyBytes {
 			return nil
 		}
 		return flush()
@@ -217,20 +211,11 @@ func (l *tableLoader) copyIn(ctx context.Context, conn *pgx.Conn, dryRun bool, e
 }
 
 // stored reads the table back from the target.
-func (l *tableLoader) stored(ctx context.Context, conn *pgx.Conn) (digest, error) {
-	in, out := io.Pipe()
-	var copying sync.WaitGroup
-	copying.Go(func() {
-		buffered := bufio.NewWriterSize(out, 64<<10)
-		_, err := conn.PgConn().CopyTo(ctx, buffered, l.statement("TO STDOUT"))
-		if err == nil {
-			err = buffered.Flush()
-		}
-		out.CloseWithError(err)
+func (l *tableLoader) stored(ctx context.Context, conn *pgx.Conn) (d tablediff.Checksum, err error) {
+	err = pgclient.CopyOut(ctx, conn.PgConn(), l.statement("TO STDOUT"), func(in io.Reader) (err error) {
+		d, err = digestOf(bufio.NewReaderSize(in, 64<<10))
+		return err
 	})
-	defer copying.Wait()
-	defer in.Close()
-	d, err := digestOf(bufio.NewReaderSize(in, 64<<10))
 	if err != nil {
 		return d, fmt.Errorf("read table %s back: %w", l.name, err)
 	}
@@ -238,7 +223,7 @@ func (l *tableLoader) stored(ctx context.Context, conn *pgx.Conn) (digest, error
 }
 
 // digestOf reads the output of a binary COPY.
-func digestOf(in *bufio.Reader) (d digest, err error) {
+func digestOf(in *bufio.Reader) (d tablediff.Checksum, err error) {
 	var tuple []byte
 	take := func(n int) []byte {
 		start := len(tuple)
@@ -247,7 +232,7 @@ func digestOf(in *bufio.Reader) (d digest, err error) {
 		}
 		return tuple[start:]
 	}
-	for take(len(copyHeader)); err == nil; d.add(tuple) {
+	for take(len(copyHeader)); err == nil; d.Add(xxhash.Sum64(tuple)) {
 		tuple = tuple[:0]
 		columns := int16(binary.BigEndian.Uint16(take(2)))
 		if columns < 0 {
@@ -267,9 +252,9 @@ func (l *tableLoader) verify(ctx context.Context, conn *pgx.Conn) error {
 	got, err := l.stored(ctx, conn)
 	if err == nil && got != l.mu.want {
 		return fmt.Errorf("table %s differs from the backup after loading: it has %d rows with digest %016x, but should have %d with %016x",
-			l.name, got.rows, got.sum, l.mu.want.rows, l.mu.want.sum)
+			l.name, got.Rows, got.Sum, l.mu.want.Rows, l.mu.want.Sum)
 	}
-	l.report.advance(got.rows, got.rows)
+	l.report.advance(got.Rows, got.Rows)
 	return err
 }
 
@@ -277,7 +262,7 @@ func (l *tableLoader) verify(ctx context.Context, conn *pgx.Conn) error {
 // resume removes that.
 func (l *tableLoader) resume(ctx context.Context, conn *pgx.Conn) (complete bool, err error) {
 	got, err := l.stored(ctx, conn)
-	if err != nil || got.rows == 0 {
+	if err != nil || got.Rows == 0 {
 		return false, err
 	}
 	for _, t := range l.tasks(true) {

@@ -162,7 +162,7 @@ func (r *restorer) beginImports(ctx context.Context, conn *pgx.Conn, requests []
 	}
 	for _, role := range requests[0].Objects.Roles { // all requests have the same
 		if source, _ := r.state.cat.Role(role.Name); source.Password != "" && !slices.Contains(existing, role.Name) {
-			if _, err := conn.Exec(ctx, "ALTER ROLE "+pgx.Identifier{role.Name}.Sanitize()+" PASSWORD "+sql.QuoteLiteral(source.Password)); err != nil {
+			if _, err := conn.Exec(ctx, "ALTER ROLE "+sql.QuoteIdent(role.Name)+" PASSWORD "+sql.QuoteLiteral(source.Password)); err != nil {
 				return err
 			}
 		}
@@ -223,5 +223,5 @@ func (r *restorer) load(loaders []*tableLoader, run func([]task) error) error {
 
 func (r *restorer) count(l *tableLoader) {
 	r.result.Tables++
-	r.result.Rows += l.mu.want.rows
+	r.result.Rows += l.mu.want.Rows
 }

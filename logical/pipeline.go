@@ -129,15 +129,15 @@ func (p Pipeline) Start(ctx context.Context) (*Running, error) {
 // lock keeps other processes from creating or dropping the pipeline while the link is open. It also
 // refuses a database as its own destination, which it recognizes by a lock that only one side gets.
 func (l *link) lock(ctx context.Context) error {
-	const class, try = 0x48454c49, "SELECT pg_try_advisory_lock($1::int8)"
+	const class = 0x48454c49
 	probe := rand.Int64()
-	if err := l.from.Run(ctx, try, probe); err != nil {
+	if _, err := l.from.TryLock(ctx, probe); err != nil {
 		return err
 	}
-	if distinct, err := pgclient.Value[bool](ctx, l.to, try, probe); err != nil || !distinct {
+	if distinct, err := l.to.TryLock(ctx, probe); err != nil || !distinct {
 		return cmp.Or(err, errors.New("the source and the destination are the same database"))
 	}
-	return l.to.Run(ctx, "SELECT pg_advisory_lock($1::int8)", class<<32|int64(crc32.ChecksumIEEE([]byte(l.Name))))
+	return l.to.Lock(ctx, class<<32|int64(crc32.ChecksumIEEE([]byte(l.Name))))
 }
 
 // prepare creates the pipeline unless it exists. The slot and the publication share one name.

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/admin"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql"
 )
 
 // fleet watches the nodes of a proxy's shard and finds connections for reads. A node that
@@ -148,7 +148,7 @@ const askState = `SELECT n.state, n.lag_ms,
 
 // askNode has a node say what it is.
 func (v *fleet) askNode(ctx context.Context, n cluster.Node) error {
-	rows, err := v.f.ask(ctx, n.SQL, askState+"'"+strings.ReplaceAll(n.ID, "'", "''")+"'")
+	rows, err := v.f.ask(ctx, n.SQL, askState+sql.QuoteLiteral(n.ID))
 	if err != nil {
 		return err
 	}

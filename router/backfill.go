@@ -29,9 +29,6 @@ const (
 
 // exclusive runs work on a table while no other router does.
 func (p *Placements) exclusive(ctx context.Context, table types.OID, work func(context.Context) error) error {
-	if p.r.o.Exclusive == nil {
-		return work(ctx)
-	}
 	return p.r.o.Exclusive(ctx, fmt.Sprintf("placement-%d", table), work)
 }
 

@@ -163,6 +163,9 @@ func New(ctx context.Context, o Options) (*Router, error) {
 	if o.Wall == nil {
 		o.Wall = func() int64 { return time.Now().UnixMilli() }
 	}
+	if o.Exclusive == nil {
+		o.Exclusive = func(ctx context.Context, _ string, work func(context.Context) error) error { return work(ctx) }
+	}
 	o.Limits = o.Limits.withDefaults()
 	r := &Router{o: o, log: o.Logger}
 	r.ctx, r.cancel = context.WithCancel(context.WithoutCancel(ctx))

@@ -115,9 +115,6 @@ func (t *trainer) run(ctx context.Context) error {
 
 // training runs work while nobody else trains a table: two trainings would undo each other.
 func (r *Router) training(ctx context.Context, table types.OID, work func(context.Context) error) error {
-	if r.o.Exclusive == nil {
-		return work(ctx)
-	}
 	return r.o.Exclusive(ctx, fmt.Sprintf("train-%d", table), work)
 }
 

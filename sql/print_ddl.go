@@ -3,6 +3,8 @@ package sql
 import (
 	"slices"
 	"strings"
+
+	"github.com/heliosdb/helios/internal/sql/quote"
 )
 
 // definition writes CREATE, ALTER, DROP and their like; false for anything else.
@@ -45,7 +47,7 @@ func (p *Printer) creation(s Statement) bool {
 	case *CreateDatabase:
 		p.w("CREATE DATABASE ", QuoteIdent(s.Name))
 		for _, o := range s.Options {
-			p.w(" ", quoteAlways(o.Name), " = ", optionValue(o, "DEFAULT"))
+			p.w(" ", quote.Ident(o.Name), " = ", optionValue(o, "DEFAULT"))
 		}
 	case *CreateRole:
 		p.w("CREATE ", map[bool]string{true: "USER ", false: "ROLE "}[s.Login], QuoteIdent(s.Name))
@@ -71,7 +73,7 @@ func (p *Printer) alteration(s Statement) bool {
 	case *AlterDatabase:
 		p.w("ALTER DATABASE ", QuoteIdent(s.Name))
 		for _, o := range s.Options {
-			p.w(" ", quoteAlways(o.Name), " = ", optionValue(o, "DEFAULT"))
+			p.w(" ", quote.Ident(o.Name), " = ", optionValue(o, "DEFAULT"))
 		}
 	case *AlterSettings:
 		p.alterSettings(s)
@@ -156,8 +158,6 @@ func printRoles(names []string) string {
 	}
 	return strings.Join(out, ", ")
 }
-
-func quoteAlways(s string) string { return `"` + strings.ReplaceAll(s, `"`, `""`) + `"` }
 
 // optionValue writes an option's value as a string constant, or absent for none.
 func optionValue(o Option, absent string) string {

@@ -1,6 +1,10 @@
 package sql
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/heliosdb/helios/internal/sql/quote"
+)
 
 // QuoteIdent writes an identifier, quoted if it would not survive folding to lower
 // case or is a keyword that is not free to be a name (as quote_ident does).
@@ -8,17 +12,11 @@ func QuoteIdent(s string) string {
 	if isPlainIdent(s) && !keywords[s] {
 		return s
 	}
-	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
+	return quote.Ident(s)
 }
 
 // QuoteLiteral writes a string constant, with the E prefix if it holds a backslash.
-func QuoteLiteral(s string) string {
-	quoted := "'" + strings.ReplaceAll(s, "'", "''") + "'"
-	if strings.Contains(s, `\`) {
-		return "E" + strings.ReplaceAll(quoted, `\`, `\\`)
-	}
-	return quoted
-}
+func QuoteLiteral(s string) string { return quote.Literal(s) }
 
 func isPlainIdent(s string) bool {
 	if s == "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/reshard"
+	"github.com/heliosdb/helios/sql"
 )
 
 // jobFlags are the flags of the commands that start a job.
@@ -73,7 +74,7 @@ func callProcedure(ctx context.Context, conn *pgx.Conn, procedure, args string) 
 func literals(cmd *cobra.Command, args []string) string {
 	names, list := strings.Fields(cmd.Use)[1:], make([]string, len(args))
 	for i, a := range args {
-		list[i] = "'" + strings.ReplaceAll(a, "'", "''") + "'"
+		list[i] = sql.QuoteLiteral(a)
 		if n, err := strconv.Atoi(a); err == nil && names[i] != "TABLE" && names[i] != "KEY" {
 			list[i] = strconv.Itoa(n)
 		}

@@ -5,11 +5,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/heliosdb/helios/internal/sql/quote"
 	"github.com/heliosdb/helios/types"
 )
 
 // QuoteIdent quotes an identifier where SQL needs it: unless it is a plain lower-case
-// word that is no reserved keyword.
+// word that is no reserved keyword. It is PostgreSQL 15's quote_ident; SQL that Helios parses again
+// needs sql.QuoteIdent, which knows the keywords of the parser's later version.
 func QuoteIdent(s string) string {
 	safe := s != "" && (s[0] >= 'a' && s[0] <= 'z' || s[0] == '_')
 	for i := range len(s) {
@@ -19,17 +21,11 @@ func QuoteIdent(s string) string {
 	if safe && !quotedKeywords()[s] {
 		return s
 	}
-	return `"` + strings.ReplaceAll(s, `"`, `""`) + `"`
+	return quote.Ident(s)
 }
 
 // QuoteLiteral quotes a string as a literal, with E when it holds a backslash.
-func QuoteLiteral(s string) string {
-	quoted := "'" + strings.ReplaceAll(s, "'", "''") + "'"
-	if strings.Contains(s, `\`) {
-		return "E" + strings.ReplaceAll(quoted, `\`, `\\`)
-	}
-	return quoted
-}
+func QuoteLiteral(s string) string { return quote.Literal(s) }
 
 // formatOf is PostgreSQL's format: %s, %I, %L with position, width and a - flag.
 func formatOf(args []types.OID, variadic bool) evalFunc {

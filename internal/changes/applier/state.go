@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
+	"github.com/heliosdb/helios/sql"
 )
 
 // stateSchema is described in docs/format/applier.md.
@@ -155,7 +156,7 @@ func (s Store) Drop(ctx context.Context) error {
 	}
 	return s.Conn.Transaction(ctx, func() error {
 		err := s.Conn.Run(ctx, fmt.Sprintf(`LOCK helios_replication.streams; DELETE FROM helios_replication.streams WHERE name = %s;
-			DELETE FROM helios_replication.tables WHERE stream = %[1]s; DELETE FROM helios_replication.statements WHERE stream = %[1]s`, pgclient.Literal(s.Name)))
+			DELETE FROM helios_replication.tables WHERE stream = %[1]s; DELETE FROM helios_replication.statements WHERE stream = %[1]s`, sql.QuoteLiteral(s.Name)))
 		if err != nil {
 			return err
 		}

@@ -72,11 +72,11 @@ func (m *Migration) Close() {
 // lock keeps a second command from changing the migration until Close.
 func (m *Migration) lock(ctx context.Context) error {
 	const key = 0x48454c494f534d47
-	if free, err := pgclient.Value[bool](ctx, m.to, "SELECT pg_try_advisory_lock($1::int8)", key); err != nil || free {
+	if free, err := m.to.TryLock(ctx, key); err != nil || free {
 		return err
 	}
 	m.notice("waiting for another helios migrate command")
-	return m.to.Run(ctx, "SELECT pg_advisory_lock($1::int8)", key)
+	return m.to.Lock(ctx, key)
 }
 
 var errNotStarted = errors.New("no migration into this database is running")

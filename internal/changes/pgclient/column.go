@@ -41,7 +41,7 @@ func (c *Conn) AddColumn(ctx context.Context, table Name, column, as string) (st
 	case identity != "":
 		return add + " GENERATED " + identity + " AS IDENTITY", nil
 	case initial != nil && *initial != value:
-		return add + " DEFAULT " + Literal(*initial) + constraint + "; " + alter + cmp.Or(setDefault, " DROP DEFAULT"), nil
+		return add + " DEFAULT " + sql.QuoteLiteral(*initial) + constraint + "; " + alter + cmp.Or(setDefault, " DROP DEFAULT"), nil
 	case value != "":
 		return add + " DEFAULT " + value + constraint, nil
 	case notNull:

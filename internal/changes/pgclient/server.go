@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/sql"
 )
 
 // Server opens sessions in one database.
@@ -99,7 +100,7 @@ func (s Server) ConnectAt(ctx context.Context, snapshot string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.unless(c.Run(ctx, BeginSnapshot+"; SET TRANSACTION SNAPSHOT "+Literal(snapshot)))
+	return c.unless(c.Run(ctx, BeginSnapshot+"; SET TRANSACTION SNAPSHOT "+sql.QuoteLiteral(snapshot)))
 }
 
 // BeginSnapshot starts a transaction that reads one snapshot.

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/jackc/pgx/v5/pgconn"
+
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 )
@@ -22,9 +24,6 @@ type Name struct {
 
 // String returns the name as SQL.
 func (n Name) String() string { return sql.QuoteIdent(n.Schema) + "." + sql.QuoteIdent(n.Name) }
-
-// Literal quotes a string constant.
-func Literal(s string) string { return sql.QuoteLiteral(s) }
 
 // List quotes identifiers and joins them with commas.
 func List(names []string) string {
@@ -154,17 +153,28 @@ func CopyInto(table Name, columns []string) string {
 }
 
 // Copy streams the rows of a query on one session into a table on another, and counts them.
-func Copy(ctx context.Context, from *Conn, query string, to *Conn, table Name, columns []string) (int64, error) {
+func Copy(ctx context.Context, from *Conn, query string, to *Conn, table Name, columns []string) (rows int64, err error) {
+	err = CopyOut(ctx, from.PgConn(), "COPY ("+query+") TO STDOUT", func(r io.Reader) error {
+		tag, err := to.PgConn().CopyFrom(ctx, r, CopyInto(table, columns))
+		rows = tag.RowsAffected()
+		return err
+	})
+	return rows, err
+}
+
+// CopyOut runs COPY … TO STDOUT and has consume read its output meanwhile. If both fail, it returns
+// the source's error, which is then the cause.
+func CopyOut(ctx context.Context, from *pgconn.PgConn, statement string, consume func(io.Reader) error) error {
 	r, w := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
 		buffered := bufio.NewWriterSize(w, 60<<10)
-		_, err := from.PgConn().CopyTo(ctx, buffered, "COPY ("+query+") TO STDOUT")
+		_, err := from.CopyTo(ctx, buffered, statement)
 		err = cmp.Or(err, buffered.Flush())
 		w.CloseWithError(err)
 		read <- err
 	}()
-	tag, err := to.PgConn().CopyFrom(ctx, r, CopyInto(table, columns))
+	err := consume(r)
 	r.CloseWithError(err)
-	return tag.RowsAffected(), cmp.Or(<-read, err)
+	return cmp.Or(<-read, err)
 }

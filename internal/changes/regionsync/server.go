@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/rowsync"
+	"github.com/heliosdb/helios/internal/changes/tablediff"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -51,11 +52,11 @@ type request struct {
 
 // reply ends a response, unless it has a Part.
 type reply struct {
-	Part    *snapshotPart     `json:"part,omitempty"`
-	Status  status            `json:"status,omitzero"` // of the same snapshot as Items and Digests
-	Items   []json.RawMessage `json:"items,omitempty"`
-	Digests map[string]digest `json:"digests,omitempty"`
-	Failure *failure          `json:"failure,omitempty"`
+	Part    *snapshotPart                 `json:"part,omitempty"`
+	Status  status                        `json:"status,omitzero"` // of the same snapshot as Items and Digests
+	Items   []json.RawMessage             `json:"items,omitempty"`
+	Digests map[string]tablediff.Checksum `json:"digests,omitempty"`
+	Failure *failure                      `json:"failure,omitempty"`
 }
 
 type failure struct {

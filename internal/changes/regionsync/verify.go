@@ -7,25 +7,20 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/internal/changes/rowsync"
+	"github.com/heliosdb/helios/internal/changes/tablediff"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
 
-// digest summarizes a table's rows in any order.
-type digest struct {
-	Rows int64  `json:"rows"`
-	Sum  uint64 `json:"sum"`
-}
-
-func digests(ctx context.Context, s *session.Local) (map[string]digest, error) {
-	all := map[string]digest{}
+func digests(ctx context.Context, s *session.Local) (map[string]tablediff.Checksum, error) {
+	all := map[string]tablediff.Checksum{}
 	return all, eachTable(ctx, s, func(t *rowsync.Table) error {
 		if t.Rel.Materialized() {
 			return nil // each region fills its own
 		}
-		d := digest{Sum: rowHash(shapeOf(t).Columns, nil)}
+		d := tablediff.Checksum{Sum: rowHash(shapeOf(t).Columns, nil)}
 		err := s.Each(ctx, t.Select(), nil, func(row []*string) error {
-			d.Rows, d.Sum = d.Rows+1, d.Sum+rowHash(nil, row)
+			d.Add(rowHash(nil, row))
 			return nil
 		})
 		all[shownName(t)] = d
@@ -40,7 +35,7 @@ func (a *Agent) Verify(ctx context.Context) (rows []types.Row, err error) {
 	if err != nil {
 		return nil, err
 	}
-	second := sync.OnceValue(func() (again map[string]map[string]digest) {
+	second := sync.OnceValue(func() (again map[string]map[string]tablediff.Checksum) {
 		_, again, err = a.syncedDigests(ctx)
 		return again
 	})
@@ -61,7 +56,7 @@ func (a *Agent) Verify(ctx context.Context) (rows []types.Row, err error) {
 	return rows, err
 }
 
-func (a *Agent) syncedDigests(ctx context.Context) (trunk string, byRegion map[string]map[string]digest, err error) {
+func (a *Agent) syncedDigests(ctx context.Context) (trunk string, byRegion map[string]map[string]tablediff.Checksum, err error) {
 	if err := a.Sync(ctx); err != nil {
 		return "", nil, err
 	}
@@ -69,7 +64,7 @@ func (a *Agent) syncedDigests(ctx context.Context) (trunk string, byRegion map[s
 	if err != nil {
 		return "", nil, err
 	}
-	byRegion = map[string]map[string]digest{}
+	byRegion = map[string]map[string]tablediff.Checksum{}
 	for _, m := range self.Group.active() {
 		r, err := a.ask(ctx, self, m, request{Op: opDigest})
 		if err != nil {
