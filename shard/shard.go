@@ -8,7 +8,8 @@
 // still owns what is written. Replication says up to which LSN records are committed
 // (Advance); one applier goroutine applies them in log order, on a primary and on a
 // standby alike. Only then is the client answered and are the locks given back, so
-// that nobody sees what could still be lost.
+// that nobody sees what could still be lost. ARCHITECTURE.md follows a commit through
+// the packages under internal/shard.
 package shard
 
 import (
