@@ -51,7 +51,7 @@ func (t *Tx) commitOne(ctx context.Context, l *link) error {
 	t.r.stats.flights.Add(1)
 	l.note()
 	statements := make([]remote.Statement, 0, 2)
-	if set, needed := setContext(&shardproto.Context{Above: t.r.ahead()}, shardproto.Versions{}); needed && l.conn.TxStatus() == 'T' {
+	if set, needed := setContext(nil, &shardproto.Context{Above: t.r.ahead()}, shardproto.Versions{}); needed && l.conn.TxStatus() == 'T' {
 		statements = append(statements, set)
 	}
 	under := t.s.lasting(ctx)
@@ -381,7 +381,7 @@ func (r *Router) askFrom(ctx context.Context, shards *remote.Shards, from remote
 func askOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) (out [][][]byte, err error) {
 	ahead := 0
 	if t, ok := c.State.(*told); ok && t.Ownership != 0 {
-		set, _ := setContext(&shardproto.Context{}, shardproto.Versions{Ownership: t.Ownership})
+		set, _ := setContext(nil, &shardproto.Context{}, shardproto.Versions{Ownership: t.Ownership})
 		t.Ownership, ahead = 0, 1
 		statements = append([]remote.Statement{set}, statements...)
 	}

@@ -65,6 +65,7 @@ type told struct {
 
 	statements []remote.Statement // room for the next flight
 	lead       []int
+	context    [128]byte
 }
 
 // forget notes that a flight has failed: what was said in it may not have been heard, and a
@@ -146,7 +147,7 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 		} else if o.Schema == 0 { // the transaction's own definitions, which may change again
 			o.Once = true
 		}
-		if set, needed := setContext(&o.Context, t.Versions); needed {
+		if set, needed := setContext(t.context[:], &o.Context, t.Versions); needed {
 			add(set.SQL, set.Params...)
 			t.Versions = o.Versions
 			l.named = l.named || o.GID != ""
@@ -164,9 +165,8 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 }
 
 // setContext returns the statement that sends c to a connection that remembers known, and whether
-// the shard needs it.
-func setContext(c *shardproto.Context, known shardproto.Versions) (set remote.Statement, needed bool) {
-	var buffer [128]byte
+// the shard needs it. It encodes into buffer, which may be nil; one on the stack would escape.
+func setContext(buffer []byte, c *shardproto.Context, known shardproto.Versions) (set remote.Statement, needed bool) {
 	text := c.Append(buffer[:0], known)
 	if len(text) == 0 {
 		return set, false
