@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -86,9 +87,36 @@ func TestReleasedGoAPI(t *testing.T) {
 		return string(out)
 	}
 	for _, path := range baselines(t, "api.zip", func(path string) { apidiff("-w", path, module) }) {
-		if changes := apidiff("-incompatible", path, module); changes != "" {
+		if changes := withoutMoves(apidiff("-incompatible", path, module)); changes != "" {
 			t.Errorf("incompatible with %s:\n%s", filepath.Base(filepath.Dir(path)), changes)
 		}
+	}
+}
+
+// internalFolders matches the folders between internal/ and the package of a type.
+var internalFolders = regexp.MustCompile(`/internal/(\w+/)*`)
+
+// withoutMoves drops the lines of apidiff's report in which only the folder of an internal package
+// differs. No program outside the module can name that.
+func withoutMoves(report string) (rest string) {
+	for line := range strings.Lines(report) {
+		_, change, _ := strings.Cut(internalFolders.ReplaceAllString(line, "/internal/"), ": changed from ")
+		from, to, ok := strings.Cut(strings.TrimSpace(change), " to ")
+		if !ok || from != to || !strings.Contains(from, "/internal/") {
+			rest += line
+		}
+	}
+	return rest
+}
+
+func TestOnlyMovesAreExcused(t *testing.T) {
+	const moved = "- ./a.F: changed from func(m/internal/p.T) to func(m/internal/x/p.T)\n"
+	const broken = "- ./a.G: changed from m/internal/p.T to m/internal/x/p.U\n" +
+		"- ./a.H: changed from func(m/internal/p.T) to func(m/internal/x/p.T, int)\n" +
+		"- ./a.I: changed from m/p.T to m/internal/p.T\n" +
+		"- ./a.J: removed\n"
+	if got := withoutMoves(moved + broken); got != broken {
+		t.Errorf("got:\n%swant:\n%s", got, broken)
 	}
 }
 
