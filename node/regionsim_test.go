@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -131,6 +132,9 @@ var rules = map[string]string{
 
 func TestRules(t *testing.T) {
 	t.Parallel()
+	if rule := os.Getenv("HELIOS_BUG"); historyRules[rule] != "" {
+		t.Run(rule, func(t *testing.T) { findByHistories(t, historyRules[rule]) })
+	}
 	for rule, write := range rules {
 		t.Run(rule, func(t *testing.T) {
 			g := newRegions(t, true)

@@ -9,4 +9,7 @@ import (
 )
 
 // TestFindsSeededBugs holds that TestRules is worth something.
-func TestFindsSeededBugs(t *testing.T) { broken.Found(t, rules) }
+func TestFindsSeededBugs(t *testing.T) {
+	broken.Found(t, rules)
+	broken.Found(t, historyRules)
+}

@@ -72,6 +72,9 @@ func (t *txn) converted(ctx context.Context, b *batch, c change) (*rowsync.Table
 	if len(since) == 0 || len(since) != table.Rel.Region.Generation-was.Generation || c.Ask { // the primary key has changed, too
 		return nil, c, nil
 	}
+	if seeded("a merge converts a region's rows") {
+		return nil, c, nil
+	}
 	next := c
 	for _, row := range []*conflict.Row{&next.Old, &next.New} {
 		var ok bool

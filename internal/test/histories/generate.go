@@ -1,0 +1,278 @@
+package histories
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+)
+
+// Serial is a column of every table. Its values differ between servers, so it is not compared.
+const Serial = "s"
+
+// table is what the generator expects a table to be. Every table has the columns id, with distinct
+// values, and Serial; e is its vector.
+type table struct {
+	name       string
+	keyed      bool
+	referenced bool // by a foreign key whose values are all NULL
+	columns    []column
+}
+
+type column struct{ name, typ string }
+
+type generator struct {
+	*rand.Rand
+	h       *History
+	tables  []*table
+	names   int // given so far
+	nextID  int
+	parity  int  // of the ids that writes may touch; -1 for all
+	vectors bool // PostgreSQL has a domain in place of the type, which cannot migrate
+}
+
+// combinations are the followers that run together. A subscriber's operator could not repeat the
+// definitions of a merge one by one.
+var combinations = [][]Follower{
+	{Archive, Branch},
+	{Subscriber, Pipeline},
+	{Archive, Region},
+	{Migration, Archive},
+	{Pipeline, Branch},
+	{Subscriber, Region},
+	{Branch, Region},
+	{Pipeline, Region},
+}
+
+// Generate returns the history of a seed. Without followers, the seed chooses them.
+func Generate(seed uint64, followers ...Follower) History {
+	if len(followers) == 0 {
+		followers = combinations[seed%uint64(len(combinations))]
+	}
+	h := History{Seed: seed, Followers: followers}
+	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), h: &h, nextID: 1, parity: -1, vectors: !h.Has(Migration)}
+	h.Sharded = g.IntN(4) > 0
+	for range 3 {
+		h.Setup = append(h.Setup, g.createTable(nil).Text, g.insert(g.tables[len(g.tables)-1], 40))
+	}
+	for range 24 {
+		h.Steps = append(h.Steps, g.step())
+	}
+	return h
+}
+
+func pick[T any](g *generator, all ...T) T { return all[g.IntN(len(all))] }
+
+func (g *generator) name(prefix string) string {
+	g.names++
+	return fmt.Sprint(prefix, g.names)
+}
+
+func (g *generator) step() Step {
+	writers := slices.DeleteFunc(slices.Clone(g.h.Followers), func(f Follower) bool { return f != Branch && f != Region })
+	switch n := g.IntN(24); {
+	case n < 4 && len(writers) > 0:
+		return g.concurrent(pick(g, writers...))
+	case n < 10:
+		return g.write()
+	case n < 15:
+		return g.definition()
+	case n < 19:
+		return g.placement()
+	case n < 22:
+		return Step{Kind: Lag, Text: string(pick(g, g.h.Followers...))}
+	}
+	return Step{Kind: pick(g, Reshard, Reshard, Kill)}
+}
+
+func (g *generator) concurrent(f Follower) Step {
+	s := Step{Kind: Concurrent, Text: string(f)}
+	placing := &s.First // the side that the source runs
+	if f == Region {
+		placing = &s.Second
+	}
+	for parity, side := range []*[]Step{&s.First, &s.Second} {
+		g.parity = parity
+		for range 3 + g.IntN(3) {
+			switch n := g.IntN(6); {
+			case n == 0 && side == placing:
+				*side = append(*side, g.placement())
+			case n < 4 && side == &s.Second:
+				*side = append(*side, g.definition())
+			default:
+				*side = append(*side, g.write())
+			}
+		}
+	}
+	g.parity = -1
+	return s
+}
+
+func (g *generator) write() Step { return Step{Kind: SQL, Text: g.writeTo(pick(g, g.tables...))} }
+
+func (g *generator) writeTo(t *table) string {
+	where := fmt.Sprintf(" WHERE id %% 5 = %d", g.IntN(5))
+	if g.parity >= 0 {
+		where += fmt.Sprint(" AND id % 2 = ", g.parity)
+	}
+	switch n := g.IntN(12); {
+	case n < 3:
+		return g.insert(t, 2+g.IntN(10))
+	case n < 5:
+		return "DELETE FROM " + t.name + where
+	case n < 6:
+		return "UPDATE " + t.name + " SET id = id + 10000" + where
+	case n < 7 && g.vectors:
+		return fmt.Sprintf("UPDATE %s SET e = '[%d,1]'%s", t.name, g.IntN(13), where)
+	case n < 8 && g.parity < 0 && !t.referenced:
+		return "TRUNCATE " + t.name + pick(g, "", " RESTART IDENTITY") + "; " + g.insert(t, 20)
+	}
+	return fmt.Sprintf("UPDATE %s SET %s = %d%s", t.name, pick(g, t.columns...).name, g.IntN(90), where)
+}
+
+func (g *generator) insert(t *table, rows int) string {
+	names, values := []string{"id"}, []string{"g"}
+	if g.vectors {
+		names, values = append(names, "e"), append(values, "format('[%s,%s]', g % 13, g % 7)::vector")
+	}
+	for _, c := range t.columns {
+		names, values = append(names, c.name), append(values, fmt.Sprint("g % ", 3+g.IntN(20)))
+	}
+	first := g.nextID
+	g.nextID += rows
+	text := fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM generate_series(%d, %d) g", t.name, strings.Join(names, ", "), strings.Join(values, ", "), first, g.nextID-1)
+	if g.parity >= 0 {
+		text += fmt.Sprint(" WHERE g % 2 = ", g.parity)
+	}
+	return text
+}
+
+// definitions each change the expected table, and return the step that does so.
+var definitions = []func(*generator, *table) Step{
+	(*generator).createTable, (*generator).dropTable, (*generator).renameTable, (*generator).changeKey,
+	(*generator).addColumn, (*generator).addColumn, (*generator).replaceColumn, (*generator).renameColumn,
+	(*generator).convertColumn, (*generator).convertColumn, (*generator).convertColumn, (*generator).addIndex,
+}
+
+func (g *generator) definition() Step { return pick(g, definitions...)(g, pick(g, g.tables...)) }
+
+func define(format string, args ...any) Step {
+	text := fmt.Sprintf(format, args...)
+	return Step{Kind: SQL, Text: text, Schema: text}
+}
+
+// amidWrites sometimes adds a write of the table behind a definition, in its transaction.
+func (g *generator) amidWrites(t *table, s Step) Step {
+	if g.IntN(4) == 0 {
+		s.Text += "; " + g.writeTo(t)
+	}
+	return s
+}
+
+func (g *generator) createTable(*table) Step {
+	t := &table{name: g.name("t"), keyed: g.IntN(3) > 0, columns: []column{{g.name("c"), "int"}, {g.name("c"), pick(g, "int", "text")}}}
+	columns := []string{"id int NOT NULL", Serial + " serial"}
+	if g.vectors {
+		columns = append(columns, "e vector")
+	}
+	for _, c := range t.columns {
+		columns = append(columns, c.name+" "+c.typ)
+	}
+	if i := slices.IndexFunc(g.tables, func(t *table) bool { return t.keyed }); i >= 0 && g.IntN(4) == 0 {
+		g.tables[i].referenced, columns = true, append(columns, "parent int REFERENCES "+g.tables[i].name)
+	}
+	g.tables = append(g.tables, t)
+	if t.keyed {
+		return define("CREATE TABLE %s (%s, CONSTRAINT %s PRIMARY KEY (id))", t.name, strings.Join(columns, ", "), g.keyName(t))
+	}
+	return define("CREATE TABLE %s (%s); ALTER TABLE %[1]s REPLICA IDENTITY FULL", t.name, strings.Join(columns, ", "))
+}
+
+// keyName names a table's primary key after the number in its name, which renaming keeps.
+func (g *generator) keyName(t *table) string { return "key_" + strings.TrimRight(t.name, "_") }
+
+func (g *generator) dropTable(t *table) Step {
+	if len(g.tables) < 3 {
+		return g.createTable(nil)
+	}
+	g.tables = slices.DeleteFunc(g.tables, func(other *table) bool { return other == t })
+	s := define("DROP TABLE %s CASCADE", t.name)
+	s.Rekeys = true
+	return s
+}
+
+func (g *generator) renameTable(t *table) Step {
+	t.name += "_"
+	return define("ALTER TABLE %s RENAME TO %s", t.name[:len(t.name)-1], t.name)
+}
+
+func (g *generator) changeKey(t *table) Step {
+	s := define("ALTER TABLE %s ADD CONSTRAINT %s PRIMARY KEY (id)", t.name, g.keyName(t))
+	if t.keyed {
+		s = define("ALTER TABLE %s DROP CONSTRAINT %s CASCADE; ALTER TABLE %[1]s REPLICA IDENTITY FULL", t.name, g.keyName(t))
+	}
+	t.keyed, t.referenced, s.Rekeys = !t.keyed, false, true
+	return s
+}
+
+func (g *generator) addColumn(t *table) Step {
+	c := column{g.name("c"), "int"}
+	t.columns = append(t.columns, c)
+	return g.amidWrites(t, define("ALTER TABLE %s ADD %s int%s", t.name, c.name, pick(g, "", " DEFAULT 5", " DEFAULT (random() * 0 + 6)::int")))
+}
+
+// replaceColumn drops a column, and adds one under the same name or under another.
+func (g *generator) replaceColumn(t *table) Step {
+	c := &t.columns[g.IntN(len(t.columns))]
+	former := c.name
+	*c = column{pick(g, former, g.name("c")), "int"}
+	return define("ALTER TABLE %s DROP %s; ALTER TABLE %[1]s ADD %[3]s int", t.name, former, c.name)
+}
+
+func (g *generator) renameColumn(t *table) Step {
+	a, b := &t.columns[0], &t.columns[1]
+	if g.IntN(2) == 0 {
+		a.name, b.name = b.name, a.name
+		return define("ALTER TABLE %s RENAME %s TO swapped; ALTER TABLE %[1]s RENAME %[3]s TO %[2]s; ALTER TABLE %[1]s RENAME swapped TO %[3]s", t.name, a.name, b.name)
+	}
+	former := a.name
+	a.name = g.name("c")
+	return define("ALTER TABLE %s RENAME %s TO %s", t.name, former, a.name)
+}
+
+func (g *generator) convertColumn(t *table) Step {
+	c := &t.columns[g.IntN(len(t.columns))]
+	if g.IntN(6) == 0 {
+		return define("ALTER TABLE %s ALTER id TYPE bigint", t.name)
+	}
+	c.typ = pick(g, "numeric(12, 2)", "bigint", "text")
+	s := define("ALTER TABLE %s ALTER %s TYPE %s USING %[2]s::numeric + %[4]d", t.name, c.name, c.typ, g.IntN(2))
+	if t.referenced { // PostgreSQL's subscriber refuses the truncation that such a transaction is published with
+		return s
+	}
+	return g.amidWrites(t, s)
+}
+
+func (g *generator) addIndex(t *table) Step {
+	return define("CREATE %sINDEX %s ON %s (id, %s)", pick(g, "", "UNIQUE "), g.name("x"), t.name, pick(g, t.columns...).name)
+}
+
+func (g *generator) placement() Step {
+	t := pick(g, g.tables...)
+	options := []string{
+		"strategy = 'hash', shard_key = 'id'", "strategy = 'hash', shard_key = '" + pick(g, t.columns...).name + "'", "strategy = 'reference'",
+		"strategy = 'single'", "strategy = 'range', shard_key = 'id', split_at = '30, 90, 5000'",
+	}
+	if g.vectors {
+		options = append(options, "strategy = 'vector', shard_key = 'e', num_centroids = 4")
+	}
+	chosen := pick(g, options...)
+	text := pick(g, "ALTER TABLE "+t.name+" SET ("+chosen+")", "CALL helios.alter_placement('"+t.name+"', $$"+chosen+"$$)")
+	switch g.IntN(8) {
+	case 0:
+		text = "CALL helios.train('" + t.name + "')"
+	case 1:
+		text = fmt.Sprintf("CALL helios.split_range('%s', '%d')", t.name, 10+g.IntN(200))
+	}
+	return Step{Kind: Placement, Text: text}
+}

@@ -1,0 +1,322 @@
+package node
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/test/histories"
+	"github.com/heliosdb/helios/internal/test/sample"
+)
+
+var (
+	firstHistory = flag.Int("first-history", -1, "seed of the first history; by default the sample chooses")
+	historyCount = flag.Int("histories", 0, "how many histories to run; by default 4, and 300 in a long run")
+	shrinkTime   = flag.Duration("shrink-time", time.Minute, "how long to shrink a failing history")
+)
+
+// TestHistories runs random histories on Helios and on PostgreSQL. The source must equal PostgreSQL,
+// and so must each follower, unless it has refused with an error.
+func TestHistories(t *testing.T) {
+	t.Parallel()
+	server, count := startPostgres(t, "max_logical_replication_workers=8", "max_worker_processes=16"), uint64(4)
+	first := count * sample.Number(t)
+	if *firstHistory >= 0 {
+		first = uint64(*firstHistory)
+	}
+	if *historyCount > 0 {
+		count = uint64(*historyCount)
+	} else if sample.Long() {
+		count = 300
+	}
+	for seed := first; seed < first+count; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			t.Parallel()
+			fails := func(h histories.History) bool {
+				return !t.Run("run", func(t *testing.T) { runHistory(t, server.Config(), h) })
+			}
+			if h := histories.Generate(seed); fails(h) {
+				limit := time.Now().Add(*shrinkTime)
+				t.Errorf("this history fails:\n%s", histories.Shrink(h, func(h histories.History) bool { return time.Now().Before(limit) && fails(h) }))
+			}
+		})
+	}
+}
+
+// historyRules are the followers whose histories fail if a rule is left out; see package broken.
+var historyRules = map[string]histories.Follower{
+	"a rewrite keeps write times":      histories.Branch,
+	"moves carry former storage":       histories.Archive,
+	"a merge converts a region's rows": histories.Region,
+}
+
+// findByHistories runs histories with a follower until one fails.
+func findByHistories(t *testing.T, f histories.Follower) {
+	server := startPostgres(t)
+	for seed := uint64(0); seed < 20 && !t.Failed(); seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { runHistory(t, server.Config(), histories.Generate(seed, f)) })
+	}
+}
+
+// historyRun is the servers of one history.
+type historyRun struct {
+	*pair
+	histories.History
+	postgres     *pgx.ConnConfig // of the server that has the oracle
+	conn, oracle *pgx.Conn
+	url          string // of the source
+	shards       cluster.ShardID
+	regions      *testRegions
+	followers    map[histories.Follower]*historyFollower
+	stopped      map[histories.Follower]bool
+	diverged     bool // a region has recorded lost writes, so the oracle no longer applies
+}
+
+var historyDatabases atomic.Int64
+
+// newPostgresDatabase returns a session in a new database of PostgreSQL, where vector is a domain if the history uses it.
+func (r *historyRun) newPostgresDatabase() *pgx.Conn {
+	admin, err := pgx.ConnectConfig(r.t.Context(), r.postgres)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	name := fmt.Sprint("history", historyDatabases.Add(1))
+	mustExec(r.t, admin, "CREATE DATABASE "+name)
+	r.t.Cleanup(func() {
+		admin.Exec(context.Background(), "DROP DATABASE "+name+" WITH (FORCE)") //nolint:errcheck // it only frees the disk
+		admin.Close(context.Background())                                       //nolint:errcheck // as above
+	})
+	conn := inDatabase(r.t, admin, name)
+	if !r.Has(histories.Migration) {
+		mustExec(r.t, conn, "CREATE DOMAIN vector AS text")
+	}
+	return conn
+}
+
+func runHistory(t *testing.T, postgres *pgx.ConnConfig, h histories.History) {
+	r := &historyRun{History: h, postgres: postgres, followers: map[histories.Follower]*historyFollower{}, stopped: map[histories.Follower]bool{}}
+	r.startSource(t)
+	r.oracle = r.newPostgresDatabase()
+	mustExec(t, r.oracle, strings.Join(h.Setup, "; "))
+	if !h.Has(histories.Migration) {
+		mustExec(t, r.conn, "CREATE EXTENSION vector; "+strings.Join(h.Setup, "; "))
+	}
+	for _, kind := range h.Followers {
+		if start := historyFollowers[kind]; start != nil {
+			r.followers[kind] = start(r)
+		}
+	}
+	for _, s := range h.Steps {
+		if r.step(s); r.diverged || t.Failed() {
+			return
+		}
+	}
+	r.compare("the source", r.conn, true)
+	wantText(t, r.conn, failedChecks, "")
+	for _, kind := range h.Followers {
+		if f := r.followers[kind]; f != nil {
+			r.setStopped(kind, false)
+			f.finish()
+		}
+	}
+}
+
+func (r *historyRun) startSource(t *testing.T) {
+	if r.Sharded {
+		r.shards = 2
+	}
+	var addr string
+	if r.Has(histories.Region) {
+		r.regions = newRegions(t, true)
+		trunk := r.regions.start("trunk", r.shards, 0)
+		r.regions.start("other", 0, 0)
+		r.regions.settle()
+		r.pair, addr = trunk.pair, trunk.addr
+	} else if r.pair = newPair(t); r.Sharded {
+		r.sharded(r.shards)
+		addr = r.front.addr
+	} else {
+		addr = r.alone()
+	}
+	r.conn, r.url = inDatabase(t, r.connect(addr), "heliosdb"), conninfo(addr)
+}
+
+func (r *historyRun) step(s histories.Step) {
+	switch s.Kind {
+	case histories.SQL:
+		r.runSQL(s)
+	case histories.Placement:
+		// These refuse a placement that does not fit the table, or a table that a shrunk history lacks.
+		refusals := []string{"", "0A000", "22023", "23514", "42703", "42809", "42P01", "55000", "55006"}
+		if _, err := r.conn.Exec(r.t.Context(), s.Text); !slices.Contains(refusals, codeOf(err)) {
+			r.t.Errorf("%s: %v", s.Text, err)
+		}
+	case histories.Lag:
+		r.setStopped(histories.Follower(s.Text), !r.stopped[histories.Follower(s.Text)])
+	case histories.Reshard:
+		r.reshard()
+	case histories.Kill:
+		if r.Sharded {
+			r.kill(nodeID(r.shards, "a"))
+			r.startShard(r.shards)
+			eventually(r.t, "the shard's return", func() error { _, err := r.conn.Exec(r.t.Context(), "CHECKPOINT"); return err })
+		}
+	case histories.Concurrent:
+		if histories.Follower(s.Text) == histories.Branch {
+			r.mergeBranch(s)
+		} else {
+			r.mergeRegion(s)
+		}
+	}
+}
+
+func (r *historyRun) setStopped(kind histories.Follower, stopped bool) {
+	if f := r.followers[kind]; f != nil && r.stopped[kind] != stopped {
+		r.stopped[kind] = stopped
+		f.setStopped(stopped)
+	}
+}
+
+// reshard adds a third shard, and from then on moves slots and other units between the three.
+func (r *historyRun) reshard() {
+	switch {
+	case !r.Sharded:
+	case r.shards == 2:
+		r.shards++
+		r.startShard(r.shards)
+		runJob(r.t, r.conn, "reshard(3)")
+	default:
+		runJob(r.t, r.conn, "set_weight(1, "+textOf(r.t, r.conn, "SELECT 400 - weight FROM helios.shards WHERE shard = 1")+")")
+	}
+}
+
+// runSQL runs a step at the source, with its definitions at the followers that do not replay them.
+func (r *historyRun) runSQL(s histories.Step) {
+	var ends []func(commit bool)
+	for kind, f := range r.followers {
+		if f.define != nil && s.Schema != "" {
+			r.setStopped(kind, false)
+			ends = append(ends, f.define(s.Schema))
+		}
+	}
+	done := r.runBoth(r.conn, s.Text)
+	for _, end := range ends {
+		end(done)
+	}
+}
+
+// runBoth runs a text on Helios and, unless that refuses it as unsupported, on the oracle. It
+// reports whether the text has committed.
+func (r *historyRun) runBoth(conn *pgx.Conn, text string) bool {
+	_, err := conn.Exec(r.t.Context(), text)
+	if codeOf(err) == "0A000" {
+		return false
+	}
+	oracle := text
+	inBlock := r.oracle.PgConn().TxStatus() != 'I'
+	if inBlock {
+		oracle = "SAVEPOINT step; " + text
+	}
+	_, want := r.oracle.Exec(r.t.Context(), oracle)
+	if want != nil && inBlock {
+		mustExec(r.t, r.oracle, "ROLLBACK TO step")
+	}
+	if codeOf(err) != codeOf(want) {
+		r.t.Errorf("%s\n got %v\nwant %v", text, err, want)
+	}
+	return err == nil
+}
+
+// mergeBranch runs First in the source and Second in a branch. Their rows differ, so that only the
+// branch's definitions can make the merge refuse.
+func (r *historyRun) mergeBranch(s histories.Step) {
+	dev := createBranch(r.t, r.conn, "dev")
+	for _, first := range s.First {
+		r.step(first)
+	}
+	mustExec(r.t, r.oracle, "BEGIN")
+	for _, second := range s.Second {
+		r.runBoth(dev, second.Text)
+	}
+	end := "COMMIT"
+	if _, err := r.conn.Exec(r.t.Context(), "CALL helios.merge_branch('dev', 'merge')"); err != nil {
+		defines := slices.ContainsFunc(s.Second, func(s histories.Step) bool { return s.Schema != "" })
+		if end = "ROLLBACK"; !defines || !slices.Contains([]string{"0A000", "23000", "55000"}, codeOf(err)) {
+			r.t.Errorf("merge: %v", err)
+		}
+		r.t.Logf("the merge has refused: %v", err)
+	}
+	mustExec(r.t, r.oracle, end)
+	mustExec(r.t, r.conn, "DROP DATABASE dev WITH (FORCE)")
+	r.compare("the parent", r.conn, true)
+}
+
+// mergeRegion runs First in a region that is cut off, and Second at the trunk.
+func (r *historyRun) mergeRegion(s histories.Step) {
+	r.regions.settle()
+	other := inDatabase(r.t, r.regions.all[1].conn, "heliosdb")
+	for _, first := range s.First {
+		r.runBoth(other, first.Text)
+	}
+	for _, second := range s.Second {
+		r.step(second)
+	}
+	r.regions.settle()
+	if lost := textOf(r.t, r.conn, allRows("helios.conflicts")); lost != "" {
+		if r.diverged = true; !slices.ContainsFunc(s.Second, func(s histories.Step) bool { return s.Rekeys }) {
+			r.t.Errorf("writes of different rows conflict: %s", lost)
+		}
+		r.t.Log("the region has recorded lost writes")
+		if got, want := contents(r.t, other), contents(r.t, r.conn); !slices.Equal(got, want) {
+			r.t.Errorf("the regions differ:\n%s\n%s", got, want)
+		}
+		return
+	}
+	r.compare("the trunk", r.conn, true)
+	r.compare("the region", other, true)
+}
+
+const historyTables = `SELECT relname::text, string_agg(attname::text, ', ' ORDER BY attname::text COLLATE "C") FROM pg_class c JOIN pg_attribute ON attrelid = c.oid
+	WHERE relnamespace = 'public'::regnamespace AND relkind = 'r' AND attnum > 0 AND NOT attisdropped AND attname <> '` + histories.Serial + `' GROUP BY 1`
+
+// contents returns a line for each table, with its name, columns and rows.
+func contents(t *testing.T, conn *pgx.Conn) (lines []string) {
+	rows, _ := conn.Query(t.Context(), historyTables)
+	tables, err := pgx.CollectRows(rows, pgx.RowToStructByPos[struct{ Name, Columns string }])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, table := range tables {
+		text := textOf(t, conn, fmt.Sprintf("SELECT string_agg(ROW(%s)::text, ' ' ORDER BY id) FROM %s", table.Columns, table.Name))
+		lines = append(lines, fmt.Sprintf("%s (%s): %s", table.Name, table.Columns, text))
+	}
+	slices.Sort(lines)
+	return lines
+}
+
+// compare requires the oracle's tables and rows. With sequences, no value that one hands out next
+// may be in its table.
+func (r *historyRun) compare(what string, conn *pgx.Conn, sequences bool) {
+	got, want := contents(r.t, conn), contents(r.t, r.oracle)
+	for i := range max(len(got), len(want)) {
+		if i >= len(got) || i >= len(want) || got[i] != want[i] {
+			r.t.Errorf("%s differs:\n got %.1500s\nwant %.1500s", what, strings.Join(got[min(i, len(got)):], "\n"), strings.Join(want[min(i, len(want)):], "\n"))
+			return
+		}
+		if table, _, _ := strings.Cut(got[i], " "); sequences {
+			const reused = `WITH drawn AS MATERIALIZED (SELECT nextval(pg_get_serial_sequence('%s', '%s')) AS %[2]s FROM generate_series(1, 5))
+				SELECT count(*) - count(DISTINCT %[2]s) FROM (SELECT %[2]s FROM %[1]s UNION ALL TABLE drawn) x`
+			if n := textOf(r.t, conn, fmt.Sprintf(reused, table, histories.Serial)); n != "0" {
+				r.t.Errorf("%s: the sequence of %s repeats %s values", what, table, n)
+			}
+		}
+	}
+}
