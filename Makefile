@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio profile proto e2e clients
+.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -143,6 +143,12 @@ bench:
 # Helios against PostgreSQL 15, interleaved: RATIO='-run item=select -save name'.
 ratio: build
 	$(GO) run ./bench/ratio $(RATIO)
+
+# Measures the headline figures on an idle machine, and writes their table into the manual.
+# It needs HELIOS_DATA, and pgvector in the PostgreSQL whose programs are in POSTGRES.
+POSTGRES ?= /usr/lib/postgresql/15/bin
+performance: build
+	$(GO) run ./bench/ratio -headline -postgres $(POSTGRES) -write 'README.md docs/performance.md'
 
 # Makes cmd/helios/cpu.pgo anew, of some of these comparisons.
 PROFILED := (range|aggregate|join)/at=shard|(select|simple-update)/at=router.*clients=8|copy/at=router

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math"
 	"path/filepath"
@@ -157,9 +156,9 @@ func (t *indexed) build(ctx context.Context) error {
 // measured waits until Helios has filled the index and measured how far searches have to go.
 func (t *indexed) measured(ctx context.Context, conn *pgx.Conn) error {
 	for !t.s.pgvector() {
-		var rows *int64
-		err := conn.QueryRow(ctx, "SELECT measured_rows FROM helios.vector_indexes WHERE table_name = $1", t.name).Scan(&rows)
-		if err != nil && !errors.Is(err, pgx.ErrNoRows) || rows != nil {
+		var done bool
+		err := conn.QueryRow(ctx, "SELECT coalesce(bool_and(measured_rows IS NOT NULL), false) FROM helios.vector_indexes WHERE table_name = $1", t.name).Scan(&done)
+		if err != nil || done {
 			return err
 		}
 		time.Sleep(50 * time.Millisecond)

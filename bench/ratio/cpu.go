@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"maps"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -47,6 +48,31 @@ func (s *server) rest(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// quiesce waits until the servers together use less than a tenth of a processor, for at most 20 s.
+// A cluster never rests entirely: it renews leases.
+func quiesce(ctx context.Context, servers []*server) error {
+	const window, limit = 300 * time.Millisecond, 20 * time.Second
+	usage := func() times {
+		all := times{}
+		for _, s := range servers {
+			maps.Copy(all, s.cpu())
+		}
+		return all
+	}
+	for range limit / window {
+		before := usage()
+		select {
+		case <-time.After(window):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		if usage().since(before) < window/10 {
+			break
+		}
+	}
+	return nil
 }
 
 // pace is how often something was done in a second of a server's processor time, and of the clock.

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"time"
 )
 
@@ -29,6 +28,25 @@ func items(o options) (list []*item) {
 	return append(nearest(o), list...)
 }
 
+// The pgbench scripts that items share with the headline table.
+const (
+	aggregateQuery  = "SELECT count(*), sum(quantity), avg(price), min(price), max(day) FROM facts WHERE quantity < 90;\n"
+	joinQuery       = "SELECT count(*), sum(f.quantity) FROM facts f JOIN things t ON t.id = f.thing WHERE t.weight < 50;\n"
+	tellerAndBranch = `UPDATE tellers SET balance = balance + :delta WHERE id = :tid;
+UPDATE branches SET balance = balance + :delta WHERE id = :bid;
+`
+)
+
+var (
+	pointSelect  = fmt.Sprintf("\\set id random(1, %d)\nSELECT balance FROM accounts WHERE id = :id;\n", accountRows)
+	singleUpdate = fmt.Sprintf("\\set id random(1, %d)\n\\set delta random(-5000, 5000)\nUPDATE accounts SET balance = balance + :delta WHERE id = :id;\n", accountRows)
+)
+
+// rangeScan is a script that reads 100 consecutive values of a column of facts.
+func rangeScan(column string, rows int) string {
+	return fmt.Sprintf("\\set low random(1, %d)\nSELECT id, quantity, price FROM facts WHERE %[2]s >= :low AND %[2]s < :low + 100 ORDER BY %[2]s;\n", rows-100, column)
+}
+
 // queries are the reading items.
 func queries(o options, helios, postgres, at string) (list []*item) {
 	add := func(name, script string, clients int, first, goal float64, d dataset) {
@@ -39,13 +57,12 @@ func queries(o options, helios, postgres, at string) (list []*item) {
 		it.measure = it.bench(script, clients)
 		list = append(list, it)
 	}
-	point := fmt.Sprintf("\\set id random(1, %d)\nSELECT balance FROM accounts WHERE id = :id;\n", accountRows)
 	targets := map[int][2]float64{8: {1, 1.5}}
 	if at == "router" {
 		targets = map[int][2]float64{8: {0.6, 1}, 32: {1, 1.5}}
 	}
 	for _, clients := range []int{1, 8, 32} {
-		add("select", point, clients, targets[clients][0], targets[clients][1], accounts)
+		add("select", pointSelect, clients, targets[clients][0], targets[clients][1], accounts)
 	}
 	first := func(x float64) float64 { // the large reads have targets at a shard
 		if at == "shard" {
@@ -53,24 +70,21 @@ func queries(o options, helios, postgres, at string) (list []*item) {
 		}
 		return 0
 	}
-	rows := strconv.Itoa(o.rows - 100)
-	add("range", "\\set low random(1, "+rows+")\nSELECT id, quantity, price FROM facts WHERE day >= :low AND day < :low + 100 ORDER BY day;\n", 1, first(1), 0, facts)
-	add("key-range", "\\set low random(1, "+rows+")\nSELECT id, quantity, price FROM facts WHERE id >= :low AND id < :low + 100 ORDER BY id;\n", 1, 0, 0, facts)
-	add("aggregate", "SELECT count(*), sum(quantity), avg(price), min(price), max(day) FROM facts WHERE quantity < 90;\n", 1, first(1), 0, facts)
+	add("range", rangeScan("day", o.rows), 1, first(1), 0, facts)
+	add("key-range", rangeScan("id", o.rows), 1, 0, 0, facts)
+	add("aggregate", aggregateQuery, 1, first(1), 0, facts)
 	add("group", "SELECT quantity, count(*), sum(price) FROM facts GROUP BY quantity;\n", 1, 0, 0, facts)
-	add("join", "SELECT count(*), sum(f.quantity) FROM facts f JOIN things t ON t.id = f.thing WHERE t.weight < 50;\n", 1, first(0.8), 0, facts)
+	add("join", joinQuery, 1, first(0.8), 0, facts)
 	return list
 }
 
 // updates are writes under synchronous replication: one row by itself, and pgbench's
 // simple-update.
 func updates(helios, at string) (list []*item) {
-	one := fmt.Sprintf("\\set id random(1, %d)\n\\set delta random(-5000, 5000)\n", accountRows) +
-		"UPDATE accounts SET balance = balance + :delta WHERE id = :id;\n"
 	for _, kind := range []struct {
 		name, script string
 		data         dataset
-	}{{"update", one, accounts}, {"simple-update", transaction(""), bank}} {
+	}{{"update", singleUpdate, accounts}, {"simple-update", transaction(""), bank}} {
 		for _, clients := range []int{1, 8, 32} {
 			it := &item{
 				name:   fmt.Sprintf("item=%s/at=%s/sync=semi-sync/clients=%d", kind.name, at, clients),
@@ -89,9 +103,7 @@ func updates(helios, at string) (list []*item) {
 // transfers is TPC-B with more branches than clients.
 func transfers(helios string) *item {
 	it := &item{name: "item=tpcb/at=router/shards=2/clients=8", helios: helios, postgres: "postgres+standby", first: 0.3, goal: 1, data: bank}
-	it.measure = it.bench(transaction(`UPDATE tellers SET balance = balance + :delta WHERE id = :tid;
-UPDATE branches SET balance = balance + :delta WHERE id = :bid;
-`), 8)
+	it.measure = it.bench(transaction(tellerAndBranch), 8)
 	return it
 }
 
@@ -114,18 +126,20 @@ END;
 func copies(helios, postgres, at string, first, goal float64) *item {
 	it := &item{name: "item=copy/at=" + at, helios: helios, postgres: postgres, first: first, goal: goal}
 	it.measure = func(ctx context.Context, o options, helios, postgres *server) (*line, error) {
-		const rows = 200_000
-		return it.turns(ctx, o, "rows/s", helios, postgres, func(ctx context.Context, s *server) (float64, error) {
-			if err := execute(ctx, s.url, "DROP TABLE IF EXISTS copied",
-				"CREATE TABLE copied (id bigint PRIMARY KEY, branch integer, balance integer, filler char(84))"); err != nil {
-				return 0, err
-			}
-			return load(ctx, s.url, "copied", rows, func(dst []byte, n int) []byte {
-				return fmt.Appendf(dst, "%d\t%d\t0\t\n", n+1, n/1000+1)
-			})
-		})
+		return it.turns(ctx, o, "rows/s", helios, postgres, copyRows)
 	}
 	return it
+}
+
+// copyRows loads 200,000 rows into a new table, and returns the rows per second.
+func copyRows(ctx context.Context, s *server) (float64, error) {
+	if err := execute(ctx, s.url, "DROP TABLE IF EXISTS copied",
+		"CREATE TABLE copied (id bigint PRIMARY KEY, branch integer, balance integer, filler char(84))"); err != nil {
+		return 0, err
+	}
+	return load(ctx, s.url, "copied", 200_000, func(dst []byte, n int) []byte {
+		return fmt.Appendf(dst, "%d\t%d\t0\t\n", n+1, n/1000+1)
+	})
 }
 
 // started is how long a server with 1 GiB of rows takes from a kill -9 in the midst of writes

@@ -5,6 +5,7 @@
 //	make build && go run ./bench/ratio                    # all items, to the terminal
 //	go run ./bench/ratio -run 'item=select' -seconds 5    # some, longer
 //	go run ./bench/ratio -save baseline                   # also to bench/results/DATE-baseline.md
+//	go run ./bench/ratio -headline                        # the table of "make performance"
 //
 // The items about vectors (-run nearest) need HELIOS_DATA, a directory with glove100, and pgvector
 // in PostgreSQL. They count by the processor time of the servers, which must run on this machine.
@@ -23,6 +24,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/bench/page"
@@ -41,6 +43,8 @@ type options struct {
 	peer     string // connection string
 	save     string
 	keep     bool
+	headline bool
+	write    string // pages
 }
 
 func main() {
@@ -65,7 +69,12 @@ func parseOptions() (o options, err error) {
 	flag.StringVar(&o.peer, "peer", "", "connection string of a running PostgreSQL to compare with; the items replace their tables there")
 	flag.StringVar(&o.save, "save", "", "write the table to bench/results/DATE-NAME.md, too")
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
+	flag.BoolVar(&o.headline, "headline", false, "measure the headline table: three shards against PostgreSQL with and without a standby")
+	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose table to replace, separated by spaces")
 	flag.Parse()
+	if o.write != "" && (!o.headline || *run != "") || o.headline && (o.peer != "" || o.save != "") {
+		return o, errors.New("-write needs -headline and all rows; -headline excludes -peer and -save")
+	}
 	if o.rounds < 1 || o.seconds < 1 || o.rows < 1000 || o.docs < 1000 || o.vectors < 1000 || flag.NArg() > 0 {
 		return o, errors.New("at least one round of one second over 1,000 rows, and no further arguments")
 	}
@@ -90,8 +99,11 @@ func compare(ctx context.Context, o options) (err error) {
 	} else {
 		defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	}
-	w := &world{o: o, dir: dir}
+	w := &world{o: o, dir: dir, running: map[string]*server{}}
 	defer func() { err = errors.Join(err, w.stop()) }()
+	if o.headline {
+		return headline(ctx, w, strings.Fields(o.write))
+	}
 	r := &report{o: o, began: time.Now(), command: page.Command("ratio", "helios", "postgres", "peer", "keep")}
 	r.Print(r.head())
 	for _, it := range items(o) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -35,23 +36,30 @@ type side struct {
 func (d *duel) sides(ctx context.Context, column, where string, f func(p, h *side) (*line, error)) (*line, error) {
 	var both []*side
 	for _, t := range []*indexed{d.postgres, d.helios} {
-		conn, err := pgx.Connect(ctx, t.s.url)
+		x, err := t.connect(ctx, column, where, d.Queries)
 		if err != nil {
 			return nil, err
 		}
-		defer conn.Close(ctx)
-		query := fmt.Sprintf("SELECT %s FROM %s %s ORDER BY v <-> $1::vector LIMIT %d", column, t.name, where, neighbours)
-		if _, err := conn.Prepare(ctx, "search", query); err != nil {
-			return nil, err
-		}
-		if t.s.pgvector() {
-			if _, err := conn.Exec(ctx, "SET enable_seqscan = off"); err != nil {
-				return nil, err
-			}
-		}
-		both = append(both, &side{indexed: t, conn: conn, query: query, queries: d.Queries})
+		defer x.conn.Close(ctx)
+		both = append(both, x)
 	}
 	return f(both[0], both[1])
+}
+
+// connect opens a client and prepares its search. The first of the columns identifies a row.
+func (t *indexed) connect(ctx context.Context, columns, where string, queries [][]float32) (*side, error) {
+	conn, err := pgx.Connect(ctx, t.s.url)
+	if err != nil {
+		return nil, err
+	}
+	query := fmt.Sprintf("SELECT %s FROM %s %s ORDER BY v <-> $1::vector LIMIT %d", columns, t.name, where, neighbours)
+	if _, err = conn.Prepare(ctx, "search", query); err == nil && t.s.pgvector() {
+		_, err = conn.Exec(ctx, "SET enable_seqscan = off")
+	}
+	if err != nil {
+		return nil, errors.Join(err, conn.Close(ctx))
+	}
+	return &side{indexed: t, conn: conn, query: query, queries: queries}, nil
 }
 
 // binaryForm has all parameters, or all columns, go in their binary form.

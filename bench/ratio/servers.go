@@ -62,7 +62,6 @@ type world struct {
 // servers gives an item's two sides, started if they do not run. What the item does not
 // want is stopped first.
 func (w *world) servers(ctx context.Context, it *item) (helios, postgres *server, err error) {
-	foreign := cmp.Or(w.o.peer, os.Getenv("HELIOS_BENCH_POSTGRES"))
 	for name, s := range w.running {
 		if name != it.helios && name != it.postgres {
 			delete(w.running, name)
@@ -71,38 +70,37 @@ func (w *world) servers(ctx context.Context, it *item) (helios, postgres *server
 			}
 		}
 	}
-	if w.running == nil {
-		w.running = map[string]*server{}
-	}
-	start := func(name string, make func(ctx context.Context, dir string) (*server, error)) (*server, error) {
-		if s := w.running[name]; s != nil {
-			return s, nil
-		}
-		w.n++
-		dir := filepath.Join(w.dir, fmt.Sprint(w.n))
-		if err := os.Mkdir(dir, 0o755); err != nil {
-			return nil, err
-		}
-		s, err := make(ctx, dir)
-		if err != nil {
-			return nil, fmt.Errorf("start %s: %w", name, err)
-		}
-		s.name, s.loaded = name, map[string]bool{}
-		w.running[name] = s
-		return s, nil
-	}
-	if helios, err = start(it.helios, func(ctx context.Context, dir string) (*server, error) {
-		return startHelios(ctx, w.o, dir, it.helios)
-	}); err != nil {
+	if helios, err = w.start(ctx, it.helios); err != nil {
 		return nil, nil, err
 	}
-	postgres, err = start(it.postgres, func(ctx context.Context, dir string) (*server, error) {
-		if foreign != "" {
-			return foreignPostgres(ctx, foreign)
-		}
-		return startPostgres(ctx, w.o, dir, it.postgres == "postgres+standby")
-	})
+	postgres, err = w.start(ctx, it.postgres)
 	return helios, postgres, err
+}
+
+// start returns the server of a kind, which it starts on first use.
+func (w *world) start(ctx context.Context, kind string) (s *server, err error) {
+	if s := w.running[kind]; s != nil {
+		return s, nil
+	}
+	w.n++
+	dir := filepath.Join(w.dir, fmt.Sprint(w.n))
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		return nil, err
+	}
+	switch foreign := cmp.Or(w.o.peer, os.Getenv("HELIOS_BENCH_POSTGRES")); {
+	case !strings.HasPrefix(kind, "postgres"):
+		s, err = startHelios(ctx, w.o, dir, kind)
+	case foreign != "" && !w.o.headline:
+		s, err = foreignPostgres(ctx, foreign)
+	default:
+		s, err = startPostgres(ctx, w.o, dir, kind == "postgres+standby")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start %s: %w", kind, err)
+	}
+	s.name, s.loaded = kind, map[string]bool{}
+	w.running[kind] = s
+	return s, nil
 }
 
 func (w *world) stop() (err error) {

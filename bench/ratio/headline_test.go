@@ -1,0 +1,36 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestHeadlineRow(t *testing.T) {
+	f := figures{
+		benchmark: benchmark{name: "scan", unit: "ms", lower: true},
+		helios:    []float64{1234, 9999, 1}, postgres: []float64{0.5}, replicated: []float64{2_468_000},
+	}
+	if got, want := f.row(), "| scan, ms | 1,230 | 0.500 | **0.00041** | 2,470,000 | **2,000** |"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestReplaceTable(t *testing.T) {
+	page := filepath.Join(t.TempDir(), "page.md")
+	if err := os.WriteFile(page, []byte("a\n"+tableBegin+"old\n"+tableEnd+"z\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := replaceTable(page, "new"); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := os.ReadFile(page); string(got) != "a\n"+tableBegin+"new\n"+tableEnd+"z\n" {
+		t.Errorf("the page is %q", got)
+	}
+	if err := os.WriteFile(page, []byte("a\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if err := replaceTable(page, "new"); err == nil {
+		t.Error("a page without the comments was accepted")
+	}
+}
