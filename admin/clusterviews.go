@@ -68,6 +68,8 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = v.shardTrafficRows(ctx, info, m)
 	case def.name == ranges && info != nil && m != nil && v.Catalog != nil: // bounds are data of their database
 		rows = rangeRows(m, v.Catalog().In(info.DatabaseOID))
+	case def.name == tables && info != nil && v.Catalog != nil:
+		rows = tableRows(v.Catalog().In(info.DatabaseOID))
 	default:
 		rows, err = v.rows(ctx, def)
 	}
@@ -92,7 +94,7 @@ func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error)
 		}
 		if def.name == cells && v.Cells != nil {
 			stats, err := v.Cells(ctx)
-			return cellRows(m, cat, stats), err
+			return cellRows(m, cat, stats, movesUnderWay(ctx, v.Jobs)), err
 		}
 		return sharedRows(ctx, def.name, m, cat, v.Jobs)
 	}

@@ -56,6 +56,9 @@ func (v *NodeViews) Rows(ctx context.Context, info *session.Info, rel *catalog.R
 	if def.name == statementHistory && info != nil {
 		return statementHistoryRows(info), true, nil
 	}
+	if def.name == tables && info != nil && v.catalog() != nil {
+		return tableRows(v.catalog().In(info.DatabaseOID)), true, nil
+	}
 	// Lost writes lie on the disk of the primary that had them. Who asks for a router, or for
 	// another node, asks everybody.
 	if def.name == lostWrites && v.Peers != nil && info.Login != shard.RouterRole && v.Peers.Map() != nil {
@@ -126,11 +129,13 @@ func sharedRows(ctx context.Context, name string, m *cluster.Map, cat *catalog.C
 	case shards:
 		return shardRows(m), nil
 	case slots:
-		return slotRows(m), nil
+		return slotRows(m, movesUnderWay(ctx, load)), nil
 	case cells:
-		return cellRows(m, cat, nil), nil
+		return cellRows(m, cat, nil, movesUnderWay(ctx, load)), nil
 	case ranges:
 		return rangeRows(m, cat), nil
+	case tables: // without a session there is no database
+		return nil, nil
 	case placementChanges:
 		return changeRows(cat), nil
 	}

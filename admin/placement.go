@@ -36,14 +36,50 @@ func shardRows(m *cluster.Map) []types.Row {
 	return rows
 }
 
+// moveTargets maps each unit that a job is moving to its target. The cluster map cannot tell,
+// because it changes only at the cutover.
+type moveTargets map[reshard.Unit]cluster.ShardID
+
+// movesUnderWay reads the moves that have started and not yet cut over. It returns none while the
+// control store does not answer: operators need the views of ownership most of all then.
+func movesUnderWay(ctx context.Context, load func(context.Context) ([]reshard.Job, error)) moveTargets {
+	if load == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	jobs, _ := load(ctx)
+	targets := moveTargets{}
+	for _, job := range jobs {
+		for _, move := range job.Moves {
+			switch move.State {
+			case reshard.Copying, reshard.Verifying, reshard.Sealed, reshard.Drained:
+				for _, unit := range move.Units {
+					targets[unit] = move.To
+				}
+			}
+		}
+	}
+	return targets
+}
+
+// columns returns the state and the target of a unit, given what the map says of it.
+func (t moveTargets) columns(unit reshard.Unit, owner cluster.Owner) (state, to types.Value) {
+	if target, ok := t[unit]; ok && owner.State == cluster.Owned && owner.Shard != target {
+		owner.State, owner.To = cluster.Moving, target
+	}
+	return types.Text(owner.State.String()), positive(owner.To)
+}
+
 // slotRows are the rows of helios.slots.
-func slotRows(m *cluster.Map) []types.Row {
+func slotRows(m *cluster.Map, moves moveTargets) []types.Row {
 	if m == nil {
 		return nil
 	}
 	rows := make([]types.Row, len(m.Slots))
 	for i, o := range m.Slots {
-		rows[i] = types.Row{types.Int(int64(i)), positive(o.Shard), types.Int(int64(o.Epoch)), types.Text(o.State.String()), positive(o.To)}
+		state, to := moves.columns(reshard.Unit{N: uint32(i)}, o)
+		rows[i] = types.Row{types.Int(int64(i)), positive(o.Shard), types.Int(int64(o.Epoch)), state, to}
 	}
 	return rows
 }
@@ -52,7 +88,7 @@ func slotRows(m *cluster.Map) []types.Row {
 // of the kind that the table's placement says, unless they are untrained, unused or copies.
 // Those of dropped tables are in the map until the keeper of cells forgets them.
 // What a router knows of cells is in stats.
-func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router.CellStats) []types.Row {
+func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router.CellStats, moves moveTargets) []types.Row {
 	if m == nil {
 		return nil
 	}
@@ -62,11 +98,12 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 			continue
 		}
 		name, kind := tableName(cat, tableOfSpace(cat, table))
-		set := m.CellSets[table]
+		set, database := m.CellSets[table], databaseOf(cat, tableOfSpace(cat, table))
 		for _, c := range set.Cells {
+			state, to := moves.columns(reshard.Unit{Space: table, N: c.Cell}, c.Owner)
 			row := types.Row{
 				name, types.Int(int64(c.Cell)), positive(c.Shard), types.Int(int64(c.Epoch)), kind, lsn(set.Generation),
-				types.Text(c.State.String()), positive(c.To), types.Null, types.Null, types.Null, types.Null,
+				state, to, types.Null, types.Null, types.Null, types.Null, database,
 			}
 			known, ok := stats[router.Cell{Space: table, N: c.Cell}]
 			switch {
@@ -124,6 +161,16 @@ func tableOfSpace(cat *catalog.Catalog, space uint32) types.OID {
 		}
 	}
 	return types.OID(space)
+}
+
+// databaseOf returns the name of a table's database, or NULL if the catalog lacks the table.
+func databaseOf(cat *catalog.Catalog, table types.OID) types.Value {
+	if cat != nil {
+		if rel, ok := cat.ByOID(table); ok {
+			return types.Text(cat.In(rel.Database).Database().Name)
+		}
+	}
+	return types.Null
 }
 
 // tableName names a table, its schema too unless that is public, and its kind of unit. A

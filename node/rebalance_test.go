@@ -56,11 +56,13 @@ func TestRebalanceByBytes(t *testing.T) {
 	mustExec(t, conn, "CALL helios.drain_shard(3, max_mb_per_second => 1)")
 	mustExec(t, conn, "CALL helios.reshard_limit(0)")
 	awaitJob(t, conn, "max_mb_per_second = 0 AND bytes_copied > 0")
+	wantText(t, conn, "SELECT count(*) > 0 AND bool_and(shard = 3 AND to_shard IN (1, 2)) FROM helios.slots WHERE state = 'moving'", "true")
 	mustExec(t, conn, "CALL helios.reshard_pause()")
 	mustExec(t, conn, "CALL helios.reshard_abort()")
 	awaitJob(t, conn, "state = 'aborted' AND NOT paused")
 	wantText(t, conn, `SELECT moves_done - (SELECT count(*) FROM helios.reshard_moves m WHERE job = j.id AND m.state = 'done')
 		FROM helios.reshard_jobs j WHERE state = 'aborted'`, "0")
+	wantText(t, conn, "SELECT count(*) FROM helios.slots WHERE state <> 'owned' OR to_shard IS NOT NULL", "0")
 	mustExec(t, conn, "ROLLBACK PREPARED 'holds up the moves'")
 	wantText(t, conn, "SELECT count(*) FROM t", "3000")
 }
