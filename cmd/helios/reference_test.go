@@ -78,7 +78,7 @@ func commandTables(cmd *cobra.Command) string {
 		fmt.Fprintf(&b, "\n### %s\n\n%s.\n", strings.TrimSuffix(sub.UseLine(), " [flags]"), sub.Short)
 		header := "\n| flag | default | meaning |\n|---|---|---|\n"
 		row := func(f *pflag.Flag) {
-			if f.Hidden {
+			if f.Hidden || commonFlag(f) {
 				return
 			}
 			argument, usage := pflag.UnquoteUsage(f)
@@ -95,6 +95,11 @@ func commandTables(cmd *cobra.Command) string {
 		b.WriteString(commandTables(sub))
 	}
 	return b.String()
+}
+
+// commonFlag reports whether a flag is --url or --json with the meaning that the page states once.
+func commonFlag(f *pflag.Flag) bool {
+	return f.Name == "url" && strings.Contains(f.Usage, "HELIOS_URL") || f.Name == "json" && strings.HasPrefix(f.Usage, "print results as JSON")
 }
 
 // settingDefaults returns the name and default of each setting, in the order of their declaration.
