@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile proto e2e clients
+.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile proto e2e clients
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -102,6 +102,10 @@ seeds:
 # Seeded bugs, each of which a test must find.
 bugs:
 	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./ha ./shard ./router ./node
+
+# The transaction and replication paths, with random pauses around their locks.
+test-pauses:
+	$(UNITS) -tags lockpause ./internal/syncutil ./internal/shard/... ./txn ./wal ./storage ./ha ./shard ./router ./reshard/... ./node
 
 quick:
 	$(GO) test ./...

@@ -36,6 +36,7 @@ var layers = map[string]layer{
 
 	"internal/cluster/protocol":   {0, nil},
 	"internal/shard/extsort":      {0, nil},
+	"internal/syncutil":           {-1, nil},
 	"internal/retry":              {0, nil},
 	"internal/throttle":           {0, nil},
 	"internal/cluster/copystatus": {0, nil},
@@ -216,7 +217,7 @@ func TestLayers(t *testing.T) {
 		}
 		for _, dep := range pkg.Imports {
 			dep, ours := strings.CutPrefix(dep, module)
-			if !ours {
+			if !ours || dep == "internal/syncutil" { // stands in for package sync
 				continue
 			}
 			if !slices.Contains(row.may, "*") && !slices.Contains(row.may, dep) {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"sync"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -51,7 +51,7 @@ type Applicator struct {
 	apply func(wal.Record) error
 	wake  chan struct{}
 	mu    struct {
-		sync.Mutex
+		syncutil.Mutex
 		commit  wal.LSN
 		applied wal.LSN
 		begun   wal.LSN // end of the record that is being applied, or was last

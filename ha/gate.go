@@ -3,8 +3,8 @@ package ha
 import (
 	"context"
 	"errors"
-	"sync"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -16,7 +16,7 @@ var ErrUnknown = errors.New("ha: outcome unknown")
 // Gate lets those pass whose records are committed.
 type Gate struct {
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		commit wal.LSN
 		safe   wal.LSN
 		term   uint32 // as primary; 0: not primary

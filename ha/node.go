@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -78,10 +79,10 @@ type Node struct {
 	ctx     context.Context // of Run
 	cancel  context.CancelCauseFunc
 
-	noting sync.Mutex // held while the identity is written
+	noting syncutil.Mutex // held while the identity is written
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		core     *Core
 		identity identity
 		mail     []Event

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/wal"
 )
@@ -32,7 +33,7 @@ type sender struct {
 	*stream
 	wire  grpc.BidiStreamingServer[rpc.StandbyMessage, rpc.PrimaryMessage]
 	write struct { // what the standby has in its log
-		sync.Mutex
+		syncutil.Mutex
 		lsn   wal.LSN
 		moved chan struct{}
 	}

@@ -2,8 +2,9 @@ package ha
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // stream is one end of a log stream on this node: what the core wants to say
@@ -16,7 +17,7 @@ type stream struct {
 	wake   chan struct{}
 	moved  chan struct{} // has a token when the commit LSN has
 	mu     struct {
-		sync.Mutex
+		syncutil.Mutex
 		todo todo
 		// received on this stream, for acks and lag
 		sentMs int64

@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/twophase"
@@ -200,7 +201,7 @@ func (r *Router) AdvisoryCheck(ctx context.Context, info *session.Info) error {
 
 // lockNames are what a session is called in the lock tables of shards.
 type lockNames struct {
-	sync.Mutex
+	syncutil.Mutex
 	session     string // for advisory locks, "" for none
 	transaction string // the running one, "" for none
 }

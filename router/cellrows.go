@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 )
@@ -59,7 +60,7 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 			markUnused(r, m, rel, out)
 		}
 	}
-	var lock sync.Mutex
+	var lock syncutil.Mutex
 	var wait sync.WaitGroup
 	ctx, cancel := context.WithTimeout(ctx, cellsPatience)
 	defer cancel()
@@ -131,7 +132,7 @@ func addUnitRows(m *cluster.Map, id cluster.ShardID, text string, out map[Cell]C
 
 // askedCells counts the nearest-neighbour searches that asked each cell, since the router started.
 type askedCells struct {
-	renew sync.Mutex
+	renew syncutil.Mutex
 	now   atomic.Pointer[cellCounters]
 }
 

@@ -5,13 +5,13 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -414,7 +414,7 @@ func askOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) 
 type finisher struct {
 	wake chan struct{}
 	mu   struct {
-		sync.Mutex
+		syncutil.Mutex
 		stopped bool
 		gids    map[cluster.ShardID][]string
 		kept    map[twophase.GID]bool // a participant has not heard: the owner must not forget

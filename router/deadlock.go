@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -29,7 +30,7 @@ var errDeadlock = types.Errorf("40P01", "deadlock detected").
 
 // watched are the statements that may wait for locks while they hold others.
 type watched struct {
-	mu sync.Mutex
+	mu syncutil.Mutex
 	by map[string]watch // by their transaction's name
 }
 
@@ -119,7 +120,7 @@ func (r *Router) lockWaits(running []string) map[wait]bool {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, 5*deadlockTick)
 	defer cancel()
-	var mu sync.Mutex
+	var mu syncutil.Mutex
 	var wg sync.WaitGroup
 	all := map[wait]bool{}
 	for _, id := range serving(m) {

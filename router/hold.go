@@ -9,13 +9,14 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // snapshots are the fixed snapshots of open transactions. Shards keep the versions that
 // the oldest of them needs: they hear of it every few seconds, once it is old enough to
 // matter, and forget it when the router falls silent (T21).
 type snapshots struct {
-	mu   sync.Mutex
+	mu   syncutil.Mutex
 	open map[*Tx]hlc.Timestamp
 
 	told time.Time // the finisher's

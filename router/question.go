@@ -2,19 +2,19 @@ package router
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // questions are the questions for views that are under way, one at a time for each primary. Nobody
 // waits long for an answer, but none is broken off: its connection, which takes several round trips
 // to be made, is there for the next one.
 type questions struct {
-	mu    sync.Mutex
+	mu    syncutil.Mutex
 	lines map[asked]*line
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -60,7 +61,7 @@ type Router struct {
 	watched   watched
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		sessions map[*session.Info]*sessionState
 	}
 }

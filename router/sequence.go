@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -24,7 +24,7 @@ import (
 
 // sequenceBlocks are the values that the router has taken and not given out.
 type sequenceBlocks struct {
-	mu     sync.Mutex
+	mu     syncutil.Mutex
 	blocks map[types.OID]*sequenceBlock
 }
 

@@ -3,10 +3,10 @@ package router
 import (
 	"context"
 	"strconv"
-	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -25,7 +25,7 @@ type sessionState struct {
 	alone    atomic.Uint64             // shard << 32 | process there, while a write that commits by itself is under way
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		current map[types.OID]int64 // values of sequences drawn in this session
 		last    types.OID
 		commit  hlc.Timestamp // of the session's last commit, or the token it was given

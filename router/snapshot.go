@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/types"
 )
@@ -40,7 +41,7 @@ func (c covered) reading(id cluster.ShardID, complete shardproto.SnapshotMode) (
 
 // gathers runs one gather at a time; whoever asks before it starts shares it.
 type gathers struct {
-	mu      sync.Mutex
+	mu      syncutil.Mutex
 	next    *gather // not started yet
 	running bool
 }

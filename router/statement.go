@@ -5,11 +5,11 @@ import (
 	"errors"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -54,7 +54,7 @@ type statement struct {
 	floor hlc.Timestamp
 
 	mu struct { // gathers of one statement may start at the same time
-		sync.Mutex
+		syncutil.Mutex
 		streams []*stream
 		fresh   []*link // bound by this statement
 		used    []*link // bound before and used without a mark

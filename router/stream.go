@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"io"
-	"sync"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -28,7 +28,7 @@ type stream struct {
 	done    chan struct{}
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		wake    chan struct{} // closed and replaced when anything below changes
 		batches [][]types.Row
 		ahead   *exec.Spool // of the rows behind the batches, once they are read without waiting

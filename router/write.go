@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
@@ -564,7 +565,7 @@ func (r *Router) fillRowIDs(rel *catalog.Relation, rows []types.Row) []types.Row
 // rowIDs draws hidden row ids: seconds since 2020 in the upper bits, a counter and the
 // router's incarnation, so that no two routers draw the same.
 type rowIDs struct {
-	mu   sync.Mutex
+	mu   syncutil.Mutex
 	last int64
 	salt int64
 }

@@ -1,8 +1,9 @@
 package shard
 
 import (
-	"sync"
 	"time"
+
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // collector is the state of garbage collection and row counting. Both read only what was written
@@ -10,8 +11,8 @@ import (
 type collector struct {
 	wake chan struct{} // starts a round at once
 
-	mu          sync.Mutex // held during a round, after Shard.upkeep
-	recountFrom time.Time  // changed units are not counted again before
+	mu          syncutil.Mutex // held during a round, after Shard.upkeep
+	recountFrom time.Time      // changed units are not counted again before
 }
 
 // recountRest is how many times as long as a count took the collector waits before it counts changed

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -39,7 +39,7 @@ type Engine struct {
 	lockers   atomic.Int64 // requests of routers for advisory locks that are in progress
 
 	held struct {
-		sync.Mutex
+		syncutil.Mutex
 		conns map[*session.Info]*conn
 		views map[*catalog.Catalog]*pgcatalog.View
 	}
@@ -97,7 +97,7 @@ type conn struct {
 	lost    session.Lost   // what the shard had lost when the session began
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		next    shardproto.Context // of the next statement; its versions outlast it
 		older   bool               // and it is planned with an older catalog
 		asked   string             // session.AskedSetting of the next definition, "" for none

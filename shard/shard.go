@@ -32,6 +32,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -63,7 +64,7 @@ type Shard struct {
 	sequences *sequence.Allocator
 	catalogs  *catalogcache.Cache
 
-	applying  sync.Mutex                   // held while a record is applied, or a base copy put in place
+	applying  syncutil.Mutex               // held while a record is applied, or a base copy put in place
 	losses    atomic.Pointer[session.Lost] // what lossy promotions took from the history
 	breaks    atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
 	committed atomic.Uint64                // LSN: what is below may be applied
@@ -82,13 +83,13 @@ type Shard struct {
 		stuck bool          // a record could not be applied
 	}
 
-	upkeep  sync.RWMutex // to read for clean-up, to write for a new store in the place of the old one; before mu
-	tables  sync.Map     // *catalog.Relation → *table, of what was read since the catalog last changed
-	scans   sync.Map     // types.OID of a table or index → *scanCount
+	upkeep  syncutil.RWMutex // to read for clean-up, to write for a new store in the place of the old one; before mu
+	tables  sync.Map         // *catalog.Relation → *table, of what was read since the catalog last changed
+	scans   sync.Map         // types.OID of a table or index → *scanCount
 	counted atomic.Pointer[unitCounter]
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		units    *units
 		dropped  map[placement.Unit]hlc.Timestamp // the last record here that drops rows of a unit
 		open     map[string]*Tx                   // by gid: what a coordinator may still commit here

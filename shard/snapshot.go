@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -36,7 +36,7 @@ type reading struct {
 	ctx     context.Context // of asking for outcomes
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		decided  hlc.Timestamp
 		outcomes map[txntable.Preparation]twophase.Outcome // of transactions whose intents were met
 	}

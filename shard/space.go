@@ -3,12 +3,12 @@ package shard
 import (
 	"errors"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
@@ -45,11 +45,11 @@ type space struct {
 	dir string
 	min int64 // configured, 0 for the default, negative for none
 
-	asking sync.Mutex // held while the file system is asked, which may take long; taken before mu
+	asking syncutil.Mutex // held while the file system is asked, which may take long; taken before mu
 
 	// Commits give back their grants under the shard's lock, so nobody waits for a disk with mu held.
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		free, floor int64
 		since       time.Time
 		taken       int64 // bytes that were let through since

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/storage"
@@ -43,7 +44,7 @@ type accessSample struct {
 // accessLog is a ring of the newest samples. The zero value is empty.
 type accessLog struct {
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		ring []accessSample
 		next int // the oldest sample, once the ring is full
 	}

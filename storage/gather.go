@@ -1,10 +1,11 @@
 package storage
 
 import (
-	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // gathered are records that are applied, and that Pebble has not got yet. One by one each would cost
@@ -17,7 +18,7 @@ type gathered struct {
 	unread int         // records in a row; the applier's
 
 	mu struct { // taken after Store.apply
-		sync.Mutex
+		syncutil.Mutex
 		batch    *pebble.Batch // without the position
 		position [appliedBytes]byte
 		err      error // of the batch, which then stays

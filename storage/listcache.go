@@ -4,12 +4,12 @@ import (
 	"container/list"
 	"hash/crc32"
 	"slices"
-	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // listCache keeps the rows of often scanned prefixes in memory: the posting lists of inverted indexes.
@@ -24,7 +24,7 @@ type listCache struct {
 	credit [4096]struct{ earned, needed atomic.Int64 }
 
 	mu struct { // taken after Store.apply
-		sync.Mutex
+		syncutil.Mutex
 		entries []*cachedList // in order of prefix
 		recent  list.List     // of *cachedList, the most recently used first
 		bytes   int

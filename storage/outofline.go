@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"sync"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // outOfLine is what a store knows of its out-of-line values.
@@ -23,7 +23,7 @@ type outOfLine struct {
 	formatSynced bool   // and flushed
 
 	mu struct {
-		sync.RWMutex
+		syncutil.RWMutex
 		commits map[valueRef]hlc.Timestamp // cache of the commit times of prepared values
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -45,7 +45,7 @@ type Store struct {
 	overlays atomic.Pointer[overlays]
 
 	apply struct {
-		sync.Mutex
+		syncutil.Mutex
 		applied    Position
 		tombstones tombstoneBudget
 		ramp       ramp
@@ -55,7 +55,7 @@ type Store struct {
 		journal     journal
 	}
 	open struct {
-		sync.Mutex
+		syncutil.Mutex
 		snapshots map[hlc.Timestamp]int // how many are open at each timestamp
 	}
 }

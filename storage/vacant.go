@@ -3,15 +3,16 @@ package storage
 import (
 	"bytes"
 	"errors"
-	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // vacancies are ranges of keys in which the store is known to have nothing. New rows mostly have keys
 // that ascend: who asks whether the next one is taken is answered without a look into Pebble.
 type vacancies struct {
-	sync.Mutex
+	syncutil.Mutex
 	known   [4]vacancy
 	misses  int // keys that were looked for in vain
 	writers int // at work

@@ -3,9 +3,9 @@ package txn
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -55,7 +55,7 @@ type Locks struct {
 	deadlockAfter time.Duration
 	budget        *Budget
 	mu            struct {
-		sync.Mutex
+		syncutil.Mutex
 		locks   map[string]*lock
 		runs    []*run         // keys locked many at once, see AcquireRun
 		held    map[ID][]grip  // in order of first acquisition

@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // Reader follows the log from an LSN on, in memory where it can and in segment files
@@ -15,9 +16,9 @@ type Reader struct {
 	err   error // why the reader is finished; guarded by log.mu
 	waits bool  // it was given appended since it last found a record; guarded by log.mu
 	use   struct {
-		sync.Mutex          // held while reading, not while waiting; before log.mu
-		file       *scanner // open segment, if the last record came from one
-		cuts       int      // of the log when the file was opened
+		syncutil.Mutex          // held while reading, not while waiting; before log.mu
+		file           *scanner // open segment, if the last record came from one
+		cuts           int      // of the log when the file was opened
 	}
 }
 

@@ -19,6 +19,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/syncutil"
 )
 
 // Log is a shard's log. Its methods may be called by many goroutines at once.
@@ -38,18 +40,18 @@ type Log struct {
 	threads sync.WaitGroup
 
 	disk struct {
-		sync.Mutex
+		syncutil.Mutex
 		segment *segment
 		written point // end of what is written to the segment
 		state   state
 	}
 	spare struct {
-		sync.Mutex
+		syncutil.Mutex
 		names []string
 		made  int // number in the name of the last one
 	}
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		end      point
 		tail     tail
 		terms    []TermStart

@@ -2,15 +2,15 @@ package stream
 
 import (
 	"slices"
-	"sync"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 
 // progress maps positions in the source's log to positions in the target's log. It lets the target
 // report only progress that would survive its own failover. The zero value has reached nothing.
 type progress struct {
-	mu       sync.Mutex
+	mu       syncutil.Mutex
 	safe     uint64       // the highest source LSN that is known to be durable here
 	pending  []checkpoint // above safe, ascending
 	required wal.LSN      // see require

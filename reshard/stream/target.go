@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc"
@@ -21,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
@@ -38,7 +38,7 @@ type Target struct {
 	throttle throttle.Limiter // of fetched rows; the tail and the catalog are never limited
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		copies map[string]*copier // by the key that the driver derives from job and move
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"errors"
 	"iter"
 	"slices"
-	"sync"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 )
@@ -32,7 +32,7 @@ const DefinitionsPerFlush = 128
 
 // Cache holds the catalogs of one node. It has no goroutines.
 type Cache struct {
-	mu          *sync.Mutex
+	mu          *syncutil.Mutex
 	store       func() *storage.Store
 	withVirtual func(*catalog.Catalog) *catalog.Catalog
 
@@ -52,7 +52,7 @@ type lastRead struct {
 
 // New returns an empty cache. store returns the store in use, and withVirtual adds the relations that
 // code provides to a stored catalog.
-func New(mu *sync.Mutex, store func() *storage.Store, withVirtual func(*catalog.Catalog) *catalog.Catalog) *Cache {
+func New(mu *syncutil.Mutex, store func() *storage.Store, withVirtual func(*catalog.Catalog) *catalog.Catalog) *Cache {
 	return &Cache{mu: mu, store: store, withVirtual: withVirtual}
 }
 

@@ -10,17 +10,17 @@ package commit
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
 // Options connect a Pipeline to its shard. The functions may be nil unless noted.
 type Options struct {
-	Mu    *sync.Mutex
+	Mu    *syncutil.Mutex
 	Clock *hlc.Clock
 	// Closing is closed when the shard closes, which ends all waits.
 	Closing <-chan struct{}

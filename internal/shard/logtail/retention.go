@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -16,7 +17,7 @@ const gracePeriod = time.Minute
 type Retention struct {
 	now func() time.Time
 	mu  struct {
-		sync.Mutex
+		syncutil.Mutex
 		readers map[string]*position
 	}
 }

@@ -4,12 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -20,7 +20,7 @@ import (
 // for a while. The zero Counter is ready, and safe for concurrent use.
 type Counter struct {
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		units  []uint32 // that the counts are of
 		counts map[string]count
 	}

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -30,7 +30,7 @@ type Mark = shardproto.Mark
 // The methods that take slots, the size of the cluster's slot table, refuse a sequence that this
 // shard does not own.
 type Allocator struct {
-	mu       *sync.Mutex
+	mu       *syncutil.Mutex
 	pipeline *commit.Pipeline
 	owns     func(seq types.OID, slots int) error
 
@@ -41,7 +41,7 @@ type Allocator struct {
 }
 
 // New returns an allocator without marks. It calls owns under the log latch with mu held.
-func New(mu *sync.Mutex, pipeline *commit.Pipeline, owns func(seq types.OID, slots int) error) *Allocator {
+func New(mu *syncutil.Mutex, pipeline *commit.Pipeline, owns func(seq types.OID, slots int) error) *Allocator {
 	return &Allocator{mu: mu, pipeline: pipeline, owns: owns, marks: map[types.OID]Mark{}, reserves: map[types.OID]*reserve{}}
 }
 

@@ -10,11 +10,11 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -38,7 +38,7 @@ type Indexes struct {
 	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
 
 	mu struct {
-		sync.Mutex
+		syncutil.Mutex
 		open      map[catalog.StorageID]*openIndex
 		backfills map[catalog.StorageID]*Progress
 	}
