@@ -153,7 +153,7 @@ var layers = map[string]layer{
 	"internal/conninfo":           {0, nil},
 	"internal/changes/pgclient":   {3, []string{"internal/retry", "sql", "sql/catalog"}},
 	"internal/changes/tablediff":  {4, []string{"internal/changes/pgclient", "sql"}},
-	"internal/changes/schemacopy": {4, []string{"internal/conninfo", "internal/changes/pgclient", "internal/sql/portable", "sql", "sql/catalog"}},
+	"internal/changes/schemacopy": {4, []string{"internal/conninfo", "internal/changes/history", "internal/changes/pgclient", "internal/sql/portable", "sql", "sql/catalog"}},
 	"internal/changes/applier":    {5, []string{"internal/retry", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/exec", "types"}},
 	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "sql"}},
 
@@ -179,7 +179,7 @@ var layers = map[string]layer{
 		"auth", "conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
 	}},
 	"internal/changes/branchpush": {9, []string{
-		"internal/changes/applier", "internal/cluster/feature", "internal/changes/pgclient", "internal/changes/schemacopy", "logical", "sql",
+		"internal/changes/applier", "internal/cluster/feature", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "logical",
 	}},
 
 	"cmd/helios":              {10, below},

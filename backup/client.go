@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -13,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/sql/catalogcopy"
 )
@@ -24,9 +24,9 @@ type server struct {
 }
 
 func newServer(url, application string, r Reporter) (*server, error) {
-	config, err := pgx.ParseConfig(url)
-	if err != nil { // which quotes the text, and cannot always find the password in it
-		return nil, errors.New("the URL must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE, with valid options and readable certificate files")
+	config, err := pgclient.ParseConfig(url)
+	if err != nil {
+		return nil, err
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = 10 * time.Second

@@ -6,7 +6,6 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/changes/schemacopy"
 )
 
 // Copied counts the work of Pipeline.Copy. A replaced row counts as deleted and as sent.
@@ -38,35 +37,11 @@ func (p Pipeline) Copy(ctx context.Context) (done Copied, err error) {
 	if err != nil {
 		return done, err
 	}
-	err = l.to.Transaction(ctx, func() error {
-		done = Copied{}
-		if err := l.define(ctx, schema, false); err != nil {
-			return err
-		}
-		for _, t := range plan.tables {
-			deleted, sent, err := applier.TableCopy{From: l.from, To: l.to, Table: t.Name, Rules: &plan.rules, Overwrite: p.Overwrite}.Run(ctx)
-			if err != nil {
-				return fmt.Errorf("cannot copy table %s: %w", t, err)
-			}
-			done = Copied{done.Tables + 1, done.Sent + sent, done.Deleted + deleted}
-		}
-		if err := l.define(ctx, schema, true); err != nil {
-			return err
-		}
-		return pgclient.CopySequences(ctx, l.from, l.to)
+	load := applier.Load{From: l.from, To: l.to, Tables: plan.names(), Rules: &plan.rules, Overwrite: p.Overwrite, Notice: l.Notice, Schema: schema}
+	err = l.to.Transaction(ctx, func() (err error) {
+		done.Deleted, done.Sent, err = load.Run(ctx)
+		return err
 	})
+	done.Tables = len(load.Tables)
 	return done, err
-}
-
-// define runs the statements that come before the rows, or the late ones.
-func (l *link) define(ctx context.Context, schema []schemacopy.Statement, late bool) error {
-	for _, s := range schema {
-		if s.Late != late {
-			continue
-		}
-		if err := s.Run(ctx, l.to, l.Notice); err != nil {
-			return fmt.Errorf("destination: %w", err)
-		}
-	}
-	return nil
 }

@@ -25,7 +25,7 @@ func (f TableFilter) Include(tables ...string) TableFilter {
 // ColumnMapping renames and excludes the columns of a Pipeline. The zero value changes nothing.
 //
 // A column is written as in SQL: TABLE.COLUMN or SCHEMA.TABLE.COLUMN. COLUMN alone means that
-// column of each selected table that has it at the pipeline's first start.
+// column of each selected table, also of those that get it later.
 type ColumnMapping struct {
 	entries []mappingEntry
 }
@@ -44,6 +44,21 @@ func (m ColumnMapping) Rename(column, name string) ColumnMapping {
 // primary key or the replica identity cannot be excluded.
 func (m ColumnMapping) Exclude(column string) ColumnMapping {
 	return ColumnMapping{append(slices.Clip(m.entries), mappingEntry{column: column, exclude: true})}
+}
+
+// general returns the rules of the valid entries that name no table.
+func (m ColumnMapping) general() (rules []schemacopy.ColumnRule) {
+	for _, e := range m.entries {
+		from, err := parseName(e.column, 1)
+		to := []string{""}
+		if err == nil && !e.exclude {
+			to, err = parseName(e.name, 1)
+		}
+		if err == nil {
+			rules = append(rules, schemacopy.ColumnRule{From: from[0], To: to[0]})
+		}
+	}
+	return rules
 }
 
 // describe returns a text that is equal for equal filters and mappings, in whatever order.

@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -39,10 +40,12 @@ type Pipeline struct {
 	Skip string
 	// Notice, if set, is told of progress and of errors that are retried. Calls do not overlap.
 	Notice func(string)
+	// Health, if set, is told of each error, and of nil whenever the pipeline has advanced.
+	Health func(error)
 }
 
 // ErrNotEmpty refuses a destination table that has rows, unless Overwrite is set.
-var ErrNotEmpty = errors.New("the destination's table is not empty")
+var ErrNotEmpty = applier.ErrNotEmpty
 
 // link is a pipeline's sessions on both sides.
 type link struct {
@@ -114,6 +117,7 @@ func (p Pipeline) Start(ctx context.Context) (*Running, error) {
 	a := &applier.Applier{
 		Source: l.source, Destination: l.destination, Name: l.store.Name, Slot: slot, Publications: []string{slot},
 		FollowSchema: true, Overwrite: p.Overwrite, Skip: skip, Snapshot: snapshot, Notice: l.Notice,
+		Health: p.Health, SkipAdvice: "--skip %s", RestartAdvice: restartAdvice,
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	r := &Running{pipeline: p, cancel: cancel, done: make(chan struct{})}
@@ -158,7 +162,7 @@ func (l *link) prepare(ctx context.Context) (slot string, snapshot *pgclient.Sna
 		return "", nil, fmt.Errorf("pipeline %q exists with other rules (%s): repeat them, drop it, or choose another name", l.Name, state.Config)
 	default:
 		l.Notice(fmt.Sprint("resuming at LSN ", state.LSN))
-		return state.Slot, nil, nil
+		return state.Slot, nil, l.upgrade(ctx, state)
 	}
 	p, err := l.plan(ctx)
 	if err != nil {
@@ -183,9 +187,49 @@ func (l *link) prepare(ctx context.Context) (slot string, snapshot *pgclient.Sna
 	return slot, snapshot, err
 }
 
+// omitByName has a Helios source keep excluded names out of the publication, whichever table gets them.
+func (l *link) omitByName(ctx context.Context, publication string) error {
+	if !l.from.Helios {
+		return nil
+	}
+	var names []string
+	for _, rule := range l.Columns.general() {
+		if rule.To == "" {
+			names = append(names, rule.From)
+		}
+	}
+	slices.Sort(names)
+	err := l.from.Transaction(ctx, func() error {
+		return l.from.Run(ctx, "ALTER PUBLICATION "+sql.QuoteIdent(publication)+" SET (omit = "+sql.QuoteLiteral(pgclient.List(names))+")")
+	})
+	if !pgclient.HasCode(err, "42601", "55000") { // the server, or the cluster's protocol, is older
+		return err
+	}
+	if len(l.Columns.entries) > 0 {
+		l.Notice("the source may send excluded columns of new or renamed tables, which the pipeline discards: upgrade the source, and start the pipeline again")
+	}
+	return nil
+}
+
+// upgrade extends the exclusions without a table to all tables, which earlier versions did not.
+func (l *link) upgrade(ctx context.Context, state *applier.State) error {
+	for _, rule := range l.Columns.general() {
+		if rule.To == "" && !slices.Contains(state.Rules.Columns, rule) {
+			state.Rules.Columns = append(state.Rules.Columns, rule)
+			if err := l.store.SetRules(ctx, &state.Rules); err != nil {
+				return err
+			}
+		}
+	}
+	return l.omitByName(ctx, state.Slot)
+}
+
 func (p *plan) create(ctx context.Context, slot, publication string) (*pgclient.Snapshot, error) {
 	if err := p.from.Run(ctx, publication); err != nil {
 		return nil, fmt.Errorf("source: %w", err)
+	}
+	if err := p.omitByName(ctx, slot); err != nil {
+		return nil, err
 	}
 	snapshot, err := p.source.CreateSlot(ctx, slot)
 	if err != nil {
@@ -197,12 +241,8 @@ func (p *plan) create(ctx context.Context, slot, publication string) (*pgclient.
 			if err := p.store.Define(ctx, schema, p.Notice); err != nil {
 				return fmt.Errorf("destination: %w", err)
 			}
-			var names []pgclient.Name
-			for _, t := range p.tables {
-				names = append(names, t.Name)
-			}
 			return cmp.Or(pgclient.CopySequences(ctx, p.from, p.to),
-				p.store.SetTables(ctx, names, true), p.store.SetRules(ctx, &p.rules), p.store.Begin(ctx, snapshot.LSN))
+				p.store.SetTables(ctx, p.names(), true), p.store.SetRules(ctx, &p.rules), p.store.Begin(ctx, snapshot.LSN))
 		})
 	}
 	if err != nil {

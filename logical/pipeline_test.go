@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,13 +31,22 @@ func TestPipeline(t *testing.T) {
 		{"values/out", helios, pg, testValues},
 		{"migrations/out", helios, pg, testMigrations},
 		{"migrations/within", helios, helios, testMigrations},
+		{"order/out", helios, pg, testOrder},
+		{"order/within", helios, helios, testOrder},
+		{"joining/out", helios, pg, testJoining},
+		{"joining/within", helios, helios, testJoining},
+		{"exclusions", helios, pg, testExclusions},
+		{"own/out", helios, pg, testOwnObjects},
+		{"own/within", helios, helios, testOwnObjects},
+		{"privileges/out", helios, pg, testPrivileges},
+		{"privileges/within", helios, helios, testPrivileges},
 		{"django", helios, pg, testDjango},
 		{"conflicts", pg, helios, testConflicts},
 		{"refusals", pg, helios, testRefusals},
 		{"overwrite/in", pg, helios, testOverwrite},
 		{"overwrite/out", helios, pg, testOverwrite},
 	} {
-		if strings.HasPrefix(c.name, "crashes") && !sample.Has(t, i, 2) {
+		if kind, _, _ := strings.Cut(c.name, "/"); slices.Contains([]string{"crashes", "joining", "own", "privileges"}, kind) && !sample.Has(t, i, 2) {
 			continue
 		}
 		t.Run(c.name, func(t *testing.T) { c.test(t, newDatabase(t, c.from), newDatabase(t, c.to)) })

@@ -43,6 +43,7 @@ func (l *link) plan(ctx context.Context) (p *plan, err error) {
 			return nil, err
 		}
 	}
+	p.rules.Columns = append(p.rules.Columns, l.Columns.general()...)
 	for _, t := range p.tables {
 		if err := p.checkTarget(ctx, t); err != nil {
 			return nil, err
@@ -83,8 +84,14 @@ func (p *plan) schema(ctx context.Context, snapshot string) ([]schemacopy.Statem
 	if len(p.existing) == len(p.tables) && p.tables != nil {
 		return nil, nil
 	}
-	dump, err := schemacopy.Dump(ctx, p.source, "--no-owner", "--no-acl", "--snapshot="+snapshot)
-	return p.rules.Select(dump, p.existing, p.to.Helios), err
+	return p.rules.Dump(ctx, p.source, snapshot, p.existing, p.to.Helios)
+}
+
+func (p *plan) names() (names []pgclient.Name) {
+	for _, t := range p.tables {
+		names = append(names, t.Name)
+	}
+	return names
 }
 
 // publication returns the statement that publishes the tables. It refuses tables whose UPDATE and

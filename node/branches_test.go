@@ -246,6 +246,14 @@ func TestS41BranchPush(t *testing.T) {
 	wantPush("ALTER TABLE t ADD m int; UPDATE t SET n = -1 WHERE id = 2", 1)
 	wantPush("UPDATE t SET n = 1 WHERE id = 2; ALTER TABLE t ADD CHECK (n >= 0)", 1)
 	wantCode(t, target, "UPDATE t SET n = -1", "23514")
+	wantPush("ALTER TABLE t ADD fresh int; UPDATE t SET fresh = n; ALTER TABLE t ALTER fresh SET NOT NULL; ALTER TABLE t DROP n; ALTER TABLE t RENAME fresh TO n; CREATE SCHEMA s", 99)
+	wantCode(t, target, "UPDATE t SET n = NULL", "23502")
+	mustExec(t, target, "CREATE TABLE s.own ()")
+	mustExec(t, dev, "DROP SCHEMA s CASCADE")
+	if _, err := push.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "also drop table s.own") {
+		t.Errorf("a push that drops the destination's own table: %v", err)
+	}
+	mustExec(t, target, "DROP TABLE s.own")
 
 	following, ended := push, make(chan struct{})
 	following.Follow = true

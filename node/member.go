@@ -162,7 +162,7 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 		return m, errors.Join(err, sqlListener.Close(), nativeListener.Close())
 	}
 	m.run(sqlListener, nativeListener)
-	handler, err := admin.NewHandler(withSQLMetrics(m.views, m.door, m.wire), o.world.HTTPAllow)
+	handler, err := admin.NewHandler(withSQLMetrics(m.views, m.door, m.wire, m.changes.subscriber.Health), o.world.HTTPAllow)
 	if err != nil {
 		return m, err
 	}

@@ -127,7 +127,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	if err := s.changes.startRegion(ctx, o.world, s.secret, nil, &s.threads, s.fail); err != nil {
 		return err
 	}
-	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire, s.changes.pins, s.changes.region), o.world.HTTPAllow)
+	handler, err := admin.NewHandler(withSQLMetrics(views, s.door, s.wire, s.changes.pins, s.changes.region, s.changes.subscriber.Health), o.world.HTTPAllow)
 	if err == nil {
 		s.console = console.New(console.Options{
 			Authenticate: keeper.checkPassword, Recheck: keeper.recheck,

@@ -25,7 +25,7 @@ type subscriber struct {
 func newSubscriber(newest func() *catalog.Catalog, log *slog.Logger) *subscriber {
 	listener := bufconn.Listen(256 << 10)
 	return &subscriber{listener: listener, Manager: subscription.Manager{
-		Catalog: newest, Dial: listener.DialContext, Logger: log,
+		Catalog: newest, Dial: listener.DialContext, Logger: log, Health: &subscription.Health{Catalog: newest},
 		Eligible:  func() bool { return true },
 		Allowed:   func(context.Context) error { return nil },
 		Exclusive: func(ctx context.Context, work func(context.Context) error) error { return work(ctx) },

@@ -82,11 +82,13 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 	if text := sql.Print(ddl.Effective(stmt)); ddl.Replayable(stmt) && text != t.logged.rest {
 		d.Statement, d.Role, d.SearchPath = sql.Print(ddl.Qualified(ddl.Effective(stmt), before, path)), t.o.Info.User(), path
 	}
-	if before.Database().Region != nil {
+	if before.Database().Region != nil || d.Statement != "" {
 		d.Settings = session.ConstantSettings(t.o.Info)
 	}
-	if t.logged.rest = ""; change.Rest != nil {
+	if change.Rest != nil {
 		t.logged.rest = sql.Print(ddl.Effective(change.Rest))
+	} else if _, between := stmt.(*sql.Truncate); !between { // a router empties the table before it sends the rest
+		t.logged.rest = ""
 	}
 	for _, f := range change.Fills {
 		rewrites := f.Kind == ddl.FillReplace || f.Kind == ddl.FillConvert
@@ -107,6 +109,9 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 			continue
 		}
 		d.Defaults = append(d.Defaults, computedDefaults(old, rel)...)
+		if before.Database().Region == nil {
+			d.Defaults = append(d.Defaults, unfilledColumns(old, rel, change.Then)...)
+		}
 		if unitClass(old) != unitClass(rel) && old.StorageID() == rel.StorageID() {
 			relocated = append(relocated, types.OID(rel.StorageID()))
 		}
@@ -133,6 +138,21 @@ func computedDefaults(old, rel *catalog.Relation) (out []history.Default) {
 		}
 		if _, literal := e.(*sql.Literal); c.Missing != "" && !literal && !c.Dropped {
 			out = append(out, history.Default{Schema: rel.Schema, Table: rel.Name, Column: c.Name, Value: c.Missing})
+		}
+	}
+	return out
+}
+
+// unfilledColumns returns the new columns that a following UPDATE fills, if the table has no primary key.
+// A consumer finds its rows by all their old values, so it must not compute values of its own.
+func unfilledColumns(old, rel *catalog.Relation, then sql.Statement) (out []history.Default) {
+	update, ok := then.(*sql.Update)
+	if !ok || rel.PrimaryKey == nil || !rel.PrimaryKey.Hidden {
+		return nil
+	}
+	for _, c := range rel.Columns[min(len(old.Columns), len(rel.Columns)):] {
+		if c.Generated == 0 && slices.ContainsFunc(update.Set, func(a sql.Assign) bool { return slices.Contains(a.Columns, c.Name) }) {
+			out = append(out, history.Default{Schema: rel.Schema, Table: rel.Name, Column: c.Name, Value: history.Unfilled})
 		}
 	}
 	return out

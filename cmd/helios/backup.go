@@ -85,6 +85,7 @@ func (r *repository) checkServer(cmd *cobra.Command) error {
 func backupCommand() *cobra.Command {
 	var r repository
 	var follow bool
+	var health followerHealth
 	var o backup.FollowOptions
 	cmd := &cobra.Command{
 		Use:   "backup",
@@ -105,6 +106,9 @@ AWS_ENDPOINT_URL.`,
 		if o.Interval <= 0 || cmd.Flags().Changed("interval") && !follow {
 			return errors.New("--interval must be positive, and needs --follow")
 		}
+		if health.address != "" && !follow {
+			return errors.New("--http needs --follow")
+		}
 		if err := r.checkServer(cmd); err != nil {
 			return err
 		}
@@ -119,7 +123,8 @@ AWS_ENDPOINT_URL.`,
 			p.result(snapshotOf(s), "snapshot at %s (LSN %s): %d rows, %s; wrote %s", s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written))
 		}
 		if follow {
-			return adviseAdopt(repo.Follow(cmd.Context(), r.url, o))
+			o.OnError, o.OnArchived = health.set, func(backup.Point) { health.set(nil) }
+			return adviseAdopt(health.while(func() error { return repo.Follow(cmd.Context(), r.url, o) }))
 		}
 		snapshot, err := repo.Backup(cmd.Context(), r.url, o.BackupOptions)
 		if err == nil {
@@ -129,6 +134,7 @@ AWS_ENDPOINT_URL.`,
 	}
 	r.flags(cmd, "to")
 	r.client.flags(cmd)
+	health.flags(cmd)
 	cmd.Flags().BoolVar(&follow, "follow", false, "keep running, and archive every commit")
 	cmd.Flags().DurationVar(&o.Interval, "interval", 10*time.Second, "time between two uploads of --follow")
 	cmd.Flags().BoolVar(&o.Full, "full", false, "store all rows again, and share nothing with earlier snapshots")

@@ -60,10 +60,16 @@ func reportBranch(in invocation, done string, failed error) error {
 
 func pushCommand() *cobra.Command {
 	var p branchpush.Push
+	var health followerHealth
 	cmd := connectedCommand("push NAME", "Send a branch to a database of another server", `helios branch push dev --to "$STAGING" --follow`, func(ctx context.Context, in invocation) error {
 		printer := newProgressPrinter(in.cmd, in.json)
 		p.Branch, p.Source, p.Notice = in.args[0], in.url, printer.notice
-		done, err := p.Run(ctx)
+		var done logical.Copied
+		p.Health = health.set
+		err := health.while(func() (err error) {
+			done, err = p.Run(ctx)
+			return err
+		})
 		if errors.Is(err, logical.ErrNotEmpty) {
 			err = fmt.Errorf("%w; --overwrite replaces its rows", err)
 		}
@@ -73,6 +79,7 @@ func pushCommand() *cobra.Command {
 		}
 		return inFull(err)
 	})
+	health.flags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&p.Destination, "to", "", "URL of the Helios or PostgreSQL database to write (required)")
 	f.BoolVar(&p.Follow, "follow", false, "go on sending the branch's changes until interrupted")

@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/spf13/cobra"
 
+	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -52,9 +53,11 @@ func (c *client) dial(ctx context.Context, onNotice func(string)) (*pgx.Conn, er
 	if c.url == "" {
 		return nil, errNoServer
 	}
-	config, err := pgx.ParseConfig(c.url)
-	if err != nil { // which quotes the text, and cannot always find the password in it
+	config, err := pgclient.ParseConfig(c.url)
+	if errors.Is(err, pgclient.ErrURL) {
 		return nil, errors.New("--url must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE, with valid options and readable certificate files")
+	} else if err != nil {
+		return nil, err
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = 10 * time.Second

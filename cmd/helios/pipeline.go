@@ -6,16 +6,16 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/logical"
 )
 
 func pipelineCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "pipeline", Short: "Replicate selected tables and columns between two databases", Args: cobra.NoArgs, RunE: showHelp}
-	cmd.AddCommand(pipelineRunCommand(), pipelineDropCommand())
+	cmd.AddCommand(pipelineRunCommand(), pipelineStatusCommand(), pipelineDropCommand())
 	return cmd
 }
 
@@ -86,6 +86,7 @@ func (p *pipelineEnds) setRules(include, rename, exclude []string) error {
 
 func pipelineRunCommand() *cobra.Command {
 	var p pipelineEnds
+	var health followerHealth
 	var include, rename, exclude []string
 	cmd := &cobra.Command{
 		Use:   "run",
@@ -104,21 +105,49 @@ source retains changes for the pipeline until "helios pipeline drop".`,
 			return err
 		}
 		p.Notice = newProgressPrinter(cmd, p.json).notice
-		err := p.Run(cmd.Context())
-		if refused, ok := errors.AsType[*applier.Error](err); ok {
-			err = fmt.Errorf("%w; correct the destination and run again, or add --skip %s", err, refused.LSN)
-		} else if errors.Is(err, logical.ErrNotEmpty) {
+		p.Health = health.set
+		err := health.while(func() error { return p.Run(cmd.Context()) })
+		if errors.Is(err, logical.ErrNotEmpty) {
 			err = fmt.Errorf("%w; --overwrite replaces its rows", err)
 		}
 		return inFull(err)
 	}
 	p.flags(cmd)
+	health.flags(cmd)
 	f := cmd.Flags()
 	f.StringArrayVar(&include, "include", nil, "comma-separated `tables` to replicate (default all)")
 	f.StringArrayVar(&rename, "rename", nil, "`TABLE.COLUMN=NAME` gives a column another name at the destination; repeatable")
 	f.StringArrayVar(&exclude, "exclude", nil, "`TABLE.COLUMN` that never leaves the source; repeatable")
 	f.BoolVar(&p.Overwrite, "overwrite", false, "replace the rows of destination tables that are not empty")
 	f.StringVar(&p.Skip, "skip", "", "`LSN` of a source transaction to leave out")
+	return cmd
+}
+
+func pipelineStatusCommand() *cobra.Command {
+	var p pipelineEnds
+	cmd := &cobra.Command{
+		Use:     "status",
+		Short:   "Show a pipeline's state, its lag, and an error with its remedy",
+		Example: `  helios pipeline status --source "$SHOP" --destination "$REPORTS"`,
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := p.complete(cmd); err != nil {
+				return err
+			}
+			s, err := p.Status(cmd.Context())
+			if err != nil {
+				return inFull(err)
+			}
+			text := fmt.Sprintf("%s: %d of %d tables copied, %d transactions applied, at LSN %s, lag %v",
+				s.State, s.TablesCopied, s.Tables, s.Transactions, s.LSN, time.Duration(s.LagMs)*time.Millisecond)
+			if s.Error != "" {
+				text += "\nerror: " + s.Error
+			}
+			newProgressPrinter(cmd, p.json).result(s, "%s", text)
+			return nil
+		},
+	}
+	p.flags(cmd)
 	return cmd
 }
 

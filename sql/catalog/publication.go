@@ -20,6 +20,17 @@ type Publication struct {
 	Comment   string            `json:"comment,omitempty"`
 	Follow    string            `json:"follow,omitempty"`
 	Named     []PublishedName   `json:"named,omitempty"` // only with Follow
+	// ByName is set by the omit parameter, which names the columns that are Omitted from all tables.
+	ByName  bool     `json:"byName,omitempty"`
+	Omitted []string `json:"omitted,omitempty"`
+}
+
+// SetOmitted reads the omit parameter: a list of column names, which may be empty.
+func (p *Publication) SetOmitted(list string) (err error) {
+	if p.ByName, p.Omitted = true, nil; list != "" {
+		p.Omitted, err = splitIdents(list)
+	}
+	return err
 }
 
 // Values of Publication.Follow.

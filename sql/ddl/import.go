@@ -208,6 +208,7 @@ func (im *importer) finish() error {
 			return types.Errorf("42P01", "relation %q does not exist", r.Name)
 		}
 		r.Placement = loaded.Placement // training may have begun
+		r.Published = append(r.Published, keptMemberships(im.cat(), loaded)...)
 		for _, x := range r.AllIndexes() {
 			if built, ok := loaded.IndexByOID(x.OID); ok {
 				*x = *built

@@ -57,7 +57,19 @@ func (a *applier) publication(s *sql.Publication) error {
 		if !a.user.Superuser { // it may come to hold other owners' tables
 			return types.Errorf("42501", "must be superuser to define a publication with the follow parameter")
 		}
-		a.rememberMembers(&p)
+		if !p.ByName || p.Named == nil || len(s.Objects) > 0 {
+			a.rememberMembers(&p)
+		}
+	}
+	if p.ByName {
+		if a.needs(protocol.Identity); p.Follow == "" || p.AllTables || len(p.Schemas) > 0 {
+			return types.Errorf("22023", "publication parameter \"omit\" needs the follow parameter and a list of tables")
+		}
+		for r := range a.before.Relations() {
+			if err := omitByName(a.edit, a.before, &p, r.OID); err != nil {
+				return err
+			}
+		}
 	}
 	a.putPublication(p.OID, &p)
 	return nil
@@ -144,6 +156,10 @@ func publicationOptions(p *catalog.Publication, options []sql.Option) error {
 		case "follow":
 			if p.Follow = optionText(o); p.Follow != catalog.FollowColumns && p.Follow != catalog.FollowTables {
 				return types.Errorf("22023", "publication parameter \"follow\" must be columns or tables")
+			}
+		case "omit":
+			if p.SetOmitted(optionText(o)) != nil {
+				return types.Errorf("22023", "publication parameter \"omit\" must be a list of column names")
 			}
 		case "publish_via_partition_root":
 			if err := setOption(&p.ViaRoot, o.Name, optionText(o)); err != nil {

@@ -39,7 +39,12 @@ func (a *applier) followPublications() error {
 			if same, ok := a.cat().Relation(r.Schema, r.Name); !ok || same.OID != r.OID || !r.Publishable() {
 				continue // it may be in another database
 			}
-			if err := a.follow(p, r); err != nil {
+			err := a.follow(p, r)
+			if err == nil && p.ByName {
+				err = omitByName(a.edit, a.before, &p, r.OID)
+				a.putPublication(p.OID, &p)
+			}
+			if err != nil {
 				return err
 			}
 		}

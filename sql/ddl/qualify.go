@@ -35,6 +35,9 @@ func Qualified(stmt sql.Statement, before *catalog.Catalog, path []string) sql.S
 				existing(&s.RefTable)
 			}
 		case *sql.AlterTable:
+			if r, err := before.Resolve(path, s.Name); err == nil {
+				requireNewColumns(s, r)
+			}
 			if s.Kind == "table" {
 				existing(&s.Name)
 			}
@@ -50,4 +53,17 @@ func Qualified(stmt sql.Statement, before *catalog.Catalog, path []string) sql.S
 		return true
 	})
 	return stmt
+}
+
+// requireNewColumns removes IF NOT EXISTS where it had no effect, so that a consumer does not take a
+// column of its own for the new one.
+func requireNewColumns(s *sql.AlterTable, r *catalog.Relation) {
+	added := map[string]bool{}
+	for i, c := range s.Cmds {
+		if c.Kind == "add column" {
+			_, exists := r.Column(c.Column.Name)
+			s.Cmds[i].IfExists = c.IfExists && (exists || added[c.Column.Name])
+			added[c.Column.Name] = true
+		}
+	}
 }

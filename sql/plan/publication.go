@@ -14,6 +14,9 @@ func Replicable(cat *catalog.Catalog, permissions []*Permission) error {
 	for _, pub := range cat.Database().Publications {
 		for _, p := range permissions {
 			member, published := cat.Publishes(pub, p.Rel)
+			if pub.ByName { // a new table's key may have an omitted name: that stops the subscriber, not the writer
+				member.Columns = nil
+			}
 			var err error
 			switch {
 			case !published:

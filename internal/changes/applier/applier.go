@@ -43,10 +43,16 @@ type Applier struct {
 	Snapshot *pgclient.Snapshot
 	// Notice is told of progress and of errors that are retried. Calls do not overlap.
 	Notice func(string)
+	// Health, if set, is told of each error, and of nil whenever the position is stored.
+	Health func(error)
+	// SkipAdvice and RestartAdvice say how the operator leaves out the transaction at LSN %s, and how to
+	// begin again. Errors that need one of them end with it.
+	SkipAdvice, RestartAdvice string
 	// Superseded, if set, is asked before each commit. True rolls the commit back.
 	Superseded func() bool
 
 	failed   pgclient.LSN // the transaction that last failed; those before it commit without it
+	joining  bool         // the next attempt needs a snapshot to copy tables from
 	reported string       // the last error, until the position moves
 }
 
@@ -87,6 +93,8 @@ func (a *Applier) Run(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case errors.Is(err, errSuperseded):
+		case errors.Is(err, errJoining):
+			a.joining = true
 		case pgclient.Code(err) == "55006" && pause < retryMax: // the source has not noticed yet that the last reader left
 		case refused != nil && refused.LSN != a.failed:
 			a.failed = refused.LSN
@@ -96,6 +104,7 @@ func (a *Applier) Run(ctx context.Context) error {
 				a.Notice("retrying: " + a.reported)
 			}
 		default:
+			err = a.advise(err)
 			a.record(ctx, err)
 			return err
 		}
@@ -105,8 +114,26 @@ func (a *Applier) Run(ctx context.Context) error {
 	}
 }
 
+// advise adds the remedy to an error that ends the stream.
+func (a *Applier) advise(err error) error {
+	if refused, ok := errors.AsType[*Error](err); ok {
+		return fmt.Errorf("%w; correct the destination, or leave the transaction out with "+a.SkipAdvice, err, refused.LSN)
+	}
+	if errors.Is(err, errGap) || !errors.Is(err, errCopy) && pgclient.HasCode(err, "55000", "42704", "42P10") { // the slot is lost or gone
+		return fmt.Errorf("%w; %s", err, a.RestartAdvice)
+	}
+	return err
+}
+
+func (a *Applier) report(err error) {
+	if a.Health != nil {
+		a.Health(err)
+	}
+}
+
 // record shows an error in the stream's row, if the destination can be reached.
 func (a *Applier) record(ctx context.Context, cause error) {
+	a.report(cause)
 	conn, err := a.Destination.Connect(ctx)
 	if err != nil {
 		return
@@ -127,6 +154,12 @@ func (a *Applier) attempt(ctx context.Context) error {
 	}
 	defer conn.Close()
 	store := Store{conn, a.Name}
+	if _, err := store.installed(ctx); err != nil {
+		return err
+	}
+	if err := store.protect(ctx); err != nil {
+		return err
+	}
 	for {
 		state, err := store.Load(ctx)
 		switch {
@@ -176,6 +209,8 @@ func (a *Applier) finishSchema(ctx context.Context, store Store) error {
 	return err
 }
 
+var errGap = errors.New("the changes between are lost")
+
 // checkSlot reports whether the source is Helios. It refuses a slot that is past the stored
 // position, because the source would silently start from there.
 func (a *Applier) checkSlot(ctx context.Context, store Store, state *State) (helios bool, err error) {
@@ -195,6 +230,5 @@ func (a *Applier) checkSlot(ctx context.Context, store Store, state *State) (hel
 	if now, err := store.Load(ctx); err != nil || now.LSN != state.LSN {
 		return false, cmp.Or(err, errSuperseded)
 	}
-	return false, fmt.Errorf("replication slot %q is at %s, but the destination only at %s: the changes between are lost, so copy the tables again",
-		a.Slot, confirmed[0], state.LSN)
+	return false, fmt.Errorf("replication slot %q is at %s, but the destination only at %s: %w", a.Slot, confirmed[0], state.LSN, errGap)
 }

@@ -122,6 +122,17 @@ func (c TableCopy) Run(ctx context.Context) (deleted, copied int64, err error) {
 	return 0, copied, err
 }
 
+// copiedColumns returns the columns that the stream fills too. Before version 18 PostgreSQL sends no
+// generated column, although it may list one as published.
+func copiedColumns(t *pgclient.Table, published []string, major int) (names []string) {
+	for _, c := range t.Columns {
+		if listed := slices.Contains(published, c.Name); !c.Generated && (listed || published == nil) || listed && major >= 18 {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
 // Sides describes the table on both sessions, with the columns that are copied.
 func (c TableCopy) Sides(ctx context.Context) (source, target tablediff.Side, err error) {
 	source.Conn, target.Conn = c.From, c.To
@@ -131,8 +142,7 @@ func (c TableCopy) Sides(ctx context.Context) (source, target tablediff.Side, er
 	if target.Table, err = describeTarget(ctx, c.To, c.Table); err != nil {
 		return source, target, err
 	}
-	columns := slices.DeleteFunc(source.Table.Stored(), func(name string) bool { return c.columns != nil && !slices.Contains(c.columns, name) })
-	source.Columns, target.Columns = c.Rules.Map(c.Table, columns)
+	source.Columns, target.Columns = c.Rules.Map(c.Table, copiedColumns(source.Table, c.columns, pgclient.Major(c.From.PgConn())))
 	source.Key, target.Key = c.Rules.Map(c.Table, source.Table.Key)
 	for i, name := range target.Columns {
 		if _, ok := target.Table.Column(name); !ok {

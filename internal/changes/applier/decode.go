@@ -29,11 +29,17 @@ type rowMessage struct {
 
 func (m *rowMessage) Type() pglogrepl.MessageType { return m.kind }
 
+var errMalformed = errors.New("malformed message in the replication stream")
+
 // decode returns a message that does not refer to data. Like pglogrepl, it panics if data is truncated.
 func decode(data []byte) (pglogrepl.Message, error) {
 	switch data = bytes.Clone(data); pglogrepl.MessageType(data[0]) {
 	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete:
 		return decodeRows(data)
+	case pglogrepl.MessageTypeTruncate: // pglogrepl allocates for the count before it reads the tables
+		if int(binary.BigEndian.Uint32(data[1:])) > len(data)/4 {
+			return nil, errMalformed
+		}
 	}
 	return pglogrepl.Parse(data)
 }
@@ -50,7 +56,7 @@ func decodeRows(data []byte) (*rowMessage, error) {
 		m.before = m.after
 	}
 	if len(data) > 0 {
-		return nil, errors.New("malformed row in the replication stream")
+		return nil, errMalformed
 	}
 	return m, nil
 }

@@ -3,6 +3,7 @@ package applier
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,96 +12,154 @@ import (
 	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
-	"github.com/heliosdb/helios/sql"
 )
 
-// message applies DDL or the position of a sequence, as Helios sends them.
+// schemaChange is the definitions of one source transaction, which precede its rows.
+type schemaChange struct {
+	schemacopy.Replay
+	summary   history.SchemaMessage
+	applied   bool
+	truncated []pgclient.Name
+}
+
+// message takes DDL or the position of a sequence, as Helios sends them.
 func (s *session) message(ctx context.Context, m *pglogrepl.LogicalDecodingMessage) error {
 	switch m.Prefix {
+	case history.SchemaPrefix:
+		if err := s.beginChange(ctx); err != nil {
+			return err
+		}
+		return s.change.summarize(m.Content)
 	case history.DDLPrefix:
 		var d history.Definition
 		if err := json.Unmarshal(m.Content, &d); err != nil {
 			return err
 		}
-		return s.define(ctx, d)
+		if err := s.beginChange(ctx); err != nil {
+			return err
+		}
+		return s.change.Add(d)
 	case history.SequencePrefix:
 		var q history.SequenceMessage
 		if err := json.Unmarshal(m.Content, &q); err != nil {
 			return err
 		}
-		return s.store.Conn.AdvanceSequence(ctx, pgclient.Name{Schema: q.Schema, Name: q.Name}, pgclient.Position{Value: q.Value, Called: q.Called})
+		name, at := pgclient.Name{Schema: q.Schema, Name: q.Name}, pgclient.Position{Value: q.Value, Called: q.Called}
+		if s.change != nil { // which may create or restart it
+			s.marks[name] = at
+			return nil
+		}
+		return s.store.Conn.AdvanceSequence(ctx, name, at)
 	}
 	return nil
 }
 
-// define runs a definition. A commit lists its definitions before its rows, so one that the
-// existing rows violate waits for those rows, as does whatever then fails for lack of it.
-func (s *session) define(ctx context.Context, d history.Definition) error {
-	tree, err := sql.ParseOne(d.Statement)
-	if err != nil {
-		return err
+func (s *session) beginChange(ctx context.Context) error {
+	if s.change != nil {
+		return nil
 	}
 	if err := s.isolate(ctx); err != nil {
 		return err
 	}
-	s.touched = true
-	if err := s.flush(ctx); err != nil {
+	s.change, s.touched = &schemaChange{Replay: schemacopy.Replay{Conn: s.store.Conn, Rules: &s.state.Rules, Notice: s.Notice}}, true
+	return s.flush(ctx)
+}
+
+// summarize reads what the transaction drops, before its definitions change the rules.
+func (c *schemaChange) summarize(content []byte) error {
+	if err := json.Unmarshal(content, &c.summary); err != nil {
 		return err
 	}
-	rules := &s.state.Rules
-	remains := rules.Rewrite(tree, s.store.Conn.Helios)
-	if err := s.store.SetRules(ctx, rules); err != nil || !remains {
-		return err
-	}
-	stmt := schemacopy.Statement{Text: sql.Print(tree), Tree: tree, SearchPath: d.SearchPath, Optional: rules.Partial() && !shapesRows(tree)}
-	for _, c := range d.Defaults {
-		table := pgclient.Name{Schema: c.Schema, Name: c.Table}
-		if column := rules.Column(table, c.Column); column != "" {
-			stmt.Text += fmt.Sprintf("; UPDATE %s SET %s = %s", table, sql.QuoteIdent(column), c.Value)
+	dropped := map[history.Object]bool{}
+	for _, o := range c.summary.Dropped {
+		table := pgclient.Name{Schema: o.Schema, Name: o.Name}
+		if o.Column != "" {
+			if o.Column = c.Rules.Column(table, o.Column); o.Column == "" {
+				continue
+			}
 		}
+		dropped[o] = o.View || c.Rules.Includes(table)
 	}
-	if _, readsRows := tree.(*sql.Refresh); !readsRows {
-		err := stmt.Run(ctx, s.store.Conn, s.Notice)
-		if !pgclient.HasCode(err, "22", "23") && (s.deferred == nil || !pgclient.HasCode(err, "42")) {
+	c.MayDrop = func(o history.Object) bool { return dropped[o] }
+	return nil
+}
+
+// errJoining makes the applier take a snapshot of the source, and apply the transaction again.
+var errJoining = errors.New("a table has joined the stream")
+
+// applyChange runs the transaction's definitions, once all have arrived.
+func (s *session) applyChange(ctx context.Context) error {
+	c := s.change
+	if c == nil || c.applied {
+		return nil
+	}
+	c.applied, c.Incomplete = true, len(s.joined)+len(c.summary.Joined) > 0
+	for _, o := range c.summary.Unlogged {
+		if err := c.Add(history.Definition{Statement: fmt.Sprintf("DROP TABLE IF EXISTS %s CASCADE", pgclient.Name{Schema: o.Schema, Name: o.Name})}); err != nil {
 			return err
 		}
 	}
-	s.deferred = append(s.deferred, stmt)
-	return nil
-}
-
-// shapesRows reports whether a statement decides which columns a table's rows have.
-func shapesRows(stmt sql.Statement) bool {
-	switch s := stmt.(type) {
-	case *sql.CreateTable:
-		return !s.Materialized
-	case *sql.AlterTable:
-		return slices.ContainsFunc(s.Cmds, func(c sql.AlterCmd) bool { return c.Kind == "add column" || c.Kind == "alter type" })
+	if err := c.Apply(ctx); err != nil {
+		return err
 	}
-	return false
+	for _, t := range c.summary.Joined {
+		if !c.Created(pgclient.Name{Schema: t.Schema, Name: t.Name}) {
+			s.joined = append(s.joined, t.OID)
+		}
+	}
+	if s.joined != nil && s.joinAt == nil {
+		return errJoining
+	}
+	return s.store.SetRules(ctx, c.Rules)
 }
 
-// runDeferred tries the waiting definitions again: after a truncation those that the following
-// rows may need, and at the end of the source transaction all.
-func (s *session) runDeferred(ctx context.Context, end bool) error {
-	if s.deferred == nil {
+// endChange completes the definitions after the transaction's rows.
+func (s *session) endChange(ctx context.Context) error {
+	c := s.change
+	if c == nil {
 		return nil
+	}
+	if err := s.applyChange(ctx); err != nil {
+		return err
 	}
 	if err := s.flush(ctx); err != nil {
 		return err
 	}
-	var waiting []schemacopy.Statement
-	for _, stmt := range s.deferred {
-		if end || shapesRows(stmt.Tree) {
-			err := stmt.Run(ctx, s.store.Conn, s.Notice)
-			if err == nil {
-				continue
-			} else if end || pgclient.Transient(err) {
-				return err
-			}
+	s.change = nil
+	err := c.Finish(ctx, func(table pgclient.Name) bool { return slices.Contains(c.truncated, table) })
+	for name, at := range s.marks {
+		if err == nil {
+			err = s.store.Conn.AdvanceSequence(ctx, name, at)
 		}
-		waiting = append(waiting, stmt)
 	}
-	s.deferred = waiting
-	return nil
+	clear(s.marks)
+	return err
+}
+
+// copyJoined creates and copies the tables that have joined the stream with rows or without a
+// definition. The destination is at the position of the snapshot.
+func (s *session) copyJoined(ctx context.Context) error {
+	from, err := s.Source.ConnectAt(ctx, s.joinAt.Name)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	defer from.Close()
+	load := Load{From: from, To: s.store.Conn, Rules: &s.state.Rules, Overwrite: s.Overwrite, Notice: s.Notice}
+	load.Tables, err = pgclient.Rows[pgclient.Name](ctx, from,
+		"SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE c.oid::int8 = ANY ($1::int8[]) ORDER BY 1, 2", s.joined)
+	if err == nil {
+		err = load.ReadSchema(ctx, s.Source, s.joinAt.Name)
+	}
+	if err == nil {
+		err = s.flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	_, rows, err := load.Run(ctx)
+	if s.joined = nil; err != nil {
+		return err
+	}
+	s.Notice(fmt.Sprintf("copied %d rows of the tables that have joined: %v", rows, load.Tables))
+	return s.store.SetRules(ctx, load.Rules)
 }

@@ -68,8 +68,7 @@ func (a *Applier) receive(ctx context.Context, state *State, messages bool) (*re
 // pluginOptions returns the options of pgoutput. Like PostgreSQL, it leaves out binary values and
 // streaming if the source is older than version 14.
 func (a *Applier) pluginOptions(conn *pgconn.PgConn, messages bool) []string {
-	var major int
-	_, _ = fmt.Sscanf(conn.ParameterStatus("server_version"), "%d", &major) // an unknown version counts as old
+	major := pgclient.Major(conn)
 	// The replication grammar has no E'' strings.
 	options := []string{"publication_names '" + strings.ReplaceAll(pgclient.List(a.Publications), "'", "''") + "'"}
 	if messages {
@@ -153,7 +152,12 @@ func (r *receiver) next() (e event, err error) {
 }
 
 // unwrap decodes a message of the replication protocol. It returns nil if there is nothing to apply yet.
-func (r *receiver) unwrap(data []byte) (pglogrepl.Message, error) {
+func (r *receiver) unwrap(data []byte) (_ pglogrepl.Message, err error) {
+	defer func() {
+		if cause := recover(); cause != nil { // the decoders index a truncated message out of range
+			err = fmt.Errorf("%w: %v", errMalformed, cause)
+		}
+	}()
 	if data[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		k, err := pglogrepl.ParsePrimaryKeepaliveMessage(data[1:])
 		return (*keepalive)(&k), err

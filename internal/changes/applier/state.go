@@ -119,7 +119,11 @@ func (s Store) installed(ctx context.Context) (bool, error) {
 func (s Store) Create(ctx context.Context, slot, config string) error {
 	ok, err := s.installed(ctx)
 	if err == nil && !ok {
-		if err = s.Conn.Run(ctx, stateSchema); pgclient.HasCode(err, "42P06", "23505") { // created concurrently
+		var protect string
+		if protect, err = protection(ctx, s.Conn); err != nil {
+			return err
+		}
+		if err = s.Conn.Run(ctx, stateSchema+"; "+protect); pgclient.HasCode(err, "42P06", "23505") { // created concurrently
 			_, err = s.installed(ctx)
 		}
 	}
@@ -164,7 +168,8 @@ func (s Store) Drop(ctx context.Context) error {
 			return err
 		}
 		err = s.Conn.Attempt(ctx, func() error {
-			return s.Conn.Run(ctx, "DROP TABLE helios_replication.streams, helios_replication.tables, helios_replication.statements; DROP SCHEMA helios_replication")
+			return s.Conn.Run(ctx, `DROP TABLE helios_replication.streams, helios_replication.tables, helios_replication.statements;
+				DROP FUNCTION IF EXISTS helios_replication.refuse_others(); DROP SCHEMA helios_replication`)
 		})
 		if pgclient.Code(err) == "2BP01" { // a user's view reads them
 			return nil

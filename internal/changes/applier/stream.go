@@ -10,7 +10,6 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/changes/schemacopy"
 )
 
 const (
@@ -28,10 +27,16 @@ type session struct {
 	until     pgclient.LSN
 	relations map[uint32]*relation
 
-	current  pgclient.LSN           // of the source transaction in progress; 0 between two
-	touched  bool                   // it has changed something
-	isolated bool                   // it commits by itself
-	deferred []schemacopy.Statement // its definitions that wait for its rows
+	current  pgclient.LSN                        // of the source transaction in progress; 0 between two
+	touched  bool                                // it has changed something
+	isolated bool                                // it commits by itself
+	change   *schemaChange                       // its definitions, or nil
+	marks    map[pgclient.Name]pgclient.Position // of sequences, which wait for those
+
+	// joined are the source's OIDs of tables that are copied from joinAt. Until then their changes are
+	// skipped and nothing commits, so the destination never shows them missing.
+	joined []uint32
+	joinAt *pgclient.Snapshot
 
 	reached    pgclient.LSN // behind the last complete source transaction
 	sourceTime time.Time
@@ -54,15 +59,29 @@ func (a *Applier) stream(ctx context.Context, store Store, state *State, until p
 	}
 	defer in.close()
 	s := &session{Applier: a, store: store, state: state, in: in, until: until, reached: state.LSN, relations: map[uint32]*relation{}}
-	for s.reached < until {
+	s.marks = map[pgclient.Name]pgclient.Position{}
+	if a.joining {
+		if s.joinAt, err = a.Source.Snapshot(ctx); err != nil {
+			return fmt.Errorf("source: %w", err)
+		}
+		defer s.joinAt.Close()
+		s.until = s.joinAt.LSN
+	}
+	for s.reached < s.until {
 		chunk, err := s.next(ctx)
-		for i := 0; i < len(chunk) && err == nil && s.reached < until; i++ {
+		for i := 0; i < len(chunk) && err == nil && s.reached < s.until; i++ {
 			err = s.handle(ctx, chunk[i])
 		}
 		if err != nil {
 			return err
 		}
 	}
+	if s.joined != nil {
+		if err := s.copyJoined(ctx); err != nil {
+			return err
+		}
+	}
+	a.joining = false
 	return s.commit(ctx)
 }
 
@@ -140,7 +159,7 @@ func (s *session) isolate(ctx context.Context) error {
 }
 
 func (s *session) end(ctx context.Context, m *pglogrepl.CommitMessage) error {
-	if err := s.blame(s.runDeferred(ctx, true)); err != nil {
+	if err := s.blame(s.endChange(ctx)); err != nil {
 		return err
 	}
 	if s.current == s.Skip {
@@ -157,13 +176,17 @@ func (s *session) end(ctx context.Context, m *pglogrepl.CommitMessage) error {
 }
 
 func (s *session) apply(ctx context.Context, e event) error {
+	if m, ok := e.message.(*pglogrepl.LogicalDecodingMessage); ok {
+		return s.message(ctx, m)
+	}
+	if err := s.applyChange(ctx); err != nil {
+		return err
+	}
 	switch m := e.message.(type) {
 	case *rowMessage:
 		return s.add(ctx, m, e.bytes)
 	case *pglogrepl.TruncateMessage:
 		return s.truncate(ctx, m)
-	case *pglogrepl.LogicalDecodingMessage:
-		return s.message(ctx, m)
 	}
 	return nil
 }
@@ -188,12 +211,14 @@ func (s *session) add(ctx context.Context, m *rowMessage, bytes int) error {
 func (s *session) truncate(ctx context.Context, m *pglogrepl.TruncateMessage) error {
 	var tables []string
 	for _, id := range m.RelationIDs {
-		if r := s.relations[id]; r != nil && s.current >= r.from {
+		if r := s.relations[id]; r != nil && s.applies(r) {
 			t, err := describeTarget(ctx, s.store.Conn, r.name)
 			if err != nil {
 				return err
 			}
-			tables = append(tables, t.Only())
+			if tables = append(tables, t.Only()); s.change != nil {
+				s.change.truncated = append(s.change.truncated, r.name)
+			}
 		}
 	}
 	if tables == nil {
@@ -211,10 +236,7 @@ func (s *session) truncate(ctx context.Context, m *pglogrepl.TruncateMessage) er
 	if pgclient.Code(err) == "0A000" { // a foreign key refers to a table that the source has rewritten
 		err = conn.Run(ctx, "DELETE FROM "+strings.Join(tables, "; DELETE FROM "))
 	}
-	if err != nil {
-		return err
-	}
-	return s.runDeferred(ctx, false)
+	return err
 }
 
 // flush begins the destination's transaction if need be, and writes the batch.
@@ -242,6 +264,10 @@ func (s *session) commit(ctx context.Context) error {
 	if err := s.flush(ctx); err != nil {
 		return err
 	}
+	if s.joined != nil {
+		s.due = time.Time{}
+		return nil
+	}
 	if err := s.store.advance(ctx, s.state.LSN, s.reached, s.commits, s.sourceTime); err != nil {
 		return err
 	}
@@ -252,6 +278,7 @@ func (s *session) commit(ctx context.Context) error {
 		return err
 	}
 	s.state.LSN, s.commits, s.due, s.open, s.reported = s.reached, 0, time.Time{}, false, ""
+	s.report(nil)
 	s.in.stored.Store(uint64(s.reached))
 	return nil
 }

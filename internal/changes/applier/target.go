@@ -47,13 +47,18 @@ type target struct {
 	unique  bool              // no two rows have the same key
 }
 
+// applies reports whether the current transaction's changes of a relation are not part of a copy.
+func (s *session) applies(r *relation) bool {
+	return s.current >= r.from && !slices.Contains(s.joined, r.RelationID)
+}
+
 // target returns nil if the current transaction's changes of a relation are not applied.
 func (s *session) target(ctx context.Context, id uint32) (_ *target, err error) {
 	r := s.relations[id]
 	switch {
 	case r == nil:
 		return nil, fmt.Errorf("the source has not described relation %d", id)
-	case s.current < r.from:
+	case !s.applies(r):
 		return nil, nil
 	case r.target == nil || s.batch.tables[r.target] == nil && time.Now().After(r.expiry):
 		r.target, err = s.newTarget(ctx, r)

@@ -4,18 +4,22 @@ package branchpush
 import (
 	"cmp"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/heliosdb/helios/internal/changes/applier"
+	"github.com/heliosdb/helios/internal/changes/history"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/logical"
-	"github.com/heliosdb/helios/sql"
 )
 
 // Push makes a destination's tables equal to a branch's.
@@ -26,6 +30,7 @@ type Push struct {
 	Follow      bool // go on until the context ends
 	Overwrite   bool // also if this is the first push
 	Notice      func(string)
+	Health      func(error) // as of a logical.Pipeline
 }
 
 // records is the destination's table of the branches that were pushed to it.
@@ -39,7 +44,7 @@ type schemaVersion struct {
 
 // Run pushes. A later push replays the branch's new definitions, and sends only the rows that differ.
 func (p Push) Run(ctx context.Context) (done logical.Copied, err error) {
-	from, err := connect(ctx, p.Source)
+	from, err := connect(ctx, p.Source, pgclient.Server.Connect)
 	if err != nil {
 		return done, err
 	}
@@ -48,47 +53,48 @@ func (p Push) Run(ctx context.Context) (done logical.Copied, err error) {
 	if err != nil {
 		return done, err
 	}
-	to, err := connect(ctx, p.Destination)
+	to, err := connect(ctx, p.Destination, pgclient.Server.ConnectReplica)
 	if err != nil {
 		return done, fmt.Errorf("destination: %w", err)
 	}
 	defer to.Close()
-	pushed, err := pgclient.Rows[schemaVersion](ctx, to, "SELECT branched_at, schema_changes FROM "+records+" WHERE branch = $1", p.Branch)
-	if err != nil && !pgclient.HasCode(err, "42P01", "3F000") {
+	pushed, err := p.load(ctx, to)
+	if err != nil {
 		return done, fmt.Errorf("destination: %w", err)
 	}
 	pipeline := logical.Pipeline{
-		Source: withDatabase(p.Source, p.Branch), Destination: p.Destination, Overwrite: p.Overwrite || len(pushed) > 0, Notice: p.Notice,
+		Source: withDatabase(p.Source, p.Branch), Destination: p.Destination, Overwrite: true, Notice: p.Notice, Health: p.Health,
 		Name: fmt.Sprintf("branch_%x", xxhash.Sum64String(p.Branch)),
 	}
 	_, err = applier.Store{Conn: to, Name: "pipeline_" + pipeline.Name}.Load(ctx)
-	if followed := err == nil; followed && len(pushed) > 0 && pushed[0].BranchedAt == version.BranchedAt {
+	if followed := err == nil; followed && pushed != nil && pushed.BranchedAt == version.BranchedAt {
 		if p.Follow {
 			return done, pipeline.Run(ctx)
 		}
 		if err := catchUp(ctx, pipeline); err != nil {
 			return done, err
 		}
-		pushed[0] = version
+		pushed.schemaVersion = version
 	}
 	if err == nil {
 		if err := pipeline.Drop(ctx); err != nil {
 			return done, err
 		}
 	}
-	if done, err = p.copy(ctx, from, to, pipeline, pushed, version); err != nil || !p.Follow {
+	if done, err = p.copy(ctx, from, to, pushed, version); err != nil || !p.Follow {
 		return done, err
 	}
-	pipeline.Overwrite = true
 	return done, pipeline.Run(ctx)
 }
 
-func connect(ctx context.Context, address string) (*pgclient.Conn, error) {
-	server, err := pgclient.Parse(address, "helios branch push")
+const application = "helios branch push"
+
+func connect(ctx context.Context, address string, open func(pgclient.Server, context.Context) (*pgclient.Conn, error)) (*pgclient.Conn, error) {
+	server, err := pgclient.Parse(address, application)
 	if err != nil {
 		return nil, err
 	}
-	return server.Connect(ctx)
+	return open(server, ctx)
 }
 
 // withDatabase changes the database of a URL or a key=value string.
@@ -127,65 +133,119 @@ func catchUp(ctx context.Context, pipeline logical.Pipeline) error {
 	return cmp.Or(running.CatchUp(ctx), running.Stop())
 }
 
-// copy brings schema and rows up to date. A definition that the old rows violate waits for the new ones.
-func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pipeline logical.Pipeline, pushed []schemaVersion, version schemaVersion) (done logical.Copied, err error) {
-	var waiting []schemacopy.Statement
-	if len(pushed) > 0 {
-		if pushed[0].BranchedAt != version.BranchedAt {
-			pushed[0].Changes = 0 // it was merged since
-		}
-		if waiting, err = p.definitions(ctx, from, to, pushed[0].Changes, version.Changes); err != nil {
-			return done, err
-		}
-		if waiting, err = p.define(ctx, to, waiting, version, false); err != nil {
-			return done, err
-		}
-	}
-	if done, err = pipeline.Copy(ctx); err != nil {
+// errSchemaMoved reports a definition between the reading of the version and the snapshot.
+var errSchemaMoved = errors.New("the branch's schema changed while the push began: push again")
+
+// copy brings schema and rows up to date, from one snapshot in one transaction. pushed is nil at the first push.
+func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pushed *record, version schemaVersion) (done logical.Copied, err error) {
+	source, err := pgclient.Parse(withDatabase(p.Source, p.Branch), application)
+	if err != nil {
 		return done, err
 	}
-	_, err = p.define(ctx, to, waiting, version, true)
+	branch, err := source.Connect(ctx)
+	if err != nil {
+		return done, err
+	}
+	defer branch.Close()
+	if err := branch.Run(ctx, pgclient.BeginSnapshot); err != nil {
+		return done, err
+	}
+	snapshot, err := pgclient.Value[string](ctx, branch, "SELECT pg_export_snapshot()")
+	if err != nil {
+		return done, err
+	}
+	definitions, err := p.definitions(ctx, from, pushed, version)
+	if now, versionErr := p.version(ctx, from); err != nil || now != version {
+		return done, cmp.Or(err, versionErr, errSchemaMoved)
+	}
+	tables, err := branch.Tables(ctx)
+	objects, objectsErr := schemacopy.ReadInventory(ctx, branch)
+	if err = cmp.Or(err, objectsErr); err != nil {
+		return done, err
+	}
+	done.Tables = len(tables)
+	err = to.Transaction(ctx, func() error {
+		replay := schemacopy.Replay{Conn: to, Rules: new(schemacopy.Rules), Notice: p.Notice, MayDrop: pushed.had()}
+		load := applier.Load{From: branch, To: to, Tables: tables, Rules: replay.Rules, Overwrite: p.Overwrite || pushed != nil, Notice: p.Notice}
+		for _, d := range definitions {
+			if err := replay.Add(d); err != nil {
+				return err
+			}
+		}
+		if err := replay.Apply(ctx); err != nil {
+			return fmt.Errorf("destination: %w", err)
+		}
+		if err := load.ReadSchema(ctx, source, snapshot); err != nil {
+			return err
+		}
+		if done.Deleted, done.Sent, err = load.Run(ctx); err != nil {
+			return err
+		}
+		if err := replay.Finish(ctx, func(t pgclient.Name) bool { return slices.Contains(tables, t) }); err != nil {
+			return fmt.Errorf("destination: %w", err)
+		}
+		if err := pgclient.CopySequences(ctx, branch, to); err != nil { // Finish may have created some
+			return err
+		}
+		return p.store(ctx, to, record{version, slices.Collect(maps.Values(objects))})
+	})
 	return done, err
 }
 
-// definitions returns some of the branch's definitions, as the destination runs them.
-func (p Push) definitions(ctx context.Context, from, to *pgclient.Conn, after, upTo int) (out []schemacopy.Statement, err error) {
+// definitions returns the branch's definitions since a push.
+func (p Push) definitions(ctx context.Context, from *pgclient.Conn, pushed *record, version schemaVersion) (list []history.Definition, err error) {
+	if pushed == nil {
+		return nil, nil
+	}
+	after := pushed.Changes
+	if pushed.BranchedAt != version.BranchedAt {
+		after = 0 // it was merged since
+	}
 	type logged struct {
 		Text       string
 		SearchPath []string
 	}
-	rows, err := pgclient.Rows[logged](ctx, from, "SELECT new #>> '{}', key -> 'search_path' FROM helios.diff($1) OFFSET $2::int LIMIT $3::int", p.Branch, after, upTo-after)
+	rows, err := pgclient.Rows[logged](ctx, from, "SELECT new #>> '{}', key -> 'search_path' FROM helios.diff($1) OFFSET $2::int LIMIT $3::int", p.Branch, after, version.Changes-after)
 	for _, d := range rows {
-		tree, err := sql.ParseOne(d.Text)
-		if err != nil {
-			return nil, err
-		}
-		if new(schemacopy.Rules).Rewrite(tree, to.Helios) {
-			out = append(out, schemacopy.Statement{Text: sql.Print(tree), SearchPath: d.SearchPath})
-		}
+		list = append(list, history.Definition{Statement: d.Text, SearchPath: d.SearchPath})
 	}
-	return out, err
+	return list, err
 }
 
-// define runs definitions and records the version in one transaction. Unless it is the last call, it
-// returns those that the rows violate.
-func (p Push) define(ctx context.Context, to *pgclient.Conn, list []schemacopy.Statement, version schemaVersion, last bool) (waiting []schemacopy.Statement, err error) {
-	err = to.Transaction(ctx, func() error {
-		for _, s := range list {
-			if err := s.Run(ctx, to, p.Notice); !last && pgclient.HasCode(err, "22", "23") {
-				p.Notice("to run after the rows: " + s.Text)
-				waiting = append(waiting, s)
-			} else if err != nil {
-				return fmt.Errorf("destination: %w", err)
-			}
-		}
-		err := to.Run(ctx, "CREATE SCHEMA IF NOT EXISTS helios_push; CREATE TABLE IF NOT EXISTS "+records+
-			" (branch text PRIMARY KEY, branched_at text NOT NULL, schema_changes integer NOT NULL)")
-		if err != nil {
-			return err
-		}
-		return to.Run(ctx, "INSERT INTO "+records+" VALUES ($1, $2, $3) ON CONFLICT (branch) DO UPDATE SET branched_at = $2, schema_changes = $3",
-			p.Branch, version.BranchedAt, version.Changes)
-	})
-	return waiting, err
+// record is a row of records.
+type record struct {
+	schemaVersion
+	Objects []history.Object // of the branch; nil after a push by an earlier version
+}
+
+// had returns what the branch's definitions may drop, or nil for everything.
+func (r *record) had() func(history.Object) bool {
+	if r == nil || r.Objects == nil {
+		return nil
+	}
+	return func(o history.Object) bool { return slices.Contains(r.Objects, o) }
+}
+
+// load returns nil if the branch was never pushed.
+func (p Push) load(ctx context.Context, to *pgclient.Conn) (*record, error) {
+	found, err := pgclient.Rows[record](ctx, to, "SELECT branched_at, schema_changes, to_jsonb(b) -> 'objects' FROM "+records+" b WHERE branch = $1", p.Branch)
+	if len(found) > 0 {
+		return &found[0], err
+	} else if pgclient.HasCode(err, "42P01", "3F000") {
+		return nil, nil
+	}
+	return nil, err
+}
+
+func (p Push) store(ctx context.Context, to *pgclient.Conn, r record) error {
+	objects, err := json.Marshal(append([]history.Object{}, r.Objects...))
+	if err == nil {
+		err = to.Run(ctx, "CREATE SCHEMA IF NOT EXISTS helios_push; CREATE TABLE IF NOT EXISTS "+records+
+			" (branch text PRIMARY KEY, branched_at text NOT NULL, schema_changes integer NOT NULL); ALTER TABLE "+records+" ADD IF NOT EXISTS objects jsonb")
+	}
+	if err != nil {
+		return err
+	}
+	return to.Run(ctx, "INSERT INTO "+records+" VALUES ($1, $2, $3, $4::jsonb) ON CONFLICT (branch) DO UPDATE SET branched_at = $2, schema_changes = $3, objects = $4::jsonb",
+		p.Branch, r.BranchedAt, r.Changes, string(objects))
 }

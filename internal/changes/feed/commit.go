@@ -75,6 +75,8 @@ func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error 
 			if emptied = append(emptied, d.Emptied...); d.Statement != "" {
 				d.Relocated, d.Rewritten = nil, nil
 				c.Definitions = append(c.Definitions, d)
+			} else if last := len(c.Definitions) - 1; last >= 0 { // the rest of an ALTER TABLE
+				c.Definitions[last].Defaults = append(c.Definitions[last].Defaults, d.Defaults...)
 			}
 		}
 		if err := m.advance(ctx); err != nil {

@@ -95,6 +95,7 @@ func (p *Pins) inspect(ctx context.Context, warned map[string]time.Time) {
 
 var (
 	pinAge    = prometheus.NewDesc("helios_pin_age_seconds", "How far a replication slot or pin is behind the present.", []string{"pin"}, nil)
+	pinLost   = prometheus.NewDesc("helios_pin_lost", "1 if a replication slot or pin can no longer be read, so that its consumer must begin again.", []string{"pin"}, nil)
 	pinMaxAge = prometheus.NewDesc("helios_pin_max_age_seconds", "Age at which a replication slot or pin is lost.", []string{"pin"}, nil)
 )
 
@@ -102,6 +103,7 @@ var (
 func (p *Pins) Describe(to chan<- *prometheus.Desc) {
 	to <- pinAge
 	to <- pinMaxAge
+	to <- pinLost
 }
 
 // Collect implements prometheus.Collector. Temporary pins are left out, because their names vary.
@@ -112,6 +114,11 @@ func (p *Pins) Collect(to chan<- prometheus.Metric) {
 	}
 	for _, pin := range state.Pins {
 		if !pin.Temporary {
+			lost := 1.0
+			if state.Readable(&pin) {
+				lost = 0
+			}
+			to <- prometheus.MustNewConstMetric(pinLost, prometheus.GaugeValue, lost, pin.Name)
 			to <- prometheus.MustNewConstMetric(pinAge, prometheus.GaugeValue, pin.Age(state.Now).Seconds(), pin.Name)
 			to <- prometheus.MustNewConstMetric(pinMaxAge, prometheus.GaugeValue, float64(pin.MaxAgeMs)/1000, pin.Name)
 		}

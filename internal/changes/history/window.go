@@ -62,7 +62,7 @@ type Definition struct {
 	Statement  string    `json:"statement,omitempty"` // empty if it is not to be replayed
 	Role       string    `json:"role,omitempty"`
 	SearchPath []string  `json:"searchPath,omitempty"`
-	// Settings are those by which the statement's constants were read. Only regions log them.
+	// Settings are those by which the statement's constants were read.
 	Settings map[string]string `json:"settings,omitempty"`
 
 	// Emptied are the tables that lost all their rows. Those that remain at the commit are new.
@@ -84,6 +84,9 @@ type Default struct {
 	Column string `json:"column"`
 	Value  string `json:"value"` // an SQL constant
 }
+
+// Unfilled is the Value of a column that the commit's updates fill, in a table without a primary key.
+const Unfilled = "NULL"
 
 // Relocation lets a shard detect that it may lack earlier versions of tables. Moves follow a table's
 // newest placement, so they do not carry versions that were placed by another kind of unit.

@@ -75,6 +75,11 @@ func (c *checker) run(ctx context.Context) (err error) {
 	if c.findings, err = pgclient.Rows[Finding](ctx, c.from, sourceFindings); err != nil {
 		return fmt.Errorf("source: %w", err)
 	}
+	wayBack, err := wayBackFindings(ctx, c.from)
+	if err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	c.findings = append(c.findings, wayBack...)
 	if conn, err := c.source.Replicate(ctx); err != nil {
 		c.add("error", "replication connection", err)
 	} else {
@@ -111,11 +116,14 @@ func digestOf(schema []schemacopy.Statement) string {
 }
 
 func (c *checker) add(severity, object string, cause error) {
-	problem := strings.Join(strings.Fields(cause.Error()), " ")
-	if e, ok := errors.AsType[*pgconn.PgError](cause); ok {
-		problem = e.Message
+	c.findings = append(c.findings, Finding{severity, object, messageOf(cause)})
+}
+
+func messageOf(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Message
 	}
-	c.findings = append(c.findings, Finding{severity, object, problem})
+	return strings.Join(strings.Fields(err.Error()), " ")
 }
 
 // try runs each statement under a savepoint. It does not report the parts of a table that failed.
@@ -127,6 +135,12 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 			continue
 		}
 		object, _, _ := strings.Cut(s.Summary(), " PASSWORD ")
+		if found, remains := removeMaintain(&s); found {
+			c.add("warning", object, errors.New("Helios has no MAINTAIN privilege, so that is left out"))
+			if !remains {
+				continue
+			}
+		}
 		switch err := s.Run(ctx, c.to, c.notice); {
 		case err == nil:
 			c.accepted = append(c.accepted, s)
@@ -142,6 +156,22 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 		}
 	}
 	return nil
+}
+
+// removeMaintain takes the privilege of PostgreSQL 17 out of a GRANT or REVOKE, and reports whether
+// others remain.
+func removeMaintain(s *schemacopy.Statement) (found, remains bool) {
+	grant, _ := s.Tree.(*sql.Grant)
+	if d, ok := s.Tree.(*sql.DefaultPrivileges); ok {
+		grant = d.Grant
+	}
+	maintain := func(p sql.Privilege) bool { return strings.EqualFold(p.Name, "maintain") }
+	if grant == nil || !slices.ContainsFunc(grant.Privileges, maintain) {
+		return false, true
+	}
+	grant.Privileges = slices.DeleteFunc(grant.Privileges, maintain)
+	s.Text = sql.Print(s.Tree)
+	return true, len(grant.Privileges) > 0
 }
 
 // tryBodies has Helios check the bodies of routines, now that everything they may use exists.
@@ -204,10 +234,29 @@ func (c *checker) roles(ctx context.Context) (statements []schemacopy.Statement,
 			c.add("warning", "role "+r.Name, errors.New("it has no SCRAM password that can be copied: set one in Helios"))
 		}
 	}
-	grants, err := pgclient.Values[string](ctx, c.from, `SELECT format('GRANT %s TO %I%s', roleid::regrole, rolname, CASE WHEN admin_option THEN ' WITH ADMIN OPTION' END)
-		FROM pg_auth_members JOIN pg_roles r ON r.oid = member WHERE rolname !~ '^pg_' AND rolname <> ALL ($1::text[]) ORDER BY 1`, existing)
-	for _, text := range grants {
-		statements = append(statements, schemacopy.Statement{Text: text})
+	memberships, err := pgclient.Rows[membership](ctx, c.from, `SELECT format('GRANT %s TO %I%s', roleid::regrole, rolname, CASE WHEN admin_option THEN ' WITH ADMIN OPTION' END),
+		rolinherit, coalesce((to_jsonb(m) ->> 'inherit_option')::bool, rolinherit), coalesce((to_jsonb(m) ->> 'set_option')::bool, true)
+		FROM pg_auth_members m JOIN pg_roles r ON r.oid = member WHERE rolname !~ '^pg_' AND rolname <> ALL ($1::text[]) ORDER BY 1`, existing)
+	return append(statements, c.grants(memberships)...), err
+}
+
+// membership is a row of pg_auth_members. Since PostgreSQL 16 it has options of its own.
+type membership struct {
+	Grant                         string
+	RoleInherits, Inherit, MaySet bool
+}
+
+// grants leaves out the memberships that would give more in Helios, where a member may always SET ROLE,
+// and inherits as its role says.
+func (c *checker) grants(memberships []membership) (statements []schemacopy.Statement) {
+	for _, m := range memberships {
+		if !m.MaySet || m.RoleInherits && !m.Inherit {
+			c.add("warning", "skipped: "+m.Grant, errors.New("Helios has no memberships WITH SET FALSE or INHERIT FALSE"))
+			continue
+		}
+		if statements = append(statements, schemacopy.Statement{Text: m.Grant}); m.Inherit && !m.RoleInherits {
+			c.add("warning", m.Grant, errors.New("the member is NOINHERIT, so in Helios it needs SET ROLE"))
+		}
 	}
-	return statements, err
+	return statements
 }

@@ -45,6 +45,13 @@ func (m *Migration) Cutover(ctx context.Context, o CutoverOptions) error {
 	case l != nil && !l.Enabled:
 		err = m.to.Run(ctx, "ALTER SUBSCRIPTION "+forward+" ENABLE")
 	}
+	if err == nil && o.ReverseURL != "" {
+		var findings []Finding
+		findings, err = wayBackFindings(ctx, m.from)
+		for _, f := range findings {
+			m.notice(f.Severity + ": " + f.Object + ": " + f.Problem)
+		}
+	}
 	if err == nil {
 		err = m.drain(ctx, o.Timeout)
 	}
@@ -81,13 +88,14 @@ func (m *Migration) drain(ctx context.Context, timeout time.Duration) error {
 	if err == nil {
 		_, err = m.streaming(ctx) // the last writer may have run DDL
 	}
-	if err == nil {
-		err = m.compareAltered(ctx, m.from, m.to, state.Slot)
+	tables, tablesErr := m.from.Tables(ctx)
+	if err = cmp.Or(err, tablesErr); err == nil {
+		err = m.compareAltered(ctx, m.from, m.to, state.Slot, tables)
 	}
 	if err != nil {
 		return err
 	}
-	return pgclient.CopySequences(ctx, m.from, m.to)
+	return m.copySequences(ctx, m.from, m.to, tables)
 }
 
 // openWriters counts the locks of open and prepared transactions that have written a table.
@@ -155,21 +163,22 @@ func (m *Migration) Rollback(ctx context.Context, timeout time.Duration) error {
 	if back == nil {
 		return cmp.Or(err, errors.New("PostgreSQL does not follow Helios: that needs a cutover with --reverse"))
 	}
-	tables, err := m.reversedTables(ctx, back.Slot)
-	if err == nil {
-		err = checkColumns(ctx, m.to, m.from, tables...)
+	if err := checkWayBack(ctx, m.to, back.Slot); err != nil {
+		return err
 	}
+	_, err = m.reversedTables(ctx, back.Slot, func(string) {})
 	if err == nil {
 		err = m.drainReverse(ctx, back.Slot, timeout)
 	}
+	var tables []pgclient.Name
 	if err == nil {
-		err = checkColumns(ctx, m.to, m.from, tables...) // the last writer may have run DDL
+		tables, err = m.reversedTables(ctx, back.Slot, m.notice) // the last writer may have run DDL
 	}
 	if err == nil {
-		err = m.compareAltered(ctx, m.to, m.from, back.Slot)
+		err = m.compareAltered(ctx, m.to, m.from, back.Slot, tables)
 	}
 	if err == nil {
-		err = pgclient.CopySequences(ctx, m.to, m.from)
+		err = m.copySequences(ctx, m.to, m.from, tables)
 	}
 	if err != nil {
 		return err

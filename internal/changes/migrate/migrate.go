@@ -135,6 +135,11 @@ func (m *Migration) subscribe(ctx context.Context, subscriber, publisher *pgclie
 	if err := publisher.Run(ctx, text); err != nil {
 		return err
 	}
+	if publisher.Helios {
+		if err := recordShapes(ctx, publisher, slot); err != nil {
+			return err
+		}
+	}
 	c := server.Config
 	return subscriber.Run(ctx, fmt.Sprintf("CREATE SUBSCRIPTION %s CONNECTION %s PUBLICATION %s WITH (slot_name = %s, %s)", name,
 		sql.QuoteLiteral(conninfo.WithLogin(c.ConnString(), c.User, c.Password)), sql.QuoteIdent(slot), sql.QuoteLiteral(slot), option))
@@ -208,6 +213,10 @@ func (m *Migration) Status(ctx context.Context) (s Status, err error) {
 			return s, err
 		}
 		s.Phase, s.Error = "reversed", w.problem()
+		if err := checkWayBack(ctx, m.to, back.Slot); errors.Is(err, errWayBackLost) {
+			s.Error = err.Error()
+			return s, nil
+		}
 		s.LagMs, err = pgclient.Value[int64](ctx, m.to, "SELECT 1000 * lag_seconds FROM helios.replication_slots WHERE slot_name = $1", back.Slot)
 		return s, err
 	}

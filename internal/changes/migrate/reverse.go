@@ -3,6 +3,7 @@ package migrate
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -66,19 +67,33 @@ func (w worker) problem() string {
 	return fmt.Sprintf("PostgreSQL's apply worker for %s %s (errors in pg_stat_subscription_stats: %d): see PostgreSQL's log", reverse, state, w.failures)
 }
 
-// reversedTables returns the tables of Helios that PostgreSQL follows, and warns of the others.
-func (m *Migration) reversedTables(ctx context.Context, slot string) (followed []pgclient.Name, err error) {
+// checkWayBack fails if Helios no longer has the changes that PostgreSQL lacks.
+func checkWayBack(ctx context.Context, helios *pgclient.Conn, slot string) error {
+	state, err := helios.SlotState(ctx, slot)
+	if state == pgclient.SlotLost {
+		return errWayBackLost
+	}
+	return err
+}
+
+var errWayBackLost = errors.New("the way back is lost, because Helios no longer has the changes that PostgreSQL lacks: " +
+	"run helios migrate abort, and return with helios pipeline run --overwrite")
+
+// reversedTables returns the tables of Helios that PostgreSQL has too, after checking their columns, and
+// warns of the others. One that has left the publication, as by being created again, is among them.
+func (m *Migration) reversedTables(ctx context.Context, slot string, notice func(string)) (followed []pgclient.Name, err error) {
 	tables, err := m.to.Tables(ctx)
+	theirs, theirsErr := m.from.Tables(ctx)
 	published, publishedErr := m.to.Published(ctx, []string{slot})
-	if err = cmp.Or(err, publishedErr); err != nil {
+	if err = cmp.Or(err, theirsErr, publishedErr); err != nil {
 		return nil, err
 	}
 	for _, name := range tables {
-		if slices.ContainsFunc(published, func(p pgclient.Published) bool { return p.Name == name }) {
+		if slices.Contains(theirs, name) || slices.ContainsFunc(published, func(p pgclient.Published) bool { return p.Name == name }) {
 			followed = append(followed, name)
 		} else {
-			m.notice(fmt.Sprintf("table %s of Helios was not part of the migration, and PostgreSQL does not get it", name))
+			notice(fmt.Sprintf("table %s of Helios was not part of the migration, and PostgreSQL does not get it", name))
 		}
 	}
-	return followed, nil
+	return followed, checkColumns(ctx, m.to, m.from, followed...)
 }

@@ -113,7 +113,7 @@ func (c *Conn) SerialColumns(ctx context.Context) (list []SerialColumn, err erro
 			coalesce(pg_get_serial_sequence(quote_ident(nspname) || '.' || quote_ident(relname), attname::text), '')
 		FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_attribute ON attrelid = c.oid JOIN pg_type y ON y.oid = atttypid
 			LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
-		WHERE relkind IN ('r', 'p') AND `+userSchema+` AND attnum > 0 AND NOT attisdropped
+		WHERE relkind IN ('r', 'p') AND `+UserSchema+` AND attnum > 0 AND NOT attisdropped
 			AND (atttypid IN (20, 21, 23, 1700) OR typbasetype IN (20, 21, 23, 1700)) ORDER BY 1, 2, attnum`, c.Helios)
 	for _, x := range found {
 		sequence, ok := DrawsFrom(x.Default)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -31,22 +32,19 @@ var settings = map[string]string{
 	"client_encoding": "UTF8", "datestyle": "ISO, MDY", "intervalstyle": "postgres", "timezone": "UTC",
 	"extra_float_digits": "3", "bytea_output": "hex", "standard_conforming_strings": "on",
 	"search_path": "pg_catalog", "row_security": "off", "check_function_bodies": "off", "synchronous_commit": "on",
-	"statement_timeout": "0", "idle_in_transaction_session_timeout": "0",
+	"statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0",
 	"default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
 }
-
-// libpqOnly are tuning options of libpq that pgx would send to the server as settings.
-var libpqOnly = strings.Fields("keepalives keepalives_idle keepalives_interval keepalives_count fallback_application_name sslcompression")
-
-// ErrURL does not quote the text, in which a password cannot be told from the rest.
-var ErrURL = errors.New("invalid connection string: use postgres://USER:PASSWORD@HOST:PORT/DATABASE or key=value pairs, and readable certificate files")
 
 // Parse reads a URL or a key=value connection string. It refuses the empty one, which would mean
 // whichever server the environment names.
 func Parse(url, application string) (Server, error) {
-	config, err := pgx.ParseConfig(url)
-	if err != nil || strings.TrimSpace(url) == "" {
+	if strings.TrimSpace(url) == "" {
 		return Server{}, ErrURL
+	}
+	config, err := ParseConfig(url)
+	if err != nil {
+		return Server{}, err
 	}
 	return New(config, application), nil
 }
@@ -55,9 +53,7 @@ func Parse(url, application string) (Server, error) {
 func New(config *pgx.ConnConfig, application string) Server {
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 10*time.Second)
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // cached statements would not survive replicated DDL
-	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool {
-		return settings[strings.ToLower(name)] != "" || slices.Contains(libpqOnly, name)
-	})
+	maps.DeleteFunc(config.RuntimeParams, func(name, _ string) bool { return settings[strings.ToLower(name)] != "" })
 	maps.Copy(config.RuntimeParams, settings)
 	config.RuntimeParams["application_name"] = cmp.Or(config.RuntimeParams["application_name"], application)
 	return Server{config}
@@ -79,8 +75,21 @@ func (s Server) Connect(ctx context.Context) (*Conn, error) {
 	c.Helios, err = Value[bool](ctx, c, "SELECT count(*) > 0 FROM pg_settings WHERE name = 'helios.read_from'")
 	if err == nil && c.Helios {
 		err = c.Run(ctx, "SET helios.read_from = 'primary'; SET helios.tx_scope = 'cluster'")
+	} else if err == nil {
+		err = liftTimeouts(ctx, c.PgConn())
 	}
 	return c.unless(err)
+}
+
+// Major returns the version of PostgreSQL that a server is or follows; 0 if it does not say.
+func Major(conn *pgconn.PgConn) (major int) {
+	_, _ = fmt.Sscanf(conn.ParameterStatus("server_version"), "%d", &major) // an unknown version counts as old
+	return major
+}
+
+// liftTimeouts turns off the timeouts that not every version has.
+func liftTimeouts(ctx context.Context, conn *pgconn.PgConn) error {
+	return conn.Exec(ctx, "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('idle_session_timeout', 'transaction_timeout') AND setting <> '0'").Close()
 }
 
 // ConnectReplica opens a session whose writes fire neither ordinary triggers nor foreign keys. On

@@ -21,7 +21,13 @@ type LSN = pglogrepl.LSN
 func (s Server) Replicate(ctx context.Context) (*pgconn.PgConn, error) {
 	config := s.Config.Config.Copy()
 	config.RuntimeParams["replication"] = "database"
-	return pgconn.ConnectConfig(ctx, config)
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err == nil && Major(conn) >= 17 { // an exported snapshot is a transaction
+		if err = liftTimeouts(ctx, conn); err != nil {
+			Disconnect(conn)
+		}
+	}
+	return conn, err
 }
 
 // Snapshot is an exported snapshot that shows exactly the commits before LSN. Sessions can import
@@ -89,6 +95,22 @@ func (c *Conn) DropSlot(ctx context.Context, name string) error {
 			return true, err
 		}
 	})
+}
+
+// SlotState says whether a slot is being read, and whether it can be.
+type SlotState string
+
+// States of a slot. A missing one is lost.
+const (
+	SlotActive SlotState = "active"
+	SlotIdle   SlotState = "idle"
+	SlotLost   SlotState = "lost"
+)
+
+// SlotState looks up a slot.
+func (c *Conn) SlotState(ctx context.Context, name string) (SlotState, error) {
+	return Value[SlotState](ctx, c, `SELECT coalesce(max(CASE WHEN to_jsonb(s) ->> 'wal_status' = 'lost' THEN 'lost' WHEN active THEN 'active' ELSE 'idle' END), 'lost')
+		FROM pg_replication_slots s WHERE slot_name = $1`, name)
 }
 
 // Mark returns a position behind all acknowledged commits, which the stream is sure to reach. On

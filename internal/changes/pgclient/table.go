@@ -86,12 +86,12 @@ func (t *Table) Only() string {
 // Tables lists the users' tables that store rows.
 func (c *Conn) Tables(ctx context.Context) ([]Name, error) { return c.relations(ctx, "r") }
 
-// userSchema is a condition on nspname. Its parameter $1 is Conn.Helios.
-const userSchema = "nspname !~ '^pg_' AND nspname::text NOT IN ('information_schema', '" + catalog.ReplicationSchema + "') AND NOT (nspname = 'helios' AND $1::bool)"
+// UserSchema is a condition on nspname that leaves out the system's schemas. Its parameter $1 is Conn.Helios.
+const UserSchema = "nspname !~ '^pg_' AND nspname::text NOT IN ('information_schema', '" + catalog.ReplicationSchema + "') AND NOT (nspname = 'helios' AND $1::bool)"
 
 func (c *Conn) relations(ctx context.Context, kind string) ([]Name, error) {
 	return Rows[Name](ctx, c, `SELECT nspname::text, relname::text FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace
-		WHERE relkind::text = $2 AND `+userSchema+`
+		WHERE relkind::text = $2 AND `+UserSchema+`
 		AND c.oid NOT IN (SELECT objid FROM pg_depend WHERE deptype = 'e' AND classid = 'pg_class'::regclass) ORDER BY 1, 2`, c.Helios, kind)
 }
 

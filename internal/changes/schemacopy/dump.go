@@ -19,18 +19,6 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
-// Statement is one definition of a schema.
-type Statement struct {
-	Text string
-	Tree sql.Statement // nil if Helios cannot parse it
-	// SearchPath resolves its names; nil if they are qualified.
-	SearchPath []string
-	// Late statements run after the rows are loaded: secondary indexes, foreign keys and triggers.
-	Late bool
-	// Optional statements may fail because the destination has the object, or lacks what it needs.
-	Optional bool
-}
-
 // Dump returns a database's schema. It runs the pg_dump on the PATH with further arguments.
 func Dump(ctx context.Context, source pgclient.Server, args ...string) (all []Statement, err error) {
 	for _, section := range []string{"pre-data", "post-data"} {
@@ -56,17 +44,60 @@ func Dump(ctx context.Context, source pgclient.Server, args ...string) (all []St
 }
 
 var (
-	psqlCommand     = regexp.MustCompile(`(?m)^\\(un)?restrict \w+$`)
+	// restrictCommand precedes the first statement. pg_dump draws its key at random, so no literal has it.
+	restrictCommand = regexp.MustCompile(`\A(?:(?:--.*)?\n)*\\(restrict \w+)\n`)
 	leadingComments = regexp.MustCompile(`^(\s*--.*\n)*\s*`)
 )
 
+// statementsOf cuts a dump into statements.
+func statementsOf(script string) (texts []string, err error) {
+	if m := restrictCommand.FindStringSubmatch(script); m != nil {
+		script = strings.NewReplacer(`\`+m[1]+"\n", "", `\un`+m[1]+"\n", "").Replace(script)
+	}
+	if texts, err = pg.SplitWithParser(script, true); err == nil {
+		return texts, nil
+	}
+	pieces, err := pg.SplitWithScanner(script, true) // the source has newer syntax than the parser
+	inBody := false
+	for _, piece := range pieces {
+		if inBody {
+			texts[len(texts)-1] += ";\n" + piece
+		} else {
+			texts = append(texts, piece)
+		}
+		inBody = (inBody || beginsBody(piece)) && !strings.HasSuffix("\n"+piece, "\nEND")
+	}
+	return texts, err
+}
+
+// beginsBody reports whether a text has the keywords BEGIN ATOMIC, after which semicolons end no statement.
+func beginsBody(text string) bool {
+	scan, _ := pg.Scan(text) // the text has been scanned before
+	tokens := scan.GetTokens()
+	for i := 1; i < len(tokens); i++ {
+		if tokens[i-1].Token == pg.Token_BEGIN_P && tokens[i].Token == pg.Token_ATOMIC {
+			return true
+		}
+	}
+	return false
+}
+
 func split(script string, postData bool) (list []Statement, err error) {
-	texts, err := pg.SplitWithParser(psqlCommand.ReplaceAllString(script, ""), true)
+	texts, err := statementsOf(script)
+	role := ""
 	for _, text := range texts {
-		s := Statement{Text: leadingComments.ReplaceAllString(text, ""), Late: postData}
+		s := Statement{Text: leadingComments.ReplaceAllString(text, ""), Late: postData, Role: role}
 		s.Tree, _ = sql.ParseOne(s.Text) // the destination reports what it cannot run
 		switch x := s.Tree.(type) {
-		case *sql.Set, *sql.Select: // pg_dump's session settings
+		case *sql.Set: // pg_dump's session settings
+			if x.Name == "session_authorization" {
+				role = ""
+				for _, value := range x.Values {
+					role = value.(*sql.Literal).Text
+				}
+			}
+			continue
+		case *sql.Select:
 			continue
 		case *sql.AlterTable: // Helios stores rows by their primary key, so adding it later would rewrite them
 			s.Late = postData && !slices.ContainsFunc(x.Cmds, func(c sql.AlterCmd) bool { return c.Constraint != nil && c.Constraint.Kind == "primary key" })
@@ -76,12 +107,18 @@ func split(script string, postData bool) (list []Statement, err error) {
 	return list, err
 }
 
-// Select returns the statements of a dump under the rules, except for those of existing tables.
-// With a table filter, other objects remain only if the tables need them.
-func (r *Rules) Select(dump []Statement, existing []pgclient.Name, forHelios bool) []Statement {
+// Dump returns the definitions at a snapshot of the source under the rules, without owners and privileges,
+// and without those of the omitted tables. With a table filter, other objects remain only if the tables
+// need them.
+func (r *Rules) Dump(ctx context.Context, source pgclient.Server, snapshot string, omitted []pgclient.Name, forHelios bool) ([]Statement, error) {
+	dump, err := Dump(ctx, source, "--no-owner", "--no-acl", "--snapshot="+snapshot)
+	return r.choose(dump, omitted, forHelios), err
+}
+
+func (r *Rules) choose(dump []Statement, omitted []pgclient.Name, forHelios bool) []Statement {
 	dump = keep(dump, func(s *Statement) bool {
 		table, ok := TableOf(s.Tree)
-		if s.Optional = !ok; ok && slices.Contains(existing, table) {
+		if s.Optional, s.Unowned = !ok, true; ok && slices.Contains(omitted, table) {
 			return false
 		}
 		if s.Tree == nil {
@@ -134,31 +171,4 @@ func mentioned(stmt sql.Statement, text string) bool {
 	}
 	quoted := sql.QuoteIdent(name[len(name)-1])
 	return strings.Contains(text, quoted) || strings.Contains(text, strings.ReplaceAll(quoted, "'", "''"))
-}
-
-// Run executes the statement in the open transaction. notice is told if an optional one is skipped.
-func (s Statement) Run(ctx context.Context, conn *pgclient.Conn, notice func(string)) error {
-	text := s.Text
-	if len(s.SearchPath) > 0 {
-		text = "SELECT set_config('search_path', " + sql.QuoteLiteral(pgclient.List(s.SearchPath)) + ", true); " + text + "; RESET search_path"
-	}
-	err := conn.Attempt(ctx, func() error { return conn.Run(ctx, text) })
-	switch {
-	case err == nil, s.Optional && pgclient.HasCode(err, "42710", "42P06", "42P07", "42723"):
-		return nil
-	case s.Optional && pgclient.HasCode(err, "42P01", "42703", "42704", "42883", "3F000", "0A000"):
-		notice(fmt.Sprintf("skipped %s: %v", s.Summary(), err))
-		return nil
-	}
-	return fmt.Errorf("%s: %w", s.Summary(), err)
-}
-
-// Summary returns the beginning of the statement on one line.
-func (s Statement) Summary() string {
-	const most = 100
-	text := []rune(strings.Join(strings.Fields(s.Text), " "))
-	if len(text) > most {
-		return string(text[:most]) + "…"
-	}
-	return string(text)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/pgclient"
 	"github.com/heliosdb/helios/internal/sql/portable"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // nameOf completes a name. Dumps qualify all names, and the change stream those outside public.
@@ -46,14 +47,23 @@ func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 	table, ok := TableOf(stmt)
 	if ok && !r.Includes(table) {
 		return false
+	} else if !ok { // no column rule applies to a view, a type or a sequence
+		table = pgclient.Name{}
 	}
 	w := rewriter{r, table, forHelios}
 	switch s := stmt.(type) {
 	case *sql.Grant, *sql.DefaultPrivileges, *sql.Reindex:
 		return false
+	case *sql.CreateRoutine:
+		return s.Name[0] != catalog.ReplicationSchema
+	case *sql.DropRoutine:
+		return s.Routines[0].Name[0] != catalog.ReplicationSchema
 	case *sql.AlterRoutine:
 		return s.Owner == ""
 	case *sql.CreateSchema:
+		if s.Name == catalog.ReplicationSchema {
+			return false
+		}
 		if s.Name == "" {
 			s.Name = s.Owner
 		}
@@ -77,7 +87,9 @@ func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 		return s.Kind != "column" || w.column(&s.Name[len(s.Name)-1])
 	case *sql.Drop:
 		s.Concurrently = false
-		s.Names = keep(s.Names, func(n *sql.Name) bool { return s.Kind != "table" || r.Includes(nameOf(*n)) })
+		s.Names = keep(s.Names, func(n *sql.Name) bool {
+			return (*n)[0] != catalog.ReplicationSchema && (s.Kind != "table" || r.Includes(nameOf(*n)))
+		})
 		if r.Tables != nil && s.Kind == "schema" { // the destination's own tables may be in it
 			return slices.ContainsFunc(r.Tables, func(t pgclient.Name) bool {
 				return slices.ContainsFunc(s.Names, func(n sql.Name) bool { return n[0] == t.Schema })
@@ -87,6 +99,18 @@ func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 		return len(s.Names) > 0
 	}
 	return true
+}
+
+// hideRenamed turns the rename of a copied column to an excluded name into the drop of that column.
+func (r *Rules) hideRenamed(stmt sql.Statement) sql.Statement {
+	s, ok := stmt.(*sql.Rename)
+	if !ok || s.Kind != "table" || s.Column == "" || r.Column(nameOf(s.Name), s.NewName) != "" {
+		return stmt
+	}
+	if r.Column(nameOf(s.Name), s.Column) == "" {
+		return stmt
+	}
+	return &sql.AlterTable{Kind: s.Kind, Name: s.Name, Cmds: []sql.AlterCmd{{Kind: "drop column", Name: s.Column}}}
 }
 
 // keep lets f change each element, and returns those that it accepts.

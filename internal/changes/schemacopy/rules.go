@@ -18,7 +18,7 @@ type Rules struct {
 
 // ColumnRule renames or excludes a column.
 type ColumnRule struct {
-	Table pgclient.Name `json:"table"`
+	Table pgclient.Name `json:"table"` // zero for each table that has no rule of its own for the column
 	From  string        `json:"from"`
 	To    string        `json:"to,omitempty"` // "" excludes the column
 }
@@ -30,9 +30,11 @@ func (r *Rules) Includes(table pgclient.Name) bool {
 
 // Column returns a column's name at the destination, or "" if it is excluded.
 func (r *Rules) Column(table pgclient.Name, name string) string {
-	for _, c := range r.Columns {
-		if c.Table == table && c.From == name {
-			return c.To
+	for _, of := range []pgclient.Name{table, {}} {
+		for _, c := range r.Columns {
+			if c.Table == of && c.From == name && table.Name != "" {
+				return c.To
+			}
 		}
 	}
 	return name

@@ -43,6 +43,7 @@ type Manager struct {
 	// Work holds the transactions that a publisher streams before they commit.
 	Work   *exec.Workspace
 	Logger *slog.Logger
+	Health *Health
 }
 
 const (
@@ -123,8 +124,15 @@ func (m *Manager) supervise(ctx context.Context) error {
 // work runs one applier until ctx ends. As in PostgreSQL, it retries every error.
 func (m *Manager) work(ctx context.Context, s subscription) {
 	log := m.Logger.With("subscription", s.Name)
+	up := true
+	report := func(err error) {
+		up = err == nil
+		m.Health.set(s, health{up: up})
+	}
+	report(nil)
+	defer func() { m.Health.set(s, health{up: up, ended: true}) }()
 	for logged := ""; ; {
-		err := types.Guarded(func() error { return m.apply(ctx, s, log) })
+		err := types.Guarded(func() error { return m.apply(ctx, s, log, report) })
 		if ctx.Err() != nil || !m.current(s) && errors.Is(err, applier.ErrNoStream) {
 			return
 		}
@@ -133,7 +141,7 @@ func (m *Manager) work(ctx context.Context, s subscription) {
 		} else if s.DisableOnError && m.current(s) {
 			err = errors.Join(err, m.withStore(ctx, s, func(store applier.Store) error { return disable(ctx, store, s) }))
 		}
-		if err.Error() != logged {
+		if report(err); err.Error() != logged {
 			logged = err.Error()
 			log.Warn("the subscription has stopped", "err", logged)
 		}
@@ -147,7 +155,7 @@ func disable(ctx context.Context, store applier.Store, s subscription) error {
 	return store.Conn.Run(ctx, "ALTER SUBSCRIPTION "+sql.QuoteIdent(s.Name)+" DISABLE")
 }
 
-func (m *Manager) apply(ctx context.Context, s subscription, log *slog.Logger) error {
+func (m *Manager) apply(ctx context.Context, s subscription, log *slog.Logger, report func(error)) error {
 	source, err := publisher(s)
 	destination, localErr := m.local(s)
 	if err = cmp.Or(err, localErr); err != nil {
@@ -155,7 +163,8 @@ func (m *Manager) apply(ctx context.Context, s subscription, log *slog.Logger) e
 	}
 	a := applier.Applier{
 		Source: source, Destination: destination, Name: s.Stream, Slot: s.Slot, Publications: s.Publications, Skip: pgclient.LSN(s.Skip),
-		Notice: func(text string) { log.Info(text) }, Superseded: func() bool { return !m.current(s) },
+		Notice: func(text string) { log.Info(text) }, Superseded: func() bool { return !m.current(s) }, Health: report,
+		SkipAdvice: "ALTER SUBSCRIPTION ... SKIP (lsn = '%s')", RestartAdvice: "drop the subscription or abort the migration, empty its tables, and begin again",
 	}
 	if s.Binary {
 		a.Binary = func(table pgclient.Name, column string) types.OID {

@@ -1,9 +1,11 @@
 package walsender
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,12 +26,13 @@ type pgoutput struct {
 
 	cat    *catalog.Catalog // for which tables were worked out
 	tables map[types.OID]*publishedTable
-	open   bool // Begin was sent for the current commit
+	marks  map[types.OID]feed.Mark // as last sent
+	open   bool                    // Begin was sent for the current commit
 	buf    []byte
 }
 
 func newPgoutput(out output, options []option) (plugin, error) {
-	p := &pgoutput{output: out}
+	p := &pgoutput{output: out, marks: map[types.OID]feed.Mark{}}
 	version := 0
 	for _, o := range options {
 		var err error
@@ -122,6 +125,10 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 		if err != nil || op == 0 {
 			return err
 		}
+		if op != feed.Insert && !table.identifies {
+			return types.Errorf("42P10", "cannot publish an update or delete of table %q, because its column list omits a column of the key", table.rel.Name).
+				WithHint("Drop the pipeline, and start it again without that exclusion.")
+		}
 		if err := p.describe(c, lsn, table); err != nil {
 			return err
 		}
@@ -167,12 +174,18 @@ func (p *pgoutput) sendMessages(c *feed.Commit) error {
 		b := appendString(binary.BigEndian.AppendUint64(append(p.buf[:0], 'M', 1), firstLSN(c)), prefix)
 		return p.write(c, firstLSN(c), append(binary.BigEndian.AppendUint32(b, uint32(len(content))), content...))
 	}
+	if summary := summarize(c, p.database, p.publications); summary != nil {
+		content, _ := json.Marshal(summary) // it holds only strings and numbers
+		if err := message(history.SchemaPrefix, content); err != nil {
+			return err
+		}
+	}
 	for _, d := range c.Definitions {
 		if err := message(history.DDLPrefix, history.Encode(d)); err != nil {
 			return err
 		}
 	}
-	for _, m := range c.Marks {
+	for _, m := range p.marksOf(c) {
 		rel, _ := p.cat.ByOID(m.Sequence)
 		content, err := json.Marshal(history.SequenceMessage{Schema: rel.Schema, Name: rel.Name, Value: m.Value, Called: m.Called})
 		if err == nil {
@@ -190,6 +203,21 @@ func (p *pgoutput) sendMessages(c *feed.Commit) error {
 // could compute others.
 func (p *pgoutput) hidesRewrite(c *feed.Commit, t *publishedTable) bool {
 	return slices.Contains(c.Rewritten, t.rel.OID) && !(p.messages && t.truncates && t.filters[feed.Insert] != nil)
+}
+
+// marksOf returns the marks to send with a commit. A mark is ahead of its commit, so those that were sent
+// are sent again behind a definition that sets a sequence back.
+func (p *pgoutput) marksOf(c *feed.Commit) []feed.Mark {
+	for _, m := range c.Marks {
+		p.marks[m.Sequence] = m
+	}
+	if len(c.CatalogRows) > 0 {
+		maps.DeleteFunc(p.marks, func(oid types.OID, _ feed.Mark) bool { _, exists := p.cat.ByOID(oid); return !exists })
+	}
+	if !slices.ContainsFunc(c.Definitions, func(d history.Definition) bool { return strings.Contains(d.Statement, " RESTART") }) {
+		return c.Marks
+	}
+	return slices.SortedFunc(maps.Values(p.marks), func(a, b feed.Mark) int { return cmp.Compare(a.Sequence, b.Sequence) })
 }
 
 func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {

@@ -15,12 +15,13 @@ import (
 
 // publishedTable is what a subscriber's publications together send of one table.
 type publishedTable struct {
-	rel       *catalog.Relation
-	columns   []*catalog.Column
-	identity  identity
-	filters   map[feed.Op][]rowFilter // a row is sent if any accepts it
-	truncates bool
-	described bool // the subscriber has got its Relation message
+	rel        *catalog.Relation
+	columns    []*catalog.Column
+	identity   identity
+	filters    map[feed.Op][]rowFilter // a row is sent if any accepts it
+	truncates  bool
+	identifies bool // the columns include the replica identity's key
+	described  bool // the subscriber has got its Relation message
 }
 
 type rowFilter func(types.Row) (bool, error)
@@ -39,6 +40,9 @@ func newPublishedTable(ctx context.Context, cat *catalog.Catalog, rel *catalog.R
 		})
 		if t == nil {
 			t = &publishedTable{rel: rel, columns: columns, identity: identityOf(rel), filters: map[feed.Op][]rowFilter{}}
+			t.identifies = !p.ByName || member.Columns == nil || !slices.ContainsFunc(t.identity.key, func(num int16) bool {
+				return rel.Columns[num-1].Generated == 0 && !slices.Contains(member.Columns, num)
+			})
 		} else if !slices.Equal(columns, t.columns) {
 			return nil, types.Errorf("0A000", "cannot use different column lists for table \"%s.%s\" in different publications", rel.Schema, rel.Name)
 		}
