@@ -255,17 +255,22 @@ func toastClass(r *catalog.Relation, table fields) fields {
 // initialPrivileges are the rows of pg_init_privs. pg_dump writes GRANT for each system object
 // whose access list differs from them.
 func (v *View) initialPrivileges(emit func(fields)) {
-	initial := func(class, object types.OID, acl []catalog.Grant) {
-		emit(fields{"objoid": object, "classoid": class, "privtype": byte('i'), "initprivs": v.aclItems(acl)})
+	initial := func(class, object types.OID, column int16, acl []catalog.Grant) {
+		emit(fields{"objoid": object, "classoid": class, "objsubid": int(column), "privtype": byte('i'), "initprivs": v.aclItems(acl)})
 	}
 	for _, s := range v.cat.Schemas() {
 		if s.System {
-			initial(pgNamespace, s.OID, s.ACL)
+			initial(pgNamespace, s.OID, 0, s.ACL)
 		}
 	}
 	v.relations(func(r *catalog.Relation) {
 		if r.Virtual && r.Kind != catalog.KindIndex {
-			initial(pgClass, r.OID, relationACL(v.cat, r))
+			initial(pgClass, r.OID, 0, relationACL(v.cat, r))
+			for _, c := range r.Columns {
+				if len(c.ACL) > 0 {
+					initial(pgClass, r.OID, c.Num, c.ACL)
+				}
+			}
 		}
 	})
 }
