@@ -49,6 +49,7 @@ func FuzzTSQuery(f *testing.F) {
 }
 
 func FuzzTSVector(f *testing.F) {
+	f.Add("\x00\x00\x00\x01a\x00\x00\x01\x00\x00", true) // position 0
 	fuzzForms(f, TSVectorOID, "", "a:1A,2,16383C b 'it''s':3", `a\ b '\\':99999 é`, "a:1 a:1B a", "a:0", "'")
 }
 

@@ -339,7 +339,7 @@ func parseTSVectorBinary(b []byte) (Value, error) {
 		word, first := r.cstring(), len(positions)
 		for k := r.uint(2); k > 0 && !r.failed; k-- {
 			p := r.uint(2)
-			positions = append(positions, NewTSPosition(p&MaxTSPosition, p>>14))
+			positions = append(positions, NewTSPosition(max(1, p&MaxTSPosition), p>>14)) // text input refuses position 0
 		}
 		lexemes = append(lexemes, Lexeme{word, slices.Clip(positions[first:])})
 	}
