@@ -40,6 +40,7 @@ const (
 	pins                = "replication_slots" // package feed provides the rows
 	baseCopies          = "base_copies"
 	protocolVersions    = "protocol_versions"
+	unreviewedDefaults  = "unreviewed_default_privileges"
 )
 
 // views are all views. Numbers are fixed: clients may keep them from one release to the
@@ -106,6 +107,7 @@ var views = []view{
 	{16442, 16482, "branches", `branch text, parent text, branched_at timestamptz, schema_changes integer`}, // package branch provides the rows
 	{16443, 16483, "regions", `region text, number integer, endpoint text, role text, state text, is_local boolean, lag_ms bigint,
 		conflict_strategy text, error text`}, // and package regionsync these
+	{16449, 16489, unreviewedDefaults, `database text, owner text, objects text, grantees text[]`},
 	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},
 }
 

@@ -16,6 +16,14 @@ func TestSequencesAreAheadOfTheRows(t *testing.T) {
 	w.want("copy", fill+"; SELECT count(*) FROM t", "4001")
 }
 
+func TestRestartedSequenceIsRestored(t *testing.T) {
+	w := newWorld(t, nil, `CREATE SEQUENCE s; SELECT setval('s', 900); ALTER SEQUENCE s RESTART 40`)
+	w.backup()
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Database: "heliosdb", As: "copy"})
+	w.must(err)
+	w.want("copy", "SELECT nextval('s')", "40")
+}
+
 func TestRestoreBesideTheRenamedTable(t *testing.T) {
 	w := newWorld(t, nil, `CREATE SEQUENCE shared; CREATE TABLE t (id serial PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY UNIQUE, s int DEFAULT nextval('shared'));
 		CREATE UNIQUE INDEX by_s ON t (s); INSERT INTO t SELECT FROM generate_series(1, 3)`)

@@ -10,6 +10,8 @@ func TestBranchMergeEffects(t *testing.T) {
 func testMergeEffects(t *testing.T, p *pair, addr string) {
 	conn := p.connect(addr)
 	const prices = "CREATE TABLE t (id int PRIMARY KEY, n int, note text); INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"
+	const doubling = prices + "; CREATE FUNCTION f(n bigint) RETURNS bigint IMMUTABLE RETURN 2 * n"
+	const overload = "CREATE FUNCTION f(n int) RETURNS bigint IMMUTABLE RETURN -1"
 	const payments = "CREATE TABLE IF NOT EXISTS t (id int PRIMARY KEY, "
 	for _, c := range []struct{ name, start, branch, parent, strategy, code, query, want string }{
 		{
@@ -43,6 +45,22 @@ func testMergeEffects(t *testing.T, p *pair, addr string) {
 		{
 			"index name is taken", prices, "CREATE UNIQUE INDEX IF NOT EXISTS x ON t (n)", "CREATE TABLE other (n int); CREATE INDEX x ON other (n)", "fail", "55000",
 			"SELECT count(*) FROM t", "3",
+		},
+		{
+			"overload in the parent", doubling, "CREATE VIEW v AS SELECT f(n) FROM t", overload, "fail", "55000",
+			"SELECT count(*) FROM pg_views WHERE viewname = 'v'", "0",
+		},
+		{
+			"overload in the branch", doubling + "; ALTER TABLE t ADD CHECK (f(n) > 0)", overload + "; INSERT INTO t VALUES (4, 40)", "CREATE VIEW v AS SELECT f(n) FROM t", "fail", "",
+			"SELECT sum(f)::text FROM v", "200",
+		},
+		{
+			"default privileges", "ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO pg_monitor", "CREATE TABLE t AS SELECT 1 AS n; CREATE TABLE seen AS SELECT has_table_privilege('pg_monitor', 't', 'SELECT') AS may", "", "fail", "",
+			"SELECT (may, (SELECT count(*) FROM pg_default_acl))::text FROM seen", "(t,1)",
+		},
+		{
+			"sequence is restarted in the parent", "CREATE TABLE t (id serial PRIMARY KEY)", "INSERT INTO t DEFAULT VALUES", "ALTER SEQUENCE t_id_seq RESTART 500; INSERT INTO t DEFAULT VALUES", "fail", "",
+			"SELECT (count(*), min(id))::text FROM t", "(2,500)",
 		},
 		{
 			"conversion", prices, "ALTER TABLE t ALTER n TYPE numeric(10, 2)", "UPDATE t SET n = 77 WHERE id = 1; DELETE FROM t WHERE id = 2", "fail", "",

@@ -158,8 +158,11 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 	d.t.startSequences(d.before, d.change.Edit.Relations())
 	for _, f := range d.change.Fills { // RESTART and RESTART IDENTITY
 		if f.Kind == ddl.SetSequence {
-			_, committed := d.t.r.Catalog().ByOID(f.Table)
-			d.t.r.sequences.goOn(f.Table, f.Value, false, !committed)
+			counter := f.Counter(after)
+			_, committed := d.t.r.Catalog().Counter(counter)
+			if d.t.r.sequences.goOn(counter, f.Value, false, !committed); !committed {
+				d.t.made = append(d.t.made, counter)
+			}
 		}
 	}
 	for _, f := range d.change.Fills {

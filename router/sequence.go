@@ -354,17 +354,35 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	if rel.Sequence == nil {
 		return nil, types.Errorf("42809", "%q is not a sequence", rel.Name)
 	}
-	return q.cat.CounterOf(rel), nil
+	return q.cat.NewestCounterOf(rel, q.r.Catalog()), nil
+}
+
+// onCounter asks f of the counter of a sequence. A shard refuses one that a RESTART through another
+// router has replaced, and f then runs again on the new one.
+func (q *sequences) onCounter(seq types.OID, f func(context.Context, *catalog.Relation) error) error {
+	rel, err := q.relation(seq)
+	if err != nil {
+		return err
+	}
+	return q.ask(func(ctx context.Context) error {
+		err := f(ctx, rel)
+		if err == nil || types.CodeOf(err) != "42P01" {
+			return err
+		}
+		if _, err := q.r.renew(ctx); err != nil {
+			return err
+		}
+		if rel, err = q.relation(seq); err != nil {
+			return err
+		}
+		return f(ctx, rel)
+	})
 }
 
 // Nextval draws the next value.
 func (q *sequences) Nextval(seq types.OID) (int64, error) {
-	rel, err := q.relation(seq)
-	if err != nil {
-		return 0, err
-	}
 	var v int64
-	err = q.ask(func(ctx context.Context) (err error) {
+	err := q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) (err error) {
 		v, err = q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.r.nextval(ctx, rel) })
 		return err
 	})
@@ -417,11 +435,14 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	if value < d.Min || value > d.Max {
 		return types.Errorf("22003", "setval: value %d is out of bounds for sequence \"%s\" (%d..%d)", value, rel.Name, d.Min, d.Max)
 	}
-	if err := q.ask(func(ctx context.Context) error { return q.r.setSequence(ctx, seq, value, called) }); err != nil {
+	if err := q.onCounter(seq, func(ctx context.Context, counter *catalog.Relation) error {
+		rel = counter
+		return q.r.setSequence(ctx, rel.OID, value, called)
+	}); err != nil {
 		return err
 	}
-	_, committed := q.r.Catalog().Counter(seq)
-	q.r.sequences.goOn(seq, value, called, !committed)
+	_, committed := q.r.Catalog().Counter(rel.OID)
+	q.r.sequences.goOn(rel.OID, value, called, !committed)
 	if called {
 		q.s.mu.Lock()
 		defer q.s.mu.Unlock()
@@ -431,14 +452,11 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 }
 
 // StateOf tells where a sequence stands.
-func (q *sequences) StateOf(seq types.OID) (int64, bool, error) {
-	rel, err := q.relation(seq)
-	if err != nil {
-		return 0, false, err
-	}
-	var value int64
-	var called bool
-	err = q.ask(func(ctx context.Context) (err error) { value, called, err = q.r.sequenceState(ctx, rel); return err })
+func (q *sequences) StateOf(seq types.OID) (value int64, called bool, err error) {
+	err = q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) (err error) {
+		value, called, err = q.r.sequenceState(ctx, rel)
+		return err
+	})
 	return value, called, err
 }
 

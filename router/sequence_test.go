@@ -38,6 +38,26 @@ func TestSequenceAfterFailover(t *testing.T) {
 	next("101")
 }
 
+// TestRestartThroughAnotherRouter checks that a router with an older catalog reads, sets and draws from
+// the position that a RESTART has made.
+func TestRestartThroughAnotherRouter(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE SEQUENCE s")
+	other := w.connect(w.newRouter(2))
+	for _, step := range []struct{ text, want string }{
+		{"SELECT nextval('s')", "50"}, {"SELECT last_value FROM s", "50"}, {"SELECT setval('s', 70)", "70"},
+	} {
+		c.must("ALTER SEQUENCE s RESTART 50")
+		if got := other.must(step.text); got != step.want+"\n" {
+			t.Errorf("%s gives %s, want %s", step.text, got, step.want)
+		}
+	}
+	if got := c.must("SELECT nextval('s')"); got != "71\n" {
+		t.Errorf("nextval gives %s after setval, want 71", got)
+	}
+}
+
 // TestNextvalWithoutPrimary: who draws a value while the sequence's shard has no primary waits as
 // any statement that writes, no longer than it wants, and not behind others.
 func TestNextvalWithoutPrimary(t *testing.T) {

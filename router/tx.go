@@ -382,7 +382,7 @@ func (t *Tx) RollbackTo(ctx context.Context, name string) error {
 			if kept == nil {
 				return true
 			}
-			_, ok := kept.ByOID(seq)
+			_, ok := kept.Counter(seq)
 			return !ok
 		})
 	}

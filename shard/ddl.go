@@ -207,7 +207,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 	case ddl.DropSequence:
 		return nil // its number is never given again, so its mark is never read
 	case ddl.SetSequence:
-		return t.e.SetSequence(ctx, f.Table, f.Value, false, 0)
+		return t.e.SetSequence(ctx, f.Counter(after), f.Value, false, 0)
 	}
 	if f.Kind == ddl.FillIndex {
 		if done, err := t.checkVectors(ctx, before, after, f); done || err != nil {

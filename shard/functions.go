@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -145,7 +146,7 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 		}),
 		function("sequence_set", types.VoidOID, []types.OID{oid, text, types.Int4OID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			m, err := shardproto.ParseMark(a[1].AsText())
-			if err != nil {
+			if err = cmp.Or(err, checkCounter(e.Catalog(), types.OID(a[0].AsInt()))); err != nil {
 				return types.Null, err
 			}
 			return types.Text(""), e.SetSequence(ctx, types.OID(a[0].AsInt()), m.Value, m.Called, int(a[2].AsInt()))
@@ -155,7 +156,7 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 		}),
 		function("sequence_state", text, []types.OID{oid, types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			state, err := e.SequenceState(types.OID(a[0].AsInt()), int(a[1].AsInt()))
-			return types.Text(state), err
+			return types.Text(state), cmp.Or(err, checkCounter(e.Catalog(), types.OID(a[0].AsInt())))
 		}),
 	}
 }
@@ -207,7 +208,7 @@ func (q *sequences) relation(seq types.OID) (*catalog.Relation, error) {
 	if !ok || rel.Sequence == nil {
 		return nil, types.Errorf("42P01", "sequence with OID %d does not exist", seq)
 	}
-	return q.cat.CounterOf(rel), nil
+	return q.cat.NewestCounterOf(rel, q.e.Catalog()), nil
 }
 
 // Nextval draws the next value.
@@ -271,7 +272,7 @@ func (q *sequences) Setval(seq types.OID, value int64, called bool) error {
 	if value < rel.Sequence.Min || value > rel.Sequence.Max {
 		return types.Errorf("22003", "setval: value %d is out of bounds for sequence %q (%d..%d)", value, rel.Name, rel.Sequence.Min, rel.Sequence.Max)
 	}
-	if err := q.e.SetSequence(q.c.info.Context(), seq, value, called, 0); err != nil || !called {
+	if err := q.e.SetSequence(q.c.info.Context(), rel.OID, value, called, 0); err != nil || !called {
 		return err
 	}
 	q.c.mu.Lock()

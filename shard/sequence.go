@@ -22,6 +22,15 @@ func (s *Shard) SequenceBlock(ctx context.Context, seq types.OID, n int64, slots
 	return first, count, rel.Sequence.Increment, err
 }
 
+// checkCounter refuses the id of a sequence that has been restarted or dropped, which a router with an
+// older catalog may send. That of an open transaction passes.
+func checkCounter(cat *catalog.Catalog, id types.OID) error {
+	if _, ok := cat.Counter(id); !ok && id < cat.NextOID() {
+		return types.Errorf("42P01", "sequence with OID %d does not exist", id)
+	}
+	return nil
+}
+
 // returnReserves has the log say where sequences stand, so that whoever leads next skips nothing.
 func (s *Shard) returnReserves() {
 	if err := s.sequences.ReturnReserves(); err != nil {

@@ -211,7 +211,7 @@ func (w *window) readMarks() error {
 	cat := w.e.Catalog()
 	return sequence.EachStored(w.store, func(oid types.OID, m sequence.Mark) error {
 		sequences := cat.Sharers(oid)
-		if rel, ok := cat.ByOID(oid); ok && rel.Sequence != nil && cat.CounterOf(rel) == rel {
+		if rel, ok := cat.ByStorage(catalog.StorageID(oid)); ok && rel.Sequence != nil && cat.CounterOf(rel).OID == oid {
 			sequences = append(sequences, rel)
 		}
 		if _, own := w.owned[placement.SequenceUnit(oid, w.e.opts.Slots)]; !own && w.r.Ownership != 0 {
@@ -221,7 +221,7 @@ func (w *window) readMarks() error {
 		if m.Called {
 			state[8] = 1
 		}
-		if _, exists := cat.ByOID(oid); !exists && w.r.Database == 0 && hlc.Timestamp(cat.Version()) > w.r.After {
+		if _, exists := cat.ByOID(oid); !exists && cat.Released(catalog.StorageID(oid)) && w.r.Database == 0 && hlc.Timestamp(cat.Version()) > w.r.After {
 			sequences = append(sequences, &catalog.Relation{OID: oid}) // the window's rows may have drawn from it before it was dropped
 		}
 		for _, rel := range sequences {

@@ -18,7 +18,7 @@ type Branch struct {
 	At          uint64                    `json:"at,omitempty"` // the branch point; 0 between a merge and the new start
 	Tables      map[types.OID]BranchTable `json:"tables,omitempty"`
 	Indexes     map[types.OID]types.OID   `json:"indexes,omitempty"`     // the storage ids of the parent's
-	Sequences   map[types.OID]types.OID   `json:"sequences,omitempty"`   // those that draw from the parent's
+	Sequences   map[types.OID]types.OID   `json:"sequences,omitempty"`   // those that draw from the parent's, with its storage id
 	Definitions []BranchDefinition        `json:"definitions,omitempty"` // what a merge replays
 	NextOID     types.OID                 `json:"nextOID,omitempty"`     // the parent's objects from it on are younger than the branch; 0 if unknown
 	Replaceable map[string]uint64         `json:"replaceable,omitzero"`  // Catalog.ReplaceableFingerprints at the branch point; nil if unknown
@@ -115,20 +115,44 @@ func (c *Catalog) BaseOf(r *Relation) types.OID {
 }
 
 // CounterOf returns the sequence whose position a sequence advances: the parent's if a branch shares
-// it, and otherwise itself.
+// it, and otherwise itself. The OID of the result is the storage id under which the position is kept.
 func (c *Catalog) CounterOf(r *Relation) *Relation {
-	if b := c.BranchOf(r); b != nil && b.Sequences[r.OID] != 0 {
-		if counter, ok := c.Counter(b.Sequences[r.OID]); ok {
+	if c.sharesCounter(r) {
+		if counter, ok := c.Counter(c.BranchOf(r).Sequences[r.OID]); ok {
 			return counter
 		}
 	}
-	return r
+	if r.Storage == 0 {
+		return r
+	}
+	counter := *r
+	counter.OID, counter.Storage = types.OID(r.Storage), 0
+	return &counter
 }
 
-// Counter is ByOID for the result of CounterOf. It also finds a sequence that was dropped while
+// NewestCounterOf is CounterOf, unless another version of the catalog has restarted the sequence since.
+func (c *Catalog) NewestCounterOf(r *Relation, other *Catalog) *Relation {
+	counter := c.CounterOf(r)
+	if now, ok := other.ByOID(r.OID); ok && other != c && now.Sequence != nil && other.Version() > c.Version() {
+		if later := other.CounterOf(now); later.OID > counter.OID {
+			return later
+		}
+	}
+	return counter
+}
+
+func (c *Catalog) sharesCounter(r *Relation) bool {
+	b := c.BranchOf(r)
+	return b != nil && b.Sequences[r.OID] != 0
+}
+
+// Counter finds a result of CounterOf by its OID. It also finds a sequence that was dropped while
 // branches draw from it, since its position stays stored.
 func (c *Catalog) Counter(oid types.OID) (*Relation, bool) {
-	if r, ok := c.ByOID(oid); ok {
+	if r, ok := c.ByStorage(StorageID(oid)); ok {
+		if r.Storage != 0 {
+			r = c.CounterOf(r)
+		}
 		return r, true
 	}
 	for _, r := range c.Sharers(oid) {
@@ -141,7 +165,7 @@ func (c *Catalog) Counter(oid types.OID) (*Relation, bool) {
 
 // MaySetSequence refuses setval in a branch if it would move the parent's sequence.
 func (c *Catalog) MaySetSequence(oid types.OID) error {
-	if r, ok := c.ByOID(oid); ok && c.CounterOf(r) != r {
+	if r, ok := c.ByOID(oid); ok && c.sharesCounter(r) {
 		return types.Errorf("0A000", "setval is not supported for sequence %q, which the branch shares with its parent", r.Name).
 			WithHint("ALTER SEQUENCE … RESTART WITH ends the sharing.")
 	}

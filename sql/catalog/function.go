@@ -251,6 +251,8 @@ type Routine struct {
 	Spread bool
 	// Contained and OnShards are Catalog.SelfContained and Catalog.Portable.
 	Contained, OnShards bool
+	// Pinned reports that the call casts arguments to polymorphic types, to exclude other overloads.
+	Pinned bool
 }
 
 // SelfContained implements builtin.Routine.

@@ -41,34 +41,6 @@ type Membership struct {
 	Admin   bool      `json:"admin,omitempty"` // may make others members
 }
 
-// Default is what ALTER DEFAULT PRIVILEGES says of the objects that a role will make: in any
-// schema (Schema 0) the list they begin with, in one schema what is granted besides.
-type Default struct {
-	OID    types.OID  `json:"oid"`
-	Schema types.OID  `json:"schema,omitempty"`
-	Kind   ObjectKind `json:"kind"`
-	ACL    []Grant    `json:"acl"`
-}
-
-// NewACL is the list that a new object begins with; empty when it is that of DefaultACL.
-func (r *Role) NewACL(kind ObjectKind, schema types.OID) []Grant {
-	on := Access{Kind: kind, Owner: r.OID}
-	for _, d := range r.Defaults {
-		if d.Kind == kind && d.Schema == 0 {
-			on.ACL = d.ACL
-		}
-	}
-	for _, d := range r.Defaults {
-		if d.Kind != kind || d.Schema != schema || schema == 0 {
-			continue
-		}
-		for _, g := range d.ACL {
-			on.ACL, _ = on.Granted(g) // the role's own grants: never circular
-		}
-	}
-	return SortACL(on.ACL)
-}
-
 // Numbers of the predefined roles, PostgreSQL's own.
 const (
 	MonitorOID         types.OID = 3373

@@ -60,7 +60,7 @@ func (im *importer) fork() error {
 func (im *importer) inherit(b *catalog.Branch, r *catalog.Relation) error {
 	base, _ := im.before.Relation(r.Schema, r.Name)
 	if r.Sequence != nil {
-		b.Sequences[r.OID] = base.OID
+		b.Sequences[r.OID] = types.OID(base.StorageID())
 	}
 	if r.Kind != catalog.KindTable {
 		return im.edit.AddRelation(r)
@@ -107,6 +107,7 @@ func (im *importer) retireBranch() error {
 		return types.Errorf("42809", "database %q is not a branch", d.Name)
 	}
 	im.dropRelationsOf(d.OID)
+	defaultsOf(im.edit, im.env).clear(d.OID)
 	im.edit.ClearDatabase(d.OID)
 	d.Closed, d.Publications, d.Branch = true, nil, &catalog.Branch{Parent: d.Branch.Parent}
 	im.edit.PutDatabase(d)

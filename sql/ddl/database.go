@@ -31,7 +31,7 @@ func (a *applier) ownDatabase(name string) (catalog.Database, error) {
 	return d, a.owns(d.Owner, "database", name)
 }
 
-// createDatabase copies the template's schemas and extensions.
+// createDatabase copies the template's schemas, extensions and default privileges.
 func (a *applier) createDatabase(s *sql.CreateDatabase) error {
 	d := catalog.Database{Name: types.TruncateName(s.Name), Owner: a.user.OID}
 	template := "template1"
@@ -84,12 +84,14 @@ func (a *applier) copyTemplate(from *catalog.Catalog, to types.OID) error {
 	if len(from.Enums()) > 0 || len(from.Domains()) > 0 || len(from.Functions()) > 0 {
 		return notYet("copying a database that has types or functions", "Dump it with pg_dump and restore it into a new one.")
 	}
+	schemas := map[types.OID]types.OID{}
 	a.edit.Within(to, func() {
 		for _, s := range from.Schemas() {
 			if !s.System {
 				next := *s
 				next.OID = a.edit.NextOID()
 				a.edit.PutSchema(&next)
+				schemas[s.OID] = next.OID
 			}
 		}
 		for _, x := range from.Extensions() {
@@ -101,6 +103,7 @@ func (a *applier) copyTemplate(from *catalog.Catalog, to types.OID) error {
 			a.edit.PutExtension(&next)
 		}
 	})
+	defaultsOf(a.edit, a.env).copy(from, to, schemas)
 	return nil
 }
 
@@ -220,6 +223,7 @@ func (a *applier) dropDatabase(name string, ifExists bool) error {
 		return err
 	}
 	a.dropRelationsOf(d.OID)
+	defaultsOf(a.edit, a.env).clear(d.OID)
 	a.edit.DropDatabase(d.OID)
 	for _, r := range a.cat().Roles() {
 		if kept := without(r.Settings, func(s catalog.Setting) bool { return s.Database == d.OID }); len(kept) < len(r.Settings) {

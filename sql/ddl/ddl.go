@@ -97,6 +97,14 @@ type Fill struct {
 // TakesOut tells whether rows have to leave their shards for a Fill, where there are several.
 func (f Fill) TakesOut() bool { return f.Kind == FillReplace || f.Moves }
 
+// Counter returns the id under which the position of a SetSequence is kept in the next catalog.
+func (f Fill) Counter(after *catalog.Catalog) types.OID {
+	if seq, ok := after.ByOID(f.Table); ok {
+		return types.OID(seq.StorageID())
+	}
+	return f.Table
+}
+
 // Author returns the role that controls the check of a FillCheck: the owner of its domain or table.
 func (f Fill) Author(cat *catalog.Catalog) types.OID {
 	rel, _ := cat.ByOID(f.Table)
@@ -128,13 +136,20 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err != nil {
 		return Change{}, err
 	}
+	defaultsOf(a.edit, env).migrate(stmt)
 	if err := a.apply(stmt); err != nil {
+		return Change{}, err
+	}
+	if err := (pinner{applier: a}).pinTemporary(); err != nil {
 		return Change{}, err
 	}
 	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.checkPlacedLabels(), a.identifyTables()); err != nil {
 		return Change{}, err
 	}
 	if err := recordConversions(cat, a.edit, env, a.change.Fills); err != nil {
+		return Change{}, err
+	}
+	if err := renewCounters(cat, a.edit, env, a.change.Fills); err != nil {
 		return Change{}, err
 	}
 	a.tellCascades()
@@ -407,7 +422,7 @@ func (a *applier) newACL(kind catalog.ObjectKind, schema string) []catalog.Grant
 	if !ok {
 		return nil
 	}
-	return a.user.NewACL(kind, s.OID)
+	return a.cat().NewACL(a.user, kind, s.OID)
 }
 
 // resolve finds the relation that a name means.

@@ -373,16 +373,14 @@ func (a *applier) defaultPrivileges(s *sql.DefaultPrivileges) error {
 	return nil
 }
 
-// changeDefault changes one list of defaults; one that says nothing special is dropped.
+// changeDefault changes one list of defaults; one that says nothing special is dropped. It counts as
+// reviewed afterwards.
 func (a *applier) changeDefault(s *sql.Grant, r *catalog.Role, schema types.OID, kind catalog.ObjectKind, letters string) error {
-	at := slices.IndexFunc(r.Defaults, func(d catalog.Default) bool { return d.Schema == schema && d.Kind == kind })
-	d := catalog.Default{Schema: schema, Kind: kind, ACL: catalog.DefaultACL(kind, r.OID)}
-	nothing := d.ACL
-	if schema != 0 {
-		d.ACL, nothing = nil, nil
-	}
+	d := catalog.Default{Database: defaultsOf(a.edit, a.env).database(schema), Schema: schema, Kind: kind}
+	d.ACL = noDefault(d, r.OID)
+	at := findDefault(r.Defaults, d)
 	if at >= 0 {
-		d = r.Defaults[at]
+		d.OID, d.ACL = r.Defaults[at].OID, r.Defaults[at].ACL
 	}
 	on := catalog.Access{Kind: kind, Owner: r.OID, ACL: d.ACL}
 	if schema != 0 {
@@ -393,7 +391,7 @@ func (a *applier) changeDefault(s *sql.Grant, r *catalog.Role, schema types.OID,
 		return err
 	}
 	d.ACL = catalog.SortACL(acl)
-	same := slices.Equal(d.ACL, catalog.SortACL(nothing))
+	same := slices.Equal(d.ACL, noDefault(d, r.OID))
 	switch {
 	case same && at >= 0:
 		r.Defaults = slices.Delete(r.Defaults, at, at+1)

@@ -83,6 +83,7 @@ func (im *importer) claimDatabase() (catalog.Database, error) {
 				WithHint("Drop it, or restore it under another name with --database and --as.")
 		}
 		im.dropRelationsOf(d.OID)
+		defaultsOf(im.edit, im.env).clear(d.OID)
 		im.edit.ClearDatabase(d.OID)
 	}
 	d.Closed, d.Importing = true, im.ID
@@ -102,8 +103,14 @@ func (im *importer) begin() error {
 	}
 	im.renumber()
 	im.importRoles()
+	if err := im.admitFunctions(); err != nil {
+		return err
+	}
 	im.addDefinitions()
-	return im.addRelations()
+	if err := im.addRelations(); err != nil {
+		return err
+	}
+	return im.holdImported()
 }
 
 // addDefinitions creates the missing schemas, extensions, types and functions.
@@ -232,12 +239,13 @@ func (im *importer) finish() error {
 		d.Name, d.Importing = im.Database, ""
 		im.edit.PutDatabase(d)
 	}
-	return nil
+	return im.holdImported()
 }
 
 // renumber gives each object the OID of its namesake in the target, or else a new one.
 func (im *importer) renumber() {
 	o, cat := im.Objects, im.cat()
+	defaultsOf(im.edit, im.env).adopt(o.Roles, o.Database.OID)
 	for _, r := range o.Roles {
 		if have, ok := cat.Role(r.Name); ok {
 			im.known[r.OID] = have.OID
@@ -337,7 +345,7 @@ func (im *importer) importRoles() {
 		}
 		next.Comment = cmp.Or(next.Comment, r.Comment)
 		next.Settings = addSettings(next.Settings, without(r.Settings, func(s catalog.Setting) bool { return s.Database != 0 }))
-		next.Defaults = addDefaults(next.Defaults, r.Defaults, false)
+		next.Defaults = addDefaults(next.Defaults, r.Defaults, true)
 		for _, m := range r.MemberOf {
 			if _, member := next.Membership(m.Role); !member && !im.cat().InGroup(m.Role, r.OID) {
 				next.MemberOf = append(slices.Clone(next.MemberOf), m)
@@ -353,7 +361,7 @@ func (im *importer) importLocalSettings() {
 		if have, ok := im.cat().Role(r.Name); ok {
 			next := *have
 			next.Settings = addSettings(next.Settings, without(r.Settings, func(s catalog.Setting) bool { return s.Database == 0 }))
-			next.Defaults = addDefaults(next.Defaults, r.Defaults, true)
+			next.Defaults = addDefaults(next.Defaults, r.Defaults, false)
 			im.edit.PutRole(&next)
 		}
 	}
@@ -363,16 +371,6 @@ func addSettings(list, more []catalog.Setting) []catalog.Setting {
 	for _, s := range more {
 		if !slices.ContainsFunc(list, func(x catalog.Setting) bool { return x.Database == s.Database && x.Name == s.Name }) {
 			list = append(slices.Clone(list), s)
-		}
-	}
-	return list
-}
-
-// addDefaults adds the missing default privileges either of single schemas or of all.
-func addDefaults(list, more []catalog.Default, inSchema bool) []catalog.Default {
-	for _, d := range more {
-		if inSchema == (d.Schema != 0) && !slices.ContainsFunc(list, func(x catalog.Default) bool { return x.Schema == d.Schema && x.Kind == d.Kind }) {
-			list = append(slices.Clone(list), d)
 		}
 	}
 	return list

@@ -30,7 +30,7 @@ func (a *applier) createSchema(s *sql.CreateSchema) error {
 		return err
 	}
 	role, _ := a.cat().RoleByOID(owner)
-	a.edit.PutSchema(&catalog.Schema{OID: a.edit.NextOID(), Name: name, Owner: owner, ACL: role.NewACL(catalog.SchemaObject, 0)})
+	a.edit.PutSchema(&catalog.Schema{OID: a.edit.NextOID(), Name: name, Owner: owner, ACL: a.cat().NewACL(role, catalog.SchemaObject, 0)})
 	return nil
 }
 

@@ -49,6 +49,11 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 			if s, ok := a.schemaByOID(each.Schema); ok {
 				what += " in schema " + s.Name
 			}
+			for _, d := range a.cat().Databases() {
+				if !a.cat().HasDefault(each) && a.cat().In(d.OID).HasDefault(each) {
+					what += " in database " + d.Name
+				}
+			}
 			add(catalog.Access{Kind: each.Kind, Owner: r.OID, ACL: each.ACL}, what)
 		}
 	}
@@ -111,11 +116,7 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 		if err := a.forgetGrants(r.OID); err != nil {
 			return err
 		}
-		if now, ok := a.cat().RoleByOID(r.OID); ok && len(now.Defaults) > 0 {
-			next := *now
-			next.Defaults = nil
-			a.edit.PutRole(&next)
-		}
+		defaultsOf(a.edit, a.env).disown(r.OID)
 	}
 	owned := func(oid types.OID) bool {
 		return slices.ContainsFunc(roles, func(r *catalog.Role) bool { return r.OID == oid })
@@ -209,17 +210,6 @@ func (a *applier) forgetGrants(role types.OID) error {
 	for _, next := range changed {
 		if err := a.edit.ReplaceRelation(next); err != nil {
 			return err
-		}
-	}
-	for _, r := range a.cat().Roles() {
-		next := *r
-		next.Defaults = nil
-		for _, d := range r.Defaults {
-			d.ACL = catalog.Access{Kind: catalog.ColumnObject, Owner: r.OID, ACL: d.ACL}.Forgotten(role)
-			next.Defaults = append(next.Defaults, d)
-		}
-		if len(next.Defaults) > 0 && r.OID != role {
-			a.edit.PutRole(&next)
 		}
 	}
 	return nil

@@ -36,7 +36,9 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 	if err := b.mayChangeType(col, c.Expr); err != nil {
 		return err
 	}
-	if free && SameStored(col.Type, to) {
+	// With another type a call may mean another overload, so indexes and checks are computed again.
+	overloads := to.OID != col.Type.OID && (b.env.keepsIdentity() || b.rel.Temp) && callsWith(b.rel, col)
+	if free && SameStored(col.Type, to) && !overloads {
 		col.Type = to
 		return nil
 	}

@@ -72,12 +72,20 @@ func (a *applier) createRoutine(s *sql.CreateRoutine) error {
 	}
 	if old := a.sameSignature(f); old == nil {
 		f.OID = a.edit.NextOID()
+		if err := (pinner{applier: a}).admit(f); err != nil {
+			return err
+		}
 	} else if !s.Replace {
 		return types.Errorf("42723", "function %q already exists with same argument types", f.Name)
 	} else if err := a.mayReplace(old, f); err != nil {
 		return err
 	} else {
 		f.OID, f.Database, f.Owner, f.ACL, f.Comment = old.OID, old.Database, old.Owner, old.ACL, old.Comment
+		if !slices.Equal(old.Params, f.Params) { // with a new default it fits more calls
+			if err := (pinner{applier: a}).admit(f); err != nil {
+				return err
+			}
+		}
 	}
 	a.edit.PutFunction(f) // first, because the body may call the function
 	return a.examineBody(f)

@@ -14,6 +14,7 @@ import (
 // storedText is a SQL text of the catalog that may call a user's function or name an enum label.
 type storedText struct {
 	dependent
+	of   types.OID    // its relation, domain or function
 	text *string      // in a copy of its object
 	save func() error // stores that copy
 	// bind parses the text, binds it and returns its tree.
@@ -43,7 +44,7 @@ func (a *applier) textsOf(r *catalog.Relation) (out []storedText) {
 	next, of := r.Clone(), a.described(r)
 	add := func(text *string, what string, bind func(string, plan.Env) (sql.Tree, error), drop func() error) {
 		save := func() error { return a.edit.ReplaceRelation(next.Clone()) }
-		out = append(out, storedText{dependent{what: what, oid: r.OID, drop: drop}, text, save, bind})
+		out = append(out, storedText{dependent{what: what, oid: r.OID, drop: drop}, r.OID, text, save, bind})
 	}
 	for i, c := range next.Columns {
 		what, drop := "column "+c.Name+" of "+of, func() error { return a.dropColumnOf(r.OID, c.Name) }
@@ -99,12 +100,12 @@ func (a *applier) textsOfTypes() (out []storedText) {
 		d.Checks = slices.Clone(d.Checks)
 		save := func() error { saved := d; a.edit.PutDomain(&saved); return a.renewDomain(&saved, Fill{}) }
 		whole := dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(old, true) }}
-		out = append(out, storedText{whole, &d.Default, save, valueOver(nil, d.Type)})
+		out = append(out, storedText{whole, d.OID, &d.Default, save, valueOver(nil, d.Type)})
 		for i, c := range d.Checks {
 			check := dependent{what: "constraint " + c.Name, drop: func() error {
 				return a.alterDomain(&sql.AlterDomain{Name: sql.Name{d.Schema, d.Name}, Kind: "drop", Constraint: sql.Constraint{Name: c.Name}})
 			}}
-			out = append(out, storedText{check, &d.Checks[i].Expr, save, exprOver(d.Row())})
+			out = append(out, storedText{check, d.OID, &d.Checks[i].Expr, save, exprOver(d.Row())})
 		}
 	}
 	for _, old := range a.cat().Functions() {
@@ -112,7 +113,7 @@ func (a *applier) textsOfTypes() (out []storedText) {
 		f.Params = slices.Clone(f.Params)
 		save := func() error { saved := f; a.edit.PutFunction(&saved); return nil }
 		for i := range f.Params {
-			out = append(out, storedText{a.routineDependent(old), &f.Params[i].Default, save, valueOver(nil, f.Params[i].Type)})
+			out = append(out, storedText{a.routineDependent(old), f.OID, &f.Params[i].Default, save, valueOver(nil, f.Params[i].Type)})
 		}
 	}
 	return out
@@ -121,8 +122,9 @@ func (a *applier) textsOfTypes() (out []storedText) {
 // callSite is a stored text with its tree and the calls of one function in it.
 type callSite struct {
 	storedText
-	tree  sql.Tree
-	calls []*sql.FuncCall
+	tree     sql.Tree
+	calls    []*sql.FuncCall
+	meanings *plan.Meanings
 }
 
 // callSites finds the stored texts that call a function, and not merely one of its overloads.
@@ -138,7 +140,7 @@ func (a *applier) callSites(f *catalog.Function) (out []callSite) {
 		}
 		env := a.bindKept()
 		env.Role, env.Meanings = 0, &plan.Meanings{}
-		site := callSite{storedText: t}
+		site := callSite{storedText: t, meanings: env.Meanings}
 		site.tree, _ = t.bind(*t.text, env) // a call that has not been resolved counts by its name
 		sql.Inspect(site.tree, func(n any) bool {
 			if call, ok := n.(*sql.FuncCall); ok && slices.Equal(call.Name, name) {
@@ -165,9 +167,16 @@ func (a *applier) moveRoutine(f *catalog.Function, schema, name string) error {
 	if other := a.sameSignature(&next); other != nil {
 		return types.Errorf("42723", "function %s already exists in schema %q", a.cat().Signature(other, []string{schema}), schema)
 	}
+	p := pinner{applier: a}.admitting(&next)
+	if err := p.admit(&next); err != nil {
+		return err
+	}
 	for _, site := range a.callSites(f) {
 		for _, call := range site.calls {
 			call.Name = sql.Name{schema, name}
+		}
+		if _, err := p.hold(site.meanings, site.calls, site.what); err != nil {
+			return err
 		}
 		*site.text = sql.Print(site.tree)
 		if err := site.save(); err != nil {

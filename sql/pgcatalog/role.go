@@ -1,7 +1,6 @@
 package pgcatalog
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -182,12 +181,8 @@ func (v *View) aclItem(g catalog.Grant) string {
 
 // defaultACLs are the rows of pg_default_acl.
 func (v *View) defaultACLs(emit func(fields)) {
-	schemas := v.cat.Schemas()
 	for _, r := range v.cat.Roles() {
-		for _, d := range r.Defaults {
-			if d.Schema != 0 && !slices.ContainsFunc(schemas, func(s *catalog.Schema) bool { return s.OID == d.Schema }) {
-				continue // of another database
-			}
+		for _, d := range v.cat.Defaults(r) {
 			kind := byte(d.Kind)
 			if d.Kind == catalog.SequenceObject {
 				kind = 'S'

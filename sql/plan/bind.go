@@ -192,6 +192,9 @@ func newBinder(env Env) *binder {
 	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]*sql.Literal)}
 	if env.Variables != nil {
 		b.names = parameterNames{env.Variables}
+		if v, ok := env.Variables.(storedBody); ok && v.Stored() {
+			b.env.Kept = true
+		}
 	}
 	b.params = append(b.params, env.ParamTypes...)
 	for i, p := range b.params {

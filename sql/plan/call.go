@@ -110,7 +110,9 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 		}
 		return nil, err
 	}
-	k.b.env.Meanings.call(f, call.Func)
+	if call.Func != nil {
+		k.b.env.Meanings.resolve(f, call, args)
+	}
 	return k.resolved(call, args)
 }
 

@@ -137,7 +137,9 @@ func (d *deparser) call(e *Call, cols []sql.Expr) sql.Expr {
 	}
 	f := &sql.FuncCall{Name: sql.Name(strings.Split(e.Fn.Name, ".")), Args: args, Variadic: e.Variadic, At: -1}
 	if r := RoutineOf(e.Fn); r != nil {
-		f.Name = sql.Name{r.Schema, r.Name}
+		if f.Name = (sql.Name{r.Schema, r.Name}); r.Pinned {
+			pinPolymorphic(f, r.Function)
+		}
 	}
 	if n := len(e.Fn.Args); e.Fn.Variadic && n == len(args) && e.Fn.Args[n-1] != types.AnyOID {
 		f.Variadic = true

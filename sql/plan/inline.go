@@ -78,7 +78,7 @@ func isPlaceholder(e Expr) bool {
 // succeeded. A body that fails to bind is called instead, and then reports its error.
 func withArguments(b *binder, a *arguments, bind func() error) bool {
 	names, env, as, viewed, queryless, permissions := b.names, b.env, b.as, b.viewed, b.queryless, len(b.permissions)
-	b.names, b.as, b.viewed, b.queryless, b.env.Kept = a, 0, 0, "", false
+	b.names, b.as, b.viewed, b.queryless, b.env.Kept = a, 0, 0, "", a.function.Standard != ""
 	if env.Checked || env.Kept && env.Role == 0 { // without a client's search path
 		b.env.SearchPath = []string{a.function.Schema, "public"}
 	}

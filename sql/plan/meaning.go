@@ -16,7 +16,8 @@ type Meanings struct {
 	Calls    map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
 	Literals map[*sql.Literal]*Const       // the value of a string that is read as a user-defined type
 
-	current sql.Expr // the expression being bound
+	resolved map[*sql.FuncCall]resolution
+	current  sql.Expr // the expression being bound
 }
 
 // enter makes e the expression being bound until its result is called.

@@ -114,7 +114,8 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	}
 	saved, sets := k.setOK, len(k.sets)
 	k.setOK = saved && k.clause != clauseFrom
-	args, err := k.exprs(f.Args)
+	routines, written, pinned := withoutPins(f, routines)
+	args, err := k.exprs(written)
 	if k.setOK = saved; err != nil {
 		return nil, err
 	}
@@ -134,13 +135,14 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	if err := mayCall(k.b, r.Function, procedure); err != nil {
 		return nil, err
 	}
+	r.Pinned = pinned
+	k.b.env.Meanings.resolve(f, call, args)
 	if args, err = routineArgs(k, call, args); err != nil {
 		return nil, err
 	}
 	if err := instantiate(k.b.env.Catalog, call.Func, args); err != nil {
 		return nil, err
 	}
-	k.b.env.Meanings.call(f, call.Func)
 	return &Call{Fn: call.Func, Args: args, Typ: types.T(r.Returns.Type.OID)}, nil
 }
 

@@ -21,6 +21,10 @@ type Variables interface {
 	Prefers() string
 }
 
+// storedBody is implemented by Variables that know whether their statement is a text of the catalog,
+// as a body in the standard's form is: see Env.Kept.
+type storedBody interface{ Stored() bool }
+
 // names binds the variables of the routine that a statement belongs to, or the arguments of a
 // function that is being inlined.
 type names interface {

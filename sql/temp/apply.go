@@ -107,10 +107,9 @@ func (w *writer) duplicated(row types.Row) error {
 func (a *applier) fill(ctx context.Context, f ddl.Fill) error {
 	switch f.Kind {
 	case ddl.SetSequence:
-		a.sequences[f.Table] = &sequence{value: f.Value}
+		a.now.sequences[f.Table] = &sequence{value: f.Value} // in the map that adopt has just made
 		return nil
 	case ddl.DropSequence:
-		delete(a.sequences, f.Table)
 		return nil
 	case ddl.FillEmpty:
 		a.empty(f.Table)

@@ -3,6 +3,7 @@
 package temp
 
 import (
+	"cmp"
 	"maps"
 	"strings"
 
@@ -20,20 +21,21 @@ import (
 // to (the transaction's start, a savepoint, a statement's snapshot) is a state of its own
 // that costs next to nothing: going back takes that state again.
 type Store struct {
-	limit     int64 // bytes of rows and entries
-	now       state
-	gen       uint64 // tables of an older generation belong to some other state, too
-	begun     *state // the state before the transaction's first change, nil outside
-	saved     []savepoint
-	sequences map[types.OID]*sequence // not part of the state: ROLLBACK leaves them
-	rowID     int64
+	limit int64 // bytes of rows and entries
+	now   state
+	gen   uint64 // tables of an older generation belong to some other state, too
+	begun *state // the state before the transaction's first change, nil outside
+	saved []savepoint
+	rowID int64
 }
 
 // state is the objects and their rows at one moment.
 type state struct {
-	objects *catalog.Temporary
-	tables  map[types.OID]*table
-	bytes   int64
+	// sequences is replaced, never changed. The positions change in place, so ROLLBACK undoes only RESTART.
+	sequences map[types.OID]*sequence
+	objects   *catalog.Temporary
+	tables    map[types.OID]*table
+	bytes     int64
 }
 
 type savepoint struct {
@@ -76,8 +78,8 @@ func (t *table) clone(gen uint64) *table {
 // New makes an empty store that holds at most limit bytes.
 func New(objects *catalog.Temporary, limit int64) *Store {
 	return &Store{
-		limit: limit, sequences: make(map[types.OID]*sequence),
-		now: state{objects: objects, tables: make(map[types.OID]*table)},
+		limit: limit,
+		now:   state{objects: objects, tables: make(map[types.OID]*table)},
 	}
 }
 
@@ -90,13 +92,13 @@ func (s *Store) Changed() bool { return s.begun != nil }
 // snapshot gives the present state; what is written from now on is not in it.
 func (s *Store) snapshot() state {
 	s.gen++
-	return state{objects: s.now.objects, tables: maps.Clone(s.now.tables), bytes: s.now.bytes}
+	return state{objects: s.now.objects, tables: maps.Clone(s.now.tables), bytes: s.now.bytes, sequences: s.now.sequences}
 }
 
 // back takes an earlier state again, which stays as it is.
 func (s *Store) back(to state) {
 	s.gen++
-	s.now = state{objects: to.objects, tables: maps.Clone(to.tables), bytes: to.bytes}
+	s.now = state{objects: to.objects, tables: maps.Clone(to.tables), bytes: to.bytes, sequences: to.sequences}
 }
 
 // writable gives a table that may be changed: it belongs to the present state alone.
@@ -180,10 +182,13 @@ func (s *Store) Commit() {
 // adopt takes changed objects: tables that are gone lose their rows.
 func (s *Store) adopt(objects *catalog.Temporary) {
 	s.now.objects = objects
-	kept := make(map[types.OID]bool)
+	kept, sequences := make(map[types.OID]bool), make(map[types.OID]*sequence)
 	for _, r := range objects.Relations() {
-		kept[r.OID] = true
+		if kept[r.OID] = true; r.Sequence != nil {
+			sequences[r.OID] = cmp.Or(s.now.sequences[r.OID], &sequence{value: r.Sequence.Start})
+		}
 	}
+	s.now.sequences = sequences
 	for oid := range s.now.tables {
 		if !kept[oid] {
 			s.now.bytes -= s.now.tables[oid].size()
@@ -256,13 +261,10 @@ func (s *Store) find(oid types.OID) (*catalog.Relation, bool) {
 // Nextval draws the next value: 2200H at the end of a sequence that does not cycle.
 func (s *Store) Nextval(oid types.OID) (int64, error) {
 	rel, _ := s.find(oid)
-	at := sequence{value: rel.Sequence.Start}
-	if known := s.sequences[oid]; known != nil {
-		at = *known
-	}
+	at := s.now.sequences[oid]
 	value, _, err := rel.SequenceBlock(at.value, at.called, 1)
 	if err == nil {
-		s.sequences[oid] = &sequence{value, true}
+		*at = sequence{value, true}
 	}
 	return value, err
 }
@@ -270,8 +272,8 @@ func (s *Store) Nextval(oid types.OID) (int64, error) {
 // Currval is the value that was drawn last: 55000 if none was.
 func (s *Store) Currval(oid types.OID) (int64, error) {
 	rel, _ := s.find(oid)
-	at := s.sequences[oid]
-	if at == nil || !at.called {
+	at := s.now.sequences[oid]
+	if !at.called {
 		return 0, types.Errorf("55000", "currval of sequence %q is not yet defined in this session", rel.Name)
 	}
 	return at.value, nil
@@ -283,15 +285,12 @@ func (s *Store) Setval(oid types.OID, value int64, called bool) error {
 	if q := rel.Sequence; value < q.Min || value > q.Max {
 		return types.Errorf("22003", "setval: value %d is out of bounds for sequence %q (%d..%d)", value, rel.Name, q.Min, q.Max)
 	}
-	s.sequences[oid] = &sequence{value, called}
+	*s.now.sequences[oid] = sequence{value, called}
 	return nil
 }
 
 // StateOf tells where a sequence stands.
 func (s *Store) StateOf(oid types.OID) (value int64, called bool) {
-	if at := s.sequences[oid]; at != nil {
-		return at.value, at.called
-	}
-	rel, _ := s.find(oid)
-	return rel.Sequence.Start, false
+	at := s.now.sequences[oid]
+	return at.value, at.called
 }

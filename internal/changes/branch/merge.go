@@ -89,7 +89,7 @@ func (g *merge) notice(format string, args ...any) {
 }
 
 func (g *merge) run(ctx context.Context) error {
-	if err := cmp.Or(g.checkReplaced(), g.checkDefinitions(ctx)); err != nil {
+	if err := cmp.Or(g.checkReplaced(), g.checkOverloads(), g.checkDefinitions(ctx)); err != nil {
 		return err
 	}
 	marks, err := feed.Marks(ctx, g.source)

@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/conflict"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -26,6 +27,33 @@ func (g *merge) checkReplaced() error {
 		}
 	}
 	return nil
+}
+
+// checkOverloads refuses definitions that call a name of which the parent has got another overload.
+// Their replay could bind the call to it.
+func (g *merge) checkOverloads() (err error) {
+	if g.Replaceable == nil {
+		return nil
+	}
+	parent, own := g.db.Catalog(), g.cat.ReplaceableFingerprints()
+	added := map[string]string{} // signatures by name
+	for _, f := range parent.Functions() {
+		signature := parent.Signature(f, nil)
+		if key := "function " + signature; g.Replaceable[key] == 0 && own[key] == 0 {
+			added[f.Name] = signature
+		}
+	}
+	for i := 0; i < len(g.Definitions) && len(added) > 0 && err == nil; i++ {
+		stmt, _ := sql.ParseOne(g.Definitions[i].Statement) // it was printed from a tree
+		sql.Inspect(stmt, func(n any) bool {
+			if call, ok := n.(*sql.FuncCall); ok && added[call.Name[len(call.Name)-1]] != "" {
+				err = types.Errorf("55000", "the branch's schema changes could call function %s, which only the parent has", added[call.Name[len(call.Name)-1]]).
+					WithHint(repeatHint)
+			}
+			return err == nil
+		})
+	}
+	return err
 }
 
 // checkDroppedColumns refuses to drop a column that the parent has written to.

@@ -79,7 +79,7 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 		r.Password = ""
 		r.Settings = slices.DeleteFunc(r.Settings, func(s catalog.Setting) bool { return s.Database != 0 && s.Database != d.OID })
 		r.Defaults = slices.DeleteFunc(r.Defaults, func(x catalog.Default) bool {
-			return x.Schema != 0 && !slices.ContainsFunc(o.Schemas, func(s *catalog.Schema) bool { return s.OID == x.Schema })
+			return !cat.HasDefault(x) || x.Schema != 0 && !slices.ContainsFunc(o.Schemas, func(s *catalog.Schema) bool { return s.OID == x.Schema })
 		})
 	}
 	return o, nil
@@ -152,7 +152,7 @@ type Request struct {
 	// stages in one transaction.
 	ID string `json:"id,omitempty"`
 
-	// MergeRoles gives existing roles the memberships, settings and default privileges that they lack.
+	// MergeRoles gives existing roles the memberships and settings that they lack.
 	MergeRoles bool `json:"mergeRoles,omitempty"`
 
 	// Fingerprints has Fork fill catalog.Branch.Replaceable. Processes of protocol version 7 do not set it.

@@ -18,7 +18,6 @@ func (o *Objects) KeepUsedRoles() {
 	o.Roles = nil
 	used := mentioned(o)
 	for _, r := range roles {
-		r.Defaults = slices.DeleteFunc(r.Defaults, func(x catalog.Default) bool { return x.Schema == 0 })
 		maps.Copy(used, mentioned(&r.Defaults))
 		if len(r.Defaults) > 0 || slices.ContainsFunc(r.Settings, func(s catalog.Setting) bool { return s.Database != 0 }) {
 			used[r.OID] = true

@@ -39,7 +39,7 @@ func (f *frame) plan(q *query) (*cachedPlan, error) {
 			return p, nil
 		}
 	}
-	p := &cachedPlan{epoch: epoch, trigger: trigger, vars: &Bindings{frame: f, scope: q.scope}}
+	p := &cachedPlan{epoch: epoch, trigger: trigger, vars: &Bindings{frame: f, scope: q.scope, stored: f.routine.Standard != ""}}
 	var err error
 	if p.Query, err = f.in.host.Prepare(f.ctx, q.parsed, p.vars); err != nil {
 		return nil, withoutPosition(err)

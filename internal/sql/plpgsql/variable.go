@@ -157,6 +157,7 @@ type Bindings struct {
 	scope  *scope
 	slots  []slot
 	guards []guard
+	stored bool
 }
 
 // slot is the source of one parameter.
@@ -234,6 +235,10 @@ func (b *Bindings) Table(name string) *builtin.Variable {
 	}
 	return table
 }
+
+// Stored reports that the statement is of a body in the standard's form, whose names were resolved when
+// it was defined.
+func (b *Bindings) Stored() bool { return b.stored }
 
 // Prefers says what a name means that is both a variable and a column.
 func (b *Bindings) Prefers() string { return b.frame.program.prefers }

@@ -141,3 +141,12 @@ CREATE TRIGGER counted BEFORE INSERT ON searched FOR EACH ROW WHEN (NEW.id > 1) 
 CREATE TRIGGER resting BEFORE UPDATE OF body ON searched FOR EACH ROW EXECUTE FUNCTION count_firing();
 ALTER TABLE searched DISABLE TRIGGER resting;
 INSERT INTO searched (id, body, origin, meta) SELECT i, 'boiling kettles', ROW('a b', i)::page_ref, '{"a": 1}' FROM generate_series(1, 9) i;
+
+-- After a restore the generated column and the index must not call the later overloads.
+CREATE FUNCTION folded(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT lower($1)';
+CREATE FUNCTION kind_of(anyelement) RETURNS text LANGUAGE sql IMMUTABLE AS $$SELECT 'any'$$;
+CREATE TABLE overloaded (id int PRIMARY KEY, handle varchar(9), shown text GENERATED ALWAYS AS (folded(handle)) STORED, CHECK (kind_of(handle) = 'any'));
+CREATE UNIQUE INDEX ON overloaded (folded(handle));
+INSERT INTO overloaded VALUES (1, 'Otter'), (2, 'Seal');
+CREATE FUNCTION folded(varchar) RETURNS text LANGUAGE sql IMMUTABLE AS $$SELECT 'same'$$;
+CREATE FUNCTION kind_of(int) RETURNS text LANGUAGE sql IMMUTABLE AS $$SELECT 'int'$$;
