@@ -134,7 +134,7 @@ var layers = map[string]layer{
 
 	"internal/changes/walsender": {8, []string{
 		"internal/retry",
-		"internal/changes/feed", "internal/changes/history", "internal/shard/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
+		"internal/changes/feed", "internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec", "hlc", "pgwire", "session", "sql", "sql/catalog", "sql/exec", "sql/plan", "types",
 	}},
 	"reshard/driver": {8, []string{
 		"internal/cluster/shardproto",

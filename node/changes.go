@@ -47,9 +47,9 @@ func (c *changes) views(others feed.Views) feed.Views {
 }
 
 // open serves a history; alone is true on a standalone server.
-func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cluster string, alone bool, log *slog.Logger) {
+func (c *changes) open(source history.Source, newest func() *catalog.Catalog, cluster string, alone bool, version func() protocol.Version, log *slog.Logger) {
 	c.pins = feed.NewPins(feed.PinsOptions{Source: source, Catalog: newest, Alone: alone, Logger: log})
-	c.sender = walsender.New(c.pins, cluster)
+	c.sender = walsender.New(c.pins, cluster, version)
 	c.subscriber = newSubscriber(newest, log)
 }
 

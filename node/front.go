@@ -187,7 +187,7 @@ func (f *front) open(ctx context.Context) error {
 	if f.router, err = router.New(ctx, o); err != nil {
 		return f.refusedAs(ctx, err)
 	}
-	f.changes.open(router.NewHistory(f.router), f.router.Catalog, m.ClusterID, false, f.log)
+	f.changes.open(router.NewHistory(f.router), f.router.Catalog, m.ClusterID, false, f.o.world.versions.inForce, f.log)
 	views.Catalog, views.Cells = f.router.Catalog, f.router.CellStats
 	views.Traffic = func() admin.Traffic { return admin.Traffic(f.router.Stats()) }
 	if f.fleet != nil {

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"net"
 	"os/exec"
+	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -107,6 +110,41 @@ func TestLogicalSlots(t *testing.T) {
 			"-o", "skip-empty-xacts", "-E", textOf(t, conn, "SELECT pg_current_wal_lsn()")).CombinedOutput()
 		if want := "BEGIN\ntable public.t: UPDATE: id[integer]:1 y[text]:null\nCOMMIT\n"; string(out) != want || err != nil {
 			t.Errorf("pg_recvlogical: %v\n%s", err, out)
+		}
+	})
+}
+
+// TestRowsHaveDistinctLSNs reads concurrent commits, and again after the slot has moved into their midst.
+func TestRowsHaveDistinctLSNs(t *testing.T) {
+	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {
+		conn := p.connect(addr)
+		mustExec(t, conn, "CREATE TABLE t (n int)")
+		mustExec(t, conn, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+		var writers sync.WaitGroup
+		for range 8 {
+			writer := p.connect(addr)
+			writers.Go(func() {
+				for range 10 {
+					if _, err := writer.Exec(t.Context(), "INSERT INTO t SELECT generate_series(1, 8)"); err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		writers.Wait()
+		read := func(function, most string) []string {
+			return strings.Fields(textOf(t, conn, "SELECT coalesce(string_agg(lsn::text, ' '), '') FROM pg_logical_slot_"+function+"_changes('s', NULL, "+most+") WHERE data LIKE 'table%'"))
+		}
+		whole := read("peek", "NULL")
+		if distinct := len(slices.Compact(slices.Sorted(slices.Values(whole)))); distinct != 640 {
+			t.Errorf("640 rows have %d distinct LSNs", distinct)
+		}
+		var parts []string
+		for range 10 {
+			parts = append(parts, read("get", "30")...)
+		}
+		if !slices.Equal(append(parts, read("get", "NULL")...), whole) {
+			t.Error("the rows have other LSNs when they are read in parts")
 		}
 	})
 }

@@ -214,7 +214,7 @@ func (m *member) build() error {
 			return 1
 		},
 	})
-	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, m.log)
+	m.changes.open(memberHistory(m.engine, o.store), m.shard.Catalog, o.cluster, false, o.world.versions.inForce, m.log)
 	m.ha, err = ha.NewNode(ha.Options{
 		Cluster: o.cluster, Shard: o.shard, Address: m.nativeAddr, PrimaryHint: o.primary,
 		Rules: ha.Rules{Node: o.id, Mode: o.mode, Class: o.class, Upstream: o.upstream, Auto: o.auto, Bootstrap: o.first, Inherited: m.dir.id.StandaloneTerm, Profile: o.profile, Drain: o.drain, Count: o.count, Decrees: o.decrees},

@@ -107,7 +107,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
 	engine := s.engine(o.world, views)
-	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, s.log)
+	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, func() protocol.Version { return o.world.versions.supported }, s.log)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
 		return err

@@ -234,7 +234,12 @@ func (p *Pins) Release(info *session.Info, name string) {
 
 // Advance moves a range pin forward to a timestamp, but not beyond the present, and returns where
 // the pin is then.
-func (p *Pins) Advance(ctx context.Context, info *session.Info, name string, to hlc.Timestamp) (at hlc.Timestamp, err error) {
+func (p *Pins) Advance(ctx context.Context, info *session.Info, name string, to hlc.Timestamp) (hlc.Timestamp, error) {
+	return p.AdvanceSlot(ctx, info, name, to, history.RowLSNs{})
+}
+
+// AdvanceSlot is Advance for a reader that knows the positions of the rows up to there.
+func (p *Pins) AdvanceSlot(ctx context.Context, info *session.Info, name string, to hlc.Timestamp, rows history.RowLSNs) (at hlc.Timestamp, err error) {
 	err = p.o.Source.UpdatePin(ctx, name, false, func(old *history.Pin, now hlc.Timestamp) (*history.Pin, error) {
 		switch err := p.mayChange(info, name, old, now); {
 		case err != nil:
@@ -251,6 +256,7 @@ func (p *Pins) Advance(ctx context.Context, info *session.Info, name string, to 
 			}
 		}
 		old.At = max(old.At, min(to, now))
+		old.Rows = history.RowLSNs{Odd: max(old.Rows.Odd, rows.Odd), Even: max(old.Rows.Even, rows.Even)}
 		at = old.At
 		return old, nil
 	})

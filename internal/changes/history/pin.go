@@ -21,10 +21,17 @@ type Pin struct {
 	Database types.OID     `json:"database"`         // in which it was created
 	Plugin   string        `json:"plugin,omitempty"` // of a replication slot
 	Lost     bool          `json:"lost,omitempty"`
+	Rows     RowLSNs       `json:"rows,omitzero"` // of a replication slot, from protocol version 11 on
 
 	// A temporary pin ends with its lease. Any other is leased only while a session reads it.
 	Temporary bool  `json:"temporary,omitempty"`
 	Lease     Lease `json:"lease,omitzero"`
+}
+
+// RowLSNs are the greatest positions that a slot has given to the rows up to its timestamp.
+type RowLSNs struct {
+	Odd  uint64 `json:"odd,omitempty"`
+	Even uint64 `json:"even,omitempty"`
 }
 
 // Kind says what a pin is for.

@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -23,6 +24,7 @@ type plugin interface {
 // output is where a plugin writes, and what it may know about its session.
 type output struct {
 	send     func(lsn uint64, commit hlc.Timestamp, data []byte) error // copies data
+	at       *positions
 	database types.OID
 	newest   *catalog.Catalog
 	settings *types.Settings
@@ -35,28 +37,60 @@ var plugins = map[string]func(output, []option) (plugin, error){
 
 // decoder is a slot's stream with its plugin.
 type decoder struct {
-	stream *feed.Stream
-	plugin plugin
+	stream    *feed.Stream
+	skipped   *feed.Stream // the commits between the slot and the client's position, which take positions too
+	after     hlc.Timestamp
+	plugin    plugin
+	positions positions
 }
 
-func (s *Server) newDecoder(c session.Caller, slot history.Pin, after hlc.Timestamp, options []option, send func(uint64, hlc.Timestamp, []byte) error) (*decoder, error) {
-	p, err := plugins[slot.Plugin](output{send, slot.Database, s.pins.Catalog().In(slot.Database), c.Settings}, options)
-	if err != nil {
+func (s *Server) newDecoder(c session.Caller, slot history.Pin, after hlc.Timestamp, options []option, send func(uint64, hlc.Timestamp, []byte) error) (d *decoder, err error) {
+	d = &decoder{after: after, skipped: feed.NewStream(s.pins.Source(), slot.At, feed.Options{Database: slot.Database, Memory: c.Memory})}
+	d.positions.mu.last = slot.Rows
+	if d.plugin, err = plugins[slot.Plugin](output{send, &d.positions, slot.Database, s.pins.Catalog().In(slot.Database), c.Settings}, options); err != nil {
 		return nil, err
 	}
-	return &decoder{feed.NewStream(s.pins.Source(), after, feed.Options{Database: slot.Database, Sequences: p.wantsSequences(), Memory: c.Memory}), p}, nil
+	d.stream = feed.NewStream(s.pins.Source(), after, feed.Options{Database: slot.Database, Sequences: d.plugin.wantsSequences(), Memory: c.Memory})
+	return d, nil
+}
+
+// read passes the commits up to until to the plugin, and calls sent after each.
+func (d *decoder) read(ctx context.Context, until hlc.Timestamp, sent func(*feed.Commit) error) error {
+	if err := d.skipped.Read(ctx, min(until, d.after), func(c *feed.Commit) error { d.place(c); return nil }); err != nil {
+		return err
+	}
+	return d.stream.Read(ctx, until, func(c *feed.Commit) error {
+		d.place(c)
+		if err := d.plugin.commit(ctx, c); err != nil {
+			return err
+		}
+		return sent(c)
+	})
+}
+
+func (d *decoder) place(c *feed.Commit) {
+	if c.Len()+len(c.Truncated)+len(c.Definitions) > 0 {
+		d.positions.place(c.Time, c.Len())
+	} else { // it may exist only in this reading, to carry the marks of sequences
+		d.positions.first = feed.CommitLSN(c.Time) - 1
+	}
+}
+
+// advance moves a slot, with the positions of its last rows once all processes can read those.
+func (s *Server) advance(ctx context.Context, info *session.Info, slot string, d *decoder, to hlc.Timestamp) (hlc.Timestamp, error) {
+	rows := d.positions.behind(to)
+	if s.version() < protocol.Identity {
+		rows = history.RowLSNs{}
+	}
+	return s.pins.AdvanceSlot(ctx, info, slot, to, rows)
 }
 
 // xidOf returns the transaction ID that clients see for a commit. It is never one of the reserved.
 func xidOf(ts hlc.Timestamp) uint32 { return max(3, uint32(ts.Millis())*64+uint32(ts.Counter())) }
 
-// firstLSN returns the position of a commit's first message. Its rows follow at ascending odd
-// positions below the commit's own, which are the same at every reading: some clients resume by them.
-func firstLSN(c *feed.Commit) uint64 { return feed.CommitLSN(c.Time) - 2*uint64(c.Len()) - 1 }
-
 // eachRow calls f with the decoded rows of the changes in tables that wanted accepts.
-func eachRow(ctx context.Context, c *feed.Commit, wanted func(*catalog.Relation) (bool, error), maySplit func(*catalog.Relation) bool, f func(lsn uint64, ch feed.Change, before, after types.Row) error) error {
-	lsn := firstLSN(c)
+func (o output) eachRow(ctx context.Context, c *feed.Commit, wanted func(*catalog.Relation) (bool, error), maySplit func(*catalog.Relation) bool, f func(lsn uint64, ch feed.Change, before, after types.Row) error) error {
+	lsn := o.at.first
 	return c.ChangesSplitting(ctx, maySplit, func(ch feed.Change) error {
 		lsn += 2
 		ok, err := wanted(ch.Table.Rel)

@@ -99,9 +99,8 @@ func (s *Server) callChanges(ctx context.Context, c session.Caller, function str
 	if err != nil {
 		return nil, err
 	}
-	err = d.stream.Read(ctx, until, func(commit *feed.Commit) error {
-		err := d.plugin.commit(ctx, commit)
-		if err == nil && !a[2].IsNull() && a[2].AsInt() > 0 && int64(len(result.rows)) >= a[2].AsInt() {
+	err = d.read(ctx, until, func(commit *feed.Commit) (err error) {
+		if !a[2].IsNull() && a[2].AsInt() > 0 && int64(len(result.rows)) >= a[2].AsInt() {
 			until, err = commit.Time, errEnough
 		}
 		return err
@@ -112,7 +111,7 @@ func (s *Server) callChanges(ctx context.Context, c session.Caller, function str
 	if strings.Contains(function, "_peek_") {
 		return result.rows, nil
 	}
-	_, err = s.pins.Advance(ctx, c.Info, slot.Name, until)
+	_, err = s.advance(ctx, c.Info, slot.Name, d, until)
 	return result.rows, err
 }
 

@@ -120,7 +120,7 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 		t, _ := p.table(ctx, rel) // wanted reports the error
 		return t != nil && t.filters[feed.Insert] != nil && t.filters[feed.Update] != nil && t.filters[feed.Delete] != nil
 	}
-	err := eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+	err := p.eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
 		op, err := table.filtered(ch.Op, before, after)
 		if err != nil || op == 0 {
 			return err
@@ -148,7 +148,7 @@ func (p *pgoutput) write(c *feed.Commit, lsn uint64, message []byte) error {
 	if p.buf = message; !p.open {
 		p.open = true
 		begin := appendTime(binary.BigEndian.AppendUint64([]byte{'B'}, feed.CommitLSN(c.Time)), c.Time.Time())
-		if err := p.send(firstLSN(c), c.Time, binary.BigEndian.AppendUint32(begin, xidOf(c.Time))); err != nil {
+		if err := p.send(p.at.first, c.Time, binary.BigEndian.AppendUint32(begin, xidOf(c.Time))); err != nil {
 			return err
 		}
 	}
@@ -171,8 +171,8 @@ func (p *pgoutput) sendMessages(c *feed.Commit) error {
 		return nil
 	}
 	message := func(prefix string, content []byte) error {
-		b := appendString(binary.BigEndian.AppendUint64(append(p.buf[:0], 'M', 1), firstLSN(c)), prefix)
-		return p.write(c, firstLSN(c), append(binary.BigEndian.AppendUint32(b, uint32(len(content))), content...))
+		b := appendString(binary.BigEndian.AppendUint64(append(p.buf[:0], 'M', 1), p.at.first), prefix)
+		return p.write(c, p.at.first, append(binary.BigEndian.AppendUint32(b, uint32(len(content))), content...))
 	}
 	if summary := summarize(c, p.database, p.publications); summary != nil {
 		content, _ := json.Marshal(summary) // it holds only strings and numbers
@@ -226,7 +226,7 @@ func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {
 		rel, _ := p.cat.ByOID(oid)
 		t, err := p.table(ctx, rel)
 		if err == nil && t != nil && t.truncates && !p.hidesRewrite(c, t) {
-			oids, err = binary.BigEndian.AppendUint32(oids, uint32(oid)), p.describe(c, firstLSN(c), t)
+			oids, err = binary.BigEndian.AppendUint32(oids, uint32(oid)), p.describe(c, p.at.first, t)
 		}
 		if err != nil {
 			return err
@@ -236,7 +236,7 @@ func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {
 		return nil
 	}
 	b := binary.BigEndian.AppendUint32(append(p.buf[:0], 'T'), uint32(len(oids)/4))
-	return p.write(c, firstLSN(c), append(append(b, 0), oids...))
+	return p.write(c, p.at.first, append(append(b, 0), oids...))
 }
 
 // firstCustomType is the least OID that is not the same in every PostgreSQL.

@@ -35,9 +35,10 @@ const (
 // for a failover; confirm advances the slot; watch notices that the client is gone. The connection's
 // own goroutine receives the client's reports.
 type sender struct {
-	pins *feed.Pins
-	info *session.Info
-	slot history.Pin
+	*Server
+	decoder *decoder
+	info    *session.Info
+	slot    history.Pin
 
 	sent      atomic.Uint64 // LSN: every commit before it has been sent
 	flushed   atomic.Uint64 // LSN that the client has confirmed
@@ -77,8 +78,8 @@ func (s *replicationSession) start(ctx context.Context, c *command, w pgwire.Res
 		return err
 	}
 	defer release()
-	x := &sender{pins: s.server.pins, info: s.Info(), slot: slot}
-	d, err := s.server.newDecoder(session.CallerFor(s.Session), slot, max(slot.At, feed.Before(uint64(from.AsInt()))), options, x.send)
+	x := &sender{Server: s.server, info: s.Info(), slot: slot}
+	x.decoder, err = s.server.newDecoder(session.CallerFor(s.Session), slot, max(slot.At, feed.Before(uint64(from.AsInt()))), options, x.send)
 	if err != nil {
 		return err
 	}
@@ -86,17 +87,17 @@ func (s *replicationSession) start(ctx context.Context, c *command, w pgwire.Res
 	if x.mu.wire, err = duplexer.CopyBoth(x.receive); err != nil {
 		return err
 	}
-	err = x.run(ctx, d, w)
+	err = x.run(ctx, w)
 	if closed := x.mu.wire.Close(); closed != nil || !errors.Is(err, errClientDone) {
 		return cmp.Or(closed, err)
 	}
 	return w.CommandComplete("COPY 0")
 }
 
-func (x *sender) run(ctx context.Context, d *decoder, client pgwire.Client) error {
+func (x *sender) run(ctx context.Context, client pgwire.Client) error {
 	g, running := errgroup.WithContext(ctx)
 	for _, part := range []func() error{
-		func() error { return x.stream(running, d) },
+		func() error { return x.stream(running) },
 		func() error { return x.supervise(running) },
 		func() error { return x.confirm(running) },
 		func() error { return x.watch(running, client) },
@@ -110,7 +111,7 @@ func (x *sender) run(ctx context.Context, d *decoder, client pgwire.Client) erro
 	return err
 }
 
-func (x *sender) stream(ctx context.Context, d *decoder) error {
+func (x *sender) stream(ctx context.Context) error {
 	for told := hlc.Timestamp(0); ; {
 		began := time.Now()
 		now, err := x.pins.Source().Now(ctx)
@@ -120,12 +121,9 @@ func (x *sender) stream(ctx context.Context, d *decoder) error {
 			}
 			continue
 		}
-		err = d.stream.Read(ctx, now, func(c *feed.Commit) error {
-			err := d.plugin.commit(ctx, c)
-			if err == nil {
-				x.sent.Store(feed.EndLSN(c.Time))
-			}
-			return err
+		err = x.decoder.read(ctx, now, func(c *feed.Commit) error {
+			x.sent.Store(feed.EndLSN(c.Time))
+			return nil
 		})
 		if err != nil {
 			return err
@@ -247,7 +245,7 @@ func (x *sender) advance(ctx context.Context) error {
 	if to <= x.slot.At {
 		return nil
 	}
-	at, err := x.pins.Advance(ctx, x.info, x.slot.Name, to)
+	at, err := x.Server.advance(ctx, x.info, x.slot.Name, x.decoder, to)
 	if err == nil {
 		x.slot.At = at
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/history"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
@@ -25,10 +26,13 @@ import (
 type Server struct {
 	pins    *feed.Pins
 	cluster string
+	version func() protocol.Version // that the cluster has reached
 }
 
 // New returns a Server. The cluster's name determines the system identifier.
-func New(pins *feed.Pins, cluster string) *Server { return &Server{pins, cluster} }
+func New(pins *feed.Pins, cluster string, version func() protocol.Version) *Server {
+	return &Server{pins, cluster, version}
+}
 
 // mayReplicate refuses a role that is neither a superuser nor has REPLICATION.
 func (s *Server) mayReplicate(user, what string) error {

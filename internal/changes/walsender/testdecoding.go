@@ -57,12 +57,12 @@ func (p *testDecoding) commit(ctx context.Context, c *feed.Commit) error {
 		}
 	}
 	if truncated != nil {
-		if err := p.write(c, firstLSN(c), []byte("table "+strings.Join(truncated, ", ")+": TRUNCATE: (no-flags)")); err != nil {
+		if err := p.write(c, p.at.first, []byte("table "+strings.Join(truncated, ", ")+": TRUNCATE: (no-flags)")); err != nil {
 			return err
 		}
 	}
 	wanted := func(rel *catalog.Relation) (bool, error) { return shown(rel), nil }
-	err := eachRow(ctx, c, wanted, (*catalog.Relation).Publishable, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+	err := p.eachRow(ctx, c, wanted, (*catalog.Relation).Publishable, func(lsn uint64, ch feed.Change, before, after types.Row) error {
 		p.buf = p.appendChange(p.buf[:0], ch.Table.Rel, ch.Op, before, after)
 		return p.write(c, lsn, p.buf)
 	})
@@ -88,7 +88,7 @@ func (p *testDecoding) begin(c *feed.Commit) error {
 		return nil
 	}
 	p.open = true
-	return p.send(firstLSN(c), c.Time, p.appendXID([]byte("BEGIN"), c))
+	return p.send(p.at.first, c.Time, p.appendXID([]byte("BEGIN"), c))
 }
 
 func (p *testDecoding) write(c *feed.Commit, lsn uint64, line []byte) error {
