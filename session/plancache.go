@@ -2,11 +2,14 @@ package session
 
 import (
 	"container/list"
+	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 )
 
@@ -33,6 +36,41 @@ type planKey struct {
 	params  string // OIDs declared by the client
 	place   string // search path, user and settings that literals are read by
 	version uint64 // of the catalog and its statistics
+}
+
+// planPlace is planKey.place of the settings in force.
+func (s *Session) planPlace() string {
+	if s.place == "" {
+		path, _ := s.values.get("search_path")
+		zone, _ := s.values.get("TimeZone")
+		s.place = catalog.Address(s.info.DatabaseOID) + path + "\x00" + s.info.User() + "\x00" + s.info.SessionUser() + "\x00" + zone
+		if style, _ := s.values.get("IntervalStyle"); style != "postgres" {
+			s.place += "\x00" + style
+		}
+		if style, _ := s.values.get("DateStyle"); style != "ISO, MDY" {
+			s.place += "\x00" + style
+		}
+		if avoid := s.values.often().avoid; avoid != (plan.Avoid{}) {
+			s.place += fmt.Sprint("\x00", avoid)
+		}
+		if s.values.often().replica {
+			s.place += "\x00replica"
+		}
+		if table := s.values.often().backfill; table != "" {
+			s.place += "\x00backfill " + table
+		}
+		if s.temp.store != nil {
+			s.place += "\x00" + strconv.FormatUint(s.temp.version, 10)
+		}
+	}
+	place := s.place
+	if s.restrictor.waives() {
+		place += "\x00for the owner " + strconv.FormatBool(s.info.own)
+	}
+	for _, table := range s.routines.writers.Tables() {
+		place += "\x00changing " + strconv.Itoa(int(table))
+	}
+	return place
 }
 
 type planEntry struct {

@@ -4,9 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -75,41 +73,6 @@ func (s *Session) planKey(text string, declared []types.OID) planKey {
 		params = binary.BigEndian.AppendUint32(params, uint32(oid))
 	}
 	return planKey{engine: s.engine, text: text, params: string(params), place: s.planPlace(), version: s.catalog().PlanVersion()}
-}
-
-// planPlace is planKey.place of the settings in force.
-func (s *Session) planPlace() string {
-	if s.place == "" {
-		path, _ := s.values.get("search_path")
-		zone, _ := s.values.get("TimeZone")
-		s.place = catalog.Address(s.info.DatabaseOID) + path + "\x00" + s.info.User() + "\x00" + s.info.SessionUser() + "\x00" + zone
-		if style, _ := s.values.get("IntervalStyle"); style != "postgres" {
-			s.place += "\x00" + style
-		}
-		if style, _ := s.values.get("DateStyle"); style != "ISO, MDY" {
-			s.place += "\x00" + style
-		}
-		if avoid := s.values.often().avoid; avoid != (plan.Avoid{}) {
-			s.place += fmt.Sprint("\x00", avoid)
-		}
-		if s.values.often().replica {
-			s.place += "\x00replica"
-		}
-		if table := s.values.often().backfill; table != "" {
-			s.place += "\x00backfill " + table
-		}
-		if s.temp.store != nil {
-			s.place += "\x00" + strconv.FormatUint(s.temp.version, 10)
-		}
-	}
-	place := s.place
-	if s.restrictor.waives() {
-		place += "\x00for the owner " + strconv.FormatBool(s.info.own)
-	}
-	for _, table := range s.routines.writers.Tables() {
-		place += "\x00changing " + strconv.Itoa(int(table))
-	}
-	return place
 }
 
 // cached finds a plan, unless the transaction has a catalog of its own.
