@@ -166,7 +166,7 @@ type applier struct {
 	change Change
 	// cascades is what CASCADE drops, as in "view v".
 	cascades []string
-	// dropping are the tables and views that the statement drops.
+	// dropping are the tables, views and functions that the statement drops.
 	dropping map[types.OID]bool
 	// later are the commands of an ALTER TABLE that wait until those before it are done with the rows.
 	later  []sql.AlterCmd
@@ -188,7 +188,7 @@ func newApplier(cat *catalog.Catalog, env Env) (*applier, error) {
 		return nil, DroppedRole(env.User)
 	}
 	env.SearchPath = cat.UsablePath(user.OID, env.SearchPath)
-	return &applier{env: env, user: user, before: cat, edit: catalog.NewEdit(cat)}, nil
+	return &applier{env: env, user: user, before: cat, edit: catalog.NewEdit(cat), dropping: map[types.OID]bool{}}, nil
 }
 
 func (a *applier) apply(stmt sql.Statement) error {

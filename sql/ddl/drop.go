@@ -61,7 +61,6 @@ func (a *applier) drop(s *sql.Drop) error {
 // willDrop notes the tables or views that the statement names: what ties them to one another
 // goes with them.
 func (a *applier) willDrop(s *sql.Drop) {
-	a.dropping = make(map[types.OID]bool)
 	if !slices.Contains([]string{"table", "view", "materialized view"}, s.Kind) {
 		return
 	}

@@ -54,38 +54,77 @@ func (p pinner) holdAll(f *catalog.Function, chosen func(types.OID) bool) error 
 			return err
 		}
 	}
-	for _, caller := range p.cat().Functions() {
-		if caller.Standard != "" && chosen(caller.OID) && strings.Contains(caller.Source, name.String()) {
-			if err := p.holdBody(caller, name); err != nil {
-				return err
-			}
+	for _, body := range p.bodiesCalling(name) {
+		if !chosen(body.OID) {
+			continue
+		}
+		changed, err := p.hold(body.meanings, body.calls, p.routineDependent(body.Function).what)
+		if err != nil {
+			return err
+		}
+		if changed {
+			body.save(p.edit)
 		}
 	}
 	return nil
 }
 
-// holdBody holds the calls of a name in a body in the standard's form. Quoted bodies are resolved when
+// boundBody is a body in the standard's form with some of its calls. Quoted bodies are resolved when
 // they run, as in PostgreSQL.
-func (p pinner) holdBody(f *catalog.Function, name sql.Name) error {
-	body, err := plpgsql.Analyze(f)
-	if err != nil {
-		return err
+type boundBody struct {
+	*catalog.Function
+	statements []sql.Statement
+	calls      []*sql.FuncCall
+	meanings   *plan.Meanings
+}
+
+// save stores the statements as they are now.
+func (b boundBody) save(edit *catalog.Edit) {
+	now, _ := edit.Catalog().FunctionByOID(b.OID)
+	next := *now
+	next.Source = printStatements(b.statements)
+	if analysis, err := plpgsql.Analyze(&next); err == nil {
+		next.Calls = analysis.Calls
 	}
-	for _, stmt := range body.Statements {
+	edit.PutFunction(&next)
+}
+
+// bodiesCalling binds the standard bodies that call a name.
+func (p pinner) bodiesCalling(name sql.Name) (out []boundBody) {
+	for _, f := range p.cat().Functions() {
+		if f.Standard == "" || !strings.Contains(f.Source, name.String()) {
+			continue
+		}
+		analysis, _ := plpgsql.Analyze(f) // it was printed from trees
 		env := p.bindMeant()
-		env.Variables, env.Fires = plpgsql.Arguments(p.meant, f), true
-		_, _ = plan.Bind(stmt, env) // as in holdAll
-		changed, err := p.hold(env.Meanings, callsOf(stmt, name), p.routineDependent(f).what)
-		if err != nil {
-			return err
+		body := boundBody{Function: f, statements: analysis.Statements, meanings: env.Meanings}
+		for _, stmt := range body.statements {
+			env.Variables, env.Fires = plpgsql.Arguments(p.meant, f), true
+			_, _ = plan.Bind(stmt, env) // as in holdAll
+			body.calls = append(body.calls, callsOf(stmt, name)...)
 		}
-		if changed {
-			next := *f
-			next.Source = printStatements(body.Statements)
-			p.edit.PutFunction(&next)
+		out = append(out, body)
+	}
+	return out
+}
+
+// callersOf returns the functions whose standard bodies call f, with these calls. Older releases
+// do not track them.
+func (p pinner) callersOf(f *catalog.Function) (out []boundBody) {
+	if !p.env.keepsIdentity() {
+		return nil
+	}
+	p.meant = p.cat()
+	for _, body := range p.bodiesCalling(sql.Name{f.Schema, f.Name}) {
+		body.calls = slices.DeleteFunc(body.calls, func(call *sql.FuncCall) bool {
+			fn := body.meanings.Calls[call]
+			return fn != nil && fn.OID != f.OID // one that has not been resolved counts by its name
+		})
+		if len(body.calls) > 0 {
+			out = append(out, body)
 		}
 	}
-	return nil
+	return out
 }
 
 func (p pinner) bindMeant() plan.Env {

@@ -143,6 +143,9 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 		}
 	}
 	for _, f := range a.cat().Functions() {
+		a.dropping[f.OID] = owned(f.Owner)
+	}
+	for _, f := range a.cat().Functions() {
 		if owned(f.Owner) {
 			if err := a.dropRoutine(f, s.Cascade); err != nil {
 				return err

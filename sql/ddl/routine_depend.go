@@ -183,6 +183,18 @@ func (a *applier) moveRoutine(f *catalog.Function, schema, name string) error {
 			return err
 		}
 	}
+	for _, body := range p.callersOf(f) {
+		for _, call := range body.calls {
+			call.Name = sql.Name{schema, name}
+		}
+		if _, err := p.hold(body.meanings, body.calls, a.routineDependent(body.Function).what); err != nil {
+			return err
+		}
+		if body.save(a.edit); body.OID == f.OID { // it calls itself
+			now, _ := a.cat().FunctionByOID(f.OID)
+			next.Source, next.Calls = now.Source, now.Calls
+		}
+	}
 	a.edit.PutFunction(&next)
 	return nil
 }
@@ -200,6 +212,11 @@ func (a *applier) moveRoutines(from, to string) error {
 }
 
 func (a *applier) dropRoutines(s *sql.DropRoutine) error {
+	for _, signature := range s.Routines {
+		if f, err := a.findRoutine(s.Kind, signature); err == nil {
+			a.dropping[f.OID] = true
+		}
+	}
 	for _, signature := range s.Routines {
 		f, err := a.findRoutine(s.Kind, signature)
 		if code := types.CodeOf(err); s.IfExists && (code == "42883" || code == "42704") {
@@ -227,6 +244,7 @@ func (a *applier) dropRoutine(f *catalog.Function, cascade bool) error {
 	if _, ok := a.cat().FunctionByOID(f.OID); !ok {
 		return nil
 	}
+	a.dropping[f.OID] = true
 	var deps []dependent
 	add := func(d dependent) {
 		if !slices.ContainsFunc(deps, func(o dependent) bool { return o.what == d.what }) {
@@ -247,6 +265,11 @@ func (a *applier) dropRoutine(f *catalog.Function, cascade bool) error {
 			if t.Function == f.OID {
 				add(a.triggerDependent(r, t))
 			}
+		}
+	}
+	for _, body := range (pinner{applier: a}).callersOf(f) {
+		if !a.dropping[body.OID] {
+			add(a.routineDependent(body.Function))
 		}
 	}
 	if len(deps) > 0 && !cascade {

@@ -58,6 +58,21 @@ DROP FUNCTION tag(text);
 DROP FUNCTION poly(anyelement);
 SELECT * FROM v;
 
+-- A body in the standard's form follows the function that it calls, and depends on it.
+CREATE FUNCTION callee(bigint) RETURNS text RETURN 'wide';
+CREATE FUNCTION callee(int) RETURNS text RETURN 'narrow';
+CREATE FUNCTION caller(n int) RETURNS text RETURN callee(n);
+CREATE FUNCTION top(n int) RETURNS text RETURN caller(n);
+DROP FUNCTION callee(int);
+ALTER FUNCTION callee(int) RENAME TO moved;
+SELECT top(1);
+SELECT refobjid::regproc::text FROM pg_depend WHERE objid = 'caller'::regproc AND refclassid = 'pg_proc'::regclass;
+DROP FUNCTION callee(bigint);
+DROP FUNCTION caller, top;
+CREATE FUNCTION caller(n int) RETURNS text RETURN moved(n);
+DROP FUNCTION moved CASCADE;
+SELECT caller(1);
+
 -- A column's new type selects the overload anew, and its index is rebuilt.
 CREATE FUNCTION pick(text) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$BEGIN RETURN lower($1); END$$;
 CREATE FUNCTION pick(varchar) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$BEGIN RETURN upper($1); END$$;
