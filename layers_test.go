@@ -101,6 +101,7 @@ var layers = map[string]layer{
 	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
+	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
@@ -116,7 +117,7 @@ var layers = map[string]layer{
 	}},
 	"shard": {7, []string{
 		"internal/cluster/shardproto",
-		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/sequence", "internal/shard/txntable",
+		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/extsort",
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",

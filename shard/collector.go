@@ -3,6 +3,7 @@ package shard
 import (
 	"time"
 
+	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/syncutil"
 )
 
@@ -13,6 +14,7 @@ type collector struct {
 
 	mu          syncutil.Mutex // held during a round, after Shard.upkeep
 	recountFrom time.Time      // changed units are not counted again before
+	purger      purge.Purger
 }
 
 // recountRest is how many times as long as a count took the collector waits before it counts changed
@@ -34,6 +36,9 @@ func (c *collector) round(s *Shard, exact bool) {
 	}
 	if err := releaseBranches(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("release dropped branches", "err", err)
+	}
+	if err := c.purger.Run(s.ctx, s.store(), releasedIn(s.Catalog())); err != nil && s.ctx.Err() == nil {
+		s.logger.Warn("purge dropped tables and indexes", "err", err)
 	}
 	if err := collectOrphans(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("drop the entries of an abandoned index", "err", err)

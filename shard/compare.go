@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -127,15 +128,19 @@ const stretchBytes = 32 << 20
 // Stretches sums up the state at a checkpoint, one stretch after the other, without a gap.
 func (s *Shard) Stretches(ctx context.Context, at wal.LSN, give func(Stretch) error) error {
 	return s.atCheckpoint(ctx, at, func(state *storage.Frozen) error {
-		_, lo, err := state.Rows(nil, nil, 0)
+		live, err := purge.LivePart(state)
+		if err != nil {
+			return err
+		}
+		_, lo, err := live.Rows(nil, nil, 0)
 		for from := []byte(nil); err == nil && lo != nil; from = lo {
 			x := Stretch{Lo: from}
 			end := relationEnd(lo)
-			if x.Sum, x.Hi, err = state.Rows(lo, end, stretchBytes); err != nil {
+			if x.Sum, x.Hi, err = live.Rows(lo, end, stretchBytes); err != nil {
 				return err
 			}
 			if x.Hi == nil { // up to whatever comes next
-				if _, x.Hi, err = state.Rows(end, nil, 0); err != nil {
+				if _, x.Hi, err = live.Rows(end, nil, 0); err != nil {
 					return err
 				}
 			}
@@ -160,8 +165,11 @@ func (s *Shard) SumAt(ctx context.Context, at wal.LSN, x Stretch) (sum storage.D
 	err = s.atCheckpoint(ctx, at, func(state *storage.Frozen) error {
 		if x.Rest {
 			sum, err = state.Rest()
-		} else {
-			sum, _, err = state.Rows(x.Lo, x.Hi, ^uint64(0))
+			return err
+		}
+		live, err := purge.LivePart(state)
+		if err == nil {
+			sum, _, err = live.Rows(x.Lo, x.Hi, ^uint64(0))
 		}
 		return err
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
+	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -218,6 +219,14 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		if err := t.tx.Lock(ctx, tableLock(before, f.Table), txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
+	}
+	if retired := retiredPrefixes(before, after, f, t.defining.version); retired != nil {
+		for _, prefix := range retired {
+			if err := t.tx.Put(purge.MarkerKey(prefix), nil); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 	if rel, ok := before.ByOID(f.Table); ok && f.Kind == ddl.DropTable && before.BaseOf(rel) != 0 {
 		return dropOverlay(ctx, t, storedPrefixes(rel)...)

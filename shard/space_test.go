@@ -149,13 +149,14 @@ func TestRemovalsOnFullDisk(t *testing.T) {
 		c := s.session()
 		c.run("CREATE TABLE t (id text PRIMARY KEY); INSERT INTO t SELECT repeat('x', 10000) || i FROM generate_series(1, 500) i")
 		free(255) // half of the floor is 250
-		for _, text := range []string{"DELETE FROM t", "TRUNCATE t", "DROP TABLE t"} {
+		for _, text := range []string{"DELETE FROM t", "TRUNCATE t"} {
 			c.refused(text, "53100")
 		}
 		c.run("DELETE FROM t WHERE id LIKE '%9'")
 		c.expect("SELECT count(*) FROM t", "450")
+		c.run("BEGIN; DROP TABLE t; ROLLBACK") // it writes no tombstones
 		free(270)
-		c.run("DROP TABLE t")
+		c.run("TRUNCATE t; DROP TABLE t")
 	})
 }
 

@@ -1,0 +1,53 @@
+package storage
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// Purge removes all versions of the keys from lo to before hi with one range deletion, and reports
+// whether there were any. Like GC it needs no log record, so the caller must know that no snapshot at
+// or above the horizon, and no overlay, reads these keys.
+func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
+	s.apply.Lock()
+	defer s.apply.Unlock()
+	it, err := s.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
+	if err != nil {
+		return false, err
+	}
+	b := s.db.NewBatch()
+	defer func() { err = errors.Join(err, b.Close(), s.closeIter(it)) }()
+	if !it.First() {
+		return false, it.Error()
+	}
+	if err := b.DeleteRange(prefixOf(spaceData, lo), endOf(spaceData, hi), nil); err != nil {
+		return false, err
+	}
+	if s.outOfLine.overlaps(lo, hi) {
+		if err := b.DeleteRange(prefixOf(spaceValues, lo), endOf(spaceValues, hi), nil); err != nil {
+			return false, err
+		}
+	}
+	return true, s.commit(b)
+}
+
+// Keys returns the keys from lo to before hi that have a committed version.
+func (f *Frozen) Keys(lo, hi []byte) (keys [][]byte, err error) {
+	it, err := f.newIter(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, it.Close()) }()
+	for ok := it.First(); ok; {
+		n := split(it.Key())
+		if _, version := suffixTime(it.Key()[n:]); !version {
+			ok = it.Next()
+			continue
+		}
+		keys = append(keys, slices.Clone(userKey(it.Key()[:n])))
+		ok = it.NextPrefix()
+	}
+	return keys, it.Error()
+}
