@@ -75,6 +75,10 @@ func testMergeEffects(t *testing.T, p *pair, addr string) {
 			allRows("t"), "(2,10,) (3,77,) (4,30,)",
 		},
 		{
+			"deletion under another key", prices, "ALTER TABLE t DROP CONSTRAINT t_pkey; DELETE FROM t WHERE id = 2", "", "fail", "0A000",
+			"SELECT count(*) FROM t", "3",
+		},
+		{
 			"backfill", prices, "ALTER TABLE t ADD r float8 DEFAULT random(); CREATE TABLE seen AS SELECT id, r FROM t", "UPDATE t SET n = 77 WHERE id = 1; DELETE FROM t WHERE id = 2", "fail", "",
 			"SELECT (count(*), sum(n), (SELECT count(*) FROM t NATURAL JOIN seen))::text FROM t", "(2,107,1)",
 		},

@@ -51,6 +51,25 @@ func TestHistories(t *testing.T) {
 	}
 }
 
+// TestWriteBesideConversion is a shrunk history: the trunk's insert must not make the rows that the
+// same transaction converts count as written.
+func TestWriteBesideConversion(t *testing.T) {
+	t.Parallel()
+	step := func(text string) histories.Step { return histories.Step{Kind: histories.SQL, Text: text} }
+	runHistory(t, startPostgres(t).Config(), histories.History{
+		Followers: []histories.Follower{histories.Region},
+		Setup:     []string{"CREATE TABLE t (id int PRIMARY KEY, s serial, n int)", "INSERT INTO t (id, n) VALUES (1, 1), (2, 2)"},
+		Steps: []histories.Step{{
+			Kind: histories.Concurrent, Text: string(histories.Region),
+			First: []histories.Step{step("DELETE FROM t WHERE id = 1")},
+			Second: []histories.Step{
+				step("ALTER TABLE t ADD c int DEFAULT (random() * 0 + 6)::int"),
+				step("ALTER TABLE t ALTER n TYPE bigint USING n + 1; INSERT INTO t (id, n) VALUES (3, 3)"),
+			},
+		}},
+	})
+}
+
 // historyRules are the followers whose histories fail if a rule is left out; see package broken.
 var historyRules = map[string]histories.Follower{
 	"a rewrite keeps write times":      histories.Branch,

@@ -30,6 +30,10 @@ type snapshot struct {
 type table struct {
 	*rowsync.Table
 	origin *rowsync.Table // at the branch point; nil if the branch has created it
+
+	// each sets these if the branch has given inherited rows other keys, and if it has deleted a row
+	// under a key that the parent never had. With both, an inherited row may be gone without a trace.
+	rekeyed, vanished bool
 }
 
 // difference is a row that the branch has written. Its old row has the columns of table.origin.
@@ -88,6 +92,10 @@ func (s *snapshot) each(ctx context.Context, t *table, f func([]difference) erro
 	size := 0
 	err := feed.Diff(ctx, s.source, t.Rel.OID, hlc.Timestamp(s.At), s.until, func(stored feed.Difference) (err error) {
 		d := difference{key: string(stored.Key), written: stored.Written, moved: stored.Written <= hlc.Timestamp(s.At)}
+		if stored.New == nil {
+			t.rekeyed = t.rekeyed || d.moved && stored.Old != nil
+			t.vanished = t.vanished || !d.moved && stored.Old == nil
+		}
 		if d.moved && (stored.Old == nil || stored.New == nil || bytes.Equal(stored.Old, stored.New)) {
 			return nil // the replay of the definition does the same in the parent
 		}

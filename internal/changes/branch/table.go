@@ -79,6 +79,10 @@ func (m *tableMerge) compare(ctx context.Context) error {
 		}
 		return err
 	})
+	if err == nil && m.from.rekeyed && m.from.vanished {
+		return types.Errorf("0A000", "merging table %q is not supported, because the branch has changed its primary key and deleted rows", m.from.Rel.Name).
+			WithHint("Change the key in the parent, and create a new branch.")
+	}
 	if err != nil || len(m.changed) == 0 || slices.Contains([]conflict.Strategy{failOnConflict, parentWins, conflict.BranchWins}, m.strategy) {
 		return err
 	}

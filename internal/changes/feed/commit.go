@@ -47,10 +47,11 @@ const (
 
 // Change is the net change of one row. Table.Decode reads both stored rows.
 type Change struct {
-	Op       Op
-	Table    *tablecodec.Table
-	Key      []byte // the encoded primary key
-	Old, New []byte // nil before an insert, and after a delete
+	Op        Op
+	Table     *tablecodec.Table
+	Key       []byte // the encoded primary key
+	Old, New  []byte // nil before an insert, and after a delete
+	Rewritten bool   // the insert only puts back a row that a rewrite of the table has converted
 }
 
 // Classes of changes, which are spooled apart.
@@ -101,6 +102,7 @@ func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error 
 
 // readRows spools the commit's rows. A row that changed its unit comes as two adjacent items.
 func (c *Commit) readRows(ctx context.Context, m *merger) error {
+	converted := slices.Clone(c.Rewritten)
 	for it, ok := m.current(); ok && it.Time() == c.Time; it, ok = m.current() {
 		oid, key, _ := it.Row()
 		table, err := c.Table(ctx, oid)
@@ -110,8 +112,9 @@ func (c *Commit) readRows(ctx context.Context, m *merger) error {
 		if err := m.advance(ctx); err != nil {
 			return err
 		}
+		rewritten := it.Old == nil && slices.Contains(converted, oid)
 		if it.Old != nil && len(it.Old) == 0 { // a write beside the rewrite
-			c.Rewritten = slices.DeleteFunc(c.Rewritten, func(rewritten types.OID) bool { return rewritten == oid })
+			c.Rewritten = slices.DeleteFunc(c.Rewritten, func(other types.OID) bool { return other == oid })
 			if it.Old = nil; it.New == nil {
 				continue
 			}
@@ -132,7 +135,7 @@ func (c *Commit) readRows(ctx context.Context, m *merger) error {
 				continue
 			}
 		}
-		if err := c.add(Change{Table: table, Key: key, Old: it.Old, New: it.New}); err != nil {
+		if err := c.add(Change{Table: table, Key: key, Old: it.Old, New: it.New, Rewritten: rewritten}); err != nil {
 			return err
 		}
 	}
@@ -211,7 +214,7 @@ func (c *Commit) add(ch Change) error {
 	if c.spools[class] == nil {
 		c.spools[class] = exec.NewSpool(c.memory)
 	}
-	return c.spools[class].Add(types.Row{types.Int(int64(ch.Table.Rel.OID)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New)})
+	return c.spools[class].Add(types.Row{types.Int(int64(ch.Table.Rel.OID)), types.Bytes(ch.Key), bytesOrNull(ch.Old), bytesOrNull(ch.New), types.Bool(ch.Rewritten)})
 }
 
 func bytesOrNull(b []byte) types.Value {
@@ -315,7 +318,7 @@ func (c *Commit) eachOf(ctx context.Context, class int, op Op, f func(int, Chang
 }
 
 func (c *Commit) changeOf(spooled types.Row, op Op) Change {
-	ch := Change{Op: op, Table: c.tables[types.OID(spooled[0].AsInt())], Key: spooled[1].AsBytes()}
+	ch := Change{Op: op, Table: c.tables[types.OID(spooled[0].AsInt())], Key: spooled[1].AsBytes(), Rewritten: spooled[4].AsBool()}
 	if op != Insert {
 		ch.Old = spooled[2].AsBytes()
 	}

@@ -147,7 +147,7 @@ func (r *capturing) change(ctx context.Context, c *feed.Commit, stored feed.Chan
 		}
 	}
 	if r.send(table, ch); r.trunk() {
-		r.entry.Rows = append(r.entry.Rows, newAnswer(table, key, ch.New, r.stampOf(c, table, ch)))
+		r.entry.Rows = append(r.entry.Rows, newAnswer(table, key, ch.New, r.stampOf(c, table, ch, stored.Rewritten)))
 	}
 	if r.bytes >= splitBytes {
 		return r.flush(ctx)
@@ -157,9 +157,9 @@ func (r *capturing) change(ctx context.Context, c *feed.Commit, stored feed.Chan
 
 // stampOf returns the stamp of a trunk's change. A row that was only converted, or only got the defaults
 // of the commit's new columns, keeps that of its last write.
-func (r *capturing) stampOf(c *feed.Commit, table *rowsync.Table, ch change) conflict.Stamp {
+func (r *capturing) stampOf(c *feed.Commit, table *rowsync.Table, ch change, rewritten bool) conflict.Stamp {
 	if old, existed := c.Before.ByOID(table.Rel.OID); existed && ch.New != nil {
-		if slices.Contains(c.Rewritten, old.OID) || backfilled(len(old.Columns), table.Rel, ch) {
+		if rewritten || backfilled(len(old.Columns), table.Rel, ch) {
 			return r.stamp(keyHashIn(old.Region.Generation, table, ch.New))
 		}
 	}
