@@ -132,7 +132,7 @@ var rules = map[string]string{
 
 func TestRules(t *testing.T) {
 	t.Parallel()
-	if rule := os.Getenv("HELIOS_BUG"); historyRules[rule] != "" {
+	if rule := os.Getenv("HELIOS_BUG"); historyRules[rule].follower != "" {
 		t.Run(rule, func(t *testing.T) { findByHistories(t, historyRules[rule]) })
 	}
 	for rule, write := range rules {

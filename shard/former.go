@@ -60,9 +60,6 @@ func formerTables(s *Shard) (out []*catalog.Relation, err error) {
 // those of former storage.
 func RangesToCopy(s *Shard, units []placement.Unit) ([][2][]byte, error) {
 	ranges := s.Ranges(units)
-	if seeded("moves carry former storage") {
-		return ranges, nil
-	}
 	former, err := formerTables(s)
 	for _, rel := range former {
 		for _, u := range units {

@@ -147,7 +147,10 @@ func (r *capturing) change(ctx context.Context, c *feed.Commit, stored feed.Chan
 		}
 	}
 	if r.send(table, ch); r.trunk() {
-		r.entry.Rows = append(r.entry.Rows, newAnswer(table, key, ch.New, r.stampOf(c, table, ch, stored.Rewritten)))
+		stamp := r.stampOf(c, table, ch, stored.Rewritten)
+		a := newAnswer(table, key, ch.New, stamp.Stamp)
+		a.Since = stamp.index
+		r.entry.Rows = append(r.entry.Rows, a)
 	}
 	if r.bytes >= splitBytes {
 		return r.flush(ctx)
@@ -157,13 +160,13 @@ func (r *capturing) change(ctx context.Context, c *feed.Commit, stored feed.Chan
 
 // stampOf returns the stamp of a trunk's change. A row that was only converted, or only got the defaults
 // of the commit's new columns, keeps that of its last write.
-func (r *capturing) stampOf(c *feed.Commit, table *rowsync.Table, ch change, rewritten bool) conflict.Stamp {
+func (r *capturing) stampOf(c *feed.Commit, table *rowsync.Table, ch change, rewritten bool) loggedStamp {
 	if old, existed := c.Before.ByOID(table.Rel.OID); existed && ch.New != nil {
 		if rewritten || backfilled(len(old.Columns), table.Rel, ch) {
-			return r.stamp(keyHashIn(old.Region.Generation, table, ch.New))
+			return r.loggedStamp(keyHashIn(old.Region.Generation, table, ch.New))
 		}
 	}
-	return conflict.Stamp{Time: c.Time, Region: r.Group.member(r.ID).Number}
+	return loggedStamp{Stamp: conflict.Stamp{Time: c.Time, Region: r.Group.member(r.ID).Number}}
 }
 
 // backfilled reports whether an update changes only columns from a position on whose defaults are computed.

@@ -71,7 +71,7 @@ func (t *txn) mergeRow(ctx context.Context, row *rowsync.Change, m *merging, fro
 		if c.Ask {
 			continue
 		}
-		if c.New == nil && (last.Time == 0 || last.index <= m.schema) { // only a backfill has set the columns that the region lacked
+		if c.New == nil && (last.Time == 0 || last.index <= m.schema) && !seeded("a backfill is no write") { // only a backfill has set the columns that the region lacked
 			c.Old = row.Table.Fit(c.Old, row.New)
 		}
 		out, err := t.mergeChange(ctx, row.Table, conflict.Version{Row: row.New, Stamp: m.stamp}, c, from.Number)

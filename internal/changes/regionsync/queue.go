@@ -175,7 +175,7 @@ func (x *keyIndex) addBatch(b batch) {
 func (x *keyIndex) addEntry(e entry, older *keyIndex) {
 	for _, a := range e.Rows {
 		if last := cmp.Or(x.stamps[a.Key], older.stamps[a.Key]); last.Stamp != a.Stamp {
-			x.stamps[a.Key] = loggedStamp{a.Stamp, e.Index}
+			x.stamps[a.Key] = loggedStamp{a.Stamp, cmp.Or(a.Since, e.Index)}
 		}
 	}
 }

@@ -83,6 +83,7 @@ type answer struct {
 	Row     conflict.Row   `json:"row"` // only the key if Deleted
 	Deleted bool           `json:"deleted,omitempty"`
 	Stamp   conflict.Stamp `json:"stamp,omitzero"`
+	Since   uint64         `json:"since,omitempty"` // the entry that had the write, if this one only converts it
 }
 
 func newAnswer(t *rowsync.Table, key, row conflict.Row, stamp conflict.Stamp) answer {
