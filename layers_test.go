@@ -180,7 +180,7 @@ var layers = map[string]layer{
 		"auth", "conflict", "hlc", "internal/sql/catalogcopy", "internal/changes/feed", "internal/changes/history", "internal/changes/rowsync", "session", "sql", "sql/catalog", "sql/ddl", "types",
 	}},
 	"internal/changes/branchpush": {9, []string{
-		"internal/changes/applier", "internal/cluster/feature", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "logical",
+		"internal/changes/applier", "internal/cluster/feature", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "logical", "sql",
 	}},
 
 	"cmd/helios":              {10, below},

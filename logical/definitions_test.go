@@ -53,11 +53,15 @@ func testOrder(t *testing.T, from, to database) {
 	}
 	to.equals(from, "people", "child", "keyless", "rekeyed", "counted")
 	must(t, r.Stop())
-	for _, transaction := range []string{"DELETE FROM people WHERE id = 4", "ALTER TABLE people ALTER b RESTART WITH 20", "INSERT INTO people VALUES (4, 'n4')"} {
+	for _, transaction := range []string{
+		"DELETE FROM people WHERE id = 4", "ALTER TABLE people ALTER b RESTART WITH 20", "INSERT INTO people VALUES (4, 'n4')",
+		"CREATE TYPE mood AS ENUM ('a'); CREATE TABLE moods AS SELECT 'a'::mood AS one, '{a}'::mood[] AS many", "ALTER TYPE mood RENAME VALUE 'a' TO 'b'",
+	} {
 		from.run(transaction)
 	}
 	must(t, catchUp(t, start(t, Pipeline{Source: from.url, Destination: to.url})))
 	to.want("INSERT INTO people VALUES (5, 'n5') RETURNING b > 20", "t")
+	to.equals(from, "moods")
 }
 
 // testJoining lets tables join with their rows: by a rename to an included name, and by a restore.

@@ -254,6 +254,9 @@ func TestS41BranchPush(t *testing.T) {
 		t.Errorf("a push that drops the destination's own table: %v", err)
 	}
 	mustExec(t, target, "DROP TABLE s.own")
+	wantPush("CREATE TYPE mood AS ENUM ('a'); CREATE TABLE moods (m mood)", 0)
+	mustExec(t, dev, "ALTER TYPE mood ADD VALUE 'b'")
+	wantPush("INSERT INTO moods VALUES ('b')", 1)
 
 	following, ended := push, make(chan struct{})
 	following.Follow = true

@@ -20,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/schemacopy"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/logical"
+	"github.com/heliosdb/helios/sql"
 )
 
 // Push makes a destination's tables equal to a branch's.
@@ -163,6 +164,11 @@ func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pushed *record,
 	if err = cmp.Or(err, objectsErr); err != nil {
 		return done, err
 	}
+	if !to.Helios {
+		if definitions, err = p.commitLabels(ctx, to, definitions); err != nil {
+			return done, fmt.Errorf("destination: %w", err)
+		}
+	}
 	done.Tables = len(tables)
 	err = to.Transaction(ctx, func() error {
 		replay := schemacopy.Replay{Conn: to, Rules: new(schemacopy.Rules), Notice: p.Notice, MayDrop: pushed.had()}
@@ -190,6 +196,50 @@ func (p Push) copy(ctx context.Context, from, to *pgclient.Conn, pushed *record,
 		return p.store(ctx, to, record{version, slices.Collect(maps.Values(objects))})
 	})
 	return done, err
+}
+
+// commitLabels runs ALTER TYPE … ADD VALUE ahead of the push, because PostgreSQL lets no transaction use
+// a label that it has added. It returns the other definitions. Enumerated types and schemas are created
+// here too, but nothing passes a statement that changes what their names mean. It can be repeated.
+func (p Push) commitLabels(ctx context.Context, to *pgclient.Conn, list []history.Definition) (rest []history.Definition, err error) {
+	var early []schemacopy.Statement
+	labels, barrier := false, false
+	for _, d := range list {
+		tree, err := sql.ParseOne(d.Statement)
+		if err != nil {
+			return nil, err
+		}
+		hoist, kind := false, ""
+		switch s := tree.(type) {
+		case *sql.AlterEnum:
+			hoist, barrier = s.Old == "", barrier || s.Old != ""
+			labels = labels || hoist && !barrier
+		case *sql.CreateEnum:
+			hoist = true
+		case *sql.CreateSchema:
+			hoist = s.Elements == nil && s.Owner == ""
+		case *sql.Drop:
+			kind = s.Kind
+		case *sql.Rename:
+			kind = s.Kind
+		case *sql.AlterTable:
+			kind = s.Kind
+		}
+		if barrier = barrier || kind == "type" || kind == "schema"; hoist && !barrier {
+			early = append(early, schemacopy.Statement{Text: d.Statement, SearchPath: d.SearchPath, Optional: true})
+		} else {
+			rest = append(rest, d)
+		}
+	}
+	if !labels {
+		return list, nil
+	}
+	return rest, to.Transaction(ctx, func() (err error) {
+		for i := 0; i < len(early) && err == nil; i++ {
+			err = early[i].Run(ctx, to, p.Notice)
+		}
+		return err
+	})
 }
 
 // definitions returns the branch's definitions since a push.

@@ -42,12 +42,13 @@ type decoder struct {
 	after     hlc.Timestamp
 	plugin    plugin
 	positions positions
+	settings  types.Settings // with the enumerated labels of the current commit
 }
 
 func (s *Server) newDecoder(c session.Caller, slot history.Pin, after hlc.Timestamp, options []option, send func(uint64, hlc.Timestamp, []byte) error) (d *decoder, err error) {
 	d = &decoder{after: after, skipped: feed.NewStream(s.pins.Source(), slot.At, feed.Options{Database: slot.Database, Memory: c.Memory})}
-	d.positions.mu.last = slot.Rows
-	if d.plugin, err = plugins[slot.Plugin](output{send, &d.positions, slot.Database, s.pins.Catalog().In(slot.Database), c.Settings}, options); err != nil {
+	d.positions.mu.last, d.settings = slot.Rows, *c.Settings
+	if d.plugin, err = plugins[slot.Plugin](output{send, &d.positions, slot.Database, s.pins.Catalog().In(slot.Database), &d.settings}, options); err != nil {
 		return nil, err
 	}
 	d.stream = feed.NewStream(s.pins.Source(), after, feed.Options{Database: slot.Database, Sequences: d.plugin.wantsSequences(), Memory: c.Memory})
@@ -61,6 +62,7 @@ func (d *decoder) read(ctx context.Context, until hlc.Timestamp, sent func(*feed
 	}
 	return d.stream.Read(ctx, until, func(c *feed.Commit) error {
 		d.place(c)
+		d.settings.Labels = c.Catalog
 		if err := d.plugin.commit(ctx, c); err != nil {
 			return err
 		}

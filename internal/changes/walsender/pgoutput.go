@@ -317,6 +317,8 @@ func (p *pgoutput) appendTuple(b []byte, t *publishedTable, row types.Row) []byt
 		case v.IsNull():
 			b = append(b, 'n')
 			continue
+		case p.binary && types.IsEnum(col.Type.OID): // its label, which AppendBinary would take from the newest catalog
+			b = types.AppendText(append(b, 'b', 0, 0, 0, 0), col.Type, v, p.settings)
 		case p.binary:
 			b = types.AppendBinary(append(b, 'b', 0, 0, 0, 0), col.Type, v)
 		default:
