@@ -67,6 +67,7 @@ var layers = map[string]layer{
 
 	"internal/cluster/shardproto": {2, []string{"hlc", "sql", "twophase", "types"}},
 
+	"internal/sql/notify":      {2, []string{"hlc", "pgwire", "storage", "types"}},
 	"internal/sql/extension":   {2, []string{"sql/builtin", "types"}},
 	"internal/sql/catalogcopy": {3, []string{"sql", "sql/catalog", "types"}},
 	"internal/sql/portable":    {2, []string{"sql", "types"}},
@@ -105,6 +106,7 @@ var layers = map[string]layer{
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
+		"internal/sql/notify", "hlc",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",
@@ -116,6 +118,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
+		"internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/extsort",
@@ -125,6 +128,7 @@ var layers = map[string]layer{
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
+		"internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",

@@ -229,7 +229,8 @@ func (f *front) openSQL() error {
 		return err
 	}
 	f.host = f.changes.host(f.ctx, f.o.world, f.door, &f.threads, session.Options{
-		Work: work, Routers: f.group, Engine: func() (session.Engine, error) { return f.router, nil },
+		Notifications: startNotifications(f.ctx, f.o.world, f.o.store, router.NewNotificationSource(router.NewHistory(f.router)), &f.threads),
+		Work:          work, Routers: f.group, Engine: func() (session.Engine, error) { return f.router, nil },
 	})
 	f.threads.Go(f.renewStatistics)
 	keeper, err := newGatekeeper(f.o.secret, f.door, f.router.Catalog)

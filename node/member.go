@@ -256,7 +256,8 @@ func (m *member) buildSQL() error {
 	if err != nil {
 		return err
 	}
-	host := m.changes.host(m.ctx, m.o.world, m.door, &m.threads, session.Options{Work: work, Engine: m.engineNow, Standby: func() bool {
+	hub := startNotifications(m.ctx, m.o.world, m.o.store, shard.NewNotificationSource(m.engine), &m.threads)
+	host := m.changes.host(m.ctx, m.o.world, m.door, &m.threads, session.Options{Work: work, Notifications: hub, Engine: m.engineNow, Standby: func() bool {
 		_, leading := m.shard.Leading()
 		return !leading
 	}})

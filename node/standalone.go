@@ -112,7 +112,8 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 	if err != nil {
 		return err
 	}
-	host := s.changes.host(ctx, o.world, s.door, &s.threads, session.Options{Work: work, Engine: func() (session.Engine, error) { return engine, nil }})
+	hub := startNotifications(ctx, o.world, nil, shard.NewNotificationSource(engine), &s.threads)
+	host := s.changes.host(ctx, o.world, s.door, &s.threads, session.Options{Work: work, Notifications: hub, Engine: func() (session.Engine, error) { return engine, nil }})
 	keeper, err := newGatekeeper(s.secret, s.door, func() *catalog.Catalog { return s.shard.Catalog() })
 	if err != nil {
 		return err

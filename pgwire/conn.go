@@ -36,6 +36,8 @@ type conn struct {
 	results  resultWriter // reused
 	frequent frequent     // reused
 
+	notifications NotificationQueue // nil unless the session listens
+
 	// Written under mu by this goroutine, read under it by others.
 	net    net.Conn
 	target *cancelTarget
@@ -127,7 +129,11 @@ func (c *conn) ready() error {
 		}
 	}
 	c.changed = c.changed[:0]
-	return c.out.readyForQuery(c.session.TxStatus())
+	status := c.session.TxStatus()
+	if c.notifications != nil && status == 'I' {
+		return c.readyListening()
+	}
+	return c.out.readyForQuery(status)
 }
 
 // farewell says why the connection ends, if there is a reason to tell and someone to hear.

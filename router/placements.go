@@ -112,15 +112,15 @@ func shadowIn(cat *catalog.Catalog, table types.OID) *catalog.Relation {
 
 // describe tells the session what a change would do.
 func (p *Placements) describe(info *session.Info, rel, shadow *catalog.Relation) {
-	notify(info, "table %q would go from %s to %s", rel.Name, placementText(rel), placementText(shadow))
+	sendNotice(info, "table %q would go from %s to %s", rel.Name, placementText(rel), placementText(shadow))
 	if s := p.r.Catalog().Statistics(rel.OID); s != nil {
-		notify(info, "all rows would be copied: about %.0f rows, %d bytes", s.Rows, s.Bytes)
+		sendNotice(info, "all rows would be copied: about %.0f rows, %d bytes", s.Rows, s.Bytes)
 	} else {
-		notify(info, "all rows would be copied; ANALYZE the table for an estimate")
+		sendNotice(info, "all rows would be copied; ANALYZE the table for an estimate")
 	}
 	for i, x := range shadow.AllIndexes() {
 		if x.Global != 0 {
-			notify(info, "%q would be a global unique index", rel.AllIndexes()[i].Name)
+			sendNotice(info, "%q would be a global unique index", rel.AllIndexes()[i].Name)
 		}
 	}
 }
@@ -148,7 +148,7 @@ func inputSettings(info *session.Info) *types.Settings {
 	return (&builtin.Context{Location: location, Settings: info.Setting, TxnStart: time.Now()}).IO()
 }
 
-func notify(info *session.Info, format string, args ...any) {
+func sendNotice(info *session.Info, format string, args ...any) {
 	info.Notice(&types.Error{Code: "00000", Severity: "NOTICE", Message: fmt.Sprintf(format, args...)})
 }
 
@@ -156,7 +156,7 @@ func notify(info *session.Info, format string, args ...any) {
 // without the session if that is cancelled.
 func (p *Placements) await(ctx context.Context, info *session.Info, shadow types.OID) error {
 	for {
-		err := p.drive(ctx, shadow, func(rows int64) { notify(info, "%d rows copied", rows) })
+		err := p.drive(ctx, shadow, func(rows int64) { sendNotice(info, "%d rows copied", rows) })
 		if ctx.Err() != nil {
 			return cancelled(ctx)
 		}

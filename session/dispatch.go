@@ -92,7 +92,12 @@ func (s *Session) runSession(ctx context.Context, po *portal, w pgwire.ResultWri
 	case *sql.CloseCursor:
 		tag, err = s.portals.closeCursor(x.Name)
 	case *sql.Unlisten:
-		tag = "UNLISTEN" // there is no LISTEN: nothing to stop, and pools reset sessions with it
+		tag = "UNLISTEN"
+		s.notifications.unlisten(x.Channel)
+	case *sql.Listen:
+		tag, err = "LISTEN", s.notifications.listen(ctx, x.Channel)
+	case *sql.Notify:
+		tag, err = "NOTIFY", s.notifications.notify(ctx, x.Channel, x.Payload)
 	case *sql.Discard:
 		tag, err = "DISCARD "+strings.ToUpper(x.What), s.discardState(ctx, x.What)
 	default:

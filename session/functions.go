@@ -65,6 +65,9 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "pg_cancel_backend", "pg_terminate_backend":
 		done, err := f.signal(function, uint32(args[0].AsInt()))
 		return []types.Row{{types.Bool(done)}}, true, err
+	case "pg_notify", "pg_listening_channels", "pg_notification_queue_usage":
+		rows, err := f.session.notifications.call(ctx, function, args)
+		return rows, true, err
 	case "pg_stat_statements_reset":
 		return []types.Row{{types.Text("")}}, true, f.resetStatements(args)
 	case "pg_reload_conf":

@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -69,6 +70,9 @@ type Options struct {
 
 	// Subscriptions runs subscriptions; nil refuses them.
 	Subscriptions Subscriptions
+
+	// Notifications serves LISTEN and NOTIFY; nil refuses them.
+	Notifications *notify.Hub
 
 	// Trunk runs the definitions of a region that is not the trunk; nil refuses them.
 	Trunk Trunk

@@ -59,7 +59,15 @@ func newResources(s *Session) resources {
 		changed: func() { s.temp.version, s.place = s.host.tempPlans.Add(1), "" },
 	}
 	s.advisory = advisoryLocks{engine: s.engine, info: s.info}
-	return resources{&s.deferred, &s.portals, &s.temp, &s.advisory}
+	s.notifications = notifications{
+		hub: s.host.options.Notifications, info: s.info, client: s.client,
+		begin: func(ctx context.Context) (Tx, error) {
+			s.portals.closeResults()
+			s.tx.only = false
+			return s.begun(ctx)
+		},
+	}
+	return resources{&s.deferred, &s.portals, &s.temp, &s.notifications, &s.advisory}
 }
 
 func (list resources) each(phase func(resource) error) error {

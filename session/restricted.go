@@ -174,6 +174,10 @@ func (r *restrictor) mayRun(stmt sql.Statement) error {
 		return r.refuse("execute PREPARE")
 	case *sql.Deallocate:
 		return r.refuse("execute DEALLOCATE")
+	case *sql.Listen:
+		return r.refuse("execute LISTEN")
+	case *sql.Unlisten:
+		return r.refuse("execute UNLISTEN")
 	case *sql.Discard:
 		return r.refuse("execute DISCARD")
 	case *sql.DeclareCursor:

@@ -48,11 +48,12 @@ type Session struct {
 	reported  *values                           // that report has compared last
 	lastDrawn types.OID                         // the sequence that lastval is about
 
-	resources resources // the four below
-	deferred  deferredQueue
-	portals   portalSet
-	temp      tempSchema
-	advisory  advisoryLocks
+	resources     resources // the five below
+	deferred      deferredQueue
+	portals       portalSet
+	temp          tempSchema
+	notifications notifications
+	advisory      advisoryLocks
 
 	routines   routineHost
 	restrictor restrictor
@@ -238,6 +239,7 @@ func (s *Session) Close() {
 	defer cancel()
 	s.rollback(ctx)
 	s.portals.closeAll()
+	s.notifications.keep(nil)
 	s.temp.swap(nil)
 	for _, f := range s.info.atClose {
 		f()

@@ -370,6 +370,7 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 	}
 	s.portals.closeAll()
 	clear(s.statements)
+	s.notifications.unlisten("")
 	next := &values{start: s.values.start, session: map[string]string{}, local: map[string]string{}}
 	s.setValues(next)
 	s.temp.swap(nil)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -390,11 +391,12 @@ func (s *Session) prepareTransaction(ctx context.Context, gid string) (string, e
 	if len(gid) >= 200 {
 		return "", types.Errorf("22023", "transaction identifier \"%s\" is too long", gid)
 	}
-	if err := s.resources.prePrepare(); err != nil {
+	// Deferred triggers run first, because they can notify. As in PostgreSQL, that ends the transaction.
+	if err := cmp.Or(s.deferred.run(ctx, true), s.notifications.prePrepare()); err != nil {
+		s.rollback(ctx)
 		return "", err
 	}
-	if err := s.deferred.run(ctx, true); err != nil {
-		s.rollback(ctx)
+	if err := s.resources.prePrepare(); err != nil {
 		return "", err
 	}
 	if _, err := s.begun(ctx); err != nil {

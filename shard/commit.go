@@ -152,6 +152,10 @@ func (t *Tx) Rollback(context.Context) error {
 
 // Prepare makes the transaction durable without deciding it.
 func (t *Tx) Prepare(ctx context.Context, name string) error {
+	if t.notifies { // notify.Key must not get an intent
+		t.Rollback(ctx)
+		return types.Errorf("0A000", "cannot PREPARE a transaction that has called helios.notify")
+	}
 	gid, err := t.gidFor(ctx, name)
 	if err != nil {
 		t.Rollback(ctx)

@@ -16,6 +16,7 @@ func (e *Engine) Drain(ctx context.Context, patience time.Duration) error {
 	e.mu.Lock()
 	e.mu.draining, e.mu.drained = true, false
 	e.mu.Unlock()
+	e.notified.Broadcast() // a router's long poll counts as a transaction
 	defer e.returnReserves()
 	for _, turn := range []struct {
 		patience time.Duration

@@ -36,7 +36,8 @@ type Engine struct {
 	o         EngineOptions
 	functions []*builtin.Func
 	rowIDs    atomic.Int64
-	lockers   atomic.Int64 // requests of routers for advisory locks that are in progress
+	polled    atomic.Pointer[time.Time] // when a router last asked for notifications
+	lockers   atomic.Int64              // requests of routers for advisory locks that are in progress
 
 	held struct {
 		syncutil.Mutex

@@ -42,7 +42,7 @@ func function(name string, ret types.OID, args []types.OID, f func(ctx context.C
 // ownFunctions are what routers and other shards call; every one is plain SQL, so that
 // an operator can call it, too.
 func (e *Engine) ownFunctions() []*builtin.Func {
-	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e))
+	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e))
 }
 
 // statementFunctions go with a router's statements: what a shard is told and what it tells.

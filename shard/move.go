@@ -70,6 +70,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 func (s *Shard) noteMap(m *cluster.Map) {
 	s.mu.adopted, s.mu.members = max(s.mu.adopted, m.Ownership), max(s.mu.members, m.Members)
 	s.mu.roster = roster{m}
+	s.notified.Broadcast() // a shard that leaves reports its end before it is gone
 }
 
 // OwnAll makes a shard that is a cluster of its own the owner of every slot; units of

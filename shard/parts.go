@@ -130,6 +130,7 @@ func (t *Tx) commitInParts(client context.Context, o *shardproto.CommitRequest, 
 	} else if err := s.ResolvePrepared(s.ctx, o.GID, twophase.Outcome{State: twophase.Committed, Time: ts}); err != nil {
 		s.logger.Debug("parts of a transaction are left to the next primary", "shard", s.opts.ID, "gid", o.GID, "err", err)
 	}
+	t.announce()
 	answer(ts, nil)
 }
 

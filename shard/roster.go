@@ -119,7 +119,12 @@ func rosterFunctions(e *Engine) []*builtin.Func {
 			return types.Text(fmt.Sprint(version, locks, prepared)), e.pipeline.Serving()
 		}),
 		function("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			return types.Int(int64(e.txns.Involving(cluster.ShardID(a[0].AsInt())))), e.pipeline.Serving()
+			id := cluster.ShardID(a[0].AsInt())
+			n := e.txns.Involving(id)
+			if id == e.opts.ID && (notificationLog{e}).followed() {
+				n++
+			}
+			return types.Int(int64(n)), e.pipeline.Serving()
 		}),
 	}
 }

@@ -32,6 +32,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
@@ -69,6 +70,7 @@ type Shard struct {
 	breaks    atomic.Int64                 // base copies put in place, and cuts of the log: what was read of it before is void
 	committed atomic.Uint64                // LSN: what is below may be applied
 	advanced  chan struct{}                // wakes the applier
+	notified  notify.Signal                // wakes the readers of notifications
 	collector collector
 	ctx       context.Context
 	cancel    context.CancelFunc

@@ -282,4 +282,5 @@ func (t *Tx) needsNoRoom() bool { return !t.grew && t.tx.Bytes() <= removalFree 
 func (t *Tx) end() {
 	t.tx.End()
 	t.e.space.wroteAll(&t.room)
+	t.announce()
 }

@@ -48,7 +48,8 @@ type Tx struct {
 	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
 
-	logged loggedDefinitions
+	logged   loggedDefinitions
+	notifies bool // it has written notify.Key
 
 	shrunk int64 // bytes of its writes when it last asked whether it may remove more
 

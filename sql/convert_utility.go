@@ -46,6 +46,10 @@ func (c *converter) utility(n *pg.Node) Statement {
 		return callStatement(c.call(x.CallStmt.Funccall))
 	case *pg.Node_DiscardStmt:
 		return &Discard{What: strings.ToLower(strings.TrimPrefix(x.DiscardStmt.Target.String(), "DISCARD_"))}
+	case *pg.Node_ListenStmt:
+		return &Listen{Channel: x.ListenStmt.Conditionname}
+	case *pg.Node_NotifyStmt:
+		return &Notify{Channel: x.NotifyStmt.Conditionname, Payload: x.NotifyStmt.Payload}
 	case *pg.Node_UnlistenStmt:
 		return &Unlisten{Channel: x.UnlistenStmt.Conditionname}
 	case *pg.Node_LockStmt:

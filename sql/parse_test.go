@@ -155,7 +155,7 @@ func TestGuard(t *testing.T) {
 
 func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
-		"LISTEN x": "LISTEN",
+		"LOAD 'x'": "LOAD",
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN DELETE RETURNING b": "RETURNING of MERGE",
 		"CREATE TABLE t (a int) PARTITION BY HASH (a)":                   "PARTITION BY",
 		"SELECT * FROM t TABLESAMPLE system(1)":                          "TABLESAMPLE",

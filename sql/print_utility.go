@@ -44,6 +44,13 @@ func (p *Printer) utility(s Statement) bool {
 		p.call(s.Func)
 	case *Discard:
 		p.w("DISCARD ", strings.ToUpper(s.What))
+	case *Listen:
+		p.w("LISTEN ")
+		p.ident(s.Channel)
+	case *Notify:
+		p.w("NOTIFY ")
+		p.ident(s.Channel)
+		p.wIf(s.Payload != "", ", "+QuoteLiteral(s.Payload))
 	case *Unlisten:
 		p.w("UNLISTEN ")
 		if s.Channel == "" {

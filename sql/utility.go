@@ -283,6 +283,10 @@ type (
 	Call struct{ Func *FuncCall }
 	// Discard is DISCARD ALL/PLANS/SEQUENCES/TEMP.
 	Discard struct{ What string }
+	// Listen is LISTEN channel.
+	Listen struct{ Channel string }
+	// Notify is NOTIFY channel, 'payload'.
+	Notify struct{ Channel, Payload string }
 	// Unlisten is UNLISTEN channel, "" for all.
 	Unlisten struct{ Channel string }
 	// LockTable is LOCK TABLE.
@@ -418,6 +422,8 @@ func (*Fetch) statement()             {}
 func (*CloseCursor) statement()       {}
 func (*Call) statement()              {}
 func (*Discard) statement()           {}
+func (*Listen) statement()            {}
+func (*Notify) statement()            {}
 func (*Unlisten) statement()          {}
 func (*LockTable) statement()         {}
 func (*Analyze) statement()           {}

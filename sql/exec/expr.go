@@ -144,6 +144,9 @@ func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
 	if err != nil {
 		return nil, err
 	}
+	if e.Fn.Notifies() {
+		return unrepeatable(call2(e.Fn, args[0], args[1])), nil
+	}
 	switch len(args) {
 	case 1:
 		return call1(e.Fn, args[0]), nil

@@ -34,6 +34,16 @@ func (n *Nesting) note(r *catalog.Routine, err error) error {
 	return err
 }
 
+// unrepeatable keeps the engine from running the statement again by itself once call has run.
+func unrepeatable(call evaluator) evaluator {
+	return func(env *Env, row types.Row) (types.Value, error) {
+		if env.Nested != nil {
+			env.Nested.Ran = true
+		}
+		return call(env, row)
+	}
+}
+
 // rowByRow reports whether a node must pass on or write each row before it computes the next.
 func (env *Env) rowByRow(n plan.Node) bool { return env.Nested != nil && plan.SeesEarlierRows(n) }
 

@@ -286,11 +286,12 @@ func pushableCall(c *Call) bool {
 	return r.OnShards || !readsColumn(c)
 }
 
-// runsStatements reports whether an expression calls a routine that may run statements of its own.
+// runsStatements reports whether an expression calls a routine that may run statements of its own,
+// or pg_notify.
 func runsStatements(e Expr) bool {
 	return anyExpr(e, func(x Expr) bool {
 		c, ok := x.(*Call)
-		return ok && c.Fn != nil && c.Fn.Routine != nil && !c.Fn.Routine.SelfContained()
+		return ok && c.Fn != nil && (c.Fn.Routine != nil && !c.Fn.Routine.SelfContained() || c.Fn.Notifies())
 	})
 }
 

@@ -33,7 +33,7 @@ func lackedBy(definition string) (lacked []string) {
 			case *sql.Unsupported:
 				lacked = append(lacked, n.What)
 			case *sql.FuncCall:
-				if name := n.Name[len(n.Name)-1]; name == "pg_notify" || builtin.Absent("function", name) != nil { // the first exists only to refuse
+				if name := n.Name[len(n.Name)-1]; builtin.Absent("function", name) != nil {
 					lacked = append(lacked, name+"()")
 				}
 			}

@@ -81,6 +81,23 @@ const (
 	ReadWindow = "SELECT helios.read_window()"
 )
 
+// Notifications.
+const (
+	Notify             = "SELECT helios.notify($1, $2)"
+	AwaitNotifications = "SELECT helios.await_notifications($1)"
+	ReadNotifications  = "SELECT helios.read_notifications($1, $2, $3)"
+)
+
+// NotificationState is the reply to AwaitNotifications, about the commits above its timestamp.
+type NotificationState string
+
+// The values of NotificationState.
+const (
+	NoNotifications      NotificationState = "none"
+	NotificationsPending NotificationState = "pending"
+	NotificationsEnded   NotificationState = "ended" // none, and the shard is leaving the cluster
+)
+
 // Checks and statistics.
 const (
 	CheckTable  = "SELECT helios.check_table($1)"

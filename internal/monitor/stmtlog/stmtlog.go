@@ -48,7 +48,7 @@ func LevelOf(stmt sql.Statement) Level {
 			return LevelOf(x.Statement)
 		}
 	case *sql.Select, *sql.Transaction, *sql.Set, *sql.Show, *sql.Execute, *sql.Deallocate, *sql.DeclareCursor,
-		*sql.Fetch, *sql.CloseCursor, *sql.Call, *sql.Discard, *sql.Unlisten, *sql.LockTable, *sql.Analyze,
+		*sql.Fetch, *sql.CloseCursor, *sql.Call, *sql.Discard, *sql.Listen, *sql.Notify, *sql.Unlisten, *sql.LockTable, *sql.Analyze,
 		*sql.Checkpoint, *sql.Reindex, *sql.Unsupported:
 	default:
 		return DDL

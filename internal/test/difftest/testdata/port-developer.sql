@@ -63,11 +63,8 @@ CREATE OR REPLACE VIEW active AS SELECT id FROM jobs;
 CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1';
 DO $$ BEGIN NULL; END $$;
 CREATE TRIGGER t BEFORE INSERT ON jobs FOR EACH ROW EXECUTE FUNCTION nothing();
---@ differs: LISTEN is not there
 LISTEN jobs;
---@ differs: NOTIFY is not there
 NOTIFY jobs, 'x';
---@ differs: NOTIFY is not there
 SELECT pg_notify('jobs', 'x');
 --@ differs: SERIALIZABLE is not there
 BEGIN ISOLATION LEVEL SERIALIZABLE;

@@ -1,0 +1,212 @@
+package shard
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/sql/notify"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+const (
+	// notificationPoll bounds a wait for notifications.
+	notificationPoll = time.Second
+	// readerSilence is after how long without a call a router no longer counts as a reader.
+	readerSilence = 3 * notificationPoll
+)
+
+// Notify implements session.Notifier. A read-only transaction may notify, as in PostgreSQL.
+func (t *Tx) Notify(_ context.Context, batch []byte) error {
+	if _, leading := t.e.Leading(); !leading {
+		return t.lost(commit.NotPrimary(), !t.tx.Dirty())
+	}
+	t.notifies, t.grew = true, true
+	return t.tx.Put(notify.Key, batch)
+}
+
+// announce wakes the readers of notifications, after the transaction's record is applied.
+func (t *Tx) announce() {
+	if t.notifies {
+		t.e.notified.Broadcast()
+	}
+}
+
+// notificationLog reads the notifications that a primary has committed.
+type notificationLog struct{ e *Engine }
+
+// read returns the commits in (after, until], once no other can follow (T3).
+func (l notificationLog) read(ctx context.Context, after, until hlc.Timestamp) (w notify.Window, err error) {
+	err = l.e.pipeline.Serving()
+	if err == nil {
+		err = l.e.admit(ctx, until, nil)
+	}
+	if err == nil {
+		err = l.survived(after)
+	}
+	if err == nil {
+		w, err = notify.Read(l.e.store(), after, until)
+	}
+	return w, notificationError(err)
+}
+
+// survived returns an error if a failover may have lost commits above a timestamp (T16).
+func (l notificationLog) survived(after hlc.Timestamp) error {
+	l.e.mu.Lock()
+	defer l.e.mu.Unlock()
+	if after < l.e.mu.lossy {
+		return errLossy(l.e.mu.lossy)
+	}
+	return nil
+}
+
+func notificationError(err error) error {
+	if _, ok := errors.AsType[*lossyError](err); ok {
+		return types.Errorf("55000", "a failover may have lost commits")
+	}
+	switch {
+	case errors.Is(err, storage.ErrTooOld), types.CodeOf(err) == "72000":
+		return types.Errorf("55000", "garbage collection has removed notifications that were not read in time")
+	case errors.Is(err, storage.ErrClosed):
+		return commit.NotPrimary()
+	}
+	return err
+}
+
+// state tells whether commits above a timestamp exist or can still come.
+func (l notificationLog) state(ctx context.Context, after hlc.Timestamp) (shardproto.NotificationState, error) {
+	e := l.e
+	e.mu.Lock()
+	left := e.mu.roster.m != nil && e.mu.roster.left(e.opts.ID)
+	e.mu.Unlock()
+	err := e.pipeline.Serving()
+	if left && err == nil { // it accepts no more commits, but some may be in flight
+		err = e.admit(ctx, e.clock.Last(), nil)
+	}
+	if err == nil {
+		err = l.survived(after)
+	}
+	found := false
+	if err == nil {
+		found, err = notify.AnyAbove(e.store(), after)
+	}
+	switch {
+	case found || err != nil:
+		return shardproto.NotificationsPending, notificationError(err)
+	case left:
+		return shardproto.NotificationsEnded, nil
+	}
+	return shardproto.NoNotifications, nil
+}
+
+// await is state after a wait for the shard's next signal, if there is nothing to report yet.
+func (l notificationLog) await(ctx context.Context, after hlc.Timestamp) (shardproto.NotificationState, error) {
+	signal := l.e.notified.Next()
+	if state, err := l.state(ctx, after); state != shardproto.NoNotifications {
+		return state, err
+	}
+	select {
+	case <-signal:
+	case <-time.After(notificationPoll):
+	case <-ctx.Done():
+		return "", context.Cause(ctx)
+	}
+	return l.state(ctx, after)
+}
+
+// followed reports whether a router may still be reading. A shard that leaves stays in the cluster
+// map meanwhile, so that its last notifications are delivered. Routers stop asking at its end.
+func (l notificationLog) followed() bool {
+	last := l.e.polled.Load()
+	return last != nil && time.Since(*last) < readerSilence
+}
+
+// notificationFunctions are a shard's part in the notifications that routers send and deliver.
+func notificationFunctions(e *Engine) []*builtin.Func {
+	log, big := notificationLog{e}, types.Int8OID
+	timestamp := func(v types.Value) hlc.Timestamp { return hlc.Timestamp(max(0, v.AsInt())) }
+	return []*builtin.Func{
+		function("notify", types.VoidOID, []types.OID{types.ByteaOID, big}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+			t := c.tx()
+			if t == nil {
+				return types.Null, types.Errorf("25P01", "helios.notify needs a transaction")
+			}
+			batch := []byte(a[0].AsText())
+			if _, err := notify.Decode(batch); err != nil {
+				return types.Null, err
+			}
+			e.clock.Observe(timestamp(a[1]))
+			return types.Text(""), t.Notify(ctx, batch)
+		}),
+		function("await_notifications", types.TextOID, []types.OID{big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+			e.polled.Store(new(time.Now()))
+			state, err := log.await(ctx, timestamp(a[0]))
+			return types.Text(string(state)), err
+		}),
+		function("read_notifications", types.ByteaOID, []types.OID{big, big, big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+			e.polled.Store(new(time.Now()))
+			w, err := log.read(ctx, timestamp(a[0]), timestamp(a[1]))
+			if err == nil { // after the read: a shard that joins later commits above the window
+				err = e.agree(ctx, routedBy(uint64(a[2].AsInt())))
+			}
+			return types.Bytes(w.Encode()), err
+		}),
+	}
+}
+
+// NewNotificationSource returns the notifications of a shard that is the only one: a standalone
+// server, or the primary of a one-shard cluster.
+func NewNotificationSource(e *Engine) notify.Source {
+	return func(context.Context) (notify.Cursor, hlc.Timestamp, error) {
+		c := &localNotifications{log: notificationLog{e}, after: e.Visible()}
+		return c, c.after, c.check()
+	}
+}
+
+// localNotifications implements notify.Cursor.
+type localNotifications struct {
+	log   notificationLog
+	after hlc.Timestamp
+}
+
+func (c *localNotifications) check() error {
+	e := c.log.e
+	if e.o.Shards != nil && e.o.Shards() > 1 {
+		return notHere("LISTEN")
+	}
+	if _, leading := e.Leading(); !leading {
+		return commit.NotPrimary()
+	}
+	return nil
+}
+
+func (c *localNotifications) Next(ctx context.Context) (notify.Window, error) {
+	for {
+		var w notify.Window
+		_, err := c.log.await(ctx, c.after)
+		if err == nil {
+			w, err = c.log.read(ctx, c.after, c.log.e.Visible())
+		}
+		if err := c.check(); err != nil {
+			return notify.Window{}, err
+		}
+		if err == nil {
+			c.after = w.Until
+		}
+		if types.CodeOf(err) != "57P03" {
+			return w, err
+		}
+		select { // the lease has lapsed: this node renews it, or steps down
+		case <-time.After(commit.Patience):
+		case <-ctx.Done():
+			return notify.Window{}, context.Cause(ctx)
+		}
+	}
+}
+
+func (*localNotifications) Close() {}
