@@ -128,3 +128,25 @@ func containsAny(text string, list []string) bool {
 	}
 	return false
 }
+
+// TestForeignKeyValidationIsOneJoin counts the round trips of ADD FOREIGN KEY, which must not follow
+// the rows, also if no two keys share their first column.
+func TestForeignKeyValidationIsOneJoin(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE parent (a int, b text, PRIMARY KEY (a, b))")
+	c.must("CREATE TABLE child (id int PRIMARY KEY, a bigint, b varchar(9))")
+	c.must("INSERT INTO parent SELECT g, g FROM generate_series(1, 2000) g")
+	c.must("INSERT INTO child SELECT g, 2002 - g, 2002 - g FROM generate_series(1, 2000) g")
+	const add = "ALTER TABLE child ADD FOREIGN KEY (a, b) REFERENCES parent"
+	if out := c.run(add); !strings.Contains(out, "23503") {
+		t.Errorf("with an orphan: %s", out)
+	}
+	c.must("UPDATE child SET b = NULL WHERE id = 1")
+	before := r.Stats().RoundTrips
+	c.must(add)
+	if trips := r.Stats().RoundTrips - before; trips > 60 {
+		t.Errorf("%d round trips for 2,000 rows", trips)
+	}
+}

@@ -294,11 +294,7 @@ func (s *Session) validateKeys(ctx context.Context, refs []catalog.ForeignRef) e
 				return exec.MixedNulls(k)
 			}
 		}
-		rows, err := s.keyStatement(ctx, allKeysText(k), keyGroup{}, exec.FollowsNewest, nil)
-		if err != nil {
-			return err
-		}
-		missing, err := s.missing(ctx, k, rows, exec.FollowsNewest)
+		missing, err := s.keyStatement(ctx, orphanText(k), keyGroup{}, exec.FollowsNewest, nil)
 		if err != nil {
 			return err
 		}

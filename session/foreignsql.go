@@ -104,13 +104,17 @@ func tableText(rel *catalog.Relation) string {
 func keyList(k *plan.ForeignKey, rel *catalog.Relation, columns []int16) string {
 	var list []string
 	for i, num := range columns {
-		text := columnText(rel, num)
-		if rel.Columns[num-1].Type.OID != k.Types[i].OID {
-			text += "::" + types.FormatType(k.Types[i])
-		}
-		list = append(list, text)
+		list = append(list, typedColumn(rel, num, k.Types[i]))
 	}
 	return strings.Join(list, ", ")
+}
+
+// typedColumn is columnText with a cast, if the column has another type.
+func typedColumn(rel *catalog.Relation, num int16, t types.Type) string {
+	if rel.Columns[num-1].Type.OID == t.OID {
+		return columnText(rel, num)
+	}
+	return columnText(rel, num) + "::" + types.FormatType(t)
 }
 
 // presentText reads and locks the rows of the parent that have one of the keys.
@@ -187,13 +191,16 @@ func followText(k *plan.ForeignKey) string {
 		" FROM (SELECT " + strings.Join(params, ", ") + ") AS k(" + strings.Join(names, ", ") + ") WHERE " + strings.Join(where, " AND ")
 }
 
-// allKeysText reads all keys of the child that must point to a row.
-func allKeysText(k *plan.ForeignKey) string {
-	var conds []string
-	for _, num := range k.Columns {
-		conds = append(conds, columnText(k.Child, num)+" IS NOT NULL")
+// orphanText finds a key of the child that points to no row, by one anti-join. It locks no row: a new
+// foreign key has locked both tables, and writers already check one that existed before.
+func orphanText(k *plan.ForeignKey) string {
+	var present, equal []string
+	for i, num := range k.Columns {
+		present = append(present, columnText(k.Child, num)+" IS NOT NULL")
+		equal = append(equal, "p."+sql.QuoteIdent(k.Parent.Columns[k.RefColumns[i]-1].Name)+" = "+typedColumn(k.Child, num, k.Types[i]))
 	}
-	return "SELECT DISTINCT " + keyList(k, k.Child, k.Columns) + " FROM " + tableText(k.Child) + " WHERE " + strings.Join(conds, " AND ")
+	return "SELECT " + keyList(k, k.Child, k.Columns) + " FROM " + tableText(k.Child) + " WHERE " + strings.Join(present, " AND ") +
+		" AND NOT EXISTS (SELECT 1 FROM " + sql.Name{k.Parent.Schema, k.Parent.Name}.String() + " AS p WHERE " + strings.Join(equal, " AND ") + ") LIMIT 1"
 }
 
 // mixedText finds a row of the child whose key is NULL in part.
