@@ -158,14 +158,7 @@ func (f *front) open(ctx context.Context) error {
 		return err
 	}
 	procedures := f.changes.withProcedures(f.o.world, f.procedures())
-	views := &admin.ClusterViews{
-		Map: f.current.Load, Started: f.started, Ask: f.ask, Store: f.o.store,
-		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, f.o.store) },
-		Nodes: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
-		Observer: func(ctx context.Context, addr string) error {
-			return f.o.world.storeCredentials().Alive(ctx, addr)
-		},
-	}
+	views := f.clusterViews()
 	o := router.Options{
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
@@ -201,6 +194,18 @@ func (f *front) open(ctx context.Context) error {
 		return err
 	}
 	return f.openHTTP(views, o.Metrics)
+}
+
+// clusterViews returns the views, without the fields that need the router.
+func (f *front) clusterViews() *admin.ClusterViews {
+	return &admin.ClusterViews{
+		Map: f.current.Load, Started: f.started, Ask: f.ask, Store: f.o.store,
+		Jobs:  func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, f.o.store) },
+		Nodes: func(ctx context.Context) ([]consensus.Node, error) { return registered(ctx, f.o.store) },
+		Observer: func(ctx context.Context, addr string) error {
+			return f.o.world.storeCredentials().Alive(ctx, addr)
+		},
+	}
 }
 
 // reach makes the connections to shards; a proxy has others for reads, nil for a router.
