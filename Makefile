@@ -133,8 +133,11 @@ test-console:
 test-compose: dist
 	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -run TestCompose ./internal/test/install
 
+# vet's cgocall check opens the sources at the path that Go's cache recorded, which may be that of a
+# deleted checkout. It runs apart, with a compiler flag that gives this checkout its own cache entries.
 lint:
-	$(GO) vet -tags e2e ./...
+	$(GO) vet -cgocall=false -tags e2e ./...
+	$(GO) vet -cgocall -gcflags='-D=$(CURDIR)' $$(git grep -l '^import "C"' -- '*.go' | xargs dirname | sort -u | sed 's,^,./,')
 	$(TOOL) staticcheck -tags e2e ./...
 	@out=$$($(TOOL) gofumpt -l $$(git ls-files '*.go' | grep -v '\.pb\.go$$')); test -z "$$out" || { echo "gofumpt: $$out"; exit 1; }
 
