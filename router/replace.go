@@ -40,7 +40,7 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 				WithHint("Drop it, and create it again with the new options.")
 		}
 		name := sql.Name{rel.Schema, rel.Name}.String()
-		if err := d.t.onAll(ctx, "LOCK TABLE "+name+" IN ACCESS EXCLUSIVE MODE", true); err != nil {
+		if err := d.onShards(ctx, "LOCK TABLE "+name+" IN ACCESS EXCLUSIVE MODE"); err != nil {
 			return err
 		}
 		rows := exec.NewSpool(d.env.Memory)

@@ -1,0 +1,30 @@
+package router_test
+
+import (
+	"testing"
+	"time"
+)
+
+// TestPlacementChangeOutwaitsWriters: a definition gives its locks back after a moment and tries
+// again. Without a lock_timeout its client must see neither that timeout nor a deadlock.
+func TestPlacementChangeOutwaitsWriters(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c, writer := w.connect(r), w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+	c.must("INSERT INTO t SELECT generate_series(1, 30), 0")
+	writer.must("BEGIN")
+	writer.must("UPDATE t SET n = 1")
+	altered := make(chan string)
+	go func() { altered <- c.run("ALTER TABLE t SET (strategy = 'reference')") }()
+	select {
+	case out := <-altered:
+		t.Fatalf("ALTER TABLE did not wait for the writer: %s", out)
+	case <-time.After(1500 * time.Millisecond):
+	}
+	writer.must("COMMIT")
+	out := <-altered
+	if got := c.must("SELECT reloptions::text LIKE '%reference%' AND (SELECT sum(n) FROM t) = 30 FROM pg_class WHERE relname = 't'"); got != "t\n" {
+		t.Errorf("after %q, the table is a reference table with the write: %q", out, got)
+	}
+}
