@@ -46,10 +46,14 @@ func (j *jobFlags) start(cmd *cobra.Command, procedure, args string) error {
 	})
 }
 
-// session runs work on a connection, and prints the server's notices.
+// session runs work on a connection, and prints the server's notices. A command whose first argument
+// is a TABLE keeps the user's search path, which that name is relative to.
 func (c *client) session(cmd *cobra.Command, work func(context.Context, *pgx.Conn) error) error {
-	ctx := cmd.Context()
-	conn, err := c.connect(ctx, func(m string) { fmt.Fprintln(cmd.ErrOrStderr(), m) })
+	ctx, connect := cmd.Context(), c.connect
+	if strings.HasPrefix(cmd.Use, cmd.Name()+" TABLE") {
+		connect = c.dial
+	}
+	conn, err := connect(ctx, func(m string) { fmt.Fprintln(cmd.ErrOrStderr(), m) })
 	if err != nil {
 		return err
 	}

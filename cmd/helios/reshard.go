@@ -141,7 +141,9 @@ func (c *client) follow(ctx context.Context, conn *pgx.Conn, out io.Writer) (sta
 		err = conn.QueryRow(ctx, `SELECT state, coalesce(error, ''), moves_done, moves_total, rows_copied, bytes_copied, paused
 			FROM helios.reshard_jobs ORDER BY id DESC LIMIT 1`, pgx.QueryExecModeSimpleProtocol).
 			Scan(&state, &failure, &movesDone, &movesAll, &rows, &bytes, &paused)
-		if err != nil {
+		if errors.Is(err, pgx.ErrNoRows) {
+			return "", "", errors.New("the cluster has had no reshard job")
+		} else if err != nil {
 			return "", "", err
 		}
 		line := fmt.Sprintf("%-10s %d of %d moves, %d rows, %d bytes copied", state, movesDone, movesAll, rows, bytes)

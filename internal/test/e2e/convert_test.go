@@ -114,6 +114,7 @@ func TestConvertStandalone(t *testing.T) {
 		}
 	}
 	operate("reshard", "start", "--shards", "2", "--wait")
+	operate("reshard", "heavy-keys", "account") // names are relative to the user's search path
 	operate("placement", "plan", "account", "shard_key = 'country'")
 	operate("placement", "start", "account", "shard_key = 'country'", "--rows-per-second", "1")
 	operate("placement", "pause", "account")
