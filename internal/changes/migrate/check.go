@@ -136,7 +136,7 @@ func (c *checker) try(ctx context.Context, schema []schemacopy.Statement) error 
 		}
 		object, _, _ := strings.Cut(s.Summary(), " PASSWORD ")
 		if found, remains := removeMaintain(&s); found {
-			c.add("warning", object, errors.New("Helios has no MAINTAIN privilege, so that is left out"))
+			c.add("warning", object, errors.New("the MAINTAIN privilege is left out, because Helios lacks it"))
 			if !remains {
 				continue
 			}
@@ -251,7 +251,7 @@ type membership struct {
 func (c *checker) grants(memberships []membership) (statements []schemacopy.Statement) {
 	for _, m := range memberships {
 		if !m.MaySet || m.RoleInherits && !m.Inherit {
-			c.add("warning", "skipped: "+m.Grant, errors.New("Helios has no memberships WITH SET FALSE or INHERIT FALSE"))
+			c.add("warning", "skipped: "+m.Grant, errors.New("memberships WITH SET FALSE or INHERIT FALSE do not exist in Helios"))
 			continue
 		}
 		if statements = append(statements, schemacopy.Statement{Text: m.Grant}); m.Inherit && !m.RoleInherits {
