@@ -219,6 +219,9 @@ func (d *definition) mayBulkLoad(ctx context.Context) bool {
 	return requireProtocol(ctx, d.t.r, protocol.BulkIndex) == nil
 }
 
+// reached reports whether the cluster had a protocol version when this process last looked.
+func (o *Options) reached(v protocol.Version) bool { return o.Protocol == nil || o.Protocol() >= v }
+
 // identityProtocol returns protocol.Identity if the cluster has reached it, and otherwise 0. It does
 // not wait long for the control store: every cluster accepts the behaviour of the earlier versions.
 func (o *Options) identityProtocol(ctx context.Context) protocol.Version {

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
@@ -285,6 +286,9 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	ctx, cancel := context.WithCancel(ctx)
 	orders := []order{{Context: s.contextFor(l, t.cells), Statement: gr.order}}
 	orders[0].Continues, orders[0].Recall, orders[0].Bound = s.partOn(l), gr.recall, gr.bound
+	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
+		orders[0].SkipLocked = gr.g.SkipLocked
+	}
 	if s.together && t.shard != s.t.order[0] {
 		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: s.t.prepareOrder(), bare: true})
 	}

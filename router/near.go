@@ -188,7 +188,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	}
 	// An index spans the cells of its shard, so more of them cost little, and a second search much.
 	x.whole = g.KNN.Filtered && g.KNN.Index != nil && rel.Placement.State == catalog.Trained
-	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1 && (s.r.o.Protocol == nil || s.r.o.Protocol() >= protocol.OutOfLine)
+	x.bounded = g.KNN.Index != nil && g.KNN.Op != "<#>" && len(g.Rels) == 1 && s.r.o.reached(protocol.OutOfLine)
 	part = part.Holding(s.vectorsOf(rel))
 	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.countsOnCopies(g, p))
 	if err != nil {

@@ -274,7 +274,7 @@ func (s *statement) choose(ctx context.Context) error {
 			return nil
 		}
 	}
-	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.gather {
+	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.gather && !(changes && skipsLocked(s.q.Root)) {
 		return nil
 	}
 	var err error
@@ -348,6 +348,17 @@ func shape(root plan.Node) (gather *plan.Gather, several, changes bool) {
 		return true
 	})
 	return gather, several, changes
+}
+
+// skipsLocked reports whether the router runs a SKIP LOCKED. Such a statement expects concurrent
+// writers of its rows, which would restart it unless its snapshot is gathered.
+func skipsLocked(root plan.Node) (found bool) {
+	plan.EachNode(root, func(n plan.Node) bool {
+		lock, ok := n.(*plan.Lock)
+		found = found || ok && lock.Wait == "skip locked"
+		return !found
+	})
+	return found
 }
 
 func asksShards(n plan.Node) bool {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -119,7 +118,7 @@ func (b *behind) rows(c *scan, n int) (size int, err error) {
 		}
 		value, err := b.get(c, key, b.entries.At(b.at+i))
 		if err == nil && value != nil {
-			c.out[i], err = c.passing(tablecodec.UnitOfRowKey(key))
+			c.out[i], err = c.passing(key)
 		}
 		if err != nil {
 			return 0, err

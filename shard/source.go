@@ -327,7 +327,7 @@ func (c *scan) nextRows(ctx context.Context) error {
 		if _, err := c.rows.decode(row); err != nil {
 			return err
 		}
-		shown, err := c.passing(tablecodec.UnitOfRowKey(row.Key))
+		shown, err := c.passing(row.Key)
 		if err != nil {
 			return err
 		}
@@ -341,11 +341,16 @@ func (c *scan) nextRows(ctx context.Context) error {
 
 // passing gives the row that was decoded last as the scan shows it, nil if it does not pass the
 // filter.
-func (c *scan) passing(unit uint32) (types.Row, error) {
+func (c *scan) passing(key []byte) (types.Row, error) {
 	c.read++
-	shown := c.rows.shape(unit)
+	shown := c.rows.shape(tablecodec.UnitOfRowKey(key))
 	if c.prefilter == nil {
 		if pass, err := c.filter(shown); err != nil || !pass {
+			return nil, err
+		}
+	}
+	if c.s.m.SkipLocked == c.t.Rel.OID {
+		if held, err := c.s.t.heldByOther(c.s.r.ctx, key); held || err != nil {
 			return nil, err
 		}
 	}

@@ -175,6 +175,16 @@ func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait,
 	}
 }
 
+// heldByOther reports whether SKIP LOCKED would skip a row now, without locking it.
+func (t *Tx) heldByOther(ctx context.Context, key []byte) (bool, error) {
+	for t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate) {
+		if ended, err := t.endDecided(ctx, t.e.locks.Holders(string(key))); !ended || err != nil {
+			return err == nil && t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate), err
+		}
+	}
+	return false, nil
+}
+
 // Savepoint marks a point to go back to.
 func (t *Tx) Savepoint(_ context.Context, name string) error {
 	t.tx.Savepoint(name)

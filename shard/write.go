@@ -507,7 +507,7 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 		key = types.AppendKey(key, row[target.Key[i]], k.Desc, k.NullsFirst)
 	}
 	if mode != txn.KeyShare {
-		return s.t.lock(ctx, key, mode, wait, s.t.conflictAt(s.r))
+		return s.lockUnchanged(ctx, key, mode, wait)
 	}
 	if err := s.t.lock(ctx, key, mode, wait, 0); err != nil {
 		return err
@@ -516,6 +516,21 @@ func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row typ
 		return err
 	}
 	return s.t.lock(ctx, key, mode, wait, s.t.conflictAt(s.r))
+}
+
+// lockUnchanged locks a row that nobody may have changed since the snapshot. Under READ COMMITTED,
+// SKIP LOCKED skips such a row instead of restarting: its writer held the lock during the statement.
+func (s *source) lockUnchanged(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait) error {
+	if wait&^txn.Pass != txn.Skip || mode < txn.NoKeyUpdate || s.t.repeatable(s.m) || s.m.fixed() {
+		return s.t.lock(ctx, key, mode, wait, s.t.conflictAt(s.r))
+	}
+	mark := s.t.tx.LockMark()
+	err := s.t.lock(ctx, key, mode, wait, s.t.conflictAt(s.r))
+	if _, changed := errors.AsType[*txn.NewerError](err); changed {
+		s.t.tx.Unlock(mark)
+		return txn.ErrSkipped
+	}
+	return err
 }
 
 // keysUnchanged tells whether a locked row has the keys that the statement sees, whatever

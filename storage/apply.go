@@ -104,6 +104,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	if err := s.commitAt(b, encodeApplied(pos, visible)); err != nil {
 		return err
 	}
+	s.dead.noteWrites(effects)
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
 	return s.apply.ramp.wrote(s.db, size)

@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -28,14 +30,23 @@ type Iterator struct {
 
 	base       *baseScan // nil unless the keys belong to an overlay
 	tombstones bool      // nextOwn returns them too
+
+	dead deadScan
 }
 
 // Scan returns an iterator over the keys from lo to before hi; an empty hi means no
 // end. It must be closed.
 func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 	i := &Iterator{snap: sn, reverse: reverse}
-	i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
+	i.dead.epoch = sn.store.dead.epoch.Load()
+	from, to := prefixOf(spaceData, lo), endOf(spaceData, hi)
+	if i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: from, UpperBound: to}); i.err != nil {
+		return i
+	}
 	i.openBase(lo, hi)
+	if i.beginRange(from, to, i.base == nil); !bytes.Equal(i.dead.from, from) || !bytes.Equal(i.dead.to, to) {
+		i.it.SetBounds(i.dead.from, i.dead.to)
+	}
 	return i
 }
 
@@ -45,9 +56,10 @@ func (i *Iterator) Reach(lo, hi []byte) {
 	if i.err != nil {
 		return
 	}
-	i.it.SetBounds(prefixOf(spaceData, lo), endOf(spaceData, hi))
-	i.begun, i.valid = false, false
 	i.openBase(lo, hi)
+	i.beginRange(prefixOf(spaceData, lo), endOf(spaceData, hi), !i.tombstones)
+	i.it.SetBounds(i.dead.from, i.dead.to)
+	i.begun, i.valid = false, false
 }
 
 // Next moves to the next row, and reports whether there is one.
@@ -59,26 +71,39 @@ func (i *Iterator) Next() bool {
 }
 
 func (i *Iterator) nextOwn() bool {
-	if i.err != nil {
-		return false
+	for i.err == nil {
+		if i.nextInSegment() {
+			return true
+		}
+		if i.err == nil {
+			i.err = i.it.Error()
+		}
+		if i.err != nil || !i.hop() {
+			break
+		}
 	}
-	i.move()
-	for i.valid && i.err == nil {
-		var ok bool
+	return false
+}
+
+func (i *Iterator) nextInSegment() bool {
+	for i.move(); i.valid && i.err == nil; {
+		var ok, deleted bool
 		if i.reverse {
-			ok = i.settleBackward()
+			ok, deleted = i.settleBackward()
 		} else {
-			ok = i.settleForward()
+			ok, deleted = i.settleForward()
+		}
+		if deleted {
+			i.passedDead()
+		} else if i.dead.keys > 0 || i.dead.leading {
+			i.endRun(false)
 		}
 		if ok {
-			return true
+			return i.err == nil
 		}
 		if i.Interrupted() {
 			return false
 		}
-	}
-	if i.err == nil {
-		i.err = i.it.Error()
 	}
 	return false
 }
@@ -124,8 +149,9 @@ func (i *Iterator) leave() {
 	}
 }
 
-// settleForward looks at the key under the iterator; ok says that it has a row.
-func (i *Iterator) settleForward() (ok bool) {
+// settleForward looks at the key under the iterator; ok says that it has a row, and deleted
+// that the snapshot sees its tombstone.
+func (i *Iterator) settleForward() (ok, deleted bool) {
 	k := i.it.Key()
 	n := split(k)
 	i.prefix = append(i.prefix[:0], k[:n]...)
@@ -133,42 +159,53 @@ func (i *Iterator) settleForward() (ok bool) {
 	if ok {
 		r := &i.row // written in place: a copy costs as much as all the rest
 		r.Key, r.Value, r.Time, r.WriteTime, r.Tombstone = userKey(i.prefix), value, ts, ts, false
-		return true
+		return true, false
 	}
 	if i.err = err; err == nil {
 		i.row, ok, i.err = i.snap.settle(i.it, i.prefix)
 		i.valid = i.it.Valid()
 	}
 	if i.err != nil {
-		return false
+		return false, false
 	}
 	if !ok || i.row.Tombstone && !i.tombstones {
 		i.leave()
-		return false
+		return false, ok
 	}
-	return true
+	return true, false
 }
 
 // settleBackward looks at the key under the iterator from its oldest version on, and
 // leaves the iterator before the key. The last candidate is the newest that the
 // snapshot sees; intents come last.
-func (i *Iterator) settleBackward() (ok bool) {
+func (i *Iterator) settleBackward() (ok, deleted bool) {
 	k := i.it.Key()
 	i.prefix = append(i.prefix[:0], k[:split(k)]...)
-	for i.valid && samePrefix(i.it.Key(), i.prefix) {
-		v, seen, err := i.look()
-		if err != nil {
-			i.err = err
-			return false
+	for steps := 0; i.valid && samePrefix(i.it.Key(), i.prefix); steps++ {
+		var v Version
+		var seen bool
+		many := steps == 2*nextsBeforeSeek // a much updated row is read from its newest version instead
+		if !many {
+			v, seen, i.err = i.look()
+		} else if i.it.SeekGE(i.prefix) {
+			v, seen, i.err = i.snap.settle(i.it, i.prefix)
+		}
+		if i.err = cmp.Or(i.err, i.it.Error()); i.err != nil {
+			return false, false
 		}
 		if seen {
 			i.value = append(i.value[:0], v.Value...)
 			v.Key, v.Value = userKey(i.prefix), i.value
 			i.row, ok = v, true
 		}
-		i.valid = i.it.Prev()
+		if many {
+			i.valid = i.it.SeekLT(i.prefix)
+		} else {
+			i.valid = i.it.Prev()
+		}
 	}
-	return ok && (!i.row.Tombstone || i.tombstones)
+	deleted = ok && i.row.Tombstone && !i.tombstones
+	return ok && !deleted, deleted
 }
 
 // look returns the version or intent under the iterator if the snapshot sees it.
@@ -298,6 +335,9 @@ func (i *Iterator) Close() error {
 		return i.err
 	}
 	i.closeBase()
+	if i.dead.total > 0 {
+		i.snap.store.dead.read.Add(int64(i.dead.total))
+	}
 	err := i.snap.store.closeIter(i.it)
 	i.it = nil
 	if i.err == nil {

@@ -37,6 +37,7 @@ type Store struct {
 	vacant   vacancies
 	gathered gathered
 	lists    listCache
+	dead     deadSpans
 
 	outOfLine outOfLine
 
@@ -318,6 +319,7 @@ type Stats struct {
 	OpenSnapshots    int
 	OldestSnapshot   hlc.Timestamp // 0 if none is open
 	CompactionsCount int64
+	DeadKeysRead     int64 // deleted keys that scans have walked over
 }
 
 // Size estimates the bytes on disk of the keys from lo up to hi.
@@ -352,6 +354,6 @@ func (s *Store) Stats() Stats {
 		DiskBytes: m.DiskSpaceUsage(), MemTables: m.MemTable.Count, MemTableBytes: m.MemTable.Size, ReadAmp: m.ReadAmp(),
 		CompactionsDebt: m.Compact.EstimatedDebt, CompactionsCount: m.Compact.Count,
 		CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
-		OpenSnapshots: n, OldestSnapshot: oldest,
+		OpenSnapshots: n, OldestSnapshot: oldest, DeadKeysRead: s.dead.read.Load(),
 	}
 }

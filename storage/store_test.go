@@ -408,6 +408,7 @@ func TestScanHeedsItsContext(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
 		defer cancel(nil)
 		for range 2 {
+			s.dead.replaceLocked(0, len(s.dead.mu.list)) // or the scan would skip the rows
 			it := sn.Scan(nil, nil, reverse)
 			it.Heed(ctx)
 			if it.Next() || !errors.Is(it.Err(), context.Cause(ctx)) || it.passed > heedEvery && ctx.Err() != nil {

@@ -74,6 +74,7 @@ func (w *writer) endBulk() error {
 
 // deleteRange removes all versions, intents and out-of-line values of the keys from lo to before hi.
 func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
+	w.store.dead.epoch.Add(1)
 	if err := w.endBulk(); err != nil { // an ingested table would precede the whole batch
 		return err
 	}

@@ -185,7 +185,7 @@ func (env *Env) openLimit(n *plan.Limit) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	in, err := env.openLimited(n.Input)
+	in, err := env.openLimited(n.Input, skip, count)
 	if err != nil {
 		return nil, err
 	}
@@ -196,13 +196,18 @@ func (env *Env) openLimit(n *plan.Limit) (Rows, error) {
 	return &limitRows{env: env, input: in, left: count, skip: skip, ties: ties}, nil
 }
 
-// openLimited opens the input of a LIMIT: rows are locked one by one, so that no row
-// beyond the limit is.
-func (env *Env) openLimited(n plan.Node) (Rows, error) {
-	if lock, ok := n.(*plan.Lock); ok {
+// openLimited opens the input of a LIMIT: no row beyond the limit is locked.
+func (env *Env) openLimited(n plan.Node, skip, count int64) (Rows, error) {
+	lock, ok := n.(*plan.Lock)
+	switch {
+	case !ok:
+		return env.open(n)
+	case len(lock.Refills) == 0:
 		return env.openLock(lock, true)
+	case count < 0:
+		return env.openFirstLocked(lock, -1)
 	}
-	return env.open(n)
+	return env.openFirstLocked(lock, skip+count)
 }
 
 // rowCount evaluates an argument of LIMIT or OFFSET; NULL and absence mean none.

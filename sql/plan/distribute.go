@@ -420,6 +420,11 @@ func (d *distributor) merge(n *Sort, input Node) part {
 
 // limit lets each shard stop after as many rows as are wanted in all.
 func (d *distributor) limit(n *Limit) part {
+	if lock, ok := n.Input.(*Lock); ok && n.Count != nil && len(n.Ties) == 0 && d.siteOf(lock).site == router {
+		if lock = d.limitedLock(lock, limitBound(n)); lock != nil {
+			return part{node: &Limit{Input: lock, Count: n.Count, Offset: n.Offset}, site: router}
+		}
+	}
 	if in := limitedBelow(n); in != nil && d.siteOf(n.Input).site == router { // of a join that shards cannot do
 		n = &Limit{in, n.Count, n.Offset, n.Ties}
 	}

@@ -35,6 +35,9 @@ type Gather struct {
 	// Eager asks to send the fragment when the plan is opened instead of when its first row is
 	// wanted, so that it runs beside the statement's other searches.
 	Eager bool
+	// SkipLocked is a table whose rows the shards may leave out while other transactions hold them
+	// FOR SHARE or more strongly, or 0.
+	SkipLocked types.OID
 	// Each is set when the fragment reads the frame that it runs in, and shards can answer for
 	// several frames at once.
 	Each *Each

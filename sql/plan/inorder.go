@@ -23,6 +23,8 @@ func (e *estimator) inOrder(gives InOrderer) func(n Node) Node {
 			if in := e.inItsOrder(x, gives); in != nil {
 				return in
 			}
+		case *Limit:
+			return e.lockInOrder(x, gives)
 		case *Aggregate:
 			if first := e.extremes(x, gives); first != nil {
 				return first

@@ -129,3 +129,82 @@ func withLocks(q *sql.Select, locks []sql.Locking) *sql.Select {
 	out.Locking = slices.Concat(q.Locking, locks)
 	return &out
 }
+
+// A Refill continues the input of a Lock under a LIMIT. If the rows so far were as many as After,
+// there may be more, and Next finds them: it returns the same rows again, and further ones.
+type Refill struct {
+	After Expr
+	Next  Node
+}
+
+// A shard first returns twice the rows that are wanted and spareCandidates, then refillCandidates
+// more, and at last all.
+const (
+	spareCandidates  = 8
+	refillCandidates = 1024
+)
+
+// limitedLock distributes a Lock of which the first rows are wanted, so that the shards return a
+// bounded number of candidates. It returns nil if that does not apply.
+func (d *distributor) limitedLock(n *Lock, wanted Expr) *Lock {
+	if !lockable(n.Input) || len(n.Targets) != 1 || !Repeatable(n.Input) || ReadsOuter(n.Input) || !pushable(wanted) {
+		return nil
+	}
+	out := *n
+	sorted, _ := n.Input.(*Sort)
+	if sorted != nil {
+		if out.Order = sorted.Keys; slices.ContainsFunc(out.Order, func(k SortKey) bool { _, is := k.Expr.(*Column); return !is }) {
+			return nil
+		}
+	}
+	// candidates returns nil unless the shards do all the work: only Input is visible to other passes.
+	candidates := func(bound Expr) Node {
+		in := n.Input
+		if sorted != nil {
+			in = &Sort{Input: sorted.Input, Keys: sorted.Keys, Bound: bound}
+		}
+		if bound != nil {
+			in = &Limit{Input: in, Count: bound}
+		}
+		plan := d.whole(in)
+		below := plan
+		if limit, ok := plan.(*Limit); ok {
+			below = limit.Input
+		}
+		g, ok := below.(*Gather)
+		if !ok || g.KNN != nil {
+			return nil
+		}
+		if n.Wait == "skip locked" && (n.Strength == "update" || n.Strength == "no key update") {
+			g.SkipLocked = n.Targets[0].Rel.OID
+		}
+		return plan
+	}
+	plus := func(a, b Expr) Expr { return limitBound(&Limit{Count: a, Offset: b}) }
+	number := func(n int64) Expr { return &Const{types.Int(n), types.T(types.Int8OID)} }
+	few := plus(plus(wanted, wanted), number(spareCandidates))
+	many := plus(few, number(refillCandidates))
+	out.Input, out.Refills = candidates(few), []Refill{{few, candidates(many)}, {many, candidates(nil)}}
+	if out.Input == nil || out.Refills[0].Next == nil || out.Refills[1].Next == nil {
+		return nil
+	}
+	return &out
+}
+
+// lockInOrder lets a Lock under a LIMIT read an index in its order, where the first rows cost less
+// that way. Skipped rows do not count for the limit, so the scan itself stays unbounded.
+func (e *estimator) lockInOrder(n *Limit, gives InOrderer) Node {
+	lock, ok := n.Input.(*Lock)
+	if !ok || n.Count == nil || fixed(n.Count) || n.Offset != nil && fixed(n.Offset) {
+		return n
+	}
+	sorted, ok := lock.Input.(*Sort)
+	if !ok {
+		return n
+	}
+	in := e.inItsOrder(&Sort{Input: sorted.Input, Keys: sorted.Keys, Bound: limitBound(n)}, gives)
+	if _, bounded := in.(*Sort); bounded || in == nil {
+		return n
+	}
+	return withInputs(n, func(Node) Node { return withInputs(lock, func(Node) Node { return in }) })
+}

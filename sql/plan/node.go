@@ -214,6 +214,9 @@ type (
 		Strength string // "update", "no key update", "share", "key share"
 		Wait     string // "", "nowait", "skip locked"
 		Targets  []LockTarget
+		// Refills continue an Input that a router has bounded, and Order is how they are all sorted.
+		Refills []Refill
+		Order   []SortKey
 	}
 )
 

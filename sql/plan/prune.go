@@ -259,7 +259,7 @@ func pruneLock(w *budget, n *Lock, need columnSet) (Node, mapping) {
 		need[t.Slot] = true
 	}
 	in, m := prune(w, n.Input, need)
-	l := &Lock{in, n.Strength, n.Wait, slices.Clone(n.Targets)}
+	l := &Lock{Input: in, Strength: n.Strength, Wait: n.Wait, Targets: slices.Clone(n.Targets)}
 	for i, t := range l.Targets {
 		key := make([]int, len(t.Key))
 		for j, k := range t.Key {

@@ -37,7 +37,9 @@ func withInputs(n Node, f func(Node) Node) Node {
 	case *WindowAgg:
 		return &WindowAgg{f(n.Input), n.Partition, n.Order, n.Funcs, n.Columns}
 	case *Lock:
-		return &Lock{f(n.Input), n.Strength, n.Wait, n.Targets}
+		c := *n
+		c.Input = f(n.Input)
+		return &c
 	case *Join:
 		c := *n
 		c.Left, c.Right = f(n.Left), f(n.Right)

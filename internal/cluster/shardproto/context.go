@@ -47,6 +47,9 @@ type Context struct {
 	ChecksDeferred bool
 	// ShortLockWait bounds lock waits, because the transaction may be prepared on other shards already.
 	ShortLockWait bool
+	// SkipLocked is a table whose rows the shard may leave out while other transactions hold them FOR
+	// SHARE or more strongly, or 0. It needs protocol.Identity.
+	SkipLocked types.OID
 
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
@@ -111,6 +114,9 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	w.flag('k', c.RouterChecksKeys)
 	w.flag('w', c.ChecksDeferred)
 	w.flag('h', c.ShortLockWait)
+	if c.SkipLocked != 0 {
+		w.number('l', uint64(c.SkipLocked))
+	}
 	if c.Explain != "" {
 		w.text = append(w.key('e'), c.Explain...)
 	}
@@ -209,6 +215,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.ChecksDeferred = n == 1
 	case "h":
 		c.ShortLockWait = n == 1
+	case "l":
+		c.SkipLocked = types.OID(n)
 	default:
 		return strconv.ErrSyntax
 	}
