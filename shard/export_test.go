@@ -125,13 +125,13 @@ func TestArrivingRowsAreWaitedFor(t *testing.T) {
 }
 
 // TestOwnRowsStay holds that a new owner takes nothing more from the old one, whose log its copy
-// still follows: there, TRUNCATE deletes what a move has left behind.
+// still follows: there, a TRUNCATE with tombstones deletes what a move has left behind.
 func TestOwnRowsStay(t *testing.T) {
 	s := openSQL(t, syncedRoot(t))
 	defer closeShard(t, s.Shard)
 	a := s.session()
 	a.run("CREATE TABLE t (id int PRIMARY KEY, x int); CREATE INDEX ON t (x); INSERT INTO t VALUES (1, 1), (2, 2)")
-	a.run("BEGIN; TRUNCATE t; INSERT INTO t VALUES (1, 10); COMMIT")
+	a.run("BEGIN; DELETE FROM t; INSERT INTO t VALUES (1, 10); COMMIT")
 	var left []storage.Version
 	for _, v := range s.versions() {
 		if v.Time == s.Visible() { // at the old owner the same transaction has deleted all

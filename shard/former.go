@@ -12,8 +12,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Former storage is that of a dropped table, or what a table had before ALTER TABLE changed its
-// placement. Its rows are deleted, but pins and older snapshots read their earlier versions.
+// Former storage is that of a dropped table, or what a table had before TRUNCATE or a change of its
+// placement. Pins and older snapshots still read it.
 
 // eachRelationVersion calls f with the committed versions of tables' definitions above a timestamp,
 // the newest of each first. With base it includes those that were current at that timestamp.

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
@@ -13,20 +14,20 @@ import (
 )
 
 // retiredPrefixes returns the key prefixes that a step of a definition gives up for good, which need
-// no tombstones. It returns none if the storage stays in use, as after REINDEX, or if a node of the
+// no tombstones. It returns none if the storage stays in use, or if a node of the
 // cluster might not know the markers of package purge.
 func retiredPrefixes(before, after *catalog.Catalog, f ddl.Fill, version protocol.Version) [][]byte {
 	if version < protocol.Identity {
 		return nil
 	}
 	switch f.Kind {
-	case ddl.DropTable:
-		if rel, ok := before.ByOID(f.Table); ok && after.Dropped(rel.OID) && after.Released(rel.StorageID()) {
+	case ddl.DropTable, ddl.FillEmpty:
+		if rel, ok := before.ByOID(f.Table); ok && after.Released(rel.StorageID()) && (f.Kind == ddl.FillEmpty || after.Dropped(rel.OID)) {
 			return storedPrefixes(rel)
 		}
 	case ddl.DropIndex:
 		if index, ok := before.ByOID(f.Index); ok {
-			if _, rebuilt := after.ByOID(f.Index); !rebuilt {
+			if now, rebuilt := after.ByOID(f.Index); !rebuilt || now.StorageID() != index.StorageID() {
 				return [][]byte{tablecodec.IndexPrefix(index.StorageID())}
 			}
 		}
@@ -51,4 +52,23 @@ func releasedIn(cat *catalog.Catalog) func(purge.Prefix) bool {
 	return func(prefix purge.Prefix) bool {
 		return types.OID(binary.BigEndian.Uint32(prefix[1:])) < cat.NextOID() && !used()[prefix]
 	}
+}
+
+// requireEntries refuses a read by an index that has been dropped or rebuilt since the snapshot, if
+// units have arrived since then. A move writes the entries of the newest indexes only.
+func requireEntries(s *source, t *table, x *catalog.Index, units *ownedSet) error {
+	if s.r.chosen && s.t.fixed == 0 || s.t.draft != nil || x == t.Rel.PrimaryKey {
+		return nil
+	}
+	now, ok := s.e.Catalog().ByStorage(t.Rel.StorageID())
+	if !ok || now == t.Rel || slices.ContainsFunc(now.Indexes, func(y *catalog.Index) bool { return y.StorageID() == x.StorageID() }) {
+		return nil
+	}
+	s.e.mu.Lock()
+	defer s.e.mu.Unlock()
+	if slices.ContainsFunc(units.list, func(n uint32) bool { return s.e.mu.units.state[t.Unit(n)].Since > s.r.at }) {
+		return types.Errorf("40001", "could not serialize access: index %q was replaced, and rows have moved since the snapshot", x.Name).
+			WithHint("Run the transaction again.")
+	}
+	return nil
 }

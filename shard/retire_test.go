@@ -43,7 +43,68 @@ func TestDropWritesNoTombstones(t *testing.T) {
 	}
 }
 
-// TestReindexIsNotPurged: REINDEX drops the entries of an index and writes them under the same prefix.
+// TestTruncateWritesNoTombstones is TestDropWritesNoTombstones for the statements that keep the table.
+func TestTruncateWritesNoTombstones(t *testing.T) {
+	const rows, slack = 1000, 40
+	for empty, written := range map[string]int{
+		"TRUNCATE t": 0,
+		"INSERT INTO t VALUES (0); TRUNCATE t; INSERT INTO t VALUES (0); TRUNCATE t, t": 0,
+		"REFRESH MATERIALIZED VIEW m WITH NO DATA":                                      0,
+		"REINDEX INDEX t_n": rows,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := openSQL(t, syncedRoot(t))
+			defer closeShard(t, s.Shard)
+			c, reader := s.session(), s.session()
+			c.run("CREATE EXTENSION vector; CREATE TABLE t (id int PRIMARY KEY, n int, v vector(2))")
+			c.run("CREATE UNIQUE INDEX t_n ON t (n); CREATE INDEX t_v ON t USING hnsw (v vector_l2_ops)")
+			c.run(fmt.Sprintf("INSERT INTO t SELECT i, i, ARRAY[i, 1] FROM generate_series(1, %d) i", rows))
+			c.run("CREATE MATERIALIZED VIEW m AS SELECT n FROM t")
+			c.run("BEGIN; " + empty + "; ROLLBACK")
+			time.Sleep(3 * time.Minute)
+			reader.run("BEGIN ISOLATION LEVEL REPEATABLE READ")
+			reader.expect("SELECT count(*) FROM t JOIN m USING (n)", fmt.Sprint(rows))
+
+			full := countPairs(t, s.Shard)
+			c.run(empty)
+			if added := countPairs(t, s.Shard) - full; added > written+slack {
+				t.Errorf("%s wrote %d keys", empty, added)
+			}
+			c.run("INSERT INTO t VALUES (-1, -1, '[-5,1]')")
+			time.Sleep(3 * time.Minute)
+			reader.expect("SELECT count(*) FROM t JOIN m USING (n)", fmt.Sprint(rows))
+			reader.expect("SELECT id FROM t WHERE n = 7", "7")
+			reader.expect("SELECT id FROM t ORDER BY v <-> '[-5,1]' LIMIT 1", "1")
+			reader.run("COMMIT")
+			time.Sleep(2 * time.Minute)
+			if freed := full - countPairs(t, s.Shard); freed < rows-written-slack {
+				t.Errorf("%s freed %d keys", empty, freed)
+			}
+			c.expect("SELECT id FROM t ORDER BY v <-> '[-5,1]' LIMIT 1", "-1")
+			c.refused("INSERT INTO t VALUES (-2, -1)", "23505")
+		})
+	}
+}
+
+// TestLockFollowsTruncate: a LOCK TABLE that has waited for a TRUNCATE keeps writers out of the new storage.
+func TestLockFollowsTruncate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, syncedRoot(t))
+		defer closeShard(t, s.Shard)
+		c, locker := s.session(), s.session()
+		c.run("CREATE TABLE t (id int PRIMARY KEY)")
+		c.run("BEGIN; TRUNCATE t")
+		go locker.run("BEGIN; LOCK TABLE t IN SHARE MODE")
+		synctest.Wait()
+		c.run("COMMIT")
+		synctest.Wait()
+		c.run("SET lock_timeout = 100")
+		c.refused("INSERT INTO t VALUES (1)", "55P03")
+		locker.run("COMMIT")
+	})
+}
+
+// TestReindexIsNotPurged: the purge after REINDEX spares the new entries.
 func TestReindexIsNotPurged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openSQL(t, syncedRoot(t))

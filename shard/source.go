@@ -229,6 +229,11 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	var err error
 	c.count = c.s.e.scanned(c.t.Rel.OID)
 	a := c.n.Access
+	if a != nil {
+		if err := requireEntries(c.s, c.t, a.Index, c.units); err != nil {
+			return err
+		}
+	}
 	if a.Inverted() {
 		if c.byTerms, err = openInverted(ctx, env, c); err != nil {
 			return err

@@ -149,14 +149,12 @@ func TestRemovalsOnFullDisk(t *testing.T) {
 		c := s.session()
 		c.run("CREATE TABLE t (id text PRIMARY KEY); INSERT INTO t SELECT repeat('x', 10000) || i FROM generate_series(1, 500) i")
 		free(255) // half of the floor is 250
-		for _, text := range []string{"DELETE FROM t", "TRUNCATE t"} {
-			c.refused(text, "53100")
-		}
+		c.refused("DELETE FROM t", "53100")
 		c.run("DELETE FROM t WHERE id LIKE '%9'")
 		c.expect("SELECT count(*) FROM t", "450")
-		c.run("BEGIN; DROP TABLE t; ROLLBACK") // it writes no tombstones
+		c.run("BEGIN; TRUNCATE t; DROP TABLE t; ROLLBACK") // they write no tombstones
 		free(270)
-		c.run("TRUNCATE t; DROP TABLE t")
+		c.run("DELETE FROM t; DROP TABLE t")
 	})
 }
 

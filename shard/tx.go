@@ -157,7 +157,16 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWai
 		wait = txn.NoWait
 	}
 	alone := !t.tx.Dirty()
-	return t.lost(t.lock(ctx, tablecodec.TableLock(rel.StorageID()), strength, wait, 0), alone)
+	for {
+		if err := t.lock(ctx, tablecodec.TableLock(rel.StorageID()), strength, wait, 0); err != nil {
+			return t.lost(err, alone)
+		}
+		now, exists := t.e.Catalog().ByOID(rel.OID)
+		if t.draft != nil || !exists || now.StorageID() == rel.StorageID() {
+			return nil
+		}
+		rel = now // the lock goes with the storage, which the last holder has replaced
+	}
 }
 
 // lock is the lock of a statement that says how it waits. NOWAIT and SKIP LOCKED take for free

@@ -339,7 +339,8 @@ func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revi
 	it.Key = it.Key[:end]
 	table, primaryKey, unit := it.Row()
 	rel, ok := w.cat.ByStorage(id)
-	if !ok && w.before != nil && !w.cat.Dropped(table) { // the commit has moved the rows out of this storage
+	former := !ok && w.before != nil && !w.cat.Dropped(table) // the commit has given the table other storage
+	if former {
 		rel, ok = w.before.ByStorage(id)
 	}
 	if !ok || !w.shows(rel) || !sends(w.owned, w.r.Common, rel, unit) {
@@ -350,6 +351,9 @@ func (w *window) appendRow(chunk []byte, it history.Item, versions *storage.Revi
 	w.key = append(w.key, primaryKey...)
 	if it.Old, it.New, err = w.lookUp(versions); err != nil {
 		return nil, err
+	}
+	if former && it.New != nil { // written before a TRUNCATE
+		return chunk, nil
 	}
 	if rewritten, emptied := w.emptied[table]; emptied {
 		if it.Old = nil; rewritten && !versions.Moved() {

@@ -48,6 +48,13 @@ DELETE FROM jobs WHERE id IN (SELECT id FROM jobs ORDER BY at LIMIT 20 FOR UPDAT
 			took, err := elapsed(ctx, s, "DROP TABLE copied")
 			return 1000 * took, err
 		}},
+		{name: "TRUNCATE of 200,000 rows", unit: "ms", lower: true, run: func(ctx context.Context, _ options, s *server) (float64, error) {
+			if _, err := copyRows(ctx, s); err != nil {
+				return 0, err
+			}
+			took, err := elapsed(ctx, s, "TRUNCATE copied")
+			return 1000 * took, err
+		}},
 		latency("100 rows by a secondary index", rangeScan("day", o.rows)),
 		latency("100 rows by the primary key", rangeScan("id", o.rows)),
 		latency("20 rows, each with a count in a subquery", "SELECT t.id, (SELECT count(*) FROM facts f WHERE f.thing = t.id) FROM things t ORDER BY t.id LIMIT 20;\n"),

@@ -53,7 +53,7 @@ type Placement struct {
 	NextRange     uint32    `json:"nextRange,omitempty"`     // the unit of the next new range, if RangeUnits is set
 	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
-	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch: the storage id that chooses the slot
+	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch or after TRUNCATE: the storage id that chooses the slot
 	OneSlot       bool      `json:"oneSlot,omitempty"`       // hash, single: all rows are in slot 0, as a standalone server stored them
 }
 

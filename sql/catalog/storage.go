@@ -8,7 +8,7 @@ import (
 
 // StorageID names the stored rows of a table or the stored entries of an index, as PostgreSQL's
 // relfilenode does. It begins their keys and the table's lock. It is drawn like an OID, and equals
-// the object's own until a placement change writes the rows elsewhere. A sequence's position is
+// the object's own until TRUNCATE, REINDEX or a placement change replaces the data. A sequence's position is
 // kept under one too, and RESTART renews it. The OID is what users, other
 // catalog objects and the change stream refer to, and never changes.
 type StorageID uint32

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -69,7 +70,7 @@ func (im *importer) inherit(b *catalog.Branch, r *catalog.Relation) error {
 		return types.Errorf("55006", "cannot create a branch while the rows of table %q are being placed anew or purged", r.Name).WithHint("Try again when that has ended.")
 	}
 	if r.Placement.DropBorders(); r.Placement.Strategy == catalog.Single {
-		r.Placement.SlotOf = types.OID(base.StorageID())
+		r.Placement.SlotOf = cmp.Or(base.Placement.SlotOf, types.OID(base.StorageID()))
 	}
 	r.Options, r.Published, r.Region = withoutRangePolicy(r.Options), nil, catalog.RegionTable{}
 	for i, x := range r.Indexes {

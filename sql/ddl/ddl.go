@@ -149,7 +149,7 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := recordConversions(cat, a.edit, env, a.change.Fills); err != nil {
 		return Change{}, err
 	}
-	if err := renewCounters(cat, a.edit, env, a.change.Fills); err != nil {
+	if err := cmp.Or(renewCounters(cat, a.edit, env, a.change.Fills), renewEmptied(cat, a.edit, env, a.change.Fills)); err != nil {
 		return Change{}, err
 	}
 	a.tellCascades()

@@ -214,7 +214,7 @@ func (im *importer) finish() error {
 		if !ok {
 			return types.Errorf("42P01", "relation %q does not exist", r.Name)
 		}
-		r.Placement = loaded.Placement // training may have begun
+		r.Placement, r.Storage = loaded.Placement, loaded.Storage // training may have begun, and a retry truncates
 		r.Published = append(r.Published, keptMemberships(im.cat(), loaded)...)
 		for _, x := range r.AllIndexes() {
 			if built, ok := loaded.IndexByOID(x.OID); ok {

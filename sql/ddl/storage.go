@@ -1,9 +1,11 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
 )
 
 // renewStorage gives a table and its indexes new storage ids. Unit numbers then mean one thing
@@ -13,6 +15,49 @@ func renewStorage(edit *catalog.Edit, rel *catalog.Relation) {
 	for _, x := range rel.AllIndexes() {
 		x.Storage = catalog.StorageID(edit.NextOID())
 	}
+}
+
+// renewEmptied gives new storage ids to the tables and indexes that a statement empties: TRUNCATE,
+// REFRESH and REINDEX. Shards then retire the old ids instead of deleting each key.
+func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error {
+	if !env.keepsIdentity() {
+		return nil
+	}
+	for _, f := range fills {
+		if f.Kind != FillEmpty && f.Kind != DropIndex {
+			continue
+		}
+		old, existed := before.ByOID(f.Table)
+		rel, exists := edit.Catalog().ByOID(f.Table)
+		if !existed || !exists || rel.Temp || rel.StorageID() != old.StorageID() || needsTombstones(before, rel) {
+			continue
+		}
+		next := rel.Clone()
+		x, rebuilt := next.IndexByOID(f.Index)
+		switch p := &next.Placement; {
+		case f.Kind == DropIndex && rebuilt:
+			x.Storage = catalog.StorageID(edit.NextOID())
+		case f.Kind == DropIndex, p.Strategy == catalog.Range, p.Strategy == catalog.Geo, p.Strategy == catalog.Vector:
+			continue // the cluster map lists a table's own units under its storage id
+		case p.Strategy == catalog.Single:
+			p.SlotOf = cmp.Or(p.SlotOf, types.OID(rel.StorageID())) // the table stays on its shard
+			fallthrough
+		default:
+			renewStorage(edit, next)
+		}
+		if err := edit.ReplaceRelation(next); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// needsTombstones reports whether something finds a table's deleted rows by their tombstones: the
+// merge of a branch on either side, the exchange between regions, or an online placement change.
+func needsTombstones(cat *catalog.Catalog, rel *catalog.Relation) bool {
+	own := cat.In(rel.Database).Database()
+	isParent := func(d *catalog.Database) bool { return d.Branch != nil && d.Branch.Parent == own.OID }
+	return rel.Placement.Shadow != 0 || rel.Transition != nil || own.Branch != nil || own.Region != nil || slices.ContainsFunc(cat.Databases(), isParent)
 }
 
 // exchangeStorage swaps the rows of a table and its shadow, with all that describes where they are.
