@@ -1,6 +1,10 @@
 package vecindex
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/distance"
+)
 
 // backlog holds the candidates of lists that a search has sifted but not compared yet. Comparing
 // list by list reads many rows that a later list supersedes. Where vectors must come from the store,
@@ -41,8 +45,11 @@ func (s *search) postpone(l *list, at ranked) {
 
 // mayEnd reports whether the search would end before the list at hand if every postponed candidate
 // were as near as its bound.
-func (s *search) mayEnd() bool {
+func (s *search) mayEnd(at ranked) bool {
 	hope := s.backlog.hope.heap
+	if s.v.c.Metric == distance.InnerProduct {
+		return len(hope) == s.K && at.rank > hope[0].distance
+	}
 	return len(hope) == s.K && s.far > s.Effort*s.reachOf(hope[0].distance)
 }
 
@@ -75,7 +82,7 @@ func (s *search) drain() error {
 		rest = slices.DeleteFunc(rest[n:], func(c bounded) bool { return c.bound() > s.worst })
 	}
 	for _, p := range b.lists {
-		s.account(p.list, p.at, p.tally)
+		s.account(p.list, p.tally)
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package vecindex
 import (
 	"math"
 	"slices"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // Effort is how far a search for k rows has to go for a recall.
@@ -12,7 +14,10 @@ func (v *View) Effort(recall float64, k int) float64 {
 	}
 	usual := v.state.effortsFor(slices.Index(limits, neighbours))
 	// Not measured yet, or without a neighbour to measure by: enough for data that are hard.
-	if len(usual) == 0 || usual[len(Targets)-1] == 0 {
+	if len(usual) == 0 || usual[len(Targets)-1] == 0 || v.countsLists() {
+		if v.c.Metric == distance.InnerProduct {
+			return productUnit * 4 / math.Sqrt(1-recall)
+		}
 		return 4 / math.Sqrt(1-recall)
 	}
 	if recall > Targets[len(Targets)-1] {

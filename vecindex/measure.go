@@ -4,21 +4,33 @@ import (
 	"cmp"
 	"math"
 	"slices"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // measure finds out how far searches have to go, by searches for rows of the index.
 func (v *View) measure(load Load) (Work, bool, error) {
 	count := v.affordable()
-	reached, err := v.reached(probing{every: v.Rows() / count, turns: max(1, count/thinProbes)}, load)
+	how := probing{every: v.Rows() / count, turns: max(1, count/thinProbes), mixed: v.c.Metric == distance.InnerProduct}
+	if how.mixed && how.turns%int(queryKinds) == 0 { // each kind is to have thin searches
+		how.turns--
+	}
+	kinds, err := v.reached(how, load)
 	if err != nil {
 		return Work{}, false, err
 	}
 	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
-	for _, far := range reached {
-		state.Efforts = append(state.Efforts, efforts(far)...)
+	state.Efforts = make([]float32, len(limits)*len(Targets))
+	for _, reached := range kinds { // the hardest kind decides
+		for i, far := range reached {
+			own := state.effortsFor(i)
+			for j, effort := range efforts(far) {
+				own[j] = max(own[j], effort)
+			}
+		}
 	}
 	usual := slices.Index(limits, neighbours)
-	state.Recall = recallAt(reached[usual], state.effortsFor(usual)[slices.Index(Targets, UsualTarget)])
+	state.Recall = recallAt(kinds[likeRows][usual], state.effortsFor(usual)[slices.Index(Targets, UsualTarget)])
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
 }
 
@@ -38,8 +50,8 @@ func (v *View) suffice(since mark, load Load) (bool, error) {
 		return false, nil
 	}
 	young := probing{every: (v.changed - since.changed) / youngProbes, from: max(v.state.measured, since.newest) + 1}
-	reached, err := v.reached(young, load)
-	usual := slices.Index(limits, neighbours)
+	kinds, err := v.reached(young, load)
+	reached, usual := kinds[likeRows], slices.Index(limits, neighbours)
 	if err != nil || len(reached[usual]) < youngProbes/2 {
 		return false, err
 	}
@@ -52,34 +64,36 @@ func (v *View) suffice(since mark, load Load) (bool, error) {
 	return true, nil
 }
 
-// reached runs searches, and gives by limit and search how far away the lists of neighbours were. They all
+// reached runs searches, and gives by kind, limit and search how far away the lists of neighbours were. They all
 // look at one list and then at the next: codes that are not in memory are read twice, however
 // many searches there are, and none but one list's have to be there.
-func (v *View) reached(how probing, load Load) ([][][]float64, error) {
+func (v *View) reached(how probing, load Load) (reached [queryKinds][][][]float64, err error) {
 	probes, err := v.probes(how, load)
 	if err != nil {
-		return nil, err
+		return reached, err
 	}
 	for i, l := range v.lists.from(int(FirstList)) {
 		if len(l.rows) == 0 {
 			continue
 		}
 		if l, _, err = v.coded(l); err != nil {
-			return nil, err
+			return reached, err
 		}
 		for _, p := range probes {
 			if p.home != l.number {
 				if err := p.look(l, i); err != nil {
-					return nil, err
+					return reached, err
 				}
 			}
 		}
 	}
-	reached := make([][][]float64, len(limits))
+	for kind := range reached {
+		reached[kind] = make([][][]float64, len(limits))
+	}
 	for _, p := range probes {
 		for i, far := range p.reached() {
 			if len(far) > 0 {
-				reached[i] = append(reached[i], far)
+				reached[p.kind][i] = append(reached[p.kind][i], far)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 // probe is a search for the neighbours of a row. It believes the codes.
 type probe struct {
 	*search
+	kind  queryKind
 	home  uint32  // the row's list, which it has looked at first: most neighbours are there
 	thins []*thin // for more neighbours than it looks for itself
 }
@@ -45,11 +46,13 @@ type probing struct {
 	every int    // one in so many
 	from  uint64 // if it was written then or later
 	turns int    // one search in so many has a thin one of each kind; 0: none
+	mixed bool   // queries are of all kinds in turn, not only like the rows
 }
 
 // probes begins searches for rows from all over the index.
 func (v *View) probes(how probing, load Load) (out []probe, err error) {
 	n, turns, memory := 0, how.turns, new(scratch) // they take turns
+	var vectors [][]float32
 	for i, l := range v.lists.from(int(FirstList)) {
 		for _, r := range l.rows {
 			if n++; n%max(1, how.every) != 0 || r.created < how.from {
@@ -62,7 +65,12 @@ func (v *View) probes(how probing, load Load) (out []probe, err error) {
 			if !ok {
 				continue
 			}
-			p := probe{home: l.number, search: v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)}
+			p := probe{home: l.number}
+			if how.mixed {
+				vectors, p.kind = append(vectors, x), queryKind(len(out))%queryKinds
+				x = p.kind.query(x, vectors[len(out)/2])
+			}
+			p.search = v.begin(Query{Vector: x, K: neighbours, At: Never - 1}, memory)
 			p.others, p.since, p.Hits = true, load, make([]Hit, 0, fewHits)
 			for kind, every := range thinnings {
 				if turns > 0 && (len(out)+kind)%turns == 0 {

@@ -12,6 +12,7 @@ type ranked struct {
 	rank   float64 // less is better; -infinity for lists without a centre
 	square float32 // squared distance of the centre to the query
 	dot    float32 // inner product of the two
+	spread float32 // see spreadOf; by inner product only
 	rough  bool    // rank is only a lower bound, and square and dot are not set
 }
 
@@ -73,7 +74,10 @@ func (s *search) ranked(i int, dot float32) ranked {
 	square := max(0, v.squared(i, s.rotated, s.square, dot))
 	x := ranked{at: i + int(FirstList), rank: float64(square), square: square, dot: dot}
 	if v.c.Metric == distance.InnerProduct {
-		x.rank = -float64(dot)
+		x.spread = s.spreadOf(i)
+		if x.rank = -float64(dot + optimism*x.spread); x.spread > s.widest {
+			s.widest = x.spread
+		}
 	}
 	if v.norms[i] != v.norms[i] {
 		x.rank = math.Inf(-1)

@@ -108,7 +108,7 @@ type search struct {
 	idle    int     // lists of rows that are near and do not count: as if they were not there
 	worst   float64 // distance of the K-th hit, infinity before there is one
 	far     float64 // of the list at hand
-	aligned int     // hits from lists in the direction of the query; by inner product only
+	widest  float32 // the greatest spread of a list; by inner product only
 	dense   float64 // greatest reach of a search that is not in an empty region
 	sigmas  float32 // of a code's error that are allowed for
 	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
@@ -122,6 +122,7 @@ type search struct {
 	others    bool // rows with the query's own vector do not count
 	postpones bool // candidates go to the backlog
 	skips     bool // Skip has passed over a row
+	omits     bool // it has passed over an unpromising list
 	since     Load // in the place of Query.Load, for a search that has no snapshot of the store
 
 	undefined []*row // whose distance is not a number, found while such were wanted
@@ -212,21 +213,27 @@ func (s *search) lists() error {
 	for i := 0; ; i++ {
 		next, ok := order.next(s)
 		if !ok {
-			s.All = true
-			return s.drain()
+			return s.exhausted()
 		}
 		l := s.v.lists.at(next.at)
+		if s.v.c.Metric == distance.InnerProduct && l.dead > len(l.rows)/2 { // mostly deleted: it takes no turn from the others
+			s.idle++
+		}
 		if len(l.rows) == 0 {
 			continue
 		}
-		if s.far = s.distant(i-s.idle, next); s.postpones && (s.mayEnd() || len(s.backlog.rows) >= backlogMax) {
+		if s.far = s.nearestLeft(i-s.idle, next); s.postpones && (s.mayEnd(next) || len(s.backlog.rows) >= backlogMax) {
 			if err := s.drain(); err != nil {
 				return err
 			}
-			s.far = s.distant(i-s.idle, next)
+			s.far = s.nearestLeft(i-s.idle, next)
 		}
 		if len(s.backlog.lists) == 0 && s.enough() {
 			return s.finish(next, order)
+		}
+		if s.unpromising(i-s.idle, next) {
+			s.omits = true
+			continue
 		}
 		s.taken[next.at-int(FirstList)] = true
 		if s.beyond(l, next) {
@@ -237,15 +244,25 @@ func (s *search) lists() error {
 			return err
 		}
 		if len(s.backlog.lists) == waiting {
-			s.account(l, next, s.minus(before))
+			s.account(l, s.minus(before))
 		}
 	}
 }
 
+// exhausted ends a search that has considered every list.
+func (s *search) exhausted() error {
+	if err := s.drain(); err != nil || !s.omits {
+		s.All = true
+		return err
+	}
+	s.postpones = false
+	return s.borders()
+}
+
 // account records what a list has yielded.
-func (s *search) account(l *list, at ranked, t tally) {
+func (s *search) account(l *list, t tally) {
 	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
-		s.noteHits(l, at, t.hits)
+		s.noteHits(l)
 	}
 	if t.passed == 0 && t.refused > len(l.rows)/4 {
 		s.idle++
@@ -315,12 +332,14 @@ func (s *search) visit(l *list, at ranked) error {
 const unsettled = 2
 
 // enough tells whether the list at hand is too far away to have any of the K nearest rows.
-func (s *search) enough() bool {
+func (s *search) enough() bool { return s.enoughAt(s.far) }
+
+func (s *search) enoughAt(far float64) bool {
 	effort := s.Effort * s.reach() * s.farther()
-	if len(s.nearest.heap) < s.K || !(s.far > effort) {
+	if len(s.nearest.heap) < s.K || !(far > effort) {
 		return false
 	}
-	return 2*s.nearest.young <= s.K || s.far > unsettled*effort
+	return 2*s.nearest.young <= s.K || far > unsettled*effort
 }
 
 // distant says how far away the i-th list is: by its centre, and by the root of how many are
@@ -328,7 +347,7 @@ func (s *search) enough() bool {
 // of all kinds.
 func (s *search) distant(i int, at ranked) float64 {
 	if s.v.c.Metric == distance.InnerProduct {
-		return float64(i + 1)
+		return productDistance(i, s.gap(at))
 	}
 	return math.Sqrt(float64(i+1)) * float64(at.square)
 }

@@ -17,27 +17,15 @@ import (
 // a ratio of at most about 2.
 const sparse = 2.5
 
-// noteHits records that a list has yielded n hits.
-func (s *search) noteHits(l *list, at ranked, n int) {
-	spread := l.squares / float64(len(l.rows))
-	if s.v.c.Metric != distance.InnerProduct {
-		s.dense = max(s.dense, sparse*spread)
-		return
-	}
-	// A product is no distance, and the length of the query means nothing. So the query is scaled
-	// until it is level with the centre, and compared with the rows there.
-	centre, dot := float64(s.v.norms[at.at-int(FirstList)]), float64(at.dot)
-	if offset := centre * (float64(s.square)*centre/(dot*dot) - 1); dot > 0 && offset <= sparse*spread || centre <= spread {
-		if s.aligned += n; s.aligned >= s.K {
-			s.dense = math.Inf(1)
-		}
-	}
-}
+// noteHits records that a list has yielded hits.
+func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/float64(len(l.rows))) }
 
 // inEmptyRegion reports whether the hits are too far for the effort to hold. A condition thins out
-// the rows everywhere, which farther allows for.
+// the rows everywhere, which farther allows for. An inner-product search needs no such rule: its
+// gaps shrink with its last hit.
 func (s *search) inEmptyRegion() bool {
-	return s.Effort > 0 && s.codes && (s.euclidean() > s.dense*s.farther() || s.lacksContrast())
+	return s.Effort > 0 && s.codes && s.v.c.Metric != distance.InnerProduct &&
+		(s.euclidean() > s.dense*s.farther() || s.lacksContrast())
 }
 
 // flat bounds the product of two ratios of the last hit's squared distance: to the mean within its
@@ -84,9 +72,6 @@ func (s *search) remaining(next ranked, order *ranking) error {
 // for, as of no more than 64 dimensions, since rows seldom fill more.
 func (s *search) mayHoldNearer(l *list, at ranked) bool {
 	cosine, radius := min(1, 4/math.Sqrt(float64(min(s.v.c.Dims, 64)))), math.Sqrt(l.widest)
-	if s.v.c.Metric == distance.InnerProduct {
-		return -(float64(at.dot) + cosine*radius*float64(s.length)) <= s.worst
-	}
 	away := math.Sqrt(float64(at.square))
 	offset := min(radius, cosine*away) // of the row that comes nearest
 	return away*away+offset*offset-2*cosine*away*offset <= s.euclidean()

@@ -78,7 +78,7 @@ func (x *Index) outdated(v *View, load Load) (bool, error) {
 	}
 	rows, were := v.Rows(), int(v.state.Rows)
 	switch {
-	case !v.state.byLimit(), rows > 2*were, rows < were/2, v.changed > (rows-1)/2, v.changed > rows/16 && x.rest.looks >= restLooks:
+	case !v.state.byLimit(), v.countsLists(), rows > 2*were, rows < were/2, v.changed > (rows-1)/2, v.changed > rows/16 && x.rest.looks >= restLooks:
 		return true, nil
 	case v.changed-x.tried.changed <= rows/4:
 		return false, nil
