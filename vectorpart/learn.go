@@ -82,6 +82,9 @@ func (l *learner) learn(seed uint64) (c *Coverage, err error) {
 	c.ceilings = l.ceilings(&c.model, trials)
 	c.tried = &tried{trials, len(l.base), l.base[l.held:][:learners]}
 	c.strata = stratify(trials, varianceOf(l.set))
+	if l.repetitive { // no threshold then reaches any recall, and searches ask all cells
+		c.tried.trials = nil
+	}
 	c.curves = c.measure(func(t trial) finding {
 		predicted := c.predict(c.shape, t.sight)
 		ranks := t.ranks(predicted)
@@ -102,6 +105,8 @@ type learner struct {
 	rows   *exact
 	unused [][]float32 // some of the sample beyond base
 
+	repetitive bool // too few distinct vectors to measure recall by; base has duplicates
+
 	held       int
 	neighbours [][]int32 // by learner
 	marks      []uint32  // by learner, the index of its landmark
@@ -111,6 +116,16 @@ func newLearner(set *centroids.Set, sample [][]float32, seed uint64) (*learner, 
 	rng := rand.New(rand.NewPCG(seed, 2))
 	l := &learner{set: set}
 	most := min(max(minBase, baseFloats/set.Dims), maxBase)
+	if len(sample) > 2*most { // no more are looked at
+		sample = slices.Clone(sample)
+		rng.Shuffle(len(sample), func(i, j int) { sample[i], sample[j] = sample[j], sample[i] })
+		sample = sample[:2*most]
+	}
+	if distinct := withoutDuplicates(set, sample); len(distinct) >= minSample {
+		sample = distinct
+	} else {
+		l.repetitive = true
+	}
 	var held, others []int
 	for _, i := range rng.Perm(len(sample)) {
 		if len(held) < min(most, len(sample))/5 && centroids.HeldOut(sample[i]) {
