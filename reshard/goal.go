@@ -108,6 +108,8 @@ type Survey struct {
 	Rows  Weights // of the units that tables have for themselves
 	Cost  Weights // by Goal.By, of all units
 	Zones Zones
+	// Neighbours has the nearest other cells of each cell of a vector-placed table, nearest first.
+	Neighbours map[Unit][]uint32
 }
 
 // Plan returns the moves that reach the goal. m must contain the shards that the job adds.
@@ -137,7 +139,7 @@ func (g Goal) Plan(m *cluster.Map, survey Survey) ([]Move, error) {
 	if len(g.Units) > 0 && !g.Isolate {
 		return batches(routes), nil
 	}
-	moves, err := Plan(m, shards, survey.Rows, survey.Zones)
+	moves, err := plan(m, shards, survey)
 	// A job that empties a shard leaves the others alone, and so keeps an earlier rebalance.
 	emptying := slices.ContainsFunc(m.Shards, func(s cluster.Shard) bool { return g.Empties(s.ID) })
 	for _, move := range moves {

@@ -28,6 +28,10 @@ type Zones map[Unit]string
 // weights, those of a zone among its shards: a unit moves only from a shard above its
 // share to one below.
 func Plan(m *cluster.Map, shards []hashring.Shard, weights Weights, zones Zones) ([]Move, error) {
+	return plan(m, shards, Survey{Rows: weights, Zones: zones})
+}
+
+func plan(m *cluster.Map, shards []hashring.Shard, survey Survey) ([]Move, error) {
 	if len(shards) == 0 {
 		return nil, errors.New("a cluster needs at least one shard")
 	}
@@ -50,8 +54,8 @@ func Plan(m *cluster.Map, shards []hashring.Shard, weights Weights, zones Zones)
 	}
 	slices.Sort(tables)
 	for _, t := range tables {
-		for _, p := range byZone(m, t, shards, zones) {
-			planCells(t, p.cells, p.shards, weights, moves)
+		for _, p := range byZone(m, t, shards, survey.Zones) {
+			planCells(t, p.cells, p.shards, survey, moves)
 		}
 	}
 	return batches(moves), nil
@@ -104,9 +108,10 @@ func byZone(m *cluster.Map, table uint32, shards []hashring.Shard, zones Zones) 
 }
 
 // planCells evens out units of one table: heaviest units first, from the shard most above its
-// share to the one most below, while that brings the pair closer together.
-func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard, weights Weights, moves map[[2]cluster.ShardID][]Unit) {
-	weight := func(cell uint32) float64 { return float64(max(1, weights[Unit{Space: table, N: cell}])) }
+// share to the one most below, while that brings the pair closer together. Of cells that have
+// neighbours it takes the one that parts the fewest, so that searches still ask few shards.
+func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard, survey Survey, moves map[[2]cluster.ShardID][]Unit) {
+	weight := func(cell uint32) float64 { return float64(max(1, survey.Rows[Unit{Space: table, N: cell}])) }
 	share, load := map[cluster.ShardID]float64{}, map[cluster.ShardID]float64{}
 	var total, parts float64
 	for _, s := range shards {
@@ -129,13 +134,15 @@ func planCells(table uint32, cells []cluster.CellOwner, shards []hashring.Shard,
 			return cmp.Or(cmp.Compare(weight(b.Cell), weight(a.Cell)), cmp.Compare(a.Cell, b.Cell))
 		})
 	}
+	ties := newTies(table, cells, survey.Neighbours)
 	for {
 		from, to := extremes(load, share, held, shards)
-		cell, ok := takeCell(held[from], load[from]-share[from], share[to]-load[to], share[from] == 0, weight)
+		cell, ok := takeCell(held[from], load[from]-share[from], share[to]-load[to], share[from] == 0, weight, ties.gain(to))
 		if !ok || from == to {
 			return
 		}
 		held[from] = slices.DeleteFunc(held[from], func(c cluster.CellOwner) bool { return c.Cell == cell })
+		ties.move(cell, to)
 		load[from] -= weight(cell)
 		load[to] += weight(cell)
 		pair := [2]cluster.ShardID{from, to}
@@ -166,13 +173,71 @@ func extremes(load, share map[cluster.ShardID]float64, held map[cluster.ShardID]
 	return from, to
 }
 
-// takeCell picks the heaviest unit whose move brings both shards closer to their shares;
-// a shard without a share gives everything away.
-func takeCell(held []cluster.CellOwner, excess, room float64, empty bool, weight func(uint32) float64) (uint32, bool) {
+// takeCell picks, of the units whose move brings both shards closer to their shares, the one with the
+// greatest gain; without gains, the heaviest. A shard without a share gives everything away.
+func takeCell(held []cluster.CellOwner, excess, room float64, empty bool, weight, gain func(uint32) float64) (best uint32, ok bool) {
+	most := 0.0
 	for _, c := range held {
-		if w := weight(c.Cell); empty || w < excess+room {
+		if !empty && weight(c.Cell) >= excess+room {
+			continue
+		}
+		if gain == nil {
 			return c.Cell, true
 		}
+		if g := gain(c.Cell); !ok || g > most {
+			best, most, ok = c.Cell, g, true
+		}
 	}
-	return 0, false
+	return best, ok
+}
+
+// ties is the graph of a table's neighbouring cells while they move.
+type ties struct {
+	of    map[uint32][]tie // in both directions
+	owner map[uint32]cluster.ShardID
+}
+
+type tie struct {
+	cell     uint32
+	strength float64
+}
+
+// newTies returns nil for a table without neighbours.
+func newTies(table uint32, cells []cluster.CellOwner, neighbours map[Unit][]uint32) *ties {
+	t := &ties{map[uint32][]tie{}, map[uint32]cluster.ShardID{}}
+	for _, c := range cells {
+		for rank, other := range neighbours[Unit{Space: table, N: c.Cell}] {
+			strength := 1 / float64(rank+2)
+			t.of[c.Cell], t.of[other] = append(t.of[c.Cell], tie{other, strength}), append(t.of[other], tie{c.Cell, strength})
+		}
+		t.owner[c.Cell] = c.Shard
+	}
+	if len(t.of) == 0 {
+		return nil
+	}
+	return t
+}
+
+// gain returns the function that weighs the ties that a cell's move to a shard joins against those that it parts.
+func (t *ties) gain(to cluster.ShardID) func(uint32) float64 {
+	if t == nil {
+		return nil
+	}
+	return func(cell uint32) (sum float64) {
+		for _, x := range t.of[cell] {
+			switch t.owner[x.cell] {
+			case to:
+				sum += x.strength
+			case t.owner[cell]:
+				sum -= x.strength
+			}
+		}
+		return sum
+	}
+}
+
+func (t *ties) move(cell uint32, to cluster.ShardID) {
+	if t != nil {
+		t.owner[cell] = to
+	}
 }

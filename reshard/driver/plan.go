@@ -94,7 +94,9 @@ func (d *Driver) plan(ctx context.Context, m *cluster.Map, goal reshard.Goal) (m
 	case goal.By != "":
 		survey.Cost, err = d.measure(ctx, goal.By)
 	case len(goal.Units) == 0 || goal.Isolate:
-		survey.Rows, err = d.weights(ctx)
+		if survey.Rows, err = d.weights(ctx); err == nil {
+			survey.Neighbours, err = neighbours(d.o.Catalog(), m)
+		}
 	}
 	if err != nil {
 		return nil, err
@@ -152,4 +154,22 @@ func (d *Driver) zones(m *cluster.Map) reshard.Zones {
 		}
 	}
 	return out
+}
+
+// neighbours returns the nearest cells of each trained cell.
+func neighbours(cat *catalog.Catalog, m *cluster.Map) (map[reshard.Unit][]uint32, error) {
+	out := map[reshard.Unit][]uint32{}
+	for rel := range cat.Relations() {
+		if rel.Placement.Strategy != catalog.Vector {
+			continue
+		}
+		p, err := placement.For(rel, m.SlotCount())
+		if err != nil {
+			return nil, err
+		}
+		for cell, near := range p.Neighbours() {
+			out[reshard.Unit{Space: rel.Space(), N: cell}] = near
+		}
+	}
+	return out, nil
 }
