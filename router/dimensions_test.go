@@ -58,3 +58,56 @@ func TestMetricOfIndex(t *testing.T) {
 		c.must("DROP TABLE v")
 	}
 }
+
+// TestChangeOfModel retypes, replaces and drops the column that places a trained table.
+func TestChangeOfModel(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE v (id int PRIMARY KEY, name text UNIQUE, e vector(2)) WITH (helios.shard_key = 'e', helios.metric = 'l2')")
+	c.must("INSERT INTO v SELECT g, 'n' || g, ARRAY[g, g % 7]::vector FROM generate_series(1, 300) g")
+	c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops)")
+	for _, step := range []struct{ change, query string }{
+		{"", "e <-> '[20,6]'"},
+		{"ALTER TABLE v ALTER e TYPE vector(3) USING NULL; UPDATE v SET e = ARRAY[1, 1, id]::vector", "e <-> '[1,1,20.2]'"},
+		{"ALTER TABLE v ALTER e TYPE vector(4) USING e || '[0]'", "e <-> '[1,1,20.2,0]'"},
+		{"DROP INDEX v_e_idx; ALTER TABLE v ALTER e TYPE halfvec(4)", "e <-> '[1,1,20.2,0]'"},
+		{"ALTER TABLE v ADD f vector(1); UPDATE v SET f = ARRAY[id]::vector; ALTER TABLE v DROP e, ADD g int; ALTER TABLE v SET (helios.shard_key = 'f')", "f <-> '[20]'"},
+	} {
+		c.must(step.change)
+		for range 2 { // before and after training
+			got := c.must("SELECT (SELECT id FROM v ORDER BY " + step.query + " LIMIT 1), (SELECT name FROM v WHERE id = 7), (SELECT id FROM v WHERE name = 'n9'), count(*) FROM v")
+			if want := "20 | n7 | 9 | 300\n"; !strings.HasPrefix(got, want) {
+				t.Errorf("after %s: %s, want %s", step.change, got, want)
+			}
+			w.sound(r)
+			if err := r.Train(t.Context(), c.s.Info(), "v", 8); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if got := c.run("ALTER TABLE v ALTER f TYPE text"); !strings.Contains(got, "22023") {
+		t.Errorf("placing by text: %s", got)
+	}
+}
+
+// TestWideVectors indexes and places vectors of the greatest length.
+func TestWideVectors(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(16000)) WITH (helios.shard_key = 'e')")
+	c.must("INSERT INTO v SELECT g, array_fill(g, ARRAY[16000])::vector FROM generate_series(1, 120) g")
+	c.must("CREATE INDEX ON v USING hnsw (e vector_l2_ops)")
+	if err := r.Train(t.Context(), c.s.Info(), "v", 4); err != nil {
+		t.Fatal(err)
+	}
+	w.filled()
+	const search = "SELECT id FROM v ORDER BY e <-> array_fill(70, ARRAY[16000])::vector LIMIT 1"
+	if got := c.must(search); !strings.HasPrefix(got, "70\n") {
+		t.Errorf("found %s", got)
+	}
+	if plan := c.must("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "Vector Index v_e_idx") || !strings.Contains(plan, "cells=") {
+		t.Errorf("the search uses no index or no cells:\n%.2000s", plan)
+	}
+}

@@ -189,9 +189,8 @@ func (t *trainer) makeCells(ctx context.Context) error {
 // centroidsOf computes the table's next generation of cells.
 func (t *trainer) centroidsOf(m *cluster.Map, sample [][]float32, cells int) (*centroids.Set, error) {
 	generation := uint64(t.rel.Placement.Generation) + 1
-	set, err := centroids.Train(sample, centroids.Options{
+	set, err := vectorpart.Train(sample, centroids.Options{
 		K: cells, Metric: metrics[t.rel.Placement.Metric], FirstID: t.nextCell(m), Generation: generation, Seed: generation,
-		HoldOut: true,
 	})
 	if err != nil {
 		return nil, types.Errorf("22000", "cannot train table %q: %w", t.rel.Name, err)
@@ -371,7 +370,7 @@ func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) err
 	if _, err := t.r.renew(ctx); err != nil {
 		return err
 	}
-	if now, ok := t.r.Catalog().ByOID(t.rel.OID); ok && now.StorageID() != t.rel.StorageID() {
+	if now, ok := t.r.Catalog().ByOID(t.rel.OID); ok && placedAnew(t.rel, now) {
 		return types.Errorf("55000", "the placement of table %q was changed while it was trained", now.Name)
 	}
 	m, err := t.r.clusterMap()
@@ -383,6 +382,14 @@ func (t *trainer) defineIn(ctx context.Context, tx *Tx, st remote.Statement) err
 		w.add(id, st, nil, nil)
 	}
 	return w.run(ctx, false)
+}
+
+// placedAnew reports whether DDL has discarded what a training began with: by another placement, or by
+// converting the placing column.
+func placedAnew(was, now *catalog.Relation) bool {
+	column := was.Placement.VectorColumn - 1
+	return now.StorageID() != was.StorageID() || now.Columns[column].Type != was.Columns[column].Type ||
+		now.Placement.State == catalog.Untrained && was.Placement.State != catalog.Untrained
 }
 
 // dropCells takes empty cells off the map.

@@ -400,7 +400,7 @@ func printsName(oid types.OID) bool {
 	}
 	switch oid {
 	case types.RegprocOID, types.RegprocedureOID, types.RegoperOID, types.RegoperatorOID, types.RegclassOID,
-		types.RegtypeOID, types.RegroleOID, types.RegnamespaceOID, types.RegcollationOID:
+		types.RegtypeOID, types.RegroleOID, types.RegnamespaceOID, types.RegcollationOID, types.RegconfigOID, types.RegdictionaryOID:
 		return true
 	}
 	return false

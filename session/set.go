@@ -175,6 +175,12 @@ func (s *Session) checkSetting(name, value string) (string, error) {
 		return value, s.checkRole(decl.name, value)
 	case "DateStyle":
 		return s.checkDateStyle(decl, value)
+	case "default_text_search_config":
+		if v, err := s.catalog().ParseTextSearch(types.RegconfigOID, s.info.SearchPath(), value); err == nil {
+			if name, ok := s.catalog().FormatTextSearch(types.OID(v.AsInt()), nil); ok {
+				return name, nil
+			}
+		}
 	}
 	return decl.check(value)
 }

@@ -88,6 +88,9 @@ func (c *converter) statement(n *pg.Node) Statement {
 	if s := c.definition(n); s != nil {
 		return s
 	}
+	if s := c.textSearch(n); s != nil {
+		return s
+	}
 	if s := c.replication(n); s != nil {
 		return s
 	}
@@ -135,28 +138,26 @@ func nodeWhat(n *pg.Node) string {
 
 // statementNames are the names that do not follow from the node's.
 var statementNames = map[string]string{
-	"AlterCollationStmt":       "ALTER COLLATION",
-	"AlterEventTrigStmt":       "ALTER EVENT TRIGGER",
-	"AlterFdwStmt":             "ALTER FOREIGN DATA WRAPPER",
-	"AlterObjectDependsStmt":   "ALTER DEPENDS ON EXTENSION",
-	"AlterTsconfigurationStmt": "ALTER TEXT SEARCH CONFIGURATION",
-	"AlterTsdictionaryStmt":    "ALTER TEXT SEARCH DICTIONARY",
-	"CompositeTypeStmt":        "CREATE TYPE",
-	"CreateAmStmt":             "CREATE ACCESS METHOD",
-	"CreateEventTrigStmt":      "CREATE EVENT TRIGGER",
-	"CreateFdwStmt":            "CREATE FOREIGN DATA WRAPPER",
-	"CreateForeignServerStmt":  "CREATE SERVER",
-	"CreateOpClassStmt":        "CREATE OPERATOR CLASS",
-	"CreateOpFamilyStmt":       "CREATE OPERATOR FAMILY",
-	"CreatePlangStmt":          "CREATE LANGUAGE",
-	"CreateRangeStmt":          "CREATE TYPE",
-	"CreateStatsStmt":          "CREATE STATISTICS",
-	"CreateTableSpaceStmt":     "CREATE TABLESPACE",
-	"CreateTrigStmt":           "CREATE TRIGGER",
-	"DefineStmt":               "CREATE AGGREGATE, OPERATOR, TYPE, COLLATION or TEXT SEARCH …",
-	"DropTableSpaceStmt":       "DROP TABLESPACE",
-	"RuleStmt":                 "CREATE RULE",
-	"SecLabelStmt":             "SECURITY LABEL",
+	"AlterCollationStmt":      "ALTER COLLATION",
+	"AlterEventTrigStmt":      "ALTER EVENT TRIGGER",
+	"AlterFdwStmt":            "ALTER FOREIGN DATA WRAPPER",
+	"AlterObjectDependsStmt":  "ALTER DEPENDS ON EXTENSION",
+	"CompositeTypeStmt":       "CREATE TYPE",
+	"CreateAmStmt":            "CREATE ACCESS METHOD",
+	"CreateEventTrigStmt":     "CREATE EVENT TRIGGER",
+	"CreateFdwStmt":           "CREATE FOREIGN DATA WRAPPER",
+	"CreateForeignServerStmt": "CREATE SERVER",
+	"CreateOpClassStmt":       "CREATE OPERATOR CLASS",
+	"CreateOpFamilyStmt":      "CREATE OPERATOR FAMILY",
+	"CreatePlangStmt":         "CREATE LANGUAGE",
+	"CreateRangeStmt":         "CREATE TYPE",
+	"CreateStatsStmt":         "CREATE STATISTICS",
+	"CreateTableSpaceStmt":    "CREATE TABLESPACE",
+	"CreateTrigStmt":          "CREATE TRIGGER",
+	"DefineStmt":              "CREATE AGGREGATE, OPERATOR, TYPE, COLLATION or TEXT SEARCH …",
+	"DropTableSpaceStmt":      "DROP TABLESPACE",
+	"RuleStmt":                "CREATE RULE",
+	"SecLabelStmt":            "SECURITY LABEL",
 }
 
 // Helpers shared by all conversions.

@@ -126,7 +126,7 @@ func (p *Printer) statement(s Statement) {
 	case *Do:
 		p.w("DO LANGUAGE ", QuoteLiteral(s.Language), " ", QuoteLiteral(s.Body))
 	default:
-		if !p.definition(s) && !p.replication(s) && !p.utility(s) {
+		if !p.definition(s) && !p.replication(s) && !p.textSearch(s) && !p.utility(s) {
 			panic(fmt.Sprintf("sql: %T cannot be printed", s))
 		}
 	}

@@ -53,11 +53,14 @@ var tsObjects = func() map[OID][]TSObject {
 		dictionaries = append(dictionaries, TSObject{OID(13151 + 2*i), language + "_stem"})
 		configs = append(configs, TSObject{OID(13152 + 2*i), language})
 	}
-	return map[OID][]TSObject{RegconfigOID: configs, RegdictionaryOID: append(dictionaries, TSObject{14100, "unaccent"})}
+	return map[OID][]TSObject{
+		RegconfigOID:     append(configs, TSObject{13302, "cjk"}),
+		RegdictionaryOID: append(dictionaries, TSObject{13301, "cjk_bigram"}, TSObject{14100, "unaccent"}),
+	}
 }()
 
-// TSObjects returns the objects that regconfig or regdictionary can name; read only. Users cannot
-// define others, so these types need no catalog.
+// TSObjects returns the built-in objects that regconfig or regdictionary can name; read only. This package
+// reads and prints those of users by number.
 func TSObjects(regType OID) []TSObject { return tsObjects[regType] }
 
 func parseTSObject(regType OID, s string) (Value, error) {

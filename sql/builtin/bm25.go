@@ -13,8 +13,8 @@ func bm25Funcs() map[string]evalFunc {
 	return map[string]evalFunc{
 		"bm25(tsvector,tsquery)": func(*Context, []types.Value) (types.Value, error) {
 			return types.Null, types.Errorf("0A000", "bm25 cannot tell which documents to take its statistics from").
-				WithHint("The first argument must be computed from one table, and the query must be the same for all rows. " +
-					"Otherwise pass the result of the aggregate bm25_statistics as a third argument.")
+				WithHint("The first argument must be computed from one table, and the query must be the same for all its rows. " +
+					"Search in a LATERAL subquery for each query, or pass the result of the aggregate bm25_statistics as a third argument.")
 		},
 		"bm25(tsvector,tsquery,_int8)": func(_ *Context, a []types.Value) (types.Value, error) {
 			scorer, err := tsearch.NewBM25(queryOf(a[1]), a[2])

@@ -188,8 +188,15 @@ func (c *Context) AppendText(dst []byte, t types.Type, v types.Value) []byte {
 			return append(dst, name...)
 		}
 	}
+	if namesSearchObject(t.OID) && v.Kind() == types.KindInt {
+		if cat, ok := c.searchCatalog(); ok {
+			if name, ok := cat.FormatTextSearch(types.OID(v.AsInt()), c.SearchPath); ok {
+				return append(dst, name...)
+			}
+		}
+	}
 	if v.Kind() == types.KindArray {
-		if _, ok := regClass(v.AsArray().Elem); ok {
+		if _, ok := regClass(v.AsArray().Elem); ok || namesSearchObject(v.AsArray().Elem) {
 			v = c.namedArray(v.AsArray())
 		}
 	}
@@ -276,6 +283,11 @@ func operatorName(op *Operator) string {
 
 // Input reads the text of a value: names for the reg types, else types.ParseText.
 func (c *Context) Input(t types.Type, s string) (types.Value, error) {
+	if namesSearchObject(t.OID) {
+		if cat, ok := c.searchCatalog(); ok {
+			return cat.ParseTextSearch(t.OID, c.SearchPath, s)
+		}
+	}
 	class, ok := regClass(t.OID)
 	if !ok {
 		return types.ParseText(t, s, c.IO())

@@ -38,7 +38,7 @@ func converter(from, to types.OID) convertFunc {
 	if convert := vectorConverter(from, to); convert != nil {
 		return convert
 	}
-	if _, ok := regClass(to); ok && category(from) == 'S' {
+	if _, ok := regClass(to); (ok || namesSearchObject(to)) && category(from) == 'S' {
 		return func(ctx *Context, v types.Value) (types.Value, error) {
 			return ctx.Input(types.T(to), v.AsText())
 		}

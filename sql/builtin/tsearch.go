@@ -40,7 +40,34 @@ func currentConfig(ctx *Context, _ []types.Value) (types.Value, error) {
 	if ctx.Settings != nil {
 		name, _ = ctx.Settings("default_text_search_config")
 	}
-	return types.ParseText(types.T(types.RegconfigOID), name, nil)
+	return ctx.Input(types.T(types.RegconfigOID), name)
+}
+
+// searchCatalog is what a catalog in Context.Labels knows of users' configurations and dictionaries.
+// Stored expressions have that catalog, but no Context.Catalog.
+type searchCatalog interface {
+	TextSearch() *tsearch.Definitions
+	ParseTextSearch(regType types.OID, searchPath []string, text string) (types.Value, error)
+	FormatTextSearch(oid types.OID, searchPath []string) (string, bool)
+}
+
+func namesSearchObject(t types.OID) bool {
+	return t == types.RegconfigOID || t == types.RegdictionaryOID
+}
+
+func (c *Context) searchCatalog() (searchCatalog, bool) {
+	if c == nil {
+		return nil, false
+	}
+	cat, ok := c.Labels.(searchCatalog)
+	return cat, ok
+}
+
+func (c *Context) searchObjects() *tsearch.Definitions {
+	if cat, ok := c.searchCatalog(); ok {
+		return cat.TextSearch()
+	}
+	return nil
 }
 
 // configFunc is a function that needs a text search configuration.
@@ -48,7 +75,7 @@ type configFunc func(ctx context.Context, c *tsearch.Config, args []types.Value)
 
 // explicit returns the overload whose first argument is the configuration.
 func (f configFunc) explicit(ctx *Context, a []types.Value) (types.Value, error) {
-	c, err := tsearch.FindConfig(types.OID(a[0].AsInt()))
+	c, err := ctx.searchObjects().Config(types.OID(a[0].AsInt()))
 	if err != nil {
 		return types.Null, err
 	}
@@ -323,40 +350,32 @@ func jsonKinds(filter types.Value) (kinds []string, err error) {
 	return kinds, err
 }
 
-func isUnaccent(dictionary types.Value) bool {
-	return types.ToText(types.T(types.RegdictionaryOID), dictionary) == "unaccent"
-}
-
-func lexemeArray(lexeme string) types.Value {
-	if lexeme == "" {
-		return textArray(nil)
-	}
-	return textArray([]string{lexeme})
-}
-
-func lexize(_ *Context, a []types.Value) (types.Value, error) {
-	if word := a[1].AsText(); isUnaccent(a[0]) {
-		if bare := tsearch.Unaccent(word); bare != word {
-			return textArray([]string{bare}), nil
-		}
-		return types.Null, nil
-	}
-	d, err := tsearch.FindDictionary(types.OID(a[0].AsInt()))
+func lexize(ctx *Context, a []types.Value) (types.Value, error) {
+	d, err := ctx.searchObjects().Dictionary(types.OID(a[0].AsInt()))
 	if err != nil {
 		return types.Null, err
 	}
-	return lexemeArray(d.Lexize(a[1].AsText())), nil
+	if lexemes, known := d.Lexemes(a[1].AsText()); known {
+		return textArray(lexemes), nil
+	}
+	return types.Null, nil
 }
 
 func unaccent(ctx *Context, a []types.Value) (types.Value, error) {
-	if len(a) == 1 || isUnaccent(a[0]) {
-		return types.Text(tsearch.Unaccent(a[len(a)-1].AsText())), nil
+	if len(a) == 1 {
+		return types.Text(tsearch.Unaccent(a[0].AsText())), nil
 	}
-	lexemes, err := lexize(ctx, a) // any other dictionary is applied as it is
-	if err != nil || len(lexemes.AsArray().Elems) == 0 {
-		return a[1], err
+	d, err := ctx.searchObjects().Dictionary(types.OID(a[0].AsInt()))
+	if err != nil {
+		return types.Null, err
 	}
-	return lexemes.AsArray().Elems[0], nil
+	if d.Template == tsearch.UnaccentTemplate {
+		return unaccent(ctx, a[1:])
+	}
+	if lexemes, known := d.Lexemes(a[1].AsText()); known && len(lexemes) > 0 { // any other dictionary is applied as it is
+		return types.Text(lexemes[0]), nil
+	}
+	return a[1], nil
 }
 
 // searchSetFuncs are the set-returning functions of text search and extensions.
@@ -410,13 +429,16 @@ func debugTokens(ctx *Context, a []types.Value) (_ iter.Seq2[types.Row, error], 
 			return nil, err
 		}
 	}
-	c, err := tsearch.FindConfig(types.OID(config.AsInt()))
+	c, err := ctx.searchObjects().Config(types.OID(config.AsInt()))
 	return eachToken(a[len(a)-1].AsText(), func(t tsearch.Token) types.Row {
 		names := tsearch.TokenTypes[t.Type-1]
-		row := types.Row{types.Text(names[0]), types.Text(names[1]), types.Text(t.Text), types.NewArray(types.RegdictionaryOID, nil), types.Null, types.Null}
-		if d := c.Dictionary(t.Type); d != nil {
-			oid := types.Int(int64(d.OID))
-			row[3], row[4], row[5] = types.NewArray(types.RegdictionaryOID, []types.Value{oid}), oid, lexemeArray(d.Lexize(t.Text))
+		var tried []types.Value
+		for _, d := range c.Mapping(t.Type) {
+			tried = append(tried, types.Int(int64(d.OID)))
+		}
+		row := types.Row{types.Text(names[0]), types.Text(names[1]), types.Text(t.Text), types.NewArray(types.RegdictionaryOID, tried), types.Null, types.Null}
+		if d, lexemes := c.Lexemes(t); d != nil {
+			row[4], row[5] = types.Int(int64(d.OID)), textArray(lexemes)
 		}
 		return row
 	}), err

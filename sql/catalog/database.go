@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -26,8 +27,9 @@ type Database struct {
 	Branch    *Branch   `json:"branch,omitempty"`
 	Region    *Region   `json:"region,omitempty"`
 
-	Publications  []Publication  `json:"publications,omitempty"`
-	Subscriptions []Subscription `json:"subscriptions,omitempty"`
+	Publications  []Publication        `json:"publications,omitempty"`
+	Subscriptions []Subscription       `json:"subscriptions,omitempty"`
+	TextSearch    *tsearch.Definitions `json:"textSearch,omitempty"`
 }
 
 // Setting is what sessions begin with: those of a role in any database (0) or in one.

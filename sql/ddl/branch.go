@@ -48,6 +48,7 @@ func (im *importer) fork() error {
 	im.edit.Within(d.OID, func() {
 		im.renumber()
 		im.addDefinitions()
+		d.TextSearch = im.cat().TextSearch()
 		im.importLocalSettings()
 		for i := 0; i < len(im.Objects.Relations) && err == nil; i++ {
 			err = im.inherit(d.Branch, im.Objects.Relations[i])
@@ -110,7 +111,7 @@ func (im *importer) retireBranch() error {
 	im.dropRelationsOf(d.OID)
 	defaultsOf(im.edit, im.env).clear(d.OID)
 	im.edit.ClearDatabase(d.OID)
-	d.Closed, d.Publications, d.Branch = true, nil, &catalog.Branch{Parent: d.Branch.Parent}
+	d.Closed, d.Publications, d.TextSearch, d.Branch = true, nil, nil, &catalog.Branch{Parent: d.Branch.Parent}
 	im.edit.PutDatabase(d)
 	return nil
 }

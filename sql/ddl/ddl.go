@@ -122,7 +122,7 @@ func Is(stmt sql.Statement) bool {
 	case sql.RoutineStatement, *sql.CreateTable, *sql.CreateIndex, *sql.CreateSchema, *sql.CreateSequence, *sql.CreateView,
 		*sql.CreateExtension, *sql.AlterExtension, *sql.CreateDomain, *sql.AlterDomain, *sql.CreateEnum, *sql.AlterEnum, *sql.Reindex, *sql.Refresh, *sql.CreateDatabase, *sql.AlterDatabase,
 		*sql.AlterSettings, *sql.CreateRole, *sql.AlterRole, *sql.Drop, *sql.AlterTable, *sql.Rename, *sql.Truncate, *sql.Comment, *sql.Grant,
-		*sql.Publication, *sql.Subscription,
+		*sql.Publication, *sql.Subscription, *sql.TextSearch,
 		*sql.DefaultPrivileges, *sql.DropOwned, *sql.ReassignOwned, *sql.ImportCatalog:
 		return true
 	}
@@ -256,6 +256,8 @@ func (a *applier) apply(stmt sql.Statement) error {
 		return a.publication(s)
 	case *sql.Subscription:
 		return a.subscription(s)
+	case *sql.TextSearch:
+		return searchDefiner{a}.apply(s)
 	case *sql.Unsupported:
 		return types.Errorf("0A000", "%s is not supported", s.What)
 	}
@@ -271,6 +273,8 @@ func FixedTag(stmt sql.Statement) string {
 	case *sql.Publication:
 		return publicationTag(s)
 	case *sql.Subscription:
+		return s.Tag()
+	case *sql.TextSearch:
 		return s.Tag()
 	case *sql.ImportCatalog:
 		return "CALL"

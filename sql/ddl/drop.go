@@ -42,6 +42,8 @@ func (a *applier) drop(s *sql.Drop) error {
 			err = a.dropType(name, s)
 		case "domain":
 			err = a.dropDomainNamed(name, s)
+		case sql.SearchConfiguration, sql.SearchDictionary:
+			err = searchDefiner{a}.dropNamed(name, s)
 		case "publication":
 			err = a.dropPublication(name[0], s.IfExists)
 		case "extension":
@@ -352,6 +354,7 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 	for _, d := range a.domainsOf(name) {
 		deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
 	}
+	deps = append(deps, searchDefiner{a}.inSchema(schema.OID)...)
 	for _, x := range a.extensionsOf(name) { // its types stay available, so columns in other schemas are kept
 		deps = append(deps, dependent{what: "extension " + x.Name, drop: func() error { a.edit.DropExtension(x.Name); return nil }})
 	}
@@ -401,6 +404,12 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	}
 	if rel = a.renewed(rel); keyedBy(rel, col) {
 		if err := a.dropPrimaryKey(rel, c.Cascade); err != nil {
+			return err
+		}
+		rel = a.renewed(rel)
+	}
+	if placesByVector(rel, col) {
+		if err := unplaceByVector(&builder{applier: a, rel: rel}); err != nil {
 			return err
 		}
 		rel = a.renewed(rel)

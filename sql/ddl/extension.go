@@ -137,6 +137,7 @@ func (a *applier) dropExtension(name string, s *sql.Drop) error {
 	deps := a.routinesWhere(func(f *catalog.Function) bool {
 		return f.Uses(func(t catalog.TypeRef) bool { return extension.Of(t.Type.OID) == name })
 	})
+	deps = append(deps, searchDefiner{a}.ofExtension(name)...)
 	for _, d := range a.cat().Domains() {
 		if extension.Of(d.Type.OID) == name {
 			deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})

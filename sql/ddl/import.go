@@ -86,7 +86,7 @@ func (im *importer) claimDatabase() (catalog.Database, error) {
 		defaultsOf(im.edit, im.env).clear(d.OID)
 		im.edit.ClearDatabase(d.OID)
 	}
-	d.Closed, d.Importing = true, im.ID
+	d.Closed, d.Importing, d.TextSearch = true, im.ID, nil
 	im.edit.PutDatabase(d)
 	return d, nil
 }
@@ -126,6 +126,7 @@ func (im *importer) addDefinitions() {
 			im.edit.PutExtension(x)
 		}
 	}
+	searchDefiner{im.applier}.importAll(o.TextSearch)
 	for _, e := range o.Enums {
 		if _, ok := im.cat().EnumByOID(e.OID); !ok {
 			im.edit.PutEnum(e)
@@ -236,7 +237,7 @@ func (im *importer) finish() error {
 	if im.ID != "" {
 		im.importLocalSettings()
 		d := im.Objects.Database
-		d.Name, d.Importing = im.Database, ""
+		d.Name, d.Importing, d.TextSearch = im.Database, "", im.cat().TextSearch()
 		im.edit.PutDatabase(d)
 	}
 	return im.holdImported()
@@ -256,6 +257,7 @@ func (im *importer) renumber() {
 			im.known[s.OID] = have.OID
 		}
 	}
+	searchDefiner{im.applier}.match(o.TextSearch, im.known)
 	im.matchEnums()
 	im.matchComposites()
 	for _, d := range o.Domains {

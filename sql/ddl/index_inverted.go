@@ -96,6 +96,9 @@ func (a *applier) needsFor(e plan.Expr) {
 		if call, ok := e.(*plan.Call); ok {
 			a.needsFunction(call.Fn)
 		}
+		if c, ok := e.(*plan.Const); ok {
+			searchDefiner{a}.needsForConstant(c)
+		}
 		a.needsType(e.Type())
 		return true
 	})

@@ -26,9 +26,10 @@ var vectorClasses = map[string]map[string]types.OID{
 	},
 }
 
-// vectorIndexDims are the most dimensions that pgvector indexes.
+// vectorIndexDims are the most dimensions of an index. For vector and halfvec that is all that the
+// types permit, where pgvector stops at 2,000 and 4,000.
 var vectorIndexDims = map[types.OID]int32{
-	types.VectorOID: 2000, types.HalfvecOID: 4000, types.BitOID: 64000, types.SparsevecOID: types.MaxSparseDims,
+	types.VectorOID: types.MaxVectorDims, types.HalfvecOID: types.MaxVectorDims, types.BitOID: 64000, types.SparsevecOID: types.MaxSparseDims,
 }
 
 // unitClasses compare directions, of which ivfflat finds no centre in one dimension.

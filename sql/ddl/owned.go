@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -25,6 +26,11 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 		add(d.Access(), "database "+d.Name)
 		for _, name := range publicationsOf(*d, func(owner types.OID) bool { return owner == oid }) {
 			out = append(out, "owner of publication "+name)
+		}
+		for _, x := range d.TextSearch.All() {
+			if x.Owner == oid {
+				out = append(out, "owner of "+tsearch.Kind(x.RegType())+" "+x.Name)
+			}
 		}
 		for _, name := range subscriptionsOf(*d, func(owner types.OID) bool { return owner == oid }) {
 			out = append(out, "owner of subscription "+name)
@@ -152,6 +158,9 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 			}
 		}
 	}
+	if err := (searchDefiner{a}).dropOwned(owned, s.Cascade); err != nil {
+		return err
+	}
 	if !s.Cascade {
 		a.cascades = nil // what went besides was theirs, too
 	}
@@ -239,6 +248,7 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 			return err
 		}
 	}
+	searchDefiner{a}.reassign(owned, to.OID)
 	for _, name := range publicationsOf(a.cat().Database(), owned) {
 		if err := a.givePublication(name, to.Name); err != nil {
 			return err

@@ -87,6 +87,8 @@ func (b *builder) placesRows(col *catalog.Column) bool {
 func (b *builder) placeAgain(col *catalog.Column, class []types.OID) (err error) {
 	p := b.rel.Placement
 	switch {
+	case placesByVector(b.rel, col) && !b.env.Alone:
+		return untrain(b)
 	case !slices.Contains(p.KeyColumns, col.Num):
 		return nil
 	case p.Strategy == catalog.Range:

@@ -26,6 +26,8 @@ func (a *applier) rename(s *sql.Rename) error {
 		return notYet("renaming a domain", "Create a new one.")
 	case "subscription":
 		return a.alterSubscription(s.Name[0], func(s *catalog.Subscription) { s.Name = to })
+	case sql.SearchConfiguration, sql.SearchDictionary:
+		return searchDefiner{a}.rename(s.Kind, s.Name, to)
 	case "publication":
 		return a.alterPublication(s.Name[0], func(p *catalog.Publication) { p.Name = to })
 	case "type":
@@ -253,7 +255,9 @@ func (a *applier) renameSchema(from, to string) error {
 	}
 	next := *s
 	next.Name = to
-	a.edit.PutSchema(&next)
+	if err := (searchDefiner{a}).renameSchema(s.OID, to, func() { a.edit.PutSchema(&next) }); err != nil {
+		return err
+	}
 	var inside []*catalog.Relation
 	for r := range a.cat().Relations() {
 		if r.Schema == from && r.Kind != catalog.KindIndex {

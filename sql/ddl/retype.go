@@ -83,8 +83,8 @@ func (b *builder) mayChangeType(col *catalog.Column, using sql.Expr) error {
 // convert asks for the rows to be written anew with the column's values in its new type, which
 // may be a domain.
 func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Domain, using sql.Expr) error {
-	if p := b.rel.Placement; !b.env.Alone && (col.Num == p.VectorColumn || col.Num == p.ZoneColumn) {
-		return notYet("changing the type of a column that determines a row's cell or zone", "Change the table's placement first, with ALTER TABLE … SET or RESET.")
+	if !b.env.Alone && col.Num == b.rel.Placement.ZoneColumn {
+		return notYet("changing the type of a column that determines a row's zone", "Change the table's placement first, with ALTER TABLE … SET or RESET.")
 	}
 	old, _ := b.before.ByOID(b.rel.OID)
 	e := using
@@ -117,7 +117,7 @@ func (b *builder) convert(col *catalog.Column, to types.Type, domain *catalog.Do
 	}
 	f := &b.change.Fills[i]
 	f.Convert = append(f.Convert, plan.Conversion{Column: col.Num, Expr: kept})
-	f.Moves = f.Moves || random(bound) || b.placesRows(col) && !sameValues(col.Type, to, using)
+	f.Moves = f.Moves || random(bound) || placesByVector(b.rel, col) || b.placesRows(col) && !sameValues(col.Type, to, using)
 	if col.NotNull {
 		b.fill(Fill{Kind: FillNotNull, Table: b.rel.OID, Column: col.Num})
 	}

@@ -154,6 +154,9 @@ func (a *applier) checkResult(f *catalog.Function, last *plan.Query) error {
 // qualifyCalls writes the schema into each call that has resolved to a user's function, so that a
 // stored text means the same under any search path.
 func qualifyCalls(m *plan.Meanings) {
+	for literal, object := range m.SearchObjects {
+		literal.Text = object.Name.String()
+	}
 	for e, fn := range m.Calls {
 		if call, ok := e.(*sql.FuncCall); ok && fn.Routine != nil {
 			call.Name = sql.Name{plan.RoutineOf(fn).Schema, fn.Name}

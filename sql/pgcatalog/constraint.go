@@ -125,6 +125,9 @@ func (v *View) descriptions(emit func(fields)) {
 		}
 	})
 	v.eachIndex(func(_ *catalog.Relation, x *catalog.Index) { describe(pgClass, x.OID, 0, x.Comment) })
+	for _, d := range v.cat.TextSearch().All() {
+		describe(searchClass(d), d.OID, 0, d.Comment)
+	}
 	for _, s := range v.cat.Database().Subscriptions {
 		describe(pgSubscription, s.OID, 0, s.Comment)
 	}

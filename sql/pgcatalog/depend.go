@@ -62,6 +62,7 @@ func (v *View) dependencies(emit func(fields)) {
 			d.ofRelation(r)
 		}
 	})
+	d.ofTextSearch()
 	v.eachIndex(d.ofIndex)
 	v.eachTrigger(d.ofTrigger)
 	for _, f := range v.cat.Functions() {

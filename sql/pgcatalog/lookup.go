@@ -369,8 +369,10 @@ func (l *lookup) Visible(class string, oid types.OID) (visible, ok bool) {
 		return true, builtin.OperatorByOID(oid) != nil
 	case builtin.ClassCollation:
 		return true, collationName(oid) != ""
+	case "pg_ts_config", "pg_ts_dict":
+		return searchObjectVisible(l.view.cat, l.session.SearchPath(), oid), true
 	}
-	return true, true // conversions, text search objects …: there are none
+	return true, true // conversions, parsers …: users have none
 }
 
 func (l *lookup) inPath(schema string) bool {
@@ -413,6 +415,9 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 		if f, ok := l.view.cat.FunctionByOID(oid); ok {
 			text = f.Comment
 		}
+	case "pg_ts_config", "pg_ts_dict":
+		d, _ := l.view.cat.TextSearch().ByOID(oid)
+		text = d.Comment
 	case "pg_publication", "pg_subscription":
 		text = l.view.replicationComment(oid)
 	case "pg_trigger":

@@ -79,6 +79,7 @@ func (k *block) coerceUnknown(x Expr, to types.Type, context byte) (Expr, error)
 			return nil, errorAt(err, k.literalAt(x))
 		}
 		k.b.env.Meanings.literal(k.b.literals[x], v, to)
+		k.b.env.Meanings.searchObject(k.b.literals[x], v, to, k.b.env.Catalog)
 		if to.Mod >= 0 {
 			return foldCast(k.b.env.Builtin, &Cast{&Const{v, types.T(to.OID)}, to, context == 'e'}), nil
 		}
@@ -117,6 +118,9 @@ func (k *block) typeParam(p *Param, to types.Type, context byte) (Expr, error) {
 // looked up in the catalog that the statement is bound to.
 func (k *block) readLiteral(text string, to types.Type) (types.Value, error) {
 	env := &k.b.env
+	if to.OID == types.RegconfigOID || to.OID == types.RegdictionaryOID {
+		return env.Catalog.ParseTextSearch(to.OID, env.SearchPath, text)
+	}
 	if to.OID != types.RegclassOID || text == "-" || text != "" && text[0] >= '0' && text[0] <= '9' {
 		return k.b.readDated(literalType(to), text)
 	}

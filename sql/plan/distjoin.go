@@ -134,6 +134,9 @@ func isColumn(index int) func(Expr) bool {
 func pushableAggregate(n *Aggregate) bool {
 	ok := n.Sets == nil && pushable(n.Group...)
 	for _, a := range n.Aggs {
+		if a.Agg != nil && a.Agg.Name == "bm25_statistics" && len(a.Args) == 2 && !readsColumn(a.Args[1]) {
+			a.Args = []Expr{a.Args[0], withoutOuter(a.Args[1])} // an index answers for each frame; the alternative fetches the table
+		}
 		ok = ok && pushable(a.Args...) && pushable(a.Filter) && pushableKeys(a.OrderBy)
 	}
 	return ok

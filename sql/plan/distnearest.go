@@ -100,7 +100,7 @@ func date(fragment *Project, k *KNN) bool {
 	return true
 }
 
-// asksEach tells whether a sort is a nearest-neighbour search that reads values of the frame
+// asksEach tells whether a sort is a nearest-neighbour or ranked text search that reads values of the frame
 // that it runs in, such as the vector of the row beside a LATERAL, and that shards can run once
 // they have these. All else that reads such values works on rows that the router fetches once;
 // a search touches few of them each time.
@@ -111,7 +111,7 @@ func asksEach(n *Sort) bool {
 		scan, _ = p.Input.(*Scan)
 		exprs = append(exprs, p.Exprs...)
 	}
-	if scan == nil || scan.Nearest == nil || !isSharded(scan.Rel) || !ReadsOuter(n) {
+	if scan == nil || scan.Nearest == nil && (scan.Access == nil || scan.Access.Ranking == nil) || !isSharded(scan.Rel) || !ReadsOuter(n) {
 		return false
 	}
 	exprs = append(exprs, scan.Filter)

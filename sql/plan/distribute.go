@@ -184,6 +184,7 @@ func (d *distributor) gather(g *Gather) *Gather {
 	if g.Columns = g.Fragment.Cols(); !d.budget.spend() {
 		return g
 	}
+	g.search = onlySearch(g.Fragment)
 	framed := ReadsOuter(g.Fragment)
 	d.framed = d.framed || framed
 	if g.Rels == nil {

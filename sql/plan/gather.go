@@ -42,8 +42,9 @@ type Gather struct {
 	// several frames at once.
 	Each *Each
 
-	text string
-	args []Expr
+	text   string
+	args   []Expr
+	search *Scan
 }
 
 // SQL is the fragment as a statement that a shard runs: anyone can paste it into psql

@@ -3,6 +3,7 @@ package plan
 import (
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -15,6 +16,8 @@ type Meanings struct {
 	Stars    map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
 	Calls    map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
 	Literals map[*sql.Literal]*Const       // the value of a string that is read as a user-defined type
+	// SearchObjects has the user's text search configuration or dictionary that a string names.
+	SearchObjects map[*sql.Literal]SearchObject
 
 	resolved map[*sql.FuncCall]resolution
 	current  sql.Expr // the expression being bound
@@ -118,4 +121,22 @@ func (k *block) meanStar(e *sql.ColumnRef, cols []scopeCol) {
 func (k *block) finds(name sql.Name, value Expr) bool {
 	c, err := k.resolve(name)
 	return err == nil && c != nil && Key(c.expr) == Key(value)
+}
+
+func (m *Meanings) searchObject(e *sql.Literal, v types.Value, t types.Type, cat *catalog.Catalog) {
+	if m == nil || e == nil || t.OID != types.RegconfigOID && t.OID != types.RegdictionaryOID {
+		return
+	}
+	if d, ok := cat.TextSearch().ByOID(types.OID(v.AsInt())); ok {
+		if m.SearchObjects == nil {
+			m.SearchObjects = map[*sql.Literal]SearchObject{}
+		}
+		m.SearchObjects[e] = SearchObject{d.OID, cat.TextSearchName(d)}
+	}
+}
+
+// SearchObject is a text search configuration or dictionary with its qualified name.
+type SearchObject struct {
+	OID  types.OID
+	Name sql.Name
 }

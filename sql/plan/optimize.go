@@ -34,6 +34,7 @@ func (b *binder) rewrite(root Node) Node {
 	root = b.deep(root, e.searchJoins)
 	root = b.deep(root, joinOrderer{e, b.env.Spread, make(map[Node]bool)}.order)
 	root = pruneRoot(&b.budget, root)
+	root = b.deep(root, e.pages)
 	if !b.env.Spread {
 		root = b.deep(root, limitJoins)
 	}

@@ -180,20 +180,53 @@ func traceToScan(n Node, e Expr) (source Node, traced Expr, ok bool) {
 type statistician struct {
 	lifter *lifter
 	known  map[string]Expr
+	frame  *statisticsFrame // nil outside a LATERAL or a correlated subquery
+}
+
+// statisticsFrame is the frame of a plan that runs for each outer row. Statistics for a query that
+// depends on that row become further values of the frame, so they are computed once for the row.
+type statisticsFrame struct {
+	args  []Expr
+	given int // how many of them the plan had
+	known map[string]Expr
 }
 
 func (st *statistician) node(n Node) Node {
 	if !st.lifter.b.budget.spend() {
 		return n
 	}
-	n = mapSubPlans(withInputs(n, st.node), st.node)
-	switch n.(type) {
-	case *Project, *Filter, *Sort, *WindowAgg, *Aggregate:
-		var rewrite func(Expr) Expr
-		rewrite = func(e Expr) Expr { return st.call(n.Inputs()[0], mapArgs(e, rewrite)) }
-		return withExprs(n, rewrite)
+	if j, ok := n.(*Join); ok && j.Lateral {
+		c := *j
+		c.Left = st.node(j.Left)
+		c.Right, c.Args = st.framed(j.Right, j.Args)
+		n = &c
+	} else {
+		n = withInputs(n, st.node)
 	}
-	return n
+	var rewrite func(Expr) Expr
+	rewrite = func(e Expr) Expr {
+		e = mapArgs(e, rewrite)
+		if s, ok := e.(*SubPlan); ok {
+			c := *s
+			c.Plan, c.Args = st.framed(s.Plan, s.Args)
+			return &c
+		}
+		switch n.(type) {
+		case *Project, *Filter, *Sort, *WindowAgg, *Aggregate:
+			return st.call(n.Inputs()[0], e)
+		}
+		return e
+	}
+	return withExprs(n, rewrite)
+}
+
+// framed rewrites a plan that has a frame of its own, and returns the frame's values.
+func (st *statistician) framed(n Node, args []Expr) (Node, []Expr) {
+	around, own := st.frame, &statisticsFrame{slices.Clip(args), len(args), map[string]Expr{}}
+	st.frame = own
+	n = st.node(n)
+	st.frame = around
+	return n, own.args
 }
 
 func (st *statistician) call(in Node, e Expr) Expr {
@@ -204,17 +237,24 @@ func (st *statistician) call(in Node, e Expr) Expr {
 	source, vector, _ := traceToScan(in, c.Args[0])
 	_, query, _ := traceToScan(in, c.Args[1])
 	all, name := corpusOf(source, vector)
-	if all == nil || readsColumn(query) || hasOuter(query) || hasOuter(vector) || isVolatile(query) || fixed(vector) {
+	if all == nil || readsColumn(query) || hasOuter(query) && st.frame == nil || hasOuter(vector) || isVolatile(query) || fixed(vector) {
 		return e // the function reports it
 	}
-	array := types.T(types.ArrayOf(types.Int8OID))
-	name += " " + Key(query)
-	if st.known[name] == nil {
+	array, known := types.T(types.ArrayOf(types.Int8OID)), st.known
+	if hasOuter(query) {
+		known = st.frame.known
+	}
+	if name += " " + Key(query); known[name] == nil {
 		count := AggCall{Agg: builtin.AggregateOf(builtin.FuncsByName("bm25_statistics")[0].OID), Args: []Expr{vector, query}, Typ: array}
 		plan := &Aggregate{Input: all, Aggs: []AggCall{count}, Columns: []Col{{Name: count.Agg.Name, Type: array}}}
-		st.known[name] = st.lifter.value(&SubPlan{Kind: ScalarPlan, Plan: st.lifter.lift(plan), Typ: array})
+		if f := st.frame; hasOuter(query) {
+			f.args = append(f.args, &SubPlan{Kind: ScalarPlan, Plan: plan, Args: f.args[:f.given:f.given], Typ: array})
+			known[name] = &Outer{Index: len(f.args) - 1, Typ: array, Name: count.Agg.Name}
+		} else {
+			known[name] = st.lifter.value(&SubPlan{Kind: ScalarPlan, Plan: st.lifter.lift(plan), Typ: array})
+		}
 	}
-	return &Call{Fn: builtin.FuncsByName("bm25")[1], Args: []Expr{c.Args[0], c.Args[1], st.known[name]}, Typ: c.Typ}
+	return &Call{Fn: builtin.FuncsByName("bm25")[1], Args: []Expr{c.Args[0], c.Args[1], known[name]}, Typ: c.Typ}
 }
 
 // corpusOf returns the rows that the statistics of a vector cover, and a key of both. The rows are nil
@@ -265,7 +305,7 @@ func rewriteTextSearch(l *lifter, root Node) Node {
 		return root
 	}
 	root = l.b.deep(l.b.deep(root, inlineQueries), func(n Node) Node { return limitRanks(n, hybrid) })
-	return (&statistician{l, map[string]Expr{}}).node(root)
+	return (&statistician{lifter: l, known: map[string]Expr{}}).node(root)
 }
 
 // markFusion makes the top-k searches of a distributed plan run at the same time, if it has a few.
@@ -277,7 +317,8 @@ func markFusion(root Node) {
 	visit = func(n Node) {
 		switch n := n.(type) {
 		case *Gather:
-			if (n.KNN != nil || n.Bound != nil && searchesText(n.Fragment)) && !ReadsOuter(n) {
+			_, optional := n.Bound.(*Case) // a later search of a page, see searchSizes
+			if !optional && (n.KNN != nil || n.Bound != nil && searchesText(n.Fragment)) && !ReadsOuter(n) {
 				searches = append(searches, n)
 			}
 		case *Widen: // the others run only if it falls short

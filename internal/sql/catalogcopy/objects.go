@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -20,6 +21,7 @@ type Objects struct {
 	Extensions []*catalog.Extension `json:"extensions,omitempty"`
 	Enums      []*catalog.Enum      `json:"enums,omitempty"`
 	Domains    []*catalog.Domain    `json:"domains,omitempty"`
+	TextSearch *tsearch.Definitions `json:"textSearch,omitempty"`
 	Functions  []*catalog.Function  `json:"functions,omitempty"`
 	Relations  []*catalog.Relation  `json:"relations,omitempty"`
 }
@@ -53,7 +55,7 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 		Roles:      slices.DeleteFunc(cat.Roles(), func(r *catalog.Role) bool { return r.Name == routerRole }),
 		Schemas:    slices.DeleteFunc(cat.Schemas(), func(s *catalog.Schema) bool { return s.System }),
 		Extensions: slices.DeleteFunc(cat.Extensions(), (*catalog.Extension).Builtin),
-		Enums:      cat.Enums(), Domains: cat.Domains(), Functions: cat.Functions(),
+		Enums:      cat.Enums(), Domains: cat.Domains(), Functions: cat.Functions(), TextSearch: cat.TextSearch(),
 	}
 	for r := range cat.Relations() {
 		if r.Virtual || r.Kind == catalog.KindIndex {
@@ -113,7 +115,7 @@ func Empty(cat *catalog.Catalog) bool {
 			return false
 		}
 	}
-	return len(cat.Enums())+len(cat.Domains())+len(cat.Functions())+len(cat.Database().Publications) == 0 &&
+	return len(cat.Enums())+len(cat.Domains())+len(cat.Functions())+len(cat.Database().Publications)+len(cat.TextSearch().All()) == 0 &&
 		!slices.ContainsFunc(cat.Schemas(), func(s *catalog.Schema) bool { return !s.System && s.Name != "public" })
 }
 

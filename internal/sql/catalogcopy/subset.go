@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -59,6 +60,9 @@ func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 	o.Functions = slices.DeleteFunc(o.Functions, func(f *catalog.Function) bool { return !n.oids[f.OID] })
 	for _, x := range o.Extensions {
 		n.schemas[x.Schema] = true
+	}
+	for _, s := range o.Schemas { // all text search objects stay, since a column of type regconfig may name any
+		n.schemas[s.Name] = n.schemas[s.Name] || slices.ContainsFunc(o.TextSearch.All(), func(d tsearch.Definition) bool { return d.Schema == s.OID })
 	}
 	o.Schemas = slices.DeleteFunc(o.Schemas, func(s *catalog.Schema) bool { return !n.schemas[s.Name] })
 	for _, r := range o.Relations {

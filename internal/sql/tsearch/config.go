@@ -1,9 +1,9 @@
 package tsearch
 
 import (
-	"cmp"
 	"context"
 	"embed"
+	"slices"
 	"strings"
 	"sync"
 
@@ -13,138 +13,114 @@ import (
 //go:embed data/*.stop data/unaccent.rules
 var data embed.FS
 
-// Dictionary normalizes words: it folds case, drops stop words and stems.
-type Dictionary struct {
-	types.TSObject
-	stemmer *stemmer // nil for simple
-	stop    map[string]bool
-}
-
-// Options returns the dictionary's options as pg_ts_dict shows them.
-func (d *Dictionary) Options() string {
-	language, snowball := strings.CutSuffix(d.Name, "_stem")
-	switch {
-	case !snowball:
-		return ""
-	case d.stop == nil:
-		return "language = '" + language + "'"
-	}
-	return "language = '" + language + "', stopwords = '" + language + "'"
-}
-
-// stemmedBytesMax is the length above which a word is not stemmed.
-const stemmedBytesMax = 1000
-
-// Lexize returns the lexeme of a word, or "" for a stop word.
-func (d *Dictionary) Lexize(word string) string {
-	lower := strings.ToLower(word)
-	if d.stemmer == nil || len(word) > stemmedBytesMax {
-		return lower
-	}
-	if d.stop[lower] {
-		return ""
-	}
-	return cmp.Or(d.stemmer.stem(lower), lower)
-}
-
-// Config is a text search configuration: a dictionary for each type of token.
+// Config is a text search configuration: a list of dictionaries for each type of token.
 type Config struct {
 	types.TSObject
-	ascii, words, other *Dictionary
+	mapping [len(TokenTypes) + 1][]*Dictionary
 }
 
-var configs = sync.OnceValue(func() []*Config {
-	var out []*Config
-	byName := map[string]*Dictionary{}
-	for i, object := range types.TSObjects(types.RegconfigOID) {
-		d := &Dictionary{TSObject: types.TSObjects(types.RegdictionaryOID)[i]}
-		if object.Name != "simple" {
-			d.stemmer = &stemmer{language: object.Name}
+var configs = sync.OnceValue(func() (out []*Config) {
+	named := func(name string) []*Dictionary {
+		i := slices.IndexFunc(Dictionaries(), func(d *Dictionary) bool { return d.Name == name })
+		return Dictionaries()[i : i+1 : i+1]
+	}
+	for _, object := range types.TSObjects(types.RegconfigOID) {
+		other := named("simple")
+		ascii, words := other, other
+		switch object.Name {
+		case "simple":
+		case "cjk":
+			other = append(named("cjk_bigram"), other...)
+			words = other
+		case "russian", "hindi":
+			ascii, words = named("english_stem"), named(object.Name+"_stem")
+		default:
+			words = named(object.Name + "_stem")
+			ascii = words
 		}
-		if list, err := data.ReadFile("data/" + object.Name + ".stop"); err == nil {
-			d.stop = map[string]bool{}
-			for word := range strings.FieldsSeq(string(list)) {
-				d.stop[word] = true
+		c := &Config{TSObject: object}
+		for t := asciiWord; t <= entity; t++ {
+			switch t {
+			case blank, tag, protocol, entity:
+			case asciiWord, asciiCompound, asciiPart:
+				c.mapping[t] = ascii
+			case word, compound, wordPart:
+				c.mapping[t] = words
+			default:
+				c.mapping[t] = other
 			}
-		}
-		byName[object.Name] = d
-		c := &Config{TSObject: object, ascii: d, words: d, other: byName["simple"]}
-		if object.Name == "russian" || object.Name == "hindi" {
-			c.ascii = byName["english"]
 		}
 		out = append(out, c)
 	}
 	return out
 })
 
-// Configs returns the supported configurations; read only.
+// Configs returns the built-in configurations; read only.
 func Configs() []*Config { return configs() }
 
-// FindConfig returns the configuration with an OID.
-func FindConfig(oid types.OID) (*Config, error) {
-	for _, c := range configs() {
-		if c.OID == oid {
-			return c, nil
-		}
-	}
-	return nil, missing("configuration", types.RegconfigOID, oid)
+// Mapping returns the dictionaries for a type of token, in the order in which they are tried; read only.
+func (c *Config) Mapping(t TokenType) []*Dictionary { return c.mapping[t] }
+
+// term is what one token, or one character of a CJK token, contributes.
+type term struct {
+	Token
+	lexeme   string // "" for a stop word, and for a token that is not indexed
+	position int    // the number of words so far, stop words included
+	// before and after are the bigrams of a CJK character with its neighbours, if it has any.
+	before, after string
 }
 
-// FindDictionary returns the dictionary with an OID.
-func FindDictionary(oid types.OID) (*Dictionary, error) {
-	for _, c := range configs() {
-		if c.words.OID == oid {
-			return c.words, nil
-		}
-	}
-	return nil, missing("dictionary", types.RegdictionaryOID, oid)
-}
-
-func missing(kind string, regType, oid types.OID) error {
-	for _, o := range types.TSObjects(regType) {
-		if o.OID == oid {
-			return types.Errorf("0A000", "text search %s %q is not supported", kind, o.Name).
-				WithHint("pg_ts_config lists the supported languages. The configuration simple works for any language, without stemming.")
-		}
-	}
-	return types.Errorf("42704", "text search %s with OID %d does not exist", kind, oid)
-}
-
-// Stemmer returns the dictionary of the configuration's own language.
-func (c *Config) Stemmer() *Dictionary { return c.words }
-
-// Dictionary returns the dictionary for a type of token, or nil if such tokens are not indexed.
-func (c *Config) Dictionary(t TokenType) *Dictionary {
-	switch t {
-	case blank, tag, protocol, entity:
-		return nil
-	case asciiWord, asciiCompound, asciiPart:
-		return c.ascii
-	case word, compound, wordPart:
-		return c.words
-	}
-	return c.other
-}
-
-// analyze calls f for each token of a text with its lexeme, or "", and with the number of words
-// so far, stop words included. It skips tokens that are too long to index.
-func (c *Config) analyze(ctx context.Context, text string, f func(t Token, lexeme string, position int)) error {
-	position, tokens := 0, 0
+// analyze calls f for each term of a text. It skips tokens that are too long to index.
+func (c *Config) analyze(ctx context.Context, text string, f func(term)) error {
+	a, tokens := analyzer{emit: f}, 0
 	for t := range Tokens(text) {
 		if tokens++; tokens%4096 == 0 && ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		if len(t.Text) > types.MaxLexemeBytes {
-			continue
-		}
-		lexeme := ""
-		if d := c.Dictionary(t.Type); d != nil {
-			lexeme = d.Lexize(t.Text)
-			position++
-		}
-		f(t, lexeme, position)
+		a.token(t, t.Text, c.mapping[t.Type])
 	}
 	return nil
+}
+
+// analyzer numbers the terms of a text.
+type analyzer struct {
+	position int
+	emit     func(term)
+}
+
+// token passes a token to dictionaries until one recognizes it. word is its text after earlier filters.
+func (a *analyzer) token(t Token, word string, dictionaries []*Dictionary) {
+	for i, d := range dictionaries {
+		if d.Template == BigramTemplate {
+			a.bigrams(t, word, dictionaries[i+1:])
+			return
+		}
+		if len(t.Text) > types.MaxLexemeBytes {
+			return
+		}
+		lexeme, known := d.Lexize(word)
+		switch {
+		case known && d.Template == UnaccentTemplate:
+			word = lexeme
+		case known:
+			a.position++
+			a.emit(term{Token: t, lexeme: lexeme, position: a.position})
+			return
+		}
+	}
+	if len(t.Text) <= types.MaxLexemeBytes {
+		a.emit(term{Token: t, position: a.position})
+	}
+}
+
+// Lexemes returns the dictionary that recognizes a token and its lexemes, as ts_debug shows them.
+func (c *Config) Lexemes(t Token) (by *Dictionary, lexemes []string) {
+	for _, d := range c.mapping[t.Type] {
+		if lexemes, known := d.Lexemes(t.Text); known {
+			return d, lexemes
+		}
+	}
+	return nil, nil
 }
 
 // positionsMax is how many occurrences of a lexeme to_tsvector keeps.
@@ -157,8 +133,8 @@ func (c *Config) Vector(ctx context.Context, texts ...string) (types.Value, erro
 	numbers, base := make(map[string]int, usualLexemes), 0
 	for _, text := range texts {
 		words, gap := 0, 0
-		err := c.analyze(ctx, text, func(_ Token, lexeme string, position int) {
-			if words = position; lexeme == "" {
+		add := func(lexeme string) {
+			if lexeme == "" {
 				return
 			}
 			i, seen := numbers[lexeme]
@@ -167,8 +143,13 @@ func (c *Config) Vector(ctx context.Context, texts ...string) (types.Value, erro
 				lexemes = append(lexemes, types.Lexeme{Word: lexeme})
 			}
 			if gap = 1; len(lexemes[i].Positions) < positionsMax {
-				lexemes[i].Positions = append(lexemes[i].Positions, types.NewTSPosition(base+position, 0))
+				lexemes[i].Positions = append(lexemes[i].Positions, types.NewTSPosition(base+words, 0))
 			}
+		}
+		err := c.analyze(ctx, text, func(t term) {
+			words = t.position
+			add(t.lexeme)
+			add(t.after)
 		})
 		if err != nil {
 			return types.Null, err

@@ -60,14 +60,18 @@ const (
 // Headline implements ts_headline: an excerpt of text in which the query's words are marked.
 func (c *Config) Headline(ctx context.Context, text string, q *Query, options *HeadlineOptions) (string, error) {
 	h := &headliner{HeadlineOptions: options, root: q.Root}
-	err := c.analyze(ctx, text, func(t Token, lexeme string, position int) {
+	err := c.analyze(ctx, text, func(t term) {
 		if len(h.pieces) > piecesMax {
 			return
 		}
-		p := piece{Token: t}
+		p := piece{Token: t.Token}
 		for _, operand := range q.operands {
-			if lexeme == "" || !matchesWord(operand, lexeme) {
-				continue
+			matches := func(lexeme string) bool { return lexeme != "" && matchesWord(operand, lexeme) }
+			position := t.position
+			if !matches(t.lexeme) && !matches(t.after) {
+				if position--; !matches(t.before) {
+					continue
+				}
 			}
 			if p.matches {
 				h.pieces, p.repeated = append(h.pieces, p), true

@@ -50,7 +50,8 @@ func negate(c clause) clause {
 func (c *Config) lexemes(ctx context.Context, operand types.TSQuery, op types.TSOp) (clause, error) {
 	var out clause
 	last := 0
-	err := c.analyze(ctx, operand.Word, func(_ Token, lexeme string, position int) {
+	err := c.analyze(ctx, operand.Word, func(t term) {
+		lexeme, position := t.queried(), t.position
 		if lexeme == "" {
 			return
 		}

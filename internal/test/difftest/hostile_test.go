@@ -167,7 +167,7 @@ func vectorAttacks() []attack {
 		{name: "underflow of a product", text: "SELECT '[1e-30]'::vector * '[1e-30]'", want: "22003"},
 		{name: "zero vector", text: "SELECT 1 FROM (SELECT '[0,0]'::vector <=> '[1,2]' AS d) x WHERE d = 'NaN'", want: ""},
 		{name: "far apart", text: "SELECT 1 FROM (SELECT '[3e38]'::vector <-> '[-3e38]' AS d) x WHERE d = 'Infinity'", want: ""},
-		{name: "hnsw", text: "CREATE TABLE hostile_long (v vector(2001)); CREATE INDEX ON hostile_long USING hnsw (v vector_l2_ops)", want: "54000"},
+		{name: "hnsw", text: "CREATE TABLE hostile_long (v bit(64001)); CREATE INDEX ON hostile_long USING hnsw (v bit_hamming_ops)", want: "54000"},
 	}
 	for i := range all {
 		all[i].name, all[i].slow = "vector: "+all[i].name, true

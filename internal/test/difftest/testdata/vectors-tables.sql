@@ -118,8 +118,10 @@ CREATE INDEX ON items USING ivfflat (v vector_l2_ops) WITH (lists = 0);
 CREATE INDEX ON items USING ivfflat (v vector_l2_ops) WITH (lists = 32769);
 CREATE INDEX ON items USING ivfflat (v vector_l2_ops) WITH (lists = x);
 CREATE TABLE wide (v vector(2001), h halfvec(4001), b bit(64001), one vector(1), any_size vector);
+--@ differs: an index takes all the dimensions that the type permits
 CREATE INDEX ON wide USING hnsw (v vector_l2_ops);
 CREATE INDEX ON wide USING hnsw ((v::halfvec(2001)) halfvec_l2_ops);
+--@ differs: an index takes all the dimensions that the type permits
 CREATE INDEX ON wide USING ivfflat (h halfvec_l2_ops);
 CREATE INDEX ON wide USING hnsw (b bit_hamming_ops);
 CREATE INDEX ON wide USING ivfflat (one vector_cosine_ops);

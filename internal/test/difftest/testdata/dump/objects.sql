@@ -9,6 +9,12 @@ ALTER DEFAULT PRIVILEGES FOR ROLE dump_owner GRANT USAGE ON SEQUENCES TO dump_re
 CREATE TYPE shop.z_mood AS ENUM ('sad', 'it''s ok', 'happy');
 ALTER TYPE shop.z_mood ADD VALUE 'meh' BEFORE 'happy';
 COMMENT ON TYPE shop.z_mood IS 'how it feels';
+CREATE TEXT SEARCH DICTIONARY shop.z_stems (TEMPLATE = snowball, LANGUAGE = english);
+CREATE TEXT SEARCH CONFIGURATION shop.a_words (COPY = english);
+ALTER TEXT SEARCH CONFIGURATION shop.a_words ALTER MAPPING FOR asciiword WITH shop.z_stems;
+COMMENT ON TEXT SEARCH CONFIGURATION shop.a_words IS 'keeps stop words';
+CREATE TABLE shop.a_text (body text PRIMARY KEY, words tsvector GENERATED ALWAYS AS (to_tsvector('shop.a_words', body)) STORED);
+INSERT INTO shop.a_text VALUES ('the running dogs');
 CREATE SEQUENCE shop.z_ticket AS integer START 100 INCREMENT 5 MAXVALUE 100000 CYCLE;
 CREATE SEQUENCE shop.unused INCREMENT -1 CACHE 20;
 COMMENT ON SEQUENCE shop.z_ticket IS 'tickets';

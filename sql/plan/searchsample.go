@@ -1,0 +1,50 @@
+package plan
+
+import (
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// Search returns the approximate search that is all of the fragment's reading, or nil.
+func (g *Gather) Search() *Scan { return g.search }
+
+// onlySearch returns the scan of a fragment that reads nothing but one approximate search.
+func onlySearch(n Node) *Scan {
+	for {
+		if s, ok := n.(*Scan); ok && s.Approximate() {
+			return s
+		}
+		in := n.Inputs()
+		if len(in) != 1 {
+			return nil
+		}
+		n = in[0]
+	}
+}
+
+// SearchSQL returns a query for the distances of the rows that an approximate search finds, with the
+// scan's filter and limit. $1… are the values of args, as for Gather.SQL. ok is false if the search
+// calls a user's function or something volatile, which must not run again.
+func (s *Scan) SearchSQL() (text string, args []Expr, ok bool) {
+	k := s.Nearest
+	op, _, err := builtin.ResolveOperator(k.Op, k.Key.Type().OID, k.Query.Type().OID)
+	if err != nil {
+		return "", nil, false
+	}
+	float := types.T(types.Float8OID)
+	by := &Call{Fn: op.Fn, Op: k.Op, Args: []Expr{k.Key, k.Query}, Typ: float}
+	for _, e := range []Expr{by, k.K, s.Filter} {
+		if e != nil && (needsRouter(e) || anyExpr(e, callsRoutine)) {
+			return "", nil, false
+		}
+	}
+	rows := &Project{s, []Expr{by}, []Col{{Name: "distance", Type: float}}}
+	sorted := &Sort{Input: rows, Keys: []SortKey{{Expr: &Column{0, float, "distance"}}}}
+	text, args, err = printFragment(&Limit{Input: sorted, Count: k.K}, nil)
+	return text, args, err == nil
+}
+
+func callsRoutine(e Expr) bool {
+	c, ok := e.(*Call)
+	return ok && c.Fn != nil && c.Fn.Routine != nil
+}
