@@ -60,7 +60,7 @@ var layers = map[string]layer{
 	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
 	"ha":          {1, []string{"internal/retry", "cluster", "rpc", "wal"}},
 
-	"sql/catalog": {2, []string{"sql", "types"}},
+	"sql/catalog": {2, []string{"internal/sql/tsearch", "sql", "types"}},
 	"txn":         {2, []string{"hlc", "storage", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
@@ -69,13 +69,14 @@ var layers = map[string]layer{
 
 	"internal/sql/notify":      {2, []string{"hlc", "pgwire", "storage", "types"}},
 	"internal/sql/extension":   {2, []string{"sql/builtin", "types"}},
-	"internal/sql/catalogcopy": {3, []string{"sql", "sql/catalog", "types"}},
+	"internal/sql/catalogcopy": {3, []string{"internal/sql/tsearch", "sql", "sql/catalog", "types"}},
 	"internal/sql/portable":    {2, []string{"sql", "types"}},
 
 	"internal/monitor/console":    {2, []string{"pgwire", "types"}},
 	"internal/monitor/sqltext":    {2, []string{"sql"}},
 	"internal/monitor/sqlmetrics": {2, []string{"internal/sql/sqlstate", "remote", "sql", "types"}},
 	"internal/monitor/stmtstats":  {2, []string{"types"}},
+	"internal/monitor/recall":     {2, []string{"internal/retry", "types"}},
 	"internal/monitor/stmtlog":    {3, []string{"internal/monitor/sqltext", "sql"}},
 	"internal/monitor/routers":    {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "types"}},
 
@@ -87,7 +88,7 @@ var layers = map[string]layer{
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":      {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":       {4, []string{"internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
@@ -110,6 +111,7 @@ var layers = map[string]layer{
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",
+		"internal/monitor/recall",
 		"internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/monitor/sqltext", "internal/monitor/stmtlog", "internal/monitor/stmtstats",
 		"pgwire", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "sql/temp", "sql", "types",
 	}},
@@ -132,7 +134,7 @@ var layers = map[string]layer{
 		"internal/cluster/shardproto",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
-		"internal/memlimit", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
+		"internal/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
 		"session", "sql/builtin", "sql/catalog", "centroids", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "remote", "sql", "twophase", "types", "vectorpart",
 	}},

@@ -68,6 +68,8 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = v.shardTrafficRows(ctx, info, m)
 	case def.name == ranges && info != nil && m != nil && v.Catalog != nil: // bounds are data of their database
 		rows = rangeRows(m, v.Catalog().In(info.DatabaseOID))
+	case def.name == vectorRecall && info != nil && v.Catalog != nil:
+		rows = info.RecallRows(v.Catalog())
 	case def.name == tables && info != nil && v.Catalog != nil:
 		rows = tableRows(v.Catalog().In(info.DatabaseOID))
 	default:

@@ -56,6 +56,9 @@ func (v *NodeViews) Rows(ctx context.Context, info *session.Info, rel *catalog.R
 	if def.name == statementHistory && info != nil {
 		return statementHistoryRows(info), true, nil
 	}
+	if def.name == vectorRecall && info != nil && v.catalog() != nil {
+		return info.RecallRows(v.catalog()), true, nil
+	}
 	if def.name == tables && info != nil && v.catalog() != nil {
 		return tableRows(v.catalog().In(info.DatabaseOID)), true, nil
 	}

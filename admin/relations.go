@@ -35,6 +35,7 @@ const (
 	reshardJobs         = "reshard_jobs"
 	reshardMoves        = "reshard_moves"
 	vectorIndexes       = "vector_indexes"
+	vectorRecall        = "vector_recall"
 	createIndex         = "pg_stat_progress_create_index"
 	replicationSlots    = "pg_replication_slots"
 	pins                = "replication_slots" // package feed provides the rows
@@ -95,6 +96,9 @@ var views = []view{
 	{16419, 16459, vectorIndexes, `node_id text, shard integer, table_name text, index_name text, state text, rows bigint,
 		lists integer, code_bytes bigint, measured_rows bigint, drift double precision, disk_bytes bigint,
 		measured_at timestamptz, estimated_recall double precision`},
+	{16431, 16471, vectorRecall, `table_name text, table_oid oid, recall_target double precision, effective_target double precision,
+		samples integer, observed_recall double precision, recall_low double precision, recall_high double precision,
+		total_samples bigint, checked_at timestamptz`},
 	{16420, 16460, lostWrites, `node_id text, shard integer, term bigint, lsn bigint, committed_at timestamptz, bytes bigint,
 		table_name text, operation text, row_data jsonb`},
 	{16421, 16461, baseCopies, `node_id text, shard integer, state text, bytes_done bigint, bytes_total bigint, bytes_sent bigint,

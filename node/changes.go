@@ -31,7 +31,7 @@ type changes struct {
 }
 
 func (c *changes) functions() []*builtin.Func {
-	return append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches))
+	return append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches), session.MeasureRecallFunction())
 }
 
 func (c *changes) views(others feed.Views) feed.Views {

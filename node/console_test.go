@@ -112,8 +112,9 @@ func TestShippedMetricsExist(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+	searchOften(t, c.connect(c.b.addr))
 	var scraped string
-	for _, addr := range []string{c.a.web.addr, c.nodes["s1"].web.addr, c.nodes["s1b"].web.addr} {
+	for _, addr := range []string{c.a.web.addr, c.b.web.addr, c.nodes["s1"].web.addr, c.nodes["s1b"].web.addr} {
 		_, text := httpText(t, "GET", "http://"+addr+"/metrics", "", "")
 		scraped += text
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/session"
 )
@@ -44,10 +45,11 @@ type door struct {
 	rules  atomic.Pointer[auth.Rules] // nil: everyone by password
 
 	metrics *sqlmetrics.Statements // of the port's clients
+	recall  *recall.Monitor        // of their vector searches
 }
 
 func openDoor(o doorOptions, log *slog.Logger) (*door, error) {
-	d := &door{o: o, log: log, metrics: sqlmetrics.NewStatements()}
+	d := &door{o: o, log: log, metrics: sqlmetrics.NewStatements(), recall: recall.NewMonitor()}
 	if o.own != "" {
 		if err := d.makeOwn(time.Now()); err != nil {
 			return nil, err

@@ -39,13 +39,14 @@ func (c Common) logSettings() (map[string]string, error) {
 // openHost returns the session host of a SQL port, and runs its background work until ctx ends.
 func openHost(ctx context.Context, w World, d *door, threads *sync.WaitGroup, o session.Options) *session.Host {
 	o = d.sessions(o)
-	o.Logger, o.Metrics = d.log, d.metrics
+	o.Logger, o.Metrics, o.Recall = d.log, d.metrics, d.recall
 	maps.Copy(o.Defaults, w.settings)
 	o.Defaults[feature.Setting] = w.features.String()
 	host := session.NewHost(o)
 	keepStatistics(ctx, w, threads, host)
 	if !w.Quiet {
 		threads.Go(func() { host.LogLockWaits(ctx) })
+		threads.Go(func() { d.recall.Run(ctx) })
 	}
 	return host
 }
@@ -64,7 +65,7 @@ func withSQLMetrics(source admin.Source, d *door, server *pgwire.Server, more ..
 			Clients: s.Conns - s.Peers, Peers: s.Peers, Limit: d.o.connections.clients(), Accepted: s.Accepted, Refused: s.Refused,
 		}
 	})
-	return measured{source, append(more, d.metrics, connections)}
+	return measured{source, append(more, d.metrics, d.recall, connections)}
 }
 
 // Describe implements prometheus.Collector.

@@ -163,7 +163,9 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 		if gr.search, err = s.nearTargets(ctx, gr.env, g, gr.batched); err != nil {
 			return err
 		}
-		s.r.asked.note(s.m, g.Rels[0].Rel, gr.near)
+		if gr.monitor(ctx); !s.t.o.Info.Background() {
+			s.r.asked.note(s.m, g.Rels[0].Rel, gr.near)
+		}
 		gr.k, err = rowsWanted(ctx, gr.env, g.KNN)
 		return err
 	}
@@ -171,6 +173,8 @@ func (gr *gatherRows) prepare(ctx context.Context) (err error) {
 		return err
 	}
 	s.note(g, len(gr.near), 0, 0, "")
+	gr.search = search{near: gr.near}
+	gr.monitor(ctx)
 	return nil
 }
 
@@ -354,8 +358,10 @@ func (s *spoolSource) next(ctx context.Context) ([]types.Row, error) { return s.
 // others is what a nearest-neighbour search has to ask besides, after it has found rows.
 func (gr *gatherRows) others(found []types.Row) ([]target, error) {
 	targets, err := gr.more(found, gr.g.MergeKeys, gr.k)
-	gr.s.r.asked.note(gr.s.m, gr.table, targets)
-	gr.s.r.o.Metrics.Search(distinctShards(gr.near, targets))
+	if !gr.s.t.o.Info.Background() {
+		gr.s.r.asked.note(gr.s.m, gr.table, targets)
+		gr.s.r.o.Metrics.Search(distinctShards(gr.near, targets))
+	}
 	return targets, err
 }
 

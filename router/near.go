@@ -9,7 +9,9 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	recallmonitor "github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -148,7 +150,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	for _, c := range part.Set().Cells {
 		all.Cells = append(all.Cells, c.ID)
 	}
-	recall := s.t.o.Info.Recall(g.KNN.Index)
+	recall := aimOf(s.t.o.Info, g)
 	q, err := exec.EvalConst(ctx, g.KNN.Query, env)
 	if err != nil {
 		return all, x, err
@@ -162,6 +164,10 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 		return all, x, nil
 	}
 	if recall >= 1 || q.IsNull() || q.Kind() != types.KindVector {
+		return all, x, nil
+	}
+	if recall >= recallmonitor.Exhaustive {
+		all.Reason = fmt.Sprintf("all cells: recall %g is outside the calibrated range", recall)
 		return all, x, nil
 	}
 	if len(q.AsVector()) != part.Set().Dims { // the operator says so, if a row comes to it
@@ -196,6 +202,29 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	}
 	s.secondStep(&x, g, part, route, q.AsVector())
 	return route, x, nil
+}
+
+// aimOf is the recall that a Gather's search plans for.
+func aimOf(info *session.Info, g *plan.Gather) float64 {
+	if scan := g.Search(); scan != nil {
+		return info.SearchAim(scan)
+	}
+	return info.Recall(g.KNN.Index)
+}
+
+// monitor offers a Gather's search, if it has one, for checks of its recall. If these have raised its
+// aim, the shards are told.
+func (gr *gatherRows) monitor(ctx context.Context) {
+	info, scan := gr.s.t.o.Info, gr.g.Search()
+	if scan == nil || info == nil {
+		return
+	}
+	info.SampleSearch(ctx, gr.env, scan)
+	if gr.recall == 0 {
+		if aim := info.SearchAim(scan); aim > info.Recall(scan.Nearest.Index) {
+			gr.recall = aim
+		}
+	}
 }
 
 // secondStep tells a search how to go on behind a route.

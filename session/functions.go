@@ -101,6 +101,9 @@ func (f *functions) Call(ctx context.Context, function string, args []types.Valu
 	case "pg_export_snapshot":
 		name, err := exportSnapshot(ctx, f.session)
 		return []types.Row{{types.Text(name)}}, true, err
+	case measureRecall:
+		rows, err := measureRecallOf(ctx, f.session.info, f.session.catalog(), args)
+		return rows, true, err
 	case "pg_trigger_depth":
 		depth := 0
 		if in := f.session.routines.interpreter; in != nil {

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
@@ -61,6 +62,9 @@ type Options struct {
 
 	// Metrics counts clients' statements; nil if nothing exports them.
 	Metrics *sqlmetrics.Statements
+
+	// Recall samples vector searches and adjusts their effort; nil: nothing does.
+	Recall *recall.Monitor
 
 	// Snapshots exports and imports snapshots; nil refuses both.
 	Snapshots Snapshots

@@ -140,7 +140,12 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 	if err != nil || q.IsNull() {
 		return false, err
 	}
-	n.recall = n.s.t.o.Info.Recall(n.x.Index)
+	if info := n.s.t.o.Info; n.n.Nearest == nil {
+		n.recall = info.Recall(n.x.Index)
+	} else {
+		n.recall = info.SearchAim(n.n)
+		info.SampleSearch(ctx, env, n.n)
+	}
 	if n.s.m.Recall != 0 && n.recall < 1 {
 		n.recall = n.s.m.Recall
 	}

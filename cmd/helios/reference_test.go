@@ -20,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/internal/changes/feed"
 	"github.com/heliosdb/helios/internal/changes/regionsync"
 	"github.com/heliosdb/helios/internal/changes/subscription"
+	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -179,7 +180,7 @@ func metricTables(t *testing.T) string {
 	table("a node", new(admin.NodeViews))
 	table("a router or proxy", new(admin.ClusterViews), sqlmetrics.NewRouter(nil))
 	table("a router, proxy or standalone server", new(feed.Pins), new(regionsync.Agent))
-	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), new(subscription.Health))
+	table("a node, router or proxy", sqlmetrics.NewStatements(), sqlmetrics.Connections(nil), new(subscription.Health), recall.NewMonitor())
 	return b.String()
 }
 

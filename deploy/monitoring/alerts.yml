@@ -83,6 +83,14 @@ groups:
           summary: "More than 5% of cross-shard commits fail"
           description: "The errors by SQLSTATE give the reason."
 
+      - alert: HeliosRecallBelowTarget
+        expr: max by (job, table_oid) (helios_vector_recall_shortfall) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Vector searches of the table with OID {{ $labels.table_oid }} miss their recall target"
+          description: "Look at helios.vector_recall."
+
       # Prometheus renames the metrics' own label "job" to "exported_job".
       - alert: HeliosReshardStalled
         expr: |

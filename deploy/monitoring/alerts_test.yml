@@ -169,3 +169,17 @@ tests:
             exp_annotations:
               summary: "Reshard job 2 makes no progress"
               description: "Run helios reshard status."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_vector_recall_shortfall{job="helios", table_oid="17001", target="0.95"}', values: '0.2x5 0x16'}
+      - {series: 'helios_vector_recall_shortfall{job="helios", table_oid="17002", target="0.95"}', values: '0.02x22'}
+    alert_rule_test:
+      - {alertname: HeliosRecallBelowTarget, eval_time: 2m}
+      - alertname: HeliosRecallBelowTarget
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", table_oid: "17002"}
+            exp_annotations:
+              summary: "Vector searches of the table with OID 17002 miss their recall target"
+              description: "Look at helios.vector_recall."

@@ -103,6 +103,16 @@ function drawRegions(regions) {
   ], regions));
 }
 
+function drawRecall(rows) {
+  byId('recall-card').hidden = !rows.length;
+  const share = x => x === null ? '–' : x.toFixed(3);
+  byId('recall').replaceChildren(table([
+    ['Table', r => r.table_name], ['Target', r => share(r.recall_target)], ['Observed', r => share(r.observed_recall)],
+    ['95 % interval', r => r.samples ? `${share(r.recall_low)} to ${share(r.recall_high)}` : '–'], ['Samples', r => count(r.samples)],
+    ['Effective target', r => String(r.effective_target)],
+  ], rows));
+}
+
 export function drawCluster(data, before) {
   const session = data.session.rows[0];
   byId('who').textContent = session ? `${session.role} @ ${session.database}` : '';
@@ -112,6 +122,7 @@ export function drawCluster(data, before) {
   drawSummary(data);
   drawTopology(data, before);
   drawRegions(data.regions.rows);
+  drawRecall(data.recall.rows);
   drawHistory(data.history.rows);
   drawMoves(data.jobs.rows[0], data.moves.rows);
 }

@@ -1,0 +1,231 @@
+// Package recall measures the recall of live vector searches and keeps it at its target.
+//
+// Calibration uses a table's rows as queries, and users may ask other questions. So a Monitor keeps
+// some of their searches, repeats each in the background both approximately and exactly, and raises
+// the target that the table's searches aim at while they fall short.
+package recall
+
+import (
+	"cmp"
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/types"
+)
+
+// Key names the searches that share an estimate.
+type Key struct {
+	Table  types.OID
+	Target float64
+}
+
+// Sample is a search that can be repeated.
+type Sample struct {
+	// Check returns the share of the exact result that the search finds now. ok is false if that is
+	// empty, or the search can no longer run.
+	Check func(ctx context.Context) (recall float64, ok bool)
+	Bytes int // of memory that Check retains
+}
+
+const (
+	// duty is the share of the time that checks may take.
+	duty = 0.03
+	// warmUp is the number of a key's first searches that are not sampled. A few ad-hoc queries are
+	// not worth a table scan each.
+	warmUp = 20
+	// A key has at most queueMax waiting samples, of queueBytes; all keys together have totalBytes.
+	queueMax, queueBytes, totalBytes = 256, 4 << 20, 32 << 20
+	// refreshEvery is one in how many searches replaces a sample of a full queue.
+	refreshEvery = 256
+	keysMax      = 4096
+	// forgetAfter is how long a key without searches is remembered.
+	forgetAfter = 24 * time.Hour
+)
+
+// Monitor holds the samples and estimates of one process. It is safe for concurrent use. The goroutine
+// of Run does all checks. A nil Monitor takes no samples.
+type Monitor struct {
+	keys sync.Map // Key → *series, so that a search takes no lock
+	wake chan struct{}
+
+	mu struct {
+		sync.Mutex
+		all   []*series // in the order of their turns
+		bytes int
+	}
+}
+
+// series is the state of one key.
+type series struct {
+	key      Key
+	aim      atomic.Pointer[float64]
+	searches atomic.Uint64
+	full     atomic.Bool
+
+	// Guarded by Monitor.mu.
+	queue   []Sample
+	bytes   int
+	control controller
+	checked int64
+	last    time.Time // of the last check, or of the first search
+}
+
+// NewMonitor returns a monitor without samples.
+func NewMonitor() *Monitor { return &Monitor{wake: make(chan struct{}, 1)} }
+
+// Aim returns the recall that a search must plan for to reach its target.
+func (m *Monitor) Aim(key Key) float64 {
+	if m != nil {
+		if s, ok := m.keys.Load(key); ok {
+			return *s.(*series).aim.Load()
+		}
+	}
+	return key.Target
+}
+
+// Wants counts a search, and reports whether the caller should Offer it.
+func (m *Monitor) Wants(key Key) bool {
+	if m == nil {
+		return false
+	}
+	s := m.series(key)
+	return s != nil && s.searches.Add(1) > warmUp && (!s.full.Load() || rand.IntN(refreshEvery) == 0)
+}
+
+// series returns nil if there are too many keys for a new one.
+func (m *Monitor) series(key Key) *series {
+	if s, ok := m.keys.Load(key); ok {
+		return s.(*series)
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if len(m.mu.all) >= keysMax {
+		return nil
+	}
+	s := &series{key: key, control: newController(key.Target), last: time.Now()}
+	s.aim.Store(&key.Target)
+	if other, ok := m.keys.LoadOrStore(key, s); ok {
+		return other.(*series)
+	}
+	m.mu.all = append(m.mu.all, s)
+	return s
+}
+
+// Offer queues a search. In a full queue it replaces the oldest. The zero Sample stands for a search that
+// cannot be repeated, and takes a place so that Wants does not ask for every such search.
+func (m *Monitor) Offer(key Key, sample Sample) {
+	s := m.series(key)
+	if s == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s.queue = append(s.queue, sample)
+	s.bytes, m.mu.bytes = s.bytes+sample.Bytes, m.mu.bytes+sample.Bytes
+	full := false
+	for len(s.queue) > queueMax || s.bytes > queueBytes || m.mu.bytes > totalBytes && len(s.queue) > 0 {
+		m.takeLocked(s, 0)
+		full = true
+	}
+	s.full.Store(full)
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (m *Monitor) takeLocked(s *series, i int) Sample {
+	sample := s.queue[i]
+	s.queue = slices.Delete(s.queue, i, i+1)
+	s.bytes, m.mu.bytes = s.bytes-sample.Bytes, m.mu.bytes-sample.Bytes
+	return sample
+}
+
+// Run checks samples until ctx ends. It rests after each check, so that checks take at most the share
+// duty of the time. Each involves one processor on every shard.
+func (m *Monitor) Run(ctx context.Context) {
+	for ctx.Err() == nil {
+		began := time.Now()
+		if m.CheckNext(ctx) {
+			retry.Sleep(ctx, time.Duration(float64(time.Since(began))*(1/duty-1))) //nolint:errcheck // the loop looks
+			continue
+		}
+		select {
+		case <-m.wake:
+		case <-time.After(time.Hour):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// CheckNext checks one sample, of each key in turn, and reports whether there was one. It must not
+// run beside Run or itself.
+func (m *Monitor) CheckNext(ctx context.Context) bool {
+	s, sample := m.next()
+	if s == nil {
+		return false
+	}
+	if recall, ok := sample.Check(ctx); ok {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		s.control.observe(recall)
+		s.checked, s.last = s.checked+1, time.Now()
+		s.aim.Store(new(s.control.aim))
+	}
+	return true
+}
+
+// next takes a random sample of the key whose turn it is, so that a burst of similar searches is not
+// checked in a row. It also forgets idle keys.
+func (m *Monitor) next() (*series, Sample) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	now := time.Now()
+	m.mu.all = slices.DeleteFunc(m.mu.all, func(s *series) bool {
+		idle := len(s.queue) == 0 && now.Sub(s.last) > forgetAfter
+		if idle {
+			m.keys.Delete(s.key)
+		}
+		return idle
+	})
+	for i, s := range m.mu.all {
+		for len(s.queue) > 0 {
+			sample := m.takeLocked(s, rand.IntN(len(s.queue)))
+			if s.full.Store(false); sample.Check != nil {
+				m.mu.all = append(slices.Delete(m.mu.all, i, i+1), s)
+				return s, sample
+			}
+		}
+	}
+	return nil, Sample{}
+}
+
+// Status is what is known of one key.
+type Status struct {
+	Key
+	Estimate          // of the latest searches with the present Aim
+	Aim       float64 // see Monitor.Aim
+	Checked   int64   // samples in all
+	CheckedAt time.Time
+}
+
+// Statuses describes the keys that have been checked, in order.
+func (m *Monitor) Statuses() (out []Status) {
+	if m == nil {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range m.mu.all {
+		if s.checked > 0 {
+			out = append(out, Status{s.key, s.control.estimate(), s.control.aim, s.checked, s.last})
+		}
+	}
+	slices.SortFunc(out, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Table, b.Table), cmp.Compare(a.Target, b.Target)) })
+	return out
+}

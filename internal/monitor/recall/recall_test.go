@@ -1,0 +1,123 @@
+package recall
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// tenRows draws the recall of a search for ten rows.
+func tenRows(r *rand.Rand, mean float64) (recall float64) {
+	for range 10 {
+		if r.Float64() < mean {
+			recall += 0.1
+		}
+	}
+	return recall
+}
+
+// response is the recall for an aim, where it is atFirst for 0.95 and misses follow the planned ones to a power.
+func response(atFirst, power float64) func(aim float64) float64 {
+	return func(aim float64) float64 {
+		if aim >= Exhaustive {
+			return 1
+		}
+		return 1 - (1-atFirst)*math.Pow((1-aim)/0.05, power)
+	}
+}
+
+func TestControllerReachesTarget(t *testing.T) {
+	for _, atFirst := range []float64{0.56, 0.84, 0.9, 0.93} {
+		for _, power := range []float64{0.02, 0.3, 1} {
+			if atFirst > 0.9 && power < 0.1 { // it takes 70 samples to see each of the three steps fail
+				continue
+			}
+			recall, short := response(atFirst, power), 0
+			for seed := range uint64(100) {
+				r, c := rand.New(rand.NewPCG(seed, 1)), newController(0.95)
+				for range 200 {
+					c.observe(tenRows(r, recall(c.aim)))
+				}
+				if recall(c.aim) < 0.945 {
+					short++
+				}
+			}
+			if short > 10 {
+				t.Errorf("recall %v, power %v: %d of 100 runs are short after 200 samples", atFirst, power, short)
+			}
+		}
+	}
+}
+
+func TestControllerSparesEffort(t *testing.T) {
+	r, c, raised := rand.New(rand.NewPCG(1, 1)), newController(0.95), 0
+	for range 20_000 {
+		if c.observe(tenRows(r, response(0.965, 1)(c.aim))); c.aim > c.target {
+			raised++
+		}
+	}
+	if raised > 1000 {
+		t.Errorf("searches that reach their target aim higher for %d of 20,000 samples", raised)
+	}
+	for range 100 {
+		c.observe(0.5)
+	}
+	if c.aim != Exhaustive {
+		t.Fatalf("aim %v after 100 bad searches", c.aim)
+	}
+	for range 4000 {
+		c.observe(1)
+	}
+	if c.aim != c.target {
+		t.Errorf("aim %v long after searches have become easy", c.aim)
+	}
+}
+
+// TestControllerBacksOff: where only an exhaustive search reaches the target, less is tried ever more rarely.
+func TestControllerBacksOff(t *testing.T) {
+	r, c, bad := rand.New(rand.NewPCG(1, 1)), newController(0.95), 0
+	for range 20_000 {
+		recall := response(0.6, 0)(c.aim)
+		if c.observe(tenRows(r, recall)); recall < 1 {
+			bad++
+		}
+	}
+	if bad > 200 {
+		t.Errorf("%d of 20,000 samples ran with too little effort", bad)
+	}
+}
+
+func TestRunKeepsToItsShare(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, keys := NewMonitor(), []Key{{1, 0.95}, {2, 0.95}}
+		var busy atomic.Int64
+		for range 5000 {
+			for _, key := range keys {
+				if m.Wants(key) {
+					m.Offer(key, Sample{Bytes: 20_000, Check: func(context.Context) (float64, bool) {
+						time.Sleep(30 * time.Millisecond)
+						busy.Add(30)
+						return 0.5 * float64(key.Table), true
+					}})
+				}
+			}
+		}
+		if m.mu.bytes > 2*queueBytes {
+			t.Errorf("the samples take %d bytes", m.mu.bytes)
+		}
+		ctx, stop := context.WithTimeout(t.Context(), 100*time.Second-time.Millisecond)
+		defer stop()
+		m.Run(ctx)
+		if got := busy.Load(); got != 3000 {
+			t.Errorf("checks took %d ms of 100 s", got)
+		}
+		s := m.Statuses()
+		if len(s) != 2 || s[0].Checked != 50 || m.Aim(keys[0]) != Exhaustive || m.Aim(keys[1]) != 0.95 {
+			t.Errorf("statuses %+v", s)
+		}
+	})
+}

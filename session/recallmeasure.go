@@ -1,0 +1,115 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/heliosdb/helios/internal/monitor/recall"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+const measureRecall = "helios.measure_recall"
+
+// MeasureRecallFunction returns helios.measure_recall, for an engine's functions.
+func MeasureRecallFunction() *builtin.Func {
+	float := types.Float8OID
+	return &builtin.Func{
+		Name: measureRecall, Ret: types.RecordOID, Strict: true, Volatility: 'v', SRF: true, Kind: 'f',
+		Args: []types.OID{types.TextOID, types.ArrayOf(types.VectorOID), types.Int4OID}, ArgNames: []string{"relation", "queries", "k"},
+		Columns: []builtin.Column{
+			{Name: "recall_target", Type: float},
+			{Name: "effective_target", Type: float},
+			{Name: "samples", Type: types.Int4OID},
+			{Name: "observed_recall", Type: float},
+			{Name: "recall_low", Type: float},
+			{Name: "recall_high", Type: float},
+		},
+		EvalSet: func(c *builtin.Context, args []types.Value) (iter.Seq2[types.Row, error], error) {
+			rows, ok, err := c.Catalog.Call(cmp.Or(c.Ctx, context.Background()), measureRecall, args)
+			if err == nil && !ok {
+				err = types.Errorf("0A000", "%s needs a client's session", measureRecall)
+			}
+			return func(yield func(types.Row, error) bool) { yield(rows[0], nil) }, err
+		},
+	}
+}
+
+// measuredSearch is the search that helios.measure_recall runs.
+type measuredSearch struct {
+	table   *catalog.Relation
+	index   *catalog.Index // nil for a table that is only placed by vector
+	key, op string
+}
+
+// measureRecallOf implements helios.measure_recall for a session and its catalog.
+func measureRecallOf(ctx context.Context, i *Info, cat *catalog.Catalog, args []types.Value) ([]types.Row, error) {
+	k := args[2].AsInt()
+	if k < 1 || k > sampledRowsMax {
+		return nil, types.Errorf("22023", "k must be between 1 and %d", sampledRowsMax)
+	}
+	m, err := findSearch(i, cat, args[0].AsText())
+	if err != nil {
+		return nil, err
+	}
+	where := ""
+	if m.index != nil && m.index.Where != "" {
+		where = " WHERE " + m.index.Where
+	}
+	text := fmt.Sprintf("SELECT (%s) %s $1 FROM %s%s ORDER BY 1 LIMIT %d", m.key, m.op, sql.Name{m.table.Schema, m.table.Name}, where, k)
+	var searches [][]*string
+	for _, q := range args[1].AsArray().Elems {
+		if !q.IsNull() {
+			searches = append(searches, []*string{new(types.ToText(types.T(types.VectorOID), q))})
+		}
+	}
+	var e recall.Estimate
+	if err := searchesOf(i).measure(ctx, &e, text, searches...); err != nil {
+		return nil, err
+	}
+	key := recall.Key{Table: m.table.OID, Target: i.Recall(m.index)}
+	return []types.Row{estimateColumns(key.Target, i.recallMonitor().Aim(key), e)}, nil
+}
+
+// findSearch resolves the name of a vector index, or of a table with one such index or placed by vector.
+func findSearch(i *Info, cat *catalog.Catalog, name string) (m measuredSearch, err error) {
+	e, err := sql.ParseExpr(name)
+	ref, ok := e.(*sql.ColumnRef)
+	if err != nil || !ok || ref.Star {
+		return m, types.Errorf("42602", "invalid name syntax")
+	}
+	role := cat.RoleOID(i.User())
+	if err := cat.MayLookIn(role, ref.Parts); err != nil {
+		return m, err
+	}
+	named, err := cat.Resolve(cat.UsablePath(role, i.SearchPath()), ref.Parts)
+	if err != nil {
+		return m, err
+	}
+	if m.table = named; named.Kind == catalog.KindIndex {
+		m.table, _ = cat.ByOID(named.Parent)
+	}
+	for _, x := range m.table.Indexes {
+		op, ok := x.Nearest()
+		if !ok || named != m.table && x.OID != named.OID {
+			continue
+		}
+		if m.index != nil {
+			return m, types.Errorf("42725", "table %q has several vector indexes", m.table.Name).WithHint("Name the index instead.")
+		}
+		if m.index, m.op, m.key = x, op, x.Keys[0].Expr; m.key == "" {
+			m.key = sql.QuoteIdent(m.table.Columns[x.Keys[0].Column-1].Name)
+		}
+	}
+	if p := named.Placement; m.index == nil && p.Strategy == catalog.Vector {
+		m.key, m.op = sql.QuoteIdent(named.Columns[p.VectorColumn-1].Name), cmp.Or(map[string]string{"cosine": "<=>", "ip": "<#>"}[p.Metric], "<->")
+	}
+	if m.op == "" {
+		return m, types.Errorf("42809", "%q is not a vector index, and neither has one nor is placed by vector", named.Name)
+	}
+	return m, nil
+}
