@@ -208,6 +208,7 @@ var layers = map[string]layer{
 	"internal/test/primary":   {10, []string{"internal/shard/commit", "hlc", "storage", "wal"}},
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},
+	"internal/test/shop": {0, nil},
 
 	"internal/pgenv":           {0, nil},
 	"internal/memlimit":        {0, nil},

@@ -36,7 +36,8 @@ const (
 )
 
 // CopyIn opens a table for COPY FROM.
-func (t *Tx) CopyIn(_ context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
+func (t *Tx) CopyIn(ctx context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
+	t.open.finish(ctx)
 	c := &copySink{t: t, rel: rel.OID, opened: rel, cols: cols, where: where, env: env}
 	c.first = newPretrainer(c)
 	t.pretrainer = c.first

@@ -27,7 +27,7 @@ func TestCosts(t *testing.T) {
 		trips      int64
 	}{
 		{"one-shard read", "SELECT n FROM t WHERE id = 5", 1},
-		{"a sub-query for each of 100 rows", "SELECT id, (SELECT n FROM t u WHERE u.id = t.n) FROM t", 4},
+		{"a sub-query for each of 100 rows", "SELECT id, (SELECT n FROM t u WHERE u.id = t.n) FROM t", 3},
 		{"one-shard write, autocommit", "UPDATE t SET n = 0 WHERE id = 5", 1},
 		{"one-shard insert, autocommit", "INSERT INTO t VALUES (1000, 1)", 1},
 		{"one-shard transaction of two statements", "BEGIN; UPDATE t SET n = 1 WHERE id = 5; UPDATE t SET n = 2 WHERE id = 5; COMMIT", 3},

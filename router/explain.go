@@ -13,7 +13,7 @@ import (
 // Explain tells how a plan runs: beside each Gather stand the shards and cells that it asks
 // of all there are.
 func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
-	d, err := q.DistributedContext(ctx)
+	d, err := q.DistributedIn(ctx, t.Catalog())
 	if err != nil {
 		return err
 	}
@@ -35,6 +35,9 @@ func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *pla
 func (s *statement) describe(ctx context.Context, g *plan.Gather) string {
 	if _, args := g.SQL(); readsOuter(args) {
 		return "shards=by row"
+	}
+	if u, ok := uniqueLookupOf(s, g); ok {
+		return fmt.Sprintf("shards=1/%d by %s", len(serving(s.m)), u.access.Index.Name)
 	}
 	// A value of an InitPlan is not computed for EXPLAIN, and asking for it is an error.
 	targets, err := s.targets(ctx, s.env, g)

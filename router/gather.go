@@ -201,7 +201,7 @@ func (gr *gatherRows) start(ctx context.Context) error {
 	case gr.g.KNN != nil:
 		return gr.startNearest(ctx)
 	case len(gr.g.MergeKeys) > 0 && len(gr.streams) > 1:
-		gr.source = newMerge(gr.g.MergeKeys, gr.streams)
+		gr.source = newMerge(gr.g, gr.streams)
 	default:
 		gr.source = &concat{streams: gr.streams}
 	}

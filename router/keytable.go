@@ -280,7 +280,7 @@ func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	if err != nil || !fixed || len(keys) > lookupsMax {
 		return false, err
 	}
-	cells, err := s.readCells(ctx, rel, keys)
+	cells, err := s.readCells(ctx, rel, rel.PrimaryKey, keys)
 	if err != nil {
 		return false, err
 	}
@@ -326,9 +326,9 @@ func primaryKeyConds(g *plan.Gather, rel *catalog.Relation) []plan.KeyCond {
 	return conds
 }
 
-// readCells looks primary keys up at the statement's snapshot.
-func (s *statement) readCells(ctx context.Context, rel *catalog.Relation, keys [][]types.Value) ([]uint32, error) {
-	k, err := s.keyTable(ctx, rel, rel.PrimaryKey)
+// readCells looks keys of a global unique index up at the statement's snapshot.
+func (s *statement) readCells(ctx context.Context, rel *catalog.Relation, x *catalog.Index, keys [][]types.Value) ([]uint32, error) {
+	k, err := s.keyTable(ctx, rel, x)
 	if err != nil {
 		return nil, err
 	}

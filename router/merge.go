@@ -33,16 +33,20 @@ type merge struct {
 	keys    []plan.SortKey
 	heads   []mergeHead
 	pending []mergeHead // not read yet
+	// limit, if not 0, is the LIMIT of each stream. The merge ends with a stream that has reached it,
+	// whose shard may have rows that precede the remaining ones.
+	limit int64
 }
 
 type mergeHead struct {
 	source int
 	stream *stream
 	batch  []types.Row // the first is the head
+	read int64
 }
 
-func newMerge(keys []plan.SortKey, streams []*stream) *merge {
-	m := &merge{keys: keys}
+func newMerge(g *plan.Gather, streams []*stream) *merge {
+	m := &merge{keys: g.MergeKeys, limit: g.Page}
 	for i, s := range streams {
 		m.pending = append(m.pending, mergeHead{source: i, stream: s})
 	}
@@ -74,6 +78,10 @@ func (m *merge) next(ctx context.Context) ([]types.Row, error) {
 		if err != nil && err != io.EOF {
 			return nil, err
 		}
+		if err == io.EOF && m.limit > 0 && h.read >= m.limit {
+			m.pending, m.heads = nil, nil
+			return nil, io.EOF
+		}
 		m.pending = m.pending[1:]
 		if err == nil {
 			h.batch = batch
@@ -84,6 +92,7 @@ func (m *merge) next(ctx context.Context) ([]types.Row, error) {
 	for taken := 0; len(m.heads) > 0 && len(out) < streamBatch && taken < streamAhead; {
 		h := &m.heads[0]
 		out = append(out, h.batch[0])
+		h.read++
 		if h.batch = h.batch[1:]; len(h.batch) > 0 {
 			heap.Fix(m, 0)
 			continue

@@ -71,7 +71,7 @@ func (gr *gatherRows) improve(ctx context.Context, found []types.Row, targets []
 }
 
 func (gr *gatherRows) readNearest(ctx context.Context) ([]types.Row, error) {
-	m := newMerge(gr.g.MergeKeys, gr.streams)
+	m := newMerge(gr.g, gr.streams)
 	var rows []types.Row
 	for int64(len(rows)) < gr.k {
 		batch, err := m.next(ctx)

@@ -36,6 +36,9 @@ func (s *statement) targets(ctx context.Context, env *exec.Env, g *plan.Gather) 
 		search, err := s.nearTargets(ctx, env, g, false)
 		return search.near, err
 	}
+	if u, ok := uniqueLookupOf(s, g); ok {
+		return u.targets(ctx, env)
+	}
 	var found targetSet
 	for _, route := range g.Rels {
 		if err := s.routeTargets(ctx, env, g, route, &found); err != nil {

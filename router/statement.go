@@ -176,7 +176,9 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if err != nil {
 		return nil, errors.Join(err, res.Rows.Close())
 	}
-	res.Rows, s.flowing = held, true
+	if res.Rows, s.flowing = held, true; !held.ended && !s.t.o.Alone {
+		res.Rows = s.t.open.add(s.q, held, s.env.Memory)
+	}
 	return res, nil
 }
 
@@ -321,11 +323,6 @@ func (s *statement) chooseSingle(ctx context.Context, g *plan.Gather) error {
 	return err
 }
 
-// mayWiden tells that other shards may be asked after those that a Gather begins with.
-func mayWiden(g *plan.Gather) bool {
-	return plan.ReadsOuter(g) || g.KNN != nil && g.Rels[0].Rel.Placement.Strategy == catalog.Vector
-}
-
 // shape looks what a plan asks of shards: its Gather if there is one alone, whether there
 // are several, or one that each round of a recursion runs, and whether rows are changed or locked
 // by the router itself.
@@ -375,6 +372,9 @@ func asksShards(n plan.Node) bool {
 // choose the snapshot.
 func (s *statement) oneShard(ctx context.Context, g *plan.Gather) (bool, error) {
 	if _, args := g.SQL(); readsOuter(args) || g.Everywhere || g.KNN != nil || readsVectorPlaced(g) {
+		return false, nil
+	}
+	if _, ok := uniqueLookupOf(s, g); ok { // both of its reads need one snapshot
 		return false, nil
 	}
 	targets, err := s.targets(ctx, s.env, g)

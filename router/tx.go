@@ -57,6 +57,7 @@ type Tx struct {
 	explain string // options of the EXPLAIN ANALYZE under way
 	replans int
 	refused refusals
+	open    openResults
 	copying int64 // bytes of the rows that a COPY holds
 
 	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure
@@ -109,7 +110,7 @@ func (t *Tx) name() twophase.GID {
 // snapshot was old is tried again, as long as the client has seen nothing of it and the
 // transaction loses nothing by it.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
-	d, err := q.DistributedContext(ctx)
+	d, err := q.DistributedIn(ctx, t.Catalog())
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +120,9 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 // run is Query for a plan that is the router's already.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
+	if !d.ReadOnly {
+		t.open.finish(ctx)
+	}
 	tries := attempts{limit: time.Now().Add(t.r.o.Limits.Hold), whole: t.o.Alone && len(t.links) == 0, backoff: statementBackoff()}
 	replanned := t.refused.take(d)
 	for {

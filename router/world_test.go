@@ -43,6 +43,8 @@ type world struct {
 	work     *exec.Workspace // of sessions made from now on
 	tcp      bool            // routers connect over loopback, not over pipes, and nothing breaks
 	anywhere bool            // routers made from now on read at any node, as proxies do
+	counts bool // rowsSent is kept
+	rowsSent atomic.Int64 // by shards to routers
 	pids     atomic.Uint32   // processes given to clients
 	ahead    atomic.Int64    // how far the routers' wall clocks are ahead, ms
 	afar     atomic.Int64    // how long it takes to connect to a shard, ms
@@ -217,6 +219,7 @@ type wire struct {
 	fault *wireFault
 	cut   atomic.Bool
 	bug   atomic.Bool
+	rows dataRows
 
 	passed atomic.Pointer[func()] // what happens when the answer has come
 }
@@ -268,6 +271,9 @@ func (c *wire) meetsFault(b []byte) (met, deliver bool) {
 
 func (c *wire) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
+	if w := c.node.w; w.counts {
+		w.rowsSent.Add(c.rows.count(b[:n]))
+	}
 	if then := c.passed.Swap(nil); then != nil {
 		(*then)()
 	}

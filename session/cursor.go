@@ -46,7 +46,7 @@ func (s *Session) declare(ctx context.Context, x *sql.DeclareCursor, po *portal)
 	if err := mayLock(x); err != nil {
 		return err
 	}
-	st := &prepared{variables: po.statement.variables, text: po.statement.text, fromSQL: true, declared: po.statement.declared, parsed: sql.Parsed{
+	st := &prepared{variables: po.statement.variables, text: po.statement.text, fromSQL: true, cursor: true, declared: po.statement.declared, parsed: sql.Parsed{
 		Statement: x.Query, Text: po.statement.parsed.Text, Offset: po.statement.parsed.Offset,
 	}}
 	out := &portal{

@@ -111,7 +111,7 @@ func (s *Session) explained(ctx context.Context, x *sql.Explain, po *portal, ana
 			inner.parsed.Statement = y.Query
 		}
 	case *sql.DeclareCursor:
-		inner.parsed.Statement = y.Query
+		inner.parsed.Statement, inner.cursor = y.Query, true
 	}
 	if !isQuery(inner.parsed.Statement) {
 		return nil, nil, types.Errorf("0A000", "EXPLAIN of %s is not supported", commandOf(inner.parsed.Statement))

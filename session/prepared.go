@@ -33,6 +33,7 @@ type prepared struct {
 	sole      bool              // the only statement of its text: its plan is cached by the text
 	fromSQL   bool              // made by PREPARE
 	fills     bool              // it fills a materialized view
+	cursor    bool              // it is the query of DECLARE CURSOR
 	kept      bool              // it is the query of a definition that does not run it
 	renewed   bool              // it runs a query that the catalog keeps
 	rowIDs    bool              // it reads the ctids behind views: see currentof.go
@@ -158,6 +159,7 @@ func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	env.Fills, env.RowIDs, env.Defines, env.Kept = env.Fills || st.fills, st.rowIDs, st.kept, st.renewed
 	env.Kept = env.Kept || s.info.own && s.restrictor.waives() // a Local quotes stored expressions
 	st.bindIn(&env)
+	env.Cursor = st.cursor
 	if st.own {
 		env.Role, env.Checked = 0, false
 	}

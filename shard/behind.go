@@ -90,7 +90,9 @@ func (c *scan) nextBehind(ctx context.Context) error {
 			b.fit *= 2
 		}
 		b.at += n
-		c.out = slices.DeleteFunc(c.out, func(row types.Row) bool { return row == nil })
+		if c.out = slices.DeleteFunc(c.out, func(row types.Row) bool { return row == nil }); len(c.out) == 0 {
+			c.grow()
+		}
 	}
 	return nil
 }

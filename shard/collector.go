@@ -37,10 +37,8 @@ func (c *collector) round(s *Shard, exact bool) {
 	if err := releaseBranches(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("release dropped branches", "err", err)
 	}
-	if cat := s.Catalog(); cat != nil {
-		if err := c.purger.Run(s.ctx, s.store(), cat.Version(), releasedIn(cat)); err != nil && s.ctx.Err() == nil {
-			s.logger.Warn("purge dropped tables and indexes", "err", err)
-		}
+	if err := c.purger.Run(s.ctx, s.store(), releasedIn(s.Catalog())); err != nil && s.ctx.Err() == nil {
+		s.logger.Warn("purge dropped tables and indexes", "err", err)
 	}
 	if err := collectOrphans(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("drop the entries of an abandoned index", "err", err)

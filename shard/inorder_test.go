@@ -41,7 +41,7 @@ func TestInOrder(t *testing.T) {
 		s.expect(explain+"ORDER BY price", "Sort|  Sort Key: price|  ->  Seq Scan on item")
 		s.expect(explain+"WHERE kind = 3 ORDER BY price % 10 LIMIT 1", "Limit|  ->  Index Scan using item_some on item|        Filter: (kind = 3)")
 		s.expect(explain+"ORDER BY price % 10 LIMIT 1", "Limit|  ->  Sort|        Sort Key: (price % 10)|        ->  Seq Scan on item")
-		s.expect(explain+"ORDER BY price, id LIMIT 1", "Limit|  ->  Sort|        Sort Key: price, id|        ->  Limit|              ->  Index Scan using item_price on item")
+		s.expect(explain+"ORDER BY price, id LIMIT 1", "Limit|  ->  Incremental Sort|        Sort Key: price, id|        Presorted Key: price|        ->  Index Scan using item_price on item")
 	}
 }
 

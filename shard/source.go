@@ -295,7 +295,7 @@ func (c *scan) unitRanges() []keyRange {
 
 // Next gives the next rows that pass the filter.
 func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
-	c.most = min(max(firstBatch, 8*c.most), batchRows)
+	c.grow()
 	next := c.nextRows
 	if c.byIndex != nil {
 		next = c.nextBehind
@@ -312,6 +312,15 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 		return nil, io.EOF
 	}
 	return c.out, nil
+}
+
+// grow sets the size of the next batch. If the plan expects few rows to be read, it starts with those.
+func (c *scan) grow() {
+	if expected := c.n.Expected; expected > 0 {
+		c.most = min(max(expected, 2*c.most), batchRows)
+	} else {
+		c.most = min(max(firstBatch, 8*c.most), batchRows)
+	}
 }
 
 // nextRows fills out by walking over rows.

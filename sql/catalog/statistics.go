@@ -95,6 +95,9 @@ func (c *ColumnStatistics) Distincts(rows float64) float64 {
 
 // Statistics gives what ANALYZE has found out about a table, nil before the first.
 func (c *Catalog) Statistics(table types.OID) *Statistics {
+	if c == nil {
+		return nil
+	}
 	s, _ := c.statistics.get(table)
 	return s
 }

@@ -24,8 +24,8 @@ func (env *Env) compileAnyAll(e *plan.AnyAll) (evaluator, error) {
 		return nil, types.Errorf("0A000", "operator %s is not supported for these types", e.Op)
 	}
 	each := compareEach(fn, all, left, array)
-	if !env.run.once && plan.OneValue(e.Array) && comparesKeys(e) {
-		return inSet(all, left, array, each), nil
+	if _, framed := e.Array.(*plan.Outer); !env.run.once && (framed || plan.OneValue(e.Array)) && comparesKeys(e) {
+		return inSet(all, framed, left, array, each), nil
 	}
 	return each, nil
 }
@@ -62,15 +62,18 @@ func compareEach(fn *builtin.Func, all bool, left, array evaluator) evaluator {
 }
 
 // comparesKeys tells whether equal elements have equal keys: = ANY or <> ALL of two
-// values of one type.
+// values of one type, or of two integer types.
 func comparesKeys(e *plan.AnyAll) bool {
 	op := e.Op == "=" && !e.All || e.Op == "<>" && e.All
-	return op && types.ElemOf(e.Array.Type().OID) == e.Left.Type().OID
+	integer := func(t types.OID) bool { return t == types.Int2OID || t == types.Int4OID || t == types.Int8OID }
+	elem, left := types.ElemOf(e.Array.Type().OID), e.Left.Type().OID
+	return op && (elem == left || integer(elem) && integer(left))
 }
 
 // elemSet is [NOT] IN over an array that stays the same throughout a run; elems is nil
 // for one that is NULL or short.
 type elemSet struct {
+	of    types.Value // the array
 	elems map[string]struct{}
 	null  bool
 }
@@ -79,7 +82,7 @@ type elemSet struct {
 const minSet = 8
 
 func newElemSet(array types.Value) *elemSet {
-	s := &elemSet{}
+	s := &elemSet{of: array}
 	if array.IsNull() || len(array.AsArray().Elems) < minSet {
 		return s
 	}
@@ -94,18 +97,21 @@ func newElemSet(array types.Value) *elemSet {
 	return s
 }
 
-// inSet looks elements up in a hash table, made when the array is first asked for.
-func inSet(not bool, left, array, each evaluator) evaluator {
+// inSet looks elements up in a hash table, made when the array is first asked for. An array of the
+// frame may change, and gets a new table then.
+func inSet(not, framed bool, left, array, each evaluator) evaluator {
 	var known atomic.Pointer[elemSet]
 	return func(env *Env, row types.Row) (types.Value, error) {
 		s := known.Load()
-		if s == nil {
+		if s == nil || framed {
 			a, err := array(env, row)
 			if err != nil {
 				return types.Null, err
 			}
-			s = newElemSet(a)
-			known.Store(s)
+			if s == nil || s.of != a {
+				s = newElemSet(a)
+				known.Store(s)
+			}
 		}
 		if s.elems == nil {
 			return each(env, row)

@@ -39,7 +39,10 @@ type columnJoin struct {
 
 // openColumnJoin starts a join over columns; nil if it is of another kind.
 func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
-	if n.Kind != plan.InnerJoin || n.Lateral || len(n.Keys) != 1 || !sameNumbers(n.Keys[0].Left.Type(), n.Keys[0].Right.Type()) {
+	if n.Kind != plan.InnerJoin || n.Lateral || n.Batched || len(n.Order) > 0 || len(n.Keys) != 1 || !sameNumbers(n.Keys[0].Left.Type(), n.Keys[0].Right.Type()) {
+		return nil, nil
+	}
+	if env.rejoin(n) != nil { // the join of rows keeps its table for the next run
 		return nil, nil
 	}
 	j := &columnJoin{env: env, n: n, partner: -1, first: map[int64]int32{}, mem: account{l: env.run.ledger}, early: account{l: env.run.ledger}}
@@ -56,10 +59,54 @@ func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
 	if j.left, err = env.openVectors(n.Left); j.left == nil || err != nil {
 		return nil, err
 	}
-	if j.right, err = env.openVectors(n.Right); j.right == nil || err != nil {
+	if j.right, err = env.openVectors(n.Right); err != nil {
 		return nil, closingVectors(err, j.left)
 	}
+	if j.right == nil {
+		j.right = &rowVectors{env: env, n: n.Right}
+	}
 	return j, nil
+}
+
+// rowVectors returns the rows of any plan as columns. It opens the plan at the first call.
+type rowVectors struct {
+	env   *Env
+	n     plan.Node
+	rows  Rows
+	batch Batch
+	all   []int32
+}
+
+func (v *rowVectors) next(ctx context.Context) (_ *Batch, _ []int32, err error) {
+	if v.rows == nil {
+		if v.rows, err = v.env.open(v.n); err != nil {
+			return nil, nil, err
+		}
+	}
+	rows, err := v.rows.Next(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	v.batch, v.all = batchOf(v.n.Cols(), rows), counting(v.all, len(rows))
+	return &v.batch, v.all, nil
+}
+
+func (v *rowVectors) Close() error {
+	if v.rows == nil {
+		return nil
+	}
+	return v.rows.Close()
+}
+
+func batchOf(cols []plan.Col, rows []types.Row) Batch {
+	out := Batch{N: len(rows), Cols: make([]types.Column, len(cols))}
+	for c := range cols {
+		out.Cols[c].Reset(types.ColumnKind(cols[c].Type), len(rows))
+		for i, row := range rows {
+			out.Cols[c].Set(i, row[c])
+		}
+	}
+	return out
 }
 
 // sameNumbers tells whether values of two types are held as integers that compare as they do.
@@ -139,7 +186,9 @@ func (j *columnJoin) probe() error {
 	if err != nil {
 		return err
 	}
-	j.found = join.repeat(sliceRows(rows), j.n.Probe, join.left)
+	if j.found = join.byPrimaryKey(rows); j.found == nil {
+		j.found = join.repeat(sliceRows(rows), j.n.Probe, join.left)
+	}
 	return nil
 }
 
@@ -149,14 +198,7 @@ func (j *columnJoin) nextFound(ctx context.Context) (*Batch, []int32, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	cols := append(append([]plan.Col{}, j.n.Left.Cols()...), j.n.Right.Cols()...)
-	j.out = Batch{N: len(rows), Cols: make([]types.Column, len(cols))}
-	for c := range cols {
-		j.out.Cols[c].Reset(types.ColumnKind(cols[c].Type), len(rows))
-		for i, row := range rows {
-			j.out.Cols[c].Set(i, row[c])
-		}
-	}
+	j.out = batchOf(j.n.Cols(), rows)
 	j.all = counting(j.all, j.out.N)
 	return &j.out, j.all, nil
 }

@@ -98,13 +98,15 @@ type Env struct {
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
 
-	run    *run
-	frame  types.Row // outer values of the plan being run
-	found  found     // what was asked for ahead in this frame
-	ahead  *ahead    // nil where nobody knows
-	ctes   *cteFrame
-	work   *workFrame
-	shared shared // nil outside of a CASE or SET with such values
+	run     *run
+	frame   types.Row // outer values of the plan being run
+	found   found     // what was asked for ahead in this frame
+	ahead   *ahead    // nil where nobody knows
+	ctes    *cteFrame
+	work    *workFrame
+	shipped []types.Row // the sides of the enclosing plan.Broadcast, as arrays
+	segment *substitution
+	shared  shared // nil outside of a CASE or SET with such values
 }
 
 // Follows tells what a statement sees that the session runs as a part of another one: the
@@ -127,6 +129,7 @@ type run struct {
 	compiled map[compiledKey]evaluator
 	reads    map[plan.Expr][]*plan.CTE // by their sub-plans
 	cached   map[plan.Node]*Spool
+	rejoins  map[*plan.Join]*rejoin
 	virtual  map[*plan.Scan]virtualIndex
 	inits    []*plan.SubPlan // of the plan's InitPlans
 	once     bool            // what is being compiled is evaluated once

@@ -124,6 +124,8 @@ func (env *Env) compileMore(e plan.Expr) (evaluator, error) {
 		return env.compileSubscript(e)
 	case *plan.Field:
 		return env.compileField(e)
+	case *plan.Shipped:
+		return compileShipped(e), nil
 	}
 	return nil, types.Errorf("XX000", "no evaluation for expression %T", e)
 }

@@ -31,7 +31,7 @@ const (
 	framesAhead  = 512  // frames
 	nearestAhead = 64   // of them with a nearest-neighbour search
 	rowsAhead    = 4096 // that such searches find
-	framesFirst  = 16   // frames at first, one with a nearest-neighbour search
+	framesFirst  = 32   // frames at first, one with a nearest-neighbour search
 )
 
 // foresight gives that of a plan, nil if it needs nothing that can be asked for ahead. certain says that

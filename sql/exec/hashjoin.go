@@ -67,9 +67,9 @@ func (b *built) fill(ctx context.Context, right *cursor) (done bool, err error) 
 	return false, nil
 }
 
-// candidates are the right rows whose keys equal those of a left row.
-func (b *built) candidates(l types.Row) ([]*inner, error) {
-	key, null, err := b.j.key(b.key[:0], b.j.left, l)
+// candidates are the right rows whose keys equal those of a left row of j.
+func (b *built) candidates(j *joiner, l types.Row) ([]*inner, error) {
+	key, null, err := j.key(b.key[:0], j.left, l)
 	if b.key = key; err != nil || null {
 		return nil, err
 	}
@@ -90,14 +90,24 @@ func (j *joiner) hash(ctx context.Context, left, right Rows, depth int) (Rows, e
 	if err != nil {
 		return nil, err
 	}
+	return j.hashed(ctx, b, done, left, rest, depth)
+}
+
+// hashed continues a hash join whose table is full, or has the whole right side if done.
+func (j *joiner) hashed(ctx context.Context, b *built, done bool, left Rows, rest *cursor, depth int) (rows Rows, err error) {
 	j.note(b)
 	switch {
 	case done:
-		return j.stream(b, left), nil
+		return j.stream(b, left, b.close), nil
 	case len(j.n.Keys) > 0 && depth < maxSplits:
-		return j.split(ctx, b, left, rest, depth)
+		rows, err = j.split(ctx, b, left, rest, depth)
+	default:
+		rows, err = j.pieces(ctx, b, left, rest)
 	}
-	return j.pieces(ctx, b, left, rest)
+	if err != nil || depth > 0 || len(j.n.Order) == 0 {
+		return rows, err
+	}
+	return j.env.sorted(rows, j.n.Order) // spilling has lost the order
 }
 
 // note tells EXPLAIN ANALYZE of a table.
@@ -109,18 +119,19 @@ func (j *joiner) note(b *built) {
 	}
 }
 
-// stream joins the left rows with a table that has the whole right side.
-func (j *joiner) stream(b *built, left Rows) Rows {
+// stream joins the left rows with a table that has the whole right side. free may be nil.
+func (j *joiner) stream(b *built, left Rows, free func() error) Rows {
 	outer := cursor{rows: left}
 	rest, leftDone := 0, false
-	return &feed{inputs: []Rows{left}, also: b.close, step: func(ctx context.Context, emit func(types.Row)) (bool, error) {
+	pause := func() bool { return j.n.First > 0 && len(outer.batch) == 0 }
+	return &feed{inputs: []Rows{left}, also: free, pause: pause, step: func(ctx context.Context, emit func(types.Row)) (bool, error) {
 		if !leftDone {
 			l, ok, err := outer.next(ctx)
 			if err != nil {
 				return false, err
 			}
 			if ok {
-				candidates, err := b.candidates(l)
+				candidates, err := b.candidates(j, l)
 				if err != nil {
 					return false, err
 				}
@@ -279,7 +290,7 @@ func (p *piecewise) meet(l types.Row, at int, emit func(types.Row)) error {
 	if once && p.found[at] {
 		return nil
 	}
-	candidates, err := p.b.candidates(l)
+	candidates, err := p.b.candidates(p.j, l)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"math"
 
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -17,6 +18,7 @@ type joiner struct {
 	buffer      types.Row // left ++ right for the condition
 	left, right []evaluator
 	ahead       account // of left rows read to know whether there are few
+	shared      *rejoin // nil unless earlier runs of the join may help
 }
 
 func (env *Env) joiner(n *plan.Join) (*joiner, error) {
@@ -51,24 +53,35 @@ func (env *Env) openJoin(n *plan.Join) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	if n.First > 0 {
+		growth := 2
+		if env.run.framed { // each batch may be a round trip
+			growth = 4
+		}
+		left = &paced{cursor: cursor{rows: left}, size: n.First, growth: growth}
+	}
 	if n.Lateral {
 		return j.lateral(left)
 	}
+	j.shared = env.rejoin(n)
 	if n.Probe != nil {
 		return &seeker{joiner: j, from: left}, nil
 	}
-	right, err := env.open(n.Right)
-	if err != nil {
-		return nil, closing(err, left)
+	inputs := []Rows{left}
+	var right Rows
+	if j.shared == nil { // its shards may start now
+		if right, err = env.open(n.Right); err != nil {
+			return nil, closing(err, left)
+		}
+		inputs = append(inputs, right)
 	}
-	return &deferred{inputs: []Rows{left, right}, start: func(ctx context.Context) (Rows, error) {
-		return j.hash(ctx, left, right, 0)
-	}}, nil
+	return &deferred{inputs: inputs, start: func(ctx context.Context) (Rows, error) { return j.hashRight(ctx, left, right) }}, nil
 }
 
 // seeker is a join that looks the partners of left rows up by an index while there have been few, and
 // reads the right side to hash it when there are many. Few rows may take more memory than an operator
-// should hold: those read so far are joined then before it reads on.
+// should hold: those read so far are joined then before it reads on. So is each batch if the
+// consumer is likely to stop early.
 type seeker struct {
 	*joiner
 	from Rows // the left rows
@@ -109,8 +122,8 @@ func (s *seeker) Close() error {
 // begin joins the next left rows, or all that are left.
 func (s *seeker) begin(ctx context.Context) (Rows, error) {
 	var held []types.Row
-	for s.read <= s.n.Probes {
-		if s.more = s.ahead.l.tight(s.ahead.held); s.more {
+	for size := 0; s.lookups() <= s.n.Probes; size = len(held) {
+		if s.more = s.ahead.l.tight(s.ahead.held) || size > 0 && s.n.First > 0; s.more {
 			return s.look(ctx, held)
 		}
 		batch, err := s.from.Next(ctx)
@@ -126,22 +139,33 @@ func (s *seeker) begin(ctx context.Context) (Rows, error) {
 		}
 	}
 	s.more = false
-	right, err := s.env.open(s.n.Right)
-	if err != nil {
-		return nil, err
-	}
 	read := &closingRows{Rows: sliceRows(held), also: s.forget}
-	rows, err := s.hash(ctx, &chain{inputs: []Rows{read, s.from}}, right, 0)
-	if err != nil {
-		return nil, closing(err, right)
+	return s.hashRight(ctx, &chain{inputs: []Rows{read, s.from}}, nil)
+}
+
+// lookups returns the number of left rows that count against plan.Join.Probes.
+func (s *seeker) lookups() int {
+	switch {
+	case s.shared == nil || s.n.Probes == math.MaxInt32:
+		return s.read
+	case s.shared.table != nil:
+		return math.MaxInt
 	}
-	return rows, nil
+	return s.read + s.shared.lookups
 }
 
 // look joins a few left rows by the index.
-func (j *joiner) look(ctx context.Context, left []types.Row) (Rows, error) {
-	if g, ok := j.n.Probe.(*plan.Gather); ok {
-		return j.partners(ctx, left, g)
+func (s *seeker) look(ctx context.Context, left []types.Row) (Rows, error) {
+	j := s.joiner
+	_, remote := j.n.Probe.(*plan.Gather)
+	if j.shared != nil && len(left) > 0 {
+		s.read -= len(left)
+		if j.shared.lookups += len(left); j.env.run.framed {
+			j.shared.lookups += roundTripRows
+		}
+	}
+	if remote || j.n.Batched {
+		return j.partners(ctx, left)
 	}
 	if rows := j.byPrimaryKey(left); rows != nil {
 		return rows, nil
@@ -155,8 +179,8 @@ func (j *joiner) forget() error {
 	return nil
 }
 
-// partners joins a few left rows with what shards have for their keys.
-func (j *joiner) partners(ctx context.Context, left []types.Row, g *plan.Gather) (Rows, error) {
+// partners joins a few left rows with what a batched probe finds for their keys.
+func (j *joiner) partners(ctx context.Context, left []types.Row) (Rows, error) {
 	if len(left) == 0 {
 		return sliceRows(nil), nil
 	}
@@ -177,7 +201,7 @@ func (j *joiner) partners(ctx context.Context, left []types.Row, g *plan.Gather)
 		}
 		frame[i] = types.NewArray(j.n.Keys[i].Left.Type().OID, values)
 	}
-	right, err := j.env.inFrame(frame).open(g)
+	right, err := j.env.inFrame(frame).open(j.n.Probe)
 	if err != nil {
 		return nil, err
 	}

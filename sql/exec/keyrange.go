@@ -45,8 +45,11 @@ func KeyPrefixes(ctx context.Context, env *Env, a *plan.Access) ([]KeyPrefix, er
 	return slices.CompactFunc(prefixes, func(a, b KeyPrefix) bool { return bytes.Equal(a.Key, b.Key) }), nil
 }
 
-// condValues evaluates the values that a key column may have; NULLs are left out.
+// condValues evaluates the values that a key column may have; an equality never matches NULL.
 func condValues(ctx context.Context, env *Env, cond plan.KeyCond) ([]types.Value, error) {
+	if cond.Null {
+		return []types.Value{types.Null}, nil
+	}
 	var out []types.Value
 	for _, e := range cond.Values {
 		v, err := EvalConst(ctx, e, env)

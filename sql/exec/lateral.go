@@ -19,7 +19,9 @@ func (j *joiner) lateral(left Rows) (Rows, error) {
 // repeat runs a plan for each left row, with args over it as the frame.
 func (j *joiner) repeat(left Rows, right plan.Node, args []evaluator) Rows {
 	f := &frames{env: j.env, args: args, left: cursor{rows: left}, sight: j.env.foresight(right, true)}
-	return &feed{inputs: []Rows{left}, also: f.close, step: func(ctx context.Context, emit func(types.Row)) (bool, error) {
+	pause := func() bool { return j.n.First > 0 && len(f.ready) == 0 && len(f.left.batch) == 0 }
+	f.paced = j.n.First > 0
+	return &feed{inputs: []Rows{left}, also: f.close, pause: pause, step: func(ctx context.Context, emit func(types.Row)) (bool, error) {
 		l, ok, err := f.next(ctx)
 		if err != nil || !ok {
 			return true, err
@@ -27,6 +29,13 @@ func (j *joiner) repeat(left Rows, right plan.Node, args []evaluator) Rows {
 		rows, err := l.env.open(right)
 		if err != nil {
 			return false, err
+		}
+		if j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin {
+			found, err := j.anyMatch(ctx, l.row, rows)
+			if err == nil && found == (j.n.Kind == plan.SemiJoin) {
+				emit(l.row)
+			}
+			return false, closing(err, rows)
 		}
 		partners, held, err := drain(ctx, rows, f.env.run.ledger)
 		defer func() { _ = f.env.run.ledger.take(-held) }()
@@ -41,6 +50,19 @@ func (j *joiner) repeat(left Rows, right plan.Node, args []evaluator) Rows {
 	}}
 }
 
+// anyMatch reads right rows until one matches a left row.
+func (j *joiner) anyMatch(ctx context.Context, l types.Row, rows Rows) (bool, error) {
+	for right := (cursor{rows: rows}); ; {
+		r, ok, err := right.next(ctx)
+		if !ok || err != nil {
+			return false, err
+		}
+		if ok, err = j.matches(l, r); ok || err != nil {
+			return ok, err
+		}
+	}
+}
+
 // frames gives left rows with the environments that the right side runs in for them.
 type frames struct {
 	env   *Env
@@ -48,6 +70,7 @@ type frames struct {
 	left  cursor
 	sight *foresight // nil if the right side needs none
 	ready []framed
+	paced bool // each batch of left rows is prefetched by itself
 }
 
 type framed struct {
@@ -88,7 +111,13 @@ func (f *frames) fill(ctx context.Context) error {
 			return nil
 		}
 		if envs = append(envs, in); len(envs) == 1 {
+			if f.paced && f.sight.most > 0 {
+				f.sight.most = framesAhead
+			}
 			most = f.sight.room(ctx, in)
+		}
+		if f.paced && len(f.left.batch) == 0 {
+			break
 		}
 	}
 	if f.sight == nil {

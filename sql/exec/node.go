@@ -16,6 +16,13 @@ func (env *Env) open(n plan.Node) (Rows, error) {
 }
 
 func (env *Env) openNode(n plan.Node) (Rows, error) {
+	if in := presortedInput(n); in != nil {
+		return env.openSegmented(n, in)
+	}
+	return env.openOperator(n)
+}
+
+func (env *Env) openOperator(n plan.Node) (Rows, error) {
 	switch n := n.(type) {
 	case *plan.Values:
 		return env.openValues(n)
@@ -44,6 +51,12 @@ func (env *Env) openNode(n plan.Node) (Rows, error) {
 		return env.openSort(n)
 	case *plan.Widen:
 		return env.openWiden(n)
+	case *plan.Pages:
+		return env.openPages(n), nil
+	case *plan.Broadcast:
+		return env.openBroadcast(n), nil
+	case *plan.Presorted:
+		return env.openPresorted(n)
 	case *plan.Limit:
 		return env.openLimit(n)
 	case *plan.Aggregate:

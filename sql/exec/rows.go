@@ -134,8 +134,10 @@ func (d *deferred) Close() error {
 // feed is an operator that is a small program: step gives rows through emit, a part of
 // its work each time, until it says done.
 type feed struct {
-	step   func(ctx context.Context, emit func(types.Row)) (done bool, err error)
-	whole  bool // gives all rows at once
+	step  func(ctx context.Context, emit func(types.Row)) (done bool, err error)
+	whole bool // gives all rows at once
+	// pause, if set, reports that the next step is costly: the rows at hand are returned first.
+	pause  func() bool
 	inputs []Rows
 	also   func() error
 	out    []types.Row
@@ -159,7 +161,9 @@ func (f *feed) Next(ctx context.Context) ([]types.Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		f.done = done
+		if f.done = done; f.pause != nil && len(f.out) > 0 && f.pause() {
+			break
+		}
 	}
 	if len(f.out) == 0 {
 		return nil, io.EOF

@@ -154,6 +154,9 @@ func (d *distinctRows) Close() error {
 
 // openSetOp runs UNION, INTERSECT and EXCEPT.
 func (env *Env) openSetOp(n *plan.SetOp) (Rows, error) {
+	if len(n.Order) > 0 {
+		return env.openMergeAppend(n)
+	}
 	left, err := env.open(n.Left)
 	if err != nil {
 		return nil, err

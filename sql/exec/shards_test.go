@@ -144,7 +144,7 @@ func (c *cluster) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (ex
 		}
 		params[i], typs[i] = v, a.Type().OID
 	}
-	var out []types.Row
+	var out, ends []types.Row
 	for _, i := range c.asked(ctx, env, g) {
 		rows, err := c.send(ctx, env, i, text, params, typs)
 		if err != nil {
@@ -156,7 +156,12 @@ func (c *cluster) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (ex
 		if len(g.MergeKeys) > 0 && !slices.IsSortedFunc(rows, func(a, b types.Row) int { return exec.CompareRows(g.MergeKeys, a, b) }) {
 			c.t.Fatalf("shard %d gave rows out of order for %s", i, text)
 		}
-		out = append(out, rows...)
+		if out = append(out, rows...); g.Page > 0 && int64(len(rows)) == g.Page {
+			ends = append(ends, rows[len(rows)-1])
+		}
+	}
+	for _, last := range ends {
+		out = slices.DeleteFunc(out, func(row types.Row) bool { return exec.CompareRows(g.MergeKeys, row, last) > 0 })
 	}
 	c.rows += len(out)
 	if len(g.MergeKeys) > 0 {

@@ -2,109 +2,11 @@ package plan
 
 import (
 	"math"
+	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
-
-// chooseAccess gives every scan of a plan the index by which it costs least, and every join
-// the index that finds partners by its keys.
-func (e *estimator) chooseAccess(n Node) Node {
-	if !e.budget.spend() {
-		return n
-	}
-	n = withInputs(n, e.chooseAccess)
-	switch n := n.(type) {
-	case *Scan:
-		return e.reach(e.scanAccess(n))
-	case *Aggregate:
-		return countByIndex(e, n)
-	case *Join:
-		c := *n
-		if c.Probe = e.probe(n); c.Probe != nil {
-			c.Probes = e.probes(n, c.Probe)
-		}
-		return &c
-	}
-	return n
-}
-
-// fewProbes is up to how many left rows partners are looked up when nothing is known of the
-// tables.
-const fewProbes = 64
-
-// allProbes looks partners up for any number of left rows: enable_hashjoin is off.
-const allProbes = math.MaxInt32
-
-// probes is up to how many left rows it costs less to look partners up than to read the
-// whole right side.
-func (e *estimator) probes(n *Join, probe Node) int {
-	if e.avoid.HashJoin {
-		return allProbes
-	}
-	known := false
-	EachNode(n.Right, func(x Node) bool {
-		s, ok := x.(*Scan)
-		known = known || ok && e.cat.Statistics(s.Rel.OID) != nil
-		return !known
-	})
-	if !known {
-		return fewProbes
-	}
-	r := e.node(n.Right)
-	whole := r.Total + r.Rows*(costRow+2*costOperator)
-	return int(min(mostProbes, max(1, whole/max(e.node(probe).Total, costSeek))))
-}
-
-// probe gives the right side of a join for one left row, found through an index by the
-// join keys; nil when no index has them.
-func (e *estimator) probe(n *Join) Node {
-	kinds := n.Kind == InnerJoin || n.Kind == LeftJoin || n.Kind == SemiJoin || n.Kind == AntiJoin
-	if e.avoid.NestLoop || n.Lateral || len(n.Keys) == 0 || !kinds || ReadsOuter(n.Right) {
-		return nil
-	}
-	p, projected := n.Right.(*Project)
-	in := n.Right
-	if projected {
-		in = p.Input
-	}
-	scan, ok := in.(*Scan)
-	if !ok || scan.Rel.Virtual {
-		return nil
-	}
-	s := *scan
-	s.Access, s.Reach = nil, nil
-	added := make(map[Expr]bool)
-	for i, k := range n.Keys {
-		right := k.Right
-		if projected {
-			right = substitute(right, p.Exprs)
-		}
-		if fixed(right) {
-			return nil
-		}
-		// The scan has to hold all keys: nothing compares them afterwards.
-		eq := &Call{Fn: k.Eq, Op: "=", Args: []Expr{right, &Outer{i, k.Left.Type(), columnName(k.Left)}}, Typ: boolType}
-		c, ok := right.(*Column)
-		added[eq] = (!ok || right.Type() == c.Typ) && k.Left.Type().OID == right.Type().OID
-		s.Filter = conjoin(append(conjuncts(s.Filter), eq))
-	}
-	found, ok := e.byIndex(&s).(*Scan)
-	if !ok || found.Access == nil {
-		return nil
-	}
-	uses := false
-	for _, k := range found.Access.Prefix {
-		uses = uses || added[k.source]
-	}
-	switch {
-	case !uses:
-		return nil
-	case projected:
-		return &Project{found, p.Exprs, p.Columns}
-	}
-	return found
-}
 
 // scanAccess gives a scan the index by which it costs least, none where it is cheaper to
 // read the whole table.
@@ -120,7 +22,7 @@ func (e *estimator) scanAccess(s *Scan) Node {
 		}
 		return e.union(s, whole)
 	}
-	if a := found.Access; a.Index.Unique && len(a.Prefix) == len(a.Index.Keys) { // one row: see Point
+	if found.Access.unique() { // one row: see Point
 		return found
 	}
 	least := e.node(found).Total
@@ -184,19 +86,24 @@ type terms struct {
 	low, high map[int16]*Bound
 	like      map[int16]*Call // patterns that are known when the statement runs
 	notNull   map[int16]bool
-	framed    bool // see routeWith
+	null      map[int16]Expr // IS NULL
+	framed    bool           // see routeWith
 }
 
 func keyTerms(s *Scan, exprs []keyExpr) terms {
-	t := terms{exprs: exprs, equal: make(map[int16]KeyCond), low: make(map[int16]*Bound), high: make(map[int16]*Bound), like: make(map[int16]*Call), notNull: make(map[int16]bool)}
+	t := terms{exprs: exprs, equal: make(map[int16]KeyCond), low: make(map[int16]*Bound), high: make(map[int16]*Bound), like: make(map[int16]*Call), notNull: make(map[int16]bool), null: make(map[int16]Expr)}
 	conds := conjuncts(s.Filter)
 	for _, c := range conds {
 		switch e := c.(type) {
 		case *Call:
 			t.addCall(s, e)
 		case *IsNull:
-			if num, ok := t.keyOf(s, e.Arg, e.Arg.Type().OID); ok && e.Not && !types.IsRow(e.Arg.Type().OID) {
-				t.notNull[num] = true
+			if num, ok := t.keyOf(s, e.Arg, e.Arg.Type().OID); ok && !types.IsRow(e.Arg.Type().OID) {
+				if e.Not {
+					t.notNull[num] = true
+				} else if num < 0 || !s.Rel.Columns[num-1].NotNull {
+					t.null[num] = e
+				}
 			}
 		case *AnyAll:
 			if e.Op == "=" && !e.All {
@@ -213,6 +120,7 @@ func keyTerms(s *Scan, exprs []keyExpr) terms {
 	for _, c := range conds { // what is said outright comes first
 		if or, ok := c.(*Or); ok {
 			t.addOr(s, or)
+			t.addLists(s, or)
 		}
 	}
 	return t
@@ -309,6 +217,9 @@ func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t terms) (*
 	}
 	for i, num := range nums {
 		k, ok := t.equal[num]
+		if cond := t.null[num]; !ok && cond != nil && x != rel.PrimaryKey {
+			k, ok = KeyCond{Null: true, source: cond}, true
+		}
 		if ok {
 			a.Prefix = append(a.Prefix, k)
 			points += 10
@@ -330,14 +241,18 @@ func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t terms) (*
 		}
 		break
 	}
-	switch {
-	case len(a.Prefix) == len(nums) && x.Unique:
+	if a.unique() {
 		points += 1000
 	}
 	if x == rel.PrimaryKey {
 		points++
 	}
 	return a, points
+}
+
+// unique reports whether an access path finds at most one row for each combination of its values.
+func (a *Access) unique() bool {
+	return a.Index.Unique && len(a.Prefix) == len(a.Index.Keys) && !slices.ContainsFunc(a.Prefix, func(k KeyCond) bool { return k.Null })
 }
 
 // unindexed are the conditions of the filter that the index does not answer.

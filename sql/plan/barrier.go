@@ -22,7 +22,7 @@ func (b *binder) secured(n Node) Node {
 	return &barrier{n}
 }
 
-// fence returns a plan into which no condition is pushed.
+// fence returns a plan into which only leakproof conditions are pushed.
 func fence(n Node) *Limit {
 	return &Limit{Input: n, Offset: &Const{types.Int(0), types.T(types.Int8OID)}}
 }
@@ -109,7 +109,7 @@ func (t tested) below(n Node) []tested {
 			}
 		case *SetOp:
 			out[0][column], out[1][column] = leaky, leaky
-		case *Join, *Filter, *Sort, *Distinct, *ProjectSet, *barrier:
+		case *Join, *Filter, *Sort, *Distinct, *ProjectSet, *WindowAgg, *Limit, *barrier:
 			if width := len(n.Inputs()[0].Cols()); column < width {
 				out[0][column] = leaky
 			} else if len(out) > 1 {
@@ -134,10 +134,15 @@ func (t tested) staysLeakproof(n Node) bool {
 	return true
 }
 
+// crossesBarrier reports whether a condition may be pushed into the plan below a barrier or fence.
+func crossesBarrier(cond Expr, below Node) bool {
+	return !fixed(cond) && tested{}.add(cond, false).staysLeakproof(below)
+}
+
 // pushBarrier lets the leakproof conditions cross. If the view is a filter over one table, the
 // others join its scan under a guard, so that the scan can still serve a search or a write.
 func pushBarrier(w *budget, n *barrier, conds []Expr) Node {
-	safe, unsafe := split(conds, func(e Expr) bool { return !fixed(e) && tested{}.add(e, false).staysLeakproof(n.Input) })
+	safe, unsafe := split(conds, func(e Expr) bool { return crossesBarrier(e, n.Input) })
 	in := push(w, n.Input, safe)
 	if above, down := split(unsafe, fixed); len(down) > 0 {
 		if guarded, ok := guardInScan(in, conjoin(down)); ok {
@@ -186,6 +191,8 @@ func lowerBarriers(n Node, above tested) Node {
 		return fence(in)
 	case *Filter:
 		above.add(n.Cond, false)
+	case *Limit: // a condition crosses it only if it stays leakproof
+		above = tested{}
 	case *Join:
 		above.add(n.Cond, false)
 		for _, k := range n.Keys {

@@ -53,6 +53,8 @@ type Env struct {
 	// Changing are the tables that enclosing statements are updating or deleting from. Writes to
 	// them are not left to the shards, because exec.Writers must see their rows.
 	Changing []types.OID
+	// Cursor reports that the client fetches the rows a few at a time, and may stop at any point.
+	Cursor bool
 	// Avoid says what plans shall not do where there is another way.
 	Avoid Avoid
 	// InOrder says which indexes give rows in their order, nil for none: sorts by them are left
@@ -105,7 +107,7 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 		}
 		return q.Target == nil
 	})
-	if q.Root = b.optimize(b.fillParams(root)); b.budget.err != nil {
+	if q.choose(b.normalize(b.fillParams(root)), b.env, &b.budget); b.budget.err != nil {
 		return nil, b.budget.err
 	}
 	EachNode(q.Root, func(n Node) bool {

@@ -15,7 +15,7 @@ func TestBudgetEndsRewrites(t *testing.T) {
 	for spent, want := range map[int]string{0: "", stepsMax - 50: "54001"} {
 		b := newBinder(Env{})
 		b.budget.steps = spent
-		b.optimize(root)
+		b.normalize(root)
 		if err := b.budget.err; (err == nil) != (want == "") || err != nil && types.CodeOf(err) != want {
 			t.Errorf("with %d steps spent: %v, want %q", spent, err, want)
 		}

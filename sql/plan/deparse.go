@@ -144,12 +144,9 @@ func (d *deparser) node(n Node) *query {
 	case *Aggregate:
 		return d.aggregate(n)
 	case *Distinct:
-		q := d.upTo(n.Input, stageGrouped)
-		q.sel.Distinct, q.stage = true, stageDistinct
-		if len(n.On) > 0 {
-			d.fail("DISTINCT ON")
-		}
-		return q
+		return d.distinct(n)
+	case *shippedRows:
+		return d.shipped(n)
 	case *Join:
 		return d.join(n)
 	case *SetOp:
@@ -161,6 +158,33 @@ func (d *deparser) node(n Node) *query {
 	}
 	d.fail("this part of the plan")
 	return &query{sel: &sql.Select{}, cols: make([]sql.Expr, len(n.Cols()))}
+}
+
+// distinct writes DISTINCT or, at the top of a fragment and above its sort, DISTINCT ON.
+func (d *deparser) distinct(n *Distinct) *query {
+	if len(n.On) == 0 {
+		q := d.upTo(n.Input, stageGrouped)
+		q.sel.Distinct, q.stage = true, stageDistinct
+		return q
+	}
+	q := d.node(n.Input)
+	for _, e := range n.On {
+		q.sel.DistinctOn = append(q.sel.DistinctOn, d.sortItem(SortKey{Expr: e}, q.cols).Expr)
+	}
+	return q
+}
+
+// shipped writes a side of a Broadcast. Its LIMIT cuts nothing off: it is the shard's estimate of the rows.
+func (d *deparser) shipped(n *shippedRows) *query {
+	table := &sql.FuncTable{Rows: true, Alias: &sql.Alias{Name: d.alias("b")}}
+	q := &query{sel: &sql.Select{From: []sql.TableExpr{table}, Limit: d.count(bigint(int64(n.limit)))}, stage: stageLimited}
+	for i, c := range n.columns {
+		array := d.known(&Shipped{n.side, i, types.T(types.ArrayOf(c.Type.OID))})
+		table.Funcs = append(table.Funcs, &sql.FuncCall{Name: sql.Name{"unnest"}, Args: []sql.Expr{array}, At: -1})
+		table.Alias.Columns = append(table.Alias.Columns, "c"+itoa(i+1))
+		q.cols = append(q.cols, &sql.ColumnRef{Parts: sql.Name{table.Alias.Name, table.Alias.Columns[i]}, At: -1})
+	}
+	return q
 }
 
 // lockable tells whether rows can be locked where a plan runs: no grouping in it.

@@ -22,63 +22,75 @@ func (d *distributor) join(n *Join) part {
 		exprs = append(exprs, k.Left, k.Right)
 	}
 	c := *n
-	c.Probe = nil
+	c.Probe, c.Batched = nil, false
 	if l.takes(exprs...) && r.takes(exprs...) {
 		c.Left, c.Right = l.node, r.node
-		if p, ok := joinable(n, l, r); ok {
+		if p, ok := joinedOn(n, l, r); ok {
 			return p.with(&c)
 		}
 	}
-	if n.Probe != nil && n.Probes == allProbes && len(n.Keys) > 1 && r.remote() {
+	if n.Probe != nil && !n.Batched && r.remote() && (n.eachRow || n.Probes == allProbes && len(n.Keys) > 1) {
 		return d.probeEach(n, l)
 	}
 	c.Left, c.Right = d.pull(l), d.pull(r)
 	if g := d.partners(n, r); g != nil {
 		c.Probe, c.Probes = g, max(partnersMost, n.Probes)
+	} else if n.Batched && !r.remote() {
+		c.Probe, c.Probes = d.inBatch(n.Probe), max(partnersMost, n.Probes)
 	}
+	c.Batched = c.Probe != nil
 	return part{node: d.subPlans(&c), site: router}
 }
 
-// joinable tells whether two parts can be joined where they are, and what the join is.
-func joinable(n *Join, l, r part) (part, bool) {
+// joinedOn is joinable for the inputs of a join.
+func joinedOn(n *Join, l, r part) (part, bool) {
 	width := len(n.Left.Cols())
-	left := part{site: l.site, pinned: l.pinned, group: l.group, keys: l.keys}
-	right := part{site: r.site, pinned: r.pinned, group: r.group}
-	if n.Kind != SemiJoin && n.Kind != AntiJoin {
-		for _, k := range r.keys {
-			right.keys = append(right.keys, k+width)
-		}
-	}
+	return joinable(n.Kind, l, r.mapped(nil, func(i int) int { return i + width }), func(x, y int) bool {
+		return slices.ContainsFunc(n.Keys, func(k JoinKey) bool {
+			return isColumn(x)(unrelabel(k.Left)) && isColumn(y-width)(unrelabel(k.Right))
+		})
+	})
+}
+
+// joinable reports whether two parts can be joined where they are, and where the result is. Their keys
+// are positions in the joined row; equal reports whether the join equates a left and a right column.
+func joinable(kind JoinKind, l, r part, equal func(left, right int) bool) (part, bool) {
+	keepsRight := kind == RightJoin || kind == FullJoin
 	switch {
 	case l.site == anyShard && r.site == anyShard:
-		return left, true
+		return l, true
 	case l.site == oneShard && (r.site == anyShard || r.site == oneShard && l.pinned == r.pinned):
-		if n.Kind == RightJoin || n.Kind == FullJoin {
-			left.keys = nil
+		if keepsRight {
+			l.keys = nil
 		}
-		return left, true
+		return l, true
 	case l.site == anyShard && r.site == oneShard:
-		right.keys = nil
-		return right, true
+		r.keys = nil
+		return r, true
 	case l.site == allShards && r.site == anyShard:
-		return left, n.Kind == InnerJoin || n.Kind == LeftJoin || n.Kind == SemiJoin || n.Kind == AntiJoin
+		return l, !keepsRight
 	case l.site == anyShard && r.site == allShards:
-		return right, n.Kind == InnerJoin || n.Kind == RightJoin
+		return r, kind == InnerJoin || kind == RightJoin
 	}
-	if !onKeys(n, l, r) {
+	if !onKeys(l, r, equal) {
 		return part{}, false
 	}
 	// One side may be fixed to one shard: an inner join then is as well.
-	out := part{site: allShards, group: l.group, keys: left.keys}
+	out := part{site: allShards, group: l.group, keys: l.keys}
 	switch {
-	case n.Kind == InnerJoin && l.site == oneShard, l.site == oneShard && n.Kind != RightJoin && n.Kind != FullJoin:
+	case l.site == oneShard && !keepsRight:
 		out.site, out.pinned = oneShard, l.pinned
-	case (n.Kind == InnerJoin || n.Kind == RightJoin) && r.site == oneShard:
+	case (kind == InnerJoin || kind == RightJoin) && r.site == oneShard:
 		out.site, out.pinned = oneShard, r.pinned
 	}
-	switch n.Kind {
+	switch kind {
+	case InnerJoin:
+		out.keys = nil
+		for i := range l.keys {
+			out.keys = append(out.keys, slices.Concat(l.keys[i], r.keys[i]))
+		}
 	case RightJoin:
-		out.keys = right.keys
+		out.keys = r.keys
 	case FullJoin:
 		out.keys = nil
 	}
@@ -86,17 +98,14 @@ func joinable(n *Join, l, r part) (part, bool) {
 }
 
 // onKeys tells whether a join compares the shard keys of two colocated parts.
-func onKeys(n *Join, l, r part) bool {
+func onKeys(l, r part, equal func(left, right int) bool) bool {
 	if len(l.keys) == 0 || len(l.keys) != len(r.keys) || l.group != r.group {
 		return false
 	}
 	for i := range l.keys {
-		joined := slices.ContainsFunc(n.Keys, func(k JoinKey) bool {
-			a, aok := unrelabel(k.Left).(*Column)
-			b, bok := unrelabel(k.Right).(*Column)
-			return aok && bok && a.Index == l.keys[i] && b.Index == r.keys[i]
-		})
-		if !joined {
+		if !slices.ContainsFunc(l.keys[i], func(x int) bool {
+			return slices.ContainsFunc(r.keys[i], func(y int) bool { return equal(x, y) })
+		}) {
 			return false
 		}
 	}
@@ -110,11 +119,9 @@ func (d *distributor) aggregate(n *Aggregate) part {
 	if !p.groups(n) {
 		return d.over(p, n, false)
 	}
-	grouped := func(key int) bool { return slices.ContainsFunc(n.Group, isColumn(key)) }
-	if p.single() || len(p.keys) > 0 && !slices.ContainsFunc(p.keys, func(k int) bool { return !grouped(k) }) {
-		return p.mapped(&Aggregate{p.node, n.Group, n.Sets, n.Aggs, n.Columns, n.extra}, func(old int) int {
-			return slices.IndexFunc(n.Group, isColumn(old))
-		})
+	whole := p.mapped(&Aggregate{p.node, n.Group, n.Sets, n.Aggs, n.Columns, n.extra}, groupedBy{keys: n.Group}.position)
+	if p.single() || len(whole.keys) > 0 {
+		return whole
 	}
 	partial, final := splitAggregate(n, p.node)
 	if partial == nil {

@@ -48,41 +48,6 @@ func mergedSearch(n Node) (_ *Project, ok bool) {
 // needsRouter reports whether shards cannot evaluate an expression, even with the values of its frame.
 func needsRouter(e Expr) bool { return e != nil && !pushable(withoutOuter(e)) }
 
-// postponed moves the outputs of a search that only the router can compute above its sort, whose input
-// is p. above is nil if there are none, or if the order depends on one.
-func postponed(n *Sort, p *Project) (search *Sort, above *Project) {
-	if !slices.ContainsFunc(p.Exprs, needsRouter) {
-		return nil, nil
-	}
-	below := &Project{Input: p.Input}
-	fetch := func(e Expr, c Col) Expr {
-		below.Exprs, below.Columns = append(below.Exprs, e), append(below.Columns, c)
-		return &Column{len(below.Exprs) - 1, c.Type, c.Name}
-	}
-	search = &Sort{below, slices.Clone(n.Keys), n.Bound}
-	above = &Project{search, make([]Expr, len(p.Exprs)), p.Columns}
-	for i, e := range p.Exprs {
-		if !needsRouter(e) {
-			above.Exprs[i] = fetch(e, p.Columns[i])
-			continue
-		}
-		above.Exprs[i] = Map(e, func(x Expr) (Expr, bool) {
-			if c, ok := x.(*Column); ok {
-				return fetch(c, p.Input.Cols()[c.Index]), true
-			}
-			return nil, false
-		})
-	}
-	for i, k := range n.Keys {
-		c, ok := k.Expr.(*Column)
-		if !ok || needsRouter(p.Exprs[c.Index]) {
-			return nil, nil
-		}
-		search.Keys[i].Expr = above.Exprs[c.Index]
-	}
-	return search, above
-}
-
 // date adds helios_written to the rows of a search that goes by what was learned of a table's
 // cells, and tells whether it has: that says nothing of rows that were written since.
 func date(fragment *Project, k *KNN) bool {

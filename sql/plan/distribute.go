@@ -11,13 +11,14 @@ import (
 
 // Distribute turns a plan for one place into a plan for a router: the largest parts
 // that shards can run become Gathers, the rest stays. The query itself is not changed.
-func Distribute(q *Query) (*Query, error) { return distribute(context.Background(), q) }
+func Distribute(q *Query) (*Query, error) { return distribute(context.Background(), q, nil) }
 
-func distribute(ctx context.Context, q *Query) (*Query, error) {
-	d := &distributor{root: q.Root, catalog: q.catalog, spread: q.spread, ctes: map[*CTE]*CTE{}, budget: &budget{ctx: ctx}}
+func distribute(ctx context.Context, q *Query, cat *catalog.Catalog) (*Query, error) {
+	d := &distributor{catalog: q.catalog, spread: q.spread, ctes: map[*CTE]*CTE{}, budget: &budget{ctx: ctx}}
 	out := *q
-	out.distributed = nil
-	out.Root = d.whole(q.Root)
+	out.distributed, out.normal = nil, nil
+	d.root = q.routerRoot(cat, d.budget)
+	out.Root = orderer{budget: d.budget}.use(d.whole(d.root))
 	if err := cmp.Or(d.budget.err, d.err); err != nil {
 		return nil, err
 	}
@@ -33,13 +34,19 @@ func (q *Query) Distributed() (*Query, error) { return q.DistributedContext(cont
 // DistributedContext is Distributed, and stops with SQLSTATE 57014 when ctx is done. Sessions share
 // a query, so a failure is not kept.
 func (q *Query) DistributedContext(ctx context.Context) (*Query, error) {
+	return q.DistributedIn(ctx, nil)
+}
+
+// DistributedIn is DistributedContext. If the query was not planned for a router, its paths are chosen
+// again with the statistics of cat, or with none if that is nil.
+func (q *Query) DistributedIn(ctx context.Context, cat *catalog.Catalog) (*Query, error) {
 	if q.distributed == nil { // a changed copy
-		return distribute(ctx, q)
+		return distribute(ctx, q, cat)
 	}
 	if d := q.distributed.Load(); d != nil {
 		return d, nil
 	}
-	d, err := distribute(ctx, q)
+	d, err := distribute(ctx, q, cat)
 	if err != nil {
 		return nil, err
 	}
@@ -65,10 +72,10 @@ type part struct {
 	site site
 	// pinned identifies the key value of oneShard, or the table that has a single shard.
 	pinned string
-	// group and keys tell that rows are placed by the hash of these output columns; nil
-	// when they are not among them.
+	// group and keys tell that rows are placed by a hash. For each column of the shard key, keys has the
+	// output columns that are equal to it; it is nil if there is none for one.
 	group uint32
-	keys  []int
+	keys  [][]int
 }
 
 // single tells that one shard alone gives the whole.
@@ -85,9 +92,15 @@ func (p part) with(n Node) part {
 // mapped gives the part under a projection: index tells where a column went, -1 for lost.
 func (p part) mapped(n Node, index func(int) int) part {
 	p.node = n
-	keys := slices.Clone(p.keys)
-	for i, k := range keys {
-		if keys[i] = index(k); keys[i] < 0 {
+	var keys [][]int
+	for _, equal := range p.keys {
+		var kept []int
+		for _, column := range equal {
+			if at := index(column); at >= 0 {
+				kept = append(kept, at)
+			}
+		}
+		if keys = append(keys, kept); kept == nil {
 			keys = nil
 			break
 		}
@@ -102,6 +115,7 @@ type distributor struct {
 	spread  map[*catalog.Relation]bool
 	ctes    map[*CTE]*CTE // the query's to those of the new plan
 	ahead   bool          // the plan runs in frames that exec knows some ahead
+	batched bool          // the plan is a Batched probe: conditions on its frame always go to the shards
 	framed  bool          // some Gather reads its frame
 	sites   map[siteKey]site
 	budget  *budget
@@ -110,14 +124,14 @@ type distributor struct {
 
 // siteKey is everything that the site of a plan depends on.
 type siteKey struct {
-	node  Node
-	ahead bool
+	node           Node
+	ahead, batched bool
 }
 
 // siteOf returns where a plan can run, as a part without a node. It remembers the answer: a
 // caller that asks and then distributes the plan would otherwise double the work at each level.
 func (d *distributor) siteOf(n Node) part {
-	key := siteKey{n, d.ahead}
+	key := siteKey{n, d.ahead, d.batched}
 	if _, ok := d.sites[key]; !ok {
 		s := d.part(n).site
 		if d.sites == nil {
@@ -229,6 +243,16 @@ func (d *distributor) part(n Node) part {
 		return d.sort(n)
 	case *Widen:
 		return d.widen(n)
+	case *shippedRows:
+		return part{node: n, site: anyShard}
+	case *Pages:
+		return d.pages(n)
+	case *Presorted:
+		p := d.part(n.Input)
+		if p.remote() { // each shard finds its own order
+			return p
+		}
+		return d.over(p, n, false)
 	case *Limit:
 		return d.limit(n)
 	case *Aggregate:
@@ -322,36 +346,60 @@ func (d *distributor) scan(n *Scan) part {
 	s := *n
 	// Shards may be asked for rows that the statement never comes to: what may fail waits for it.
 	safe, risky := split(down, harmless)
-	if sent, rest := split(up, d.sendable); n.foundBy(sent, risky) {
+	if sent, rest := split(up, d.sendable); d.batched {
+		down, up = append(down, sent...), rest
+	} else if n.foundBy(sent, risky) {
 		down, up = append(sent, safe...), append(rest, risky...)
 	} else if ReadsOuter(n) { // fetched once, for all frames
 		s.Access, s.Union, s.Reach = nil, nil, nil
 	}
 	s.Filter = conjoin(down)
-	p := part{node: &s, site: allShards}
-	switch r := routeOf(&s); {
-	case n.Rel.Placement.Strategy == catalog.Reference:
-		p.site = anyShard
-	case n.Rel.Placement.Strategy == catalog.Single:
-		p.site, p.pinned = oneShard, "single "+itoa(int(n.Rel.OID)) // each has a shard of its own
-	case r.pinned() && hashPlaced(n.Rel):
-		p.site, p.pinned = oneShard, r.signature()
-	}
-	if hashPlaced(n.Rel) {
-		p.group = n.Rel.Placement.ColocationGroup()
-		for _, num := range n.Rel.Placement.KeyColumns {
-			at := slices.Index(s.Attrs, int(num)-1)
-			if at < 0 {
-				p.keys = nil
-				break
-			}
-			p.keys = append(p.keys, at)
-		}
-	}
+	p := placed(&s)
 	if len(up) == 0 {
 		return p
 	}
 	return part{node: d.subPlans(&Filter{d.pull(p), conjoin(up)}), site: router}
+}
+
+// placed returns a scan of a stored table as a part on its shards.
+func placed(s *Scan) part {
+	p := part{node: s, site: allShards}
+	switch r := routeOf(s); {
+	case s.Rel.Placement.Strategy == catalog.Reference:
+		p.site = anyShard
+	case s.Rel.Placement.Strategy == catalog.Single:
+		p.site, p.pinned = oneShard, "single "+itoa(int(s.Rel.OID)) // each has a shard of its own
+	case r.pinned() && hashPlaced(s.Rel):
+		p.site, p.pinned = oneShard, r.signature()
+	}
+	if hashPlaced(s.Rel) {
+		p.group = s.Rel.Placement.ColocationGroup()
+		for _, num := range s.Rel.Placement.KeyColumns {
+			p.keys = append(p.keys, []int{int(num) - 1})
+		}
+	}
+	return p.mapped(s, func(attr int) int { return slices.Index(s.Attrs, attr) })
+}
+
+// pages runs each page on the shards. If they cannot, each would read all rows, so only Rest remains.
+func (d *distributor) pages(n *Pages) part {
+	source := n.Rest
+	if s, ok := source.(*Sort); ok {
+		source = s.Input
+	}
+	if !d.siteOf(source).remote() {
+		return d.part(n.Rest)
+	}
+	out := d.inRouter(n)
+	pages := out.node.(*Pages)
+	for i, page := range pages.Pages {
+		if limit, ok := page.(*Limit); ok && !n.Approximate { // use all rows of the shards, not one shard's worth
+			if g, ok := limit.Input.(*Gather); ok && g.KNN == nil {
+				g.Page, pages.Pages[i] = n.Sizes[i], g
+			}
+		}
+	}
+	return out
 }
 
 func (d *distributor) filter(n *Filter) part {
@@ -371,12 +419,7 @@ func (d *distributor) project(n *Project) part {
 	if !p.takes(n.Exprs...) {
 		return d.over(p, n, false)
 	}
-	return p.mapped(&Project{p.node, n.Exprs, n.Columns}, func(old int) int {
-		return slices.IndexFunc(n.Exprs, func(e Expr) bool {
-			c, ok := e.(*Column)
-			return ok && c.Index == old
-		})
-	})
+	return p.mapped(&Project{p.node, n.Exprs, n.Columns}, n.position)
 }
 
 // sort lets each shard sort (and cut, when only the first rows are wanted); the router
@@ -384,10 +427,6 @@ func (d *distributor) project(n *Project) part {
 func (d *distributor) sort(n *Sort) part {
 	if merged, ok := mergedSearch(n.Input); ok {
 		n = &Sort{merged, n.Keys, n.Bound}
-		if search, above := postponed(n, merged); above != nil {
-			p := d.sort(search)
-			return d.over(p, above, p.takes(above.Exprs...))
-		}
 	}
 	if asksEach(n) {
 		if out := d.nearest(n, n.Input); out != nil {
@@ -426,9 +465,6 @@ func (d *distributor) limit(n *Limit) part {
 			return part{node: &Limit{Input: lock, Count: n.Count, Offset: n.Offset}, site: router}
 		}
 	}
-	if in := limitedBelow(n); in != nil && d.siteOf(n.Input).site == router { // of a join that shards cannot do
-		n = &Limit{in, n.Count, n.Offset, n.Ties}
-	}
 	p := d.part(n.Input)
 	fits := pushable(n.Count, n.Offset)
 	if p.single() && fits && pushableKeys(n.Ties) || p.remote() && n.isFence() {
@@ -442,6 +478,11 @@ func (d *distributor) limit(n *Limit) part {
 
 func (d *distributor) distinct(n *Distinct) part {
 	p := d.part(n.Input)
+	if g, ok := p.node.(*Gather); ok && len(n.On) > 0 && len(g.MergeKeys) > 0 && !ReadsOuter(g) {
+		if sort, ok := g.Fragment.(*Sort); ok && pushable(n.On...) && sortedDirectly(n) { // each shard sends the first row of each of its groups
+			p.node = d.gather(&Gather{Fragment: &Distinct{sort, n.On}, MergeKeys: g.MergeKeys})
+		}
+	}
 	switch {
 	case !p.remote() || !pushable(n.On...):
 		return d.over(p, n, false)
@@ -453,20 +494,37 @@ func (d *distributor) distinct(n *Distinct) part {
 	return d.over(p.with(&Distinct{Input: p.node}), n, false)
 }
 
+// sortedDirectly reports whether DISTINCT ON stands on the sort that the binder made for it.
+func sortedDirectly(n *Distinct) bool {
+	_, ok := n.Input.(*Sort)
+	return ok
+}
+
 // setOp runs whole where one shard has all rows, and UNION ALL of sharded inputs
 // everywhere.
 func (d *distributor) setOp(n *SetOp) part {
 	l, r := d.part(n.Left), d.part(n.Right)
 	c := *n
-	c.Left, c.Right = l.node, r.node
+	p, together := combined(n, l, r)
+	if c.Left, c.Right = l.node, r.node; !together {
+		c.Left, c.Right = d.pull(l), d.pull(r)
+	}
+	return p.with(&c)
+}
+
+// combined returns where a set operation runs, and whether that is where its inputs are.
+func combined(n *SetOp, l, r part) (_ part, together bool) {
 	switch {
 	case l.site == anyShard && r.site == anyShard:
-		return part{node: &c, site: anyShard}
+		return part{site: anyShard}, true
 	case l.site == oneShard && r.site == oneShard && l.pinned == r.pinned:
-		return part{node: &c, site: oneShard, pinned: l.pinned}
-	case n.Op == "union" && n.All && l.site == allShards && r.site == allShards:
-		return part{node: &c, site: allShards}
+		return part{site: oneShard, pinned: l.pinned}, true
+	case n.appends() && l.site == allShards && r.site == allShards:
+		out := part{site: allShards}
+		if l.group == r.group && slices.EqualFunc(l.keys, r.keys, slices.Equal) { // as for the partitions of a table
+			out.group, out.keys = l.group, l.keys
+		}
+		return out, true
 	}
-	c.Left, c.Right = d.pull(l), d.pull(r)
-	return part{node: &c, site: router}
+	return part{site: router}, false
 }

@@ -22,6 +22,9 @@ const (
 	costOperator = 0.0025 // evaluating an expression
 	costFetch    = 0.1    // finding the row behind an index entry
 	costSeek     = 0.3    // beginning to read at some key
+	costBuild    = 0.04   // adding a row to a hash table
+	costSearch   = 5.0    // beginning a search of a vector or text index
+	costFound    = 0.3    // each row that it returns
 	costTravel   = 0.1    // a row on its way to the router
 	costAsk      = 10.0   // asking shards
 	pageBytes    = 8192
@@ -32,6 +35,8 @@ const (
 	unknownRows     = 1000
 	unknownDistinct = 200
 	unknownWidth    = 32
+	unknownElements = 10 // of an array
+	setRows         = 10 // that a set-returning function gives for each input row
 )
 
 // estimator estimates the nodes of plans over one catalog.
@@ -39,6 +44,7 @@ type estimator struct {
 	cat    *catalog.Catalog
 	budget *budget
 	avoid  Avoid
+	parts  InOrderer // may be nil
 	known  map[Node]Estimate
 	bound  map[*catalog.Relation][]boundIndex
 }
@@ -102,6 +108,18 @@ func (e *estimator) estimate(n Node) Estimate {
 		in.Startup += costAsk
 		in.Total += costAsk + in.Rows*costTravel
 		return in
+	case *Broadcast:
+		out := e.node(n.Fallback)
+		out.Startup, out.Total = e.node(n.Body).Startup, e.node(n.Body).Total
+		return out
+	case *shippedRows:
+		return Estimate{Rows: float64(n.limit) / broadcastSlack}
+	case *Presorted:
+		return e.node(n.Input)
+	case *Pages:
+		all := e.node(n.Rest)
+		all.Startup = min(e.node(n.Pages[0]).Total, all.Total)
+		return all
 	}
 	return e.rare(n)
 }
@@ -113,7 +131,7 @@ func (e *estimator) rare(n Node) Estimate {
 		return Estimate{Rows: rows, Total: rows * costRow}
 	case *FuncScan:
 		rows := float64(unknownRows)
-		if k, ok := seriesLength(n); ok {
+		if k, ok := knownLength(n); ok {
 			rows = k
 		}
 		return Estimate{Rows: rows, Total: rows * costRow}
@@ -140,7 +158,7 @@ func (e *estimator) rare(n Node) Estimate {
 		return in
 	case *ProjectSet:
 		in := e.node(n.Input)
-		in.Rows *= 10
+		in.Rows *= setRows
 		in.Total += in.Rows * costRow
 		in.Width = 0
 		return in
@@ -159,9 +177,14 @@ func (e *estimator) rare(n Node) Estimate {
 	return Estimate{Rows: 1}
 }
 
-// seriesLength is the length of generate_series over constants.
-func seriesLength(n *FuncScan) (float64, bool) {
+// knownLength is the length of generate_series or unnest over constants.
+func knownLength(n *FuncScan) (float64, bool) {
 	call, ok := n.Funcs[0].(*Call)
+	if ok && call.Fn.Name == "unnest" && len(call.Args) == 1 {
+		if c, ok := call.Args[0].(*Const); ok && c.Value.Kind() == types.KindArray {
+			return float64(len(c.Value.AsArray().Elems)), true
+		}
+	}
 	if !ok || len(n.Funcs) > 1 || call.Fn.Name != "generate_series" || len(call.Args) != 2 {
 		return 0, false
 	}
@@ -171,6 +194,17 @@ func seriesLength(n *FuncScan) (float64, bool) {
 		return 0, false
 	}
 	return max(0, float64(to.Value.AsInt())-float64(from.Value.AsInt())+1), true
+}
+
+// unsized reports whether nothing is known of how many rows a plan returns. A LIMIT above it is then the
+// best estimate.
+func unsized(n Node) bool {
+	f, ok := belowProjects(n).(*FuncScan)
+	if ok {
+		_, known := knownLength(f)
+		return !known
+	}
+	return false
 }
 
 // tableRows gives the rows and bytes of a table, and whether they are known.
@@ -210,7 +244,7 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 	for _, k := range a.Prefix {
 		share *= e.selectivity(n, k.source)
 		if k.Array != nil {
-			seeks *= 10
+			seeks *= elements(k.Array)
 		} else {
 			seeks *= float64(max(1, len(k.Values)))
 		}
@@ -220,8 +254,11 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 		share *= e.selectivity(n, a.Like)
 	}
 	found := max(1, rows*share)
-	if a.Index.Unique && len(a.Prefix) == len(a.Index.Keys) {
+	if a.unique() {
 		found = min(found, seeks)
+	}
+	if e.parts != nil && len(a.Prefix) > 0 && a.Index == n.Rel.PrimaryKey && hashPlaced(n.Rel) && !a.hasShardKey(n.Rel, math.MaxInt) {
+		seeks *= float64(e.parts(n.Rel, a.Index)) // each unit may have the key
 	}
 	each := costRow + tests
 	if a.Index != n.Rel.PrimaryKey { // the row lies elsewhere
@@ -230,6 +267,15 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 		each += bytes / max(rows, 1) / pageBytes * costPage
 	}
 	return costSeek, seeks*costSeek + found*each
+}
+
+// elements estimates the length of an array. One of the frame is the batch of a lookup, which is costed
+// for a single key.
+func elements(array Expr) float64 {
+	if _, ok := array.(*Outer); ok {
+		return 1
+	}
+	return unknownElements
 }
 
 // between is the share of rows within the bounds of an access path.
@@ -244,6 +290,9 @@ func (e *estimator) between(n *Scan, low, high *Bound) float64 {
 }
 
 func (e *estimator) sort(n *Sort) Estimate {
+	if p, ok := n.Input.(*Presorted); ok && len(p.Keys) > 0 {
+		return e.node(p)
+	}
 	bound := -1.0
 	if k, ok := n.Bound.(*Const); ok && !k.Value.IsNull() {
 		bound = float64(k.Value.AsInt())
@@ -255,9 +304,9 @@ func (e *estimator) sort(n *Sort) Estimate {
 func (e *estimator) sorted(in Estimate, bound float64) Estimate {
 	kept := in.Rows
 	if bound >= 0 {
-		kept = min(kept, 2*bound)
+		kept = bound
 	}
-	in.Startup = in.Total + 2*costOperator*in.Rows*math.Log2(max(kept, 2))
+	in.Startup = in.Total + sortCost(in.Rows, kept)
 	in.Total = in.Startup + in.Rows*costOperator
 	return in
 }
@@ -267,6 +316,9 @@ func (e *estimator) limit(n *Limit) Estimate {
 	k, ok := limitBound(n).(*Const)
 	if n.Count == nil || !ok || k.Value.IsNull() {
 		return in
+	}
+	if unsized(n.Input) {
+		in.Rows = float64(k.Value.AsInt())
 	}
 	want := min(in.Rows, float64(max(k.Value.AsInt(), 0)))
 	in.Total = in.Startup + (in.Total-in.Startup)*want/max(in.Rows, 1)
@@ -291,10 +343,18 @@ func (e *estimator) aggregate(n *Aggregate) Estimate {
 
 // groups is how many different rows some expressions over a node give.
 func (e *estimator) groups(n Node, list []Expr, rows float64) float64 {
-	out := 1.0
+	out, tables := 1.0, map[*catalog.Relation]float64{}
 	for _, x := range list {
 		for i := range columnsOf(x) {
-			out *= e.distinct(n, i)
+			c := e.column(n, i)
+			if c == nil {
+				out *= e.distinct(n, i)
+				continue
+			}
+			all, _, _ := e.tableRows(c.rel) // the columns of a table have no more combinations than it has rows
+			before := max(tables[c.rel], 1)
+			tables[c.rel] = min(all, before*e.distinct(n, i))
+			out *= tables[c.rel] / before
 		}
 	}
 	return max(1, min(out, rows))
@@ -387,10 +447,18 @@ func (e *estimator) column(n Node, i int) *tableColumn {
 		return e.column(n.Body, i)
 	case *InitPlans:
 		return e.column(n.Body, i)
-	case *Filter, *Sort, *Widen, *Limit, *Distinct, *Lock, *WindowAgg, *ProjectSet:
+	case *Filter, *Sort, *Widen, *Pages, *Presorted, *Limit, *Distinct, *Lock, *WindowAgg, *ProjectSet:
 		if in := n.Inputs()[0]; i < len(in.Cols()) {
 			return e.column(in, i)
 		}
+	}
+	return nil
+}
+
+// tableColumnOf is column for an expression, which may be no column.
+func (e *estimator) tableColumnOf(n Node, x Expr) *tableColumn {
+	if c, ok := unrelabel(x).(*Column); ok {
+		return e.column(n, c.Index)
 	}
 	return nil
 }

@@ -15,47 +15,64 @@ func (e *estimator) join(n *Join) Estimate {
 		}
 		return out
 	}
+	matched := max(share, 0.5)
 	for _, k := range n.Keys {
+		matched = min(matched, e.matched(n.Left, k.Left, n.Right, k.Right, r.Rows))
 		share /= max(1, min(e.groups(n.Left, []Expr{k.Left}, l.Rows), l.Rows), min(e.groups(n.Right, []Expr{k.Right}, r.Rows), r.Rows))
 	}
 	pairs := l.Rows * r.Rows * share
-	out.Rows = joinedRows(n.Kind, l.Rows, r.Rows, pairs)
+	if out.Rows = l.Rows * joinFactor(n.Kind, r.Rows*share, matched); n.Kind == RightJoin || n.Kind == FullJoin {
+		out.Rows = max(out.Rows, r.Rows)
+	}
 	cost := hashCost(l.Rows, r.Rows, pairs, len(n.Keys) > 0)
 	out.Startup += r.Total + r.Rows*costRow
 	out.Total = l.Total + r.Total + cost
-	if n.Probe != nil && l.Rows <= float64(n.Probes) {
+	if n.Probe != nil && (l.Rows <= float64(n.Probes) || n.First > 0) {
 		found := l.Total + l.Rows*e.node(n.Probe).Total
-		if _, several := n.Probe.(*Gather); several {
+		if _, several := n.Probe.(*Gather); several || n.Batched {
 			found = l.Total + 2*costAsk + l.Rows*costOperator + pairs*(costTravel+costRow)
 		}
-		if found < out.Total {
-			out.Startup, out.Total = l.Startup, found
+		if found < out.Total || n.First > 0 {
+			out.Startup, out.Total = l.Startup, min(found, out.Total)
 		}
 	}
 	return out
 }
 
-// joinedRows is how many rows a join of some kind gives when so many pairs match.
-func joinedRows(kind JoinKind, left, right, pairs float64) float64 {
-	switch kind {
-	case LeftJoin:
-		return max(pairs, left)
-	case RightJoin:
-		return max(pairs, right)
-	case FullJoin:
-		return max(pairs, left, right)
-	case SemiJoin:
-		return min(pairs, left)
-	case AntiJoin:
-		return max(1, left-pairs)
+// matched estimates the share of the values of a left key that occur among so many right rows.
+func (e *estimator) matched(left Node, leftKey Expr, right Node, rightKey Expr, rows float64) float64 {
+	ours := e.tableColumnOf(left, leftKey)
+	if ours == nil {
+		return 0.5
 	}
-	return pairs
+	if theirs := e.tableColumnOf(right, rightKey); theirs != nil {
+		rows = min(rows, e.distincts(theirs))
+	}
+	return min(1, rows/e.distincts(ours))
+}
+
+// unmatchedMin is the least share of left rows that an anti join is assumed to return. Nobody writes one
+// who expects every row to match.
+const unmatchedMin = 0.02
+
+// joinFactor is how many rows a join returns for each left row, given the mean number of its partners
+// and the share of left rows that have one.
+func joinFactor(kind JoinKind, partners, matched float64) float64 {
+	switch kind {
+	case LeftJoin, FullJoin:
+		return max(partners, 1)
+	case SemiJoin:
+		return min(partners, matched)
+	case AntiJoin:
+		return max(1-min(partners, matched), unmatchedMin)
+	}
+	return partners
 }
 
 // hashCost is what joining costs besides the two sides; without keys each row of one meets
 // each of the other.
 func hashCost(left, right, pairs float64, keys bool) float64 {
-	cost := right*(costRow+2*costOperator) + left*2*costOperator + pairs*costRow
+	cost := right*costBuild + left*2*costOperator + pairs*costRow
 	if !keys {
 		cost += left * right * costOperator
 	}

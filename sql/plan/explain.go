@@ -145,6 +145,9 @@ func (s *explained) add(name string, value any) {
 
 // node shows a node; filter is a condition of a node that was left out.
 func (x *explainer) node(n Node, filter string) *explained {
+	if sort, ok := n.(*Sort); ok && len(presortedKeys(n)) == len(sort.Keys) { // it has nothing to do
+		return x.node(sort.Input, filter)
+	}
 	var s *explained
 	switch n := n.(type) {
 	case *Project:
@@ -164,6 +167,8 @@ func (x *explainer) node(n Node, filter string) *explained {
 		s.node = n
 		x.subPlans(s, n)
 		return s
+	case *Presorted:
+		return x.node(n.Input, filter)
 	case *With:
 		return x.with(n, filter)
 	case *InitPlans:
@@ -203,13 +208,32 @@ func (x *explainer) inputs(s *explained, n Node) {
 		s.inputs = append(s.inputs, in)
 	}
 	for i, child := range n.Inputs() {
-		in := x.node(child, "")
-		in.how = []string{"Outer", "Inner"}[min(i, 1)]
-		if _, tries := n.(*Widen); tries || s.kind == "Append" {
-			in.how = "Member"
+		role, shown := inputRole(n, i)
+		if !shown && x.Actuals[child] == nil {
+			continue
 		}
+		in := x.node(child, "")
+		in.how = role
 		s.inputs = append(s.inputs, in)
 	}
+}
+
+// inputRole returns the Parent Relationship of an input, and whether it is shown although it has not run.
+// Later pages and a fallback repeat what precedes them.
+func inputRole(n Node, i int) (role string, shown bool) {
+	switch n := n.(type) {
+	case *Pages:
+		return "Member", i == 0
+	case *Broadcast:
+		return "Member", i <= len(n.Sides)
+	case *Widen:
+		return "Member", true
+	case *SetOp:
+		if n.appends() {
+			return "Member", true
+		}
+	}
+	return []string{"Outer", "Inner"}[min(i, 1)], true
 }
 
 // beside shows a plan that a node uses besides its inputs.
@@ -270,7 +294,16 @@ func (x *explainer) title(n Node) (title, kind string) {
 	case *ProjectSet:
 		return "ProjectSet", "ProjectSet"
 	case *Sort:
+		if len(presortedKeys(n)) > 0 {
+			return "Incremental Sort", "Incremental Sort"
+		}
 		return "Sort", "Sort"
+	case *Broadcast:
+		return "Broadcast Join", "Custom Scan"
+	case *shippedRows:
+		return "Broadcast Rows " + itoa(n.side+1), "Function Scan"
+	case *Pages:
+		return "Paged Scan", "Custom Scan"
 	case *Widen:
 		return "Widening Search", "Custom Scan"
 	case *Limit:
@@ -281,6 +314,9 @@ func (x *explainer) title(n Node) (title, kind string) {
 		}
 		if n.Sets != nil {
 			return "HashAggregate (Grouping Sets)", "Aggregate"
+		}
+		if len(presortedKeys(n)) > 0 {
+			return "GroupAggregate", "Aggregate"
 		}
 		return "HashAggregate", "Aggregate"
 	case *Distinct:
@@ -305,6 +341,16 @@ func (x *explainer) title(n Node) (title, kind string) {
 		return x.gatherTitle(n), "Custom Scan"
 	}
 	return fmt.Sprintf("%T", n), fmt.Sprintf("%T", n)
+}
+
+// presortedKeys returns the order in which the only input of a node arrives, if the node makes use of it.
+func presortedKeys(n Node) []SortKey {
+	if in := n.Inputs(); len(in) == 1 {
+		if p, ok := in[0].(*Presorted); ok {
+			return p.Keys
+		}
+	}
+	return nil
 }
 
 func gatherName(n *Gather) string {
@@ -338,15 +384,18 @@ var joinNames = map[JoinKind]string{
 	InnerJoin: "Inner", LeftJoin: "Left", RightJoin: "Right", FullJoin: "Full", SemiJoin: "Semi", AntiJoin: "Anti",
 }
 
+// loops reports whether a join is expected to finish without a hash table of its right side.
+func (n *Join) loops() bool { return len(n.Keys) == 0 || n.First > 0 && n.Probe != nil }
+
 func joinTitle(n *Join) (title, kind string) {
 	name := ""
 	if n.Kind != InnerJoin {
 		name = " " + joinNames[n.Kind]
 	}
 	switch {
-	case len(n.Keys) == 0 && name == "":
+	case n.loops() && name == "":
 		return "Nested Loop", "Nested Loop"
-	case len(n.Keys) == 0:
+	case n.loops():
 		return "Nested Loop" + name + " Join", "Nested Loop"
 	}
 	return "Hash" + name + " Join", "Hash Join"
@@ -359,6 +408,9 @@ func setOpTitle(n *SetOp) (title, kind string) {
 	}
 	switch n.Op {
 	case "union":
+		if len(n.Order) > 0 {
+			return "Merge Append", "Merge Append"
+		}
 		if n.All {
 			return "Append", "Append"
 		}

@@ -18,11 +18,13 @@ func (x *explainer) about(s *explained, n Node) {
 		strategy := "Hashed"
 		if len(n.Group) == 0 {
 			strategy = "Plain"
+		} else if len(presortedKeys(n)) > 0 {
+			strategy = "Sorted"
 		}
 		say("Strategy", strategy)
 		say("Partial Mode", "Simple")
 	case *SetOp:
-		if s.kind != "Append" {
+		if !n.appends() {
 			say("Strategy", "Hashed")
 		}
 		if s.kind == "SetOp" {
@@ -79,20 +81,11 @@ func (x *explainer) details(s *explained, n Node) {
 		s.add("Partition", p.exprs(n.Partition))
 		s.add("Order", p.keyList(n.Order))
 	case *Join:
-		var conds []string
-		for _, k := range n.Keys {
-			conds = append(conds, fmt.Sprintf("(%s = %s)", x.printer(n.Left).expr(k.Left), x.printer(n.Right).expr(k.Right)))
-		}
-		s.add("Hash Cond", strings.Join(conds, " AND "))
-		if n.Cond != nil {
-			s.add("Join Filter", x.printer(n.Left, n.Right).expr(n.Cond))
-		}
-		if g, ok := n.Probe.(*Gather); ok {
-			text, _ := g.SQL()
-			s.add("Partner Query", text)
-		} else if n.Probe != nil {
-			s.add("Probe Index", probeIndex(n.Probe))
-		}
+		x.joinDetails(s, n)
+	case *Pages:
+		s.add("Page Sizes", strings.Trim(fmt.Sprint(n.Sizes), "[]"))
+	case *SetOp:
+		s.add("Sort Key", x.printer(n.Left).keyList(n.Order))
 	case *Gather:
 		s.add("Merge Key", x.printer(n.Fragment).keyList(n.MergeKeys))
 		text, _ := n.SQL()
@@ -118,13 +111,41 @@ func (x *explainer) details(s *explained, n Node) {
 			s.add("Conflict Arbiter Indexes", names)
 		}
 	}
+	if keys := presortedKeys(n); len(keys) > 0 {
+		s.add("Presorted Key", x.printer(n.Inputs()[0]).keyList(keys))
+	}
 }
 
-func probeIndex(n Node) string {
-	if p, ok := n.(*Project); ok {
-		n = p.Input
+func (x *explainer) joinDetails(s *explained, n *Join) {
+	var conds []string
+	for _, k := range n.Keys {
+		conds = append(conds, fmt.Sprintf("(%s = %s)", x.printer(n.Left).expr(k.Left), x.printer(n.Right).expr(k.Right)))
 	}
-	return sql.QuoteIdent(n.(*Scan).Access.Index.Name)
+	if n.loops() {
+		s.add("Lookup Cond", strings.Join(conds, " AND "))
+	} else {
+		s.add("Hash Cond", strings.Join(conds, " AND "))
+	}
+	if n.Cond != nil {
+		s.add("Join Filter", x.printer(n.Left, n.Right).expr(n.Cond))
+	}
+	var queries, indexes []string
+	EachNode(n.Probe, func(n Node) bool {
+		switch n := n.(type) {
+		case *Gather:
+			if text, _ := n.SQL(); ReadsOuter(n) {
+				queries = append(queries, text)
+			}
+			return false
+		case *Scan:
+			if n.keysFromFrame() > 0 {
+				indexes = append(indexes, sql.QuoteIdent(n.Access.Index.Name))
+			}
+		}
+		return true
+	})
+	s.add("Partner Query", strings.Join(queries, "; "))
+	s.add("Probe Index", strings.Join(indexes, ", "))
 }
 
 // cost and millis are numbers with two and three places.

@@ -38,8 +38,8 @@ func origin(n Node, i int, qualify bool) string {
 		return origin(n.Input, i, qualify)
 	case *Sort:
 		return origin(n.Input, i, qualify)
-	case *Limit:
-		return origin(n.Input, i, qualify)
+	case *Limit, *Presorted, *Pages:
+		return origin(n.Inputs()[0], i, qualify)
 	case *Project:
 		p := &exprPrinter{}
 		for c := range n.Input.Cols() {
@@ -258,6 +258,8 @@ func (p *exprPrinter) access(n *Scan, a *Access) string {
 	}
 	for i, k := range a.Prefix {
 		switch {
+		case k.Null:
+			parts = append(parts, fmt.Sprintf("(%s IS NULL)", name(i)))
 		case k.Array != nil:
 			parts = append(parts, fmt.Sprintf("(%s = ANY (%s))", name(i), p.expr(k.Array)))
 		case len(k.Values) == 1:

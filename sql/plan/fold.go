@@ -135,7 +135,7 @@ func (e *ArrayExpr) Of(elems []types.Value) types.Value {
 func OneValue(e Expr) bool {
 	return !anyExpr(e, func(x Expr) bool {
 		switch x := x.(type) {
-		case *Column, *Outer, *SubPlan:
+		case *Column, *Outer, *SubPlan, *Shipped:
 			return true
 		case *Call:
 			return x.Fn.SRF || x.Fn.Volatility != 'i' && x.Fn.Volatility != 's'

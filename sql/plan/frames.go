@@ -25,9 +25,15 @@ type Each struct {
 // inFrames distributes a plan that runs in frames. Those to come are known ahead, or none of their
 // values goes down: a flight for each would take longer than to fetch all rows once.
 func (d *distributor) inFrames(n Node, ahead bool) Node {
-	around := d.ahead
-	d.ahead = ahead
-	defer func() { d.ahead = around }()
+	defer func(ahead, batched bool) { d.ahead, d.batched = ahead, batched }(d.ahead, d.batched)
+	d.ahead, d.batched = ahead, false
+	return d.whole(n)
+}
+
+// inBatch distributes a Batched probe, whose frame has the keys of many rows.
+func (d *distributor) inBatch(n Node) Node {
+	defer func(ahead, batched bool) { d.ahead, d.batched = ahead, batched }(d.ahead, d.batched)
+	d.ahead, d.batched = false, true
 	return d.whole(n)
 }
 
@@ -42,7 +48,7 @@ func (d *distributor) subPlans(n Node) Node {
 	}
 	return mapSubPlan(n, func(s *SubPlan) Node {
 		in := s.Plan
-		if s.Kind == ExistsPlan && ahead && ReadsOuter(in) {
+		if s.Kind == ExistsPlan && (ahead && ReadsOuter(in) || len(s.Args) == 0 && readOnly(in) && readsTable(in)) {
 			in = &Limit{Input: in, Count: &Const{types.Int(1), types.T(types.Int8OID)}}
 		}
 		return d.inFrames(in, ahead && s.Foreseeable())
@@ -54,7 +60,7 @@ func (e *SubPlan) Foreseeable() bool { return !slices.ContainsFunc(e.Args, fixed
 
 // sendable tells whether a condition on values of the frame can go down.
 func (d *distributor) sendable(e Expr) bool {
-	return d.ahead && hasOuter(e) && harmless(e) && pushable(withoutOuter(e))
+	return (d.batched || d.ahead && harmless(e)) && hasOuter(e) && pushable(withoutOuter(e))
 }
 
 // foundBy tells whether an index finds the rows of a scan by some conditions, though not by others.

@@ -26,6 +26,9 @@ type Gather struct {
 	// is over the output row. Bound, when set, is how many of the first rows are wanted.
 	MergeKeys []SortKey
 	Bound     Expr
+	// Page, if not 0, is the LIMIT of the fragment. The merge then ends with the last row of a shard that
+	// has returned so many, because later rows might not be the next ones.
+	Page int64
 	// KNN describes a nearest-neighbour search, nil otherwise. Its rows are merged by
 	// MergeKeys: distance, then primary key.
 	KNN *KNN
@@ -90,6 +93,8 @@ type Route struct {
 	Zone *KeyCond
 	// Low and High bound the shard key of a range-placed relation whose Keys say nothing.
 	Low, High *Bound
+	// Unique, for a hash-placed relation whose Keys say nothing, finds one row by a global unique index.
+	Unique *Access
 }
 
 // Query is a statement ready to run.
@@ -122,6 +127,10 @@ type Query struct {
 	brief   bool
 	direct  *Direct                    // of a distributed query
 	spread  map[*catalog.Relation]bool // written relations whose writes need the router
+
+	// normal is set if Root was chosen for a shard. A router that is handed the query, as a standby's
+	// is, chooses again.
+	normal *normalized
 
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -32,7 +33,12 @@ func (e *estimator) indexes(rel *catalog.Relation) []boundIndex {
 	return out
 }
 
+var errNoCatalog = errors.New("the expressions of an index need a catalog")
+
 func (e *estimator) bind(rel *catalog.Relation, x *catalog.Index) (b boundIndex, err error) {
+	if _, plain := x.Columns(); e.cat == nil && (!plain || x.Where != "") {
+		return b, errNoCatalog
+	}
 	env := Env{Catalog: e.cat, SearchPath: []string{"public"}}
 	b = boundIndex{Index: x, keys: make([]Expr, len(x.Keys))}
 	for i := range x.Keys {

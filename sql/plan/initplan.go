@@ -67,7 +67,7 @@ func (l *lifter) lift(n Node) Node {
 		n = &Filter{f.Input, l.condition(f.Cond)}
 	}
 	switch n.(type) {
-	case *Filter, *Project, *Sort, *Aggregate, *Join, *Update, *Delete:
+	case *Filter, *Project, *Sort, *Limit, *Aggregate, *Join, *Update, *Delete:
 		if readsTable(n) {
 			l.rows = make(map[int]Expr)
 			return withExprs(n, l.expr)

@@ -12,17 +12,20 @@ import (
 // GROUP BY and ORDER BY look for in a select list.
 func Key(e Expr) string {
 	var b strings.Builder
-	writeKey(&b, e)
+	writeKey(&b, e, false)
 	return b.String()
 }
 
-func writeKey(b *strings.Builder, e Expr) {
+// writeKey writes the key of an expression. With byAddress a vector is written as its address.
+func writeKey(b *strings.Builder, e Expr, byAddress bool) {
 	typ := e.Type()
 	switch e := e.(type) {
 	case *Const:
 		b.WriteByte('c')
 		if e.Value.IsNull() {
 			b.WriteString("null")
+		} else if byAddress && !listable(typ.OID) {
+			fmt.Fprintf(b, "%p", e)
 		} else {
 			b.WriteString(strconv.Quote(types.ToText(types.T(typ.OID), e.Value)))
 		}
@@ -34,6 +37,8 @@ func writeKey(b *strings.Builder, e Expr) {
 		fmt.Fprintf(b, "o%d", e.Index)
 	case *InitValue:
 		fmt.Fprintf(b, "i%d", e.Index)
+	case *Shipped:
+		fmt.Fprintf(b, "b%d.%d", e.Side, e.Column)
 	case *aggRef:
 		fmt.Fprintf(b, "a%d", e.Index)
 	case *windowRef:
@@ -78,7 +83,7 @@ func writeKey(b *strings.Builder, e Expr) {
 	fmt.Fprintf(b, ":%d/%d", typ.OID, typ.Mod)
 	b.WriteByte('(')
 	mapArgs(e, func(x Expr) Expr {
-		writeKey(b, x)
+		writeKey(b, x, byAddress)
 		b.WriteByte(',')
 		return x
 	})

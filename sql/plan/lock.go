@@ -181,30 +181,11 @@ func (d *distributor) limitedLock(n *Lock, wanted Expr) *Lock {
 		return plan
 	}
 	plus := func(a, b Expr) Expr { return limitBound(&Limit{Count: a, Offset: b}) }
-	number := func(n int64) Expr { return &Const{types.Int(n), types.T(types.Int8OID)} }
-	few := plus(plus(wanted, wanted), number(spareCandidates))
-	many := plus(few, number(refillCandidates))
+	few := plus(plus(wanted, wanted), bigint(spareCandidates))
+	many := plus(few, bigint(refillCandidates))
 	out.Input, out.Refills = candidates(few), []Refill{{few, candidates(many)}, {many, candidates(nil)}}
 	if out.Input == nil || out.Refills[0].Next == nil || out.Refills[1].Next == nil {
 		return nil
 	}
 	return &out
-}
-
-// lockInOrder lets a Lock under a LIMIT read an index in its order, where the first rows cost less
-// that way. Skipped rows do not count for the limit, so the scan itself stays unbounded.
-func (e *estimator) lockInOrder(n *Limit, gives InOrderer) Node {
-	lock, ok := n.Input.(*Lock)
-	if !ok || n.Count == nil || fixed(n.Count) || n.Offset != nil && fixed(n.Offset) {
-		return n
-	}
-	sorted, ok := lock.Input.(*Sort)
-	if !ok {
-		return n
-	}
-	in := e.inItsOrder(&Sort{Input: sorted.Input, Keys: sorted.Keys, Bound: limitBound(n)}, gives)
-	if _, bounded := in.(*Sort); bounded || in == nil {
-		return n
-	}
-	return withInputs(n, func(Node) Node { return withInputs(lock, func(Node) Node { return in }) })
 }

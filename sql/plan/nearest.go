@@ -9,36 +9,48 @@ import (
 // distanceOps are the operators of a nearest-neighbour search.
 var distanceOps = map[string]bool{"<->": true, "<#>": true, "<=>": true, "<+>": true, "<~>": true, "<%>": true}
 
-// nearest marks the scan under a sort by distance or by a text rank; it gives the sort's input.
-func (e *estimator) nearest(s *Sort, l *Limit) Node {
-	key, in := s.Keys[0], s.Input
-	var between []*Project
-	for {
-		p, ok := in.(*Project)
-		if !ok || swells(key.Expr, p.Exprs) {
-			break
-		}
-		key.Expr = substitute(key.Expr, p.Exprs)
-		between = append(between, p)
-		in = p.Input
-	}
-	scan, ok := in.(*Scan)
-	if !ok {
-		return s.Input
-	}
+// nearest returns a scan that finds only the first count rows by a distance or a text rank, or nil if
+// keys begin with neither.
+func (e *estimator) nearest(scan *Scan, keys []SortKey, count Expr) *Scan {
 	marked := *scan
-	if k := e.knnBy(key, scan); k != nil {
-		k.K, k.Share = limitBound(l), e.selectivity(scan, scan.Filter)
+	if k := e.knnBy(keys[0], scan); k != nil {
+		k.K, k.Share = count, e.selectivity(scan, scan.Filter)
 		marked.Nearest, marked.Reach = k, nil
 		marked.Access = sparseAccess(e, &marked)
-	} else if marked.Access = rankText(e, scan, key, limitBound(l), len(s.Keys) > 1); marked.Access == nil {
-		return s.Input
+	} else if marked.Access = rankText(e, scan, keys[0], count, len(keys) > 1); marked.Access == nil {
+		return nil
 	}
-	var out Node = &marked
-	for i := len(between) - 1; i >= 0; i-- {
-		out = &Project{out, between[i].Exprs, between[i].Columns}
+	return &marked
+}
+
+// cursorPages are the sizes of the searches that feed a cursor.
+var cursorPages = []int64{128, 1024}
+
+// cursor returns the plan of a cursor. One in the order of a distance reads a vector index page by page.
+func (s *search) cursor(n Node) Node {
+	switch n := n.(type) {
+	case *InitPlans:
+		return n.withInputs(func(in Node) Node {
+			if in == n.Body {
+				return s.cursor(in)
+			}
+			return s.best(in, allRows).node
+		})
+	case *Project:
+		return withInputs(s.subPlans(n), s.cursor)
+	case *Sort:
+		if !isScan(n.Input) || !replayable(n.Input) {
+			break
+		}
+		out := &Pages{Sizes: cursorPages, Rest: s.best(n, allRows).node, Keys: n.Keys, Approximate: true}
+		for _, size := range out.Sizes {
+			out.Pages = append(out.Pages, s.best(&Limit{Input: n, Count: bigint(size)}, allRows).node)
+		}
+		if searchesIndex(out.Pages[0]) {
+			return out
+		}
 	}
-	return out
+	return s.best(n, allRows).node
 }
 
 // knnBy recognises an order of a scan's rows that begins with the nearest; nil when it is none.

@@ -62,8 +62,10 @@ type (
 		Nearest *KNN
 		// Reach says that only the rows within a distance of a vector are wanted, which a vector
 		// index knows to be few; K is not set. It is there when no other index is of use.
-		Reach   *KNN
-		Columns []Col
+		Reach *KNN
+		// Expected, when not 0, is how many rows the consumer is likely to read: a good first batch.
+		Expected int
+		Columns  []Col
 	}
 	// FuncScan calls functions in FROM; several run side by side (ROWS FROM). Each
 	// function gives Widths[i] columns; Ordinality adds a bigint column.
@@ -124,7 +126,8 @@ type Access struct {
 	Backward bool // rows come against the order of the index
 	// First, when not nil, says how many rows are wanted, the first ones in the order of the
 	// index: a source may leave out others. It may give them in any order.
-	First Expr
+	First  Expr
+	sorted []SortKey // the order that the plan relies on, over the scan's row
 
 	// These replace the key ranges if Index is inverted. With Counts the scan is the input of
 	// bm25_statistics, which a source may compute from the postings of that key.
@@ -134,8 +137,9 @@ type Access struct {
 }
 
 // KeyCond says that a key column equals one of Values or, when Array is set, one of
-// its elements. NULLs among them match nothing.
+// its elements. NULLs among them match nothing. With Null the column IS NULL instead.
 type KeyCond struct {
+	Null   bool
 	Values []Expr
 	Array  Expr
 	source Expr // the condition it was taken from
@@ -338,10 +342,18 @@ type (
 		Lateral     bool
 		Args        []Expr
 		// Probe, when set, finds the partners of one left row through an index: its frame
-		// is the left Keys. A Gather finds those of several at once: its frame has an array
-		// for each key. It pays when there are no more than Probes left rows.
-		Probe   Node
-		Probes  int
+		// is the left Keys. It pays when there are no more than Probes left rows.
+		Probe  Node
+		Probes int
+		// Batched reports that Probe finds candidates for several left rows at once: its frame has an
+		// array for each key. So does any Probe that is a Gather.
+		Batched bool
+		// First, when not 0, is how many left rows are joined before more are read: the consumer is
+		// expected to stop early. Later batches are larger.
+		First int
+		// Order is the order of the left rows, if the result has to keep it.
+		Order   []SortKey
+		eachRow bool // a router runs Probe on the shards for each left row
 		Columns []Col
 	}
 	// SetOp is UNION, INTERSECT or EXCEPT of inputs of equal types.
@@ -349,7 +361,9 @@ type (
 		Op          string // "union", "intersect", "except"
 		All         bool
 		Left, Right Node
-		Columns     []Col
+		// Order, for UNION ALL, is an order that both inputs have: they are merged.
+		Order   []SortKey
+		Columns []Col
 	}
 )
 

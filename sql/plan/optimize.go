@@ -8,9 +8,9 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// optimize rewrites a bound plan: folds constants, puts small common table expressions
-// in place, takes out sub-plans that run once, then rewrites what remains and them.
-func (b *binder) optimize(root Node) Node {
+// normalize rewrites a bound plan into the form that the search starts from. It folds constants, inlines
+// common table expressions, takes out subqueries that run once, and then rewrites them and the rest.
+func (b *binder) normalize(root Node) Node {
 	root = b.foldNode(root)
 	root = inlineCTEs(root)
 	l := &lifter{b: b}
@@ -21,30 +21,18 @@ func (b *binder) optimize(root Node) Node {
 	return &InitPlans{l.plans, root}
 }
 
-// rewrite turns subqueries into joins, pushes conditions down, drops columns that nothing
-// reads and chooses access paths.
+// rewrite turns subqueries into joins, pushes conditions down, and drops the columns and joins that
+// nothing reads.
 func (b *binder) rewrite(root Node) Node {
-	root = b.deep(root, func(n Node) Node { return b.unnest(n) })
-	root = b.deep(root, func(n Node) Node { return push(&b.budget, n, nil) })
+	e := newEstimator(b.env.Catalog)
+	e.avoid, e.budget = b.env.Avoid, &b.budget
+	root = b.deep(root, func(n Node) Node { return unnester{e}.unnest(factorConditions(&b.budget, n)) })
+	root = b.deep(root, func(n Node) Node { return push(&b.budget, postponeCostly(&b.budget, n), nil) })
 	if b.barriers {
 		root = b.deep(root, func(n Node) Node { return lowerBarriers(n, tested{}) })
 	}
-	e := newEstimator(b.env.Catalog)
-	e.avoid, e.budget = b.env.Avoid, &b.budget
-	root = b.deep(root, e.searchJoins)
-	root = b.deep(root, joinOrderer{e, b.env.Spread, make(map[Node]bool)}.order)
-	root = pruneRoot(&b.budget, root)
-	root = b.deep(root, e.pages)
-	if !b.env.Spread {
-		root = b.deep(root, limitJoins)
-	}
-	root = b.deep(root, e.widen)
-	root = b.deep(root, e.chooseAccess)
-	root = b.deep(root, e.boundSorts)
-	if b.env.InOrder == nil {
-		return root
-	}
-	return b.deep(root, e.inOrder(b.env.InOrder))
+	root = pruneRoot(&b.budget, b.deep(root, e.searchJoins))
+	return b.deep(root, e.pages)
 }
 
 // deep applies a rewrite of whole trees to the plan and to every plan inside its
@@ -184,36 +172,6 @@ func ReadsOuter(n Node) bool {
 		found = found || ReadsOuter(in)
 	}
 	return found
-}
-
-// boundSorts tells each Sort right under a Limit how many rows are wanted, and each
-// scan under a sort by distance that the nearest rows are.
-func (e *estimator) boundSorts(n Node) Node {
-	n = withInputs(n, e.boundSorts)
-	l, ok := n.(*Limit)
-	if !ok || l.Count == nil || len(l.Ties) > 0 {
-		return n
-	}
-	var between []*Project
-	in := l.Input
-	for {
-		p, ok := in.(*Project)
-		if !ok {
-			break
-		}
-		between = append(between, p)
-		in = p.Input
-	}
-	s, ok := in.(*Sort)
-	if !ok {
-		return n
-	}
-	bounded := &Sort{e.nearest(s, l), s.Keys, limitBound(l)}
-	var out Node = bounded
-	for i := len(between) - 1; i >= 0; i-- {
-		out = &Project{out, between[i].Exprs, between[i].Columns}
-	}
-	return &Limit{out, l.Count, l.Offset, l.Ties}
 }
 
 // limitBound is LIMIT plus OFFSET or, where that is beyond a bigint, the greatest one; nil

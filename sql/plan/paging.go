@@ -53,8 +53,15 @@ func (e *estimator) pages(n Node) Node {
 
 // pageable reports whether a sort is an approximate search that can run several times.
 func (e *estimator) pageable(s *Sort, l *Limit) bool {
-	scan, ok := belowProjects(e.nearest(s, l)).(*Scan)
-	if !ok || !scan.Approximate() || len(KeyPositions(scan.Rel)) == 0 {
+	key, in := s.Keys[0], s.Input
+	for p, ok := in.(*Project); ok && !swells(key.Expr, p.Exprs); p, ok = in.(*Project) {
+		key.Expr, in = substitute(key.Expr, p.Exprs), p.Input
+	}
+	scan, ok := in.(*Scan)
+	if !ok {
+		return false
+	}
+	if scan = e.nearest(scan, []SortKey{key}, limitBound(l)); scan == nil || !scan.Approximate() || len(KeyPositions(scan.Rel)) == 0 {
 		return false
 	}
 	incomparable := func(c Col) bool { return !types.Comparable(c.Type.OID) }

@@ -1,7 +1,5 @@
 package plan
 
-import "github.com/heliosdb/helios/types"
-
 // partnersMost is for how many left rows a router asks shards for the partners of just these.
 const partnersMost = 5000
 
@@ -14,15 +12,7 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 	if !kinds || !right.remote() || ReadsOuter(right.node) {
 		return nil
 	}
-	var conds []Expr
-	for i, k := range n.Keys {
-		typ := k.Right.Type().OID
-		array := types.ArrayOf(typ)
-		if typ != k.Left.Type().OID || array == 0 || !pushable(k.Right) {
-			continue // the join compares what comes anyway
-		}
-		conds = append(conds, &AnyAll{Op: "=", Fn: k.Eq, Left: k.Right, Array: &Outer{i, types.T(array), columnName(k.Left)}})
-	}
+	conds, _ := split(anyOfKeys(n.Keys), func(e Expr) bool { return pushable(e.(*AnyAll).Left) }) // the join compares the rest
 	if len(conds) == 0 {
 		return nil
 	}
@@ -39,7 +29,11 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 // probeEach looks up the partners of each left row, for many rows in one request. With a key of
 // several columns, partners would have the shards try every combination of their values.
 func (d *distributor) probeEach(n *Join, left part) part {
-	c := &Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(n.Probe, true), Cond: n.Cond, Columns: n.Columns}
+	probe := n.Probe
+	if (n.Kind == SemiJoin || n.Kind == AntiJoin) && n.Cond == nil {
+		probe = &Limit{Input: probe, Count: bigint(1)}
+	}
+	c := &Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(probe, true), Cond: n.Cond, First: n.First, Columns: n.Columns}
 	for _, k := range n.Keys {
 		c.Args = append(c.Args, k.Left)
 	}

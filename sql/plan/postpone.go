@@ -41,3 +41,50 @@ func waits(e Expr) bool {
 	}
 	return isVolatile(e) && !hasSubPlan(e)
 }
+
+// postponeCostly moves subqueries and calls of routines from a select list to above its sort and limit,
+// so that they run only for the rows that are returned.
+func postponeCostly(w *budget, n Node) Node {
+	if !w.spend() {
+		return n
+	}
+	n = withInputs(n, func(in Node) Node { return postponeCostly(w, in) })
+	l, ok := n.(*Limit)
+	if !ok || l.isFence() {
+		return n
+	}
+	in, keys := l.Input, []SortKey(nil)
+	sort, sorted := in.(*Sort)
+	if sorted {
+		in, keys = sort.Input, sort.Keys
+	}
+	p, ok := in.(*Project)
+	if !ok || !slices.ContainsFunc(p.Exprs, costly) {
+		return n
+	}
+	below := &Project{p.Input, slices.Clone(p.Exprs), slices.Clone(p.Columns)}
+	above, keyed := passThrough(p), make(columnSet).addKeys(keys)
+	for i, e := range p.Exprs {
+		if costly(e) && !keyed[i] {
+			above.Exprs[i] = remap(e, below.expose)
+			below.Exprs[i] = &Const{Value: types.Null, Typ: e.Type()}
+		}
+	}
+	if in = below; sorted {
+		in = &Sort{below, keys, sort.Bound}
+	}
+	above.Input = l.over(in)
+	return above
+}
+
+func costly(e Expr) bool {
+	return anyExpr(e, func(x Expr) bool {
+		switch x := x.(type) {
+		case *SubPlan:
+			return len(x.Args) > 0
+		case *Call:
+			return RoutineOf(x.Fn) != nil
+		}
+		return false
+	}) && !isVolatile(e)
+}

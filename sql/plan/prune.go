@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"maps"
+	"slices"
+)
 
 // pruneRoot drops columns that nothing reads, in the plan and in those inside it.
 func pruneRoot(w *budget, n Node) Node {
@@ -67,6 +70,8 @@ func prune(w *budget, n Node, need columnSet) (Node, mapping) {
 	switch n := n.(type) {
 	case *Scan:
 		return pruneScan(n, need)
+	case *shippedRows:
+		return n.pruned(need)
 	case *Filter:
 		in, m := prune(w, n.Input, need.clone().add(n.Cond))
 		return &Filter{in, remap(n.Cond, m.index)}, m
@@ -91,6 +96,10 @@ func prune(w *budget, n Node, need columnSet) (Node, mapping) {
 		return pruneWindow(w, n, need)
 	case *ProjectSet:
 		return pruneProjectSet(w, n, need)
+	case *SetOp:
+		if n.appends() && len(need) < len(n.Columns) {
+			return pruneAppend(w, n, need)
+		}
 	case *Lock:
 		return pruneLock(w, n, need)
 	case *Update, *Delete:
@@ -166,6 +175,9 @@ func pruneAggregate(w *budget, n *Aggregate, need columnSet) (Node, mapping) {
 
 func pruneJoin(w *budget, n *Join, need columnSet) (Node, mapping) {
 	width := len(n.Left.Cols())
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(need)), func(i int) bool { return i >= width }) && removable(n) {
+		return prune(w, n.Left, need)
+	}
 	need = need.clone().add(n.Cond)
 	left, right := make(columnSet), make(columnSet)
 	for i := range need {
@@ -205,6 +217,30 @@ func pruneJoin(w *budget, n *Join, need columnSet) (Node, mapping) {
 		j.Columns = slices.Concat(l.Cols(), r.Cols())
 	}
 	return &j, m
+}
+
+// pruneAppend gives both inputs of UNION ALL exactly the needed columns.
+func pruneAppend(w *budget, n *SetOp, need columnSet) (Node, mapping) {
+	kept, m := slices.Sorted(maps.Keys(need)), make(mapping)
+	out := &SetOp{Op: n.Op, All: true}
+	for at, i := range kept {
+		m[i], out.Columns = at, append(out.Columns, n.Columns[i])
+	}
+	side := func(in Node) Node {
+		in, inner := prune(w, in, need)
+		p := &Project{Input: in, Columns: out.Columns}
+		exact := len(in.Cols()) == len(kept)
+		for at, i := range kept {
+			p.Exprs = append(p.Exprs, &Column{inner[i], n.Columns[i].Type, n.Columns[i].Name})
+			exact = exact && inner[i] == at
+		}
+		if exact {
+			return in
+		}
+		return p
+	}
+	out.Left, out.Right = side(n.Left), side(n.Right)
+	return out, m
 }
 
 func pruneWindow(w *budget, n *WindowAgg, need columnSet) (Node, mapping) {

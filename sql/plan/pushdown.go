@@ -25,9 +25,18 @@ func push(w *budget, n Node, conds []Expr) Node {
 		above, down := split(conds, isVolatile)
 		return filtered(&Sort{push(w, n.Input, down), n.Keys, n.Bound}, above)
 	case *Distinct:
-		if len(n.On) == 0 {
-			above, down := split(conds, isVolatile)
-			return filtered(&Distinct{push(w, n.Input, down), nil}, above)
+		above, down := split(conds, isVolatile)
+		if len(n.On) > 0 {
+			down, above = split(conds, func(e Expr) bool { return readsOnlyThese(e, n.On) })
+		}
+		return filtered(&Distinct{push(w, n.Input, down), n.On}, above)
+	case *WindowAgg: // whole partitions may be left out
+		down, above := split(conds, func(e Expr) bool { return readsOnlyThese(e, n.Partition) })
+		return filtered(withInputs(n, func(in Node) Node { return push(w, in, down) }), above)
+	case *Limit:
+		if n.isFence() && len(conds) > 0 && Repeatable(n.Input) {
+			down, above := split(conds, func(e Expr) bool { return crossesBarrier(e, n.Input) })
+			return filtered(n.over(push(w, n.Input, down)), above)
 		}
 	case *SetOp:
 		// What EXCEPT leaves out may be equal and yet look otherwise, such as 1.0 and 1.00.
@@ -44,6 +53,16 @@ func push(w *budget, n Node, conds []Expr) Node {
 		return filtered(&ProjectSet{push(w, n.Input, down), n.Funcs, n.Columns}, rest)
 	}
 	return filtered(withInputs(n, func(in Node) Node { return push(w, in, nil) }), conds)
+}
+
+// readsOnlyThese reports whether a condition is leakproof and reads only columns that are among keys.
+func readsOnlyThese(cond Expr, keys []Expr) bool {
+	for i := range columnsOf(cond) {
+		if !slices.ContainsFunc(keys, isColumn(i)) {
+			return false
+		}
+	}
+	return leakproof(cond) && readsColumn(cond)
 }
 
 // fixed tells that a condition stays where it is: it runs a plan or is volatile.
@@ -118,20 +137,25 @@ func pushAggregate(w *budget, n *Aggregate, conds []Expr) Node {
 // keys and the rest.
 func pushJoin(w *budget, n *Join, above []Expr) Node {
 	j := *n
+	j.Kind, j.Probe = reducedKind(n, above, 0), nil
 	width := len(n.Left.Cols())
 	total := width + len(n.Right.Cols())
 	onLeft := func(e Expr) bool { return readsBetween(e, 0, width) && !fixed(e) }
 	onRight := func(e Expr) bool { return readsBetween(e, width, total) && !fixed(e) && readsColumn(e) }
-	on := conjuncts(n.Cond)
-	for _, k := range n.Keys {
-		on = append(on, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, shift(k.Right, width)}, Typ: boolType})
-	}
+	on := n.conditions()
 	j.Keys, j.Cond = nil, nil
-	if n.Kind == InnerJoin {
+	if j.Kind == InnerJoin {
 		on, above = slices.Concat(on, above), nil
 	}
+	inputs := [2]Node{n.Left, n.Right}
+	if j.Kind == InnerJoin || j.Kind == SemiJoin || j.Kind == RightJoin {
+		inputs[0] = reduceOuterJoins(n.Left, on, 0)
+	}
+	if j.Kind != RightJoin && j.Kind != FullJoin {
+		inputs[1] = reduceOuterJoins(n.Right, on, width)
+	}
 	var left, right, rest []Expr
-	switch n.Kind {
+	switch j.Kind {
 	case InnerJoin:
 		left, on = split(on, onLeft)
 		right, on = split(on, onRight)
@@ -160,7 +184,7 @@ func pushJoin(w *budget, n *Join, above []Expr) Node {
 		j.Keys, rest = joinKeys(on, width, total)
 	}
 	j.Cond = conjoin(rest)
-	j.Left, j.Right = push(w, n.Left, left), push(w, n.Right, right)
+	j.Left, j.Right = push(w, inputs[0], left), push(w, inputs[1], right)
 	j.spreadConstants(w)
 	return filtered(&j, above)
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -29,6 +30,58 @@ func (t terms) addOr(s *Scan, or *Or) {
 			t.high[num] = &Bound{value, true, implicit(e)}
 		}
 	}
+}
+
+// listProductMax bounds the combinations of key values that the lists of one OR lead to.
+const listProductMax = 1024
+
+// addLists notes the values that the arms of an OR allow for a column, as those of (a, b) IN ((1, 2),
+// (3, 4)) do. An index is read for every combination, so a long OR yields only its first column.
+func (t terms) addLists(s *Scan, or *Or) {
+	product := 1
+	for _, c := range conjuncts(or.Args[0]) {
+		first, ok := c.(*Call)
+		if !ok {
+			continue
+		}
+		num, op, _, ok := t.compared(s, first)
+		if _, said := t.equal[num]; !ok || op != "=" || said {
+			continue
+		}
+		values, arms := t.listed(s, or, num)
+		if len(values) == 0 || product > 1 && product*len(values) > listProductMax {
+			continue
+		}
+		product *= len(values)
+		t.equal[num] = KeyCond{Values: values, source: &Or{arms}}
+	}
+}
+
+// listed returns the distinct values that the arms of an OR equate a column with, and those equalities.
+// It returns none if an arm has no such equality.
+func (t terms) listed(s *Scan, or *Or, num int16) (values, equalities []Expr) {
+	seen := make(map[string]bool)
+	for _, arm := range or.Args {
+		var value Expr
+		conds := conjuncts(arm)
+		at := slices.IndexFunc(conds, func(c Expr) bool {
+			e, ok := c.(*Call)
+			if !ok {
+				return false
+			}
+			n, op, v, ok := t.compared(s, e)
+			value = v
+			return ok && n == num && op == "=" && harmless(v) // another arm may guard what can fail
+		})
+		if at < 0 {
+			return nil, nil
+		}
+		if key := Key(value); !seen[key] {
+			seen[key] = true
+			values, equalities = append(values, value), append(equalities, conds[at])
+		}
+	}
+	return values, equalities
 }
 
 func above(op string) bool { return op == ">" || op == ">=" || op == "=" }

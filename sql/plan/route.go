@@ -46,6 +46,9 @@ func routeWith(s *Scan, framed bool) Route {
 		if p.Strategy == catalog.Range && r.Keys == nil {
 			r.Low, r.High = known(t.low[p.KeyColumns[0]]), known(t.high[p.KeyColumns[0]])
 		}
+		if r.Keys == nil && s.byGlobalKey() {
+			r.Unique = s.Access
+		}
 		return r
 	}
 	zone := t.fixing([]int16{p.ZoneColumn})
@@ -57,6 +60,24 @@ func routeWith(s *Scan, framed bool) Route {
 		r.Keys = t.fixing(nums)
 	}
 	return r
+}
+
+// byGlobalKey reports whether a scan finds its row by one value for each column of a global unique index.
+func (s *Scan) byGlobalKey() bool {
+	a, p := s.Access, s.Rel.Placement
+	if a == nil || !hashPlaced(s.Rel) || p.Shadow != 0 || p.OneSlot || !a.Index.Gathered() || a.Index.Deferrable || a.Index.Where != "" || !a.unique() {
+		return false
+	}
+	for i, k := range a.Prefix {
+		num := a.Index.Keys[i].Column
+		if num == 0 || len(k.Values) != 1 || k.readsOuter() || !slices.Contains(conjuncts(s.Filter), k.source) {
+			return false
+		}
+		if value, column := k.Values[0].Type().OID, s.Rel.Columns[num-1].Type.OID; !sameKey(column, value) || !keeps(value, column) {
+			return false
+		}
+	}
+	return true
 }
 
 // fixing gives what columns are compared with, nil unless each is with values that are

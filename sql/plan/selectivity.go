@@ -180,7 +180,7 @@ func (e *estimator) shareEqual(t *tableColumn, v types.Value) float64 {
 	rest, others := 1-t.stats.Nulls, e.distincts(t)
 	for i, c := range common {
 		if i < len(t.stats.Frequencies) {
-			if comparable(c, v) && types.Compare(c, v) == 0 {
+			if canCompare(c, v) && types.Compare(c, v) == 0 {
 				return t.stats.Frequencies[i]
 			}
 			rest -= t.stats.Frequencies[i]
@@ -190,7 +190,7 @@ func (e *estimator) shareEqual(t *tableColumn, v types.Value) float64 {
 	return max(rest, 0) / max(others, 1)
 }
 
-func comparable(a, b types.Value) bool {
+func canCompare(a, b types.Value) bool {
 	number := func(k types.Kind) bool { return k == types.KindInt || k == types.KindFloat || k == types.KindNumeric }
 	return a.Kind() == b.Kind() || number(a.Kind()) && number(b.Kind())
 }
@@ -204,7 +204,7 @@ func (e *estimator) shareBeyond(t *tableColumn, v types.Value, op string) float6
 	if len(common) == 0 && len(bounds) == 0 {
 		return shareLess
 	}
-	if x := append(slices.Clone(common), bounds...)[0]; !comparable(x, v) {
+	if x := append(slices.Clone(common), bounds...)[0]; !canCompare(x, v) {
 		return shareLess
 	}
 	below := 0.0 // of all rows, with those equal for <= and >
@@ -295,7 +295,7 @@ func (e *estimator) shareAny(n Node, c *AnyAll) float64 {
 	t, sum := e.column(n, col.Index), 0.0
 	k := anyCond(c.Array)
 	if k.Array != nil {
-		return min(1, 10*e.shareEqual(t, types.Null))
+		return min(1, elements(k.Array)*e.shareEqual(t, types.Null))
 	}
 	for _, x := range k.Values {
 		v := types.Null

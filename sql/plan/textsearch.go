@@ -69,7 +69,7 @@ func limitRanks(n Node, hybrid bool) Node {
 	}
 	keys, in := s.Keys, s.Input
 	for p, ok := in.(*Project); ok; p, ok = in.(*Project) {
-		if keys, ok = throughProject(keys, p); !ok {
+		if keys = (demand{order: keys}).through(func(e Expr) Expr { return belowProject(e, p) }).order; len(keys) < len(s.Keys) {
 			return n
 		}
 		in = p.Input
@@ -82,7 +82,7 @@ func limitRanks(n Node, hybrid bool) Node {
 		return n
 	}
 	limited := *w
-	limited.Input = firstRowsBy(w.Input, keys, limitBound(l))
+	limited.Input = firstRows(w.Input, keys, limitBound(l))
 	var replace func(Node) Node
 	replace = func(n Node) Node {
 		if n == in {
@@ -128,19 +128,6 @@ func keysBelowRanks(w *WindowAgg, keys []SortKey, hybrid bool) []SortKey {
 		}
 	}
 	return keys
-}
-
-// firstRowsBy returns the first rows of a plan. It sorts by columns, because a router merges only those.
-func firstRowsBy(n Node, keys []SortKey, count Expr) Node {
-	p, width := passThrough(n), len(n.Cols())
-	p.Columns, keys = slices.Clone(p.Columns), slices.Clone(keys)
-	for i, k := range keys {
-		keys[i].Expr = &Column{len(p.Exprs), k.Expr.Type(), ""}
-		p.Exprs, p.Columns = append(p.Exprs, k.Expr), append(p.Columns, Col{Name: "?column?", Type: k.Expr.Type()})
-	}
-	out := passThrough(&Limit{Input: &Sort{Input: p, Keys: keys}, Count: count})
-	out.Exprs, out.Columns = out.Exprs[:width], out.Columns[:width]
-	return out
 }
 
 // traceToScan rewrites an expression over the rows of n as one over the scan or the security

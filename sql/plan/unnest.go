@@ -6,111 +6,104 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// unnest turns subqueries of WHERE into joins: x IN (query) into a semi join,
-// [NOT] EXISTS (query) with conditions between the two into a semi or anti join. Joins with
-// the one row of a LATERAL without FROM it turns into projections.
-func (b *binder) unnest(n Node) Node {
-	if !b.budget.spend() {
+var alwaysTrue = &Const{types.Bool(true), boolType}
+
+// unnester turns subqueries into joins, which the search can order and run by lookups or hashing.
+type unnester struct{ *estimator }
+
+// unnest turns x IN (query) into a semi join, [NOT] EXISTS (query) into a semi or anti join, and
+// correlated aggregates into joins with groups. Joins with the one row of a LATERAL without FROM become
+// projections.
+func (u unnester) unnest(n Node) Node {
+	if !u.budget.spend() {
 		return n
 	}
-	n = withInputs(n, b.unnest)
-	if j, ok := n.(*Join); ok {
-		return besideRow(j)
-	}
-	f, ok := n.(*Filter)
-	if !ok {
-		return n
-	}
-	input := f.Input
-	var rest []Expr
-	for _, c := range conjuncts(f.Cond) {
-		if j := unnestOne(input, c); j != nil {
-			input = j
-		} else {
-			rest = append(rest, c)
+	switch n := withInputs(n, u.unnest).(type) {
+	case *Join:
+		if out := u.lateralAggregate(n); out != nil {
+			return out
 		}
+		return besideRow(n)
+	case *Project:
+		input, exprs := u.scalarAggregates(n.Input, n.Exprs)
+		return &Project{input, exprs, n.Columns}
+	case *Filter:
+		input := n.Input
+		var rest []Expr
+		for _, c := range conjuncts(n.Cond) {
+			if j := unnestOne(input, c); j != nil {
+				input = j
+			} else {
+				rest = append(rest, c)
+			}
+		}
+		input, rest = u.scalarAggregates(input, rest)
+		return leadingColumns(filtered(input, rest), len(n.Cols()))
+	default:
+		return n
 	}
-	return filtered(input, rest)
 }
 
-// unnestOne gives the join that stands for a condition over input; nil when it is not
-// that simple.
+// unnestOne returns the join that stands for a condition over input, or nil.
 func unnestOne(input Node, cond Expr) Node {
-	not := false
+	kind := SemiJoin
 	if n, ok := cond.(*Not); ok {
-		not, cond = true, n.Arg
+		kind, cond = AntiJoin, n.Arg
 	}
 	s, ok := cond.(*SubPlan)
+	if !ok || slices.ContainsFunc(s.Args, fixed) || slices.ContainsFunc(s.Left, fixed) || !Repeatable(s.Plan) {
+		return nil
+	}
+	plan := s.Plan
+	switch {
+	case s.Kind == AnyPlan && s.Op == "=" && kind == SemiJoin:
+		if d, ok := plan.(*Distinct); ok && len(d.On) == 0 && len(s.Args) > 0 {
+			plan = d.Input
+		}
+	case s.Kind == ExistsPlan && len(s.Args) > 0:
+		plan = existing(plan)
+	default:
+		return nil
+	}
+	right, conds, ok := pullUp(plan)
 	if !ok {
 		return nil
 	}
-	switch {
-	case s.Kind == AnyPlan && s.Op == "=" && !not && len(s.Args) == 0 && Repeatable(s.Plan):
-		return semiJoinIn(input, s)
-	case s.Kind == ExistsPlan && len(s.Args) > 0:
-		kind := SemiJoin
-		if not {
-			kind = AntiJoin
-		}
-		return joinExists(input, s, kind)
-	}
-	return nil
-}
-
-func semiJoinIn(input Node, s *SubPlan) Node {
 	width := len(input.Cols())
-	var conds []Expr
+	for i, c := range conds {
+		conds[i] = withArgs(shift(c, width), s.Args)
+	}
 	for i, l := range s.Left {
-		if fixed(l) {
-			return nil
-		}
-		c := s.Plan.Cols()[i]
+		c := plan.Cols()[i]
 		conds = append(conds, &Call{Fn: s.Fns[i], Op: "=", Args: []Expr{l, &Column{width + i, c.Type, c.Name}}, Typ: boolType})
 	}
-	return &Join{Kind: SemiJoin, Left: input, Right: s.Plan, Cond: conjoin(conds), Columns: input.Cols()}
+	return &Join{Kind: kind, Left: input, Right: right, Cond: conjoin(conds), Columns: input.Cols()}
 }
 
-// joinExists handles EXISTS (SELECT … FROM x WHERE conditions), where only the
-// conditions read outer values.
-func joinExists(input Node, s *SubPlan, kind JoinKind) Node {
-	plan := s.Plan
+// existing strips the operators that do not change whether a plan returns a row.
+func existing(n Node) Node {
 	for {
-		p, ok := plan.(*Project)
-		if !ok {
-			break
-		}
-		plan = p.Input
-	}
-	f, ok := plan.(*Filter)
-	if !ok || ReadsOuter(f.Input) || !Repeatable(s.Plan) {
-		return nil
-	}
-	width := len(input.Cols())
-	var on, inside []Expr
-	for _, c := range conjuncts(f.Cond) {
-		if !hasOuter(c) {
-			inside = append(inside, c)
-			continue
-		}
-		if fixed(c) {
-			return nil
-		}
-		on = append(on, Map(c, func(x Expr) (Expr, bool) {
-			switch x := x.(type) {
-			case *Outer:
-				return s.Args[x.Index], true
-			case *Column:
-				return &Column{x.Index + width, x.Typ, x.Name}, true
+		switch x := n.(type) {
+		case *Project, *Sort, *Distinct:
+		case *Limit:
+			if c, ok := x.Count.(*Const); !ok || x.Offset != nil || !c.Value.IsNull() && c.Value.AsInt() < 1 {
+				return n
 			}
-			return nil, false
-		}))
-	}
-	for _, a := range s.Args {
-		if fixed(a) {
-			return nil
+		default:
+			return n
 		}
+		n = n.Inputs()[0]
 	}
-	return &Join{Kind: kind, Left: input, Right: filtered(f.Input, inside), Cond: conjoin(on), Columns: input.Cols()}
+}
+
+// withArgs replaces the values of a frame by the expressions that compute them.
+func withArgs(e Expr, args []Expr) Expr {
+	return Map(e, func(x Expr) (Expr, bool) {
+		if o, ok := x.(*Outer); ok {
+			return args[o.Index], true
+		}
+		return nil, false
+	})
 }
 
 // besideRow computes what t, LATERAL (SELECT t.a + 1 AS b) adds to each row of t in a projection,
@@ -127,12 +120,7 @@ func besideRow(j *Join) Node {
 	}
 	p := passThrough(j.Left)
 	for _, e := range row {
-		p.Exprs = append(p.Exprs, Map(e, func(x Expr) (Expr, bool) {
-			if o, ok := x.(*Outer); ok {
-				return j.Args[o.Index], true
-			}
-			return nil, false
-		}))
+		p.Exprs = append(p.Exprs, withArgs(e, j.Args))
 	}
 	p.Columns = j.Columns
 	return filtered(p, conjuncts(on))

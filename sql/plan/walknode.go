@@ -28,6 +28,14 @@ func withInputs(n Node, f func(Node) Node) Node {
 		return &Sort{f(n.Input), n.Keys, n.Bound}
 	case *Widen:
 		return n.withInputs(f)
+	case *Broadcast:
+		return n.withInputs(f)
+	case *Pages:
+		return n.withInputs(f)
+	case *Presorted:
+		c := *n
+		c.Input = f(n.Input)
+		return &c
 	case *Limit:
 		return &Limit{f(n.Input), n.Count, n.Offset, n.Ties}
 	case *Aggregate:
@@ -43,14 +51,17 @@ func withInputs(n Node, f func(Node) Node) Node {
 	case *Join:
 		c := *n
 		c.Left, c.Right = f(n.Left), f(n.Right)
-		if c.Right != n.Right {
-			c.Probe = nil // it stood for the old right side
-		}
 		return &c
 	case *SetOp:
 		c := *n
 		c.Left, c.Right = f(n.Left), f(n.Right)
 		return &c
+	}
+	return withWriteInputs(n, f)
+}
+
+func withWriteInputs(n Node, f func(Node) Node) Node {
+	switch n := n.(type) {
 	case *Merge:
 		c := &Merge{Rel: n.Rel}
 		for _, part := range n.Parts {
@@ -268,10 +279,15 @@ func EachNode(n Node, f func(Node) bool) {
 	if g, ok := n.(*Gather); ok {
 		EachNode(g.Fragment, f)
 	}
+	eachSubPlan(n, func(s *SubPlan) { EachNode(s.Plan, f) })
+}
+
+// eachSubPlan calls f for each SubPlan of the node's own expressions.
+func eachSubPlan(n Node, f func(*SubPlan)) {
 	eachExpr(n, func(e Expr) {
 		Walk(e, func(x Expr) bool {
 			if s, ok := x.(*SubPlan); ok {
-				EachNode(s.Plan, f)
+				f(s)
 			}
 			return true
 		})

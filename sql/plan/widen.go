@@ -39,12 +39,26 @@ func (n *Widen) withInputs(f func(Node) Node) Node {
 	return c
 }
 
-// widen puts a Widen in the place of each sort under a limit that allows it.
-func (e *estimator) widen(n Node) Node {
-	if !e.budget.spend() {
-		return n
+// overFetched returns the path of a sort by distance that starts from the nearest rows of a table, if it
+// has one. It returns plain, the best other path, if that is cheaper and spares most of the table.
+func (s *search) overFetched(n *Sort, plain path, want demand) path {
+	w, table := s.widened(n, want.bound)
+	if w == nil || hasWiden(plain.node) {
+		return plain
 	}
-	return mapLimitedSort(withInputs(n, e.widen), e.widened)
+	cost, found := 0.0, 0.0
+	for i, try := range w.Tries {
+		p := s.best(try, allRows).arrived()
+		if w.Tries[i] = p.node; found <= want.rows {
+			cost, found = cost+p.total, p.rows
+		}
+	}
+	_, scanned := s.scanCost(table, nil)
+	if s.cat.Statistics(table.Rel.OID) != nil && plain.arrived().cost(want.rows) < min(cost, scanned) {
+		return plain
+	}
+	w.All = plain.node
+	return local(w, min(plain.rows, max(want.rows, 1)), cost, cost)
 }
 
 // mapLimitedSort replaces the sort below a limit by what f returns for it and the number of rows that
@@ -67,11 +81,11 @@ func mapLimitedSort(n Node, f func(s *Sort, bound Expr) Node) Node {
 	return withInputs(l, below)
 }
 
-// widened gives a sort of which the first rows are wanted as a Widen, or as it is.
-func (e *estimator) widened(s *Sort, bound Expr) Node {
+// widened returns the tries for the first rows of a sort, and the table that they search; nil if there are none.
+func (e *estimator) widened(s *Sort, bound Expr) (*Widen, *Scan) {
 	key := s.Keys[0]
 	if _, column := key.Expr.(*Column); !column || e.avoid.IndexScan || isScan(s.Input) {
-		return s
+		return nil, nil
 	}
 	var table *Scan
 	try := func(each float64) Node {
@@ -80,20 +94,20 @@ func (e *estimator) widened(s *Sort, bound Expr) Node {
 				return nil
 			}
 			table = scan
-			return nearestRows(scan, key, timesBound(bound, int64(each)))
+			return firstRows(scan, []SortKey{key}, timesBound(bound, int64(each)))
 		})
 	}
-	if try(1) == nil || !Repeatable(s) || hasWiden(s) {
-		return s
+	if try(1) == nil || !Repeatable(s) {
+		return nil, nil
 	}
-	w := &Widen{All: &Sort{s.Input, s.Keys, bound}, Key: key, Bound: bound}
+	w := &Widen{Key: key, Bound: bound}
 	for _, each := range e.tried(table, s.Input) {
 		w.Tries = append(w.Tries, &Sort{try(each), s.Keys, nil})
 	}
 	if len(w.Tries) == 0 {
-		return s
+		return nil, nil
 	}
-	return w
+	return w, table
 }
 
 // hasWiden reports whether a plan contains a Widen. Each try copies the plan, so nested ones would
@@ -228,7 +242,7 @@ var ranks = []string{"row_number", "rank", "dense_rank"}
 
 // rankedBy gives the order of a window whose rows are wanted in that order, or in that of their rank.
 func rankedBy(n *WindowAgg, key SortKey) (_ SortKey, ok bool) {
-	other := func(f WindowCall) bool { return f.Agg != nil || !slices.Contains(ranks, f.Name) }
+	other := func(f WindowCall) bool { return !f.isRank() }
 	if len(n.Partition) > 0 || len(n.Order) == 0 || slices.ContainsFunc(n.Funcs, other) {
 		return key, false
 	}
@@ -237,27 +251,15 @@ func rankedBy(n *WindowAgg, key SortKey) (_ SortKey, ok bool) {
 	return n.Order[0], byRank || sameOrder(n.Order[0], key)
 }
 
-// nearestRows gives the first rows of a scan by a key, in the form that shards are asked for them.
-func nearestRows(scan *Scan, key SortKey, count Expr) Node {
-	with := passThrough(scan)
-	width, by := len(with.Exprs), key.Expr
-	with.Exprs, with.Columns = append(with.Exprs, by), append(with.Columns, Col{Name: "distance", Type: by.Type()})
-	key.Expr = &Column{width, by.Type(), "distance"}
-	out := passThrough(&Limit{Input: &Sort{with, []SortKey{key}, count}, Count: count})
-	out.Exprs, out.Columns = out.Exprs[:width], out.Columns[:width]
-	return out
-}
-
 // WidenedMost is the greatest Bound for which the Tries of a Widen are run.
 const WidenedMost = 1000
 
 // timesBound gives so many rows for each one up to a bound, and for the one after it.
 func timesBound(bound Expr, each int64) Expr {
-	number := func(n int64) Expr { return &Const{types.Int(n), types.T(types.Int8OID)} }
 	if c, ok := bound.(*Const); ok && !c.Value.IsNull() {
-		return number((min(max(c.Value.AsInt(), 0), WidenedMost) + 1) * each)
+		return bigint((min(max(c.Value.AsInt(), 0), WidenedMost) + 1) * each)
 	}
-	return operation(types.Int8OID, "*", operation(types.Int8OID, "+", bound, number(1)), number(each))
+	return operation(types.Int8OID, "*", operation(types.Int8OID, "+", bound, bigint(1)), bigint(each))
 }
 
 // widen leaves it to the shards where they can compute what is sorted: each widens by itself.

@@ -37,6 +37,8 @@
 // statement that is marked as different is so no more, or in another way: below PostgreSQL's
 // answer to it stands Helios' own.
 //
+// TestApplicationQueries generates the queries of an application, and compares answers and rows read.
+//
 // TestDump runs pg_dump and restores into Helios and, with HELIOS_POSTGRES, through PostgreSQL:
 // the scripts in testdata/dump, the demo, and a sample of the corpus (all of it with HELIOS_LONG=1).
 package difftest

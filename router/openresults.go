@@ -1,0 +1,58 @@
+package router
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// openResults are the results of a transaction's cursors and portals that may still send requests to
+// shards. Such a request would see what the transaction has written since the query began, so they are
+// read to their end before it writes.
+type openResults struct{ list []*openResult }
+
+type openResult struct {
+	exec.Rows
+	owner  *openResults
+	memory exec.Memory
+	err    error // of reading ahead; the reader gets it
+}
+
+// add registers the rows of a query, if it reads in several steps. One that calls routines or volatile
+// functions is left alone: they must run when the client fetches.
+func (o *openResults) add(q *plan.Query, rows exec.Rows, memory exec.Memory) exec.Rows {
+	if _, several, _ := shape(q.Root); !several || q.Volatile || q.Nests {
+		return rows
+	}
+	r := &openResult{Rows: rows, owner: o, memory: memory}
+	o.list = append(o.list, r)
+	return r
+}
+
+// finish spools the remaining rows of all results.
+func (o *openResults) finish(ctx context.Context) {
+	list := o.list
+	o.list = nil
+	for _, r := range list {
+		if rows, err := keepRows(ctx, r.Rows, r.memory); err != nil {
+			r.err = err
+		} else {
+			r.Rows = rows
+		}
+	}
+}
+
+func (r *openResult) Next(ctx context.Context) ([]types.Row, error) {
+	if r.err != nil {
+		return nil, r.err
+	}
+	return r.Rows.Next(ctx)
+}
+
+func (r *openResult) Close() error {
+	r.owner.list = slices.DeleteFunc(r.owner.list, func(other *openResult) bool { return other == r })
+	return r.Rows.Close()
+}

@@ -1,0 +1,54 @@
+package router
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+)
+
+// uniqueLookupShards is from how many shards on a lookup in a global unique index, followed by a read on one
+// shard, takes fewer requests than asking all.
+const uniqueLookupShards = 3
+
+// uniqueLookup finds the slot of the only row that a Gather reads through a global unique index.
+type uniqueLookup struct {
+	s      *statement
+	rel    *catalog.Relation
+	access *plan.Access
+}
+
+// uniqueLookupOf returns the lookup for a Gather, and false if it needs none or cannot have one.
+func uniqueLookupOf(s *statement, g *plan.Gather) (uniqueLookup, bool) {
+	if len(g.Rels) != 1 || g.Rels[0].Unique == nil || s.q == nil || !s.q.ReadOnly || s.r.o.Reads != nil || len(s.m.Shards) < uniqueLookupShards {
+		return uniqueLookup{}, false
+	}
+	return uniqueLookup{s, g.Rels[0].Rel, g.Rels[0].Unique}, true
+}
+
+// targets returns the shard and slot of the row at the statement's snapshot, or any shard if there is none.
+func (u uniqueLookup) targets(ctx context.Context, env *exec.Env) ([]target, error) {
+	s := u.s
+	keys, _, err := keyValues(ctx, env, plan.Route{Keys: u.access.Prefix})
+	if err != nil {
+		return nil, err
+	}
+	slots, err := s.readCells(ctx, u.rel, u.access.Index, keys)
+	if err != nil {
+		return nil, err
+	}
+	if len(slots) == 0 {
+		slots = []uint32{0} // which has no such row either
+	}
+	var found targetSet
+	id, err := s.owner(placement.Unit{N: slots[0]})
+	found.addCell(id, u.rel.OID, slots[0])
+	return found.list(), err
+}
+
+// mayWiden tells that other shards may be asked after those that a Gather begins with.
+func mayWiden(g *plan.Gather) bool {
+	return plan.ReadsOuter(g) || len(g.Rels) == 1 && g.Rels[0].Unique != nil || g.KNN != nil && g.Rels[0].Rel.Placement.Strategy == catalog.Vector
+}

@@ -1,0 +1,142 @@
+package router_test
+
+import (
+	"encoding/binary"
+	"strings"
+	"testing"
+
+	"github.com/heliosdb/helios/internal/test/shop"
+)
+
+// dataRows counts the DataRow messages in the bytes that a shard sends.
+type dataRows struct {
+	header []byte
+	body   int // bytes left of the current message
+}
+
+func (c *dataRows) count(b []byte) (rows int64) {
+	for len(b) > 0 {
+		if n := min(c.body, len(b)); n > 0 {
+			c.body, b = c.body-n, b[n:]
+			continue
+		}
+		if c.header, b = append(c.header, b[0]), b[1:]; len(c.header) == 5 {
+			if c.header[0] == 'D' {
+				rows++
+			}
+			c.body, c.header = int(binary.BigEndian.Uint32(c.header[1:]))-4, c.header[:0]
+		}
+	}
+	return rows
+}
+
+// work is what a statement has cost. Each request adds one row to sent, for the statement context.
+type work struct{ read, sent, trips int64 }
+
+func (w *world) workOf(c *client, text string) (result string, spent work) {
+	read := func() (rows int64) {
+		counts, err := c.r.Scans(w.t.Context())
+		if err != nil {
+			w.t.Fatal(err)
+		}
+		for _, n := range counts {
+			rows += n.Rows
+		}
+		return rows
+	}
+	before := work{read(), w.rowsSent.Load(), c.r.Stats().RoundTrips}
+	result = c.must(text)
+	spent.sent, spent.trips = w.rowsSent.Load()-before.sent, c.r.Stats().RoundTrips-before.trips
+	spent.read = read() - before.read
+	return result, spent
+}
+
+// everyday are statements over 1,000 users, 10,000 orders and 20,000 items, with the most that they may
+// read on shards, send to the router, and wait for.
+var everyday = []struct {
+	text string
+	most work
+}{
+	{"SELECT name FROM users WHERE email = 'u77@example.com'", work{2, 4, 2}},
+	{"SELECT id FROM orders WHERE user_id IS NULL ORDER BY id", work{100, 110, 1}},
+	{"SELECT total FROM orders WHERE (status, id) IN (('new', 50), ('paid', 7), ('done', 3)) ORDER BY 1", work{20, 20, 1}},
+	{"SELECT o.id FROM orders o LEFT JOIN users u ON u.id = o.user_id WHERE o.user_id = 7 ORDER BY 1", work{20, 20, 1}},
+	{"SELECT o.id, u.name FROM orders o JOIN users u ON u.id = o.user_id ORDER BY o.created DESC, o.id LIMIT 20", work{300, 150, 2}},
+	{"SELECT o.id, u.name FROM orders o LEFT JOIN users u ON u.id = o.user_id ORDER BY o.id DESC LIMIT 20", work{600, 100, 2}},
+	{"SELECT o.id FROM orders o JOIN users u ON u.id = o.user_id WHERE u.country = 'c3' ORDER BY o.created DESC, o.id LIMIT 20", work{3000, 2000, 4}},
+	{"SELECT u.id, count(o.id) FROM users u LEFT JOIN orders o ON o.user_id = u.id GROUP BY u.id ORDER BY u.id LIMIT 20", work{2000, 1500, 4}},
+	{"SELECT u.id, (SELECT count(*) FROM orders o WHERE o.user_id = u.id) FROM users u ORDER BY u.id LIMIT 20", work{600, 150, 3}},
+	{"SELECT id FROM users u WHERE EXISTS (SELECT FROM orders o WHERE o.user_id = u.id AND status = 'paid' LIMIT 1) ORDER BY id LIMIT 20", work{1500, 300, 2}},
+	{"SELECT DISTINCT o.id FROM orders o JOIN items i ON i.order_id = o.id WHERE i.qty = 2 ORDER BY o.id LIMIT 20", work{2500, 600, 2}},
+	{"SELECT * FROM (SELECT id, created FROM orders UNION ALL SELECT id, created FROM users) s ORDER BY created DESC, id LIMIT 10", work{200, 40, 1}},
+	{"SELECT EXISTS (SELECT FROM orders o JOIN items i ON i.order_id = o.id)", work{200, 150, 2}},
+	{"SELECT count(*) FROM orders WHERE id IN (SELECT order_id FROM items WHERE product_id = 7)", work{250, 250, 2}},
+	{"SELECT id, lead(id) OVER (ORDER BY created, id) FROM orders ORDER BY created, id LIMIT 20", work{600, 500, 2}},
+	{`SELECT o.id, (SELECT sum(p.price) FROM items i JOIN products p ON p.id = i.product_id WHERE i.order_id = o.id)
+		FROM orders o WHERE o.user_id = 77 ORDER BY o.id`, work{300, 100, 3}},
+	{`SELECT u.id, g.n FROM users u JOIN (SELECT user_id, count(*) n FROM orders GROUP BY 1) g ON g.user_id = u.id
+		WHERE u.id IN (3, 5) ORDER BY 1`, work{50, 20, 2}},
+	{`SELECT s.id FROM users u JOIN (SELECT id, user_id FROM orders UNION ALL SELECT id, user_id FROM folders) s ON s.user_id = u.id
+		WHERE u.email = 'u77@example.com' ORDER BY 1`, work{50, 50, 3}},
+	{`SELECT count(*) FROM items i, products p
+		WHERE p.id = i.product_id AND p.id = 7 AND i.qty = 1 OR p.id = i.product_id AND p.id = 9 AND i.qty = 2`, work{300, 300, 2}},
+	{"SELECT u.country, sum(o.total) FROM orders o JOIN users u ON u.id = o.user_id GROUP BY 1 ORDER BY 1", work{11_000, 1100, 2}},
+	{"SELECT count(DISTINCT user_id) FROM orders", work{10_000, 3000, 1}},
+	{"SELECT sum(total) FROM (SELECT DISTINCT ON (user_id) total FROM orders ORDER BY user_id, created DESC) s", work{10_000, 3000, 1}},
+}
+
+// TestEverydayWork bounds the work of ordinary statements, and compares their results with those of plans
+// that use no index.
+func TestEverydayWork(t *testing.T) {
+	w := newWorld(t, 3)
+	w.counts = true
+	c, plain := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))
+	for _, text := range shop.Schema(shop.Placement{}, 1000) {
+		c.must(text)
+	}
+	c.must("SELECT count(*) FROM users, folders WHERE users.id = folders.id") // resolves the load's commits
+	plain.must("SET enable_indexscan = off; SET enable_nestloop = off")
+	for _, x := range everyday {
+		got, spent := w.workOf(c, x.text)
+		if spent.read > x.most.read || spent.sent > x.most.sent || spent.trips > x.most.trips {
+			t.Errorf("%s\ntakes %+v, at most %+v:\n%s", x.text, spent, x.most, c.must("EXPLAIN (COSTS OFF) "+x.text))
+		}
+		if want := plain.must(x.text); got != want || got == "" {
+			t.Errorf("%s returns\n%s\nwant\n%s", x.text, got, want)
+		}
+	}
+}
+
+// TestWrongEstimates changes the data after ANALYZE, so that pages run out and broadcasts overflow.
+func TestWrongEstimates(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE TABLE big (id int PRIMARY KEY, small int, peer int); CREATE INDEX ON big (peer); CREATE TABLE small (id int PRIMARY KEY, tag int);
+		INSERT INTO big SELECT i, i % 50, i / 700 FROM generate_series(1, 6000) i; INSERT INTO small SELECT i, i % 2 FROM generate_series(0, 49) i`)
+	c.must("ANALYZE")
+	c.must("UPDATE big SET small = -1 WHERE id <= 5990; INSERT INTO small SELECT i, 0 FROM generate_series(100, 2000) i")
+	for _, x := range []struct{ text, plan, want string }{
+		{"SELECT b.id FROM big b JOIN small s ON s.id = b.small ORDER BY b.peer, b.id LIMIT 3", "Paged Scan", "5991\n5992\n5993\n"},
+		{"SELECT count(*) FROM (SELECT FROM big b JOIN small s ON s.id = b.small LIMIT 20) s", "Paged Scan", "10\n"},
+		{"SELECT tag, count(*) FROM big b JOIN small s ON s.id = b.small GROUP BY 1 ORDER BY 1", "Broadcast Join", "0 | 5\n1 | 5\n"},
+	} {
+		if plan := c.must("EXPLAIN " + x.text); !strings.Contains(plan, x.plan) {
+			t.Errorf("%s has no %s:\n%s", x.text, x.plan, plan)
+		}
+		if got := c.must(x.text); got != x.want {
+			t.Errorf("%s returns\n%s\nwant\n%s", x.text, got, x.want)
+		}
+	}
+}
+
+// TestCursorIgnoresLaterWrites has a transaction write while its cursor still has pages to read.
+func TestCursorIgnoresLaterWrites(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, i FROM generate_series(1, 2000) i")
+	c.must("BEGIN ISOLATION LEVEL REPEATABLE READ; DECLARE c CURSOR FOR SELECT id, (SELECT n FROM t u WHERE u.id = t.n) FROM t ORDER BY id")
+	c.must("FETCH 1 FROM c; UPDATE t SET n = 0; MOVE 1998 IN c")
+	if got := c.must("FETCH 1 FROM c"); got != "2000 | 2000\n" {
+		t.Errorf("the last row is %q", got)
+	}
+}

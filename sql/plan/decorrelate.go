@@ -1,0 +1,261 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// pullUp separates a plan from the conditions in it that read its frame. Applying conds to out gives
+// the rows of n, possibly with further columns at the end. ok is false if the frame is read elsewhere.
+func pullUp(n Node) (out Node, conds []Expr, ok bool) {
+	if !ReadsOuter(n) {
+		return n, nil, true
+	}
+	switch n := n.(type) {
+	case *Filter:
+		up, rest := split(conjuncts(n.Cond), hasOuter)
+		in, below, ok := pullUp(n.Input)
+		if !ok || slices.ContainsFunc(up, fixed) {
+			return nil, nil, false
+		}
+		return filtered(in, rest), append(below, up...), true
+	case *Project:
+		return pullUpProject(n)
+	case *Join:
+		return pullUpJoin(n)
+	}
+	return nil, nil, false
+}
+
+func pullUpProject(n *Project) (Node, []Expr, bool) {
+	// The expressions will be evaluated for rows that the conditions reject.
+	if slices.ContainsFunc(n.Exprs, func(e Expr) bool { return hasOuter(e) || !infallible(e) }) {
+		return nil, nil, false
+	}
+	in, conds, ok := pullUp(n.Input)
+	if !ok {
+		return nil, nil, false
+	}
+	out := &Project{in, slices.Clone(n.Exprs), slices.Clone(n.Columns)}
+	return out, remapAll(conds, out.expose), true
+}
+
+// expose returns the position of an input column in the output, to which it adds the column if needed.
+func (n *Project) expose(column int) int {
+	if at := n.position(column); at >= 0 {
+		return at
+	}
+	c := n.Input.Cols()[column]
+	n.Exprs, n.Columns = append(n.Exprs, &Column{column, c.Type, c.Name}), append(n.Columns, c)
+	return len(n.Exprs) - 1
+}
+
+func pullUpJoin(n *Join) (Node, []Expr, bool) {
+	up, rest := split(n.conditions(), hasOuter)
+	inner := n.Kind == InnerJoin
+	if n.Lateral || n.Kind == RightJoin || n.Kind == FullJoin || slices.ContainsFunc(up, fixed) || !inner && (len(up) > 0 || ReadsOuter(n.Right)) {
+		return nil, nil, false
+	}
+	left, conds, lok := pullUp(n.Left)
+	right, more, rok := pullUp(n.Right)
+	if !lok || !rok || len(left.Cols()) != len(n.Left.Cols()) || len(right.Cols()) != len(n.Right.Cols()) {
+		return nil, nil, false
+	}
+	for _, c := range more {
+		conds = append(conds, shift(c, len(left.Cols())))
+	}
+	return &Join{Kind: n.Kind, Left: left, Right: right, Cond: conjoin(rest), Columns: n.Columns}, append(conds, up...), true
+}
+
+// infallible reports whether no row can make an expression fail.
+func infallible(e Expr) bool {
+	return !fixed(e) && !anyExpr(e, func(x Expr) bool { return !leakproofStep(x) && !totalStep(x) && readsColumn(x) })
+}
+
+// totalStep recognizes operations, other than the leakproof ones, that succeed for all arguments of a
+// realistic size.
+func totalStep(e Expr) bool {
+	switch e := e.(type) {
+	case *Row, *Case:
+		return true
+	case *Cast:
+		return e.Typ.OID == types.NumericOID && e.Typ.Mod < 0 && sameKey(types.Int8OID, e.Arg.Type().OID)
+	case *Call:
+		if RoutineOf(e.Fn) != nil {
+			return false
+		}
+		switch e.Fn.Name {
+		case "numeric_add", "numeric_sub", "numeric_mul", "to_json", "to_jsonb", "row_to_json", "json_build_array", "jsonb_build_array":
+			return true
+		case "json_build_object", "jsonb_build_object":
+			for i := 0; i < len(e.Args); i += 2 {
+				if key, ok := e.Args[i].(*Const); !ok || key.Value.Kind() != types.KindText {
+					return false
+				}
+			}
+			return len(e.Args)%2 == 0 && !e.Variadic
+		}
+	}
+	return false
+}
+
+// scalarAggregates replaces correlated aggregates in expressions over input by columns of left joins.
+// It returns the joins, whose row begins with that of input.
+func (u unnester) scalarAggregates(input Node, exprs []Expr) (Node, []Expr) {
+	if !slices.ContainsFunc(exprs, hasSubPlan) || keepsOrder(input) {
+		return input, exprs
+	}
+	var replace func(Expr) Expr
+	replace = func(e Expr) Expr {
+		switch e := e.(type) {
+		case *Case, *Once: // a subquery in a branch may never run
+			return e
+		case *SubPlan:
+			if e.Kind == ScalarPlan && len(e.Plan.Cols()) == 1 {
+				if j, values := u.joinGroups(input, e.Plan, e.Args); j != nil && values[0].Type().OID == e.Typ.OID {
+					input = j
+					return values[0]
+				}
+			}
+			return e
+		}
+		return mapArgs(e, replace)
+	}
+	exprs, _ = mapList(exprs, replace)
+	return input, exprs
+}
+
+// lateralAggregate returns the join with groups that stands for a lateral join with an aggregate, or nil.
+func (u unnester) lateralAggregate(n *Join) Node {
+	c, constant := n.Cond.(*Const)
+	always := n.Cond == nil || constant && c.Value.IsTrue()
+	if !n.Lateral || n.Kind != InnerJoin && (n.Kind != LeftJoin || !always) || keepsOrder(n.Left) {
+		return nil
+	}
+	j, values := u.joinGroups(n.Left, n.Right, n.Args)
+	if j == nil {
+		return nil
+	}
+	out := &Project{j, slices.Concat(columnsFrom(n.Left), values), n.Columns}
+	if always {
+		return out
+	}
+	return &Filter{out, n.Cond}
+}
+
+// keepsOrder reports whether a plan returns sorted rows, on whose order a query may rely.
+func keepsOrder(n Node) bool {
+	for {
+		switch x := n.(type) {
+		case *Sort, *WindowAgg:
+			return true
+		case *CTEScan:
+			n = x.CTE.Plan
+		case *Project, *Filter, *Limit, *Distinct, *Lock, *ProjectSet, *Join, *barrier:
+			n = n.Inputs()[0]
+		default:
+			return false
+		}
+	}
+}
+
+// joinGroups returns a left join of input with the groups of an aggregate that runs in the frame args,
+// and the values of plan's only row over that join. It returns nil if that is invalid or of no use.
+func (u unnester) joinGroups(input, plan Node, args []Expr) (*Join, []Expr) {
+	values, agg := overAggregate(plan)
+	if agg == nil || len(args) == 0 || slices.ContainsFunc(args, func(e Expr) bool { return !infallible(e) }) {
+		return nil, nil
+	}
+	rows, conds, ok := pullUp(agg.Input)
+	if !ok || len(conds) == 0 || !groupable(&Aggregate{Input: rows, Aggs: agg.Aggs}) || u.indexed(agg.Input) {
+		return nil, nil
+	}
+	width := len(input.Cols())
+	groups := &Aggregate{Input: rows, Aggs: agg.Aggs}
+	for i, c := range conds {
+		inner, outer, eq := correlation(c)
+		if eq == nil {
+			return nil, nil
+		}
+		key := Col{Name: columnName(inner), Type: inner.Type()}
+		groups.Group, groups.Columns = append(groups.Group, inner), append(groups.Columns, key)
+		conds[i] = &Call{Fn: eq.Fn, Op: "=", Args: []Expr{withArgs(outer, args), &Column{width + i, key.Type, key.Name}}, Typ: boolType}
+	}
+	groups.Columns = append(groups.Columns, agg.Columns...)
+	results := make([]Expr, len(agg.Aggs))
+	for i, a := range agg.Aggs {
+		results[i] = &Column{width + len(conds) + i, a.Typ, agg.Columns[i].Name}
+		if a.Agg.Name == "count" { // the others are NULL for no rows
+			results[i] = &Coalesce{[]Expr{results[i], bigint(0)}, a.Typ}
+		}
+	}
+	values, _ = mapList(values, func(e Expr) Expr { return withArgs(substitute(e, results), args) })
+	return &Join{Kind: LeftJoin, Left: input, Right: groups, Cond: conjoin(conds), Columns: slices.Concat(input.Cols(), groups.Columns)}, values
+}
+
+// overAggregate returns the aggregate without groups that a plan projects, and the plan's row over it.
+func overAggregate(n Node) ([]Expr, *Aggregate) {
+	switch n := n.(type) {
+	case *Aggregate:
+		if len(n.Group) == 0 && n.Sets == nil {
+			return columnsFrom(n), n
+		}
+	case *Project:
+		below, agg := overAggregate(n.Input)
+		if agg == nil || slices.ContainsFunc(n.Exprs, func(e Expr) bool { return fixed(e) || swells(e, below) }) {
+			return nil, nil
+		}
+		values, _ := mapList(n.Exprs, func(e Expr) Expr { return substitute(e, below) })
+		return values, agg
+	}
+	return nil, nil
+}
+
+// groupable reports whether an aggregate may be computed for groups that no outer row asks for: it
+// reads stored tables, and nothing in it can fail.
+func groupable(agg *Aggregate) bool {
+	ok := !slices.ContainsFunc(agg.Aggs, func(a AggCall) bool {
+		collects := slices.Contains([]string{"json_agg", "jsonb_agg", "string_agg"}, a.Agg.Name) ||
+			a.Agg.Name == "array_agg" && !types.IsArray(a.Args[0].Type().OID)
+		return a.Grouping != nil || a.mayFail() && !collects
+	})
+	EachNode(agg, func(n Node) bool {
+		switch n := n.(type) {
+		case *Scan:
+			ok = ok && !n.Rel.Local()
+		case *Aggregate:
+			ok = ok && n == agg
+		case *Join:
+			ok = ok && !n.Lateral
+		case *Project, *Filter, *SetOp, *barrier:
+		default:
+			ok = false
+		}
+		eachExpr(n, func(e Expr) { ok = ok && !hasOuter(e) && infallible(e) })
+		return ok
+	})
+	return ok
+}
+
+// correlation reads a condition as an equality between an inner expression and one over the frame.
+func correlation(cond Expr) (inner, outer Expr, eq *Call) {
+	eq, ok := cond.(*Call)
+	if !ok || eq.Op != "=" || len(eq.Args) != 2 || !hashable(eq) {
+		return nil, nil, nil
+	}
+	for i, inner := range eq.Args {
+		outer := eq.Args[1-i]
+		if _, plain := unrelabel(outer).(*Outer); plain && readsColumn(inner) && !hasOuter(inner) && infallible(inner) {
+			return inner, outer, eq
+		}
+	}
+	return nil, nil, nil
+}
+
+// indexed reports whether a correlated plan reads one table by an index. Running it for each row is then
+// as good as a join, and a router does so for many rows in one request.
+func (u unnester) indexed(n Node) bool {
+	scan, ok := belowProjects(push(u.budget, n, nil)).(*Scan)
+	return ok && u.byIndex(scan).(*Scan).keysFromFrame() > 0
+}

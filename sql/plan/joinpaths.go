@@ -1,0 +1,342 @@
+package plan
+
+import (
+	"math"
+	"slices"
+)
+
+// A region has two kinds of paths. For all its rows, dynamic programming over sets of leaves finds the
+// cheapest tree, or a greedy search if there are many. For its first rows, a pipeline starts from one
+// leaf in the demanded order and joins the others to a few of its rows at a time.
+
+// joined is a path for some leaves of a region. Its plan is built only if it wins.
+type joined struct {
+	path
+	set         leafSet
+	left, right *joined // nil for a leaf
+	lookup      *lookup // finds the right rows for a left row; nil if no index does
+	looksUp     bool    // that is cheaper than hashing, by the estimates
+	fanout      float64 // right rows for each left row
+}
+
+// exactMax is how many leaves a region may have for all orders to be compared.
+const exactMax = 9
+
+// costAvoided makes any order with index lookups win while enable_hashjoin is off.
+const costAvoided = 1e10
+
+// best returns the cheapest path of the region for a demand on its root.
+func (r *region) best(want demand) path {
+	whole := r.cheapestTree()
+	best := r.built(whole, nil)
+	best.startup = best.total // its joins read ahead to choose between lookups and hashing
+	if want.bound == nil && !want.few(whole.rows) || r.frozen && isVolatile(r.root.Cond) {
+		return best
+	}
+	inRegion := want.through(func(e Expr) Expr { return remap(e, func(i int) int { return r.output[i] }) })
+	for i := range r.leaves {
+		if flow := r.pipelineFrom(i, inRegion, whole.rows); flow != nil && r.budget.spend() {
+			best = r.cheaper(best, r.built(flow.last, flow), want)
+		}
+	}
+	return best
+}
+
+// cheapestTree returns the best order for all rows. The written order stays unless another is clearly
+// better.
+func (r *region) cheapestTree() *joined {
+	written := r.asWritten(r.written)
+	if r.frozen {
+		return written
+	}
+	search := r.exact
+	if len(r.leaves) > exactMax {
+		search = r.greedy
+	}
+	better := 0.9
+	if !r.known { // estimates are guesses: only what is wrong at any size is changed
+		better = 0.3
+	}
+	if best := search(); best != nil && best.arrived().total < better*written.arrived().total {
+		return best
+	}
+	return written
+}
+
+func (r *region) leaf(i int) *joined { return &joined{path: r.leaves[i].whole, set: 1 << i} }
+
+func (r *region) asWritten(t *joinTree) *joined {
+	if t.left == nil {
+		return r.leaf(t.set.first())
+	}
+	j, _ := r.join(r.asWritten(t.left), r.asWritten(t.right), 1)
+	return &j
+}
+
+// exact compares all trees. It considers a cross product only for a set that has no other.
+func (r *region) exact() *joined {
+	best := make([]*joined, r.all()+1)
+	for i := range r.leaves {
+		best[1<<i] = r.leaf(i)
+	}
+	for set := leafSet(3); set <= r.all() && r.budget.spend(); set++ {
+		for _, linked := range []bool{true, false} {
+			if best[set] != nil {
+				break
+			}
+			for left := (set - 1) & set; left > 0; left = (left - 1) & set {
+				a, b := best[left], best[set&^left]
+				if a == nil || b == nil || r.linked(a.set, b.set) != linked {
+					continue
+				}
+				if j, ok := r.join(a, b, 1); ok && (best[set] == nil || j.arrived().total < best[set].arrived().total) {
+					best[set] = new(j)
+				}
+			}
+		}
+	}
+	return best[r.all()]
+}
+
+// linked reports whether a condition reads both sets.
+func (r *region) linked(a, b leafSet) bool {
+	for ; a != 0; a &= a - 1 {
+		if r.leaves[a.first()].neighbors&b != 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// stepCost ranks a join in a greedy search: its own cost, and that of the rows it leaves to later joins.
+func (r *region) stepCost(j *joined, share float64) float64 {
+	cost := j.arrived().costOfShare(share) - j.left.costOfShare(share) + j.rows*share*costFetch
+	if !r.linked(j.left.set, j.right.set) {
+		return cost*1e3 + 1e12
+	}
+	return cost
+}
+
+// greedy performs the cheapest join until one set is left.
+func (r *region) greedy() *joined {
+	var sets []*joined
+	for i := range r.leaves {
+		sets = append(sets, r.leaf(i))
+	}
+	for len(sets) > 1 {
+		var best *joined
+		least := 0.0
+		for _, a := range sets {
+			for _, b := range sets {
+				if a == b {
+					continue
+				}
+				if j, ok := r.join(a, b, 1); ok {
+					if cost := r.stepCost(&j, 1) - b.total; best == nil || cost < least {
+						best, least = new(j), cost
+					}
+				}
+			}
+		}
+		if best == nil || !r.budget.spend() {
+			return nil
+		}
+		sets = append(slices.DeleteFunc(sets, func(j *joined) bool { return best.set.has(j.set) }), best)
+	}
+	return sets[0]
+}
+
+// pipeline is a left-deep tree that keeps the order of its first leaf, the driver.
+type pipeline struct {
+	last   *joined
+	driver demand  // over the driver's row, which begins the row of each join
+	share  float64 // of the rows of each step that are expected to be read
+}
+
+// pipelineMargin is how many more rows than estimated a pipeline is assumed to read. Estimates ignore
+// that the rows which pass a filter may come late in the order.
+const pipelineMargin = 1.5
+
+// pipelineFrom returns the pipeline that a leaf drives, or nil. rows is the size of the whole region.
+func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
+	l := &r.leaves[driver]
+	if l.kind != InnerJoin || r.frozen && driver > 0 {
+		return nil
+	}
+	flow := &pipeline{driver: want.through(func(e Expr) Expr { return r.overLeaf(e, driver) })}
+	if !r.preservesRows(driver) {
+		flow.driver = flow.driver.filtered(rows / l.whole.rows / pipelineMargin)
+	} else if flow.driver.bound == nil {
+		flow.driver.rows = (flow.driver.rows + 1) * l.whole.rows / rows
+	}
+	if flow.driver.bound == nil && !flow.driver.few(l.whole.rows) || len(want.order) > 0 && len(flow.driver.order) == 0 {
+		return nil
+	}
+	flow.driver.rows = max(flow.driver.rows, 1)
+	p := r.enforce(r.search.best(l.node, flow.driver), flow.driver)
+	flow.last, flow.share = &joined{path: r.leafPath(driver, p), set: 1 << driver}, min(1, flow.driver.rows/p.rows)
+	for flow.last.set != r.all() {
+		var best *joined
+		least := 0.0
+		for rest := r.all() &^ flow.last.set; rest != 0; rest &= rest - 1 {
+			if j, ok := r.join(flow.last, r.leaf(rest.first()), flow.share); ok {
+				if cost := r.stepCost(&j, flow.share); best == nil || cost < least {
+					best, least = new(j), cost
+				}
+			}
+		}
+		if flow.last = best; best == nil {
+			return nil
+		}
+		best.sorted = p.sorted
+	}
+	return flow
+}
+
+// preservesRows reports whether each row of a leaf yields at least one row of the region.
+func (r *region) preservesRows(driver int) bool {
+	for i, l := range r.leaves {
+		if i != driver && l.kind != LeftJoin {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(r.conds, func(c regionCond) bool { return c.owner == 0 })
+}
+
+// overLeaf returns an expression over the row of a leaf, or an equal column of that leaf; else nil.
+func (r *region) overLeaf(e Expr, i int) Expr {
+	set := leafSet(1) << i
+	if set.has(r.readBy(e)) {
+		return shift(e, -r.leaves[i].from)
+	}
+	for _, c := range r.conds {
+		own, other, ok := c.key(set, ^set)
+		if ok && c.owner == 0 && !r.dependent(c.reads&^set) && sameExpr(other, e) && sortsAlike(own, other) {
+			return shift(own, -r.leaves[i].from)
+		}
+	}
+	return nil
+}
+
+// link sums up the conditions of a join.
+type link struct {
+	matching, passing float64 // shares of the pairs that match, and of the rows that the filter passes
+	keys              int
+	residual          bool // pairs must satisfy more than the keys
+	pushable          bool
+}
+
+func (r *region) link(a, b leafSet) link {
+	l := link{matching: 1, passing: 1, pushable: true}
+	for i := range r.conds {
+		c := &r.conds[i]
+		switch r.role(c, a, b) {
+		case unused:
+			continue
+		case keyRole:
+			l.keys++
+			l.matching *= c.share
+		case matchRole:
+			l.residual = true
+			l.matching *= c.share
+		case filterRole:
+			l.passing *= c.share
+		}
+		l.pushable = l.pushable && c.pushable
+	}
+	return l
+}
+
+// join returns the path that joins each row of a to b, if that is valid. It chooses the method for
+// reading a share of the result. A dependent leaf on the left is joined in reverse: a semi join as an
+// inner join of its distinct keys, the others as right joins.
+func (r *region) join(a, b *joined, share float64) (out joined, ok bool) {
+	outer, inner := a, b
+	reversed := r.dependent(a.set)
+	if reversed {
+		outer, inner = b, a
+	}
+	l, kind := r.link(a.set, b.set), InnerJoin
+	pairs := a.rows * b.rows * l.matching
+	out = joined{set: a.set | b.set, left: a, right: b, fanout: b.rows * l.matching}
+	if out.rows = pairs; r.dependent(inner.set) {
+		dep := &r.leaves[inner.set.first()]
+		kind, out.rows = dep.kind, outer.rows*dep.factor*l.passing
+		if r.dependent(outer.set) || !outer.set.has(dep.needs) || reversed && (l.keys == 0 || kind == SemiJoin && l.residual) {
+			return out, false
+		}
+	}
+	out.rows = min(max(out.rows, 1), 1e100)
+	out.part = r.meet(kind, outer, inner, l)
+	left, right := a.path, b.path
+	if reversed && kind == SemiJoin {
+		left.total += left.rows * costBuild
+	}
+	travels := right.remote() && !out.remote()
+	if !out.remote() {
+		left, right = left.arrived(), right.arrived()
+	}
+	if travels && l.keys > 0 && left.rows*share <= partnersMost && (!reversed || kind == SemiJoin) { // the keys filter it on the shards
+		matching := min(right.rows, pairs*share)
+		right.total, right.rows = right.total-(right.rows-matching)*costTravel, matching
+	}
+	out.startup = left.startup + right.total + right.rows*costBuild
+	out.total = left.total + right.total + hashCost(left.rows, right.rows, pairs, l.keys > 0)
+	if !r.known && !r.linked(a.set, b.set) { // it may be much more than it seems
+		out.total += a.rows * b.rows * costRow
+	}
+	if r.avoid.HashJoin {
+		out.startup, out.total = out.startup+costAvoided, out.total+costAvoided
+	}
+	if b.left == nil && (!reversed || kind == SemiJoin) {
+		r.tryLookup(&out, left, share, travels, !reversed && (kind == SemiJoin || kind == AntiJoin) && !l.residual)
+	}
+	return out, true
+}
+
+// tryLookup makes a join look its right rows up if that is cheaper. first says that one match is enough.
+func (r *region) tryLookup(j *joined, left path, share float64, travels, first bool) {
+	by := r.lookupFor(j.left.set, j.right.set.first())
+	if by == nil || by.args != nil && j.remote() { // a lateral join does not run on the shards
+		return
+	}
+	each, found := by.cost, j.fanout
+	if first && found > 1 && !by.batched && (!travels || found > eachRowFanout) {
+		each, found = by.costOfFirst(found), 1
+	}
+	p := left
+	p.total += left.rows * (each + found*costRow)
+	if travels {
+		p.startup += costAsk
+		p.total += costAsk*math.Ceil(left.rows/partnersMost) + left.rows*(1+found)*costTravel
+	}
+	if j.looksUp = p.costOfShare(share) < j.costOfShare(share); j.looksUp {
+		j.startup, j.total = p.startup, p.total
+	}
+	if by.args == nil || j.looksUp {
+		j.lookup = by
+	}
+}
+
+// eachRowFanout is from how many matches for a left row on a router's semi join asks for only the first.
+const eachRowFanout = 4
+
+// meet returns where two sets are joined.
+func (r *region) meet(kind JoinKind, outer, inner *joined, l link) part {
+	if !l.pushable || !outer.remote() || !inner.remote() {
+		return part{site: router}
+	}
+	p, ok := joinable(kind, outer.part, inner.part, func(x, y int) bool {
+		for i := range r.conds {
+			c := &r.conds[i]
+			if a, b, ok := c.key(outer.set, inner.set); ok && r.role(c, outer.set, inner.set) == keyRole && isColumn(x)(unrelabel(a)) && isColumn(y)(unrelabel(b)) {
+				return true
+			}
+		}
+		return false
+	})
+	if !ok {
+		return part{site: router}
+	}
+	return p.with(nil)
+}

@@ -1,0 +1,329 @@
+package plan
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/heliosdb/helios/sql/builtin"
+)
+
+// region is a tree of joins whose order the search may change. Its leaves are the tables and subqueries
+// below them. Columns are numbered across all leaves.
+type region struct {
+	*search
+	root    *Join
+	leaves  []leaf
+	conds   []regionCond
+	width   int
+	output  []int     // the columns of root's row
+	written *joinTree // the order of the statement
+	row     Node      // has all columns, for their statistics
+	frozen  bool      // a condition runs a subquery or is volatile, so the written order stays
+	known   bool      // a table has statistics
+	probes  map[lookupKey]*lookup
+}
+
+// leavesMax is how many leaves a region has at most. Larger trees become several regions.
+const leavesMax = 32
+
+// leafSet is a set of a region's leaves.
+type leafSet uint32
+
+func (s leafSet) has(t leafSet) bool { return s&t == t }
+func (s leafSet) first() int         { return bits.TrailingZeros32(uint32(s)) }
+func (s leafSet) size() int          { return bits.OnesCount32(uint32(s)) }
+
+// leaf is an input of a region. The inner side of a left, semi or anti join is a dependent leaf: it can
+// be joined, by that kind of join, to any set that has the leaves that its conditions read.
+type leaf struct {
+	node      Node
+	from      int // its first column
+	kind      JoinKind
+	needs     leafSet
+	factor    float64 // of a dependent leaf: the rows of its join for each outer row
+	neighbors leafSet // the leaves that share a condition with it
+	whole     path    // for all its rows, with the shard key in the region's columns
+}
+
+// regionCond is a condition over the region's columns.
+type regionCond struct {
+	cond     Expr
+	reads    leafSet
+	owner    leafSet // the dependent leaf whose join it belongs to; 0 for a filter
+	share    float64
+	pushable bool
+	// An equality that can be a hash key has its operator, its operands and the leaves that each reads.
+	eq        *builtin.Func
+	sides     [2]Expr
+	sideReads [2]leafSet
+}
+
+// joinTree is an order of joins.
+type joinTree struct {
+	set         leafSet
+	left, right *joinTree // nil for a leaf
+}
+
+func newRegion(s *search, root *Join) *region {
+	r := &region{search: s, root: root, frozen: !reorderable(root)}
+	room := leavesMax
+	if r.frozen {
+		room = 2
+	}
+	r.output, r.written = r.flattenJoin(root, room)
+	r.estimateLeaves()
+	r.estimateConds()
+	return r
+}
+
+func reorderable(j *Join) bool { return !j.Lateral && j.Kind != FullJoin && !fixed(j.Cond) }
+
+// conditions returns the keys and the condition of a join over its left and right row.
+func (n *Join) conditions() []Expr {
+	var out []Expr
+	for _, k := range n.Keys {
+		out = append(out, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, shift(k.Right, len(n.Left.Cols()))}, Typ: boolType})
+	}
+	return append(out, conjuncts(n.Cond)...)
+}
+
+// opens reports whether n is a join that can be part of a region, below filters and column lists.
+func opens(n Node) bool {
+	switch n := n.(type) {
+	case *Join:
+		return reorderable(n)
+	case *Filter:
+		return !fixed(n.Cond) && opens(n.Input)
+	case *Project:
+		return n.onlyColumns() && opens(n.Input)
+	}
+	return false
+}
+
+// flatten adds a plan as at most room leaves, and returns the columns of its row.
+func (r *region) flatten(n Node, room int) ([]int, *joinTree) {
+	if room < 2 || !opens(n) {
+		return r.addLeaf(n, InnerJoin)
+	}
+	if j, ok := n.(*Join); ok {
+		return r.flattenJoin(j, room)
+	}
+	cols, tree := r.flatten(n.Inputs()[0], room)
+	if f, ok := n.(*Filter); ok {
+		r.addConds(conjuncts(f.Cond), cols, 0)
+		return cols, tree
+	}
+	var out []int
+	for _, e := range n.(*Project).Exprs {
+		out = append(out, cols[e.(*Column).Index])
+	}
+	return out, tree
+}
+
+func (r *region) flattenJoin(j *Join, room int) ([]int, *joinTree) {
+	outer, inner, kind := j.Left, j.Right, j.Kind
+	if kind == RightJoin {
+		outer, inner, kind = inner, outer, LeftJoin
+	}
+	tree := &joinTree{}
+	var left, right []int
+	var owner leafSet
+	if left, tree.left = r.flatten(outer, room-1); kind == InnerJoin {
+		right, tree.right = r.flatten(inner, room-tree.left.set.size())
+	} else {
+		right, tree.right = r.addLeaf(inner, kind)
+		owner = tree.right.set
+	}
+	if tree.set = tree.left.set | tree.right.set; j.Kind == RightJoin {
+		left, right = right, left
+	}
+	cols := slices.Concat(left, right)
+	if reads := r.addConds(j.conditions(), cols, owner); owner != 0 {
+		l := &r.leaves[owner.first()]
+		if l.needs = reads &^ owner; l.needs == 0 {
+			l.needs = tree.left.set
+		}
+	}
+	if kind == SemiJoin || kind == AntiJoin {
+		return left, tree
+	}
+	return cols, tree
+}
+
+func (r *region) addLeaf(n Node, kind JoinKind) ([]int, *joinTree) {
+	cols := make([]int, len(n.Cols()))
+	for i := range cols {
+		cols[i] = r.width + i
+	}
+	r.leaves = append(r.leaves, leaf{node: n, from: r.width, kind: kind})
+	r.width += len(cols)
+	return cols, &joinTree{set: 1 << (len(r.leaves) - 1)}
+}
+
+// addConds adds conditions over a row of the columns cols, and returns the leaves that they read.
+func (r *region) addConds(conds []Expr, cols []int, owner leafSet) (reads leafSet) {
+	for _, e := range conds {
+		c := regionCond{cond: remap(e, func(i int) int { return cols[i] }), owner: owner}
+		c.reads, c.pushable = r.readBy(c.cond), r.spread && pushable(c.cond)
+		if eq, ok := c.cond.(*Call); ok && eq.Op == "=" && len(eq.Args) == 2 && hashable(eq) && !fixed(eq) {
+			c.sides, c.sideReads = [2]Expr(eq.Args), [2]leafSet{r.readBy(eq.Args[0]), r.readBy(eq.Args[1])}
+			if c.sideReads[0] != 0 && c.sideReads[1] != 0 {
+				c.eq = eq.Fn
+			}
+		}
+		r.conds, reads = append(r.conds, c), reads|c.reads
+	}
+	return reads
+}
+
+func (r *region) readBy(e Expr) (set leafSet) {
+	for column := range columnsOf(e) {
+		set |= 1 << r.leafOf(column)
+	}
+	return set
+}
+
+func (r *region) leafOf(column int) int {
+	i := len(r.leaves) - 1
+	for column < r.leaves[i].from {
+		i--
+	}
+	return i
+}
+
+func (r *region) all() leafSet { return r.written.set }
+
+// dependent reports whether a set is a dependent leaf alone.
+func (r *region) dependent(set leafSet) bool {
+	return set.size() == 1 && r.leaves[set.first()].kind != InnerJoin
+}
+
+func (r *region) estimateLeaves() {
+	for i := len(r.leaves) - 1; i >= 0; i-- {
+		l := &r.leaves[i]
+		l.whole = r.leafPath(i, r.search.best(l.node, allRows))
+		r.known = r.known || r.analyzed(l.node)
+		if r.row == nil {
+			r.row = l.node
+		} else {
+			r.row = &Join{Left: l.node, Right: r.row}
+		}
+	}
+}
+
+// leafPath returns a path of a leaf with its shard key in the region's columns.
+func (r *region) leafPath(i int, p path) path {
+	p.part = p.mapped(p.node, func(column int) int { return column + r.leaves[i].from })
+	return p
+}
+
+func (r *region) estimateConds() {
+	for i := range r.conds {
+		c := &r.conds[i]
+		if c.owner == 0 && c.reads.size() < 2 && !r.dependent(c.reads) { // no join brings its leaves together
+			c.reads = r.all()
+		}
+		c.share = r.selectivity(r.row, c.cond)
+		for set := c.reads | c.owner; set != 0; set &= set - 1 {
+			r.leaves[set.first()].neighbors |= c.reads | c.owner
+		}
+		r.correlate(c, r.conds[:i])
+	}
+	for i := range r.leaves {
+		if l := &r.leaves[i]; l.kind != InnerJoin {
+			l.factor = r.factor(1<<i, l)
+		}
+	}
+}
+
+// correlate corrects the share of a further equality between two tables. The columns of a composite key
+// are not independent: together they select at least one row of the smaller table.
+func (r *region) correlate(c *regionCond, earlier []regionCond) {
+	together, found := 1.0, false
+	for _, other := range earlier {
+		if c.eq != nil && other.eq != nil && other.reads == c.reads && other.owner == c.owner {
+			together, found = together*other.share, true
+		}
+	}
+	if !found {
+		return
+	}
+	least := 0.0
+	for _, side := range c.sides {
+		if t := r.tableColumnOf(r.row, side); t != nil {
+			rows, _, _ := r.tableRows(t.rel)
+			least = max(least, 1/rows)
+		}
+	}
+	c.share = min(1, max(c.share, least/max(together, 1e-30)))
+}
+
+// factor estimates the rows that the join of a dependent leaf returns for each outer row.
+func (r *region) factor(set leafSet, l *leaf) float64 {
+	partners, matched := l.whole.rows, 1.0
+	for _, c := range r.conds {
+		if c.owner != set {
+			continue
+		}
+		partners *= c.share
+		if outer, inner, ok := c.key(^set, set); ok {
+			matched = min(matched, r.matched(r.row, outer, r.row, inner, l.whole.rows))
+		} else {
+			matched *= max(c.share, 0.5)
+		}
+	}
+	return joinFactor(l.kind, partners, matched)
+}
+
+// key returns the operands of a condition that is a hash key between two sets.
+func (c *regionCond) key(a, b leafSet) (left, right Expr, ok bool) {
+	for i := range 2 {
+		if c.eq != nil && a.has(c.sideReads[i]) && b.has(c.sideReads[1-i]) {
+			return c.sides[i], c.sides[1-i], true
+		}
+	}
+	return nil, nil, false
+}
+
+// role is what a condition does in the join of two sets.
+type role byte
+
+const (
+	unused role = iota
+	keyRole
+	matchRole  // it decides which pairs match
+	filterRole // it filters the rows of an outer join
+)
+
+func (r *region) role(c *regionCond, a, b leafSet) role {
+	switch {
+	case c.owner != 0:
+		if c.owner != a && c.owner != b {
+			return unused
+		}
+	case !(a | b).has(c.reads) || a.has(c.reads) && !r.dependent(a) || b.has(c.reads) && !r.dependent(b):
+		return unused
+	case r.dependent(a) || r.dependent(b):
+		return filterRole
+	}
+	if _, _, ok := c.key(a, b); ok {
+		return keyRole
+	}
+	return matchRole
+}
+
+// condsOf returns the keys and the other conditions of the join of two sets, over the region's columns.
+func (r *region) condsOf(a, b leafSet) (keys []JoinKey, match, filter []Expr) {
+	for i := range r.conds {
+		switch c := &r.conds[i]; r.role(c, a, b) {
+		case keyRole:
+			left, right, _ := c.key(a, b)
+			keys = append(keys, JoinKey{left, right, c.eq})
+		case matchRole:
+			match = append(match, c.cond)
+		case filterRole:
+			filter = append(filter, c.cond)
+		}
+	}
+	return keys, match, filter
+}

@@ -1,0 +1,245 @@
+package plan
+
+import (
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// lookup is a parameterized path: it finds the rows of a join's right side that match given left rows,
+// through an index. The parameters are its frame.
+type lookup struct {
+	node Node
+	cost float64 // for one left row
+	// batched reports that the frame has an array of values for each join key, not one value.
+	batched bool
+	keys    int // how many join keys the index uses
+	// args, for a join without keys, are the left columns that make up the frame. The lookup then
+	// applies all conditions.
+	args []Expr
+}
+
+func (l *lookup) costOfFirst(matches float64) float64 {
+	return costSeek + max(0, l.cost-costSeek)/matches
+}
+
+// firstMatch returns the lookup for a consumer that reads one of so many rows.
+func (l *lookup) firstMatch(matches float64) *lookup {
+	var expectOne func(Node) Node
+	expectOne = func(n Node) Node {
+		if s, ok := n.(*Scan); ok {
+			c := *s
+			c.Expected = 1
+			return &c
+		}
+		return withInputs(n, expectOne)
+	}
+	return &lookup{node: expectOne(l.node), cost: l.costOfFirst(matches), keys: l.keys}
+}
+
+// lookupKey identifies a leaf and the leaves that supply its parameters.
+type lookupKey struct {
+	leaf int
+	from leafSet
+}
+
+// lookupFor returns the lookup into a leaf for the rows of a set, or nil.
+func (r *region) lookupFor(left leafSet, i int) *lookup {
+	l := &r.leaves[i]
+	key := lookupKey{i, left & l.neighbors}
+	if by, ok := r.probes[key]; ok || key.from == 0 || r.avoid.NestLoop {
+		return by
+	}
+	var by *lookup
+	if keys, match, _ := r.condsOf(left, 1<<i); !ReadsOuter(l.node) && copyable(l.node) {
+		for k := range keys {
+			keys[k].Right = shift(keys[k].Right, -l.from)
+		}
+		if len(keys) > 0 {
+			by = r.keyLookup(l.node, l.whole, keys)
+		} else if !r.frozen {
+			by = r.rangeLookup(i, match)
+		}
+	}
+	put(&r.probes, key, by)
+	return by
+}
+
+// lookupDepthMax bounds how deeply batched lookups nest, since each plans its right side again.
+const lookupDepthMax = 2
+
+// keyLookup returns the lookup by the keys of a join, or nil. whole is the path for all rows of right.
+func (s *search) keyLookup(right Node, whole path, keys []JoinKey) *lookup {
+	if slices.ContainsFunc(keys, func(k JoinKey) bool { return hasOuter(k.Right) }) {
+		return nil
+	}
+	if !s.spread || whole.remote() {
+		var conds []Expr
+		for i, k := range keys { // the scan has to apply all keys: nothing compares them afterwards
+			conds = append(conds, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Right, &Outer{i, k.Left.Type(), columnName(k.Left)}}, Typ: boolType})
+		}
+		if by := s.scanLookup(right, conds, s.byIndex); by != nil || isScan(right) {
+			if !slices.ContainsFunc(keys, JoinKey.sendable) {
+				return nil
+			}
+			return by
+		}
+	}
+	conds := anyOfKeys(keys)
+	if len(conds) == 0 || s.lookups == lookupDepthMax {
+		return nil
+	}
+	s.lookups++
+	p := s.best(push(s.budget, right, conds), allRows)
+	s.lookups--
+	used := 0
+	EachNode(p.node, func(n Node) bool {
+		if scan, ok := n.(*Scan); ok {
+			used = max(used, scan.keysFromFrame())
+		}
+		return true
+	})
+	if used == 0 {
+		return nil
+	}
+	return &lookup{node: p.node, cost: s.perKey(p), batched: true, keys: used}
+}
+
+// perKey returns the cost of a batched lookup for one key. The round trips are shared by the batch.
+func (s *search) perKey(p path) float64 {
+	if s.spread && !p.remote() {
+		return max(p.total-2*costAsk, p.total/firstPageMin)
+	}
+	return p.total
+}
+
+// sendable reports whether the left value of a key can be looked for among the right ones.
+func (k JoinKey) sendable() bool {
+	left, right := k.Left.Type().OID, k.Right.Type().OID
+	return left == right || sameKey(right, left)
+}
+
+// anyOfKeys returns conditions on a join's right side, for a frame that has an array for each key.
+func anyOfKeys(keys []JoinKey) (conds []Expr) {
+	for i, k := range keys {
+		if typ := k.Left.Type().OID; k.sendable() && types.ArrayOf(typ) != 0 && !types.IsArray(typ) {
+			conds = append(conds, &AnyAll{Op: "=", Fn: k.Eq, Left: k.Right, Array: &Outer{i, types.T(types.ArrayOf(typ)), columnName(k.Left)}})
+		}
+	}
+	return conds
+}
+
+// rangeLookup returns the lookup into a leaf by conditions other than equalities, or nil.
+func (r *region) rangeLookup(i int, conds []Expr) *lookup {
+	if slices.ContainsFunc(conds, hasOuter) {
+		return nil
+	}
+	l := &r.leaves[i]
+	var args []Expr
+	conds, _ = mapList(conds, func(cond Expr) Expr {
+		return Map(cond, func(e Expr) (Expr, bool) {
+			c, ok := e.(*Column)
+			if !ok {
+				return nil, false
+			}
+			if r.leafOf(c.Index) == i {
+				return shift(c, -l.from), true
+			}
+			if !slices.ContainsFunc(args, isColumn(c.Index)) {
+				args = append(args, c)
+			}
+			return &Outer{slices.IndexFunc(args, isColumn(c.Index)), c.Typ, c.Name}, true
+		})
+	})
+	by := r.scanLookup(l.node, conds, r.scanAccess)
+	if by != nil {
+		by.args = args
+	}
+	return by
+}
+
+// scanLookup adds conditions on the frame to the only scan of a plan, whose access path choose then
+// selects. It returns nil unless that path uses the frame.
+func (s *search) scanLookup(n Node, conds []Expr, choose func(*Scan) Node) *lookup {
+	switch n := n.(type) {
+	case *Scan:
+		c := *n
+		c.Filter = conjoin(slices.Concat(conjuncts(n.Filter), conds))
+		found := choose(&c).(*Scan)
+		if n.Rel.Virtual || !found.foundByFrame() {
+			return nil
+		}
+		return &lookup{node: found, cost: s.estimator.scan(found).Total, keys: found.keysFromFrame()}
+	case *Project:
+		conds, _ = mapList(conds, func(e Expr) Expr { return belowProject(e, n) })
+		if slices.Contains(conds, nil) {
+			return nil
+		}
+	case *Filter:
+		if slices.ContainsFunc(conds, func(e Expr) bool { return !leakproof(e) }) {
+			return nil
+		}
+	default:
+		return nil
+	}
+	by := s.scanLookup(n.Inputs()[0], conds, choose)
+	if by != nil {
+		by.node = withInputs(s.subPlans(n), func(Node) Node { return by.node })
+	}
+	return by
+}
+
+// keysFromFrame returns how many key columns of a scan's access path equal values of the frame.
+func (s *Scan) keysFromFrame() (n int) {
+	if s.Access != nil {
+		for _, k := range s.Access.Prefix {
+			if k.readsOuter() {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// foundByFrame reports whether a scan's access paths depend on the frame.
+func (s *Scan) foundByFrame() (found bool) {
+	for _, a := range append([]*Access{s.Access}, s.Union...) {
+		a.mapExprs(func(e Expr) Expr {
+			found = found || hasOuter(e)
+			return e
+		})
+	}
+	return found
+}
+
+// fewProbes is for how many left rows a join uses lookups when its right side has no statistics.
+const fewProbes = 64
+
+// allProbes makes a join use lookups for any number of left rows: enable_hashjoin is off.
+const allProbes = math.MaxInt32
+
+// lookupsMax returns for how many left rows lookups cost less than hashing the whole right side.
+func (s *search) lookupsMax(right path, by *lookup) int {
+	switch {
+	case s.avoid.HashJoin:
+		return allProbes
+	case !s.analyzed(right.node):
+		return fewProbes
+	}
+	each := max(by.cost, costSeek)
+	if right.remote() {
+		each += 2 * costTravel
+	}
+	return int(min(allProbes-1, max(1, (right.arrived().total+right.rows*costBuild)/each)))
+}
+
+// analyzed reports whether a table of a plan has statistics.
+func (e *estimator) analyzed(n Node) (known bool) {
+	EachNode(n, func(x Node) bool {
+		s, ok := x.(*Scan)
+		known = known || ok && e.cat.Statistics(s.Rel.OID) != nil
+		return !known
+	})
+	return known
+}

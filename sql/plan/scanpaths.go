@@ -1,0 +1,229 @@
+package plan
+
+import (
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// InOrderer tells in how many parts reading a table by an index gives its rows, each in the
+// order of the index's keys: 1 is in their order as a whole.
+type InOrderer func(rel *catalog.Relation, x *catalog.Index) (parts int)
+
+// What a router assumes of its cluster. Plans outlive the cluster map.
+const (
+	typicalShards = 3
+	typicalUnits  = 64 // of a table on a shard
+)
+
+// expectedMax is up to how many rows a scan is told that its consumer expects to read.
+const expectedMax = 256
+
+// shardOrder is the InOrderer that a router expects its shards to have.
+func shardOrder(rel *catalog.Relation, x *catalog.Index) int {
+	if p := rel.Placement; x != rel.PrimaryKey || p.Strategy == catalog.Reference || p.Strategy == catalog.Single || p.OneSlot {
+		return 1
+	}
+	return typicalUnits
+}
+
+// scan returns the cheapest of: the best path for the filter, a search for the nearest or best-ranked
+// rows, and the indexes that have the demanded order.
+func (s *search) scan(n *Scan, want demand) path {
+	if !s.spread && want.rows < expectedMax {
+		c := *n
+		c.Expected, n = max(1, int(math.Ceil(want.rows))), &c
+	}
+	base := s.reach(s.scanAccess(n)).(*Scan)
+	x := s.estimator.scan(base)
+	best := local(base, max(x.Rows, 1), x.Startup, x.Total)
+	if s.spread && !n.Rel.Local() {
+		if best.part = placed(base); needsRouter(n.Filter) {
+			return best.arrived()
+		}
+	}
+	if len(want.order) == 0 {
+		return best
+	}
+	if want.bound != nil {
+		if ranked := s.nearest(base, want.order, want.bound); ranked != nil {
+			ranked.Expected = 0
+			best.node, best.rows = ranked, min(best.rows, max(want.rows, 1))
+			if ranked.Nearest == nil || ranked.nearestIndex() != nil {
+				best.total = min(best.total, costSearch+best.rows*costFound)
+			}
+			best.startup = best.total
+			return best
+		}
+	}
+	if s.inOrder == nil || n.Rel.Local() || s.avoid.IndexScan {
+		return best
+	}
+	if base.Expected > 0 { // a sort reads all rows
+		c := *base
+		c.Expected = 0
+		best.node = &c
+	}
+	unordered := best
+	unordered.node = base
+	for _, a := range s.orderedAccesses(n, want.order) {
+		if p, ok := s.orderedScan(unordered, a, want); ok {
+			best = s.cheaper(best, p, want)
+		}
+	}
+	return best
+}
+
+// orderedAccesses returns the access paths that deliver the leading keys of an order.
+func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
+	indexes := s.indexes(scan.Rel)
+	nums, exprs := scan.numbersOf(indexes)
+	terms := keyTerms(scan, exprs)
+	for i, x := range indexes {
+		part, ok := x.covers(scan)
+		if !ok {
+			continue
+		}
+		a, _ := tryIndex(scan.Rel, x.Index, nums[i], terms)
+		if a == nil {
+			a = &Access{Index: x.Index}
+		}
+		a.part, a.Like = part, nil // without its pattern it may turn out to be of no use
+		if a.sorted = keys[:a.leading(scan, nums[i], keys, exprs)]; len(a.sorted) == 0 {
+			continue
+		}
+		if at := len(a.Prefix); at < len(nums[i]) {
+			a.NotNull = terms.notNull[nums[i][at]]
+		}
+		out = append(out, a)
+	}
+	return out
+}
+
+// orderedScan returns the path that reads a table in the order of an index. If that order holds only
+// within each unit, the scan has to know how many rows are wanted, and a sort follows.
+func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool) {
+	scan, keys := base.node.(*Scan), a.sorted
+	by := func(a Access) *Scan {
+		c := *scan
+		c.Access, c.Union, c.Reach = &a, nil, nil
+		return &c
+	}
+	first := func(count Expr) Node {
+		c := *a
+		c.First, c.sorted = count, nil
+		out := by(c)
+		if count == nil {
+			*out = *scan
+		}
+		out.Expected = 0
+		return out
+	}
+	p, p.sorted = base, len(keys)
+	p.startup, p.total = s.scanCost(scan, a)
+	parts := float64(s.inOrder(scan.Rel, a.Index))
+	if parts > 1 {
+		if a.hasShardKey(scan.Rel, 1) {
+			parts = 1
+		} else if want.bound == nil && !want.few(p.rows) {
+			return p, false
+		}
+		if math.IsInf(want.rows, 1) {
+			return p, false
+		}
+		p.startup, p.total = p.startup+parts*costSeek, p.total+parts*costSeek
+	}
+	switch {
+	case p.remote():
+	case s.inOrder(scan.Rel, a.Index) == 1:
+		p.node = by(*a)
+	case want.bound != nil && len(keys) == len(want.order):
+		p.startup = p.cost(want.rows)
+		p.node, p.total, p.rows, p.sorted = first(want.bound), p.startup, min(p.rows, max(want.rows, 1)), 0
+	default:
+		p.node = paged(keys, pageSizes(path{total: 1}, want), first)
+	}
+	return p, true
+}
+
+// hasShardKey reports whether an access path has up to so many values for each column of the shard key.
+func (a *Access) hasShardKey(rel *catalog.Relation, values int) bool {
+	found := 0
+	for i, k := range a.Prefix {
+		if slices.Contains(rel.Placement.KeyColumns, a.Index.Keys[i].Column) && (k.Array == nil || values > 1) && len(k.Values) <= values {
+			found++
+		}
+	}
+	return hashPlaced(rel) && found == len(rel.Placement.KeyColumns)
+}
+
+// leading is of how many of the sort keys the rows of an access path come in the order, be it
+// that it is read backward.
+func (a *Access) leading(n *Scan, nums []int16, keys []SortKey, exprs []keyExpr) int {
+	for i := len(keys); i > 0; i-- {
+		backward, ok := a.order(n, nums, keys[:i], exprs)
+		if ok {
+			a.Backward = backward
+			return i
+		}
+	}
+	return 0
+}
+
+// order tells whether the rows of an access path, by an index whose keys have these numbers,
+// come in the order of sort keys, or do so when it is read backward.
+func (a *Access) order(n *Scan, nums []int16, keys []SortKey, exprs []keyExpr) (backward, ok bool) {
+	fixed := make(map[int16]bool) // keys of which the path finds one value
+	for i, k := range a.Prefix {
+		fixed[nums[i]] = k.Null || k.Array == nil && len(k.Values) == 1
+	}
+	at, begun := 0, false
+	for _, k := range keys {
+		if !readsColumn(k.Expr) {
+			continue
+		}
+		num, notNull := n.numberOf(k.Expr, exprs)
+		if num == 0 || k.Expr.Type().OID == types.JSONBOID {
+			return false, false
+		}
+		if fixed[num] {
+			continue
+		}
+		for at < len(nums) && fixed[nums[at]] {
+			at++
+		}
+		if at == len(nums) { // there are no two rows of one primary key
+			return backward, a.Index == n.Rel.PrimaryKey
+		}
+		x := a.Index.Keys[at]
+		against := k.Desc != x.Desc
+		nulls := notNull || (k.NullsFirst != x.NullsFirst) == against
+		if nums[at] != num || !nulls || begun && against != backward {
+			return false, false
+		}
+		backward, begun = against, true
+		at++
+	}
+	return backward, true
+}
+
+// numberOf is the number of a column or indexed expression, see numbersOf; 0 for another.
+func (s *Scan) numberOf(e Expr, exprs []keyExpr) (num int16, notNull bool) {
+	e = unrelabel(e)
+	if c, ok := e.(*Column); ok {
+		if s.Attrs[c.Index] < 0 {
+			return 0, false
+		}
+		col := s.Rel.Columns[s.Attrs[c.Index]]
+		return col.Num, col.NotNull
+	}
+	key := Key(e)
+	for _, x := range exprs {
+		if x.key == key {
+			return x.num, false
+		}
+	}
+	return 0, false
+}

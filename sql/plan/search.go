@@ -1,0 +1,463 @@
+package plan
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/sql/catalog"
+)
+
+// search chooses how a normalized plan runs. It works from the root down: each operator turns the
+// demand of its consumer into demands on its inputs, and returns the cheapest of the paths that it can
+// build on theirs. The normalized plan is not changed.
+//
+// The search never removes a sort. It only arranges for order to arrive, and useOrder then proves what
+// does. A wrong guess about order or location therefore costs time, but no correctness.
+type search struct {
+	*estimator
+	spread  bool      // the plan is a router's: rows on the shards have to travel
+	inOrder InOrderer // nil: no scan delivers an order
+
+	paths   map[pathKey]path
+	plans   map[Node]path // of subqueries, by their normalized plan
+	costs   map[Node]float64
+	ctes    map[*CTE]*CTE
+	lookups int // depth of the batched lookups that are being planned
+}
+
+// searchOptions are the parts of an Env that the search depends on.
+type searchOptions struct {
+	spread  bool
+	inOrder InOrderer
+	avoid   Avoid
+	cursor  bool
+}
+
+// normalized is a plan before the search, with what the search needs.
+type normalized struct {
+	root, chosen Node
+	options      searchOptions
+}
+
+// choose sets the plan of a query.
+func (q *Query) choose(root Node, env Env, w *budget) {
+	o := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor}
+	if q.Root = choosePaths(root, env.Catalog, w, o); !o.spread {
+		o.spread, o.inOrder = true, nil
+		q.normal = &normalized{root, q.Root, o}
+	}
+}
+
+// routerRoot returns the plan of a query as a router chooses it.
+func (q *Query) routerRoot(cat *catalog.Catalog, w *budget) Node {
+	if n := q.normal; n != nil && n.chosen == q.Root {
+		return choosePaths(n.root, cat, w, n.options)
+	}
+	return q.Root
+}
+
+// choosePaths returns the plan to run for a normalized one. A router's plan still has to be distributed.
+func choosePaths(root Node, cat *catalog.Catalog, w *budget, o searchOptions) Node {
+	s := &search{estimator: newEstimator(cat), spread: o.spread, inOrder: o.inOrder}
+	s.avoid, s.budget = o.avoid, w
+	if o.spread {
+		s.inOrder = shardOrder
+	}
+	s.parts = s.inOrder
+	var out Node
+	if o.cursor {
+		out = s.cursor(root)
+	} else {
+		out = s.best(root, allRows).node
+	}
+	if o.spread {
+		return out
+	}
+	return orderer{budget: w, drop: true}.use(out)
+}
+
+// pathKey identifies a plan and a demand. Demands for similar numbers of rows share a path.
+type pathKey struct {
+	node  Node
+	order string
+	rows  int
+	bound Expr
+}
+
+func (d demand) key(n Node) pathKey {
+	var order strings.Builder
+	for _, k := range d.order {
+		writeKey(&order, k.Expr, true)
+		order.WriteString(map[bool]string{true: "d", false: "a"}[k.Desc] + map[bool]string{true: "f", false: "l"}[k.NullsFirst])
+	}
+	return pathKey{n, order.String(), int(2 * math.Log2(min(max(d.rows, 1), 1e18))), d.bound}
+}
+
+// best returns the path of the lowest price for a demand.
+func (s *search) best(n Node, want demand) path {
+	if !s.budget.spend() {
+		return local(n, 1, 0, 0)
+	}
+	switch x := n.(type) {
+	case *Scan:
+		return s.scan(x, want)
+	case *Project:
+		return s.project(s.subPlans(x).(*Project), want)
+	case *Limit:
+		if !x.isFence() {
+			want = allRows
+		}
+	}
+	key := want.key(n)
+	p, ok := s.paths[key]
+	if !ok {
+		p = s.operator(s.subPlans(n), want)
+		put(&s.paths, key, p)
+	}
+	return p
+}
+
+// put stores a value in a map that may not exist yet: most plans need none of the search's maps.
+func put[K comparable, V any](m *map[K]V, key K, value V) {
+	if *m == nil {
+		*m = make(map[K]V)
+	}
+	(*m)[key] = value
+}
+
+func (s *search) operator(n Node, want demand) path {
+	switch n := n.(type) {
+	case *Filter:
+		return s.filter(n, want)
+	case *Sort:
+		return s.sort(n, want)
+	case *Limit:
+		return s.limit(n, want)
+	case *Aggregate:
+		return s.aggregate(n, want)
+	case *Distinct:
+		return s.distinctRows(n, want)
+	case *WindowAgg:
+		return s.window(n, want)
+	case *Join:
+		if n.Lateral {
+			return s.lateral(n, want)
+		}
+		if n.Kind != FullJoin {
+			return newRegion(s, n).best(want)
+		}
+	case *SetOp:
+		if n.appends() {
+			return s.unionAll(n, want)
+		}
+	case *Lock:
+		return s.lock(n, want)
+	case *ProjectSet:
+		return s.projectSet(n, want)
+	case *With:
+		return s.with(n, want)
+	case *CTEScan:
+		x := s.node(n)
+		return local(&CTEScan{s.cte(n.CTE), n.Alias, n.Columns}, x.Rows, 0, x.Total)
+	case *WorkScan:
+		x := s.node(n)
+		return local(&WorkScan{s.cte(n.CTE), n.Alias, n.Columns}, x.Rows, 0, x.Total)
+	}
+	return s.whole(n)
+}
+
+// whole is the path of an operator that reads all rows of its inputs.
+func (s *search) whole(n Node) path {
+	inputs := 0.0
+	out := withInputs(n, func(in Node) Node {
+		p := s.best(in, allRows).arrived()
+		inputs += p.total
+		return p.node
+	})
+	switch n.(type) {
+	case *Insert, *Update, *Delete, *Merge, *InitPlans: // no alternative is compared with them
+		return local(out, 1, inputs, inputs)
+	}
+	rows := s.node(n).Rows
+	return local(out, rows, inputs, inputs+rows*costRow)
+}
+
+// subPlans chooses the paths of the subqueries in a node's expressions, once for each.
+func (s *search) subPlans(n Node) Node {
+	return mapSubPlan(n, func(sub *SubPlan) Node {
+		if _, done := s.costs[sub.Plan]; done {
+			return sub.Plan
+		}
+		p, ok := s.plans[sub.Plan]
+		if !ok {
+			want := allRows
+			if sub.Kind == ExistsPlan {
+				want.rows = 1
+			}
+			p = s.best(sub.Plan, want)
+			put(&s.plans, sub.Plan, p)
+			put(&s.costs, p.node, p.cost(want.rows))
+		}
+		return p.node
+	})
+}
+
+// rowCost is the cost of evaluating expressions for one row.
+func (s *search) rowCost(list ...Expr) (cost float64) {
+	for _, e := range list {
+		Walk(e, func(x Expr) bool {
+			switch x := x.(type) {
+			case *SubPlan:
+				if len(x.Args) > 0 {
+					cost += costSeek + s.costs[x.Plan]
+				}
+			case *Call:
+				cost += costOperator
+			}
+			return true
+		})
+	}
+	return cost
+}
+
+// cte returns the plan's own copy of a common table expression.
+func (s *search) cte(c *CTE) *CTE {
+	if own, ok := s.ctes[c]; ok {
+		return own
+	}
+	own := new(*c)
+	put(&s.ctes, c, own)
+	own.Plan = s.best(c.Plan, allRows).node
+	if c.Recursive != nil {
+		own.Recursive = s.best(c.Recursive, allRows).node
+	}
+	return own
+}
+
+func (s *search) with(n *With, want demand) path {
+	out := &With{}
+	for _, c := range n.CTEs {
+		out.CTEs = append(out.CTEs, s.cte(c))
+	}
+	p := s.pull(s.best(n.Body, want), want)
+	out.Body, p.node = p.node, out
+	return p
+}
+
+// unordered returns the demand on the input of an operator that calls volatile functions: it must see
+// the rows that it would see without the demand.
+func (d demand) unordered() demand {
+	if len(d.order) > 0 {
+		return allRows
+	}
+	return demand{rows: d.rows}
+}
+
+func (s *search) project(n *Project, want demand) path {
+	below := want.through(func(e Expr) Expr { return belowProject(e, n) })
+	if !math.IsInf(below.rows, 1) || len(below.order) > 0 {
+		if slices.ContainsFunc(n.Exprs, isVolatile) {
+			below = below.unordered()
+		}
+	}
+	p := s.best(n.Input, below)
+	if p.remote() && slices.ContainsFunc(n.Exprs, needsRouter) {
+		if below.bound != nil {
+			p = s.enforce(p, below)
+		}
+		p = s.pull(p, below)
+	}
+	p.total += p.rows * s.rowCost(n.Exprs...)
+	p.part = p.mapped(&Project{p.node, n.Exprs, n.Columns}, n.position)
+	p.node = absorbed(p.node, n.Input)
+	return p
+}
+
+// belowProject returns an expression over a projection's input, or nil if it must not be copied there.
+func belowProject(e Expr, p *Project) Expr {
+	if swells(e, p.Exprs) {
+		return nil
+	}
+	if e = substitute(e, p.Exprs); fixed(e) {
+		return nil
+	}
+	return e
+}
+
+// position returns where a column of the input is in the output, or -1.
+func (n *Project) position(column int) int { return slices.IndexFunc(n.Exprs, isColumn(column)) }
+
+// onlyColumns reports whether a projection computes nothing.
+func (n *Project) onlyColumns() bool {
+	return !slices.ContainsFunc(n.Exprs, func(e Expr) bool { _, ok := e.(*Column); return !ok })
+}
+
+// absorbed removes the projection that restores the columns of input from below an operator that computes
+// a new row. One that the statement has stays: it may spare columns their way to the router.
+func absorbed(n, input Node) Node {
+	p, ok := n.Inputs()[0].(*Project)
+	if _, written := input.(*Project); !ok || written || !p.onlyColumns() {
+		return n
+	}
+	n = withExprs(n, func(e Expr) Expr { return substitute(e, p.Exprs) })
+	return withInputs(n, func(Node) Node { return p.Input })
+}
+
+func (s *search) filter(n *Filter, want demand) path {
+	share := s.selectivity(n.Input, n.Cond)
+	below := want.filtered(share)
+	if isVolatile(n.Cond) {
+		below = below.unordered()
+	}
+	over := func(p path) path {
+		if needsRouter(n.Cond) {
+			p = s.pull(p, below)
+		}
+		p.total += p.rows * s.rowCost(n.Cond)
+		p.node, p.rows = &Filter{p.node, n.Cond}, max(1, p.rows*share)
+		return p
+	}
+	in := s.best(n.Input, below)
+	if in.sorted > 0 || len(below.order) == 0 || !below.few(in.rows) || !hasSubPlan(n.Cond) {
+		return over(in)
+	}
+	return s.cheaper(over(in), over(s.enforce(in, below)), want) // sorting first spares subqueries
+}
+
+// inOwnOrder returns the demand on the input of an operator that returns its rows in the order of keys,
+// and how many keys of the consumer's order that satisfies.
+func (d demand) inOwnOrder(keys []SortKey) (own demand, agreed int) {
+	own, agreed = demand{order: keys, rows: d.rows, bound: d.bound}, commonOrder(keys, d.order)
+	if agreed < len(d.order) {
+		if own.bound = nil; agreed == 0 {
+			own.rows = allRows.rows
+		}
+	}
+	return own, agreed
+}
+
+func (s *search) sort(n *Sort, want demand) path {
+	own, agreed := want.inOwnOrder(n.Keys)
+	p := s.best(n.Input, own)
+	if p.site == allShards && own.bound == nil && p.sorted > 0 && own.few(p.rows) {
+		p = s.pull(p, own)
+	}
+	readsAll := !p.remote() && p.sorted == 0
+	if p = s.withSortCost(p, own); !p.single() {
+		p = p.arrived()
+	}
+	p.node = &Sort{p.node, n.Keys, own.bound}
+	if own.bound != nil {
+		plain := p.node
+		if p = s.overFetched(n, p, own); readsAll && p.node == plain && pushable(own.bound) {
+			p = s.broadcast(p, own.rows)
+		}
+	}
+	p.sorted = agreed
+	return p
+}
+
+// unknownLimit is the number of rows assumed for a LIMIT or OFFSET that is computed at run time.
+const unknownLimit = 100
+
+// rowCount estimates an argument of LIMIT or OFFSET; none is the value of NULL and nil.
+func rowCount(e Expr, none float64) float64 {
+	c, known := e.(*Const)
+	switch {
+	case e == nil || known && c.Value.IsNull():
+		return none
+	case known:
+		return max(0, float64(c.Value.AsInt()))
+	}
+	return unknownLimit
+}
+
+func (s *search) limit(n *Limit, want demand) path {
+	if n.isFence() {
+		p := s.best(n.Input, want.where(leakproof))
+		p.node = n.over(p.node)
+		return p
+	}
+	count, skipped := rowCount(n.Count, allRows.rows), rowCount(n.Offset, 0)
+	own := demand{rows: count + skipped}
+	if len(n.Ties) == 0 && !fixed(n.Count) && !fixed(n.Offset) {
+		own.bound = limitBound(n)
+	}
+	p := s.best(n.Input, own)
+	if !p.single() {
+		p = p.arrived()
+	}
+	p.node, p.startup, p.total = n.over(p.node), p.cost(skipped), p.cost(own.rows)
+	if unsized(n.Input) && !math.IsInf(count, 1) {
+		p.rows = own.rows
+	}
+	p.rows, p.sorted = max(1, min(count, p.rows-skipped)), 0
+	return p
+}
+
+// lock passes on how many rows are wanted, but no bound: it may skip rows.
+func (s *search) lock(n *Lock, want demand) path {
+	if s.spread && lockable(n.Input) && len(n.Targets) == 1 { // see limitedLock
+		want = allRows
+	}
+	p := s.best(n.Input, want.unordered())
+	if p.site != oneShard {
+		p = p.arrived()
+	}
+	p.node = withInputs(n, func(Node) Node { return p.node })
+	return p
+}
+
+func (s *search) projectSet(n *ProjectSet, want demand) path {
+	width := len(n.Input.Cols())
+	below := want.filtered(1).where(func(e Expr) bool { return readsBetween(e, 0, width) })
+	if slices.ContainsFunc(n.Funcs, isVolatile) {
+		below = below.unordered()
+	}
+	p := s.pull(s.best(n.Input, below), below)
+	p.node, p.rows = &ProjectSet{p.node, n.Funcs, n.Columns}, p.rows*setRows
+	p.total += p.rows * costRow
+	return p
+}
+
+// lateral runs the right side for each left row, so it keeps the left side's order.
+func (s *search) lateral(n *Join, want demand) path {
+	right := s.best(n.Right, allRows).arrived()
+	width := len(n.Left.Cols())
+	each := right.rows * s.selectivity(&Join{Left: n.Left, Right: n.Right}, n.Cond)
+	below := want.where(func(e Expr) bool { return readsBetween(e, 0, width) })
+	if n.Kind == LeftJoin {
+		each = max(each, 1)
+	} else {
+		below = below.filtered(each)
+	}
+	if !Repeatable(n.Right) || isVolatile(n.Cond) || slices.ContainsFunc(n.Args, isVolatile) {
+		below = below.unordered()
+	}
+	over := func(p path) path {
+		p = s.pull(p, below)
+		j := *n
+		if j.Left, j.Right = p.node, right.node; below.few(p.rows) {
+			j.First = s.firstBatch(below.rows)
+		}
+		p.total += p.rows * (costSeek + right.total)
+		p.node, p.rows = &j, max(1, p.rows*each)
+		return p
+	}
+	left := s.best(n.Left, below)
+	if below.bound == nil && !below.few(left.rows) {
+		return over(left)
+	}
+	return s.cheaper(over(s.enforce(left, below)), over(left), want)
+}
+
+// firstBatch is the size of the first batch of a join that is expected to read so many left rows. A
+// router's is larger, because each batch is a round trip.
+func (s *search) firstBatch(rows float64) int {
+	least := 1.0
+	if s.spread {
+		least = firstPageMin
+	}
+	return int(math.Ceil(min(max(rows, least), pageMax)))
+}
