@@ -31,7 +31,8 @@ type changes struct {
 }
 
 func (c *changes) functions() []*builtin.Func {
-	return append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches), session.MeasureRecallFunction())
+	return append(feed.Functions(func() *feed.Pins { return c.pins }), branch.DiffFunction(&c.branches), session.MeasureRecallFunction(),
+		adviceFunction(func() *session.Host { return c.branches.Host }))
 }
 
 func (c *changes) views(others feed.Views) feed.Views {

@@ -96,6 +96,11 @@ func migrateCheckCommand() *cobra.Command {
 	var skip bool
 	cmd := migrateStep("check", "List what would not work, and change nothing; the exit code is 3 for an obstacle", func(ctx context.Context, m migration) error {
 		findings, err := m.Check(ctx, skip)
+		if err == nil {
+			var advice []migrate.Finding
+			advice, err = m.Advise(ctx)
+			findings = append(findings, advice...)
+		}
 		if m.quiet {
 			var rows [][]any
 			for _, f := range findings {

@@ -26,7 +26,7 @@ func placementCommand() *cobra.Command {
 	plan := tableCall{use: "plan TABLE OPTIONS", short: "Show what a change would do", call: "alter_placement($1, $2, dry_run => true)", args: 2}.command()
 	start := tableCall{use: "start TABLE OPTIONS", short: "Start a change", call: "alter_placement($1, $2, $3, $4)", args: 2, wait: true, rate: true, show: tableChangeQuery}.command()
 	plan.Example, start.Example = "  helios placement plan"+example, "  helios placement start"+example+" --wait"
-	cmd.AddCommand(plan, start,
+	cmd.AddCommand(adviseCommand(), plan, start,
 		tableCall{use: "status", short: "List the changes under way", show: changesQuery}.command(),
 		tableCall{use: "pause TABLE", short: "Stop copying rows", call: "placement_pause($1)", args: 1, show: tableChangeQuery}.command(),
 		tableCall{use: "resume TABLE", short: "Go on copying rows, or change the rate", call: "placement_resume($1, $2)", args: 1, rate: true, show: tableChangeQuery}.command(),

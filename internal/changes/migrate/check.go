@@ -18,7 +18,7 @@ import (
 
 // Finding is something that would not work, or would work differently.
 type Finding struct {
-	Severity string // "error" prevents the migration; else "warning"
+	Severity string // "error" prevents the migration; else "warning" or "advice"
 	Object   string
 	Problem  string
 }

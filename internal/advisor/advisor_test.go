@@ -1,0 +1,55 @@
+package advisor
+
+import (
+	"context"
+	"strings"
+	"testing"
+)
+
+// answers returns a Query with fixed rows, which are separated by semicolons, and their fields by bars.
+func answers(rows map[string]string) Query {
+	return func(_ context.Context, text string) (out [][]string, _ error) {
+		if strings.Contains(text, "sum(calls)") {
+			text = statementsQuery
+		}
+		for row := range strings.SplitSeq(rows[text], ";") {
+			if row != "" {
+				out = append(out, strings.Split(row, "|"))
+			}
+		}
+		return out, nil
+	}
+}
+
+// TestEmbeddings places a large table with a vector index by what its searches have in common.
+func TestEmbeddings(t *testing.T) {
+	const search = "SELECT id FROM docs ORDER BY v <=> $1 LIMIT $2|900"
+	for _, c := range []struct{ rows, distinct, statements, want string }{
+		{"1e6", "500", search, "strategy = 'vector', shard_key = 'v'"},
+		{"1e6", "500", "", "strategy = 'vector', shard_key = 'v'"},
+		{"1e6", "500", "SELECT id FROM docs WHERE owner = $3 ORDER BY v <=> $1 LIMIT $2|900;SELECT cut off (|5", "strategy = 'hash', shard_key = 'owner'"},
+		{"1e6", "3", "SELECT id FROM docs WHERE owner = $3 ORDER BY v <=> $1 LIMIT $2|900", "strategy = 'vector', shard_key = 'v'"},
+		{"1e6", "500", "SELECT v FROM docs WHERE id = $1|9000;" + search, ""},
+		{"1e6", "500", "SELECT v FROM docs WHERE owner = $1 OR id = $2|9000", ""},
+		{"1000", "500", search + ";INSERT INTO docs VALUES ($1, $2, $3)|9000", ""},
+	} {
+		d, err := Load(t.Context(), answers(map[string]string{
+			tablesQuery:     "1|public|docs|" + c.rows + "|1e9",
+			columnsQuery:    "1|1|id|20|f;1|2|owner|20|f;1|3|v|9000|f",
+			indexesQuery:    "1|1|t|t|btree;1|2|f|f|btree;1|3|f|f|hnsw",
+			statsQuery:      "public|docs|owner|" + c.distinct + "|0",
+			viewsQuery:      "public|pg_stat_statements",
+			statementsQuery: c.statements,
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		got := ""
+		for _, p := range Advise(d) {
+			got += p.Options
+		}
+		if got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package node
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/internal/advisor"
+	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// adviceFunction returns helios.placement_advice(). host is asked at each call, because an engine needs
+// its functions before its sessions exist.
+func adviceFunction(host func() *session.Host) *builtin.Func {
+	return feed.SetFunction("placement_advice", nil, advisor.Columns, func(ctx context.Context, info *session.Info, _ []types.Value, emit func(...types.Value) error) error {
+		local, err := host().OpenLocal(ctx, info.DatabaseOID, info.User(), "helios placement advise")
+		if err != nil {
+			return err
+		}
+		defer local.Close()
+		database, err := advisor.Load(ctx, func(ctx context.Context, text string) (rows [][]string, err error) {
+			err = local.Each(ctx, text, nil, func(values []*string) error {
+				row := make([]string, len(values))
+				for i, v := range values {
+					if v != nil {
+						row[i] = *v
+					}
+				}
+				rows = append(rows, row)
+				return nil
+			})
+			return rows, err
+		})
+		if err != nil {
+			return err
+		}
+		for _, p := range advisor.Advise(database) {
+			if err := emit(p.Row()...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
