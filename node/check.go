@@ -68,7 +68,7 @@ func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChec
 		if x.GlobalFilling {
 			keys = nil // nobody reads them yet
 		}
-		if at < 0 || x == rel.PrimaryKey && keys == nil {
+		if at < 0 || x == rel.PrimaryKey && keys == nil && !rel.Placement.Ordered {
 			continue
 		}
 		one := &found[rel.OID].Indexes[at]

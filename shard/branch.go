@@ -172,7 +172,7 @@ func dropOverlay(ctx context.Context, t *Tx, prefixes ...[]byte) error {
 // storedPrefixes returns the prefixes of a table's rows and index entries.
 func storedPrefixes(rel *catalog.Relation) [][]byte {
 	out := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
-	for _, x := range rel.Indexes {
+	for _, x := range rel.StoredIndexes() {
 		out = append(out, tablecodec.IndexPrefix(x.StorageID()))
 	}
 	return out

@@ -198,7 +198,7 @@ func (s *Shard) NameOf(x Stretch) string {
 		if key[0] == tablecodec.RowTag && rel.StorageID() == id {
 			return fmt.Sprintf("table %s.%s", rel.Schema, rel.Name)
 		}
-		for _, i := range rel.Indexes {
+		for _, i := range rel.StoredIndexes() {
 			if key[0] == tablecodec.IndexTag && i.StorageID() == id {
 				return fmt.Sprintf("index %s.%s", rel.Schema, i.Name)
 			}

@@ -291,7 +291,7 @@ func (t *Tx) clear(ctx context.Context, cat *catalog.Catalog, oid types.OID, mov
 	if !ok {
 		return nil // made in this transaction, or gone
 	}
-	for _, x := range rel.Indexes {
+	for _, x := range rel.StoredIndexes() {
 		if err := t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false); err != nil {
 			return err
 		}

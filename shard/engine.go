@@ -258,6 +258,9 @@ func (e *Engine) InOrder(rel *catalog.Relation, x *catalog.Index) (parts int) {
 	if x != rel.PrimaryKey || rel.Placement.Strategy == catalog.Reference || rel.Placement.Strategy == catalog.Single || hashed && e.opts.Slots == 1 || rel.Placement.OneSlot {
 		return 1
 	}
+	if rel.Placement.Ordered {
+		return 2 // the first rows cost one seek, but a scan of many reads slot by slot
+	}
 	space := uint32(0)
 	if !hashed {
 		space = rel.Space()

@@ -115,6 +115,6 @@ func (reads readSet) meets(op storage.Op) bool {
 	}
 	id := catalog.StorageID(binary.BigEndian.Uint32(op.Key[1:]))
 	return slices.ContainsFunc(reads, func(rel *catalog.Relation) bool {
-		return rel.StorageID() == id || slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.StorageID() == id })
+		return rel.StorageID() == id || slices.ContainsFunc(rel.StoredIndexes(), func(x *catalog.Index) bool { return x.StorageID() == id })
 	})
 }

@@ -58,7 +58,7 @@ func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Acces
 		m.left = 0
 		return err
 	}
-	ranges, by, err := c.t.accessRanges(ctx, env, a, c.units)
+	ranges, by, err := c.accessRanges(ctx, env, a)
 	for ; err == nil && len(ranges) > 0 && m.left > 0; ranges = ranges[1:] {
 		it := c.s.view().Summaries(storage.AnyLayout).Scan(ranges[0].lo, ranges[0].hi, false)
 		for err == nil && m.left > 0 && it.Next() {

@@ -57,11 +57,11 @@ func releasedIn(cat *catalog.Catalog) func(purge.Prefix) bool {
 // requireEntries refuses a read by an index that has been dropped or rebuilt since the snapshot, if
 // units have arrived since then. A move writes the entries of the newest indexes only.
 func requireEntries(s *source, t *table, x *catalog.Index, units *ownedSet) error {
-	if s.r.chosen && s.t.fixed == 0 || s.t.draft != nil || x == t.Rel.PrimaryKey {
+	if s.r.chosen && s.t.fixed == 0 || s.t.draft != nil {
 		return nil
 	}
 	now, ok := s.e.Catalog().ByStorage(t.Rel.StorageID())
-	if !ok || now == t.Rel || slices.ContainsFunc(now.Indexes, func(y *catalog.Index) bool { return y.StorageID() == x.StorageID() }) {
+	if !ok || now == t.Rel || slices.ContainsFunc(now.StoredIndexes(), func(y *catalog.Index) bool { return y.StorageID() == x.StorageID() }) {
 		return nil
 	}
 	s.e.mu.Lock()

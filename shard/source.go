@@ -210,6 +210,7 @@ type scan struct {
 	byIndex *tablecodec.Index
 	behind  behind   // rows of its entries
 	top     *topRows // nil: all rows are wanted
+	first   int      // rows still wanted of the primary key's entries; 0: all
 }
 
 type keyRange struct {
@@ -229,11 +230,6 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	var err error
 	c.count = c.s.e.scanned(c.t.Rel.OID)
 	a := c.n.Access
-	if a != nil {
-		if err := requireEntries(c.s, c.t, a.Index, c.units); err != nil {
-			return err
-		}
-	}
 	if a.Inverted() {
 		if c.byTerms, err = openInverted(ctx, env, c); err != nil {
 			return err
@@ -251,19 +247,16 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	}
 	if a != nil {
 		c.count = c.s.e.scanned(a.Index.OID)
-		if c.ranges, c.byIndex, err = c.t.accessRanges(ctx, env, a, c.units); err != nil {
+		if err := c.openAccess(ctx, env, a); err != nil {
 			return err
-		}
-		if a.Backward {
-			slices.Reverse(c.ranges)
-		}
-		if a.First != nil && c.byIndex == nil {
-			if c.top, err = newTopRows(ctx, env, a); err != nil {
-				return err
-			}
 		}
 	} else if c.byTerms == nil {
 		c.ranges = c.unitRanges()
+	}
+	if c.byIndex != nil || c.byTerms != nil {
+		if err := requireEntries(c.s, c.t, c.n.Access.Index, c.units); err != nil {
+			return err
+		}
 	}
 	if c.byIndex != nil {
 		c.openBehind()
@@ -300,6 +293,9 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 	if c.byIndex != nil {
 		next = c.nextBehind
 	}
+	if c.first > 0 && (c.n.Filter == nil || c.n.Exact()) {
+		c.most = min(c.first, batchRows)
+	}
 	err := next(ctx)
 	c.count.rows.Add(c.read)
 	if c.read = 0; err != nil {
@@ -310,6 +306,11 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 	}
 	if len(c.out) == 0 {
 		return nil, io.EOF
+	}
+	if c.first > 0 {
+		if c.first -= len(c.out); c.first <= 0 {
+			c.ranges, c.behind.at = nil, len(c.behind.keys.Ends)
+		}
 	}
 	return c.out, nil
 }
@@ -451,46 +452,6 @@ func (c *scan) Close() error {
 		err = cmp.Or(w.Close(), err)
 	}
 	return err
-}
-
-// accessRanges turns an access path into key ranges. Values of an IN list give a range
-// each; NULLs match nothing.
-func (t *table) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access, units *ownedSet) ([]keyRange, *tablecodec.Index, error) {
-	prefixes, err := exec.KeyPrefixes(ctx, env, a)
-	if err != nil {
-		return nil, nil, err
-	}
-	if a.Index.OID != t.Rel.PrimaryKey.OID {
-		i := slices.IndexFunc(t.Indexes, func(x *tablecodec.Index) bool { return x.OID == a.Index.OID })
-		if i < 0 {
-			return nil, nil, types.Errorf("XX000", "the plan uses an index that table %q does not have", t.Rel.Name)
-		}
-		var out []keyRange
-		for _, p := range prefixes {
-			r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.StorageID()), p.Key...))
-			if err != nil {
-				return nil, nil, err
-			}
-			if ok {
-				out = append(out, keyRange{lo: r.Lo, hi: r.Hi})
-			}
-		}
-		return out, t.Indexes[i], nil
-	}
-	var out []keyRange
-	for _, p := range prefixes {
-		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.StorageID(), 0), p.Key...))
-		if err != nil {
-			return nil, nil, err
-		}
-		if !ok {
-			continue
-		}
-		for _, u := range t.unitsOf(p.Values, units) {
-			out = append(out, keyRange{lo: t.inUnit(r.Lo, u), hi: t.inUnit(r.Hi, u)})
-		}
-	}
-	return out, nil, nil
 }
 
 // inUnit gives the end of a range of keys in unit 0 as it is in another unit.

@@ -42,6 +42,7 @@ func (i *Iterator) nextSegment() {
 func (i *Iterator) beginRange(lo, hi []byte, cached bool) {
 	d := &i.dead
 	d.lo, d.hi, d.on = lo, hi, cached
+	i.ranges++
 	i.nextSegment()
 }
 

@@ -31,7 +31,8 @@ type Iterator struct {
 	base       *baseScan // nil unless the keys belong to an overlay
 	tombstones bool      // nextOwn returns them too
 
-	dead deadScan
+	dead   deadScan
+	ranges int // that it has begun
 }
 
 // Scan returns an iterator over the keys from lo to before hi; an empty hi means no
@@ -335,7 +336,7 @@ func (i *Iterator) Close() error {
 		return i.err
 	}
 	i.closeBase()
-	if i.dead.total > 0 {
+	if i.snap.store.ranges.Add(int64(i.ranges)); i.dead.total > 0 {
 		i.snap.store.dead.read.Add(int64(i.dead.total))
 	}
 	err := i.snap.store.closeIter(i.it)

@@ -41,6 +41,7 @@ type Store struct {
 
 	outOfLine outOfLine
 
+	ranges   atomic.Int64 // of closed iterators
 	visible  atomic.Uint64
 	horizon  atomic.Uint64
 	overlays atomic.Pointer[overlays]
@@ -320,6 +321,7 @@ type Stats struct {
 	OldestSnapshot   hlc.Timestamp // 0 if none is open
 	CompactionsCount int64
 	DeadKeysRead     int64 // deleted keys that scans have walked over
+	RangesScanned    int64 // each begins with a seek
 }
 
 // Size estimates the bytes on disk of the keys from lo up to hi.
@@ -354,6 +356,6 @@ func (s *Store) Stats() Stats {
 		DiskBytes: m.DiskSpaceUsage(), MemTables: m.MemTable.Count, MemTableBytes: m.MemTable.Size, ReadAmp: m.ReadAmp(),
 		CompactionsDebt: m.Compact.EstimatedDebt, CompactionsCount: m.Compact.Count,
 		CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
-		OpenSnapshots: n, OldestSnapshot: oldest, DeadKeysRead: s.dead.read.Load(),
+		OpenSnapshots: n, OldestSnapshot: oldest, DeadKeysRead: s.dead.read.Load(), RangesScanned: s.ranges.Load(),
 	}
 }

@@ -55,6 +55,7 @@ type Placement struct {
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
 	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch or after TRUNCATE: the storage id that chooses the slot
 	OneSlot       bool      `json:"oneSlot,omitempty"`       // hash, single: all rows are in slot 0, as a standalone server stored them
+	Ordered       bool      `json:"ordered,omitempty"`       // hash: the primary key has index entries, which order the rows of all slots
 }
 
 // ColocationGroup returns a number that is equal for hash-placed tables whose equal keys are on one

@@ -19,6 +19,14 @@ func (r *Relation) StorageID() StorageID { return cmp.Or(r.Storage, StorageID(r.
 // StorageID returns the id under which the index's entries are stored.
 func (x *Index) StorageID() StorageID { return cmp.Or(x.Storage, StorageID(x.OID)) }
 
+// StoredIndexes returns the indexes that may have entries under their storage ids.
+func (r *Relation) StoredIndexes() []*Index {
+	if r.Placement.Ordered {
+		return r.AllIndexes()
+	}
+	return r.Indexes
+}
+
 // Space returns the number under which the cluster map lists the table's own ranges, zones or cells.
 func (r *Relation) Space() uint32 { return uint32(r.StorageID()) }
 

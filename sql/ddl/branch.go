@@ -79,6 +79,9 @@ func (im *importer) inherit(b *catalog.Branch, r *catalog.Relation) error {
 			b.Indexes[x.OID] = types.OID(base.Indexes[i].StorageID())
 		}
 	}
+	if r.Placement.Ordered {
+		b.Indexes[r.PrimaryKey.OID] = types.OID(base.PrimaryKey.StorageID())
+	}
 	t := catalog.BranchTable{Base: base.OID, Storage: base.Storage, Name: sql.Name{r.Schema, r.Name}, Fingerprint: r.Fingerprint(), BaseFingerprint: base.Fingerprint()}
 	if !r.Hidden {
 		t.Key, _ = r.PrimaryKey.Columns()

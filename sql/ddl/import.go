@@ -194,6 +194,7 @@ func (im *importer) addRelations() error {
 	}
 	for _, r := range tables {
 		b := &builder{applier: im.applier, rel: r.Clone()}
+		b.rel.Placement.Ordered = wantsOrder(b.env, b.rel)
 		if err := b.addKeyTables(); err != nil {
 			return err
 		}

@@ -38,6 +38,7 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 			return err
 		}
 	}
+	b.rel.Placement.Ordered = wantsOrder(b.env, b.rel)
 	return b.addKeyTables()
 }
 

@@ -111,6 +111,7 @@ func (b *builder) rekeyed(class []types.OID) error {
 		return err
 	}
 	b.rel.Placement.DropBorders()
+	b.rel.Placement.Ordered = wantsOrder(b.env, b.rel)
 	b.dropKeyTables(b.rel) // they hold the former key
 	if err := b.addKeyTables(); err != nil {
 		return err

@@ -15,6 +15,11 @@ func (a *applier) reindex(s *sql.Reindex) error {
 	}
 	for _, t := range tables {
 		next := t.Clone()
+		if key := t.PrimaryKey.OID; (only == 0 || only == key) && !s.Concurrently && !t.Hidden && t.Placement.Shadow == 0 && wantsOrder(a.env, t) {
+			next.Placement.Ordered = true // a table of an earlier release gets the entries now
+			a.fill(Fill{Kind: DropIndex, Table: t.OID, Index: key})
+			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: key})
+		}
 		for _, x := range next.Indexes {
 			if only != 0 && x.OID != only {
 				continue

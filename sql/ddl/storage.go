@@ -60,6 +60,19 @@ func needsTombstones(cat *catalog.Catalog, rel *catalog.Relation) bool {
 	return rel.Placement.Shadow != 0 || rel.Transition != nil || own.Branch != nil || own.Region != nil || slices.ContainsFunc(cat.Databases(), isParent)
 }
 
+// wantsOrder reports whether a table should have entries for its primary key (Placement.Ordered). Rows
+// are stored slot by slot, so a key range otherwise costs a seek for each slot. A key that begins with
+// the shard key and has more columns needs none: its usual ranges lie in one slot.
+func wantsOrder(env Env, rel *catalog.Relation) bool {
+	p := rel.Placement
+	if !env.keepsIdentity() || env.Alone || rel.Temp || p.Strategy != catalog.Hash || p.OneSlot || rel.PrimaryKey.Hidden {
+		return false
+	}
+	key, _ := rel.PrimaryKey.Columns()
+	leading := key[:min(len(p.KeyColumns), len(key)-1)]
+	return slices.ContainsFunc(p.KeyColumns, func(num int16) bool { return !slices.Contains(leading, num) })
+}
+
 // exchangeStorage swaps the rows of a table and its shadow, with all that describes where they are.
 func exchangeStorage(a, b *catalog.Relation) {
 	a.Storage, b.Storage = b.StorageID(), a.StorageID()

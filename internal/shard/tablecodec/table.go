@@ -25,7 +25,7 @@ type Table struct {
 	Placer   *placement.Placer
 	Types    []types.Type // of the columns
 	Missing  types.Row    // the values of columns in rows that were written before the column was added
-	Indexes  []*Index     // all secondary indexes that have entries
+	Indexes  []*Index     // all indexes that have entries: secondary ones, and an ordered primary key
 	Vectors  []*Index     // the vector indexes among them
 	Inverted []*Index     // the inverted indexes among them
 
@@ -67,6 +67,13 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 			continue
 		}
 		if err := t.addBTree(ctx, cat, x); err != nil {
+			return nil, err
+		}
+	}
+	if rel.Placement.Ordered {
+		key := *rel.PrimaryKey
+		key.Unique = false // the row's own key, or a global index, enforces that
+		if err := t.addBTree(ctx, cat, &key); err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,103 @@
+package shard
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// openAccess gives the scan the key ranges of an access path.
+func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *plan.Access) (err error) {
+	if a.First != nil && a.Index.OID == c.t.Rel.PrimaryKey.OID {
+		if c.top, err = newTopRows(ctx, env, a); err != nil {
+			return err
+		}
+	}
+	if c.ranges, c.byIndex, err = c.accessRanges(ctx, env, a); a.Backward {
+		slices.Reverse(c.ranges)
+	}
+	if c.top != nil && c.byIndex != nil { // entries come in order
+		c.first, c.top = c.top.wanted, nil
+	}
+	return err
+}
+
+// accessRanges turns an access path into ranges of an index's entries, or of rows if that is nil. Values
+// of an IN list give a range each; NULLs match nothing.
+func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) (ranges []keyRange, by *tablecodec.Index, err error) {
+	prefixes, err := exec.KeyPrefixes(ctx, env, a)
+	if err != nil {
+		return nil, nil, err
+	}
+	primary, x := a.Index.OID == c.t.Rel.PrimaryKey.OID, c.t.Index(a.Index.OID)
+	if x == nil && !primary {
+		return nil, nil, types.Errorf("XX000", "the plan uses an index that table %q does not have", c.t.Rel.Name)
+	}
+	var units [][]uint32 // of each prefix
+	seeks := 0
+	for i := 0; primary && i < len(prefixes); i++ {
+		units = append(units, c.t.unitsOf(prefixes[i].Values, c.units))
+		seeks += len(units[i])
+	}
+	if x != nil && (!primary || seeks > fewUnits*len(prefixes)) {
+		ranges, err = entryRanges(ctx, env, a, prefixes)
+		if err != nil || !primary || c.top != nil && c.top.wanted > 0 || c.fewerEntries(ctx, ranges, seeks) {
+			return ranges, x, err
+		}
+	}
+	ranges, err = c.t.rowRanges(ctx, env, a, prefixes, units)
+	return ranges, nil, err
+}
+
+// fewUnits is up to how many units a range of the primary key is sought in each, whatever its size.
+const fewUnits = 4
+
+// fewerEntries reports whether the ranges have fewer entries than a limit. Fetching the row of an entry
+// costs about one seek, as does finding a range in a unit, whose rows then follow one another.
+func (c *scan) fewerEntries(ctx context.Context, ranges []keyRange, limit int) bool {
+	for _, r := range ranges {
+		it := c.s.r.snap.Scan(r.lo, r.hi, false)
+		for it.Heed(ctx); limit > 0 && it.Next(); {
+			limit--
+		}
+		if err := it.Close(); err != nil || limit == 0 { // the scan itself reports what matters of an error
+			return false
+		}
+	}
+	return true
+}
+
+// entryRanges returns the ranges of an access path among the entries of its index.
+func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix) (out []keyRange, err error) {
+	for _, p := range prefixes {
+		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.IndexPrefix(a.Index.StorageID()), p.Key...))
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			out = append(out, keyRange{lo: r.Lo, hi: r.Hi})
+		}
+	}
+	return out, nil
+}
+
+// rowRanges returns the ranges of a primary key's access path among the rows, in each prefix's units.
+func (t *table) rowRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []exec.KeyPrefix, units [][]uint32) (out []keyRange, err error) {
+	for i, p := range prefixes {
+		r, ok, err := exec.Bounded(ctx, env, a, append(tablecodec.UnitPrefix(t.Rel.StorageID(), 0), p.Key...))
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			continue
+		}
+		for _, u := range units[i] {
+			out = append(out, keyRange{lo: t.inUnit(r.Lo, u), hi: t.inUnit(r.Hi, u)})
+		}
+	}
+	return out, nil
+}
