@@ -28,3 +28,23 @@ func TestPlacementChangeOutwaitsWriters(t *testing.T) {
 		t.Errorf("after %q, the table is a reference table with the write: %q", out, got)
 	}
 }
+
+// TestCatalogWaitIsVisible: a definition that waits for the transaction of another shows who blocks it.
+func TestCatalogWaitIsVisible(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	holder, waiter, observer := w.connect(r), w.connect(r), w.connect(r)
+	holderPID, waiterPID := holder.must("SELECT pg_backend_pid()"), waiter.must("SELECT pg_backend_pid()")
+	holder.must("BEGIN; CREATE TABLE a (id int)")
+	created := make(chan string)
+	go func() { created <- waiter.run("CREATE TABLE a (id int)") }()
+	for tries := 0; observer.must("SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks WHERE NOT granted AND pid = "+waiterPID) != holderPID; tries++ {
+		if time.Sleep(10 * time.Millisecond); tries == 2000 {
+			t.Fatal("no view shows the wait")
+		}
+	}
+	holder.must("ROLLBACK")
+	if out := <-created; out != "CREATE TABLE\n" {
+		t.Error(out)
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -250,7 +249,7 @@ func (e *Engine) lockList() []session.Lock {
 			if l.Mode = "ShareLock"; h.Mode == txn.Update {
 				l.Mode = "ExclusiveLock"
 			}
-		case tablecodec.RowTag, 'u':
+		default: // of a row, a unique value or the catalog
 			if h.Granted {
 				holder[h.Key] = h.ID
 				if shown[h.ID] {
@@ -261,8 +260,6 @@ func (e *Engine) lockList() []session.Lock {
 			} else {
 				l.Transaction, l.Mode = uint64(holder[h.Key]), "ShareLock"
 			}
-		default:
-			continue
 		}
 		out = append(out, l)
 	}

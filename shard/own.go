@@ -88,7 +88,7 @@ func (e *Engine) CommitPrepared(ctx context.Context, info *session.Info, name st
 		if !ok || info.Login != RouterRole {
 			return txntable.ErrNotPrepared(name)
 		}
-		return e.ResolvePrepared(ctx, gid, o)
+		return e.txns.ResolveEarly(ctx, gid, o)
 	}
 	o, err := e.txns.Lookup(ctx, txntable.Preparation{GID: name}, 0)
 	if err != nil {

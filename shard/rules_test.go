@@ -34,6 +34,8 @@ var rules = map[string]func(*testing.T){
 	"T9 a commit is answered when it is safe and seen":   commitWaits,
 	"T10 a commit is above its prepares":                 commitIsAbove,
 	"T10 a prepare is answered when it is safe":          prepareWaits,
+	"T10 an early release pushes the clock":              releasePushes,
+	"T10 released intents count as versions":             releasedIntentsCount,
 	"T11 only the owner aborts":                          ownerAborts,
 	"T12 the first committer wins":                       firstWins,
 	"T15 a failover ends open transactions":              failoverEnds,

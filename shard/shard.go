@@ -237,6 +237,7 @@ func connectParts(s *Shard) {
 		ID: s.opts.ID, Mu: &s.mu.Mutex, Pipeline: s.pipeline, Clock: s.clock, Locks: s.locks, Peers: s.opts.Peers, Logger: s.logger,
 		ForgettableLocked: s.forgettable, OldestSnapshotLocked: s.oldestSnapshot,
 		RemovedLocked: func(id twophase.ShardID) bool { return s.mu.roster.lacks(id) },
+		EarlyRelease:  earlyRelease{s.locks, s.store, s.Catalog}.plan,
 		OpenLocked:    func(transaction string) bool { return s.mu.open[transaction] != nil },
 	})
 }

@@ -58,6 +58,13 @@ func (s *Shard) read(ctx context.Context, at hlc.Timestamp, from *start, fixed b
 	if at == 0 && !from.known {
 		from.waiting, from.known = s.txns.InDoubt(), true
 	}
+	if last := s.store().LastMarked(); at == 0 && last > from.floor { // it would restart above an early release
+		s.mu.Lock()
+		if s.pipeline.LeadingLocked() && !s.pipeline.InFlightLocked(0, last) && last <= s.clock.Ceiling() { // and need not wait
+			from.floor = last
+		}
+		s.mu.Unlock()
+	}
 	r := &reading{s: s, at: at, fixed: fixed, seen: s.store().Visible()}
 	if at == 0 {
 		r.at, r.fixed, r.chosen, r.waiting = max(r.seen, from.floor), true, true, from.waiting

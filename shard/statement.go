@@ -151,9 +151,10 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		if session.WantsReplan(err) {
 			t.tx.Undo(mark)
 		}
-		if decided := r.decidedAbove(); decided > 0 && m.Snapshot == 0 && first && types.CodeOf(err) == shardproto.Restart {
-			from.floor = max(from.floor, decided)
-			t.e.fix(t, 0)
+		if decided := r.decidedAbove(); decided > 0 && m.Snapshot == 0 && (first || m.newest) && types.CodeOf(err) == shardproto.Restart {
+			if from.floor = max(from.floor, decided); first {
+				t.e.fix(t, 0)
+			}
 			t.tx.Undo(mark)
 			continue
 		}
@@ -167,6 +168,7 @@ func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 		case m.Snapshot != 0:
 			return nil, shardproto.RestartAt(newer.Time)
 		}
+		from.floor = max(from.floor, newer.Time) // after an early release it is not visible yet
 		t.e.counters.restarts.Add(1)
 		t.tx.Undo(mark)
 	}

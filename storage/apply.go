@@ -107,6 +107,9 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	s.dead.noteWrites(effects)
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
+	if len(effects) == 1 && effects[0].kind == effectResolve {
+		s.unmark(effects[0].gid)
+	}
 	return s.apply.ramp.wrote(s.db, size)
 }
 

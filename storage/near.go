@@ -119,26 +119,31 @@ func (r *Reader) inherited(key []byte) (value []byte, written hlc.Timestamp, ok 
 func (r *Reader) Close() error { return r.snap.store.closeIter(r.near.it) }
 
 // Lookup finds versions of many keys with one iterator, whatever a snapshot would see of them:
-// it sees the state of the store at its making, and no intents. Keys that come in ascending
+// it sees the state of the store at its making, and no intents but those of MarkCommitted. Keys that come in ascending
 // order cost least. It is used by one goroutine and must be closed.
 type Lookup struct {
-	store *Store
-	near  near
-	seek  []byte
+	store   *Store
+	near    near
+	seek    []byte
+	decided decided // from before the iterator was opened
 }
 
 // Lookup opens such a look.
 func (s *Store) Lookup() (*Lookup, error) {
+	marked := s.marked()
 	it, err := s.newIter(pointRead)
 	if err != nil {
 		return nil, err
 	}
-	return &Lookup{store: s, near: near{it: it}}, nil
+	return &Lookup{store: s, near: near{it: it}, decided: marked}, nil
 }
 
 // At gives a key's newest version that is not younger than ts, tombstone or not; with hlc.Max
 // that is what Newest says. Its value is valid until the next call.
 func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
+	if v, ok, err := l.markedAt(key, ts); ok || err != nil {
+		return v, ok, err
+	}
 	l.seek = appendTime(appendPrefix(l.seek[:0], spaceData, key), ts)
 	it := l.near.it
 	if !l.near.find(l.seek) || !samePrefix(it.Key(), l.seek[:len(l.seek)-suffixBytes]) {

@@ -262,6 +262,9 @@ func (s *Store) Newest(key []byte) (v Version, ok bool, err error) {
 	if s.vacant.has(prefix) && !s.users.closing.Load() {
 		return Version{}, false, nil
 	}
+	if v, ok, err := s.newestMarked(key); ok || err != nil {
+		return v, ok, err
+	}
 	err = s.seek(appendTime(prefix, hlc.Max), key, func(ts hlc.Timestamp, value []byte) error {
 		ok = true
 		v, err = decodeVersion(key, ts, value)

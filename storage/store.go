@@ -45,6 +45,7 @@ type Store struct {
 	visible  atomic.Uint64
 	horizon  atomic.Uint64
 	overlays atomic.Pointer[overlays]
+	decided  atomic.Pointer[decided]
 
 	apply struct {
 		syncutil.Mutex

@@ -363,6 +363,23 @@ func (l *Locks) ReleaseKey(id ID, key string) bool {
 	return true
 }
 
+// ReleaseWhere gives back those locks of id whose keys match, except runs.
+func (l *Locks) ReleaseWhere(id ID, match func(key string) bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if held := l.mu.held[id]; held != nil {
+		l.mu.held[id] = slices.DeleteFunc(held, func(g grip) bool {
+			if g.run != nil || !match(g.key) {
+				return false
+			}
+			if !g.stronger {
+				l.release(id, g.key)
+			}
+			return true
+		})
+	}
+}
+
 // HeldByOther tells whether another transaction holds a lock on key that keeps mode out.
 func (l *Locks) HeldByOther(id ID, key string, mode Mode) bool {
 	l.mu.Lock()

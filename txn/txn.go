@@ -90,7 +90,7 @@ func (t *Tx) LockRow(ctx context.Context, key []byte, mode Mode, wait Wait, at h
 	if err := t.acquire(ctx, key, mode, wait|Pass); err != nil {
 		return false, err
 	}
-	if t.store.Visible() <= at {
+	if !t.store.HasMarked() && t.store.Visible() <= at {
 		w, own, err := t.buf.get(key, now)
 		return !own || !w.deleted, err
 	}

@@ -63,6 +63,7 @@ type Log struct {
 		cuts     int // how often the log was cut or reset
 		stats    Stats
 		company  company
+		lazy     lazy
 		err      error // why nothing works any more
 	}
 }

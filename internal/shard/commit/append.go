@@ -29,6 +29,8 @@ type Header struct {
 	Type  wal.Type
 	Flags uint8
 	TxID  uint64 // the lock owner in a PREPARE record, and otherwise the committing session or 0
+
+	lazy bool // see wal.Log.AppendLazy
 }
 
 // session returns the session whose transaction the record commits, or 0.
@@ -144,16 +146,25 @@ func (p *Pipeline) Append(h Header, build Build, done func(error)) (wal.LSN, hlc
 // The record carries the commit timestamp, or 0 for an abort. That may be below its neighbours', so
 // the record does not count as in flight: the intents stand in for it (T4).
 func (p *Pipeline) LogResolution(ctx context.Context, gid string, committed hlc.Timestamp) error {
-	p.o.Clock.Observe(committed)
+	return p.ResolveEarly(ctx, gid, committed, false, func() {})
+}
+
+// ResolveEarly is LogResolution that calls placedLocked once the record has its place in the log, so that
+// no later record can survive without it. With lazy the record forces no sync.
+func (p *Pipeline) ResolveEarly(ctx context.Context, gid string, committed hlc.Timestamp, lazy bool, placedLocked func()) error {
+	if !seeded("T10 an early release pushes the clock") {
+		p.o.Clock.Observe(committed)
+	}
 	term, outcome := p.Term(), make(chan error, 1)
 	payload := record.Resolution{GID: gid}.Encode()
-	_, err := p.appendIn(term, Header{Type: wal.TypeResolve}, func(lsn wal.LSN) (uint64, []byte, error) {
+	_, err := p.appendIn(term, Header{Type: wal.TypeResolve, lazy: lazy}, func(lsn wal.LSN) (uint64, []byte, error) {
 		p.o.Mu.Lock()
 		defer p.o.Mu.Unlock()
 		if !p.LeadsInLocked(term) {
 			return 0, nil, NotPrimary()
 		}
 		p.pending[recordEnd(lsn, payload)] = waiter{done: func(err error) { outcome <- err }}
+		placedLocked()
 		return uint64(committed), payload, nil
 	})
 	if err != nil {
@@ -176,6 +187,8 @@ func recordEnd(lsn wal.LSN, payload []byte) wal.LSN {
 func (p *Pipeline) appendIn(term uint32, h Header, fill wal.Fill) (end wal.LSN, err error) {
 	if h.Type == wal.TypeTxn && p.o.ApplyInline != nil {
 		end, err = p.appendInline(wal.Record{Term: term, Type: h.Type, Flags: h.Flags, TxID: h.TxID}, fill)
+	} else if h.lazy {
+		end, err = p.log.AppendLazy(term, h.Type, h.Flags, h.TxID, fill)
 	} else {
 		end, err = p.log.Append(term, h.Type, h.Flags, h.TxID, fill)
 	}

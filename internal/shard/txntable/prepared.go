@@ -138,6 +138,17 @@ func (t *Table) namedLocked(name string) (twophase.GID, bool) {
 // Resolve commits or rolls back a prepared transaction with all its parts. It returns ErrNotPrepared
 // if there is none.
 func (t *Table) Resolve(ctx context.Context, gid string, o twophase.Outcome) error {
+	return t.resolve(ctx, gid, o, false)
+}
+
+// ResolveEarly is Resolve for a router that has acknowledged the commit, and does not need the answer
+// soon. It permits Options.EarlyRelease. It too returns only when the resolution is durable, since the
+// coordinator shard may forget its decision then (T13).
+func (t *Table) ResolveEarly(ctx context.Context, gid string, o twophase.Outcome) error {
+	return t.resolve(ctx, gid, o, t.o.EarlyRelease != nil && o.State == twophase.Committed)
+}
+
+func (t *Table) resolve(ctx context.Context, gid string, o twophase.Outcome, early bool) error {
 	if o.State == twophase.Undecided {
 		return types.Errorf("55000", "transaction %q is not decided yet", gid).
 			WithHint("Its router is still committing it. Retry, or run SELECT helios.resolve('%s') on the coordinator shard.", gid)
@@ -149,12 +160,12 @@ func (t *Table) Resolve(ctx context.Context, gid string, o twophase.Outcome) err
 	var group errgroup.Group
 	group.SetLimit(partsAtOnce)
 	for _, name := range parts {
-		group.Go(func() error { return t.resolvePart(ctx, name, o) })
+		group.Go(func() error { return t.resolvePart(ctx, name, o, false) })
 	}
 	if err := group.Wait(); err != nil || !whole {
 		return err
 	}
-	return t.resolvePart(ctx, gid, o)
+	return t.resolvePart(ctx, gid, o, early && len(parts) == 0)
 }
 
 // partsAtOnce bounds the RESOLVE records of one transaction that are in flight.
@@ -175,7 +186,7 @@ func (t *Table) partsOf(gid string) (parts []string, whole bool) {
 }
 
 // resolvePart resolves what one PREPARE record holds, unless another caller has done so.
-func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome) error {
+func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome, mayRelease bool) error {
 	t.o.Mu.Lock()
 	p, ok := t.prepared[gid]
 	switch {
@@ -193,14 +204,27 @@ func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome)
 		})
 	}
 	p.resolving = true
+	prepared, locks := Preparation{gid, p.time}, p.locks
 	t.o.Mu.Unlock()
-	err := t.o.Pipeline.LogResolution(ctx, gid, o.Time)
+	err := t.logResolution(ctx, prepared, locks, o, mayRelease)
 	if err != nil {
 		t.o.Mu.Lock()
 		p.resolving = false
 		t.o.Mu.Unlock()
 	}
 	return err
+}
+
+func (t *Table) logResolution(ctx context.Context, p Preparation, locks txn.ID, o twophase.Outcome, mayRelease bool) error {
+	if mayRelease {
+		if releaseLocked, lazy := t.o.EarlyRelease(p.GID, locks, o.Time); releaseLocked != nil {
+			return t.o.Pipeline.ResolveEarly(ctx, p.GID, o.Time, lazy, func() {
+				t.resolutions.note(p, o, time.Now(), t.o.OldestSnapshotLocked())
+				releaseLocked()
+			})
+		}
+	}
+	return t.o.Pipeline.LogResolution(ctx, p.GID, o.Time)
 }
 
 // ApplyResolutionLocked takes an applied RESOLVE record. The last part releases the locks.

@@ -66,8 +66,8 @@ func (t *Table) BeginResolution(gid string, ts hlc.Timestamp) {
 	t.resolutions.note(key, o, time.Now(), t.o.OldestSnapshotLocked())
 }
 
-// Resolved returns the outcome of a transaction whose RESOLVE record the applier has reached. The
-// store may still hold its intents.
+// Resolved returns the outcome of a transaction whose RESOLVE record the applier has reached, or that
+// has released its locks early. The store may still hold its intents.
 func (t *Table) Resolved(p Preparation) (twophase.Outcome, bool) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()

@@ -33,7 +33,7 @@ type Peers interface {
 	Resolve(ctx context.Context, shard twophase.ShardID, gid twophase.GID, o twophase.Outcome) error
 }
 
-// Options connect a Table to its shard. All but Peers are required.
+// Options connect a Table to its shard. All but Peers and EarlyRelease are required.
 type Options struct {
 	ID       twophase.ShardID
 	Mu       sync.Locker
@@ -52,6 +52,10 @@ type Options struct {
 	RemovedLocked func(twophase.ShardID) bool
 	// OpenLocked reports whether a session here is still in a transaction, named as by GID.Transaction.
 	OpenLocked func(transaction string) bool
+	// EarlyRelease decides whether a committed transaction, which holds its locks under an ID, releases
+	// some of them before its RESOLVE record is durable (T10). releaseLocked does that, or is nil. With
+	// lazy the record forces no sync. The function may be nil.
+	EarlyRelease func(gid string, locks txn.ID, commit hlc.Timestamp) (releaseLocked func(), lazy bool)
 }
 
 // Table is the transaction table of one node. The applier fills it on primaries and standbys alike.

@@ -1,0 +1,57 @@
+package shard
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+)
+
+// earlyRelease lets a participant release its row locks as soon as it learns of the commit (T10). The
+// store then shows the intents to writers as versions. All other locks stay until the versions are
+// stored: index builds under a table's lock, and checks under a unique value's, read by snapshots.
+type earlyRelease struct {
+	locks   *txn.Locks
+	store   func() *storage.Store
+	catalog func() *catalog.Catalog
+}
+
+// earlyLocksMax keeps bulk writes out, whose resolution costs far more than a sync.
+const earlyLocksMax = 1024
+
+// plan implements txntable.Options.EarlyRelease.
+func (e earlyRelease) plan(gid string, id txn.ID, commit hlc.Timestamp) (releaseLocked func(), lazy bool) {
+	cat, store, count := e.catalog(), e.store(), 0
+	lazy = true
+	for key, mode := range e.locks.Of(id) {
+		switch count++; {
+		case count > earlyLocksMax:
+			return nil, false
+		case key[0] == tablecodec.RowTag:
+		case key[0] == 'u':
+			lazy = false // its waiters need the record
+		case mode != txn.KeyShare || !plainTable(cat, key):
+			return nil, false
+		}
+	}
+	return func() {
+		if !seeded("T10 released intents count as versions") {
+			store.MarkCommitted(gid, commit)
+		}
+		e.locks.ReleaseWhere(id, func(key string) bool { return key[0] == tablecodec.RowTag })
+	}, lazy
+}
+
+// plainTable reports whether a key is the lock of a table without a vector index. Such an index is
+// maintained under row locks, and learns of a commit only from the applier.
+func plainTable(cat *catalog.Catalog, lock string) bool {
+	id, ok := tablecodec.TableOfLock([]byte(lock))
+	if !ok || cat == nil {
+		return false
+	}
+	rel, ok := cat.ByStorage(id)
+	return ok && !slices.ContainsFunc(rel.Indexes, (*catalog.Index).IsVector)
+}

@@ -1,0 +1,83 @@
+package storage
+
+import (
+	"maps"
+
+	"github.com/heliosdb/helios/hlc"
+)
+
+// decided maps prepared transactions that have committed to their commit timestamps. It is immutable,
+// and nil when empty.
+type decided map[string]hlc.Timestamp
+
+// MarkCommitted makes Newest and Lookup treat the intents of gid as versions at a commit timestamp,
+// until its Resolve is applied. The transaction's row locks can then be released early. Snapshots still
+// ask their Resolver.
+func (s *Store) MarkCommitted(gid string, commit hlc.Timestamp) {
+	s.changeDecided(func(d decided) { d[gid] = commit })
+}
+
+// HasMarked reports whether Newest may return a version above Visible. Ask it before Visible.
+func (s *Store) HasMarked() bool { return s.decided.Load() != nil }
+
+// LastMarked returns the greatest commit timestamp of MarkCommitted that still counts, or 0.
+func (s *Store) LastMarked() (last hlc.Timestamp) {
+	for _, commit := range s.marked() {
+		last = max(last, commit)
+	}
+	return last
+}
+
+func (s *Store) marked() decided {
+	if d := s.decided.Load(); d != nil {
+		return *d
+	}
+	return nil
+}
+
+// unmark forgets a transaction whose versions are visible.
+func (s *Store) unmark(gid string) {
+	if _, ok := s.marked()[gid]; ok {
+		s.changeDecided(func(d decided) { delete(d, gid) })
+	}
+}
+
+func (s *Store) changeDecided(change func(decided)) {
+	for {
+		old, next := s.decided.Load(), decided{}
+		if old != nil {
+			maps.Copy(next, *old)
+		}
+		change(next)
+		stored := &next
+		if len(next) == 0 {
+			stored = nil
+		}
+		if s.decided.CompareAndSwap(old, stored) {
+			return
+		}
+	}
+}
+
+// newestMarked returns the version that a marked transaction's intent at key stands for. If there is
+// none, any that was resolved meanwhile is among the versions by now.
+func (s *Store) newestMarked(key []byte) (v Version, ok bool, err error) {
+	d := s.marked()
+	if d == nil {
+		return Version{}, false, nil
+	}
+	in, ok, err := s.IntentAt(key)
+	commit, marked := d[in.GID]
+	return in.At(commit), ok && marked, err
+}
+
+// markedAt is newestMarked in the state of a Lookup, for a version that is not younger than ts.
+func (l *Lookup) markedAt(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
+	if l.decided == nil {
+		return Version{}, false, nil
+	}
+	l.near.from = l.near.from[:0] // the iterator moves
+	in, ok, err := l.near.it.intentAt(key)
+	commit, marked := l.decided[in.GID]
+	return in.At(commit), ok && marked && commit <= ts, err
+}

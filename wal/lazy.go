@@ -1,0 +1,40 @@
+package wal
+
+import "time"
+
+// lazyWait is how long a record of AppendLazy waits for a group that others cause.
+const lazyWait = 10 * time.Millisecond
+
+// lazy bounds the wait of such records. The log's mu guards it.
+type lazy struct {
+	end   LSN // of the last one
+	timer *time.Timer
+	armed bool
+}
+
+// AppendLazy is Append for a record that needs no sync of its own. It goes with the next group, or
+// after lazyWait, and the writer does not count it when it sizes groups.
+func (l *Log) AppendLazy(term uint32, typ Type, flags uint8, txid uint64, fill Fill) (end LSN, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if end, err = l.add(term, typ, flags, txid, fill); err != nil {
+		return 0, err
+	}
+	l.mu.company.gathered--
+	z := &l.mu.lazy
+	if z.timer == nil {
+		z.timer = time.AfterFunc(lazyWait, l.flushLazy)
+	} else if !z.armed || z.end <= l.Flushed() {
+		z.timer.Reset(lazyWait)
+	}
+	z.end, z.armed = end, true
+	return end, nil
+}
+
+func (l *Log) flushLazy() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.lazy.armed = false; l.mu.err == nil && l.mu.lazy.end > l.Flushed() {
+		l.announce()
+	}
+}
