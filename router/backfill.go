@@ -73,11 +73,12 @@ func (p *Placements) stateOf(shadow types.OID) *catalog.Transition {
 }
 
 // walk visits the rows of a table in storage order, in short transactions. It copies them to a
-// shadow or, without one, deletes them.
+// shadow, enters them in a global index or, without either, deletes them.
 type walk struct {
 	p      *Placements
 	table  types.OID
 	shadow types.OID
+	index  types.OID
 	only   []uint32 // the units to visit; nil for all
 	dated  bool     // copies keep their write times
 
@@ -85,6 +86,8 @@ type walk struct {
 	rows int64
 	done bool
 }
+
+func (w *walk) deletes() bool { return w.shadow == 0 && w.index == 0 }
 
 // copyAll copies until the walk is done, or the change is paused or has ended.
 func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
@@ -170,9 +173,10 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 	}
 	units = slices.DeleteFunc(units, func(u placement.Unit) bool {
 		return u.N < w.at.Unit || cluster.IsBorder(u.N) || w.only != nil && !slices.Contains(w.only, u.N) ||
-			w.shadow != 0 && slices.Contains(rel.Placement.DroppedRanges, u.N)
+			!w.deletes() && slices.Contains(rel.Placement.DroppedRanges, u.N)
 	})
 	var stored [][]byte
+	var storedIn []uint32
 	w.done = len(units) == 0
 	for i, size := 0, 0; i < min(len(units), walkUnits) && len(stored) < limit && size < walkBytes; i++ {
 		if units[i].N != w.at.Unit {
@@ -184,6 +188,7 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 		}
 		for _, row := range list[1:] {
 			stored, size = append(stored, row.AsBytes()), size+len(row.AsBytes())
+			storedIn = append(storedIn, units[i].N)
 		}
 		if !list[0].IsNull() {
 			w.at.Key = list[0].AsBytes()
@@ -191,7 +196,7 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 		}
 		w.at, w.done = catalog.Cursor{Unit: units[i].N + 1}, i == len(units)-1
 	}
-	if w.rows += int64(len(stored)); w.shadow == 0 {
+	if w.rows += int64(len(stored)); w.deletes() {
 		return nil
 	}
 	rows, columns := make([]types.Row, len(stored)), columnTypes(rel)
@@ -206,6 +211,9 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 		if _, err := types.DecodeRow(rows[i], b, columns, nil); err != nil {
 			return err
 		}
+	}
+	if w.index != 0 {
+		return enterRows(ctx, s, rel, w.index, rows, storedIn)
 	}
 	return s.writeShadow(ctx, rel, nil, rows, times...)
 }
@@ -230,7 +238,7 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 	}
 	for _, id := range shards {
 		work.add(id, remote.Statement{SQL: call, Result: remote.Binary, Params: []remote.Param{
-			oidParam(rel.OID), bigParam(int64(u.N)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.shadow == 0),
+			oidParam(rel.OID), bigParam(int64(u.N)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.deletes()),
 		}}, nil, func(a answer) error {
 			v, err := types.ParseBinary(rowListType, a.rows[0][0])
 			if err == nil {
@@ -246,22 +254,31 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 // snapshot. A lossy failover of one shard can take copied rows out of the shadow, and the switch
 // would then lose rows that were committed long before.
 func (p *Placements) compareCounts(ctx context.Context, table, shadow types.OID) error {
+	counts, err := p.countBoth(ctx, table, "", shadow)
+	if err == nil && counts[0] != counts[1] {
+		return types.Errorf("XX001", "the table has %d rows and its copy %d", counts[0], counts[1]).
+			WithHint("A failover may have lost writes. Start the change again.")
+	}
+	return err
+}
+
+// countBoth counts, at one snapshot, the rows of a table that pass a WHERE clause and all of another.
+func (p *Placements) countBoth(ctx context.Context, table types.OID, where string, other types.OID) (counts [2]int64, err error) {
 	m, err := p.r.clusterMap()
 	if err != nil {
-		return err
+		return counts, err
 	}
 	at, told, err := p.r.snapshot(ctx)
 	if err != nil {
-		return err
+		return counts, err
 	}
 	if slices.ContainsFunc(serving(m), func(id cluster.ShardID) bool { _, ok := told[id]; return !ok }) {
-		return types.Errorf("40001", "a shard is missing from the snapshot")
+		return counts, types.Errorf("40001", "a shard is missing from the snapshot")
 	}
-	var counts [2]int64
-	for i, oid := range []types.OID{table, shadow} {
+	for i, oid := range []types.OID{table, other} {
 		rel, ok := p.r.Catalog().ByOID(oid)
 		if !ok {
-			return types.Errorf("42P01", "table with OID %d does not exist", oid)
+			return counts, types.Errorf("42P01", "table with OID %d does not exist", oid)
 		}
 		shards, tx := serving(m), p.r.internal(rel.Database)
 		if rel.Placement.Strategy == catalog.Reference {
@@ -270,21 +287,18 @@ func (p *Placements) compareCounts(ctx context.Context, table, shadow types.OID)
 		w := (&statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}).newWork()
 		w.reads = true
 		for _, id := range shards {
-			w.add(id, remote.Statement{SQL: "SELECT count(*) FROM " + sqlOf(rel).name}, nil, func(a answer) error {
+			w.add(id, remote.Statement{SQL: "SELECT count(*) FROM " + sqlOf(rel).name + " AS t" + where}, nil, func(a answer) error {
 				n, err := strconv.ParseInt(string(a.rows[0][0]), 10, 64)
 				counts[i] += n
 				return err
 			})
 		}
 		if err := w.run(ctx, false); err != nil {
-			return err
+			return counts, err
 		}
+		where = ""
 	}
-	if counts[0] != counts[1] {
-		return types.Errorf("XX001", "the table has %d rows and its copy %d", counts[0], counts[1]).
-			WithHint("A failover may have lost writes. Start the change again.")
-	}
-	return nil
+	return counts, nil
 }
 
 // finish verifies a complete shadow and makes the switch.

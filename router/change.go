@@ -204,10 +204,7 @@ func (c *changing) follow(ctx context.Context) error {
 // wait for others that do the same, all go through the shards in one order: each shard's first comer
 // would have some of the rows else, and none all of them.
 func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
-	keep := make([]bool, len(rows))
-	for i := range keep {
-		keep[i] = true
-	}
+	missing := make([]int, len(rows)) // targets of each row that are not locked
 	w := s.newWork()
 	w.inTurn = n.Wait == "" && n.Strength != "key share" // who points to rows does not keep others from it
 	for _, target := range n.Targets {
@@ -215,28 +212,36 @@ func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []
 		if err != nil {
 			return nil, err
 		}
+		var join *keyJoin
+		if len(rows) >= setMin && p.Spread() {
+			if join = newKeyJoin(sqlOf(target.Rel), target.Rel.PrimaryKey.Keys, "1"); join != nil {
+				join.locking, join.waiting = " FOR "+strings.ToUpper(n.Strength), strings.ToUpper(n.Wait)
+			}
+		}
 		for i, row := range rows {
 			if target.Slot >= 0 && row[target.Slot].IsNull() {
 				continue // the outer side of a join without a partner
 			}
-			if err := s.addLock(w, n, target, p, row, &keep[i]); err != nil {
+			missing[i]++
+			if err := s.addLock(w, join, n, target, p, row, func() { missing[i]-- }); err != nil {
 				return nil, err
 			}
 		}
+		join.addTo(w)
 	}
 	if err := w.run(ctx, false); err != nil {
 		return nil, err
 	}
 	out := rows[:0:0]
 	for i, row := range rows {
-		if keep[i] {
+		if missing[i] == 0 {
 			out = append(out, row)
 		}
 	}
 	return out, nil
 }
 
-func (s *statement) addLock(w *work, n *plan.Lock, target plan.LockTarget, p *placement.Placer, row types.Row, keep *bool) error {
+func (s *statement) addLock(w *work, join *keyJoin, n *plan.Lock, target plan.LockTarget, p *placement.Placer, row types.Row, locked func()) error {
 	whole := make(types.Row, len(target.Rel.Columns))
 	for i, k := range target.Rel.PrimaryKey.Keys {
 		whole[k.Column-1] = row[target.Key[i]]
@@ -249,15 +254,18 @@ func (s *statement) addLock(w *work, n *plan.Lock, target plan.LockTarget, p *pl
 	if err != nil {
 		return err
 	}
+	var cells shardproto.Cells
+	if target.Rel.Placement.Strategy == catalog.Vector {
+		cells = shardproto.Cells{target.Rel.OID: {at.unit.N}}
+	}
+	if join.take(at.shards[0], cells, keyRequest{whole, func([][]byte) error { locked(); return nil }}) {
+		return nil
+	}
 	t := sqlOf(target.Rel)
 	where, params := t.where(whole, 1)
 	text := "SELECT 1 FROM " + t.name + " AS t WHERE " + where + " FOR " + strings.ToUpper(n.Strength)
 	if n.Wait != "" {
 		text += " " + strings.ToUpper(n.Wait)
-	}
-	var cells shardproto.Cells
-	if target.Rel.Placement.Strategy == catalog.Vector {
-		cells = shardproto.Cells{target.Rel.OID: {at.unit.N}}
 	}
 	if n.Strength == "key share" && !p.Spread() {
 		at.shards = s.oneOf(at.shards)
@@ -267,7 +275,9 @@ func (s *statement) addLock(w *work, n *plan.Lock, target plan.LockTarget, p *pl
 		var done func(answer) error
 		if j == 0 {
 			done = func(a answer) error {
-				*keep = *keep && len(a.rows) > 0
+				if len(a.rows) > 0 {
+					locked()
+				}
 				return nil
 			}
 		}

@@ -62,12 +62,9 @@ func (c *changing) setLength(changes []int) int {
 }
 
 // fitsArrays reports whether unnest returns the values of the key, and those that an update sets,
-// as they are. It flattens arrays and spreads composite values.
+// as they are.
 func (c *changing) fitsArrays(update bool) bool {
-	unfit := func(attr int) bool {
-		oid := c.t.rel.Columns[attr].Type.OID
-		return types.ArrayOf(oid) == 0 || types.IsArray(oid) || types.IsComposite(oid)
-	}
+	unfit := func(attr int) bool { return !fitsArray(c.t.rel.Columns[attr].Type.OID) }
 	if update && slices.ContainsFunc(c.set, unfit) {
 		return false
 	}

@@ -76,7 +76,7 @@ func TestBulkUpsertCost(t *testing.T) {
 	c.must("SELECT count(*) FROM t")
 	before := r.Stats().RoundTrips
 	c.must("INSERT INTO t SELECT 1000 + g, 'k' || g, 1 FROM generate_series(1, 500) g ON CONFLICT (k) DO UPDATE SET n = t.n + excluded.n")
-	if got := r.Stats().RoundTrips - before; got > 60 {
+	if got := r.Stats().RoundTrips - before; got > 30 {
 		t.Errorf("%d round trips for 500 rows", got)
 	}
 	if got := c.must("SELECT count(*), sum(n), max(id) FROM t"); got != "500 | 500 | 500\n" {

@@ -233,7 +233,8 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 		space = k.rel.Space()
 	}
 	units := make([]*placement.Unit, len(some))
-	w := s.newWork()
+	w, hidden := s.newWork(), k.tableSQL.rel
+	join := newKeyJoin(k.tableSQL, hidden.PrimaryKey.Keys, column(hidden.Columns[len(hidden.Columns)-1].Name))
 	for j, i := range some {
 		e, err := s.entryOf(k, at[i].row, 0)
 		if err != nil {
@@ -242,15 +243,16 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 		if e.row == nil {
 			continue
 		}
-		w.add(e.shards[0], k.cellQuery(e.row), nil, func(a answer) error {
-			if len(a.rows) == 0 {
-				return nil
-			}
-			n, err := parseCell(a.rows[0][0])
+		found := func(values [][]byte) error {
+			n, err := parseCell(values[0])
 			units[j] = &placement.Unit{Space: space, N: n}
 			return err
-		})
+		}
+		if !join.take(e.shards[0], nil, keyRequest{e.row, found}) {
+			w.add(e.shards[0], k.cellQuery(e.row), nil, firstRow(found))
+		}
 	}
+	join.addTo(w)
 	return units, w.run(ctx, false)
 }
 

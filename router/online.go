@@ -39,6 +39,9 @@ func (r *Router) FillIndex(ctx context.Context, _ *session.Info, index types.OID
 	if first != nil {
 		return public(first)
 	}
+	if err := buildGlobalIndex(ctx, &Placements{r: r}, index); err != nil {
+		return public(err)
+	}
 	return public(r.until(ctx, func() error { return r.useIndex(ctx, index) }))
 }
 

@@ -273,7 +273,7 @@ func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
 // Existing rows are read and changed in flights, of more rows while these are small.
 const (
 	existingFirst = 4
-	existingMost  = 64
+	existingMost  = 1024
 	existingBytes = 1 << 20
 )
 
@@ -286,8 +286,8 @@ func nextFlight(atOnce int, found []exec.Change) int {
 	switch {
 	case size > existingBytes:
 		return 1
-	case atOnce > 1:
-		return min(2*atOnce, existingMost)
+	case atOnce > 1: // as many as would fit if they were as large as these
+		return int(min(16*int64(atOnce), existingMost, max(2, int64(len(found))*existingBytes/max(size, 1))))
 	}
 	return atOnce
 }
@@ -372,6 +372,11 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	}
 	found := make([]exec.Change, len(inserts))
 	w := s.newLocking()
+	selects, columns := wholeRow(t.rel)
+	join := newKeyJoin(t, arbiter.Keys, selects)
+	if join != nil {
+		join.locking = lockText(n)
+	}
 	for j, i := range inserts {
 		shard, cells := at[i].shards[0], shardproto.Cells(nil)
 		if arbiter.Gathered() {
@@ -385,16 +390,8 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 				cells = shardproto.Cells{n.Rel.OID: {units[j].N}}
 			}
 		}
-		st, columns, err := s.selectBy(ctx, t, arbiter, at[i].row)
-		if err != nil {
-			return nil, err
-		}
-		st.SQL += lockText(n)
-		w.add(shard, st, cells, func(a answer) error {
-			if len(a.rows) == 0 {
-				return nil
-			}
-			values, err := decode(columns, a.rows[0])
+		keep := func(raw [][]byte) error {
+			values, err := decode(columns, raw)
 			if err != nil {
 				return err
 			}
@@ -404,8 +401,18 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 			}
 			found[j] = exec.Change{Old: row, Slot: int32(values[len(values)-1].AsInt())}
 			return nil
-		})
+		}
+		if arbiter.Where == "" && join.take(shard, cells, keyRequest{at[i].row, keep}) {
+			continue
+		}
+		st, err := s.selectBy(ctx, t, arbiter, at[i].row, selects)
+		if err != nil {
+			return nil, err
+		}
+		st.SQL += lockText(n)
+		w.add(shard, st, cells, firstRow(keep))
 	}
+	join.addTo(w)
 	return found, w.run(ctx, false)
 }
 
@@ -418,19 +425,22 @@ func lockText(n *plan.Insert) string {
 	return " FOR UPDATE"
 }
 
-// selectBy reads a whole row and its slot by a unique index.
-func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, row types.Row) (remote.Statement, []plan.Col, error) {
-	var cols []plan.Col
-	var names, conds []string
-	st := remote.Statement{Result: remote.Binary}
-	for _, i := range visibleAttrs(t.rel) {
-		c := t.rel.Columns[i]
-		names = append(names, column(c.Name))
-		cols = append(cols, plan.Col{Name: c.Name, Type: c.Type})
+// wholeRow returns the select list of a table's columns and a row's slot, and their types.
+func wholeRow(rel *catalog.Relation) (selects string, cols []plan.Col) {
+	for _, i := range visibleAttrs(rel) {
+		c := rel.Columns[i]
+		selects, cols = selects+column(c.Name)+", ", append(cols, plan.Col{Name: c.Name, Type: c.Type})
 	}
+	return selects + "t.helios_slot", append(cols, plan.Col{Name: "helios_slot", Type: types.T(types.Int4OID)})
+}
+
+// selectBy reads a row by a unique index.
+func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, row types.Row, selects string) (remote.Statement, error) {
+	var conds []string
+	st := remote.Statement{Result: remote.Binary}
 	keys, err := s.compiled(ctx, t.rel, x)
 	if err != nil {
-		return st, nil, err
+		return st, err
 	}
 	for i, k := range x.Keys {
 		text := "(" + k.Expr + ")"
@@ -439,7 +449,7 @@ func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, 
 		}
 		v, err := keys.Values[i](row)
 		if err != nil {
-			return st, nil, err
+			return st, err
 		}
 		if v.IsNull() { // meets another NULL where they count as equal
 			conds = append(conds, text+" IS NULL")
@@ -451,7 +461,6 @@ func (s *statement) selectBy(ctx context.Context, t tableSQL, x *catalog.Index, 
 	if x.Where != "" {
 		conds = append(conds, "("+x.Where+")")
 	}
-	st.SQL = "SELECT " + strings.Join(names, ", ") + ", t.helios_slot FROM " + t.name +
-		" AS t WHERE " + strings.Join(conds, " AND ")
-	return st, append(cols, plan.Col{Name: "helios_slot", Type: types.T(types.Int4OID)}), nil
+	st.SQL = "SELECT " + selects + " FROM " + t.name + " AS t WHERE " + strings.Join(conds, " AND ")
+	return st, nil
 }

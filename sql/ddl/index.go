@@ -43,7 +43,9 @@ func (a *applier) createIndex(s *sql.CreateIndex) error {
 	}
 	next.Indexes = append(next.Indexes, x)
 	online := s.Concurrently && !table.Temp
-	if b := (&builder{applier: a, rel: next}); online && x.Method == "btree" && !b.covered(next, x) {
+	b := &builder{applier: a, rel: next}
+	global := x.Method == "btree" && !b.covered(next, x)
+	if online && global && !a.env.keepsIdentity() {
 		online = false
 		a.notice("00000", "writers wait while unique index %q is built: rows with equal keys can be on different shards", name)
 	}
@@ -55,9 +57,13 @@ func (a *applier) createIndex(s *sql.CreateIndex) error {
 	case online:
 		x.Filling = true
 		a.change.Online = append(a.change.Online, x.OID)
+		if global { // a router fills it after the entries
+			if err := b.addKeyTable(x); err != nil {
+				return err
+			}
+		}
 	default:
 		a.fill(Fill{Kind: FillIndex, Table: table.OID, Index: x.OID})
-		b := &builder{applier: a, rel: next}
 		if err := b.fillKeyTable(x); err != nil {
 			return err
 		}

@@ -39,6 +39,10 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			}
 			a.fill(Fill{Kind: DropIndex, Table: t.OID, Index: x.OID})
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: x.OID})
+			if x.Filling && x.Global != 0 { // a concurrent build has left it incomplete
+				a.fill(Fill{Kind: FillEmpty, Table: x.Global})
+				a.fill(Fill{Kind: FillKeys, Table: t.OID, Index: x.OID})
+			}
 			x.Filling = false
 		}
 		if err := a.edit.ReplaceRelation(next); err != nil {

@@ -1,0 +1,129 @@
+package router
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// buildGlobalIndex backfills the global unique index of CREATE INDEX CONCURRENTLY, if it has one. All
+// writers maintain it by now.
+//
+// Until the backfill reaches a row, another row can take its key, and deleting the first then removes
+// the entry of the second. But an entry always belongs to a row with its key, so the index is complete
+// and has no duplicate once it has as many entries as rows need. The backfill repeats until then.
+func buildGlobalIndex(ctx context.Context, p *Placements, index types.OID) error {
+	for filled := false; ; {
+		cat := p.r.Catalog()
+		entry, ok := cat.ByOID(index)
+		if !ok {
+			if changed, err := p.r.renew(ctx); err != nil || !changed {
+				return cmp.Or(err, errIndexDropped())
+			}
+			continue
+		}
+		rel, _ := cat.ByOID(entry.Parent)
+		x, _ := rel.IndexByOID(index)
+		if !x.Filling || x.Global == 0 {
+			return nil
+		}
+		for w := (&walk{p: p, table: rel.OID, index: index}); !filled && !w.done; {
+			if err := w.step(ctx, walkRows); err != nil {
+				return err
+			}
+		}
+		counts, err := p.countBoth(ctx, rel.OID, whereIndexed(rel, x), x.Global)
+		switch filled = err != nil; {
+		case err == nil && counts[0] == counts[1]:
+			return nil
+		case err == nil && counts[0] < counts[1]:
+			return types.Errorf("XX001", "index %q has %d entries for %d rows", x.Name, counts[1], counts[0]).WithHint("Run REINDEX.")
+		case err != nil && !p.retryable(ctx, err):
+			return err
+		}
+	}
+}
+
+func errIndexDropped() error {
+	return types.Errorf("42704", "the index was dropped while it was built")
+}
+
+// whereIndexed returns the WHERE clause of the rows that have an entry in a global index.
+func whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
+	var keys []string
+	for _, k := range x.Keys {
+		if k.Column == 0 {
+			keys = append(keys, k.Expr)
+		} else {
+			keys = append(keys, column(rel.Columns[k.Column-1].Name))
+		}
+	}
+	text := " WHERE pg_catalog.num_nulls(" + strings.Join(keys, ", ") + ") = 0"
+	if x.Where != "" {
+		text += " AND (" + x.Where + ")"
+	}
+	return text
+}
+
+// enterRows writes the missing entries of locked rows, which are stored in the given units. It fails with
+// 23505 if another row has the key of one.
+func enterRows(ctx context.Context, s *statement, rel *catalog.Relation, index types.OID, rows []types.Row, units []uint32) error {
+	x, ok := rel.IndexByOID(index)
+	if !ok {
+		return errIndexDropped()
+	}
+	k, err := s.keyTable(ctx, rel, x)
+	if err != nil {
+		return err
+	}
+	at, entries, taken := make([]placed, len(rows)), make([]entry, len(rows)), map[string]bool{}
+	var todo []int
+	for i, row := range rows {
+		at[i].row, at[i].unit.N = row, units[i]
+		if entries[i], err = s.entryOf(k, row, units[i]); err != nil {
+			return err
+		}
+		if entries[i].row == nil {
+			continue
+		}
+		if taken[entries[i].id] {
+			return exec.DuplicatedKey(rel, k.index, row)
+		}
+		taken[entries[i].id], todo = true, append(todo, i)
+	}
+	_, made, err := s.enter(ctx, k, at, todo)
+	if err != nil {
+		return err
+	}
+	var names []string
+	var columns []plan.Col
+	for _, c := range k.tableSQL.rel.Columns {
+		names, columns = append(names, column(c.Name)), append(columns, plan.Col{Type: c.Type})
+	}
+	w := s.newWork()
+	for _, i := range todo {
+		if _, entered := slices.BinarySearch(made, i); entered {
+			continue
+		}
+		where, params := k.tableSQL.where(entries[i].row, 1)
+		text := "SELECT " + strings.Join(names, ", ") + " FROM " + k.name + " AS t WHERE " + where
+		w.add(entries[i].shards[0], remote.Statement{SQL: text, Params: params, Result: remote.Binary}, nil, func(a answer) error {
+			if len(a.rows) == 0 { // removed meanwhile: the count will show it
+				return nil
+			}
+			found, err := decode(columns, a.rows[0])
+			if err == nil && string(exec.KeyID(found)) != string(exec.KeyID(entries[i].row)) {
+				return exec.DuplicatedKey(rel, k.index, rows[i])
+			}
+			return err
+		})
+	}
+	return w.run(ctx, false)
+}

@@ -1,0 +1,132 @@
+package router
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// keyJoin reads or locks many rows of a table by a unique key of plain columns. A shard gets one
+// statement over arrays for its rows, in their order, if they are at least setMin.
+type keyJoin struct {
+	t       tableSQL
+	key     []catalog.IndexKey
+	selects string // the select list
+	locking string // FOR UPDATE or the like, without a table; "" for none
+	waiting string // NOWAIT, SKIP LOCKED or ""
+	byShard map[cluster.ShardID][]keyRequest
+}
+
+// keyRequest asks for the row with the key columns of row. found gets its binary values, if it exists.
+type keyRequest struct {
+	row   types.Row
+	found func(values [][]byte) error
+}
+
+// newKeyJoin returns nil if arrays cannot carry the key's values as they are.
+func newKeyJoin(t tableSQL, key []catalog.IndexKey, selects string) *keyJoin {
+	for _, k := range key {
+		if k.Column == 0 || !fitsArray(t.rel.Columns[k.Column-1].Type.OID) {
+			return nil
+		}
+	}
+	return &keyJoin{t: t, key: key, selects: selects, byShard: map[cluster.ShardID][]keyRequest{}}
+}
+
+// fitsArray reports whether unnest returns values of a type as they are. It flattens arrays and spreads
+// composite values.
+func fitsArray(oid types.OID) bool {
+	return types.ArrayOf(oid) != 0 && !types.IsArray(oid) && !types.IsComposite(oid)
+}
+
+// take adds a request, and reports whether it could: not to a nil join, not in some cells only, and not
+// for a NULL. The caller then sends a statement of its own.
+func (j *keyJoin) take(id cluster.ShardID, cells shardproto.Cells, r keyRequest) bool {
+	if j == nil || cells != nil || slices.ContainsFunc(j.key, func(k catalog.IndexKey) bool { return r.row[k.Column-1].IsNull() }) {
+		return false
+	}
+	j.byShard[id] = append(j.byShard[id], r)
+	return true
+}
+
+// addTo adds the statements of all requests.
+func (j *keyJoin) addTo(w *work) {
+	if j == nil {
+		return
+	}
+	for id, requests := range j.byShard {
+		if len(requests) < setMin {
+			for _, r := range requests {
+				w.add(id, j.single(r.row), nil, firstRow(r.found))
+			}
+			continue
+		}
+		w.byKey = true
+		w.add(id, j.set(requests), nil, func(a answer) error {
+			for _, row := range a.rows {
+				n, err := decode([]plan.Col{{Type: types.T(types.Int8OID)}}, row[:1])
+				if err != nil || n[0].AsInt() < 1 || n[0].AsInt() > int64(len(requests)) {
+					return types.Errorf("08P01", "shard %d returned a row that was not requested", id)
+				}
+				if err := requests[n[0].AsInt()-1].found(row[1:]); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+}
+
+// firstRow passes the first row of an answer to found, if there is one.
+func firstRow(found func(values [][]byte) error) func(answer) error {
+	return func(a answer) error {
+		if len(a.rows) == 0 {
+			return nil
+		}
+		return found(a.rows[0])
+	}
+}
+
+func (j *keyJoin) tail() string {
+	if j.locking == "" {
+		return ""
+	}
+	return j.locking + " OF t " + j.waiting
+}
+
+func (j *keyJoin) single(row types.Row) remote.Statement {
+	st := remote.Statement{Result: remote.Binary}
+	var conds []string
+	for _, k := range j.key {
+		c := j.t.rel.Columns[k.Column-1]
+		st.Params = append(st.Params, param(c.Type, row[k.Column-1]))
+		conds = append(conds, column(c.Name)+" = $"+strconv.Itoa(len(st.Params)))
+	}
+	st.SQL = "SELECT " + j.selects + " FROM " + j.t.name + " AS t WHERE " + strings.Join(conds, " AND ") + j.tail()
+	return st
+}
+
+func (j *keyJoin) set(requests []keyRequest) remote.Statement {
+	st := remote.Statement{Result: remote.Binary}
+	var arrays, names, conds []string
+	for _, k := range j.key {
+		c, values := j.t.rel.Columns[k.Column-1], make([]types.Value, len(requests))
+		for i, r := range requests {
+			values[i] = r.row[k.Column-1]
+		}
+		st.Params = append(st.Params, param(types.T(types.ArrayOf(c.Type.OID)), types.NewArray(c.Type.OID, values)))
+		n := strconv.Itoa(len(st.Params))
+		arrays, names, conds = append(arrays, "pg_catalog.unnest($"+n+")"), append(names, "c"+n), append(conds, column(c.Name)+" = v.c"+n)
+	}
+	st.SQL = fmt.Sprintf("SELECT v.n, %s FROM ROWS FROM (%s) WITH ORDINALITY v (%s, n), %s AS t WHERE %s%s",
+		j.selects, strings.Join(arrays, ", "), strings.Join(names, ", "), j.t.name, strings.Join(conds, " AND "), j.tail())
+	return st
+}
