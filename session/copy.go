@@ -37,6 +37,14 @@ func (s *Session) copy(ctx context.Context, x *sql.Copy, po *portal, w pgwire.Re
 	if err := s.mayEncode(format); err != nil {
 		return "", err
 	}
+	progress := &copyProgress{from: x.From}
+	if x.Query == nil {
+		if rel, err := s.relation(s.catalog(), x.Table); err == nil { // the statement reports the error
+			progress.table = rel.OID
+		}
+	}
+	s.info.copying.Store(progress)
+	defer s.info.copying.Store(nil)
 	if x.From {
 		return s.copyFrom(ctx, x, format, po, w)
 	}
@@ -150,14 +158,16 @@ func (s *Session) writeCopy(ctx context.Context, po *portal, format *copyFormat,
 	if format.header && !format.binary {
 		_, err = out.Write(enc.header(names))
 	}
-	for err == nil {
+	for progress := s.info.copying.Load(); err == nil; {
 		var row types.Row
 		var ok bool
 		if row, ok, err = po.rows.next(ctx); err != nil || !ok {
 			break
 		}
-		if _, err = out.Write(enc.row(row)); err == nil {
-			n++
+		line := enc.row(row)
+		if _, err = out.Write(line); err == nil {
+			n = progress.tuples.Add(1)
+			progress.bytes.Add(int64(len(line)))
 		}
 	}
 	if err == nil && format.binary {
@@ -217,7 +227,7 @@ func (s *Session) copyFrom(ctx context.Context, x *sql.Copy, format *copyFormat,
 	}
 	in, err := w.CopyIn(len(columns), format.binary)
 	if err == nil {
-		err = load.run(ctx, in)
+		err = load.run(ctx, progressReader{in, s.info.copying.Load()})
 	}
 	var n int64
 	if err == nil {
@@ -397,6 +407,7 @@ func (l *copyLoad) add(ctx context.Context, row types.Row, line int) error {
 		l.first = line
 	}
 	l.last = line
+	l.session.info.copying.Load().tuples.Add(1)
 	l.batch = append(l.batch, row)
 	l.bytes += int(exec.RowSize(row))
 	if len(l.batch) < copyBatchRows && l.bytes < copyBatchBytes {

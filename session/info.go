@@ -36,6 +36,8 @@ type Info struct {
 
 	tracker *tracker // nil if the session's statements are not tracked
 
+	copying atomic.Pointer[copyProgress] // nil unless a COPY runs
+
 	token atomic.Uint64 // see SetToken
 	given atomic.Uint64 // see GiveToken
 
@@ -169,7 +171,7 @@ func (i *Info) Activity() Activity {
 
 // Rows gives the rows of the relations of pg_catalog that sessions provide: pg_settings,
 // pg_prepared_statements, pg_cursors, pg_stat_database, pg_stat_activity, pg_stat_ssl,
-// pg_stat_statements, pg_timezone_names and pg_hba_file_rules; ok is false for others.
+// pg_stat_progress_copy, pg_stat_statements, pg_timezone_names and pg_hba_file_rules; ok is false for others.
 func (i *Info) Rows(relation string) (rows []types.Row, ok bool) {
 	switch relation {
 	case "pg_settings":
@@ -180,6 +182,8 @@ func (i *Info) Rows(relation string) (rows []types.Row, ok bool) {
 		return i.host.databaseRows(), true
 	case "pg_stat_activity":
 		return i.host.activityRows(i), true
+	case "pg_stat_progress_copy":
+		return i.host.copyProgressRows(i), true
 	case "pg_stat_statements":
 		return i.host.statementRows(i), true
 	case "pg_stat_statements_info":

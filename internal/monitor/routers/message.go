@@ -49,6 +49,14 @@ type Session struct {
 	Database, User, Application, State, Query string
 	Client                                    netip.AddrPort
 	Started, TxStart, QueryStart, StateChange time.Time
+	Copy *Copy `json:",omitempty"`
+}
+
+// Copy is the progress of a session's running COPY.
+type Copy struct {
+	Table         types.OID
+	From          bool
+	Bytes, Tuples int64
 }
 
 // Owners maps the identities under which shards know lock holders to the PIDs of sessions.
