@@ -59,8 +59,12 @@ func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (Digest, error) {
 // paceBytes is how much DigestPaced reads between two calls of pace.
 const paceBytes = 64 << 10
 
-// DigestPaced is Digest for background work. It reports the bytes that it has read to pace, which
-// may wait, or end the digest with an error.
+// Most of the work for a narrow row is that of finding it. So bytes beyond narrowRowBytes, such as
+// those of a vector, are paced at one in wideBytesPer.
+const narrowRowBytes, wideBytesPer = 256, 8
+
+// DigestPaced is Digest for background work. It reports the bytes that it has read to pace, those of wide
+// rows at a discount. pace may wait, or end the digest with an error.
 func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
 	sn := s.Snapshot(ts, func(in Intent) (hlc.Timestamp, error) {
 		if in.Time <= ts {
@@ -72,16 +76,19 @@ func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int
 	it := sn.Scan(lo, hi, false)
 	defer func() { err = errors.Join(err, it.Close()) }()
 	var buf []byte
-	var paced uint64
+	unpaced := 0
 	for it.Next() {
-		if buf = d.version(it.Version(), buf); d.Bytes-paced >= paceBytes {
-			if err := pace(int(d.Bytes - paced)); err != nil {
+		v := it.Version()
+		buf = d.version(v, buf)
+		size := len(v.Key) + len(v.Value)
+		if unpaced += min(size, narrowRowBytes+(size-narrowRowBytes)/wideBytesPer); unpaced >= paceBytes {
+			if err := pace(unpaced); err != nil {
 				return d, err
 			}
-			paced = d.Bytes
+			unpaced = 0
 		}
 	}
-	return d, pace(int(d.Bytes - paced))
+	return d, pace(unpaced)
 }
 
 // Changes returns the digest of all versions, tombstones too, that were committed above since and

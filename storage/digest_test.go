@@ -356,3 +356,17 @@ func TestAnotherFormatIsRefused(t *testing.T) {
 		t.Errorf("Open = %v, want ErrFormat", err)
 	}
 }
+
+func TestDigestPacesWideRowsLess(t *testing.T) {
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	mustApply(t, s, 1, Commit(5, batchOf(func(b *Batch) {
+		b.Put([]byte("a"), make([]byte, 99))
+		b.Put([]byte("b"), make([]byte, 3455))
+	})))
+	paced := 0
+	d, err := s.DigestPaced(nil, nil, 5, func(bytes int) error { paced += bytes; return nil })
+	if err != nil || d.Bytes != 3556 || paced != 100+256+400 {
+		t.Errorf("%d bytes are paced as %d: %v", d.Bytes, paced, err)
+	}
+}

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Limiter limits the bytes that concurrent workers process. Idle time earns no burst, so the limit
-// also holds over a series of small jobs. The zero value has no limit.
+// Limiter limits the bytes that concurrent workers process. Idle time earns no burst beyond
+// slack, so the limit also holds over a series of small jobs. The zero value has no limit.
 type Limiter struct {
 	mu struct {
 		sync.Mutex
@@ -50,10 +50,14 @@ func (t *Limiter) SetRate(bytesPerSecond int64) {
 	t.mu.rate = float64(max(0, bytesPerSecond))
 }
 
-// accrue credits the time since the last call. Idle time earns nothing. mu must be held.
+// slack is how much idle time is credited. A worker that pays every 2 ms would otherwise lose what it
+// oversleeps and works in between, and stay far below the rate.
+const slack = 4 * time.Millisecond
+
+// accrue credits the time since the last call. mu must be held.
 func (t *Limiter) accrue() {
 	now := time.Now()
-	t.mu.paid = min(t.mu.owed, t.mu.paid+t.mu.rate*now.Sub(t.mu.at).Seconds())
+	t.mu.paid = min(t.mu.owed+t.mu.rate*slack.Seconds(), t.mu.paid+t.mu.rate*now.Sub(t.mu.at).Seconds())
 	if t.mu.at = now; t.mu.rate == 0 {
 		t.mu.paid = t.mu.owed
 	}

@@ -41,3 +41,19 @@ func TestThrottle(t *testing.T) {
 		}
 	})
 }
+
+// TestWorkBetweenPayments: a single worker reaches the rate although it spends time between its batches.
+func TestWorkBetweenPayments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit, began := New(8e6), time.Now()
+		for range 1000 {
+			if err := limit.Pay(t.Context(), 16_000); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(1500 * time.Microsecond)
+		}
+		if got := time.Since(began).Round(10 * time.Millisecond); got != 2*time.Second {
+			t.Errorf("16 MB at 8 MB/s took %v", got)
+		}
+	})
+}
