@@ -24,7 +24,7 @@ var below = []string{"*"}
 
 var layers = map[string]layer{
 	"types":    {-1, nil},
-	"distance": {0, nil},
+	"distance": {-1, nil},
 	"hashring": {0, nil},
 	"hlc":      {0, nil},
 	"wal":      {0, nil},
@@ -51,7 +51,7 @@ var layers = map[string]layer{
 	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/catalog", "sql/exec", "sql/plan", "storage", "txn", "types"}},
 
 	"sql":         {1, []string{"internal/sql/quote", "types"}},
-	"sql/builtin": {1, []string{"internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
+	"sql/builtin": {1, []string{"internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
@@ -76,6 +76,7 @@ var layers = map[string]layer{
 	"internal/monitor/sqltext":    {2, []string{"sql"}},
 	"internal/monitor/sqlmetrics": {2, []string{"internal/sql/sqlstate", "remote", "sql", "types"}},
 	"internal/monitor/stmtstats":  {2, []string{"types"}},
+	"internal/sql/maxsim":         {0, []string{"distance", "types"}},
 	"internal/monitor/recall":     {2, []string{"internal/retry", "types"}},
 	"internal/monitor/stmtlog":    {3, []string{"internal/monitor/sqltext", "sql"}},
 	"internal/monitor/routers":    {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "types"}},
@@ -95,7 +96,7 @@ var layers = map[string]layer{
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
-	"internal/shard/tablecodec": {5, []string{"internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
+	"internal/shard/tablecodec": {5, []string{"internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
 	"internal/shard/commit":       {5, []string{"internal/shard/record", "hlc", "types", "wal"}},
 	"internal/shard/txntable":     {6, []string{"internal/shard/commit", "internal/shard/record", "hlc", "storage", "twophase", "txn", "types", "wal"}},
@@ -120,7 +121,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/sql/notify",
+		"internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/extsort",

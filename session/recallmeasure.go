@@ -109,7 +109,7 @@ func findSearch(i *Info, cat *catalog.Catalog, name string) (m measuredSearch, e
 		m.key, m.op = sql.QuoteIdent(named.Columns[p.VectorColumn-1].Name), cmp.Or(map[string]string{"cosine": "<=>", "ip": "<#>"}[p.Metric], "<->")
 	}
 	if m.op == "" {
-		return m, types.Errorf("42809", "%q is not a vector index, and neither has one nor is placed by vector", named.Name)
+		return m, types.Errorf("42809", "%q is not an index over single vectors, and neither has one nor is placed by vector", named.Name)
 	}
 	return m, nil
 }

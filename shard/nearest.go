@@ -60,6 +60,9 @@ const mostUnlisted = 10_000
 // It gives nil when none can, or when all rows have to be compared anyway: the scan then reads them.
 func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 	s, t, by := c.s, c.t, cmp.Or(c.n.Nearest, c.n.Reach)
+	if by != nil && by.Index != nil && by.Index.MaxSim() {
+		return searchSets(ctx, env, c)
+	}
 	if by == nil || s.t.tx.Spilled() { // its own rows are in no index, and too many to be looked at one by one
 		return nil, nil
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/sql/maxsim"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,8 +18,25 @@ func vectorFuncs() map[string]evalFunc {
 	m["l2_norm(halfvec)"] = m["vector_norm"]
 	dense(types.VectorOID).bind(m)
 	dense(types.HalfvecOID).bind(m)
+	m["vector_maxsim_distance"] = maxSimDistance
 	bindSparse(m)
 	return m
+}
+
+// maxSimDistance is document @# query. It is NULL if either has no vector.
+func maxSimDistance(_ *Context, a []types.Value) (types.Value, error) {
+	document, query := maxsim.Vectors(a[0]), maxsim.Vectors(a[1])
+	if len(document) == 0 || len(query) == 0 {
+		return types.Null, nil
+	}
+	for _, set := range [][][]float32{document, query} {
+		for _, v := range set {
+			if err := dense(types.VectorOID).sameDims(document[0], v); err != nil {
+				return types.Null, err
+			}
+		}
+	}
+	return types.Float(maxsim.NewQuery(query).Distance(document)), nil
 }
 
 func bitDistance(f func(x, y []byte) float64) evalFunc {

@@ -295,11 +295,19 @@ func (x *Index) Columns() (nums []int16, ok bool) {
 func (x *Index) Gathered() bool { return x.Global != 0 && !x.GlobalFilling }
 
 // IsVector reports whether the index is one of pgvector's that is not built as an inverted index.
-func (x *Index) IsVector() bool { return (x.Method == "hnsw" || x.Method == "ivfflat") && !x.Inverted }
+func (x *Index) IsVector() bool {
+	return (x.Method == "hnsw" || x.Method == "ivfflat") && !x.Inverted && !x.MaxSim()
+}
+
+// MaxSim reports whether the index serves the operator @# on arrays of vectors. It is stored as a B-tree
+// of their sketches.
+func (x *Index) MaxSim() bool {
+	return x.Method == "hnsw" && len(x.Keys) == 1 && strings.HasSuffix(x.Keys[0].OpClass, "vector_maxsim_ops")
+}
 
 // Backfilled reports whether the index gets the entries of existing rows from the definition that
-// creates it: it is a B-tree or an inverted index.
-func (x *Index) Backfilled() bool { return x.Method == "btree" || x.Inverted }
+// creates it: it is stored as a B-tree or an inverted index.
+func (x *Index) Backfilled() bool { return x.Method == "btree" || x.Inverted || x.MaxSim() }
 
 // Nearest tells for which operator an index finds the nearest vectors. Those of other classes
 // are in the catalog alone: their searches read rows.

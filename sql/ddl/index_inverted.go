@@ -82,6 +82,8 @@ func (a *applier) needsFunction(fn *builtin.Func) {
 	switch {
 	case slices.Contains([]string{"ts_stat", "ts_rewrite", "populate_record"}, fn.Name):
 		a.needs(protocol.Replication)
+	case fn.Name == "vector_maxsim_distance":
+		a.needs(protocol.Identity)
 	case extension.IsContrib(extension.Of(fn.OID)):
 		a.needs(protocol.Extensible)
 	}

@@ -3,6 +3,7 @@ package ddl
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -17,7 +18,7 @@ var vectorClasses = map[string]map[string]types.OID{
 		"halfvec_cosine_ops": types.HalfvecOID, "halfvec_l1_ops": types.HalfvecOID,
 		"sparsevec_l2_ops": types.SparsevecOID, "sparsevec_ip_ops": types.SparsevecOID,
 		"sparsevec_cosine_ops": types.SparsevecOID, "sparsevec_l1_ops": types.SparsevecOID,
-		"bit_hamming_ops": types.BitOID, "bit_jaccard_ops": types.BitOID,
+		"bit_hamming_ops": types.BitOID, "bit_jaccard_ops": types.BitOID, "vector_maxsim_ops": types.ArrayOf(types.VectorOID),
 	},
 	"ivfflat": {
 		"vector_l2_ops": types.VectorOID, "vector_ip_ops": types.VectorOID, "vector_cosine_ops": types.VectorOID,
@@ -30,6 +31,7 @@ var vectorClasses = map[string]map[string]types.OID{
 // types permit, where pgvector stops at 2,000 and 4,000.
 var vectorIndexDims = map[types.OID]int32{
 	types.VectorOID: types.MaxVectorDims, types.HalfvecOID: types.MaxVectorDims, types.BitOID: 64000, types.SparsevecOID: types.MaxSparseDims,
+	types.ArrayOf(types.VectorOID): types.MaxVectorDims,
 }
 
 // unitClasses compare directions, of which ivfflat finds no centre in one dimension.
@@ -86,6 +88,9 @@ func (a *applier) checkVectorIndex(s *sql.CreateIndex, table *catalog.Relation, 
 		a.matchMetric(table, x)
 		a.notice("00000", "index %q is built online as a Helios vector index; until it is ready, searches scan all rows", x.Name)
 		return nil
+	}
+	if x.MaxSim() {
+		a.needs(protocol.Identity)
 	}
 	a.invertSparse(x)
 	return nil

@@ -84,6 +84,7 @@ func vectorClasses() []opclass {
 		{oid: 16431, method: hnswOID, name: "sparsevec_ip_ops", input: types.SparsevecOID},
 		{oid: 16432, method: hnswOID, name: "sparsevec_cosine_ops", input: types.SparsevecOID},
 		{oid: 16433, method: hnswOID, name: "sparsevec_l1_ops", input: types.SparsevecOID},
+		{oid: 16434, method: hnswOID, name: "vector_maxsim_ops", input: types.ArrayOf(types.VectorOID)},
 	}
 
 	for i := range list {

@@ -7,7 +7,10 @@ import (
 )
 
 // distanceOps are the operators of a nearest-neighbour search.
-var distanceOps = map[string]bool{"<->": true, "<#>": true, "<=>": true, "<+>": true, "<~>": true, "<%>": true}
+var distanceOps = map[string]bool{"<->": true, "<#>": true, "<=>": true, "<+>": true, "<~>": true, "<%>": true, maxSimOp: true}
+
+// maxSimOp compares arrays of vectors. It is the only distance whose arguments cannot change places.
+const maxSimOp = "@#"
 
 // nearest returns a scan that finds only the first count rows by a distance or a text rank, or nil if
 // keys begin with neither.
@@ -102,7 +105,7 @@ func (s *Scan) unique(e Expr) bool {
 func (e *estimator) knnOf(call *Call, scan *Scan) *KNN {
 	for i, key := range call.Args {
 		query := call.Args[1-i]
-		if readsColumn(query) || fixed(query) {
+		if readsColumn(query) || fixed(query) || i > 0 && call.Op == maxSimOp {
 			continue
 		}
 		k := &KNN{Key: key, Op: call.Op, Query: query, Index: e.vectorIndex(scan, key, call.Op)}
@@ -120,7 +123,11 @@ func (e *estimator) knnOf(call *Call, scan *Scan) *KNN {
 // key; one with a condition has fewer others.
 func (e *estimator) vectorIndex(scan *Scan, key Expr, op string) (found *catalog.Index) {
 	for _, x := range scan.Rel.Indexes {
-		if by, ok := x.Nearest(); !ok || x.Unbuilt || by != op || found != nil && x.Where == "" {
+		by, ok := x.Nearest()
+		if x.MaxSim() {
+			by, ok = maxSimOp, !x.Filling
+		}
+		if !ok || x.Unbuilt || by != op || found != nil && x.Where == "" {
 			continue
 		}
 		b, err := e.bind(scan.Rel, x)
@@ -163,7 +170,7 @@ func (e *estimator) reach(n Node) Node {
 		if !ok {
 			continue
 		}
-		if k := e.knnOf(by.distance, s); k != nil && k.Index != nil {
+		if k := e.knnOf(by.distance, s); k != nil && k.Index != nil && k.Op != maxSimOp {
 			k.Within, k.UndefinedPass = most, by.falls
 			marked := *s
 			marked.Reach = k

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/internal/sql/maxsim"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -20,6 +21,8 @@ type Index struct {
 	types []types.Type
 	where func(types.Row) (bool, error) // nil unless the index is partial
 	kinds []inverted.Kind               // of the keys of an inverted index
+
+	Sketcher *maxsim.Sketcher // of a MaxSim index, whose only key column is a sketch
 
 	// The remaining fields describe a vector index. Its entries have no key columns, and unlike
 	// those of a B-tree they have a value.

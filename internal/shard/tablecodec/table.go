@@ -56,6 +56,12 @@ func Compile(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation, s
 			t.Indexes, t.Inverted = append(t.Indexes, v), append(t.Inverted, v)
 			continue
 		}
+		if x.MaxSim() {
+			if err := t.addSketches(ctx, cat, x); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if x.Method != "btree" {
 			v, err := compileVectorIndex(ctx, rel, x, env)
 			if err != nil {

@@ -5,6 +5,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // Workload describes rows and queries that differ from the usual ones in the ways that applications' do.
@@ -82,4 +84,27 @@ func (w Workload) Generate(rows, queries int) Set {
 		s.Queries = append(s.Queries, q)
 	}
 	return s
+}
+
+// Passages returns sets of about so many vectors of length 1, as a late-interaction model gives for texts:
+// half of the tokens are of the text's topic, the others of a vocabulary with a few frequent words.
+func Passages(vocabulary [][]float32, n, tokens int, seed uint64) [][][]float32 {
+	r, out := rand.New(rand.NewPCG(seed, 9)), make([][][]float32, n)
+	for i := range out {
+		topic := r.IntN(100)
+		for range tokens/2 + r.IntN(tokens) + 1 {
+			word := int(float64(len(vocabulary)) * r.Float64() * r.Float64() * r.Float64())
+			if r.IntN(2) == 0 {
+				word = (topic*97 + r.IntN(80)*131) % len(vocabulary)
+			}
+			v := slices.Clone(vocabulary[word])
+			distance.Normalize(v)
+			for j := range v {
+				v[j] += 0.03 * float32(r.NormFloat64())
+			}
+			distance.Normalize(v)
+			out[i] = append(out[i], v)
+		}
+	}
+	return out
 }

@@ -92,13 +92,13 @@ SELECT typname, typlen, typbyval, typtype, typcategory, typispreferred, typdelim
 SELECT t.typname, n.nspname FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace WHERE t.oid IN (to_regtype('vector'), to_regtype('halfvec'), to_regtype('sparsevec')) ORDER BY 1;
 SELECT extname, extversion, nspname, extrelocatable FROM pg_extension e JOIN pg_namespace n ON n.oid = extnamespace WHERE extname = 'vector';
 SELECT amname, amtype, amhandler FROM pg_am WHERE amname IN ('hnsw', 'ivfflat') ORDER BY 1;
-SELECT amname, opcname, opcintype::regtype, opcdefault, opfname FROM pg_opclass c JOIN pg_am a ON a.oid = opcmethod JOIN pg_opfamily f ON f.oid = opcfamily WHERE opcname ~ '^(vector|halfvec|sparsevec|bit_h|bit_j)' ORDER BY 1, 2;
+SELECT amname, opcname, opcintype::regtype, opcdefault, opfname FROM pg_opclass c JOIN pg_am a ON a.oid = opcmethod JOIN pg_opfamily f ON f.oid = opcfamily WHERE opcname ~ '^(vector|halfvec|sparsevec|bit_h|bit_j)' AND opcname !~ 'maxsim' ORDER BY 1, 2;
 SELECT oprname, oprleft::regtype, oprright::regtype, oprresult::regtype, oprcode::oid::regprocedure, oprkind, oprcanmerge, oprcanhash FROM pg_operator WHERE oprleft IN ('vector'::regtype, 'halfvec'::regtype, 'sparsevec'::regtype) OR oprname IN ('<~>', '<%>') ORDER BY oprname, oprleft::regtype::text;
 SELECT castsource::regtype, casttarget::regtype, castfunc::regprocedure, castcontext, castmethod FROM pg_cast WHERE castsource IN ('vector'::regtype, 'halfvec'::regtype, 'sparsevec'::regtype) OR casttarget IN ('vector'::regtype, 'halfvec'::regtype, 'sparsevec'::regtype) ORDER BY castsource::regtype::text, casttarget::regtype::text;
-SELECT p.oid::regprocedure, prorettype::regtype, prokind, provolatile, proisstrict FROM pg_proc p JOIN pg_depend d ON d.objid = p.oid AND d.classid = 'pg_proc'::regclass AND d.deptype = 'e' JOIN pg_extension e ON e.oid = d.refobjid WHERE extname = 'vector' AND proname <> 'vector_sums' ORDER BY p.oid::regprocedure::text;
+SELECT p.oid::regprocedure, prorettype::regtype, prokind, provolatile, proisstrict FROM pg_proc p JOIN pg_depend d ON d.objid = p.oid AND d.classid = 'pg_proc'::regclass AND d.deptype = 'e' JOIN pg_extension e ON e.oid = d.refobjid WHERE extname = 'vector' AND proname !~ '^vector_(sums|maxsim)' ORDER BY p.oid::regprocedure::text;
 CREATE EXTENSION vector;
 CREATE EXTENSION IF NOT EXISTS vector;
 ALTER EXTENSION vector UPDATE;
 ALTER EXTENSION vector UPDATE TO '0.1';
 ALTER EXTENSION nothing UPDATE;
-SELECT pg_describe_object(classid, objid, 0) FROM pg_depend JOIN pg_extension e ON refclassid = 'pg_extension'::regclass AND refobjid = e.oid WHERE deptype = 'e' AND extname = 'vector' AND pg_describe_object(classid, objid, 0) !~ '^function vector_sums' ORDER BY 1;
+SELECT pg_describe_object(classid, objid, 0) FROM pg_depend JOIN pg_extension e ON refclassid = 'pg_extension'::regclass AND refobjid = e.oid WHERE deptype = 'e' AND extname = 'vector' AND pg_describe_object(classid, objid, 0) !~ '^function vector_sums|maxsim|@#' ORDER BY 1;

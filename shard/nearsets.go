@@ -1,0 +1,214 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/maxsim"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+const (
+	// setCandidates is how many rows with the best estimates a MaxSim search keeps, besides
+	// setCandidatesPerRow for each row wanted. If these are not enough it compares all rows.
+	setCandidates, setCandidatesPerRow = 8192, 32
+	// setRowsMax is the LIMIT above which it does so at once.
+	setRowsMax = 10_000
+	// fewSets is the number of rows, found by another index, up to which it compares just those.
+	fewSets = 1000
+)
+
+// setSearch is a search by a MaxSim index. It estimates the distance of every row from its sketch, and
+// then reads the rows in that order until the remaining ones are unlikely to count.
+type setSearch struct {
+	*scan
+	env    *exec.Env
+	x      *tablecodec.Index
+	query  [][]float32
+	k      int
+	recall float64
+
+	sketches int // entries that it has read
+	compared int // rows
+	held     int64
+}
+
+// setCandidate is a row's key, without the table's prefix, and its estimated distance.
+type setCandidate struct {
+	key      string
+	estimate float32
+}
+
+// searchSets answers a scan for the nearest rows by a MaxSim index. It returns nil if the scan has to
+// read all rows instead.
+func searchSets(ctx context.Context, env *exec.Env, c *scan) (exec.Rows, error) {
+	s := &setSearch{scan: c, env: env, x: c.t.Index(c.n.Nearest.Index.OID)}
+	if ok, err := s.wanted(ctx); !ok || err != nil {
+		return nil, err
+	}
+	if err := requireEntries(c.s, c.t, s.x.Index, c.units); err != nil {
+		return nil, err
+	}
+	candidates, complete, err := s.estimate(ctx)
+	if err != nil {
+		return nil, sqlError(err)
+	}
+	rows, err := s.rerank(ctx, candidates, complete)
+	if rows == nil {
+		env.Grow(-s.held) // to give back never fails
+		s.note("Index %s not used, exact scan of the matching rows: the index search reached too many candidates", s.x.Name)
+		return nil, sqlError(err)
+	}
+	s.note("Vector Index %s: sketches=%d rows compared=%d", s.x.Name, s.sketches, s.compared)
+	count := c.s.e.scanned(s.x.OID)
+	count.scans.Add(1)
+	count.rows.Add(int64(len(rows)))
+	return &nearRows{scan: c, env: env, rows: rows, held: s.held}, nil
+}
+
+func (s *setSearch) note(format string, args ...any) {
+	if notes := s.s.t.searches; notes != nil {
+		*notes = append(*notes, fmt.Sprintf(format, args...))
+	}
+}
+
+// wanted reads what is searched for; false if the index is no help.
+func (s *setSearch) wanted(ctx context.Context) (bool, error) {
+	by, info := s.n.Nearest, s.s.t.o.Info
+	k, err := exec.EvalConst(ctx, by.K, s.env)
+	if err != nil || s.x == nil || k.IsNull() || k.AsInt() < 1 || k.AsInt() > setRowsMax {
+		return false, err
+	}
+	q, err := exec.EvalConst(ctx, by.Query, s.env)
+	if _, finite := finite(ctx, by.Score, s.env); err != nil || q.IsNull() || by.Score != nil && !finite {
+		return false, err
+	}
+	s.k, s.query, s.recall = int(k.AsInt()), maxsim.Vectors(q), info.SearchAim(s.n)
+	if s.s.m.Recall != 0 && s.recall < 1 {
+		s.recall = s.s.m.Recall
+	}
+	if s.recall >= 1 || !maxsim.Fit(s.query, s.x.Sketcher.Dims()) {
+		return false, nil
+	}
+	info.SampleSearch(ctx, s.env, s.n)
+	paths, m := s.n.Union, matches{left: fewSets}
+	if s.n.Access != nil {
+		paths = []*plan.Access{s.n.Access}
+	}
+	for _, a := range paths {
+		if err := m.add(ctx, s.env, s.scan, a); err != nil || m.left == 0 {
+			return err == nil, sqlError(err)
+		}
+	}
+	return len(paths) == 0, nil
+}
+
+// estimate returns the most promising rows, best first; complete says that they are all that have a
+// distance. It returns none if rows without one would come first.
+func (s *setSearch) estimate(ctx context.Context) (out []setCandidate, complete bool, err error) {
+	estimator, most := s.x.Sketcher.Estimator(s.query), setCandidates+setCandidatesPerRow*s.k
+	worst := float32(math.Inf(1))
+	trim := func() {
+		slices.SortFunc(out, func(a, b setCandidate) int {
+			return cmp.Compare(a.estimate, b.estimate)
+		})
+		if len(out) > most {
+			out, worst = out[:most], out[most-1].estimate
+		}
+	}
+	prefix := tablecodec.IndexPrefix(s.x.StorageID())
+	it := s.s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	defer it.Close()
+	for it.Next() {
+		if s.sketches++; s.sketches%256 == 0 && ctx.Err() != nil {
+			return nil, false, context.Cause(ctx)
+		}
+		sketch, key, err := s.x.SplitSketch(it.Row().Key)
+		if err != nil {
+			return nil, false, err
+		}
+		estimate := estimator.Distance(sketch)
+		if len(sketch) == 0 && s.n.Nearest.UndefinedFirst || estimate-estimate != 0 { // or it has overflowed
+			return nil, false, nil
+		}
+		if len(sketch) == 0 || estimate > worst {
+			continue
+		}
+		if s.units.has(binary.BigEndian.Uint32(key)) {
+			if out = append(out, setCandidate{string(key), estimate}); len(out) == 2*most {
+				trim()
+			}
+		}
+	}
+	trim()
+	return out, math.IsInf(float64(worst), 1), it.Err()
+}
+
+// rerank returns rows among which the nearest are, or nil if the candidates do not suffice.
+func (s *setSearch) rerank(ctx context.Context, candidates []setCandidate, complete bool) (rows []types.Row, err error) {
+	array, err := exec.CompileExpr(ctx, s.n.Nearest.Key, s.env)
+	if err != nil {
+		return nil, err
+	}
+	reader := s.s.view().ScatteredReader()
+	defer reader.Close()
+	shapes := newShaper(s.t, s.n.Attrs, s.t.ColumnsOf(nil, s.n.Attrs))
+	query, ranking, seen := maxsim.NewQuery(s.query), maxsim.NewReranking(s.k, s.recall), map[string]bool{}
+	for _, c := range candidates {
+		if ranking.Done(c.estimate) {
+			return rows, nil
+		}
+		stored, ok, err := reader.Get(append(tablecodec.TablePrefix(s.t.Rel.StorageID()), c.key...))
+		if err = cmp.Or(err, context.Cause(ctx)); err != nil {
+			return nil, err
+		}
+		if !ok || seen[c.key] { // a copied table can retain entries of a row's earlier values
+			continue
+		}
+		seen[c.key] = true
+		if _, err := shapes.decode(stored); err != nil {
+			return nil, err
+		}
+		row := shapes.shape(unitOfKey(c.key))
+		document, err := s.document(row, array)
+		if err != nil {
+			return nil, err
+		}
+		if document == nil {
+			continue
+		}
+		if s.compared++; ranking.Add(c.estimate, query.Distance(document)) {
+			shapes.keep()
+			rows, s.held = append(rows, row), s.held+exec.RowSize(row)
+			if s.env.Grow(exec.RowSize(row)) != nil { // a scan does with less
+				return nil, nil
+			}
+		}
+	}
+	if !complete || len(rows) < s.k { // rows without a distance may count too
+		return nil, nil
+	}
+	return rows, nil
+}
+
+// document returns the vectors of a row, or nil if it has none or the filter rejects it.
+func (s *setSearch) document(row types.Row, array func(types.Row) (types.Value, error)) ([][]float32, error) {
+	if pass, err := s.filter(row); !pass || err != nil {
+		return nil, err
+	}
+	v, err := array(row)
+	if err != nil || v.IsNull() {
+		return nil, err
+	}
+	if vectors := maxsim.Vectors(v); maxsim.Fit(vectors, s.x.Sketcher.Dims()) {
+		return vectors, nil
+	}
+	return nil, nil
+}
