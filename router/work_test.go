@@ -80,6 +80,8 @@ var everyday = []struct {
 		WHERE u.email = 'u77@example.com' ORDER BY 1`, work{50, 50, 3}},
 	{`SELECT count(*) FROM items i, products p
 		WHERE p.id = i.product_id AND p.id = 7 AND i.qty = 1 OR p.id = i.product_id AND p.id = 9 AND i.qty = 2`, work{300, 300, 2}},
+	{`SELECT count(*) FROM orders o, users u WHERE u.id = o.user_id AND u.id IN (3, 5)
+		AND o.total < (SELECT avg(total) FROM orders p WHERE p.user_id = u.id)`, work{100, 100, 3}},
 	{"SELECT u.country, sum(o.total) FROM orders o JOIN users u ON u.id = o.user_id GROUP BY 1 ORDER BY 1", work{11_000, 1100, 2}},
 	{"SELECT count(DISTINCT user_id) FROM orders", work{10_000, 3000, 1}},
 	{"SELECT sum(total) FROM (SELECT DISTINCT ON (user_id) total FROM orders ORDER BY user_id, created DESC) s", work{10_000, 3000, 1}},
@@ -138,5 +140,51 @@ func TestCursorIgnoresLaterWrites(t *testing.T) {
 	c.must("FETCH 1 FROM c; UPDATE t SET n = 0; MOVE 1998 IN c")
 	if got := c.must("FETCH 1 FROM c"); got != "2000 | 2000\n" {
 		t.Errorf("the last row is %q", got)
+	}
+}
+
+// TestOrderOfColocatedJoin orders by one side's key of a join that the shards return in the order of the other.
+func TestOrderOfColocatedJoin(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	for _, text := range shop.Schema(shop.Placements[1], 300) {
+		c.must(text)
+	}
+	for _, key := range []string{"o.user_id", "u.id"} {
+		text := "SELECT o.id FROM orders o JOIN items i ON i.order_id = o.id JOIN users u ON u.id = o.user_id ORDER BY " + key + ", i.id LIMIT 10"
+		if plan := c.must("EXPLAIN " + text); !strings.Contains(plan, "Incremental Sort") {
+			t.Errorf("%s sorts all rows:\n%s", text, plan)
+		}
+	}
+}
+
+// TestDistanceIsAnOrder checks which consumers of the nearest rows use vector indexes.
+func TestDistanceIsAnOrder(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	for _, table := range []string{"mail", "memo"} {
+		c.must(strings.ReplaceAll(`CREATE TABLE @ (id int PRIMARY KEY, owner int, e vector(3));
+			INSERT INTO @ SELECT i, i / 12, ARRAY[i % 31, i % 37, i % 41]::vector FROM generate_series(1, 6000) i`, "@", table))
+		c.must(strings.ReplaceAll("CREATE INDEX @_near ON @ USING hnsw (e vector_l2_ops); CREATE INDEX ON @ (owner)", "@", table))
+	}
+	c.must("CREATE TABLE owner (id int PRIMARY KEY, team int); INSERT INTO owner SELECT i, i / 10 FROM generate_series(0, 500) i")
+	c.must("ANALYZE")
+	for text, want := range map[string]int{
+		"SELECT id FROM (TABLE mail UNION ALL TABLE memo) s ORDER BY e <-> '[1,2,3]' LIMIT 5":                     2,
+		"SELECT rank() OVER (ORDER BY e <-> '[1,2,3]') FROM mail LIMIT 5":                                         1,
+		"SELECT min(e <-> '[1,2,3]') FROM mail":                                                                   1,
+		"SELECT id FROM mail ORDER BY e <-> '[1,2,3]' LIMIT (SELECT 5)":                                           1,
+		"DECLARE c CURSOR FOR SELECT id FROM mail ORDER BY e <-> '[1,2,3]'":                                       1,
+		"SELECT m.id FROM mail m JOIN owner o ON o.id = m.owner WHERE team = 7 ORDER BY e <-> '[1,2,3]' LIMIT 10": 0,
+	} {
+		plan, got := c.must("EXPLAIN "+text), 0
+		for _, index := range []string{"mail_near", "memo_near"} {
+			if strings.Contains(plan, index) {
+				got++
+			}
+		}
+		if got != want {
+			t.Errorf("%s uses %d vector indexes, want %d:\n%s", text, got, want, plan)
+		}
 	}
 }

@@ -2,9 +2,11 @@ package plan_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
 )
 
@@ -51,5 +53,28 @@ func TestDistributeKeepsQuery(t *testing.T) {
 			}
 			return true
 		})
+	}
+}
+
+// TestDistributeRestoresSort distributes a plan whose sort an index has replaced, as a standby does when it
+// forwards a query.
+func TestDistributeRestoresSort(t *testing.T) {
+	inOrder := func(*catalog.Relation, *catalog.Index) int { return 1 }
+	stmt, err := sql.ParseOne("SELECT id FROM t ORDER BY id LIMIT 3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	q, err := plan.Bind(stmt, plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}, InOrder: inOrder})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if local := strings.Join(plan.Explain(q.Root, nil), "\n"); strings.Contains(local, "Sort") {
+		t.Fatalf("the shard's plan sorts:\n%s", local)
+	}
+	if q, err = q.Distributed(); err != nil {
+		t.Fatal(err)
+	}
+	if sent := strings.Join(plan.Explain(q.Root, nil), "\n"); !strings.Contains(sent, "ORDER BY") {
+		t.Errorf("the forwarded query has no order:\n%s", sent)
 	}
 }

@@ -327,3 +327,15 @@ func (r *region) condsOf(a, b leafSet) (keys []JoinKey, match, filter []Expr) {
 	}
 	return keys, match, filter
 }
+
+// subqueriesAbove moves the subqueries of an inner join's condition into a filter, where a router can batch
+// them. The join can then be reordered. It returns nil if there are none.
+func subqueriesAbove(j *Join) *Filter {
+	if j.Kind != InnerJoin || !hasSubPlan(j.Cond) || isVolatile(j.Cond) {
+		return nil
+	}
+	c := *j
+	above, rest := split(conjuncts(j.Cond), hasSubPlan)
+	c.Cond = conjoin(rest)
+	return &Filter{&c, conjoin(above)}
+}

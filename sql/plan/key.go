@@ -21,14 +21,7 @@ func writeKey(b *strings.Builder, e Expr, byAddress bool) {
 	typ := e.Type()
 	switch e := e.(type) {
 	case *Const:
-		b.WriteByte('c')
-		if e.Value.IsNull() {
-			b.WriteString("null")
-		} else if byAddress && !listable(typ.OID) {
-			fmt.Fprintf(b, "%p", e)
-		} else {
-			b.WriteString(strconv.Quote(types.ToText(types.T(typ.OID), e.Value)))
-		}
+		writeConstKey(b, e, byAddress)
 	case *Param:
 		fmt.Fprintf(b, "$%d", e.N)
 	case *Column:
@@ -91,3 +84,15 @@ func writeKey(b *strings.Builder, e Expr, byAddress bool) {
 }
 
 func itoa(i int) string { return strconv.Itoa(i) }
+
+func writeConstKey(b *strings.Builder, e *Const, byAddress bool) {
+	b.WriteByte('c')
+	switch typ := e.Type().OID; {
+	case e.Value.IsNull():
+		b.WriteString("null")
+	case byAddress && !listable(typ):
+		fmt.Fprintf(b, "%p", e)
+	default:
+		b.WriteString(strconv.Quote(types.ToText(types.T(typ), e.Value)))
+	}
+}

@@ -198,23 +198,42 @@ func commonOrder(a, b []SortKey) int {
 	return n
 }
 
-// commonOrderOver is commonOrder for keys over the rows of n. It recognizes a key that n computes.
+// commonOrderOver is commonOrder for keys over the rows of n. It recognizes a key that n computes, or that
+// a join makes equal to another.
 func commonOrderOver(n Node, a, b []SortKey) int {
-	for {
-		switch x := n.(type) {
-		case *Sort, *Limit, *Presorted:
-			n = n.Inputs()[0]
-		case *Gather:
-			n = x.Fragment
-		case *Project:
-			through := func(keys []SortKey) []SortKey {
-				return demand{order: keys}.through(func(e Expr) Expr { return belowProject(e, x) }).order
-			}
-			return max(commonOrder(a, b), commonOrder(through(a), through(b)))
-		default:
-			return commonOrder(a, b)
-		}
+	i := 0
+	for i < len(a) && i < len(b) && a[i].Desc == b[i].Desc && a[i].NullsFirst == b[i].NullsFirst && equalOver(n, a[i].Expr, b[i].Expr) {
+		i++
 	}
+	return i
+}
+
+// equalOver reports whether two expressions are certain to be equal in all rows of n.
+func equalOver(n Node, a, b Expr) bool {
+	if a == nil || b == nil {
+		return false
+	}
+	if sameExpr(a, b) {
+		return true
+	}
+	switch n := n.(type) {
+	case *Sort, *Limit, *Presorted, *Filter:
+		return equalOver(n.Inputs()[0], a, b)
+	case *Gather:
+		return equalOver(n.Fragment, a, b)
+	case *Project:
+		return equalOver(n.Input, belowProject(a, n), belowProject(b, n))
+	case *Join:
+		width := len(n.Left.Cols())
+		if n.Kind != RightJoin && n.Kind != FullJoin && readsBetween(a, 0, width) && readsBetween(b, 0, width) {
+			return equalOver(n.Left, a, b)
+		}
+		return n.Kind == InnerJoin && slices.ContainsFunc(n.Keys, func(k JoinKey) bool {
+			left, right := k.Left, shift(k.Right, width)
+			return sortsAlike(left, right) && (sameExpr(a, left) && sameExpr(b, right) || sameExpr(a, right) && sameExpr(b, left))
+		})
+	}
+	return false
 }
 
 // sameExpr reports whether two expressions are certain to have the same value. It does not print

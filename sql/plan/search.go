@@ -144,6 +144,9 @@ func (s *search) operator(n Node, want demand) path {
 		if n.Lateral {
 			return s.lateral(n, want)
 		}
+		if above := subqueriesAbove(n); above != nil {
+			return s.filter(above, want)
+		}
 		if n.Kind != FullJoin {
 			return newRegion(s, n).best(want)
 		}
