@@ -56,6 +56,9 @@ func (s *Session) planPlace() string {
 		if s.values.often().replica {
 			s.place += "\x00replica"
 		}
+		if !s.values.often().rowSecurity {
+			s.place += "\x00without row security"
+		}
 		if table := s.values.often().backfill; table != "" {
 			s.place += "\x00backfill " + table
 		}
@@ -66,6 +69,9 @@ func (s *Session) planPlace() string {
 	place := s.place
 	if s.restrictor.waives() {
 		place += "\x00for the owner " + strconv.FormatBool(s.info.own)
+	}
+	if s.info.own && !s.routines.running() {
+		place += "\x00own"
 	}
 	for _, table := range s.routines.writers.Tables() {
 		place += "\x00changing " + strconv.Itoa(int(table))

@@ -161,7 +161,7 @@ func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	st.bindIn(&env)
 	env.Cursor = st.cursor
 	if st.own {
-		env.Role, env.Checked = 0, false
+		env.Role, env.Checked, env.Policies = 0, false, false
 	}
 	stmt := st.parsed.Statement
 	if u, ok := stmt.(*sql.Update); ok && s.inner() {
@@ -206,6 +206,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 	}
 	env.Fills = env.Fills || s.info.appliesRegion() && !s.routines.running()
 	env.Builtin.Ctx, env.AnySchema = s.info.Context(), s.restrictor.waives()
+	env.Policies = s.restrictor.appliesPolicies()
 	if e, ok := s.engine.(InOrderer); ok {
 		env.InOrder = e.InOrder
 	}

@@ -98,6 +98,9 @@ func (s *Session) mayCopyInto(cat *catalog.Catalog, rel *catalog.Relation, colum
 	}
 	role := s.roleOID(cat)
 	if err := plan.CheckRowSecurity(cat, role, rel); err != nil {
+		if s.restrictor.appliesPolicies() {
+			return types.Errorf("0A000", "COPY FROM not supported with row-level security").WithHint("Use INSERT statements instead.")
+		}
 		return err
 	}
 	if cat.May(role, cat.Access(rel), "a") {

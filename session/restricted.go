@@ -148,6 +148,13 @@ func (r *restrictor) waivesFor(rel *catalog.Relation) bool {
 	return r.waives() && rel.Owner == r.current.role
 }
 
+// appliesPolicies reports whether row-level security filters the statement being planned. Helios'
+// own statements copy and compare whole tables, so they are refused rather than given a part.
+func (r *restrictor) appliesPolicies() bool {
+	s := r.session
+	return s.values.often().rowSecurity && !s.inner() && !r.waives() && (!s.info.own || s.routines.running())
+}
+
 // required returns the permissions that are not waived.
 func (r *restrictor) required(all []*plan.Permission) []*plan.Permission {
 	if !r.waives() {

@@ -101,7 +101,8 @@ type knownValues struct {
 	idleTxTimeout     time.Duration
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
 	avoid             plan.Avoid
-	replica           bool   // session_replication_role is replica
+	replica           bool // session_replication_role is replica
+	rowSecurity       bool
 	runAsOwner        bool   // RunAsOwnerSetting
 	backfill          string // BackfillSetting
 
@@ -138,6 +139,7 @@ func (v *values) often() *knownValues {
 	}
 	role, _ := v.get("session_replication_role")
 	k.replica, k.runAsOwner = role == "replica", v.on(RunAsOwnerSetting)
+	k.rowSecurity = v.on("row_security")
 	k.backfill, _ = v.get(BackfillSetting)
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")

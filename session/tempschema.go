@@ -237,6 +237,8 @@ func (t *tempSchema) split(stmt sql.Statement) (own, rest sql.Statement, err err
 		}
 	case *sql.CreateTrigger:
 		mine = t.has(x.Table)
+	case *sql.Policy:
+		mine = t.has(x.Table)
 	case *sql.DropTrigger:
 		mine = t.has(x.Table)
 	case *sql.RenameTrigger:

@@ -82,6 +82,9 @@ func (c *converter) statement(n *pg.Node) Statement {
 	if m := n.GetMergeStmt(); m != nil { // not inside WITH
 		return c.merge(m)
 	}
+	if s := c.policy(n); s != nil {
+		return s
+	}
 	if s := c.routineStatement(n); s != nil {
 		return s
 	}

@@ -94,6 +94,7 @@ var alterKinds = map[pg.AlterTableType]string{
 	pg.AlterTableType_AT_ValidateConstraint: "validate constraint", pg.AlterTableType_AT_DropIdentity: "drop identity",
 	pg.AlterTableType_AT_DropExpression:    "drop expression",
 	pg.AlterTableType_AT_EnableRowSecurity: "enable row level security", pg.AlterTableType_AT_DisableRowSecurity: "disable row level security",
+	pg.AlterTableType_AT_ForceRowSecurity: "force row level security", pg.AlterTableType_AT_NoForceRowSecurity: "no force row level security",
 }
 
 func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {

@@ -21,7 +21,7 @@ func (p *Printer) alterCmd(kind string, c *AlterCmd) {
 		p.columnDef(*c.Column)
 	case "drop column":
 		p.w("DROP ", columnWord(kind), ifExists(c.IfExists), QuoteIdent(c.Name))
-	case "enable row level security", "disable row level security":
+	case "enable row level security", "disable row level security", "force row level security", "no force row level security":
 		p.w(strings.ToUpper(c.Kind))
 	case "drop constraint":
 		p.w(strings.ToUpper(c.Kind), " ", ifExists(c.IfExists), QuoteIdent(c.Name))

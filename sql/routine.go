@@ -2,8 +2,8 @@ package sql
 
 import "strings"
 
-// RoutineStatement is a definition that concerns a function, a procedure, a trigger or a
-// composite type.
+// RoutineStatement is a definition that concerns a function, a procedure, a trigger, a
+// policy or a composite type.
 type RoutineStatement interface {
 	Statement
 	// Tag is the command tag.

@@ -350,13 +350,3 @@ func Reowned(acl []Grant, from, to types.OID) []Grant {
 	}
 	return out
 }
-
-// RowSecurityApplies reports whether row security restricts a role on a table. There are no
-// policies, so the role then has access to no row.
-func (c *Catalog) RowSecurityApplies(role types.OID, r *Relation) bool {
-	if !r.RowSecurity || c.Acts(role, r.Owner) {
-		return false
-	}
-	who, ok := c.RoleByOID(role)
-	return !ok || !who.Superuser && !who.BypassRLS
-}

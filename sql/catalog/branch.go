@@ -56,7 +56,7 @@ func (t BranchTable) Relation() (*Relation, error) {
 	return r, r.parse()
 }
 
-// Fingerprint summarizes a table's name, columns, constraints, indexes and triggers. It is stored.
+// Fingerprint summarizes a table's name, columns, constraints, indexes, triggers and policies. It is stored.
 func (r *Relation) Fingerprint() uint64 {
 	h := xxhash.New()
 	fmt.Fprintf(h, "%q %q", r.Schema, r.Name)
@@ -71,6 +71,9 @@ func (r *Relation) Fingerprint() uint64 {
 	}
 	for _, t := range r.Triggers {
 		fmt.Fprintf(h, " t%q", t.Name)
+	}
+	for _, p := range r.Policies {
+		fmt.Fprintf(h, " p%q %q %q", p.Name, p.Using, p.Check)
 	}
 	return h.Sum64()
 }

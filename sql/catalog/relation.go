@@ -57,7 +57,9 @@ type Relation struct {
 	Region          RegionTable      `json:"region,omitzero"`
 	Conversions     []Conversion     `json:"conversions,omitempty"` // the oldest first
 
-	RowSecurity bool `json:"rowSecurity,omitempty"` // see Catalog.RowSecurityApplies
+	RowSecurity      bool     `json:"rowSecurity,omitempty"`      // see Catalog.RowSecurityApplies
+	ForceRowSecurity bool     `json:"forceRowSecurity,omitempty"` // the policies restrict the owner too
+	Policies         []Policy `json:"policies,omitempty"`         // in order of name
 	// DisabledKeys are the foreign keys that changes of this table neither check nor act on.
 	DisabledKeys []types.OID `json:"disabledKeys,omitempty"`
 
@@ -401,6 +403,7 @@ func (r *Relation) Clone() *Relation {
 	c.Constraints = slices.Clone(r.Constraints)
 	c.Referenced = slices.Clone(r.Referenced)
 	c.Triggers = slices.Clone(r.Triggers)
+	c.Policies = slices.Clone(r.Policies)
 	c.Options = slices.Clone(r.Options)
 	c.ACL = slices.Clone(r.ACL)
 	c.Published = slices.Clone(r.Published)

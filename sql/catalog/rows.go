@@ -381,6 +381,10 @@ func (r *Relation) parse() (err error) {
 	for i := range r.Triggers {
 		r.Triggers[i].when = parse(r.Triggers[i].When)
 	}
+	for i := range r.Policies {
+		p := &r.Policies[i]
+		p.using, p.check = parse(p.Using), parse(p.Check)
+	}
 	for i := range r.Constraints {
 		r.Constraints[i].parsed = parse(r.Constraints[i].Expr)
 	}

@@ -120,6 +120,10 @@ func (r *Relation) mentioned(found, called func(name string)) {
 	for i := range r.Triggers {
 		inspect(r.Triggers[i].when)
 	}
+	for i := range r.Policies {
+		inspect(r.Policies[i].using)
+		inspect(r.Policies[i].check)
+	}
 	if r.viewQuery != nil {
 		sql.Inspect(r.viewQuery, visit)
 	}

@@ -26,6 +26,9 @@ func (c *Catalog) labelsIn(r *Relation) (uses []labelUse) {
 	for _, x := range r.Triggers {
 		texts = append(texts, x.When)
 	}
+	for _, x := range r.Policies {
+		texts = append(texts, x.Using, x.Check)
+	}
 	for _, x := range r.Indexes {
 		texts = append(texts, x.Where)
 		for _, k := range x.Keys {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -115,10 +114,7 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 		return a.switchTriggers(r, c)
 	}
 	if strings.HasSuffix(c.Kind, " row level security") && r.Kind == catalog.KindTable {
-		a.needs(protocol.Replication)
-		next := r.Clone()
-		next.RowSecurity = strings.HasPrefix(c.Kind, "enable")
-		return a.edit.ReplaceRelation(next)
+		return policies{a}.toggle(r, c.Kind)
 	}
 	switch c.Kind {
 	case "owner":

@@ -265,6 +265,7 @@ func (a *applier) objectsOf(role, database types.OID) (n int) {
 		if !r.Virtual && !r.Hidden && r.Kind != catalog.KindIndex && mentions(cat.Access(r)) {
 			n++
 		}
+		n += len(policiesNaming(r, role))
 	}
 	for _, f := range cat.Functions() {
 		if mentions(f.Access()) {

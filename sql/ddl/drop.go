@@ -216,7 +216,7 @@ func dependencyError(what string, deps []dependent) error {
 // defaults that draw from a sequence. Defaults of the table that owns the sequence go with it
 // and do not count when the table itself is gone.
 func (a *applier) dependents(r *catalog.Relation) ([]dependent, error) {
-	out := slices.Concat(a.routinesUsing(r.OID), a.routinesNaming(r), a.columnsOfType(r.RowType))
+	out := slices.Concat(a.routinesUsing(r.OID), a.routinesNaming(r), a.columnsOfType(r.RowType), policies{a}.naming(r))
 	for _, v := range a.dependentViews(r) {
 		if a.dropping[v.OID] {
 			continue
@@ -392,7 +392,7 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if err := a.dropViews(a.viewsOf(rel, col.Num), what, c.Cascade); err != nil {
 		return err
 	}
-	if err := a.releaseTriggers(rel, col, what, c.Cascade); err != nil {
+	if err := cmp.Or(a.releaseTriggers(rel, col, what, c.Cascade), policies{a}.releaseColumn(rel, col.Num, what, c.Cascade)); err != nil {
 		return err
 	}
 	rel = a.renewed(rel)

@@ -146,7 +146,7 @@ func (im *importer) addDefinitions() {
 
 // stripForLoad removes from a table what would check, compute or delete rows while they are loaded.
 func stripForLoad(r *catalog.Relation) {
-	if r.Triggers = nil; r.Kind != catalog.KindTable {
+	if r.Triggers, r.Policies, r.ForceRowSecurity = nil, nil, false; r.Kind != catalog.KindTable {
 		return
 	}
 	r.View, r.Known, r.Unfilled, r.Referenced, r.Published = "", nil, false, nil, nil

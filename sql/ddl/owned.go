@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -69,6 +70,9 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 		}
 		what := a.described(r)
 		add(a.cat().Access(r), what)
+		for _, name := range policiesNaming(r, oid) {
+			out = append(out, "target of policy "+name+" on "+what)
+		}
 		for _, c := range r.Visible() {
 			if r.Owner != oid && slices.ContainsFunc(c.ACL, mentions) {
 				out = append(out, fmt.Sprintf("privileges for column %s of %s", c.Name, what))
@@ -119,7 +123,7 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 		return err
 	}
 	for _, r := range roles {
-		if err := a.forgetGrants(r.OID); err != nil {
+		if err := cmp.Or(a.forgetGrants(r.OID), policies{a}.forgetRole(r.OID)); err != nil {
 			return err
 		}
 		defaultsOf(a.edit, a.env).disown(r.OID)

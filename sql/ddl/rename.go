@@ -115,6 +115,7 @@ func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 		return err
 	}
 	a.keepWritersOut(r)
+	storePolicies := policies{a}.renamingColumn(r, *col, to)
 	col.Name = to
 	follow := func(e sql.Expr, text *string) {
 		if e != nil {
@@ -134,7 +135,10 @@ func (a *applier) renameColumn(r *catalog.Relation, from, to string) error {
 	followRules(next, follow)
 	renameInTriggers(next, from, to)
 	next.Options = renameOption(next.Options, from, to)
-	return a.edit.ReplaceRelation(next)
+	if err := a.edit.ReplaceRelation(next); err != nil {
+		return err
+	}
+	return storePolicies()
 }
 
 // keepNames has views list all columns of a relation behind its alias, where it is chosen, by the

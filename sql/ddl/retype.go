@@ -70,6 +70,10 @@ func (b *builder) mayChangeType(col *catalog.Column, using sql.Expr) error {
 		return types.Errorf("0A000", "cannot alter type of a column used by a view or rule").
 			WithDetail("view %s depends on table %s", views[0].Name, b.rel.Name)
 	}
+	if list := (policies{b.applier}).reading(b.rel, col.Num); len(list) > 0 {
+		return types.Errorf("0A000", "cannot alter type of a column used in a policy definition").
+			WithDetail("policy %s on table %s depends on column %q", list[0].Name, list[0].table.Name, col.Name)
+	}
 	for i := range b.rel.Columns {
 		g := &b.rel.Columns[i]
 		if g.Generated != 0 && !g.Dropped && slices.Contains(columnNums(b.rel, g.Default), col.Num) {

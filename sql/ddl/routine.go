@@ -14,7 +14,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// applyRoutine applies a statement about a routine, a trigger or a composite type.
+// applyRoutine applies a statement about a routine, a trigger, a policy or a composite type.
 func (a *applier) applyRoutine(stmt sql.RoutineStatement) error {
 	switch s := stmt.(type) {
 	case *sql.CreateRoutine:
@@ -32,6 +32,8 @@ func (a *applier) applyRoutine(stmt sql.RoutineStatement) error {
 		return err
 	case *sql.CreateComposite:
 		return a.createComposite(s)
+	case *sql.Policy:
+		return policies{a}.apply(s)
 	case *sql.CreateTrigger:
 		return a.createTrigger(s)
 	case *sql.DropTrigger:

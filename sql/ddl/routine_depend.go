@@ -85,6 +85,19 @@ func (a *applier) textsOf(r *catalog.Relation) (out []storedText) {
 			return e, err
 		}, d.drop)
 	}
+	for i := range next.Policies {
+		p := &next.Policies[i]
+		d := policies{a}.dependents([]storedPolicy{{r, p}})[0]
+		for _, text := range []*string{&p.Using, &p.Check} {
+			add(text, d.what, func(text string, env plan.Env) (sql.Tree, error) {
+				e, err := sql.ParseExpr(text)
+				if err == nil {
+					_, err = plan.BindPolicy(e, r, catalog.PolicyRow, env)
+				}
+				return e, err
+			}, d.drop)
+		}
+	}
 	add(&next.View, of, func(_ string, env plan.Env) (sql.Tree, error) {
 		q := sql.Clone(r.ViewQuery())
 		_, err := plan.Bind(q, env)

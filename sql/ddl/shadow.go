@@ -89,7 +89,7 @@ func hide(r *catalog.Relation) {
 	if !r.Hidden { // a key table keeps its name, so that a stale plan binds, and is then found stale
 		r.Schema, r.Name, r.Hidden = "helios", "rows_"+itoa(int(r.OID)), true
 	}
-	r.Triggers = nil
+	r.Triggers, r.Policies = nil, nil
 	r.Constraints, r.Referenced, r.ACL, r.Comment, r.RowType, r.Parent = nil, nil, nil, "", 0, 0
 	r.Published = nil
 	for i, c := range r.Columns {

@@ -232,6 +232,11 @@ func rewritten(r *catalog.Relation, change func(any)) *catalog.Relation {
 		follow(c.MissingExpr(), &c.Missing)
 	}
 	followRules(next, follow)
+	for i := range next.Policies {
+		p := &next.Policies[i]
+		follow(p.UsingExpr(), &p.Using)
+		follow(p.CheckExpr(), &p.Check)
+	}
 	if q := r.ViewQuery(); q != nil {
 		if text := sql.Print(applied(q, change)); text != sql.Print(q) {
 			next.View, changed = text, true

@@ -53,6 +53,9 @@ func (c *checker) check(row types.Row) error {
 		if tests = tests[1:]; err != nil {
 			return err
 		}
+		if t.Policy && !v.IsTrue() {
+			return t.PolicyViolation(c.rel)
+		}
 		if t.View && (v.IsNull() || !v.AsBool()) {
 			e := types.Errorf("44000", "new row violates check option for view %q", t.Name).
 				WithDetail("Failing row contains %s.", c.describe(row))

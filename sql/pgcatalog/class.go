@@ -73,7 +73,7 @@ func (v *View) class(r *catalog.Relation) fields {
 		"oid": r.OID, "relname": r.Name, "relnamespace": v.namespaceOID(r.Schema), "reltype": r.RowType,
 		"relowner": r.Owner, "relkind": kindOf(r), "relnatts": len(userColumns(r)), "relpersistence": persistence(r),
 		"relispopulated": !r.Unfilled, "relreplident": byte('n'), "reloptions": optionList(r.Options),
-		"relacl": v.aclItems(relationACL(v.cat, r)), "relrowsecurity": r.RowSecurity,
+		"relacl": v.aclItems(relationACL(v.cat, r)), "relrowsecurity": r.RowSecurity, "relforcerowsecurity": r.ForceRowSecurity,
 	}
 	switch kindOf(r) {
 	case catalog.KindTable, 'm':

@@ -138,6 +138,7 @@ func (v *View) descriptions(emit func(fields)) {
 		describe(pgProc, f.OID, 0, f.Comment)
 	}
 	v.eachTrigger(func(_ *catalog.Relation, t *catalog.Trigger) { describe(pgTrigger, t.OID, 0, t.Comment) })
+	v.eachPolicy(func(_ *catalog.Relation, p *catalog.Policy) { describe(pgPolicy, p.OID, 0, p.Comment) })
 	for _, e := range v.cat.Enums() {
 		describe(pgType, e.OID, 0, e.Comment)
 	}

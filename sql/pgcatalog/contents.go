@@ -32,6 +32,7 @@ var contents = map[string]func(*View, func(fields)){
 	"pg_catalog.pg_ts_parser":                    (*View).searchParsers,
 	"pg_catalog.pg_ts_template":                  (*View).searchTemplates,
 	"pg_catalog.pg_opfamily":                     (*View).opfamilies,
+	"pg_catalog.pg_policy":                       (*View).policies,
 	"pg_catalog.pg_proc":                         (*View).procs,
 	"pg_catalog.pg_subscription":                 (*View).subscriptions,
 	"pg_catalog.pg_publication":                  (*View).publications,
@@ -74,6 +75,7 @@ var contents = map[string]func(*View, func(fields)){
 var personal = map[string]func(*View, Session, func(fields)){
 	"pg_catalog.pg_sequences":              func(v *View, _ Session, emit func(fields)) { v.sequencesView(emit) },
 	"pg_catalog.pg_indexes":                (*View).indexesView,
+	"pg_catalog.pg_policies":               (*View).policiesView,
 	"pg_catalog.pg_views":                  (*View).viewsView,
 	"pg_catalog.pg_matviews":               (*View).materializedViews,
 	"pg_catalog.pg_stat_all_indexes":       (*View).indexStats,

@@ -65,6 +65,7 @@ func (v *View) dependencies(emit func(fields)) {
 	d.ofTextSearch()
 	v.eachIndex(d.ofIndex)
 	v.eachTrigger(d.ofTrigger)
+	v.eachPolicy(d.ofPolicy)
 	for _, f := range v.cat.Functions() {
 		d.ofRoutine(f)
 	}

@@ -424,6 +424,12 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 		if t, ok := l.view.triggersByOID()[oid]; ok {
 			text = t.Comment
 		}
+	case "pg_policy":
+		l.view.eachPolicy(func(_ *catalog.Relation, p *catalog.Policy) {
+			if p.OID == oid {
+				text = p.Comment
+			}
+		})
 	case "pg_constraint":
 		if _, c, ok := l.constraint(oid); ok {
 			text = c.Comment

@@ -32,6 +32,9 @@ type Env struct {
 	// Backfill reports that an UPDATE gives existing rows the values of new columns. It evaluates
 	// only the checks and generation expressions of the columns that it assigns.
 	Backfill bool
+	// Policies applies the row-level security policies of Role. Without it, Permitted refuses a
+	// statement that they would affect.
+	Policies bool
 	// AnySchema lets Role name objects in schemas on which it lacks USAGE.
 	AnySchema bool
 	// Meanings takes what names mean; nil when nobody asks.
@@ -181,6 +184,7 @@ type binder struct {
 	budget   budget
 	depth    int
 	names    names                   // nil outside the body of a routine
+	securing []*catalog.Relation     // the tables whose policies' subqueries are being bound
 	inlining []types.OID             // the functions whose bodies are being bound
 	inlined  int                     // calls replaced so far
 	literals map[*Const]*sql.Literal // the source of each untyped literal

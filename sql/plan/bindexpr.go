@@ -268,7 +268,9 @@ func (k *block) param(n int) (Expr, error) {
 
 func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 	if e.Star {
-		return k.rowOfStar(e)
+		c, err := k.rowOfStar(e)
+		k.b.env.Meanings.source(e, c)
+		return c, err
 	}
 	c, err := k.resolve(e.Parts)
 	c, err = columnOrVariable(k, e.Parts, c, err)
@@ -282,6 +284,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 	}
 	if err == nil {
 		k.mean(e, c)
+		k.b.env.Meanings.source(e, c)
 	}
 	return c, errorAt(err, e.At)
 }

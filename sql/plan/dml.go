@@ -48,7 +48,9 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 	case rel.Virtual:
 		return nil, types.Errorf("42501", "permission denied: %q is a system catalog", rel.Name)
 	}
-	return &written{rel: rel, alias: alias, schema: schema, need: k.b.needs(rel, letter)}, nil
+	w := &written{rel: rel, alias: alias, schema: schema}
+	w.need, w.security = secureTarget(k.b, rel, letter)
+	return w, nil
 }
 
 func nullOf(t types.Type) Expr { return &Const{types.Null, t} }
@@ -191,7 +193,7 @@ func (k *block) update(s *sql.Update) (Node, error) {
 		return nil, err
 	}
 	n.Returning, n.Columns = returning, columns
-	return n, nil
+	return n, w.security.completeUpdate(n)
 }
 
 // updating binds SET, and what else a new version of a row has to pass.
@@ -237,8 +239,10 @@ func (k *block) delete(s *sql.Delete) (Node, error) {
 	if n.Watches, err = k.watches(rel, write{kind: 'd'}); err != nil {
 		return nil, err
 	}
-	n.Returning, n.Columns, err = k.returning(s.Returning)
-	return n, err
+	if n.Returning, n.Columns, err = k.returning(s.Returning); err != nil {
+		return nil, err
+	}
+	return n, w.security.completeDelete()
 }
 
 // writeSource is the target table joined to the other items, filtered.

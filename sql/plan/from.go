@@ -173,7 +173,11 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 	if t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
 	}
-	return k.aliased(scan, sc, rel, t.Alias)
+	rows, err := securedRows(k.b, scan, need, len(k.locksInside(alias)) > 0)
+	if err != nil {
+		return nil, nil, err
+	}
+	return k.aliased(rows, sc, rel, t.Alias)
 }
 
 // aliased gives the columns the names that the alias says.

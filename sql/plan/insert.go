@@ -45,8 +45,10 @@ func (k *block) insert(s *sql.Insert) (Node, error) {
 		return nil, err
 	}
 	k.scope = w.scope().withXmax()
-	n.Returning, n.Columns, err = k.returning(s.Returning)
-	return n, err
+	if n.Returning, n.Columns, err = k.returning(s.Returning); err != nil {
+		return nil, err
+	}
+	return n, w.security.completeInsert(n)
 }
 
 // insertColumns gives the positions that the column list names; without a list all

@@ -19,6 +19,7 @@ type Meanings struct {
 	// SearchObjects has the user's text search configuration or dictionary that a string names.
 	SearchObjects map[*sql.Literal]SearchObject
 
+	sources  map[*sql.ColumnRef]*scopeCol // of each reference, for BindPolicy
 	resolved map[*sql.FuncCall]resolution
 	current  sql.Expr // the expression being bound
 }
@@ -54,6 +55,13 @@ func (m *Meanings) literal(e *sql.Literal, v types.Value, t types.Type) {
 func (m *Meanings) operator(fn *builtin.Func) {
 	if m != nil && m.current != nil {
 		m.call(m.current, fn)
+	}
+}
+
+// source records what a column reference stands for.
+func (m *Meanings) source(e *sql.ColumnRef, c *scopeCol) {
+	if m != nil && m.sources != nil && c != nil {
+		m.sources[e] = c
 	}
 }
 

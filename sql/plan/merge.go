@@ -48,10 +48,12 @@ func (k *block) merge(s *sql.Merge) (Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		if part != nil {
-			n.Parts = append(n.Parts, part)
-		}
+		n.Parts = append(n.Parts, part)
 	}
+	if err := w.security.completeMerge(choice, n.Parts); err != nil {
+		return nil, err
+	}
+	n.Parts = slices.DeleteFunc(n.Parts, func(part Node) bool { return part == nil })
 	// What goes makes room for what comes.
 	order := func(n Node) int {
 		switch n.(type) {
@@ -97,7 +99,7 @@ func (m *merging) join() (Node, error) {
 		}
 		return i - target.width
 	}
-	join := newJoin(kind, source, side{node: newScan(m.w.rel, m.w.alias)}, remap(cond, place))
+	join := newJoin(kind, source, side{node: m.w.security.restrict(newScan(m.w.rel, m.w.alias))}, remap(cond, place))
 	p := &Project{Input: join}
 	for i := range join.Columns {
 		c := join.Columns[place(i)]

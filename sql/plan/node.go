@@ -429,6 +429,7 @@ type Check struct {
 	Expr   Expr
 	Domain *catalog.Domain
 	View   bool // a condition of the view that Name is, WITH CHECK OPTION
+	Policy bool // a condition of row-level security; Name is that of a restrictive policy, else empty
 }
 
 // Assign sets column Attr (position in Rel.Columns). Generated columns come last: their Expr is

@@ -21,6 +21,8 @@ type Permission struct {
 	Letters string
 
 	read, inserted, updated numSet
+	secured                 bool // the plan applies the table's policies
+	private                 bool // it belongs to one reference
 }
 
 // numSet is a set of column numbers; system columns are in it as 0, which no list of a
@@ -34,7 +36,7 @@ func Permitted(cat *catalog.Catalog, role types.OID, permissions []*Permission) 
 		if as := p.As; as != 0 && !p.granted(cat, as) || as == 0 && !p.granted(cat, role) {
 			return Denied(p.Rel)
 		}
-		if err := CheckRowSecurity(cat, cmp.Or(p.As, role), p.Rel); err != nil {
+		if err := CheckRowSecurity(cat, cmp.Or(p.As, role), p.Rel); err != nil && !p.secured {
 			return err
 		}
 	}
@@ -47,7 +49,7 @@ func CheckRowSecurity(cat *catalog.Catalog, role types.OID, rel *catalog.Relatio
 		return nil
 	}
 	return types.Errorf("42501", "query would be affected by row-level security policy for table %q", rel.Name).
-		WithHint("Policies are not supported. Use the table's owner or a role with BYPASSRLS, or disable row level security.")
+		WithHint("With row_security off, use a role that has BYPASSRLS, or the owner of a table without FORCE ROW LEVEL SECURITY.")
 }
 
 // Denied is the error for a relation that the privileges do not reach.
@@ -92,7 +94,7 @@ func (p *Permission) onColumns(cat *catalog.Catalog, role types.OID, letter byte
 
 // needs notes that the statement needs privileges on a relation, for whoever is asked now.
 func (b *binder) needs(rel *catalog.Relation, letters string) *Permission {
-	i := slices.IndexFunc(b.permissions, func(p *Permission) bool { return p.Rel == rel && p.As == b.as })
+	i := slices.IndexFunc(b.permissions, func(p *Permission) bool { return p.Rel == rel && p.As == b.as && !p.private })
 	if i < 0 {
 		i = len(b.permissions)
 		b.permissions = append(b.permissions, &Permission{Rel: rel, As: b.as})

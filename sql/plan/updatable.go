@@ -14,14 +14,15 @@ import (
 // by: its own or those of a simple view over it. The privileges of a view are the user's
 // matter, those of what is behind it its owner's.
 type written struct {
-	rel    *catalog.Relation
-	alias  string
-	schema string                     // "" when the statement gives an alias
-	need   *Permission                // on the table itself
-	view   *catalog.Relation          // nil for none
-	cols   []scopeCol                 // the view's columns over the table's row
-	conds  []viewCond                 // of the views, innermost first
-	asked  map[*Permission][]scopeCol // views that are written through, with their columns
+	rel      *catalog.Relation
+	alias    string
+	schema   string                     // "" when the statement gives an alias
+	need     *Permission                // on the table itself
+	security *targetSecurity            // nil without policies
+	view     *catalog.Relation          // nil for none
+	cols     []scopeCol                 // the view's columns over the table's row
+	conds    []viewCond                 // of the views, innermost first
+	asked    map[*Permission][]scopeCol // views that are written through, with their columns
 }
 
 // viewCond is the condition of a view over the table's row. checked says that new rows must
@@ -106,8 +107,9 @@ func (w *written) writes(attrs []int, note func(*Permission) *numSet) {
 func inserted(p *Permission) *numSet { return &p.inserted }
 func updated(p *Permission) *numSet  { return &p.updated }
 
-// restrict puts the conditions of the views on the rows that are written.
+// restrict puts the policies and the conditions of the views on the rows that are written.
 func (w *written) restrict(b *binder, node Node) Node {
+	node = w.security.restrict(node)
 	for _, c := range w.conds {
 		if node = (&Filter{node, c.cond}); c.barrier {
 			node = b.secured(node)
@@ -127,9 +129,9 @@ func (w *written) checks() []Check {
 	return out
 }
 
-// ofRouter tells whether shards cannot make a check: they do not know of views, nor whose session
+// ofRouter tells whether shards cannot make a check: they do not know of views and policies, nor whose session
 // it is.
-func (c Check) ofRouter() bool { return c.View || c.ofSession() }
+func (c Check) ofRouter() bool { return c.View || c.Policy || c.ofSession() }
 
 // toCheck leaves out what a router has checked.
 func (k *block) toCheck(list []Check) []Check {
@@ -209,7 +211,9 @@ func (k *block) through(view *catalog.Relation, alias, verb, letter string) (*wr
 	if w.asked == nil {
 		w.asked = make(map[*Permission][]scopeCol)
 	}
-	w.asked[need] = cols
+	if w.asked[need] = cols; w.security != nil {
+		w.security.named = need
+	}
 	w.view, w.cols, w.alias = view, cols, alias
 	return w, nil
 }

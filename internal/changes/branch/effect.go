@@ -81,6 +81,11 @@ func removedPart(was, now *catalog.Relation) string {
 			return "trigger " + t.Name
 		}
 	}
+	for _, p := range was.Policies {
+		if !slices.ContainsFunc(now.Policies, func(other catalog.Policy) bool { return other.OID == p.OID || other.Name == p.Name }) {
+			return "policy " + p.Name
+		}
+	}
 	return ""
 }
 

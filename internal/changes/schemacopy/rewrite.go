@@ -31,6 +31,8 @@ func TableOf(stmt sql.Statement) (table pgclient.Name, ok bool) {
 		return nameOf(s.Name), s.Kind == "table"
 	case *sql.CreateTrigger:
 		return nameOf(s.Table), true
+	case *sql.Policy:
+		return nameOf(s.Table), true
 	case *sql.Comment:
 		if s.Kind == "column" && len(s.Name) > 1 {
 			return nameOf(s.Name[:len(s.Name)-1]), true
@@ -76,6 +78,8 @@ func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 		return w.expr(s.Where) && all(s.Keys, func(k *sql.IndexKey) bool { return w.column(&k.Column) && w.expr(k.Expr) })
 	case *sql.CreateTrigger:
 		return all(s.Columns, w.column) && w.expr(s.When)
+	case *sql.Policy:
+		return w.expr(s.Using) && w.expr(s.Check)
 	case *sql.CreateSequence:
 		s.Options = keep(s.Options, w.option)
 	case *sql.AlterTable:

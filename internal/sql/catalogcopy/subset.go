@@ -148,6 +148,9 @@ func (n *needs) addRelation(r *catalog.Relation) {
 	for _, t := range r.Triggers {
 		n.texts = append(n.texts, t.When)
 	}
+	for _, p := range r.Policies {
+		n.texts = append(n.texts, p.Using, p.Check)
+	}
 	for _, x := range r.Indexes {
 		n.texts = append(n.texts, x.Where)
 		for _, k := range x.Keys {

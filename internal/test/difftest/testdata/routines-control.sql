@@ -78,7 +78,6 @@ GRANT ALL ON job, jobs, step TO diff_secured;
 ALTER TABLE job ENABLE ROW LEVEL SECURITY;
 SELECT relrowsecurity, row_security_active(oid), (SELECT count(*) FROM job) FROM pg_class WHERE oid = 'job'::regclass;
 SET ROLE diff_secured;
---@ differs: a restricted role is refused, as with row_security off
 SELECT * FROM job;
 SET row_security = off;
 UPDATE job SET n = 1 WHERE id = 1;
