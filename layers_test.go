@@ -60,7 +60,9 @@ var layers = map[string]layer{
 	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
 	"ha":          {1, []string{"internal/retry", "cluster", "rpc", "wal"}},
 
-	"sql/catalog": {2, []string{"internal/sql/tsearch", "sql", "types"}},
+	"internal/sql/pghash": {0, []string{"types"}},
+
+	"sql/catalog": {2, []string{"internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
 	"txn":         {2, []string{"hlc", "storage", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
@@ -89,7 +91,7 @@ var layers = map[string]layer{
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":      {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":       {4, []string{"internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
@@ -210,7 +212,7 @@ var layers = map[string]layer{
 	"internal/test/primary":   {10, []string{"internal/shard/commit", "hlc", "storage", "wal"}},
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},
-	"internal/test/shop": {0, nil},
+	"internal/test/shop":      {0, nil},
 
 	"internal/pgenv":           {0, nil},
 	"internal/memlimit":        {0, nil},

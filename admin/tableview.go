@@ -17,7 +17,7 @@ func tableRows(cat *catalog.Catalog) []types.Row {
 	}
 	var rows []types.Row
 	for rel := range cat.Relations() {
-		if rel.Kind != catalog.KindTable || rel.Local() || rel.Hidden || rel.RegionState() {
+		if rel.Kind != catalog.KindTable || rel.Local() || rel.Hidden || rel.RegionState() || rel.Partitioned() {
 			continue
 		}
 		name, strategy := tableName(cat, rel.OID)

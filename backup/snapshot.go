@@ -213,7 +213,7 @@ func pinnedCatalog(ctx context.Context, conn *pgx.Conn, pin string, at Point) ([
 
 // isUserTable excludes global unique indexes and shadow tables, which a restore does not need.
 func isUserTable(r *catalog.Relation) bool {
-	return r.Kind == catalog.KindTable && !r.Hidden && !r.Virtual
+	return r.Kind == catalog.KindTable && !r.Hidden && !r.Virtual && !r.Partitioned()
 }
 
 // unitRanges divides a table for parallel reading. Each bound also ends a chunk, so the bounds must

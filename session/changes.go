@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -26,7 +27,7 @@ type tableChanges struct {
 
 // changed notes what a statement has done to a table, and to its database as a whole.
 func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
-	if rel.Local() || rows == 0 || rel.Kind != catalog.KindTable {
+	if rel.Local() || rows == 0 || rel.Kind != catalog.KindTable || rel.Partitioned() {
 		return
 	}
 	h, all, statistics := s.host, s.counts, s.engine.Catalog().Statistics(rel.OID)
@@ -183,3 +184,18 @@ func (silent) EmptyQuery() error                         { return nil }
 func (silent) Suspended() error                          { return nil }
 func (silent) CopyIn(int, bool) (io.Reader, error)       { return nil, io.EOF }
 func (silent) CopyOut(int, bool) (io.WriteCloser, error) { return nil, io.EOF }
+
+// withPartitions returns an ANALYZE or VACUUM that names the partitions of its tables too.
+func withPartitions(env plan.Env, x *sql.Analyze) *sql.Analyze {
+	out := *x
+	out.Tables, out.Only = nil, nil
+	for i, name := range x.Tables {
+		out.Tables, out.Only = append(out.Tables, name), append(out.Only, x.Columns(i))
+		if rel, err := env.Catalog.Resolve(env.SearchPath, name); err == nil {
+			for _, r := range env.Catalog.Descendants(rel) {
+				out.Tables, out.Only = append(out.Tables, sql.Name{r.Schema, r.Name}), append(out.Only, x.Columns(i))
+			}
+		}
+	}
+	return &out
+}

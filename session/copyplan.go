@@ -40,7 +40,7 @@ func openCopy(ctx context.Context, s *Session, rel *catalog.Relation, columns []
 
 // plansCopy reports whether COPY FROM needs a plannedSink.
 func plansCopy(s *Session, rel *catalog.Relation, where sql.Expr) bool {
-	return !s.inner() && (s.values.often().replica || s.restrictor.waives() || len(rel.Triggers) > 0 || rel.CallsFunctions() || where != nil && len(s.catalog().Functions()) > 0)
+	return !s.inner() && (s.values.often().replica || s.restrictor.waives() || rel.Partitioned() || len(rel.Triggers) > 0 || rel.CallsFunctions() || where != nil && len(s.catalog().Functions()) > 0)
 }
 
 // CheckCopyTriggers returns 40001 if a table has got a trigger since the session passed it to

@@ -414,7 +414,11 @@ func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
 // named gives a table, or a view and all that its query names, with the roles that need them.
 func (s *Session) named(rel *catalog.Relation) ([]*plan.Permission, error) {
 	if rel.Kind == catalog.KindTable {
-		return []*plan.Permission{{Rel: rel}}, nil
+		needs := []*plan.Permission{{Rel: rel}}
+		for _, partition := range s.catalog().Descendants(rel) { // the privilege on rel covers them
+			needs = append(needs, &plan.Permission{Rel: partition, As: catalog.SuperuserOID})
+		}
+		return needs, nil
 	}
 	q, err := plan.Bind(&sql.Select{From: []sql.TableExpr{&sql.Table{Name: sql.Name{rel.Schema, rel.Name}, At: -1}}}, s.bindEnv(nil))
 	if err != nil {

@@ -69,6 +69,9 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 	s.tx.ran = true
 	env := s.execEnv(inner.values(params))
 	env.Log = &exec.KeyLog{}
+	if q, err = exec.Pruned(ctx, q, env); err != nil {
+		return nil, err
+	}
 	out := &plan.Explanation{ExplainOptions: options, Catalog: s.catalog(), Planning: time.Since(start)}
 	if options.Analyze {
 		out.Actuals = make(plan.Actuals)

@@ -321,6 +321,9 @@ func runNesting(ctx context.Context, s *Session, q *plan.Query, before []*plan.T
 
 // runPlan is Tx.Query under runNesting.
 func runPlan(ctx context.Context, s *Session, q *plan.Query, env *exec.Env) (res *exec.Result, err error) {
+	if q, err = exec.Pruned(ctx, q, env); err != nil {
+		return nil, err
+	}
 	if !q.Nests {
 		return s.tx.tx.Query(ctx, q, env)
 	}

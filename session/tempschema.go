@@ -261,7 +261,7 @@ func (t *tempSchema) split(stmt sql.Statement) (own, rest sql.Statement, err err
 		own, rest = t.splitNames(stmt)
 		return own, rest, nil
 	case *sql.Analyze:
-		return nil, t.analyzed(x), nil
+		return nil, t.analyzed(withPartitions(t.bindEnv(nil), x)), nil
 	case *sql.Reindex:
 		if (x.Kind == "table" || x.Kind == "index") && t.has(x.Name) {
 			return nil, nil, nil // it is in memory, and never half built

@@ -78,6 +78,11 @@ func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
 // afterStatement enforces the foreign keys that a statement concerns, and then fires its AFTER
 // triggers and those of the keys' actions.
 func afterStatement(ctx context.Context, s *Session, list []*plan.Triggers, log *exec.KeyLog) error {
+	if log != nil {
+		for w, rows := range log.Routed {
+			s.changed(w.Leaf, w.Kind, rows)
+		}
+	}
 	h := &s.routines
 	around := h.pending
 	h.pending = afterFirings(list, log)

@@ -81,6 +81,7 @@ func alterName(r *pg.RangeVar, object *pg.Node) Name {
 
 func (c *converter) alterTable(x *pg.AlterTableStmt) *AlterTable {
 	a := &AlterTable{Kind: alterKind(x.Objtype), Name: rangeName(x.Relation), IfExists: x.MissingOk}
+	a.Only = a.Kind == "table" && !x.Relation.Inh
 	for _, n := range x.Cmds {
 		a.Cmds = append(a.Cmds, c.alterCmd(n.GetAlterTableCmd()))
 	}
@@ -135,6 +136,10 @@ func (c *converter) alterCmd(x *pg.AlterTableCmd) AlterCmd {
 		cmd.Kind, cmd.Options = "reset options", c.options(x.Def.GetList().GetItems())
 	case pg.AlterTableType_AT_ReplicaIdentity:
 		cmd = replicaIdentity(x.Def.GetReplicaIdentityStmt())
+	case pg.AlterTableType_AT_AttachPartition, pg.AlterTableType_AT_DetachPartition:
+		d := x.Def.GetPartitionCmd()
+		cmd.Kind, cmd.Partition = strings.ToLower(alterWhat(x.Subtype)), c.partition(d.Name, d.Bound)
+		cmd.Partition.Concurrently = d.Concurrent
 	case pg.AlterTableType_AT_ChangeOwner:
 		cmd.Kind, cmd.Name = "owner", roleName(x.Newowner)
 	default:

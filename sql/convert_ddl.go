@@ -64,8 +64,7 @@ func (c *converter) definition(n *pg.Node) Statement {
 		d := x.DropdbStmt
 		return &Drop{Kind: "database", Names: []Name{{d.Dbname}}, IfExists: d.MissingOk, Options: c.options(d.Options)}
 	case *pg.Node_TruncateStmt:
-		t := x.TruncateStmt
-		return &Truncate{Tables: rangeNames(t.Relations), RestartIdentity: t.RestartSeqs, Cascade: cascade(t.Behavior)}
+		return truncate(x.TruncateStmt)
 	case *pg.Node_CommentStmt:
 		return comment(x.CommentStmt)
 	case *pg.Node_GrantStmt:
@@ -80,6 +79,16 @@ func (c *converter) definition(n *pg.Node) Statement {
 		return &ReassignOwned{Roles: roleNames(x.ReassignOwnedStmt.Roles), To: roleName(x.ReassignOwnedStmt.Newrole)}
 	}
 	return c.alter(n)
+}
+
+func truncate(x *pg.TruncateStmt) *Truncate {
+	t := &Truncate{Tables: rangeNames(x.Relations), RestartIdentity: x.RestartSeqs, Cascade: cascade(x.Behavior)}
+	for i, n := range x.Relations {
+		if !n.GetRangeVar().Inh {
+			t.Only = append(t.Only, t.Tables[i])
+		}
+	}
+	return t
 }
 
 func alterEnum(x *pg.AlterEnumStmt) *AlterEnum {
@@ -122,11 +131,7 @@ func isTemp(r *pg.RangeVar) bool { return r.GetRelpersistence() == "t" }
 
 func (c *converter) createTable(x *pg.CreateStmt) *CreateTable {
 	switch {
-	case x.Partspec != nil:
-		unsupported("PARTITION BY")
-	case x.Partbound != nil:
-		unsupported("PARTITION OF")
-	case len(x.InhRelations) > 0:
+	case len(x.InhRelations) > 0 && x.Partbound == nil:
 		unsupported("INHERITS")
 	case x.OfTypename != nil:
 		unsupported("CREATE TABLE OF a type")
@@ -135,6 +140,10 @@ func (c *converter) createTable(x *pg.CreateStmt) *CreateTable {
 	t := &CreateTable{
 		Name: rangeName(x.Relation), IfNotExists: x.IfNotExists, Temp: isTemp(x.Relation),
 		Unlogged: x.Relation.Relpersistence == "u", Options: c.options(x.Options), OnCommit: onCommits[x.Oncommit],
+		PartitionBy: c.partitionBy(x.Partspec),
+	}
+	if x.Partbound != nil {
+		t.PartitionOf = c.partition(x.InhRelations[0].GetRangeVar(), x.Partbound)
 	}
 	for _, n := range x.TableElts {
 		switch e := n.Node.(type) {
@@ -202,9 +211,9 @@ func (c *converter) createTableAs(into *pg.IntoClause, q *Select, ifNotExists bo
 
 func (c *converter) columnDef(x *pg.ColumnDef) ColumnDef {
 	checkColumnStorage(x)
-	d := ColumnDef{
-		Name: x.Colname, Type: c.typeName(x.TypeName), Collation: strs(x.CollClause.GetCollname()),
-		At: c.at(x.Location),
+	d := ColumnDef{Name: x.Colname, Type: TypeName{At: -1}, Collation: strs(x.CollClause.GetCollname()), At: c.at(x.Location)}
+	if x.TypeName != nil { // a column of PARTITION OF has none
+		d.Type = c.typeName(x.TypeName)
 	}
 	var said deferral
 	for _, n := range x.Constraints {
@@ -313,7 +322,7 @@ func (c *converter) createIndex(x *pg.IndexStmt) *CreateIndex {
 	i := &CreateIndex{
 		Name: x.Idxname, Table: rangeName(x.Relation), Unique: x.Unique, Concurrently: x.Concurrent,
 		IfNotExists: x.IfNotExists, Method: x.AccessMethod, Where: c.expr(x.WhereClause),
-		Options: c.options(x.Options), NullsNotDistinct: x.NullsNotDistinct,
+		Options: c.options(x.Options), NullsNotDistinct: x.NullsNotDistinct, Only: !x.Relation.Inh,
 	}
 	if i.Method == "" {
 		i.Method = "btree"

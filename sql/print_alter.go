@@ -4,6 +4,7 @@ import "strings"
 
 func (p *Printer) alterTable(s *AlterTable) {
 	p.w("ALTER ", strings.ToUpper(s.Kind), " ", ifExists(s.IfExists))
+	p.wIf(s.Only, "ONLY ")
 	p.name(s.Name)
 	p.w(" ")
 	p.list(len(s.Cmds), func(i int) { p.alterCmd(s.Kind, &s.Cmds[i]) })
@@ -23,6 +24,9 @@ func (p *Printer) alterCmd(kind string, c *AlterCmd) {
 		p.w("DROP ", columnWord(kind), ifExists(c.IfExists), QuoteIdent(c.Name))
 	case "enable row level security", "disable row level security", "force row level security", "no force row level security":
 		p.w(strings.ToUpper(c.Kind))
+	case "attach partition", "detach partition":
+		p.w(strings.ToUpper(c.Kind), " ", c.Partition.Table.String())
+		p.partitionBound(c.Partition)
 	case "drop constraint":
 		p.w(strings.ToUpper(c.Kind), " ", ifExists(c.IfExists), QuoteIdent(c.Name))
 	case "add constraint":

@@ -101,7 +101,10 @@ func (p *Printer) alteration(s Statement) bool {
 		p.rename(s)
 	case *Truncate:
 		p.w("TRUNCATE ")
-		p.names(s.Tables)
+		p.list(len(s.Tables), func(i int) {
+			p.wIf(s.NamesOnly(s.Tables[i]), "ONLY ")
+			p.name(s.Tables[i])
+		})
 		p.wIf(s.RestartIdentity, " RESTART IDENTITY")
 		p.wIf(s.Cascade, " CASCADE")
 	case *Comment:
@@ -189,7 +192,14 @@ func (p *Printer) createTable(s *CreateTable) {
 	p.wIf(s.Unlogged, "UNLOGGED ")
 	p.w(map[bool]string{true: "MATERIALIZED VIEW ", false: "TABLE "}[s.Materialized], ifNotExists(s.IfNotExists))
 	p.name(s.Name)
-	if s.Query == nil {
+	if of := s.PartitionOf; of != nil {
+		if p.w(" PARTITION OF ", of.Table.String()); len(s.Columns)+len(s.Constraints) > 0 {
+			p.w(" (")
+			p.tableElements(s)
+			p.w(")")
+		}
+		p.partitionBound(of)
+	} else if s.Query == nil {
 		p.w(" (")
 		p.tableElements(s)
 		p.w(")")
@@ -198,6 +208,7 @@ func (p *Printer) createTable(s *CreateTable) {
 		p.list(len(s.Columns), func(i int) { p.ident(s.Columns[i].Name) })
 		p.w(")")
 	}
+	p.partitionBy(s.PartitionBy)
 	p.storageOptions(" WITH ", s.Options)
 	if s.OnCommit != "" {
 		p.w(" ON COMMIT ", strings.ToUpper(s.OnCommit))
@@ -248,8 +259,11 @@ func (p *Printer) collate(name Name) {
 
 func (p *Printer) columnDef(d ColumnDef) {
 	p.ident(d.Name)
-	p.w(" ")
-	p.typeName(d.Type)
+	if p.w(" "); len(d.Type.Name) == 0 { // of PARTITION OF
+		p.w("WITH OPTIONS")
+	} else {
+		p.typeName(d.Type)
+	}
 	p.collate(d.Collation)
 	for i := range d.Constraints {
 		p.w(" ")
@@ -330,6 +344,7 @@ func (p *Printer) createIndex(s *CreateIndex) {
 	p.w(ifNotExists(s.IfNotExists))
 	p.wIf(s.Name != "", QuoteIdent(s.Name)+" ")
 	p.w("ON ")
+	p.wIf(s.Only, "ONLY ")
 	p.name(s.Table)
 	p.wIf(s.Method != "" && s.Method != "btree", " USING "+QuoteIdent(s.Method))
 	p.w(" (")

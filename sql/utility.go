@@ -18,6 +18,8 @@ type (
 		Like         []Name
 		LikeOptions  [][]string // for each of Like what it includes: "defaults", "indexes", "all" …
 		LikeAfter    []int      // for each of Like the number of Columns written before it
+		PartitionBy  *PartitionBy
+		PartitionOf  *Partition // Columns then have no types: they add to those of the parent
 	}
 	// CreateIndex is CREATE INDEX.
 	CreateIndex struct {
@@ -32,6 +34,7 @@ type (
 		Where            Expr
 		Options          []Option
 		NullsNotDistinct bool
+		Only             bool // not on the table's partitions
 	}
 	// CreateSchema, CreateSequence, CreateView, CreateExtension, CreateDatabase.
 	CreateSchema struct {
@@ -149,6 +152,7 @@ type (
 		Name     Name
 		IfExists bool
 		Cmds     []AlterCmd
+		Only     bool // not the partitions of the table
 	}
 	// Rename is ALTER … RENAME; Column or Constraint is set when one of those is renamed.
 	Rename struct {
@@ -163,6 +167,7 @@ type (
 	Truncate struct {
 		Tables          []Name
 		RestartIdentity bool
+		Only            []Name // those of Tables that are named with ONLY
 		Cascade         bool
 	}
 	// Comment is COMMENT ON; Text nil removes it.
@@ -378,7 +383,8 @@ type AlterCmd struct {
 	Type       *TypeName
 	Collation  Name
 	Options    []Option
-	IfExists   bool // or IF NOT EXISTS for add column
+	IfExists   bool       // or IF NOT EXISTS for add column
+	Partition  *Partition // of "attach partition" and "detach partition"
 	Cascade    bool
 }
 

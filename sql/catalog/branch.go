@@ -56,7 +56,7 @@ func (t BranchTable) Relation() (*Relation, error) {
 	return r, r.parse()
 }
 
-// Fingerprint summarizes a table's name, columns, constraints, indexes, triggers and policies. It is stored.
+// Fingerprint summarizes a table's name, columns, constraints, indexes, triggers, policies and partition bound. It is stored.
 func (r *Relation) Fingerprint() uint64 {
 	h := xxhash.New()
 	fmt.Fprintf(h, "%q %q", r.Schema, r.Name)
@@ -74,6 +74,9 @@ func (r *Relation) Fingerprint() uint64 {
 	}
 	for _, p := range r.Policies {
 		fmt.Fprintf(h, " p%q %q %q", p.Name, p.Using, p.Check)
+	}
+	if p := r.Partition; p != nil {
+		fmt.Fprintf(h, " b%t %x %x %x %d %d", p.Default, p.From, p.To, p.In, p.Modulus, p.Remainder)
 	}
 	return h.Sum64()
 }

@@ -91,11 +91,22 @@ func (r *Relation) Publishable() bool {
 }
 
 // Publishes reports whether a table of the catalog's database is in a publication, and with which
-// columns and row filter.
+// columns and row filter. A partitioned table stands for its partitions.
 func (c *Catalog) Publishes(p Publication, r *Relation) (PublishedTable, bool) {
-	if !r.Publishable() {
+	if !r.Publishable() || r.Partitioned() {
 		return PublishedTable{}, false
 	}
+	if t, ok := c.includes(p, r); ok {
+		return t, true
+	}
+	return PublishedTable{}, slices.ContainsFunc(c.Ancestors(r), func(parent *Relation) bool {
+		_, ok := c.includes(p, parent)
+		return ok
+	})
+}
+
+// includes is Publishes without regard to partitions.
+func (c *Catalog) includes(p Publication, r *Relation) (PublishedTable, bool) {
 	s, ok := c.Schema(r.Schema)
 	if p.AllTables || ok && slices.ContainsFunc(p.Schemas, func(x PublishedSchema) bool { return x.Schema == s.OID }) {
 		return PublishedTable{}, true

@@ -57,9 +57,12 @@ type Relation struct {
 	Region          RegionTable      `json:"region,omitzero"`
 	Conversions     []Conversion     `json:"conversions,omitempty"` // the oldest first
 
-	RowSecurity      bool     `json:"rowSecurity,omitempty"`      // see Catalog.RowSecurityApplies
-	ForceRowSecurity bool     `json:"forceRowSecurity,omitempty"` // the policies restrict the owner too
-	Policies         []Policy `json:"policies,omitempty"`         // in order of name
+	RowSecurity      bool          `json:"rowSecurity,omitempty"`      // see Catalog.RowSecurityApplies
+	ForceRowSecurity bool          `json:"forceRowSecurity,omitempty"` // the policies restrict the owner too
+	Policies         []Policy      `json:"policies,omitempty"`         // in order of name
+	Partitioning     *Partitioning `json:"partitioning,omitempty"`
+	Partition        *Partition    `json:"partition,omitempty"`
+
 	// DisabledKeys are the foreign keys that changes of this table neither check nor act on.
 	DisabledKeys []types.OID `json:"disabledKeys,omitempty"`
 
@@ -115,6 +118,9 @@ type Index struct {
 	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
 	Unbuilt         bool `json:"unbuilt,omitempty"`         // a vector index that a branch inherited; it has no entries until REINDEX
 
+	Parent     types.OID `json:"parent,omitempty"`     // the index of a partitioned table to which this one is attached
+	Incomplete bool      `json:"incomplete,omitempty"` // of a partitioned table: not all partitions have an attached index
+
 	whereExpr sql.Expr
 }
 
@@ -149,6 +155,8 @@ type Constraint struct {
 	Deferrable        bool      `json:"deferrable,omitempty"`
 	InitiallyDeferred bool      `json:"initiallyDeferred,omitempty"`
 	Comment           string    `json:"comment,omitempty"`
+
+	Parent types.OID `json:"parent,omitempty"` // the check or foreign key of a partitioned table that this one copies
 
 	parsed sql.Expr
 }
@@ -417,6 +425,13 @@ func (r *Relation) Clone() *Relation {
 	if r.Sequence != nil {
 		s := *r.Sequence
 		c.Sequence = &s
+	}
+	if by := r.Partitioning; by != nil {
+		c.Partitioning = &Partitioning{by.Strategy, slices.Clone(by.Keys), slices.Clone(by.Types)}
+	}
+	if r.Partition != nil {
+		p := *r.Partition
+		c.Partition = &p
 	}
 	c.Placement = r.Placement.clone()
 	return &c

@@ -381,6 +381,11 @@ func (r *Relation) parse() (err error) {
 	for i := range r.Triggers {
 		r.Triggers[i].when = parse(r.Triggers[i].When)
 	}
+	if r.Partitioned() {
+		for i := range r.Partitioning.Keys {
+			r.Partitioning.Keys[i].parsed = parse(r.Partitioning.Keys[i].Expr)
+		}
+	}
 	for i := range r.Policies {
 		p := &r.Policies[i]
 		p.using, p.check = parse(p.Using), parse(p.Check)

@@ -33,6 +33,11 @@ const (
 	vectorIndexed                 // the table has a vector index; the database is left 0
 	compositeType                 // number: the OID of this composite type; the database is left 0
 	storedUnder                   // number: the storage id of this table, if it is not its OID; the database is left 0
+
+	// The database is left 0 in the keys of partitions.
+	defaultPartitionOf // number: the parent of this default partition
+	complexPartitionOf // the same for one that has partitions, triggers or calls of users' functions
+	partitionAt        // text: the parent's OID, then a lower bound, a listed value, or modulus and remainder
 )
 
 func compareSearchKeys(a, b searchKey) int {
@@ -48,6 +53,12 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	r.mentioned(func(name string) { add(mentions, name, 0) }, func(name string) { add(calls, name, 0) })
 	for _, t := range r.Triggers {
 		add(calls, "", uint32(t.Function))
+	}
+	if r.Partition != nil {
+		if r.Partitioned() || slices.ContainsFunc(keys, func(k searchKey) bool { return k.property == calls }) {
+			keys = append(keys, searchKey{property: complexPartitionOf, number: uint32(r.Partition.Parent), relation: r.OID})
+		}
+		keys = append(keys, r.partitionKeys()...)
 	}
 	if types.IsComposite(r.RowType) {
 		keys = append(keys, searchKey{property: compositeType, number: uint32(r.RowType), relation: r.OID})
@@ -119,6 +130,11 @@ func (r *Relation) mentioned(found, called func(name string)) {
 	}
 	for i := range r.Triggers {
 		inspect(r.Triggers[i].when)
+	}
+	if r.Partitioned() {
+		for _, key := range r.Partitioning.Keys {
+			inspect(key.parsed)
+		}
 	}
 	for i := range r.Policies {
 		inspect(r.Policies[i].using)

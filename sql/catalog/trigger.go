@@ -78,6 +78,8 @@ type Trigger struct {
 	Deferrable        bool      `json:"deferrable,omitempty"`
 	InitiallyDeferred bool      `json:"initiallyDeferred,omitempty"`
 
+	Parent types.OID `json:"parent,omitempty"` // the row trigger of a partitioned table that this one copies
+
 	when sql.Expr
 }
 

@@ -43,6 +43,9 @@ func (a *applier) alter(s *sql.AlterTable) error {
 		if err := a.alterCmd(r.OID, &s.Cmds[done]); err != nil {
 			return err
 		}
+		if err := (partitioner{a}).sync(r.OID); err != nil {
+			return err
+		}
 	}
 	if err := a.checkAltered(r.OID, s.Cmds[:done]); err != nil {
 		return err
@@ -117,6 +120,8 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 		return policies{a}.toggle(r, c.Kind)
 	}
 	switch c.Kind {
+	case "attach partition", "detach partition":
+		return partitioner{a}.command(r, c)
 	case "owner":
 		return a.changeOwner(r, c.Name)
 	case "set schema":
@@ -145,7 +150,10 @@ func (a *applier) alterCmd(oid types.OID, c *sql.AlterCmd) error {
 			return notYet("a default for a column of a view", "Give the default to the column of the table.")
 		}
 	case catalog.KindTable:
-		return a.alterTable(r, c)
+		if err := a.alterTable(r, c); err != nil || c.Kind != "alter type" {
+			return err
+		}
+		return partitioner{a}.retype(r, c)
 	}
 	return types.Errorf("42809", "ALTER action %s cannot be performed on relation %q", strings.ToUpper(c.Kind), r.Name).
 		WithDetail("This operation is not supported for %ss.", words[r.Kind])

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -157,7 +158,10 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 	if err != nil {
 		return err
 	}
-	b.rel.Options = options
+	if b.rel.Options = options; b.rel.Partitioned() { // they are for new partitions
+		_, err := b.placement(after)
+		return cmp.Or(err, b.edit.ReplaceRelation(b.rel))
+	}
 	if before.Copies, before.Policy = after.Copies, after.Policy; !sql.Equal(before, after) {
 		return b.replace(after)
 	}

@@ -301,6 +301,8 @@ func (b *builder) copyIndex(from *catalog.Relation, x *catalog.Index) *catalog.I
 		return c.Num
 	}
 	c := *x
+	c.Storage, c.Global, c.Parent = 0, 0, 0
+	c.GlobalFilling, c.Filling, c.Incomplete, c.Unbuilt, c.ReplicaIdentity = false, false, false, false, false
 	c.Keys, c.Include, c.Comment = slices.Clone(x.Keys), slices.Clone(x.Include), ""
 	for i := range c.Keys {
 		c.Keys[i].Column = num(c.Keys[i].Column)

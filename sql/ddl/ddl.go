@@ -68,7 +68,7 @@ type FillKind string
 const (
 	FillIndex    FillKind = "fill index"     // build Index from the table's rows; 23505 if unique and they are not
 	FillNotNull  FillKind = "check not null" // 23502 if a row has NULL in Column
-	FillCheck    FillKind = "check rows"     // 23514 if a row violates Constraint
+	FillCheck    FillKind = "check rows"     // 23514 if a row violates Constraint, or without one its partition constraint
 	FillKeys     FillKind = "fill keys"      // a router writes the key table of Index from the table's rows; 23505 if two are equal
 	FillRange    FillKind = "check range"    // 23514 unless all rows of the unit Value still belong there
 	LockTable    FillKind = "lock table"     // nothing but to keep writers out
@@ -137,7 +137,13 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 		return Change{}, err
 	}
 	defaultsOf(a.edit, env).migrate(stmt)
+	if err := (partitioner{a}).guard(stmt); err != nil {
+		return Change{}, err
+	}
 	if err := a.apply(stmt); err != nil {
+		return Change{}, err
+	}
+	if err := (partitioner{a}).syncAll(stmt); err != nil {
 		return Change{}, err
 	}
 	if err := (pinner{applier: a}).pinTemporary(); err != nil {
@@ -172,6 +178,8 @@ type applier struct {
 	later  []sql.AlterCmd
 	kept   bool // what is bound is a text of the catalog
 	system bool // it may create objects in system schemas
+
+	partitions syncState
 }
 
 // DroppedRole is the error for a user who was dropped while logged in, and so can own nothing.

@@ -93,6 +93,9 @@ func (a *applier) missing(kind string, name string, ifExists bool, code string) 
 func (a *applier) dropRelation(name sql.Name, s *sql.Drop, kind byte) error {
 	r, err := a.resolve(name)
 	if types.CodeOf(err) == "42P01" {
+		if was, err := a.before.Resolve(a.env.SearchPath, name); err == nil && kindOf(was) == kind { // it went with an earlier one
+			return nil
+		}
 		return a.missing(words[kind], strings.Join(name, "."), s.IfExists, "42P01")
 	}
 	if err != nil {
@@ -180,7 +183,7 @@ func (a *applier) dropWith(r *catalog.Relation, cascade bool) error {
 	if err := a.dropAll(deps); err != nil {
 		return err
 	}
-	if err := a.dropForeignOf(a.renewed(r)); err != nil {
+	if err := cmp.Or(partitioner{a}.dropPartitions(r, cascade), a.dropForeignOf(a.renewed(r))); err != nil {
 		return err
 	}
 	a.edit.DropRelation(r.OID)
@@ -503,6 +506,10 @@ func (a *applier) truncate(s *sql.Truncate) error {
 		if kindOf(r) != catalog.KindTable {
 			return types.Errorf("42809", "%q is not a table", r.Name)
 		}
+		if r.Partitioned() && s.NamesOnly(name) {
+			return types.Errorf("42809", "cannot truncate only a partitioned table").
+				WithHint("Do not specify the ONLY keyword, or use TRUNCATE ONLY on the partitions directly.")
+		}
 		list = append(list, r)
 	}
 	list, err := a.truncated(list, s.Cascade)
@@ -510,7 +517,8 @@ func (a *applier) truncate(s *sql.Truncate) error {
 		return err
 	}
 	for _, r := range list {
-		if r.Virtual || r.Hidden || !a.cat().May(a.user.OID, a.cat().Access(r), "D") {
+		covered := slices.ContainsFunc(a.cat().Ancestors(r), func(parent *catalog.Relation) bool { return slices.Contains(list, parent) })
+		if r.Virtual || r.Hidden || !covered && !a.cat().May(a.user.OID, a.cat().Access(r), "D") {
 			return types.Errorf("42501", "permission denied for table %s", r.Name)
 		}
 		a.fill(Fill{Kind: FillEmpty, Table: r.OID})

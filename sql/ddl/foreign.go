@@ -302,7 +302,12 @@ func (a *applier) truncated(list []*catalog.Relation, cascade bool) ([]*catalog.
 		return slices.ContainsFunc(list, func(r *catalog.Relation) bool { return r.OID == oid })
 	}
 	for i := 0; i < len(list); i++ {
-		for _, ref := range list[i].Referenced {
+		for _, partition := range a.cat().Partitions(list[i]) {
+			if !has(partition.OID) {
+				list = append(list, partition)
+			}
+		}
+		for _, ref := range a.cat().ReferencesTo(list[i]) {
 			child, ok := a.cat().ByOID(ref.Table)
 			if !ok || has(ref.Table) {
 				continue

@@ -26,6 +26,12 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 	if err != nil {
 		return err
 	}
+	if b.rel.Partitioned() { // the options are for new partitions; this placement needs no units or key tables
+		if b.rel.Placement = (catalog.Placement{Strategy: catalog.Reference}); b.rel.PrimaryKey == nil {
+			b.hideKey()
+		}
+		return nil
+	}
 	b.rel.Placement = p
 	if err := b.setCopies(o.Copies); err != nil {
 		return err

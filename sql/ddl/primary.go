@@ -47,7 +47,7 @@ func (b *builder) alterAddPrimaryKey(k keyDecl) error {
 	}
 	b.fillNotNull(before)
 	for i, c := range before {
-		if c.Hidden {
+		if c.Hidden && !b.rel.Partitioned() { // there it carries the row ids of leaves without the key
 			b.rel.Columns[i] = catalog.Column{Num: c.Num, Name: droppedName(c.Num), Type: c.Type, Dropped: true}
 		}
 	}
@@ -61,7 +61,7 @@ func (b *builder) alterAddPrimaryKey(k keyDecl) error {
 // dropPrimaryKey puts a row id in the place of a table's primary key.
 func (a *applier) dropPrimaryKey(rel *catalog.Relation, cascade bool) error {
 	key := *declaredKey(rel)
-	if _, taken := rel.Column(rowIDName); taken {
+	if c, taken := rel.Column(rowIDName); taken && !c.Hidden {
 		return types.Errorf("42701", "column name %q conflicts with a system column name", rowIDName)
 	}
 	what := fmt.Sprintf("constraint %s on %s", key.Name, a.described(rel))

@@ -225,6 +225,9 @@ func (a *applier) publishTable(p *catalog.Publication, o sql.PublicationObject, 
 	if err := a.owns(r.Owner, "table", r.Name); err != nil {
 		return err
 	}
+	if r.Partitioned() && (o.Columns != nil || o.Where != nil) {
+		return notYet("a row filter or column list on a partitioned table", "Publish its partitions with them instead.")
+	}
 	member := catalog.PublishedTable{Publication: p.OID}
 	if member.Columns, err = publishedColumns(r, o.Columns); err != nil {
 		return err

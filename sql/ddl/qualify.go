@@ -30,6 +30,8 @@ func Qualified(stmt sql.Statement, before *catalog.Catalog, path []string) sql.S
 			existing(&s.Table)
 		case *sql.CreateTrigger:
 			existing(&s.Table)
+		case *sql.Partition:
+			existing(&s.Table)
 		case *sql.Policy:
 			existing(&s.Table)
 		case *sql.Constraint:

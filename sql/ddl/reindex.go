@@ -61,10 +61,16 @@ func (a *applier) reindexed(s *sql.Reindex) (tables []*catalog.Relation, only ty
 			return nil, 0, err
 		}
 		t, _ := a.cat().ByOID(x.Parent)
+		if t.Partitioned() {
+			return nil, 0, notYet("REINDEX of a partitioned index", "Use REINDEX TABLE, or name the index of a partition.")
+		}
 		return []*catalog.Relation{t}, x.OID, nil
 	case "table":
 		t, err := a.relation(s.Name, false, catalog.KindTable, materialized)
-		return []*catalog.Relation{t}, 0, err
+		if err != nil {
+			return nil, 0, err
+		}
+		return append(a.cat().Descendants(t), t), 0, nil
 	case "schema":
 		schema, ok := a.cat().Schema(s.Name[0])
 		if !ok {

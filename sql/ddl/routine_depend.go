@@ -85,6 +85,11 @@ func (a *applier) textsOf(r *catalog.Relation) (out []storedText) {
 			return e, err
 		}, d.drop)
 	}
+	if next.Partitioned() {
+		for i := range next.Partitioning.Keys {
+			add(&next.Partitioning.Keys[i].Expr, of, exprOver(r), func() error { return a.dropWith(r, true) })
+		}
+	}
 	for i := range next.Policies {
 		p := &next.Policies[i]
 		d := policies{a}.dependents([]storedPolicy{{r, p}})[0]

@@ -18,6 +18,8 @@ func checkShadowable(rel *catalog.Relation) error {
 	switch {
 	case rel.Kind != catalog.KindTable || rel.Materialized() || rel.Hidden || rel.Virtual:
 		return types.Errorf("42809", "%q is not a table", rel.Name)
+	case rel.Partitioned():
+		return types.Errorf("42809", "%q is a partitioned table", rel.Name).WithHint("Change the placement of each partition.")
 	case rel.Placement.Shadow != 0:
 		return errChanging(rel)
 	case slices.ContainsFunc(rel.AllIndexes(), func(x *catalog.Index) bool { return x.Filling || x.GlobalFilling }):
@@ -90,6 +92,7 @@ func hide(r *catalog.Relation) {
 		r.Schema, r.Name, r.Hidden = "helios", "rows_"+itoa(int(r.OID)), true
 	}
 	r.Triggers, r.Policies = nil, nil
+	r.Detach()
 	r.Constraints, r.Referenced, r.ACL, r.Comment, r.RowType, r.Parent = nil, nil, nil, "", 0, 0
 	r.Published = nil
 	for i, c := range r.Columns {

@@ -63,6 +63,11 @@ func (a *applier) createTable(s *sql.CreateTable) error {
 	if s.OnCommit != "" && !temp {
 		return types.Errorf("42P16", "ON COMMIT can only be used on temporary tables")
 	}
+	if s.PartitionOf != nil {
+		if s, err = (partitioner{a}).withParentsPlacement(s); err != nil {
+			return err
+		}
+	}
 	s, options, group, err := placementOf(s)
 	if err != nil {
 		return err
@@ -77,13 +82,15 @@ func (a *applier) createTable(s *sql.CreateTable) error {
 		err = b.materialize(s)
 	case s.Query != nil:
 		err = b.queryColumns(s)
+	case s.PartitionOf != nil:
+		err = partitioner{a}.inherit(b, s)
 	default:
 		err = b.elements(s)
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		err = partitioner{a}.finishTable(b, s, options)
 	}
-	if err := b.finish(options); err != nil {
+	if err != nil {
 		return err
 	}
 	if s.Materialized {

@@ -269,6 +269,11 @@ func followRules(next *catalog.Relation, follow func(e sql.Expr, text *string)) 
 	for i := range next.Constraints {
 		follow(next.Constraints[i].CheckExpr(), &next.Constraints[i].Expr)
 	}
+	if next.Partitioned() {
+		for i := range next.Partitioning.Keys {
+			follow(next.Partitioning.Keys[i].ParsedExpr(), &next.Partitioning.Keys[i].Expr)
+		}
+	}
 	for i := range next.Published {
 		follow(next.Published[i].Filter(), &next.Published[i].Where)
 	}

@@ -199,9 +199,12 @@ func newDomainRule(ctx context.Context, table *catalog.Relation, c *catalog.Colu
 
 // NewRule makes the test that a new NOT NULL on a column or a new CHECK (constraint, if it is
 // not ""; of the column's domain, if there is a column, too) puts to the rows there are: 23502 or
-// 23514 for one that breaks it. Messages have the table under the name it had when the statement
+// 23514 for one that breaks it. With neither it is the partition constraint. Messages have the table under the name it had when the statement
 // began.
 func NewRule(ctx context.Context, table, rel *catalog.Relation, column int16, constraint string, env plan.Env) (func(types.Row) error, error) {
+	if constraint == "" && column == 0 {
+		return newPartitionRule(ctx, table, rel, env)
+	}
 	if constraint == "" {
 		name := rel.Columns[column-1].Name
 		fault := types.Errorf("23502", "column %q of relation %q contains null values", name, table.Name)

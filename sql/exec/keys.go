@@ -8,6 +8,8 @@ import (
 // KeyLog collects what a statement's changes have to do with foreign keys, for whoever
 // looks after them when it has ended.
 type KeyLog struct {
+	// Routed counts the rows that went to the leaves of partitioned tables.
+	Routed  map[LeafWrite]int64
 	Entries []*KeyEntry
 	// Keep says that the statement runs in several parts, as COPY does.
 	Keep bool

@@ -67,6 +67,9 @@ func (c *checker) check(row types.Row) error {
 				return builtin.DomainViolation(t.Domain.Schema, t.Domain.Name, t.Name)
 			}
 			e := types.Errorf("23514", "new row for relation %q violates check constraint %q", c.rel.Name, t.Name)
+			if t.Partition {
+				e = types.Errorf("23514", "new row for relation %q violates partition constraint", c.rel.Name)
+			}
 			e = e.WithDetail("Failing row contains %s.", c.describe(row))
 			e.Schema, e.Table, e.Constraint = c.rel.Schema, c.rel.Name, t.Name
 			return e

@@ -46,6 +46,9 @@ func (l *KeyLog) transition(rel types.OID, event catalog.TriggerType) *Transitio
 // Append adds the log of another part of the same statement.
 func (l *KeyLog) Append(part *KeyLog) {
 	l.Entries, l.Events = append(l.Entries, part.Entries...), append(l.Events, part.Events...)
+	for w, rows := range part.Routed {
+		l.countRouted(w, rows)
+	}
 	for _, t := range part.transitions {
 		all := l.transition(t.Rel, t.Event)
 		all.Old, all.New = append(all.Old, t.Old...), append(all.New, t.New...)
@@ -120,21 +123,21 @@ func (r *rowTriggers) before(old, fresh types.Row) (types.Row, error) {
 	return r.generated.apply(r.env, fresh, len(fresh))
 }
 
-// beforeInserts fires before for each row of a batch and returns those to insert.
-func (r *rowTriggers) beforeInserts(batch []types.Row) ([]types.Row, error) {
+// beforeInserts fires before for each row of a batch. It returns those to insert and, if there are
+// triggers, their positions in the batch.
+func (r *rowTriggers) beforeInserts(batch []types.Row) (out []types.Row, positions []int, err error) {
 	if r == nil || len(r.BeforeRow) == 0 {
-		return batch, nil
+		return batch, nil, nil
 	}
-	out := make([]types.Row, 0, len(batch))
-	for _, row := range batch {
+	for i, row := range batch {
 		row, err := r.before(nil, row)
 		if err == nil {
-			out = append(out, row)
+			out, positions = append(out, row), append(positions, i)
 		} else if !errors.Is(err, errSkipped) {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return out, nil
+	return out, positions, nil
 }
 
 // after queues the AFTER triggers of a changed row in the statement's log.
@@ -245,8 +248,11 @@ func (w *writer) lockFirst(ctx context.Context, env *Env, rows []types.Row) ([]t
 	if env.Nested == nil || w.table.Kind != catalog.KindTable || w.table.Temp || len(rows) == 0 {
 		return rows, nil
 	}
-	target := plan.LockTarget{Rel: w.table, Key: plan.KeyPositions(w.table), Slot: w.rel}
-	return env.Source.Lock(ctx, env, &plan.Lock{Strength: w.strength, Targets: []plan.LockTarget{target}}, rows)
+	target := plan.LockTarget{Rel: w.table, Key: w.keyPositions(), Slot: w.rel}
+	if w.leaves != nil {
+		target.Partitions = w.leaves.partitions
+	}
+	return env.lock(ctx, &plan.Lock{Strength: w.strength, Targets: []plan.LockTarget{target}}, rows)
 }
 
 // viewTables accepts the changes of a view, which its INSTEAD OF triggers have carried out.

@@ -9,177 +9,6 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
-	check, err := env.checker(n.Rel, n.Checks)
-	if err != nil {
-		return nil, err
-	}
-	returning, err := env.compileAll(n.Returning)
-	if err != nil {
-		return nil, err
-	}
-	conflict, updated, err := env.conflict(n)
-	if err != nil {
-		return nil, err
-	}
-	triggers, err := env.rowTriggers(n.Triggers)
-	if err != nil {
-		return nil, err
-	}
-	watch, err := env.watcher(n.Watches, triggers)
-	if err != nil {
-		return nil, err
-	}
-	in, err := env.open(n.Source)
-	if err != nil {
-		return nil, err
-	}
-	if triggers.oneAtATime() || env.rowByRow(n) {
-		in = &oneByOne{cursor: cursor{rows: in}}
-	}
-	out := newReturner(env, returning, n.Returning)
-	return &deferred{inputs: []Rows{in}, start: func(ctx context.Context) (Rows, error) {
-		err := eachBatch(ctx, in, func(batch []types.Row) error {
-			batch, err := triggers.beforeInserts(batch)
-			if err != nil || len(batch) == 0 {
-				return err
-			}
-			for _, row := range batch {
-				if err := check.check(row); err != nil {
-					return err
-				}
-			}
-			stored, err := env.tables(n.Rel).Insert(ctx, env, n, batch, conflict)
-			if err != nil {
-				return err
-			}
-			for _, row := range stored {
-				if row != nil {
-					env.run.affected++
-					done, err := updated.note(row)
-					if err == nil && !done {
-						err = watch.changed(nil, row)
-					}
-					if err != nil {
-						return err
-					}
-					if err := out.add(plan.SystemRow(n.Rel, row, done)); err != nil {
-						return err
-					}
-				}
-			}
-			return updated.forget()
-		})
-		return out.rows.Batches(), err
-	}}, nil
-}
-
-// updates remembers which rows of a batch ON CONFLICT has put in the place of others.
-type updates struct {
-	env   *Env
-	watch *watcher
-	old   map[*types.Value]types.Row // by the first value of the new row
-	large int64                      // bytes of large values in the new rows
-}
-
-// forget ends a batch.
-func (u *updates) forget() error {
-	if u == nil {
-		return nil
-	}
-	clear(u.old)
-	large := u.large
-	if u.large = 0; large == 0 {
-		return nil
-	}
-	return u.env.run.ledger.pass(-large)
-}
-
-// count counts the large values of a new row until the batch ends.
-func (u *updates) count(row types.Row) error {
-	large := largeIn(row)
-	if large == 0 {
-		return nil
-	}
-	u.large += large
-	return u.env.run.ledger.pass(large)
-}
-
-// note notes the change of a row that ON CONFLICT has updated; false for one inserted.
-func (u *updates) note(row types.Row) (bool, error) {
-	if u == nil || len(row) == 0 {
-		return false, nil
-	}
-	old, ok := u.old[&row[0]]
-	if !ok {
-		return false, nil
-	}
-	return true, u.watch.changed(old, row)
-}
-
-// conflict makes the decision of ON CONFLICT DO UPDATE; nil for the other forms.
-func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
-	o := n.OnConflict
-	if o == nil || !o.DoUpdate {
-		return nil, nil, nil
-	}
-	set, err := env.assigner(o.Set)
-	if err != nil {
-		return nil, nil, err
-	}
-	where := evaluator(nil)
-	if o.Where != nil {
-		if where, err = env.compile(o.Where); err != nil {
-			return nil, nil, err
-		}
-	}
-	check, err := env.checker(n.Rel, o.Checks)
-	if err != nil {
-		return nil, nil, err
-	}
-	done := &updates{env: env, old: make(map[*types.Value]types.Row)}
-	triggers, err := env.rowTriggers(o.Triggers)
-	if err != nil {
-		return nil, nil, err
-	}
-	if done.watch, err = env.watcher(o.Watches, triggers); err != nil {
-		return nil, nil, err
-	}
-	width, noted := len(n.Rel.Columns), len(n.Watches) > 0 || len(o.Watches) > 0 || n.ReadsXmax() || plan.TriggersOf(n) != nil
-	return func(existing, proposed types.Row, own bool) (types.Row, error) {
-		if own {
-			return nil, types.Errorf("21000", "ON CONFLICT DO UPDATE command cannot affect row a second time").
-				WithHint("Ensure that no rows proposed for insertion within the same command have duplicate constrained values.")
-		}
-		both := make(types.Row, 2*width)
-		copy(both, existing)
-		copy(both[width:], proposed)
-		if where != nil {
-			v, err := where(env, both)
-			if err != nil || !v.IsTrue() {
-				return nil, err
-			}
-		}
-		row, err := set.apply(env, both, width)
-		if err == nil {
-			row, err = triggers.before(existing, row)
-		}
-		if errors.Is(err, errSkipped) {
-			return nil, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		if err := done.count(row); err != nil {
-			return nil, err
-		}
-		if noted {
-			done.old[&row[0]] = existing
-		}
-		return row, check.check(row)
-	}, done, nil
-}
-
 // assigner computes a new row from SET.
 type assigner struct {
 	set    []plan.Assign
@@ -247,9 +76,16 @@ func (r *returner) add(row types.Row) error {
 // writer prepares an Update or a Delete.
 func (env *Env) writer(n plan.Node) (writer, error) {
 	if n, ok := n.(*plan.Update); ok {
+		if n.Rel.Partitioned() {
+			return env.routedUpdater(n)
+		}
 		return env.updater(n)
 	}
-	return env.deleter(n.(*plan.Delete))
+	d := n.(*plan.Delete)
+	if d.Rel.Partitioned() {
+		return env.routedDeleter(d)
+	}
+	return env.deleter(d)
 }
 
 func (env *Env) updater(n *plan.Update) (w writer, err error) {
@@ -319,6 +155,7 @@ type writer struct {
 	single    bool   // each row is written before the next is looked at
 	merges    bool   // for MERGE, which may not change a row twice
 
+	leaves    *leafWriters   // of a partitioned table
 	overtaken map[string]int // see Writers: by key, the number of the change
 	depth     int            // in Writers.active
 }
@@ -420,9 +257,17 @@ func (w *writer) once(env *Env) func(context.Context, []types.Row) ([]types.Row,
 	return func(ctx context.Context, rows []types.Row) ([]types.Row, error) { return w.unseen(ctx, rows, seen) }
 }
 
+// keyPositions returns the positions of the columns that identify a row.
+func (w *writer) keyPositions() []int {
+	if w.leaves != nil {
+		return w.leaves.partitions.IdentityAttrs()
+	}
+	return plan.KeyPositions(w.table)
+}
+
 func (w *writer) unseen(ctx context.Context, rows []types.Row, seen *KeySet) ([]types.Row, error) {
 	var key []byte
-	out, positions := rows[:0:0], plan.KeyPositions(w.table)
+	out, positions := rows[:0:0], w.keyPositions()
 	for _, row := range rows {
 		key = key[:0]
 		for _, i := range positions {
@@ -496,6 +341,9 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 			if slot := changes[i].Slot; slot >= 0 {
 				row[w.rel] = types.Int(int64(slot))
 			}
+			if err := w.leaves.setTableOID(row); err != nil {
+				return err
+			}
 		}
 		if err := out.add(row); err != nil {
 			return err
@@ -549,6 +397,6 @@ func (env *Env) openLock(n *plan.Lock, single bool) (Rows, error) {
 		in = &oneByOne{cursor: cursor{rows: in}}
 	}
 	return &pipe{input: in, each: func(ctx context.Context, batch []types.Row) ([]types.Row, error) {
-		return env.Source.Lock(ctx, env, n, batch)
+		return env.lock(ctx, n, batch)
 	}}, nil
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -71,7 +70,7 @@ func (ws *Writers) changed(w *writer, old types.Row) {
 
 func (w *writer) keyOf(row types.Row) string {
 	var key []byte
-	for _, i := range plan.KeyPositions(w.table) {
+	for _, i := range w.keyPositions() {
 		key = types.AppendKey(key, row[i], false, false)
 	}
 	return string(key)

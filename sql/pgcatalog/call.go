@@ -13,7 +13,12 @@ func (l *lookup) Call(_ context.Context, function string, args []types.Value) ([
 	one := func(v types.Value) ([]types.Row, bool, error) { return []types.Row{{v}}, true, nil }
 	switch function {
 	case "pg_partition_ancestors", "pg_partition_tree":
-		return nil, true, nil // no table is partitioned in PostgreSQL's sense
+		return l.partitionCall(function, args[0]), true, nil
+	case "pg_partition_root":
+		if rows := l.partitionCall(function, args[0]); rows != nil {
+			return rows, true, nil
+		}
+		return one(types.Null)
 	case "txid_current":
 		return one(types.Int(l.NextID()))
 	case "pg_promote": // standbys answer themselves
@@ -55,7 +60,7 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 		return one(l.view.defaultACL(byte(args[0].AsInt()), types.OID(args[1].AsInt())))
 	case "pg_collation_actual_version", "pg_database_collation_actual_version", "pg_column_compression":
 		return one(types.Null)
-	case "pg_relation_filenode", "pg_relation_is_updatable", "pg_column_is_updatable", "pg_partition_root",
+	case "pg_relation_filenode", "pg_relation_is_updatable", "pg_column_is_updatable",
 		"pg_get_replica_identity_index", "row_security_active":
 	default:
 		return nil, false, nil

@@ -2,6 +2,7 @@ package pgcatalog
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -53,7 +54,7 @@ func (v *View) classes(emit func(fields)) {
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		emit(fields{
 			"oid": x.OID, "relname": x.Name, "relnamespace": v.namespaceOID(r.Schema), "relowner": r.Owner,
-			"relam": accessMethodOID(x.Method), "relfilenode": types.OID(x.StorageID()), "relkind": byte('i'),
+			"relam": accessMethodOID(x.Method), "relfilenode": types.OID(x.StorageID()), "relkind": indexKind(r), "relispartition": x.Parent != 0,
 			"relpersistence": persistence(r), "relnatts": len(x.Keys) + len(x.Include), "relispopulated": true,
 			"relreplident": byte('n'), "reloptions": optionList(x.Options),
 		})
@@ -95,13 +96,14 @@ func (v *View) class(r *catalog.Relation) fields {
 		}
 	}
 	f["relchecks"], f["relhasrules"], f["relhastriggers"] = checks, kindOf(r) == catalog.KindView || r.Materialized(), v.hasTriggers(r)
-	return f
+	return v.withPartitioning(f, r)
 }
 
 // hasTriggers tells whether PostgreSQL would keep triggers for a table: those of foreign
 // keys, on both sides. psql asks for foreign keys only where there are triggers.
 func (v *View) hasTriggers(r *catalog.Relation) bool {
-	return len(r.Triggers) > 0 || v.foreignKeyed()[r.OID]
+	return len(r.Triggers) > 0 || v.foreignKeyed()[r.OID] ||
+		slices.ContainsFunc(v.cat.Ancestors(r), func(parent *catalog.Relation) bool { return v.foreignKeyed()[parent.OID] })
 }
 
 // foreignKeyTables returns the tables on either side of a foreign key.
@@ -195,7 +197,11 @@ func (v *View) attributes(emit func(fields)) {
 			emit(v.attribute(r.OID, &catalog.Column{Num: -6, Name: "tableoid", Type: types.T(types.OIDOID), NotNull: true}))
 		}
 		for _, c := range userColumns(r) {
-			emit(v.attribute(r.OID, c))
+			row := v.attribute(r.OID, c)
+			if r.Partition != nil && !c.Dropped {
+				row["attislocal"], row["attinhcount"] = false, 1
+			}
+			emit(row)
 		}
 	})
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
@@ -298,7 +304,7 @@ func (v *View) indexes(emit func(fields)) {
 		f := fields{
 			"indexrelid": x.OID, "indrelid": r.OID, "indnatts": len(x.Keys) + len(x.Include), "indnkeyatts": len(x.Keys),
 			"indisunique": x.Unique, "indnullsnotdistinct": x.NullsNotDistinct, "indisprimary": x.Primary,
-			"indimmediate": !x.Deferrable, "indisvalid": !x.Filling, "indisready": true, "indislive": true,
+			"indimmediate": !x.Deferrable, "indisvalid": !x.Filling && !x.Incomplete, "indisready": true, "indislive": true,
 		}
 		var key, option []int16
 		var class, coll []types.OID

@@ -44,6 +44,11 @@ func (v *View) constraint(r *catalog.Relation, c *catalog.Constraint) fields {
 		"conrelid": r.OID, "conindid": c.Index, "conislocal": true, "connoinherit": c.Kind != 'c',
 		"confupdtype": byte(' '), "confdeltype": byte(' '), "confmatchtype": byte(' '),
 	}
+	if parent := v.parentConstraint(r, c); parent != 0 {
+		if f["conislocal"], f["coninhcount"] = false, 1; c.Kind != 'c' {
+			f["conparentid"] = parent
+		}
+	}
 	if c.Kind == 'p' || c.Kind == 'u' || c.Kind == 'f' {
 		f["convalidated"] = c.Valid || c.Kind != 'f'
 	}

@@ -32,6 +32,8 @@ var contents = map[string]func(*View, func(fields)){
 	"pg_catalog.pg_ts_parser":                    (*View).searchParsers,
 	"pg_catalog.pg_ts_template":                  (*View).searchTemplates,
 	"pg_catalog.pg_opfamily":                     (*View).opfamilies,
+	"pg_catalog.pg_inherits":                     (*View).inheritance,
+	"pg_catalog.pg_partitioned_table":            (*View).partitionedTables,
 	"pg_catalog.pg_policy":                       (*View).policies,
 	"pg_catalog.pg_proc":                         (*View).procs,
 	"pg_catalog.pg_subscription":                 (*View).subscriptions,

@@ -26,11 +26,17 @@ func (l *lookup) Definition(function string, args []types.Value) (string, bool, 
 	switch function {
 	case "pg_get_expr":
 		rel, _ := l.view.cat.ByOID(types.OID(args[1].AsInt()))
+		if rel != nil && rel.Partition != nil && args[0].AsText() == l.view.partitionBound(rel) {
+			return args[0].AsText(), true, nil
+		}
 		text := l.enumNames(l.relationNames(l.view.qualifying(path).expr(args[0].AsText(), rel)))
 		if !args[len(args)-1].IsTrue() {
 			text = bracketed(text)
 		}
 		return text, true, nil
+	case "pg_get_partkeydef", "pg_get_partition_constraintdef":
+		text, ok := l.partitionDefinition(function, args[0])
+		return text, ok, nil
 	case "pg_tablespace_location":
 		return "", true, nil // in the data directory
 	case "pg_get_viewdef":

@@ -23,6 +23,9 @@ func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, path []string, pr
 	if !pretty || !v.visible(r.Schema, r.Name, path) {
 		table = sql.QuoteIdent(r.Schema) + "." + table
 	}
+	if r.Partitioned() {
+		table = "ONLY " + table
+	}
 	fmt.Fprintf(&b, "INDEX %s ON %s USING %s (", sql.QuoteIdent(x.Name), table, x.Method)
 	for i := range x.Keys {
 		if i > 0 {

@@ -93,6 +93,9 @@ func (d dependencyRows) ofRelation(r *catalog.Relation) {
 	if types.IsComposite(r.RowType) {
 		d.add(object{pgType, r.RowType + 1, 0}, object{pgType, r.RowType, 0}, 'i')
 	}
+	if r.Partition != nil {
+		d.add(self, object{pgClass, r.Partition.Parent, 0}, 'a')
+	}
 	if s := r.Sequence; s != nil && s.OwnerTable != 0 {
 		kind := byte('a')
 		if s.Identity {

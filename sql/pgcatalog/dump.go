@@ -91,7 +91,9 @@ func (v *View) dumpedRelation(r *catalog.Relation, group []sql.Name, edit *catal
 	}
 	var p *portable.Placement
 	if r.Kind == catalog.KindTable {
-		p = dumpedPlacement(r, group)
+		if !r.Partitioned() { // PostgreSQL would demand its constraint of each partition
+			p = dumpedPlacement(r, group)
+		}
 		next.Options = slices.DeleteFunc(next.Options, func(o sql.Option) bool { return o.Namespace == "helios" })
 	} else {
 		v.copyOrigins(next, query)

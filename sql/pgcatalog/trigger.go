@@ -46,7 +46,7 @@ func (v *View) triggers(emit func(fields)) {
 			args = append(append(args, arg...), 0)
 		}
 		row := fields{
-			"oid": t.OID, "tgrelid": r.OID, "tgname": t.Name, "tgfoid": t.Function, "tgtype": int16(t.Type), "tgenabled": t.Enabled,
+			"oid": t.OID, "tgrelid": r.OID, "tgparentid": t.Parent, "tgname": t.Name, "tgfoid": t.Function, "tgtype": int16(t.Type), "tgenabled": t.Enabled,
 			"tgconstrrelid": t.From, "tgconstraint": t.Constraint, "tgdeferrable": t.Deferrable, "tginitdeferred": t.InitiallyDeferred,
 			"tgnargs": len(t.Args), "tgattr": t.Columns, "tgargs": types.Bytes(args),
 		}

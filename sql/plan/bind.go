@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/sql"
@@ -110,20 +111,36 @@ func Bind(stmt sql.Statement, env Env) (*Query, error) {
 		}
 		return q.Target == nil
 	})
-	if q.choose(b.normalize(b.fillParams(root)), b.env, &b.budget); b.budget.err != nil {
-		return nil, b.budget.err
+	complete := b.complete
+	if !env.Checked && slices.ContainsFunc(b.relations, (*catalog.Relation).Partitioned) { // routers name the leaves
+		complete = b.completePartitioned
+	}
+	q.Root = b.fillParams(root)
+	if err := complete(q); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+// complete optimizes the plan of a bound query, and derives from it what the session needs to know.
+func (b *binder) complete(q *Query) error {
+	if q.choose(b.normalize(q.Root), b.env, &b.budget); b.budget.err != nil {
+		return b.budget.err
 	}
 	EachNode(q.Root, func(n Node) bool {
-		q.Watched = q.Watched || len(watchesOf(n)) > 0
+		q.Watched = q.Watched || len(watchesOf(n)) > 0 || partitionsWritten(n) != nil
 		return true
 	})
+	if b.partitions != nil {
+		q.Relations = slices.Concat(q.Relations, b.partitions.leaves)
+	}
 	q.Triggers, q.Nests = queuedTriggers(q.Root), nests(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
-	q.spread, q.catalog = spreadWrites(env, q.Root), namingCatalog(q, env.Catalog)
+	q.spread, q.catalog = spreadWrites(b.env, q.Root), namingCatalog(q, b.env.Catalog)
 	q.point, q.write = findPoint(q), findPointWrite(q)
 	q.brief = q.point != nil || q.write != nil
 	q.distributed = new(atomic.Pointer[Query])
-	return q, nil
+	return nil
 }
 
 // BindExpr binds an expression over one relation's columns in order (position i of
@@ -181,13 +198,14 @@ type binder struct {
 
 	written, repeats, views int // expressions bound so far, nodes beyond them, views read
 
-	budget   budget
-	depth    int
-	names    names                   // nil outside the body of a routine
-	securing []*catalog.Relation     // the tables whose policies' subqueries are being bound
-	inlining []types.OID             // the functions whose bodies are being bound
-	inlined  int                     // calls replaced so far
-	literals map[*Const]*sql.Literal // the source of each untyped literal
+	budget     budget
+	depth      int
+	names      names                   // nil outside the body of a routine
+	partitions *expansion              // nil unless the plan has partitioned tables to expand
+	securing   []*catalog.Relation     // the tables whose policies' subqueries are being bound
+	inlining   []types.OID             // the functions whose bodies are being bound
+	inlined    int                     // calls replaced so far
+	literals   map[*Const]*sql.Literal // the source of each untyped literal
 }
 
 // maxDepth bounds the nesting of expressions and queries, with the chains that the parser accepts.

@@ -248,7 +248,7 @@ func Upserts(root Node, rel *catalog.Relation) bool {
 	found := false
 	EachNode(root, func(n Node) bool {
 		i, ok := n.(*Insert)
-		found = found || ok && i.Rel.OID == rel.OID && i.upserts()
+		found = found || ok && (i.Rel.OID == rel.OID || i.Partitions != nil && rel.Partition != nil) && i.upserts()
 		return !found
 	})
 	return found

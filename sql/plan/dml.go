@@ -48,7 +48,7 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 	case rel.Virtual:
 		return nil, types.Errorf("42501", "permission denied: %q is a system catalog", rel.Name)
 	}
-	w := &written{rel: rel, alias: alias, schema: schema}
+	w := &written{rel: rel, alias: alias, schema: schema, only: t.Only, partitions: partitionsOf(k.b, rel)}
 	w.need, w.security = secureTarget(k.b, rel, letter)
 	return w, nil
 }
@@ -127,6 +127,9 @@ func (k *block) nextval(rel *catalog.Relation, c *catalog.Column) (Expr, error) 
 
 // checks binds NOT NULL and CHECK of a relation over its row; set is an UPDATE's.
 func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
+	if rel.Partitioned() { // its leaves have them
+		return withPartitionCheck(k.b, rel, nil)
+	}
 	defer k.b.ofCatalog()()
 	out, err := k.domainsOf(rel, set)
 	if err != nil {
@@ -154,7 +157,7 @@ func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
 		out = append(out, Check{Name: con.Name, Attr: -1, Expr: x})
 	}
 	slices.SortFunc(out[named:], func(a, b Check) int { return strings.Compare(a.Name, b.Name) })
-	return k.toCheck(out), nil
+	return withPartitionCheck(k.b, rel, k.toCheck(out))
 }
 
 // returning binds RETURNING over the block's scope.
@@ -203,7 +206,7 @@ func (k *block) updating(w *written, source Node, list []sql.Assign) (*Update, e
 	if err != nil {
 		return nil, err
 	}
-	n := &Update{Rel: rel, Source: source, Backfill: k.b.env.Backfill}
+	n := &Update{Rel: rel, Source: source, Backfill: k.b.env.Backfill, Partitions: w.partitions}
 	k.clause = clauseSet
 	if n.Set, err = k.assignments(set, rel); err != nil {
 		return nil, err
@@ -232,7 +235,7 @@ func (k *block) delete(s *sql.Delete) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Delete{Rel: rel, Source: source}
+	n := &Delete{Rel: rel, Source: source, Partitions: w.partitions}
 	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerDelete, nil); err != nil {
 		return nil, err
 	}

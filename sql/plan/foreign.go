@@ -68,20 +68,45 @@ func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, b
 }
 
 // foreignKeys gives the foreign keys that a relation has a part in: those that point to it
-// in the order of their making, then its own.
+// in the order of their making, then its own. A partition has a part in those of its ancestors.
 func foreignKeys(cat *catalog.Catalog, rel *catalog.Relation, f func(*ForeignKey, Side)) {
-	for _, ref := range rel.Referenced {
-		if k, ok := NewForeignKey(cat, ref); ok {
+	for _, ref := range cat.ReferencesTo(rel) {
+		if k, ok := NewForeignKey(cat, ref); ok && k.Constraint.Parent == 0 {
 			f(k, ParentSide)
 		}
 	}
-	for i := range rel.Constraints {
-		if c := &rel.Constraints[i]; c.Followed() {
-			if k, ok := NewForeignKey(cat, catalog.ForeignRef{Table: rel.OID, Constraint: c.OID}); ok {
-				f(k, ChildSide)
+	for _, table := range append(cat.Ancestors(rel), rel) {
+		for i := range table.Constraints {
+			// A deferrable key is checked in the leaves, which have copies.
+			if c := &table.Constraints[i]; c.Followed() && c.Parent == 0 && !(c.Unique() && table.Partitioned()) {
+				if k, ok := NewForeignKey(cat, catalog.ForeignRef{Table: table.OID, Constraint: c.OID}); ok {
+					f(k, ChildSide)
+				}
 			}
 		}
 	}
+}
+
+// table returns the table of a side.
+func (k *ForeignKey) table(side Side) *catalog.Relation {
+	if side == ParentSide {
+		return k.Parent
+	}
+	return k.Child
+}
+
+// columnsIn returns the numbers of a side's columns in its table, or in a partition of that.
+func (k *ForeignKey) columnsIn(rel *catalog.Relation, side Side) []int16 {
+	nums, table := k.columns(side), k.table(side)
+	if table.OID == rel.OID {
+		return nums
+	}
+	out := make([]int16, len(nums))
+	for i, num := range nums {
+		c, _ := rel.Column(table.Columns[num-1].Name)
+		out[i] = c.Num
+	}
+	return out
 }
 
 // columns are the numbers of a side's columns.
@@ -107,29 +132,30 @@ func updateOf(set []Assign) write {
 }
 
 // concerns tells whether a change can break a foreign key.
-func (w write) concerns(k *ForeignKey, side Side) bool {
+func (w write) concerns(rel *catalog.Relation, k *ForeignKey, side Side) bool {
 	switch w.kind {
 	case 'i':
 		return side == ChildSide
 	case 'd':
 		return side == ParentSide
 	}
-	return slices.ContainsFunc(k.columns(side), func(num int16) bool { return slices.Contains(w.set, num) })
+	// The triggers of a partitioned table's leaves may change any column.
+	return rel.Partitioned() || slices.ContainsFunc(k.columnsIn(rel, side), func(num int16) bool { return slices.Contains(w.set, num) })
 }
 
 // watches finds the foreign keys that a change concerns.
 func (k *block) watches(rel *catalog.Relation, w write) ([]*Watch, error) {
-	if len(rel.Referenced) == 0 && len(rel.Constraints) == 0 {
+	if len(rel.Referenced) == 0 && len(rel.Constraints) == 0 && rel.Partition == nil {
 		return nil, nil
 	}
 	var out []*Watch
 	var err error
 	foreignKeys(k.b.env.Catalog, rel, func(key *ForeignKey, side Side) {
-		if err != nil || !w.concerns(key, side) || k.b.env.Replica && !key.Unique() || slices.Contains(rel.DisabledKeys, key.OID) {
+		if err != nil || !w.concerns(rel, key, side) || k.b.env.Replica && !key.Unique() || slices.Contains(rel.DisabledKeys, key.OID) {
 			return
 		}
 		watch := &Watch{ForeignKey: key, Side: side}
-		for i, num := range key.columns(side) {
+		for i, num := range key.columnsIn(rel, side) {
 			c := rel.Columns[num-1]
 			var x Expr
 			if x, err = k.implicit(&Column{int(num) - 1, c.Type, c.Name}, key.Types[i]); err != nil {

@@ -177,7 +177,7 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return k.aliased(rows, sc, rel, t.Alias)
+	return k.aliased(onlyRows(rows, rel, t.Only), sc, rel, t.Alias)
 }
 
 // aliased gives the columns the names that the alias says.

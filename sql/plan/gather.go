@@ -132,6 +132,7 @@ type Query struct {
 	// is, chooses again.
 	normal *normalized
 
+	variants    *variants              // see Pruned
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
 }
 

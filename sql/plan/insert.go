@@ -27,7 +27,7 @@ func (k *block) insert(s *sql.Insert) (Node, error) {
 		return nil, err
 	}
 	w.writes(attrs, inserted)
-	n := &Insert{Rel: rel}
+	n := &Insert{Rel: rel, Partitions: w.partitions}
 	if n.Source, err = k.wholeRows(source, rel, attrs, s); err != nil {
 		return nil, err
 	}

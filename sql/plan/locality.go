@@ -25,7 +25,7 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 			out[rel] = true
 		}
 		// Shards enforce the keys of writes that are not spread, whatever the replication role.
-		if TriggersOf(n) != nil || rel.Kind == catalog.KindView || env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
+		if TriggersOf(n) != nil || rel.Kind == catalog.KindView || rel.Partitioned() || env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
 			out[rel] = true
 		}
 		return true
@@ -38,9 +38,9 @@ func spreadWrites(env Env, root Node) map[*catalog.Relation]bool {
 	return out
 }
 
-// hasForeignKeys reports whether a table is on either side of a foreign key.
+// hasForeignKeys reports whether a table can be on either side of a foreign key.
 func hasForeignKeys(rel *catalog.Relation) bool {
-	return len(rel.Referenced) > 0 || slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Kind == 'f' })
+	return rel.Partition != nil || len(rel.Referenced) > 0 || slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Kind == 'f' })
 }
 
 // keysStayLocal tells whether a change leaves the unique keys alone that are held up over all
@@ -77,7 +77,7 @@ func touches(u *Update, rel *catalog.Relation, x *catalog.Index) bool {
 // keys that the change concerns.
 func watchesStayLocal(env Env, rel *catalog.Relation, n Node) bool {
 	if u, ok := n.(*Update); ok && movesRow(u) { // on its way a row is deleted and inserted
-		return len(rel.Referenced) == 0 && !slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Followed() })
+		return rel.Partition == nil && len(rel.Referenced) == 0 && !slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Followed() })
 	}
 	seen := map[*catalog.Constraint]bool{}
 	for _, w := range watchesOf(n) {
@@ -95,7 +95,7 @@ func watchesStayLocal(env Env, rel *catalog.Relation, n Node) bool {
 // staysLocal tells whether a shard can look after a foreign key: the rows of the other side
 // are there and can be changed there. seen are the keys that were looked at on the way.
 func staysLocal(env Env, k *ForeignKey, side Side, w write, seen map[*catalog.Constraint]bool) bool {
-	if k.Deferrable || !referenceOnOneShard(k.Child, k.Columns, k.Parent, k.RefColumns) {
+	if k.Deferrable || k.Child.Partitioned() || k.Parent.Partitioned() || !referenceOnOneShard(k.Child, k.Columns, k.Parent, k.RefColumns) {
 		return false
 	}
 	if side == ChildSide || seen[k.Constraint] {
@@ -122,7 +122,7 @@ func staysLocal(env Env, k *ForeignKey, side Side, w write, seen map[*catalog.Co
 	}
 	ok := true
 	foreignKeys(env.Catalog, k.Child, func(further *ForeignKey, side Side) {
-		if next.concerns(further, side) && (further.Child.OID == further.Parent.OID || !staysLocal(env, further, side, next, seen)) {
+		if next.concerns(k.Child, further, side) && (further.Child.OID == further.Parent.OID || !staysLocal(env, further, side, next, seen)) {
 			ok = false
 		}
 	})

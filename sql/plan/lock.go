@@ -30,7 +30,7 @@ func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*Lock,
 		}
 		for _, t := range tables {
 			var lt LockTarget
-			if lt, targets, err = lockTarget(t, targets); err != nil {
+			if lt, targets, err = lockTarget(t, partitionsOf(k.b, t.rel), targets); err != nil {
 				return nil, nil, err
 			}
 			lock.Targets = append(lock.Targets, lt)
@@ -81,8 +81,8 @@ func (k *block) lockTables(l sql.Locking, what string) ([]*scopeTable, error) {
 	return out, nil
 }
 
-func lockTarget(t *scopeTable, targets []target) (LockTarget, []target, error) {
-	lt := LockTarget{Rel: t.rel}
+func lockTarget(t *scopeTable, partitions *Partitions, targets []target) (LockTarget, []target, error) {
+	lt := LockTarget{Rel: t.rel, Partitions: partitions}
 	hide := func(c scopeCol) int {
 		targets = append(targets, target{name: c.name, expr: c.expr, hidden: true})
 		return len(targets) - 1
@@ -90,6 +90,12 @@ func lockTarget(t *scopeTable, targets []target) (LockTarget, []target, error) {
 	nums, ok := t.rel.PrimaryKey.Columns()
 	if !ok {
 		return lt, nil, types.Errorf("XX000", "primary key of %q has an expression", t.rel.Name)
+	}
+	if partitions != nil {
+		nums = nil
+		for _, attr := range partitions.IdentityAttrs() {
+			nums = append(nums, int16(attr+1))
+		}
 	}
 	first := t.system["helios_slot"].expr.(*Column).Index - len(t.rel.Columns)
 	for _, num := range nums {
@@ -147,7 +153,7 @@ const (
 // limitedLock distributes a Lock of which the first rows are wanted, so that the shards return a
 // bounded number of candidates. It returns nil if that does not apply.
 func (d *distributor) limitedLock(n *Lock, wanted Expr) *Lock {
-	if !lockable(n.Input) || len(n.Targets) != 1 || !Repeatable(n.Input) || ReadsOuter(n.Input) || !pushable(wanted) {
+	if !lockable(n.Input) || len(n.Targets) != 1 || n.LocksPartitions() || !Repeatable(n.Input) || ReadsOuter(n.Input) || !pushable(wanted) {
 		return nil
 	}
 	out := *n
@@ -188,4 +194,9 @@ func (d *distributor) limitedLock(n *Lock, wanted Expr) *Lock {
 		return nil
 	}
 	return &out
+}
+
+// LocksPartitions reports whether one of the locked tables is partitioned.
+func (n *Lock) LocksPartitions() bool {
+	return slices.ContainsFunc(n.Targets, func(t LockTarget) bool { return t.Partitions != nil })
 }

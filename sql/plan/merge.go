@@ -99,7 +99,7 @@ func (m *merging) join() (Node, error) {
 		}
 		return i - target.width
 	}
-	join := newJoin(kind, source, side{node: m.w.security.restrict(newScan(m.w.rel, m.w.alias))}, remap(cond, place))
+	join := newJoin(kind, source, side{node: m.w.restrict(k.b, newScan(m.w.rel, m.w.alias))}, remap(cond, place))
 	p := &Project{Input: join}
 	for i := range join.Columns {
 		c := join.Columns[place(i)]
@@ -135,7 +135,10 @@ func (m *merging) choose(choice *Case, i int) error {
 	}
 	m.closed[when.Matched] = when.Cond == nil
 	at := KeyPositions(m.w.rel)[0]
-	key := m.w.rel.Columns[at]
+	if m.w.rel.Partitioned() { // its leaves may have other keys: tableoid is never NULL
+		at = len(m.w.rel.Columns) + 1
+	}
+	key := m.rows.Columns[at]
 	cond := Expr(&IsNull{Arg: &Column{at, key.Type, key.Name}, Not: when.Matched})
 	if when.Cond != nil {
 		m.within(when, clauseMergeWhen)
@@ -177,7 +180,7 @@ func (m *merging) branch(i int) (Node, error) {
 		return n, err
 	}
 	m.w.need.add("d")
-	n := &Delete{Rel: m.w.rel, Source: rows, Once: true}
+	n := &Delete{Rel: m.w.rel, Source: rows, Once: true, Partitions: m.w.partitions}
 	if n.Triggers, err = bindTriggers(k.b, m.w.rel, catalog.TriggerDelete, nil); err != nil {
 		return nil, err
 	}
@@ -217,7 +220,7 @@ func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
 		rows = p
 	}
 	m.w.writes(attrs, inserted)
-	n := &Insert{Rel: rel}
+	n := &Insert{Rel: rel, Partitions: m.w.partitions}
 	if n.Source, err = k.wholeRows(rows, rel, attrs, s); err != nil {
 		return nil, err
 	}

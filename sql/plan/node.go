@@ -314,6 +314,8 @@ type LockTarget struct {
 	Rel  *catalog.Relation
 	Key  []int
 	Slot int
+	// Partitions is set for a partitioned table. Key then has the positions of its IdentityAttrs.
+	Partitions *Partitions
 }
 
 // JoinKind is how rows without a partner are treated.
@@ -387,6 +389,8 @@ type (
 		OnConflict *OnConflict
 		Returning  []Expr // over the written row
 		Columns    []Col
+
+		Partitions *Partitions // of a partitioned Rel
 	}
 	// Update changes rows. A row of Source is the old row, helios_slot, then columns of
 	// other FROM items. Returning is over the same, with the new row in place of the old.
@@ -401,6 +405,8 @@ type (
 		Returning []Expr
 		Columns   []Col
 		Backfill  bool // it fills new columns, and its rows keep their write times
+
+		Partitions *Partitions // of a partitioned Rel
 	}
 	// Delete deletes rows; Source as for Update.
 	Delete struct {
@@ -411,6 +417,8 @@ type (
 		Watches   []*Watch
 		Returning []Expr
 		Columns   []Col
+
+		Partitions *Partitions // of a partitioned Rel
 	}
 )
 
@@ -424,12 +432,13 @@ type Merge struct {
 // Check is a condition on a new row of the relation: NOT NULL of column Attr when Expr
 // is nil, else a CHECK constraint; those of a column's domain come with it.
 type Check struct {
-	Name   string
-	Attr   int
-	Expr   Expr
-	Domain *catalog.Domain
-	View   bool // a condition of the view that Name is, WITH CHECK OPTION
-	Policy bool // a condition of row-level security; Name is that of a restrictive policy, else empty
+	Name      string
+	Attr      int
+	Expr      Expr
+	Domain    *catalog.Domain
+	View      bool // a condition of the view that Name is, WITH CHECK OPTION
+	Policy    bool // a condition of row-level security; Name is that of a restrictive policy, else empty
+	Partition bool // the partition constraint
 }
 
 // Assign sets column Attr (position in Rel.Columns). Generated columns come last: their Expr is

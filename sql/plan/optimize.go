@@ -31,6 +31,9 @@ func (b *binder) rewrite(root Node) Node {
 	if b.barriers {
 		root = b.deep(root, func(n Node) Node { return lowerBarriers(n, tested{}) })
 	}
+	if b.partitions != nil {
+		root = b.deep(root, func(n Node) Node { return b.partitions.expand(b.env.Catalog, n) })
+	}
 	root = pruneRoot(&b.budget, b.deep(root, e.searchJoins))
 	return b.deep(root, e.pages)
 }

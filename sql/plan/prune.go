@@ -301,7 +301,7 @@ func pruneLock(w *budget, n *Lock, need columnSet) (Node, mapping) {
 		for j, k := range t.Key {
 			key[j] = m[k]
 		}
-		l.Targets[i] = LockTarget{t.Rel, key, m[t.Slot]}
+		l.Targets[i].Key, l.Targets[i].Slot = key, m[t.Slot]
 	}
 	return l, m
 }
@@ -312,6 +312,9 @@ func pruneChange(w *budget, n Node) (Node, mapping) {
 	need := make(columnSet)
 	for i := range len(rel.Columns) + 1 {
 		need[i] = true
+	}
+	if rel.Partitioned() { // tableoid keeps its place, where a row that moves gets its new one
+		need[len(rel.Columns)+1] = true
 	}
 	overRow := func(f func(Expr) Expr) Node { return withSourceExprs(n, f) }
 	overRow(func(e Expr) Expr {

@@ -314,6 +314,9 @@ func nests(root Node) (found bool) {
 		for _, t := range TriggersOf(n) {
 			found = found || t.Nests
 		}
+		if p := partitionsWritten(n); p != nil {
+			found = found || p.env.Catalog.PartitionsRunCode(p.Rel)
+		}
 		return !found
 	})
 	return found

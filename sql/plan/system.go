@@ -20,6 +20,9 @@ func (t *scopeTable) systemColumn(name string) (*scopeCol, error) {
 	}
 	switch name {
 	case "ctid":
+		if t.rel.Partitioned() && t.rel.PrimaryKey.Hidden {
+			return nil, types.Errorf("0A000", "ctid of a partitioned table without a primary key is not supported").WithHint("Name the partition.")
+		}
 		if _, stored := t.system["helios_slot"]; stored && t.rel.PrimaryKey != nil {
 			return t.rowID(), nil
 		}

@@ -85,6 +85,9 @@ func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, s
 	out, found := &Triggers{Rel: rel, Event: event}, false
 	for i := range rel.Triggers {
 		def := &rel.Triggers[i]
+		if rel.Partitioned() && def.Type.Has(catalog.TriggerRow) { // its leaves have copies
+			continue
+		}
 		if !def.Type.Has(event) || !def.Fires(b.env.Replica) || event == catalog.TriggerUpdate && !setsAny(rel, set, def.Columns) {
 			continue
 		}

@@ -16,13 +16,16 @@ import (
 type written struct {
 	rel      *catalog.Relation
 	alias    string
-	schema   string                     // "" when the statement gives an alias
-	need     *Permission                // on the table itself
-	security *targetSecurity            // nil without policies
-	view     *catalog.Relation          // nil for none
-	cols     []scopeCol                 // the view's columns over the table's row
-	conds    []viewCond                 // of the views, innermost first
-	asked    map[*Permission][]scopeCol // views that are written through, with their columns
+	schema   string          // "" when the statement gives an alias
+	need     *Permission     // on the table itself
+	security *targetSecurity // nil without policies
+
+	partitions *Partitions // nil unless rel is partitioned
+	only       bool
+	view       *catalog.Relation          // nil for none
+	cols       []scopeCol                 // the view's columns over the table's row
+	conds      []viewCond                 // of the views, innermost first
+	asked      map[*Permission][]scopeCol // views that are written through, with their columns
 }
 
 // viewCond is the condition of a view over the table's row. checked says that new rows must
@@ -109,7 +112,7 @@ func updated(p *Permission) *numSet  { return &p.updated }
 
 // restrict puts the policies and the conditions of the views on the rows that are written.
 func (w *written) restrict(b *binder, node Node) Node {
-	node = w.security.restrict(node)
+	node = w.security.restrict(onlyRows(node, w.rel, w.only))
 	for _, c := range w.conds {
 		if node = (&Filter{node, c.cond}); c.barrier {
 			node = b.secured(node)

@@ -36,6 +36,7 @@ func (o *Objects) KeepUsedRoles() {
 func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 	table := o.Relations[slices.IndexFunc(o.Relations, func(r *catalog.Relation) bool { return r.OID == oid })]
 	table.Published = nil
+	table.Detach()
 	table.Referenced = slices.DeleteFunc(table.Referenced, func(r catalog.ForeignRef) bool { return r.Table != oid })
 	table.Constraints = slices.DeleteFunc(table.Constraints, func(c catalog.Constraint) bool {
 		other := c.Kind == 'f' && c.RefTable != oid

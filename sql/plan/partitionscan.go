@@ -1,0 +1,316 @@
+package plan
+
+import (
+	"encoding/binary"
+	"slices"
+	"sync"
+
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// A partitioned table is bound as one Scan. Once conditions have been pushed into it, the scan
+// becomes a UNION ALL of the leaves that its filter permits, which the rest of the planner treats
+// like any other. If the filter has parameters or stable calls, Query.Pruned plans again for the
+// leaves that their values select.
+
+// expansion replaces the scans of partitioned tables in one plan.
+type expansion struct {
+	scans []*Scan // those replaced so far
+	// given, if not nil, has the leaves of each scan in turn.
+	given  [][]*catalog.Relation
+	leaves []*catalog.Relation // all that the plan reads
+	varies bool                // values that are known at execution would prune further
+}
+
+func (x *expansion) expand(cat *catalog.Catalog, n Node) Node {
+	s, ok := n.(*Scan)
+	if !ok || !s.Rel.Partitioned() {
+		return withInputs(n, func(in Node) Node { return x.expand(cat, in) })
+	}
+	var leaves []*catalog.Relation
+	if x.given != nil {
+		leaves = x.given[len(x.scans)]
+	} else {
+		leaves = prunedLeaves(cat, s, func(e Expr) (types.Value, bool) {
+			x.varies = true
+			return types.Null, false
+		})
+	}
+	x.scans, x.leaves = append(x.scans, s), append(x.leaves, leaves...)
+	return unionOfLeaves(s, leaves)
+}
+
+// unionOfLeaves returns a balanced tree, whose depth stays small with thousands of leaves.
+func unionOfLeaves(parent *Scan, leaves []*catalog.Relation) Node {
+	switch half := len(leaves) / 2; len(leaves) {
+	case 0:
+		return &Values{Columns: parent.Columns}
+	case 1:
+		return scanOfLeaf(parent, leaves[0])
+	default:
+		return &SetOp{Op: "union", All: true, Left: unionOfLeaves(parent, leaves[:half]), Right: unionOfLeaves(parent, leaves[half:]), Columns: parent.Columns}
+	}
+}
+
+// scanOfLeaf reads a leaf in the layout of its ancestor's scan.
+func scanOfLeaf(parent *Scan, leaf *catalog.Relation) Node {
+	scan, attrs := newScan(leaf, parent.Alias), parent.Rel.ColumnsIn(leaf)
+	p := &Project{Input: scan, Columns: parent.Columns}
+	for i, attr := range parent.Attrs {
+		at, c := slices.Index(scan.Attrs, attr), parent.Columns[i]
+		if attr >= 0 {
+			at = attrs[attr]
+		}
+		if at < 0 {
+			p.Exprs = append(p.Exprs, nullOf(c.Type))
+		} else {
+			p.Exprs = append(p.Exprs, &Column{at, c.Type, c.Name})
+		}
+	}
+	if parent.Filter != nil {
+		scan.Filter = substitute(parent.Filter, p.Exprs)
+	}
+	return p
+}
+
+// pruner finds the leaves that can have rows for the filter of a scan.
+type pruner struct {
+	cat   *catalog.Catalog
+	root  *catalog.Relation
+	terms terms
+	// late returns the value of an expression that is constant for one execution, if it is known.
+	late func(Expr) (types.Value, bool)
+}
+
+func prunedLeaves(cat *catalog.Catalog, s *Scan, late func(Expr) (types.Value, bool)) []*catalog.Relation {
+	if slices.ContainsFunc(conjuncts(s.Filter), func(e Expr) bool { c, ok := e.(*Const); return ok && !c.Value.IsTrue() }) {
+		return nil
+	}
+	return pruner{cat, s.Rel, keyTerms(s, nil), late}.leaves(s.Rel, nil)
+}
+
+func (p pruner) leaves(rel *catalog.Relation, found []*catalog.Relation) []*catalog.Relation {
+	if !rel.Partitioned() {
+		return append(found, rel)
+	}
+	for _, child := range p.partitions(rel) {
+		found = p.leaves(child, found)
+	}
+	return found
+}
+
+func (p pruner) value(e Expr) (types.Value, bool) {
+	if c, ok := e.(*Const); ok {
+		return c.Value, true
+	}
+	if unknownYet(e) || anyExpr(e, func(x Expr) bool { _, init := x.(*InitValue); return init || callsRoutine(x) }) {
+		return types.Null, false
+	}
+	return p.late(e)
+}
+
+func callsRoutine(e Expr) bool {
+	call, ok := e.(*Call)
+	return ok && call.Fn.Routine != nil
+}
+
+// equal returns the values to which the filter confines a column of the root.
+func (p pruner) equal(num int16) (values []types.Value, ok bool) {
+	k, ok := p.terms.equal[num]
+	if ok && k.Array != nil {
+		if array, known := p.value(k.Array); !known {
+			return nil, false
+		} else if !array.IsNull() {
+			values = slices.Clone(array.AsArray().Elems)
+		}
+	}
+	for _, e := range k.Values {
+		v, known := p.value(e)
+		if !known {
+			return nil, false
+		}
+		values = append(values, v)
+	}
+	return slices.DeleteFunc(values, types.Value.IsNull), ok
+}
+
+// combinationsMax bounds the keys that pruning looks up for lists of values on several columns.
+const combinationsMax = 1 << 16
+
+// partitions prunes one level. Keys that are expressions are not pruned by.
+func (p pruner) partitions(parent *catalog.Relation) []*catalog.Relation {
+	by, keys := parent.Partitioning, [][]types.Value{nil}
+	column := func(i int) int16 {
+		if num := by.Keys[i].Column; num != 0 {
+			c, _ := p.root.Column(parent.Columns[num-1].Name)
+			return c.Num
+		}
+		return 0
+	}
+	fixed := 0
+	for ; fixed < len(by.Keys); fixed++ {
+		values, ok := p.equal(column(fixed))
+		if !ok || len(keys)*len(values) > combinationsMax {
+			break
+		}
+		var longer [][]types.Value
+		for _, key := range keys {
+			for _, v := range values {
+				longer = append(longer, append(slices.Clip(key), v))
+			}
+		}
+		keys = longer
+	}
+	if fixed < len(by.Keys) && by.Strategy == catalog.ByHash {
+		return p.cat.Partitions(parent)
+	}
+	var found []*catalog.Relation
+	for _, key := range keys {
+		if fixed < len(by.Keys) {
+			low, high := p.interval(key, column(fixed), len(by.Keys))
+			found = append(found, p.cat.PartitionsBetween(parent, low, high)...)
+		} else if r := p.cat.PartitionFor(parent, key); r != nil {
+			found = append(found, r)
+		}
+	}
+	if other := p.cat.DefaultPartition(parent); other != nil && fixed < len(by.Keys) && len(by.Keys) > 1 { // it has the keys with a NULL
+		found = append(found, other)
+	}
+	seen := make(map[*catalog.Relation]bool, len(found))
+	return slices.DeleteFunc(found, func(r *catalog.Relation) bool { again := seen[r]; seen[r] = true; return again })
+}
+
+// interval returns the bounds of the keys that begin with prefix, and whose next column is within
+// the filter's limits. width is the number of columns of a key.
+func (p pruner) interval(prefix []types.Value, column int16, width int) (low, high catalog.Bound) {
+	after := func(b catalog.Bound) catalog.Bound {
+		return append(b, slices.Repeat([]byte{catalog.BoundMax}, width+1)...)
+	}
+	limit := func(b *Bound, past bool) catalog.Bound {
+		if b != nil {
+			if v, ok := p.value(b.Value); ok && !v.IsNull() {
+				key := catalog.Bound(nil).With(prefix...).With(v)
+				if past {
+					return after(key)
+				}
+				return key
+			}
+		}
+		return nil
+	}
+	from, to := p.terms.low[column], p.terms.high[column]
+	if low = limit(from, from != nil && !from.Inclusive); low == nil {
+		low = catalog.Bound(nil).With(prefix...)
+	}
+	if high = limit(to, to != nil && to.Inclusive); high == nil && len(prefix) > 0 {
+		high = after(catalog.Bound(nil).With(prefix...))
+	}
+	return low, high
+}
+
+// variants holds the plans of one statement for the sets of leaves that its executions have selected.
+type variants struct {
+	binder binder // without a session's context
+	query  Query  // before optimization
+	scans  []*Scan
+
+	mu struct {
+		sync.Mutex
+		plans  map[string]*Query
+		leaves int // in plans
+	}
+}
+
+// variantLeavesMax bounds the memory of a statement's variants.
+const variantLeavesMax = 512
+
+// Pruned returns the plan for one execution, which reads only the partitions that parameters and
+// stable functions select. eval computes those, and functions is the session's. The result may be q,
+// which is correct for all values.
+func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
+	v := q.variants
+	if v == nil {
+		return q, nil
+	}
+	late := func(e Expr) (types.Value, bool) {
+		value, err := eval(e) // the statement reports the error if it comes to the expression
+		return value, err == nil
+	}
+	var key []byte
+	given := make([][]*catalog.Relation, len(v.scans))
+	for i, s := range v.scans {
+		given[i] = prunedLeaves(v.binder.env.Catalog, s, late)
+		for _, leaf := range given[i] {
+			key = binary.BigEndian.AppendUint32(key, uint32(leaf.OID))
+		}
+		key = append(key, 0, 0, 0, 0)
+	}
+	v.mu.Lock()
+	known := v.mu.plans[string(key)]
+	v.mu.Unlock()
+	if known != nil {
+		return known, nil
+	}
+	b, pruned := v.binder, v.query
+	b.env.Builtin = functions.WithLabels(b.env.Catalog)
+	b.budget, b.partitions, pruned.Root = budget{ctx: b.env.Builtin.Ctx}, &expansion{given: given}, withOwnCTEs(pruned.Root)
+	if err := b.complete(&pruned); err != nil {
+		return nil, err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.mu.leaves += len(key) / 4; v.mu.leaves > variantLeavesMax || v.mu.plans == nil {
+		v.mu.plans, v.mu.leaves = map[string]*Query{}, len(key)/4
+	}
+	v.mu.plans[string(key)] = &pruned
+	return &pruned, nil
+}
+
+// Prunes reports whether Pruned can return another plan.
+func (q *Query) Prunes() bool { return q.variants != nil }
+
+// completePartitioned is complete for a query that names a partitioned table.
+func (b *binder) completePartitioned(q *Query) error {
+	v := &variants{binder: *b, query: *q}
+	v.query.Root, b.partitions = withOwnCTEs(q.Root), &expansion{}
+	v.binder.env.Builtin, v.binder.env.Variables, v.binder.env.Meanings, v.binder.names = nil, nil, nil, nil
+	v.binder.budget, v.binder.literals = budget{}, nil
+	err := b.complete(q)
+	if b.partitions.varies {
+		v.scans, q.variants = b.partitions.scans, v
+	}
+	return err
+}
+
+// withOwnCTEs copies the common table expressions of a plan, which rewrites change in place.
+func withOwnCTEs(root Node) Node {
+	copies := map[*CTE]*CTE{}
+	var walk func(Node) Node
+	walk = func(n Node) Node {
+		switch n := n.(type) {
+		case *CTEScan:
+			return &CTEScan{copies[n.CTE], n.Alias, n.Columns}
+		case *WorkScan:
+			return &WorkScan{copies[n.CTE], n.Alias, n.Columns}
+		case *With:
+			c := &With{Body: n.Body}
+			for _, cte := range n.CTEs {
+				own := *cte
+				copies[cte], c.CTEs = &own, append(c.CTEs, &own)
+			}
+			return mapSubPlans(withInputs(c, walk), walk)
+		}
+		return mapSubPlans(withInputs(n, walk), walk)
+	}
+	return walk(root)
+}
+
+// onlyRows applies ONLY: a partitioned table has no rows of its own.
+func onlyRows(rows Node, rel *catalog.Relation, only bool) Node {
+	if only && rel.Partitioned() {
+		return &Filter{rows, &Const{types.Bool(false), boolType}}
+	}
+	return rows
+}
