@@ -178,7 +178,7 @@ func (r *restorer) loadDatabase(ctx context.Context, request catalogcopy.Request
 	defer disconnect(conn)
 	var loaders []*tableLoader
 	for _, rel := range request.Objects.Relations {
-		if rel.Kind != catalog.KindTable {
+		if rel.Kind != catalog.KindTable || rel.Partitioned() {
 			continue
 		}
 		source, _ := r.state.cat.ByOID(rel.OID)

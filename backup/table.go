@@ -27,6 +27,9 @@ func (r *restorer) restoreTable(ctx context.Context, database, as, table string)
 	if err != nil {
 		return err
 	}
+	if rel.Partitioned() {
+		return fmt.Errorf("%s is a partitioned table: restore its partitions one by one, or the database under another name", table)
+	}
 	foreign := objects.KeepTable(rel.OID)
 	objects.KeepUsedRoles()
 	request := catalogcopy.Request{Database: cmp.Or(as, database), Objects: objects}

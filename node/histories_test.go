@@ -351,7 +351,7 @@ func (r *historyRun) compare(what string, conn *pgx.Conn, sequences bool) {
 			return
 		}
 		if table, _, _ := strings.Cut(got[i], " "); sequences {
-			const reused = `WITH drawn AS MATERIALIZED (SELECT nextval(pg_get_serial_sequence('%s', '%s')) AS %[2]s FROM generate_series(1, 5))
+			const reused = `WITH drawn AS MATERIALIZED (SELECT nextval(pg_get_serial_sequence(coalesce(pg_partition_root('%s')::text, '%[1]s'), '%s')) AS %[2]s FROM generate_series(1, 5))
 				SELECT count(*) - count(DISTINCT %[2]s) FROM (SELECT %[2]s FROM %[1]s UNION ALL TABLE drawn) x`
 			if n := textOf(r.t, conn, fmt.Sprintf(reused, table, histories.Serial)); n != "0" {
 				r.t.Errorf("%s: the sequence of %s repeats %s values", what, table, n)

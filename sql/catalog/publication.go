@@ -96,13 +96,24 @@ func (c *Catalog) Publishes(p Publication, r *Relation) (PublishedTable, bool) {
 	if !r.Publishable() || r.Partitioned() {
 		return PublishedTable{}, false
 	}
-	if t, ok := c.includes(p, r); ok {
+	if t, ok := c.includes(p, r); ok && c.PublishedAs(p, r) == r {
 		return t, true
 	}
 	return PublishedTable{}, slices.ContainsFunc(c.Ancestors(r), func(parent *Relation) bool {
 		_, ok := c.includes(p, parent)
 		return ok
 	})
+}
+
+// PublishedAs returns the table under whose name a publication sends the rows of one that it publishes:
+// with publish_via_partition_root the topmost ancestor that it includes, and otherwise that table.
+func (c *Catalog) PublishedAs(p Publication, r *Relation) *Relation {
+	for _, parent := range slices.Backward(c.Ancestors(r)) {
+		if _, ok := c.includes(p, parent); ok && p.ViaRoot {
+			return parent
+		}
+	}
+	return r
 }
 
 // includes is Publishes without regard to partitions.

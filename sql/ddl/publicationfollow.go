@@ -36,7 +36,7 @@ func (a *applier) followPublications() error {
 			continue
 		}
 		for _, r := range a.edit.Relations() {
-			if same, ok := a.cat().Relation(r.Schema, r.Name); !ok || same.OID != r.OID || !r.Publishable() {
+			if same, ok := a.cat().Relation(r.Schema, r.Name); !ok || same.OID != r.OID || !r.Publishable() || r.Partitioned() {
 				continue // it may be in another database
 			}
 			err := a.follow(p, r)

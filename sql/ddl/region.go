@@ -64,6 +64,12 @@ func (a *applier) identifyTables() error {
 		if d.Region == nil || a.cat().RegionOf(rel) == nil || rel.Kind != catalog.KindTable || rel.Local() || rel.Hidden || rel.Materialized() {
 			continue
 		}
+		if rel.Partitioned() { // its leaves are replicated
+			if len(rel.Referenced) > 0 || slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Kind == 'f' }) {
+				return notYet("a foreign key of partitioned table "+sql.QuoteIdent(rel.Name)+" in a database with regions", "Declare the key on each partition.")
+			}
+			continue
+		}
 		next := rel.Clone()
 		switch old, existed := a.before.ByOID(rel.OID); {
 		case rel.RegionState():

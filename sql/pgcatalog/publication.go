@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"iter"
 	"slices"
 	"strings"
 
@@ -50,11 +51,7 @@ func membershipValues(t catalog.PublishedTable) (attrs, qual types.Value) {
 
 func (v *View) publicationTables(emit func(fields)) {
 	for _, p := range v.cat.Database().Publications {
-		for r := range v.cat.Relations() {
-			t, ok := v.cat.Publishes(p, r)
-			if !ok {
-				continue
-			}
+		for r, t := range v.published(p) {
 			f := fields{"pubname": p.Name, "schemaname": r.Schema, "tablename": r.Name}
 			var names []string
 			for _, c := range r.Visible() {
@@ -76,11 +73,25 @@ func (v *View) publishedTables(name string) (rows []types.Row, err error) {
 	if !ok {
 		return nil, types.Errorf("42704", "publication %q does not exist", name)
 	}
-	for r := range v.cat.Relations() {
-		if t, ok := v.cat.Publishes(p, r); ok {
-			attrs, qual := membershipValues(t)
-			rows = append(rows, types.Row{types.Int(int64(r.OID)), attrs, qual})
-		}
+	for r, t := range v.published(p) {
+		attrs, qual := membershipValues(t)
+		rows = append(rows, types.Row{types.Int(int64(r.OID)), attrs, qual})
 	}
 	return rows, nil
+}
+
+// published returns the tables under whose names a publication sends rows.
+func (v *View) published(p catalog.Publication) iter.Seq2[*catalog.Relation, catalog.PublishedTable] {
+	return func(yield func(*catalog.Relation, catalog.PublishedTable) bool) {
+		seen := map[*catalog.Relation]bool{}
+		for r := range v.cat.Relations() {
+			t, ok := v.cat.Publishes(p, r)
+			if r = v.cat.PublishedAs(p, r); !ok || seen[r] {
+				continue
+			}
+			if seen[r] = true; !yield(r, t) {
+				return
+			}
+		}
+	}
 }

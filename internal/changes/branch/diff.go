@@ -58,7 +58,7 @@ func (m *Manager) open(ctx context.Context, database types.OID) (s *snapshot, er
 		return nil, types.Errorf("3D000", "the branch was dropped")
 	}
 	for rel := range s.cat.Relations() {
-		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Hidden {
+		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Hidden || rel.Partitioned() {
 			continue
 		}
 		t := &table{}

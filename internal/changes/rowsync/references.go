@@ -28,19 +28,39 @@ type Orphan struct {
 	parent conflict.Row // as it was, if a noted write removed it
 }
 
-// Note records a write.
+// Note records a write. That of a partition concerns the foreign keys of its ancestors too.
 func (r *References) Note(ctx context.Context, db *DB, t *Table, before, after conflict.Row) error {
-	for _, c := range t.Rel.Constraints {
+	for _, ancestor := range db.Catalog().Ancestors(t.Rel) {
+		attrs := ancestor.ColumnsIn(t.Rel)
+		if err := r.note(ctx, db, ancestor, inOrder(before, attrs), inOrder(after, attrs)); err != nil {
+			return err
+		}
+	}
+	return r.note(ctx, db, t.Rel, before, after)
+}
+
+// inOrder returns the values of a row at the given positions, with NULL for -1.
+func inOrder(row conflict.Row, positions []int) (out conflict.Row) {
+	for i := 0; i < len(positions) && row != nil; i++ {
+		if out = append(out, nil); positions[i] >= 0 {
+			out[i] = row[positions[i]]
+		}
+	}
+	return out
+}
+
+func (r *References) note(ctx context.Context, db *DB, rel *catalog.Relation, before, after conflict.Row) error {
+	for _, c := range rel.Constraints {
 		if c.Kind != 'f' {
 			continue
 		}
-		k, err := r.key(ctx, db, catalog.ForeignRef{Table: t.Rel.OID, Constraint: c.OID})
+		k, err := r.key(ctx, db, catalog.ForeignRef{Table: rel.OID, Constraint: c.OID})
 		if err != nil {
 			return err
 		}
 		k.note(pick(after, k.Columns), pick(before, k.Columns), nil)
 	}
-	for _, ref := range t.Rel.Referenced {
+	for _, ref := range rel.Referenced {
 		k, err := r.key(ctx, db, ref)
 		if err != nil {
 			return err

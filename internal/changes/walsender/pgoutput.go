@@ -26,6 +26,9 @@ type pgoutput struct {
 
 	cat    *catalog.Catalog // for which tables were worked out
 	tables map[types.OID]*publishedTable
+	// described has the table whose columns the subscriber has last got for an OID. The partitions that
+	// are sent as one table can differ in their order.
+	described map[types.OID]*publishedTable
 	marks  map[types.OID]feed.Mark // as last sent
 	open   bool                    // Begin was sent for the current commit
 	buf    []byte
@@ -102,7 +105,7 @@ func (p *pgoutput) wantsSequences() bool { return p.messages }
 
 func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	if cat := c.Catalog.In(p.database); p.cat == nil || len(c.CatalogRows) > 0 || cat.Version() != p.cat.Version() {
-		p.cat, p.tables = cat, map[types.OID]*publishedTable{}
+		p.cat, p.tables, p.described = cat, map[types.OID]*publishedTable{}, map[types.OID]*publishedTable{}
 	}
 	p.open = false
 	if err := p.sendMessages(c); err != nil {
@@ -222,11 +225,14 @@ func (p *pgoutput) marksOf(c *feed.Commit) []feed.Mark {
 
 func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {
 	var oids []byte
+	sent := map[types.OID]bool{}
 	for _, oid := range c.Truncated {
 		rel, _ := p.cat.ByOID(oid)
 		t, err := p.table(ctx, rel)
-		if err == nil && t != nil && t.truncates && !p.hidesRewrite(c, t) {
-			oids, err = binary.BigEndian.AppendUint32(oids, uint32(oid)), p.describe(c, p.at.first, t)
+		// As in PostgreSQL, a partition that is sent as its ancestor is truncated only together with that.
+		if err == nil && t != nil && t.truncates && !p.hidesRewrite(c, t) && !sent[t.as.OID] && (t.as == t.rel || slices.Contains(c.Truncated, t.as.OID)) {
+			sent[t.as.OID] = true
+			oids, err = binary.BigEndian.AppendUint32(oids, uint32(t.as.OID)), p.describe(c, p.at.first, t)
 		}
 		if err != nil {
 			return err
@@ -244,10 +250,10 @@ const firstCustomType = 10_000
 
 // describe sends Type and Relation messages before a table's first change under a catalog.
 func (p *pgoutput) describe(c *feed.Commit, lsn uint64, t *publishedTable) error {
-	if t.described {
+	if p.described[t.as.OID] == t {
 		return nil
 	}
-	t.described = true
+	p.described[t.as.OID] = t
 	for _, col := range t.columns {
 		if col.Type.OID < firstCustomType {
 			continue
@@ -258,8 +264,8 @@ func (p *pgoutput) describe(c *feed.Commit, lsn uint64, t *publishedTable) error
 			return err
 		}
 	}
-	b := binary.BigEndian.AppendUint32(append(p.buf[:0], 'R'), uint32(t.rel.OID))
-	b = append(appendString(appendString(b, t.rel.Schema), t.rel.Name), t.identity.kind)
+	b := binary.BigEndian.AppendUint32(append(p.buf[:0], 'R'), uint32(t.as.OID))
+	b = append(appendString(appendString(b, t.as.Schema), t.as.Name), t.identity.kind)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(t.columns)))
 	for _, col := range t.columns {
 		if b = append(b, 0); t.identity.includes(col) {
@@ -289,7 +295,7 @@ func (p *pgoutput) typeName(oid types.OID) (schema, name string) {
 func appendString(dst []byte, s string) []byte { return append(append(dst, s...), 0) }
 
 func (p *pgoutput) appendChange(b []byte, t *publishedTable, op feed.Op, before, after types.Row) []byte {
-	b = binary.BigEndian.AppendUint32(append(b, byte(op)), uint32(t.rel.OID))
+	b = binary.BigEndian.AppendUint32(append(b, byte(op)), uint32(t.as.OID))
 	if op == feed.Delete || op == feed.Update && t.identity.needsOld(before, after) {
 		key := slices.Clone(before)
 		for _, col := range t.columns {

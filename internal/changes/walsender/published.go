@@ -21,7 +21,8 @@ type publishedTable struct {
 	filters    map[feed.Op][]rowFilter // a row is sent if any accepts it
 	truncates  bool
 	identifies bool // the columns include the replica identity's key
-	described  bool // the subscriber has got its Relation message
+
+	as *catalog.Relation // whose name and OID the subscriber sees: rel, or a table of which it is a partition
 }
 
 type rowFilter func(types.Row) (bool, error)
@@ -39,12 +40,15 @@ func newPublishedTable(ctx context.Context, cat *catalog.Catalog, rel *catalog.R
 			return c.Generated != 0 || member.Columns != nil && !slices.Contains(member.Columns, c.Num)
 		})
 		if t == nil {
-			t = &publishedTable{rel: rel, columns: columns, identity: identityOf(rel), filters: map[feed.Op][]rowFilter{}}
+			t = &publishedTable{rel: rel, as: rel, columns: columns, identity: identityOf(rel), filters: map[feed.Op][]rowFilter{}}
 			t.identifies = !p.ByName || member.Columns == nil || !slices.ContainsFunc(t.identity.key, func(num int16) bool {
 				return rel.Columns[num-1].Generated == 0 && !slices.Contains(member.Columns, num)
 			})
 		} else if !slices.Equal(columns, t.columns) {
 			return nil, types.Errorf("0A000", "cannot use different column lists for table \"%s.%s\" in different publications", rel.Schema, rel.Name)
+		}
+		if as := cat.PublishedAs(p, rel); len(cat.Ancestors(as)) < len(cat.Ancestors(t.as)) {
+			t.as = as
 		}
 		filter, err := compileFilter(ctx, cat, rel, member)
 		if err != nil {

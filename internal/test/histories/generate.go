@@ -17,6 +17,23 @@ type table struct {
 	keyed      bool
 	referenced bool // by a foreign key whose values are all NULL
 	columns    []column
+	partitions []string // by ranges of id; the first has the lowest
+}
+
+// stored returns the tables that have the rows of t.
+func (t *table) stored() []string {
+	if t.partitions == nil {
+		return []string{t.name}
+	}
+	return t.partitions
+}
+
+// fullIdentity returns the statements that let subscribers find the rows of a table without a key.
+func (t *table) fullIdentity() (text string) {
+	for _, name := range t.stored() {
+		text += "; ALTER TABLE " + name + " REPLICA IDENTITY FULL"
+	}
+	return text
 }
 
 type column struct{ name, typ string }
@@ -153,6 +170,7 @@ var definitions = []func(*generator, *table) Step{
 	(*generator).createTable, (*generator).dropTable, (*generator).renameTable, (*generator).changeKey,
 	(*generator).addColumn, (*generator).addColumn, (*generator).replaceColumn, (*generator).renameColumn,
 	(*generator).convertColumn, (*generator).convertColumn, (*generator).convertColumn, (*generator).addIndex,
+	(*generator).changePartitions, (*generator).addPolicy,
 }
 
 func (g *generator) definition() Step { return pick(g, definitions...)(g, pick(g, g.tables...)) }
@@ -179,14 +197,44 @@ func (g *generator) createTable(*table) Step {
 	for _, c := range t.columns {
 		columns = append(columns, c.name+" "+c.typ)
 	}
-	if i := slices.IndexFunc(g.tables, func(t *table) bool { return t.keyed }); i >= 0 && g.IntN(4) == 0 {
+	if i := slices.IndexFunc(g.tables, func(t *table) bool { return t.keyed && t.partitions == nil }); i >= 0 && g.IntN(4) == 0 {
 		g.tables[i].referenced, columns = true, append(columns, "parent int REFERENCES "+g.tables[i].name)
 	}
 	g.tables = append(g.tables, t)
-	if t.keyed {
-		return define("CREATE TABLE %s (%s, CONSTRAINT %s PRIMARY KEY (id))", t.name, strings.Join(columns, ", "), g.keyName(t))
+	rest := ""
+	if !strings.HasPrefix(columns[len(columns)-1], "parent ") && g.IntN(4) == 0 {
+		rest = " PARTITION BY RANGE (id)"
+		for _, bound := range []string{lowestPartition, "FOR VALUES FROM (60) TO (5000)", "DEFAULT"} {
+			t.partitions = append(t.partitions, g.name("p"))
+			rest += fmt.Sprintf("; CREATE TABLE %s PARTITION OF %s %s", t.partitions[len(t.partitions)-1], t.name, bound)
+		}
 	}
-	return define("CREATE TABLE %s (%s); ALTER TABLE %[1]s REPLICA IDENTITY FULL", t.name, strings.Join(columns, ", "))
+	if t.keyed {
+		columns = append(columns, "CONSTRAINT "+g.keyName(t)+" PRIMARY KEY (id)")
+	} else {
+		rest += t.fullIdentity()
+	}
+	return define("CREATE TABLE %s (%s)%s", t.name, strings.Join(columns, ", "), rest)
+}
+
+const lowestPartition = "FOR VALUES FROM (MINVALUE) TO (60)"
+
+// changePartitions adds a partition that no row reaches, or detaches one and attaches it again.
+func (g *generator) changePartitions(t *table) Step {
+	switch {
+	case t.partitions == nil:
+		return g.addIndex(t)
+	case g.IntN(2) == 0:
+		return define("ALTER TABLE %s DETACH PARTITION %s; ALTER TABLE %[1]s ATTACH PARTITION %[2]s %s", t.name, t.partitions[0], lowestPartition)
+	}
+	name := g.name("p")
+	t.partitions = append(t.partitions, name)
+	return define("CREATE TABLE %s PARTITION OF %s FOR VALUES FROM (%d) TO (%d); ALTER TABLE %[1]s REPLICA IDENTITY FULL", name, t.name, 1e9+2*g.names, 1e9+2*g.names+1)
+}
+
+// addPolicy hides no row from the superuser that runs the history, but each follower must carry it.
+func (g *generator) addPolicy(t *table) Step {
+	return define("ALTER TABLE %s ENABLE ROW LEVEL SECURITY; CREATE POLICY %s ON %[1]s USING (%[3]s > 0)", t.name, g.name("r"), Serial)
 }
 
 // keyName names a table's primary key after the number in its name, which renaming keeps.
@@ -210,7 +258,7 @@ func (g *generator) renameTable(t *table) Step {
 func (g *generator) changeKey(t *table) Step {
 	s := define("ALTER TABLE %s ADD CONSTRAINT %s PRIMARY KEY (id)", t.name, g.keyName(t))
 	if t.keyed {
-		s = define("ALTER TABLE %s DROP CONSTRAINT %s CASCADE; ALTER TABLE %[1]s REPLICA IDENTITY FULL", t.name, g.keyName(t))
+		s = define("ALTER TABLE %s DROP CONSTRAINT %s CASCADE%s", t.name, g.keyName(t), t.fullIdentity())
 	}
 	t.keyed, t.referenced, s.Rekeys = !t.keyed, false, true
 	return s
@@ -243,7 +291,7 @@ func (g *generator) renameColumn(t *table) Step {
 
 func (g *generator) convertColumn(t *table) Step {
 	c := &t.columns[g.IntN(len(t.columns))]
-	if g.IntN(6) == 0 {
+	if g.IntN(6) == 0 && t.partitions == nil {
 		return define("ALTER TABLE %s ALTER id TYPE bigint", t.name)
 	}
 	c.typ = pick(g, "numeric(12, 2)", "bigint", "text")
@@ -260,6 +308,7 @@ func (g *generator) addIndex(t *table) Step {
 
 func (g *generator) placement() Step {
 	t := pick(g, g.tables...)
+	name := pick(g, t.stored()...)
 	options := []string{
 		"strategy = 'hash', shard_key = 'id'", "strategy = 'hash', shard_key = '" + pick(g, t.columns...).name + "'", "strategy = 'reference'",
 		"strategy = 'single'", "strategy = 'range', shard_key = 'id', split_at = '30, 90, 5000'",
@@ -268,12 +317,12 @@ func (g *generator) placement() Step {
 		options = append(options, "strategy = 'vector', shard_key = 'e', num_centroids = 4")
 	}
 	chosen := pick(g, options...)
-	text := pick(g, "ALTER TABLE "+t.name+" SET ("+chosen+")", "CALL helios.alter_placement('"+t.name+"', $$"+chosen+"$$)")
+	text := pick(g, "ALTER TABLE "+name+" SET ("+chosen+")", "CALL helios.alter_placement('"+name+"', $$"+chosen+"$$)")
 	switch g.IntN(8) {
 	case 0:
-		text = "CALL helios.train('" + t.name + "')"
+		text = "CALL helios.train('" + name + "')"
 	case 1:
-		text = fmt.Sprintf("CALL helios.split_range('%s', '%d')", t.name, 10+g.IntN(200))
+		text = fmt.Sprintf("CALL helios.split_range('%s', '%d')", name, 10+g.IntN(200))
 	}
 	return Step{Kind: Placement, Text: text}
 }
