@@ -49,7 +49,7 @@ func (l *firstLocked) Next(ctx context.Context) ([]types.Row, error) {
 		if len(batch) == 0 {
 			break
 		}
-		locked, err := l.env.Source.Lock(ctx, l.env, l.n, batch)
+		locked, err := l.env.lock(ctx, l.n, batch)
 		if l.wanted -= int64(len(locked)); err != nil || len(locked) > 0 {
 			return locked, err
 		}
