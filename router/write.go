@@ -386,7 +386,10 @@ func (t tableSQL) keysIn(a answer) (map[string]bool, error) {
 	for _, raw := range a.rows {
 		var key []byte
 		for i, k := range t.rel.PrimaryKey.Keys {
-			v, err := types.ParseBinary(t.rel.Columns[k.Column-1].Type, raw[i])
+			v, err := types.Null, error(nil)
+			if raw[i] != nil { // a hidden key can be NULL in part, and so can that of a global index
+				v, err = types.ParseBinary(t.rel.Columns[k.Column-1].Type, raw[i])
+			}
 			if err != nil {
 				return nil, err
 			}

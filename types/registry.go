@@ -34,7 +34,7 @@ var aliases = map[string]OID{
 	"int": Int4OID, "integer": Int4OID, "smallint": Int2OID, "bigint": Int8OID,
 	"real": Float4OID, "double precision": Float8OID, "float": Float8OID,
 	"decimal": NumericOID, "dec": NumericOID, "boolean": BoolOID,
-	"character varying": VarcharOID, "char varying": VarcharOID,
+	"bit varying": VarbitOID, "character varying": VarcharOID, "char varying": VarcharOID,
 	"character": BPCharOID, "char": BPCharOID, "nchar": BPCharOID,
 	"national character": BPCharOID, "national char": BPCharOID,
 	"national character varying": VarcharOID, "national char varying": VarcharOID,

@@ -149,6 +149,9 @@ func lowBits(bits string, n int) types.Value {
 	return types.Text(bits[len(bits)-n:])
 }
 
+// ClassSignature asks Catalog.Name for a user's function with its argument types.
+const ClassSignature = "regprocedure"
+
 // regClass tells of the reg types, whose values are OIDs and whose text is a name.
 func regClass(oid types.OID) (class string, ok bool) {
 	switch oid {
@@ -217,6 +220,11 @@ func (c *Context) namedArray(a *types.Array) types.Value {
 // nameOf names an object: the catalog's own, else a built-in one.
 func (c *Context) nameOf(class string, regType, oid types.OID) (string, bool) {
 	if c.Catalog != nil {
+		if regType == types.RegprocedureOID {
+			if name, ok := c.Catalog.Name(ClassSignature, oid); ok {
+				return name, true
+			}
+		}
 		if name, ok := c.Catalog.Name(class, oid); ok {
 			return name + c.signature(regType, oid), true
 		}
@@ -290,6 +298,9 @@ func (c *Context) Input(t types.Type, s string) (types.Value, error) {
 	}
 	class, ok := regClass(t.OID)
 	if !ok {
+		if _, named := regClass(types.ElemOf(t.OID)); named {
+			return c.inputNames(types.ElemOf(t.OID), s)
+		}
 		return types.ParseText(t, s, c.IO())
 	}
 	if s == "-" || s != "" && s[0] >= '0' && s[0] <= '9' {
@@ -303,6 +314,22 @@ func (c *Context) Input(t types.Type, s string) (types.Value, error) {
 		return types.Null, notFound(class, s)
 	}
 	return types.Int(int64(oid)), nil
+}
+
+// inputNames is Input for an array of a reg type.
+func (c *Context) inputNames(elem types.OID, s string) (types.Value, error) {
+	names, err := types.ParseText(types.T(types.ArrayOf(types.TextOID)), s, nil)
+	if err != nil {
+		return types.Null, err
+	}
+	a := *names.AsArray()
+	for i := 0; i < len(a.Elems) && err == nil; i++ {
+		if !a.Elems[i].IsNull() {
+			a.Elems[i], err = c.Input(types.T(elem), a.Elems[i].AsText())
+		}
+	}
+	a.Elem = elem
+	return types.ArrayValue(&a), err
 }
 
 // InputKept is Input for a text that the catalog keeps: its dates are ISO, MDY.

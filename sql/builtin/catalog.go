@@ -134,6 +134,11 @@ var catalogCalls = []string{
 	"pg_is_wal_replay_paused", "txid_current", "txid_current_if_assigned", "pg_current_xact_id", "pg_current_xact_id_if_assigned",
 	"inet_client_addr", "inet_client_port", "inet_server_addr", "inet_server_port", "pg_export_snapshot", "current_query", "pg_blocking_pids", "pg_column_compression", "pg_promote",
 	"pg_stat_statements_reset", "pg_create_logical_replication_slot", "pg_drop_replication_slot", "pg_replication_slot_advance",
+	"pg_stat_get_live_tuples", "pg_stat_get_dead_tuples", "pg_stat_get_tuples_inserted", "pg_stat_get_tuples_updated",
+	"pg_stat_get_tuples_deleted", "pg_stat_get_mod_since_analyze", "pg_stat_get_numscans", "pg_stat_get_last_analyze_time",
+	"pg_stat_get_last_autoanalyze_time", "pg_stat_get_last_vacuum_time", "pg_stat_get_last_autovacuum_time",
+	"_pg_truetypid", "_pg_truetypmod", "_pg_char_max_length", "_pg_char_octet_length", "_pg_numeric_precision",
+	"_pg_numeric_precision_radix", "_pg_numeric_scale", "_pg_datetime_precision",
 }
 
 // OfServer tells whether a function does something to the very server that the client is
@@ -401,10 +406,7 @@ func miscFuncs() map[string]evalFunc {
 	return map[string]evalFunc{
 		"parse_ident": parseIdent,
 		"width_bucket(anycompatible,anycompatiblearray)": widthBucketArray,
-		"pg_lsn_mi": func(_ *Context, a []types.Value) (types.Value, error) {
-			d, err := subNumeric(unsigned(a[0]), unsigned(a[1]))
-			return types.Numeric(d), err
-		},
+		"pg_lsn_mi": subtractLSNs, "pg_wal_lsn_diff": subtractLSNs,
 		"pg_collation_for": constant(types.Text(`"default"`)),
 		"setseed":          func(*Context, []types.Value) (types.Value, error) { return types.Null, unsupported("function setseed") },
 	}
@@ -426,4 +428,9 @@ func widthBucketArray(_ *Context, a []types.Value) (types.Value, error) {
 		}
 	}
 	return types.Int(n), nil
+}
+
+func subtractLSNs(_ *Context, a []types.Value) (types.Value, error) {
+	d, err := subNumeric(unsigned(a[0]), unsigned(a[1]))
+	return types.Numeric(d), err
 }

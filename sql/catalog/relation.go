@@ -118,6 +118,8 @@ type Index struct {
 	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
 	Unbuilt         bool `json:"unbuilt,omitempty"`         // a vector index that a branch inherited; it has no entries until REINDEX
 
+	Hash bool `json:"hash,omitempty"` // a B-tree that was declared USING hash
+
 	Parent     types.OID `json:"parent,omitempty"`     // the index of a partitioned table to which this one is attached
 	Incomplete bool      `json:"incomplete,omitempty"` // of a partitioned table: not all partitions have an attached index
 
@@ -298,6 +300,15 @@ func (x *Index) Columns() (nums []int16, ok bool) {
 		nums = append(nums, k.Column)
 	}
 	return nums, true
+}
+
+// DeclaredMethod returns the access method of CREATE INDEX. A dump must keep a hash index, because
+// PostgreSQL's B-trees refuse long values.
+func (x *Index) DeclaredMethod() string {
+	if x.Hash {
+		return "hash"
+	}
+	return x.Method
 }
 
 // Gathered tells whether the index has a key table that knows all keys: only then may they be

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -362,7 +363,14 @@ func (b *builder) dropNotNull(col *catalog.Column) error {
 	}
 	for _, x := range b.rel.AllIndexes() {
 		if x.Global != 0 && x.NullsNotDistinct && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == col.Num }) {
-			return b.lacksPlace(x, "NULLS NOT DISTINCT")
+			b.needs(protocol.Identity)
+			keys := b.renewed(&catalog.Relation{OID: x.Global})
+			for i := range x.Keys {
+				keys.Columns[i].NotNull = false
+			}
+			if err := b.edit.ReplaceRelation(keys); err != nil {
+				return err
+			}
 		}
 	}
 	col.NotNull = false

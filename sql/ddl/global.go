@@ -3,6 +3,7 @@ package ddl
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -135,7 +136,7 @@ func (b *builder) renewKeys(col *catalog.Column) error {
 
 func (b *builder) addKeyTable(x *catalog.Index) error {
 	if x.NullsNotDistinct && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == 0 || !b.rel.Columns[k.Column-1].NotNull }) {
-		return b.lacksPlace(x, "NULLS NOT DISTINCT")
+		b.needs(protocol.Identity)
 	}
 	keys := &catalog.Relation{
 		OID: b.edit.NextOID(), Schema: "helios", Name: "key_" + itoa(int(x.StorageID())), Kind: catalog.KindTable,
@@ -157,6 +158,7 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 		}
 		columns[i] = k.Column
 		num := add("helios_key"+itoa(i+1), t)
+		keys.Columns[num-1].NotNull = !x.NullsNotDistinct || !b.env.keepsIdentity()
 		keys.PrimaryKey.Keys = append(keys.PrimaryKey.Keys, catalog.IndexKey{Column: num})
 		keys.Placement.KeyColumns = append(keys.Placement.KeyColumns, num)
 	}
@@ -198,11 +200,4 @@ func (b *builder) keyType(k catalog.IndexKey) (types.Type, error) {
 		return types.Type{}, err
 	}
 	return bound.Type(), nil
-}
-
-// lacksPlace refuses what only a key with the shard key in it can be.
-func (b *builder) lacksPlace(x *catalog.Index, what string) error {
-	return types.Errorf("0A000", "unique key %q on table %q cannot be %s: it lacks the columns that place the table's rows", x.Name, b.rel.Name, what).
-		WithHint("Add the shard key to it, choose another shard key by WITH (helios.shard_key = '…'), " +
-			"or make it a reference table by WITH (helios.strategy = 'reference').")
 }

@@ -145,6 +145,9 @@ func (a *applier) newIndex(table *catalog.Relation, name string, s *sql.CreateIn
 		}
 	}
 	if method == "btree" {
+		// PostgreSQL refuses any other hash index, so that stays a B-tree in dumps too.
+		plain := len(x.Keys) == 1 && !x.Unique && x.Include == nil && !x.Keys[0].Desc && !x.Keys[0].NullsFirst && x.Keys[0].OpClass == ""
+		x.Hash = s.Method == "hash" && plain && a.env.keepsIdentity()
 		return x, checkIndexOptions(s.Options, btreeOptions)
 	}
 	if inverted.IsMethod(method) {

@@ -315,7 +315,7 @@ func sameIndex(parent *catalog.Relation, want *catalog.Index, child *catalog.Rel
 // indexDefinition returns the statement that creates an index like x, without a name.
 func indexDefinition(r *catalog.Relation, x *catalog.Index) *sql.CreateIndex {
 	s := &sql.CreateIndex{
-		Table: sql.Name{r.Schema, r.Name}, Unique: x.Unique, Method: x.Method, Include: columnNames(r, x.Include), Where: x.WhereExpr(),
+		Table: sql.Name{r.Schema, r.Name}, Unique: x.Unique, Method: x.DeclaredMethod(), Include: columnNames(r, x.Include), Where: x.WhereExpr(),
 		Options: x.Options, NullsNotDistinct: x.NullsNotDistinct,
 	}
 	for i, k := range x.Keys {

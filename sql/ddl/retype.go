@@ -156,7 +156,10 @@ func (b *builder) rebind(col *catalog.Column) error {
 			of = b.rel
 		}
 		old, _ := b.before.ByOID(b.rel.OID)
-		_, _, err := b.expression(&sql.ColumnRef{Parts: sql.Name{col.Name}, At: -1}, old, col.Type, "DEFAULT expression")
+		var err error
+		if _, untyped := col.DefaultExpr().(*sql.Literal); untyped { // it has the column's former type
+			_, _, err = b.expression(&sql.ColumnRef{Parts: sql.Name{col.Name}, At: -1}, old, col.Type, "DEFAULT expression")
+		}
 		if err == nil {
 			_, _, err = b.expression(sql.Clone(col.DefaultExpr()), of, col.Type, "DEFAULT expression")
 		}

@@ -59,7 +59,7 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 
 // KeyRow is the row that an index's key table has for a row of the table: the key, the rest
 // of the row's primary key, and the slot or cell where the row lies. There is none for a key
-// that is NULL in part, which equals no other, and for a row that a partial index leaves out.
+// that is NULL in part, unless NULLs are not distinct, and for a row that a partial index leaves out.
 func (x *Index) KeyRow(row types.Row, cell uint32) (types.Row, error) {
 	if x.Where != nil {
 		if in, err := x.Where(row); err != nil || !in {
@@ -69,7 +69,7 @@ func (x *Index) KeyRow(row types.Row, cell uint32) (types.Row, error) {
 	out := make(types.Row, 0, len(x.Values)+len(x.rest)+1)
 	for _, f := range x.Values {
 		v, err := f(row)
-		if err != nil || v.IsNull() {
+		if err != nil || v.IsNull() && !x.NullsNotDistinct {
 			return nil, err
 		}
 		out = append(out, v)

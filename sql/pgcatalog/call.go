@@ -19,6 +19,14 @@ func (l *lookup) Call(_ context.Context, function string, args []types.Value) ([
 			return rows, true, nil
 		}
 		return one(types.Null)
+	case "pg_last_xact_replay_timestamp": // as on a primary
+		return one(types.Null)
+	case "pg_available_extensions":
+		var rows []types.Row
+		for _, x := range catalog.AvailableExtensions {
+			rows = append(rows, types.Row{types.Text(x.Name), types.Text(x.Version), types.Text(x.Comment)})
+		}
+		return rows, true, nil
 	case "txid_current":
 		return one(types.Int(l.NextID()))
 	case "pg_promote": // standbys answer themselves
@@ -45,6 +53,13 @@ func (l *lookup) Call(_ context.Context, function string, args []types.Value) ([
 			types.Int(s.Start), types.Int(s.Min), types.Int(s.Max), types.Int(s.Increment), types.Bool(s.Cycle),
 			types.Int(s.Cache), types.Int(int64(s.Type)),
 		}}, true, nil
+	}
+	switch {
+	case strings.HasPrefix(function, "pg_stat_get_"):
+		return one(l.statistic(function, args[0]))
+	case strings.HasPrefix(function, "_pg_"):
+		value, err := l.view.infoHelper(function, args)
+		return []types.Row{{value}}, true, err
 	}
 	return l.relationCall(function, args)
 }

@@ -54,7 +54,7 @@ func (v *View) classes(emit func(fields)) {
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		emit(fields{
 			"oid": x.OID, "relname": x.Name, "relnamespace": v.namespaceOID(r.Schema), "relowner": r.Owner,
-			"relam": accessMethodOID(x.Method), "relfilenode": types.OID(x.StorageID()), "relkind": indexKind(r), "relispartition": x.Parent != 0,
+			"relam": accessMethodOID(x.DeclaredMethod()), "relfilenode": types.OID(x.StorageID()), "relkind": indexKind(r), "relispartition": x.Parent != 0,
 			"relpersistence": persistence(r), "relnatts": len(x.Keys) + len(x.Include), "relispopulated": true,
 			"relreplident": byte('n'), "reloptions": optionList(x.Options),
 		})

@@ -19,14 +19,14 @@ func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, path []string, pr
 	if x.Unique {
 		b.WriteString("UNIQUE ")
 	}
-	table := sql.QuoteIdent(r.Name)
+	table := quoteName(r.Name)
 	if !pretty || !v.visible(r.Schema, r.Name, path) {
-		table = sql.QuoteIdent(r.Schema) + "." + table
+		table = quoteName(r.Schema) + "." + table
 	}
 	if r.Partitioned() {
 		table = "ONLY " + table
 	}
-	fmt.Fprintf(&b, "INDEX %s ON %s USING %s (", sql.QuoteIdent(x.Name), table, x.Method)
+	fmt.Fprintf(&b, "INDEX %s ON %s USING %s (", quoteName(x.Name), table, x.DeclaredMethod())
 	for i := range x.Keys {
 		if i > 0 {
 			b.WriteString(", ")
@@ -58,10 +58,10 @@ func quoteOptions(options []string) string {
 	out := make([]string, len(options))
 	for i, o := range options {
 		name, value, _ := strings.Cut(o, "=")
-		if sql.QuoteIdent(value) != value {
+		if quoteName(value) != value {
 			value = sql.QuoteLiteral(value)
 		}
-		out[i] = sql.QuoteIdent(name) + "=" + value
+		out[i] = quoteName(name) + "=" + value
 	}
 	return strings.Join(out, ", ")
 }
@@ -72,7 +72,7 @@ func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, path []str
 	k := x.Keys[i]
 	out := v.indexColumn(r, x, i, path)
 	if own := v.keyColumnCollation(r, k); k.Collation != "" && collationOID(k.Collation) != own {
-		out += " COLLATE " + sql.QuoteIdent(collationName(collationOID(k.Collation)))
+		out += " COLLATE " + quoteName(collationName(collationOID(k.Collation)))
 	}
 	t := v.indexColumns(r, x)[i].Type.OID
 	if class := opclassOID(x.Method, k.OpClass, t); k.OpClass != "" && class != opclassOID(x.Method, "", t) {
@@ -103,11 +103,11 @@ func (v *View) keyColumnCollation(r *catalog.Relation, k catalog.IndexKey) types
 // parentheses.
 func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int, path []string) string {
 	if i >= len(x.Keys) {
-		return sql.QuoteIdent(r.Columns[x.Include[i-len(x.Keys)]-1].Name)
+		return quoteName(r.Columns[x.Include[i-len(x.Keys)]-1].Name)
 	}
 	k := &x.Keys[i]
 	if k.Column != 0 {
-		return sql.QuoteIdent(r.Columns[k.Column-1].Name)
+		return quoteName(r.Columns[k.Column-1].Name)
 	}
 	expr := v.qualifying(path).expr(k.Expr, r)
 	if _, call := k.ParsedExpr().(*sql.FuncCall); call {
@@ -199,7 +199,7 @@ func closes(expr string) int {
 func columnList(r *catalog.Relation, nums []int16) string {
 	names := make([]string, len(nums))
 	for i, num := range nums {
-		names[i] = sql.QuoteIdent(r.Columns[num-1].Name)
+		names[i] = quoteName(r.Columns[num-1].Name)
 	}
 	return strings.Join(names, ", ")
 }
@@ -275,9 +275,9 @@ func (v *View) foreignDef(b *strings.Builder, r *catalog.Relation, c *catalog.Co
 // relationName prints a relation's name, with its schema if the path does not find it.
 func (v *View) relationName(schema, name string, path []string) string {
 	if v.visible(schema, name, path) {
-		return sql.QuoteIdent(name)
+		return quoteName(name)
 	}
-	return sql.QuoteIdent(schema) + "." + sql.QuoteIdent(name)
+	return quoteName(schema) + "." + quoteName(name)
 }
 
 // visible tells whether the bare name means this relation under the path.
@@ -303,4 +303,12 @@ func (v *View) expressionType(e sql.Expr) types.Type {
 		return v.expressionType(e.Arg)
 	}
 	return types.T(types.TextOID)
+}
+
+// quoteName is sql.QuoteIdent, and also quotes a name with a dollar sign, as PostgreSQL prints it.
+func quoteName(name string) string {
+	if quoted := sql.QuoteIdent(name); quoted != name || !strings.Contains(name, "$") {
+		return quoted
+	}
+	return `"` + name + `"`
 }

@@ -42,7 +42,10 @@ func (l *lookup) Lookup(class, name string) (types.OID, bool) {
 	if class == builtin.ClassType {
 		return l.findType(name)
 	}
-	bare, _, _ := strings.Cut(name, "(")
+	bare, arguments := name, ""
+	if class == builtin.ClassFunction || class == builtin.ClassOperator {
+		bare, arguments = cutArguments(name)
+	}
 	parts, ok := splitName(bare)
 	if !ok {
 		return 0, false
@@ -68,9 +71,9 @@ func (l *lookup) Lookup(class, name string) (types.OID, bool) {
 		}
 		return r.OID, true
 	case builtin.ClassFunction:
-		return l.findFunction(parts, name)
+		return l.findFunction(parts, arguments)
 	case builtin.ClassOperator:
-		return l.findOperator(parts, name)
+		return l.findOperator(parts, arguments)
 	case builtin.ClassCollation:
 		oid := collationOID(last)
 		return oid, collationName(oid) == last
@@ -82,6 +85,17 @@ func (l *lookup) Lookup(class, name string) (types.OID, bool) {
 		}
 	}
 	return 0, false
+}
+
+// cutArguments splits a signature before its first parenthesis outside quotes.
+func cutArguments(signature string) (name, arguments string) {
+	quoted := false
+	for i, c := range signature {
+		if quoted = quoted != (c == '"'); c == '(' && !quoted {
+			return signature[:i], signature[i:]
+		}
+	}
+	return signature, ""
 }
 
 // splitName splits a qualified name, folding what is not quoted.
@@ -120,6 +134,13 @@ func splitName(text string) (sql.Name, bool) {
 	}
 }
 
+// absentTypes are PostgreSQL's own types that no column of Helios can have. Tools compare the types
+// of columns with them.
+var absentTypes = map[string]types.OID{
+	"xml": 142, "point": 600, "lseg": 601, "path": 602, "box": 603, "polygon": 604, "line": 628, "circle": 718, "money": 790,
+	"int4multirange": 4451, "nummultirange": 4532, "tsmultirange": 4533, "tstzmultirange": 4534, "datemultirange": 4535, "int8multirange": 4536,
+}
+
 func (l *lookup) findType(name string) (types.OID, bool) {
 	if t, err := types.ParseTypeName(name); err == nil {
 		return t.OID, true
@@ -147,6 +168,9 @@ func (l *lookup) findType(name string) (types.OID, bool) {
 	}
 	parts[len(parts)-1] = bare
 	r, err := l.view.cat.Resolve(l.session.SearchPath(), parts)
+	if oid, ok := absentTypes[bare]; ok && err != nil && !isArray && (len(parts) == 1 || parts[0] == "pg_catalog") {
+		return oid, true
+	}
 	if err != nil || r.RowType == 0 {
 		return 0, false
 	}
@@ -258,6 +282,10 @@ func (l *lookup) Name(class string, oid types.OID) (string, bool) {
 			schema, name := v.funcSchema(f)
 			return sql.QuoteIdent(schema) + "." + sql.QuoteIdent(name), true
 		}
+	case builtin.ClassSignature:
+		if f, ok := v.cat.FunctionByOID(oid); ok {
+			return l.routineName(f, true), true
+		}
 	case builtin.ClassNamespace:
 		for _, s := range v.cat.Schemas() {
 			if s.OID == oid {
@@ -304,6 +332,11 @@ func (l *lookup) typeName(oid types.OID) (string, bool) {
 	for r := range l.view.cat.Relations() {
 		if r.RowType == oid && oid != 0 {
 			return l.view.relationName(r.Schema, r.Name, l.session.SearchPath()), true
+		}
+	}
+	for name, absent := range absentTypes {
+		if absent == oid {
+			return name, true
 		}
 	}
 	return "", false

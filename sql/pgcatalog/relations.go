@@ -26,17 +26,17 @@ func Relations() []*catalog.Relation { return parseOnce().relations }
 // system is the parsed list of definitions.
 type system struct {
 	relations []*catalog.Relation
-	views     map[types.OID]bool
+	tables    map[types.OID]bool
 }
 
 var parseOnce = sync.OnceValue(func() *system {
-	out := &system{views: make(map[types.OID]bool)}
+	out := &system{tables: make(map[types.OID]bool)}
 	for line := range strings.Lines(definitions) {
 		words := strings.Fields(line)
 		if !strings.HasPrefix(line, "\t") {
 			rel := parseRelation(words)
 			out.relations = append(out.relations, rel)
-			out.views[rel.OID] = words[2] == "v"
+			out.tables[rel.OID] = words[2] != "v"
 			continue
 		}
 		rel := out.relations[len(out.relations)-1]
@@ -51,7 +51,7 @@ var parseOnce = sync.OnceValue(func() *system {
 
 // kindOf is the kind that pg_class shows.
 func kindOf(r *catalog.Relation) byte {
-	if r.Virtual && parseOnce().views[r.OID] {
+	if r.Virtual && r.Kind == catalog.KindTable && !parseOnce().tables[r.OID] { // also the engine's own
 		return catalog.KindView
 	}
 	if r.Materialized() {

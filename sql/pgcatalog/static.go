@@ -64,6 +64,7 @@ type opclass struct {
 // opclassList holds PostgreSQL's B-tree classes for the types Helios has, then pgvector's.
 var opclassList = append([]opclass{
 	{10000, btreeOID, "array_ops", 397, "array_ops", types.AnyArrayOID, true},
+	{10069, btreeOID, "enum_ops", 3522, "enum_ops", types.AnyEnumOID, true},
 	{10002, btreeOID, "bit_ops", 423, "bit_ops", 1560, true},
 	{10003, btreeOID, "bool_ops", 424, "bool_ops", types.BoolOID, true},
 	{10004, btreeOID, "bpchar_ops", 426, "bpchar_ops", types.BPCharOID, true},
@@ -149,6 +150,8 @@ func defaultOpclass(am, t types.OID) types.OID {
 	switch {
 	case t == types.VarcharOID:
 		t = types.TextOID
+	case types.IsEnum(t):
+		t = types.AnyEnumOID
 	case types.IsComposite(t):
 		t = types.RecordOID
 	case t == types.CIDROID:

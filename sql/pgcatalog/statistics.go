@@ -135,33 +135,36 @@ func (v *View) tableStats(session Session, system bool, emit func(fields)) {
 	changes, _ := session.(Changes)
 	counts := scansOf(session)
 	v.relations(func(r *catalog.Relation) {
-		if kindOf(r) != catalog.KindTable || r.Virtual && !system {
-			return
+		if kindOf(r) == catalog.KindTable && (system || !r.Virtual) {
+			emit(v.tableStat(r, changes, counts))
 		}
-		f := fields{"relid": r.OID, "schemaname": r.Schema, "relname": r.Name, "n_dead_tup": 0}
-		live := int64(0)
-		if s := v.cat.Statistics(r.OID); s != nil {
-			live = int64(s.Rows)
-			when := "last_analyze"
-			if s.Auto {
-				when = "last_autoanalyze"
-			}
-			f[when] = types.Timestamp(s.Analyzed)
-		}
-		if changes != nil {
-			ins, upd, del, since, added := changes.Changed(r)
-			f["n_tup_ins"], f["n_tup_upd"], f["n_tup_del"], f["n_mod_since_analyze"] = ins, upd, del, since
-			live += added
-		}
-		f["n_live_tup"] = max(live, 0)
-		if counts != nil {
-			var byIndex catalog.ScanCount
-			for _, x := range r.AllIndexes() {
-				byIndex.Scans, byIndex.Rows = byIndex.Scans+counts[x.OID].Scans, byIndex.Rows+counts[x.OID].Rows
-			}
-			f["seq_scan"], f["seq_tup_read"] = counts[r.OID].Scans, counts[r.OID].Rows
-			f["idx_scan"], f["idx_tup_fetch"] = byIndex.Scans, byIndex.Rows
-		}
-		emit(f)
 	})
+}
+
+func (v *View) tableStat(r *catalog.Relation, changes Changes, counts map[types.OID]catalog.ScanCount) fields {
+	f := fields{"relid": r.OID, "schemaname": r.Schema, "relname": r.Name, "n_dead_tup": 0}
+	live := int64(0)
+	if s := v.cat.Statistics(r.OID); s != nil {
+		live = int64(s.Rows)
+		when := "last_analyze"
+		if s.Auto {
+			when = "last_autoanalyze"
+		}
+		f[when] = types.Timestamp(s.Analyzed)
+	}
+	if changes != nil {
+		ins, upd, del, since, added := changes.Changed(r)
+		f["n_tup_ins"], f["n_tup_upd"], f["n_tup_del"], f["n_mod_since_analyze"] = ins, upd, del, since
+		live += added
+	}
+	f["n_live_tup"] = max(live, 0)
+	if counts != nil {
+		var byIndex catalog.ScanCount
+		for _, x := range r.AllIndexes() {
+			byIndex.Scans, byIndex.Rows = byIndex.Scans+counts[x.OID].Scans, byIndex.Rows+counts[x.OID].Rows
+		}
+		f["seq_scan"], f["seq_tup_read"] = counts[r.OID].Scans, counts[r.OID].Rows
+		f["idx_scan"], f["idx_tup_fetch"] = byIndex.Scans, byIndex.Rows
+	}
+	return f
 }

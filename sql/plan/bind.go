@@ -241,13 +241,14 @@ type block struct {
 	recurs bool          // FROM has the recursive query that the block is part of
 	around *sql.Select   // the query of FROM; nil when it is another statement
 
-	aggs    []AggCall
-	aggKeys map[string]int
-	inAgg   bool
-	windows []windowUse
-	named   []sql.Window // WINDOW clause
-	sets    []Expr       // set-returning calls of the select list
-	setOK   bool
+	aggs       []AggCall
+	aggKeys    map[string]int
+	inAgg      bool
+	windows    []windowUse
+	named      []sql.Window // WINDOW clause
+	sets       []Expr       // set-returning calls of the select list
+	setOK      bool
+	subqueries subqueries
 	// refusedSet tells that a set-returning call stood where none may.
 	refusedSet bool
 }

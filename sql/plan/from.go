@@ -173,6 +173,9 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 	if t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
 	}
+	if rel.Virtual && rel.Schema == "pg_catalog" {
+		sc.withCatalogXmin(k.b.env.Catalog)
+	}
 	rows, err := securedRows(k.b, scan, need, len(k.locksInside(alias)) > 0)
 	if err != nil {
 		return nil, nil, err

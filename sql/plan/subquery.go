@@ -14,13 +14,54 @@ func (k *block) subPlan(q *sql.Select) (*SubPlan, error) {
 	if k.b.queryless != "" {
 		return nil, types.Errorf("0A000", "cannot use subquery in %s", k.b.queryless)
 	}
+	if known, ok := k.subqueries.find(q, k.clause); ok {
+		return &SubPlan{Plan: known.plan, Args: known.args}, nil
+	}
 	in := k.framed(k.resolve)
 	in.frame.aggregate, in.frame.knows = k.expr, k.knows
 	n, err := in.query(q, true)
 	if err != nil {
 		return nil, err
 	}
+	k.subqueries.add(boundSubquery{q, k.clause, n, in.frame.args})
 	return &SubPlan{Plan: n, Args: in.frame.args}, nil
+}
+
+// subqueries are those of a block's select list and of the clauses that refer to it. A subquery that
+// another of these clauses repeats gets the same plan, so that both are one expression to GROUP BY,
+// DISTINCT and ORDER BY.
+type subqueries []boundSubquery
+
+type boundSubquery struct {
+	query  *sql.Select
+	clause clause
+	plan   Node
+	args   []Expr
+}
+
+func (c clause) matchesSelectList() bool {
+	return c == clauseSelect || c == clauseGroupBy || c == clauseHaving || c == clauseOrderBy || c == clauseDistinctOn
+}
+
+func (s *subqueries) add(q boundSubquery) {
+	shareable := q.clause.matchesSelectList()
+	EachNode(q.plan, func(n Node) bool {
+		_, with := n.(*With) // rewrites change its plans in place
+		shareable = shareable && !with
+		return shareable
+	})
+	if shareable {
+		*s = append(*s, q)
+	}
+}
+
+func (s subqueries) find(q *sql.Select, in clause) (boundSubquery, bool) {
+	for _, known := range s {
+		if known.clause != in && in.matchesSelectList() && sql.Equal(known.query, q) {
+			return known, true
+		}
+	}
+	return boundSubquery{}, false
 }
 
 // outerAggregate binds an aggregate, or GROUPING, over columns of outer queries alone: it belongs

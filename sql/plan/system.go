@@ -97,6 +97,14 @@ func (s *scope) withXmax() *scope {
 	return s
 }
 
+// withCatalogXmin gives a system catalog its xmin. Tools compare it to notice changed objects, so it is
+// the same for all rows and changes with each definition.
+func (s *scope) withCatalogXmin(cat *catalog.Catalog) {
+	const firstNormalXID = 3
+	xid := firstNormalXID + int64((cat.Version()>>16+cat.Version()&0xFFFF)%(1<<31))
+	s.tables[0].system["xmin"] = scopeCol{name: "xmin", expr: &Const{types.Int(xid), types.T(types.XIDOID)}}
+}
+
 // writtenCol is the column of AttrWritten.
 var writtenCol = Col{Name: "helios_written", Type: types.T(types.Int8OID)}
 
