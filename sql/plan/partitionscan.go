@@ -111,11 +111,6 @@ func (p pruner) value(e Expr) (types.Value, bool) {
 	return p.late(e)
 }
 
-func callsRoutine(e Expr) bool {
-	call, ok := e.(*Call)
-	return ok && call.Fn.Routine != nil
-}
-
 // equal returns the values to which the filter confines a column of the root.
 func (p pruner) equal(num int16) (values []types.Value, ok bool) {
 	k, ok := p.terms.equal[num]
