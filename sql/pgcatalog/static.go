@@ -24,6 +24,7 @@ var methods = []struct {
 }{
 	{heapOID, "heap", 't', 3},
 	{btreeOID, "btree", 'i', 330},
+	{405, "hash", 'i', 331},
 	{783, "gist", 'i', 332},
 	{2742, "gin", 'i', 333},
 	{3580, "brin", 'i', 335},

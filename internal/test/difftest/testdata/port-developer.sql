@@ -69,7 +69,6 @@ SELECT pg_notify('jobs', 'x');
 --@ differs: SERIALIZABLE is not there
 BEGIN ISOLATION LEVEL SERIALIZABLE;
 ROLLBACK;
---@ differs: partitions are not there
 CREATE TABLE part (id int, day date) PARTITION BY RANGE (day);
 --@ differs: inheritance is not there
 CREATE TABLE kid () INHERITS (jobs);

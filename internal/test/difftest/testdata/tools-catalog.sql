@@ -33,7 +33,6 @@ CREATE TABLE link (id int PRIMARY KEY, target text);
 CREATE INDEX link_target ON link USING hash (target);
 INSERT INTO link SELECT 1, string_agg(md5(n::text), '') FROM generate_series(1, 200) n;
 SELECT pg_get_indexdef('link_target'::regclass, 0, true);
---@ differs shard: this one has no protocol version, like a cluster that is being upgraded
 SELECT amname FROM pg_class c JOIN pg_am a ON a.oid = c.relam WHERE c.relname = 'link_target';
 DROP TABLE link;
 -- What a metrics exporter or a health check reads at every visit.
