@@ -142,7 +142,7 @@ func (g *generator) writeTo(t *table) string {
 	case n < 7 && g.vectors:
 		return fmt.Sprintf("UPDATE %s SET e = '[%d,1]'%s", t.name, g.IntN(13), where)
 	case n < 8 && g.parity < 0 && !t.referenced:
-		before := pick(g, "", "", "DELETE FROM "+t.name+where+"; UPDATE "+t.name+" SET id = id + 20000; ", "REINDEX TABLE "+t.name+"; ")
+		before := pick(g, "", "", "DELETE FROM "+t.name+where+"; UPDATE "+t.name+" SET id = id + 20000; ", "REINDEX TABLE "+t.stored()[0]+"; ")
 		return before + "TRUNCATE " + t.name + pick(g, "", " RESTART IDENTITY") + "; " + g.insert(t, 20)
 	}
 	return fmt.Sprintf("UPDATE %s SET %s = %d%s", t.name, pick(g, t.columns...).name, g.IntN(90), where)
