@@ -188,3 +188,17 @@ func TestDistanceIsAnOrder(t *testing.T) {
 		}
 	}
 }
+
+// TestLookupInColumnOfFewValues has shards find the partners of one row, among few distinct values.
+func TestLookupInColumnOfFewValues(t *testing.T) {
+	w := newWorld(t, 3)
+	w.counts = true
+	c := w.connect(w.newRouter(1))
+	for _, text := range shop.Schema(shop.Placement{}, 300) {
+		c.must(text)
+	}
+	text := "SELECT count(*) FROM products p JOIN items i ON i.product_id = p.id WHERE p.title = (SELECT title FROM products WHERE id = 7)"
+	if _, spent := w.workOf(c, text); spent.read > 1000 {
+		t.Errorf("it takes %+v:\n%s", spent, c.must("EXPLAIN ANALYZE "+text))
+	}
+}

@@ -26,7 +26,7 @@ func (e *estimator) scanAccess(s *Scan) Node {
 		return found
 	}
 	least := e.node(found).Total
-	if _, whole := e.scanCost(s, nil); whole < least {
+	if _, whole := e.scanCost(s, nil); whole*found.Access.benefitOfDoubt(s.Rel) < least {
 		found, least = s, whole
 	}
 	if u := e.union(s, least); u != s {
@@ -273,4 +273,16 @@ func (s *Scan) unindexed() []Expr {
 	}
 	_, rest := split(conjuncts(s.Filter), func(e Expr) bool { return used[e] })
 	return rest
+}
+
+// benefitOfDoubt is how many times the cost of reading the table an index may seem to have, and still be
+// used. An array parameter often has one element, where the estimate assumes several. The index then wins
+// by far, and with a long array it loses by a small factor.
+func (a *Access) benefitOfDoubt(rel *catalog.Relation) float64 {
+	for _, k := range a.Prefix {
+		if _, ok := k.Array.(*Param); ok && a.Index != rel.PrimaryKey {
+			return unknownElements / 2
+		}
+	}
+	return 1
 }

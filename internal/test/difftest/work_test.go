@@ -57,7 +57,7 @@ func TestApplicationQueries(t *testing.T) {
 
 // flaggedPercent is the share of queries that may exceed the limit. A router reads small tables whole to
 // save round trips, and asks each shard for a page.
-var flaggedPercent = map[string]int{"shard": 2, "cluster": 6}
+var flaggedPercent = map[string]int{"shard": 2, "cluster": 3}
 
 func numberFrom(t *testing.T, variable string, otherwise int) int {
 	text := os.Getenv(variable)
