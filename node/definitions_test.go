@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
 )
 
 // TestDefinitionsDuringGrowth changes tables at each step of a reshard from one shard to two, while
@@ -59,7 +60,7 @@ func TestCompareDecidesByRows(t *testing.T) {
 			t.Fatal(err)
 		}
 		step(t, v, m, reshard.Compare, want)
-		row.Tombstone = false
+		row.Tombstone, row.Value = false, types.AppendRow(nil, []types.Type{types.T(types.Int4OID)}, types.Row{types.Int(0)})
 	}
 }
 
