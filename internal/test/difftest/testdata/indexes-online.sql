@@ -19,17 +19,12 @@ CREATE INDEX CONCURRENTLY ON t (nothing);
 CREATE TABLE d (k int, id int, PRIMARY KEY (k, id));
 INSERT INTO d VALUES (1, 1), (1, 2), (2, 1);
 CREATE UNIQUE INDEX CONCURRENTLY d_k ON d (k, (id * 0));
---@ differs cluster: a unique key over all shards is built at once, and is not there when that fails
 SELECT indexrelid::regclass, indisvalid FROM pg_index WHERE indrelid = 'd'::regclass ORDER BY indexrelid::regclass::text;
---@ differs cluster: a unique key over all shards is built at once, and is not there when that fails
 CREATE UNIQUE INDEX CONCURRENTLY d_k ON d (k, (id * 0));
 SELECT count(*) FROM d WHERE k = 1;
---@ differs cluster: a unique key over all shards is built at once, and is not there when that fails
 REINDEX INDEX d_k;
 DELETE FROM d WHERE id = 2;
---@ differs cluster: a unique key over all shards is built at once, and is not there when that fails
 REINDEX INDEX CONCURRENTLY d_k;
---@ differs cluster: a unique key over all shards is built at once, and is not there when that fails
 DROP INDEX CONCURRENTLY d_k;
 SELECT count(*) FROM pg_index WHERE indrelid = 'd'::regclass;
 CREATE UNIQUE INDEX CONCURRENTLY d_k ON d (k, (id * 0));
