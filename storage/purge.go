@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"slices"
 
@@ -32,6 +33,29 @@ func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 	}
 	return true, s.commit(b)
 }
+
+// Reclaim frees the disk space of a range that was purged and flushed. Pebble deletes the files that the
+// range deletion covers whole, but an idle store would never compact those that hold other keys too.
+func (s *Store) Reclaim(ctx context.Context, lo, hi []byte) error {
+	if err := s.visit(); err != nil {
+		return err
+	}
+	defer s.leave()
+	for _, space := range []byte{spaceData, spaceValues} {
+		from, to := prefixOf(space, lo), endOf(space, hi)
+		bytes, err := s.db.EstimateDiskUsage(from, to)
+		if err == nil && bytes >= reclaimBytesMin {
+			err = s.db.Compact(ctx, from, to, false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// reclaimBytesMin is the least space that is worth rewriting the files around it.
+const reclaimBytesMin = 256 << 10
 
 // Keys returns the keys from lo to before hi that have a committed version.
 func (f *Frozen) Keys(lo, hi []byte) (keys [][]byte, err error) {

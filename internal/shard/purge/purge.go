@@ -69,6 +69,7 @@ func (p *Purger) Run(ctx context.Context, store *storage.Store, released func(Pr
 		inherited[prefix], inherited[overlay.Base] = true, true
 	}
 	var freed uint64
+	var removed []Prefix
 	pending := false
 	for prefix, dropped := range markers {
 		if err := ctx.Err(); err != nil {
@@ -83,13 +84,36 @@ func (p *Purger) Run(ctx context.Context, store *storage.Store, released func(Pr
 			if err != nil {
 				return err
 			}
-			freed, p.purged[prefix] = freed+bytes, true
+			if freed, p.purged[prefix] = freed+bytes, true; bytes > 0 {
+				removed = append(removed, prefix)
+			}
 		}
 	}
 	if p.pending = pending; freed < flushAbove {
 		return nil
 	}
-	return store.Flush()
+	return reclaim(ctx, store, removed)
+}
+
+// deletionWait gives Pebble time to delete whole files unread, before a compaction would read them.
+const deletionWait = time.Second
+
+// reclaim returns the disk space of purged prefixes.
+func reclaim(ctx context.Context, store *storage.Store, prefixes []Prefix) error {
+	if err := store.Flush(); err != nil {
+		return err
+	}
+	select {
+	case <-time.After(deletionWait):
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	for _, prefix := range prefixes {
+		if err := store.Reclaim(ctx, prefix[:], tablecodec.PrefixEnd(prefix[:])); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // readMarkers returns the commit time of each retired prefix.

@@ -1,7 +1,10 @@
 package purge
 
 import (
+	"errors"
+	"fmt"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -68,6 +71,27 @@ func (n *node) freeze() *storage.Frozen {
 	}
 	n.t.Cleanup(func() { state.Close() })
 	return state
+}
+
+// TestPurgeReturnsSpace drops a table that shares its files with others, on a store that writes no more.
+func TestPurgeReturnsSpace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		var b storage.Batch
+		noise := rand.NewChaCha8([32]byte{})
+		for i := range 4000 {
+			value := make([]byte, 1000)
+			_, _ = noise.Read(value) // it never fails
+			b.Put(fmt.Appendf(dropped[:], "%05d", i), value)
+		}
+		if err := errors.Join(n.Apply(storage.Position{LSN: n.Applied().LSN + 1}, storage.Commit(15, &b)), n.Flush()); err != nil {
+			t.Fatal(err)
+		}
+		n.run(20, always, 3)
+		if bytes, err := n.Size(nil, nil); err != nil || bytes > 100_000 {
+			t.Errorf("files hold %d bytes: %v", bytes, err)
+		}
+	})
 }
 
 func TestPurgeWaits(t *testing.T) {
