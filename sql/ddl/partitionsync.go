@@ -321,7 +321,7 @@ func indexDefinition(r *catalog.Relation, x *catalog.Index) *sql.CreateIndex {
 	for i, k := range x.Keys {
 		key := sql.IndexKey{
 			Expr: x.Keys[i].ParsedExpr(), OpClass: sqlName(k.OpClass), Collation: sqlName(k.Collation),
-			Desc: k.Desc, NullsFirst: k.NullsFirst, NullsLast: !k.NullsFirst,
+			Desc: k.Desc, NullsFirst: k.NullsFirst, NullsLast: k.Desc && !k.NullsFirst,
 		}
 		if k.Column != 0 {
 			key.Column = r.Columns[k.Column-1].Name

@@ -15,13 +15,13 @@ func (a *applier) reindex(s *sql.Reindex) error {
 	}
 	for _, t := range tables {
 		next := t.Clone()
-		if key := t.PrimaryKey.OID; (only == 0 || only == key) && !s.Concurrently && !t.Hidden && t.Placement.Shadow == 0 && wantsOrder(a.env, t) {
+		if key := t.PrimaryKey.OID; (only == nil || only[key]) && !s.Concurrently && !t.Hidden && t.Placement.Shadow == 0 && wantsOrder(a.env, t) {
 			next.Placement.Ordered = true // a table of an earlier release gets the entries now
 			a.fill(Fill{Kind: DropIndex, Table: t.OID, Index: key})
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: key})
 		}
 		for _, x := range next.Indexes {
-			if only != 0 && x.OID != only {
+			if only != nil && !only[x.OID] {
 				continue
 			}
 			if x.Unbuilt = false; !x.Backfilled() {
@@ -52,49 +52,52 @@ func (a *applier) reindex(s *sql.Reindex) error {
 	return nil
 }
 
-// reindexed finds the tables whose indexes are meant, and the one index if it is one.
-func (a *applier) reindexed(s *sql.Reindex) (tables []*catalog.Relation, only types.OID, err error) {
+// reindexed finds the tables whose indexes are meant, and those indexes unless all are.
+func (a *applier) reindexed(s *sql.Reindex) (tables []*catalog.Relation, only map[types.OID]bool, err error) {
 	switch s.Kind {
 	case "index":
 		x, err := a.relation(s.Name, false, catalog.KindIndex)
 		if err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 		t, _ := a.cat().ByOID(x.Parent)
-		if t.Partitioned() {
-			return nil, 0, notYet("REINDEX of a partitioned index", "Use REINDEX TABLE, or name the index of a partition.")
+		tables, only = append([]*catalog.Relation{t}, a.cat().Descendants(t)...), map[types.OID]bool{x.OID: true}
+		for _, partition := range tables[1:] {
+			for _, attached := range partition.AllIndexes() {
+				only[attached.OID] = only[attached.Parent]
+			}
 		}
-		return []*catalog.Relation{t}, x.OID, nil
+		return tables, only, nil
 	case "table":
 		t, err := a.relation(s.Name, false, catalog.KindTable, materialized)
 		if err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
-		return append(a.cat().Descendants(t), t), 0, nil
+		return append(a.cat().Descendants(t), t), nil, nil
 	case "schema":
 		schema, ok := a.cat().Schema(s.Name[0])
 		if !ok {
-			return nil, 0, types.Errorf("3F000", "schema %q does not exist", s.Name[0])
+			return nil, nil, types.Errorf("3F000", "schema %q does not exist", s.Name[0])
 		}
 		if err := a.owns(schema.Owner, "schema", schema.Name); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 	default:
 		d := a.cat().Database()
 		if s.Name[0] != "" && s.Name[0] != d.Name {
-			return nil, 0, types.Errorf("0A000", "can only reindex the currently open database")
+			return nil, nil, types.Errorf("0A000", "can only reindex the currently open database")
 		}
 		if err := a.owns(d.Owner, "database", d.Name); err != nil {
-			return nil, 0, err
+			return nil, nil, err
 		}
 	}
 	if s.Kind == "system" { // system catalogs have no indexes to build
-		return nil, 0, nil
+		return nil, nil, nil
 	}
 	for r := range a.cat().Relations() {
 		if r.Kind == catalog.KindTable && !r.Virtual && (s.Kind != "schema" || r.Schema == s.Name[0]) {
 			tables = append(tables, r)
 		}
 	}
-	return tables, 0, nil
+	return tables, nil, nil
 }
