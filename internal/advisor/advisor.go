@@ -140,7 +140,7 @@ func (w *workload) byKey(t *table) (choice, bool) {
 		reasons = append(reasons, "Its primary key begins with "+best.name+".")
 	}
 	if parent := w.parent(best); parent != nil && parent.table != t {
-		reasons = append(reasons, fmt.Sprintf("Its rows are then stored with their row of %s, as can those of %d other tables.", parent.table.name, w.tablesOf(best)-2))
+		reasons = append(reasons, fmt.Sprintf("Its rows are then stored with their row of %s; %d tables have that key.", parent.table.name, w.tablesOf(best)))
 	}
 	if !best.inAllKeys() {
 		reasons = append(reasons, "A unique key without "+best.name+" needs a global index.")

@@ -77,7 +77,7 @@ const (
 		WHERE relname = 'pg_stat_statements' AND relkind = 'v' OR nspname = 'helios' AND relname = 'tables' ORDER BY 2, 1`
 	placedQuery     = `SELECT table_name, strategy, shard_key, rows, bytes FROM helios.tables`
 	statementsQuery = `SELECT query, sum(calls) FROM %s WHERE dbid = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())
-		GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT 5000`
+		GROUP BY 1 HAVING sum(calls) > 1 ORDER BY 2 DESC, 1 LIMIT 5000`
 )
 
 // Load reads a database of Helios or PostgreSQL. The tables of PostgreSQL count as placed by default.
