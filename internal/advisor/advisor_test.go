@@ -53,3 +53,27 @@ func TestEmbeddings(t *testing.T) {
 		}
 	}
 }
+
+// TestPolicyFixesTheTenant takes the condition of a policy for part of every statement.
+func TestPolicyFixesTheTenant(t *testing.T) {
+	for policy, want := range map[string]string{
+		"": "strategy = 'single'",
+		"1|(tenant = (current_setting('app.t'::text))::integer)": "strategy = 'hash', shard_key = 'tenant'",
+		"1|(( SELECT auth.uid() AS uid) = tenant)":               "strategy = 'hash', shard_key = 'tenant'",
+	} {
+		d, err := Load(t.Context(), answers(map[string]string{
+			tablesQuery:     "1|public|notes|1000|1e5",
+			columnsQuery:    "1|1|tenant|20|f;1|2|id|20|f;1|3|x|20|f",
+			indexesQuery:    "1|1 2|t|t|btree",
+			policiesQuery:   policy,
+			viewsQuery:      "public|pg_stat_statements",
+			statementsQuery: "SELECT * FROM notes n|100;UPDATE notes SET x = $1|100",
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := Advise(d); len(got) != 1 || got[0].Options != want {
+			t.Errorf("policy %q: %+v", policy, got)
+		}
+	}
+}

@@ -25,6 +25,7 @@ type table struct {
 	unique       [][]*column // the primary key included
 	vector       *column     // that has a vector index
 	placed       placement
+	policies     []sql.Expr // conditions that row-level security adds to its statements
 }
 
 type column struct {
@@ -72,8 +73,10 @@ const (
 	indexesQuery = `SELECT indrelid, indkey::text, indisprimary, indisunique, amname
 		FROM pg_catalog.pg_index JOIN pg_catalog.pg_class c ON c.oid = indexrelid JOIN pg_catalog.pg_am a ON a.oid = relam ORDER BY indexrelid`
 	referencesQuery = `SELECT conrelid, conkey::text, confrelid, confkey::text FROM pg_catalog.pg_constraint WHERE contype = 'f' ORDER BY oid`
-	statsQuery      = `SELECT schemaname, tablename, attname, n_distinct, null_frac FROM pg_catalog.pg_stats WHERE schemaname <> 'pg_catalog'`
-	viewsQuery      = `SELECT nspname, relname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+	policiesQuery   = `SELECT polrelid, pg_catalog.pg_get_expr(polqual, polrelid)
+		FROM pg_catalog.pg_policy JOIN pg_catalog.pg_class c ON c.oid = polrelid WHERE relrowsecurity AND polqual IS NOT NULL`
+	statsQuery = `SELECT schemaname, tablename, attname, n_distinct, null_frac FROM pg_catalog.pg_stats WHERE schemaname <> 'pg_catalog'`
+	viewsQuery = `SELECT nspname, relname FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
 		WHERE relname = 'pg_stat_statements' AND relkind = 'v' OR nspname = 'helios' AND relname = 'tables' ORDER BY 2, 1`
 	placedQuery     = `SELECT table_name, strategy, shard_key, rows, bytes FROM helios.tables`
 	statementsQuery = `SELECT query, sum(calls) FROM %s WHERE dbid = (SELECT oid FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database())
@@ -92,6 +95,7 @@ func Load(ctx context.Context, query Query) (*Database, error) {
 		{columnsQuery, l.addColumn},
 		{indexesQuery, l.addIndex},
 		{referencesQuery, l.addReference},
+		{policiesQuery, l.addPolicy},
 		{viewsQuery, func(row []string) { views = append(views, row) }},
 	} {
 		if err := each(ctx, query, step.text, step.add); err != nil {
@@ -195,6 +199,12 @@ func (l *loader) addReference(row []string) {
 	// By default, a child whose primary key begins with its parent's shard key is stored with it.
 	if child := from[0].table; len(child.primary) > len(from) && slices.Equal(child.primary[:len(from)], from) && slices.Equal(to[0].table.placed.key, to) {
 		child.placed.key = from
+	}
+}
+
+func (l *loader) addPolicy(row []string) {
+	if e, err := sql.ParseExpr(row[1]); err == nil && l.tables[row[0]] != nil {
+		l.tables[row[0]].policies = append(l.tables[row[0]].policies, e)
 	}
 }
 

@@ -138,6 +138,9 @@ func (k *scope) add(t *sql.Table) *use {
 		return nil
 	}
 	u := &use{table: all[max(i, 0)], alias: name}
+	for _, policy := range u.table.policies { // the role is not known, so each policy counts
+		(&scope{s: k.s, uses: []*use{u}}).condition(policy)
+	}
 	if t.Alias != nil {
 		u.alias = t.Alias.Name
 	}
@@ -179,9 +182,13 @@ func (k *scope) operand(e sql.Expr) *term {
 	}
 	constant := &term{}
 	sql.Inspect(e, func(node any) bool {
-		switch node.(type) {
-		case *sql.ColumnRef, *sql.Select:
+		switch x := node.(type) {
+		case *sql.ColumnRef:
 			constant = nil
+		case *sql.Select:
+			if len(x.From) > 0 {
+				constant = nil
+			}
 		}
 		return constant != nil
 	})
