@@ -27,10 +27,7 @@ func (r *restorer) restoreTable(ctx context.Context, database, as, table string)
 	if err != nil {
 		return err
 	}
-	if rel.Partitioned() {
-		return fmt.Errorf("%s is a partitioned table: restore its partitions one by one, or the database under another name", table)
-	}
-	foreign := objects.KeepTable(rel.OID)
+	foreign := append(inheritedForeignKeys(r.state.cat, rel), objects.KeepTable(rel.OID)...)
 	objects.KeepUsedRoles()
 	request := catalogcopy.Request{Database: cmp.Or(as, database), Objects: objects}
 	r.result.Databases = []string{request.Database}
@@ -59,6 +56,9 @@ func (r *restorer) findTable(objects *catalogcopy.Objects, table string) (*catal
 		name = ref.Parts
 	}
 	rel, err := r.state.cat.In(objects.Database.OID).Resolve([]string{"public"}, name)
+	if err == nil && rel.Partitioned() {
+		return nil, fmt.Errorf("%s is a partitioned table: restore its partitions one by one, or the database under another name", table)
+	}
 	if err != nil || !isUserTable(rel) {
 		return nil, fmt.Errorf("the backup has no table %s in database %q at %s", table, objects.Database.Name, r.state.at)
 	}
@@ -111,6 +111,27 @@ func (r *restorer) renameTaken(ctx context.Context, conn *pgx.Conn, objects *cat
 		r.notice("%q is restored as %q, because the target has a relation of that name", pair[0], pair[1])
 	}
 	return nil
+}
+
+// inheritedForeignKeys returns the foreign keys of a partition's ancestors of which it has no copy, in
+// terms of its own columns.
+func inheritedForeignKeys(cat *catalog.Catalog, rel *catalog.Relation) (keys []catalog.Constraint) {
+	for _, ancestor := range cat.Ancestors(rel) {
+		own := func(nums []int16) (out []int16) {
+			for _, num := range nums {
+				c, _ := rel.Column(ancestor.Columns[num-1].Name)
+				out = append(out, c.Num)
+			}
+			return out
+		}
+		for _, k := range ancestor.Constraints {
+			if k.Kind == 'f' && k.Parent == 0 && !slices.ContainsFunc(rel.Constraints, func(c catalog.Constraint) bool { return c.Parent == k.OID }) {
+				k.Columns, k.SetColumns = own(k.Columns), own(k.SetColumns)
+				keys = append(keys, k)
+			}
+		}
+	}
+	return keys
 }
 
 // addForeignKeys adds the keys to other tables that the target's present rows satisfy, and reports

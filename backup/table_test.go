@@ -44,3 +44,18 @@ func TestRestoreIgnoresOtherRolesFunctions(t *testing.T) {
 	w.must(w.restoreAs("copy", 0))
 	w.want("copy", "SELECT r FROM t", "t")
 }
+
+// TestRestorePartition restores a partition as a table, with the foreign key that its parent gave it.
+func TestRestorePartition(t *testing.T) {
+	w := newWorld(t, nil, `CREATE TABLE buyers (id int PRIMARY KEY); INSERT INTO buyers VALUES (1);
+		CREATE TABLE orders (gone int, id int, buyer int REFERENCES buyers ON DELETE CASCADE) PARTITION BY LIST (id); ALTER TABLE orders DROP gone;
+		CREATE TABLE early PARTITION OF orders FOR VALUES IN (1); INSERT INTO orders VALUES (1, 1)`)
+	w.backup()
+	w.exec("heliosdb", "DROP TABLE orders")
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Table: "orders"})
+	w.fails(err, "orders is a partitioned table")
+	_, err = w.r.Restore(t.Context(), w.url, RestoreOptions{Table: "early"})
+	w.must(err)
+	w.want("heliosdb", "SELECT count(*) FROM early", "1")
+	w.want("heliosdb", "DELETE FROM buyers; SELECT count(*) FROM early", "0")
+}
