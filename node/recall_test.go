@@ -37,6 +37,23 @@ func TestObservedRecall(t *testing.T) {
 	mustExec(t, conn, "GRANT SELECT ON seen TO app")
 	expectSelected(t, app, "SELECT count(*) FROM helios.vector_recall", "1")
 	expectSelected(t, app, measure, "2|1|t")
+	mustExec(t, conn, "ALTER TABLE seen ENABLE ROW LEVEL SECURITY; CREATE POLICY even ON seen USING (id % 2 = 0)")
+	expectSelected(t, app, measure, "2|1|t")
+	mustExec(t, conn, "ALTER POLICY even ON seen USING (false)")
+	expectSelected(t, app, measure, "0||")
+}
+
+func TestObservedRecallOfPartitions(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(2)
+	mustExec(t, conn, `CREATE TABLE seen (id int PRIMARY KEY, e vector(2)) PARTITION BY RANGE (id);
+		CREATE TABLE low PARTITION OF seen FOR VALUES FROM (0) TO (100); CREATE TABLE high PARTITION OF seen DEFAULT;
+		INSERT INTO seen SELECT g, ARRAY[g % 17, g % 19]::vector FROM generate_series(1, 200) g;
+		CREATE INDEX ON seen USING hnsw (e vector_l2_ops)`)
+	for range 24 {
+		mustExec(t, conn, "SELECT id FROM seen ORDER BY e <-> '[3,4]' LIMIT 5")
+	}
+	awaitSelected(t, conn, "SELECT count(*) FROM helios.vector_recall WHERE samples > 0 AND table_name IN ('low', 'high')", "2")
 }
 
 // TestTextSearchInBranch: a branch has its parent's configurations, and merges its own.

@@ -206,23 +206,23 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 
 // aimOf is the recall that a Gather's search plans for.
 func aimOf(info *session.Info, g *plan.Gather) float64 {
-	if scan := g.Search(); scan != nil {
-		return info.SearchAim(scan)
+	if scans := g.Searches(); len(scans) == 1 {
+		return info.SearchAim(scans[0])
 	}
 	return info.Recall(g.KNN.Index)
 }
 
-// monitor offers a Gather's search, if it has one, for checks of its recall. If these have raised its
-// aim, the shards are told.
+// monitor offers a Gather's searches for checks of their recall. If these have raised an aim, the
+// shards are told the highest.
 func (gr *gatherRows) monitor(ctx context.Context) {
-	info, scan := gr.s.t.o.Info, gr.g.Search()
-	if scan == nil || info == nil {
+	info, routed := gr.s.t.o.Info, gr.recall != 0
+	if info == nil {
 		return
 	}
-	info.SampleSearch(ctx, gr.env, scan)
-	if gr.recall == 0 {
-		if aim := info.SearchAim(scan); aim > info.Recall(scan.Nearest.Index) {
-			gr.recall = aim
+	for _, scan := range gr.g.Searches() {
+		info.SampleSearch(ctx, gr.env, scan)
+		if aim := info.SearchAim(scan); !routed && aim > info.Recall(scan.Nearest.Index) {
+			gr.recall = max(gr.recall, aim)
 		}
 	}
 }

@@ -29,6 +29,7 @@ type Info struct {
 
 	host   *Host
 	own    bool // the node has it for itself: no client is behind it
+	client bool // though own, it repeats a client's queries
 	notice func(*types.Error)
 	status func(name, value string)
 

@@ -91,6 +91,7 @@ func (r searcher) open(ctx context.Context) (*Local, error) {
 	maps.Copy(settings.session, map[string]string{
 		"application_name": "helios recall check", "statement_timeout": "0", "extra_float_digits": "1",
 	})
+	l.s.info.client = true
 	l.s.values = nil // or the superuser's start values might stay
 	l.s.setValues(settings)
 	return l, nil

@@ -152,7 +152,7 @@ func (r *restrictor) waivesFor(rel *catalog.Relation) bool {
 // own statements copy and compare whole tables, so they are refused rather than given a part.
 func (r *restrictor) appliesPolicies() bool {
 	s := r.session
-	return s.values.often().rowSecurity && !s.inner() && !r.waives() && (!s.info.own || s.routines.running())
+	return s.values.often().rowSecurity && !s.inner() && !r.waives() && (!s.info.own || s.info.client || s.routines.running())
 }
 
 // required returns the permissions that are not waived.

@@ -198,7 +198,7 @@ func (d *distributor) gather(g *Gather) *Gather {
 	if g.Columns = g.Fragment.Cols(); !d.budget.spend() {
 		return g
 	}
-	g.search = onlySearch(g.Fragment)
+	g.searches = onlySearches(g.Fragment, nil)
 	framed := ReadsOuter(g.Fragment)
 	d.framed = d.framed || framed
 	if g.Rels == nil {

@@ -45,9 +45,9 @@ type Gather struct {
 	// several frames at once.
 	Each *Each
 
-	text   string
-	args   []Expr
-	search *Scan
+	text     string
+	args     []Expr
+	searches []*Scan
 }
 
 // SQL is the fragment as a statement that a shard runs: anyone can paste it into psql

@@ -5,21 +5,20 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// Search returns the approximate search that is all of the fragment's reading, or nil.
-func (g *Gather) Search() *Scan { return g.search }
+// Searches returns the approximate searches that are all of the fragment's reading: one, or one for each
+// branch of a union that has one.
+func (g *Gather) Searches() []*Scan { return g.searches }
 
-// onlySearch returns the scan of a fragment that reads nothing but one approximate search.
-func onlySearch(n Node) *Scan {
-	for {
-		if s, ok := n.(*Scan); ok && s.Approximate() {
-			return s
-		}
-		in := n.Inputs()
-		if len(in) != 1 {
-			return nil
-		}
-		n = in[0]
+func onlySearches(n Node, found []*Scan) []*Scan {
+	if s, ok := n.(*Scan); ok && s.Approximate() {
+		return append(found, s)
 	}
+	if _, union := n.(*SetOp); union || len(n.Inputs()) == 1 {
+		for _, in := range n.Inputs() {
+			found = onlySearches(in, found)
+		}
+	}
+	return found
 }
 
 // SearchSQL returns a query for the distances of the rows that an approximate search finds, with the
