@@ -378,8 +378,16 @@ func (d partitioner) detach(parent, child *catalog.Relation) error {
 	return d.sync(child.OID)
 }
 
-// dropPartitions prepares the drop of a table: its partitions go with it.
+// dropPartitions prepares the drop of a table: its partitions go with it. With CASCADE, so do the
+// foreign keys that point to its ancestors.
 func (d partitioner) dropPartitions(r *catalog.Relation, cascade bool) error {
+	for _, ancestor := range d.cat().Ancestors(r) {
+		if cascade && !d.dropping[ancestor.OID] {
+			if err := d.dropAll(d.foreignTo(ancestor, "", func(*catalog.Constraint) bool { return true })); err != nil {
+				return err
+			}
+		}
+	}
 	if d.leaving(r); r.Partitioned() {
 		d.dropping[r.OID] = true
 	}

@@ -84,16 +84,6 @@ func (v *View) partitionKeyDef(r *catalog.Relation, path []string) string {
 	return strings.ToUpper(r.Partitioning.Strategy.String()) + " (" + strings.Join(keys, ", ") + ")"
 }
 
-// partitionConstraintDef is pg_get_partition_constraintdef: the bounds at all levels, for people to read.
-func (v *View) partitionConstraintDef(r *catalog.Relation, path []string) string {
-	var levels []string
-	for _, parent := range v.cat.Ancestors(r) {
-		levels, r = append(levels, v.partitionKeyDef(parent, path)+" "+v.partitionBound(r)), parent
-	}
-	slices.Reverse(levels)
-	return strings.Join(levels, " AND ")
-}
-
 func (v *View) inheritance(emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		if r.Partition != nil {
@@ -204,7 +194,8 @@ func (l *lookup) partitionDefinition(function string, arg types.Value) (string, 
 	case ok && function == "pg_get_partkeydef" && r.Partitioned():
 		return l.view.partitionKeyDef(r, l.session.SearchPath()), true
 	case ok && function == "pg_get_partition_constraintdef" && r.Partition != nil:
-		return l.view.partitionConstraintDef(r, l.session.SearchPath()), true
+		text := boundPrinter{l.view, l.session.SearchPath()}.constraint(r)
+		return text, text != ""
 	}
 	return "", false
 }
