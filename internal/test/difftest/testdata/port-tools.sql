@@ -14,7 +14,6 @@ SELECT c.relname, c.relkind, c.relpersistence, c.relhasindex, c.relchecks, c.rel
 SELECT a.attname, a.attnum, a.attlen, a.atttypmod, a.attndims, a.attbyval, a.attalign, a.attstorage, a.attnotnull, a.atthasdef, a.attidentity, a.attgenerated, a.attislocal, a.attinhcount, pg_catalog.pg_get_expr(ad.adbin, ad.adrelid, true) as def_value, dsc.description FROM pg_catalog.pg_attribute a INNER JOIN pg_catalog.pg_class c ON (a.attrelid=c.oid) LEFT OUTER JOIN pg_catalog.pg_attrdef ad ON (a.attrelid=ad.adrelid AND a.attnum = ad.adnum) LEFT OUTER JOIN pg_catalog.pg_description dsc ON (c.oid=dsc.objoid AND a.attnum = dsc.objsubid) WHERE NOT a.attisdropped AND c.oid='city'::regclass AND a.attnum > 0 ORDER BY a.attnum;
 --@ differs: expressions are shown without the casts that PostgreSQL adds
 SELECT c.conname, c.contype, t.relname as tabrelname, rt.relname, d.description, pg_get_constraintdef(c.oid) AS def, case when c.contype='c' then "substring"(pg_get_constraintdef(c.oid), 7) else null end consrc_copy FROM pg_catalog.pg_constraint c INNER JOIN pg_catalog.pg_class t ON t.oid=c.conrelid LEFT OUTER JOIN pg_catalog.pg_class rt ON rt.oid=c.confrelid LEFT OUTER JOIN pg_catalog.pg_description d ON d.objoid=c.oid AND d.objsubid=0 AND d.classoid='pg_constraint'::regclass WHERE c.conrelid='city'::regclass ORDER BY 1;
---@ differs: counts of index scans are not there
 SELECT i.indkey as keys, i.indisunique, i.indisprimary, i.indnatts, i.indnkeyatts, i.indoption, c.relname, tc.relname as tabrelname, pg_catalog.pg_get_expr(i.indpred, i.indrelid) as pred_expr, pg_catalog.pg_get_expr(i.indexprs, i.indrelid, true) as expr, pg_catalog.pg_stat_get_numscans(i.indexrelid) >= 0 as scans FROM pg_catalog.pg_index i INNER JOIN pg_catalog.pg_class c ON c.oid=i.indexrelid INNER JOIN pg_catalog.pg_class tc ON tc.oid=i.indrelid WHERE i.indrelid='city'::regclass ORDER BY c.relname;
 --@ differs: built-in types have no descriptions
 SELECT t.typname, t.typtype, t.typcategory, t.typlen, c.relkind, format_type(nullif(t.typbasetype, 0), t.typtypmod) as base_type_name, d.description FROM pg_catalog.pg_type t LEFT OUTER JOIN pg_catalog.pg_type et ON et.oid=t.typelem LEFT OUTER JOIN pg_catalog.pg_class c ON c.oid=t.typrelid LEFT OUTER JOIN pg_catalog.pg_description d ON t.oid=d.objoid WHERE t.typname IN ('int4', 'text', 'bool', 'numeric', 'timestamptz', 'uuid', 'jsonb') AND (c.relkind IS NULL OR c.relkind = 'c') AND (et.typcategory IS NULL OR et.typcategory <> 'C') ORDER BY 1;
@@ -86,14 +85,12 @@ SELECT trigger_name FROM information_schema.triggers WHERE trigger_schema = curr
 --@ differs: scans are not counted, materialized views not shown
 SELECT relname, n_live_tup >= 0 AS l, n_dead_tup >= 0 AS d, last_vacuum IS NULL AS v, seq_scan >= 0 AS s FROM pg_stat_user_tables WHERE schemaname = current_schema() ORDER BY relname;
 SELECT relname, indexrelname, idx_scan >= 0 AS s FROM pg_stat_user_indexes WHERE schemaname = current_schema() ORDER BY 2;
---@ differs: pg_statio_user_tables is not there
+--@ differs: blocks are not counted by table
 SELECT relname, heap_blks_read >= 0 AS r FROM pg_statio_user_tables WHERE schemaname = current_schema() ORDER BY 1;
 SELECT pg_size_pretty(pg_database_size(current_database())) IS NOT NULL AS s, pg_size_pretty(123456789::bigint), pg_size_pretty(10240::numeric), pg_size_bytes('1.5 GB'), pg_total_relation_size('city') >= 0 AS t;
 --@ differs: the age of transactions is not there
 SELECT age(datfrozenxid) >= 0 AS a FROM pg_database WHERE datname = current_database();
---@ differs: pg_stat_bgwriter is not there
 SELECT checkpoints_timed >= 0 AS c FROM pg_stat_bgwriter;
---@ differs: pg_stat_replication is not there
 SELECT count(*) >= 0 AS n FROM pg_stat_replication;
 SELECT tablename, tableowner = current_user AS o, hasindexes, hasrules, hastriggers IS NOT NULL AS t, rowsecurity FROM pg_tables WHERE schemaname = current_schema() ORDER BY 1;
 SELECT viewname FROM pg_views WHERE schemaname = current_schema();
