@@ -166,7 +166,7 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if recall >= 1 || q.IsNull() || q.Kind() != types.KindVector {
 		return all, x, nil
 	}
-	if recall >= recallmonitor.Exhaustive {
+	if recall >= recallmonitor.Exhaustive && recall > s.t.o.Info.Recall(g.KNN.Index) { // calibration has failed the checks
 		all.Reason = fmt.Sprintf("all cells: recall %g is outside the calibrated range", recall)
 		return all, x, nil
 	}
