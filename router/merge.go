@@ -42,7 +42,7 @@ type mergeHead struct {
 	source int
 	stream *stream
 	batch  []types.Row // the first is the head
-	read int64
+	read   int64
 }
 
 func newMerge(g *plan.Gather, streams []*stream) *merge {

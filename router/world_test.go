@@ -43,8 +43,8 @@ type world struct {
 	work     *exec.Workspace // of sessions made from now on
 	tcp      bool            // routers connect over loopback, not over pipes, and nothing breaks
 	anywhere bool            // routers made from now on read at any node, as proxies do
-	counts bool // rowsSent is kept
-	rowsSent atomic.Int64 // by shards to routers
+	counts   bool            // rowsSent is kept
+	rowsSent atomic.Int64    // by shards to routers
 	pids     atomic.Uint32   // processes given to clients
 	ahead    atomic.Int64    // how far the routers' wall clocks are ahead, ms
 	afar     atomic.Int64    // how long it takes to connect to a shard, ms
@@ -219,7 +219,7 @@ type wire struct {
 	fault *wireFault
 	cut   atomic.Bool
 	bug   atomic.Bool
-	rows dataRows
+	rows  dataRows
 
 	passed atomic.Pointer[func()] // what happens when the answer has come
 }

@@ -438,12 +438,8 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 			a.dropIndexOf(rel, x.OID)
 		}
 	}
-	rel.Constraints = slices.DeleteFunc(rel.Constraints, func(k catalog.Constraint) bool {
-		return k.Kind == 'c' && slices.Contains(k.Columns, col.Num)
-	})
 	owned := a.ownedSequences(rel.OID, col.Num)
-	*col = catalog.Column{Num: col.Num, Name: droppedName(col.Num), Type: col.Type, Dropped: true}
-	if err := a.edit.ReplaceRelation(rel); err != nil {
+	if err := a.edit.ReplaceRelation(withoutColumn(rel, col)); err != nil {
 		return err
 	}
 	if err := a.keepNames(a.dependentViews(rel), rel, func(t *sql.Table) bool { return len(t.Alias.Columns) > 0 }); err != nil {
@@ -455,6 +451,15 @@ func (a *applier) dropColumn(rel *catalog.Relation, c *sql.AlterCmd) error {
 		}
 	}
 	return nil
+}
+
+// withoutColumn marks a column of rel as dropped, removes the checks that read it, and returns rel.
+func withoutColumn(rel *catalog.Relation, col *catalog.Column) *catalog.Relation {
+	rel.Constraints = slices.DeleteFunc(rel.Constraints, func(k catalog.Constraint) bool {
+		return k.Kind == 'c' && slices.Contains(k.Columns, col.Num)
+	})
+	*col = catalog.Column{Num: col.Num, Name: droppedName(col.Num), Type: col.Type, Dropped: true}
+	return rel
 }
 
 // dropViews drops, with CASCADE, views that need what goes: else 2BP01.

@@ -29,9 +29,9 @@ type pgoutput struct {
 	// described has the table whose columns the subscriber has last got for an OID. The partitions that
 	// are sent as one table can differ in their order.
 	described map[types.OID]*publishedTable
-	marks  map[types.OID]feed.Mark // as last sent
-	open   bool                    // Begin was sent for the current commit
-	buf    []byte
+	marks     map[types.OID]feed.Mark // as last sent
+	open      bool                    // Begin was sent for the current commit
+	buf       []byte
 }
 
 func newPgoutput(out output, options []option) (plugin, error) {

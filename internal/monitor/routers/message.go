@@ -49,7 +49,7 @@ type Session struct {
 	Database, User, Application, State, Query string
 	Client                                    netip.AddrPort
 	Started, TxStart, QueryStart, StateChange time.Time
-	Copy *Copy `json:",omitempty"`
+	Copy                                      *Copy `json:",omitempty"`
 }
 
 // Copy is the progress of a session's running COPY.
