@@ -326,9 +326,17 @@ func TestBackupCommands(t *testing.T) {
 		t.Errorf("--full reports %+v, %v; want 10000 rows and about %d bytes", full, err, first)
 	}
 	from := []string{"--from", repository, "--key-file", key, "--url", c.url}
-	if out := mustRun(t, append([]string{"backup", "prune", "--keep", "0d"}, from...)...); !strings.HasPrefix(out, "removed 2 snapshots") {
-		t.Errorf("prune printed %q", out)
-	}
+	// A new primary's clock starts up to three seconds ahead, and prune keeps snapshots of the future.
+	removed := 0
+	eventually(t, 30*time.Second, "prune to remove two snapshots", func() (bool, string) {
+		var n int
+		out := mustRun(t, append([]string{"backup", "prune", "--keep", "0d"}, from...)...)
+		if _, err := fmt.Sscanf(out, "removed %d snapshots", &n); err != nil {
+			t.Fatalf("prune printed %q", out)
+		}
+		removed += n
+		return removed == 2, out
+	})
 	packs, _ := filepath.Glob(filepath.Join(repository, "packs", "*"))
 	for i, mistake := range []struct {
 		want string
