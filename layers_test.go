@@ -56,7 +56,7 @@ var layers = map[string]layer{
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
-	"remote":      {1, []string{"internal/retry", "cluster", "internal/pgenv", "mux", "types"}},
+	"remote":      {1, []string{"internal/retry", "cluster", "internal/cluster/pgenv", "mux", "types"}},
 	"consensus":   {1, []string{"internal/retry", "internal/cluster/protocol", "cluster"}},
 	"ha":          {1, []string{"internal/retry", "cluster", "rpc", "wal"}},
 
@@ -167,9 +167,9 @@ var layers = map[string]layer{
 	"internal/changes/applier":    {5, []string{"internal/retry", "internal/changes/history", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/exec", "types"}},
 	"logical":                     {6, []string{"internal/changes/applier", "internal/changes/pgclient", "internal/changes/schemacopy", "sql"}},
 
-	"internal/advisor":              {2, []string{"sql", "sql/builtin", "types"}},
-	"internal/changes/migrate":      {6, []string{"internal/advisor", "internal/retry", "internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
-	"internal/changes/subscription": {7, []string{"internal/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
+	"internal/cluster/advisor":      {2, []string{"sql", "sql/builtin", "types"}},
+	"internal/changes/migrate":      {6, []string{"internal/cluster/advisor", "internal/retry", "internal/changes/applier", "internal/conninfo", "internal/changes/pgclient", "internal/changes/schemacopy", "internal/changes/tablediff", "sql", "sql/builtin"}},
+	"internal/changes/subscription": {7, []string{"internal/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/cluster/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
 	"internal/objstore": {1, []string{"internal/retry"}},
 	"backup": {8, []string{
@@ -214,7 +214,7 @@ var layers = map[string]layer{
 	"internal/test/nestedsql": {0, nil},
 	"internal/test/shop":      {0, nil},
 
-	"internal/pgenv":           {0, nil},
+	"internal/cluster/pgenv":   {0, nil},
 	"internal/memlimit":        {0, nil},
 	"internal/test/vectordata": {1, []string{"distance"}},
 }

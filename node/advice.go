@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 
-	"github.com/heliosdb/helios/internal/advisor"
 	"github.com/heliosdb/helios/internal/changes/feed"
+	"github.com/heliosdb/helios/internal/cluster/advisor"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/heliosdb/helios/internal/advisor"
+	"github.com/heliosdb/helios/internal/cluster/advisor"
 )
 
 // An order-entry schema after TPC-C. It declares no foreign key, and its names do not show what is related.

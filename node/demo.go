@@ -25,10 +25,10 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/cluster/pgenv"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/memlimit"
 	"github.com/heliosdb/helios/internal/monitor/console"
-	"github.com/heliosdb/helios/internal/pgenv"
 )
 
 // DemoOptions are the flags of "helios demo".

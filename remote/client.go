@@ -20,7 +20,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/heliosdb/helios/internal/pgenv"
+	"github.com/heliosdb/helios/internal/cluster/pgenv"
 )
 
 // Options say how a Client connects; a zero limit means its default.

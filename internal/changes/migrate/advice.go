@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/heliosdb/helios/internal/advisor"
+	"github.com/heliosdb/helios/internal/cluster/advisor"
 )
 
 // Advise returns better placements than the default ones for the source's tables, as findings of the

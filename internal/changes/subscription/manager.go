@@ -18,7 +18,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/changes/applier"
 	"github.com/heliosdb/helios/internal/changes/pgclient"
-	"github.com/heliosdb/helios/internal/pgenv"
+	"github.com/heliosdb/helios/internal/cluster/pgenv"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
