@@ -46,9 +46,12 @@ const (
 	// Identity adds catalog fields and change stream marks that keep the identity of tables, rows,
 	// functions and privileges apart from their names and storage.
 	Identity Version = 11
+	// Serializable adds serializable transactions, the modes of table locks, collations, and the
+	// catalog fields of aggregates, exclusion constraints and further types.
+	Serializable Version = 12
 
 	// Newest is the highest version that this build supports.
-	Newest = Identity
+	Newest = Serializable
 )
 
 // Key is where the control store keeps the Cluster.
