@@ -63,7 +63,7 @@ var layers = map[string]layer{
 	"internal/sql/pghash": {0, []string{"types"}},
 
 	"sql/catalog": {2, []string{"internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
-	"txn":         {2, []string{"hlc", "storage", "types"}},
+	"txn":         {2, []string{"internal/shard/serial", "hlc", "storage", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
@@ -94,6 +94,7 @@ var layers = map[string]layer{
 	"sql/ddl":       {4, []string{"internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
+	"internal/shard/serial": {1, []string{"hlc", "types"}},
 	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
@@ -126,7 +127,7 @@ var layers = map[string]layer{
 		"internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
-		"internal/shard/postings", "internal/shard/extsort",
+		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial",
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",

@@ -269,6 +269,14 @@ func (t *routedTx) Catalog() *catalog.Catalog {
 	return t.r.Engine.Catalog()
 }
 
+// SetModes implements session.ModeSetter.
+func (t *routedTx) SetModes(o session.TxOptions) {
+	t.o = o
+	for _, tx := range t.open() {
+		tx.(session.ModeSetter).SetModes(o)
+	}
+}
+
 // Repeats tells whether all statements read one snapshot.
 func (t *routedTx) Repeats() bool { return t.o.Isolation == session.RepeatableRead }
 

@@ -22,6 +22,11 @@ import (
 // decides by its commit record.
 func (t *Tx) Commit(ctx context.Context) error {
 	t.closeStreams()
+	if t.serial != nil {
+		if err := t.endReads(ctx); err != nil {
+			return t.refusePrepare(ctx, err)
+		}
+	}
 	defer t.end()
 	var err error
 	switch {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
@@ -199,6 +200,9 @@ func (t *trainer) vector() string {
 // moveSome moves some rows of a source in one transaction, and tells how many and how large.
 func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, bytes int, err error) {
 	tx := t.r.internal(t.rel.Database)
+	if t.r.o.reached(protocol.Serializable) {
+		tx.serial = &serialTx{mover: true}
+	}
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return 0, 0, err

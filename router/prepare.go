@@ -25,6 +25,11 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 		return t.refusePrepare(ctx, types.Errorf("0A000", "cannot PREPARE a transaction that has changed the schema").
 			WithHint("COMMIT is atomic over all shards; no prepared transaction is needed for it."))
 	}
+	if t.serial != nil {
+		if err := t.endReads(ctx); err != nil {
+			return t.refusePrepare(ctx, err)
+		}
+	}
 	m, err := awaitDuties(ctx, t.r)
 	if err != nil {
 		return t.refusePrepare(ctx, err)

@@ -1,10 +1,13 @@
 package router
 
 import (
+	"context"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 )
 
@@ -40,4 +43,30 @@ func (rs *refusals) take(q *plan.Query) bool {
 		}
 	}
 	return false
+}
+
+// mayLagSnapshot reports whether a refused plan's catalog may be older than the transaction's
+// snapshot: a first statement that asks no shard fixes the router's catalog unchecked.
+func (t *Tx) mayLagSnapshot(refusal error) bool {
+	return t.then == nil || uint64(shardproto.TimestampOf(refusal)) > t.then.Version()
+}
+
+// checkPruning has a statement planned again that found no partition to ask, if the router's
+// catalog is outdated. Another router may have added one.
+func (s *statement) checkPruning(ctx context.Context, res *exec.Result) error {
+	s.mu.Lock()
+	asked := s.mu.asked
+	s.mu.Unlock()
+	t := s.t
+	if asked || t.then != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, (*catalog.Relation).Partitioned) {
+		return nil
+	}
+	_, err := t.r.renew(ctx)
+	if err = public(err); err == nil && t.r.Catalog().Version() > s.q.CatalogVersion && t.dropSnapshot() {
+		err = session.Replan(errStaleCatalog)
+	}
+	if err != nil {
+		_ = res.Rows.Close() // it has read nothing
+	}
+	return err
 }

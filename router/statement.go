@@ -59,6 +59,7 @@ type statement struct {
 		fresh   []*link // bound by this statement
 		used    []*link // bound before and used without a mark
 		touched fanout
+		asked   bool // some shard has checked the plan's catalog version
 	}
 }
 
@@ -414,6 +415,9 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
 	c.Explain, c.ShortLockWait = s.t.explain, s.hasty
+	if s.t.serial != nil {
+		s.t.serial.describe(&c, s)
+	}
 	c.Mode, c.Silent = s.covered.reading(l.shard, s.mode)
 	if s.q == nil || !s.q.ReadOnly {
 		c.Above = max(s.r.ahead(), l.lacks(s.t.s.lastCommit()))
@@ -445,7 +449,7 @@ const (
 // writing classes a flight that writes; only says that there is no other order.
 func (s *statement) writing(only bool) part {
 	switch {
-	case only && s.alone:
+	case only && s.alone && (s.t.serial == nil || !s.linked()): // else other shards must validate its reads
 		return writesByItself
 	case only:
 		return writesAll
@@ -463,6 +467,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 	s.t.o.Info.UsedShard(uint16(id))
 	s.mu.Lock()
 	own := s.t.links[id]
+	s.mu.asked = true
 	s.mu.Unlock()
 	if own != nil {
 		s.reuse(own, p)
@@ -481,7 +486,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 		l.alone = &s.t.s.alone
 		l.alone.Store(backend(id, l.conn.PID()))
 	}
-	if p == readsOnly || p == writesByItself {
+	if p == readsOnly && !s.recordsReads() || p == writesByItself {
 		return l, nil
 	}
 	l.bound = true
@@ -492,7 +497,9 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 		s.t.number()
 		s.t.s.named(s.t.gid(), false)
 	}
-	s.t.enlist(l)
+	if s.t.enlist(l); p != readsOnly {
+		s.t.serial.noteWrite(s.t.order, id)
+	}
 	s.mu.fresh = append(s.mu.fresh, l)
 	s.watch()
 	return l, nil
@@ -533,6 +540,9 @@ func (s *statement) mayRestart() bool { return s.at != 0 && s.mode != shardproto
 func (s *statement) reuse(l *link, p part) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if p != readsOnly {
+		s.t.serial.noteWrite(s.t.order, l.shard)
+	}
 	switch {
 	case l.marked || slices.Contains(s.mu.fresh, l):
 	case p == writesPart:

@@ -46,6 +46,8 @@ type Tx struct {
 	scope   cluster.ShardID
 	node    string // REPEATABLE READ at any node of a proxy's shard: which answered last
 
+	serial *serialTx // nil unless it is serializable and may write
+
 	prepared bool // all participants have prepared with its only statement
 	apart    bool // after a failure of that: they prepare at the commit
 
@@ -120,6 +122,11 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 // run is Query for a plan that is the router's already.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
+	if t.o.Serializable {
+		if err := t.beginSerial(ctx, d); err != nil {
+			return nil, err
+		}
+	}
 	if !d.ReadOnly {
 		t.open.finish(ctx)
 	}
@@ -135,6 +142,9 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		cat := t.Catalog()
 		res, err := s.runWatched(ctx)
 		if err == nil {
+			if err := s.checkPruning(ctx, res); err != nil {
+				return nil, err
+			}
 			if replanned {
 				t.replans = 0
 			}
@@ -244,7 +254,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer) {
 		return public(err)
 	}
-	if v == staleMade && s.mode == shardproto.Fixed && (s.q.ReadOnly || t.then == nil && isStaleCatalog(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
+	if v == staleMade && s.mode == shardproto.Fixed && (s.q.ReadOnly || isStaleCatalog(err) && t.mayLagSnapshot(err)) && t.draft == nil && (t.shown || t.replans >= 2) {
 		return t.replanThen(ctx, err)
 	}
 	again := t.dropSnapshot() || s.mode != shardproto.Fixed // a check of keys reads what is newest

@@ -18,8 +18,10 @@ import (
 // the client sees its result, and repeats the whole transaction if a cutover has aborted it.
 // PostgreSQL never answers such a statement with 40001 at READ COMMITTED, so clients do not retry it.
 // Each repetition needs another change of the cluster map, and statement_timeout covers them all.
+// A serializable autocommit write is also repeated after a conflict, on every engine.
 func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
-	if !s.tx.only || s.tx.state != implicit || limit > 0 || po.rows != nil || !s.spread() || s.values.often().isolation != ReadCommitted {
+	known := s.values.often()
+	if !s.tx.only || s.tx.state != implicit || limit > 0 || po.rows != nil || !known.serializable && (!s.spread() || known.isolation != ReadCommitted) {
 		return s.restrictor.runStatement(ctx, po, limit, w)
 	}
 	writes, talks, err := autocommitWrite(s, po.statement)
@@ -36,7 +38,8 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 		w = held
 	}
 	locks, statement, params := s.advisory.sessionCount(), po.statement, po.params
-	for {
+	token, given := s.info.token.Load(), s.info.given.Load()
+	for tries := 1; ; tries++ {
 		tag, err := s.restrictor.runStatement(ctx, po, limit, w)
 		if err == nil {
 			err = s.commit(ctx)
@@ -44,8 +47,11 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 		if err == nil {
 			return tag, held.release(context.WithoutCancel(ctx))
 		}
+		// The tokens change when the error reports lost commits, which the client must hear of.
+		conflict := known.serializable && tries < serializableTries && types.CodeOf(err) == "40001" &&
+			token == s.info.token.Load() && given == s.info.given.Load()
 		// Session-level advisory locks survive a rollback, so a repetition would take them twice.
-		if !abortedByCutover(err) || ctx.Err() != nil || locks != s.advisory.sessionCount() || !held.reset() {
+		if !conflict && !abortedByCutover(err) || ctx.Err() != nil || locks != s.advisory.sessionCount() || !held.reset() {
 			return "", err
 		}
 		s.portals.discard(po)
@@ -55,6 +61,9 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 		po.statement, po.params, po.done, po.sent = statement, params, false, 0
 	}
 }
+
+// serializableTries bounds the runs of a serializable autocommit write.
+const serializableTries = 5
 
 // autocommitWrite reports whether a statement writes rows, and whether it exchanges rows with the client.
 func autocommitWrite(s *Session, st *prepared) (writes, talks bool, err error) {

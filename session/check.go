@@ -276,18 +276,10 @@ func checkSearchPath(s *setting, value string) (string, error) {
 
 func checkIsolation(s *setting, value string) (string, error) {
 	v, err := s.checkEnum(value)
-	switch v {
-	case "serializable":
-		return "", errSerializable()
-	case "read uncommitted":
+	if v == "read uncommitted" {
 		return "read committed", nil
 	}
 	return v, err
-}
-
-func errSerializable() error {
-	return types.Errorf("0A000", "isolation level SERIALIZABLE is not supported").
-		WithHint("Use REPEATABLE READ, which is snapshot isolation, and SELECT … FOR UPDATE where rows must not change.")
 }
 
 func checkTablespace(s *setting, value string) (string, error) {

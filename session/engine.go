@@ -75,11 +75,18 @@ type Arg struct {
 // TxOptions say how a transaction begins.
 type TxOptions struct {
 	Isolation Isolation
-	ReadOnly  bool
-	Implicit  bool // no BEGIN was given: it ends with the statement, query string or Sync
-	Alone     bool // implicit, and certainly of one statement: a write may commit by itself
-	Info      *Info
+	// Serializable comes with RepeatableRead. If the transaction writes, Commit and Prepare must fail
+	// with 40001 unless all that it has read is unchanged.
+	Serializable bool
+	ReadOnly     bool
+	Implicit     bool // no BEGIN was given: it ends with the statement, query string or Sync
+	Alone        bool // implicit, and certainly of one statement: a write may commit by itself
+	Info         *Info
 }
+
+// ModeSetter is a Tx whose options can change before its first query, since LOCK TABLE may precede
+// SET TRANSACTION.
+type ModeSetter interface{ SetModes(o TxOptions) }
 
 // Reporter is an Engine that has parameters of its own to report when a session starts.
 type Reporter interface {
@@ -133,7 +140,7 @@ func errReplans(cause error) error {
 }
 
 // Isolation is a transaction isolation level. READ UNCOMMITTED is ReadCommitted;
-// SERIALIZABLE never reaches an engine.
+// SERIALIZABLE is RepeatableRead with TxOptions.Serializable.
 type Isolation uint8
 
 // Isolation levels.

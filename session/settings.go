@@ -95,6 +95,7 @@ type knownValues struct {
 	searchPath        []string
 	readOnly          bool
 	isolation         Isolation
+	serializable      bool
 	statementTimeout  time.Duration
 	lockTimeout       time.Duration
 	idleTimeout       time.Duration // outside and inside of a transaction
@@ -123,8 +124,8 @@ func (v *values) often() *knownValues {
 		k.user = role
 	}
 	k.searchPath = v.searchPath(k.user)
-	if level, _ := v.get("transaction_isolation"); level == "repeatable read" {
-		k.isolation = RepeatableRead
+	if level, _ := v.get("transaction_isolation"); level == "repeatable read" || level == "serializable" {
+		k.isolation, k.serializable = RepeatableRead, level == "serializable"
 	}
 	for name, limit := range map[string]*time.Duration{
 		"statement_timeout": &k.statementTimeout, "lock_timeout": &k.lockTimeout,

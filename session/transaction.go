@@ -76,17 +76,20 @@ func (s *Session) begun(ctx context.Context) (Tx, error) {
 	if s.tx.tx != nil {
 		return s.tx.tx, nil
 	}
-	known := s.values.often()
-	o := TxOptions{
-		ReadOnly: known.readOnly, Isolation: known.isolation, Info: s.info,
-		Implicit: s.tx.state == implicit, Alone: s.tx.state == implicit && s.tx.only && len(s.advisory.held) == 0, // commit looks after those
-	}
-	tx, err := s.engine.Begin(ctx, o)
+	tx, err := s.engine.Begin(ctx, s.txOptions())
 	if err != nil {
 		return nil, err
 	}
 	s.tx.tx = tx
 	return tx, nil
+}
+
+func (s *Session) txOptions() TxOptions {
+	known := s.values.often()
+	return TxOptions{
+		ReadOnly: known.readOnly, Isolation: known.isolation, Serializable: known.serializable, Info: s.info,
+		Implicit: s.tx.state == implicit, Alone: s.tx.state == implicit && s.tx.only && len(s.advisory.held) == 0, // commit looks after those
+	}
 }
 
 // endBlock ends the resources and forgets the transaction, after the engine's has ended.
@@ -245,6 +248,9 @@ func (s *Session) setCharacteristic(name, value string) error {
 		return types.Errorf("25001", "transaction read-write mode must be set before any query")
 	}
 	s.setValues(s.values.with(name, value, true))
+	if tx, ok := s.tx.tx.(ModeSetter); ok && !s.tx.ran && len(s.tx.savepoints) == 0 {
+		tx.SetModes(s.txOptions())
+	}
 	return nil
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -28,6 +29,11 @@ func (t *Tx) commit(ctx context.Context) error {
 			return errLostLocks()
 		}
 		return nil
+	}
+	if err := t.validate(ctx, serial.Guard{Decides: true, Alone: request == nil}); err != nil {
+		t.over = true
+		t.tx.End()
+		return err
 	}
 	if t.tx.Spilled() {
 		t.over = true
@@ -98,7 +104,7 @@ func (t *Tx) mayCommit() error {
 	if t.ended.Load() {
 		return commit.NotPrimary()
 	}
-	if err := cmp.Or(t.e.sameShards(t.everywhere), t.e.mayWrite(&t.units), t.e.mu.roster.mayCommit(t.e.opts.ID)); err != nil {
+	if err := cmp.Or(t.e.sameShards(t.everywhere), t.e.mayWrite(&t.units), t.serial.unitsStay(t.e.mu.units), t.e.mu.roster.mayCommit(t.e.opts.ID)); err != nil {
 		return t.mapChanged(err)
 	}
 	t.sent = true
@@ -169,6 +175,14 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 	t.over = true
 	t.e.locks.Leave(t.tx.ID)
 	t.pushed()
+	alone := t.o.Info.Login != RouterRole
+	if alone && t.tx.Writes() == 0 {
+		t.serial = nil // it is serialized at its snapshot
+	}
+	if err := t.validate(ctx, serial.Guard{Alone: alone}); err != nil {
+		t.tx.End()
+		return err
+	}
 	if t.tx.Spilled() {
 		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.prepareInParts(ctx, gid, answer) })
 	}

@@ -4,8 +4,10 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
 )
 
 // statementContext is the router's statement context, with what the shard adds to it. It is empty
@@ -15,6 +17,7 @@ type statementContext struct {
 	bulk    bool             // a definition may bulk load its indexes
 	version protocol.Version // with which a definition is applied
 	newest  bool             // the statement reads the newest rows, whatever the transaction's snapshot
+	reads   *serial.Reads    // where it records its reads; nil unless the transaction is serializable
 }
 
 // routedBy returns the context of a call that names its ownership version in an argument.
@@ -77,9 +80,12 @@ func (c *conn) nextSnapshot() hlc.Timestamp {
 // contextOf returns the context of the statement that begins. The router sends none for the foreign
 // key checks and actions that the session runs here, so those inherit the snapshot of the
 // statement that caused them.
-func (t *Tx) contextOf(env *exec.Env) statementContext {
+func (t *Tx) contextOf(q *plan.Query, env *exec.Env) statementContext {
 	m := t.c.takeContext()
 	if env.Follows == exec.FollowsNone {
+		if m.Serializable || t.o.Serializable && !t.o.ReadOnly && !(t.o.Alone && q.ReadOnly) {
+			m.reads = t.beginSerial(&m)
+		}
 		t.last = m
 		if m.RouterChecksKeys {
 			env.Log = nil
@@ -90,6 +96,9 @@ func (t *Tx) contextOf(env *exec.Env) statementContext {
 	m.ChecksDeferred = env.Follows == exec.FollowsSettled
 	if !m.newest && t.last.fixed() {
 		m.Snapshot, m.Mode = t.last.Snapshot, shardproto.Fixed
+	}
+	if m.ChecksKeys = true; t.serial != nil {
+		m.reads = t.beginSerial(&m)
 	}
 	return m
 }
@@ -102,3 +111,6 @@ func (t *Tx) repeatable(m statementContext) bool {
 // Repeats reports whether the client's statement reads at its transaction's snapshot, on this shard
 // alone or over several.
 func (t *Tx) Repeats() bool { return t.o.Isolation == session.RepeatableRead || t.last.fixed() }
+
+// SetModes implements session.ModeSetter.
+func (t *Tx) SetModes(o session.TxOptions) { t.o = o }

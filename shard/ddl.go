@@ -166,7 +166,7 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 			return err
 		}
 	}
-	if err := t.tx.Put(catalogcache.MarkKey, nil); err != nil {
+	if err := cmp.Or(touchParents(ctx, t.tx, before, change.Edit.Relations()), t.tx.Put(catalogcache.MarkKey, nil)); err != nil {
 		return err
 	}
 	after := t.e.withVirtual(change.Edit.Catalog())

@@ -116,7 +116,9 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 		}
 		p.Batch = b.Encode()
 	} else {
-		p.Batch = t.tx.Batch(true).Encode()
+		b := t.tx.Batch(true)
+		t.logGuard(b)
+		p.Batch = b.Encode()
 	}
 	return t.e.txns.Prepare(ctx, p, func(named bool) error {
 		if !t.tx.Spilled() { // else logParts has claimed the GID

@@ -69,6 +69,12 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 		function("wait_writers", types.VoidOID, []types.OID{types.OIDOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.WaitWriters(ctx, types.OID(a[0].AsInt()))
 		}),
+		function("read_definition", types.VoidOID, []types.OID{types.OIDOID}, func(_ context.Context, c *conn, a []types.Value) (types.Value, error) {
+			if t := c.tx(); t != nil {
+				t.last.reads.Key(relationRowKey(types.OID(a[0].AsInt())))
+			}
+			return types.Text(""), nil
+		}),
 		function("hold_snapshot", types.VoidOID, []types.OID{text, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.HoldForRouter(a[0].AsText(), hlc.Timestamp(max(0, a[1].AsInt())))
 			return types.Text(""), e.pipeline.Serving()

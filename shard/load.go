@@ -35,7 +35,7 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 	}
 	for i, row := range n.rows {
 		if n.there != nil && n.there[i] {
-			return nil, exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row)
+			return nil, s.duplicate([]byte(n.keys[i]), exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row))
 		}
 		if err := s.storeEntries(ctx, t, n.units[i], row); err != nil {
 			return nil, err

@@ -240,30 +240,33 @@ func (s *Shard) turn(units []placement.Unit, from, to record.UnitState, ts hlc.T
 // with it every commit below it, and no prepared transaction has written or locked rows there.
 // Commits above the seal are of other units.
 func (s *Shard) Drained(units []placement.Unit) (bool, error) {
-	if applied, err := s.sealApplied(units); !applied || err != nil {
+	sealed, applied, err := s.sealApplied(units)
+	if !applied || err != nil {
 		return false, err
 	}
 	drained := true
-	err := s.store().Prepared(func(p storage.Prepared) error {
-		drained = drained && !s.holdsUnits(p, units)
+	err = s.store().Prepared(func(p storage.Prepared) error {
+		// A guard does not list its units, but one that was logged after the seal has none of these.
+		drained = drained && !s.holdsUnits(p, units) && !(p.Time < sealed && readsRows(p))
 		return nil
 	})
 	return (drained || seeded("T20 a move waits for what is prepared")) && err == nil, err
 }
 
-// sealApplied tells whether the record that sealed units is no longer in flight.
-func (s *Shard) sealApplied(units []placement.Unit) (bool, error) {
+// sealApplied tells whether the record that sealed units is no longer in flight. sealed is its
+// timestamp, or hlc.Max if an earlier primary logged it.
+func (s *Shard) sealApplied(units []placement.Unit) (sealed hlc.Timestamp, applied bool, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	applied := true
+	applied = true
 	for _, u := range units {
 		x := s.mu.units.state[u]
 		if x.State != record.UnitSealed {
-			return false, errUnitState
+			return 0, false, errUnitState
 		}
-		applied = applied && !s.pipeline.InFlightLocked(x.Since, x.Since)
+		sealed, applied = max(sealed, cmp.Or(x.Since, hlc.Max)), applied && !s.pipeline.InFlightLocked(x.Since, x.Since)
 	}
-	return applied, nil
+	return sealed, applied, nil
 }
 
 // holdsUnits tells whether a prepared transaction has written or locked rows of units, which do not

@@ -91,6 +91,7 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		return nil, nil
 	}
 	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
+	n.recordReads()
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
 	n.reader, n.covered = s.view().ScatteredReader(), t.KeyCovers(n.beside)
 	defer n.release()

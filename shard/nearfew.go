@@ -99,3 +99,19 @@ func (n *near) find(q vecindex.Query, uncertain map[string]bool) (vecindex.Found
 	}
 	return found, err
 }
+
+// recordReads records all rows that the search chooses from, since it finds them in memory.
+func (n *near) recordReads() {
+	reads := n.s.m.reads
+	if reads == nil {
+		return
+	}
+	for _, key := range n.among {
+		reads.Key(append(tablecodec.TablePrefix(n.t.Rel.StorageID()), key...))
+	}
+	if n.among == nil {
+		for _, r := range n.unitRanges() {
+			reads.Range(r.lo, r.hi)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/session"
@@ -25,6 +26,10 @@ func (t *Tx) gidFor(ctx context.Context, name string) (string, error) {
 	}
 	if !t.e.whole(info) {
 		return "", notHere("PREPARE TRANSACTION")
+	}
+	if t.serial != nil && t.e.o.protocol() < protocol.Serializable {
+		return "", types.Errorf("55000", "a serializable transaction cannot be prepared below protocol version %d", protocol.Serializable).
+			WithHint("Upgrade all nodes and routers.")
 	}
 	gid, err := t.e.txns.LocalGID(ctx)
 	gid.Database, gid.Role, gid.Name = uint32(info.DatabaseOID), uint32(t.e.Catalog().RoleOID(info.User())), name

@@ -188,6 +188,9 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 				return err
 			}
 		}
+		if parts == 0 {
+			t.logGuard(b)
+		}
 		part := record.Prepared{GID: record.PartGID(gid, parts), TxID: uint64(t.tx.ID), Batch: b.Encode()}
 		_, err := t.e.txns.Prepare(t.e.ctx, part, func(bool) error { return t.mayCommit() })
 		if err == nil || types.CodeOf(err) == "40003" {

@@ -33,6 +33,7 @@ func (s *Shard) relock(ctx context.Context) error {
 			owners[record.WholeGID(p.GID)] = o
 		}
 		s.txns.Relock(txntable.Preparation{GID: p.GID, At: p.Time}, o.id)
+		restoreGuard(s.locks.Guards(), o.id, p)
 		for _, k := range p.Keys {
 			if table, ok := tableOfRow(k); ok {
 				o.rows[table]++
@@ -67,7 +68,7 @@ func (s *Shard) relock(ctx context.Context) error {
 		}
 		o := owners[record.WholeGID(gid)]
 		for _, l := range p.Locks {
-			if _, table := tablecodec.TableOfLock(l.Key); table || o.covers(l.Key) {
+			if _, table := tablecodec.TableOfLock(l.Key); table || l.Key[0] == guardTag || o.covers(l.Key) {
 				continue
 			}
 			if _, err := s.regain(ctx, o, gid, l); err != nil {

@@ -30,7 +30,9 @@ type source struct {
 	backfill bool // plan.Update.Backfill of the statement
 }
 
-func (s *source) view() txn.View { return txn.View{Snapshot: s.r.snap, Tx: s.t.tx, Before: s.before} }
+func (s *source) view() txn.View {
+	return txn.View{Snapshot: s.r.snap, Tx: s.t.tx, Before: s.before, Reads: s.m.reads}
+}
 
 // Gather is a router's; a shard's plans have none.
 func (s *source) Gather(context.Context, *exec.Env, *plan.Gather) (exec.Rows, error) {
@@ -178,6 +180,9 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 		}
 		return true, nil
 	})
+	if s.m.reads != nil && err == nil {
+		s.t.serial.noteUnits(t.Rel, set)
+	}
 	return set, err
 }
 

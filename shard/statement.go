@@ -85,7 +85,7 @@ func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows 
 // the locks stay.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
-	mark, worked := t.tx.Mark(), t.tx.Dirty()
+	mark, worked := t.tx.Mark(), t.tx.Dirty() || t.serial != nil
 	res, err := t.query(ctx, q, env)
 	if t.ended.Load() && t.tx.Dirty() && err == nil {
 		if res.Rows != nil {
@@ -117,9 +117,12 @@ const hastyWait = 10 * time.Millisecond
 // since its snapshot runs again above it, keeping its locks, unless the snapshot is the
 // transaction's or the router's.
 func (t *Tx) query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
-	m, rows := t.contextOf(env), slices.ContainsFunc(q.Relations, stored)
+	m, rows := t.contextOf(q, env), slices.ContainsFunc(q.Relations, stored)
 	if err := t.admit(ctx, m, q, env, rows); err != nil {
 		return nil, err
+	}
+	if m.reads != nil {
+		readDefinitions(m.reads, q.Relations)
 	}
 	mark, first := t.tx.Mark(), t.fixed == 0
 	from := start{reads: readSetOf(q)}

@@ -48,6 +48,8 @@ type Tx struct {
 	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
 
+	serial *serialTx // nil unless it is serializable
+
 	logged   loggedDefinitions
 	notifies bool // it has written notify.Key
 
@@ -226,6 +228,9 @@ func (t *Tx) RollbackTo(_ context.Context, name string) error {
 	}
 	if !back(name) {
 		return types.Errorf("3B001", "savepoint %q does not exist", name)
+	}
+	if t.serial != nil { // the client may have learned why a check of keys failed
+		t.serial.reads.Add(t.serial.checks.Take()...)
 	}
 	i := t.findSaved(name)
 	t.draft, t.saved = t.saved[i].draft, t.saved[:i+1]

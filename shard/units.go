@@ -108,6 +108,7 @@ func (u *units) of(space uint32) *ownedSet {
 		if unit.Space != space || x.State == record.UnitGone {
 			continue
 		}
+		set.sealed = set.sealed || x.State != record.UnitOwned
 		to := set
 		if cluster.IsBorder(unit.N) {
 			to = set.borders
@@ -128,6 +129,7 @@ type ownedSet struct {
 	space    uint32
 	list     []uint32  // ascending
 	readsOff []uint32  // of them, those whose move is about to end
+	sealed   bool      // of the whole: the move of some unit is ending
 	whole    *ownedSet // that this one is a part of, nil if it is the whole
 	borders  *ownedSet // of the whole: its border cells, which are read only by who names them
 }

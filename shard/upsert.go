@@ -19,6 +19,9 @@ func (s *source) upsert(ctx context.Context, t *table, o *plan.OnConflict, row t
 	if err != nil {
 		return nil, err
 	}
+	if key != nil {
+		s.m.reads.Key(key)
+	}
 	if !o.DoUpdate {
 		if key != nil {
 			return nil, s.hasSeen(key)

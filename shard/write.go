@@ -194,7 +194,7 @@ func (s *source) vacant(t *table, key []byte, row types.Row) error {
 	if err != nil || other == nil {
 		return err
 	}
-	return exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row)
+	return s.duplicate(other, exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row))
 }
 
 // store writes a new row with its index entries.
@@ -235,7 +235,7 @@ func (s *source) unique(ctx context.Context, t *table, e tablecodec.Entry, row t
 	if err != nil || other == nil {
 		return err
 	}
-	return exec.DuplicateKey(t.Rel, e.Index.Compiled(), row)
+	return s.duplicate(other, exec.DuplicateKey(t.Rel, e.Index.Compiled(), row))
 }
 
 // uniqueHolder finds the entry of another row with the same unique value, under the value's

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/types"
 )
@@ -54,6 +55,7 @@ type ID uint64
 type Locks struct {
 	deadlockAfter time.Duration
 	budget        *Budget
+	guards        serial.Guards
 	mu            struct {
 		syncutil.Mutex
 		locks   map[string]*lock
@@ -345,7 +347,10 @@ func (l *Locks) release(id ID, key string) {
 }
 
 // Release gives back all locks of id.
-func (l *Locks) Release(id ID) { l.ReleaseSince(id, 0) }
+func (l *Locks) Release(id ID) {
+	l.guards.Leave(uint64(id))
+	l.ReleaseSince(id, 0)
+}
 
 // ReleaseKey gives back one lock, as pg_advisory_unlock does; false if id did not hold it.
 func (l *Locks) ReleaseKey(id ID, key string) bool {
@@ -441,6 +446,7 @@ func (l *Locks) Edges() []Edge {
 // Reset forgets every lock and answers every waiter with err: the node is no longer
 // primary. With err nil the table is open again and empty.
 func (l *Locks) Reset(err error) {
+	l.guards.Clear()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.closed = err

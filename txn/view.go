@@ -6,15 +6,18 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/storage"
 )
 
 // View reads a snapshot with a transaction's own writes on top. A nil Tx reads the
-// snapshot alone. With Before set, the writes since then are left out.
+// snapshot alone. With Before set, the writes since then are left out. With Reads set, the keys and
+// ranges that it reads are recorded there.
 type View struct {
 	Snapshot *storage.Snapshot
 	Tx       *Tx
 	Before   *Before
+	Reads    *serial.Reads
 }
 
 // Row is what a View finds. Its bytes are valid until the iterator moves on; Written is
@@ -26,6 +29,7 @@ type Row struct {
 
 // Get finds the row of a key.
 func (v View) Get(key []byte) (r Row, ok bool, err error) {
+	v.Reads.Key(key)
 	if v.Tx != nil {
 		if w, own, err := v.Tx.buf.get(key, v.Before.at()); own || err != nil {
 			return Row{Key: key, Value: w.value, Written: w.kept}, !w.deleted, err
@@ -52,6 +56,7 @@ func (v View) ScatteredReader() *Reader { return &Reader{view: v, scattered: tru
 // Get is View.Get, but for the row's bytes: they are valid until the next call.
 func (r *Reader) Get(key []byte) (Row, bool, error) {
 	v := &r.view
+	v.Reads.Key(key)
 	if v.Tx != nil && v.Tx.buf.len() > 0 {
 		if w, own, err := v.Tx.buf.get(key, v.Before.at()); own || err != nil {
 			return Row{Key: key, Value: w.value, Written: w.kept}, !w.deleted, err
@@ -85,6 +90,7 @@ func (r *Reader) Close() error {
 // walks. It must be closed.
 func (v View) Scan(lo, hi []byte, reverse bool) *Iterator {
 	it := &Iterator{stored: v.Snapshot.Scan(lo, hi, reverse), reverse: reverse}
+	it.beginWalk(v, lo, hi)
 	if v.Tx != nil {
 		it.own = v.Tx.buf.own(lo, hi, reverse, v.Before.at())
 	}
@@ -94,6 +100,8 @@ func (v View) Scan(lo, hi []byte, reverse bool) *Iterator {
 // Reach goes on with other rows, those from lo to before hi, as another scan of the view that
 // the iterator was made by.
 func (it *Iterator) Reach(v View, lo, hi []byte) error {
+	it.endWalk()
+	it.beginWalk(v, lo, hi)
 	it.stored.Reach(lo, hi)
 	it.peeked, it.inStored = false, false
 	if v.Tx == nil {
@@ -109,6 +117,7 @@ type Iterator struct {
 	stored  *storage.Iterator
 	own     ownWrites
 	reverse bool
+	walked  *walked // nil unless the view records its reads
 
 	peeked   bool // stored has moved to the row after the one given last
 	inStored bool // and there is one
@@ -151,7 +160,7 @@ func (it *Iterator) Next() bool {
 
 // Gather is storage's Iterator.Gather over the merged rows.
 func (it *Iterator) Gather(v *storage.Values, n int, wanted func(key []byte) bool) bool {
-	if it.own.empty() && !it.peeked {
+	if it.own.empty() && !it.peeked && it.walked == nil {
 		return it.stored.Gather(v, n, wanted)
 	}
 	for ; n > 0 && !v.Full(); n-- {
@@ -167,7 +176,7 @@ func (it *Iterator) Gather(v *storage.Values, n int, wanted func(key []byte) boo
 
 // GatherKeys is storage's Iterator.GatherKeys over the merged rows.
 func (it *Iterator) GatherKeys(v *storage.Values, n int) bool {
-	if it.own.empty() && !it.peeked {
+	if it.own.empty() && !it.peeked && it.walked == nil {
 		return it.stored.GatherKeys(v, n)
 	}
 	for range n {
@@ -201,6 +210,7 @@ func (it *Iterator) Err() error { return cmp.Or(it.own.err(), it.stored.Err()) }
 
 // Close ends the walk.
 func (it *Iterator) Close() error {
+	it.endWalk()
 	return errors.Join(it.own.close(), it.stored.Close())
 }
 

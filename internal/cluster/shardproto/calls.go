@@ -17,6 +17,8 @@ const (
 	Snapshot     = "SELECT helios.snapshot($1)"
 	HoldSnapshot = "SELECT helios.hold_snapshot($1, $2)"
 	WaitWriters  = "SELECT helios.wait_writers($1)"
+	// ReadDefinition needs protocol.Serializable.
+	ReadDefinition = "SELECT helios.read_definition($1)"
 )
 
 // Outcomes of transactions.

@@ -50,6 +50,12 @@ type Context struct {
 	// SkipLocked is a table whose rows the shard may leave out while other transactions hold them FOR
 	// SHARE or more strongly, or 0. It needs protocol.Identity.
 	SkipLocked types.OID
+	// Serializable makes the shard record the statement's reads, and validate them against
+	// SerialSnapshot at the commit (T27). It needs protocol.Serializable.
+	Serializable   bool
+	SerialSnapshot hlc.Timestamp
+	// ChecksKeys marks a statement of a serializable transaction whose reads count only if it fails.
+	ChecksKeys bool
 
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
@@ -116,6 +122,10 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	w.flag('h', c.ShortLockWait)
 	if c.SkipLocked != 0 {
 		w.number('l', uint64(c.SkipLocked))
+	}
+	if c.Serializable {
+		w.number('z', uint64(c.SerialSnapshot))
+		w.flag('y', c.ChecksKeys)
 	}
 	if c.Explain != "" {
 		w.text = append(w.key('e'), c.Explain...)
@@ -215,6 +225,10 @@ func (c *Context) setNumber(key, value string) error {
 		c.ChecksDeferred = n == 1
 	case "h":
 		c.ShortLockWait = n == 1
+	case "z":
+		c.Serializable, c.SerialSnapshot = true, hlc.Timestamp(n)
+	case "y":
+		c.ChecksKeys = n == 1
 	case "l":
 		c.SkipLocked = types.OID(n)
 	default:

@@ -72,6 +72,7 @@ func (c *Counter) count(r *Reader, key plan.TermKey, term *types.TSQuery, units 
 		q.End, seen = term.Word+"\xff", map[string]struct{}{}
 	}
 	name, start := string(tablecodec.TermBound(key.Index.StorageID(), key.Number, q.End)), time.Now()
+	r.view.Reads.Range(tablecodec.TermBound(key.Index.StorageID(), key.Number, q.Term), []byte(name))
 	shared := r.view.Tx == nil || r.view.Tx.Writes() == 0
 	cached := c.get(name, units)
 	if shared && start.Before(cached.expires) {

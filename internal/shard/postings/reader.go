@@ -141,6 +141,7 @@ func (r *Reader) value(e plan.Expr) (v types.Value, ok bool) {
 
 func (r *Reader) term(key plan.TermKey, term string) *termCursor {
 	c := &termCursor{r: r, prefix: tablecodec.TermPrefix(key.Index.StorageID(), key.Number, term)}
+	r.view.Reads.Prefix(c.prefix) // all of it: the cursor skips postings, or finds them in memory
 	c.list, r.terms = r.cached(c.prefix), append(r.terms, c)
 	return c
 }

@@ -125,7 +125,15 @@ func (g *generator) concurrent(f Follower) Step {
 	return s
 }
 
-func (g *generator) write() Step { return Step{Kind: SQL, Text: g.writeTo(pick(g, g.tables...))} }
+// write is serializable at every third step, after a read that all shards must validate.
+func (g *generator) write() Step {
+	t := pick(g, g.tables...)
+	text := g.writeTo(t)
+	if len(g.h.Steps)%3 == 2 && g.parity < 0 {
+		text = "SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; SELECT count(*) FROM " + t.name + "; " + text
+	}
+	return Step{Kind: SQL, Text: text}
+}
 
 func (g *generator) writeTo(t *table) string {
 	where := fmt.Sprintf(" WHERE id %% 5 = %d", g.IntN(5))

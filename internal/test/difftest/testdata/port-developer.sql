@@ -66,7 +66,6 @@ CREATE TRIGGER t BEFORE INSERT ON jobs FOR EACH ROW EXECUTE FUNCTION nothing();
 LISTEN jobs;
 NOTIFY jobs, 'x';
 SELECT pg_notify('jobs', 'x');
---@ differs: SERIALIZABLE is not there
 BEGIN ISOLATION LEVEL SERIALIZABLE;
 ROLLBACK;
 CREATE TABLE part (id int, day date) PARTITION BY RANGE (day);

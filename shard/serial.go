@@ -1,0 +1,268 @@
+package shard
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/serial"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+// serialTx is what a SERIALIZABLE transaction has read on this shard (T27). Other transactions
+// have none.
+type serialTx struct {
+	at    hlc.Timestamp // the router's snapshot; a client of the shard has it in Tx.fixed
+	reads serial.Reads
+	// checks holds what the last statement's key checks have read. Row locks keep a passed check true,
+	// so these count only if the statement fails and the transaction goes on.
+	checks serial.Reads
+	units  map[*catalog.Relation]unitsRead
+
+	validated serial.Spans // reads, from validation on
+}
+
+// unitsRead holds what the shard has owned of a table's space when statements read the table.
+type unitsRead []*ownedSet
+
+// noteUnits records the units among which a statement looks for a table's rows.
+func (s *serialTx) noteUnits(rel *catalog.Relation, set *ownedSet) {
+	for set.whole != nil {
+		set = set.whole
+	}
+	if !slices.Contains(s.units[rel], set) {
+		s.units[rel] = append(s.units[rel], set)
+	}
+}
+
+// The patience of a committing transaction. A definition has more work to lose.
+const (
+	serialPatience     = time.Second
+	definitionPatience = 10 * time.Second
+)
+
+// beginSerial notes a statement of a serializable transaction, and returns where it records its
+// reads; nil for nowhere.
+func (t *Tx) beginSerial(m *statementContext) *serial.Reads {
+	if t.serial == nil {
+		t.serial = &serialTx{units: map[*catalog.Relation]unitsRead{}}
+	}
+	if m.Serializable {
+		t.serial.at = m.SerialSnapshot
+	}
+	if !m.ChecksKeys {
+		t.serial.checks.Take()
+		return &t.serial.reads
+	}
+	if len(t.saved) == 0 { // a failure ends the transaction
+		return nil
+	}
+	return &t.serial.checks
+}
+
+// serialSnapshot returns the snapshot above which nothing that the transaction read may change.
+func (t *Tx) serialSnapshot() hlc.Timestamp { return max(t.serial.at, t.fixed) }
+
+// readDefinitions records the catalog rows of tables. A definition can put a table's rows under
+// other keys, or add partitions and cells, which no span of rows covers.
+func readDefinitions(reads *serial.Reads, relations []*catalog.Relation) {
+	for _, rel := range relations {
+		if stored(rel) {
+			reads.Key(relationRowKey(rel.OID))
+		}
+	}
+}
+
+func relationRowKey(oid types.OID) []byte {
+	return append([]byte{tablecodec.CatalogTag}, catalog.RelationKey(oid)...)
+}
+
+// touchParents writes a new version of the catalog row of each table that has gained a partition. The
+// row lists none, but serializable readers of the table must notice.
+func touchParents(ctx context.Context, tx *txn.Tx, before *catalog.Catalog, changed []*catalog.Relation) error {
+	for _, rel := range changed {
+		if old, ok := before.ByOID(rel.OID); rel.Partition == nil || ok && old.Partition != nil {
+			continue
+		}
+		key := relationRowKey(rel.Partition.Parent)
+		if err := tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
+			return err
+		}
+		value, exists, err := tx.Newest(key)
+		if exists && err == nil {
+			err = tx.Put(key, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// duplicate returns the error of a unique violation, which tells the client that key exists. A
+// serializable transaction has thereby read it, and cannot learn that of a key above its snapshot.
+func (s *source) duplicate(key []byte, violation error) error {
+	if s.m.reads == nil {
+		return violation
+	}
+	s.m.reads.Key(key)
+	if at := s.t.serialSnapshot(); at != 0 && s.t.tx.Unchanged(key, at) != nil {
+		return serial.Conflict("Another transaction has inserted the same key.")
+	}
+	return violation
+}
+
+// validate enters the transaction in the list of committers, and then checks that nothing that it
+// has read has changed. A definition enters with its catalog rows. g says how it commits.
+func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
+	if t.serial == nil && t.draft == nil {
+		return nil
+	}
+	guard := new(serial.Guard) // g stays on the stack of other transactions
+	*guard = g
+	guard.ID, guard.Name, guard.Patience = uint64(t.tx.ID), t.gid, definitionPatience
+	if t.serial != nil {
+		t.serial.validated = t.serial.reads.Take()
+		guard.Reads, guard.Writes = t.serial.validated, t.tx.WriteSet()
+		guard.Snapshot, guard.Patience = t.serialSnapshot(), serialPatience
+	} else {
+		rows, err := t.ownCatalog()
+		if err != nil {
+			return err
+		}
+		for op := range rows.Ops() {
+			if op.Kind != storage.OpLock {
+				guard.Writes = append(guard.Writes, serial.Span{Lo: string(op.Key)})
+			}
+		}
+	}
+	if err := t.e.locks.Guards().Enter(ctx, guard, t.guardOutcome); err != nil {
+		return err
+	}
+	return unchangedSince(t.e.store(), guard.Snapshot, guard.Reads)
+}
+
+// guardOutcome implements serial.Outcomes.
+func (t *Tx) guardOutcome(ctx context.Context, id uint64) (commit hlc.Timestamp, decided bool) {
+	ctx, cancel := context.WithTimeout(ctx, decidedWait)
+	defer cancel()
+	if parts := t.e.txns.Holding([]txn.ID{txn.ID(id)}); len(parts) > 0 {
+		if o, err := t.e.txns.Lookup(ctx, parts[0], 0); err == nil {
+			t.e.clock.Observe(o.Time)
+			return o.Time, o.State != twophase.Undecided
+		}
+	}
+	return 0, false
+}
+
+// unchangedSince returns 40001 if a key that was read has a version above the snapshot.
+func unchangedSince(store *storage.Store, at hlc.Timestamp, reads serial.Spans) error {
+	if len(reads) == 0 || store.Visible() <= at {
+		return nil
+	}
+	written, err := store.WrittenSince(at, func(yield func(lo, hi []byte) bool) {
+		for _, s := range reads {
+			if !yield([]byte(s.Lo), []byte(s.End())) {
+				return
+			}
+		}
+	})
+	if written {
+		return serial.Conflict("Another transaction has changed rows that this one read.")
+	}
+	return sqlError(err)
+}
+
+// unitsStay refuses a commit if a unit that the transaction has read is moving or has moved: its
+// new owner knows nothing of the guard (T19). The shard's mu is held.
+func (s *serialTx) unitsStay(own *units) error {
+	if s == nil {
+		return nil
+	}
+	for rel, sets := range s.units {
+		for _, set := range sets {
+			if set == own.of(set.space) && !set.sealed {
+				continue
+			}
+			for _, n := range slices.Concat(set.list, set.borders.list) {
+				if u := (placement.Unit{Space: set.space, N: n}); own.may(u, true) != nil && s.touches(rel, n) {
+					return types.Errorf("40001", "could not commit: %s moved to another shard", u).WithHint("Run the transaction again.")
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// touches reports whether the reads depend on a unit of a table. The entries of an index are of all units.
+func (s *serialTx) touches(rel *catalog.Relation, unit uint32) bool {
+	return s.validated.Overlaps(serial.Prefix(string(tablecodec.UnitPrefix(rel.StorageID(), unit)))) ||
+		slices.ContainsFunc(rel.StoredIndexes(), func(x *catalog.Index) bool {
+			return s.validated.Overlaps(serial.Prefix(string(tablecodec.IndexPrefix(x.StorageID()))))
+		})
+}
+
+// A PREPARE record keeps a guard as locks, whose keys are guardTag, guardReads or guardWrites, and the
+// prefix of a table or an index, or a key of the catalog.
+const (
+	guardTag    = 'g'
+	guardReads  = 'r'
+	guardWrites = 'w'
+)
+
+// logGuard adds a serializable transaction's guard to a batch that prepares it.
+func (t *Tx) logGuard(b *storage.Batch) {
+	if t.serial == nil {
+		return
+	}
+	add := func(kind byte, prefix string) { b.Lock(append([]byte{guardTag, kind}, prefix...), 0) }
+	var rows serial.Spans
+	for _, s := range t.serial.validated {
+		if s.Lo[0] == tablecodec.CatalogTag && s.Hi == "" {
+			add(guardReads, s.Lo)
+		} else {
+			rows = append(rows, s)
+		}
+	}
+	for _, prefix := range rows.Groups() {
+		add(guardReads, prefix)
+	}
+	for _, prefix := range t.tx.WriteSet().Groups() {
+		add(guardWrites, prefix)
+	}
+}
+
+// restoreGuard enters a transaction that an earlier primary has prepared in the list of committers.
+func restoreGuard(guards *serial.Guards, id txn.ID, p storage.Prepared) {
+	var reads, writes []serial.Span
+	for _, l := range p.Locks {
+		switch {
+		case readsGuard(l):
+			reads = append(reads, serial.Prefix(string(l.Key[2:])))
+		case l.Key[0] == guardTag:
+			writes = append(writes, serial.Prefix(string(l.Key[2:])))
+		}
+	}
+	for _, key := range p.Keys {
+		if key[0] == tablecodec.CatalogTag {
+			writes = append(writes, serial.Span{Lo: string(key)})
+		}
+	}
+	if len(reads)+len(writes) > 0 {
+		guards.Restore(&serial.Guard{ID: uint64(id), Reads: serial.Merge(reads), Writes: serial.Merge(writes)})
+	}
+}
+
+func readsGuard(l storage.Lock) bool { return l.Key[0] == guardTag && l.Key[1] == guardReads }
+
+// readsRows reports whether a prepared transaction guards reads of rows or index entries.
+func readsRows(p storage.Prepared) bool {
+	return slices.ContainsFunc(p.Locks, func(l storage.Lock) bool { return readsGuard(l) && l.Key[2] != tablecodec.CatalogTag })
+}
