@@ -43,7 +43,7 @@ var serialPaths = []struct{ name, read, inside, outside string }{
 	{"B-tree phantom", "SELECT count(*) FROM item WHERE kind = 7", "INSERT INTO item (id, kind) VALUES (71 + #, 7)", "INSERT INTO item (id, kind) VALUES (81 + #, 8)"},
 	{"B-tree row", "SELECT sum(n) FROM item WHERE kind = 9", "UPDATE item SET n = n + 1 WHERE id = 92", "UPDATE item SET n = n + 1 WHERE id = 102"},
 	{"B-tree limit", "SELECT id FROM item WHERE kind > 10 ORDER BY kind LIMIT 1", "DELETE FROM item WHERE kind = 11 + # / 2", "DELETE FROM item WHERE id = 1900 + #"},
-	{"scan", "SELECT * FROM item WHERE n = 99", "UPDATE item SET n = 99 WHERE id = 120 + #", ""},
+	{"scan", "SELECT * FROM item WHERE n = 99", "UPDATE item SET n = 99 WHERE id = 320 + #", ""},
 	{"column scan", "SELECT sum(n) FROM item", "UPDATE item SET n = n + 1 WHERE id = 130", ""},
 	{"GIN", "SELECT id FROM item WHERE tags @> '{140}'", "INSERT INTO item (id, tags) VALUES (141 + #, '{140}')", "INSERT INTO item (id, tags) VALUES (151 + #, '{150}')"},
 	{"text search", "SELECT id FROM item WHERE doc @@ 'w160'", "INSERT INTO item (id, doc) VALUES (161 + #, 'w160')", "INSERT INTO item (id, doc) VALUES (171 + #, 'w170')"},
