@@ -408,6 +408,21 @@ func TestRestoreKeepsSearchAndTriggers(t *testing.T) {
 		SELECT string_agg(concat(id, fired), ' ' ORDER BY id) FROM doc WHERE words @@ 'kettl' AND tags ? 'a' AND (at).page = 1`, "A1 B2 D1 E1")
 }
 
+// TestRestoreKeepsDefinedTypes restores objects that refer to one another by OID, which a restore changes.
+func TestRestoreKeepsDefinedTypes(t *testing.T) {
+	w := newWorld(t, nil, `CREATE EXTENSION ltree; CREATE EXTENSION earthdistance CASCADE; CREATE TYPE hours AS RANGE (subtype = time);
+		CREATE FUNCTION wider(hours, hours) RETURNS hours IMMUTABLE STRICT LANGUAGE sql AS 'SELECT range_merge($1, $2)';
+		CREATE AGGREGATE widest(hours) (SFUNC = wider, STYPE = hours, FINALFUNC = upper);
+		CREATE TABLE shop (path ltree PRIMARY KEY, open hours, closed hours[] DEFAULT '{empty}', at point DEFAULT '(1,2)',
+			spot earth DEFAULT ll_to_earth(0, 0), days int4multirange DEFAULT '{[1,6)}');
+		CREATE INDEX ON shop USING gist (path);
+		INSERT INTO shop VALUES ('a.b', '[08:00,12:00)'), ('c', '[20:00,23:00)')`)
+	w.archive("INSERT INTO shop VALUES ('a.d', hours('14:00', '18:00'))")
+	w.must(w.restoreAs("copy", 0))
+	w.want("copy", `SELECT concat(widest(open), ' ', count(*)) FROM shop
+		WHERE path <@ 'a' AND closed[1] = hours('1:00', '1:00') AND at[1] = 2 AND latitude(spot) = 0 AND days @> 5`, "18:00:00 2")
+}
+
 func TestOnlySuperusers(t *testing.T) {
 	w := newWorld(t, nil, smallTable+"; CREATE ROLE clerk LOGIN CREATEDB PASSWORD 'clerk'")
 	w.backup()

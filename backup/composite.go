@@ -12,8 +12,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// compositeEncoder writes the values of a composite type, or of its array, in binary format for the
-// target, where user-defined types have other OIDs.
+// compositeEncoder writes the values of a composite or range type, or of its array, in binary format for
+// the target, where user-defined types have other OIDs.
 type compositeEncoder struct {
 	cat     *catalog.Catalog
 	targets map[types.OID]types.OID // of user-defined types and their arrays
@@ -21,7 +21,7 @@ type compositeEncoder struct {
 
 // newCompositeEncoder returns nil for other types.
 func newCompositeEncoder(ctx context.Context, conn *pgx.Conn, cat *catalog.Catalog, t types.Type) (*compositeEncoder, error) {
-	if !types.IsComposite(t.OID &^ 1) {
+	if !types.IsComposite(t.OID&^1) && !types.IsUserRange(t.OID&^1) {
 		return nil, nil
 	}
 	e := &compositeEncoder{cat, map[types.OID]types.OID{}}
@@ -63,7 +63,7 @@ func (e *compositeEncoder) append(dst []byte, t types.Type, v types.Value) []byt
 		}
 	}
 	switch {
-	case !types.IsUserDefined(t.OID):
+	case !types.IsUserDefined(t.OID), types.IsUserRange(t.OID):
 		return types.AppendBinary(dst, t, v)
 	case types.IsEnum(t.OID): // with the label of the restored point
 		enum, _ := e.cat.EnumByOID(t.OID)

@@ -178,7 +178,7 @@ func holdsText(oid types.OID) bool {
 	}
 	switch oid {
 	case types.JSONOID, types.JSONBOID, types.JSONPathOID, types.RecordOID, types.UnknownOID, types.CStringOID, types.ACLItemOID, types.PGNodeTreeOID,
-		types.TSVectorOID, types.TSQueryOID, types.HstoreOID:
+		types.TSVectorOID, types.TSQueryOID, types.HstoreOID, types.LtreeOID, types.LqueryOID, types.LtxtqueryOID:
 		return true
 	}
 	info := types.Lookup(oid)

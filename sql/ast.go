@@ -259,10 +259,11 @@ type Frame struct {
 type (
 	// Table is a named relation (or a CTE).
 	Table struct {
-		Name  Name
-		Only  bool
-		Alias *Alias
-		Known []int16 // in a view: the numbers of the columns that it had when the view was made; nil means all
+		Name   Name
+		Only   bool
+		Alias  *Alias
+		Known  []int16 // in a view: the numbers of the columns that it had when the view was made; nil means all
+		Sample *Sample
 		At
 	}
 	// Join joins two items; Kind is "inner", "left", "right", "full" or "cross".

@@ -157,7 +157,7 @@ func (c *converter) fromItem(n *pg.Node) TableExpr {
 	case *pg.Node_RangeFunction:
 		return c.funcTable(x.RangeFunction)
 	case *pg.Node_RangeTableSample:
-		unsupported("TABLESAMPLE")
+		return c.sampledTable(x.RangeTableSample)
 	case *pg.Node_RangeTableFunc:
 		unsupported("XMLTABLE")
 	case *pg.Node_JsonTable:

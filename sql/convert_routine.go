@@ -12,6 +12,7 @@ import (
 
 var routineKinds = map[pg.ObjectType]string{
 	pg.ObjectType_OBJECT_FUNCTION: "function", pg.ObjectType_OBJECT_PROCEDURE: "procedure", pg.ObjectType_OBJECT_ROUTINE: "routine",
+	pg.ObjectType_OBJECT_AGGREGATE: "aggregate",
 }
 
 // routineStatement converts the statements about routines, triggers and composite types; it
@@ -29,6 +30,10 @@ func (c *converter) routineStatement(n *pg.Node) Statement {
 			panic(failure{err: types.Errorf("42601", "no inline code specified")})
 		}
 		return &Do{Language: cmp.Or(o.Language, "plpgsql"), Body: *o.Body}
+	case *pg.Node_DefineStmt:
+		return c.define(x.DefineStmt)
+	case *pg.Node_CreateRangeStmt:
+		return &Define{Kind: "range", Name: strs(x.CreateRangeStmt.TypeName), Attributes: c.attributes(x.CreateRangeStmt.Params)}
 	case *pg.Node_CreateTrigStmt:
 		return c.createTrigger(x.CreateTrigStmt)
 	case *pg.Node_CompositeTypeStmt:
@@ -51,7 +56,7 @@ func (c *converter) routineChange(n *pg.Node) Statement {
 		if s.Kind = routineKinds[o]; s.Kind == "" {
 			return nil
 		}
-		s.Routine = c.signature(object.GetObjectWithArgs())
+		s.Routine = starred(s.Kind, c.signature(object.GetObjectWithArgs()))[0]
 		return &s
 	}
 	switch x := n.GetNode().(type) {
@@ -74,7 +79,7 @@ func (c *converter) routineChange(n *pg.Node) Statement {
 			return &CommentTrigger{Name: name[len(name)-1], Table: name[:len(name)-1], Text: s.Comment}
 		}
 		if kind := routineKinds[s.Objtype]; kind != "" {
-			return &CommentRoutine{Kind: kind, Routine: c.signature(s.Object.GetObjectWithArgs()), Text: s.Comment}
+			return &CommentRoutine{Kind: kind, Routine: starred(kind, c.signature(s.Object.GetObjectWithArgs()))[0], Text: s.Comment}
 		}
 	}
 	return nil
@@ -89,7 +94,7 @@ func (c *converter) dropRoutine(x *pg.DropStmt) Statement {
 	if kind == "" {
 		return nil
 	}
-	return &DropRoutine{Kind: kind, Routines: c.signatures(x.Objects), IfExists: x.MissingOk, Cascade: cascade(x.Behavior)}
+	return &DropRoutine{Kind: kind, Routines: starred(kind, c.signatures(x.Objects)...), IfExists: x.MissingOk, Cascade: cascade(x.Behavior)}
 }
 
 func (c *converter) grantRoutines(x *pg.GrantStmt) Statement {
@@ -156,6 +161,14 @@ func (c *converter) parameters(list []*pg.Node) []Parameter {
 
 func (c *converter) signature(x *pg.ObjectWithArgs) Signature {
 	return Signature{Name: strs(x.Objname), Listed: !x.ArgsUnspecified, Params: c.parameters(x.Objfuncargs)}
+}
+
+// starred marks the signatures of aggregates that have no parameters.
+func starred(kind string, list ...Signature) []Signature {
+	for i, s := range list {
+		list[i].Star = kind == "aggregate" && len(s.Params) == 0
+	}
+	return list
 }
 
 func (c *converter) signatures(list []*pg.Node) []Signature {

@@ -157,7 +157,6 @@ func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
 		"LOAD 'x'": "LOAD",
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN DELETE RETURNING b": "RETURNING of MERGE",
-		"SELECT * FROM t TABLESAMPLE system(1)":                          "TABLESAMPLE",
 		"UPDATE t SET a.* = 2":                                           `row expansion via "*" in an assignment`,
 		"ALTER SYSTEM SET a = 1":                                         "ALTER SYSTEM",
 	} {

@@ -142,6 +142,7 @@ func (p *Printer) table(t *Table) {
 	p.wIf(t.Only, "ONLY ")
 	p.name(t.Name)
 	p.alias(t.Alias)
+	p.sample(t.Sample)
 }
 
 func (p *Printer) alias(a *Alias) {

@@ -54,7 +54,9 @@ func (p *Printer) parameters(list []Parameter) {
 func (p *Printer) signatures(list ...Signature) {
 	p.list(len(list), func(i int) {
 		p.name(list[i].Name)
-		if list[i].Listed {
+		if list[i].Listed && list[i].Star {
+			p.w("(*)")
+		} else if list[i].Listed {
 			p.parameters(list[i].Params)
 		}
 	})

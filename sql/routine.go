@@ -69,6 +69,7 @@ type Signature struct {
 	Name   Name
 	Listed bool
 	Params []Parameter
+	Star   bool // the printer writes (*) for no parameters, as for an aggregate
 }
 
 // RoutineOptions are the attributes of a routine; a zero field was not written.

@@ -63,7 +63,7 @@ func (w *arrayWriter) level(dims []int) {
 	w.dst = append(w.dst, '{')
 	for i := range dims[0] {
 		if i > 0 {
-			w.dst = append(w.dst, ',')
+			w.dst = append(w.dst, ArrayDelimiter(w.elem.OID))
 		}
 		if len(dims) > 1 {
 			w.level(dims[1:])
@@ -88,7 +88,7 @@ func (w *arrayWriter) element(v Value) {
 		}
 	}
 	w.scratch = AppendText(w.scratch[:0], w.elem, v, w.set)
-	if !arrayQuotes(w.scratch) {
+	if !arrayQuotes(w.scratch, ArrayDelimiter(w.elem.OID)) {
 		w.dst = append(w.dst, w.scratch...)
 		return
 	}
@@ -102,12 +102,12 @@ func (w *arrayWriter) element(v Value) {
 	w.dst = append(w.dst, '"')
 }
 
-func arrayQuotes(text []byte) bool {
+func arrayQuotes(text []byte, delimiter byte) bool {
 	if len(text) == 0 || len(text) == 4 && strings.EqualFold(string(text), "null") {
 		return true
 	}
 	for _, c := range text {
-		if isSpace(c) || strings.IndexByte(`"\{},`, c) >= 0 {
+		if isSpace(c) || c == delimiter || strings.IndexByte(`"\{}`, c) >= 0 {
 			return true
 		}
 	}
@@ -123,11 +123,13 @@ type arrayParser struct {
 	set   *Settings
 	array *Array
 	dims  []int // -1 until the first sub-array of that depth is complete
+
+	delimiter byte
 }
 
 func parseArray(t Type, s string, set *Settings) (Value, error) {
 	elem := ElemOf(t.OID)
-	p := &arrayParser{s: s, elem: Type{elem, t.Mod}, set: set, array: &Array{Elem: elem}}
+	p := &arrayParser{s: s, elem: Type{elem, t.Mod}, set: set, array: &Array{Elem: elem}, delimiter: ArrayDelimiter(elem)}
 	lower, dims, err := p.bounds()
 	if err != nil {
 		return Null, err
@@ -233,7 +235,7 @@ func (p *arrayParser) level(depth int) (int, error) {
 		if c == '}' {
 			return count + 1, p.close(depth, count+1)
 		}
-		if c != ',' {
+		if c != p.delimiter {
 			return 0, p.bad("Unexpected array element.")
 		}
 	}
@@ -259,7 +261,7 @@ func (p *arrayParser) member(depth int) error {
 		}
 		_, err := p.level(depth + 1)
 		return err
-	case '}', ',':
+	case '}', p.delimiter:
 		return p.bad("Unexpected \"" + p.s[p.i:p.i+1] + "\" character.")
 	}
 	if !last {
@@ -292,7 +294,7 @@ func (p *arrayParser) text() (text string, quoted bool, err error) {
 	for p.i < len(p.s) {
 		c := p.s[p.i]
 		switch {
-		case c == ',' || c == '}':
+		case c == p.delimiter || c == '}':
 			return string(out[:keep]), quoted, nil
 		case c == '{' || c == '"':
 			return "", false, p.bad("Unexpected \"" + string(c) + "\" character.")
@@ -321,7 +323,7 @@ func (p *arrayParser) quotedText() (string, error) {
 		case '"':
 			p.i++
 			p.skip()
-			if p.i < len(p.s) && p.s[p.i] != ',' && p.s[p.i] != '}' {
+			if p.i < len(p.s) && p.s[p.i] != p.delimiter && p.s[p.i] != '}' {
 				return "", p.bad("Unexpected array element.")
 			}
 			return string(out), nil

@@ -38,8 +38,8 @@ func AppendBinary(dst []byte, t Type, v Value) []byte {
 		if t.OID == InetOID || t.OID == CIDROID {
 			return appendInetBinary(dst, t, v)
 		}
-		if RangeElem(t.OID) != 0 || t.OID == AnyRangeOID {
-			return appendRangeBinary(dst, v.AsRange())
+		if codec := codecOf(t.OID); codec != nil {
+			return codec.appendBinary(dst, t.OID, v)
 		}
 		if t.OID == TSVectorOID {
 			return appendTSVectorBinary(dst, v.AsTSVector())
@@ -183,8 +183,8 @@ func parseBaseBinary(t Type, b []byte, names Labels) (Value, error) {
 	if IsEnum(t.OID) {
 		return parseEnum(t.OID, string(b), names)
 	}
-	if RangeElem(t.OID) != 0 {
-		return parseRangeBinary(t.OID, b)
+	if codec := codecOf(t.OID); codec != nil && !isPseudoRange(t.OID) {
+		return codec.parseBinary(t.OID, b)
 	}
 	switch t.OID {
 	case TextOID, VarcharOID, BPCharOID, NameOID, UnknownOID, JSONOID, CStringOID, BitOID, VarbitOID, JSONBOID, ByteaOID, TIDOID, NumericOID, VoidOID, RecordOID,

@@ -26,13 +26,13 @@ func IsComposite(oid OID) bool { return oid >= firstCompositeOID && oid < firstE
 // IsRow reports whether the values of a type are records.
 func IsRow(oid OID) bool { return oid == RecordOID || IsComposite(oid) }
 
-// IsUserDefined reports whether a type is enumerated or composite, or an array of such a type.
-func IsUserDefined(oid OID) bool { return oid >= firstCompositeOID && oid <= lastEnumOID }
+// IsUserDefined reports whether a type is enumerated, composite or a user's range, or an array of such a type.
+func IsUserDefined(oid OID) bool { return oid >= firstUserRangeOID && oid <= lastEnumOID }
 
 // UserTypeName returns the name of an enumerated or composite type, or of the element type of its array.
 func UserTypeName(oid OID) (schema, name string, ok bool) {
-	if e := EnumOf(oid &^ 1); e != nil {
-		return e.Schema, e.Name, true
+	if e := findEnum(oid &^ 1); e != nil {
+		return e.enum.Schema, e.enum.Name, true
 	}
 	if c := CompositeOf(oid &^ 1); c != nil {
 		return c.Schema, c.Name, true

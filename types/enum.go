@@ -8,7 +8,8 @@ import (
 	"unsafe"
 )
 
-// Enum is an enumerated type. Its labels are in their order.
+// Enum is an enumerated type. Its labels are in their order. It also names a user's range type, which
+// has no labels: see IsUserRange.
 type Enum struct {
 	OID    OID          `json:"oid"` // the array type over it has the next number
 	Schema string       `json:"schema"`
@@ -86,6 +87,10 @@ func RegisterEnum(e *Enum, version uint64) {
 		OID: e.OID, Name: e.Name, SQL: quoteName(e.Name), Len: 4, ByVal: true, Align: 'i', Storage: 'p',
 		Kind: 'e', Category: 'E', Array: e.OID + 1,
 	}, e, version}
+	if IsUserRange(e.OID) {
+		info := &next[e.OID].Info
+		info.Len, info.ByVal, info.Align, info.Storage, info.Kind, info.Category = -1, false, 'd', 'x', 'r', 'R'
+	}
 	next[e.OID+1] = &registeredEnum{Info{
 		OID: e.OID + 1, Name: "_" + e.Name, SQL: quoteName(e.Name) + "[]", Len: -1, Align: 'i', Storage: 'x',
 		Kind: 'b', Category: 'A', Elem: e.OID,
@@ -93,11 +98,16 @@ func RegisterEnum(e *Enum, version uint64) {
 	registered.types.Store(&next)
 }
 
-func lookupEnum(oid OID) *Info {
+func findEnum(oid OID) *registeredEnum {
 	if known := registered.types.Load(); known != nil {
-		if e := (*known)[oid]; e != nil {
-			return &e.Info
-		}
+		return (*known)[oid]
+	}
+	return nil
+}
+
+func lookupEnum(oid OID) *Info {
+	if e := findEnum(oid); e != nil {
+		return &e.Info
 	}
 	return nil
 }

@@ -158,8 +158,7 @@ func (k *keyReader) value(t Type) Value {
 	case NumericOID:
 		k.mark(keyNumeric)
 		return Numeric(k.numeric())
-	case ByteaOID, UUIDOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, Int4RangeOID, Int8RangeOID, NumRangeOID, TSRangeOID, TSTZRangeOID, DateRangeOID,
-		TSVectorOID, TSQueryOID, HstoreOID:
+	case ByteaOID, UUIDOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, TSVectorOID, TSQueryOID, HstoreOID:
 		k.mark(keyBytes)
 		return Bytes([]byte(k.string()))
 	case CITextOID:
@@ -174,6 +173,10 @@ func (k *keyReader) value(t Type) Value {
 		return k.sparse()
 	case JSONBOID:
 		return k.jsonb()
+	}
+	if codecOf(t.OID) != nil {
+		k.mark(keyBytes)
+		return Bytes([]byte(k.string()))
 	}
 	if IsComposite(t.OID) {
 		return k.composite(CompositeOf(t.OID))

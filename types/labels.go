@@ -74,7 +74,7 @@ const recordArrayOID OID = 2287
 
 // MayHaveLabels reports whether a value of a type can contain one of an enumerated type.
 func MayHaveLabels(oid OID) bool {
-	return IsUserDefined(oid) || oid == RecordOID || oid == recordArrayOID
+	return IsUserDefined(oid) && !IsUserRange(oid&^1) || oid == RecordOID || oid == recordArrayOID
 }
 
 // Relabel returns a value that equals v and whose labels, also in arrays and records, are named as

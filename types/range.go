@@ -10,14 +10,16 @@ import (
 // draws them.
 
 // rangeTypes are the range types by their marks, with the types of their bounds.
-var rangeTypes = [...]struct{ oid, elem OID }{
-	{Int4RangeOID, Int4OID},
-	{Int8RangeOID, Int8OID},
-	{NumRangeOID, NumericOID},
-	{TSRangeOID, TimestampOID},
-	{TSTZRangeOID, TimestampTZOID},
-	{DateRangeOID, DateOID},
+var rangeTypes = [...]rangeType{
+	{Int4RangeOID, Int4OID, 4451},
+	{Int8RangeOID, Int8OID, 4536},
+	{NumRangeOID, NumericOID, 4532},
+	{TSRangeOID, TimestampOID, 4533},
+	{TSTZRangeOID, TimestampTZOID, 4534},
+	{DateRangeOID, DateOID, 4535},
 }
+
+type rangeType struct{ oid, elem, multirange OID }
 
 // Marks of a bound: an infinite one lies beyond all others.
 const (
@@ -28,6 +30,9 @@ const (
 
 // RangeElem gives the type of the bounds of a range type; 0 for any other type.
 func RangeElem(oid OID) OID {
+	if IsUserRange(oid) && subtypePosition(oid) < len(rangeSubtypes) {
+		return rangeSubtypes[subtypePosition(oid)]
+	}
 	if oid < Int4RangeOID || oid > Int8RangeOID {
 		return 0
 	}
@@ -117,7 +122,7 @@ func RangeValue(r Range) (Value, error) {
 // normalize gives ranges of whole numbers and days the form [from,to).
 func (r *Range) normalize() error {
 	elem := RangeElem(r.OID)
-	if elem != Int4OID && elem != Int8OID && elem != DateOID {
+	if elem != Int4OID && elem != Int8OID && elem != DateOID || IsUserRange(r.OID) {
 		return nil
 	}
 	for _, b := range []*Bound{&r.Lower, &r.Upper} {
@@ -138,16 +143,14 @@ func (r *Range) normalize() error {
 }
 
 func (r Range) pack() Value {
-	var mark byte
-	for i, t := range rangeTypes {
-		if t.oid == r.OID {
-			mark = byte(i)
-		}
-	}
+	out := []byte{rangeMark(r.OID)}
 	if r.Empty {
-		return Bytes([]byte{mark})
+		return Bytes(out)
 	}
-	out := []byte{mark}
+	return Bytes(r.appendBounds(out))
+}
+
+func (r Range) appendBounds(out []byte) []byte {
 	for _, b := range []Bound{r.Lower, r.Upper} {
 		switch {
 		case !b.Value.IsNull():
@@ -158,16 +161,15 @@ func (r Range) pack() Value {
 			out = append(out, boundBelow)
 		}
 	}
-	return Bytes(out)
+	return out
 }
 
 // AsRange gives the range of a value of a range type.
 func (v Value) AsRange() Range {
 	k := &keyReader{b: v.AsBytes()}
-	t := rangeTypes[int(k.byte())%len(rangeTypes)]
-	r := Range{OID: t.oid, Empty: len(k.b) == 0}
-	if !r.Empty {
-		r.Lower, r.Upper = k.bound(t.elem, false), k.bound(t.elem, true)
+	r := Range{OID: markedRange(k.byte())}
+	if r.Empty = len(k.b) == 0; !r.Empty {
+		r.Lower, r.Upper = k.bound(RangeElem(r.OID), false), k.bound(RangeElem(r.OID), true)
 	}
 	return r
 }

@@ -56,7 +56,7 @@ func init() {
 
 // Lookup finds a built-in, enumerated or composite type by its OID; nil if there is none.
 func Lookup(oid OID) *Info {
-	if oid >= firstEnumOID {
+	if oid >= firstEnumOID || IsUserRange(oid&^1) {
 		return lookupEnum(oid)
 	}
 	if c := findComposite(oid &^ 1); c != nil {
@@ -95,7 +95,7 @@ func Comparable(oid OID) bool {
 	if c := CompositeOf(oid); c != nil {
 		return !slices.ContainsFunc(c.Types, func(t Type) bool { return !Comparable(t.OID) })
 	}
-	return oid != JSONOID && oid != JSONPathOID
+	return oid != JSONOID && oid != JSONPathOID && oid != LqueryOID && oid != LtxtqueryOID && !IsGeometric(oid)
 }
 
 // Name gives the SQL spelling of a type without modifier, as error messages show it.

@@ -279,8 +279,7 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return Null
 	}
 	switch t.OID {
-	case ByteaOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, Int4RangeOID, Int8RangeOID, NumRangeOID, TSRangeOID, TSTZRangeOID, DateRangeOID,
-		TSVectorOID, TSQueryOID, HstoreOID:
+	case ByteaOID, TIDOID, InetOID, CIDROID, MACAddrOID, MACAddr8OID, TSVectorOID, TSQueryOID, HstoreOID:
 		return Bytes(b)
 	case CITextOID:
 		return CIText(Bytes(b).AsText())
@@ -309,6 +308,9 @@ func (r *storedReader) variable(t Type, b []byte) Value {
 		return r.sparse(b)
 	case RecordOID:
 		return r.record(b)
+	}
+	if codecOf(t.OID) != nil {
+		return Bytes(b)
 	}
 	if IsComposite(t.OID) {
 		return r.composite(CompositeOf(t.OID), b)

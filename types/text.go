@@ -47,8 +47,8 @@ func AppendText(dst []byte, t Type, v Value, s *Settings) []byte {
 		case HstoreOID:
 			return appendHstore(dst, v)
 		}
-		if RangeElem(t.OID) != 0 {
-			return appendRange(dst, v.AsRange(), s)
+		if codec := codecOf(t.OID); codec != nil {
+			return codec.appendText(dst, t.OID, v, s)
 		}
 		return appendBytea(dst, v.AsBytes(), s)
 	case KindDate:

@@ -108,8 +108,8 @@ func parseRare(t Type, s string, set *Settings) (Value, error) {
 	if IsEnum(t.OID) {
 		return parseEnum(t.OID, s, set.labels())
 	}
-	if RangeElem(t.OID) != 0 {
-		return parseRange(t.OID, s, set)
+	if codec := codecOf(t.OID); codec != nil && !isPseudoRange(t.OID) {
+		return codec.parseText(t.OID, s, set)
 	}
 	return Null, Errorf("0A000", "cannot accept a value of type %s", t.OID.Name())
 }

@@ -97,7 +97,7 @@ func isDateLike(oid types.OID) bool {
 func (t *table) bindComparisons() {
 	for _, op := range t.operators {
 		test := comparisons[op.Name]
-		if test == nil || op.Left == 0 || op.Fn.Eval != nil || op.Ret != types.BoolOID {
+		if test == nil || op.Left == 0 || op.Fn.Eval != nil || op.Ret != types.BoolOID || op.Fn.isGeometric() {
 			continue
 		}
 		compare := compareFuncOf(op.Left, op.Right)

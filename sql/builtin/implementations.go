@@ -24,17 +24,17 @@ func implementations() (map[string]evalFunc, map[string]evalSetFunc, map[string]
 	for _, group := range []map[string]evalFunc{
 		boolFuncs(), intFuncs(), floatFuncs(), mathFuncs(), numericFuncs(), textFuncs(), padFuncs(), likeFuncs(), regexpFuncs(), byteaFuncs(), bitFuncs(),
 		dateFuncs(), intervalFuncs(), timeFieldFuncs(), toCharFuncs(), jsonFuncs(), jsonBuildFuncs(), jsonEditFuncs(), jsonPathFuncs(),
-		arrayFuncs(), vectorFuncs(), systemFuncs(), catalogFuncs(), sequenceFuncs(), miscFuncs(), enumFuncs(), overlapsFuncs(), uuidFuncs(), rowIDFuncs(), hashFuncs(), inetFuncs(), normalizeFuncs(), rangeFuncs(), macaddrFuncs(),
-		searchFuncs(),
+		arrayFuncs(), vectorFuncs(), systemFuncs(), catalogFuncs(), sequenceFuncs(), miscFuncs(), enumFuncs(), overlapsFuncs(), uuidFuncs(), rowIDFuncs(), hashFuncs(), inetFuncs(), normalizeFuncs(), rangeFuncs(), multirangeFuncs(), macaddrFuncs(),
+		searchFuncs(), ltreeFuncs(), cubeFuncs(),
 	} {
 		maps.Copy(evals, group)
 	}
 	sets := make(map[string]evalSetFunc)
-	for _, group := range []map[string]evalSetFunc{seriesFuncs(), jsonSetFuncs(), jsonPathSetFuncs(), textSetFuncs(), catalogSetFuncs(), searchSetFuncs()} {
+	for _, group := range []map[string]evalSetFunc{seriesFuncs(), jsonSetFuncs(), jsonPathSetFuncs(), textSetFuncs(), catalogSetFuncs(), searchSetFuncs(), multirangeSetFuncs()} {
 		maps.Copy(sets, group)
 	}
 	aggs := make(map[string]aggFunc)
-	for _, group := range []map[string]aggFunc{countAggregates(), sumAggregates(), vectorAggregates(), momentAggregates(), pickAggregates(), collectAggregates(), orderedAggregates(), bm25Aggregates()} {
+	for _, group := range []map[string]aggFunc{countAggregates(), sumAggregates(), vectorAggregates(), momentAggregates(), pickAggregates(), collectAggregates(), orderedAggregates(), bm25Aggregates(), rangeAggregates()} {
 		maps.Copy(aggs, group)
 	}
 	return evals, sets, aggs, retTypes()

@@ -15,7 +15,7 @@ type binding struct {
 
 func isPolymorphic(oid types.OID) bool {
 	switch oid {
-	case types.AnyElementOID, types.AnyArrayOID, types.AnyNonArrayOID, types.AnyEnumOID, types.AnyRangeOID,
+	case types.AnyElementOID, types.AnyArrayOID, types.AnyNonArrayOID, types.AnyEnumOID, types.AnyRangeOID, types.AnyMultirangeOID,
 		types.AnyCompatibleOID, types.AnyCompatibleArrayOID, types.AnyCompatibleNonArrayOID:
 		return true
 	}
@@ -55,9 +55,9 @@ func bindPolymorphic(args, params []types.OID) (*binding, error) {
 					WithDetail("%s versus %s", b.array.Name(), arg.Name())
 			}
 			b.array = arg
-		case types.AnyRangeOID:
+		case types.AnyRangeOID, types.AnyMultirangeOID:
 			usesElement = true
-			if err := b.settleRange(arg); err != nil {
+			if err := b.settleRange(p, arg); err != nil {
 				return nil, err
 			}
 		case types.AnyCompatibleOID, types.AnyCompatibleNonArrayOID:
@@ -79,7 +79,7 @@ func bindPolymorphic(args, params []types.OID) (*binding, error) {
 			return nil, err
 		}
 	}
-	if b.of == 0 && b.elem != 0 && slices.Contains(params, types.AnyRangeOID) { // several may be over one type
+	if b.of == 0 && b.elem != 0 && (slices.Contains(params, types.AnyRangeOID) || slices.Contains(params, types.AnyMultirangeOID)) { // several may be over one type
 		return nil, types.Errorf("42804", "could not determine polymorphic type anyrange because input has type unknown")
 	}
 	if len(compatible) > 0 {
@@ -96,11 +96,17 @@ func notArray(declared string, arg types.OID) error {
 	return types.Errorf("42804", "argument declared %s is not an array but type %s", declared, arg.Name())
 }
 
-// settleRange notes the type of an argument declared anyrange.
-func (b *binding) settleRange(arg types.OID) error {
+// settleRange notes the type of an argument declared anyrange or anymultirange.
+func (b *binding) settleRange(declared, arg types.OID) error {
 	switch {
+	case declared == types.AnyMultirangeOID && types.IsUserRange(b.of):
+		return errUserMultirange()
 	case arg == types.UnknownOID:
 		return nil
+	case declared == types.AnyMultirangeOID && types.RangeOf(arg) == 0:
+		return types.Errorf("42804", "argument declared anymultirange is not a multirange type but type %s", arg.Name())
+	case declared == types.AnyMultirangeOID:
+		return b.settleRange(types.AnyRangeOID, types.RangeOf(arg))
 	case types.RangeElem(arg) == 0:
 		return types.Errorf("42804", "argument declared anyrange is not a range type but type %s", arg.Name())
 	case b.of != 0 && b.of != arg:
@@ -152,6 +158,8 @@ func (b *binding) concrete(param, arg types.OID) types.OID {
 		return orUnknown(b.array, arg)
 	case types.AnyRangeOID:
 		return orUnknown(b.of, arg)
+	case types.AnyMultirangeOID:
+		return orUnknown(types.MultirangeOf(b.of), arg)
 	case types.AnyCompatibleOID, types.AnyCompatibleNonArrayOID:
 		return orUnknown(b.compatible, arg)
 	case types.AnyCompatibleArrayOID:
@@ -183,6 +191,10 @@ func (b *binding) result(fn *Func) (types.OID, error) {
 		}
 	case types.AnyRangeOID:
 		out = b.of
+	case types.AnyMultirangeOID:
+		if out = types.MultirangeOf(b.of); types.IsUserRange(b.of) {
+			return 0, errUserMultirange()
+		}
 	case types.AnyCompatibleOID, types.AnyCompatibleNonArrayOID:
 		out = b.compatible
 	case types.AnyCompatibleArrayOID:
@@ -246,3 +258,5 @@ func noCommonType(what string, a, b types.OID) error {
 	}
 	return types.Errorf("42804", "%s types %s and %s cannot be matched", what, a.Name(), b.Name())
 }
+
+func errUserMultirange() error { return unsupported("a multirange of a user-defined range type") }

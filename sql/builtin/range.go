@@ -19,7 +19,10 @@ func rangeFuncs() map[string]evalFunc {
 		"range_cmp":               plain(func(a []types.Value) types.Value { return types.Int(int64(types.Compare(a[0], a[1]))) }),
 		"range_union":             joinRanges(true),
 		"range_merge":             joinRanges(false),
-		"range_minus":             subtractRange,
+		"helios_range": func(ctx *Context, a []types.Value) (types.Value, error) {
+			return makeRange(a[0].AsRange().OID)(ctx, a[1:])
+		},
+		"range_minus": subtractRange,
 		"range_intersect": func(_ *Context, a []types.Value) (types.Value, error) {
 			return types.RangeValue(intersection(a[0].AsRange(), a[1].AsRange()))
 		},

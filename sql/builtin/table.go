@@ -149,6 +149,9 @@ func (t *table) addCast(f []string) {
 	if fn := oidOf(f[2]); fn != 0 {
 		c.Fn = t.byOID[fn]
 	}
+	if types.IsGeometric(c.To) || types.RangeOf(c.To) != 0 {
+		c.Eval = func(ctx *Context, v types.Value) (types.Value, error) { return c.Fn.Eval(ctx, []types.Value{v}) }
+	}
 	t.casts[[2]types.OID{c.From, c.To}] = c
 	t.castAll = append(t.castAll, c)
 }
@@ -183,6 +186,8 @@ func (t *table) bind() {
 		}
 		if fn.SRF {
 			fn.EvalSet = pick(sets, sig, fn.Name)
+		} else if fn.isGeometric() {
+			fn.Eval = geometricFunc(fn)
 		} else if fn.Kind == 'f' {
 			fn.Eval = pick(evals, sig, fn.Name)
 			fn.typed = pick(typed, sig, fn.Name)

@@ -70,7 +70,10 @@ var AvailableExtensions = []AvailableExtension{
 	{"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
 	{"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
 	{"citext", "1.6", "data type for case-insensitive character strings"},
+	{"cube", "1.5", "data type for multidimensional cubes"},
+	{"earthdistance", "1.1", "calculate great-circle distances on the surface of the Earth"},
 	{"hstore", "1.8", "data type for storing sets of (key, value) pairs"},
+	{"ltree", "1.2", "data type for hierarchical tree-like structures"},
 	{"pg_stat_statements", "1.10", "track planning and execution statistics of all SQL statements executed"},
 	{"pg_trgm", "1.6", "text similarity measurement and index searching based on trigrams"},
 	{"pgcrypto", "1.3", "cryptographic functions"},
@@ -108,12 +111,15 @@ var plpgsql = &Extension{OID: 13559, Name: "plpgsql", Version: "1.0", Schema: "p
 // Builtin tells of an extension that all databases have and keep.
 func (x *Extension) Builtin() bool { return x.OID < types.FirstUserOID }
 
-// Enum is an enumerated type with what the catalog knows of it besides.
+// Enum is an enumerated type with what the catalog knows of it besides. If types.IsUserRange holds for
+// its OID it is a range type, and has no labels.
 type Enum struct {
 	types.Enum
 	Owner    types.OID `json:"owner"`
 	Comment  string    `json:"comment,omitempty"`
 	Database types.OID `json:"database,omitempty"` // as in Schema
+
+	Difference FuncRef `json:"difference,omitzero"` // SUBTYPE_DIFF of a range type, for dumps
 }
 
 // virtual holds the relations that code provides and no row stores.

@@ -22,6 +22,8 @@ type Domain struct {
 	NotNull  bool         `json:"notNull,omitempty"`
 	Default  string       `json:"default,omitempty"` // SQL text
 	Checks   []Constraint `json:"checks,omitempty"`  // by name; VALUE stands in Expr as the column "value"
+
+	Extension string `json:"extension,omitempty"` // that has created it
 }
 
 // Row is a relation whose only column is the value that the checks are about.

@@ -76,13 +76,19 @@ type Function struct {
 	// notice. Calls are then the bare names of the functions that it calls.
 	Computes bool     `json:"computes,omitempty"`
 	Calls    []string `json:"calls,omitempty"`
+
+	Aggregate  *Aggregate `json:"aggregate,omitempty"`  // nil unless it is an aggregate, which has no body; never changed in place
+	Constructs types.OID  `json:"constructs,omitempty"` // the range type with which it was created
 }
 
 // Access is who may execute the routine.
 func (f *Function) Access() Access { return Access{FunctionObject, f.Owner, f.ACL} }
 
-// Kind is "function" or "procedure".
+// Kind is "function", "procedure" or "aggregate".
 func (f *Function) Kind() string {
+	if f.Aggregate != nil {
+		return "aggregate"
+	}
 	if f.Procedure {
 		return "procedure"
 	}
@@ -109,7 +115,7 @@ func (f *Function) Passed() []Parameter {
 
 // Uses reports whether a parameter or the result has a type that matches.
 func (f *Function) Uses(matches func(TypeRef) bool) bool {
-	return matches(f.Result) || slices.ContainsFunc(f.Params, func(p Parameter) bool { return matches(p.TypeRef) })
+	return matches(f.Result) || f.Aggregate != nil && matches(f.Aggregate.State) || slices.ContainsFunc(f.Params, func(p Parameter) bool { return matches(p.TypeRef) })
 }
 
 // functions holds the routines of all databases.

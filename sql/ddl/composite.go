@@ -193,7 +193,10 @@ func (a *applier) replaceComposite(r *catalog.Relation) error {
 				t.Type.OID++
 			}
 		}
-		follow(&f.Result)
+		if follow(&f.Result); f.Aggregate != nil {
+			f.Aggregate = new(*f.Aggregate)
+			follow(&f.Aggregate.State)
+		}
 		f.Params = slices.Clone(f.Params)
 		for i := range f.Params {
 			follow(&f.Params[i].TypeRef)

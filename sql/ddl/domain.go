@@ -216,6 +216,10 @@ func (a *applier) dropDomainNamed(name sql.Name, s *sql.Drop) error {
 	if err != nil {
 		return err
 	}
+	if d.Extension != "" {
+		return types.Errorf("2BP01", "cannot drop type %s because extension %s requires it", d.Name, d.Extension).
+			WithHint("You can drop extension %s instead.", d.Extension)
+	}
 	return a.dropDomain(d, s.Cascade)
 }
 

@@ -78,6 +78,9 @@ func (a *applier) alterEnum(s *sql.AlterEnum) error {
 	if err != nil {
 		return err
 	}
+	if !types.IsEnum(e.OID) {
+		return types.Errorf("42809", "%s is not an enum", e.Name)
+	}
 	next := *e
 	next.Labels = slices.Clone(e.Labels)
 	at := func(label string) (int, error) {
@@ -169,6 +172,9 @@ func (a *applier) dropType(name sql.Name, s *sql.Drop) error {
 func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
 	if _, ok := a.cat().EnumByOID(e.OID); !ok {
 		return nil
+	}
+	if err := (rangeDefiner{a}).dropConstructors(e, cascade); err != nil {
+		return err
 	}
 	deps := append(a.routinesUsing(e.OID), a.columnsOfType(e.OID)...)
 	if len(deps) > 0 && !cascade {
@@ -311,7 +317,7 @@ func (a *applier) qualifyType(t sql.TypeName) sql.TypeName {
 		t.Name = sql.Name{d.Schema, d.Name}
 	} else if e, ok := a.cat().Enum(a.env.SearchPath, t.Name); ok && !extension.HidesType(t.Name[len(t.Name)-1]) {
 		t.Name = sql.Name{e.Schema, e.Name}
-	} else if r, err := a.cat().Resolve(a.env.SearchPath, t.Name); err == nil && r.RowType != 0 && types.LookupName(r.Name) == nil {
+	} else if r, err := a.cat().Resolve(a.env.SearchPath, t.Name); err == nil && r.RowType != 0 && !extension.HidesType(r.Name) {
 		t.Name = sql.Name{r.Schema, r.Name}
 	}
 	return t

@@ -51,6 +51,14 @@ func (a *applier) createExtension(s *sql.CreateExtension) error {
 	if extension.IsContrib(s.Name) {
 		a.needs(protocol.Extensible)
 	}
+	if isLateExtension(s.Name) {
+		a.needs(protocol.Serializable)
+	}
+	if s.Name == earthExtension {
+		if err := (earthDefiner{a}).create(s, x.Schema); err != nil {
+			return err
+		}
+	}
 	x.OID = a.edit.NextOID()
 	a.edit.PutExtension(x)
 	return nil
@@ -106,6 +114,11 @@ func (a *applier) moveExtension(name, schema string) error {
 	case x.Builtin():
 		return types.Errorf("0A000", "extension %q does not support SET SCHEMA", name)
 	}
+	if name == earthExtension {
+		if err := (earthDefiner{a}).move(schema); err != nil {
+			return err
+		}
+	}
 	a.putExtensionIn(x, schema)
 	return nil
 }
@@ -138,8 +151,9 @@ func (a *applier) dropExtension(name string, s *sql.Drop) error {
 		return f.Uses(func(t catalog.TypeRef) bool { return extension.Of(t.Type.OID) == name })
 	})
 	deps = append(deps, searchDefiner{a}.ofExtension(name)...)
+	deps = append(deps, earthDefiner{a}.dependents(name)...)
 	for _, d := range a.cat().Domains() {
-		if extension.Of(d.Type.OID) == name {
+		if extension.Of(d.Type.OID) == name && d.Extension == "" {
 			deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
 		}
 	}
@@ -162,6 +176,11 @@ func (a *applier) dropExtension(name string, s *sql.Drop) error {
 	}
 	if err := a.dropAll(deps); err != nil {
 		return err
+	}
+	if d := (earthDefiner{a}).domain(); d != nil && name == earthExtension {
+		if err := a.dropDomain(d, s.Cascade); err != nil {
+			return err
+		}
 	}
 	a.edit.DropExtension(name)
 	return nil

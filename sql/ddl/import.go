@@ -3,6 +3,7 @@ package ddl
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
@@ -299,6 +300,8 @@ func (im *importer) matchEnums() {
 		var oid types.OID
 		if have, ok := im.cat().Enum(nil, sql.Name{e.Schema, e.Name}); ok {
 			oid = have.OID
+		} else if subtype := types.RangeElem(e.OID); subtype != 0 {
+			oid = types.RangeOID(subtype, fmt.Sprint(e.Schema, e.Name, im.ID, im.Database, im.edit.NextOID()), taken)
 		} else {
 			oid = types.EnumOID(e.Schema, e.Name, []string{im.ID, im.Database}, im.edit.NextOID(), taken)
 		}

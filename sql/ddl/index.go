@@ -268,7 +268,8 @@ var btreeClasses = strings.Fields(`
 	bool_ops bpchar_ops bpchar_pattern_ops bytea_ops char_ops date_ops float4_ops float8_ops int2_ops int4_ops
 	cidr_ops inet_ops int8_ops interval_ops jsonb_ops name_ops numeric_ops oid_ops text_ops text_pattern_ops time_ops timestamp_ops
 	timestamptz_ops timetz_ops uuid_ops range_ops macaddr_ops macaddr8_ops varchar_ops varchar_pattern_ops array_ops record_ops
-	bit_ops varbit_ops vector_ops halfvec_ops sparsevec_ops tsvector_ops tsquery_ops citext_ops citext_pattern_ops btree_hstore_ops`)
+	bit_ops varbit_ops vector_ops halfvec_ops sparsevec_ops tsvector_ops tsquery_ops citext_ops citext_pattern_ops btree_hstore_ops
+	ltree_ops cube_ops multirange_ops`)
 
 // bounds are the least and greatest value of a numeric option.
 type bounds struct{ least, greatest int }

@@ -75,6 +75,14 @@ func (a *applier) needsType(t types.Type) {
 	if slices.Contains(search, cmp.Or(types.ElemOf(t.OID), t.OID)) {
 		a.needs(protocol.Extensible)
 	}
+	if oid := cmp.Or(types.ElemOf(t.OID), t.OID); types.IsGeometric(oid) || types.RangeOf(oid) != 0 || isLateExtension(extension.Of(oid)) {
+		a.needs(protocol.Serializable)
+	}
+}
+
+// isLateExtension reports whether an extension came with protocol.Serializable.
+func isLateExtension(name string) bool {
+	return name == "ltree" || name == "cube" || name == earthExtension
 }
 
 // needsFunction requires the protocol version in which all processes have a function.
@@ -84,6 +92,8 @@ func (a *applier) needsFunction(fn *builtin.Func) {
 		a.needs(protocol.Replication)
 	case fn.Name == "vector_maxsim_distance":
 		a.needs(protocol.Identity)
+	case isLateExtension(extension.Of(fn.OID)):
+		a.needs(protocol.Serializable)
 	case extension.IsContrib(extension.Of(fn.OID)):
 		a.needs(protocol.Extensible)
 	}

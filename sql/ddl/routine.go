@@ -32,6 +32,13 @@ func (a *applier) applyRoutine(stmt sql.RoutineStatement) error {
 		return err
 	case *sql.CreateComposite:
 		return a.createComposite(s)
+	case *sql.Define:
+		switch s.Kind {
+		case "aggregate":
+			return aggregateDefiner{a}.create(s)
+		case "range":
+			return rangeDefiner{a}.create(s)
+		}
 	case *sql.Policy:
 		return policies{a}.apply(s)
 	case *sql.CreateTrigger:
@@ -72,12 +79,20 @@ func (a *applier) createRoutine(s *sql.CreateRoutine) error {
 	if err := cmp.Or(a.setResult(f, s.Returns), a.setOptions(f, s.Options), checkPseudoTypes(f)); err != nil {
 		return err
 	}
+	if err := a.storeRoutine(f, s.Replace); err != nil { // first, because the body may call the function
+		return err
+	}
+	return a.examineBody(f)
+}
+
+// storeRoutine adds a routine or, with replace, puts it in the place of the one with its signature.
+func (a *applier) storeRoutine(f *catalog.Function, replace bool) error {
 	if old := a.sameSignature(f); old == nil {
 		f.OID = a.edit.NextOID()
 		if err := (pinner{applier: a}).admit(f); err != nil {
 			return err
 		}
-	} else if !s.Replace {
+	} else if !replace {
 		return types.Errorf("42723", "function %q already exists with same argument types", f.Name)
 	} else if err := a.mayReplace(old, f); err != nil {
 		return err
@@ -89,8 +104,8 @@ func (a *applier) createRoutine(s *sql.CreateRoutine) error {
 			}
 		}
 	}
-	a.edit.PutFunction(f) // first, because the body may call the function
-	return a.examineBody(f)
+	a.edit.PutFunction(f)
+	return nil
 }
 
 // setBody sets the language and the source.
@@ -335,7 +350,7 @@ func (a *applier) mayReplace(old, f *catalog.Function) error {
 	}
 	sameOutput := func(a, b catalog.Parameter) bool { return sameType(a, b) && a.Name == b.Name }
 	switch {
-	case old.Procedure != f.Procedure:
+	case old.Kind() != f.Kind():
 		return types.Errorf("42809", "cannot change routine kind").WithDetail("%q is a %s.", old.Name, old.Kind())
 	case old.Result != f.Result, old.SetOf != f.SetOf,
 		f.Result.Type.OID == types.RecordOID && !slices.EqualFunc(old.Outputs(), f.Outputs(), sameOutput):
@@ -351,6 +366,11 @@ func (a *applier) mayReplace(old, f *catalog.Function) error {
 		}
 	}
 	return nil
+}
+
+// isOfKind reports whether a statement about a kind of routines may name f. FUNCTION includes aggregates.
+func isOfKind(f *catalog.Function, kind string) bool {
+	return kind == "routine" || kind == f.Kind() || kind == "function" && f.Aggregate != nil
 }
 
 // findRoutine finds the routine that a signature names: 42883 if there is none.
@@ -371,7 +391,7 @@ func (a *applier) findRoutine(kind string, s sql.Signature) (*catalog.Function, 
 	}
 	found := slices.DeleteFunc(a.cat().Overloads(a.env.SearchPath, s.Name), func(f *catalog.Function) bool {
 		if !s.Listed {
-			return kind != "routine" && kind != f.Kind()
+			return !isOfKind(f, kind)
 		}
 		return !slices.EqualFunc(f.Inputs(), inputs, sameType) && !slices.EqualFunc(f.Passed(), inputs, sameType)
 	})
@@ -387,7 +407,7 @@ func (a *applier) findRoutine(kind string, s sql.Signature) (*catalog.Function, 
 	}):
 		return nil, types.Errorf("42725", "%s name %q is not unique", kind, name).
 			WithHint("Specify the argument list to select the %s unambiguously.", kind)
-	case kind != "routine" && kind != found[0].Kind():
+	case !isOfKind(found[0], kind):
 		return nil, types.Errorf("42809", "%s is not a %s", listed, kind)
 	}
 	return found[0], nil
@@ -420,6 +440,8 @@ func (a *applier) alterRoutine(s *sql.AlterRoutine) error {
 		f.ACL, f.Owner = catalog.Reowned(f.ACL, f.Owner, owner), owner
 	case s.NewName != "", s.Schema != "":
 		return a.moveRoutine(f, cmp.Or(s.Schema, f.Schema), cmp.Or(types.TruncateName(s.NewName), f.Name))
+	case f.Aggregate != nil:
+		return types.Errorf("42809", "%q is an aggregate function", f.Name)
 	default:
 		err = a.setOptions(f, s.Options)
 	}
@@ -447,7 +469,7 @@ func (a *applier) grantRoutines(s *sql.Grant, kind string, inSchemas bool) error
 			return types.Errorf("3F000", "schema %q does not exist", schema)
 		}
 		list = append(list, slices.DeleteFunc(a.cat().Functions(), func(f *catalog.Function) bool {
-			return f.Schema != schema || kind != "routine" && kind != f.Kind()
+			return f.Schema != schema || !isOfKind(f, kind)
 		})...)
 	}
 	for _, f := range list {

@@ -244,6 +244,12 @@ func (a *applier) dropRoutines(s *sql.DropRoutine) error {
 		if err != nil {
 			return err
 		}
+		switch {
+		case f.Aggregate != nil && s.Kind == "function":
+			return types.Errorf("42809", "%q is an aggregate function", f.Name).WithHint("Use DROP AGGREGATE to drop aggregate functions.")
+		case f.Constructs != 0:
+			return types.Errorf("2BP01", "cannot drop %s because type %s requires it", a.routineDependent(f).what, f.Constructs.Name())
+		}
 		if schema, _ := a.cat().Schema(f.Schema); !a.cat().Acts(a.user.OID, schema.Owner) {
 			err = a.owns(f.Owner, f.Kind(), f.Name)
 		}
@@ -263,7 +269,7 @@ func (a *applier) dropRoutine(f *catalog.Function, cascade bool) error {
 		return nil
 	}
 	a.dropping[f.OID] = true
-	var deps []dependent
+	deps := aggregateDefiner{a}.supportedBy(f)
 	add := func(d dependent) {
 		if !slices.ContainsFunc(deps, func(o dependent) bool { return o.what == d.what }) {
 			deps = append(deps, d)

@@ -287,7 +287,7 @@ func (a *applier) condition(e sql.Expr, rel *catalog.Relation, what, argument st
 // that reads or prints by DateStyle.
 func volatile(e plan.Expr) (found bool) {
 	dated := func(t types.Type) bool {
-		oid := cmp.Or(types.RangeElem(t.OID), types.ElemOf(t.OID), t.OID)
+		oid := cmp.Or(types.RangeElem(cmp.Or(types.RangeOf(t.OID), t.OID)), types.ElemOf(t.OID), t.OID)
 		return oid == types.DateOID || oid == types.TimestampOID || oid == types.TimestampTZOID
 	}
 	text := func(t types.Type) bool {

@@ -16,9 +16,10 @@ type aggregator struct {
 	typs   []types.Type
 	filter evaluator
 	order  *sorter
-	mem    *account // of whoever has the groups
-	keeps  bool     // the accumulator keeps its arguments
-	sign   int      // of min and max, see best
+	mem    *account  // of whoever has the groups
+	keeps  bool      // the accumulator keeps its arguments
+	sign   int       // of min and max, see best
+	user   *userFold // nil for a built-in aggregate
 }
 
 // keeping are the aggregates whose state grows with each row.
@@ -29,11 +30,17 @@ func (env *Env) aggregator(a plan.AggCall, mem *account) (*aggregator, error) {
 	if a.Grouping != nil {
 		return &aggregator{call: a}, nil
 	}
-	if a.Agg.New == nil {
+	user := plan.UserAggregateOf(a.Agg)
+	if a.Agg.New == nil && user == nil {
 		return nil, types.Errorf("0A000", "aggregate %s is not supported", a.Agg.Name)
 	}
 	g := &aggregator{call: a, mem: mem, keeps: slices.Contains(keeping, a.Agg.Name), sign: bestSign(a)}
 	var err error
+	if user != nil {
+		if g.user, err = newUserFold(env, user); err != nil {
+			return nil, err
+		}
+	}
 	if g.args, err = env.compileAll(a.Args); err != nil {
 		return nil, err
 	}
@@ -53,9 +60,10 @@ func (env *Env) aggregator(a plan.AggCall, mem *account) (*aggregator, error) {
 // for the group's end, in runs of a file when there is no room for them.
 type state struct {
 	acc     builtin.Accumulator
-	best    best  // of min and max, told to acc at the end
-	rows    int   // taken so far
-	held    int64 // bytes that it has counted: of what waits, or of what acc keeps
+	folded  *folded // in place of acc, for a user's aggregate
+	best    best    // of min and max, told to acc at the end
+	rows    int     // taken so far
+	held    int64   // bytes that it has counted: of what waits, or of what acc keeps
 	waiting []keyed
 	runs    []*tape
 	seen    map[string]struct{}
@@ -65,6 +73,9 @@ type state struct {
 func (g *aggregator) start() *state {
 	if g.call.Grouping != nil {
 		return nil
+	}
+	if g.user != nil {
+		return &state{folded: &folded{value: g.user.Initial, begun: !g.user.Initial.IsNull()}}
 	}
 	return &state{acc: g.call.Agg.New(g.typs)}
 }
@@ -111,6 +122,12 @@ func (g *aggregator) add(env *Env, s *state, row types.Row) error {
 func (g *aggregator) take(env *Env, s *state, args types.Row) error {
 	more := int64(0)
 	switch {
+	case g.user != nil:
+		before := types.Footprint(s.folded.value)
+		if err := g.user.add(env, s.folded, args); err != nil {
+			return err
+		}
+		more = max(types.Footprint(s.folded.value)-before, -s.held)
 	case g.sign != 0:
 		more = s.best.take(args[0], g.sign)
 	case g.keeps:
@@ -122,7 +139,7 @@ func (g *aggregator) take(env *Env, s *state, args types.Row) error {
 			return err
 		}
 	}
-	if g.sign != 0 {
+	if g.sign != 0 || g.user != nil {
 		return nil
 	}
 	return s.acc.Add(env.Builtin, args)
@@ -224,12 +241,20 @@ func (g *aggregator) result(env *Env, s *state) (types.Value, error) {
 		return g.place(env, s)
 	}
 	if len(s.waiting) > 0 || len(s.runs) > 0 {
-		err := g.inOrder(env.run.ctx, s, func(k keyed) error { return s.acc.Add(env.Builtin, k.row) })
+		err := g.inOrder(env.run.ctx, s, func(k keyed) error {
+			if g.user != nil {
+				return g.user.add(env, s.folded, k.row)
+			}
+			return s.acc.Add(env.Builtin, k.row)
+		})
 		if err != nil {
 			return types.Null, err
 		}
 		g.mem.free(s.held)
 		s.waiting, s.seen, s.runs, s.held = nil, nil, nil, 0
+	}
+	if g.user != nil {
+		return g.user.result(env, s.folded)
 	}
 	if !s.best.IsNull() {
 		if err := s.acc.Add(env.Builtin, types.Row{s.best.Value}); err != nil {

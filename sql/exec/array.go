@@ -297,7 +297,7 @@ func (env *Env) compileSubscript(e *plan.Subscript) (evaluator, error) {
 		if err != nil || v.IsNull() {
 			return types.Null, err
 		}
-		a := subscripted(v)
+		a := subscripted(v, e.Typ.OID)
 		ranges := make([][2]int, len(index))
 		for i, b := range index {
 			low, high := 1, 0
@@ -330,8 +330,20 @@ func (env *Env) compileSubscript(e *plan.Subscript) (evaluator, error) {
 }
 
 // subscripted gives the array that subscripts count in; a name is one of "char" from 0 on,
-// filled up with zeros.
-func subscripted(v types.Value) *types.Array {
+// filled up with zeros. A geometric value is one of numbers or points, as elem says, from 0 on.
+func subscripted(v types.Value, elem types.OID) *types.Array {
+	if v.Kind() == types.KindBytes {
+		a := &types.Array{Elem: elem, Lower: []int{0}}
+		for n := v.AsCoordinates(); len(n) > 0; n = n[1:] {
+			e := types.Float(n[0])
+			if elem == types.PointOID {
+				e, n = types.Coordinates(n[:2]...), n[1:]
+			}
+			a.Elems = append(a.Elems, e)
+		}
+		a.Dims = []int{len(a.Elems)}
+		return a
+	}
 	if v.Kind() != types.KindText {
 		return v.AsArray()
 	}

@@ -37,7 +37,7 @@ func (d dependencyRows) onSchema(from object, schema string) {
 
 // onType skips PostgreSQL's own types, which cannot be dropped.
 func (d dependencyRows) onType(from object, t types.OID) {
-	if t >= catalog.HeliosSchemaOID {
+	if t >= catalog.HeliosSchemaOID || extension.Of(t) != "" {
 		d.add(from, object{pgType, t, 0}, 'n')
 	}
 }
@@ -47,11 +47,15 @@ func (v *View) dependencies(emit func(fields)) {
 	for _, x := range v.cat.Extensions() {
 		if !x.Builtin() {
 			d.onSchema(object{pgExtension, x.OID, 0}, v.extensionSchema(x.Name))
+			if cube, ok := v.cat.Extension("cube"); ok && x.Name == "earthdistance" {
+				d.add(object{pgExtension, x.OID, 0}, object{pgExtension, cube.OID, 0}, 'n')
+			}
 			members(x.Name, func(class, oid types.OID) { d.add(object{class, oid, 0}, object{pgExtension, x.OID, 0}, 'e') })
 		}
 	}
 	for _, e := range v.cat.Enums() {
 		d.onSchema(object{pgType, e.OID, 0}, e.Schema)
+		d.onSupport(object{pgType, e.OID, 0}, e.Difference)
 		d.add(object{pgType, e.OID + 1, 0}, object{pgType, e.OID, 0}, 'i')
 	}
 	for _, domain := range v.cat.Domains() {
@@ -74,6 +78,9 @@ func (v *View) dependencies(emit func(fields)) {
 func (d dependencyRows) ofDomain(domain *catalog.Domain) {
 	self := object{pgType, domain.OID, 0}
 	d.onSchema(self, domain.Schema)
+	if x, ok := d.cat.Extension(domain.Extension); ok {
+		d.add(self, object{pgExtension, x.OID, 0}, 'e')
+	}
 	d.onType(self, domain.Type.OID)
 	d.ofText(self, domain.Default)
 	for _, c := range domain.Checks {

@@ -147,6 +147,7 @@ func (v *View) usedExtensions() map[string]bool {
 			expr(c.Expr, d.Row())
 		}
 	}
+	q.used["cube"] = q.used["cube"] || q.used["earthdistance"]
 	return q.used
 }
 

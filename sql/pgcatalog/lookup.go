@@ -344,7 +344,7 @@ func (l *lookup) typeName(oid types.OID) (string, bool) {
 
 // enum finds an enumerated type by its number or that of its array type.
 func (l *lookup) enum(oid types.OID) (*catalog.Enum, bool) {
-	if elem := types.ElemOf(oid); types.IsEnum(elem) {
+	if elem := types.ElemOf(oid); types.IsUserDefined(elem) {
 		oid = elem
 	}
 	return l.view.cat.EnumByOID(oid)

@@ -136,6 +136,7 @@ func constant(t types.OID, v types.Value) string {
 }
 
 func (v *View) aggregates(emit func(fields)) {
+	v.userAggregates(emit)
 	for _, f := range v.functions() {
 		if f.Kind == 'a' {
 			emit(fields{

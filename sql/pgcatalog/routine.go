@@ -49,6 +49,9 @@ func (v *View) routine(f *catalog.Function) fields {
 	if f.Language == "sql" {
 		row["prolang"] = sqlLanguage
 	}
+	if f.Aggregate != nil {
+		row["prolang"] = internalLanguage
+	}
 	if f.Standard != "" {
 		row["prosrc"], row["prosqlbody"] = "", f.Source
 	}
@@ -166,7 +169,7 @@ func (v *View) routineDefinition(function string, f *catalog.Function, args []ty
 			return v.parameterDefault(f.Params[i], path), true
 		}
 	case "pg_get_functiondef":
-		return v.routineDef(f, path), true
+		return v.routineDef(f, path), f.Aggregate == nil
 	}
 	return "", false
 }
@@ -246,7 +249,12 @@ func (l *lookup) routineName(f *catalog.Function, arguments bool) string {
 
 func (d dependencyRows) ofRoutine(f *catalog.Function) {
 	self := object{pgProc, f.OID, 0}
+	if f.Constructs != 0 {
+		d.add(self, object{pgType, f.Constructs, 0}, 'i')
+		return
+	}
 	d.onSchema(self, f.Schema)
+	d.onSupport(self, f.Aggregate.Support()...)
 	for _, p := range append(slices.Clone(f.Params), catalog.Parameter{TypeRef: f.Result}) {
 		if p.Row != 0 {
 			p.Type = types.T(types.RecordOID) // an array of rows has no type of its own
@@ -289,6 +297,9 @@ func (v *View) infoRoutines(emit func(fields)) {
 		}
 		if f.Language == "sql" {
 			row["routine_body"] = "SQL"
+		}
+		if f.Aggregate != nil {
+			delete(row, "routine_type")
 		}
 		if f.Definer {
 			row["security_type"] = "DEFINER"

@@ -13,6 +13,9 @@ func invertedClasses() []opclass {
 		{oid: 10521, method: btreeOID, name: "tsquery_ops", input: types.TSQueryOID, standard: true},
 		{oid: 14202, method: btreeOID, name: "citext_ops", input: types.CITextOID, standard: true},
 		{oid: 14203, method: btreeOID, name: "citext_pattern_ops", input: types.CITextOID},
+		{oid: 10522, method: btreeOID, name: "multirange_ops", input: types.AnyMultirangeOID, standard: true},
+		{oid: 15508, method: btreeOID, name: "ltree_ops", input: types.LtreeOID, standard: true},
+		{oid: 15703, method: btreeOID, name: "cube_ops", input: types.CubeOID, standard: true},
 		{oid: 14404, method: btreeOID, name: "btree_hstore_ops", input: types.HstoreOID, standard: true},
 	}
 	for _, c := range inverted.Classes {

@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/inverted"
@@ -163,6 +164,8 @@ func defaultOpclass(am, t types.OID) types.OID {
 		t = types.AnyArrayOID
 	case types.RangeElem(t) != 0:
 		t = types.AnyRangeOID
+	case types.RangeOf(t) != 0:
+		t = types.AnyMultirangeOID
 	}
 	for i := range opclassList {
 		if c := &opclassList[i]; c.method == am && c.input == t && c.standard {
@@ -319,6 +322,7 @@ func (v *View) enums(emit func(fields)) {
 
 // ranges shows the range types.
 func (v *View) ranges(emit func(fields)) {
+	v.userRanges(emit)
 	for _, t := range types.Builtins() {
 		elem := types.RangeElem(t.OID)
 		if elem == 0 || t.Kind != 'r' {
@@ -326,7 +330,7 @@ func (v *View) ranges(emit func(fields)) {
 		}
 		canonical, _ := v.funcNamed(t.Name + "_canonical")
 		emit(fields{
-			"rngtypid": t.OID, "rngsubtype": elem, "rngmultitypid": 0, "rngcollation": 0,
+			"rngtypid": t.OID, "rngsubtype": elem, "rngmultitypid": types.MultirangeOf(t.OID), "rngcollation": 0,
 			"rngsubopc": defaultOpclass(btreeOID, elem), "rngcanonical": canonical, "rngsubdiff": 0,
 		})
 	}
@@ -336,7 +340,7 @@ func (v *View) builtinType(t *types.Info, schema types.OID) fields {
 	f := fields{
 		"oid": t.OID, "typname": t.Name, "typnamespace": schema, "typowner": catalog.SuperuserOID,
 		"typlen": t.Len, "typbyval": t.ByVal, "typtype": t.Kind, "typcategory": t.Category,
-		"typispreferred": t.Preferred, "typisdefined": true, "typdelim": byte(','), "typelem": t.Elem,
+		"typispreferred": t.Preferred, "typisdefined": true, "typdelim": types.ArrayDelimiter(cmp.Or(types.ElemOf(t.OID), t.OID)), "typelem": t.Elem,
 		"typarray": t.Array, "typalign": t.Align, "typstorage": t.Storage, "typtypmod": -1, "typcollation": t.Collation,
 	}
 	for column, suffixes := range ioFunctions {
@@ -359,6 +363,12 @@ func ioStem(t *types.Info, column string) string {
 		return "enum"
 	case t.Kind == 'r':
 		return "range"
+	case t.Kind == 'm':
+		return "multirange"
+	case t.OID == types.PolygonOID:
+		return "poly"
+	case t.OID == types.LtxtqueryOID:
+		return "ltxtq"
 	case array && (column == "typmodin" || column == "typmodout"):
 		return types.Lookup(t.Elem).Name
 	case array, column == "typsubscript" && t.Len == -1 && t.Elem != 0:

@@ -307,6 +307,8 @@ func applySubscripts(k *block, x Expr, chain []*sql.Subscript) (_ Expr, err erro
 		return k.callNamed("fetchval", x, key)
 	case types.NameOID:
 		elem = types.CharOID
+	case types.PointOID, types.LineOID, types.BoxOID, types.LsegOID:
+		elem = types.Lookup(x.Type().OID).Elem
 	}
 	if elem == 0 {
 		return nil, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting",
@@ -322,7 +324,7 @@ func applySubscripts(k *block, x Expr, chain []*sql.Subscript) (_ Expr, err erro
 			return nil, err
 		}
 		if c.Slice {
-			if x.Type().OID == types.NameOID {
+			if !types.IsArray(x.Type().OID) {
 				return nil, types.Errorf("0A000", "slices of fixed-length arrays not implemented")
 			}
 			s.Typ = x.Type()

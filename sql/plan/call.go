@@ -56,6 +56,9 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	if f.Over != nil {
 		return k.windowCall(f)
 	}
+	if (aggregateBinder{k}).meant(f) {
+		return k.addAggregate(f)
+	}
 	if x, err := routineCall(k, f); x != nil || err != nil {
 		return x, err
 	}
@@ -349,7 +352,24 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 	if call.Func.Name == "populate_record" { // needs the fields of its row
 		return k.finishCall(&Call{Fn: call.Func, Args: args, Typ: typ})
 	}
+	if comparesSizes(name, op.Left) {
+		name = ""
+	}
 	return &Call{Fn: call.Func, Op: name, Args: args, Typ: typ}, nil
+}
+
+// comparesSizes reports whether an operator is a comparison of geometric values. Those compare areas or
+// lengths within a tolerance, so plans must not take them for the equality or the order of keys.
+func comparesSizes(op string, operand types.OID) bool {
+	return types.IsGeometric(operand) && slices.Contains([]string{"=", "<>", "<", "<=", ">", ">="}, op)
+}
+
+// checkQuantified refuses ANY, ALL and IN with such an operator.
+func checkQuantified(op string, operand types.OID) error {
+	if !comparesSizes(op, operand) {
+		return nil
+	}
+	return types.Errorf("0A000", "operator %s of type %s is not supported with ANY, ALL or IN", op, operand.Name()).WithHint("Use EXISTS.")
 }
 
 // arrayOperator binds left op ANY/ALL (array).
@@ -371,6 +391,9 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 	if call.Ret != types.BoolOID {
 		return nil, types.Errorf("42809", "op ANY/ALL (array) requires operator to yield boolean")
 	}
+	if err := checkQuantified(name, call.Args[0]); err != nil {
+		return nil, err
+	}
 	if row := max(left.Type().OID, elem); call.Args[0] == types.RecordOID && types.IsComposite(row) {
 		call = &builtin.Call{Func: call.Func, Args: []types.OID{row, row}}
 	}
@@ -387,6 +410,11 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 
 // resolveAggregate finds the aggregate of a call and casts its arguments.
 func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggregate, []Expr, types.Type, error) {
+	if agg, args, err := (aggregateBinder{k}).resolve(f, args); err != nil {
+		return nil, nil, types.Type{}, err
+	} else if agg != nil {
+		return agg, args, types.T(agg.Ret), nil
+	}
 	name, ok := k.b.builtinName(f.Name)
 	if !ok || !isAggregate(name) {
 		return nil, nil, types.Type{}, types.Errorf("42809", "%s is not a window function nor an aggregate function", f.Name)

@@ -164,7 +164,7 @@ func keepsOrder(n Node) bool {
 // and the values of plan's only row over that join. It returns nil if that is invalid or of no use.
 func (u unnester) joinGroups(input, plan Node, args []Expr) (*Join, []Expr) {
 	values, agg := overAggregate(plan)
-	if agg == nil || len(args) == 0 || slices.ContainsFunc(args, func(e Expr) bool { return !infallible(e) }) {
+	if agg == nil || len(args) == 0 || len(userAggregates(agg)) > 0 || slices.ContainsFunc(args, func(e Expr) bool { return !infallible(e) }) {
 		return nil, nil
 	}
 	rows, conds, ok := pullUp(agg.Input)

@@ -314,6 +314,9 @@ func (d *deparser) aggregate(n *Aggregate) *query {
 
 func (d *deparser) aggCall(a AggCall, cols []sql.Expr) sql.Expr {
 	f := &sql.FuncCall{Name: sql.Name{a.Agg.Name}, Star: a.Star, Distinct: a.Distinct, Args: d.exprs(a.Args, cols), At: -1}
+	if u := UserAggregateOf(a.Agg); u != nil {
+		f.Name = u.name
+	}
 	if a.Star {
 		f.Args = nil
 	}

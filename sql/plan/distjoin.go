@@ -144,6 +144,9 @@ func pushableAggregate(n *Aggregate) bool {
 		if a.Agg != nil && a.Agg.Name == "bm25_statistics" && len(a.Args) == 2 && !readsColumn(a.Args[1]) {
 			a.Args = []Expr{a.Args[0], withoutOuter(a.Args[1])} // an index answers for each frame; the alternative fetches the table
 		}
+		if u := UserAggregateOf(a.Agg); u != nil && !u.portable {
+			return false
+		}
 		ok = ok && pushable(a.Args...) && pushable(a.Filter) && pushableKeys(a.OrderBy)
 	}
 	return ok
@@ -159,6 +162,10 @@ func splitAggregate(n *Aggregate, input Node) (partial, final *Aggregate) {
 		final.Group = append(final.Group, &Column{i, g.Type(), n.Columns[i].Name})
 	}
 	for _, a := range n.Aggs {
+		if merged, ok := splitUserAggregate(a, partial); ok {
+			final.Aggs = append(final.Aggs, merged)
+			continue
+		}
 		if a.Distinct && !sameOverSet(a.Agg.Name) || len(a.OrderBy) > 0 || a.Grouping != nil || a.Agg.Split == nil {
 			return nil, nil
 		}

@@ -110,6 +110,9 @@ func (k *block) fromItem(item sql.TableExpr, left *scope) (Node, *scope, error) 
 	defer func() { k.b.depth-- }()
 	switch t := item.(type) {
 	case *sql.Table:
+		if t.Sample != nil {
+			return tableSampler{k}.from(t)
+		}
 		return k.fromTable(t)
 	case *sql.Derived:
 		return k.fromDerived(t)

@@ -37,6 +37,11 @@ func (q *Query) UserObjects() (userTypes, functions []types.OID) {
 	}
 	EachNode(q.Root, func(n Node) bool {
 		eachExpr(n, func(e Expr) { Walk(e, visit) })
+		for _, a := range userAggregates(n) {
+			functions = append(functions, a.OID)
+			Walk(UserAggregateOf(a).Step, visit)
+			Walk(UserAggregateOf(a).Final, visit)
+		}
 		return true
 	})
 	return userTypes, functions

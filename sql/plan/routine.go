@@ -38,6 +38,9 @@ func describeFunc(f *catalog.Function) *builtin.Func {
 		OID: f.OID, Name: f.Name, Ret: f.Result.Type.OID, Strict: f.Strict, Volatility: f.Volatility, SRF: f.SetOf, Kind: 'f',
 		Routine: &catalog.Routine{Function: f},
 	}
+	if f.Aggregate != nil {
+		fn.Kind = 'a'
+	}
 	for _, p := range f.Passed() {
 		fn.Args, fn.ArgNames = append(fn.Args, p.Type.OID), append(fn.ArgNames, p.Name)
 		fn.Variadic = p.Mode == catalog.ModeVariadic
@@ -128,7 +131,7 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 		return nil, err
 	}
 	r := RoutineOf(call.Func)
-	if r == nil {
+	if r == nil || r.Aggregate != nil && !procedure {
 		k.sets = k.sets[:sets]
 		return nil, nil
 	}
@@ -311,6 +314,9 @@ func SeesEarlierRows(n Node) (found bool) {
 func nests(root Node) (found bool) {
 	EachNode(root, func(n Node) bool {
 		eachExpr(n, func(e Expr) { found = found || runsStatements(e) })
+		for _, a := range userAggregates(n) {
+			found = found || !a.Routine.SelfContained()
+		}
 		for _, t := range TriggersOf(n) {
 			found = found || t.Nests
 		}

@@ -206,6 +206,9 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 		if call.Typ.OID != types.BoolOID {
 			return nil, types.Errorf("42804", "operator %s must return type boolean", op)
 		}
+		if err := checkQuantified(op, call.Args[0].Type().OID); err != nil {
+			return nil, err
+		}
 		s.Left = append(s.Left, call.Args[0])
 		s.Fns = append(s.Fns, call.Fn)
 		want[i] = call.Args[1].Type()
@@ -240,7 +243,7 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 	saved := k.inAgg
 	k.inAgg = f.Over == nil // a window function's arguments may be aggregates
 	defer func() { k.inAgg = saved }()
-	args, err := k.exprs(f.Args)
+	args, err := k.exprs(aggregateBinder{k}.written(f))
 	if err != nil {
 		return a, err
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -165,7 +166,7 @@ func (k *block) through(view *catalog.Relation, alias, verb, letter string) (*wr
 	defer k.b.ofCatalog()()
 	need := k.b.needs(view, letter)
 	q := view.ViewQuery()
-	if why := NotSimple(q); why != "" {
+	if why := cmp.Or(NotSimple(q), returnsUserAggregate(k.b.env.Catalog, q)); why != "" {
 		return nil, notUpdatable(view, verb, why)
 	}
 	around := k.b.as
@@ -245,7 +246,9 @@ func NotSimple(q *sql.Select) string {
 		return "Views that return " + what + " are not automatically updatable."
 	}
 	if len(q.From) == 1 {
-		if _, ok := q.From[0].(*sql.Table); ok {
+		if t, ok := q.From[0].(*sql.Table); ok && t.Sample != nil {
+			return "Views containing TABLESAMPLE are not automatically updatable."
+		} else if ok {
 			return ""
 		}
 	}

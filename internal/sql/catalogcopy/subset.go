@@ -178,7 +178,9 @@ func (n *needs) grow(o *Objects, table *catalog.Relation) {
 		}
 	}
 	for _, e := range o.Enums {
-		n.wants(e.OID, e.Schema, e.Name)
+		if n.wants(e.OID, e.Schema, e.Name) {
+			maps.Copy(n.oids, mentioned(&e.Difference))
+		}
 	}
 	for _, d := range o.Domains {
 		if n.wants(d.OID, d.Schema, d.Name) {
@@ -190,6 +192,9 @@ func (n *needs) grow(o *Objects, table *catalog.Relation) {
 		}
 	}
 	for _, f := range o.Functions {
+		if n.oids[f.Constructs] {
+			n.oids[f.OID] = true
+		}
 		takesOtherTable := f.Uses(func(t catalog.TypeRef) bool {
 			return slices.ContainsFunc(o.Relations, func(r *catalog.Relation) bool { return r.OID == t.Row && r != table && !isSupport(r) })
 		})

@@ -42,6 +42,10 @@ var contrib = []struct {
 	{14600, "btree_gin"},
 	{14700, "btree_gist"},
 	{14800, ""},
+	{15500, "ltree"},
+	{15700, "cube"},
+	{15800, "earthdistance"},
+	{15900, ""},
 }
 
 // IsContrib reports whether an extension is in the list contrib. The members of those must not change

@@ -24,6 +24,8 @@ const (
 	Trigram
 	Text
 	Sparse
+	Ltree
+	Cube
 )
 
 // Class is an operator class of the access methods gin, gist, spgist and brin.
@@ -56,6 +58,19 @@ var Classes = func() []Class {
 		{10410, "spgist", "text_ops", types.TextOID, true, None},
 		{10411, "brin", "range_inclusion_ops", types.AnyRangeOID, true, None},
 		{10412, "brin", "inet_inclusion_ops", types.InetOID, true, None},
+		{10413, "gist", "point_ops", types.PointOID, true, None},
+		{10414, "gist", "box_ops", types.BoxOID, true, None},
+		{10415, "gist", "poly_ops", types.PolygonOID, true, None},
+		{10416, "gist", "circle_ops", types.CircleOID, true, None},
+		{10417, "gist", "multirange_ops", types.AnyMultirangeOID, true, None},
+		{10510, "spgist", "quad_point_ops", types.PointOID, true, None},
+		{10511, "spgist", "kd_point_ops", types.PointOID, false, None},
+		{10512, "spgist", "box_ops", types.BoxOID, true, None},
+		{10513, "spgist", "poly_ops", types.PolygonOID, true, None},
+		{10514, "brin", "box_inclusion_ops", types.BoxOID, true, None},
+		{15506, "gist", "gist_ltree_ops", types.LtreeOID, true, Ltree},
+		{15507, "gist", "gist__ltree_ops", types.ArrayOf(types.LtreeOID), true, None},
+		{15702, "gist", "gist_cube_ops", types.CubeOID, true, Cube},
 		{14000, "gin", "gin_trgm_ops", types.TextOID, false, Trigram},
 		{14001, "gist", "gist_trgm_ops", types.TextOID, false, Trigram},
 		{14402, "gin", "gin_hstore_ops", types.HstoreOID, true, Hstore},
@@ -89,6 +104,8 @@ func (c *Class) accepts(t types.OID) bool {
 		return types.IsArray(t) && types.Comparable(types.ElemOf(t))
 	case types.AnyRangeOID:
 		return types.RangeElem(t) != 0
+	case types.AnyMultirangeOID:
+		return types.RangeOf(t) != 0
 	case types.AnyEnumOID:
 		return types.IsEnum(t)
 	case types.TextOID:

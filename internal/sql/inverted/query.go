@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/trigram"
 	"github.com/heliosdb/helios/types"
@@ -77,6 +78,8 @@ var operators = map[Kind][]string{
 	Hstore:   {"@>", "?", "?|", "?&"},
 	Trigram:  {"~~", "~~*", "~", "~*", "=", "%", "%>", "%>>"},
 	Text:     {"@@", "@@@"},
+	Ltree:    {"@>", "<@", "~", "?", "=", "<", "<=", ">", ">="},
+	Cube:     {"<@", "="},
 }
 
 // Supports reports whether Query knows an operator.
@@ -91,6 +94,10 @@ func (k Kind) Query(op string, v types.Value, settings func(string) (string, boo
 		return textQuery(v.AsTSQuery()), nil
 	case k == Trigram:
 		return trigramQuery(op, v.AsText(), settings), nil
+	case k == Ltree && strings.ContainsAny(op, "@~?"):
+		return pathsQuery(op, v), nil
+	case k == Cube && op == "<@":
+		return cubeQuery(v), nil
 	case op == "@?" || op == "@@":
 		return k.pathQuery(op, v.AsText())
 	case op[0] == '?':

@@ -60,6 +60,10 @@ func (k Kind) plainTerms(v types.Value) (terms []string, err error) {
 				terms = append(terms, cut("v"+p.Value.AsText()))
 			}
 		}
+	case Ltree:
+		return []string{pathTerm(v.AsText())}, nil
+	case Cube:
+		return []string{cubeTerm(v)}, nil
 	case Trigram:
 		return trigramTerms(trigram.Of(v.AsText())), nil
 	case JSON, JSONPath:

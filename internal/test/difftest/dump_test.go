@@ -34,6 +34,7 @@ func TestDump(t *testing.T) {
 	t.Run("demo", s.testDemo)
 	t.Run("qualified search", s.testQualifiedSearch)
 	t.Run("objects", s.testObjects)
+	t.Run("types", s.testTypes)
 	t.Run("formats", s.testFormats)
 	t.Run("vectors", s.testVectors)
 	t.Run("corpus", s.testCorpus)
@@ -171,6 +172,18 @@ func (s dumpSides) testObjects(t *testing.T) {
 			"ARRAY['helios.strategy=range', 'helios.split_at=10, 20', 'key=id']",
 		})
 	})
+}
+
+func (s dumpSides) testTypes(t *testing.T) {
+	source := s.cluster.fresh(t)
+	source.script(t, readDumpData(t, "types.sql"))
+	restored := s.roundTrip(t, source, s.cluster, "rv")
+	for _, query := range []string{
+		"SELECT aggfnoid::text, aggtransfn::text, aggfinalfn::text, aggcombinefn::text, agginitval, aggsortop FROM pg_aggregate WHERE aggfnoid::text LIKE 'm\\_%'",
+		"SELECT rngtypid::regtype::text, rngsubtype, rngsubdiff::text FROM pg_range",
+	} {
+		sameLines(t, query, restored.query(t, query+" ORDER BY 1"), source.query(t, query+" ORDER BY 1"))
+	}
 }
 
 // testFormats runs pg_dump and pg_restore with their common flags on a standalone server.

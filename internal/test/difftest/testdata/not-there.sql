@@ -7,7 +7,6 @@ SELECT to_tsquery('english', 'cat') IS NULL;
 SELECT ts_rank(to_tsvector('a cat'), plainto_tsquery('cat')) > 0;
 SELECT 'a cat'::tsvector;
 CREATE TABLE doc (body tsvector);
---@ differs: there are no multiranges
 SELECT int4multirange(int4range(1, 3));
 --@ differs: there is no XML
 SELECT xmlagg(x ORDER BY x) FROM (VALUES (1)) v (x);

@@ -58,7 +58,6 @@ SELECT sum(qty) OVER (ORDER BY day RANGE BETWEEN interval '7 days' PRECEDING AND
 SELECT round(sum(price) / nullif(sum(qty), 0), 4), sum(price) / count(*), (sum(price) * 100.0 / 7)::numeric(12,4) FROM sales;
 SELECT sum(qty) * 1.0 / count(DISTINCT day), sum(qty) / count(*), sum(price) % 7, 10 / 4, 10 / 4.0, 10 % 4, -7 / 2, -7 % 3 FROM sales;
 SELECT * FROM crosstab('select 1');
---@ differs: TABLESAMPLE is not there
 SELECT shop FROM sales TABLESAMPLE SYSTEM (100) LIMIT 0;
 SELECT count(*) FROM sales WHERE (day, day + 10) OVERLAPS (date '2024-02-01', date '2024-02-05');
 SELECT shop, sum(price) AS s FROM sales GROUP BY shop ORDER BY s FETCH FIRST 1 ROW WITH TIES;

@@ -155,7 +155,6 @@ SELECT d.id AS "Id", d.name AS "the name" FROM dept d ORDER BY "Id";
 SELECT dept.id FROM dept d;
 SELECT d.nosuch FROM dept d;
 SELECT (d).name FROM dept d WHERE id = 1;
---@ differs: TABLESAMPLE is not there
 SELECT * FROM emp TABLESAMPLE system (100) WHERE false;
 --@ params 1 | 100
 SELECT name FROM emp WHERE dept_id = $1 AND salary <= $2 ORDER BY name;
