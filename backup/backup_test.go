@@ -423,6 +423,15 @@ func TestRestoreKeepsDefinedTypes(t *testing.T) {
 		WHERE path <@ 'a' AND closed[1] = hours('1:00', '1:00') AND at[1] = 2 AND latitude(spot) = 0 AND days @> 5`, "18:00:00 2")
 }
 
+func TestRestoreKeepsExclusionConstraints(t *testing.T) {
+	w := newWorld(t, nil, `CREATE TABLE stay (room int, days int4range, EXCLUDE USING gist (room WITH =, days WITH &&));
+		INSERT INTO stay VALUES (1, '[1,5)')`)
+	w.archive("INSERT INTO stay VALUES (1, '[5,9)')")
+	w.must(w.restoreAs("copy", 0))
+	w.want("copy", `WITH added AS (INSERT INTO stay VALUES (1, '[8,10)'), (1, '[9,12)') ON CONFLICT DO NOTHING RETURNING days)
+		SELECT string_agg(days::text, ' ') FROM added`, "[9,12)")
+}
+
 func TestOnlySuperusers(t *testing.T) {
 	w := newWorld(t, nil, smallTable+"; CREATE ROLE clerk LOGIN CREATEDB PASSWORD 'clerk'")
 	w.backup()

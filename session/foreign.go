@@ -111,6 +111,9 @@ func (w *keyWork) keys() []types.Row {
 // pointed to stay locked, FOR KEY SHARE.
 func (s *Session) verifyKeys(ctx context.Context, w keyWork) error {
 	keys := w.keys()
+	if w.key.Kind == 'x' {
+		return verifyExclusion(ctx, s, w.key, keys)
+	}
 	if w.key.Unique() {
 		return eachGroup(ctx, w.key, keys, func(g keyGroup) error { return s.verifyUnique(ctx, w.key, g, exec.DuplicateKey) })
 	}
@@ -278,8 +281,14 @@ func (s *Session) validateKeys(ctx context.Context, refs []catalog.ForeignRef) e
 		if !ok {
 			continue // dropped by the same statement
 		}
-		if k.Unique() {
-			if err := s.verifyUnique(ctx, k, keyGroup{}, exec.DuplicatedKey); err != nil {
+		if k.OwnsIndex() {
+			var err error
+			if k.Unique() {
+				err = s.verifyUnique(ctx, k, keyGroup{}, exec.DuplicatedKey)
+			} else {
+				err = validateExclusion(ctx, s, k)
+			}
+			if err != nil {
 				return err
 			}
 			s.deferred.dropKeys(func(w keyWork) bool { return w.key.OID == k.OID })

@@ -21,6 +21,7 @@ type keyGroup struct {
 	many   bool // the last column's parameter is an array
 	// exchange says that the parameters are arrays: of each column's old values, then of the new.
 	exchange bool
+	stored   bool // the statement quotes expressions of the catalog
 }
 
 // with adds parameters of a foreign key's types.
@@ -216,7 +217,7 @@ func mixedText(k *plan.ForeignKey) string {
 // keyStatement runs a statement about keys inside the transaction and gives its rows; log,
 // if there is one, takes what it changes.
 func (s *Session) keyStatement(ctx context.Context, text string, g keyGroup, follows exec.Follows, log *exec.KeyLog) ([]types.Row, error) {
-	st := &prepared{text: text, declared: g.typs, sole: true, own: true}
+	st := &prepared{text: text, declared: g.typs, sole: true, own: true, renewed: g.stored}
 	if entry, ok := s.cached(s.keyOf(st)); ok && len(entry.parsed) == 1 {
 		st.parsed, st.entry = entry.parsed[0], entry
 	} else {

@@ -96,7 +96,7 @@ func (s *Session) dropInUse() error {
 		}
 	}
 	for _, w := range s.deferred.keys {
-		if rel := w.written(); gone(rel) && !w.key.Unique() {
+		if rel := w.written(); gone(rel) && !w.key.OwnsIndex() {
 			return errPending("DROP TABLE", rel)
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Session) unused(ctx context.Context, command string, rel *catalog.Relat
 			continue
 		}
 		// PostgreSQL has nothing pending for a unique key that no other row has.
-		if w.key.Unique() && (!s.renewKey(&w) || s.verifyKeys(ctx, w) == nil) {
+		if w.key.OwnsIndex() && (!s.renewKey(&w) || s.verifyKeys(ctx, w) == nil) {
 			continue
 		}
 		return errPending(command, rel)

@@ -230,7 +230,7 @@ func (s *Session) spread() bool {
 func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
 		Params: params, Builtin: s.builtinContext(), Local: s.temp.tables(),
-		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers,
+		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers, Exclusions: exclusionsOf(s),
 	}
 }
 

@@ -275,14 +275,14 @@ var constraintKinds = map[pg.ConstrType]string{
 	pg.ConstrType_CONSTR_DEFAULT: "default", pg.ConstrType_CONSTR_IDENTITY: "identity",
 	pg.ConstrType_CONSTR_GENERATED: "generated", pg.ConstrType_CONSTR_CHECK: "check",
 	pg.ConstrType_CONSTR_PRIMARY: "primary key", pg.ConstrType_CONSTR_UNIQUE: "unique",
-	pg.ConstrType_CONSTR_FOREIGN: "foreign key",
+	pg.ConstrType_CONSTR_FOREIGN: "foreign key", pg.ConstrType_CONSTR_EXCLUSION: "exclude",
 }
 
 func (c *converter) constraint(x *pg.Constraint) Constraint {
 	kind, ok := constraintKinds[x.Contype]
 	switch {
 	case !ok:
-		unsupported("an EXCLUDE constraint")
+		unsupported("this constraint")
 	case x.IsNoInherit:
 		unsupported("NO INHERIT")
 	}
@@ -306,6 +306,13 @@ func (c *converter) constraint(x *pg.Constraint) Constraint {
 		k.Match = map[string]string{"f": "full", "s": "simple"}[x.FkMatchtype]
 		if k.Match == "" {
 			unsupported("MATCH PARTIAL")
+		}
+	case "exclude":
+		k.Expr, k.Options, k.Exclusion = c.expr(x.WhereClause), c.options(x.Options), &Exclusion{Method: x.AccessMethod}
+		for _, n := range x.Exclusions {
+			element := n.GetList().GetItems()
+			k.Exclusion.Keys = append(k.Exclusion.Keys, c.indexKey(element[0].GetIndexElem()))
+			k.Exclusion.Operators = append(k.Exclusion.Operators, strs(element[1].GetList().GetItems()))
 		}
 	default:
 		k.Options = c.options(x.Options)

@@ -297,10 +297,35 @@ func (p *Printer) constraint(k *Constraint, ofTable bool) {
 		p.key(k)
 	case "foreign key":
 		p.foreignKey(k, ofTable)
+	case "exclude":
+		p.exclusion(k)
 	}
 	p.wIf(k.Deferrable, " DEFERRABLE")
 	p.wIf(k.InitiallyDeferred, " INITIALLY DEFERRED")
 	p.wIf(k.NotValid, " NOT VALID")
+}
+
+func (p *Printer) exclusion(k *Constraint) {
+	x := k.Exclusion
+	p.w("EXCLUDE USING ", QuoteIdent(x.Method), " (")
+	p.list(len(x.Keys), func(i int) {
+		p.indexKey(&x.Keys[i])
+		p.w(" WITH ")
+		for _, schema := range x.Operators[i][:len(x.Operators[i])-1] {
+			p.w(QuoteIdent(schema), ".")
+		}
+		p.w(x.Operators[i][len(x.Operators[i])-1])
+	})
+	p.w(")")
+	if len(k.Include) > 0 {
+		p.w(" INCLUDE")
+		p.columns(k.Include)
+	}
+	p.storageOptions(" WITH ", k.Options)
+	if k.Expr != nil {
+		p.clause(" WHERE (", k.Expr)
+		p.w(")")
+	}
 }
 
 func (p *Printer) key(k *Constraint) {

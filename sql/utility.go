@@ -334,7 +334,7 @@ type ColumnDef struct {
 }
 
 // Constraint is a column or table constraint. Kind is "not null", "null", "default",
-// "check", "primary key", "unique", "foreign key", "identity", "generated".
+// "check", "primary key", "unique", "foreign key", "exclude", "identity", "generated".
 type Constraint struct {
 	Kind              string
 	Name              string
@@ -355,6 +355,14 @@ type Constraint struct {
 	NotValid          bool
 	Index             string // USING INDEX
 	Options           []Option
+	Exclusion         *Exclusion // with Expr as its WHERE
+}
+
+// Exclusion is the method and the elements of an EXCLUDE constraint.
+type Exclusion struct {
+	Method    string
+	Keys      []IndexKey
+	Operators []Name // one for each key
 }
 
 // IndexKey is a column or expression of an index.

@@ -259,11 +259,11 @@ func (c *Catalog) Descendants(r *Relation) (out []*Relation) {
 	return out
 }
 
-// PartitionsRunCode reports whether a write to one of a table's partitions may run a trigger or a
-// user's function.
+// PartitionsRunCode reports whether a write to one of a table's partitions may run a trigger, a
+// user's function or the check of an exclusion constraint.
 func (c *Catalog) PartitionsRunCode(parent *Relation) bool {
 	return slices.ContainsFunc(c.find(searchKey{property: complexPartitionOf, number: uint32(parent.OID)}), func(r *Relation) bool {
-		return r.CallsFunctions() || c.PartitionsRunCode(r)
+		return r.CallsFunctions() || r.HasExclusions() || c.PartitionsRunCode(r)
 	})
 }
 

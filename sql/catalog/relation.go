@@ -98,7 +98,7 @@ type Index struct {
 	Name             string       `json:"name"`
 	Unique           bool         `json:"unique,omitempty"`
 	Primary          bool         `json:"primary,omitempty"`
-	Constraint       bool         `json:"constraint,omitempty"` // declared as PRIMARY KEY or UNIQUE
+	Constraint       bool         `json:"constraint,omitempty"` // declared as PRIMARY KEY, UNIQUE or EXCLUDE
 	Hidden           bool         `json:"hidden,omitempty"`     // the key on a hidden row id
 	Method           string       `json:"method"`               // btree, hnsw, ivfflat, gin, gist, spgist, brin
 	Keys             []IndexKey   `json:"keys"`
@@ -120,6 +120,8 @@ type Index struct {
 
 	Hash bool `json:"hash,omitempty"` // a B-tree that was declared USING hash
 
+	Excludes []string `json:"excludes,omitempty"` // of an exclusion constraint: the operator of each key
+
 	Parent     types.OID `json:"parent,omitempty"`     // the index of a partitioned table to which this one is attached
 	Incomplete bool      `json:"incomplete,omitempty"` // of a partitioned table: not all partitions have an attached index
 
@@ -138,11 +140,11 @@ type IndexKey struct {
 	parsed sql.Expr
 }
 
-// Constraint is a check, foreign key, unique or primary key constraint.
+// Constraint is a check, foreign key, unique, primary key or exclusion constraint.
 type Constraint struct {
 	OID     types.OID `json:"oid"`
 	Name    string    `json:"name"`
-	Kind    byte      `json:"kind"` // as in pg_constraint.contype: 'c', 'f', 'u', 'p'
+	Kind    byte      `json:"kind"` // as in pg_constraint.contype: 'c', 'f', 'u', 'p', 'x'
 	Columns []int16   `json:"columns,omitempty"`
 	Expr    string    `json:"expr,omitempty"`  // SQL text of a check
 	Index   types.OID `json:"index,omitempty"` // of a unique or primary key, or the referenced one
@@ -374,7 +376,9 @@ func (c *Constraint) CheckExpr() sql.Expr { return c.parsed }
 
 // Followed tells whether a constraint is looked after when a statement has ended: a foreign
 // key, or a unique one that is DEFERRABLE.
-func (c *Constraint) Followed() bool { return c.Kind == 'f' || c.Unique() && c.Deferrable }
+func (c *Constraint) Followed() bool {
+	return c.Kind == 'f' || c.Kind == 'x' || c.Unique() && c.Deferrable
+}
 
 // Unique tells whether the constraint is a unique or a primary key.
 func (c *Constraint) Unique() bool { return c.Kind == 'u' || c.Kind == 'p' }

@@ -36,7 +36,7 @@ const (
 
 	// The database is left 0 in the keys of partitions.
 	defaultPartitionOf // number: the parent of this default partition
-	complexPartitionOf // the same for one that has partitions, triggers or calls of users' functions
+	complexPartitionOf // the same for one that has partitions, exclusion constraints, triggers or calls of users' functions
 	partitionAt        // text: the parent's OID, then a lower bound, a listed value, or modulus and remainder
 )
 
@@ -55,7 +55,7 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 		add(calls, "", uint32(t.Function))
 	}
 	if r.Partition != nil {
-		if r.Partitioned() || slices.ContainsFunc(keys, func(k searchKey) bool { return k.property == calls }) {
+		if r.Partitioned() || r.HasExclusions() || slices.ContainsFunc(keys, func(k searchKey) bool { return k.property == calls }) {
 			keys = append(keys, searchKey{property: complexPartitionOf, number: uint32(r.Partition.Parent), relation: r.OID})
 		}
 		keys = append(keys, r.partitionKeys()...)

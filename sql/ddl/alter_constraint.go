@@ -13,7 +13,7 @@ import (
 
 func (b *builder) alterAddConstraint(c *sql.AlterCmd) error {
 	switch c.Constraint.Kind {
-	case "primary key", "unique":
+	case "primary key", "unique", "exclude":
 		if c.Constraint.Index != "" {
 			return b.useIndex(*c.Constraint)
 		}
@@ -51,7 +51,9 @@ func (b *builder) alterAddKey(k keyDecl) error {
 	}
 	b.fillNotNull(before)
 	for _, x := range b.rel.Indexes[known:] {
-		b.fill(Fill{Kind: FillIndex, Table: b.rel.OID, Index: x.OID})
+		if x.Backfilled() {
+			b.fill(Fill{Kind: FillIndex, Table: b.rel.OID, Index: x.OID})
+		}
 		if err := b.fillKeyTable(x); err != nil {
 			return err
 		}
@@ -60,9 +62,13 @@ func (b *builder) alterAddKey(k keyDecl) error {
 	return b.edit.ReplaceRelation(b.rel)
 }
 
-// checkDeferrable has the rows looked at for equal keys of a deferrable index, which it takes.
+// checkDeferrable has the rows looked at for equal keys of a deferrable index, which it takes,
+// and for conflicts under an exclusion constraint.
 func (b *builder) checkDeferrable(x *catalog.Index) {
-	if x.Deferrable {
+	if x.Excludes != nil {
+		b.fill(Fill{Kind: LockTable, Table: b.rel.OID})
+	}
+	if x.Deferrable || x.Excludes != nil {
 		i := slices.IndexFunc(b.rel.Constraints, func(c catalog.Constraint) bool { return c.Index == x.OID })
 		b.change.Keys = append(b.change.Keys, catalog.ForeignRef{Table: b.rel.OID, Constraint: b.rel.Constraints[i].OID})
 	}
@@ -96,7 +102,7 @@ func (a *applier) dropConstraint(rel *catalog.Relation, c *sql.AlterCmd) error {
 	if k.Kind == 'f' {
 		return a.dropForeign(rel.OID, k.OID)
 	}
-	if k.Unique() {
+	if k.OwnsIndex() {
 		what := fmt.Sprintf("constraint %s on %s", k.Name, a.described(rel))
 		if err := a.releaseKey(rel, k.Index, what, c.Cascade); err != nil {
 			return err
@@ -115,7 +121,7 @@ func (a *applier) dropIndexOf(rel *catalog.Relation, index types.OID) {
 		a.dropKeyTable(x)
 	}
 	rel.Indexes = slices.DeleteFunc(rel.Indexes, func(x *catalog.Index) bool { return x.OID == index })
-	rel.Constraints = slices.DeleteFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Index == index && k.Unique() })
+	rel.Constraints = slices.DeleteFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Index == index && k.OwnsIndex() })
 	a.fill(Fill{Kind: DropIndex, Table: rel.OID, Index: index})
 }
 

@@ -271,6 +271,9 @@ func (b *builder) likeIndexes(from *catalog.Relation) {
 		switch {
 		case x.Hidden:
 			continue
+		case x.Excludes != nil:
+			b.keys = append(b.keys, keyDecl{exclusionLike(from, x), -1})
+			continue
 		case !x.Constraint || !plain:
 			b.copies = append(b.copies, b.copyIndex(from, x))
 			continue

@@ -14,8 +14,11 @@ const rowIDName = "helios_rowid"
 // indexKeysMax is PostgreSQL's INDEX_MAX_KEYS.
 const indexKeysMax = 32
 
-// addKey makes a PRIMARY KEY or UNIQUE constraint and its index.
+// addKey makes a PRIMARY KEY, UNIQUE or EXCLUDE constraint and its index.
 func (b *builder) addKey(k keyDecl) error {
+	if k.Exclusion != nil {
+		return b.addExclusion(k.Constraint)
+	}
 	primary := k.Kind == "primary key"
 	if err := b.mayDefer(k); err != nil {
 		return place(err, k.at)
@@ -99,7 +102,7 @@ func (b *builder) mayDefer(k keyDecl) error {
 func (b *builder) hasKey(keys []int16, k keyDecl) bool {
 	return slices.ContainsFunc(b.rel.AllIndexes(), func(x *catalog.Index) bool {
 		nums, ok := x.Columns()
-		return ok && x.Constraint && x.NullsNotDistinct == k.NullsNotDistinct && x.Deferrable == k.Deferrable && slices.Equal(nums, keys)
+		return ok && x.Constraint && x.Unique && x.NullsNotDistinct == k.NullsNotDistinct && x.Deferrable == k.Deferrable && slices.Equal(nums, keys)
 	})
 }
 

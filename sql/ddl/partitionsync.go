@@ -299,7 +299,7 @@ func attachedTo(child *catalog.Relation, index types.OID) *catalog.Index {
 // matchingIndex returns an index of a table that can be attached to one of the parent, or nil.
 func matchingIndex(parent *catalog.Relation, want *catalog.Index, child *catalog.Relation) *catalog.Index {
 	for _, x := range child.AllIndexes() {
-		if x.Parent == 0 && !x.Hidden && !x.Filling && sameIndex(parent, want, child, x) {
+		if x.Parent == 0 && !x.Hidden && x.Excludes == nil && !x.Filling && sameIndex(parent, want, child, x) {
 			return x
 		}
 	}

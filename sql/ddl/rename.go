@@ -236,7 +236,7 @@ func (a *applier) renameIndex(r *catalog.Relation, to string) error {
 		}
 	}
 	for i := range next.Constraints {
-		if k := &next.Constraints[i]; k.Index == r.OID && (k.Kind == 'u' || k.Kind == 'p') {
+		if k := &next.Constraints[i]; k.Index == r.OID && k.OwnsIndex() {
 			k.Name = to
 		}
 	}

@@ -174,7 +174,7 @@ func (b *builder) tableConstraint(c sql.Constraint) error {
 	switch c.Kind {
 	case "check":
 		return b.addCheck(c, "")
-	case "primary key", "unique":
+	case "primary key", "unique", "exclude":
 		b.keys = append(b.keys, keyDecl{c, -1})
 		return nil
 	case "foreign key":

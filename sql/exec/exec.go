@@ -93,6 +93,8 @@ type Env struct {
 	Writers *Writers
 	// Nested is set for a statement whose functions or triggers may run others.
 	Nested *Nesting
+	// Exclusions answers ON CONFLICT for exclusion constraints; nil where a router has asked already.
+	Exclusions Exclusions
 	// Follows says that the statement belongs to one that has just run.
 	Follows Follows
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.

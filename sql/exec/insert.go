@@ -21,7 +21,7 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	if into.triggers.oneAtATime() || env.rowByRow(n) || n.Partitions != nil && env.Nested != nil {
+	if into.triggers.oneAtATime() || len(n.Exclusions) > 0 || env.rowByRow(n) || n.Partitions != nil && env.Nested != nil {
 		in = &oneByOne{cursor: cursor{rows: in}}
 	}
 	out := newReturner(env, returning, n.Returning)
@@ -80,6 +80,9 @@ func (w *inserter) insert(ctx context.Context, batch []types.Row, stored func(at
 		if err := w.check.check(row); err != nil {
 			return err
 		}
+	}
+	if skipped, err := w.excluded(ctx, batch[0]); skipped || err != nil { // such rows come one by one
+		return err
 	}
 	rows, err := w.env.tables(w.node.Rel).Insert(ctx, w.env, w.node, batch, w.conflict)
 	if err != nil {

@@ -303,7 +303,7 @@ func (v *View) indexes(emit func(fields)) {
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		f := fields{
 			"indexrelid": x.OID, "indrelid": r.OID, "indnatts": len(x.Keys) + len(x.Include), "indnkeyatts": len(x.Keys),
-			"indisunique": x.Unique, "indnullsnotdistinct": x.NullsNotDistinct, "indisprimary": x.Primary,
+			"indisunique": x.Unique, "indnullsnotdistinct": x.NullsNotDistinct, "indisprimary": x.Primary, "indisexclusion": x.Excludes != nil,
 			"indimmediate": !x.Deferrable, "indisvalid": !x.Filling && !x.Incomplete, "indisready": true, "indislive": true,
 		}
 		var key, option []int16

@@ -58,6 +58,13 @@ func (v *View) constraint(r *catalog.Relation, c *catalog.Constraint) fields {
 	switch c.Kind {
 	case 'c':
 		f["conbin"] = c.Expr
+	case 'x':
+		x, _ := r.IndexByOID(c.Index)
+		var keys []int16
+		for _, k := range x.Keys {
+			keys = append(keys, k.Column)
+		}
+		f["conkey"], f["conexclop"] = keys, v.exclusionOperators(r, x)
 	case 'f':
 		f["confrelid"], f["confkey"] = c.RefTable, c.RefColumns
 		f["confupdtype"], f["confdeltype"] = actionLetter(c.OnUpdate), actionLetter(c.OnDelete)
@@ -95,10 +102,10 @@ func (v *View) tablesByConstraint() map[types.OID]*catalog.Relation {
 	return tables
 }
 
-// constraintOf finds the primary key or unique constraint that an index holds up.
+// constraintOf finds the primary key, unique or exclusion constraint that an index holds up.
 func constraintOf(r *catalog.Relation, x *catalog.Index) *catalog.Constraint {
 	for i := range r.Constraints {
-		if c := &r.Constraints[i]; c.Index == x.OID && (c.Kind == 'p' || c.Kind == 'u') {
+		if c := &r.Constraints[i]; c.Index == x.OID && c.OwnsIndex() {
 			return c
 		}
 	}

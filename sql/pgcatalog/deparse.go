@@ -219,6 +219,8 @@ func (v *View) constraintDef(r *catalog.Relation, c *catalog.Constraint, path []
 		v.keyDef(&b, r, c)
 	case 'f':
 		v.foreignDef(&b, r, c, path)
+	case 'x':
+		v.exclusionDef(&b, r, c, path, pretty)
 	}
 	if c.Deferrable {
 		b.WriteString(" DEFERRABLE")

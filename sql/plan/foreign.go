@@ -10,8 +10,8 @@ import (
 // ForeignRef names a foreign key.
 type ForeignRef = catalog.ForeignRef
 
-// ForeignKey is a foreign key with its two tables. A deferrable unique key is looked after as
-// one from a table to itself, on the child's side alone.
+// ForeignKey is a foreign key with its two tables. A deferrable unique key or an exclusion
+// constraint is looked after as one from a table to itself, on the child's side alone.
 type ForeignKey struct {
 	*catalog.Constraint
 	Child, Parent *catalog.Relation
@@ -45,7 +45,7 @@ func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, b
 	if !ok || !con.Followed() {
 		return nil, false
 	}
-	if con.Unique() {
+	if con.OwnsIndex() {
 		f := &ForeignKey{Constraint: con, Child: child, Parent: child}
 		for _, num := range con.Columns {
 			f.Types = append(f.Types, types.T(child.Columns[num-1].Type.OID))
@@ -139,6 +139,9 @@ func (w write) concerns(rel *catalog.Relation, k *ForeignKey, side Side) bool {
 	case 'd':
 		return side == ParentSide
 	}
+	if k.Kind == 'x' { // excluder.watch knows better
+		return true
+	}
 	// The triggers of a partitioned table's leaves may change any column.
 	return rel.Partitioned() || slices.ContainsFunc(k.columnsIn(rel, side), func(num int16) bool { return slices.Contains(w.set, num) })
 }
@@ -151,7 +154,14 @@ func (k *block) watches(rel *catalog.Relation, w write) ([]*Watch, error) {
 	var out []*Watch
 	var err error
 	foreignKeys(k.b.env.Catalog, rel, func(key *ForeignKey, side Side) {
-		if err != nil || !w.concerns(rel, key, side) || k.b.env.Replica && !key.Unique() || slices.Contains(rel.DisabledKeys, key.OID) {
+		if err != nil || !w.concerns(rel, key, side) || k.b.env.Replica && !key.OwnsIndex() || slices.Contains(rel.DisabledKeys, key.OID) {
+			return
+		}
+		if key.Kind == 'x' {
+			var watch *Watch
+			if watch, err = (excluder{k.b, rel}).watch(key, w); watch != nil {
+				out = append(out, watch)
+			}
 			return
 		}
 		watch := &Watch{ForeignKey: key, Side: side}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
@@ -41,7 +42,12 @@ func (k *block) insert(s *sql.Insert) (Node, error) {
 	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerInsert, nil); err != nil {
 		return nil, err
 	}
-	if n.OnConflict, err = k.onConflict(s.OnConflict, w); err != nil {
+	exclusions := excluder{k.b, rel}
+	named, err := exclusions.named(n, s.OnConflict)
+	if !named {
+		n.OnConflict, err = k.onConflict(s.OnConflict, w)
+	}
+	if err = cmp.Or(err, exclusions.arbitrate(n)); err != nil {
 		return nil, err
 	}
 	k.scope = w.scope().withXmax()

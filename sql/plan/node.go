@@ -387,7 +387,8 @@ type (
 		Triggers   *Triggers
 		Watches    []*Watch
 		OnConflict *OnConflict
-		Returning  []Expr // over the written row
+		Exclusions []*Watch // the exclusion constraints under which ON CONFLICT skips a row
+		Returning  []Expr   // over the written row
 		Columns    []Col
 
 		Partitions *Partitions // of a partitioned Rel

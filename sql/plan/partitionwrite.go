@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -292,6 +293,7 @@ func (l *Leaf) Insert(of Node) (*Insert, error) {
 		}
 		if n.Checks, err = l.checks(k, checks, nil, n.Triggers != nil || l.of.Rel.Partition != nil); err == nil && outer != nil && outer.OnConflict != nil {
 			n.OnConflict, err = l.onConflict(k, outer.OnConflict)
+			err = cmp.Or(err, excluder{k.b, l.Rel}.arbitrate(n))
 		}
 		return n, err
 	})

@@ -320,6 +320,9 @@ func nests(root Node) (found bool) {
 		for _, t := range TriggersOf(n) {
 			found = found || t.Nests
 		}
+		if insert, ok := n.(*Insert); ok && len(insert.Exclusions) > 0 {
+			found = true
+		}
 		if p := partitionsWritten(n); p != nil {
 			found = found || p.env.Catalog.PartitionsRunCode(p.Rel)
 		}

@@ -179,6 +179,11 @@ func (w rewriter) constraint(c *sql.Constraint) bool {
 			return false
 		}
 	}
+	if x := c.Exclusion; x != nil && !all(x.Keys, func(k *sql.IndexKey) bool {
+		return k.Expr != nil && w.expr(k.Expr) || k.Expr == nil && w.column(&k.Column)
+	}) {
+		return false
+	}
 	c.Include = keep(c.Include, w.column)
 	return all(c.Columns, w.column) && all(c.SetColumns, w.column) && w.expr(c.Expr)
 }

@@ -105,7 +105,7 @@ func (o *Objects) RenameTaken(oid types.OID, taken func(schema, name string) boo
 			x.Name = free(table.Schema, x.Name)
 		}
 		for i, c := range table.Constraints {
-			if c.Unique() && c.Index == x.OID {
+			if c.OwnsIndex() && c.Index == x.OID {
 				table.Constraints[i].Name = x.Name
 			}
 		}

@@ -71,7 +71,6 @@ ROLLBACK;
 CREATE TABLE part (id int, day date) PARTITION BY RANGE (day);
 --@ differs: inheritance is not there
 CREATE TABLE kid () INHERITS (jobs);
---@ differs: exclusion constraints are not there
 CREATE TABLE stay (during tstzrange, EXCLUDE USING gist (during WITH &&));
 SELECT to_tsvector('english', 'the cats');
 CREATE EXTENSION IF NOT EXISTS pgcrypto;

@@ -23,3 +23,7 @@ CREATE AGGREGATE m_max(int) (SFUNC = int4larger, STYPE = int, SORTOP = >);
 COMMENT ON AGGREGATE m_count(*) IS 'counts';
 REVOKE ALL ON FUNCTION m_max(int) FROM PUBLIC;
 CREATE VIEW a_view AS SELECT m_join(path::text) AS paths, m_count(*) AS n, m_all(id) AS ids, m_max(id) FROM a_place TABLESAMPLE SYSTEM (100) REPEATABLE (1);
+CREATE EXTENSION btree_gist SCHEMA ext;
+CREATE TABLE a_stay (room int, path ltree, first date, last date, cancelled bool,
+  CONSTRAINT one_guest EXCLUDE USING gist (room WITH =, daterange(first, last) WITH &&) WHERE (NOT cancelled) DEFERRABLE, EXCLUDE (path WITH =));
+INSERT INTO a_stay VALUES (1, 'a', '2024-01-01', '2024-01-05', false), (1, 'b', '2024-01-02', '2024-01-05', true);
