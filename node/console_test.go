@@ -2,8 +2,10 @@ package node
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -113,7 +115,19 @@ func TestShippedMetricsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	searchOften(t, c.connect(c.b.addr))
-	var scraped string
+	mustExec(t, conn, "SELECT pg_create_logical_replication_slot('slot', 'test_decoding')")
+	_, port, _ := net.SplitHostPort(c.b.addr)
+	mustExec(t, conn, "CREATE SUBSCRIPTION failing CONNECTION 'host=127.0.0.1 port="+port+" user=nobody' PUBLICATION p WITH (connect = false)")
+	mustExec(t, conn, "ALTER SUBSCRIPTION failing ENABLE")
+	eventually(t, "the slot and the subscription have metrics", func() error {
+		_, a := httpText(t, "GET", "http://"+c.a.web.addr+"/metrics", "", "")
+		_, b := httpText(t, "GET", "http://"+c.b.web.addr+"/metrics", "", "")
+		if !strings.Contains(a+b, "\nhelios_pin_lost{") || !strings.Contains(a+b, "\nhelios_subscription_up{") {
+			return errors.New("not yet")
+		}
+		return nil
+	})
+	scraped := "\nhelios_follower_up " // of the commands, whose own test scrapes it
 	for _, addr := range []string{c.a.web.addr, c.b.web.addr, c.nodes["s1"].web.addr, c.nodes["s1b"].web.addr} {
 		_, text := httpText(t, "GET", "http://"+addr+"/metrics", "", "")
 		scraped += text

@@ -91,6 +91,29 @@ groups:
           summary: "Vector searches of the table with OID {{ $labels.table_oid }} miss their recall target"
           description: "Look at helios.vector_recall."
 
+      - alert: HeliosFollowerFailing
+        expr: helios_subscription_up == 0 or helios_follower_up == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A follower on {{ $labels.instance }} cannot continue"
+          description: "helios.subscriptions, or the command's /health, has the cause and the remedy."
+
+      - alert: HeliosPinLost
+        expr: max by (job, pin) (helios_pin_lost) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The slot or pin {{ $labels.pin }} can no longer be read"
+          description: "Its consumer must begin again. Look at helios.replication_slots."
+
+      - alert: HeliosPinOld
+        expr: max by (job, pin) (helios_pin_age_seconds / (helios_pin_max_age_seconds > 0)) > 0.5
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The slot or pin {{ $labels.pin }} has reached half of its maximum age"
+          description: "Start its consumer, or drop it: it keeps old row versions on every shard."
+
       # Prometheus renames the metrics' own label "job" to "exported_job".
       - alert: HeliosReshardStalled
         expr: |

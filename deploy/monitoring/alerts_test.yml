@@ -183,3 +183,44 @@ tests:
             exp_annotations:
               summary: "Vector searches of the table with OID 17002 miss their recall target"
               description: "Look at helios.vector_recall."
+
+  - interval: 1m
+    input_series:
+      - {series: 'helios_subscription_up{job="helios", instance="router", subscription="retrying"}', values: '0x3 1x19'}
+      - {series: 'helios_subscription_up{job="helios", instance="router", subscription="broken"}', values: '0x22'}
+      - {series: 'helios_follower_up{job="helios", instance="backup"}', values: '0x22'}
+      - {series: 'helios_pin_lost{job="helios", pin="kept"}', values: '0x22'}
+      - {series: 'helios_pin_lost{job="helios", pin="gone"}', values: '0x4 1x18'}
+      - {series: 'helios_pin_age_seconds{job="helios", pin="kept"}', values: '5x22'}
+      - {series: 'helios_pin_age_seconds{job="helios", pin="idle"}', values: '21540+60x22'}
+      - {series: 'helios_pin_max_age_seconds{job="helios", pin="kept"}', values: '43200x22'}
+      - {series: 'helios_pin_max_age_seconds{job="helios", pin="idle"}', values: '43200x22'}
+    alert_rule_test:
+      - {alertname: HeliosFollowerFailing, eval_time: 3m}
+      - {alertname: HeliosPinLost, eval_time: 3m}
+      - {alertname: HeliosPinOld, eval_time: 10m}
+      - alertname: HeliosFollowerFailing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", instance: "router", subscription: "broken"}
+            exp_annotations:
+              summary: "A follower on router cannot continue"
+              description: "helios.subscriptions, or the command's /health, has the cause and the remedy."
+          - exp_labels: {severity: "warning", job: "helios", instance: "backup"}
+            exp_annotations:
+              summary: "A follower on backup cannot continue"
+              description: "helios.subscriptions, or the command's /health, has the cause and the remedy."
+      - alertname: HeliosPinLost
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "helios", pin: "gone"}
+            exp_annotations:
+              summary: "The slot or pin gone can no longer be read"
+              description: "Its consumer must begin again. Look at helios.replication_slots."
+      - alertname: HeliosPinOld
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios", pin: "idle"}
+            exp_annotations:
+              summary: "The slot or pin idle has reached half of its maximum age"
+              description: "Start its consumer, or drop it: it keeps old row versions on every shard."
