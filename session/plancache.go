@@ -56,6 +56,9 @@ func (s *Session) planPlace() string {
 		if s.values.often().replica {
 			s.place += "\x00replica"
 		}
+		if s.values.often().keyOrder {
+			s.place += "\x00key order"
+		}
 		if !s.values.often().rowSecurity {
 			s.place += "\x00without row security"
 		}

@@ -206,7 +206,7 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 	}
 	env.Fills = env.Fills || s.info.appliesRegion() && !s.routines.running()
 	env.Builtin.Ctx, env.AnySchema = s.info.Context(), s.restrictor.waives()
-	env.Policies = s.restrictor.appliesPolicies()
+	env.Policies, env.KeyOrder = s.restrictor.appliesPolicies(), s.values.often().keyOrder && !s.inner()
 	if e, ok := s.engine.(InOrderer); ok {
 		env.InOrder = e.InOrder
 	}

@@ -102,6 +102,7 @@ type knownValues struct {
 	idleTxTimeout     time.Duration
 	workMem, fileMax  int64 // bytes; fileMax 0 for no limit
 	avoid             plan.Avoid
+	keyOrder          bool // helios.order_by_primary_key
 	replica           bool // session_replication_role is replica
 	rowSecurity       bool
 	runAsOwner        bool   // RunAsOwnerSetting
@@ -140,7 +141,7 @@ func (v *values) often() *knownValues {
 	}
 	role, _ := v.get("session_replication_role")
 	k.replica, k.runAsOwner = role == "replica", v.on(RunAsOwnerSetting)
-	k.rowSecurity = v.on("row_security")
+	k.rowSecurity, k.keyOrder = v.on("row_security"), v.on("helios.order_by_primary_key")
 	k.backfill, _ = v.get(BackfillSetting)
 	level, _ := v.get("log_statement")
 	k.logStatement, k.logLockWaits = stmtlog.ParseLevel(level), v.on("log_lock_waits")

@@ -59,6 +59,9 @@ type Env struct {
 	Changing []types.OID
 	// Cursor reports that the client fetches the rows a few at a time, and may stop at any point.
 	Cursor bool
+	// KeyOrder returns the rows of tables in the order of their primary keys, where the statement
+	// asks for no other.
+	KeyOrder bool
 	// Avoid says what plans shall not do where there is another way.
 	Avoid Avoid
 	// InOrder says which indexes give rows in their order, nil for none: sorts by them are left
