@@ -204,7 +204,7 @@ func (s *Scan) keyColumn(e Expr, other types.OID) (num int16, ok bool) {
 		return 0, false
 	}
 	col := s.Rel.Columns[s.Attrs[c.Index]]
-	return col.Num, col.Type.OID == other && other != types.BPCharOID || sameFamily(col.Type.OID, other)
+	return col.Num, sameFamily(col.Type.OID, other)
 }
 
 // tryIndex matches conditions with an index; more points are better, 0 is no use.

@@ -4,10 +4,7 @@ import "github.com/heliosdb/helios/types"
 
 // sameFamily tells whether equal values of the two types have the same key encoding.
 func sameFamily(a, b types.OID) bool {
-	if a == b {
-		return a != types.BPCharOID // blanks at the end do not count
-	}
-	return family(a) != 0 && family(a) == family(b)
+	return a == b || family(a) != 0 && family(a) == family(b)
 }
 
 // family groups the types that hold their values alike.

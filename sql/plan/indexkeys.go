@@ -112,7 +112,7 @@ func (t *terms) keyOf(s *Scan, e Expr, other types.OID) (num int16, ok bool) {
 	}
 	e = unrelabel(e)
 	typ, key := e.Type().OID, Key(e)
-	if (typ != other || other == types.BPCharOID) && !sameFamily(typ, other) {
+	if !sameFamily(typ, other) {
 		return 0, false
 	}
 	for _, x := range t.exprs {
