@@ -92,9 +92,10 @@ var layers = map[string]layer{
 	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
-	"sql/exec":      {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":       {4, []string{"internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog": {4, []string{"internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/exec":             {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"sql/ddl":              {4, []string{"internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog":        {4, []string{"internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/serial": {1, []string{"hlc", "types"}},
 	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},

@@ -88,6 +88,9 @@ type Column struct {
 	Hidden    bool       `json:"hidden,omitempty"` // the row id of a table without a primary key: the writer draws it
 	Comment   string     `json:"comment,omitempty"`
 	ACL       []Grant    `json:"acl,omitempty"` // what the relation's own list does not say
+	// Unnumbered marks a present or former row id that takes no attnum. Those of earlier releases
+	// keep theirs, because followers identify columns by attnum.
+	Unnumbered bool `json:"unnumbered,omitempty"`
 
 	defaultExpr, missingExpr sql.Expr
 }

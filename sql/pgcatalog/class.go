@@ -159,20 +159,27 @@ func optionList(options []sql.Option) any {
 	return out
 }
 
-// userColumns returns the columns that have a row in pg_attribute, dropped ones included. The
-// hidden row id appears as a dropped column when others follow it, because clients rely on
-// attnum having no gaps.
+// userColumns returns the columns that have a row in pg_attribute, dropped ones included. A
+// hidden row id that has an attnum appears as a dropped column when others follow it, because
+// clients rely on attnum having no gaps.
 func userColumns(r *catalog.Relation) []*catalog.Column {
 	var out []*catalog.Column
 	for i := range r.Columns {
 		switch c := &r.Columns[i]; {
+		case c.Unnumbered:
+		case c.Dropped && r.AttNum(c.Num) != c.Num:
+			out = append(out, droppedColumn(r, c))
 		case !c.Hidden:
 			out = append(out, c)
 		case i < len(r.Columns)-1:
-			out = append(out, &catalog.Column{Num: c.Num, Name: "........pg.dropped." + text(int64(c.Num)) + "........", Type: c.Type, Dropped: true})
+			out = append(out, droppedColumn(r, c))
 		}
 	}
 	return out
+}
+
+func droppedColumn(r *catalog.Relation, c *catalog.Column) *catalog.Column {
+	return &catalog.Column{Num: c.Num, Name: "........pg.dropped." + text(int64(r.AttNum(c.Num))) + "........", Type: c.Type, Dropped: true}
 }
 
 // systemColumns are the columns that every table has in PostgreSQL; of them Helios can

@@ -77,7 +77,6 @@ var contents = map[string]func(*View, func(fields)){
 	"information_schema.schemata":                        (*View).infoSchemata,
 	"information_schema.sequences":                       (*View).infoSequences,
 	"information_schema.table_constraints":               (*View).infoTableConstraints,
-	"information_schema.views":                           (*View).infoViews,
 }
 
 // personal are the relations that also depend on who asks.
@@ -99,6 +98,7 @@ var personal = map[string]func(*View, Session, func(fields)){
 	"pg_catalog.pg_stat_user_tables":        (*View).userTableStats,
 	"pg_catalog.pg_stats":                   (*View).statsView,
 	"information_schema.columns":            (*View).infoColumns,
+	"information_schema.views":              (*View).infoViews,
 	"information_schema.tables":             (*View).infoTables,
 	"information_schema.table_privileges":   (*View).infoTablePrivileges,
 	"information_schema.role_table_grants":  (*View).infoTablePrivileges,

@@ -1,9 +1,6 @@
 package pgcatalog
 
 import (
-	"regexp"
-	"strings"
-
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -22,18 +19,14 @@ func (l *lookup) Definition(function string, args []types.Value) (string, bool, 
 		}
 		l = &lookup{Sequences: l.Sequences, view: dump, session: l.session}
 	}
-	path := l.session.SearchPath()
+	p := l.view.printer(l.session, len(args) > 1 && isPretty(function, args[len(args)-1]))
 	switch function {
 	case "pg_get_expr":
 		rel, _ := l.view.cat.ByOID(types.OID(args[1].AsInt()))
 		if rel != nil && rel.Partition != nil && args[0].AsText() == l.view.partitionBound(rel) {
 			return args[0].AsText(), true, nil
 		}
-		text := l.enumNames(l.relationNames(l.view.qualifying(path).expr(args[0].AsText(), rel)))
-		if !args[len(args)-1].IsTrue() {
-			text = bracketed(text)
-		}
-		return text, true, nil
+		return p.expr(args[0].AsText(), rel), true, nil
 	case "pg_get_partkeydef", "pg_get_partition_constraintdef":
 		text, ok := l.partitionDefinition(function, args[0])
 		return text, ok, nil
@@ -44,26 +37,31 @@ func (l *lookup) Definition(function string, args []types.Value) (string, bool, 
 		if !ok || r.View == "" {
 			return "Not a view", ok, nil
 		}
-		return l.view.viewDef(r, path), true, nil
+		return p.viewDef(r), true, nil
 	case "pg_get_serial_sequence":
 		return l.serialSequence(args)
 	}
 	if args[0].Kind() != types.KindInt {
 		return "", false, nil
 	}
-	return l.definitionByOID(function, args)
+	return l.definitionByOID(function, args, p)
+}
+
+// isPretty reports whether the last argument of a function asks for the pretty form. For a view, a
+// column at which to wrap lines does so too.
+func isPretty(function string, last types.Value) bool {
+	return last.Kind() == types.KindBool && last.AsBool() || function == "pg_get_viewdef" && last.Kind() == types.KindInt
 }
 
 // definitionByOID answers the functions whose first argument is an OID.
-func (l *lookup) definitionByOID(function string, args []types.Value) (string, bool, error) {
-	path := l.session.SearchPath()
-	oid, pretty := types.OID(args[0].AsInt()), args[len(args)-1].IsTrue()
+func (l *lookup) definitionByOID(function string, args []types.Value, p printer) (string, bool, error) {
+	oid := types.OID(args[0].AsInt())
 	if f, ok := l.view.cat.FunctionByOID(oid); ok {
-		text, ok := l.view.routineDefinition(function, f, args, path)
+		text, ok := l.view.routineDefinition(function, f, args, p.path)
 		return text, ok, nil
 	}
 	if t, ok := l.view.triggersByOID()[oid]; ok && function == "pg_get_triggerdef" {
-		return l.view.triggerDef(t, path, pretty), true, nil
+		return l.view.triggerDef(t, p), true, nil
 	} else if ok && function == "pg_get_constraintdef" {
 		return triggerConstraintDef(t.Trigger), true, nil
 	}
@@ -72,14 +70,14 @@ func (l *lookup) definitionByOID(function string, args []types.Value) (string, b
 		text, ok := l.describe(oid, types.OID(args[1].AsInt()), int16(args[2].AsInt()))
 		return text, ok, nil
 	case "pg_get_indexdef":
-		return l.indexDef(oid, args, pretty)
+		return l.indexDef(oid, args, p)
 	case "pg_get_constraintdef":
 		r, c, ok := l.constraint(oid)
 		if !ok {
-			text := l.view.domainCheck(oid, path, pretty)
+			text := l.view.domainCheck(oid, p)
 			return text, text != "", nil
 		}
-		return l.view.constraintDef(r, c, path, pretty), true, nil
+		return l.view.constraintDef(r, c, p), true, nil
 	case "pg_get_function_arguments", "pg_get_function_identity_arguments", "pg_get_function_result":
 		f, ok := l.view.functionByOID(oid)
 		switch {
@@ -95,51 +93,6 @@ func (l *lookup) definitionByOID(function string, args []types.Value) (string, b
 		}
 	}
 	return "", false, nil // triggers, rules, statistics objects …: there are none
-}
-
-// relationLiteral is a relation in an expression, as nextval of a default has it.
-var relationLiteral = regexp.MustCompile(`'(?:[^']|'')+'::regclass`)
-
-// relationNames prints the relations in an expression as the session would name them:
-// without a schema that is on the search path.
-func (l *lookup) relationNames(expr string) string {
-	return relationLiteral.ReplaceAllStringFunc(expr, func(literal string) string {
-		quoted := strings.TrimSuffix(literal, "::regclass")
-		oid, ok := l.Lookup(builtin.ClassRelation, strings.ReplaceAll(quoted[1:len(quoted)-1], "''", "'"))
-		if !ok {
-			return literal
-		}
-		name, ok := l.Name(builtin.ClassRelation, oid)
-		if !ok {
-			return literal
-		}
-		return sql.QuoteLiteral(name) + "::regclass"
-	})
-}
-
-// enumNames leaves out the schema of enumerated types that the search path finds.
-func (l *lookup) enumNames(expr string) string {
-	e, err := sql.ParseExpr(expr)
-	if err != nil {
-		return expr
-	}
-	found := false
-	e = sql.Rewrite(e, func(e sql.Expr) sql.Expr {
-		c, ok := e.(*sql.Cast)
-		if !ok || len(c.Type.Name) != 2 {
-			return e
-		}
-		if t, ok := l.view.cat.Enum(nil, c.Type.Name); ok && l.enumVisible(t) {
-			next := *c
-			next.Type.Name, found = c.Type.Name[1:], true
-			return &next
-		}
-		return e
-	})
-	if !found {
-		return expr
-	}
-	return sql.PrintExpr(e)
 }
 
 func functionDef(v *View, f *builtin.Func) string {
@@ -164,7 +117,7 @@ func (l *lookup) relationArg(v types.Value) (*catalog.Relation, bool) {
 	return l.view.cat.ByOID(oid)
 }
 
-func (l *lookup) indexDef(oid types.OID, args []types.Value, pretty bool) (string, bool, error) {
+func (l *lookup) indexDef(oid types.OID, args []types.Value, p printer) (string, bool, error) {
 	r, ok := l.view.cat.ByOID(oid)
 	if !ok || r.Kind != catalog.KindIndex {
 		return "", false, nil
@@ -174,11 +127,11 @@ func (l *lookup) indexDef(oid types.OID, args []types.Value, pretty bool) (strin
 	if len(args) == 3 && args[1].AsInt() > 0 {
 		i := int(args[1].AsInt()) - 1
 		if i >= len(x.Keys)+len(x.Include) {
-			return "", false, nil
+			return "", true, nil
 		}
-		return l.view.indexColumn(table, x, i, l.session.SearchPath()), true, nil
+		return l.view.indexColumn(table, x, i, p), true, nil
 	}
-	return l.view.indexDef(table, x, l.session.SearchPath(), pretty), true, nil
+	return l.view.indexDef(table, x, p), true, nil
 }
 
 func (l *lookup) serialSequence(args []types.Value) (string, bool, error) {

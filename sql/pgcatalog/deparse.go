@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/deparse"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -13,14 +14,14 @@ import (
 
 // indexDef prints CREATE INDEX as pg_get_indexdef does under a search path. The pretty form
 // omits needless parentheses, and the table's schema if the path finds the table.
-func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, path []string, pretty bool) string {
+func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, p printer) string {
 	var b strings.Builder
 	b.WriteString("CREATE ")
 	if x.Unique {
 		b.WriteString("UNIQUE ")
 	}
 	table := quoteName(r.Name)
-	if !pretty || !v.visible(r.Schema, r.Name, path) {
+	if !p.pretty || !v.visible(r.Schema, r.Name, p.path) {
 		table = quoteName(r.Schema) + "." + table
 	}
 	if r.Partitioned() {
@@ -31,7 +32,7 @@ func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, path []string, pr
 		if i > 0 {
 			b.WriteString(", ")
 		}
-		b.WriteString(v.indexKey(r, x, i, path))
+		b.WriteString(v.indexKey(r, x, i, p))
 	}
 	b.WriteByte(')')
 	if len(x.Include) > 0 {
@@ -44,11 +45,7 @@ func (v *View) indexDef(r *catalog.Relation, x *catalog.Index, path []string, pr
 		fmt.Fprintf(&b, " WITH (%s)", quoteOptions(options))
 	}
 	if x.Where != "" {
-		where := v.qualifying(path).expr(x.Where, r)
-		if !pretty {
-			where = inParens(where)
-		}
-		b.WriteString(" WHERE " + where)
+		b.WriteString(" WHERE " + p.expr(x.Where, r))
 	}
 	return b.String()
 }
@@ -68,15 +65,15 @@ func quoteOptions(options []string) string {
 
 // indexKey prints key number i with what differs from the default: collation, operator
 // class, direction, place of NULLs.
-func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, path []string) string {
+func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, p printer) string {
 	k := x.Keys[i]
-	out := v.indexColumn(r, x, i, path)
+	out := v.indexColumn(r, x, i, p)
 	if own := v.keyColumnCollation(r, k); k.Collation != "" && collationOID(k.Collation) != own {
 		out += " COLLATE " + quoteName(collationName(collationOID(k.Collation)))
 	}
 	t := v.indexColumns(r, x)[i].Type.OID
 	if class := opclassOID(x.Method, k.OpClass, t); k.OpClass != "" && class != opclassOID(x.Method, "", t) {
-		out += " " + v.memberName(class, k.OpClass[strings.LastIndexByte(k.OpClass, '.')+1:], path)
+		out += " " + v.memberName(class, k.OpClass[strings.LastIndexByte(k.OpClass, '.')+1:], p.path)
 	}
 	switch {
 	case k.Desc && !k.NullsFirst:
@@ -101,7 +98,7 @@ func (v *View) keyColumnCollation(r *catalog.Relation, k catalog.IndexKey) types
 
 // indexColumn prints key i alone: a column, a function call, or another expression in
 // parentheses.
-func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int, path []string) string {
+func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int, p printer) string {
 	if i >= len(x.Keys) {
 		return quoteName(r.Columns[x.Include[i-len(x.Keys)]-1].Name)
 	}
@@ -109,49 +106,23 @@ func (v *View) indexColumn(r *catalog.Relation, x *catalog.Index, i int, path []
 	if k.Column != 0 {
 		return quoteName(r.Columns[k.Column-1].Name)
 	}
-	expr := v.qualifying(path).expr(k.Expr, r)
-	if _, call := k.ParsedExpr().(*sql.FuncCall); call {
-		return expr
-	}
-	return inParens(expr)
-}
-
-// inParens puts an expression in parentheses unless it is in a pair already.
-func inParens(expr string) string {
-	if strings.HasPrefix(expr, "(") && closes(expr) == len(expr)-1 {
-		return expr
-	}
-	return "(" + expr + ")"
-}
-
-// bracketed prints an expression as PostgreSQL does when it is not asked for a pretty form:
-// operators and tests in parentheses.
-func bracketed(expr string) string {
-	x, err := sql.ParseExpr(expr)
-	if err != nil {
-		return expr
-	}
-	switch x := x.(type) {
-	case *sql.Op:
-		if x.Left == nil {
-			return expr
-		}
-	case *sql.And, *sql.Or, *sql.Not, *sql.IsNull, *sql.BoolTest, *sql.IsDistinct, *sql.In, *sql.Between, *sql.AnyAll:
-	default:
-		return expr
-	}
-	return inParens(expr)
+	return p.key(k.Expr, r)
 }
 
 // defaultText writes a column's default or generation expression as PostgreSQL does: a text
 // by itself is a value of the column's type and says so. Dates and times stay as they were
 // written, for they are read anew each time.
 func defaultText(cat *catalog.Catalog, c *catalog.Column) string {
-	lit, ok := c.DefaultExpr().(*sql.Literal)
+	return typedDefault(cat, c.Default, c.DefaultExpr(), c.Type)
+}
+
+// typedDefault is defaultText of a stored text, its tree, and the type of its column or domain.
+func typedDefault(cat *catalog.Catalog, stored string, e sql.Expr, typ types.Type) string {
+	lit, ok := e.(*sql.Literal)
 	if !ok || lit.Kind != 's' {
-		return c.Default
+		return stored
 	}
-	t, text := types.T(c.Type.OID), lit.Text
+	t, text := types.T(typ.OID), lit.Text
 	base := cmp.Or(types.ElemOf(t.OID), t.OID)
 	if info := types.Lookup(base); info != nil && info.Category != 'D' {
 		if v, err := types.ParseText(t, text, nil); err == nil {
@@ -165,35 +136,13 @@ func defaultText(cat *catalog.Catalog, c *catalog.Column) string {
 	case unsigned && (t.OID == types.Int4OID || t.OID == types.NumericOID && strings.Contains(text, ".")):
 		return text
 	}
-	name := types.FormatType(t)
+	name := unsizedName(t)
 	if schema, bare, ok := cat.UserTypeName(base); ok {
 		if name = (sql.Name{schema, bare}).String(); base != t.OID {
 			name += "[]"
 		}
 	}
 	return "'" + strings.ReplaceAll(text, "'", "''") + "'::" + name
-}
-
-// closes gives the position of the bracket that closes the first one, quoted text skipped.
-func closes(expr string) int {
-	depth, quote := 0, byte(0)
-	for i := range len(expr) {
-		switch c := expr[i]; {
-		case quote != 0:
-			if c == quote {
-				quote = 0
-			}
-		case c == '\'' || c == '"':
-			quote = c
-		case c == '(':
-			depth++
-		case c == ')':
-			if depth--; depth == 0 {
-				return i
-			}
-		}
-	}
-	return -1
 }
 
 func columnList(r *catalog.Relation, nums []int16) string {
@@ -204,23 +153,18 @@ func columnList(r *catalog.Relation, nums []int16) string {
 	return strings.Join(names, ", ")
 }
 
-// constraintDef prints a constraint as pg_get_constraintdef does; path says which
-// referenced tables need no schema.
-func (v *View) constraintDef(r *catalog.Relation, c *catalog.Constraint, path []string, pretty bool) string {
+// constraintDef prints a constraint as pg_get_constraintdef does.
+func (v *View) constraintDef(r *catalog.Relation, c *catalog.Constraint, p printer) string {
 	var b strings.Builder
 	switch c.Kind {
 	case 'c':
-		expr := v.qualifying(path).expr(c.Expr, r)
-		if !pretty {
-			expr = inParens(expr)
-		}
-		fmt.Fprintf(&b, "CHECK (%s)", expr)
+		fmt.Fprintf(&b, "CHECK (%s)", p.expr(c.Expr, r))
 	case 'p', 'u':
 		v.keyDef(&b, r, c)
 	case 'f':
-		v.foreignDef(&b, r, c, path)
+		v.foreignDef(&b, r, c, p.path)
 	case 'x':
-		v.exclusionDef(&b, r, c, path, pretty)
+		v.exclusionDef(&b, r, c, p)
 	}
 	if c.Deferrable {
 		b.WriteString(" DEFERRABLE")
@@ -307,10 +251,4 @@ func (v *View) expressionType(e sql.Expr) types.Type {
 	return types.T(types.TextOID)
 }
 
-// quoteName is sql.QuoteIdent, and also quotes a name with a dollar sign, as PostgreSQL prints it.
-func quoteName(name string) string {
-	if quoted := sql.QuoteIdent(name); quoted != name || !strings.Contains(name, "$") {
-		return quoted
-	}
-	return `"` + name + `"`
-}
+func quoteName(name string) string { return deparse.Ident(name) }

@@ -78,7 +78,7 @@ func (l *lookup) describeRelation(oid types.OID, sub int16) (string, bool) {
 		return words, true
 	}
 	for _, c := range r.Columns {
-		if c.Num == sub {
+		if int(c.Num) == r.StoredNum(int(sub)) {
 			return "column " + sql.QuoteIdent(c.Name) + " of " + words, true
 		}
 	}

@@ -12,7 +12,7 @@ func (v *View) domainType(d *catalog.Domain) fields {
 	f["oid"], f["typname"], f["typowner"], f["typtype"], f["typarray"] = d.OID, d.Name, d.Owner, byte('d'), 0
 	f["typbasetype"], f["typtypmod"], f["typndims"], f["typnotnull"] = d.Type.OID, d.Type.Mod, d.Dims, d.NotNull
 	if d.Default != "" {
-		f["typdefault"], f["typdefaultbin"] = d.Default, d.Default
+		f["typdefault"], f["typdefaultbin"] = domainDefault(v.cat, d), domainDefault(v.cat, d)
 	}
 	for column, name := range map[string]string{"typinput": "domain_in", "typreceive": "domain_recv"} {
 		if oid, ok := v.funcNamed(name); ok {
@@ -20,6 +20,11 @@ func (v *View) domainType(d *catalog.Domain) fields {
 		}
 	}
 	return f
+}
+
+func domainDefault(cat *catalog.Catalog, d *catalog.Domain) string {
+	e, _ := sql.ParseExpr(d.Default) // it was printed from a tree
+	return typedDefault(cat, d.Default, e, d.Type)
 }
 
 // domainConstraint is a check of a domain in pg_constraint.
@@ -31,31 +36,19 @@ func (v *View) domainConstraint(d *catalog.Domain, c *catalog.Constraint) fields
 
 // domainCheck writes a check of a domain as pg_get_constraintdef does, "" if there is none of
 // that number.
-func (v *View) domainCheck(oid types.OID, path []string, pretty bool) string {
+func (v *View) domainCheck(oid types.OID, p printer) string {
 	for _, d := range v.cat.Domains() {
 		for i := range d.Checks {
 			if d.Checks[i].OID == oid {
-				c := d.Checks[i]
-				c.Expr = valueText(v.qualifying(path).expr(c.Expr, d.Row()))
-				return v.constraintDef(d.Row(), &c, path, pretty)
+				text := "CHECK (" + p.domainCheck(d.Checks[i].Expr, d) + ")"
+				if !d.Checks[i].Valid {
+					text += " NOT VALID"
+				}
+				return text
 			}
 		}
 	}
 	return ""
-}
-
-// valueText writes VALUE for the value that a check is about.
-func valueText(expr string) string {
-	e, err := sql.ParseExpr(expr)
-	if err != nil {
-		return expr
-	}
-	return sql.PrintExpr(sql.Rewrite(e, func(e sql.Expr) sql.Expr {
-		if c, ok := e.(*sql.ColumnRef); ok && !c.Star {
-			return &sql.CurrentValue{Name: "value", Precision: -1}
-		}
-		return e
-	}))
 }
 
 func (v *View) infoDomains(emit func(fields)) {
@@ -65,7 +58,7 @@ func (v *View) infoDomains(emit func(fields)) {
 		v.describeType(f, d.Type)
 		f["domain_catalog"], f["domain_schema"], f["domain_name"] = db, d.Schema, d.Name
 		if d.Default != "" {
-			f["domain_default"] = bracketed(d.Default)
+			f["domain_default"] = v.printer(nobody{}, false).expr(domainDefault(v.cat, d), nil)
 		}
 		emit(f)
 	}

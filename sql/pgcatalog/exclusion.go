@@ -24,15 +24,15 @@ func (v *View) exclusionOperators(r *catalog.Relation, x *catalog.Index) []types
 	return out
 }
 
-func (v *View) exclusionDef(b *strings.Builder, r *catalog.Relation, c *catalog.Constraint, path []string, pretty bool) {
+func (v *View) exclusionDef(b *strings.Builder, r *catalog.Relation, c *catalog.Constraint, p printer) {
 	x, _ := r.IndexByOID(c.Index)
 	elements := make([]string, len(x.Keys))
 	for i, oid := range v.exclusionOperators(r, x) {
 		operator := x.Excludes[i]
-		if schema := v.qualifier(extension.Of(oid), path); schema != "" {
+		if schema := v.qualifier(extension.Of(oid), p.path); schema != "" {
 			operator = "OPERATOR(" + sql.QuoteIdent(schema) + "." + operator + ")"
 		}
-		elements[i] = v.indexKey(r, x, i, path) + " WITH " + operator
+		elements[i] = v.indexKey(r, x, i, p) + " WITH " + operator
 	}
 	fmt.Fprintf(b, "EXCLUDE USING %s (%s)", x.DeclaredMethod(), strings.Join(elements, ", "))
 	if len(x.Include) > 0 {
@@ -42,6 +42,6 @@ func (v *View) exclusionDef(b *strings.Builder, r *catalog.Relation, c *catalog.
 		fmt.Fprintf(b, " WITH (%s)", quoteOptions(options))
 	}
 	if x.Where != "" {
-		fmt.Fprintf(b, " WHERE (%s)", v.qualifying(path).expr(x.Where, r))
+		fmt.Fprintf(b, " WHERE (%s)", p.expr(x.Where, r))
 	}
 }

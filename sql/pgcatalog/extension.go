@@ -91,40 +91,34 @@ func (nobody) Rows(string) ([]types.Row, bool) { return nil, false }
 // qualifying rewrites stored texts so that PostgreSQL reads them under a search path as Helios
 // does. The catalog stores the members of extensions without a schema.
 type qualifying struct {
-	view    *View
-	path    []string
-	calls   map[sql.Expr]*builtin.Func
-	used    map[string]bool // the extensions met so far
-	changed bool
+	view  *View
+	path  []string
+	calls map[sql.Expr]*builtin.Func
+	used  map[string]bool // the extensions met so far
 }
 
 func (v *View) qualifying(path []string) *qualifying {
 	return &qualifying{view: v, path: path, used: map[string]bool{}}
 }
 
-// expr rewrites the text of an expression over the columns of rel, which may be nil.
-func (q *qualifying) expr(text string, rel *catalog.Relation) string {
-	e, err := sql.ParseExpr(text)
-	if err != nil {
-		return text
+// expr notes the extensions that an expression over the columns of rel uses. rel may be nil.
+func (q *qualifying) expr(text string, rel *catalog.Relation) {
+	if e, err := sql.ParseExpr(text); err == nil {
+		q.rewrite(e, q.view.bindEnv(), func(env plan.Env) { _, _ = plan.BindExpr(e, rel, types.Type{}, env) })
 	}
-	env := q.view.bindEnv()
-	_, _ = plan.BindExpr(e, rel, types.Type{}, env) // on an error, the calls resolved so far are still right
-	q.calls, q.changed = env.Meanings.Calls, false
-	if sql.Inspect(e, q.visit); !q.changed {
-		return text
-	}
-	return sql.PrintExpr(e)
 }
 
-// query returns a rewritten copy of a view's query.
-func (q *qualifying) query(query *sql.Select) *sql.Select {
+// query notes the extensions that a view's query uses.
+func (q *qualifying) query(query *sql.Select) {
 	query = sql.Clone(query)
-	env := q.view.bindEnv()
-	_, _ = plan.Bind(query, env) // as in expr
+	q.rewrite(query, q.view.bindEnv(), func(env plan.Env) { _, _ = plan.Bind(query, env) })
+}
+
+// rewrite binds a tree and qualifies its names. After an error, the calls resolved so far are still right.
+func (q *qualifying) rewrite(tree any, env plan.Env, bind func(plan.Env)) {
+	bind(env)
 	q.calls = env.Meanings.Calls
-	sql.Inspect(query, q.visit)
-	return query
+	sql.Inspect(tree, q.visit)
 }
 
 func (q *qualifying) visit(node any) bool {
@@ -136,7 +130,7 @@ func (q *qualifying) visit(node any) bool {
 	case *sql.FuncCall:
 		if r := plan.RoutineOf(q.calls[n]); r != nil {
 			if slices.Contains(q.path, r.Schema) {
-				n.Name, q.changed = sql.Name{r.Name}, true
+				n.Name = sql.Name{r.Name}
 			}
 			break
 		}
@@ -151,15 +145,8 @@ func (q *qualifying) visit(node any) bool {
 		n.Schema = q.schema(n.Schema, q.owner(n))
 	case *sql.IsDistinct:
 		q.compareAsArrays(n, &n.Left, &n.Right)
-	case *sql.Between:
-		q.compareAsArrays(n, &n.Arg, &n.Low, &n.High)
-	case *sql.In:
-		for i := range n.List {
-			q.compareAsArrays(n, &n.List[i])
-		}
-		if n.Query == nil {
-			q.compareAsArrays(n, &n.Left)
-		}
+	case *sql.Between, *sql.In: // printed as operators, which get their schema then
+		q.schema("", q.owner(n.(sql.Expr)))
 	}
 	return true
 }
@@ -181,9 +168,7 @@ func (q *qualifying) schema(written, owner string) string {
 	if owner != "" {
 		q.used[owner] = true
 	}
-	schema := q.view.qualifier(owner, q.path)
-	q.changed = q.changed || schema != written
-	return schema
+	return q.view.qualifier(owner, q.path)
 }
 
 func (q *qualifying) name(name sql.Name, owner string) sql.Name {

@@ -76,30 +76,30 @@ func (v *View) infoTables(s Session, emit func(fields)) {
 }
 
 func (v *View) infoColumns(s Session, emit func(fields)) {
-	user := v.roleOID(s.User())
+	user, p := v.roleOID(s.User()), v.printer(s, false)
 	v.readable(s, "rv", func(r *catalog.Relation) {
 		all := v.mayAny(user, r)
 		for _, c := range r.Visible() {
 			if all || v.mayAnyColumn(user, r, int(c.Num)) {
-				emit(v.infoColumn(r, c))
+				emit(v.infoColumn(r, c, p))
 			}
 		}
 	})
 }
 
-func (v *View) infoColumn(r *catalog.Relation, c *catalog.Column) fields {
+func (v *View) infoColumn(r *catalog.Relation, c *catalog.Column, p printer) fields {
 	db := v.cat.Database().Name
 	f := fields{
 		"table_catalog": db, "table_schema": r.Schema, "table_name": r.Name, "column_name": c.Name,
-		"ordinal_position": c.Num, "is_nullable": yesNo(!c.NotNull), "udt_catalog": db,
-		"dtd_identifier": strconv.Itoa(int(c.Num)), "is_self_referencing": "NO", "is_identity": yesNo(c.Identity != 0),
+		"ordinal_position": r.AttNum(c.Num), "is_nullable": yesNo(!c.NotNull), "udt_catalog": db,
+		"dtd_identifier": strconv.Itoa(int(r.AttNum(c.Num))), "is_self_referencing": "NO", "is_identity": yesNo(c.Identity != 0),
 		"identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": yesNo(kindOf(r) == catalog.KindTable),
 	}
 	switch {
 	case c.Generated != 0:
-		f["is_generated"], f["generation_expression"] = "ALWAYS", bracketed(defaultText(v.cat, c))
+		f["is_generated"], f["generation_expression"] = "ALWAYS", v.printed.text(p, r, c)
 	case c.Default != "" && c.Identity == 0:
-		f["column_default"] = bracketed(defaultText(v.cat, c))
+		f["column_default"] = v.printed.text(p, r, c)
 	}
 	v.describeType(f, c.Type)
 	if d, ok := v.cat.DomainByOID(c.Domain); ok {
@@ -226,7 +226,7 @@ func (v *View) infoSequences(emit func(fields)) {
 	})
 }
 
-func (v *View) infoViews(emit func(fields)) {
+func (v *View) infoViews(s Session, emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		if r.Kind != catalog.KindView || r.Virtual {
 			return
@@ -234,7 +234,7 @@ func (v *View) infoViews(emit func(fields)) {
 		check := cmp.Or(strings.ToUpper(r.CheckOption()), "NONE")
 		emit(fields{
 			"table_catalog": v.cat.Database().Name, "table_schema": r.Schema, "table_name": r.Name,
-			"view_definition": v.viewDef(r, nobody{}.SearchPath()), "check_option": check, "is_updatable": "NO", "is_insertable_into": "NO",
+			"view_definition": v.printer(s, false).viewDef(r), "check_option": check, "is_updatable": "NO", "is_insertable_into": "NO",
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 		})
 	})
@@ -255,7 +255,7 @@ func (v *View) eachConstraint(kinds string, f func(*catalog.Relation, *catalog.C
 
 // notNullName is the name that information_schema gives to a NOT NULL.
 func (v *View) notNullName(r *catalog.Relation, c *catalog.Column) string {
-	return text(int64(v.namespaceOID(r.Schema))) + "_" + text(int64(r.OID)) + "_" + text(int64(c.Num)) + "_not_null"
+	return text(int64(v.namespaceOID(r.Schema))) + "_" + text(int64(r.OID)) + "_" + text(int64(r.AttNum(c.Num))) + "_not_null"
 }
 
 func (v *View) eachNotNull(f func(*catalog.Relation, *catalog.Column)) {
@@ -298,7 +298,7 @@ func (v *View) infoCheckConstraints(emit func(fields)) {
 	v.eachConstraint("c", func(r *catalog.Relation, c *catalog.Constraint) {
 		emit(fields{
 			"constraint_catalog": db, "constraint_schema": r.Schema, "constraint_name": c.Name,
-			"check_clause": "(" + inParens(c.Expr) + ")",
+			"check_clause": "(" + v.printer(nobody{}, false).expr(c.Expr, r) + ")",
 		})
 	})
 	v.eachNotNull(func(r *catalog.Relation, c *catalog.Column) {

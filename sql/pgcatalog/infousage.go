@@ -79,7 +79,7 @@ func (v *View) infoElementTypes(s Session, emit func(fields)) {
 			if elem == 0 || c.Domain != 0 {
 				continue
 			}
-			id, described := strconv.Itoa(int(c.Num)), fields{}
+			id, described := strconv.Itoa(int(r.AttNum(c.Num))), fields{}
 			v.describeType(described, types.T(elem))
 			maps.DeleteFunc(described, func(column string, _ any) bool { return column != "data_type" && !strings.HasPrefix(column, "udt_") })
 			maps.Copy(described, fields{

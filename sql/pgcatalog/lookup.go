@@ -481,10 +481,10 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 func (l *lookup) relationComment(oid types.OID, sub int) string {
 	r, ok := l.view.cat.ByOID(oid)
 	switch {
-	case !ok || sub < 0 || sub > len(r.Columns):
+	case !ok || sub < 0 || r.StoredNum(sub) > len(r.Columns):
 		return ""
 	case sub > 0:
-		return r.Columns[sub-1].Comment
+		return r.Columns[r.StoredNum(sub)-1].Comment
 	}
 	return r.Comment
 }

@@ -79,7 +79,7 @@ func (v *View) boundValues(by *catalog.Partitioning, b catalog.Bound) (out []str
 func (v *View) partitionKeyDef(r *catalog.Relation, path []string) string {
 	x, keys := &catalog.Index{Method: "btree", Keys: r.Partitioning.Keys}, []string(nil)
 	for i := range x.Keys {
-		keys = append(keys, v.indexKey(r, x, i, path))
+		keys = append(keys, v.indexKey(r, x, i, v.printer(onPath{path: path}, false)))
 	}
 	return strings.ToUpper(r.Partitioning.Strategy.String()) + " (" + strings.Join(keys, ", ") + ")"
 }

@@ -36,7 +36,7 @@ func (p boundPrinter) terms(parent, r *catalog.Relation) (terms []string) {
 	var keys []string
 	for i := range by.Keys {
 		x := &catalog.Index{Method: "btree", Keys: []catalog.IndexKey{{Column: by.Keys[i].Column, Expr: by.Keys[i].Expr}}}
-		keys = append(keys, p.view.indexKey(parent, x, 0, p.path))
+		keys = append(keys, p.view.indexKey(parent, x, 0, p.view.printer(onPath{path: p.path}, false)))
 	}
 	switch {
 	case bound.Default:

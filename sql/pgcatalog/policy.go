@@ -62,7 +62,7 @@ func (v *View) policiesView(s Session, emit func(fields)) {
 		}
 		for column, e := range map[string]sql.Expr{"qual": p.UsingExpr(), "with_check": p.CheckExpr()} {
 			if e != nil {
-				row[column] = bracketed(v.qualifying(s.SearchPath()).expr(policyText(e, r), r))
+				row[column] = v.printer(s, false).expr(policyText(e, r), r)
 			}
 		}
 		emit(row)

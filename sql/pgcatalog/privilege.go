@@ -88,7 +88,7 @@ func (l *lookup) column(class string, object types.Value, sub int) (string, type
 	if !ok {
 		return "", types.Null, 0, types.Errorf("42703", "column \"%s\" of relation \"%s\" does not exist", pair[1].AsText(), r.Name)
 	}
-	return builtin.ClassRelation, pair[0], int(c.Num), nil
+	return builtin.ClassRelation, pair[0], int(r.AttNum(c.Num)), nil
 }
 
 // anyColumn asks about all columns of a relation together.
@@ -110,6 +110,9 @@ func (l *lookup) may(class string, role types.OID, object types.Value, sub int, 
 	switch class {
 	case builtin.ClassRelation:
 		r, ok := v.cat.ByOID(oid)
+		if ok {
+			sub = r.StoredNum(sub)
+		}
 		if !ok || sub > len(r.Columns) {
 			return false, false, nil
 		}

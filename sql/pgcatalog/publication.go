@@ -60,7 +60,7 @@ func (v *View) publicationTables(emit func(fields)) {
 				}
 			}
 			if f["attnames"] = names; t.Where != "" {
-				f["rowfilter"] = bracketed(v.qualifying([]string{"public"}).expr(t.Where, r))
+				f["rowfilter"] = v.printer(nobody{}, false).expr(t.Where, r)
 			}
 			emit(f)
 		}

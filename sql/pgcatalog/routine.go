@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/deparse"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -122,7 +123,7 @@ func (v *View) parameterDefault(p catalog.Parameter, path []string) string {
 	if literal, ok := e.(*sql.Literal); ok && (literal.Kind == 's' || literal.Kind == 'n') && !builtin.IsPolymorphic(p.Type.OID) {
 		return p.Default + "::" + v.typeText(p.TypeRef, path)
 	}
-	return bracketed(v.qualifying(path).expr(p.Default, nil))
+	return v.printer(onPath{path: path}, false).expr(p.Default, nil)
 }
 
 func (v *View) routineResult(f *catalog.Function, path []string) string {
@@ -143,14 +144,19 @@ func (v *View) standardBody(f *catalog.Function, path []string) string {
 	}
 	text := ""
 	for _, p := range parsed {
-		env, q := v.bindEnv(), v.qualifying(path)
-		env.Variables = plpgsql.Arguments(v.cat, f)
-		_, _ = plan.Bind(p.Statement, env) // on an error, the calls resolved so far are still right
-		q.calls = env.Meanings.Calls
-		if sql.Inspect(p.Statement, q.visit); f.Standard == "return" {
-			return "RETURN " + bracketed(sql.PrintExpr(p.Statement.(*sql.Select).Targets[0].Expr))
+		dp := v.printer(onPath{path: path}, false).bound(p.Statement, func(env plan.Env) {
+			env.Variables = plpgsql.Arguments(v.cat, f)
+			_, _ = plan.Bind(p.Statement, env)
+		})
+		switch q, ok := p.Statement.(*sql.Select); {
+		case f.Standard == "return":
+			dp.Row = deparse.Qualified
+			return "RETURN " + dp.Expr(q.Targets[0].Expr)
+		case ok:
+			text += dp.Query(q) + ";\n"
+		default:
+			text += " " + sql.Print(p.Statement) + ";\n"
 		}
-		text += " " + sql.Print(p.Statement) + ";\n"
 	}
 	return "BEGIN ATOMIC\n" + text + "END"
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
-	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -59,7 +58,7 @@ func (v *View) triggers(emit func(fields)) {
 	})
 }
 
-// triggerStatement is the statement that creates a trigger, with names as a search path needs them.
+// triggerStatement is the statement that creates a trigger, without its condition, with names as a search path needs them.
 func (v *View) triggerStatement(r *catalog.Relation, t *catalog.Trigger, path []string) *sql.CreateTrigger {
 	s := &sql.CreateTrigger{
 		Name: t.Name, Table: sql.Name{r.Schema, r.Name}, Timing: strings.ToLower(t.Type.Timing()), Row: t.Type.Has(catalog.TriggerRow),
@@ -82,25 +81,20 @@ func (v *View) triggerStatement(r *catalog.Relation, t *catalog.Trigger, path []
 	} else if f := builtin.FuncByOID(t.Function); f != nil {
 		s.Function = sql.Name{f.Name}
 	}
-	if t.When != "" {
-		env, q := v.bindEnv(), v.qualifying(path)
-		s.When = sql.Clone(t.WhenExpr())
-		_, _ = plan.BindWhen(s.When, r, env) // on an error, the calls resolved so far are still right
-		q.calls = env.Meanings.Calls
-		sql.Inspect(s.When, q.visit)
-	}
 	return s
 }
 
 // triggerDef is pg_get_triggerdef. Its pretty form omits a visible table's schema and spare parentheses.
-func (v *View) triggerDef(t ownedTrigger, path []string, pretty bool) string {
-	s := v.triggerStatement(t.rel, t.Trigger, path)
-	if pretty && v.visible(t.rel.Schema, t.rel.Name, path) {
+func (v *View) triggerDef(t ownedTrigger, p printer) string {
+	s := v.triggerStatement(t.rel, t.Trigger, p.path)
+	if p.pretty && v.visible(t.rel.Schema, t.rel.Name, p.path) {
 		s.Table = s.Table[1:]
 	}
 	text := sql.Print(s)
-	if when := sql.PrintExpr(s.When); when != "" && !pretty {
-		text = strings.Replace(text, " WHEN ("+when+")", " WHEN ("+bracketed(when)+")", 1)
+	if t.When != "" { // it stands before the function, whose text ends the statement
+		function := sql.Print(&sql.CreateTrigger{Name: "t", Table: sql.Name{"t"}, Function: s.Function, Args: s.Args})
+		function = function[strings.Index(function, " EXECUTE FUNCTION "):]
+		text = strings.TrimSuffix(text, function) + " WHEN (" + p.condition(t.Trigger, t.rel) + ")" + function
 	}
 	return text
 }
@@ -134,7 +128,10 @@ func (v *View) infoTriggers(emit func(fields)) {
 	db, order := v.cat.Database().Name, map[position]int{}
 	v.eachTrigger(func(r *catalog.Relation, t *catalog.Trigger) {
 		s := v.triggerStatement(r, t, nobody{}.SearchPath())
-		whole := sql.Print(s)
+		whole, condition := sql.Print(s), ""
+		if t.When != "" {
+			condition = v.printer(nobody{}, false).condition(t, r)
+		}
 		for _, event := range (t.Type &^ catalog.TriggerTruncate).Events() {
 			at := position{r.OID, event, t.Type & (catalog.TriggerRow | catalog.TriggerBefore | catalog.TriggerInstead)}
 			order[at]++
@@ -145,7 +142,7 @@ func (v *View) infoTriggers(emit func(fields)) {
 				"action_timing": t.Type.Timing(),
 			}
 			for column, value := range map[string]string{
-				"action_condition": bracketed(sql.PrintExpr(s.When)), "action_reference_old_table": t.OldTable, "action_reference_new_table": t.NewTable,
+				"action_condition": condition, "action_reference_old_table": t.OldTable, "action_reference_new_table": t.NewTable,
 			} {
 				if value != "" {
 					row[column] = value

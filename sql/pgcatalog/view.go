@@ -29,6 +29,8 @@ type View struct {
 		sync.Mutex
 		rows map[types.OID][]types.Row
 	}
+
+	printed printedDefaults
 }
 
 // Session is what some relations ask about the session that reads them.
@@ -125,6 +127,9 @@ func (v *View) collect(rel *catalog.Relation, fill func(emit func(fields))) ([]t
 		}
 		rows = append(rows, row)
 	})
+	if wrong == nil {
+		v.showAttNums(rel, rows)
+	}
 	return rows, wrong
 }
 

@@ -23,7 +23,7 @@ func (v *View) indexesView(s Session, emit func(fields)) {
 	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
 		emit(fields{
 			"schemaname": r.Schema, "tablename": r.Name, "indexname": x.Name,
-			"indexdef": v.indexDef(r, x, s.SearchPath(), false),
+			"indexdef": v.indexDef(r, x, v.printer(s, false)),
 		})
 	})
 }
@@ -32,7 +32,7 @@ func (v *View) viewsView(s Session, emit func(fields)) {
 	v.relations(func(r *catalog.Relation) {
 		if r.Kind == catalog.KindView && !r.Virtual {
 			emit(fields{
-				"schemaname": r.Schema, "viewname": r.Name, "viewowner": v.roleName(r.Owner), "definition": v.viewDef(r, s.SearchPath()),
+				"schemaname": r.Schema, "viewname": r.Name, "viewowner": v.roleName(r.Owner), "definition": v.printer(s, false).viewDef(r),
 			})
 		}
 	})
@@ -43,15 +43,10 @@ func (v *View) materializedViews(s Session, emit func(fields)) {
 		if r.Materialized() {
 			emit(fields{
 				"schemaname": r.Schema, "matviewname": r.Name, "matviewowner": v.roleName(r.Owner),
-				"hasindexes": hasIndex(r), "ispopulated": !r.Unfilled, "definition": v.viewDef(r, s.SearchPath()),
+				"hasindexes": hasIndex(r), "ispopulated": !r.Unfilled, "definition": v.printer(s, false).viewDef(r),
 			})
 		}
 	})
-}
-
-// viewDef prints a view's query as pg_get_viewdef does: a blank before, a semicolon after.
-func (v *View) viewDef(r *catalog.Relation, path []string) string {
-	return " " + sql.Print(withNames(v.qualifying(path).query(r.ViewQuery()), r.Visible())) + ";"
 }
 
 // withNames gives a query whose columns are called as those of its view are, which may have got

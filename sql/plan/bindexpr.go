@@ -76,6 +76,9 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	if err != nil {
 		return nil, errorAt(err, sql.At(e.Pos()))
 	}
+	if o := k.b.env.Meanings.recording(); o != nil {
+		o.bound[e] = x
+	}
 	return x, nil
 }
 
@@ -438,6 +441,7 @@ func (k *block) in(e *sql.In) (Expr, error) {
 	columns, values := split(items, readsColumn)
 	if x, ok := k.inArray(op, e.Not, left, values); ok {
 		args, items = append(args, x), columns
+		k.b.env.Meanings.recording().list(e, x)
 	}
 	for _, item := range items {
 		x, err := k.compare(op, k.b.inferred(left), item)

@@ -48,6 +48,9 @@ func (k *block) assign(x Expr, to types.Type, column string) (Expr, error) {
 // coerce brings x to a type in a context: 'i' implicit, 'a' assignment, 'e' explicit.
 // Untyped literals are read as the type, untyped parameters take it.
 func (k *block) coerce(x Expr, to types.Type, context byte) (Expr, error) {
+	if o := k.b.env.Meanings.recording(); o != nil {
+		defer o.coercion(k.b.env.Meanings.current, x, to)()
+	}
 	from := x.Type()
 	if row, ok := x.(*Row); ok && from.OID == types.RecordOID && types.CompositeOf(to.OID) != nil {
 		row, err := coerceFields(k, row, types.CompositeOf(to.OID), context)

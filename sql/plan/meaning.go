@@ -22,6 +22,7 @@ type Meanings struct {
 	sources  map[*sql.ColumnRef]*scopeCol // of each reference, for BindPolicy
 	resolved map[*sql.FuncCall]resolution
 	current  sql.Expr // the expression being bound
+	operands *operands
 }
 
 // enter makes e the expression being bound until its result is called.
@@ -89,6 +90,13 @@ func (m *Meanings) join(j *sql.Join, columns []string) {
 // a query over nothing but that item the name finds it first anyway.
 func (k *block) mean(e *sql.ColumnRef, c *scopeCol) {
 	m := k.b.env.Meanings
+	if o := m.recording(); o != nil {
+		source := ColumnSource{Col: c.from}
+		if c.of != "" && c.row == nil && k.finds(sql.Name{c.of, e.Parts[len(e.Parts)-1]}, c.expr) {
+			source.Item = c.of
+		}
+		o.sources[e] = source
+	}
 	if m == nil || len(e.Parts) != 1 || c.of == "" {
 		return
 	}
