@@ -250,7 +250,7 @@ func queryColumns(q *plan.Query) []pgwire.Column {
 	}
 	out := make([]pgwire.Column, 0, len(q.Columns))
 	for _, c := range q.Columns {
-		out = append(out, pgwire.Column{Name: c.Name, Type: c.Type, Table: c.Table, Attr: c.Num})
+		out = append(out, pgwire.Column{Name: c.Name, Type: c.Type, Table: c.Table, Attr: attNum(q, c)})
 	}
 	return out
 }
@@ -572,3 +572,13 @@ func (s *Session) inputContext() *builtin.Context {
 
 // version is what version() answers; drivers look for "PostgreSQL" and a number.
 const version = "PostgreSQL " + ServerVersion + " (helios)"
+
+// attNum returns the attnum of the column that a result column shows.
+func attNum(q *plan.Query, c plan.ResultColumn) int16 {
+	for _, r := range q.Relations {
+		if r.OID == c.Table {
+			return r.AttNum(c.Num)
+		}
+	}
+	return c.Num
+}

@@ -35,6 +35,11 @@ func (a *applier) alter(s *sql.AlterTable) error {
 	if err != nil || r == nil {
 		return err
 	}
+	if a.env.Protocol >= protocol.Serializable && len(s.Cmds) > 1 { // every shard must apply the same order
+		sorted := *s
+		sorted.Cmds = inPasses(r, s.Cmds)
+		s = &sorted
+	}
 	done := 0
 	for ; done < len(s.Cmds); done++ {
 		if a.later != nil || a.waits(r.OID, &s.Cmds[done]) {

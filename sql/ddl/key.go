@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -177,6 +178,7 @@ func (b *builder) addRowID(before []int16) {
 	if !ok {
 		b.rel.Columns = append(b.rel.Columns, catalog.Column{
 			Num: int16(len(b.rel.Columns) + 1), Name: rowIDName, Type: types.T(types.Int8OID), NotNull: true, Hidden: true,
+			Unnumbered: b.env.Protocol >= protocol.Serializable,
 		})
 		row = &b.rel.Columns[len(b.rel.Columns)-1]
 	}

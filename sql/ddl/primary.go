@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -48,7 +49,8 @@ func (b *builder) alterAddPrimaryKey(k keyDecl) error {
 	b.fillNotNull(before)
 	for i, c := range before {
 		if c.Hidden && !b.rel.Partitioned() { // there it carries the row ids of leaves without the key
-			b.rel.Columns[i] = catalog.Column{Num: c.Num, Name: droppedName(c.Num), Type: c.Type, Dropped: true}
+			last := i == len(before)-1 && b.env.Protocol >= protocol.Serializable // no other column changes its attnum
+			b.rel.Columns[i] = catalog.Column{Num: c.Num, Name: droppedName(c.Num), Type: c.Type, Dropped: true, Unnumbered: c.Unnumbered || last}
 		}
 	}
 	if placedByKey(b.rel) {

@@ -98,6 +98,7 @@ func hide(r *catalog.Relation) {
 	for i, c := range r.Columns {
 		r.Columns[i] = catalog.Column{
 			Num: c.Num, Name: c.Name, Type: c.Type, Collation: c.Collation, NotNull: c.NotNull, Missing: c.Missing, Dropped: c.Dropped, Hidden: c.Hidden,
+			Unnumbered: c.Unnumbered,
 		}
 	}
 	for _, x := range r.AllIndexes() {
