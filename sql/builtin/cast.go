@@ -86,11 +86,11 @@ func arrayCast(from, to types.OID, context byte) (*Cast, bool) {
 		a.Elem = toElem
 		a.Elems = make([]types.Value, len(a.Elems))
 		for i, e := range v.AsArray().Elems {
-			if a.Elems[i] = e; e.IsNull() || elem.Eval == nil {
+			if a.Elems[i] = e; e.IsNull() {
 				continue
 			}
 			var err error
-			if a.Elems[i], err = elem.Eval(ctx, e); err != nil {
+			if a.Elems[i], err = elem.Apply(ctx, e, types.T(toElem), false); err != nil {
 				return types.Null, err
 			}
 		}
