@@ -222,15 +222,18 @@ func (d *definition) mayBulkLoad(ctx context.Context) bool {
 // reached reports whether the cluster had a protocol version when this process last looked.
 func (o *Options) reached(v protocol.Version) bool { return o.Protocol == nil || o.Protocol() >= v }
 
-// identityProtocol returns protocol.Identity if the cluster has reached it, and otherwise 0. It does
-// not wait long for the control store: every cluster accepts the behaviour of the earlier versions.
+// identityProtocol returns the cluster's version if it has reached protocol.Identity, and otherwise 0.
+// It does not wait long for the control store: every cluster accepts the behaviour of the earlier versions.
 func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if o.RequireProtocol != nil && o.RequireProtocol(ctx, protocol.Identity) != nil {
 		return 0
 	}
-	return protocol.Identity
+	if o.Protocol == nil {
+		return protocol.Newest
+	}
+	return max(o.Protocol(), protocol.Identity)
 }
 
 // lock takes the catalog's lock on the lowest shard, and looks whether the catalog that the
