@@ -24,9 +24,9 @@ func TestDumpQualifiesOlderViews(t *testing.T) {
 		"SELECT pg_table_size('counter') AS c":              " SELECT pg_table_size('app.counter'::regclass) AS c;",
 		"SELECT 'halfvec'::regtype AS c":                    " SELECT 'public.halfvec'::regtype AS c;",
 		"SELECT (NULL::typed).a AS c":                       " SELECT (NULL::app.typed).a AS c;",
-		"SELECT public.lower('A') AS c":                     " SELECT lower('A') AS c;",
-		"SELECT 1::public.int4 OPERATOR(public.+) 1 AS c":   " SELECT 1::int4 + 1 AS c;",
-		"SELECT '[1]'::pg_catalog.vector <-> '[2]' AS c":    " SELECT '[1]'::public.vector OPERATOR(public.<->) '[2]' AS c;",
+		"SELECT public.lower('A') AS c":                     " SELECT lower('A'::text) AS c;",
+		"SELECT 1::public.int4 OPERATOR(public.+) 1 AS c":   " SELECT (1 + 1) AS c;",
+		"SELECT '[1]'::pg_catalog.vector <-> '[2]' AS c":    " SELECT ('[1]'::public.vector OPERATOR(public.<->) '[2]'::public.vector) AS c;",
 		"SELECT pg_catalog.vector_norm('[1]'::vector) AS c": " SELECT public.vector_norm('[1]'::public.vector) AS c;",
 	} {
 		edit := catalog.NewEdit(shop(t))

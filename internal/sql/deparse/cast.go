@@ -96,6 +96,9 @@ func (p *Printer) castTo(operand *doc, c class, name string) *doc {
 func (p *Printer) cast(e *sql.Cast) *doc {
 	to, err := plan.ResolveType(e.Type, p.Env.Catalog, p.Env.SearchPath)
 	if err != nil {
+		if lit, ok := untyped(e.Arg); ok && plan.FindDomain(e.Type, p.Env.Catalog, p.Env.SearchPath) == nil {
+			return p.literal(lit).text("::" + p.Names.StoredType(e.Type))
+		}
 		return p.castTo(p.quietArg(e, e.Arg), classRelabel, p.Names.StoredType(e.Type))
 	}
 	if lit, ok := untyped(e.Arg); ok {

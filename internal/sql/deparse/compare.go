@@ -140,8 +140,8 @@ func (p *Printer) anyAll(e *sql.AnyAll) *doc {
 		return p.quantified(e, e.Left, name, e.All, e.Query)
 	}
 	array := p.arg(e, e.Array)
-	if q, ok := e.Array.(*sql.Subquery); ok && q.Kind == 's' && !array.silent { // bare, it would be read as the rows to compare with
-		if t, ok := p.Env.Meanings.TypeOf(q); ok {
+	if array.scalar { // bare, it would be read as the rows to compare with
+		if t, ok := p.Env.Meanings.TypeOf(e.Array); ok {
 			array = (&doc{class: classAtom}).add(array).text("::" + p.Names.Type(t))
 		} else {
 			array = newDoc(classCall, "COALESCE(").add(array).text(")")

@@ -201,5 +201,5 @@ func (p *Printer) subquery(e *sql.Subquery) *doc {
 	case 'e':
 		return newDoc(classTest, "(EXISTS (").add(query).text("))")
 	}
-	return newDoc(classTest, "(").add(query).text(")")
+	return (&doc{class: classTest, scalar: true}).text("(").add(query).text(")")
 }

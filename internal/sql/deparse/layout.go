@@ -11,6 +11,7 @@ type doc struct {
 	op     string // of classOperator, if it is binary
 	inner  *doc   // the operand of a cast
 	silent bool   // an implicit cast, which only some places show
+	scalar bool   // a subquery that gives one value
 	scoped bool   // a query: the indentation after it is that before it
 	items  []item
 }
