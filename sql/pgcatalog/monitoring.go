@@ -1,6 +1,7 @@
 package pgcatalog
 
 import (
+	"time"
 	"strings"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -27,9 +28,18 @@ func zeroCounters(view string) fields {
 	return row
 }
 
-func (v *View) writerStats(emit func(fields)) { emit(zeroCounters("pg_stat_bgwriter")) }
+// started is when the counters of the process began. Exporters fail on a stats_reset that is NULL.
+var started = time.Now()
 
-func (v *View) archiverStats(emit func(fields)) { emit(zeroCounters("pg_stat_archiver")) }
+func processCounters(view string) fields {
+	row := zeroCounters(view)
+	row["stats_reset"] = started
+	return row
+}
+
+func (v *View) writerStats(emit func(fields)) { emit(processCounters("pg_stat_bgwriter")) }
+
+func (v *View) archiverStats(emit func(fields)) { emit(processCounters("pg_stat_archiver")) }
 
 func (v *View) conflictStats(emit func(fields)) {
 	for _, d := range v.cat.Databases() {

@@ -99,3 +99,4 @@ SELECT * FROM tariff ORDER BY id;
 CREATE TABLE "a$" ("code$" int PRIMARY KEY, parent int REFERENCES "a$");
 SELECT pg_get_constraintdef(oid) FROM pg_constraint WHERE conrelid = '"a$"'::regclass ORDER BY conname;
 SELECT view_name, column_name FROM information_schema.view_column_usage WHERE view_schema = current_schema();
+SELECT b.stats_reset <= now(), a.stats_reset <= now() FROM pg_stat_bgwriter b, pg_stat_archiver a;
