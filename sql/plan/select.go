@@ -68,7 +68,7 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	by, err := k.groupBy(q, targets[:shown])
+	by, err := k.groupBy(q, targets[:shown:shown]) // what it appends must not replace the items of ORDER BY
 	if err != nil {
 		return nil, err
 	}

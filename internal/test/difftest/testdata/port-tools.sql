@@ -89,7 +89,6 @@ SELECT count(*) >= 0 AS n FROM pg_stat_replication;
 SELECT tablename, tableowner = current_user AS o, hasindexes, hasrules, hastriggers IS NOT NULL AS t, rowsecurity FROM pg_tables WHERE schemaname = current_schema() ORDER BY 1;
 SELECT viewname FROM pg_views WHERE schemaname = current_schema();
 SELECT matviewname, ispopulated, hasindexes FROM pg_matviews WHERE schemaname = current_schema();
---@ differs: functions of ranges are not there
 SELECT proname, pronargs, prorettype::regtype, prokind, provolatile FROM pg_proc WHERE proname IN ('lower', 'now', 'array_agg', 'row_number') AND pronamespace = 'pg_catalog'::regnamespace ORDER BY 1, 2, prorettype::regtype::text;
 SELECT oprname, oprleft::regtype, oprright::regtype, oprresult::regtype FROM pg_operator WHERE oprname = '||' AND oprleft = 'text'::regtype ORDER BY oprresult::regtype::text, oprright::regtype::text;
 SELECT castsource::regtype, casttarget::regtype, castcontext FROM pg_cast WHERE castsource = 'integer'::regtype AND casttarget IN ('bigint'::regtype, 'numeric'::regtype, 'boolean'::regtype) ORDER BY castcontext, casttarget;

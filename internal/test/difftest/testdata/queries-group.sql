@@ -68,3 +68,6 @@ SELECT id FROM s ORDER BY id LIMIT 'x';
 SELECT id FROM s ORDER BY id LIMIT id;
 SELECT id FROM s ORDER BY id LIMIT '2'::text;
 SELECT c FROM s ORDER BY c DESC FETCH FIRST 1 ROW WITH TIES;
+-- ORDER BY and GROUP BY each have an expression that is not in the select list.
+SELECT a FROM (VALUES (1, 30, 1), (2, 10, 3), (3, 20, 2)) t(a, b, c) GROUP BY a, b ORDER BY min(c);
+SELECT a FROM (VALUES (1, 30, 1), (2, 10, 3), (3, 20, 2)) t(a, b, c) GROUP BY a, b + 1, c ORDER BY c, coalesce(min(b), c);
