@@ -163,11 +163,8 @@ func explainOptions(options []sql.Option) (plan.ExplainOptions, error) {
 		*flag, given[o.Name] = on, true
 	}
 	switch {
-	case wal && !out.Analyze:
+	case wal && !out.Analyze: // it has nothing to show: a statement logs nothing, its commit does
 		return out, types.Errorf("22023", "EXPLAIN option WAL requires ANALYZE")
-	case wal:
-		return out, types.Errorf("0A000", "EXPLAIN option WAL is not supported").
-			WithHint("The view helios.wal_stats counts what is logged.")
 	case out.Timing && !out.Analyze:
 		return out, types.Errorf("22023", "EXPLAIN option TIMING requires ANALYZE")
 	}
