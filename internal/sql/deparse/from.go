@@ -20,6 +20,7 @@ func (p *Printer) fromItem(item sql.TableExpr) *doc {
 		if a := t.Alias; a != nil && (a.Name != t.Name[len(t.Name)-1] || len(a.Columns) > 0) {
 			d.text(alias(a))
 		}
+		p.sample(d, t.Sample)
 	case *sql.Join:
 		p.join(d, t)
 	case *sql.Derived:
@@ -28,6 +29,16 @@ func (p *Printer) fromItem(item sql.TableExpr) *doc {
 		p.functions(d, t)
 	}
 	return d
+}
+
+func (p *Printer) sample(d *doc, s *sql.Sample) {
+	if s == nil {
+		return
+	}
+	d.text(" TABLESAMPLE " + Name(withoutCatalog(s.Method)) + " (").list(p.exprs(s.Args)).text(")")
+	if s.Seed != nil {
+		d.text(" REPEATABLE (").add(p.expr(s.Seed)).text(")")
+	}
 }
 
 func alias(a *sql.Alias) string {
