@@ -230,7 +230,7 @@ func (a *applier) dependents(r *catalog.Relation) ([]dependent, error) {
 		return append(out, a.foreignTo(r, "", func(*catalog.Constraint) bool { return true })...), nil
 	}
 	if r.Sequence.Identity {
-		if t, ok := a.cat().ByOID(r.Sequence.OwnerTable); ok {
+		if t, ok := a.cat().ByOID(r.Sequence.OwnerTable); ok && !t.Columns[r.Sequence.OwnerColumn-1].Dropped {
 			return nil, types.Errorf("2BP01", "cannot drop sequence %s because column %s of table %s requires it",
 				r.Name, t.Columns[r.Sequence.OwnerColumn-1].Name, t.Name).
 				WithHint("You can drop column %s of table %s instead.", t.Columns[r.Sequence.OwnerColumn-1].Name, t.Name)
