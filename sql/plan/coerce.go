@@ -280,6 +280,11 @@ func (k *block) cast(e *sql.Cast) (Expr, error) {
 		}
 		return nil, err
 	}
+	if !types.IsUserDefined(typ.OID) && !extension.HidesType(e.Type.Name[len(e.Type.Name)-1]) && mayBeRow(k.scope, e.Arg) {
+		if x, err := castToRow(k, e); x != nil || err != nil {
+			return x, err
+		}
+	}
 	if a, ok := e.Arg.(*sql.ArrayExpr); ok && types.IsArray(typ.OID) {
 		return k.arrayLiteral(a, typ)
 	}

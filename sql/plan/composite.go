@@ -77,6 +77,23 @@ func castToRow(k *block, e *sql.Cast) (Expr, error) {
 	return asRow(k, arg, rel.Composite(), e.Type.Dims > 0)
 }
 
+// mayBeRow reports whether an expression is NULL or a row, which a cast can give a table's row type
+// even if a built-in type has the table's name.
+func mayBeRow(s *scope, e sql.Expr) bool {
+	switch e := e.(type) {
+	case *sql.Literal:
+		return e.Kind == 'n'
+	case *sql.ColumnRef:
+		if e.Star {
+			return true
+		}
+		c, _ := s.find(e.Parts)
+		return c != nil && c.expr.Type().OID == types.RecordOID
+	}
+	_, row := e.(*sql.RowExpr)
+	return row
+}
+
 // asRow converts a row or a text to the row type of a table, or to an array of it.
 func asRow(k *block, x Expr, to *types.Composite, array bool) (_ Expr, err error) {
 	if c, ok := x.(*Const); ok && c.Value.IsNull() && !array {

@@ -60,8 +60,10 @@ func IsContrib(name string) bool {
 }
 
 // HidesType reports whether a built-in type takes precedence over a user's type of the same name.
+// The geometric types do not: earlier releases left their names, such as line and path, to users.
 func HidesType(name string) bool {
-	return types.LookupName(name) != nil && !IsContrib(OfType(name))
+	info := types.LookupName(name)
+	return info != nil && info.Category != 'G' && !IsContrib(OfType(name))
 }
 
 // Of returns the extension of a built-in type, function, operator, operator class or access
