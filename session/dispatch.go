@@ -62,6 +62,8 @@ func (s *Session) run(ctx context.Context, po *portal, limit int, w pgwire.Resul
 		if !s.inner() {
 			return s.refreshView(ctx, x, po)
 		}
+	case *sql.Ignored:
+		return ignore(x, s.bindEnv(nil), s.info)
 	case *sql.Unsupported:
 		return "", types.Errorf("0A000", "%s is not supported", x.What).
 			WithHint("It exists in PostgreSQL, but Helios does not have it.")

@@ -76,6 +76,9 @@ func (c *converter) at(location int32) At {
 func (c *converter) statement(n *pg.Node) Statement {
 	c.enter()
 	defer c.leave()
+	if s := c.ignored(n); s != nil {
+		return s
+	}
 	if s := c.query(n); s != nil {
 		return s
 	}
@@ -153,7 +156,6 @@ var statementNames = map[string]string{
 	"CreateOpClassStmt":       "CREATE OPERATOR CLASS",
 	"CreateOpFamilyStmt":      "CREATE OPERATOR FAMILY",
 	"CreatePlangStmt":         "CREATE LANGUAGE",
-	"CreateStatsStmt":         "CREATE STATISTICS",
 	"CreateTableSpaceStmt":    "CREATE TABLESPACE",
 	"CreateTrigStmt":          "CREATE TRIGGER",
 	"DefineStmt":              "CREATE OPERATOR, TYPE or TEXT SEARCH …",

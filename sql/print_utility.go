@@ -67,6 +67,8 @@ func (p *Printer) utility(s Statement) bool {
 		p.analyze(s)
 	case *Checkpoint:
 		p.w("CHECKPOINT")
+	case *Ignored:
+		p.w(s.Text)
 	case *Unsupported:
 		p.w(s.What)
 	default:

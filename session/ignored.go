@@ -1,0 +1,18 @@
+package session
+
+import (
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// ignore answers a statement without effect with a notice, after checking the names in it.
+func ignore(x *sql.Ignored, env plan.Env, info *Info) (tag string, err error) {
+	if x.Names != nil {
+		if _, err := plan.Bind(x.Names, env); err != nil {
+			return "", err
+		}
+	}
+	info.Notice(&types.Error{Code: "00000", Severity: "NOTICE", Message: "this statement has no effect: " + x.Reason})
+	return x.Tag, nil
+}
