@@ -166,6 +166,12 @@ func ParseBinary(t Type, b []byte) (Value, error) { return ParseBinaryWith(t, b,
 
 // ParseBinaryWith is ParseBinary with the enum labels of a catalog.
 func ParseBinaryWith(t Type, b []byte, names Labels) (Value, error) {
+	switch t.OID {
+	case Int4OID, Int8OID, DateOID, TimestampOID, TimestampTZOID: // the commonest, without a look at the registry
+		if t.Mod < 0 && len(b) == storedWidth(t.OID) {
+			return parseFixed(t, b)
+		}
+	}
 	if elem := ElemOf(t.OID); elem != 0 {
 		return parseArrayBinary(t, elem, b, names)
 	}

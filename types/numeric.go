@@ -102,7 +102,8 @@ func CheckNumeric(d *apd.Decimal) (Value, error) {
 	if d.Form != apd.Finite {
 		return Numeric(d), nil
 	}
-	if d.Exponent > maxNumericDigits || d.NumDigits()+int64(d.Exponent) > maxNumericDigits {
+	small := d.Exponent <= 0 && d.Coeff.IsUint64()
+	if !small && (d.Exponent > maxNumericDigits || d.NumDigits()+int64(d.Exponent) > maxNumericDigits) {
 		return Null, errNumericOverflow
 	}
 	if -d.Exponent > maxNumericScale {
@@ -225,7 +226,11 @@ func appendNumericBinary(dst []byte, d *apd.Decimal) []byte {
 		dst = binary.BigEndian.AppendUint16(dst, sign)
 		return append(dst, 0, 0)
 	}
-	groups, weight := base10000(d)
+	var room [smallGroups]uint16
+	groups, weight, small := smallBase10000(d, &room)
+	if !small {
+		groups, weight = base10000(d)
+	}
 	sign := uint16(numericPositive)
 	if d.Negative {
 		sign = numericNegative
@@ -298,6 +303,11 @@ func parseNumericBinary(b []byte) (Value, error) {
 	}
 	if len(b) != 8+2*count {
 		return Null, errBinary("numeric")
+	}
+	if coeff, ok := smallCoefficient(b[8:], 4*(weight-count+1)+scale); ok {
+		d := &apd.Decimal{Negative: sign == numericNegative && coeff != 0, Exponent: int32(-scale)}
+		d.Coeff.SetUint64(coeff)
+		return Numeric(d), nil
 	}
 	digits := make([]byte, 0, 4*count+1)
 	for i := range count {

@@ -123,6 +123,7 @@ type bigSum struct {
 	exponent         int32
 	nan, plus, minus bool
 	small            int64 // pending integers at exponent 0
+	scaled           int64 // pending coefficients at exponent, below smallMax
 }
 
 func (s *bigSum) add(_ *Context, v types.Value) error {
@@ -134,7 +135,12 @@ func (s *bigSum) add(_ *Context, v types.Value) error {
 		s.addBig(apd.NewBigInt(v.AsInt()), 0)
 		return nil
 	}
-	switch d := v.AsNumeric(); {
+	d := v.AsNumeric()
+	if n, ok := smallAt(d, s.exponent); ok && s.scaled+n < smallMax && s.scaled+n > -smallMax {
+		s.scaled += n
+		return nil
+	}
+	switch {
 	case isNaN(d):
 		s.nan = true
 	case isInfinite(d) && d.Negative:
@@ -153,6 +159,10 @@ func (s *bigSum) add(_ *Context, v types.Value) error {
 
 // addBig adds n × 10^exponent.
 func (s *bigSum) addBig(n *apd.BigInt, exponent int32) {
+	if s.scaled != 0 {
+		s.total.Add(&s.total, apd.NewBigInt(s.scaled))
+		s.scaled = 0
+	}
 	if exponent < s.exponent {
 		s.total.Mul(&s.total, types.PowerOfTen(int(s.exponent-exponent)))
 		s.exponent = exponent
@@ -163,7 +173,7 @@ func (s *bigSum) addBig(n *apd.BigInt, exponent int32) {
 }
 
 func (s *bigSum) decimal() *apd.Decimal {
-	if s.small != 0 {
+	if s.small != 0 || s.scaled != 0 {
 		s.addBig(apd.NewBigInt(s.small), 0)
 		s.small = 0
 	}

@@ -124,6 +124,9 @@ func fromSigned(n *apd.BigInt, exponent int32) *apd.Decimal {
 }
 
 func addNumeric(x, y *apd.Decimal) (*apd.Decimal, error) {
+	if sum := addSmall(x, y, 1); sum != nil {
+		return sum, nil
+	}
 	switch {
 	case isNaN(x) || isNaN(y), isInfinite(x) && isInfinite(y) && x.Negative != y.Negative:
 		return numericNaN, nil
@@ -141,6 +144,9 @@ func negNumeric(d *apd.Decimal) (*apd.Decimal, error) {
 }
 
 func subNumeric(x, y *apd.Decimal) (*apd.Decimal, error) {
+	if difference := addSmall(x, y, -1); difference != nil {
+		return difference, nil
+	}
 	minus, err := negNumeric(y)
 	if err != nil {
 		return nil, err
