@@ -2,6 +2,7 @@ package difftest
 
 import (
 	"encoding/json"
+	"math"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -27,7 +28,7 @@ func TestApplicationQueries(t *testing.T) {
 	}
 	queries, seed := numberFrom(t, "HELIOS_QUERIES", 240), numberFrom(t, "HELIOS_SEED", 1)
 	if os.Getenv("HELIOS_LONG") != "" {
-		queries = max(queries, 5000)
+		queries = max(queries, fullSample)
 	}
 	alone, cluster := &side{name: "shard", url: startShard(t)}, &side{name: "cluster", url: startCluster(t)}
 	r := &workRun{t: t, helios: []*side{alone, cluster}, flagged: map[string]int{}}
@@ -49,15 +50,24 @@ func TestApplicationQueries(t *testing.T) {
 	}
 	t.Logf("%d queries, flagged: %v", queries, r.flagged)
 	for name, n := range r.flagged {
-		if n*100 > flaggedPercent[name]*max(queries, 200) {
+		if n > flaggedMax(queries) {
 			t.Errorf("%s: %d of %d queries read over %d times the rows that PostgreSQL reads", name, n, queries, workFactor)
 		}
 	}
 }
 
-// flaggedPercent is the share of queries that may exceed the limit. A router reads small tables whole to
-// save round trips, and asks each shard for a page.
-var flaggedPercent = map[string]int{"shard": 2, "cluster": 3}
+// fullSample is the number of queries of which fewer than 1 % may be flagged.
+const fullSample = 5000
+
+// flaggedMax returns how many queries may be flagged. A smaller sample may exceed 1 % by chance, so it
+// fails only at a count that a rate of 1 % reaches in about one sample of a thousand.
+func flaggedMax(queries int) int {
+	expected := float64(queries) / 100
+	if queries >= fullSample {
+		return int(math.Ceil(expected)) - 1
+	}
+	return int(expected + 3.1*math.Sqrt(expected) + 1)
+}
 
 func numberFrom(t *testing.T, variable string, otherwise int) int {
 	text := os.Getenv(variable)
