@@ -22,11 +22,28 @@ type openResult struct {
 }
 
 // add registers the rows of a query, if it reads in several steps. One that calls routines or volatile
-// functions is left alone: they must run when the client fetches.
+// functions is left to tap: they must run when the client fetches.
 func (o *openResults) add(q *plan.Query, rows exec.Rows, memory exec.Memory) exec.Rows {
 	if _, several, _ := shape(q.Root); !several || q.Volatile || q.Nests {
 		return rows
 	}
+	return o.register(rows, memory)
+}
+
+// tap returns what registers the reads below the calls of such a query, or nil if it has none or they
+// cannot be told apart.
+func (o *openResults) tap(q *plan.Query, memory exec.Memory) *exec.Tap {
+	if !q.Volatile && !q.Nests || !q.ReadOnly {
+		return nil
+	}
+	reads := q.BelowCalls()
+	if _, several, _ := shape(reads); !several {
+		return nil
+	}
+	return &exec.Tap{Node: reads, Wrap: func(rows exec.Rows) exec.Rows { return o.register(rows, memory) }}
+}
+
+func (o *openResults) register(rows exec.Rows, memory exec.Memory) exec.Rows {
 	r := &openResult{Rows: rows, owner: o, memory: memory}
 	o.list = append(o.list, r)
 	return r

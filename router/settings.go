@@ -8,7 +8,7 @@ var passed = [...]string{
 	"TimeZone", "DateStyle", "IntervalStyle", "extra_float_digits", "bytea_output", "lock_timeout", "work_mem",
 	"helios.recall_target", "helios.vector_exact", "hnsw.ef_search", "ivfflat.probes",
 	"pg_trgm.similarity_threshold", "pg_trgm.strict_word_similarity_threshold", "pg_trgm.word_similarity_threshold",
-	"enable_seqscan", "enable_indexscan", "enable_bitmapscan", "enable_nestloop", "enable_hashjoin",
+	"enable_seqscan", "enable_indexscan", "enable_bitmapscan", "enable_nestloop", "enable_hashjoin", "enable_mergejoin",
 }
 
 // settings are the values of passed; "" is one that is not known.

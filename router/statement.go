@@ -152,7 +152,9 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		return nil, err
 	}
 	env := *s.env
-	env.Source = s
+	if env.Source = s; !s.t.o.Alone {
+		env.Tap = s.t.open.tap(s.q, env.Memory)
+	}
 	if !s.q.Spread() {
 		env.Log = nil // the shards look after the keys that they change
 	}

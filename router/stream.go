@@ -44,6 +44,7 @@ const (
 	streamBytes = 1 << 20
 	streamAhead = 4 // batches
 	discardMax  = 4096
+	slabRows    = 32 // that share an allocation
 )
 
 // newStream starts to read the last order of a flight; lead results come before it.
@@ -83,13 +84,18 @@ func (s *stream) readRows() error {
 		return nil // the error comes with finish
 	}
 	var batch []types.Row
-	size, skipped := 0, 0
+	var slab types.Row // for the next rows
+	size, skipped, read := 0, 0, 0
 	for s.rows.Next() {
 		raw := s.rows.Raw()
-		row, err := decode(s.columns, raw)
-		if err != nil {
+		if slab == nil || len(slab) < len(raw) {
+			slab = make(types.Row, len(raw)*min(1+read/2, slabRows))
+		}
+		row := slab[:len(raw):len(raw)]
+		if err := decodeInto(row, s.columns, raw); err != nil {
 			return err
 		}
+		slab, read = slab[len(raw):], read+1
 		for _, b := range raw {
 			size += len(b)
 		}
@@ -104,7 +110,7 @@ func (s *stream) readRows() error {
 					return errDiscarded
 				}
 			}
-			batch, size = nil, 0
+			batch, size = make([]types.Row, 0, len(batch)), 0
 		}
 	}
 	if s.count {
@@ -123,21 +129,27 @@ func (s *stream) readRows() error {
 
 // decode reads a row of binary values.
 func decode(columns []plan.Col, raw [][]byte) (types.Row, error) {
-	if len(raw) != len(columns) {
-		return nil, types.Errorf("08P01", "a shard returned %d columns instead of %d", len(raw), len(columns))
-	}
 	row := make(types.Row, len(raw))
+	if err := decodeInto(row, columns, raw); err != nil {
+		return nil, err
+	}
+	return row, nil
+}
+
+// decodeInto is decode into a row of NULLs.
+func decodeInto(row types.Row, columns []plan.Col, raw [][]byte) (err error) {
+	if len(raw) != len(columns) {
+		return types.Errorf("08P01", "a shard returned %d columns instead of %d", len(raw), len(columns))
+	}
 	for i, b := range raw {
 		if b == nil {
 			continue
 		}
-		v, err := types.ParseBinary(columns[i].Type, b)
-		if err != nil {
-			return nil, err
+		if row[i], err = types.ParseBinary(columns[i].Type, b); err != nil {
+			return err
 		}
-		row[i] = v
 	}
-	return row, nil
+	return nil
 }
 
 // affected reads the number of rows of a command tag.

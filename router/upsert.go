@@ -277,6 +277,16 @@ const (
 	existingBytes = 1 << 20
 )
 
+// firstFlight is how many rows the first flight has: as many as fit several times over, by the table's
+// statistics. These may be nil.
+func firstFlight(stats *catalog.Statistics) int {
+	if stats == nil || stats.Rows < 1 || stats.Bytes < 1 {
+		return existingFirst
+	}
+	const margin = 8
+	return int(min(max(existingBytes/margin*stats.Rows/float64(stats.Bytes), existingFirst), existingMost))
+}
+
 // nextFlight is how many rows the flight after one of so many has, which found these.
 func nextFlight(atOnce int, found []exec.Change) int {
 	size := int64(0)
@@ -295,7 +305,7 @@ func nextFlight(atOnce int, found []exec.Change) int {
 // updateExisting locks the rows that were in the way and changes them; it gives the rows
 // to insert after all, because what was in their way is gone.
 func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows) (todo []int, err error) {
-	atOnce := existingFirst
+	atOnce := firstFlight(s.t.Catalog().Statistics(n.Rel.OID))
 	for len(left) > 0 {
 		now := left[:min(atOnce, len(left))]
 		left = left[len(now):]

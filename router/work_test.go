@@ -83,6 +83,12 @@ var everyday = []struct {
 	{`SELECT count(*) FROM orders o, users u WHERE u.id = o.user_id AND u.id IN (3, 5)
 		AND o.total < (SELECT avg(total) FROM orders p WHERE p.user_id = u.id)`, work{100, 100, 3}},
 	{"SELECT u.country, sum(o.total) FROM orders o JOIN users u ON u.id = o.user_id GROUP BY 1 ORDER BY 1", work{11_000, 1100, 2}},
+	{"SELECT id, total FROM orders ORDER BY created, id OFFSET 3000 LIMIT 20", work{6500, 5500, 2}},
+	{"SELECT count(*) FROM orders WHERE created > '2025-01-03 07:00Z'::timestamptz - interval '1 hour'", work{400, 10, 1}},
+	{"SELECT count(*) FROM orders o JOIN users u ON u.id = o.user_id JOIN folders f ON f.user_id = u.id WHERE f.user_id IN (3, 5)", work{50, 50, 3}},
+	{"SELECT count(*) FROM folders f, orders o, users u WHERE f.user_id = o.user_id AND o.user_id = u.id AND f.parent = 9 AND u.country = 'c3'", work{100, 50, 3}},
+	{"SELECT p.id, i.qty FROM products p JOIN items i ON i.product_id = p.id ORDER BY p.id, i.id LIMIT 20", work{700, 700, 3}},
+	{"SELECT total FROM orders WHERE status = 'paid' ORDER BY id DESC LIMIT 25 OFFSET 50", work{300, 250, 1}},
 	{"SELECT count(DISTINCT user_id) FROM orders", work{10_000, 3000, 1}},
 	{"SELECT sum(total) FROM (SELECT DISTINCT ON (user_id) total FROM orders ORDER BY user_id, created DESC) s", work{10_000, 3000, 1}},
 }
@@ -139,6 +145,24 @@ func TestCursorIgnoresLaterWrites(t *testing.T) {
 	c.must("BEGIN ISOLATION LEVEL REPEATABLE READ; DECLARE c CURSOR FOR SELECT id, (SELECT n FROM t u WHERE u.id = t.n) FROM t ORDER BY id")
 	c.must("FETCH 1 FROM c; UPDATE t SET n = 0; MOVE 1998 IN c")
 	if got := c.must("FETCH 1 FROM c"); got != "2000 | 2000\n" {
+		t.Errorf("the last row is %q", got)
+	}
+}
+
+// TestCursorWithCallsIgnoresLaterWrites is the same for a cursor that calls a volatile function, which must
+// not run before its row is fetched.
+func TestCursorWithCallsIgnoresLaterWrites(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, i FROM generate_series(1, 2000) i")
+	c.must("ANALYZE t")
+	c.must("BEGIN ISOLATION LEVEL REPEATABLE READ")
+	c.must("DECLARE c CURSOR FOR SELECT t.id, u.n, set_config('app.last', t.id::text, true) FROM t JOIN t u ON u.id = t.n ORDER BY t.id")
+	c.must("FETCH 1 FROM c; UPDATE t SET n = 0")
+	if got := c.must("SELECT current_setting('app.last')::int < 2000"); got != "t\n" {
+		t.Errorf("the function has run for rows that were not fetched: %q", got)
+	}
+	if got := c.must("FETCH ABSOLUTE 2000 FROM c"); got != "2000 | 2000 | 2000\n" {
 		t.Errorf("the last row is %q", got)
 	}
 }

@@ -137,7 +137,7 @@ func (v *values) often() *knownValues {
 	k.workMem, k.fileMax = v.number("work_mem")<<10, max(v.number("temp_file_limit"), 0)<<10
 	k.avoid = plan.Avoid{
 		SeqScan: !v.on("enable_seqscan"), IndexScan: !v.on("enable_indexscan"), BitmapScan: !v.on("enable_bitmapscan"),
-		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"),
+		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"), MergeJoin: !v.on("enable_mergejoin"),
 	}
 	role, _ := v.get("session_replication_role")
 	k.replica, k.runAsOwner = role == "replica", v.on(RunAsOwnerSetting)

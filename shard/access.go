@@ -45,7 +45,8 @@ func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) 
 	}
 	if x != nil && (!primary || seeks > fewUnits*len(prefixes)) {
 		ranges, err = entryRanges(ctx, env, a, prefixes)
-		if err != nil || !primary || c.top != nil && c.top.wanted > 0 || c.fewerEntries(ctx, ranges, seeks) {
+		cheap := a.Few || c.top != nil && c.top.wanted > 0 || c.indexOnly() && len(c.units.moved) == 0
+		if err != nil || !primary || cheap || c.fewerEntries(ctx, ranges, seeks) {
 			return ranges, x, err
 		}
 	}
@@ -59,16 +60,20 @@ const fewUnits = 4
 // fewerEntries reports whether the ranges have fewer entries than a limit. Fetching the row of an entry
 // costs about one seek, as does finding a range in a unit, whose rows then follow one another.
 func (c *scan) fewerEntries(ctx context.Context, ranges []keyRange, limit int) bool {
-	for _, r := range ranges {
-		it := c.s.r.snap.Scan(r.lo, r.hi, false)
-		for it.Heed(ctx); limit > 0 && it.Next(); {
+	if len(ranges) == 0 {
+		return true
+	}
+	it := c.s.r.snap.Scan(ranges[0].lo, ranges[0].hi, false)
+	it.Heed(ctx)
+	for i := 0; i < len(ranges) && limit > 0; i++ {
+		if i > 0 {
+			it.Reach(ranges[i].lo, ranges[i].hi)
+		}
+		for limit > 0 && it.Next() {
 			limit--
 		}
-		if err := it.Close(); err != nil || limit == 0 { // the scan itself reports what matters of an error
-			return false
-		}
 	}
-	return true
+	return it.Close() == nil && limit > 0 // the scan itself reports what matters of an error
 }
 
 // entryRanges returns the ranges of an access path among the entries of its index.

@@ -16,10 +16,11 @@ import (
 // steps from the one before, or in a block that was just read. It gives them in the order of
 // the entries.
 type behind struct {
-	reader *txn.Reader // nil before the first row
-	at     int         // the first entry whose row is still to be given
-	fit    int         // how many rows fit into a batch, 0 while all did
-	sorted bool        // the entries come in the order of their rows
+	reader *txn.Reader  // nil before the first row
+	at     int          // the first entry whose row is still to be given
+	fit    int          // how many rows fit into a batch, 0 while all did
+	sorted bool         // the entries come in the order of their rows
+	only   *entryReader // nil unless the entries have all columns
 	*room
 }
 
@@ -43,6 +44,9 @@ func (c *scan) openBehind() {
 	c.behind.entries.Reset()
 	c.behind.keys.Reset()
 	c.out = c.behind.out
+	if c.indexOnly() {
+		c.behind.only = newEntryReader(c)
+	}
 }
 
 // closeBehind gives it back.
@@ -166,7 +170,7 @@ func (b *behind) walk(ctx context.Context, c *scan) error {
 			last = b.keys.At(i)
 		}
 	}
-	b.sorted = ascending
+	b.sorted = ascending || b.only != nil && len(b.only.moved) == 0
 	return nil
 }
 
@@ -179,8 +183,11 @@ func (b *behind) rowKey(c *scan, entry []byte) (key []byte, owned bool, err erro
 }
 
 // get decodes the row of an entry and gives its stored form, valid until the next call; nil if
-// it is gone or has changed since.
+// it is gone or has changed since. An entry that is all the scan needs stands for its row.
 func (b *behind) get(c *scan, key, entry []byte) ([]byte, error) {
+	if b.only.trusts(key) {
+		return entry, b.only.decode(c.rows.full, entry)
+	}
 	if b.reader == nil {
 		b.reader = c.view().Reader()
 	}

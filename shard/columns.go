@@ -16,7 +16,7 @@ var _ exec.ColumnSource = (*source)(nil)
 
 // ScanColumns reads a table as columns, straight out of the stored rows.
 func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Columns, bool, error) {
-	if len(n.Union) > 0 || n.Access.Inverted() {
+	if len(n.Union) > 0 || n.Access.Inverted() || n.IndexOnly() && (n.Access.Index != n.Rel.PrimaryKey || n.Rel.Placement.Ordered) {
 		return nil, false, nil
 	}
 	for i, a := range n.Attrs {
@@ -35,11 +35,8 @@ func (s *source) ScanColumns(ctx context.Context, env *exec.Env, n *plan.Scan) (
 	if err != nil {
 		return nil, false, err
 	}
-	into := slices.Repeat([]int{-1}, len(t.Types))
-	for i, a := range n.Attrs {
-		into[a] = i
-	}
-	c := &columnScan{scan: scan{s: s, t: t, n: n, units: units}, reader: types.NewColumnReader(t.Types, into)}
+	c := &columnScan{scan: scan{s: s, t: t, n: n, units: units}}
+	c.reader = c.readerOf(func(int) bool { return true })
 	return c, true, c.open(ctx, env)
 }
 
@@ -49,6 +46,43 @@ type columnScan struct {
 	scan
 	reader *types.ColumnReader
 	stored storage.Values // rows of the batch at hand
+
+	late   *types.ColumnReader // of the deferred columns; nil before Defer
+	values types.Keeper
+}
+
+var _ exec.StagedColumns = (*columnScan)(nil)
+
+// readerOf returns a reader of some of the scan's columns.
+func (c *columnScan) readerOf(wanted func(column int) bool) *types.ColumnReader {
+	into := slices.Repeat([]int{-1}, len(c.t.Types))
+	for i, a := range c.n.Attrs {
+		if wanted(i) {
+			into[a] = i
+		}
+	}
+	return types.NewColumnReader(c.t.Types, into)
+}
+
+// Defer leaves some columns to Complete.
+func (c *columnScan) Defer(late func(column int) bool) {
+	c.reader, c.late = c.readerOf(func(i int) bool { return !late(i) }), c.readerOf(late)
+}
+
+// Complete decodes the deferred columns of some rows.
+func (c *columnScan) Complete(b *exec.Batch, rows []int32) error {
+	return c.late.ReadSome(b.Cols, c.stored.Bytes, c.stored.Ends, rows, c.t.Missing)
+}
+
+// Keep gives the values of some rows memory of their own.
+func (c *columnScan) Keep(b *exec.Batch, rows []int32) {
+	for i := range b.Cols {
+		if column := &b.Cols[i]; column.Kind == types.KindRecord {
+			for _, row := range rows {
+				column.Values[row] = c.values.Keep(column.Values[row])
+			}
+		}
+	}
 }
 
 // Next gives the next rows.
@@ -68,7 +102,7 @@ func (c *columnScan) Next(ctx context.Context, b *exec.Batch) error {
 	}
 	b.N = len(rows.Ends)
 	c.count.rows.Add(int64(b.N))
-	if c.reader.Points() { // values of the batch, and what is made of them, go on pointing there
+	if c.late == nil && c.reader.Points() { // values of the batch, and what is made of them, go on pointing there
 		rows.Bytes = make([]byte, 0, len(rows.Bytes)+len(rows.Bytes)/8)
 	}
 	if err := cmp.Or(c.s.r.check(), c.s.kept(c.units)); err != nil {

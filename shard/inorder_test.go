@@ -37,7 +37,7 @@ func TestInOrder(t *testing.T) {
 		s.expect(explain+"ORDER BY id DESC LIMIT 3", side.backward)
 		s.expect(explain+"ORDER BY price LIMIT 3", "Limit|  ->  Index Scan using item_price on item")
 		s.expect(explain+"ORDER BY price DESC LIMIT 3", "Limit|  ->  Index Scan Backward using item_price on item")
-		s.expect(explain+"WHERE kind = 2 ORDER BY price LIMIT 3", "Limit|  ->  Index Scan Backward using item_kind on item|        Index Cond: (kind = 2)")
+		s.expect(explain+"WHERE kind = 2 ORDER BY price LIMIT 3", "Limit|  ->  Index Only Scan Backward using item_kind on item|        Index Cond: (kind = 2)")
 		s.expect(explain+"ORDER BY price", "Sort|  Sort Key: price|  ->  Seq Scan on item")
 		s.expect(explain+"WHERE kind = 3 ORDER BY price % 10 LIMIT 1", "Limit|  ->  Index Scan using item_some on item|        Filter: (kind = 3)")
 		s.expect(explain+"ORDER BY price % 10 LIMIT 1", "Limit|  ->  Sort|        Sort Key: (price % 10)|        ->  Seq Scan on item")

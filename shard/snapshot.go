@@ -35,6 +35,8 @@ type reading struct {
 	waiting []txntable.Preparation
 	ctx     context.Context // of asking for outcomes
 
+	parked parkedWalks
+
 	mu struct {
 		syncutil.Mutex
 		decided  hlc.Timestamp
@@ -238,7 +240,10 @@ func (r *reading) decidedAbove() hlc.Timestamp {
 }
 
 // close ends the snapshot.
-func (r *reading) close() { r.snap.Close() }
+func (r *reading) close() {
+	_ = r.parked.close() // their scans have reported what failed
+	r.snap.Close()
+}
 
 // sqlError words an error of the storage for clients.
 func sqlError(err error) error {

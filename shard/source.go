@@ -209,6 +209,9 @@ type scan struct {
 	rows   *shaper
 	out    []types.Row
 
+	repeats bool // it runs for each outer row, and parks its iterator in between
+	walkKey walkKey
+
 	prefilter *shaper // nil unless the filter is applied to summaries
 
 	byTerms *invertedScan // in place of ranges
@@ -251,7 +254,7 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 		}
 	}
 	if a != nil {
-		c.count = c.s.e.scanned(a.Index.OID)
+		c.count, c.repeats = c.s.e.scanned(a.Index.OID), env.InFrame() && !a.Backward
 		if err := c.openAccess(ctx, env, a); err != nil {
 			return err
 		}
@@ -431,10 +434,28 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 // walking gives the walk over the first range that is left. It ends with ctx.
 func (c *scan) walking(ctx context.Context) *txn.Iterator {
 	if c.walk == nil {
-		c.walk = c.view().Scan(c.ranges[0].lo, c.ranges[0].hi, c.n.Access != nil && c.n.Access.Backward)
+		r := c.ranges[0]
+		if c.repeats {
+			c.walkKey = walkKey{[tablecodec.IndexPrefixBytes]byte(r.lo), c.units}
+			c.walk = c.s.r.parked.take(c.walkKey)
+		}
+		if c.walk == nil {
+			c.walk = c.view().Scan(r.lo, r.hi, c.n.Access != nil && c.n.Access.Backward)
+		} else {
+			c.view().Resume(c.walk, r.lo, r.hi)
+		}
 	}
 	c.walk.Heed(ctx)
 	return c.walk
+}
+
+// endWalk gives up the iterator.
+func (c *scan) endWalk() error {
+	walk := c.walk
+	if c.walk = nil; c.repeats {
+		return c.s.r.parked.park(c.walkKey, walk)
+	}
+	return walk.Close()
 }
 
 // leaveRange ends the walk over a range and takes it on to the next one.
@@ -442,9 +463,7 @@ func (c *scan) leaveRange() error {
 	if c.ranges = c.ranges[1:]; len(c.ranges) > 0 && c.walk.Err() == nil {
 		return c.walk.Reach(c.s.view(), c.ranges[0].lo, c.ranges[0].hi)
 	}
-	err := c.walk.Close()
-	c.walk = nil
-	return err
+	return c.endWalk()
 }
 
 // Close frees the iterator.
@@ -452,9 +471,8 @@ func (c *scan) Close() error {
 	c.ranges = nil
 	err := cmp.Or(c.closeBehind(), c.byTerms.close())
 	c.byTerms = nil
-	if w := c.walk; w != nil {
-		c.walk = nil
-		err = cmp.Or(w.Close(), err)
+	if c.walk != nil {
+		err = cmp.Or(c.endWalk(), err)
 	}
 	return err
 }

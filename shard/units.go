@@ -114,11 +114,15 @@ func (u *units) of(space uint32) *ownedSet {
 			to = set.borders
 		}
 		to.list = append(to.list, unit.N)
+		if x.Epoch > firstEpoch {
+			set.moved = append(set.moved, unit.N)
+		}
 		if x.State == record.UnitReadsOff && !seeded("T20 the old owner stops reads before the flip") {
 			to.readsOff = append(to.readsOff, unit.N)
 		}
 	}
 	slices.Sort(set.list)
+	slices.Sort(set.moved)
 	slices.Sort(set.borders.list)
 	u.sets[space] = set
 	return set
@@ -130,13 +134,14 @@ type ownedSet struct {
 	list     []uint32  // ascending
 	readsOff []uint32  // of them, those whose move is about to end
 	sealed   bool      // of the whole: the move of some unit is ending
+	moved    []uint32  // ascending; those of the whole that may have been copied here
 	whole    *ownedSet // that this one is a part of, nil if it is the whole
 	borders  *ownedSet // of the whole: its border cells, which are read only by who names them
 }
 
 // only gives the part of a set that a statement is restricted to.
 func (o *ownedSet) only(units []uint32) *ownedSet {
-	part := &ownedSet{space: o.space, whole: o}
+	part := &ownedSet{space: o.space, whole: o, moved: o.moved}
 	for _, from := range [...]*ownedSet{o, o.borders} {
 		for _, n := range units {
 			if from != nil && from.has(n) {

@@ -52,3 +52,17 @@ func (it *Iterator) WholeLen() int {
 	}
 	return it.stored.WholeLen()
 }
+
+// Resume is a forward Scan by an iterator that was parked, of the same snapshot and table or index.
+func (v SummaryView) Resume(it *Iterator, lo, hi []byte) {
+	it.stored.Summaries(v.layout)
+	_ = it.Reach(v.view, lo, hi) // only closing its own writes can fail, which Park has done
+}
+
+// Park ends the walk as Close does, but keeps the store's iterator for Resume.
+func (it *Iterator) Park() error {
+	it.endWalk()
+	err := it.own.close()
+	it.own = ownWrites{}
+	return err
+}

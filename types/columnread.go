@@ -14,6 +14,7 @@ type ColumnReader struct {
 	points  bool  // some wanted value points into the row
 	ahead   []int // bytes of the fixed columns from each on to the next of variable width
 
+	all   []int32 // 0, 1, …
 	plain []int32 // of ReadAll: rows without NULLs
 	at    []int   // and where the next value of each lies
 	end   []int
@@ -46,21 +47,31 @@ func (r *ColumnReader) Points() bool { return r.points }
 // columns from row 0 on. It reads column by column where no value is NULL or missing. Otherwise it
 // is Read for each.
 func (r *ColumnReader) ReadAll(out []Column, src []byte, ends []int, missing Row) error {
+	for i := len(r.all); i < len(ends); i++ {
+		r.all = append(r.all, int32(i))
+	}
+	return r.ReadSome(out, src, ends, r.all[:len(ends)], missing)
+}
+
+// ReadSome is ReadAll for the rows with some numbers. The columns' values in other rows are undefined.
+func (r *ColumnReader) ReadSome(out []Column, src []byte, ends []int, rows []int32, missing Row) error {
 	for _, to := range r.into {
 		if to >= 0 {
 			clear(out[to].Nulls[:len(ends)])
 		}
 	}
 	r.plain, r.at, r.end = r.plain[:0], r.at[:0], r.end[:0]
-	from := 0
-	for i, end := range ends {
+	for _, i := range rows {
+		from, end := 0, ends[i]
+		if i > 0 {
+			from = ends[i-1]
+		}
 		row := src[from:end:end]
 		if head := r.head(row); head > 0 {
-			r.plain, r.at, r.end = append(r.plain, int32(i)), append(r.at, from+head), append(r.end, end)
-		} else if err := r.Read(out, i, row, missing); err != nil {
+			r.plain, r.at, r.end = append(r.plain, i), append(r.at, from+head), append(r.end, end)
+		} else if err := r.Read(out, int(i), row, missing); err != nil {
 			return err
 		}
-		from = end
 	}
 	return r.readPlain(out, src)
 }

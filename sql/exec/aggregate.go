@@ -14,6 +14,7 @@ type aggregator struct {
 	call   plan.AggCall
 	args   []evaluator
 	typs   []types.Type
+	room   types.Row // see argumentRoom
 	filter evaluator
 	order  *sorter
 	mem    *account  // of whoever has the groups
@@ -24,6 +25,14 @@ type aggregator struct {
 
 // keeping are the aggregates whose state grows with each row.
 var keeping = []string{"array_agg", "string_agg", "json_agg", "jsonb_agg", "json_object_agg", "jsonb_object_agg"}
+
+// argumentRoom returns a row that can take the arguments of every call, or nil if the aggregate may keep it.
+func argumentRoom(a plan.AggCall) types.Row {
+	if a.Distinct || len(a.OrderBy) > 0 || a.Agg.New == nil || !slices.Contains([]string{"count", "sum", "avg", "min", "max"}, a.Agg.Name) {
+		return nil
+	}
+	return make(types.Row, len(a.Args))
+}
 
 // aggregator compiles an aggregate whose groups lie in mem.
 func (env *Env) aggregator(a plan.AggCall, mem *account) (*aggregator, error) {
@@ -47,6 +56,7 @@ func (env *Env) aggregator(a plan.AggCall, mem *account) (*aggregator, error) {
 	for _, x := range a.Args {
 		g.typs = append(g.typs, x.Type())
 	}
+	g.room = argumentRoom(a)
 	if a.Filter != nil {
 		if g.filter, err = env.compile(a.Filter); err != nil {
 			return nil, err
@@ -158,8 +168,11 @@ func (g *aggregator) arguments(env *Env, row types.Row) (types.Row, error) {
 			return nil, err
 		}
 	}
-	args, err := evalRow(env, g.args, row)
-	if err != nil || g.call.Agg.SkipsNull && hasNull(args) {
+	args := g.room
+	if args == nil {
+		args = make(types.Row, len(g.args))
+	}
+	if err := evalInto(args, env, g.args, row); err != nil || g.call.Agg.SkipsNull && hasNull(args) {
 		return nil, err
 	}
 	return args, nil

@@ -70,11 +70,12 @@ func comparesKeys(e *plan.AnyAll) bool {
 	return op && (elem == left || integer(elem) && integer(left))
 }
 
-// elemSet is [NOT] IN over an array that stays the same throughout a run; elems is nil
+// elemSet is [NOT] IN over an array that stays the same throughout a run; both maps are nil
 // for one that is NULL or short.
 type elemSet struct {
 	of    types.Value // the array
 	elems map[string]struct{}
+	ints  map[int64]struct{} // in place of elems, for integers
 	null  bool
 }
 
@@ -86,15 +87,33 @@ func newElemSet(array types.Value) *elemSet {
 	if array.IsNull() || len(array.AsArray().Elems) < minSet {
 		return s
 	}
-	s.elems = make(map[string]struct{}, len(array.AsArray().Elems))
-	for _, v := range array.AsArray().Elems {
-		if v.IsNull() {
+	a := array.AsArray()
+	if types.ColumnKind(types.T(a.Elem)) == types.KindInt {
+		s.ints = make(map[int64]struct{}, len(a.Elems))
+	} else {
+		s.elems = make(map[string]struct{}, len(a.Elems))
+	}
+	for _, v := range a.Elems {
+		switch {
+		case v.IsNull():
 			s.null = true
-			continue
+		case s.ints != nil:
+			s.ints[v.AsInt()] = struct{}{}
+		default:
+			s.elems[string(types.AppendKey(nil, v, false, false))] = struct{}{}
 		}
-		s.elems[string(types.AppendKey(nil, v, false, false))] = struct{}{}
 	}
 	return s
+}
+
+func (s *elemSet) has(v types.Value) (found bool) {
+	if s.ints != nil {
+		_, found = s.ints[v.AsInt()]
+		return found
+	}
+	var room [64]byte
+	_, found = s.elems[string(types.AppendKey(room[:0], v, false, false))]
+	return found
 }
 
 // inSet looks elements up in a hash table, made when the array is first asked for. An array of the
@@ -113,15 +132,14 @@ func inSet(not, framed bool, left, array, each evaluator) evaluator {
 				known.Store(s)
 			}
 		}
-		if s.elems == nil {
+		if s.elems == nil && s.ints == nil {
 			return each(env, row)
 		}
 		v, err := left(env, row)
 		if err != nil || v.IsNull() {
 			return types.Null, err
 		}
-		var room [64]byte
-		_, found := s.elems[string(types.AppendKey(room[:0], v, false, false))]
+		found := s.has(v)
 		if !found && s.null {
 			return types.Null, nil
 		}

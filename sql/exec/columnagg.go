@@ -89,9 +89,9 @@ type closeOnly struct{ vectors }
 func (closeOnly) Next(context.Context) ([]types.Row, error) { return nil, eof }
 
 func (h *columnAggregate) newGroup(keys types.Row) error {
-	h.keys = append(h.keys, keys)
+	h.keys = appendDoubling(h.keys, keys)
 	for _, c := range h.calls {
-		c.groups = append(c.groups, c.start())
+		c.groups = appendDoubling(c.groups, c.start())
 	}
 	return h.mem.grow(rowSize(keys) + 96 + 96*int64(len(h.calls)))
 }
@@ -294,7 +294,8 @@ type columnCall struct {
 	sign   int // of callBest: 1 for the greatest
 	groups []callGroup
 	mem    *account
-	keeps  bool // the accumulator keeps its arguments
+	keeps  bool      // the accumulator keeps its arguments
+	room   types.Row // see argumentRoom
 	values types.Keeper
 	sel    []int32 // that pass the call's FILTER, and their groups
 	of     []int32
@@ -322,7 +323,7 @@ type callGroup struct {
 }
 
 func (env *Env) columnCall(a plan.AggCall, mem *account) (*columnCall, error) {
-	c := &columnCall{call: a, kind: callValues, sign: bestSign(a), mem: mem, keeps: slices.Contains(keeping, a.Agg.Name)}
+	c := &columnCall{call: a, kind: callValues, sign: bestSign(a), mem: mem, room: argumentRoom(a), keeps: slices.Contains(keeping, a.Agg.Name)}
 	for _, x := range a.Args {
 		c.typs = append(c.typs, x.Type())
 	}
@@ -456,9 +457,12 @@ func (c *columnCall) addOne(env *Env, g *callGroup, col *types.Column, i int32) 
 			return c.mem.grow(more)
 		}
 	default:
-		args := types.Row{}
+		args := c.room
+		if args == nil {
+			args = make(types.Row, len(c.typs))
+		}
 		if col != nil {
-			args = types.Row{col.Value(int(i))}
+			args[0] = col.Value(int(i))
 		}
 		if c.keeps {
 			args = c.values.KeepAll(args)

@@ -2,25 +2,27 @@ package exec
 
 import (
 	"context"
+	"errors"
+	"slices"
 
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
-// columnJoin is an inner hash join over columns by one key of integers or dates. The right
+// columnJoin is an inner hash join over columns by keys of integers or dates. The right
 // side is read whole; rows with equal keys are chained in its order.
 type columnJoin struct {
 	env         *Env
 	n           *plan.Join
 	left, right vectors
-	leftKey     vectorExpr
-	rightKey    vectorExpr
+	leftKeys    joinKeys
+	rightKeys   joinKeys
 	cond        vectorFilter
 
 	built bool
-	inner Batch           // the right side
-	first map[int64]int32 // key to its first row
-	chain []int32         // the next row of the same key, -1 for none
+	inner Batch // the right side
+	index hashIndex
+	later [][]int64 // its keys but the first, which these and the hash determine
 
 	mem      account
 	values   types.Keeper // of the right side and of ahead
@@ -31,27 +33,28 @@ type columnJoin struct {
 	more     bool         // left rows come after those of found
 	waiting  *Batch       // the left batch under way, its rows still to join
 	rows     []int32
-	keys     *types.Column
-	partner  int32 // of rows[0] to go on with, -1 for a look-up
+	partner  int32 // of rows[0] to go on with, noRow for a look-up
 	out      Batch
 	all, sel []int32
+
+	lefts, rights []int32 // of pairs
 }
 
 // openColumnJoin starts a join over columns; nil if it is of another kind.
 func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
-	if n.Kind != plan.InnerJoin || n.Lateral || n.Batched || len(n.Order) > 0 || len(n.Keys) != 1 || !sameNumbers(n.Keys[0].Left.Type(), n.Keys[0].Right.Type()) {
+	if n.Kind != plan.InnerJoin || n.Lateral || len(n.Order) > 0 || n.First > 0 || len(n.Keys) == 0 ||
+		slices.ContainsFunc(n.Keys, func(k plan.JoinKey) bool { return !sameNumbers(k.Left.Type(), k.Right.Type()) }) {
 		return nil, nil
 	}
 	if env.rejoin(n) != nil { // the join of rows keeps its table for the next run
 		return nil, nil
 	}
-	j := &columnJoin{env: env, n: n, partner: -1, first: map[int64]int32{}, mem: account{l: env.run.ledger}, early: account{l: env.run.ledger}}
+	j := &columnJoin{env: env, n: n, partner: noRow, later: make([][]int64, len(n.Keys)-1), mem: account{l: env.run.ledger}, early: account{l: env.run.ledger}}
 	var err error
-	if j.leftKey, err = env.vectorExpr(n.Keys[0].Left); err != nil {
-		return nil, err
-	}
-	if j.rightKey, err = env.vectorExpr(n.Keys[0].Right); err != nil {
-		return nil, err
+	for _, k := range n.Keys {
+		if err := errors.Join(j.leftKeys.add(env, k.Left), j.rightKeys.add(env, k.Right)); err != nil {
+			return nil, err
+		}
 	}
 	if j.cond, err = env.vectorFilter(n.Cond); err != nil {
 		return nil, err
@@ -66,6 +69,33 @@ func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
 		j.right = &rowVectors{env: env, n: n.Right}
 	}
 	return j, nil
+}
+
+// joinKeys are the keys of one side, and their values in its current batch.
+type joinKeys struct {
+	exprs   []vectorExpr
+	columns []*types.Column
+}
+
+func (k *joinKeys) add(env *Env, e plan.Expr) error {
+	f, err := env.vectorExpr(e)
+	k.exprs, k.columns = append(k.exprs, f), append(k.columns, nil)
+	return err
+}
+
+func (k *joinKeys) eval(b *Batch, sel []int32) (err error) {
+	for i := 0; i < len(k.exprs) && err == nil; i++ {
+		k.columns[i], err = k.exprs[i](b, sel)
+	}
+	return err
+}
+
+// hash returns the hash of a row's keys; null reports that one is NULL.
+func (k *joinKeys) hash(row int32) (hash uint64, null bool) {
+	for _, c := range k.columns {
+		hash, null = hashInt(c.Ints[row]^int64(hash)), null || c.HasNull && c.Nulls[row]
+	}
+	return hash, null
 }
 
 // rowVectors returns the rows of any plan as columns. It opens the plan at the first call.
@@ -142,11 +172,11 @@ func (j *columnJoin) Close() error {
 func (j *columnJoin) begin(ctx context.Context) error {
 	for j.n.Probe != nil && j.read <= j.n.Probes {
 		if j.more = j.early.l.tight(j.early.held); j.more {
-			return j.probe()
+			return j.probe(ctx)
 		}
 		b, sel, err := j.left.next(ctx)
 		if isEOF(err) {
-			return j.probe()
+			return j.probe(ctx)
 		}
 		if err != nil {
 			return err
@@ -176,7 +206,7 @@ func (j *columnJoin) keep(c *types.Column, from int) {
 }
 
 // probe looks the partners of the rows read ahead up, as the join of rows does.
-func (j *columnJoin) probe() error {
+func (j *columnJoin) probe(ctx context.Context) error {
 	var rows []types.Row
 	for _, b := range j.ahead {
 		rows = append(rows, b.rows(counting(nil, b.N))...)
@@ -186,10 +216,8 @@ func (j *columnJoin) probe() error {
 	if err != nil {
 		return err
 	}
-	if j.found = join.byPrimaryKey(rows); j.found == nil {
-		j.found = join.repeat(sliceRows(rows), j.n.Probe, join.left)
-	}
-	return nil
+	j.found, err = join.lookUp(ctx, rows)
+	return err
 }
 
 // nextFound gives what probe found.
@@ -259,7 +287,7 @@ func (j *columnJoin) byRows(ctx context.Context) error {
 		return err
 	}
 	read := sliceRows(j.inner.rows(counting(nil, j.inner.N)))
-	j.inner, j.first, j.chain = Batch{}, nil, nil
+	j.inner, j.index, j.later = Batch{}, hashIndex{}, nil
 	j.mem.close()
 	right := &chain{inputs: []Rows{read, &vectorRows{next: j.right.next}}}
 	j.found, err = join.hash(ctx, &vectorRows{next: j.nextLeft}, right, 0)
@@ -314,18 +342,17 @@ func (r *vectorRows) Close() error { return nil }
 func (j *columnJoin) build(ctx context.Context) error {
 	cols := j.n.Right.Cols()
 	j.inner.Cols = make([]types.Column, len(cols))
-	last := map[int64]int32{}
 	for {
 		b, sel, err := j.right.next(ctx)
 		if isEOF(err) {
+			j.index.seal()
 			j.note()
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		key, err := j.rightKey(b, sel)
-		if err != nil {
+		if err := j.rightKeys.eval(b, sel); err != nil {
 			return err
 		}
 		from := j.inner.N
@@ -335,22 +362,14 @@ func (j *columnJoin) build(ctx context.Context) error {
 			j.keep(&j.inner.Cols[c], from)
 		}
 		j.inner.N += len(sel)
-		if err := j.mem.grow(size + 40*int64(len(sel))); err != nil {
+		if err := j.mem.grow(size + int64((hashIndexBytes+8*len(j.later))*len(sel))); err != nil {
 			return err
 		}
-		for k, i := range sel {
-			at := int32(from + k)
-			j.chain = append(j.chain, -1)
-			if key.HasNull && key.Nulls[i] {
-				continue
+		for _, i := range sel {
+			j.index.add(j.rightKeys.hash(i))
+			for k := range j.later {
+				j.later[k] = append(j.later[k], j.rightKeys.columns[k+1].Ints[i])
 			}
-			x := key.Ints[i]
-			if before, ok := last[x]; ok {
-				j.chain[before] = at
-			} else {
-				j.first[x] = at
-			}
-			last[x] = at
 		}
 		if j.mem.full() {
 			return j.byRows(ctx)
@@ -361,7 +380,7 @@ func (j *columnJoin) build(ctx context.Context) error {
 // note tells EXPLAIN ANALYZE of the table.
 func (j *columnJoin) note() {
 	if a := j.env.actual(j.n); a != nil {
-		a.Hash.Batches, a.Hash.Buckets, a.Hash.Bytes = 1, int64(len(j.first)), j.mem.peak
+		a.Hash.Batches, a.Hash.Buckets, a.Hash.Bytes = 1, int64(len(j.index.heads)), j.mem.peak
 	}
 }
 
@@ -374,7 +393,7 @@ func (j *columnJoin) fill(ctx context.Context) error {
 			if j.waiting, j.rows, err = j.nextLeft(ctx); err != nil {
 				return err
 			}
-			if j.keys, err = j.leftKey(j.waiting, j.rows); err != nil {
+			if err = j.leftKeys.eval(j.waiting, j.rows); err != nil {
 				return err
 			}
 		}
@@ -399,28 +418,35 @@ func (j *columnJoin) fill(ctx context.Context) error {
 
 // pairs gives the next left rows with their partners.
 func (j *columnJoin) pairs() (lefts, rights []int32) {
-	lefts, rights = make([]int32, 0, ColumnBatch), make([]int32, 0, ColumnBatch)
-	for len(j.rows) > 0 {
-		i := j.rows[0]
-		at := j.partner
-		if at < 0 {
-			if j.keys.HasNull && j.keys.Nulls[i] {
-				j.rows = j.rows[1:]
+	lefts, rights = j.lefts[:0], j.rights[:0]
+	for ; len(j.rows) > 0; j.rows = j.rows[1:] {
+		i, at := j.rows[0], j.partner
+		if at == noRow {
+			hash, null := j.leftKeys.hash(i)
+			if null {
 				continue
 			}
-			var ok bool
-			if at, ok = j.first[j.keys.Ints[i]]; !ok {
-				j.rows = j.rows[1:]
-				continue
+			at = j.index.first(hash)
+		}
+		for ; at != noRow && len(lefts) < ColumnBatch; at = j.index.after(at) {
+			if j.sameKeys(i, at) {
+				lefts, rights = append(lefts, i), append(rights, at)
 			}
 		}
-		for ; at >= 0 && len(lefts) < ColumnBatch; at = j.chain[at] {
-			lefts, rights = append(lefts, i), append(rights, at)
+		if j.partner = at; at != noRow {
+			break
 		}
-		if j.partner = at; at >= 0 {
-			return lefts, rights
-		}
-		j.rows = j.rows[1:]
 	}
+	j.lefts, j.rights = lefts, rights
 	return lefts, rights
+}
+
+// sameKeys reports whether a left and a right row with equal hashes have equal keys.
+func (j *columnJoin) sameKeys(left, right int32) bool {
+	for k, values := range j.later {
+		if values[right] != j.leftKeys.columns[k+1].Ints[left] {
+			return false
+		}
+	}
+	return true
 }

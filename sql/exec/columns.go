@@ -31,6 +31,18 @@ type Columns interface {
 	Close() error
 }
 
+// StagedColumns are Columns that spend little on the rows that a filter rejects.
+type StagedColumns interface {
+	Columns
+	// Defer, before the first batch, has Next leave out some columns. Values are then valid only until
+	// the next batch, unless their rows are passed to Keep.
+	Defer(late func(column int) bool)
+	// Complete fills in the deferred columns of some rows of the last batch.
+	Complete(b *Batch, rows []int32) error
+	// Keep makes the values of completed rows valid for ever.
+	Keep(b *Batch, rows []int32)
+}
+
 // ColumnSource is a Source that can give the rows of a scan as columns. It does not look at
 // the scan's Filter. ok is false for a scan that it can only give as rows.
 type ColumnSource interface {
@@ -51,66 +63,14 @@ func (env *Env) openVectors(n plan.Node) (v vectors, err error) {
 		v, err = env.openColumnScan(n)
 	case *plan.Join:
 		v, err = env.openColumnJoin(n)
+	case *plan.Project:
+		v, err = env.openColumnList(n)
 	}
 	if v == nil || err != nil || env.Actuals == nil {
 		return v, err
 	}
 	return &timedVectors{vectors: v, a: env.actual(n)}, nil
 }
-
-// columnScan is a Scan with its Filter.
-type columnScan struct {
-	in     Columns
-	filter vectorFilter
-	batch  Batch
-	all    []int32
-	sel    []int32
-	a      *plan.Actual // nil when nobody asks
-}
-
-func (env *Env) openColumnScan(n *plan.Scan) (vectors, error) {
-	source, ok := env.Source.(ColumnSource)
-	if !ok || n.Nearest != nil || n.Reach != nil || n.Rel.Local() {
-		return nil, nil
-	}
-	filter, err := env.vectorFilter(n.Filter)
-	if err != nil {
-		return nil, err
-	}
-	in, ok, err := source.ScanColumns(env.run.ctx, env, n)
-	if err != nil || !ok {
-		return nil, err
-	}
-	return &columnScan{in: in, filter: filter, a: env.actual(n)}, nil
-}
-
-func (c *columnScan) next(ctx context.Context) (*Batch, []int32, error) {
-	for {
-		if err := interrupted(ctx); err != nil {
-			return nil, nil, err
-		}
-		if err := c.in.Next(ctx, &c.batch); err != nil {
-			return nil, nil, err
-		}
-		c.all = counting(c.all, c.batch.N)
-		sel := c.all
-		if c.filter != nil {
-			var err error
-			if c.sel, err = c.filter(&c.batch, c.all, c.sel[:0]); err != nil {
-				return nil, nil, err
-			}
-			sel = c.sel
-		}
-		if c.a != nil {
-			c.a.Removed += int64(len(c.all) - len(sel))
-		}
-		if len(sel) > 0 {
-			return &c.batch, sel, nil
-		}
-	}
-}
-
-func (c *columnScan) Close() error { return c.in.Close() }
 
 // counting gives 0, 1 … n-1.
 func counting(s []int32, n int) []int32 {

@@ -100,6 +100,9 @@ type Env struct {
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
 
+	// Tap lets the caller stand between one node of the plan and its consumer; it may be nil.
+	Tap *Tap
+
 	run     *run
 	frame   types.Row // outer values of the plan being run
 	found   found     // what was asked for ahead in this frame
@@ -109,6 +112,12 @@ type Env struct {
 	shipped []types.Row // the sides of the enclosing plan.Broadcast, as arrays
 	segment *substitution
 	shared  shared // nil outside of a CASE or SET with such values
+}
+
+// Tap replaces the rows of a node, when it is opened, by what Wrap returns for them.
+type Tap struct {
+	Node plan.Node
+	Wrap func(Rows) Rows
 }
 
 // Follows tells what a statement sees that the session runs as a part of another one: the
@@ -135,6 +144,7 @@ type run struct {
 	virtual  map[*plan.Scan]virtualIndex
 	inits    []*plan.SubPlan // of the plan's InitPlans
 	once     bool            // what is being compiled is evaluated once
+	serial   bool            // one goroutine evaluates what is compiled; the expressions of an index have many
 	framed   bool            // see plan.Query
 	affected int64
 	changed  *changedRows
@@ -179,7 +189,7 @@ func Run(ctx context.Context, q *plan.Query, env *Env) (*Result, error) {
 			len(env.Params), len(q.ParamTypes))
 	}
 	e := env.start(ctx)
-	e.run.own.Memory, e.run.framed = env.Memory, q.Framed
+	e.run.own.Memory, e.run.framed, e.run.serial = env.Memory, q.Framed, true
 	if e.Local != nil {
 		e.Local.Begin()
 	}
@@ -302,6 +312,9 @@ func (env *Env) tables(rel *catalog.Relation) Tables {
 	}
 	return env.Source
 }
+
+// InFrame reports whether the plan at hand runs for one outer row of many.
+func (env *Env) InFrame() bool { return len(env.frame) > 0 }
 
 // inFrame gives the environment of a sub-plan whose outer values are frame.
 func (env *Env) inFrame(frame types.Row) *Env {

@@ -156,6 +156,9 @@ func (env *Env) compileCall(e *plan.Call) (evaluator, error) {
 		if _, compares := mirrored[e.Op]; compares && sameNumbers(e.Args[0].Type(), e.Args[1].Type()) {
 			return compareIntegers(e.Op, args[0], args[1]), nil
 		}
+		if env.run.serial && scalarOperators[e.Op] {
+			return operate(e.Fn, args[0], args[1]), nil
+		}
 		return call2(e.Fn, args[0], args[1]), nil
 	}
 	fn := e.Fn
@@ -193,6 +196,31 @@ func call2(fn *builtin.Func, left, right evaluator) evaluator {
 			return types.Null, err
 		}
 		return fn.Eval(env.Builtin, []types.Value{l, r})
+	}
+}
+
+// scalarOperators neither keep the slice of their arguments nor evaluate expressions.
+var scalarOperators = map[string]bool{
+	"=": true, "<>": true, "<": true, "<=": true, ">": true, ">=": true, "+": true, "-": true, "*": true, "/": true, "%": true,
+	"~~": true, "!~~": true, "->": true, "->>": true,
+}
+
+// operate is call2 without an allocation, for one of the scalarOperators and one goroutine.
+func operate(fn *builtin.Func, left, right evaluator) evaluator {
+	args := make([]types.Value, 2)
+	return func(env *Env, row types.Row) (types.Value, error) {
+		l, err := left(env, row)
+		if err != nil || l.IsNull() && fn.Strict {
+			return types.Null, err
+		}
+		r, err := right(env, row)
+		if err != nil || r.IsNull() && fn.Strict {
+			return types.Null, err
+		}
+		args[0], args[1] = l, r
+		v, err := fn.Eval(env.Builtin, args)
+		clear(args)
+		return v, err
 	}
 }
 

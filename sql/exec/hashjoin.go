@@ -14,37 +14,50 @@ import (
 // part. Where that does not help, because there are no keys or too many rows have the same
 // one, the right side is taken in pieces, and the left side is read again for each.
 
-// inner is a row of the right side and whether it found a partner.
-type inner struct {
-	row     types.Row
-	matched bool
-}
-
 // innerBytes is what the table needs for a row besides its values.
-const innerBytes = 64
+const innerBytes = hashIndexBytes + 8
 
 // built is a table of right rows: without keys all are candidates.
 type built struct {
-	j     *joiner
-	mem   account
-	all   []*inner
-	byKey map[string][]*inner
-	key   []byte
+	j       *joiner
+	mem     account
+	all     []types.Row
+	matched []bool // of each row: it has found a partner
+	index   hashIndex
+	seed    maphash.Seed
+
+	// Unless the key is one integer, whose hash identifies it, keys has the encoded key of each row.
+	byInt bool
+	keys  []byte
+	ends  []int
+	key   []byte // of the row at hand
 }
 
 func (j *joiner) newBuilt() *built {
-	return &built{j: j, mem: account{l: j.env.run.ledger}, byKey: make(map[string][]*inner)}
+	keys := j.n.Keys
+	byInt := len(keys) == 1 && sameNumbers(keys[0].Left.Type(), keys[0].Right.Type())
+	return &built{j: j, mem: account{l: j.env.run.ledger}, seed: maphash.MakeSeed(), byInt: byInt}
 }
 
-func (b *built) add(row types.Row) (err error) {
-	r := &inner{row: row}
-	b.all = append(b.all, r)
-	var null bool
-	if b.key, null, err = b.j.key(b.key[:0], b.j.right, row); err != nil {
+// hashOf returns the hash of a row's keys; null reports that one is NULL.
+func (b *built) hashOf(j *joiner, exprs []evaluator, row types.Row) (hash uint64, null bool, err error) {
+	if b.byInt {
+		v, err := exprs[0](j.env, row)
+		return hashInt(v.AsInt()), v.IsNull(), err
+	}
+	b.key, null, err = j.key(b.key[:0], exprs, row)
+	return maphash.Bytes(b.seed, b.key), null, err
+}
+
+func (b *built) add(row types.Row) error {
+	hash, null, err := b.hashOf(b.j, b.j.right, row)
+	if err != nil {
 		return err
 	}
-	if !null {
-		b.byKey[string(b.key)] = append(b.byKey[string(b.key)], r)
+	b.all = appendDoubling(b.all, row)
+	if b.index.add(hash, null); !b.byInt {
+		b.keys = append(b.keys, b.key...)
+		b.ends = append(b.ends, len(b.keys))
 	}
 	return b.mem.grow(rowSize(row) + innerBytes + int64(len(b.key)))
 }
@@ -52,32 +65,58 @@ func (b *built) add(row types.Row) (err error) {
 // fill takes rows until there is no more room; done tells that all have come, and the
 // stream is closed.
 func (b *built) fill(ctx context.Context, right *cursor) (done bool, err error) {
-	for !b.mem.full() {
+	for !done && !b.mem.full() {
 		row, ok, err := right.next(ctx)
+		if done = !ok; err == nil && ok {
+			err = b.add(row)
+		} else if err == nil {
+			err = right.rows.Close()
+		}
 		if err != nil {
 			return true, err
 		}
-		if !ok {
-			return true, right.rows.Close()
-		}
-		if err := b.add(row); err != nil {
-			return true, err
-		}
 	}
-	return false, nil
+	b.index.seal()
+	b.matched = make([]bool, len(b.all))
+	return done, nil
 }
 
-// candidates are the right rows whose keys equal those of a left row of j.
-func (b *built) candidates(j *joiner, l types.Row) ([]*inner, error) {
-	key, null, err := j.key(b.key[:0], j.left, l)
-	if b.key = key; err != nil || null {
-		return nil, err
+// hasKey reports whether a row has the key that hashOf has seen last.
+func (b *built) hasKey(row int32) bool {
+	if b.byInt {
+		return true
 	}
-	return b.byKey[string(key)], nil
+	from := 0
+	if row > 0 {
+		from = b.ends[row-1]
+	}
+	return string(b.keys[from:b.ends[row]]) == string(b.key)
+}
+
+// join emits the pairs of a left row of j, and reports whether it has a match.
+func (b *built) join(j *joiner, l types.Row, emit func(types.Row)) (found bool, err error) {
+	hash, null, err := b.hashOf(j, j.left, l)
+	if err != nil || null {
+		return false, err
+	}
+	for at := b.index.first(hash); at != noRow; at = b.index.after(at) {
+		if !b.hasKey(at) {
+			continue
+		}
+		ok, err := j.matches(l, b.all[at])
+		if err != nil || ok && j.decidedByOne() {
+			return ok, err
+		}
+		if ok {
+			found, b.matched[at] = true, true
+			emit(j.pair(l, b.all[at]))
+		}
+	}
+	return found, nil
 }
 
 func (b *built) close() error {
-	b.all, b.byKey = nil, nil
+	b.all, b.matched, b.index, b.keys, b.ends = nil, nil, hashIndex{}, nil, nil
 	b.mem.close()
 	return nil
 }
@@ -114,7 +153,7 @@ func (j *joiner) hashed(ctx context.Context, b *built, done bool, left Rows, res
 func (j *joiner) note(b *built) {
 	if a := j.env.actual(j.n); a != nil {
 		a.Hash.Batches++
-		a.Hash.Buckets = max(a.Hash.Buckets, int64(len(b.byKey)))
+		a.Hash.Buckets = max(a.Hash.Buckets, int64(len(b.index.heads)))
 		a.Hash.Bytes = max(a.Hash.Bytes, b.mem.peak)
 	}
 }
@@ -131,11 +170,11 @@ func (j *joiner) stream(b *built, left Rows, free func() error) Rows {
 				return false, err
 			}
 			if ok {
-				candidates, err := b.candidates(j, l)
-				if err != nil {
-					return false, err
+				found, err := b.join(j, l, emit)
+				if err == nil {
+					j.finish(l, found, emit)
 				}
-				return false, j.probe(l, candidates, emit)
+				return false, err
 			}
 			leftDone = true
 		}
@@ -150,8 +189,8 @@ func (j *joiner) unmatched(b *built, at *int, emit func(types.Row)) (done bool) 
 		return true
 	}
 	for end := min(*at+batchSize, len(b.all)); *at < end; *at++ {
-		if !b.all[*at].matched {
-			emit(j.pair(nil, b.all[*at].row))
+		if !b.matched[*at] {
+			emit(j.pair(nil, b.all[*at]))
 		}
 	}
 	return *at == len(b.all)
@@ -168,7 +207,7 @@ func (j *joiner) split(ctx context.Context, b *built, left Rows, right *cursor, 
 		return to.add(b.key, row)
 	}
 	for _, r := range b.all {
-		if err := add(rights, j.right, r.row); err != nil {
+		if err := add(rights, j.right, r); err != nil {
 			return nil, err
 		}
 	}
@@ -285,40 +324,21 @@ func (p *piecewise) step(ctx context.Context, emit func(types.Row)) (bool, error
 
 // meet joins a left row with the piece.
 func (p *piecewise) meet(l types.Row, at int, emit func(types.Row)) error {
-	kind := p.j.n.Kind
-	once := kind == plan.SemiJoin || kind == plan.AntiJoin
-	if once && p.found[at] {
+	if p.j.decidedByOne() && p.found[at] {
 		return nil
 	}
-	candidates, err := p.b.candidates(p.j, l)
-	if err != nil {
-		return err
+	found, err := p.b.join(p.j, l, emit)
+	if p.found[at] = p.found[at] || found; found && p.j.n.Kind == plan.SemiJoin {
+		emit(l)
 	}
-	for _, r := range candidates {
-		ok, err := p.j.matches(l, r.row)
-		if err != nil {
-			return err
-		}
-		if !ok {
-			continue
-		}
-		p.found[at], r.matched = true, true
-		if once {
-			if kind == plan.SemiJoin {
-				emit(l)
-			}
-			return nil
-		}
-		emit(p.j.pair(l, r.row))
-	}
-	return nil
+	return err
 }
 
 // next reads the next piece, or ends with the left rows that have found nothing.
 func (p *piecewise) next(ctx context.Context) error {
 	if p.last {
 		p.state = piecesEnd
-		if kind := p.j.n.Kind; kind != plan.LeftJoin && kind != plan.FullJoin && kind != plan.AntiJoin {
+		if !p.j.keepsUnmatched() {
 			p.outer = cursor{rows: sliceRows(nil)}
 			return nil
 		}

@@ -16,6 +16,8 @@ type joiner struct {
 	leftWidth   int
 	rightWidth  int
 	buffer      types.Row // left ++ right for the condition
+	slab        types.Row // for the next output rows
+	pairs       int       // made so far
 	left, right []evaluator
 	ahead       account // of left rows read to know whether there are few
 	shared      *rejoin // nil unless earlier runs of the join may help
@@ -58,10 +60,13 @@ func (env *Env) openJoin(n *plan.Join) (Rows, error) {
 		if env.run.framed { // each batch may be a round trip
 			growth = 4
 		}
-		left = &paced{cursor: cursor{rows: left}, size: n.First, growth: growth}
+		left = &paced{cursor: cursor{rows: left}, size: n.First, growth: growth, inSteps: inSteps(n.Left)}
 	}
 	if n.Lateral {
 		return j.lateral(left)
+	}
+	if n.Merge != nil {
+		return j.merge(left)
 	}
 	j.shared = env.rejoin(n)
 	if n.Probe != nil {
@@ -157,14 +162,18 @@ func (s *seeker) lookups() int {
 // look joins a few left rows by the index.
 func (s *seeker) look(ctx context.Context, left []types.Row) (Rows, error) {
 	j := s.joiner
-	_, remote := j.n.Probe.(*plan.Gather)
 	if j.shared != nil && len(left) > 0 {
 		s.read -= len(left)
 		if j.shared.lookups += len(left); j.env.run.framed {
 			j.shared.lookups += roundTripRows
 		}
 	}
-	if remote || j.n.Batched {
+	return j.lookUp(ctx, left)
+}
+
+// lookUp joins left rows with what the join's Probe finds for them.
+func (j *joiner) lookUp(ctx context.Context, left []types.Row) (Rows, error) {
+	if _, remote := j.n.Probe.(*plan.Gather); remote || j.n.Batched {
 		return j.partners(ctx, left)
 	}
 	if rows := j.byPrimaryKey(left); rows != nil {
@@ -223,9 +232,17 @@ func (j *joiner) matches(l, r types.Row) (bool, error) {
 	return v.IsTrue(), err
 }
 
+// slabRows bounds the output rows that share an allocation, all of which one of them keeps alive.
+const slabRows = 32
+
 // pair makes the output row; a nil side is filled with NULL.
 func (j *joiner) pair(l, r types.Row) types.Row {
-	row := make(types.Row, j.leftWidth+j.rightWidth)
+	width := j.leftWidth + j.rightWidth
+	if j.slab == nil || len(j.slab) < width {
+		j.slab = make(types.Row, width*min(1+j.pairs/4, slabRows))
+	}
+	row := j.slab[:width:width]
+	j.slab, j.pairs = j.slab[width:], j.pairs+1
 	copy(row, l)
 	copy(row[j.leftWidth:], r)
 	return row
@@ -233,29 +250,42 @@ func (j *joiner) pair(l, r types.Row) types.Row {
 
 // probe joins one left row with its candidates. It gives the row once for semi and
 // anti joins.
-func (j *joiner) probe(l types.Row, candidates []*inner, emit func(types.Row)) error {
+func (j *joiner) probe(l types.Row, candidates []types.Row, emit func(types.Row)) error {
 	found := false
 	for _, r := range candidates {
-		ok, err := j.matches(l, r.row)
+		ok, err := j.matches(l, r)
 		if err != nil {
 			return err
 		}
 		if !ok {
 			continue
 		}
-		found, r.matched = true, true
-		if j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin {
+		found = true
+		if j.decidedByOne() {
 			break
 		}
-		emit(j.pair(l, r.row))
+		emit(j.pair(l, r))
 	}
+	j.finish(l, found, emit)
+	return nil
+}
+
+// decidedByOne reports whether the first match of a left row is enough.
+func (j *joiner) decidedByOne() bool { return j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin }
+
+// keepsUnmatched reports whether a left row without a match appears in the result.
+func (j *joiner) keepsUnmatched() bool {
+	return j.n.Kind == plan.LeftJoin || j.n.Kind == plan.FullJoin || j.n.Kind == plan.AntiJoin
+}
+
+// finish emits what the join returns for a left row apart from its pairs.
+func (j *joiner) finish(l types.Row, found bool, emit func(types.Row)) {
 	switch {
 	case j.n.Kind == plan.SemiJoin && found, j.n.Kind == plan.AntiJoin && !found:
 		emit(l)
 	case !found && (j.n.Kind == plan.LeftJoin || j.n.Kind == plan.FullJoin):
 		emit(j.pair(l, nil))
 	}
-	return nil
 }
 
 // key encodes the join keys of a row; null tells that one is NULL, so that nothing

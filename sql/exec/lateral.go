@@ -42,11 +42,7 @@ func (j *joiner) repeat(left Rows, right plan.Node, args []evaluator) Rows {
 		if err != nil {
 			return false, err
 		}
-		candidates := make([]*inner, len(partners))
-		for i, r := range partners {
-			candidates[i] = &inner{row: r}
-		}
-		return false, j.probe(l.row, candidates, emit)
+		return false, j.probe(l.row, partners, emit)
 	}}
 }
 

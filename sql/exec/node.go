@@ -12,7 +12,11 @@ func (env *Env) open(n plan.Node) (Rows, error) {
 	if env.Actuals != nil {
 		return env.timed(n, func() (Rows, error) { return env.openNode(n) })
 	}
-	return env.openNode(n)
+	rows, err := env.openNode(n)
+	if err == nil && env.Tap != nil && env.Tap.Node == n {
+		rows = env.Tap.Wrap(rows)
+	}
+	return rows, err
 }
 
 func (env *Env) openNode(n plan.Node) (Rows, error) {
@@ -151,14 +155,20 @@ func constants(list []plan.Expr) types.Row {
 // evalRow evaluates a list of expressions to a new row.
 func evalRow(env *Env, list []evaluator, in types.Row) (types.Row, error) {
 	out := make(types.Row, len(list))
-	for i, f := range list {
-		v, err := f(env, in)
-		if err != nil {
-			return nil, err
-		}
-		out[i] = v
+	if err := evalInto(out, env, list, in); err != nil {
+		return nil, err
 	}
 	return out, nil
+}
+
+// evalInto is evalRow into a row of the caller's.
+func evalInto(out types.Row, env *Env, list []evaluator, in types.Row) (err error) {
+	for i, f := range list {
+		if out[i], err = f(env, in); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (env *Env) openFilter(n *plan.Filter) (Rows, error) {

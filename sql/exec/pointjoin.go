@@ -14,11 +14,15 @@ func (j *joiner) byPrimaryKey(left []types.Row) Rows {
 	if !ok || j.env.Actuals != nil {
 		return nil
 	}
-	p := plan.PointProbe(j.n)
+	p, cond := plan.FilteredPointProbe(j.n)
 	if p == nil {
 		return nil
 	}
 	in := j.env.inFrame(nil)
+	filter, err := CompileFilter(j.env.run.ctx, cond, in)
+	if err != nil { // the Probe's scan reports it
+		return nil
+	}
 	return &feed{step: func(ctx context.Context, emit func(types.Row)) (done bool, err error) {
 		if len(left) == 0 {
 			return true, nil
@@ -28,13 +32,18 @@ func (j *joiner) byPrimaryKey(left []types.Row) Rows {
 		if in.frame, err = evalRow(j.env, j.left, l); err != nil {
 			return false, err
 		}
-		switch row, err := source.Point(ctx, in, p); {
+		row, err := source.Point(ctx, in, p)
+		found := row != nil
+		if found && err == nil {
+			found, err = filter(row)
+		}
+		switch {
 		case err != nil:
 			return false, err
-		case row == nil:
+		case !found:
 			return false, j.probe(l, nil, emit)
 		default:
-			return false, j.probe(l, []*inner{{row: row}}, emit)
+			return false, j.probe(l, []types.Row{row[:j.rightWidth]}, emit)
 		}
 	}}
 }

@@ -79,7 +79,7 @@ func (env *Env) openSegmented(n plan.Node, input *plan.Presorted) (Rows, error) 
 	s.in = segments{env: env, by: by, in: cursor{rows: rows}, least: 1}
 	if w, ok := n.(*plan.WindowAgg); ok && len(input.Keys) > len(w.Partition) {
 		s.ahead, _ = w.LooksAhead()
-		s.seen, s.in.least = env.run.ledger.newSpool(), max(input.First, 1)
+		s.seen, s.in.least, s.in.fixed = env.run.ledger.newSpool(), max(input.First, 1), true
 	}
 	return s, nil
 }
@@ -167,6 +167,7 @@ type segments struct {
 	total int       // of all segments
 	last  types.Row // keys of row number least
 
+	fixed            bool // no segment is shorter than least: its consumer runs on all rows so far each time
 	ended, exhausted bool
 }
 
@@ -178,6 +179,9 @@ func (s *segments) Next(ctx context.Context) ([]types.Row, error) {
 		} else if err != nil {
 			return nil, err
 		}
+	}
+	if err := s.endAtHand(); err != nil {
+		return nil, err
 	}
 	n := 0
 	for ; !s.ended && n < len(s.in.batch); n++ {
@@ -200,6 +204,24 @@ func (s *segments) Next(ctx context.Context) ([]types.Row, error) {
 	out := s.in.batch[:n:n]
 	s.in.batch, s.read, s.total = s.in.batch[n:], s.read+n, s.total+n
 	return out, nil
+}
+
+// endAtHand shortens a segment that would need another batch, if the current one ends a group of peers.
+// The consumer may want no more.
+func (s *segments) endAtHand() error {
+	batch := s.in.batch
+	if s.ended || s.fixed || len(batch) == 0 || s.read+len(batch) > s.least {
+		return nil
+	}
+	last, err := s.by.keys(s.env, batch[len(batch)-1])
+	for n := len(batch) - 1; n > 0 && err == nil; n-- {
+		var keys types.Row
+		if keys, err = s.by.keys(s.env, batch[n-1]); err == nil && s.by.compare(keys, last) != 0 {
+			s.least = s.read + n
+			break
+		}
+	}
+	return err
 }
 
 // Close leaves the stream open for the next segment.
@@ -225,11 +247,24 @@ func (env *Env) sorted(in Rows, keys []plan.SortKey) (Rows, error) {
 // when its consumer is likely to stop early.
 type paced struct {
 	cursor
-	size   int
-	growth int
-	begun  bool
-	ended  bool
-	out    []types.Row
+	size    int
+	growth  int
+	inSteps bool // the next batch of the stream may take a round trip, so it is read only when needed
+	begun   bool
+	ended   bool
+	out     []types.Row
+}
+
+// inSteps reports whether a plan returns its rows page by page, or as a paced join does.
+func inSteps(n plan.Node) bool {
+	switch n := n.(type) {
+	case *plan.Project, *plan.Filter:
+		return inSteps(n.Inputs()[0])
+	case *plan.Join:
+		return n.First > 0
+	}
+	_, paged := n.(*plan.Pages)
+	return paged
 }
 
 // pacedMax bounds the batches of a paced stream.
@@ -238,7 +273,7 @@ const pacedMax = 4096
 func (p *paced) Next(ctx context.Context) ([]types.Row, error) {
 	p.out = p.out[:0]
 	for size := int64(0); !p.ended && len(p.out) < p.size && size < batchBytes; {
-		if !p.begun && len(p.out) > 0 && len(p.batch) == 0 { // the rows at hand may be enough
+		if (!p.begun || p.inSteps) && len(p.out) > 0 && len(p.batch) == 0 { // the rows at hand may be enough
 			break
 		}
 		row, ok, err := p.next(ctx)
@@ -252,7 +287,7 @@ func (p *paced) Next(ctx context.Context) ([]types.Row, error) {
 	if len(p.out) == 0 {
 		return nil, eof
 	}
-	if p.begun = true; len(p.out) == p.size {
+	if p.begun = true; len(p.out) == p.size || p.inSteps && len(p.out) > p.size/2 {
 		p.size = max(p.size, min(p.size*p.growth, pacedMax))
 	}
 	return p.out, nil

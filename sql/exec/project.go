@@ -153,6 +153,13 @@ func (env *Env) openLeading(n *plan.Project) (Rows, error) {
 		return env.openLeading(&cut)
 	}
 	if s, ok := n.Input.(*plan.Scan); ok && env.Actuals == nil {
+		s, err := env.chooseAccess(s)
+		if err != nil {
+			return nil, err
+		}
+		if rows, err := env.openBulk(s, width); rows != nil || err != nil {
+			return rows, err
+		}
 		if from, ok := env.tables(s.Rel).(LeadingSource); ok {
 			if rows, ok, err := from.ScanLeading(env.run.ctx, env, s, width); ok || err != nil {
 				return rows, err

@@ -189,6 +189,14 @@ type cursor struct {
 
 // next gives the next row; ok is false at the end.
 func (c *cursor) next(ctx context.Context) (row types.Row, ok bool, err error) {
+	if row, ok, err = c.peek(ctx); ok {
+		c.batch = c.batch[1:]
+	}
+	return row, ok, err
+}
+
+// peek is next, but leaves the row at the head of the batch.
+func (c *cursor) peek(ctx context.Context) (row types.Row, ok bool, err error) {
 	for len(c.batch) == 0 {
 		c.batch, err = c.rows.Next(ctx)
 		if err == io.EOF {
@@ -198,8 +206,7 @@ func (c *cursor) next(ctx context.Context) (row types.Row, ok bool, err error) {
 			return nil, false, err
 		}
 	}
-	row, c.batch = c.batch[0], c.batch[1:]
-	return row, true, nil
+	return c.batch[0], true, nil
 }
 
 var eof = io.EOF

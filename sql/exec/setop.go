@@ -23,12 +23,11 @@ func (env *Env) openDistinct(n *plan.Distinct) (Rows, error) {
 	}
 	var last, key []byte // rows equal in these expressions are neighbours
 	var out []types.Row
-	first := true
+	first, values := true, make(types.Row, len(on))
 	return &pipe{input: in, each: func(_ context.Context, batch []types.Row) ([]types.Row, error) {
 		out = out[:0]
 		for _, row := range batch {
-			values, err := evalRow(env, on, row)
-			if err != nil {
+			if err := evalInto(values, env, on, row); err != nil {
 				return nil, err
 			}
 			if key = hashKey(key[:0], values); first || string(key) != string(last) {

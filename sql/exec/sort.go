@@ -67,6 +67,14 @@ func (s *sorter) compare(a, b types.Row) int {
 	return 0
 }
 
+// stable orders rows by their keys, and equal ones as they came.
+func (s *sorter) stable(a, b keyed) int {
+	if c := s.compare(a.keys, b.keys); c != 0 {
+		return c
+	}
+	return cmp.Compare(a.seq, b.seq)
+}
+
 func compareKey(a, b types.Value, desc, nullsFirst bool) int {
 	switch {
 	case a.IsNull() && b.IsNull():
@@ -157,14 +165,8 @@ type topHeap struct {
 	rows []keyed
 }
 
-func (h *topHeap) order(a, b keyed) int {
-	if c := h.s.compare(a.keys, b.keys); c != 0 {
-		return c
-	}
-	return cmp.Compare(a.seq, b.seq)
-}
 func (h *topHeap) Len() int           { return len(h.rows) }
-func (h *topHeap) Less(i, j int) bool { return h.order(h.rows[i], h.rows[j]) > 0 }
+func (h *topHeap) Less(i, j int) bool { return h.s.stable(h.rows[i], h.rows[j]) > 0 }
 func (h *topHeap) Swap(i, j int)      { h.rows[i], h.rows[j] = h.rows[j], h.rows[i] }
 func (h *topHeap) Push(x any)         { h.rows = append(h.rows, x.(keyed)) }
 func (h *topHeap) Pop() any {
@@ -178,6 +180,7 @@ func (h *topHeap) Pop() any {
 // the input is to be sorted with them.
 func (env *Env) topRows(ctx context.Context, n *plan.Sort, all *sorting, in *cursor, bound int) (Rows, error) {
 	h := &topHeap{s: all.by}
+	keys := make(types.Row, len(h.s.exprs)) // copied only for a row that is kept
 	for seq := 0; ; seq++ {
 		row, ok, err := in.next(ctx)
 		if err != nil {
@@ -186,8 +189,7 @@ func (env *Env) topRows(ctx context.Context, n *plan.Sort, all *sorting, in *cur
 		if !ok {
 			break
 		}
-		keys, err := h.s.keys(env, row)
-		if err != nil {
+		if err := evalInto(keys, env, h.s.exprs, row); err != nil {
 			return nil, err
 		}
 		k := keyed{keys, row, seq}
@@ -197,12 +199,12 @@ func (env *Env) topRows(ctx context.Context, n *plan.Sort, all *sorting, in *cur
 			if err := all.mem.grow(k.size()); err != nil {
 				return nil, err
 			}
-			heap.Push(h, k)
-		case h.order(k, h.rows[0]) < 0:
+			heap.Push(h, keyed{slices.Clone(keys), row, seq})
+		case h.s.stable(k, h.rows[0]) < 0:
 			if err := all.mem.grow(k.size() - h.rows[0].size()); err != nil {
 				return nil, err
 			}
-			h.rows[0] = k
+			h.rows[0] = keyed{append(h.rows[0].keys[:0], keys...), row, seq}
 			heap.Fix(h, 0)
 		}
 		if all.mem.full() {
@@ -211,7 +213,7 @@ func (env *Env) topRows(ctx context.Context, n *plan.Sort, all *sorting, in *cur
 			return nil, all.flush()
 		}
 	}
-	slices.SortFunc(h.rows, h.order)
+	slices.SortFunc(h.rows, h.s.stable)
 	if a := env.actual(n); a != nil {
 		a.Sort.Method, a.Sort.Bytes = "top-N heapsort", all.mem.peak
 	}

@@ -24,7 +24,8 @@ func (env *Env) newSorting(by *sorter) *sorting {
 
 // add takes a row with its keys.
 func (s *sorting) add(k keyed) error {
-	s.rows = append(s.rows, k)
+	k.seq = len(s.rows)
+	s.rows = appendDoubling(s.rows, k)
 	if err := s.mem.grow(k.size()); err != nil || !s.mem.full() {
 		return err
 	}
@@ -57,7 +58,7 @@ func (s *sorting) fill(ctx context.Context, in *cursor) error {
 }
 
 func (s *sorting) sort() {
-	slices.SortStableFunc(s.rows, func(a, b keyed) int { return s.by.compare(a.keys, b.keys) })
+	slices.SortFunc(s.rows, s.by.stable)
 }
 
 // flush writes the rows in memory as a run.

@@ -136,6 +136,14 @@ func (s *Spool) Close() error {
 	return err
 }
 
+// reset forgets the rows of a statement's spool, which may then take others. No reader may be left.
+func (s *Spool) reset() error {
+	rows := s.rows[:0]
+	err := s.Close()
+	*s = Spool{mem: account{l: s.mem.l}, rows: rows}
+	return err
+}
+
 // Batches gives the rows of a spool and closes it with them.
 func (s *Spool) Batches() Rows { return &closingRows{Rows: s.Read(), also: s.Close} }
 

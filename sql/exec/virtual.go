@@ -20,7 +20,7 @@ func (env *Env) openScan(n *plan.Scan) (Rows, error) {
 		column, outer = outerOID(n.Filter)
 	}
 	if column == nil {
-		return env.tables(n.Rel).Scan(env.run.ctx, env, n)
+		return env.openTable(n)
 	}
 	filter, err := CompileFilter(env.run.ctx, n.Filter, env)
 	if err != nil {
@@ -42,6 +42,17 @@ func (env *Env) openScan(n *plan.Scan) (Rows, error) {
 		}
 	}
 	return SliceRows(out), nil
+}
+
+func (env *Env) openTable(n *plan.Scan) (Rows, error) {
+	n, err := env.chooseAccess(n)
+	if err != nil {
+		return nil, err
+	}
+	if rows, err := env.openBulk(n, len(n.Attrs)); rows != nil || err != nil {
+		return rows, err
+	}
+	return env.tables(n.Rel).Scan(env.run.ctx, env, n)
 }
 
 // virtualIndex returns the statement's hash table for a scan, building it on first use.

@@ -22,11 +22,13 @@ func (e *estimator) scanAccess(s *Scan) Node {
 		}
 		return e.union(s, whole)
 	}
-	if found.Access.unique() { // one row: see Point
+	if found.Access.unique() && !found.Access.undecided() { // one row: see Point
 		return found
 	}
 	least := e.node(found).Total
-	if _, whole := e.scanCost(s, nil); whole*found.Access.benefitOfDoubt(s.Rel) < least {
+	if _, whole := e.scanCost(s, nil); found.Access.undecided() {
+		found, least = e.withBreakeven(found, whole), min(least, whole)
+	} else if whole < least {
 		found, least = s, whole
 	}
 	if u := e.union(s, least); u != s {
@@ -69,8 +71,23 @@ func (e *estimator) byIndex(s *Scan) Node {
 		return s
 	}
 	c := *s
-	c.Access = best
+	c.Access, best.Few = best, known && e.rowsPerPrefix(s, best) <= fewRows
 	return &c
+}
+
+// fewRows is up to how many rows fetching each one is cheaper than a seek in every slot of a shard.
+const fewRows = 16
+
+// rowsPerPrefix estimates the rows that an access path finds for one element of each array, without its range.
+func (e *estimator) rowsPerPrefix(s *Scan, a *Access) float64 {
+	rows, _, _ := e.tableRows(s.Rel)
+	rows *= e.selectivity(s, a.part)
+	for _, k := range a.Prefix {
+		if rows *= e.selectivity(s, k.source); k.Array != nil {
+			rows /= elements(k.Array)
+		}
+	}
+	return rows
 }
 
 // usable tells whether an index can be read.
@@ -273,16 +290,4 @@ func (s *Scan) unindexed() []Expr {
 	}
 	_, rest := split(conjuncts(s.Filter), func(e Expr) bool { return used[e] })
 	return rest
-}
-
-// benefitOfDoubt is how many times the cost of reading the table an index may seem to have, and still be
-// used. An array parameter often has one element, where the estimate assumes several. The index then wins
-// by far, and with a long array it loses by a small factor.
-func (a *Access) benefitOfDoubt(rel *catalog.Relation) float64 {
-	for _, k := range a.Prefix {
-		if _, ok := k.Array.(*Param); ok && a.Index != rel.PrimaryKey {
-			return unknownElements / 2
-		}
-	}
-	return 1
 }

@@ -7,13 +7,14 @@ type Actuals map[Node]*Actual
 
 // Actual is what one node did, all its runs together.
 type Actual struct {
-	Loops   int64         // how often it ran
-	Rows    int64         // that it gave
-	Removed int64         // that did not pass its filter
-	First   time.Duration // until the first row came
-	Total   time.Duration // until the last one
-	Sort    SortWork
-	Hash    HashWork
+	Loops      int64         // how often it ran
+	Rows       int64         // that it gave
+	Removed    int64         // that did not pass its filter
+	First      time.Duration // until the first row came
+	Total      time.Duration // until the last one
+	WholeScans int64         // runs of a scan that gave up its index
+	Sort       SortWork
+	Hash       HashWork
 }
 
 // SortWork is how a node sorted its rows.

@@ -79,7 +79,7 @@ type Env struct {
 
 // Avoid is what the enable_… settings switch off: to read whole tables, to use an index or
 // several of them, to look up the partners of a join by an index, or not to.
-type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin bool }
+type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin bool }
 
 // Bind resolves a statement against a catalog and plans it for one place: names,
 // types and implicit casts, defaults, views, then the rewrites. Errors carry

@@ -40,7 +40,7 @@ func factored(cond Expr, over Node) Expr {
 		rest := disjoin(arms)
 		out = append(out, rest)
 		for _, input := range inputRanges(over, 0, nil) {
-			if implied := restriction(arms, input[0], input[1]); implied != nil && !readsBetween(rest, input[0], input[1]) {
+			if implied := impliedFor(arms, input[0], input[1]); implied != nil && !readsBetween(rest, input[0], input[1]) {
 				out = append(out, implied)
 			}
 		}
@@ -79,8 +79,8 @@ func disjoin(arms [][]Expr) Expr {
 	return or
 }
 
-// restriction returns what an OR implies for the columns in [from, to), or nil.
-func restriction(arms [][]Expr, from, to int) Expr {
+// impliedFor returns what an OR implies for the columns in [from, to), or nil.
+func impliedFor(arms [][]Expr, from, to int) Expr {
 	var own [][]Expr
 	for _, arm := range arms {
 		conds, _ := split(arm, func(e Expr) bool { return readsColumn(e) && readsBetween(e, from, to) && leakproof(e) })

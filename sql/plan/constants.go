@@ -1,27 +1,43 @@
 package plan
 
-// spreadConstants uses the keys of a join to carry a constant from one side to the
-// other: a.id = 7 AND b.aid = a.id gives b.aid = 7, by which b is found and routed.
-func (n *Join) spreadConstants(w *budget) {
+import (
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// restriction holds the conditions that compare one column with values: by their kind, the first of each.
+// Each has the column as its first operand, at the position where it was found.
+type restriction [restrictionKinds]Expr
+
+const (
+	equalsValue = iota
+	inList
+	aboveValue
+	belowValue
+	restrictionKinds
+)
+
+// spreadRestrictions uses the keys of a join to carry restrictions from one side to the other:
+// a.id = 7 AND b.aid = a.id gives b.aid = 7, by which b is found and routed.
+func (n *Join) spreadRestrictions(w *budget) {
 	if n.Lateral {
 		return
 	}
 	toRight := n.Kind == InnerJoin || n.Kind == LeftJoin || n.Kind == SemiJoin || n.Kind == AntiJoin
 	toLeft := n.Kind == InnerJoin || n.Kind == RightJoin || n.Kind == SemiJoin
-	left, right := constants(n.Left), constants(n.Right)
 	var newLeft, newRight []Expr
 	for _, k := range n.Keys {
-		l, lok := k.Left.(*Column)
-		r, rok := k.Right.(*Column)
-		if !lok || !rok || l.Typ.OID != r.Typ.OID {
+		l, lok := unrelabel(k.Left).(*Column)
+		r, rok := unrelabel(k.Right).(*Column)
+		if !lok || !rok || !sortsAlike(l, r) {
 			continue
 		}
-		known, there := left[l.Index], right[r.Index]
-		switch {
-		case known != nil && there == nil && toRight:
-			newRight = append(newRight, &Call{Fn: known.Fn, Op: "=", Args: []Expr{r, known.Args[1]}, Typ: boolType})
-		case known == nil && there != nil && toLeft:
-			newLeft = append(newLeft, &Call{Fn: there.Fn, Op: "=", Args: []Expr{l, there.Args[1]}, Typ: boolType})
+		left, right := restrictionOf(n.Left, l.Index), restrictionOf(n.Right, r.Index)
+		if toRight {
+			newRight = append(newRight, left.beyond(right).on(r)...)
+		}
+		if toLeft {
+			newLeft = append(newLeft, right.beyond(left).on(l)...)
 		}
 	}
 	if len(newLeft) > 0 {
@@ -32,56 +48,99 @@ func (n *Join) spreadConstants(w *budget) {
 	}
 }
 
-// constants gives the output columns that a plan's conditions fix: column = value.
-func constants(n Node) map[int]*Call {
-	switch n := n.(type) {
-	case *Scan:
-		return fixedBy(conjuncts(n.Filter), nil)
-	case *Filter:
-		return fixedBy(conjuncts(n.Cond), constants(n.Input))
-	case *Project:
-		below := constants(n.Input)
-		out := make(map[int]*Call)
-		for i, e := range n.Exprs {
-			if c, ok := e.(*Column); ok && below[c.Index] != nil {
-				out[i] = below[c.Index]
-			}
+// beyond returns the conditions that say more than those of another column.
+func (r restriction) beyond(other restriction) (out restriction) {
+	for kind, cond := range r {
+		if other[kind] == nil {
+			out[kind] = cond
 		}
-		return out
-	case *Join:
-		out := make(map[int]*Call)
-		if n.Kind != RightJoin && n.Kind != FullJoin {
-			for i, c := range constants(n.Left) {
-				out[i] = c
-			}
-		}
-		if n.Kind == InnerJoin || n.Kind == RightJoin {
-			width := len(n.Left.Cols())
-			for i, c := range constants(n.Right) {
-				out[width+i] = c
-			}
-		}
-		return out
-	}
-	return nil
-}
-
-// fixedBy adds the columns that conditions fix. A call in the result has the column
-// first and the value second.
-func fixedBy(conds []Expr, known map[int]*Call) map[int]*Call {
-	out := make(map[int]*Call, len(known))
-	for i, c := range known {
-		out[i] = c
-	}
-	for _, c := range conds {
-		call, ok := c.(*Call)
-		if !ok || call.Op != "=" || len(call.Args) != 2 {
-			continue
-		}
-		col, ok := call.Args[0].(*Column)
-		if ok && !readsColumn(call.Args[1]) && !fixed(call.Args[1]) && !hasOuter(call.Args[1]) {
-			out[col.Index] = call
+		if kind <= inList && (cond != nil || other[kind] != nil) { // later kinds add nothing
+			break
 		}
 	}
 	return out
 }
+
+// on returns the conditions for a column whose values compare alike.
+func (r restriction) on(column *Column) (conds []Expr) {
+	for _, cond := range r {
+		switch c := cond.(type) {
+		case *Call:
+			conds = append(conds, &Call{Fn: comparing(c.Fn, c.Op, c.Args[0], column), Op: c.Op, Args: []Expr{column, c.Args[1]}, Typ: boolType})
+		case *AnyAll:
+			conds = append(conds, &AnyAll{Op: c.Op, Fn: comparing(c.Fn, c.Op, c.Left, column), Left: column, Array: c.Array})
+		}
+	}
+	return conds
+}
+
+// comparing returns the function of an operator whose first operand is replaced.
+func comparing(fn *builtin.Func, op string, old Expr, column *Column) *builtin.Func {
+	if old.Type().OID == column.Typ.OID || !sameKey(types.Int8OID, column.Typ.OID) {
+		return fn
+	}
+	return operation(types.Int8OID, op, nil, nil).(*Call).Fn
+}
+
+// restrictionOf returns what a plan's conditions say of an output column.
+func restrictionOf(n Node, column int) (r restriction) {
+	switch n := n.(type) {
+	case *Scan:
+		r.add(n.Filter, column)
+	case *Filter:
+		r = restrictionOf(n.Input, column)
+		r.add(n.Cond, column)
+	case *Project:
+		if c, ok := n.Exprs[column].(*Column); ok {
+			return restrictionOf(n.Input, c.Index)
+		}
+	case *Aggregate:
+		if column < len(n.Group) && n.Sets == nil {
+			if c, ok := n.Group[column].(*Column); ok {
+				return restrictionOf(n.Input, c.Index)
+			}
+		}
+	case *Join:
+		switch width := len(n.Left.Cols()); {
+		case column < width && n.Kind != RightJoin && n.Kind != FullJoin:
+			return restrictionOf(n.Left, column)
+		case column >= width && (n.Kind == InnerJoin || n.Kind == RightJoin):
+			return restrictionOf(n.Right, column-width)
+		}
+	}
+	return r
+}
+
+func (r *restriction) add(cond Expr, column int) {
+	for _, c := range conjuncts(cond) {
+		kind, normal := restricts(c, column)
+		if normal != nil && r[kind] == nil {
+			r[kind] = normal
+		}
+	}
+}
+
+// restricts returns the kind of a condition on a column and the condition with that column first, or nil.
+func restricts(cond Expr, column int) (kind int, normal Expr) {
+	isValue := func(e Expr) bool { return !readsColumn(e) && !fixed(e) && !hasOuter(e) }
+	switch c := cond.(type) {
+	case *AnyAll:
+		if c.Op == "=" && !c.All && isColumn(column)(unrelabel(c.Left)) && isValue(c.Array) && sameFamily(c.Left.Type().OID, types.ElemOf(c.Array.Type().OID)) {
+			return inList, c
+		}
+	case *Call:
+		if len(c.Args) != 2 {
+			return 0, nil
+		}
+		if c.Op == "=" && isColumn(column)(unrelabel(c.Args[1])) && c.Args[0].Type().OID == c.Args[1].Type().OID {
+			c = &Call{Fn: c.Fn, Op: c.Op, Args: []Expr{c.Args[1], c.Args[0]}, Typ: boolType}
+		}
+		kind, compares := restrictionKind[c.Op]
+		if compares && isColumn(column)(unrelabel(c.Args[0])) && isValue(c.Args[1]) && (kind == equalsValue || hashable(c)) {
+			return kind, c
+		}
+	}
+	return 0, nil
+}
+
+var restrictionKind = map[string]int{"=": equalsValue, ">": aboveValue, ">=": aboveValue, "<": belowValue, "<=": belowValue}

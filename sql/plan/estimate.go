@@ -20,7 +20,7 @@ const (
 	costPage     = 1.0    // reading 8 kB one after the other
 	costRow      = 0.01   // handing a row on
 	costOperator = 0.0025 // evaluating an expression
-	costFetch    = 0.1    // finding the row behind an index entry
+	costFetch    = 0.15   // finding the row behind an index entry
 	costSeek     = 0.3    // beginning to read at some key
 	costBuild    = 0.04   // adding a row to a hash table
 	costSearch   = 5.0    // beginning a search of a vector or text index
@@ -226,6 +226,9 @@ func (e *estimator) scan(n *Scan) Estimate {
 	if len(n.Union) == 0 {
 		out.Startup, out.Total = e.scanCost(n, n.Access)
 	}
+	if n.Access != nil && n.Access.Breakeven != nil {
+		out.Total = min(out.Total, n.Access.Breakeven.whole+breakevenMargin)
+	}
 	for _, a := range n.Union {
 		_, total := e.scanCost(n, a)
 		out.Startup, out.Total = costSeek, out.Total+total
@@ -240,33 +243,46 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 	if a == nil {
 		return 0, bytes/pageBytes*costPage + rows*(costRow+tests)
 	}
-	share, seeks := e.selectivity(n, a.part)*a.Terms.share(e, n), 1.0
+	found, seeks := e.rowsFound(n, a), 1.0
 	for _, k := range a.Prefix {
-		share *= e.selectivity(n, k.source)
 		if k.Array != nil {
 			seeks *= elements(k.Array)
 		} else {
 			seeks *= float64(max(1, len(k.Values)))
 		}
 	}
-	share *= e.between(n, a.Low, a.High)
-	if a.Like != nil {
-		share *= e.selectivity(n, a.Like)
-	}
-	found := max(1, rows*share)
 	if a.unique() {
 		found = min(found, seeks)
 	}
-	if e.parts != nil && len(a.Prefix) > 0 && a.Index == n.Rel.PrimaryKey && hashPlaced(n.Rel) && !a.hasShardKey(n.Rel, math.MaxInt) {
-		seeks *= float64(e.parts(n.Rel, a.Index)) // each unit may have the key
+	byEntries := seeks*costSeek + found*(costRow+tests)
+	if !n.coveredBy(a) { // the row lies elsewhere
+		byEntries += found * costFetch
 	}
-	each := costRow + tests
-	if a.Index != n.Rel.PrimaryKey { // the row lies elsewhere
-		each += costFetch
-	} else {
-		each += bytes / max(rows, 1) / pageBytes * costPage
+	if a.Index != n.Rel.PrimaryKey {
+		return costSeek, byEntries
 	}
-	return costSeek, seeks*costSeek + found*each
+	byRows := found * (costRow + tests + bytes/max(rows, 1)/pageBytes*costPage)
+	if e.parts == nil || len(a.Prefix) == 0 || !hashPlaced(n.Rel) || a.hasShardKey(n.Rel, math.MaxInt) {
+		return costSeek, seeks*costSeek + byRows
+	}
+	byRows += seeks * costSeek * float64(e.parts(n.Rel, a.Index)) // each unit may have the key
+	if n.Rel.Placement.Ordered {
+		return costSeek, min(byRows, byEntries)
+	}
+	return costSeek, byRows
+}
+
+// rowsFound estimates the rows that an access path leads to, before the rest of the filter.
+func (e *estimator) rowsFound(n *Scan, a *Access) float64 {
+	rows, _, _ := e.tableRows(n.Rel)
+	share := e.selectivity(n, a.part) * a.Terms.share(e, n) * e.between(n, a.Low, a.High)
+	for _, k := range a.Prefix {
+		share *= e.selectivity(n, k.source)
+	}
+	if a.Like != nil {
+		share *= e.selectivity(n, a.Like)
+	}
+	return max(1, rows*share)
 }
 
 // elements estimates the length of an array. One of the frame is the batch of a lookup, which is costed

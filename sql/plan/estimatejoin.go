@@ -16,10 +16,12 @@ func (e *estimator) join(n *Join) Estimate {
 		return out
 	}
 	matched := max(share, 0.5)
+	var leftKeys, rightKeys []Expr
 	for _, k := range n.Keys {
 		matched = min(matched, e.matched(n.Left, k.Left, n.Right, k.Right, r.Rows))
-		share /= max(1, min(e.groups(n.Left, []Expr{k.Left}, l.Rows), l.Rows), min(e.groups(n.Right, []Expr{k.Right}, r.Rows), r.Rows))
+		leftKeys, rightKeys = append(leftKeys, k.Left), append(rightKeys, k.Right)
 	}
+	share /= max(e.groups(n.Left, leftKeys, l.Rows), e.groups(n.Right, rightKeys, r.Rows))
 	pairs := l.Rows * r.Rows * share
 	if out.Rows = l.Rows * joinFactor(n.Kind, r.Rows*share, matched); n.Kind == RightJoin || n.Kind == FullJoin {
 		out.Rows = max(out.Rows, r.Rows)

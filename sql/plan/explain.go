@@ -393,6 +393,8 @@ func joinTitle(n *Join) (title, kind string) {
 		name = " " + joinNames[n.Kind]
 	}
 	switch {
+	case n.Merge != nil:
+		return "Merge" + name + " Join", "Merge Join"
 	case n.loops() && name == "":
 		return "Nested Loop", "Nested Loop"
 	case n.loops():
@@ -445,11 +447,14 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 		s.about = append(s.about, property{name: "Scan Direction", value: "Forward"}, property{name: "Index Name", value: strings.Join(names, ", ")})
 		s.add("Index Cond", "("+strings.Join(conds, ") OR (")+")")
 	case n.Access != nil:
-		how, direction := "Index Scan", "Forward"
-		if n.Access.Backward {
-			how, direction = "Index Scan Backward", "Backward"
+		if s.kind = "Index Scan"; n.IndexOnly() && n.Access.Index != n.Rel.PrimaryKey {
+			s.kind = "Index Only Scan"
 		}
-		s.title, s.kind = how+" using "+n.Access.indexNames()+" on ", "Index Scan"
+		how, direction := s.kind, "Forward"
+		if n.Access.Backward {
+			how, direction = how+" Backward", "Backward"
+		}
+		s.title = how + " using " + n.Access.indexNames() + " on "
 		s.about = append(s.about, property{name: "Scan Direction", value: direction}, property{name: "Index Name", value: n.Access.Index.Name})
 	}
 	s.about = append(s.about, x.table(n.Rel, n.Alias)...)
@@ -480,7 +485,9 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 	}
 	s.add("Filter", own)
 	if a := x.Actuals[n]; a != nil {
-		s.removed += a.Removed
+		if s.removed += a.Removed; a.WholeScans > 0 {
+			s.add("Sequential Scans Instead", itoa(int(a.WholeScans)))
+		}
 	}
 	return s
 }

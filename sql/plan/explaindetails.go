@@ -121,9 +121,12 @@ func (x *explainer) joinDetails(s *explained, n *Join) {
 	for _, k := range n.Keys {
 		conds = append(conds, fmt.Sprintf("(%s = %s)", x.printer(n.Left).expr(k.Left), x.printer(n.Right).expr(k.Right)))
 	}
-	if n.loops() {
+	switch {
+	case n.Merge != nil:
+		s.add("Merge Cond", strings.Join(conds, " AND "))
+	case n.loops():
 		s.add("Lookup Cond", strings.Join(conds, " AND "))
-	} else {
+	default:
 		s.add("Hash Cond", strings.Join(conds, " AND "))
 	}
 	if n.Cond != nil {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/types"
@@ -15,7 +16,7 @@ func (b *binder) fold(e Expr) Expr {
 	e = mapArgs(e, b.fold)
 	switch e := e.(type) {
 	case *Call:
-		return b.foldCall(e)
+		return comparingDates(b.foldCall(e))
 	case *Cast:
 		return foldCast(b.env.Builtin, e)
 	case *And:
@@ -64,6 +65,32 @@ func (b *binder) foldCall(e *Call) Expr {
 		return e
 	}
 	return &Const{v, e.Typ}
+}
+
+// comparingDates turns the comparison of a date with a constant timestamp, such as a date plus an interval,
+// into one of two dates, which indexes and statistics can answer. It returns anything else unchanged.
+func comparingDates(e Expr) Expr {
+	call, ok := e.(*Call)
+	if !ok || len(call.Args) != 2 || mirrored[call.Op] == "" || call.Args[0].Type().OID != types.DateOID {
+		return e
+	}
+	c, ok := call.Args[1].(*Const)
+	if !ok || c.Typ.OID != types.TimestampOID || c.Value.IsNull() || c.Value.AsInt() == math.MinInt64 || c.Value.AsInt() == math.MaxInt64 {
+		return e
+	}
+	const microsPerDay = 86_400_000_000
+	day, rest, op := c.Value.AsInt()/microsPerDay, c.Value.AsInt()%microsPerDay, call.Op
+	if rest < 0 {
+		day--
+	}
+	if rest != 0 {
+		if op = map[string]string{"<": "<=", "<=": "<=", ">": ">", ">=": ">"}[op]; op == "" {
+			return e
+		}
+	}
+	out := operation(types.DateOID, op, call.Args[0], &Const{types.Date(day), types.T(types.DateOID)}).(*Call)
+	out.Typ = boolType
+	return out
 }
 
 // foldedMax is how many bytes a computed value may have that a plan keeps; a longer one is

@@ -66,7 +66,7 @@ func (s *search) grouped(g groupedBy, want demand) path {
 	if !g.staysOn(p.part) {
 		p = s.pull(p, below)
 	}
-	marker := &Presorted{Input: p.node, First: s.firstBatch(below.rows), wanted: below.order[:p.sorted], Output: order.order[:p.sorted]}
+	marker := &Presorted{Input: p.node, First: s.firstBatch(below.rows, 1), wanted: below.order[:p.sorted], Output: order.order[:p.sorted]}
 	p.startup = p.cost(p.rows / s.groups(input, keyExprs(marker.wanted), p.rows))
 	p.total += p.rows * (g.work + costRow)
 	p.part = p.mapped(withInputs(g.node, func(Node) Node { return marker }), g.position)
@@ -230,7 +230,7 @@ func (s *search) window(n *WindowAgg, want demand) path {
 		usable = min(usable, len(n.Partition))
 	}
 	if p = s.withSortCost(p, below); usable > 0 && below.bound == nil {
-		in = &Presorted{Input: in, First: s.firstBatch(below.rows + 1), wanted: keys[:usable]}
+		in = &Presorted{Input: in, First: s.firstBatch(below.rows+1, 1), wanted: keys[:usable]}
 	} else if below.bound == nil {
 		p.startup = p.total
 	}

@@ -36,7 +36,7 @@ func (b *joinBuilder) node(j *joined) Node {
 		c.left, c.right, c.lookup = j.right, j.left, nil
 		j = &c
 	}
-	n := &Join{Left: b.node(j.left), Right: b.node(j.right)}
+	n := &Join{Left: b.node(j.left), Right: b.node(j.right), wantsMerge: j.merge}
 	keys, match, filter := b.condsOf(j.left.set, j.right.set)
 	for _, k := range keys {
 		n.Keys = append(n.Keys, JoinKey{b.moved(k.Left), b.moved(k.Right), k.Eq})
@@ -54,7 +54,11 @@ func (b *joinBuilder) node(j *joined) Node {
 	if b.flow != nil && !j.remote() {
 		left, want := j.left.path, b.flow.driver
 		left.node, want.rows = n.Left, max(1, b.flow.share*left.rows)
-		n.Left, n.First = b.pull(left, want).node, b.firstBatch(want.rows)
+		fanout := j.fanout
+		if n.eachRow && n.Cond == nil && (n.Kind == SemiJoin || n.Kind == AntiJoin) { // it asks for one match
+			fanout = 1
+		}
+		n.Left, n.First = b.pull(left, want).node, b.firstBatch(want.rows, fanout)
 	}
 	if n.Columns = n.Left.Cols(); n.Kind != SemiJoin && n.Kind != AntiJoin {
 		n.Columns = slices.Concat(n.Left.Cols(), n.Right.Cols())
@@ -108,6 +112,8 @@ func (b *joinBuilder) useLookup(n *Join, j *joined) {
 		first := (n.Kind == SemiJoin || n.Kind == AntiJoin) && n.Cond == nil && !by.batched
 		if first && j.fanout > 1 {
 			by = by.firstMatch(j.fanout)
+		} else if j.left.rows*b.shareRead() >= batchedFrom {
+			by = b.inBatches(by, b.leaves[j.right.set.first()].node, n.Keys)
 		}
 		n.Probe, n.Batched, n.Probes = by.node, by.batched, b.lookupsMax(j.right.path, by)
 		first = first && j.fanout > eachRowFanout

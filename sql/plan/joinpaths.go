@@ -13,10 +13,11 @@ import (
 type joined struct {
 	path
 	set         leafSet
-	left, right *joined // nil for a leaf
-	lookup      *lookup // finds the right rows for a left row; nil if no index does
-	looksUp     bool    // that is cheaper than hashing, by the estimates
-	fanout      float64 // right rows for each left row
+	left, right *joined     // nil for a leaf
+	lookup      *lookup     // finds the right rows for a left row; nil if no index does
+	looksUp     bool        // that is cheaper than hashing, by the estimates
+	merge       *MergeOrder // nil unless it is a merge join
+	fanout      float64     // right rows for each left row
 }
 
 // exactMax is how many leaves a region may have for all orders to be compared.
@@ -108,9 +109,12 @@ func (r *region) linked(a, b leafSet) bool {
 	return false
 }
 
+// costPassedOn is what later joins are assumed to spend on each row.
+const costPassedOn = 0.1
+
 // stepCost ranks a join in a greedy search: its own cost, and that of the rows it leaves to later joins.
 func (r *region) stepCost(j *joined, share float64) float64 {
-	cost := j.arrived().costOfShare(share) - j.left.costOfShare(share) + j.rows*share*costFetch
+	cost := j.arrived().costOfShare(share) - j.left.costOfShare(share) + j.rows*share*costPassedOn
 	if !r.linked(j.left.set, j.right.set) {
 		return cost*1e3 + 1e12
 	}
@@ -180,6 +184,10 @@ func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 		least := 0.0
 		for rest := r.all() &^ flow.last.set; rest != 0; rest &= rest - 1 {
 			if j, ok := r.join(flow.last, r.leaf(rest.first()), flow.share); ok {
+				if p.sorted > 0 {
+					first := flow.driver.order[0]
+					r.tryMerge(&j, SortKey{shift(first.Expr, l.from), first.Desc, first.NullsFirst}, flow.share)
+				}
 				if cost := r.stepCost(&j, flow.share); best == nil || cost < least {
 					best, least = new(j), cost
 				}
@@ -228,11 +236,8 @@ type link struct {
 
 func (r *region) link(a, b leafSet) link {
 	l := link{matching: 1, passing: 1, pushable: true}
-	for i := range r.conds {
-		c := &r.conds[i]
-		switch r.role(c, a, b) {
-		case unused:
-			continue
+	for c, what := range r.roles(a, b) {
+		switch what {
 		case keyRole:
 			l.keys++
 			l.matching *= c.share
@@ -327,9 +332,8 @@ func (r *region) meet(kind JoinKind, outer, inner *joined, l link) part {
 		return part{site: router}
 	}
 	p, ok := joinable(kind, outer.part, inner.part, func(x, y int) bool {
-		for i := range r.conds {
-			c := &r.conds[i]
-			if a, b, ok := c.key(outer.set, inner.set); ok && r.role(c, outer.set, inner.set) == keyRole && isColumn(x)(unrelabel(a)) && isColumn(y)(unrelabel(b)) {
+		for c, what := range r.roles(outer.set, inner.set) {
+			if a, b, ok := c.key(outer.set, inner.set); ok && what != filterRole && isColumn(x)(unrelabel(a)) && isColumn(y)(unrelabel(b)) {
 				return true
 			}
 		}

@@ -56,6 +56,8 @@ type regionCond struct {
 	eq        *builtin.Func
 	sides     [2]Expr
 	sideReads [2]leafSet
+	class     classSet // its equivalence class, if that has more equalities
+	colocates bool     // it is of a class, and compares two shard keys
 }
 
 // joinTree is an order of joins.
@@ -72,6 +74,7 @@ func newRegion(s *search, root *Join) *region {
 	}
 	r.output, r.written = r.flattenJoin(root, room)
 	r.estimateLeaves()
+	r.addImplied()
 	r.estimateConds()
 	return r
 }
@@ -163,17 +166,21 @@ func (r *region) addLeaf(n Node, kind JoinKind) ([]int, *joinTree) {
 // addConds adds conditions over a row of the columns cols, and returns the leaves that they read.
 func (r *region) addConds(conds []Expr, cols []int, owner leafSet) (reads leafSet) {
 	for _, e := range conds {
-		c := regionCond{cond: remap(e, func(i int) int { return cols[i] }), owner: owner}
-		c.reads, c.pushable = r.readBy(c.cond), r.spread && pushable(c.cond)
-		if eq, ok := c.cond.(*Call); ok && eq.Op == "=" && len(eq.Args) == 2 && hashable(eq) && !fixed(eq) {
-			c.sides, c.sideReads = [2]Expr(eq.Args), [2]leafSet{r.readBy(eq.Args[0]), r.readBy(eq.Args[1])}
-			if c.sideReads[0] != 0 && c.sideReads[1] != 0 {
-				c.eq = eq.Fn
-			}
-		}
-		r.conds, reads = append(r.conds, c), reads|c.reads
+		reads |= r.addCond(remap(e, func(i int) int { return cols[i] }), owner)
 	}
 	return reads
+}
+
+func (r *region) addCond(e Expr, owner leafSet) (reads leafSet) {
+	c := regionCond{cond: e, owner: owner, reads: r.readBy(e), pushable: r.spread && pushable(e)}
+	if eq, ok := e.(*Call); ok && eq.Op == "=" && len(eq.Args) == 2 && hashable(eq) && !fixed(eq) {
+		c.sides, c.sideReads = [2]Expr(eq.Args), [2]leafSet{r.readBy(eq.Args[0]), r.readBy(eq.Args[1])}
+		if c.sideReads[0] != 0 && c.sideReads[1] != 0 {
+			c.eq = eq.Fn
+		}
+	}
+	r.conds = append(r.conds, c)
+	return c.reads
 }
 
 func (r *region) readBy(e Expr) (set leafSet) {
@@ -223,7 +230,7 @@ func (r *region) estimateConds() {
 		if c.owner == 0 && c.reads.size() < 2 && !r.dependent(c.reads) { // no join brings its leaves together
 			c.reads = r.all()
 		}
-		c.share = r.selectivity(r.row, c.cond)
+		c.share = min(1, r.selectivity(r.row, c.cond)/r.domain(c))
 		for set := c.reads | c.owner; set != 0; set &= set - 1 {
 			r.leaves[set.first()].neighbors |= c.reads | c.owner
 		}
@@ -234,6 +241,43 @@ func (r *region) estimateConds() {
 			l.factor = r.factor(1<<i, l)
 		}
 	}
+}
+
+// domain returns the part of a condition's selectivity that the leaves' rows reflect already, and that the
+// join must not count again. For an equality it is the share of values to which both sides are restricted.
+func (r *region) domain(c *regionCond) float64 {
+	if or, ok := c.cond.(*Or); ok && c.owner == 0 && !fixed(or) {
+		return r.impliedShare(or, c.reads)
+	}
+	if c.eq == nil {
+		return 1
+	}
+	share := 1e-12
+	for _, side := range c.sides {
+		column, ok := unrelabel(side).(*Column)
+		if !ok {
+			return 1
+		}
+		l := &r.leaves[r.leafOf(column.Index)]
+		own := shift(column, -l.from).(*Column)
+		share = max(share, r.selectivity(l.node, conjoin(restrictionOf(l.node, own.Index).on(own))))
+	}
+	return share
+}
+
+// impliedShare returns the share of rows that pass what an OR implies for each of its leaves: see factored.
+func (r *region) impliedShare(or *Or, leaves leafSet) float64 {
+	var arms [][]Expr
+	for _, arm := range or.Args {
+		arms = append(arms, conjuncts(arm))
+	}
+	share := 1.0
+	for ; leaves != 0; leaves &= leaves - 1 {
+		if l := &r.leaves[leaves.first()]; l.kind == InnerJoin {
+			share *= r.selectivity(r.row, impliedFor(arms, l.from, l.from+len(l.node.Cols())))
+		}
+	}
+	return max(share, 1e-12)
 }
 
 // correlate corrects the share of a further equality between two tables. The columns of a composite key
@@ -261,13 +305,14 @@ func (r *region) correlate(c *regionCond, earlier []regionCond) {
 // factor estimates the rows that the join of a dependent leaf returns for each outer row.
 func (r *region) factor(set leafSet, l *leaf) float64 {
 	partners, matched := l.whole.rows, 1.0
-	for _, c := range r.conds {
+	for i := range r.conds {
+		c := &r.conds[i]
 		if c.owner != set {
 			continue
 		}
 		partners *= c.share
 		if outer, inner, ok := c.key(^set, set); ok {
-			matched = min(matched, r.matched(r.row, outer, r.row, inner, l.whole.rows))
+			matched = min(matched, r.matched(r.row, outer, r.row, inner, l.whole.rows)/r.domain(c))
 		} else {
 			matched *= max(c.share, 0.5)
 		}
@@ -291,8 +336,9 @@ type role byte
 const (
 	unused role = iota
 	keyRole
-	matchRole  // it decides which pairs match
-	filterRole // it filters the rows of an outer join
+	redundantKeyRole // another key implies it
+	matchRole        // it decides which pairs match
+	filterRole       // it filters the rows of an outer join
 )
 
 func (r *region) role(c *regionCond, a, b leafSet) role {
@@ -314,9 +360,9 @@ func (r *region) role(c *regionCond, a, b leafSet) role {
 
 // condsOf returns the keys and the other conditions of the join of two sets, over the region's columns.
 func (r *region) condsOf(a, b leafSet) (keys []JoinKey, match, filter []Expr) {
-	for i := range r.conds {
-		switch c := &r.conds[i]; r.role(c, a, b) {
-		case keyRole:
+	for c, what := range r.roles(a, b) {
+		switch what {
+		case keyRole, redundantKeyRole:
 			left, right, _ := c.key(a, b)
 			keys = append(keys, JoinKey{left, right, c.eq})
 		case matchRole:

@@ -57,7 +57,7 @@ func (r *region) lookupFor(left leafSet, i int) *lookup {
 			keys[k].Right = shift(keys[k].Right, -l.from)
 		}
 		if len(keys) > 0 {
-			by = r.keyLookup(l.node, l.whole, keys)
+			by = r.keyLookup(l, keys)
 		} else if !r.frozen {
 			by = r.rangeLookup(i, match)
 		}
@@ -69,41 +69,72 @@ func (r *region) lookupFor(left leafSet, i int) *lookup {
 // lookupDepthMax bounds how deeply batched lookups nest, since each plans its right side again.
 const lookupDepthMax = 2
 
-// keyLookup returns the lookup by the keys of a join, or nil. whole is the path for all rows of right.
-func (s *search) keyLookup(right Node, whole path, keys []JoinKey) *lookup {
+// keyLookup returns the lookup into a leaf by the keys of a join, or nil.
+func (s *search) keyLookup(l *leaf, keys []JoinKey) *lookup {
 	if slices.ContainsFunc(keys, func(k JoinKey) bool { return hasOuter(k.Right) }) {
 		return nil
 	}
-	if !s.spread || whole.remote() {
-		var conds []Expr
-		for i, k := range keys { // the scan has to apply all keys: nothing compares them afterwards
-			conds = append(conds, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Right, &Outer{i, k.Left.Type(), columnName(k.Left)}}, Typ: boolType})
-		}
-		if by := s.scanLookup(right, conds, s.byIndex); by != nil || isScan(right) {
-			if !slices.ContainsFunc(keys, JoinKey.sendable) {
-				return nil
-			}
+	var equal []Expr
+	for i, k := range keys { // the plan has to apply all keys: nothing compares them afterwards
+		equal = append(equal, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Right, &Outer{i, k.Left.Type(), columnName(k.Left)}}, Typ: boolType})
+	}
+	if !slices.ContainsFunc(keys, JoinKey.sendable) {
+		return nil
+	}
+	if !s.spread || l.whole.remote() {
+		if by := s.scanLookup(l.node, equal, s.byIndex); by != nil || isScan(l.node) {
 			return by
 		}
 	}
-	conds := anyOfKeys(keys)
-	if len(conds) == 0 || s.lookups == lookupDepthMax {
+	if !s.spread && (l.kind == SemiJoin || l.kind == AntiJoin) { // a run for each row stops at the first match
+		avoid := s.avoid
+		s.avoid.SeqScan = true // it would read the whole table for each row without a match
+		p, used := s.parameterizedBy(l.node, equal, demand{rows: 1})
+		if s.avoid = avoid; used > 0 {
+			return &lookup{node: p.node, cost: p.total, keys: used}
+		}
+	}
+	p, used := s.parameterizedBy(l.node, anyOfKeys(keys), allRows)
+	if used == 0 {
 		return nil
 	}
+	return &lookup{node: p.node, cost: s.perKey(p), batched: true, keys: used}
+}
+
+// parameterizedBy returns the path of a plan under conditions on the frame, and how many key columns of an
+// index these fix at most.
+func (s *search) parameterizedBy(n Node, conds []Expr, want demand) (p path, used int) {
+	if len(conds) == 0 || s.lookups == lookupDepthMax {
+		return p, 0
+	}
 	s.lookups++
-	p := s.best(push(s.budget, right, conds), allRows)
+	p = s.best(push(s.budget, n, conds), want)
 	s.lookups--
-	used := 0
 	EachNode(p.node, func(n Node) bool {
 		if scan, ok := n.(*Scan); ok {
 			used = max(used, scan.keysFromFrame())
 		}
 		return true
 	})
-	if used == 0 {
-		return nil
+	return p, used
+}
+
+// batchedFrom is from how many left rows on a shard looks up their partners together.
+const batchedFrom = 64
+
+// inBatches returns a lookup by one key for many left rows at once, which seeks their keys in order with one
+// scan. It returns by itself for a whole primary key, which needs no scan.
+func (s *search) inBatches(by *lookup, right Node, keys []JoinKey) *lookup {
+	conds := anyOfKeys(keys)
+	if p, _ := FilteredPointProbe(&Join{Probe: by.node}); p != nil || s.spread || s.avoid.HashJoin || by.batched || len(keys) > 1 || len(conds) == 0 {
+		return by
 	}
-	return &lookup{node: p.node, cost: s.perKey(p), batched: true, keys: used}
+	batch := s.scanLookup(right, conds, s.byIndex)
+	if batch == nil {
+		return by
+	}
+	batch.batched, batch.cost = true, by.cost
+	return batch
 }
 
 // perKey returns the cost of a batched lookup for one key. The round trips are shared by the batch.

@@ -65,7 +65,9 @@ type (
 		Reach *KNN
 		// Expected, when not 0, is how many rows the consumer is likely to read: a good first batch.
 		Expected int
-		Columns  []Col
+		// Bulk reports that the consumer reads many rows of a large table.
+		Bulk    bool
+		Columns []Col
 	}
 	// FuncScan calls functions in FROM; several run side by side (ROWS FROM). Each
 	// function gives Widths[i] columns; Ordinality adds a bigint column.
@@ -120,10 +122,14 @@ type Access struct {
 	// what it begins with makes the range.
 	Like *Call
 	// NotNull leaves out rows that have NULL in the column after the prefix, as Low and High do.
-	NotNull  bool
-	part     Expr // the condition of a partial index, over the scan's row
-	arm      Expr // of a Union, over the scan's row: see Found
-	Backward bool // rows come against the order of the index
+	NotNull bool
+	// Few reports that the statistics expect few rows for each prefix.
+	Few bool
+	// Breakeven, when set, lets a source read the whole table instead: see Pays.
+	Breakeven *Breakeven
+	part      Expr // the condition of a partial index, over the scan's row
+	arm       Expr // of a Union, over the scan's row: see Found
+	Backward  bool // rows come against the order of the index
 	// First, when not nil, says how many rows are wanted, the first ones in the order of the
 	// index: a source may leave out others. It may give them in any order.
 	First  Expr
@@ -354,9 +360,12 @@ type (
 		// expected to stop early. Later batches are larger.
 		First int
 		// Order is the order of the left rows, if the result has to keep it.
-		Order   []SortKey
-		eachRow bool // a router runs Probe on the shards for each left row
-		Columns []Col
+		Order []SortKey
+		// Merge, when set, is an order that both inputs have. The join reads them side by side.
+		Merge      *MergeOrder
+		wantsMerge *MergeOrder // what the search has arranged
+		eachRow    bool        // a router runs Probe on the shards for each left row
+		Columns    []Col
 	}
 	// SetOp is UNION, INTERSECT or EXCEPT of inputs of equal types.
 	SetOp struct {

@@ -68,7 +68,7 @@ func (o orderer) use(n Node) Node {
 	n = mapSubPlans(withInputs(n, o.use), o.use) // a copy, which sortedBy may mark
 	switch x := n.(type) {
 	case *Join:
-		if x.Probe != nil {
+		if x.proveMerge(); x.Probe != nil {
 			x.Probe = o.use(x.Probe)
 		}
 	case *Presorted:

@@ -175,7 +175,7 @@ const (
 func pageSizes(p path, want demand) []int64 {
 	size := int64(firstPageMin)
 	if p.site == allShards { // each shard returns a page, and they are merged
-		size, want.rows = size/2, want.rows/2
+		size, want.rows = size/2, max(min(want.rows/2, 2*firstPageMin), want.rows/typicalShards)
 	}
 	for float64(size) <= want.rows && size < pageMax {
 		size *= 2

@@ -32,6 +32,24 @@ func findPoint(q *Query) *Point {
 // needs operators. The key reads the Probe's frame.
 func PointProbe(n *Join) *Point { return pointOf(n.Probe) }
 
+// FilteredPointProbe is PointProbe for a Probe that may have further conditions, which it returns.
+// The point's row then ends with the columns that only those read.
+func FilteredPointProbe(n *Join) (p *Point, filter Expr) {
+	scan, ok := n.Probe.(*Scan)
+	if p, projected := n.Probe.(*Project); projected && p.leading() {
+		scan, ok = p.Input.(*Scan)
+	}
+	if !ok || scan.Access == nil {
+		return PointProbe(n), nil
+	}
+	byKey := *scan
+	keys, rest := split(conjuncts(scan.Filter), func(c Expr) bool {
+		return slices.ContainsFunc(scan.Access.Prefix, func(k KeyCond) bool { return k.source == c })
+	})
+	byKey.Filter = conjoin(keys)
+	return pointOf(&byKey), conjoin(rest)
+}
+
 func pointOf(root Node) *Point {
 	project, projected := root.(*Project)
 	if projected {

@@ -192,8 +192,8 @@ func pruneJoin(w *budget, n *Join, need columnSet) (Node, mapping) {
 		left.add(k.Left)
 		right.add(k.Right)
 	}
-	l, lm := prune(w, n.Left, left)
-	r, rm := prune(w, n.Right, right)
+	l, lm := pruneInput(w, n.Left, left)
+	r, rm := pruneInput(w, n.Right, right)
 	j := *n
 	j.Left, j.Right = l, r
 	lw := len(l.Cols())
@@ -217,6 +217,32 @@ func pruneJoin(w *budget, n *Join, need columnSet) (Node, mapping) {
 		j.Columns = slices.Concat(l.Cols(), r.Cols())
 	}
 	return &j, m
+}
+
+// pruneInput is prune for a side of a join, whose rows may travel or be hashed. It cuts off the columns
+// that only a scan's filter reads.
+func pruneInput(w *budget, n Node, need columnSet) (Node, mapping) {
+	out, m := prune(w, n, need)
+	s, ok := out.(*Scan)
+	if !ok || s.Rel.Local() || len(need) == 0 || len(need) == len(s.Attrs) {
+		return out, m
+	}
+	var order []int // of the scan's columns: the needed ones first
+	kept := make(mapping)
+	for at, i := range slices.Sorted(maps.Keys(need)) {
+		order, kept[i] = append(order, m[i]), at
+	}
+	for i := range s.Attrs {
+		if !slices.Contains(order, i) {
+			order = append(order, i)
+		}
+	}
+	c := *s
+	c.Attrs, c.Columns, c.Filter = nil, nil, remap(s.Filter, func(i int) int { return slices.Index(order, i) })
+	for _, i := range order {
+		c.Attrs, c.Columns = append(c.Attrs, s.Attrs[i]), append(c.Columns, s.Columns[i])
+	}
+	return leadingColumns(&c, len(need)), kept
 }
 
 // pruneAppend gives both inputs of UNION ALL exactly the needed columns.

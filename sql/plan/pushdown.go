@@ -185,7 +185,7 @@ func pushJoin(w *budget, n *Join, above []Expr) Node {
 	}
 	j.Cond = conjoin(rest)
 	j.Left, j.Right = push(w, inputs[0], left), push(w, inputs[1], right)
-	j.spreadConstants(w)
+	j.spreadRestrictions(w)
 	return filtered(&j, above)
 }
 

@@ -35,6 +35,9 @@ func (s *search) scan(n *Scan, want demand) path {
 	if !s.spread && want.rows < expectedMax {
 		c := *n
 		c.Expected, n = max(1, int(math.Ceil(want.rows))), &c
+	} else if !s.spread && want.rows >= bulkRowsMin && s.bulky(n) {
+		c := *n
+		c.Bulk, n = true, &c
 	}
 	base := s.reach(s.scanAccess(n)).(*Scan)
 	x := s.estimator.scan(base)
@@ -133,7 +136,12 @@ func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool
 		if math.IsInf(want.rows, 1) {
 			return p, false
 		}
-		p.startup, p.total = p.startup+parts*costSeek, p.total+parts*costSeek
+		switch {
+		case parts == 1 || !scan.Rel.Placement.Ordered || !s.analyzed(scan):
+			p.startup, p.total = p.startup+parts*costSeek, p.total+parts*costSeek
+		case !scan.coveredBy(a): // the key's entries have the order, and each leads to a row
+			p.total += s.rowsFound(scan, a) * costFetch
+		}
 	}
 	switch {
 	case p.remote():

@@ -19,11 +19,12 @@ type search struct {
 	spread  bool      // the plan is a router's: rows on the shards have to travel
 	inOrder InOrderer // nil: no scan delivers an order
 
-	paths   map[pathKey]path
-	plans   map[Node]path // of subqueries, by their normalized plan
-	costs   map[Node]float64
-	ctes    map[*CTE]*CTE
-	lookups int // depth of the batched lookups that are being planned
+	paths    map[pathKey]path
+	plans    map[Node]path // of subqueries, by their normalized plan
+	costs    map[Node]float64
+	ctes     map[*CTE]*CTE
+	keyPages map[Expr]bool // the OFFSETs for which keysFirst has been tried
+	lookups  int           // depth of the batched lookups that are being planned
 }
 
 // searchOptions are the parts of an Env that the search depends on.
@@ -133,7 +134,11 @@ func (s *search) operator(n Node, want demand) path {
 	case *Sort:
 		return s.sort(n, want)
 	case *Limit:
-		return s.limit(n, want)
+		p := s.limit(n, want)
+		if other := s.deferring(n); other != nil {
+			return s.cheaper(p, s.best(other, allRows), allRows)
+		}
+		return p
 	case *Aggregate:
 		return s.aggregate(n, want)
 	case *Distinct:
@@ -296,6 +301,16 @@ func (n *Project) onlyColumns() bool {
 	return !slices.ContainsFunc(n.Exprs, func(e Expr) bool { _, ok := e.(*Column); return !ok })
 }
 
+// leading reports whether a projection returns the first columns of its input, in their order.
+func (n *Project) leading() bool {
+	for i, e := range n.Exprs {
+		if !isColumn(i)(e) {
+			return false
+		}
+	}
+	return true
+}
+
 // absorbed removes the projection that restores the columns of input from below an operator that computes
 // a new row. One that the statement has stays: it may spare columns their way to the router.
 func absorbed(n, input Node) Node {
@@ -345,6 +360,8 @@ func (s *search) sort(n *Sort, want demand) path {
 	p := s.best(n.Input, own)
 	if p.site == allShards && own.bound == nil && p.sorted > 0 && own.few(p.rows) {
 		p = s.pull(p, own)
+	} else if p.site == allShards {
+		p = inShares(p, own)
 	}
 	readsAll := !p.remote() && p.sorted == 0
 	if p = s.withSortCost(p, own); !p.single() {
@@ -442,7 +459,7 @@ func (s *search) lateral(n *Join, want demand) path {
 		p = s.pull(p, below)
 		j := *n
 		if j.Left, j.Right = p.node, right.node; below.few(p.rows) {
-			j.First = s.firstBatch(below.rows)
+			j.First = s.firstBatch(below.rows, right.rows)
 		}
 		p.total += p.rows * (costSeek + right.total)
 		p.node, p.rows = &j, max(1, p.rows*each)
@@ -456,11 +473,12 @@ func (s *search) lateral(n *Join, want demand) path {
 }
 
 // firstBatch is the size of the first batch of a join that is expected to read so many left rows. A
-// router's is larger, because each batch is a round trip.
-func (s *search) firstBatch(rows float64) int {
+// router's is larger, because each batch is a round trip, unless each left row brings many rows with it.
+func (s *search) firstBatch(rows, fanout float64) int {
+	const rowsPerTrip = 128
 	least := 1.0
 	if s.spread {
-		least = firstPageMin
+		least = min(max(math.Floor(rowsPerTrip/max(fanout, 1)), 1), firstPageMin)
 	}
 	return int(math.Ceil(min(max(rows, least), pageMax)))
 }

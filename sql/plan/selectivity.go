@@ -2,7 +2,6 @@ package plan
 
 import (
 	"math"
-	"slices"
 	"sort"
 	"strings"
 
@@ -89,9 +88,12 @@ func (e *estimator) shareAnd(n Node, list []Expr) float64 {
 			continue
 		}
 		delete(high, i)
-		if l == shareLess && h == shareLess {
+		switch {
+		case l == shareLess && h == shareLess:
 			out *= shareBetween
-		} else {
+		case l == shareLess || h == shareLess: // a guess does not tell where the range ends
+			out *= l * h
+		default:
 			out *= max(l+h-1, 1e-6)
 		}
 	}
@@ -197,15 +199,20 @@ func canCompare(a, b types.Value) bool {
 
 // shareBeyond is the share of rows below or above a value.
 func (e *estimator) shareBeyond(t *tableColumn, v types.Value, op string) float64 {
+	if share, known := t.shareBeyond(v, op); known {
+		return share
+	}
+	return shareLess
+}
+
+// shareBeyond is the share by the column's statistics, if they tell it. t may be nil.
+func (t *tableColumn) shareBeyond(v types.Value, op string) (share float64, known bool) {
 	if t == nil || t.stats == nil || v.IsNull() {
-		return shareLess
+		return 0, false
 	}
 	common, bounds := t.stats.Values()
-	if len(common) == 0 && len(bounds) == 0 {
-		return shareLess
-	}
-	if x := append(slices.Clone(common), bounds...)[0]; !canCompare(x, v) {
-		return shareLess
+	if !(len(common) > 0 && canCompare(common[0], v) || len(bounds) > 0 && canCompare(bounds[0], v)) {
+		return 0, false
 	}
 	below := 0.0 // of all rows, with those equal for <= and >
 	rest := 1 - t.stats.Nulls
@@ -220,9 +227,9 @@ func (e *estimator) shareBeyond(t *tableColumn, v types.Value, op string) float6
 	}
 	below += max(rest, 0) * position(bounds, v)
 	if op == "<" || op == "<=" {
-		return below
+		return below, true
 	}
-	return 1 - t.stats.Nulls - below
+	return 1 - t.stats.Nulls - below, true
 }
 
 // position is where a value lies among bounds that divide rows into equal parts: 0 before

@@ -3,6 +3,8 @@ package tablecodec
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -23,7 +25,7 @@ func (x *Index) WithoutVector(need []bool) []bool {
 func (t *Table) KeyCovers(need []bool) bool {
 	left := slices.Clone(need)
 	for _, k := range t.Rel.PrimaryKey.Keys {
-		if !decodableFromKey(t.Types[k.Column-1]) {
+		if !plan.KeyPreserves(t.Types[k.Column-1]) {
 			return false
 		}
 		left[k.Column-1] = false
@@ -31,22 +33,35 @@ func (t *Table) KeyCovers(need []bool) bool {
 	return !slices.Contains(left, true)
 }
 
-// decodableFromKey reports whether the key encoding of a type preserves the exact value. Others,
-// such as numeric, preserve only a value that compares equal.
-func decodableFromKey(t types.Type) bool {
-	switch t.OID {
-	case types.Int2OID, types.Int4OID, types.Int8OID, types.UUIDOID, types.TextOID, types.VarcharOID, types.ByteaOID,
-		types.DateOID, types.TimestampOID, types.TimestampTZOID:
-		return true
-	}
-	return false
-}
-
 // DecodeKey sets the primary key columns of row. key is a row key without its TablePrefix.
 func (t *Table) DecodeKey(row types.Row, key string) (err error) {
 	rest := []byte(key[UnitPrefixBytes-IndexPrefixBytes:])
 	for _, k := range t.Rel.PrimaryKey.Keys {
 		if row[k.Column-1], rest, err = types.DecodeKey(rest, t.Types[k.Column-1], k.Desc); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DecodeEntry sets the columns of row that need marks, from an entry of a B-tree that has them all.
+func (t *Table) DecodeEntry(row types.Row, x *Index, entry []byte, need []bool) (err error) {
+	rest := entry[IndexPrefixBytes:]
+	read := func(k catalog.IndexKey, typ types.Type) {
+		if k.Column != 0 && need[k.Column-1] {
+			row[k.Column-1], rest, err = types.DecodeKey(rest, typ, k.Desc)
+		} else {
+			rest, err = types.SkipKey(rest, typ, k.Desc)
+		}
+	}
+	for i, k := range x.Keys {
+		if read(k, x.types[i]); err != nil {
+			return err
+		}
+	}
+	rest = rest[min(len(rest), UnitPrefixBytes-IndexPrefixBytes):]
+	for _, k := range t.Rel.PrimaryKey.Keys {
+		if read(k, t.Types[k.Column-1]); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,175 @@
+package exec
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// columnScan is a Scan with its Filter. It tests the cheap conditions first, and decodes the other
+// columns only for the rows that pass.
+type columnScan struct {
+	in          Columns
+	staged      StagedColumns // in, if it can do that
+	early, late vectorFilter
+	batch       Batch
+	all         []int32
+	sel         [2][]int32   // that pass each filter
+	a           *plan.Actual // nil when nobody asks
+}
+
+func (env *Env) openColumnScan(n *plan.Scan) (_ vectors, err error) {
+	source, ok := env.Source.(ColumnSource)
+	if !ok || n.Nearest != nil || n.Reach != nil || n.Rel.Local() {
+		return nil, nil
+	}
+	if n, err = env.chooseAccess(n); err != nil {
+		return nil, err
+	}
+	c := &columnScan{a: env.actual(n)}
+	early, late := n.FilterStages()
+	if c.early, err = env.vectorFilter(early); err != nil {
+		return nil, err
+	}
+	if c.late, err = env.vectorFilter(late); err != nil {
+		return nil, err
+	}
+	if c.in, ok, err = source.ScanColumns(env.run.ctx, env, n); err != nil || !ok {
+		return nil, err
+	}
+	if c.staged, ok = c.in.(StagedColumns); ok {
+		var first []int
+		plan.Walk(early, func(e plan.Expr) bool {
+			if column, ok := e.(*plan.Column); ok {
+				first = append(first, column.Index)
+			}
+			return true
+		})
+		c.staged.Defer(func(column int) bool { return !slices.Contains(first, column) })
+	}
+	return c, nil
+}
+
+func (c *columnScan) next(ctx context.Context) (*Batch, []int32, error) {
+	for {
+		if err := interrupted(ctx); err != nil {
+			return nil, nil, err
+		}
+		if err := c.in.Next(ctx, &c.batch); err != nil {
+			return nil, nil, err
+		}
+		c.all = counting(c.all, c.batch.N)
+		sel, err := c.passing(c.all)
+		if err != nil {
+			return nil, nil, err
+		}
+		if c.a != nil {
+			c.a.Removed += int64(len(c.all) - len(sel))
+		}
+		if len(sel) > 0 {
+			return &c.batch, sel, nil
+		}
+	}
+}
+
+// passing returns the rows of the batch that pass both filters, with all their columns.
+func (c *columnScan) passing(sel []int32) (_ []int32, err error) {
+	if c.early != nil {
+		if sel, err = c.early(&c.batch, sel, c.sel[0][:0]); err != nil {
+			return nil, err
+		}
+		c.sel[0] = sel
+	}
+	if c.staged != nil {
+		if err := c.staged.Complete(&c.batch, sel); err != nil {
+			return nil, err
+		}
+	}
+	if c.late != nil {
+		if sel, err = c.late(&c.batch, sel, c.sel[1][:0]); err != nil {
+			return nil, err
+		}
+		c.sel[1] = sel
+	}
+	if c.staged != nil {
+		c.staged.Keep(&c.batch, sel)
+	}
+	return sel, nil
+}
+
+func (c *columnScan) Close() error { return c.in.Close() }
+
+// columnList is a Project that only picks columns.
+type columnList struct {
+	vectors
+	from []int
+	out  Batch
+}
+
+func (env *Env) openColumnList(n *plan.Project) (_ vectors, err error) {
+	l := &columnList{out: Batch{Cols: make([]types.Column, len(n.Exprs))}}
+	for _, e := range n.Exprs {
+		c, ok := e.(*plan.Column)
+		if !ok {
+			return nil, nil
+		}
+		l.from = append(l.from, c.Index)
+	}
+	if l.vectors, err = env.openVectors(n.Input); l.vectors == nil {
+		return nil, err
+	}
+	return l, nil
+}
+
+func (l *columnList) next(ctx context.Context) (*Batch, []int32, error) {
+	b, sel, err := l.vectors.next(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	l.out.N = b.N
+	for i, from := range l.from {
+		l.out.Cols[i] = b.Cols[from]
+	}
+	return &l.out, sel, nil
+}
+
+// openBulk returns the first columns of a large scan as rows, which it reads as columns. It returns nil
+// for any other scan.
+func (env *Env) openBulk(n *plan.Scan, width int) (Rows, error) {
+	if !n.Bulk || n.Access != nil {
+		return nil, nil
+	}
+	in, err := env.openColumnScan(n)
+	if in == nil {
+		return nil, err
+	}
+	rows := &vectorRows{next: func(ctx context.Context) (*Batch, []int32, error) {
+		b, sel, err := in.next(ctx)
+		if err != nil {
+			return nil, nil, err
+		}
+		return &Batch{N: b.N, Cols: b.Cols[:width]}, sel, nil
+	}}
+	return &closingRows{Rows: rows, also: in.Close}, nil
+}
+
+// chooseAccess returns a scan without its access path if the values of this run make that dearer than
+// reading the table.
+func (env *Env) chooseAccess(n *plan.Scan) (*plan.Scan, error) {
+	if n.Access == nil || n.Access.Breakeven == nil {
+		return n, nil
+	}
+	pays, err := n.Access.Pays(func(e plan.Expr) (types.Value, error) { return EvalConst(env.run.ctx, e, env) })
+	if pays || err != nil {
+		return n, err
+	}
+	whole := *n
+	whole.Access = nil
+	if a := env.actual(n); a != nil {
+		a.WholeScans++
+		env.Actuals[&whole] = a
+	}
+	return &whole, nil
+}
