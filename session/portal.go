@@ -301,7 +301,7 @@ func (s *Session) runQuery(ctx context.Context, po *portal, limit int, w pgwire.
 		return "", err
 	}
 	if query := po.statement.entry.query; query.Kind == "SELECT" {
-		return tagCount("SELECT", sent), nil
+		return tagCount(cmp.Or(query.Command, query.Kind), sent), nil
 	}
 	return po.result.Tag(), nil
 }

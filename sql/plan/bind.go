@@ -85,6 +85,13 @@ type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin
 // types and implicit casts, defaults, views, then the rewrites. Errors carry
 // PostgreSQL's SQLSTATE and, as Position, the byte offset in the statement plus one.
 func Bind(stmt sql.Statement, env Env) (*Query, error) {
+	if env.KeyOrder {
+		return bindInKeyOrder(stmt, env)
+	}
+	return bind(stmt, env)
+}
+
+func bind(stmt sql.Statement, env Env) (*Query, error) {
 	b := newBinder(env)
 	root, err := b.statement(stmt)
 	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {

@@ -104,7 +104,9 @@ type Query struct {
 	// ParamTypes are the types of $1…, as given or inferred.
 	ParamTypes []types.OID
 	// Kind is "SELECT", "INSERT", "UPDATE", "DELETE" or "MERGE": the first word of the command tag.
-	Kind     string
+	Kind string
+	// Command is the word of the command tag, if a SELECT only sorts what that command returns.
+	Command  string
 	ReadOnly bool        // writes nothing and locks nothing
 	Volatile bool        // calls a volatile function
 	OfServer bool        // calls one about the server that the client is connected to

@@ -23,3 +23,7 @@ SELECT DISTINCT ON (born) id FROM author ORDER BY born;
 SELECT id FROM author LIMIT 2 FOR UPDATE /* ORDER BY */;
 SELECT id, generate_series(1, 2) FROM author LIMIT 5 /* ORDER BY */;
 WITH RECURSIVE up AS (SELECT id FROM author WHERE id = 1 UNION SELECT a.id FROM author a JOIN up ON a.id = up.id + 1) SELECT count(*) FROM up;
+UPDATE author SET born = born + 1 WHERE born = 1901 RETURNING name, id /* ORDER BY */;
+DELETE FROM book WHERE id IN (SELECT id FROM book ORDER BY id LIMIT 9) RETURNING * /* ORDER BY */;
+DELETE FROM book WHERE id = 0 RETURNING id;
+DELETE FROM book WHERE id = 24 RETURNING title;
