@@ -67,6 +67,7 @@ type Schema struct {
 // AvailableExtensions are those that CREATE EXTENSION knows. What is in them is always there.
 var AvailableExtensions = []AvailableExtension{
 	{plpgsql.Name, plpgsql.Version, "PL/pgSQL procedural language"},
+	{"bloom", "1.0", "bloom access method - signature file based index"},
 	{"btree_gin", "1.3", "support for indexing common datatypes in GIN"},
 	{"btree_gist", "1.7", "support for indexing common datatypes in GiST"},
 	{"citext", "1.6", "data type for case-insensitive character strings"},

@@ -22,6 +22,15 @@ var invertedOptions = map[string]map[string]bounds{
 	"gist":   {"fillfactor": {10, 100}, "buffering": {}},
 	"spgist": {"fillfactor": {10, 100}},
 	"brin":   {"pages_per_range": {1, 131072}, "autosummarize": {}},
+	"bloom":  bloomOptions(),
+}
+
+func bloomOptions() map[string]bounds {
+	options := map[string]bounds{"length": {1, 4096}}
+	for i := range indexKeysMax {
+		options["col"+itoa(i+1)] = bounds{1, 4095}
+	}
+	return options
 }
 
 func checkInvertedKey(method string, t types.Type, k *sql.IndexKey) error {
@@ -36,18 +45,20 @@ func checkInvertedKey(method string, t types.Type, k *sql.IndexKey) error {
 	return err
 }
 
-// checkInvertedIndex checks an index of the methods gin, gist, spgist and brin, and decides whether
-// it has postings. A GiST index has them if it serves the operators of a GIN class.
+// checkInvertedIndex checks an index of the methods gin, gist, spgist, brin and bloom, and decides
+// whether it has postings. A GiST index has them if it serves the operators of a GIN class.
 func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation, x *catalog.Index, keyTypes []types.Type) error {
 	switch {
 	case s.Unique:
 		return types.Errorf("0A000", "access method %q does not support unique indexes", s.Method)
-	case len(s.Include) > 0 && (s.Method == "gin" || s.Method == "brin"):
+	case len(s.Include) > 0 && s.Method != "gist" && s.Method != "spgist":
 		return types.Errorf("0A000", "access method %q does not support included columns", s.Method)
 	case len(s.Keys) > 1 && s.Method == "spgist":
 		return types.Errorf("0A000", "access method %q does not support multicolumn indexes", s.Method)
 	}
-	a.needs(protocol.Extensible)
+	if a.needs(protocol.Extensible); isLateExtension(s.Method) {
+		a.needs(protocol.Serializable)
+	}
 	x.Inverted = s.Method == "gin"
 	for i, k := range x.Keys {
 		x.Inverted = x.Inverted || inverted.KindOf(x.Method, k.OpClass, keyTypes[i].OID) > inverted.Scalar
@@ -82,7 +93,7 @@ func (a *applier) needsType(t types.Type) {
 
 // isLateExtension reports whether an extension came with protocol.Serializable.
 func isLateExtension(name string) bool {
-	return name == "ltree" || name == "cube" || name == earthExtension
+	return name == "ltree" || name == "cube" || name == earthExtension || name == "bloom"
 }
 
 // needsFunction requires the protocol version in which all processes have a function.
@@ -124,7 +135,7 @@ func (a *applier) indexesOfExtension(r *catalog.Relation, name string) (deps []d
 				return c.Method == x.Method && strings.HasSuffix("."+k.OpClass, "."+c.Name) && extension.Of(c.OID) == name
 			})
 		}
-		if !r.Hidden && slices.ContainsFunc(x.Keys, named) {
+		if !r.Hidden && (x.Method == name || slices.ContainsFunc(x.Keys, named)) {
 			deps = append(deps, dependent{what: "index " + x.Name, oid: r.OID, drop: func() error {
 				now := a.renewed(r)
 				a.dropIndexOf(now, x.OID)

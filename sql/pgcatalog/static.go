@@ -30,6 +30,7 @@ var methods = []struct {
 	{2742, "gin", 'i', 333},
 	{3580, "brin", 'i', 335},
 	{4000, "spgist", 'i', 334},
+	{15900, "bloom", 'i', 0},
 	{hnswOID, "hnsw", 'i', 16604}, // hnswhandler
 	{ivfflatOID, "ivfflat", 'i', 16603},
 }

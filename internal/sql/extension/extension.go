@@ -45,7 +45,8 @@ var contrib = []struct {
 	{15500, "ltree"},
 	{15700, "cube"},
 	{15800, "earthdistance"},
-	{15900, ""},
+	{15900, "bloom"},
+	{15910, ""},
 }
 
 // IsContrib reports whether an extension is in the list contrib. The members of those must not change

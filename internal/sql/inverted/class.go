@@ -28,7 +28,7 @@ const (
 	Cube
 )
 
-// Class is an operator class of the access methods gin, gist, spgist and brin.
+// Class is an operator class of the access methods gin, gist, spgist, brin and bloom.
 type Class struct {
 	OID     types.OID // it also tells the extension that the class belongs to
 	Method  string
@@ -71,6 +71,8 @@ var Classes = func() []Class {
 		{15506, "gist", "gist_ltree_ops", types.LtreeOID, true, Ltree},
 		{15507, "gist", "gist__ltree_ops", types.ArrayOf(types.LtreeOID), true, None},
 		{15702, "gist", "gist_cube_ops", types.CubeOID, true, Cube},
+		{15901, "bloom", "int4_ops", types.Int4OID, true, None},
+		{15902, "bloom", "text_ops", types.TextOID, true, None},
 		{14000, "gin", "gin_trgm_ops", types.TextOID, false, Trigram},
 		{14001, "gist", "gist_trgm_ops", types.TextOID, false, Trigram},
 		{14402, "gin", "gin_hstore_ops", types.HstoreOID, true, Hstore},
@@ -94,7 +96,7 @@ var Classes = func() []Class {
 
 // IsMethod reports whether Classes has the classes of an access method.
 func IsMethod(method string) bool {
-	return method == "gin" || method == "gist" || method == "spgist" || method == "brin"
+	return method == "gin" || method == "gist" || method == "spgist" || method == "brin" || method == "bloom"
 }
 
 // accepts reports whether the class can index a type other than its own input type.
