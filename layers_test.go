@@ -98,6 +98,7 @@ var layers = map[string]layer{
 	"sql/pgcatalog":        {4, []string{"internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/serial": {1, []string{"hlc", "types"}},
+	"internal/sql/ddllock":  {5, []string{"sql", "sql/catalog", "sql/ddl", "types"}},
 	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
@@ -130,13 +131,14 @@ var layers = map[string]layer{
 		"internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
-		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial",
+		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock",
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
+		"internal/sql/ddllock",
 		"internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/retry",

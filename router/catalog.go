@@ -102,6 +102,10 @@ func (r *Router) lowest() (cluster.ShardID, error) {
 	if err != nil {
 		return 0, err
 	}
+	return lowestOf(m)
+}
+
+func lowestOf(m *cluster.Map) (cluster.ShardID, error) {
 	ids := serving(m)
 	if len(ids) == 0 {
 		return 0, types.Errorf("57P03", "the cluster has no active shard")

@@ -27,6 +27,11 @@ func (t *Tx) Commit(ctx context.Context) error {
 			return t.refusePrepare(ctx, err)
 		}
 	}
+	if t.concurrent && t.draft != nil {
+		if err := t.seal(ctx); err != nil {
+			return t.refusePrepare(ctx, err)
+		}
+	}
 	defer t.end()
 	var err error
 	switch {

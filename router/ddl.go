@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/ddllock"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -72,19 +73,22 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		return "", err
 	}
 	d.version = t.r.o.identityProtocol(ctx)
-	d.change, err = ddl.Apply(d.before, stmt, ddl.Env{
-		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password, Protocol: d.version,
-		Bind: plan.Env{Functions: t.r.Functions(), Builtin: env.Builtin},
-	})
-	if err == nil {
-		err = requireProtocol(ctx, t.r, d.change.Protocol)
+	if t.draft == nil {
+		t.concurrent = t.r.o.reached(protocol.Serializable)
+	}
+	if apply := (definer{d, ctx, stmt}); t.concurrent {
+		defer d.letGo(context.WithoutCancel(ctx)) // unless the definition is made
+		d.before, d.change, err = ddllock.Apply(ctx, apply, d.before, stmt)
+		d.s.defining = d
+	} else {
+		d.change, err = apply.Apply(d.before)
 	}
 	if err != nil {
 		return "", err
 	}
 	d.text = sql.Print(ddl.Effective(stmt))
 	rows, err := d.change.Edit.Rows()
-	if err == nil && len(rows) == 0 && t.draft == nil && len(t.order) == 0 {
+	if err == nil && len(rows) == 0 && t.draft == nil && len(t.order) == 0 && !t.concurrent {
 		// What IF EXISTS does not find another router may have made a moment ago.
 		changed, err := t.r.renew(ctx)
 		if err != nil {
@@ -101,7 +105,7 @@ func (d *definition) run(ctx context.Context, stmt sql.Statement) (string, error
 		d.tell()
 		return d.change.Tag, err
 	}
-	after := d.change.Edit.Catalog().WithVirtual(t.r.catalogs.relations)
+	after := d.change.Edit.Draft(rows).WithVirtual(t.r.catalogs.relations)
 	if err := d.send(ctx, after); err != nil {
 		if !errors.Is(err, errOvertaken) {
 			d.letGo(context.WithoutCancel(ctx))
@@ -239,15 +243,15 @@ func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
 // lock takes the catalog's lock on the lowest shard, and looks whether the catalog that the
 // router planned with is still the newest: it then stays so.
 func (d *definition) lock(ctx context.Context) error {
-	ids := serving(d.s.m)
-	if len(ids) == 0 {
-		return types.Errorf("57P03", "the cluster has no active shard")
+	id, err := lowestOf(d.s.m)
+	if err != nil || d.t.concurrent { // that has locked its footprint instead
+		return err
 	}
 	w := d.s.newWork()
 	for _, st := range d.preamble(shardproto.LockCatalog) {
-		w.add(ids[0], st, nil, nil)
+		w.add(id, st, nil, nil)
 	}
-	w.add(ids[0], remote.Statement{SQL: shardproto.CatalogVersion}, nil, func(a answer) error {
+	w.add(id, remote.Statement{SQL: shardproto.CatalogVersion}, nil, func(a answer) error {
 		version, err := shardproto.ParseTimestamp(string(a.rows[0][0]))
 		if d.locked = uint64(version); err == nil && d.t.draft == nil && d.locked != d.before.Version() {
 			return errOvertaken

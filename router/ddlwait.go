@@ -15,9 +15,8 @@ import (
 
 // DDL changes the catalog: the router applies the statement to its own copy first, so
 // that errors cost nothing, then every shard applies it inside one distributed
-// transaction. The shard with the lowest number takes the lock that keeps DDLs apart, so
-// it goes first and alone. All shards draw the same numbers, because the counter is part
-// of the catalog.
+// transaction. The shard with the lowest number has the locks that keep related definitions apart, so
+// it goes first and alone. All shards apply it to the same catalog, and draw the same numbers.
 func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	if !ddl.Is(stmt) {
 		return t.maintenance(ctx, stmt)

@@ -236,7 +236,7 @@ func TestSerializableAutocommit(t *testing.T) {
 // awaitWaiters returns when n transactions wait for locks.
 func awaitWaiters(c *client, n int) {
 	c.t.Helper()
-	for deadline := time.Now().Add(time.Minute); c.must("SELECT count(*) FROM pg_locks WHERE NOT granted") != fmt.Sprintln(n); {
+	for deadline := time.Now().Add(30 * time.Second); c.must("SELECT count(*) FROM pg_locks WHERE NOT granted") != fmt.Sprintln(n); {
 		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
 			c.t.Fatalf("%d transactions do not wait", n)
 		}

@@ -49,6 +49,8 @@ type statement struct {
 	own       map[types.OID]*ownRows
 	cancel    context.CancelCauseFunc
 
+	defining *definition // set once it has locked its footprint
+
 	known []target // of the only Gather, when choose has found them
 	node  string   // address of the node that answers a statement which any node may; else ""
 	floor hlc.Timestamp
@@ -417,6 +419,9 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
 	c.Explain, c.ShortLockWait = s.t.explain, s.hasty
+	if c.Base = s.base(); s.defining != nil {
+		c.FirstOID = s.defining.change.Edit.Drawn()[0]
+	}
 	if s.t.serial != nil {
 		s.t.serial.describe(&c, s)
 	}

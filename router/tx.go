@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -51,16 +52,17 @@ type Tx struct {
 	prepared bool // all participants have prepared with its only statement
 	apart    bool // after a failure of that: they prepare at the commit
 
-	draft   *catalog.Catalog // its own DDL
-	made    []types.OID      // sequences of the draft that are its own
-	ddl     bool
-	at      hlc.Timestamp // when it has committed
-	running *statement
-	explain string // options of the EXPLAIN ANALYZE under way
-	replans int
-	refused refusals
-	open    openResults
-	copying int64 // bytes of the rows that a COPY holds
+	draft      *catalog.Catalog // its own DDL
+	made       []types.OID      // sequences of the draft that are its own
+	ddl        bool
+	concurrent bool          // its definitions run beside those of others, and need a seal
+	at         hlc.Timestamp // when it has committed
+	running    *statement
+	explain    string // options of the EXPLAIN ANALYZE under way
+	replans    int
+	refused    refusals
+	open       openResults
+	copying    int64 // bytes of the rows that a COPY holds
 
 	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure
 
@@ -86,6 +88,9 @@ func (t *Tx) enlist(l *link) {
 func (t *Tx) Catalog() *catalog.Catalog {
 	switch {
 	case t.draft != nil:
+		if t.running == nil {
+			_ = t.Rebase() // a shard refuses the outdated draft, at the latest at the seal
+		}
 		return t.draft
 	case t.then != nil:
 		return t.then
@@ -334,7 +339,7 @@ func unavailable(err error) error {
 
 // replan loads the newer catalog and asks the session to plan the statement again.
 func (t *Tx) replan(ctx context.Context, cause error) error {
-	if t.draft != nil {
+	if t.draft != nil && !t.concurrent {
 		return public(cause)
 	}
 	// One shard may be ahead of another for a moment. What was loaded before the pause could be old after it.
@@ -345,7 +350,7 @@ func (t *Tx) replan(ctx context.Context, cause error) error {
 	if err := t.r.reload(ctx, 0); err != nil {
 		return err
 	}
-	return session.Replan(cause)
+	return cmp.Or(t.Rebase(), session.Replan(cause))
 }
 
 // replanThen is replan with the catalog at the transaction's snapshot, which the router may never

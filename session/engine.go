@@ -94,6 +94,11 @@ type Reporter interface {
 	Report(info *Info) [][2]string
 }
 
+// Rebaser is a Renewer's Tx whose own definitions can move onto the engine's catalog.
+type Rebaser interface {
+	Rebase() error
+}
+
 // Renewer is an Engine whose Catalog may lag behind the newest committed one: a name that
 // is not found is looked for again after Renew.
 type Renewer interface {

@@ -181,7 +181,8 @@ const renewTimeout = 5 * time.Second
 // Else it gives the error to tell: that there is no telling, where the engine says so.
 func (s *Session) renewed(err error, version uint64) (bool, error) {
 	r, ok := s.engine.(Renewer)
-	if !ok || s.tx.ddl || !strings.HasPrefix(types.CodeOf(err), "42") && !strings.HasPrefix(types.CodeOf(err), "3F") && !errors.Is(err, types.ErrUnknownLabel) {
+	draft, rebases := s.tx.tx.(Rebaser)
+	if !ok || s.tx.ddl && !rebases || !strings.HasPrefix(types.CodeOf(err), "42") && !strings.HasPrefix(types.CodeOf(err), "3F") && !errors.Is(err, types.ErrUnknownLabel) {
 		return false, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), renewTimeout)
@@ -191,6 +192,9 @@ func (s *Session) renewed(err error, version uint64) (bool, error) {
 			err = late
 		}
 		return false, err
+	}
+	if s.tx.ddl {
+		return draft.Rebase() == nil && s.catalog().Version() != version, err
 	}
 	return s.engine.Catalog().Version() != version, err
 }

@@ -22,7 +22,7 @@ func (t *Tx) Commit(ctx context.Context) error { return t.lost(t.commit(ctx), t.
 func (t *Tx) commit(ctx context.Context) error {
 	request := t.c.takeCommit()
 	defer t.e.leave(t)
-	if request == nil && t.tx.Writes() == 0 {
+	if request == nil && t.tx.Writes() == 0 && !t.unsealed() {
 		lost := !t.o.Implicit && t.tx.Dirty() && t.lostLocks()
 		t.tx.End()
 		if lost {

@@ -1,11 +1,14 @@
 package shard
 
 import (
+	"context"
+
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 )
@@ -15,6 +18,7 @@ import (
 type statementContext struct {
 	shardproto.Context
 	bulk    bool             // a definition may bulk load its indexes
+	drawn   catalog.OIDRange // the numbers of a definition's new objects
 	version protocol.Version // with which a definition is applied
 	newest  bool             // the statement reads the newest rows, whatever the transaction's snapshot
 	reads   *serial.Reads    // where it records its reads; nil unless the transaction is serializable
@@ -32,7 +36,7 @@ func (m *statementContext) fixed() bool { return m.Mode == shardproto.Fixed }
 // setContext stores the context of a session's next statement, and pushes the clock above which
 // the session must commit. If the snapshot is older than the newest catalog, the statement will be
 // planned with the snapshot's catalog.
-func (e *Engine) setContext(c *conn, text string) error {
+func (e *Engine) setContext(ctx context.Context, c *conn, text string) error {
 	c.mu.Lock()
 	next, err := shardproto.Parse(text, c.mu.next.Versions)
 	if err == nil {
@@ -41,6 +45,11 @@ func (e *Engine) setContext(c *conn, text string) error {
 	c.mu.Unlock()
 	if next.Above != 0 {
 		e.clock.Observe(next.Above)
+	}
+	if next.Base != 0 && next.Base > e.Catalog().Version() { // the statement is planned on that base
+		if _, err := awaitBase(ctx, e.Shard, next.Base); err != nil {
+			return err
+		}
 	}
 	if next.Snapshot == 0 {
 		return err

@@ -23,7 +23,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// DDL changes the catalog inside the transaction. One DDL at a time: the mark's lock.
+// DDL changes the catalog inside the transaction.
 func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	m := t.c.takeContext()
 	t.defining = m
@@ -39,21 +39,14 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if tag, ok, err := t.maintain(ctx, stmt, env.Builtin.SearchPath); ok {
 		return tag, err
 	}
-	if err := t.lockNewestCatalog(ctx); err != nil {
-		return "", err
-	}
-	before := t.Catalog()
 	if err := t.askClient(env.Builtin); err != nil {
 		return "", err
 	}
-	t.functions = env.Builtin
-	change, err := ddl.Apply(before, stmt, ddl.Env{
-		User: t.o.Info.User(), SearchPath: env.Builtin.SearchPath, Password: t.e.o.Password, Alone: t.e.o.Alone, Protocol: t.defining.version,
-		Bind: plan.Env{Functions: t.e.Functions(), Builtin: env.Builtin},
-	})
+	before, change, err := definer{t, stmt, env}.run(ctx)
 	if err != nil {
 		return "", err
 	}
+	t.functions = env.Builtin
 	if t.o.Info.Login != RouterRole && slices.ContainsFunc(change.Fills, func(f ddl.Fill) bool { return f.Kind == ddl.FillKeys }) {
 		return "", notHere("creating a global unique index")
 	}
@@ -66,10 +59,11 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath, session.ConstantSettings(t.o.Info)); err != nil {
 		return "", err
 	}
-	if err := t.alter(ctx, before, change); err != nil {
-		return "", err
+	draft := t.draft
+	if err = t.alter(ctx, before, change); err == nil && t.draft != draft { // else IF EXISTS made it do nothing
+		err = logDefinition(t, stmt, env.Builtin.SearchPath, before, change)
 	}
-	if err := logDefinition(t, stmt, env.Builtin.SearchPath, before, change); err != nil {
+	if err != nil {
 		return "", err
 	}
 	if env.Log != nil {
@@ -147,29 +141,19 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 	if err != nil || len(rows) == 0 && len(change.Fills) == 0 {
 		return err
 	}
-	if change.Edit.Catalog().NextOID() > before.NextOID() {
-		if err := dropOrphans(ctx, t.e.Shard, t.term, before); err != nil {
-			return t.lost(err, false)
-		}
+	if err := dropOrphansIn(ctx, t.e.Shard, t.term, change.Edit.Drawn()); err != nil {
+		return t.lost(err, false)
 	}
-	for _, r := range rows {
-		key := append([]byte{tablecodec.CatalogTag}, r.Key...)
-		if err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0); err != nil {
-			return err
-		}
-		if r.Value == nil {
-			err = t.tx.Delete(key)
-		} else {
-			err = t.tx.Put(key, r.Value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if err := cmp.Or(touchParents(ctx, t.tx, before, change.Edit.Relations()), t.tx.Put(catalogcache.MarkKey, nil)); err != nil {
+	if t.concurrent { // the seal writes the counter and the mark
+		rows = slices.DeleteFunc(rows, func(r catalog.Change) bool { return catalog.IsCounter(r.Key) })
+	} else if err := t.tx.Put(catalogcache.MarkKey, nil); err != nil {
 		return err
 	}
-	after := t.e.withVirtual(change.Edit.Catalog())
+	if err := cmp.Or(t.putCatalogRows(ctx, rows), touchParents(ctx, t.tx, before, change.Edit.Relations())); err != nil {
+		return err
+	}
+	after := t.e.withVirtual(change.Edit.Draft(rows))
+	t.defining.drawn = change.Edit.Drawn()
 	if err := t.ownUnits(ctx, before, change.Edit.Relations()); err != nil {
 		return err
 	}
@@ -185,6 +169,22 @@ func (t *Tx) alter(ctx context.Context, before *catalog.Catalog, change ddl.Chan
 	}
 	t.draft = after
 	return t.startSequences(ctx, before, change.Edit.Relations())
+}
+
+func (t *Tx) putCatalogRows(ctx context.Context, rows []catalog.Change) error {
+	for _, r := range rows {
+		key := append([]byte{tablecodec.CatalogTag}, r.Key...)
+		err := t.tx.Lock(ctx, key, txn.Update, txn.Block, 0)
+		if err == nil && r.Value == nil {
+			err = t.tx.Delete(key)
+		} else if err == nil {
+			err = t.tx.Put(key, r.Value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // startSequences has new sequences begin at their start.
@@ -398,7 +398,7 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 			return err
 		}
 	}
-	err = buildIndex(ctx, t, tb, x, types.OID(x.StorageID()) >= before.NextOID() && mayBulkLoad(t))
+	err = buildIndex(ctx, t, tb, x, t.defining.drawn.Has(types.OID(x.StorageID())) && mayBulkLoad(t))
 	if err == nil && x.Unique {
 		err = t.checkUnique(ctx, tb, x)
 	}

@@ -320,7 +320,7 @@ func (e *Engine) Setting(ctx context.Context, info *session.Info, name, value st
 	c := e.conn(info)
 	switch name {
 	case shardproto.ContextSetting:
-		return true, e.setContext(c, value)
+		return true, e.setContext(ctx, c, value)
 	case session.AskedSetting:
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -42,15 +42,15 @@ func function(name string, ret types.OID, args []types.OID, f func(ctx context.C
 // ownFunctions are what routers and other shards call; every one is plain SQL, so that
 // an operator can call it, too.
 func (e *Engine) ownFunctions() []*builtin.Func {
-	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e))
+	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions())
 }
 
 // statementFunctions go with a router's statements: what a shard is told and what it tells.
 func (e *Engine) statementFunctions() []*builtin.Func {
 	text, big := types.TextOID, types.Int8OID
 	return []*builtin.Func{
-		function("ctx", types.VoidOID, []types.OID{text}, func(_ context.Context, c *conn, a []types.Value) (types.Value, error) {
-			return types.Text(""), e.setContext(c, a[0].AsText())
+		function("ctx", types.VoidOID, []types.OID{text}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+			return types.Text(""), e.setContext(ctx, c, a[0].AsText())
 		}),
 		function("visible", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			if err := e.pipeline.Serving(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"strconv"
 	"time"
 
@@ -127,41 +128,53 @@ func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storag
 
 // firstOrphan returns the prefix of the first stored index whose OID a catalog has not given yet, or nil.
 func firstOrphan(s *Shard, cat *catalog.Catalog) ([]byte, error) {
-	lo := tablecodec.IndexPrefix(catalog.StorageID(cat.NextOID()))
-	it := s.ExportUnits(lo, tablecodec.PrefixEnd(lo[:1]))
+	return firstIndexIn(s, catalog.OIDRange{cat.NextOID(), math.MaxUint32})
+}
+
+// firstIndexIn returns the prefix of the first stored index with one of these OIDs, or nil.
+func firstIndexIn(s *Shard, oids catalog.OIDRange) ([]byte, error) {
+	it := s.ExportUnits(tablecodec.IndexPrefix(catalog.StorageID(oids[0])), tablecodec.IndexPrefix(catalog.StorageID(oids[1])))
 	defer it.Close()
 	if it.Next() {
-		return bytes.Clone(it.Version().Key[:len(lo)]), nil
+		return bytes.Clone(it.Version().Key[:tablecodec.IndexPrefixBytes]), nil
 	}
 	if errors.Is(it.Err(), storage.ErrTooOld) { // the horizon advanced while the iterator was opened
-		return firstOrphan(s, cat)
+		return firstIndexIn(s, oids)
 	}
 	return nil, it.Err()
 }
 
-// dropOrphans removes what bulk loads have left that were rolled back or interrupted. The caller
-// took the catalog's lock in a term, and cat includes its own definitions.
-func dropOrphans(ctx context.Context, s *Shard, term uint32, cat *catalog.Catalog) error {
-	id := txn.ID(s.txids.Add(1))
-	if err := s.locks.Acquire(ctx, id, bulkLock, txn.Update, txn.Block, 0); err != nil {
-		return err
-	}
-	s.locks.Release(id)
-	for {
-		prefix, err := firstOrphan(s, cat)
-		if prefix == nil {
-			return err
-		}
-		if newest := s.Catalog(); newest.NextOID() > cat.NextOID() { // a joining shard receives it without the lock
-			cat = newest
+// dropOrphansIn removes what bulk loads under some OIDs have left that were rolled back or interrupted.
+// The caller took locks in a term that keep other transactions from these OIDs.
+func dropOrphansIn(ctx context.Context, s *Shard, term uint32, ranges ...catalog.OIDRange) error {
+	for _, oids := range ranges {
+		if oids[0] == oids[1] {
 			continue
 		}
-		var b storage.Batch
-		b.DeleteRange(prefix, tablecodec.PrefixEnd(prefix))
-		if err := logBulk(ctx, s, term, wal.TypeDrop, &b); err != nil {
+		id := txn.ID(s.txids.Add(1))
+		if err := s.locks.Acquire(ctx, id, bulkLock, txn.Update, txn.Block, 0); err != nil {
 			return err
 		}
+		for s.locks.Release(id); ; {
+			prefix, err := firstIndexIn(s, oids)
+			if err != nil {
+				return err
+			}
+			index, found := tablecodec.IndexOfKey(prefix)
+			if !found {
+				break
+			}
+			if oids[0] = types.OID(index) + 1; s.Catalog().Given(types.OID(index)) { // a joining shard receives catalogs without a lock
+				continue
+			}
+			var b storage.Batch
+			b.DeleteRange(prefix, tablecodec.PrefixEnd(prefix))
+			if err := logBulk(ctx, s, term, wal.TypeDrop, &b); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
 }
 
 // collectOrphans frees the space of orphans on a primary, unless a definition is under way.
@@ -180,7 +193,7 @@ func collectOrphans(s *Shard) error {
 	if err := s.locks.Acquire(ctx, id, string(catalogcache.MarkKey), txn.Update, txn.Skip, 0); err != nil {
 		return taken(err)
 	}
-	return dropOrphans(ctx, s, term, s.Catalog())
+	return dropOrphansIn(ctx, s, term, catalog.OIDRange{s.Catalog().NextOID(), math.MaxUint32})
 }
 
 // sortFile is a temporary file that respects the floor of free space. Close removes it.

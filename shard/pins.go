@@ -71,9 +71,6 @@ func pinnedHorizon(s *Shard) hlc.Timestamp {
 // logDefinition records a statement for the change stream, if a pin exists. The keys repeat
 // in every transaction, so the log consists of their versions and needs no clean-up of its own.
 func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Catalog, change ddl.Change) error {
-	if t.draft == nil || t.draft == before {
-		return nil // IF EXISTS or IF NOT EXISTS made it do nothing
-	}
 	state, err := pinState(t.e.Shard)
 	if err != nil || len(state.Pins) == 0 {
 		return err

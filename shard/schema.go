@@ -1,7 +1,9 @@
 package shard
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -10,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
@@ -17,14 +20,14 @@ import (
 // sameSchema refuses to run a plan that was made for other definitions than the snapshot's.
 func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext, r *reading) error {
 	if t.draft != nil && !t.repeatable(m) && !m.fixed() {
-		return nil
+		return t.sameBase(q, params, m)
 	}
 	cat := t.e.catalogs.At(r.at)
 	if cat == nil {
 		return types.Errorf("57P03", "the shard is not set up yet")
 	}
 	if t.draft != nil {
-		return sameTables(q, cat, t.e.Catalog())
+		return cmp.Or(sameTables(q, cat, t.e.Catalog()), t.sameBase(q, params, m))
 	}
 	if m.Schema != 0 && m.Schema != cat.Version() {
 		if err := t.routerSchema(q, params, m, cat, r.at); err != nil {
@@ -43,6 +46,23 @@ func (t *Tx) sameSchema(q *plan.Query, params []types.Value, m statementContext,
 		}
 	}
 	return nil
+}
+
+// sameBase refuses a plan of a transaction with definitions, if others have changed what it uses since
+// the base of its draft.
+func (t *Tx) sameBase(q *plan.Query, params []types.Value, m statementContext) error {
+	base := cmp.Or(m.Base, q.CatalogVersion)
+	if !t.concurrent || base >= t.e.Catalog().Version() {
+		return nil
+	}
+	keys := slices.DeleteFunc(usedRows(q, params, t.draft), t.draft.Owns)
+	switch changed, err := rowsChanged(t.e.store(), keys, base, t.e.Visible()); {
+	case !changed:
+		return err
+	case m.Base != 0:
+		return types.Errorf(shardproto.StaleSchema, "stale schema: a definition has changed since version %d", base)
+	}
+	return session.Replan(types.Errorf("40001", "could not serialize access due to a concurrent schema change"))
 }
 
 // sameTables refuses tables that others have defined since a fixed snapshot. A transaction with DDL
@@ -87,19 +107,27 @@ func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContex
 	if stale = stale.WithDetail("%d", cat.Version()); !m.Replanned {
 		return stale
 	}
-	// The timestamps of catalog rows show what has changed, even if the plan's catalog is gone.
-	sn := t.e.store().Snapshot(at, skipIntents)
+	if changed, err := rowsChanged(t.e.store(), usedRows(q, params, cat), m.Schema, at); !changed {
+		return err
+	}
+	return stale
+}
+
+// rowsChanged reports whether a catalog row is gone at a snapshot, or newer than a version. Timestamps
+// show that even if the catalog of that version is gone.
+func rowsChanged(store *storage.Store, keys [][]byte, version uint64, at hlc.Timestamp) (bool, error) {
+	sn := store.Snapshot(at, skipIntents)
 	defer sn.Close()
-	for _, key := range usedRows(q, params, cat) {
+	for _, key := range keys {
 		row, ok, err := sn.Get(append([]byte{tablecodec.CatalogTag}, key...))
 		if err != nil {
-			return sqlError(err)
+			return false, sqlError(err)
 		}
-		if !ok || uint64(row.Time) > m.Schema {
-			return stale
+		if !ok || uint64(row.Time) > version {
+			return true, nil
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // usedRows returns the keys of the catalog rows of a plan's relations, types and functions.

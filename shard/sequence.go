@@ -25,7 +25,7 @@ func (s *Shard) SequenceBlock(ctx context.Context, seq types.OID, n int64, slots
 // checkCounter refuses the id of a sequence that has been restarted or dropped, which a router with an
 // older catalog may send. That of an open transaction passes.
 func checkCounter(cat *catalog.Catalog, id types.OID) error {
-	if _, ok := cat.Counter(id); !ok && id < cat.NextOID() {
+	if _, ok := cat.Counter(id); !ok && cat.Given(id) {
 		return types.Errorf("42P01", "sequence with OID %d does not exist", id)
 	}
 	return nil
@@ -57,7 +57,7 @@ func (s *Shard) ReturnSequence(ctx context.Context, seq types.OID, end, last int
 }
 
 // startSequence has a new sequence begin at its start: a transaction that was rolled back may have
-// used the number. Nobody draws values yet, as long as the transaction has the catalog's lock.
+// used the number. Nobody draws values yet, as long as the transaction has the number.
 func (t *Tx) startSequence(ctx context.Context, rel *catalog.Relation) error {
 	return t.e.sequences.Start(ctx, rel, func() error {
 		if t.term != t.e.pipeline.TermLocked() || t.ended.Load() {

@@ -120,10 +120,13 @@ func (s *source) duplicate(key []byte, violation error) error {
 }
 
 // validate enters the transaction in the list of committers, and then checks that nothing that it
-// has read has changed. A definition enters with its catalog rows. g says how it commits.
+// has read has changed. A definition is sealed, and enters with its catalog rows. g says how it commits.
 func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if t.serial == nil && t.draft == nil {
 		return nil
+	}
+	if err := t.sealOwn(ctx); err != nil {
+		return err
 	}
 	guard := new(serial.Guard) // g stays on the stack of other transactions
 	*guard = g

@@ -24,26 +24,27 @@ import (
 
 // Tx is a transaction of one session on this shard.
 type Tx struct {
-	e     *Engine
-	c     *conn
-	o     session.TxOptions
-	tx    *txn.Tx // own
-	own   txn.Tx
-	src   source // of a point query or write
-	units writtenUnits
-	fixed hlc.Timestamp    // REPEATABLE READ: the first statement's snapshot
-	draft *catalog.Catalog // after own DDL
-	saved []savedDraft     // oldest first
-	gid   string           // of the distributed transaction it is part of
-	term  uint32           // in which it began; its locks are gone in any later one
-	over  bool
-	left  bool                              // no longer counted; the shard's mu guards it
-	ended atomic.Bool                       // by Drain: it cannot commit any more
-	sent  bool                              // its record is logged, or a part of it; the shard's mu guards it
-	held  map[txntable.Preparation]struct{} // what was found undecided when it held a row
-	grew  bool                              // has written rows, not only deleted some
-	room  grant                             // on the disk, for its records
-	many  int                               // locks at which it tries to do with fewer; 0: locksMost
+	e          *Engine
+	c          *conn
+	o          session.TxOptions
+	tx         *txn.Tx // own
+	own        txn.Tx
+	src        source // of a point query or write
+	units      writtenUnits
+	fixed      hlc.Timestamp    // REPEATABLE READ: the first statement's snapshot
+	draft      *catalog.Catalog // after own DDL
+	concurrent bool             // its definitions share the catalog's lock, and are not sealed yet
+	saved      []savedDraft     // oldest first
+	gid        string           // of the distributed transaction it is part of
+	term       uint32           // in which it began; its locks are gone in any later one
+	over       bool
+	left       bool                              // no longer counted; the shard's mu guards it
+	ended      atomic.Bool                       // by Drain: it cannot commit any more
+	sent       bool                              // its record is logged, or a part of it; the shard's mu guards it
+	held       map[txntable.Preparation]struct{} // what was found undecided when it held a row
+	grew       bool                              // has written rows, not only deleted some
+	room       grant                             // on the disk, for its records
+	many       int                               // locks at which it tries to do with fewer; 0: locksMost
 
 	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
@@ -118,6 +119,9 @@ func (e *Engine) begin(o session.TxOptions) *Tx {
 // sends is planned for the snapshot that it named: an index that is younger lacks the rows of it.
 func (t *Tx) Catalog() *catalog.Catalog {
 	if t.draft != nil {
+		if t.concurrent {
+			t.followBase()
+		}
 		return t.draft
 	}
 	if at := cmp.Or(t.fixed, t.c.nextSnapshot()); at != 0 {
@@ -126,6 +130,11 @@ func (t *Tx) Catalog() *catalog.Catalog {
 		}
 	}
 	return t.e.Catalog().In(t.o.Info.DatabaseOID)
+}
+
+// defines reports whether the transaction has changed a relation's definition.
+func (t *Tx) defines(rel *catalog.Relation) bool {
+	return t.draft != nil && t.draft.Owns(catalog.RelationKey(rel.OID))
 }
 
 // writable refuses writes of read-only transactions, and of those that are ended.
@@ -164,7 +173,7 @@ func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWai
 			return t.lost(err, alone)
 		}
 		now, exists := t.e.Catalog().ByOID(rel.OID)
-		if t.draft != nil || !exists || now.StorageID() == rel.StorageID() {
+		if !exists || now.StorageID() == rel.StorageID() || t.defines(rel) {
 			return nil
 		}
 		rel = now // the lock goes with the storage, which the last holder has replaced

@@ -52,9 +52,9 @@ func keptElsewhere(rel *catalog.Relation) bool {
 
 // unchanged holds, under the lock against DDL, that a table is still what the statement was
 // planned with: while it waited for the lock, an index may have come that its rows belong
-// into. A transaction with DDL of its own has kept all others out since.
+// into. Nobody else changes a table that the transaction has defined.
 func (s *source) unchanged(rel *catalog.Relation) error {
-	if s.t.draft != nil {
+	if s.t.defines(rel) {
 		return nil
 	}
 	if now, ok := s.e.Catalog().ByOID(rel.OID); ok && now.Keeps(rel) {
@@ -64,7 +64,7 @@ func (s *source) unchanged(rel *catalog.Relation) error {
 	switch {
 	case s.t.fixed != 0 || s.m.fixed(): // at this snapshot the schema stays the old one
 		return changed
-	case s.m.Schema != 0:
+	case s.m.Schema != 0 || s.m.Base != 0:
 		return types.Errorf(shardproto.StaleSchema, "stale schema: %q has changed since the plan was made", rel.Name)
 	}
 	return session.Replan(changed)

@@ -363,7 +363,13 @@ func (l *Locks) ReleaseKey(id ID, key string) bool {
 	if _, holds := lk.mode(id); !holds {
 		return false
 	}
-	l.mu.held[id] = slices.DeleteFunc(l.mu.held[id], func(g grip) bool { return g.run == nil && g.key == key })
+	held, first := l.mu.held[id], 0
+	for i, g := range slices.Backward(held) { // the lock is usually a recent one
+		if first = i; g.run == nil && g.key == key && !g.stronger {
+			break
+		}
+	}
+	l.mu.held[id] = held[:first+len(slices.DeleteFunc(held[first:], func(g grip) bool { return g.run == nil && g.key == key }))]
 	l.release(id, key)
 	return true
 }

@@ -16,15 +16,8 @@ import (
 // returned. XX001 reports a damaged row.
 func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 	e := NewEdit(c)
-	for _, change := range changes { // all removals first: a name may pass from one row to another
-		if err := e.forgetRow(change.Key); err != nil {
-			return nil, err
-		}
-	}
-	for _, change := range changes {
-		if err := e.applyRow(change); err != nil {
-			return nil, err
-		}
+	if err := e.applyRows(changes); err != nil {
+		return nil, err
 	}
 	keys := make([]string, len(changes))
 	retyped := false
@@ -32,14 +25,9 @@ func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 		keys[i] = string(change.Key)
 		oid := keyOID(change.Key)
 		switch kind := change.Key[0]; {
-		case kind == databaseRow && change.Value == nil && oid != 0:
-			delete(e.draft.spaces, oid)
 		case kind == enumRow && c.enums[oid] != nil, kind == domainRow && c.domains[oid] != nil, kind == functionRow && c.functions.byOID.has(oid):
 			retyped = true
 		}
-	}
-	if len(e.own) > 1 {
-		e.draft.shareSystemSchemas(e.own)
 	}
 	if retyped {
 		if err := e.copyRelations(); err != nil {
@@ -49,6 +37,29 @@ func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 	next := e.Finish(version)
 	next.history = c.history.after(keys)
 	return next, nil
+}
+
+// applyRows puts changed rows into the edit's catalog.
+func (e *Edit) applyRows(changes []Change) error {
+	for _, change := range changes { // all removals first: a name may pass from one row to another
+		if err := e.forgetRow(change.Key); err != nil {
+			return err
+		}
+	}
+	for _, change := range changes {
+		if err := e.applyRow(change); err != nil {
+			return err
+		}
+	}
+	for _, change := range changes {
+		if oid := keyOID(change.Key); change.Key[0] == databaseRow && change.Value == nil && oid != 0 {
+			delete(e.draft.spaces, oid)
+		}
+	}
+	if len(e.own) > 1 {
+		e.draft.shareSystemSchemas(e.own)
+	}
+	return nil
 }
 
 // keyOID returns the number in the key of a row, 0 if it has none.

@@ -21,6 +21,10 @@ import (
 type Catalog struct {
 	version     uint64
 	nextOID     types.OID
+	pending     OIDRanges   // numbers below nextOID that transactions still had open at this version
+	cursor      types.OID   // see Drawing
+	own         *ownChanges // nil unless it is a draft
+	reads       *Reads      // see Traced
 	oneShard    bool
 	systemID    string
 	roles       map[string]*Role
@@ -144,6 +148,9 @@ func (c *Catalog) Schema(name string) (*Schema, bool) {
 
 // Relation finds a table, index, sequence or view by schema and name.
 func (c *Catalog) Relation(schema, name string) (*Relation, bool) {
+	if c.reads != nil {
+		c.reads.name(c.number, schema, name)
+	}
 	if r, ok := c.names.get(qualified{schema, name}); ok {
 		return r, true
 	}
@@ -153,6 +160,9 @@ func (c *Catalog) Relation(schema, name string) (*Relation, bool) {
 
 // ByOID finds a relation by its number, in whichever database it is.
 func (c *Catalog) ByOID(oid types.OID) (*Relation, bool) {
+	if c.reads != nil {
+		c.reads.relation(c, oid)
+	}
 	if r, ok := c.relations.get(oid); ok {
 		return r, true
 	}
@@ -166,10 +176,9 @@ func (c *Catalog) SystemID() string { return c.systemID }
 // NextOID returns the number that the next new object gets.
 func (c *Catalog) NextOID() types.OID { return c.nextOID }
 
-// Dropped tells whether a number was a relation's and is no more. One that a transaction
-// under way has made is above all numbers of the catalog.
+// Dropped tells whether a number was a relation's and is no more.
 func (c *Catalog) Dropped(oid types.OID) bool {
-	return !c.relations.has(oid) && oid < c.nextOID
+	return !c.relations.has(oid) && c.Given(oid)
 }
 
 // Resolve finds the relation that a name means under a search path: 42P01 when there
@@ -248,6 +257,9 @@ func (c *Catalog) splitName(name sql.Name) (schema, rel string, err error) {
 // a whole catalog those of all databases.
 func (c *Catalog) Relations() iter.Seq[*Relation] {
 	return func(yield func(*Relation) bool) {
+		if c.reads != nil {
+			c.reads.scan(c)
+		}
 		all := slices.Collect(maps.Values(c.virtual.relations))
 		for _, r := range c.relations.all() {
 			if c.whole || r.Database == c.number {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 
@@ -18,6 +19,7 @@ type Edit struct {
 	draft   *Catalog
 	changed map[string]bool    // keys of rows that may differ
 	own     map[types.OID]bool // databases whose objects are the draft's own copy
+	drawn   OIDRange
 }
 
 // Change is one catalog row to write; Value nil deletes it.
@@ -28,7 +30,7 @@ type Change struct {
 // NewEdit starts an edit of a catalog, which stays as it is.
 func NewEdit(c *Catalog) *Edit {
 	draft := *c
-	draft.within, draft.history = nil, nil
+	draft.within, draft.history, draft.cursor = nil, nil, 0
 	draft.relations, draft.search = c.relations.clone(), c.search.clone()
 	draft.roles = maps.Clone(c.roles)
 	draft.enums = maps.Clone(c.enums)
@@ -48,7 +50,7 @@ func (e *Edit) Catalog() *Catalog { return e.draft }
 // Rows may still be asked.
 func (e *Edit) Finish(version uint64) *Catalog {
 	next := *e.draft
-	next.version, next.within = version, &withins{}
+	next.version, next.within, next.own, next.reads = version, &withins{}, nil, nil
 	next.registerEnums()
 	next.registerComposites()
 	return &next
@@ -56,8 +58,9 @@ func (e *Edit) Finish(version uint64) *Catalog {
 
 // NextOID draws the number of a new object.
 func (e *Edit) NextOID() types.OID {
-	oid := e.draft.nextOID
-	e.draft.nextOID++
+	oid := cmp.Or(e.drawn[1], e.base.cursor, e.draft.nextOID)
+	e.drawn = OIDRange{cmp.Or(e.drawn[0], oid), oid + 1}
+	e.draft.nextOID = max(e.draft.nextOID, oid+1)
 	e.changed[counterKey] = true
 	return oid
 }

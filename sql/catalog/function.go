@@ -152,7 +152,12 @@ func (s functions) remove(oid types.OID) {
 }
 
 // FunctionByOID finds a routine in whichever database it is.
-func (c *Catalog) FunctionByOID(oid types.OID) (*Function, bool) { return c.functions.byOID.get(oid) }
+func (c *Catalog) FunctionByOID(oid types.OID) (*Function, bool) {
+	if c.reads != nil {
+		c.reads.add(rowLock(oidKey(functionRow, oid)), false)
+	}
+	return c.functions.byOID.get(oid)
+}
 
 // Functions returns the database's routines in order of OID.
 func (c *Catalog) Functions() []*Function {
@@ -167,6 +172,9 @@ func (c *Catalog) Functions() []*Function {
 
 // FunctionsNamed returns the database's routines of a name in all schemas, in order of OID.
 func (c *Catalog) FunctionsNamed(name string) []*Function {
+	if c.reads != nil {
+		c.reads.add(functionLock(c.number, name), false)
+	}
 	var out []*Function
 	for key, f := range c.functions.byName.from(functionKey{database: c.number, name: name}) {
 		if key.database != c.number || key.name != name {

@@ -34,6 +34,7 @@ const (
 type row struct {
 	Format    int        `json:"format"`
 	NextOID   *types.OID `json:"nextOID,omitempty"`
+	Pending   OIDRanges  `json:"pending,omitempty"`  // beside NextOID
 	OneShard  bool       `json:"oneShard,omitempty"` // beside NextOID
 	SystemID  string     `json:"systemID,omitempty"` // beside NextOID
 	Database  *Database  `json:"database,omitempty"`
@@ -88,7 +89,7 @@ func (c *Catalog) encodeRow(key string) ([]byte, error) {
 func (c *Catalog) row(key string) (row, bool) {
 	switch key {
 	case counterKey:
-		return row{NextOID: &c.nextOID, OneShard: c.oneShard, SystemID: c.systemID}, c.nextOID != 0
+		return row{NextOID: &c.nextOID, Pending: c.pending, OneShard: c.oneShard, SystemID: c.systemID}, c.nextOID != 0
 	case databaseKey:
 		d, ok := c.spaces[0]
 		return row{Database: d.described()}, ok && d.database.Name != ""
@@ -111,7 +112,7 @@ func (c *Catalog) row(key string) (row, bool) {
 		t, ok := c.enums[oid]
 		return row{Enum: t}, ok
 	case functionRow:
-		f, ok := c.FunctionByOID(oid)
+		f, ok := c.functions.byOID.get(oid)
 		return row{Function: f}, ok
 	case domainRow:
 		d, ok := c.domains[oid]
@@ -263,7 +264,7 @@ func (c *Catalog) loadRow(key, value []byte) error {
 func (c *Catalog) addRow(key []byte, r row) error {
 	switch {
 	case r.NextOID != nil:
-		c.nextOID, c.oneShard, c.systemID = *r.NextOID, r.OneShard, r.SystemID
+		c.nextOID, c.pending, c.oneShard, c.systemID = *r.NextOID, r.Pending, r.OneShard, r.SystemID
 	case r.Database != nil:
 		c.spaceOf(numberOf(r.Database.OID)).database = *r.Database
 	case r.Extension != nil:

@@ -41,9 +41,8 @@ func (c *Catalog) ByStorage(id StorageID) (*Relation, bool) {
 	return nil, false
 }
 
-// Released reports whether a table had a storage id, and none has it now. An id that an open
-// transaction has drawn is above all numbers of the catalog.
+// Released reports whether a table had a storage id, and none has it now.
 func (c *Catalog) Released(id StorageID) bool {
 	_, used := c.ByStorage(id)
-	return !used && types.OID(id) < c.nextOID
+	return !used && c.Given(types.OID(id))
 }

@@ -58,7 +58,7 @@ func filledViews(c *feed.Commit) (views []*catalog.Relation) {
 	oids := slices.Clone(c.Truncated)
 	for _, row := range c.CatalogRows {
 		if catalog.IsRelation(row.Key) {
-			if oid := types.OID(binary.BigEndian.Uint32(row.Key[1:])); oid >= c.Before.NextOID() {
+			if oid := types.OID(binary.BigEndian.Uint32(row.Key[1:])); !c.Before.Given(oid) {
 				oids = append(oids, oid)
 			}
 		}

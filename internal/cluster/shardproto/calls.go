@@ -43,12 +43,14 @@ const (
 
 // The catalog and definitions.
 const (
-	CatalogVersion = "SELECT helios.catalog_version()"
-	CatalogChanges = "SELECT helios.catalog_changes($1)"
-	LockCatalog    = "SELECT helios.lock_catalog()"
-	FillIndex      = "SELECT helios.fill_index($1, $2)"
-	SampleTable    = "SELECT helios.sample_table($1, $2)"
-	SetStatistics  = "SELECT helios.set_statistics($1)"
+	CatalogVersion  = "SELECT helios.catalog_version()"
+	CatalogChanges  = "SELECT helios.catalog_changes($1)"
+	LockCatalog     = "SELECT helios.lock_catalog()"
+	LockDefinition  = "SELECT helios.lock_definition($1)"
+	SealDefinitions = "SELECT helios.seal_definitions($1)"
+	FillIndex       = "SELECT helios.fill_index($1, $2)"
+	SampleTable     = "SELECT helios.sample_table($1, $2)"
+	SetStatistics   = "SELECT helios.set_statistics($1)"
 )
 
 // Sequences. The first parameter is the sequence and the second the number of slots in every call.

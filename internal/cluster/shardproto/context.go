@@ -56,6 +56,10 @@ type Context struct {
 	SerialSnapshot hlc.Timestamp
 	// ChecksKeys marks a statement of a serializable transaction whose reads count only if it fails.
 	ChecksKeys bool
+	// Base is the catalog version on which the transaction's own definitions build, and FirstOID the
+	// first number that a definition draws (T22). They need protocol.Serializable.
+	Base     uint64
+	FirstOID types.OID
 
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
@@ -122,6 +126,12 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	w.flag('h', c.ShortLockWait)
 	if c.SkipLocked != 0 {
 		w.number('l', uint64(c.SkipLocked))
+	}
+	if c.Base != 0 {
+		w.number('x', c.Base)
+	}
+	if c.FirstOID != 0 {
+		w.number('i', uint64(c.FirstOID))
 	}
 	if c.Serializable {
 		w.number('z', uint64(c.SerialSnapshot))
@@ -227,6 +237,10 @@ func (c *Context) setNumber(key, value string) error {
 		c.ShortLockWait = n == 1
 	case "z":
 		c.Serializable, c.SerialSnapshot = true, hlc.Timestamp(n)
+	case "x":
+		c.Base = n
+	case "i":
+		c.FirstOID = types.OID(n)
 	case "y":
 		c.ChecksKeys = n == 1
 	case "l":

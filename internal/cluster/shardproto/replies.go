@@ -65,6 +65,20 @@ func ParseFinished(text string) (f Finished, err error) {
 	return f, err
 }
 
+// Reservation is the reply to LockDefinition.
+type Reservation struct {
+	Version uint64    // of the catalog, under the locks
+	First   types.OID // of the reserved numbers; 0 for none
+}
+
+func (r Reservation) String() string { return fmt.Sprintf("%d %d", r.Version, r.First) }
+
+// ParseReservation reads what Reservation.String wrote.
+func ParseReservation(text string) (r Reservation, err error) {
+	_, err = fmt.Sscan(text, &r.Version, &r.First)
+	return r, err
+}
+
 // Block is the reply to SequenceBlock: Count values from First on, Step apart.
 type Block struct{ First, Count, Step int64 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // MarkKey is the row that every DDL statement writes. Its timestamp is the catalog's version, and its
-// lock serializes DDL.
+// lock is held by every definition: shared, or exclusively by one that must be alone.
 var MarkKey = []byte{'C'}
 
 // Kept bounds the recent versions, and separately those that were read again for old snapshots.

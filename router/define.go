@@ -1,0 +1,133 @@
+package router
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// definer applies a statement on the router, beside the definitions of other open transactions
+// (T22). It implements ddllock.Transaction.
+type definer struct {
+	*definition
+	ctx  context.Context
+	stmt sql.Statement
+}
+
+func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
+	t := d.t
+	change, err := ddl.Apply(cat, d.stmt, ddl.Env{
+		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password, Protocol: d.version,
+		Bind: plan.Env{Functions: t.r.Functions(), Builtin: d.env.Builtin},
+	})
+	if err == nil {
+		err = requireProtocol(d.ctx, t.r, change.Protocol)
+	}
+	return change, err
+}
+
+// Lock waits as long as the session permits: these locks keep no reader or writer of rows waiting.
+func (d definer) Lock(ctx context.Context, f catalog.Footprint) (types.OID, error) {
+	request, err := json.Marshal(f)
+	if err != nil {
+		return 0, err
+	}
+	id, err := lowestOf(d.s.m)
+	if err != nil {
+		return 0, err
+	}
+	var got shardproto.Reservation
+	w := d.s.newWork()
+	w.add(id, lockTimeout(d.t.o.Info.LockTimeout()), nil, nil)
+	w.add(id, remote.Statement{SQL: shardproto.LockDefinition, Params: []remote.Param{textParam(string(request))}}, nil, func(a answer) (err error) {
+		got, err = shardproto.ParseReservation(string(a.rows[0][0]))
+		return err
+	})
+	err = w.run(ctx, false)
+	d.locked = got.Version
+	return got.First, err
+}
+
+func (d definer) Newest(ctx context.Context) (cat *catalog.Catalog, err error) {
+	r := d.t.r
+	switch known := r.Catalog().Version(); {
+	case d.locked > known:
+		err = r.reload(ctx, d.locked)
+	case d.locked < known: // nothing is locked yet, or a failover may have lost the router's version
+		_, err = r.renew(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := d.t.Rebase(); err != nil {
+		return nil, err
+	}
+	d.env.Builtin = session.Renewed(d.env.Builtin)
+	return d.t.Catalog(), nil
+}
+
+// Rebase moves the transaction's draft onto the router's catalog.
+func (t *Tx) Rebase() error {
+	base := t.r.Catalog()
+	if !t.concurrent || t.draft == nil || t.draft.Version() == base.Version() {
+		return nil
+	}
+	next, err := t.draft.Rebase(base)
+	if err != nil {
+		return serialization(err, "the schema has changed")
+	}
+	t.draft = next
+	return nil
+}
+
+// base returns the version of the catalog on which the statement's draft builds; 0 without one.
+func (s *statement) base() uint64 {
+	switch t := s.t; {
+	case s.defining != nil:
+		return s.defining.before.Version()
+	case !t.concurrent || t.draft == nil:
+		return 0
+	case s.q != nil:
+		return s.q.CatalogVersion
+	}
+	return s.t.draft.Version()
+}
+
+// seal completes the transaction's definitions on the lowest shard, which orders them among those
+// of others, and then alike on the other shards.
+func (t *Tx) seal(ctx context.Context) error {
+	m, err := t.r.clusterMap()
+	if err != nil {
+		return err
+	}
+	s := &statement{t: t, r: t.r, m: m, settings: t.settings()}
+	ctx, done := s.watched(ctx)
+	defer done()
+	ids, sealing := slices.Sorted(slices.Values(t.order)), "{}"
+	for _, part := range [][]cluster.ShardID{ids[:1], ids[1:]} {
+		w := s.newWork()
+		for _, id := range part {
+			w.add(id, remote.Statement{SQL: shardproto.SealDefinitions, Params: []remote.Param{textParam(sealing)}}, nil, func(a answer) error {
+				sealing = string(a.rows[0][0])
+				return nil
+			})
+		}
+		if err := w.run(ctx, false); err != nil {
+			if types.CodeOf(err) == "57P03" {
+				err = serialization(err, "a shard has lost its primary")
+			}
+			return deadlocked(ctx, public(err))
+		}
+	}
+	return nil
+}
