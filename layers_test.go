@@ -65,7 +65,7 @@ var layers = map[string]layer{
 	"internal/sql/pghash": {0, []string{"types"}},
 
 	"sql/catalog": {2, []string{"internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
-	"txn":         {2, []string{"internal/shard/serial", "hlc", "storage", "types"}},
+	"txn":         {2, []string{"internal/shard/serial", "internal/sql/tablelock", "hlc", "storage", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
@@ -83,7 +83,7 @@ var layers = map[string]layer{
 	"internal/sql/maxsim":         {0, []string{"distance", "types"}},
 	"internal/monitor/recall":     {2, []string{"internal/retry", "types"}},
 	"internal/monitor/stmtlog":    {3, []string{"internal/monitor/sqltext", "sql"}},
-	"internal/monitor/routers":    {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "types"}},
+	"internal/monitor/routers":    {3, []string{"internal/monitor/sqlmetrics", "internal/monitor/stmtstats", "internal/sql/tablelock", "types"}},
 
 	"internal/changes/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
@@ -97,9 +97,10 @@ var layers = map[string]layer{
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog":        {4, []string{"internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
-	"internal/shard/serial": {1, []string{"hlc", "types"}},
-	"internal/sql/ddllock":  {5, []string{"sql", "sql/catalog", "sql/ddl", "types"}},
-	"internal/shard/record": {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
+	"internal/shard/serial":  {1, []string{"hlc", "types"}},
+	"internal/sql/ddllock":   {5, []string{"internal/sql/tablelock", "sql", "sql/catalog", "sql/ddl", "types"}},
+	"internal/sql/tablelock": {0, []string{"types"}},
+	"internal/shard/record":  {4, []string{"hlc", "placement", "storage", "twophase", "types", "wal"}},
 
 	"sql/temp": {5, []string{"sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
 
@@ -115,6 +116,7 @@ var layers = map[string]layer{
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
+		"internal/retry", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify", "hlc",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
@@ -131,14 +133,14 @@ var layers = map[string]layer{
 		"internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
-		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock",
+		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/changes/history", "internal/cluster/protocol",
 		"session", "sql/builtin", "sql/catalog", "cluster", "distance", "sql/ddl", "sql/exec", "hashring", "hlc",
 		"placement", "sql/pgcatalog", "sql/plan", "sql", "storage", "twophase", "txn", "types", "vecindex", "vectorpart", "wal",
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
-		"internal/sql/ddllock",
+		"internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/retry",

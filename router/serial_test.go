@@ -87,11 +87,7 @@ func (w *world) connectAlone() func() *client {
 // onEachEngine runs a test through two routers of three shards, and on a standalone server.
 func onEachEngine(t *testing.T, test func(t *testing.T, connect func() *client)) {
 	t.Parallel()
-	t.Run("routers", func(t *testing.T) {
-		w := newWorld(t, 3)
-		routers, n := [...]func() *client{w.connector(1), w.connector(2)}, 0
-		test(t, func() *client { n++; return routers[n%2]() })
-	})
+	t.Run("routers", func(t *testing.T) { test(t, newWorld(t, 3).routerPair()) })
 	t.Run("standalone", func(t *testing.T) { test(t, newWorld(t, 1).connectAlone()) })
 }
 

@@ -61,7 +61,7 @@ func (s *statement) virtualRows(ctx context.Context, rel *catalog.Relation) ([]t
 	}
 	if rel.Schema == "pg_catalog" && rel.Name == "pg_locks" {
 		locks, err := s.r.Locks(ctx)
-		return session.LockRows(s.t.Catalog().Database().OID, locks), err
+		return session.LockRows(s.t.Catalog().Database().OID, append(locks, info.TableLocks(ctx))), err
 	}
 	return s.r.viewOf(info.Catalog(s.t.Catalog())).Rows(rel, info)
 }

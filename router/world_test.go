@@ -18,6 +18,8 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/router"
@@ -36,7 +38,8 @@ type world struct {
 	current *cluster.Map
 	nodes   map[string]*node // by address
 	fault   wireFault
-	limits  router.Limits // of routers made from now on
+	limits  router.Limits  // of routers made from now on
+	group   *routers.Group // likewise
 
 	spill    int64           // shards' TxSpillBytes, 0 for the usual
 	connsMax int             // of a router's pools, 0 for the usual
@@ -129,7 +132,7 @@ func (n *node) start() {
 	if err := s.Adopt(ctx, n.w.mapNow()); err != nil {
 		t.Fatal(err)
 	}
-	engine := shard.NewEngine(s, shard.EngineOptions{})
+	engine := shard.NewEngine(s, shard.EngineOptions{Protocol: func() protocol.Version { return protocol.Newest }})
 	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return engine, nil }})
 	run.server, err = pgwire.New(pgwire.Options{
 		Auth: letIn{}, Log: slog.New(slog.DiscardHandler),
@@ -419,7 +422,7 @@ func (w *world) newRouter(incarnation uint32) *router.Router {
 		reads = shards
 	}
 	r, err := router.New(context.Background(), router.Options{
-		Map: see, Refresh: refresh, Shards: shards, Reads: reads, Incarnation: incarnation, Limits: w.limits,
+		Map: see, Refresh: refresh, Shards: shards, Reads: reads, Incarnation: incarnation, Limits: w.limits, Routers: w.group,
 		Wall: func() int64 { return time.Now().UnixMilli() + w.ahead.Load() },
 		AssignUnits: func(ctx context.Context, table uint32, set cluster.CellSet) error {
 			err := w.change(func(m *cluster.Map) (*cluster.Map, error) { return m.WithCells(table, set) })

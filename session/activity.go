@@ -28,6 +28,8 @@ func (h *Host) Answer(request routers.Request) (reply routers.Reply, ok bool) {
 		reply.Statements = h.statements.Snapshot()
 	case routers.Reset:
 		h.statements.Reset(request.Match)
+	case routers.TableLocks, routers.CloseGate:
+		reply.TableLocks = h.tableLocks(request)
 	case routers.Load:
 		reply.Load = h.metrics.Load()
 	default:
@@ -148,7 +150,7 @@ func (h *Host) reachableLocks(ctx context.Context) [][]Lock {
 	ctx, cancel := context.WithTimeout(ctx, waitsTimeout)
 	defer cancel()
 	shards, _ := lister.Locks(ctx)
-	return shards
+	return append(shards, h.sessionLocks(ctx))
 }
 
 // maySeeRole reports whether a session may see the statements of a role: it needs the privileges

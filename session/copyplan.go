@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -24,6 +25,9 @@ type plannedSink struct {
 
 // openCopy returns the sink for the rows of COPY FROM, and fires the BEFORE STATEMENT triggers.
 func openCopy(ctx context.Context, s *Session, rel *catalog.Relation, columns []int16, where sql.Expr, env *exec.Env) (RowSink, error) {
+	if _, err := s.tables.take(ctx, s.tx.tx, rel, tablelock.RowExclusive); err != nil {
+		return nil, err
+	}
 	switch {
 	case plansCopy(s, rel, where):
 	case rel.Temp:

@@ -149,6 +149,9 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if err != nil {
 		return "", err
 	}
+	if err := s.awaitReaders(ctx, tx, stmt); err != nil {
+		return "", err
+	}
 	s.tx.ran, s.tx.ddl = true, true
 	env := s.execEnv(nil)
 	env.Log, env.Builtin.Ctx = &exec.KeyLog{}, ctx
@@ -386,7 +389,11 @@ func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
 		return err
 	}
 	for _, name := range x.Tables {
-		rel, err := s.relation(s.catalog(), name)
+		cat := s.catalog()
+		rel, err := s.relation(cat, name)
+		if again, _ := s.renewed(err, cat.Version()); again {
+			rel, err = s.relation(s.catalog(), name)
+		}
 		if err != nil {
 			return err
 		}
@@ -405,7 +412,7 @@ func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
 			if p.Rel.Temp || p.Rel.Virtual { // nobody else has it, or nobody changes it
 				continue
 			}
-			if err := tx.Lock(ctx, p.Rel, x.Mode, x.NoWait); err != nil {
+			if err := s.tables.lock(ctx, tx, p.Rel, x.Mode, x.NoWait); err != nil {
 				return err
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
 	"github.com/heliosdb/helios/internal/sql/notify"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
@@ -98,6 +99,7 @@ type Host struct {
 
 	tempPlans atomic.Uint64 // numbers of Session.tempPlans
 	changes   changes
+	gates     tablelock.Gates
 	databases sync.Map // types.OID → *databaseCounts
 
 	mu struct {

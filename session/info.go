@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -38,6 +39,8 @@ type Info struct {
 	tracker *tracker // nil if the session's statements are not tracked
 
 	copying atomic.Pointer[copyProgress] // nil unless a COPY runs
+
+	tables tablelock.Holder
 
 	token atomic.Uint64 // see SetToken
 	given atomic.Uint64 // see GiveToken

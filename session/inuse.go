@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/ddllock"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/plan"
@@ -19,6 +21,25 @@ func (s *Session) notInUse(ctx context.Context, stmt sql.Statement) error {
 	command, tables := s.redefined(stmt)
 	for _, rel := range tables {
 		if err := s.unused(ctx, command, rel); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitReaders implements helios.ddl_waits_for_readers: a definition first locks its tables as LOCK
+// TABLE does.
+func (s *Session) awaitReaders(ctx context.Context, tx Tx, stmt sql.Statement) error {
+	if mode, _ := ddllock.TableMode(stmt); mode != tablelock.AccessExclusive || s.inner() || !s.values.on("helios.ddl_waits_for_readers") {
+		return nil
+	}
+	const words = "access exclusive"
+	_, tables := s.redefined(stmt)
+	for _, rel := range tables {
+		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Temp || s.mayLock(&plan.Permission{Rel: rel}, words) != nil {
+			continue // the definition reports what is wrong
+		}
+		if err := s.tables.lock(ctx, tx, rel, words, false); err != nil {
 			return err
 		}
 	}

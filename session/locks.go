@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -70,17 +71,20 @@ func (l *Lock) kind() string {
 	return "transactionid"
 }
 
-// blocks tells whether a lock that is held keeps a waiter from its own, on the same shard.
+// blocks tells whether a lock keeps a waiter from its own, on the same shard. For a table that is also
+// one that is ahead in the queue.
 func (l *Lock) blocks(waiter *Lock) bool {
-	if !l.Granted || waiter.Granted || l.Owner == waiter.Owner {
+	ahead := waiter.Relation != 0 && l.Since.Before(waiter.Since)
+	if !l.Granted && !ahead || waiter.Granted || l.Owner == waiter.Owner {
 		return false
 	}
-	shared := func(mode string) bool { return mode == "RowExclusiveLock" || mode == "ShareLock" }
 	switch {
 	case waiter.Relation != 0:
-		return l.Relation == waiter.Relation && !(shared(l.Mode) && shared(waiter.Mode))
+		held, _ := tablelock.Parse(l.Mode)
+		wanted, _ := tablelock.Parse(waiter.Mode)
+		return l.Relation == waiter.Relation && held.Conflicts().Has(wanted)
 	case waiter.Advisory != nil:
-		return l.Advisory != nil && *l.Advisory == *waiter.Advisory && !(shared(l.Mode) && shared(waiter.Mode))
+		return l.Advisory != nil && *l.Advisory == *waiter.Advisory && (l.Mode != "ShareLock" || waiter.Mode != "ShareLock")
 	}
 	return l.Transaction != 0 && l.Transaction == waiter.Transaction
 }
@@ -97,25 +101,56 @@ func (s *Session) blocking(ctx context.Context, pid uint32) (types.Value, error)
 		return types.Null, err
 	}
 	var out []types.Value
+	for _, holder := range blockersOf(append(shards, s.info.TableLocks(ctx)), pid) {
+		out = append(out, types.Int(int64(holder)))
+	}
+	return types.NewArray(types.Int4OID, out), nil
+}
+
+// blockersOf returns the processes that a process waits for, each once.
+func blockersOf(shards [][]Lock, pid uint32) (pids []uint32) {
 	for _, locks := range shards {
 		for i := range locks {
 			if locks[i].PID != pid || locks[i].Granted {
 				continue
 			}
 			for _, holder := range holders(locks, &locks[i]) {
-				if v := types.Int(int64(holder)); !slices.Contains(out, v) {
-					out = append(out, v)
+				if !slices.Contains(pids, holder) {
+					pids = append(pids, holder)
 				}
 			}
 		}
 	}
-	return types.NewArray(types.Int4OID, out), nil
+	return pids
+}
+
+// distinctLocks keeps one row for each lock of a process on a table, which is granted only once it is
+// on all shards, and one for a wait for several transactions.
+func distinctLocks(shards [][]Lock) (out []Lock) {
+	type identity struct {
+		pid      uint32
+		relation types.OID
+		mode     string
+	}
+	places := map[identity]int{}
+	for _, l := range slices.Concat(shards...) {
+		id := identity{l.PID, l.Relation, l.Mode}
+		switch i, seen := places[id]; {
+		case l.PID == 0 || l.Advisory != nil || l.Relation == 0 && l.Granted:
+			out = append(out, l)
+		case !seen:
+			places[id], out = len(out), append(out, l)
+		case !l.Granted && out[i].Granted:
+			out[i] = l
+		}
+	}
+	return out
 }
 
 // LockRows are the rows of pg_locks.
 func LockRows(database types.OID, shards [][]Lock) []types.Row {
 	var out []types.Row
-	for _, l := range slices.Concat(shards...) {
+	for _, l := range distinctLocks(shards) {
 		row := make(types.Row, 16)
 		row[0] = types.Text(l.kind())
 		switch {

@@ -175,6 +175,11 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if err != nil {
 		return err
 	}
+	if waited, err := s.tables.enter(ctx, tx, q); err != nil {
+		return err
+	} else if waited {
+		return s.openOnce(ctx, po)
+	}
 	s.tx.ran = true
 	if q.Brief() {
 		return s.openBrief(ctx, tx, q, po)

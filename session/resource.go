@@ -67,7 +67,8 @@ func newResources(s *Session) resources {
 			return s.begun(ctx)
 		},
 	}
-	return resources{&s.deferred, &s.portals, &s.temp, &s.notifications, &s.advisory}
+	s.tables = tableLocks{info: s.info, engine: s.engine}
+	return resources{&s.deferred, &s.portals, &s.temp, &s.notifications, &s.tables, &s.advisory}
 }
 
 func (list resources) each(phase func(resource) error) error {

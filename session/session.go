@@ -48,12 +48,13 @@ type Session struct {
 	reported  *values                           // that report has compared last
 	lastDrawn types.OID                         // the sequence that lastval is about
 
-	resources     resources // the five below
+	resources     resources // the six below
 	deferred      deferredQueue
 	portals       portalSet
 	temp          tempSchema
 	notifications notifications
 	advisory      advisoryLocks
+	tables        tableLocks
 
 	routines   routineHost
 	restrictor restrictor

@@ -229,17 +229,17 @@ func (e *Engine) lockList() []session.Lock {
 	pids := e.lockPIDs()
 	var out []session.Lock
 	shown := map[txn.ID]bool{}
-	holder := map[string]txn.ID{}
+	blockers := map[txn.ID][]txn.ID{}
+	for _, edge := range e.locks.Edges() {
+		blockers[edge.Waiter] = append(blockers[edge.Waiter], edge.Holder)
+	}
 	for _, h := range e.locks.List() {
 		l := session.Lock{Owner: uint64(h.ID), PID: pids[h.ID], Granted: h.Granted, Since: h.Since}
 		switch h.Key[0] {
-		case 't':
-			l.Relation = types.OID(binary.BigEndian.Uint32([]byte(h.Key[1:5])))
-			if rel, ok := e.Catalog().ByStorage(catalog.StorageID(l.Relation)); ok {
+		case 't', declaredTag, gateTag:
+			l.Relation, l.Mode = types.OID(binary.BigEndian.Uint32([]byte(h.Key[1:5]))), h.Mode.Table().String()
+			if rel, ok := e.Catalog().ByStorage(catalog.StorageID(l.Relation)); ok && h.Key[0] == 't' {
 				l.Relation = rel.OID
-			}
-			if l.Mode = "RowExclusiveLock"; h.Mode == txn.Update {
-				l.Mode = "AccessExclusiveLock"
 			}
 		case 'a':
 			l.Advisory = &session.AdvisoryKey{
@@ -250,16 +250,17 @@ func (e *Engine) lockList() []session.Lock {
 				l.Mode = "ExclusiveLock"
 			}
 		default: // of a row, a unique value or the catalog
-			if h.Granted {
-				holder[h.Key] = h.ID
-				if shown[h.ID] {
-					continue
+			if !h.Granted {
+				for _, id := range blockers[h.ID] {
+					l.Transaction, l.Mode = uint64(id), "ShareLock"
+					out = append(out, l)
 				}
-				shown[h.ID] = true
-				l.Transaction, l.Mode = uint64(h.ID), "ExclusiveLock"
-			} else {
-				l.Transaction, l.Mode = uint64(holder[h.Key]), "ShareLock"
 			}
+			if !h.Granted || shown[h.ID] {
+				continue
+			}
+			shown[h.ID] = true
+			l.Transaction, l.Mode = uint64(h.ID), "ExclusiveLock"
 		}
 		out = append(out, l)
 	}

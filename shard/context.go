@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/serial"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -18,6 +19,7 @@ import (
 type statementContext struct {
 	shardproto.Context
 	bulk    bool             // a definition may bulk load its indexes
+	mode    tablelock.Mode   // in which PostgreSQL locks a definition's tables
 	drawn   catalog.OIDRange // the numbers of a definition's new objects
 	version protocol.Version // with which a definition is applied
 	newest  bool             // the statement reads the newest rows, whatever the transaction's snapshot

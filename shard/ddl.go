@@ -59,6 +59,9 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath, session.ConstantSettings(t.o.Info)); err != nil {
 		return "", err
 	}
+	if err := t.declareLocks(ctx, stmt, before, change.Edit); err != nil {
+		return "", err
+	}
 	draft := t.draft
 	if err = t.alter(ctx, before, change); err == nil && t.draft != draft { // else IF EXISTS made it do nothing
 		err = logDefinition(t, stmt, env.Builtin.SearchPath, before, change)
@@ -204,7 +207,7 @@ func (t *Tx) startSequences(ctx context.Context, before *catalog.Catalog, change
 func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fill) error {
 	switch f.Kind {
 	case ddl.LockTable, ddl.FillKeys: // a router fills them
-		return t.tx.Lock(ctx, tableLock(before, f.Table), txn.Update, txn.Block, 0)
+		return t.excludeWriters(ctx, before, f.Table)
 	case ddl.DropSequence:
 		return nil // its number is never given again, so its mark is never read
 	case ddl.SetSequence:
@@ -216,7 +219,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		}
 	}
 	if !f.Online {
-		if err := t.tx.Lock(ctx, tableLock(before, f.Table), txn.Update, txn.Block, 0); err != nil {
+		if err := t.excludeWriters(ctx, before, f.Table); err != nil {
 			return err
 		}
 	}

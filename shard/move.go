@@ -274,7 +274,7 @@ func (s *Shard) sealApplied(units []placement.Unit) (sealed hlc.Timestamp, appli
 func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 	return slices.ContainsFunc(p.Keys, func(k []byte) bool { return s.inUnits(k, units) }) ||
 		slices.ContainsFunc(p.Locks, func(l storage.Lock) bool {
-			return (l.Key[0] == tablecodec.RowTag || txn.Mode(l.Strength) == txn.Update) && s.inUnits(l.Key, units)
+			return (l.Key[0] == tablecodec.RowTag || txn.Mode(l.Strength).Table().BlocksWriters()) && s.inUnits(l.Key, units)
 		})
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -33,7 +34,7 @@ func (e earlyRelease) plan(gid string, id txn.ID, commit hlc.Timestamp) (release
 		case key[0] == tablecodec.RowTag:
 		case key[0] == 'u':
 			lazy = false // its waiters need the record
-		case mode != txn.KeyShare || !plainTable(cat, key):
+		case mode != txn.KeyShare && mode != txn.OfTable(tablelock.RowShare) || !plainTable(cat, key):
 			return nil, false
 		}
 	}

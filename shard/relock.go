@@ -8,6 +8,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -105,7 +106,7 @@ func (s *Shard) relockTables(ctx context.Context, o *relocked, p storage.Prepare
 		if err != nil {
 			return err
 		}
-		if taken && txn.Mode(l.Strength) == txn.Update {
+		if taken && txn.Mode(l.Strength).Table() >= tablelock.Exclusive {
 			o.whole[table] = struct{}{}
 		}
 	}

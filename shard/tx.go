@@ -9,7 +9,6 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
-	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/placement"
@@ -150,35 +149,6 @@ func (t *Tx) writable() error {
 
 // EndStatement reports the timestamp that a router hears of.
 func (t *Tx) EndStatement(error) { t.c.heard(t.e.Visible()) }
-
-// Lock is LOCK TABLE: the modes that exclude writers take the table's lock alone.
-func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, mode string, noWait bool) error {
-	if m := t.c.takeContext(); m.GID != "" {
-		t.e.enlist(t, m.GID)
-	}
-	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
-	strength := txn.KeyShare
-	switch mode {
-	case "access share", "row share", "row exclusive":
-	default:
-		strength = txn.Update
-	}
-	wait := txn.Block
-	if noWait {
-		wait = txn.NoWait
-	}
-	alone := !t.tx.Dirty()
-	for {
-		if err := t.lock(ctx, tablecodec.TableLock(rel.StorageID()), strength, wait, 0); err != nil {
-			return t.lost(err, alone)
-		}
-		now, exists := t.e.Catalog().ByOID(rel.OID)
-		if !exists || now.StorageID() == rel.StorageID() || t.defines(rel) {
-			return nil
-		}
-		rel = now // the lock goes with the storage, which the last holder has replaced
-	}
-}
 
 // lock is the lock of a statement that says how it waits. NOWAIT and SKIP LOCKED take for free
 // what a transaction holds here that is decided: its client was told so, and may be the one

@@ -77,7 +77,7 @@ func (s vectorHost) PauseApply() (resume func()) {
 }
 
 func (s vectorHost) Writers(table catalog.StorageID) []txn.ID {
-	return s.locks.Holders(string(tablecodec.TableLock(table)))
+	return s.locks.Writers(string(tablecodec.TableLock(table)))
 }
 
 func (s vectorHost) LogDrop(ctx context.Context, lo, hi []byte) error {

@@ -83,7 +83,7 @@ func (e *Engine) virtualRows(ctx context.Context, t *Tx, rel *catalog.Relation) 
 	case preparedXactsOID:
 		return e.preparedRows(t)
 	case LocksOID:
-		return session.LockRows(t.Catalog().Database().OID, [][]session.Lock{e.lockList()}), nil
+		return session.LockRows(t.Catalog().Database().OID, [][]session.Lock{e.lockList(), t.o.Info.TableLocks(t.o.Info.Context())}), nil
 	}
 	return e.view(t.o.Info.Catalog(t.Catalog())).Rows(rel, t.o.Info)
 }

@@ -16,14 +16,14 @@ import (
 // over. Nobody waits for it: who writes later does so by the newest catalog.
 func (s *Shard) WaitWriters(ctx context.Context, table types.OID) error {
 	key := string(tableLock(s.Catalog(), table))
-	before := s.locks.Holders(key)
+	before := s.locks.Writers(key)
 	tick := time.NewTicker(writersTick)
 	defer tick.Stop()
 	for {
 		if err := s.pipeline.Serving(); err != nil {
 			return err
 		}
-		now := s.locks.Holders(key)
+		now := s.locks.Writers(key)
 		if !slices.ContainsFunc(before, func(id txn.ID) bool { return slices.Contains(now, id) }) {
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -23,6 +24,11 @@ import (
 // begin prepares a statement's first write to a table: the primary, a lock against DDL, a
 // plan that is still the newest schema's, no write to a unit that is about to move.
 func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, error) {
+	return s.beginIn(ctx, rel, txn.KeyShare)
+}
+
+// beginIn is begin with a mode for the table's lock.
+func (s *source) beginIn(ctx context.Context, rel *catalog.Relation, mode txn.Mode) (*table, error) {
 	if err := s.e.pipeline.Serving(); err != nil {
 		return nil, err
 	}
@@ -32,7 +38,7 @@ func (s *source) begin(ctx context.Context, rel *catalog.Relation) (*table, erro
 	if err := s.t.writable(); err != nil {
 		return nil, err
 	}
-	if err := s.t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.Block, 0); err != nil {
+	if err := s.t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), mode, txn.Block, 0); err != nil {
 		return nil, err
 	}
 	if err := s.unchanged(rel); err != nil {
@@ -488,7 +494,7 @@ func (s *source) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []typ
 }
 
 func (s *source) lockTarget(ctx context.Context, target plan.LockTarget, row types.Row, mode txn.Mode, wait txn.Wait) error {
-	t, err := s.begin(ctx, target.Rel)
+	t, err := s.beginIn(ctx, target.Rel, s.t.tableMode(tablelock.RowShare))
 	if err != nil {
 		return err
 	}

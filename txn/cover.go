@@ -51,8 +51,8 @@ func (l *Locks) holds(id ID, key string, mode Mode) bool {
 	if lk == nil {
 		return false
 	}
-	held, ok := lk.mode(id)
-	return ok && held >= mode
+	held, _ := lk.modes(id)
+	return held.covers(mode)
 }
 
 // drop gives back the locks of id that covered tells of, corrects its marks, which ascend, and

@@ -11,7 +11,7 @@ import (
 )
 
 // Mode is the strength of a row lock, weakest first, with PostgreSQL's conflicts
-// (documentation, table "Conflicting Row-Level Locks").
+// (documentation, table "Conflicting Row-Level Locks"). OfTable gives the modes of table locks.
 type Mode uint8
 
 // Modes of row locks. An UPDATE that leaves a row's keys alone takes NoKeyUpdate, which
@@ -22,14 +22,6 @@ const (
 	NoKeyUpdate
 	Update
 )
-
-// conflicts[a][b] tells whether a lock of mode a keeps b out.
-var conflicts = [4][4]bool{
-	KeyShare:    {Update: true},
-	Share:       {NoKeyUpdate: true, Update: true},
-	NoKeyUpdate: {Share: true, NoKeyUpdate: true, Update: true},
-	Update:      {KeyShare: true, Share: true, NoKeyUpdate: true, Update: true},
-}
 
 // Wait says what to do when a lock is not free.
 type Wait uint8
@@ -77,8 +69,8 @@ type lock struct {
 }
 
 type holder struct {
-	id   ID
-	mode Mode
+	id    ID
+	modes modeSet
 }
 
 // grip is what a transaction has taken at once: a key, or those of a run from a place on, or more
@@ -88,27 +80,27 @@ type grip struct {
 	run      *run
 	from     int
 	stronger bool
-	was      Mode // before it became stronger
+	was      modeSet // before it became stronger
 }
 
-// mode gives what id holds; false for nothing.
-func (lk *lock) mode(id ID) (Mode, bool) {
+// modes gives what id holds; false for nothing.
+func (lk *lock) modes(id ID) (modeSet, bool) {
 	for _, h := range lk.holders {
 		if h.id == id {
-			return h.mode, true
+			return h.modes, true
 		}
 	}
 	return 0, false
 }
 
-func (lk *lock) set(id ID, mode Mode) {
+func (lk *lock) set(id ID, modes modeSet) {
 	for i := range lk.holders {
 		if lk.holders[i].id == id {
-			lk.holders[i].mode = mode
+			lk.holders[i].modes = modes
 			return
 		}
 	}
-	lk.holders = append(lk.holders, holder{id, mode})
+	lk.holders = append(lk.holders, holder{id, modes})
 }
 
 func (lk *lock) drop(id ID) {
@@ -152,8 +144,8 @@ func (l *Locks) Acquire(ctx context.Context, id ID, key string, mode Mode, wait 
 	if lk == nil {
 		lk = l.add(key)
 	}
-	held, holds := lk.mode(id)
-	if holds && held >= mode {
+	held, holds := lk.modes(id)
+	if held.covers(mode) {
 		l.mu.Unlock()
 		return nil
 	}
@@ -218,11 +210,11 @@ func (l *Locks) free(lk *lock, id ID, mode Mode) bool {
 }
 
 func (l *Locks) grant(lk *lock, key string, id ID, mode Mode) {
-	have, holds := lk.mode(id)
-	if !holds || mode > have {
+	have, holds := lk.modes(id)
+	if !have.covers(mode) {
 		l.mu.held[id] = append(l.mu.held[id], grip{key: key, stronger: holds, was: have})
+		lk.set(id, have.with(mode))
 	}
-	lk.set(id, max(have, mode))
 }
 
 // lock finds a key's lock, nil for none; a key of a run gets one of its own. mu is held.
@@ -233,7 +225,7 @@ func (l *Locks) lock(key string) *lock {
 	for _, r := range l.mu.runs {
 		if r.has(key) {
 			lk := l.add(key)
-			lk.set(r.id, Update)
+			lk.set(r.id, 1<<Update)
 			r.apart = append(r.apart, key)
 			return lk
 		}
@@ -360,7 +352,7 @@ func (l *Locks) ReleaseKey(id ID, key string) bool {
 	if lk == nil {
 		return false
 	}
-	if _, holds := lk.mode(id); !holds {
+	if _, holds := lk.modes(id); !holds {
 		return false
 	}
 	held, first := l.mu.held[id], 0
@@ -511,7 +503,7 @@ func (l *Locks) blockers(w *waiter) []ID {
 		if q.mode == settled {
 			continue
 		}
-		if !l.same(q.id, w.id) && conflicts[q.mode][w.mode] {
+		if !l.same(q.id, w.id) && conflicts[w.mode]&(1<<q.mode) != 0 {
 			out = append(out, q.id)
 		}
 	}

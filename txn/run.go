@@ -100,24 +100,26 @@ func (l *Locks) cut(r *run, from int) {
 	}
 }
 
-// Of gives the keys that a transaction has locked. The caller must not ask the table meanwhile.
+// Of gives the keys that a transaction has locked, a table's once for each mode. The caller must not ask the table meanwhile.
 func (l *Locks) Of(id ID) iter.Seq2[string, Mode] {
 	return func(yield func(string, Mode) bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		for _, g := range l.mu.held[id] {
-			keys, mode := []string{g.key}, Update
+			keys, modes := []string{g.key}, modeSet(1<<Update)
 			switch {
 			case g.stronger || g.from > 0: // given with the first grip of the key, or of the run
 				continue
 			case g.run == nil:
-				mode, _ = l.mu.locks[g.key].mode(id)
+				modes, _ = l.mu.locks[g.key].modes(id)
 			default:
 				keys = g.run.keys
 			}
 			for _, key := range keys {
-				if !yield(key, mode) {
-					return
+				for mode := range modes.all() {
+					if !yield(key, mode) {
+						return
+					}
 				}
 			}
 		}

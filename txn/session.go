@@ -38,16 +38,16 @@ func (l *Locks) sessionOf(id ID) ID {
 func (l *Locks) Weaken(id ID, key string, mode Mode) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.weaken(id, key, mode)
+	l.weaken(id, key, 1<<mode)
 	if held := l.mu.held[id]; held != nil {
-		l.mu.held[id] = slices.DeleteFunc(held, func(g grip) bool { return g.stronger && g.key == key && g.was >= mode })
+		l.mu.held[id] = slices.DeleteFunc(held, func(g grip) bool { return g.stronger && g.key == key && g.was.covers(mode) })
 	}
 }
 
-func (l *Locks) weaken(id ID, key string, mode Mode) {
+func (l *Locks) weaken(id ID, key string, to modeSet) {
 	if lk := l.mu.locks[key]; lk != nil {
-		if held, holds := lk.mode(id); holds && held > mode {
-			lk.set(id, mode)
+		if held, holds := lk.modes(id); holds && held > to {
+			lk.set(id, to)
 			l.wake(key, lk)
 		}
 	}
@@ -70,7 +70,9 @@ func (l *Locks) List() []Held {
 	var out []Held
 	for key, lk := range l.mu.locks {
 		for _, h := range lk.holders {
-			out = append(out, Held{ID: h.id, Key: key, Mode: h.mode, Granted: true})
+			for mode := range h.modes.all() {
+				out = append(out, Held{ID: h.id, Key: key, Mode: mode, Granted: true})
+			}
 		}
 		for _, w := range lk.queue {
 			out = append(out, Held{ID: w.id, Key: key, Mode: w.mode, Since: w.since})
@@ -82,7 +84,7 @@ func (l *Locks) List() []Held {
 		}
 	}
 	slices.SortFunc(out, func(a, b Held) int {
-		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.ID, b.ID), cmp.Compare(a.Mode, b.Mode))
 	})
 	return out
 }

@@ -36,6 +36,7 @@ const (
 const (
 	LockWaits      = "SELECT helios.lock_waits($1)"
 	Locks          = "SELECT helios.locks()"
+	TableGate      = "SELECT helios.table_gate($1, $2, $3)"
 	AdvisoryLock   = "SELECT helios.advisory_lock($1, $2, $3, $4, $5)"
 	AdvisoryUnlock = "SELECT helios.advisory_unlock($1, $2)"
 	AdvisoryCheck  = "SELECT helios.advisory_check()"

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -21,14 +22,18 @@ const (
 	Statements Op = "statements" // Reply.Statements
 	Reset      Op = "reset"      // Request.Match
 	Load       Op = "load"       // Reply.Load
+	TableLocks Op = "tables"     // Reply.TableLocks: all, or those on Request.Table
+	CloseGate  Op = "gate"       // Request.Table and Mode, Reply.TableLocks
 )
 
 // Request is a question or a command from one router to another. The sender has checked its
 // client's privileges.
 type Request struct {
 	Op    Op
-	PID   uint32        `json:",omitzero"`
-	Match stmtstats.Key `json:",omitzero"`
+	PID   uint32         `json:",omitzero"`
+	Match stmtstats.Key  `json:",omitzero"`
+	Table types.OID      `json:",omitzero"`
+	Mode  tablelock.Mode `json:",omitzero"`
 }
 
 // Reply is a router's answer. It covers that router alone.
@@ -40,6 +45,7 @@ type Reply struct {
 	LockOwners Owners             `json:",omitzero"`
 	Statements stmtstats.Snapshot `json:",omitzero"`
 	Load       sqlmetrics.Load    `json:",omitzero"`
+	TableLocks []tablelock.Lock   `json:",omitzero"`
 }
 
 // Session is a row of pg_stat_activity, before the reader's privileges are applied.

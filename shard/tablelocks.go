@@ -1,0 +1,137 @@
+package shard
+
+import (
+	"context"
+	"encoding/binary"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/sql/ddllock"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+)
+
+// A table has three keys in the lock table, all with PostgreSQL's modes (T28). Writers lock
+// tablecodec.TableLock, and so does whoever must keep them out. The other two go by OID.
+const (
+	// declaredTag is for LOCK TABLE and definitions. Many definitions need not wait for writers.
+	declaredTag = 'L'
+	// gateTag is for a LOCK TABLE that blocks statements, and for the new statements that wait for it.
+	gateTag = 'G'
+)
+
+func relationLock(tag byte, table types.OID) []byte {
+	return binary.BigEndian.AppendUint32([]byte{tag}, uint32(table))
+}
+
+// hasModes reports whether every node can read the modes of table locks in a PREPARE record.
+func (t *Tx) hasModes() bool { return t.e.o.protocol() >= protocol.Serializable }
+
+// tableMode returns the mode in which to lock a table's rows.
+func (t *Tx) tableMode(m tablelock.Mode) txn.Mode {
+	switch {
+	case t.hasModes():
+		return txn.OfTable(m)
+	case m <= tablelock.RowExclusive:
+		return txn.KeyShare
+	}
+	return txn.Update
+}
+
+// Lock is LOCK TABLE.
+func (t *Tx) Lock(ctx context.Context, rel *catalog.Relation, words string, noWait bool) error {
+	if m := t.c.takeContext(); m.GID != "" {
+		t.e.enlist(t, m.GID)
+	}
+	mode, ok := tablelock.Parse(words)
+	if !ok {
+		return types.Errorf("22023", "unknown lock mode %q", words)
+	}
+	t.tx.SetLockTimeout(t.o.Info.LockTimeout())
+	wait, alone := txn.Block, !t.tx.Dirty()
+	if noWait {
+		wait = txn.NoWait
+	}
+	if t.hasModes() {
+		if err := t.lock(ctx, relationLock(declaredTag, rel.OID), txn.OfTable(mode), wait, 0); err != nil {
+			return t.lost(err, alone)
+		}
+	}
+	for {
+		if err := t.lock(ctx, tablecodec.TableLock(rel.StorageID()), t.tableMode(mode), wait, 0); err != nil {
+			return t.lost(err, alone)
+		}
+		switch now, exists := t.e.Catalog().ByOID(rel.OID); {
+		case t.defines(rel):
+			return nil
+		case !exists:
+			return types.Errorf("42P01", "relation %q does not exist", rel.Name)
+		case now.StorageID() == rel.StorageID():
+			return nil
+		default:
+			rel = now // the lock goes with the storage, which the last holder has replaced
+		}
+	}
+}
+
+// Gate implements session.Gatekeeper.
+func (t *Tx) Gate(ctx context.Context, table types.OID, mode tablelock.Mode, action tablelock.Action) error {
+	if !t.hasModes() {
+		return nil
+	}
+	key, alone := relationLock(gateTag, table), !t.tx.Dirty()
+	switch t.tx.SetLockTimeout(t.o.Info.LockTimeout()); action {
+	case tablelock.Hold:
+		return t.lost(t.lock(ctx, key, txn.OfTable(mode), txn.Block, 0), alone)
+	case tablelock.TryHold:
+		return t.lost(t.lock(ctx, key, txn.OfTable(mode), txn.NoWait, 0), alone)
+	}
+	err := t.lockUncounted(ctx, string(key), txn.OfTable(mode))
+	if err == nil {
+		t.e.locks.ReleaseKey(t.tx.ID, string(key))
+	}
+	return err
+}
+
+// gateFunction is helios.table_gate(table, mode, action).
+func gateFunction() *builtin.Func {
+	return function("table_gate", types.VoidOID, []types.OID{types.OIDOID, types.TextOID, types.TextOID}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+		t := c.tx()
+		mode, ok := tablelock.Parse(a[1].AsText())
+		if t == nil || !ok {
+			return types.Null, types.Errorf("22023", "helios.table_gate needs a transaction and a lock mode")
+		}
+		return types.Text(""), t.Gate(ctx, types.OID(a[0].AsInt()), mode, tablelock.Action(a[2].AsText()))
+	})
+}
+
+// declareLocks takes a definition's locks, in PostgreSQL's mode, on the relations that it changes.
+func (t *Tx) declareLocks(ctx context.Context, stmt sql.Statement, before *catalog.Catalog, edit *catalog.Edit) error {
+	mode, locks := ddllock.TableMode(stmt)
+	if !locks || !t.hasModes() {
+		return nil
+	}
+	t.defining.mode = mode
+	rows, err := edit.Rows()
+	for i := 0; i < len(rows) && err == nil; i++ {
+		if key := rows[i].Key; catalog.IsRelation(key) {
+			if rel, old := before.ByOID(types.OID(binary.BigEndian.Uint32(key[1:]))); old && !rel.Hidden {
+				err = t.lockUncounted(ctx, string(relationLock(declaredTag, rel.OID)), txn.OfTable(mode))
+			}
+		}
+	}
+	return err
+}
+
+// excludeWriters locks a table for a definition that works on its rows.
+func (t *Tx) excludeWriters(ctx context.Context, cat *catalog.Catalog, table types.OID) error {
+	mode := t.defining.mode
+	if !mode.BlocksWriters() {
+		mode = tablelock.Exclusive
+	}
+	return t.tx.Lock(ctx, tableLock(cat, table), txn.OfTable(mode), txn.Block, 0)
+}
