@@ -40,7 +40,7 @@ func TestUnrelatedDefinitions(t *testing.T) {
 			{"CREATE TYPE e AS ENUM ('a')", "CREATE OR REPLACE FUNCTION f(int) RETURNS int LANGUAGE sql AS 'SELECT 2'", "CREATE TABLE x (v e)", "SELECT f(0), 'a'::e", "2 | a"},
 			{"CREATE TRIGGER k BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION g()", "DROP TABLE u CASCADE", "INSERT INTO t VALUES (3, 3)", "SELECT count(*) FROM t", "3"},
 			{"CREATE TABLE p1 PARTITION OF p DEFAULT", "CREATE TABLE x (id int REFERENCES u)", "INSERT INTO p VALUES (1)", "SELECT * FROM p", "1"},
-			{"GRANT SELECT ON t TO PUBLIC; COMMENT ON TABLE t IS 'c'", "CREATE ROLE clerk; CREATE SCHEMA fresh", "GRANT SELECT ON t TO clerk", "SELECT obj_description('t'::regclass)", "c"},
+			{"GRANT SELECT ON t TO PUBLIC; COMMENT ON TABLE t IS 'c'", "CREATE ROLE clerk; CREATE SCHEMA fresh", "GRANT SELECT ON t TO clerk", "SELECT obj_description('t'::regclass) FROM t WHERE id = 1", "c"},
 			{"SAVEPOINT s; CREATE TABLE x (a int)", "CREATE TABLE y (b int)", "SELECT * FROM y; ROLLBACK TO s; CREATE TABLE x (c int)", "SELECT count(b), count(c) FROM x, y", "0 | 0"},
 			{
 				"CREATE TABLE x (id int PRIMARY KEY) WITH (strategy = 'range', shard_key = 'id', split_at = '5'); INSERT INTO x VALUES (1), (9)",
