@@ -45,6 +45,7 @@ var layers = map[string]layer{
 	"internal/sql/quote":       {0, nil},
 	"internal/sql/pgcrypto":    {0, []string{"types"}},
 	"internal/sql/ltree":       {0, []string{"types"}},
+	"internal/sql/collation":   {0, []string{"types"}},
 	"internal/sql/geometry":    {0, []string{"types"}},
 	"internal/sql/trigram":     {-1, nil},
 	"internal/sql/sqlstate":    {0, nil},
@@ -53,7 +54,7 @@ var layers = map[string]layer{
 	"internal/shard/postings":  {6, []string{"internal/sql/inverted", "internal/shard/tablecodec", "internal/sql/tsearch", "sql/catalog", "sql/exec", "sql/plan", "storage", "txn", "types"}},
 
 	"sql":         {1, []string{"internal/sql/quote", "types"}},
-	"sql/builtin": {1, []string{"internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
+	"sql/builtin": {1, []string{"internal/sql/collation", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
 	"storage":     {1, []string{"hlc", "wal"}},
 	"centroids":   {1, []string{"distance"}},
 	"twophase":    {1, []string{"hlc"}},
@@ -64,8 +65,8 @@ var layers = map[string]layer{
 
 	"internal/sql/pghash": {0, []string{"types"}},
 
-	"sql/catalog": {2, []string{"internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
 	"txn":         {2, []string{"internal/shard/serial", "internal/sql/tablelock", "hlc", "storage", "types"}},
+	"sql/catalog": {2, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
@@ -88,14 +89,14 @@ var layers = map[string]layer{
 	"internal/changes/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
 	"placement":            {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
-	"sql/plan":             {3, []string{"internal/sql/inverted", "internal/sql/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
+	"sql/plan":             {3, []string{"internal/sql/collation", "internal/sql/inverted", "internal/sql/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
 	"sql/exec":             {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
-	"sql/ddl":              {4, []string{"internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/ddl":              {4, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog":        {4, []string{"internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog":        {4, []string{"internal/sql/collation", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/serial":  {1, []string{"hlc", "types"}},
 	"internal/sql/ddllock":   {5, []string{"internal/sql/tablelock", "sql", "sql/catalog", "sql/ddl", "types"}},

@@ -432,6 +432,16 @@ func TestRestoreKeepsExclusionConstraints(t *testing.T) {
 		SELECT string_agg(days::text, ' ') FROM added`, "[9,12)")
 }
 
+func TestRestoreKeepsCollations(t *testing.T) {
+	w := newWorld(t, nil, `CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+		CREATE TABLE account (email text COLLATE folded UNIQUE, name text COLLATE "en_US"); CREATE INDEX ON account (name);
+		INSERT INTO account VALUES ('Ann@x', 'Zebra')`)
+	w.archive("INSERT INTO account VALUES ('bob@x', 'apple')")
+	w.must(w.restoreAs("copy", 0))
+	w.want("copy", `WITH added AS (INSERT INTO account VALUES ('ann@X'), ('cy@x') ON CONFLICT DO NOTHING RETURNING email)
+		SELECT (SELECT string_agg(email, ' ') FROM added) || ' ' || min(name) FROM account`, "cy@x apple")
+}
+
 func TestOnlySuperusers(t *testing.T) {
 	w := newWorld(t, nil, smallTable+"; CREATE ROLE clerk LOGIN CREATEDB PASSWORD 'clerk'")
 	w.backup()

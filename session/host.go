@@ -155,6 +155,9 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 		start.start[strings.ToLower(name)] = value
 	}
 	start.start["session_authorization"] = conn.User
+	if locale := db.Locale; !locale.Order.Bytewise() {
+		start.start["lc_collate"], start.start["lc_ctype"] = locale.Names()
+	}
 	if role.Superuser {
 		start.start["is_superuser"] = "on"
 	}

@@ -65,7 +65,7 @@ func objectWords(o pg.ObjectType) string {
 func alterKind(o pg.ObjectType) string {
 	switch kind := objectKinds[o]; kind {
 	case "table", "index", "sequence", "view", "materialized view", "schema", "database", "type", "domain", "extension", "publication", "subscription",
-		SearchConfiguration, SearchDictionary:
+		"collation", SearchConfiguration, SearchDictionary:
 		return kind
 	}
 	unsupported("ALTER " + objectWords(o))

@@ -399,7 +399,8 @@ var objectKinds = map[pg.ObjectType]string{
 	pg.ObjectType_OBJECT_MATVIEW: "materialized view", pg.ObjectType_OBJECT_EXTENSION: "extension", pg.ObjectType_OBJECT_TYPE: "type",
 	pg.ObjectType_OBJECT_TSCONFIGURATION: SearchConfiguration, pg.ObjectType_OBJECT_TSDICTIONARY: SearchDictionary,
 	pg.ObjectType_OBJECT_PUBLICATION: "publication", pg.ObjectType_OBJECT_SUBSCRIPTION: "subscription",
-	pg.ObjectType_OBJECT_DOMAIN: "domain", pg.ObjectType_OBJECT_COLUMN: "column", pg.ObjectType_OBJECT_TABCONSTRAINT: "constraint",
+	pg.ObjectType_OBJECT_COLLATION: "collation",
+	pg.ObjectType_OBJECT_DOMAIN:    "domain", pg.ObjectType_OBJECT_COLUMN: "column", pg.ObjectType_OBJECT_TABCONSTRAINT: "constraint",
 }
 
 func objectKind(o pg.ObjectType, verb string) string {

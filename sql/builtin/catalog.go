@@ -407,7 +407,7 @@ func miscFuncs() map[string]evalFunc {
 		"parse_ident": parseIdent,
 		"width_bucket(anycompatible,anycompatiblearray)": widthBucketArray,
 		"pg_lsn_mi": subtractLSNs, "pg_wal_lsn_diff": subtractLSNs,
-		"pg_collation_for": constant(types.Text(`"default"`)),
+		"pg_collation_for": constant(types.Text(`"default"`)), // the binder answers for other collations
 		"setseed":          func(*Context, []types.Value) (types.Value, error) { return types.Null, unsupported("function setseed") },
 	}
 }

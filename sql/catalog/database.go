@@ -30,6 +30,8 @@ type Database struct {
 	Publications  []Publication        `json:"publications,omitempty"`
 	Subscriptions []Subscription       `json:"subscriptions,omitempty"`
 	TextSearch    *tsearch.Definitions `json:"textSearch,omitempty"`
+	Collations    []Collation          `json:"collations,omitempty"`
+	Locale        Locale               `json:"locale,omitzero"`
 }
 
 // Setting is what sessions begin with: those of a role in any database (0) or in one.

@@ -23,12 +23,13 @@ type Domain struct {
 	Default  string       `json:"default,omitempty"` // SQL text
 	Checks   []Constraint `json:"checks,omitempty"`  // by name; VALUE stands in Expr as the column "value"
 
+	Collation string `json:"collation,omitempty"`
 	Extension string `json:"extension,omitempty"` // that has created it
 }
 
 // Row is a relation whose only column is the value that the checks are about.
 func (d *Domain) Row() *Relation {
-	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{{Num: 1, Name: "value", Type: d.Type}}}
+	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{{Num: 1, Name: "value", Type: d.Type, Collation: d.Collation}}}
 }
 
 // Domains gives the database's domains in order of their OID.

@@ -124,6 +124,7 @@ type Index struct {
 	Hash bool `json:"hash,omitempty"` // a B-tree that was declared USING hash
 
 	Excludes []string `json:"excludes,omitempty"` // of an exclusion constraint: the operator of each key
+	Sorts    string   `json:"sorts,omitempty"`    // of a hidden B-tree of sort keys: the name of the index whose keys it orders by language
 
 	Parent     types.OID `json:"parent,omitempty"`     // the index of a partitioned table to which this one is attached
 	Incomplete bool      `json:"incomplete,omitempty"` // of a partitioned table: not all partitions have an attached index

@@ -24,6 +24,8 @@ func (a *applier) alter(s *sql.AlterTable) error {
 		return a.giveSubscription(s.Name[0], s.Cmds[0].Name)
 	case sql.SearchConfiguration, sql.SearchDictionary:
 		return searchDefiner{a}.alter(s)
+	case "collation":
+		return collationDefiner{a}.alter(s)
 	case "publication":
 		return a.givePublication(s.Name[0], s.Cmds[0].Name)
 	case "extension":

@@ -48,7 +48,7 @@ func (im *importer) fork() error {
 	im.edit.Within(d.OID, func() {
 		im.renumber()
 		im.addDefinitions()
-		d.TextSearch = im.cat().TextSearch()
+		d.TextSearch, d.Collations, d.Locale = im.cat().TextSearch(), im.Objects.Collations, parent.Locale
 		im.importLocalSettings()
 		for i := 0; i < len(im.Objects.Relations) && err == nil; i++ {
 			err = im.inherit(d.Branch, im.Objects.Relations[i])
@@ -114,7 +114,7 @@ func (im *importer) retireBranch() error {
 	im.dropRelationsOf(d.OID)
 	defaultsOf(im.edit, im.env).clear(d.OID)
 	im.edit.ClearDatabase(d.OID)
-	d.Closed, d.Publications, d.TextSearch, d.Branch = true, nil, nil, &catalog.Branch{Parent: d.Branch.Parent}
+	d.Closed, d.Publications, d.TextSearch, d.Collations, d.Branch = true, nil, nil, nil, &catalog.Branch{Parent: d.Branch.Parent}
 	im.edit.PutDatabase(d)
 	return nil
 }

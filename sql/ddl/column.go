@@ -39,7 +39,8 @@ func (b *builder) addColumn(d *sql.ColumnDef) error {
 	if domain != nil {
 		c.Domain, c.Dims = domain.OID, domain.Dims
 	}
-	if err := setCollation(c, d.Collation); err != nil {
+	var err error
+	if c.Collation, err = (collationDefiner{b.applier}).ofColumn(d.Collation, t, domain); err != nil {
 		return err
 	}
 	if isSerial {
@@ -188,31 +189,6 @@ func (b *builder) makeGenerated(c *catalog.Column, k sql.Constraint, hasDefault 
 	c.Generated = 's'
 	c.Default = sql.PrintExpr(k.Expr)
 	b.write("default of "+c.Name, k.Expr)
-	return nil
-}
-
-// collations are those that order as the bytes do, which is all there is.
-var collations = []string{"default", "C", "POSIX", "C.UTF-8", "C.utf8", "ucs_basic"}
-
-func setCollation(c *catalog.Column, name sql.Name) error {
-	if len(name) == 0 {
-		return nil
-	}
-	last := name[len(name)-1]
-	if !slices.Contains(collations, last) {
-		return types.Errorf("42704", "collation %q for encoding \"UTF8\" does not exist", last).
-			WithHint("Helios orders text by its bytes: use \"C\".")
-	}
-	elem := c.Type.OID
-	if e := types.ElemOf(elem); e != 0 {
-		elem = e
-	}
-	if info := types.Lookup(elem); info == nil || info.Collation == 0 {
-		return types.Errorf("42804", "collations are not supported by type %s", c.Type.OID.Name())
-	}
-	if last != "default" {
-		c.Collation = last
-	}
 	return nil
 }
 

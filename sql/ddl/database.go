@@ -63,6 +63,9 @@ func (a *applier) createDatabase(s *sql.CreateDatabase) error {
 	if err := a.freeDatabase(d.Name); err != nil {
 		return err
 	}
+	if d.Locale, err = (collationDefiner{a}).localeOf(from.Locale, s.Options); err != nil {
+		return err
+	}
 	d.OID = a.edit.NextOID()
 	a.edit.PutDatabase(d)
 	return a.copyTemplate(a.before.In(from.OID), d.OID)
@@ -81,8 +84,8 @@ func (a *applier) copyTemplate(from *catalog.Catalog, to types.OID) error {
 			return notYet("copying a database that has tables, views or sequences", "Dump it with pg_dump and restore it into a new one.")
 		}
 	}
-	if len(from.Enums()) > 0 || len(from.Domains()) > 0 || len(from.Functions()) > 0 {
-		return notYet("copying a database that has types or functions", "Dump it with pg_dump and restore it into a new one.")
+	if len(from.Enums()) > 0 || len(from.Domains()) > 0 || len(from.Functions()) > 0 || len(from.Database().Collations) > 0 {
+		return notYet("copying a database that has types, collations or functions", "Dump it with pg_dump and restore it into a new one.")
 	}
 	schemas := map[types.OID]types.OID{}
 	a.edit.Within(to, func() {
@@ -130,11 +133,8 @@ func (a *applier) databaseOption(d *catalog.Database, o sql.Option) error {
 		if name := strings.ReplaceAll(strings.ToLower(value), "-", ""); name != "utf8" && name != "unicode" && name != "6" {
 			return types.Errorf("0A000", "encoding %s is not supported", value).WithHint("Helios stores text in UTF8.")
 		}
-	case "locale", "lc_collate", "lc_ctype", "icu_locale", "builtin_locale":
-		if !slices.Contains([]string{"C", "POSIX", "C.UTF-8", "C.utf8"}, value) {
-			a.warning("01000", "locale %q is not available: text is ordered by its bytes, as in locale C", value)
-		}
-	case "locale_provider", "collation_version", "strategy":
+	case "locale", "lc_collate", "lc_ctype", "icu_locale", "builtin_locale", "locale_provider": // see localeOf
+	case "collation_version", "strategy":
 	case "oid":
 		return notYet("choosing the OID of a database", "Leave OID out.")
 	case "tablespace":

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/sql/extension"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -33,10 +34,12 @@ func (a *applier) createDomain(s *sql.CreateDomain) error {
 		return place(types.Errorf("42804", "%q is not a valid base type for a domain", t.OID.Name()), s.Type.At)
 	}
 	a.needsType(t)
-	if err := setCollation(&catalog.Column{Type: t}, s.Collation); err != nil {
-		return err
-	}
 	d := &catalog.Domain{OID: a.edit.NextOID(), Schema: schema, Name: name, Owner: a.user.OID, Type: t, Dims: s.Type.Dims}
+	if d.Collation, err = (collationDefiner{a}).declared(s.Collation, t); err != nil {
+		return err
+	} else if d.Collation != "" {
+		a.needs(protocol.Serializable)
+	}
 	said := make(map[string]bool)
 	for i := range s.Constraints {
 		k := &s.Constraints[i]

@@ -44,6 +44,8 @@ func (a *applier) drop(s *sql.Drop) error {
 			err = a.dropDomainNamed(name, s)
 		case sql.SearchConfiguration, sql.SearchDictionary:
 			err = searchDefiner{a}.dropNamed(name, s)
+		case "collation":
+			err = collationDefiner{a}.dropNamed(name, s)
 		case "publication":
 			err = a.dropPublication(name[0], s.IfExists)
 		case "extension":
@@ -358,6 +360,7 @@ func (a *applier) dropSchema(name string, s *sql.Drop) error {
 		deps = append(deps, dependent{what: "type " + d.Name, drop: func() error { return a.dropDomain(d, true) }})
 	}
 	deps = append(deps, searchDefiner{a}.inSchema(schema.OID)...)
+	deps = append(deps, collationDefiner{a}.dependents(func(c catalog.Collation) bool { return c.Schema == schema.OID }, true)...)
 	for _, x := range a.extensionsOf(name) { // its types stay available, so columns in other schemas are kept
 		deps = append(deps, dependent{what: "extension " + x.Name, drop: func() error { a.edit.DropExtension(x.Name); return nil }})
 	}

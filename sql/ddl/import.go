@@ -87,7 +87,10 @@ func (im *importer) claimDatabase() (catalog.Database, error) {
 		defaultsOf(im.edit, im.env).clear(d.OID)
 		im.edit.ClearDatabase(d.OID)
 	}
-	d.Closed, d.Importing, d.TextSearch = true, im.ID, nil
+	d.Closed, d.Importing, d.TextSearch, d.Collations, d.Locale = true, im.ID, nil, nil, im.Objects.Database.Locale
+	if !d.Locale.Order.Bytewise() {
+		im.needs(protocol.Serializable)
+	}
 	im.edit.PutDatabase(d)
 	return d, nil
 }
@@ -108,7 +111,7 @@ func (im *importer) begin() error {
 		return err
 	}
 	im.addDefinitions()
-	if err := im.addRelations(); err != nil {
+	if err := cmp.Or(collationDefiner{im.applier}.importAll(o.Collations), im.addRelations()); err != nil {
 		return err
 	}
 	return im.holdImported()
@@ -226,6 +229,11 @@ func (im *importer) finish() error {
 				return types.Errorf("42704", "index %q does not exist", x.Name)
 			}
 		}
+		for _, x := range loaded.Indexes {
+			if x.Sorts != "" { // Begin has derived it
+				r.Indexes = append(r.Indexes, x)
+			}
+		}
 		slices.SortFunc(r.Indexes, func(a, b *catalog.Index) int { return cmp.Compare(a.OID, b.OID) })
 		slices.SortFunc(r.Referenced, func(a, b catalog.ForeignRef) int { return cmp.Compare(a.Constraint, b.Constraint) })
 		if im.env.Alone && !r.RangePolicy().IsZero() {
@@ -239,7 +247,7 @@ func (im *importer) finish() error {
 	if im.ID != "" {
 		im.importLocalSettings()
 		d := im.Objects.Database
-		d.Name, d.Importing, d.TextSearch = im.Database, "", im.cat().TextSearch()
+		d.Name, d.Importing, d.TextSearch, d.Collations = im.Database, "", im.cat().TextSearch(), im.cat().Database().Collations
 		im.edit.PutDatabase(d)
 	}
 	return im.holdImported()

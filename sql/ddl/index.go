@@ -182,8 +182,17 @@ func (a *applier) predicate(e sql.Expr, table *catalog.Relation) (string, error)
 
 // indexKey reads one key and gives the type of its values.
 func (a *applier) indexKey(table *catalog.Relation, k *sql.IndexKey) (catalog.IndexKey, types.Type, error) {
+	out, t, err := collationDefiner{a}.uncollatedKey(table, k)
+	if err == nil && k.Collation != nil {
+		_, err = collationDefiner{a}.declared(k.Collation, t)
+		out.Collation = k.Collation[len(k.Collation)-1]
+	}
+	return out, t, err
+}
+
+func (d collationDefiner) uncollatedKey(table *catalog.Relation, k *sql.IndexKey) (catalog.IndexKey, types.Type, error) {
 	out := catalog.IndexKey{
-		OpClass: strings.Join(k.OpClass, "."), Collation: strings.Join(k.Collation, "."), Desc: k.Desc,
+		OpClass: strings.Join(k.OpClass, "."), Desc: k.Desc,
 		NullsFirst: k.NullsFirst || k.Desc && !k.NullsLast,
 	}
 	if k.Expr == nil {
@@ -197,7 +206,7 @@ func (a *applier) indexKey(table *catalog.Relation, k *sql.IndexKey) (catalog.In
 		out.Column = c.Num
 		return out, c.Type, nil
 	}
-	text, bound, err := a.expression(k.Expr, table, types.Type{}, "index expression")
+	text, bound, err := d.expression(k.Expr, table, types.Type{}, "index expression")
 	if err != nil {
 		return out, types.Type{}, err
 	}
@@ -208,8 +217,7 @@ func (a *applier) indexKey(table *catalog.Relation, k *sql.IndexKey) (catalog.In
 	return out, bound.Type(), checkStored(keyWord("", k.Expr), bound.Type())
 }
 
-// checkBtreeKey refuses types without order, operator classes that are not there, and
-// collations but those by bytes.
+// checkBtreeKey refuses types without order, and operator classes that are not there.
 func checkBtreeKey(t types.Type, k catalog.IndexKey) error {
 	if err := checkOrdered(t); err != nil {
 		return err
@@ -217,7 +225,7 @@ func checkBtreeKey(t types.Type, k catalog.IndexKey) error {
 	if last := k.OpClass[strings.LastIndexByte(k.OpClass, '.')+1:]; last != "" && !slices.Contains(btreeClasses, last) {
 		return types.Errorf("42704", "operator class %q does not exist for access method \"btree\"", last)
 	}
-	return setCollation(&catalog.Column{Type: t}, sqlName(k.Collation))
+	return nil
 }
 
 // checkIndexes holds that the indexes over a column may be over its new type, as if they were
@@ -252,7 +260,18 @@ func (b *builder) checkKey(method string, k catalog.IndexKey) error {
 	if err != nil {
 		return err
 	}
+	if _, err := (collationDefiner{b.applier}).declared(keyCollation(k), t); err != nil {
+		return err
+	}
 	return checkKeyOf(method, t, k, &sql.IndexKey{OpClass: sqlName(k.OpClass)})
+}
+
+// keyCollation returns the COLLATE clause of a key, or nil.
+func keyCollation(k catalog.IndexKey) sql.Name {
+	if k.Collation == "" {
+		return nil
+	}
+	return sql.Name{k.CollationName()}
 }
 
 func sqlName(dotted string) sql.Name {

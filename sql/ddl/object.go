@@ -63,6 +63,8 @@ func (a *applier) comment(s *sql.Comment) error {
 		return a.alterSubscription(last, func(s *catalog.Subscription) { s.Comment = text })
 	case sql.SearchConfiguration, sql.SearchDictionary:
 		return searchDefiner{a}.comment(s.Kind, s.Name, text)
+	case "collation":
+		return collationDefiner{a}.comment(s.Name, text)
 	case "publication":
 		return a.alterPublication(last, func(p *catalog.Publication) { p.Comment = text })
 	case "column", "constraint":

@@ -28,6 +28,11 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 		for _, name := range publicationsOf(*d, func(owner types.OID) bool { return owner == oid }) {
 			out = append(out, "owner of publication "+name)
 		}
+		for _, c := range d.Collations {
+			if c.Owner == oid {
+				out = append(out, "owner of collation "+c.Name)
+			}
+		}
 		for _, x := range d.TextSearch.All() {
 			if x.Owner == oid {
 				out = append(out, "owner of "+tsearch.Kind(x.RegType())+" "+x.Name)
@@ -162,6 +167,9 @@ func (a *applier) dropOwned(s *sql.DropOwned) error {
 			}
 		}
 	}
+	if err := a.dropAll(collationDefiner{a}.dependents(func(c catalog.Collation) bool { return owned(c.Owner) }, s.Cascade)); err != nil {
+		return err
+	}
 	if err := (searchDefiner{a}).dropOwned(owned, s.Cascade); err != nil {
 		return err
 	}
@@ -253,6 +261,7 @@ func (a *applier) reassignOwned(s *sql.ReassignOwned) error {
 		}
 	}
 	searchDefiner{a}.reassign(owned, to.OID)
+	collationDefiner{a}.reassign(owned, to.OID)
 	for _, name := range publicationsOf(a.cat().Database(), owned) {
 		if err := a.givePublication(name, to.Name); err != nil {
 			return err

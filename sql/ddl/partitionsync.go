@@ -320,7 +320,7 @@ func indexDefinition(r *catalog.Relation, x *catalog.Index) *sql.CreateIndex {
 	}
 	for i, k := range x.Keys {
 		key := sql.IndexKey{
-			Expr: x.Keys[i].ParsedExpr(), OpClass: sqlName(k.OpClass), Collation: sqlName(k.Collation),
+			Expr: x.Keys[i].ParsedExpr(), OpClass: sqlName(k.OpClass), Collation: keyCollation(k),
 			Desc: k.Desc, NullsFirst: k.NullsFirst, NullsLast: k.Desc && !k.NullsFirst,
 		}
 		if k.Column != 0 {

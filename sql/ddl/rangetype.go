@@ -64,8 +64,12 @@ func (d rangeDefiner) subtype(all attributes) (types.OID, error) {
 	if class := all["subtype_opclass"].Object(); all.has("subtype_opclass") && !slices.Contains(btreeClasses, class[len(class)-1]) {
 		return 0, types.Errorf("42704", "operator class %q does not exist for access method \"btree\"", class[len(class)-1])
 	}
+	name := ""
 	if all.has("collation") {
-		err = setCollation(&catalog.Column{Type: t}, all["collation"].Object())
+		name, err = collationDefiner(d).declared(all["collation"].Object(), t)
+	}
+	if order, _ := d.cat().OrderOf(name); !order.Bytewise() && types.Lookup(t.OID).Collation != 0 {
+		err = notYet("a range of text that is ordered by language", "Declare it with COLLATION = \"C\".")
 	}
 	return t.OID, err
 }

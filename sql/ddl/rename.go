@@ -28,6 +28,8 @@ func (a *applier) rename(s *sql.Rename) error {
 		return a.alterSubscription(s.Name[0], func(s *catalog.Subscription) { s.Name = to })
 	case sql.SearchConfiguration, sql.SearchDictionary:
 		return searchDefiner{a}.rename(s.Kind, s.Name, to)
+	case "collation":
+		return notYet("renaming a collation", "Create another with CREATE COLLATION … FROM.")
 	case "publication":
 		return a.alterPublication(s.Name[0], func(p *catalog.Publication) { p.Name = to })
 	case "type":

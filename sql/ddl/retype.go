@@ -21,11 +21,12 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 			return err
 		}
 	}
-	declared := catalog.Column{Type: to}
-	if err := setCollation(&declared, c.Collation); err != nil {
+	if col.Collation, err = (collationDefiner{b.applier}).ofColumn(c.Collation, to, domain); err != nil {
 		return err
 	}
-	col.Collation, col.Domain, col.DomainAt = declared.Collation, 0, 0
+	if col.Domain, col.DomainAt = 0, 0; to.OID != col.Type.OID {
+		sortIndexer{b}.dropCompanions(col)
+	}
 	if domain != nil {
 		col.Domain = domain.OID
 	}

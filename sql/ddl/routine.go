@@ -36,6 +36,8 @@ func (a *applier) applyRoutine(stmt sql.RoutineStatement) error {
 		switch s.Kind {
 		case "aggregate":
 			return aggregateDefiner{a}.create(s)
+		case "collation":
+			return collationDefiner{a}.create(s)
 		case "range":
 			return rangeDefiner{a}.create(s)
 		}

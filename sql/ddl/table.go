@@ -354,6 +354,7 @@ func (b *builder) queryColumns(s *sql.CreateTable) error {
 		if err := b.newColumn(name, t); err != nil {
 			return err
 		}
+		b.rel.Columns[i].Collation = c.Collation
 	}
 	return nil
 }

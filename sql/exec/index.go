@@ -162,8 +162,16 @@ func (x *Index) key(rel *catalog.Relation, i int, row types.Row) (name string, t
 	return k.Shown(), x.Types[i], v
 }
 
+// declared returns the index under the name and with the keys that the user gave it.
+func (x *Index) declared(rel *catalog.Relation) *Index {
+	shown := *x
+	shown.Index = rel.Declared(x.Index)
+	return &shown
+}
+
 // DuplicateKey is 23505 as PostgreSQL words it.
 func DuplicateKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error {
+	x = x.declared(rel)
 	e := types.Errorf("23505", "duplicate key value violates unique constraint %q", x.Name).
 		WithDetail("Key %s already exists.", KeyText(rel, x, row))
 	e.Schema, e.Table, e.Constraint = rel.Schema, rel.Name, x.Name
@@ -172,6 +180,7 @@ func DuplicateKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error {
 
 // DuplicatedKey is 23505 for a unique index that cannot be made: two rows have row's key.
 func DuplicatedKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error {
+	x = x.declared(rel)
 	return types.Errorf("23505", "could not create unique index %q", x.Name).WithDetail("Key %s is duplicated.", KeyText(rel, x, row))
 }
 

@@ -34,7 +34,7 @@ func (v *View) userRanges(emit func(fields)) {
 		row := fields{"rngtypid": e.OID, "rngsubtype": subtype, "rngsubopc": defaultOpclass(btreeOID, subtype), "rngsubdiff": e.Difference.OID()}
 		row["rngmultitypid"] = types.Null // for 0 pg_dump would write the name "-"
 		if types.Lookup(subtype).Collation != 0 {
-			row["rngcollation"] = collationOID("C")
+			row["rngcollation"] = v.collationOID("C")
 		}
 		emit(row)
 	}

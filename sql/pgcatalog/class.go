@@ -279,13 +279,13 @@ func (v *View) attribute(rel types.OID, c *catalog.Column) fields {
 	if c.Domain != 0 {
 		f["atttypid"], f["atttypmod"] = c.Domain, -1
 	}
-	f["attcollation"] = columnCollation(c, info)
+	f["attcollation"] = v.columnCollation(c, info)
 	return f
 }
 
-func columnCollation(c *catalog.Column, info *types.Info) types.OID {
+func (v *View) columnCollation(c *catalog.Column, info *types.Info) types.OID {
 	if c.Collation != "" && info.Collation != 0 {
-		return collationOID(c.Collation)
+		return v.collationOID(c.Collation)
 	}
 	return info.Collation
 }
@@ -321,7 +321,7 @@ func (v *View) indexes(emit func(fields)) {
 			key = append(key, k.Column)
 			option = append(option, keyOption(k))
 			class = append(class, opclassOID(x.Method, k.OpClass, columns[i].Type.OID))
-			coll = append(coll, keyCollation(k, &columns[i]))
+			coll = append(coll, v.keyCollation(k, &columns[i]))
 			if k.Column == 0 {
 				exprs = append(exprs, k.Expr)
 			}
@@ -350,12 +350,12 @@ func keyOption(k catalog.IndexKey) int16 {
 	return bits
 }
 
-func keyCollation(k catalog.IndexKey, c *catalog.Column) types.OID {
+func (v *View) keyCollation(k catalog.IndexKey, c *catalog.Column) types.OID {
 	if k.Collation != "" {
-		return collationOID(k.Collation)
+		return v.collationOID(k.CollationName())
 	}
 	if info := types.Lookup(c.Type.OID); info != nil {
-		return columnCollation(c, info)
+		return v.columnCollation(c, info)
 	}
 	return 0
 }

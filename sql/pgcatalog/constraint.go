@@ -137,6 +137,9 @@ func (v *View) descriptions(emit func(fields)) {
 		}
 	})
 	v.eachIndex(func(_ *catalog.Relation, x *catalog.Index) { describe(pgClass, x.OID, 0, x.Comment) })
+	for _, c := range v.cat.Database().Collations {
+		describe(pgCollation, c.OID, 0, c.Comment)
+	}
 	for _, d := range v.cat.TextSearch().All() {
 		describe(searchClass(d), d.OID, 0, d.Comment)
 	}

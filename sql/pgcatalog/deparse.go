@@ -68,8 +68,8 @@ func quoteOptions(options []string) string {
 func (v *View) indexKey(r *catalog.Relation, x *catalog.Index, i int, p printer) string {
 	k := x.Keys[i]
 	out := v.indexColumn(r, x, i, p)
-	if own := v.keyColumnCollation(r, k); k.Collation != "" && collationOID(k.Collation) != own {
-		out += " COLLATE " + quoteName(collationName(collationOID(k.Collation)))
+	if own := v.keyColumnCollation(r, k); k.Collation != "" && v.collationOID(k.CollationName()) != own {
+		out += " COLLATE " + deparse.Name(v.visibleCollation(v.collationOID(k.CollationName()), p.path))
 	}
 	t := v.indexColumns(r, x)[i].Type.OID
 	if class := opclassOID(x.Method, k.OpClass, t); k.OpClass != "" && class != opclassOID(x.Method, "", t) {
@@ -90,7 +90,7 @@ func (v *View) keyColumnCollation(r *catalog.Relation, k catalog.IndexKey) types
 	if k.Column != 0 {
 		c := &r.Columns[k.Column-1]
 		if info := types.Lookup(c.Type.OID); info != nil {
-			return columnCollation(c, info)
+			return v.columnCollation(c, info)
 		}
 	}
 	return 100

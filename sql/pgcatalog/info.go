@@ -106,7 +106,9 @@ func (v *View) infoColumn(r *catalog.Relation, c *catalog.Column, p printer) fie
 		f["domain_catalog"], f["domain_schema"], f["domain_name"] = db, d.Schema, d.Name
 	}
 	if c.Collation != "" && c.Type.OID != types.NameOID {
-		f["collation_catalog"], f["collation_schema"], f["collation_name"] = db, "pg_catalog", c.Collation
+		if name := v.collationName(v.collationOID(c.Collation)); name != nil {
+			f["collation_catalog"], f["collation_schema"], f["collation_name"] = db, name[0], name[1]
+		}
 	}
 	if c.Identity != 0 {
 		v.describeIdentity(f, r, c)

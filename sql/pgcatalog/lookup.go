@@ -75,8 +75,8 @@ func (l *lookup) Lookup(class, name string) (types.OID, bool) {
 	case builtin.ClassOperator:
 		return l.findOperator(parts, arguments)
 	case builtin.ClassCollation:
-		oid := collationOID(last)
-		return oid, collationName(oid) == last
+		oid := l.view.collationOID(last)
+		return oid, oid != 0
 	case builtin.ClassDatabase:
 		for _, d := range l.view.cat.Databases() {
 			if d.Name == last {
@@ -297,8 +297,8 @@ func (l *lookup) Name(class string, oid types.OID) (string, bool) {
 			return sql.QuoteIdent(r.Name), true
 		}
 	case builtin.ClassCollation:
-		name := collationName(oid)
-		return sql.QuoteIdent(name), name != ""
+		name := v.visibleCollation(oid, l.session.SearchPath())
+		return name.String(), name != nil
 	case builtin.ClassDatabase:
 		d, ok := v.databaseByOID(oid)
 		return sql.QuoteIdent(d.Name), ok
@@ -401,7 +401,8 @@ func (l *lookup) Visible(class string, oid types.OID) (visible, ok bool) {
 	case builtin.ClassOperator:
 		return true, builtin.OperatorByOID(oid) != nil
 	case builtin.ClassCollation:
-		return true, collationName(oid) != ""
+		name := l.view.visibleCollation(oid, l.session.SearchPath())
+		return len(name) == 1, name != nil
 	case "pg_ts_config", "pg_ts_dict":
 		return searchObjectVisible(l.view.cat, l.session.SearchPath(), oid), true
 	}

@@ -108,7 +108,7 @@ func (v *View) partitionedTables(emit func(fields)) {
 		var exprs []string
 		for i, k := range by.Keys {
 			attrs, classes = append(attrs, k.Column), append(classes, opclassOID("btree", k.OpClass, by.Types[i].OID))
-			if collations = append(collations, keyCollation(k, &catalog.Column{Type: by.Types[i]})); k.Column == 0 {
+			if collations = append(collations, v.keyCollation(k, partitionColumn(r, i))); k.Column == 0 {
 				exprs = append(exprs, k.Expr)
 			}
 		}
@@ -198,4 +198,12 @@ func (l *lookup) partitionDefinition(function string, arg types.Value) (string, 
 		return text, text != ""
 	}
 	return "", false
+}
+
+// partitionColumn returns key i of a partitioned table as a column.
+func partitionColumn(r *catalog.Relation, i int) *catalog.Column {
+	if num := r.Partitioning.Keys[i].Column; num != 0 {
+		return &r.Columns[num-1]
+	}
+	return &catalog.Column{Type: r.Partitioning.Types[i]}
 }

@@ -93,11 +93,15 @@ func (v *View) memberships(emit func(fields)) {
 
 func (v *View) databases(emit func(fields)) {
 	for _, d := range v.cat.Databases() {
-		emit(fields{
+		f := fields{
 			"oid": d.OID, "datname": d.Name, "datdba": d.Owner, "encoding": utf8Encoding, "datlocprovider": byte('c'),
 			"datistemplate": d.Template, "datallowconn": !d.Closed, "datconnlimit": d.ConnLimit - 1, "datfrozenxid": 0,
-			"dattablespace": 1663, "datcollate": "C", "datctype": "C", "datacl": v.aclItems(d.ACL),
-		})
+			"dattablespace": 1663, "datacl": v.aclItems(d.ACL),
+		}
+		if f["datcollate"], f["datctype"] = d.Locale.Names(); d.Locale.ICU != "" {
+			f["datlocprovider"], f["daticulocale"] = byte('i'), d.Locale.ICU
+		}
+		emit(f)
 	}
 }
 

@@ -176,50 +176,6 @@ func defaultOpclass(am, t types.OID) types.OID {
 	return 0
 }
 
-// collation numbers; the database's own is C.
-var collationList = []struct {
-	oid      types.OID
-	name     string
-	provider byte
-	locale   any
-	encoding int
-}{
-	{100, "default", 'd', nil, -1},
-	{950, "C", 'c', "C", -1},
-	{951, "POSIX", 'c', "POSIX", -1},
-	{12340, "ucs_basic", 'c', "C", 6},
-}
-
-func (v *View) collations(emit func(fields)) {
-	for _, c := range collationList {
-		emit(fields{
-			"oid": c.oid, "collname": c.name, "collnamespace": catalog.PgCatalogOID, "collowner": catalog.SuperuserOID,
-			"collprovider": c.provider, "collisdeterministic": true, "collencoding": c.encoding,
-			"collcollate": c.locale, "collctype": c.locale,
-		})
-	}
-}
-
-// collationOID finds a collation by name, with or without its schema; 100 if it is unknown.
-func collationOID(name string) types.OID {
-	name = strings.Trim(name[strings.LastIndexByte(name, '.')+1:], `"`)
-	for _, c := range collationList {
-		if c.name == name {
-			return c.oid
-		}
-	}
-	return 100
-}
-
-func collationName(oid types.OID) string {
-	for _, c := range collationList {
-		if c.oid == oid {
-			return c.name
-		}
-	}
-	return ""
-}
-
 func (v *View) languages(emit func(fields)) {
 	emit(fields{"oid": plpgsqlLanguage, "lanname": "plpgsql", "lanowner": catalog.SuperuserOID, "lanispl": true, "lanpltrusted": true})
 	for i, name := range []string{"internal", "c", "sql"} {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/sql/builtin"
 )
 
 // barrier stands above the rows of a security_barrier view, and only leakproof conditions cross it.
@@ -70,6 +71,8 @@ func leakproofCall(e *Call) bool {
 	case "textlike", "texticlike": // a backslash at its end is an error only for the rows that reach it
 		pattern, ok := e.Args[1].(*Const)
 		return ok && !strings.HasSuffix(pattern.Value.AsText(), `\`)
+	case builtin.SortKey:
+		return hasValidSpec(e)
 	case "arraycontains", "arraycontained", "arrayoverlap":
 		return listable(types.ElemOf(e.Args[0].Type().OID))
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/sql"
@@ -112,7 +113,7 @@ func bind(stmt sql.Statement, env Env) (*Query, error) {
 		q.Columns = []ResultColumn{} // rows without columns are rows
 	}
 	for _, c := range root.Cols() {
-		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num})
+		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num, strings.TrimPrefix(c.Collation, indeterminate)})
 	}
 	q.ReadOnly = readOnly(root)
 	EachNode(root, func(n Node) bool {
@@ -209,6 +210,7 @@ type binder struct {
 	written, repeats, views int // expressions bound so far, nodes beyond them, views read
 
 	budget     budget
+	collations collations
 	depth      int
 	names      names                   // nil outside the body of a routine
 	partitions *expansion              // nil unless the plan has partitioned tables to expand
@@ -224,6 +226,9 @@ const maxDepth = 6000
 func newBinder(env Env) *binder {
 	env.Builtin = env.Builtin.WithLabels(env.Catalog)
 	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]*sql.Literal)}
+	if order, _ := env.Catalog.OrderOf(""); !order.Bytewise() {
+		b.collations.linguistic = true
+	}
 	if env.Variables != nil {
 		b.names = parameterNames{env.Variables}
 		if v, ok := env.Variables.(storedBody); ok && v.Stored() {

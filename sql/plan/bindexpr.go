@@ -165,7 +165,10 @@ func (k *block) bindTest(e sql.Expr) (Expr, error) {
 		if err == nil {
 			err = sortable(typ)
 		}
-		return &MinMax{e.Least, args, typ}, err
+		if err != nil {
+			return nil, err
+		}
+		return collator{k}.minMax(&MinMax{e.Least, args, typ})
 	case *sql.NullIf:
 		return k.nullIf(e)
 	case *sql.ArrayExpr:
@@ -272,6 +275,9 @@ func (k *block) param(n int) (Expr, error) {
 func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 	if e.Star {
 		c, err := k.rowOfStar(e)
+		if err == nil {
+			collator{k}.noteColumn(c)
+		}
 		k.b.env.Meanings.source(e, c)
 		return c, err
 	}
@@ -286,6 +292,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 		err = k.noColumn(e.Parts)
 	}
 	if err == nil {
+		collator{k}.noteColumn(c)
 		k.mean(e, c)
 		k.b.env.Meanings.source(e, c)
 	}
@@ -508,14 +515,5 @@ func (k *block) collate(e *sql.Collate) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	arg = k.settle(arg)
-	switch name := e.Name[len(e.Name)-1]; name {
-	case "default", "C", "POSIX", "ucs_basic":
-	default:
-		return nil, types.Errorf("42704", "collation %q for encoding \"UTF8\" does not exist", name)
-	}
-	if info := types.Lookup(arg.Type().OID); info == nil || info.Collation == 0 {
-		return nil, types.Errorf("42804", "collations are not supported by type %s", arg.Type().OID.Name())
-	}
-	return arg, nil
+	return collator{k}.clause(k.settle(arg), e.Name)
 }

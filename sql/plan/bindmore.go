@@ -182,6 +182,13 @@ func (k *block) nullIf(e *sql.NullIf) (Expr, error) {
 		return nil, err
 	}
 	c := eq.(*Call)
+	if isSortKey(c.Args[0]) && !isSortKey(list[0]) { // a key cannot be the result
+		value := k.settle(list[0])
+		if isVolatile(value) {
+			return nil, errNondeterministic("NULLIF of a volatile value")
+		}
+		return &Case{Whens: []When{{eq, &Const{types.Null, value.Type()}}}, Else: value, Typ: value.Type()}, nil
+	}
 	return &NullIf{c.Args[0], c.Args[1], c.Fn}, nil
 }
 

@@ -194,6 +194,9 @@ func (k *block) finishCall(c *Call) (Expr, error) {
 		k.b.volatile = true
 	}
 	k.b.ofServer = k.b.ofServer || c.Fn.OfServer()
+	if c.Fn.Name == "pg_collation_for" && c.Fn.Routine == nil {
+		return collator{k}.collationFor(c), nil
+	}
 	inFrom := k.clause == clauseFrom && k.setOK
 	if c.Fn.Name == "hstore" && c.Fn.Routine == nil {
 		if row, ok := c.Args[0].(*Row); ok { // a null row has its keys too
@@ -342,6 +345,15 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 			return nil, err
 		}
 	}
+	if len(args) == 2 {
+		if keys, err := (collator{k}).operands(name, args[0], args[1]); err != nil {
+			return nil, err
+		} else if keys != nil && !types.IsRow(op.Left) {
+			return k.operator(name, "", keys[0], keys[1])
+		} else if keys != nil {
+			args = keys
+		}
+	}
 	if op.Fn.Volatility == 'v' {
 		k.b.volatile = true
 	}
@@ -403,6 +415,13 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 	if call.Args[1] != elem {
 		if array, err = k.implicit(array, types.T(types.ArrayOf(call.Args[1]))); err != nil {
 			return nil, err
+		}
+	}
+	if !types.IsRow(elem) {
+		if keys, err := (collator{k}).operands(name, left, array); err != nil {
+			return nil, err
+		} else if keys != nil {
+			return k.arrayOperator(name, "", all, keys[0], keys[1])
 		}
 	}
 	return &AnyAll{Op: name, Fn: call.Func, All: all, Left: left, Array: array}, nil

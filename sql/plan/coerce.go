@@ -271,7 +271,11 @@ func precision(mods []sql.Expr) string {
 // cast binds arg::type.
 func (k *block) cast(e *sql.Cast) (Expr, error) {
 	if d := FindDomain(e.Type, k.b.env.Catalog, k.b.env.SearchPath); d != nil {
-		return k.castToDomain(e, d)
+		x, err := k.castToDomain(e, d)
+		if c := (collator{k}); err == nil && d.Collation != "" && c.of(x).strength < explicitCollation {
+			x = c.noteCopy(x, c.named(d.Collation))
+		}
+		return x, err
 	}
 	typ, err := k.b.typeName(e.Type)
 	if err != nil {

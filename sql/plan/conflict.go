@@ -27,6 +27,9 @@ func (k *block) onConflict(o *sql.OnConflict, w *written) (*OnConflict, error) {
 	if out.Arbiters, err = k.arbiters(o, w); err != nil {
 		return nil, err
 	}
+	for i, x := range out.Arbiters {
+		out.Arbiters[i] = rel.Enforcer(x)
+	}
 	if !o.DoUpdate {
 		return out, nil
 	}

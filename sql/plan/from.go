@@ -251,7 +251,7 @@ func relationScope(rel *catalog.Relation, alias string) *scope {
 		}
 		t.cols = append(t.cols, scopeCol{
 			name: c.Name, internal: c.Hidden, expr: &Column{i, c.Type, c.Name},
-			from: Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num}, of: alias,
+			from: Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num, Collation: c.Collation}, of: alias,
 		})
 		if c.NotNull && !c.Hidden && rel.Kind == catalog.KindTable {
 			t.present = &Column{i, c.Type, c.Name}
@@ -325,7 +325,7 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) 
 	}
 	p := passThrough(n)
 	for i, c := range shown {
-		p.Columns[i] = Col{Name: c.Name, Type: p.Columns[i].Type, Table: rel.OID, Num: c.Num}
+		p.Columns[i] = Col{Name: c.Name, Type: p.Columns[i].Type, Table: rel.OID, Num: c.Num, Collation: p.Columns[i].Collation}
 	}
 	return p, nil
 }
@@ -479,6 +479,8 @@ func (k *block) joinUsing(names []string, kind JoinKind, left, right, sc *scope)
 			return nil, err
 		}
 		rc := r.shifted(left.width)
+		collator{k}.noteColumn(l)
+		collator{k}.noteColumn(&rc)
 		eq, err := k.operator("=", "", l.expr, rc.expr)
 		if err != nil {
 			return nil, err
@@ -523,7 +525,7 @@ func (k *block) mergedColumn(kind JoinKind, l, r scopeCol) (scopeCol, error) {
 	if err != nil {
 		return scopeCol{}, err
 	}
-	m := scopeCol{name: l.name, from: Col{Name: l.name, Type: typ}}
+	m := scopeCol{name: l.name, from: Col{Name: l.name, Type: typ, Collation: collator{k}.of(args...).column()}}
 	switch kind {
 	case RightJoin:
 		if m.expr = args[1]; m.expr == r.expr {

@@ -137,7 +137,7 @@ func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, erro
 	if call, ok := x.(*Call); ok && len(call.Fn.Columns) == 1 {
 		name = call.Fn.Columns[0].Name
 	}
-	return []Col{{Name: name, Type: x.Type()}}, nil
+	return []Col{{Name: name, Type: x.Type(), Collation: collator{k}.of(x).column()}}, nil
 }
 
 // agreeing checks a column definition list against the columns of the row that is given.

@@ -144,6 +144,8 @@ type ResultColumn struct {
 	Type  types.Type
 	Table types.OID
 	Num   int16
+
+	Collation string // as in catalog.Column
 }
 
 // Spread tells whether what the statement writes concerns keys over several shards: then the

@@ -56,8 +56,8 @@ func writeKey(b *strings.Builder, e Expr, byAddress bool) {
 		fmt.Fprintf(b, "minmax%t", e.Least)
 	case *AnyAll:
 		fmt.Fprintf(b, "any%d%s%t", e.Fn.OID, e.Op, e.All)
-	case *Cast:
-		fmt.Fprintf(b, "cast%t", e.Explicit)
+	case *Cast: // a fragment spells out implicit casts, and must still match the expressions of indexes
+		fmt.Fprintf(b, "cast%t", e.Explicit && (e.Typ.Mod >= 0 || types.IsUserDefined(e.Typ.OID)))
 	case *Field:
 		fmt.Fprintf(b, "field%d", e.Index)
 	case *Subscript:

@@ -24,6 +24,8 @@ type Col struct {
 	Num   int16
 	// Fields are the fields of a column of type record, where they are known.
 	Fields []Col
+	// Collation names the collation of text; "" is the database's default. Only the binder keeps it up.
+	Collation string
 }
 
 // Positions of system columns in Scan.Attrs.

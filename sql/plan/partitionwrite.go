@@ -306,7 +306,7 @@ func (l *Leaf) onConflict(k *block, outer *OnConflict) (o *OnConflict, err error
 		if x == nil {
 			return nil, types.Errorf("42P10", "partition %q has no index that is attached to %q", l.Rel.Name, arbiter.Name)
 		}
-		o.Arbiters = append(o.Arbiters, x)
+		o.Arbiters = append(o.Arbiters, l.Rel.Enforcer(x))
 	}
 	if !o.DoUpdate {
 		return o, nil

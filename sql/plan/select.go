@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -97,6 +98,9 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 		return nil, err
 	}
 	if grouped {
+		if having, err = (collator{k}).group(by, having, targets); err != nil {
+			return nil, err
+		}
 		node, by, targets = k.groupedSets(node, by, targets)
 		if node, targets, err = k.aggregate(node, by, having, targets); err != nil {
 			return nil, err
@@ -136,7 +140,7 @@ func projectTargets(node Node, targets []target) *Project {
 	p := &Project{Input: node}
 	for _, t := range targets {
 		p.Exprs = append(p.Exprs, t.expr)
-		c := Col{Name: t.name, Type: t.expr.Type(), Table: t.from.Table, Num: t.from.Num, Fields: t.from.Fields}
+		c := Col{Name: t.name, Type: t.expr.Type(), Table: t.from.Table, Num: t.from.Num, Fields: t.from.Fields, Collation: t.from.Collation}
 		if c.Fields == nil {
 			c.Fields = rowFields(t.expr)
 		}
@@ -148,9 +152,14 @@ func projectTargets(node Node, targets []target) *Project {
 // finish puts DISTINCT, ORDER BY, locks and LIMIT over the projected rows, computes what has to
 // wait for that, and drops the hidden columns again.
 func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on []Expr, locks []*Lock, limit *Limit) (Node, error) {
+	hidden := len(p.Exprs) > shown
+	p, err := collator{k}.sorted(p, keys, on)
+	if err != nil {
+		return nil, err
+	}
 	var node Node = p
 	if q.Distinct && len(q.DistinctOn) == 0 {
-		if len(p.Exprs) > shown {
+		if hidden {
 			return nil, types.Errorf("42P10", "for SELECT DISTINCT, ORDER BY expressions must appear in select list")
 		}
 		for _, c := range p.Columns {
@@ -158,7 +167,11 @@ func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on 
 				return nil, err
 			}
 		}
-		node = &Distinct{Input: node}
+		if node, err = (collator{k}).distinct(p); err != nil {
+			return nil, err
+		} else if node == nil {
+			node = &Distinct{Input: p}
+		}
 	}
 	var late map[int]Expr
 	if !q.Distinct && (len(keys) > 0 || q.Limit != nil || q.Offset != nil) {
@@ -316,7 +329,7 @@ func (k *block) target(t sql.Target) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	return target{name: name, expr: x}, nil
+	return target{name: name, expr: x, from: Col{Collation: collator{k}.of(x).column()}}, nil
 }
 
 // selected binds an expression of a select list, which may return sets, or of RETURNING.
@@ -389,7 +402,9 @@ func (k *block) orderBy(q *sql.Select, targets []target) ([]SortKey, []target, e
 		if err != nil {
 			return nil, nil, err
 		}
-		targets = more
+		if targets = more; strings.HasPrefix(item.Using, "~") && !(collator{k}).named(targets[i].from.Collation).order.Bytewise() {
+			i, targets = len(targets), append(targets, target{name: "?column?", expr: targets[i].expr, from: Col{Collation: "C"}, hidden: true})
+		}
 		key, err := k.sortKey(item, &targets[i].expr, i, targets[i].name)
 		if err != nil {
 			return nil, nil, err
@@ -455,13 +470,13 @@ func (k *block) findTarget(e sql.Expr, targets []target, shown int, c clause) (i
 	if err != nil {
 		return 0, nil, err
 	}
-	key := Key(x)
+	key, from := Key(x), Col{Collation: collator{k}.of(x).column()}
 	for i, t := range targets {
-		if Key(t.expr) == key {
+		if Key(t.expr) == key && (collator{k}).named(t.from.Collation).order == (collator{k}).named(from.Collation).order {
 			return i, targets, nil
 		}
 	}
-	return len(targets), append(targets, target{name: "?column?", expr: x, hidden: true}), nil
+	return len(targets), append(targets, target{name: "?column?", expr: x, from: from, hidden: true}), nil
 }
 
 func ordinal(lit *sql.Literal, shown int, c clause) (int, error) {

@@ -45,7 +45,11 @@ func (k *block) setOp(q *sql.Select) (Node, error) {
 	if len(q.Locking) > 0 {
 		return nil, types.Errorf("0A000", "FOR %s is not allowed with %s", upper(q.Locking[0].Strength), "UNION/INTERSECT/EXCEPT")
 	}
-	return k.orderOutput(q, n)
+	collated, err := collator{k}.setOp(n)
+	if err != nil {
+		return nil, err
+	}
+	return k.orderOutput(q, collated)
 }
 
 // orderOutput puts ORDER BY and LIMIT over rows whose columns have names only.
@@ -81,11 +85,19 @@ func (k *block) orderOutput(q *sql.Select, node Node) (Node, error) {
 		}
 		keys = append(keys, key)
 	}
+	width := len(node.Cols())
 	if len(keys) > 0 {
+		keyed, err := collator{k}.sorted(passThrough(node), keys, nil)
+		if err != nil {
+			return nil, err
+		}
+		if len(keyed.Columns) > width {
+			node = keyed
+		}
 		node = &Sort{Input: node, Keys: keys}
 	}
 	limit, err := k.limit(q, keys)
-	return limit.over(node), err
+	return firstColumns(limit.over(node), width), err
 }
 
 // valuesQuery binds VALUES as a query of its own.
@@ -107,7 +119,7 @@ func (k *block) valuesQuery(q *sql.Select) (Node, error) {
 		for r := range rows {
 			rows[r][i] = column[r]
 		}
-		n.Columns = append(n.Columns, Col{Name: "column" + itoa(i+1), Type: typ})
+		n.Columns = append(n.Columns, Col{Name: "column" + itoa(i+1), Type: typ, Collation: collator{k}.of(column...).column()})
 	}
 	return k.orderOutput(q, n)
 }

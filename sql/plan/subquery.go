@@ -163,6 +163,7 @@ func (k *block) subquery(e *sql.Subquery) (Expr, error) {
 			return nil, types.Errorf("42704", "could not find array type for data type %s", types.FormatType(cols[0].Type))
 		}
 	}
+	collator{k}.noteColumn(&scopeCol{expr: s, from: cols[0]})
 	return s, nil
 }
 
@@ -196,9 +197,10 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 	if all {
 		s.Kind = AllPlan
 	}
-	want := make([]types.Type, len(cols))
+	want, keyed := make([]types.Type, len(cols)), passThrough(s.Plan)
 	for i, c := range cols {
-		x, err := k.operator(op, schema, list[i], &Column{i, c.Type, c.Name})
+		collator{k}.noteColumn(&scopeCol{expr: keyed.Exprs[i], from: c})
+		x, err := k.operator(op, schema, list[i], keyed.Exprs[i])
 		if err != nil {
 			return nil, err
 		}
@@ -211,7 +213,9 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 		}
 		s.Left = append(s.Left, call.Args[0])
 		s.Fns = append(s.Fns, call.Fn)
-		want[i] = call.Args[1].Type()
+		if want[i] = call.Args[1].Type(); isSortKey(call.Args[1]) {
+			keyed.Exprs[i], keyed.Columns[i].Type, s.Plan = call.Args[1], want[i], keyed
+		}
 		if _, ok := call.Args[1].(*Column); !ok {
 			continue
 		}
@@ -234,7 +238,7 @@ func (k *block) addSet(call *Call) (Expr, error) {
 		return nil, types.Errorf("0A000", "aggregate function calls cannot contain set-returning function calls")
 	}
 	k.sets = append(k.sets, call)
-	return &setRef{len(k.sets) - 1, call.Typ}, nil
+	return collator{k}.inherit(&setRef{len(k.sets) - 1, call.Typ}, call.Args...), nil
 }
 
 // aggCall binds the call of an aggregate, its arguments over the FROM row.
@@ -281,7 +285,7 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 		if err := orderDirection(item, &key); err != nil {
 			return a, err
 		}
-		if f.Distinct {
+		if f.Distinct && !isSortKey(key.Expr) { // a router has checked what the key is of
 			if key.Expr = sameArg(a.Args, key.Expr); key.Expr == nil {
 				return a, types.Errorf("42P10", "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
 			}
@@ -323,7 +327,7 @@ func (k *block) addAggregate(f *sql.FuncCall) (Expr, error) {
 	case k.recurs:
 		return nil, types.Errorf("42P19", "aggregate functions are not allowed in a recursive query's recursive term")
 	}
-	return k.shareAggregate(a), nil
+	return collator{k}.aggregated(a, k.shareAggregate)
 }
 
 // shareAggregate gives an aggregate its place in the block.

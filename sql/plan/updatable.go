@@ -193,7 +193,7 @@ func (k *block) through(view *catalog.Relation, alias, verb, letter string) (*wr
 			return nil, err
 		}
 		x = in.settle(x)
-		cols = append(cols, scopeCol{name: c.Name, expr: x, from: Col{Name: c.Name, Type: x.Type(), Table: view.OID, Num: c.Num}, asks: need})
+		cols = append(cols, scopeCol{name: c.Name, expr: x, from: Col{Name: c.Name, Type: x.Type(), Table: view.OID, Num: c.Num, Collation: collator{in}.of(x).column()}, asks: need})
 	}
 	option := view.CheckOption()
 	if q.Where != nil {

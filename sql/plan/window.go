@@ -69,8 +69,16 @@ func (k *block) windowCall(f *sql.FuncCall) (Expr, error) {
 	if err := k.windowFunction(f, &use.call); err != nil {
 		return nil, errorAt(err, f.At)
 	}
-	k.windows = append(k.windows, use)
-	return &windowRef{len(k.windows) - 1, use.call.Typ}, nil
+	place := func(a AggCall) Expr {
+		use.call.Agg, use.call.Args, use.call.Typ = a.Agg, a.Args, a.Typ
+		k.windows = append(k.windows, use)
+		return &windowRef{len(k.windows) - 1, use.call.Typ}
+	}
+	a := AggCall{Agg: use.call.Agg, Args: use.call.Args, Typ: use.call.Typ}
+	if a.Agg == nil {
+		return collator{k}.inherit(place(a), a.Args...), nil
+	}
+	return collator{k}.aggregated(a, place)
 }
 
 // bindWindows binds the windows of a block's window functions. PostgreSQL does so after all other
@@ -176,6 +184,9 @@ func (k *block) windowSpec(w *sql.Window, use *windowUse) error {
 	}
 	for _, item := range w.OrderBy {
 		x, err := k.expr(item.Expr)
+		if err == nil {
+			x, err = collator{k}.own(x, ordering)
+		}
 		if err != nil {
 			return err
 		}
@@ -187,6 +198,9 @@ func (k *block) windowSpec(w *sql.Window, use *windowUse) error {
 	}
 	for _, e := range w.PartitionBy {
 		x, err := k.expr(e)
+		if err == nil {
+			x, err = collator{k}.own(x, equality)
+		}
 		if err != nil {
 			return err
 		}

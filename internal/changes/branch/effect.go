@@ -72,7 +72,7 @@ func removedPart(was, now *catalog.Relation) string {
 		}
 	}
 	for _, x := range was.Indexes {
-		if !slices.ContainsFunc(now.Indexes, func(other *catalog.Index) bool { return other.OID == x.OID || other.Name == x.Name }) {
+		if !x.Hidden && !slices.ContainsFunc(now.Indexes, func(other *catalog.Index) bool { return other.OID == x.OID || other.Name == x.Name }) {
 			return "index " + x.Name
 		}
 	}

@@ -64,7 +64,7 @@ UNION ALL SELECT 'error', 'table ' || oid::regclass, 'it has no replica identity
 	FROM rel WHERE relkind = 'r' AND relreplident <> 'f' AND NOT EXISTS (SELECT FROM pg_index WHERE indrelid = rel.oid AND indimmediate
 		AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END)
 UNION ALL SELECT 'warning', 'materialized view ' || oid::regclass, 'it is filled once, after the copy: refresh it after the cutover' FROM rel WHERE relkind = 'm'
-UNION ALL SELECT 'warning', 'collation ' || datcollate, 'Helios orders text by bytes' FROM db WHERE datcollate !~ '^(C|POSIX)(\.|$)'
+UNION ALL SELECT 'warning', 'collation ' || datcollate, 'create the target database with this locale, or it orders text by bytes; libc orders punctuation differently' FROM db WHERE datcollate !~ '^(C|POSIX)(\.|$)'
 UNION ALL SELECT 'warning', 'setting ' || split_part(unnest(setconfig), '=', 1), 'ALTER ROLE and ALTER DATABASE ... SET are not copied'
 	FROM pg_db_role_setting, db WHERE setdatabase IN (0, db.oid)
 UNION ALL SELECT 'warning', 'database ' || datname, 'its own privileges, such as CONNECT, are not copied' FROM db WHERE datacl IS NOT NULL

@@ -22,6 +22,7 @@ type Objects struct {
 	Enums      []*catalog.Enum      `json:"enums,omitempty"`
 	Domains    []*catalog.Domain    `json:"domains,omitempty"`
 	TextSearch *tsearch.Definitions `json:"textSearch,omitempty"`
+	Collations []catalog.Collation  `json:"collations,omitempty"`
 	Functions  []*catalog.Function  `json:"functions,omitempty"`
 	Relations  []*catalog.Relation  `json:"relations,omitempty"`
 }
@@ -50,12 +51,12 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 	shared := Objects{
 		Database: catalog.Database{
 			OID: d.OID, Name: d.Name, Owner: d.Owner, Comment: d.Comment, ACL: d.ACL, Template: d.Template, Closed: d.Closed,
-			ConnLimit: d.ConnLimit, Settings: d.Settings, Publications: d.Publications,
+			ConnLimit: d.ConnLimit, Settings: d.Settings, Publications: d.Publications, Locale: d.Locale,
 		},
 		Roles:      slices.DeleteFunc(cat.Roles(), func(r *catalog.Role) bool { return r.Name == routerRole }),
 		Schemas:    slices.DeleteFunc(cat.Schemas(), func(s *catalog.Schema) bool { return s.System }),
 		Extensions: slices.DeleteFunc(cat.Extensions(), (*catalog.Extension).Builtin),
-		Enums:      cat.Enums(), Domains: cat.Domains(), Functions: cat.Functions(), TextSearch: cat.TextSearch(),
+		Enums:      cat.Enums(), Domains: cat.Domains(), Functions: cat.Functions(), TextSearch: cat.TextSearch(), Collations: d.Collations,
 	}
 	for r := range cat.Relations() {
 		if r.Virtual || r.Kind == catalog.KindIndex {
@@ -98,8 +99,9 @@ func detach(r *catalog.Relation) {
 	if p.Strategy == catalog.Vector {
 		r.Placement.State = catalog.Untrained
 	}
-	// The rows may violate a unique index whose concurrent build has not succeeded.
-	r.Indexes = slices.DeleteFunc(r.Indexes, func(x *catalog.Index) bool { return x.Filling && x.Unique })
+	// The rows may violate a unique index whose concurrent build has not succeeded. The import derives the
+	// indexes of sort keys, for the target's default collation.
+	r.Indexes = slices.DeleteFunc(r.Indexes, func(x *catalog.Index) bool { return x.Filling && x.Unique || x.Sorts != "" })
 	for _, x := range r.AllIndexes() {
 		x.Global, x.GlobalFilling, x.Filling, x.Unbuilt = 0, false, false, false
 	}
@@ -111,11 +113,11 @@ func detach(r *catalog.Relation) {
 // Empty reports whether a database holds no more than a new one, apart from extensions.
 func Empty(cat *catalog.Catalog) bool {
 	for r := range cat.Relations() {
-		if !r.Virtual {
+		if !r.Virtual && !r.Hidden {
 			return false
 		}
 	}
-	return len(cat.Enums())+len(cat.Domains())+len(cat.Functions())+len(cat.Database().Publications)+len(cat.TextSearch().All()) == 0 &&
+	return len(cat.Enums())+len(cat.Domains())+len(cat.Functions())+len(cat.Database().Publications)+len(cat.TextSearch().All())+len(cat.Database().Collations) == 0 &&
 		!slices.ContainsFunc(cat.Schemas(), func(s *catalog.Schema) bool { return !s.System && s.Name != "public" })
 }
 

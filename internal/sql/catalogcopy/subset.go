@@ -63,7 +63,8 @@ func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 		n.schemas[x.Schema] = true
 	}
 	for _, s := range o.Schemas { // all text search objects stay, since a column of type regconfig may name any
-		n.schemas[s.Name] = n.schemas[s.Name] || slices.ContainsFunc(o.TextSearch.All(), func(d tsearch.Definition) bool { return d.Schema == s.OID })
+		n.schemas[s.Name] = n.schemas[s.Name] || slices.ContainsFunc(o.TextSearch.All(), func(d tsearch.Definition) bool { return d.Schema == s.OID }) ||
+			slices.ContainsFunc(o.Collations, func(c catalog.Collation) bool { return c.Schema == s.OID })
 	}
 	o.Schemas = slices.DeleteFunc(o.Schemas, func(s *catalog.Schema) bool { return !n.schemas[s.Name] })
 	for _, r := range o.Relations {

@@ -24,6 +24,8 @@ type Names interface {
 	Relation(sql.Name) string
 	// Function names the function of a call.
 	Function(*sql.FuncCall) string
+	// Collation names a collation.
+	Collation(sql.Name) string
 	// OperatorSchema is the schema that the operator of a comparison needs, or "".
 	OperatorSchema(comparison sql.Expr) string
 }

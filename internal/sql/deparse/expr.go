@@ -51,7 +51,7 @@ func (p *Printer) expr(e sql.Expr) *doc {
 	case *sql.Case:
 		return p.caseExpr(e)
 	case *sql.Collate:
-		return p.enclosed(p.operand(&doc{class: classOther}, p.quietCollated(e)).text(" COLLATE " + Name(withoutCatalog(e.Name))))
+		return p.enclosed(p.operand(&doc{class: classOther}, p.quietCollated(e)).text(" COLLATE " + p.Names.Collation(e.Name)))
 	}
 	return p.constructor(e)
 }

@@ -352,7 +352,9 @@ func (p *parser) declaration(name string) *declaration {
 	d.constant = p.accept("constant")
 	d.typ = p.typeSpec("collate", "not", "default", ":=", "=")
 	if p.accept("collate") {
-		p.qualifiedName() // all collations order alike
+		if name := p.qualifiedName(); !slices.Contains([]string{"default", "C", "POSIX"}, name[len(name)-1]) {
+			p.check(types.Errorf("0A000", "a collation of a variable is not supported").WithHint("Write COLLATE where the variable is compared."))
+		}
 	}
 	if d.notNull = p.accept("not"); d.notNull {
 		p.expect("null")

@@ -11,7 +11,7 @@ CREATE TABLE a_place (
   open m_hours DEFAULT m_hours('9:00', '17:00'), closed m_hours[], names m_words, busy int4multirange, CHECK (path <@ 'world')
 );
 CREATE INDEX ON a_place USING gist (path);
-CREATE INDEX ON a_place USING gist (ext.ll_to_earth(at[0], at[1]));
+CREATE INDEX ON a_place USING gist (volume);
 INSERT INTO a_place VALUES (1, 'world.de', '*.de', '(52.5,13.4)', '((0,0),(1,1),(2,0))', '{(1,1),(0,0);(3,3),(2,2)}', ext.ll_to_earth(0, 0), '(1,2),(3,4)',
   DEFAULT, '{"[12:00,13:00)"}', '[a,b)', '{[1,2),[5,)}');
 CREATE FUNCTION z_join(text, text) RETURNS text IMMUTABLE STRICT LANGUAGE sql AS $$SELECT $1 || ',' || $2$$;
@@ -27,3 +27,11 @@ CREATE EXTENSION btree_gist SCHEMA ext;
 CREATE TABLE a_stay (room int, path ltree, first date, last date, cancelled bool,
   CONSTRAINT one_guest EXCLUDE USING gist (room WITH =, daterange(first, last) WITH &&) WHERE (NOT cancelled) DEFERRABLE, EXCLUDE (path WITH =));
 INSERT INTO a_stay VALUES (1, 'a', '2024-01-01', '2024-01-05', false), (1, 'b', '2024-01-02', '2024-01-05', true);
+CREATE COLLATION ext.music (provider = icu, locale = '@colCaseFirst=lower;colNumeric=yes');
+CREATE COLLATION z_folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+COMMENT ON COLLATION z_folded IS 'ignores case';
+CREATE DOMAIN m_title AS text COLLATE ext.music;
+CREATE TABLE a_track (title m_title, artist text COLLATE "de-x-icu", email text COLLATE z_folded UNIQUE, CHECK (artist COLLATE z_folded <> 'none'));
+CREATE INDEX ON a_track (title, artist COLLATE ext.music DESC);
+INSERT INTO a_track VALUES ('Part 10', 'b', 'A@x'), ('Part 9', 'A', 'b@x');
+CREATE VIEW a_tracks AS SELECT title, email COLLATE z_folded = 'a@x' AS first FROM a_track ORDER BY artist COLLATE ext.music;
