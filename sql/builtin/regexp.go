@@ -16,8 +16,8 @@ const maxRegexp = 16 << 10
 var regexpCache cache[expression]
 
 // compileRegexp compiles PostgreSQL's advanced regular expressions to RE2: the same
-// classes, quantifiers, anchors and escapes. Back-references and look-around have no
-// equal there (0A000); other faults are 2201B.
+// classes, quantifiers, anchors and escapes. Back-references have no equal there
+// (0A000); other faults are 2201B.
 func compileRegexp(pattern, flags string) (*expression, error) {
 	key := flags + "\x00" + pattern
 	re := regexpCache.get(key)
@@ -31,13 +31,13 @@ func compileRegexp(pattern, flags string) (*expression, error) {
 	if len(pattern) > maxRegexp {
 		return nil, types.Errorf("2201B", "invalid regular expression: regular expression is too complex")
 	}
-	translated := regexp.QuoteMeta(pattern)
+	translated, looks := regexp.QuoteMeta(pattern), &lookParser{flags: "(?" + goFlags + ")" + leadingFlags.FindString(pattern)}
 	if !literal {
-		if translated, err = translateRegexp(pattern, strings.Contains(flags, "x")); err != nil {
+		if translated, err = translateRegexp(pattern, strings.Contains(flags, "x"), looks); err != nil {
 			return nil, err
 		}
 	}
-	re, compileErr := newExpression("(?" + goFlags + ")" + translated)
+	re, compileErr := newExpression("(?"+goFlags+")"+translated, looks.found...)
 	if compileErr != nil {
 		return nil, types.Errorf("2201B", "invalid regular expression: %s", regexpFault(compileErr))
 	}
@@ -94,7 +94,7 @@ func regexpFault(err error) string {
 }
 
 // translateRegexp rewrites what the two dialects spell differently.
-func translateRegexp(p string, expanded bool) (string, error) {
+func translateRegexp(p string, expanded bool, looks *lookParser) (string, error) {
 	if rest, ok := strings.CutPrefix(p, "***="); ok {
 		return regexp.QuoteMeta(rest), nil
 	}
@@ -125,9 +125,12 @@ func translateRegexp(p string, expanded bool) (string, error) {
 			end, class := translateClass(p, i)
 			b.WriteString(class)
 			i = end
-		case c == '(' && (strings.HasPrefix(p[i:], "(?=") || strings.HasPrefix(p[i:], "(?!") || strings.HasPrefix(p[i:], "(?<")):
-			return "", types.Errorf("0A000", "look-around in regular expressions is not supported").
-				WithHint("Match without it, and filter by a second condition.")
+		case c == '(':
+			i += looks.open(&b, p[i:]) - 1
+		case c == ')':
+			if err := looks.close(&b); err != nil {
+				return "", err
+			}
 		case c == '{' && overRepeated(p[i+1:]):
 			return "", types.Errorf("2201B", "invalid regular expression: invalid repetition count(s)")
 		case expanded && (c == ' ' || c == '\t' || c == '\n'):

@@ -21,7 +21,7 @@ type expression struct {
 
 // newExpression compiles a pattern of RE2. Without a quantifier that prefers less PostgreSQL
 // takes the longest of all matches that begin first; with one Helios matches as Perl does.
-func newExpression(pattern string) (*expression, error) {
+func newExpression(pattern string, looks ...look) (*expression, error) {
 	tree, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return nil, err
@@ -45,7 +45,7 @@ func newExpression(pattern string) (*expression, error) {
 		if err != nil {
 			panic(err) // it was compiled before
 		}
-		return &program{Prog: code, longest: !x.lazy, groups: 2 * (x.re.NumSubexp() + 1)}
+		return &program{Prog: code, longest: !x.lazy, groups: 2 * (x.re.NumSubexp() + 1), looks: looks}
 	})
 	return x, nil
 }

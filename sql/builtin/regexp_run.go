@@ -22,6 +22,7 @@ type program struct {
 	*syntax.Prog
 	longest bool
 	groups  int
+	looks   []look
 }
 
 func isWord(r rune) bool {
@@ -45,11 +46,12 @@ type search struct {
 	*program
 	text      string
 	now, then *wordThreads
+	marks     [][]bool
 }
 
 func (p *program) search(text string) *search {
 	threads := func() *wordThreads { return &wordThreads{seen: make([]bool, len(p.Inst))} }
-	return &search{program: p, text: text, now: threads(), then: threads()}
+	return &search{program: p, text: text, now: threads(), then: threads(), marks: marks(p.looks, text)}
 }
 
 func (t *wordThreads) reset() {
@@ -61,9 +63,14 @@ func (t *wordThreads) reset() {
 type gap struct {
 	at           int
 	before, next rune
+	looks        [][]bool // see marks
 }
 
 func (b gap) holds(r rune) bool {
+	if isLook(r) {
+		i := int(r - firstLook)
+		return i < len(b.looks) && b.looks[i][b.at]
+	}
 	before, next := isWord(b.before), isWord(b.next)
 	if r == wordStart {
 		return !before && next
@@ -102,7 +109,7 @@ func (p *program) follow(t *wordThreads, pc uint32, groups []int, b gap) {
 		groups[inst.Arg] = b.at
 		p.follow(t, inst.Out, groups, b)
 	case syntax.InstRune1:
-		if r := inst.Rune[0]; r != wordStart && r != wordEnd {
+		if r := inst.Rune[0]; !isConstraint(r) {
 			t.all = append(t.all, wordThread{pc, groups})
 		} else if b.holds(r) {
 			p.follow(t, inst.Out, groups, b)
@@ -118,7 +125,7 @@ func (r *search) find(from int, fixed bool) []int {
 	s := r.text
 	r.now.reset()
 	r.then.reset()
-	b := gap{at: from, before: -1}
+	b := gap{at: from, before: -1, looks: r.marks}
 	if from > 0 {
 		b.before, _ = utf8.DecodeLastRuneInString(s[:from])
 	}
@@ -133,7 +140,7 @@ func (r *search) find(from int, fixed bool) []int {
 			groups[0] = b.at
 			r.follow(r.now, uint32(r.Start), groups, b)
 		}
-		after := gap{b.at + size, b.next, -1}
+		after := gap{b.at + size, b.next, -1, r.marks}
 		if after.at < len(s) {
 			after.next, _ = utf8.DecodeRuneInString(s[after.at:])
 		}

@@ -9,7 +9,7 @@ import (
 // survey is what a look at a parsed expression tells.
 type survey struct {
 	lazy         bool // a quantifier prefers less
-	words, sided bool // it has word boundaries; starts or ends of words
+	words, sided bool // it has word boundaries; starts or ends of words, or look-around
 	back         bool // it looks at what is ahead of a place
 	changed      bool // the expression was rewritten for the sake of its groups
 }
@@ -42,7 +42,7 @@ func (v *survey) take(re *syntax.Regexp) width {
 	case syntax.OpLiteral:
 		n := len(re.Rune)
 		for _, r := range re.Rune {
-			if r == wordStart || r == wordEnd {
+			if isConstraint(r) {
 				v.words, v.sided, v.back = true, true, true
 				n--
 			}
@@ -78,7 +78,7 @@ func withoutWords(re *syntax.Regexp) *syntax.Regexp {
 	case syntax.OpWordBoundary, syntax.OpNoWordBoundary:
 		out.Op = syntax.OpEmptyMatch
 	case syntax.OpLiteral:
-		out.Rune = slices.DeleteFunc(slices.Clone(re.Rune), func(r rune) bool { return r == wordStart || r == wordEnd })
+		out.Rune = slices.DeleteFunc(slices.Clone(re.Rune), isConstraint)
 		if len(out.Rune) == 0 {
 			out.Op = syntax.OpEmptyMatch
 		}

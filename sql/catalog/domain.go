@@ -23,8 +23,9 @@ type Domain struct {
 	Default  string       `json:"default,omitempty"` // SQL text
 	Checks   []Constraint `json:"checks,omitempty"`  // by name; VALUE stands in Expr as the column "value"
 
-	Collation string `json:"collation,omitempty"`
-	Extension string `json:"extension,omitempty"` // that has created it
+	Base      types.OID `json:"base,omitempty"` // the domain that it is over, whose rules hold too; Type is still the type under all
+	Collation string    `json:"collation,omitempty"`
+	Extension string    `json:"extension,omitempty"` // that has created it
 }
 
 // Row is a relation whose only column is the value that the checks are about.
@@ -76,4 +77,22 @@ func (e *Edit) PutDomain(d *Domain) {
 func (e *Edit) DropDomain(oid types.OID) {
 	delete(e.draft.domains, oid)
 	e.changed[oidKey(domainRow, oid)] = true
+}
+
+// DomainChain returns a domain and those that it is over, from the outermost; none for another OID.
+func (c *Catalog) DomainChain(oid types.OID) (chain []*Domain) {
+	for d, ok := c.DomainByOID(oid); ok; d, ok = c.DomainByOID(d.Base) {
+		chain = append(chain, d)
+	}
+	return chain
+}
+
+// DomainWithCheck returns the outermost domain of a chain that has a check of some name.
+func (c *Catalog) DomainWithCheck(oid types.OID, check string) (*Domain, bool) {
+	for _, d := range c.DomainChain(oid) {
+		if slices.ContainsFunc(d.Checks, func(k Constraint) bool { return k.Name == check }) {
+			return d, true
+		}
+	}
+	return nil, false
 }

@@ -320,7 +320,7 @@ func (b *builder) fillColumn(at int) error {
 // may refuse what the rows there are to get.
 func (b *builder) ruleless(col *catalog.Column) bool {
 	d, ok := b.cat().DomainByOID(col.Domain)
-	return !ok || d.Default == "" && !d.NotNull && len(d.Checks) == 0
+	return !ok || d.Base == 0 && d.Default == "" && !d.NotNull && len(d.Checks) == 0
 }
 
 // constant gives a column's default where that is one value for all rows, "" for NULL: as the value

@@ -109,7 +109,7 @@ func (f Fill) Counter(after *catalog.Catalog) types.OID {
 func (f Fill) Author(cat *catalog.Catalog) types.OID {
 	rel, _ := cat.ByOID(f.Table)
 	if f.Kind == FillCheck && f.Column != 0 {
-		if d, ok := cat.DomainByOID(rel.Columns[f.Column-1].Domain); ok {
+		if d, ok := cat.DomainWithCheck(rel.Columns[f.Column-1].Domain, f.Constraint); ok {
 			return d.Owner
 		}
 	}

@@ -26,18 +26,26 @@ func (a *applier) createDomain(s *sql.CreateDomain) error {
 	if err := a.freeTypeName(schema, name); err != nil {
 		return err
 	}
+	base := plan.FindDomain(s.Type, a.cat(), a.env.SearchPath)
 	t, err := plan.ResolveType(s.Type, a.cat(), a.env.SearchPath)
-	if err != nil {
+	if base != nil && s.Type.Dims == 0 && len(s.Type.Mods) == 0 {
+		t = base.Type
+	} else if err != nil {
 		return place(err, s.Type.At)
+	} else {
+		base = nil
 	}
 	if info := types.Lookup(t.OID); info == nil || info.Kind == 'p' {
 		return place(types.Errorf("42804", "%q is not a valid base type for a domain", t.OID.Name()), s.Type.At)
 	}
 	a.needsType(t)
 	d := &catalog.Domain{OID: a.edit.NextOID(), Schema: schema, Name: name, Owner: a.user.OID, Type: t, Dims: s.Type.Dims}
-	if d.Collation, err = (collationDefiner{a}).declared(s.Collation, t); err != nil {
+	if base != nil {
+		d.Base, d.Default, d.Dims = base.OID, base.Default, base.Dims
+	}
+	if d.Collation, err = (collationDefiner{a}).ofColumn(s.Collation, t, base); err != nil {
 		return err
-	} else if d.Collation != "" {
+	} else if d.Collation != "" || base != nil {
 		a.needs(protocol.Serializable)
 	}
 	said := make(map[string]bool)
@@ -190,8 +198,11 @@ func (a *applier) renewDomain(d *catalog.Domain, rule Fill) error {
 	for r := range a.cat().Relations() {
 		var next *catalog.Relation
 		for i, c := range r.Columns {
-			if c.Domain != d.OID || c.Dropped {
+			if c.Dropped || !slices.ContainsFunc(a.cat().DomainChain(c.Domain), func(link *catalog.Domain) bool { return link.OID == d.OID }) {
 				continue
+			}
+			if owner, ok := a.cat().DomainWithCheck(c.Domain, rule.Constraint); ok && owner.OID != d.OID {
+				return notYet("validating a constraint whose name domain "+sql.QuoteIdent(owner.Name)+" over this one uses too", "Rename one of them.")
 			}
 			if next == nil {
 				next = r.Clone()
@@ -232,6 +243,11 @@ func (a *applier) dropDomain(d *catalog.Domain, cascade bool) error {
 		return nil
 	}
 	deps := a.routinesUsing(d.OID)
+	for _, over := range a.cat().Domains() {
+		if over.Base == d.OID {
+			deps = append(deps, dependent{what: "type " + over.Name, drop: func() error { return a.dropDomain(over, true) }})
+		}
+	}
 	for r := range a.cat().Relations() {
 		for _, c := range r.Visible() {
 			if c.Domain == d.OID {

@@ -186,7 +186,7 @@ func DuplicatedKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error 
 
 // newDomainRule is NewRule for a check of a column's domain.
 func newDomainRule(ctx context.Context, table *catalog.Relation, c *catalog.Column, check string, env plan.Env) (func(types.Row) error, error) {
-	d, ok := env.Catalog.DomainByOID(c.Domain)
+	d, ok := env.Catalog.DomainWithCheck(c.Domain, check)
 	if !ok {
 		return nil, types.Errorf("XX001", "the domain of column %q is missing", c.Name)
 	}

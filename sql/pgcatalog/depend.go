@@ -81,7 +81,7 @@ func (d dependencyRows) ofDomain(domain *catalog.Domain) {
 	if x, ok := d.cat.Extension(domain.Extension); ok {
 		d.add(self, object{pgExtension, x.OID, 0}, 'e')
 	}
-	d.onType(self, domain.Type.OID)
+	d.onType(self, cmp.Or(domain.Base, domain.Type.OID))
 	d.ofText(self, domain.Default)
 	for _, c := range domain.Checks {
 		d.add(object{pgConstraint, c.OID, 0}, self, 'a')

@@ -11,6 +11,9 @@ func (v *View) domainType(d *catalog.Domain) fields {
 	f := v.builtinType(types.Lookup(d.Type.OID), v.namespaceOID(d.Schema))
 	f["oid"], f["typname"], f["typowner"], f["typtype"], f["typarray"] = d.OID, d.Name, d.Owner, byte('d'), 0
 	f["typbasetype"], f["typtypmod"], f["typndims"], f["typnotnull"] = d.Type.OID, d.Type.Mod, d.Dims, d.NotNull
+	if d.Base != 0 {
+		f["typbasetype"], f["typtypmod"], f["typndims"] = d.Base, -1, 0
+	}
 	if d.Collation != "" {
 		f["typcollation"] = v.collationOID(d.Collation)
 	}

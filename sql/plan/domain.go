@@ -36,7 +36,7 @@ func (k *block) castToDomain(e *sql.Cast, d *catalog.Domain) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(d.Checks) > 0 && (isVolatile(value) || hasSRF(value)) {
+	if (len(d.Checks) > 0 || d.Base != 0) && (isVolatile(value) || hasSRF(value)) {
 		return nil, types.Errorf("0A000", "a cast of a volatile value to domain %q is not supported", d.Name).
 			WithHint("Store the value in a column of the domain.")
 	}
@@ -78,14 +78,18 @@ func hasSRF(e Expr) bool {
 // domainChecks binds the rules of a domain over a row of the value alone.
 func (k *block) domainChecks(d *catalog.Domain) ([]Check, error) {
 	var out []Check
-	if d.NotNull {
+	rules, notNull := d.Checks, d.NotNull
+	for _, base := range k.b.env.Catalog.DomainChain(d.Base) { // the innermost rules come first
+		rules, notNull = slices.Concat(base.Checks, rules), notNull || base.NotNull
+	}
+	if notNull {
 		out = append(out, Check{Domain: d})
 	}
 	defer k.b.ofCatalog()()
 	row := d.Row()
 	in := k.b.topBlock()
 	in.scope = relationScope(row, row.Name)
-	for _, c := range d.Checks {
+	for _, c := range rules {
 		e, err := sql.ParseExpr(c.Expr)
 		if err != nil {
 			return nil, err

@@ -160,6 +160,8 @@ func mentioned(stmt sql.Statement, text string) bool {
 		name = s.Name
 	case *sql.CreateEnum:
 		name = s.Name
+	case *sql.Define:
+		name = s.Name
 	case *sql.CreateDomain:
 		name = s.Name
 	case *sql.CreateComposite:

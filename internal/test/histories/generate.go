@@ -302,7 +302,9 @@ func (g *generator) convertColumn(t *table) Step {
 	if g.IntN(6) == 0 && t.partitions == nil {
 		return define("ALTER TABLE %s ALTER id TYPE bigint", t.name)
 	}
-	c.typ = pick(g, "numeric(12, 2)", "bigint", "text")
+	if c.typ = pick(g, "numeric(12, 2)", "bigint", "text"); c.typ == "text" && g.names%2 == 0 {
+		c.typ = `text COLLATE "en-x-icu"` // its indexes get companions
+	}
 	s := define("ALTER TABLE %s ALTER %s TYPE %s USING %[2]s::numeric + %[4]d", t.name, c.name, c.typ, g.IntN(2))
 	if t.referenced { // PostgreSQL's subscriber refuses the truncation that such a transaction is published with
 		return s
@@ -310,8 +312,13 @@ func (g *generator) convertColumn(t *table) Step {
 	return g.amidWrites(t, s)
 }
 
+// addIndex sometimes declares a unique index as an exclusion constraint, where a table can have one.
 func (g *generator) addIndex(t *table) Step {
-	return define("CREATE %sINDEX %s ON %s (id, %s)", pick(g, "", "UNIQUE "), g.name("x"), t.name, pick(g, t.columns...).name)
+	unique, name, column := pick(g, "", "UNIQUE "), g.name("x"), pick(g, t.columns...).name
+	if unique != "" && g.names%2 == 0 && t.partitions == nil && !g.h.Has(Region) {
+		return define("ALTER TABLE %s ADD CONSTRAINT %s EXCLUDE (id WITH =, %s WITH =)", t.name, name, column)
+	}
+	return define("CREATE %sINDEX %s ON %s (id, %s)", unique, name, t.name, column)
 }
 
 func (g *generator) placement() Step {

@@ -35,3 +35,4 @@ CREATE TABLE a_track (title m_title, artist text COLLATE "de-x-icu", email text 
 CREATE INDEX ON a_track (title, artist COLLATE ext.music DESC);
 INSERT INTO a_track VALUES ('Part 10', 'b', 'A@x'), ('Part 9', 'A', 'b@x');
 CREATE VIEW a_tracks AS SELECT title, email COLLATE z_folded = 'a@x' AS first FROM a_track ORDER BY artist COLLATE ext.music;
+CREATE DOMAIN a_short_title AS m_title CHECK (length(VALUE) < 9);

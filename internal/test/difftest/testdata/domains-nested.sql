@@ -1,0 +1,27 @@
+-- Domains over domains.
+CREATE DOMAIN positive AS int DEFAULT 7 CHECK (VALUE > 0);
+CREATE DOMAIN percent AS positive CHECK (VALUE <= 100);
+CREATE DOMAIN even_percent AS percent NOT NULL DEFAULT 2 CHECK (VALUE % 2 = 0);
+SELECT 5::percent, NULL::percent, 4::even_percent;
+SELECT 0::even_percent;
+SELECT 102::even_percent;
+SELECT NULL::even_percent;
+CREATE TABLE score (id int PRIMARY KEY, p percent, e even_percent);
+INSERT INTO score (id) VALUES (1) RETURNING *;
+INSERT INTO score VALUES (2, -1, 2);
+INSERT INTO score VALUES (2, NULL, 50);
+UPDATE score SET p = e * 3;
+ALTER DOMAIN positive ADD CONSTRAINT small CHECK (VALUE < 50);
+ALTER DOMAIN positive ADD CONSTRAINT small CHECK (VALUE < 60);
+INSERT INTO score VALUES (3, 1, 60);
+ALTER DOMAIN positive SET NOT NULL;
+DELETE FROM score WHERE p IS NULL;
+ALTER DOMAIN positive SET NOT NULL;
+INSERT INTO score VALUES (3, NULL, 2);
+CREATE FUNCTION half(p percent) RETURNS percent LANGUAGE plpgsql AS 'BEGIN RETURN p / 2; END';
+SELECT half(10);
+SELECT half(1);
+SELECT typname, typbasetype::regtype, typnotnull, typdefault FROM pg_type WHERE typnamespace = current_schema::regnamespace AND typtype = 'd' ORDER BY 1;
+DROP DOMAIN positive;
+DROP DOMAIN positive CASCADE;
+SELECT * FROM score;
