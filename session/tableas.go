@@ -143,6 +143,9 @@ func columnsFor(cat *catalog.Catalog, names []sql.ColumnDef, q *plan.Query) ([]s
 			return nil, err
 		}
 		out[i] = sql.ColumnDef{Name: name, Type: t, At: -1}
+		if c.Collation != "" {
+			out[i].Collation = sql.Name{c.Collation}
+		}
 	}
 	return out, nil
 }

@@ -30,7 +30,7 @@ type Domain struct {
 
 // Row is a relation whose only column is the value that the checks are about.
 func (d *Domain) Row() *Relation {
-	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{{Num: 1, Name: "value", Type: d.Type, Collation: d.Collation}}}
+	return &Relation{Schema: d.Schema, Name: d.Name, Kind: KindTable, Columns: []Column{{Num: 1, Name: "value", Type: d.Type}}}
 }
 
 // Domains gives the database's domains in order of their OID.

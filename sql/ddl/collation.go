@@ -291,11 +291,6 @@ func (d collationDefiner) users(name string) (deps []dependent) {
 			}
 		}
 	}
-	for _, domain := range d.cat().Domains() {
-		if domain.Collation == name {
-			deps = append(deps, dependent{what: "type " + domain.Name, drop: func() error { return d.dropDomain(domain, true) }})
-		}
-	}
 	for _, t := range texts {
 		if t.drop == nil || !strings.Contains(*t.text, "COLLATE") {
 			continue
@@ -309,6 +304,11 @@ func (d collationDefiner) users(name string) (deps []dependent) {
 		})
 		if found {
 			deps = append(deps, t.dependent)
+		}
+	}
+	for _, domain := range d.cat().Domains() { // after their checks
+		if domain.Collation == name {
+			deps = append(deps, dependent{what: "type " + domain.Name, drop: func() error { return d.dropDomain(domain, true) }})
 		}
 	}
 	return deps

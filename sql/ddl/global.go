@@ -24,7 +24,7 @@ import (
 // covered tells whether rows with equal values in a unique index are on one shard anyway.
 func (a *applier) covered(rel *catalog.Relation, x *catalog.Index) bool {
 	p := rel.Placement
-	if !x.Unique || x.Hidden || a.env.Alone || a.cat().OneShard() || rel.Temp || p.Strategy == catalog.Reference || p.Strategy == catalog.Single {
+	if !x.Unique || x.Hidden && x.Sorts == "" || a.env.Alone || a.cat().OneShard() || rel.Temp || p.Strategy == catalog.Reference || p.Strategy == catalog.Single {
 		return true
 	}
 	return !slices.ContainsFunc(placeColumns(rel), func(num int16) bool {

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -44,7 +45,9 @@ func (d collationDefiner) mayBeLinguistic(rel *catalog.Relation) bool {
 	}
 	return linguistic("") || slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return linguistic(c.Collation) }) ||
 		rel.Partitioned() && slices.ContainsFunc(rel.Partitioning.Keys, declares) ||
-		slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool { return x.Sorts != "" || slices.ContainsFunc(x.Keys, declares) })
+		slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
+			return x.Sorts != "" || strings.Contains(x.Where, "COLLATE") || slices.ContainsFunc(x.Keys, declares)
+		})
 }
 
 func (s sortIndexer) settle() error {
@@ -58,7 +61,7 @@ func (s sortIndexer) settle() error {
 			continue
 		}
 		more, err := s.companions(x)
-		if err != nil {
+		if err = cmp.Or(err, s.checkUnique(x)); err != nil {
 			return err
 		}
 		wanted = append(wanted, more...)
@@ -168,6 +171,37 @@ func (s sortIndexer) companions(x *catalog.Index) (out []*catalog.Index, err err
 		})
 	}
 	return out, nil
+}
+
+// checkUnique refuses a unique index whose expressions compare by language. Routers quote those in
+// fragments, which shards bind bytewise.
+func (s sortIndexer) checkUnique(x *catalog.Index) error {
+	texts := []string{x.Where}
+	for _, k := range x.Keys {
+		texts = append(texts, k.Expr)
+	}
+	env := s.bindKept()
+	env.Role = 0
+	for _, text := range texts {
+		if !x.Unique || text == "" {
+			continue
+		}
+		e, err := sql.ParseExpr(text)
+		if err != nil {
+			return err
+		}
+		bound, err := plan.BindExpr(e, s.rel, types.Type{}, env)
+		plan.Walk(bound, func(x plan.Expr) bool {
+			if call, ok := x.(*plan.Call); ok && call.Fn.Name == builtin.SortKey {
+				err = notYet("a unique index whose expressions compare text by language", "Write COLLATE \"C\" in the comparison.")
+			}
+			return err == nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func errNondeterministic(what string) error {

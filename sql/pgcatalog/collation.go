@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
+	"github.com/heliosdb/helios/internal/sql/deparse"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/internal/sql/deparse"
 )
 
 const pgCollation types.OID = 3456

@@ -449,6 +449,12 @@ func (l *lookup) Comment(class string, oid types.OID, sub int) (string, bool) {
 		if f, ok := l.view.cat.FunctionByOID(oid); ok {
 			text = f.Comment
 		}
+	case builtin.ClassCollation:
+		for _, c := range l.view.cat.Database().Collations {
+			if c.OID == oid {
+				text = c.Comment
+			}
+		}
 	case "pg_ts_config", "pg_ts_dict":
 		d, _ := l.view.cat.TextSearch().ByOID(oid)
 		text = d.Comment

@@ -184,6 +184,9 @@ func (k *block) nullIf(e *sql.NullIf) (Expr, error) {
 	c := eq.(*Call)
 	if isSortKey(c.Args[0]) && !isSortKey(list[0]) { // a key cannot be the result
 		value := k.settle(list[0])
+		if value.Type().OID == types.VarcharOID {
+			value = c.Args[0].(*Call).Args[0]
+		}
 		if isVolatile(value) {
 			return nil, errNondeterministic("NULLIF of a volatile value")
 		}

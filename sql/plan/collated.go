@@ -223,6 +223,10 @@ func (c collator) column(p **Project, i int, u use) (*Column, error) {
 	if isCollatable(col.Type) {
 		d = c.named(col.collation())
 	}
+	if d.strength == implicitConflict && !c.b.env.Checked {
+		return nil, types.Errorf("42P21", "collation mismatch between implicit collations").
+			WithHint("You can choose the collation by applying the COLLATE clause to one or both expressions.")
+	}
 	x := (*p).Exprs[i]
 	key, err := c.compared(x, d, u)
 	if err != nil || key == x {

@@ -82,7 +82,10 @@ func FindCollation(name sql.Name, t types.Type, env Env) (string, error) {
 	if ok && len(name) > 1 && !env.Kept {
 		if _, ok = collation.Find(bare); name[len(name)-2] != "pg_catalog" {
 			schema, exists := env.Catalog.Schema(name[len(name)-2])
-			ok = exists && slices.ContainsFunc(env.Catalog.Database().Collations, func(c catalog.Collation) bool { return c.Name == bare && c.Schema == schema.OID })
+			if !exists {
+				return "", types.Errorf("3F000", "schema %q does not exist", name[len(name)-2])
+			}
+			ok = slices.ContainsFunc(env.Catalog.Database().Collations, func(c catalog.Collation) bool { return c.Name == bare && c.Schema == schema.OID })
 		}
 	}
 	switch {
@@ -208,6 +211,10 @@ func (c collator) of(list ...Expr) (d derivation) {
 			switch x := x.(type) {
 			case *Column, *Outer:
 				own.strength, known = max(own.strength, internalColumn), true
+			case *Const, *Param:
+				if !known && x.Type().OID == types.NameOID {
+					own = derivation{name: "C", strength: defaultCollation}
+				}
 			case *Field:
 				if r, ok := c.composite(x.Arg.Type()); ok && !known {
 					if attribute, ok := r.Column(x.Name); ok {

@@ -110,7 +110,7 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 	defer k.b.ofCatalog()()
 	var out []*catalog.Index
 	for _, x := range rel.AllIndexes() {
-		if !x.Unique || x.Hidden || x.Filling {
+		if !x.Unique || x.Hidden && x.Sorts == "" || x.Filling { // a router names the index of sort keys
 			continue
 		}
 		exprs := make([]sql.Expr, len(x.Keys))

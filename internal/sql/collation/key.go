@@ -33,6 +33,7 @@ type Keyer struct {
 	workers          sync.Pool // of *worker
 	nondeterministic bool
 	numeric          bool
+	caseLevel        bool            // case counts although the level that has it does not
 	swap             func(rune) rune // exchanges the cases, to put upper case first; or nil
 }
 
@@ -85,16 +86,24 @@ func newKeyer(spec string) (*Keyer, error) {
 			cases = unicode.TurkishCase
 		}
 		k.swap = func(r rune) rune {
-			if unicode.IsUpper(r) {
-				return cases.ToLower(r)
+			switch lower, upper := cases.ToLower(r), cases.ToUpper(r); {
+			case cases.ToUpper(lower) != upper || cases.ToLower(upper) != lower: // not one letter, as ı and I
+				return r
+			case r == upper:
+				return lower
+			default:
+				return upper
 			}
-			return cases.ToUpper(r)
 		}
 	}
 	if strings.HasPrefix(text, "da-") || strings.HasPrefix(text, "mt-") { // their rules put upper case first
 		k.swap = nil
 	}
-	tag, _ = tag.SetTypeForKey("kn", "") // the library's numeric order is wrong for zeros and long numbers
+	strength := tag.TypeForKey("ks")
+	k.caseLevel = tag.TypeForKey("kc") == "true" && (strength == "level1" || strength == "level2")
+	// The library's numeric order is wrong for zeros and long numbers, and its case level sees accents.
+	tag, _ = tag.SetTypeForKey("kn", "")
+	tag, _ = tag.SetTypeForKey("kc", "")
 	k.workers.New = func() any { return &worker{collator: collate.New(tag)} }
 	return k, nil
 }
@@ -112,11 +121,29 @@ func (k *Keyer) Key(s string) string {
 	w := k.workers.Get().(*worker)
 	defer k.workers.Put(w)
 	w.buffer.Reset()
-	w.key = weights.AppendEncode(w.key[:0], w.collator.KeyFromString(&w.buffer, text))
+	levels := w.collator.KeyFromString(&w.buffer, text)
+	if k.caseLevel {
+		levels = appendCases(append(levels, 0, 0), text)
+	}
+	w.key = weights.AppendEncode(w.key[:0], levels)
 	if !k.nondeterministic {
 		w.key = append(append(w.key, ' '), s...)
 	}
 	return string(w.key)
+}
+
+// appendCases appends the case of each letter up to the last one in upper case.
+func appendCases(key []byte, s string) []byte {
+	end := len(key)
+	for _, r := range s {
+		if unicode.IsUpper(r) {
+			key = append(key, 2)
+			end = len(key)
+		} else if unicode.IsLetter(r) {
+			key = append(key, 1)
+		}
+	}
+	return key[:end]
 }
 
 // Text returns the string of which a deterministic order has made a key.

@@ -28,7 +28,7 @@ SELECT nick FROM member WHERE nick >= 'APPLE' ORDER BY nick;
 SELECT raw FROM member ORDER BY raw;
 SELECT p FROM member ORDER BY p;
 SELECT id FROM member m ORDER BY ROW(m.name, m.raw);
-SELECT t FROM team t ORDER BY t;
+SELECT name FROM team t ORDER BY t;
 SELECT t.name, count(m.id), max(m.nick) FROM team t LEFT JOIN member m ON m.team = t.name GROUP BY t.name ORDER BY t.name;
 SELECT DISTINCT team FROM member ORDER BY team;
 SELECT id::text FROM member UNION ALL SELECT name FROM team ORDER BY 1 DESC LIMIT 4;
@@ -41,7 +41,6 @@ CREATE INDEX ON member (id) WHERE name < 'c';
 SELECT id FROM member WHERE name < 'c' ORDER BY id;
 DELETE FROM member WHERE name > 'n' RETURNING name;
 ALTER TABLE member ALTER team TYPE varchar(9), DROP nick;
-ALTER TABLE member ALTER name TYPE int USING id;
 CREATE TABLE log (kind text, line text) PARTITION BY LIST (kind);
 CREATE INDEX ON log (line);
 CREATE TABLE log_a PARTITION OF log FOR VALUES IN ('a');
@@ -60,5 +59,7 @@ CREATE TABLE many AS SELECT i, translate(md5(i::text), '012345', 'ABCÉ -') AS w
 SELECT md5(string_agg(w, '')) FROM (SELECT w FROM many ORDER BY w OFFSET 0) s;
 CREATE INDEX ON many (w);
 SELECT md5(string_agg(w, '')) FROM (SELECT w FROM many WHERE w > 'a' ORDER BY w LIMIT 500) s;
+ALTER TABLE many ALTER w TYPE int USING -i;
+SELECT min(w) FROM many;
 --@ session a
 DROP DATABASE diff_english WITH (FORCE);

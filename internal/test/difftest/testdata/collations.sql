@@ -92,7 +92,7 @@ SELECT label FROM dish WHERE label > 'A' ORDER BY label LIMIT 4;
 RESET enable_seqscan;
 SELECT indexrelid::regclass, pg_get_indexdef(indexrelid, 1, true), indcollation[0]::regcollation FROM pg_index WHERE indrelid = 'word'::regclass ORDER BY 1;
 SELECT substring(pg_get_indexdef('word_w_idx'::regclass) FROM 'USING.*');
-CREATE DOMAIN early AS text COLLATE music CHECK (VALUE < 'N');
+CREATE DOMAIN early AS text COLLATE music CHECK (VALUE COLLATE music < 'N');
 CREATE TABLE early_word (w early, v text COLLATE music CHECK (v < 'x10'), late bool GENERATED ALWAYS AS (v > 'M') STORED);
 INSERT INTO early_word VALUES ('a10', 'x9'), ('a9', 'a');
 INSERT INTO early_word VALUES ('z', 'a');
@@ -123,6 +123,11 @@ SELECT id, count(*) OVER (PARTITION BY team) FROM account ORDER BY team, id DESC
 SELECT id FROM account WHERE email LIKE 'a%';
 SELECT id FROM account WHERE email COLLATE "und-x-icu" ILIKE 'a%';
 CREATE UNIQUE INDEX ON account (team);
+CREATE TABLE alias (id int PRIMARY KEY, name text);
+INSERT INTO alias VALUES (1, 'a'), (2, 'B'), (3, 'c');
+CREATE UNIQUE INDEX CONCURRENTLY ON alias (name COLLATE folded);
+INSERT INTO alias VALUES (4, 'b');
+INSERT INTO alias VALUES (4, 'C'), (5, 'd') ON CONFLICT (name) DO NOTHING RETURNING id;
 --@ differs: a primary key compares bytes
 CREATE TABLE keyed (name text COLLATE folded PRIMARY KEY);
 DROP TABLE IF EXISTS keyed;
