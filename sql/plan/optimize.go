@@ -34,7 +34,7 @@ func (b *binder) rewrite(root Node) Node {
 	if b.partitions != nil {
 		root = b.deep(root, func(n Node) Node { return b.partitions.expand(b.env.Catalog, n) })
 	}
-	root = pruneRoot(&b.budget, b.deep(root, e.searchJoins))
+	root = pruneRoot(&b.budget, b.deep(root, e.inlineSearchRows))
 	return b.deep(root, e.pages)
 }
 

@@ -373,6 +373,7 @@ func (s *search) sort(n *Sort, want demand) path {
 		if p = s.overFetched(n, p, own); readsAll && p.node == plain && pushable(own.bound) {
 			p = s.broadcast(p, own.rows)
 		}
+		p = s.searchForEach(n, p, own)
 	}
 	p.sorted = agreed
 	return p

@@ -7,7 +7,7 @@ import (
 )
 
 // A nearest-neighbour search often joins its table to very few rows: one that holds the query vector,
-// or the collection or owner that the results must belong to. The planner turns such a join into a
+// or the collection or owner that the results must belong to. One path for such a join is a
 // parameterized search for each of those rows. The vector and the join condition then reach the scan,
 // where an index and the placement can use them. The first rows of the join are among the first rows
 // of these searches.
@@ -18,25 +18,44 @@ const (
 	maxFilterRows = 2  // that only restrict the results: the alternative is a Widen
 )
 
-// searchJoins parameterizes the joins below each sort by distance that has a limit.
-func (e *estimator) searchJoins(n Node) Node {
+// inlineSearchRows replaces each join with one row of constants, below a sort by distance that has a limit,
+// by the row's values. That needs no comparison of plans.
+func (e *estimator) inlineSearchRows(n Node) Node {
 	if !e.budget.spend() || e.avoid.IndexScan {
 		return n
 	}
-	return mapLimitedSort(withInputs(n, e.searchJoins), func(s *Sort, bound Expr) Node { return e.parameterized(s, bound) })
+	return mapLimitedSort(withInputs(n, e.inlineSearchRows), func(s *Sort, bound Expr) Node { return e.parameterized(s, bound, false) })
+}
+
+// searchForEach returns the path of a bounded sort that searches for each row of a small table, if it has
+// one. It returns plain, the best other path, if the statistics show that to be much cheaper.
+func (s *search) searchForEach(n *Sort, plain path, want demand) path {
+	if s.avoid.IndexScan {
+		return plain
+	}
+	each := s.parameterized(n, want.bound, true)
+	if each == n {
+		return plain
+	}
+	p := s.best(each, want)
+	if s.analyzed(n) && 2*s.price(plain, want) < s.price(p, want) {
+		return plain
+	}
+	return p
 }
 
 // parameterized returns a sort whose first bound rows are those of s, or s if no join qualifies.
-func (e *estimator) parameterized(s *Sort, bound Expr) *Sort {
+// Without tables it removes only rows of constants.
+func (e *estimator) parameterized(s *Sort, bound Expr, tables bool) *Sort {
 	if isScan(s.Input) || !Repeatable(s) {
 		return s
 	}
-	p := joinParameters{e: e, frame: frameOf(&Limit{Input: s, Count: bound})}
+	p := joinParameters{e: e, tables: tables, frame: frameOf(&Limit{Input: s, Count: bound})}
 	in := p.remove(s.Input, s.Keys[0])
 	if in == nil {
 		return s
 	}
-	search := e.parameterized(&Sort{push(e.budget, in, nil), s.Keys, s.Bound}, bound)
+	search := e.parameterized(&Sort{push(e.budget, in, nil), s.Keys, s.Bound}, bound, tables)
 	if p.source == nil {
 		return search
 	}
@@ -52,6 +71,7 @@ func (e *estimator) parameterized(s *Sort, bound Expr) *Sort {
 // joinParameters removes one side of one join from a plan.
 type joinParameters struct {
 	e      *estimator
+	tables bool   // that side need not be a row of constants
 	frame  []Expr // of the search: the enclosing frame, then the columns of source
 	source Node   // the side that was removed; nil if it was a row of constants
 }
@@ -114,7 +134,7 @@ func (p *joinParameters) removeRight(j *Join, key SortKey) Node {
 	row, constant := oneRow(j.Right)
 	if constant = constant && !slices.ContainsFunc(row, fixed); !constant {
 		rows := p.e.node(j.Right).Rows
-		if rows > maxQueryRows || rows > maxFilterRows && !hasQuery || slices.ContainsFunc(j.Right.Cols(), isRecord) {
+		if !p.tables || rows > maxQueryRows || rows > maxFilterRows && !hasQuery || slices.ContainsFunc(j.Right.Cols(), isRecord) {
 			return nil
 		}
 		row = nil
