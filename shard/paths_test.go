@@ -35,7 +35,7 @@ func TestPathsOnOneServer(t *testing.T) {
 	}{
 		{joined + "ORDER BY h.id, l.id LIMIT 100", "Merge Join", 600},
 		{joined + "ORDER BY h.id DESC, l.id LIMIT 100", "Merge Join", 600},
-		{joined + "WHERE h.id > 4000 ORDER BY h.id, l.id LIMIT 100", "Merge Join", 600},
+		{joined + "WHERE h.id BETWEEN 4000 AND 4900 ORDER BY h.id, l.id LIMIT 100", "Merge Join", 600},
 		{joined + "AND l.day = h.day ORDER BY h.id, l.id LIMIT 100", "Merge Join", 2000},
 		{"SELECT h.id, l.id FROM head h LEFT JOIN line l ON l.head = h.id ORDER BY h.id, l.id LIMIT 100", "Merge Left Join", 600},
 		{"SELECT id FROM head h WHERE NOT EXISTS (SELECT FROM line WHERE head = h.id) ORDER BY id LIMIT 20", "Merge Anti Join", 3000},

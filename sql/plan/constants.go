@@ -58,6 +58,9 @@ func (r restriction) beyond(other restriction) (out restriction) {
 			break
 		}
 	}
+	if r[aboveValue] == nil || r[belowValue] == nil { // an open range often spares little, yet an index would be used for it
+		out[aboveValue], out[belowValue] = nil, nil
+	}
 	return out
 }
 

@@ -170,8 +170,8 @@ func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 	flow := &pipeline{driver: want.through(func(e Expr) Expr { return r.overLeaf(e, driver) })}
 	if !r.preservesRows(driver) {
 		flow.driver = flow.driver.filtered(rows / l.whole.rows / pipelineMargin)
-	} else if flow.driver.bound == nil {
-		flow.driver.rows = (flow.driver.rows + 1) * l.whole.rows / rows
+	} else if fewer := (flow.driver.rows + 1) * l.whole.rows / rows; flow.driver.bound == nil || fewer < flow.driver.rows/2 {
+		flow.driver.rows = fewer
 	}
 	if flow.driver.bound == nil && !flow.driver.few(l.whole.rows) || len(want.order) > 0 && len(flow.driver.order) == 0 {
 		return nil

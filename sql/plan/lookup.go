@@ -137,10 +137,12 @@ func (s *search) inBatches(by *lookup, right Node, keys []JoinKey) *lookup {
 	return batch
 }
 
-// perKey returns the cost of a batched lookup for one key. The round trips are shared by the batch.
+// perKey returns the cost of a batched lookup for one key. The round trips are shared by the batch, and
+// each shard may have to seek the key.
 func (s *search) perKey(p path) float64 {
 	if s.spread && !p.remote() {
-		return max(p.total-2*costAsk, p.total/firstPageMin)
+		trips := min(math.Floor(p.total/costAsk), 2) * costAsk
+		return p.total - trips + trips/firstPageMin + (typicalShards-1)*costSeek
 	}
 	return p.total
 }
