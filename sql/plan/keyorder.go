@@ -11,7 +11,11 @@ import (
 // whose rows have an order of their own.
 type keyOrder []Expr
 
-func keyOrderOf(s *scope, row []Col) (order keyOrder) {
+func keyOrderOf(env Env, s *scope, rows Node) (order keyOrder) {
+	if !env.KeyOrder {
+		return nil
+	}
+	row := rows.Cols()
 	for _, t := range s.tables {
 		slot, ok := t.system["helios_slot"].expr.(*Column) // it follows the table's columns
 		if !ok || t.rel == nil || t.rel.PrimaryKey == nil || t.rel.Virtual {
@@ -29,9 +33,9 @@ func keyOrderOf(s *scope, row []Col) (order keyOrder) {
 	return order
 }
 
-// sorted returns the rows in this order, so that aggregates, windows and LIMIT meet them in it.
-func (o keyOrder) sorted(rows Node) Node {
-	if len(o) == 0 {
+// sorted returns the rows in this order if it matters: to aggregates, windows, or LIMIT without ORDER BY.
+func (o keyOrder) sorted(rows Node, matters bool) Node {
+	if len(o) == 0 || !matters {
 		return rows
 	}
 	s := &Sort{Input: rows}
@@ -43,7 +47,7 @@ func (o keyOrder) sorted(rows Node) Node {
 
 // breakingTies extends the keys of an ORDER BY, and the select list by the hidden items that they read.
 func (o keyOrder) breakingTies(keys []SortKey, targets []target) ([]SortKey, []target) {
-	keys = slices.Clone(keys) // WITH TIES keeps the written ones
+	keys = slices.Clip(keys) // WITH TIES keeps the written ones
 	for _, x := range o {
 		keys = append(keys, SortKey{Expr: &Column{len(targets), x.Type(), columnName(x)}})
 		targets = append(targets, target{name: columnName(x), expr: x, hidden: true})

@@ -85,14 +85,12 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 		return nil, err
 	}
 	grouped := len(q.GroupBy) > 0 || len(k.aggs) > 0 || having != nil
-	if k.b.env.KeyOrder {
-		order := keyOrderOf(k.scope, node.Cols())
-		if len(keys) > 0 && !grouped && (!q.Distinct || len(on) > 0) && len(on) <= len(keys) {
-			keys, targets = order.breakingTies(keys, targets)
-		} else {
-			node = order.sorted(node)
-		}
+	order := keyOrderOf(k.b.env, k.scope, node)
+	ties := len(keys) > 0 && !grouped && (!q.Distinct || len(on) > 0) && len(on) <= len(keys)
+	if ties {
+		keys, targets = order.breakingTies(keys, targets)
 	}
+	node = order.sorted(node, !ties || len(k.windows) > 0)
 	locks, targets, err := k.locking(q, targets, grouped)
 	if err != nil {
 		return nil, err

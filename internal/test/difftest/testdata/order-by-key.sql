@@ -17,6 +17,7 @@ SELECT array_agg(id), string_agg(left(name, 1), '') FROM author;
 SELECT born, json_agg(id) FROM author GROUP BY born ORDER BY born;
 SELECT id, ARRAY(SELECT title FROM book WHERE author = a.id) FROM author a WHERE EXISTS (SELECT FROM book WHERE author = a.id) /* ORDER BY */;
 SELECT id, row_number() OVER () FROM author /* ORDER BY */;
+SELECT id, row_number() OVER () FROM author ORDER BY id;
 SELECT * FROM (SELECT title FROM book) b /* ORDER BY */;
 WITH chosen AS (SELECT id FROM author) SELECT id FROM chosen UNION ALL SELECT id FROM book WHERE id < 5 /* ORDER BY */;
 SELECT DISTINCT ON (born) id FROM author ORDER BY born;
