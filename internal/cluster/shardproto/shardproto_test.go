@@ -59,7 +59,7 @@ func TestContextText(t *testing.T) {
 }
 
 func TestMalformedContext(t *testing.T) {
-	for _, text := range []string{"z=1", "vv=1", "t", "t=-1", "v=9223372036854775808", "k=yes", "o=65536", "r=x", "c=x:1", "c=1:x"} {
+	for _, text := range []string{"q=1", "vv=1", "t", "t=-1", "v=9223372036854775808", "k=yes", "o=65536", "r=x", "c=x:1", "c=1:x"} {
 		if _, err := Parse("v=1 "+text, known); types.CodeOf(err) != "22023" || !strings.Contains(err.Error(), text) {
 			t.Errorf("%q: %v", text, err)
 		}
