@@ -226,3 +226,14 @@ func TestLookupInColumnOfFewValues(t *testing.T) {
 		t.Errorf("it takes %+v:\n%s", spent, c.must("EXPLAIN ANALYZE "+text))
 	}
 }
+
+// TestListsOnTwoKeyColumns bounds the seeks for two long lists, which have a quarter of a million combinations.
+func TestListsOnTwoKeyColumns(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (a int, b int, PRIMARY KEY (a, b)); INSERT INTO t SELECT g, g * 2 FROM generate_series(1, 1000) g")
+	const list = "ANY (ARRAY(SELECT generate_series(1, 500)))"
+	if got, seeks := w.seeks(c, "SELECT count(*) FROM t WHERE a = "+list+" AND b = "+list); got != "250\n" || seeks > 2000 {
+		t.Errorf("%d seeks for %s", seeks, got)
+	}
+}

@@ -154,22 +154,3 @@ func (env *Env) openBulk(n *plan.Scan, width int) (Rows, error) {
 	}}
 	return &closingRows{Rows: rows, also: in.Close}, nil
 }
-
-// chooseAccess returns a scan without its access path if the values of this run make that dearer than
-// reading the table.
-func (env *Env) chooseAccess(n *plan.Scan) (*plan.Scan, error) {
-	if n.Access == nil || n.Access.Breakeven == nil {
-		return n, nil
-	}
-	pays, err := n.Access.Pays(func(e plan.Expr) (types.Value, error) { return EvalConst(env.run.ctx, e, env) })
-	if pays || err != nil {
-		return n, err
-	}
-	whole := *n
-	whole.Access = nil
-	if a := env.actual(n); a != nil {
-		a.WholeScans++
-		env.Actuals[&whole] = a
-	}
-	return &whole, nil
-}
