@@ -21,16 +21,18 @@ func (b *builder) alterType(col *catalog.Column, c *sql.AlterCmd) error {
 			return err
 		}
 	}
+	before, _ := b.cat().OrderOf(col.Collation)
 	if col.Collation, err = (collationDefiner{b.applier}).ofColumn(c.Collation, to, domain); err != nil {
 		return err
 	}
-	if col.Domain, col.DomainAt = 0, 0; to.OID != col.Type.OID {
+	after, _ := b.cat().OrderOf(col.Collation)
+	if col.Domain, col.DomainAt = 0, 0; to.OID != col.Type.OID || after != before {
 		sortIndexer{b}.dropCompanions(col)
 	}
 	if domain != nil {
 		col.Domain = domain.OID
 	}
-	free := c.Expr == nil && b.ruleless(col)
+	free := c.Expr == nil && b.ruleless(col) && after == before // checks and partial indexes may compare the column
 	if to == col.Type && free {
 		return nil
 	}

@@ -19,6 +19,14 @@ SELECT * FROM stay ORDER BY id;
 INSERT INTO stay SELECT 1000 + i, 10 + i % 3, int4range(i, i + 3) FROM generate_series(1, 90) i;
 INSERT INTO stay SELECT 2000 + i, 10 + i % 3, int4range(i + 89, i + 90) FROM generate_series(1, 90) i;
 INSERT INTO stay SELECT 2000 + i, 20, int4range(i * 2, i * 2 + 1 + 2 * (i = 50)::int) FROM generate_series(1, 90) i;
+COPY stay (id, room, days) FROM STDIN;
+3001	30	[1,5)
+3002	30	[4,9)
+\.
+COPY stay (id, room, days) FROM STDIN;
+3001	30	[1,5)
+3002	30	[5,9)
+\.
 SELECT count(*) FROM stay;
 -- ON CONFLICT.
 INSERT INTO stay VALUES (11, 1, '[2,3)'), (12, 1, '[20,30)'), (13, 1, '[25,35)'), (2, 7, '[1,2)'), (14, 1, '[30,31)') ON CONFLICT DO NOTHING RETURNING id;
