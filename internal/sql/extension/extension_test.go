@@ -24,7 +24,7 @@ func TestOwners(t *testing.T) {
 		{ofFunction, "uuid_nil", UUID},
 		{ofFunction, "gen_random_uuid", ""},
 		{ofOperator, "<~>", Vector},
-		{ofOperator, "@>", "hstore"},
+		{ofOperator, "@>", "hstore ltree cube"},
 		{ofOperator, "|/", ""},
 	} {
 		if got := c.of(c.name); got != c.want {
