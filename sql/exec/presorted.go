@@ -273,7 +273,7 @@ const pacedMax = 4096
 func (p *paced) Next(ctx context.Context) ([]types.Row, error) {
 	p.out = p.out[:0]
 	for size := int64(0); !p.ended && len(p.out) < p.size && size < batchBytes; {
-		if (!p.begun || p.inSteps && len(p.out) < batchSize) && len(p.out) > 0 && len(p.batch) == 0 { // the rows at hand may be enough
+		if (!p.begun || p.inSteps) && len(p.out) > 0 && len(p.batch) == 0 { // the rows at hand may be enough
 			break
 		}
 		row, ok, err := p.next(ctx)
