@@ -197,10 +197,12 @@ func nameConstraint(cat *catalog.Catalog, rel *catalog.Relation, err error) erro
 		if !ok || e.Table != hidden.Name {
 			continue
 		}
-		named := *e
-		named.Schema, named.Table, named.Constraint = rel.Schema, rel.Name, x.Name
-		named.Message = strings.ReplaceAll(e.Message, hidden.PrimaryKey.Name, x.Name)
-		if _, values, ok := strings.Cut(e.Detail, ")=("); ok {
+		named, declared := *e, rel.Declared(x)
+		named.Schema, named.Table, named.Constraint = rel.Schema, rel.Name, declared.Name
+		named.Message = strings.ReplaceAll(e.Message, hidden.PrimaryKey.Name, declared.Name)
+		if declared != x { // the values are sort keys
+			named.Detail = "Key (" + indexText(rel, declared) + ") already exists."
+		} else if _, values, ok := strings.Cut(e.Detail, ")=("); ok {
 			named.Detail = "Key (" + indexText(rel, x) + ")=(" + values
 		}
 		return &named
