@@ -45,6 +45,11 @@ func eachGroup(ctx context.Context, k *plan.ForeignKey, keys []types.Row, f func
 			continue
 		}
 		id := string(exec.KeyID(key[:len(key)-1]))
+		if key[len(key)-1].IsNull() { // = ANY would not find it
+			if id = "null " + string(exec.KeyID(key)); len(groups[id]) > 0 {
+				continue
+			}
+		}
 		if _, ok := groups[id]; !ok {
 			order = append(order, id)
 		}
@@ -84,11 +89,13 @@ func groupOf(k *plan.ForeignKey, keys []types.Row) keyGroup {
 func (g keyGroup) where(rel *catalog.Relation, columns []int16) string {
 	var conds []string
 	for i, num := range columns {
-		value := "$" + strconv.Itoa(i+1)
+		test := " = $" + strconv.Itoa(i+1)
 		if g.many && i == len(columns)-1 {
-			value = "ANY (" + value + ")"
+			test = " = ANY ($" + strconv.Itoa(i+1) + ")"
+		} else if i < len(g.params) && g.params[i].IsNull() { // only under NULLS NOT DISTINCT
+			test = " IS NULL"
 		}
-		conds = append(conds, columnText(rel, num)+" = "+value)
+		conds = append(conds, columnText(rel, num)+test)
 	}
 	return strings.Join(conds, " AND ")
 }

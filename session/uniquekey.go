@@ -46,7 +46,9 @@ func (s *Session) verifyUnique(ctx context.Context, k *plan.ForeignKey, g keyGro
 // repeatedText finds a key of the group, or any if that is empty, which several rows have.
 func repeatedText(k *plan.ForeignKey, rel *catalog.Relation, columns []int16, g keyGroup) string {
 	where := g.where(rel, columns)
-	if g.width == 0 {
+	if g.width == 0 && k.NullsEqual {
+		where = "true"
+	} else if g.width == 0 {
 		var conds []string
 		for _, num := range columns {
 			conds = append(conds, columnText(rel, num)+" IS NOT NULL")

@@ -174,7 +174,7 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 	if x.Deferrable {
 		keys.Indexes = []*catalog.Index{{
 			OID: b.edit.NextOID(), Name: keys.Name + "_key", Unique: true, Deferrable: true, Hidden: true, Method: "btree",
-			Keys: keys.PrimaryKey.Keys[:len(x.Keys):len(x.Keys)],
+			Keys: keys.PrimaryKey.Keys[:len(x.Keys):len(x.Keys)], NullsNotDistinct: x.NullsNotDistinct,
 		}}
 	}
 	add("helios_cell", types.T(types.Int4OID))

@@ -91,10 +91,10 @@ func (b *builder) mayDefer(k keyDecl) error {
 	switch {
 	case !k.Deferrable:
 		return nil
-	case k.NullsNotDistinct:
-		return notYet("a deferrable key with NULLS NOT DISTINCT", "Declare it without DEFERRABLE.")
 	case b.rel.Temp:
 		return notYet("a deferrable key of a temporary table", "Declare it without DEFERRABLE.")
+	case k.NullsNotDistinct:
+		b.needs(protocol.Serializable)
 	}
 	return nil
 }

@@ -157,7 +157,7 @@ func (k *watchedKey) counts(key types.Row) (bool, error) {
 		}
 	}
 	if nulls == 0 || nulls == len(key) || k.Match != "full" {
-		return nulls == 0, nil
+		return nulls == 0 || k.NullsEqual, nil
 	}
 	return false, MixedNulls(k.ForeignKey)
 }

@@ -16,6 +16,7 @@ type ForeignKey struct {
 	*catalog.Constraint
 	Child, Parent *catalog.Relation
 	Types         []types.Type // in which keys are compared, column by column
+	NullsEqual    bool         // of a unique key that is NULLS NOT DISTINCT
 }
 
 // Side is a written relation's part in a foreign key.
@@ -47,6 +48,9 @@ func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, b
 	}
 	if con.OwnsIndex() {
 		f := &ForeignKey{Constraint: con, Child: child, Parent: child}
+		if x, ok := child.IndexByOID(con.Index); ok {
+			f.NullsEqual = x.NullsNotDistinct
+		}
 		for _, num := range con.Columns {
 			f.Types = append(f.Types, types.T(child.Columns[num-1].Type.OID))
 		}

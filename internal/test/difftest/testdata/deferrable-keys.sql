@@ -216,3 +216,26 @@ SELECT * FROM pk ORDER BY id;
 INSERT INTO pk VALUES (6, 0);
 ALTER TABLE pk DROP CONSTRAINT pk_pkey;
 INSERT INTO pk VALUES (NULL, 8);
+-- Under NULLS NOT DISTINCT, keys with NULLs are checked too.
+--@ session a
+CREATE TABLE labelled (id int PRIMARY KEY, release int, label int, code text);
+INSERT INTO labelled VALUES (1, 1, NULL, NULL), (2, 1, NULL, NULL), (3, 1, 2, NULL), (4, NULL, NULL, 'x');
+ALTER TABLE labelled ADD CONSTRAINT once UNIQUE NULLS NOT DISTINCT (release, label, code) DEFERRABLE INITIALLY DEFERRED;
+DELETE FROM labelled WHERE id = 2;
+ALTER TABLE labelled ADD CONSTRAINT once UNIQUE NULLS NOT DISTINCT (release, label, code) DEFERRABLE INITIALLY DEFERRED;
+INSERT INTO labelled VALUES (5, 1, NULL, 'a'), (6, 1, NULL, NULL);
+INSERT INTO labelled VALUES (5, NULL, NULL, 'a'), (6, NULL, NULL, 'x');
+INSERT INTO labelled VALUES (5, NULL, NULL, NULL), (6, NULL, NULL, NULL);
+BEGIN;
+UPDATE labelled SET label = NULL WHERE id = 3;
+UPDATE labelled SET label = 2 WHERE id = 1;
+COMMIT;
+BEGIN;
+INSERT INTO labelled VALUES (7, 9, NULL, NULL);
+--@ session b
+--@ start
+INSERT INTO labelled VALUES (8, 9, NULL, NULL);
+--@ session a
+COMMIT;
+--@ finish b
+SELECT * FROM labelled ORDER BY id;
