@@ -25,6 +25,8 @@ type Variable struct {
 	Param  int
 	Row    bool
 	Fields []Variable // of a row
+	// Collation names the collation of text; "" is the database's default.
+	Collation string
 }
 
 // ResolveAmong is ResolveCall over the given overloads of a name. Of overloads with the same

@@ -16,7 +16,7 @@ func RowID() *Func { return FuncByOID(rowIDOID) }
 func (f *Func) IsRowID() bool { return f.OID == rowIDOID }
 
 func rowIDFuncs() map[string]evalFunc {
-	return map[string]evalFunc{SortKey: sortKey, SortedText: sortedText, "helios_sample": inSample, "helios_row_id": plain(func(a []types.Value) types.Value {
+	return map[string]evalFunc{SortKey: sortKey, SortedText: sortedText, "helios_array_remove": byKey(arrayRemove), "helios_array_replace": byKey(arrayReplace), "helios_sample": inSample, "helios_row_id": plain(func(a []types.Value) types.Value {
 		var key []byte
 		for _, v := range a {
 			key = types.AppendKey(key, v, false, false)

@@ -76,6 +76,7 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	if err != nil {
 		return nil, errorAt(err, sql.At(e.Pos()))
 	}
+	collator{k}.noteRow(e, x)
 	if o := k.b.env.Meanings.recording(); o != nil {
 		o.bound[e] = x
 	}

@@ -408,7 +408,7 @@ func (k *block) field(e *sql.Field) (Expr, error) {
 	if i < 0 {
 		return nil, types.Errorf("42703", "could not identify column %q in record data type", e.Name)
 	}
-	return fieldOf(arg, i, fields[i]), nil
+	return collator{k}.selectField(arg, i, fields[i]), nil
 }
 
 // fieldsOf are the fields of a row value as far as the expression tells.
@@ -419,9 +419,9 @@ func (k *block) fieldsOf(e sql.Expr, x Expr) []Col {
 		}
 	}
 	if s, ok := x.(*setRef); ok {
-		return rowFields(k.sets[s.Index])
+		x = k.sets[s.Index]
 	}
-	return rowFields(x)
+	return collator{k}.collated(rowFields(x), x)
 }
 
 // rowFields gives the fields of a record, nil if they are not known.

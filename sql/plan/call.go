@@ -108,13 +108,16 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	}
 	call, err := builtin.ResolveCall(name, typeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
 	if err != nil {
-		if x := attributeCall(f.Name, args); x != nil {
+		if x := attributeCall(collator{k}, f.Name, args); x != nil {
 			return x, nil
 		}
 		return nil, err
 	}
 	if call.Func != nil {
 		k.b.env.Meanings.resolve(f, call, args)
+	}
+	if x, err := (collator{k}).call(call, args); x != nil || err != nil {
+		return x, err
 	}
 	return k.resolved(call, args)
 }

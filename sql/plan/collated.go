@@ -68,8 +68,12 @@ func (c collator) comparedRow(x Expr, u use) (Expr, error) {
 	if row, ok := x.(*Row); ok {
 		out.Present = row.Present
 	}
-	for i, col := range rowFields(x) {
-		field := fieldOf(x, i, col)
+	fields := c.collated(rowFields(x), x)
+	if fields == nil {
+		fields = c.b.collations.rows[x]
+	}
+	for i, col := range fields {
+		field := c.selectField(x, i, col)
 		key, err := c.compared(field, c.of(field), u)
 		if err != nil {
 			return nil, err
@@ -160,6 +164,10 @@ func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) 
 	if !c.b.collations.linguistic || len(a.Args) == 0 {
 		return place(a), nil
 	}
+	var err error
+	if a.Agg, err = c.standIn(a); err != nil {
+		return nil, err
+	}
 	written, name, last := a.Args, a.Agg.Name, len(a.Args)-1
 	if a.Args = slices.Clone(a.Args); UserAggregateOf(a.Agg) != nil {
 		name = ""
@@ -173,7 +181,6 @@ func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) 
 			return c.ofKeys(a, place, restore)
 		}
 	}
-	var err error
 	for i := range a.OrderBy {
 		if a.Agg.Hypothetical {
 			var pair []Expr
@@ -193,6 +200,11 @@ func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) 
 		}
 		if a.Args[i] != written[i] && name != "count" {
 			return nil, errNondeterministic("DISTINCT in an aggregate other than count")
+		}
+	}
+	if a.Distinct && name != "count" {
+		if a.OrderBy, err = c.distinctOrder(a); err != nil {
+			return nil, err
 		}
 	}
 	return c.inherit(place(a), written...), nil

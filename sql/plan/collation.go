@@ -60,6 +60,7 @@ func (a derivation) column() string {
 // collations is what a binder knows of its expressions' collations.
 type collations struct {
 	noted      map[Expr]derivation // the expressions whose collation does not follow from their arguments
+	rows       map[Expr][]Col      // the fields of the rows that do not tell their collations
 	linguistic bool                // something may be ordered by language; until then nothing is derived
 }
 
@@ -151,9 +152,9 @@ func (c collator) noteColumn(col *scopeCol) {
 	}
 	if t := col.expr.Type(); !isCollatable(t) {
 		if r, ok := c.composite(t); ok {
-			for _, attribute := range r.Columns {
-				c.named(attribute.Collation) // it may be the statement's first linguistic one
-			}
+			c.noteFields(col.expr, c.ofRelation(r))
+		} else {
+			c.noteFields(col.expr, col.from.Fields)
 		}
 		return
 	}
@@ -214,12 +215,6 @@ func (c collator) of(list ...Expr) (d derivation) {
 			case *Const, *Param:
 				if !known && x.Type().OID == types.NameOID {
 					own = derivation{name: "C", strength: defaultCollation}
-				}
-			case *Field:
-				if r, ok := c.composite(x.Arg.Type()); ok && !known {
-					if attribute, ok := r.Column(x.Name); ok {
-						own, known = c.named(attribute.Collation), true
-					}
 				}
 			case *Call:
 				if isSortKey(x) {

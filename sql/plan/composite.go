@@ -172,13 +172,13 @@ func matchRows(k *block, args []Expr) (err error) {
 }
 
 // attributeCall binds name(row) as (row).name; nil if there is no such field.
-func attributeCall(name sql.Name, args []Expr) Expr {
+func attributeCall(k collator, name sql.Name, args []Expr) Expr {
 	if len(name) != 1 || len(args) != 1 {
 		return nil
 	}
-	for i, c := range rowFields(args[0]) {
+	for i, c := range k.collated(rowFields(args[0]), args[0]) {
 		if c.Name == name[0] {
-			return fieldOf(args[0], i, c)
+			return k.selectField(args[0], i, c)
 		}
 	}
 	return nil

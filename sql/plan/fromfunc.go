@@ -107,10 +107,18 @@ func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, erro
 		if err != nil {
 			return nil, err
 		}
-		listed = append(listed, Col{Name: d.Name, Type: typ})
+		col := Col{Name: d.Name, Type: typ}
+		if d.Collation != nil {
+			if col.Collation, err = FindCollation(d.Collation, typ, k.b.env); err != nil {
+				return nil, err
+			}
+		} else if domain := FindDomain(d.Type, k.b.env.Catalog, k.b.env.SearchPath); domain != nil {
+			col.Collation = domain.Collation
+		}
+		listed = append(listed, col)
 	}
 	if cols := spreadsRows(x); cols != nil && listed == nil {
-		return cols, nil
+		return collator{k}.collated(cols, x), nil
 	}
 	if call, ok := x.(*Call); ok && !types.IsArray(call.Typ.OID) {
 		cols := OutColumns(call)
@@ -118,7 +126,7 @@ func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, erro
 		switch {
 		case len(cols) == 0:
 		case listed == nil:
-			return cols, nil
+			return collator{k}.collated(cols, x), nil
 		case populates: // its columns are those of its first argument
 			return listed, agreeing(cols, listed)
 		default:

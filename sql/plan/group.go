@@ -171,7 +171,7 @@ func (k *block) projectSets(node Node, targets []target) (Node, []target, error)
 	out := slices.Clone(targets)
 	for i := range out {
 		if s, ok := out[i].expr.(*setRef); ok {
-			out[i].from.Fields = rowFields(k.sets[s.Index])
+			out[i].from.Fields = collator{k}.collated(rowFields(k.sets[s.Index]), k.sets[s.Index])
 		}
 		out[i].expr = k.resolveSets(out[i].expr, where)
 	}

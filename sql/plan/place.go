@@ -102,7 +102,7 @@ func readPlace(k *block, base Expr, place sql.Expr) (Expr, error) {
 		return nil, err
 	}
 	if f, ok := place.(*sql.Field); ok {
-		return attributeCall(sql.Name{f.Name}, []Expr{x}), nil
+		return attributeCall(collator{k}, sql.Name{f.Name}, []Expr{x}), nil
 	}
 	list, _ := subscripts(place)
 	return applySubscripts(k, x, list)

@@ -321,13 +321,20 @@ func (k *block) target(t sql.Target) (target, error) {
 		if err != nil {
 			return target{}, err
 		}
-		return target{name: name, expr: c.expr, from: c.from}, nil
+		from := c.from
+		if from.Fields == nil {
+			from.Fields = collator{k}.collated(rowFields(c.expr), c.expr)
+		}
+		if isCollatable(c.expr.Type()) && from.Type.OID == 0 { // a variable
+			from.Collation = collator{k}.of(c.expr).column()
+		}
+		return target{name: name, expr: c.expr, from: from}, nil
 	}
 	x, err := k.selected(t.Expr)
 	if err != nil {
 		return target{}, err
 	}
-	return target{name: name, expr: x, from: Col{Collation: collator{k}.of(x).column()}}, nil
+	return target{name: name, expr: x, from: Col{Collation: collator{k}.of(x).column(), Fields: k.fieldsOf(t.Expr, x)}}, nil
 }
 
 // selected binds an expression of a select list, which may return sets, or of RETURNING.
@@ -377,7 +384,7 @@ func (k *block) fieldStar(f *sql.Field) ([]target, error) {
 	}
 	var out []target
 	for i, c := range fields {
-		out = append(out, target{name: c.Name, expr: fieldOf(arg, i, c), from: Col{Fields: c.Fields}})
+		out = append(out, target{name: c.Name, expr: collator{k}.selectField(arg, i, c), from: Col{Fields: c.Fields, Collation: c.Collation}})
 	}
 	return out, nil
 }

@@ -285,7 +285,7 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 		if err := orderDirection(item, &key); err != nil {
 			return a, err
 		}
-		if f.Distinct && !isSortKey(key.Expr) { // a router has checked what the key is of
+		if f.Distinct && !isSortKey(key.Expr) && !(k.b.env.Checked && types.IsRow(key.Expr.Type().OID)) { // a router has checked what the key is of
 			if key.Expr = sameArg(a.Args, key.Expr); key.Expr == nil {
 				return a, types.Errorf("42P10", "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list")
 			}

@@ -43,10 +43,19 @@ func (p parameterNames) find(k *block, name sql.Name) (Expr, error) {
 	if v == nil || err != nil {
 		return nil, err
 	}
-	return variableExpr(k.b, v), nil
+	if v.Collation != "" {
+		if _, err := FindCollation(sql.Name{v.Collation}, v.Type, k.b.env); err != nil {
+			return nil, err
+		}
+	}
+	return variableExpr(collator{k}, v), nil
 }
 
-func variableExpr(b *binder, v *builtin.Variable) Expr {
+func variableExpr(c collator, v *builtin.Variable) Expr {
+	b := c.b
+	if v.Collation != "" && isCollatable(v.Type) {
+		return c.note(typedParam(b, v.Param, v.Type), c.named(v.Collation))
+	}
 	if v.Elements != nil {
 		param := typedParam(b, v.Param, v.Type)
 		return &Call{Fn: builtin.RowConversion(v.Elements), Args: []Expr{param}, Typ: param.Type()}
@@ -56,7 +65,7 @@ func variableExpr(b *binder, v *builtin.Variable) Expr {
 	}
 	row := &Row{Typ: v.Type, Named: true, Present: typedParam(b, v.Param, boolType)}
 	for i := range v.Fields {
-		row.Names, row.Fields = append(row.Names, v.Fields[i].Name), append(row.Fields, variableExpr(b, &v.Fields[i]))
+		row.Names, row.Fields = append(row.Names, v.Fields[i].Name), append(row.Fields, variableExpr(c, &v.Fields[i]))
 	}
 	return row
 }
@@ -120,7 +129,7 @@ func transitionTable(k *block, t *sql.Table) (Node, *scope, error) {
 		scan.Alias = t.Alias.Name
 	}
 	for _, f := range v.Fields {
-		scan.Columns = append(scan.Columns, Col{Name: f.Name, Type: f.Type})
+		scan.Columns = append(scan.Columns, Col{Name: f.Name, Type: f.Type, Collation: f.Collation})
 	}
 	return k.aliased(scan, tableScope(scan.Alias, nil, scan.Columns), nil, t.Alias)
 }

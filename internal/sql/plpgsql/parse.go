@@ -352,8 +352,8 @@ func (p *parser) declaration(name string) *declaration {
 	d.constant = p.accept("constant")
 	d.typ = p.typeSpec("collate", "not", "default", ":=", "=")
 	if p.accept("collate") {
-		if name := p.qualifiedName(); !slices.Contains([]string{"default", "C", "POSIX"}, name[len(name)-1]) {
-			p.check(types.Errorf("0A000", "a collation of a variable is not supported").WithHint("Write COLLATE where the variable is compared."))
+		if name := p.qualifiedName(); name[len(name)-1] != "default" {
+			d.collation = name[len(name)-1]
 		}
 	}
 	if d.notNull = p.accept("not"); d.notNull {

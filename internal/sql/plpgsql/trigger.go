@@ -78,6 +78,7 @@ func shapeOfRelation(rel *catalog.Relation) *shape {
 	s := &shape{}
 	for _, c := range rel.Visible() {
 		s.names, s.types = append(s.names, c.Name), append(s.types, c.Type)
+		s.collations = append(s.collations, c.Collation)
 	}
 	return s
 }

@@ -23,9 +23,10 @@ type variable struct {
 
 // shape is the names and types of a record's fields. It is immutable.
 type shape struct {
-	names   []string
-	types   []types.Type
-	domains []fieldDomain
+	names      []string
+	types      []types.Type
+	domains    []fieldDomain
+	collations []string // nil unless the fields are the columns of a relation
 }
 
 // fieldDomain says that a field was declared with a domain.
@@ -69,6 +70,7 @@ func shapeOfColumns(columns []catalog.Column) *shape {
 			s.domains = append(s.domains, fieldDomain{i, c.Domain})
 		}
 		s.names, s.types = append(s.names, c.Name), append(s.types, c.Type)
+		s.collations = append(s.collations, c.Collation)
 	}
 	return s
 }
@@ -90,7 +92,17 @@ func shapeOfRecord(v types.Value) *shape {
 }
 
 func (s *shape) equal(o *shape) bool {
-	return s == o || s != nil && o != nil && slices.Equal(s.types, o.types) && slices.Equal(s.names, o.names)
+	return s == o || s != nil && o != nil && slices.Equal(s.types, o.types) && slices.Equal(s.names, o.names) &&
+		slices.Equal(s.collations, o.collations)
+}
+
+// variable describes field i to the binder.
+func (s *shape) variable(i, param int) builtin.Variable {
+	v := builtin.Variable{Name: s.names[i], Type: s.types[i], Param: param}
+	if s.collations != nil {
+		v.Collation = s.collations[i]
+	}
+	return v
 }
 
 func (s *shape) record(fields []types.Value) types.Value {
@@ -103,6 +115,7 @@ type declaration struct {
 	index             int // in frame.vars
 	typ               *typeSpec
 	constant, notNull bool
+	collation         string
 	initial           *query
 	cursor            *cursorDeclaration
 	line              int
@@ -193,15 +206,26 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &builtin.Variable{Name: field, Type: v.shape.types[i], Param: b.param(d.index, i)}, nil
+		found := v.shape.variable(i, b.param(d.index, i))
+		return &found, nil
 	case v.shape == nil:
-		return &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements}, nil
+		return &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, wholeValue), Elements: v.elements, Collation: b.collation(d, v)}, nil
 	}
 	row := &builtin.Variable{Name: d.name, Type: v.typ.Type, Param: b.param(d.index, presence), Row: true}
-	for i, name := range v.shape.names {
-		row.Fields = append(row.Fields, builtin.Variable{Name: name, Type: v.shape.types[i], Param: b.param(d.index, i)})
+	for i := range v.shape.names {
+		row.Fields = append(row.Fields, v.shape.variable(i, b.param(d.index, i)))
 	}
 	return row, nil
+}
+
+// collation returns the collation that a scalar variable is declared with, or that of its domain.
+func (b *Bindings) collation(d *declaration, v *variable) string {
+	if d.collation == "" && v.typ.Domain != 0 {
+		if domain, ok := b.frame.in.host.Catalog().DomainByOID(v.typ.Domain); ok {
+			return domain.Collation
+		}
+	}
+	return d.collation
 }
 
 func fieldIndex(d *declaration, v *variable, field string) (int, error) {
@@ -230,8 +254,8 @@ func (b *Bindings) Table(name string) *builtin.Variable {
 	}
 	v := b.use(d.index)
 	table := &builtin.Variable{Name: name, Type: v.typ.Type, Param: b.param(d.index, wholeValue)}
-	for i, name := range v.shape.names {
-		table.Fields = append(table.Fields, builtin.Variable{Name: name, Type: v.shape.types[i]})
+	for i := range v.shape.names {
+		table.Fields = append(table.Fields, v.shape.variable(i, 0))
 	}
 	return table
 }

@@ -139,6 +139,44 @@ DROP TABLE IF EXISTS keyed;
 --@ differs: partition bounds compare bytes
 CREATE TABLE keyed (name text COLLATE music) PARTITION BY RANGE (name);
 DROP TABLE IF EXISTS keyed;
+-- Fields of rows.
+CREATE TABLE person (id int PRIMARY KEY, e text COLLATE folded, changed bool);
+INSERT INTO person VALUES (1, 'Ann'), (2, 'bob');
+CREATE FUNCTION people() RETURNS SETOF person LANGUAGE sql STABLE AS 'SELECT * FROM person';
+CREATE FUNCTION people_pl() RETURNS SETOF person LANGUAGE plpgsql AS 'BEGIN RETURN QUERY SELECT * FROM person; END';
+SELECT id FROM people() WHERE e = 'ANN';
+SELECT id FROM people_pl() WHERE e = 'ANN';
+SELECT id FROM (SELECT (people_pl()).*) s WHERE e = 'ANN';
+SELECT (x).id FROM (SELECT people_pl() x) s WHERE (x).e = 'ANN';
+SELECT (x).e = 'ANN', e(ROW(1, 'a', true)::person) = 'A' FROM (SELECT person x FROM person) s ORDER BY (x).id;
+SELECT id FROM (SELECT (x).* FROM (SELECT person x FROM person) s) t WHERE e = 'BOB';
+SELECT (ROW(1, 'a', true)::person).e = 'A', ('(1,a,t)'::person).e = 'A', ROW(1, 'a', true)::person = ROW(1, 'A', true)::person;
+SELECT e = 'A' FROM json_populate_record(NULL::person, '{"e": "a"}');
+SELECT e = 'A' FROM jsonb_populate_recordset(NULL::person, '[{"e": "a"}]');
+SELECT (json_populate_record(NULL::person, '{"e": "a"}')).e = 'A';
+SELECT e = 'A' FROM unnest(ARRAY[ROW(1, 'a', true)::person]);
+SELECT e = 'A', f = 'A' FROM json_to_record('{"e": "a", "f": "a"}') AS r(e text COLLATE folded, f text);
+CREATE DOMAIN folded_text AS text COLLATE folded;
+CREATE TYPE labelled AS (a folded_text);
+SELECT (ROW('a')::labelled).a = 'A', ('(a)'::labelled).a = 'A';
+CREATE FUNCTION mark() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.changed := NEW.e <> OLD.e; RETURN NEW; END';
+CREATE TRIGGER mark BEFORE UPDATE ON person FOR EACH ROW EXECUTE FUNCTION mark();
+UPDATE person SET e = 'BOB' WHERE id = 2 RETURNING changed;
+UPDATE person SET e = 'Rob' WHERE id = 2 RETURNING changed;
+CREATE FUNCTION declared() RETURNS bool[] LANGUAGE plpgsql AS $$
+DECLARE v text COLLATE folded := 'a'; d folded_text := 'a'; r person;
+BEGIN SELECT * INTO r FROM person WHERE id = 1; RETURN ARRAY[v = 'A', d = 'A', r.e = 'ANN']; END $$;
+SELECT declared();
+-- Functions that compare text.
+SELECT array_position(ARRAY['x', e], 'ANN'), array_position(ARRAY[e, e], 'ANN', 2), array_positions(ARRAY[e, NULL, e], 'ANN'),
+  array_remove(ARRAY[e, 'x', NULL], 'ANN'), array_remove(ARRAY[e, NULL], NULL), array_replace(ARRAY[e, 'x'], 'ANN', 'y') FROM person ORDER BY id;
+SELECT array_remove(ARRAY[team], 'RED'::varchar) FROM account ORDER BY id;
+SELECT texteq(e, 'ANN'), bttextcmp(e, 'ANN'), array_eq(ARRAY[e], ARRAY['ANN']), arraycontains(ARRAY[e], ARRAY['ANN']) FROM person ORDER BY id;
+SELECT strpos(e, 'N') FROM person;
+DROP FUNCTION people, people_pl, declared;
+DROP TABLE person;
+DROP TYPE labelled;
+DROP DOMAIN folded_text;
 -- The objects.
 CREATE COLLATION music (provider = icu, locale = 'en');
 CREATE COLLATION IF NOT EXISTS music (provider = icu, locale = 'en');
