@@ -33,7 +33,7 @@ func (r *restorer) restoreTable(ctx context.Context, database, as, table string)
 	r.result.Databases = []string{request.Database}
 	conn, err := r.connect(ctx, request.Database)
 	if missing, ok := errors.AsType[*pgconn.PgError](err); ok && missing.Code == "3D000" {
-		if _, err = r.conn.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(request.Database)); err == nil {
+		if _, err = r.conn.Exec(ctx, "CREATE DATABASE "+sql.QuoteIdent(request.Database)+localeClause(objects.Database.Locale)); err == nil {
 			conn, err = r.connect(ctx, request.Database)
 		}
 	}
@@ -47,6 +47,19 @@ func (r *restorer) restoreTable(ctx context.Context, database, as, table string)
 		}
 		return r.addForeignKeys(ctx, tx, rel, foreign)
 	})
+}
+
+// localeClause returns the options of CREATE DATABASE that give text the order of a locale.
+func localeClause(l catalog.Locale) string {
+	if l.Order.Bytewise() {
+		return ""
+	}
+	collate, ctype := l.Names()
+	text := " TEMPLATE template0 LC_COLLATE " + sql.QuoteLiteral(collate) + " LC_CTYPE " + sql.QuoteLiteral(ctype)
+	if l.ICU != "" {
+		text += " LOCALE_PROVIDER icu ICU_LOCALE " + sql.QuoteLiteral(l.ICU)
+	}
+	return text
 }
 
 func (r *restorer) findTable(objects *catalogcopy.Objects, table string) (*catalog.Relation, error) {

@@ -1,6 +1,9 @@
 package backup
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // TestSequencesAreAheadOfTheRows restores the point before each statement that takes a mark away.
 func TestSequencesAreAheadOfTheRows(t *testing.T) {
@@ -58,4 +61,18 @@ func TestRestorePartition(t *testing.T) {
 	w.must(err)
 	w.want("heliosdb", "SELECT count(*) FROM early", "1")
 	w.want("heliosdb", "DELETE FROM buyers; SELECT count(*) FROM early", "0")
+}
+
+// TestRestoredTableKeepsItsLocale restores a table whose check holds only in its database's order.
+func TestRestoredTableKeepsItsLocale(t *testing.T) {
+	w := newWorld(t, nil, "CREATE DATABASE shop LOCALE 'en_US.UTF-8' TEMPLATE template0")
+	w.exec("shop", "CREATE TABLE t (k text CHECK (k BETWEEN 'a' AND 'c')); INSERT INTO t VALUES ('B')")
+	w.backup()
+	_, err := w.r.Restore(t.Context(), w.url, RestoreOptions{Database: "shop", Table: "t", As: "copy"})
+	w.must(err)
+	w.want("copy", "SELECT k FROM t WHERE k < 'c' AND k > 'a'", "B")
+	_, err = w.r.Restore(t.Context(), w.url, RestoreOptions{Database: "shop", Table: "t", As: "heliosdb"})
+	if err == nil || !strings.Contains(err.Error(), "orders text differently") {
+		t.Errorf("a restore into a database of locale C: %v", err)
+	}
 }

@@ -98,6 +98,10 @@ func (im *importer) claimDatabase() (catalog.Database, error) {
 // begin creates the objects that the target lacks. Only a table must not exist yet.
 func (im *importer) begin() error {
 	o := im.Objects
+	if im.cat().Database().Locale.Order != o.Database.Locale.Order { // checks and predicates would mean something else
+		return types.Errorf("42P21", "database %q orders text differently than %q did", im.Database, o.Database.Name).
+			WithHint("Restore into a new database with --as, and copy the rows from there.")
+	}
 	for _, r := range o.Relations {
 		if _, exists := im.cat().Relation(r.Schema, r.Name); exists && r.Kind == catalog.KindTable {
 			return types.Errorf("42P07", "relation %q already exists in database %q", r.Name, im.Database).

@@ -152,3 +152,7 @@ INSERT INTO cage VALUES (1, 'zebra');
 RESET ROLE;
 DROP TABLE cage;
 DROP ROLE excluded_clerk;
+-- Another collation brings other rows under the predicate.
+CREATE TABLE booked (k text COLLATE "C", x int, EXCLUDE (x WITH =) WHERE (k < 'Z'));
+INSERT INTO booked VALUES ('b', 1), ('c', 1);
+ALTER TABLE booked ALTER k TYPE text COLLATE "en-x-icu";
