@@ -15,6 +15,9 @@ func (e *estimator) scanAccess(s *Scan) Node {
 	if !ok || s.Filter == nil || e.cat.Statistics(s.Rel.OID) == nil || e.avoid.SeqScan && found.Access != nil {
 		return found
 	}
+	if e.avoid.HashJoin && found.Access != nil && found.Access.undecided() { // the lookups of a join must not depend on statistics
+		return found
+	}
 	if found.Access == nil {
 		_, whole := e.scanCost(s, nil)
 		if e.avoid.SeqScan {
