@@ -51,13 +51,22 @@ func (a *applier) addAttribute(r *catalog.Relation, d *sql.ColumnDef) error {
 		return types.Errorf("54011", "types can have at most %d attributes", attributesMax)
 	}
 	r.Columns = append(r.Columns, catalog.Column{Num: int16(len(r.Columns) + 1), Name: d.Name})
-	return a.setAttributeType(r, &r.Columns[len(r.Columns)-1], d.Type)
+	return a.setAttributeType(r, &r.Columns[len(r.Columns)-1], d.Type, d.Collation)
 }
 
 // compositeDepthMax bounds the nesting of types, because each level doubles the quotes in a value's text.
 const compositeDepthMax = 8
 
-func (a *applier) setAttributeType(r *catalog.Relation, c *catalog.Column, name sql.TypeName) error {
+func (a *applier) setAttributeType(r *catalog.Relation, c *catalog.Column, name sql.TypeName, collation sql.Name) error {
+	if len(collation) > 0 {
+		stored, err := collationDefiner{a}.declared(collation, types.T(types.TextOID))
+		if err != nil {
+			return err
+		}
+		if order, _ := a.cat().OrderOf(stored); order != a.cat().Database().Locale.Order {
+			return notYet("a collation for an attribute of a composite type", "Declare a domain with the collation, and use that.")
+		}
+	}
 	t, err := plan.ResolveDeclared(name, false, a.cat(), a.env.SearchPath)
 	switch {
 	case err != nil:
@@ -142,7 +151,7 @@ func (a *applier) alterAttribute(r *catalog.Relation, c *sql.AlterCmd) error {
 	case !ok:
 		return a.missing("column", c.Name, c.IfExists, "42703")
 	case c.Kind == "alter type":
-		return a.setAttributeType(r, column, *c.Type)
+		return a.setAttributeType(r, column, *c.Type, c.Collation)
 	}
 	r.Columns = slices.DeleteFunc(r.Columns, func(column catalog.Column) bool { return column.Name == c.Name })
 	for i := range r.Columns {

@@ -12,3 +12,5 @@ SELECT int4multirange(int4range(1, 3));
 SELECT xmlagg(x ORDER BY x) FROM (VALUES (1)) v (x);
 SELECT nosuch(1);
 SELECT 1::nosuch;
+--@ differs: an attribute takes a collation only from a domain
+CREATE TYPE collated_pair AS (a text COLLATE "en-x-icu");
