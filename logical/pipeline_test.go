@@ -259,7 +259,7 @@ func testConflicts(t *testing.T, from, to database) {
 
 func testRefusals(t *testing.T, from, to database) {
 	from.run(`CREATE TABLE t (id int PRIMARY KEY, a int, b int); CREATE TABLE keyless (a int); CREATE TABLE filled (id int PRIMARY KEY);
-		CREATE TABLE whole (a int, b int); ALTER TABLE whole REPLICA IDENTITY FULL; CREATE TABLE shapes (id int PRIMARY KEY, p polygon)`)
+		CREATE TABLE whole (a int, b int); ALTER TABLE whole REPLICA IDENTITY FULL; CREATE TABLE shapes (id int PRIMARY KEY, p money)`)
 	to.run("CREATE TABLE filled AS SELECT 1 AS id")
 	include, columns := TableFilter{}.Include, ColumnMapping{}
 	for want, p := range map[string]Pipeline{
@@ -268,7 +268,7 @@ func testRefusals(t *testing.T, from, to database) {
 		"invalid name":               {Tables: include("t; DROP TABLE t")},
 		"has no replica identity":    {Tables: include("keyless")},
 		"is not empty":               {Tables: include("filled")},
-		"polygon":                    {Tables: include("t", "shapes")},
+		"money":                      {Tables: include("t", "shapes")},
 		"it is a key column":         {Tables: include("t"), Columns: columns.Exclude("t.id")},
 		"every column is a key":      {Tables: include("whole"), Columns: columns.Exclude("a")},
 		"has the column t.typo":      {Tables: include("t"), Columns: columns.Exclude("t.typo")},

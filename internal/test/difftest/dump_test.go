@@ -166,10 +166,10 @@ func (s dumpSides) testObjects(t *testing.T) {
 		part.restore(t, source.run(t, "", "pg_dump", "-t", "?_member", "-t", "a_beside", "-t", "by_range"))
 		got := dumpedPlacement.FindAllString(part.run(t, "", "pg_dump"), -1)
 		sameLines(t, "placement", got, []string{
-			"ARRAY['helios.colocate_with=by_tenant', 'key=tenant']",
-			"ARRAY['helios.colocate_with=z_group', 'key=id', 'group=separate', 'member=public.m_member']",
-			"ARRAY['helios.shard_key=id', 'helios.colocate_with=a_member', 'group=separate', 'member=public.a_member']",
-			"ARRAY['helios.strategy=range', 'helios.split_at=10, 20', 'key=id']",
+			"ARRAY['helios.colocate_with=by_tenant'::text, 'key=tenant'::text]",
+			"ARRAY['helios.colocate_with=z_group'::text, 'key=id'::text, 'group=separate'::text, 'member=public.m_member'::text]",
+			"ARRAY['helios.shard_key=id'::text, 'helios.colocate_with=a_member'::text, 'group=separate'::text, 'member=public.a_member'::text]",
+			"ARRAY['helios.strategy=range'::text, 'helios.split_at=10, 20'::text, 'key=id'::text]",
 		})
 	})
 }

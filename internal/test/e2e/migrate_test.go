@@ -137,8 +137,8 @@ func TestMigration(t *testing.T) {
 	from, c := postgres.Start(t), start(t, "HELIOS_SHARDS=2")
 	pg, conn := loadSource(t, from), connect(t, c.url)
 	step := migrateSteps(t, from, c.url)
-	mustExec(t, pg, "CREATE TABLE shapes (id int PRIMARY KEY, p polygon); CREATE RULE quiet AS ON DELETE TO docs DO ALSO NOTHING")
-	step("check", 3, "polygon", "CREATE RULE", "ALTER TABLE public.pgbench_history REPLICA IDENTITY FULL")
+	mustExec(t, pg, "CREATE TABLE shapes (id int PRIMARY KEY, p money); CREATE RULE quiet AS ON DELETE TO docs DO ALSO NOTHING")
+	step("check", 3, "money", "CREATE RULE", "ALTER TABLE public.pgbench_history REPLICA IDENTITY FULL")
 	step("start --skip-unsupported", 3, "nothing was changed")
 	step("status", 1, "no migration")
 	if value[bool](t, conn, "SELECT to_regclass('docs') IS NOT NULL OR to_regrole('app') IS NOT NULL") || value[int](t, pg, "SELECT count(*) FROM pg_publication") > 0 {

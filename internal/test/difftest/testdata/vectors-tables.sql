@@ -134,7 +134,6 @@ SELECT id FROM items ORDER BY v <-> '[3,3,3]', id LIMIT 3;
 SELECT id FROM items ORDER BY v::halfvec(3) <-> '[3,3,3]', id LIMIT 3;
 SELECT id FROM items WHERE v IS NOT NULL ORDER BY binary_quantize(v)::bit(3) <~> '111', id LIMIT 3;
 SELECT id FROM items WHERE id > 2 ORDER BY v <+> '[3,3,3]', id LIMIT 3;
---@ differs: expressions come without the casts and brackets that PostgreSQL adds
 SELECT indexdef FROM pg_indexes WHERE tablename = 'items' AND indexname IN ('v_l2', 'v_half', 'v_bits') ORDER BY indexname;
 SELECT a.attname, format_type(a.atttypid, a.atttypmod), a.atttypmod FROM pg_attribute a WHERE attrelid = 'items'::regclass AND attnum > 0 ORDER BY attnum;
 SELECT column_name, data_type, udt_schema, udt_name FROM information_schema.columns WHERE table_schema = current_schema() AND table_name = 'items' ORDER BY ordinal_position;
