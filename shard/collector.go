@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/internal/shard/purge"
@@ -11,6 +12,8 @@ import (
 // since their last round, so an idle shard reads nothing.
 type collector struct {
 	wake chan struct{} // starts a round at once
+	// orphanFree is the term in which the store was found without orphans; a bulk record resets it.
+	orphanFree atomic.Uint32
 
 	mu          syncutil.Mutex // held during a round, after Shard.upkeep
 	recountFrom time.Time      // changed units are not counted again before
@@ -37,8 +40,10 @@ func (c *collector) round(s *Shard, exact bool) {
 	if err := releaseBranches(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("release dropped branches", "err", err)
 	}
-	if err := c.purger.Run(s.ctx, s.store(), releasedIn(s.Catalog())); err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("purge dropped tables and indexes", "err", err)
+	if cat := s.Catalog(); cat != nil {
+		if err := c.purger.Run(s.ctx, s.store(), cat.Version(), releasedIn(cat)); err != nil && s.ctx.Err() == nil {
+			s.logger.Warn("purge dropped tables and indexes", "err", err)
+		}
 	}
 	if err := collectOrphans(s); err != nil && s.ctx.Err() == nil {
 		s.logger.Warn("drop the entries of an abandoned index", "err", err)

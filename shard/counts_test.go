@@ -61,9 +61,13 @@ func TestIdleShardReadsNothing(t *testing.T) {
 		time.Sleep(4 * collectEvery)
 		blocks := func() int64 { return s.Stats().Store.CacheHits + s.Stats().Store.CacheMisses }
 		before := blocks()
+		if _, err := s.store().DurableApplied(); err != nil {
+			t.Fatal(err)
+		}
+		position, before := blocks()-before, blocks() // it depends on how the files are laid out
 		time.Sleep(2 * collectEvery)
-		if got := blocks() - before; got > 20 {
-			t.Errorf("two idle rounds read %d blocks; the table has about 100", got)
+		if got := blocks() - before; got > 2*position {
+			t.Errorf("two idle rounds read %d blocks; the applied position takes %d, and the table about 100", got, position)
 		}
 	})
 }

@@ -122,7 +122,10 @@ func logBulk(ctx context.Context, s *Shard, term uint32, typ wal.Type, b *storag
 			return nil, errLostLocks()
 		}
 		return b.Encode(), nil
-	}, func() { s.locks.Release(id) })
+	}, func() {
+		s.collector.orphanFree.Store(0)
+		s.locks.Release(id)
+	})
 	return commit.Definite(ctx, err)
 }
 
@@ -180,10 +183,14 @@ func dropOrphansIn(ctx context.Context, s *Shard, term uint32, ranges ...catalog
 // collectOrphans frees the space of orphans on a primary, unless a definition is under way.
 func collectOrphans(s *Shard) error {
 	term, leading := s.Leading()
-	if !leading || s.Catalog() == nil {
+	if !leading || s.Catalog() == nil || s.collector.orphanFree.Swap(term) == term {
 		return nil
 	}
-	if prefix, err := firstOrphan(s, s.Catalog()); prefix == nil {
+	prefix, err := firstOrphan(s, s.Catalog())
+	if prefix != nil || err != nil {
+		s.collector.orphanFree.Store(0)
+	}
+	if prefix == nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, 3*time.Second)

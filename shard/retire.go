@@ -50,7 +50,7 @@ func releasedIn(cat *catalog.Catalog) func(purge.Prefix) bool {
 		return used
 	})
 	return func(prefix purge.Prefix) bool {
-		return cat != nil && cat.Given(types.OID(binary.BigEndian.Uint32(prefix[1:]))) && !used()[prefix]
+		return cat.Given(types.OID(binary.BigEndian.Uint32(prefix[1:]))) && !used()[prefix]
 	}
 }
 

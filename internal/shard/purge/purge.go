@@ -43,23 +43,24 @@ type Purger struct {
 	store   *storage.Store
 	since   time.Time // of the last check of all prefixes
 	purged  map[Prefix]bool
-	applied storage.Position // as of the last run
-	pending bool             // the last run left a marker for later
+	version uint64 // of the catalog in the last run
+	pending bool   // the last run left a marker for later
 }
 
 // Run purges the prefixes whose markers are at or below the store's horizon, unless a branch reads
 // them. released must confirm that no table or index has or can get a prefix: a node that has joined a
-// cluster may hold markers of its earlier catalog.
-func (p *Purger) Run(ctx context.Context, store *storage.Store, released func(Prefix) bool) error {
+// cluster may hold markers of its earlier catalog. version is that of the newest catalog. Only
+// definitions write markers, so Run reads none while it stays the same.
+func (p *Purger) Run(ctx context.Context, store *storage.Store, version uint64, released func(Prefix) bool) error {
 	if store != p.store || time.Since(p.since) >= recheckEvery {
 		*p = Purger{store: store, since: time.Now(), purged: map[Prefix]bool{}, pending: true}
 	}
-	applied := store.Applied()
-	if !p.pending && applied == p.applied {
+	if !p.pending && version == p.version {
 		return nil
 	}
-	p.applied, p.pending = applied, true
+	p.version, p.pending = version, true
 	horizon := store.Horizon()
+	pending := hlc.Timestamp(version) > store.Visible() // the definition's markers cannot be read yet
 	markers, err := readMarkers(store)
 	if err != nil {
 		return err
@@ -70,7 +71,6 @@ func (p *Purger) Run(ctx context.Context, store *storage.Store, released func(Pr
 	}
 	var freed uint64
 	var removed []Prefix
-	pending := false
 	for prefix, dropped := range markers {
 		if err := ctx.Err(); err != nil {
 			return err

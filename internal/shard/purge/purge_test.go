@@ -55,7 +55,7 @@ func (n *node) run(horizon hlc.Timestamp, released func(Prefix) bool, want int) 
 	if _, err := n.Collect(n.t.Context(), horizon); err != nil {
 		n.t.Fatal(err)
 	}
-	if err := n.purger.Run(n.t.Context(), n.Store, released); err != nil {
+	if err := n.purger.Run(n.t.Context(), n.Store, uint64(n.Visible()), released); err != nil {
 		n.t.Fatal(err)
 	}
 	state := n.freeze()
