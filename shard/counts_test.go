@@ -58,7 +58,7 @@ func TestIdleShardReadsNothing(t *testing.T) {
 		if err := s.store().Flush(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(4 * collectEvery)
+		time.Sleep(4*collectEvery + collectEvery/2) // between two rounds
 		blocks := func() int64 { return s.Stats().Store.CacheHits + s.Stats().Store.CacheMisses }
 		before := blocks()
 		if _, err := s.store().DurableApplied(); err != nil {
