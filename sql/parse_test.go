@@ -157,8 +157,8 @@ func TestUnsupported(t *testing.T) {
 	for text, want := range map[string]string{
 		"LOAD 'x'": "LOAD",
 		"MERGE INTO t USING u ON a WHEN MATCHED THEN DELETE RETURNING b": "RETURNING of MERGE",
-		"UPDATE t SET a.* = 2":                                           `row expansion via "*" in an assignment`,
-		"ALTER SYSTEM SET a = 1":                                         "ALTER SYSTEM",
+		"UPDATE t SET a.* = 2":   `row expansion via "*" in an assignment`,
+		"ALTER SYSTEM SET a = 1": "ALTER SYSTEM",
 	} {
 		s, err := ParseOne(text)
 		if err != nil {

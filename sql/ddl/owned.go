@@ -25,22 +25,7 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 	here := a.cat().Database().OID
 	for _, d := range a.cat().Databases() {
 		add(d.Access(), "database "+d.Name)
-		for _, name := range publicationsOf(*d, func(owner types.OID) bool { return owner == oid }) {
-			out = append(out, "owner of publication "+name)
-		}
-		for _, c := range d.Collations {
-			if c.Owner == oid {
-				out = append(out, "owner of collation "+c.Name)
-			}
-		}
-		for _, x := range d.TextSearch.All() {
-			if x.Owner == oid {
-				out = append(out, "owner of "+tsearch.Kind(x.RegType())+" "+x.Name)
-			}
-		}
-		for _, name := range subscriptionsOf(*d, func(owner types.OID) bool { return owner == oid }) {
-			out = append(out, "owner of subscription "+name)
-		}
+		out = append(out, ownedInDatabaseRow(d, oid)...)
 		if n := a.objectsOf(oid, d.OID); n > 0 && d.OID != here {
 			what := "objects"
 			if n == 1 {
@@ -58,7 +43,7 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 	for _, r := range a.cat().Roles() {
 		for _, each := range r.Defaults {
 			what := fmt.Sprintf("default privileges on new %ss belonging to role %s", kindWords[each.Kind], r.Name)
-			if s, ok := a.schemaByOID(each.Schema); ok {
+			if s, ok := schemaByOID(a.cat(), each.Schema); ok {
 				what += " in schema " + s.Name
 			}
 			for _, d := range a.cat().Databases() {
@@ -87,8 +72,29 @@ func (a *applier) usesOfRole(oid types.OID) []string {
 	return out
 }
 
-func (a *applier) schemaByOID(oid types.OID) (*catalog.Schema, bool) {
-	for _, s := range a.cat().Schemas() {
+// ownedInDatabaseRow describes what a role owns of the objects that are stored with their database.
+func ownedInDatabaseRow(d *catalog.Database, oid types.OID) (out []string) {
+	for _, name := range publicationsOf(*d, func(owner types.OID) bool { return owner == oid }) {
+		out = append(out, "owner of publication "+name)
+	}
+	for _, c := range d.Collations {
+		if c.Owner == oid {
+			out = append(out, "owner of collation "+c.Name)
+		}
+	}
+	for _, x := range d.TextSearch.All() {
+		if x.Owner == oid {
+			out = append(out, "owner of "+tsearch.Kind(x.RegType())+" "+x.Name)
+		}
+	}
+	for _, name := range subscriptionsOf(*d, func(owner types.OID) bool { return owner == oid }) {
+		out = append(out, "owner of subscription "+name)
+	}
+	return out
+}
+
+func schemaByOID(cat *catalog.Catalog, oid types.OID) (*catalog.Schema, bool) {
+	for _, s := range cat.Schemas() {
 		if s.OID == oid {
 			return s, true
 		}

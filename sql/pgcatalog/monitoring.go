@@ -1,8 +1,8 @@
 package pgcatalog
 
 import (
-	"time"
 	"strings"
+	"time"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"

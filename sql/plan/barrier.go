@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
 )
 
 // barrier stands above the rows of a security_barrier view, and only leakproof conditions cross it.

@@ -18,7 +18,7 @@ func (builtinNames) Type(t types.Type) string         { return types.FormatType(
 func (builtinNames) StoredType(t sql.TypeName) string { return Name(t.Name) }
 func (builtinNames) Relation(name sql.Name) string    { return Name(name) }
 func (builtinNames) Function(f *sql.FuncCall) string  { return Name(withoutCatalog(f.Name)) }
-func (builtinNames) Collation(name sql.Name) string { return Name(withoutCatalog(name)) }
+func (builtinNames) Collation(name sql.Name) string   { return Name(withoutCatalog(name)) }
 func (builtinNames) OperatorSchema(sql.Expr) string   { return "" }
 
 func printed(t *testing.T, text string, pretty bool) string {
