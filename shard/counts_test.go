@@ -47,7 +47,7 @@ func TestUnitRows(t *testing.T) {
 }
 
 // TestIdleShardReadsNothing: once its rows are counted and their garbage is gone, a shard reads no
-// more of its store than the applied position.
+// more of its store than the applied position and the pins.
 func TestIdleShardReadsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openSQL(t, syncedRoot(t))
@@ -64,10 +64,11 @@ func TestIdleShardReadsNothing(t *testing.T) {
 		if _, err := s.store().DurableApplied(); err != nil {
 			t.Fatal(err)
 		}
-		position, before := blocks()-before, blocks() // it depends on how the files are laid out
+		s.garbageHorizon()
+		seeks, before := blocks()-before, blocks() // their cost depends on how the files are laid out
 		time.Sleep(2 * collectEvery)
-		if got := blocks() - before; got > 2*position {
-			t.Errorf("two idle rounds read %d blocks; the applied position takes %d, and the table about 100", got, position)
+		if got := blocks() - before; got > 2*seeks {
+			t.Errorf("two idle rounds read %d blocks; the applied position and the pins take %d, and the table about 100", got, seeks)
 		}
 	})
 }
