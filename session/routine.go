@@ -283,7 +283,7 @@ func prepareNesting(ctx context.Context, s *Session, q *plan.Query) error {
 	if !q.Nests && len(q.Triggers) == 0 {
 		return nil
 	}
-	tx, begunAlone := s.tx.tx, s.tx.only && !s.tx.ddl
+	tx, begunAlone := s.tx.tx, s.tx.state == implicit && s.tx.only && !s.tx.ddl
 	if s.tx.only = false; tx == nil || !begunAlone {
 		return nil
 	}

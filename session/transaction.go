@@ -198,7 +198,7 @@ func (s *Session) beginBlock(t *sql.Transaction) error {
 	if err := s.setModes(t); err != nil {
 		return err
 	}
-	s.tx.state = inBlock
+	s.tx.state, s.tx.only = inBlock, false // BEGIN itself may have been the only statement
 	return nil
 }
 
