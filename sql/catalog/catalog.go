@@ -309,6 +309,9 @@ func (c *Catalog) Enum(searchPath []string, name sql.Name) (*Enum, bool) {
 		return nil, false
 	}
 	find := func(schema string) *Enum {
+		if c.reads != nil {
+			c.reads.name(c.number, schema, bare)
+		}
 		for _, e := range c.enums {
 			if e.Schema == schema && e.Name == bare && e.Database == c.number {
 				return e

@@ -55,6 +55,9 @@ func (c *Catalog) Domain(searchPath []string, name sql.Name) (*Domain, bool) {
 		searchPath = []string{schema}
 	}
 	for _, s := range searchPath {
+		if c.reads != nil {
+			c.reads.name(c.number, s, bare)
+		}
 		for _, d := range c.domains {
 			if d.Schema == s && d.Name == bare && d.Database == c.number {
 				return d, true

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -40,11 +41,12 @@ func rowLock(key string) string { return fmt.Sprintf("row %x", key) }
 func (f *Footprint) add(key string, exclusive bool) { f.Locks[key] = f.Locks[key] || exclusive }
 
 // Reads collects what an edit looks up: relations and functions by name or number, whether or not
-// they exist, and the databases whose relations it scans. Other objects are protected by their
-// database's lock. A nil *Reads collects nothing.
+// they exist, the enumerated types and domains that it finds by name, and the databases whose relations
+// it scans. Other objects are protected by their database's lock. A nil *Reads collects nothing.
 type Reads struct {
-	mu    sync.Mutex
-	locks map[string]bool // nil after Footprint
+	mu      sync.Mutex
+	locks   map[string]bool // nil after Footprint
+	scanned []types.OID     // databases
 }
 
 // Traced returns the same catalog, which notes lookups in the result until Footprint is called.
@@ -79,17 +81,27 @@ func (r *Reads) relation(c *Catalog, oid types.OID) {
 func (r *Reads) scan(c *Catalog) {
 	for number := range c.spaces {
 		if c.whole || number == c.number {
-			r.add(databaseLock(number), true)
+			r.mu.Lock()
+			if r.locks != nil && !slices.Contains(r.scanned, number) {
+				r.scanned = append(r.scanned, number)
+			}
+			r.mu.Unlock()
 		}
 	}
 }
 
 // Footprint ends the trace, and returns what an edit of the traced catalog has read and written.
 // rows are those of Rows; filled are the relations whose data the definition works on.
-func (r *Reads) Footprint(e *Edit, rows []Change, filled []types.OID) Footprint {
+//
+// narrow says that the definition concerns others only if they name what it changes, as a DROP does.
+// It then needs no database to itself, which two open transactions could not both get.
+func (r *Reads) Footprint(e *Edit, rows []Change, filled []types.OID, narrow bool) Footprint {
 	r.mu.Lock()
 	f := Footprint{Locks: r.locks, OIDs: int(e.drawn[1] - e.drawn[0])}
 	r.locks = nil
+	for _, number := range r.scanned {
+		f.add(databaseLock(number), !narrow)
+	}
 	r.mu.Unlock()
 	base := e.base
 	f.All = base.oneShard != e.draft.oneShard || base.systemID != e.draft.systemID
@@ -104,7 +116,7 @@ func (r *Reads) Footprint(e *Edit, rows []Change, filled []types.OID) Footprint 
 			before, existed := base.row(key)
 			after, exists := e.draft.row(key)
 			if existed {
-				f.object(before, !base.Owns(change.Key) || !base.own.made(before))
+				f.object(before, (!narrow || before.Role != nil) && (!base.Owns(change.Key) || !base.own.made(before)))
 			}
 			if exists {
 				f.object(after, false)
@@ -133,18 +145,23 @@ func (own *ownChanges) made(r row) bool {
 // object. Only relations and functions are traced, so for any other that takes a wider lock.
 func (f *Footprint) object(r row, inUse bool) {
 	named := func(database types.OID, name ...string) { f.add(nameLock(database, sql.Name(name).String()), true) }
+	within := func(database types.OID, schema string) { f.add(nameLock(database, sql.Name{schema}.String()), false) }
 	switch {
 	case r.Relation != nil:
 		f.relation(r.Relation)
+		within(r.Relation.Database, r.Relation.Schema)
 	case r.Function != nil:
 		f.add(databaseLock(r.Function.Database), false)
 		f.add(functionLock(r.Function.Database, r.Function.Name), true)
+		within(r.Function.Database, r.Function.Schema)
 	case r.Enum != nil:
 		f.add(databaseLock(r.Enum.Database), inUse)
 		named(r.Enum.Database, r.Enum.Schema, r.Enum.Name)
+		within(r.Enum.Database, r.Enum.Schema)
 	case r.Domain != nil:
 		f.add(databaseLock(r.Domain.Database), inUse)
 		named(r.Domain.Database, r.Domain.Schema, r.Domain.Name)
+		within(r.Domain.Database, r.Domain.Schema)
 	case r.Schema != nil && !r.Schema.System:
 		f.add(databaseLock(r.Schema.Database), inUse)
 		named(r.Schema.Database, r.Schema.Name)

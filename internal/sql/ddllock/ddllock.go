@@ -69,7 +69,7 @@ func footprint(stmt sql.Statement, change ddl.Change, reads *catalog.Reads) (cat
 	for _, f := range change.Fills {
 		filled = append(filled, f.Table)
 	}
-	f := reads.Footprint(change.Edit, rows, filled)
+	f := reads.Footprint(change.Edit, rows, filled, isNarrow(stmt))
 	if err != nil || len(rows) == 0 && len(filled) == 0 && change.Then == nil {
 		return catalog.Footprint{}, err
 	}
@@ -81,6 +81,18 @@ func footprint(stmt sql.Statement, change ddl.Change, reads *catalog.Reads) (cat
 		f.Locks = nil
 	}
 	return f, nil
+}
+
+// isNarrow reports whether a statement concerns only those definitions that name its object, or a
+// relation or function that depends on it.
+func isNarrow(stmt sql.Statement) bool {
+	switch s := stmt.(type) {
+	case *sql.Drop, *sql.DropRoutine:
+		return true
+	case *sql.AlterEnum:
+		return s.Old == "" // a renamed label may stand in any text
+	}
+	return false
 }
 
 // without returns the part of a footprint that is not held, and whether there is any. A footprint
