@@ -270,5 +270,5 @@ func Arguments(cat *catalog.Catalog, fn *catalog.Function) *Bindings {
 	for i, d := range p.params {
 		f.vars[d.index] = declared(cat, fn.Params[i].TypeRef)
 	}
-	return &Bindings{frame: f, scope: p.scope}
+	return &Bindings{frame: f, scope: p.scope, cat: cat}
 }

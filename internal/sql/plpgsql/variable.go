@@ -171,6 +171,7 @@ type Bindings struct {
 	slots  []slot
 	guards []guard
 	stored bool
+	cat    *catalog.Catalog // of a body that is only bound: its frame has no interpreter
 }
 
 // slot is the source of one parameter.
@@ -221,7 +222,11 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 // collation returns the collation that a scalar variable is declared with, or that of its domain.
 func (b *Bindings) collation(d *declaration, v *variable) string {
 	if d.collation == "" && v.typ.Domain != 0 {
-		if domain, ok := b.frame.in.host.Catalog().DomainByOID(v.typ.Domain); ok {
+		cat := b.cat
+		if cat == nil {
+			cat = b.frame.in.host.Catalog()
+		}
+		if domain, ok := cat.DomainByOID(v.typ.Domain); ok {
 			return domain.Collation
 		}
 	}
