@@ -44,6 +44,9 @@ func internalFunc(f *builtin.Func) bool {
 	if f.Ret == types.ByteaOID && len(f.Args) == 1 && strings.HasSuffix(f.Name, "send") {
 		return true // a type's binary output
 	}
+	if strings.HasPrefix(f.Name, "tsvector_update_trigger") || f.Name == "suppress_redundant_updates_trigger" {
+		return true // pg_trigger refers to it
+	}
 	internal := []types.OID{types.CStringOID, types.InternalOID, types.ArrayOf(types.CStringOID)}
 	return slices.Contains(internal, f.Ret) || slices.ContainsFunc(f.Args, func(a types.OID) bool { return slices.Contains(internal, a) })
 }
