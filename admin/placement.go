@@ -94,7 +94,7 @@ func cellRows(m *cluster.Map, cat *catalog.Catalog, stats map[router.Cell]router
 	}
 	var rows []types.Row
 	for _, table := range slices.Sorted(maps.Keys(m.CellSets)) {
-		if cat != nil && (cat.Released(catalog.StorageID(table)) || isHidden(cat, tableOfSpace(cat, table))) {
+		if cat != nil && (cat.SpaceReleased(table) || isHidden(cat, tableOfSpace(cat, table))) {
 			continue
 		}
 		name, kind := tableName(cat, tableOfSpace(cat, table))
@@ -156,7 +156,7 @@ func (v *ClusterViews) CentroidsFunction() Function {
 // tableOfSpace returns the OID of the table that has a space of units, or else the space's number.
 func tableOfSpace(cat *catalog.Catalog, space uint32) types.OID {
 	if cat != nil {
-		if rel, ok := cat.ByStorage(catalog.StorageID(space)); ok {
+		if rel, ok := cat.BySpace(space); ok {
 			return rel.OID
 		}
 	}

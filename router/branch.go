@@ -36,7 +36,11 @@ func (d *definition) newBase(rel *catalog.Relation) uint32 {
 	if _, existed := d.before.ByOID(rel.OID); existed || b == nil {
 		return 0
 	}
-	return uint32(b.Tables[rel.OID].BaseStorage())
+	stored := b.Tables[rel.OID].BaseStorage()
+	if base, ok := d.before.ByStorage(stored); ok {
+		return base.Space()
+	}
+	return uint32(stored)
 }
 
 // checkInheritedUnits fails if a base's unit has moved since inheritUnits. The shards refuse the

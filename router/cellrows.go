@@ -43,7 +43,7 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	out := map[Cell]CellStats{}
 	asked := r.asked.on(m)
 	for table, set := range m.CellSets {
-		released := r.Catalog().Released(catalog.StorageID(table))
+		released := r.Catalog().SpaceReleased(table)
 		for _, c := range set.Cells {
 			u := Cell{Space: table, N: c.Cell}
 			x := CellStats{Unused: released}

@@ -27,8 +27,8 @@ type CellKeeper struct {
 
 	trials map[types.OID]trial // of young rows
 
-	storage  map[types.OID]catalog.StorageID // of each table at the last look
-	released map[catalog.StorageID]time.Time // when a table was first seen with other storage
+	storage  map[types.OID]uint32 // the space of each table at the last look
+	released map[uint32]time.Time // when a table was first seen with another space
 
 	pinned hlc.Timestamp // the oldest pin at the last look; units that it can see stay on the map
 
@@ -58,7 +58,7 @@ const (
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
 		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
-		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[catalog.StorageID]time.Time{},
+		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
 	}
 }
 

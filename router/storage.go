@@ -13,7 +13,7 @@ import (
 )
 
 // forget takes the units of released storage out of the cluster map. The transaction that drops a
-// table or replaces its storage does not: it may still be rolled back.
+// table or changes its placement does not: it may still be rolled back.
 func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 	k.noteStorage(cat)
 	m, err := k.r.clusterMap()
@@ -25,16 +25,15 @@ func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 		k.pinned = 0
 		return err
 	}
-	maps.DeleteFunc(k.released, func(id catalog.StorageID, _ time.Time) bool { _, listed := m.CellSets[uint32(id)]; return !listed })
+	maps.DeleteFunc(k.released, func(id uint32, _ time.Time) bool { _, listed := m.CellSets[id]; return !listed })
 	pinned := sync.OnceValues(func() (*catalog.Catalog, error) { return k.r.catalogAt(ctx, k.pinned) })
 	for _, space := range slices.Sorted(maps.Keys(m.CellSets)) {
-		id := catalog.StorageID(space)
-		if !cat.Released(id) || k.inGracePeriod(cat, id) {
+		if !cat.SpaceReleased(space) || k.inGracePeriod(cat, space) {
 			continue
 		}
 		if then, err := pinned(); err != nil {
 			return err
-		} else if !then.Released(id) {
+		} else if !then.SpaceReleased(space) {
 			continue
 		}
 		if err := k.r.o.AssignUnits(ctx, space, cluster.CellSet{}); err != nil {
@@ -44,12 +43,12 @@ func (k *CellKeeper) forget(ctx context.Context, cat *catalog.Catalog) error {
 	return nil
 }
 
-// noteStorage drops what the keeper knows of the cells of tables that are gone or have other storage.
+// noteStorage drops what the keeper knows of the cells of tables that are gone or have other units.
 func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
-	now := map[types.OID]catalog.StorageID{}
+	now := map[types.OID]uint32{}
 	for rel := range cat.Relations() {
 		if rel.Kind == catalog.KindTable && !rel.Hidden {
-			now[rel.OID] = rel.StorageID()
+			now[rel.OID] = rel.Space()
 		}
 	}
 	for table, id := range k.storage {
@@ -60,7 +59,7 @@ func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
 		delete(k.former, table)
 		delete(k.trials, table)
 		delete(k.copiers, table)
-		if now[table] != 0 && cat.Released(id) {
+		if now[table] != 0 && cat.SpaceReleased(id) {
 			k.released[id] = time.Now()
 		}
 	}
@@ -68,7 +67,7 @@ func (k *CellKeeper) noteStorage(cat *catalog.Catalog) {
 }
 
 // inGracePeriod reports whether snapshots may still read the former storage of a table that exists.
-func (k *CellKeeper) inGracePeriod(cat *catalog.Catalog, id catalog.StorageID) bool {
+func (k *CellKeeper) inGracePeriod(cat *catalog.Catalog, id uint32) bool {
 	if rel, ok := cat.ByOID(types.OID(id)); ok && !rel.Hidden && k.released[id].IsZero() { // its first storage, replaced before the first look
 		k.released[id] = time.Now()
 	}

@@ -29,7 +29,7 @@ func (d *definition) assignUnits(ctx context.Context) error {
 			}
 			continue
 		}
-		old, existed := d.before.ByStorage(rel.StorageID())
+		old, existed := d.before.BySpace(rel.Space())
 		if existed && sameUnits(old.Placement, rel.Placement) && !lacksRange(d.s.m, rel) {
 			continue
 		}

@@ -18,17 +18,25 @@ type unitRows struct{ rows, bytes int64 }
 // unitCounter holds the row counts of the units that tables have for themselves. It does not change
 // once it is filled.
 type unitCounter struct {
-	units map[placement.Unit]*unitRows
+	units   map[placement.Unit]*unitRows
+	storage map[uint32]catalog.StorageID // of the table that has each space
 }
 
 // newUnitCounter knows the units that this shard owns now.
 func (s *Shard) newUnitCounter() *unitCounter {
-	c := &unitCounter{units: map[placement.Unit]*unitRows{}}
+	c := &unitCounter{units: map[placement.Unit]*unitRows{}, storage: map[uint32]catalog.StorageID{}}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for u, x := range s.mu.units.state {
 		if u.Space != 0 && x.State != record.UnitGone {
-			c.units[u] = &unitRows{}
+			c.units[u], c.storage[u.Space] = &unitRows{}, catalog.StorageID(u.Space)
+		}
+	}
+	if cat := s.catalogs.NewestLocked(); cat != nil {
+		for space := range c.storage {
+			if rel, ok := cat.BySpace(space); ok {
+				c.storage[space] = rel.StorageID()
+			}
 		}
 	}
 	return c
@@ -42,8 +50,8 @@ func (c *unitCounter) fill(ctx context.Context, store *storage.Store, last *unit
 		changes = store.TakeChanges()
 	}
 	for u, n := range c.units {
-		lo, hi := tablecodec.UnitRange(catalog.StorageID(u.Space), u)
-		stale, err := last == nil || last.units[u] == nil, error(nil)
+		lo, hi := tablecodec.UnitRange(c.storage[u.Space], u)
+		stale, err := last == nil || last.units[u] == nil || last.storage[u.Space] != c.storage[u.Space], error(nil)
 		if !stale && recount {
 			stale, err = store.Touched(changes, lo, hi)
 		}
@@ -78,7 +86,7 @@ func countRows(ctx context.Context, store *storage.Store, lo, hi []byte) (n unit
 // covers tells whether a count has all units of another one.
 func (c *unitCounter) covers(other *unitCounter) bool {
 	for u := range other.units {
-		if c == nil || c.units[u] == nil {
+		if c == nil || c.units[u] == nil || c.storage[u.Space] != other.storage[u.Space] {
 			return false
 		}
 	}

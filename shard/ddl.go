@@ -10,7 +10,6 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
-	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -224,12 +223,7 @@ func (t *Tx) fill(ctx context.Context, before, after *catalog.Catalog, f ddl.Fil
 		}
 	}
 	if retired := retiredPrefixes(before, after, f, t.defining.version); retired != nil {
-		for _, prefix := range retired {
-			if err := t.tx.Put(purge.MarkerKey(prefix), nil); err != nil {
-				return err
-			}
-		}
-		return nil
+		return retire(t.tx, retired)
 	}
 	if rel, ok := before.ByOID(f.Table); ok && f.Kind == ddl.DropTable && before.BaseOf(rel) != 0 {
 		return dropOverlay(ctx, t, storedPrefixes(rel)...)
@@ -460,6 +454,10 @@ func (t *Tx) checkRows(ctx context.Context, before, after *catalog.Catalog, f dd
 		return nil // a new table has no rows
 	}
 	rel, _ := after.ByOID(f.Table)
+	if rel.StorageID() != old.StorageID() { // the rows have yet to move to the new storage
+		rel = rel.Clone()
+		rel.Storage = old.StorageID()
+	}
 	tb, err := t.e.table(ctx, after, rel)
 	if err != nil {
 		return err

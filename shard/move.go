@@ -280,15 +280,25 @@ func (s *Shard) holdsUnits(p storage.Prepared, units []placement.Unit) bool {
 
 func (s *Shard) inUnits(key []byte, units []placement.Unit) bool {
 	if table, ok := tablecodec.TableOfLock(key); ok { // may stand for the locks of rows, see Tx.relieve
-		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == uint32(table) || u.Space == 0 })
+		space := spaceOfStorage(s.Catalog(), table)
+		return slices.ContainsFunc(units, func(u placement.Unit) bool { return u.Space == space || u.Space == 0 })
 	}
 	if len(key) < 9 || key[0] != tablecodec.RowTag {
 		return false
 	}
-	table, n := tablecodec.TableOfRowKey(key), tablecodec.UnitOfRowKey(key)
+	space, n := spaceOfStorage(s.Catalog(), tablecodec.TableOfRowKey(key)), tablecodec.UnitOfRowKey(key)
 	return slices.ContainsFunc(units, func(u placement.Unit) bool {
-		return u.N == n && (u.Space == uint32(table) || u.Space == 0)
+		return u.N == n && (u.Space == space || u.Space == 0)
 	})
+}
+
+// spaceOfStorage returns the Space of the table with a storage id. A transaction that renews a table's
+// storage also holds the lock of the former one, which the catalog still knows.
+func spaceOfStorage(cat *catalog.Catalog, id catalog.StorageID) uint32 {
+	if rel, ok := cat.ByStorage(id); ok {
+		return rel.Space()
+	}
+	return uint32(id)
 }
 
 // ReadsOff stops fresh reads of sealed units by a record, and gives its timestamp: the

@@ -14,7 +14,7 @@ import (
 func (t *Tx) ownUnits(ctx context.Context, before *catalog.Catalog, changed []*catalog.Relation) error {
 	var units []placement.Unit
 	for _, rel := range changed {
-		old, was := before.ByStorage(rel.StorageID())
+		old, was := before.BySpace(rel.Space())
 		if was && sameUnits(old.Placement, rel.Placement) || rel.Virtual || rel.Kind != catalog.KindTable {
 			continue
 		}

@@ -89,7 +89,7 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 	}
 	for _, f := range change.Fills {
 		rewrites := f.Kind == ddl.FillReplace || f.Kind == ddl.FillConvert
-		if old, ok := before.ByOID(f.Table); rewrites && ok && t.draft.Released(old.StorageID()) {
+		if old, ok := before.ByOID(f.Table); rewrites && ok && !f.Retires && t.draft.Released(old.StorageID()) {
 			continue // the stream pairs the rows of both storages, as it does for any move
 		}
 		if rewrites || f.Kind == ddl.FillEmpty {

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/txn"
 )
 
 // retiredPrefixes returns the key prefixes that a step of a definition gives up for good, which need
@@ -30,6 +31,16 @@ func retiredPrefixes(before, after *catalog.Catalog, f ddl.Fill, version protoco
 			if now, rebuilt := after.ByOID(f.Index); !rebuilt || now.StorageID() != index.StorageID() {
 				return [][]byte{tablecodec.IndexPrefix(index.StorageID())}
 			}
+		}
+	}
+	return nil
+}
+
+// retire leaves the keys with these prefixes to the purge.
+func retire(tx *txn.Tx, prefixes [][]byte) error {
+	for _, prefix := range prefixes {
+		if err := tx.Put(purge.MarkerKey(prefix), nil); err != nil {
+			return err
 		}
 	}
 	return nil

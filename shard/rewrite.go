@@ -27,7 +27,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 		return nil
 	}
 	if f.TakesOut() && t.o.Info.Login == RouterRole && t.defining.version >= protocol.Identity {
-		return vacate(ctx, t, before, after, old)
+		return vacate(ctx, t, before, after, f)
 	}
 	rel, _ := after.ByOID(f.Table)
 	from, err := t.e.table(ctx, before, old)
@@ -50,7 +50,7 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 	whole := t.e.o.Alone || after.OneShard() && old.Placement.Strategy == rel.Placement.Strategy
 	// The old rows go when the walk over them has begun, which sees them to its end. Those that the
 	// shard does not answer for come from their owner, converted.
-	empty := sync.OnceValue(func() error { return t.clear(ctx, before, f.Table, true) })
+	empty := sync.OnceValue(func() error { return removeRewritten(ctx, t, before, f) })
 	err = t.eachRow(ctx, from, func(unit uint32, own bool, row types.Row, written hlc.Timestamp) error {
 		switch {
 		case !own || cluster.IsBorder(unit):
@@ -75,7 +75,8 @@ func rewriteRows(ctx context.Context, t *Tx, before, after *catalog.Catalog, f d
 
 // vacate deletes the rows that a router has read and is about to put back, with their entries in
 // the key tables that the definition keeps.
-func vacate(ctx context.Context, t *Tx, before, after *catalog.Catalog, old *catalog.Relation) error {
+func vacate(ctx context.Context, t *Tx, before, after *catalog.Catalog, f ddl.Fill) error {
+	old, _ := before.ByOID(f.Table)
 	for _, x := range old.AllIndexes() {
 		if _, kept := after.ByOID(x.Global); kept {
 			if err := t.fill(ctx, before, after, ddl.Fill{Kind: ddl.FillEmpty, Table: x.Global}); err != nil {
@@ -83,7 +84,15 @@ func vacate(ctx context.Context, t *Tx, before, after *catalog.Catalog, old *cat
 			}
 		}
 	}
-	return t.clear(ctx, before, old.OID, true)
+	return removeRewritten(ctx, t, before, f)
+}
+
+// removeRewritten removes the rows and index entries that a table had before a rewrite.
+func removeRewritten(ctx context.Context, t *Tx, before *catalog.Catalog, f ddl.Fill) error {
+	if old, _ := before.ByOID(f.Table); f.Retires {
+		return retire(t.tx, storedPrefixes(old))
+	}
+	return t.clear(ctx, before, f.Table, true)
 }
 
 // insertMoved is insert for a row that was written at an earlier time; 0 is this transaction.

@@ -54,6 +54,7 @@ type Placement struct {
 	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
 	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch or after TRUNCATE: the storage id that chooses the slot
+	Space         uint32    `json:"space,omitempty"`         // range, geo, vector: see Relation.Space; 0 until the storage is renewed
 	OneSlot       bool      `json:"oneSlot,omitempty"`       // hash, single: all rows are in slot 0, as a standalone server stored them
 	Ordered       bool      `json:"ordered,omitempty"`       // hash: the primary key has index entries, which order the rows of all slots
 }

@@ -33,6 +33,7 @@ const (
 	vectorIndexed                 // the table has a vector index; the database is left 0
 	compositeType                 // number: the OID of this composite type; the database is left 0
 	storedUnder                   // number: the storage id of this table, if it is not its OID; the database is left 0
+	listedUnder                   // number: the Placement.Space of this table; the database is left 0
 
 	// The database is left 0 in the keys of partitions.
 	defaultPartitionOf // number: the parent of this default partition
@@ -65,6 +66,9 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 	}
 	if r.Storage != 0 {
 		keys = append(keys, searchKey{property: storedUnder, number: uint32(r.Storage), relation: r.OID})
+	}
+	if r.Placement.Space != 0 {
+		keys = append(keys, searchKey{property: listedUnder, number: r.Placement.Space, relation: r.OID})
 	}
 	if r.Sequence != nil {
 		add(ownedBy, "", uint32(r.Sequence.OwnerTable))

@@ -27,8 +27,26 @@ func (r *Relation) StoredIndexes() []*Index {
 	return r.Indexes
 }
 
-// Space returns the number under which the cluster map lists the table's own ranges, zones or cells.
-func (r *Relation) Space() uint32 { return uint32(r.StorageID()) }
+// Space returns the number under which the cluster map lists the table's own ranges, zones or cells. It is
+// the storage id with which the table got its placement, so that TRUNCATE leaves the map as it is.
+func (r *Relation) Space() uint32 { return cmp.Or(r.Placement.Space, uint32(r.StorageID())) }
+
+// BySpace finds the table that has a Space, in whichever database it is.
+func (c *Catalog) BySpace(space uint32) (*Relation, bool) {
+	if r, ok := c.ByStorage(StorageID(space)); ok && r.Space() == space {
+		return r, true
+	}
+	if found := c.find(searchKey{property: listedUnder, number: space}); len(found) > 0 {
+		return found[0], true
+	}
+	return nil, false
+}
+
+// SpaceReleased reports whether a table had a Space, and none has it now.
+func (c *Catalog) SpaceReleased(space uint32) bool {
+	_, used := c.BySpace(space)
+	return !used && c.Given(types.OID(space))
+}
 
 // ByStorage finds the table whose rows are stored under an id, in whichever database it is.
 func (c *Catalog) ByStorage(id StorageID) (*Relation, bool) {

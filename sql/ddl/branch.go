@@ -73,6 +73,7 @@ func (im *importer) inherit(b *catalog.Branch, r *catalog.Relation) error {
 	if r.Placement.DropBorders(); r.Placement.Strategy == catalog.Single {
 		r.Placement.SlotOf = cmp.Or(base.Placement.SlotOf, types.OID(base.StorageID()))
 	}
+	r.Placement.Space = 0
 	r.Options, r.Published, r.Region = withoutRangePolicy(r.Options), nil, catalog.RegionTable{}
 	for i, x := range r.Indexes {
 		if x.Unbuilt = x.IsVector(); x.Backfilled() {

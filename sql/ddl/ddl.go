@@ -92,6 +92,7 @@ type Fill struct {
 	Convert    []plan.Conversion
 	Moves      bool // converted rows may belong elsewhere, or all shards would not convert them alike
 	Online     bool // writers go on meanwhile
+	Retires    bool // a FillReplace leaves the old rows behind in their storage, without tombstones
 }
 
 // TakesOut tells whether rows have to leave their shards for a Fill, where there are several.

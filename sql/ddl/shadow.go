@@ -66,7 +66,7 @@ func (a *applier) beginRehash(rel *catalog.Relation, step Step) error {
 
 // addShadow makes a copy of a table's definition its shadow, and calls place to give it the new placement.
 func (a *applier) addShadow(rel, shadow *catalog.Relation, step Step, place func(*catalog.Relation) error) error {
-	shadow.OID, shadow.Storage = a.edit.NextOID(), 0
+	shadow.OID, shadow.Storage, shadow.Placement.Space = a.edit.NextOID(), 0, 0
 	for _, x := range shadow.AllIndexes() {
 		x.OID, x.Global, x.Storage = a.edit.NextOID(), 0, 0
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // renewStorage gives a table and its indexes new storage ids. Unit numbers then mean one thing
@@ -17,14 +18,30 @@ func renewStorage(edit *catalog.Edit, rel *catalog.Relation) {
 	}
 }
 
+// renewInPlace is renewStorage for a table whose units stay on their shards.
+func renewInPlace(edit *catalog.Edit, rel *catalog.Relation) {
+	if p := &rel.Placement; hasOwnUnits(rel) {
+		p.Space = rel.Space()
+	} else if p.Strategy == catalog.Single {
+		p.SlotOf = cmp.Or(p.SlotOf, types.OID(rel.StorageID()))
+	}
+	renewStorage(edit, rel)
+}
+
+func hasOwnUnits(rel *catalog.Relation) bool {
+	s := rel.Placement.Strategy
+	return s == catalog.Range || s == catalog.Geo || s == catalog.Vector
+}
+
 // renewEmptied gives new storage ids to the tables and indexes that a statement empties: TRUNCATE,
-// REFRESH and REINDEX. Shards then retire the old ids instead of deleting each key.
+// REFRESH, REINDEX and a change of the primary key. Shards then retire the old ids instead of deleting
+// each key.
 func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []Fill) error {
 	if !env.keepsIdentity() {
 		return nil
 	}
-	for _, f := range fills {
-		if f.Kind != FillEmpty && f.Kind != DropIndex {
+	for i, f := range fills {
+		if f.Kind != FillEmpty && f.Kind != DropIndex && f.Kind != FillReplace {
 			continue
 		}
 		old, existed := before.ByOID(f.Table)
@@ -34,22 +51,30 @@ func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []
 		}
 		next := rel.Clone()
 		x, rebuilt := next.IndexByOID(f.Index)
-		switch p := &next.Placement; {
+		switch {
 		case f.Kind == DropIndex && rebuilt:
 			x.Storage = catalog.StorageID(edit.NextOID())
-		case f.Kind == DropIndex, p.Strategy == catalog.Range, p.Strategy == catalog.Geo, p.Strategy == catalog.Vector:
-			continue // the cluster map lists a table's own units under its storage id
-		case p.Strategy == catalog.Single:
-			p.SlotOf = cmp.Or(p.SlotOf, types.OID(rel.StorageID())) // the table stays on its shard
-			fallthrough
+		case f.Kind == DropIndex, env.Protocol < protocol.Serializable && (f.Kind == FillReplace || hasOwnUnits(rel)):
+			continue
+		case f.Kind == FillReplace && (rel.Hidden || rel.Partitioned() || usesStoredRows(fills, f.Table)):
+			continue
 		default:
-			renewStorage(edit, next)
+			renewInPlace(edit, next)
+			fills[i].Retires = f.Kind == FillReplace
 		}
 		if err := edit.ReplaceRelation(next); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// usesStoredRows reports whether a statement that replaces a table's rows also has work that expects
+// them under the table's next storage id.
+func usesStoredRows(fills []Fill, table types.OID) bool {
+	return slices.ContainsFunc(fills, func(f Fill) bool {
+		return f.Table == table && f.Kind != FillReplace && f.Kind != FillNotNull && f.Kind != LockTable
+	})
 }
 
 // needsTombstones reports whether something finds a table's deleted rows by their tombstones: the

@@ -34,15 +34,16 @@ type Source interface {
 type Tail struct {
 	source   Source
 	units    map[placement.Unit]bool
+	numbers  map[uint32]bool // of the units, in whichever space
 	from     wal.LSN
 	prepared map[string][]storage.Version // by GID; their commit time is not known yet
 }
 
 // New returns a Tail of units that starts at the source's applied position.
 func New(source Source, units []placement.Unit) (*Tail, error) {
-	t := &Tail{source: source, units: map[placement.Unit]bool{}, prepared: map[string][]storage.Version{}}
+	t := &Tail{source: source, units: map[placement.Unit]bool{}, numbers: map[uint32]bool{}, prepared: map[string][]storage.Version{}}
 	for _, u := range units {
-		t.units[u] = true
+		t.units[u], t.numbers[u.N] = true, true
 	}
 	state, err := source.Freeze()
 	if err != nil {
@@ -86,27 +87,26 @@ func (t *Tail) Run(ctx context.Context, emit func(end uint64, versions []storage
 	}
 }
 
-// follows reports whether key is the key of a row in one of the Tail's units.
+// follows reports whether key may be the key of a row in one of the Tail's units. The catalog lacks
+// storage that is replaced by now, or that an undecided transaction has drawn. Its rows count if their
+// unit's number fits: a target ignores those of units that it does not own, and drops them before a copy.
 func (t *Tail) follows(cat *catalog.Catalog, key []byte) bool {
 	if len(key) < tablecodec.UnitPrefixBytes || key[0] != tablecodec.RowTag {
 		return false
 	}
-	table, n := tablecodec.TableOfRowKey(key), tablecodec.UnitOfRowKey(key)
-	return t.units[placement.Unit{N: n}] && !hasOwnUnits(cat, table) || t.units[placement.Unit{Space: uint32(table), N: n}]
-}
-
-// hasOwnUnits reports whether the unit numbers in a table's row keys name units of that table
-// rather than slots.
-func hasOwnUnits(cat *catalog.Catalog, table catalog.StorageID) bool {
-	rel, ok := cat.ByStorage(table)
-	if !ok {
+	n := tablecodec.UnitOfRowKey(key)
+	if !t.numbers[n] {
 		return false
+	}
+	rel, ok := cat.ByStorage(tablecodec.TableOfRowKey(key))
+	if !ok {
+		return true
 	}
 	switch rel.Placement.Strategy {
 	case catalog.Range, catalog.Geo, catalog.Vector, catalog.Reference:
-		return true
+		return t.units[placement.Unit{Space: rel.Space(), N: n}]
 	}
-	return false
+	return t.units[placement.Unit{N: n}]
 }
 
 // committedBy returns the versions that a record commits in the units. It holds back the writes of
