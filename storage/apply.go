@@ -307,44 +307,53 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	spanned, err := s.resolveSpan(b, eff, kept)
+	spans, err := s.intentSpans(kept)
 	if err != nil {
 		return err
+	}
+	for _, span := range spans { // first, or they would cover the new versions
+		if err := b.DeleteRange(span.lo, span.hi, nil); err != nil {
+			return err
+		}
 	}
 	there, err := s.intents(kept.Count())
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, there.close()) }()
+	at := 0
 	for op := range kept.Ops() {
 		if eff.time != 0 {
 			s.noteChange(op, eff.time)
 		}
-		if spanned && op.Kind == opIntent {
-			continue
+		if op.Kind == opIntent {
+			if len(spans) > 0 && at == spans[0].to {
+				spans = spans[1:]
+			}
+			err = resolveIntent(b, there, eff, op.Key, len(spans) > 0 && at >= spans[0].from)
+			at++
+		} else if eff.time != 0 {
+			err = writeOp(b, eff.time, op)
 		}
-		if err := resolveOp(b, there, eff, op); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func resolveOp(b *writer, there *intents, eff Effect, op Op) error {
-	if op.Kind != opIntent {
-		if eff.time == 0 {
-			return nil
-		}
-		return writeOp(b, eff.time, op)
-	}
-	value, found, err := there.find(op.Key)
+// resolveIntent resolves the intent at key. spanned says that a range tombstone removes it.
+func resolveIntent(b *writer, there *intents, eff Effect, key []byte, spanned bool) error {
+	value, found, err := there.find(key)
 	if err != nil || !found { // cleaned up with its range
 		return err
 	}
-	if err := b.Delete(there.key, nil); err != nil {
-		return err
+	if !spanned {
+		if err := b.Delete(there.key, nil); err != nil {
+			return err
+		}
 	}
-	return commitIntent(b, eff, op.Key, value)
+	return commitIntent(b, eff, key, value)
 }
 
 // commitIntent adds the version that a stored intent becomes, unless eff aborts it.

@@ -5,80 +5,92 @@ import (
 	"errors"
 )
 
-// spanBytesMin is about the least size of intents that are worth a range tombstone.
-const spanBytesMin = 1 << 20
+const (
+	// spanBytesMin is about the least size of intents that are worth a range tombstone.
+	spanBytesMin = 1 << 20
+	// spanBreaksMax ends the search for spans among intents that lie between other keys.
+	spanBreaksMax = 16
+)
 
-// resolveSpan resolves the intents that kept lists if they are large together and adjacent, as a bulk
-// load leaves them, and removes them with one range tombstone. Reads then skip their blocks, and
-// Pebble drops whole files of them unread; under point tombstones both would read every row twice.
-// b must be empty, and stays so unless done.
-func (s *Store) resolveSpan(b *writer, eff Effect, kept *Batch) (done bool, err error) {
+// intentSpan is a range that holds nothing but intents of one transaction, as a bulk load leaves them.
+// One range tombstone removes them. Reads then skip their blocks, and Pebble drops whole files of them
+// unread; under point tombstones both would read every row twice.
+type intentSpan struct {
+	lo, hi   []byte // physical prefixes
+	from, to int    // the positions of the first intent and behind the last, among the transaction's
+	bytes    int
+}
+
+// intentSpans returns the large spans of the intents that kept lists, in order.
+func (s *Store) intentSpans(kept *Batch) (spans []intentSpan, err error) {
 	if kept.Count() <= fewIntents {
-		return false, nil
+		return nil, nil
 	}
 	it, err := s.newIter(nil)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	defer func() {
-		if err = errors.Join(err, s.closeIter(it)); !done {
-			b.Reset()
-		}
-	}()
-	lo, hi, ok := spanOf(it, kept)
-	if !ok {
-		return false, it.Error()
-	}
-	if err := b.DeleteRange(lo, hi, nil); err != nil { // first, or it would cover the new versions
-		return false, err
-	}
-	var key []byte
-	it.SeekGE(lo)
+	defer func() { err = errors.Join(err, it.Error(), s.closeIter(it)) }()
+	f := spanFinder{it: it}
 	for op := range kept.Ops() {
 		if op.Kind != opIntent {
 			continue
 		}
-		if key = appendIntent(appendPrefix(key[:0], spaceData, op.Key)); !it.Valid() || !bytes.Equal(it.Key(), key) {
-			return false, it.Error()
+		if f.add(op.Key); f.breaks > spanBreaksMax || f.next == 1 && f.open.bytes*kept.Count() < spanBytesMin/4 {
+			break
 		}
-		value, err := it.Iterator.ValueAndErr()
-		if err == nil {
-			err = commitIntent(b, eff, op.Key, value)
-		}
-		if err != nil {
-			return false, err
-		}
-		it.Next()
 	}
-	return !it.Valid() || compare(it.Key(), hi) >= 0, it.Error()
+	f.end()
+	return f.spans, nil
 }
 
-// spanOf returns the range from the first intent of kept to behind the last, unless they are small.
-// If another intent follows, the range extends to it: the tombstones of a transaction's parts must
-// abut to cover whole files.
-func spanOf(it *cursor, kept *Batch) (lo, hi []byte, ok bool) {
-	var last []byte
-	count := 0
-	for op := range kept.Ops() {
-		if op.Kind == opIntent {
-			if count++; count == 1 {
-				lo = prefixOf(spaceData, op.Key)
-			}
-			last = op.Key
+// spanFinder follows the intents of a transaction in key order.
+type spanFinder struct {
+	it     *cursor // while a span is open, on the physical key behind it
+	spans  []intentSpan
+	open   intentSpan // lo is nil if there is none
+	last   []byte     // the prefix of its last intent
+	key    []byte     // buffer
+	next   int        // position of the next intent
+	breaks int
+}
+
+func (f *spanFinder) add(key []byte) {
+	at := f.next
+	f.next++
+	f.key = appendIntent(appendPrefix(f.key[:0], spaceData, key))
+	here := func() bool { return f.it.Valid() && bytes.Equal(f.it.Key(), f.key) }
+	if f.open.lo == nil || !here() {
+		f.end()
+		if f.it.SeekGE(f.key); !here() {
+			return
 		}
 	}
-	hi = prefixOf(spaceData, last)
-	if count == 0 || !it.SeekPrefixGE(hi) {
-		return nil, nil, false
+	value, prefix := f.it.LazyValue(), f.key[:len(f.key)-suffixBytes]
+	size := len(f.key) + value.Len()
+	if f.it.Next() && samePrefix(f.it.Key(), prefix) { // the key also has a version
+		f.end()
+		return
 	}
-	if value := it.LazyValue(); count*(len(hi)+value.Len()) < spanBytesMin {
-		return nil, nil, false
+	if f.open.lo == nil {
+		f.open = intentSpan{lo: bytes.Clone(prefix), from: at}
 	}
-	if hi = comparer.ImmediateSuccessor(nil, hi); it.SeekGE(hi) {
-		next := it.Key()
-		if _, isVersion := suffixTime(next[split(next):]); !isVersion {
-			hi = bytes.Clone(next[:split(next)])
+	f.last, f.open.to, f.open.bytes = append(f.last[:0], prefix...), at+1, f.open.bytes+size
+}
+
+// end closes the open span. If an intent follows, the span extends to it: the tombstones of a
+// transaction's parts must abut to cover whole files.
+func (f *spanFinder) end() {
+	span := f.open
+	f.open, f.breaks = intentSpan{}, f.breaks+1
+	if span.bytes < spanBytesMin {
+		return
+	}
+	if span.hi = comparer.ImmediateSuccessor(nil, f.last); f.it.SeekGE(span.hi) {
+		next := f.it.Key()
+		if _, isVersion := suffixTime(next[split(next):]); next[0] == spaceData && !isVersion {
+			span.hi = bytes.Clone(next[:split(next)])
 		}
 	}
-	return lo, hi, it.Error() == nil && compare(lo, hi) < 0
+	f.spans = append(f.spans, span)
 }

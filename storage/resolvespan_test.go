@@ -72,3 +72,37 @@ func TestResolveSpan(t *testing.T) {
 		}
 	}
 }
+
+// TestResolveSeveralSpans: a load's rows and index entries have other tables' keys between them.
+func TestResolveSeveralSpans(t *testing.T) {
+	const rows = 64
+	value := bytes.Repeat([]byte{7}, spanBytesMin/rows)
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	mustApply(t, s, 1, Commit(10, batchOf(func(b *Batch) { b.Put([]byte("j"), []byte("other")); b.Put([]byte("k"), []byte("old")) })))
+	mustApply(t, s, 2, Prepare("load", 20, batchOf(func(b *Batch) {
+		for i := range rows {
+			b.Put(fmt.Appendf(nil, "i%02d", i), value)
+		}
+		b.Put([]byte("k"), value)
+		for i := range rows {
+			b.Put(fmt.Appendf(nil, "t%02d", i), value)
+		}
+	})))
+	b := s.db.NewBatch()
+	defer b.Close()
+	if err := s.write(&writer{Batch: b, store: s}, Resolve("load", 30, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if got, want := int(b.Count()), 2*rows+1+4; got != want { // the versions, two ranges, one intent and the transaction's row
+		t.Errorf("%d operations, want %d", got, want)
+	}
+	mustApply(t, s, 3, Resolve("load", 30, nil))
+	for at, want := range map[hlc.Timestamp]int{25: 2, 40: 2*rows + 2} {
+		sn := s.Snapshot(at, nil)
+		if got := len(collect(t, sn.Scan(nil, nil, false))); got != want {
+			t.Errorf("%d rows at %d, want %d", got, at, want)
+		}
+		sn.Close()
+	}
+}
