@@ -72,6 +72,9 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = info.RecallRows(v.Catalog())
 	case def.name == tables && info != nil && v.Catalog != nil:
 		rows = tableRows(v.Catalog().In(info.DatabaseOID))
+	case def.name == createIndex && info != nil:
+		rows, err = v.rows(ctx, def)
+		rows = append(rows, info.IndexBuildRows()...)
 	default:
 		rows, err = v.rows(ctx, def)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -19,7 +20,9 @@ import (
 // Until the backfill reaches a row, another row can take its key, and deleting the first then removes
 // the entry of the second. But an entry always belongs to a row with its key, so the index is complete
 // and has no duplicate once it has as many entries as rows need. The backfill repeats until then.
-func buildGlobalIndex(ctx context.Context, p *Placements, index types.OID) error {
+func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, index types.OID) error {
+	var progress *session.IndexProgress
+	defer func() { progress.End() }()
 	for filled := false; ; {
 		cat := p.r.Catalog()
 		entry, ok := cat.ByOID(index)
@@ -34,10 +37,12 @@ func buildGlobalIndex(ctx context.Context, p *Placements, index types.OID) error
 		if !x.Filling || x.Global == 0 {
 			return nil
 		}
+		progress = info.BeginIndexBuild(rel.OID, index, true)
 		for w := (&walk{p: p, table: rel.OID, index: index}); !filled && !w.done; {
 			if err := w.step(ctx, walkRows); err != nil {
 				return err
 			}
+			progress.Scanned(w.rows)
 		}
 		counts, err := p.countBoth(ctx, rel.OID, whereIndexed(rel, x), x.Global)
 		switch filled = err != nil; {

@@ -17,7 +17,7 @@ import (
 
 // FillIndex fills an index on all shards while others write (shard/online.go), and puts it
 // into use. The shards work at the same time.
-func (r *Router) FillIndex(ctx context.Context, _ *session.Info, index types.OID) error {
+func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.OID) error {
 	m, err := r.clusterMap()
 	if err != nil {
 		return err
@@ -39,7 +39,7 @@ func (r *Router) FillIndex(ctx context.Context, _ *session.Info, index types.OID
 	if first != nil {
 		return public(first)
 	}
-	if err := buildGlobalIndex(ctx, &Placements{r: r}, index); err != nil {
+	if err := buildGlobalIndex(ctx, &Placements{r: r}, info, index); err != nil {
 		return public(err)
 	}
 	return public(r.until(ctx, func() error { return r.useIndex(ctx, index) }))

@@ -45,7 +45,7 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 		}
 		rows := exec.NewSpool(d.env.Memory)
 		moved[f.Table] = rows
-		if err := d.readAll(ctx, rel, rows); err != nil {
+		if err := d.readAll(ctx, rel, rows.Add); err != nil {
 			return err
 		}
 		if rows.Len() == 0 || d.version != 0 { // with that, the shards delete them as part of the definition
@@ -64,7 +64,7 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 
 // readAll reads a whole table over the transaction's own connections. Behind the columns that
 // are there a row has the slot or cell where it was, and its write time.
-func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, into *exec.Spool) error {
+func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, keep func(...types.Row) error) error {
 	t := sqlOf(rel)
 	var names []string
 	var columns []plan.Col
@@ -99,7 +99,7 @@ func (d *definition) readAll(ctx context.Context, rel *catalog.Relation, into *e
 		streams = append(streams, newStream(&stream{link: l, rows: rows, lead: lead[0], columns: columns, memory: d.env.Memory, cancel: cancel}))
 	}
 	for _, x := range streams {
-		if err := x.each(ctx, into.Add); err != nil {
+		if err := x.each(ctx, keep); err != nil {
 			return err
 		}
 	}
@@ -155,7 +155,14 @@ func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error
 	}
 	rows := exec.NewSpool(d.env.Memory)
 	defer rows.Close() //nolint:errcheck // a file that is to vanish
-	if err := d.readAll(ctx, rel, rows); err != nil {
+	progress, total, loaded := d.t.o.Info.BeginIndexBuild(table, index, false), int64(0), int64(0)
+	defer progress.End()
+	err := d.readAll(ctx, rel, func(batch ...types.Row) error {
+		total += int64(len(batch))
+		progress.Scanned(total)
+		return rows.Add(batch...)
+	})
+	if err != nil {
 		return err
 	}
 	k, err := d.s.keyTable(ctx, rel, x)
@@ -163,6 +170,8 @@ func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error
 		return err
 	}
 	return pieces(ctx, rel, rows, func(at []placed) error {
+		progress.Loaded(loaded, total)
+		loaded += int64(len(at))
 		w := d.s.newWork()
 		if err := d.s.addKeys(w, []*keyTable{k}, at); err != nil {
 			return err

@@ -38,7 +38,8 @@ type Info struct {
 
 	tracker *tracker // nil if the session's statements are not tracked
 
-	copying atomic.Pointer[copyProgress] // nil unless a COPY runs
+	copying  atomic.Pointer[copyProgress]  // nil unless a COPY runs
+	indexing atomic.Pointer[IndexProgress] // nil unless a global index is being built
 
 	tables tablelock.Holder
 

@@ -55,7 +55,16 @@ type Session struct {
 	Database, User, Application, State, Query string
 	Client                                    netip.AddrPort
 	Started, TxStart, QueryStart, StateChange time.Time
-	Copy                                      *Copy `json:",omitempty"`
+	Copy                                      *Copy       `json:",omitempty"`
+	IndexBuild                                *IndexBuild `json:",omitempty"`
+}
+
+// IndexBuild is the progress of the global index that a session builds.
+type IndexBuild struct {
+	Table, Index types.OID
+	Concurrent   bool
+	Loading      bool  // the scan has ended, and entries are being written
+	Done, Total  int64 // rows; Total is 0 during the scan
 }
 
 // Copy is the progress of a session's running COPY.
