@@ -35,7 +35,7 @@ func (t *Tx) commit(ctx context.Context) error {
 		t.tx.End()
 		return err
 	}
-	if t.tx.Spilled() {
+	if choosePartSize(t, false) {
 		t.over = true
 		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.commitInParts(ctx, request, answer) })
 	}
@@ -183,7 +183,7 @@ func (t *Tx) prepare(ctx context.Context, gid string) error {
 		t.tx.End()
 		return err
 	}
-	if t.tx.Spilled() {
+	if choosePartSize(t, true) {
 		return t.inBackground(ctx, func(answer func(hlc.Timestamp, error)) { t.prepareInParts(ctx, gid, answer) })
 	}
 	err := t.ready()

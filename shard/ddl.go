@@ -395,16 +395,19 @@ func (t *Tx) fillIndex(ctx context.Context, before, after *catalog.Catalog, f dd
 			return err
 		}
 	}
-	err = buildIndex(ctx, t, tb, x, t.defining.drawn.Has(types.OID(x.StorageID())) && mayBulkLoad(t))
+	progress := t.e.builds.begin(rel, x.OID)
+	defer t.e.builds.end(x.OID, false)
+	err = buildIndex(ctx, t, tb, x, t.defining.drawn.Has(types.OID(x.StorageID())) && mayBulkLoad(t), progress)
 	if err == nil && x.Unique {
-		err = t.checkUnique(ctx, tb, x)
+		enterPhase(progress, phaseValidating, progress.Total.Load())
+		err = t.checkUnique(ctx, tb, x, progress)
 	}
 	return err
 }
 
 // checkUnique holds that no two rows of this shard have the same value in a new index. Entries of
 // equal values lie side by side, so none has to be remembered but the last.
-func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index) error {
+func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index, progress *Building) error {
 	s, err := t.newest(ctx)
 	if err != nil {
 		return err
@@ -415,6 +418,7 @@ func (t *Tx) checkUnique(ctx context.Context, tb *table, x *tablecodec.Index) er
 	defer it.Close()
 	var row, last []byte
 	for it.Next() {
+		progress.Done.Add(1)
 		key := it.Row().Key
 		var unit uint32
 		if row, unit, err = x.AppendRowKeyOf(row[:0], tb.Rel.StorageID(), key); err != nil {

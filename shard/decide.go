@@ -109,7 +109,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 		return 0, types.Errorf("22023", "transaction identifier %q is too long", gid)
 	}
 	p := record.Prepared{GID: gid, TxID: uint64(t.tx.ID)}
-	if t.tx.Spilled() { // the rest is prepared in parts
+	if t.partSize > 0 { // the rest is prepared in parts
 		b, err := t.ownCatalog()
 		if err != nil {
 			return 0, err
@@ -121,7 +121,7 @@ func (t *Tx) logPrepare(ctx context.Context, gid string) (hlc.Timestamp, error) 
 		p.Batch = b.Encode()
 	}
 	return t.e.txns.Prepare(ctx, p, func(named bool) error {
-		if !t.tx.Spilled() { // else logParts has claimed the GID
+		if t.partSize == 0 { // else logParts has claimed the GID
 			if err := t.e.txns.UnusedLocked(gid); err != nil {
 				return err
 			}

@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -37,6 +38,9 @@ func (s *Shard) Ingest(ctx context.Context, versions []storage.Version) error {
 
 // ingest is Ingest; with local, the versions come from this shard and belong to its own units.
 func ingest(ctx context.Context, s *Shard, versions []storage.Version, local bool) error {
+	if err := awaitStorage(ctx, s, versions); err != nil {
+		return err
+	}
 	id := txn.ID(s.txids.Add(1))
 	release := func() { s.locks.Release(id) }
 	err := s.shareTables(ctx, id, tablesIn(versions))
@@ -63,6 +67,21 @@ func ingest(ctx context.Context, s *Shard, versions []storage.Version, local boo
 		return s.Ingest(ctx, versions)
 	}
 	return err
+}
+
+// awaitStorage returns when the catalog has the storage of the rows among versions. The sender may have
+// applied the definition that drew it before this shard, and the rows would then get no index entries.
+func awaitStorage(ctx context.Context, s *Shard, versions []storage.Version) error {
+	cat := s.Catalog()
+	pending := func(id catalog.StorageID) bool { return cat != nil && !cat.Given(types.OID(id)) }
+	if !slices.ContainsFunc(tablesIn(versions), pending) {
+		return nil
+	}
+	newest := slices.MaxFunc(versions, func(a, b storage.Version) int { return cmp.Compare(a.Time, b.Time) }).Time
+	if len(s.txns.PreparedUpTo(newest)) == 0 {
+		return nil
+	}
+	return settleUpTo(ctx, s, hlc.Max, max(newest, s.Visible()))
 }
 
 // errTakenOver says that units have become the shard's own while their rows were on the way.

@@ -31,7 +31,7 @@ import (
 
 const (
 	sortRunBytes = 32 << 20
-	// bulkRecordBytes is the size of a record of a bulk load. Commits and heartbeats wait for at most one.
+	// bulkRecordBytes is the size of a record of a bulk load, unless others commit meanwhile.
 	bulkRecordBytes = 1 << 20
 )
 
@@ -40,11 +40,12 @@ const (
 const bulkLock = "bulk index"
 
 // buildIndex writes the entries of all rows. With bulk it may do so outside the transaction.
-func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk bool) (err error) {
+func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk bool, progress *Building) (err error) {
 	s := t.e.Shard
 	sorter := extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes)), func() (extsort.File, error) { return createSortFile(s) })
 	defer func() { err = cmp.Or(err, sorter.Close()) }()
 	var entries []tablecodec.Entry
+	var total int64
 	err = t.eachRow(ctx, tb, func(unit uint32, own bool, row types.Row, _ hlc.Timestamp) (err error) {
 		if entries, err = tb.AppendEntries(entries[:0], x, unit, row); err != nil && own { // see tablecodec.Table.EntriesOfCopy
 			return err
@@ -52,6 +53,8 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 		if !own { // copiedPostings needs one commit time for all entries of a row that is still arriving
 			return cmp.Or(context.Cause(ctx), t.grow(), putEntries(t.tx, entries))
 		}
+		progress.Done.Add(1)
+		total += int64(len(entries))
 		for _, e := range entries {
 			if err := sorter.Add(e.Key, e.Value); err != nil {
 				return err
@@ -62,13 +65,13 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 	if err != nil {
 		return err
 	}
+	enterPhase(progress, phaseLoading, total)
 	if size := min(bulkRecordBytes, s.opts.TxSpillBytes); bulk && sorter.Bytes() > size {
-		return bulkLoad(ctx, t, sorter, int(size))
+		return bulkLoad(ctx, t, sorter, int(size), progress)
 	}
 	const checkEvery = 1024
-	written := 0
 	return sorter.Each(func(key, value []byte) error {
-		if written++; written%checkEvery == 1 {
+		if progress.Done.Add(1)%checkEvery == 1 {
 			if err := cmp.Or(context.Cause(ctx), t.grow()); err != nil {
 				return err
 			}
@@ -86,15 +89,20 @@ func mayBulkLoad(t *Tx) bool {
 	return t.o.Isolation != session.RepeatableRead && (t.e.o.Alone || t.e.o.BulkIndexes != nil && t.e.o.BulkIndexes())
 }
 
-func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes int) error {
+func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes int, progress *Building) error {
 	var b storage.Batch
+	shared := int(sharedRecordBytes(int(progress.Total.Load()), sorted.Bytes()))
 	flush := func() error {
+		defer progress.Done.Add(int64(b.Count()))
 		if err := cmp.Or(context.Cause(ctx), t.e.space.take(int64(b.Size()))); err != nil {
 			return err
 		}
 		return t.lost(logBulk(ctx, t.e.Shard, t.term, wal.TypeIngest, &b), false)
 	}
 	err := sorted.Each(func(key, value []byte) error {
+		if recordBytes > shared && sharesLog(t) {
+			recordBytes = shared
+		}
 		if b.Size()+len(key)+len(value) > recordBytes {
 			if err := flush(); err != nil {
 				return err

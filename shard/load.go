@@ -18,6 +18,11 @@ const manyRows = 64
 // insertMany stores many rows that must not exist. Whether they do is looked up in the order
 // of their keys; they are stored, and their errors come, in the order given.
 func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (out []types.Row, err error) {
+	if _, committed := s.e.Catalog().ByStorage(t.Rel.StorageID()); !committed && s.t.defines(t.Rel) { // nobody else can write there
+		if err := escalate(ctx, s.t, t.Rel); err != nil {
+			return nil, err
+		}
+	}
 	n := &newRows{rows: rows, units: make([]uint32, len(rows))}
 	if _, hidden := t.Rel.RowID(); hidden {
 		n.rows = make([]types.Row, len(rows))

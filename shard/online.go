@@ -37,6 +37,8 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	if err != nil {
 		return nil, err
 	}
+	progress := t.e.builds.begin(rel, index)
+	defer func() { t.e.builds.end(index, next != nil && err == nil) }()
 	prefix := tablecodec.TablePrefix(rel.StorageID())
 	if len(from) == 0 {
 		from = prefix
@@ -70,6 +72,7 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 		if free, err := fill(ctx, key); err != nil || !free {
 			return key, err
 		}
+		progress.Done.Add(1)
 	}
 	return nil, it.Err()
 }

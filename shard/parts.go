@@ -18,7 +18,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// A transaction that has no room in memory is logged in parts, each of which has: PREPARE
+// A large transaction is logged in parts (see choosePartSize): PREPARE
 // records of one name with a number behind it. What decides them all is one small record, as
 // with a transaction over shards of which this one is the owner; until then nobody sees them,
 // and a new primary aborts what was left. docs/internals/storage.md.
@@ -46,6 +46,11 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	if t.tx.Locks() < cmp.Or(t.many, t.e.locksMost()) {
 		return nil
 	}
+	return escalate(ctx, t, rel)
+}
+
+// escalate replaces a transaction's locks in a table by the table's lock, unless others hold that too.
+func escalate(ctx context.Context, t *Tx, rel *catalog.Relation) error {
 	all := [][]byte{tablecodec.TablePrefix(rel.StorageID())}
 	for _, x := range rel.AllIndexes() {
 		all = append(all, append([]byte{'u'}, tablecodec.IndexPrefix(x.StorageID())...))
@@ -66,10 +71,6 @@ func (t *Tx) relieve(ctx context.Context, rel *catalog.Relation) error {
 	t.many = t.tx.Locks() + t.e.locksMost()
 	return nil
 }
-
-// partBytes is about how much of a transaction one part has. The store reuses the buffer of such a
-// batch; from 8 MiB on, Pebble would flush each by itself and keep it on the heap long afterwards.
-const partBytes = 3 << 20
 
 // afterCatalog is behind the keys of the catalog, which come with the decision: a catalog is
 // read when the record that changes it is applied.
@@ -178,8 +179,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	if err != nil {
 		return done, 0, err
 	}
-	size := min(partBytes, int(t.e.opts.TxSpillBytes))
-	err = t.tx.Parts(afterCatalog, nil, size, func(b *storage.Batch) error {
+	err = t.tx.Parts(afterCatalog, nil, t.partSize, func(b *storage.Batch) error {
 		if err := client.Err(); err != nil {
 			return context.Cause(client)
 		}

@@ -1,10 +1,16 @@
 package shard
 
 import (
+	"context"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/storage"
 )
 
 // TestDropWritesNoTombstones counts keys: a DROP adds a few whatever the table holds, older snapshots
@@ -114,5 +120,41 @@ func TestReindexIsNotPurged(t *testing.T) {
 		c.run("REINDEX TABLE t")
 		time.Sleep(3 * time.Minute)
 		c.refused("INSERT INTO t VALUES (2, 1)", "23505")
+	})
+}
+
+// TestMovesFollowTruncate: the units of a range-placed table keep their space across TRUNCATE, and a
+// move and the row counts find the rows of the new storage there.
+func TestMovesFollowTruncate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, syncedRoot(t))
+		defer closeShard(t, s.Shard)
+		c := s.session()
+		c.run("CREATE TABLE t (id int PRIMARY KEY) WITH (helios.strategy = 'range', helios.split_at = '100')")
+		rel, _ := s.Catalog().Relation("public", "t")
+		upper := []placement.Unit{{Space: rel.Space(), N: 1}}
+		tail, err := NewTail(s.Shard, upper)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		var followed atomic.Int64
+		go tail.Run(ctx, func(_ uint64, versions []storage.Version) error { followed.Add(int64(len(versions))); return nil }) //nolint:errcheck // it ends with ctx
+		for i, work := range []string{"TRUNCATE t; INSERT INTO t VALUES (1), (101)", "INSERT INTO t VALUES (2), (102)"} {
+			c.run("BEGIN; " + work + "; PREPARE TRANSACTION 'p'")
+			synctest.Wait()
+			held := false
+			if err := s.store().Prepared(func(p storage.Prepared) error { held = s.holdsUnits(p, upper); return nil }); err != nil || !held {
+				t.Errorf("%s does not hold the unit: %v", work, err)
+			}
+			c.run("COMMIT PREPARED 'p'")
+			if synctest.Wait(); followed.Load() != int64(i+1) {
+				t.Errorf("after %s the tail has %d rows", work, followed.Load())
+			}
+		}
+		if counts, want := s.UnitRows(ctx), fmt.Sprintf("%d 1 2 ", rel.Space()); !strings.Contains(counts, want) {
+			t.Errorf("counts %q lack %q", counts, want)
+		}
 	})
 }

@@ -79,6 +79,7 @@ type Shard struct {
 	counters  counters
 	space     *space
 	vectors   *vecstore.Indexes
+	builds    indexBuilds
 
 	applier struct {
 		turn  chan struct{} // holds one: who has taken it applies, the applier or a lone client

@@ -45,6 +45,9 @@ type Tx struct {
 	room       grant                             // on the disk, for its records
 	many       int                               // locks at which it tries to do with fewer; 0: locksMost
 
+	smallCommits int64 // of the shard when it began
+	partSize     int   // bytes of each part in which it is logged; 0 for one record
+
 	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
 
@@ -101,7 +104,7 @@ func (w *writtenUnits) all(yield func(placement.Unit) bool) {
 
 func (e *Engine) begin(o session.TxOptions) *Tx {
 	id := txn.ID(e.txids.Add(1))
-	t := &Tx{e: e, c: e.conn(o.Info), o: o, term: e.pipeline.Term()}
+	t := &Tx{e: e, c: e.conn(o.Info), o: o, term: e.pipeline.Term(), smallCommits: e.pipeline.SmallCommits()}
 	t.c.mu.Lock()
 	t.c.mu.tx = t
 	t.c.mu.txid = id

@@ -39,7 +39,7 @@ func (s *Shard) VectorIndexes() []VectorStatus {
 	return out
 }
 
-// Building is the progress of the backfill of a vector index.
+// Building is the progress of an index build.
 type Building struct {
 	Table, Index types.OID
 	Phase        atomic.Pointer[string] // as pg_stat_progress_create_index shows it
@@ -47,13 +47,13 @@ type Building struct {
 	Lockers      atomic.Int64           // transactions that the backfill waits for
 }
 
-// Buildings returns the progress of the running backfills, ordered by index OID.
+// Buildings returns the progress of the running index builds, ordered by index OID.
 func (s *Shard) Buildings() []*Building {
 	var out []*Building
 	for _, p := range s.vectors.Backfills() {
 		out = append(out, (*Building)(p))
 	}
-	return out
+	return s.builds.appendTo(out)
 }
 
 // vectorHost adapts a Shard to vecstore.Host without adding to the Shard's exported methods.

@@ -14,6 +14,9 @@ import (
 // (rpc.MaxMessageBytes), and so does its longest value in a base backup, after up to 1 MiB of others.
 const MaxRecordBytes = 510 << 20
 
+// smallRecordBytes bounds the records that SmallCommits counts.
+const smallRecordBytes = 16 << 10
+
 // Fits refuses a payload that no record can hold. A Build that changes memory calls it first, so
 // that a refused record leaves nothing behind.
 func Fits(payload []byte) error {
@@ -131,6 +134,9 @@ func (p *Pipeline) Append(h Header, build Build, done func(error)) (wal.LSN, hlc
 		}
 		if err != nil {
 			return 0, nil, err
+		}
+		if h.TxID != 0 && len(payload) <= smallRecordBytes {
+			p.small.Add(1)
 		}
 		end := recordEnd(lsn, payload)
 		p.inflight = append(p.inflight, inflightRecord{time: ts, end: end})

@@ -44,6 +44,7 @@ type Pipeline struct {
 	o        Options
 	log      *wal.Log
 	appended atomic.Int64
+	small    atomic.Int64
 	applied  atomic.Uint64 // written under the mutex and read without it, so that a busy shard renews its lease
 
 	// Guarded by Options.Mu.
@@ -77,6 +78,10 @@ func (p *Pipeline) SetLog(log *wal.Log) { p.log = log }
 
 // Appended counts the records that this node has appended as primary.
 func (p *Pipeline) Appended() int64 { return p.appended.Load() }
+
+// SmallCommits counts the small records that have committed or prepared a transaction here. Large
+// work compares it over time, to learn whether it shares the log.
+func (p *Pipeline) SmallCommits() int64 { return p.small.Load() }
 
 // Applied returns the LSN below which every record is applied.
 func (p *Pipeline) Applied() wal.LSN { return wal.LSN(p.applied.Load()) }

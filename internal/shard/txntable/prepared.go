@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
@@ -157,19 +155,16 @@ func (t *Table) resolve(ctx context.Context, gid string, o twophase.Outcome, ear
 	if len(parts) == 0 && !whole {
 		return ErrNotPrepared(gid)
 	}
-	var group errgroup.Group
-	group.SetLimit(partsAtOnce)
-	for _, name := range parts {
-		group.Go(func() error { return t.resolvePart(ctx, name, o, false) })
+	for _, name := range parts { // one at a time, so that other commits pass between them
+		if err := t.resolvePart(ctx, name, o, false); err != nil {
+			return err
+		}
 	}
-	if err := group.Wait(); err != nil || !whole {
-		return err
+	if !whole {
+		return nil
 	}
 	return t.resolvePart(ctx, gid, o, early && len(parts) == 0)
 }
-
-// partsAtOnce bounds the RESOLVE records of one transaction that are in flight.
-const partsAtOnce = 4
 
 // partsOf lists the prepared parts of a transaction in order, and reports whether it is also
 // prepared under its own GID.

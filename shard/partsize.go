@@ -1,0 +1,56 @@
+package shard
+
+// One record holds up the log and the applier until all of it is stored. A large transaction is
+// therefore logged in parts, between which the commits of others pass. See docs/internals/storage.md.
+
+const (
+	// partBytes bounds a part. The store reuses the buffer of such a batch; from 8 MiB on, Pebble would
+	// flush each by itself and keep it on the heap long afterwards.
+	partBytes = 3 << 20
+
+	// While others commit on the shard, a record has about so many keys and bytes at most.
+	sharedPartKeys  = 2048
+	sharedPartBytes = 256 << 10
+	// A transaction up to this size stays whole even then: parts triple its writes to the store.
+	sharedWholeKeys  = 2 * sharedPartKeys
+	sharedWholeBytes = 2 << 20
+	// sharedPartsMax makes the parts of a very large transaction larger, because each statement on the
+	// shard looks at all that are prepared.
+	sharedPartsMax = 512
+)
+
+// writeLoad describes a transaction that is about to be logged.
+type writeLoad struct {
+	keys     int
+	bytes    int64
+	spilled  bool // it has no room in memory
+	prepares bool // it writes intents in any case
+	shared   bool // others have committed on the shard since it began
+}
+
+// partSize returns the bytes of each part, or 0 if one record is to hold the transaction.
+func (w writeLoad) partSize() int {
+	switch {
+	case w.shared && (w.spilled || w.keys > sharedWholeKeys || w.bytes > sharedWholeBytes):
+		return int(min(max(sharedRecordBytes(w.keys, w.bytes), w.bytes/sharedPartsMax), partBytes))
+	case w.spilled, w.prepares && w.bytes > partBytes:
+		return partBytes
+	}
+	return 0
+}
+
+// sharedRecordBytes returns the size of a record that small commits can afford to wait for, given the
+// number and bytes of some of its keys.
+func sharedRecordBytes(keys int, bytes int64) int64 {
+	return min(sharedPartBytes, max(1, bytes/int64(max(keys, 1)))*sharedPartKeys)
+}
+
+// sharesLog reports whether small transactions have committed since t began.
+func sharesLog(t *Tx) bool { return t.e.pipeline.SmallCommits() != t.smallCommits }
+
+// choosePartSize sets t.partSize, and reports whether t is logged in parts.
+func choosePartSize(t *Tx, prepares bool) bool {
+	load := writeLoad{keys: t.tx.Writes(), bytes: t.tx.Bytes(), spilled: t.tx.Spilled(), prepares: prepares, shared: sharesLog(t)}
+	t.partSize = min(load.partSize(), int(t.e.opts.TxSpillBytes))
+	return t.partSize > 0
+}
