@@ -213,7 +213,7 @@ func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []
 			return nil, err
 		}
 		var join *keyJoin
-		if len(rows) >= setMin && p.Spread() {
+		if (len(rows) >= setMin || n.Wait != "" && len(rows) > 1) && p.Spread() {
 			if join = newKeyJoin(sqlOf(target.Rel), target.Rel.PrimaryKey.Keys, "1"); join != nil {
 				join.locking, join.waiting = " FOR "+strings.ToUpper(n.Strength), strings.ToUpper(n.Wait)
 			}

@@ -214,7 +214,7 @@ func (gr *gatherRows) start(ctx context.Context) error {
 func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s := gr.s
 	s.r.stats.flights.Add(1)
-	if gr.write && s.alone && len(targets) > 1 && !s.t.apart && wholeStatement(s.q.Root, gr.g) {
+	if gr.write && s.alone && len(targets) > 1 && !s.t.apart && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order) {
 		s.together = true
 		for _, t := range targets { // in order: the first is the owner
 			if _, err := s.link(ctx, t.shard, writesPart); err != nil {
@@ -332,6 +332,22 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 // wholeStatement tells whether a Gather is all that a statement does on shards, so that
 // nothing in the router can fail after the shard has committed it.
 func wholeStatement(root plan.Node, g *plan.Gather) bool { return root == plan.Node(g) }
+
+// endsStatement is wholeStatement that permits sub-plans before the Gather, such as the locking
+// subquery of a job queue.
+func endsStatement(root plan.Node, g *plan.Gather) bool {
+	if init, ok := root.(*plan.InitPlans); ok {
+		root = init.Body
+	}
+	return wholeStatement(root, g)
+}
+
+// reachesAll reports whether each of the shards is a target.
+func reachesAll(targets []target, shards []cluster.ShardID) bool {
+	return !slices.ContainsFunc(shards, func(id cluster.ShardID) bool {
+		return !slices.ContainsFunc(targets, func(t target) bool { return t.shard == id })
+	})
+}
 
 // startEverywhere waits for all shards and lets the rows of one through: all have done
 // the same.

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -63,6 +64,10 @@ func (j *keyJoin) addTo(w *work) {
 		return
 	}
 	for id, requests := range j.byShard {
+		if j.waiting != "" && len(j.key) == 1 && len(requests) > 1 {
+			j.addUnordered(w, id, requests)
+			continue
+		}
 		if len(requests) < setMin {
 			for _, r := range requests {
 				w.add(id, j.single(r.row), nil, firstRow(r.found))
@@ -83,6 +88,35 @@ func (j *keyJoin) addTo(w *work) {
 			return nil
 		})
 	}
+}
+
+// addUnordered adds one statement that takes the rows in any order. That suits locks which do not wait,
+// and costs a shard less than a join.
+func (j *keyJoin) addUnordered(w *work, id cluster.ShardID, requests []keyRequest) {
+	c, values := j.t.rel.Columns[j.key[0].Column-1], make([]types.Value, len(requests))
+	byKey := make(map[string][]keyRequest, len(requests))
+	for i, r := range requests {
+		values[i] = r.row[c.Num-1]
+		key := string(exec.KeyID(values[i : i+1]))
+		byKey[key] = append(byKey[key], r)
+	}
+	w.add(id, remote.Statement{
+		SQL:    fmt.Sprintf("SELECT %[1]s, %s FROM %s AS t WHERE %[1]s = ANY ($1)%[4]s", column(c.Name), j.selects, j.t.name, j.tail()),
+		Params: []remote.Param{param(types.T(types.ArrayOf(c.Type.OID)), types.NewArray(c.Type.OID, values))}, Result: remote.Binary,
+	}, nil, func(a answer) error {
+		for _, row := range a.rows {
+			key, err := decode([]plan.Col{{Type: c.Type}}, row[:1])
+			if err != nil {
+				return err
+			}
+			for _, r := range byKey[string(exec.KeyID(key))] {
+				if err := r.found(row[1:]); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	})
 }
 
 // firstRow passes the first row of an answer to found, if there is one.

@@ -96,3 +96,41 @@ func TestQueueHandsOutEachJobOnce(t *testing.T) {
 		t.Errorf("%d of %d jobs, %d restarts", len(seen), jobs, r.Stats().Restarts)
 	}
 }
+
+// TestQueueCost counts the round trips of a queue's two statements, both of which write every shard.
+// Each prepares with its last write.
+func TestQueueCost(t *testing.T) {
+	w, c := newQueue(t, 100)
+	c.must("SELECT count(*) FROM q")
+	cost(t, c.r, "put 20 jobs", 2, func() { c.must("INSERT INTO q SELECT g, g, 0 FROM generate_series(101, 120) g") })
+	cost(t, c.r, "take 20 jobs", 5, func() {
+		c.gives("DELETE FROM q WHERE id IN (SELECT id FROM q ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED)", "DELETE 20")
+	})
+	c.gives("SELECT count(*), min(id) FROM q", "100|21\n")
+
+	// One job is on one shard, which commits it by one record.
+	distributed := c.r.Stats().Distributed
+	c.gives("DELETE FROM q WHERE id IN (SELECT id FROM q ORDER BY at LIMIT 1 FOR UPDATE SKIP LOCKED)", "DELETE 1")
+	if got := c.r.Stats().Distributed - distributed; got != 0 {
+		t.Errorf("%d distributed commits for one job", got)
+	}
+
+	// A failure on one shard, or in a later row of the source, takes back what others have prepared.
+	c.gives("INSERT INTO q SELECT g, g, 0 FROM generate_series(120, 140) g", "ERROR 23505")
+	c.gives("INSERT INTO q SELECT g, g, 1 / (g - 5000) FROM generate_series(200, 5000) g", "ERROR 22012")
+	c.gives("UPDATE q SET kind = 1 / (id - 30) WHERE id IN (SELECT id FROM q ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED)", "ERROR 22012")
+	w.connect(c.r).gives("SELECT count(*), sum(kind) FROM (SELECT kind FROM q FOR UPDATE) l", "99|39\n")
+}
+
+// TestBusySequenceCost: the blocks of a sequence grow with the values that are drawn in a row.
+func TestBusySequenceCost(t *testing.T) {
+	w := newWorld(t, 1)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE SEQUENCE s")
+	const values = 50_000
+	before, _ := w.logged()
+	c.gives(fmt.Sprintf("SELECT max(nextval('s')) FROM generate_series(1, %d)", values), fmt.Sprintln(values))
+	if after, _ := w.logged(); after-before > values/32/4 {
+		t.Errorf("%d log records for %d values", after-before, values)
+	}
+}

@@ -37,6 +37,7 @@ type sequenceBlock struct {
 	step   int64
 	from   giver
 	of     catalog.Sequence // as it was when the block was taken
+	pace   blockPace
 }
 
 // giver is the primary that a block was taken from.
@@ -47,6 +48,29 @@ type giver struct {
 
 // blockDefault is how many values a router takes at once unless the sequence says more.
 const blockDefault = 32
+
+// blockPace sizes the blocks of a busy sequence, each of which costs a round trip and a sync. A block is
+// a small share of what was drawn in a row, so the gap that a router's end leaves is small by comparison.
+type blockPace struct {
+	taken time.Time // of the last block
+	drawn int64     // in blocks that each lasted less than blockLife
+}
+
+const (
+	blockMax   = 1024
+	blockShare = 16
+	blockLife  = time.Second
+)
+
+// next returns the size of a block that is taken now.
+func (p *blockPace) next(now time.Time) int64 {
+	if now.Sub(p.taken) >= blockLife {
+		p.drawn = 0
+	}
+	size := min(max(p.drawn/blockShare, blockDefault), blockMax)
+	p.taken, p.drawn = now, p.drawn+size
+	return size
+}
 
 func (b *sequenceBlocks) init() { b.blocks = map[types.OID]*sequenceBlock{} }
 
@@ -189,7 +213,7 @@ func (r *Router) giver(seq types.OID) (giver, error) {
 
 // refill takes a block; the turn is its.
 func (r *Router) refill(ctx context.Context, rel *catalog.Relation, b *sequenceBlock) error {
-	want := max(blockDefault*r.Catalog().RegionOf(rel).Stripes(), rel.Sequence.Cache)
+	want := max(b.pace.next(time.Now())*r.Catalog().RegionOf(rel).Stripes(), rel.Sequence.Cache)
 	if _, committed := r.Catalog().Counter(rel.OID); !committed {
 		return r.startNew(ctx, rel, b, want)
 	}

@@ -279,7 +279,7 @@ func sqlOf(rel *catalog.Relation) tableSQL {
 
 // chunks are the numbers of rows that an INSERT may have: few, so that every shard knows
 // the statements after a while.
-var chunks = []int{256, 64, 16, 4, 1}
+var chunks = []int{256, 64, 16, 8, 7, 6, 5, 4, 3, 2, 1}
 
 // paramsMax is the protocol's bound on parameters. An INSERT whose rows take insertBytes gets no more.
 const (
@@ -483,13 +483,14 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert
 	if n.Rel.Placement.Shadow != 0 {
 		return s.insertShadowed(ctx, w, n.Rel, keys, at)
 	}
-	if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && s.q != nil && oneBatch(n, s.q.Root) {
+	whole := s.q != nil && oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0)
+	if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && whole {
 		if s.patient {
 			return s.insertInOrder(ctx, n.Rel, keys, at)
 		}
 		s.hasty = true
 	}
-	return w.run(ctx, s.q != nil && oneBatch(n, s.q.Root))
+	return w.run(ctx, whole)
 }
 
 // insertInOrder writes the keys of a row one after the other, and then the row. The first attempt
@@ -514,8 +515,8 @@ func (s *statement) insertInOrder(ctx context.Context, rel *catalog.Relation, ke
 func (s *statement) oneWriter(n plan.Node) bool { return s.q == nil || s.q.Root == n }
 
 // oneBatch tells whether an INSERT hands all its rows to one call and computes nothing
-// afterwards that could fail.
-func oneBatch(n *plan.Insert, root plan.Node) bool {
+// afterwards that could fail. only says that its source has ended with this batch.
+func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
 	if root != plan.Node(n) || n.Triggers != nil && n.Triggers.Nests {
 		return false
 	}
@@ -524,7 +525,7 @@ func oneBatch(n *plan.Insert, root plan.Node) bool {
 			return false
 		}
 	}
-	return exec.OneBatch(n.Source)
+	return only || exec.OneBatch(n.Source)
 }
 
 // addInserts adds plain inserts of rows to the work; moved says that they were in the table.

@@ -99,6 +99,8 @@ type Env struct {
 	Follows Follows
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
+	// OnlyBatch tells Source.Insert that the statement has no other rows, where OneBatch cannot know that.
+	OnlyBatch bool
 
 	// Tap lets the caller stand between one node of the plan and its consumer; it may be nil.
 	Tap *Tap

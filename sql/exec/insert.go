@@ -21,12 +21,15 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
+	each := eachBatch
 	if into.triggers.oneAtATime() || len(n.Exclusions) > 0 || env.rowByRow(n) || n.Partitions != nil && env.Nested != nil {
 		in = &oneByOne{cursor: cursor{rows: in}}
+	} else if env.Nested == nil && generated(n.Source) {
+		each = env.eachInsertBatch
 	}
 	out := newReturner(env, returning, n.Returning)
 	return &deferred{inputs: []Rows{in}, start: func(ctx context.Context) (Rows, error) {
-		err := eachBatch(ctx, in, func(batch []types.Row) error {
+		err := each(ctx, in, func(batch []types.Row) error {
 			if n.Partitions != nil {
 				return into.insertRouted(ctx, batch, out)
 			}
