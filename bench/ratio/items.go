@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -25,7 +26,7 @@ func items(o options) (list []*item) {
 	list = append(list, updates("router/shards=1", "router")...)
 	list = append(list, queries(o, "router/shards=2", "postgres+standby", "router")...)
 	list = append(list, transfers("router/shards=2"), copies("router/shards=2", "postgres+standby", "router", 0.5, 1.5))
-	return append(nearest(o), list...)
+	return slices.Concat(nearest(o), list, bulkItems())
 }
 
 // The pgbench scripts that items share with the headline table.

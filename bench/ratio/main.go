@@ -6,6 +6,7 @@
 //	go run ./bench/ratio -run 'item=select' -seconds 5    # some, longer
 //	go run ./bench/ratio -save baseline                   # also to bench/results/DATE-baseline.md
 //	go run ./bench/ratio -headline                        # the table of "make performance"
+//	go run ./bench/ratio -soak 30m                        # a mixed load on Helios alone, step by step
 //
 // The items about vectors (-run nearest) need HELIOS_DATA, a directory with glove100, and pgvector
 // in PostgreSQL. They count by the processor time of the servers, which must run on this machine.
@@ -45,6 +46,7 @@ type options struct {
 	keep     bool
 	headline bool
 	write    string // pages
+	soak     time.Duration
 }
 
 func main() {
@@ -71,7 +73,11 @@ func parseOptions() (o options, err error) {
 	flag.BoolVar(&o.keep, "keep", false, "leave data directories and logs behind")
 	flag.BoolVar(&o.headline, "headline", false, "measure the headline table: three shards against PostgreSQL with and without a standby")
 	flag.StringVar(&o.write, "write", "", "with -headline: the pages whose table to replace, separated by spaces")
+	flag.DurationVar(&o.soak, "soak", 0, "run a mixed load on three shards for so long, at least 30s, and fail if its rate decays")
 	flag.Parse()
+	if o.soak != 0 && (o.soak < soakSteps*time.Second || o.headline) {
+		return o, errors.New("-soak needs at least 30s, and excludes -headline")
+	}
 	if o.write != "" && (!o.headline || *run != "") || o.headline && (o.peer != "" || o.save != "") {
 		return o, errors.New("-write needs -headline and all rows; -headline excludes -peer and -save")
 	}
@@ -101,6 +107,9 @@ func compare(ctx context.Context, o options) (err error) {
 	}
 	w := &world{o: o, dir: dir, running: map[string]*server{}}
 	defer func() { err = errors.Join(err, w.stop()) }()
+	if o.soak != 0 {
+		return soak(ctx, w)
+	}
 	if o.headline {
 		return headline(ctx, w, strings.Fields(o.write))
 	}

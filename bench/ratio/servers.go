@@ -21,6 +21,7 @@ import (
 // server is one side of a comparison.
 type server struct {
 	name    string
+	dir     string // of its files
 	url     string // of where the items' clients connect
 	pids    func() []int
 	restart func(ctx context.Context) error // after a kill -9; nil if it cannot be
@@ -98,7 +99,7 @@ func (w *world) start(ctx context.Context, kind string) (s *server, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("start %s: %w", kind, err)
 	}
-	s.name, s.loaded = kind, map[string]bool{}
+	s.name, s.dir, s.loaded = kind, dir, map[string]bool{}
 	w.running[kind] = s
 	return s, nil
 }

@@ -37,9 +37,7 @@ func workloads(o options) []benchmark {
 		throughput("single-row update", accounts, 8, singleUpdate),
 		throughput("pgbench simple-update", bank, 8, transaction("")),
 		throughput("pgbench TPC-B", bank, 8, transaction(tellerAndBranch)),
-		throughput("job queue with SKIP LOCKED", queue, 4, `INSERT INTO jobs (payload) SELECT 'x' FROM generate_series(1, 20);
-DELETE FROM jobs WHERE id IN (SELECT id FROM jobs ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED);
-`),
+		throughput("job queue with SKIP LOCKED", queue, 4, queueScript),
 		{name: "COPY", unit: "rows per second", run: func(ctx context.Context, _ options, s *server) (float64, error) { return copyRows(ctx, s) }},
 		{name: "DROP TABLE of 200,000 rows", unit: "ms", lower: true, run: func(ctx context.Context, _ options, s *server) (float64, error) {
 			if _, err := copyRows(ctx, s); err != nil {
@@ -62,6 +60,10 @@ DELETE FROM jobs WHERE id IN (SELECT id FROM jobs ORDER BY at LIMIT 20 FOR UPDAT
 		latency("the same rows joined to a tenth as many", joinQuery),
 	}
 }
+
+const queueScript = `INSERT INTO jobs (payload) SELECT 'x' FROM generate_series(1, 20);
+DELETE FROM jobs WHERE id IN (SELECT id FROM jobs ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED);
+`
 
 var (
 	queue = dataset{"queue", func(ctx context.Context, _ options, s *server) error {
