@@ -19,6 +19,7 @@ type Effect struct {
 	batch *Batch
 
 	summarizer Summarizer
+	derived    *Batch
 }
 
 type effectKind uint8
@@ -97,6 +98,9 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		visible = max(visible, eff.time)
 	}
 	if err := w.finish(); err != nil {
+		return err
+	}
+	if err := s.addDerived(b, encodeApplied(pos, visible), effects...); err != nil {
 		return err
 	}
 	size := b.Len()

@@ -140,7 +140,7 @@ func (s *Store) SizeUpTo(end []byte) (uint64, error) {
 	}
 	defer s.leave()
 	if len(end) == 0 {
-		end = endOf(spaceValues, nil)
+		end = endOf(spaceDerived, nil)
 	}
 	return s.db.EstimateDiskUsage(prefixOf(0, nil), end)
 }

@@ -17,6 +17,7 @@ const (
 	spacePrepared byte = 3
 	spaceData     byte = 4
 	spaceValues   byte = 5
+	spaceDerived  byte = 6
 )
 
 const suffixBytes = 9

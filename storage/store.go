@@ -52,6 +52,7 @@ type Store struct {
 		applied    Position
 		tombstones tombstoneBudget
 		ramp       ramp
+		hasDerived bool
 
 		changes     Changes // since TakeChanges
 		uncollected Changes // versions that Collect has not seen at or below its horizon
@@ -192,6 +193,8 @@ func dataApart(first []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 		end = prefixOf(spaceData, nil)
 	} else if first[0] == spaceData {
 		end = prefixOf(spaceValues, nil)
+	} else if first[0] == spaceValues {
+		end = prefixOf(spaceDerived, nil)
 	}
 	return pebble.SpanPolicy{}, end, nil
 }
@@ -230,6 +233,9 @@ func (s *Store) load() error {
 			return err
 		}
 		s.visible.Store(uint64(visible))
+	}
+	if err := s.loadDerived(); err != nil {
+		return err
 	}
 	value, found, err := s.read(keyHorizon)
 	if err != nil || !found {
