@@ -190,6 +190,7 @@ func (m *member) build() error {
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLine,
+		StoredLists:      o.world.versions.storedLists,
 		Lease:            func() bool { return m.ha != nil && m.ha.LeaseValid() },
 		AskClosed:        m.askClosed,
 		OnFlush:          bell.Flushed,

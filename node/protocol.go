@@ -178,3 +178,8 @@ func (g *versionGate) outOfLine() bool {
 
 // outOfLineAlone is outOfLine for a standalone server, which only its own --max-protocol holds back.
 func (g *versionGate) outOfLineAlone() bool { return g.supported >= protocol.OutOfLine }
+
+func (g *versionGate) storedLists() bool { return g.inForce() >= protocol.Serializable }
+
+// storedListsAlone is storedLists for a standalone server.
+func (g *versionGate) storedListsAlone() bool { return g.supported >= protocol.Serializable }

@@ -90,6 +90,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLineAlone,
+		StoredLists:      o.world.versions.storedListsAlone,
 		Fatal:            s.fail, Relations: admin.Relations(),
 	})
 	if err != nil {

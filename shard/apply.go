@@ -62,6 +62,9 @@ func (s *Shard) loadLocked() error {
 	if err := s.txns.LoadLocked(s.store()); err != nil {
 		return err
 	}
+	if err := s.vectors.Reset(); err != nil {
+		return err
+	}
 	return s.loadCatalog(s.store().Visible(), catalogcache.Write{})
 }
 
@@ -261,7 +264,7 @@ func (s *Shard) applyRecords(records []wal.Record, breaks int64) (int, error) {
 		}
 	}
 	last := records[len(changes)-1]
-	if err := s.store().Apply(storage.Position{Term: last.Term, LSN: last.End()}, effects...); err != nil {
+	if err := s.vectors.Apply(s.store(), storage.Position{Term: last.Term, LSN: last.End()}, effects); err != nil {
 		return 0, err
 	}
 	s.clock.Observe(ts)

@@ -141,7 +141,6 @@ func (s *Shard) swap(name string, store *storage.Store, at wal.LSN) error {
 	s.breaks.Add(1)
 	s.mu.Lock()
 	old := s.data.Swap(store)
-	s.vectors.Reset()
 	s.mu.units = newUnits()
 	s.catalogs.ResetLocked()
 	s.thaw()

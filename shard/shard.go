@@ -136,6 +136,8 @@ type Options struct {
 	VectorCacheBytes int64
 	// OutOfLine reports whether the protocol version permits rows stored out of line; nil: it does.
 	OutOfLine func() bool
+	// StoredLists reports whether it permits the stored lists of vector indexes; nil: it does.
+	StoredLists func() bool
 	// Busy is wal.Options.Busy.
 	Busy func() bool
 	// Lease tells whether this node may still serve as primary; nil: always.

@@ -63,6 +63,8 @@ func (s vectorHost) Store() *storage.Store { return s.store() }
 func (s vectorHost) Serving() error        { return s.pipeline.Serving() }
 func (s vectorHost) Go(f func())           { s.threads.Go(f) }
 
+func (s vectorHost) MayStoreLists() bool { return s.opts.StoredLists == nil || s.opts.StoredLists() }
+
 func (s vectorHost) Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error) {
 	t, err := s.table(ctx, cat, rel)
 	if err != nil {

@@ -51,7 +51,7 @@ func (s *search) borders() error {
 		if at.at < reviewed && l.open {
 			rival = known
 		}
-		if !s.taken[i] && len(l.rows) > 0 && (s.mayHaveQuery(l, at, older) || !s.outOfReach(l, at) && s.borderNear(at, rival)) {
+		if !s.taken[i] && l.len() > 0 && (s.mayHaveQuery(l, at, older) || !s.outOfReach(l, at) && s.borderNear(at, rival)) {
 			if err := s.enter(l, at); err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ func (s *search) blur(at ranked) float32 { return min(s.rounding(at), blurred*at
 // the border, and a row is just as far from the centre. This rests on no review and no estimate.
 func (s *search) mayHaveQuery(l *list, at, rival ranked) bool {
 	low, high := at.square-s.blur(at), at.square+s.blur(at)
-	return !(low-s.blur(rival) > rival.square) && float64(low) <= l.widest && l.hasSquare(low, high)
+	return !(low-s.blur(rival) > rival.square) && float64(low) <= l.widest && (l.evicted || l.hasSquare(low, high))
 }
 
 // hasSquare tells whether a row's squared distance from the centre is within a range.

@@ -65,7 +65,12 @@ func (x *Index) apply(ops []Op) (anew bool, err error) {
 			return false, err
 		}
 	}
-	anew = c.number()
+	if anew = c.v.needsNumbers(); anew {
+		c.number()
+	}
+	if c.v.disk != nil {
+		c.v.disk.saveChanged(c.v.changed)
+	}
 	c.publish()
 	return anew, nil
 }
@@ -92,6 +97,9 @@ func (c *change) publish() {
 	for _, l := range c.owned {
 		c.bytes += l.bytes()
 		c.v.rows += l.size()
+		if l.written == l.batch {
+			c.v.disk.saveList(l)
+		}
 	}
 	c.v.rows -= c.rows
 	c.x.room.code(c.bytes)
@@ -105,39 +113,60 @@ func (c *change) apply(op Op) error {
 	if !op.Erase {
 		c.v.newest = max(c.v.newest, op.Time)
 	}
-	old := c.x.mu.rows[string(op.Key)]
+	old, err := c.newest(op)
 	switch {
+	case err != nil:
+		return err
 	case op.Erase:
-		if old != nil { // the same version may come back, with the row's unit
-			c.v.floor = max(c.v.floor, old.created) // older ones are still here
-			c.bury(old, 0)
-			delete(c.x.mu.rows, old.key)
-		}
-		return nil
+		c.erase(op, old)
 	case old != nil && op.Time < old.created:
-		if op.Time < old.first { // history that was copied in, not a version whose list has changed
-			c.v.floor = max(c.v.floor, old.created)
-		}
-		return nil
-	case op.Delete:
-		if old == nil { // an older version may still be copied in
-			old = &row{key: string(op.Key), created: op.Time, first: op.Time, moved: true}
-			old.deleted.Store(op.Time)
-			c.x.mu.rows[old.key] = old
-			c.x.mu.graves = append(c.x.mu.graves, old)
+		if op.Time >= old.first {
 			return nil
 		}
+		known, err := c.rewrites(op)
+		if !known { // history that was copied in, not a version whose list has changed
+			c.v.floor = max(c.v.floor, old.created)
+		}
+		return err
+	case !op.Delete:
+		return c.put(op, old)
+	case old == nil: // an older version may still be copied in
+		old = tombstone(op.Key, op.Time)
+		c.x.mu.rows[old.key] = old
+		c.x.mu.graves = append(c.x.mu.graves, old)
+	default:
 		c.bury(old, op.Time)
-		return nil
 	}
+	return nil
+}
+
+// tombstone stands for a deleted row that is in no list.
+func tombstone(key []byte, at uint64) *row {
+	r := &row{key: string(key), created: at, first: at, moved: true}
+	r.deleted.Store(at)
+	return r
+}
+
+// erase removes a row, which may be nil, at all times. The same version may come back, with its unit.
+func (c *change) erase(op Op, old *row) {
+	if old != nil {
+		c.v.floor = max(c.v.floor, old.created) // older ones are still here
+		c.bury(old, 0)
+		delete(c.x.mu.rows, old.key)
+	}
+	if c.v.disk != nil {
+		c.v.disk.unstored[string(op.Key)] = member{}
+	}
+}
+
+// put adds the version that an op writes, in the place of old, which may be nil.
+func (c *change) put(op Op, old *row) error {
 	var bits [16]uint64
 	number, k, ok := c.v.c.readEntryTo(bits[:0], op.Value)
 	if !ok {
 		return ErrCorrupt
 	}
-	r := newRow(op.Key)
-	r.created, r.first, r.list, r.square = op.Time, op.Time, number, k.square
-	r.deleted.Store(Never)
+	r := member{op.Time, number, k.square}.fill(newRow(op.Key))
 	l := c.own(number)
 	switch {
 	case old == nil:
@@ -155,6 +184,15 @@ func (c *change) apply(op Op) error {
 		r.first = old.first
 		c.count(op)
 		c.bury(old, op.Time)
+	}
+	if r.deleted.Load() == Never {
+		if c.arrive(l, r, k); l.evicted {
+			delete(c.x.mu.rows, r.key)
+			c.x.room.free(r)
+			l.unread++
+			l.measure(r)
+			return nil
+		}
 	}
 	c.x.mu.rows[r.key] = r
 	l.add(r, c.v.next, k)
@@ -182,6 +220,7 @@ func (c *change) bury(r *row, at uint64) {
 	c.x.mu.graves = append(c.x.mu.graves, r)
 	if !r.moved {
 		c.own(r.list).dead++
+		c.depart(r)
 	}
 }
 
@@ -193,6 +232,8 @@ func (c *change) move(r *row) {
 	r.moved = true
 	if r.deleted.Load() != Never {
 		c.own(r.list).dead--
+	} else {
+		c.depart(r)
 	}
 	if c.left == nil {
 		c.left = map[uint32]bool{}
@@ -202,6 +243,10 @@ func (c *change) move(r *row) {
 
 // drop makes the list anew without some of its rows.
 func (l *list) drop(gone func(*row) bool, words int) {
+	if l.evicted {
+		l.dropEvicted(gone)
+		return
+	}
 	old, stay := *l, make([]int32, 0, len(l.rows))
 	for i, r := range old.rows { // by itself, so that many rows are fetched at once
 		if !gone(r) {
@@ -234,12 +279,16 @@ func (c *change) own(number uint32) *list {
 	if !ok {
 		c.ownCentres()
 		c.v.state.Next = max(c.v.state.Next, number+1)
-		c.v.lists.insert(at, newList(number), c.x.mu.batch)
+		l := newList(number)
+		if c.v.disk != nil {
+			l.changes = new(event)
+		}
+		c.v.lists.insert(at, l, c.x.mu.batch)
 		c.v.centres.insert(at-int(FirstList), c.v.c.size)
 	}
 	if l := c.v.lists.at(at); l.batch != c.x.mu.batch {
 		mine := *l
-		mine.batch = c.x.mu.batch
+		mine.batch, mine.readFrom = c.x.mu.batch, 0
 		c.v.lists.set(at, &mine, c.x.mu.batch)
 		c.owned, c.bytes = append(c.owned, &mine), c.bytes-l.bytes()
 		c.rows += l.size()
@@ -267,11 +316,17 @@ func (c *change) meta(op Op) error {
 	if number < FirstList {
 		before := c.v.state.Efforts
 		err := c.v.state.set(op)
-		if len(c.x.mu.rows) == 0 { // the index is being read: they are about to come
+		if len(c.x.mu.rows) == 0 && c.v.disk == nil { // the index is being read: they are about to come
 			c.x.mu.rows = make(map[string]*row, min(c.v.state.Rows, expectedMax))
 		}
 		if !slices.Equal(before, c.v.state.Efforts) {
 			c.v.state.measured = max(op.Time, c.v.newest)
+		}
+		if c.v.state.MeasuredAt == op.Time && op.Time > c.v.floor { // a calibration, and not one that is being loaded
+			if !c.x.mu.calibrating { // that of another node, which a promoted standby need not repeat
+				c.v.changed = 0
+			}
+			c.x.mu.calibrating = false
 		}
 		return err
 	}
@@ -282,7 +337,7 @@ func (c *change) meta(op Op) error {
 			return nil
 		}
 		c.ownCentres()
-		if len(c.v.lists.at(at).rows) == 0 {
+		if c.v.lists.at(at).len() == 0 {
 			c.remove(at)
 			return nil
 		}
@@ -303,6 +358,9 @@ func (c *change) meta(op Op) error {
 
 // remove takes a list out that has no rows.
 func (c *change) remove(at int) {
+	if c.v.lists.at(at).evicted {
+		c.v.evicted--
+	}
 	c.ownCentres()
 	c.v.lists.remove(at, c.x.mu.batch)
 	c.v.centres.remove(at-int(FirstList), c.v.c.size)

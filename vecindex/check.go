@@ -20,10 +20,7 @@ func (v *View) Each(at uint64, f func(Op)) (all bool, err error) {
 			if !r.visible(at) {
 				continue
 			}
-			var k code
-			if l.number >= FirstList {
-				k = full.code(i, v.c.size/64)
-			}
+			k := full.codeOf(i, v.c.size/64)
 			all = all && !math.IsInf(float64(k.scale), 1)
 			f(Op{Key: []byte(r.key), Value: appendEntry(nil, l.number, k), Time: r.created})
 		}

@@ -29,10 +29,19 @@ type Entries interface {
 var noCode = code{scale: float32(math.Inf(1))}
 
 // coded tells whether a list's codes are in memory.
-func (l *list) coded() bool { return l.number < FirstList || len(l.rows) == 0 || l.codes != nil }
+func (l *list) coded() bool {
+	return !l.evicted && (l.number < FirstList || len(l.rows) == 0 || l.codes != nil)
+}
 
-// bytes is what codes take.
-func (l *list) bytes() int64 { return int64(8*cap(l.codes) + 4*cap(l.factors)) }
+func (l *list) codeBytes() int64 { return int64(8*cap(l.codes) + 4*cap(l.factors)) }
+
+// bytes is what evicting the list would free: its codes, and its rows if it is in a ListStore.
+func (l *list) bytes() int64 {
+	if l.changes == nil || l.evicted {
+		return l.codeBytes()
+	}
+	return l.codeBytes() + int64(rowBytes*len(l.rows))
+}
 
 // coded gives a list with its codes, and tells whether they had to be read.
 func (v *View) coded(l *list) (full *list, read bool, err error) {
@@ -40,6 +49,9 @@ func (v *View) coded(l *list) (full *list, read bool, err error) {
 	x.touch(l)
 	if l.coded() {
 		return l, false, nil
+	}
+	if l.evicted {
+		return v.resident(l)
 	}
 	if now := x.published().list(l.number); now != nil && now.coded() && now.same(l) { // somebody else has read them
 		mine := *l // whose rows may have other numbers
@@ -120,13 +132,17 @@ func (x *Index) adopt(full *list) {
 	c.publish()
 }
 
-// uncode drops the codes of lists. Views that are there keep them.
+// uncode drops the codes of lists, and the rows of those in a ListStore. Views that are there keep them.
 func (x *Index) uncode(numbers []uint32) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
 	for _, number := range numbers {
-		if c.v.list(number) != nil {
+		switch l := c.v.list(number); {
+		case l == nil || l.evicted:
+		case l.changes != nil:
+			c.evict(c.own(number))
+		default:
 			l := c.own(number)
 			l.codes, l.factors = nil, nil
 		}
@@ -176,6 +192,14 @@ func copyLane[T any](dst []T, to int, src []T, from, n int) {
 	for i := range n {
 		dst[i*group] = src[i*group]
 	}
+}
+
+// codeOf is code for any list that has its codes.
+func (l *list) codeOf(at, words int) code {
+	if l.number < FirstList {
+		return code{}
+	}
+	return l.code(at, words)
 }
 
 // code reads back what encode was given.

@@ -113,7 +113,7 @@ func (x *Index) KeepFineCodes(ops []Op, vectors [][]float32) {
 // keepFine caches a row's fine code. It evicts vectors for it, but no codes of either kind.
 func (v *View) keepFine(r *row, vector []float32) {
 	p, m := v.x.room, v.x.room.room
-	if r.fine.Load() != nil || r.list < FirstList || m.Used()-m.vectors.Load()+p.fineBytes > m.limit-2*m.slack() {
+	if r.transient || r.fine.Load() != nil || r.list < FirstList || m.Used()-m.vectors.Load()+p.fineBytes > m.limit-2*m.slack() {
 		return
 	}
 	at, ok := v.position(r.list)

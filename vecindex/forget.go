@@ -13,6 +13,7 @@ func (x *Index) Forget(horizon uint64) {
 	graves := x.mu.graves
 	x.mu.graves = nil
 	x.mu.Unlock()
+	horizon = x.affordableHorizon(horizon, graves)
 	gone := slices.DeleteFunc(slices.Clone(graves), func(r *row) bool { return r.deleted.Load() > horizon })
 	graves = slices.DeleteFunc(graves, func(r *row) bool { return r.deleted.Load() <= horizon })
 	x.mu.Lock()
@@ -70,7 +71,7 @@ func (x *Index) sweep(numbers map[uint32]bool, horizon uint64) {
 		}, c.v.c.size/64)
 	}
 	for at := c.v.lists.len() - 1; at >= int(FirstList) && len(numbers) == 0; at-- {
-		if l := c.v.lists.at(at); len(l.rows) == 0 && !c.v.known(l) {
+		if l := c.v.lists.at(at); l.len() == 0 && !c.v.known(l) {
 			c.remove(at)
 		}
 	}

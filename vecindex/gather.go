@@ -47,13 +47,13 @@ func (x *Index) publishGathered() {
 func (x *Index) published() *View { return x.view.Load() }
 
 // gather tells whether the ops of a record wait. Those do that are younger than all which Forget may
-// look at, and cannot fail; x.mu is held.
+// look at, cannot fail, and write to no ListStore; x.mu is held.
 func (x *Index) gather(ops []Op) bool {
 	g, newest := &x.gathered, x.published().newest
 	if g.unread++; g.looked.Swap(false) {
 		g.unread = 0
 	}
-	if g.unread < gatherFrom || len(g.ops)+len(ops) > gatherOps {
+	if x.published().disk != nil || g.unread < gatherFrom || len(g.ops)+len(ops) > gatherOps {
 		return false
 	}
 	for _, op := range ops {

@@ -13,8 +13,8 @@
 //
 // The store has the entries, versioned like the rows and written with them, and the
 // centres: docs/format/vectors.md. This package has the same in memory, laid out for
-// searching, and changes it as records are applied; codes that have no room there are read
-// again when they are wanted (codes.go). A [View] is all of it at one moment; a
+// searching, and changes it as records are applied. A small index evicts only codes (codes.go);
+// a large one has a [ListStore], and keeps only the lists in use. A [View] is all of it at one moment; a
 // search of a view at a timestamp sees what a read of the store would. Lists are trained,
 // split and emptied by rewriting entries in place, which changes no answer: [Index.Work]
 // says what is worth doing.
@@ -61,6 +61,8 @@ type Index struct {
 		rows   map[string]*row // the newest version of each
 		graves []*row          // deleted, not yet forgotten
 		batch  uint64          // numbers the changes
+
+		calibrating bool // this node has begun to measure efforts, which are not applied yet
 	}
 }
 
@@ -77,6 +79,8 @@ type row struct {
 	square  float32 // distance to the list's centre
 	moved   bool    // another row has taken its place: the writer's
 	gone    bool    // its vector counts elsewhere or nowhere: guarded by part.mu
+
+	transient bool // it was read for one search, so nothing is cached for it
 }
 
 // newRow makes a row with a copy of its key. A short one lies right behind it: the collector then has
@@ -105,6 +109,9 @@ type View struct {
 	lists lists
 	rows  int // the sum of their sizes
 
+	disk    *disk // nil: all rows are in memory
+	evicted int   // lists whose live rows are not
+
 	centres       // of the lists from FirstList on
 	state   State // Next is above all lists there are or were
 
@@ -132,6 +139,12 @@ type list struct {
 	widest  float64        // the greatest of them
 	batch   uint64         // the change that made this version
 	seen    *atomic.Uint32 // age of the room when it was last searched, of all versions
+
+	changes  *event // those after this version; nil if the list is in no ListStore
+	written  uint64 // the last change that wrote to it there
+	evicted  bool   // rows has only the deleted ones, without codes
+	unread   int    // the live rows of an evicted list
+	readFrom uint64 // the batch of the evicted version, in one that differs from it only by being resident
 }
 
 // New makes an empty index; what it keeps of codes and vectors counts in room until Close. Codes
@@ -183,7 +196,7 @@ func (v *View) Lists() int { return len(v.norms) }
 func (v *View) Bytes() int64 {
 	n := int64(4*len(v.exact) + len(v.rough))
 	for _, l := range v.lists.from(0) {
-		n += l.bytes()
+		n += l.codeBytes()
 	}
 	return n
 }
@@ -260,12 +273,12 @@ func (v *View) outside(at int, square float32) bool {
 	if l.size() < mergeRows { // it may be new, and made for this one
 		return false
 	}
-	if float64(square) <= outlying*l.squares/float64(len(l.rows)) {
+	if float64(square) <= outlying*l.squares/float64(l.len()) {
 		return false
 	}
 	all, rows := 0.0, 0
 	for _, l := range v.lists.from(int(FirstList)) {
-		all, rows = all+l.squares, rows+len(l.rows)
+		all, rows = all+l.squares, rows+l.len()
 	}
 	return float64(square) > outlying*all/float64(rows)
 }
@@ -326,11 +339,19 @@ func (v *View) list(number uint32) *list {
 }
 
 // size is how many rows a list has that were not deleted or moved.
-func (l *list) size() int { return len(l.rows) - l.dead }
+func (l *list) size() int { return l.len() - l.dead }
+
+// len also counts the deleted ones.
+func (l *list) len() int { return len(l.rows) + l.unread }
 
 // hold appends a row without its code; the list is this change's own.
 func (l *list) hold(r *row, id uint32) {
 	l.rows, l.ids = append(l.rows, r), append(l.ids, id)
+	l.measure(r)
+}
+
+// measure counts a row's distance from the centre.
+func (l *list) measure(r *row) {
 	l.squares += float64(r.square)
 	l.widest = max(l.widest, float64(r.square))
 }

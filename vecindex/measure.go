@@ -73,7 +73,7 @@ func (v *View) reached(how probing, load Load) (reached [queryKinds][][][]float6
 		return reached, err
 	}
 	for i, l := range v.lists.from(int(FirstList)) {
-		if len(l.rows) == 0 {
+		if l.len() == 0 {
 			continue
 		}
 		if l, _, err = v.coded(l); err != nil {

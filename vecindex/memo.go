@@ -45,12 +45,14 @@ func (v *View) Memo(name string) *Memo {
 // numbersMin is how many numbers rows may have used up before they get new ones.
 const numbersMin = 1 << 16
 
-// number numbers the rows anew when most of those that had a number are gone: a memo has room for
-// every number. Views that are there keep theirs, and their memos.
-func (c *change) number() bool {
-	if int(c.v.next) < max(numbersMin, 8*len(c.x.mu.rows), 2*int(c.v.numbered)) {
-		return false
-	}
+// needsNumbers reports whether most of the rows that had a number are gone: a memo has room for every
+// number. Index.mu must be held.
+func (v *View) needsNumbers() bool {
+	return int(v.next) >= max(numbersMin, 8*len(v.x.mu.rows), 2*int(v.numbered))
+}
+
+// number numbers the rows anew. Views that are there keep theirs, and their memos.
+func (c *change) number() {
 	c.v.next = 0
 	for _, l := range c.v.lists.from(0) {
 		mine := c.own(l.number)
@@ -62,7 +64,6 @@ func (c *change) number() bool {
 	}
 	c.v.numbered = c.v.next
 	c.v.era++
-	return true
 }
 
 // memo finds or makes a memo for so many rows.

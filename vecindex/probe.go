@@ -52,10 +52,18 @@ type probing struct {
 // probes begins searches for rows from all over the index.
 func (v *View) probes(how probing, load Load) (out []probe, err error) {
 	n, turns, memory := 0, how.turns, new(scratch) // they take turns
+	every := max(1, how.every)
 	var vectors [][]float32
 	for i, l := range v.lists.from(int(FirstList)) {
+		if n%every+l.len() < every {
+			n += l.len()
+			continue
+		}
+		if l, _, err = v.resident(l); err != nil {
+			return nil, err
+		}
 		for _, r := range l.rows {
-			if n++; n%max(1, how.every) != 0 || r.created < how.from {
+			if n++; n%every != 0 || r.created < how.from {
 				continue
 			}
 			x, ok, err := v.vector(r, load)
@@ -93,7 +101,10 @@ func (p probe) start(l *list, i int) error {
 	if err := p.look(l, i); err != nil {
 		return err
 	}
-	plain := p.v.lists.at(int(Plain))
+	plain, err := p.resident(p.v.lists.at(int(Plain)))
+	if err != nil {
+		return err
+	}
 	p.far, p.bounds = 0, p.bounds[:0]
 	if err := p.plain(plain); err != nil {
 		return err

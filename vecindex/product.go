@@ -24,7 +24,7 @@ const (
 // of the query. It allows for rounding, so it is positive also for a list of equal rows.
 func (s *search) spreadOf(i int) float32 {
 	l := s.v.lists.at(i + int(FirstList))
-	square := l.squares/float64(max(len(l.rows), 1)) + 1e-6*float64(s.v.norms[i])
+	square := l.squares/float64(max(l.len(), 1)) + 1e-6*float64(s.v.norms[i])
 	return s.length * float32(math.Sqrt(square))
 }
 

@@ -86,7 +86,7 @@ func (m *Room) fit(bytes int64) {
 		if over <= 0 {
 			break
 		}
-		if bytes := h.bytes(); bytes > 0 && h.x.entries != nil {
+		if bytes := h.bytes(); bytes > 0 && (h.x.entries != nil || h.changes != nil) {
 			drop[h.x] = append(drop[h.x], h.number)
 			over -= bytes
 		}
@@ -141,6 +141,9 @@ const refusedPerAdmitted = 7
 // keep remembers a row's vector, of which it takes a copy, if there is room. If there is none
 // it makes some for the next, once enough have been refused.
 func (p *part) keep(r *row, v []float32) {
+	if r.transient {
+		return
+	}
 	size := p.heap.bytes
 	if p.room.Used()+size > p.room.limit {
 		if p.room.vectors.Load() > p.room.slack() && p.room.refused.Add(size) > refusedPerAdmitted*p.room.slack() { // codes make no room for vectors
@@ -212,6 +215,10 @@ func (r *row) kept(dims int) ([]float32, bool) {
 func (p *part) strip(rows []*row) (bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	return p.stripLocked(rows)
+}
+
+func (p *part) stripLocked(rows []*row) (bytes int64) {
 	if p.mu.closed {
 		return 0
 	}
@@ -236,13 +243,15 @@ func (p *part) hand(from, to *row) {
 	}
 }
 
-// free gives a forgotten row's room back.
-func (p *part) free(r *row) {
-	defer p.dropFine(r)
-	p.strip([]*row{r})
+// free gives back the room of rows that are forgotten or evicted.
+func (p *part) free(rows ...*row) {
+	defer p.dropFine(rows...)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	r.gone = true
+	p.stripLocked(rows)
+	for _, r := range rows {
+		r.gone = true
+	}
 }
 
 // Close gives back the room that the index takes, when nobody will open a search of it any

@@ -70,7 +70,7 @@ type Found struct {
 // Stats tell what a search did.
 type Stats struct {
 	Lists, Codes, Compared int
-	Read                   int  // lists whose codes were not in memory
+	Read                   int  // lists whose rows or codes were not in memory
 	All                    bool // it went through all lists
 }
 
@@ -163,7 +163,15 @@ func (v *View) Search(q Query) (Found, error) {
 	s.settle()
 	prefetchPayloads(s.Hits)
 	if s.wantsVoid() {
-		if err := s.void(slices.Concat(s.undefined, v.lists.at(int(Void)).rows)); err != nil {
+		l := v.lists.at(int(Void))
+		if s.Most > 0 && l.len() > s.Most {
+			return Found{}, ErrMany
+		}
+		l, err := s.resident(l)
+		if err == nil {
+			err = s.void(slices.Concat(s.undefined, l.rows))
+		}
+		if err != nil {
 			return Found{}, err
 		}
 	}
@@ -216,10 +224,10 @@ func (s *search) lists() error {
 			return s.exhausted()
 		}
 		l := s.v.lists.at(next.at)
-		if s.v.c.Metric == distance.InnerProduct && l.dead > len(l.rows)/2 { // mostly deleted: it takes no turn from the others
+		if s.v.c.Metric == distance.InnerProduct && l.dead > l.len()/2 { // mostly deleted: it takes no turn from the others
 			s.idle++
 		}
-		if len(l.rows) == 0 {
+		if l.len() == 0 {
 			continue
 		}
 		if s.far = s.nearestLeft(i-s.idle, next); s.postpones && (s.mayEnd(next) || len(s.backlog.rows) >= backlogMax) {
@@ -264,7 +272,7 @@ func (s *search) account(l *list, t tally) {
 	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
 		s.noteHits(l)
 	}
-	if t.passed == 0 && t.refused > len(l.rows)/4 {
+	if t.passed == 0 && t.refused > l.len()/4 {
 		s.idle++
 	}
 }
@@ -372,9 +380,25 @@ func (s *search) farther() float64 {
 	return 1 + (math.Sqrt(each)-1)/4
 }
 
+// resident returns a list with all its rows.
+func (s *search) resident(l *list) (*list, error) {
+	if l.len() == 0 {
+		return l, nil
+	}
+	l, read, err := s.v.resident(l)
+	if read {
+		s.Read++
+	}
+	return l, err
+}
+
 // plain compares the rows of a list one by one.
 func (s *search) plain(l *list) error {
 	s.v.x.touch(l)
+	l, err := s.resident(l)
+	if err != nil {
+		return err
+	}
 	for i := range l.rows {
 		if err := s.turn(); err != nil {
 			return err

@@ -18,7 +18,7 @@ import (
 const sparse = 2.5
 
 // noteHits records that a list has yielded hits.
-func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/float64(len(l.rows))) }
+func (s *search) noteHits(l *list) { s.dense = max(s.dense, sparse*l.squares/float64(l.len())) }
 
 // inEmptyRegion reports whether the hits are too far for the effort to hold. A condition thins out
 // the rows everywhere, which farther allows for. An inner-product search needs no such rule: its
@@ -57,7 +57,7 @@ func (s *search) euclidean() float64 {
 // hold a nearer row.
 func (s *search) remaining(next ranked, order *ranking) error {
 	for ok := true; ok; next, ok = order.next(s) {
-		if l := s.v.lists.at(next.at); len(l.rows) > 0 && s.mayHoldNearer(l, next) {
+		if l := s.v.lists.at(next.at); l.len() > 0 && s.mayHoldNearer(l, next) {
 			s.taken[next.at-int(FirstList)] = true
 			if err := s.enter(l, next); err != nil {
 				return err

@@ -97,7 +97,7 @@ func (x *Index) unchanged() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	c := x.change()
-	c.v.changed, x.tried = 0, mark{}
+	c.v.changed, x.tried, x.mu.calibrating = 0, mark{}, true
 	c.publish()
 }
 
@@ -135,6 +135,10 @@ func (v *View) short() *list {
 // vectors reads the vectors of some of a list's rows: at least so many, and no more than training
 // for all lists that it makes at once looks at.
 func (v *View) vectors(l *list, least int, load Load) ([][]float32, error) {
+	l, _, err := v.resident(l)
+	if err != nil {
+		return nil, err
+	}
 	var out [][]float32
 	n := min(len(l.rows)/max(1, len(l.rows)/least), trainLists*sampled)
 	for i := range n {
@@ -231,7 +235,7 @@ func (v *View) closing(l *list) Op {
 // emptied removes the centres of closed lists that have no rows left.
 func (v *View) emptied() (ops []Op) {
 	for _, l := range v.lists.from(int(FirstList)) {
-		if !l.open && len(l.rows) == 0 && v.known(l) {
+		if !l.open && l.len() == 0 && v.known(l) {
 			ops = append(ops, Op{Key: ListKey(l.number), Delete: true})
 		}
 	}
@@ -291,6 +295,10 @@ func (v *View) move(plain bool, load Load) (Work, bool, error) {
 
 // leaving appends the new entries of a list's rows, or of a part of them.
 func (v *View) leaving(ops []Op, l *list, load Load) ([]Op, error) {
+	l, _, err := v.resident(l)
+	if err != nil {
+		return nil, err
+	}
 	most := len(ops) + min(max(moveRows, l.size()/moveShare), moveMost)
 	for _, r := range l.rows {
 		if len(ops) == most {

@@ -37,7 +37,7 @@ type Shares struct {
 }
 
 // Divide returns the shares of each of the nodes in this process. The remainder of the budget is for
-// memtables, log buffers, connections, the keys of vector indexes, and garbage.
+// memtables, log buffers, connections, the centres of vector indexes, and garbage.
 func Divide(nodes int) Shares {
 	all, heap := Budget()/int64(nodes), min(Budget(), Configured())/int64(nodes)
 	return Shares{Blocks: all / 16, Vectors: max(heap-fixedBytes, heap/4) / 3, Transactions: heap / 8, Statements: heap / 4}

@@ -17,7 +17,7 @@ func (v *Indexes) AnyOpen() bool { return v.count.Load() > 0 }
 func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 	var buf [1]indexOps
 	for _, o := range v.groupByIndex(buf[:0], b, ts) {
-		o.apply(o.ops)
+		v.apply(o.openIndex, o.ops)
 	}
 	clear(v.scratch[:]) // lets the record be garbage collected
 }
@@ -60,7 +60,7 @@ func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone})
 			}
 		}
-		o.apply(ops)
+		v.apply(o, ops)
 		o.index.Release(gid)
 		delete(o.prepared, gid)
 	}
@@ -109,7 +109,7 @@ func (v *Indexes) groupByIndex(out []indexOps, b *storage.Batch, ts hlc.Timestam
 
 // apply changes the index, or queues the changes while it loads. A failure marks the index as
 // broken but does not stop the shard, because the table is complete without the index.
-func (o *openIndex) apply(ops []vecindex.Op) {
+func (v *Indexes) apply(o *openIndex, ops []vecindex.Op) {
 	switch {
 	case o.loading:
 		ops = slices.Clone(ops)
@@ -118,6 +118,11 @@ func (o *openIndex) apply(ops []vecindex.Op) {
 		}
 		o.queue = append(o.queue, ops)
 	case o.err == nil && !o.broken.Load():
-		o.broken.Store(o.index.Apply(ops) != nil)
+		if o.lists != nil && !slices.Contains(v.touched, o) {
+			v.touched = append(v.touched, o)
+		}
+		if o.broken.Store(o.index.Apply(ops) != nil); o.broken.Load() && o.lists != nil {
+			v.derived.Delete(headerKey(o.oid))
+		}
 	}
 }

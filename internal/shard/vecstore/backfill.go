@@ -157,17 +157,17 @@ func (b *backfill) eachRow(ctx context.Context, choose func() bool, f func(stora
 // sampleBytesMin is the memory that training may take however small the cache is.
 const sampleBytesMin = 64 << 20
 
-// entryBytes is about what an entry takes in memory outside the cache.
+// entryBytes is what training may take for each row beyond the cache, up to as much again.
 const entryBytes = 150
 
 // train creates the first lists by k-means over a sample of the table's rows.
 func (b *backfill) train(ctx context.Context, rows int) error {
 	in := vecindex.Sample(rows, uint64(b.Index))
-	// Training holds the sample twice, in memory that it borrows from the cache and from the entries
-	// to come. With too small a sample, most lists would be split right after the backfill.
+	// Training holds the sample twice, mostly in memory that it borrows from the cache.
+	// With too small a sample, most lists would be split right after the backfill.
 	bytes := 2 * 4 * int64(b.x.Shape.Dims) * int64(vecindex.SampleSize(rows))
 	defer b.v.Cache.Reserve(bytes)()
-	share := float64(max(b.v.Cache.Limit()+entryBytes*int64(rows), sampleBytesMin)) / float64(bytes)
+	share := float64(max(b.v.Cache.Limit()+min(entryBytes*int64(rows), b.v.Cache.Limit()), sampleBytesMin)) / float64(bytes)
 	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
 	var sample [][]float32
 	err := b.eachRow(ctx, func() bool { return in() && random.Float64() < share }, func(v storage.Version) error {

@@ -1,6 +1,7 @@
 // Package vecstore keeps a shard's vector indexes in memory and consistent with its store.
 //
-// An index is loaded from its stored entries on first use. From then on the shard's applier passes
+// A small index is loaded from its stored entries on first use, and a large one from the directory of
+// its stored lists at the start. From then on the shard's applier passes
 // every committed batch to both the store and the index. On a primary, a maintenance worker
 // backfills new indexes and reorganizes existing ones. It writes through the log, so standbys
 // receive the same changes.
@@ -23,7 +24,7 @@ import (
 )
 
 // Indexes is the set of vector indexes of one shard. It is safe for concurrent use, except that
-// Commit, Prepare and Resolve belong to the applier.
+// Commit, Prepare, Resolve and Apply belong to the applier.
 type Indexes struct {
 	// Cache is the memory budget that the indexes share for codes and vectors. The owner may
 	// replace it until the first index is opened.
@@ -36,6 +37,10 @@ type Indexes struct {
 	wake    chan struct{}  // wakes the maintenance worker
 	turn    chan struct{}  // holds one token; a backfill runs only while it has the token
 	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
+
+	// These belong to the applier, or to who has paused it.
+	derived storage.Batch // changes of stored lists that the store does not have yet
+	touched []*openIndex  // the indexes that they belong to
 
 	mu struct {
 		syncutil.Mutex
@@ -54,6 +59,8 @@ type Host interface {
 	Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error)
 	// Serving returns an error unless the node is the primary and holds its lease.
 	Serving() error
+	// MayStoreLists reports whether the protocol version permits derived data in the store.
+	MayStoreLists() bool
 	// PauseApply stops the applier between two records until resume is called.
 	PauseApply() (resume func())
 	// LogOps logs changes to an index and waits until they are applied. The caller computed them
@@ -70,8 +77,8 @@ type Host interface {
 // CacheBytes is the default size of Indexes.Cache.
 const CacheBytes = 1 << 30
 
-// New returns an empty set of indexes. Its background work stops when ctx ends. The host runs
-// Maintain once its store is open.
+// New returns an empty set of indexes. Its background work stops when ctx ends. The host calls Reset
+// and runs Maintain once its store is open.
 func New(ctx context.Context, host Host, cacheBytes int64, logger *slog.Logger) *Indexes {
 	v := &Indexes{
 		Cache: vecindex.NewRoom(cmp.Or(cacheBytes, CacheBytes)), ctx: ctx, host: host, logger: logger,
@@ -94,6 +101,8 @@ type openIndex struct {
 	loading  bool
 	queue    [][]vecindex.Op     // changes applied since the loader took its snapshot
 	prepared map[string][][]byte // entry keys of prepared transactions, by GID
+
+	lists *listStore // nil while all rows are in memory; set under mu with the applier paused
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 }
@@ -141,33 +150,41 @@ func (v *Indexes) open(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 	defer v.mu.Unlock()
 	o := v.mu.open[oid]
 	if o == nil {
-		o = &openIndex{
-			oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string][][]byte{},
-		}
-		o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
-		v.mu.open[oid] = o
-		v.count.Add(1)
+		o = v.add(oid, shape)
 		v.startLoader(o)
 	}
 	return o
 }
 
-// Evict removes an index from memory. Its next use loads it from the store again.
+// add registers an empty index that is still to be loaded; mu must be held.
+func (v *Indexes) add(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
+	o := &openIndex{
+		oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string][][]byte{},
+	}
+	o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
+	v.mu.open[oid] = o
+	v.count.Add(1)
+	return o
+}
+
+// Evict removes an index from memory, with its stored lists. Its next use loads it from its entries.
 func (v *Indexes) Evict(oid catalog.StorageID) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if o := v.mu.open[oid]; o != nil {
-		v.evictLocked(o)
+		v.dropLocked(o)
 	}
 }
 
-// Reset evicts all indexes. The host calls it when a base backup has replaced the store.
-func (v *Indexes) Reset() {
+// Reset evicts all indexes, and opens those with stored lists. The host calls it before it applies
+// records to a store: at the start, and when a base backup has replaced the store.
+func (v *Indexes) Reset() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, o := range v.mu.open {
 		v.evictLocked(o)
 	}
+	return v.openStored()
 }
 
 func (v *Indexes) evictLocked(o *openIndex) {

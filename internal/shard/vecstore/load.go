@@ -45,13 +45,11 @@ func (v *Indexes) load(o *openIndex, haveCentroids func()) error {
 		return err
 	}
 	o.index.Since(uint64(at))
-	prefix := tablecodec.IndexPrefix(o.oid)
-	meta := binary.BigEndian.AppendUint32(slices.Clone(prefix), vecindex.Meta)
-	if err := o.loadRange(v.ctx, sn, meta, tablecodec.PrefixEnd(prefix)); err != nil {
+	if err := o.loadMeta(v.ctx, sn); err != nil {
 		return err
 	}
 	haveCentroids()
-	if err := o.loadRange(v.ctx, sn, prefix, meta); err != nil {
+	if err := o.loadRange(v.ctx, sn, tablecodec.IndexPrefix(o.oid), o.metaPrefix()); err != nil {
 		return err
 	}
 	resume = v.host.PauseApply()
@@ -63,6 +61,15 @@ func (v *Indexes) load(o *openIndex, haveCentroids func()) error {
 	}
 	o.loading, o.queue = false, nil
 	return nil
+}
+
+func (o *openIndex) metaPrefix() []byte {
+	return binary.BigEndian.AppendUint32(tablecodec.IndexPrefix(o.oid), vecindex.Meta)
+}
+
+// loadMeta loads the centroids and the state.
+func (o *openIndex) loadMeta(ctx context.Context, sn *storage.Snapshot) error {
+	return o.loadRange(ctx, sn, o.metaPrefix(), tablecodec.PrefixEnd(tablecodec.IndexPrefix(o.oid)))
 }
 
 // skipIntents makes a snapshot ignore the writes of prepared transactions.

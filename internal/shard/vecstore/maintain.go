@@ -12,8 +12,8 @@ import (
 )
 
 // Maintain is the maintenance worker; it runs until the context given to New ends. Every second,
-// and after Wake, it loads the indexes in the catalog, so that a search rarely waits for one. On
-// the primary it also starts backfills and reorganizes lists, in small steps that take no locks.
+// and after Wake, it loads the indexes in the catalog, so that a search rarely waits for one, and
+// stores the lists of those that have grown large. On the primary it also starts backfills and reorganizes lists, in small steps that take no locks.
 func (v *Indexes) Maintain() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -75,6 +75,9 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 				v.Evict(x.StorageID())
 				continue
 			}
+			if err := v.storeLists(ctx, x.StorageID()); err != nil {
+				return err
+			}
 			if v.host.Serving() != nil {
 				continue
 			}
@@ -100,7 +103,7 @@ func (v *Indexes) evictDropped(defined map[catalog.StorageID]bool) (loaded []*ve
 	defer v.mu.Unlock()
 	for oid, o := range v.mu.open {
 		if !defined[oid] {
-			v.evictLocked(o)
+			v.dropLocked(o)
 		} else if o.isLoaded() {
 			loaded = append(loaded, o.index)
 		}

@@ -62,7 +62,8 @@ func (o *openIndex) status(store *storage.Store) Status {
 	}
 	prefix := tablecodec.IndexPrefix(o.oid)
 	if bytes, err := store.Size(prefix, tablecodec.PrefixEnd(prefix)); err == nil { // a closed store reports no size
-		status.DiskBytes = int64(bytes)
+		lists, _ := store.DerivedSize(prefix, tablecodec.PrefixEnd(prefix))
+		status.DiskBytes = int64(bytes + lists)
 	}
 	return status
 }

@@ -1,0 +1,197 @@
+package vecstore
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// A large index keeps its lists in the store's derived data, under the prefix of its entries. A header
+// says that they are complete. An index with a header is open from the start of the shard on, because
+// the applier must update its lists with every record.
+
+const (
+	headerTag   = 'h'
+	headerBytes = 1 + 1 + 4
+)
+
+func headerKey(oid catalog.StorageID) []byte {
+	return binary.BigEndian.AppendUint32([]byte{headerTag}, uint32(oid))
+}
+
+// listStore implements vecindex.ListStore. Only Scan and Wait may be called beside the applier.
+type listStore struct {
+	v      *Indexes
+	store  *storage.Store
+	prefix []byte
+
+	complete bool            // it has a header; guarded by Indexes.mu
+	lookup   *storage.Lookup // until the store changes; nil before the first Entry
+	key      []byte          // buffer
+}
+
+func (v *Indexes) newListStore(oid catalog.StorageID) *listStore {
+	return &listStore{v: v, store: v.host.Store(), prefix: tablecodec.IndexPrefix(oid)}
+}
+
+func (l *listStore) prefixed(key []byte) []byte {
+	l.key = append(append(l.key[:0], l.prefix...), key...)
+	return l.key
+}
+
+func (l *listStore) Set(key, value []byte) { l.v.derived.Put(l.prefixed(key), value) }
+func (l *listStore) Delete(key []byte)     { l.v.derived.Delete(l.prefixed(key)) }
+func (l *listStore) Wait()                 { l.v.host.PauseApply()() }
+
+func (l *listStore) Entry(key []byte, at uint64) (op vecindex.Op, ok bool, err error) {
+	if l.lookup == nil {
+		if l.lookup, err = l.store.Lookup(); err != nil {
+			return op, false, err
+		}
+		l.lookup.IgnoreMarked() // the index learns of those when they are resolved
+	}
+	v, ok, err := l.lookup.At(l.prefixed(key), hlc.Timestamp(min(at, uint64(hlc.Max))))
+	return vecindex.Op{Key: key, Value: v.Value, Time: uint64(v.Time), Delete: v.Tombstone}, ok, err
+}
+
+func (l *listStore) Scan(prefix []byte, f func(key, value []byte) error) error {
+	lo := slices.Concat(l.prefix, prefix)
+	return l.store.EachDerived(lo, tablecodec.PrefixEnd(lo), func(key, value []byte) error { return f(key[len(lo):], value) })
+}
+
+// Apply is Store.Apply for records that went through Commit and Resolve. It adds the changes that
+// these have made to stored lists. Only the applier calls it.
+func (v *Indexes) Apply(store *storage.Store, pos storage.Position, effects []storage.Effect) error {
+	if len(v.touched) == 0 {
+		return store.Apply(pos, effects...)
+	}
+	defer v.stored()
+	effects[0] = effects[0].WithDerived(&v.derived)
+	return store.Apply(pos, effects...)
+}
+
+// stored tells the indexes that the store has their buffered changes.
+func (v *Indexes) stored() {
+	for _, o := range v.touched {
+		if l := o.lists; l.lookup != nil {
+			l.lookup.Close() // its reads have reported their errors
+			l.lookup = nil
+		}
+		o.index.Stored()
+	}
+	clear(v.touched)
+	v.touched, v.derived = v.touched[:0], storage.Batch{}
+}
+
+// storeLists converts an index that has outgrown memory alone, in steps between the applier's records.
+// A conversion that a restart interrupts begins again. The index of a branch is not converted, because
+// it inherits entries that never pass the applier.
+func (v *Indexes) storeLists(ctx context.Context, oid catalog.StorageID) error {
+	v.mu.Lock()
+	o := v.mu.open[oid]
+	due := o != nil && o.isLoaded() && !o.failed() && (o.lists == nil || !o.lists.complete)
+	v.mu.Unlock()
+	if !due || !o.index.WorthStoring() || !v.host.MayStoreLists() {
+		return nil
+	}
+	if _, branch := v.host.Store().OverlayOf(tablecodec.IndexPrefix(oid)); branch {
+		return nil
+	}
+	for ctx.Err() == nil {
+		if done, err := v.storeSomeLists(o); done || err != nil {
+			return err
+		}
+	}
+	return context.Cause(ctx)
+}
+
+func (v *Indexes) storeSomeLists(o *openIndex) (done bool, err error) {
+	defer v.host.PauseApply()()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.mu.open[o.oid] != o || o.failed() {
+		return true, nil
+	}
+	if o.lists == nil {
+		o.lists = v.newListStore(o.oid)
+		v.derived.DeleteRange(o.lists.prefix, tablecodec.PrefixEnd(o.lists.prefix))
+	}
+	v.touched = append(v.touched, o)
+	defer v.stored()
+	if done, err = o.index.StoreLists(o.lists); done {
+		s := o.index.Shape()
+		v.derived.Put(headerKey(o.oid), binary.LittleEndian.AppendUint32([]byte{byte(s.Metric), byte(s.Order)}, uint32(s.Dims)))
+	}
+	if err = errors.Join(err, o.lists.store.WriteDerived(&v.derived)); err != nil {
+		o.broken.Store(true)
+	}
+	o.lists.complete = done
+	return done, err
+}
+
+// openStored opens the indexes whose lists are stored. The applier must not be running.
+func (v *Indexes) openStored() error {
+	store := v.host.Store()
+	return store.EachDerived([]byte{headerTag}, []byte{headerTag + 1}, func(key, value []byte) error {
+		if len(key) != len(headerKey(0)) || len(value) != headerBytes {
+			return vecindex.ErrCorrupt
+		}
+		o := v.add(catalog.StorageID(binary.BigEndian.Uint32(key[1:])), vecindex.Shape{
+			Metric: distance.Metric(value[0]), Order: vecindex.Order(value[1]), Dims: int(binary.LittleEndian.Uint32(value[2:])),
+		})
+		o.lists, o.loading = v.newListStore(o.oid), false
+		o.lists.complete = true
+		close(o.centroids)
+		close(o.loaded)
+		if err := v.loadDirectory(o); err != nil {
+			v.logger.Warn("could not open the stored lists of a vector index, which is loaded from its entries instead", "index", o.oid, "err", err)
+			return v.discardLocked(o)
+		}
+		return nil
+	})
+}
+
+// loadDirectory loads an index with stored lists, and reads none of its entries.
+func (v *Indexes) loadDirectory(o *openIndex) error {
+	store := o.lists.store
+	sn := store.Snapshot(store.Visible(), skipIntents)
+	defer sn.Close()
+	if err := errors.Join(o.index.OpenLists(o.lists), o.loadPrepared(store)); err != nil {
+		return err
+	}
+	o.index.Since(uint64(sn.Time()))
+	return o.loadMeta(v.ctx, sn)
+}
+
+// discardLocked evicts an index and deletes its stored lists. The header goes while the applier still
+// maintains them, and the lists only when searches can tell that the index is closed.
+func (v *Indexes) discardLocked(o *openIndex) error {
+	l := o.lists
+	if l == nil {
+		v.evictLocked(o)
+		return nil
+	}
+	var header, lists storage.Batch
+	header.Delete(headerKey(o.oid))
+	if err := l.store.WriteDerived(&header); err != nil {
+		return err
+	}
+	v.evictLocked(o)
+	lists.DeleteRange(l.prefix, tablecodec.PrefixEnd(l.prefix))
+	return l.store.WriteDerived(&lists)
+}
+
+// dropLocked is discardLocked for callers that can only report a failure. The index then stays open.
+func (v *Indexes) dropLocked(o *openIndex) {
+	if err := v.discardLocked(o); err != nil && v.ctx.Err() == nil {
+		v.logger.Warn("could not delete the stored lists of a vector index", "index", o.oid, "err", err)
+	}
+}

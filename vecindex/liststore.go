@@ -1,0 +1,262 @@
+package vecindex
+
+import (
+	"encoding/binary"
+	"math"
+	"sync/atomic"
+)
+
+// Entries are stored in the order of their rows' keys, so a list is scattered over all of them. A large
+// index therefore keeps a second copy of its live entries in a ListStore, ordered by list, with a
+// directory of the lists' sizes. Memory is then only a cache of lists (paging.go), and the index opens
+// by reading its centres and the directory. docs/format/vectors.md has the bytes.
+
+// ListStore is an ordered key-value space that belongs to one index on one node.
+type ListStore interface {
+	// Set and Delete buffer a change and copy their arguments. The owner stores the changes
+	// atomically with the ops that caused them, and then calls [Index.Stored].
+	Set(key, value []byte)
+	Delete(key []byte)
+	// Entry returns the newest stored version of an entry at or below a time. Its value is valid
+	// until the next call. Only [Index.Apply] calls it.
+	Entry(key []byte, at uint64) (op Op, ok bool, err error)
+	// Scan calls f with the pairs under a prefix, without that prefix, from one state of the store.
+	Scan(prefix []byte, f func(key, value []byte) error) error
+	// Wait returns when the changes buffered so far are stored.
+	Wait()
+}
+
+// The first bytes of the keys in a ListStore.
+const (
+	tagChanged   = 'c' // View.changed
+	tagDirectory = 'd' // by list: its live rows, the sum of their squares, the greatest square
+	tagMember    = 'm' // by list and row: the time and the code of a live entry
+)
+
+const (
+	directoryBytes = 8 + 8 + 8
+	changedStep    = 64 // View.changed is stored when it has moved by so many
+)
+
+// disk is an index's connection to its ListStore.
+type disk struct {
+	ListStore
+	stored  atomic.Uint64 // the last change whose writes the store has
+	refused atomic.Uint32 // lists that were read while the cache was full
+
+	// Guarded by Index.mu.
+	unstored   map[string]member // rows changed since then; the zero member for one that has no live entry
+	changed    int               // as last written
+	peak       int               // of len(Index.mu.rows), since that map was made
+	key, value []byte            // buffers
+}
+
+// member is where a live entry is.
+type member struct {
+	created uint64
+	list    uint32
+	square  float32
+}
+
+func listPrefix(dst []byte, tag byte, number uint32) []byte {
+	return binary.BigEndian.AppendUint32(append(dst, tag), number)
+}
+
+// WorthStoring reports whether the index is large enough for a ListStore. A smaller one is read in
+// milliseconds, and is cheaper to write without.
+func (x *Index) WorthStoring() bool {
+	return int64(x.published().rows)*rowBytes > min(x.room.room.limit/8, 2<<20)
+}
+
+// storeRows is about how many rows one call of StoreLists writes.
+const storeRows = 4096
+
+// StoreLists copies the next lists to a store, which is empty at the first call, and reports whether
+// it has them all. The index keeps the copied ones up to date. The owner calls it between two records,
+// stores the buffered changes, and calls Stored.
+func (x *Index) StoreLists(store ListStore) (done bool, err error) {
+	defer x.room.room.fit(0)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	c := x.change()
+	defer c.publish()
+	if c.v.disk == nil {
+		c.v.disk = &disk{ListStore: store, unstored: map[string]member{}}
+	}
+	c.v.disk.peak = max(c.v.disk.peak, len(x.mu.rows))
+	rows := 0
+	for _, l := range c.v.lists.from(0) {
+		if l.changes != nil {
+			continue
+		}
+		if rows >= storeRows {
+			return false, nil
+		}
+		if !l.coded() {
+			if l, _, err = x.read(l); err != nil {
+				return false, err
+			}
+		}
+		mine := c.own(l.number)
+		mine.changes, mine.written = new(event), x.mu.batch
+		for i, r := range l.rows {
+			if r.deleted.Load() == Never {
+				c.v.disk.setMember(r, l.codeOf(i, x.c.size/64))
+			}
+		}
+		rows += len(l.rows)
+	}
+	c.v.disk.saveChanged(c.v.changed)
+	return true, nil
+}
+
+// OpenLists reads the directory of a store that StoreLists has completed. The index must be new; its
+// centres and state are applied afterwards.
+func (x *Index) OpenLists(store ListStore) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	c := x.change()
+	d := &disk{ListStore: store, unstored: map[string]member{}}
+	c.v.disk = d
+	c.own(Void).changes, c.own(Plain).changes = new(event), new(event)
+	le := binary.LittleEndian
+	err := store.Scan([]byte{tagDirectory}, func(key, value []byte) error {
+		if len(key) != 4 || len(value) != directoryBytes || le.Uint64(value) > math.MaxInt32 {
+			return ErrCorrupt
+		}
+		l := c.own(binary.BigEndian.Uint32(key))
+		l.evicted, l.unread = true, int(le.Uint64(value))
+		l.squares, l.widest = math.Float64frombits(le.Uint64(value[8:])), math.Float64frombits(le.Uint64(value[16:]))
+		c.v.evicted++
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	err = store.Scan([]byte{tagChanged}, func(_, value []byte) error {
+		if len(value) != 8 {
+			return ErrCorrupt
+		}
+		d.changed = int(le.Uint64(value))
+		return nil
+	})
+	c.v.changed = d.changed
+	c.publish()
+	return err
+}
+
+// Stored tells the index that its ListStore has all buffered changes.
+func (x *Index) Stored() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	d := x.published().disk
+	if d == nil {
+		return
+	}
+	if len(d.unstored) > storeRows/16 { // clearing takes as long as the map has ever been
+		d.unstored = map[string]member{}
+	}
+	clear(d.unstored)
+	d.stored.Store(x.mu.batch)
+}
+
+func (d *disk) setMember(r *row, k code) {
+	d.key = append(listPrefix(d.key[:0], tagMember, r.list), r.key...)
+	d.value = appendEntry(binary.LittleEndian.AppendUint64(d.value[:0], r.created), r.list, k)
+	d.Set(d.key, d.value)
+}
+
+// saveList writes the directory record of a list.
+func (d *disk) saveList(l *list) {
+	d.key = listPrefix(d.key[:0], tagDirectory, l.number)
+	if l.size() <= 0 {
+		d.Delete(d.key)
+		return
+	}
+	le := binary.LittleEndian
+	d.value = le.AppendUint64(d.value[:0], uint64(l.size()))
+	d.value = le.AppendUint64(d.value, math.Float64bits(l.squares*float64(l.size())/float64(l.len())))
+	d.value = le.AppendUint64(d.value, math.Float64bits(l.widest))
+	d.Set(d.key, d.value)
+}
+
+// saveChanged writes View.changed now and then, so that a restart does not put off calibration.
+func (d *disk) saveChanged(changed int) {
+	if changed/changedStep != d.changed/changedStep {
+		d.changed = changed
+		d.Set([]byte{tagChanged}, binary.LittleEndian.AppendUint64(nil, uint64(changed)))
+	}
+}
+
+// arrive writes a live row that has entered a list, which is the change's own.
+func (c *change) arrive(l *list, r *row, k code) {
+	if l.changes != nil {
+		c.v.disk.setMember(r, k)
+		c.v.disk.unstored[r.key] = member{r.created, r.list, r.square}
+		l.record(r.key, member{}, c.x.mu.batch)
+	}
+}
+
+// depart removes a live row from the stored copy of its list.
+func (c *change) depart(r *row) {
+	if l, d := c.own(r.list), c.v.disk; l.changes != nil {
+		d.key = append(listPrefix(d.key[:0], tagMember, r.list), r.key...)
+		d.Delete(d.key)
+		d.unstored[r.key] = member{}
+		l.record(r.key, member{r.created, r.list, r.square}, c.x.mu.batch)
+	}
+}
+
+// newest returns the newest version of the row that an op changes, or nil if there is none. If that is
+// in an evicted list and the op replaces it, it enters the list's rows in memory.
+func (c *change) newest(op Op) (*row, error) {
+	d := c.v.disk
+	if r := c.x.mu.rows[string(op.Key)]; r != nil || d == nil {
+		return r, nil
+	}
+	m, known := d.unstored[string(op.Key)]
+	if !known && (c.v.evicted > 0 || op.Time <= c.v.floor) { // above floor, no deletion is forgotten
+		e, ok, err := d.Entry(op.Key, Never)
+		if err != nil || !ok {
+			return nil, err
+		}
+		if e.Delete {
+			return tombstone(op.Key, e.Time), nil
+		}
+		var bits [16]uint64
+		number, k, ok := c.v.c.readEntryTo(bits[:0], e.Value)
+		if !ok {
+			return nil, ErrCorrupt
+		}
+		m = member{e.Time, number, k.square}
+	}
+	if l := c.v.list(m.list); m.created == 0 || l == nil || !l.evicted {
+		return nil, nil
+	}
+	r := m.fill(newRow(op.Key))
+	if op.Erase || op.Time >= r.created {
+		l := c.own(r.list)
+		l.unread--
+		l.rows, l.ids = append(l.rows, r), append(l.ids, c.v.next)
+		c.v.next++
+		c.x.mu.rows[r.key] = r
+	}
+	return r, nil
+}
+
+// fill makes r the live row of a member.
+func (m member) fill(r *row) *row {
+	r.created, r.first, r.list, r.square = m.created, m.created, m.list, m.square
+	r.deleted.Store(Never)
+	return r
+}
+
+// rewrites reports whether the store has the version that an op writes. Rows that come from a
+// ListStore do not know their history, so only this tells a late change of list from a copied version.
+func (c *change) rewrites(op Op) (bool, error) {
+	if c.v.disk == nil {
+		return false, nil
+	}
+	e, ok, err := c.v.disk.Entry(op.Key, op.Time)
+	return ok && e.Time == op.Time, err
+}
