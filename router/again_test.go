@@ -2,8 +2,10 @@ package router_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/heliosdb/helios/cluster"
 )
@@ -87,5 +89,45 @@ func TestMapChangesUnderTransaction(t *testing.T) {
 	}
 	if got, want := c.must("SELECT sum(n) FROM t"), "12\n"; got != want {
 		t.Errorf("sum %s, want %s", got, want)
+	}
+}
+
+// TestAutocommitDefinitionSurvivesMapChange changes the cluster map while a definition rewrites a
+// table. The router repeats the definition, as it does a write.
+func TestAutocommitDefinitionSurvivesMapChange(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c, holder := w.connect(r), w.connect(r)
+	c.must("CREATE FUNCTION gate(n int) RETURNS int LANGUAGE sql AS 'SELECT n FROM pg_advisory_xact_lock(1)'")
+	c.must("CREATE TABLE t (id int PRIMARY KEY, n int CHECK (gate(n) > 0)); INSERT INTO t SELECT g, g FROM generate_series(1, 10) g")
+	used := strings.Fields(c.must("SELECT helios_slot FROM t"))
+	slot := 0
+	for _, x := range []struct{ definition, look string }{
+		{"CREATE TABLE u AS SELECT gate(n) AS n FROM t", "SELECT sum(n) FROM u"},
+		{"ALTER TABLE t ADD COLUMN m int DEFAULT gate(1)", "SELECT sum(m * n) FROM t"},
+		{"ALTER TABLE t SET (helios.strategy = 'range', helios.split_at = '5')", "SELECT sum(n) FROM t"},
+		{"ALTER TABLE t ALTER id TYPE bigint USING gate(id) + 1", "SELECT sum(id - 1) FROM t"},
+	} {
+		holder.must("SELECT pg_advisory_lock(1)")
+		done := make(chan string, 1)
+		go func() { done <- c.run(x.definition) }()
+		for holder.must("SELECT count(*) FROM pg_locks WHERE NOT granted") == "0\n" && len(done) == 0 {
+			time.Sleep(5 * time.Millisecond)
+		}
+		for slot++; slices.Contains(used, fmt.Sprint(slot)); slot++ {
+		}
+		err := w.change(func(m *cluster.Map) (*cluster.Map, error) {
+			o := m.Slots[slot]
+			return m.WithSlot(slot, cluster.Owner{Shard: 3 - o.Shard, Epoch: o.Epoch + 1})
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		holder.must("SELECT pg_advisory_unlock(1)")
+		if out := <-done; strings.Contains(out, "ERROR") {
+			t.Errorf("%s: %s", x.definition, out)
+			continue
+		}
+		c.gives(x.look, "55\n")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -65,7 +66,8 @@ func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwir
 // serializableTries bounds the runs of a serializable autocommit write.
 const serializableTries = 5
 
-// autocommitWrite reports whether a statement writes rows, and whether it exchanges rows with the client.
+// autocommitWrite reports whether a statement writes rows or definitions, all in its transaction, and
+// whether it exchanges rows with the client.
 func autocommitWrite(s *Session, st *prepared) (writes, talks bool, err error) {
 	if x, ok := st.parsed.Statement.(*sql.Execute); ok {
 		if st, err = s.statement(x.Name); err != nil {
@@ -74,6 +76,10 @@ func autocommitWrite(s *Session, st *prepared) (writes, talks bool, err error) {
 	}
 	if x, ok := st.parsed.Statement.(*sql.Copy); ok {
 		return x.From, true, nil
+	}
+	if stmt := st.parsed.Statement; ddl.Is(stmt) {
+		_, callsPublisher := stmt.(*sql.Subscription)
+		return !callsPublisher && !alone(stmt), false, nil
 	}
 	if _, setting := engineSetting(st.parsed.Statement); setting || !isQuery(st.parsed.Statement) {
 		return false, false, nil
