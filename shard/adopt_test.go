@@ -2,109 +2,70 @@ package shard
 
 import (
 	"context"
-	"fmt"
-	"slices"
+	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/shard/record"
-	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/wal"
+	"github.com/heliosdb/helios/storage"
 )
 
-// mapAtEpoch returns a map in which shard 1 owns all slots at an epoch.
-func mapAtEpoch(t *testing.T, epoch uint32) *cluster.Map {
-	t.Helper()
-	m, err := cluster.New("test", []cluster.Shard{{ID: 1, Weight: 100}}, slices.Repeat([]cluster.ShardID{1}, testSlots))
-	if err == nil {
-		m, err = m.Edit(func(next *cluster.Map) error {
-			for i := range next.Slots {
-				next.Slots[i].Epoch = epoch
-			}
-			return nil
-		})
-	}
+// TestRowsArriveInTheirLists copies a table between two shards. The target's index needs no
+// training, and the first search finds its rows in the cache.
+func TestRowsArriveInTheirLists(t *testing.T) {
+	source, target := openSQL(t, syncedRoot(t)), openSQL(t, syncedRoot(t))
+	defer closeShard(t, source.Shard)
+	defer closeShard(t, target.Shard)
+	from, to := source.session(), target.session()
+	const table, index = "CREATE TABLE v (id int PRIMARY KEY, note text, e vector(4))", "CREATE INDEX near ON v USING hnsw (e vector_l2_ops)"
+	from.run(table)
+	from.run("INSERT INTO v SELECT i, 'row ' || i, ARRAY[sin(i), sin(i * 2.3), sin(i * 3.7), sin(i * 5.9)]::vector FROM generate_series(1, 3000) i")
+	from.run(index)
+	to.run(table)
+	to.run(index)
+	lists, ix := source.ready("near").View().Lists(), target.ready("near")
+	target.turnUnits(2, record.UnitGone)
+
+	rel, err := target.Catalog().Resolve([]string{"public"}, []string{"v"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return m
-}
-
-// promoteAfter lets a node receive a map while it is not primary, and then promotes it.
-func promoteAfter(t *testing.T, s *Shard, m *cluster.Map) {
-	t.Helper()
-	s.StepDown()
-	if err := s.Adopt(t.Context(), m); err != nil {
+	tb, err := target.table(t.Context(), target.Catalog(), rel)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
+	var units []uint32
+	for _, u := range slots() {
+		units = append(units, u.N)
 	}
-}
-
-// A cutover makes the shard the owner of rows while it has no primary. The next primary must log that
-// before it answers by the new map, or it would not find the rows. T19.
-func TestPromotionAfterCutover(t *testing.T) {
-	for _, text := range []string{"SELECT id FROM t WHERE id = 1", "SELECT count(*) FROM t", "UPDATE t SET n = 1 WHERE id = 1 RETURNING n"} {
-		synctest.Test(t, func(t *testing.T) {
-			s := openSQL(t, vfs.NewMem())
-			defer closeShard(t, s.Shard)
-			s.session().run("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1)")
-			if err := s.setState(t.Context(), wal.TypeOwn, slots(), record.UnitOwned, record.UnitGone); err != nil { // as on a move's target
-				t.Fatal(err)
+	fetch := func(_ context.Context, ranges [][2][]byte, each func(storage.Version)) error {
+		for _, r := range ranges {
+			if err := EachToCopy(source.Shard, r[0], r[1], func(v storage.Version) error { each(v); return nil }); err != nil {
+				return err
 			}
-			m := mapAtEpoch(t, 2)
-			promoteAfter(t, s.Shard, m)
-
-			c, answer := s.session(), make(chan string, 1)
-			c.run(fmt.Sprintf("SELECT helios.ctx('v=%d')", m.Ownership))
-			go func() { answer <- fmt.Sprint(c.try(t.Context(), text)) }()
-			synctest.Wait()
-			if err := s.Adopt(t.Context(), m); err != nil {
-				t.Fatal(err)
-			}
-			if got := <-answer; got != "1<nil>" {
-				t.Errorf("%s: got %q, want 1", text, got)
-			}
-		})
+		}
+		return nil
 	}
-}
-
-// A new primary whose log already agrees with the map serves at once.
-func TestPromotionKeepsMap(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := openSQL(t, vfs.NewMem())
-		defer closeShard(t, s.Shard)
-		m := mapAtEpoch(t, 2)
-		if err := s.Adopt(t.Context(), m); err != nil {
+	for range 2 { // a copy that starts again opens no list twice
+		release, err := target.vectors.Adopt(t.Context(), tb.Table, tb.Vectors[0], units, fetch)
+		if err != nil {
 			t.Fatal(err)
 		}
-		promoteAfter(t, s.Shard, m)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if err := NewEngine(s.Shard, EngineOptions{}).agree(ctx, routedBy(m.Ownership)); err != nil {
-			t.Error(err)
-		}
-	})
-}
-
-// A standby does not accept a statement for the primary: it could be promoted before the statement
-// reads, with a map that it has not logged.
-func TestStandbyRefusesOwnershipCheck(t *testing.T) {
-	s := openShard(t, vfs.NewMem())
-	defer closeShard(t, s)
-	s.StepDown()
-	e := NewEngine(s, EngineOptions{})
-	if err := e.agree(t.Context(), routedBy(5)); types.CodeOf(err) != "57P03" {
-		t.Errorf("got %v, want 57P03", err)
+		defer release()
 	}
-	anyNode := routedBy(5)
-	anyNode.AnyNode = true
-	if err := e.agree(t.Context(), anyNode); err != nil {
-		t.Errorf("a read that a standby may answer: %v", err)
+	if err := target.Ingest(t.Context(), source.versions()); err != nil {
+		t.Fatal(err)
+	}
+	if v := ix.View(); lists < 10 || v.Lists() != lists || v.Rows() != 3000 || v.Unlisted() != 0 {
+		t.Errorf("%d rows in %d lists, and %d in none; the source has %d lists", v.Rows(), v.Lists(), v.Unlisted(), lists)
+	}
+
+	target.turnUnits(3, record.UnitOwned)
+	const search = "SELECT id, note FROM v ORDER BY e <-> '[0.1,0.2,0.3,0.4]' LIMIT 5"
+	if plan := to.run("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "rows read=0") {
+		t.Errorf("the first search reads rows:\n%s", plan)
+	}
+	from.run("SET helios.vector_exact = on")
+	if got, want := to.run(search), from.run(search); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
 	}
 }

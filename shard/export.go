@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/storage"
@@ -66,6 +67,9 @@ func ingest(ctx context.Context, s *Shard, versions []storage.Version, local boo
 	if errors.Is(err, errTakenOver) {
 		return s.Ingest(ctx, versions)
 	}
+	if err == nil {
+		a.vectors.Cache()
+	}
 	return err
 }
 
@@ -95,6 +99,7 @@ type arrival struct {
 	local bool    // see ingest
 
 	postings copiedPostings
+	vectors  vecstore.Arrivals
 
 	// Rows come unit by unit, and many have one time. The table's lock keeps its definition.
 	last struct {
@@ -222,9 +227,11 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 		}
 	}
 	for _, e := range entries {
-		value, err := a.s.entryValue(ctx, e.Index, row)
-		if err != nil {
-			return err
+		var value []byte
+		if e.Index.IsVector() {
+			if value, err = a.vectors.Place(ctx, a.s.vectors, t.Table, e, v, row); err != nil {
+				return err
+			}
 		}
 		a.b.PutVersion(storage.Version{Key: e.Key, Value: value, Time: v.Time, WriteTime: v.WriteTime})
 		end, err := a.s.unreadable(ctx, t, e, v.Time)

@@ -36,15 +36,6 @@ func (t *Tx) placedLast() *vecstore.Placed {
 	return t.placed
 }
 
-// entryValue is what an index entry holds beside its key: nothing, but for a vector index.
-func (s *Shard) entryValue(ctx context.Context, x *tablecodec.Index, row types.Row) ([]byte, error) {
-	if !x.IsVector() {
-		return nil, nil
-	}
-	p, err := s.vectors.Place(ctx, x, row)
-	return p.Value, err
-}
-
 // checkVectors looks whether each row there is has its vector for a new index, which a build
 // fills later; done is false for an index of another kind. Writers go on: a second pass looks at what
 // has changed during the first. What a transaction commits after that, and began to write before the

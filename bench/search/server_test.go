@@ -48,7 +48,7 @@ func startCluster(b *testing.B, dir string, shards int) *server {
 		check(b, err)
 	}
 	s.url, err = clusterScript("up", s.dir,
-		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 10*shards+10)), "HELIOS_MEMORY="+*memory)
+		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 10*shards+20)), "HELIOS_MEMORY="+*memory)
 	if err != nil {
 		_, _ = clusterScript("down", s.dir) // keeps the logs, and reports its own failure
 		b.Fatal(err)

@@ -92,7 +92,11 @@ func (c *copier) attempt(ctx context.Context, streams int) error {
 	if err != nil {
 		return err
 	}
-	if err := c.fetch(ctx, client, fence, ranges, streams); err != nil {
+	release, err := shard.AdoptLists(ctx, c.target.o.Shard, c.units, rangeReader{client, fence}.read)
+	if err == nil {
+		err = c.fetch(ctx, client, fence, ranges, streams)
+	}
+	if release(); err != nil {
 		return err
 	}
 	c.progress.add(begin.GetEnd(), c.target.o.Shard.Log().End())
@@ -216,6 +220,10 @@ func (x *batch) cut(size int) (head batch) {
 // batchBytes is the size up to which batches are merged into one log record.
 const batchBytes = 1 << 20
 
+// fetchBytes is that size for fetched rows without a rate limit. The store writes the vectors of a
+// record of more than 1 MiB as a sorted table, which spares them the memtable and its compactions.
+const fetchBytes = 3 << 20
+
 // decodeChunk decodes the versions of a chunk. They point into the chunk.
 func decodeChunk(chunk *rpc.Chunk) (x batch, err error) {
 	pairs, err := chunk.All()
@@ -251,7 +259,7 @@ func (c *copier) enqueueThrottled(ctx context.Context, queue chan batch, x batch
 		return enqueue(ctx, queue, x, batchBytes)
 	}
 	for limit := &c.target.throttle; len(x.versions) > 0; {
-		size := limit.Batch(batchBytes)
+		size := limit.Batch(fetchBytes)
 		part := x.cut(size)
 		if err := limit.Pay(ctx, part.bytes); err != nil {
 			return err

@@ -11,6 +11,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
@@ -105,6 +106,9 @@ type openIndex struct {
 	lists *listStore // nil while all rows are in memory; set under mu with the applier paused
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
+
+	reorganizing sync.Mutex   // held from the planning of a step until it is applied, since steps number lists
+	arrivals     atomic.Int32 // moves that fill adopted lists; maintenance waits for them
 }
 
 // failed reports whether the index could not be loaded or has rejected a change.

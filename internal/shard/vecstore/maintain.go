@@ -120,30 +120,44 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 		v.startBackfill(t, x, ix)
 		return nil
 	}
+	o := v.open(x.StorageID(), x.Shape)
 	for range stepsPerPass {
 		if v.host.Serving() != nil {
 			return nil
 		}
-		store := v.host.Store()
-		since := store.Visible()
-		w, ok, err := ix.Work(func(key string, at uint64) ([]float32, bool, error) {
-			if vector, ok, err := currentVector(store, t, x, key, at); ok || err != nil {
-				return vector, ok, err
+		more, err := v.reorganize(ctx, t, x, o, func(load vecindex.Load) (vecindex.Work, bool, error) {
+			if o.arrivals.Load() > 0 {
+				return vecindex.Work{}, false, nil
 			}
-			// The applier updates the index before the store. Wait for it, or a list of new rows
-			// would yield an empty sample and count as impossible to train.
-			v.host.PauseApply()()
-			return currentVector(store, t, x, key, at)
+			return ix.Work(load)
 		})
-		if err != nil || !ok {
-			return err
-		}
-		if err := v.host.LogOps(ctx, t, x, w.Ops, since); err != nil {
+		if err != nil || !more {
 			return err
 		}
 	}
 	v.Wake() // steps may remain
 	return nil
+}
+
+// reorganize plans one step and logs it. It reports false if there was none.
+func (v *Indexes) reorganize(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, o *openIndex, plan func(vecindex.Load) (vecindex.Work, bool, error)) (bool, error) {
+	o.reorganizing.Lock()
+	defer o.reorganizing.Unlock()
+	store := v.host.Store()
+	since := store.Visible()
+	w, ok, err := plan(func(key string, at uint64) ([]float32, bool, error) {
+		if vector, ok, err := currentVector(store, t, x, key, at); ok || err != nil {
+			return vector, ok, err
+		}
+		// The applier updates the index before the store. Wait for it, or a list of new rows
+		// would yield an empty sample and count as impossible to train.
+		v.host.PauseApply()()
+		return currentVector(store, t, x, key, at)
+	})
+	if err != nil || !ok {
+		return false, err
+	}
+	return true, v.host.LogOps(ctx, t, x, w.Ops, since)
 }
 
 // currentVector reads the vector of a row, provided that the store has its version of commit time at.

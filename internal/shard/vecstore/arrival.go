@@ -1,0 +1,128 @@
+package vecstore
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// Fetch reads key ranges from the source of a move. It calls each for one version at a time, and for
+// the versions of a key from the newest to the oldest.
+type Fetch = func(ctx context.Context, ranges [][2][]byte, each func(storage.Version)) error
+
+// adoptRowsMin is the number of arriving rows from which their list is adopted. Maintenance would
+// merge a much shorter list again.
+const adoptRowsMin = vecindex.TrainRows / 20
+
+// Adopt prepares an index for cells that a move is about to copy: it opens the lists in which the
+// source keeps their rows. The index is then not reorganized until release is called, because those
+// lists are empty at first. It does nothing for an index that is still being built.
+func (v *Indexes) Adopt(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, cells []uint32, fetch Fetch) (release func(), err error) {
+	o := v.open(x.StorageID(), x.Shape)
+	ix, err := v.await(ctx, x, o, o.loaded)
+	if err != nil || ix == nil || !ix.View().State().Ready {
+		return func() {}, err
+	}
+	lists, err := listsOfCells(ctx, x, cells, fetch)
+	if err != nil || len(lists) == 0 {
+		return func() {}, err
+	}
+	o.arrivals.Add(1)
+	release = func() {
+		o.arrivals.Add(-1)
+		v.Wake()
+	}
+	for more := true; more && err == nil; lists = nil {
+		more, err = v.reorganize(ctx, t, x, o, func(load vecindex.Load) (vecindex.Work, bool, error) { return ix.Adopt(lists, load) })
+	}
+	return release, err
+}
+
+// listsOfCells returns the stored values of the source's lists that have many rows in the cells.
+func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetch Fetch) ([][]byte, error) {
+	rangeOf := func(suffix []byte) [2][]byte {
+		lo := append(tablecodec.IndexPrefix(x.StorageID()), suffix...)
+		return [2][]byte{lo, tablecodec.PrefixEnd(lo)}
+	}
+	var ranges [][2][]byte
+	for _, cell := range cells {
+		ranges = append(ranges, rangeOf(binary.BigEndian.AppendUint32(nil, cell)))
+	}
+	rows := map[uint32]int{} // old versions count too, which only lowers the threshold
+	err := fetch(ctx, ranges, func(entry storage.Version) {
+		if list, n := binary.Uvarint(entry.Value); n > 0 && list >= uint64(vecindex.FirstList) {
+			rows[uint32(list)]++
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	ranges = nil
+	for list, n := range rows {
+		if n >= adoptRowsMin {
+			ranges = append(ranges, rangeOf(vecindex.ListKey(list)))
+		}
+	}
+	newest := map[string][]byte{}
+	err = fetch(ctx, ranges, func(list storage.Version) {
+		if _, seen := newest[string(list.Key)]; !seen {
+			newest[string(list.Key)] = bytes.Clone(list.Value)
+		}
+	})
+	var lists [][]byte
+	for _, key := range slices.Sorted(maps.Keys(newest)) {
+		lists = append(lists, newest[key])
+	}
+	return lists, err
+}
+
+// Arrivals collects the vectors of copied rows, so that the first searches after a move find them in
+// the cache. The zero value is empty. It is not safe for concurrent use.
+type Arrivals struct{ byIndex map[*vecindex.Index]*arrived }
+
+type arrived struct {
+	ops      []vecindex.Op
+	vectors  [][]float32
+	payloads [][]byte
+}
+
+// Place returns the value of the entry with a key, for a copied row version and its decoded row.
+func (a *Arrivals) Place(ctx context.Context, v *Indexes, t *tablecodec.Table, e tablecodec.Entry, version storage.Version, row types.Row) ([]byte, error) {
+	p, err := v.Place(ctx, e.Index, row)
+	if err != nil || p.vector == nil {
+		return p.Value, err
+	}
+	if a.byIndex == nil {
+		a.byIndex = map[*vecindex.Index]*arrived{}
+	}
+	to := a.byIndex[p.index]
+	if to == nil {
+		to = &arrived{}
+		a.byIndex[p.index] = to
+	}
+	var payload []byte
+	if cat := v.host.Catalog(); cat != nil {
+		if rel, _ := cat.ByStorage(t.Rel.StorageID()); rel != nil && sameTypes(rel, t.Rel) {
+			payload = Payload(t, e.Index, txn.Row{Value: version.Value, Written: version.WriteTime})
+		}
+	}
+	to.ops = append(to.ops, vecindex.Op{Key: e.Key[tablecodec.IndexPrefixBytes:], Time: uint64(version.Time)})
+	to.vectors, to.payloads = append(to.vectors, p.vector), append(to.payloads, payload)
+	return p.Value, nil
+}
+
+// Cache hands the rows to their indexes. The caller must have applied their entries.
+func (a *Arrivals) Cache() {
+	for ix, rows := range a.byIndex {
+		ix.Keep(rows.ops, rows.vectors)
+		ix.KeepPayloads(rows.ops, rows.payloads)
+	}
+}

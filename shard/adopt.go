@@ -1,0 +1,44 @@
+package shard
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+)
+
+// AdoptLists prepares the vector indexes of a move's target for the cells among units: they take over
+// the lists in which the source keeps those rows. fetch reads key ranges from the source, and calls
+// each for one version at a time, the newest of a key first. The caller must call release when the rows
+// have arrived, and also after an error.
+func AdoptLists(ctx context.Context, s *Shard, units []placement.Unit, fetch func(ctx context.Context, ranges [][2][]byte, each func(storage.Version)) error) (release func(), err error) {
+	var holds []func()
+	release = func() {
+		for _, end := range holds {
+			end()
+		}
+	}
+	cells := map[uint32][]uint32{}
+	for _, u := range units {
+		cells[u.Space] = append(cells[u.Space], u.N)
+	}
+	cat := s.Catalog()
+	for _, rel := range cat.VectorIndexed() {
+		// Rows that are placed otherwise come from all lists, a few from each.
+		if rel.Placement.Strategy != catalog.Vector || len(cells[rel.Space()]) == 0 {
+			continue
+		}
+		t, err := s.table(ctx, cat, rel)
+		if err != nil {
+			return release, err
+		}
+		for _, x := range t.Vectors {
+			end, err := s.vectors.Adopt(ctx, t.Table, x, cells[rel.Space()], fetch)
+			if holds = append(holds, end); err != nil {
+				return release, err
+			}
+		}
+	}
+	return release, nil
+}
