@@ -128,7 +128,7 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 			return "", types.Errorf("42501", "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT")
 		}
 	}
-	if err := s.notInUse(ctx, stmt); err != nil {
+	if err := (tableUsers{s}).notInUse(ctx, stmt); err != nil {
 		return "", err
 	}
 	tag, stmt, err := s.tempDDL(ctx, stmt, po)
@@ -149,7 +149,7 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if err != nil {
 		return "", err
 	}
-	if err := s.awaitReaders(ctx, tx, stmt); err != nil {
+	if err := (tableUsers{s}).awaitReaders(ctx, tx, stmt); err != nil {
 		return "", err
 	}
 	s.tx.ran, s.tx.ddl = true, true
@@ -160,7 +160,7 @@ func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (stri
 	if err != nil {
 		return "", positioned(err, po.statement.parsed, po.statement.text)
 	}
-	if err := s.dropInUse(); err != nil {
+	if err := (tableUsers{s}).dropInUse(); err != nil {
 		return "", err
 	}
 	if err := s.watchKeys(ctx, env.Log); err != nil {

@@ -33,8 +33,12 @@ type exclusion struct {
 	equal   []int    // the keys that are compared by equality
 }
 
-// withExclusion calls f as the table's owner, who chose the functions of the keys.
-func withExclusion(ctx context.Context, s *Session, k *plan.ForeignKey, f func(*exclusion) error) error {
+// excluder checks the exclusion constraints of a session's writes.
+type excluder struct{ session *Session }
+
+// with calls f as the table's owner, who chose the functions of the keys.
+func (c excluder) with(ctx context.Context, k *plan.ForeignKey, f func(*exclusion) error) error {
+	s := c.session
 	x, ok := k.Child.IndexByOID(k.Index)
 	if !ok {
 		return types.Errorf("XX000", "constraint %q has no index", k.Name)
@@ -62,10 +66,10 @@ func withExclusion(ctx context.Context, s *Session, k *plan.ForeignKey, f func(*
 	return f(e)
 }
 
-// verifyExclusion returns 23P01 if one of the rows that a plan.Watch has noted conflicts with another.
-func verifyExclusion(ctx context.Context, s *Session, k *plan.ForeignKey, noted []types.Row) error {
-	readable := s.mayRead(s.catalog(), k.Child, nil)
-	return withExclusion(ctx, s, k, func(e *exclusion) error {
+// verify returns 23P01 if one of the rows that a plan.Watch has noted conflicts with another.
+func (c excluder) verify(ctx context.Context, k *plan.ForeignKey, noted []types.Row) error {
+	readable := c.session.mayRead(c.session.catalog(), k.Child, nil)
+	return c.with(ctx, k, func(e *exclusion) error {
 		rows := make([]types.Row, len(noted))
 		for i, key := range noted {
 			rows[i] = append(slices.Clone(key[:len(e.texts)]), key[len(key)-1])
@@ -82,9 +86,9 @@ func verifyExclusion(ctx context.Context, s *Session, k *plan.ForeignKey, noted 
 	})
 }
 
-// validateExclusion returns 23P01 if any two rows of the table, which is locked, conflict.
-func validateExclusion(ctx context.Context, s *Session, k *plan.ForeignKey) error {
-	return withExclusion(ctx, s, k, func(e *exclusion) error {
+// validate returns 23P01 if any two rows of the table, which is locked, conflict.
+func (c excluder) validate(ctx context.Context, k *plan.ForeignKey) error {
+	return c.with(ctx, k, func(e *exclusion) error {
 		pair, err := e.anyPair(ctx, nil)
 		if err != nil || pair == nil {
 			return err
@@ -94,9 +98,9 @@ func validateExclusion(ctx context.Context, s *Session, k *plan.ForeignKey) erro
 }
 
 // Conflicts implements exec.Exclusions.
-func (h *routineHost) Conflicts(ctx context.Context, k *plan.ForeignKey, key types.Row) (found bool, err error) {
-	h.nest()
-	err = withExclusion(ctx, h.session, k, func(e *exclusion) error {
+func (c excluder) Conflicts(ctx context.Context, k *plan.ForeignKey, key types.Row) (found bool, err error) {
+	c.session.routines.nest()
+	err = c.with(ctx, k, func(e *exclusion) error {
 		pair, err := e.check(ctx, []types.Row{append(slices.Clone(key[:len(e.texts)]), types.Null)})
 		found = pair != nil
 		return err
@@ -104,12 +108,12 @@ func (h *routineHost) Conflicts(ctx context.Context, k *plan.ForeignKey, key typ
 	return found, err
 }
 
-// exclusionsOf returns nil for a router's session on a shard, which sees only some of the rows.
-func exclusionsOf(s *Session) exec.Exclusions {
-	if routinesOf(s) == nil {
+// ofStatement returns nil for a router's session on a shard, which sees only some of the rows.
+func (c excluder) ofStatement() exec.Exclusions {
+	if routinesOf(c.session) == nil {
 		return nil
 	}
-	return &s.routines
+	return c
 }
 
 // check returns two rows that conflict, or nil if none of the given rows conflicts with any. A row

@@ -112,7 +112,7 @@ func (w *keyWork) keys() []types.Row {
 func (s *Session) verifyKeys(ctx context.Context, w keyWork) error {
 	keys := w.keys()
 	if w.key.Kind == 'x' {
-		return verifyExclusion(ctx, s, w.key, keys)
+		return excluder{s}.verify(ctx, w.key, keys)
 	}
 	if w.key.Unique() {
 		return eachGroup(ctx, w.key, keys, func(g keyGroup) error { return s.verifyUnique(ctx, w.key, g, exec.DuplicateKey) })
@@ -286,7 +286,7 @@ func (s *Session) validateKeys(ctx context.Context, refs []catalog.ForeignRef) e
 			if k.Unique() {
 				err = s.verifyUnique(ctx, k, keyGroup{}, exec.DuplicatedKey)
 			} else {
-				err = validateExclusion(ctx, s, k)
+				err = excluder{s}.validate(ctx, k)
 			}
 			if err != nil {
 				return err

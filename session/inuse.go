@@ -12,15 +12,19 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
+// tableUsers keeps a definition apart from the queries and deferred checks that use its tables.
+type tableUsers struct{ session *Session }
+
 // notInUse gives 55006 when a definition would change a table that an open query of the session
 // reads, or that has rows whose deferred checks are still to be made.
-func (s *Session) notInUse(ctx context.Context, stmt sql.Statement) error {
+func (u tableUsers) notInUse(ctx context.Context, stmt sql.Statement) error {
+	s := u.session
 	if s.inner() || len(s.deferred.keys) == 0 && len(s.portals.byName) == 0 { // a router has looked, or there is nothing
 		return nil
 	}
-	command, tables := s.redefined(stmt)
+	command, tables := u.redefined(stmt)
 	for _, rel := range tables {
-		if err := s.unused(ctx, command, rel); err != nil {
+		if err := u.unused(ctx, command, rel); err != nil {
 			return err
 		}
 	}
@@ -29,12 +33,13 @@ func (s *Session) notInUse(ctx context.Context, stmt sql.Statement) error {
 
 // awaitReaders implements helios.ddl_waits_for_readers: a definition first locks its tables as LOCK
 // TABLE does.
-func (s *Session) awaitReaders(ctx context.Context, tx Tx, stmt sql.Statement) error {
+func (u tableUsers) awaitReaders(ctx context.Context, tx Tx, stmt sql.Statement) error {
+	s := u.session
 	if mode, _ := ddllock.TableMode(stmt); mode != tablelock.AccessExclusive || s.inner() || !s.values.on("helios.ddl_waits_for_readers") {
 		return nil
 	}
 	const words = "access exclusive"
-	_, tables := s.redefined(stmt)
+	_, tables := u.redefined(stmt)
 	for _, rel := range tables {
 		if rel.Kind != catalog.KindTable || rel.Virtual || rel.Temp || s.mayLock(&plan.Permission{Rel: rel}, words) != nil {
 			continue // the definition reports what is wrong
@@ -47,7 +52,8 @@ func (s *Session) awaitReaders(ctx context.Context, tx Tx, stmt sql.Statement) e
 }
 
 // redefined gives the tables that a definition names and changes.
-func (s *Session) redefined(stmt sql.Statement) (command string, out []*catalog.Relation) {
+func (u tableUsers) redefined(stmt sql.Statement) (command string, out []*catalog.Relation) {
+	s := u.session
 	add := func(names ...sql.Name) {
 		for _, name := range names {
 			if rel, err := s.relation(s.catalog(), name); err == nil {
@@ -61,7 +67,7 @@ func (s *Session) redefined(stmt sql.Statement) (command string, out []*catalog.
 			add(x.Name)
 		}
 		for _, rel := range slices.Clone(out) {
-			out = append(out, s.unlinked(rel, x.Cmds)...)
+			out = append(out, u.unlinked(rel, x.Cmds)...)
 		}
 		return "ALTER TABLE", out
 	case *sql.Drop:
@@ -87,7 +93,8 @@ func (s *Session) redefined(stmt sql.Statement) (command string, out []*catalog.
 }
 
 // unlinked gives the tables that the foreign keys of a table point to which an ALTER TABLE drops.
-func (s *Session) unlinked(rel *catalog.Relation, cmds []sql.AlterCmd) (out []*catalog.Relation) {
+func (u tableUsers) unlinked(rel *catalog.Relation, cmds []sql.AlterCmd) (out []*catalog.Relation) {
+	s := u.session
 	for i := range rel.Constraints {
 		k := &rel.Constraints[i]
 		dropped := func(c sql.AlterCmd) bool { return c.Kind == "drop constraint" && c.Name == k.Name }
@@ -103,7 +110,8 @@ func (s *Session) unlinked(rel *catalog.Relation, cmds []sql.AlterCmd) (out []*c
 
 // dropInUse is notInUse for the tables that a definition has dropped together with others.
 // Deferred checks of keys that are gone are forgotten.
-func (s *Session) dropInUse() error {
+func (u tableUsers) dropInUse() error {
+	s := u.session
 	if s.inner() || len(s.deferred.keys) == 0 && len(s.portals.byName) == 0 {
 		return nil
 	}
@@ -126,7 +134,8 @@ func (s *Session) dropInUse() error {
 }
 
 // unused gives 55006 for a table that is in use.
-func (s *Session) unused(ctx context.Context, command string, rel *catalog.Relation) error {
+func (u tableUsers) unused(ctx context.Context, command string, rel *catalog.Relation) error {
+	s := u.session
 	same := func(r *catalog.Relation) bool { return r.OID == rel.OID }
 	for _, po := range s.portals.byName {
 		if slices.ContainsFunc(po.reading(), same) {

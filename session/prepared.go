@@ -234,7 +234,7 @@ func (s *Session) spread() bool {
 func (s *Session) execEnv(params []types.Value) *exec.Env {
 	return &exec.Env{
 		Params: params, Builtin: s.builtinContext(), Local: s.temp.tables(),
-		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers, Exclusions: exclusionsOf(s),
+		Memory: s.memory(), Routines: routinesOf(s), Writers: &s.routines.writers, Exclusions: excluder{s}.ofStatement(),
 	}
 }
 

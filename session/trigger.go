@@ -142,7 +142,7 @@ func (f firing) fire(ctx context.Context, h *routineHost) error {
 // truncate is TRUNCATE between its triggers.
 func truncate(ctx context.Context, s *Session, x *sql.Truncate, po *portal) (string, error) {
 	var list []*plan.Triggers
-	_, tables := s.redefined(x)
+	_, tables := tableUsers{s}.redefined(x)
 	for _, rel := range tables {
 		if len(rel.Triggers) == 0 {
 			continue
