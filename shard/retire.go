@@ -10,8 +10,8 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
-	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/types"
 )
 
 // retiredPrefixes returns the key prefixes that a step of a definition gives up for good, which need

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/internal/cluster/protocol"
 )
 
 // renewStorage gives a table and its indexes new storage ids. Unit numbers then mean one thing
