@@ -70,6 +70,27 @@ func TestWriteBesideConversion(t *testing.T) {
 	})
 }
 
+// TestDeleteBesidePartitionBackfill is a shrunk history: filling a new column of a partitioned table
+// is no write, so it must not bring back rows that the other side of a merge has deleted.
+func TestDeleteBesidePartitionBackfill(t *testing.T) {
+	t.Parallel()
+	step := func(text string) []histories.Step { return []histories.Step{{Kind: histories.SQL, Text: text}} }
+	runHistory(t, startPostgres(t).Config(), histories.History{
+		Sharded:   true,
+		Followers: []histories.Follower{histories.Branch},
+		Setup: []string{
+			"CREATE TABLE t (id int PRIMARY KEY, s serial) PARTITION BY RANGE (id)",
+			"CREATE TABLE low PARTITION OF t FOR VALUES FROM (MINVALUE) TO (5); CREATE TABLE high PARTITION OF t DEFAULT",
+			"INSERT INTO t (id) SELECT generate_series(1, 9)",
+		},
+		Steps: []histories.Step{{
+			Kind: histories.Concurrent, Text: string(histories.Branch),
+			First:  step("DELETE FROM t WHERE id % 2 = 0"),
+			Second: step("ALTER TABLE t ADD c int DEFAULT (random() * 0 + 6)::int"),
+		}},
+	})
+}
+
 // historyRule says where a fault shows: with a follower, when one side deletes rows of a table while
 // the other runs a definition of it that contains a text.
 type historyRule struct {

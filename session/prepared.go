@@ -165,12 +165,27 @@ func (s *Session) plan(st *prepared) (*plan.Query, error) {
 	}
 	stmt := st.parsed.Statement
 	if u, ok := stmt.(*sql.Update); ok && s.inner() {
-		env.Backfill = u.Table.Name.String() == s.values.often().backfill
+		env.Backfill = backfills(env.Catalog, u.Table.Name, s.values.often().backfill)
 	}
 	if table, _ := currentOf(stmt); table != nil {
 		stmt = atRow(stmt, types.Null)
 	}
 	return plan.Bind(stmt, env)
+}
+
+// backfills reports whether an UPDATE's target is the table that BackfillSetting names, or one of its
+// partitions, which a router updates one by one.
+func backfills(cat *catalog.Catalog, target sql.Name, setting string) bool {
+	if setting == "" {
+		return false
+	}
+	rel, err := cat.Resolve(nil, target)
+	if err != nil {
+		return false // the binder reports it
+	}
+	return slices.ContainsFunc(append(cat.Ancestors(rel), rel), func(r *catalog.Relation) bool {
+		return sql.Name{r.Schema, r.Name}.String() == setting
+	})
 }
 
 // renewTimeout bounds the look for a newer catalog.
