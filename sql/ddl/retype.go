@@ -160,7 +160,7 @@ func (b *builder) rebind(col *catalog.Column) error {
 		}
 		old, _ := b.before.ByOID(b.rel.OID)
 		var err error
-		if _, untyped := col.DefaultExpr().(*sql.Literal); untyped { // it has the column's former type
+		if l, ok := col.DefaultExpr().(*sql.Literal); ok && l.Kind == 's' { // a quoted string has the column's former type
 			_, _, err = b.expression(&sql.ColumnRef{Parts: sql.Name{col.Name}, At: -1}, old, col.Type, "DEFAULT expression")
 		}
 		if err == nil {

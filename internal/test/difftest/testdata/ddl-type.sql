@@ -104,3 +104,11 @@ INSERT INTO codes VALUES (34, 5, 1.5);
 INSERT INTO codes VALUES (35, 6, 1.5);
 ROLLBACK;
 INSERT INTO codes VALUES (34, 5, 1);
+-- A number as a default keeps its own type, whereas a quoted one has the column's.
+CREATE TABLE defaulted (id int PRIMARY KEY, bare int DEFAULT 5, quoted int DEFAULT '5', flag bool DEFAULT true, nothing int DEFAULT NULL);
+ALTER TABLE defaulted ALTER bare TYPE text, ALTER quoted TYPE text, ALTER flag TYPE text, ALTER nothing TYPE text;
+ALTER TABLE defaulted ALTER bare TYPE numeric USING bare::numeric;
+ALTER TABLE defaulted ALTER flag TYPE bool USING flag::bool;
+INSERT INTO defaulted (id) VALUES (1) RETURNING *;
+CREATE TABLE worded (id int PRIMARY KEY, word text DEFAULT '5');
+ALTER TABLE worded ALTER word TYPE int USING word::int;
