@@ -92,6 +92,22 @@ func TestFormerStorageMoves(t *testing.T) {
 	late.compare(conn, "t", "id, u, n, e")
 }
 
+// TestConvertedFormerStorageMoves moves former storage that has rows of two types: one transaction
+// has converted a column and then truncated the table.
+func TestConvertedFormerStorageMoves(t *testing.T) {
+	t.Parallel()
+	p := newPair(t)
+	conn := p.sharded(3)
+	late := follow(t, p.connect(p.front.addr), "late")
+	mustExec(t, conn, "CREATE TABLE t (id int PRIMARY KEY, n int, note text); CREATE INDEX ON t (id, n)")
+	mustExec(t, conn, "INSERT INTO t SELECT g, g % 12, g FROM generate_series(1, 40) g")
+	mustExec(t, conn, `ALTER TABLE t ALTER n TYPE text USING n::numeric + 1; INSERT INTO t VALUES (41, 'a', 'b');
+		TRUNCATE t; INSERT INTO t SELECT g, g, g FROM generate_series(50, 70) g`)
+	runJob(t, conn, "drain_shard(2)")
+	late.read(nil)
+	late.compare(conn, "t", "id, n, note")
+}
+
 // TestRewritesAreNotPublished counts the changes that a slot has for a rewrite, as PostgreSQL's has none.
 func TestRewritesAreNotPublished(t *testing.T) {
 	aloneAndSharded(t, func(t *testing.T, p *pair, addr string) {

@@ -181,6 +181,11 @@ func (a *arrival) take(ctx context.Context, v storage.Version) error {
 		last.unit, last.table, last.then, last.released = unit, t, nil, released
 	}
 	a.b.PutVersion(v)
+	if last.released != 0 && v.Time >= last.released {
+		// The transaction that released the storage wrote this version, perhaps with types that no
+		// committed definition of the storage has. No snapshot reads it, so it needs no entries.
+		return nil
+	}
 	if last.then == nil || last.time != v.Time {
 		then, err := a.s.tableThen(ctx, last.table, v.Time)
 		if err != nil {
