@@ -53,3 +53,28 @@ func TestDerived(t *testing.T) {
 	mustApply(t, s, 3, Pass(7))
 	reopen("")
 }
+
+// TestDerivedAreNoValues holds that a start does not take derived data for out-of-line values. It would
+// then misjudge which ranges have any, and a range deletion would leave them behind.
+func TestDerivedAreNoValues(t *testing.T) {
+	fs := vfs.NewMem()
+	s := openTest(t, fs)
+	defer func() { closeTest(t, s) }()
+	reopen := func() {
+		flushStore(t, s)
+		closeTest(t, s)
+		s = openTest(t, fs)
+	}
+	if err := s.WriteDerived(batchOf(func(b *Batch) { b.Put([]byte("a"), []byte("1")) })); err != nil {
+		t.Fatal(err)
+	}
+	if reopen(); s.HasOutOfLine() {
+		t.Error("a store with only derived data has out-of-line values")
+	}
+	applyLoad(t, s, 1)
+	reopen()
+	mustApply(t, s, 3, Commit(3, batchOf(func(b *Batch) { b.DeleteRange([]byte("row0001"), []byte("rox")) })))
+	if n := checkNoOrphans(t, s); n != 1 {
+		t.Errorf("%d values, want 1", n)
+	}
+}

@@ -36,7 +36,7 @@ func (s *Store) HasOutOfLine() bool { return s.outOfLine.used.Load() }
 
 func (o *outOfLine) load(db *pebble.DB) error {
 	o.bulkBytes = bulkBytesMin
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, nil)})
+	it, err := db.NewIter(&pebble.IterOptions{LowerBound: prefixOf(spaceValues, nil), UpperBound: endOf(spaceValues, nil)})
 	if err != nil {
 		return err
 	}

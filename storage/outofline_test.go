@@ -32,7 +32,7 @@ func checkNoOrphans(t rapid.TB, s *Store) int {
 		t.Fatal(err)
 	}
 	var referenced, stored []string
-	for ok := it.SeekGE(prefixOf(spaceData, nil)); ok; ok = it.Next() {
+	for ok := it.SeekGE(prefixOf(spaceData, nil)); ok && it.Key()[0] != spaceDerived; ok = it.Next() {
 		if k := it.Key(); k[0] == spaceValues {
 			stored = append(stored, string(k))
 		} else if stub, _, _ := it.stub(); stub.ref != 0 {
