@@ -253,7 +253,7 @@ func (l *list) drop(gone func(*row) bool, words int) {
 			stay = append(stay, int32(i))
 		}
 	}
-	l.rows, l.ids, l.codes, l.factors, l.squares, l.widest = nil, nil, nil, nil, 0, 0
+	l.rows, l.ids, l.codes, l.factors, l.fine, l.squares, l.widest = nil, nil, nil, nil, nil, 0, 0
 	if len(stay) == 0 {
 		return
 	}
@@ -269,6 +269,13 @@ func (l *list) drop(gone func(*row) bool, words int) {
 	for to, from := range stay {
 		copyLane(l.codes, to, old.codes, int(from), words)
 		copyLane(l.factors, to, old.factors, int(from), int(distance.Factors))
+	}
+	size := fineHeader + 32*words
+	if n, _ := slices.BinarySearch(stay, int32(len(old.fine)/size)); n > 0 {
+		l.fine = make([]byte, 0, n*size)
+		for _, from := range stay[:n] {
+			l.fine = append(l.fine, old.fine[int(from)*size:][:size]...)
+		}
 	}
 }
 

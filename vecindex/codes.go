@@ -33,7 +33,7 @@ func (l *list) coded() bool {
 	return !l.evicted && (l.number < FirstList || len(l.rows) == 0 || l.codes != nil)
 }
 
-func (l *list) codeBytes() int64 { return int64(8*cap(l.codes) + 4*cap(l.factors)) }
+func (l *list) codeBytes() int64 { return int64(8*cap(l.codes) + 4*cap(l.factors) + cap(l.fine)) }
 
 // bytes is what evicting the list would free: its codes, and its rows if it is in a ListStore.
 func (l *list) bytes() int64 {
@@ -45,13 +45,18 @@ func (l *list) bytes() int64 {
 
 // coded gives a list with its codes, and tells whether they had to be read.
 func (v *View) coded(l *list) (full *list, read bool, err error) {
+	return v.codedIn(l, new(listBuffer))
+}
+
+// codedIn is coded with a buffer for an evicted list that does not enter the cache.
+func (v *View) codedIn(l *list, b *listBuffer) (full *list, read bool, err error) {
 	x := v.x
 	x.touch(l)
 	if l.coded() {
 		return l, false, nil
 	}
 	if l.evicted {
-		return v.resident(l)
+		return v.residentIn(l, b)
 	}
 	if now := x.published().list(l.number); now != nil && now.coded() && now.same(l) { // somebody else has read them
 		mine := *l // whose rows may have other numbers

@@ -12,7 +12,7 @@ import (
 
 // A fine code is a row's code with four bits per dimension (extended RaBitQ, arXiv 2409.09913). Its
 // error is about a seventh of the stored code's. An index whose vectors exceed the cache keeps fine
-// codes there, and then reads hardly more rows than a search returns. They are never stored.
+// codes there, and then reads hardly more rows than a search returns. Only packs store them.
 //
 // Layout: the scale and the error as float32, then two dimensions per byte.
 const (
@@ -92,11 +92,24 @@ func (s *search) refine(near []bounded) {
 			}
 		}
 		p, r := s.backlog.at(c)
-		if code := r.fine.Load(); code != nil && r.vector.Load() == nil {
-			near[i] = boundedRow(s.fineBound(r, unsafe.Slice(code, s.v.c.fineBytes()), p.at), c.row(), c.accepted())
+		code := p.packedFine(int(s.backlog.rows[c.row()].row), s.v.c)
+		if own := r.fine.Load(); own != nil {
+			code = unsafe.Slice(own, s.v.c.fineBytes())
+		}
+		if code != nil && r.vector.Load() == nil {
+			near[i] = boundedRow(s.fineBound(r, code, p.at), c.row(), c.accepted())
 		}
 	}
 	slices.Sort(near)
+}
+
+// packedFine returns the fine code that the i-th row of a list has from its pack, or nil.
+func (l *list) packedFine(i int, c *coder) []byte {
+	size := c.fineBytes()
+	if len(l.fine) <= i*size || binary.LittleEndian.Uint32(l.fine[i*size:]) == 0 {
+		return nil
+	}
+	return l.fine[i*size:][:size]
 }
 
 // KeepFineCodes caches the fine codes of entries that were just applied. A backfill calls it instead

@@ -83,6 +83,16 @@ type row struct {
 	transient bool // it was read for one search, so nothing is cached for it
 }
 
+// detached returns a row that outlives the buffer which a transient one may lie in.
+func (r *row) detached() *row {
+	if !r.transient {
+		return r
+	}
+	own := member{r.created, r.list, r.square}.fill(newRow([]byte(r.key)))
+	own.transient = true
+	return own
+}
+
 // newRow makes a row with a copy of its key. A short one lies right behind it: the collector then has
 // half as many places to go to.
 func newRow(key []byte) *row {
@@ -134,6 +144,7 @@ type list struct {
 	ids     []uint32       // of the rows, for memos
 	codes   []uint64       // in groups, see package distance; nil: in the store alone
 	factors []float32      // the same
+	fine    []byte         // the packed fine codes of its first rows; zeros for a row without
 	dead    int            // rows that were deleted or moved
 	squares float64        // sum of the rows' squared distances to the centre, these among them
 	widest  float64        // the greatest of them
@@ -142,6 +153,8 @@ type list struct {
 
 	changes  *event // those after this version; nil if the list is in no ListStore
 	written  uint64 // the last change that wrote to it there
+	packed   bool   // it has a pack there
+	delta    int    // changes since it was packed, or made
 	evicted  bool   // rows has only the deleted ones, without codes
 	unread   int    // the live rows of an evicted list
 	readFrom uint64 // the batch of the evicted version, in one that differs from it only by being resident

@@ -13,10 +13,11 @@ import (
 
 // ListStore is an ordered key-value space that belongs to one index on one node.
 type ListStore interface {
-	// Set and Delete buffer a change and copy their arguments. The owner stores the changes
+	// Set, Delete and DeleteRange buffer a change and copy their arguments. The owner stores the changes
 	// atomically with the ops that caused them, and then calls [Index.Stored].
 	Set(key, value []byte)
 	Delete(key []byte)
+	DeleteRange(from, before []byte)
 	// Entry returns the newest stored version of an entry at or below a time. Its value is valid
 	// until the next call. Only [Index.Apply] calls it.
 	Entry(key []byte, at uint64) (op Op, ok bool, err error)
@@ -29,12 +30,12 @@ type ListStore interface {
 // The first bytes of the keys in a ListStore.
 const (
 	tagChanged   = 'c' // View.changed
-	tagDirectory = 'd' // by list: its live rows, the sum of their squares, the greatest square
-	tagMember    = 'm' // by list and row: the time and the code of a live entry
+	tagDirectory = 'd' // by list: its live rows, the sum of their squares, the greatest square, its delta
+	tagMember    = 'm' // by list and row: the time and the code of a live entry; or the list's pack
 )
 
 const (
-	directoryBytes = 8 + 8 + 8
+	directoryBytes = 8 + 8 + 8 + 4 + 1
 	changedStep    = 64 // View.changed is stored when it has moved by so many
 )
 
@@ -98,7 +99,7 @@ func (x *Index) StoreLists(store ListStore) (done bool, err error) {
 			}
 		}
 		mine := c.own(l.number)
-		mine.changes, mine.written = new(event), x.mu.batch
+		mine.changes, mine.written, mine.delta = new(event), x.mu.batch, l.size()
 		for i, r := range l.rows {
 			if r.deleted.Load() == Never {
 				c.v.disk.setMember(r, l.codeOf(i, x.c.size/64))
@@ -127,6 +128,7 @@ func (x *Index) OpenLists(store ListStore) error {
 		l := c.own(binary.BigEndian.Uint32(key))
 		l.evicted, l.unread = true, int(le.Uint64(value))
 		l.squares, l.widest = math.Float64frombits(le.Uint64(value[8:])), math.Float64frombits(le.Uint64(value[16:]))
+		l.delta, l.packed = int(le.Uint32(value[24:])), value[28] != 0
 		c.v.evicted++
 		return nil
 	})
@@ -166,17 +168,23 @@ func (d *disk) setMember(r *row, k code) {
 	d.Set(d.key, d.value)
 }
 
-// saveList writes the directory record of a list.
+// saveList writes the directory record of a change's own list. An empty one leaves no pair.
 func (d *disk) saveList(l *list) {
 	d.key = listPrefix(d.key[:0], tagDirectory, l.number)
 	if l.size() <= 0 {
-		d.Delete(d.key)
+		if d.Delete(d.key); l.packed {
+			d.clear(l.number, l.number)
+		}
+		l.packed, l.delta = false, 0
 		return
 	}
 	le := binary.LittleEndian
 	d.value = le.AppendUint64(d.value[:0], uint64(l.size()))
 	d.value = le.AppendUint64(d.value, math.Float64bits(l.squares*float64(l.size())/float64(l.len())))
 	d.value = le.AppendUint64(d.value, math.Float64bits(l.widest))
+	if d.value = append(le.AppendUint32(d.value, uint32(min(l.delta, math.MaxInt32))), 0); l.packed {
+		d.value[directoryBytes-1] = 1
+	}
 	d.Set(d.key, d.value)
 }
 
@@ -201,7 +209,11 @@ func (c *change) arrive(l *list, r *row, k code) {
 func (c *change) depart(r *row) {
 	if l, d := c.own(r.list), c.v.disk; l.changes != nil {
 		d.key = append(listPrefix(d.key[:0], tagMember, r.list), r.key...)
-		d.Delete(d.key)
+		if l.packed {
+			d.Set(d.key, nil)
+		} else {
+			d.Delete(d.key)
+		}
 		d.unstored[r.key] = member{}
 		l.record(r.key, member{r.created, r.list, r.square}, c.x.mu.batch)
 	}

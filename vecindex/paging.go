@@ -1,12 +1,13 @@
 package vecindex
 
 import (
-	"encoding/binary"
 	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
 )
 
 // An evicted list keeps only its deleted rows in memory, for older snapshots. A reader gets the live
@@ -24,7 +25,7 @@ type event struct {
 // record appends an event to the chain of a change's own list.
 func (l *list) record(key string, left member, batch uint64) {
 	e := l.changes
-	l.changes, l.written = new(event), batch
+	l.changes, l.written, l.delta = new(event), batch, l.delta+1
 	e.key, e.left = key, left
 	e.next.Store(l.changes)
 }
@@ -37,6 +38,11 @@ const noID = math.MaxUint32
 
 // resident returns a list with all its rows, and reports whether it had to be read.
 func (v *View) resident(l *list) (full *list, read bool, err error) {
+	return v.residentIn(l, new(listBuffer))
+}
+
+// residentIn is resident with a buffer for a list that does not enter the cache.
+func (v *View) residentIn(l *list, b *listBuffer) (full *list, read bool, err error) {
 	if !l.evicted {
 		return l, false, nil
 	}
@@ -46,7 +52,10 @@ func (v *View) resident(l *list) (full *list, read bool, err error) {
 		return now, false, nil
 	}
 	admit := v.admits(l)
-	if full, err = v.readList(l, admit); err != nil {
+	if admit {
+		b = nil
+	}
+	if full, err = v.readList(l, b); err != nil {
 		return nil, true, err
 	}
 	if admit && x.install(l, full) {
@@ -60,29 +69,35 @@ func (v *View) resident(l *list) (full *list, read bool, err error) {
 	return full, true, nil
 }
 
+// refusedPerPacked is refusedPerAdmitted for packed lists, which cost far less to read than to admit.
+const refusedPerPacked = 127
+
 // admits reports whether a list that is about to be read is to stay in the cache. As with vectors, a
 // full cache admits only a few: a list that is read often still gets in.
 func (v *View) admits(l *list) bool {
-	m, bytes := v.x.room.room, int64(l.len())*int64(rowBytes+v.c.size/8+16)
+	m, each, refused := v.x.room.room, rowBytes+v.c.size/8+16, uint32(refusedPerAdmitted)
+	if l.packed {
+		each, refused = each+v.c.packedFineBytes(), refusedPerPacked
+	}
+	bytes := int64(l.len()) * int64(each)
 	if m.Used()-m.vectors.Load()-m.fine.Load()+bytes <= m.limit-m.slack() {
 		return true
 	}
-	return bytes <= m.limit/4 && v.disk.refused.Add(1)%(refusedPerAdmitted+1) == 0
+	return bytes <= m.limit/4 && v.disk.refused.Add(1)%(refused+1) == 0
 }
 
 // readList returns a private copy of an evicted list with the rows that it has in this view, the
-// deleted ones last. Rows that will not be kept share their allocations.
-func (v *View) readList(l *list, keep bool) (*list, error) {
+// deleted ones last. With a buffer, it is valid until that is used again.
+func (v *View) readList(l *list, b *listBuffer) (*list, error) {
 	full, words := *l, v.c.size/64
 	full.evicted, full.unread, full.squares, full.widest = false, 0, 0, 0
-	full.rows, full.ids = make([]*row, 0, l.len()), make([]uint32, 0, l.len())
+	b.lend(&full, l.len(), v.c)
 	none := noCode
 	if l.number >= FirstList {
 		none.bits = make([]uint64, words)
-		full.makeCodes(words, l.len())
 	}
 	if l.unread > 0 {
-		if err := v.readMembers(&full, l.unread, keep); err != nil {
+		if err := v.readMembers(&full, b); err != nil {
 			return nil, err
 		}
 		full.undo(none)
@@ -94,47 +109,84 @@ func (v *View) readList(l *list, keep bool) (*list, error) {
 }
 
 // readMembers adds the stored rows to a private list.
-func (v *View) readMembers(l *list, expected int, keep bool) error {
+func (v *View) readMembers(l *list, b *listBuffer) error {
 	if l.written > v.disk.stored.Load() {
 		v.disk.Wait()
 	}
-	var arena rowArena
-	if !keep {
-		arena = rowArena{make([]row, expected), make([]byte, 0, expected*shortKey)}
-	}
 	bits := make([]uint64, 0, v.c.size/64)
-	err := v.disk.Scan(listPrefix(nil, tagMember, l.number), func(key, value []byte) error {
-		if len(value) < 8 {
-			return ErrCorrupt
-		}
-		number, k, ok := v.c.readEntryTo(bits, value[8:])
+	return v.eachStored(l.number, func(r storedRow) error {
+		number, k, ok := v.c.readEntryTo(bits, r.value[8:])
 		if !ok || number != l.number {
 			return ErrCorrupt
 		}
-		l.add(member{binary.LittleEndian.Uint64(value), number, k.square}.fill(arena.newRow(key)), noID, k)
+		if r.fine != nil {
+			l.fine = append(append(l.fine, make([]byte, len(l.rows)*len(r.fine)-len(l.fine))...), r.fine...)
+		}
+		l.add(member{r.created(), number, k.square}.fill(b.newRow(r.key)), noID, k)
 		return nil
 	})
-	if v.x.room.over() { // its store is no longer maintained, and may be gone
-		return ErrMany
+}
+
+// listBuffer is memory for a list that is read for one use. A search of a large index reads megabytes
+// of those, which would keep the garbage collector busy. A nil buffer allocates.
+type listBuffer struct {
+	list
+	arena []row
+	keys  []byte
+}
+
+// lend gives a private list empty slices with room for so many rows.
+func (b *listBuffer) lend(l *list, rows int, c *coder) {
+	from := new(list)
+	if b != nil {
+		from, b.arena, b.keys = &b.list, slices.Grow(b.arena[:0], rows), slices.Grow(b.keys[:0], rows*shortKey)
 	}
-	return err
+	from.rows, from.ids = slices.Grow(from.rows[:0], rows), slices.Grow(from.ids[:0], rows)
+	l.rows, l.ids = from.rows, from.ids
+	if l.number >= FirstList {
+		from.codes = slices.Grow(from.codes[:0], inGroups(rows)*c.size/64)
+		from.factors = slices.Grow(from.factors[:0], inGroups(rows)*int(distance.Factors))
+		l.codes, l.factors = from.codes, from.factors
+	}
+	if l.packed {
+		from.fine = slices.Grow(from.fine[:0], rows*c.packedFineBytes())
+		l.fine = from.fine
+	}
 }
 
-// rowArena allocates rows that become garbage together.
-type rowArena struct {
-	rows []row
-	keys []byte
-}
-
-func (a *rowArena) newRow(key []byte) *row {
-	if len(a.rows) == 0 || len(key) == 0 {
+func (b *listBuffer) newRow(key []byte) *row {
+	if b == nil || len(b.arena) == cap(b.arena) || len(key) == 0 {
 		return newRow(key)
 	}
-	r := &a.rows[0]
-	a.rows, a.keys = a.rows[1:], append(a.keys, key...)
-	r.key = unsafe.String(&a.keys[len(a.keys)-len(key)], len(key))
+	b.arena, b.keys = b.arena[:len(b.arena)+1], append(b.keys, key...)
+	r := &b.arena[len(b.arena)-1]
+	r.key = unsafe.String(&b.keys[len(b.keys)-len(key)], len(key))
 	return r
 }
+
+// listBuffers are those of a search.
+type listBuffers struct {
+	all        []*listBuffer
+	used, rows int
+}
+
+// bufferedMax is about how many rows a search holds in buffers.
+const bufferedMax = 1 << 15
+
+// take returns a buffer for a list, or nil if that is not evicted.
+func (b *listBuffers) take(l *list) *listBuffer {
+	if !l.evicted {
+		return nil
+	}
+	if b.used == len(b.all) {
+		b.all = append(b.all, new(listBuffer))
+	}
+	b.used, b.rows = b.used+1, b.rows+l.len()
+	return b.all[b.used-1]
+}
+
+// recycle ends the use of all lists in the buffers.
+func (b *listBuffers) recycle() { b.used, b.rows = 0, 0 }
 
 // undo takes back, in a private list that was just read, the changes since its version. A row's first
 // event says what it was then. One that has left gets no code, so a search compares it exactly.
@@ -196,7 +248,7 @@ func (c *change) evict(l *list) {
 	rows, ids, known := l.rows, l.ids, c.x.mu.rows
 	c.v.disk.peak = max(c.v.disk.peak, len(known))
 	live := make([]*row, 0, len(rows))
-	l.rows, l.ids, l.codes, l.factors = nil, nil, nil, nil
+	l.rows, l.ids, l.codes, l.factors, l.fine = nil, nil, nil, nil, nil
 	for i, r := range rows {
 		if r.deleted.Load() != Never {
 			l.rows, l.ids = append(l.rows, r), append(l.ids, ids[i])

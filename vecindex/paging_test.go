@@ -26,7 +26,7 @@ type node struct {
 
 	meanwhile      func() // runs before and after a list is read
 	scans, scanned int
-	lookups        int
+	lookups, packs int
 }
 
 func newNode(tb testing.TB, shape Shape, cache int64) *node {
@@ -56,6 +56,13 @@ func (n *node) Set(key, value []byte) {
 func (n *node) Delete(key []byte) {
 	prefix, rest := splitListKey(key)
 	n.late = append(n.late, func() { delete(n.lists[prefix], rest) })
+}
+
+func (n *node) DeleteRange(from, before []byte) {
+	lo, hi := string(from), string(before)
+	n.late = append(n.late, func() {
+		maps.DeleteFunc(n.lists, func(prefix string, _ map[string][]byte) bool { return lo <= prefix && prefix < hi })
+	})
 }
 
 func (n *node) Entry(key []byte, at uint64) (newest Op, ok bool, _ error) {
@@ -143,6 +150,24 @@ func (n *node) convert() {
 	}
 }
 
+// pack runs one step of packing, and reports whether there was one.
+func (n *node) pack(load Load) bool {
+	if !n.complete {
+		return false
+	}
+	p, err := n.x.NextPacking(load) // other operations may come between
+	if n.check(err); p == nil {
+		return false
+	}
+	meanwhile := n.meanwhile
+	n.meanwhile = nil
+	n.Wait()
+	n.check(p.Store())
+	n.Wait()
+	n.meanwhile, n.packs = meanwhile, n.packs+1
+	return true
+}
+
 // restart opens the index again, by its directory if the conversion was complete.
 func (n *node) restart() {
 	if n.x != nil {
@@ -204,13 +229,15 @@ func (h *history) write(count int, deletes bool) {
 	h.commit(ops...)
 }
 
+func (h *history) load(key string, since uint64) ([]float32, bool, error) {
+	v := h.seen(rowOf(key), since)
+	return v, v != nil, nil
+}
+
 // maintain logs the step that it computed the last time, and computes the next.
 func (h *history) maintain() {
 	h.commit(h.stale...)
-	w, _, err := h.x.Work(func(key string, since uint64) ([]float32, bool, error) {
-		v := h.seen(rowOf(key), since)
-		return v, v != nil, nil
-	})
+	w, _, err := h.x.Work(h.load)
 	h.check(err)
 	h.stale = w.Ops
 }
@@ -253,6 +280,8 @@ func (h *history) step() {
 		h.evict()
 	case 6:
 		h.Wait()
+	case 7:
+		h.pack(h.load)
 	}
 }
 
@@ -281,6 +310,12 @@ func (h *history) audit() {
 			live++
 		}
 	}
+	for prefix, pairs := range h.lists {
+		if prefix[0] == tagMember && len(pairs) > 0 && h.lists[string(tagDirectory)][prefix[1:]] == nil {
+			h.Fatalf("list %x is empty, and has left %d pairs", prefix[1:], len(pairs))
+		}
+	}
+	h.auditFineCodes()
 	codes, vectors := (&model{x: h.x}).taken()
 	if room := h.x.room.room; live != h.x.View().Rows() || codes != room.codes.Load() || vectors != room.vectors.Load() {
 		h.Fatalf("%d rows count as %d, %d bytes of lists as %d, %d bytes of vectors as %d",
@@ -288,9 +323,24 @@ func (h *history) audit() {
 	}
 }
 
+// auditFineCodes holds that some packed fine codes in memory are those of the rows at their places.
+func (h *history) auditFineCodes() {
+	v := h.x.View()
+	for at, l := range v.lists.from(0) {
+		for i := len(l.rows) - 1; i >= 0 && l.fine != nil; i -= 40 {
+			if got := l.packedFine(i, v.c); got != nil {
+				rotated := v.begin(Query{Vector: h.seen(rowOf(l.rows[i].key), l.rows[i].created)}, nil).rotated
+				if !slices.Equal(got, v.c.encodeFine(rotated, v.centre(at))) {
+					h.Fatalf("row %d of list %d has the fine code of another", i, l.number)
+				}
+			}
+		}
+	}
+}
+
 // TestStoredListsAgainstBruteForce holds that exact searches equal brute force at every snapshot and in
-// old views, over writes, maintenance, moves, conversion, eviction and restarts, also when those happen
-// while a list is read.
+// old views, over writes, maintenance, moves, conversion, packing, eviction and restarts, also when those
+// happen while a list is read.
 func TestStoredListsAgainstBruteForce(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -319,11 +369,14 @@ func TestStoredListsAgainstBruteForce(t *testing.T) {
 				}
 				h.meanwhile = h.step
 				h.search(h.x.View(), h.now-min(h.now, uint64(h.random.IntN(2)*h.random.IntN(9))))
+				if h.random.IntN(8) == 0 {
+					h.pack(h.load)
+				}
 				h.meanwhile = nil
 				h.audit()
 			}
-			if h.scanned == 0 {
-				t.Error("no list was read")
+			if h.scanned == 0 || h.packs == 0 && h.cache < 1<<20 {
+				t.Errorf("%d pairs were read, after %d steps of packing", h.scanned, h.packs)
 			}
 		})
 	}

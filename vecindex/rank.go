@@ -13,7 +13,7 @@ type ranked struct {
 	square float32 // squared distance of the centre to the query
 	dot    float32 // inner product of the two
 	spread float32 // see spreadOf; by inner product only
-	rough  bool    // rank is only a lower bound, and square and dot are not set
+	block  bool    // it stands for the lists of a block that are not ranked yet; at and rank are of their least bound
 }
 
 // ranking gives the lists in order, and sorts no more of them than are asked for.
@@ -27,12 +27,12 @@ const roughFrom = 1 << 16
 func (s *search) rank() *ranking {
 	v := s.v
 	r := &s.order
-	s.dots, r.heap = grow(s.dots[:0], len(v.norms)), grow(r.heap[:0], len(v.norms))
-	s.squares, s.taken = grow(s.squares[:0], len(v.norms)), grow(s.taken[:0], len(v.norms))
+	s.dots, s.squares, s.taken = grow(s.dots[:0], v.Lists()), grow(s.squares[:0], v.Lists()), grow(s.taken[:0], v.Lists())
 	clear(s.taken)
 	if len(v.exact) >= roughFrom && s.codes && v.c.Metric != distance.InnerProduct {
 		s.rankRoughly()
 	} else {
+		r.heap = grow(r.heap[:0], v.Lists())
 		distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
 		for i, dot := range s.dots {
 			r.heap[i] = s.ranked(i, dot)
@@ -45,16 +45,38 @@ func (s *search) rank() *ranking {
 	return r
 }
 
-// rankRoughly fills the heap with lower bounds.
+// blockLists is how many consecutive lists share one place in the heap until their turn comes. Of
+// thousands a search needs a few dozen, and a heap of all would cost more than their distances.
+const blockLists = 64
+
+// rankRoughly fills the heap with blocks, and with the lists that have no centre.
 func (s *search) rankRoughly() {
 	v, r := s.v, &s.order
 	distance.SquaresAtLeast(s.squares, s.rotated, v.rough, v.scales, v.norms)
+	r.heap = r.heap[:0]
 	for i, bound := range s.squares {
-		s.dots[i] = float32(math.NaN())
-		if r.heap[i] = (ranked{at: i + int(FirstList), rank: float64(bound), rough: true}); bound != bound {
-			r.heap[i] = s.refined(i)
+		if s.dots[i] = float32(math.NaN()); bound != bound {
+			r.heap = append(r.heap, s.refined(i))
 		}
 	}
+	for first := 0; first < v.Lists(); first += blockLists {
+		if block, ok := s.block(first); ok {
+			r.heap = append(r.heap, block)
+		}
+	}
+}
+
+// block returns what stands in the heap for the block of the i-th list with a centre; ok is false if
+// all its lists are ranked.
+func (s *search) block(i int) (_ ranked, ok bool) {
+	first := i - i%blockLists
+	at, least := -1, float32(math.Inf(1))
+	for j, bound := range s.squares[first:min(first+blockLists, len(s.squares))] {
+		if bound < least && s.dots[first+j] != s.dots[first+j] {
+			at, least = first+j, bound
+		}
+	}
+	return ranked{at: at + int(FirstList), rank: float64(least), block: true}, at >= 0
 }
 
 // refined returns the exact rank of the i-th list with a centre.
@@ -87,17 +109,32 @@ func (s *search) ranked(i int, dot float32) ranked {
 
 // next takes the most promising list that is left for a search.
 func (r *ranking) next(s *search) (ranked, bool) {
+	for len(r.heap) > 0 && r.heap[0].block {
+		i := r.pop().at - int(FirstList)
+		r.push(s.refined(i))
+		if rest, ok := s.block(i); ok {
+			r.push(rest)
+		}
+	}
 	if len(r.heap) == 0 {
 		return ranked{}, false
 	}
-	for r.heap[0].rough {
-		r.heap[0] = s.refined(r.heap[0].at - int(FirstList))
-		r.sink(0)
-	}
+	return r.pop(), true
+}
+
+func (r *ranking) pop() ranked {
 	top, last := r.heap[0], len(r.heap)-1
 	r.heap[0], r.heap = r.heap[last], r.heap[:last]
 	r.sink(0)
-	return top, true
+	return top
+}
+
+func (r *ranking) push(x ranked) {
+	i := len(r.heap)
+	for r.heap = append(r.heap, x); i > 0 && x.rank < r.heap[(i-1)/2].rank; i = (i - 1) / 2 {
+		r.heap[i] = r.heap[(i-1)/2]
+	}
+	r.heap[i] = x
 }
 
 func (r *ranking) sink(i int) {

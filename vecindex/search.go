@@ -136,7 +136,8 @@ type scratch struct {
 	dots    []float32
 	order   ranking
 	backlog backlog
-	levels  []float32 // of one fine code
+	buffers listBuffers // of the backlog's lists, and of the one at hand
+	levels  []float32   // of one fine code
 
 	squares []float32 // of the distances to the centres; lower bounds where dots has NaN
 	taken   []bool    // the lists that the search has come to
@@ -230,7 +231,7 @@ func (s *search) lists() error {
 		if l.len() == 0 {
 			continue
 		}
-		if s.far = s.nearestLeft(i-s.idle, next); s.postpones && (s.mayEnd(next) || len(s.backlog.rows) >= backlogMax) {
+		if s.far = s.nearestLeft(i-s.idle, next); s.postpones && (s.mayEnd(next) || len(s.backlog.rows) >= backlogMax || s.buffers.rows >= bufferedMax) {
 			if err := s.drain(); err != nil {
 				return err
 			}
@@ -320,7 +321,10 @@ func (s *search) visit(l *list, at ranked) error {
 	if !s.codes || !(at.rank > -math.MaxFloat32) {
 		return s.plain(l)
 	}
-	full, read, err := s.v.coded(l)
+	if len(s.backlog.lists) == 0 {
+		s.buffers.recycle()
+	}
+	full, read, err := s.v.codedIn(l, s.buffers.take(l))
 	if err != nil {
 		return err
 	}
@@ -454,7 +458,10 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	// The key is one more place in memory to wait for. While no row is passed over, only those
 	// that are near enough are asked about.
 	ask := s.skips || !ok
-	if !r.visible(s.At) || ask && s.skip(r) {
+	if !r.visible(s.At) {
+		return nil
+	}
+	if r = r.detached(); ask && s.skip(r) {
 		return nil
 	}
 	if !ok {
@@ -462,7 +469,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 		if v, ok, err = s.load(r); !ok || err != nil {
 			return err
 		}
-		if s.postpones {
+		if s.postpones && l.packedFine(i, s.v.c) == nil {
 			s.v.keepFine(r, v)
 		}
 	}

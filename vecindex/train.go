@@ -1,6 +1,7 @@
 package vecindex
 
 import (
+	"math"
 	"math/rand/v2"
 
 	"github.com/heliosdb/helios/centroids"
@@ -9,13 +10,17 @@ import (
 
 // Sizes of lists.
 const (
-	listRows   = 200          // what training and splits aim at
-	splitRows  = 3 * listRows // a longer list is split
+	listRows   = 200          // what training and splits aim at, up to a million rows
+	splitRatio = 3            // a list that is so many times as long is split
 	mergeRows  = listRows / 8 // a shorter one is given up
 	trainLists = 1024         // for which training looks at so many vectors each as it likes to:
 	sampled    = 48
 	sampledMin = 10 // for more lists it looks at fewer, at least at these
 )
+
+// listRowsFor is the size of list that an index of so many rows aims at. It grows with their root from a
+// million on, so that the centres, which stay in memory, and the training sample do too.
+func listRowsFor(rows int) int { return max(listRows, int(math.Sqrt(float64(rows))/5)) }
 
 // TrainRows is how many rows an index has before it has lists: fewer are all compared as
 // they are.
@@ -40,7 +45,7 @@ func (c *coder) train(sample [][]float32, lists int) ([][]float32, error) {
 
 // sampleRows is how many of n rows training for them looks at.
 func sampleRows(n int) int {
-	return max(TrainRows, min(n/listRows, trainLists)*sampled)
+	return max(TrainRows, min(n/listRows, trainLists)*sampled, n/listRowsFor(n)*sampledMin)
 }
 
 // SampleSize returns about how many of n rows Sample chooses.

@@ -21,11 +21,11 @@ const (
 	moveRows   = 1000 // rows that change their lists in one step, at least
 	moveShare  = 64   // and of a long list one in so many, since each step makes it anew
 	moveMost   = 1 << 18
-	splitMost  = 8 * splitRows // rows of the lists that are split in one step, but for the last
-	probes     = 600           // searches that efforts are measured by
-	probeCodes = 1e9           // codes that they may look at together
-	neighbours = 10            // of each
-	certain    = 1.0           // standard errors of their recall that are allowed for
+	splitMost  = 8   // lists that are split in one step, or fewer that are as long
+	probes     = 600 // searches that efforts are measured by
+	probeCodes = 1e9 // codes that they may look at together
+	neighbours = 10  // of each
+	certain    = 1.0 // standard errors of their recall that are allowed for
 )
 
 // Work gives the next step worth doing, or ok = false.
@@ -126,7 +126,7 @@ func (v *View) short() *list {
 			least = l
 		}
 	}
-	if open < 2 || least.size() >= mergeRows || open*listRows < 2*v.Rows() {
+	if open < 2 || least.size() >= mergeRows || open*listRowsFor(v.Rows()) < 2*v.Rows() {
 		return nil
 	}
 	return least
@@ -209,7 +209,7 @@ func (v *View) NewLists(sample [][]float32, rows int) ([]Op, error) {
 }
 
 func (v *View) centresFor(sample [][]float32, rows int) ([][]float32, error) {
-	return v.c.train(sample, max(1, min(rows/listRows, len(sample)/sampledMin)))
+	return v.c.train(sample, max(1, min(rows/listRowsFor(max(rows, v.Rows())), len(sample)/sampledMin)))
 }
 
 // opening makes a list of each centre.
@@ -247,7 +247,7 @@ func (v *View) emptied() (ops []Op) {
 func (v *View) split(load Load) (Work, bool, error) {
 	var centres [][]float32
 	var closed []Op
-	rows := 0
+	rows, splitRows := 0, splitRatio*listRowsFor(v.Rows())
 	for _, l := range v.lists.from(int(FirstList)) {
 		if !l.open || l.size() <= splitRows || v.stuck(l) {
 			continue
@@ -264,7 +264,7 @@ func (v *View) split(load Load) (Work, bool, error) {
 			continue
 		}
 		centres, closed = append(centres, own...), append(closed, v.closing(l))
-		if rows += l.size(); rows >= splitMost {
+		if rows += l.size(); rows >= splitMost*splitRows {
 			break
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/heliosdb/helios/distance"
 )
 
-// TestSampleBounded: training looks at no more vectors than the lists that it makes at once ask for,
-// however many rows there are.
+// TestSampleBounded: training looks at no more vectors than the lists that it makes ask for, whose
+// number grows with the root of the rows.
 func TestSampleBounded(t *testing.T) {
 	const rows = 10_000_000
 	in, chosen := Sample(rows, 1), 0
@@ -17,7 +17,7 @@ func TestSampleBounded(t *testing.T) {
 			chosen++
 		}
 	}
-	if most := trainLists * sampled * 21 / 20; chosen > most {
+	if most := 5 * 3163 * sampledMin * 21 / 20; chosen > most {
 		t.Errorf("%d of %d vectors are read, more than %d", chosen, rows, most)
 	}
 }

@@ -160,14 +160,19 @@ const sampleBytesMin = 64 << 20
 // entryBytes is what training may take for each row beyond the cache, up to as much again.
 const entryBytes = 150
 
+// usualSample is the sample of a million rows. A larger one is drawn only if it fits well in the cache.
+var usualSample = int64(vecindex.SampleSize(1_000_000))
+
 // train creates the first lists by k-means over a sample of the table's rows.
 func (b *backfill) train(ctx context.Context, rows int) error {
 	in := vecindex.Sample(rows, uint64(b.Index))
 	// Training holds the sample twice, mostly in memory that it borrows from the cache.
 	// With too small a sample, most lists would be split right after the backfill.
-	bytes := 2 * 4 * int64(b.x.Shape.Dims) * int64(vecindex.SampleSize(rows))
-	defer b.v.Cache.Reserve(bytes)()
-	share := float64(max(b.v.Cache.Limit()+min(entryBytes*int64(rows), b.v.Cache.Limit()), sampleBytesMin)) / float64(bytes)
+	wanted, each, cache := int64(vecindex.SampleSize(rows)), 2*4*int64(b.x.Shape.Dims), b.v.Cache.Limit()
+	size := min(max(cache+min(entryBytes*int64(rows), cache), sampleBytesMin)/each, usualSample)
+	size = min(max(size, cache*2/3/each), wanted)
+	defer b.v.Cache.Reserve(size * each)()
+	share := float64(size) / float64(wanted)
 	random := rand.New(rand.NewPCG(uint64(b.Index), 2))
 	var sample [][]float32
 	err := b.eachRow(ctx, func() bool { return in() && random.Float64() < share }, func(v storage.Version) error {

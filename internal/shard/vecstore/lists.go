@@ -27,6 +27,14 @@ func headerKey(oid catalog.StorageID) []byte {
 	return binary.BigEndian.AppendUint32([]byte{headerTag}, uint32(oid))
 }
 
+func encodeHeader(s vecindex.Shape) []byte {
+	return binary.LittleEndian.AppendUint32([]byte{byte(s.Metric), byte(s.Order)}, uint32(s.Dims))
+}
+
+func decodeHeader(value []byte) vecindex.Shape {
+	return vecindex.Shape{Metric: distance.Metric(value[0]), Order: vecindex.Order(value[1]), Dims: int(binary.LittleEndian.Uint32(value[2:]))}
+}
+
 // listStore implements vecindex.ListStore. Only Scan and Wait may be called beside the applier.
 type listStore struct {
 	v      *Indexes
@@ -50,6 +58,10 @@ func (l *listStore) prefixed(key []byte) []byte {
 func (l *listStore) Set(key, value []byte) { l.v.derived.Put(l.prefixed(key), value) }
 func (l *listStore) Delete(key []byte)     { l.v.derived.Delete(l.prefixed(key)) }
 func (l *listStore) Wait()                 { l.v.host.PauseApply()() }
+
+func (l *listStore) DeleteRange(from, before []byte) {
+	l.v.derived.DeleteRange(slices.Concat(l.prefix, from), l.prefixed(before))
+}
 
 func (l *listStore) Entry(key []byte, at uint64) (op vecindex.Op, ok bool, err error) {
 	if l.lookup == nil {
@@ -114,27 +126,88 @@ func (v *Indexes) storeLists(ctx context.Context, oid catalog.StorageID) error {
 }
 
 func (v *Indexes) storeSomeLists(o *openIndex) (done bool, err error) {
+	done = true // for an index that is gone
+	err = v.changeLists(o, func() (err error) {
+		if o.lists == nil {
+			o.lists = v.newListStore(o.oid)
+			v.derived.DeleteRange(o.lists.prefix, tablecodec.PrefixEnd(o.lists.prefix))
+		}
+		if done, err = o.index.StoreLists(o.lists); done {
+			v.derived.Put(headerKey(o.oid), encodeHeader(o.index.Shape()))
+		}
+		o.lists.complete = done
+		return err
+	})
+	return done, err
+}
+
+// changeLists runs change between two records and stores what it has buffered, unless the index has
+// been evicted or has failed. An error marks the index as broken.
+func (v *Indexes) changeLists(o *openIndex, change func() error) error {
 	defer v.host.PauseApply()()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.mu.open[o.oid] != o || o.failed() {
-		return true, nil
-	}
-	if o.lists == nil {
-		o.lists = v.newListStore(o.oid)
-		v.derived.DeleteRange(o.lists.prefix, tablecodec.PrefixEnd(o.lists.prefix))
+		return nil
 	}
 	v.touched = append(v.touched, o)
 	defer v.stored()
-	if done, err = o.index.StoreLists(o.lists); done {
-		s := o.index.Shape()
-		v.derived.Put(headerKey(o.oid), binary.LittleEndian.AppendUint32([]byte{byte(s.Metric), byte(s.Order)}, uint32(s.Dims)))
+	err := change()
+	if err != nil { // the applier no longer maintains the lists, so a restart must not open them
+		v.derived.Delete(headerKey(o.oid))
 	}
 	if err = errors.Join(err, o.lists.store.WriteDerived(&v.derived)); err != nil {
 		o.broken.Store(true)
 	}
-	o.lists.complete = done
-	return done, err
+	return err
+}
+
+// packStepsPerPass bounds the packing of one index in a pass, since a step may read thousands of rows.
+const packStepsPerPass = 16
+
+// packLists packs the stored lists of a ready index that have changed much.
+func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index) error {
+	v.mu.Lock()
+	o := v.mu.open[x.StorageID()]
+	due := o != nil && o.lists != nil && o.lists.complete
+	v.mu.Unlock()
+	due = due && o.index.View().State().Ready
+	for steps := 0; due && !o.failed() && ctx.Err() == nil; steps++ {
+		if steps == packStepsPerPass {
+			v.Wake()
+			break
+		}
+		packing, err := nextPacking(o, t, x)
+		if errors.Is(err, vecindex.ErrMany) { // it was evicted meanwhile
+			return nil
+		}
+		if packing == nil || err != nil {
+			return err
+		}
+		if err := v.changeLists(o, packing.Store); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index) (*vecindex.Packing, error) {
+	var versions *storage.Lookup // opened after the lists are read, so that it has all their rows
+	var buf []float32
+	defer func() {
+		if versions != nil {
+			versions.Close() // its reads have reported their errors
+		}
+	}()
+	return o.index.NextPacking(func(key string, at uint64) (_ []float32, ok bool, err error) {
+		if versions == nil {
+			if versions, err = o.lists.store.Lookup(); err != nil {
+				return nil, false, err
+			}
+			buf = make([]float32, x.Shape.Dims)
+		}
+		return vectorAt(versions, t, x, buf, key, at)
+	})
 }
 
 // openStored opens the indexes whose lists are stored. The applier must not be running.
@@ -144,9 +217,7 @@ func (v *Indexes) openStored() error {
 		if len(key) != len(headerKey(0)) || len(value) != headerBytes {
 			return vecindex.ErrCorrupt
 		}
-		o := v.add(catalog.StorageID(binary.BigEndian.Uint32(key[1:])), vecindex.Shape{
-			Metric: distance.Metric(value[0]), Order: vecindex.Order(value[1]), Dims: int(binary.LittleEndian.Uint32(value[2:])),
-		})
+		o := v.add(catalog.StorageID(binary.BigEndian.Uint32(key[1:])), decodeHeader(value))
 		o.lists, o.loading = v.newListStore(o.oid), false
 		o.lists.complete = true
 		close(o.centroids)

@@ -2,6 +2,7 @@ package vecstore
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -13,7 +14,8 @@ import (
 
 // Maintain is the maintenance worker; it runs until the context given to New ends. Every second,
 // and after Wake, it loads the indexes in the catalog, so that a search rarely waits for one, and
-// stores the lists of those that have grown large. On the primary it also starts backfills and reorganizes lists, in small steps that take no locks.
+// stores and packs the lists of those that have grown large. On the primary it also starts backfills
+// and reorganizes lists, in small steps that take no locks.
 func (v *Indexes) Maintain() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -78,10 +80,10 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 			if err := v.storeLists(ctx, x.StorageID()); err != nil {
 				return err
 			}
-			if v.host.Serving() != nil {
-				continue
+			if v.host.Serving() == nil {
+				err = v.maintainIndex(ctx, t, x, ix)
 			}
-			if err := v.maintainIndex(ctx, t, x, ix); err != nil {
+			if err := errors.Join(err, v.packLists(ctx, t, x)); err != nil {
 				return err
 			}
 		}
@@ -168,10 +170,15 @@ func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Inde
 		return nil, false, err
 	}
 	defer versions.Close()
+	return vectorAt(versions, t, x, nil, key, at)
+}
+
+// vectorAt is currentVector with a lookup, and a buffer that may be nil.
+func vectorAt(versions *storage.Lookup, t *tablecodec.Table, x *tablecodec.Index, buf []float32, key string, at uint64) ([]float32, bool, error) {
 	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.StorageID()), key...), hlc.Timestamp(at))
 	if err != nil || !ok {
 		return nil, false, err
 	}
-	vector, _, err := t.StoredVector(x, nil, v.Value)
+	vector, _, err := t.StoredVector(x, buf, v.Value)
 	return vector, vector != nil, err
 }

@@ -1,0 +1,231 @@
+package vecindex
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+)
+
+// A ListStore charges for each pair that it reads. An index that does not fit in the cache therefore
+// keeps the rows of a list in one pair, its pack. The list's other pairs are the delta: rows that have
+// arrived since, and empty values for those that have left. Packing changes no list's content.
+//
+// The code of a short vector has so few bits that a search must read over a hundred rows. Packs of such
+// vectors also have fine codes, which spare most of these reads.
+
+// packKey follows the list in the key of its pack. No row's key begins with it or sorts behind it.
+var packKey = binary.BigEndian.AppendUint32(nil, Meta)
+
+const (
+	// packedFineMax is up to how many dimensions a pack has fine codes. Beyond, they cost more to read
+	// than the rows that they spare.
+	packedFineMax = 256
+	// packShare is the ratio of a list's rows to the changes in its delta below which it is packed again.
+	packShare = 8
+)
+
+// packedFineBytes is the size of a fine code in a pack, 0 if it has none.
+func (c *coder) packedFineBytes() int {
+	if c.size > packedFineMax {
+		return 0
+	}
+	return c.fineBytes()
+}
+
+// storedRow is a live row as a ListStore has it.
+type storedRow struct {
+	key   []byte
+	value []byte // commit time and entry
+	fine  []byte // nil if it has none
+}
+
+func (r storedRow) created() uint64 { return binary.LittleEndian.Uint64(r.value) }
+
+// eachStored calls f with the stored rows of a list, which are valid until it returns.
+func (v *View) eachStored(number uint32, f func(storedRow) error) error {
+	valueBytes := 8 + len(appendEntry(nil, number, code{bits: make([]uint64, v.c.size/64)}))
+	var delta [][]byte
+	var keys []byte // backs delta
+	err := v.disk.Scan(listPrefix(nil, tagMember, number), func(key, value []byte) error {
+		if bytes.Equal(key, packKey) {
+			return unpack(value, valueBytes, delta, v.c.fineBytes(), f)
+		}
+		keys = append(keys, key...)
+		delta = append(delta, keys[len(keys)-len(key):])
+		switch len(value) {
+		case 0:
+			return nil
+		case valueBytes:
+			return f(storedRow{key: key, value: value})
+		}
+		return ErrCorrupt
+	})
+	if v.x.room.over() { // its store is no longer maintained, and may be gone
+		return ErrMany
+	}
+	return err
+}
+
+// unpack calls f with the rows of a pack, except those with some keys. Both ascend.
+func unpack(pack []byte, valueBytes int, except [][]byte, fineBytes int, f func(storedRow) error) error {
+	for len(pack) > 0 {
+		head, n := binary.Uvarint(pack)
+		if n <= 0 || head/2 > uint64(len(pack)) {
+			return ErrCorrupt
+		}
+		value := n + int(head/2)
+		fine := value + valueBytes
+		end := fine + int(head%2)*fineBytes
+		if end > len(pack) {
+			return ErrCorrupt
+		}
+		r := storedRow{key: pack[n:value], value: pack[value:fine]}
+		if end > fine {
+			r.fine = pack[fine:end]
+		}
+		for pack = pack[end:]; len(except) > 0 && bytes.Compare(except[0], r.key) < 0; {
+			except = except[1:]
+		}
+		if len(except) > 0 && bytes.Equal(except[0], r.key) {
+			continue
+		}
+		if err := f(r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func appendPacked(pack []byte, r storedRow) []byte {
+	pack = binary.AppendUvarint(pack, uint64(2*len(r.key)+min(len(r.fine), 1)))
+	return append(append(append(pack, r.key...), r.value...), r.fine...)
+}
+
+// Packing is one step of packing: some lists, and the fine codes that their rows lack.
+type Packing struct {
+	x     *Index
+	lists []uint32
+	fine  map[rowVersion][]byte
+}
+
+// rowVersion names a row's version in a list, which has the same codes for ever.
+type rowVersion struct {
+	key     string
+	created uint64
+	list    uint32
+}
+
+// NextPacking prepares the next step of packing, or returns nil if none is due. It may read many
+// vectors, and holds up nobody. The owner calls it on every node once StoreLists is done.
+func (x *Index) NextPacking(load Load) (*Packing, error) {
+	v := x.published()
+	if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= x.room.room.limit/2 {
+		return nil, nil
+	}
+	p, rows, longest := &Packing{x: x, fine: map[rowVersion][]byte{}}, 0, splitRatio*listRowsFor(v.rows)
+	for _, l := range v.lists.from(int(FirstList)) {
+		if l.open && l.size() > 0 && l.size() <= longest && packShare*l.delta > l.size() {
+			if p.lists, rows = append(p.lists, l.number), rows+l.size(); rows >= storeRows {
+				break
+			}
+		}
+	}
+	if rows == 0 {
+		return nil, nil
+	}
+	return p, p.encode(v, load)
+}
+
+// encode computes the missing fine codes. It reads the rows in the order of their keys.
+func (p *Packing) encode(v *View, load Load) error {
+	for i := 0; i < len(p.lists) && v.c.packedFineBytes() > 0; i++ {
+		err := v.eachStored(p.lists[i], func(r storedRow) error {
+			if r.fine == nil {
+				p.fine[rowVersion{string(r.key), r.created(), p.lists[i]}] = nil
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	rotated := make([]float32, v.c.size)
+	for _, r := range slices.SortedFunc(maps.Keys(p.fine), func(a, b rowVersion) int { return cmp.Compare(a.key, b.key) }) {
+		vector, ok, err := load(r.key, r.created)
+		if err != nil {
+			return err
+		}
+		if at, _ := v.position(r.list); ok && len(vector) == v.c.Dims && v.c.rotate(rotated, vector) {
+			p.fine[r] = v.c.encodeFine(rotated, v.centre(at))
+		}
+	}
+	return nil
+}
+
+// Store replaces the pairs of its lists, as they are by now, with packs. The owner calls it between
+// two records, stores the buffered changes, and calls [Index.Stored]. After an error nothing has changed.
+func (p *Packing) Store() error {
+	x := p.x
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	v, packs := x.published(), map[uint32][]byte{}
+	var numbers []uint32
+	for _, number := range p.lists {
+		if l := v.list(number); l == nil || l.size() == 0 {
+			continue
+		}
+		pack, err := p.pack(v, number)
+		if err != nil {
+			return err
+		}
+		numbers, packs[number] = append(numbers, number), pack
+	}
+	c := x.change()
+	c.clearLists(numbers)
+	for _, number := range numbers {
+		v.disk.Set(append(listPrefix(nil, tagMember, number), packKey...), packs[number])
+		l := c.own(number)
+		if l.packed, l.delta, l.written = true, 0, x.mu.batch; !l.evicted && v.c.packedFineBytes() > 0 {
+			c.evict(l) // it comes back with its fine codes
+		}
+	}
+	c.publish()
+	return nil
+}
+
+// pack encodes the stored rows of a list.
+func (p *Packing) pack(v *View, number uint32) (pack []byte, err error) {
+	var rows []storedRow
+	err = v.eachStored(number, func(r storedRow) error {
+		if r = (storedRow{bytes.Clone(r.key), bytes.Clone(r.value), bytes.Clone(r.fine)}); r.fine == nil {
+			r.fine = p.fine[rowVersion{string(r.key), r.created(), number}]
+		}
+		rows = append(rows, r)
+		return nil
+	})
+	slices.SortFunc(rows, func(a, b storedRow) int { return bytes.Compare(a.key, b.key) })
+	for _, r := range rows {
+		pack = appendPacked(pack, r)
+	}
+	return pack, err
+}
+
+// clearLists deletes the pairs of lists, which ascend, with one range for each run of neighbours.
+func (c *change) clearLists(numbers []uint32) {
+	for len(numbers) > 0 {
+		at, _ := c.v.position(numbers[0])
+		n := 1
+		for n < len(numbers) && numbers[n] == c.v.lists.numbers[at+n] {
+			n++
+		}
+		c.v.disk.clear(numbers[0], numbers[n-1])
+		numbers = numbers[n:]
+	}
+}
+
+// clear deletes the pairs of the lists from first to last.
+func (d *disk) clear(first, last uint32) {
+	d.DeleteRange(listPrefix(nil, tagMember, first), listPrefix(nil, tagMember, last+1))
+}
