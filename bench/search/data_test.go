@@ -35,6 +35,7 @@ var filters = []filter{
 	{"86%", "WHERE kind <> 0", func(id, _ int) bool { return id%7 != 0 }},
 	{"14%", "WHERE kind = 0", func(id, _ int) bool { return id%7 == 0 }},
 	{"14%-jsonb", `WHERE meta @> '{"kind": 0}'`, func(id, _ int) bool { return id%7 == 0 }},
+	{"1%-jsonb", `WHERE meta @> '{"owner": 0}'`, func(id, _ int) bool { return id%100 == 0 }},
 	{"topics", "WHERE topic % 7 = 3", func(_, topic int) bool { return topic%7 == 3 }}, // correlated with the vector
 }
 
@@ -117,7 +118,7 @@ func (d *dataset) fields(id int) [][]byte {
 	for i := range body {
 		body[i] = "etaoinshrdlu cm "[random.Uint64()%16]
 	}
-	meta := fmt.Appendf([]byte{1}, `{"kind": %d, "source": "file-%d.pdf"}`, id%7, id/20)
+	meta := fmt.Appendf([]byte{1}, `{"kind": %d, "owner": %d, "source": "file-%d.pdf"}`, id%7, id%100, id/20)
 	return [][]byte{encodeInt(id), encodeInt(id % 7), encodeInt(topic), body, meta, encodeVector(v)}
 }
 

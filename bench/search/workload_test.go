@@ -4,6 +4,7 @@ package search
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -65,6 +66,13 @@ type result struct {
 
 // run runs count statements from number first on, divided among the clients.
 func (w *workload) run(b *testing.B, first, count int) []result {
+	results, err := w.try(b.Context(), first, count)
+	check(b, err)
+	return results
+}
+
+// try is run for any goroutine.
+func (w *workload) try(ctx context.Context, first, count int) ([]result, error) {
 	results, binaryFormat := make([]result, count), []int16{1}
 	var group errgroup.Group
 	for client, conn := range w.conns {
@@ -72,7 +80,7 @@ func (w *workload) run(b *testing.B, first, count int) []result {
 			for i := client; i < count; i += len(w.conns) {
 				params := w.params(first + i)
 				began := time.Now()
-				rows := conn.PgConn().ExecPrepared(b.Context(), "work", params, binaryFormat, binaryFormat)
+				rows := conn.PgConn().ExecPrepared(ctx, "work", params, binaryFormat, binaryFormat)
 				for rows.NextRow() {
 					results[i].ids = append(results[i].ids, int(binary.BigEndian.Uint64(rows.Values()[0])))
 				}
@@ -84,8 +92,7 @@ func (w *workload) run(b *testing.B, first, count int) []result {
 			return nil
 		})
 	}
-	check(b, group.Wait())
-	return results
+	return results, group.Wait()
 }
 
 // warm runs some rounds that do not count.
