@@ -35,6 +35,15 @@ func awaitStored(t *testing.T, s *Shard, indexes int) {
 	}
 }
 
+// awaitPacked waits until most lists of storedTable are packed.
+func awaitPacked(t *testing.T, s *Shard) {
+	for deadline := time.Now().Add(time.Minute); derivedPairs(t, s, 'i') > 1000; time.Sleep(time.Millisecond) {
+		if s.vectors.Wake(); time.Now().After(deadline) {
+			t.Fatalf("the lists have %d pairs", derivedPairs(t, s, 'i'))
+		}
+	}
+}
+
 const storedTable = `CREATE TABLE v (id int PRIMARY KEY, e vector(3));
 	INSERT INTO v SELECT g, ARRAY[g % 101, g % 89, g % 67]::vector FROM generate_series(1, 3000) g;
 	CREATE INDEX near ON v USING hnsw (e vector_l2_ops)`
@@ -52,6 +61,7 @@ func TestStoredListsLifeCycle(t *testing.T) {
 	}
 	permitted.Store(true)
 	awaitStored(t, db.Shard, 1)
+	awaitPacked(t, db.Shard)
 	s.same("SELECT id FROM v ORDER BY e <-> '[1,1,1]' LIMIT 25")
 	db.sound()
 
@@ -81,6 +91,7 @@ func TestStoredListsAgainstScan(t *testing.T) {
 	s.run(storedTable)
 	db.ready("near")
 	awaitStored(t, db.Shard, 1)
+	awaitPacked(t, db.Shard)
 	if err := db.store().Flush(); err != nil {
 		t.Fatal(err)
 	}
