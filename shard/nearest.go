@@ -41,6 +41,7 @@ type near struct {
 	beside   []bool // need without the index's vector
 	covered  bool   // the primary key has all of those
 	fetched  int    // rows that were read from the store
+	refused  int    // and that the filter has refused
 	loaded   loadedRows
 	versions *storage.Lookup // nil before the first row that may be out of line
 	vector   []float32       // buffer of load
@@ -216,6 +217,9 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
 	found, err := n.find(q, own)
+	if n.among == nil && (err == nil || errors.Is(err, vecindex.ErrMany)) {
+		err = cmp.Or(n.sweepFilter(ctx, q), err)
+	}
 	if errors.Is(err, errAmiss) {
 		n.amiss("")
 		return nil, nil
@@ -345,6 +349,7 @@ func (n *near) accept(h vecindex.Hit) (bool, error) {
 	row := n.shapes.shape(unit)
 	pass, err := n.filter(row)
 	if !pass || err != nil {
+		n.refused++
 		return false, err
 	}
 	n.shapes.keep()

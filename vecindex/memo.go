@@ -12,6 +12,12 @@ type Memo struct {
 	memoKey
 	// Two bits for each row: whether it is known, and whether it holds.
 	words []atomic.Uint64
+
+	credit atomic.Int64 // rows that the next sweep may scan
+	sweep  struct {
+		sync.Mutex
+		from string
+	}
 }
 
 type memoKey struct {

@@ -1,0 +1,81 @@
+package shard
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// sweepPassingMax is the number of matching rows at which a sweep ends, because it holds their keys.
+const sweepPassingMax = 1 << 15
+
+// filterSweep evaluates the filter of a search for a range of rows, for the index's memo.
+type filterSweep struct {
+	*scan
+	shapes *shaper               // of the filter's columns
+	skip   func(key string) bool // rows for which the index does not answer
+
+	from, before string          // the range that it has covered; "" is no bound
+	unrefused    map[string]bool // true for rows that pass, false for those that made the filter fail
+}
+
+// sweepFilter lets the index have a part of the table swept, if searches have wasted enough reads.
+func (n *near) sweepFilter(ctx context.Context, q vecindex.Query) error {
+	return n.view.Sweep(q.Memo, q.At, min(n.fetched, n.refused), func(from string, rows int) (string, func(string) (bool, bool), error) {
+		var attrs []int
+		plan.Walk(n.n.Filter, func(e plan.Expr) bool {
+			if column, ok := e.(*plan.Column); ok {
+				attrs = append(attrs, n.n.Attrs[column.Index])
+			}
+			return true
+		})
+		s := &filterSweep{
+			scan: n.scan, shapes: newShaper(n.t, n.n.Attrs, n.t.ColumnsOf(nil, attrs)), skip: q.Skip, from: from, unrefused: map[string]bool{},
+		}
+		err := cmp.Or(s.run(ctx, rows), n.s.r.check(), n.s.kept(n.units)) // a row that has vanished would count as refused
+		return s.before, s.verdict, err
+	})
+}
+
+// run scans up to so many rows.
+func (s *filterSweep) run(ctx context.Context, rows int) error {
+	prefix := tablecodec.TablePrefix(s.t.Rel.StorageID())
+	for _, r := range s.unitRanges() {
+		lo := max(string(r.lo), string(prefix)+s.from)
+		if lo >= string(r.hi) {
+			continue
+		}
+		it := s.s.view().Summaries(s.t.SummariesFor(s.shapes.need)).Scan([]byte(lo), r.hi, false)
+		it.Heed(ctx)
+		var err error
+		for ; err == nil && s.before == "" && it.Next(); rows-- {
+			row := it.Row()
+			key := row.Key[len(prefix):]
+			if rows <= 0 || len(s.unrefused) == sweepPassingMax {
+				s.before = string(key)
+			} else if r.wanted != nil && !r.wanted(row.Key) {
+				continue
+			} else if _, err = s.shapes.decode(row); err == nil {
+				// An error of the filter is for the search that reaches the row.
+				if pass, failed := s.filter(s.shapes.shape(tablecodec.UnitOfRowKey(row.Key))); pass || failed != nil {
+					s.unrefused[string(key)] = failed == nil
+				}
+			}
+		}
+		if err = cmp.Or(err, it.Err(), it.Close()); err != nil || s.before != "" {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *filterSweep) verdict(key string) (known, holds bool) {
+	if key < s.from || s.before != "" && key >= s.before || s.skip(key) {
+		return false, false
+	}
+	holds, found := s.unrefused[key]
+	return holds || !found, holds
+}

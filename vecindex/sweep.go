@@ -1,0 +1,45 @@
+package vecindex
+
+// A search with a selective condition reads many rows only to refuse them. A sequential scan answers
+// the condition some fifty times more cheaply per row. So once the searches with one condition have
+// wasted as much as a scan of a part of the table costs, one of them sweeps that part into their memo.
+// A condition that never comes again costs at most twice what it did.
+
+const (
+	// sweptPerRead is how many rows a scan gets through in the time of one scattered read.
+	sweptPerRead = 50
+	// sweepParts is in how many steps a table is swept, at most. Each one looks at all rows in memory.
+	sweepParts = 8
+)
+
+// Sweeper evaluates a condition for up to so many rows in key order, from a key on and at the snapshot of
+// a search. It returns the key to go on from, "" at the end, and what it has found out by key.
+type Sweeper func(from string, rows int) (next string, verdict func(key string) (known, holds bool), err error)
+
+// Sweep notes that a search at a snapshot has read rows that its condition refused, and sweeps if that
+// is due. The memo, which may be nil, must be of this view.
+func (v *View) Sweep(m *Memo, at uint64, wasted int, sweep Sweeper) error {
+	if m == nil || wasted == 0 || 2*v.evicted > v.lists.len() { // a memo knows only rows in memory
+		return nil
+	}
+	if m.credit.Add(int64(wasted)*sweptPerRead) < int64(v.rows/sweepParts) || !m.sweep.TryLock() {
+		return nil
+	}
+	defer m.sweep.Unlock()
+	next, verdict, err := sweep(m.sweep.from, int(m.credit.Swap(0)))
+	if err != nil {
+		return err
+	}
+	m.sweep.from = next
+	for _, l := range v.lists.from(0) {
+		for i, r := range l.rows {
+			if known, _ := m.get(l.ids[i]); known || !r.visible(at) {
+				continue
+			}
+			if known, holds := verdict(r.key); known {
+				m.set(l.ids[i], holds)
+			}
+		}
+	}
+	return nil
+}
