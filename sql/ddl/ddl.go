@@ -141,6 +141,7 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := (partitioner{a}).guard(stmt); err != nil {
 		return Change{}, err
 	}
+	a.change.Tag = FixedTag(stmt)
 	if err := a.apply(stmt); err != nil {
 		return Change{}, err
 	}
@@ -201,7 +202,6 @@ func newApplier(cat *catalog.Catalog, env Env) (*applier, error) {
 }
 
 func (a *applier) apply(stmt sql.Statement) error {
-	a.change.Tag = FixedTag(stmt)
 	switch s := stmt.(type) {
 	case sql.RoutineStatement:
 		return a.applyRoutine(s)
