@@ -91,6 +91,19 @@ func TestDeleteBesidePartitionBackfill(t *testing.T) {
 	})
 }
 
+// TestWriteBesideBackfillWithoutKey is a shrunk history. The subscriber computes the default itself, so
+// it would find no row by the old values of the transaction's writes.
+func TestWriteBesideBackfillWithoutKey(t *testing.T) {
+	t.Parallel()
+	const add = "ALTER TABLE t ADD c int DEFAULT (random() * 0 + 6)::int"
+	runHistory(t, startPostgres(t).Config(), histories.History{
+		Sharded:   true,
+		Followers: []histories.Follower{histories.Subscriber, histories.Pipeline},
+		Setup:     []string{"CREATE TABLE t (id int, s serial); ALTER TABLE t REPLICA IDENTITY FULL", "INSERT INTO t (id) SELECT generate_series(1, 9)"},
+		Steps:     []histories.Step{{Kind: histories.SQL, Schema: add, Text: add + "; DELETE FROM t WHERE id = 1; UPDATE t SET c = 7 WHERE id = 2"}},
+	})
+}
+
 // historyRule says where a fault shows: with a follower, when one side deletes rows of a table while
 // the other runs a definition of it that contains a text.
 type historyRule struct {

@@ -106,8 +106,11 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 			continue
 		}
 		d.Defaults = append(d.Defaults, computedDefaults(old, rel)...)
-		if before.Database().Region == nil {
-			d.Defaults = append(d.Defaults, unfilledColumns(old, rel, change.Then)...)
+		if unfilled := unfilledColumns(old, rel, change.Then); unfilled != nil {
+			d.Backfilled = append(d.Backfilled, rel.OID)
+			if before.Database().Region == nil {
+				d.Defaults = append(d.Defaults, unfilled...)
+			}
 		}
 		if unitClass(old) != unitClass(rel) && old.StorageID() == rel.StorageID() {
 			relocated = append(relocated, types.OID(rel.StorageID()))

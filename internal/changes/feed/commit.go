@@ -28,7 +28,9 @@ type Commit struct {
 	// Rewritten are those of Truncated whose rows were only converted or given another key. Their
 	// truncation and inserts are no changes for a consumer that has its own table definitions.
 	Rewritten []types.OID
-	Marks     []Mark // that changed
+	// Backfilled are tables without a primary key that got new columns. Each of their rows has a change.
+	Backfilled []types.OID
+	Marks      []Mark // that changed
 
 	tables map[types.OID]*tablecodec.Table // compiled for Catalog
 	memory exec.Memory
@@ -73,8 +75,9 @@ func (c *Commit) read(ctx context.Context, m *merger, database types.OID) error 
 			return err
 		} else if database == 0 || d.Database == database {
 			truncated = append(truncated, slices.DeleteFunc(slices.Clone(d.Emptied), func(oid types.OID) bool { return slices.Contains(d.Rewritten, oid) })...)
+			c.Backfilled = append(c.Backfilled, d.Backfilled...)
 			if emptied = append(emptied, d.Emptied...); d.Statement != "" {
-				d.Relocated, d.Rewritten = nil, nil
+				d.Relocated, d.Rewritten, d.Backfilled = nil, nil, nil
 				c.Definitions = append(c.Definitions, d)
 			} else if last := len(c.Definitions) - 1; last >= 0 { // the rest of an ALTER TABLE
 				c.Definitions[last].Defaults = append(c.Definitions[last].Defaults, d.Defaults...)
@@ -131,7 +134,7 @@ func (c *Commit) readRows(ctx context.Context, m *merger) error {
 			}
 			if equal, err := sameRow(table, it.Old, it.New); err != nil {
 				return err
-			} else if equal {
+			} else if equal && !slices.Contains(c.Backfilled, oid) {
 				continue
 			}
 		}

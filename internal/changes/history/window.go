@@ -70,6 +70,8 @@ type Definition struct {
 	// Rewritten are those of Emptied that the statement filled again with their rows. A row item of
 	// such a table has an empty Old if the transaction has also written or deleted the row.
 	Rewritten []types.OID `json:"rewritten,omitempty"`
+	// Backfilled are the tables without a primary key in whose every row the statement fills new columns.
+	Backfilled []types.OID `json:"backfilled,omitempty"`
 	// Defaults are the values that existing rows got for added columns, where replaying the
 	// statement could compute others.
 	Defaults []Default `json:"defaults,omitempty"`

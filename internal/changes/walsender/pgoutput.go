@@ -111,7 +111,11 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	if err := p.sendMessages(c); err != nil {
 		return err
 	}
-	if err := p.truncate(ctx, c); err != nil {
+	replaced, err := p.replacedTables(ctx, c)
+	if err == nil {
+		err = p.truncate(ctx, c, slices.Concat(c.Truncated, replaced))
+	}
+	if err != nil {
 		return err
 	}
 	var table *publishedTable
@@ -121,9 +125,12 @@ func (p *pgoutput) commit(ctx context.Context, c *feed.Commit) error {
 	}
 	maySplit := func(rel *catalog.Relation) bool { // only if the subscriber would get both halves, and the update
 		t, _ := p.table(ctx, rel) // wanted reports the error
-		return t != nil && t.filters[feed.Insert] != nil && t.filters[feed.Update] != nil && t.filters[feed.Delete] != nil
+		return t != nil && t.publishesAllWrites()
 	}
-	err := p.eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+	err = p.eachRow(ctx, c, wanted, maySplit, func(lsn uint64, ch feed.Change, before, after types.Row) error {
+		if slices.Contains(replaced, table.as.OID) {
+			ch.Op, before = feed.Insert, nil // a deleted row then passes no filter
+		}
 		op, err := table.filtered(ch.Op, before, after)
 		if err != nil || op == 0 {
 			return err
@@ -223,14 +230,45 @@ func (p *pgoutput) marksOf(c *feed.Commit) []feed.Mark {
 	return slices.SortedFunc(maps.Values(p.marks), func(a, b feed.Mark) int { return cmp.Compare(a.Sequence, b.Sequence) })
 }
 
-func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit) error {
+// replacedTables returns the backfilled tables that are sent as a truncation and inserts, with the
+// ancestors as which they are published. A subscriber finds their rows by all old values, and would find
+// none if it has computed the new columns itself. A publication that omits an operation keeps its
+// updates, because its subscriber may hold rows that the table lacks.
+func (p *pgoutput) replacedTables(ctx context.Context, c *feed.Commit) (oids []types.OID, _ error) {
+	incomplete := func(rel *catalog.Relation) bool {
+		return !rel.Partitioned() && (!slices.Contains(c.Backfilled, rel.OID) || slices.Contains(c.Truncated, rel.OID))
+	}
+	whole := map[types.OID]bool{} // by published table: the commit has all of its rows
+	for _, oid := range c.Backfilled {
+		rel, exists := p.cat.ByOID(oid)
+		if !exists || rel.Partitioned() {
+			continue
+		}
+		t, err := p.table(ctx, rel)
+		if err != nil {
+			return nil, err
+		}
+		if t == nil || t.identity.kind != catalog.IdentityFull || !t.truncates || !t.publishesAllWrites() {
+			continue
+		}
+		if _, known := whole[t.as.OID]; !known {
+			whole[t.as.OID] = !slices.ContainsFunc(append(p.cat.Descendants(t.as), t.as), incomplete)
+		}
+		if whole[t.as.OID] {
+			oids = append(oids, oid, t.as.OID)
+		}
+	}
+	return oids, nil
+}
+
+func (p *pgoutput) truncate(ctx context.Context, c *feed.Commit, tables []types.OID) error {
 	var oids []byte
 	sent := map[types.OID]bool{}
-	for _, oid := range c.Truncated {
+	for _, oid := range tables {
 		rel, _ := p.cat.ByOID(oid)
 		t, err := p.table(ctx, rel)
 		// As in PostgreSQL, a partition that is sent as its ancestor is truncated only together with that.
-		if err == nil && t != nil && t.truncates && !p.hidesRewrite(c, t) && !sent[t.as.OID] && (t.as == t.rel || slices.Contains(c.Truncated, t.as.OID)) {
+		if err == nil && t != nil && t.truncates && !p.hidesRewrite(c, t) && !sent[t.as.OID] && (t.as == t.rel || slices.Contains(tables, t.as.OID)) {
 			sent[t.as.OID] = true
 			oids, err = binary.BigEndian.AppendUint32(oids, uint32(t.as.OID)), p.describe(c, p.at.first, t)
 		}

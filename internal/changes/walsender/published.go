@@ -25,6 +25,11 @@ type publishedTable struct {
 	as *catalog.Relation // whose name and OID the subscriber sees: rel, or a table of which it is a partition
 }
 
+// publishesAllWrites reports whether inserts, updates and deletes are all published.
+func (t *publishedTable) publishesAllWrites() bool {
+	return t.filters[feed.Insert] != nil && t.filters[feed.Update] != nil && t.filters[feed.Delete] != nil
+}
+
 type rowFilter func(types.Row) (bool, error)
 
 // newPublishedTable returns nil if none of the publications has the table. One that does not exist
