@@ -207,7 +207,7 @@ var layers = map[string]layer{
 	"bench/search":            {10, nil},
 	"bench/page":              {9, nil},
 	"bench/failover":          {10, []string{"bench/page"}},
-	"bench/ratio":             {10, []string{"bench/page", "distance", "internal/test/vectordata"}},
+	"bench/ratio":             {10, []string{"bench/page", "distance", "internal/test/shop", "internal/test/vectordata"}},
 	"internal/test/alone":     {10, below},
 	"internal/test/simtest":   {10, below},
 	"internal/test/clients":   {10, below},

@@ -26,7 +26,7 @@ func items(o options) (list []*item) {
 	list = append(list, updates("router/shards=1", "router")...)
 	list = append(list, queries(o, "router/shards=2", "postgres+standby", "router")...)
 	list = append(list, transfers("router/shards=2"), copies("router/shards=2", "postgres+standby", "router", 0.5, 1.5))
-	return slices.Concat(nearest(o), list, bulkItems())
+	return slices.Concat(nearest(o), list, bulkItems(), plannerItems())
 }
 
 // The pgbench scripts that items share with the headline table.
