@@ -2,6 +2,7 @@ package router_test
 
 import (
 	"encoding/binary"
+	"slices"
 	"strings"
 	"testing"
 
@@ -89,6 +90,16 @@ var everyday = []struct {
 	{"SELECT count(*) FROM folders f, orders o, users u WHERE f.user_id = o.user_id AND o.user_id = u.id AND f.parent = 9 AND u.country = 'c3'", work{100, 50, 3}},
 	{"SELECT p.id, i.qty FROM products p JOIN items i ON i.product_id = p.id ORDER BY p.id, i.id LIMIT 20", work{700, 700, 3}},
 	{"SELECT total FROM orders WHERE status = 'paid' ORDER BY id DESC LIMIT 25 OFFSET 50", work{300, 250, 1}},
+	{"SELECT * FROM (SELECT id, row_number() OVER (ORDER BY id) n FROM orders) s WHERE n BETWEEN 21 AND 40 ORDER BY n", work{200, 150, 1}},
+	{"SELECT user_id FROM orders UNION SELECT id FROM users ORDER BY 1 LIMIT 20", work{1500, 1000, 5}},
+	{"SELECT u.id FROM users u LEFT JOIN orders o ON o.user_id = u.id AND o.total > 990 WHERE o.id IS NULL ORDER BY 1 LIMIT 20", work{1500, 200, 3}},
+	{"SELECT count(*) FROM orders WHERE id = 5 OR user_id IN (SELECT id FROM users WHERE email = 'u77@example.com')", work{30, 20, 3}},
+	{"SELECT o.id, i.id FROM orders o JOIN items i ON i.order_id = o.id OR i.id = o.id WHERE o.id < 9 ORDER BY 1, 2", work{100, 100, 2}},
+	{"SELECT o.id FROM orders o JOIN users u ON u.id = o.user_id WHERE u.email = 'u77@example.com' OR o.id = 5 ORDER BY 1", work{11_000, 1100, 2}},
+	{"SELECT o.id, u.id FROM orders o JOIN users u ON u.id = o.user_id OR u.id = o.id WHERE o.id < 9 ORDER BY 1, 2", work{100, 100, 2}},
+	{"SELECT status, count(*) FROM orders GROUP BY ROLLUP (1) ORDER BY 1", work{10_000, 20, 1}},
+	{`SELECT o.id, i.id FROM orders o JOIN items i ON i.order_id = o.id
+		WHERE o.user_id IN (SELECT user_id FROM orders GROUP BY 1 HAVING sum(total) > 12000 OR user_id = 7) ORDER BY o.created, 2 LIMIT 100`, work{11_000, 3200, 3}},
 	{"SELECT count(DISTINCT user_id) FROM orders", work{10_000, 3000, 1}},
 	{"SELECT sum(total) FROM (SELECT DISTINCT ON (user_id) total FROM orders ORDER BY user_id, created DESC) s", work{10_000, 3000, 1}},
 }
@@ -111,6 +122,31 @@ func TestEverydayWork(t *testing.T) {
 		}
 		if want := plain.must(x.text); got != want || got == "" {
 			t.Errorf("%s returns\n%s\nwant\n%s", x.text, got, want)
+		}
+	}
+}
+
+// TestPagesIgnoreTableSize has pages do little more work at ten times the rows.
+func TestPagesIgnoreTableSize(t *testing.T) {
+	w := newWorld(t, 3)
+	w.counts = true
+	c := w.connect(w.newRouter(1))
+	// Ten users of a country are so few that it is cheaper to start from them. TestEverydayWork bounds this page.
+	pages := slices.DeleteFunc(slices.Clone(shop.Pages), func(s shop.Statement) bool { return s.Name == "newest of a country" })
+	var small []work
+	for _, users := range []int{200, 2000} {
+		c.must("DROP TABLE IF EXISTS users, products, orders, items, folders")
+		for _, text := range shop.Schema(shop.Placement{}, users) {
+			c.must(text)
+		}
+		for i, page := range pages {
+			c.must(page.Text) // resolves the load's commits
+			_, spent := w.workOf(c, page.Text)
+			if len(small) == i {
+				small = append(small, spent)
+			} else if was := small[i]; spent.read > was.read*3/2+50 || spent.sent > was.sent*3/2+50 || spent.trips > was.trips+2 {
+				t.Errorf("%s takes %+v, and %+v at a tenth of the rows:\n%s", page.Name, spent, was, c.must("EXPLAIN (COSTS OFF) "+page.Text))
+			}
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/types"
@@ -12,6 +13,7 @@ import (
 type Breakeven struct {
 	whole  float64      // the cost of reading the table
 	rows   float64      // for one value of each array, without the range
+	seek   float64      // the cost of seeking a value
 	each   float64      // the cost of one of them
 	ranged *tableColumn // nil without statistics on the range's column
 }
@@ -36,7 +38,13 @@ func (a *Access) undecided() bool {
 // withBreakeven returns a scan whose access path is given up if it turns out to cost more than whole.
 func (e *estimator) withBreakeven(s *Scan, whole float64) *Scan {
 	a, out := *s.Access, *s
-	b := &Breakeven{whole: whole, rows: e.rowsPerPrefix(s, &a), each: costRow}
+	b := &Breakeven{whole: whole, rows: e.rowsPerPrefix(s, &a), seek: costSeek, each: costRow}
+	if e.bulky(s) {
+		b.whole *= bulkShare
+	}
+	if e.parts != nil && e.parts(s.Rel, s.Rel.PrimaryKey) > 1 && !a.hasShardKey(s.Rel, math.MaxInt) {
+		b.seek *= typicalShards // the statistics are of the whole table, and each shard seeks all values
+	}
 	if !s.coveredBy(&a) && (a.Index != s.Rel.PrimaryKey || s.Rel.Placement.Ordered && len(a.Prefix) > 0 && !a.unique()) {
 		b.each += costFetch
 	}
@@ -77,5 +85,5 @@ func (a *Access) Pays(eval func(Expr) (types.Value, error)) (bool, error) {
 		}
 		share -= 1 - beyond
 	}
-	return seeks*(costSeek+b.rows*max(share, 0)*b.each) < b.whole+breakevenMargin, nil
+	return seeks*(b.seek+b.rows*max(share, 0)*b.each) < b.whole+breakevenMargin, nil
 }

@@ -200,7 +200,9 @@ func (b *broadcaster) travel(n Node) (cost float64) {
 	}
 	if j, ok := n.(*Join); ok && len(j.Keys) > 0 && j.Kind != RightJoin && j.Kind != FullJoin {
 		if left := b.node(j.Left).Rows; left <= float64(max(partnersMost, j.Probes)) {
-			return b.travel(j.Left) + costAsk + (left+b.node(j).Rows)*costTravel
+			byKeys := *j
+			byKeys.Cond = nil // the router tests it
+			return b.travel(j.Left) + costAsk + (left+b.node(&byKeys).Rows)*costTravel
 		}
 	}
 	for _, in := range n.Inputs() {

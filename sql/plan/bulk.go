@@ -12,6 +12,9 @@ const (
 	bulkWidthMax = 512
 )
 
+// bulkShare is what reading a table as columns costs, relative to reading it as rows.
+const bulkShare = 0.6
+
 // bulky reports whether a table is worth the buffers of a scan by columns.
 func (e *estimator) bulky(s *Scan) bool {
 	rows, bytes, known := e.tableRows(s.Rel)

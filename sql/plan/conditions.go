@@ -1,6 +1,11 @@
 package plan
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/heliosdb/helios/types"
+)
 
 // factorConditions rewrites the disjunctions in a plan's conditions so that joins and scans can use
 // their parts.
@@ -169,6 +174,82 @@ func reduceOuterJoins(n Node, conds []Expr, from int) Node {
 	return &c
 }
 
+// unmatchedOnly returns the anti join that stands for a left join of which conds keep only the rows without
+// a match, and the other conditions. It returns nil for any other join.
+func unmatchedOnly(n *Join, conds []Expr) (Node, []Expr) {
+	if n.Kind != LeftJoin || n.Lateral || fixed(n.Cond) {
+		return nil, nil
+	}
+	width := len(n.Left.Cols())
+	tests, rest := split(conds, func(e Expr) bool {
+		test, ok := e.(*IsNull)
+		if !ok || test.Not {
+			return false
+		}
+		c, ok := test.Arg.(*Column)
+		return ok && c.Index >= width && listable(c.Typ.OID) &&
+			(neverNull(n.Right, c.Index-width) || rejectsNulls(&And{n.conditions()}, c.Index, c.Index+1))
+	})
+	if len(tests) == 0 || !Repeatable(n.Right) {
+		return nil, nil
+	}
+	out := passThrough(&Join{Kind: AntiJoin, Left: n.Left, Right: n.Right, Keys: n.Keys, Cond: n.Cond, Columns: n.Left.Cols()})
+	for _, c := range n.Right.Cols() {
+		out.Exprs = append(out.Exprs, nullOf(c.Type))
+	}
+	out.Columns = n.Columns
+	return out, rest
+}
+
+// neverNull reports whether a column of a plan comes unchanged from a NOT NULL column.
+func neverNull(n Node, column int) bool {
+	switch n := n.(type) {
+	case *Scan:
+		return !n.Rel.Virtual && n.Attrs[column] >= 0 && n.Rel.Columns[n.Attrs[column]].NotNull
+	case *Filter:
+		return neverNull(n.Input, column)
+	case *Project:
+		c, ok := n.Exprs[column].(*Column)
+		return ok && neverNull(n.Input, c.Index)
+	}
+	return false
+}
+
+// upToRank returns a window without partitions that ends after the last row number or rank that conds
+// allow. The conditions still have to be applied.
+func upToRank(n *WindowAgg, conds []Expr) Node {
+	if len(n.Partition) > 0 || len(conds) == 0 || !Repeatable(n) {
+		return n
+	}
+	for i, f := range n.Funcs {
+		var r restriction
+		r.add(conjoin(conds), len(n.Input.Cols())+i)
+		last, ok := cmp.Or(r[equalsValue], r[belowValue]).(*Call)
+		if !ok || f.Agg != nil || !sameKey(types.Int8OID, last.Args[1].Type().OID) {
+			continue
+		}
+		var count Expr
+		switch v := last.Args[1].(type) {
+		case *Const:
+			count = bigint(max(v.Value.AsInt(), 0))
+		case *Param:
+			if v.Typ.OID != types.Int8OID {
+				continue
+			}
+			count = &MinMax{Args: []Expr{v, bigint(0)}, Typ: v.Typ}
+		default:
+			continue
+		}
+		switch {
+		case f.Name == "row_number":
+			return &Limit{Input: n, Count: count}
+		case f.Name == "rank" && len(n.Order) > 0 && !slices.ContainsFunc(keyExprs(n.Order), fixed):
+			return &Limit{Input: n, Count: count, Ties: n.Order}
+		}
+	}
+	return n
+}
+
 // uniqueOn reports whether no two rows of a plan have the same values, other than NULL, in some columns.
 func uniqueOn(n Node, columns []int) bool {
 	has := func(i int) bool { return slices.Contains(columns, i) }
@@ -185,6 +266,12 @@ func uniqueOn(n Node, columns []int) bool {
 			}
 		}
 		return uniqueOn(n.Input, below)
+	case *Distinct:
+		keys := n.On
+		if len(keys) == 0 {
+			keys = columnsFrom(n)
+		}
+		return !slices.ContainsFunc(keys, func(e Expr) bool { c, ok := e.(*Column); return !ok || !has(c.Index) })
 	case *Aggregate:
 		for i := range len(n.Group) - n.extra {
 			if !has(i) {

@@ -116,6 +116,10 @@ func onKeys(l, r part, equal func(left, right int) bool) bool {
 // aggregates on the shards, merged in the router.
 func (d *distributor) aggregate(n *Aggregate) part {
 	p := d.part(n.Input)
+	if partial, final := splitGroupingSets(n, p); partial != nil {
+		final.Input = d.pull(p.with(partial))
+		return part{node: final, site: router}
+	}
 	if !p.groups(n) {
 		return d.over(p, n, false)
 	}
@@ -183,6 +187,29 @@ func splitAggregate(n *Aggregate, input Node) (partial, final *Aggregate) {
 		}
 		final.Aggs = append(final.Aggs, merged)
 	}
+	return partial, final
+}
+
+// splitGroupingSets is splitAggregate for GROUPING SETS: shards group by all keys, and the router combines
+// these groups for each set.
+func splitGroupingSets(n *Aggregate, p part) (partial, final *Aggregate) {
+	if n.Sets == nil || len(n.Group) == 0 || len(userAggregates(n)) > 0 {
+		return nil, nil
+	}
+	finest := *n
+	finest.Sets, finest.Aggs = nil, slices.DeleteFunc(slices.Clone(n.Aggs), func(a AggCall) bool { return a.Grouping != nil })
+	if !p.groups(&finest) {
+		return nil, nil
+	}
+	if partial, final = splitAggregate(&finest, p.node); partial == nil {
+		return nil, nil
+	}
+	for i, a := range n.Aggs {
+		if a.Grouping != nil {
+			final.Aggs = slices.Insert(final.Aggs, i, a)
+		}
+	}
+	final.Sets = n.Sets
 	return partial, final
 }
 

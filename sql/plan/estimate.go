@@ -483,6 +483,9 @@ func (e *estimator) tableColumnOf(n Node, x Expr) *tableColumn {
 func (e *estimator) distinct(n Node, i int) float64 {
 	rows := e.node(n).Rows
 	c := e.column(n, i)
+	if set, ok := n.(*SetOp); ok {
+		return min(rows, max(e.distinct(set.Left, i), e.distinct(set.Right, i)))
+	}
 	if c == nil {
 		return min(rows, unknownDistinct)
 	}

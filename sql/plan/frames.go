@@ -67,17 +67,27 @@ func (d *distributor) sendable(e Expr) bool {
 func (s *Scan) foundBy(conds, without []Expr) bool {
 	a := s.Access
 	if a == nil {
-		return false
+		isOr := func(e Expr) bool { _, ok := e.(*Or); return ok }
+		return s.foundByFrame() && slices.ContainsFunc(conds, isOr) && !slices.ContainsFunc(without, isOr) // by a Union
 	}
 	for _, k := range a.Prefix {
 		switch {
-		case slices.Contains(conds, k.source):
+		case k.from(conds):
 			return true
-		case slices.Contains(without, k.source):
+		case k.from(without):
 			return false
 		}
 	}
 	return a.Low != nil && slices.Contains(conds, a.Low.source) || a.High != nil && slices.Contains(conds, a.High.source)
+}
+
+// from reports whether a key condition was taken from one of conds, or collected from its arms.
+func (k KeyCond) from(conds []Expr) bool {
+	list, collected := k.source.(*Or)
+	return slices.ContainsFunc(conds, func(c Expr) bool {
+		or, ok := c.(*Or)
+		return c == k.source || ok && collected && slices.Contains(conjuncts(or.Args[0]), list.Args[0])
+	})
 }
 
 // takes tells whether shards can evaluate expressions over a part. One that reads the frame may run

@@ -88,6 +88,8 @@ func (l *lifter) condition(cond Expr) Expr {
 			list[i] = l.anyOf(s)
 		} else if anyExpr(c, func(x Expr) bool { s, ok := x.(*SubPlan); return ok && !Repeatable(s.Plan) }) {
 			list[i] = l.expr(c)
+		} else {
+			list[i] = l.shortLists(c)
 		}
 	}
 	return conjoin(list)
@@ -96,9 +98,58 @@ func (l *lifter) condition(cond Expr) Expr {
 // anyOf makes x IN (query that locks) a comparison with the array of what the query gives. One
 // that does not lock becomes a join.
 func (l *lifter) anyOf(s *SubPlan) Expr {
-	if s.Kind != AnyPlan || s.Op != "=" || len(s.Left) != 1 || Repeatable(s.Plan) {
+	if !s.isIn() || Repeatable(s.Plan) {
 		return s
 	}
+	return l.inArray(s)
+}
+
+// isIn reports whether a sub-plan is x IN (query) for one column.
+func (e *SubPlan) isIn() bool { return e.Kind == AnyPlan && e.Op == "=" && len(e.Left) == 1 }
+
+// A subquery is sent as a list if it is expected to have at most listRowsMax rows. Its table has at most
+// listTableMax, so that the list fits in a message even if the estimate is wrong.
+const (
+	listRowsMax  = 1000
+	listTableMax = 2_000_000
+)
+
+// shortLists replaces x IN (query) below OR and NOT, where it cannot become a join, by a comparison with
+// the array of its rows, if they are few. Shards can then test it, and an index can serve it.
+func (l *lifter) shortLists(cond Expr) Expr {
+	switch c := cond.(type) {
+	case *And, *Or, *Not:
+		return mapArgs(c, l.shortLists)
+	case *SubPlan:
+		if c.isIn() && len(c.Args) == 0 && !fixed(c.Left[0]) && sameKey(c.Left[0].Type().OID, c.Plan.Cols()[0].Type.OID) && l.short(c.Plan) {
+			return l.inArray(c)
+		}
+	}
+	return cond
+}
+
+// short reports whether a plan returns few short keys of one table, and cannot fail: it will run even if
+// no row needs it.
+func (l *lifter) short(n Node) bool {
+	e := newEstimator(l.b.env.Catalog)
+	e.budget = &l.b.budget
+	ok := typeWidth(n.Cols()[0].Type) < unknownWidth && listable(n.Cols()[0].Type.OID)
+	for below := n; ok; below = below.Inputs()[0] {
+		eachExpr(below, func(x Expr) { ok = ok && leakproof(x) })
+		switch below := below.(type) {
+		case *Project, *Filter:
+		case *Scan:
+			rows, _, known := e.tableRows(below.Rel)
+			return ok && known && !below.Rel.Local() && rows <= listTableMax && e.node(n).Rows <= listRowsMax
+		default:
+			return false
+		}
+	}
+	return false
+}
+
+// inArray returns x IN (query) as a comparison with an array that is computed once, if it can be.
+func (l *lifter) inArray(s *SubPlan) Expr {
 	elem := s.Plan.Cols()[0].Type
 	array := types.ArrayOf(elem.OID)
 	if array == 0 || types.IsArray(elem.OID) {

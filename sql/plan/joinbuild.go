@@ -36,7 +36,7 @@ func (b *joinBuilder) node(j *joined) Node {
 		c.left, c.right, c.lookup = j.right, j.left, nil
 		j = &c
 	}
-	n := &Join{Left: b.node(j.left), Right: b.node(j.right), wantsMerge: j.merge}
+	n := &Join{Left: b.node(j.left), Right: b.node(j.right), wantsMerge: j.merge, Bulk: !j.looksUp && j.left.rows >= bulkRowsMin}
 	keys, match, filter := b.condsOf(j.left.set, j.right.set)
 	for _, k := range keys {
 		n.Keys = append(n.Keys, JoinKey{b.moved(k.Left), b.moved(k.Right), k.Eq})
@@ -110,15 +110,16 @@ func (b *joinBuilder) useLookup(n *Join, j *joined) {
 		}
 	default:
 		first := (n.Kind == SemiJoin || n.Kind == AntiJoin) && n.Cond == nil && !by.batched
+		eachFirst := first && by.firstPays(j.fanout)
 		if first && j.fanout > 1 {
 			by = by.firstMatch(j.fanout)
 		} else if j.left.rows*b.shareRead() >= batchedFrom {
 			by = b.inBatches(by, b.leaves[j.right.set.first()].node, n.Keys)
 		}
 		n.Probe, n.Batched, n.Probes = by.node, by.batched, b.lookupsMax(j.right.path, by)
-		first = first && j.fanout > eachRowFanout
+		n.repeated = first && j.fanout > typicalShards
 		composite := by.keys > 1 && j.left.rows*b.shareRead() > firstPageMin
-		n.eachRow = j.looksUp && !by.batched && b.known && (first || composite)
+		n.eachRow = j.looksUp && !by.batched && b.known && (eachFirst || composite)
 	}
 }
 

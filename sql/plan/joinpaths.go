@@ -121,6 +121,16 @@ func (r *region) stepCost(j *joined, share float64) float64 {
 	return cost
 }
 
+// rank orders the joins of a pipeline: first come those that reject the most rows for their cost. That also
+// bounds the loss if fewer rows pass than estimated, and the pipeline reads on.
+func (r *region) rank(j *joined, share float64) float64 {
+	cost := r.stepCost(j, share)
+	if rejected := j.left.rows - j.rows; rejected > j.left.rows/2 && r.linked(j.left.set, j.right.set) {
+		return -rejected / max(cost, costRow)
+	}
+	return cost
+}
+
 // greedy performs the cheapest join until one set is left.
 func (r *region) greedy() *joined {
 	var sets []*joined
@@ -188,7 +198,7 @@ func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 					first := flow.driver.order[0]
 					r.tryMerge(&j, SortKey{shift(first.Expr, l.from), first.Desc, first.NullsFirst}, flow.share)
 				}
-				if cost := r.stepCost(&j, flow.share); best == nil || cost < least {
+				if cost := r.rank(&j, flow.share); best == nil || cost < least {
 					best, least = new(j), cost
 				}
 			}
@@ -306,8 +316,10 @@ func (r *region) tryLookup(j *joined, left path, share float64, travels, first b
 		return
 	}
 	each, found := by.cost, j.fanout
-	if first && found > 1 && !by.batched && (!travels || found > eachRowFanout) {
+	if first && found > 1 && !by.batched && (!travels || by.firstPays(found)) {
 		each, found = by.costOfFirst(found), 1
+	} else if first && !by.batched { // see distinctPartners
+		found = min(found, typicalShards)
 	}
 	p := left
 	p.total += left.rows * (each + found*costRow)
@@ -322,9 +334,6 @@ func (r *region) tryLookup(j *joined, left path, share float64, travels, first b
 		j.lookup = by
 	}
 }
-
-// eachRowFanout is from how many matches for a left row on a router's semi join asks for only the first.
-const eachRowFanout = 4
 
 // meet returns where two sets are joined.
 func (r *region) meet(kind JoinKind, outer, inner *joined, l link) part {

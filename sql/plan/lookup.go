@@ -24,6 +24,15 @@ func (l *lookup) costOfFirst(matches float64) float64 {
 	return costSeek + max(0, l.cost-costSeek)/matches
 }
 
+// costFrame is what it costs a shard to run a plan for one more frame.
+const costFrame = 0.5
+
+// firstPays reports whether a router should ask for the first match of each left row, instead of for all
+// matches of a batch.
+func (l *lookup) firstPays(matches float64) bool {
+	return matches > 1 && l.cost-l.costOfFirst(matches) > typicalShards*costFrame
+}
+
 // firstMatch returns the lookup for a consumer that reads one of so many rows.
 func (l *lookup) firstMatch(matches float64) *lookup {
 	var expectOne func(Node) Node

@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -76,6 +77,32 @@ func TestPlanningIsCancellable(t *testing.T) {
 			if types.CodeOf(err) != "57014" {
 				t.Fatalf("%s, cancelled after %d checks: %v", shape.Name, checks, err)
 			}
+		}
+	}
+}
+
+// TestManyJoinsAreBounded plans 10 and 20 tables: twice as many take polynomial work, and can be cancelled.
+func TestManyJoinsAreBounded(t *testing.T) {
+	env := plan.Env{Catalog: testCatalog(t), SearchPath: []string{"public"}}
+	for _, join := range []string{" JOIN t t%[1]d ON t%[1]d.id = t%[2]d.id", " JOIN t t%[1]d ON t%[1]d.id = t0.id + %[2]d", " LEFT JOIN t t%[1]d ON t%[1]d.id > t%[2]d.id"} {
+		var work [2]float64
+		for i, tables := range []int{10, 20} {
+			text := "SELECT * FROM t t0"
+			for n := 1; n < tables; n++ {
+				text += fmt.Sprintf(join, n, n-1)
+			}
+			stmt, _ := sql.ParseOne(text + " ORDER BY t0.id LIMIT 5")
+			work[i] = testing.AllocsPerRun(1, func() {
+				if _, err := planForRouter(t.Context(), env, stmt); err != nil {
+					t.Fatal(err)
+				}
+			})
+			if _, err := planForRouter(expiring{t.Context(), new(1)}, env, stmt); types.CodeOf(err) != "57014" {
+				t.Errorf("%s, cancelled: %v", join, err)
+			}
+		}
+		if work[1] > 32*work[0] {
+			t.Errorf("%s: %.0f allocations for 10 tables, %.0f for 20", join, work[0], work[1])
 		}
 	}
 }

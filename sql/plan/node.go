@@ -361,11 +361,14 @@ type (
 		// First, when not 0, is how many left rows are joined before more are read: the consumer is
 		// expected to stop early. Later batches are larger.
 		First int
+		// Bulk reports that many left rows are expected to be hashed.
+		Bulk bool
 		// Order is the order of the left rows, if the result has to keep it.
 		Order []SortKey
 		// Merge, when set, is an order that both inputs have. The join reads them side by side.
 		Merge      *MergeOrder
 		wantsMerge *MergeOrder // what the search has arranged
+		repeated   bool        // of a semi or anti join: the right side has each key several times
 		eachRow    bool        // a router runs Probe on the shards for each left row
 		Columns    []Col
 	}

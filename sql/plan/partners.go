@@ -1,5 +1,7 @@
 package plan
 
+import "slices"
+
 // partnersMost is for how many left rows a router asks shards for the partners of just these.
 const partnersMost = 5000
 
@@ -16,7 +18,7 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 	if len(conds) == 0 {
 		return nil
 	}
-	g := &Gather{Fragment: push(d.budget, right.node, conds), One: right.site == anyShard}
+	g := &Gather{Fragment: distinctPartners(n, push(d.budget, right.node, conds)), One: right.site == anyShard}
 	if right.site == oneShard { // whatever the left rows are
 		g.Rels = right.way()
 	}
@@ -24,6 +26,16 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 		return nil
 	}
 	return g
+}
+
+// distinctPartners has each shard send a key once, where one match decides and the rows have nothing else.
+func distinctPartners(n *Join, rows Node) Node {
+	for i := range rows.Cols() {
+		if !n.repeated || !slices.ContainsFunc(n.Keys, func(k JoinKey) bool { return isColumn(i)(k.Right) }) {
+			return rows
+		}
+	}
+	return &Distinct{Input: rows}
 }
 
 // probeEach looks up the partners of each left row, for many rows in one request. With a key of

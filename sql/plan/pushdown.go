@@ -16,6 +16,9 @@ func push(w *budget, n Node, conds []Expr) Node {
 	case *barrier:
 		return pushBarrier(w, n, conds)
 	case *Join:
+		if anti, rest := unmatchedOnly(n, conds); anti != nil {
+			return push(w, anti, rest)
+		}
 		return pushJoin(w, n, conds)
 	case *Scan:
 		return pushScan(n, conds)
@@ -32,7 +35,7 @@ func push(w *budget, n Node, conds []Expr) Node {
 		return filtered(&Distinct{push(w, n.Input, down), n.On}, above)
 	case *WindowAgg: // whole partitions may be left out
 		down, above := split(conds, func(e Expr) bool { return readsOnlyThese(e, n.Partition) })
-		return filtered(withInputs(n, func(in Node) Node { return push(w, in, down) }), above)
+		return filtered(upToRank(withInputs(n, func(in Node) Node { return push(w, in, down) }).(*WindowAgg), above), above)
 	case *Limit:
 		if n.isFence() && len(conds) > 0 && Repeatable(n.Input) {
 			down, above := split(conds, func(e Expr) bool { return crossesBarrier(e, n.Input) })

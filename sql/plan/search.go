@@ -70,7 +70,11 @@ func choosePaths(root Node, cat *catalog.Catalog, w *budget, o searchOptions) No
 	if o.cursor {
 		out = s.cursor(root)
 	} else {
-		out = s.best(root, allRows).node
+		p := s.best(root, allRows)
+		if _, projects := p.node.(*Project); projects && !p.remote() {
+			p = s.broadcast(p, p.rows/typicalShards)
+		}
+		out = p.node
 	}
 	if o.spread {
 		return out
@@ -158,6 +162,11 @@ func (s *search) operator(n Node, want demand) path {
 	case *SetOp:
 		if n.appends() {
 			return s.unionAll(n, want)
+		}
+		if n.Op == "union" && len(want.order) > 0 && want.few(s.node(n).Rows) { // ordered inputs let it stop early
+			all := *n
+			all.All = true
+			return s.cheaper(s.whole(n), s.best(&Distinct{Input: &all}, want), want)
 		}
 	case *Lock:
 		return s.lock(n, want)
@@ -374,6 +383,8 @@ func (s *search) sort(n *Sort, want demand) path {
 			p = s.broadcast(p, own.rows)
 		}
 		p = s.searchForEach(n, p, own)
+	} else if readsAll && math.IsInf(own.rows, 1) {
+		p = s.broadcast(p, p.rows/typicalShards)
 	}
 	p.sorted = agreed
 	return p

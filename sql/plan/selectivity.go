@@ -132,6 +132,9 @@ func (e *estimator) shareCall(n Node, c *Call) float64 {
 			return 0
 		}
 	}
+	if share, ok := e.shareOfGroups(n, i, known, op); ok {
+		return share
+	}
 	switch op {
 	case "=":
 		return e.shareEqual(t, known)

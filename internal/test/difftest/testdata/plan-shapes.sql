@@ -52,6 +52,32 @@ SELECT id FROM child WHERE (parent, amount) IN ((14, 2), (20, 3), (14, NULL), (N
 SELECT id FROM parent WHERE code IN ('c7', 'c50', 'c599', NULL) ORDER BY id;
 SELECT p.kind, count(*), count(DISTINCT c.amount), sum(p.score) FROM child c JOIN parent p ON p.id = c.parent WHERE p.id < 60 GROUP BY 1 ORDER BY 1;
 
+-- Anti joins written as outer joins, bounds on ranks, short lists, UNION and grouping sets.
+SELECT p.id, c.id, c.tag FROM parent p LEFT JOIN child c ON c.parent = p.id WHERE c.id IS NULL ORDER BY p.id LIMIT 4;
+SELECT count(*), count(c.tag) FROM parent p LEFT JOIN child c ON c.parent = p.id AND c.amount > p.kind WHERE c.parent IS NULL AND c.tag IS NULL;
+SELECT count(*) FROM parent p LEFT JOIN child c ON c.parent = p.id WHERE c.amount IS NULL;
+SELECT count(*) FROM parent p LEFT JOIN child c ON c.parent = p.id OR c.id = p.id WHERE c.parent IS NULL;
+SELECT c.id, p.id FROM child c JOIN parent p ON p.id = c.parent OR p.id = c.amount WHERE c.id < 4 ORDER BY 1, 2;
+SELECT * FROM (SELECT id, row_number() OVER (ORDER BY amount DESC, id) n, count(*) OVER () FROM child) s WHERE n BETWEEN 3 AND 5 ORDER BY n;
+SELECT * FROM (SELECT id, row_number() OVER w n, lead(id, 2) OVER w, sum(id) OVER w FROM child WINDOW w AS (ORDER BY id)) s WHERE n = 2;
+SELECT n, count(*) FROM (SELECT rank() OVER (ORDER BY kind) n FROM parent) s WHERE n < 88 GROUP BY 1 ORDER BY 1;
+SELECT n, count(*) FROM (SELECT dense_rank() OVER (ORDER BY kind) n FROM parent) s WHERE n <= 2 GROUP BY 1 ORDER BY 1;
+SELECT count(*) FROM (SELECT row_number() OVER () n FROM parent) s WHERE n <= -1;
+PREPARE numbered AS SELECT count(*) FROM (SELECT row_number() OVER (ORDER BY id) n FROM parent) s WHERE n <= $1;
+EXECUTE numbered(7);
+EXECUTE numbered(-7);
+EXECUTE numbered(NULL);
+SELECT count(*) FROM child WHERE id = 5 OR parent IN (SELECT id FROM parent WHERE kind = 3);
+SELECT count(*) FROM child WHERE amount NOT IN (SELECT kind FROM parent WHERE id < 7);
+SELECT count(*) FROM child WHERE amount NOT IN (SELECT kind FROM parent WHERE id < 8);
+SELECT count(*) FROM child WHERE amount NOT IN (SELECT kind FROM parent WHERE id < 0);
+SELECT parent FROM child UNION SELECT id FROM parent ORDER BY 1 DESC LIMIT 4;
+SELECT count(*) FROM child c LEFT JOIN (SELECT DISTINCT kind, score FROM parent) p ON p.kind = c.amount;
+SELECT count(*) FROM child c LEFT JOIN (SELECT DISTINCT kind FROM parent) p ON p.kind = c.amount;
+SELECT tag, amount > 5, count(*), grouping(tag), avg(amount), max(id) FROM child GROUP BY ROLLUP (1, 2) ORDER BY 1, 2, 3;
+SELECT tag, count(*), sum(amount), avg(amount) FROM child WHERE id < 0 GROUP BY ROLLUP (1);
+SELECT count(*), sum(c.amount) FROM child c WHERE NOT EXISTS (SELECT FROM child d WHERE d.parent = c.id);
+
 -- A transaction's own writes.
 BEGIN;
 UPDATE parent SET code = 'moved', id = 1000 WHERE code = 'c7';
