@@ -43,9 +43,18 @@ func TestColumns(t *testing.T) {
 		"SELECT count(*), sum(t.a) FROM u JOIN t ON t.id = u.w WHERE u.k = 3",
 		"SELECT count(*) FROM u JOIN t ON t.id = u.w WHERE u.w < 0",
 		"SELECT count(*), sum(t.a), max(note) FROM u JOIN t ON t.id = u.w WHERE true",
+		"SELECT count(*), count(u.k), sum(u.w), max(t.s), min(note) FROM t LEFT JOIN u ON t.a = u.k WHERE true",
+		"SELECT count(*), count(t.id), sum(u.w), max(t.s) FROM u LEFT JOIN t ON t.a = u.k AND t.b = u.w WHERE true",
+		"SELECT count(*), count(u.w) FROM t LEFT JOIN u ON t.a = u.k AND u.w < 0 WHERE coalesce(u.w, t.b) > 1",
+		"SELECT count(*), count(t.id), count(u.w), max(note) FROM t RIGHT JOIN u ON t.a - 70 = u.k WHERE true",
+		"SELECT count(*), max(s) FROM t WHERE EXISTS (SELECT FROM u WHERE u.k = t.a)",
+		"SELECT count(*), max(s) FROM t WHERE NOT EXISTS (SELECT FROM u WHERE u.k = t.a AND u.w % 5 = t.b)",
+		"SELECT count(*), max(note) FROM u WHERE NOT EXISTS (SELECT FROM t WHERE t.a - 70 = u.k)",
 	} {
 		s.expect(q, s.run(rows(q)))
 	}
+	s.expect(`SELECT sum(CASE id WHEN 2 THEN 0.5 WHEN 3 THEN -1.25 WHEN 4 THEN 1e30 ELSE 9223372036854775807 END) FROM t WHERE id < 7`,
+		"1000000000027670116110564327420.25")
 	s.refused("SELECT sum(id / (id - 7)) FROM t", "22012")
 	s.run("ROLLBACK")
 	s.refused("SELECT sum(id / (id - 2501)) FROM t", "22012") // while the scan reads ahead

@@ -15,6 +15,7 @@ type aggregator struct {
 	args   []evaluator
 	typs   []types.Type
 	room   types.Row // see argumentRoom
+	key    []byte    // of the DISTINCT arguments at hand
 	filter evaluator
 	order  *sorter
 	mem    *account  // of whoever has the groups
@@ -108,15 +109,15 @@ func (g *aggregator) add(env *Env, s *state, row types.Row) error {
 	}
 	size := int64(0)
 	if g.call.Distinct {
-		key := string(hashKey(nil, args))
-		if _, ok := s.seen[key]; ok {
+		g.key = hashKey(g.key[:0], args)
+		if _, ok := s.seen[string(g.key)]; ok {
 			return nil
 		}
 		if s.seen == nil {
 			s.seen = make(map[string]struct{})
 		}
-		s.seen[key] = struct{}{}
-		size += int64(len(key)) + 32
+		s.seen[string(g.key)] = struct{}{}
+		size += int64(len(g.key)) + 32
 	}
 	keys, err := g.order.keys(env, row)
 	if err != nil {
@@ -222,7 +223,9 @@ func waitingRow(w keyed) types.Row { return slices.Concat(w.keys, w.row) }
 
 // inOrder calls f for all that waits.
 func (g *aggregator) inOrder(ctx context.Context, s *state, f func(keyed) error) error {
-	slices.SortStableFunc(s.waiting, g.compare)
+	if len(s.runs) > 0 || g.user != nil || g.call.Agg.Name != "count" {
+		slices.SortStableFunc(s.waiting, g.compare)
+	}
 	in := keyedRows(&keyedSlice{rows: s.waiting})
 	if len(s.runs) > 0 {
 		width := len(g.order.exprs)

@@ -23,15 +23,20 @@ func (env *Env) compileAnyAll(e *plan.AnyAll) (evaluator, error) {
 	if fn.Eval == nil {
 		return nil, types.Errorf("0A000", "operator %s is not supported for these types", e.Op)
 	}
-	each := compareEach(fn, all, left, array)
+	each := compareEach(fn, all, env.run.serial && scalarOperators[e.Op], left, array)
 	if _, framed := e.Array.(*plan.Outer); !env.run.once && (framed || plan.OneValue(e.Array)) && comparesKeys(e) {
 		return inSet(all, framed, left, array, each), nil
 	}
 	return each, nil
 }
 
-// compareEach compares with one element after the other.
-func compareEach(fn *builtin.Func, all bool, left, array evaluator) evaluator {
+// compareEach compares with one element after the other. reuse says that the calls may share their
+// arguments, as in operate.
+func compareEach(fn *builtin.Func, all, reuse bool, left, array evaluator) evaluator {
+	var args []types.Value
+	if reuse {
+		args = make([]types.Value, 2)
+	}
 	return func(env *Env, row types.Row) (types.Value, error) {
 		l, err := left(env, row)
 		if err != nil {
@@ -47,7 +52,7 @@ func compareEach(fn *builtin.Func, all bool, left, array evaluator) evaluator {
 				result = types.Null
 				continue
 			}
-			v, err := fn.Eval(env.Builtin, []types.Value{l, r})
+			v, err := fn.Eval(env.Builtin, append(args[:0], l, r))
 			if err != nil {
 				return types.Null, err
 			}

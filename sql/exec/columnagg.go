@@ -3,9 +3,7 @@ package exec
 import (
 	"context"
 	"hash/maphash"
-	"slices"
 
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -19,7 +17,8 @@ type columnAggregate struct {
 	calls  []*columnCall
 	filter []vectorFilter // of the calls, nil for none
 
-	keys    []types.Row // of the groups, in order of their first row
+	keys    []types.Value // of the groups one after another, in order of their first row
+	count   int32         // of the groups
 	values  types.Keeper
 	byInt   map[int64]int32
 	byKey   map[string]int32
@@ -59,6 +58,9 @@ func (env *Env) openColumnAggregate(n *plan.Aggregate) (Rows, error) {
 		h.calls, h.filter = append(h.calls, c), append(h.filter, filter)
 	}
 	in, err := env.openVectors(n.Input)
+	if _, partial := n.Input.(*plan.Gather); partial && len(n.Group) > 0 { // its groups are more compact
+		in = &rowVectors{env: env, n: n.Input}
+	}
 	if in == nil || err != nil {
 		return nil, err
 	}
@@ -89,9 +91,12 @@ type closeOnly struct{ vectors }
 func (closeOnly) Next(context.Context) ([]types.Row, error) { return nil, eof }
 
 func (h *columnAggregate) newGroup(keys types.Row) error {
-	h.keys = appendDoubling(h.keys, keys)
+	h.count++
+	for _, v := range keys {
+		h.keys = appendDoubling(h.keys, h.values.Keep(v))
+	}
 	for _, c := range h.calls {
-		c.groups = appendDoubling(c.groups, c.start())
+		c.groups = appendDoubling(c.groups, callGroup{})
 	}
 	return h.mem.grow(rowSize(keys) + 96 + 96*int64(len(h.calls)))
 }
@@ -199,9 +204,9 @@ func (h *columnAggregate) divide(b *Batch, sel []int32) error {
 		if !ok && h.rest != nil {
 			g = -1
 		} else if !ok {
-			g = int32(len(h.keys))
+			g = h.count
 			h.byKey[string(h.key)] = g
-			if err := h.newGroup(h.values.KeepAll(values)); err != nil {
+			if err := h.newGroup(values); err != nil {
 				return err
 			}
 		}
@@ -214,7 +219,7 @@ func (h *columnAggregate) divideInts(c *types.Column, sel []int32) error {
 	for _, i := range sel {
 		if c.HasNull && c.Nulls[i] {
 			if h.null < 0 && h.rest == nil {
-				h.null = int32(len(h.keys))
+				h.null = h.count
 				if err := h.newGroup(types.Row{types.Null}); err != nil {
 					return err
 				}
@@ -227,7 +232,7 @@ func (h *columnAggregate) divideInts(c *types.Column, sel []int32) error {
 		if !ok && h.rest != nil {
 			g = -1
 		} else if !ok {
-			g = int32(len(h.keys))
+			g = h.count
 			h.byInt[x] = g
 			if err := h.newGroup(types.Row{c.Value(int(i))}); err != nil {
 				return err
@@ -267,11 +272,11 @@ func (h *columnAggregate) note() {
 func (h *columnAggregate) groupRows() Rows {
 	i := 0
 	return &feed{step: func(_ context.Context, emit func(types.Row)) (bool, error) {
-		if i == len(h.keys) {
+		if i == int(h.count) {
 			return true, nil
 		}
 		row := make(types.Row, 0, len(h.by)+len(h.calls))
-		row = append(row, h.keys[i]...)
+		row = append(row, h.keys[i*len(h.by):][:len(h.by)]...)
 		for _, c := range h.calls {
 			v, err := c.result(h.env, i)
 			if err != nil {
@@ -283,256 +288,4 @@ func (h *columnAggregate) groupRows() Rows {
 		emit(row)
 		return false, nil
 	}}
-}
-
-// columnCall is one aggregate call with its groups.
-type columnCall struct {
-	call   plan.AggCall
-	typs   []types.Type
-	arg    vectorExpr // nil for count(*)
-	kind   callKind
-	sign   int // of callBest: 1 for the greatest
-	groups []callGroup
-	mem    *account
-	keeps  bool      // the accumulator keeps its arguments
-	room   types.Row // see argumentRoom
-	values types.Keeper
-	sel    []int32 // that pass the call's FILTER, and their groups
-	of     []int32
-	some   []int32 // without NULLs
-}
-
-// callKind is how a call takes a column.
-type callKind byte
-
-const (
-	callRows   callKind = iota // counts rows
-	callInts                   // sums integers
-	callFloats                 // takes floats one by one
-	callBest                   // keeps the least or greatest value
-	callValues                 // any other: Add for each row
-)
-
-// callGroup is the state of a call over one group: sums of integers and the best value are
-// kept here and told to acc at the end, sums also before they overflow.
-type callGroup struct {
-	acc    builtin.Accumulator
-	bulk   builtin.Bulk
-	sum, n int64
-	best   best
-}
-
-func (env *Env) columnCall(a plan.AggCall, mem *account) (*columnCall, error) {
-	c := &columnCall{call: a, kind: callValues, sign: bestSign(a), mem: mem, room: argumentRoom(a), keeps: slices.Contains(keeping, a.Agg.Name)}
-	for _, x := range a.Args {
-		c.typs = append(c.typs, x.Type())
-	}
-	_, bulk := a.Agg.New(c.typs).(builtin.Bulk)
-	if len(a.Args) == 0 {
-		if bulk {
-			c.kind = callRows
-		}
-		return c, nil
-	}
-	var err error
-	if c.arg, err = env.vectorExpr(a.Args[0]); err != nil {
-		return nil, err
-	}
-	kind := types.ColumnKind(c.typs[0])
-	switch {
-	case !a.Agg.SkipsNull:
-	case a.Agg.Name == "count" && bulk:
-		c.kind = callRows
-	case bulk && kind == types.KindInt && c.typs[0].OID != types.OIDOID:
-		c.kind = callInts
-	case bulk && kind == types.KindFloat:
-		c.kind = callFloats
-	case c.sign != 0:
-		c.kind = callBest
-	}
-	return c, nil
-}
-
-func (c *columnCall) start() callGroup {
-	g := callGroup{acc: c.call.Agg.New(c.typs)}
-	g.bulk, _ = g.acc.(builtin.Bulk)
-	return g
-}
-
-// add takes the rows sel, whose groups are in the same order; nil if there is one group.
-func (c *columnCall) add(env *Env, b *Batch, sel, groups []int32) error {
-	var col *types.Column
-	if c.arg != nil {
-		var err error
-		if col, err = c.arg(b, sel); err != nil {
-			return err
-		}
-	}
-	if groups == nil && c.kind != callValues {
-		return c.addAll(env, col, sel)
-	}
-	for k, i := range sel {
-		if col != nil && col.HasNull && col.Nulls[i] && c.call.Agg.SkipsNull {
-			continue
-		}
-		g := &c.groups[0]
-		if groups != nil {
-			g = &c.groups[groups[k]]
-		}
-		if err := c.addOne(env, g, col, i); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// addAll takes rows of one group.
-func (c *columnCall) addAll(env *Env, col *types.Column, sel []int32) error {
-	if col != nil && col.HasNull {
-		c.some = c.some[:0]
-		for _, i := range sel {
-			if !col.Nulls[i] {
-				c.some = append(c.some, i)
-			}
-		}
-		sel = c.some
-	}
-	g := &c.groups[0]
-	switch {
-	case len(sel) == 0:
-	case c.kind == callRows:
-		g.n += int64(len(sel))
-	case c.kind == callInts:
-		return g.addInts(col.Ints, sel)
-	case c.kind == callFloats:
-		return g.bulk.AddFloats(col.Floats, sel)
-	default:
-		return c.addOne(env, g, col, bestOf(col, sel, c.sign))
-	}
-	return nil
-}
-
-// bestOf gives the row of the least value of a column, of the greatest for sign 1, among rows
-// that are not NULL: of equal ones the last.
-func bestOf(col *types.Column, sel []int32, sign int) int32 {
-	best := sel[0]
-	switch {
-	case col.Kind == types.KindRecord:
-		for _, i := range sel[1:] {
-			if types.Compare(col.Values[best], col.Values[i])*sign <= 0 {
-				best = i
-			}
-		}
-	case col.Kind == types.KindFloat: // a NaN is above all numbers
-		values := col.Floats
-		x := values[best]
-		for _, i := range sel[1:] {
-			y := values[i]
-			if sign > 0 && (y >= x || y != y) || sign < 0 && (y <= x || x != x) {
-				x, best = y, i
-			}
-		}
-	default:
-		values, flip := col.Ints, int64(min(sign, 0)) // the least is the greatest of the complements
-		x := values[best] ^ flip
-		for _, i := range sel[1:] {
-			if y := values[i] ^ flip; y >= x {
-				x, best = y, i
-			}
-		}
-	}
-	return best
-}
-
-func (c *columnCall) addOne(env *Env, g *callGroup, col *types.Column, i int32) error {
-	switch c.kind {
-	case callRows:
-		g.n++
-	case callInts:
-		return g.addInt(col.Ints[i])
-	case callFloats:
-		return g.bulk.AddFloats(col.Floats, []int32{i})
-	case callBest:
-		if more := g.best.take(col.Value(int(i)), c.sign); more != 0 {
-			return c.mem.grow(more)
-		}
-	default:
-		args := c.room
-		if args == nil {
-			args = make(types.Row, len(c.typs))
-		}
-		if col != nil {
-			args[0] = col.Value(int(i))
-		}
-		if c.keeps {
-			args = c.values.KeepAll(args)
-			if err := c.mem.grow(rowSize(args)); err != nil {
-				return err
-			}
-		}
-		return g.acc.Add(env.Builtin, args)
-	}
-	return nil
-}
-
-func (g *callGroup) addInt(x int64) error {
-	sum := g.sum + x
-	if (sum > g.sum) != (x > 0) && x != 0 { // overflow
-		if err := g.tell(); err != nil {
-			return err
-		}
-		sum = x
-	}
-	g.sum = sum
-	g.n++
-	return nil
-}
-
-// addInts adds the integers at rows of a column.
-func (g *callGroup) addInts(column []int64, rows []int32) error {
-	sum, over := g.sum, int64(0)
-	for _, i := range rows {
-		x := column[i]
-		next := sum + x
-		over |= (next ^ sum) & (next ^ x) // negative after an overflow
-		sum = next
-	}
-	if over >= 0 {
-		g.sum, g.n = sum, g.n+int64(len(rows))
-		return nil
-	}
-	for _, i := range rows {
-		if err := g.addInt(column[i]); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// tell tells the accumulator what is kept here.
-func (g *callGroup) tell() error {
-	sum, n := g.sum, g.n
-	g.sum, g.n = 0, 0
-	if n == 0 {
-		return nil
-	}
-	return g.bulk.AddInts(sum, n)
-}
-
-// result ends a group.
-func (c *columnCall) result(env *Env, i int) (types.Value, error) {
-	g := &c.groups[i]
-	switch c.kind {
-	case callRows, callInts:
-		if err := g.tell(); err != nil {
-			return types.Null, err
-		}
-	case callBest:
-		if !g.best.IsNull() {
-			if err := g.acc.Add(env.Builtin, types.Row{g.best.Value}); err != nil {
-				return types.Null, err
-			}
-		}
-	}
-	return g.acc.Result(env.Builtin)
 }

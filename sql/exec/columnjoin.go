@@ -9,7 +9,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// columnJoin is an inner hash join over columns by keys of integers or dates. The right
+// columnJoin is a hash join over columns by keys of integers or dates. The right
 // side is read whole; rows with equal keys are chained in its order.
 type columnJoin struct {
 	env         *Env
@@ -19,10 +19,12 @@ type columnJoin struct {
 	rightKeys   joinKeys
 	cond        vectorFilter
 
-	built bool
-	inner Batch // the right side
-	index hashIndex
-	later [][]int64 // its keys but the first, which these and the hash determine
+	built   bool
+	inner   Batch // the right side
+	index   hashIndex
+	later   [][]int64 // its keys but the first, which these and the code determine
+	matched []bool    // of each right row, in a right join
+	rest    int       // the next right row that may lack a match, once the left side has ended
 
 	mem      account
 	values   types.Keeper // of the right side and of ahead
@@ -42,7 +44,7 @@ type columnJoin struct {
 
 // openColumnJoin starts a join over columns; nil if it is of another kind.
 func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
-	if n.Kind != plan.InnerJoin || n.Lateral || len(n.Order) > 0 || n.First > 0 || len(n.Keys) == 0 ||
+	if n.Kind == plan.FullJoin || n.Kind != plan.InnerJoin && n.Cond != nil || n.Lateral || len(n.Order) > 0 || n.First > 0 || len(n.Keys) == 0 ||
 		slices.ContainsFunc(n.Keys, func(k plan.JoinKey) bool { return !sameNumbers(k.Left.Type(), k.Right.Type()) }) {
 		return nil, nil
 	}
@@ -59,8 +61,11 @@ func (env *Env) openColumnJoin(n *plan.Join) (vectors, error) {
 	if j.cond, err = env.vectorFilter(n.Cond); err != nil {
 		return nil, err
 	}
-	if j.left, err = env.openVectors(n.Left); j.left == nil || err != nil {
+	if j.left, err = env.openVectors(n.Left); j.left == nil && !n.Bulk || err != nil {
 		return nil, err
+	}
+	if j.left == nil {
+		j.left = &rowVectors{env: env, n: n.Left}
 	}
 	if j.right, err = env.openVectors(n.Right); err != nil {
 		return nil, closingVectors(err, j.left)
@@ -90,12 +95,15 @@ func (k *joinKeys) eval(b *Batch, sel []int32) (err error) {
 	return err
 }
 
-// hash returns the hash of a row's keys; null reports that one is NULL.
-func (k *joinKeys) hash(row int32) (hash uint64, null bool) {
-	for _, c := range k.columns {
-		hash, null = hashInt(c.Ints[row]^int64(hash)), null || c.HasNull && c.Nulls[row]
+// code returns the hashIndex code of a row's keys; null reports that one is NULL.
+func (k *joinKeys) code(row int32) (code int64, null bool) {
+	for i, c := range k.columns {
+		if i > 0 {
+			code = int64(hashInt(code))
+		}
+		code, null = code^c.Ints[row], null || c.HasNull && c.Nulls[row]
 	}
-	return hash, null
+	return code, null
 }
 
 // rowVectors returns the rows of any plan as columns. It opens the plan at the first call.
@@ -117,7 +125,8 @@ func (v *rowVectors) next(ctx context.Context) (_ *Batch, _ []int32, err error) 
 	if err != nil {
 		return nil, nil, err
 	}
-	v.batch, v.all = batchOf(v.n.Cols(), rows), counting(v.all, len(rows))
+	v.batch.set(v.n.Cols(), rows)
+	v.all = counting(v.all, len(rows))
 	return &v.batch, v.all, nil
 }
 
@@ -128,15 +137,17 @@ func (v *rowVectors) Close() error {
 	return v.rows.Close()
 }
 
-func batchOf(cols []plan.Col, rows []types.Row) Batch {
-	out := Batch{N: len(rows), Cols: make([]types.Column, len(cols))}
+// set replaces the rows of a batch.
+func (b *Batch) set(cols []plan.Col, rows []types.Row) {
+	if b.N = len(rows); b.Cols == nil {
+		b.Cols = make([]types.Column, len(cols))
+	}
 	for c := range cols {
-		out.Cols[c].Reset(types.ColumnKind(cols[c].Type), len(rows))
+		b.Cols[c].Reset(types.ColumnKind(cols[c].Type), len(rows))
 		for i, row := range rows {
-			out.Cols[c].Set(i, row[c])
+			b.Cols[c].Set(i, row[c])
 		}
 	}
-	return out
 }
 
 // sameNumbers tells whether values of two types are held as integers that compare as they do.
@@ -226,7 +237,7 @@ func (j *columnJoin) nextFound(ctx context.Context) (*Batch, []int32, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	j.out = batchOf(j.n.Cols(), rows)
+	j.out.set(j.n.Cols(), rows)
 	j.all = counting(j.all, j.out.N)
 	return &j.out, j.all, nil
 }
@@ -261,8 +272,15 @@ func (j *columnJoin) next(ctx context.Context) (*Batch, []int32, error) {
 			return nil, nil, err
 		}
 	}
+	if j.n.Kind == plan.SemiJoin || j.n.Kind == plan.AntiJoin {
+		return j.nextDecided(ctx)
+	}
 	for {
-		if err := j.fill(ctx); err != nil {
+		err := j.fill(ctx)
+		if isEOF(err) && j.n.Kind == plan.RightJoin {
+			err = j.fillUnmatched()
+		}
+		if err != nil {
 			return nil, nil, err
 		}
 		j.all = counting(j.all, j.out.N)
@@ -345,8 +363,7 @@ func (j *columnJoin) build(ctx context.Context) error {
 	for {
 		b, sel, err := j.right.next(ctx)
 		if isEOF(err) {
-			j.index.seal()
-			j.note()
+			j.seal()
 			return nil
 		}
 		if err != nil {
@@ -366,7 +383,7 @@ func (j *columnJoin) build(ctx context.Context) error {
 			return err
 		}
 		for _, i := range sel {
-			j.index.add(j.rightKeys.hash(i))
+			j.index.add(j.rightKeys.code(i))
 			for k := range j.later {
 				j.later[k] = append(j.later[k], j.rightKeys.columns[k+1].Ints[i])
 			}
@@ -375,78 +392,4 @@ func (j *columnJoin) build(ctx context.Context) error {
 			return j.byRows(ctx)
 		}
 	}
-}
-
-// note tells EXPLAIN ANALYZE of the table.
-func (j *columnJoin) note() {
-	if a := j.env.actual(j.n); a != nil {
-		a.Hash.Batches, a.Hash.Buckets, a.Hash.Bytes = 1, int64(len(j.index.heads)), j.mem.peak
-	}
-}
-
-// fill joins left rows until the output batch is full or a left batch ends.
-func (j *columnJoin) fill(ctx context.Context) error {
-	leftCols := len(j.n.Left.Cols())
-	for {
-		for len(j.rows) == 0 {
-			var err error
-			if j.waiting, j.rows, err = j.nextLeft(ctx); err != nil {
-				return err
-			}
-			if err = j.leftKeys.eval(j.waiting, j.rows); err != nil {
-				return err
-			}
-		}
-		lefts, rights := j.pairs()
-		if len(lefts) == 0 {
-			continue
-		}
-		j.out.N = len(lefts)
-		if j.out.Cols == nil {
-			j.out.Cols = make([]types.Column, leftCols+len(j.inner.Cols))
-		}
-		for c := range j.out.Cols {
-			if c < leftCols {
-				j.out.Cols[c].Take(&j.waiting.Cols[c], lefts)
-			} else {
-				j.out.Cols[c].Take(&j.inner.Cols[c-leftCols], rights)
-			}
-		}
-		return nil
-	}
-}
-
-// pairs gives the next left rows with their partners.
-func (j *columnJoin) pairs() (lefts, rights []int32) {
-	lefts, rights = j.lefts[:0], j.rights[:0]
-	for ; len(j.rows) > 0; j.rows = j.rows[1:] {
-		i, at := j.rows[0], j.partner
-		if at == noRow {
-			hash, null := j.leftKeys.hash(i)
-			if null {
-				continue
-			}
-			at = j.index.first(hash)
-		}
-		for ; at != noRow && len(lefts) < ColumnBatch; at = j.index.after(at) {
-			if j.sameKeys(i, at) {
-				lefts, rights = append(lefts, i), append(rights, at)
-			}
-		}
-		if j.partner = at; at != noRow {
-			break
-		}
-	}
-	j.lefts, j.rights = lefts, rights
-	return lefts, rights
-}
-
-// sameKeys reports whether a left and a right row with equal hashes have equal keys.
-func (j *columnJoin) sameKeys(left, right int32) bool {
-	for k, values := range j.later {
-		if values[right] != j.leftKeys.columns[k+1].Ints[left] {
-			return false
-		}
-	}
-	return true
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// An Aggregate reads its input as typed columns where it can: scans, filters and inner
+// An Aggregate reads its input as typed columns where it can: scans, filters and
 // hash joins hand batches of columns up to it, and rows are made of its groups alone. All
 // other operators work on rows. What stands here decides nothing that the row operators
 // decide otherwise: values come from the same accumulators, and an expression that has no
@@ -58,7 +58,12 @@ type vectors interface {
 
 // openVectors starts a plan node as an operator over columns; nil if it is none.
 func (env *Env) openVectors(n plan.Node) (v vectors, err error) {
+	if env.Tap != nil && env.Tap.Node == n {
+		return nil, nil
+	}
 	switch n := n.(type) {
+	case *plan.Filter:
+		v, err = env.openColumnFilter(n)
 	case *plan.Scan:
 		v, err = env.openColumnScan(n)
 	case *plan.Join:

@@ -101,24 +101,74 @@ func (c *columnScan) passing(sel []int32) (_ []int32, err error) {
 
 func (c *columnScan) Close() error { return c.in.Close() }
 
-// columnList is a Project that only picks columns.
+// columnFilter is a Filter over columns.
+type columnFilter struct {
+	vectors
+	cond vectorFilter
+	sel  []int32
+}
+
+// openColumnFilter returns nil for a condition with subqueries, which rows prefetch, or with side effects.
+func (env *Env) openColumnFilter(n *plan.Filter) (_ vectors, err error) {
+	plain := true
+	plan.Walk(n.Cond, func(e plan.Expr) bool {
+		switch e := e.(type) {
+		case *plan.SubPlan:
+			plain = false
+		case *plan.Call:
+			plain = plain && e.Fn.Volatility != 'v'
+		}
+		return plain
+	})
+	if !plain {
+		return nil, nil
+	}
+	f := &columnFilter{}
+	if f.cond, err = env.vectorFilter(n.Cond); err != nil {
+		return nil, err
+	}
+	if f.vectors, err = env.openVectors(n.Input); f.vectors == nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+func (f *columnFilter) next(ctx context.Context) (*Batch, []int32, error) {
+	for {
+		b, sel, err := f.vectors.next(ctx)
+		if err == nil {
+			f.sel, err = f.cond(b, sel, f.sel[:0])
+		}
+		if err != nil || len(f.sel) > 0 {
+			return b, f.sel, err
+		}
+	}
+}
+
+// columnList is a Project of columns and constants.
 type columnList struct {
 	vectors
-	from []int
-	out  Batch
+	exprs []vectorExpr
+	out   Batch
 }
 
 func (env *Env) openColumnList(n *plan.Project) (_ vectors, err error) {
-	l := &columnList{out: Batch{Cols: make([]types.Column, len(n.Exprs))}}
 	for _, e := range n.Exprs {
-		c, ok := e.(*plan.Column)
-		if !ok {
+		switch e.(type) {
+		case *plan.Column, *plan.Const:
+		default:
 			return nil, nil
 		}
-		l.from = append(l.from, c.Index)
 	}
-	if l.vectors, err = env.openVectors(n.Input); l.vectors == nil {
+	in, err := env.openVectors(n.Input)
+	if in == nil {
 		return nil, err
+	}
+	l := &columnList{vectors: in, exprs: make([]vectorExpr, len(n.Exprs)), out: Batch{Cols: make([]types.Column, len(n.Exprs))}}
+	for i, e := range n.Exprs {
+		if l.exprs[i], err = env.vectorExpr(e); err != nil {
+			return nil, closingVectors(err, in)
+		}
 	}
 	return l, nil
 }
@@ -129,8 +179,12 @@ func (l *columnList) next(ctx context.Context) (*Batch, []int32, error) {
 		return nil, nil, err
 	}
 	l.out.N = b.N
-	for i, from := range l.from {
-		l.out.Cols[i] = b.Cols[from]
+	for i, f := range l.exprs {
+		c, err := f(b, sel)
+		if err != nil {
+			return nil, nil, err
+		}
+		l.out.Cols[i] = *c
 	}
 	return &l.out, sel, nil
 }

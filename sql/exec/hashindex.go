@@ -1,30 +1,35 @@
 package exec
 
 import (
+	"math"
 	"math/bits"
 	"math/rand/v2"
 	"slices"
 )
 
-// hashIndex finds the rows of a join's right side by the hashes of their keys. Rows are numbered in the
-// order in which they are added, and those of one hash are found in that order.
+// hashIndex finds the rows of a join's right side by a code of their keys: an integer key itself, or else a
+// hash. Rows are numbered in the order in which they are added, and those of one code are found in that order.
+//
+// Codes that lie close together, as serial keys do, address the buckets directly. A bucket then has one
+// code, so a probe reads no row, and ascending keys read neighbouring buckets.
 type hashIndex struct {
-	rows  []hashed
-	heads []int32 // the first row of each bucket; nil until seal
+	codes   []int64
+	keyless []int32 // the rows with a NULL key, which are in no bucket
+
+	// seal sets the rest.
+	heads []int32 // the first row of each bucket
+	next  []int32 // the following row of each row's bucket
+	dense bool
+	least int64 // the code of the first bucket, if dense
 }
 
-type hashed struct {
-	hash uint64
-	next int32 // the following row of the bucket
-}
+const noRow = -1
 
-const (
-	noRow   = -1
-	keyless = -2 // in next: the row has a NULL key, and is in no bucket
-)
+// denseSpread is how many buckets a dense index may have for each row.
+const denseSpread = 4
 
-// hashIndexBytes is what the index needs for a row.
-const hashIndexBytes = 24
+// hashIndexBytes is what the index needs for a row at most.
+const hashIndexBytes = 12 + 4*denseSpread
 
 // intSeed keeps users from choosing keys that share a bucket.
 var intSeed = rand.Uint64()
@@ -36,39 +41,60 @@ func hashInt(n int64) uint64 {
 	return h ^ h>>32
 }
 
-func (x *hashIndex) add(hash uint64, null bool) {
-	next := int32(noRow)
+func (x *hashIndex) add(code int64, null bool) {
 	if null {
-		next = keyless
+		x.keyless = append(x.keyless, int32(len(x.codes)))
 	}
-	x.rows = appendDoubling(x.rows, hashed{hash, next})
+	x.codes = appendDoubling(x.codes, code)
 }
 
 // seal builds the buckets, after the last row.
 func (x *hashIndex) seal() {
-	x.heads = make([]int32, 1<<bits.Len(uint(len(x.rows))))
-	for i := range x.heads {
-		x.heads[i] = noRow
+	x.next = make([]int32, len(x.codes))
+	for _, row := range x.keyless {
+		x.next[row] = noRow
 	}
-	for i := len(x.rows) - 1; i >= 0; i-- {
-		if x.rows[i].next != keyless {
-			head := &x.heads[x.rows[i].hash&uint64(len(x.heads)-1)]
-			x.rows[i].next, *head = *head, int32(i)
+	least, most := int64(math.MaxInt64), int64(math.MinInt64)
+	for row, code := range x.codes {
+		if x.next[row] != noRow {
+			least, most = min(least, code), max(most, code)
+		}
+	}
+	buckets := uint64(1) << bits.Len(uint(len(x.codes)))
+	if span := uint64(most - least); least <= most && span < denseSpread*uint64(len(x.codes)) {
+		x.dense, x.least, buckets = true, least, span+1
+	}
+	x.heads = slices.Repeat([]int32{noRow}, int(buckets))
+	for row := len(x.codes) - 1; row >= 0; row-- {
+		if x.next[row] != noRow {
+			head := &x.heads[x.bucket(x.codes[row])]
+			x.next[row], *head = *head, int32(row)
 		}
 	}
 }
 
-// first returns the first row with a hash, or noRow.
-func (x *hashIndex) first(hash uint64) int32 {
-	return x.from(x.heads[hash&uint64(len(x.heads)-1)], hash)
+// bucket is beyond the last one for a code outside of a dense index.
+func (x *hashIndex) bucket(code int64) uint64 {
+	if x.dense {
+		return uint64(code - x.least)
+	}
+	return hashInt(code) & uint64(len(x.heads)-1)
 }
 
-// after returns the next row with the hash of a row, or noRow.
-func (x *hashIndex) after(row int32) int32 { return x.from(x.rows[row].next, x.rows[row].hash) }
+// first returns the first row with a code, or noRow.
+func (x *hashIndex) first(code int64) int32 {
+	if at := x.bucket(code); at < uint64(len(x.heads)) {
+		return x.from(x.heads[at], code)
+	}
+	return noRow
+}
 
-func (x *hashIndex) from(row int32, hash uint64) int32 {
-	for row != noRow && x.rows[row].hash != hash {
-		row = x.rows[row].next
+// after returns the next row with the code that a row has, or noRow.
+func (x *hashIndex) after(row int32, code int64) int32 { return x.from(x.next[row], code) }
+
+func (x *hashIndex) from(row int32, code int64) int32 {
+	for !x.dense && row != noRow && x.codes[row] != code {
+		row = x.next[row]
 	}
 	return row
 }

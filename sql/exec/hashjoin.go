@@ -26,7 +26,7 @@ type built struct {
 	index   hashIndex
 	seed    maphash.Seed
 
-	// Unless the key is one integer, whose hash identifies it, keys has the encoded key of each row.
+	// Unless the key is one integer, which is its own code, keys has the encoded key of each row.
 	byInt bool
 	keys  []byte
 	ends  []int
@@ -39,23 +39,23 @@ func (j *joiner) newBuilt() *built {
 	return &built{j: j, mem: account{l: j.env.run.ledger}, seed: maphash.MakeSeed(), byInt: byInt}
 }
 
-// hashOf returns the hash of a row's keys; null reports that one is NULL.
-func (b *built) hashOf(j *joiner, exprs []evaluator, row types.Row) (hash uint64, null bool, err error) {
+// codeOf returns the hashIndex code of a row's keys; null reports that one is NULL.
+func (b *built) codeOf(j *joiner, exprs []evaluator, row types.Row) (code int64, null bool, err error) {
 	if b.byInt {
 		v, err := exprs[0](j.env, row)
-		return hashInt(v.AsInt()), v.IsNull(), err
+		return v.AsInt(), v.IsNull(), err
 	}
 	b.key, null, err = j.key(b.key[:0], exprs, row)
-	return maphash.Bytes(b.seed, b.key), null, err
+	return int64(maphash.Bytes(b.seed, b.key)), null, err
 }
 
 func (b *built) add(row types.Row) error {
-	hash, null, err := b.hashOf(b.j, b.j.right, row)
+	code, null, err := b.codeOf(b.j, b.j.right, row)
 	if err != nil {
 		return err
 	}
 	b.all = appendDoubling(b.all, row)
-	if b.index.add(hash, null); !b.byInt {
+	if b.index.add(code, null); !b.byInt {
 		b.keys = append(b.keys, b.key...)
 		b.ends = append(b.ends, len(b.keys))
 	}
@@ -81,7 +81,7 @@ func (b *built) fill(ctx context.Context, right *cursor) (done bool, err error) 
 	return done, nil
 }
 
-// hasKey reports whether a row has the key that hashOf has seen last.
+// hasKey reports whether a row has the key that codeOf has seen last.
 func (b *built) hasKey(row int32) bool {
 	if b.byInt {
 		return true
@@ -95,11 +95,11 @@ func (b *built) hasKey(row int32) bool {
 
 // join emits the pairs of a left row of j, and reports whether it has a match.
 func (b *built) join(j *joiner, l types.Row, emit func(types.Row)) (found bool, err error) {
-	hash, null, err := b.hashOf(j, j.left, l)
+	code, null, err := b.codeOf(j, j.left, l)
 	if err != nil || null {
 		return false, err
 	}
-	for at := b.index.first(hash); at != noRow; at = b.index.after(at) {
+	for at := b.index.first(code); at != noRow; at = b.index.after(at, code) {
 		if !b.hasKey(at) {
 			continue
 		}

@@ -58,7 +58,9 @@ func (s *sorting) fill(ctx context.Context, in *cursor) error {
 }
 
 func (s *sorting) sort() {
-	slices.SortFunc(s.rows, s.by.stable)
+	if !s.by.sortAbbreviated(s.rows) {
+		slices.SortFunc(s.rows, s.by.stable)
+	}
 }
 
 // flush writes the rows in memory as a run.
