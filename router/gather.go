@@ -208,6 +208,10 @@ func (gr *gatherRows) start(ctx context.Context) error {
 	return nil
 }
 
+// inlineShards is up to how many shards the statement's own goroutine sends a read to, one after another.
+// Writing to a socket, and reading a few rows, takes less time than starting a goroutine and waiting for it.
+const inlineShards = 8
+
 // ask sends the fragment to shards, all at the same time. Rows that all shards have are written
 // on the first one ahead of the others, and others in turn where newLocking says so, as by
 // work.sendAll.
@@ -225,17 +229,20 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	first := len(gr.streams)
 	gr.streams = append(gr.streams, make([]*stream, len(targets))...)
 	errs := make([]error, len(targets))
+	inline := !gr.write && !gr.g.Eager && len(targets) <= inlineShards
 	var wg sync.WaitGroup
 	for i, t := range targets {
 		one := func() {
 			errs[i] = types.Guarded(func() (err error) {
-				gr.streams[first+i], err = gr.askOne(ctx, t, len(targets))
+				if gr.streams[first+i], err = gr.askOne(ctx, t, len(targets)); err == nil && !inline {
+					go gr.streams[first+i].read()
+				}
 				return err
 			})
 		}
 		ahead := gr.write && !s.alone && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
 		switch {
-		case i == len(targets)-1:
+		case i == len(targets)-1 || inline:
 			one()
 		case ahead:
 			if one(); errs[i] == nil {
@@ -245,7 +252,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 		default:
 			wg.Go(one)
 		}
-		if ahead && errs[i] != nil {
+		if (ahead || inline) && errs[i] != nil {
 			break
 		}
 	}
@@ -262,7 +269,27 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s.mu.Unlock()
 	// What says that writes were lost comes first: the session is told once.
 	slices.SortStableFunc(errs, func(a, b error) int { return lossFirst(a) - lossFirst(b) })
+	if inline {
+		return readFirstBatches(ctx, gr.streams[first:], errors.Join(errs...))
+	}
 	return errors.Join(errs...)
+}
+
+// readFirstBatches reads short results on the caller's goroutine. After a long one, or an error such as
+// that of sending, the other streams get their own.
+func readFirstBatches(ctx context.Context, streams []*stream, err error) error {
+	short := err == nil
+	for _, x := range streams {
+		if short {
+			short = x.readFirst()
+		} else {
+			go x.read()
+		}
+	}
+	if err == nil && ctx.Err() != nil {
+		return cancelled(ctx)
+	}
+	return err
 }
 
 func lossFirst(err error) int {
@@ -326,7 +353,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 			l.release()
 		}
 	}
-	return newStream(x), nil
+	return x.attach(), nil
 }
 
 // wholeStatement tells whether a Gather is all that a statement does on shards, so that

@@ -13,7 +13,8 @@ import (
 )
 
 // stream is the rows of one statement on one shard. A goroutine reads them from the
-// connection, decodes them and keeps a few batches ahead; close waits for it.
+// connection, decodes them and keeps a few batches ahead; close waits for it. A result of one batch
+// needs no goroutine: see readFirst.
 type stream struct {
 	link    *link
 	rows    *remote.Rows
@@ -26,6 +27,7 @@ type stream struct {
 	release func(*link) // what becomes of the link at the end
 	ended   func()      // called when all rows were read and the link is still there; may be nil
 	done    chan struct{}
+	decoded int // rows so far
 
 	mu struct {
 		syncutil.Mutex
@@ -49,17 +51,35 @@ const (
 
 // newStream starts to read the last order of a flight; lead results come before it.
 func newStream(s *stream) *stream {
+	go s.attach().read()
+	return s
+}
+
+// attach makes the stream its link's. The caller must then run read in a goroutine, or call readFirst.
+func (s *stream) attach() *stream {
 	s.mu.wake = make(chan struct{})
 	s.done = make(chan struct{})
 	s.link.stream = s
-	go s.read()
 	return s
 }
 
 // read is the goroutine.
-func (s *stream) read() {
+func (s *stream) read() { s.end(types.Guarded(func() error { return s.readRows(false) })) }
+
+// readFirst waits for the first batch, and starts the goroutine if more may follow. It reports whether the
+// result has ended without an error.
+func (s *stream) readFirst() (complete bool) {
+	err := types.Guarded(func() error { return s.readRows(true) })
+	if errors.Is(err, errMoreRows) {
+		go s.read()
+		return false
+	}
+	return s.end(err)
+}
+
+// end finishes the flight, and reports whether it has succeeded.
+func (s *stream) end(err error) bool {
 	defer close(s.done)
-	err := types.Guarded(s.readRows)
 	whole := err == nil
 	if !whole {
 		s.cancel()
@@ -75,27 +95,32 @@ func (s *stream) read() {
 	s.mu.ended, s.mu.err = true, err
 	s.announce()
 	s.mu.Unlock()
+	return err == nil
 }
 
-var errDiscarded = errors.New("rows nobody reads")
+var (
+	errDiscarded = errors.New("rows nobody reads")
+	errMoreRows  = errors.New("a full batch has been read")
+)
 
-func (s *stream) readRows() error {
-	if !skip(s.rows, s.lead) || !s.rows.NextResult() {
+// readRows reads the rest of the result. With once it returns errMoreRows after a full batch.
+func (s *stream) readRows(once bool) error {
+	if s.decoded == 0 && (!skip(s.rows, s.lead) || !s.rows.NextResult()) {
 		return nil // the error comes with finish
 	}
 	var batch []types.Row
 	var slab types.Row // for the next rows
-	size, skipped, read := 0, 0, 0
+	size, skipped := 0, 0
 	for s.rows.Next() {
 		raw := s.rows.Raw()
 		if slab == nil || len(slab) < len(raw) {
-			slab = make(types.Row, len(raw)*min(1+read/2, slabRows))
+			slab = make(types.Row, len(raw)*min(1+s.decoded/2, slabRows))
 		}
 		row := slab[:len(raw):len(raw)]
 		if err := decodeInto(row, s.columns, raw); err != nil {
 			return err
 		}
-		slab, read = slab[len(raw):], read+1
+		slab, s.decoded = slab[len(raw):], s.decoded+1
 		for _, b := range raw {
 			size += len(b)
 		}
@@ -103,6 +128,9 @@ func (s *stream) readRows() error {
 			kept, err := s.push(batch)
 			if err != nil {
 				return err
+			}
+			if once {
+				return errMoreRows
 			}
 			if !kept {
 				// What is left is read past, or cancelled when it is much.
@@ -145,7 +173,11 @@ func decodeInto(row types.Row, columns []plan.Col, raw [][]byte) (err error) {
 		if b == nil {
 			continue
 		}
-		if row[i], err = types.ParseBinary(columns[i].Type, b); err != nil {
+		t := columns[i].Type
+		if t.OID == types.NumericOID { // the shard has rounded it
+			t.Mod = -1
+		}
+		if row[i], err = types.ParseBinary(t, b); err != nil {
 			return err
 		}
 	}
