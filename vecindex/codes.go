@@ -45,7 +45,7 @@ func (l *list) bytes() int64 {
 
 // coded gives a list with its codes, and tells whether they had to be read.
 func (v *View) coded(l *list) (full *list, read bool, err error) {
-	return v.codedIn(l, new(listBuffer))
+	return v.codedIn(l, bufferFor(l))
 }
 
 // codedIn is coded with a buffer for an evicted list that does not enter the cache.

@@ -38,7 +38,7 @@ const noID = math.MaxUint32
 
 // resident returns a list with all its rows, and reports whether it had to be read.
 func (v *View) resident(l *list) (full *list, read bool, err error) {
-	return v.residentIn(l, new(listBuffer))
+	return v.residentIn(l, bufferFor(l))
 }
 
 // residentIn is resident with a buffer for a list that does not enter the cache.
@@ -133,6 +133,14 @@ type listBuffer struct {
 	list
 	arena []row
 	keys  []byte
+}
+
+// bufferFor returns a new buffer if a list is evicted.
+func bufferFor(l *list) *listBuffer {
+	if !l.evicted {
+		return nil
+	}
+	return new(listBuffer)
 }
 
 // lend gives a private list empty slices with room for so many rows.
