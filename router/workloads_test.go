@@ -189,7 +189,12 @@ func TestShortfallsAreMadeUp(t *testing.T) {
 		t.Skip("minutes with the race detector")
 	}
 	const n = 6000
-	base := vectordata.Workload{Seed: 2, Dims: 32, Copies: 1, Queries: vectordata.Between}.Generate(n, 400)
+	base := vectordata.Workload{Seed: 2, Dims: 32, Copies: 1, Queries: vectordata.Between}.Generate(n, 400+n/10)
+	var late []string
+	for i, v := range base.Queries[400:] {
+		late = append(late, fmt.Sprintf("(%d, '%s')", n+i, literal(v)))
+	}
+	base.Queries = base.Queries[:400]
 	other := vectordata.Workload{Seed: 3, Dims: 32, Copies: 1, Queries: vectordata.LikeRows}.Generate(n/100, 400)
 	rng := rand.New(rand.NewPCG(1, 1))
 	var spot [][]float32
@@ -211,6 +216,7 @@ func TestShortfallsAreMadeUp(t *testing.T) {
 		{"unlike any row", layout{"l2", true, true}, base.Rows, other.Queries, ""},
 		{"between cells", layout{"ip", true, false}, base.Rows, base.Queries, ""},
 		{"at one spot", layout{"cosine", true, false}, slices.Concat(base.Rows, other.Rows), spot, ""},
+		{"new rows among the old", layout{"l2", true, false}, base.Rows, base.Queries, "INSERT INTO v VALUES " + strings.Join(late, ", ")},
 	} {
 		if !sample.Has(t, i, 3) {
 			continue
