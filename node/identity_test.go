@@ -138,6 +138,20 @@ func countChanges(t *testing.T, conn *pgx.Conn) string {
 	return textOf(t, conn, "SELECT count(*) FROM pg_logical_slot_get_changes('s', NULL, NULL) WHERE data LIKE 'table %'")
 }
 
+// TestMergeIsRepeated aborts a merge's first attempt with 40001, as a move of its rows does.
+func TestMergeIsRepeated(t *testing.T) {
+	t.Parallel()
+	conn := newPair(t).sharded(2)
+	mustExec(t, conn, `CREATE SEQUENCE attempts; CREATE FUNCTION second() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
+			IF current_database() <> 'dev' AND nextval('public.attempts') = 1 THEN RAISE serialization_failure; END IF;
+			RETURN true;
+		END $$;
+		CREATE TABLE t (id int PRIMARY KEY CHECK (second()))`)
+	mustExec(t, createBranch(t, conn, "dev"), "ALTER TABLE t ADD n int; INSERT INTO t VALUES (1, 7)")
+	mustExec(t, conn, "CALL helios.merge_branch('dev')")
+	wantText(t, conn, "SELECT (id, n, nextval('attempts') > 2)::text FROM t", "(1,7,t)")
+}
+
 // TestMovesKeepWriteTimes merges a branch whose writes are later than the parent's, though the
 // parent's rows have moved since.
 func TestMovesKeepWriteTimes(t *testing.T) {

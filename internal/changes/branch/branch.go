@@ -55,14 +55,18 @@ func (m *Manager) Create(ctx context.Context, info *session.Info, name string) e
 
 // start repeats fork while definitions or moves get in its way.
 func (m *Manager) start(ctx context.Context, info *session.Info, parent types.OID, name string) error {
-	const attempts = 20
 	s, err := m.Host.OpenLocal(ctx, parent, "", application)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
+	return retry(20, func() error { return m.fork(ctx, info, s, name) })
+}
+
+// retry runs a transaction again after a serialization failure, which leaves no effect.
+func retry(attempts int, transaction func() error) (err error) {
 	for range attempts {
-		if err = m.fork(ctx, info, s, name); types.CodeOf(err) != "40001" {
+		if err = transaction(); types.CodeOf(err) != "40001" {
 			break
 		}
 	}

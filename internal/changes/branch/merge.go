@@ -49,7 +49,8 @@ func (m *Manager) Merge(ctx context.Context, info *session.Info, name, onConflic
 	if err != nil {
 		return err
 	}
-	if err := m.commit(ctx, &merge{info: info, strategy: strategy}, d); err != nil {
+	const attempts = 5 // training or a reshard may move rows that the merge has written
+	if err := retry(attempts, func() error { return m.commit(ctx, &merge{info: info, strategy: strategy}, d) }); err != nil {
 		return err
 	}
 	if err := m.start(ctx, info, d.Branch.Parent, d.Name); err != nil {
