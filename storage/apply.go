@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -105,13 +106,20 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	}
 	size := b.Len()
 	s.lists.note(b)
+	if w.prepared != nil {
+		s.pending.Store(s.pending.Load().with(w.prepared))
+	}
 	if err := s.commitAt(b, encodeApplied(pos, visible)); err != nil {
 		return err
+	}
+	resolves := len(effects) == 1 && effects[0].kind == effectResolve
+	if resolves {
+		s.pending.Store(s.pending.Load().without(effects[0].gid))
 	}
 	s.dead.noteWrites(effects)
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
-	if len(effects) == 1 && effects[0].kind == effectResolve {
+	if resolves {
 		s.unmark(effects[0].gid)
 	}
 	return s.apply.ramp.wrote(s.db, size)
@@ -217,17 +225,12 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	if eff.batch == nil || eff.time == 0 || eff.gid == "" {
 		return fmt.Errorf("%w: a prepare without gid, timestamp or batch", ErrEffect)
 	}
-	row := prefixOf(spacePrepared, []byte(eff.gid))
-	if _, found, err := s.read(row); err != nil {
-		return err
-	} else if found {
+	row, there := prefixOf(spacePrepared, []byte(eff.gid)), s.intents(eff.batch.Count())
+	defer func() { err = errors.Join(err, there.close()) }()
+	if there.pending.named(eff.gid) != nil {
 		return fmt.Errorf("%w: %s", ErrPrepared, eff.gid)
 	}
-	there, err := s.intents(eff.batch.Count())
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, there.close()) }()
+	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && !eff.brings(pendingCopyBytes) && len(there.pending) < pendingMax)
 	var keep Batch
 	keep.Grow(0, int64(min(eff.batch.Size(), 32*eff.batch.Count())))
 	for op := range eff.batch.Ops() {
@@ -251,7 +254,9 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	set := b.SetDeferred(len(row), 8+len(kept))
 	copy(set.Key, row)
 	binary.LittleEndian.PutUint64(set.Value, uint64(eff.time))
-	copy(set.Value[8:], kept)
+	if copy(set.Value[8:], kept); b.prepared.intents != nil {
+		b.prepared.row = bytes.Clone(set.Value)
+	}
 	return set.Finish()
 }
 
@@ -277,6 +282,7 @@ func writeIntent(b *writer, there *intents, eff Effect, op Op) (err error) {
 	set := b.SetDeferred(len(there.key), len(head)+len(op.Value))
 	copy(set.Key, there.key)
 	copy(set.Value[copy(set.Value, head):], op.Value)
+	b.prepared.add(op.Key, set.Value)
 	return set.Finish()
 }
 
@@ -289,8 +295,7 @@ func (s *Store) writeResolve(b *writer, eff Effect) error {
 			}
 		}
 	}
-	row := prefixOf(spacePrepared, []byte(eff.gid))
-	value, found, err := s.read(row)
+	value, found, err := s.preparedRow(eff.gid)
 	if err != nil {
 		return err
 	}
@@ -298,7 +303,7 @@ func (s *Store) writeResolve(b *writer, eff Effect) error {
 		if err := s.resolveAll(b, eff, value); err != nil {
 			return err
 		}
-		if err := b.Delete(row, nil); err != nil {
+		if err := b.Delete(prefixOf(spacePrepared, []byte(eff.gid)), nil); err != nil {
 			return err
 		}
 	}
@@ -320,10 +325,7 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 			return err
 		}
 	}
-	there, err := s.intents(kept.Count())
-	if err != nil {
-		return err
-	}
+	there := s.intents(kept.Count())
 	defer func() { err = errors.Join(err, there.close()) }()
 	at := 0
 	for op := range kept.Ops() {

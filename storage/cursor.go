@@ -11,9 +11,10 @@ import (
 // cursor is a Pebble iterator that follows stubs to their out-of-line values.
 type cursor struct {
 	*pebble.Iterator
-	layout Layout     // of the summaries that ValueAndErr may return
-	values *valueIter // nil before the first use
-	last   stub       // of the value that ValueAndErr returned last, which a second read would invalidate
+	pending *pending   // from before the iterator was opened; nil if unknown
+	layout  Layout     // of the summaries that ValueAndErr may return
+	values  *valueIter // nil before the first use
+	last    stub       // of the value that ValueAndErr returned last, which a second read would invalidate
 }
 
 // valueIter reads out-of-line values in the same state of the store as its cursor.

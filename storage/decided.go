@@ -63,7 +63,7 @@ func (s *Store) changeDecided(change func(decided)) {
 // none, any that was resolved meanwhile is among the versions by now.
 func (s *Store) newestMarked(key []byte) (v Version, ok bool, err error) {
 	d := s.marked()
-	if d == nil {
+	if d == nil || !s.pending.Load().mayHave(key) {
 		return Version{}, false, nil
 	}
 	in, ok, err := s.IntentAt(key)
@@ -73,7 +73,7 @@ func (s *Store) newestMarked(key []byte) (v Version, ok bool, err error) {
 
 // markedAt is newestMarked in the state of a Lookup, for a version that is not younger than ts.
 func (l *Lookup) markedAt(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error) {
-	if l.decided == nil {
+	if l.decided == nil || !l.near.it.mayHaveIntent(key) {
 		return Version{}, false, nil
 	}
 	l.near.from = l.near.from[:0] // the iterator moves

@@ -131,6 +131,9 @@ func (i *Iterator) move() {
 	switch {
 	case !i.begun && i.reverse:
 		i.valid = i.it.Last()
+	case !i.begun && i.dead.from != nil && !i.it.mayHaveIntent(userKey(i.dead.from)): // the range may be that of one key
+		i.prefix = appendTime(append(i.prefix[:0], i.dead.from...), hlc.Max)
+		i.valid = i.it.SeekGE(i.prefix)
 	case !i.begun:
 		i.valid = i.it.First()
 	case !i.reverse:
@@ -145,7 +148,9 @@ func (i *Iterator) leave() {
 	if !i.valid || !samePrefix(i.it.Key(), i.prefix) {
 		return
 	}
-	if i.valid = i.it.Next(); i.valid && samePrefix(i.it.Key(), i.prefix) {
+	if _, isVersion := suffixTime(i.it.Key()[len(i.prefix):]); !isVersion { // see pending
+		i.valid = i.it.NextPrefix()
+	} else if i.valid = i.it.Next(); i.valid && samePrefix(i.it.Key(), i.prefix) {
 		i.valid = i.it.NextPrefix()
 	}
 }

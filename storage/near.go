@@ -81,7 +81,7 @@ func (r *Reader) ExpectScattered() { r.near.apart = apartMax }
 
 // Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
-	r.seek = appendIntent(appendPrefix(r.seek[:0], spaceData, key))
+	r.seek = r.near.it.appendFirst(appendPrefix(r.seek[:0], spaceData, key))
 	it, prefix := r.near.it, r.seek[:len(r.seek)-suffixBytes]
 	run := r.run && !bytes.Equal(r.seek, r.near.from) // a step within the same key leads to an older version
 	r.run = false
@@ -164,34 +164,40 @@ func (l *Lookup) At(key []byte, ts hlc.Timestamp) (v Version, ok bool, err error
 // Close ends the look.
 func (l *Lookup) Close() error { return l.store.closeIter(l.near.it) }
 
-// intents finds the intents at the keys of one transaction. Many are found by one iterator, as they
-// come in order. A few are got one by one: an iterator would step over all intents that a much
-// changed row has had since the last flush, where a get ends at the newest.
+// intents finds the intents at the keys of one transaction, for the applier. Unless the pending list knows
+// them, many are found by one iterator, as they come in order. A few are got one by one: an iterator would
+// step over all intents that a much changed row has had since the last flush, where a get ends at the newest.
 type intents struct {
-	store *Store
-	near  near   // without an iterator for a few
-	key   []byte // physical, of the intent looked for last
+	store   *Store
+	pending pending
+	many    bool
+	near    near   // without an iterator before the first use
+	key     []byte // physical, of the intent looked for last
 }
 
 // fewIntents is up to how many keys are got one by one.
 const fewIntents = 32
 
-// intents opens a search for n intents, which must be closed.
-func (s *Store) intents(n int) (in *intents, err error) {
-	in = &intents{store: s}
-	if n > fewIntents {
-		in.near.it, err = s.newIter(pointRead)
-	}
-	return in, err
+// intents begins a search for n intents, which must be closed.
+func (s *Store) intents(n int) *intents {
+	return &intents{store: s, pending: *s.pending.Load(), many: n > fewIntents}
 }
 
 // find gives the stored intent at key with its stub, valid until the next call.
 func (in *intents) find(key []byte) (value []byte, found bool, err error) {
 	in.key = appendIntent(appendPrefix(slices.Grow(in.key[:0], len(key)+2+suffixBytes), spaceData, key))
-	it := in.near.it
-	if it == nil {
+	if value, known := in.pending.find(key); known {
+		return value, value != nil, nil
+	}
+	if !in.many {
 		return in.store.read(in.key)
 	}
+	if in.near.it == nil {
+		if in.near.it, err = in.store.newIter(pointRead); err != nil {
+			return nil, false, err
+		}
+	}
+	it := in.near.it
 	if !in.near.find(in.key) || !bytes.Equal(it.Key(), in.key) {
 		return nil, false, it.Error()
 	}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"errors"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -36,12 +37,20 @@ func (s *Store) Prepared(f func(Prepared) error) error {
 
 // PreparedAs returns the prepared transaction of a gid; ok is false if there is none.
 func (s *Store) PreparedAs(gid string) (p Prepared, ok bool, err error) {
-	value, ok, err := s.read(prefixOf(spacePrepared, []byte(gid)))
+	value, ok, err := s.preparedRow(gid)
 	if err != nil || !ok {
 		return Prepared{}, false, err
 	}
 	p, err = readPrepared(gid, value)
 	return p, err == nil, err
+}
+
+// preparedRow returns a copy of the stored row of a prepared transaction.
+func (s *Store) preparedRow(gid string) (value []byte, ok bool, err error) {
+	if tx := s.pending.Load().named(gid); tx != nil && tx.row != nil {
+		return bytes.Clone(tx.row), true, nil
+	}
+	return s.read(prefixOf(spacePrepared, []byte(gid)))
 }
 
 func readPrepared(gid string, value []byte) (Prepared, error) {

@@ -31,6 +31,7 @@ func (s *Store) Purge(lo, hi []byte) (found bool, err error) {
 			return false, err
 		}
 	}
+	s.pending.Store(s.pending.Load().uncopied())
 	return true, s.commit(b)
 }
 

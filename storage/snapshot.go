@@ -131,7 +131,7 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 		return Version{}, false, err
 	}
 	defer func() { err = errors.Join(err, sn.store.closeIter(it)) }()
-	seek := appendIntent(prefixOf(spaceData, key))
+	seek := it.appendFirst(prefixOf(spaceData, key))
 	if it.SeekPrefixGE(seek) {
 		v, ok, err = sn.settle(it, seek[:len(seek)-suffixBytes])
 	} else {
@@ -187,9 +187,12 @@ func (sn *Snapshot) settle(it *cursor, prefix []byte) (v Version, ok bool, err e
 		default:
 			sn.met(ts)
 		}
-		if steps == nextsBeforeSeek {
+		switch {
+		case steps == nextsBeforeSeek:
 			valid = it.SeekGE(appendTime(append([]byte{}, prefix...), sn.at))
-		} else {
+		case !isVersion && it.mayBeHot(prefix):
+			valid = it.SeekGE(appendTime(append([]byte{}, prefix...), hlc.Max))
+		default:
 			valid = it.Next()
 		}
 	}

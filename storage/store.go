@@ -46,6 +46,7 @@ type Store struct {
 	horizon  atomic.Uint64
 	overlays atomic.Pointer[overlays]
 	decided  atomic.Pointer[decided]
+	pending  atomic.Pointer[pending]
 
 	apply struct {
 		syncutil.Mutex
@@ -234,7 +235,7 @@ func (s *Store) load() error {
 		}
 		s.visible.Store(uint64(visible))
 	}
-	if err := s.loadDerived(); err != nil {
+	if err := errors.Join(s.loadPending(), s.loadDerived()); err != nil {
 		return err
 	}
 	value, found, err := s.read(keyHorizon)

@@ -12,6 +12,7 @@ type writer struct {
 	store      *Store
 	summarizer Summarizer // of the current effect; nil keeps its values in line
 	summary    []byte     // buffer
+	prepared   *pendingTx // what the batch prepares, if anything
 
 	bulk bool        // out-of-line values go to held instead of the batch
 	held []heldValue // they alias the effect's batch
@@ -75,6 +76,7 @@ func (w *writer) endBulk() error {
 // deleteRange removes all versions, intents and out-of-line values of the keys from lo to before hi.
 func (w *writer) deleteRange(ranges *rangeDeleter, lo, hi []byte) error {
 	w.store.dead.epoch.Add(1)
+	w.store.pending.Store(w.store.pending.Load().uncopied())
 	if err := w.endBulk(); err != nil { // an ingested table would precede the whole batch
 		return err
 	}

@@ -1,0 +1,146 @@
+package storage
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+)
+
+// pending lists the store's prepared transactions, each from before its intents are written until
+// after they are gone. It is immutable, and replaced under the apply lock.
+//
+// All intents of a key have one physical key. Pebble keeps each write and deletion of it until the next
+// flush, and an iterator steps over them one by one: thousands, for a row that every transaction
+// updates. Readers therefore seek past that key unless the list may have an intent there. The applier
+// also prepares and resolves small transactions from the list, without a read.
+type pending []*pendingTx
+
+// pendingTx is a prepared transaction, or a part of one.
+type pendingTx struct {
+	gid         string
+	first, last string // bound its keys, unless unbounded
+	unbounded   bool
+
+	// Copies of what is stored; nil for a large transaction.
+	row     []byte
+	intents map[string][]byte
+}
+
+const (
+	// pendingMax is the length of a list above which asking Pebble is cheaper.
+	pendingMax = 64
+	// pendingCopyBytes is the size of the largest transaction that is copied. Such a one has no stubs.
+	pendingCopyBytes = preparedBytesMin / 2
+)
+
+// add notes an intent with its stored value.
+func (tx *pendingTx) add(key, stored []byte) {
+	if tx.intents != nil {
+		tx.intents[string(key)] = slices.Clone(stored)
+	}
+}
+
+// newPendingTx describes a batch that is about to be prepared. The caller adds its intents and its row.
+func newPendingTx(gid string, b *Batch, copied bool) *pendingTx {
+	var first, last []byte
+	keys := 0
+	for op := range b.Ops() {
+		if op.Kind == OpLock || op.Kind == OpPutMeta || op.Kind == OpDeleteMeta {
+			continue
+		}
+		if keys++; keys == 1 || string(op.Key) < string(first) {
+			first = op.Key
+		}
+		if string(op.Key) > string(last) {
+			last = op.Key
+		}
+	}
+	tx := &pendingTx{gid: gid, first: string(first), last: string(last)}
+	if copied {
+		tx.intents = make(map[string][]byte, keys)
+	}
+	return tx
+}
+
+// find returns the stored intent at key, or nil. If known is false, only Pebble can tell.
+func (p pending) find(key []byte) (stored []byte, known bool) {
+	if len(p) > pendingMax {
+		return nil, false
+	}
+	for _, tx := range p {
+		if tx.intents != nil {
+			if stored, ok := tx.intents[string(key)]; ok {
+				return stored, true
+			}
+		} else if tx.unbounded || tx.first <= string(key) && string(key) <= tx.last {
+			return nil, false
+		}
+	}
+	return nil, true
+}
+
+// mayHave reports whether key can have an intent.
+func (p pending) mayHave(key []byte) bool {
+	stored, known := p.find(key)
+	return stored != nil || !known
+}
+
+// named returns the transaction of a gid, or nil.
+func (p pending) named(gid string) *pendingTx {
+	if i := slices.IndexFunc(p, func(tx *pendingTx) bool { return tx.gid == gid }); i >= 0 {
+		return p[i]
+	}
+	return nil
+}
+
+func (p pending) with(tx *pendingTx) *pending {
+	next := append(slices.Clip(p), tx)
+	return &next
+}
+
+func (p pending) without(gid string) *pending {
+	next := slices.DeleteFunc(slices.Clone(p), func(tx *pendingTx) bool { return tx.gid == gid })
+	return &next
+}
+
+// uncopied returns the list without its copies, which a range deletion would make wrong.
+func (p pending) uncopied() *pending {
+	next := make(pending, len(p))
+	for i, tx := range p {
+		next[i] = &pendingTx{gid: tx.gid, first: tx.first, last: tx.last, unbounded: tx.unbounded}
+	}
+	return &next
+}
+
+// loadPending lists what was prepared before the store was opened.
+func (s *Store) loadPending() error {
+	var list pending
+	err := s.each(spacePrepared, nil, nil, func(gid, _ []byte) error {
+		list = append(list, &pendingTx{gid: string(gid), unbounded: true})
+		return nil
+	})
+	s.pending.Store(&list)
+	return err
+}
+
+// mayHaveIntent reports whether a snapshot must look for an intent at key. One that was prepared after
+// the cursor took its list commits above every snapshot that existed then.
+func (c *cursor) mayHaveIntent(key []byte) bool { return c.pending == nil || c.pending.mayHave(key) }
+
+// appendFirst makes a prefix the first physical key that a snapshot must read of it.
+func (c *cursor) appendFirst(prefix []byte) []byte {
+	if c.mayHaveIntent(userKey(prefix)) {
+		return appendIntent(prefix)
+	}
+	return appendTime(prefix, hlc.Max)
+}
+
+// mayBeHot reports whether the intent at a prefix belongs to a small transaction. A seek then leaves it
+// faster than a step over its predecessors.
+func (c *cursor) mayBeHot(prefix []byte) bool {
+	if c.pending == nil {
+		return false
+	}
+	stored, _ := c.pending.find(userKey(prefix))
+	return stored != nil
+}
