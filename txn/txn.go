@@ -77,7 +77,7 @@ func (e *NewerError) Error() string { return "a newer version of the row was com
 // Lock locks a row (or any key). With at not 0 it then returns *NewerError if the row's
 // content was written after at; the lock of a row that is gone is given back.
 func (t *Tx) Lock(ctx context.Context, key []byte, mode Mode, wait Wait, at hlc.Timestamp) error {
-	if err := t.acquire(ctx, key, mode, wait); err != nil || at == 0 {
+	if err := t.acquire(ctx, key, mode, wait); err != nil || at == 0 || t.nothingSince(at) {
 		return err
 	}
 	_, err := t.stillThere(key, at)
@@ -90,11 +90,16 @@ func (t *Tx) LockRow(ctx context.Context, key []byte, mode Mode, wait Wait, at h
 	if err := t.acquire(ctx, key, mode, wait|Pass); err != nil {
 		return false, err
 	}
-	if !t.store.HasMarked() && t.store.Visible() <= at {
+	if t.nothingSince(at) {
 		w, own, err := t.buf.get(key, now)
 		return !own || !w.deleted, err
 	}
 	return t.stillThere(key, at)
+}
+
+// nothingSince reports whether no row at all has a version above at.
+func (t *Tx) nothingSince(at hlc.Timestamp) bool {
+	return !t.store.HasMarked() && t.store.Visible() <= at
 }
 
 // stillThere is unchanged for a row that has just been locked. A statement that runs again keeps
