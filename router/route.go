@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
@@ -200,12 +201,12 @@ func (s *statement) zoneTargets(ctx context.Context, env *exec.Env, p *placement
 			}
 		}
 	case route.Zone != nil:
-		values, err := condValues(ctx, env, *route.Zone)
+		zones, _, err := exec.KeyCombinations(ctx, env, []plan.KeyCond{*route.Zone}, math.MaxInt)
 		if err != nil {
 			return err
 		}
-		for _, v := range values {
-			units = append(units, p.ZoneUnits(v)...)
+		for _, zone := range zones {
+			units = append(units, p.ZoneUnits(zone[0])...)
 		}
 	default:
 		return s.allOwners(p, route.Rel, found)
@@ -243,51 +244,7 @@ func keyValues(ctx context.Context, env *exec.Env, route plan.Route) (keys [][]t
 	if len(route.Keys) == 0 {
 		return nil, false, nil
 	}
-	keys = [][]types.Value{nil}
-	for _, cond := range route.Keys {
-		values, err := condValues(ctx, env, cond)
-		if err != nil {
-			return nil, false, err
-		}
-		if len(keys)*len(values) > combinationsMax {
-			return nil, false, nil
-		}
-		var next [][]types.Value
-		for _, k := range keys {
-			for _, v := range values {
-				next = append(next, append(slices.Clone(k), v))
-			}
-		}
-		keys = next
-	}
-	return keys, true, nil
-}
-
-func condValues(ctx context.Context, env *exec.Env, cond plan.KeyCond) ([]types.Value, error) {
-	var out []types.Value
-	add := func(v types.Value) {
-		if !v.IsNull() {
-			out = append(out, v)
-		}
-	}
-	for _, e := range cond.Values {
-		v, err := exec.EvalConst(ctx, e, env)
-		if err != nil {
-			return nil, err
-		}
-		add(v)
-	}
-	if cond.Array == nil {
-		return out, nil
-	}
-	v, err := exec.EvalConst(ctx, cond.Array, env)
-	if err != nil || v.IsNull() {
-		return out, err
-	}
-	for _, x := range v.AsArray().Elems {
-		add(x)
-	}
-	return out, nil
+	return exec.KeyCombinations(ctx, env, route.Keys, combinationsMax)
 }
 
 // owner gives the shard that owns a unit in the statement's map.

@@ -3,6 +3,7 @@ package exec
 import (
 	"bytes"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -23,26 +24,87 @@ type KeyRange struct{ Lo, Hi []byte }
 // KeyPrefixes enumerates the combinations of an access path's equalities, in order of their
 // keys. Values of an IN list give one each; NULLs match nothing.
 func KeyPrefixes(ctx context.Context, env *Env, a *plan.Access) ([]KeyPrefix, error) {
-	prefixes := []KeyPrefix{{}}
-	for i, cond := range a.Prefix {
-		values, err := condValues(ctx, env, cond)
-		if err != nil {
-			return nil, err
+	keys, _, err := KeyCombinations(ctx, env, a.Prefix, math.MaxInt)
+	if err != nil {
+		return nil, err
+	}
+	prefixes := make([]KeyPrefix, len(keys))
+	for n, values := range keys {
+		p := &prefixes[n]
+		p.Values = values
+		for i, v := range values {
+			p.Key = types.AppendKey(p.Key, v, a.Index.Keys[i].Desc, a.Index.Keys[i].NullsFirst)
 		}
-		k := a.Index.Keys[i]
-		var next []KeyPrefix
-		for _, p := range prefixes {
-			for _, v := range values {
-				next = append(next, KeyPrefix{
-					Values: append(slices.Clone(p.Values), v),
-					Key:    types.AppendKey(slices.Clone(p.Key), v, k.Desc, k.NullsFirst),
-				})
-			}
-		}
-		prefixes = next
 	}
 	slices.SortFunc(prefixes, func(a, b KeyPrefix) int { return bytes.Compare(a.Key, b.Key) })
 	return slices.CompactFunc(prefixes, func(a, b KeyPrefix) bool { return bytes.Equal(a.Key, b.Key) }), nil
+}
+
+// KeyCombinations returns the combinations of values that some key conditions allow, in no order and
+// perhaps repeated. Conditions from one list of rows give one for each row. ok is false if there would
+// be more than most.
+func KeyCombinations(ctx context.Context, env *Env, conds []plan.KeyCond, most int) (keys [][]types.Value, ok bool, err error) {
+	keys = [][]types.Value{make([]types.Value, len(conds))}
+	for i := range conds {
+		columns := listColumns(conds, i)
+		if columns != nil && columns[0] != i {
+			continue
+		}
+		var choices []types.Value // each has a value for each of the columns
+		if columns == nil {
+			columns = []int{i}
+			choices, err = condValues(ctx, env, conds[i])
+		} else {
+			choices, err = listRows(ctx, env, conds, columns)
+		}
+		n, before := len(choices)/len(columns), len(keys)
+		if err != nil || n > 0 && before > most/n {
+			return nil, false, err
+		}
+		for len(keys) < n*before {
+			keys = append(keys, slices.Clone(keys[len(keys)%before]))
+		}
+		keys = keys[:n*before]
+		for at, key := range keys {
+			for j, column := range columns {
+				key[column] = choices[at/before*len(columns)+j]
+			}
+		}
+	}
+	return keys, true, nil
+}
+
+// listColumns returns the positions of the conditions that come from the same list of rows as the i-th,
+// or nil if that is the only one.
+func listColumns(conds []plan.KeyCond, i int) (columns []int) {
+	for j := 0; conds[i].List != nil && j < len(conds); j++ {
+		if conds[j].List == conds[i].List {
+			columns = append(columns, j)
+		}
+	}
+	if len(columns) < 2 {
+		return nil
+	}
+	return columns
+}
+
+// listRows evaluates some columns of a list of rows, row after row. It leaves out rows with a NULL.
+func listRows(ctx context.Context, env *Env, conds []plan.KeyCond, columns []int) (out []types.Value, err error) {
+	for row := range conds[columns[0]].Picks {
+		start := len(out)
+		for _, column := range columns {
+			k := &conds[column]
+			v, err := EvalConst(ctx, k.Values[k.Picks[row]], env)
+			if err != nil {
+				return nil, err
+			}
+			out = append(out, v)
+		}
+		if slices.ContainsFunc(out[start:], types.Value.IsNull) {
+			out = out[:start]
+		}
+	}
+	return out, nil
 }
 
 // condValues evaluates the values that a key column may have; an equality never matches NULL.

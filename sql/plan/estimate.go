@@ -243,14 +243,7 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 	if a == nil {
 		return 0, bytes/pageBytes*costPage + rows*(costRow+tests)
 	}
-	found, seeks := e.rowsFound(n, a), 1.0
-	for _, k := range a.Prefix {
-		if k.Array != nil {
-			seeks *= elements(k.Array)
-		} else {
-			seeks *= float64(max(1, len(k.Values)))
-		}
-	}
+	found, seeks := e.rowsFound(n, a), combinations(a.Prefix)
 	if a.unique() {
 		found = min(found, seeks)
 	}

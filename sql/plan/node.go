@@ -150,6 +150,10 @@ type KeyCond struct {
 	Null   bool
 	Values []Expr
 	Array  Expr
+	// List is the same for the conditions that come from one list of rows, such as (a, b) IN ((1, 2),
+	// (3, 4)), and nil for others. Picks then has the position in Values for each row of the list.
+	List   *Or
+	Picks  []int
 	source Expr // the condition it was taken from
 }
 

@@ -32,13 +32,9 @@ func (t terms) addOr(s *Scan, or *Or) {
 	}
 }
 
-// listProductMax bounds the combinations of key values that the lists of one OR lead to.
-const listProductMax = 1024
-
 // addLists notes the values that the arms of an OR allow for a column, as those of (a, b) IN ((1, 2),
-// (3, 4)) do. An index is read for every combination, so a long OR yields only its first column.
+// (3, 4)) do. An index is read once for each arm.
 func (t terms) addLists(s *Scan, or *Or) {
-	product := 1
 	for _, c := range conjuncts(or.Args[0]) {
 		first, ok := c.(*Call)
 		if !ok {
@@ -48,19 +44,16 @@ func (t terms) addLists(s *Scan, or *Or) {
 		if _, said := t.equal[num]; !ok || op != "=" || said {
 			continue
 		}
-		values, arms := t.listed(s, or, num)
-		if len(values) == 0 || product > 1 && product*len(values) > listProductMax {
-			continue
+		if k, ok := t.listed(s, or, num); ok {
+			t.equal[num] = k
 		}
-		product *= len(values)
-		t.equal[num] = KeyCond{Values: values, source: &Or{arms}}
 	}
 }
 
-// listed returns the distinct values that the arms of an OR equate a column with, and those equalities.
-// It returns none if an arm has no such equality.
-func (t terms) listed(s *Scan, or *Or, num int16) (values, equalities []Expr) {
-	seen := make(map[string]bool)
+// listed returns the distinct values that the arms of an OR equate a column with. It reports false if an
+// arm has no such equality.
+func (t terms) listed(s *Scan, or *Or, num int16) (KeyCond, bool) {
+	k, equalities, seen := KeyCond{List: or}, &Or{}, make(map[string]int)
 	for _, arm := range or.Args {
 		var value Expr
 		conds := conjuncts(arm)
@@ -74,14 +67,37 @@ func (t terms) listed(s *Scan, or *Or, num int16) (values, equalities []Expr) {
 			return ok && n == num && op == "=" && harmless(v) // another arm may guard what can fail
 		})
 		if at < 0 {
-			return nil, nil
+			return k, false
 		}
-		if key := Key(value); !seen[key] {
-			seen[key] = true
-			values, equalities = append(values, value), append(equalities, conds[at])
+		key := Key(value)
+		if _, known := seen[key]; !known {
+			seen[key] = len(k.Values)
+			k.Values, equalities.Args = append(k.Values, value), append(equalities.Args, conds[at])
+		}
+		k.Picks = append(k.Picks, seen[key])
+	}
+	k.source = equalities
+	return k, true
+}
+
+// sameList reports whether two conditions come from one list of rows.
+func (k KeyCond) sameList(other KeyCond) bool { return k.List != nil && k.List == other.List }
+
+// combinations estimates how many combinations of values some key conditions allow.
+func combinations(conds []KeyCond) float64 {
+	n := 1.0
+	for i, k := range conds {
+		switch {
+		case slices.ContainsFunc(conds[:i], k.sameList):
+		case slices.ContainsFunc(conds[i+1:], k.sameList):
+			n *= float64(len(k.Picks))
+		case k.Array != nil:
+			n *= elements(k.Array)
+		default:
+			n *= float64(max(1, len(k.Values)))
 		}
 	}
-	return values, equalities
+	return n
 }
 
 func above(op string) bool { return op == ">" || op == ">=" || op == "=" }
