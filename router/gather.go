@@ -96,6 +96,16 @@ func writes(n plan.Node) (write, count bool) {
 	return write, count
 }
 
+// locksRows reports whether a fragment has a locking clause.
+func locksRows(n plan.Node) (found bool) {
+	plan.EachNode(n, func(n plan.Node) bool {
+		_, is := n.(*plan.Lock)
+		found = found || is
+		return !found
+	})
+	return found
+}
+
 // gatherRows is a Gather under way.
 type gatherRows struct {
 	s            *statement
@@ -218,7 +228,8 @@ const inlineShards = 8
 func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s := gr.s
 	s.r.stats.flights.Add(1)
-	if gr.write && s.alone && len(targets) > 1 && !s.t.apart && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order) {
+	inTurn := gr.write && (!s.alone || locksRows(gr.g.Fragment))
+	if gr.write && !inTurn && len(targets) > 1 && !s.t.apart && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order) {
 		s.together = true
 		for _, t := range targets { // in order: the first is the owner
 			if _, err := s.link(ctx, t.shard, writesPart); err != nil {
@@ -240,7 +251,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 				return err
 			})
 		}
-		ahead := gr.write && !s.alone && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
+		ahead := inTurn && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
 		switch {
 		case i == len(targets)-1 || inline:
 			one()

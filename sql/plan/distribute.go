@@ -265,7 +265,7 @@ func (d *distributor) part(n Node) part {
 		return d.setOp(n)
 	case *Lock:
 		p := d.part(n.Input)
-		return d.over(p, n, p.site == oneShard && lockable(p.node) && !n.LocksPartitions() && !ReadsOuter(p.node))
+		return d.over(p, n, (p.site == oneShard || p.site == allShards && n.locksAllOf(d.root)) && lockable(p.node) && !n.LocksPartitions() && !ReadsOuter(p.node))
 	case *Update, *Delete:
 		return d.change(n)
 	case *With:

@@ -200,3 +200,10 @@ func (d *distributor) limitedLock(n *Lock, wanted Expr) *Lock {
 func (n *Lock) LocksPartitions() bool {
 	return slices.ContainsFunc(n.Targets, func(t LockTarget) bool { return t.Partitions != nil })
 }
+
+// locksAllOf reports whether the Lock takes every row of a statement, from one hash-placed table. Each
+// shard can then lock its rows as it reads them. SKIP LOCKED needs a gathered snapshot, and FOR KEY SHARE
+// need not go through the shards in turn, so both stay in the router.
+func (n *Lock) locksAllOf(root Node) bool {
+	return belowProjects(root) == Node(n) && len(n.Targets) == 1 && hashPlaced(n.Targets[0].Rel) && n.Wait != "skip locked" && n.Strength != "key share"
+}
