@@ -176,7 +176,10 @@ func (c *changing) updating(x exec.Change) remote.Statement {
 func (c *changing) follow(ctx context.Context) error {
 	w := c.s.newWork()
 	var fresh []placed
-	relocated := make([]changing, len(c.keys))
+	relocated, kept := make([]changing, len(c.keys)), make([]bool, len(c.keys))
+	for n, k := range c.keys {
+		kept[n] = k.survives(c.set)
+	}
 	for i, x := range c.changes {
 		if !c.done[i] {
 			continue
@@ -185,6 +188,9 @@ func (c *changing) follow(ctx context.Context) error {
 			fresh, c.changes[i].Slot = append(fresh, c.fresh[i]), int32(c.fresh[i].unit.N)
 		}
 		for n, k := range c.keys {
+			if kept[n] && c.inPlace(i) {
+				continue
+			}
 			if err := k.follow(w, x, c.old[i], c.fresh[i], &relocated[n]); err != nil {
 				return err
 			}

@@ -148,6 +148,14 @@ func (k *keyTable) remove(w *work, e entry) {
 	w.add(e.shards[0], remote.Statement{SQL: "DELETE FROM " + k.name + " AS t WHERE " + where, Params: params}, nil, nil)
 }
 
+// survives reports whether a row that stays in its unit keeps its entry when some columns are set, given
+// by their positions.
+func (k *keyTable) survives(set []int) bool {
+	key, plain := k.index.Columns()
+	primary, _ := k.rel.PrimaryKey.Columns()
+	return plain && k.index.Where == nil && !slices.ContainsFunc(slices.Concat(key, primary), func(num int16) bool { return slices.Contains(set, int(num)-1) })
+}
+
 // follow adds what a change of a row does to its entry: gone with the row or its key, new
 // with the new one, or leading to its new place. The last kind is collected in relocated, so that many
 // share a statement.
