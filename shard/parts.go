@@ -179,6 +179,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	if err != nil {
 		return done, 0, err
 	}
+	own := ownIndexesOf(t)
 	err = t.tx.Parts(afterCatalog, nil, t.partSize, func(b *storage.Batch) error {
 		if err := client.Err(); err != nil {
 			return context.Cause(client)
@@ -187,6 +188,10 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 			if err := t.e.space.still(&t.room, int64(b.Size()), !t.grew); err != nil {
 				return err
 			}
+		}
+		if own.hold(b) {
+			defer t.e.space.wrote(&t.room, int64(b.Size()))
+			return logBulk(t.e.ctx, t.e.Shard, t.term, wal.TypeIngest, b)
 		}
 		if parts == 0 {
 			t.logGuard(b)

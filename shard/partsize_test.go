@@ -14,6 +14,12 @@ import (
 
 // mostKeys returns the greatest number of keys that a record writes, from an LSN on.
 func mostKeys(t *testing.T, s *Shard, from wal.LSN) (most int) {
+	eachBatch(t, s, from, func(_ wal.Type, keys int) { most = max(most, keys) })
+	return most
+}
+
+// eachBatch calls f with each record that has a batch, from an LSN on, and the number of keys that it writes.
+func eachBatch(t *testing.T, s *Shard, from wal.LSN, f func(typ wal.Type, keys int)) {
 	r, err := s.log.ReadFrom(from)
 	if err != nil {
 		t.Fatal(err)
@@ -31,11 +37,10 @@ func mostKeys(t *testing.T, s *Shard, from wal.LSN) (most int) {
 					keys++
 				}
 			}
-			most = max(most, keys)
+			f(rec.Type, keys)
 		}
 		from = rec.End()
 	}
-	return most
 }
 
 // TestLargeWorkSharesLog counts the keys of the largest record that a small commit may have to wait for.

@@ -1,0 +1,41 @@
+package shard
+
+import (
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/types"
+)
+
+// ownIndexes are the storage ids of B-trees that only one transaction's catalog has. Nobody else reads
+// their entries before it commits, so they need no intents: it bulk loads them as an index build does.
+type ownIndexes map[catalog.StorageID]bool
+
+func ownIndexesOf(t *Tx) ownIndexes {
+	if t.draft == nil || t.defining.version < protocol.Identity {
+		return nil
+	}
+	own, committed := ownIndexes{}, t.e.Catalog()
+	for rel := range t.draft.Relations() {
+		if rel.Kind != catalog.KindTable || rel.Virtual || !t.defines(rel) {
+			continue
+		}
+		for _, x := range rel.StoredIndexes() {
+			if (x.Method == "btree" || x.Method == "") && !committed.Given(types.OID(x.StorageID())) {
+				own[x.StorageID()] = true
+			}
+		}
+	}
+	return own
+}
+
+// hold reports whether a part of the transaction has nothing but their entries.
+func (own ownIndexes) hold(part *storage.Batch) bool {
+	for op := range part.Ops() {
+		if id, ok := tablecodec.IndexOfKey(op.Key); op.Kind == storage.OpLock || !ok || !own[id] {
+			return false
+		}
+	}
+	return true
+}
