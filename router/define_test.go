@@ -171,7 +171,11 @@ func TestConcurrentDefinitions(t *testing.T) {
 	if a, b, c := w.connectShard(1).must(rows), w.connectShard(2).must(rows), w.connectShard(3).must(rows); a != b || a != c {
 		t.Error("the catalogs of the shards differ")
 	}
-	if got := routers[0]().must("SELECT count(*) FROM t0_0, t1_0; SELECT count(*) FROM pg_tables WHERE schemaname = 'public'"); !strings.HasSuffix(got, "\n36\n") {
+	c := routers[0]()
+	if _, err := c.r.Renew(t.Context(), nil); err != nil { // as at a login: the other router may have defined last
+		t.Fatal(err)
+	}
+	if got := c.must("SELECT count(*) FROM t0_0, t1_0; SELECT count(*) FROM pg_tables WHERE schemaname = 'public'"); !strings.HasSuffix(got, "\n36\n") {
 		t.Errorf("the tables are %q", got)
 	}
 }
