@@ -3,13 +3,13 @@ package catalogcache
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
@@ -31,7 +31,7 @@ func start(t *testing.T) (*history, *Cache) {
 	must(t, err)
 	h := &history{t: t, store: store, newest: first}
 	h.write(rows)
-	return h, New(&sync.Mutex{}, func() *storage.Store { return store }, func(c *catalog.Catalog) *catalog.Catalog { return c })
+	return h, New(&syncutil.Mutex{}, func() *storage.Store { return store }, func(c *catalog.Catalog) *catalog.Catalog { return c })
 }
 
 func must(t *testing.T, err error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/wal"
 )
@@ -20,7 +21,7 @@ type Apply func(wal.Record) (storage.Effect, func())
 
 // Node is a primary in term 1.
 type Node struct {
-	Mu       sync.Mutex
+	Mu       syncutil.Mutex
 	Clock    *hlc.Clock
 	Pipeline *commit.Pipeline
 	Store    *storage.Store
