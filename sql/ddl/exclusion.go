@@ -106,9 +106,6 @@ func (e excluder) settle() (err error) {
 	for _, rel := range e.edit.Relations() {
 		switch {
 		case err != nil || !rel.HasExclusions():
-		case rel.Partitioned():
-			return types.Errorf("0A000", "exclusion constraints are not supported on partitioned tables").
-				WithHint("Declare the constraint on each partition.")
 		case e.cat().RegionOf(rel) != nil:
 			return errExclusionInRegion(rel)
 		default:
@@ -116,6 +113,15 @@ func (e excluder) settle() (err error) {
 		}
 	}
 	return err
+}
+
+// checkNoExclusions refuses an exclusion constraint of a partitioned table, before its partitions follow it.
+func checkNoExclusions(parent *catalog.Relation) error {
+	if !parent.HasExclusions() {
+		return nil
+	}
+	return types.Errorf("0A000", "exclusion constraints are not supported on partitioned tables").
+		WithHint("Declare the constraint on each partition.")
 }
 
 func errExclusionInRegion(rel *catalog.Relation) error {

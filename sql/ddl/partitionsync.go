@@ -47,7 +47,7 @@ func (d partitioner) sync(oid types.OID) error {
 	if was == now {
 		return nil
 	}
-	if err := checkUniqueKeys(now); err != nil {
+	if err := cmp.Or(checkNoExclusions(now), checkUniqueKeys(now)); err != nil {
 		return err
 	}
 	if d.partitions.synced == nil {

@@ -156,3 +156,8 @@ DROP ROLE excluded_clerk;
 CREATE TABLE booked (k text COLLATE "C", x int, EXCLUDE (x WITH =) WHERE (k < 'Z'));
 INSERT INTO booked VALUES ('b', 1), ('c', 1);
 ALTER TABLE booked ALTER k TYPE text COLLATE "en-x-icu";
+CREATE TABLE divided (a int) PARTITION BY LIST (a);
+CREATE TABLE divided_rest PARTITION OF divided DEFAULT;
+ALTER TABLE divided ADD EXCLUDE (a WITH =);
+ALTER TABLE ONLY divided ADD EXCLUDE (a WITH =);
+ALTER TABLE divided_rest ADD EXCLUDE (a WITH =);
