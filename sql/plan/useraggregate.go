@@ -165,7 +165,9 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []Expr, declare
 		return nil, err
 	}
 	u.portable = u.portable && computesOnShards(u.Step) && computesOnShards(u.Final)
-	if u.Final == nil && a.Combine.OID() != 0 { // with a final function SQL cannot ask a shard for its state
+	// With a final function SQL cannot ask a shard for its state. Each shard begins with the initial
+	// state, which only a parallel safe aggregate promises to be neutral.
+	if u.Final == nil && a.Combine.OID() != 0 && (a.Initial == nil || def.Parallel == 's') {
 		u.combine = &UserAggregate{name: u.name, Initial: u.Initial}
 		u.combine.Step, u.combine.Strict, err = k.support(def, a.Combine, []Expr{state, &Column{1, state.Typ, "partial"}})
 	}

@@ -74,3 +74,8 @@ DROP AGGREGATE median(numeric);
 RESET ROLE;
 DROP OWNED BY aggregates_user;
 DROP ROLE aggregates_user;
+-- Each shard would begin with INITCOND, which only PARALLEL = SAFE promises to be harmless.
+CREATE TABLE addends (id int PRIMARY KEY);
+INSERT INTO addends SELECT generate_series(1, 9);
+CREATE AGGREGATE ten_plus(int) (SFUNC = int4pl, STYPE = int, INITCOND = '10', COMBINEFUNC = int4pl);
+SELECT ten_plus(id), ten_plus(id) FILTER (WHERE id < 0) FROM addends;
