@@ -11,12 +11,13 @@ import (
 // whose rows have an order of their own.
 type keyOrder []Expr
 
-func keyOrderOf(env Env, s *scope, rows Node) (order keyOrder) {
-	if !env.KeyOrder {
-		return nil
+// keyOrder returns the columns of the keys, or their sort keys.
+func (c collator) keyOrder(rows Node) (order keyOrder, _ error) {
+	if !c.b.env.KeyOrder {
+		return nil, nil
 	}
 	row := rows.Cols()
-	for _, t := range s.tables {
+	for _, t := range c.scope.tables {
 		slot, ok := t.system["helios_slot"].expr.(*Column) // it follows the table's columns
 		if !ok || t.rel == nil || t.rel.PrimaryKey == nil || t.rel.Virtual {
 			break
@@ -27,10 +28,17 @@ func keyOrderOf(env Env, s *scope, rows Node) (order keyOrder) {
 		}
 		for _, num := range nums {
 			i := slot.Index - len(t.rel.Columns) + int(num) - 1
-			order = append(order, &Column{i, row[i].Type, row[i].Name})
+			var key Expr = &Column{i, row[i].Type, row[i].Name}
+			if isCollatable(row[i].Type) {
+				var err error
+				if key, err = c.compared(key, c.named(c.declared(t.rel.Columns[num-1 : num])[0].collation()), ordering); err != nil {
+					return nil, err
+				}
+			}
+			order = append(order, key)
 		}
 	}
-	return order
+	return order, nil
 }
 
 // sorted returns the rows in this order if it matters: to aggregates, windows, or LIMIT without ORDER BY.

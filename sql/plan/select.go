@@ -85,7 +85,10 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 		return nil, err
 	}
 	grouped := len(q.GroupBy) > 0 || len(k.aggs) > 0 || having != nil
-	order := keyOrderOf(k.b.env, k.scope, node)
+	order, err := collator{k}.keyOrder(node)
+	if err != nil {
+		return nil, err
+	}
 	ties := len(keys) > 0 && !grouped && (!q.Distinct || len(on) > 0) && len(on) <= len(keys)
 	if ties {
 		keys, targets = order.breakingTies(keys, targets)

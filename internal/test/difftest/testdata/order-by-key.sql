@@ -28,3 +28,9 @@ UPDATE author SET born = born + 1 WHERE born = 1901 RETURNING name, id /* ORDER 
 DELETE FROM book WHERE id IN (SELECT id FROM book ORDER BY id LIMIT 9) RETURNING * /* ORDER BY */;
 DELETE FROM book WHERE id = 0 RETURNING id;
 DELETE FROM book WHERE id = 24 RETURNING title;
+CREATE TABLE word (w text COLLATE "en-x-icu" PRIMARY KEY, n int DEFAULT 1);
+INSERT INTO word VALUES ('apple'), ('Mango'), ('pear'), ('Zebra');
+SELECT w FROM word LIMIT 3 /* ORDER BY */;
+SELECT w FROM word ORDER BY n;
+SELECT string_agg(w, ' ') FROM word;
+UPDATE word SET n = 2 RETURNING w /* ORDER BY */;
