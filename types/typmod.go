@@ -223,9 +223,9 @@ func coerceNumeric(v Value, t Type) (Value, error) {
 	if d.Form == apd.NaN {
 		return v, nil
 	}
-	overflow := Errorf("22003", "numeric field overflow")
+	overflow := func() *Error { return Errorf("22003", "numeric field overflow") }
 	if d.Form != apd.Finite {
-		return Null, overflow.WithDetail("A field with precision %d, scale %d cannot hold an infinite value.", precision, scale)
+		return Null, overflow().WithDetail("A field with precision %d, scale %d cannot hold an infinite value.", precision, scale)
 	}
 	rounded := RoundNumeric(d, scale)
 	if rounded.IsZero() || int(rounded.NumDigits())+int(rounded.Exponent)+scale <= precision {
@@ -235,7 +235,7 @@ func coerceNumeric(v Value, t Type) (Value, error) {
 	if precision != scale {
 		limit = fmt.Sprintf("10^%d", precision-scale)
 	}
-	return Null, overflow.WithDetail("A field with precision %d, scale %d must round to an absolute value less than %s.", precision, scale, limit)
+	return Null, overflow().WithDetail("A field with precision %d, scale %d must round to an absolute value less than %s.", precision, scale, limit)
 }
 
 // padBlanks appends s and blanks up to n characters.
