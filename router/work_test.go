@@ -151,6 +151,23 @@ func TestPagesIgnoreTableSize(t *testing.T) {
 	}
 }
 
+// TestSmallBroadcastUsesIndex searches the chunks of one owner's documents. The shards must know how few
+// documents they are sent, or they scan all chunks.
+func TestSmallBroadcastUsesIndex(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE EXTENSION IF NOT EXISTS vector; CREATE TABLE document (id int PRIMARY KEY, owner int); CREATE INDEX ON document (owner);
+		CREATE TABLE chunk (id int PRIMARY KEY, document int, embedding vector(3)); CREATE INDEX ON chunk (document);
+		INSERT INTO document SELECT i, i / 20 FROM generate_series(0, 999) i;
+		INSERT INTO chunk SELECT i, i / 12, ARRAY[i / 12, i % 37, i % 41]::vector FROM generate_series(0, 11999) i`)
+	c.must("CREATE INDEX ON chunk USING hnsw (embedding vector_l2_ops)")
+	c.must("ANALYZE")
+	const search = "SELECT c.id FROM chunk c JOIN document d ON d.id = c.document WHERE d.owner = 40 ORDER BY c.embedding <-> '[1,2,3]', c.id LIMIT 10"
+	if got, spent := w.workOf(c, search); !strings.HasPrefix(got, "9600\n") || spent.read > 1000 {
+		t.Errorf("the search finds %q, and takes %+v:\n%s", got, spent, c.must("EXPLAIN (COSTS OFF) "+search))
+	}
+}
+
 // TestWrongEstimates changes the data after ANALYZE, so that pages run out and broadcasts overflow.
 func TestWrongEstimates(t *testing.T) {
 	w := newWorld(t, 3)

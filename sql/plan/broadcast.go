@@ -44,8 +44,8 @@ func (n *Broadcast) withInputs(f func(Node) Node) Node {
 // shippedRows are the rows of a side of a Broadcast on a shard.
 type shippedRows struct {
 	side    int
-	limit   int
-	source  []int // the columns of the side that are sent
+	rows    float64 // estimated
+	source  []int   // the columns of the side that are sent
 	columns []Col
 }
 
@@ -54,7 +54,7 @@ func (n *shippedRows) Inputs() []Node { return nil }
 
 // pruned keeps the needed columns, and at least one: the arrays carry the number of rows.
 func (n *shippedRows) pruned(need columnSet) (Node, mapping) {
-	out, m := &shippedRows{side: n.side, limit: n.limit}, make(mapping)
+	out, m := &shippedRows{side: n.side, rows: n.rows}, make(mapping)
 	for i, c := range n.columns {
 		if need[i] || len(need) == 0 && i == 0 {
 			m[i] = len(out.columns)
@@ -171,12 +171,12 @@ func (b *broadcaster) join(n *Join) Node {
 	if rows > broadcastRowsMax {
 		return nil
 	}
-	shipped := &shippedRows{side: len(b.sides), limit: max(broadcastFrom, int(broadcastSlack*rows)), columns: (*other).Cols()}
+	shipped := &shippedRows{side: len(b.sides), rows: rows, columns: (*other).Cols()}
 	for i := range shipped.columns {
 		shipped.source = append(shipped.source, i)
 	}
 	b.cost += b.travel(*other) + rows*typicalShards*costShipped
-	b.sides, b.limits = append(b.sides, *other), append(b.limits, shipped.limit)
+	b.sides, b.limits = append(b.sides, *other), append(b.limits, max(broadcastFrom, int(broadcastSlack*rows)))
 	*other = shipped
 	return &j
 }

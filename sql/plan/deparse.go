@@ -174,12 +174,18 @@ func (d *deparser) distinct(n *Distinct) *query {
 	return q
 }
 
-// shipped writes a side of a Broadcast. Its LIMIT cuts nothing off: it is the shard's estimate of the rows.
+// shipped writes a side of a Broadcast. Its LIMIT cuts nothing off, but tells the shard the estimated
+// number of rows.
 func (d *deparser) shipped(n *shippedRows) *query {
 	table := &sql.FuncTable{Rows: true, Alias: &sql.Alias{Name: d.alias("b")}}
-	q := &query{sel: &sql.Select{From: []sql.TableExpr{table}, Limit: d.count(bigint(int64(n.limit)))}, stage: stageLimited}
+	q := &query{sel: &sql.Select{From: []sql.TableExpr{table}}, stage: stageLimited}
 	for i, c := range n.columns {
 		array := d.known(&Shipped{n.side, i, types.T(types.ArrayOf(c.Type.OID))})
+		if i == 0 {
+			estimate := &sql.Cast{Arg: d.count(bigint(int64(max(n.rows, 1)))), Type: d.typeName(types.T(types.Int8OID)), At: -1}
+			length := &sql.FuncCall{Name: sql.Name{"cardinality"}, Args: []sql.Expr{array}, At: -1}
+			q.sel.Limit = &sql.MinMax{Args: []sql.Expr{estimate, length}, At: -1}
+		}
 		table.Funcs = append(table.Funcs, &sql.FuncCall{Name: sql.Name{"unnest"}, Args: []sql.Expr{array}, At: -1})
 		table.Alias.Columns = append(table.Alias.Columns, "c"+itoa(i+1))
 		q.cols = append(q.cols, &sql.ColumnRef{Parts: sql.Name{table.Alias.Name, table.Alias.Columns[i]}, At: -1})

@@ -113,7 +113,7 @@ func (e *estimator) estimate(n Node) Estimate {
 		out.Startup, out.Total = e.node(n.Body).Startup, e.node(n.Body).Total
 		return out
 	case *shippedRows:
-		return Estimate{Rows: float64(n.limit) / broadcastSlack}
+		return Estimate{Rows: n.rows}
 	case *Presorted:
 		return e.node(n.Input)
 	case *Pages:
@@ -205,6 +205,17 @@ func unsized(n Node) bool {
 		return !known
 	}
 	return false
+}
+
+// assumedCount returns what estimates take for a LIMIT: the constant in GREATEST(constant, …), or else the
+// count itself.
+func assumedCount(count Expr) Expr {
+	if m, ok := count.(*MinMax); ok && !m.Least {
+		if k, ok := m.Args[0].(*Const); ok {
+			return k
+		}
+	}
+	return count
 }
 
 // tableRows gives the rows and bytes of a table, and whether they are known.
@@ -322,7 +333,7 @@ func (e *estimator) sorted(in Estimate, bound float64) Estimate {
 
 func (e *estimator) limit(n *Limit) Estimate {
 	in := e.node(n.Input)
-	k, ok := limitBound(n).(*Const)
+	k, ok := assumedCount(limitBound(n)).(*Const)
 	if n.Count == nil || !ok || k.Value.IsNull() {
 		return in
 	}

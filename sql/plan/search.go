@@ -411,7 +411,7 @@ func (s *search) limit(n *Limit, want demand) path {
 		p.node = n.over(p.node)
 		return p
 	}
-	count, skipped := rowCount(n.Count, allRows.rows), rowCount(n.Offset, 0)
+	count, skipped := rowCount(assumedCount(n.Count), allRows.rows), rowCount(n.Offset, 0)
 	own := demand{rows: count + skipped}
 	if len(n.Ties) == 0 && !fixed(n.Count) && !fixed(n.Offset) {
 		own.bound = limitBound(n)
