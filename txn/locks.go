@@ -182,7 +182,7 @@ func (l *Locks) await(ctx context.Context, w *waiter, timeout time.Duration) err
 		case err := <-w.ready:
 			return err
 		case <-check.C:
-			if l.inCycle(w.id) && l.abandon(w) {
+			if l.breakCycle(w) {
 				return types.Errorf("40P01", "deadlock detected")
 			}
 		case <-expired:
@@ -251,6 +251,19 @@ func (l *Locks) grow(bytes int64) {
 func (l *Locks) abandon(w *waiter) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.dequeue(w)
+}
+
+// breakCycle abandons w if it is part of a deadlock. It does both under one hold of the mutex, so
+// that the other waiters find no cycle and only one is aborted.
+func (l *Locks) breakCycle(w *waiter) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.inCycle(w.id) && l.dequeue(w)
+}
+
+// dequeue is abandon with mu held.
+func (l *Locks) dequeue(w *waiter) bool {
 	lk := l.mu.locks[w.key]
 	if lk == nil || l.mu.waiting[w.id] != w {
 		return false
@@ -461,10 +474,8 @@ func (l *Locks) Reset(err error) {
 	l.grow(-l.mu.bytes)
 }
 
-// inCycle follows "waits for" edges from id and tells whether they lead back to it.
+// inCycle follows "waits for" edges from id and tells whether they lead back to it. mu is held.
 func (l *Locks) inCycle(id ID) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	seen := map[ID]bool{}
 	var reaches func(from ID) bool
 	reaches = func(from ID) bool {
