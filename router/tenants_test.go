@@ -75,3 +75,21 @@ func TestPolicyOnShardKey(t *testing.T) {
 		}
 	}
 }
+
+// TestUpsertOfHiddenRow: the WHERE clause of ON CONFLICT DO UPDATE never sees a row that the policies
+// hide. Its error, or the choice between an error and no effect, would reveal the row's values.
+// Early minor releases of PostgreSQL 15 do evaluate it, so the differential corpus cannot hold this case.
+func TestUpsertOfHiddenRow(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE TABLE d (id int PRIMARY KEY, tenant int, body text); INSERT INTO d VALUES (1, 1, 'mine'), (2, 2, 'secret');
+		CREATE ROLE app; GRANT ALL ON d TO app; ALTER TABLE d ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY own ON d USING (tenant = 1)`)
+	c.must("SET ROLE app")
+	for _, where := range []string{"false", "d.body::int = 0", "d.body < 'a'", "d.body > 'a'"} {
+		c.expectCode("INSERT INTO d VALUES (2, 1) ON CONFLICT (id) DO UPDATE SET body = 'taken' WHERE "+where, "42501")
+	}
+	c.must("INSERT INTO d VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET body = 'skipped' WHERE d.body = 'other'")
+	c.must("INSERT INTO d VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET body = d.body || '!' WHERE d.body = 'mine'")
+	c.gives("SELECT body FROM d", "mine!")
+}

@@ -221,12 +221,14 @@ func (t *targetSecurity) completeInsert(n *Insert) error {
 		return err
 	}
 	o, commands := n.OnConflict, t.commands(catalog.PolicyUpdate)
-	guard, err := t.guarded(&Const{types.Bool(true), boolType}, "new", commands...)
+	var where Expr = &Const{types.Bool(true), boolType}
+	if o.Where != nil {
+		where = o.Where
+	}
+	// The policies come first: the WHERE clause must not see a hidden row.
+	guard, err := t.guarded(where, "new", commands...)
 	if err != nil {
 		return err
-	}
-	if o.Where != nil {
-		guard = &Case{Whens: []When{{o.Where, guard}}, Typ: boolType}
 	}
 	checks, err = t.checks(commands...)
 	o.Where, o.Checks = guard, append(checks, o.Checks...)
