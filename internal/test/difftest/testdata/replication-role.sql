@@ -21,3 +21,6 @@ SET session_replication_role = local;
 INSERT INTO beside VALUES (10);
 RESET session_replication_role;
 INSERT INTO child VALUES (4, 9);
+-- A dump with orphans could not be restored.
+DELETE FROM beside WHERE id NOT IN (SELECT id FROM parent);
+DELETE FROM child WHERE parent NOT IN (SELECT id FROM parent);

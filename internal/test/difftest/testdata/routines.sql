@@ -9,6 +9,7 @@ CREATE FUNCTION fact(n int) RETURNS numeric LANGUAGE plpgsql IMMUTABLE AS $$ BEG
 CREATE INDEX ON t (fact(id));
 SELECT id FROM t WHERE fact(id) = 24;
 DROP FUNCTION fact;
+DROP INDEX t_fact_idx;
 CREATE FUNCTION above(x int) RETURNS SETOF t LANGUAGE sql STABLE AS 'SELECT * FROM t WHERE n > x';
 SELECT v, a.id FROM (VALUES (40), (50)) v (v), above(v) a ORDER BY 1, 2;
 CREATE FUNCTION sums(OUT total int, OUT last text) LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN total := 0; FOR r IN SELECT * FROM t ORDER BY id LOOP total := total + r.n; last := r.note; END LOOP; END $$;

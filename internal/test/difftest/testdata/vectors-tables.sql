@@ -130,6 +130,7 @@ CREATE INDEX ON wide USING hnsw ((any_size::vector(3)) vector_l2_ops) WHERE vect
 INSERT INTO wide (any_size) VALUES ('[1]'), ('[1,2]'), ('[1,2,3]');
 SELECT any_size, vector_dims(any_size) FROM wide ORDER BY any_size;
 SELECT any_size::vector(3) <-> '[1,2,4]' FROM wide WHERE vector_dims(any_size) = 3 ORDER BY any_size::vector(3) <-> '[1,2,4]' LIMIT 5;
+DROP TABLE wide;
 SELECT id FROM items ORDER BY v <-> '[3,3,3]', id LIMIT 3;
 SELECT id FROM items ORDER BY v::halfvec(3) <-> '[3,3,3]', id LIMIT 3;
 SELECT id FROM items WHERE v IS NOT NULL ORDER BY binary_quantize(v)::bit(3) <~> '111', id LIMIT 3;
