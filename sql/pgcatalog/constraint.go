@@ -30,6 +30,11 @@ func (v *View) constraints(emit func(fields)) {
 			emit(v.constraint(r, &r.Constraints[i]))
 		}
 	})
+	v.eachTrigger(func(r *catalog.Relation, t *catalog.Trigger) {
+		if t.Constraint != 0 {
+			emit(v.constraint(r, t.AsConstraint()))
+		}
+	})
 	for _, d := range v.cat.Domains() {
 		for i := range d.Checks {
 			emit(v.domainConstraint(d, &d.Checks[i]))

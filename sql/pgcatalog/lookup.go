@@ -492,6 +492,8 @@ func (l *lookup) relationComment(oid types.OID, sub int) string {
 		return ""
 	case sub > 0:
 		return r.Columns[r.StoredNum(sub)-1].Comment
+	case r.Kind == catalog.KindComposite: // its comment is that of the type
+		return ""
 	}
 	return r.Comment
 }

@@ -6,6 +6,8 @@ CREATE TABLE seen (who text);
 CREATE TABLE d (id int);
 CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO seen VALUES (current_user); RETURN NULL; END$$;
 CREATE CONSTRAINT TRIGGER later AFTER INSERT ON d INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION note();
+SELECT conname, contype, condeferrable, condeferred, convalidated, conislocal, connoinherit, conkey, pg_get_constraintdef(c.oid), tgname
+  FROM pg_constraint c JOIN pg_trigger ON tgconstraint = c.oid WHERE conrelid = 'd'::regclass;
 CREATE FUNCTION run(q text) RETURNS text LANGUAGE plpgsql AS $$BEGIN EXECUTE q; RETURN current_user; END$$;
 CREATE MATERIALIZED VIEW defers AS SELECT run('INSERT INTO d VALUES (1)') WITH NO DATA;
 CREATE MATERIALIZED VIEW sets AS SELECT run('SET work_mem = 777') WITH NO DATA;

@@ -45,7 +45,7 @@ CREATE FUNCTION tally(a int, VARIADIC rest int[] DEFAULT '{}') RETURNS int LANGU
 SELECT tally(1), tally(1, 5, 6);
 CREATE TYPE noted AS (a int);
 COMMENT ON TYPE noted IS 'a note';
-SELECT obj_description(oid, 'pg_type') FROM pg_type WHERE typname = 'noted';
+SELECT obj_description(oid, 'pg_type'), obj_description(typrelid, 'pg_class') FROM pg_type WHERE typname = 'noted';
 CREATE ROLE routines_user;
 DO $$ BEGIN EXECUTE format('GRANT ALL ON SCHEMA %I TO routines_user', current_schema); END $$;
 GRANT SELECT ON t TO routines_user;
