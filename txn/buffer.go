@@ -2,7 +2,6 @@ package txn
 
 import (
 	"iter"
-	"slices"
 	"sort"
 	"unsafe"
 
@@ -28,12 +27,10 @@ type write struct {
 // As long as keys come in ascending order, as loads bring them, the log is its own index.
 // The first that does not makes another one. A buffer is used by one goroutine at a time.
 type buffer struct {
-	log    changes
-	last   map[string]int32 // each key's newest change; nil while the log is in order
-	sorted []string         // keys in order, beside last
-	recent []string         // the same, fewer, of keys that are not in sorted
-	fresh  []string         // keys that are in neither
-	bytes  int64            // of keys and values, those that were written over included
+	log   changes
+	last  map[string]int32 // each key's newest change; nil while the log is in order
+	order keyOrder         // the keys of last
+	bytes int64            // of keys and values, those that were written over included
 
 	spilled *spilled // the changes before those of log; nil: none
 	first   int      // number of the first change in log
@@ -151,7 +148,7 @@ func (b *buffer) set(key string, w write) {
 		if at, ok := b.last[key]; ok {
 			c.before = at
 		} else {
-			b.fresh = append(b.fresh, key)
+			b.order.add(key)
 		}
 		b.last[key] = int32(b.log.n)
 	}
@@ -163,16 +160,18 @@ func (c *change) bytes() int64 { return int64(len(c.key) + len(c.value)) }
 
 // inLog is about what the changes in memory take there.
 func (b *buffer) inLog() int64 {
-	const indexed = 64 // of a key in last and sorted
+	const indexed = 64 // of a key in last and order
 	return b.bytes + int64(b.log.n)*int64(unsafe.Sizeof(change{})) + indexed*int64(len(b.last))
 }
 
 // index makes the index of a log that is not going to be in order any more.
 func (b *buffer) index() {
-	b.last, b.sorted = make(map[string]int32, 2*b.log.n), make([]string, b.log.n)
+	b.last = make(map[string]int32, 2*b.log.n)
+	sorted := make([]string, b.log.n)
 	for i := range b.log.n {
-		b.last[b.log.at(i).key], b.sorted[i] = int32(i), b.log.at(i).key
+		b.last[b.log.at(i).key], sorted[i] = int32(i), b.log.at(i).key
 	}
+	b.order = keyOrder{runs: [][]string{sorted}}
 }
 
 // memory is about what the buffer takes.
@@ -203,10 +202,7 @@ func (b *buffer) rollback(to int) {
 	}
 	b.log.cut(mark)
 	if removed {
-		gone := func(k string) bool { _, ok := b.last[k]; return !ok }
-		b.sorted = slices.DeleteFunc(b.sorted, gone)
-		b.recent = slices.DeleteFunc(b.recent, gone)
-		b.fresh = slices.DeleteFunc(b.fresh, gone)
+		b.order.remove(func(k string) bool { _, ok := b.last[k]; return !ok })
 	}
 }
 
@@ -222,53 +218,10 @@ func (b *buffer) keys(lo, hi []byte) iter.Seq[int32] {
 			}
 			return
 		}
-		b.sort()
-		old, _ := slices.BinarySearch(b.sorted, string(lo))
-		young, _ := slices.BinarySearch(b.recent, string(lo))
-		for {
-			var key string
-			switch {
-			case young < len(b.recent) && (old == len(b.sorted) || b.recent[young] < b.sorted[old]):
-				key = b.recent[young]
-				young++
-			case old < len(b.sorted):
-				key = b.sorted[old]
-				old++
-			default:
-				return
-			}
-			if hi != nil && key >= string(hi) || !yield(b.last[key]) {
+		for key := range b.order.between(lo, hi) {
+			if !yield(b.last[key]) {
 				return
 			}
 		}
 	}
-}
-
-// sort brings the fresh keys into order. Whoever checks a unique key for each row that it writes
-// asks for that each time: few keys are moved for one, and all of them seldom.
-func (b *buffer) sort() {
-	if len(b.fresh) > 0 {
-		slices.Sort(b.fresh)
-		b.recent = merge(b.recent, b.fresh)
-		b.fresh = b.fresh[:0]
-	}
-	if n := len(b.recent); n*n > len(b.sorted) {
-		b.sorted, b.recent = merge(b.sorted, b.recent), nil
-	}
-}
-
-// merge joins two sorted slices without common elements.
-func merge(a, c []string) []string {
-	if len(a) == 0 || len(c) == 0 || a[len(a)-1] < c[0] {
-		return append(a, c...)
-	}
-	out := make([]string, 0, len(a)+len(c))
-	for len(a) > 0 && len(c) > 0 {
-		if a[0] < c[0] {
-			out, a = append(out, a[0]), a[1:]
-		} else {
-			out, c = append(out, c[0]), c[1:]
-		}
-	}
-	return append(append(out, a...), c...)
 }
