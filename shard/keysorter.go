@@ -35,7 +35,7 @@ func (s *keySorter) flush() (err error) {
 		}
 	}
 	slices.SortFunc(s.keys, bytes.Compare)
-	keys := s.keys
+	keys := slices.CompactFunc(s.keys, bytes.Equal)
 	s.keys, s.bytes = nil, 0
 	return s.files.Write(func(yield func(storage.Draft) bool) {
 		for _, key := range keys {

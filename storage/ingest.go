@@ -42,9 +42,8 @@ func (s *Store) ingest(values []heldValue) (done bool, err error) {
 	if err := s.syncFormat(); err != nil {
 		return false, err
 	}
-	path := s.fs.PathJoin(s.dir, ingestFile)
-	if err = s.writeTable(path, values); err == nil {
-		err = s.db.Ingest(context.Background(), []string{path})
+	if err = s.writeTable(values); err == nil {
+		err = s.ingestTable()
 	}
 	if err != nil {
 		return false, errors.Join(err, s.removeIngestFile())
@@ -77,15 +76,27 @@ func (s *Store) hasValues(first, last []byte) (bool, error) {
 	return found, errors.Join(it.Error(), s.closeIter(it))
 }
 
-func (s *Store) writeTable(path string, values []heldValue) error {
-	file, err := s.fs.Create(path, vfs.WriteCategoryUnspecified)
+// createTable begins the uncompressed table that ingestTable links into Pebble. filter may be nil.
+func (s *Store) createTable(blockSize int, filter pebble.FilterPolicy) (*sstable.Writer, error) {
+	file, err := s.fs.Create(s.fs.PathJoin(s.dir, ingestFile), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	return sstable.NewWriter(tableFile{file, bufio.NewWriterSize(file, tableWriteBytes)}, sstable.WriterOptions{
+		Comparer: comparer, TableFormat: s.db.TableFormat(), Compression: sstable.NoCompression,
+		BlockSize: blockSize, BlockSizeThreshold: 50, IndexBlockSize: blockBytes, FilterPolicy: filter,
+	}), nil
+}
+
+func (s *Store) ingestTable() error {
+	return s.db.Ingest(context.Background(), []string{s.fs.PathJoin(s.dir, ingestFile)})
+}
+
+func (s *Store) writeTable(values []heldValue) error {
+	w, err := s.createTable(ingestBlockBytes, nil)
 	if err != nil {
 		return err
 	}
-	w := sstable.NewWriter(tableFile{file, bufio.NewWriterSize(file, tableWriteBytes)}, sstable.WriterOptions{
-		Comparer: comparer, TableFormat: s.db.TableFormat(), Compression: sstable.NoCompression,
-		BlockSize: ingestBlockBytes, BlockSizeThreshold: 50, IndexBlockSize: blockBytes,
-	})
 	var key, stored []byte
 	for _, v := range values {
 		key, stored = v.ref.appendKey(key[:0], v.key), append(appendVersionHead(stored[:0], false, v.written), v.value...)

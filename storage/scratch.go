@@ -7,6 +7,8 @@ import (
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
@@ -49,42 +51,54 @@ func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {
 	return &Scratch{store: s, values: &valueLog{file: file}}, nil
 }
 
-// Write adds changes. Their bytes are copied. Scans read sequentially what was added in key order.
-func (s *Scratch) Write(drafts iter.Seq[Draft]) error {
+// Write adds changes. Their bytes are copied. Each stretch that ascends by key, and descends by number
+// within a key, becomes one sorted table, so changes should come in that order.
+func (s *Scratch) Write(drafts iter.Seq[Draft]) (err error) {
 	if err := s.store.enter(); err != nil {
 		return err
 	}
 	defer s.store.leave()
-	b := s.store.db.NewBatch()
-	defer func() { b.Close() }()
-	var ref []byte
+	var table *sstable.Writer
+	defer func() {
+		if table != nil { // after an error
+			_ = table.Close()
+		}
+	}()
+	var key, last, value []byte
 	for d := range drafts {
-		if ref = ref[:0]; !d.Deleted {
-			ref = s.values.add(ref, d.Value)
+		key = appendTime(appendPrefix(key[:0], spaceData, d.Key), numbered(d.Number))
+		if table != nil && compare(last, key) >= 0 {
+			if table, err = nil, s.ingest(table); err != nil {
+				return err
+			}
 		}
-		if err := setVersion(b, stub{}, d.Key, numbered(d.Number), d.Deleted, d.Written, ref); err != nil {
+		if table == nil {
+			if table, err = s.store.createTable(blockBytes, bloom.FilterPolicy(bloomBitsPerKey)); err != nil {
+				return err
+			}
+		}
+		if value = appendVersionHead(value[:0], d.Deleted, d.Written); !d.Deleted {
+			value = s.values.add(value, d.Value)
+		}
+		if err = table.Set(key, value); err == nil && len(s.values.pending) >= scratchBatch {
+			err = s.values.flush()
+		}
+		if key, last = last, key; err != nil {
 			return err
 		}
-		if b.Len()+len(s.values.pending) < scratchBatch {
-			continue
-		}
-		if err := s.commit(b); err != nil {
-			return err
-		}
-		if err := b.Close(); err != nil {
-			return err
-		}
-		b = s.store.db.NewBatch()
 	}
-	return s.commit(b)
+	if table != nil {
+		table, err = nil, s.ingest(table)
+	}
+	return err
 }
 
-// commit writes a batch after the values that it refers to.
-func (s *Scratch) commit(b *pebble.Batch) error {
-	if err := s.values.flush(); err != nil {
+// ingest makes a table readable, after the values that it refers to.
+func (s *Scratch) ingest(table *sstable.Writer) error {
+	if err := errors.Join(table.Close(), s.values.flush()); err != nil {
 		return err
 	}
-	return s.store.commit(b)
+	return s.store.ingestTable()
 }
 
 // numbered is a change's number in the place of a timestamp, which is never 0.
