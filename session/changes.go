@@ -3,6 +3,7 @@ package session
 import (
 	"context"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +31,7 @@ func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
 	if rel.Local() || rows == 0 || rel.Kind != catalog.KindTable || rel.Partitioned() {
 		return
 	}
-	h, all, statistics := s.host, s.counts, s.engine.Catalog().Statistics(rel.OID)
+	h, all := s.host, s.counts
 	h.changes.Lock()
 	defer h.changes.Unlock()
 	c := h.changes.tables[rel.OID]
@@ -41,21 +42,55 @@ func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
 		c = &tableChanges{}
 		h.changes.tables[rel.OID] = c
 	}
-	c.forget(statistics)
-	c.since += rows
+	open := s.unended.of(rel.OID, c)
+	open.since += rows
 	switch kind {
 	case "INSERT":
 		all.inserted.Add(rows)
 		c.inserted += rows
-		c.added += rows
+		open.added += rows
 	case "UPDATE":
 		all.updated.Add(rows)
 		c.updated += rows
 	case "DELETE":
 		all.deleted.Add(rows)
 		c.deleted += rows
-		c.added -= rows
+		open.added -= rows
 	}
+}
+
+// unendedChanges are those of a session's transaction. They count towards an ANALYZE only when it has
+// ended: one that ran before would not see the rows, and would still reset the count.
+type unendedChanges []unendedChange
+
+type unendedChange struct {
+	table        types.OID
+	counts       *tableChanges
+	since, added int64
+}
+
+func (u *unendedChanges) of(table types.OID, counts *tableChanges) *unendedChange {
+	i := slices.IndexFunc(*u, func(c unendedChange) bool { return c.counts == counts })
+	if i < 0 {
+		i, *u = len(*u), append(*u, unendedChange{table: table, counts: counts})
+	}
+	return &(*u)[i]
+}
+
+// end adds the changes to the node's counts.
+func (u *unendedChanges) end(all *changes, engine Engine) {
+	if len(*u) == 0 {
+		return
+	}
+	cat := engine.Catalog()
+	all.Lock()
+	defer all.Unlock()
+	for _, c := range *u {
+		c.counts.forget(cat.Statistics(c.table))
+		c.counts.since += c.since
+		c.counts.added += c.added
+	}
+	*u = (*u)[:0]
 }
 
 // forget begins to count anew when a table has been analysed since; it needs the lock.

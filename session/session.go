@@ -20,11 +20,12 @@ import (
 // Session is one client's session; it implements pgwire.Session. One goroutine drives it;
 // Cancel may come from any other.
 type Session struct {
-	host   *Host
-	counts *databaseCounts
-	engine Engine
-	client pgwire.Client
-	info   *Info
+	host    *Host
+	counts  *databaseCounts
+	unended unendedChanges
+	engine  Engine
+	client  pgwire.Client
+	info    *Info
 
 	values     *values           // the settings now; Info has them for other goroutines
 	printing   *types.Settings   // made of them, nil until asked for

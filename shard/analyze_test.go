@@ -148,3 +148,21 @@ func TestAnalyzeByItself(t *testing.T) {
 		}
 	})
 }
+
+// TestAnalyzeAfterLongLoad: an ANALYZE beside an open load sees no rows, so the load must still cause one
+// when it commits.
+func TestAnalyzeAfterLongLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openSQL(t, vfs.NewMem())
+		defer closeShard(t, s.Shard)
+		c := s.session()
+		c.run("CREATE TABLE t (n int)")
+		for _, text := range []string{"BEGIN; INSERT INTO t SELECT generate_series(1, 1000)", "COMMIT"} {
+			c.run(text)
+			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			s.host.KeepStatistics(ctx)
+			cancel()
+		}
+		c.expect("SELECT reltuples FROM pg_class WHERE relname = 't'", "1000")
+	})
+}
