@@ -143,8 +143,8 @@ func (d *driver) run(effects []twophase.Effect) error {
 		effects = d.coordinator.Step(d.await())
 	}
 	d.r.o.Metrics.Commit(began, d.err)
-	if t := d.t; t.ddl && d.err == nil {
-		d.finish() // the next statement is planned for the new catalog: every shard must have it
+	if t := d.t; (t.ddl || t.loaded >= loadRowsMin) && d.err == nil {
+		d.finish() // the next statement needs the new catalog, or the loaded rows, on every shard
 	} else if d.pending > 0 {
 		d.r.work.Go(d.finish)
 	}

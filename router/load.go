@@ -18,6 +18,10 @@ import (
 const (
 	copyMin = 32 // rows; fewer go by INSERT
 
+	// loadRowsMin is the size from which a load is acknowledged only when all participants have stored
+	// its rows. Whatever uses the table next would otherwise wait for that.
+	loadRowsMin = 4096
+
 	// Bounds of one COPY, within which the shard takes it as one statement.
 	copyRows  = 1000
 	copyCells = 50_000

@@ -62,6 +62,7 @@ type Tx struct {
 	replans    int
 	refused    refusals
 	open       openResults
+	loaded     int   // rows and global index entries that it has sent by COPY
 	copying    int64 // bytes of the rows that a COPY holds
 
 	pretrainer *pretrainer // of the COPY under way, whose sink is not told of a failure

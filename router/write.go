@@ -542,6 +542,8 @@ func (s *statement) addInserts(w *work, rel *catalog.Relation, at []placed, move
 		statements := t.copies(rows, moved)
 		if statements == nil {
 			statements = t.insert(rows, "", remote.Text)
+		} else {
+			s.t.loaded += len(rows)
 		}
 		for _, st := range statements {
 			w.add(id, st, nil, nil)

@@ -42,7 +42,7 @@ func (s *source) insertMany(ctx context.Context, t *table, rows []types.Row) (ou
 		if n.there != nil && n.there[i] {
 			return nil, s.duplicate([]byte(n.keys[i]), exec.DuplicateKey(t.Rel, exec.PrimaryKey(t.Rel), row))
 		}
-		if err := s.storeEntries(ctx, t, n.units[i], row); err != nil {
+		if err := s.storeEntries(ctx, t, n.units[i], row, s.t.o.Info.Login == RouterRole); err != nil {
 			return nil, err
 		}
 		if err := s.t.tx.PutNew(n.keys[i], n.encode(t, row)); err != nil {

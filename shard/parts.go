@@ -179,8 +179,8 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 	if err != nil {
 		return done, 0, err
 	}
-	own := ownIndexesOf(t)
-	err = t.tx.Parts(afterCatalog, nil, t.partSize, func(b *storage.Batch) error {
+	own, staging := ownIndexesOf(t), newStaging(t.e.o.protocol(), cmp.Or(t.draft, t.e.Catalog().In(t.o.Info.DatabaseOID)))
+	logPart := func(b *storage.Batch) error {
 		if err := client.Err(); err != nil {
 			return context.Cause(client)
 		}
@@ -196,6 +196,9 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 		if parts == 0 {
 			t.logGuard(b)
 		}
+		if staging.takes(b) {
+			b.Stage()
+		}
 		part := record.Prepared{GID: record.PartGID(gid, parts), TxID: uint64(t.tx.ID), Batch: b.Encode()}
 		_, err := t.e.txns.Prepare(t.e.ctx, part, func(bool) error { return t.mayCommit() })
 		if err == nil || types.CodeOf(err) == "40003" {
@@ -203,7 +206,10 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 		}
 		t.e.space.wrote(&t.room, int64(b.Size()))
 		return err
-	})
+	}
+	if err = t.tx.Parts(afterCatalog, afterRows, t.partSize, logPart); err == nil {
+		err = t.tx.Parts(afterRows, nil, t.partSize, logPart)
+	}
 	return done, parts, err
 }
 

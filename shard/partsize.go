@@ -11,9 +11,9 @@ const (
 	// While others commit on the shard, a record has about so many keys and bytes at most.
 	sharedPartKeys  = 2048
 	sharedPartBytes = 256 << 10
-	// A transaction up to this size stays whole even then: parts triple its writes to the store.
-	sharedWholeKeys  = 2 * sharedPartKeys
-	sharedWholeBytes = 2 << 20
+	// A transaction up to this size stays whole: parts would cost it more syncs than they save work.
+	wholeKeys  = 2 * sharedPartKeys
+	wholeBytes = 2 << 20
 	// sharedPartsMax makes the parts of a very large transaction larger, because each statement on the
 	// shard looks at all that are prepared.
 	sharedPartsMax = 512
@@ -24,16 +24,16 @@ type writeLoad struct {
 	keys     int
 	bytes    int64
 	spilled  bool // it has no room in memory
-	prepares bool // it writes intents in any case
+	prepares bool // as one record it would write intents
 	shared   bool // others have committed on the shard since it began
 }
 
 // partSize returns the bytes of each part, or 0 if one record is to hold the transaction.
 func (w writeLoad) partSize() int {
-	switch {
-	case w.shared && (w.spilled || w.keys > sharedWholeKeys || w.bytes > sharedWholeBytes):
+	switch large := w.keys > wholeKeys || w.bytes > wholeBytes; {
+	case w.shared && (w.spilled || large):
 		return int(min(max(sharedRecordBytes(w.keys, w.bytes), w.bytes/sharedPartsMax), partBytes))
-	case w.spilled, w.prepares && w.bytes > partBytes:
+	case w.spilled, w.prepares && large:
 		return partBytes
 	}
 	return 0

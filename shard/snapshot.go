@@ -88,27 +88,31 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	if r.fixed && in.Time > r.at || seeded("T8 intents are resolved") {
 		return 0, nil
 	}
+	o, err := r.outcome(txntable.Preparation{GID: in.GID, At: in.Time})
+	if err != nil {
+		return 0, err
+	}
+	return commitTime(r.ctx, r.s.txns, in, o, r.at)
+}
+
+// outcome asks once for each transaction, and notes a commit that the statement must begin again above.
+func (r *reading) outcome(p txntable.Preparation) (o twophase.Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	p := txntable.Preparation{GID: in.GID, At: in.Time}
 	o, known := r.mu.outcomes[p]
 	if !known {
-		var err error
 		if o, err = r.s.txns.Lookup(r.ctx, p, r.at); err != nil {
-			return 0, err
+			return o, err
 		}
 		if r.mu.outcomes == nil {
 			r.mu.outcomes = map[txntable.Preparation]twophase.Outcome{}
 		}
 		r.mu.outcomes[p] = o
 	}
-	if o.State != twophase.Committed {
-		return 0, nil
-	}
-	if o.Time > r.at && (slices.Contains(r.silent, txntable.Coordinator(p.GID)) || r.chosen && slices.Contains(r.waiting, p)) {
+	if o.State == twophase.Committed && o.Time > r.at && (slices.Contains(r.silent, txntable.Coordinator(p.GID)) || r.chosen && slices.Contains(r.waiting, p)) {
 		r.mu.decided = max(r.mu.decided, o.Time)
 	}
-	return o.Time, nil
+	return o, nil
 }
 
 // View is what a router must know of this shard for a snapshot over several: the greatest visible
@@ -200,10 +204,10 @@ func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *reading {
 			return 0, nil
 		}
 		o, err := s.txns.Lookup(ctx, txntable.Preparation{GID: in.GID, At: in.Time}, r.at)
-		if err != nil || o.State != twophase.Committed {
+		if err != nil {
 			return 0, err
 		}
-		return o.Time, nil
+		return commitTime(ctx, s.txns, in, o, r.at)
 	})
 	return r
 }

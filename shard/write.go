@@ -205,20 +205,26 @@ func (s *source) vacant(t *table, key []byte, row types.Row) error {
 
 // store writes a new row with its index entries.
 func (s *source) store(ctx context.Context, t *table, unit uint32, key []byte, row types.Row) error {
-	if err := s.storeEntries(ctx, t, unit, row); err != nil {
+	if err := s.storeEntries(ctx, t, unit, row, false); err != nil {
 		return err
 	}
 	return s.t.tx.Put(key, t.Encode(row))
 }
 
-// storeEntries writes the index entries of a new row.
-func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row types.Row) error {
+// storeEntries writes the index entries of a new row. A load only locks the values that a global unique
+// index checks: its router enters them there in the same statement.
+func (s *source) storeEntries(ctx context.Context, t *table, unit uint32, row types.Row, load bool) error {
 	entries, err := t.Entries(unit, row)
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
-		if err := s.unique(ctx, t, e, row, nil); err != nil {
+		if x := e.Index; load && e.Distinct() && x.Global != 0 && !x.Filling && !x.Deferrable {
+			err = s.lockValue(ctx, e)
+		} else {
+			err = s.unique(ctx, t, e, row, nil)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -270,7 +276,12 @@ func (s *source) lockValue(ctx context.Context, e tablecodec.Entry) error {
 
 // holder finds the entry of another row with the same value among the newest ones.
 func (s *source) holder(t *table, e tablecodec.Entry, except []byte, resolve storage.Resolver) ([]byte, error) {
-	sn := s.e.store().Snapshot(s.e.store().Visible(), resolve)
+	sn := s.e.store().Snapshot(s.e.store().Visible(), func(in storage.Intent) (hlc.Timestamp, error) {
+		if in.Staged { // it has other values, or it would hold the lock: see afterRows
+			return 0, nil
+		}
+		return resolve(in)
+	})
 	defer sn.Close()
 	it := txn.View{Snapshot: sn, Tx: s.t.tx}.Scan(e.Prefix, tablecodec.PrefixEnd(e.Prefix), false)
 	defer it.Close()

@@ -36,7 +36,7 @@ const (
 func Commit(ts hlc.Timestamp, b *Batch) Effect { return Effect{kind: effectCommit, time: ts, batch: b} }
 
 // Prepare writes a batch's rows as intents of gid, prepared at ts, and remembers its
-// keys, locks and meta rows until gid is resolved.
+// keys, locks and meta rows until gid is resolved. A staged batch is kept whole instead.
 func Prepare(gid string, ts hlc.Timestamp, b *Batch) Effect {
 	return Effect{kind: effectPrepare, gid: gid, time: ts, batch: b}
 }
@@ -85,7 +85,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		return err
 	}
 	defer s.leave()
-	b := s.db.NewBatchWithSize(roomFor(effects), keepBatch)
+	b := s.db.NewBatchWithSize(roomFor(effects)+s.stagedNow().roomToCommit(effects), keepBatch)
 	defer b.Close()
 	w := writer{Batch: b, store: s, bulk: len(effects) == 1 && effects[0].brings(s.outOfLine.bulkBytes)}
 	visible := s.Visible()
@@ -105,9 +105,13 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		return err
 	}
 	size := b.Len()
+	s.written.Add(int64(b.Count()))
 	s.lists.note(b)
 	if w.prepared != nil {
 		s.pending.Store(s.pending.Load().with(w.prepared))
+	}
+	if w.staged != nil {
+		s.staged.Store(s.stagedNow().with(w.staged))
 	}
 	if err := s.commitAt(b, encodeApplied(pos, visible)); err != nil {
 		return err
@@ -117,6 +121,10 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		s.pending.Store(s.pending.Load().without(effects[0].gid))
 	}
 	s.dead.noteWrites(effects)
+	if w.unstaged != nil {
+		s.dead.noteWrites([]Effect{{batch: w.unstaged}})
+		s.staged.Store(s.stagedNow().without(effects[0].gid))
+	}
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
 	if resolves {
@@ -148,7 +156,7 @@ func roomFor(effects []Effect) int {
 			continue
 		}
 		room += eff.batch.Size() + beside*eff.batch.Count()
-		if eff.kind == effectPrepare { // an intent names its transaction, which keeps its key
+		if eff.kind == effectPrepare && !eff.batch.Staged() { // an intent names its transaction, which keeps its key
 			room += eff.batch.Count()*(9+len(eff.gid)) + min(eff.batch.Size(), 32*eff.batch.Count())
 		}
 	}
@@ -227,8 +235,11 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	}
 	row, there := prefixOf(spacePrepared, []byte(eff.gid)), s.intents(eff.batch.Count())
 	defer func() { err = errors.Join(err, there.close()) }()
-	if there.pending.named(eff.gid) != nil {
+	if there.pending.named(eff.gid) != nil || s.stagedNow().named(eff.gid) != nil {
 		return fmt.Errorf("%w: %s", ErrPrepared, eff.gid)
+	}
+	if eff.batch.Staged() {
+		return b.writeStaged(eff)
 	}
 	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && !eff.brings(pendingCopyBytes) && len(there.pending) < pendingMax)
 	var keep Batch
@@ -315,6 +326,12 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 	_, kept, err := decodePrepared(prepared)
 	if err != nil {
 		return err
+	}
+	if kept.Staged() {
+		if b.unstaged = kept; eff.time == 0 {
+			return nil
+		}
+		return s.writeCommit(b, eff.time, kept)
 	}
 	spans, err := s.intentSpans(kept)
 	if err != nil {

@@ -19,6 +19,7 @@ type Batch struct {
 
 const (
 	batchVersion   = 1
+	batchStaged    = 2 // the version of a staged batch
 	batchHeadBytes = 5
 )
 
@@ -152,7 +153,7 @@ func decodeBatch(data []byte, kept bool) (*Batch, error) {
 	if len(data) < batchHeadBytes {
 		return nil, corrupt("a batch cut short")
 	}
-	if data[0] != batchVersion {
+	if data[0] != batchVersion && data[0] != batchStaged {
 		return nil, corrupt(fmt.Sprintf("batch version %d", data[0]))
 	}
 	b := &Batch{buf: data, count: binary.LittleEndian.Uint32(data[1:])}

@@ -106,8 +106,8 @@ func (d *deadSpans) segment(lo, hi []byte, reverse bool, at hlc.Timestamp) (from
 	return lo, hi
 }
 
-// noteWrites cuts the keys that effects have written out of the spans. A resolution needs no cut,
-// because its keys had intents.
+// noteWrites cuts the keys that effects have written out of the spans. Keys that had intents
+// need no cut when they are resolved.
 func (d *deadSpans) noteWrites(effects []Effect) {
 	if d.count.Load() == 0 {
 		return

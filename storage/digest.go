@@ -67,7 +67,13 @@ const narrowRowBytes, wideBytesPer = 256, 8
 // rows at a discount. pace may wait, or end the digest with an error.
 func (s *Store) DigestPaced(lo, hi []byte, ts hlc.Timestamp, pace func(bytes int) error) (d Digest, err error) {
 	sn := s.Snapshot(ts, func(in Intent) (hlc.Timestamp, error) {
-		if in.Time <= ts {
+		switch {
+		case in.Time > ts:
+		case in.Staged:
+			n, err := s.countStaged(in.GID, lo, hi)
+			d.Intents += n
+			return 0, err
+		default:
 			d.Intents++
 		}
 		return 0, nil

@@ -50,15 +50,16 @@ func (f *Frozen) Intents(wanted func(key []byte) bool, take func(Intent)) (err e
 		if err != nil {
 			return err
 		}
-		p, err := readPrepared(string(userKey(it.Key())), value)
+		ts, kept, err := decodePrepared(value)
 		if err != nil {
 			return err
 		}
-		for _, k := range p.Keys {
-			if !wanted(k) {
+		stagedIntents(string(userKey(it.Key())), ts, kept, wanted, take)
+		for op := range kept.Ops() {
+			if op.Kind != opIntent || !wanted(op.Key) {
 				continue
 			}
-			if err := f.intent(k, take); err != nil {
+			if err := f.intent(op.Key, take); err != nil {
 				return err
 			}
 		}

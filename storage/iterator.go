@@ -11,8 +11,8 @@ import (
 )
 
 // Iterator walks over the rows of a snapshot, each key's visible version, in key order
-// or against it. It sees one state of the store from its making to its close. It is
-// used by one goroutine.
+// or against it. It sees one state of the store from its making to its close, unless Reach
+// meets a staged batch. It is used by one goroutine.
 type Iterator struct {
 	snap    *Snapshot
 	it      *cursor
@@ -44,6 +44,7 @@ func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 	if i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: from, UpperBound: to}); i.err != nil {
 		return i
 	}
+	i.meetStaged(lo, hi)
 	i.openBase(lo, hi)
 	if i.beginRange(from, to, i.base == nil); !bytes.Equal(i.dead.from, from) || !bytes.Equal(i.dead.to, to) {
 		i.it.SetBounds(i.dead.from, i.dead.to)
@@ -54,7 +55,7 @@ func (sn *Snapshot) Scan(lo, hi []byte, reverse bool) *Iterator {
 // Reach goes on with other keys, those from lo to before hi, of the same state of the store. It
 // costs much less than another iterator.
 func (i *Iterator) Reach(lo, hi []byte) {
-	if i.err != nil {
+	if i.meetStaged(lo, hi); i.err != nil {
 		return
 	}
 	i.openBase(lo, hi)

@@ -69,6 +69,9 @@ func (sn *Snapshot) List(prefix []byte) *List {
 	if _, overlaid := sn.store.OverlayOf(prefix); overlaid || sn.err != nil || sn.at < sn.store.Horizon() {
 		return nil
 	}
+	if staged := sn.store.stagedNow(); staged != nil && staged.overlaps(prefix, listEnd(prefix)) { // its keys are noted when it commits
+		return nil
+	}
 	rows, known := c.current(prefix, sn.at)
 	credit := &c.credit[c.slot(prefix)]
 	if rows != nil || !known && credit.earned.Load() <= credit.needed.Load() {
@@ -97,11 +100,15 @@ func (sn *Snapshot) List(prefix []byte) *List {
 	return rows
 }
 
-// loadList returns nil if the rows exceed a limit or are not the newest.
-func loadList(sn *Snapshot, prefix []byte, rowsMax, bytesMax int) *List {
+func listEnd(prefix []byte) []byte {
 	end := slices.Clone(prefix)
 	end[len(end)-1]++
-	rows, it := newList(0, 0), sn.Scan(prefix, end, false)
+	return end
+}
+
+// loadList returns nil if the rows exceed a limit or are not the newest.
+func loadList(sn *Snapshot, prefix []byte, rowsMax, bytesMax int) *List {
+	rows, it := newList(0, 0), sn.Scan(prefix, listEnd(prefix), false)
 	fits := func() bool { return rows.Len() <= rowsMax && rows.bytes() <= bytesMax && sn.Newer() == 0 }
 	for fits() && it.Next() {
 		key, value, _ := it.Row()

@@ -57,7 +57,7 @@ func (n *near) reach(to []byte) bool {
 }
 
 // Reader gets many keys of a snapshot with one iterator: it sees the state of the store at
-// its making. Keys that ascend in small steps cost least. It is used by one goroutine and
+// its making, or a later one once it has met a staged batch. Keys that ascend in small steps cost least. It is used by one goroutine and
 // must be closed.
 type Reader struct {
 	snap *Snapshot
@@ -81,6 +81,11 @@ func (r *Reader) ExpectScattered() { r.near.apart = apartMax }
 
 // Get gives the value of what Snapshot.Get finds, valid until the next call, and its write time.
 func (r *Reader) Get(key []byte) (value []byte, written hlc.Timestamp, ok bool, err error) {
+	if reopened, err := r.snap.meetStagedKey(r.near.it, key); err != nil {
+		return nil, 0, false, err
+	} else if reopened {
+		r.near.from, r.run = r.near.from[:0], false
+	}
 	r.seek = r.near.it.appendFirst(appendPrefix(r.seek[:0], spaceData, key))
 	it, prefix := r.near.it, r.seek[:len(r.seek)-suffixBytes]
 	run := r.run && !bytes.Equal(r.seek, r.near.from) // a step within the same key leads to an older version

@@ -119,6 +119,7 @@ func (s *Store) newestOverlaid(key []byte) (v Version, ok bool, err error) {
 func (sn *Snapshot) ScanOwn(lo, hi []byte) *Iterator {
 	i := &Iterator{snap: sn, tombstones: true}
 	i.it, i.err = sn.iterator(&pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)})
+	i.meetStaged(lo, hi)
 	return i
 }
 

@@ -115,9 +115,15 @@ func (p pending) uncopied() *pending {
 // loadPending lists what was prepared before the store was opened.
 func (s *Store) loadPending() error {
 	var list pending
-	err := s.each(spacePrepared, nil, nil, func(gid, _ []byte) error {
-		list = append(list, &pendingTx{gid: string(gid), unbounded: true})
-		return nil
+	err := s.each(spacePrepared, nil, nil, func(gid, value []byte) error {
+		ts, kept, err := decodePrepared(value)
+		if err != nil || !kept.Staged() {
+			list = append(list, &pendingTx{gid: string(gid), unbounded: true})
+			return err
+		}
+		staged, err := describeStaged(string(gid), ts, kept)
+		s.staged.Store(s.stagedNow().with(staged))
+		return err
 	})
 	s.pending.Store(&list)
 	return err

@@ -13,7 +13,7 @@ import (
 type Prepared struct {
 	GID   string
 	Time  hlc.Timestamp // prepare time
-	Keys  [][]byte      // of its intents
+	Keys  [][]byte      // of its intents, or of its staged writes
 	Locks []Lock        // that it holds besides
 }
 
@@ -60,10 +60,10 @@ func readPrepared(gid string, value []byte) (Prepared, error) {
 	}
 	p := Prepared{GID: gid, Time: ts}
 	for op := range kept.Ops() {
-		switch op.Kind {
-		case opIntent:
+		switch {
+		case op.Kind == opIntent || op.writesKey():
 			p.Keys = append(p.Keys, op.Key)
-		case OpLock:
+		case op.Kind == OpLock:
 			p.Locks = append(p.Locks, Lock{Key: op.Key, Strength: op.Strength})
 		}
 	}

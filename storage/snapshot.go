@@ -16,7 +16,8 @@ var ErrTooOld = errors.New("storage: the snapshot is too old")
 // Resolver decides what a read does with an intent it meets: commit is the timestamp
 // at which the intent's transaction committed, or 0 to pass over it, because it was
 // aborted or will commit above the snapshot. It may ask another shard and take its time;
-// an error ends the read. It must not keep the intent's bytes.
+// an error ends the read. It must not keep the intent's bytes. If a Staged intent has committed at
+// or below the snapshot, it must wait until the Resolve is applied: the read ends with an *IntentError otherwise.
 type Resolver func(in Intent) (commit hlc.Timestamp, err error)
 
 // Snapshot reads the store as of a timestamp. It may be used by many goroutines at once.
@@ -131,6 +132,9 @@ func (sn *Snapshot) Get(key []byte) (v Version, ok bool, err error) {
 		return Version{}, false, err
 	}
 	defer func() { err = errors.Join(err, sn.store.closeIter(it)) }()
+	if _, err := sn.meetStagedKey(it, key); err != nil {
+		return Version{}, false, err
+	}
 	seek := it.appendFirst(prefixOf(spaceData, key))
 	if it.SeekPrefixGE(seek) {
 		v, ok, err = sn.settle(it, seek[:len(seek)-suffixBytes])

@@ -42,11 +42,13 @@ type Store struct {
 	outOfLine outOfLine
 
 	ranges   atomic.Int64 // of closed iterators
+	written  atomic.Int64 // keys, by Apply
 	visible  atomic.Uint64
 	horizon  atomic.Uint64
 	overlays atomic.Pointer[overlays]
 	decided  atomic.Pointer[decided]
 	pending  atomic.Pointer[pending]
+	staged   atomic.Pointer[stagedList]
 
 	apply struct {
 		syncutil.Mutex
@@ -330,6 +332,7 @@ type Stats struct {
 	CompactionsCount int64
 	DeadKeysRead     int64 // deleted keys that scans have walked over
 	RangesScanned    int64 // each begins with a seek
+	KeysWritten      int64 // or deleted in Pebble by the records applied
 }
 
 // Size estimates the bytes on disk of the keys from lo up to hi.
@@ -365,5 +368,6 @@ func (s *Store) Stats() Stats {
 		CompactionsDebt: m.Compact.EstimatedDebt, CompactionsCount: m.Compact.Count,
 		CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
 		OpenSnapshots: n, OldestSnapshot: oldest, DeadKeysRead: s.dead.read.Load(), RangesScanned: s.ranges.Load(),
+		KeysWritten: s.written.Load(),
 	}
 }

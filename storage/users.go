@@ -61,7 +61,7 @@ func (s *Store) leave() {
 
 // newIter opens an iterator that counts as a user; closeIter ends it.
 func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
-	pending := s.pending.Load() // before visit hands Pebble the versions of all that has left the list
+	pending, staged := s.pending.Load(), s.stagedNow() // before visit hands Pebble the versions of all that has left the lists
 	if err := s.visit(); err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
 		return nil, err
 	}
 	c := cursors.Get().(*cursor)
-	c.Iterator, c.pending = it, pending
+	c.Iterator, c.pending, c.staged = it, pending, staged
 	return c, nil
 }
 

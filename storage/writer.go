@@ -10,9 +10,11 @@ import (
 type writer struct {
 	*pebble.Batch
 	store      *Store
-	summarizer Summarizer // of the current effect; nil keeps its values in line
-	summary    []byte     // buffer
-	prepared   *pendingTx // what the batch prepares, if anything
+	summarizer Summarizer   // of the current effect; nil keeps its values in line
+	summary    []byte       // buffer
+	prepared   *pendingTx   // what the batch prepares, if anything
+	staged     *stagedBatch // the same for a staged batch
+	unstaged   *Batch       // the staged batch that it resolves, if any
 
 	bulk bool        // out-of-line values go to held instead of the batch
 	held []heldValue // they alias the effect's batch

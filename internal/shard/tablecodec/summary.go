@@ -43,6 +43,16 @@ func isLargeVector(t types.Type) bool {
 	return t.OID == types.VectorOID && (t.Mod <= 0 || t.Mod >= 256) || t.OID == types.HalfvecOID && (t.Mod <= 0 || t.Mod >= 512)
 }
 
+// HasLargeVectors reports whether rows of a relation may be stored out of line.
+func HasLargeVectors(rel *catalog.Relation) bool {
+	for i := range rel.Columns {
+		if isLargeVector(rel.Columns[i].Type) {
+			return true
+		}
+	}
+	return false
+}
+
 // summarized returns the columns up to the last large vector. Later ones do not affect a summary.
 func summarized(columns []types.Type) []types.Type {
 	for i, t := range slices.Backward(columns) {

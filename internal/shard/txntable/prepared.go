@@ -1,6 +1,7 @@
 package txntable
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -244,6 +245,20 @@ func (t *Table) WaitResolved(ctx context.Context, p Preparation) error {
 		now := t.prepared[p.GID]
 		return now == nil || now.time != p.At, nil
 	})
+}
+
+// AwaitPart is WaitResolved for a reader that needs the versions of one committed part. A primary
+// resolves that part ahead of the others, so the reader waits neither for them nor for the router.
+func (t *Table) AwaitPart(ctx context.Context, p Preparation, o twophase.Outcome) error {
+	_, noted := t.Resolved(p)
+	if _, leading := t.o.Pipeline.Leading(); leading && !noted {
+		if err := t.resolvePart(ctx, p.GID, o, false); types.CodeOf(err) == "40003" && ctx.Err() == nil { // the reader has written nothing
+			return commit.NotPrimary()
+		} else if err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	return t.WaitResolved(ctx, p)
 }
 
 // list returns the applied preparations that keep accepts. keep runs with the mutex held.

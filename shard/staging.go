@@ -1,0 +1,75 @@
+package shard
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/twophase"
+)
+
+// The parts of a large transaction are staged: each node keeps them whole, and writes their keys once,
+// when the transaction has committed. See docs/internals/storage.md.
+
+// afterRows is behind the keys of rows and index entries, and before the locks of tables and unique
+// values. Those go into parts that are not staged and so are resolved last: a new primary then has
+// the locks for as long as any write is staged.
+var afterRows = []byte{tablecodec.RowTag + 1}
+
+// staging chooses the parts of a transaction that are staged.
+type staging struct {
+	permitted bool
+	// vectors are the storage ids of tables with a vector index or large vectors, and of their indexes.
+	// A vector index follows intents, and an intent's out-of-line value is written only once anyway.
+	vectors map[catalog.StorageID]bool
+}
+
+func newStaging(version protocol.Version, cat *catalog.Catalog) staging {
+	s := staging{permitted: version >= protocol.Serializable, vectors: map[catalog.StorageID]bool{}}
+	for rel := range cat.Relations() {
+		if !slices.ContainsFunc(rel.Indexes, (*catalog.Index).IsVector) && !tablecodec.HasLargeVectors(rel) {
+			continue
+		}
+		s.vectors[rel.StorageID()] = true
+		for _, x := range rel.StoredIndexes() {
+			s.vectors[x.StorageID()] = true
+		}
+	}
+	return s
+}
+
+// takes reports whether a part writes something, and nothing that needs an intent.
+func (s staging) takes(part *storage.Batch) (writes bool) {
+	if !s.permitted {
+		return false
+	}
+	for op := range part.Ops() {
+		if op.Kind == storage.OpLock {
+			continue
+		}
+		stored := len(op.Key) >= tablecodec.IndexPrefixBytes && (op.Key[0] == tablecodec.RowTag || op.Key[0] == tablecodec.IndexTag)
+		if stored && s.vectors[catalog.StorageID(binary.BigEndian.Uint32(op.Key[1:]))] || string(op.Key) >= string(afterRows) {
+			return false
+		}
+		writes = true
+	}
+	return writes
+}
+
+// commitTime answers a storage.Resolver of a snapshot at a timestamp. It returns for a staged part that
+// the snapshot sees only when the store has its versions.
+func commitTime(ctx context.Context, txns *txntable.Table, in storage.Intent, o twophase.Outcome, at hlc.Timestamp) (hlc.Timestamp, error) {
+	if o.State != twophase.Committed {
+		return 0, nil
+	}
+	if in.Staged && o.Time <= at {
+		return o.Time, txns.AwaitPart(ctx, txntable.Preparation{GID: in.GID, At: in.Time}, o)
+	}
+	return o.Time, nil
+}

@@ -1,0 +1,202 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/hlc"
+)
+
+// A staged batch is prepared without intents. The store keeps it whole, as the prepared transaction's
+// row, and writes each of its keys once, when it commits. Until then its key ranges stand in for its
+// intents: a snapshot asks its Resolver before it reads there. See docs/internals/storage.md.
+
+// Stage makes Prepare keep the batch as one value instead of writing intents. Its keys must ascend,
+// and no range deletion may cover one of them before it is resolved.
+func (b *Batch) Stage() {
+	b.begin()
+	b.buf[0] = batchStaged
+}
+
+// Staged reports whether Stage was called on the batch, or on the one that it was decoded from.
+func (b *Batch) Staged() bool { return len(b.buf) > 0 && b.buf[0] == batchStaged }
+
+// writesKey reports whether an op writes a version at the commit timestamp.
+func (op Op) writesKey() bool {
+	return op.Kind == OpPut || op.Kind == OpDelete || op.Kind == OpPutMoved || op.Kind == OpDeleteMoved
+}
+
+// stagedBatch describes a staged batch that is prepared.
+type stagedBatch struct {
+	gid   string
+	time  hlc.Timestamp
+	spans []keySpan // one for each table or index
+	room  int       // that its versions take in a batch of Pebble's
+}
+
+// keySpan is a range of keys, both ends included.
+type keySpan struct{ first, last []byte }
+
+func describeStaged(gid string, ts hlc.Timestamp, b *Batch) (*stagedBatch, error) {
+	table := func(key []byte) []byte { return key[:min(len(key), len(OverlayPrefix{}))] }
+	var spans []keySpan
+	for op := range b.Ops() {
+		n := len(spans)
+		switch {
+		case op.Kind == OpLock:
+		case !op.writesKey() || n > 0 && bytes.Compare(spans[n-1].last, op.Key) >= 0:
+			return nil, fmt.Errorf("%w: a staged batch has more than locks and ascending writes", ErrEffect)
+		case n > 0 && bytes.Equal(table(spans[n-1].first), table(op.Key)):
+			spans[n-1].last = op.Key
+		default:
+			spans = append(spans, keySpan{op.Key, op.Key})
+		}
+	}
+	for i, s := range spans { // must not pin the batch
+		spans[i] = keySpan{bytes.Clone(s.first), bytes.Clone(s.last)}
+	}
+	return &stagedBatch{gid, ts, spans, roomFor([]Effect{Commit(ts, b)})}, nil
+}
+
+// overlap returns the first key of the span that meets the range from lo to before hi. An empty hi
+// means no end.
+func (b *stagedBatch) overlap(lo, hi []byte) (first []byte, ok bool) {
+	for _, s := range b.spans {
+		if bytes.Compare(lo, s.last) <= 0 && (len(hi) == 0 || bytes.Compare(s.first, hi) < 0) {
+			return s.first, true
+		}
+	}
+	return nil, false
+}
+
+// stagedList holds the store's staged batches, each until its versions can be read. It is immutable,
+// nil when empty, and replaced under the apply lock.
+type stagedList []*stagedBatch
+
+func (s *Store) stagedNow() stagedList {
+	if list := s.staged.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
+func (l stagedList) with(b *stagedBatch) *stagedList {
+	next := append(slices.Clip(l), b)
+	return &next
+}
+
+func (l stagedList) without(gid string) *stagedList {
+	next := slices.DeleteFunc(slices.Clone(l), func(b *stagedBatch) bool { return b.gid == gid })
+	if len(next) == 0 {
+		return nil
+	}
+	return &next
+}
+
+// named returns the batch of a gid, or nil.
+func (l stagedList) named(gid string) *stagedBatch {
+	if i := slices.IndexFunc(l, func(b *stagedBatch) bool { return b.gid == gid }); i >= 0 {
+		return l[i]
+	}
+	return nil
+}
+
+// roomToCommit is what the versions of the staged batch that effects commit, if any, take in a batch of Pebble's.
+func (l stagedList) roomToCommit(effects []Effect) int {
+	if len(effects) == 1 && effects[0].kind == effectResolve && effects[0].time != 0 {
+		if b := l.named(effects[0].gid); b != nil {
+			return b.room
+		}
+	}
+	return 0
+}
+
+func (l stagedList) overlaps(lo, hi []byte) bool {
+	return slices.ContainsFunc(l, func(b *stagedBatch) bool { _, ok := b.overlap(lo, hi); return ok })
+}
+
+// writeStaged adds the row of a prepared transaction that holds its whole batch.
+func (w *writer) writeStaged(eff Effect) (err error) {
+	if w.staged, err = describeStaged(eff.gid, eff.time, eff.batch); err != nil {
+		return err
+	}
+	row, encoded := prefixOf(spacePrepared, []byte(eff.gid)), eff.batch.Encode()
+	set := w.SetDeferred(len(row), 8+len(encoded))
+	copy(set.Key, row)
+	binary.LittleEndian.PutUint64(set.Value, uint64(eff.time))
+	copy(set.Value[8:], encoded)
+	return set.Finish()
+}
+
+// meetStaged asks the snapshot's resolver about the staged batches that may write from lo to before hi.
+// If the snapshot sees one, the cursor is too old for its versions and is opened again with o.
+func (sn *Snapshot) meetStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte) (reopened bool, err error) {
+	for _, b := range it.staged {
+		first, ok := b.overlap(lo, hi)
+		if !ok {
+			continue
+		}
+		commit, err := sn.resolve(Intent{Key: first, GID: b.gid, Time: b.time, Staged: true})
+		switch {
+		case err != nil:
+			return false, err
+		case commit == 0 || commit > sn.at:
+			sn.Met(commit)
+		case !slices.Contains(sn.store.stagedNow(), b):
+			reopened = true
+		case sn.store.users.closing.Load(): // the Resolve went to the store that has replaced this one
+			return false, ErrClosed
+		default:
+			return false, &IntentError{GID: b.gid, Time: b.time}
+		}
+	}
+	if !reopened {
+		return false, nil
+	}
+	fresh, err := sn.iterator(o) // what was staged since the cursor was opened commits above the snapshot
+	if err != nil {
+		return false, err
+	}
+	fresh.layout = it.layout
+	*it, *fresh = *fresh, *it
+	return true, sn.store.closeIter(fresh)
+}
+
+// meetStagedKey is meetStaged for a point read.
+func (sn *Snapshot) meetStagedKey(it *cursor, key []byte) (reopened bool, err error) {
+	if it.staged == nil {
+		return false, nil
+	}
+	return sn.meetStaged(it, pointRead, key, successor(key))
+}
+
+// meetStaged is Snapshot.meetStaged for the range that an iterator is about to read.
+func (i *Iterator) meetStaged(lo, hi []byte) {
+	if i.err == nil && i.it.staged != nil {
+		_, i.err = i.snap.meetStaged(i.it, &pebble.IterOptions{LowerBound: prefixOf(spaceData, lo), UpperBound: endOf(spaceData, hi)}, lo, hi)
+	}
+}
+
+// countStaged counts the keys from lo to before hi that the staged batch of gid writes.
+func (s *Store) countStaged(gid string, lo, hi []byte) (n uint64, err error) {
+	p, _, err := s.PreparedAs(gid)
+	for _, key := range p.Keys {
+		if bytes.Compare(lo, key) <= 0 && (len(hi) == 0 || bytes.Compare(key, hi) < 0) {
+			n++
+		}
+	}
+	return n, err
+}
+
+// stagedIntents calls take with copies of the intents that a staged batch stands for.
+func stagedIntents(gid string, ts hlc.Timestamp, b *Batch, wanted func(key []byte) bool, take func(Intent)) {
+	for op := range b.Ops() {
+		if op.writesKey() && wanted(op.Key) {
+			take(Intent{Key: bytes.Clone(op.Key), Value: bytes.Clone(op.Value), GID: gid, Time: ts, Tombstone: op.Tombstone, written: op.WriteTime})
+		}
+	}
+}
