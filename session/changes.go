@@ -78,13 +78,13 @@ func (u *unendedChanges) of(table types.OID, counts *tableChanges) *unendedChang
 }
 
 // end adds the changes to the node's counts.
-func (u *unendedChanges) end(all *changes, engine Engine) {
+func (u *unendedChanges) end(h *Host, engine Engine) {
 	if len(*u) == 0 {
 		return
 	}
 	cat := engine.Catalog()
-	all.Lock()
-	defer all.Unlock()
+	h.changes.Lock()
+	defer h.changes.Unlock()
 	for _, c := range *u {
 		c.counts.forget(cat.Statistics(c.table))
 		c.counts.since += c.since

@@ -95,7 +95,7 @@ func (s *Session) txOptions() TxOptions {
 // endBlock ends the resources and forgets the transaction, after the engine's has ended.
 func (s *Session) endBlock(ctx context.Context, how ending) {
 	s.resources.end(ctx, how)
-	s.unended.end(&s.host.changes, s.engine)
+	s.unended.end(s.host, s.engine)
 	v := s.tx.before
 	if how == committed {
 		v = s.values.committed()
