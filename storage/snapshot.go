@@ -261,7 +261,16 @@ func (sn *Snapshot) met(ts hlc.Timestamp) {
 
 // Newest returns the newest version of key, tombstone or not, whatever its time: what a
 // writer compares its snapshot with, by WriteTime (T12). The value is the caller's.
-func (s *Store) Newest(key []byte) (v Version, ok bool, err error) {
+func (s *Store) Newest(key []byte) (v Version, ok bool, err error) { return s.newest(key, true) }
+
+// NewestTimes is Newest for a caller that needs no value. It reads none that is stored out of line.
+func (s *Store) NewestTimes(key []byte) (v Version, ok bool, err error) {
+	v, ok, err = s.newest(key, false)
+	v.Value = nil
+	return v, ok, err
+}
+
+func (s *Store) newest(key []byte, withValue bool) (v Version, ok bool, err error) {
 	if _, overlaid := s.OverlayOf(key); overlaid {
 		return s.newestOverlaid(key)
 	}
@@ -272,10 +281,12 @@ func (s *Store) Newest(key []byte) (v Version, ok bool, err error) {
 	if v, ok, err := s.newestMarked(key); ok || err != nil {
 		return v, ok, err
 	}
-	err = s.seek(appendTime(prefix, hlc.Max), key, func(ts hlc.Timestamp, value []byte) error {
+	err = s.seek(appendTime(prefix, hlc.Max), key, withValue, func(ts hlc.Timestamp, value []byte) error {
 		ok = true
 		v, err = decodeVersion(key, ts, value)
-		v.Value = append([]byte{}, v.Value...)
+		if withValue {
+			v.Value = append([]byte{}, v.Value...)
+		}
 		return err
 	})
 	if !ok && err == nil {
@@ -302,8 +313,9 @@ func (s *Store) IntentAt(key []byte) (in Intent, ok bool, err error) {
 	return in, err == nil, err
 }
 
-// seek calls f with the first version of key at or behind a physical key, if any.
-func (s *Store) seek(to, key []byte, f func(ts hlc.Timestamp, value []byte) error) (err error) {
+// seek calls f with the first version of key at or behind a physical key, if any. Unless whole is set, its
+// value may be a summary.
+func (s *Store) seek(to, key []byte, whole bool, f func(ts hlc.Timestamp, value []byte) error) (err error) {
 	it, err := s.newIter(pointRead)
 	if err != nil {
 		return err
@@ -312,7 +324,12 @@ func (s *Store) seek(to, key []byte, f func(ts hlc.Timestamp, value []byte) erro
 	if !it.SeekPrefixGE(to) {
 		return it.Error()
 	}
-	value, err := it.ValueAndErr()
+	var value []byte
+	if whole {
+		value, err = it.ValueAndErr()
+	} else {
+		_, value, err = it.stub()
+	}
 	if err != nil {
 		return err
 	}

@@ -150,7 +150,7 @@ func (t *Tx) unchanged(key []byte, at hlc.Timestamp) (exists bool, err error) {
 	if w, own, err := t.buf.get(key, now); own || err != nil {
 		return !w.deleted, err
 	}
-	v, ok, err := t.store.Newest(key)
+	v, ok, err := t.store.NewestTimes(key)
 	if err == nil && ok && v.WriteTime > at && !seeded("T12 the first committer wins") {
 		return false, &NewerError{Time: v.Time, gone: v.Tombstone}
 	}
