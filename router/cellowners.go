@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/vectorpart"
 )
@@ -48,7 +49,7 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	}
 	var err error
 	if len(owned) == 0 {
-		owners, err = vectorpart.Assign(set, coverage, shards)
+		owners, err = t.deal(m, set, coverage, shards)
 	} else {
 		var moves []vectorpart.Move
 		moves, err = vectorpart.Rebalance(set, owned, shards)
@@ -68,4 +69,20 @@ func (t *trainer) assign(ctx context.Context, m *cluster.Map, set *centroids.Set
 	}
 	maps.Copy(owners, owned)
 	return owners, t.r.o.AssignUnits(ctx, t.rel.Space(), next)
+}
+
+// deal chooses the owners of cells that are all new. The rows of a trained table mostly keep their shards.
+func (t *trainer) deal(m *cluster.Map, set *centroids.Set, coverage *vectorpart.Coverage, shards []vectorpart.Shard) (map[uint32]cluster.ShardID, error) {
+	if t.rel.Placement.State != catalog.Trained {
+		return vectorpart.Assign(set, coverage, shards)
+	}
+	p, err := t.r.placer(m, t.rel)
+	if err != nil {
+		return nil, err
+	}
+	former, err := t.r.partitioner(m, t.rel, p)
+	if err != nil {
+		return nil, err
+	}
+	return vectorpart.Reassign(set, coverage, shards, former)
 }

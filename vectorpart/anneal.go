@@ -101,9 +101,9 @@ func (d *demand) move(cell, to int) {
 // anneal moves and swaps cells, within the caps, so that queries ask fewer shards. It takes steps back,
 // ever fewer of them: cells that belong together get to another shard only one by one, and the first
 // loses.
-func (g *grouping) anneal(forecasts [][]cellMass, rng *rand.Rand) {
+func (g *grouping) anneal(forecasts [][]cellMass, first float64, rng *rand.Rand) {
 	d := newDemand(g, forecasts)
-	heat, steps := annealHeat*d.asked()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)
+	heat, steps := first*d.asked()/float64(len(g.cells)), min(annealSteps*len(g.cells), annealMost)
 	for step := range steps {
 		i := rng.IntN(len(g.cells))
 		if len(d.ties[i]) == 0 {

@@ -43,11 +43,15 @@ func Assign(set *centroids.Set, coverage *Coverage, shards []Shard) (map[uint32]
 	if err != nil {
 		return nil, err
 	}
-	owners := make(map[uint32]cluster.ShardID, len(set.Cells))
-	for i, c := range set.Cells {
+	return g.owners(), nil
+}
+
+func (g *grouping) owners() map[uint32]cluster.ShardID {
+	owners := make(map[uint32]cluster.ShardID, len(g.cells))
+	for i, c := range g.cells {
 		owners[c.ID] = g.shards[g.group[i]].ID
 	}
-	return owners, nil
+	return owners
 }
 
 // grouped is Assign, by index of cell and shard.
@@ -71,7 +75,7 @@ func grouped(set *centroids.Set, coverage *Coverage, shards []Shard) (*grouping,
 	}
 	forecasts, err := coverage.forecasts(set)
 	if err == nil {
-		g.anneal(forecasts, rand.New(rand.NewPCG(coverage.Generation, 3)))
+		g.anneal(forecasts, annealHeat, rand.New(rand.NewPCG(coverage.Generation, 3)))
 	}
 	return g, err
 }
