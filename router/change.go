@@ -50,12 +50,22 @@ type changing struct {
 	fresh   []placed
 	moves   []bool
 	done    []bool
+	rehomed []bool // the row moves within its shard, which needs no delete and insert; nil for none
 }
 
 // change updates or deletes rows where they are. A row whose new version belongs
 // elsewhere is deleted there and inserted here, and its key tables follow, all in the
 // transaction: whoever reads at one timestamp finds it exactly once.
 func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes []exec.Change, set []plan.Assign) ([]bool, error) {
+	c, err := newChanging(ctx, s, rel, changes, set)
+	if err != nil {
+		return nil, err
+	}
+	return c.apply(ctx, s.newLocking())
+}
+
+// newChanging locates the rows of a batch.
+func newChanging(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, set []plan.Assign) (*changing, error) {
 	c := &changing{s: s, t: sqlOf(rel), changes: changes, moves: make([]bool, len(changes)), done: make([]bool, len(changes))}
 	var err error
 	if c.placer, err = s.r.placer(s.m, rel); err != nil {
@@ -67,10 +77,12 @@ func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes [
 	for _, a := range set {
 		c.set = append(c.set, a.Attr)
 	}
-	if err := c.locate(); err != nil {
-		return nil, err
-	}
-	w := s.newLocking()
+	return c, c.locate()
+}
+
+// apply makes the changes, beginning in the flight of w, and reports which of them found their rows.
+func (c *changing) apply(ctx context.Context, w *work) ([]bool, error) {
+	s, rel := c.s, c.t.rel
 	c.addOld(w)
 	if err := w.run(ctx, false); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), rel, err)
@@ -122,12 +134,19 @@ func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row type
 	return placed{row: row, unit: u, shards: []cluster.ShardID{id}}, err
 }
 
-// cellsOf restricts a statement by primary key to the cell where the row is.
-func (c *changing) cellsOf(p placed) shardproto.Cells {
+func (c *changing) isRehomed(i int) bool { return c.rehomed != nil && c.rehomed[i] }
+
+// cellsOf restricts a statement by primary key to the cells where the rows of some changes are.
+func (c *changing) cellsOf(changes ...int) shardproto.Cells {
 	if c.t.rel.Placement.Strategy != catalog.Vector {
 		return nil
 	}
-	return shardproto.Cells{c.t.rel.OID: {p.unit.N}}
+	cells := make([]uint32, len(changes))
+	for n, i := range changes {
+		cells[n] = c.old[i].unit.N
+	}
+	slices.Sort(cells)
+	return shardproto.Cells{c.t.rel.OID: slices.Compact(cells)}
 }
 
 // addRow adds the statement for one change.
@@ -146,7 +165,7 @@ func (c *changing) addRow(w *work, id cluster.ShardID, i int) {
 			return nil
 		}
 	}
-	w.add(id, st, c.cellsOf(c.old[i]), done)
+	w.add(id, st, c.cellsOf(i), done)
 }
 
 func (c *changing) deletion(row types.Row) remote.Statement {
@@ -185,7 +204,9 @@ func (c *changing) follow(ctx context.Context) error {
 			continue
 		}
 		if c.moves[i] {
-			fresh, c.changes[i].Slot = append(fresh, c.fresh[i]), int32(c.fresh[i].unit.N)
+			if c.changes[i].Slot = int32(c.fresh[i].unit.N); !c.isRehomed(i) {
+				fresh = append(fresh, c.fresh[i])
+			}
 		}
 		for n, k := range c.keys {
 			if kept[n] && c.inPlace(i) {
@@ -264,7 +285,7 @@ func (s *statement) addLock(w *work, join *keyJoin, n *plan.Lock, target plan.Lo
 	if target.Rel.Placement.Strategy == catalog.Vector {
 		cells = shardproto.Cells{target.Rel.OID: {at.unit.N}}
 	}
-	if join.take(at.shards[0], cells, keyRequest{whole, func([][]byte) error { locked(); return nil }}) {
+	if join.take(at.shards[0], cells, keyRequest{row: whole, found: func([][]byte) error { locked(); return nil }}) {
 		return nil
 	}
 	t := sqlOf(target.Rel)

@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -22,14 +23,21 @@ const setMin = 16
 func (c *changing) addOld(w *work) {
 	byShard := map[cluster.ShardID][]int{}
 	for i, p := range c.old {
+		if c.isRehomed(i) {
+			continue
+		}
 		w.copies = w.copies || len(p.shards) > 1
 		for _, id := range p.shards {
 			byShard[id] = append(byShard[id], i)
 		}
 	}
 	for id, rest := range byShard {
+		spans := c.spansCells(rest)
+		if spans {
+			c.sortByCell(rest)
+		}
 		for len(rest) > 0 {
-			n := c.setLength(rest)
+			n := c.setLength(rest, spans)
 			if n >= setMin {
 				c.addSet(w, id, rest[:n])
 			} else {
@@ -42,18 +50,44 @@ func (c *changing) addOld(w *work) {
 	}
 }
 
+// spansCells reports whether one statement can make some changes in several cells. They then go in the
+// order of their cells, so no unique index may depend on the order of updates.
+func (c *changing) spansCells(changes []int) bool {
+	unique := func(x *catalog.Index) bool { return x.Unique || x.Excludes != nil }
+	return len(changes) >= setMin && keyInOneCell(c.t.rel) &&
+		!(slices.ContainsFunc(c.t.rel.Indexes, unique) && slices.ContainsFunc(changes, c.inPlace))
+}
+
+// keyInOneCell reports whether a table is placed by vector, and no two of its cells ever have one primary
+// key. A shard seeks each key of a join from the cell of the last one on, so keys in the order of their cells
+// cost it about one lookup each.
+func keyInOneCell(rel *catalog.Relation) bool {
+	return rel.Placement.Strategy == catalog.Vector && !rel.PrimaryKey.Deferrable
+}
+
+// sortByCell puts deletions before updates, and each kind in the order of the rows' cells.
+func (c *changing) sortByCell(changes []int) {
+	rank := func(i int) uint64 {
+		if c.inPlace(i) {
+			return 1<<32 | uint64(c.old[i].unit.N)
+		}
+		return uint64(c.old[i].unit.N)
+	}
+	slices.SortStableFunc(changes, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
+}
+
 // inPlace reports whether a change is an UPDATE at the old row's place, and not a DELETE.
 func (c *changing) inPlace(i int) bool { return c.changes[i].New != nil && !c.moves[i] }
 
 // setLength returns how many of the first changes one statement can make, at least 1.
-func (c *changing) setLength(changes []int) int {
+func (c *changing) setLength(changes []int, spansCells bool) int {
 	first, rel := changes[0], c.t.rel
 	if len(changes) < setMin || !c.fitsArrays(c.inPlace(first)) {
 		return 1
 	}
 	for n, i := range changes {
 		nullKey := slices.ContainsFunc(rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return c.changes[i].Old[k.Column-1].IsNull() })
-		otherCell := rel.Placement.Strategy == catalog.Vector && c.old[i].unit != c.old[first].unit
+		otherCell := !spansCells && rel.Placement.Strategy == catalog.Vector && c.old[i].unit != c.old[first].unit
 		if nullKey || otherCell || c.inPlace(i) != c.inPlace(first) {
 			return max(n, 1)
 		}
@@ -75,7 +109,7 @@ func (c *changing) fitsArrays(update bool) bool {
 func (c *changing) addSet(w *work, id cluster.ShardID, changes []int) {
 	at := c.old[changes[0]]
 	w.byKey = true
-	w.add(id, c.setStatement(changes), c.cellsOf(at), func(a answer) error {
+	w.add(id, c.setStatement(changes), c.cellsOf(changes...), func(a answer) error {
 		if id != at.shards[0] { // of several copies the first counts
 			return nil
 		}

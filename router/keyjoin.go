@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -23,6 +24,7 @@ type keyJoin struct {
 	selects string // the select list
 	locking string // FOR UPDATE or the like, without a table; "" for none
 	waiting string // NOWAIT, SKIP LOCKED or ""
+	inCells bool   // the requests name the cells of their rows, by whose primary key they go
 	byShard map[cluster.ShardID][]keyRequest
 }
 
@@ -30,6 +32,7 @@ type keyJoin struct {
 type keyRequest struct {
 	row   types.Row
 	found func(values [][]byte) error
+	cell  uint32 // of the row, if the join is inCells
 }
 
 // newKeyJoin returns nil if arrays cannot carry the key's values as they are.
@@ -48,11 +51,14 @@ func fitsArray(oid types.OID) bool {
 	return types.ArrayOf(oid) != 0 && !types.IsArray(oid) && !types.IsComposite(oid)
 }
 
-// take adds a request, and reports whether it could: not to a nil join, not in some cells only, and not
-// for a NULL. The caller then sends a statement of its own.
+// take adds a request, and reports whether it could: not to a nil join, not for a NULL, and in one
+// cell only if the join is inCells. The caller then sends a statement of its own.
 func (j *keyJoin) take(id cluster.ShardID, cells shardproto.Cells, r keyRequest) bool {
-	if j == nil || cells != nil || slices.ContainsFunc(j.key, func(k catalog.IndexKey) bool { return r.row[k.Column-1].IsNull() }) {
+	if j == nil || (cells != nil) != j.inCells || slices.ContainsFunc(j.key, func(k catalog.IndexKey) bool { return r.row[k.Column-1].IsNull() }) {
 		return false
+	}
+	if j.inCells {
+		r.cell = cells[j.t.rel.OID][0]
 	}
 	j.byShard[id] = append(j.byShard[id], r)
 	return true
@@ -70,12 +76,13 @@ func (j *keyJoin) addTo(w *work) {
 		}
 		if len(requests) < setMin {
 			for _, r := range requests {
-				w.add(id, j.single(r.row), nil, firstRow(r.found))
+				w.add(id, j.single(r.row), j.cellsOf(r), firstRow(r.found))
 			}
 			continue
 		}
 		w.byKey = true
-		w.add(id, j.set(requests), nil, func(a answer) error {
+		slices.SortStableFunc(requests, func(a, b keyRequest) int { return cmp.Compare(a.cell, b.cell) })
+		w.add(id, j.set(requests), j.cellsOf(requests...), func(a answer) error {
 			for _, row := range a.rows {
 				n, err := decode([]plan.Col{{Type: types.T(types.Int8OID)}}, row[:1])
 				if err != nil || n[0].AsInt() < 1 || n[0].AsInt() > int64(len(requests)) {
@@ -88,6 +95,18 @@ func (j *keyJoin) addTo(w *work) {
 			return nil
 		})
 	}
+}
+
+// cellsOf returns the cells of requests that are in their order, or nil unless the join is inCells.
+func (j *keyJoin) cellsOf(requests ...keyRequest) shardproto.Cells {
+	if !j.inCells {
+		return nil
+	}
+	cells := make([]uint32, len(requests))
+	for i, r := range requests {
+		cells[i] = r.cell
+	}
+	return shardproto.Cells{j.t.rel.OID: slices.Compact(cells)}
 }
 
 // addUnordered adds one statement that takes the rows in any order. That suits locks which do not wait,

@@ -258,7 +258,7 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 			units[j] = &placement.Unit{Space: space, N: n}
 			return err
 		}
-		if !join.take(e.shards[0], nil, keyRequest{e.row, found}) {
+		if !join.take(e.shards[0], nil, keyRequest{row: e.row, found: found}) {
 			w.add(e.shards[0], k.cellQuery(e.row), nil, firstRow(found))
 		}
 	}

@@ -18,7 +18,6 @@ import (
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
-	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -221,10 +220,7 @@ func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, b
 	defer done()
 	changes, written, bytes, err := t.lockSome(working, s, *from, most)
 	if err == nil && len(changes) > 0 {
-		_, err = s.change(working, t.rel, changes, nil)
-	}
-	if err == nil {
-		err = keepMoved(working, s, rel, changes, written)
+		err = relocate(working, s, rel, changes, written)
 	}
 	err = deadlocked(working, err)
 	if err != nil || len(changes) == 0 {
@@ -235,26 +231,6 @@ func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, b
 	}
 	from.resume = changes[len(changes)-1].Old[rel.PrimaryKey.Keys[0].Column-1]
 	return len(changes), bytes, nil
-}
-
-// keepMoved has rows that have moved to the cells of their changes keep their write times, also in
-// the table's shadow.
-func keepMoved(ctx context.Context, s *statement, rel *catalog.Relation, changes []exec.Change, written []hlc.Timestamp) error {
-	at := make([]placed, len(changes))
-	for i, c := range changes {
-		at[i] = placed{row: c.New, unit: placement.Unit{Space: rel.Space(), N: uint32(c.Slot)}}
-		id, err := s.owner(at[i].unit)
-		if err != nil {
-			return err
-		}
-		at[i].shards = []cluster.ShardID{id}
-	}
-	w := s.newWork()
-	addWriteTimes(w, rel, at, written)
-	if err := w.run(ctx, false); err != nil || rel.Placement.Shadow == 0 {
-		return err
-	}
-	return s.writeShadow(ctx, rel, nil, placedRows(at), written...)
 }
 
 // lockSome locks and reads rows to move with their write times, and counts their bytes.

@@ -76,3 +76,62 @@ func TestSearchWhileRetrainingKeepsRouting(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// TestMoveKeepsRows retrains a table whose rows move within and between shards. They keep their values
+// and write times, and every kind of index follows them.
+func TestMoveKeepsRows(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, u int UNIQUE, tags int[], e vector(2)) WITH (helios.strategy = 'vector')")
+	c.must("CREATE INDEX ON t (tags); CREATE INDEX ON t USING gin (tags); CREATE INDEX ON t USING hnsw (e vector_l2_ops) WHERE id % 4 > 0")
+	for part := range 2 {
+		c.must(fmt.Sprintf("INSERT INTO t SELECT g, -g, ARRAY[g %% 5], ARRAY[g %% 37, g / 37.0]::real[]::vector FROM generate_series(%d, 1200, 2) g", part))
+	}
+	c.must("ALTER TABLE t ADD later text DEFAULT 'x'")
+	w.filled()
+	const queries = "SELECT *, helios_written FROM t ORDER BY id; SELECT count(*) FROM t WHERE tags @> '{3}';" +
+		"SELECT id FROM t WHERE u = -77; SELECT id FROM t WHERE id % 4 > 0 ORDER BY e <-> '[3,3]' LIMIT 1"
+	want := c.must(queries)
+	for _, cells := range []int{6, 10} {
+		if err := r.Train(t.Context(), c.s.Info(), "public.t", cells); err != nil {
+			t.Fatal(err)
+		}
+		if got := c.must(queries); got != want {
+			t.Errorf("with %d cells:\n%.300s\nwant:\n%.300s", cells, got, want)
+		}
+		w.sound(r)
+	}
+}
+
+// TestUpsertsSpanCells compares batches of upserts with the same ones on a table placed by hash. Rows in
+// many cells take a few statements on each shard, and not one each.
+func TestUpsertsSpanCells(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	const rows = "SELECT g, g + %d, ARRAY[g * %d %% 37, g %% 29]::real[]::vector FROM generate_series(%d, %d) g"
+	for table, options := range map[string]string{"placed": "WITH (helios.strategy = 'vector')", "hashed": ""} {
+		c.must("CREATE TABLE " + table + " (id int PRIMARY KEY, n int, e vector(2)) " + options)
+		c.must("INSERT INTO " + table + " " + fmt.Sprintf(rows, 0, 1, 1, 1000) + "; ANALYZE " + table)
+	}
+	if err := r.Train(t.Context(), c.s.Info(), "public.placed", 24); err != nil {
+		t.Fatal(err)
+	}
+	for _, batch := range []struct{ factor, from int }{{1, 1}, {5, 101}, {7, 901}} { // rows stay, move, and are new in part
+		upsert := " " + fmt.Sprintf(rows, batch.from, batch.factor, batch.from, batch.from+199) +
+			" ON CONFLICT (id) DO UPDATE SET n = excluded.n, e = excluded.e RETURNING *"
+		got, spent := w.workOf(c, "INSERT INTO placed"+upsert)
+		if want := c.must("INSERT INTO hashed" + upsert); got != want {
+			t.Errorf("%+v returns\n%.200s\nwant\n%.200s", batch, got, want)
+		}
+		// Each row is looked up, locked and changed, and so is its key. Each statement adds one row.
+		if most := int64(4*200 + 80); spent.sent > most {
+			t.Errorf("%+v: the shards sent %d rows, want at most %d", batch, spent.sent, most)
+		}
+	}
+	if got, want := c.must("SELECT * FROM placed ORDER BY id"), c.must("SELECT * FROM hashed ORDER BY id"); got != want {
+		t.Error("the tables differ")
+	}
+	w.sound(r)
+}

@@ -385,7 +385,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	selects, columns := wholeRow(t.rel)
 	join := newKeyJoin(t, arbiter.Keys, selects)
 	if join != nil {
-		join.locking = lockText(n)
+		join.locking, join.inCells = lockText(n), arbiter.OID == n.Rel.PrimaryKey.OID && arbiter.Gathered() && keyInOneCell(n.Rel)
 	}
 	for j, i := range inserts {
 		shard, cells := at[i].shards[0], shardproto.Cells(nil)
@@ -412,7 +412,7 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 			found[j] = exec.Change{Old: row, Slot: int32(values[len(values)-1].AsInt())}
 			return nil
 		}
-		if arbiter.Where == "" && join.take(shard, cells, keyRequest{at[i].row, keep}) {
+		if arbiter.Where == "" && join.take(shard, cells, keyRequest{row: at[i].row, found: keep}) {
 			continue
 		}
 		st, err := s.selectBy(ctx, t, arbiter, at[i].row, selects)

@@ -44,7 +44,10 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 	}
 	t.byKey.scans.Add(1)
 	var row types.Row
-	for _, u := range t.unitsOf(scratch.values, units) { // one, unless the key does not decide the unit
+	candidates := t.unitsOf(scratch.values, units) // one, unless the key does not decide the unit
+	for n := range candidates {
+		at := (s.lastUnit + n) % len(candidates)
+		u := candidates[at]
 		tablecodec.PutUnitPrefix(scratch.key, t.Rel.StorageID(), u)
 		found, ok, err := s.view().Summaries(t.SummariesWith(p.Attrs)).Get(scratch.key)
 		if err != nil {
@@ -56,6 +59,9 @@ func (s *source) point(ctx context.Context, env *exec.Env, p *plan.Point) (types
 				return nil, err
 			}
 			t.byKey.rows.Add(1)
+			if len(candidates) > 1 {
+				s.lastUnit = at
+			}
 			break
 		}
 	}

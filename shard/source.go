@@ -28,6 +28,9 @@ type source struct {
 	before *txn.Before
 
 	backfill bool // plan.Update.Backfill of the statement
+	// lastUnit is the position, among several units, at which the last point read found its row. The next
+	// starts there, because a router sends keys in the order of their cells.
+	lastUnit int
 }
 
 func (s *source) view() txn.View {

@@ -42,6 +42,7 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
 		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID, types.BoolOID}, walkRows),
 		inTx("keep_write_times", types.VoidOID, []types.OID{oid, list}, keepWriteTimes),
+		inTx("rehome_rows", types.VoidOID, []types.OID{oid, list}, rehomeRows),
 	}
 }
 

@@ -8,6 +8,24 @@ import (
 	"time"
 )
 
+// BenchmarkTrain has helios.train move every row to a new cell, with no searches beside it. cpu-s includes
+// the background work that it leaves behind.
+func BenchmarkTrain(b *testing.B) {
+	t := placedByVector(b)
+	t.ensureLoaded(b)
+	conn := t.server.connect(b)
+	for b.Loop() {
+		used, _ := t.server.during(func() {
+			began := time.Now()
+			execute(b, conn, "CALL helios.train('bench_vector')")
+			b.ReportMetric(time.Since(began).Seconds(), "train-s")
+			t.server.awaitIdle(b)
+		})
+		b.ReportMetric(0, "ns/op")
+		b.ReportMetric(used.total().Seconds(), "cpu-s")
+	}
+}
+
 // BenchmarkRetrain searches while helios.train moves every row to a new cell.
 func BenchmarkRetrain(b *testing.B) {
 	t := placedByVector(b)

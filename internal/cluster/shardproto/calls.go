@@ -69,6 +69,7 @@ const (
 	WalkRows       = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)"
 	WalkDatedRows  = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6, true)"
 	KeepWriteTimes = "SELECT helios.keep_write_times($1, $2)"
+	RehomeRows     = "SELECT helios.rehome_rows($1, $2)"
 	WriteShadow    = "SELECT helios.write_shadow($1, $2, $3)"
 	SetBorders     = "SELECT helios.set_borders($1, $2, $3, $4)"
 	BorderRows     = "SELECT helios.border_rows($1, $2, $3, $4, $5)"

@@ -172,3 +172,25 @@ func CutWriteTime(b []byte) (written hlc.Timestamp, rest []byte, err error) {
 	}
 	return hlc.Timestamp(binary.BigEndian.Uint64(b)), b[8:], nil
 }
+
+// RowMove is an element of RehomeRows.
+type RowMove struct {
+	Written  hlc.Timestamp // the write time that the row keeps; 0 for that of the commit
+	From, To uint32        // cells
+	Key      []byte        // the encoded primary key
+}
+
+// Append appends the encoding of a move.
+func (m RowMove) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(AppendWriteTime(b, m.Written), m.From)
+	return append(binary.BigEndian.AppendUint32(b, m.To), m.Key...)
+}
+
+// ParseRowMove reads what Append wrote. The key points into b.
+func ParseRowMove(b []byte) (RowMove, error) {
+	written, b, err := CutWriteTime(b)
+	if err != nil || len(b) <= 8 {
+		return RowMove{}, types.Errorf("22023", "a move lacks its write time, cells or key")
+	}
+	return RowMove{written, binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), b[8:]}, nil
+}
