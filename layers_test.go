@@ -114,7 +114,7 @@ var layers = map[string]layer{
 
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
-	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "internal/sql/maxsim", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
 		"internal/retry", "internal/sql/ddllock", "internal/sql/tablelock",

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/heliosdb/helios/internal/test/vectordata"
 )
@@ -83,11 +84,73 @@ func TestMaxSim(t *testing.T) {
 	w.sound(r)
 }
 
+// awaitLists searches until the MaxSim index of the only shard has lists.
+func awaitLists(tb testing.TB, c *client, query string) {
+	tb.Helper()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		plan := c.must("EXPLAIN ANALYZE SELECT id FROM p ORDER BY tokens @# '" + query + "' LIMIT 10")
+		if strings.Contains(plan, "lists=") {
+			return
+		}
+		if time.Now().After(deadline) {
+			tb.Fatal(plan)
+		}
+	}
+}
+
+// TestMaxSimByLists holds that lists keep the recall, and follow all kinds of writes and snapshots.
+func TestMaxSimByLists(t *testing.T) {
+	w := newWorld(t, 1)
+	r := w.newRouter(1)
+	c, old := w.connect(r), w.connect(r)
+	queries := passages(t, c, 4200, 32, 6)
+	nearest := func(c *client, query int, want string) {
+		t.Helper()
+		if got := c.must("SELECT id FROM p ORDER BY tokens @# '" + queries[query] + "' LIMIT 1"); got != want+"\n" {
+			t.Errorf("query %d finds %s, want %s", query, got, want)
+		}
+	}
+	c.must("INSERT INTO p VALUES (-1, 9, NULL), (-2, 0, '" + queries[0] + "')")
+	old.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM p")
+	c.must("DELETE FROM p WHERE id = -2")
+	awaitLists(t, c, queries[0])
+	nearest(old, 0, "-2") // its snapshot is older than the lists
+
+	c.must("INSERT INTO p VALUES (-3, 0, '" + queries[1] + "')")
+	nearest(c, 1, "-3")
+	old.must("COMMIT; BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT count(*) FROM p")
+	c.must("BEGIN; DELETE FROM p WHERE id = -3; UPDATE p SET tokens = '" + queries[1] + "' WHERE id = 7")
+	nearest(c, 1, "7")
+	c.must("PREPARE TRANSACTION 'swap'")
+	nearest(c, 1, "-3")
+	c.must("COMMIT PREPARED 'swap'")
+	nearest(c, 1, "7")
+	nearest(old, 1, "-3")
+	old.must("COMMIT")
+	if got := c.must("SELECT id FROM p ORDER BY -(tokens @# '" + queries[1] + "') DESC LIMIT 2"); got != "-1\n7\n" {
+		t.Errorf("NULL does not come first: %s", got)
+	}
+
+	for _, where := range []string{"true", "kind = 1"} {
+		search, found := "SELECT id FROM p WHERE "+where+" ORDER BY tokens @# '%s' LIMIT 10", 0
+		for _, q := range queries {
+			got := strings.Fields(c.must(fmt.Sprintf(search, q)))
+			want := strings.Fields(c.must(fmt.Sprintf("SET helios.vector_exact = on; "+search+"; RESET helios.vector_exact", q)))
+			found += len(slices.DeleteFunc(got, func(id string) bool { return !slices.Contains(want, id) }))
+		}
+		if found < 190 {
+			t.Errorf("%s: %d of 200 rows", search, found)
+		}
+	}
+	awaitLists(t, c, queries[0])
+}
+
 // BenchmarkMaxSim searches 6,000 passages of about 48 vectors, by the index and exactly.
 func BenchmarkMaxSim(b *testing.B) {
 	w := newWorld(b, 1)
 	c := w.connect(w.newRouter(1))
 	queries := passages(b, c, 6000, 128, 48)
+	awaitLists(b, c, queries[0])
 	for _, exact := range []string{"off", "on"} {
 		b.Run("exact="+exact, func(b *testing.B) {
 			c.must("SET helios.vector_exact = " + exact)

@@ -92,8 +92,8 @@ func TestCommitKeepsItsVector(t *testing.T) {
 	s.expect("SELECT id FROM v ORDER BY e <-> '[1,1,1]' LIMIT 1", "1")
 }
 
-// TestStandbyHasIndexes holds that a standby has read the vector indexes before it leads, and
-// anybody searches.
+// TestStandbyHasIndexes holds that a standby has read the vector indexes and their rows before it
+// leads, and anybody searches.
 func TestStandbyHasIndexes(t *testing.T) {
 	primary := openSQL(t, vfs.NewMem())
 	defer closeShard(t, primary.Shard)
@@ -108,7 +108,7 @@ func TestStandbyHasIndexes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for {
-		if all := standby.VectorIndexes(); len(all) == 1 && all[0].Ready && all[0].Rows == 500 {
+		if all := standby.VectorIndexes(); len(all) == 1 && all[0].Ready && all[0].Rows == 500 && standby.vectors.Cache.Used() >= primary.vectors.Cache.Used() {
 			return
 		}
 		select {

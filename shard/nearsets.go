@@ -16,17 +16,17 @@ import (
 )
 
 const (
-	// setCandidates is how many rows with the best estimates a MaxSim search keeps, besides
+	// setCandidatesMin is how many rows with the best estimates a MaxSim search considers, besides
 	// setCandidatesPerRow for each row wanted. If these are not enough it compares all rows.
-	setCandidates, setCandidatesPerRow = 8192, 32
+	setCandidatesMin, setCandidatesPerRow = 8192, 32
 	// setRowsMax is the LIMIT above which it does so at once.
 	setRowsMax = 10_000
 	// fewSets is the number of rows, found by another index, up to which it compares just those.
 	fewSets = 1000
 )
 
-// setSearch is a search by a MaxSim index. It estimates the distance of every row from its sketch, and
-// then reads the rows in that order until the remaining ones are unlikely to count.
+// setSearch is a search by a MaxSim index. It reads rows in the order of the distances that their sketches
+// give, until the remaining ones are unlikely to count.
 type setSearch struct {
 	*scan
 	env    *exec.Env
@@ -35,10 +35,40 @@ type setSearch struct {
 	k      int
 	recall float64
 
-	sketches int // entries that it has read
 	compared int // rows
 	held     int64
 }
+
+// setCandidates are the rows that a MaxSim search may compare.
+type setCandidates interface {
+	// next returns the most promising row that is left, or false.
+	next() (setCandidate, bool, error)
+	// reject says that the last one does not count.
+	reject()
+	// complete reports, after the last row, whether these were all that have a distance.
+	complete() bool
+	// String describes the work for EXPLAIN ANALYZE.
+	String() string
+}
+
+// scannedSets are the best rows of all entries of an index, ascending by estimate.
+type scannedSets struct {
+	rows     []setCandidate
+	all      bool
+	sketches int // entries that were read
+}
+
+func (s *scannedSets) next() (c setCandidate, ok bool, _ error) {
+	if len(s.rows) == 0 {
+		return c, false, nil
+	}
+	c, s.rows = s.rows[0], s.rows[1:]
+	return c, true, nil
+}
+
+func (s *scannedSets) reject()        {}
+func (s *scannedSets) complete() bool { return s.all }
+func (s *scannedSets) String() string { return fmt.Sprintf("sketches=%d", s.sketches) }
 
 // setCandidate is a row's key, without the table's prefix, and its estimated distance.
 type setCandidate struct {
@@ -56,17 +86,17 @@ func searchSets(ctx context.Context, env *exec.Env, c *scan) (exec.Rows, error) 
 	if err := requireEntries(c.s, c.t, s.x.Index, c.units); err != nil {
 		return nil, err
 	}
-	candidates, complete, err := s.estimate(ctx)
+	candidates, err := s.candidates(ctx)
 	if err != nil {
 		return nil, sqlError(err)
 	}
-	rows, err := s.rerank(ctx, candidates, complete)
+	rows, err := s.rerank(ctx, candidates)
 	if rows == nil {
 		env.Grow(-s.held) // to give back never fails
 		s.note("Index %s not used, exact scan of the matching rows: the index search reached too many candidates", s.x.Name)
 		return nil, sqlError(err)
 	}
-	s.note("Vector Index %s: sketches=%d rows compared=%d", s.x.Name, s.sketches, s.compared)
+	s.note("Vector Index %s: %s rows compared=%d", s.x.Name, candidates, s.compared)
 	count := c.s.e.scanned(s.x.OID)
 	count.scans.Add(1)
 	count.rows.Add(int64(len(rows)))
@@ -110,10 +140,22 @@ func (s *setSearch) wanted(ctx context.Context) (bool, error) {
 	return len(paths) == 0, nil
 }
 
-// estimate returns the most promising rows, best first; complete says that they are all that have a
-// distance. It returns none if rows without one would come first.
-func (s *setSearch) estimate(ctx context.Context) (out []setCandidate, complete bool, err error) {
-	estimator, most := s.x.Sketcher.Estimator(s.query), setCandidates+setCandidatesPerRow*s.k
+// candidates takes them from the index's lists if it has some for this search, and else from all its entries.
+func (s *setSearch) candidates(ctx context.Context) (setCandidates, error) {
+	estimator, most := s.x.Sketcher.Estimator(s.query), setCandidatesMin+setCandidatesPerRow*s.k
+	if listed, err := listSets(s, estimator, most); listed != nil || err != nil {
+		return listed, err
+	}
+	scanned := new(scannedSets)
+	var err error
+	scanned.rows, scanned.all, err = s.estimate(ctx, estimator, most, &scanned.sketches)
+	s.s.e.vectors.Sets.Scanned(s.t.Table, s.x, scanned.sketches)
+	return scanned, err
+}
+
+// estimate returns the most promising rows of all entries, which it counts, best first; complete says that
+// they are all that have a distance. It returns none if rows without one would come first.
+func (s *setSearch) estimate(ctx context.Context, estimator maxsim.Estimator, most int, sketches *int) (out []setCandidate, complete bool, err error) {
 	worst := float32(math.Inf(1))
 	trim := func() {
 		slices.SortFunc(out, func(a, b setCandidate) int {
@@ -127,7 +169,7 @@ func (s *setSearch) estimate(ctx context.Context) (out []setCandidate, complete 
 	it := s.s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	for it.Next() {
-		if s.sketches++; s.sketches%256 == 0 && ctx.Err() != nil {
+		if *sketches++; *sketches%256 == 0 && ctx.Err() != nil {
 			return nil, false, context.Cause(ctx)
 		}
 		sketch, key, err := s.x.SplitSketch(it.Row().Key)
@@ -152,7 +194,7 @@ func (s *setSearch) estimate(ctx context.Context) (out []setCandidate, complete 
 }
 
 // rerank returns rows among which the nearest are, or nil if the candidates do not suffice.
-func (s *setSearch) rerank(ctx context.Context, candidates []setCandidate, complete bool) (rows []types.Row, err error) {
+func (s *setSearch) rerank(ctx context.Context, candidates setCandidates) (rows []types.Row, err error) {
 	array, err := exec.CompileExpr(ctx, s.n.Nearest.Key, s.env)
 	if err != nil {
 		return nil, err
@@ -161,7 +203,14 @@ func (s *setSearch) rerank(ctx context.Context, candidates []setCandidate, compl
 	defer reader.Close()
 	shapes := newShaper(s.t, s.n.Attrs, s.t.ColumnsOf(nil, s.n.Attrs))
 	query, ranking, seen := maxsim.NewQuery(s.query), maxsim.NewReranking(s.k, s.recall), map[string]bool{}
-	for _, c := range candidates {
+	for {
+		c, ok, err := candidates.next()
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			break
+		}
 		if ranking.Done(c.estimate) {
 			return rows, nil
 		}
@@ -170,6 +219,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates []setCandidate, compl
 			return nil, err
 		}
 		if !ok || seen[c.key] { // a copied table can retain entries of a row's earlier values
+			candidates.reject()
 			continue
 		}
 		seen[c.key] = true
@@ -182,6 +232,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates []setCandidate, compl
 			return nil, err
 		}
 		if document == nil {
+			candidates.reject()
 			continue
 		}
 		if s.compared++; ranking.Add(c.estimate, query.Distance(document)) {
@@ -192,7 +243,7 @@ func (s *setSearch) rerank(ctx context.Context, candidates []setCandidate, compl
 			}
 		}
 	}
-	if !complete || len(rows) < s.k { // rows without a distance may count too
+	if !candidates.complete() || len(rows) < s.k { // rows without a distance may count too
 		return nil, nil
 	}
 	return rows, nil

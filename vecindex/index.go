@@ -192,6 +192,9 @@ func (x *Index) Since(at uint64) {
 // Entry is [View.Entry] of the lists that there are now. Unlike View it never waits.
 func (x *Index) Entry(vector []float32) []byte { return x.published().Entry(vector) }
 
+// Ready reports whether the index has been filled. Unlike View it does not end the batching of commits.
+func (x *Index) Ready() bool { return x.published().state.Ready }
+
 // Shape is what the index was made for.
 func (x *Index) Shape() Shape { return x.c.Shape }
 

@@ -10,11 +10,12 @@ import (
 )
 
 // AnyOpen reports whether any index is in memory. If none is, the applier can skip Commit.
-func (v *Indexes) AnyOpen() bool { return v.count.Load() > 0 }
+func (v *Indexes) AnyOpen() bool { return v.count.Load() > 0 || v.Sets.count.Load() > 0 }
 
 // Commit applies the index entries in a committed batch to the open indexes. The applier calls it
 // before it updates the store, so that no reader sees ts while an index lacks the batch.
 func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
+	v.Sets.note(b, ts)
 	var buf [1]indexOps
 	for _, o := range v.groupByIndex(buf[:0], b, ts) {
 		v.apply(o.openIndex, o.ops)
@@ -25,6 +26,7 @@ func (v *Indexes) Commit(b *storage.Batch, ts hlc.Timestamp) {
 // Prepare marks the index entries of a prepared transaction as undecided, so that searches read
 // those rows from the store. Only the applier calls it.
 func (v *Indexes) Prepare(gid string, b *storage.Batch) {
+	v.Sets.note(b, 0)
 	defer clear(v.scratch[:])
 	for _, o := range v.groupByIndex(nil, b, 0) {
 		for _, op := range o.ops {
@@ -37,7 +39,8 @@ func (v *Indexes) Prepare(gid string, b *storage.Batch) {
 // Resolve applies the outcome of a prepared transaction: a commit at ts, or an abort if ts is 0.
 // The applier calls it before it updates the store, because the entries are read from the intents.
 func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
-	if !v.AnyOpen() {
+	v.Sets.noteTime(ts)
+	if v.count.Load() == 0 {
 		return nil
 	}
 	v.mu.Lock()
@@ -76,7 +79,7 @@ type indexOps struct {
 // groupByIndex appends a batch's changes to the open indexes to out. The result uses v.scratch, so
 // it is valid only until the next call.
 func (v *Indexes) groupByIndex(out []indexOps, b *storage.Batch, ts hlc.Timestamp) []indexOps {
-	if !v.AnyOpen() {
+	if v.count.Load() == 0 {
 		return nil
 	}
 	v.mu.Lock()

@@ -31,6 +31,9 @@ type Indexes struct {
 	// replace it until the first index is opened.
 	Cache *vecindex.Room
 
+	// Sets has the lists of MaxSim indexes.
+	Sets *Sets
+
 	ctx     context.Context // ends when the shard closes
 	host    Host
 	logger  *slog.Logger
@@ -86,6 +89,8 @@ func New(ctx context.Context, host Host, cacheBytes int64, logger *slog.Logger) 
 		wake: make(chan struct{}, 1), turn: make(chan struct{}, 1),
 	}
 	v.mu.open, v.mu.backfills = map[catalog.StorageID]*openIndex{}, map[catalog.StorageID]*Progress{}
+	v.Sets = &Sets{v: v}
+	v.Sets.mu.refused = map[catalog.StorageID]int{}
 	v.turn <- struct{}{}
 	return v
 }
@@ -104,6 +109,9 @@ type openIndex struct {
 	prepared map[string][][]byte // entry keys of prepared transactions, by GID
 
 	lists *listStore // nil while all rows are in memory; set under mu with the applier paused
+
+	opened  hlc.Timestamp    // what the store had then
+	warming vecindex.Warming // belongs to the maintenance worker
 
 	broken atomic.Bool // the index rejected a change, so searches must scan the table
 
@@ -164,6 +172,7 @@ func (v *Indexes) open(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 func (v *Indexes) add(oid catalog.StorageID, shape vecindex.Shape) *openIndex {
 	o := &openIndex{
 		oid: oid, centroids: make(chan struct{}), loaded: make(chan struct{}), loading: true, prepared: map[string][][]byte{},
+		opened: v.host.Store().Visible(),
 	}
 	o.index = vecindex.New(shape, v.Cache, func() (vecindex.Entries, error) { return v.storedEntries(oid) })
 	v.mu.open[oid] = o
@@ -183,6 +192,7 @@ func (v *Indexes) Evict(oid catalog.StorageID) {
 // Reset evicts all indexes, and opens those with stored lists. The host calls it before it applies
 // records to a store: at the start, and when a base backup has replaced the store.
 func (v *Indexes) Reset() error {
+	v.Sets.evict(func(*setIndex) bool { return true })
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for _, o := range v.mu.open {

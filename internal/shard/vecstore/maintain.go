@@ -13,8 +13,8 @@ import (
 )
 
 // Maintain is the maintenance worker; it runs until the context given to New ends. Every second,
-// and after Wake, it loads the indexes in the catalog, so that a search rarely waits for one, and
-// stores and packs the lists of those that have grown large. On the primary it also starts backfills
+// and after Wake, it loads the indexes in the catalog, so that a search rarely waits for one, warms
+// their cache, and stores and packs the lists of those that have grown large. On the primary it also starts backfills
 // and reorganizes lists, in small steps that take no locks.
 func (v *Indexes) Maintain() {
 	tick := time.NewTicker(time.Second)
@@ -67,6 +67,7 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 		tables = append(tables, t)
 	}
 	v.trim(defined)
+	v.Sets.evict(func(s *setIndex) bool { return !s.definedIn(cat) })
 	for _, t := range tables {
 		for _, x := range t.Vectors {
 			ix, err := v.Index(ctx, x) // a standby loads it too, to be ready for promotion
@@ -80,7 +81,7 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 			if err := v.storeLists(ctx, x.StorageID()); err != nil {
 				return err
 			}
-			if v.host.Serving() == nil {
+			if err = v.warm(ctx, t, x); err == nil && v.host.Serving() == nil {
 				err = v.maintainIndex(ctx, t, x, ix)
 			}
 			if err := errors.Join(err, v.packLists(ctx, t, x)); err != nil {

@@ -1,0 +1,77 @@
+package vecstore
+
+import (
+	"context"
+	"errors"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/txn"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// warmStepsPerPass bounds the warming of one index in a pass, so that it cannot starve other work.
+const warmStepsPerPass = 8
+
+// warm caches rows of a ready index while the cache has free space. A standby reads all, since it gets no
+// searches that would. A primary reads those written since it opened the index.
+func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index) error {
+	o := v.open(x.StorageID(), x.Shape)
+	if !o.isLoaded() || o.failed() || !o.index.Ready() {
+		return nil
+	}
+	if v.host.Serving() != nil {
+		if o.warming.Since != 0 {
+			o.warming = vecindex.Warming{}
+		}
+	} else {
+		o.warming.Since = max(1, uint64(o.opened))
+	}
+	for range warmStepsPerPass {
+		rows := rowLoader{v: v, t: t, x: x}
+		more, err := o.warming.Step(o.index, rows.load)
+		if rows.close(); errors.Is(err, vecindex.ErrMany) { // it was evicted meanwhile
+			return nil
+		}
+		if err != nil || !more || ctx.Err() != nil {
+			return err
+		}
+	}
+	v.Wake()
+	return nil
+}
+
+// rowLoader reads the rows of one step of warming.
+type rowLoader struct {
+	v        *Indexes
+	t        *tablecodec.Table
+	x        *tablecodec.Index
+	versions *storage.Lookup // nil before the first row
+	vector   []float32
+}
+
+// load implements vecindex.LoadRow.
+func (l *rowLoader) load(key string, at uint64) (_ []float32, payload func() []byte, ok bool, err error) {
+	if l.versions == nil {
+		l.v.host.PauseApply()() // the applier updates the index before the store
+		if l.versions, err = l.v.host.Store().Lookup(); err != nil {
+			return nil, nil, false, err
+		}
+		l.vector = make([]float32, l.x.Shape.Dims)
+	}
+	version, ok, err := l.versions.Committed(append(tablecodec.TablePrefix(l.t.Rel.StorageID()), key...), hlc.Timestamp(at))
+	if rel, _ := l.v.host.Catalog().ByStorage(l.t.Rel.StorageID()); err != nil || !ok || rel == nil || !sameTypes(rel, l.t.Rel) {
+		return nil, nil, false, err
+	}
+	vector, _, _ := l.t.StoredVector(l.x, l.vector, version.Value) // a search that needs the row reports a failure
+	return vector, func() []byte {
+		return Payload(l.t, l.x, txn.Row{Value: version.Value, Written: version.WriteTime})
+	}, vector != nil, nil
+}
+
+func (l *rowLoader) close() {
+	if l.versions != nil {
+		l.versions.Close() // its reads have reported their errors
+	}
+}
