@@ -26,6 +26,9 @@ type CellKeeper struct {
 	counted time.Time // when the rows of tables without cells were counted
 
 	trials map[types.OID]trial // of young rows
+	// resting is until when new statistics alone make no check of a table's calibration due. A check reads
+	// the table, and steady writes renew the statistics at every look.
+	resting map[types.OID]time.Time
 
 	storage  map[types.OID]uint32 // the space of each table at the last look
 	released map[uint32]time.Time // when a table was first seen with another space
@@ -58,7 +61,7 @@ const (
 func (r *Router) NewCellKeeper() *CellKeeper {
 	return &CellKeeper{
 		r: r, rows: map[types.OID]float64{}, fits: map[types.OID]fitted{}, former: map[types.OID]map[uint32]time.Time{}, from: trainedFrom, keep: 2 * holdMax,
-		trials: map[types.OID]trial{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
+		trials: map[types.OID]trial{}, resting: map[types.OID]time.Time{}, copiers: map[types.OID]*copier{}, rest: restFactor, pinned: hlc.Max, released: map[uint32]time.Time{},
 	}
 }
 
@@ -79,7 +82,11 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 		}
 		before, seen := k.rows[rel.OID]
 		calm := seen && rows[rel.OID] <= settled*before
+		rested := !time.Now().Before(k.resting[rel.OID])
 		what, err := k.due(rel, rows[rel.OID], calm)
+		if what == adjust && !rested && k.fits[rel.OID].generation == rel.Placement.Generation {
+			what = nothing
+		}
 		if gone := k.gone(rel); what == nothing && len(gone) > 0 {
 			what = drop
 		}
@@ -90,7 +97,7 @@ func (k *CellKeeper) Tend(ctx context.Context) error {
 			err = k.tendBorders(ctx, rel.OID, calm)
 		}
 		if err == nil {
-			err = k.tendYoung(ctx, rel.OID, calm)
+			err = k.tendYoung(ctx, rel.OID, calm, rested)
 		}
 		if err != nil {
 			errs = append(errs, types.Errorf(types.CodeOf(err), "cells of table %q: %w", rel.Name, err))
@@ -201,6 +208,12 @@ func (k *CellKeeper) look(rel *catalog.Relation) fitted {
 	return f
 }
 
+// restAfter lengthens a table's rest for a check that has just ended.
+func (k *CellKeeper) restAfter(table types.OID, began time.Time) {
+	now := time.Now()
+	k.resting[table] = now.Add(max(0, k.resting[table].Sub(now)) + k.rest*now.Sub(began))
+}
+
 // train does what is due, unless somebody else has done so meanwhile.
 func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) error {
 	before, ok := k.r.Catalog().ByOID(table)
@@ -223,8 +236,11 @@ func (k *CellKeeper) train(ctx context.Context, table types.OID, what task) erro
 				return err
 			}
 		case adjust, relearn:
-			look := k.look(t.rel)
+			look, began := k.look(t.rel), time.Now()
 			changed, err := t.adjustCells(ctx, what == relearn)
+			if !changed && err == nil {
+				k.restAfter(table, began)
+			}
 			if err != nil {
 				if !passing(err) && ctx.Err() == nil {
 					k.fits[table] = look

@@ -101,6 +101,7 @@ func TestDriftIsLearned(t *testing.T) {
 	b := &bordered{world: newWorld(t, 4), rng: rand.New(rand.NewPCG(3, 1))}
 	b.r = b.newRouter(1)
 	b.c, b.keeper = b.connect(b.r), b.r.NewCellKeeper()
+	b.keeper.NoRest()
 	b.keeper.TrainFrom(100)
 	b.c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(8)) WITH (helios.shard_key = 'e', helios.num_centroids = 12)")
 	look := func(when string, generation uint32) {

@@ -62,8 +62,11 @@ func (k *CellKeeper) Keep(d time.Duration) { k.keep = d }
 // TrainRows is how many vectors training for so many cells looks at.
 func TrainRows(cells, dims int) int { return trainRows(cells, dims) }
 
-// NoRest has the keeper look for rows without their copies each time.
+// NoRest has the keeper look for rows without their copies, and check calibration, each time.
 func (k *CellKeeper) NoRest() { k.rest = 0 }
+
+// LongRest has the keeper rest for longer than any test takes.
+func (k *CellKeeper) LongRest() { k.rest = 1e6 }
 
 // Copies runs a query of one column over the border cells in force, and over all other cells, at
 // one snapshot.

@@ -135,3 +135,37 @@ func TestUpsertsSpanCells(t *testing.T) {
 	}
 	w.sound(r)
 }
+
+// TestChecksOfCalibrationRest counts the rows that the maintenance worker samples when the statistics of a
+// trained table are renewed, during its rest and without one.
+func TestChecksOfCalibrationRest(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, e vector(2)) WITH (helios.strategy = 'vector', helios.num_centroids = 2)")
+	c.must("INSERT INTO t SELECT g, ARRAY[g % 37, g / 37.0]::real[]::vector FROM generate_series(1, 600) g")
+	if err := r.Train(t.Context(), c.s.Info(), "public.t", 0); err != nil {
+		t.Fatal(err)
+	}
+	for _, rests := range []bool{true, false} {
+		k := r.NewCellKeeper()
+		if k.TrainFrom(100); rests {
+			k.LongRest()
+		} else {
+			k.NoRest()
+		}
+		var sent int64
+		for range 4 {
+			c.must("UPDATE t SET e = e WHERE id % 3 = 0")
+			c.must("ANALYZE t")
+			before := w.rowsSent.Load()
+			if err := k.Tend(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			sent = w.rowsSent.Load() - before
+		}
+		if sampled := sent >= 600; sampled == rests {
+			t.Errorf("resting is %v, and the last look read %d rows", rests, sent)
+		}
+	}
+}

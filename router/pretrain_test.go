@@ -17,6 +17,7 @@ func newCopying(t *testing.T, column, options string) aging {
 	a := aging{&bordered{world: newWorld(t, 2), rng: rand.New(rand.NewPCG(5, 1))}, distance.L2, "<->"}
 	a.r = a.newRouter(1)
 	a.c, a.keeper = a.connect(a.r), a.r.NewCellKeeper()
+	a.keeper.NoRest()
 	a.c.must("CREATE TABLE v (id int PRIMARY KEY, e " + column + ") WITH (helios.shard_key = 'e', helios.num_centroids = 8" + options + ")")
 	a.data = cloud(a.rng, 12_000, 4)
 	slices.SortFunc(a.data, func(x, y []float32) int { return cmp.Compare(x[0], y[0]) }) // the first rows are no fair sample

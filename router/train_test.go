@@ -252,6 +252,7 @@ func TestCellsFollowRows(t *testing.T) {
 		insert(c, rng, 500*i, 500, 0)
 	}
 	k := r.NewCellKeeper()
+	k.NoRest()
 	k.TrainFrom(1000)
 	tend := func() {
 		t.Helper()

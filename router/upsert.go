@@ -277,13 +277,13 @@ const (
 	existingBytes = 1 << 20
 )
 
-// firstFlight is how many rows the first flight has: as many as fit several times over, by the table's
+// firstFlight is how many rows the first flight has: as many as fit twice, by the table's
 // statistics. These may be nil.
 func firstFlight(stats *catalog.Statistics) int {
 	if stats == nil || stats.Rows < 1 || stats.Bytes < 1 {
 		return existingFirst
 	}
-	const margin = 8
+	const margin = 2
 	return int(min(max(existingBytes/margin*stats.Rows/float64(stats.Bytes), existingFirst), existingMost))
 }
 

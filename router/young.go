@@ -78,7 +78,7 @@ const (
 
 // tendYoung ends the youth of a table's rows if searches find them as they do the others, also while it
 // grows; else, when they are many and the table is calm, by learning anew.
-func (k *CellKeeper) tendYoung(ctx context.Context, table types.OID, calm bool) error {
+func (k *CellKeeper) tendYoung(ctx context.Context, table types.OID, calm, rested bool) error {
 	cat := k.r.Catalog()
 	rel, ok := cat.ByOID(table)
 	known := cat.Statistics(table)
@@ -86,7 +86,7 @@ func (k *CellKeeper) tendYoung(ctx context.Context, table types.OID, calm bool) 
 		return nil
 	}
 	last := k.trials[table]
-	if k.trialDue(rel) {
+	if k.trialDue(rel) && (rested || last.of.generation != rel.Placement.Generation || time.Now().After(last.next)) {
 		if last.of.generation != rel.Placement.Generation {
 			last.missed = 0
 		}
@@ -95,6 +95,7 @@ func (k *CellKeeper) tendYoung(ctx context.Context, table types.OID, calm bool) 
 		if err != nil && (passing(err) || ctx.Err() != nil) {
 			return err
 		}
+		k.restAfter(table, began)
 		last = trial{k.look(rel), time.Now().Add(max(countEvery, tryRest*time.Since(began))), missed}
 		if k.trials[table] = last; err != nil {
 			return err

@@ -25,6 +25,7 @@ func newAging(t *testing.T, metric distance.Metric, name, op string) aging {
 	a := aging{&bordered{world: newWorld(t, 4), rng: rand.New(rand.NewPCG(3, 1))}, metric, op}
 	a.r = a.newRouter(1)
 	a.c, a.keeper = a.connect(a.r), a.r.NewCellKeeper()
+	a.keeper.NoRest()
 	a.c.must(fmt.Sprintf(`CREATE TABLE v (id int PRIMARY KEY, e vector(%d))
 		WITH (helios.shard_key = 'e', helios.num_centroids = 32, helios.metric = '%s', helios.border_copies = 0.25)`, agingDims, name))
 	a.add(a.usual(agingRows))
