@@ -11,13 +11,16 @@ import (
 	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
-// ablations each switch off one mechanism of the routing. The upper bound on the distance stays.
+// ablations each switch off one mechanism of the routing.
 var ablations = map[string]func(*Partitioner, *search){
 	"nothing":     func(*Partitioner, *search) {},
 	"lower-bound": func(p *Partitioner, _ *search) { p.coverage.nearness.least = [2]float64{} },
-	"ages":        func(_ *Partitioner, s *search) { s.young = 0 },
-	"outlying":    func(p *Partitioner, _ *search) { p.coverage.nearness.outlying = 0 },
-	"strata":      func(p *Partitioner, _ *search) { p.trying = true },
+	"upper-bound": func(p *Partitioner, _ *search) {
+		p.coverage.ceilings = slices.Repeat([]ceiling{{1e6}}, len(calibratedKs))
+	},
+	"ages":     func(_ *Partitioner, s *search) { s.young = 0 },
+	"outlying": func(p *Partitioner, _ *search) { p.coverage.nearness.outlying = 0 },
+	"strata":   func(p *Partitioner, _ *search) { p.trying = true },
 }
 
 // BenchmarkAblation counts recall and shards asked at a target of 0.95, for 12,000 rows on 8 shards,
@@ -60,6 +63,35 @@ func BenchmarkAblation(b *testing.B) {
 	}
 }
 
+// BenchmarkAblationWithLoop does the same for the workloads of the router's tests of recall: its random
+// ones, and those that calibration does not foresee.
+func BenchmarkAblationWithLoop(b *testing.B) {
+	const n, queries = 6000, 300
+	run := func(name string, m distance.Metric, rows, young, queries [][]float32) {
+		b.Run(name, func(b *testing.B) {
+			p, _ := placedBy(b, m, rows, 6)
+			s := newSearch(b, p, m, slices.Concat(rows, young), queries, 10)
+			mechanisms := []string{"lower-bound", "upper-bound", "strata"}
+			if s.young = len(young); s.young > 0 {
+				mechanisms = append(mechanisms, "ages", "outlying")
+			}
+			ablate(b, m.String(), p, s, mechanisms...)
+			b.Run(m.String()+"/without=bias", func(b *testing.B) { reportRoutes(b, withoutBias(b, p, rows), s) })
+		})
+	}
+	for _, seed := range []uint64{3, 4, 5, 6, 7, 8} {
+		set := vectordata.RandomWorkload(seed).Generate(n, queries)
+		run(fmt.Sprint("seed=", seed), []distance.Metric{distance.L2, distance.Cosine, distance.InnerProduct}[seed%3], set.Rows, nil, set.Queries)
+	}
+	base := vectordata.Workload{Seed: 2, Dims: 32, Copies: 1, Queries: vectordata.Between}.Generate(n, queries+n/10)
+	other := vectordata.Workload{Seed: 3, Dims: 32, Copies: 1, Queries: vectordata.LikeRows}.Generate(n/10, queries)
+	run("new-kind", distance.L2, slices.Concat(base.Rows, other.Rows[:n/100]), nil, other.Queries)
+	run("unlike-any-row", distance.L2, base.Rows, nil, other.Queries)
+	run("between-cells", distance.InnerProduct, base.Rows, nil, base.Queries[:queries])
+	run("new-rows", distance.L2, base.Rows, base.Queries[queries:], base.Queries[:queries])
+	run("new-rows-of-new-kind", distance.L2, base.Rows, other.Rows, other.Queries)
+}
+
 func ablate(b *testing.B, name string, p *Partitioner, s search, mechanisms ...string) {
 	for _, mechanism := range append([]string{"nothing"}, mechanisms...) {
 		b.Run(name+"/without="+mechanism, func(b *testing.B) {
@@ -71,11 +103,18 @@ func ablate(b *testing.B, name string, p *Partitioner, s search, mechanisms ...s
 	}
 }
 
+// reportRoutes reports the first searches, and the shards asked once the observed recall has raised the
+// aim as far as needed.
 func reportRoutes(b *testing.B, p *Partitioner, s search) {
-	var m measured
+	var m, settled measured
 	for b.Loop() {
 		m = s.route(b, p, 0.95)
+		settled = m
+		for misses := 0.025; settled.recall < 0.95 && misses > 1e-4; misses /= 2 {
+			settled = s.route(b, p, 1-misses)
+		}
 	}
+	b.ReportMetric(settled.shards, "settled-shards")
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(m.recall, "recall")
 	b.ReportMetric(m.shards, "shards")
