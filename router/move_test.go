@@ -108,6 +108,7 @@ func TestMoveKeepsRows(t *testing.T) {
 // many cells take a few statements on each shard, and not one each.
 func TestUpsertsSpanCells(t *testing.T) {
 	w := newWorld(t, 2)
+	w.counts = true
 	r := w.newRouter(1)
 	c := w.connect(r)
 	const rows = "SELECT g, g + %d, ARRAY[g * %d %% 37, g %% 29]::real[]::vector FROM generate_series(%d, %d) g"
@@ -140,6 +141,7 @@ func TestUpsertsSpanCells(t *testing.T) {
 // trained table are renewed, during its rest and without one.
 func TestChecksOfCalibrationRest(t *testing.T) {
 	w := newWorld(t, 2)
+	w.counts = true
 	r := w.newRouter(1)
 	c := w.connect(r)
 	c.must("CREATE TABLE t (id int PRIMARY KEY, e vector(2)) WITH (helios.strategy = 'vector', helios.num_centroids = 2)")

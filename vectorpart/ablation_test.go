@@ -110,7 +110,10 @@ func reportRoutes(b *testing.B, p *Partitioner, s search) {
 	for b.Loop() {
 		m = s.route(b, p, 0.95)
 		settled = m
-		for misses := 0.025; settled.recall < 0.95 && misses > 1e-4; misses /= 2 {
+		for misses := 0.025; settled.recall < 0.95 && misses > 0; misses /= 2 {
+			if misses < 1e-4 { // the loop then asks all cells
+				misses = 0
+			}
 			settled = s.route(b, p, 1-misses)
 		}
 	}

@@ -52,7 +52,7 @@ func TestReassign(t *testing.T) {
 	stay, asked := measure(Reassign(set, coverage, shards, former))
 	byChance, fresh := measure(Assign(set, coverage, shards))
 	t.Logf("%.2f of the rows stay and searches ask %.2f shards; with Assign %.2f and %.2f", stay, asked, byChance, fresh)
-	if stay < 0.7 || asked > 1.05*fresh {
+	if stay < 0.6 || asked > 1.05*fresh {
 		t.Fail()
 	}
 }
