@@ -134,3 +134,21 @@ func TestBusySequenceCost(t *testing.T) {
 		t.Errorf("%d log records for %d values", after-before, values)
 	}
 }
+
+// TestCandidatesWriteNothing takes the first jobs while the participants have not heard of the commit of
+// later ones. Those are candidates too, but no shard waits for a log write to find that out.
+func TestCandidatesWriteNothing(t *testing.T) {
+	w, c := newQueue(t, 20)
+	c.must("SELECT count(*) FROM (SELECT FROM q FOR UPDATE NOWAIT) l; CREATE TABLE done ()")
+	w.fault.mu.Lock()
+	w.fault.text, w.fault.every = "COMMIT PREPARED", true
+	w.fault.mu.Unlock()
+	c.must("INSERT INTO q SELECT g, g, 0 FROM generate_series(21, 40) g")
+	before := keysWritten(w)
+	c.must("BEGIN")
+	c.gives("SELECT id FROM q ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED", lines(1, 20))
+	if keys := keysWritten(w) - before; keys > 0 {
+		t.Errorf("%d keys were written", keys)
+	}
+	c.gives("SELECT id FROM q ORDER BY at LIMIT 40 FOR UPDATE SKIP LOCKED", lines(1, 40))
+}

@@ -88,10 +88,7 @@ func (t *Tx) endDecided(ctx context.Context, ids []txn.ID) (ended bool, err erro
 		o, err := s.txns.Lookup(wait, p, 0)
 		cancel()
 		if err != nil || o.State == twophase.Undecided { // held, as far as can be told
-			if t.held == nil {
-				t.held = map[txntable.Preparation]struct{}{}
-			}
-			t.held[p] = struct{}{}
+			t.noteHeld(p)
 			continue
 		}
 		if err := s.ResolvePrepared(ctx, record.WholeGID(p.GID), o); err != nil && types.CodeOf(err) != "42704" {
@@ -100,6 +97,14 @@ func (t *Tx) endDecided(ctx context.Context, ids []txn.ID) (ended bool, err erro
 		ended = true
 	}
 	return ended, nil
+}
+
+// noteHeld keeps the transaction from asking again for the outcome of a lock's holder.
+func (t *Tx) noteHeld(p txntable.Preparation) {
+	if t.held == nil {
+		t.held = map[txntable.Preparation]struct{}{}
+	}
+	t.held[p] = struct{}{}
 }
 
 // logPrepare logs the transaction as prepared and returns its prepare timestamp. Its locks stay

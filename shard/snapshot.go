@@ -88,7 +88,7 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	if r.fixed && in.Time > r.at || seeded("T8 intents are resolved") {
 		return 0, nil
 	}
-	o, err := r.outcome(txntable.Preparation{GID: in.GID, At: in.Time})
+	o, err := r.outcome(r.ctx, txntable.Preparation{GID: in.GID, At: in.Time})
 	if err != nil {
 		return 0, err
 	}
@@ -96,12 +96,12 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 }
 
 // outcome asks once for each transaction, and notes a commit that the statement must begin again above.
-func (r *reading) outcome(p txntable.Preparation) (o twophase.Outcome, err error) {
+func (r *reading) outcome(ctx context.Context, p txntable.Preparation) (o twophase.Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	o, known := r.mu.outcomes[p]
 	if !known {
-		if o, err = r.s.txns.Lookup(r.ctx, p, r.at); err != nil {
+		if o, err = r.s.txns.Lookup(ctx, p, r.at); err != nil {
 			return o, err
 		}
 		if r.mu.outcomes == nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -375,10 +376,8 @@ func (c *scan) passing(key []byte) (types.Row, error) {
 			return nil, err
 		}
 	}
-	if c.s.m.SkipLocked == c.t.Rel.OID {
-		if held, err := c.s.t.heldByOther(c.s.r.ctx, key); held || err != nil {
-			return nil, err
-		}
+	if m := &c.s.m; m.SkipLocked == c.t.Rel.OID && c.s.t.heldByOther(c.s.r, key, m.Mode == shardproto.Pinned) {
+		return nil, nil
 	}
 	c.rows.keep()
 	if c.byTerms != nil {

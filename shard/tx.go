@@ -168,14 +168,26 @@ func (t *Tx) lock(ctx context.Context, key []byte, mode txn.Mode, wait txn.Wait,
 	}
 }
 
-// heldByOther reports whether SKIP LOCKED would skip a row now, without locking it.
-func (t *Tx) heldByOther(ctx context.Context, key []byte) (bool, error) {
-	for t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate) {
-		if ended, err := t.endDecided(ctx, t.e.locks.Holders(string(key))); !ended || err != nil {
-			return err == nil && t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate), err
+// heldByOther reports whether SKIP LOCKED would skip a row now, without locking it or logging anything.
+// It shares the outcomes that the statement has asked for. A holder that is decided does not count, since
+// lock ends it, unless it has committed above a gathered snapshot: it then held the row during the statement.
+func (t *Tx) heldByOther(r *reading, key []byte, gathered bool) bool {
+	if !t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate) {
+		return false
+	}
+	for _, p := range t.e.txns.Holding(t.e.locks.Holders(string(key))) {
+		if _, undecided := t.held[p]; undecided {
+			continue
+		}
+		wait, cancel := context.WithTimeout(r.ctx, decidedWait)
+		o, err := r.outcome(wait, p)
+		if cancel(); err != nil {
+			t.noteHeld(p)
+		} else if o.State != twophase.Undecided && (o.Time <= r.at || !gathered) {
+			return false
 		}
 	}
-	return false, nil
+	return t.e.locks.HeldByOther(t.tx.ID, string(key), txn.NoKeyUpdate)
 }
 
 // Savepoint marks a point to go back to.
