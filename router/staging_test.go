@@ -87,3 +87,21 @@ func TestStagedPartsWithoutRouter(t *testing.T) {
 	c.gives("SELECT sum(n) FROM t WHERE id BETWEEN 1 AND 10", "20\n")
 	c.gives("SELECT sum(n + id - id) FROM t", fmt.Sprintln(2*rows))
 }
+
+// TestStagedPartsShareOneLookup: a scan over many undecided parts asks once on each shard.
+func TestStagedPartsShareOneLookup(t *testing.T) {
+	w := newWorld(t, 3)
+	w.spill = 4 << 10
+	for _, n := range w.nodes {
+		n.stop()
+		n.start()
+	}
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (id int PRIMARY KEY)")
+	c.must("BEGIN; INSERT INTO t SELECT generate_series(1, 3000); PREPARE TRANSACTION 'p'")
+	before := w.outcomes.Load()
+	c.gives("SELECT count(*) FROM t", "0\n")
+	if asked := w.outcomes.Load() - before; asked == 0 || asked > 2 {
+		t.Errorf("%d lookups", asked)
+	}
+}

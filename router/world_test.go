@@ -48,6 +48,7 @@ type world struct {
 	anywhere bool            // routers made from now on read at any node, as proxies do
 	counts   bool            // rowsSent is kept
 	rowsSent atomic.Int64    // by shards to routers
+	outcomes atomic.Int64    // that shards have asked one another for
 	pids     atomic.Uint32   // processes given to clients
 	ahead    atomic.Int64    // how far the routers' wall clocks are ahead, ms
 	afar     atomic.Int64    // how long it takes to connect to a shard, ms
@@ -366,6 +367,7 @@ func (w *world) change(edit func(*cluster.Map) (*cluster.Map, error)) error {
 
 // Outcome, Decide and Resolve make the world the shards' way to one another.
 func (w *world) Outcome(ctx context.Context, gid twophase.GID, at hlc.Timestamp) (twophase.Outcome, error) {
+	w.outcomes.Add(1)
 	s, err := w.shard(gid.Owner)
 	if err != nil {
 		return twophase.Outcome{}, err

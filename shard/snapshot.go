@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/storage"
@@ -88,18 +89,26 @@ func (r *reading) resolve(in storage.Intent) (hlc.Timestamp, error) {
 	if r.fixed && in.Time > r.at || seeded("T8 intents are resolved") {
 		return 0, nil
 	}
-	o, err := r.outcome(r.ctx, txntable.Preparation{GID: in.GID, At: in.Time})
-	if err != nil {
+	p := txntable.Preparation{GID: in.GID, At: in.Time}
+	o, err := r.outcome(r.ctx, p)
+	switch {
+	case err != nil || o.State != twophase.Committed:
 		return 0, err
+	case in.Staged && o.Time <= r.at: // only its versions can be read
+		return o.Time, r.s.txns.AwaitPart(r.ctx, p, o)
 	}
-	return commitTime(r.ctx, r.s.txns, in, o, r.at)
+	return o.Time, nil
 }
 
 // outcome asks once for each transaction, and notes a commit that the statement must begin again above.
 func (r *reading) outcome(ctx context.Context, p txntable.Preparation) (o twophase.Outcome, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	o, known := r.mu.outcomes[p]
+	asked := p
+	if whole := record.WholeGID(p.GID); whole != p.GID { // all parts share the outcome
+		asked = txntable.Preparation{GID: whole}
+	}
+	o, known := r.mu.outcomes[asked]
 	if !known {
 		if o, err = r.s.txns.Lookup(ctx, p, r.at); err != nil {
 			return o, err
@@ -107,7 +116,7 @@ func (r *reading) outcome(ctx context.Context, p txntable.Preparation) (o twopha
 		if r.mu.outcomes == nil {
 			r.mu.outcomes = map[txntable.Preparation]twophase.Outcome{}
 		}
-		r.mu.outcomes[p] = o
+		r.mu.outcomes[asked] = o
 	}
 	if o.State == twophase.Committed && o.Time > r.at && (slices.Contains(r.silent, txntable.Coordinator(p.GID)) || r.chosen && slices.Contains(r.waiting, p)) {
 		r.mu.decided = max(r.mu.decided, o.Time)
@@ -198,17 +207,8 @@ func errBehind() *types.Error {
 }
 
 func (s *Shard) standbyAt(ctx context.Context, at hlc.Timestamp) *reading {
-	r := &reading{at: at, fixed: true}
-	r.snap = s.store().Snapshot(r.at, func(in storage.Intent) (hlc.Timestamp, error) {
-		if in.Time > r.at {
-			return 0, nil
-		}
-		o, err := s.txns.Lookup(ctx, txntable.Preparation{GID: in.GID, At: in.Time}, r.at)
-		if err != nil {
-			return 0, err
-		}
-		return commitTime(ctx, s.txns, in, o, r.at)
-	})
+	r := &reading{s: s, at: at, fixed: true, ctx: ctx}
+	r.snap = s.store().Snapshot(r.at, r.resolve)
 	return r
 }
 

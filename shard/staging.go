@@ -1,17 +1,13 @@
 package shard
 
 import (
-	"context"
 	"encoding/binary"
 	"slices"
 
-	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/twophase"
 )
 
 // The parts of a large transaction are staged: each node keeps them whole, and writes their keys once,
@@ -60,16 +56,4 @@ func (s staging) takes(part *storage.Batch) (writes bool) {
 		writes = true
 	}
 	return writes
-}
-
-// commitTime answers a storage.Resolver of a snapshot at a timestamp. It returns for a staged part that
-// the snapshot sees only when the store has its versions.
-func commitTime(ctx context.Context, txns *txntable.Table, in storage.Intent, o twophase.Outcome, at hlc.Timestamp) (hlc.Timestamp, error) {
-	if o.State != twophase.Committed {
-		return 0, nil
-	}
-	if in.Staged && o.Time <= at {
-		return o.Time, txns.AwaitPart(ctx, txntable.Preparation{GID: in.GID, At: in.Time}, o)
-	}
-	return o.Time, nil
 }
