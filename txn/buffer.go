@@ -40,6 +40,7 @@ type change struct {
 	key string
 	write
 	before int32 // the key's change before this one, or none
+	stale  bool  // the key may have a later change
 }
 
 const none = -1
@@ -146,9 +147,9 @@ func (b *buffer) set(key string, w write) {
 	}
 	if b.last != nil {
 		if at, ok := b.last[key]; ok {
-			c.before = at
+			c.before, b.log.at(int(at)).stale = at, true
 		} else {
-			b.order.add(key)
+			b.order.add(orderedKey{key, int32(b.log.n)})
 		}
 		b.last[key] = int32(b.log.n)
 	}
@@ -167,11 +168,11 @@ func (b *buffer) inLog() int64 {
 // index makes the index of a log that is not going to be in order any more.
 func (b *buffer) index() {
 	b.last = make(map[string]int32, 2*b.log.n)
-	sorted := make([]string, b.log.n)
+	sorted := make([]orderedKey, b.log.n)
 	for i := range b.log.n {
-		b.last[b.log.at(i).key], sorted[i] = int32(i), b.log.at(i).key
+		b.last[b.log.at(i).key], sorted[i] = int32(i), orderedKey{b.log.at(i).key, int32(i)}
 	}
-	b.order = keyOrder{runs: [][]string{sorted}}
+	b.order = keyOrder{runs: [][]orderedKey{sorted}}
 }
 
 // memory is about what the buffer takes.
@@ -202,7 +203,7 @@ func (b *buffer) rollback(to int) {
 	}
 	b.log.cut(mark)
 	if removed {
-		b.order.remove(func(k string) bool { _, ok := b.last[k]; return !ok })
+		b.order.remove(func(k orderedKey) bool { return int(k.first) >= mark })
 	}
 }
 
@@ -218,8 +219,12 @@ func (b *buffer) keys(lo, hi []byte) iter.Seq[int32] {
 			}
 			return
 		}
-		for key := range b.order.between(lo, hi) {
-			if !yield(b.last[key]) {
+		for k := range b.order.between(lo, hi) {
+			newest := k.first
+			if b.log.at(int(newest)).stale {
+				newest = b.last[k.key]
+			}
+			if !yield(newest) {
 				return
 			}
 		}

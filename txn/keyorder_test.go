@@ -14,16 +14,20 @@ func TestKeyOrderCost(t *testing.T) {
 	var o keyOrder
 	for _, n := range rand.New(rand.NewPCG(1, 2)).Perm(keys) {
 		key := fmt.Sprintf("%06d", n)
-		o.add(key)
-		if found := slices.Collect(o.between([]byte(key), []byte(key+"x"))); len(found) != 1 || found[0] != key {
-			t.Fatalf("found %q for %q", found, key)
+		o.add(orderedKey{key: key})
+		if found := slices.Collect(o.between([]byte(key), []byte(key+"x"))); len(found) != 1 || found[0].key != key {
+			t.Fatalf("found %v for %q", found, key)
 		}
 	}
 	if o.moved > movesMax*keys {
 		t.Errorf("%d moves for each key", o.moved/keys)
 	}
-	o.remove(func(key string) bool { return key[5] != '0' })
-	if all := slices.Collect(o.between(nil, nil)); len(all) != keys/10 || !slices.IsSorted(all) {
+	o.remove(func(k orderedKey) bool { return k.key[5] != '0' })
+	var all []string
+	for k := range o.between(nil, nil) {
+		all = append(all, k.key)
+	}
+	if len(all) != keys/10 || !slices.IsSorted(all) {
 		t.Errorf("%d keys are left, sorted: %t", len(all), slices.IsSorted(all))
 	}
 }

@@ -246,8 +246,19 @@ func (t *Tx) DeleteMoved(key []byte, written hlc.Timestamp) error {
 }
 
 // KeepWriteTime makes the transaction's write of a row a move: its content was written at written.
-// It does nothing if written is 0, or if the transaction has not put the row.
+// It does nothing if written is 0, or if the transaction has not put the row. Undo need not take it back
+// without that write.
 func (t *Tx) KeepWriteTime(key []byte, written hlc.Timestamp) error {
+	floor := 0
+	if n := len(t.savepoints); n > 0 {
+		floor = t.savepoints[n-1].undo
+	}
+	if i := t.buf.find(key); i != none && t.buf.first+int(i) >= floor { // a second change would spill the row twice
+		if c := t.buf.log.at(int(i)); !c.deleted && written != 0 {
+			c.kept = written
+		}
+		return nil
+	}
 	w, own, err := t.buf.get(key, now)
 	if err != nil || !own || w.deleted || written == 0 {
 		return err

@@ -257,3 +257,27 @@ func TestLocks(t *testing.T) {
 		must(l.Acquire(ctx, 6, "a", Update, Block, 0))
 	})
 }
+
+// TestKeepWriteTime: a row that keeps its write time is held once, and a savepoint takes the time back.
+func TestKeepWriteTime(t *testing.T) {
+	tx, key := New(1, nil, NewLocks(time.Second, nil), Options{}), []byte("k")
+	defer tx.End()
+	keep := func(written hlc.Timestamp) {
+		if err := tx.KeepWriteTime(key, written); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := tx.Put(key, []byte("row")); err != nil {
+		t.Fatal(err)
+	}
+	keep(7)
+	if tx.Bytes() != 4 {
+		t.Errorf("%d bytes are held", tx.Bytes())
+	}
+	tx.Savepoint("a")
+	keep(9)
+	tx.RollbackTo("a")
+	if row, _, err := (View{Tx: tx}).Get(key); row.Written != 7 || string(row.Value) != "row" {
+		t.Errorf("%+v, %v", row, err)
+	}
+}
