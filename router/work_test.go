@@ -2,6 +2,7 @@ package router_test
 
 import (
 	"encoding/binary"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -100,6 +101,35 @@ var everyday = []struct {
 	{"SELECT status, count(*) FROM orders GROUP BY ROLLUP (1) ORDER BY 1", work{10_000, 20, 1}},
 	{`SELECT o.id, i.id FROM orders o JOIN items i ON i.order_id = o.id
 		WHERE o.user_id IN (SELECT user_id FROM orders GROUP BY 1 HAVING sum(total) > 12000 OR user_id = 7) ORDER BY o.created, 2 LIMIT 100`, work{11_000, 3200, 3}},
+	// A page whose subquery returns almost nothing changes to the plan for all rows.
+	{`SELECT ARRAY(SELECT id FROM items WHERE order_id IN (SELECT user_id FROM orders GROUP BY 1 HAVING max(total) - min(total) < 0)
+		ORDER BY id LIMIT 20)`, work{20_000, 6000, 8}},
+	{`SELECT id FROM items WHERE order_id IN (SELECT user_id FROM orders GROUP BY 1 HAVING max(id) - min(id) < 8000)
+		ORDER BY id DESC LIMIT 20`, work{26_000, 12_000, 6}},
+	{"SELECT count(*) FROM orders WHERE NOT (user_id <> 7 OR total IS NULL)", work{20, 10, 1}},
+	{"SELECT count(*) FROM orders WHERE 1 = 0", work{0, 10, 1}},
+	{"SELECT count(*) FROM items WHERE order_id NOT IN (SELECT id FROM orders WHERE total > 800)", work{30_000, 2100, 2}},
+	{"SELECT count(*) FROM orders WHERE user_id NOT IN (SELECT order_id FROM items WHERE product_id < 20)", work{12_100, 2100, 3}},
+	{"SELECT id FROM orders WHERE user_id = 7 AND id <> ALL (SELECT order_id FROM items WHERE qty = 2) ORDER BY 1", work{100, 50, 2}},
+	{`SELECT o.id FROM orders o JOIN LATERAL (SELECT name FROM users u WHERE u.id = o.user_id AND email = 'u77@example.com') u ON true
+		ORDER BY o.id LIMIT 20`, work{50, 50, 3}},
+	{"SELECT sum((SELECT count(*) FROM items WHERE order_id = o.id)) FROM orders o WHERE user_id = 7", work{100, 100, 2}},
+	{"SELECT rank() OVER (ORDER BY (SELECT count(*) FROM items WHERE order_id = o.id)) FROM orders o WHERE id < 4 ORDER BY 1", work{100, 50, 4}},
+	{"SELECT (SELECT count(*) FROM items WHERE order_id = o.id + 1) FROM orders o WHERE user_id = 7 ORDER BY id", work{100, 100, 2}},
+	{`SELECT (SELECT id FROM orders n WHERE (n.created, n.id) > (o.created, o.id) ORDER BY created, id LIMIT 1) FROM orders o
+		WHERE user_id = 7 ORDER BY id`, work{1000, 100, 2}},
+	{"SELECT i.qty FROM orders o LEFT JOIN items i ON i.id = (SELECT max(id) FROM items WHERE order_id = o.id) WHERE user_id = 7 ORDER BY o.id", work{100, 100, 3}},
+	{"UPDATE orders SET total = total WHERE id = 5 RETURNING (SELECT count(*) FROM items WHERE order_id = orders.id)", work{20, 20, 6}},
+	{`SELECT count(o.id) FROM generate_series('2025-01-02Z'::timestamptz, '2025-01-02 00:30Z', '10 min') d
+		LEFT JOIN orders o ON o.created >= d AND o.created < d + interval '10 min' GROUP BY d ORDER BY d`, work{200, 200, 1}},
+	{"SELECT count(*) FROM orders WHERE id = 5 OR user_id = (SELECT user_id FROM orders WHERE id = 9)", work{30, 20, 2}},
+	{"SELECT * FROM (SELECT id, dense_rank() OVER (ORDER BY created) n FROM orders) s WHERE n <= 5 ORDER BY id", work{200, 150, 2}},
+	{"SELECT id FROM (SELECT *, row_number() OVER (PARTITION BY order_id ORDER BY id) n FROM items) s WHERE n = 1 ORDER BY order_id LIMIT 20", work{1000, 1000, 2}},
+	{"PREPARE optional(bigint, text) AS SELECT count(*) FROM orders WHERE ($1 IS NULL OR user_id = $1) AND status = coalesce($2, status); EXECUTE optional(7, NULL)", work{20, 10, 1}},
+	{"EXECUTE optional(NULL, 'new')", work{250, 10, 1}},
+	{"EXECUTE optional(NULL, 'done')", work{10_000, 10, 1}},
+	{"PREPARE sorted(text) AS SELECT id FROM orders ORDER BY CASE WHEN $1 = 'total' THEN total END, id LIMIT 5; EXECUTE sorted('id')", work{100, 30, 1}},
+	{"PREPARE rare(text) AS SELECT sum(total) FROM orders o JOIN items i ON i.order_id = o.id WHERE status = $1; EXECUTE rare('new')", work{700, 700, 2}},
 	{"SELECT count(DISTINCT user_id) FROM orders", work{10_000, 3000, 1}},
 	{"SELECT sum(total) FROM (SELECT DISTINCT ON (user_id) total FROM orders ORDER BY user_id, created DESC) s", work{10_000, 3000, 1}},
 }
@@ -131,24 +161,31 @@ func TestPagesIgnoreTableSize(t *testing.T) {
 	w := newWorld(t, 3)
 	w.counts = true
 	c := w.connect(w.newRouter(1))
-	// Ten users of a country are so few that it is cheaper to start from them. TestEverydayWork bounds this page.
-	pages := slices.DeleteFunc(slices.Clone(shop.Pages), func(s shop.Statement) bool { return s.Name == "newest of a country" })
-	var small []work
-	for _, users := range []int{200, 2000} {
-		c.must("DROP TABLE IF EXISTS users, products, orders, items, folders")
-		for _, text := range shop.Schema(shop.Placement{}, users) {
-			c.must(text)
-		}
-		for i, page := range pages {
-			c.must(page.Text) // resolves the load's commits
-			_, spent := w.workOf(c, page.Text)
-			if len(small) == i {
-				small = append(small, spent)
-			} else if was := small[i]; spent.read > was.read*3/2+50 || spent.sent > was.sent*3/2+50 || spent.trips > was.trips+2 {
-				t.Errorf("%s takes %+v, and %+v at a tenth of the rows:\n%s", page.Name, spent, was, c.must("EXPLAIN (COSTS OFF) "+page.Text))
+	// compare leaves out the statements of the schema that match omitted.
+	compare := func(users int, pages []shop.Statement, omitted string, within func(now, was work) bool) {
+		var small []work
+		for _, users := range []int{users, 10 * users} {
+			c.must("DROP TABLE IF EXISTS users, products, orders, items, folders")
+			for _, text := range slices.DeleteFunc(shop.Schema(shop.Placement{}, users), regexp.MustCompile(omitted).MatchString) {
+				c.must(text)
+			}
+			for i, page := range pages {
+				c.must(page.Text) // resolves the load's commits
+				_, spent := w.workOf(c, page.Text)
+				if len(small) == i {
+					small = append(small, spent)
+				} else if was := small[i]; spent.read > was.read*3/2+50 || spent.trips > was.trips+2 || !within(spent, was) {
+					t.Errorf("%s takes %+v, and %+v at a tenth of the rows:\n%s", page.Name, spent, was, c.must("EXPLAIN (COSTS OFF) "+page.Text))
+				}
 			}
 		}
 	}
+	selective := func(s shop.Statement) bool { return s.Name == "newest of a country" }
+	compare(200, slices.DeleteFunc(slices.Clone(shop.Pages), selective), "^$", func(now, was work) bool { return now.sent <= was.sent*3/2+50 })
+	// This page needs the users of 400 orders, so its work grows until there are more users than that. Its plan
+	// then changes from one that reads more to one that sends more.
+	compare(1000, shop.Pages[slices.IndexFunc(shop.Pages, selective):][:1], `^INSERT INTO (items|folders)|ON orders \(status`,
+		func(now, was work) bool { return now.read+now.sent <= (was.read+was.sent)*3/2+50 })
 }
 
 // TestSmallBroadcastUsesIndex searches the chunks of one owner's documents. The shards must know how few
@@ -186,6 +223,28 @@ func TestWrongEstimates(t *testing.T) {
 		}
 		if got := c.must(x.text); got != x.want {
 			t.Errorf("%s returns\n%s\nwant\n%s", x.text, got, x.want)
+		}
+	}
+}
+
+// TestFallbackReturnsEachRowOnce has a pipeline find some rows of a page, all with one key or in no order, before
+// it gives up.
+func TestFallbackReturnsEachRowOnce(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE TABLE big (id int PRIMARY KEY, small int, peer int); CREATE INDEX ON big (peer); CREATE INDEX ON big (small);
+		CREATE TABLE small (id int PRIMARY KEY, tag int);
+		INSERT INTO big SELECT i, i % 1000, i / 100 FROM generate_series(1, 10000) i; INSERT INTO small SELECT i, i FROM generate_series(0, 999) i`)
+	c.must("ANALYZE")
+	const rare = " FROM big b JOIN small s ON s.id = b.small WHERE s.tag % 500 < 1 "
+	for text, want := range map[string]string{
+		"SELECT string_agg(id::text, ' ') FROM (SELECT b.id" + rare + "ORDER BY peer, b.id LIMIT 9) s":  "500 1000 1500 2000 2500 3000 3500 4000 4500\n",
+		"SELECT string_agg(peer::text, ' ') FROM (SELECT peer" + rare + "ORDER BY peer DESC LIMIT 9) s": "100 95 90 85 80 75 70 65 60\n",
+		"SELECT count(*), count(DISTINCT id) FROM (SELECT b.id" + rare + "LIMIT 30) s":                  "20 | 20\n",
+	} {
+		plan := c.must("EXPLAIN ANALYZE " + text)
+		if got := c.must(text); got != want || !strings.Contains(plan, "Adaptive Join") {
+			t.Errorf("%s returns %q, want %q:\n%s", text, got, want, plan)
 		}
 	}
 }
@@ -238,6 +297,7 @@ func TestOrderOfColocatedJoin(t *testing.T) {
 // TestDistanceIsAnOrder checks which consumers of the nearest rows use vector indexes.
 func TestDistanceIsAnOrder(t *testing.T) {
 	w := newWorld(t, 3)
+	w.counts = true
 	c := w.connect(w.newRouter(1))
 	for _, table := range []string{"mail", "memo"} {
 		c.must(strings.ReplaceAll(`CREATE TABLE @ (id int PRIMARY KEY, owner int, e vector(3));
@@ -249,6 +309,7 @@ func TestDistanceIsAnOrder(t *testing.T) {
 	for text, want := range map[string]int{
 		"SELECT id FROM (TABLE mail UNION ALL TABLE memo) s ORDER BY e <-> '[1,2,3]' LIMIT 5":                     2,
 		"SELECT rank() OVER (ORDER BY e <-> '[1,2,3]') FROM mail LIMIT 5":                                         1,
+		"SELECT lag(id) OVER (ORDER BY e <-> '[1,2,3]') FROM mail LIMIT 5":                                        1,
 		"SELECT min(e <-> '[1,2,3]') FROM mail":                                                                   1,
 		"SELECT id FROM mail ORDER BY e <-> '[1,2,3]' LIMIT (SELECT 5)":                                           1,
 		"DECLARE c CURSOR FOR SELECT id FROM mail ORDER BY e <-> '[1,2,3]'":                                       1,
@@ -262,6 +323,24 @@ func TestDistanceIsAnOrder(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("%s uses %d vector indexes, want %d:\n%s", text, got, want, plan)
+		}
+	}
+	c.must("SET helios.recall_target = 1")
+	plain := w.connect(w.newRouter(2))
+	plain.must("SET enable_indexscan = off")
+	for _, text := range []string{
+		"SELECT * FROM (SELECT id, rank() OVER (ORDER BY DISTANCE) n FROM mail) s WHERE n <= 5 ORDER BY id",
+		"SELECT * FROM (SELECT id, dense_rank() OVER (ORDER BY DISTANCE) n FROM mail) s WHERE n <= 5 ORDER BY id",
+		"SELECT n FROM (SELECT row_number() OVER (ORDER BY DISTANCE) n FROM mail m JOIN owner o ON o.id = m.owner) s WHERE n <= 5",
+		"SELECT * FROM (SELECT id FROM mail ORDER BY DISTANCE FETCH FIRST 5 ROWS WITH TIES) s ORDER BY id",
+		"SELECT owner, DISTANCE d FROM mail UNION SELECT owner, DISTANCE FROM memo ORDER BY d, owner LIMIT 5",
+		"SELECT s.id FROM (TABLE mail UNION ALL TABLE memo) s JOIN owner o ON o.id = s.owner ORDER BY DISTANCE, s.id LIMIT 5",
+		"SELECT s.id FROM (TABLE mail UNION ALL TABLE memo) s, memo q WHERE q.id = 7 ORDER BY s.e <-> q.e, s.id LIMIT 5",
+	} {
+		text = strings.ReplaceAll(text, "DISTANCE", "e <-> '[1,2,3]'")
+		plan := c.must("EXPLAIN " + text)
+		if got, spent := w.workOf(c, text); got != plain.must(text) || spent.sent > 700 || !strings.Contains(plan, "mail_near") {
+			t.Errorf("%s takes %+v for\n%s%s", text, spent, got, plan)
 		}
 	}
 }

@@ -35,6 +35,13 @@ func TestWiden(t *testing.T) {
 		"SELECT id, rank() OVER (ORDER BY L2) FROM v ORDER BY L2, id LIMIT 5",
 		"SELECT id, row_number() OVER (ORDER BY L2) n FROM v ORDER BY n LIMIT 5",
 		"SELECT id, row_number() OVER (ORDER BY TIED, id DESC) FROM v ORDER BY TIED, id LIMIT 5",
+		"SELECT * FROM (SELECT id, rank() OVER (ORDER BY L2) n FROM v) s WHERE n <= 5 ORDER BY id",
+		"SELECT * FROM (SELECT id, dense_rank() OVER (ORDER BY TIED) n FROM v) s WHERE n <= 3 ORDER BY id",
+		"SELECT * FROM (SELECT id, dense_rank() OVER (ORDER BY TIED, k % 2) n FROM v) s WHERE n <= 3 ORDER BY id",
+		"SELECT * FROM (SELECT id FROM v ORDER BY TIED OFFSET 0 FETCH FIRST 5 ROWS WITH TIES) s ORDER BY id",
+		"SELECT DISTINCT ON (TIED) id FROM v ORDER BY TIED, id LIMIT 5",
+		"SELECT sum(k) OVER (ORDER BY TIED) FROM v LIMIT 5",
+		"SELECT TIED d FROM v WHERE k < 300 UNION SELECT TIED FROM v WHERE k > 20 ORDER BY d LIMIT 5",
 		`SELECT doc.k, n.id FROM doc, LATERAL (SELECT id FROM v JOIN doc d USING (k) WHERE d.kind = doc.kind ORDER BY L2, id LIMIT 2) n
 			WHERE doc.k < 2 ORDER BY 1, 2`,
 	} {

@@ -7,8 +7,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// chooseAccess returns a scan with the access path that suits the values of this run: none if reading the
-// table is cheaper, and one by fewer columns if their values have too many combinations.
+// chooseAccess returns a scan with the access path that suits the values of this run: another or none if
+// that is cheaper, and one by fewer columns if their values have too many combinations.
 func (env *Env) chooseAccess(n *plan.Scan) (_ *plan.Scan, err error) {
 	a := n.Access
 	if a == nil {
@@ -21,7 +21,7 @@ func (env *Env) chooseAccess(n *plan.Scan) (_ *plan.Scan, err error) {
 		}
 	}
 	if !pays {
-		a = nil
+		a = a.Breakeven.Otherwise
 	} else if a, err = env.fewCombinations(a); a == n.Access || err != nil {
 		return n, err
 	}
@@ -62,4 +62,13 @@ func (env *Env) fewCombinations(a *plan.Access) (*plan.Access, error) {
 		combinations *= len(values)
 	}
 	return a, nil
+}
+
+// shut reports whether the Gate of a scan lets no row pass in this run.
+func (env *Env) shut(n *plan.Scan) (bool, error) {
+	if n.Gate == nil {
+		return false, nil
+	}
+	open, err := EvalConst(env.run.ctx, n.Gate, env)
+	return !open.IsTrue(), err
 }

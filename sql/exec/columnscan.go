@@ -25,6 +25,9 @@ func (env *Env) openColumnScan(n *plan.Scan) (_ vectors, err error) {
 	if !ok || n.Nearest != nil || n.Reach != nil || n.Rel.Local() {
 		return nil, nil
 	}
+	if shut, err := env.shut(n); shut || err != nil {
+		return nil, err
+	}
 	if n, err = env.chooseAccess(n); err != nil {
 		return nil, err
 	}

@@ -105,15 +105,16 @@ type Env struct {
 	// Tap lets the caller stand between one node of the plan and its consumer; it may be nil.
 	Tap *Tap
 
-	run     *run
-	frame   types.Row // outer values of the plan being run
-	found   found     // what was asked for ahead in this frame
-	ahead   *ahead    // nil where nobody knows
-	ctes    *cteFrame
-	work    *workFrame
-	shipped []types.Row // the sides of the enclosing plan.Broadcast, as arrays
-	segment *substitution
-	shared  shared // nil outside of a CASE or SET with such values
+	run       *run
+	frame     types.Row // outer values of the plan being run
+	found     found     // what was asked for ahead in this frame
+	ahead     *ahead    // nil where nobody knows
+	ctes      *cteFrame
+	work      *workFrame
+	shipped   []types.Row // the sides of the enclosing plan.Broadcast, as arrays
+	segment   *substitution
+	tentative *pagedRows // the Pages that a join with a Quota may give up to
+	shared    shared     // nil outside of a CASE or SET with such values
 }
 
 // Tap replaces the rows of a node, when it is opened, by what Wrap returns for them.

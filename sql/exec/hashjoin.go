@@ -161,7 +161,7 @@ func (j *joiner) note(b *built) {
 // stream joins the left rows with a table that has the whole right side. free may be nil.
 func (j *joiner) stream(b *built, left Rows, free func() error) Rows {
 	outer := cursor{rows: left}
-	rest, leftDone := 0, false
+	rest, leftDone := 0, j.n.First > 0 && len(b.all) == 0 && !j.keepsUnmatched() // no left row can pass
 	pause := func() bool { return j.n.First > 0 && len(outer.batch) == 0 }
 	return &feed{inputs: []Rows{left}, also: free, pause: pause, step: func(ctx context.Context, emit func(types.Row)) (bool, error) {
 		if !leftDone {

@@ -60,7 +60,7 @@ func (env *Env) openJoin(n *plan.Join) (Rows, error) {
 		if env.run.framed { // each batch may be a round trip
 			growth = 4
 		}
-		left = &paced{cursor: cursor{rows: left}, size: n.First, growth: growth, inSteps: inSteps(n.Left)}
+		left = &paced{cursor: cursor{rows: left}, size: n.First, growth: growth, inSteps: inSteps(n.Left), quota: n.Quota, pages: env.tentative}
 	}
 	if n.Lateral {
 		return j.lateral(left)

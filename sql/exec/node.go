@@ -212,11 +212,13 @@ func (env *Env) openLimit(n *plan.Limit) (Rows, error) {
 	if err != nil {
 		return nil, err
 	}
-	ties, err := env.sorter(n.Ties)
-	if err != nil {
-		return nil, err
+	l := &limitRows{input: in, left: count, skip: skip, dense: n.Dense}
+	if len(n.Ties) > 0 && count > 0 {
+		if l.ties, err = env.peers(n.Ties); err != nil {
+			return nil, closing(err, in)
+		}
 	}
-	return &limitRows{env: env, input: in, left: count, skip: skip, ties: ties}, nil
+	return l, nil
 }
 
 // openLimited opens the input of a LIMIT: no row beyond the limit is locked.
@@ -249,17 +251,15 @@ func (env *Env) rowCount(e plan.Expr, what, code string, none int64) (int64, err
 }
 
 type limitRows struct {
-	env   *Env
 	input Rows
 	left  int64 // -1: no limit
 	skip  int64
-	ties  *sorter
-	last  types.Row // its keys, once the limit is reached and ties count
-	done  bool
+	ties  *peerGroups // nil without ties, and after the last of them
+	dense bool        // left counts groups of ties
 }
 
 func (l *limitRows) Next(ctx context.Context) ([]types.Row, error) {
-	for !l.done && (l.left != 0 || l.last != nil) {
+	for l.left != 0 || l.ties != nil {
 		batch, err := l.input.Next(ctx)
 		if err != nil {
 			return nil, err
@@ -279,35 +279,27 @@ func (l *limitRows) Next(ctx context.Context) ([]types.Row, error) {
 
 // take gives the rows of a batch that pass.
 func (l *limitRows) take(batch []types.Row) ([]types.Row, error) {
-	if l.left < 0 || int64(len(batch)) < l.left {
-		if l.left > 0 {
-			l.left -= int64(len(batch))
-		}
+	if l.left < 0 {
 		return batch, nil
 	}
-	n := int(l.left)
-	l.left = 0
-	if l.ties.empty() {
+	if l.ties == nil {
+		n := min(l.left, int64(len(batch)))
+		l.left -= n
 		return batch[:n], nil
 	}
-	if l.last == nil && n > 0 {
-		keys, err := l.ties.keys(l.env, batch[n-1])
-		if err != nil {
+	for i, row := range batch {
+		begins, err := l.ties.begins(row)
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		l.last = keys
-	}
-	for ; n < len(batch) && l.last != nil; n++ {
-		keys, err := l.ties.keys(l.env, batch[n])
-		if err != nil {
-			return nil, err
-		}
-		if l.ties.compare(keys, l.last) != 0 {
-			l.done = true
-			break
+		case begins && l.left == 0:
+			l.ties = nil
+			return batch[:i], nil
+		case l.left > 0 && (begins || !l.dense):
+			l.left--
 		}
 	}
-	return batch[:n], nil
+	return batch, nil
 }
 
 func (l *limitRows) Close() error { return l.input.Close() }

@@ -18,6 +18,8 @@ type pagedRows struct {
 	in    cursor // its rows are nil between two pages
 	read  int64  // rows of the page so far
 	ended bool
+	// committed reports that a tentative page has returned too many rows to remember, and has to go on.
+	committed bool
 
 	peers   []types.Row    // returned rows with the last key; all returned rows if pages are approximate
 	resumed types.Row      // the last row that earlier pages returned
@@ -27,6 +29,9 @@ type pagedRows struct {
 	out     []types.Row
 }
 
+// errOverQuota passes from a join that has read its plan.Join.Quota to the Pages above it.
+var errOverQuota = errors.New("a join has exceeded its quota")
+
 func (env *Env) openPages(n *plan.Pages) Rows {
 	p := &pagedRows{env: env, n: n, mem: account{l: env.run.ledger}}
 	for _, c := range n.Cols() {
@@ -35,24 +40,26 @@ func (env *Env) openPages(n *plan.Pages) Rows {
 	return p
 }
 
-// Next never combines rows of two pages, so a page runs only if the consumer asks for more.
+// Next never combines rows of two pages, so a page runs only if the consumer asks for more. The same holds
+// for the batches of a tentative page.
 func (p *pagedRows) Next(ctx context.Context) ([]types.Row, error) {
 	p.out = p.out[:0]
 	for size := int64(0); !p.ended && len(p.out) < batchSize && size < batchBytes; {
+		if len(p.out) > 0 && (p.in.rows == nil || p.n.Tentative && len(p.in.batch) == 0) {
+			break
+		}
 		if p.in.rows == nil {
-			if len(p.out) > 0 {
-				break
-			}
 			if err := p.open(); err != nil {
 				return nil, err
 			}
 		}
 		row, ok, err := p.in.next(ctx)
-		if err != nil {
+		givenUp := p.n.Tentative && errors.Is(err, errOverQuota)
+		if err != nil && !givenUp {
 			return nil, err
 		}
-		if !ok {
-			p.ended = p.last() || p.read < p.n.Sizes[p.page]
+		if !ok || givenUp {
+			p.ended = !givenUp && (p.last() || p.n.Tentative || p.read < p.n.Sizes[p.page])
 			p.page++
 			if err := p.closePage(); err != nil {
 				return nil, err
@@ -81,7 +88,12 @@ func (p *pagedRows) open() (err error) {
 		p.resumed = row
 		p.skip[string(types.AppendRow(nil, p.typs, row))]++
 	}
-	p.in.rows, err = p.env.open(p.n.Inputs()[p.page])
+	env := p.env
+	if p.n.Tentative {
+		env = new(*env)
+		env.tentative = p
+	}
+	p.in.rows, err = env.open(p.n.Inputs()[p.page])
 	return err
 }
 
@@ -104,7 +116,7 @@ func (p *pagedRows) returned(row types.Row) bool {
 }
 
 func (p *pagedRows) remember(row types.Row) error {
-	if p.last() {
+	if p.committed = p.committed || p.n.Tentative && p.mem.l.tight(p.mem.held); p.last() || p.committed {
 		return nil
 	}
 	if len(p.peers) > 0 && !p.n.Approximate && CompareRows(p.n.Keys, row, p.peers[0]) != 0 {

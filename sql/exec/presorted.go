@@ -249,7 +249,10 @@ type paced struct {
 	cursor
 	size    int
 	growth  int
-	inSteps bool // the next batch of the stream may take a round trip, so it is read only when needed
+	inSteps bool       // the next batch of the stream may take a round trip, so it is read only when needed
+	quota   int        // rows after which it fails with errOverQuota; 0 for no limit
+	pages   *pagedRows // it catches that error
+	read    int
 	begun   bool
 	ended   bool
 	out     []types.Row
@@ -271,6 +274,12 @@ func inSteps(n plan.Node) bool {
 const pacedMax = 4096
 
 func (p *paced) Next(ctx context.Context) ([]types.Row, error) {
+	if p.read += len(p.out); p.quota > 0 && !p.ended && p.pages != nil && !p.pages.committed {
+		if p.read >= p.quota {
+			return nil, errOverQuota
+		}
+		p.size = min(p.size, p.quota-p.read)
+	}
 	p.out = p.out[:0]
 	for size := int64(0); !p.ended && len(p.out) < p.size && size < batchBytes; {
 		if (!p.begun || p.inSteps) && len(p.out) > 0 && len(p.batch) == 0 { // the rows at hand may be enough

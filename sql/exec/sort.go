@@ -219,3 +219,29 @@ func (env *Env) topRows(ctx context.Context, n *plan.Sort, all *sorting, in *cur
 	}
 	return &plainRows{in: &keyedSlice{rows: h.rows}}, nil
 }
+
+// peerGroups finds where the groups of peers begin in a sorted stream.
+type peerGroups struct {
+	env  *Env
+	by   *sorter
+	last types.Row
+}
+
+func (env *Env) peers(keys []plan.SortKey) (*peerGroups, error) {
+	by, err := env.sorter(keys)
+	return &peerGroups{env: env, by: by}, err
+}
+
+// begins reports whether the next row begins a group. Without keys each row does.
+func (g *peerGroups) begins(row types.Row) (bool, error) {
+	if g.by.empty() {
+		return true, nil
+	}
+	keys, err := g.by.keys(g.env, row)
+	if err != nil {
+		return false, err
+	}
+	begins := g.last == nil || g.by.compare(g.last, keys) != 0
+	g.last = keys
+	return begins, nil
+}

@@ -14,6 +14,11 @@ type virtualIndex map[int64][]types.Row
 // the catalog once and hashes it, because catalogs have no indexes and pg_dump runs such a
 // subquery for every index of the database.
 func (env *Env) openScan(n *plan.Scan) (Rows, error) {
+	if shut, err := env.shut(n); err != nil {
+		return nil, err
+	} else if shut {
+		return sliceRows(nil), nil
+	}
 	var column *plan.Column
 	var outer *plan.Outer
 	if n.Rel.Virtual && env.frame != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/sql/plan"
-	"github.com/heliosdb/helios/types"
 )
 
 // openWiden runs the tries in turn until one has the rows that are wanted, at last the plan over all.
@@ -29,7 +28,7 @@ func (env *Env) openWiden(n *plan.Widen) (Rows, error) {
 				}
 			}
 			first := env.run.ledger.newSpool()
-			enough, err := settled(ctx, &cursor{rows: rows}, n.Key, bound, first)
+			enough, err := env.settled(ctx, &cursor{rows: rows}, n, bound, first)
 			if err = closing(err, rows); enough && err == nil {
 				return first.Batches(), nil
 			}
@@ -41,23 +40,35 @@ func (env *Env) openWiden(n *plan.Widen) (Rows, error) {
 	}}, nil
 }
 
-// settled keeps the first rows of a sorted stream, and tells whether another one follows that is
-// behind them by a key. No row that the stream lacks can be among them then.
-func settled(ctx context.Context, rows *cursor, key plan.SortKey, bound int64, first *Spool) (bool, error) {
-	keys := []plan.SortKey{key}
-	var last types.Row
-	for n := int64(0); ; n++ {
+// settled keeps the wanted rows of a try, and tells whether another one follows that is behind them
+// by the first key. No row that the try lacks can be among them then.
+func (env *Env) settled(ctx context.Context, rows *cursor, n *plan.Widen, bound int64, first *Spool) (bool, error) {
+	byKey, err := env.peers([]plan.SortKey{n.Key})
+	if err != nil {
+		return false, err
+	}
+	byGroup, err := env.peers(n.Groups) // without keys each row is a group
+	if err != nil {
+		return false, err
+	}
+	for {
 		row, ok, err := rows.next(ctx)
-		switch {
-		case !ok || err != nil:
+		if !ok || err != nil {
 			return false, err
-		case n < bound:
-			if err := first.Add(row); err != nil {
-				return false, err
-			}
-			last = row
-		case CompareRows(keys, last, row) != 0:
-			return true, nil
+		}
+		behind, err := byKey.begins(row)
+		if err != nil || behind && bound <= 0 {
+			return err == nil, err
+		}
+		counts, err := byGroup.begins(row)
+		if err != nil {
+			return false, err
+		}
+		if counts {
+			bound--
+		}
+		if err := first.Add(row); err != nil {
+			return false, err
 		}
 	}
 }

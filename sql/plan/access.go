@@ -43,6 +43,11 @@ func (e *estimator) scanAccess(s *Scan) Node {
 // byIndex gives a scan the best of the indexes that its filter can use: the cheapest one, or,
 // of a table that nobody has analysed, the one whose columns the filter fixes best.
 func (e *estimator) byIndex(s *Scan) Node {
+	return e.byIndexAmong(s, func(*Access) bool { return true })
+}
+
+// byIndexAmong is byIndex for the access paths of B-trees that pass a test.
+func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
 	if s.Filter == nil || s.Rel.Virtual || e.avoid.IndexScan {
 		return s
 	}
@@ -57,7 +62,7 @@ func (e *estimator) byIndex(s *Scan) Node {
 			continue
 		}
 		a, points := tryIndex(s.Rel, x.Index, nums[i], terms)
-		if points == 0 {
+		if points == 0 || !pass(a) {
 			continue
 		}
 		a.part = part
@@ -74,6 +79,7 @@ func (e *estimator) byIndex(s *Scan) Node {
 		return s
 	}
 	c := *s
+	best.large = known && e.cat.Statistics(s.Rel.OID).Rows >= framedFrom
 	c.Access, best.Few = best, known && e.rowsPerPrefix(s, best) <= fewRows
 	return &c
 }

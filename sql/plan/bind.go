@@ -122,12 +122,8 @@ func bind(stmt sql.Statement, env Env) (*Query, error) {
 		}
 		return q.Target == nil
 	})
-	complete := b.complete
-	if !env.Checked && slices.ContainsFunc(b.relations, (*catalog.Relation).Partitioned) { // routers name the leaves
-		complete = b.completePartitioned
-	}
 	q.Root = b.fillParams(root)
-	if err := complete(q); err != nil {
+	if err := b.completeGeneric(q); err != nil {
 		return nil, err
 	}
 	return q, nil

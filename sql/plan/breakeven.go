@@ -11,7 +11,10 @@ import (
 // the path depends on values that it does not know: the length of an array, or the bound of a range such
 // as created > now() - interval '1 day'.
 type Breakeven struct {
-	whole  float64      // the cost of reading the table
+	// Otherwise is the access path to use if this one does not pay; nil reads the table.
+	Otherwise *Access
+
+	whole  float64      // the cost of that
 	rows   float64      // for one value of each array, without the range
 	seek   float64      // the cost of seeking a value
 	each   float64      // the cost of one of them
@@ -41,6 +44,13 @@ func (e *estimator) withBreakeven(s *Scan, whole float64) *Scan {
 	b := &Breakeven{whole: whole, rows: e.rowsPerPrefix(s, &a), seek: costSeek, each: costRow}
 	if e.bulky(s) {
 		b.whole *= bulkShare
+	}
+	bare := *s
+	bare.Access = nil
+	if other := e.byIndexAmong(&bare, func(a *Access) bool { return !a.undecided() }).(*Scan).Access; other != nil {
+		if _, cost := e.scanCost(s, other); cost < b.whole {
+			b.Otherwise, b.whole = other, cost
+		}
 	}
 	if e.parts != nil && e.parts(s.Rel, s.Rel.PrimaryKey) > 1 && !a.hasShardKey(s.Rel, math.MaxInt) {
 		b.seek *= typicalShards // the statistics are of the whole table, and each shard seeks all values

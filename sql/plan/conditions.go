@@ -15,9 +15,9 @@ func factorConditions(w *budget, n Node) Node {
 	}
 	switch n := withInputs(n, func(in Node) Node { return factorConditions(w, in) }).(type) {
 	case *Filter:
-		return &Filter{n.Input, factored(n.Cond, n.Input)}
+		return &Filter{n.Input, factored(withoutNot(n.Cond), n.Input)}
 	case *Join:
-		n.Cond = factored(n.Cond, n)
+		n.Cond = factored(withoutNot(n.Cond), n)
 		return n
 	default:
 		return n
@@ -201,16 +201,29 @@ func unmatchedOnly(n *Join, conds []Expr) (Node, []Expr) {
 	return out, rest
 }
 
-// neverNull reports whether a column of a plan comes unchanged from a NOT NULL column.
+// neverNull reports whether a column of a plan comes unchanged from a NOT NULL column, or through a
+// filter that rejects its NULLs.
 func neverNull(n Node, column int) bool {
 	switch n := n.(type) {
 	case *Scan:
 		return !n.Rel.Virtual && n.Attrs[column] >= 0 && n.Rel.Columns[n.Attrs[column]].NotNull
 	case *Filter:
-		return neverNull(n.Input, column)
+		return rejectsNulls(n.Cond, column, column+1) || neverNull(n.Input, column)
+	case *Sort, *Limit, *Distinct, *barrier:
+		return neverNull(n.Inputs()[0], column)
 	case *Project:
-		c, ok := n.Exprs[column].(*Column)
+		c, ok := unrelabel(n.Exprs[column]).(*Column)
 		return ok && neverNull(n.Input, c.Index)
+	case *Aggregate:
+		if column < len(n.Group) && n.Sets == nil {
+			c, ok := n.Group[column].(*Column)
+			return ok && neverNull(n.Input, c.Index)
+		}
+	case *Join:
+		if width := len(n.Left.Cols()); column >= width {
+			return (n.Kind == InnerJoin || n.Kind == RightJoin) && neverNull(n.Right, column-width)
+		}
+		return n.Kind != RightJoin && n.Kind != FullJoin && neverNull(n.Left, column)
 	}
 	return false
 }
@@ -233,18 +246,15 @@ func upToRank(n *WindowAgg, conds []Expr) Node {
 		case *Const:
 			count = bigint(max(v.Value.AsInt(), 0))
 		case *Param:
-			if v.Typ.OID != types.Int8OID {
-				continue
-			}
-			count = &MinMax{Args: []Expr{v, bigint(0)}, Typ: v.Typ}
+			count = &MinMax{Args: []Expr{v, bigint(0)}, Typ: types.T(types.Int8OID)} // all integers have one representation
 		default:
 			continue
 		}
 		switch {
 		case f.Name == "row_number":
 			return &Limit{Input: n, Count: count}
-		case f.Name == "rank" && len(n.Order) > 0 && !slices.ContainsFunc(keyExprs(n.Order), fixed):
-			return &Limit{Input: n, Count: count, Ties: n.Order}
+		case f.isRank() && len(n.Order) > 0 && !slices.ContainsFunc(keyExprs(n.Order), fixed):
+			return &Limit{Input: n, Count: count, Ties: n.Order, Dense: f.Name == "dense_rank"}
 		}
 	}
 	return n

@@ -259,3 +259,102 @@ func (u unnester) indexed(n Node) bool {
 	scan, ok := belowProjects(push(u.budget, n, nil)).(*Scan)
 	return ok && u.byIndex(scan).(*Scan).keysFromFrame() > 0
 }
+
+// plainJoin returns the join that stands for a lateral one whose right side reads the left row only in
+// conditions, one of them an equality; otherwise nil. Either side can then drive it. That is of no use
+// without a table on the left, where an index could find rows.
+func plainJoin(n *Join) Node {
+	if !n.Lateral || n.Kind != InnerJoin && n.Kind != LeftJoin || keepsOrder(n.Left) || slices.ContainsFunc(n.Args, fixed) || !Repeatable(n.Right) {
+		return nil
+	}
+	right, conds, ok := pullUp(n.Right)
+	if !ok || !readsTable(&Filter{Input: n.Left}) || !slices.ContainsFunc(conds, func(c Expr) bool { _, _, eq := correlation(c); return eq != nil }) {
+		return nil
+	}
+	for i, c := range conds {
+		conds[i] = withArgs(shift(c, len(n.Left.Cols())), n.Args)
+	}
+	if c, constant := n.Cond.(*Const); !constant || !c.Value.IsTrue() {
+		conds = append(conds, conjuncts(n.Cond)...)
+	}
+	j := &Join{Kind: n.Kind, Left: n.Left, Right: right, Cond: conjoin(conds), Columns: slices.Concat(n.Columns, right.Cols()[len(n.Right.Cols()):])}
+	return leadingColumns(j, len(n.Columns))
+}
+
+// subqueriesBelow computes the correlated subqueries of an aggregate in a projection below it. There they
+// may become joins, and a router asks for many rows at once.
+func (u unnester) subqueriesBelow(n *Aggregate) Node {
+	below := passThrough(n.Input)
+	guarded := func(a AggCall) bool {
+		return a.Direct > 0 || a.Filter != nil && slices.ContainsFunc(a.Args, hasSubPlan)
+	}
+	if slices.ContainsFunc(n.Aggs, guarded) {
+		return n
+	}
+	out := withExprs(n, func(e Expr) Expr {
+		if !hasSubPlan(e) || !costly(e) {
+			return e
+		}
+		return below.compute(e)
+	}).(*Aggregate)
+	if len(below.Exprs) == len(n.Input.Cols()) {
+		return n
+	}
+	below.Input, below.Exprs = u.scalarAggregates(below.Input, below.Exprs)
+	out.Input = below
+	return out
+}
+
+// compute adds an expression to the output of a projection, and returns its column.
+func (n *Project) compute(e Expr) *Column {
+	c := Col{Name: columnName(e), Type: e.Type()}
+	n.Exprs, n.Columns = append(n.Exprs, e), append(n.Columns, c)
+	return &Column{len(n.Exprs) - 1, c.Type, c.Name}
+}
+
+// subqueryKey finds an equality between one side of a join and a subquery over the other, such as
+// c.id = (SELECT max(id) FROM c WHERE post = p.id). It returns the join with the subquery in a projection
+// of its side, which makes the equality a key, and the conditions that remain above; or nil.
+func subqueryKey(n *Join, above []Expr) (Node, []Expr) {
+	if n.Lateral || n.Kind != InnerJoin && n.Kind != LeftJoin || !hasSubPlan(n.Cond) && !slices.ContainsFunc(above, hasSubPlan) {
+		return nil, nil
+	}
+	conds, width := n.conditions(), len(n.Left.Cols())
+	if n.Kind == InnerJoin {
+		conds, above = append(conds, above...), nil
+		if keys, _ := joinKeys(conds, width, len(n.Columns)); len(keys) > 0 { // a filter leaves the order of joins free
+			return nil, nil
+		}
+	}
+	onLeft := func(e Expr) bool { return readsColumn(e) && readsBetween(e, 0, width) }
+	onRight := func(e Expr) bool { return readsColumn(e) && readsBetween(e, width, len(n.Columns)) }
+	for at, cond := range conds {
+		eq, ok := cond.(*Call)
+		if !ok || eq.Op != "=" || len(eq.Args) != 2 || !hashable(eq) || isVolatile(eq) {
+			continue
+		}
+		i := slices.IndexFunc(eq.Args, hasSubPlan)
+		if i < 0 || hasSubPlan(eq.Args[1-i]) || !(onLeft(eq.Args[i]) && onRight(eq.Args[1-i]) || onRight(eq.Args[i]) && onLeft(eq.Args[1-i])) {
+			continue
+		}
+		j := &Join{Kind: n.Kind, Left: n.Left, Right: n.Right}
+		side, from := &j.Left, 0
+		if onRight(eq.Args[i]) {
+			side, from = &j.Right, width
+		}
+		wide := passThrough(*side)
+		key := shift(wide.compute(shift(eq.Args[i], -from)), from).(*Column)
+		moved := func(column int) int {
+			if column < key.Index {
+				return column
+			}
+			return column + 1
+		}
+		args := []Expr{remap(eq.Args[0], moved), remap(eq.Args[1], moved)}
+		args[i], conds = key, remapAll(conds, moved)
+		*side, conds[at] = wide, &Call{Fn: eq.Fn, Op: eq.Op, Args: args, Typ: eq.Typ}
+		j.Cond, j.Columns = conjoin(conds), slices.Concat(j.Left.Cols(), j.Right.Cols())
+		return &Project{j, remapAll(columnsFrom(n), moved), n.Columns}, above
+	}
+	return nil, nil
+}

@@ -37,6 +37,9 @@ func (d *distributor) join(n *Join) part {
 		c.Probe, c.Probes = g, max(partnersMost, n.Probes)
 	} else if n.Batched && !r.remote() {
 		c.Probe, c.Probes = d.inBatch(n.Probe), max(partnersMost, n.Probes)
+		if n.First > 0 && n.Probes > fewProbes { // each of several large batches could read the whole table
+			c.Probes = n.Probes
+		}
 	}
 	c.Batched = c.Probe != nil
 	return part{node: d.subPlans(&c), site: router}

@@ -345,15 +345,15 @@ func (d *distributor) scan(n *Scan) part {
 	down, up := split(conjuncts(n.Filter), func(e Expr) bool { return pushable(e) })
 	s := *n
 	// Shards may be asked for rows that the statement never comes to: what may fail waits for it.
-	safe, risky := split(down, harmless)
-	if sent, rest := split(up, d.sendable); d.batched {
+	safe, risky := split(down, n.testsEarly)
+	if sent, rest := split(up, func(e Expr) bool { return d.sendable(n, e) }); d.batched {
 		down, up = append(down, sent...), rest
 	} else if n.foundBy(sent, risky) {
 		down, up = append(sent, safe...), append(rest, risky...)
 	} else if ReadsOuter(n) { // fetched once, for all frames
 		s.Access, s.Union, s.Reach = nil, nil, nil
 	}
-	s.Filter = conjoin(down)
+	s.Filter, s.Gate = conjoin(down), nil
 	p := placed(&s)
 	if len(up) == 0 {
 		return p
@@ -383,6 +383,9 @@ func placed(s *Scan) part {
 
 // pages runs each page on the shards. If they cannot, each would read all rows, so only Rest remains.
 func (d *distributor) pages(n *Pages) part {
+	if n.Tentative {
+		return d.inRouter(n)
+	}
 	source := n.Rest
 	if s, ok := source.(*Sort); ok {
 		source = s.Input
@@ -468,7 +471,7 @@ func (d *distributor) limit(n *Limit) part {
 	p := d.part(n.Input)
 	fits := pushable(n.Count, n.Offset)
 	if p.single() && fits && pushableKeys(n.Ties) || p.remote() && n.isFence() {
-		return p.with(&Limit{p.node, n.Count, n.Offset, n.Ties})
+		return p.with(n.over(p.node))
 	}
 	if p.site == allShards && fits && n.Count != nil && len(n.Ties) == 0 {
 		p = p.with(&Limit{Input: p.node, Count: limitBound(n)})

@@ -117,6 +117,9 @@ func (e *estimator) estimate(n Node) Estimate {
 	case *Presorted:
 		return e.node(n.Input)
 	case *Pages:
+		if n.Tentative {
+			return e.node(n.Pages[0])
+		}
 		all := e.node(n.Rest)
 		all.Startup = min(e.node(n.Pages[0]).Total, all.Total)
 		return all

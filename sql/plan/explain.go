@@ -303,6 +303,9 @@ func (x *explainer) title(n Node) (title, kind string) {
 	case *shippedRows:
 		return "Broadcast Rows " + itoa(n.side+1), "Function Scan"
 	case *Pages:
+		if n.Tentative {
+			return "Adaptive Join", "Custom Scan"
+		}
 		return "Paged Scan", "Custom Scan"
 	case *Widen:
 		return "Widening Search", "Custom Scan"

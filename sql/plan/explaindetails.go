@@ -129,6 +129,9 @@ func (x *explainer) joinDetails(s *explained, n *Join) {
 	default:
 		s.add("Hash Cond", strings.Join(conds, " AND "))
 	}
+	if n.Quota > 0 {
+		s.add("Outer Rows Before Fallback", itoa(n.Quota))
+	}
 	if n.Cond != nil {
 		s.add("Join Filter", x.printer(n.Left, n.Right).expr(n.Cond))
 	}

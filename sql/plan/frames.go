@@ -22,8 +22,11 @@ type Each struct {
 	Gather *Gather
 }
 
-// inFrames distributes a plan that runs in frames. Those to come are known ahead, or none of their
-// values goes down: a flight for each would take longer than to fetch all rows once.
+// framedFrom is from how many rows a table is asked for each frame that is not known ahead. A smaller one is
+// fetched once: testing its rows for a frame takes less time than a round trip.
+const framedFrom = 2000
+
+// inFrames distributes a plan that runs in frames. ahead reports that those to come are known.
 func (d *distributor) inFrames(n Node, ahead bool) Node {
 	defer func(ahead, batched bool) { d.ahead, d.batched = ahead, batched }(d.ahead, d.batched)
 	d.ahead, d.batched = ahead, false
@@ -44,11 +47,11 @@ func (d *distributor) subPlans(n Node) Node {
 	case *Filter, *Project: // exec knows the rows that these will compute
 		ahead = true
 	case *Update: // but not those of RETURNING
-		ahead = len(n.Returning) == 0
+		ahead = !slices.ContainsFunc(n.Returning, hasSubPlan)
 	}
 	return mapSubPlan(n, func(s *SubPlan) Node {
 		in := s.Plan
-		if s.Kind == ExistsPlan && (ahead && ReadsOuter(in) || len(s.Args) == 0 && readOnly(in) && readsTable(in)) {
+		if s.Kind == ExistsPlan && (ahead && ReadsOuter(in) || readOnly(in) && readsTable(in)) {
 			in = &Limit{Input: in, Count: &Const{types.Int(1), types.T(types.Int8OID)}}
 		}
 		return d.inFrames(in, ahead && s.Foreseeable())
@@ -58,17 +61,46 @@ func (d *distributor) subPlans(n Node) Node {
 // Foreseeable tells whether the plan's frame can be computed before it is needed.
 func (e *SubPlan) Foreseeable() bool { return !slices.ContainsFunc(e.Args, fixed) }
 
-// sendable tells whether a condition on values of the frame can go down.
-func (d *distributor) sendable(e Expr) bool {
-	return (d.batched || d.ahead && harmless(e)) && hasOuter(e) && pushable(withoutOuter(e))
+// sendable tells whether a condition of a scan on values of the frame can go down.
+func (d *distributor) sendable(s *Scan, e Expr) bool {
+	large := slices.ContainsFunc(append([]*Access{s.Access}, s.Union...), func(a *Access) bool { return a != nil && a.large })
+	return (d.batched || (d.ahead || large) && s.testsEarly(e)) && hasOuter(e) && pushable(withoutOuter(e))
+}
+
+// testsEarly tells whether shards may test a condition of a scan for frames that the statement never comes
+// to. It may compare with a computed value: the router computes that, and leaves a frame for which it fails
+// until its turn. A condition on the frame alone may be meant to prevent such a failure.
+func (s *Scan) testsEarly(cond Expr) bool {
+	if harmless(cond) {
+		return true
+	}
+	var key, value Expr
+	switch c := cond.(type) {
+	case *Call:
+		if mirrored[c.Op] == "" || len(c.Args) != 2 {
+			return false
+		}
+		if key, value = c.Args[0], c.Args[1]; readsColumn(value) {
+			key, value = value, key
+		}
+	case *AnyAll:
+		if key, value = c.Left, c.Array; mirrored[c.Op] == "" {
+			return false
+		}
+	default:
+		return false
+	}
+	guards := func(e Expr) bool { return !readsColumn(e) }
+	return !readsColumn(value) && leakproof(key) && listable(key.Type().OID) && !slices.ContainsFunc(conjuncts(s.Filter), guards)
 }
 
 // foundBy tells whether an index finds the rows of a scan by some conditions, though not by others.
 func (s *Scan) foundBy(conds, without []Expr) bool {
 	a := s.Access
+	isOr := func(e Expr) bool { _, ok := e.(*Or); return ok }
+	byOr := s.foundByFrame() && slices.ContainsFunc(conds, isOr) && !slices.ContainsFunc(without, isOr) // a Union, or a range around its arms
 	if a == nil {
-		isOr := func(e Expr) bool { _, ok := e.(*Or); return ok }
-		return s.foundByFrame() && slices.ContainsFunc(conds, isOr) && !slices.ContainsFunc(without, isOr) // by a Union
+		return byOr
 	}
 	for _, k := range a.Prefix {
 		switch {
@@ -78,7 +110,7 @@ func (s *Scan) foundBy(conds, without []Expr) bool {
 			return false
 		}
 	}
-	return a.Low != nil && slices.Contains(conds, a.Low.source) || a.High != nil && slices.Contains(conds, a.High.source)
+	return byOr || a.Low != nil && slices.Contains(conds, a.Low.source) || a.High != nil && slices.Contains(conds, a.High.source)
 }
 
 // from reports whether a key condition was taken from one of conds, or collected from its arms.

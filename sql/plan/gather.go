@@ -134,7 +134,8 @@ type Query struct {
 	// is, chooses again.
 	normal *normalized
 
-	variants    *variants              // see Pruned
+	specializer *specializer           // see Pruned
+	variants    *variants              // likewise
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
 }
 

@@ -2,7 +2,7 @@ package plan
 
 import "slices"
 
-// Paths of the operators that combine rows: aggregates, DISTINCT, windows and UNION ALL.
+// Paths of the operators that combine rows: aggregates, DISTINCT, windows and UNION.
 
 // groupedBy describes an operator that returns one row for each group of its input.
 type groupedBy struct {
@@ -36,6 +36,9 @@ func (s *search) distinctRows(n *Distinct, want demand) path {
 	below := want.filtered(share)
 	p := s.pull(s.best(n.Input, below), below)
 	p.node, p.rows = &Distinct{p.node, n.On}, max(1, p.rows*share)
+	if sort, ok := n.Input.(*Sort); ok {
+		return s.inOwnDistance(n, sort.Keys, p, want)
+	}
 	return p
 }
 
@@ -205,6 +208,11 @@ func (n *WindowAgg) LooksAhead() (rows int, ok bool) {
 
 func (f WindowCall) isRank() bool { return f.Agg == nil && slices.Contains(ranks, f.Name) }
 
+// readsPeers reports whether a function that looks ahead a bounded way depends on all peers of its row.
+func (f WindowCall) readsPeers() bool {
+	return !f.isRank() && f.Name != "lag" && f.Name != "lead" && (f.Frame.Mode != FrameRows || f.Frame.Exclude != "")
+}
+
 func (s *search) window(n *WindowAgg, want demand) path {
 	keys := n.order()
 	ahead, bounded := n.LooksAhead()
@@ -212,11 +220,13 @@ func (s *search) window(n *WindowAgg, want demand) path {
 	if below.rows += float64(ahead); len(n.Partition) == 0 && !bounded {
 		below.rows = allRows.rows
 	}
-	if slices.ContainsFunc(n.Funcs, func(f WindowCall) bool { return !f.isRank() }) { // it may read later peers
+	if !bounded || slices.ContainsFunc(n.Funcs, WindowCall.readsPeers) {
 		below.bound = nil
+	} else if ahead > 0 && below.bound != nil {
+		below.bound = limitBound(&Limit{Count: below.bound, Offset: bigint(int64(ahead))})
 	}
 	below = below.where(func(e Expr) bool { return !fixed(e) })
-	p := s.best(n.Input, below)
+	p := s.firstOf(n.Input, below)
 	early := below.few(p.rows)
 	switch {
 	case below.bound != nil:
@@ -236,18 +246,24 @@ func (s *search) window(n *WindowAgg, want demand) path {
 	}
 	p.total += p.rows * (costRow + costOperator*float64(len(n.Funcs)))
 	p.node, p.sorted = &WindowAgg{in, n.Partition, n.Order, n.Funcs, n.Columns}, agreed
+	if below.bound == nil {
+		return s.inOwnDistance(n, keys, p, want)
+	}
 	return p
 }
 
 // unionAll passes the demand to both inputs. If few rows are wanted in an order, each input delivers
 // that order, and they are merged.
 func (s *search) unionAll(n *SetOp, want demand) path {
-	l, r := s.best(n.Left, want), s.best(n.Right, want)
+	l, r := s.firstOf(n.Left, want), s.firstOf(n.Right, want)
 	if want.bound != nil || want.few(l.rows+r.rows) && l.sorted+r.sorted > 0 {
 		l, r = s.enforce(l, want), s.enforce(r, want)
 	}
 	sorted := min(l.sorted, r.sorted)
 	where, together := combined(n, l.part, r.part)
+	if s.spread && s.byDistance(n, want) && (hasOuter(want.order[0].Expr) || ReadsOuter(n)) { // only a search by itself is sent for each frame: see asksEach
+		where, together = part{site: router}, false
+	}
 	if !together {
 		l.sorted, r.sorted = sorted, sorted
 		l, r = s.pull(l, want), s.pull(r, want)
@@ -259,4 +275,24 @@ func (s *search) unionAll(n *SetOp, want demand) path {
 		p.startup += r.startup
 	}
 	return p
+}
+
+// distinctUnion plans UNION as DISTINCT over UNION ALL if few rows are wanted in an order. Ordered inputs let
+// it stop early. For a search each input gets the bound: the first distinct rows of both are among the first
+// distinct rows of each.
+func (s *search) distinctUnion(n *SetOp, want demand) path {
+	all := *n
+	all.All = true
+	if s.byDistance(n, want) && Repeatable(n) {
+		return s.best(&Distinct{Input: withInputs(&all, func(in Node) Node {
+			if union, ok := in.(*SetOp); !ok || union.All {
+				in = &Distinct{Input: in}
+			}
+			return firstRows(in, want.order, want.bound)
+		})}, allRows)
+	}
+	if len(want.order) == 0 || !want.few(s.node(n).Rows) {
+		return s.whole(n)
+	}
+	return s.cheaper(s.whole(n), s.best(&Distinct{Input: &all}, want), want)
 }

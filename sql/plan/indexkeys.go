@@ -48,6 +48,7 @@ func (e *estimator) bind(rel *catalog.Relation, x *catalog.Index) (b boundIndex,
 	}
 	if x.Where != "" && err == nil {
 		b.where, err = BindExpr(x.WhereExpr(), rel, boolType, env)
+		b.where = withoutNot(b.where) // as the conditions that it is compared with
 	}
 	return b, err
 }

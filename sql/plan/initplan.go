@@ -64,7 +64,7 @@ func (l *lifter) lift(n Node) Node {
 	n = withInputs(n, l.lift)
 	n = mapSubPlans(n, l.lift)
 	if f, ok := n.(*Filter); ok && readsTable(n) {
-		n = &Filter{f.Input, l.condition(f.Cond)}
+		n = &Filter{f.Input, l.condition(f.Input, f.Cond)}
 	}
 	switch n.(type) {
 	case *Filter, *Project, *Sort, *Limit, *Aggregate, *Join, *Update, *Delete:
@@ -79,17 +79,19 @@ func (l *lifter) lift(n Node) Node {
 // condition lifts the sub-plans that lock rows out of a condition that all rows must meet, such
 // as id = (SELECT … LIMIT 1 FOR UPDATE SKIP LOCKED): they run once wherever they are, and their
 // values find the rows by an index.
-func (l *lifter) condition(cond Expr) Expr {
+func (l *lifter) condition(input Node, cond Expr) Expr {
 	l.locks = true
 	defer func() { l.locks = false }()
 	list := slices.Clone(conjuncts(cond))
 	for i, c := range list {
-		if s, ok := c.(*SubPlan); ok {
+		if s, ok := c.(*SubPlan); ok && s.Kind == AllPlan {
+			list[i] = l.notExists(input, s)
+		} else if ok {
 			list[i] = l.anyOf(s)
 		} else if anyExpr(c, func(x Expr) bool { s, ok := x.(*SubPlan); return ok && !Repeatable(s.Plan) }) {
 			list[i] = l.expr(c)
 		} else {
-			list[i] = l.shortLists(c)
+			list[i] = l.notExists(input, l.shortLists(c))
 		}
 	}
 	return conjoin(list)
@@ -180,11 +182,11 @@ func readsTable(n Node) bool {
 // not come up when nothing asks for them.
 func (l *lifter) expr(e Expr) Expr {
 	first := func(list []Expr) ([]Expr, bool) {
-		x := l.expr(list[0])
-		if x == list[0] {
+		if !slices.ContainsFunc(list, hasSubPlan) {
 			return list, false
 		}
-		return append([]Expr{x}, list[1:]...), true
+		rest, _ := mapList(list[1:], l.inBranch)
+		return append([]Expr{l.expr(list[0])}, rest...), true
 	}
 	switch e := e.(type) {
 	case *SubPlan:
@@ -216,9 +218,47 @@ func (l *lifter) expr(e Expr) Expr {
 		}
 		return e
 	case *Case:
-		return e
+		return l.inBranch(e)
 	}
 	return mapArgs(e, l.expr)
+}
+
+// inBranch replaces the sub-plans of an expression that may never be evaluated, where that adds no error:
+// one without a table becomes its value, and one that reads a row by its key runs anyway.
+func (l *lifter) inBranch(e Expr) Expr {
+	return Map(e, func(x Expr) (Expr, bool) {
+		s, ok := x.(*SubPlan)
+		if !ok || s.Kind != ScalarPlan && s.Kind != ExistsPlan || !l.liftable(s) {
+			return nil, false
+		}
+		switch row, ok := oneRow(s.Plan); {
+		case ok && s.Kind == ScalarPlan && len(row) == 1 && OneValue(row[0]) && row[0].Type().OID == s.Typ.OID:
+			return row[0], true
+		case !l.readsOneRow(s.Plan):
+			return nil, false
+		case s.Kind == ExistsPlan:
+			return &Not{l.empty(s.Plan)}, true
+		}
+		return l.value(s), true
+	})
+}
+
+// readsOneRow reports whether a plan finds at most one row of a table, by a key, and cannot fail.
+func (l *lifter) readsOneRow(n Node) bool {
+	for below := n; ; below = below.Inputs()[0] {
+		ok := true
+		eachExpr(below, func(e Expr) { ok = ok && harmless(e) })
+		switch below := below.(type) {
+		case *Project, *Filter:
+		case *Scan:
+			return ok && !below.Rel.Local() && !below.Rel.Partitioned() && uniqueOn(push(&l.b.budget, n, nil), nil)
+		default:
+			return false
+		}
+		if !ok {
+			return false
+		}
+	}
 }
 
 // value takes a sub-plan out and gives what stands for it.

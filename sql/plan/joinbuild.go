@@ -1,6 +1,9 @@
 package plan
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // joinBuilder makes the plan of a joined.
 type joinBuilder struct {
@@ -59,6 +62,9 @@ func (b *joinBuilder) node(j *joined) Node {
 			fanout = 1
 		}
 		n.Left, n.First = b.pull(left, want).node, b.firstBatch(want.rows, fanout)
+		if b.flow.quota > 0 && (j.left.left == nil || j.left.remote()) { // the first join that runs here
+			n.Quota = max(int(min(b.flow.quota*left.rows, math.MaxInt32)), quotaOfExpected*n.First)
+		}
 	}
 	if n.Columns = n.Left.Cols(); n.Kind != SemiJoin && n.Kind != AntiJoin {
 		n.Columns = slices.Concat(n.Left.Cols(), n.Right.Cols())

@@ -35,12 +35,53 @@ func (r *region) best(want demand) path {
 		return best
 	}
 	inRegion := want.through(func(e Expr) Expr { return remap(e, func(i int) int { return r.output[i] }) })
+	all := best
+	var chosen *pipeline
 	for i := range r.leaves {
 		if flow := r.pipelineFrom(i, inRegion, whole.rows); flow != nil && r.budget.spend() {
-			best = r.cheaper(best, r.built(flow.last, flow), want)
+			if p := r.built(flow.last, flow); r.price(p, want) < r.price(best, want) {
+				best, chosen = p, flow
+			}
 		}
 	}
-	return best
+	if chosen == nil {
+		return best
+	}
+	return r.withFallback(best, chosen, all, want)
+}
+
+// A pipeline that rejects rows reads on if fewer pass than estimated. It gives up when it has spent
+// quotaOfFallback of what the plan for all rows costs, but not before it has read quotaOfExpected times the
+// rows that it is expected to read.
+const (
+	quotaOfFallback = 1.0 / 3
+	quotaOfExpected = 2
+)
+
+// withFallback returns the path p of a pipeline. If its worst case costs much more than the path for all
+// rows, it changes to that one at run time.
+func (r *region) withFallback(p path, flow *pipeline, all path, want demand) path {
+	fallback := r.price(all, want)
+	flow.quota = max(quotaOfExpected*flow.share, quotaOfFallback*fallback/max(p.total-p.startup, costRow))
+	if p.remote() || !flow.rejects || flow.quota > 0.5 || !r.known || !r.replayable() {
+		return p
+	}
+	keys, rest := want.order[:p.sorted], all.node
+	if want.bound != nil {
+		rest = firstRows(rest, want.order, want.bound)
+	}
+	out := &Pages{Tentative: true, Pages: make([]Node, 1)}
+	out.Pages[0], out.Keys = sortedRows(r.built(flow.last, flow).node, keys, nil)
+	out.Rest, _ = sortedRows(rest, keys, nil)
+	p.node = leadingColumns(out, len(r.output))
+	return p
+}
+
+// replayable reports whether all plans of the region return the same rows, byte for byte.
+func (r *region) replayable() bool {
+	return !r.frozen && !slices.ContainsFunc(r.leaves, func(l leaf) bool {
+		return !copyable(l.node) || l.kind != SemiJoin && l.kind != AntiJoin && !replayable(l.node)
+	})
 }
 
 // cheapestTree returns the best order for all rows. The written order stays unless another is clearly
@@ -165,6 +206,10 @@ type pipeline struct {
 	last   *joined
 	driver demand  // over the driver's row, which begins the row of each join
 	share  float64 // of the rows of each step that are expected to be read
+	// rejects reports that some rows of the driver may yield none. quota, when not 0, is the share of
+	// them after which it gives up.
+	rejects bool
+	quota   float64
 }
 
 // pipelineMargin is how many more rows than estimated a pipeline is assumed to read. Estimates ignore
@@ -178,7 +223,7 @@ func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 		return nil
 	}
 	flow := &pipeline{driver: want.through(func(e Expr) Expr { return r.overLeaf(e, driver) })}
-	if !r.preservesRows(driver) {
+	if flow.rejects = !r.preservesRows(driver); flow.rejects {
 		flow.driver = flow.driver.filtered(rows / l.whole.rows / pipelineMargin)
 	} else if fewer := (flow.driver.rows + 1) * l.whole.rows / rows; flow.driver.bound == nil || fewer < flow.driver.rows/2 {
 		flow.driver.rows = fewer

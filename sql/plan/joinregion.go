@@ -235,6 +235,7 @@ func (r *region) estimateConds() {
 			r.leaves[set.first()].neighbors |= c.reads | c.owner
 		}
 		r.correlate(c, r.conds[:i])
+		c.closeRange(r.conds[:i])
 	}
 	for i := range r.leaves {
 		if l := &r.leaves[i]; l.kind != InnerJoin {
@@ -300,6 +301,34 @@ func (r *region) correlate(c *regionCond, earlier []regionCond) {
 		}
 	}
 	c.share = min(1, max(c.share, least/max(together, 1e-30)))
+}
+
+// closeRange corrects the share of an inequality that bounds a column from the other side than an earlier
+// one. A range between the values of another row is narrow.
+func (c *regionCond) closeRange(earlier []regionCond) {
+	for _, other := range earlier {
+		if other.reads == c.reads && other.owner == c.owner && c.reads.size() > 1 && encloses(other.cond, c.cond) {
+			c.share = min(c.share, shareBetween/max(other.share, shareBetween))
+			return
+		}
+	}
+}
+
+// encloses reports whether two conditions bound one column from below and from above.
+func encloses(a, b Expr) bool {
+	less := func(e Expr) (low, high Expr) {
+		c, ok := e.(*Call)
+		switch {
+		case ok && (c.Op == "<" || c.Op == "<="):
+			return c.Args[0], c.Args[1]
+		case ok && (c.Op == ">" || c.Op == ">="):
+			return c.Args[1], c.Args[0]
+		}
+		return nil, nil
+	}
+	aLow, aHigh := less(a)
+	bLow, bHigh := less(b)
+	return aLow != nil && bLow != nil && (sameExpr(aHigh, bLow) || sameExpr(bHigh, aLow))
 }
 
 // factor estimates the rows that the join of a dependent leaf returns for each outer row.

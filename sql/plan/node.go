@@ -56,6 +56,9 @@ type (
 		Attrs  []int
 		Filter Expr
 		Access *Access
+		// Gate is the part of Filter that reads no column, or nil. It is tested once, before the values of
+		// Access, which it may keep from failing.
+		Gate Expr
 		// Union, instead of Access, has several that find all rows together; one may be
 		// found by more than one of them.
 		Union []*Access
@@ -129,6 +132,7 @@ type Access struct {
 	Few bool
 	// Breakeven, when set, lets a source read the whole table instead: see Pays.
 	Breakeven *Breakeven
+	large     bool // the table is known to have framedFrom rows
 	part      Expr // the condition of a partial index, over the scan's row
 	arm       Expr // of a Union, over the scan's row: see Found
 	Backward  bool // rows come against the order of the index
@@ -196,6 +200,8 @@ type (
 		Input         Node
 		Count, Offset Expr
 		Ties          []SortKey
+		// Dense makes Count a number of groups of ties, as dense_rank counts them. There is no Offset.
+		Dense bool
 	}
 	// Aggregate groups by Group; the output row is the group expressions, then Aggs.
 	// Without Group there is one output row even for no input. With Sets (GROUPING SETS,
@@ -365,6 +371,8 @@ type (
 		// First, when not 0, is how many left rows are joined before more are read: the consumer is
 		// expected to stop early. Later batches are larger.
 		First int
+		// Quota, when not 0, is after how many left rows the join gives up: see Pages.Tentative.
+		Quota int
 		// Bulk reports that many left rows are expected to be hashed.
 		Bulk bool
 		// Order is the order of the left rows, if the result has to keep it.

@@ -34,8 +34,7 @@ func (b *binder) rewrite(root Node) Node {
 	if b.partitions != nil {
 		root = b.deep(root, func(n Node) Node { return b.partitions.expand(b.env.Catalog, n) })
 	}
-	root = pruneRoot(&b.budget, b.deep(root, e.inlineSearchRows))
-	return b.deep(root, e.pages)
+	return b.deep(pruneRoot(&b.budget, root), e.pages)
 }
 
 // deep applies a rewrite of whole trees to the plan and to every plan inside its

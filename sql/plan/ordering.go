@@ -37,6 +37,9 @@ type Pages struct {
 	// Approximate reports that the pages come from a vector index. A page may then have a row that an
 	// earlier one missed, which is returned late and not lost.
 	Approximate bool
+	// Tentative reports that the only page has no size: it is a pipeline of joins, and ends early only if
+	// one of them exceeds its Quota. Fewer rows pass than estimated then, and Rest is the plan for that case.
+	Tentative bool
 }
 
 // Cols returns the columns of each page.

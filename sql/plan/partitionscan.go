@@ -221,10 +221,16 @@ type variants struct {
 // variantLeavesMax bounds the memory of a statement's variants.
 const variantLeavesMax = 512
 
-// Pruned returns the plan for one execution, which reads only the partitions that parameters and
-// stable functions select. eval computes those, and functions is the session's. The result may be q,
+// Pruned returns the plan for one execution, which has only the partitions and the branches of conditions
+// that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
 // which is correct for all values.
 func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
+	if q.specializer != nil {
+		var err error
+		if q, err = q.specializer.specialized(q, functions, eval); err != nil {
+			return nil, err
+		}
+	}
 	v := q.variants
 	if v == nil {
 		return q, nil
@@ -264,14 +270,12 @@ func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value,
 }
 
 // Prunes reports whether Pruned can return another plan.
-func (q *Query) Prunes() bool { return q.variants != nil }
+func (q *Query) Prunes() bool { return q.variants != nil || q.specializer != nil }
 
 // completePartitioned is complete for a query that names a partitioned table.
 func (b *binder) completePartitioned(q *Query) error {
-	v := &variants{binder: *b, query: *q}
+	v := &variants{binder: b.detached(), query: *q}
 	v.query.Root, b.partitions = withOwnCTEs(q.Root), &expansion{}
-	v.binder.env.Builtin, v.binder.env.Variables, v.binder.env.Meanings, v.binder.names = nil, nil, nil, nil
-	v.binder.budget, v.binder.literals = budget{}, nil
 	err := b.complete(q)
 	if b.partitions.varies {
 		v.scans, q.variants = b.partitions.scans, v

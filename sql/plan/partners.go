@@ -45,7 +45,7 @@ func (d *distributor) probeEach(n *Join, left part) part {
 	if (n.Kind == SemiJoin || n.Kind == AntiJoin) && n.Cond == nil {
 		probe = &Limit{Input: probe, Count: bigint(1)}
 	}
-	c := &Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(probe, true), Cond: n.Cond, First: n.First, Columns: n.Columns}
+	c := &Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(probe, true), Cond: n.Cond, First: n.First, Quota: n.Quota, Columns: n.Columns}
 	for _, k := range n.Keys {
 		c.Args = append(c.Args, k.Left)
 	}

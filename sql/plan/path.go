@@ -162,7 +162,7 @@ func (s *search) pull(p path, want demand) path {
 	return p.arrived()
 }
 
-// Page sizes are powers of two, so that few fragments reach the shards' plan caches.
+// Page sizes are powers of two or three quarters of one, so that few fragments reach the shards' plan caches.
 const (
 	firstPageMin = 16
 	pageFactor   = 4
@@ -179,6 +179,9 @@ func pageSizes(p path, want demand) []int64 {
 	}
 	for float64(size) <= want.rows && size < pageMax {
 		size *= 2
+	}
+	if size > 4*firstPageMin && want.rows < 0.8*float64(size) { // estimates have a margin
+		size = size / 4 * 3
 	}
 	if p.startup > p.total/2 {
 		return []int64{min(pageFactor*pageFactor*size, pageMax)}

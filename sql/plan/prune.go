@@ -82,7 +82,7 @@ func prune(w *budget, n Node, need columnSet) (Node, mapping) {
 		return &Sort{in, remapKeys(n.Keys, m.index), n.Bound}, m
 	case *Limit:
 		in, m := prune(w, n.Input, need.clone().addKeys(n.Ties))
-		return &Limit{in, n.Count, n.Offset, remapKeys(n.Ties, m.index)}, m
+		return &Limit{in, n.Count, n.Offset, remapKeys(n.Ties, m.index), n.Dense}, m
 	case *Distinct:
 		if len(n.On) > 0 {
 			in, m := prune(w, n.Input, need.clone().add(n.On...))

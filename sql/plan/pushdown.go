@@ -19,6 +19,9 @@ func push(w *budget, n Node, conds []Expr) Node {
 		if anti, rest := unmatchedOnly(n, conds); anti != nil {
 			return push(w, anti, rest)
 		}
+		if keyed, rest := subqueryKey(n, conds); keyed != nil {
+			return push(w, keyed, rest)
+		}
 		return pushJoin(w, n, conds)
 	case *Scan:
 		return pushScan(n, conds)
@@ -112,7 +115,8 @@ func pushProject(w *budget, n *Project, conds []Expr) Node {
 func pushScan(n *Scan, conds []Expr) Node {
 	in, above := split(conds, func(e Expr) bool { return !fixed(e) })
 	s := *n
-	s.Filter = conjoin(slices.Concat(conjuncts(n.Filter), in))
+	tests, gates := split(slices.Concat(conjuncts(n.Filter), in), readsColumn)
+	s.Filter, s.Gate = conjoin(slices.Concat(gates, tests)), conjoin(gates)
 	return filtered(&s, above)
 }
 

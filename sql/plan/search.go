@@ -163,10 +163,8 @@ func (s *search) operator(n Node, want demand) path {
 		if n.appends() {
 			return s.unionAll(n, want)
 		}
-		if n.Op == "union" && len(want.order) > 0 && want.few(s.node(n).Rows) { // ordered inputs let it stop early
-			all := *n
-			all.All = true
-			return s.cheaper(s.whole(n), s.best(&Distinct{Input: &all}, want), want)
+		if n.Op == "union" {
+			return s.distinctUnion(n, want)
 		}
 	case *Lock:
 		return s.lock(n, want)
@@ -331,8 +329,15 @@ func absorbed(n, input Node) Node {
 	return withInputs(n, func(Node) Node { return p.Input })
 }
 
+// shareGuessedMin is the least share of rows assumed to pass a condition on a subquery or a window function,
+// of which statistics say nothing. A first page that is too small costs less than one that is too large.
+const shareGuessedMin = 0.1
+
 func (s *search) filter(n *Filter, want demand) path {
 	share := s.selectivity(n.Input, n.Cond)
+	if _, ranks := n.Input.(*WindowAgg); ranks || hasSubPlan(n.Cond) {
+		share = max(share, shareGuessedMin)
+	}
 	below := want.filtered(share)
 	if isVolatile(n.Cond) {
 		below = below.unordered()
@@ -379,7 +384,10 @@ func (s *search) sort(n *Sort, want demand) path {
 	p.node = &Sort{p.node, n.Keys, own.bound}
 	if own.bound != nil {
 		plain := p.node
-		if p = s.overFetched(n, p, own); readsAll && p.node == plain && pushable(own.bound) {
+		if !passesBound(n.Input) {
+			p = s.overFetched(&Sort{Input: n.Input, Keys: n.Keys}, Widen{Key: n.Keys[0], Bound: own.bound}, p, own.rows)
+		}
+		if readsAll && p.node == plain && pushable(own.bound) {
 			p = s.broadcast(p, own.rows)
 		}
 		p = s.searchForEach(n, p, own)
@@ -413,10 +421,14 @@ func (s *search) limit(n *Limit, want demand) path {
 	}
 	count, skipped := rowCount(assumedCount(n.Count), allRows.rows), rowCount(n.Offset, 0)
 	own := demand{rows: count + skipped}
-	if len(n.Ties) == 0 && !fixed(n.Count) && !fixed(n.Offset) {
+	bounded := n.Count != nil && !fixed(n.Count) && !fixed(n.Offset)
+	if bounded && len(n.Ties) == 0 {
 		own.bound = limitBound(n)
 	}
 	p := s.best(n.Input, own)
+	if bounded && len(n.Ties) > 0 {
+		p = s.withTies(n, p, own.rows)
+	}
 	if !p.single() {
 		p = p.arrived()
 	}

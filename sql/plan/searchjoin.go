@@ -18,22 +18,13 @@ const (
 	maxFilterRows = 2  // that only restrict the results: the alternative is a Widen
 )
 
-// inlineSearchRows replaces each join with one row of constants, below a sort by distance that has a limit,
-// by the row's values. That needs no comparison of plans.
-func (e *estimator) inlineSearchRows(n Node) Node {
-	if !e.budget.spend() || e.avoid.IndexScan {
-		return n
-	}
-	return mapLimitedSort(withInputs(n, e.inlineSearchRows), func(s *Sort, bound Expr) Node { return e.parameterized(s, bound, false) })
-}
-
 // searchForEach returns the path of a bounded sort that searches for each row of a small table, if it has
 // one. It returns plain, the best other path, if the statistics show that to be much cheaper.
 func (s *search) searchForEach(n *Sort, plain path, want demand) path {
 	if s.avoid.IndexScan {
 		return plain
 	}
-	each := s.parameterized(n, want.bound, true)
+	each := s.parameterized(n, want.bound)
 	if each == n {
 		return plain
 	}
@@ -45,20 +36,16 @@ func (s *search) searchForEach(n *Sort, plain path, want demand) path {
 }
 
 // parameterized returns a sort whose first bound rows are those of s, or s if no join qualifies.
-// Without tables it removes only rows of constants.
-func (e *estimator) parameterized(s *Sort, bound Expr, tables bool) *Sort {
+func (e *estimator) parameterized(s *Sort, bound Expr) *Sort {
 	if isScan(s.Input) || !Repeatable(s) {
 		return s
 	}
-	p := joinParameters{e: e, tables: tables, frame: frameOf(&Limit{Input: s, Count: bound})}
+	p := joinParameters{e: e, frame: frameOf(&Limit{Input: s, Count: bound})}
 	in := p.remove(s.Input, s.Keys[0])
 	if in == nil {
 		return s
 	}
-	search := e.parameterized(&Sort{push(e.budget, in, nil), s.Keys, s.Bound}, bound, tables)
-	if p.source == nil {
-		return search
-	}
+	search := e.parameterized(&Sort{push(e.budget, in, nil), s.Keys, s.Bound}, bound)
 	width := len(p.source.Cols())
 	out := passThrough(&Join{
 		Kind: InnerJoin, Left: p.source, Right: &Limit{Input: search, Count: bound},
@@ -71,9 +58,8 @@ func (e *estimator) parameterized(s *Sort, bound Expr, tables bool) *Sort {
 // joinParameters removes one side of one join from a plan.
 type joinParameters struct {
 	e      *estimator
-	tables bool   // that side need not be a row of constants
 	frame  []Expr // of the search: the enclosing frame, then the columns of source
-	source Node   // the side that was removed; nil if it was a row of constants
+	source Node   // the side that was removed
 }
 
 // remove returns n without the small side of a join, or nil. key is the sort key over n's row.
@@ -131,33 +117,20 @@ func (p *joinParameters) removeRight(j *Join, key SortKey) Node {
 	out := passThrough(j.Left)
 	width, conds := len(out.Exprs), conjuncts(j.Cond)
 	hasQuery := !readsBetween(key.Expr, 0, width)
-	row, constant := oneRow(j.Right)
-	if constant = constant && !slices.ContainsFunc(row, fixed); !constant {
-		rows := p.e.node(j.Right).Rows
-		if !p.tables || rows > maxQueryRows || rows > maxFilterRows && !hasQuery || slices.ContainsFunc(j.Right.Cols(), isRecord) {
-			return nil
-		}
-		row = nil
-		for i, c := range j.Right.Cols() {
-			row = append(row, &Outer{len(p.frame) + i, c.Type, c.Name})
-		}
+	if rows := p.e.node(j.Right).Rows; rows > maxQueryRows || rows > maxFilterRows && !hasQuery || slices.ContainsFunc(j.Right.Cols(), isRecord) {
+		return nil
 	}
-	out.Exprs, out.Columns = append(out.Exprs, row...), j.Columns
+	for i, c := range j.Right.Cols() {
+		out.Exprs = append(out.Exprs, &Outer{len(p.frame) + i, c.Type, c.Name})
+	}
+	out.Columns = j.Columns
 	for _, k := range j.Keys {
 		conds = append(conds, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, shift(k.Right, width)}, Typ: boolType})
 	}
-	searched := narrowed(out, key, func(scan *Scan, key SortKey) Node {
-		if k := p.e.knnBy(key, scan); k == nil || !hasQuery && k.Index == nil && !placedBy(scan.Rel, k.Column) {
-			return nil
-		}
-		return scan
-	})
-	if searched == nil {
+	if p.e.searched(out, key, !hasQuery) == nil {
 		return nil
 	}
-	if !constant {
-		p.source, p.frame = j.Right, append(p.frame, passThrough(j.Right).Exprs...)
-	}
+	p.source, p.frame = j.Right, append(p.frame, passThrough(j.Right).Exprs...)
 	return filtered(out, conds)
 }
 

@@ -238,7 +238,7 @@ func (n *Limit) over(input Node) Node {
 	if n == nil {
 		return input
 	}
-	return &Limit{input, n.Count, n.Offset, n.Ties}
+	return &Limit{input, n.Count, n.Offset, n.Ties, n.Dense}
 }
 
 // rowCount binds an argument of LIMIT or OFFSET; nil means none.

@@ -17,11 +17,16 @@ const (
 	shareOther   = 1.0 / 3
 )
 
-// selectivity is the share of a node's rows for which a condition over them holds.
+// selectivity is the share of a node's rows for which a condition over them holds. One that reads no
+// column passes all rows or none, and the plan is made for all.
 func (e *estimator) selectivity(n Node, cond Expr) float64 {
-	if cond == nil {
+	if _, known := cond.(*Const); cond == nil || !known && !readsColumn(cond) && !isVolatile(cond) {
 		return 1
 	}
+	return e.shareOfOperand(n, cond)
+}
+
+func (e *estimator) shareOfOperand(n Node, cond Expr) float64 {
 	return min(1, max(0, e.share(n, cond)))
 }
 
@@ -37,11 +42,11 @@ func (e *estimator) share(n Node, cond Expr) float64 {
 	case *Or:
 		none := 1.0
 		for _, a := range c.Args {
-			none *= 1 - e.selectivity(n, a)
+			none *= 1 - e.shareOfOperand(n, a)
 		}
 		return 1 - none
 	case *Not:
-		return 1 - e.selectivity(n, c.Arg)
+		return 1 - e.shareOfOperand(n, c.Arg)
 	case *IsNull:
 		nulls := e.nulls(n, c.Arg)
 		if c.Not {

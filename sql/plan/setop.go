@@ -220,7 +220,7 @@ func (k *block) coerceOutput(n Node, want []types.Type, context string) (Node, e
 		return c, nil
 	case *Limit:
 		in, err := k.coerceOutput(n.Input, want, context)
-		return &Limit{in, n.Count, n.Offset, n.Ties}, err
+		return n.over(in), err
 	}
 	p := passThrough(n)
 	exprs, err := convert(p.Exprs)

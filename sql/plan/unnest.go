@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/types"
@@ -12,8 +13,8 @@ var alwaysTrue = &Const{types.Bool(true), boolType}
 type unnester struct{ *estimator }
 
 // unnest turns x IN (query) into a semi join, [NOT] EXISTS (query) into a semi or anti join, and
-// correlated aggregates into joins with groups. Joins with the one row of a LATERAL without FROM become
-// projections.
+// correlated aggregates into joins with groups. A LATERAL that only compares with the left row becomes a
+// plain join, and a join with one row without FROM a projection.
 func (u unnester) unnest(n Node) Node {
 	if !u.budget.spend() {
 		return n
@@ -23,7 +24,15 @@ func (u unnester) unnest(n Node) Node {
 		if out := u.lateralAggregate(n); out != nil {
 			return out
 		}
+		if out := plainJoin(n); out != nil {
+			return out
+		}
+		if out := constantsAbove(n); out != nil {
+			return out
+		}
 		return besideRow(n)
+	case *Aggregate:
+		return u.subqueriesBelow(n)
 	case *Project:
 		input, exprs := u.scalarAggregates(n.Input, n.Exprs)
 		return &Project{input, exprs, n.Columns}
@@ -124,6 +133,51 @@ func besideRow(j *Join) Node {
 	}
 	p.Columns = j.Columns
 	return filtered(p, conjuncts(on))
+}
+
+// constantsAbove returns a join below a projection that has the constants of its inputs, or nil if they have
+// none. Conditions and sort keys on these then reach the tables. An input that is one row of constants, as
+// in WITH q AS (SELECT $1::vector AS e), needs no join.
+func constantsAbove(j *Join) Node {
+	if j.Lateral || j.Kind != InnerJoin && j.Kind != LeftJoin {
+		return nil
+	}
+	left, row := withoutConstants(j.Left)
+	right, more := j.Right, columnsFrom(j.Right)
+	if j.Kind == InnerJoin {
+		right, more = withoutConstants(j.Right)
+	}
+	if left == j.Left && right == j.Right || left == nil && (right == nil || j.Kind == LeftJoin) {
+		return nil
+	}
+	if left != nil {
+		more, _ = mapList(more, func(e Expr) Expr { return shift(e, len(left.Cols())) })
+	}
+	row, conds := slices.Concat(row, more), j.conditions()
+	for i, cond := range conds {
+		if swells(cond, row) {
+			return nil
+		}
+		conds[i] = substitute(cond, row)
+	}
+	if left == nil || right == nil {
+		return &Project{filtered(cmp.Or(left, right), conds), row, j.Columns}
+	}
+	in := &Join{Kind: j.Kind, Left: left, Right: right, Cond: conjoin(conds), Columns: slices.Concat(left.Cols(), right.Cols())}
+	return &Project{in, row, j.Columns}
+}
+
+// withoutConstants returns a plan without the projection that adds constants to it, and the plan's row over
+// that. It returns no plan for one row of constants.
+func withoutConstants(n Node) (Node, []Expr) {
+	varies := func(e Expr) bool { _, outer := e.(*Outer); return !outer && !OneValue(e) }
+	if row, ok := oneRow(n); ok && !slices.ContainsFunc(row, varies) {
+		return nil, row
+	}
+	if p, ok := n.(*Project); ok && !p.onlyColumns() && !slices.ContainsFunc(p.Exprs, func(e Expr) bool { _, column := e.(*Column); return !column && varies(e) }) {
+		return p.Input, p.Exprs
+	}
+	return n, columnsFrom(n)
 }
 
 // oneRow gives the values of a plan that is one row, and of no table.

@@ -37,7 +37,7 @@ func withInputs(n Node, f func(Node) Node) Node {
 		c.Input = f(n.Input)
 		return &c
 	case *Limit:
-		return &Limit{f(n.Input), n.Count, n.Offset, n.Ties}
+		return n.over(f(n.Input))
 	case *Aggregate:
 		return &Aggregate{f(n.Input), n.Group, n.Sets, n.Aggs, n.Columns, n.extra}
 	case *Distinct:
@@ -126,7 +126,7 @@ func withExprs(n Node, f func(Expr) Expr) Node {
 	case *Sort:
 		return &Sort{n.Input, keys(n.Keys), opt(n.Bound)}
 	case *Limit:
-		return &Limit{n.Input, opt(n.Count), opt(n.Offset), keys(n.Ties)}
+		return &Limit{n.Input, opt(n.Count), opt(n.Offset), keys(n.Ties), n.Dense}
 	case *Aggregate:
 		return withAggExprs(n, list, keys, opt)
 	case *Distinct:

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -12,16 +13,22 @@ import (
 // subquery, a choice of the nearest row of each group, or a rank by distance. How many rows of the
 // table the first ones of the result take cannot be told. But what the n nearest give is right as far
 // as their distance goes: so the plan runs over some, and over more where they were too few.
+//
+// The plan starts again for each try. A search for more rows may find a nearer one that the last has missed,
+// so operators that rely on the order cannot be resumed, as they are over Pages.
 
-// Widen gives the first rows of a sort by the first of several plans that is sure to have them.
+// Widen gives the first rows of a sorted plan by the first of several plans that is sure to have them.
 type Widen struct {
-	// Tries are the sort over the nearest rows of a table, each over more of them. One is enough if
+	// Tries are the plan over the nearest rows of a table, each over more of them. One is enough if
 	// it has, after the rows that are wanted, one that differs from them in the first key.
 	Tries []Node
-	// All is the sort over all rows, with its Bound.
-	All   Node
-	Key   SortKey // the first, a column
-	Bound Expr
+	// All is the plan over all rows.
+	All Node
+	Key SortKey // the first
+	// Bound rows are wanted, and those that tie with the last in Key. With Groups it counts the groups of
+	// rows that are equal in these keys.
+	Bound  Expr
+	Groups []SortKey
 }
 
 // Cols are those of each input.
@@ -31,7 +38,7 @@ func (n *Widen) Cols() []Col { return n.All.Cols() }
 func (n *Widen) Inputs() []Node { return append(slices.Clone(n.Tries), n.All) }
 
 func (n *Widen) withInputs(f func(Node) Node) Node {
-	c := &Widen{Key: n.Key, Bound: n.Bound}
+	c := &Widen{Key: n.Key, Bound: n.Bound, Groups: n.Groups}
 	for _, try := range n.Tries {
 		c.Tries = append(c.Tries, f(try))
 	}
@@ -39,75 +46,105 @@ func (n *Widen) withInputs(f func(Node) Node) Node {
 	return c
 }
 
-// overFetched returns the path of a sort by distance that starts from the nearest rows of a table, if it
-// has one. It returns plain, the best other path, if that is cheaper and spares most of the table.
-func (s *search) overFetched(n *Sort, plain path, want demand) path {
-	w, table := s.widened(n, want.bound)
-	if w == nil || hasWiden(plain.node) {
+// overFetched returns the path that starts from the nearest rows of a table, if n is sorted by their
+// distance. w says which of its rows are wanted, and rows estimates their number. It returns plain, the best
+// other path, if that is cheaper and spares most of the table.
+func (s *search) overFetched(n Node, w Widen, plain path, rows float64) path {
+	tries, table := s.tries(n, w.Key, w.Bound)
+	if len(tries) == 0 || hasWiden(plain.node) {
 		return plain
 	}
 	cost, found := 0.0, 0.0
-	for i, try := range w.Tries {
+	for _, try := range tries {
 		p := s.best(try, allRows).arrived()
-		if w.Tries[i] = p.node; found <= want.rows {
+		if w.Tries = append(w.Tries, p.node); found <= rows {
 			cost, found = cost+p.total, p.rows
 		}
 	}
 	_, scanned := s.scanCost(table, nil)
-	if s.cat.Statistics(table.Rel.OID) != nil && plain.arrived().cost(want.rows) < min(cost, scanned) {
+	if s.cat.Statistics(table.Rel.OID) != nil && plain.arrived().cost(rows) < min(cost, scanned) {
 		return plain
 	}
 	w.All = plain.node
-	return local(w, min(plain.rows, max(want.rows, 1)), cost, cost)
+	return local(new(w), min(plain.rows, max(rows, 1)), cost, cost)
 }
 
-// mapLimitedSort replaces the sort below a limit by what f returns for it and the number of rows that
-// the limit reads. It returns any other node unchanged.
-func mapLimitedSort(n Node, f func(s *Sort, bound Expr) Node) Node {
-	l, ok := n.(*Limit)
-	if !ok || l.Count == nil || len(l.Ties) > 0 || fixed(l.Count) || l.Offset != nil && fixed(l.Offset) {
-		return n
+// withTies is overFetched for the input of a limit with ties.
+func (s *search) withTies(n *Limit, plain path, rows float64) path {
+	w := Widen{Key: n.Ties[0], Bound: limitBound(n)}
+	if n.Dense {
+		w.Groups = n.Ties
 	}
-	var below func(Node) Node
-	below = func(n Node) Node {
-		switch n := n.(type) {
-		case *Project:
-			return withInputs(n, below)
-		case *Sort:
-			return f(n, limitBound(l))
-		}
-		return n
-	}
-	return withInputs(l, below)
+	return s.overFetched(n.Input, w, plain, rows)
 }
 
-// widened returns the tries for the first rows of a sort, and the table that they search; nil if there are none.
-func (e *estimator) widened(s *Sort, bound Expr) (*Widen, *Scan) {
-	key := s.Keys[0]
-	if _, column := key.Expr.(*Column); !column || e.avoid.IndexScan || isScan(s.Input) {
-		return nil, nil
+// inOwnDistance is overFetched for an operator that returns its rows in the order of keys, and cannot pass
+// the bound of its consumer on.
+func (s *search) inOwnDistance(n Node, keys []SortKey, plain path, want demand) path {
+	own, agreed := want.inOwnOrder(keys)
+	if own.bound == nil || len(keys) == 0 {
+		return plain
 	}
-	var table *Scan
-	try := func(each float64) Node {
-		return narrowed(s.Input, key, func(scan *Scan, key SortKey) Node {
-			if k := e.knnBy(key, scan); k == nil || k.Index == nil && !placedBy(scan.Rel, k.Column) {
-				return nil
+	p := s.overFetched(n, Widen{Key: keys[0], Bound: own.bound}, plain, own.rows)
+	if p.node != plain.node {
+		p.sorted = agreed
+	}
+	return p
+}
+
+// firstOf returns a path for the input of an operator that passes a bound on, and has no sort of its own
+// below it. An order by distance gets one, so that overFetched is considered.
+func (s *search) firstOf(n Node, want demand) path {
+	if passesBound(n) || !s.byDistance(n, want) {
+		return s.best(n, want)
+	}
+	p := s.best(firstRows(n, want.order, want.bound), allRows)
+	p.sorted = len(want.order)
+	return p
+}
+
+// byDistance reports whether a demand is for a bounded number of rows that a search can find.
+func (e *estimator) byDistance(n Node, want demand) bool {
+	return want.bound != nil && len(want.order) > 0 && e.searched(n, want.order[0], true) != nil
+}
+
+// searched returns the scan whose nearest rows give the first rows of a plan by a key, or nil. indexed
+// requires that an index or the placement finds them.
+func (e *estimator) searched(n Node, key SortKey, indexed bool) (table *Scan) {
+	if e.avoid.IndexScan {
+		return nil
+	}
+	found := narrowed(n, key, func(rows Node, key SortKey) Node {
+		switch rows := rows.(type) {
+		case *SetOp:
+			table = cmp.Or(e.searched(rows.Left, key, indexed), e.searched(rows.Right, key, indexed))
+		case *Scan:
+			if k := e.knnBy(key, rows); k != nil && (!indexed || k.Index != nil || placedBy(rows.Rel, k.Column)) {
+				table = rows
 			}
-			table = scan
-			return firstRows(scan, []SortKey{key}, timesBound(bound, int64(each)))
-		})
+		}
+		if table == nil {
+			return nil
+		}
+		return rows
+	})
+	if found == nil {
+		return nil
 	}
-	if try(1) == nil || !Repeatable(s) {
+	return table
+}
+
+// tries returns copies of a plan over ever more of the nearest rows of a table, and that table.
+func (e *estimator) tries(n Node, key SortKey, bound Expr) (out []Node, table *Scan) {
+	if table = e.searched(n, key, true); table == nil || !Repeatable(n) {
 		return nil, nil
 	}
-	w := &Widen{Key: key, Bound: bound}
-	for _, each := range e.tried(table, s.Input) {
-		w.Tries = append(w.Tries, &Sort{try(each), s.Keys, nil})
+	for _, each := range e.tried(table, n) {
+		out = append(out, narrowed(n, key, func(rows Node, key SortKey) Node {
+			return firstRows(rows, []SortKey{key}, timesBound(bound, int64(each)))
+		}))
 	}
-	if len(w.Tries) == 0 {
-		return nil, nil
-	}
-	return w, table
+	return out, table
 }
 
 // hasWiden reports whether a plan contains a Widen. Each try copies the plan, so nested ones would
@@ -142,6 +179,16 @@ func (e *estimator) tried(scan *Scan, above Node) []float64 {
 	return []float64{first, max(each, triedAgain*first)}
 }
 
+// passesBound reports whether a plan is a scan or a union, below projections. These find their first rows
+// from a bound alone.
+func passesBound(n Node) bool {
+	switch belowProjects(n).(type) {
+	case *Scan, *SetOp:
+		return true
+	}
+	return false
+}
+
 // isScan tells whether a node is a scan, or a projection of one.
 func isScan(n Node) bool {
 	if p, ok := n.(*Project); ok {
@@ -156,12 +203,17 @@ func placedBy(rel *catalog.Relation, column int16) bool {
 	return rel.Placement.Strategy == catalog.Vector && rel.Placement.VectorColumn == column
 }
 
-// narrowed gives a plan with what cut makes of the scan from whose rows a key comes. Its first rows
+// narrowed gives a plan with what cut makes of the scan or union from whose rows a key comes. Its first rows
 // in the order of the key are the plan's own, as long as the scan's are. nil is where that is not so.
-func narrowed(n Node, key SortKey, cut func(*Scan, SortKey) Node) Node {
+func narrowed(n Node, key SortKey, cut func(Node, SortKey) Node) Node {
 	ok := true
 	switch n := n.(type) {
 	case *Scan:
+		return cut(n, key)
+	case *SetOp:
+		if n.Op != "union" {
+			return nil
+		}
 		return cut(n, key)
 	case *Join:
 		return narrowedJoin(n, key, cut)
@@ -191,7 +243,7 @@ func narrowed(n Node, key SortKey, cut func(*Scan, SortKey) Node) Node {
 
 // narrowedJoin narrows the side that has the key, and makes it the left one: few rows there look
 // their partners up.
-func narrowedJoin(j *Join, key SortKey, cut func(*Scan, SortKey) Node) Node {
+func narrowedJoin(j *Join, key SortKey, cut func(Node, SortKey) Node) Node {
 	width := len(j.Left.Cols())
 	switch {
 	case !readsColumn(key.Expr):
@@ -216,7 +268,7 @@ func keepsFirst(n *Distinct, key SortKey) bool {
 	within := slices.IndexFunc(s.Keys, func(k SortKey) bool {
 		return !slices.ContainsFunc(n.On, func(e Expr) bool { return Key(e) == Key(k.Expr) })
 	})
-	return within >= 0 && sameOrder(s.Keys[within], key)
+	return sameOrder(s.Keys[0], key) || within >= 0 && sameOrder(s.Keys[within], key)
 }
 
 func sameOrder(a, b SortKey) bool {
@@ -240,14 +292,15 @@ func leastOf(n *Aggregate, key SortKey) (_ SortKey, ok bool) {
 // ranks are the window functions that look at no row after their own.
 var ranks = []string{"row_number", "rank", "dense_rank"}
 
-// rankedBy gives the order of a window whose rows are wanted in that order, or in that of their rank.
+// rankedBy gives the order of a window whose rows are wanted in that order, or in that of their rank. Its
+// functions must look no further than the peers of their row.
 func rankedBy(n *WindowAgg, key SortKey) (_ SortKey, ok bool) {
-	other := func(f WindowCall) bool { return !f.isRank() }
-	if len(n.Partition) > 0 || len(n.Order) == 0 || slices.ContainsFunc(n.Funcs, other) {
+	if ahead, bounded := n.LooksAhead(); len(n.Partition) > 0 || len(n.Order) == 0 || !bounded || ahead > 0 {
 		return key, false
 	}
 	c, ok := key.Expr.(*Column)
-	byRank := ok && c.Index >= len(n.Input.Cols()) && !key.Desc && len(n.Order) == 1
+	width := len(n.Input.Cols())
+	byRank := ok && c.Index >= width && n.Funcs[c.Index-width].isRank() && !key.Desc && len(n.Order) == 1
 	return n.Order[0], byRank || sameOrder(n.Order[0], key)
 }
 
@@ -264,7 +317,7 @@ func timesBound(bound Expr, each int64) Expr {
 
 // widen leaves it to the shards where they can compute what is sorted: each widens by itself.
 func (d *distributor) widen(n *Widen) part {
-	if all, ok := n.All.(*Sort); ok && d.siteOf(all.Input).remote() {
+	if all, ok := n.All.(*Sort); ok && all.Bound != nil && d.siteOf(all.Input).remote() {
 		return d.sort(all)
 	}
 	return d.inRouter(n)
