@@ -43,6 +43,7 @@ type near struct {
 	fetched  int    // rows that were read from the store
 	refused  int    // and that the filter has refused
 	loaded   loadedRows
+	unasked  []preparedKey   // of prepared transactions whose outcome the search has not asked for
 	versions *storage.Lookup // nil before the first row that may be out of line
 	vector   []float32       // buffer of load
 }
@@ -227,6 +228,9 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	if err != nil {
 		return nil, err
 	}
+	if err := n.dropDistant(found, own); err != nil {
+		return nil, err
+	}
 	out, err := n.rowsOf(ctx, found, own)
 	if errors.Is(err, errAmiss) {
 		return nil, nil
@@ -303,14 +307,18 @@ func (n *near) describe(st vecindex.Stats) string {
 const mostUncertain = 4000
 
 // uncertain are the rows that only the store can tell about: those of prepared transactions that
-// the snapshot may see, and the transaction's own. They are all read.
+// the snapshot may see, and the transaction's own. They are read, unless dropDistant excludes them.
 func (n *near) uncertain() (map[string]bool, error) {
 	own := map[string]bool{}
 	for gid, keys := range n.view.Prepared() {
 		if !slices.ContainsFunc(keys, func(key string) bool { return n.units.has(unitOfKey(key)) }) {
 			continue // its coordinator shard need not be available
 		}
-		if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.StorageID()), keys[0]...)); err != nil {
+		if len(n.unasked)+len(keys) <= unaskedMax {
+			for _, key := range keys {
+				n.unasked = append(n.unasked, preparedKey{gid, key})
+			}
+		} else if hidden, err := n.s.r.snap.Hides(gid, append(tablecodec.IndexPrefix(n.x.StorageID()), keys[0]...)); err != nil {
 			return nil, err
 		} else if hidden {
 			continue

@@ -61,3 +61,30 @@ func TestSearchBesidePreparedLoad(t *testing.T) {
 	s.run("COMMIT PREPARED 'load'")
 	s.same(search)
 }
+
+// A search reads the rows of a small prepared transaction, and so asks for its outcome, only if the old or
+// the new version of one is near enough to count.
+func TestSearchBesidePreparedRows(t *testing.T) {
+	db := openSQL(t, vfs.NewMem())
+	defer closeShard(t, db.Shard)
+	s := db.session()
+	s.run("CREATE TABLE v (id int PRIMARY KEY, e vector(2)); INSERT INTO v SELECT g, ARRAY[g, 1]::vector FROM generate_series(1, 200) g")
+	s.run("CREATE INDEX v_e ON v USING hnsw (e vector_l2_ops)")
+	db.ready("v_e")
+	const search = "SELECT id FROM v ORDER BY e <-> '[0,0]' LIMIT 2"
+	for change, read := range map[string]string{
+		"UPDATE v SET e = '[90,0]' WHERE id = 50; DELETE FROM v WHERE id = 60; INSERT INTO v VALUES (300, '[9,9]')": "0",
+		"UPDATE v SET e = '[0,0]' WHERE id = 50": "1",
+		"UPDATE v SET e = '[90,0]' WHERE id = 1": "1",
+		"DELETE FROM v WHERE id = 2":             "1",
+		"INSERT INTO v VALUES (300, '[2,1]')":    "1",
+		"INSERT INTO v VALUES (300, NULL)":       "1",
+	} {
+		s.run("BEGIN; " + change + "; PREPARE TRANSACTION 'p'")
+		if plan := s.run("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "rows read="+read) {
+			t.Errorf("%s:\n%s", change, plan)
+		}
+		s.expect(search, "1|2")
+		s.run("ROLLBACK PREPARED 'p'")
+	}
+}

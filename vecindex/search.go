@@ -65,6 +65,15 @@ type Found struct {
 	// when there are fewer than K others, or when the query says so.
 	Void []string
 	Stats
+
+	hasRadius bool
+	radius    float64 // no row that is farther could be a hit
+}
+
+// Excludes reports whether a row with a vector is too far from the query to change what a search of
+// this view has found.
+func (v *View) Excludes(f Found, query, vector []float32) bool {
+	return f.hasRadius && len(vector) == v.c.Dims && v.c.measure(query, vector) > f.radius
 }
 
 // Stats tell what a search did.
@@ -162,6 +171,7 @@ func (v *View) Search(q Query) (Found, error) {
 		s.All = true
 	}
 	s.settle()
+	s.hasRadius, s.radius = true, s.worst
 	prefetchPayloads(s.Hits)
 	if s.wantsVoid() {
 		l := v.lists.at(int(Void))

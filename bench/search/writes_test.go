@@ -63,6 +63,7 @@ func BenchmarkBesideUpserts(b *testing.B) {
 			}
 			b.ReportMetric(0, "ns/op")
 			b.ReportMetric(beside.perSecond()/alone.perSecond(), "beside/alone")
+			b.ReportMetric(beside.micros(beside.used.total())/alone.micros(alone.used.total()), "cpu-beside/alone")
 			b.ReportMetric(float64(written)/beside.elapsed.Seconds(), "upserts/s")
 		})
 	}

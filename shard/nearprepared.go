@@ -1,0 +1,50 @@
+package shard
+
+import (
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// unaskedMax is how many rows of prepared transactions a search compares instead of asking for their
+// outcome. That takes a round trip to the coordinator shard, and may wait for its commit.
+const unaskedMax = 16
+
+// preparedKey is a row's key, without the table's prefix, that a prepared transaction has written.
+type preparedKey struct{ gid, key string }
+
+// dropDistant removes those unasked keys from uncertain whose rows are too far to count, whether their
+// transaction commits or not.
+func (n *near) dropDistant(found vecindex.Found, uncertain map[string]bool) error {
+	if len(n.unasked) == 0 || n.s.t.tx.Writes() > 0 { // it may have a third version
+		return nil
+	}
+	store := n.s.e.store()
+	distant := func(value []byte) bool {
+		vector, _, _ := n.t.StoredVector(n.x, nil, value) // reading the row reports a failure
+		return n.view.Excludes(found, n.query, vector)
+	}
+	var committed *storage.Snapshot
+	for _, p := range n.unasked {
+		row := append(tablecodec.TablePrefix(n.t.Rel.StorageID()), p.key...)
+		intent, ok, err := store.IntentAt(row) // first: one that is resolved meanwhile is then a version
+		if err != nil {
+			return err
+		}
+		if !ok || intent.GID != p.gid || !intent.Tombstone && !distant(intent.Value) {
+			continue
+		}
+		if committed == nil {
+			committed = store.Snapshot(n.s.r.snap.Time(), skipIntents)
+			defer committed.Close()
+		}
+		version, ok, err := committed.Get(row)
+		if err != nil {
+			return err
+		}
+		if !ok || distant(version.Value) {
+			delete(uncertain, p.key)
+		}
+	}
+	return nil
+}
