@@ -107,6 +107,8 @@ var everyday = []struct {
 	{`SELECT id FROM items WHERE order_id IN (SELECT user_id FROM orders GROUP BY 1 HAVING max(id) - min(id) < 8000)
 		ORDER BY id DESC LIMIT 20`, work{26_000, 12_000, 6}},
 	{"SELECT count(*) FROM orders WHERE NOT (user_id <> 7 OR total IS NULL)", work{20, 10, 1}},
+	{"SELECT count(*) FROM orders o LEFT JOIN items i ON false WHERE (o.user_id = 7) = true", work{20, 20, 2}},
+	{"SELECT rank() OVER w, lead(o.id) OVER w FROM orders o JOIN items i ON i.order_id = o.id WINDOW w AS (ORDER BY i.id DESC) LIMIT 20", work{400, 400, 3}},
 	{"SELECT count(*) FROM orders WHERE 1 = 0", work{0, 10, 1}},
 	{"SELECT count(*) FROM items WHERE order_id NOT IN (SELECT id FROM orders WHERE total > 800)", work{30_000, 2100, 2}},
 	{"SELECT count(*) FROM orders WHERE user_id NOT IN (SELECT order_id FROM items WHERE product_id < 20)", work{12_100, 2100, 3}},

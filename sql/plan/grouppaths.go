@@ -229,6 +229,8 @@ func (s *search) window(n *WindowAgg, want demand) path {
 	p := s.firstOf(n.Input, below)
 	early := below.few(p.rows)
 	switch {
+	case below.bound != nil && !p.remote() && p.sorted == len(below.order): // nothing else would end its input
+		p.node = firstRows(p.node, below.order, below.bound)
 	case below.bound != nil:
 		p = s.enforce(p, below)
 	case !early && p.remote():

@@ -15,6 +15,10 @@ func withoutNot(cond Expr) Expr {
 		return mapArgs(c, withoutNot)
 	case *Not:
 		return negated(c.Arg)
+	case *Call: // (a = 1) = true; a column = true stays, for its index
+		if inner, ok := truth(c).(*Call); ok && c.Op == "=" && opposite[inner.Op] != "" && slices.Contains(c.Args, Expr(inner)) {
+			return inner
+		}
 	}
 	return cond
 }

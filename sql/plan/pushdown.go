@@ -148,7 +148,10 @@ func pushJoin(w *budget, n *Join, above []Expr) Node {
 	width := len(n.Left.Cols())
 	total := width + len(n.Right.Cols())
 	onLeft := func(e Expr) bool { return readsBetween(e, 0, width) && !fixed(e) }
-	onRight := func(e Expr) bool { return readsBetween(e, width, total) && !fixed(e) && readsColumn(e) }
+	onRight := func(e Expr) bool {
+		c, constant := e.(*Const)
+		return readsBetween(e, width, total) && !fixed(e) && (readsColumn(e) || constant && !c.Value.IsTrue())
+	}
 	on := n.conditions()
 	j.Keys, j.Cond = nil, nil
 	if j.Kind == InnerJoin {

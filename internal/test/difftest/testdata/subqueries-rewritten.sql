@@ -34,6 +34,11 @@ SELECT id FROM a WHERE NOT (x <> 4 OR s IS NULL);
 SELECT id FROM a WHERE NOT (x < 2 AND NOT n >= 1);
 SELECT id FROM a WHERE NOT ((x, s) IS NULL) AND NOT (x::float8 > 'NaN');
 SELECT id FROM a WHERE NOT (x = 1 OR EXISTS (SELECT FROM b WHERE m = n) OR n IN (SELECT y FROM b WHERE id = 1));
+SELECT id FROM a WHERE (x = 4) = true OR NOT ((n = 3) = true);
+SELECT a.id, b.id FROM a LEFT JOIN b ON false;
+SELECT a.id, b.id FROM a RIGHT JOIN b ON a.id = b.id WHERE false;
+SELECT a.id, b.id FROM a FULL JOIN b ON false;
+SELECT id FROM a WHERE NOT EXISTS (SELECT FROM b WHERE m = n AND NULL);
 
 -- LATERAL as a plain join
 SELECT a.id, l.* FROM a JOIN LATERAL (SELECT t, 7 seven FROM b WHERE y = a.x) l ON true;
