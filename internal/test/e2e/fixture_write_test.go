@@ -65,7 +65,7 @@ func TestWriteFixture(t *testing.T) {
 	}
 }
 
-// populate starts an empty deployment and fills it. It leaves a prepared transaction and, in a
+// populate starts an empty deployment and fills it. It leaves a prepared transaction with staged parts and, in a
 // cluster, border copies, a dropped range, a paused change of placement, and a reshard that waits for
 // that transaction.
 func populate(t *testing.T, d deployment) {
@@ -93,6 +93,7 @@ func populate(t *testing.T, d deployment) {
 		UPDATE pending SET v = 'prepared' WHERE id <= 10;
 		DELETE FROM pending WHERE id = 20;
 		INSERT INTO pending VALUES (21, 'prepared');
+		INSERT INTO staged SELECT generate_series(1, 5000);
 		PREPARE TRANSACTION 'unfinished'`, "-v", "ON_ERROR_STOP=1")
 	if isCluster {
 		s.do("add", "3")
