@@ -207,17 +207,25 @@ func (r *historyRun) startSource(t *testing.T) {
 		r.shards = 2
 	}
 	var addr string
+	var spillBytes int64
+	if r.InParts {
+		spillBytes = 512
+	}
 	if r.Has(histories.Region) {
 		r.regions = newRegions(t, true)
+		r.regions.spillBytes = spillBytes
 		trunk := r.regions.start("trunk", r.shards, 0)
 		r.regions.start("other", 0, 0)
 		r.regions.settle()
 		r.pair, addr = trunk.pair, trunk.addr
-	} else if r.pair = newPair(t); r.Sharded {
-		r.sharded(r.shards)
-		addr = r.front.addr
 	} else {
-		addr = r.alone()
+		r.pair = newPair(t)
+		if r.options.world.TxSpillBytes = spillBytes; r.Sharded {
+			r.sharded(r.shards)
+			addr = r.front.addr
+		} else {
+			addr = r.alone()
+		}
 	}
 	r.conn, r.url = inDatabase(t, r.connect(addr), "heliosdb"), conninfo(addr)
 }

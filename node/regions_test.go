@@ -29,6 +29,8 @@ import (
 
 // testRegions are regions in one process, on a network that a test can cut.
 type testRegions struct {
+	spillBytes int64 // of the shards' transactions; 0 for the default
+
 	t      *testing.T
 	manual bool // the test takes the agents' steps
 	secret string
@@ -68,6 +70,7 @@ func (g *testRegions) start(name string, shards cluster.ShardID, skew time.Durat
 	}
 	w := &r.options.world
 	w.Wall = func() int64 { return time.Now().Add(skew).UnixMilli() }
+	w.TxSpillBytes = g.spillBytes
 	for id := range shards {
 		r.startShard(id + 1)
 	}

@@ -66,7 +66,7 @@ func Generate(seed uint64, followers ...Follower) History {
 	if len(followers) == 0 {
 		followers = combinations[seed%uint64(len(combinations))]
 	}
-	h := History{Seed: seed, Followers: followers}
+	h := History{Seed: seed, InParts: seed%3 == 1, Followers: followers}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), h: &h, nextID: 1, parity: -1, vectors: !h.Has(Migration)}
 	h.Sharded = g.IntN(4) > 0
 	for range 3 {

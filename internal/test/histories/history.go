@@ -13,6 +13,7 @@ import (
 type History struct {
 	Seed      uint64
 	Sharded   bool // otherwise the source is a standalone server
+	InParts   bool // the source treats a transaction of a few rows as larger than memory
 	Followers []Follower
 	Setup     []string // creates and fills the first tables, before the followers start
 	Steps     []Step
@@ -60,7 +61,7 @@ type Step struct {
 
 func (h History) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d, sharded %t, followers %v\n", h.Seed, h.Sharded, h.Followers)
+	fmt.Fprintf(&b, "seed %d, sharded %t, in parts %t, followers %v\n", h.Seed, h.Sharded, h.InParts, h.Followers)
 	for _, text := range h.Setup {
 		fmt.Fprintf(&b, "setup: %s\n", text)
 	}
