@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"io"
+	"io/fs"
 	"iter"
 	"log/slog"
 
@@ -250,6 +251,18 @@ func (u unsynced) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 func (u unsynced) OpenDir(name string) (vfs.File, error) {
 	f, err := u.FS.OpenDir(name)
 	return unsyncedFile{f}, err
+}
+
+// Link moves a table that Pebble ingests, since nobody needs its old name. The Link of Pebble's
+// in-memory file system can deadlock with a simulated crash.
+func (u unsynced) Link(old, name string) error { return u.FS.Rename(old, name) }
+
+// Remove accepts a name that Link has moved.
+func (u unsynced) Remove(name string) error {
+	if err := u.FS.Remove(name); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // Lock does nothing: nobody else knows the directory.
