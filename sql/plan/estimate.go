@@ -44,6 +44,7 @@ type estimator struct {
 	cat    *catalog.Catalog
 	budget *budget
 	avoid  Avoid
+	sizes  sizeClasses
 	parts  InOrderer // may be nil
 	known  map[Node]Estimate
 	bound  map[*catalog.Relation][]boundIndex
@@ -336,6 +337,7 @@ func (e *estimator) sorted(in Estimate, bound float64) Estimate {
 
 func (e *estimator) limit(n *Limit) Estimate {
 	in := e.node(n.Input)
+	n = e.sizes.assumed(n)
 	k, ok := assumedCount(limitBound(n)).(*Const)
 	if n.Count == nil || !ok || k.Value.IsNull() {
 		return in

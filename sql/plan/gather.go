@@ -134,6 +134,7 @@ type Query struct {
 	// is, chooses again.
 	normal *normalized
 
+	sizes       sizeClasses            // of a specialized query
 	specializer *specializer           // see Pruned
 	variants    *variants              // likewise
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded

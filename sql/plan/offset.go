@@ -11,9 +11,10 @@ const offsetMin = 100
 
 // keysFirst returns a plan for a page of one table that sorts and skips only primary keys, which an index
 // may have, and then looks up the rows of the page. It returns nil if that does not apply.
-func keysFirst(w *budget, n *Limit) Node {
+func keysFirst(w *budget, n *Limit, sizes sizeClasses) Node {
 	sort, ok := n.Input.(*Sort)
-	if _, known := n.Offset.(*Const); !ok || !known || rowCount(n.Offset, 0) < offsetMin || n.Count == nil || len(n.Ties) > 0 {
+	offset := sizes.assumed(n).Offset
+	if _, known := offset.(*Const); !ok || !known || rowCount(offset, 0) < offsetMin || n.Count == nil || len(n.Ties) > 0 {
 		return nil
 	}
 	scan, ok := belowProjects(sort.Input).(*Scan)
@@ -67,7 +68,7 @@ func (s *search) deferring(n *Limit) Node {
 	if sort, ok := n.Input.(*Sort); !ok || s.keyPages[n.Offset] || s.avoid.IndexScan || s.avoid.NestLoop || !s.analyzed(sort) {
 		return nil
 	}
-	out := keysFirst(s.budget, n)
+	out := keysFirst(s.budget, n, s.sizes)
 	if out != nil {
 		put(&s.keyPages, n.Offset, true)
 	}

@@ -33,6 +33,7 @@ type searchOptions struct {
 	inOrder InOrderer
 	avoid   Avoid
 	cursor  bool
+	sizes   sizeClasses
 }
 
 // normalized is a plan before the search, with what the search needs.
@@ -43,7 +44,7 @@ type normalized struct {
 
 // choose sets the plan of a query.
 func (q *Query) choose(root Node, env Env, w *budget) {
-	o := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor}
+	o := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: q.sizes}
 	if q.Root = choosePaths(root, env.Catalog, w, o); !o.spread {
 		o.spread, o.inOrder = true, nil
 		q.normal = &normalized{root, q.Root, o}
@@ -61,7 +62,7 @@ func (q *Query) routerRoot(cat *catalog.Catalog, w *budget) Node {
 // choosePaths returns the plan to run for a normalized one. A router's plan still has to be distributed.
 func choosePaths(root Node, cat *catalog.Catalog, w *budget, o searchOptions) Node {
 	s := &search{estimator: newEstimator(cat), spread: o.spread, inOrder: o.inOrder}
-	s.avoid, s.budget = o.avoid, w
+	s.avoid, s.budget, s.sizes = o.avoid, w, o.sizes
 	if o.spread {
 		s.inOrder = shardOrder
 	}
@@ -398,7 +399,7 @@ func (s *search) sort(n *Sort, want demand) path {
 	return p
 }
 
-// unknownLimit is the number of rows assumed for a LIMIT or OFFSET that is computed at run time.
+// unknownLimit is the number of rows assumed for a LIMIT or OFFSET that has no size class.
 const unknownLimit = 100
 
 // rowCount estimates an argument of LIMIT or OFFSET; none is the value of NULL and nil.
@@ -419,7 +420,8 @@ func (s *search) limit(n *Limit, want demand) path {
 		p.node = n.over(p.node)
 		return p
 	}
-	count, skipped := rowCount(assumedCount(n.Count), allRows.rows), rowCount(n.Offset, 0)
+	sized := s.sizes.assumed(n)
+	count, skipped := rowCount(assumedCount(sized.Count), allRows.rows), rowCount(sized.Offset, 0)
 	own := demand{rows: count + skipped}
 	bounded := n.Count != nil && !fixed(n.Count) && !fixed(n.Offset)
 	if bounded && len(n.Ties) == 0 {

@@ -18,6 +18,7 @@ type specializer struct {
 	binder   binder // without a session's context
 	query    Query  // before optimization
 	deciding []Expr
+	sizes    []Expr // see pageArguments
 
 	mu struct {
 		sync.Mutex
@@ -37,8 +38,8 @@ func (b *binder) completeGeneric(q *Query) error {
 	if b.volatile || !readsTable(q.Root) { // a volatile function may change a setting that a switch reads
 		return b.completeAny(q)
 	}
-	deciding := switchesOf(q.Root)
-	if len(deciding) == 0 && len(q.ParamTypes) == 0 {
+	deciding, sizes := switchesOf(q.Root), pageArguments(q.Root)
+	if len(deciding)+len(sizes) == 0 && len(q.ParamTypes) == 0 {
 		return b.completeAny(q)
 	}
 	bound, before := *q, b.detached()
@@ -46,8 +47,11 @@ func (b *binder) completeGeneric(q *Query) error {
 	if err := b.completeAny(q); err != nil || q.brief {
 		return err
 	}
-	if deciding = append(deciding, skewedParameters(b.env.Catalog, q.Root)...); len(deciding) > 0 {
-		q.specializer = &specializer{binder: before, query: bound, deciding: deciding}
+	if len(sizes) > 0 && searchesNearest(q.Root) {
+		sizes = nil
+	}
+	if deciding = append(deciding, skewedParameters(b.env.Catalog, q.Root)...); len(deciding)+len(sizes) > 0 {
+		q.specializer = &specializer{binder: before, query: bound, deciding: deciding, sizes: sizes}
 	}
 	return nil
 }
@@ -68,17 +72,23 @@ func (b *binder) detached() binder {
 	return c
 }
 
+// variesByExecution reports whether an expression depends on parameters or stable functions alone, and can be
+// computed without running a routine.
+func variesByExecution(e Expr) bool {
+	calls := func(x Expr) bool { c, ok := x.(*Call); return ok && RoutineOf(c.Fn) != nil }
+	varies := func(x Expr) bool {
+		_, param := x.(*Param)
+		c, call := x.(*Call)
+		return param || call && c.Fn.Volatility == 's'
+	}
+	return OneValue(e) && anyExpr(e, varies) && !anyExpr(e, calls)
+}
+
 // switchesOf returns the conditions that select a branch of OR, CASE or COALESCE for all rows alike, in the
 // filters and sort keys of a plan.
 func switchesOf(root Node) (found []Expr) {
 	add := func(e Expr) {
-		calls := func(x Expr) bool { c, ok := x.(*Call); return ok && RoutineOf(c.Fn) != nil }
-		varies := func(x Expr) bool {
-			_, param := x.(*Param)
-			c, call := x.(*Call)
-			return param || call && c.Fn.Volatility == 's'
-		}
-		if len(found) < switchesMax && OneValue(e) && anyExpr(e, varies) && !anyExpr(e, calls) && !slices.ContainsFunc(found, func(x Expr) bool { return Key(x) == Key(e) }) {
+		if len(found) < switchesMax && variesByExecution(e) && !hasKey(found, e) {
 			found = append(found, e)
 		}
 	}
@@ -168,7 +178,7 @@ func skewed(cat *catalog.Catalog, rel *catalog.Relation, col *catalog.Column) bo
 // all, if one cannot be computed: the statement reports that error if it comes to the expression.
 func (s *specializer) specialized(generic *Query, functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
 	var key []byte
-	values := make([]types.Value, len(s.deciding))
+	values := make([]types.Value, len(s.deciding), len(s.deciding)+len(s.sizes))
 	for i, e := range s.deciding {
 		v, err := eval(e)
 		if err != nil {
@@ -178,6 +188,14 @@ func (s *specializer) specialized(generic *Query, functions *builtin.Context, ev
 		if values[i], key = v, types.AppendRow(key, []types.Type{e.Type()}, types.Row{v}); len(key)-before > outcomeMax {
 			return generic, nil
 		}
+	}
+	for _, e := range s.sizes {
+		v, err := eval(e)
+		if err != nil {
+			return generic, nil
+		}
+		values = append(values, sizeClass(v))
+		key = types.AppendRow(key, []types.Type{e.Type()}, values[len(values)-1:])
 	}
 	s.mu.Lock()
 	known := s.mu.plans[string(key)]
@@ -196,6 +214,10 @@ func (s *specializer) specialized(generic *Query, functions *builtin.Context, ev
 	b, q := s.binder, s.query
 	b.env.Builtin = functions.WithLabels(b.env.Catalog)
 	b.budget, q.Root = budget{ctx: b.env.Builtin.Ctx}, given.node(withOwnCTEs(q.Root))
+	q.sizes = make(sizeClasses, len(s.sizes))
+	for i, e := range s.sizes {
+		q.sizes[Key(b.fold(given.expr(e)))] = &Const{values[len(s.deciding)+i], e.Type()}
+	}
 	if err := b.completeAny(&q); err != nil {
 		return nil, err
 	}

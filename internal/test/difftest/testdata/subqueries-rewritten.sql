@@ -122,3 +122,18 @@ PREPARE visible AS SELECT id FROM a WHERE current_setting('app.role') = 'admin' 
 EXECUTE visible;
 SET app.role = 'user';
 EXECUTE visible;
+
+-- LIMIT and OFFSET as parameters: values of one size class share a plan
+PREPARE sized(int, bigint) AS SELECT p.id, q.state FROM big p JOIN big q ON q.id = p.a ORDER BY p.id DESC LIMIT $1 OFFSET $2;
+EXECUTE sized(5, 7);
+EXECUTE sized(6, 8);
+EXECUTE sized(0, 0);
+EXECUTE sized(NULL, 2492);
+EXECUTE sized(2, NULL);
+EXECUTE sized(2147483647, 9223372036854775807);
+EXECUTE sized(-1, 0);
+EXECUTE sized(1, -1);
+PREPARE numbered(int, int) AS SELECT id, state FROM big ORDER BY a, id LIMIT 6 / $1 OFFSET ($2 - 1) * $1;
+EXECUTE numbered(3, 400);
+EXECUTE numbered(3, 401);
+EXECUTE numbered(0, 1);

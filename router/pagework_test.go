@@ -1,0 +1,52 @@
+package router_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/heliosdb/helios/internal/test/shop"
+)
+
+// shopOnThreeShards returns a client of a counting cluster with 1,000 users, 10,000 orders and 20,000 items.
+func shopOnThreeShards(t *testing.T) (*world, *client) {
+	w := newWorld(t, 3)
+	w.counts = true
+	c := w.connect(w.newRouter(1))
+	for _, text := range shop.Schema(shop.Placement{}, 1000) {
+		c.must(text)
+	}
+	c.must("SELECT count(*) FROM users, folders WHERE users.id = folders.id") // resolves the load's commits
+	return w, c
+}
+
+// sameWork requires a statement to return the rows of a simpler one, with little more work.
+func sameWork(t *testing.T, w *world, c *client, text, simple string) {
+	t.Helper()
+	want, base := w.workOf(c, simple)
+	got, spent := w.workOf(c, text)
+	t.Logf("%+v against %+v: %s", spent, base, text)
+	if got != want {
+		t.Errorf("%s returns\n%s\nwant\n%s", text, got, want)
+	}
+	if spent.read > 2*base.read+20 || spent.sent > 2*base.sent+20 || spent.trips > base.trips+1 {
+		t.Errorf("%s takes %+v, but %s takes %+v:\n%s", text, spent, simple, base, c.must("EXPLAIN (COSTS OFF) "+text))
+	}
+}
+
+// TestLimitAsParameter runs each prepared page with small and large arguments in turn.
+func TestLimitAsParameter(t *testing.T) {
+	w, c := shopOnThreeShards(t)
+	for _, text := range []string{
+		"SELECT o.id, u.name FROM orders o JOIN users u ON u.id = o.user_id ORDER BY o.created DESC, o.id LIMIT $1 OFFSET $2",
+		"SELECT o.id, i.id FROM orders o JOIN items i ON i.order_id = o.id WHERE i.qty = 2 ORDER BY o.created, i.id LIMIT $1 + 1 OFFSET $2",
+		"SELECT u.id, count(o.id) FROM users u LEFT JOIN orders o ON o.user_id = u.id GROUP BY u.id ORDER BY u.id LIMIT $1 OFFSET $2",
+		"SELECT id, total FROM orders ORDER BY created, id LIMIT $1 OFFSET $2",
+	} {
+		c.must("DEALLOCATE ALL; PREPARE page(int, bigint) AS " + text)
+		for _, args := range [][2]string{{"5", "0"}, {"2000", "0"}, {"6", "NULL"}, {"10", "10"}, {"10", "900"}, {"0", "0"}, {"NULL", "3"}} {
+			literal := strings.NewReplacer("$1", args[0], "$2", args[1]).Replace(text)
+			sameWork(t, w, c, fmt.Sprintf("EXECUTE page(%s, %s)", args[0], args[1]), literal)
+		}
+	}
+}
