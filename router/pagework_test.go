@@ -50,3 +50,23 @@ func TestLimitAsParameter(t *testing.T) {
 		}
 	}
 }
+
+// TestCursorRowBoundsPage compares pages behind a joined row with those behind its values.
+func TestCursorRowBoundsPage(t *testing.T) {
+	w, c := shopOnThreeShards(t)
+	const cursor = "(SELECT created AS at, id AS key FROM orders WHERE id = 5000) c"
+	values := strings.NewReplacer("c.at", "(SELECT created FROM orders WHERE id = 5000)", "c.key", "5000", ", CURSOR", "", "CURSOR, ", "")
+	for _, text := range []string{
+		"SELECT o.id FROM orders o, CURSOR WHERE o.created >= c.at ORDER BY o.created, o.id LIMIT 10 OFFSET 1",
+		"SELECT o.id, c.at FROM CURSOR, orders o WHERE o.id <= c.key ORDER BY o.id DESC LIMIT 10 OFFSET 1",
+		"SELECT o.id FROM orders o, CURSOR WHERE o.created = c.at AND o.id >= c.key OR o.created > c.at ORDER BY o.created, o.id LIMIT 10 OFFSET 1",
+		`SELECT o.id, u.name FROM orders o LEFT JOIN users u ON u.id = o.user_id, CURSOR
+			WHERE (o.created, o.id) < (c.at, c.key) ORDER BY o.created DESC, o.id DESC LIMIT 10`,
+	} {
+		joined := strings.Replace(text, "CURSOR", cursor, 1)
+		sameWork(t, w, c, joined, values.Replace(text))
+		if _, spent := w.workOf(c, joined); spent.read > 400 {
+			t.Errorf("%s takes %+v:\n%s", joined, spent, c.must("EXPLAIN "+joined))
+		}
+	}
+}

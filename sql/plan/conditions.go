@@ -266,7 +266,7 @@ func uniqueOn(n Node, columns []int) bool {
 	switch n := n.(type) {
 	case *Scan:
 		return n.uniqueOn(has)
-	case *Filter, *Sort, *Limit:
+	case *Filter, *Sort, *Limit, *barrier:
 		return uniqueOn(n.Inputs()[0], columns)
 	case *Project:
 		var below []int

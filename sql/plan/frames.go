@@ -134,9 +134,12 @@ func (p part) takes(list ...Expr) bool {
 // harmless tells whether an expression over a row and its frame can be evaluated without an error.
 func harmless(e Expr) bool {
 	if !readsColumn(e) {
-		switch unrelabel(e).(type) {
+		switch x := unrelabel(e).(type) {
 		case *Const, *Param, *InitValue:
 			return true
+		case *Field:
+			_, known := x.Arg.(*InitValue)
+			return known
 		case *Outer:
 			return listable(e.Type().OID)
 		}

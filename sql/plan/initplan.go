@@ -53,6 +53,7 @@ type lifter struct {
 	plans []*SubPlan
 	rows  map[int]Expr // by their number, those that several columns of a SET read
 	locks bool         // a sub-plan may lock the rows that it finds
+	joins bool         // sides of joins may become values: the statement writes and locks no rows
 }
 
 // lift puts values in the place of sub-plans that need to run only once. Where no table
@@ -64,7 +65,12 @@ func (l *lifter) lift(n Node) Node {
 	n = withInputs(n, l.lift)
 	n = mapSubPlans(n, l.lift)
 	if f, ok := n.(*Filter); ok && readsTable(n) {
+		if l.joins {
+			f = &Filter{l.singleRows(f.Input, conjuncts(f.Cond)), f.Cond}
+		}
 		n = &Filter{f.Input, l.condition(f.Input, f.Cond)}
+	} else if l.joins {
+		n = l.singleRows(n, nil)
 	}
 	switch n.(type) {
 	case *Filter, *Project, *Sort, *Limit, *Aggregate, *Join, *Update, *Delete:

@@ -13,7 +13,7 @@ import (
 func (b *binder) normalize(root Node) Node {
 	root = b.foldNode(root)
 	root = inlineCTEs(root)
-	l := &lifter{b: b}
+	l := &lifter{b: b, joins: readOnly(root)}
 	root = b.rewrite(l.lift(rewriteTextSearch(l, root)))
 	if len(l.plans) == 0 {
 		return root

@@ -137,3 +137,29 @@ PREPARE numbered(int, int) AS SELECT id, state FROM big ORDER BY a, id LIMIT 6 /
 EXECUTE numbered(3, 400);
 EXECUTE numbered(3, 401);
 EXECUTE numbered(0, 1);
+
+-- a joined row that bounds the other side: present, missing, with NULLs, or not single
+PREPARE behind(int) AS SELECT big.id, c.* FROM big, (SELECT a AS ca, id AS ci FROM big WHERE id = $1) c
+  WHERE big.a = c.ca AND big.id >= c.ci OR big.a > c.ca ORDER BY big.a, big.id LIMIT 4 OFFSET 1;
+EXECUTE behind(1507);
+EXECUTE behind(2499);
+EXECUTE behind(0);
+EXECUTE behind(NULL);
+PREPARE nullable(int) AS SELECT a.id, c.y, c FROM (SELECT y FROM b WHERE id = $1) c JOIN a ON a.x >= c.y OR c.y IS NULL ORDER BY a.id;
+EXECUTE nullable(2);
+EXECUTE nullable(3);
+EXECUTE nullable(9);
+SELECT count(*) FROM a, (SELECT y FROM b WHERE id = 9) c WHERE a.x > coalesce(c.y, 0);
+SELECT count(*) FROM a, (SELECT y FROM b WHERE id = 9) c WHERE a.x > 1 / coalesce(c.y, 0);
+SELECT a.id, c.y FROM a, (SELECT y FROM b WHERE m = 2) c WHERE a.x >= c.y OR c.y IS NULL ORDER BY 1, 2;
+SELECT a.id, c.y FROM a, (SELECT y FROM b WHERE id IN (1, 3)) c WHERE a.x >= c.y ORDER BY 1, 2;
+SELECT a.id, c.m FROM a, (SELECT m FROM b ORDER BY m FETCH FIRST 1 ROW WITH TIES) c WHERE a.n > c.m ORDER BY 1;
+SELECT a.id, c.m FROM a, (SELECT m FROM b ORDER BY m LIMIT 1 OFFSET 2) c WHERE a.n > c.m ORDER BY 1;
+SELECT a.id, c.* FROM a, (SELECT min(m), avg(m), 'x' AS tag FROM b) c WHERE a.n > c.min ORDER BY 1;
+SELECT a.id, c.y FROM a LEFT JOIN (SELECT y FROM b WHERE id = 3) c ON a.x >= c.y ORDER BY 1;
+SELECT b.id, s.* FROM b LEFT JOIN (SELECT a.id, c.y FROM a, (SELECT y FROM b WHERE id = 3) c WHERE a.x >= c.y) s ON s.id = b.id ORDER BY 1;
+SELECT a.id, b.id FROM a, (SELECT m FROM b WHERE t = 'q') lo, (SELECT m FROM b WHERE id = 4) hi, b WHERE a.n > lo.m AND a.n < hi.m AND b.id = a.id ORDER BY 1;
+SELECT id, (SELECT count(*) FROM a, (SELECT m FROM b WHERE id = o.id) c WHERE a.n > c.m) FROM b o ORDER BY 1;
+SELECT id, (SELECT count(*) FROM a, (SELECT m FROM b WHERE id = 1) c WHERE a.n > c.m AND a.id > o.id) FROM b o ORDER BY 1;
+SELECT c.m, count(*) FROM a, (SELECT m FROM b WHERE id = 1) c WHERE a.n >= c.m GROUP BY ROLLUP (c.m) ORDER BY 1;
+SELECT a.id FROM a, (SELECT m FROM b WHERE id = 1) c WHERE a.n >= c.m ORDER BY 1 FOR UPDATE;
