@@ -70,3 +70,24 @@ func TestCursorRowBoundsPage(t *testing.T) {
 		}
 	}
 }
+
+// TestMaterializedCTEStopsEarly bounds the rows read for the first rows of a CTE.
+func TestMaterializedCTEStopsEarly(t *testing.T) {
+	w, c := shopOnThreeShards(t)
+	for text, want := range map[string]string{
+		"WITH c AS MATERIALIZED (SELECT id FROM orders ORDER BY id) SELECT * FROM c LIMIT 3":                                         "1\n2\n3\n",
+		"WITH c AS MATERIALIZED (SELECT id FROM orders) SELECT count(*) FROM (TABLE c LIMIT 3) s":                                    "3\n",
+		"WITH c AS (SELECT id FROM orders ORDER BY id) (TABLE c LIMIT 1) UNION ALL (TABLE c LIMIT 2 OFFSET 20)":                      "1\n21\n22\n",
+		"WITH c AS MATERIALIZED (SELECT id FROM orders ORDER BY id), d AS MATERIALIZED (SELECT -id FROM c) TABLE d LIMIT 2":          "-1\n-2\n",
+		"WITH c AS MATERIALIZED (SELECT i.id FROM items i JOIN orders o ON o.id = i.order_id ORDER BY i.id) SELECT * FROM c LIMIT 2": "2\n3\n",
+	} {
+		if got, spent := w.workOf(c, text); got != want || spent.read > 600 {
+			t.Errorf("%s takes %+v for\n%s%s", text, spent, got, c.must("EXPLAIN "+text))
+		}
+	}
+	c.must("BEGIN; DECLARE c CURSOR FOR WITH c AS MATERIALIZED (SELECT id FROM orders ORDER BY id) SELECT * FROM c WHERE id + 0 > 0 LIMIT 2000")
+	c.must("FETCH 1 FROM c; DELETE FROM orders WHERE id BETWEEN 1990 AND 2010; MOVE 1998 IN c")
+	if got := c.must("FETCH 1 FROM c"); got != "2000\n" {
+		t.Errorf("after a later DELETE, the last row of the cursor is %q", got)
+	}
+}

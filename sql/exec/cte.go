@@ -13,8 +13,9 @@ type cteFrame struct {
 	scope
 	up         *cteFrame
 	env        *Env                 // of the With
-	rows       map[*plan.CTE]*Spool // nil for one that nobody has read yet, and for recursive ones
+	rows       map[*plan.CTE]*Spool // nil for one that nobody has read yet, and for recursive and lazy ones
 	recursions map[*plan.CTE]*recursion
+	lazy       map[*plan.CTE]*lazyCTE
 }
 
 // workFrame is the table that a recursive expression's WorkScans read.
@@ -52,6 +53,9 @@ func (env *Env) openWith(n *plan.With) (Rows, error) {
 
 func (f *cteFrame) close() error {
 	err := f.end(f.env.run)
+	for _, l := range f.lazy {
+		err = errors.Join(err, l.close())
+	}
 	for _, rows := range f.rows {
 		if rows != nil {
 			err = errors.Join(err, rows.Close())
@@ -106,6 +110,13 @@ func (env *Env) openCTE(n *plan.CTEScan) (Rows, error) {
 				return nil, err
 			}
 			return &recursiveRows{r: r}, nil
+		}
+		if n.CTE.Lazy {
+			l, err := env.lazyCTE(n.CTE)
+			if err != nil {
+				return nil, err
+			}
+			return &lazyRows{cte: l}, nil
 		}
 		rows, err := env.cteRows(ctx, n.CTE)
 		if err != nil {

@@ -113,7 +113,8 @@ type CTE struct {
 	All          bool
 	Materialized string // "", "yes", "no" as written
 	Columns      []Col
-	internal     int // the last ones are found by name alone
+	Lazy         bool // its rows are computed only as far as they are read
+	internal     int  // the last ones are found by name alone
 	refs         int
 }
 

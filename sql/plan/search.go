@@ -16,6 +16,7 @@ import (
 // does. A wrong guess about order or location therefore costs time, but no correctness.
 type search struct {
 	*estimator
+	root    Node      // the normalized statement
 	spread  bool      // the plan is a router's: rows on the shards have to travel
 	inOrder InOrderer // nil: no scan delivers an order
 
@@ -23,8 +24,9 @@ type search struct {
 	plans    map[Node]path // of subqueries, by their normalized plan
 	costs    map[Node]float64
 	ctes     map[*CTE]*CTE
-	keyPages map[Expr]bool // the OFFSETs for which keysFirst has been tried
-	lookups  int           // depth of the batched lookups that are being planned
+	cteRows  map[*CTEScan]float64 // wanted by the readers that stop early
+	keyPages map[Expr]bool        // the OFFSETs for which keysFirst has been tried
+	lookups  int                  // depth of the batched lookups that are being planned
 }
 
 // searchOptions are the parts of an Env that the search depends on.
@@ -61,7 +63,7 @@ func (q *Query) routerRoot(cat *catalog.Catalog, w *budget) Node {
 
 // choosePaths returns the plan to run for a normalized one. A router's plan still has to be distributed.
 func choosePaths(root Node, cat *catalog.Catalog, w *budget, o searchOptions) Node {
-	s := &search{estimator: newEstimator(cat), spread: o.spread, inOrder: o.inOrder}
+	s := &search{estimator: newEstimator(cat), root: root, spread: o.spread, inOrder: o.inOrder}
 	s.avoid, s.budget, s.sizes = o.avoid, w, o.sizes
 	if o.spread {
 		s.inOrder = shardOrder
@@ -174,8 +176,7 @@ func (s *search) operator(n Node, want demand) path {
 	case *With:
 		return s.with(n, want)
 	case *CTEScan:
-		x := s.node(n)
-		return local(&CTEScan{s.cte(n.CTE), n.Alias, n.Columns}, x.Rows, 0, x.Total)
+		return s.cteScan(n, want)
 	case *WorkScan:
 		x := s.node(n)
 		return local(&WorkScan{s.cte(n.CTE), n.Alias, n.Columns}, x.Rows, 0, x.Total)
@@ -235,30 +236,6 @@ func (s *search) rowCost(list ...Expr) (cost float64) {
 		})
 	}
 	return cost
-}
-
-// cte returns the plan's own copy of a common table expression.
-func (s *search) cte(c *CTE) *CTE {
-	if own, ok := s.ctes[c]; ok {
-		return own
-	}
-	own := new(*c)
-	put(&s.ctes, c, own)
-	own.Plan = s.best(c.Plan, allRows).node
-	if c.Recursive != nil {
-		own.Recursive = s.best(c.Recursive, allRows).node
-	}
-	return own
-}
-
-func (s *search) with(n *With, want demand) path {
-	out := &With{}
-	for _, c := range n.CTEs {
-		out.CTEs = append(out.CTEs, s.cte(c))
-	}
-	p := s.pull(s.best(n.Body, want), want)
-	out.Body, p.node = p.node, out
-	return p
 }
 
 // unordered returns the demand on the input of an operator that calls volatile functions: it must see
