@@ -65,8 +65,10 @@ func TestCursorRowBoundsPage(t *testing.T) {
 	} {
 		joined := strings.Replace(text, "CURSOR", cursor, 1)
 		sameWork(t, w, c, joined, values.Replace(text))
-		if _, spent := w.workOf(c, joined); spent.read > 400 {
-			t.Errorf("%s takes %+v:\n%s", joined, spent, c.must("EXPLAIN "+joined))
+		for _, text := range []string{joined, values.Replace(text)} {
+			if _, spent := w.workOf(c, text); spent.read > 400 {
+				t.Errorf("%s takes %+v:\n%s", text, spent, c.must("EXPLAIN "+text))
+			}
 		}
 	}
 }

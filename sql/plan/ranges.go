@@ -32,6 +32,55 @@ func (t terms) addOr(s *Scan, or *Or) {
 	}
 }
 
+// armsMax is how many arms of an OR addOutermost searches for an inequality: each one is compared with all arms.
+const armsMax = 8
+
+// addOutermost is addOr for arms whose values differ and are unknown, as in a > $1 OR a = $2 AND b > $3, where
+// a client binds one value twice. The bound is the least or greatest of them; an arm with NULL passes no row.
+// The values may be far apart, so this range only spares an ordered scan the rows before its first.
+func (t terms) addOutermost(s *Scan, or *Or) {
+	for _, arm := range or.Args[:min(len(or.Args), armsMax)] {
+		for _, c := range conjuncts(arm) {
+			e, ok := c.(*Call)
+			if !ok {
+				continue
+			}
+			num, op, value, ok := t.compared(s, e)
+			if !ok || above(op) == below(op) {
+				continue
+			}
+			bounds, side := t.high, below
+			if above(op) {
+				bounds, side = t.low, above
+			}
+			if bounds[num] != nil {
+				continue
+			}
+			if values := t.armValues(s, or, num, side, value.Type().OID); values != nil {
+				bounds[num] = &Bound{&MinMax{above(op), values, types.T(value.Type().OID)}, true, implicit(e)}
+			}
+		}
+	}
+}
+
+// armValues returns for each arm of an OR an unknown value of a type that bounds a column on one side, or nil.
+func (t terms) armValues(s *Scan, or *Or, num int16, side func(op string) bool, typ types.OID) (values []Expr) {
+	for i, arm := range or.Args {
+		for _, c := range conjuncts(arm) {
+			if e, ok := c.(*Call); ok && len(values) == i {
+				n, op, v, ok := t.compared(s, e)
+				if _, known := v.(*Const); ok && n == num && side(op) && !known && harmless(v) && v.Type().OID == typ {
+					values = append(values, v)
+				}
+			}
+		}
+		if len(values) == i {
+			return nil
+		}
+	}
+	return values
+}
+
 // addLists notes the values that the arms of an OR allow for a column, as those of (a, b) IN ((1, 2),
 // (3, 4)) do. An index is read once for each arm.
 func (t terms) addLists(s *Scan, or *Or) {

@@ -84,6 +84,11 @@ func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
 	indexes := s.indexes(scan.Rel)
 	nums, exprs := scan.numbersOf(indexes)
 	terms := keyTerms(scan, exprs)
+	for _, cond := range conjuncts(scan.Filter) {
+		if or, ok := cond.(*Or); ok {
+			terms.addOutermost(scan, or)
+		}
+	}
 	for i, x := range indexes {
 		part, ok := x.covers(scan)
 		if !ok {

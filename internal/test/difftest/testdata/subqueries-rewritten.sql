@@ -176,3 +176,19 @@ WITH c AS MATERIALIZED (SELECT 1 / (id - 2) FROM big ORDER BY id) SELECT * FROM 
 WITH c AS MATERIALIZED (UPDATE big SET state = 'seen' WHERE id > 1000 RETURNING state) SELECT * FROM c LIMIT 1;
 WITH d AS (DELETE FROM big WHERE id < 3), c AS MATERIALIZED (SELECT id FROM big ORDER BY id) SELECT * FROM c LIMIT 3;
 SELECT state, count(*) FROM big GROUP BY 1 ORDER BY 1;
+
+-- arms of an OR that bound a column by different parameters
+PREPARE upward(int, int, int) AS SELECT a, id FROM big WHERE a = $1 AND id > $2 OR a > $3 ORDER BY a, id LIMIT 4;
+EXECUTE upward(7, 1500, 7);
+EXECUTE upward(7, 1500, 300);
+EXECUTE upward(300, 1500, 7);
+EXECUTE upward(NULL, 1500, 7);
+EXECUTE upward(7, 1500, NULL);
+EXECUTE upward(NULL, NULL, NULL);
+PREPARE downward(int, int, int) AS SELECT a, id FROM big WHERE $3 > a OR a = $1 AND id < $2 ORDER BY a DESC, id DESC LIMIT 4;
+EXECUTE downward(7, 1000, 7);
+EXECUTE downward(300, 1000, 7);
+EXECUTE downward(7, 1000, 300);
+EXECUTE downward(7, 1000, NULL);
+PREPARE apart(int, int) AS SELECT id FROM big WHERE id < $1 OR id > $2 ORDER BY id LIMIT 4;
+EXECUTE apart(5, 2498);
