@@ -302,7 +302,7 @@ func testRecall(t *testing.T, m distance.Metric, base, queries [][]float32) {
 		got := s.route(t, learned, target)
 		t.Logf("target=%.2f recall@10=%.4f cells=%.1f (by distance %d) of 64, rows=%.3f, shape=%v",
 			target, got.recall, got.cells, s.byDistance(t, learned, got.recall), got.rows, coverage.shape)
-		if got.again > 0.025 {
+		if twice := int(got.again*float64(len(queries)) + 0.5); twice > len(queries)/40 {
 			t.Errorf("%.3f of the searches ask twice", got.again)
 		}
 		allowance := 0.005 // sampling error of the queries
