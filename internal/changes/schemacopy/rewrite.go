@@ -72,7 +72,7 @@ func (r *Rules) Rewrite(stmt sql.Statement, forHelios bool) bool {
 		s.Owner = ""
 	case *sql.CreateTable:
 		s.Columns, s.Constraints = keep(s.Columns, w.columnDef), keep(s.Constraints, w.constraint)
-		s.Options = keep(s.Options, w.option)
+		s.Options = keep(catalog.NormalOptions(s.Options), w.option)
 	case *sql.CreateIndex:
 		s.Concurrently, s.Options, s.Include = false, keep(s.Options, w.option), keep(s.Include, w.column)
 		return w.expr(s.Where) && all(s.Keys, func(k *sql.IndexKey) bool { return w.column(&k.Column) && w.expr(k.Expr) })
@@ -237,7 +237,7 @@ func (w rewriter) command(c *sql.AlterCmd) bool {
 	case "drop constraint":
 		c.IfExists = c.IfExists || w.Partial()
 	case "set options", "reset options":
-		c.Options = keep(c.Options, w.option)
+		c.Options = keep(catalog.NormalOptions(c.Options), w.option)
 		return len(c.Options) > 0
 	case "set schema":
 		w.followTable(w.table, pgclient.Name{Schema: c.Name, Name: w.table.Name})

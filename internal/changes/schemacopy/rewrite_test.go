@@ -1,0 +1,34 @@
+package schemacopy
+
+import (
+	"testing"
+
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/sql"
+)
+
+// TestRewritePlacementOptions: a placement option is the same with and without its prefix.
+// PostgreSQL gets none, and Helios gets the destination's column names.
+func TestRewritePlacementOptions(t *testing.T) {
+	for _, c := range []struct{ source, postgres, helios string }{
+		{"ALTER TABLE public.t SET (shard_key = 'a')", "", "ALTER TABLE public.t SET (helios.shard_key = 'b')"},
+		{"ALTER TABLE public.t SET (helios.shard_key = 'a')", "", "ALTER TABLE public.t SET (helios.shard_key = 'b')"},
+		{"ALTER TABLE public.t RESET (retention, fillfactor)", "ALTER TABLE public.t RESET (fillfactor)", "ALTER TABLE public.t RESET (helios.retention, fillfactor)"},
+		{"CREATE TABLE public.u () WITH (strategy = 'reference')", "CREATE TABLE public.u ()", "CREATE TABLE public.u () WITH (helios.strategy = 'reference')"},
+	} {
+		for forHelios, want := range map[bool]string{false: c.postgres, true: c.helios} {
+			parsed, err := sql.Parse(c.source)
+			if err != nil {
+				t.Fatal(err)
+			}
+			rules := Rules{Columns: []ColumnRule{{Table: pgclient.Name{Schema: "public", Name: "t"}, From: "a", To: "b"}}}
+			got := ""
+			if rules.Rewrite(parsed[0].Statement, forHelios) {
+				got = sql.Print(parsed[0].Statement)
+			}
+			if got != want {
+				t.Errorf("%s, for Helios %t: got %q, want %q", c.source, forHelios, got, want)
+			}
+		}
+	}
+}
