@@ -213,7 +213,7 @@ func (s *statement) choose(ctx context.Context) error {
 			return nil
 		}
 	}
-	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.gather && !(changes && skipsLocked(s.q.Root)) {
+	if s.at = max(s.r.Heard(), s.t.s.lastCommit()); s.at != 0 && !s.gather && !(changes && skipsLocked(s.q.Root)) && !(several && searchesInPages(s.q.Root)) {
 		return nil
 	}
 	var err error
@@ -222,6 +222,17 @@ func (s *statement) choose(ctx context.Context) error {
 	}
 	s.mode = shardproto.Pinned
 	return nil
+}
+
+// searchesInPages reports whether a plan is a cursor over a vector index. It needs a snapshot that cannot
+// restart: holding its rows back for a restart would run past the last page, and so read the whole table.
+func searchesInPages(root plan.Node) (found bool) {
+	plan.EachNode(root, func(n plan.Node) bool {
+		pages, ok := n.(*plan.Pages)
+		found = found || ok && pages.Approximate
+		return !found
+	})
+	return found
 }
 
 // chooseFixed is the snapshot of a REPEATABLE READ transaction, gathered once.

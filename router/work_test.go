@@ -345,6 +345,21 @@ func TestDistanceIsAnOrder(t *testing.T) {
 			t.Errorf("%s takes %+v for\n%s%s", text, spent, got, plan)
 		}
 	}
+	for _, from := range []string{
+		"mail s",
+		"mail s JOIN owner o ON o.id = s.owner WHERE o.team > 0",
+		"mail s WHERE EXISTS (SELECT FROM owner o WHERE o.id = s.owner AND o.team > 0)",
+		"(TABLE mail UNION ALL TABLE memo) s",
+	} {
+		declare := "BEGIN; DECLARE c CURSOR FOR SELECT s.id FROM " + from + " ORDER BY e <-> '[1,2,3]', s.id; "
+		first, all := declare+"FETCH 8 FROM c; COMMIT", declare+"FETCH ALL FROM c; COMMIT"
+		if got, spent := w.workOf(c, first); got != plain.must(first) || spent.sent > 2000 {
+			t.Errorf("a cursor over %s takes %+v for\n%s%s", from, spent, got, c.must("EXPLAIN "+declare[len("BEGIN; "):]))
+		}
+		if c.must(all) != plain.must(all) {
+			t.Errorf("a cursor over %s returns other rows than a sort", from)
+		}
+	}
 }
 
 // TestLookupInColumnOfFewValues has shards find the partners of one row, among few distinct values.

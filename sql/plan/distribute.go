@@ -382,6 +382,7 @@ func placed(s *Scan) part {
 }
 
 // pages runs each page on the shards. If they cannot, each would read all rows, so only Rest remains.
+// The pages of a vector search limit their own scans, wherever their joins run.
 func (d *distributor) pages(n *Pages) part {
 	if n.Tentative {
 		return d.inRouter(n)
@@ -390,7 +391,7 @@ func (d *distributor) pages(n *Pages) part {
 	if s, ok := source.(*Sort); ok {
 		source = s.Input
 	}
-	if !d.siteOf(source).remote() {
+	if !n.Approximate && !d.siteOf(source).remote() {
 		return d.part(n.Rest)
 	}
 	out := d.inRouter(n)

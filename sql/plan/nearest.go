@@ -27,7 +27,7 @@ func (e *estimator) nearest(scan *Scan, keys []SortKey, count Expr) *Scan {
 }
 
 // cursorPages are the sizes of the searches that feed a cursor.
-var cursorPages = []int64{128, 1024}
+var cursorPages = []int64{128, WidenedMost}
 
 // cursor returns the plan of a cursor. One in the order of a distance reads a vector index page by page.
 func (s *search) cursor(n Node) Node {
@@ -42,7 +42,7 @@ func (s *search) cursor(n Node) Node {
 	case *Project:
 		return withInputs(s.subPlans(n), s.cursor)
 	case *Sort:
-		if !isScan(n.Input) || !replayable(n.Input) {
+		if s.searched(n.Input, n.Keys[0], true) == nil || !replayable(n.Input) {
 			break
 		}
 		out := &Pages{Sizes: cursorPages, Rest: s.best(n, allRows).node, Keys: n.Keys, Approximate: true}
