@@ -70,6 +70,28 @@ func TestWriteBesideConversion(t *testing.T) {
 	})
 }
 
+// TestDropKeyUnderOtherPlacements is a shrunk history: regions that place a table differently must still
+// give it the same hidden key, or deletes and updates find no row.
+func TestDropKeyUnderOtherPlacements(t *testing.T) {
+	t.Parallel()
+	step := func(text string) histories.Step { return histories.Step{Kind: histories.SQL, Text: text} }
+	runHistory(t, startPostgres(t).Config(), histories.History{
+		Sharded:   true,
+		Followers: []histories.Follower{histories.Region},
+		Setup:     []string{"CREATE TABLE t (id int CONSTRAINT k PRIMARY KEY, s serial, n int)", "INSERT INTO t (id, n) SELECT i, i FROM generate_series(1, 20) i"},
+		Steps: []histories.Step{
+			{Kind: histories.Placement, Text: "ALTER TABLE t SET (strategy = 'range', shard_key = 'id', split_at = '10')"},
+			{Kind: histories.Placement, Text: "CALL helios.alter_placement('t', $$strategy = 'hash', shard_key = 'n'$$)"},
+			step("ALTER TABLE t DROP CONSTRAINT k"),
+			{
+				Kind: histories.Concurrent, Text: string(histories.Region),
+				First:  []histories.Step{step("DELETE FROM t WHERE id = 1"), step("UPDATE t SET n = 0 WHERE id = 2"), step("UPDATE t SET id = 30 WHERE id = 3")},
+				Second: []histories.Step{step("DELETE FROM t WHERE id = 4"), step("UPDATE t SET n = 0 WHERE id = 5"), step("UPDATE t SET id = 60 WHERE id = 6")},
+			},
+		},
+	})
+}
+
 // TestDeleteBesidePartitionBackfill is a shrunk history: filling a new column of a partitioned table
 // is no write, so it must not bring back rows that the other side of a merge has deleted.
 func TestDeleteBesidePartitionBackfill(t *testing.T) {

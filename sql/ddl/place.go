@@ -55,6 +55,8 @@ func (b *builder) hideKey() {
 	switch {
 	case b.hiddenKey != nil:
 		b.rel.PrimaryKey = b.hiddenKey
+	case b.rel.Region.ID != 0 && b.env.Protocol >= protocol.Serializable:
+		b.addRowID(nil) // regions may place the table differently, and must identify its rows alike
 	case p.Strategy == catalog.Hash, p.Strategy == catalog.Range:
 		b.addRowID(p.KeyColumns)
 	case p.Strategy == catalog.Geo:
