@@ -46,6 +46,10 @@ type generator struct {
 	nextID  int
 	parity  int  // of the ids that writes may touch; -1 for all
 	vectors bool // PostgreSQL has a domain in place of the type, which cannot migrate
+
+	// unordered has the tables that got a volatile default in this Concurrent step. A region's insert
+	// computes it on arrival, as if it came second, so a conversion in the step must keep the values.
+	unordered []*table
 }
 
 // combinations are the followers that run together. A subscriber's operator could not repeat the
@@ -121,7 +125,7 @@ func (g *generator) concurrent(f Follower) Step {
 			}
 		}
 	}
-	g.parity = -1
+	g.parity, g.unordered = -1, nil
 	return s
 }
 
@@ -275,7 +279,12 @@ func (g *generator) changeKey(t *table) Step {
 func (g *generator) addColumn(t *table) Step {
 	c := column{g.name("c"), "int"}
 	t.columns = append(t.columns, c)
-	return g.amidWrites(t, define("ALTER TABLE %s ADD %s int%s", t.name, c.name, pick(g, "", " DEFAULT 5", " DEFAULT (random() * 0 + 6)::int")))
+	const volatile = " DEFAULT (random() * 0 + 6)::int"
+	clause := pick(g, "", " DEFAULT 5", volatile)
+	if clause == volatile && g.parity >= 0 && g.h.Has(Region) {
+		g.unordered = append(g.unordered, t)
+	}
+	return g.amidWrites(t, define("ALTER TABLE %s ADD %s int%s", t.name, c.name, clause))
 }
 
 // replaceColumn drops a column, and adds one under the same name or under another.
@@ -305,7 +314,11 @@ func (g *generator) convertColumn(t *table) Step {
 	if c.typ = pick(g, "numeric(12, 2)", "bigint", "text"); c.typ == "text" && g.names%2 == 0 {
 		c.typ = `text COLLATE "en-x-icu"` // its indexes get companions
 	}
-	s := define("ALTER TABLE %s ALTER %s TYPE %s USING %[2]s::numeric + %[4]d", t.name, c.name, c.typ, g.IntN(2))
+	added := g.IntN(2)
+	if slices.Contains(g.unordered, t) {
+		added = 0
+	}
+	s := define("ALTER TABLE %s ALTER %s TYPE %s USING %[2]s::numeric + %[4]d", t.name, c.name, c.typ, added)
 	if t.referenced { // PostgreSQL's subscriber refuses the truncation that such a transaction is published with
 		return s
 	}
