@@ -81,7 +81,7 @@ func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *
 		if st := asked(g); st != nil {
 			return st.String()
 		}
-		return "never executed"
+		return ""
 	}
 	out.Inside = func(g *plan.Gather) string {
 		if st := asked(g); st != nil {

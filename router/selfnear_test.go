@@ -16,6 +16,7 @@ func TestOwnNeighbour(t *testing.T) {
 	c.must("SET helios.recall_target = 0.9999") // so that no row is missed by chance
 	k := r.NewCellKeeper()
 	k.TrainFrom(1000)
+	k.NoRest()
 	after := func(change string) (cells int) {
 		t.Helper()
 		c.must(change + "; ANALYZE v")
