@@ -362,6 +362,23 @@ func TestDistanceIsAnOrder(t *testing.T) {
 	}
 }
 
+// TestCursorOverSparseVectors holds that a cursor also pages through the inverted index of a sparsevec.
+func TestCursorOverSparseVectors(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE TABLE d (id int PRIMARY KEY, s sparsevec(100));
+		INSERT INTO d SELECT i, format('{%s:%s}/100', 1 + i % 100, i)::sparsevec FROM generate_series(1, 3000) i`)
+	c.must("CREATE INDEX ON d USING hnsw (s sparsevec_ip_ops); ANALYZE d")
+	const query = "SELECT id FROM d ORDER BY s <#> '{3:1}/100', id"
+	if plan := c.must("EXPLAIN DECLARE c CURSOR FOR " + query); !strings.Contains(plan, "Paged Scan") {
+		t.Errorf("the cursor sorts all rows:\n%s", plan)
+	}
+	got := c.must("BEGIN; DECLARE c CURSOR FOR " + query + "; FETCH ALL FROM c; COMMIT")
+	if want := c.must(query); !strings.Contains(got, want) {
+		t.Errorf("the cursor returns %.200q, want %.200q", got, want)
+	}
+}
+
 // TestLookupInColumnOfFewValues has shards find the partners of one row, among few distinct values.
 func TestLookupInColumnOfFewValues(t *testing.T) {
 	w := newWorld(t, 3)

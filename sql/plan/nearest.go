@@ -42,7 +42,7 @@ func (s *search) cursor(n Node) Node {
 	case *Project:
 		return withInputs(s.subPlans(n), s.cursor)
 	case *Sort:
-		if s.searched(n.Input, n.Keys[0], true) == nil || !replayable(n.Input) {
+		if !isScan(n.Input) && s.searched(n.Input, n.Keys[0], true) == nil || !replayable(n.Input) {
 			break
 		}
 		out := &Pages{Sizes: cursorPages, Rest: s.best(n, allRows).node, Keys: n.Keys, Approximate: true}
