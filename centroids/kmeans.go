@@ -1,11 +1,11 @@
 package centroids
 
 import (
-	"runtime"
 	"slices"
 	"sync"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // points are rows laid behind each other, padded to whole registers.
@@ -155,9 +155,9 @@ func (cs *centers) update(pts *points) {
 	cs.measureNorms()
 }
 
-// parallel runs work over parts of 0..n-1, one on each processor, and waits.
+// parallel runs work over parts of 0..n-1, on the processors that it may use, and waits.
 func parallel(n int, work func(from, to int)) {
-	workers := min(runtime.GOMAXPROCS(0), n/256+1)
+	workers := throttle.Workers(n/256 + 1)
 	var wg sync.WaitGroup
 	for w := range workers {
 		wg.Go(func() { work(n*w/workers, n*(w+1)/workers) })

@@ -2,11 +2,11 @@ package vectorpart
 
 import (
 	"math"
-	"runtime"
 	"slices"
 	"sync"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // exact searches all rows of a sample.
@@ -40,7 +40,7 @@ func (e *exact) row(i int) []float32 { return e.packed[i*e.stride : (i+1)*e.stri
 // it, nearest first.
 func (e *exact) nearest(from, to, k int) [][]int32 {
 	out := make([][]int32, to-from)
-	workers := min(runtime.GOMAXPROCS(0), len(out)/16+1)
+	workers := throttle.Workers(len(out)/16 + 1)
 	var wg sync.WaitGroup
 	for w := range workers {
 		wg.Go(func() {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/socket"
 )
 
@@ -23,12 +24,7 @@ func watchMachine() (busy func() bool, stop func()) {
 	if os.Getenv("GOMAXPROCS") == "" {
 		share.half = runtime.GOMAXPROCS(0) / 2
 	}
-	look := func(passed time.Duration) {
-		l, ok := meter.read(passed)
-		l.lone = socket.MetLone()
-		if is.Store(l.machine > busyFrom); !ok {
-			return
-		}
+	follow := func(l load) {
 		switch was := share.halved; {
 		case share.follow(l) == was:
 		case was:
@@ -37,13 +33,25 @@ func watchMachine() (busy func() bool, stop func()) {
 			runtime.GOMAXPROCS(share.half)
 		}
 	}
+	look := func(passed time.Duration) {
+		l, ok := meter.read(passed)
+		l.lone = socket.MetLone()
+		if is.Store(l.machine > busyFrom); ok {
+			follow(l)
+		}
+	}
 	var thread sync.WaitGroup
 	quit := make(chan struct{})
 	thread.Go(func() {
-		for began := time.Now(); ; began = time.Now() {
+		began, next, bulk := time.Now(), time.After(loadEvery), throttle.BulkNoted()
+		for {
 			select {
-			case <-time.After(loadEvery):
+			case <-next:
 				look(time.Since(began))
+				began, next, bulk = time.Now(), time.After(loadEvery), throttle.BulkNoted()
+			case <-bulk: // at once, but only once for each load
+				follow(load{bulk: true})
+				bulk = nil
 			case <-quit:
 				return
 			}
@@ -67,6 +75,7 @@ type load struct {
 	own             float64       // processors that this process kept busy
 	late            time.Duration // who slept meanwhile woke up so much too late
 	lone            bool          // one client has had the process to itself
+	bulk            bool          // it runs work behind which short statements would wait for Go's preemption
 }
 
 // processorShare decides whether the runtime gets half of its processors. With more of them than it
@@ -88,7 +97,7 @@ func (s *processorShare) follow(l load) bool {
 	)
 	s.rest = max(s.rest-1, 0)
 	switch {
-	case l.own >= ownMost*float64(s.half), s.halved && l.late > lateMost: // it needs more
+	case l.bulk, l.own >= ownMost*float64(s.half), s.halved && l.late > lateMost: // it needs more
 		s.halved, s.rest = false, restLoads
 	case l.others < othersDown, l.lone:
 		s.halved = false

@@ -37,6 +37,9 @@ func TestProcessorShare(t *testing.T) {
 		{"it fills its half", load{others: 0.5, own: 1.9}, 1, false},
 		{"which is remembered", shared, 9, false},
 		{"for a second", shared, 1, true},
+		{"it runs bulk work", load{bulk: true}, 1, false},
+		{"which is remembered too", shared, 9, false},
+		{"until it has ended", shared, 1, true},
 		{"its goroutines wait", load{others: 0.7, own: 1, late: 15 * time.Millisecond}, 1, false},
 	} {
 		for range step.times {

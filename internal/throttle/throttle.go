@@ -1,4 +1,4 @@
-// Package throttle limits the rate of background work, so that it leaves processors and disks to clients.
+// Package throttle limits background and bulk work, so that it leaves processors and disks to clients.
 package throttle
 
 import (

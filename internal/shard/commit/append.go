@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
 )
@@ -137,6 +138,7 @@ func (p *Pipeline) Append(h Header, build Build, done func(error)) (wal.LSN, hlc
 		}
 		if h.TxID != 0 && len(payload) <= smallRecordBytes {
 			p.small.Add(1)
+			throttle.NoteForeground()
 		}
 		end := recordEnd(lsn, payload)
 		p.inflight = append(p.inflight, inflightRecord{time: ts, end: end})
