@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // Effect is what one log record does to the store: one of Commit, Prepare, Resolve and
@@ -85,7 +86,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		return err
 	}
 	defer s.leave()
-	b := s.db.NewBatchWithSize(roomFor(effects)+s.stagedNow().roomToCommit(effects), keepBatch)
+	b := s.db.NewBatchWithSize(roomFor(effects)+s.staged.roomToCommit(effects), keepBatch)
 	defer b.Close()
 	w := writer{Batch: b, store: s, bulk: len(effects) == 1 && effects[0].brings(s.outOfLine.bulkBytes)}
 	visible := s.Visible()
@@ -105,13 +106,16 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 		return err
 	}
 	size := b.Len()
+	if size >= bulkBatchBytes {
+		throttle.NoteBulk()
+	}
 	s.written.Add(int64(b.Count()))
 	s.lists.note(b)
 	if w.prepared != nil {
 		s.pending.Store(s.pending.Load().with(w.prepared))
 	}
 	if w.staged != nil {
-		s.staged.Store(s.stagedNow().with(w.staged))
+		s.staged.add(w.staged)
 	}
 	if err := s.commitAt(b, encodeApplied(pos, visible)); err != nil {
 		return err
@@ -123,7 +127,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	s.dead.noteWrites(effects)
 	if w.unstaged != nil {
 		s.dead.noteWrites([]Effect{{batch: w.unstaged}})
-		s.staged.Store(s.stagedNow().without(effects[0].gid))
+		s.staged.remove(effects[0].gid)
 	}
 	s.apply.applied = pos
 	s.visible.Store(uint64(visible))
@@ -132,6 +136,9 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	}
 	return s.apply.ramp.wrote(s.db, size)
 }
+
+// bulkBatchBytes is the size from which writing a batch is bulk work.
+const bulkBatchBytes = 128 << 10
 
 // commitAt writes the batch of records with the position behind them.
 func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
@@ -235,13 +242,13 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 	}
 	row, there := prefixOf(spacePrepared, []byte(eff.gid)), s.intents(eff.batch.Count())
 	defer func() { err = errors.Join(err, there.close()) }()
-	if there.pending.named(eff.gid) != nil || s.stagedNow().named(eff.gid) != nil {
+	if there.pending.named(eff.gid) != nil || s.staged.named[eff.gid] != nil {
 		return fmt.Errorf("%w: %s", ErrPrepared, eff.gid)
 	}
 	if eff.batch.Staged() {
 		return b.writeStaged(eff)
 	}
-	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && !eff.brings(pendingCopyBytes) && len(there.pending) < pendingMax)
+	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && worthCopying(eff.batch) && len(there.pending) < pendingMax)
 	var keep Batch
 	keep.Grow(0, int64(min(eff.batch.Size(), 32*eff.batch.Count())))
 	for op := range eff.batch.Ops() {

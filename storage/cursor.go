@@ -12,7 +12,7 @@ import (
 type cursor struct {
 	*pebble.Iterator
 	pending *pending   // from before the iterator was opened; nil if unknown
-	staged  stagedList // from before the iterator was opened
+	staged  stagedRuns // from before the iterator was opened
 	layout  Layout     // of the summaries that ValueAndErr may return
 	values  *valueIter // nil before the first use
 	last    stub       // of the value that ValueAndErr returned last, which a second read would invalidate

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // gcBatchBytes is how much a clean-up deletes at once.
@@ -69,6 +70,9 @@ func (s *Store) commitGC(ctx context.Context, b *pebble.Batch) error {
 		return err
 	}
 	size := b.Len()
+	if size >= bulkBatchBytes {
+		throttle.NoteBulk()
+	}
 	if err := s.commit(b); err != nil {
 		return err
 	}

@@ -69,7 +69,7 @@ func (sn *Snapshot) List(prefix []byte) *List {
 	if _, overlaid := sn.store.OverlayOf(prefix); overlaid || sn.err != nil || sn.at < sn.store.Horizon() {
 		return nil
 	}
-	if staged := sn.store.stagedNow(); staged != nil && staged.overlaps(prefix, listEnd(prefix)) { // its keys are noted when it commits
+	if staged := sn.store.staged.now(); staged != nil && staged.overlaps(prefix, listEnd(prefix)) { // its keys are noted when it commits
 		return nil
 	}
 	rows, known := c.current(prefix, sn.at)

@@ -29,9 +29,17 @@ type pendingTx struct {
 const (
 	// pendingMax is the length of a list above which asking Pebble is cheaper.
 	pendingMax = 64
-	// pendingCopyBytes is the size of the largest transaction that is copied. Such a one has no stubs.
-	pendingCopyBytes = preparedBytesMin / 2
+	// A transaction is copied if it is below pendingCopyBytes, or has few keys and is below pendingWideBytes,
+	// as a batch of rows with vectors does.
+	pendingCopyBytes = 64 << 10
+	pendingWideBytes = 512 << 10
+	pendingWideKeys  = 1024
 )
+
+// worthCopying reports whether the list copies the intents of a batch.
+func worthCopying(b *Batch) bool {
+	return b.Size() < pendingCopyBytes || b.Size() < pendingWideBytes && b.Count() <= pendingWideKeys
+}
 
 // add notes an intent with its stored value.
 func (tx *pendingTx) add(key, stored []byte) {
@@ -122,7 +130,9 @@ func (s *Store) loadPending() error {
 			return err
 		}
 		staged, err := describeStaged(string(gid), ts, kept)
-		s.staged.Store(s.stagedNow().with(staged))
+		if err == nil {
+			s.staged.add(staged)
+		}
 		return err
 	})
 	s.pending.Store(&list)

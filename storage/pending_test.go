@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -83,3 +84,33 @@ func TestPendingFollowsTheStore(t *testing.T) {
 		t.Errorf("rows: %s", show(rows))
 	}
 }
+
+// TestPendingHasWideRows prepares a batch of rows that go out of line. The list answers for its keys and for
+// those between them, and the rows commit whole.
+func TestPendingHasWideRows(t *testing.T) {
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	s.outOfLine.bulkBytes = bulkBytesMin
+	value := strings.Repeat("v", 3<<10)
+	mustApply(t, s, 1, Prepare("wide", 10, batchOf(func(b *Batch) {
+		for i := range 60 {
+			b.Put(fmt.Appendf(nil, "k%03d", 2*i), []byte(value))
+		}
+	})).Summarized(firstByte{}))
+	for i := range 120 {
+		if stored, known := s.pending.Load().find(fmt.Appendf(nil, "k%03d", i)); !known || hasStub(stored) != (i%2 == 0) {
+			t.Fatalf("key %d: known is %v, and the intent %q", i, known, stored)
+		}
+	}
+	mustApply(t, s, 2, Resolve("wide", 11, nil))
+	sn := s.Snapshot(11, nil)
+	defer sn.Close()
+	if rows := collect(t, sn.Scan([]byte("k"), nil, false)); len(rows) != 60 || string(rows[59].Value) != value {
+		t.Errorf("%d rows", len(rows))
+	}
+}
+
+// firstByte summarizes a value by its first byte.
+type firstByte struct{}
+
+func (firstByte) Summarize(dst, _, value []byte) ([]byte, Layout) { return append(dst, value[0]), 1 }

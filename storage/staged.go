@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"slices"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -32,10 +32,11 @@ func (op Op) writesKey() bool {
 
 // stagedBatch describes a staged batch that is prepared.
 type stagedBatch struct {
-	gid   string
-	time  hlc.Timestamp
-	spans []keySpan // one for each table or index
-	room  int       // that its versions take in a batch of Pebble's
+	gid      string
+	time     hlc.Timestamp
+	spans    []keySpan   // one for each table or index
+	room     int         // that its versions take in a batch of Pebble's
+	resolved atomic.Bool // new cursors have its versions, if it has committed
 }
 
 // keySpan is a range of keys, both ends included.
@@ -59,64 +60,7 @@ func describeStaged(gid string, ts hlc.Timestamp, b *Batch) (*stagedBatch, error
 	for i, s := range spans { // must not pin the batch
 		spans[i] = keySpan{bytes.Clone(s.first), bytes.Clone(s.last)}
 	}
-	return &stagedBatch{gid, ts, spans, roomFor([]Effect{Commit(ts, b)})}, nil
-}
-
-// overlap returns the first key of the span that meets the range from lo to before hi. An empty hi
-// means no end.
-func (b *stagedBatch) overlap(lo, hi []byte) (first []byte, ok bool) {
-	for _, s := range b.spans {
-		if bytes.Compare(lo, s.last) <= 0 && (len(hi) == 0 || bytes.Compare(s.first, hi) < 0) {
-			return s.first, true
-		}
-	}
-	return nil, false
-}
-
-// stagedList holds the store's staged batches, each until its versions can be read. It is immutable,
-// nil when empty, and replaced under the apply lock.
-type stagedList []*stagedBatch
-
-func (s *Store) stagedNow() stagedList {
-	if list := s.staged.Load(); list != nil {
-		return *list
-	}
-	return nil
-}
-
-func (l stagedList) with(b *stagedBatch) *stagedList {
-	next := append(slices.Clip(l), b)
-	return &next
-}
-
-func (l stagedList) without(gid string) *stagedList {
-	next := slices.DeleteFunc(slices.Clone(l), func(b *stagedBatch) bool { return b.gid == gid })
-	if len(next) == 0 {
-		return nil
-	}
-	return &next
-}
-
-// named returns the batch of a gid, or nil.
-func (l stagedList) named(gid string) *stagedBatch {
-	if i := slices.IndexFunc(l, func(b *stagedBatch) bool { return b.gid == gid }); i >= 0 {
-		return l[i]
-	}
-	return nil
-}
-
-// roomToCommit is what the versions of the staged batch that effects commit, if any, take in a batch of Pebble's.
-func (l stagedList) roomToCommit(effects []Effect) int {
-	if len(effects) == 1 && effects[0].kind == effectResolve && effects[0].time != 0 {
-		if b := l.named(effects[0].gid); b != nil {
-			return b.room
-		}
-	}
-	return 0
-}
-
-func (l stagedList) overlaps(lo, hi []byte) bool {
-	return slices.ContainsFunc(l, func(b *stagedBatch) bool { _, ok := b.overlap(lo, hi); return ok })
+	return &stagedBatch{gid: gid, time: ts, spans: spans, room: roomFor([]Effect{Commit(ts, b)})}, nil
 }
 
 // writeStaged adds the row of a prepared transaction that holds its whole batch.
@@ -135,24 +79,12 @@ func (w *writer) writeStaged(eff Effect) (err error) {
 // meetStaged asks the snapshot's resolver about the staged batches that may write from lo to before hi.
 // If the snapshot sees one, the cursor is too old for its versions and is opened again with o.
 func (sn *Snapshot) meetStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte) (reopened bool, err error) {
-	for _, b := range it.staged {
-		first, ok := b.overlap(lo, hi)
-		if !ok {
-			continue
-		}
-		commit, err := sn.resolve(Intent{Key: first, GID: b.gid, Time: b.time, Staged: true})
-		switch {
-		case err != nil:
+	for _, run := range it.staged {
+		saw, err := sn.meetRun(run.between(lo, hi))
+		if err != nil {
 			return false, err
-		case commit == 0 || commit > sn.at:
-			sn.Met(commit)
-		case !slices.Contains(sn.store.stagedNow(), b):
-			reopened = true
-		case sn.store.users.closing.Load(): // the Resolve went to the store that has replaced this one
-			return false, ErrClosed
-		default:
-			return false, &IntentError{GID: b.gid, Time: b.time}
 		}
+		reopened = reopened || saw
 	}
 	if !reopened {
 		return false, nil
@@ -164,6 +96,29 @@ func (sn *Snapshot) meetStaged(it *cursor, o *pebble.IterOptions, lo, hi []byte)
 	fresh.layout = it.layout
 	*it, *fresh = *fresh, *it
 	return true, sn.store.closeIter(fresh)
+}
+
+// meetRun reports whether the snapshot sees some of these spans of one run, whose versions are then
+// stored. It asks only once about a transaction that it does not see: later batches share that outcome.
+func (sn *Snapshot) meetRun(spans []stagedSpan) (saw bool, err error) {
+	for _, span := range spans {
+		b := span.batch
+		commit, err := sn.resolve(Intent{Key: span.first, GID: b.gid, Time: b.time, Staged: true})
+		switch {
+		case err != nil:
+			return false, err
+		case commit == 0 || commit > sn.at:
+			sn.Met(commit)
+			return saw, nil
+		case b.resolved.Load():
+			saw = true
+		case sn.store.users.closing.Load(): // the Resolve went to the store that has replaced this one
+			return false, ErrClosed
+		default:
+			return false, &IntentError{GID: b.gid, Time: b.time}
+		}
+	}
+	return saw, nil
 }
 
 // meetStagedKey is meetStaged for a point read.

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/wal"
 )
 
 func stagedOf(keys ...string) *Batch {
@@ -145,6 +146,57 @@ func TestStagedCommitRefreshesCaches(t *testing.T) {
 	}
 	if rows := sn.List(list); rows == nil || rows.Len() != 4*listCreditMin+1 {
 		t.Error("the list lacks the staged row")
+	}
+}
+
+// TestReadsBesideLoad: a read searches one run for each transaction and asks once about it, however
+// many batches that has staged. It waits only for the committed batches that it meets.
+func TestReadsBesideLoad(t *testing.T) {
+	const batches = 500
+	s, err := Open(Options{FS: vfs.NewMem(), Dir: "db", Transaction: func(gid string) string { return gid[:1] }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeTest(t, s)
+	lsn := wal.LSN(0)
+	apply := func(e Effect) { lsn++; mustApply(t, s, lsn, e) }
+	key := func(table, i int) string { return fmt.Sprintf("tabl%d%04d", table, i) }
+	for i := range batches {
+		apply(Prepare(fmt.Sprint("a", i), hlc.Timestamp(1+i), stagedOf(key(1, 2*i), key(1, 2*i+1))))
+		apply(Prepare(fmt.Sprint("b", i), hlc.Timestamp(1+i), stagedOf(key(3, i))))
+	}
+	if runs := len(s.staged.now()); runs != 2 {
+		t.Errorf("two transactions have %d runs", runs)
+	}
+	for _, c := range []struct {
+		lo, hi     string
+		commit     hlc.Timestamp // of a
+		asks, rows int
+	}{
+		{"tabl2", "tabl3", 0, 0, 0},
+		{key(1, 501), key(1, 502), 0, 1, 0},
+		{"", "", 0, 2, 0},
+		{key(1, 501), key(1, 504), batches + 1, 2, 3},
+		{"", "", batches + 1, batches - 2 + 1, 2 * batches},
+	} {
+		asks := 0
+		sn := s.Snapshot(batches+1, func(in Intent) (hlc.Timestamp, error) {
+			if asks++; in.GID[0] != 'a' || c.commit == 0 {
+				return 0, nil
+			}
+			apply(Resolve(in.GID, c.commit, nil))
+			return c.commit, nil
+		})
+		if rows := len(collect(t, sn.Scan([]byte(c.lo), []byte(c.hi), false))); rows != c.rows || asks != c.asks {
+			t.Errorf("%+v: %d rows, asked %d times", c, rows, asks)
+		}
+		sn.Close()
+	}
+	for i := range batches {
+		apply(Resolve(fmt.Sprint("b", batches-1-i), 0, nil))
+	}
+	if s.staged.now() != nil || len(s.staged.named) > 0 {
+		t.Error("resolved batches are still listed")
 	}
 }
 

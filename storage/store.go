@@ -22,6 +22,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -48,7 +49,7 @@ type Store struct {
 	overlays atomic.Pointer[overlays]
 	decided  atomic.Pointer[decided]
 	pending  atomic.Pointer[pending]
-	staged   atomic.Pointer[stagedList]
+	staged   stagedBatches
 
 	apply struct {
 		syncutil.Mutex
@@ -83,6 +84,9 @@ type Options struct {
 	// Failed, if not nil, is told once that what is in memory could not be written to disk, as
 	// when that is full: the store would soon take no more, and whoever writes would wait.
 	Failed func(error)
+	// Transaction, if not nil, names the transaction that a prepared batch is a part of. All parts of
+	// one must have the same outcome.
+	Transaction func(gid string) string
 
 	survive       bool // damage on disk is an error of who reads it; else it ends the process
 	separateBytes int  // for tests: separateBytes if 0
@@ -143,6 +147,7 @@ func Open(opts Options) (*Store, error) {
 	}
 	s := &Store{db: db, fs: opts.FS, dir: opts.Dir, logger: opts.Logger, flushes: flushes}
 	s.lists.budget = int(opts.CacheBytes / listCacheShare)
+	s.staged.transaction = opts.Transaction
 	s.users.count.Store(1)
 	s.open.snapshots = make(map[hlc.Timestamp]int)
 	if err := s.load(); err != nil {
@@ -160,6 +165,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 		FS: markerFS{opts.FS}, Cache: cache, Comparer: comparer,
 		FormatMajorVersion:          pebbleFormat,
 		DisableWAL:                  true,
+		MaxOpenFiles:                openFiles(opts.CacheBytes, descriptorLimit()),
 		MemTableSize:                uint64(opts.memTableBytes),
 		MemTableStopWritesThreshold: 1 << 20,           // none: see commit
 		L0CompactionThreshold:       2 * flushesMerged, // as Pebble counts
@@ -174,6 +180,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 		o.EventListener.DataCorruption = func(pebble.DataCorruptionInfo) {}
 	}
 	o.EventListener.FlushBegin, o.EventListener.FlushEnd, o.EventListener.BackgroundError = flushes.began, flushes.ended, flushes.background
+	o.EventListener.TableCreated = func(pebble.TableCreateInfo) { throttle.NoteBulk() } // each file of a flush or compaction
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: true, MinimumSize: opts.separateBytes, MaxBlobReferenceDepth: separateDepth,

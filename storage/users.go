@@ -61,7 +61,7 @@ func (s *Store) leave() {
 
 // newIter opens an iterator that counts as a user; closeIter ends it.
 func (s *Store) newIter(o *pebble.IterOptions) (*cursor, error) {
-	pending, staged := s.pending.Load(), s.stagedNow() // before visit hands Pebble the versions of all that has left the lists
+	pending, staged := s.pending.Load(), s.staged.now() // before visit hands Pebble the versions of all that has left the lists
 	if err := s.visit(); err != nil {
 		return nil, err
 	}

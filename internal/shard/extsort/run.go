@@ -25,11 +25,20 @@ const (
 // add appends a record and returns its size.
 func (r *run) add(key, value []byte) int {
 	start, size := len(r.data), headerBytes+len(key)+len(value)
+	r.data, r.items = doubled(r.data, size), doubled(r.items, 1)
 	r.data = binary.LittleEndian.AppendUint32(r.data, uint32(size))
 	r.data = binary.LittleEndian.AppendUint32(r.data, uint32(len(key)))
 	r.data = append(append(r.data, key...), value...)
 	r.items = append(r.items, item{start: uint32(start), end: uint32(len(r.data))})
 	return size
+}
+
+// doubled returns s with room for n more. The small steps of append would copy a run five times.
+func doubled[T any](s []T, n int) []T {
+	if cap(s)-len(s) >= n {
+		return s
+	}
+	return append(make([]T, 0, 2*len(s)+n), s...)
 }
 
 func (r *run) memory() int { return len(r.data) + 2*itemBytes*len(r.items) }

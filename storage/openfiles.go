@@ -1,0 +1,24 @@
+package storage
+
+import "syscall"
+
+const (
+	openFilesMin = 1000 // Pebble's default
+	// An open table takes a few kilobytes of heap, so a store keeps one for so many bytes of its cache.
+	cacheBytesPerFile = 8 << 10
+)
+
+// openFiles returns how many tables a store keeps open. Tables have a few megabytes, and a read of a closed
+// one costs twice as much. Half of the process's descriptors remain for connections and other files.
+func openFiles(cacheBytes int64, descriptors uint64) int {
+	return int(max(openFilesMin, min(uint64(cacheBytes)/cacheBytesPerFile, descriptors/2)))
+}
+
+// descriptorLimit returns how many files the process may open, or 0 if that is unknown.
+func descriptorLimit() uint64 {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return 0
+	}
+	return limit.Cur
+}
