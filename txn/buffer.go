@@ -28,9 +28,9 @@ type write struct {
 // The first that does not makes another one. A buffer is used by one goroutine at a time.
 type buffer struct {
 	log   changes
-	last  map[string]int32 // each key's newest change; nil while the log is in order
-	order keyOrder         // the keys of last
-	bytes int64            // of keys and values, those that were written over included
+	last  keyIndex // each key's newest change; empty while the log is in order
+	order keyOrder // the keys of last
+	bytes int64    // of keys and values, those that were written over included
 
 	spilled *spilled // the changes before those of log; nil: none
 	first   int      // number of the first change in log
@@ -83,11 +83,13 @@ func (l *changes) cut(from int) {
 	}
 }
 
+func (b *buffer) indexed() bool { return b.last.slots != nil }
+
 // len counts the keys written.
 func (b *buffer) len() int {
 	n := b.log.n
-	if b.last != nil {
-		n = len(b.last)
+	if b.indexed() {
+		n = b.last.keys
 	}
 	if b.spilled != nil { // those of its keys that are written again count twice
 		n += b.spilled.count
@@ -100,11 +102,8 @@ func (b *buffer) mark() int { return b.first + b.log.n }
 
 // find gives the newest change of a key in memory, or none.
 func (b *buffer) find(key []byte) int32 {
-	if b.last != nil {
-		if at, ok := b.last[string(key)]; ok {
-			return at
-		}
-		return none
+	if b.indexed() {
+		return b.last.find(&b.log, key)
 	}
 	if n := b.log.n; n == 0 || b.log.at(n-1).key < string(key) {
 		return none
@@ -142,16 +141,15 @@ func (b *buffer) at(i int32, mark int) (write, bool) {
 
 func (b *buffer) set(key string, w write) {
 	c := change{key: key, write: w, before: none}
-	if n := b.log.n; b.last == nil && n > 0 && b.log.at(n-1).key >= key {
+	if n := b.log.n; !b.indexed() && n > 0 && b.log.at(n-1).key >= key {
 		b.index()
 	}
-	if b.last != nil {
-		if at, ok := b.last[key]; ok {
-			c.before, b.log.at(int(at)).stale = at, true
+	if b.indexed() {
+		if c.before = b.last.set(&b.log, key, int32(b.log.n)); c.before != none {
+			b.log.at(int(c.before)).stale = true
 		} else {
 			b.order.add(orderedKey{key, int32(b.log.n)})
 		}
-		b.last[key] = int32(b.log.n)
 	}
 	b.bytes += c.bytes()
 	b.log.add(c)
@@ -161,16 +159,17 @@ func (c *change) bytes() int64 { return int64(len(c.key) + len(c.value)) }
 
 // inLog is about what the changes in memory take there.
 func (b *buffer) inLog() int64 {
-	const indexed = 64 // of a key in last and order
-	return b.bytes + int64(b.log.n)*int64(unsafe.Sizeof(change{})) + indexed*int64(len(b.last))
+	const indexed = 48 // of a key in last and order
+	return b.bytes + int64(b.log.n)*int64(unsafe.Sizeof(change{})) + indexed*int64(b.last.keys)
 }
 
 // index makes the index of a log that is not going to be in order any more.
 func (b *buffer) index() {
-	b.last = make(map[string]int32, 2*b.log.n)
+	b.last = newKeyIndex(b.log.n)
 	sorted := make([]orderedKey, b.log.n)
 	for i := range b.log.n {
-		b.last[b.log.at(i).key], sorted[i] = int32(i), orderedKey{b.log.at(i).key, int32(i)}
+		sorted[i] = orderedKey{b.log.at(i).key, int32(i)}
+		b.last.set(&b.log, sorted[i].key, int32(i))
 	}
 	b.order = keyOrder{runs: [][]orderedKey{sorted}}
 }
@@ -193,11 +192,11 @@ func (b *buffer) rollback(to int) {
 		c := b.log.at(i)
 		b.bytes -= c.bytes()
 		switch {
-		case b.last == nil:
+		case !b.indexed():
 		case c.before != none:
-			b.last[c.key] = c.before
+			b.last.set(&b.log, c.key, c.before)
 		default:
-			delete(b.last, c.key)
+			b.last.remove(&b.log, c.key)
 			removed = true
 		}
 	}
@@ -211,7 +210,7 @@ func (b *buffer) rollback(to int) {
 // bound. Nothing may be written meanwhile.
 func (b *buffer) keys(lo, hi []byte) iter.Seq[int32] {
 	return func(yield func(int32) bool) {
-		if b.last == nil {
+		if !b.indexed() {
 			for i := b.seek(string(lo)); i < b.log.n && (hi == nil || b.log.at(i).key < string(hi)); i++ {
 				if !yield(int32(i)) {
 					return
@@ -222,7 +221,7 @@ func (b *buffer) keys(lo, hi []byte) iter.Seq[int32] {
 		for k := range b.order.between(lo, hi) {
 			newest := k.first
 			if b.log.at(int(newest)).stale {
-				newest = b.last[k.key]
+				newest = b.last.find(&b.log, []byte(k.key))
 			}
 			if !yield(newest) {
 				return

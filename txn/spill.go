@@ -87,18 +87,23 @@ func (s *spilled) take(b *buffer) error {
 	for i := range b.log.n {
 		key := b.log.at(i).key
 		s.filter.add(key)
-		kind := kindOf(key)
-		k, ok := s.kinds[kind]
-		if !ok {
-			k.least = key
-		}
-		if k.least, k.most = min(k.least, key), max(k.most, key); !ok || k != s.kinds[kind] {
-			s.kinds[kind] = k
-		}
+		s.noteKey(key)
 	}
 	s.count += b.log.n
 	s.bytes += b.bytes
 	return nil
+}
+
+// noteKey extends the range of a key's kind to it.
+func (s *spilled) noteKey(key string) {
+	kind := kindOf(key)
+	k, ok := s.kinds[kind]
+	if !ok {
+		k.least = key
+	}
+	if k.least, k.most = min(k.least, key), max(k.most, key); !ok || k != s.kinds[kind] {
+		s.kinds[kind] = k
+	}
 }
 
 // spill moves what the buffer has in memory to files.

@@ -30,6 +30,11 @@ func (v SummaryView) Get(key []byte) (Row, bool, error) {
 // Reader is like View.Reader.
 func (v SummaryView) Reader() *Reader { return &Reader{view: v.view, layout: v.layout} }
 
+// ScatteredReader is like View.ScatteredReader.
+func (v SummaryView) ScatteredReader() *Reader {
+	return &Reader{view: v.view, layout: v.layout, scattered: true}
+}
+
 // Scan is like View.Scan.
 func (v SummaryView) Scan(lo, hi []byte, reverse bool) *Iterator {
 	it := v.view.Scan(lo, hi, reverse)

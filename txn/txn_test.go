@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -58,7 +59,20 @@ func TestView(t *testing.T) {
 		var moments []moment // one for each savepoint
 		for i := range rapid.IntRange(0, 30).Draw(t, "ops") {
 			k := key.Draw(t, "k")
-			switch rapid.IntRange(0, 5).Draw(t, "op") {
+			switch rapid.IntRange(0, 6).Draw(t, "op") {
+			case 6:
+				keys := slices.Compact(slices.Sorted(slices.Values(rapid.SliceOfN(key, 0, 4).Draw(t, "sorted"))))
+				end := rapid.SampledFrom([]error{nil, errors.ErrUnsupported}).Draw(t, "end")
+				got := tx.PutSorted(rapid.SampledFrom([]int64{0, sortedSpillBytes}).Draw(t, "size"), func(put PutFunc) (err error) {
+					for _, k := range keys {
+						model[k] = fmt.Sprint(i)
+						err = errors.Join(err, put([]byte(k), []byte(model[k]), 0))
+					}
+					return cmp.Or(err, end)
+				})
+				if !errors.Is(got, end) {
+					t.Fatalf("PutSorted: %v, want %v", got, end)
+				}
 			case 0, 1, 5:
 				model[k] = fmt.Sprint(i)
 				err = tx.Put([]byte(k), []byte(model[k]))

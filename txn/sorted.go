@@ -1,0 +1,69 @@
+package txn
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/storage"
+)
+
+// PutFunc is PutMoved, except that it copies the value.
+type PutFunc func(key, value []byte, written hlc.Timestamp) error
+
+// sortedSpillBytes is the size from which sorted writes cost less in a file than in memory.
+const sortedSpillBytes = 2 << 20
+
+// PutSorted makes the writes that each passes to put. Their keys must be locked and ascend, and take about
+// size bytes with their values. Many go straight to one sorted file. After an error some may have been made.
+func (t *Tx) PutSorted(size int64, each func(put PutFunc) error) error {
+	if t.spill == nil || size < sortedSpillBytes && (t.maxBytes == 0 || size < t.maxBytes) {
+		return each(func(key, value []byte, written hlc.Timestamp) error {
+			return t.PutMoved(key, bytes.Clone(value), written)
+		})
+	}
+	b := &t.buf
+	if err := b.spill(t.spill); err != nil {
+		return err
+	}
+	err := b.spilled.takeSorted(b.first, each)
+	b.first = max(b.first, b.spilled.end)
+	return cmp.Or(err, t.fits())
+}
+
+// errStopped ends the input of a file that has failed.
+var errStopped = errors.New("txn: the file takes no more writes")
+
+// takeSorted writes changes with the numbers from first on.
+func (s *spilled) takeSorted(first int, each func(put PutFunc) error) (err error) {
+	next, size := first, int64(0)
+	var least, most []byte // of the table or index at hand
+	noteKind := func() {
+		if least != nil {
+			s.noteKey(string(least))
+			s.noteKey(string(most))
+		}
+	}
+	s.failed = s.files.Write(func(yield func(storage.Draft) bool) {
+		err = each(func(key, value []byte, written hlc.Timestamp) error {
+			if !yield(storage.Draft{Key: key, Value: value, Number: next, Written: written}) {
+				return errStopped
+			}
+			if least == nil || !bytes.Equal(least[:min(kindBytes, len(least))], key[:min(kindBytes, len(key))]) {
+				noteKind()
+				least = bytes.Clone(key)
+			}
+			most = append(most[:0], key...)
+			s.filter.add(string(key))
+			next, size = next+1, size+int64(len(key)+len(value))
+			return nil
+		})
+	})
+	if s.failed != nil {
+		return s.failed
+	}
+	noteKind()
+	s.end, s.count, s.bytes = next, s.count+next-first, s.bytes+size
+	return err
+}
