@@ -29,6 +29,9 @@ func Parse(text string) ([]Parsed, error) {
 	if err := checkText(text); err != nil {
 		return nil, err
 	}
+	if parsed := parseValueRows(text); parsed != nil {
+		return parsed, nil
+	}
 	if err := guard(text); err != nil {
 		return nil, err
 	}
