@@ -1,6 +1,10 @@
 package node
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
 
 // TestBranchSchemaConflicts merges changes of the schema that meet the other side's rows or definitions.
 func TestBranchSchemaConflicts(t *testing.T) {
@@ -49,4 +53,21 @@ func TestBranchSchemaConflicts(t *testing.T) {
 			mustExec(t, conn, "DROP DATABASE dev WITH (FORCE)")
 		}
 	})
+}
+
+// TestBranchTypesOfTwoServers runs two servers in one process, whose types share a registry. Their branches
+// and types have equal names. With equal OIDs, one server's merge would compare the other's labels.
+func TestBranchTypesOfTwoServers(t *testing.T) {
+	t.Parallel()
+	branches := map[string]*pgx.Conn{}
+	for _, label := range []string{"first", "second"} {
+		p := newPair(t)
+		conn := inDatabase(t, p.connect(p.alone()), "heliosdb")
+		mustExec(t, conn, "CREATE TYPE server AS ENUM ('"+label+"'); CREATE TABLE t AS SELECT '"+label+"'::server")
+		branches[label] = createBranch(t, conn, "dev")
+	}
+	const oid = "SELECT 'server'::regtype::oid::text"
+	if first := textOf(t, branches["first"], oid); first == textOf(t, branches["second"], oid) {
+		t.Errorf("types with different labels share OID %s", first)
+	}
 }

@@ -304,6 +304,12 @@ func (im *importer) typeOf(t types.Type) types.Type {
 	return t
 }
 
+// seed is what the OID of a type's copy derives from. The OID of the original stands for its definition,
+// so that a process with several catalogs keeps the copies of different types apart.
+func (im *importer) seed(original types.OID) string {
+	return fmt.Sprint(im.ID, " ", im.Database, " ", original)
+}
+
 // matchEnums also numbers new enumerated types, whose OIDs have a range of their own.
 func (im *importer) matchEnums() {
 	drawn := map[types.OID]bool{}
@@ -313,9 +319,9 @@ func (im *importer) matchEnums() {
 		if have, ok := im.cat().Enum(nil, sql.Name{e.Schema, e.Name}); ok {
 			oid = have.OID
 		} else if subtype := types.RangeElem(e.OID); subtype != 0 {
-			oid = types.RangeOID(subtype, fmt.Sprint(e.Schema, e.Name, im.ID, im.Database, im.edit.NextOID()), taken)
+			oid = types.RangeOID(subtype, fmt.Sprint(e.Schema, e.Name, im.seed(e.OID), im.edit.NextOID()), taken)
 		} else {
-			oid = types.EnumOID(e.Schema, e.Name, []string{im.ID, im.Database}, im.edit.NextOID(), taken)
+			oid = types.EnumOID(e.Schema, e.Name, []string{im.seed(e.OID)}, im.edit.NextOID(), taken)
 		}
 		im.known[e.OID], im.known[e.OID+1], drawn[oid] = oid, oid+1, true
 	}
@@ -332,7 +338,7 @@ func (im *importer) matchComposites() {
 		if have, ok := im.cat().Relation(r.Schema, r.Name); ok && types.IsComposite(have.RowType) {
 			oid = have.RowType
 		} else {
-			oid = im.compositeOID(r, im.ID+" "+im.Database, drawn)
+			oid = im.compositeOID(r, im.seed(r.RowType), drawn)
 		}
 		im.known[r.RowType], im.known[r.RowType+1], drawn[oid] = oid, oid+1, true
 	}
