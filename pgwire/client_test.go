@@ -228,6 +228,24 @@ func TestPgxCancel(t *testing.T) {
 	}
 }
 
+// TestNoticeOfRunningStatement cancels a statement that never ends when its notice arrives.
+func TestNoticeOfRunningStatement(t *testing.T) {
+	port, roots := serveTCP(t, nil)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	conn := connect(t, port, roots, func(c *pgx.ConnConfig) {
+		c.OnNotice = func(conn *pgconn.PgConn, _ *pgconn.Notice) {
+			if err := conn.CancelRequest(ctx); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	_, err := conn.PgConn().Exec(ctx, "notice hang").ReadAll()
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); !ok || pgErr.Code != "57014" {
+		t.Errorf("got %v, want a cancelled statement", err)
+	}
+}
+
 // TestDirectTLS starts with the TLS handshake, as PostgreSQL 17's clients can.
 func TestDirectTLS(t *testing.T) {
 	port, roots := serveTCP(t, nil)

@@ -469,10 +469,11 @@ func (c *conn) close(ctx context.Context, m *pgproto3.Close) error {
 
 // Notice, ParameterStatus and Terminate make a conn the Session's Client.
 
-// Notice sends a NoticeResponse with the next flush.
+// Notice sends a NoticeResponse at once, as PostgreSQL does: it may report the progress of a long statement.
 func (c *conn) Notice(notice *types.Error) {
 	c.out.discard()
 	c.out.message((*pgproto3.NoticeResponse)(errorResponse(notice, "NOTICE", "00000")))
+	c.out.flush() // a failure stays, and ends the connection at its next write
 }
 
 // ParameterStatus keeps the newest value of each parameter for the next ReadyForQuery.

@@ -14,7 +14,7 @@ import (
 )
 
 // toy is a Session over statements a test can read: "select x", "rows 3", "insert",
-// "fail", "fatal", "panic", "hang", "notice", "set k=v", "copy in|out|quit|skip",
+// "fail", "fatal", "panic", "hang", "notice [statement]", "set k=v", "copy in|out|quit|skip",
 // "begin", "commit", "rollback". $1 … stand for parameters, all of them text.
 type toy struct {
 	client     Client
@@ -168,6 +168,9 @@ func (s *toy) run(ctx context.Context, p *toyPortal, maxRows int, w ResultWriter
 		return w.CommandComplete("SET")
 	case "notice":
 		w.Notice(types.Errorf("", "take note").WithHint("Look closer."))
+		if rest != "" {
+			return s.run(ctx, &toyPortal{sql: rest}, maxRows, w)
+		}
 		return w.CommandComplete("DO")
 	case "copy":
 		return s.copy(rest, w)
