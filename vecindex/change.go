@@ -15,6 +15,9 @@ type Op struct {
 	Time   uint64
 	Delete bool
 	Erase  bool // all versions of the key are gone, at once
+	// Moved marks the entry of an unchanged row that comes from another unit, where the same record deletes it.
+	// The row keeps what is cached of it, and does not count as written since calibration.
+	Moved bool
 }
 
 // Meta begins the keys that are no entries: no unit has this number. The number of a list
@@ -41,6 +44,8 @@ type change struct {
 	owned   []*list         // versions of lists that are the change's own
 	bytes   int64           // what codes take more than before, but for those
 	rows    int             // that the owned lists had before
+	buried  []*row          // whose cached vectors go when the change is published
+	leaving map[string]*row // by primary key, the rows that a record with moves deletes
 }
 
 // Apply takes the changes of one record, all or, for the views there are, none.
@@ -60,6 +65,7 @@ func (x *Index) apply(ops []Op) (anew bool, err error) {
 		return false, nil
 	}
 	c := x.change()
+	c.noteLeaving(ops)
 	for _, op := range ops {
 		if err := c.apply(op); err != nil {
 			return false, err
@@ -73,6 +79,22 @@ func (x *Index) apply(ops []Op) (anew bool, err error) {
 	}
 	c.publish()
 	return anew, nil
+}
+
+// unitBytes is the length of the unit with which the key of an entry begins.
+const unitBytes = 4
+
+// noteLeaving fills c.leaving, if any of the ops is a move.
+func (c *change) noteLeaving(ops []Op) {
+	if !slices.ContainsFunc(ops, func(op Op) bool { return op.Moved }) {
+		return
+	}
+	c.leaving = map[string]*row{}
+	for _, op := range ops {
+		if r := c.x.mu.rows[string(op.Key)]; op.Delete && r != nil && len(r.key) > unitBytes && r.deleted.Load() == Never {
+			c.leaving[r.key[unitBytes:]] = r
+		}
+	}
 }
 
 // change begins a change; x.mu is held.
@@ -102,6 +124,9 @@ func (c *change) publish() {
 		}
 	}
 	c.v.rows -= c.rows
+	if len(c.buried) > 0 { // few snapshots will still see them, and their successors need the room
+		c.x.room.strip(c.buried)
+	}
 	c.x.room.code(c.bytes)
 	c.x.view.Store(c.v)
 }
@@ -185,6 +210,11 @@ func (c *change) put(op Op, old *row) error {
 		c.count(op)
 		c.bury(old, op.Time)
 	}
+	if op.Moved && len(r.key) > unitBytes && (old == nil || op.Time > old.created) {
+		if former := c.leaving[r.key[unitBytes:]]; former != nil && former.list == r.list && former.square == r.square {
+			c.x.room.pass(former, r)
+		}
+	}
 	if r.deleted.Load() == Never {
 		if c.arrive(l, r, k); l.evicted {
 			delete(c.x.mu.rows, r.key)
@@ -203,7 +233,7 @@ func (c *change) put(op Op, old *row) error {
 // count notes a version that efforts were not measured with: one that is read from the store may
 // have been.
 func (c *change) count(op Op) {
-	if op.Time > c.v.state.measured {
+	if op.Time > c.v.state.measured && !op.Moved {
 		c.v.changed++
 	}
 }
@@ -217,7 +247,7 @@ func (c *change) bury(r *row, at uint64) {
 		return
 	}
 	r.deleted.Store(at)
-	c.x.mu.graves = append(c.x.mu.graves, r)
+	c.x.mu.graves, c.buried = append(c.x.mu.graves, r), append(c.buried, r)
 	if !r.moved {
 		c.own(r.list).dead++
 		c.depart(r)

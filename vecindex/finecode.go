@@ -112,8 +112,8 @@ func (l *list) packedFine(i int, c *coder) []byte {
 	return l.fine[i*size:][:size]
 }
 
-// KeepFineCodes caches the fine codes of entries that were just applied. A backfill calls it instead
-// of Keep if the vectors will not fit in the cache.
+// KeepFineCodes caches the fine codes of entries that were just applied. A backfill or a move calls it
+// instead of Keep if the vectors will not fit in the cache.
 func (x *Index) KeepFineCodes(ops []Op, vectors [][]float32) {
 	v := x.View()
 	for i, op := range ops {

@@ -57,7 +57,7 @@ func (x *Index) gather(ops []Op) bool {
 		return false
 	}
 	for _, op := range ops {
-		if op.Time <= newest || op.Erase || IsMeta(op.Key) {
+		if op.Time <= newest || op.Erase || op.Moved || IsMeta(op.Key) {
 			return false
 		}
 		if _, _, ok := x.c.splitEntry(op.Value); !ok && !op.Delete {

@@ -68,7 +68,8 @@ func (v *View) suffice(since mark, load Load) (bool, error) {
 // look at one list and then at the next: codes that are not in memory are read twice, however
 // many searches there are, and none but one list's have to be there.
 func (v *View) reached(how probing, load Load) (reached [queryKinds][][][]float64, err error) {
-	probes, err := v.probes(how, load)
+	shared := sharedLoads{load: load, vectors: map[string][]float32{}}
+	probes, err := v.probes(how, shared.get)
 	if err != nil {
 		return reached, err
 	}
@@ -79,6 +80,7 @@ func (v *View) reached(how probing, load Load) (reached [queryKinds][][][]float6
 		if l, _, err = v.coded(l); err != nil {
 			return reached, err
 		}
+		clear(shared.vectors)
 		for _, p := range probes {
 			if p.home != l.number {
 				if err := p.look(l, i); err != nil {
@@ -98,6 +100,30 @@ func (v *View) reached(how probing, load Load) (reached [queryKinds][][][]float6
 		}
 	}
 	return reached, nil
+}
+
+// sharedLoads keeps the vectors of the list that all probes look at in turn, so that each is read once even
+// if the cache is full. A view has one live version of a key.
+type sharedLoads struct {
+	load    Load
+	vectors map[string][]float32
+}
+
+// sharedFloats bounds the memory of sharedLoads.
+const sharedFloats = 2 << 20
+
+func (s sharedLoads) get(key string, since uint64) ([]float32, bool, error) {
+	if v, ok := s.vectors[key]; ok {
+		return v, true, nil
+	}
+	v, ok, err := s.load(key, since)
+	if ok && err == nil {
+		if len(s.vectors)*len(v) >= sharedFloats {
+			clear(s.vectors)
+		}
+		s.vectors[key] = v
+	}
+	return v, ok, err
 }
 
 // efforts gives the effort for each target, of how far away the neighbours of each search were. A

@@ -243,6 +243,17 @@ func (p *part) hand(from, to *row) {
 	}
 }
 
+// pass moves all that is cached of a row to its successor in the same list.
+func (p *part) pass(from, to *row) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !from.gone {
+		to.vector.Store(from.vector.Swap(nil))
+		to.payload.Store(from.payload.Swap(nil))
+		to.fine.Store(from.fine.Swap(nil))
+	}
+}
+
 // free gives back the room of rows that are forgotten or evicted.
 func (p *part) free(rows ...*row) {
 	defer p.dropFine(rows...)

@@ -67,3 +67,56 @@ func TestWarming(t *testing.T) {
 		t.Errorf("with fine codes, searches read %d rows instead of %d, and %d bytes are cached", read, cold, m.Used())
 	}
 }
+
+// TestCacheFollowsRows moves some rows to another unit, and replaces others. The moved ones keep
+// their cached vectors and do not count as written, and the replaced ones give back their room.
+func TestCacheFollowsRows(t *testing.T) {
+	const rows = 1000
+	set := vectordata.Images(3*rows, 1)
+	n := storedIndex(t, distance.L2, set.Rows, 1<<30)
+	warm := func(w *Warming) (read int) {
+		for more := true; more; {
+			var err error
+			more, err = w.Step(n.x, func(key string, _ uint64) ([]float32, func() []byte, bool, error) {
+				read++
+				return set.Rows[0], func() []byte { return nil }, true, nil
+			})
+			n.check(err)
+		}
+		return read
+	}
+	var w Warming
+	warm(&w)
+	cached, changed := n.x.room.room.vectors.Load(), n.x.View().changed
+	var ops []Op
+	for i := range rows {
+		moved := rowKey(i)
+		moved[0]++
+		ops = append(ops, Op{Key: rowKey(i), Delete: true, Time: n.now + 1}, Op{Key: moved, Value: n.x.Entry(set.Rows[i]), Time: n.now + 1, Moved: true},
+			Op{Key: rowKey(rows + i), Value: n.x.Entry(set.Rows[i]), Time: n.now + 1})
+	}
+	n.commit(ops...)
+	if read := warm(&w); read < rows || read > rows+rows/10 { // a few rows were not in their nearest list
+		t.Errorf("warming read %d rows, want the %d that were replaced", read, rows)
+	}
+	if v := n.x.View(); v.changed != changed+rows || n.x.room.room.vectors.Load() != cached {
+		t.Errorf("%d rows count as written, and %d bytes are cached; want %d and %d", v.changed-changed, n.x.room.room.vectors.Load(), rows, cached)
+	}
+}
+
+// TestMeasuringSharesReads calibrates an index that has no cache. Its probes read few rows twice.
+func TestMeasuringSharesReads(t *testing.T) {
+	set := vectordata.Images(3000, 1)
+	n := storedIndex(t, distance.L2, set.Rows, 1<<30)
+	n.cache = 1 << 19
+	n.restart()
+	read := 0
+	_, _, err := n.x.View().measure(func(key string, _ uint64) ([]float32, bool, error) {
+		read++
+		v, err := loader(set.Rows)(key)
+		return v, true, err
+	})
+	if n.check(err); read > 2*len(set.Rows) {
+		t.Errorf("calibration read %d vectors of %d rows", read, len(set.Rows))
+	}
+}

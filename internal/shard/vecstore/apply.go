@@ -60,7 +60,7 @@ func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 				return err
 			}
 			if ok && ts != 0 {
-				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone})
+				ops = append(ops, vecindex.Op{Key: k, Value: in.Value, Time: uint64(ts), Delete: in.Tombstone, Moved: in.At(ts).WriteTime != ts})
 			}
 		}
 		v.apply(o, ops)
@@ -95,7 +95,9 @@ func (v *Indexes) groupByIndex(out []indexOps, b *storage.Batch, ts hlc.Timestam
 			x.Time = uint64(op.Time)
 		case storage.OpDeleteRange: // a shard that drops a unit erases each entry with a range of one key
 			x.Value, x.Erase = nil, true
-		case storage.OpPut, storage.OpDelete, storage.OpPutMoved, storage.OpDeleteMoved:
+		case storage.OpPutMoved:
+			x.Moved = true
+		case storage.OpPut, storage.OpDelete, storage.OpDeleteMoved:
 		default:
 			continue
 		}

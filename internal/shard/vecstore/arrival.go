@@ -31,12 +31,14 @@ func (v *Indexes) Adopt(ctx context.Context, t *tablecodec.Table, x *tablecodec.
 	if err != nil || ix == nil || !ix.View().State().Ready {
 		return func() {}, err
 	}
-	lists, err := listsOfCells(ctx, x, cells, fetch)
+	lists, rows, err := listsOfCells(ctx, x, cells, fetch)
 	if err != nil || len(lists) == 0 {
 		return func() {}, err
 	}
 	o.arrivals.Add(1)
+	o.expected.Store(int64(ix.View().Rows() + rows))
 	release = func() {
+		o.expected.Store(0)
 		o.arrivals.Add(-1)
 		v.Wake()
 	}
@@ -46,8 +48,9 @@ func (v *Indexes) Adopt(ctx context.Context, t *tablecodec.Table, x *tablecodec.
 	return release, err
 }
 
-// listsOfCells returns the stored values of the source's lists that have many rows in the cells.
-func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetch Fetch) ([][]byte, error) {
+// listsOfCells returns the stored values of the source's lists that have many rows in the cells, and
+// about how many rows those have.
+func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetch Fetch) (lists [][]byte, total int, err error) {
 	rangeOf := func(suffix []byte) [2][]byte {
 		lo := append(tablecodec.IndexPrefix(x.StorageID()), suffix...)
 		return [2][]byte{lo, tablecodec.PrefixEnd(lo)}
@@ -57,17 +60,17 @@ func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetc
 		ranges = append(ranges, rangeOf(binary.BigEndian.AppendUint32(nil, cell)))
 	}
 	rows := map[uint32]int{} // old versions count too, which only lowers the threshold
-	err := fetch(ctx, ranges, func(entry storage.Version) {
+	err = fetch(ctx, ranges, func(entry storage.Version) {
 		if list, n := binary.Uvarint(entry.Value); n > 0 && list >= uint64(vecindex.FirstList) {
 			rows[uint32(list)]++
 		}
 	})
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	ranges = nil
 	for list, n := range rows {
-		if n >= adoptRowsMin {
+		if total += n; n >= adoptRowsMin {
 			ranges = append(ranges, rangeOf(vecindex.ListKey(list)))
 		}
 	}
@@ -77,11 +80,10 @@ func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetc
 			newest[string(list.Key)] = bytes.Clone(list.Value)
 		}
 	})
-	var lists [][]byte
 	for _, key := range slices.Sorted(maps.Keys(newest)) {
 		lists = append(lists, newest[key])
 	}
-	return lists, err
+	return lists, total, err
 }
 
 // Arrivals collects the vectors of copied rows, so that the first searches after a move find them in
@@ -89,6 +91,7 @@ func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetc
 type Arrivals struct{ byIndex map[*vecindex.Index]*arrived }
 
 type arrived struct {
+	fine     bool // the vectors will exceed the cache, which gets their fine codes instead
 	ops      []vecindex.Op
 	vectors  [][]float32
 	payloads [][]byte
@@ -105,11 +108,12 @@ func (a *Arrivals) Place(ctx context.Context, v *Indexes, t *tablecodec.Table, e
 	}
 	to := a.byIndex[p.index]
 	if to == nil {
-		to = &arrived{}
+		rows := max(v.open(e.Index.StorageID(), e.Index.Shape).expected.Load(), int64(p.index.View().Rows()))
+		to = &arrived{fine: v.exceedsCache(e.Index, rows)}
 		a.byIndex[p.index] = to
 	}
 	var payload []byte
-	if cat := v.host.Catalog(); cat != nil {
+	if cat := v.host.Catalog(); cat != nil && !to.fine {
 		if rel, _ := cat.ByStorage(t.Rel.StorageID()); rel != nil && sameTypes(rel, t.Rel) {
 			payload = Payload(t, e.Index, txn.Row{Value: version.Value, Written: version.WriteTime})
 		}
@@ -122,6 +126,10 @@ func (a *Arrivals) Place(ctx context.Context, v *Indexes, t *tablecodec.Table, e
 // Cache hands the rows to their indexes. The caller must have applied their entries.
 func (a *Arrivals) Cache() {
 	for ix, rows := range a.byIndex {
+		if rows.fine {
+			ix.KeepFineCodes(rows.ops, rows.vectors)
+			continue
+		}
 		ix.Keep(rows.ops, rows.vectors)
 		ix.KeepPayloads(rows.ops, rows.payloads)
 	}

@@ -32,7 +32,7 @@ func TestListsOfCells(t *testing.T) {
 			storage.Version{Key: key(vecindex.ListKey(list)), Value: []byte{'o', byte(list)}})
 	}
 	sent := 0
-	got, err := listsOfCells(t.Context(), x, []uint32{16, 17}, func(_ context.Context, ranges [][2][]byte, each func(storage.Version)) error {
+	got, _, err := listsOfCells(t.Context(), x, []uint32{16, 17}, func(_ context.Context, ranges [][2][]byte, each func(storage.Version)) error {
 		for _, r := range ranges {
 			for _, v := range source {
 				if bytes.Compare(r[0], v.Key) <= 0 && bytes.Compare(v.Key, r[1]) < 0 {

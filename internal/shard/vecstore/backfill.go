@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
-	"runtime"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -211,9 +211,9 @@ func (b *backfill) add(ctx context.Context, v storage.Version) error {
 	return b.flush(ctx)
 }
 
-// encode computes the buffered entries on all processors.
+// encode computes the buffered entries in parallel.
 func (b *backfill) encode() {
-	view, count := b.ix.View(), runtime.GOMAXPROCS(0)
+	view, count := b.ix.View(), throttle.Workers(len(b.ops))
 	var workers sync.WaitGroup
 	for first := range count {
 		workers.Go(func() {
@@ -240,7 +240,7 @@ func (b *backfill) flush(ctx context.Context) error {
 // cache keeps the buffered rows in memory, or only their fine codes if the index will exceed the cache.
 func (b *backfill) cache() {
 	included := float64(b.Done.Load()) / float64(max(1, b.Done.Load()+b.excluded))
-	if int64(included*float64(b.Total.Load()))*4*int64(b.x.Shape.Dims) > b.v.Cache.Limit() {
+	if b.v.exceedsCache(b.x, int64(included*float64(b.Total.Load()))) {
 		b.ix.KeepFineCodes(b.ops, b.vectors)
 		return
 	}

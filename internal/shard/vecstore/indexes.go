@@ -117,6 +117,7 @@ type openIndex struct {
 
 	reorganizing sync.Mutex   // held from the planning of a step until it is applied, since steps number lists
 	arrivals     atomic.Int32 // moves that fill adopted lists; maintenance waits for them
+	expected     atomic.Int64 // rows that the index will have after the latest of them
 }
 
 // failed reports whether the index could not be loaded or has rejected a change.
@@ -205,6 +206,11 @@ func (v *Indexes) evictLocked(o *openIndex) {
 	delete(v.mu.open, o.oid)
 	v.count.Add(-1)
 	o.index.Close()
+}
+
+// exceedsCache reports whether the vectors of so many rows of an index are larger than the cache.
+func (v *Indexes) exceedsCache(x *tablecodec.Index, rows int64) bool {
+	return rows*4*int64(x.Shape.Dims) > v.Cache.Limit()
 }
 
 // Placed is a row's vector together with the entry that assigns it to a list of an index.

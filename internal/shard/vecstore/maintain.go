@@ -146,35 +146,52 @@ func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tab
 func (v *Indexes) reorganize(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, o *openIndex, plan func(vecindex.Load) (vecindex.Work, bool, error)) (bool, error) {
 	o.reorganizing.Lock()
 	defer o.reorganizing.Unlock()
-	store := v.host.Store()
-	since := store.Visible()
-	w, ok, err := plan(func(key string, at uint64) ([]float32, bool, error) {
-		if vector, ok, err := currentVector(store, t, x, key, at); ok || err != nil {
-			return vector, ok, err
-		}
-		// The applier updates the index before the store. Wait for it, or a list of new rows
-		// would yield an empty sample and count as impossible to train.
-		v.host.PauseApply()()
-		return currentVector(store, t, x, key, at)
-	})
+	since, rows := v.host.Store().Visible(), vectorReader{host: v.host, t: t, x: x}
+	w, ok, err := plan(rows.load)
+	rows.close()
 	if err != nil || !ok {
 		return false, err
 	}
 	return true, v.host.LogOps(ctx, t, x, w.Ops, since)
 }
 
-// currentVector reads the vector of a row, provided that the store has its version of commit time at.
-// The index asks only for versions that nothing has superseded.
-func currentVector(store *storage.Store, t *tablecodec.Table, x *tablecodec.Index, key string, at uint64) ([]float32, bool, error) {
-	versions, err := store.Lookup()
-	if err != nil {
-		return nil, false, err
-	}
-	defer versions.Close()
-	return vectorAt(versions, t, x, nil, key, at)
+// vectorReader reads the vectors of one step with few iterators. It is not safe for concurrent use.
+type vectorReader struct {
+	host     Host
+	t        *tablecodec.Table
+	x        *tablecodec.Index
+	versions *storage.Lookup // nil before the first row
+	reads    int             // with versions
 }
 
-// vectorAt is currentVector with a lookup, and a buffer that may be nil.
+// lookupReads is after how many rows a vectorReader releases the files and memtables that it pins.
+const lookupReads = 1024
+
+// load implements vecindex.Load. The index asks only for versions that nothing has superseded.
+func (r *vectorReader) load(key string, at uint64) (vector []float32, ok bool, err error) {
+	if r.reads++; r.versions != nil && r.reads < lookupReads {
+		if vector, ok, err = vectorAt(r.versions, r.t, r.x, nil, key, at); ok || err != nil {
+			return vector, ok, err
+		}
+	}
+	r.close()
+	// The applier updates the index before the store. Wait for it, or a list of new rows
+	// would yield an empty sample and count as impossible to train.
+	r.host.PauseApply()()
+	if r.versions, err = r.host.Store().Lookup(); err != nil {
+		return nil, false, err
+	}
+	return vectorAt(r.versions, r.t, r.x, nil, key, at)
+}
+
+func (r *vectorReader) close() {
+	if r.versions != nil {
+		r.versions.Close() // its reads have reported their errors
+	}
+	r.versions, r.reads = nil, 0
+}
+
+// vectorAt reads the vector of a row's version of commit time at, into a buffer that may be nil.
 func vectorAt(versions *storage.Lookup, t *tablecodec.Table, x *tablecodec.Index, buf []float32, key string, at uint64) ([]float32, bool, error) {
 	v, ok, err := versions.Committed(append(tablecodec.TablePrefix(t.Rel.StorageID()), key...), hlc.Timestamp(at))
 	if err != nil || !ok {

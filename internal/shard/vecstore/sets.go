@@ -121,12 +121,8 @@ func (s *Sets) build(ctx context.Context, b *setIndex) error {
 	if !b.definedIn(s.v.host.Catalog()) { // the transaction that searches has created it
 		return errIndexDropped
 	}
-	resume := s.v.host.PauseApply()
-	store := s.v.host.Store()
-	sn := store.Snapshot(store.Visible(), skipIntents)
-	defer sn.Close()
 	var documents []maxsim.Document
-	add := func(key []byte) error {
+	since, err := eachEntry(s.v.host, b.x.StorageID(), func(key []byte) error {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		d, err := s.admitLocked(b, key)
@@ -134,22 +130,8 @@ func (s *Sets) build(ctx context.Context, b *setIndex) error {
 			documents = append(documents, d)
 		}
 		return errors.Join(err, context.Cause(ctx))
-	}
-	err := store.Prepared(func(p storage.Prepared) (err error) {
-		for i := 0; i < len(p.Keys) && err == nil; i++ {
-			if index, ok := tablecodec.IndexOfKey(p.Keys[i]); ok && index == b.x.StorageID() {
-				err = add(p.Keys[i])
-			}
-		}
-		return err
 	})
-	resume()
-	prefix := tablecodec.IndexPrefix(b.x.StorageID())
-	it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
-	for err == nil && it.Next() {
-		err = add(it.Version().Key)
-	}
-	if err = errors.Join(err, it.Close()); err != nil {
+	if err != nil {
 		return err
 	}
 	if len(documents) == 0 {
@@ -164,8 +146,37 @@ func (s *Sets) build(ctx context.Context, b *setIndex) error {
 	for _, d := range b.queue {
 		lists.Add(d)
 	}
-	b.lists, b.queue, b.built, b.since, b.newest = lists, nil, len(documents), sn.Time(), max(b.newest, sn.Time())
+	b.lists, b.queue, b.built, b.since, b.newest = lists, nil, len(documents), since, max(b.newest, since)
 	return nil
+}
+
+// eachEntry calls add with the key of each entry of an index that was committed or prepared before the call,
+// with some twice, and returns the time of its snapshot. It reads nothing while the applier is paused. The
+// snapshot comes last, so that it has the transactions which are resolved while the others are read.
+func eachEntry(host Host, index catalog.StorageID, add func(key []byte) error) (hlc.Timestamp, error) {
+	host.PauseApply()() // the applier notes a record before the store has it
+	store := host.Store()
+	err := store.Prepared(func(p storage.Prepared) (err error) {
+		for i := 0; i < len(p.Keys) && err == nil; i++ {
+			if of, ok := tablecodec.IndexOfKey(p.Keys[i]); ok && of == index {
+				err = add(p.Keys[i])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return 0, err
+	}
+	resume := host.PauseApply()
+	sn := store.Snapshot(store.Visible(), skipIntents)
+	resume()
+	defer sn.Close()
+	prefix := tablecodec.IndexPrefix(index)
+	it := sn.Scan(prefix, tablecodec.PrefixEnd(prefix), false)
+	for err == nil && it.Next() {
+		err = add(it.Version().Key)
+	}
+	return sn.Time(), errors.Join(err, it.Close())
 }
 
 // reserveBytes is how much of the cache lists borrow at a time.
