@@ -43,6 +43,10 @@ const (
 	// refreshEvery is one in how many searches replaces a sample of a full queue.
 	refreshEvery = 256
 	keysMax      = 4096
+	// lull is how long a new sample keeps checks going. Samples that are left wait for the next search.
+	lull = 5 * time.Second
+	// lullChecks is the least number of checks in a lull, so that a few slow searches get an estimate too.
+	lullChecks = 5
 	// forgetAfter is how long a key without searches is remembered.
 	forgetAfter = 24 * time.Hour
 )
@@ -72,7 +76,8 @@ type series struct {
 	bytes   int
 	control controller
 	checked int64
-	last    time.Time // of the last check, or of the first search
+	last    time.Time // of the last check
+	offered time.Time // of the last sample, or of the first search
 }
 
 // NewMonitor returns a monitor without samples.
@@ -107,7 +112,7 @@ func (m *Monitor) series(key Key) *series {
 	if len(m.mu.all) >= keysMax {
 		return nil
 	}
-	s := &series{key: key, control: newController(key.Target), last: time.Now()}
+	s := &series{key: key, control: newController(key.Target), offered: time.Now()}
 	s.aim.Store(&key.Target)
 	if other, ok := m.keys.LoadOrStore(key, s); ok {
 		return other.(*series)
@@ -125,7 +130,10 @@ func (m *Monitor) Offer(key Key, sample Sample) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s.queue = append(s.queue, sample)
+	if current, _ := m.keys.Load(key); current != s { // forgetIdle has just dropped it
+		return
+	}
+	s.queue, s.offered = append(s.queue, sample), time.Now()
 	s.bytes, m.mu.bytes = s.bytes+sample.Bytes, m.mu.bytes+sample.Bytes
 	full := false
 	for len(s.queue) > queueMax || s.bytes > queueBytes || m.mu.bytes > totalBytes && len(s.queue) > 0 {
@@ -146,21 +154,49 @@ func (m *Monitor) takeLocked(s *series, i int) Sample {
 	return sample
 }
 
-// Run checks samples until ctx ends. It rests after each check, so that checks take at most the share
-// duty of the time. Each involves one processor on every shard.
+// Run checks samples until ctx ends, but only while searches arrive. It rests after each check, so that
+// checks take at most the share duty of the time. Each involves one processor on every shard.
 func (m *Monitor) Run(ctx context.Context) {
-	for ctx.Err() == nil {
-		began := time.Now()
-		if m.CheckNext(ctx) {
-			retry.Sleep(ctx, time.Duration(float64(time.Since(began))*(1/duty-1))) //nolint:errcheck // the loop looks
-			continue
-		}
+	hourly := time.NewTicker(time.Hour)
+	defer hourly.Stop()
+	for {
 		select {
 		case <-m.wake:
-		case <-time.After(time.Hour):
+			m.checkFor(ctx, lull)
+		case <-hourly.C:
+			m.forgetIdle()
 		case <-ctx.Done():
+			return
 		}
 	}
+}
+
+// checkFor begins checks for some time, or until no sample is left. Each makes room for a new sample,
+// whose Offer wakes Run again.
+func (m *Monitor) checkFor(ctx context.Context, d time.Duration) {
+	for n, end := 0, time.Now().Add(d); ctx.Err() == nil; n++ {
+		began := time.Now()
+		if n >= lullChecks && !began.Before(end) || !m.CheckNext(ctx) {
+			return
+		}
+		retry.Sleep(ctx, time.Duration(float64(time.Since(began))*(1/duty-1))) //nolint:errcheck // the loop looks
+	}
+}
+
+// forgetIdle drops the keys that are no longer searched, with their samples.
+func (m *Monitor) forgetIdle() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.all = slices.DeleteFunc(m.mu.all, func(s *series) bool {
+		idle := time.Since(s.offered) > forgetAfter
+		if idle {
+			m.keys.Delete(s.key)
+			for len(s.queue) > 0 {
+				m.takeLocked(s, 0)
+			}
+		}
+		return idle
+	})
 }
 
 // CheckNext checks one sample, of each key in turn, and reports whether there was one. It must not
@@ -181,18 +217,10 @@ func (m *Monitor) CheckNext(ctx context.Context) bool {
 }
 
 // next takes a random sample of the key whose turn it is, so that a burst of similar searches is not
-// checked in a row. It also forgets idle keys.
+// checked in a row.
 func (m *Monitor) next() (*series, Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := time.Now()
-	m.mu.all = slices.DeleteFunc(m.mu.all, func(s *series) bool {
-		idle := len(s.queue) == 0 && now.Sub(s.last) > forgetAfter
-		if idle {
-			m.keys.Delete(s.key)
-		}
-		return idle
-	})
 	for i, s := range m.mu.all {
 		for len(s.queue) > 0 {
 			sample := m.takeLocked(s, rand.IntN(len(s.queue)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"math/rand/v2"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -95,7 +96,7 @@ func TestRunKeepsToItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, keys := NewMonitor(), []Key{{1, 0.95}, {2, 0.95}}
 		var busy atomic.Int64
-		for range 5000 {
+		search := func() {
 			for _, key := range keys {
 				if m.Wants(key) {
 					m.Offer(key, Sample{Bytes: 20_000, Check: func(context.Context) (float64, bool) {
@@ -106,18 +107,58 @@ func TestRunKeepsToItsShare(t *testing.T) {
 				}
 			}
 		}
+		for range 5000 {
+			search()
+		}
 		if m.mu.bytes > 2*queueBytes {
 			t.Errorf("the samples take %d bytes", m.mu.bytes)
 		}
 		ctx, stop := context.WithTimeout(t.Context(), 100*time.Second-time.Millisecond)
 		defer stop()
+		var searching sync.WaitGroup
+		searching.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(time.Second) {
+				search()
+			}
+		})
 		m.Run(ctx)
+		searching.Wait()
 		if got := busy.Load(); got != 3000 {
 			t.Errorf("checks took %d ms of 100 s", got)
 		}
 		s := m.Statuses()
 		if len(s) != 2 || s[0].Checked != 50 || m.Aim(keys[0]) != Exhaustive || m.Aim(keys[1]) != 0.95 {
 			t.Errorf("statuses %+v", s)
+		}
+	})
+}
+
+// TestRunFallsSilent counts the checks after a burst of searches, after one more, and a day later.
+func TestRunFallsSilent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, key := NewMonitor(), Key{1, 0.95}
+		var checks atomic.Int64
+		for _, searches := range []int{1000, 1} {
+			for range searches {
+				if m.Wants(key) {
+					m.Offer(key, Sample{Bytes: 100, Check: func(context.Context) (float64, bool) {
+						time.Sleep(30 * time.Millisecond) // a second with its rest
+						checks.Add(1)
+						return 1, true
+					}})
+				}
+			}
+			if searches > 1 {
+				go m.Run(t.Context())
+			}
+			time.Sleep(10 * time.Minute)
+			if n := checks.Swap(0); n < 1 || n > int64(lull/time.Second)+1 {
+				t.Errorf("%d checks in the ten minutes after %d searches", n, searches)
+			}
+		}
+		time.Sleep(forgetAfter + time.Hour)
+		if s := m.Statuses(); len(s) != 0 || m.mu.bytes != 0 || checks.Load() != 0 {
+			t.Errorf("after a day: %+v, %d bytes of samples, %d checks", s, m.mu.bytes, checks.Load())
 		}
 	})
 }
