@@ -213,6 +213,10 @@ func (l *lifter) expr(e Expr) Expr {
 		if s, ok := e.Array.(*SubPlan); ok && s.Kind == ArrayPlan && l.liftable(s) {
 			return &AnyAll{e.Op, e.Fn, e.All, l.expr(e.Left), l.value(s)}
 		}
+	case *Cast: // or to search for, as a vector
+		if s, ok := e.Arg.(*SubPlan); ok && s.Kind == ArrayPlan && !types.IsArray(e.Typ.OID) && l.liftable(s) {
+			return mapArgs(e, func(Expr) Expr { return l.value(s) })
+		}
 	case *Coalesce:
 		if args, ok := first(e.Args); ok {
 			return &Coalesce{args, e.Typ}

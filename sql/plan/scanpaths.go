@@ -71,12 +71,31 @@ func (s *search) scan(n *Scan, want demand) path {
 	}
 	unordered := best
 	unordered.node = base
+	readsAll := base.Access == nil && len(base.Union) == 0 && !best.remote()
 	for _, a := range s.orderedAccesses(n, want.order) {
-		if p, ok := s.orderedScan(unordered, a, want); ok {
+		switch p, ok := s.orderedScan(unordered, a, want); {
+		case !ok:
+		case readsAll && s.readsOnlyWanted(n, a, want):
+			best, readsAll = p, false
+		default:
 			best = s.cheaper(best, p, want)
 		}
 	}
 	return best
+}
+
+// readsOnlyWanted reports whether an ordered access path reads a few wanted rows and no others. Reading the
+// whole table can save little then, and loses without bound if its statistics mislead, as those of a job
+// queue do: they count neither its backlog nor its deleted rows.
+func (s *search) readsOnlyWanted(n *Scan, a *Access, want demand) bool {
+	if want.bound == nil || want.rows > expectedMax || len(a.sorted) < len(want.order) {
+		return false
+	}
+	by := *n
+	by.Access = a
+	return (s.inOrder(n.Rel, a.Index) == 1 || n.Rel.Placement.Ordered) && !slices.ContainsFunc(conjuncts(n.Filter), func(c Expr) bool {
+		return !by.answered(c) && (a.part == nil || !implied(c, a.part))
+	})
 }
 
 // orderedAccesses returns the access paths that deliver the leading keys of an order.

@@ -261,6 +261,14 @@ func (k KeyCond) mapExprs(f func(Expr) Expr) KeyCond {
 
 // eachExpr calls f for each expression of the node itself.
 func eachExpr(n Node, f func(Expr)) {
+	if values, ok := n.(*Values); ok { // may have thousands of rows, which withExprs would copy
+		for _, row := range values.Rows {
+			for _, e := range row {
+				f(e)
+			}
+		}
+		return
+	}
 	withExprs(n, func(e Expr) Expr {
 		f(e)
 		return e
