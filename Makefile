@@ -101,7 +101,7 @@ seeds:
 
 # Seeded bugs, each of which a test must find.
 bugs:
-	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./ha ./shard ./router ./node
+	$(UNITS) -tags chaosbug -run TestFinds ./internal/test/simtest ./internal/shard/txntable ./ha ./shard ./router ./node
 
 # The transaction and replication paths, with random pauses around their locks.
 test-pauses:

@@ -55,8 +55,8 @@ var layers = map[string]layer{
 
 	"sql":         {1, []string{"internal/sql/quote", "types"}},
 	"sql/builtin": {1, []string{"internal/sql/collation", "internal/sql/geometry", "internal/sql/ltree", "internal/sql/maxsim", "internal/sql/quote", "internal/sql/pgcrypto", "internal/sql/trigram", "internal/sql/tsearch", "distance", "types"}},
-	"storage":     {1, []string{"hlc", "wal"}},
-	"centroids":   {1, []string{"distance"}},
+	"storage":     {1, []string{"hlc", "internal/throttle", "wal"}},
+	"centroids":   {1, []string{"distance", "internal/throttle"}},
 	"twophase":    {1, []string{"hlc"}},
 	"pgwire":      {1, []string{"internal/retry", "mux", "types"}},
 	"remote":      {1, []string{"internal/retry", "cluster", "internal/cluster/pgenv", "mux", "types"}},
@@ -67,9 +67,10 @@ var layers = map[string]layer{
 
 	"txn":         {2, []string{"internal/shard/serial", "internal/sql/tablelock", "hlc", "storage", "types"}},
 	"sql/catalog": {2, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "sql", "types"}},
-	"vectorpart":  {2, []string{"centroids", "cluster", "distance"}},
+	"vectorpart":  {2, []string{"centroids", "cluster", "distance", "internal/throttle"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
+	"internal/cluster/staged":     {2, []string{"twophase"}},
 	"internal/cluster/shardproto": {2, []string{"hlc", "sql", "twophase", "types"}},
 
 	"internal/sql/notify":      {2, []string{"hlc", "pgwire", "storage", "types"}},
@@ -107,14 +108,14 @@ var layers = map[string]layer{
 
 	"internal/shard/tablecodec": {5, []string{"internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
-	"internal/shard/commit":       {5, []string{"internal/shard/record", "hlc", "types", "wal"}},
-	"internal/shard/txntable":     {6, []string{"internal/shard/commit", "internal/shard/record", "hlc", "storage", "twophase", "txn", "types", "wal"}},
+	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/throttle", "hlc", "types", "wal"}},
+	"internal/shard/txntable":     {6, []string{"internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "hlc", "storage", "twophase", "txn", "types", "wal"}},
 	"internal/shard/catalogcache": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "types"}},
 	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 
 	"internal/shard/logtail":  {6, []string{"internal/shard/record", "internal/shard/tablecodec", "hlc", "placement", "sql/catalog", "storage", "types", "wal"}},
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
-	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "internal/sql/maxsim", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
+	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
 		"internal/retry", "internal/sql/ddllock", "internal/sql/tablelock",
@@ -143,7 +144,7 @@ var layers = map[string]layer{
 	"router": {7, []string{
 		"internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify",
-		"internal/cluster/shardproto",
+		"internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",

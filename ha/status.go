@@ -266,6 +266,13 @@ func (n *Node) Lease() Lease {
 	return l
 }
 
+// Mode returns the commit rule that the lease records, without Lease's copy of the members.
+func (n *Node) Mode() Mode {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.mu.core.lease.Mode
+}
+
 // Self returns how leases name this node.
 func (n *Node) Self() Member {
 	n.mu.Lock()

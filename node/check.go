@@ -58,7 +58,7 @@ func checked(cat *catalog.Catalog, rel *catalog.Relation, found router.TableChec
 		if len(faults) > 0 {
 			c.Result, c.Detail = admin.Different, strings.Join(faults, "; ")
 		} else if filling {
-			c.Result, c.Detail = admin.NotCompared, "the index is still being built"
+			c.Result, c.Detail = admin.NotCompared, "the index is still being built, or its build has failed and it must be dropped"
 		}
 		out = append(out, c)
 	}

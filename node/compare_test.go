@@ -29,6 +29,7 @@ func (p *pair) moving(setup ...string) (a, b *member, v reshard.Calls, m *reshar
 	for _, text := range setup {
 		mustExec(p.t, conn, text)
 	}
+	p.awaitResolved(a)
 	m = &reshard.Move{ID: 1, From: 1, To: 2}
 	for n, o := range p.front.current.Load().Slots {
 		if o.Shard == 1 {
@@ -36,6 +37,12 @@ func (p *pair) moving(setup ...string) (a, b *member, v reshard.Calls, m *reshar
 		}
 	}
 	return a, b, p.calls(driverOptions(p.front)), m
+}
+
+// awaitResolved waits until a node has stored all acknowledged rows as versions.
+func (p *pair) awaitResolved(m *member) {
+	p.t.Helper()
+	awaitText(p.t, p.connect(m.sqlAddr), "SELECT count(*) FROM pg_prepared_xacts", "0")
 }
 
 // calls returns the driver's calls for job 1, with which a test takes the steps itself.

@@ -115,6 +115,10 @@ func TestShippedMetricsExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	searchOften(t, c.connect(c.b.addr))
+	// Each attempt of the subscription below is one more client of its router.
+	if _, text := httpText(t, "GET", "http://"+c.a.web.addr+"/metrics", "", ""); !strings.Contains(text, "\nhelios_sql_connections 2\n") {
+		t.Error("the metrics lack helios_sql_connections 2")
+	}
 	mustExec(t, conn, "SELECT pg_create_logical_replication_slot('slot', 'test_decoding')")
 	_, port, _ := net.SplitHostPort(c.b.addr)
 	mustExec(t, conn, "CREATE SUBSCRIPTION failing CONNECTION 'host=127.0.0.1 port="+port+" user=nobody' PUBLICATION p WITH (connect = false)")
@@ -134,7 +138,7 @@ func TestShippedMetricsExist(t *testing.T) {
 	}
 	for _, want := range []string{
 		`helios_sql_errors_total{sqlstate="23505"} 1`, `helios_sql_statement_duration_seconds_count{kind="insert"} 3`,
-		"helios_router_search_shards_sum 2", "helios_sql_connections 2", `helios_router_distributed_commit_duration_seconds_count{result="error"} 0`,
+		"helios_router_search_shards_sum 2", `helios_router_distributed_commit_duration_seconds_count{result="error"} 0`,
 	} {
 		if !strings.Contains(scraped, "\n"+want+"\n") {
 			t.Errorf("the metrics lack %s", want)

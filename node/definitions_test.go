@@ -55,6 +55,7 @@ func TestCompareDecidesByRows(t *testing.T) {
 	row := storage.Version{Key: append(b.shard.Ranges(unitsOfMove(m))[0][0], "no such row"...), Tombstone: true}
 	for _, want := range []reshard.Kind{reshard.Equal, reshard.Differ} {
 		mustExec(t, p.connect(p.front.addr), "UPDATE t SET id = id") // time goes on
+		p.awaitResolved(a)
 		row.Time = a.shard.Visible()
 		if err := b.shard.Ingest(t.Context(), []storage.Version{row}); err != nil {
 			t.Fatal(err)

@@ -207,7 +207,7 @@ func (m *member) build() error {
 	m.copies = stream.NewTarget(m.ctx, stream.TargetOptions{Cluster: o.cluster, Shard: m.shard, Logger: m.log, Dial: m.dialPrimary, Durable: m.durable})
 	m.engine = shard.NewEngine(m.shard, shard.EngineOptions{
 		Views: m.changes.views(m.viewRows), Functions: append(m.functions(), m.changes.functions()...), Password: newVerifier, Call: callOf(m.changes.withProcedures(World{}, m.procedures())), Signature: admin.Signature,
-		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce,
+		BulkIndexes: o.world.versions.bulkIndexes, Protocol: o.world.versions.inForce, Async: m.async,
 		Shards: func() int {
 			if c := m.current.Load(); c != nil {
 				return len(c.Shards)
@@ -560,3 +560,6 @@ func peersOf(m *cluster.Map, id cluster.ShardID) []ha.Peer {
 	}
 	return out
 }
+
+// async reports whether a failover may lose acknowledged commits. It says so until replication has started.
+func (m *member) async() bool { return m.ha == nil || m.ha.Mode() == ha.Async }

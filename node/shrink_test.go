@@ -191,10 +191,19 @@ func TestShrinkAndGrow(t *testing.T) {
 	mustExec(t, conn, "CREATE TABLE last (id int PRIMARY KEY)")
 }
 
-// TestReferenceWriteDuringJoin checks that a write which waits for the locks of a join also reaches
-// the new shard.
 func TestReferenceWriteDuringJoin(t *testing.T) {
 	t.Parallel()
+	writeDuringJoin(t, "INSERT INTO r VALUES (1)", "SELECT count(*) FROM r")
+}
+
+func TestDefinitionDuringJoin(t *testing.T) {
+	t.Parallel()
+	writeDuringJoin(t, "CREATE TABLE later (id int)", "SELECT count(*) FROM pg_class WHERE relname = 'later'")
+}
+
+// writeDuringJoin checks that an autocommit statement which waits for the locks of a join succeeds, and
+// also reaches the new shard, where count must return 1.
+func writeDuringJoin(t *testing.T, statement, count string) {
 	p := newPair(t)
 	conn := p.sharded(1)
 	writer := p.connect(p.front.addr)
@@ -205,7 +214,7 @@ func TestReferenceWriteDuringJoin(t *testing.T) {
 	o.Query = func(ctx context.Context, id cluster.ShardID, text string, args ...string) (string, error) {
 		if strings.Contains(text, "copy_catalog") && textOf(t, conn, "SELECT count(*) FROM pg_locks WHERE relation = 'r'::regclass") != "0" {
 			go func() {
-				_, err := writer.Exec(t.Context(), "INSERT INTO r VALUES (1)")
+				_, err := writer.Exec(t.Context(), statement)
 				written <- err
 			}()
 			eventually(t, "a waiting write", func() error {
@@ -220,7 +229,7 @@ func TestReferenceWriteDuringJoin(t *testing.T) {
 	if err := <-written; err != nil {
 		t.Fatal(err)
 	}
-	wantText(t, p.connect(joining.sqlAddr), "SELECT count(*) FROM r", "1")
+	wantText(t, p.connect(joining.sqlAddr), count, "1")
 }
 
 // TestDrainWaitsForDuties checks that the lowest shard stays while it holds an advisory lock or a
@@ -456,6 +465,7 @@ func TestAutocommitSurvivesCutover(t *testing.T) {
 			return tag.String(), err
 		}
 	}
+	mustExec(t, writer, "SET helios.staged_commit = off") // a move would wait for the rows that a staged INSERT has prepared
 	mustExec(t, writer, "PREPARE bump AS UPDATE t SET n = n + 1")
 	for _, c := range []struct {
 		block string

@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -202,8 +203,21 @@ func (r *Router) AdvisoryCheck(ctx context.Context, info *session.Info) error {
 // lockNames are what a session is called in the lock tables of shards.
 type lockNames struct {
 	syncutil.Mutex
-	session     string // for advisory locks, "" for none
-	transaction string // the running one, "" for none
+	session     string   // for advisory locks, "" for none
+	transaction string   // the running one, "" for none
+	backends    []uint64 // that work for it outside its transactions
+}
+
+// serves notes that a shard's session works for this one, until done is called.
+func (n *lockNames) serves(backend uint64) (done func()) {
+	n.Lock()
+	defer n.Unlock()
+	n.backends = append(n.backends, backend)
+	return func() {
+		n.Lock()
+		defer n.Unlock()
+		n.backends = slices.DeleteFunc(n.backends, func(b uint64) bool { return b == backend })
+	}
 }
 
 // named notes what the session, or its transaction, is called from now on.
@@ -300,5 +314,6 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 		}
 		out = append(out, locks)
 	}
-	return out, public(cmp.Or(errs...))
+	out, err = withPausedWaits(out, owners.Paused)
+	return out, public(cmp.Or(err, cmp.Or(errs...)))
 }

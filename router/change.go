@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -50,7 +51,8 @@ type changing struct {
 	fresh   []placed
 	moves   []bool
 	done    []bool
-	rehomed []bool // the row moves within its shard, which needs no delete and insert; nil for none
+	carried bool // the caller stores the rows at their new places
+	held    bool // the transaction has locked the old rows, and run nothing since that could delete them
 }
 
 // change updates or deletes rows where they are. A row whose new version belongs
@@ -61,7 +63,7 @@ func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes [
 	if err != nil {
 		return nil, err
 	}
-	return c.apply(ctx, s.newLocking())
+	return c.apply(ctx)
 }
 
 // newChanging locates the rows of a batch.
@@ -80,14 +82,18 @@ func newChanging(ctx context.Context, s *statement, rel *catalog.Relation, chang
 	return c, c.locate()
 }
 
-// apply makes the changes, beginning in the flight of w, and reports which of them found their rows.
-func (c *changing) apply(ctx context.Context, w *work) ([]bool, error) {
-	s, rel := c.s, c.t.rel
+// apply makes the changes, and reports which of them found their rows.
+func (c *changing) apply(ctx context.Context) ([]bool, error) {
+	s, rel, w := c.s, c.t.rel, c.s.newLocking()
 	c.addOld(w)
-	if err := w.run(ctx, false); err != nil {
+	if c.held { // every change will find its row, so what follows from it need not wait for the answer
+		c.done = slices.Repeat([]bool{true}, len(c.changes))
+	} else if err := w.run(ctx, false); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), rel, err)
+	} else {
+		w = s.newWork()
 	}
-	if err := c.follow(ctx); err != nil {
+	if err := c.follow(ctx, w); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), rel, withoutLines(err))
 	}
 	return c.done, c.writeShadow(ctx)
@@ -133,8 +139,6 @@ func (s *statement) whereIs(p *placement.Placer, rel *catalog.Relation, row type
 	id, err := s.owner(u)
 	return placed{row: row, unit: u, shards: []cluster.ShardID{id}}, err
 }
-
-func (c *changing) isRehomed(i int) bool { return c.rehomed != nil && c.rehomed[i] }
 
 // cellsOf restricts a statement by primary key to the cells where the rows of some changes are.
 func (c *changing) cellsOf(changes ...int) shardproto.Cells {
@@ -191,9 +195,9 @@ func (c *changing) updating(x exec.Change) remote.Statement {
 	return st
 }
 
-// follow inserts the rows that move at their new places and keeps key tables and copies in step.
-func (c *changing) follow(ctx context.Context) error {
-	w := c.s.newWork()
+// follow inserts the rows that move at their new places and keeps key tables and copies in step, in the
+// flight of w.
+func (c *changing) follow(ctx context.Context, w *work) error {
 	var fresh []placed
 	relocated, kept := make([]changing, len(c.keys)), make([]bool, len(c.keys))
 	for n, k := range c.keys {
@@ -204,7 +208,7 @@ func (c *changing) follow(ctx context.Context) error {
 			continue
 		}
 		if c.moves[i] {
-			if c.changes[i].Slot = int32(c.fresh[i].unit.N); !c.isRehomed(i) {
+			if c.changes[i].Slot = int32(c.fresh[i].unit.N); !c.carried {
 				fresh = append(fresh, c.fresh[i])
 			}
 		}
@@ -227,10 +231,21 @@ func (c *changing) follow(ctx context.Context) error {
 	return w.run(ctx, false)
 }
 
-// Lock locks the rows that a batch carries, on their shards, and gives those to pass on. Where it may
-// wait for others that do the same, all go through the shards in one order: each shard's first comer
-// would have some of the rows else, and none all of them.
-func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
+// Lock locks the rows that a batch carries, and gives those to pass on.
+func (s *statement) Lock(ctx context.Context, _ *exec.Env, n *plan.Lock, rows []types.Row) (locked []types.Row, err error) {
+	if claimable(n) && s.t.o.Isolation == session.ReadCommitted { // a fixed snapshot fails on a changed row
+		var own *claim
+		if rows, own = s.r.claims.take(s.t.s, n, rows, s.claimsBefore); own == nil {
+			return nil, nil
+		}
+		defer func() { s.r.claims.settle(own, n, locked) }()
+	}
+	return s.lockOnShards(ctx, n, rows)
+}
+
+// lockOnShards requests the locks. Where it may wait for others that do the same, all go through the
+// shards in one order: each shard's first comer would have some of the rows else, and none all of them.
+func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types.Row) ([]types.Row, error) {
 	missing := make([]int, len(rows)) // targets of each row that are not locked
 	w := s.newWork()
 	w.inTurn = n.Wait == "" && n.Strength != "key share" // who points to rows does not keep others from it

@@ -23,9 +23,6 @@ const setMin = 16
 func (c *changing) addOld(w *work) {
 	byShard := map[cluster.ShardID][]int{}
 	for i, p := range c.old {
-		if c.isRehomed(i) {
-			continue
-		}
 		w.copies = w.copies || len(p.shards) > 1
 		for _, id := range p.shards {
 			byShard[id] = append(byShard[id], i)

@@ -18,8 +18,8 @@ import (
 )
 
 // Commit makes the transaction durable. Written on one shard, it commits there by one
-// record; on several, the participants prepare and the owner, the first written shard,
-// decides by its commit record.
+// record. On several, either all prepare at once (staged.go), or the participants prepare and the
+// owner, the first written shard, decides by its commit record.
 func (t *Tx) Commit(ctx context.Context) error {
 	t.closeStreams()
 	if t.serial != nil {
@@ -89,7 +89,7 @@ func (t *Tx) committedAt(ts hlc.Timestamp) {
 	t.s.committed(ts)
 }
 
-// commitSeveral drives a two-phase commit until the client can be answered; what remains
+// commitSeveral drives a staged or two-phase commit until the client can be answered; what remains
 // to be told to participants goes on in the background.
 func (t *Tx) commitSeveral(ctx context.Context) error {
 	for _, id := range t.order {
@@ -100,6 +100,10 @@ func (t *Tx) commitSeveral(ctx context.Context) error {
 			return err
 		}
 	}
+	if gid, ok := t.stagedGID(); ok {
+		d, effects := t.newStagedDriver(ctx, gid)
+		return d.run(effects)
+	}
 	d, effects := t.newDriver(ctx)
 	return d.run(effects)
 }
@@ -108,21 +112,32 @@ func (t *Tx) commitSeveral(ctx context.Context) error {
 func (t *Tx) newDriver(ctx context.Context) (*driver, []twophase.Effect) {
 	t.r.stats.distributed.Add(1)
 	c, effects := twophase.New(t.name(), t.order[1:])
-	d := &driver{t: t, r: t.r, ctx: ctx, coordinator: c, events: make(chan twophase.Event, len(t.order)+1)}
-	return d, effects
+	return t.driverOf(ctx, c, c.GID, c.Participants), effects
+}
+
+func (t *Tx) driverOf(ctx context.Context, c coordinator, gid twophase.GID, participants []cluster.ShardID) *driver {
+	return &driver{t: t, r: t.r, ctx: ctx, coordinator: c, gid: gid, participants: participants, events: make(chan twophase.Event, len(t.order)+1)}
+}
+
+// coordinator is the step function of a two-phase or staged commit.
+type coordinator interface {
+	Step(twophase.Event) []twophase.Effect
 }
 
 // driver turns the effects of a coordinator into statements and their answers into
 // events. Until the client is answered it is the session's; afterwards a goroutine of the
 // router goes on with it.
 type driver struct {
-	t           *Tx
-	r           *Router
-	ctx         context.Context
-	coordinator *twophase.Coordinator
-	events      chan twophase.Event
+	t            *Tx
+	r            *Router
+	ctx          context.Context
+	coordinator  coordinator
+	gid          twophase.GID
+	participants []cluster.ShardID // that prepare
+	events       chan twophase.Event
 
 	answered bool
+	aborted  bool                  // certainly
 	err      error                 // for the client
 	pending  int                   // effects whose event is still to come
 	last     func() twophase.Event // one of them that does not run yet
@@ -165,7 +180,7 @@ func (d *driver) do(e twophase.Effect) {
 	switch e.Kind {
 	case twophase.Prepare:
 		d.start(func() twophase.Event { return d.prepare(e.Shard) })
-		if len(d.coordinator.Participants) == d.pending {
+		if len(d.participants) == d.pending {
 			d.r.stats.flights.Add(1) // all of them at the same time
 		}
 	case twophase.CommitOwner:
@@ -176,10 +191,10 @@ func (d *driver) do(e twophase.Effect) {
 		d.t.links[e.Shard].rollback(d.ctx)
 	case twophase.Decide:
 		d.start(func() twophase.Event {
-			e := d.decide()
+			e := d.decide(e.Shard)
 			if e.Kind == twophase.OutcomeIs && e.Outcome.State == twophase.Undecided { // it is prepared, for its client to end
-				d.r.finished.keep(d.coordinator.GID)
-				return twophase.Event{Kind: twophase.NoOutcome, Err: unknownOutcome(nil)}
+				d.r.finished.keep(d.gid)
+				return twophase.Event{Kind: twophase.NoOutcome, Shard: e.Shard, Err: unknownOutcome(nil)}
 			}
 			return e
 		})
@@ -188,13 +203,13 @@ func (d *driver) do(e twophase.Effect) {
 	case twophase.Answer:
 		d.answered = true
 		if e.Err != nil {
-			d.err = public(e.Err)
+			d.err, d.aborted = public(e.Err), e.Outcome.State == twophase.Aborted
 			return
 		}
 		d.r.hear(e.Time)
 		d.t.committedAt(e.Time)
 	case twophase.Done:
-		d.r.finished.forget(d.coordinator.GID)
+		d.r.finished.forget(d.gid)
 	}
 }
 
@@ -228,7 +243,13 @@ func (d *driver) await() twophase.Event {
 func (d *driver) prepare(id cluster.ShardID) twophase.Event {
 	l := d.t.links[id]
 	return l.preparedWith(l.guarded(func() error {
-		return l.exec(d.ctx, shardproto.Prepare(d.coordinator.GID))
+		set, needed := setContext(nil, &shardproto.Context{Above: d.r.ahead()}, shardproto.Versions{})
+		if !needed || !d.gid.Staged() {
+			return l.exec(d.ctx, shardproto.Prepare(d.gid))
+		}
+		_, err := l.conn.Run(d.ctx, set, prepareOrder(d.gid)) // its timestamp may be the commit's (T1)
+		l.hear()
+		return l.failed(err)
 	}))
 }
 
@@ -249,8 +270,9 @@ func (l *link) preparedWith(err error) twophase.Event {
 	case neverSent:
 		return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: errLostSession(id)}
 	}
-	if code := types.CodeOf(err); code == "40003" || code == "57014" || panicked(err) {
-		// Logged, perhaps: the wait for it was cut short.
+	if code := types.CodeOf(err); code == "40003" || code == "57014" || l.dead && !remote.NotSent(err) {
+		// Logged, perhaps: the wait for it was cut short. A connection that is given up reports the
+		// context's cause, such as a deadlock, as if the shard had refused.
 		return twophase.Event{Kind: twophase.PrepareUnknown, Shard: id, Err: err}
 	}
 	return twophase.Event{Kind: twophase.PrepareFailed, Shard: id, Err: err}
@@ -260,7 +282,7 @@ func (l *link) preparedWith(err error) twophase.Event {
 // decision and the participants.
 func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
 	l := d.t.links[e.Shard]
-	request := shardproto.CommitRequest{GID: d.coordinator.GID.String(), Above: max(e.Time, d.r.Heard()), Participants: d.coordinator.Participants}
+	request := shardproto.CommitRequest{GID: d.gid.String(), Above: max(e.Time, d.r.Heard()), Participants: d.participants}
 	tag := ""
 	err := l.guarded(func() error {
 		rows, err := l.conn.Query(d.ctx, request.Statement())
@@ -287,32 +309,32 @@ func (d *driver) commitOwner(e twophase.Effect) twophase.Event {
 	return twophase.Event{Kind: twophase.OwnerRefused, Err: err}
 }
 
-// decide asks the owner's primary, whoever it is now, what became of the transaction; if
-// nothing is logged there, it is aborted by that.
-func (d *driver) decide() twophase.Event {
+// decide asks the primary of the owner or of a member, whoever it is now, what became of the
+// transaction; if nothing is logged there, it is aborted by that.
+func (d *driver) decide(id cluster.ShardID) twophase.Event {
 	ctx, cancel := context.WithTimeout(d.r.ctx, d.r.o.Limits.Decide)
 	defer cancel()
 	var o twophase.Outcome
 	err := d.r.until(ctx, func() error {
-		text, err := d.r.ask(ctx, d.coordinator.GID.Owner, shardproto.Abandon, textParam(d.coordinator.GID.String()))
+		text, err := d.r.ask(ctx, id, shardproto.Abandon, textParam(d.gid.String()))
 		if err == nil {
 			o, err = twophase.ParseOutcome(text)
 		}
 		return err
 	})
 	if err != nil { // the participants ask it themselves: it must not forget
-		d.r.log.Warn("the outcome of a commit is not known", "gid", d.coordinator.GID, "err", err)
-		d.r.finished.keep(d.coordinator.GID)
-		return twophase.Event{Kind: twophase.NoOutcome, Err: unknownOutcome(err)}
+		d.r.log.Warn("the outcome of a commit is not known", "gid", d.gid, "err", err)
+		d.r.finished.keep(d.gid)
+		return twophase.Event{Kind: twophase.NoOutcome, Shard: id, Err: unknownOutcome(err)}
 	}
-	return twophase.Event{Kind: twophase.OutcomeIs, Outcome: o}
+	return twophase.Event{Kind: twophase.OutcomeIs, Shard: id, Outcome: o}
 }
 
 // resolve tells a participant the outcome, again and again until it has heard: its intents
 // keep others waiting. A participant that is gone for longer asks the owner itself.
 func (d *driver) resolve(e twophase.Effect) twophase.Event {
-	if !d.r.tell(e.Shard, d.coordinator.GID, e.Outcome) {
-		d.r.finished.keep(d.coordinator.GID)
+	if !d.r.tell(e.Shard, d.gid, e.Outcome) {
+		d.r.finished.keep(d.gid)
 	}
 	return twophase.Event{Kind: twophase.Resolved, Shard: e.Shard}
 }
@@ -450,7 +472,10 @@ func (f *finisher) forget(gid twophase.GID) {
 		delete(f.mu.kept, gid)
 		return
 	}
-	f.mu.gids[gid.Owner] = append(f.mu.gids[gid.Owner], gid.String())
+	name := gid.String()
+	for _, id := range gid.Deciders() {
+		f.mu.gids[id] = append(f.mu.gids[id], name)
+	}
 }
 
 func (f *finisher) stop() {

@@ -24,21 +24,28 @@ type copySink struct {
 	where   sql.Expr    // which rows are stored, nil for all
 	env     *exec.Env
 	first   *pretrainer // while it holds rows back
+	batch   int         // rows that go out together
+	sent    int         // before the pending
 	pending []types.Row
 	bytes   int64 // of the pending
 	rows    int64
 }
 
-// Rows go out copyBatch at a time, large ones when they have copyHeld bytes.
+// Rows go out at least copyBatch at a time, large ones when they have copyHeld bytes.
 const (
 	copyBatch = 1024
 	copyHeld  = 4 << 20
+	copyStep  = 512 // the executor joins batches of so many
 )
 
 // CopyIn opens a table for COPY FROM.
 func (t *Tx) CopyIn(ctx context.Context, rel *catalog.Relation, cols []int16, where sql.Expr, env *exec.Env) (session.RowSink, error) {
 	t.open.finish(ctx)
-	c := &copySink{t: t, rel: rel.OID, opened: rel, cols: cols, where: where, env: env}
+	m, err := t.r.clusterMap()
+	if err != nil {
+		return nil, err
+	}
+	c := &copySink{t: t, rel: rel.OID, opened: rel, cols: cols, where: where, env: env, batch: max(copyBatch, loadRows(m)/copyStep*copyStep)}
 	c.first = newPretrainer(c)
 	t.pretrainer = c.first
 	return c, c.bind()
@@ -80,10 +87,13 @@ func (c *copySink) Write(ctx context.Context, rows []types.Row) error {
 	}
 	c.pending = append(c.pending, rows...)
 	c.bytes += rowsBytes(rows)
-	for len(c.pending) >= copyBatch || c.bytes >= copyHeld {
+	for len(c.pending) >= c.batch || c.bytes >= copyHeld {
 		c.t.o.Alone = false // the next line may be bad
-		if err := c.flush(ctx, min(copyBatch, len(c.pending))); err != nil {
-			return err
+		n := min(c.batch, len(c.pending))
+		if err := c.flush(ctx, n); err != nil { // the session would blame the lines that it has just read
+			e := *types.AsError(err)
+			e.Where = cmp.Or(e.Where, fmt.Sprintf("COPY %s, one of rows %d to %d", c.opened.Name, c.sent+1, c.sent+n))
+			return &e
 		}
 	}
 	return nil
@@ -102,10 +112,8 @@ func (c *copySink) release(ctx context.Context) error {
 		return err
 	}
 	for i := range p.rows {
-		if err := c.Write(ctx, p.rows[i:i+1]); err != nil { // the session would blame the lines that it has just read
-			e := *types.AsError(err)
-			e.Where = cmp.Or(e.Where, fmt.Sprintf("COPY %s, one of the first %d rows", c.opened.Name, i+1))
-			return &e
+		if err := c.Write(ctx, p.rows[i:i+1]); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -129,7 +137,7 @@ func (c *copySink) flush(ctx context.Context, n int) error {
 			return public(err)
 		}
 		c.bytes -= rowsBytes(c.pending[:n])
-		c.pending = c.pending[n:]
+		c.pending, c.sent = c.pending[n:], c.sent+n
 		c.rows += res.Count()
 		c.t.EndStatement(nil)
 		return res.Rows.Close()

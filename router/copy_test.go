@@ -35,10 +35,14 @@ func TestFailedCopy(t *testing.T) {
 // TestCopiesWithoutPrimary: the rows of a COPY count among what waits for a primary.
 func TestCopiesWithoutPrimary(t *testing.T) {
 	w := newWorld(t, 1)
-	r := w.newRouter(1)
-	w.connect(r).must("CREATE TABLE t (id int PRIMARY KEY, pad text)")
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (id int, pad text)")
 	w.node(1).refuse.Store(true)
-	w.crowd(r, "COPY t FROM STDIN", strings.Repeat("1\t"+strings.Repeat("x", 1<<20)+"\n", 5))
+	c.copy = "1\tx\n"
+	if out := c.run("COPY t FROM STDIN"); !strings.Contains(out, "ERROR 57P03") {
+		t.Errorf("a COPY that waits in vain gives %s", out)
+	}
+	w.crowd("COPY t FROM STDIN", strings.Repeat("1\t"+strings.Repeat("x", 1<<20)+"\n", 5))
 }
 
 // TestCopyMeetsNewTrigger copies through a router that has not heard of the table's trigger. The COPY

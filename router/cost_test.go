@@ -18,6 +18,8 @@ func TestCosts(t *testing.T) {
 	c.must("CREATE TABLE s (id serial PRIMARY KEY, n int)")
 	c.must("CREATE TABLE v (id int PRIMARY KEY, e vector(2)) WITH (helios.strategy = 'vector', helios.shard_key = 'e')")
 	c.must("CREATE TABLE ref (k int PRIMARY KEY, n int) WITH (helios.strategy = 'reference')")
+	c.must("CREATE TABLE u (id int PRIMARY KEY, k text UNIQUE, n int)")
+	c.must("INSERT INTO u VALUES (1, 'a', 0)")
 	c.must("INSERT INTO ref VALUES (1, 0)")
 	c.must("INSERT INTO t SELECT g, g FROM generate_series(1, 100) g")
 	c.must("SELECT count(*) FROM t") // whatever is left to be resolved is met here
@@ -34,12 +36,18 @@ func TestCosts(t *testing.T) {
 		{"several-shard read", "SELECT sum(n) FROM t", 1},
 		{"the same, sorted", "SELECT * FROM t ORDER BY n LIMIT 3", 1},
 		{"REPEATABLE READ, the first and a later statement", "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT sum(n) FROM t; SELECT n FROM t WHERE id = 7; COMMIT", 3},
-		{"an update of three shards in turn, and its COMMIT", "BEGIN; UPDATE t SET n = 5 WHERE id < 50; COMMIT", 5},
-		{"several-shard insert, autocommit", "INSERT INTO t VALUES (2001, 1), (2002, 1), (2003, 1), (2004, 1)", 2},
+		{"an update of three shards in turn, and its COMMIT", "BEGIN; UPDATE t SET n = 5 WHERE id < 50; COMMIT", 4},
+		{"several-shard insert, autocommit", "INSERT INTO t VALUES (2001, 1), (2002, 1), (2003, 1), (2004, 1)", 1},
 		{"several-shard update, autocommit", "UPDATE t SET n = 6", 2},
 		{"the same with RETURNING", "DELETE FROM t WHERE id > 2000 RETURNING id", 2},
-		{"ON CONFLICT DO UPDATE of several rows on several shards", "INSERT INTO t VALUES (1, 1), (2, 2), (3, 3), (4, 4) ON CONFLICT (id) DO UPDATE SET n = excluded.n", 5},
-		{"insert into a vector table", "INSERT INTO v VALUES (1, '[1,1]'), (2, '[1,2]'), (3, '[2,1]'), (4, '[3,3]')", 2},
+		{"ON CONFLICT DO UPDATE of several rows on several shards", "INSERT INTO t VALUES (1, 1), (2, 2), (3, 3), (4, 4) ON CONFLICT (id) DO UPDATE SET n = excluded.n", 1},
+		{"the same of one row", "INSERT INTO t VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET id = excluded.id, n = t.n + length(current_user)", 1},
+		{"the same with RETURNING", "INSERT INTO t VALUES (1, 1) ON CONFLICT (id) DO UPDATE SET n = t.n + 1 WHERE t.n > 0 RETURNING n", 2},
+		{"the same of 1,000 rows", "INSERT INTO t SELECT g, g FROM generate_series(5001, 6000) g ON CONFLICT (id) DO UPDATE SET n = 0", 3},
+		{"the same with a value that only the router computes", "INSERT INTO t VALUES (1, 1), (2, 2) ON CONFLICT (id) DO UPDATE SET n = random()", 4},
+		{"insert into a vector table", "INSERT INTO v VALUES (1, '[1,1]'), (2, '[1,2]'), (3, '[2,1]'), (4, '[3,3]')", 1},
+		{"upsert into a vector table", "INSERT INTO v VALUES (1, '[5,5]') ON CONFLICT (id) DO UPDATE SET e = excluded.e", 4},
+		{"upsert by a global unique index", "INSERT INTO u VALUES (2, 'a', 1) ON CONFLICT (k) DO UPDATE SET id = excluded.id", 4},
 		{"update of a reference table", "UPDATE ref SET n = 1 WHERE k = 1", 3},
 		{"insert into a reference table", "INSERT INTO ref VALUES (2, 1)", 3},
 		{"nextval with a new block", "SELECT nextval('s_id_seq')", 1},

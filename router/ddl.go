@@ -152,7 +152,7 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 			_ = rows.Close() // a file that is to vanish
 		}
 	}()
-	if err := d.takeOut(ctx, moved); err != nil {
+	if err := d.takeOut(ctx, after, moved); err != nil {
 		return err
 	}
 	if err := d.onShards(ctx, d.text); err != nil {
@@ -177,10 +177,14 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 		}
 	}
 	for _, f := range d.change.Fills {
+		var err error
 		if rows, ok := moved[f.Table]; ok && f.TakesOut() {
-			if err := d.putBack(ctx, f, rows); err != nil {
-				return err
-			}
+			err = d.putBack(ctx, f, rows)
+		} else if d.exchanges(f, after) {
+			err = d.exchange(ctx, f.Table)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil

@@ -63,6 +63,7 @@ const (
 // defineWaiting is define, which waits for the locks of others.
 func (t *Tx) defineWaiting(ctx context.Context, stmt sql.Statement, env *exec.Env) (string, error) {
 	limit, start := t.o.Info.LockTimeout(), time.Now()
+	defer t.s.paused.Store(nil)
 	for {
 		if t.draft != nil || len(t.order) > 0 {
 			return t.define(ctx, stmt, env, limit)
@@ -71,7 +72,9 @@ func (t *Tx) defineWaiting(ctx context.Context, stmt sql.Statement, env *exec.En
 		if limit > 0 {
 			wait = max(time.Millisecond, min(wait, limit-time.Since(start)))
 		}
+		stop := sampleWait(ctx, t.r, t.s)
 		tag, err := t.define(ctx, stmt, env, wait)
+		stop()
 		code := types.CodeOf(err)
 		if code != "55P03" && code != "40P01" || t.draft != nil || len(t.order) > 0 {
 			return tag, err

@@ -48,3 +48,31 @@ func TestCatalogWaitIsVisible(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+// TestPausedWaitIsVisible: a definition that gives its locks back between attempts is shown as blocked
+// throughout. A starved router may be late with an attempt, so one unbroken stretch suffices.
+func TestPausedWaitIsVisible(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	holder, waiter, observer := w.connect(r), w.connect(r), w.connect(r)
+	holderPID, waiterPID := holder.must("SELECT pg_backend_pid()"), waiter.must("SELECT pg_backend_pid()")
+	holder.must("CREATE TABLE t (id int)")
+	holder.must("BEGIN; INSERT INTO t VALUES (1)")
+	dropped := make(chan string)
+	go func() { dropped <- waiter.run("DROP TABLE t") }()
+	blockers := "SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks WHERE NOT granted AND pid = " + waiterPID
+	for began, shownSince := time.Now(), time.Now(); time.Since(shownSince) < time.Second; time.Sleep(10 * time.Millisecond) {
+		if observer.must(blockers) != holderPID {
+			shownSince = time.Now()
+		}
+		if time.Since(began) > 30*time.Second {
+			t.Error("the wait is never shown for a whole second")
+			break
+		}
+	}
+	holder.must("COMMIT")
+	if out := <-dropped; out != "DROP TABLE\n" {
+		t.Error(out)
+	}
+	observer.gives("SELECT count(*) FROM pg_locks WHERE NOT granted", "0\n")
+}

@@ -82,7 +82,7 @@ func (r *Router) oneRowSQL(rel *catalog.Relation) *oneRowSQL {
 		return t.(*oneRowSQL)
 	}
 	t := &oneRowSQL{tableSQL: sqlOf(rel)}
-	t.text = t.insertText(1)
+	t.text = t.insertText(0, 1)
 	r.catalogs.inserts.Store(rel, t)
 	return t
 }

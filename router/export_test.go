@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -174,3 +175,19 @@ func (r *Router) BeginTraining(ctx context.Context, info *session.Info, table st
 	}
 	return (&trainer{r: r, rel: rel, cells: cells, notice: func(string) {}}).makeCells(ctx)
 }
+
+// FinishTraining moves the rows of a table whose training has begun. A round lists up to perCell rows of each
+// cell, or the usual number for 0.
+func (r *Router) FinishTraining(ctx context.Context, info *session.Info, table string, perCell int, notice func(string)) error {
+	rel, err := r.ownTable(table, info)
+	if err != nil || rel.Placement.State != catalog.Moving {
+		return err
+	}
+	return (&trainer{r: r, rel: rel, notice: notice, listedMost: perCell}).settle(ctx)
+}
+
+// SetProtocol sets the cluster's protocol version for a router that is not in use yet.
+func (r *Router) SetProtocol(v protocol.Version) { r.o.Protocol = func() protocol.Version { return v } }
+
+// Kill ends the router's background work at once.
+func (r *Router) Kill() { r.cancel() }

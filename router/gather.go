@@ -48,15 +48,20 @@ func rowsWanted(ctx context.Context, env *exec.Env, n *plan.KNN) (int64, error) 
 // fragment is the statement that a Gather sends.
 func (s *statement) fragment(ctx context.Context, env *exec.Env, g *plan.Gather) (remote.Statement, error) {
 	text, args := g.SQL()
-	st := remote.Statement{SQL: text, Result: remote.Binary}
+	params, err := paramsOf(ctx, env, args)
+	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, err
+}
+
+// paramsOf computes the values that a statement for shards takes along.
+func paramsOf(ctx context.Context, env *exec.Env, args []plan.Expr) (params []remote.Param, err error) {
 	for _, arg := range args {
 		v, err := exec.EvalConst(ctx, arg, env)
 		if err != nil {
-			return st, err
+			return nil, err
 		}
-		st.Params = append(st.Params, param(arg.Type(), v))
+		params = append(params, param(arg.Type(), v))
 	}
-	return st, nil
+	return params, nil
 }
 
 // param encodes a value for a shard.
@@ -332,7 +337,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		orders[0].SkipLocked = gr.g.SkipLocked
 	}
 	if s.together && t.shard != s.t.order[0] {
-		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: s.t.prepareOrder(), bare: true})
+		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareOrder(s.t.name()), bare: true})
 	}
 	var rows *remote.Rows
 	var lead []int

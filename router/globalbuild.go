@@ -103,7 +103,7 @@ func enterRows(ctx context.Context, s *statement, rel *catalog.Relation, index t
 		}
 		taken[entries[i].id], todo = true, append(todo, i)
 	}
-	_, made, err := s.enter(ctx, k, at, todo)
+	_, made, err := s.enter(ctx, k, at, todo, false)
 	if err != nil {
 		return err
 	}

@@ -48,7 +48,7 @@ func TestLockingReadCost(t *testing.T) {
 	other.gives("SELECT count(*) FROM (SELECT FROM stock FOR UPDATE SKIP LOCKED) s", "1558\n")
 	other.gives("SELECT w FROM stock WHERE i = 7 FOR UPDATE NOWAIT", "ERROR 55P03")
 	c.must("COMMIT")
-	cost(t, c.r, "autocommit", 3+2, func() { c.must("SELECT w FROM stock WHERE i = 8 FOR UPDATE") })
+	cost(t, c.r, "autocommit", 3+1, func() { c.must("SELECT w FROM stock WHERE i = 8 FOR UPDATE") })
 }
 
 // TestLockingReadsQueue has transactions read, lock and increment the same rows on all shards, half of

@@ -61,3 +61,20 @@ func TestKeyRangesSeekOnce(t *testing.T) {
 		c.must("COMMIT")
 	}
 }
+
+// TestWholeKeysAreNotScanned: lists of whole primary keys are point reads, also under the transaction's
+// own writes and against the key's order.
+func TestWholeKeysAreNotScanned(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (a int, b text, n int, PRIMARY KEY (a, b)); INSERT INTO t SELECT g / 10, g, g FROM generate_series(1, 2000) g")
+	c.must("BEGIN; DELETE FROM t WHERE n = 30; UPDATE t SET n = -n WHERE n = 31; INSERT INTO t VALUES (3, '3', 0)")
+	for query, want := range map[string]string{
+		"SELECT n FROM t WHERE a = 3 AND b IN ('3', '30', '31', '32', '40') ORDER BY b DESC":                      "32\n-31\n0\n",
+		"SELECT sum(n) FROM (SELECT n FROM t WHERE (a, b) IN ((1, '10'), (2, '2'), (7, '77')) FOR UPDATE) locked": "87\n",
+	} {
+		if got, seeks := w.seeks(c, query); got != want || seeks > 0 {
+			t.Errorf("%s: %d seeks for\n%s", query, seeks, got)
+		}
+	}
+}

@@ -103,8 +103,8 @@ func (s *statement) addKeys(w *work, tables []*keyTable, at []placed) error {
 }
 
 // enter writes the entries of those of the rows whose keys are free, and gives these rows;
-// made are those that have an entry.
-func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []int) (free, made []int, err error) {
+// made are those that have an entry. With locate, the same flight finds where the other keys' rows lie.
+func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []int, locate bool) (free, made []int, err error) {
 	byKey := map[string]int{}
 	byShard := map[cluster.ShardID][]types.Row{}
 	for _, i := range todo {
@@ -131,6 +131,11 @@ func (s *statement) enter(ctx context.Context, k *keyTable, at []placed, todo []
 				}
 				return err
 			})
+		}
+	}
+	if locate {
+		if err := k.locate(w, at, todo); err != nil {
+			return nil, nil, err
 		}
 	}
 	if err := w.run(ctx, false); err != nil {
@@ -231,31 +236,33 @@ func indexText(rel *catalog.Relation, x *catalog.Index) string {
 	return strings.Join(names, ", ")
 }
 
-// lookupUnits finds where the rows lie that have the keys of some new rows; nil for keys that no
-// row has. It locks no entry: all who change one have locked its row before.
-func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, some []int) ([]*placement.Unit, error) {
-	p, err := s.r.placer(s.m, k.rel)
+// locate adds lookups that set placed.existing of some new rows, unless it is set or no row has their key.
+// They lock no entry: all who change one have locked its row before.
+func (k *keyTable) locate(w *work, at []placed, some []int) error {
+	p, err := w.s.r.placer(w.s.m, k.rel)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	space := uint32(0)
 	if p.Own() {
 		space = k.rel.Space()
 	}
-	units := make([]*placement.Unit, len(some))
-	w, hidden := s.newWork(), k.tableSQL.rel
+	hidden := k.tableSQL.rel
 	join := newKeyJoin(k.tableSQL, hidden.PrimaryKey.Keys, column(hidden.Columns[len(hidden.Columns)-1].Name))
-	for j, i := range some {
-		e, err := s.entryOf(k, at[i].row, 0)
+	for _, i := range some {
+		if at[i].existing != nil {
+			continue
+		}
+		e, err := w.s.entryOf(k, at[i].row, 0)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		if e.row == nil {
 			continue
 		}
 		found := func(values [][]byte) error {
 			n, err := parseCell(values[0])
-			units[j] = &placement.Unit{Space: space, N: n}
+			at[i].existing = &placement.Unit{Space: space, N: n}
 			return err
 		}
 		if !join.take(e.shards[0], nil, keyRequest{row: e.row, found: found}) {
@@ -263,7 +270,7 @@ func (s *statement) lookupUnits(ctx context.Context, k *keyTable, at []placed, s
 		}
 	}
 	join.addTo(w)
-	return units, w.run(ctx, false)
+	return nil
 }
 
 // cellQuery reads where the row of an entry lies.

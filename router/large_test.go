@@ -57,8 +57,9 @@ func TestMoreThanMemory(t *testing.T) {
 	spills("a cursor beside another statement")
 	ordered(c.must("SELECT id, v FROM t ORDER BY id FOR UPDATE"), 1)
 	spills("FOR UPDATE")
+	c.must("ALTER TABLE t SET (helios.shard_key = 'id')")
+	spills("a new shard key")
 	c.must("ALTER TABLE t ADD PRIMARY KEY (id)")
-	spills("ADD PRIMARY KEY")
 	ordered(c.must("SELECT id, v FROM t ORDER BY id"), 1)
 	c.must("ALTER TABLE t ADD UNIQUE (v)")
 	if out := c.run("INSERT INTO t SELECT 1000, v FROM t WHERE id = 7"); !strings.Contains(out, "ERROR 23505") {

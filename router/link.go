@@ -144,7 +144,7 @@ func (l *link) flight(set settings, savepoints int, orders []order) (all []remot
 		o.Version = o.Schema
 		if o.bare {
 			o.Schema = t.Schema
-		} else if o.Schema == 0 { // the transaction's own definitions, which may change again
+		} else if o.Schema == 0 && o.Copy == nil { // the transaction's own definitions may change again; COPY is bound as it runs
 			o.Once = true
 		}
 		if set, needed := setContext(t.context[:], &o.Context, t.Versions); needed {

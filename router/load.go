@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -29,6 +31,13 @@ const (
 	copyHead  = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 )
 
+// InsertRows implements exec.BulkSource.
+func (s *statement) InsertRows() int { return loadRows(s.m) }
+
+// loadRows is how many rows of a load go out in one round trip: a little less than one full COPY for
+// each shard, since their shares vary.
+func loadRows(m *cluster.Map) int { return copyRows * 9 / 10 * len(m.Shards) }
+
 // copies gives the statements that copy rows, none if they are too few. Rows that have moved go
 // this way if the table has domains or checks that are NOT VALID, which COPY can leave alone.
 func (t tableSQL) copies(rows []types.Row, moved bool) (out []remote.Statement) {
@@ -36,6 +45,9 @@ func (t tableSQL) copies(rows []types.Row, moved bool) (out []remote.Statement) 
 		slices.ContainsFunc(t.rel.Constraints, func(c catalog.Constraint) bool { return c.Kind == 'c' && !c.Valid }))
 	if len(rows) < copyMin && !moved {
 		return nil
+	}
+	if len(rows) > copyRows/2 {
+		throttle.NoteBulk()
 	}
 	text := t.copyText(moved)
 	most := max(min(copyRows, copyCells/len(t.rel.Columns)), 1)

@@ -2,6 +2,7 @@ package router_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -81,5 +82,18 @@ func TestLargeMaterializedView(t *testing.T) {
 		if got := c.run(text); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s", text, got)
 		}
+	}
+}
+
+// TestInsertSelectCost: rows that come from the shards go back in batches that fill a COPY on each.
+func TestInsertSelectCost(t *testing.T) {
+	const rows = 18_000
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(fmt.Sprintf("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, %d)", rows))
+	before := c.r.Stats().RoundTrips
+	c.gives("INSERT INTO t SELECT -id FROM t", fmt.Sprint("INSERT 0 ", rows))
+	if trips := c.r.Stats().RoundTrips - before; trips > rows/1000 {
+		t.Errorf("%d round trips for %d rows", trips, rows)
 	}
 }

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 	"maps"
+	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/session"
@@ -15,6 +16,12 @@ func LockOwners(r *Router) routers.Owners {
 		s.names.Lock()
 		defer s.names.Unlock()
 		o.Names[s.names.session], o.Names[s.names.transaction], o.Backends[s.alone.Load()] = info.PID, info.PID, info.PID
+		for _, backend := range s.names.backends {
+			o.Backends[backend] = info.PID
+		}
+		if p := s.paused.Load(); p != nil && time.Now().Before(p.until) {
+			o.Paused = append(o.Paused, p.locks)
+		}
 	})
 	delete(o.Names, "")
 	delete(o.Backends, 0)
@@ -28,6 +35,7 @@ func clusterLockOwners(ctx context.Context, r *Router) routers.Owners {
 	for _, reply := range replies {
 		maps.Copy(owners.Names, reply.LockOwners.Names)
 		maps.Copy(owners.Backends, reply.LockOwners.Backends)
+		owners.Paused = append(owners.Paused, reply.LockOwners.Paused...)
 	}
 	return owners
 }

@@ -23,6 +23,10 @@ func TestLostAnswer(t *testing.T) {
 		{"write of nothing, answer lost", "", "DELETE FROM t WHERE id = 1 AND n = 5", "DELETE", true, "DELETE 0", 0},
 		{"write, rows lost", "", "UPDATE t SET n = n + 7 WHERE id = 1 RETURNING n", "UPDATE", true, "DETAIL: It has committed", 7},
 		{"insert, answer lost, row known", "", "INSERT INTO t VALUES (1001, 5) RETURNING id, n", "INSERT", true, "1001 | 5", 5},
+		{"upsert, answer lost", "", "INSERT INTO t VALUES (1, 5) ON CONFLICT (id) DO UPDATE SET n = t.n + 3", "INSERT", true, "INSERT 0 1", 3},
+		{"upsert lost", "", "INSERT INTO t VALUES (1, 5) ON CONFLICT (id) DO UPDATE SET n = t.n + 3", "INSERT", false, "INSERT 0 1", 3},
+		{"upsert, rows lost", "", "INSERT INTO t VALUES (1, 5) ON CONFLICT (id) DO UPDATE SET n = t.n + 30 RETURNING n", "INSERT", true, "30", 30},
+		{"upsert on all shards, answer lost", "", "INSERT INTO t SELECT g, 1 FROM generate_series(21, 40) g ON CONFLICT (id) DO UPDATE SET n = t.n + 2", "INSERT", true, "INSERT 0 20", 30},
 		{"insert lost", "", "INSERT INTO t VALUES (1001, 5)", "INSERT", false, "INSERT 0 1", 5},
 		{"write lost", "", "UPDATE t SET n = 7 WHERE id = 1", "UPDATE", false, "UPDATE 1", 7},
 	} {
@@ -86,7 +90,7 @@ func TestForgottenTooEarly(t *testing.T) {
 	w.limits.Decide = time.Second
 	r := w.newRouter(1)
 	c := w.connect(r)
-	c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+	c.must("CREATE TABLE t (id int PRIMARY KEY, n int); SET helios.staged_commit = off")
 	w.fault.mu.Lock()
 	w.fault.text, w.fault.deliver = "helios.commit", true
 	w.fault.then = func() { w.node(1).refuse.Store(true) }

@@ -18,6 +18,7 @@ import (
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -52,16 +53,25 @@ func (t *trainer) movePass(ctx context.Context) (moved int, left int64, err erro
 	if err != nil {
 		return 0, 0, err
 	}
+	var cells []source
 	byShard := map[cluster.ShardID][]source{}
 	for _, from := range sources {
-		byShard[from.shard] = append(byShard[from.shard], from)
+		for _, cell := range from.cells {
+			one := source{shard: from.shard, cells: []uint32{cell}, strays: from.strays}
+			cells, byShard[from.shard] = append(cells, one), append(byShard[from.shard], one)
+		}
 	}
 	space := t.rel.Space()
 	pass := &movingRows{yielder: throttle.NewYielder(func() int64 { return t.r.asked.of(m, space) })}
 	var g errgroup.Group // none is cut short by what befalls another
-	for _, own := range byShard {
-		mover := *t // it looks at the table by itself
-		g.Go(func() error { return mover.emptyAll(ctx, own, pass) })
+	if t.r.o.reached(protocol.Staged) {
+		mover := runMover{*t, pass}
+		g.Go(func() error { return mover.moveAll(ctx, cells) })
+	} else {
+		for _, own := range byShard {
+			mover := *t // it looks at the table by itself
+			g.Go(func() error { return mover.emptyAll(ctx, own, pass) })
+		}
 	}
 	err = t.awaitMovers(&g, pass)
 	moved = int(pass.moved.Load())
@@ -100,13 +110,11 @@ func (t *trainer) awaitMovers(g *errgroup.Group, pass *movingRows) error {
 	}
 }
 
-// emptyAll moves the rows of the sources of one shard.
+// emptyAll moves the rows of the sources of one shard by SQL.
 func (t *trainer) emptyAll(ctx context.Context, sources []source, pass *movingRows) error {
 	for _, from := range sources {
-		for _, cell := range from.cells {
-			if err := t.empty(ctx, source{shard: from.shard, cells: []uint32{cell}, strays: from.strays}, pass); err != nil {
-				return err
-			}
+		if err := t.empty(ctx, from, pass); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -174,6 +182,15 @@ func (t *trainer) which(from source) string {
 	return text
 }
 
+// remaining is which, from the key at which the source resumes.
+func (t *trainer) remaining(from source) (where string, params []remote.Param) {
+	if from.resume.IsNull() {
+		return t.which(from), nil
+	}
+	key := t.rel.Columns[t.rel.PrimaryKey.Keys[0].Column-1]
+	return t.which(from) + " AND " + column(key.Name) + " >= $1", []remote.Param{param(key.Type, from.resume)}
+}
+
 // rowsOf reads some whole rows of a source with their cells and write times, locking them.
 func (t *trainer) rowsOf(from source, most int, dated bool) (remote.Statement, []types.Type) {
 	text := "SELECT "
@@ -182,12 +199,8 @@ func (t *trainer) rowsOf(from source, most int, dated bool) (remote.Statement, [
 		text += column(t.rel.Columns[i].Name) + ", "
 		columns = append(columns, t.rel.Columns[i].Type)
 	}
-	text += "t.helios_slot, " + writeTimeOf(t.rel, dated) + " FROM " + sqlOf(t.rel).name + " AS t" + t.which(from)
-	var params []remote.Param
-	if !from.resume.IsNull() {
-		key := t.rel.Columns[t.rel.PrimaryKey.Keys[0].Column-1]
-		text, params = text+" AND "+column(key.Name)+" >= $1", []remote.Param{param(key.Type, from.resume)}
-	}
+	where, params := t.remaining(from)
+	text += "t.helios_slot, " + writeTimeOf(t.rel, dated) + " FROM " + sqlOf(t.rel).name + " AS t" + where
 	text += " LIMIT " + strconv.Itoa(most) + " FOR UPDATE SKIP LOCKED"
 	return remote.Statement{SQL: text, Params: params, Result: remote.Binary}, append(columns, types.T(types.Int4OID), types.T(types.Int8OID))
 }
@@ -196,40 +209,55 @@ func (t *trainer) vector() string {
 	return column(t.rel.Columns[t.rel.Placement.VectorColumn-1].Name)
 }
 
-// moveSome moves some rows of a source in one transaction, and tells how many and how large.
-func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, bytes int, err error) {
+// inMove runs work in a transaction of its own, with the newest map and definition of the table. It commits
+// if work has moved rows.
+func (t *trainer) inMove(ctx context.Context, work func(context.Context, *statement) (moved bool, err error)) error {
 	tx := t.r.internal(t.rel.Database)
 	if t.r.o.reached(protocol.Serializable) {
 		tx.serial = &serialTx{mover: true}
 	}
 	m, err := t.r.clusterMap()
 	if err != nil {
-		return 0, 0, err
+		return err
 	}
 	cat := t.r.Catalog() // rows are read and written with the columns of the version that shards are told
 	rel, ok := cat.ByOID(t.rel.OID)
 	if !ok {
-		return 0, 0, types.Errorf("42P01", "table %q was dropped while its rows were moved", t.rel.Name)
+		return types.Errorf("42P01", "table %q was dropped while its rows were moved", t.rel.Name)
 	}
-	if rel != t.rel { // it may have another key
-		t.rel, from.resume = rel, types.Null
+	if rel.Placement.Strategy != catalog.Vector {
+		return types.Errorf("55000", "the placement of table %q was changed while it was trained", rel.Name)
 	}
+	t.rel = rel
 	s := &statement{t: tx, r: t.r, m: m, settings: tx.settings(), schema: cat.Version()}
 	working, done := s.watched(ctx) // it waits for keys while it has rows, and for nothing when it commits
 	defer s.cancel(nil)
 	defer done()
-	changes, written, bytes, err := t.lockSome(working, s, *from, most)
-	if err == nil && len(changes) > 0 {
-		err = relocate(working, s, rel, changes, written)
+	moved, err := work(working, s)
+	if err = deadlocked(working, err); err != nil || !moved {
+		return errors.Join(err, tx.Rollback(ctx))
 	}
-	err = deadlocked(working, err)
+	return tx.Commit(ctx)
+}
+
+// moveSome moves some rows of a source in one transaction, and tells how many and how large.
+func (t *trainer) moveSome(ctx context.Context, from *source, most int) (rows, bytes int, err error) {
+	var changes []exec.Change
+	before := t.rel
+	err = t.inMove(ctx, func(ctx context.Context, s *statement) (_ bool, err error) {
+		if t.rel != before { // it may have another key
+			from.resume = types.Null
+		}
+		var written []hlc.Timestamp
+		if changes, written, bytes, err = t.lockSome(ctx, s, *from, most); err != nil || len(changes) == 0 {
+			return false, err
+		}
+		return true, relocate(ctx, s, t.rel, changes, written)
+	})
 	if err != nil || len(changes) == 0 {
-		return 0, 0, errors.Join(err, tx.Rollback(ctx))
-	}
-	if err := tx.Commit(ctx); err != nil {
 		return 0, 0, err
 	}
-	from.resume = changes[len(changes)-1].Old[rel.PrimaryKey.Keys[0].Column-1]
+	from.resume = changes[len(changes)-1].Old[t.rel.PrimaryKey.Keys[0].Column-1]
 	return len(changes), bytes, nil
 }
 

@@ -32,6 +32,31 @@ func TestBlockingPIDs(t *testing.T) {
 	}
 }
 
+// TestConcurrentIndexShowsBlocker holds that CREATE INDEX CONCURRENTLY is shown to wait for an earlier
+// writer, and for an open definition.
+func TestConcurrentIndexShowsBlocker(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	a, b, c := w.connect(r), w.connect(r), w.connect(r)
+	a.must("CREATE TABLE t (id int PRIMARY KEY, v int); CREATE TABLE other (id int)")
+	for _, open := range []string{"INSERT INTO t VALUES (1, 1)", "LOCK t IN ROW EXCLUSIVE MODE", "ALTER TABLE other ADD n int"} {
+		for _, kind := range []string{"INDEX", "UNIQUE INDEX"} {
+			a.must("BEGIN; " + open)
+			done := make(chan string)
+			go func() { done <- b.run("CREATE " + kind + " CONCURRENTLY x ON t (v)") }()
+			want, got := fmt.Sprintf("{%d}\n", a.pid), ""
+			for start := time.Now(); got != want && time.Since(start) < 10*time.Second; time.Sleep(5 * time.Millisecond) {
+				got = c.must(fmt.Sprintf("SELECT pg_blocking_pids(%d)", b.pid))
+			}
+			a.must("ROLLBACK")
+			if out := <-done; got != want || out != "CREATE INDEX\n" {
+				t.Errorf("%s behind %s: blocked by %swant %s%s", kind, open, got, want, out)
+			}
+			a.must("DROP INDEX x")
+		}
+	}
+}
+
 // TestScanCounts holds that scans of tables and indexes are counted on all shards.
 func TestScanCounts(t *testing.T) {
 	w := newWorld(t, 3)

@@ -22,6 +22,10 @@ func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.
 	if err != nil {
 		return err
 	}
+	s := r.internal(0).s
+	if info != nil { // so that pg_locks shows the waits as the session's
+		s = r.session(info)
+	}
 	filling, stop := context.WithCancel(ctx)
 	defer stop()
 	var all sync.WaitGroup
@@ -29,7 +33,7 @@ func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.
 	var first error // what the others are stopped for says less
 	for _, id := range serving(m) {
 		all.Go(func() {
-			if err := r.fillShard(filling, id, index); err != nil {
+			if err := r.fillShard(filling, &s.names, id, index); err != nil {
 				once.Do(func() { first = err })
 				stop()
 			}
@@ -42,16 +46,17 @@ func (r *Router) FillIndex(ctx context.Context, info *session.Info, index types.
 	if err := buildGlobalIndex(ctx, &Placements{r: r}, info, index); err != nil {
 		return public(err)
 	}
-	return public(r.until(ctx, func() error { return r.useIndex(ctx, index) }))
+	return public(r.until(ctx, func() error { return r.useIndex(ctx, s, index) }))
 }
 
 // fillShard has one shard write the index's entries, part by part.
-func (r *Router) fillShard(ctx context.Context, id cluster.ShardID, index types.OID) error {
+func (r *Router) fillShard(ctx context.Context, names *lockNames, id cluster.ShardID, index types.OID) error {
 	var from []byte
 	for {
 		var next []byte
 		err := r.until(ctx, func() error {
 			return r.o.Shards.Do(ctx, id, remote.Primary, func(c *remote.Conn) error {
+				defer names.serves(backend(id, c.PID()))()
 				rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.FillIndex, Result: remote.Binary, Params: []remote.Param{
 					param(types.T(types.OIDOID), types.Int(int64(index))), param(types.T(types.ByteaOID), types.Bytes(append([]byte{}, from...))),
 				}})
@@ -76,22 +81,23 @@ func (r *Router) fillShard(ctx context.Context, id cluster.ShardID, index types.
 }
 
 // useIndex marks the index as valid in the catalog of all shards.
-func (r *Router) useIndex(ctx context.Context, index types.OID) error {
-	return r.redefine(ctx, "helios.use_index("+strconv.Itoa(int(index))+")")
+func (r *Router) useIndex(ctx context.Context, s *sessionState, index types.OID) error {
+	tx := r.internal(0)
+	tx.s = s
+	return tx.redefine(ctx, "helios.use_index("+strconv.Itoa(int(index))+")")
 }
 
-// redefine has all shards change their catalogs by a function.
-func (r *Router) redefine(ctx context.Context, call string) error {
-	tx := r.internal(0)
-	err := tx.onAll(ctx, shardproto.LockCatalog, true)
+// redefine has all shards change their catalogs by a function, and ends the transaction.
+func (t *Tx) redefine(ctx context.Context, call string) error {
+	err := t.onAll(ctx, shardproto.LockCatalog, true)
 	if err == nil {
-		err = tx.onAll(ctx, "SELECT "+call, false)
+		err = t.onAll(ctx, "SELECT "+call, false)
 	}
 	if err != nil {
-		return errors.Join(err, tx.Rollback(ctx))
+		return errors.Join(err, t.Rollback(ctx))
 	}
-	tx.ddl = true
-	return tx.Commit(ctx)
+	t.ddl = true
+	return t.Commit(ctx)
 }
 
 // SpreadKeys readies a cluster of one shard for a second one: unique keys that do not say where a row
@@ -102,7 +108,7 @@ func (r *Router) SpreadKeys(ctx context.Context) error {
 		return public(err)
 	}
 	if r.Catalog().OneShard() {
-		err := r.until(ctx, func() error { return r.redefine(ctx, "helios.spread_keys()") })
+		err := r.until(ctx, func() error { return r.internal(0).redefine(ctx, "helios.spread_keys()") })
 		if err == nil {
 			_, err = r.renew(ctx)
 		}

@@ -13,18 +13,26 @@ func TestPanicOfAPart(t *testing.T) {
 	c := w.connect(w.newRouter(1))
 	c.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
 	c.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 100) g")
-	for _, x := range []struct{ sql, text string }{
-		{"SELECT sum(n) FROM t WHERE n > -1", "SELECT sum("},
-		{"SELECT id FROM t ORDER BY n, id", "SELECT"},
-		{"UPDATE t SET n = n + 1", "UPDATE"},
-		{"INSERT INTO t SELECT g, 0 FROM generate_series(101, 120) g", "INSERT"},
-		{"BEGIN; UPDATE t SET n = n + 1; COMMIT", "PREPARE TRANSACTION"},
-		{"BEGIN; UPDATE t SET n = n + 1; COMMIT", "helios.commit"},
+	c.must("CREATE TABLE log (n int)")
+	const state = "SELECT count(*), sum(n), (SELECT count(*) FROM log) FROM t"
+	for _, x := range []struct {
+		sql, text, staged string
+		commits           bool // the request is the commit point, so the router finds out what became of it
+	}{
+		{"SELECT sum(n) FROM t WHERE n > -1", "SELECT sum(", "on", false},
+		{"SELECT id FROM t ORDER BY n, id", "SELECT", "on", false},
+		{"UPDATE t SET n = n + 1", "UPDATE", "on", false},
+		{"INSERT INTO t SELECT g, 0 FROM generate_series(101, 120) g", "INSERT", "off", false},
+		{"BEGIN; UPDATE t SET n = n + 1; COMMIT", "PREPARE TRANSACTION", "off", false},
+		{"BEGIN; UPDATE t SET n = n + 1; COMMIT", "helios.commit", "off", true},
+		{"INSERT INTO log SELECT generate_series(1, 20)", "PREPARE TRANSACTION", "on", true},
+		{"BEGIN; UPDATE t SET n = n + 1; COMMIT", "PREPARE TRANSACTION", "on", true},
 	} {
+		c.must("SET helios.staged_commit = " + x.staged)
 		for skip := range 3 {
 			name := fmt.Sprintf("%s, %s %d", x.sql, x.text, skip)
 			c.must("SELECT count(*) FROM t") // connections are made
-			before := c.must("SELECT count(*), sum(n) FROM t")
+			before := c.must(state)
 			w.fault.mu.Lock()
 			w.fault.text, w.fault.skip, w.fault.panics = x.text, skip, true
 			w.fault.mu.Unlock()
@@ -38,11 +46,11 @@ func TestPanicOfAPart(t *testing.T) {
 				continue
 			}
 			c.run("ROLLBACK")
-			after := c.must("SELECT count(*), sum(n) FROM t")
-			if failed && !strings.Contains(out, "ERROR 40003") && after != before {
+			after := c.must(state)
+			if !strings.Contains(out, "ERROR 40003") && failed != (after == before) {
 				t.Errorf("%s: %s but %s has become %s", name, out, before, after)
 			}
-			if !strings.Contains(out, "ERROR XX000") && x.text != "helios.commit" { // of that the router finds out what became
+			if !strings.Contains(out, "ERROR XX000") && !x.commits {
 				t.Errorf("%s: %s", name, out)
 			}
 		}

@@ -46,7 +46,7 @@ func (t *Tx) Prepare(ctx context.Context, name string) error {
 	t.order = append([]cluster.ShardID{owner}, participants...)
 	defer t.end()
 	c, effects := twophase.New(gid, participants)
-	d := &driver{t: t, r: t.r, ctx: ctx, coordinator: c, events: make(chan twophase.Event, len(t.order)+1)}
+	d := t.driverOf(ctx, c, gid, c.Participants)
 	failed := d.prepareAll(effects)
 	if err := t.prepareOwner(ctx, d, failed); err != nil {
 		return public(err)
@@ -99,7 +99,7 @@ func (t *Tx) bindOwner(ctx context.Context, id cluster.ShardID) error {
 // prepareAll prepares the participants, all at the same time, and gives the coordinator's
 // effects once all have answered: to commit at the owner, or to take everything back.
 func (d *driver) prepareAll(effects []twophase.Effect) []twophase.Effect {
-	if len(d.coordinator.Participants) == 0 {
+	if len(d.participants) == 0 {
 		return effects
 	}
 	d.r.stats.flights.Add(1)
@@ -122,7 +122,7 @@ func (t *Tx) prepareOwner(ctx context.Context, d *driver, effects []twophase.Eff
 	if effects[0].Kind != twophase.CommitOwner {
 		return d.run(effects)
 	}
-	gid, l := d.coordinator.GID, t.links[d.coordinator.GID.Owner]
+	gid, l := d.gid, t.links[d.gid.Owner]
 	t.r.stats.flights.Add(1)
 	var before []remote.Statement
 	if !l.open {
@@ -136,7 +136,7 @@ func (t *Tx) prepareOwner(ctx context.Context, d *driver, effects []twophase.Eff
 		return nil
 	case twophase.PrepareUnknown:
 		// Prepared, or the owner says that it never will be.
-		if got := d.decide(); got.Kind == twophase.OutcomeIs && got.Outcome.State == twophase.Undecided {
+		if got := d.decide(gid.Owner); got.Kind == twophase.OutcomeIs && got.Outcome.State == twophase.Undecided {
 			return nil
 		}
 		return d.run(d.coordinator.Step(twophase.Event{Kind: twophase.OwnerUnknown, Err: e.Err}))

@@ -44,6 +44,26 @@ func TestSkipLockedCost(t *testing.T) {
 	}
 }
 
+// TestRivalWorkersCost has one worker take the jobs that another of the same router has just read as its
+// candidates. That one spends no round trip on them, and later statements find them if they are free again.
+func TestRivalWorkersCost(t *testing.T) {
+	const take = "SELECT id FROM q ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED"
+	w, first := newQueue(t, 100)
+	second := w.connect(first.r)
+	first.must("SELECT count(*) FROM q; BEGIN")
+	second.must("BEGIN")
+	var got string
+	w.fault.mu.Lock()
+	w.fault.text, w.fault.to, w.fault.passes, w.fault.then = "LIMIT 48", 3, true, func() { got = first.run(take) }
+	w.fault.mu.Unlock()
+	cost(t, first.r, "two workers", 2*3, func() { second.gives(take, lines(21, 40)) })
+	if !strings.HasPrefix(got, lines(1, 20)) {
+		t.Errorf("the first worker got:\n%s", got)
+	}
+	first.must("ROLLBACK")
+	second.gives(take, lines(1, 20))
+}
+
 // TestSkipLockedRefills skips more rows than the shards return at first. They cannot leave them out for
 // FOR SHARE.
 func TestSkipLockedRefills(t *testing.T) {
@@ -102,7 +122,7 @@ func TestQueueHandsOutEachJobOnce(t *testing.T) {
 func TestQueueCost(t *testing.T) {
 	w, c := newQueue(t, 100)
 	c.must("SELECT count(*) FROM q")
-	cost(t, c.r, "put 20 jobs", 2, func() { c.must("INSERT INTO q SELECT g, g, 0 FROM generate_series(101, 120) g") })
+	cost(t, c.r, "put 20 jobs", 1, func() { c.must("INSERT INTO q SELECT g, g, 0 FROM generate_series(101, 120) g") })
 	cost(t, c.r, "take 20 jobs", 5, func() {
 		c.gives("DELETE FROM q WHERE id IN (SELECT id FROM q ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED)", "DELETE 20")
 	})
@@ -120,6 +140,20 @@ func TestQueueCost(t *testing.T) {
 	c.gives("INSERT INTO q SELECT g, g, 1 / (g - 5000) FROM generate_series(200, 5000) g", "ERROR 22012")
 	c.gives("UPDATE q SET kind = 1 / (id - 30) WHERE id IN (SELECT id FROM q ORDER BY at LIMIT 20 FOR UPDATE SKIP LOCKED)", "ERROR 22012")
 	w.connect(c.r).gives("SELECT count(*), sum(kind) FROM (SELECT kind FROM q FOR UPDATE) l", "99|39\n")
+}
+
+// TestQueueIgnoresStatistics: a queue that was empty when it was analyzed is read by its index all the
+// same, and not through its backlog.
+func TestQueueIgnoresStatistics(t *testing.T) {
+	w, c := newQueue(t, 0)
+	w.counts = true
+	c.must("CREATE INDEX ON q (at DESC, id) WHERE kind = 1; ANALYZE q")
+	c.must("INSERT INTO q SELECT g, g, g % 2 FROM generate_series(1, 3000) g")
+	for _, jobs := range []string{"ORDER BY at", "ORDER BY id", "WHERE at > 100 ORDER BY at", "WHERE kind = 1 ORDER BY at DESC, id"} {
+		if got, spent := w.workOf(c, "DELETE FROM q WHERE id IN (SELECT id FROM q "+jobs+" LIMIT 20 FOR UPDATE SKIP LOCKED) RETURNING id"); strings.Count(got, "\n") != 20 || spent.read > 300 {
+			t.Errorf("%s: %s after %+v", jobs, got, spent)
+		}
+	}
 }
 
 // TestBusySequenceCost: the blocks of a sequence grow with the values that are drawn in a row.

@@ -25,8 +25,9 @@ const (
 	pieceBytes = 4 << 20
 )
 
-// takeOut moves the rows of tables whose placement the statement changes to moved.
-func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spool) error {
+// takeOut moves the rows of tables whose placement the statement changes to moved, unless the shards
+// exchange them.
+func (d *definition) takeOut(ctx context.Context, after *catalog.Catalog, moved map[types.OID]*exec.Spool) error {
 	for _, f := range d.change.Fills {
 		if !f.TakesOut() {
 			continue
@@ -42,6 +43,9 @@ func (d *definition) takeOut(ctx context.Context, moved map[types.OID]*exec.Spoo
 		name := sql.Name{rel.Schema, rel.Name}.String()
 		if err := d.onShards(ctx, "LOCK TABLE "+name+" IN ACCESS EXCLUSIVE MODE"); err != nil {
 			return err
+		}
+		if d.exchanges(f, after) {
+			continue
 		}
 		rows := exec.NewSpool(d.env.Memory)
 		moved[f.Table] = rows

@@ -53,6 +53,7 @@ type Router struct {
 	asked    askedCells
 
 	catalogs  catalogs
+	claims    claims
 	gathers   gathers
 	questions questions
 	sequences sequenceBlocks

@@ -17,6 +17,7 @@ var rules = map[string]func(*testing.T){
 	"T7 a snapshot without a shard refuses what is newer there": snapshotWithoutOne,
 	"T7 a snapshot without an owner lacks its participants":     snapshotWithoutOwner,
 	"T7 what commits after a snapshot is above it":              snapshotPushes,
+	"T8 a fresh read begins again above a decision":             stagedRestart,
 }
 
 func TestRules(t *testing.T) {
@@ -90,19 +91,24 @@ func snapshotWithoutOne(t *testing.T) {
 	}
 }
 
-// snapshotWithoutOwner: the silent shard has decided a transaction whose other half, prepared on a
-// shard that has answered, is yet to hear of it.
+// snapshotWithoutOwner: the silent shard has decided a transaction, or voted with the greatest
+// timestamp. Its other half, prepared on a shard that has answered, is yet to hear of it.
 func snapshotWithoutOwner(t *testing.T) {
-	w, a, b, first, second := apart(t)
-	w.fault.mu.Lock()
-	w.fault.text, w.fault.every = "COMMIT PREPARED", true
-	w.fault.mu.Unlock()
-	b.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; UPDATE t SET n = 1 WHERE id = " + second + "; COMMIT")
-	w.node(1).refuse.Store(true)
-	a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
-	w.node(1).refuse.Store(false)
-	if out := a.run("SELECT n FROM t WHERE id = " + second); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, "1\n") {
-		t.Errorf("write 1 was answered, the row has %s", out)
+	for _, staged := range []string{"off", "on"} {
+		w, a, b, first, second := apart(t)
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.every = "COMMIT PREPARED", true
+		w.fault.mu.Unlock()
+		b.must("SET helios.staged_commit = " + staged)
+		b.must("BEGIN; UPDATE t SET n = 1 WHERE id = " + first + "; UPDATE t SET n = 1 WHERE id = " + second)
+		w.node(1).now().shard.Clock().Observe(hlc.At(time.Now().Add(time.Second).UnixMilli(), 0))
+		b.must("COMMIT")
+		w.node(1).refuse.Store(true)
+		a.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+		w.node(1).refuse.Store(false)
+		if out := a.run("SELECT n FROM t WHERE id = " + second); !strings.Contains(out, "ERROR 40001") && !strings.HasPrefix(out, "1\n") {
+			t.Errorf("staged commit %s: write 1 was answered, the row has %s", staged, out)
+		}
 	}
 }
 

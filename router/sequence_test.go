@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/cluster"
-	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -85,33 +84,40 @@ func TestNextvalWithoutPrimary(t *testing.T) {
 	}()
 	insert(c, "57P03", 3*time.Second)
 	<-other
-	w.crowd(r, "INSERT INTO t (v) VALUES (length('"+strings.Repeat("x", 5<<20)+"'))", "")
-	w.node(1).refuse.Store(false)
+	w.crowd("INSERT INTO t (v) VALUES (length('"+strings.Repeat("x", 5<<20)+"'))", "")
 	c.must("INSERT INTO t (v) VALUES (1)")
 }
 
-// crowd has 20 clients run a statement of 5 MB while there is no primary: there is room for 64 MB.
-func (w *world) crowd(r *router.Router, text, rows string) {
+// crowd has 20 clients of a new router run a statement of 5 MB while shard 1 has no primary: there is
+// room for 64 MB. The primary returns two seconds after the first refusal, however slowly the clients come.
+func (w *world) crowd(text, rows string) {
 	w.t.Helper()
+	w.node(1).refuse.Store(false)
+	w.primaryWait, w.limits.Hold = time.Minute, time.Minute
+	r := w.newRouter(2)
+	clients := make([]*client, 20)
+	for i := range clients {
+		clients[i] = w.connect(r)
+		clients[i].copy = rows
+	}
+	w.node(1).refuse.Store(true)
 	var all sync.WaitGroup
-	var waited, refused atomic.Int32
-	for range 20 {
-		c := w.connect(r)
-		c.copy = rows
+	var refused atomic.Int32
+	for _, c := range clients {
 		all.Go(func() {
-			switch out := c.run(text); {
-			case strings.Contains(out, "ERROR 57P03"):
-				waited.Add(1)
-			case strings.Contains(out, "ERROR 53200"):
-				refused.Add(1)
-			default:
+			if out := c.run(text); strings.Contains(out, "ERROR 53200") {
+				if refused.Add(1) == 1 {
+					time.Sleep(2 * time.Second) // a router without room would refuse all others meanwhile
+					w.node(1).refuse.Store(false)
+				}
+			} else if strings.Contains(out, "ERROR") {
 				w.t.Errorf("%.100s: %.200s", text, out)
 			}
 		})
 	}
 	all.Wait()
-	if waited.Load() == 0 || refused.Load() == 0 {
-		w.t.Errorf("%.100s: of 20 statements %d have waited, %d were refused", text, waited.Load(), refused.Load())
+	if n := refused.Load(); n == 0 || int(n) == len(clients) {
+		w.t.Errorf("%.100s: %d of 20 statements were refused, want some", text, n)
 	}
 }
 

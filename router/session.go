@@ -21,8 +21,9 @@ type sessionState struct {
 	names    lockNames
 	passed   atomic.Pointer[passedSettings]
 	under    atomic.Pointer[lasting]
-	writes   atomic.Pointer[statement] // the one under way that changes rows; nil for none
-	alone    atomic.Uint64             // shard << 32 | process there, while a write that commits by itself is under way
+	writes   atomic.Pointer[statement]  // the one under way that changes rows; nil for none
+	paused   atomic.Pointer[pausedWait] // of its definition
+	alone    atomic.Uint64              // shard << 32 | process there, while a write that commits by itself is under way
 
 	mu struct {
 		syncutil.Mutex

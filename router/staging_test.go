@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // keysWritten counts the keys that all shards have written to their stores.
@@ -103,5 +105,28 @@ func TestStagedPartsShareOneLookup(t *testing.T) {
 	c.gives("SELECT count(*) FROM t", "0\n")
 	if asked := w.outcomes.Load() - before; asked == 0 || asked > 2 {
 		t.Errorf("%d lookups", asked)
+	}
+}
+
+// TestLoadRoundTrips: a load sends each shard nearly a full COPY in one round trip. An error names the
+// rows that were sent with the bad one.
+func TestLoadRoundTrips(t *testing.T) {
+	const rows = 25_000
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int PRIMARY KEY)")
+	c.copy = lines(1, rows)
+	for _, load := range []string{"COPY t FROM STDIN", fmt.Sprintf("INSERT INTO u SELECT generate_series(1, %d)", rows)} {
+		before := c.r.Stats().RoundTrips
+		c.must(load)
+		if trips := c.r.Stats().RoundTrips - before; trips > rows/2000+3 {
+			t.Errorf("%s: %d round trips", load, trips)
+		}
+	}
+	c.gives("SELECT count(*) FROM t JOIN u USING (id)", fmt.Sprintln(rows))
+	c.copy = lines(-2600, 1) + lines(rows+1, rows+9000)
+	err := c.s.SimpleQuery(t.Context(), "COPY t FROM STDIN", c)
+	if e := types.AsError(err); e.Code != "23505" || e.Where != "COPY t, one of rows 2561 to 5120" {
+		t.Errorf("%v in %q", err, e.Where)
 	}
 }

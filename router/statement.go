@@ -43,10 +43,13 @@ type statement struct {
 	covered   covered
 	committed *link // a write was sent over it that commits by itself
 	alone     bool  // nothing but this statement is in its transaction
+	staged    int64 // rows of an INSERT that has committed by a staged commit
 	together  bool  // its shards prepare with the statement
 	flowing   bool  // the client may have rows of it
 	own       map[types.OID]*ownRows
 	cancel    context.CancelCauseFunc
+
+	claimsBefore uint64 // claims.settled when it began
 
 	defining *definition // set once it has locked its footprint
 
@@ -133,7 +136,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if s.m, err = s.r.clusterMap(); err != nil {
 		return nil, err
 	}
-	s.settings = s.t.settings()
+	s.settings, s.claimsBefore = s.t.settings(), s.r.claims.settled.Load()
 	if s.t.draft == nil && !(s.t.then != nil && s.env.Follows >= exec.FollowsNewest) {
 		s.schema = s.q.CatalogVersion // but for what reads the newest rows by the snapshot's catalog
 	}
@@ -188,7 +191,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 
 // choose finds the statement's snapshot.
 func (s *statement) choose(ctx context.Context) error {
-	if w := s.q.PointWrite(); w != nil && w.New != nil && s.t.o.Isolation == session.ReadCommitted {
+	if w := s.q.PointWrite(); (w != nil && w.New != nil || !s.gather && upsertsValues(s.q.Root)) && s.t.o.Isolation == session.ReadCommitted {
 		return nil // reads no shard
 	}
 	gather, several, changes := shape(s.q.Root)

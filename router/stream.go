@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -125,6 +126,9 @@ func (s *stream) readRows(once bool) error {
 			size += len(b)
 		}
 		if batch = append(batch, row); len(batch) == streamBatch || size >= streamBytes {
+			if s.decoded >= loadRowsMin {
+				throttle.NoteBulk()
+			}
 			kept, err := s.push(batch)
 			if err != nil {
 				return err

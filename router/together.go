@@ -17,8 +17,8 @@ import (
 // another gid, with the PREPARE at its commit.
 
 // prepareOrder makes a participant's part durable.
-func (t *Tx) prepareOrder() remote.Statement {
-	return remote.Statement{SQL: shardproto.Prepare(t.name()), Once: true}
+func prepareOrder(gid twophase.GID) remote.Statement {
+	return remote.Statement{SQL: shardproto.Prepare(gid), Once: true}
 }
 
 // preparedEvents gives the participants' answers to the flights that carried PREPARE.
@@ -59,6 +59,11 @@ func (t *Tx) abandon(ctx context.Context, cause error) {
 		}
 		d.run(effects) // its error is the cause
 	}
+	t.dropLinks(ctx)
+}
+
+// dropLinks ends what is still open on the shards. Further work of the transaction gets another gid.
+func (t *Tx) dropLinks(ctx context.Context) {
 	for _, l := range t.links {
 		l.rollback(ctx)
 	}

@@ -43,7 +43,8 @@ type trainer struct {
 	left   map[uint32]bool // cells with rows that are still to be moved; nil: not known
 	notice func(string)
 
-	lockWait time.Duration // bounds each change of the catalog; 0: nothing does
+	lockWait   time.Duration // bounds each change of the catalog; 0: nothing does
+	listedMost int           // replaces listedPerCell in tests
 
 	sampled hlc.Timestamp // just before its last sample
 	rows    int64         // with a vector, at that time
@@ -182,7 +183,7 @@ func (t *trainer) makeCells(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.notice(fmt.Sprintf("%d cells trained on a sample of %d of the %d vectors", len(set.Cells), len(sample), rows))
+	t.notice(fmt.Sprintf("%d cells trained on a sample of %d of the %d vectors", len(set.Cells), len(sample), max(rows, int64(len(sample)))))
 	return t.enforce(ctx, set, sample)
 }
 
@@ -229,11 +230,7 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 		return false, err
 	}
 	before := *part.Set()
-	cells := t.cellCount(m, rows)
-	if len(before.Cells) >= t.cellCount(m, rows/outgrown) {
-		cells = min(cells, len(before.Cells))
-	}
-	mean := len(sample) / cells
+	mean := len(sample) / adjustedCount(len(before.Cells), t.cellCount(m, 0), t.cellCount(m, rows))
 	before.NextID = max(before.NextID, t.nextCell(m))
 	set := &before
 	if t.rel.Placement.NumCentroids == 0 { // else the table's owner has said how many
@@ -260,6 +257,15 @@ func (t *trainer) adjustCells(ctx context.Context, outdated bool) (bool, error) 
 // outgrown is how many times rowsPerCell the average cell may hold before all are split. That
 // moves every row, which a table that was trained at the start of its load should be spared.
 const outgrown = 16
+
+// adjustedCount is the number of cells whose mean size an adjustment aims at. The shards ask for least
+// cells, and the rows for most. A new shard raises only the former, and so splits no table as a whole.
+func adjustedCount(present, least, most int) int {
+	if most/outgrown > present {
+		return most
+	}
+	return min(most, max(present, least))
+}
 
 // crowded is how many times as many rows as it should have a cell has when it is split.
 const crowded = 3

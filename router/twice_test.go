@@ -42,10 +42,10 @@ func TestAgainFromOneShard(t *testing.T) {
 	a.must("INSERT INTO log SELECT g, 0, 0 FROM generate_series(1, 30) g")
 	ids := strings.Fields(a.must("SELECT min(k) FROM log GROUP BY helios_slot % 2 ORDER BY helios_slot % 2"))
 	a.must("INSERT INTO log SELECT " + ids[1] + ", g, 0 FROM generate_series(1, 6000) g")
-	b.must("SELECT count(*) FROM log")
+	b.must("SELECT count(*) FROM log; SET helios.staged_commit = off") // commits above every prepare
 	for n := 1; n <= 3; n++ {
 		w.fault.mu.Lock()
-		w.fault.text, w.fault.every = "COMMIT PREPARED", true
+		w.fault.text, w.fault.every = "COMMIT PREPARED 'hx:2:", true
 		w.fault.mu.Unlock()
 		b.must(fmt.Sprintf("BEGIN; UPDATE log SET n = %d WHERE k = %s; UPDATE log SET n = %d WHERE k = %s AND v = 6000; COMMIT", n, ids[0], n, ids[1]))
 		a.must("BEGIN; INSERT INTO x SELECT v, n FROM log WHERE v > 0 AND k = " + ids[1] + "; COMMIT")

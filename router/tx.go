@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
@@ -128,6 +129,9 @@ func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Res
 // run is Query for a plan that is the router's already.
 func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Result, error) {
 	t.r.stats.statements.Add(1)
+	if t.o.Info != nil { // a client's
+		throttle.NoteForeground()
+	}
 	if t.o.Serializable {
 		if err := t.beginSerial(ctx, d); err != nil {
 			return nil, err
@@ -166,6 +170,9 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 			return res, nil
 		}
 		s.closeStreams()
+		if s.staged > 0 {
+			return s.resultAfterCommit(err)
+		}
 		if s.together {
 			t.abandon(ctx, err)
 			s.mu.fresh, t.apart = nil, true

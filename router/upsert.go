@@ -8,7 +8,6 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -20,6 +19,11 @@ import (
 // upsert is INSERT … ON CONFLICT: rows that find no other are inserted; for the others
 // DO UPDATE locks the existing row and changes it, DO NOTHING leaves it.
 func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, at []placed, conflict exec.Conflict) ([]types.Row, error) {
+	if pushed, err := newShardUpsert(ctx, s, env, n, at); err != nil {
+		return nil, err
+	} else if pushed != nil {
+		return pushed.run(ctx)
+	}
 	out := make([]types.Row, len(at))
 	todo := make([]int, len(at))
 	for i := range at {
@@ -157,7 +161,9 @@ func (s *statement) insertDistinct(ctx context.Context, n *plan.Insert, t tableS
 			continue
 		}
 		var err error
-		if chosen, entered[k], err = s.enter(ctx, k, at, chosen); err != nil {
+		// Few lookups in vain cost less than a round trip.
+		locate := o.DoUpdate && len(o.Arbiters) == 1 && len(chosen) < setMin
+		if chosen, entered[k], err = s.enter(ctx, k, at, chosen, locate); err != nil {
 			return err
 		}
 	}
@@ -345,7 +351,12 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 				moved = t.keyOf(next) != key
 			}
 		}
-		done, err := s.change(ctx, n.Rel, changes, n.OnConflict.Set)
+		c, err := newChanging(ctx, s, n.Rel, changes, n.OnConflict.Set)
+		if err != nil {
+			return nil, err
+		}
+		c.held = !s.q.Nests
+		done, err := c.apply(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -370,13 +381,16 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	if err != nil {
 		return nil, err
 	}
-	units := make([]*placement.Unit, len(inserts))
 	if arbiter.Gathered() {
 		k, err := s.keyTable(ctx, n.Rel, arbiter)
 		if err != nil {
 			return nil, err
 		}
-		if units, err = s.lookupUnits(ctx, k, at, inserts); err != nil {
+		w := s.newWork()
+		if err = k.locate(w, at, inserts); err == nil {
+			err = w.run(ctx, false)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -390,14 +404,15 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	for j, i := range inserts {
 		shard, cells := at[i].shards[0], shardproto.Cells(nil)
 		if arbiter.Gathered() {
-			if units[j] == nil {
+			unit := at[i].existing
+			if at[i].existing = nil; unit == nil { // the statement may move the row before it comes here again
 				continue
 			}
-			if shard, err = s.owner(*units[j]); err != nil {
+			if shard, err = s.owner(*unit); err != nil {
 				return nil, err
 			}
 			if n.Rel.Placement.Strategy == catalog.Vector {
-				cells = shardproto.Cells{n.Rel.OID: {units[j].N}}
+				cells = shardproto.Cells{n.Rel.OID: {unit.N}}
 			}
 		}
 		keep := func(raw [][]byte) error {

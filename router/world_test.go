@@ -2,6 +2,7 @@ package router_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,6 +41,8 @@ type world struct {
 	fault   wireFault
 	limits  router.Limits  // of routers made from now on
 	group   *routers.Group // likewise
+
+	primaryWait time.Duration // how long those wait for a shard's primary; 0 is two seconds
 
 	spill    int64           // shards' TxSpillBytes, 0 for the usual
 	connsMax int             // of a router's pools, 0 for the usual
@@ -418,7 +421,7 @@ func (w *world) newRouter(incarnation uint32) *router.Router {
 		seen = w.mapNow()
 		return seen, nil
 	}
-	shards := remote.NewShards(client, "heliosdb", see, 2*time.Second)
+	shards := remote.NewShards(client, "heliosdb", see, cmp.Or(w.primaryWait, 2*time.Second))
 	var reads *remote.Shards
 	if w.anywhere {
 		reads = shards

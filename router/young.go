@@ -118,6 +118,9 @@ func (k *CellKeeper) trialDue(rel *catalog.Relation) bool {
 // Else it tells how many the rows are. So many have missed before: it takes a tenth more or less to
 // try again, lest they pass by chance.
 func (t *trainer) tryYoung(ctx context.Context, before int64) (missed int64, err error) {
+	if err := t.r.RenewStatistics(ctx); err != nil { // an earlier keeper may have tried these rows
+		return 0, err
+	}
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return 0, err

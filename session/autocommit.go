@@ -22,7 +22,8 @@ import (
 // A serializable autocommit write is also repeated after a conflict, on every engine.
 func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
 	known := s.values.often()
-	if !s.tx.only || s.tx.state != implicit || limit > 0 || po.rows != nil || !known.serializable && (!s.spread() || known.isolation != ReadCommitted) {
+	_, router := s.engine.(Spreader) // also of one shard, since a second may join during the statement
+	if !s.tx.only || s.tx.state != implicit || limit > 0 || po.rows != nil || !known.serializable && (!router || known.isolation != ReadCommitted) {
 		return s.restrictor.runStatement(ctx, po, limit, w)
 	}
 	writes, talks, err := autocommitWrite(s, po.statement)

@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,6 +21,7 @@ func (c *scan) openAccess(ctx context.Context, env *exec.Env, a *plan.Access) (e
 	if c.ranges, c.byIndex, err = c.accessRanges(ctx, env, a); a.Backward {
 		slices.Reverse(c.ranges)
 	}
+	c.wholeKeys = c.byIndex == nil && len(a.Prefix) == len(c.t.Rel.PrimaryKey.Keys) && c.top == nil && !c.repeats
 	if c.top != nil && c.byIndex != nil { // entries come in order
 		c.first, c.top = c.top.wanted, nil
 	}
@@ -52,6 +54,28 @@ func (c *scan) accessRanges(ctx context.Context, env *exec.Env, a *plan.Access) 
 	}
 	ranges, err = c.t.rowRanges(ctx, env, a, prefixes, units)
 	return ranges, nil, err
+}
+
+// nextByKey is nextStored for ranges that are whole keys. A point read asks the store's Bloom filters, where
+// a seek would load a block of every level.
+func (c *scan) nextByKey(ctx context.Context) (txn.Row, bool, error) {
+	if c.byKey == nil && len(c.units.list) > 1 {
+		c.byKey = c.view().ScatteredReader()
+	} else if c.byKey == nil {
+		c.byKey = c.view().Reader()
+	}
+	for len(c.ranges) > 0 {
+		c.steps++
+		if err := checkScan(ctx, c.steps); err != nil {
+			return txn.Row{}, false, err
+		}
+		key := c.ranges[0].lo
+		c.ranges = c.ranges[1:]
+		if row, ok, err := c.byKey.Get(key); ok || err != nil {
+			return row, ok, err
+		}
+	}
+	return txn.Row{}, false, nil
 }
 
 // fewUnits is up to how many units a range of the primary key is sought in each, whatever its size.

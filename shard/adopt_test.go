@@ -2,6 +2,8 @@ package shard
 
 import (
 	"context"
+	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -23,8 +25,66 @@ func TestRowsArriveInTheirLists(t *testing.T) {
 	to.run(table)
 	to.run(index)
 	lists, ix := source.ready("near").View().Lists(), target.ready("near")
-	target.turnUnits(2, record.UnitGone)
+	copyWithLists(t, source, target)
+	if v := ix.View(); lists < 10 || v.Lists() != lists || v.Rows() != 3000 || v.Unlisted() != 0 {
+		t.Errorf("%d rows in %d lists, and %d in none; the source has %d lists", v.Rows(), v.Lists(), v.Unlisted(), lists)
+	}
 
+	const search = "SELECT id, note FROM v ORDER BY e <-> '[0.1,0.2,0.3,0.4]' LIMIT 5"
+	if plan := to.run("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "rows read=0") {
+		t.Errorf("the first search reads rows:\n%s", plan)
+	}
+	from.run("SET helios.vector_exact = on")
+	if got, want := to.run(search), from.run(search); got != want {
+		t.Errorf("got\n%swant\n%s", got, want)
+	}
+}
+
+// TestRowsArriveWithFineCodes copies more vectors than the target can cache. Its first searches read
+// about as few rows as those of the source, whose backfill has cached fine codes.
+func TestRowsArriveWithFineCodes(t *testing.T) {
+	open := func() (*sqlShard, *sqlSession) {
+		s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.VectorCacheBytes = 1500 << 10 }))
+		t.Cleanup(func() { closeShard(t, s.Shard) })
+		session := s.session()
+		session.run("CREATE TABLE v (id int PRIMARY KEY, e vector(256))")
+		return s, session
+	}
+	vector := func(i string) string {
+		return "ARRAY(SELECT sin((" + i + " % 10 * 256 + d) ^ 2) + sin((" + i + " * 256 + d) ^ 2) / 2 FROM generate_series(1, 256) d)::vector"
+	}
+	source, from := open()
+	target, to := open()
+	from.run("INSERT INTO v SELECT i, " + vector("i") + " FROM generate_series(10, 3009) i")
+	for _, s := range []*sqlSession{from, to} {
+		s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
+	}
+	source.ready("near")
+	target.ready("near")
+	copyWithLists(t, source, target)
+
+	rowsRead := func(s *sqlSession) (sum int) {
+		for i := 5000; i < 5010; i++ {
+			plan := s.run("EXPLAIN ANALYZE SELECT id FROM v ORDER BY e <-> " + vector(strconv.Itoa(i)) + " LIMIT 5")
+			_, read, _ := strings.Cut(plan, "rows read=")
+			var n int
+			if _, err := fmt.Sscan(read, &n); err != nil {
+				t.Fatalf("%v in\n%s", err, plan)
+			}
+			sum += n
+		}
+		return sum
+	}
+	got, want := rowsRead(to), rowsRead(from)
+	if t.Logf("rows read: target=%d source=%d", got, want); got > 2*want {
+		t.Errorf("ten searches read %d rows on the target, and %d on the source", got, want)
+	}
+}
+
+// copyWithLists copies table v as a move does, to a target that owns its slots afterwards.
+func copyWithLists(t *testing.T, source, target *sqlShard) {
+	t.Helper()
+	target.turnUnits(2, record.UnitGone)
 	rel, err := target.Catalog().Resolve([]string{"public"}, []string{"v"})
 	if err != nil {
 		t.Fatal(err)
@@ -50,22 +110,10 @@ func TestRowsArriveInTheirLists(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer release()
+		t.Cleanup(release)
 	}
 	if err := target.Ingest(t.Context(), source.versions()); err != nil {
 		t.Fatal(err)
 	}
-	if v := ix.View(); lists < 10 || v.Lists() != lists || v.Rows() != 3000 || v.Unlisted() != 0 {
-		t.Errorf("%d rows in %d lists, and %d in none; the source has %d lists", v.Rows(), v.Lists(), v.Unlisted(), lists)
-	}
-
 	target.turnUnits(3, record.UnitOwned)
-	const search = "SELECT id, note FROM v ORDER BY e <-> '[0.1,0.2,0.3,0.4]' LIMIT 5"
-	if plan := to.run("EXPLAIN ANALYZE " + search); !strings.Contains(plan, "rows read=0") {
-		t.Errorf("the first search reads rows:\n%s", plan)
-	}
-	from.run("SET helios.vector_exact = on")
-	if got, want := to.run(search), from.run(search); got != want {
-		t.Errorf("got\n%swant\n%s", got, want)
-	}
 }

@@ -264,7 +264,7 @@ func (e *Engine) lockList() []session.Lock {
 		}
 		out = append(out, l)
 	}
-	return out
+	return e.builds.appendWaits(out, pids)
 }
 
 // lockPIDs gives the processes of those in the lock table that are sessions here.

@@ -451,8 +451,8 @@ func (s *Shard) resolveChange(r record.Txn, ts hlc.Timestamp) (change, error) {
 		return change{}, err
 	}
 	s.txns.BeginResolution(r.GID, ts)
-	return change{effect: storage.Resolve(r.GID, ts, nil), vectors: func() error { return s.vectors.Resolve(r.GID, ts) }, after: func() error {
-		s.txns.ApplyResolutionLocked(r.GID)
+	return change{effect: storage.Resolve(r.GID, ts, s.txns.StoredOutcome(r.GID, ts)), vectors: func() error { return s.vectors.Resolve(r.GID, ts) }, after: func() error {
+		s.txns.ApplyResolutionLocked(r.GID, ts)
 		if !written.Empty() && ts != 0 {
 			return s.loadCatalog(s.store().Visible(), written)
 		}

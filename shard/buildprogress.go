@@ -7,12 +7,15 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
 // Phases of pg_stat_progress_create_index, as PostgreSQL names them.
 const (
+	phaseWaiting    = "waiting for writers before build"
 	phaseScanning   = "building index: scanning table"
 	phaseLoading    = "building index: loading tuples in tree"
 	phaseValidating = "index validation: scanning index"
@@ -30,6 +33,49 @@ type indexBuilds struct {
 type indexBuild struct {
 	Building
 	idleSince time.Time // between the parts of a concurrent build; zero while it works
+	wait      writersWait
+}
+
+// writersWait is a concurrent build's wait for the transactions that had written its table. It is in no
+// lock's queue, because later writers must not wait behind it.
+type writersWait struct {
+	waiter  txn.ID
+	writers []txn.ID
+	since   time.Time
+}
+
+// setWait notes whom a build waits for. The zero value ends the wait.
+func (b *indexBuilds) setWait(index types.OID, w writersWait) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if build := b.mu.running[index]; build != nil {
+		phase := phaseScanning
+		if build.wait = w; w.writers != nil {
+			phase = phaseWaiting
+		}
+		enterPhase(&build.Building, phase, 0)
+	}
+}
+
+// appendWaits adds to a shard's rows of pg_locks the builds' waits for those writers that still hold
+// locks. As in PostgreSQL, each is a wait for the writer's transaction.
+func (b *indexBuilds) appendWaits(locks []session.Lock, pids map[txn.ID]uint32) []session.Lock {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, build := range b.mu.running {
+		for _, id := range build.wait.writers {
+			own := session.Lock{Owner: uint64(id), PID: pids[id], Transaction: uint64(id), Mode: "ExclusiveLock", Granted: true}
+			if !slices.ContainsFunc(locks, func(l session.Lock) bool { return l.Owner == own.Owner }) {
+				continue
+			}
+			if !slices.ContainsFunc(locks, func(l session.Lock) bool { return l.Granted && l.Transaction == own.Transaction }) {
+				locks = append(locks, own) // it has locked no row
+			}
+			w := build.wait
+			locks = append(locks, session.Lock{Owner: uint64(w.waiter), PID: pids[w.waiter], Transaction: uint64(id), Mode: "ShareLock", Since: w.since})
+		}
+	}
+	return locks
 }
 
 // buildAbandoned is the pause after which a concurrent build counts as given up by its router.

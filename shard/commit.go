@@ -112,9 +112,9 @@ func (t *Tx) mayCommit() error {
 }
 
 // mapChanged turns a refusal that a new cluster map has caused into ZH001 for a router, which then
-// repeats an autocommit statement.
+// repeats an autocommit write or definition.
 func (t *Tx) mapChanged(err error) error {
-	if t.last.Schema == 0 {
+	if defines := t.draft != nil && t.o.Info.Login == RouterRole; t.last.Schema == 0 && !defines {
 		return err
 	}
 	return types.Errorf(shardproto.StaleMap, "stale map: %w", err)

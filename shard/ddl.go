@@ -357,7 +357,10 @@ func (t *Tx) eachRow(ctx context.Context, tb *table, f func(unit uint32, own boo
 	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), false)
 	defer it.Close()
 	unit, own, known := uint32(0), false, false
-	for it.Next() {
+	for read := 1; it.Next(); read++ {
+		if read%batchRows == 0 && read > wholeKeys {
+			pace(ctx, t, batchRows/readsPerKey)
+		}
 		if n := tablecodec.UnitOfRowKey(it.Row().Key); n != unit || !known {
 			unit, own, known = n, t.e.answersFor(tb, n), true
 		}
@@ -519,16 +522,7 @@ func (e *Engine) setPlacement(ctx context.Context, c *conn, args []types.Value) 
 
 // strays is helios.strays(table, cell, vector): whether a row of that cell belongs to another.
 func (e *Engine) strays(ctx context.Context, _ *conn, args []types.Value) (types.Value, error) {
-	cat := e.Catalog()
-	rel, ok := cat.ByOID(types.OID(args[0].AsInt()))
-	if !ok {
-		return types.Null, types.Errorf("42P01", "table with OID %d does not exist", args[0].AsInt())
-	}
-	t, err := e.table(ctx, cat, rel)
-	if err != nil {
-		return types.Null, err
-	}
-	cell, err := t.Placer.Cell(args[2])
+	cell, err := cellFor(ctx, e, args[0], args[2])
 	return types.Bool(int64(cell) != args[1].AsInt()), err
 }
 

@@ -57,6 +57,8 @@ type EngineOptions struct {
 	BulkIndexes func() bool
 	// Protocol returns the cluster's protocol version; nil: the newest if Alone, and otherwise none.
 	Protocol func() protocol.Version
+	// Async reports whether a failover may lose commits that the shard has acknowledged; nil: it may not.
+	Async func() bool
 	// Views gives the rows of virtual relations that the node provides, or knows better; ok is
 	// false for others. Relations are their definitions.
 	Views     func(ctx context.Context, info *session.Info, rel *catalog.Relation) (rows []types.Row, ok bool, err error)
@@ -94,6 +96,7 @@ type conn struct {
 	session uint64 // its number in the log's records
 	scratch scratch
 	told    hlc.Timestamp  // reported to a router last
+	staging string         // the last value of shardproto.StagingParameter
 	window  history.Cursor // that a router is reading; nil for none
 	lost    session.Lost   // what the shard had lost when the session began
 
@@ -150,10 +153,12 @@ func (e *Engine) Report(info *session.Info) [][2]string {
 		return nil
 	}
 	c := e.conn(info)
+	c.staging = stagingValue(e.o.mayStage())
 	return [][2]string{
 		{shardproto.SessionParameter, strconv.FormatUint(c.session, 10)},
 		{shardproto.TimestampParameter, strconv.FormatUint(uint64(e.Visible()), 10)},
 		{shardproto.LostParameter, c.lost.String()},
+		{shardproto.StagingParameter, c.staging},
 	}
 }
 
@@ -236,7 +241,9 @@ func (e *Engine) enlist(t *Tx, gid string) {
 }
 
 func (e *Engine) leave(t *Tx) {
+	t.dropExchange()
 	e.leaves(t, false)
+	resetStaging(t)
 	if t.gid == "" && t.fixed == 0 {
 		return
 	}

@@ -146,7 +146,7 @@ func (a *arrival) takeAll(ctx context.Context, versions []storage.Version) error
 	for _, v := range versions {
 		size += int64(times + len(v.Key) + len(v.Value))
 	}
-	a.b.Grow(len(versions), size)
+	a.b.Grow(len(versions), size+size/8) // index entries add to it, and growing would copy the whole record
 	for _, v := range versions {
 		a.s.clock.Observe(v.Time) // the record is younger than what it holds: a catalog is read as of then
 		if err := a.take(ctx, v); err != nil {
@@ -216,7 +216,7 @@ func (a *arrival) entries(ctx context.Context, t *table, v storage.Version) erro
 		}
 		return nil
 	}
-	row, err := t.Decode(v.Value, nil)
+	row, err := t.DecodeInPlace(v.Value, nil)
 	if err != nil {
 		return err
 	}

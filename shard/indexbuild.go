@@ -42,7 +42,7 @@ const bulkLock = "bulk index"
 // buildIndex writes the entries of all rows. With bulk it may do so outside the transaction.
 func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk bool, progress *Building) (err error) {
 	s := t.e.Shard
-	sorter := extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes)), func() (extsort.File, error) { return createSortFile(s) })
+	sorter := newSorter(s, 1)
 	defer func() { err = cmp.Or(err, sorter.Close()) }()
 	var entries []tablecodec.Entry
 	var total int64
@@ -94,6 +94,7 @@ func bulkLoad(ctx context.Context, t *Tx, sorted *extsort.Sorter, recordBytes in
 	shared := int(sharedRecordBytes(int(progress.Total.Load()), sorted.Bytes()))
 	flush := func() error {
 		defer progress.Done.Add(int64(b.Count()))
+		pace(ctx, t, b.Count())
 		if err := cmp.Or(context.Cause(ctx), t.e.space.take(int64(b.Size()))); err != nil {
 			return err
 		}
@@ -218,17 +219,20 @@ type sortFile struct {
 	path string
 }
 
-func createSortFile(s *Shard) (extsort.File, error) {
-	fs := s.opts.FS
-	path := fs.PathJoin(s.opts.Dir, spillDir, strconv.FormatUint(s.txids.Add(1), 10))
-	if err := fs.MkdirAll(fs.PathDir(path), 0o700); err != nil {
-		return nil, err
-	}
-	f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return nil, err
-	}
-	return sortFile{f, s, path}, nil
+// newSorter returns one of so many sorters that share the memory of a sort.
+func newSorter(s *Shard, of int) *extsort.Sorter {
+	return extsort.New(min(sortRunBytes, int(s.opts.TxSpillBytes))/of, func() (extsort.File, error) {
+		fs := s.opts.FS
+		path := fs.PathJoin(s.opts.Dir, spillDir, strconv.FormatUint(s.txids.Add(1), 10))
+		if err := fs.MkdirAll(fs.PathDir(path), 0o700); err != nil {
+			return nil, err
+		}
+		f, err := fs.Create(path, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return nil, err
+		}
+		return sortFile{f, s, path}, nil
+	})
 }
 
 func (f sortFile) Write(p []byte) (int, error) {

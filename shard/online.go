@@ -42,9 +42,11 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	prefix := tablecodec.TablePrefix(rel.StorageID())
 	if len(from) == 0 {
 		from = prefix
+		t.e.builds.setWait(index, writersWait{t.tx.ID, t.e.locks.Writers(string(tablecodec.TableLock(rel.StorageID()))), time.Now()})
 		if err := t.e.WaitWriters(ctx, rel.OID); err != nil {
 			return nil, err
 		}
+		t.e.builds.setWait(index, writersWait{})
 	}
 	if err := t.tx.Lock(ctx, tablecodec.TableLock(rel.StorageID()), txn.KeyShare, txn.Skip, 0); err != nil {
 		return from, taken(err) // somebody writes the whole table: it is not free

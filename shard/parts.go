@@ -184,6 +184,7 @@ func (t *Tx) logParts(client context.Context, gid string) (done func(), parts in
 		if err := client.Err(); err != nil {
 			return context.Cause(client)
 		}
+		pace(client, t, b.Count())
 		if !t.needsNoRoom() {
 			if err := t.e.space.still(&t.room, int64(b.Size()), !t.grew); err != nil {
 				return err

@@ -1,102 +1,267 @@
 package shard
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
 )
 
-// rehomeRows is helios.rehome_rows(table, moves). It moves rows that the transaction has locked to other
-// cells of this shard. A row keeps its stored bytes, its write time and its place in each vector index, so
-// nothing is parsed, checked or encoded again. The router maintains the global unique indexes.
-func rehomeRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
-	s, tb, err := tableToWrite(ctx, t, a[0])
+// A training moves rows in their stored form and with their write times, so nothing is parsed or checked
+// again. The router maintains the global unique indexes in the same transaction.
+
+// cellFor is helios.cell_for(table, vector): the cell in which a vector belongs. For one that fits no
+// trained cell it is some untrained cell.
+func cellFor(ctx context.Context, e *Engine, table, vector types.Value) (uint32, error) {
+	cat := e.Catalog()
+	rel, ok := cat.ByOID(types.OID(table.AsInt()))
+	if !ok {
+		return 0, types.Errorf("42P01", "table with OID %d does not exist", table.AsInt())
+	}
+	if rel.Placement.Strategy != catalog.Vector {
+		return 0, errNotByVector(rel)
+	}
+	t, err := e.table(ctx, cat, rel)
 	if err != nil {
-		return types.Null, err
+		return 0, err
 	}
-	if tb.Rel.Placement.Strategy != catalog.Vector {
-		return types.Null, types.Errorf("42809", "table %q is not placed by vector", tb.Rel.Name)
-	}
-	if err := t.grow(); err != nil {
-		return types.Null, err
-	}
-	for _, element := range a[1].AsArray().Elems {
-		move, err := shardproto.ParseRowMove(element.AsBytes())
-		if err == nil {
-			err = s.rehome(ctx, tb, move)
-		}
-		if err != nil {
-			return types.Null, err
-		}
-	}
-	return types.Text(""), nil
+	return t.Placer.Cell(vector)
 }
 
-func (s *source) rehome(ctx context.Context, tb *table, m shardproto.RowMove) error {
-	tx, storage := s.t.tx, tb.Rel.StorageID()
-	from, to := append(tablecodec.UnitPrefix(storage, m.From), m.Key...), append(tablecodec.UnitPrefix(storage, m.To), m.Key...)
-	if err := cmp.Or(s.touch(ctx, tb, tb.Unit(m.From)), s.touch(ctx, tb, tb.Unit(m.To))); err != nil {
-		return err
+// errNotByVector is a stale schema to the router, which has planned with another placement.
+func errNotByVector(rel *catalog.Relation) error {
+	return types.Errorf(shardproto.StaleSchema, "stale schema: table %q is not placed by vector", rel.Name)
+}
+
+// tableToMove is tableToWrite for rows that travel in their stored form. Under the table's lock it holds
+// that the shard defines the table as the router does, and so as the other shards of the move.
+func tableToMove(ctx context.Context, t *Tx, oid types.Value) (*source, *table, error) {
+	if err := t.e.agree(ctx, t.last); err != nil {
+		return nil, nil, err
 	}
-	if err := tx.Lock(ctx, from, txn.Update, txn.Block, 0); err != nil {
-		return err
-	}
-	value, exists, err := tx.Newest(from)
-	if err != nil || !exists {
-		return cmp.Or(err, error(types.Errorf("40001", "a row of table %q is no longer in cell %d", tb.Rel.Name, m.From)))
-	}
-	row, err := tb.DecodeInPlace(value, nil)
+	s, tb, err := tableToWrite(ctx, t, oid)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
-	listed, err := s.vectorEntries(tb, from)
+	if version := t.last.Schema; version != 0 && version != t.e.Catalog().Version() {
+		changed, err := rowsChanged(t.e.store(), [][]byte{catalog.RelationKey(tb.Rel.OID)}, version, t.e.Visible())
+		if changed || err != nil {
+			return nil, nil, cmp.Or(err, error(types.Errorf(shardproto.StaleSchema, "stale schema: %q has changed since the plan was made", tb.Rel.Name)))
+		}
+	}
+	if tb.Rel.Placement.Strategy != catalog.Vector {
+		return nil, nil, errNotByVector(tb.Rel)
+	}
+	return s, tb, t.grow()
+}
+
+// rehomeRows is helios.rehome_rows(table, keys, whole), the first write of its transaction. It takes the rows
+// with those cells and primary keys out of their cells, unless they belong there, are gone or are locked. It
+// stores those that belong on this shard, each with its place in the vector indexes. It returns a
+// shardproto.RowMove for each row taken; one that it has stored lacks its placing vector unless whole is set.
+func rehomeRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	if t.tx.Writes() > 0 {
+		return types.Null, types.Errorf("25001", "helios.rehome_rows must be the first write of its transaction")
+	}
+	s, tb, err := tableToMove(ctx, t, a[0])
 	if err != nil {
-		return err
+		return types.Null, err
 	}
-	if err := s.remove(ctx, tb, from, row); err != nil {
-		return err
+	r := &rehoming{s: s, tb: tb, whole: a[2].AsBool()}
+	keys, err := r.lock(ctx, a[1].AsArray().Elems)
+	if err == nil {
+		err = r.takeAll(ctx, keys)
 	}
-	if err := tx.Lock(ctx, to, txn.Update, txn.Block, 0); err != nil {
-		return err
+	if err == nil {
+		err = r.storeAll(ctx)
 	}
-	if err := s.vacant(tb, to, row); err != nil {
-		return err
+	return types.NewArray(types.ByteaOID, r.moves), err
+}
+
+// rehoming is one call of rehomeRows.
+type rehoming struct {
+	s     *source
+	tb    *table
+	whole bool
+
+	moves   []types.Value // the reply
+	places  newRows       // of the rows that stay on the shard
+	staying []stayingRow  // in the same order
+}
+
+// stayingRow is what a row keeps at its new place on the same shard.
+type stayingRow struct {
+	value   []byte
+	written hlc.Timestamp
+	listed  [][]byte // the value of its entry in each vector index; nil where it has none, as during a backfill
+}
+
+// lock locks the rows that nobody else holds, and returns their keys in order.
+func (r *rehoming) lock(ctx context.Context, wanted []types.Value) (locked [][]byte, err error) {
+	keys := make([][]byte, len(wanted))
+	for i, element := range wanted {
+		if element.IsNull() || len(element.AsBytes()) <= 4 {
+			return nil, types.Errorf("22023", "a row to move lacks its cell or key")
+		}
+		keys[i] = append(tablecodec.TablePrefix(r.tb.Rel.StorageID()), element.AsBytes()...)
 	}
-	entries, err := tb.Entries(m.To, row)
-	if err != nil {
-		return err
+	slices.SortFunc(keys, bytes.Compare)
+	for _, key := range slices.CompactFunc(keys, bytes.Equal) {
+		if err := r.s.touch(ctx, r.tb, r.tb.Unit(tablecodec.UnitOfRowKey(key))); err != nil {
+			return nil, err
+		}
+		if err := r.s.t.tx.Lock(ctx, key, txn.Update, txn.Skip, 0); err == nil {
+			locked = append(locked, key)
+		} else if taken(err) != nil {
+			return nil, err
+		}
 	}
-	for _, e := range entries {
-		if i := slices.Index(tb.Vectors, e.Index); i >= 0 && listed[i] != nil {
-			err = tx.Put(e.Key, listed[i])
-		} else if err = s.unique(ctx, tb, e, row, nil); err == nil {
-			err = s.putEntry(ctx, e, row)
+	return locked, nil
+}
+
+// takeAll reads the newest version of each locked row. Rows and entries have an iterator each, which only
+// moves forward.
+func (r *rehoming) takeAll(ctx context.Context, keys [][]byte) (err error) {
+	lookups := make([]*storage.Lookup, 1+len(r.tb.Vectors))
+	for i := range lookups {
+		if lookups[i], err = r.s.e.store().Lookup(); err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, lookups[i].Close()) }()
+	}
+	for _, key := range keys {
+		v, ok, err := lookups[0].At(key, hlc.Max)
+		if err == nil && ok && !v.Tombstone {
+			err = r.take(ctx, key, stayingRow{value: slices.Clone(v.Value), written: v.WriteTime}, lookups[1:])
 		}
 		if err != nil {
 			return err
 		}
 	}
-	return tx.PutMoved(to, value, m.Written)
+	return nil
 }
 
-// vectorEntries returns the value of a locked row's entry in each vector index, or nil where it has none,
-// as during a backfill.
-func (s *source) vectorEntries(tb *table, key []byte) ([][]byte, error) {
-	values := make([][]byte, len(tb.Vectors))
-	for i, x := range tb.Vectors {
-		value, exists, err := s.t.tx.Newest(append(tablecodec.IndexPrefix(x.StorageID()), key[tablecodec.IndexPrefixBytes:]...))
+// take deletes a row that belongs in another cell.
+func (r *rehoming) take(ctx context.Context, key []byte, kept stayingRow, entries []*storage.Lookup) error {
+	row, err := r.tb.DecodeInPlace(kept.value, nil)
+	if err != nil {
+		return err
+	}
+	home, err := r.tb.Placer.Row(row)
+	move := shardproto.RowMove{Written: kept.written, From: tablecodec.UnitOfRowKey(key), To: home.N}
+	if err != nil || move.To == move.From {
+		return err
+	}
+	if err := r.s.remove(ctx, r.tb, key, row); err != nil {
+		return err
+	}
+	sent := row
+	if move.Stored = r.s.e.owns(home, r.tb); move.Stored {
+		if kept.listed, err = r.listed(key, entries); err != nil {
+			return err
+		}
+		next := slices.Clone(key)
+		tablecodec.PutUnitPrefix(next, r.tb.Rel.StorageID(), home.N)
+		p := &r.places
+		p.rows, p.units, p.keys, r.staying = append(p.rows, row), append(p.units, home.N), append(p.keys, string(next)), append(r.staying, kept)
+		if !r.whole {
+			sent = slices.Clone(row)
+			sent[r.tb.Rel.Placement.VectorColumn-1] = types.Null
+		}
+	}
+	r.moves = append(r.moves, types.Bytes(types.AppendRow(move.Append(nil), r.tb.Types, sent)))
+	return nil
+}
+
+// listed reads stayingRow.listed.
+func (r *rehoming) listed(key []byte, entries []*storage.Lookup) ([][]byte, error) {
+	values := make([][]byte, len(entries))
+	for i, x := range r.tb.Vectors {
+		v, ok, err := entries[i].At(append(tablecodec.IndexPrefix(x.StorageID()), key[tablecodec.IndexPrefixBytes:]...), hlc.Max)
 		if err != nil {
 			return nil, err
 		}
-		if exists {
-			values[i] = value
+		if ok && !v.Tombstone {
+			values[i] = slices.Clone(v.Value)
 		}
 	}
 	return values, nil
+}
+
+// storeAll writes the rows that stay on the shard at their new places.
+func (r *rehoming) storeAll(ctx context.Context) error {
+	for _, unit := range r.places.units {
+		if err := r.s.touch(ctx, r.tb, r.tb.Unit(unit)); err != nil {
+			return err
+		}
+	}
+	if err := r.s.claimMany(ctx, &r.places); err != nil {
+		return err
+	}
+	if slices.Contains(r.places.there, true) {
+		return types.Errorf("XX001", "table %q has a primary key in two cells", r.tb.Rel.Name)
+	}
+	for i, kept := range r.staying {
+		if err := r.store(ctx, []byte(r.places.keys[i]), r.places.rows[i], kept); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *rehoming) store(ctx context.Context, key []byte, row types.Row, kept stayingRow) error {
+	entries, err := r.tb.Entries(tablecodec.UnitOfRowKey(key), row)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if i := slices.Index(r.tb.Vectors, e.Index); i >= 0 && kept.listed[i] != nil {
+			err = r.s.t.tx.PutMoved(e.Key, kept.listed[i], kept.written) // see vecindex.Op.Moved
+		} else if err = r.s.unique(ctx, r.tb, e, row, nil); err == nil {
+			err = r.s.putEntry(ctx, e, row)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return r.s.t.tx.PutMoved(key, kept.value, kept.written)
+}
+
+// receiveRows is helios.receive_rows(table, moves). It stores rows that rehomeRows has taken out on
+// other shards.
+func receiveRows(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	s, tb, err := tableToMove(ctx, t, a[0])
+	if err != nil {
+		return types.Null, err
+	}
+	elements := a[1].AsArray().Elems
+	moves, rows := make([]shardproto.RowMove, len(elements)), make([]types.Row, len(elements))
+	for i, element := range elements {
+		var stored []byte
+		if moves[i], stored, err = shardproto.CutRowMove(element.AsBytes()); err == nil {
+			rows[i], err = tb.DecodeInPlace(stored, nil)
+		}
+		if err != nil {
+			return types.Null, err
+		}
+	}
+	if _, err := s.Insert(ctx, nil, &plan.Insert{Rel: tb.Rel}, rows, nil); err != nil {
+		return types.Null, err
+	}
+	for i, m := range moves {
+		if err := t.tx.KeepWriteTime(tablecodec.RowKey(tb.Rel, m.To, rows[i]), m.Written); err != nil {
+			return types.Null, err
+		}
+	}
+	return types.Text(""), nil
 }

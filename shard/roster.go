@@ -59,15 +59,16 @@ func (r roster) mayCommit(self cluster.ShardID) error {
 	return nil
 }
 
-// mayPrepare refuses a transaction whose coordinator shard has left, because nobody could decide it.
+// mayPrepare refuses a transaction if a shard that must decide it has left.
 // own is true if a client prepares the transaction and this shard coordinates it.
 func (r roster) mayPrepare(gid string, own bool) error {
-	coordinator := txntable.Coordinator(gid)
-	switch {
-	case coordinator != 0 && r.left(coordinator):
-		return errShardLeft(coordinator)
-	case own && !r.hasDuties(coordinator):
-		return types.Errorf("40001", "could not prepare: prepared transactions are moving to another shard").WithHint("Run the transaction again.")
+	for _, id := range txntable.Deciders(gid) {
+		switch {
+		case id != 0 && r.left(id):
+			return errShardLeft(id)
+		case own && !r.hasDuties(id):
+			return types.Errorf("40001", "could not prepare: prepared transactions are moving to another shard").WithHint("Run the transaction again.")
+		}
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -149,7 +150,41 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 	if err := t.e.locks.Guards().Enter(ctx, guard, t.guardOutcome); err != nil {
 		return err
 	}
+	if err := t.noCommittedIntents(ctx, guard.Snapshot, guard.Reads); err != nil { // first, since they become versions
+		return err
+	}
 	return unchangedSince(t.e.store(), guard.Snapshot, guard.Reads)
+}
+
+// noCommittedIntents returns 40001 if a key that was read has an intent of a transaction that has
+// committed above the snapshot. Writers of other isolation levels have no guard, and may be
+// acknowledged before they are resolved here. Those in parts are too large to look through.
+func (t *Tx) noCommittedIntents(ctx context.Context, at hlc.Timestamp, reads serial.Spans) error {
+	if len(reads) == 0 {
+		return nil
+	}
+	for _, p := range t.e.txns.InDoubt() {
+		if record.WholeGID(p.GID) != p.GID {
+			continue
+		}
+		prepared, _, err := t.e.store().PreparedAs(p.GID)
+		if err != nil {
+			return sqlError(err)
+		}
+		if !slices.ContainsFunc(prepared.Keys, func(key []byte) bool { return reads.Overlaps(serial.Span{Lo: string(key)}) }) {
+			continue
+		}
+		wait, cancel := context.WithTimeout(ctx, decidedWait)
+		o, err := t.e.txns.Lookup(wait, p, 0)
+		if cancel(); err == nil && o.Time > at {
+			return errReadChanged()
+		}
+	}
+	return nil
+}
+
+func errReadChanged() error {
+	return serial.Conflict("Another transaction has changed rows that this one read.")
 }
 
 // guardOutcome implements serial.Outcomes.
@@ -178,7 +213,7 @@ func unchangedSince(store *storage.Store, at hlc.Timestamp, reads serial.Spans) 
 		}
 	})
 	if written {
-		return serial.Conflict("Another transaction has changed rows that this one read.")
+		return errReadChanged()
 	}
 	return sqlError(err)
 }

@@ -138,7 +138,7 @@ type Options struct {
 	OutOfLine func() bool
 	// StoredLists reports whether it permits the stored lists of vector indexes; nil: it does.
 	StoredLists func() bool
-	// Busy is wal.Options.Busy.
+	// Busy is wal.Options.Busy. While it is true, large transactions also pause for small ones.
 	Busy func() bool
 	// Lease tells whether this node may still serve as primary; nil: always.
 	Lease func() bool

@@ -118,7 +118,7 @@ func (r *reading) outcome(ctx context.Context, p txntable.Preparation) (o twopha
 		}
 		r.mu.outcomes[asked] = o
 	}
-	if o.State == twophase.Committed && o.Time > r.at && (slices.Contains(r.silent, txntable.Coordinator(p.GID)) || r.chosen && slices.Contains(r.waiting, p)) {
+	if o.State == twophase.Committed && o.Time > r.at && (txntable.DecidedBy(p.GID, r.silent...) || r.chosen && slices.Contains(r.waiting, p)) {
 		r.mu.decided = max(r.mu.decided, o.Time)
 	}
 	return o, nil

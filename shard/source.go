@@ -213,6 +213,9 @@ type scan struct {
 	rows   *shaper
 	out    []types.Row
 
+	wholeKeys bool        // each range is one row's key
+	byKey     *txn.Reader // reads them in place of walk; nil before the first
+
 	repeats bool // it runs for each outer row, and parks its iterator in between
 	walkKey walkKey
 
@@ -412,9 +415,13 @@ func (c *scan) nextStored(ctx context.Context) (txn.Row, bool, error) {
 	if c.byTerms != nil {
 		return c.byTerms.next(ctx)
 	}
+	if c.wholeKeys {
+		return c.nextByKey(ctx)
+	}
 	for len(c.ranges) > 0 {
-		if c.steps++; c.steps%batchRows == 1 && ctx.Err() != nil {
-			return txn.Row{}, false, context.Cause(ctx)
+		c.steps++
+		if err := checkScan(ctx, c.steps); err != nil {
+			return txn.Row{}, false, err
 		}
 		wanted := c.ranges[0].wanted
 		for walk := c.walking(ctx); walk.Next(); {
@@ -473,6 +480,9 @@ func (c *scan) Close() error {
 	c.ranges = nil
 	err := cmp.Or(c.closeBehind(), c.byTerms.close())
 	c.byTerms = nil
+	if c.byKey != nil {
+		err = cmp.Or(c.byKey.Close(), err)
+	}
 	if c.walk != nil {
 		err = cmp.Or(c.endWalk(), err)
 	}

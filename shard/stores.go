@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/atomicfs"
 
+	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -59,7 +60,9 @@ func (s *Shard) openStores() error {
 }
 
 func (s *Shard) openStore(name string) (*storage.Store, error) {
-	return storage.Open(storage.Options{FS: s.opts.FS, Dir: s.storeDir(name), CacheBytes: s.opts.CacheBytes, Logger: s.logger, Failed: s.pipeline.Fail})
+	return storage.Open(storage.Options{
+		FS: s.opts.FS, Dir: s.storeDir(name), CacheBytes: s.opts.CacheBytes, Logger: s.logger, Failed: s.pipeline.Fail, Transaction: record.WholeGID,
+	})
 }
 
 // nextStore names the directory of the next base copy.

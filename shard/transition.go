@@ -42,7 +42,15 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
 		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID, types.BoolOID}, walkRows),
 		inTx("keep_write_times", types.VoidOID, []types.OID{oid, list}, keepWriteTimes),
-		inTx("rehome_rows", types.VoidOID, []types.OID{oid, list}, rehomeRows),
+		inTx("rehome_rows", list, []types.OID{oid, list, types.BoolOID}, rehomeRows),
+		inTx("receive_rows", types.VoidOID, []types.OID{oid, list}, receiveRows),
+		function("cell_for", types.Int4OID, []types.OID{oid, types.VectorOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+			cell, err := cellFor(ctx, e, a[0], a[1])
+			return types.Int(int64(cell)), err
+		}),
+		inTx("begin_exchange", types.VoidOID, []types.OID{oid, oid}, beginExchange),
+		inTx("exchange_rows", raw, []types.OID{raw}, exchangeRows),
+		inTx("end_exchange", types.VoidOID, nil, endExchange),
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -47,9 +48,13 @@ type Tx struct {
 
 	smallCommits int64 // of the shard when it began
 	partSize     int   // bytes of each part in which it is logged; 0 for one record
+	pacer        throttle.Pacer
+	pacedKeys    int // its writes at the last call of paceWrites
 
 	defining  statementContext // said ahead of the definition under way
 	functions *builtin.Context // what the definition under way knows of session and moment
+
+	exchange *exchange // of rows with other shards, while a router drives one
 
 	serial *serialTx // nil unless it is serializable
 
@@ -151,7 +156,12 @@ func (t *Tx) writable() error {
 }
 
 // EndStatement reports the timestamp that a router hears of.
-func (t *Tx) EndStatement(error) { t.c.heard(t.e.Visible()) }
+func (t *Tx) EndStatement(error) {
+	t.c.heard(t.e.Visible())
+	if !t.o.Implicit && t.tx.Dirty() {
+		reportStaging(t)
+	}
+}
 
 // lock is the lock of a statement that says how it waits. NOWAIT and SKIP LOCKED take for free
 // what a transaction holds here that is decided: its client was told so, and may be the one
@@ -226,6 +236,7 @@ func (t *Tx) RollbackTo(_ context.Context, name string) error {
 	if t.serial != nil { // the client may have learned why a check of keys failed
 		t.serial.reads.Add(t.serial.checks.Take()...)
 	}
+	t.dropExchange()
 	i := t.findSaved(name)
 	t.draft, t.saved = t.saved[i].draft, t.saved[:i+1]
 	return nil

@@ -44,6 +44,7 @@ func (s *source) beginIn(ctx context.Context, rel *catalog.Relation, mode txn.Mo
 	if err := s.unchanged(rel); err != nil {
 		return nil, err
 	}
+	paceWrites(ctx, s.t)
 	if err := s.t.relieve(ctx, rel); err != nil {
 		return nil, err
 	}

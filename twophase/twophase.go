@@ -36,6 +36,7 @@ const (
 	Undecided State = 'u'
 	Committed State = 'c'
 	Aborted   State = 'a'
+	Staged    State = 'p' // the vote of a member of a staged commit that has prepared, at Outcome.Time
 )
 
 // Outcome is an answer of the owner: the state and, when committed, the timestamp.
@@ -51,6 +52,8 @@ func (o Outcome) String() string {
 		return fmt.Sprintf("committed@%d", uint64(o.Time))
 	case Aborted:
 		return "aborted"
+	case Staged:
+		return fmt.Sprintf("prepared@%d", uint64(o.Time))
 	}
 	return "undecided"
 }
@@ -63,10 +66,12 @@ func ParseOutcome(s string) (Outcome, error) {
 	case s == "undecided":
 		return Outcome{State: Undecided}, nil
 	}
-	if rest, ok := strings.CutPrefix(s, "committed@"); ok {
-		if n, err := strconv.ParseUint(rest, 10, 63); err == nil {
-			return Outcome{State: Committed, Time: hlc.Timestamp(n)}, nil
-		}
+	state, at, _ := strings.Cut(s, "@")
+	switch n, err := strconv.ParseUint(at, 10, 63); {
+	case err == nil && state == "committed":
+		return Outcome{State: Committed, Time: hlc.Timestamp(n)}, nil
+	case err == nil && state == "prepared":
+		return Outcome{State: Staged, Time: hlc.Timestamp(n)}, nil
 	}
 	return Outcome{}, fmt.Errorf("%q is not the outcome of a transaction", s)
 }

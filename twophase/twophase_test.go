@@ -172,6 +172,7 @@ func TestAtomic(t *testing.T) {
 
 func TestGID(t *testing.T) {
 	for want, g := range map[string]GID{
+		"hs:7:9:2.5.300":              {Incarnation: 7, Seq: 9, Owner: 2, Members: Members{2, 5, 300}},
 		"hx:7:912:2":                  {Incarnation: 7, Seq: 912, Owner: 2},
 		"hu:7:912:2:16388:10:a+%3A+b": {Incarnation: 7, Seq: 912, Owner: 2, Database: 16388, Role: 10, Name: "a : b"},
 		"hu:0:912:2:16388:10:":        {Seq: 912, Owner: 2, Database: 16388, Role: 10},
@@ -183,7 +184,7 @@ func TestGID(t *testing.T) {
 			t.Errorf("%s: got %v, %v", want, back, err)
 		}
 	}
-	for _, bad := range []string{"", "hx:1:2", "hx:1:2:x", "hu:1:2:3", "hu:1:2:3:0:5:x", "hu:1:2:3:5:x", "hx:4294967296:1:1", "hx:1:1:65536"} {
+	for _, bad := range []string{"hs:1:2:3", "hs:1:2:3.3", "hs:1:2:0.1", "hs:1:2:1.2.3.4.5.6.7.8.9", "", "hx:1:2", "hx:1:2:x", "hu:1:2:3", "hu:1:2:3:0:5:x", "hu:1:2:3:5:x", "hx:4294967296:1:1", "hx:1:1:65536"} {
 		if _, err := ParseGID(bad); err == nil {
 			t.Errorf("%q was accepted", bad)
 		}

@@ -27,6 +27,9 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 	} else if env.Nested == nil && generated(n.Source) {
 		each = env.eachInsertBatch
 	}
+	if bulk, ok := env.Source.(BulkSource); ok && env.Nested == nil && n.OnConflict == nil && n.Triggers == nil && len(n.Exclusions) == 0 && !env.rowByRow(n) {
+		in = &joinedBatches{in: in, most: bulk.InsertRows()}
+	}
 	out := newReturner(env, returning, n.Returning)
 	return &deferred{inputs: []Rows{in}, start: func(ctx context.Context) (Rows, error) {
 		err := each(ctx, in, func(batch []types.Row) error {
@@ -34,7 +37,9 @@ func (env *Env) openInsert(n *plan.Insert) (Rows, error) {
 				return into.insertRouted(ctx, batch, out)
 			}
 			return into.insert(ctx, batch, func(_ int, old, row types.Row) error {
-				env.run.affected++
+				if err := into.count(ctx, row); err != nil {
+					return err
+				}
 				return out.add(plan.SystemRow(n.Rel, row, old != nil))
 			})
 		})
@@ -107,6 +112,14 @@ func (w *inserter) insert(ctx context.Context, batch []types.Row, stored func(at
 		}
 	}
 	return w.updated.forget()
+}
+
+// count adds a written row to the statement's count. One of an upsert is also kept from its other nodes.
+func (w *inserter) count(ctx context.Context, row types.Row) error {
+	if w.env.run.affected++; w.conflict == nil {
+		return nil
+	}
+	return w.env.run.changed.upserted(ctx, w.env, w.node.Rel, row)
 }
 
 // changed notes a written row for foreign keys and AFTER triggers.

@@ -184,7 +184,9 @@ func (w *inserter) insertRouted(ctx context.Context, batch []types.Row, out *ret
 		if s.row == nil {
 			continue
 		}
-		w.env.run.affected++
+		if err := w.count(ctx, s.row); err != nil {
+			return err
+		}
 		if err := w.changed(s.old, s.row); err != nil {
 			return err
 		}

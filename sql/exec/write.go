@@ -205,9 +205,13 @@ type changedRows struct {
 }
 
 func newChangedRows(root plan.Node) *changedRows {
-	writers := 0
+	writers, upserts := 0, 0
 	plan.EachNode(root, func(n plan.Node) bool {
-		switch n.(type) {
+		switch n := n.(type) {
+		case *plan.Insert:
+			if n.OnConflict != nil && n.OnConflict.DoUpdate {
+				upserts = 1 // they notice one another by themselves
+			}
 		case *plan.Update, *plan.Delete:
 			writers++
 		case *plan.Merge:
@@ -215,10 +219,27 @@ func newChangedRows(root plan.Node) *changedRows {
 		}
 		return true
 	})
-	if writers < 2 {
+	if writers+upserts < 2 {
 		return nil
 	}
 	return &changedRows{seen: make(map[types.OID]*KeySet)}
+}
+
+func (c *changedRows) of(env *Env, table *catalog.Relation) *KeySet {
+	if c.seen[table.OID] == nil {
+		c.seen[table.OID] = env.NewKeySet()
+	}
+	return c.seen[table.OID]
+}
+
+// upserted notes a row that ON CONFLICT DO UPDATE has written. Another node would overwrite it with a
+// change of the version in the statement's snapshot.
+func (c *changedRows) upserted(ctx context.Context, env *Env, table *catalog.Relation, row types.Row) error {
+	if c == nil || table.Kind == catalog.KindView {
+		return nil
+	}
+	_, err := (&writer{table: table}).unseen(ctx, []types.Row{row}, c.of(env, table))
+	return err
 }
 
 // fresh gives the rows that no other node has changed, and notes them.
@@ -226,12 +247,7 @@ func (c *changedRows) fresh(ctx context.Context, env *Env, w writer, rows []type
 	if c == nil || w.table.Kind == catalog.KindView {
 		return rows, nil
 	}
-	seen := c.seen[w.table.OID]
-	if seen == nil {
-		seen = env.NewKeySet()
-		c.seen[w.table.OID] = seen
-	}
-	out, err := w.unseen(ctx, rows, seen)
+	out, err := w.unseen(ctx, rows, c.of(env, w.table))
 	if err != nil {
 		return nil, err
 	}

@@ -249,12 +249,7 @@ func (d *deparser) onConflict(n *Insert) *sql.OnConflict {
 			out.Columns = append(out.Columns, &sql.ColumnRef{Parts: sql.Name{name}, At: -1})
 		}
 	}
-	var cols []sql.Expr
-	for _, table := range []string{"t", "excluded"} {
-		for _, c := range n.Rel.Columns {
-			cols = append(cols, &sql.ColumnRef{Parts: sql.Name{table, c.Name}, At: -1})
-		}
-	}
+	cols := conflictColumns(n.Rel)
 	for _, a := range o.Set {
 		if a.Generated {
 			continue

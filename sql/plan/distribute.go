@@ -266,6 +266,8 @@ func (d *distributor) part(n Node) part {
 	case *Lock:
 		p := d.part(n.Input)
 		return d.over(p, n, (p.site == oneShard || p.site == allShards && n.locksAllOf(d.root)) && lockable(p.node) && !n.LocksPartitions() && !ReadsOuter(p.node))
+	case *Insert:
+		return d.insert(n)
 	case *Update, *Delete:
 		return d.change(n)
 	case *With:

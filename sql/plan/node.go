@@ -419,6 +419,8 @@ type (
 		Columns    []Col
 
 		Partitions *Partitions // of a partitioned Rel
+
+		shardUpsert *ShardUpsert
 	}
 	// Update changes rows. A row of Source is the old row, helios_slot, then columns of
 	// other FROM items. Returning is over the same, with the new row in place of the old.

@@ -49,9 +49,11 @@ const (
 	// Serializable adds serializable transactions, the modes of table locks, collations, and the
 	// catalog fields of aggregates, exclusion constraints and further types.
 	Serializable Version = 12
+	// Staged adds the staged commit: its GIDs, and the votes of its members.
+	Staged Version = 13
 
 	// Newest is the highest version that this build supports.
-	Newest = Serializable
+	Newest = Staged
 )
 
 // Key is where the control store keeps the Cluster.

@@ -69,7 +69,11 @@ const (
 	WalkRows       = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6)"
 	WalkDatedRows  = "SELECT helios.walk_rows($1, $2, $3, $4, $5, $6, true)"
 	KeepWriteTimes = "SELECT helios.keep_write_times($1, $2)"
-	RehomeRows     = "SELECT helios.rehome_rows($1, $2)"
+	RehomeRows     = "SELECT helios.rehome_rows($1, $2, $3)"
+	ReceiveRows    = "SELECT helios.receive_rows($1, $2)"
+	BeginExchange  = "SELECT helios.begin_exchange($1, $2)"
+	ExchangeRows   = "SELECT helios.exchange_rows($1)"
+	EndExchange    = "SELECT helios.end_exchange()"
 	WriteShadow    = "SELECT helios.write_shadow($1, $2, $3)"
 	SetBorders     = "SELECT helios.set_borders($1, $2, $3, $4)"
 	BorderRows     = "SELECT helios.border_rows($1, $2, $3, $4, $5)"
@@ -122,13 +126,19 @@ func Strays(table types.OID, vector string) string {
 	return fmt.Sprintf("helios.strays(%d, t.helios_slot, %s::vector)", table, vector)
 }
 
+// CellFor returns the expression for the cell in which a table keeps a vector.
+func CellFor(table types.OID, vector string) string {
+	return fmt.Sprintf("helios.cell_for(%d, %s::vector)", table, vector)
+}
+
 // IsSequenceCall reports whether a query is one of the calls for sequences. A draining shard still
 // admits those, because open transactions wait for them.
 func IsSequenceCall(query string) bool { return strings.HasPrefix(query, "SELECT helios.sequence_") }
 
 // The parameters that a shard reports to a router's connection with ParameterStatus.
 const (
-	SessionParameter   = "helios.session" // the session's number in log records
-	TimestampParameter = "helios.ts"      // of its last commit or prepare; its next one is above
-	LostParameter      = "helios.lost"    // the history that lossy failovers have discarded
+	SessionParameter   = "helios.session"   // the session's number in log records
+	TimestampParameter = "helios.ts"        // of its last commit or prepare; its next one is above
+	LostParameter      = "helios.lost"      // the history that lossy failovers have discarded
+	StagingParameter   = "helios.stageable" // MayStage, unless the transaction needs two-phase commit
 )

@@ -66,3 +66,13 @@ func ParseCommitted(name string) (gid string, o twophase.Outcome, ok bool) {
 	ts, err := strconv.ParseUint(at, 10, 63)
 	return gid, twophase.Outcome{State: twophase.Committed, Time: hlc.Timestamp(ts)}, err == nil
 }
+
+// MayStage is the value of StagingParameter with which a shard agrees to a staged commit.
+const MayStage = "on"
+
+// A member of a staged commit writes at most so many keys and bytes. Larger transactions gain little
+// from one round less, and two-phase commit spares their coordinator shard the intents.
+const (
+	StagedKeysMax  = 1024
+	StagedBytesMax = 128 << 10
+)

@@ -173,24 +173,50 @@ func CutWriteTime(b []byte) (written hlc.Timestamp, rest []byte, err error) {
 	return hlc.Timestamp(binary.BigEndian.Uint64(b)), b[8:], nil
 }
 
-// RowMove is an element of RehomeRows.
+// StoredRow is a row on its way to a new slot. ExchangeRows takes and returns them one behind the other.
+type StoredRow struct {
+	Written hlc.Timestamp // the write time that the row keeps; 0 for that of the commit
+	Slot    uint32
+	Value   []byte // as types.AppendRow encodes it
+}
+
+// Append appends the encoding of a row.
+func (r StoredRow) Append(b []byte) []byte {
+	b = binary.BigEndian.AppendUint32(AppendWriteTime(b, r.Written), r.Slot)
+	return append(binary.BigEndian.AppendUint32(b, uint32(len(r.Value))), r.Value...)
+}
+
+// CutStoredRow reads the first row of b. Its value points into b.
+func CutStoredRow(b []byte) (r StoredRow, rest []byte, err error) {
+	written, b, err := CutWriteTime(b)
+	if err != nil || len(b) < 8 || uint64(len(b)-8) < uint64(binary.BigEndian.Uint32(b[4:])) {
+		return r, nil, types.Errorf("22023", "a stored row is cut short")
+	}
+	end := 8 + int(binary.BigEndian.Uint32(b[4:]))
+	return StoredRow{written, binary.BigEndian.Uint32(b), b[8:end]}, b[end:], nil
+}
+
+// RowMove begins an element of the reply to RehomeRows, and of the argument of ReceiveRows. The row follows.
 type RowMove struct {
-	Written  hlc.Timestamp // the write time that the row keeps; 0 for that of the commit
+	Written  hlc.Timestamp // the write time that the row keeps
 	From, To uint32        // cells
-	Key      []byte        // the encoded primary key
+	Stored   bool          // the shard that had the row has its new cell too, and has stored it there
 }
 
 // Append appends the encoding of a move.
 func (m RowMove) Append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint32(AppendWriteTime(b, m.Written), m.From)
-	return append(binary.BigEndian.AppendUint32(b, m.To), m.Key...)
+	if b = append(binary.BigEndian.AppendUint32(b, m.To), 0); m.Stored {
+		b[len(b)-1] = 1
+	}
+	return b
 }
 
-// ParseRowMove reads what Append wrote. The key points into b.
-func ParseRowMove(b []byte) (RowMove, error) {
+// CutRowMove returns what Append wrote, and the rest of the element.
+func CutRowMove(b []byte) (m RowMove, row []byte, err error) {
 	written, b, err := CutWriteTime(b)
-	if err != nil || len(b) <= 8 {
-		return RowMove{}, types.Errorf("22023", "a move lacks its write time, cells or key")
+	if err != nil || len(b) <= 9 || b[8] > 1 {
+		return m, nil, types.Errorf("22023", "a move lacks its write time, cells or row")
 	}
-	return RowMove{written, binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), b[8:]}, nil
+	return RowMove{written, binary.BigEndian.Uint32(b), binary.BigEndian.Uint32(b[4:]), b[8] == 1}, b[9:], nil
 }

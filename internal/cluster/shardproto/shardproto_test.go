@@ -132,6 +132,21 @@ func TestReplyText(t *testing.T) {
 	}
 }
 
+func TestStoredRowBytes(t *testing.T) {
+	row, want := StoredRow{Written: 1, Slot: 2, Value: []byte("v")}, "\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x02\x00\x00\x00\x01v"
+	if got := string(row.Append(nil)); got != want {
+		t.Errorf("wrote %q", got)
+	}
+	if got, rest, err := CutStoredRow([]byte(want + "next")); err != nil || !reflect.DeepEqual(got, row) || string(rest) != "next" {
+		t.Errorf("read %+v and %q: %v", got, rest, err)
+	}
+	for n := range want {
+		if _, _, err := CutStoredRow([]byte(want[:n])); err == nil {
+			t.Errorf("%d bytes are read as a row", n)
+		}
+	}
+}
+
 func TestErrors(t *testing.T) {
 	err := RestartAt(42)
 	if got := fmt.Sprintln(StaleMap, err.Code, StaleSchema, err.Detail); got != "ZH001 ZH002 ZH003 42\n" {

@@ -78,4 +78,6 @@ type Copy struct {
 type Owners struct {
 	Names    map[string]uint32 // by the name of a transaction, or of a session with advisory locks
 	Backends map[uint64]uint32 // by shard << 32 | PID on that shard, for autocommit writes
+	// Paused has the locks that each definition between two attempts has waited for. No shard lists them.
+	Paused []string `json:",omitempty"`
 }

@@ -24,7 +24,7 @@ func NewRouter(pools func() []remote.PoolStatus) *Router {
 			Buckets: []float64{1, 2, 3, 4, 6, 8, 12, 16, 32, 64},
 		}),
 		commits: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "helios_router_distributed_commit_duration_seconds", Help: "Histogram of the time of two-phase commits; the result is ok or error.",
+			Name: "helios_router_distributed_commit_duration_seconds", Help: "Histogram of the time of cross-shard commits; the result is ok or error.",
 			Buckets: bounds[:],
 		}, []string{"result"}),
 	}

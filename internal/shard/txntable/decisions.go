@@ -16,7 +16,7 @@ import (
 	"github.com/heliosdb/helios/wal"
 )
 
-// decision is the outcome of a transaction that this shard coordinates.
+// decision is the outcome of a transaction that this shard coordinates, or is a member of.
 type decision struct {
 	outcome      twophase.Outcome
 	participants []twophase.ShardID // not known to have received it
@@ -37,6 +37,11 @@ func errAbandoned() *types.Error {
 const MetaPrefix = "dec/"
 
 func decisionKey(gid string) []byte { return append([]byte(MetaPrefix), gid...) }
+
+func putDecision(b *storage.Batch, d record.Decision, ts hlc.Timestamp) {
+	stored := binary.LittleEndian.AppendUint64(nil, uint64(outcomeOf(d.State, ts).Time))
+	b.PutMeta(decisionKey(d.GID), append(stored, d.Encode()...))
+}
 
 func (t *Table) loadDecisions(store *storage.Store) error {
 	end := []byte(MetaPrefix)
@@ -66,8 +71,7 @@ func (t *Table) CommitLocked(ts hlc.Timestamp, gid string, participants []twopha
 // decideLocked builds a DECISION record under the log latch, so that of two decisions of one
 // transaction the second finds the first.
 func (t *Table) decideLocked(ts hlc.Timestamp, d record.Decision, rows storage.Batch) ([]byte, error) {
-	stored := binary.LittleEndian.AppendUint64(nil, uint64(outcomeOf(d.State, ts).Time))
-	rows.PutMeta(decisionKey(d.GID), append(stored, d.Encode()...))
+	putDecision(&rows, d, ts)
 	d.Batch = rows.Encode()
 	payload := d.Encode()
 	if err := commit.Fits(payload); err != nil {
@@ -93,6 +97,7 @@ func outcomeOf(state twophase.State, ts hlc.Timestamp) twophase.Outcome {
 // a commit follows the transaction's last PREPARE record.
 func (t *Table) abortedLocked(gid string) bool {
 	_, deciding := t.deciding[gid]
+	deciding = deciding && !seeded("T29 an abort in flight refuses a PREPARE")
 	return deciding || t.decided[gid].outcome.State == twophase.Aborted
 }
 
@@ -159,18 +164,19 @@ func (t *Table) Decisions() int {
 
 // Outcome returns the state of a transaction that this shard coordinates, to a reader at timestamp
 // at. Undecided is a promise that it will not commit at or below at (T8), so Outcome waits for a
-// decision in flight.
+// decision in flight. For a staged transaction it returns this member's vote, and waits for a PREPARE
+// record in flight too.
 func (t *Table) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twophase.Outcome, error) {
 	o, within := twophase.Outcome{State: twophase.Undecided}, true
 	err := t.o.Pipeline.Wait(ctx, func() (bool, error) {
 		if !t.o.Pipeline.LeadingLocked() {
 			return false, commit.NotPrimary()
 		}
-		if d, ok := t.decided[gid]; ok {
-			o = d.outcome
+		if vote, ok := t.voteLocked(gid); ok {
+			o = vote
 			return true, nil
 		}
-		if _, deciding := t.deciding[gid]; deciding {
+		if _, deciding := t.deciding[gid]; deciding || t.prepared[gid] != nil && isStaged(gid) && !seeded("T29 a vote waits for a PREPARE in flight") {
 			return false, nil
 		}
 		within = seeded("T8 undecided is a promise") || t.o.Clock.Observe(at)
@@ -190,7 +196,8 @@ func (t *Table) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twop
 
 // Decide returns the outcome of a transaction that this shard coordinates, and aborts it if it has
 // none: only a record in the coordinator's log aborts what is prepared elsewhere (T11). It returns
-// Undecided while the transaction's client or router may still decide.
+// Undecided while the transaction's client or router may still decide. A member of a staged transaction
+// aborts it only if it has not prepared, and otherwise returns its vote.
 func (t *Table) Decide(ctx context.Context, gid string) (twophase.Outcome, error) {
 	return t.abortUndecided(ctx, gid, false)
 }
@@ -207,6 +214,8 @@ func (t *Table) abortUndecided(ctx context.Context, gid string, byRouter bool) (
 		switch {
 		case t.prepared[gid] != nil && g.Own(): // only its client ends it
 			return ErrUndecided
+		case t.prepared[gid] != nil && g.Staged(): // it has voted meanwhile
+			return errDecided
 		case !byRouter && (inParts || t.runningLocked(g)):
 			return ErrUndecided
 		case inParts: // the router retries until the last part is logged
@@ -238,10 +247,12 @@ func (t *Table) Lookup(ctx context.Context, p Preparation, at hlc.Timestamp) (tw
 	name := record.WholeGID(p.GID)
 	gid, err := twophase.ParseGID(name)
 	switch {
-	case err != nil || gid.Owner == t.o.ID:
+	case err != nil || gid.Owner == t.o.ID && !gid.Staged():
 		return t.localOutcome(ctx, name, at)
 	case t.o.Peers == nil:
 		return twophase.Outcome{}, errNoPeers(gid, name)
+	case gid.Staged():
+		return t.stagedOutcome(ctx, gid, at)
 	}
 	return t.o.Peers.Outcome(ctx, gid, at)
 }

@@ -22,6 +22,7 @@ type preparedTx struct {
 	locks     txn.ID        // shared by all parts; 0 on a standby
 	since     time.Time     // from when it counts as abandoned
 	resolving bool
+	deciders  []twophase.ShardID // once it is applied
 }
 
 func (p *preparedTx) applied() bool { return p.time != 0 }
@@ -75,16 +76,16 @@ func (t *Table) ApplyPrepareLocked(gid string, ts hlc.Timestamp) {
 	p := t.prepared[gid]
 	if p == nil {
 		p = &preparedTx{}
-		t.prepared[gid] = p
 	}
 	p.time, p.since = ts, time.Now()
+	t.setPreparedLocked(gid, p)
 }
 
 // Relock records under which ID a new primary takes the locks of a prepared transaction again.
 func (t *Table) Relock(p Preparation, locks txn.ID) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
-	t.prepared[p.GID] = &preparedTx{time: p.At, locks: locks, since: time.Now()}
+	t.setPreparedLocked(p.GID, &preparedTx{time: p.At, locks: locks, since: time.Now()})
 }
 
 // Claim reserves a GID for a transaction that is logged in parts. Until done is called, nobody else
@@ -181,28 +182,28 @@ func (t *Table) partsOf(gid string) (parts []string, whole bool) {
 	return parts, t.prepared[gid] != nil
 }
 
-// resolvePart resolves what one PREPARE record holds, unless another caller has done so.
+// resolvePart resolves what one PREPARE record holds, unless another caller does so. It first waits for
+// that record, since an abort may overtake it.
 func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome, mayRelease bool) error {
-	t.o.Mu.Lock()
-	p, ok := t.prepared[gid]
-	switch {
-	case !ok:
-		t.o.Mu.Unlock()
-		return nil
-	case p.resolving || !p.applied():
-		t.o.Mu.Unlock()
-		return t.o.Pipeline.Wait(ctx, func() (bool, error) {
-			_, still := t.prepared[gid]
-			if still && !t.o.Pipeline.LeadingLocked() {
-				return false, commit.NotPrimary()
-			}
-			return !still, nil
-		})
+	var p *preparedTx
+	var prepared Preparation
+	var locks txn.ID
+	err := t.o.Pipeline.Wait(ctx, func() (bool, error) {
+		switch p = t.prepared[gid]; {
+		case p == nil:
+			return true, nil
+		case !t.o.Pipeline.LeadingLocked():
+			return false, commit.NotPrimary()
+		case p.resolving || !p.applied():
+			return false, nil
+		}
+		p.resolving, prepared, locks = true, Preparation{gid, p.time}, p.locks
+		return true, nil
+	})
+	if err != nil || p == nil {
+		return err
 	}
-	p.resolving = true
-	prepared, locks := Preparation{gid, p.time}, p.locks
-	t.o.Mu.Unlock()
-	err := t.logResolution(ctx, prepared, locks, o, mayRelease)
+	err = t.logResolution(ctx, prepared, locks, o, mayRelease)
 	if err != nil {
 		t.o.Mu.Lock()
 		p.resolving = false
@@ -223,10 +224,15 @@ func (t *Table) logResolution(ctx context.Context, p Preparation, locks txn.ID, 
 	return t.o.Pipeline.LogResolution(ctx, p.GID, o.Time)
 }
 
-// ApplyResolutionLocked takes an applied RESOLVE record. The last part releases the locks.
-func (t *Table) ApplyResolutionLocked(gid string) {
+// ApplyResolutionLocked takes an applied RESOLVE record, whose timestamp is 0 for an abort. The last
+// part releases the locks.
+func (t *Table) ApplyResolutionLocked(gid string, commit hlc.Timestamp) {
+	if d, ok := t.stagedDecision(gid, commit); ok {
+		t.decided[gid] = d
+	}
 	p := t.prepared[gid]
 	delete(t.prepared, gid)
+	t.inDoubt = nil
 	if p == nil || p.locks == 0 {
 		return
 	}
@@ -284,22 +290,6 @@ func (t *Table) Undecided() []Preparation {
 	return out
 }
 
-// InDoubt lists the preparations whose clients may already have been acknowledged elsewhere. It omits
-// the parts of local transactions, whose decisions are visible here before they are acknowledged.
-func (t *Table) InDoubt() []Preparation {
-	return t.list(func(gid string, _ *preparedTx) bool { return record.WholeGID(gid) == gid || !IsLocal(gid) })
-}
-
-// Coordinators lists the other shards that decide what is in doubt here.
-func (t *Table) Coordinators() (shards []twophase.ShardID) {
-	for _, p := range t.InDoubt() {
-		if id := Coordinator(p.GID); id != 0 && id != t.o.ID && !slices.Contains(shards, id) {
-			shards = append(shards, id)
-		}
-	}
-	return shards
-}
-
 // PreparedUpTo lists what was prepared at or below ts.
 func (t *Table) PreparedUpTo(ts hlc.Timestamp) []Preparation {
 	return t.list(func(_ string, p *preparedTx) bool { return p.time <= ts })
@@ -350,12 +340,12 @@ func (t *Table) Involving(leaving twophase.ShardID) (n int) {
 		return len(t.prepared) + len(t.deciding) + len(t.inParts)
 	}
 	for gid := range t.prepared {
-		if Coordinator(gid) == leaving {
+		if DecidedBy(gid, leaving) {
 			n++
 		}
 	}
 	for gid := range t.inParts {
-		if Coordinator(gid) == leaving {
+		if DecidedBy(gid, leaving) {
 			n++
 		}
 	}

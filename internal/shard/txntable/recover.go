@@ -170,8 +170,8 @@ func (t *Table) logForget(ctx context.Context, gids []string) error {
 	return err
 }
 
-// ResolveByCoordinator has the coordinator shard decide a prepared transaction, and resolves it here.
-// It returns ErrUndecided if the coordinator may not abort it yet.
+// ResolveByCoordinator has the coordinator shard, or the members, decide a prepared transaction, and
+// resolves it here. It returns ErrUndecided if they may not abort it yet.
 func (t *Table) ResolveByCoordinator(ctx context.Context, name string) error {
 	gid, err := twophase.ParseGID(name)
 	if err != nil {
@@ -179,10 +179,12 @@ func (t *Table) ResolveByCoordinator(ctx context.Context, name string) error {
 	}
 	var o twophase.Outcome
 	switch {
-	case gid.Owner == t.o.ID:
+	case gid.Owner == t.o.ID && !gid.Staged():
 		o, err = t.Decide(ctx, name)
 	case t.o.Peers == nil:
 		err = errNoPeers(gid, name)
+	case gid.Staged():
+		o, err = t.recoverStaged(ctx, gid)
 	default:
 		o, err = t.o.Peers.Decide(ctx, gid)
 	}

@@ -16,7 +16,7 @@ type resolutions struct {
 	of    map[Preparation]resolution
 	prune int                                // the size at which old entries are removed next
 	since hlc.Timestamp                      // all commits above it are kept
-	last  map[twophase.ShardID]hlc.Timestamp // the greatest commit timestamp, by coordinator
+	last  map[twophase.ShardID]hlc.Timestamp // the greatest commit timestamp, by deciding shard
 }
 
 type resolution struct {
@@ -35,8 +35,9 @@ func (r *resolutions) note(p Preparation, o twophase.Outcome, now time.Time, old
 		r.of, r.prune, r.last = map[Preparation]resolution{}, resolvedPruneMin, map[twophase.ShardID]hlc.Timestamp{}
 	}
 	r.of[p] = resolution{o, now}
-	coordinator := Coordinator(p.GID)
-	r.last[coordinator] = max(r.last[coordinator], o.Time)
+	for _, id := range Deciders(p.GID) {
+		r.last[id] = max(r.last[id], o.Time)
+	}
 	if len(r.of) < r.prune {
 		return
 	}
@@ -89,7 +90,7 @@ func (t *Table) CommittedAcross(at, newest hlc.Timestamp, by []twophase.ShardID)
 		return 0
 	}
 	for p, x := range r.of {
-		if p.At <= at && at < x.outcome.Time && x.outcome.Time <= newest && slices.Contains(by, Coordinator(p.GID)) {
+		if p.At <= at && at < x.outcome.Time && x.outcome.Time <= newest && DecidedBy(p.GID, by...) {
 			greatest = max(greatest, x.outcome.Time)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -25,9 +26,9 @@ import (
 
 // Peers reaches the primaries of other shards.
 type Peers interface {
-	// Outcome calls Table.Outcome on the coordinator shard.
+	// Outcome calls Table.Outcome on the shard gid.Owner.
 	Outcome(ctx context.Context, gid twophase.GID, at hlc.Timestamp) (twophase.Outcome, error)
-	// Decide calls Table.Decide on the coordinator shard.
+	// Decide calls Table.Decide on the shard gid.Owner.
 	Decide(ctx context.Context, gid twophase.GID) (twophase.Outcome, error)
 	// Resolve calls Table.Resolve on a participant.
 	Resolve(ctx context.Context, shard twophase.ShardID, gid twophase.GID, o twophase.Outcome) error
@@ -65,6 +66,7 @@ type Table struct {
 
 	// Guarded by Options.Mu.
 	prepared    map[string]*preparedTx // by GID, or by that of a part
+	inDoubt     *inDoubt               // of prepared; nil after a change
 	inParts     map[string]struct{}    // transactions that this node is logging in parts
 	deciding    map[string]struct{}    // transactions whose decision is in flight
 	applying    string                 // the transaction whose decision is being applied
@@ -87,13 +89,14 @@ func New(o Options) *Table {
 func (t *Table) LoadLocked(store *storage.Store) error {
 	clear(t.decided)
 	clear(t.prepared)
+	t.inDoubt = nil
 	t.recent.reset(store.Visible())
 	t.resolutions.since = store.Visible()
 	if err := t.loadDecisions(store); err != nil {
 		return err
 	}
 	return store.Prepared(func(p storage.Prepared) error {
-		t.prepared[p.GID] = &preparedTx{time: p.Time, since: time.Now()}
+		t.setPreparedLocked(p.GID, &preparedTx{time: p.Time, since: time.Now()})
 		return nil
 	})
 }
@@ -110,10 +113,19 @@ func (t *Table) StepDownLocked() {
 	}
 }
 
-// Coordinator returns the shard that decides a transaction, or 0 if the GID names none.
-func Coordinator(gid string) twophase.ShardID {
-	g, _ := twophase.ParseGID(record.WholeGID(gid))
-	return g.Owner
+// Deciders returns the shards whose logs decide a transaction: its coordinator shard, or all members of
+// a staged commit. It returns none if the GID names none.
+func Deciders(gid string) []twophase.ShardID {
+	g, err := twophase.ParseGID(record.WholeGID(gid))
+	if err != nil {
+		return nil
+	}
+	return g.Deciders()
+}
+
+// DecidedBy reports whether one of the shards is among a transaction's Deciders.
+func DecidedBy(gid string, shards ...twophase.ShardID) bool {
+	return len(shards) > 0 && slices.ContainsFunc(Deciders(gid), func(id twophase.ShardID) bool { return slices.Contains(shards, id) })
 }
 
 // localRouter is the incarnation in the GIDs that a shard draws itself. No router has it.

@@ -45,7 +45,10 @@ func (c nodes) Decide(ctx context.Context, gid twophase.GID) (twophase.Outcome, 
 }
 
 func (c nodes) Resolve(ctx context.Context, id twophase.ShardID, gid twophase.GID, o twophase.Outcome) error {
-	return c[id].Resolve(ctx, gid.String(), o)
+	if err := c[id].Resolve(ctx, gid.String(), o); types.CodeOf(err) != "42704" {
+		return err
+	}
+	return nil // it has the outcome already
 }
 
 // run calls test with the tables of shards 1 and 2, under a simulated clock.
@@ -53,21 +56,26 @@ func run(t *testing.T, test func(t *testing.T, coordinator, participant *node)) 
 	synctest.Test(t, func(t *testing.T) {
 		c := nodes{}
 		for id := twophase.ShardID(1); id <= 2; id++ {
-			n := &node{t: t}
-			n.Node = primary.Start(t, commit.Options{}, n.apply)
-			n.Table = New(Options{
-				ID: id, Mu: &n.Mu, Pipeline: n.Pipeline, Clock: n.Clock, Locks: txn.NewLocks(time.Second, nil), Peers: c,
-				Logger:               slog.New(slog.DiscardHandler),
-				ForgettableLocked:    func() hlc.Timestamp { return hlc.At(time.Now().Add(-time.Minute).UnixMilli(), 0) },
-				OldestSnapshotLocked: func() hlc.Timestamp { return 0 },
-				RemovedLocked:        func(twophase.ShardID) bool { return false },
-				OpenLocked:           func(string) bool { return false },
-			})
-			n.restart()
-			c[id] = n
+			c[id] = c.start(t, id)
 		}
 		test(t, c[1], c[2])
 	})
+}
+
+// start returns a primary that reaches the other shards through c.
+func (c nodes) start(t *testing.T, id twophase.ShardID) *node {
+	n := &node{t: t}
+	n.Node = primary.Start(t, commit.Options{}, n.apply)
+	n.Table = New(Options{
+		ID: id, Mu: &n.Mu, Pipeline: n.Pipeline, Clock: n.Clock, Locks: txn.NewLocks(time.Second, nil), Peers: c,
+		Logger:               slog.New(slog.DiscardHandler),
+		ForgettableLocked:    func() hlc.Timestamp { return hlc.At(time.Now().Add(-time.Minute).UnixMilli(), 0) },
+		OldestSnapshotLocked: func() hlc.Timestamp { return 0 },
+		RemovedLocked:        func(twophase.ShardID) bool { return false },
+		OpenLocked:           func(string) bool { return false },
+	})
+	n.restart()
+	return n
 }
 
 func (n *node) check(err error) {
@@ -91,7 +99,7 @@ func (n *node) apply(rec wal.Record) (storage.Effect, func()) {
 		return storage.Commit(ts, x.Batch), func() { n.ApplyDecisionLocked(rec, x) }
 	case wal.TypeResolve:
 		n.BeginResolution(x.GID, ts)
-		return storage.Resolve(x.GID, ts, nil), func() { n.ApplyResolutionLocked(x.GID) }
+		return storage.Resolve(x.GID, ts, n.StoredOutcome(x.GID, ts)), func() { n.ApplyResolutionLocked(x.GID, ts) }
 	case wal.TypeDrop:
 		return storage.Commit(ts, x.Batch), func() { n.ApplyDropLocked(x.Batch) }
 	}
@@ -289,6 +297,26 @@ func TestRecoverKeepsUp(t *testing.T) {
 		n.Recover(t.Context())
 		if left := n.Decisions(); left > 0 || lock.most > expired/10 {
 			t.Errorf("%d of %d decisions are left; %d were examined under one hold of the mutex", left, expired, lock.most)
+		}
+	})
+}
+
+// TestInDoubtIsKept requires that reads beside a transaction of many parts share one list, which follows
+// each PREPARE and RESOLVE record.
+func TestInDoubtIsKept(t *testing.T) {
+	run(t, func(t *testing.T, _, participant *node) {
+		for part := range 50 {
+			participant.prepare(record.PartGID(ofRouter, part))
+			if n := len(participant.InDoubt()); n != part+1 {
+				t.Fatalf("%d of %d parts are in doubt", n, part+1)
+			}
+		}
+		if a, b := participant.InDoubt(), participant.InDoubt(); &a[0] != &b[0] || len(participant.Coordinators()) != 1 {
+			t.Error("a read walks the parts, or misses their coordinator shard")
+		}
+		participant.check(participant.Resolve(t.Context(), ofRouter, twophase.Outcome{State: twophase.Aborted}))
+		if len(participant.InDoubt())+len(participant.Coordinators()) > 0 {
+			t.Error("a resolved transaction is in doubt")
 		}
 	})
 }

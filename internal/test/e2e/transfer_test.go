@@ -52,10 +52,7 @@ func TestCoordinatorKilled(t *testing.T) {
 	for left == 0 && rounds < 8 {
 		rounds++
 		l := newLoad(t)
-		for range 8 {
-			l.client(c.url, b.transfer)
-		}
-		eventually(t, 30*time.Second, "transfers", func() (bool, string) { return l.done.Load() > 100, "too few" })
+		transferBothWays(t, l, c.url, b)
 		c.do("kill", "router")
 		stopped := make(chan struct{})
 		go func() { l.stop(); close(stopped) }()
@@ -76,18 +73,60 @@ func TestCoordinatorKilled(t *testing.T) {
 		})
 		slowest = max(slowest, took)
 		<-stopped
-		c.do("start", "router")
-		eventually(t, 30*time.Second, "the router", func() (bool, string) {
-			conn, err := pgx.Connect(t.Context(), c.url)
-			if err != nil {
-				return false, err.Error()
-			}
-			return true, errorText(conn.Close(context.Background()))
-		})
+		c.startRouter()
 		b.audit(t, connect(t, c.url))
 	}
 	if left == 0 {
 		t.Errorf("%d killed routers left nothing prepared: the test does not reach what it is about", rounds)
 	}
 	t.Logf("kills=%d left_prepared=%d decided_after_ms=%d transfers=%d", rounds, left, slowest.Milliseconds(), b.moved.count())
+}
+
+// TestRouterAndPrimaryKilled kills the router together with a primary. The other shards must then decide
+// each transaction with a successor that has only the log: none that was acknowledged is lost, and none is half done.
+func TestRouterAndPrimaryKilled(t *testing.T) {
+	t.Parallel()
+	c := start(t)
+	b := newBank(t, connect(t, c.url), 60)
+	l := newLoad(t)
+	transferBothWays(t, l, c.url, b)
+	c.do("kill", "s2a")
+	c.do("kill", "router")
+	l.stop()
+	c.startRouter()
+	for _, url := range []string{c.nodeURL(1, "a"), c.nodeURL(2, "b"), c.nodeURL(3, "a")} {
+		shard := connect(t, url)
+		eventually(t, 2*pauseLimit+undecidedLimit, "decided transactions", func() (bool, string) {
+			var n int
+			err := shard.QueryRow(t.Context(), "SELECT count(*) FROM pg_prepared_xacts").Scan(&n)
+			if err != nil { // a promotion ends the node's sessions
+				shard = connect(t, url)
+			}
+			return err == nil && n == 0, itoa(n) + " are prepared " + errorText(err)
+		})
+	}
+	b.audit(t, connect(t, c.url))
+	c.do("start", "s2a")
+	c.awaitStandbys()
+}
+
+// transferBothWays starts clients that use staged commits and others that use two phases, and returns
+// when they are under way.
+func transferBothWays(t *testing.T, l *load, url string, b *bank) {
+	for range 4 {
+		l.client(url, b.transfer)
+		l.client(url+"?helios.staged_commit=off", b.transfer)
+	}
+	eventually(t, 30*time.Second, "transfers", func() (bool, string) { return l.done.Load() > 100, "too few" })
+}
+
+func (c *cluster) startRouter() {
+	c.do("start", "router")
+	eventually(c.t, 30*time.Second, "the router", func() (bool, string) {
+		conn, err := pgx.Connect(c.t.Context(), c.url)
+		if err != nil {
+			return false, err.Error()
+		}
+		return true, errorText(conn.Close(context.Background()))
+	})
 }

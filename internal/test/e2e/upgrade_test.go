@@ -141,6 +141,21 @@ func (u *upgrade) changeTables() {
 		mustExec(u.t, conn, "CALL helios.alter_placement('"+table+"', $$split_at = '12'$$)")
 	}
 	u.tables++
+	u.loadAndPurge(conn)
+}
+
+// loadAndPurge commits a transaction that is large enough to be logged in parts, after it has purged
+// the rows that the last call left: they must have survived the restart in between.
+func (u *upgrade) loadAndPurge(conn *pgx.Conn) {
+	u.t.Helper()
+	const rows = 12_000
+	if u.tables == 1 {
+		mustExec(u.t, conn, "CREATE TABLE loaded (id int PRIMARY KEY)")
+	} else if got := value[int](u.t, conn, "SELECT count(*) FROM loaded"); got != rows {
+		u.t.Errorf("table loaded has %d rows, want %d", got, rows)
+	}
+	mustExec(u.t, conn, "TRUNCATE loaded")
+	mustExec(u.t, conn, fmt.Sprintf("INSERT INTO loaded SELECT generate_series(1, %d)", rows))
 }
 
 // expect compares helios.protocol_versions, and whether the control store has pages of the map.

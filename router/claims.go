@@ -1,0 +1,88 @@
+package router
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// claims remembers the latest rows that the router's sessions have locked with SKIP LOCKED under a LIMIT.
+// The workers of a job queue read the same candidates at about the same time. Those who come second skip
+// the rows of the first without asking the shards. That is what a shard might have answered: the rows were
+// locked during their statement.
+type claims struct {
+	settled atomic.Uint64 // counts the claims that the shards have answered
+
+	mu     syncutil.Mutex
+	latest [claimsKept]*claim
+	next   int
+}
+
+// claimsKept bounds the memory. A worker asks the shards about the rows of a forgotten claim.
+const claimsKept = 64
+
+// claim is one request for row locks. claims.mu guards it.
+type claim struct {
+	owner   *sessionState
+	table   types.OID
+	keys    map[string]struct{}
+	settled uint64 // claims.settled after the shards' answer; 0 before that
+}
+
+// claimable reports whether any two Locks of this kind exclude each other from a row.
+func claimable(n *plan.Lock) bool {
+	return n.Wait == "skip locked" && (n.Strength == "update" || n.Strength == "no key update") && n.Refills != nil
+}
+
+func claimKey(n *plan.Lock, row types.Row) string {
+	var key []byte
+	for _, at := range n.Targets[0].Key {
+		key = types.AppendKey(key, row[at], false, false)
+	}
+	return string(key)
+}
+
+// take claims the rows that no other session has claimed since c.settled was since, and returns them. The
+// caller must settle the claim, which is nil if there are no rows.
+func (c *claims) take(owner *sessionState, n *plan.Lock, rows []types.Row, since uint64) (free []types.Row, own *claim) {
+	own = &claim{owner: owner, table: n.Targets[0].Rel.OID, keys: make(map[string]struct{}, len(rows))}
+	keys := make([]string, len(rows))
+	for i, row := range rows {
+		keys[i] = claimKey(n, row)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var rivals []*claim
+	for _, other := range c.latest {
+		if other != nil && other.owner != owner && other.table == own.table && (other.settled == 0 || other.settled > since) {
+			rivals = append(rivals, other)
+		}
+	}
+	for i, key := range keys {
+		if !slices.ContainsFunc(rivals, func(other *claim) bool { _, has := other.keys[key]; return has }) {
+			free, own.keys[key] = append(free, rows[i]), struct{}{}
+		}
+	}
+	if free == nil {
+		return nil, nil
+	}
+	c.latest[c.next], c.next = own, (c.next+1)%claimsKept
+	return free, own
+}
+
+// settle reduces a claim to the rows that the shards have locked.
+func (c *claims) settle(own *claim, n *plan.Lock, locked []types.Row) {
+	keys := own.keys // others only read it
+	if len(locked) < len(keys) {
+		keys = make(map[string]struct{}, len(locked))
+		for _, row := range locked {
+			keys[claimKey(n, row)] = struct{}{}
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	own.keys, own.settled = keys, c.settled.Add(1)
+}

@@ -1,0 +1,128 @@
+package router
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// shardUpsert is a batch of an INSERT whose ON CONFLICT DO UPDATE runs on the shards, in one flight. A shard
+// gets several statements and cannot tell that two of them change one row, so the router sends only batches
+// in which that cannot happen.
+type shardUpsert struct {
+	*plan.ShardUpsert
+	s     *statement
+	n     *plan.Insert
+	t     tableSQL
+	at    []placed
+	args  []remote.Param
+	byKey map[string]int // positions in at
+	own   *ownRows       // nil if the batch is all that the statement writes
+}
+
+// newShardUpsert returns nil if the router must resolve the batch's conflicts itself.
+func newShardUpsert(ctx context.Context, s *statement, env *exec.Env, n *plan.Insert, at []placed) (*shardUpsert, error) {
+	if n.ShardUpsert() == nil {
+		return nil, nil
+	}
+	u := &shardUpsert{ShardUpsert: n.ShardUpsert(), s: s, n: n, t: sqlOf(n.Rel), at: at, byKey: make(map[string]int, len(at))}
+	if !s.oneWriter(n) || env.Nested != nil || !env.OnlyBatch && !exec.OneBatch(n.Source) {
+		if n.OnConflict.Arbiters[0].OID != n.Rel.PrimaryKey.OID { // own rows are known by their primary keys
+			return nil, nil
+		}
+		u.own = s.ownRows(env, n.Rel)
+	}
+	for i, p := range at {
+		key := u.keyOf(p.row)
+		if _, repeated := u.byKey[key]; repeated {
+			return nil, nil
+		}
+		if u.byKey[key] = i; u.own == nil {
+			continue
+		}
+		if written, err := u.own.Has([]byte(u.t.keyOf(p.row))); written || err != nil {
+			return nil, err
+		}
+	}
+	// The clause may fail only on a conflict, and a function's failed statement cannot be taken back here.
+	if len(u.Args) > 0 && s.q.Nests {
+		return nil, nil
+	}
+	var err error
+	if u.args, err = paramsOf(ctx, env, u.Args); err != nil {
+		return nil, nil //nolint:nilerr // the router meets the error again if a row conflicts
+	}
+	return u, nil
+}
+
+func (u *shardUpsert) keyOf(row types.Row) string {
+	var key []byte
+	for _, attr := range u.Key {
+		key = types.AppendKey(key, row[attr], false, false)
+	}
+	return string(key)
+}
+
+// run returns a row for each one written, in which the columns that the statement reads are the stored ones.
+func (u *shardUpsert) run(ctx context.Context) ([]types.Row, error) {
+	out, byShard := make([]types.Row, len(u.at)), map[cluster.ShardID][]types.Row{}
+	for i, p := range u.at {
+		if byShard[p.shards[0]] = append(byShard[p.shards[0]], p.row); u.Returned == nil {
+			out[i] = p.row
+		}
+	}
+	var keep func(answer) error
+	if u.Returned != nil {
+		keep = func(a answer) error { return u.keepReturned(a, out) }
+	}
+	w := u.s.newLocking()
+	for id, rows := range byShard {
+		for _, st := range u.t.insertAfter(u.args, rows, u.Clause, remote.Binary) {
+			w.add(id, st, nil, keep)
+		}
+	}
+	// A flight may commit by itself only if the result is known without its answer, which can be lost.
+	err := w.run(ctx, keep == nil && u.own == nil && oneBatch(u.n, u.s.q.Root, len(u.s.t.links) == 0))
+	if w.committed {
+		u.s.staged = int64(len(u.at))
+	}
+	for i := 0; i < len(out) && err == nil; i++ {
+		err = u.own.note(ctx, u.t, out[i])
+	}
+	return out, err
+}
+
+// keepReturned puts the rows of a shard's answer at the positions of their proposed rows.
+func (u *shardUpsert) keepReturned(a answer, out []types.Row) error {
+	columns := make([]plan.Col, len(u.Returned))
+	for i, attr := range u.Returned {
+		columns[i].Type = u.n.Rel.Columns[attr].Type
+	}
+	for _, raw := range a.rows {
+		values, err := decode(columns, raw)
+		if err != nil {
+			return err
+		}
+		row := make(types.Row, len(u.n.Rel.Columns))
+		for i, attr := range u.Returned {
+			row[attr] = values[i]
+		}
+		i, proposed := u.byKey[u.keyOf(row)]
+		if !proposed {
+			return types.Errorf("08P01", "a shard returned a row of %q that was not proposed", u.n.Rel.Name)
+		}
+		out[i] = row
+	}
+	return nil
+}
+
+// upsertsValues reports whether a plan is a shard upsert that reads no table. Each shard then changes the
+// newest versions of its rows, as READ COMMITTED asks, and the statement needs no snapshot.
+func upsertsValues(root plan.Node) bool {
+	n, ok := root.(*plan.Insert)
+	return ok && n.ShardUpsert() != nil && !asksShards(n)
+}

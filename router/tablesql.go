@@ -1,0 +1,162 @@
+package router
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
+)
+
+// column names a column of the table t. A hidden one is found by its qualified name alone.
+func column(name string) string { return "t." + sql.QuoteIdent(name) }
+
+// tableSQL is how the router names a relation and its columns to shards.
+type tableSQL struct {
+	rel  *catalog.Relation
+	name string
+	cols []int // positions of the columns that are sent: all but dropped and generated ones
+}
+
+func sqlOf(rel *catalog.Relation) tableSQL {
+	t := tableSQL{rel: rel, name: sql.Name{rel.Schema, rel.Name}.String()}
+	for i := range rel.Columns {
+		if c := &rel.Columns[i]; !c.Dropped && c.Generated == 0 {
+			t.cols = append(t.cols, i)
+		}
+	}
+	return t
+}
+
+// chunks are the numbers of rows that an INSERT may have: few, so that every shard knows
+// the statements after a while.
+var chunks = []int{256, 64, 16, 8, 7, 6, 5, 4, 3, 2, 1}
+
+// paramsMax is the protocol's bound on parameters. An INSERT whose rows take insertBytes gets no more.
+const (
+	paramsMax   = 65535
+	insertBytes = 4 << 20
+)
+
+// insert gives the statements that insert rows.
+func (t tableSQL) insert(rows []types.Row, tail string, result int16) []remote.Statement {
+	return t.insertAfter(nil, rows, tail, result)
+}
+
+// insertAfter is insert for a tail with parameters, which come before those of the rows.
+func (t tableSQL) insertAfter(args []remote.Param, rows []types.Row, tail string, result int16) []remote.Statement {
+	var out []remote.Statement
+	for len(rows) > 0 {
+		fit, bytes := 0, int64(0)
+		for fit < min(len(rows), chunks[0]) && bytes < insertBytes {
+			bytes += exec.RowSize(rows[fit])
+			fit++
+		}
+		n := 1
+		for _, c := range chunks {
+			if c <= fit && len(args)+c*len(t.cols) <= paramsMax {
+				n = c
+				break
+			}
+		}
+		st := remote.Statement{SQL: t.insertText(len(args), n) + tail, Params: slices.Clip(args), Result: result}
+		for _, row := range rows[:n] {
+			for _, i := range t.cols {
+				st.Params = append(st.Params, param(t.rel.Columns[i].Type, row[i]))
+			}
+		}
+		out = append(out, st)
+		rows = rows[n:]
+	}
+	return out
+}
+
+// insertText is an INSERT of rows whose parameters follow so many others.
+func (t tableSQL) insertText(others, rows int) string {
+	var b strings.Builder
+	b.WriteString("INSERT INTO " + t.name + " AS t (")
+	for i, c := range t.cols {
+		if i > 0 {
+			b.WriteString(", ")
+		}
+		b.WriteString(sql.QuoteIdent(t.rel.Columns[c].Name))
+	}
+	b.WriteString(") OVERRIDING SYSTEM VALUE VALUES ")
+	n := others
+	for r := range rows {
+		if r > 0 {
+			b.WriteString(", ")
+		}
+		b.WriteByte('(')
+		for i := range t.cols {
+			if i > 0 {
+				b.WriteString(", ")
+			}
+			n++
+			b.WriteByte('$')
+			b.WriteString(strconv.Itoa(n))
+		}
+		b.WriteByte(')')
+	}
+	return b.String()
+}
+
+// where gives a condition on the primary key with parameters from $first on.
+func (t tableSQL) where(row types.Row, first int) (text string, params []remote.Param) {
+	var b strings.Builder
+	for i, k := range t.rel.PrimaryKey.Keys {
+		if i > 0 {
+			b.WriteString(" AND ")
+		}
+		c := t.rel.Columns[k.Column-1]
+		if row[k.Column-1].IsNull() { // a hidden key includes the shard key, which may be NULL
+			b.WriteString(column(c.Name) + " IS NULL AND $" + strconv.Itoa(first+i) + " IS NULL")
+		} else {
+			b.WriteString(column(c.Name) + " = $" + strconv.Itoa(first+i))
+		}
+		params = append(params, param(c.Type, row[k.Column-1]))
+	}
+	return b.String(), params
+}
+
+// keyList names the primary key's columns.
+func (t tableSQL) keyList() string {
+	var names []string
+	for _, k := range t.rel.PrimaryKey.Keys {
+		names = append(names, column(t.rel.Columns[k.Column-1].Name))
+	}
+	return strings.Join(names, ", ")
+}
+
+// keyOf encodes a row's primary key, for comparison with what shards return.
+func (t tableSQL) keyOf(row types.Row) string {
+	var key []byte
+	for _, k := range t.rel.PrimaryKey.Keys {
+		key = types.AppendKey(key, row[k.Column-1], false, false)
+	}
+	return string(key)
+}
+
+// keysIn decodes keys that a shard returned.
+func (t tableSQL) keysIn(a answer) (map[string]bool, error) {
+	out := make(map[string]bool, len(a.rows))
+	for _, raw := range a.rows {
+		var key []byte
+		for i, k := range t.rel.PrimaryKey.Keys {
+			v, err := types.Null, error(nil)
+			if raw[i] != nil { // a hidden key can be NULL in part, and so can that of a global index
+				v, err = types.ParseBinary(t.rel.Columns[k.Column-1].Type, raw[i])
+			}
+			if err != nil {
+				return nil, err
+			}
+			key = types.AppendKey(key, v, false, false)
+		}
+		out[string(key)] = true
+	}
+	return out, nil
+}

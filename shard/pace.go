@@ -1,0 +1,47 @@
+package shard
+
+import (
+	"context"
+
+	"github.com/heliosdb/helios/internal/throttle"
+)
+
+// pace is called for each batch of keys of a large transaction, and pauses if small commits compete with it.
+// Nothing is paced where the machine's load is unknown.
+func pace(ctx context.Context, t *Tx, keys int) {
+	if busy := t.e.opts.Busy; busy != nil {
+		t.pacer.Step(ctx, keys, throttle.Contention{Commits: t.e.pipeline.SmallCommits() - t.smallCommits, Busy: busy()})
+	} else {
+		throttle.NoteBulk()
+	}
+}
+
+// paceWrites is called before each write, and paces a large transaction for the keys since the last call.
+func paceWrites(ctx context.Context, t *Tx) {
+	keys := t.tx.Writes()
+	if keys > wholeKeys {
+		pace(ctx, t, max(keys-t.pacedKeys, 0))
+	}
+	t.pacedKeys = keys
+}
+
+const (
+	// readsPerKey rows are read in about the time in which one key is written.
+	readsPerKey = 4
+	// bulkScanRows is the length from which a scan is bulk work.
+	bulkScanRows = 16 << 10
+)
+
+// checkScan is called for each row that a scan reads, with their count. It ends the scan of a cancelled statement.
+func checkScan(ctx context.Context, rows uint) error {
+	if rows%batchRows != 1 {
+		return nil
+	}
+	if rows > bulkScanRows {
+		throttle.NoteBulk()
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return nil
+}
