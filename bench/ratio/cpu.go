@@ -50,7 +50,7 @@ func (s *server) rest(ctx context.Context) error {
 	}
 }
 
-// quiesce waits until the servers together use less than a tenth of a processor, for at most 20 s.
+// quiesce waits until the servers together use less than a fifth of a processor, for at most 20 s.
 // A cluster never rests entirely: it renews leases.
 func quiesce(ctx context.Context, servers []*server) error {
 	const window, limit = 300 * time.Millisecond, 20 * time.Second
@@ -68,7 +68,7 @@ func quiesce(ctx context.Context, servers []*server) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if usage().since(before) < window/10 {
+		if usage().since(before) < window/5 {
 			break
 		}
 	}

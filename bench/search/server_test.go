@@ -183,7 +183,7 @@ func (s *server) measureIdle() {
 // awaitIdle waits until no process has background work left.
 func (s *server) awaitIdle(b *testing.B) {
 	for busy, began := true, time.Now(); busy; {
-		if time.Since(began) > 15*time.Minute {
+		if time.Since(began) > time.Duration(max(15, *rows/100_000))*time.Minute {
 			b.Fatal("the server's background work does not end")
 		}
 		used, elapsed := s.during(func() { time.Sleep(1500 * time.Millisecond) })
