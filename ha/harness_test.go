@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -189,6 +190,7 @@ func (c *cluster) crash(name string) {
 		c.t.Error(err)
 	}
 	m.fs, m.node = disk, nil
+	synctest.Wait() // its peers have seen its streams end, and do not take them for those of its next start
 }
 
 // primary waits until a node of a term above old serves.
