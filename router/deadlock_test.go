@@ -91,29 +91,42 @@ func TestWideUpdates(t *testing.T) {
 	}
 }
 
-// TestVictimRunsAgain has a statement that is all of its transaction wait for one that then wants its
-// rows: the younger statement lets go, and changes its rows after the other one's COMMIT.
+// TestVictimRunsAgain has a statement that is all of its transaction wait for one that then wants a row
+// of it: the younger statement lets go, and changes its rows after the other one's COMMIT. With several
+// such rows, its second run could close a new cycle within their shard, whose victim may be either.
 func TestVictimRunsAgain(t *testing.T) {
 	w := newWorld(t, 2)
 	r := w.newRouter(1)
-	a, b := w.connect(r), w.connect(r)
+	a, b, watcher := w.connect(r), w.connect(r), w.connect(r)
 	a.must("CREATE TABLE t (id int PRIMARY KEY, n int)")
 	a.must("INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g")
+	even := strings.TrimSpace(a.must("SELECT min(id) FROM t WHERE helios_slot % 2 = 0"))
+	odd := strings.TrimSpace(a.must("SELECT min(id) FROM t WHERE helios_slot % 2 = 1"))
 	for _, wide := range []string{
 		"UPDATE t SET n = n + 1",
 		"INSERT INTO t SELECT g, 0 FROM generate_series(1, 20) g ON CONFLICT (id) DO UPDATE SET n = t.n + 1",
 	} {
 		a.must("UPDATE t SET n = 0")
-		a.must("BEGIN; UPDATE t SET n = 5 WHERE id = (SELECT min(id) FROM t WHERE helios_slot % 2 = 1)")
+		a.must("BEGIN; UPDATE t SET n = 5 WHERE id = " + odd)
 		behind := make(chan string, 1)
 		go func() { behind <- b.run(wide) }()
-		time.Sleep(200 * time.Millisecond)
-		a.must("UPDATE t SET n = 5 WHERE helios_slot % 2 = 0; COMMIT")
-		if out := <-behind; strings.Contains(out, "ERROR") {
+		awaitWaiters(watcher, 1)
+		awaitLocked(watcher, "SELECT id FROM t WHERE id = "+even)
+		if out := a.run("UPDATE t SET n = 5 WHERE id = "+even+"; COMMIT") + <-behind; strings.Contains(out, "ERROR") {
 			t.Errorf("%s: %s", wide, out)
 		}
-		if got := a.must("SELECT count(*) FROM t WHERE n IN (1, 6)"); got != "20\n" {
-			t.Errorf("%s: %s rows were changed last by it", wide, got)
+		if got := a.must("SELECT n, count(*) FROM t GROUP BY 1 ORDER BY 1"); got != "1 | 18\n6 | 2\n" {
+			t.Errorf("%s left the values %s", wide, got)
+		}
+	}
+}
+
+// awaitLocked returns when others have locked all rows of a query.
+func awaitLocked(c *client, query string) {
+	c.t.Helper()
+	for deadline := time.Now().Add(30 * time.Second); c.must(query+" FOR UPDATE SKIP LOCKED") != ""; {
+		if time.Sleep(time.Millisecond); time.Now().After(deadline) {
+			c.t.Fatalf("nobody locks the rows of %s", query)
 		}
 	}
 }
