@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"runtime"
 	"sync/atomic"
 	"time"
@@ -89,6 +90,7 @@ type Options struct {
 	Transaction func(gid string) string
 
 	survive       bool // damage on disk is an error of who reads it; else it ends the process
+	noCompactions bool // for tests
 	separateBytes int  // for tests: separateBytes if 0
 	memTableBytes int  // memTableBytes if 0
 }
@@ -108,6 +110,11 @@ const (
 	separateAge       = time.Minute
 	separateGarbage   = 0.2 // of a file of values, before it is written anew
 )
+
+// denseDeletions is the share of a block's bytes from which its deleted keys make Pebble compact the table
+// early. Each resolved intent leaves a deletion beside its version. Those slow no scan, but by Pebble's
+// defaults they would have every flush rewrite the levels below it.
+const denseDeletions = 0.9
 
 // ErrFormat says that a directory was written by another version of Helios.
 var ErrFormat = errors.New("storage: unknown format version")
@@ -165,6 +172,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 		FS: markerFS{opts.FS}, Cache: cache, Comparer: comparer,
 		FormatMajorVersion:          pebbleFormat,
 		DisableWAL:                  true,
+		DisableAutomaticCompactions: opts.noCompactions,
 		MaxOpenFiles:                openFiles(opts.CacheBytes, descriptorLimit()),
 		MemTableSize:                uint64(opts.memTableBytes),
 		MemTableStopWritesThreshold: 1 << 20,           // none: see commit
@@ -188,6 +196,7 @@ func pebbleOptions(opts Options, cache *pebble.Cache, flushes *flushes) *pebble.
 		}
 	}
 	o.Experimental.SpanPolicyFunc = dataApart
+	o.Experimental.NumDeletionsThreshold, o.Experimental.DeletionSizeRatioThreshold = math.MaxInt, denseDeletions
 	for i := range o.Levels {
 		o.Levels[i].BlockSize = blockBytes
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)

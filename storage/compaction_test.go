@@ -1,0 +1,69 @@
+package storage
+
+import (
+	"encoding/binary"
+	"fmt"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/wal"
+)
+
+// flushDenseBlocks flushes, and counts the blocks of the new tables for whose deletions Pebble would compact
+// them early. The store must not compact by itself.
+func flushDenseBlocks(t *testing.T, s *Store) (dense uint64) {
+	t.Helper()
+	count := func() (n uint64) {
+		levels, err := s.db.SSTables(pebble.WithProperties())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, table := range levels[0] {
+			n += table.Properties.NumTombstoneDenseBlocks
+		}
+		return n
+	}
+	before := count()
+	flushStore(t, s)
+	return count() - before
+}
+
+// TestEarlyCompactions checks that the deletions of resolved intents cause none, and that those of collected rows do.
+func TestEarlyCompactions(t *testing.T) {
+	const rows = 20_000
+	s, err := Open(Options{FS: vfs.NewMem(), Dir: "store", noCompactions: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeTest(t, s)
+	key := func(i int) []byte { // a table, a slot and an id
+		return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint32([]byte("r0001"), uint32(i%341)), uint64(i)*7919)
+	}
+	for i := range rows / 10 {
+		gid, at := fmt.Sprint("g", i), hlc.Timestamp(2*i+1)
+		mustApply(t, s, wal.LSN(at), Prepare(gid, at, batchOf(func(b *Batch) {
+			for j := range 10 {
+				b.Put(key(10*i+j), []byte("narrow row"))
+			}
+		})))
+		mustApply(t, s, wal.LSN(at+1), Resolve(gid, at+1, nil))
+	}
+	if dense := flushDenseBlocks(t, s); dense > 0 {
+		t.Errorf("resolved intents left %d blocks that ask for a compaction", dense)
+	}
+	mustApply(t, s, rows, Commit(rows, batchOf(func(b *Batch) {
+		for i := range rows {
+			b.Delete(key(i))
+		}
+	})))
+	flushStore(t, s)
+	if _, err := s.Collect(t.Context(), rows); err != nil {
+		t.Fatal(err)
+	}
+	if flushDenseBlocks(t, s) == 0 {
+		t.Error("the deletions of all rows ask for no compaction")
+	}
+}
