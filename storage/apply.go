@@ -279,7 +279,7 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 }
 
 // preparedBytesMin is the size from which a prepare counts as large.
-const preparedBytesMin = 128 << 10
+const preparedBytesMin = 32 << 10
 
 // writeIntent adds an intent. A large record's values go out of line now, so that they are written
 // once. Others do when they commit, so that readers find them by their commit time.

@@ -70,7 +70,7 @@ func (c *cursor) follow(s stub) ([]byte, error) {
 
 func (c *cursor) openValues() (*valueIter, error) {
 	if c.values == nil {
-		it, err := c.Clone(pebble.CloneOptions{IterOptions: &pebble.IterOptions{}})
+		it, err := c.Clone(pebble.CloneOptions{IterOptions: pointRead})
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -76,15 +77,15 @@ func (s *Store) hasValues(first, last []byte) (bool, error) {
 	return found, errors.Join(it.Error(), s.closeIter(it))
 }
 
-// createTable begins the uncompressed table that ingestTable links into Pebble. filter may be nil.
-func (s *Store) createTable(blockSize int, filter pebble.FilterPolicy) (*sstable.Writer, error) {
+// createTable begins the uncompressed table that ingestTable links into Pebble.
+func (s *Store) createTable(blockSize int) (*sstable.Writer, error) {
 	file, err := s.fs.Create(s.fs.PathJoin(s.dir, ingestFile), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
 	}
 	return sstable.NewWriter(tableFile{file, bufio.NewWriterSize(file, tableWriteBytes)}, sstable.WriterOptions{
 		Comparer: comparer, TableFormat: s.db.TableFormat(), Compression: sstable.NoCompression,
-		BlockSize: blockSize, BlockSizeThreshold: 50, IndexBlockSize: blockBytes, FilterPolicy: filter,
+		BlockSize: blockSize, BlockSizeThreshold: 50, IndexBlockSize: blockBytes, FilterPolicy: bloom.FilterPolicy(bloomBitsPerKey),
 	}), nil
 }
 
@@ -93,7 +94,7 @@ func (s *Store) ingestTable() error {
 }
 
 func (s *Store) writeTable(values []heldValue) error {
-	w, err := s.createTable(ingestBlockBytes, nil)
+	w, err := s.createTable(ingestBlockBytes)
 	if err != nil {
 		return err
 	}

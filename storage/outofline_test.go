@@ -150,6 +150,38 @@ func TestBulkLoadWritesValuesOnce(t *testing.T) {
 	}
 }
 
+// TestUpsertsAmongLoadedRows prepares a few wide rows between loaded ones. Their values are written once, and
+// reading them reads no block of their neighbours.
+func TestUpsertsAmongLoadedRows(t *testing.T) {
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	applyLoad(t, s, 1)
+	key := func(i int) []byte { return fmt.Appendf(nil, "row%04d+", 50*i) }
+	batch, before := batchOf(func(b *Batch) {
+		for i := range loadRows / 50 {
+			b.Put(key(i), fmt.Appendf(nil, "%-3000d", i))
+		}
+	}), s.flushes.written.Load()
+	mustApply(t, s, 3, Prepare("upsert", 3, batch).Summarized(firstBytes{}))
+	mustApply(t, s, 4, Resolve("upsert", 4, nil).Summarized(firstBytes{}))
+	if written := s.flushes.written.Load() - before; int(written) > batch.Size()*3/2 {
+		t.Errorf("%d bytes went to memtables for %d", written, batch.Size())
+	}
+	l, err := s.Lookup()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	for i := range loadRows / 50 {
+		if v, ok, err := l.Committed(key(i), 4); err != nil || !ok || len(v.Value) != 3000 {
+			t.Fatalf("row %d has %d bytes: %v", i, len(v.Value), err)
+		}
+	}
+	if read := l.near.it.values.Stats().InternalStats.BlockBytes; read > 4*ingestBlockBytes {
+		t.Errorf("%d bytes of blocks were read", read)
+	}
+}
+
 // The range tombstone is still in a memtable when the table is ingested.
 func TestLoadAfterRangeDeletion(t *testing.T) {
 	fs := vfs.NewCrashableMem()

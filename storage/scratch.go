@@ -8,7 +8,6 @@ import (
 	"log/slog"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -74,7 +73,7 @@ func (s *Scratch) Write(drafts iter.Seq[Draft]) (err error) {
 			}
 		}
 		if table == nil {
-			if table, err = s.store.createTable(blockBytes, bloom.FilterPolicy(bloomBitsPerKey)); err != nil {
+			if table, err = s.store.createTable(blockBytes); err != nil {
 				return err
 			}
 		}
