@@ -149,6 +149,7 @@ type run struct {
 	once     bool            // what is being compiled is evaluated once
 	serial   bool            // one goroutine evaluates what is compiled; the expressions of an index have many
 	framed   bool            // see plan.Query
+	rowByRow bool            // see plan.Query
 	affected int64
 	changed  *changedRows
 }
@@ -193,6 +194,7 @@ func Run(ctx context.Context, q *plan.Query, env *Env) (*Result, error) {
 	}
 	e := env.start(ctx)
 	e.run.own.Memory, e.run.framed, e.run.serial = env.Memory, q.Framed, true
+	e.run.rowByRow = q.RowByRow
 	if e.Local != nil {
 		e.Local.Begin()
 	}

@@ -45,7 +45,9 @@ func unrepeatable(call evaluator) evaluator {
 }
 
 // rowByRow reports whether a node must pass on or write each row before it computes the next.
-func (env *Env) rowByRow(n plan.Node) bool { return env.Nested != nil && plan.SeesEarlierRows(n) }
+func (env *Env) rowByRow(n plan.Node) bool {
+	return env.run.rowByRow || env.Nested != nil && plan.SeesEarlierRows(n)
+}
 
 // lazyValues is VALUES that computes a row only when it is asked for.
 type lazyValues struct {

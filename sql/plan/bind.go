@@ -142,6 +142,7 @@ func (b *binder) complete(q *Query) error {
 		q.Relations = slices.Concat(q.Relations, b.partitions.leaves)
 	}
 	q.Triggers, q.Nests = queuedTriggers(q.Root), nests(q.Root)
+	q.RowByRow = q.Volatile && readsOwnDraws(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
 	q.spread, q.catalog = spreadWrites(b.env, q.Root), namingCatalog(q, b.env.Catalog)
 	q.point, q.write = findPoint(q), findPointWrite(q)

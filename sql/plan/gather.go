@@ -112,6 +112,7 @@ type Query struct {
 	OfServer bool        // calls one about the server that the client is connected to
 	Watched  bool        // changes rows that foreign keys concern
 	Nests    bool        // functions or triggers may run other statements while it runs
+	RowByRow bool        // each row passes through all nodes before the next is computed
 	Triggers []*Triggers // those that the session fires before and after it
 	Framed   bool        // of a distributed query: shards are asked for what belongs to single rows
 	// Target is the relation that the statement writes to, nil for none.
