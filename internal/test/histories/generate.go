@@ -146,18 +146,43 @@ func (g *generator) writeTo(t *table) string {
 	}
 	switch n := g.IntN(12); {
 	case n < 3:
-		return g.insert(t, 2+g.IntN(10))
+		text := g.insert(t, 2+g.IntN(10))
+		if n == 0 && t.keyed {
+			text += onConflict(t.columns[0].name)
+		}
+		return text
 	case n < 5:
 		return "DELETE FROM " + t.name + where
 	case n < 6:
 		return "UPDATE " + t.name + " SET id = id + 10000" + where
 	case n < 7 && g.vectors:
-		return fmt.Sprintf("UPDATE %s SET e = '[%d,1]'%s", t.name, g.IntN(13), where)
+		return g.update(t, "e", fmt.Sprintf("'[%d,1]'", g.IntN(13)), where)
 	case n < 8 && g.parity < 0 && !t.referenced:
 		before := pick(g, "", "", "DELETE FROM "+t.name+where+"; UPDATE "+t.name+" SET id = id + 20000; ", "REINDEX TABLE "+t.stored()[0]+"; ")
 		return before + "TRUNCATE " + t.name + pick(g, "", " RESTART IDENTITY") + "; " + g.insert(t, 20)
 	}
-	return fmt.Sprintf("UPDATE %s SET %s = %d%s", t.name, pick(g, t.columns...).name, g.IntN(90), where)
+	return g.update(t, pick(g, t.columns...).name, fmt.Sprint(g.IntN(90)), where)
+}
+
+// update sets a column of some rows. At every other step it does so by an upsert, if the table has a key.
+func (g *generator) update(t *table, column, value, where string) string {
+	if !t.keyed || len(g.h.Steps)%2 == 0 {
+		return fmt.Sprintf("UPDATE %s SET %s = %s%s", t.name, column, value, where)
+	}
+	names := []string{"id"}
+	if g.vectors {
+		names = append(names, "e")
+	}
+	for _, c := range t.columns {
+		names = append(names, c.name)
+	}
+	values := slices.Clone(names)
+	values[slices.Index(names, column)] = value
+	return fmt.Sprintf("INSERT INTO %s (%s) SELECT %s FROM %[1]s%[4]s", t.name, strings.Join(names, ", "), strings.Join(values, ", "), where) + onConflict(column)
+}
+
+func onConflict(column string) string {
+	return fmt.Sprintf(" ON CONFLICT (id) DO UPDATE SET %s = excluded.%[1]s", column)
 }
 
 func (g *generator) insert(t *table, rows int) string {
