@@ -7,14 +7,17 @@ import (
 	"time"
 )
 
-// Limiter limits the bytes that concurrent workers process. Idle time earns no burst beyond
-// slack, so the limit also holds over a series of small jobs. The zero value has no limit.
+// Limiter limits the bytes that concurrent workers process. They make up for short stalls at a slightly
+// higher rate. Idle time earns no burst beyond slack, so the limit also holds over a series of small
+// jobs. The zero value has no limit.
 type Limiter struct {
 	mu struct {
 		sync.Mutex
 		rate       float64 // bytes per second; 0 is unlimited
 		owed, paid float64 // bytes since the start
+		arrears    float64 // bytes that stalls have cost, and that may still be made up
 		at         time.Time
+		active     time.Time // when a worker last paid or waited
 	}
 }
 
@@ -47,17 +50,32 @@ func (t *Limiter) SetRate(bytesPerSecond int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.accrue()
-	t.mu.rate = float64(max(0, bytesPerSecond))
+	if rate := float64(max(0, bytesPerSecond)); rate != t.mu.rate {
+		t.mu.rate, t.mu.arrears = rate, 0
+	}
 }
 
 // slack is how much idle time is credited. A worker that pays every 2 ms would otherwise lose what it
 // oversleeps and works in between, and stay far below the rate.
 const slack = 4 * time.Millisecond
 
+const (
+	// stallMax is the longest gap between payments that is made up, and the most time that is owed for all.
+	stallMax = 500 * time.Millisecond
+	// catchUp is the share by which workers may exceed the rate meanwhile.
+	catchUp = 0.25
+)
+
 // accrue credits the time since the last call. mu must be held.
 func (t *Limiter) accrue() {
 	now := time.Now()
-	t.mu.paid = min(t.mu.owed+t.mu.rate*slack.Seconds(), t.mu.paid+t.mu.rate*now.Sub(t.mu.at).Seconds())
+	earned := t.mu.rate * now.Sub(t.mu.at).Seconds()
+	room := t.mu.owed + t.mu.rate*slack.Seconds() - t.mu.paid
+	credited := min(room, earned+min(t.mu.arrears, catchUp*earned))
+	t.mu.paid += credited
+	if t.mu.arrears = min(t.mu.arrears+earned-credited, t.mu.rate*stallMax.Seconds()); now.Sub(t.mu.active) > stallMax {
+		t.mu.arrears = 0
+	}
 	if t.mu.at = now; t.mu.rate == 0 {
 		t.mu.paid = t.mu.owed
 	}
@@ -67,12 +85,13 @@ func (t *Limiter) accrue() {
 func (t *Limiter) Pay(ctx context.Context, bytes int) error {
 	t.mu.Lock()
 	t.accrue()
-	t.mu.owed += float64(bytes)
+	t.mu.owed, t.mu.active = t.mu.owed+float64(bytes), t.mu.at
 	due := t.mu.owed
 	t.mu.Unlock()
 	for {
 		t.mu.Lock()
 		t.accrue()
+		t.mu.active = t.mu.at
 		left, rate := due-t.mu.paid, t.mu.rate
 		t.mu.Unlock()
 		if left < 1 {

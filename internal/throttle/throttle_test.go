@@ -57,3 +57,38 @@ func TestWorkBetweenPayments(t *testing.T) {
 		}
 	})
 }
+
+// TestStallsAreMadeUp has a worker lose a sixth of its time in stalls. It reaches the rate all the same, without
+// bursts, and a long pause earns it nothing.
+func TestStallsAreMadeUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := New(8e6)
+		took := func(batches int) time.Duration {
+			began := time.Now()
+			for range batches {
+				if err := limit.Pay(t.Context(), 16_000); err != nil {
+					t.Fatal(err)
+				}
+			}
+			return time.Since(began)
+		}
+		began := time.Now()
+		for range 20 {
+			time.Sleep(40 * time.Millisecond)
+			if got := took(50); got < 75*time.Millisecond {
+				t.Fatalf("after a stall, 100 ms of the rate passed in %v", got)
+			}
+			took(70)
+		}
+		if got := time.Since(began); got < 4800*time.Millisecond || got > 4850*time.Millisecond {
+			t.Errorf("4.8 s of the rate took %v", got)
+		}
+		for range 10 {
+			time.Sleep(100 * time.Millisecond)
+			limit.SetRate(8e6) // as a driver repeats it
+		}
+		if got := took(500); got < time.Second-slack {
+			t.Errorf("after a pause, a second of the rate passed in %v", got)
+		}
+	})
+}
