@@ -253,3 +253,18 @@ func TestOutdatedCatalog(t *testing.T) {
 	a.must("CREATE TABLE u (id int)")
 	b.must("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1; INSERT INTO t VALUES (1); COMMIT")
 }
+
+// TestSerializableUnknownOutcome refuses a commit that has read a row whose acknowledged writer is not
+// resolved yet, while the shard that could confirm that writer is down.
+func TestSerializableUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	w, writer, reader, first, second := apart(t)
+	other := strings.TrimSpace(reader.must("SELECT max(id) FROM t WHERE helios_slot % 2 = 1"))
+	reader.must("BEGIN ISOLATION LEVEL SERIALIZABLE; SELECT n FROM t WHERE id = " + second + "; UPDATE t SET n = 1 WHERE id = " + other)
+	w.fault.mu.Lock()
+	w.fault.text, w.fault.every = "COMMIT PREPARED 'hs:", true
+	w.fault.mu.Unlock()
+	writer.must(transfer(first, second) + "; COMMIT")
+	w.node(1).stop()
+	reader.expectCode("COMMIT", "40001")
+}

@@ -157,8 +157,8 @@ func (t *Tx) validate(ctx context.Context, g serial.Guard) error {
 }
 
 // noCommittedIntents returns 40001 if a key that was read has an intent of a transaction that has
-// committed above the snapshot. Writers of other isolation levels have no guard, and may be
-// acknowledged before they are resolved here. Those in parts are too large to look through.
+// committed above the snapshot, or whose outcome cannot be learned. Writers of other isolation levels have
+// no guard, and may be acknowledged before they are resolved here. Those in parts are too large to look through.
 func (t *Tx) noCommittedIntents(ctx context.Context, at hlc.Timestamp, reads serial.Spans) error {
 	if len(reads) == 0 {
 		return nil
@@ -176,7 +176,12 @@ func (t *Tx) noCommittedIntents(ctx context.Context, at hlc.Timestamp, reads ser
 		}
 		wait, cancel := context.WithTimeout(ctx, decidedWait)
 		o, err := t.e.txns.Lookup(wait, p, 0)
-		if cancel(); err == nil && o.Time > at {
+		switch cancel(); {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			return serial.Conflict("Another transaction has written rows that this one read, and its outcome is unknown: " + err.Error())
+		case o.Time > at:
 			return errReadChanged()
 		}
 	}
