@@ -37,11 +37,11 @@ func (c *coder) encodeFine(v, centre []float32) []byte {
 	perStep := float32(math.Sqrt(float64(c.size)/square) / fineStep)
 	out := make([]byte, c.fineBytes())
 	var product, levels float32
-	for i, x := range v {
-		level := min(max(int(x*perStep+fineMiddle+0.5), 0), 15)
-		out[fineHeader+i/2] |= byte(level << (i & 1 * 4))
-		k := float32(level) - fineMiddle
-		product, levels = product+k*x, levels+k*k
+	packed := out[fineHeader:]
+	for i, pair := range unsafe.Slice((*[2]float32)(v), len(packed)) {
+		b := byte(min(max(int(pair[0]*perStep+fineMiddle+0.5), 0), 15) | min(max(int(pair[1]*perStep+fineMiddle+0.5), 0), 15)<<4)
+		k := finePairs[b]
+		packed[i], product, levels = b, product+(k[0]*pair[0]+k[1]*pair[1]), levels+(k[0]*k[0]+k[1]*k[1])
 	}
 	scale := square / float64(product)
 	deviation := math.Sqrt(max(0, scale*scale*float64(levels)-square) / float64(c.size-1))

@@ -1,5 +1,10 @@
 package vecindex
 
+import (
+	"slices"
+	"strings"
+)
+
 // Warming caches the rows of an index before searches ask for them: on a standby, so that it is fast
 // when it is promoted, and after writes. It uses only free space, and evicts nothing. The zero value has
 // looked at no row. It is not safe for concurrent use.
@@ -9,18 +14,25 @@ type Warming struct {
 
 	done    uint64 // the lists of all changes up to this one are warm
 	running uint64 // the last change before the pass that is under way; 0 between passes
-	next    uint32 // the list at which that goes on
+	next    uint32 // the list at which that goes on; Void after the last
+	queue   []*row // cold rows of the lists before it
+	sorted  bool   // the queue is in key order, and is being read
 }
 
 // LoadRow is a Load that also returns a function which encodes the row's payload. Its results are valid
 // until its next call.
 type LoadRow func(key string, since uint64) (v []float32, payload func() []byte, ok bool, err error)
 
-// warmRows is about how many rows a step reads.
-const warmRows = 2048
+const (
+	// warmRows is about how many rows a step reads.
+	warmRows = 2048
+	// warmQueueMax bounds the rows that are sorted together.
+	warmQueueMax = 1 << 19
+)
 
 // Step caches some rows of the lists that have changed since the last pass, and reports whether that has
-// more to do. An index whose vectors exceed the cache gets fine codes instead.
+// more to do. An index whose vectors exceed the cache gets fine codes instead. It reads the rows of many
+// lists in the order of their keys, since neighbours in the store share a block.
 func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	if w.running == 0 {
 		x.mu.Lock()
@@ -28,48 +40,85 @@ func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 		w.running, w.next = x.mu.batch, Plain
 		x.mu.Unlock()
 	}
-	v, m, read := x.published(), x.room.room, 0
-	at, _ := v.position(w.next)
-	for _, l := range v.lists.from(at) {
-		if w.next = l.number; read >= warmRows {
-			return true, nil
+	v := x.published()
+	if !w.sorted {
+		if err := w.enqueue(v); err != nil || !w.sorted {
+			return err == nil, err
 		}
-		if m.Used() > m.limit-2*m.slack() {
-			break
-		}
-		if l.batch <= w.done || l.evicted && w.Since > 0 {
-			continue
-		}
-		n, err := w.warm(v, l, load)
-		if read += n; err != nil {
-			return false, err
-		}
+	}
+	if err := w.read(v, load); err != nil || len(w.queue) > 0 {
+		return err == nil, err
+	}
+	if w.queue, w.sorted = nil, false; w.next != Void && v.x.room.room.spare() > 0 {
+		return true, nil
 	}
 	w.done, w.running = w.running, 0
 	return false, nil
 }
 
-// warm caches the live rows of a list, and returns how many it has read.
-func (w *Warming) warm(v *View, l *list, load LoadRow) (read int, err error) {
-	if l.evicted {
-		read = l.len()
-		if l, _, err = v.resident(l); err != nil {
-			return read, err
-		}
+// spare is how many bytes warming may still take.
+func (m *Room) spare() int64 { return m.limit - 2*m.slack() - m.Used() }
+
+// enqueue adds the cold rows of the next lists to the queue. It sorts that when it has all, or as many as
+// the cache has room for.
+func (w *Warming) enqueue(v *View) (err error) {
+	p, fine, read := v.x.room, v.exceedsCache(), 0
+	each := p.heap.bytes
+	if fine {
+		each = p.fineBytes
 	}
-	m, fine := v.x.room.room, v.exceedsCache()
-	for i, r := range l.rows {
-		if r.created <= w.Since || r.transient || r.deleted.Load() != Never || r.vector.Load() != nil ||
-			fine && (l.number < FirstList || r.fine.Load() != nil || l.packedFine(i, v.c) != nil) {
-			continue
-		}
-		if m.Used() > m.limit-2*m.slack() {
+	at, _ := v.position(w.next)
+	for w.next = Void; at < v.lists.len(); at++ {
+		l := v.lists.at(at)
+		if len(w.queue) >= warmQueueMax || int64(len(w.queue))*each >= p.room.spare() {
+			w.next = l.number
 			break
 		}
-		vector, payload, ok, err := load(r.key, r.created)
-		switch read++; {
+		if read >= 8*warmRows { // entries are far cheaper to read than rows
+			w.next = l.number
+			return nil
+		}
+		if l.batch <= w.done || l.evicted && w.Since > 0 || fine && l.number < FirstList {
+			continue
+		}
+		if l.evicted {
+			read += l.len()
+			if l, _, err = v.resident(l); err != nil {
+				w.next = v.lists.numbers[at]
+				return err
+			}
+		}
+		for i, r := range l.rows {
+			if r.created > w.Since && !r.transient && cold(r, fine) && !(fine && l.packedFine(i, v.c) != nil) {
+				w.queue = append(w.queue, r)
+			}
+		}
+	}
+	slices.SortFunc(w.queue, func(a, b *row) int { return strings.Compare(a.key, b.key) })
+	w.sorted = true
+	return nil
+}
+
+// cold reports whether a row is live, and has neither its vector in the cache nor, if that suffices, its fine code.
+func cold(r *row, fine bool) bool {
+	return r.deleted.Load() == Never && r.vector.Load() == nil && !(fine && r.fine.Load() != nil)
+}
+
+// read caches the next rows of the queue. It empties that if the cache is full.
+func (w *Warming) read(v *View, load LoadRow) error {
+	rows, fine := w.queue[:min(warmRows, len(w.queue))], v.exceedsCache()
+	w.queue = w.queue[len(rows):]
+	for _, r := range rows {
+		if v.x.room.room.spare() <= 0 {
+			w.queue = nil
+			break
+		}
+		if !cold(r, fine) {
+			continue
+		}
+		switch vector, payload, ok, err := load(r.key, r.created); {
 		case err != nil:
-			return read, err
+			return err
 		case !ok || len(vector) != v.c.Dims:
 		case fine:
 			v.keepFine(r, vector)
@@ -78,5 +127,5 @@ func (w *Warming) warm(v *View, l *list, load LoadRow) (read int, err error) {
 			v.KeepPayload(Hit{row: r}, payload)
 		}
 	}
-	return read, nil
+	return nil
 }

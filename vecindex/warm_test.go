@@ -12,10 +12,13 @@ func TestWarming(t *testing.T) {
 	set := vectordata.Images(3000, 20)
 	n := storedIndex(t, distance.L2, set.Rows, 1<<30)
 	warm := func(w *Warming) (read int) {
-		for more := true; more; {
+		for more, last := true, ""; more; {
 			var err error
 			more, err = w.Step(n.x, func(key string, _ uint64) ([]float32, func() []byte, bool, error) {
-				read++
+				if key < last && n.cache == 1<<30 { // each would cost a block of the store
+					t.Fatalf("row %d is read after row %d", rowOf(key), rowOf(last))
+				}
+				read, last = read+1, key
 				v, err := loader(set.Rows)(key)
 				return v, func() []byte { return []byte(key) }, true, err
 			})
