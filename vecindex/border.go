@@ -32,17 +32,14 @@ const (
 func (s *search) borders() error {
 	reviewed, _ := s.v.position(max(s.v.state.Reviewed, FirstList))
 	known := nowhere // the nearest open list of those that are reviewed
-	for i := range reviewed - int(FirstList) {
+	for i := range s.sieve.ascending(reviewed-int(FirstList), &known.square) {
 		if s.outdoes(i, known) {
 			known = s.refined(i)
 		}
 	}
 	older := nowhere // and of those before the one at hand
 	limit := s.limit(older)
-	for i, square := range s.squares {
-		if !(square <= limit) {
-			continue
-		}
+	for i := range s.sieve.ascending(s.v.Lists(), &limit) {
 		at := s.refined(i)
 		if at.square > limit {
 			continue
@@ -51,7 +48,7 @@ func (s *search) borders() error {
 		if at.at < reviewed && l.open {
 			rival = known
 		}
-		if !s.taken[i] && l.len() > 0 && (s.mayHaveQuery(l, at, older) || !s.outOfReach(l, at) && s.borderNear(at, rival)) {
+		if !s.states[i].taken && l.len() > 0 && (s.mayHaveQuery(l, at, older) || !s.outOfReach(l, at) && s.borderNear(at, rival)) {
 			if err := s.enter(l, at); err != nil {
 				return err
 			}
@@ -68,7 +65,7 @@ var nowhere = ranked{at: int(FirstList), square: math.MaxFloat32}
 
 // outdoes tells whether the i-th list with a centre is open, and nearer than another.
 func (s *search) outdoes(i int, other ranked) bool {
-	return s.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
+	return s.sieve.squares[i] < other.square && s.v.lists.at(i+int(FirstList)).open && s.refined(i).square < other.square
 }
 
 // limit is a squared distance beyond which no list is of use that has this rival, or a nearer one.

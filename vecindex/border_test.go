@@ -14,8 +14,13 @@ type growing struct {
 	rows [][]float32
 }
 
+// newGrowing gives a cosine index a second level, as soon as its lists change.
 func newGrowing(t *testing.T, m distance.Metric, rows [][]float32) *growing {
-	return &growing{t, built(t, m, rows), slices.Clip(rows)}
+	x := built(t, m, rows)
+	if m == distance.Cosine {
+		x.c.groupedFrom = 1
+	}
+	return &growing{t, x, slices.Clip(rows)}
 }
 
 // add writes rows as a view has placed them.
@@ -116,6 +121,9 @@ func TestOwnVector(t *testing.T) {
 			g.settle(look)
 			g.add(before, rows[900:])
 			g.settle(look)
+		}
+		if grouped := g.x.View().level != nil; grouped != (metric == distance.Cosine) {
+			t.Errorf("%v: second level: %t", metric, grouped)
 		}
 	}
 }

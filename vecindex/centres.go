@@ -13,10 +13,16 @@ type centres struct {
 	norms  []float32 // their squared lengths; NaN for a list that has none
 	rough  []int8    // see distance.Roughen
 	scales []float32
+
+	groupOf []int32 // the group of each in level
+	level   *level  // nil for a small index
 }
 
+// at returns the i-th centre.
+func (c *centres) at(i, size int) []float32 { return c.exact[i*size : (i+1)*size] }
+
 func (c *centres) clone() centres {
-	return centres{spare(c.exact), spare(c.norms), spare(c.rough), spare(c.scales)}
+	return centres{spare(c.exact), spare(c.norms), spare(c.rough), spare(c.scales), spare(c.groupOf), c.level}
 }
 
 // spare gives a copy to which some more can be added.
@@ -29,11 +35,13 @@ func withSpare(n int) int { return n + n/8 }
 func (c *centres) insert(i, size int) {
 	c.exact, c.norms = slices.Insert(c.exact, i*size, make([]float32, size)...), slices.Insert(c.norms, i, float32(math.NaN()))
 	c.rough, c.scales = slices.Insert(c.rough, i*size, make([]int8, size)...), slices.Insert(c.scales, i, 0)
+	c.groupOf = slices.Insert(c.groupOf, i, ungrouped)
 }
 
 func (c *centres) remove(i, size int) {
 	c.exact, c.norms = slices.Delete(c.exact, i*size, (i+1)*size), slices.Delete(c.norms, i, i+1)
 	c.rough, c.scales = slices.Delete(c.rough, i*size, (i+1)*size), slices.Delete(c.scales, i, i+1)
+	c.groupOf = slices.Delete(c.groupOf, i, i+1)
 }
 
 func (c *centres) set(i int, centre []float32) {
@@ -43,4 +51,5 @@ func (c *centres) set(i int, centre []float32) {
 		square += float64(x) * float64(x)
 	}
 	c.norms[i], c.scales[i] = float32(square), distance.Roughen(c.rough[i*len(centre):], centre)
+	c.groupOf[i] = ungrouped
 }

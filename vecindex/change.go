@@ -124,6 +124,9 @@ func (c *change) publish() {
 		}
 	}
 	c.v.rows -= c.rows
+	if c.centres {
+		c.v.regroup(c.v.c)
+	}
 	if len(c.buried) > 0 { // few snapshots will still see them, and their successors need the room
 		c.x.room.strip(c.buried)
 	}

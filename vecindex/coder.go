@@ -19,13 +19,15 @@ type coder struct {
 	block int // the greatest power of two in it: what the transform takes at once
 	signs []float32
 
+	groupedFrom int // see the function; tests lower it
+
 	buffers sync.Pool
 }
 
 // buffer is what placing a row needs for a moment.
 type buffer struct {
 	floats []float32
-	places []int32
+	sieve  sieve
 }
 
 func (c *coder) buffer() *buffer {
@@ -40,6 +42,7 @@ const rounds = 3
 
 func newCoder(s Shape) *coder {
 	c := &coder{Shape: s, size: (s.Dims + 63) &^ 63}
+	c.groupedFrom = groupedFrom(c.size)
 	c.block = 1 << (bits.Len(uint(c.size)) - 1)
 	c.signs = make([]float32, rounds*c.size)
 	state := uint64(0x48656c696f73)

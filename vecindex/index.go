@@ -210,7 +210,7 @@ func (v *View) Lists() int { return len(v.norms) }
 
 // Bytes is what codes and centres take in memory now.
 func (v *View) Bytes() int64 {
-	n := int64(4*len(v.exact) + len(v.rough))
+	n := int64(4*len(v.exact) + len(v.rough)) + v.level.bytes()
 	for _, l := range v.lists.from(0) {
 		n += l.codeBytes()
 	}
@@ -276,10 +276,7 @@ func (v *View) entryIn(at int, rotated []float32) []byte {
 	return appendEntry(nil, v.lists.at(at).number, v.c.encode(rotated, v.centre(at)))
 }
 
-func (v *View) centre(at int) []float32 {
-	i := at - int(FirstList)
-	return v.exact[i*v.c.size : (i+1)*v.c.size]
-}
+func (v *View) centre(at int) []float32 { return v.at(at-int(FirstList), v.c.size) }
 
 // outside tells whether a vector at a squared distance from the nearest centre belongs to no
 // list: it would be found there by nobody who looks for it. Such rows wait in the plain list
@@ -304,26 +301,25 @@ func (v *View) outside(at int, square float32) bool {
 const outlying = 4
 
 // nearest gives the position of the open list with the nearest centre, -1 for none, and its
-// squared distance. Few centres are looked at: the rough ones tell which cannot be nearer.
+// squared distance. Few centres are looked at: the sieve tells which cannot be nearer.
 func (v *View) nearest(rotated []float32) (at int, square float32) {
 	b := v.c.buffer()
 	defer v.c.buffers.Put(b)
-	b.floats = grow(b.floats[:0], len(v.norms))
-	least, length := distance.SquaresAtLeast(b.floats, rotated, v.rough, v.scales, v.norms), distance.Dot(rotated, rotated)
+	defer b.sieve.release()
+	near, length := b.sieve.bound(&v.centres, rotated), distance.Dot(rotated, rotated)
 	at, square = -1, math.MaxFloat32
-	try := func(from, upto float32) {
-		b.places = distance.Within(b.places, b.floats, upto)
-		for _, i := range b.places {
-			own := int(i) + int(FirstList)
-			if bound := b.floats[i]; from < bound && bound < square {
-				if s := v.squared(int(i), rotated, length, distance.Dot(rotated, v.centre(own))); s < square && v.lists.at(own).open {
+	try := func(limit float32) {
+		for _, i := range b.sieve.within(0, v.Lists(), limit) {
+			if own := int(i) + int(FirstList); b.sieve.squares[i] < square {
+				s := v.squared(int(i), rotated, length, distance.Dot(rotated, v.centre(own)))
+				if b.sieve.squares[i] = s; s < square && v.lists.at(own).open {
 					at, square = own, s
 				}
 			}
 		}
 	}
-	try(-math.MaxFloat32, least) // which is likely to be the one
-	try(least, square)
+	try(near) // which is likely to find the one
+	try(square)
 	return at, square
 }
 

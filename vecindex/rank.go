@@ -13,31 +13,42 @@ type ranked struct {
 	square float32 // squared distance of the centre to the query
 	dot    float32 // inner product of the two
 	spread float32 // see spreadOf; by inner product only
-	block  bool    // it stands for the lists of a block that are not ranked yet; at and rank are of their least bound
+	bound  bool    // rank is only a lower bound, and nothing else but at is set
 }
 
-// ranking gives the lists in order, and sorts no more of them than are asked for.
-type ranking struct{ heap []ranked }
+// ranking gives the lists in order, and sorts no more of them than are asked for. Of thousands a search
+// needs a few dozen, so the heap has only those that may be within a limit, which grows.
+type ranking struct {
+	heap  []ranked
+	limit float32 // of the squared distance; MaxFloat32 once the heap has had all lists
+}
+
+// listState is how far a search has come with a list that has a centre.
+type listState struct {
+	refined bool // scratch.dots has the product with its centre, and the sieve the exact distance
+	queued  bool // the ranking's heap has had it
+	taken   bool // the search has come to it
+}
 
 // roughFrom is the number of elements in all centres from which they outgrow the processor's caches,
-// so that a search ranks by the rough ones and reads only the nearest exactly.
+// so that a search ranks them by a sieve and reads only the nearest exactly.
 const roughFrom = 1 << 16
 
 // rank orders the lists with centres for the query.
 func (s *search) rank() *ranking {
-	v := s.v
-	r := &s.order
-	s.dots, s.squares, s.taken = grow(s.dots[:0], v.Lists()), grow(s.squares[:0], v.Lists()), grow(s.taken[:0], v.Lists())
-	clear(s.taken)
-	if len(v.exact) >= roughFrom && s.codes && v.c.Metric != distance.InnerProduct {
-		s.rankRoughly()
-	} else {
-		r.heap = grow(r.heap[:0], v.Lists())
-		distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
-		for i, dot := range s.dots {
-			r.heap[i] = s.ranked(i, dot)
-			s.squares[i] = r.heap[i].square
-		}
+	v, r := s.v, &s.order
+	s.dots, s.states, r.heap = grow(s.dots[:0], v.Lists()), grow(s.states[:0], v.Lists()), r.heap[:0]
+	if (len(v.exact) >= roughFrom || v.level != nil) && s.codes && v.c.Metric != distance.InnerProduct {
+		clear(s.states)
+		r.admit(s, s.sieve.bound(&v.centres, s.rotated))
+		return r
+	}
+	s.sieve.reset(&v.centres, s.rotated)
+	r.heap, r.limit = grow(r.heap, v.Lists()), math.MaxFloat32
+	distance.Dots(s.dots, s.rotated, v.exact, v.c.size)
+	for i, dot := range s.dots {
+		r.heap[i] = s.ranked(i, dot)
+		s.sieve.squares[i], s.states[i] = r.heap[i].square, listState{refined: true, queued: true}
 	}
 	for i := len(r.heap)/2 - 1; i >= 0; i-- {
 		r.sink(i)
@@ -45,47 +56,29 @@ func (s *search) rank() *ranking {
 	return r
 }
 
-// blockLists is how many consecutive lists share one place in the heap until their turn comes. Of
-// thousands a search needs a few dozen, and a heap of all would cost more than their distances.
-const blockLists = 64
-
-// rankRoughly fills the heap with blocks, and with the lists that have no centre.
-func (s *search) rankRoughly() {
-	v, r := s.v, &s.order
-	distance.SquaresAtLeast(s.squares, s.rotated, v.rough, v.scales, v.norms)
-	r.heap = r.heap[:0]
-	for i, bound := range s.squares {
-		if s.dots[i] = float32(math.NaN()); bound != bound {
-			r.heap = append(r.heap, s.refined(i))
+// admit raises the limit, and adds the lists that may be within it to the heap.
+func (r *ranking) admit(s *search, limit float32) {
+	r.limit = limit
+	for _, i := range s.sieve.within(0, s.v.Lists(), limit) {
+		if s.states[i].queued {
+			continue
 		}
-	}
-	for first := 0; first < v.Lists(); first += blockLists {
-		if block, ok := s.block(first); ok {
-			r.heap = append(r.heap, block)
+		bound := s.sieve.squares[i]
+		if s.states[i].queued = true; bound != bound {
+			r.push(s.refined(int(i)))
+		} else {
+			r.push(ranked{at: int(i) + int(FirstList), rank: float64(bound), bound: true})
 		}
 	}
 }
 
-// block returns what stands in the heap for the block of the i-th list with a centre; ok is false if
-// all its lists are ranked.
-func (s *search) block(i int) (_ ranked, ok bool) {
-	first := i - i%blockLists
-	at, least := -1, float32(math.Inf(1))
-	for j, bound := range s.squares[first:min(first+blockLists, len(s.squares))] {
-		if bound < least && s.dots[first+j] != s.dots[first+j] {
-			at, least = first+j, bound
-		}
-	}
-	return ranked{at: at + int(FirstList), rank: float64(least), block: true}, at >= 0
-}
-
-// refined returns the exact rank of the i-th list with a centre.
+// refined returns the exact rank of the i-th list with a centre. The search's sieve has yielded it.
 func (s *search) refined(i int) ranked {
-	if s.dots[i] != s.dots[i] {
-		s.dots[i] = distance.Dot(s.rotated, s.v.centre(i+int(FirstList)))
+	if !s.states[i].refined {
+		s.dots[i], s.states[i].refined = distance.Dot(s.rotated, s.v.centre(i+int(FirstList))), true
 	}
 	at := s.ranked(i, s.dots[i])
-	s.squares[i] = at.square
+	s.sieve.squares[i] = at.square
 	return at
 }
 
@@ -107,19 +100,25 @@ func (s *search) ranked(i int, dot float32) ranked {
 	return x
 }
 
+// limitGrowth is the factor by which a ranking's limit grows, at first.
+const limitGrowth = 1.1
+
 // next takes the most promising list that is left for a search.
 func (r *ranking) next(s *search) (ranked, bool) {
-	for len(r.heap) > 0 && r.heap[0].block {
-		i := r.pop().at - int(FirstList)
-		r.push(s.refined(i))
-		if rest, ok := s.block(i); ok {
-			r.push(rest)
+	for growth := limitGrowth; ; {
+		switch {
+		case r.limit < math.MaxFloat32 && (len(r.heap) == 0 || r.heap[0].rank > float64(r.limit)):
+			least := 1e-3*float64(s.square) + 1e-30 // below that, bounds tell little
+			r.admit(s, float32(min(max(float64(r.limit), least)*growth, math.MaxFloat32)))
+			growth *= growth
+		case len(r.heap) == 0:
+			return ranked{}, false
+		case r.heap[0].bound:
+			r.push(s.refined(r.pop().at - int(FirstList)))
+		default:
+			return r.pop(), true
 		}
 	}
-	if len(r.heap) == 0 {
-		return ranked{}, false
-	}
-	return r.pop(), true
 }
 
 func (r *ranking) pop() ranked {

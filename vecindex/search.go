@@ -148,8 +148,8 @@ type scratch struct {
 	buffers listBuffers // of the backlog's lists, and of the one at hand
 	levels  []float32   // of one fine code
 
-	squares []float32 // of the distances to the centres; lower bounds where dots has NaN
-	taken   []bool    // the lists that the search has come to
+	sieve  sieve
+	states []listState // by centre, like dots
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
@@ -158,6 +158,7 @@ var scratches = sync.Pool{New: func() any { return new(scratch) }}
 func (v *View) Search(q Query) (Found, error) {
 	memory := scratches.Get().(*scratch)
 	defer scratches.Put(memory)
+	defer memory.sieve.release()
 	s := v.begin(q, memory)
 	s.Hits = make([]Hit, 0, fewHits/2)
 	if err := s.plain(v.lists.at(int(Plain))); err != nil {
@@ -254,7 +255,7 @@ func (s *search) lists() error {
 			s.omits = true
 			continue
 		}
-		s.taken[next.at-int(FirstList)] = true
+		s.states[next.at-int(FirstList)].taken = true
 		if s.beyond(l, next) {
 			continue
 		}

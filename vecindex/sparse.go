@@ -35,14 +35,8 @@ const flat = 1.65
 // lacksContrast covers lists that mix several small topics. They are so wide that a hit of the wrong
 // topic stays below the ratio sparse, but it is hardly nearer than an average centre.
 func (s *search) lacksContrast() bool {
-	sum, count := 0.0, 0.0
-	for _, square := range s.squares {
-		if square >= 0 { // NaN for a list without a centre
-			sum, count = sum+float64(square), count+1
-		}
-	}
 	fewer := math.Pow(min(1, float64(s.K)/neighbours), 0.2) // the last of fewer hits is nearer
-	return s.euclidean()*s.euclidean() > fewer*flat*(s.dense/sparse)*(sum/count)
+	return s.euclidean()*s.euclidean() > fewer*flat*(s.dense/sparse)*s.sieve.meanSquare()
 }
 
 // euclidean estimates the squared Euclidean distance of the last hit, as lists measure it.
@@ -58,7 +52,7 @@ func (s *search) euclidean() float64 {
 func (s *search) remaining(next ranked, order *ranking) error {
 	for ok := true; ok; next, ok = order.next(s) {
 		if l := s.v.lists.at(next.at); l.len() > 0 && s.mayHoldNearer(l, next) {
-			s.taken[next.at-int(FirstList)] = true
+			s.states[next.at-int(FirstList)].taken = true
 			if err := s.enter(l, next); err != nil {
 				return err
 			}
