@@ -12,7 +12,7 @@ import (
 )
 
 // TestRowsArriveInTheirLists copies a table between two shards. The target's index needs no
-// training, and the first search finds its rows in the cache.
+// training and codes no row, and the first search finds its rows in the cache.
 func TestRowsArriveInTheirLists(t *testing.T) {
 	source, target := openSQL(t, syncedRoot(t)), openSQL(t, syncedRoot(t))
 	defer closeShard(t, source.Shard)
@@ -25,7 +25,10 @@ func TestRowsArriveInTheirLists(t *testing.T) {
 	to.run(table)
 	to.run(index)
 	lists, ix := source.ready("near").View().Lists(), target.ready("near")
-	copyWithLists(t, source, target)
+	copyWithLists(t, source, target, 1)
+	if n := target.vectors.Recoded.Load(); n > 0 {
+		t.Errorf("the target has coded %d rows again", n)
+	}
 	if v := ix.View(); lists < 10 || v.Lists() != lists || v.Rows() != 3000 || v.Unlisted() != 0 {
 		t.Errorf("%d rows in %d lists, and %d in none; the source has %d lists", v.Rows(), v.Lists(), v.Unlisted(), lists)
 	}
@@ -59,9 +62,10 @@ func TestRowsArriveWithFineCodes(t *testing.T) {
 	for _, s := range []*sqlSession{from, to} {
 		s.run("CREATE INDEX near ON v USING hnsw (e vector_l2_ops)")
 	}
-	source.ready("near")
-	target.ready("near")
-	copyWithLists(t, source, target)
+	lists, ix := source.ready("near").View().Lists(), target.ready("near")
+	if copyWithLists(t, source, target, 2); ix.View().Lists() > lists {
+		t.Errorf("a copy that started again has left %d lists, and the source has %d", ix.View().Lists(), lists)
+	}
 
 	rowsRead := func(s *sqlSession) (sum int) {
 		for i := 5000; i < 5010; i++ {
@@ -81,8 +85,9 @@ func TestRowsArriveWithFineCodes(t *testing.T) {
 	}
 }
 
-// copyWithLists copies table v as a move does, to a target that owns its slots afterwards.
-func copyWithLists(t *testing.T, source, target *sqlShard) {
+// copyWithLists copies table v as a move does, to a target that owns its slots afterwards. Only the last
+// of the attempts gets to the rows.
+func copyWithLists(t *testing.T, source, target *sqlShard, attempts int) {
 	t.Helper()
 	target.turnUnits(2, record.UnitGone)
 	rel, err := target.Catalog().Resolve([]string{"public"}, []string{"v"})
@@ -105,7 +110,7 @@ func copyWithLists(t *testing.T, source, target *sqlShard) {
 		}
 		return nil
 	}
-	for range 2 { // a copy that starts again opens no list twice
+	for range attempts {
 		release, err := target.vectors.Adopt(t.Context(), tb.Table, tb.Vectors[0], units, fetch)
 		if err != nil {
 			t.Fatal(err)

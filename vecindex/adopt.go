@@ -1,23 +1,81 @@
 package vecindex
 
-// Adopt gives the next step that prepares the index for rows of another index of the same shape, or
-// ok = false when none is left. lists are the stored values of the lists in which those rows lie.
-// The first step opens a list with each centre that is new here, so that the rows need no training
-// when they arrive; the others review the present rows. The caller must not run Work meanwhile.
-func (x *Index) Adopt(lists [][]byte, load Load) (w Work, ok bool, err error) {
-	v := x.View()
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// Adoption takes over lists from another index of the same shape, with the entries of the rows in them.
+// The rows then need neither training nor coding when they arrive. The owner must not run Work until
+// they have.
+type Adoption struct {
+	x     *Index
+	lists []Op // the source's that are still to be opened
+
+	before  *View             // the index without them
+	numbers map[uint32]uint32 // of the opened lists, by the source's numbers
+	next    uint32            // the number after theirs
+}
+
+// Adopt begins an adoption. lists are the source's keys and values of the lists, in ascending order.
+func (x *Index) Adopt(lists []Op) *Adoption {
+	return &Adoption{x: x, lists: lists, numbers: map[uint32]uint32{}}
+}
+
+// Step returns the next step that prepares the index, or ok = false when none is left. The first opens a
+// list with each centre that is new here; the others review the present rows.
+func (a *Adoption) Step(load Load) (w Work, ok bool, err error) {
+	v := a.x.View()
 	var centres [][]float32
-	for _, value := range lists {
-		centre, open, ok := readCentre(value, v.c.size)
-		if !ok || !open {
+	for _, list := range a.lists {
+		centre, open, ok := readCentre(list.Value, v.c.size)
+		if !ok || !open || len(list.Key) != len(ListKey(0)) {
 			continue
 		}
 		if at, square := v.nearest(centre); at < 0 || square > 0 {
+			a.numbers[binary.BigEndian.Uint32(list.Key[4:])] = max(v.state.Next, FirstList) + uint32(len(centres))
 			centres = append(centres, centre)
 		}
 	}
-	if len(centres) > 0 {
-		return Work{What: "adopt", Ops: v.opening(centres)}, true, nil
+	if a.lists = nil; len(centres) == 0 {
+		return a.x.review(v, load)
 	}
-	return x.review(v, load)
+	a.before, a.next = &View{c: v.c, lists: openness(&v.lists), centres: v.centres}, max(v.state.Next, FirstList)+uint32(len(centres))
+	return Work{What: "adopt", Ops: v.opening(centres)}, true, nil
+}
+
+// openness copies lists without their rows, which the copy must not keep in memory after an eviction.
+func openness(from *lists) (to lists) {
+	for i, l := range from.from(0) {
+		to.insert(i, &list{number: l.number, open: l.open}, 0)
+	}
+	return to
+}
+
+// Entry renumbers the source's entry of a row for this index. It returns nil if the row must be placed
+// again: its list was not opened here, or another may be nearer. Adopted lists keep their order, so the
+// source has compared the row with those, and only the lists from before remain to be checked. It is
+// safe for concurrent use once the steps are applied.
+func (a *Adoption) Entry(source []byte, vector []float32) []byte {
+	v := a.x.published()
+	theirs, coded, ok := v.c.splitEntry(source)
+	at, opened := v.position(a.numbers[theirs])
+	if !ok || !opened || at < int(FirstList) || v.state.Next != a.next || !v.lists.at(at).open {
+		return nil
+	}
+	b := v.c.buffer()
+	defer v.c.buffers.Put(b)
+	if b.floats = grow(b.floats[:0], v.c.size); !v.c.rotate(b.floats, vector) {
+		return nil
+	}
+	square, stored := distance.L2Squared.Distance(b.floats, v.centre(at)), math.Float32frombits(binary.LittleEndian.Uint32(coded))
+	if !(math.Abs(square-float64(stored)) <= 1e-3*square) { // the entry is not of this vector
+		return nil
+	}
+	if rival, least := a.before.nearest(b.floats); rival >= 0 && float64(least) <= square {
+		return nil
+	}
+	return append(binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen32+len(coded)), uint64(a.numbers[theirs])), coded...)
 }

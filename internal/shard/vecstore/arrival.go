@@ -23,34 +23,42 @@ type Fetch = func(ctx context.Context, ranges [][2][]byte, each func(storage.Ver
 const adoptRowsMin = vecindex.TrainRows / 20
 
 // Adopt prepares an index for cells that a move is about to copy: it opens the lists in which the
-// source keeps their rows. The index is then not reorganized until release is called, because those
-// lists are empty at first. It does nothing for an index that is still being built.
+// source keeps their rows, and holds the rows' entries for Arrivals. The index is then not reorganized until
+// release is called, because those lists are empty at first. It does nothing for an index that is still being built.
 func (v *Indexes) Adopt(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, cells []uint32, fetch Fetch) (release func(), err error) {
 	o := v.open(x.StorageID(), x.Shape)
 	ix, err := v.await(ctx, x, o, o.loaded)
 	if err != nil || ix == nil || !ix.View().State().Ready {
 		return func() {}, err
 	}
-	lists, rows, err := listsOfCells(ctx, x, cells, fetch)
+	shipped := newShipment(v.Cache.Limit() / 4)
+	lists, rows, err := listsOfCells(ctx, x, cells, fetch, shipped)
 	if err != nil || len(lists) == 0 {
 		return func() {}, err
 	}
 	o.arrivals.Add(1)
 	o.expected.Store(int64(ix.View().Rows() + rows))
+	giveBack := v.Cache.Reserve(shipped.bytes)
 	release = func() {
+		o.shipment.CompareAndSwap(shipped, nil)
+		giveBack()
 		o.expected.Store(0)
 		o.arrivals.Add(-1)
 		v.Wake()
 	}
-	for more := true; more && err == nil; lists = nil {
-		more, err = v.reorganize(ctx, t, x, o, func(load vecindex.Load) (vecindex.Work, bool, error) { return ix.Adopt(lists, load) })
+	shipped.adoption = ix.Adopt(lists)
+	for more := true; more; {
+		if more, err = v.reorganize(ctx, t, x, o, shipped.adoption.Step); err != nil {
+			return release, err
+		}
 	}
-	return release, err
+	o.shipment.Store(shipped)
+	return release, nil
 }
 
-// listsOfCells returns the stored values of the source's lists that have many rows in the cells, and
-// about how many rows those have.
-func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetch Fetch) (lists [][]byte, total int, err error) {
+// listsOfCells returns the source's lists that have many rows in the cells, in ascending order, and about
+// how many rows the cells have. It adds the rows' entries to a shipment.
+func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetch Fetch, shipped *shipment) (lists []vecindex.Op, total int, err error) {
 	rangeOf := func(suffix []byte) [2][]byte {
 		lo := append(tablecodec.IndexPrefix(x.StorageID()), suffix...)
 		return [2][]byte{lo, tablecodec.PrefixEnd(lo)}
@@ -63,6 +71,7 @@ func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetc
 	err = fetch(ctx, ranges, func(entry storage.Version) {
 		if list, n := binary.Uvarint(entry.Value); n > 0 && list >= uint64(vecindex.FirstList) {
 			rows[uint32(list)]++
+			shipped.add(entry.Key[tablecodec.IndexPrefixBytes:], entry.Time, entry.Value)
 		}
 	})
 	if err != nil {
@@ -81,7 +90,7 @@ func listsOfCells(ctx context.Context, x *tablecodec.Index, cells []uint32, fetc
 		}
 	})
 	for _, key := range slices.Sorted(maps.Keys(newest)) {
-		lists = append(lists, newest[key])
+		lists = append(lists, vecindex.Op{Key: []byte(key[tablecodec.IndexPrefixBytes:]), Value: newest[key]})
 	}
 	return lists, total, err
 }
@@ -97,18 +106,27 @@ type arrived struct {
 	payloads [][]byte
 }
 
-// Place returns the value of the entry with a key, for a copied row version and its decoded row.
+// Place returns the value of the entry with a key, for a copied row version and its decoded row: the
+// source's, if that has been shipped and holds here too.
 func (a *Arrivals) Place(ctx context.Context, v *Indexes, t *tablecodec.Table, e tablecodec.Entry, version storage.Version, row types.Row) ([]byte, error) {
-	p, err := v.Place(ctx, e.Index, row)
-	if err != nil || p.vector == nil {
-		return p.Value, err
+	o, key := v.open(e.Index.StorageID(), e.Index.Shape), e.Key[tablecodec.IndexPrefixBytes:]
+	p, err := v.unplaced(ctx, o, e.Index, row)
+	if err != nil {
+		return nil, err
+	}
+	if p.vector == nil || p.index != o.index {
+		return p.index.Entry(p.vector), nil
+	}
+	if p.Value = o.shipment.Load().entry(key, version.Time, p.vector); p.Value == nil {
+		p.Value = p.index.Entry(p.vector)
+		v.Recoded.Add(1)
 	}
 	if a.byIndex == nil {
 		a.byIndex = map[*vecindex.Index]*arrived{}
 	}
 	to := a.byIndex[p.index]
 	if to == nil {
-		rows := max(v.open(e.Index.StorageID(), e.Index.Shape).expected.Load(), int64(p.index.View().Rows()))
+		rows := max(o.expected.Load(), int64(p.index.View().Rows()))
 		to = &arrived{fine: v.exceedsCache(e.Index, rows)}
 		a.byIndex[p.index] = to
 	}
@@ -118,7 +136,7 @@ func (a *Arrivals) Place(ctx context.Context, v *Indexes, t *tablecodec.Table, e
 			payload = Payload(t, e.Index, txn.Row{Value: version.Value, Written: version.WriteTime})
 		}
 	}
-	to.ops = append(to.ops, vecindex.Op{Key: e.Key[tablecodec.IndexPrefixBytes:], Time: uint64(version.Time)})
+	to.ops = append(to.ops, vecindex.Op{Key: key, Time: uint64(version.Time)})
 	to.vectors, to.payloads = append(to.vectors, p.vector), append(to.payloads, payload)
 	return p.Value, nil
 }

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
-	"slices"
+	"reflect"
 	"testing"
 
+	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -42,11 +43,41 @@ func TestListsOfCells(t *testing.T) {
 			}
 		}
 		return nil
-	})
-	if want := [][]byte{{'n', 3}}; err != nil || !slices.EqualFunc(got, want, bytes.Equal) {
+	}, newShipment(0))
+	if want := []vecindex.Op{{Key: vecindex.ListKey(3), Value: []byte{'n', 3}}}; err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, %v; want %v", got, err, want)
 	}
 	if want := 2*adoptRowsMin - 1 + 500 + 2; sent != want {
 		t.Errorf("the source sent %d versions, want %d", sent, want)
+	}
+}
+
+// TestShipment finds the newest version of each entry and no other, and keeps to its size.
+func TestShipment(t *testing.T) {
+	key := func(cell, row byte) []byte { return []byte{0, 0, 0, cell, row} }
+	s := newShipment(5 * (5 + 1 + shippedEntryBytes))
+	for row := range byte(3) {
+		for cell := range byte(2) {
+			s.add(key(cell, 2*row), 9, []byte{10*cell + row})
+			s.add(key(cell, 2*row), 8, []byte{99})
+		}
+	}
+	for _, c := range []struct {
+		key  []byte
+		at   hlc.Timestamp
+		want []byte
+	}{
+		{key(0, 0), 9, []byte{0}},
+		{key(0, 4), 9, []byte{2}},
+		{key(1, 2), 9, []byte{11}},
+		{key(1, 2), 8, nil},
+		{key(1, 2), 10, nil},
+		{key(1, 1), 9, nil},
+		{key(2, 0), 9, nil},
+		{key(1, 4), 9, nil}, // the sixth
+	} {
+		if got := s.find(c.key, c.at); !bytes.Equal(got, c.want) {
+			t.Errorf("%v at %d: got %v, want %v", c.key, c.at, got, c.want)
+		}
 	}
 }

@@ -34,6 +34,9 @@ type Indexes struct {
 	// Sets has the lists of MaxSim indexes.
 	Sets *Sets
 
+	// Recoded counts the copied rows whose entries this shard has computed, instead of taking the source's.
+	Recoded atomic.Int64
+
 	ctx     context.Context // ends when the shard closes
 	host    Host
 	logger  *slog.Logger
@@ -118,6 +121,8 @@ type openIndex struct {
 	reorganizing sync.Mutex   // held from the planning of a step until it is applied, since steps number lists
 	arrivals     atomic.Int32 // moves that fill adopted lists; maintenance waits for them
 	expected     atomic.Int64 // rows that the index will have after the latest of them
+
+	shipment atomic.Pointer[shipment] // of that move, while its rows arrive
 }
 
 // failed reports whether the index could not be loaded or has rejected a change.
@@ -225,7 +230,15 @@ type Placed struct {
 // writes proceed while a large index loads. The entry may therefore name a list that has been
 // retired since.
 func (v *Indexes) Place(ctx context.Context, x *tablecodec.Index, row types.Row) (Placed, error) {
-	o := v.open(x.StorageID(), x.Shape)
+	p, err := v.unplaced(ctx, v.open(x.StorageID(), x.Shape), x, row)
+	if err == nil {
+		p.Value = p.index.Entry(p.vector)
+	}
+	return p, err
+}
+
+// unplaced is Place without the value.
+func (v *Indexes) unplaced(ctx context.Context, o *openIndex, x *tablecodec.Index, row types.Row) (Placed, error) {
 	ix, err := v.await(ctx, x, o, o.centroids)
 	if err != nil {
 		return Placed{}, err
@@ -234,10 +247,7 @@ func (v *Indexes) Place(ctx context.Context, x *tablecodec.Index, row types.Row)
 		ix = vecindex.New(x.Shape, vecindex.NewRoom(0), nil)
 	}
 	vector, _, err := x.VectorOf(row)
-	if err != nil {
-		return Placed{}, err
-	}
-	return Placed{index: ix, vector: vector, Value: ix.Entry(vector)}, nil
+	return Placed{index: ix, vector: vector}, err
 }
 
 // Cache hands the vector to its index after the entry was committed at ts. A search or a list split
