@@ -41,13 +41,11 @@ func (q query) nearSquares(n int) []float64 {
 		return q.squares()
 	}
 	z.once.Do(func() { z.fill(s) })
-	buf := make([]float32, len(s.Cells)+z.stride)
-	bounds, scaled := buf[:len(s.Cells)], buf[len(s.Cells):]
+	bounds, squares, scaled := q.buffers(z.stride)
 	for i, x := range q.v {
 		scaled[i] = x * float32(q.scale)
 	}
 	distance.SquaresAtLeast(bounds, scaled, z.steps, z.scales, z.norms)
-	squares := make([]float64, len(bounds))
 	for i, bound := range bounds {
 		squares[i] = float64(bound)
 	}

@@ -18,6 +18,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/heliosdb/helios/distance"
 )
@@ -158,6 +159,8 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 		return nil, ErrNotFinite
 	}
 	q := s.query(v)
+	q.scratch = scratches.Get().(*scratch)
+	defer scratches.Put(q.scratch)
 	n = max(1, min(n, len(s.Cells)))
 	squares := q.nearSquares(n)
 	limit := nthSmallest(squares, n)
@@ -190,6 +193,24 @@ type query struct {
 	scale  float64 // 1, or what brings v to length 1
 	slack  float64 // above the error of any difference of two squares
 	unsure bool    // float32 sums would overflow: everything is exact
+
+	scratch *scratch
+}
+
+// scratch is the memory that ranking the cells needs for one vector.
+type scratch struct {
+	floats  []float32
+	squares []float64
+}
+
+var scratches = sync.Pool{New: func() any { return new(scratch) }}
+
+// buffers returns two numbers for each cell, and a vector of zeros.
+func (q query) buffers(stride int) (floats []float32, squares []float64, zeros []float32) {
+	m, cells := q.scratch, len(q.set.Cells)
+	m.floats, m.squares = slices.Grow(m.floats[:0], cells+stride)[:cells+stride], slices.Grow(m.squares[:0], cells)[:cells]
+	clear(m.floats[cells:])
+	return m.floats[:cells], m.squares, m.floats[cells:]
 }
 
 func (s *Set) query(v []float32) query {
@@ -210,11 +231,9 @@ func (s *Set) query(v []float32) query {
 // squares returns the squared distance of each centroid, up to q.slack.
 func (q query) squares() []float64 {
 	s := q.set
-	buf := make([]float32, len(s.Cells)+s.stride)
-	dots, padded := buf[:len(s.Cells)], buf[len(s.Cells):]
+	dots, squares, padded := q.buffers(s.stride)
 	copy(padded, q.v)
 	distance.Dots(dots, padded, s.packed, s.stride)
-	squares := make([]float64, len(dots))
 	for i, d := range dots {
 		squares[i] = q.norm - 2*q.scale*float64(d) + s.norms[i]
 	}

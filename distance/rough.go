@@ -40,7 +40,7 @@ func inStepsPlain(dst []int8, v []float32) (s stepped) {
 // each has that vector's squared length; where this is NaN so is the distance, which then does not
 // count. All else is finite, and the length of q is a multiple of 64.
 func SquaresAtLeast(dst, q []float32, rough []int8, scales, norms []float32) (least float32) {
-	var room [256]int8
+	var room [1536]int8 // most vectors then need no allocation
 	steps := append(room[:0], make([]int8, len(q))...)
 	s, length := inSteps(steps, q), Dot(q, q)
 	// What q has lost, e, changes the square by 2e·v at most, and that is within |e|/|q| of |q|² + |v|².

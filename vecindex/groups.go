@@ -20,7 +20,7 @@ func groupedFrom(size int) int {
 	if size < 384 {
 		return math.MaxInt
 	}
-	return 1 << 20
+	return 1 << 19
 }
 
 // level is the second level of one version of the centres. It is immutable.

@@ -111,6 +111,9 @@ func (s *sieve) readSome(which []int32) (least float32) {
 	for part := range slices.Chunk(which, together*max(4, gatherBytes/size/together)) {
 		n := (len(part) + together - 1) / together * together
 		g.rough, g.scales, g.norms, s.bounds = grow(g.rough[:0], n*size), grow(g.scales[:0], n), grow(g.norms[:0], n), grow(s.bounds[:0], n)
+		for _, i := range part {
+			distance.Prefetch(&c.rough[int(i)*size], min(size, aheadBytes))
+		}
 		for at, i := range part {
 			copy(g.rough[at*size:], c.rough[int(i)*size:][:size])
 			g.scales[at], g.norms[at] = c.scales[i], c.norms[i]
