@@ -92,7 +92,6 @@ func (c *scan) nearest(ctx context.Context, env *exec.Env) (exec.Rows, error) {
 		n.passOver(why)
 		return nil, nil
 	}
-	s.r.snap.Met(hlc.Timestamp(n.view.Newest()))
 	n.recordReads()
 	n.shapes, n.beside = newShaper(t, c.n.Attrs, n.need), n.x.WithoutVector(n.need)
 	n.reader, n.covered = s.view().ScatteredReader(), t.KeyCovers(n.beside)
@@ -218,6 +217,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
 	found, err := n.find(q, own)
+	n.s.r.snap.Met(hlc.Timestamp(found.Newer))
 	if n.among == nil && (err == nil || errors.Is(err, vecindex.ErrMany)) {
 		err = cmp.Or(n.sweepFilter(ctx, q), err)
 	}

@@ -24,7 +24,8 @@ func (v *View) SearchAmong(q Query, keys []string) (found Found, unknown []strin
 	if err := s.compare(&list{rows: rows, ids: make([]uint32, len(rows))}, candidates); err != nil {
 		return Found{}, nil, err
 	}
-	if s.settle(); s.wantsVoid() {
+	s.settle()
+	if s.noteDeletedHits(); s.wantsVoid() {
 		err = s.void(s.undefined)
 	}
 	return s.Found, unknown, err

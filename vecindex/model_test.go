@@ -231,6 +231,7 @@ func TestModel(t *testing.T) {
 				continue
 			}
 			q, k := vector(), rapid.IntRange(1, 20).Draw(t, "k")
+			newest := m.want(q, k, m.now)
 			got, err := m.x.View().Search(Query{
 				Vector: q, K: k, At: at, Effort: Exact,
 				Load: func(key string) ([]float32, error) { return m.seen(rowOf(key), at), nil },
@@ -240,6 +241,9 @@ func TestModel(t *testing.T) {
 			}
 			if want := m.want(q, k, at); show(got.Hits) != show(want) {
 				t.Fatalf("%v nearest to %v at %d of %d:\n got %s\nwant %s", k, q, at, m.now, show(got.Hits), show(want))
+			}
+			if got.Newer == 0 && show(got.Hits) != show(newest) {
+				t.Fatalf("%v nearest to %v at %d, and nothing newer:\n got %s\n now %s", k, q, at, show(got.Hits), show(newest))
 			}
 			if codes, vectors := m.taken(); codes != room.codes.Load() || vectors != room.vectors.Load() || codes+vectors > room.limit {
 				t.Fatalf("%d bytes of codes and %d of vectors, counted as %d and %d, are kept in a room for %d",

@@ -296,9 +296,15 @@ func (h *history) search(v *View, at uint64) {
 		Load: func(key string) ([]float32, error) { return h.seen(rowOf(key), at), nil },
 	})
 	h.check(err)
-	want := (&model{x: h.x, rows: h.rows}).want(q, k, at)
-	if !slices.EqualFunc(got.Hits, want, func(a, b Hit) bool { return a.Key == b.Key && a.Distance == b.Distance }) {
-		h.Fatalf("%d nearest to %v at %d of %d: got %d rows, want %d", k, q, at, h.now, len(got.Hits), len(want))
+	times := []uint64{at}
+	if got.Newer == 0 && v.newest > at {
+		times = append(times, v.newest)
+	}
+	for _, at := range times {
+		want := (&model{x: h.x, rows: h.rows}).want(q, k, at)
+		if !slices.EqualFunc(got.Hits, want, func(a, b Hit) bool { return a.Key == b.Key && a.Distance == b.Distance }) {
+			h.Fatalf("%d nearest to %v at %d of %d: got %d rows, want %d", k, q, at, h.now, len(got.Hits), len(want))
+		}
 	}
 }
 

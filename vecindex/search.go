@@ -64,6 +64,9 @@ type Found struct {
 	// Void are rows without a distance, which come after all others; they are looked for
 	// when there are fewer than K others, or when the query says so.
 	Void []string
+	// Newer is the time of a change in the view, after the snapshot, that may alter the result: a row that
+	// has come near enough, or a hit that has gone. It is 0 if a search of the newest rows would find the same.
+	Newer uint64
 	Stats
 
 	hasRadius bool
@@ -172,6 +175,7 @@ func (v *View) Search(q Query) (Found, error) {
 		s.All = true
 	}
 	s.settle()
+	s.noteDeletedHits()
 	s.hasRadius, s.radius = true, s.worst
 	prefetchPayloads(s.Hits)
 	if s.wantsVoid() {
@@ -469,7 +473,7 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	// The key is one more place in memory to wait for. While no row is passed over, only those
 	// that are near enough are asked about.
 	ask := s.skips || !ok
-	if !r.visible(s.At) {
+	if !s.sees(r) {
 		return nil
 	}
 	if r = r.detached(); ask && s.skip(r) {
@@ -576,7 +580,7 @@ func (s *search) void(rows []*row) error {
 		if err := s.turn(); err != nil {
 			return err
 		}
-		if !r.visible(s.At) || s.skip(r) {
+		if !s.sees(r) || s.skip(r) {
 			continue
 		}
 		if s.Accept != nil {
@@ -587,6 +591,7 @@ func (s *search) void(rows []*row) error {
 			}
 		}
 		s.Void = append(s.Void, r.key)
+		s.noteNewer(r.deleted.Load())
 	}
 	return nil
 }

@@ -1,0 +1,24 @@
+package vecindex
+
+// A statement whose snapshot may be stale must run again if it has passed over a newer version. Under
+// steady writes an index nearly always has one, so a search reports only those that bear on its result.
+
+// sees reports whether the snapshot has a row that may be near enough, and notes one that is too new for it.
+func (s *search) sees(r *row) bool {
+	s.noteNewer(r.created)
+	return r.visible(s.At)
+}
+
+// noteNewer records the time of a change, if the view has it and the snapshot does not.
+func (s *search) noteNewer(at uint64) {
+	if s.At < at && at <= s.v.newest {
+		s.Newer = max(s.Newer, at)
+	}
+}
+
+// noteDeletedHits notes the hits that are gone after the snapshot.
+func (s *search) noteDeletedHits() {
+	for _, h := range s.Hits {
+		s.noteNewer(h.row.deleted.Load())
+	}
+}
