@@ -15,10 +15,15 @@ func (v *View) measure(load Load) (Work, bool, error) {
 	if how.mixed && how.turns%int(queryKinds) == 0 { // each kind is to have thin searches
 		how.turns--
 	}
-	kinds, err := v.reached(how, load)
+	var found findings
+	err := found.add(v, how, load)
+	if more, ok := v.further(how, count, found.lists); ok && err == nil {
+		err = found.add(v, more, load)
+	}
 	if err != nil {
 		return Work{}, false, err
 	}
+	kinds := found.reached
 	state := State{Ready: v.state.Ready, Next: v.state.Next, Rows: uint64(v.Rows()), Reviewed: v.state.Reviewed}
 	state.Efforts = make([]float32, len(limits)*len(Targets))
 	for _, reached := range kinds { // the hardest kind decides
@@ -32,6 +37,14 @@ func (v *View) measure(load Load) (Work, bool, error) {
 	usual := slices.Index(limits, neighbours)
 	state.Recall = recallAt(kinds[likeRows][usual], state.effortsFor(usual)[slices.Index(Targets, UsualTarget)])
 	return Work{What: "measure", Ops: []Op{{Key: StateKey(), Value: state.Append(nil)}}}, true, nil
+}
+
+// further returns the searches that make up the number where few can go through all lists, since efforts
+// from few have a wide margin. They look at twice the lists that any of those has needed.
+func (v *View) further(first probing, count, needed int) (_ probing, ok bool) {
+	lists := max(2*needed, 64)
+	more := min(probes-count, v.affordableOf(lists*v.Rows()/v.Lists()))
+	return probing{every: v.Rows() / max(more, 1), mixed: first.mixed, lists: lists}, more > 0 && lists < v.Lists()
 }
 
 // youngProbes is by how many searches for new rows efforts are tried, about.
@@ -50,8 +63,9 @@ func (v *View) suffice(since mark, load Load) (bool, error) {
 		return false, nil
 	}
 	young := probing{every: (v.changed - since.changed) / youngProbes, from: max(v.state.measured, since.newest) + 1}
-	kinds, err := v.reached(young, load)
-	reached, usual := kinds[likeRows], slices.Index(limits, neighbours)
+	var found findings
+	err := found.add(v, young, load)
+	reached, usual := found.reached[likeRows], slices.Index(limits, neighbours)
 	if err != nil || len(reached[usual]) < youngProbes/2 {
 		return false, err
 	}
@@ -64,42 +78,51 @@ func (v *View) suffice(since mark, load Load) (bool, error) {
 	return true, nil
 }
 
-// reached runs searches, and gives by kind, limit and search how far away the lists of neighbours were. They all
-// look at one list and then at the next: codes that are not in memory are read twice, however
-// many searches there are, and none but one list's have to be there.
-func (v *View) reached(how probing, load Load) (reached [queryKinds][][][]float64, err error) {
+// findings are the results of probes.
+type findings struct {
+	reached [queryKinds][][][]float64 // by kind, limit and search: how far away the lists of neighbours were
+	lists   int                       // the most that a search has needed for ten neighbours
+}
+
+// add runs searches. They all look at one list and then at the next: codes that are not in memory are
+// read twice, however many searches there are, and none but one list's have to be there.
+func (f *findings) add(v *View, how probing, load Load) error {
 	shared := sharedLoads{load: load, vectors: map[string][]float32{}}
 	probes, err := v.probes(how, shared.get)
 	if err != nil {
-		return reached, err
+		return err
 	}
 	for i, l := range v.lists.from(int(FirstList)) {
 		if l.len() == 0 {
 			continue
 		}
 		if l, _, err = v.coded(l); err != nil {
-			return reached, err
+			return err
 		}
 		clear(shared.vectors)
 		for _, p := range probes {
 			if p.home != l.number {
 				if err := p.look(l, i); err != nil {
-					return reached, err
+					return err
 				}
 			}
 		}
 	}
-	for kind := range reached {
-		reached[kind] = make([][][]float64, len(limits))
+	for kind, byLimit := range f.reached {
+		if byLimit == nil {
+			f.reached[kind] = make([][][]float64, len(limits))
+		}
 	}
 	for _, p := range probes {
-		for i, far := range p.reached() {
+		reached, needed := p.reached()
+		f.lists = max(f.lists, needed)
+		for i, far := range reached {
 			if len(far) > 0 {
-				reached[p.kind][i] = append(reached[p.kind][i], far)
+				f.reached[p.kind][i] = append(f.reached[p.kind][i], far)
 			}
 		}
 	}
-	return reached, nil
+	return nil
 }
 
 // sharedLoads keeps the vectors of the list that all probes look at in turn, so that each is read once even

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
 // TestEfforts: efforts that few searches give find enough for others like them, not only in the mean
@@ -148,5 +149,34 @@ func TestTriedWhileRowsCome(t *testing.T) {
 		if measured := x.View().State().Rows > n; measured != (kind == "harder") || !measured && x.tried.changed == 0 {
 			t.Errorf("%s rows: measured %v, tried %+v", kind, measured, x.tried)
 		}
+	}
+}
+
+// TestFurtherProbes lets 40 probes go through all lists, as in an index of 25 million rows. Those that make
+// up the number look at a part of the lists, and lead to the effort that they would by looking at all.
+func TestFurtherProbes(t *testing.T) {
+	const first = 40
+	rows := embeddings(vectordata.NewEmbeddings(32, 1), 0, 40_000)
+	v := built(t, distance.L2, rows).View()
+	run := func(how probing) (f findings) {
+		if err := f.add(v, how, func(key string, _ uint64) ([]float32, bool, error) { return rows[rowOf(key)], true, nil }); err != nil {
+			t.Fatal(err)
+		}
+		return f
+	}
+	how := probing{every: len(rows) / first}
+	more, ok := v.further(how, first, run(how).lists)
+	if !ok || more.lists > v.Lists()/2 {
+		t.Fatalf("further probes: %t, through %d of %d lists", ok, more.lists, v.Lists())
+	}
+	usual, target := slices.Index(limits, neighbours), slices.Index(Targets, 0.99)
+	some := run(more).reached[likeRows][usual]
+	more.lists = 0
+	all := run(more).reached[likeRows][usual]
+	if got := recallAt(all, efforts(some)[target]); len(some) < probes-first || got < 0.99 {
+		t.Errorf("%d probes give an effort with recall %v", len(some), got)
+	}
+	if _, ok := v.further(how, first, v.Lists()/2); ok {
+		t.Error("probes stop early where neighbours lie in half of the lists")
 	}
 }

@@ -13,6 +13,8 @@ type probe struct {
 	kind  queryKind
 	home  uint32  // the row's list, which it has looked at first: most neighbours are there
 	thins []*thin // for more neighbours than it looks for itself
+
+	horizon float64 // it passes over lists of a greater rank
 }
 
 // thin is a search among one row in so many: its nearest lie where so many times as many of all rows
@@ -32,13 +34,16 @@ const (
 // thinnings are their kinds: among one row in how many they look.
 var thinnings = []int{5, 50}
 
-// affordable is by how many searches the index is measured.
-func (v *View) affordable() int {
+// affordable is by how many searches through all lists the index is measured.
+func (v *View) affordable() int { return max(20, v.affordableOf(v.Rows())) }
+
+// affordableOf is by how many searches of so many rows each it can be.
+func (v *View) affordableOf(rows int) int {
 	codes := int(probeCodes)
 	if v.c.Order == Taxicab { // most rows are compared, which takes so much longer
 		codes /= 50
 	}
-	return max(20, min(probes, codes/max(v.Rows(), 1)))
+	return min(probes, codes/max(rows, 1))
 }
 
 // probing says for which rows there are searches.
@@ -47,6 +52,7 @@ type probing struct {
 	from  uint64 // if it was written then or later
 	turns int    // one search in so many has a thin one of each kind; 0: none
 	mixed bool   // queries are of all kinds in turn, not only like the rows
+	lists int    // each looks at so many lists, the nearest; 0: all
 }
 
 // probes begins searches for rows from all over the index.
@@ -73,7 +79,7 @@ func (v *View) probes(how probing, load Load) (out []probe, err error) {
 			if !ok {
 				continue
 			}
-			p := probe{home: l.number}
+			p := probe{home: l.number, horizon: math.Inf(1)}
 			if how.mixed {
 				vectors, p.kind = append(vectors, x), queryKind(len(out))%queryKinds
 				x = p.kind.query(x, vectors[len(out)/2])
@@ -90,10 +96,23 @@ func (v *View) probes(how probing, load Load) (out []probe, err error) {
 			if err := p.start(l, i); err != nil {
 				return nil, err
 			}
+			if how.lists > 0 {
+				p.horizon = p.rankOf(how.lists)
+			}
 			out = append(out, p)
 		}
 	}
 	return out, nil
+}
+
+// rankOf returns the rank of the n-th most promising list, or of the last.
+func (p probe) rankOf(n int) (rank float64) {
+	order := p.rank()
+	for range min(n, p.v.Lists()) {
+		next, _ := order.next(p.search)
+		rank = next.rank
+	}
+	return rank
 }
 
 // start goes through the row's own list, the i-th with a centre, and the plain one.
@@ -116,8 +135,11 @@ func (p probe) start(l *list, i int) error {
 // its hits have its place.
 func (p probe) look(l *list, i int) error {
 	p.far, p.bounds = float64(i+int(FirstList)), p.bounds[:0]
-	dot := distance.Dot(p.rotated, p.v.centre(i+int(FirstList)))
-	if err := p.visit(l, p.ranked(i, dot)); err != nil {
+	at := p.ranked(i, distance.Dot(p.rotated, p.v.centre(i+int(FirstList))))
+	if at.rank > p.horizon {
+		return nil
+	}
+	if err := p.visit(l, at); err != nil {
 		return err
 	}
 	return p.follow(l)
@@ -146,9 +168,9 @@ func (p probe) follow(l *list) error {
 }
 
 // reached tells for each of the limits how far away the lists of so many neighbours were, as seen from
-// the last of them: nothing where the probe cannot tell.
-func (p probe) reached() [][]float64 {
-	out := make([][]float64, len(limits))
+// the last of them: nothing where the probe cannot tell. needed is how many lists it takes to find its own hits.
+func (p probe) reached() (out [][]float64, needed int) {
+	out = make([][]float64, len(limits))
 	lists := standings{search: p.search, order: p.rank(), turns: make([]int32, p.v.lists.len())}
 	p.settle()
 	for _, t := range p.thins {
@@ -158,8 +180,11 @@ func (p probe) reached() [][]float64 {
 		if hits := p.nearestOf(k); len(hits) > 0 {
 			out[i] = lists.of(hits, k < neighbours)
 		}
+		if k <= p.K {
+			needed = len(lists.lists)
+		}
 	}
-	return out
+	return out, needed
 }
 
 // nearestOf gives the hits that stand for the k nearest rows, if the probe has the search for that.
