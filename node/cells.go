@@ -47,7 +47,7 @@ func (f *front) keepCells() {
 	}
 }
 
-// unlessMoving runs work if no reshard job is open, and cuts it short when one is started.
+// unlessMoving runs work if no reshard job is open, and cuts it short, without an error, when one is started.
 func (f *front) unlessMoving(ctx context.Context, work func(context.Context) error) error {
 	moving := func() bool { return !driver.Idle(ctx, f.o.store) }
 	if moving() {
@@ -64,7 +64,10 @@ func (f *front) unlessMoving(ctx context.Context, work func(context.Context) err
 		case <-time.After(time.Second):
 			if moving() {
 				stop()
-				return <-done
+				if err := <-done; types.CodeOf(err) != "57014" && !errors.Is(err, context.Canceled) {
+					return err
+				}
+				return nil
 			}
 		}
 	}
