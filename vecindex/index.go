@@ -210,7 +210,7 @@ func (v *View) Lists() int { return len(v.norms) }
 
 // Bytes is what codes and centres take in memory now.
 func (v *View) Bytes() int64 {
-	n := int64(4*len(v.exact) + len(v.rough)) + v.level.bytes()
+	n := int64(4*len(v.exact)+len(v.rough)) + v.level.bytes()
 	for _, l := range v.lists.from(0) {
 		n += l.codeBytes()
 	}

@@ -59,8 +59,9 @@ type Monitor struct {
 
 	mu struct {
 		sync.Mutex
-		all   []*series // in the order of their turns
+		all   []*series
 		bytes int
+		turn  time.Duration // that of the last check
 	}
 }
 
@@ -76,8 +77,9 @@ type series struct {
 	bytes   int
 	control controller
 	checked int64
-	last    time.Time // of the last check
-	offered time.Time // of the last sample, or of the first search
+	turn    time.Duration // of its next check, in virtual time: that of the last one plus its duration
+	last    time.Time     // of the last check
+	offered time.Time     // of the last sample, or of the first search
 }
 
 // NewMonitor returns a monitor without samples.
@@ -199,16 +201,18 @@ func (m *Monitor) forgetIdle() {
 	})
 }
 
-// CheckNext checks one sample, of each key in turn, and reports whether there was one. It must not
+// CheckNext checks one sample, and reports whether there was one. It must not
 // run beside Run or itself.
 func (m *Monitor) CheckNext(ctx context.Context) bool {
 	s, sample := m.next()
 	if s == nil {
 		return false
 	}
-	if recall, ok := sample.Check(ctx); ok {
-		m.mu.Lock()
-		defer m.mu.Unlock()
+	began := time.Now()
+	recall, ok := sample.Check(ctx)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if s.turn = m.mu.turn + max(time.Since(began), time.Microsecond); ok {
 		s.control.observe(recall)
 		s.checked, s.last = s.checked+1, time.Now()
 		s.aim.Store(new(s.control.aim))
@@ -216,16 +220,18 @@ func (m *Monitor) CheckNext(ctx context.Context) bool {
 	return true
 }
 
-// next takes a random sample of the key whose turn it is, so that a burst of similar searches is not
-// checked in a row.
+// next takes a sample of the key whose turn it is. Keys get equal time (start-time fair queueing), since
+// a large table's checks would otherwise leave a small one few. The sample is random, so that a burst of
+// similar searches is not checked in a row.
 func (m *Monitor) next() (*series, Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i, s := range m.mu.all {
+	slices.SortStableFunc(m.mu.all, func(a, b *series) int { return cmp.Compare(a.turn, b.turn) })
+	for _, s := range m.mu.all {
 		for len(s.queue) > 0 {
 			sample := m.takeLocked(s, rand.IntN(len(s.queue)))
 			if s.full.Store(false); sample.Check != nil {
-				m.mu.all = append(slices.Delete(m.mu.all, i, i+1), s)
+				m.mu.turn = max(m.mu.turn, s.turn)
 				return s, sample
 			}
 		}

@@ -162,3 +162,21 @@ func TestRunFallsSilent(t *testing.T) {
 		}
 	})
 }
+
+// TestTablesShareTheTime checks a large table and a small one. The small one gets half of the time, and
+// not one check for each of the other's.
+func TestTablesShareTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, cost := NewMonitor(), map[Key]time.Duration{{1, 0.95}: time.Second, {2, 0.95}: 10 * time.Millisecond}
+		for range 505 {
+			for key, d := range cost {
+				sample := Sample{Check: func(context.Context) (float64, bool) { time.Sleep(d); return 1, true }}
+				m.Offer(key, sample)
+			}
+			m.CheckNext(t.Context())
+		}
+		if s := m.Statuses(); len(s) != 2 || s[0].Checked != 5 || s[1].Checked != 500 {
+			t.Errorf("statuses %+v", s)
+		}
+	})
+}
