@@ -178,7 +178,7 @@ func (c *coder) readEntryTo(room []uint64, value []byte) (list uint32, k code, o
 	}
 	k.square = math.Float32frombits(binary.LittleEndian.Uint32(value))
 	k.scale = math.Float32frombits(binary.LittleEndian.Uint32(value[4:]))
-	k.bits = append(room, make([]uint64, c.size/64)...)
+	k.bits = grow(room, c.size/64)
 	for i := range k.bits {
 		k.bits[i] = binary.LittleEndian.Uint64(value[8+8*i:])
 	}

@@ -259,7 +259,9 @@ func (c *change) newest(op Op) (*row, error) {
 // fill makes r the live row of a member.
 func (m member) fill(r *row) *row {
 	r.created, r.first, r.list, r.square = m.created, m.created, m.list, m.square
-	r.deleted.Store(Never)
+	if r.deleted.Load() != Never { // a buffer's row has it already, and a store would wait for all earlier ones
+		r.deleted.Store(Never)
+	}
 	return r
 }
 

@@ -120,7 +120,10 @@ func (v *View) readMembers(l *list, b *listBuffer) error {
 			return ErrCorrupt
 		}
 		if r.fine != nil {
-			l.fine = append(append(l.fine, make([]byte, len(l.rows)*len(r.fine)-len(l.fine))...), r.fine...)
+			if missing := len(l.rows)*len(r.fine) - len(l.fine); missing > 0 {
+				l.fine = append(l.fine, make([]byte, missing)...)
+			}
+			l.fine = append(l.fine, r.fine...)
 		}
 		l.add(member{r.created(), number, k.square}.fill(b.newRow(r.key)), noID, k)
 		return nil
