@@ -141,7 +141,7 @@ func (s *sieve) cover(limit float32) {
 // lists without one. They ascend, and are valid until the next call.
 func (s *sieve) within(first, end int, limit float32) []int32 {
 	switch {
-	case limit <= s.covered:
+	case !(limit > s.covered):
 	case 16*(end-first) <= len(s.squares): // cheaper than those of all ranges that a high limit admits
 		s.readRange(first, end)
 	default:
