@@ -150,15 +150,17 @@ func TestStagedWithoutRouter(t *testing.T) {
 // stagedRestart: a member that chooses a snapshot has prepared below it, and the acknowledged commit is
 // above it, at the other member's timestamp.
 func stagedRestart(t *testing.T) {
-	w, c, other, first, second := apart(t)
-	c.must(transfer(first, second))
-	w.node(2).now().shard.Clock().Observe(hlc.At(time.Now().Add(time.Second).UnixMilli(), 0))
-	w.fault.mu.Lock()
-	w.fault.text, w.fault.every = "COMMIT PREPARED 'hs:", true
-	w.fault.mu.Unlock()
-	c.must("COMMIT")
-	if got := other.must("SELECT n FROM t WHERE id = " + first); got != "-1\n" {
-		t.Errorf("the commit was acknowledged, and the row has %s", got)
+	for range 5 { // on a busy machine, one try in ten finds the row even without the rule
+		w, c, other, first, second := apart(t)
+		c.must(transfer(first, second))
+		w.node(2).now().shard.Clock().Observe(hlc.At(time.Now().Add(time.Minute).UnixMilli(), 0))
+		w.fault.mu.Lock()
+		w.fault.text, w.fault.every = "COMMIT PREPARED 'hs:", true
+		w.fault.mu.Unlock()
+		c.must("COMMIT")
+		if got := other.must("SELECT n FROM t WHERE id = " + first); got != "-1\n" {
+			t.Fatalf("the commit was acknowledged, and the row has %s", got)
+		}
 	}
 }
 
