@@ -57,6 +57,16 @@ func suffixTime(suffix []byte) (ts hlc.Timestamp, ok bool) {
 	return hlc.Timestamp(^inverted), inverted != 0
 }
 
+// isIntentKey reports whether a physical key of any space is that of an intent. Only the data space
+// has them, and keys of other spaces may have no suffix at all.
+func isIntentKey(k []byte) bool {
+	if k[0] != spaceData && !seeded("a key outside the data space may have no suffix") {
+		return false
+	}
+	_, isVersion := suffixTime(k[split(k):])
+	return k[0] == spaceData && !isVersion
+}
+
 // userKey returns the key in a prefix, without copying.
 func userKey(prefix []byte) []byte { return prefix[1 : len(prefix)-1] }
 

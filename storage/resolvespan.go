@@ -87,8 +87,7 @@ func (f *spanFinder) end() {
 		return
 	}
 	if span.hi = comparer.ImmediateSuccessor(nil, f.last); f.it.SeekGE(span.hi) {
-		next := f.it.Key()
-		if _, isVersion := suffixTime(next[split(next):]); next[0] == spaceData && !isVersion {
+		if next := f.it.Key(); isIntentKey(next) {
 			span.hi = bytes.Clone(next[:split(next)])
 		}
 	}

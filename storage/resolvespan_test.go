@@ -106,3 +106,26 @@ func TestResolveSeveralSpans(t *testing.T) {
 		sn.Close()
 	}
 }
+
+// TestResolveLastSpan resolves the last keys of the data space, which derived data follow.
+func TestResolveLastSpan(t *testing.T) {
+	const rows = 64
+	s := openTest(t, vfs.NewMem())
+	defer closeTest(t, s)
+	if err := s.WriteDerived(batchOf(func(b *Batch) { b.Put([]byte("list"), []byte("x")) })); err != nil {
+		t.Fatal(err)
+	}
+	mustApply(t, s, 1, Prepare("load", 20, batchOf(func(b *Batch) {
+		for i := range rows {
+			b.Put(fmt.Appendf(nil, "k%02d", i), bytes.Repeat([]byte{7}, spanBytesMin/rows))
+		}
+	})))
+	mustApply(t, s, 2, Resolve("load", 30, nil))
+	sn := s.Snapshot(40, nil)
+	defer sn.Close()
+	derived := 0
+	err := s.EachDerived(nil, nil, func(_, _ []byte) error { derived++; return nil })
+	if got := len(collect(t, sn.Scan(nil, nil, false))); got != rows || derived != 1 || err != nil {
+		t.Errorf("%d of %d rows, %d derived pairs, %v", got, rows, derived, err)
+	}
+}

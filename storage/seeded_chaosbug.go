@@ -1,0 +1,8 @@
+//go:build chaosbug
+
+package storage
+
+import "os"
+
+// seeded tells whether HELIOS_BUG names this rule.
+func seeded(rule string) bool { return os.Getenv("HELIOS_BUG") == rule }
