@@ -109,7 +109,7 @@ var layers = map[string]layer{
 	"internal/shard/tablecodec": {5, []string{"internal/sql/maxsim", "internal/sql/inverted", "cluster", "placement", "sql/builtin", "sql/catalog", "sql/exec", "sql/plan", "storage", "types", "vecindex"}},
 
 	"internal/shard/commit":       {5, []string{"internal/shard/record", "internal/throttle", "hlc", "types", "wal"}},
-	"internal/shard/txntable":     {6, []string{"internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "hlc", "storage", "twophase", "txn", "types", "wal"}},
+	"internal/shard/txntable":     {6, []string{"internal/cluster/shardproto", "internal/cluster/staged", "internal/shard/commit", "internal/shard/record", "internal/shard/serial", "hlc", "storage", "twophase", "txn", "types", "wal"}},
 	"internal/shard/catalogcache": {6, []string{"internal/shard/tablecodec", "hlc", "sql/catalog", "storage", "types"}},
 	"internal/shard/sequence":     {6, []string{"internal/cluster/shardproto", "internal/shard/commit", "internal/shard/record", "hlc", "sql/catalog", "storage", "types", "wal"}},
 

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -25,7 +26,10 @@ type forwarder struct {
 	prompt *remote.Shards // waits only until the map is up to date: see atPrimary
 }
 
-var _ shard.Peers = (*forwarder)(nil)
+var (
+	_ shard.Peers     = (*forwarder)(nil)
+	_ txntable.Clocks = (*forwarder)(nil)
+)
 
 // firstDatabase is where nodes connect to when no client's database matters.
 var firstDatabase = catalog.Address(catalog.DatabaseOID)
@@ -121,6 +125,16 @@ func (f *forwarder) Resolve(ctx context.Context, id cluster.ShardID, gid twophas
 		return nil
 	}
 	return err
+}
+
+// PushClock implements txntable.Clocks.
+func (f *forwarder) PushClock(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (hlc.Timestamp, error) {
+	text, err := f.one(ctx, id, shardproto.Snapshot, strconv.FormatUint(uint64(least), 10))
+	if err != nil {
+		return 0, err
+	}
+	view, err := shardproto.ParseView(text)
+	return view.Clock, err
 }
 
 // one runs a statement on a shard's primary and gives its only value as text.

@@ -121,10 +121,14 @@ func (r *Router) newestVersion(ctx context.Context) (uint64, error) {
 	}
 	var text string
 	shards, from := r.source()
+	query, column := shardproto.CatalogVersion, 0
+	if from == remote.Primary { // a node that has yet to apply its log would deny tables that exist
+		query, column = shardproto.PrimaryCatalogVersion, 1
+	}
 	err = shards.Do(ctx, id, from, func(c *remote.Conn) error {
-		rows, err := askOn(ctx, c, remote.Statement{SQL: shardproto.CatalogVersion})
+		rows, err := askOn(ctx, c, remote.Statement{SQL: query})
 		if err == nil && len(rows) > 0 {
-			text = string(rows[len(rows)-1][0])
+			text = string(rows[len(rows)-1][column])
 		}
 		return err
 	})

@@ -3,6 +3,7 @@ package router
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -116,7 +117,7 @@ func (t *Tx) newDriver(ctx context.Context) (*driver, []twophase.Effect) {
 }
 
 func (t *Tx) driverOf(ctx context.Context, c coordinator, gid twophase.GID, participants []cluster.ShardID) *driver {
-	return &driver{t: t, r: t.r, ctx: ctx, coordinator: c, gid: gid, participants: participants, events: make(chan twophase.Event, len(t.order)+1)}
+	return &driver{t: t, r: t.r, ctx: ctx, coordinator: c, gid: gid, participants: participants, began: time.Now(), events: make(chan twophase.Event, len(t.order)+1)}
 }
 
 // coordinator is the step function of a two-phase or staged commit.
@@ -135,6 +136,7 @@ type driver struct {
 	gid          twophase.GID
 	participants []cluster.ShardID // that prepare
 	events       chan twophase.Event
+	began        time.Time // before the first request that can commit the transaction
 
 	answered bool
 	aborted  bool                  // certainly
@@ -322,12 +324,22 @@ func (d *driver) decide(id cluster.ShardID) twophase.Event {
 		}
 		return err
 	})
+	if err == nil && o.State == twophase.Aborted && mayBeForgotten(d.began, time.Now()) {
+		err = errors.New("the shard may have forgotten a commit")
+	}
 	if err != nil { // the participants ask it themselves: it must not forget
 		d.r.log.Warn("the outcome of a commit is not known", "gid", d.gid, "err", err)
 		d.r.finished.keep(d.gid)
 		return twophase.Event{Kind: twophase.NoOutcome, Shard: id, Err: unknownOutcome(err)}
 	}
 	return twophase.Event{Kind: twophase.OutcomeIs, Shard: id, Outcome: o}
+}
+
+// mayBeForgotten reports whether a shard may by now have forgotten a commit that was requested after
+// began (T13). It allows for clocks of different speed, and also reads the wall clock, since the
+// monotonic one stands still while the machine is suspended.
+func mayBeForgotten(began, now time.Time) bool {
+	return max(now.Sub(began), now.Round(0).Sub(began.Round(0))) > shardproto.CommitKept*9/10
 }
 
 // resolve tells a participant the outcome, again and again until it has heard: its intents

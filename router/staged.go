@@ -83,8 +83,8 @@ func (w *work) runStaged(ctx context.Context, gid twophase.GID, ids []cluster.Sh
 		x.orders = append(x.orders, order{Statement: prepareOrder(gid), bare: true})
 	}
 	s.together = false
-	_, errs := w.sendAll(ctx, ids, links)
 	d, _ := t.newStagedDriver(ctx, gid)
+	_, errs := w.sendAll(ctx, ids, links)
 	var effects []twophase.Effect
 	for i, l := range links {
 		effects = append(effects, d.coordinator.Step(l.preparedWith(errs[i]))...)

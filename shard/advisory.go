@@ -204,16 +204,16 @@ func (e *Engine) advisoryFunctions() []*builtin.Func {
 			}
 			return types.Text(string(b)), err
 		}),
-		function("unit_rows", text, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
-			return types.Text(e.UnitRows(ctx)), e.pipeline.Serving()
+		primaryQuery("unit_rows", text, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
+			return types.Text(e.UnitRows(ctx)), nil
 		}),
-		function("locks", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+		primaryQuery("locks", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			var b strings.Builder
 			name := e.lockNames()
 			for _, l := range e.lockList() {
 				b.WriteString(l.Text(name(txn.ID(l.Owner))))
 			}
-			return types.Text(b.String()), e.pipeline.Serving()
+			return types.Text(b.String()), nil
 		}),
 	}
 }

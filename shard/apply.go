@@ -147,7 +147,7 @@ func (s *Shard) applyInTurn(apply func() error) {
 	}
 	err := types.Guarded(apply)
 	if p, ok := errors.AsType[*types.Panic](err); ok {
-		err = fmt.Errorf("%w\n%s", p, p.Stack)
+		err = fmt.Errorf("internal error while applying the log: %w\n%s", p, p.Stack)
 	}
 	if s.applier.stuck = err != nil; s.applier.stuck && s.ctx.Err() == nil {
 		s.logger.Error("apply failed", "shard", s.opts.ID, "err", err)
@@ -424,7 +424,7 @@ func (s *Shard) keepCatalog() {
 func (s *Shard) prepareChange(p record.Txn, ts hlc.Timestamp) change {
 	b := p.Batch
 	return change{effect: storage.Prepare(p.GID, ts, b), vectors: func() error { s.vectors.Prepare(p.GID, b); return nil }, after: func() error {
-		s.txns.ApplyPrepareLocked(p.GID, ts)
+		s.txns.ApplyPrepareLocked(p.GID, ts, b)
 		return nil
 	}}
 }

@@ -371,7 +371,7 @@ func (e *Engine) checkFunctions() []*builtin.Func {
 
 // checkFunction makes a function that tells in JSON what it finds of the table that is its first argument.
 func checkFunction(name string, args []types.OID, find func(ctx context.Context, t *Tx, table types.OID, args []types.Value) (any, error)) *builtin.Func {
-	return function(name, types.TextOID, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+	return primaryQuery(name, types.TextOID, append([]types.OID{types.OIDOID}, args...), func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 		t := c.tx()
 		if t == nil {
 			return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)

@@ -22,12 +22,13 @@ func TestAbortOutlivesPause(t *testing.T) {
 		if o, err := s.Decide(t.Context(), gid.String()); err != nil || o.State != twophase.Aborted {
 			t.Fatalf("%v, %v", o, err)
 		}
-		time.Sleep(2*txntable.AbortKept + time.Millisecond) // between two looks of the keeper, who forgets it at the next
+		time.Sleep(2*txntable.AbortKept + time.Millisecond)
 		router.refused("SET LOCAL helios.commit = '"+gid.String()+"@0'; COMMIT", "40001")
 		other.expect("SELECT count(*) FROM t", "0")
-		if s.txns.Decisions() == 0 {
-			t.Error("the abort was forgotten too early")
+		if time.Sleep(5 * time.Second); s.txns.Decisions() == 0 {
+			t.Error("the abort was forgotten before its router knew of it")
 		}
+		s.Heard([]string{gid.String()})
 		time.Sleep(5 * time.Second)
 		if n := s.txns.Decisions(); n > 0 {
 			t.Errorf("%d aborts are kept for nobody", n)

@@ -75,15 +75,12 @@ func (e *Engine) digestFunctions() []*builtin.Func {
 		return types.Text(fmt.Sprintf("%s %d", d, term)), err
 	}
 	return []*builtin.Func{
-		function("settled", big, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("settled", big, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			units, err := ParseUnits(a[0].AsText())
 			if err != nil {
 				return types.Null, err
 			}
 			at, err := e.Settled(units)
-			if err == nil {
-				err = e.pipeline.Serving()
-			}
 			return types.Int(int64(at)), err
 		}),
 		function("digest", text, []types.OID{text, big, big}, digest),

@@ -23,6 +23,12 @@ func RouterFunction(name string, ret types.OID, args []types.OID, f func(ctx con
 }
 
 func function(name string, ret types.OID, args []types.OID, f func(ctx context.Context, c *conn, args []types.Value) (types.Value, error)) *builtin.Func {
+	return contextFunction(name, ret, args, func(ctx context.Context, l *lookup, args []types.Value) (types.Value, error) {
+		return f(ctx, l.c, args)
+	})
+}
+
+func contextFunction(name string, ret types.OID, args []types.OID, f func(ctx context.Context, l *lookup, args []types.Value) (types.Value, error)) *builtin.Func {
 	return &builtin.Func{
 		Name: "helios." + name, Args: args, Ret: ret, Strict: true, Volatility: 'v', Kind: 'f',
 		Eval: func(b *builtin.Context, args []types.Value) (types.Value, error) {
@@ -34,9 +40,21 @@ func function(name string, ret types.OID, args []types.OID, f func(ctx context.C
 			if ctx == nil {
 				ctx = l.e.ctx
 			}
-			return f(ctx, l.c, args)
+			return f(ctx, l, args)
 		},
 	}
+}
+
+// primaryQuery is function for an answer that only a serving primary may give, because the caller takes
+// what it lacks as absent. f must be safe to repeat.
+func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx context.Context, c *conn, args []types.Value) (types.Value, error)) *builtin.Func {
+	return contextFunction(name, ret, args, func(ctx context.Context, l *lookup, args []types.Value) (v types.Value, err error) {
+		err = l.e.pipeline.AsPrimary(func() (err error) {
+			v, err = f(ctx, l.c, args)
+			return err
+		})
+		return v, err
+	})
 }
 
 // ownFunctions are what routers and other shards call; every one is plain SQL, so that
@@ -52,21 +70,18 @@ func (e *Engine) statementFunctions() []*builtin.Func {
 		function("ctx", types.VoidOID, []types.OID{text}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.setContext(ctx, c, a[0].AsText())
 		}),
-		function("visible", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
-			if err := e.pipeline.Serving(); err != nil {
-				return types.Null, err
-			}
+		primaryQuery("visible", big, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			return types.Int(int64(e.Visible())), nil
 		}),
-		function("snapshot", text, []types.OID{big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("snapshot", text, []types.OID{big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			view, err := e.View(ctx, hlc.Timestamp(max(0, a[0].AsInt())))
 			return types.Text(view), err
 		}),
-		function("lock_waits", text, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("lock_waits", text, []types.OID{text}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.StillRunning(strings.Fields(a[0].AsText()))
-			return types.Text(e.LockWaits()), e.pipeline.Serving()
+			return types.Text(e.LockWaits()), nil
 		}),
-		function("wait_writers", types.VoidOID, []types.OID{types.OIDOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("wait_writers", types.VoidOID, []types.OID{types.OIDOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.WaitWriters(ctx, types.OID(a[0].AsInt()))
 		}),
 		function("read_definition", types.VoidOID, []types.OID{types.OIDOID}, func(_ context.Context, c *conn, a []types.Value) (types.Value, error) {
@@ -120,8 +135,8 @@ func (e *Engine) outcomeFunctions() []*builtin.Func {
 			o, err := e.SessionOutcome(ctx, uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))
 			return types.Text(o.String()), err
 		}),
-		function("session_rows", big, []types.OID{big, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
-			return types.Int(e.txns.SessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), e.pipeline.Serving()
+		primaryQuery("session_rows", big, []types.OID{big, big}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+			return types.Int(e.txns.SessionRows(uint64(a[0].AsInt()), hlc.Timestamp(max(0, a[1].AsInt())))), nil
 		}),
 		function("finish_prepared", text, []types.OID{text, types.BoolOID, types.OIDOID, types.OIDOID, text}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			participants, err := shardproto.ParseShards(a[4].AsText())
@@ -161,7 +176,7 @@ func (e *Engine) sequenceFunctions() []*builtin.Func {
 		function("sequence_return", types.VoidOID, []types.OID{oid, big, big, types.Int4OID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			return types.Text(""), e.ReturnSequence(ctx, types.OID(a[0].AsInt()), a[1].AsInt(), a[2].AsInt(), int(a[3].AsInt()))
 		}),
-		function("sequence_state", text, []types.OID{oid, types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("sequence_state", text, []types.OID{oid, types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			state, err := e.SequenceState(types.OID(a[0].AsInt()), int(a[1].AsInt()))
 			return types.Text(state), cmp.Or(err, checkCounter(e.Catalog(), types.OID(a[0].AsInt())))
 		}),

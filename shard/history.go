@@ -62,11 +62,15 @@ func (h localHistory) Recover(_ context.Context, err error) error {
 	return err
 }
 
-func (h localHistory) Pins(context.Context) (history.State, error) {
+func (h localHistory) Pins(context.Context) (state history.State, err error) {
 	if err := h.check(); err != nil {
-		return history.State{}, err
+		return state, err
 	}
-	return pinState(h.e.Shard)
+	err = h.e.pipeline.AsPrimary(func() (err error) {
+		state, err = pinState(h.e.Shard)
+		return err
+	})
+	return state, err
 }
 
 func (h localHistory) UpdatePin(ctx context.Context, name string, exclusive bool, edit history.Edit) error {
@@ -121,8 +125,8 @@ func (h localHistory) editPin(ctx context.Context, id txn.ID, name string, exclu
 func historyFunctions(e *Engine) []*builtin.Func {
 	text := types.TextOID
 	return []*builtin.Func{
-		function("pin_state", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) { return pinStateText(e) }),
-		function("lock_pin", text, []types.OID{text}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("pin_state", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) { return pinStateText(e) }),
+		primaryQuery("lock_pin", text, []types.OID{text}, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
 			if _, err := lockPin(ctx, c, a[0].AsText()); err != nil {
 				return types.Null, err
 			}
@@ -146,9 +150,6 @@ func historyFunctions(e *Engine) []*builtin.Func {
 
 func pinStateText(e *Engine) (types.Value, error) {
 	state, err := pinState(e.Shard)
-	if err == nil {
-		err = e.pipeline.Serving()
-	}
 	return types.Text(string(history.Encode(state))), err
 }
 

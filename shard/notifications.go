@@ -143,12 +143,12 @@ func notificationFunctions(e *Engine) []*builtin.Func {
 			e.clock.Observe(timestamp(a[1]))
 			return types.Text(""), t.Notify(ctx, batch)
 		}),
-		function("await_notifications", types.TextOID, []types.OID{big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("await_notifications", types.TextOID, []types.OID{big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.polled.Store(new(time.Now()))
 			state, err := log.await(ctx, timestamp(a[0]))
 			return types.Text(string(state)), err
 		}),
-		function("read_notifications", types.ByteaOID, []types.OID{big, big, big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("read_notifications", types.ByteaOID, []types.OID{big, big, big}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			e.polled.Store(new(time.Now()))
 			w, err := log.read(ctx, timestamp(a[0]), timestamp(a[1]))
 			if err == nil { // after the read: a shard that joins later commits above the window

@@ -48,8 +48,9 @@ type Ending struct {
 // FinishOwn decides a transaction that a client has prepared, and gives its gid and the
 // outcome. This shard's own part is ended before the answer.
 func (s *Shard) FinishOwn(ctx context.Context, e Ending) (twophase.GID, twophase.Outcome, error) {
-	gid, ok := s.txns.Named(e.Name)
-	if err := s.pipeline.Serving(); err != nil {
+	var gid twophase.GID
+	var ok bool
+	if err := s.pipeline.AsPrimary(func() error { gid, ok = s.txns.Named(e.Name); return nil }); err != nil {
 		return gid, twophase.Outcome{}, err
 	}
 	switch {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
-	"github.com/heliosdb/helios/internal/shard/txntable"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -33,7 +32,7 @@ func (s *Shard) relock(ctx context.Context) error {
 			o = &relocked{txn.ID(s.txids.Add(1)), map[catalog.StorageID]int{}, map[catalog.StorageID]struct{}{}}
 			owners[record.WholeGID(p.GID)] = o
 		}
-		s.txns.Relock(txntable.Preparation{GID: p.GID, At: p.Time}, o.id)
+		s.txns.Relock(p, o.id)
 		restoreGuard(s.locks.Guards(), o.id, p)
 		for _, k := range p.Keys {
 			if table, ok := tableOfRow(k); ok {

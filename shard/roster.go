@@ -115,17 +115,17 @@ func duties(e *Engine) (version uint64, locks, prepared int) {
 // rosterFunctions tell the reshard driver when the set of shards may change.
 func rosterFunctions(e *Engine) []*builtin.Func {
 	return []*builtin.Func{
-		function("duties", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+		primaryQuery("duties", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			version, locks, prepared := duties(e)
-			return types.Text(fmt.Sprint(version, locks, prepared)), e.pipeline.Serving()
+			return types.Text(fmt.Sprint(version, locks, prepared)), nil
 		}),
-		function("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("involving", types.Int4OID, []types.OID{types.Int4OID}, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			id := cluster.ShardID(a[0].AsInt())
 			n := e.txns.Involving(id)
 			if id == e.opts.ID && (notificationLog{e}).followed() {
 				n++
 			}
-			return types.Int(int64(n)), e.pipeline.Serving()
+			return types.Int(int64(n)), nil
 		}),
 	}
 }

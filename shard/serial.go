@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/placement"
@@ -163,10 +162,7 @@ func (t *Tx) noCommittedIntents(ctx context.Context, at hlc.Timestamp, reads ser
 	if len(reads) == 0 {
 		return nil
 	}
-	for _, p := range t.e.txns.InDoubt() {
-		if record.WholeGID(p.GID) != p.GID {
-			continue
-		}
+	for _, p := range t.e.txns.MayWrite(reads) {
 		prepared, _, err := t.e.store().PreparedAs(p.GID)
 		if err != nil {
 			return sqlError(err)

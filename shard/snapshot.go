@@ -3,7 +3,6 @@ package shard
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -33,7 +32,7 @@ type reading struct {
 	// began, decided is the greatest commit timestamp above the snapshot: the client may have
 	// been answered before the statement began, so the statement must begin again above it.
 	chosen  bool
-	waiting []txntable.Preparation
+	waiting txntable.InDoubt
 	ctx     context.Context // of asking for outcomes
 
 	parked parkedWalks
@@ -48,7 +47,7 @@ type reading struct {
 // start is what a statement keeps of its first snapshot when it begins again.
 type start struct {
 	floor   hlc.Timestamp
-	waiting []txntable.Preparation // prepared when it began
+	waiting txntable.InDoubt // prepared when it began
 	known   bool
 	reads   readSet
 }
@@ -118,7 +117,7 @@ func (r *reading) outcome(ctx context.Context, p txntable.Preparation) (o twopha
 		}
 		r.mu.outcomes[asked] = o
 	}
-	if o.State == twophase.Committed && o.Time > r.at && (txntable.DecidedBy(p.GID, r.silent...) || r.chosen && slices.Contains(r.waiting, p)) {
+	if o.State == twophase.Committed && o.Time > r.at && (txntable.DecidedBy(p.GID, r.silent...) || r.chosen && r.waiting.Contains(p)) {
 		r.mu.decided = max(r.mu.decided, o.Time)
 	}
 	return o, nil
@@ -221,7 +220,7 @@ func (r *reading) check() error {
 		if len(r.silent) > 0 {
 			r.mu.decided = max(r.mu.decided, r.s.txns.CommittedAcross(r.at, n, r.silent))
 		}
-		for _, p := range r.waiting {
+		for p := range r.waiting.All() {
 			if o, ok := r.s.txns.Resolved(p); ok && o.State == twophase.Committed && o.Time > r.at {
 				r.mu.decided = max(r.mu.decided, o.Time)
 			}

@@ -89,28 +89,22 @@ func (s *Shard) UnitBytes() (string, error) {
 func (e *Engine) standingFunctions() []*builtin.Func {
 	standing := func(units []placement.Unit, slots int64) (types.Value, error) {
 		x, err := e.Standing(units, int(slots))
-		if err == nil {
-			err = e.pipeline.Serving()
-		}
 		return types.Text(x.String()), err
 	}
 	args := []types.OID{types.TextOID, types.Int4OID}
 	return []*builtin.Func{
-		function("unit_bytes", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+		primaryQuery("unit_bytes", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			text, err := e.UnitBytes()
-			if err == nil {
-				err = e.pipeline.Serving()
-			}
 			return types.Text(text), err
 		}),
-		function("standing", types.TextOID, args, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("standing", types.TextOID, args, func(_ context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			units, err := ParseUnits(a[0].AsText())
 			if err != nil {
 				return types.Null, err
 			}
 			return standing(units, a[1].AsInt())
 		}),
-		function("drain", types.TextOID, args, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
+		primaryQuery("drain", types.TextOID, args, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			units, err := ParseUnits(a[0].AsText())
 			if err == nil {
 				err = e.awaitDrained(ctx, units)

@@ -33,7 +33,7 @@ func transitionFunctions(e *Engine) []*builtin.Func {
 		})
 	}
 	return []*builtin.Func{
-		function("reslot", types.Int4OID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
+		primaryQuery("reslot", types.Int4OID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
 			return types.Int(int64(e.opts.Slots)), reslot(ctx, e, c.info)
 		}),
 		inTx("defer_reslot", types.VoidOID, nil, deferReslot),

@@ -171,20 +171,20 @@ func rangeSize(ctx context.Context, store *storage.Store, lo, hi []byte, flush f
 // usageFunctions report sizes and load to the reshard driver.
 func usageFunctions(e *Engine) []*builtin.Func {
 	return []*builtin.Func{
-		function("unit_sizes", types.TextOID, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
+		primaryQuery("unit_sizes", types.TextOID, nil, func(ctx context.Context, _ *conn, _ []types.Value) (types.Value, error) {
 			text, err := unitSizes(ctx, e.Shard)
 			if err != nil {
 				return types.Null, sqlError(err)
 			}
-			return types.Text(text), e.pipeline.Serving()
+			return types.Text(text), nil
 		}),
 		// A line for each key: space, unit, accesses per minute, table, and the key as a Go string literal.
-		function("accesses", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
+		primaryQuery("accesses", types.TextOID, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			var b strings.Builder
 			for a, n := range e.counters.accesses.perMinute(time.Now()) {
 				fmt.Fprintf(&b, "%d %d %d %d %q\n", a.unit.Space, a.unit.N, n, a.table, a.key)
 			}
-			return types.Text(b.String()), e.pipeline.Serving()
+			return types.Text(b.String()), nil
 		}),
 	}
 }

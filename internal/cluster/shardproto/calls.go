@@ -3,6 +3,7 @@ package shardproto
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/types"
@@ -32,6 +33,10 @@ const (
 	SessionRows    = "SELECT helios.session_rows($1, $2)"
 )
 
+// CommitKept is the least time for which a shard keeps a commit that its router has not reported by
+// Forget. To a later Abandon the shard may answer "aborted" for a transaction that has committed.
+const CommitKept = 10 * time.Minute
+
 // Locks.
 const (
 	LockWaits      = "SELECT helios.lock_waits($1)"
@@ -44,14 +49,16 @@ const (
 
 // The catalog and definitions.
 const (
-	CatalogVersion  = "SELECT helios.catalog_version()"
-	CatalogChanges  = "SELECT helios.catalog_changes($1)"
-	LockCatalog     = "SELECT helios.lock_catalog()"
-	LockDefinition  = "SELECT helios.lock_definition($1)"
-	SealDefinitions = "SELECT helios.seal_definitions($1)"
-	FillIndex       = "SELECT helios.fill_index($1, $2)"
-	SampleTable     = "SELECT helios.sample_table($1, $2)"
-	SetStatistics   = "SELECT helios.set_statistics($1)"
+	CatalogVersion = "SELECT helios.catalog_version()"
+	// PrimaryCatalogVersion is CatalogVersion, in its second column, that only a serving primary answers.
+	PrimaryCatalogVersion = "SELECT helios.visible(), helios.catalog_version()"
+	CatalogChanges        = "SELECT helios.catalog_changes($1)"
+	LockCatalog           = "SELECT helios.lock_catalog()"
+	LockDefinition        = "SELECT helios.lock_definition($1)"
+	SealDefinitions       = "SELECT helios.seal_definitions($1)"
+	FillIndex             = "SELECT helios.fill_index($1, $2)"
+	SampleTable           = "SELECT helios.sample_table($1, $2)"
+	SetStatistics         = "SELECT helios.set_statistics($1)"
 )
 
 // Sequences. The first parameter is the sequence and the second the number of slots in every call.

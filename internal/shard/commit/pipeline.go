@@ -10,6 +10,7 @@ package commit
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
@@ -186,7 +187,11 @@ func (p *Pipeline) Fail(err error) {
 // errFailed ends a session that was waiting when the log or the store failed. The session may have
 // logged a change before, so its router asks the next primary for the outcome.
 func errFailed(cause error) error {
-	e := types.Errorf("57P02", "terminating connection: the node is shutting down because its disk has failed")
+	reason := "its disk has failed"
+	if _, bug := errors.AsType[*types.Panic](cause); bug {
+		reason = "of an internal error"
+	}
+	e := types.Errorf("57P02", "terminating connection: the node is shutting down because %s", reason)
 	e.Cause = cause
 	return e
 }

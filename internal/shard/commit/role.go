@@ -89,3 +89,19 @@ func (p *Pipeline) Serving() error {
 	}
 	return nil
 }
+
+// AsPrimary runs read, and returns NotPrimary unless this node was the serving primary from before
+// it began until after it ended. Every answer that another process takes as proof of absence is read
+// this way: a node that has yet to apply its log, or that has a successor, lacks records that exist.
+// read must be safe to repeat, because NotPrimary tells the caller that nothing took effect.
+func (p *Pipeline) AsPrimary(read func() error) error {
+	term, leading := p.Leading()
+	if !leading {
+		return NotPrimary()
+	}
+	err := read()
+	if p.Serving() != nil || p.Term() != term {
+		return NotPrimary()
+	}
+	return err
+}

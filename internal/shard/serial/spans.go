@@ -4,6 +4,7 @@
 package serial
 
 import (
+	"iter"
 	"slices"
 	"sort"
 	"strings"
@@ -112,4 +113,18 @@ func (set Spans) bytes() (n int) {
 		n += s.bytes()
 	}
 	return n
+}
+
+// Bounds returns the span from the least to the greatest of the keys in each table or index, by its prefix.
+func Bounds(keys iter.Seq[[]byte]) map[string]Span {
+	bounds := map[string]Span{}
+	for key := range keys {
+		one := Span{Lo: string(key)}
+		b, seen := bounds[one.group()]
+		if !seen {
+			b = one
+		}
+		bounds[one.group()] = Span{min(b.Lo, one.Lo), max(b.End(), one.End())}
+	}
+	return bounds
 }

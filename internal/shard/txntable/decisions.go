@@ -20,6 +20,7 @@ import (
 type decision struct {
 	outcome      twophase.Outcome
 	participants []twophase.ShardID // not known to have received it
+	confirmed    bool               // its router has reported that it knows the outcome
 	since        time.Time
 }
 
@@ -117,7 +118,7 @@ func (t *Table) logDecision(ctx context.Context, d record.Decision, check func()
 func (t *Table) DecideNamed(ctx context.Context, gid twophase.GID, state twophase.State, participants []twophase.ShardID) (twophase.Outcome, error) {
 	d := record.Decision{GID: gid.String(), State: state, Participants: participants}
 	o, err := t.logDecision(ctx, d, func() error {
-		if t.prepared[d.GID] == nil {
+		if t.prepared.all[d.GID] == nil {
 			return errDecided
 		}
 		return nil
@@ -176,7 +177,7 @@ func (t *Table) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twop
 			o = vote
 			return true, nil
 		}
-		if _, deciding := t.deciding[gid]; deciding || t.prepared[gid] != nil && isStaged(gid) && !seeded("T29 a vote waits for a PREPARE in flight") {
+		if _, deciding := t.deciding[gid]; deciding || t.prepared.all[gid] != nil && isStaged(gid) && !seeded("T29 a vote waits for a PREPARE in flight") {
 			return false, nil
 		}
 		within = seeded("T8 undecided is a promise") || t.o.Clock.Observe(at)
@@ -212,9 +213,9 @@ func (t *Table) abortUndecided(ctx context.Context, gid string, byRouter bool) (
 	mayAbort := func() error {
 		_, inParts := t.inParts[gid]
 		switch {
-		case t.prepared[gid] != nil && g.Own(): // only its client ends it
+		case t.prepared.all[gid] != nil && g.Own(): // only its client ends it
 			return ErrUndecided
-		case t.prepared[gid] != nil && g.Staged(): // it has voted meanwhile
+		case t.prepared.all[gid] != nil && g.Staged(): // it has voted meanwhile
 			return errDecided
 		case !byRouter && (inParts || t.runningLocked(g)):
 			return ErrUndecided
@@ -223,12 +224,18 @@ func (t *Table) abortUndecided(ctx context.Context, gid string, byRouter bool) (
 		}
 		return nil
 	}
+	// A silent router may only be paused, for any length of time, and this record is all that refuses its
+	// commit. The shard lists itself as a participant, which keeps the record until the router confirms it.
+	abort := record.Decision{GID: gid, State: twophase.Aborted}
+	if !byRouter && hasRouter(gid) && !seeded("T13 an abort waits for its router") {
+		abort.Participants = []twophase.ShardID{t.o.ID}
+	}
 	for {
 		o, err := t.Outcome(ctx, gid, 0)
 		if err != nil || o.State != twophase.Undecided {
 			return o, err
 		}
-		aborted, err := t.logDecision(ctx, record.Decision{GID: gid, State: twophase.Aborted}, mayAbort)
+		aborted, err := t.logDecision(ctx, abort, mayAbort)
 		switch {
 		case errors.Is(err, ErrUndecided):
 			return o, nil
@@ -236,43 +243,4 @@ func (t *Table) abortUndecided(ctx context.Context, gid string, byRouter bool) (
 			return aborted, err
 		}
 	}
-}
-
-// Lookup returns the outcome of a transaction whose intent a reader at timestamp at has met, from
-// whichever shard knows it. An undecided transaction commits above at.
-func (t *Table) Lookup(ctx context.Context, p Preparation, at hlc.Timestamp) (twophase.Outcome, error) {
-	if o, ok := t.Resolved(p); ok {
-		return o, nil
-	}
-	name := record.WholeGID(p.GID)
-	gid, err := twophase.ParseGID(name)
-	switch {
-	case err != nil || gid.Owner == t.o.ID && !gid.Staged():
-		return t.localOutcome(ctx, name, at)
-	case t.o.Peers == nil:
-		return twophase.Outcome{}, errNoPeers(gid, name)
-	case gid.Staged():
-		return t.stagedOutcome(ctx, gid, at)
-	}
-	return t.o.Peers.Outcome(ctx, gid, at)
-}
-
-func errNoPeers(gid twophase.GID, name string) error {
-	return types.Errorf("57P03", "cannot ask shard %d about transaction %s", gid.Owner, name)
-}
-
-// localOutcome is Outcome on a node of either role. A standby has applied every decision at or below
-// the snapshots that it serves, so one that it lacks is above at.
-func (t *Table) localOutcome(ctx context.Context, gid string, at hlc.Timestamp) (o twophase.Outcome, err error) {
-	if _, leading := t.o.Pipeline.Leading(); leading {
-		return t.Outcome(ctx, gid, at)
-	}
-	err = t.o.Pipeline.Wait(ctx, func() (bool, error) {
-		d, ok := t.decided[gid]
-		if o = d.outcome; !ok {
-			o.State = twophase.Undecided
-		}
-		return t.applying != gid, nil
-	})
-	return o, err
 }

@@ -3,6 +3,7 @@ package txntable
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/shard/serial"
+	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -22,8 +25,18 @@ type preparedTx struct {
 	locks     txn.ID        // shared by all parts; 0 on a standby
 	since     time.Time     // from when it counts as abandoned
 	resolving bool
-	deciders  []twophase.ShardID // once it is applied
+	// written bounds its keys in each table and index. Only a client's whole transaction has it.
+	written map[string]serial.Span
+
+	// Derived from the GID by preparedSet.put.
+	deciders   []twophase.ShardID
+	ofClient   bool    // it comes from a client's PREPARE TRANSACTION
+	clientName *string // nil unless this shard also coordinates it
 }
+
+// NamedMax bounds the transactions that clients keep prepared, as max_prepared_transactions does in
+// PostgreSQL. Their coordinator shard enforces it for the cluster.
+const NamedMax = 10_000
 
 func (p *preparedTx) applied() bool { return p.time != 0 }
 
@@ -59,6 +72,10 @@ func (t *Table) Prepare(ctx context.Context, p record.Prepared, check func(named
 			if _, used := t.namedLocked(client.Name); used {
 				return nil, ErrInUse(client.Name)
 			}
+			if t.CountNamedLocked() >= NamedMax {
+				return nil, types.Errorf("53200", "maximum number of prepared transactions reached").
+					WithHint("Commit or roll back some of the %d transactions in pg_prepared_xacts.", NamedMax)
+			}
 		}
 		if t.abortedLocked(record.WholeGID(p.GID)) {
 			return nil, errAbandoned()
@@ -66,26 +83,47 @@ func (t *Table) Prepare(ctx context.Context, p record.Prepared, check func(named
 		if err := check(named); err != nil {
 			return nil, err
 		}
-		t.prepared[p.GID] = &preparedTx{locks: txn.ID(p.TxID), since: time.Now()}
+		t.prepared.put(p.GID, &preparedTx{locks: txn.ID(p.TxID), since: time.Now()})
 		return payload, nil
 	}, func() {})
 }
 
-// ApplyPrepareLocked takes an applied PREPARE record.
-func (t *Table) ApplyPrepareLocked(gid string, ts hlc.Timestamp) {
-	p := t.prepared[gid]
+// ApplyPrepareLocked takes an applied PREPARE record with its batch.
+func (t *Table) ApplyPrepareLocked(gid string, ts hlc.Timestamp, b *storage.Batch) {
+	p := t.prepared.remove(gid)
 	if p == nil {
 		p = &preparedTx{}
 	}
 	p.time, p.since = ts, time.Now()
-	t.setPreparedLocked(gid, p)
+	p.written = boundsOf(gid, func(yield func([]byte) bool) {
+		for op := range b.Ops() {
+			if op.Kind != storage.OpLock && !yield(op.Key) {
+				return
+			}
+		}
+	})
+	t.prepared.put(gid, p)
+}
+
+// boundsOf returns preparedTx.written.
+func boundsOf(gid string, keys iter.Seq[[]byte]) map[string]serial.Span {
+	if g, err := twophase.ParseGID(gid); err != nil || !g.Own() || record.WholeGID(gid) != gid {
+		return nil
+	}
+	return serial.Bounds(keys)
 }
 
 // Relock records under which ID a new primary takes the locks of a prepared transaction again.
-func (t *Table) Relock(p Preparation, locks txn.ID) {
+func (t *Table) Relock(p storage.Prepared, locks txn.ID) {
+	stored := storedTx(p)
+	stored.locks = locks
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
-	t.setPreparedLocked(p.GID, &preparedTx{time: p.At, locks: locks, since: time.Now()})
+	t.prepared.put(p.GID, stored)
+}
+
+func storedTx(p storage.Prepared) *preparedTx {
+	return &preparedTx{time: p.Time, since: time.Now(), written: boundsOf(p.GID, slices.Values(p.Keys))}
 }
 
 // Claim reserves a GID for a transaction that is logged in parts. Until done is called, nobody else
@@ -106,13 +144,8 @@ func (t *Table) Claim(gid string) (done func(), err error) {
 
 // UnusedLocked returns ErrInUse if a GID is claimed, or prepared as a whole or in parts.
 func (t *Table) UnusedLocked(gid string) error {
-	if _, claimed := t.inParts[gid]; claimed {
+	if _, claimed := t.inParts[gid]; claimed || t.prepared.has(gid) {
 		return ErrInUse(gid)
-	}
-	for name := range t.prepared {
-		if record.WholeGID(name) == gid {
-			return ErrInUse(gid)
-		}
 	}
 	return nil
 }
@@ -126,17 +159,18 @@ func (t *Table) Named(name string) (twophase.GID, bool) {
 }
 
 func (t *Table) namedLocked(name string) (twophase.GID, bool) {
-	for text := range t.prepared {
-		gid, err := twophase.ParseGID(text)
-		if _, over := t.decided[text]; err == nil && gid.Own() && gid.Name == name && gid.Owner == t.o.ID && !over {
-			return gid, true
+	for _, text := range t.prepared.byName[name] {
+		if _, over := t.decided[text]; !over {
+			gid, err := twophase.ParseGID(text)
+			return gid, err == nil
 		}
 	}
 	return twophase.GID{}, false
 }
 
 // Resolve commits or rolls back a prepared transaction with all its parts. It returns ErrNotPrepared
-// if there is none.
+// if there is none, which the caller takes for an earlier resolution. So only a serving primary says
+// that (T13).
 func (t *Table) Resolve(ctx context.Context, gid string, o twophase.Outcome) error {
 	return t.resolve(ctx, gid, o, false)
 }
@@ -153,9 +187,19 @@ func (t *Table) resolve(ctx context.Context, gid string, o twophase.Outcome, ear
 		return types.Errorf("55000", "transaction %q is not decided yet", gid).
 			WithHint("Its router is still committing it. Retry, or run SELECT helios.resolve('%s') on the coordinator shard.", gid)
 	}
-	parts, whole := t.partsOf(gid)
-	if len(parts) == 0 && !whole {
+	var parts []string
+	var whole bool
+	find := func() error {
+		if parts, whole = t.partsOf(gid); len(parts) == 0 && !whole {
+			return ErrNotPrepared(gid)
+		}
+		return nil
+	}
+	if seeded("T13 only a serving primary says not prepared") && find() != nil {
 		return ErrNotPrepared(gid)
+	}
+	if err := t.o.Pipeline.AsPrimary(find); err != nil {
+		return err
 	}
 	for _, name := range parts { // one at a time, so that other commits pass between them
 		if err := t.resolvePart(ctx, name, o, false); err != nil {
@@ -173,13 +217,13 @@ func (t *Table) resolve(ctx context.Context, gid string, o twophase.Outcome, ear
 func (t *Table) partsOf(gid string) (parts []string, whole bool) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
-	for name := range t.prepared {
-		if name != gid && record.WholeGID(name) == gid {
+	for _, name := range t.prepared.byWhole[gid] {
+		if name != gid {
 			parts = append(parts, name)
 		}
 	}
 	slices.Sort(parts)
-	return parts, t.prepared[gid] != nil
+	return parts, t.prepared.all[gid] != nil
 }
 
 // resolvePart resolves what one PREPARE record holds, unless another caller does so. It first waits for
@@ -189,11 +233,11 @@ func (t *Table) resolvePart(ctx context.Context, gid string, o twophase.Outcome,
 	var prepared Preparation
 	var locks txn.ID
 	err := t.o.Pipeline.Wait(ctx, func() (bool, error) {
-		switch p = t.prepared[gid]; {
-		case p == nil:
-			return true, nil
+		switch p = t.prepared.all[gid]; {
 		case !t.o.Pipeline.LeadingLocked():
 			return false, commit.NotPrimary()
+		case p == nil:
+			return true, nil
 		case p.resolving || !p.applied():
 			return false, nil
 		}
@@ -230,25 +274,16 @@ func (t *Table) ApplyResolutionLocked(gid string, commit hlc.Timestamp) {
 	if d, ok := t.stagedDecision(gid, commit); ok {
 		t.decided[gid] = d
 	}
-	p := t.prepared[gid]
-	delete(t.prepared, gid)
-	t.inDoubt = nil
-	if p == nil || p.locks == 0 {
-		return
+	if p := t.prepared.remove(gid); p != nil && p.locks != 0 && len(t.prepared.byLocks[p.locks]) == 0 {
+		t.o.Locks.Release(p.locks)
 	}
-	for _, other := range t.prepared {
-		if other.locks == p.locks {
-			return
-		}
-	}
-	t.o.Locks.Release(p.locks)
 }
 
 // WaitResolved returns when the store holds no intent of p any more. The applier notes an outcome
 // before it writes the versions and removes p afterwards, so only the removal proves that.
 func (t *Table) WaitResolved(ctx context.Context, p Preparation) error {
 	return t.o.Pipeline.Wait(ctx, func() (bool, error) {
-		now := t.prepared[p.GID]
+		now := t.prepared.all[p.GID]
 		return now == nil || now.time != p.At, nil
 	})
 }
@@ -271,7 +306,7 @@ func (t *Table) AwaitPart(ctx context.Context, p Preparation, o twophase.Outcome
 func (t *Table) list(keep func(gid string, p *preparedTx) bool) (out []Preparation) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
-	for gid, p := range t.prepared {
+	for gid, p := range t.prepared.all {
 		if p.applied() && keep(gid, p) {
 			out = append(out, Preparation{gid, p.time})
 		}
@@ -296,14 +331,23 @@ func (t *Table) PreparedUpTo(ts hlc.Timestamp) []Preparation {
 }
 
 // Holding lists the preparations that own their locks under one of these IDs.
-func (t *Table) Holding(ids []txn.ID) []Preparation {
-	return t.list(func(_ string, p *preparedTx) bool { return slices.Contains(ids, p.locks) })
+func (t *Table) Holding(ids []txn.ID) (out []Preparation) {
+	t.o.Mu.Lock()
+	defer t.o.Mu.Unlock()
+	for _, id := range ids {
+		for _, name := range t.prepared.byLocks[id] {
+			if p := t.prepared.all[name]; p.applied() {
+				out = append(out, Preparation{name, p.time})
+			}
+		}
+	}
+	return out
 }
 
 // OldestLocked returns the oldest prepare timestamp, or hlc.Max. The garbage horizon stays at or below it.
 func (t *Table) OldestLocked() hlc.Timestamp {
 	oldest := hlc.Max
-	for _, p := range t.prepared {
+	for _, p := range t.prepared.all {
 		if p.applied() {
 			oldest = min(oldest, p.time)
 		}
@@ -314,22 +358,18 @@ func (t *Table) OldestLocked() hlc.Timestamp {
 // NameLockOwnersLocked adds the routers' prepared transactions to the names for deadlock detection.
 // A transaction that was prepared together with its statement may still wait on another shard.
 func (t *Table) NameLockOwnersLocked(names map[txn.ID]string) {
-	for text, p := range t.prepared {
-		if gid, err := twophase.ParseGID(text); err == nil && !gid.Own() {
+	for text, p := range t.prepared.all {
+		if p.ofClient {
+			continue
+		}
+		if gid, err := twophase.ParseGID(text); err == nil {
 			names[p.locks] = gid.Transaction()
 		}
 	}
 }
 
 // CountNamedLocked counts the transactions that clients have prepared and this shard coordinates.
-func (t *Table) CountNamedLocked() (n int) {
-	for name := range t.prepared {
-		if gid, err := twophase.ParseGID(name); err == nil && gid.Own() && gid.Owner == t.o.ID {
-			n++
-		}
-	}
-	return n
-}
+func (t *Table) CountNamedLocked() int { return len(t.prepared.byName) }
 
 // Involving counts what must end here before a shard can be removed: the prepared transactions that
 // it coordinates or, on that shard itself, everything that is prepared or being decided.
@@ -337,9 +377,9 @@ func (t *Table) Involving(leaving twophase.ShardID) (n int) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
 	if leaving == t.o.ID {
-		return len(t.prepared) + len(t.deciding) + len(t.inParts)
+		return len(t.prepared.all) + len(t.deciding) + len(t.inParts)
 	}
-	for gid := range t.prepared {
+	for gid := range t.prepared.all {
 		if DecidedBy(gid, leaving) {
 			n++
 		}

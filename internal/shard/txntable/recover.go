@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -18,7 +19,8 @@ import (
 const (
 	// AbandonedAfter is how long a router may be silent before the shards finish its transactions.
 	AbandonedAfter = 5 * time.Second
-	// AbortKept is the least time for which an abort refuses a router that was only paused.
+	// AbortKept is the least time for which an abort refuses a request that is still on its way, although
+	// its router knows of the abort.
 	AbortKept = 10 * time.Minute
 
 	perLock         = 1024 // decisions that are examined before commits get the mutex again
@@ -47,13 +49,14 @@ func (t *Table) runningLocked(g twophase.GID) bool {
 	return ok && time.Since(at) <= AbandonedAfter
 }
 
-// Delivered notes that all participants have received these decisions.
+// Delivered notes that the routers of these transactions know their outcomes, and have sent them to
+// all participants.
 func (t *Table) Delivered(gids []string) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
 	for _, gid := range gids {
 		if d, ok := t.decided[gid]; ok {
-			d.participants = nil
+			d.participants, d.confirmed = nil, true
 			t.decided[gid] = d
 		}
 	}
@@ -64,7 +67,8 @@ func (t *Table) Delivered(gids []string) {
 // has not, and forgets the decisions that nobody can ask for any more (T13).
 func (t *Table) Recover(ctx context.Context) {
 	todo := calls{}
-	for gid, coordinator := range t.abandoned() {
+	routers, clients := t.abandoned()
+	for gid, coordinator := range routers {
 		todo.add(coordinator, func(ctx context.Context) { t.ask(ctx, gid) })
 	}
 	undelivered, forget := t.review()
@@ -72,6 +76,9 @@ func (t *Table) Recover(ctx context.Context) {
 		for _, participant := range d.participants {
 			todo.add(participant, func(ctx context.Context) { t.deliver(ctx, participant, gid, d.outcome) })
 		}
+	}
+	for gid, coordinator := range clients { // last, since there may be more than one round can ask about
+		todo.add(coordinator, func(ctx context.Context) { t.ask(ctx, gid) })
 	}
 	todo.run(ctx)
 	ctx, cancel := context.WithTimeout(ctx, callsLimit)
@@ -81,26 +88,29 @@ func (t *Table) Recover(ctx context.Context) {
 	}
 }
 
-// abandoned returns the prepared transactions to ask about, with their coordinators.
-func (t *Table) abandoned() map[string]twophase.ShardID {
+// abandoned returns the prepared transactions of routers and of clients to ask about, with their coordinators.
+func (t *Table) abandoned() (routers, clients map[string]twophase.ShardID) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
-	out, now := map[string]twophase.ShardID{}, time.Now()
-	for name, p := range t.prepared {
+	routers, clients = map[string]twophase.ShardID{}, map[string]twophase.ShardID{}
+	now := time.Now()
+	for name, p := range t.prepared.all {
 		whole := record.WholeGID(name)
 		if _, working := t.inParts[whole]; working || p.resolving {
 			continue
 		}
-		gid, err := twophase.ParseGID(whole)
-		if err != nil || gid.Owner != t.o.ID && t.o.Peers == nil {
+		if len(p.deciders) == 0 || p.deciders[0] != t.o.ID && t.o.Peers == nil {
 			continue // there is nobody to ask
 		}
 		// A local transaction that is not in inParts has lost its session with the last primary.
-		if _, over := t.decided[whole]; over || now.Sub(p.since) >= AbandonedAfter || IsLocal(whole) {
-			out[whole] = gid.Owner
+		switch _, over := t.decided[whole]; {
+		case over || IsLocal(whole) || now.Sub(p.since) >= AbandonedAfter && !p.ofClient:
+			routers[whole] = p.deciders[0]
+		case now.Sub(p.since) >= AbandonedAfter && p.clientName == nil: // else only its client ends it
+			clients[whole] = p.deciders[0]
 		}
 	}
-	return out
+	return routers, clients
 }
 
 // review returns the commits that some participants still lack, and the decisions to forget. The table
@@ -110,18 +120,21 @@ func (t *Table) review() (undelivered map[string]decision, forget []string) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
 	undelivered = map[string]decision{}
-	now, forgettable, prepared := time.Now(), t.o.ForgettableLocked(), t.preparedGIDsLocked()
+	now, forgettable := time.Now(), t.o.ForgettableLocked()
 	examined := 0
 	for name, d := range t.decided {
 		switch age := now.Sub(d.since); {
-		case age < AbandonedAfter || prepared[name]:
+		case age < AbandonedAfter || t.prepared.has(name):
 		case d.outcome.State == twophase.Aborted:
-			if gid, _ := twophase.ParseGID(name); age > AbortKept && !t.o.OpenLocked(gid.Transaction()) {
+			if len(d.participants) > 0 || age <= AbortKept { // see abortUndecided
+				break
+			}
+			if gid, _ := twophase.ParseGID(name); !t.o.OpenLocked(gid.Transaction()) {
 				forget = append(forget, name)
 			}
 		case len(d.participants) > 0:
 			undelivered[name] = d
-		case d.outcome.Time <= forgettable:
+		case d.outcome.Time <= forgettable && (d.confirmed || age > shardproto.CommitKept || !hasRouter(name)):
 			forget = append(forget, name)
 		}
 		if examined++; examined%perLock == 0 {
@@ -132,15 +145,6 @@ func (t *Table) review() (undelivered map[string]decision, forget []string) {
 		}
 	}
 	return undelivered, forget
-}
-
-// preparedGIDsLocked returns the set of transactions that are prepared here, wholly or in parts.
-func (t *Table) preparedGIDsLocked() map[string]bool {
-	gids := make(map[string]bool, len(t.prepared))
-	for name := range t.prepared {
-		gids[record.WholeGID(name)] = true
-	}
-	return gids
 }
 
 // Forget drops decisions, except those of transactions that are still prepared here.
@@ -156,9 +160,8 @@ func (t *Table) Forget(ctx context.Context, gids []string) error {
 func (t *Table) logForget(ctx context.Context, gids []string) error {
 	var b storage.Batch
 	t.o.Mu.Lock()
-	prepared := t.preparedGIDsLocked()
 	for _, gid := range gids {
-		if _, ok := t.decided[gid]; ok && !prepared[gid] {
+		if _, ok := t.decided[gid]; ok && !t.prepared.has(gid) {
 			b.DeleteMeta(decisionKey(gid))
 		}
 	}
@@ -211,10 +214,8 @@ func (t *Table) ask(ctx context.Context, gid string) {
 	}
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
-	for name, p := range t.prepared {
-		if record.WholeGID(name) == gid {
-			p.since = time.Now()
-		}
+	for _, name := range t.prepared.byWhole[gid] {
+		t.prepared.all[name].since = time.Now()
 	}
 }
 

@@ -61,7 +61,7 @@ func (t *Table) BeginResolution(gid string, ts hlc.Timestamp) {
 	t.o.Mu.Lock()
 	defer t.o.Mu.Unlock()
 	key := Preparation{GID: gid}
-	if p := t.prepared[gid]; p != nil {
+	if p := t.prepared.all[gid]; p != nil {
 		key.At = p.time
 	}
 	t.resolutions.note(key, o, time.Now(), t.o.OldestSnapshotLocked())

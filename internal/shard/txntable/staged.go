@@ -26,7 +26,7 @@ func (t *Table) voteLocked(gid string) (twophase.Outcome, bool) {
 	if d, ok := t.decided[gid]; ok {
 		return d.outcome, true
 	}
-	p := t.prepared[gid]
+	p := t.prepared.all[gid]
 	if p == nil || !p.applied() || !isStaged(gid) {
 		return twophase.Outcome{}, false
 	}

@@ -15,8 +15,11 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// rules are those of the staged commit. The simulation must fail without any one of them.
+// rules are those of the staged commit and of retention. Each one's test must fail without it.
 var rules = map[string]func(*testing.T){
+	"T13 only a serving primary says not prepared":        restartedParticipant,
+	"T13 an abort waits for its router":                   pausedRouter,
+	"T13 a reader looks for the resolution again":         slowReader,
 	"T29 a commit needs every PREPARE":                    simulate,
 	"T29 the commit is at the greatest prepare timestamp": simulate,
 	"T29 a vote waits for a PREPARE in flight":            simulate,
@@ -51,6 +54,9 @@ func simulate(t *testing.T) {
 		}
 		if !t.Failed() && min(states[twophase.Committed], states[twophase.Aborted]) < 50 {
 			t.Errorf("outcomes: %v", states)
+		}
+		for _, n := range s.shards { // the routers return, and learn of the aborts that were logged without them
+			n.Delivered(n.aborts())
 		}
 		for range 3 {
 			time.Sleep(AbortKept + time.Second)
@@ -246,7 +252,7 @@ func (s *simulation) read(n *node) {
 
 // recover has a member that holds intents finish the transaction.
 func (s *simulation) recover(n *node) {
-	if len(n.InDoubt()) > 0 {
+	if n.InDoubt().Len() > 0 {
 		s.ignoreAbsent(n.ResolveByCoordinator(s.t.Context(), s.gid.String()))
 	}
 }

@@ -65,11 +65,10 @@ type Table struct {
 	o Options
 
 	// Guarded by Options.Mu.
-	prepared    map[string]*preparedTx // by GID, or by that of a part
-	inDoubt     *inDoubt               // of prepared; nil after a change
-	inParts     map[string]struct{}    // transactions that this node is logging in parts
-	deciding    map[string]struct{}    // transactions whose decision is in flight
-	applying    string                 // the transaction whose decision is being applied
+	prepared    preparedSet
+	inParts     map[string]struct{} // transactions that this node is logging in parts
+	deciding    map[string]struct{} // transactions whose decision is in flight
+	applying    string              // the transaction whose decision is being applied
 	decided     map[string]decision
 	running     map[string]time.Time // when a router last reported a transaction as running
 	resolutions resolutions
@@ -80,7 +79,7 @@ type Table struct {
 // New returns an empty table. It needs LoadLocked before use.
 func New(o Options) *Table {
 	return &Table{
-		o: o, prepared: map[string]*preparedTx{}, inParts: map[string]struct{}{}, deciding: map[string]struct{}{},
+		o: o, prepared: newPreparedSet(o.ID), inParts: map[string]struct{}{}, deciding: map[string]struct{}{},
 		decided: map[string]decision{}, running: map[string]time.Time{}, fenced: map[uint64]struct{}{},
 	}
 }
@@ -88,15 +87,14 @@ func New(o Options) *Table {
 // LoadLocked replaces the prepared transactions and decisions by those of a store.
 func (t *Table) LoadLocked(store *storage.Store) error {
 	clear(t.decided)
-	clear(t.prepared)
-	t.inDoubt = nil
+	t.prepared = newPreparedSet(t.o.ID)
 	t.recent.reset(store.Visible())
 	t.resolutions.since = store.Visible()
 	if err := t.loadDecisions(store); err != nil {
 		return err
 	}
 	return store.Prepared(func(p storage.Prepared) error {
-		t.setPreparedLocked(p.GID, &preparedTx{time: p.Time, since: time.Now()})
+		t.prepared.put(p.GID, storedTx(p))
 		return nil
 	})
 }
@@ -106,11 +104,7 @@ func (t *Table) LoadLocked(store *storage.Store) error {
 func (t *Table) StepDownLocked() {
 	clear(t.deciding)
 	clear(t.fenced)
-	for gid, p := range t.prepared {
-		if p.locks = 0; !p.applied() {
-			delete(t.prepared, gid)
-		}
-	}
+	t.prepared.stepDown()
 }
 
 // Deciders returns the shards whose logs decide a transaction: its coordinator shard, or all members of
@@ -135,6 +129,12 @@ var localPrefix = fmt.Sprintf("hx:%d:", localRouter)
 
 // IsLocal reports whether a GID was drawn by LocalGID.
 func IsLocal(gid string) bool { return strings.HasPrefix(gid, localPrefix) }
+
+// hasRouter reports whether a router has drawn a GID.
+func hasRouter(name string) bool {
+	gid, err := twophase.ParseGID(name)
+	return err == nil && gid.Incarnation != localRouter
+}
 
 // LocalGID names a transaction that no router takes part in.
 func (t *Table) LocalGID(ctx context.Context) (twophase.GID, error) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/test/primary"
@@ -93,7 +94,7 @@ func (n *node) apply(rec wal.Record) (storage.Effect, func()) {
 	ts := hlc.Timestamp(rec.Time)
 	switch rec.Type {
 	case wal.TypePrepare:
-		return storage.Prepare(x.GID, ts, x.Batch), func() { n.ApplyPrepareLocked(x.GID, ts) }
+		return storage.Prepare(x.GID, ts, x.Batch), func() { n.ApplyPrepareLocked(x.GID, ts, x.Batch) }
 	case wal.TypeDecision:
 		n.BeginDecision(x.GID)
 		return storage.Commit(ts, x.Batch), func() { n.ApplyDecisionLocked(rec, x) }
@@ -169,6 +170,10 @@ func TestCoordinatorDeliversAndForgets(t *testing.T) {
 		}
 		if len(participant.Undecided()) > 0 || coordinator.Decisions() != 1 {
 			t.Errorf("prepared: %v; %d decisions, want the one that readers may ask for", participant.Undecided(), coordinator.Decisions())
+		}
+		time.Sleep(shardproto.CommitKept - time.Minute)
+		if coordinator.Recover(t.Context()); coordinator.Decisions() != 1 {
+			t.Error("a commit is forgotten while its router may ask for it")
 		}
 		time.Sleep(time.Minute)
 		coordinator.Recover(t.Context())
@@ -307,15 +312,15 @@ func TestInDoubtIsKept(t *testing.T) {
 	run(t, func(t *testing.T, _, participant *node) {
 		for part := range 50 {
 			participant.prepare(record.PartGID(ofRouter, part))
-			if n := len(participant.InDoubt()); n != part+1 {
+			if n := participant.InDoubt().Len(); n != part+1 {
 				t.Fatalf("%d of %d parts are in doubt", n, part+1)
 			}
 		}
-		if a, b := participant.InDoubt(), participant.InDoubt(); &a[0] != &b[0] || len(participant.Coordinators()) != 1 {
+		if a, b := participant.InDoubt(), participant.InDoubt(); &a.routers[0] != &b.routers[0] || len(participant.Coordinators()) != 1 {
 			t.Error("a read walks the parts, or misses their coordinator shard")
 		}
 		participant.check(participant.Resolve(t.Context(), ofRouter, twophase.Outcome{State: twophase.Aborted}))
-		if len(participant.InDoubt())+len(participant.Coordinators()) > 0 {
+		if participant.InDoubt().Len()+len(participant.Coordinators()) > 0 {
 			t.Error("a resolved transaction is in doubt")
 		}
 	})
