@@ -23,7 +23,7 @@ type directRoom struct {
 // mayBeDirect gives the statement's short way, nil if there is none: a snapshot that is the
 // transaction's is the general way's work, as is to tell what was asked.
 func (s *statement) mayBeDirect() *plan.Direct {
-	if s.t.o.Isolation == session.RepeatableRead || s.env.Follows != exec.FollowsNone || s.t.explain != "" || s.t.scope != cluster.None {
+	if s.t.o.Isolation == session.RepeatableRead || s.env.Follows != exec.FollowsNone || s.explain != "" || s.t.scope != cluster.None {
 		return nil
 	}
 	return s.q.Direct()

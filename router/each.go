@@ -54,7 +54,7 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][]types.Row, targets func(i int) []target) error {
 	w := s.newWork()
 	w.reads = true
-	if s.t.explain != "" {
+	if s.explain != "" {
 		w.answered = func(l *link) { s.heardPlan(all[0].g, l.conn.Parameter("helios.plan")) }
 	}
 	for i, gr := range all {

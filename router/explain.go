@@ -59,10 +59,28 @@ func (g *gatherStats) String() string {
 	return text
 }
 
+// analysis is an EXPLAIN ANALYZE under way. The functions and triggers of its statement run other
+// statements in the same transaction, which it does not explain.
+type analysis struct {
+	options   string
+	env       *exec.Env  // identifies the statement
+	statement *statement // its last attempt
+}
+
+// adopt keeps s if it is the explained statement, and then returns the options. a may be nil.
+func (a *analysis) adopt(s *statement) (options string) {
+	if a == nil || a.env != s.env {
+		return ""
+	}
+	a.statement = s
+	return a.options
+}
+
 // explainRun is EXPLAIN ANALYZE.
 func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
-	t.explain = out.Encode()
-	defer func() { t.explain = "" }()
+	outer, run := t.explain, &analysis{options: out.Encode(), env: env}
+	t.explain = run
+	defer func() { t.explain = outer }()
 	res, err := t.Query(ctx, q, env)
 	if err != nil {
 		return err
@@ -70,7 +88,7 @@ func (t *Tx) explainRun(ctx context.Context, q *plan.Query, env *exec.Env, out *
 	if err := exec.Discard(ctx, res); err != nil {
 		return err
 	}
-	s := t.running
+	s := run.statement
 	asked := func(g *plan.Gather) *gatherStats {
 		if g.Each != nil && s.mu.touched.gathers[g.Each.Gather] != nil {
 			return s.mu.touched.gathers[g.Each.Gather]

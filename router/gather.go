@@ -356,7 +356,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		link: l, rows: rows, lead: lead[0], columns: gr.columns, count: gr.count,
 		memory: gr.env.Memory, wait: byItself, cancel: cancel,
 	}
-	if s.t.explain != "" {
+	if s.explain != "" {
 		x.ended = func() { s.heardPlan(gr.g, l.conn.Parameter("helios.plan")) }
 	}
 	if !l.bound {

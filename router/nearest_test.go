@@ -11,6 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -286,6 +287,7 @@ func TestCheck(t *testing.T) {
 		t.Fatal(err)
 	}
 	keys := fmt.Sprintf("helios.key_%d", rel.PrimaryKey.OID)
+	c = w.open(r, &pgwire.ConnInfo{User: shard.RouterRole}) // no client may write it
 	c.must("DELETE FROM " + keys + " WHERE helios_key1 = 12")
 	if got, want := faults(), "the global index has 99 keys where the table has 100"; got != want {
 		t.Errorf("got %q, want %q", got, want)

@@ -57,7 +57,7 @@ func (s *statement) by(m *cluster.Map, part func(*statement) error) error {
 	}
 	other := &statement{
 		t: s.t, r: s.r, q: s.q, env: s.env, m: m, settings: s.settings, schema: s.schema, replanned: s.replanned,
-		at: s.at, mode: s.mode, covered: s.covered, node: s.node, floor: s.floor,
+		at: s.at, mode: s.mode, covered: s.covered, node: s.node, floor: s.floor, explain: s.explain,
 	}
 	err := part(other)
 	s.mu.Lock()

@@ -35,6 +35,8 @@ type statement struct {
 	hasty   bool // shards refuse it rather than wait for a lock: see insertInOrder
 	patient bool // an attempt before was refused so
 
+	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
+
 	settings  settings
 	schema    uint64 // catalog version of the plan, 0 while the transaction has its own
 	replanned bool   // DDL after schema is concurrent with the statement: see refusal
@@ -364,7 +366,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.AnyNode, c.Floor = s.node != "", s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
-	c.Explain, c.ShortLockWait = s.t.explain, s.hasty
+	c.Explain, c.ShortLockWait = s.explain, s.hasty
 	if c.Base = s.base(); s.defining != nil {
 		c.FirstOID = s.defining.change.Edit.Drawn()[0]
 	}

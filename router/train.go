@@ -158,7 +158,7 @@ func (r *Router) ownTable(table string, info *session.Info) (*catalog.Relation, 
 	if err := cat.MayLookIn(role.OID, ref.Parts); err != nil {
 		return nil, err
 	}
-	rel, err := cat.Resolve(cat.UsablePath(role.OID, info.SearchPath()), ref.Parts)
+	rel, err := cat.ResolveVisible(cat.UsablePath(role.OID, info.SearchPath()), ref.Parts)
 	if err == nil && !cat.Acts(role.OID, rel.Owner) {
 		err = types.Errorf("42501", "must be owner of table %s", rel.Name)
 	}

@@ -59,7 +59,7 @@ type Tx struct {
 	concurrent bool          // its definitions run beside those of others, and need a seal
 	at         hlc.Timestamp // when it has committed
 	running    *statement
-	explain    string // options of the EXPLAIN ANALYZE under way
+	explain    *analysis // the innermost EXPLAIN ANALYZE under way
 	replans    int
 	refused    refusals
 	open       openResults
@@ -148,7 +148,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 			s = &statement{}
 		}
 		s.t, s.r, s.q, s.env, s.gather, s.patient = t, t.r, d, env, tries.pin || env.Nested != nil && !d.ReadOnly || d.Nests && d.Volatile, tries.patient || d.Nests
-		t.running, s.replanned = s, replanned
+		t.running, s.replanned, s.explain = s, replanned, t.explain.adopt(s)
 		cat := t.Catalog()
 		res, err := s.runWatched(ctx)
 		if err == nil {

@@ -312,7 +312,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 	if err != nil {
 		return nil, err
 	}
-	if s.q != nil && s.q.PointWrite() != nil && n.Rel.Placement.Shadow == 0 && len(keys) == 0 && len(at[0].shards) == 1 && s.t.explain == "" && !env.Moved {
+	if s.q != nil && s.q.PointWrite() != nil && n.Rel.Placement.Shadow == 0 && len(keys) == 0 && len(at[0].shards) == 1 && s.explain == "" && !env.Moved {
 		err = s.insertDirect(ctx, n.Rel, at[0].shards[0], rows[0])
 	} else {
 		err = s.insertAll(ctx, env, n, keys, at)

@@ -170,7 +170,8 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 	if err := s.startupSettings(conn.Settings); err != nil {
 		return nil, err
 	}
-	s.told = s.reportedValues()
+	s.told, s.partial = s.reportedValues(), newPartialView(engine, s.info, &s.routines)
+	s.partial.warn(conn, role)
 	h.mu.Lock()
 	h.mu.sessions[s] = true
 	h.mu.Unlock()

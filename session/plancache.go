@@ -112,10 +112,11 @@ func (c *planCache) get(key planKey) (*planEntry, bool) {
 }
 
 // planWeight is roughly how much larger tree and plan are than the text, in bytes a byte,
-// and planBase what each costs besides.
+// planBase what each costs besides, and planRelation what each scan of a partition adds.
 const (
-	planWeight = 40
-	planBase   = 4 << 10
+	planWeight   = 40
+	planBase     = 4 << 10
+	planRelation = 1 << 10
 )
 
 func (c *planCache) put(e *planEntry) {
@@ -123,6 +124,9 @@ func (c *planCache) put(e *planEntry) {
 		return
 	}
 	e.bytes = planBase + planWeight*len(e.key.text)
+	if e.query != nil {
+		e.bytes += planRelation * len(e.query.Relations)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if old, ok := c.mu.entries[e.key]; ok {

@@ -429,7 +429,7 @@ func (s *Session) inputContext() *builtin.Context {
 		s.asked.context = builtin.Context{
 			User: s.info.User(), SessionUser: s.info.SessionUser(), Database: s.info.Database, SearchPath: s.info.SearchPath(),
 			Location: s.Settings().Location, BackendPID: int32(s.info.PID), Version: version, Started: s.host.started,
-			Settings: s.info.Setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat,
+			Settings: s.info.Setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat, Reserve: s.host.options.Work.Reserve,
 		}
 	}
 	s.asked.context.TxnStart, s.asked.context.InRecovery = s.tx.start, s.host.standby()

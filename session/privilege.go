@@ -17,6 +17,11 @@ func (s *Session) roleOID(cat *catalog.Catalog) types.OID { return cat.RoleOID(s
 // plan belongs to a role and a catalog version, so once is enough for each.
 func (s *Session) permitted(st *prepared) error {
 	e := st.entry
+	if s.partial.applies() { // it depends on the caller and on the cluster, so it is not cached
+		if err := s.partial.admit(s.catalog(), e.query.Permissions); err != nil {
+			return err
+		}
+	}
 	if e.permitted.Load() {
 		return nil
 	}
@@ -88,7 +93,10 @@ func (s *Session) relation(cat *catalog.Catalog, name sql.Name) (*catalog.Relati
 	if err := cat.MayLookIn(role, name); err != nil && !s.restrictor.waives() {
 		return nil, err
 	}
-	return cat.Resolve(cat.UsablePath(role, s.info.SearchPath()), name)
+	if s.inner() {
+		return cat.Resolve(cat.UsablePath(role, s.info.SearchPath()), name)
+	}
+	return cat.ResolveVisible(cat.UsablePath(role, s.info.SearchPath()), name)
 }
 
 // mayCopyInto holds that the current role may insert into these columns.

@@ -86,7 +86,7 @@ func findSearch(i *Info, cat *catalog.Catalog, name string) (m measuredSearch, e
 	if err := cat.MayLookIn(role, ref.Parts); err != nil {
 		return m, err
 	}
-	named, err := cat.Resolve(cat.UsablePath(role, i.SearchPath()), ref.Parts)
+	named, err := cat.ResolveVisible(cat.UsablePath(role, i.SearchPath()), ref.Parts)
 	if err != nil {
 		return m, err
 	}

@@ -25,6 +25,7 @@ type routineHost struct {
 	interpreter *plpgsql.Interpreter
 	now         time.Time // statement_timestamp() of the client's statement
 	definers    int       // SECURITY DEFINER functions under way
+	invoker     string    // current_user outside them; empty if there is none
 	pending     []firing  // AFTER triggers of the statement whose foreign keys are being enforced
 
 	writers   exec.Writers
@@ -134,13 +135,14 @@ func (h *routineHost) nest() {
 
 func (h *routineHost) Enter(ctx context.Context, f *catalog.Function) (leave func(), err error) {
 	s := h.session
-	before, definers := s.values, h.definers
+	before, definers, invoker := s.values, h.definers, h.invoker
 	var keys []string
 	if f.Definer {
 		owner, ok := s.catalog().RoleByOID(f.Owner)
 		if !ok {
 			return nil, types.Errorf("42704", "the owner of function %s was dropped", f.Name)
 		}
+		h.invoker = cmp.Or(invoker, s.info.User())
 		s.setValues(s.values.with("role", owner.Name, true).with("is_superuser", onOff(owner.Superuser), true))
 		h.definers++
 	}
@@ -155,7 +157,7 @@ func (h *routineHost) Enter(ctx context.Context, f *catalog.Function) (leave fun
 	}
 	entered := s.values
 	leave = func() {
-		h.definers = definers
+		h.definers, h.invoker = definers, invoker
 		s.setValues(withLocalsOf(before, entered, s.values, keys))
 	}
 	if err != nil {

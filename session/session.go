@@ -59,6 +59,7 @@ type Session struct {
 
 	routines   routineHost
 	restrictor restrictor
+	partial    partialView
 
 	mu struct {
 		sync.Mutex

@@ -403,6 +403,9 @@ func (e *Engine) whole(info *session.Info) bool {
 	return e.o.Shards != nil && e.o.Shards() <= 1
 }
 
+// Partial reports whether a session sees one shard of several.
+func (e *Engine) Partial(info *session.Info) bool { return !e.whole(info) }
+
 // trusted tells whether a session may speak as a router: one, or a superuser who looks
 // for a fault.
 func (e *Engine) trusted(info *session.Info) bool {

@@ -34,6 +34,9 @@ type Context struct {
 	Rand    *rand.Rand // random(); nil is the process's own
 	// Labels names enum labels in input and output. Use WithLabels to change it.
 	Labels types.Labels
+	// Reserve takes bytes from the memory that all statements share, or returns them if negative.
+	// Beyond the limit it takes nothing and returns 53200. Nil means no limit.
+	Reserve func(bytes int64) error
 
 	io *types.Settings
 }

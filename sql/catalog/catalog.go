@@ -211,6 +211,17 @@ func (c *Catalog) Resolve(searchPath []string, name sql.Name) (*Relation, error)
 	return nil, types.Errorf("42P01", "relation %q does not exist", rel)
 }
 
+// ResolveVisible is Resolve for a name that a client gives. It refuses a hidden relation with 42501
+// whatever the client's privileges, because its rows are part of another table, whose policies and
+// constraints do not cover them.
+func (c *Catalog) ResolveVisible(searchPath []string, name sql.Name) (*Relation, error) {
+	r, err := c.Resolve(searchPath, name)
+	if err == nil && r.Hidden {
+		return nil, types.Errorf("42501", "permission denied: %q is an internal table", r.Name)
+	}
+	return r, err
+}
+
 // ownSchema holds the cluster's views and functions, and hidden tables.
 const ownSchema = "helios"
 

@@ -43,7 +43,7 @@ func Analyzed(cat *catalog.Catalog, x *sql.Analyze, user string, path []string, 
 		return out, nil
 	}
 	for i, name := range x.Tables {
-		rel, err := cat.Resolve(path, name)
+		rel, err := cat.ResolveVisible(path, name)
 		if err != nil {
 			return nil, err
 		}

@@ -443,7 +443,7 @@ func (a *applier) resolve(name sql.Name) (*catalog.Relation, error) {
 	if err := a.cat().MayLookIn(a.user.OID, name); err != nil {
 		return nil, err
 	}
-	return a.cat().Resolve(a.env.SearchPath, name)
+	return a.cat().ResolveVisible(a.env.SearchPath, name)
 }
 
 // newName finds the schema of a new relation and whether it is there already, which

@@ -206,7 +206,7 @@ func (b *builder) parentKey(primary []int16) []int16 {
 		if err != nil {
 			continue
 		}
-		parent, err := b.cat().Resolve(b.env.SearchPath, k.RefTable)
+		parent, err := b.cat().ResolveVisible(b.env.SearchPath, k.RefTable)
 		if err != nil || parent.Placement.Strategy != catalog.Hash || parent.PrimaryKey == nil {
 			continue // what is wrong is told when the key is made
 		}
@@ -318,7 +318,7 @@ func (b *builder) colocate(with sql.Name) error {
 	case len(with) == 1 && with[0] == "none":
 		found, b.rel.Placement.Alone = b.restoredGroup(), true
 	case len(with) > 0:
-		other, err := b.cat().Resolve(b.env.SearchPath, with)
+		other, err := b.cat().ResolveVisible(b.env.SearchPath, with)
 		if err != nil {
 			return err
 		}

@@ -50,6 +50,16 @@ func (w *Workspace) Usage() (memory, files, written int64) {
 // Limit returns the memory that all statements may hold, or 0 if there is no limit.
 func (w *Workspace) Limit() int64 { return w.o.Memory }
 
+// Reserve takes bytes, or returns them if negative. Beyond the limit it takes nothing and returns
+// 53200. w may be nil.
+func (w *Workspace) Reserve(bytes int64) error {
+	if w != nil && w.o.Memory > 0 && w.held.Add(bytes) > w.o.Memory && bytes > 0 {
+		w.held.Add(-bytes)
+		return errShared(w.o.Memory)
+	}
+	return nil
+}
+
 // crowded tells that little is left for everyone: who can go to a file does so early.
 func (w *Workspace) crowded() bool { return w.o.Memory > 0 && w.held.Load() > w.o.Memory/4*3 }
 
@@ -128,8 +138,7 @@ func (v *Variables) Reserve(w *Workspace, bytes int64) error {
 		if v.held+bytes > unsharedVariablesMax {
 			return errShared(unsharedVariablesMax).WithHint(hint)
 		}
-	case w.held.Add(bytes) > w.o.Memory && bytes > 0:
-		w.held.Add(-bytes)
+	case w.Reserve(bytes) != nil:
 		return errShared(w.o.Memory).WithHint(hint)
 	}
 	v.held += bytes

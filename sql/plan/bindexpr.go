@@ -68,6 +68,9 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	if k.b.written++; k.b.written > writtenMax {
 		return nil, tooLarge("It has too many expressions.")
 	}
+	if k.b.indirect() && !k.b.budget.hold(exprBytes) {
+		return nil, k.b.budget.err
+	}
 	x, err := k.bindExpr(e)
 	k.b.depth--
 	if err == nil && repeats(e) {

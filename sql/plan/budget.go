@@ -17,6 +17,42 @@ type budget struct {
 	ctx   context.Context // nil: never done
 	steps int
 	err   error
+
+	bytes    int64             // the estimated size of the plan
+	reserved int64             // the part of it that reserve has granted
+	reserve  func(int64) error // nil outside share
+}
+
+// Estimates of the memory that planning takes, and its limit for one statement.
+const (
+	columnBytes, exprBytes, leafBytes = 256, 64, 4 << 10
+	planBytesMax                      = 512 << 20
+	reserveStep                       = 1 << 20
+)
+
+// share makes hold take from the memory that all statements share, until release is called.
+func (w *budget) share(reserve func(int64) error) { w.reserve = reserve }
+
+func (w *budget) release() {
+	if w.reserved > 0 {
+		w.reserve(-w.reserved) //nolint:errcheck // returning memory cannot fail
+	}
+	w.reserved, w.reserve = 0, nil
+}
+
+// hold counts memory for a part of the plan that the statement's text does not bound, and reports
+// whether planning may go on.
+func (w *budget) hold(bytes int) bool {
+	switch w.bytes += int64(bytes); {
+	case w.err != nil:
+	case w.bytes > planBytesMax:
+		w.err = tooLarge("Its plan takes too much memory. Read fewer partitions, views or wide tables.")
+	case w.reserve != nil && w.bytes-w.reserved >= reserveStep:
+		if w.err = w.reserve(w.bytes - w.reserved); w.err == nil {
+			w.reserved = w.bytes
+		}
+	}
+	return w.err == nil
 }
 
 // spend counts one step and reports whether planning may go on.

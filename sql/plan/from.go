@@ -103,11 +103,15 @@ func newJoin(kind JoinKind, left Node, right side, cond Expr) *Join {
 }
 
 // fromItem binds one item. left is what a lateral item sees, nil otherwise.
-func (k *block) fromItem(item sql.TableExpr, left *scope) (Node, *scope, error) {
+func (k *block) fromItem(item sql.TableExpr, left *scope) (n Node, _ *scope, err error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, nil, err
 	}
-	defer func() { k.b.depth-- }()
+	defer func() {
+		if k.b.depth--; err == nil && !k.b.budget.hold(columnBytes*len(n.Cols())) {
+			err = k.b.budget.err
+		}
+	}()
 	switch t := item.(type) {
 	case *sql.Table:
 		if t.Sample != nil {

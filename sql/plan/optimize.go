@@ -32,7 +32,7 @@ func (b *binder) rewrite(root Node) Node {
 		root = b.deep(root, func(n Node) Node { return lowerBarriers(n, tested{}) })
 	}
 	if b.partitions != nil {
-		root = b.deep(root, func(n Node) Node { return b.partitions.expand(b.env.Catalog, n) })
+		root = b.deep(root, func(n Node) Node { return b.partitions.expand(b.env.Catalog, &b.budget, n) })
 	}
 	return b.deep(pruneRoot(&b.budget, root), e.pages)
 }

@@ -24,10 +24,13 @@ type expansion struct {
 	varies bool                // values that are known at execution would prune further
 }
 
-func (x *expansion) expand(cat *catalog.Catalog, n Node) Node {
+func (x *expansion) expand(cat *catalog.Catalog, w *budget, n Node) Node {
 	s, ok := n.(*Scan)
 	if !ok || !s.Rel.Partitioned() {
-		return withInputs(n, func(in Node) Node { return x.expand(cat, in) })
+		return withInputs(n, func(in Node) Node { return x.expand(cat, w, in) })
+	}
+	if !w.live() {
+		return n
 	}
 	var leaves []*catalog.Relation
 	if x.given != nil {
@@ -37,6 +40,13 @@ func (x *expansion) expand(cat *catalog.Catalog, n Node) Node {
 			x.varies = true
 			return types.Null, false
 		})
+	}
+	each := leafBytes + columnBytes*len(s.Rel.Columns)
+	if s.Filter != nil {
+		each += exprBytes * sizeOf(s.Filter, planBytesMax/exprBytes)
+	}
+	if !w.hold(each * len(leaves)) {
+		return n
 	}
 	x.scans, x.leaves = append(x.scans, s), append(x.leaves, leaves...)
 	return unionOfLeaves(s, leaves)
@@ -257,6 +267,8 @@ func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value,
 	b, pruned := v.binder, v.query
 	b.env.Builtin = functions.WithLabels(b.env.Catalog)
 	b.budget, b.partitions, pruned.Root = budget{ctx: b.env.Builtin.Ctx}, &expansion{given: given}, withOwnCTEs(pruned.Root)
+	b.budget.share(b.env.Builtin.Reserve)
+	defer b.budget.release()
 	if err := b.complete(&pruned); err != nil {
 		return nil, err
 	}

@@ -110,6 +110,9 @@ func BindPartitionConstraint(rel *catalog.Relation, env Env) (Expr, error) {
 
 // withPartitionCheck adds the partition constraint to the checks of a table that is a partition.
 func withPartitionCheck(b *binder, rel *catalog.Relation, checks []Check) ([]Check, error) {
+	if b.env.Catalog.Database().Importing != "" { // a restore runs no user code, and the source has checked its rows
+		return checks, nil
+	}
 	if rel.Partition == nil {
 		return checks, nil
 	}

@@ -19,6 +19,8 @@ type Permission struct {
 	// Letters are the privileges in letters of aclitem; of SELECT, INSERT and UPDATE those on
 	// the columns below are enough, and with none below that on any column.
 	Letters string
+	// Indirect reports that a view, a policy or an inlined function names the relation.
+	Indirect bool
 
 	read, inserted, updated numSet
 	secured                 bool // the plan applies the table's policies
@@ -101,8 +103,15 @@ func (b *binder) needs(rel *catalog.Relation, letters string) *Permission {
 	}
 	p := b.permissions[i]
 	p.add(letters)
+	p.Indirect = p.Indirect || b.as != 0 || b.indirect()
 	return p
 }
+
+// indirect reports whether a view, a policy or the body of a function is being bound.
+func (b *binder) indirect() bool { return b.viewed > 0 || len(b.inlining) > 0 }
+
+// Secured reports whether the plan applies the table's policies.
+func (p *Permission) Secured() bool { return p.secured }
 
 // readsAs gives the role that a view reads its relations in the name of, as Permission.As says it.
 func readsAs(view *catalog.Relation) types.OID {

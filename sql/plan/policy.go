@@ -150,7 +150,7 @@ func secureTarget(b *binder, rel *catalog.Relation, letter string) (*Permission,
 	if s == nil {
 		return b.needs(rel, letter), nil
 	}
-	need := &Permission{Rel: rel, As: b.as, Letters: letter, secured: true, private: true}
+	need := &Permission{Rel: rel, As: b.as, Letters: letter, Indirect: b.as != 0, secured: true, private: true}
 	b.permissions = append(b.permissions, need)
 	return need, &targetSecurity{rowSecurity: s, named: need}
 }

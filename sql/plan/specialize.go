@@ -214,6 +214,8 @@ func (s *specializer) specialized(generic *Query, functions *builtin.Context, ev
 	b, q := s.binder, s.query
 	b.env.Builtin = functions.WithLabels(b.env.Catalog)
 	b.budget, q.Root = budget{ctx: b.env.Builtin.Ctx}, given.node(withOwnCTEs(q.Root))
+	b.budget.share(b.env.Builtin.Reserve)
+	defer b.budget.release()
 	q.sizes = make(sizeClasses, len(s.sizes))
 	for i, e := range s.sizes {
 		q.sizes[Key(b.fold(given.expr(e)))] = &Const{values[len(s.deciding)+i], e.Type()}

@@ -103,6 +103,13 @@ func New(host Host) *Interpreter {
 // Running reports whether a routine is under way.
 func (in *Interpreter) Running() bool { return in.top != nil }
 
+// Functions yields the routines under way, innermost first. A DO block has no owner.
+func (in *Interpreter) Functions(yield func(*catalog.Function) bool) {
+	for f := in.top; f != nil && yield(f.routine.Function); {
+		f = f.caller
+	}
+}
+
 // TriggerDepth is the number of trigger functions under way.
 func (in *Interpreter) TriggerDepth() int { return in.triggers }
 
