@@ -22,6 +22,9 @@ type layer struct {
 // below lists every package under node; node and what stands on it may use all.
 var below = []string{"*"}
 
+// everywhere lists the packages that any other may import.
+var everywhere = []string{"internal/syncutil", "internal/threshold", "internal/optional"}
+
 var layers = map[string]layer{
 	"types":    {-1, nil},
 	"distance": {-1, nil},
@@ -37,6 +40,8 @@ var layers = map[string]layer{
 	"internal/cluster/protocol":   {0, nil},
 	"internal/shard/extsort":      {0, nil},
 	"internal/syncutil":           {-1, nil},
+	"internal/threshold": {-2, nil},
+	"internal/optional": {-1, nil},
 	"internal/retry":              {0, nil},
 	"internal/throttle":           {0, nil},
 	"internal/cluster/copystatus": {0, nil},
@@ -239,7 +244,7 @@ func TestLayers(t *testing.T) {
 		}
 		for _, dep := range pkg.Imports {
 			dep, ours := strings.CutPrefix(dep, module)
-			if !ours || dep == "internal/syncutil" { // stands in for package sync
+			if !ours || slices.Contains(everywhere, dep) {
 				continue
 			}
 			if !slices.Contains(row.may, "*") && !slices.Contains(row.may, dep) {

@@ -2,10 +2,10 @@ package centroids
 
 import (
 	"slices"
-	"sync"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // points are rows laid behind each other, padded to whole registers.
@@ -158,9 +158,5 @@ func (cs *centers) update(pts *points) {
 // parallel runs work over parts of 0..n-1, on the processors that it may use, and waits.
 func parallel(n int, work func(from, to int)) {
 	workers := throttle.Workers(n/256 + 1)
-	var wg sync.WaitGroup
-	for w := range workers {
-		wg.Go(func() { work(n*w/workers, n*(w+1)/workers) })
-	}
-	wg.Wait()
+	optional.Parallel(workers, func(w int) { work(n*w/workers, n*(w+1)/workers) })
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // cellsEvery is how often the keeper of cells looks at the tables.
@@ -56,7 +57,7 @@ func (f *front) unlessMoving(ctx context.Context, work func(context.Context) err
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan error, 1)
-	go func() { done <- work(working) }()
+	go func() { done <- optional.Step(f.log, "cell maintenance", func() error { return work(working) }) }()
 	for {
 		select {
 		case err := <-done:

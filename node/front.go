@@ -30,6 +30,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // frontOptions describe a router's process.
@@ -264,7 +265,8 @@ func (f *front) renewStatistics() {
 		case <-f.ctx.Done():
 			return
 		case <-tick.C:
-			if err := f.router.RenewStatistics(f.ctx); err != nil && f.ctx.Err() == nil {
+			err := optional.Step(f.log, "statistics", func() error { return f.router.RenewStatistics(f.ctx) })
+			if err != nil && f.ctx.Err() == nil {
 				f.log.Debug("could not refresh statistics", "err", err)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // collector is the state of garbage collection and row counting. Both read only what was written
@@ -31,23 +32,18 @@ func (c *collector) round(s *Shard, exact bool) {
 	defer s.upkeep.RUnlock()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err := c.count(s, exact); err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("count the rows of units", "err", err)
-	}
-	if _, err := s.store().Collect(s.ctx, s.garbageHorizon()); err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("garbage collection", "err", err)
-	}
-	if err := releaseBranches(s); err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("release dropped branches", "err", err)
-	}
-	if cat := s.Catalog(); cat != nil {
-		if err := c.purger.Run(s.ctx, s.store(), cat.Version(), releasedIn(cat)); err != nil && s.ctx.Err() == nil {
-			s.logger.Warn("purge dropped tables and indexes", "err", err)
+	step := func(name string, f func() error) {
+		if err := optional.Step(s.logger, name, f); err != nil && s.ctx.Err() == nil {
+			s.logger.Warn(name, "err", err)
 		}
 	}
-	if err := collectOrphans(s); err != nil && s.ctx.Err() == nil {
-		s.logger.Warn("drop the entries of an abandoned index", "err", err)
+	step("count the rows of units", func() error { return c.count(s, exact) })
+	step("garbage collection", func() error { _, err := s.store().Collect(s.ctx, s.garbageHorizon()); return err })
+	step("release dropped branches", func() error { return releaseBranches(s) })
+	if cat := s.Catalog(); cat != nil {
+		step("purge dropped tables and indexes", func() error { return c.purger.Run(s.ctx, s.store(), cat.Version(), releasedIn(cat)) })
 	}
+	step("drop the entries of an abandoned index", func() error { return collectOrphans(s) })
 	s.releaseLog()
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Effect is what one log record does to the store: one of Commit, Prepare, Resolve and
@@ -123,6 +124,9 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 	resolves := len(effects) == 1 && effects[0].kind == effectResolve
 	if resolves {
 		s.pending.Store(s.pending.Load().without(effects[0].gid))
+	}
+	if threshold.Checks && w.intents != nil {
+		s.checkIntents(w.intents)
 	}
 	s.dead.noteWrites(effects)
 	if w.unstaged != nil {
@@ -249,6 +253,7 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 		return b.writeStaged(eff)
 	}
 	b.prepared = newPendingTx(eff.gid, eff.batch, !b.bulk && worthCopying(eff.batch) && len(there.pending) < pendingMax)
+	b.intents = eff.batch
 	var keep Batch
 	keep.Grow(0, int64(min(eff.batch.Size(), 32*eff.batch.Count())))
 	for op := range eff.batch.Ops() {
@@ -340,10 +345,8 @@ func (s *Store) resolveAll(b *writer, eff Effect, prepared []byte) (err error) {
 		}
 		return s.writeCommit(b, eff.time, kept)
 	}
-	spans, err := s.intentSpans(kept)
-	if err != nil {
-		return err
-	}
+	b.intents = kept
+	spans := s.intentSpans(kept)
 	for _, span := range spans { // first, or they would cover the new versions
 		if err := b.DeleteRange(span.lo, span.hi, nil); err != nil {
 			return err

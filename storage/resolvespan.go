@@ -3,6 +3,9 @@ package storage
 import (
 	"bytes"
 	"errors"
+
+	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 const (
@@ -21,11 +24,27 @@ type intentSpan struct {
 	bytes    int
 }
 
-// intentSpans returns the large spans of the intents that kept lists, in order.
-func (s *Store) intentSpans(kept *Batch) (spans []intentSpan, err error) {
+// intentSpans returns the large spans of the intents that kept lists, in order. If the search fails it
+// returns none, and the intents are deleted one by one.
+func (s *Store) intentSpans(kept *Batch) (spans []intentSpan) {
 	if kept.Count() <= fewIntents {
-		return nil, nil
+		return nil
 	}
+	err := optional.Step(s.logger, "intent spans", func() (err error) {
+		spans, err = s.findSpans(kept)
+		return err
+	})
+	if err != nil {
+		s.logger.Warn("could not find spans of intents", "err", err)
+		return nil
+	}
+	if threshold.Checks {
+		s.checkSpans(spans)
+	}
+	return spans
+}
+
+func (s *Store) findSpans(kept *Batch) (spans []intentSpan, err error) {
 	it, err := s.newIter(nil)
 	if err != nil {
 		return nil, err
@@ -36,7 +55,10 @@ func (s *Store) intentSpans(kept *Batch) (spans []intentSpan, err error) {
 		if op.Kind != opIntent {
 			continue
 		}
-		if f.add(op.Key); f.breaks > spanBreaksMax || f.next == 1 && f.open.bytes*kept.Count() < spanBytesMin/4 {
+		if f.add(op.Key); it.Error() != nil { // the next seek would clear it
+			return nil, nil
+		}
+		if f.breaks > spanBreaksMax || f.next == 1 && f.open.bytes*kept.Count() < spanBytesMin/4 {
 			break
 		}
 	}

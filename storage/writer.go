@@ -4,6 +4,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // writer builds the Pebble batch of one Apply. The store's apply lock must be held.
@@ -15,6 +16,7 @@ type writer struct {
 	prepared   *pendingTx   // what the batch prepares, if anything
 	staged     *stagedBatch // the same for a staged batch
 	unstaged   *Batch       // the staged batch that it resolves, if any
+	intents    *Batch       // lists the keys whose intents it writes or removes, if any
 
 	bulk bool        // out-of-line values go to held instead of the batch
 	held []heldValue // they alias the effect's batch
@@ -44,7 +46,11 @@ func (w *writer) separate(v heldValue) (s stub, inLine []byte, err error) {
 	if w.summarizer == nil || len(v.value) < OutOfLineBytesMin {
 		return stub{}, v.value, nil
 	}
-	if w.summary, s.layout = w.summarizer.Summarize(w.summary[:0], v.key, v.value); s.layout == 0 || len(w.summary) >= len(v.value) {
+	err = optional.Step(w.store.logger, "row summaries", func() error {
+		w.summary, s.layout = w.summarizer.Summarize(w.summary[:0], v.key, v.value)
+		return nil
+	})
+	if err != nil || s.layout == 0 || len(w.summary) >= len(v.value) {
 		return stub{}, v.value, nil
 	}
 	s.ref, s.length = v.ref, uint32(len(v.value))

@@ -66,8 +66,11 @@ func listPrefix(dst []byte, tag byte, number uint32) []byte {
 // WorthStoring reports whether the index is large enough for a ListStore. A smaller one is read in
 // milliseconds, and is cheaper to write without.
 func (x *Index) WorthStoring() bool {
-	return int64(x.published().rows)*rowBytes > min(x.room.room.limit/8, 2<<20)
+	return int64(x.published().rows)*rowBytes > min(x.room.room.limit/8, storedBytesMin)
 }
+
+// storedBytesMin is the memory of an index's rows from which it is always worth storing.
+const storedBytesMin = 2 << 20
 
 // storeRows is about how many rows one call of StoreLists writes.
 const storeRows = 4096

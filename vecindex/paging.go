@@ -241,17 +241,20 @@ func (x *Index) install(evicted, full *list) bool {
 
 // renumber reclaims the numbers of evicted rows, as Apply does those of deleted ones.
 func (x *Index) renumber() {
+	if x.numberIfDue() {
+		x.room.room.forgetAll(x)
+	}
+}
+
+func (x *Index) numberIfDue() (due bool) {
 	x.mu.Lock()
-	due := x.published().needsNumbers()
-	if due {
+	defer x.mu.Unlock()
+	if due = x.published().needsNumbers(); due {
 		c := x.change()
 		c.number()
 		c.publish()
 	}
-	x.mu.Unlock()
-	if due {
-		x.room.room.forgetAll(x)
-	}
+	return due
 }
 
 // evict drops the live rows of the change's own list from memory. Older views keep them.

@@ -35,10 +35,7 @@ const (
 // lists in the order of their keys, since neighbours in the store share a block.
 func (w *Warming) Step(x *Index, load LoadRow) (more bool, err error) {
 	if w.running == 0 {
-		x.mu.Lock()
-		x.catchUp()
-		w.running, w.next = x.mu.batch, Plain
-		x.mu.Unlock()
+		w.running, w.next = x.caughtUp(), Plain
 	}
 	v := x.published()
 	if !w.sorted {
@@ -128,4 +125,12 @@ func (w *Warming) read(v *View, load LoadRow) error {
 		}
 	}
 	return nil
+}
+
+// caughtUp applies the gathered commits, and returns the number of the latest change.
+func (x *Index) caughtUp() uint64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.catchUp()
+	return x.mu.batch
 }

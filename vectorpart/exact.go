@@ -3,10 +3,10 @@ package vectorpart
 import (
 	"math"
 	"slices"
-	"sync"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/throttle"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // exact searches all rows of a sample.
@@ -41,16 +41,12 @@ func (e *exact) row(i int) []float32 { return e.packed[i*e.stride : (i+1)*e.stri
 func (e *exact) nearest(from, to, k int) [][]int32 {
 	out := make([][]int32, to-from)
 	workers := throttle.Workers(len(out)/16 + 1)
-	var wg sync.WaitGroup
-	for w := range workers {
-		wg.Go(func() {
-			e.eachKeys(from+len(out)*w/workers, from+len(out)*(w+1)/workers, func(i int, keys []float64) {
-				keys[i] = math.Inf(1)
-				out[i-from] = smallest(keys, min(k, len(keys)-1))
-			})
+	optional.Parallel(workers, func(w int) {
+		e.eachKeys(from+len(out)*w/workers, from+len(out)*(w+1)/workers, func(i int, keys []float64) {
+			keys[i] = math.Inf(1)
+			out[i-from] = smallest(keys, min(k, len(keys)-1))
 		})
-	}
-	wg.Wait()
+	})
 	return out
 }
 

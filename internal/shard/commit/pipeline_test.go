@@ -1,6 +1,8 @@
 package commit_test
 
 import (
+	"strings"
+	"fmt"
 	"context"
 	"errors"
 	"sync/atomic"
@@ -183,5 +185,12 @@ func TestFailEndsWaits(t *testing.T) {
 	n.Pipeline.Fail(errors.New("second"))
 	if err := <-waited; types.CodeOf(err) != "57P02" || fatal != 1 {
 		t.Errorf("%v, and %d fatal reports", err, fatal)
+	}
+}
+
+func TestPanicIsNoDiskFailure(t *testing.T) {
+	err := errFailed(fmt.Errorf("apply: %w", &types.Panic{Value: "bug"}))
+	if text := err.Error(); strings.Contains(text, "disk") || !strings.Contains(text, "internal error") {
+		t.Errorf("got %q", text)
 	}
 }

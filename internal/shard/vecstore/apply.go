@@ -7,6 +7,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // AnyOpen reports whether any index is in memory. If none is, the applier can skip Commit.
@@ -32,7 +33,7 @@ func (v *Indexes) Prepare(gid string, b *storage.Batch) {
 		for _, op := range o.ops {
 			o.prepared[gid] = append(o.prepared[gid], slices.Clone(op.Key))
 		}
-		o.index.Hold(gid, o.prepared[gid])
+		v.update(o.openIndex, func() error { o.index.Hold(gid, o.prepared[gid]); return nil })
 	}
 }
 
@@ -64,7 +65,7 @@ func (v *Indexes) Resolve(gid string, ts hlc.Timestamp) error {
 			}
 		}
 		v.apply(o, ops)
-		o.index.Release(gid)
+		v.update(o, func() error { o.index.Release(gid); return nil })
 		delete(o.prepared, gid)
 	}
 	return nil
@@ -112,22 +113,34 @@ func (v *Indexes) groupByIndex(out []indexOps, b *storage.Batch, ts hlc.Timestam
 	return out
 }
 
-// apply changes the index, or queues the changes while it loads. A failure marks the index as
-// broken but does not stop the shard, because the table is complete without the index.
+// apply changes the index, or queues the changes while it loads.
 func (v *Indexes) apply(o *openIndex, ops []vecindex.Op) {
-	switch {
-	case o.loading:
-		ops = slices.Clone(ops)
-		for i, op := range ops { // copied so that the queue does not pin whole records
-			ops[i].Key, ops[i].Value = slices.Clone(op.Key), slices.Clone(op.Value)
-		}
-		o.queue = append(o.queue, ops)
-	case o.err == nil && !o.broken.Load():
-		if o.lists != nil && !slices.Contains(v.touched, o) {
-			v.touched = append(v.touched, o)
-		}
-		if o.broken.Store(o.index.Apply(ops) != nil); o.broken.Load() && o.lists != nil {
-			v.derived.Delete(headerKey(o.oid))
-		}
+	if !o.loading {
+		v.update(o, func() error { v.touch(o); return o.index.Apply(ops) })
+		return
+	}
+	ops = slices.Clone(ops)
+	for i, op := range ops { // copied so that the queue does not pin whole records
+		ops[i].Key, ops[i].Value = slices.Clone(op.Key), slices.Clone(op.Value)
+	}
+	o.queue = append(o.queue, ops)
+}
+
+// update runs one of the applier's changes of an index. A failure marks the index as broken but does
+// not stop the shard, because the table is complete without the index.
+func (v *Indexes) update(o *openIndex, change func() error) {
+	if o.err != nil || o.broken.Load() || optional.Step(v.logger, "vector index update", change) == nil {
+		return
+	}
+	if o.broken.Store(true); o.lists != nil { // the applier no longer maintains them, so a restart must not open them
+		v.touch(o)
+		v.derived.Delete(headerKey(o.oid))
+	}
+}
+
+// touch notes that v.derived may have changes of an index's stored lists.
+func (v *Indexes) touch(o *openIndex) {
+	if o.lists != nil && !slices.Contains(v.touched, o) {
+		v.touched = append(v.touched, o)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
@@ -15,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // backfill adds the existing rows of a table to a new index, without blocking writers. It first
@@ -54,7 +54,7 @@ func (v *Indexes) startBackfill(t *tablecodec.Table, x *tablecodec.Index, ix *ve
 	}
 	v.mu.backfills[x.StorageID()] = b.Progress
 	v.host.Go(func() {
-		err := b.run(v.ctx)
+		err := optional.Step(v.logger, "vector index backfill", func() error { return b.run(v.ctx) })
 		if errors.Is(err, errIndexDropped) { // DROP INDEX did not remove the entries logged after it
 			prefix := tablecodec.IndexPrefix(x.StorageID())
 			err = v.host.LogDrop(v.ctx, prefix, tablecodec.PrefixEnd(prefix))
@@ -214,15 +214,11 @@ func (b *backfill) add(ctx context.Context, v storage.Version) error {
 // encode computes the buffered entries in parallel.
 func (b *backfill) encode() {
 	view, count := b.ix.View(), throttle.Workers(len(b.ops))
-	var workers sync.WaitGroup
-	for first := range count {
-		workers.Go(func() {
-			for i := first; i < len(b.ops); i += count {
-				b.ops[i].Value = view.Entry(b.vectors[i])
-			}
-		})
-	}
-	workers.Wait()
+	optional.Parallel(count, func(first int) {
+		for i := first; i < len(b.ops); i += count {
+			b.ops[i].Value = view.Entry(b.vectors[i])
+		}
+	})
 }
 
 // flush logs the buffered entries and caches their vectors.

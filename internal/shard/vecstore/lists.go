@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // A large index keeps its lists in the store's derived data, under the prefix of its entries. A header
@@ -128,10 +129,6 @@ func (v *Indexes) storeLists(ctx context.Context, oid catalog.StorageID) error {
 func (v *Indexes) storeSomeLists(o *openIndex) (done bool, err error) {
 	done = true // for an index that is gone
 	err = v.changeLists(o, func() (err error) {
-		if o.lists == nil {
-			o.lists = v.newListStore(o.oid)
-			v.derived.DeleteRange(o.lists.prefix, tablecodec.PrefixEnd(o.lists.prefix))
-		}
 		if done, err = o.index.StoreLists(o.lists); done {
 			v.derived.Put(headerKey(o.oid), encodeHeader(o.index.Shape()))
 		}
@@ -150,9 +147,13 @@ func (v *Indexes) changeLists(o *openIndex, change func() error) error {
 	if v.mu.open[o.oid] != o || o.failed() {
 		return nil
 	}
-	v.touched = append(v.touched, o)
+	if o.lists == nil {
+		o.lists = v.newListStore(o.oid)
+		v.derived.DeleteRange(o.lists.prefix, tablecodec.PrefixEnd(o.lists.prefix))
+	}
+	v.touch(o)
 	defer v.stored()
-	err := change()
+	err := optional.Step(v.logger, "vector list storage", change)
 	if err != nil { // the applier no longer maintains the lists, so a restart must not open them
 		v.derived.Delete(headerKey(o.oid))
 	}
@@ -222,7 +223,7 @@ func (v *Indexes) openStored() error {
 		o.lists.complete = true
 		close(o.centroids)
 		close(o.loaded)
-		if err := v.loadDirectory(o); err != nil {
+		if err := optional.Step(v.logger, "vector list directory", func() error { return v.loadDirectory(o) }); err != nil {
 			v.logger.Warn("could not open the stored lists of a vector index, which is loaded from its entries instead", "index", o.oid, "err", err)
 			return v.discardLocked(o)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // startLoader loads an index in the background. Waiters are released even if loading fails.
@@ -19,7 +20,7 @@ func (v *Indexes) startLoader(o *openIndex) {
 		defer close(o.loaded)
 		haveCentroids := sync.OnceFunc(func() { close(o.centroids) })
 		defer haveCentroids()
-		if err := v.load(o, haveCentroids); err != nil {
+		if err := optional.Step(v.logger, "vector index load", func() error { return v.load(o, haveCentroids) }); err != nil {
 			resume := v.host.PauseApply()
 			o.err, o.loading, o.queue = err, false, nil
 			resume()
@@ -33,7 +34,8 @@ func (v *Indexes) startLoader(o *openIndex) {
 // load reads an index from a snapshot, centroids first, and then replays the changes that the
 // applier queued meanwhile. The applier is paused only for the snapshot and for the replay.
 func (v *Indexes) load(o *openIndex, haveCentroids func()) error {
-	resume := v.host.PauseApply()
+	resume := sync.OnceFunc(v.host.PauseApply())
+	defer resume()
 	store := v.host.Store()
 	at := store.Visible()
 	sn := store.Snapshot(at, skipIntents)
@@ -52,8 +54,7 @@ func (v *Indexes) load(o *openIndex, haveCentroids func()) error {
 	if err := o.loadRange(v.ctx, sn, tablecodec.IndexPrefix(o.oid), o.metaPrefix()); err != nil {
 		return err
 	}
-	resume = v.host.PauseApply()
-	defer resume()
+	defer v.host.PauseApply()()
 	for _, ops := range o.queue {
 		if err := o.index.Apply(ops); err != nil {
 			return err

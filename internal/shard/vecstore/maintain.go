@@ -1,6 +1,7 @@
 package vecstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // Maintain is the maintenance worker; it runs until the context given to New ends. Every second,
@@ -30,7 +32,8 @@ func (v *Indexes) Maintain() {
 		case <-v.ctx.Done():
 			return
 		}
-		if err := v.maintainAll(v.ctx); err != nil && v.ctx.Err() == nil && v.host.Serving() == nil {
+		err := optional.Step(v.logger, "vector index maintenance", func() error { return v.maintainAll(v.ctx) })
+		if err != nil && v.ctx.Err() == nil && v.host.Serving() == nil {
 			v.logger.Warn("vector index maintenance failed", "err", err)
 		}
 	}
@@ -68,28 +71,33 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 	}
 	v.trim(defined)
 	v.Sets.evict(func(s *setIndex) bool { return !s.definedIn(cat) })
+	var failed error
 	for _, t := range tables {
-		for _, x := range t.Vectors {
-			ix, err := v.Index(ctx, x) // a standby loads it too, to be ready for promotion
-			if err != nil {
-				return err
-			}
-			if ix == nil { // damaged, or built for the column's previous type
-				v.Evict(x.StorageID())
-				continue
-			}
-			if err := v.storeLists(ctx, x.StorageID()); err != nil {
-				return err
-			}
-			if err = v.warm(ctx, t, x); err == nil && v.host.Serving() == nil {
-				err = v.maintainIndex(ctx, t, x, ix)
-			}
-			if err := errors.Join(err, v.packLists(ctx, t, x)); err != nil {
-				return err
-			}
+		for _, x := range t.Vectors { // one that keeps failing must not hold up the others
+			failed = cmp.Or(failed, v.maintain(ctx, t, x))
 		}
 	}
-	return nil
+	return failed
+}
+
+// maintain gives one index its turn. A step that fails does not keep the later ones from running.
+func (v *Indexes) maintain(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index) error {
+	ix, err := v.Index(ctx, x) // a standby loads it too, to be ready for promotion
+	if err != nil {
+		return err
+	}
+	if ix == nil { // damaged, or built for the column's previous type
+		v.Evict(x.StorageID())
+		return nil
+	}
+	if err := v.storeLists(ctx, x.StorageID()); err != nil {
+		return err
+	}
+	err = optional.Step(v.logger, "vector cache warming", func() error { return v.warm(ctx, t, x) })
+	if v.host.Serving() == nil {
+		err = errors.Join(err, optional.Step(v.logger, "vector list reorganization", func() error { return v.maintainIndex(ctx, t, x, ix) }))
+	}
+	return errors.Join(err, optional.Step(v.logger, "vector list packing", func() error { return v.packLists(ctx, t, x) }))
 }
 
 // trim frees the memory of dropped indexes, and of entries that no snapshot can see.

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
+	"github.com/heliosdb/helios/internal/optional"
 )
 
 // Sets keeps the lists of the MaxSim indexes that are searched. They exist only in memory, and have every
@@ -102,7 +103,8 @@ func (s *Sets) startLocked(b *setIndex, entries int) {
 	s.mu.all = append(s.mu.all, b)
 	s.count.Add(1)
 	s.v.host.Go(func() {
-		err, index := s.build(s.v.ctx, b), b.x.StorageID()
+		index := b.x.StorageID()
+		err := optional.Step(s.v.logger, "MaxSim list build", func() error { return s.build(s.v.ctx, b) })
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if !slices.Contains(s.mu.all, b) {
@@ -214,7 +216,9 @@ func (s *Sets) note(batch *storage.Batch, ts hlc.Timestamp) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.evictLocked(func(b *setIndex) bool { return s.noteLocked(b, batch, ts) != nil })
+	s.evictLocked(func(b *setIndex) bool {
+		return optional.Step(s.v.logger, "MaxSim list update", func() error { return s.noteLocked(b, batch, ts) }) != nil
+	})
 }
 
 func (s *Sets) noteLocked(b *setIndex, batch *storage.Batch, ts hlc.Timestamp) error {
