@@ -82,6 +82,25 @@ func (r *repository) checkServer(cmd *cobra.Command) error {
 	return conn.Close(cmd.Context())
 }
 
+// takeBackup takes one snapshot, or archives until it is interrupted.
+func takeBackup(cmd *cobra.Command, r *repository, o backup.FollowOptions, follow bool) error {
+	if err := r.checkServer(cmd); err != nil {
+		return err
+	}
+	repo, err := r.open(cmd, "to", true)
+	if err != nil {
+		return err
+	}
+	if follow {
+		return repo.Follow(cmd.Context(), r.url, o)
+	}
+	snapshot, err := repo.Backup(cmd.Context(), r.url, o.BackupOptions)
+	if err == nil {
+		o.OnSnapshot(snapshot)
+	}
+	return err
+}
+
 func backupCommand() *cobra.Command {
 	var r repository
 	var follow bool
@@ -109,28 +128,18 @@ AWS_ENDPOINT_URL.`,
 		if health.address != "" && !follow {
 			return errors.New("--http needs --follow")
 		}
-		if err := r.checkServer(cmd); err != nil {
-			return err
-		}
-		repo, err := r.open(cmd, "to", true)
-		if err != nil {
-			return err
-		}
 		p := newProgressPrinter(cmd, r.json)
 		defer p.endBar()
 		o.Reporter = p.reporter()
 		o.OnSnapshot = func(s backup.Snapshot) {
 			p.result(snapshotOf(s), "snapshot at %s (LSN %s): %d rows, %s; wrote %s", s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written))
 		}
+		o.OnError, o.OnArchived = health.set, func(backup.Point) { health.set(nil) }
+		run := func() error { return takeBackup(cmd, &r, o, follow) }
 		if follow {
-			o.OnError, o.OnArchived = health.set, func(backup.Point) { health.set(nil) }
-			return adviseAdopt(health.while(func() error { return repo.Follow(cmd.Context(), r.url, o) }))
+			return adviseAdopt(health.follow(cmd.Context(), p.notice, run))
 		}
-		snapshot, err := repo.Backup(cmd.Context(), r.url, o.BackupOptions)
-		if err == nil {
-			o.OnSnapshot(snapshot)
-		}
-		return adviseAdopt(err)
+		return adviseAdopt(run())
 	}
 	r.flags(cmd, "to")
 	r.client.flags(cmd)

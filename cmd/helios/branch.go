@@ -64,12 +64,8 @@ func pushCommand() *cobra.Command {
 	cmd := connectedCommand("push NAME", "Send a branch to a database of another server", `helios branch push dev --to "$STAGING" --follow`, func(ctx context.Context, in invocation) error {
 		printer := newProgressPrinter(in.cmd, in.json)
 		p.Branch, p.Source, p.Notice = in.args[0], in.url, printer.notice
-		var done logical.Copied
 		p.Health = health.set
-		err := health.while(func() (err error) {
-			done, err = p.Run(ctx)
-			return err
-		})
+		done, err := p.Run(ctx)
 		if errors.Is(err, logical.ErrNotEmpty) {
 			err = fmt.Errorf("%w; --overwrite replaces its rows", err)
 		}
@@ -79,6 +75,15 @@ func pushCommand() *cobra.Command {
 		}
 		return inFull(err)
 	})
+	push := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		run := func() error { return push(cmd, args) }
+		if !p.Follow {
+			return health.while(run)
+		}
+		asJSON, _ := cmd.Flags().GetBool("json") // connectedCommand defines it
+		return health.follow(cmd.Context(), newProgressPrinter(cmd, asJSON).notice, run)
+	}
 	health.flags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&p.Destination, "to", "", "URL of the Helios or PostgreSQL database to write (required)")

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -12,6 +15,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	"github.com/spf13/cobra"
+
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/retry"
 )
 
 // followerHealth is the state of a command that follows a database, for its --http address.
@@ -56,6 +62,38 @@ func (h *followerHealth) handler() http.Handler {
 		}
 	})
 	return routes
+}
+
+// follow serves the address, if there is one, until run returns. It calls run again for as long as that
+// fails because a server is unreachable: a follower outlasts such an outage once it runs, and a service
+// manager may start it during one.
+func (h *followerHealth) follow(ctx context.Context, notice func(string), run func() error) error {
+	return h.while(func() error {
+		reported := ""
+		for backoff := retry.NewBackoff(100*time.Millisecond, 2*time.Second); ; {
+			err := run()
+			if !unreachable(err) || ctx.Err() != nil {
+				return err
+			}
+			if h.set(err); failureOf(err).Message != reported {
+				reported = failureOf(err).Message
+				notice("retrying: " + reported)
+			}
+			if retry.Sleep(ctx, backoff.Next()) != nil {
+				return err
+			}
+		}
+	})
+}
+
+// unreachable reports whether err says that a server is down, starting or failing over. A refused login,
+// a wrong certificate and a missing file are not among these.
+func unreachable(err error) bool {
+	if pgclient.Code(err) != "" {
+		return pgclient.HasCode(err, "08", "40", "53300", "57P")
+	}
+	op, network := errors.AsType[*net.OpError](err)
+	return network && op.Op != "remote error" || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // while serves the address, if there is one, until follow returns.

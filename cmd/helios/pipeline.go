@@ -106,7 +106,7 @@ source retains changes for the pipeline until "helios pipeline drop".`,
 		}
 		p.Notice = newProgressPrinter(cmd, p.json).notice
 		p.Health = health.set
-		err := health.while(func() error { return p.Run(cmd.Context()) })
+		err := health.follow(cmd.Context(), p.Notice, func() error { return p.Run(cmd.Context()) })
 		if errors.Is(err, logical.ErrNotEmpty) {
 			err = fmt.Errorf("%w; --overwrite replaces its rows", err)
 		}
