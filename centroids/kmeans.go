@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // points are rows laid behind each other, padded to whole registers.

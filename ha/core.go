@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -42,12 +43,12 @@ type Rules struct {
 	Drain       time.Duration // how long open transactions may go on in a switchover, before they are ended
 }
 
-// switchoverLag is how far behind the target of a switchover may be, and switchoverLimit how long
-// the store may take to answer, and the target to get everything, beside what Rules.Drain allows.
-const (
-	switchoverLag   = 1 << 20
-	switchoverLimit = 5 * time.Second
-)
+// switchoverLimit is how long the store may take to answer, and the target of a switchover to get
+// everything, beside what Rules.Drain allows.
+const switchoverLimit = 5 * time.Second
+
+// switchoverLag is how far behind that target may be.
+var switchoverLag = threshold.Of[wal.LSN]("ha.switchoverLag", 1<<20, 4<<10, 64<<10)
 
 // Core is the part of one node in one shard as a state machine: an event in,
 // effects out; the same events give the same effects. It knows the log by LSNs

@@ -15,12 +15,13 @@ import (
 
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/wal"
 )
 
 // windowBytes bounds what is sent to a standby and not yet in its log.
-const windowBytes = 16 << 20
+var windowBytes = threshold.Of[wal.LSN]("ha.windowBytes", 16<<20, 16<<10, 256<<10)
 
 // sender is the primary's end of one stream. It reads the log as it is
 // appended, before it is on the primary's own disk, so that both syncs overlap.

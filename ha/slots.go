@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -29,7 +30,7 @@ const (
 )
 
 // ownLogBytes is about what a node keeps of its log for its own restart.
-const ownLogBytes = 64 << 20
+var ownLogBytes = threshold.Of[int64]("ha.ownLogBytes", 64<<20, 256<<10, 4<<20)
 
 // slots lists the slots of a node whose log reaches from start to end, of which most bytes are
 // kept for others. A node that a primary has not heard of in this term may need all that there

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/wal"
 )
@@ -189,7 +190,7 @@ func (c *Core) stateOf(p progress, end wal.LSN, now time.Duration) string {
 		return "disconnected"
 	case !p.told:
 		return "connecting"
-	case quiet >= 3*c.rules.Profile.Heartbeat || lag(end, p.flush) > joinLag:
+	case quiet >= 3*c.rules.Profile.Heartbeat || lag(end, p.flush) > uint64(joinLag):
 		return "catching_up"
 	case c.role == Primary && c.joins(p) && !c.lease.member(recruit{Member: p.member}):
 		return "synced"
@@ -317,7 +318,7 @@ type lagSample struct {
 }
 
 // maxLagSamples bounds the meter; when it is full, every other sample goes.
-const maxLagSamples = 4096
+var maxLagSamples = threshold.Of("ha.maxLagSamples", 4096, 4, 32)
 
 func (m *lagMeter) sample(end wal.LSN, now time.Duration) {
 	if k := len(m.samples); k > 0 && m.samples[k-1].end >= end {

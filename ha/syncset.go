@@ -3,6 +3,7 @@ package ha
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -158,7 +159,7 @@ func (c *Core) mayDegrade(m Member) bool {
 func (c *Core) joins(p progress) bool { return !p.cascade && c.eligible(p.member.Class) }
 
 // joinLag is how far behind a standby may be that commits begin to wait for.
-const joinLag = 1 << 20
+var joinLag = threshold.Of[wal.LSN]("ha.joinLag", 1<<20, 4<<10, 64<<10)
 
 // admissible: connected, of a class that may be published, and nearly there.
 func (c *Core) admissible(p progress) bool {

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/reshard/driver"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // cellsEvery is how often the keeper of cells looks at the tables.

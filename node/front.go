@@ -20,6 +20,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
@@ -30,7 +31,6 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // frontOptions describe a router's process.

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -21,10 +22,10 @@ import (
 
 // One transaction of a walk takes at most so many rows, bytes and units. A writer of one of its
 // rows waits until it commits.
-const (
-	walkRows  = 512
-	walkBytes = 1 << 20
-	walkUnits = 64
+var (
+	walkRows  = threshold.Of("router.walkRows", 512, 4, 64)
+	walkBytes = threshold.Of("router.walkBytes", 1<<20, 1<<10, 32<<10)
+	walkUnits = threshold.Of("router.walkUnits", 64, 8, 32)
 )
 
 // exclusive runs work on a table while no other router does.
@@ -109,7 +110,7 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 		}
 		limit, before, start := walkRows, w.rows, time.Now()
 		if state.RowsPerSecond > 0 {
-			limit = int(min(walkRows, state.RowsPerSecond/10+1))
+			limit = int(min(int64(walkRows), state.RowsPerSecond/10+1))
 		}
 		if err := w.step(ctx, limit); err != nil {
 			return err

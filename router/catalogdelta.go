@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -26,7 +27,7 @@ type knownCatalog struct {
 
 // nodesKnown bounds catalogReader.known. A router reads from one primary, a proxy from each node
 // of its shard in turn.
-const nodesKnown = 4
+var nodesKnown = threshold.Of("router.nodesKnown", 4, 1, 2)
 
 // read returns the catalog of the node at the other end of c.
 func (r *catalogReader) read(ctx context.Context, c *remote.Conn) (cat *catalog.Catalog, err error) {

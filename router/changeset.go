@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -16,7 +17,7 @@ import (
 
 // setMin is the number of changes from which one statement over arrays costs a shard less than one
 // statement for each.
-const setMin = 16
+var setMin = threshold.Of("router.setMin", 16, 2, 8)
 
 // addOld adds what happens at the places of the old rows. Each shard gets its changes in their
 // order, on which unique indexes depend, and consecutive ones of one kind as a single statement.

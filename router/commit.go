@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
@@ -526,7 +527,7 @@ func (r *Router) follow() {
 }
 
 // forgetMax bounds the gids of one statement.
-const forgetMax = 1000
+var forgetMax = threshold.Of("router.forgetMax", 1000, 2, 32)
 
 func (f *finisher) flush(r *Router) {
 	f.mu.Lock()

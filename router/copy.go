@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -31,11 +32,12 @@ type copySink struct {
 	rows    int64
 }
 
+var copyStep = threshold.Of("router.copyStep", 512, 4, 64) // the executor joins batches of so many
+
 // Rows go out at least copyBatch at a time, large ones when they have copyHeld bytes.
-const (
-	copyBatch = 1024
-	copyHeld  = 4 << 20
-	copyStep  = 512 // the executor joins batches of so many
+var (
+	copyBatch = threshold.Of("router.copyBatch", 1024, 4, 64)
+	copyHeld  = threshold.Of[int64]("router.copyHeld", 4<<20, 4<<10, 64<<10)
 )
 
 // CopyIn opens a table for COPY FROM.

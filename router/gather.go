@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -225,7 +226,7 @@ func (gr *gatherRows) start(ctx context.Context) error {
 
 // inlineShards is up to how many shards the statement's own goroutine sends a read to, one after another.
 // Writing to a socket, and reading a few rows, takes less time than starting a goroutine and waiting for it.
-const inlineShards = 8
+var inlineShards = threshold.Of("router.inlineShards", 8, 1, 2)
 
 // ask sends the fragment to shards, all at the same time. Rows that all shards have are written
 // on the first one ahead of the others, and others in turn where newLocking says so, as by

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -321,7 +322,7 @@ func (s *statement) cellTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 }
 
 // lookupsMax bounds the primary keys looked up one by one; with more, all cells are read.
-const lookupsMax = 256
+var lookupsMax = threshold.Of("router.lookupsMax", 256, 2, 16)
 
 // primaryKeyConds gives the values that a fragment's only scan fixes the primary key to,
 // nil if it does not.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
@@ -17,18 +18,17 @@ import (
 // Many new rows go to a shard by COPY in the binary format, in the flight that an INSERT
 // would have made: the shard then neither parses nor evaluates a value.
 
-const (
-	copyMin = 32 // rows; fewer go by INSERT
+const copyHead = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
+var (
+	copyMin = threshold.Of("router.copyMin", 32, 2, 8) // rows; fewer go by INSERT
 	// loadRowsMin is the size from which a load is acknowledged only when all participants have stored
 	// its rows. Whatever uses the table next would otherwise wait for that.
-	loadRowsMin = 4096
-
+	loadRowsMin = threshold.Of("router.loadRowsMin", 4096, 8, 128)
 	// Bounds of one COPY, within which the shard takes it as one statement.
-	copyRows  = 1000
-	copyCells = 50_000
-	copyBytes = 1 << 20
-	copyHead  = "PGCOPY\n\xff\r\n\x00\x00\x00\x00\x00\x00\x00\x00\x00"
+	copyRows  = threshold.Of("router.copyRows", 1000, 8, 128)
+	copyCells = threshold.Of("router.copyCells", 50_000, 64, 1<<10)
+	copyBytes = threshold.Of("router.copyBytes", 1<<20, 1<<10, 32<<10)
 )
 
 // InsertRows implements exec.BulkSource.

@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
@@ -25,10 +26,10 @@ import (
 
 // One transaction moves moveBatch rows at least, and as many more as come to batchBytes: it takes the
 // same round trips for all.
-const (
-	moveBatch    = 256
-	moveBatchMax = 2048
-	batchBytes   = 1 << 20
+var (
+	moveBatch    = threshold.Of("router.moveBatch", 256, 4, 32)
+	moveBatchMax = threshold.Of("router.moveBatchMax", 2048, 32, 128)
+	batchBytes   = threshold.Of("router.batchBytes", 1<<20, 1<<10, 32<<10)
 )
 
 // source is where rows lie that belong elsewhere: cells of one shard and, for strays, of their

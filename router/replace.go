@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -20,9 +21,9 @@ import (
 // work_mem goes, then in a file.
 
 // Bounds of a piece.
-const (
-	pieceRows  = 4096
-	pieceBytes = 4 << 20
+var (
+	pieceRows  = threshold.Of("router.pieceRows", 4096, 8, 128)
+	pieceBytes = threshold.Of[int64]("router.pieceBytes", 4<<20, 4<<10, 64<<10)
 )
 
 // takeOut moves the rows of tables whose placement the statement changes to moved, unless the shards

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -236,7 +237,7 @@ func (s *statement) addUnits(p *placement.Placer, rel *catalog.Relation, units [
 }
 
 // combinationsMax bounds the keys made of IN lists; with more, all shards are asked.
-const combinationsMax = 4096
+var combinationsMax = threshold.Of("router.combinationsMax", 4096, 2, 32)
 
 // keyValues gives the key values that a route leads to; fixed is false when it does not
 // say. NULLs match nothing and are left out.

@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -29,15 +30,18 @@ import (
 // decides under its lock where it goes.
 
 const (
-	// A round lists about listedMax rows, and at most listedPerCell of each cell.
-	listedMax     = 1 << 20
-	listedPerCell = 1 << 16
 
-	// runBytes is enough for the store to ingest a run, and too little for a commit in parts.
-	runBytes   = 3 << 19
-	runRowsMax = 1024
 	// runTries bounds how often a run meets a change before the pass starts anew.
 	runTries = 5
+)
+
+var (
+	// A round lists about listedMax rows, and at most listedPerCell of each cell.
+	listedMax     = threshold.Of("router.listedMax", 1<<20, 256, 4<<10)
+	listedPerCell = threshold.Of("router.listedPerCell", 1<<16, 16, 256)
+	// runBytes is enough for the store to ingest a run, and too little for a commit in parts.
+	runBytes   = threshold.Of("router.runBytes", 3<<19, 2<<10, 32<<10)
+	runRowsMax = threshold.Of("router.runRowsMax", 1024, 4, 64)
 )
 
 // strayRow is a row that belongs in another cell.

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -57,10 +58,11 @@ type blockPace struct {
 }
 
 const (
-	blockMax   = 1024
 	blockShare = 16
 	blockLife  = time.Second
 )
+
+var blockMax = threshold.Of[int64]("router.blockMax", 1024, 32, 128)
 
 // next returns the size of a block that is taken now.
 func (p *blockPace) next(now time.Time) int64 {

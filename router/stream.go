@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/exec"
@@ -42,12 +43,12 @@ type stream struct {
 	}
 }
 
-const (
-	streamBatch = 256 // rows
-	streamBytes = 1 << 20
-	streamAhead = 4 // batches
-	discardMax  = 4096
-	slabRows    = 32 // that share an allocation
+var (
+	streamBatch = threshold.Of("router.streamBatch", 256, 2, 32) // rows
+	streamBytes = threshold.Of("router.streamBytes", 1<<20, 1<<10, 32<<10)
+	streamAhead = threshold.Of("router.streamAhead", 4, 1, 2) // batches
+	discardMax  = threshold.Of("router.discardMax", 4096, 2, 64)
+	slabRows    = threshold.Of("router.slabRows", 32, 1, 8) // that share an allocation
 )
 
 // newStream starts to read the last order of a flight; lead results come before it.

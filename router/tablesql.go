@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -36,11 +37,11 @@ func sqlOf(rel *catalog.Relation) tableSQL {
 // the statements after a while.
 var chunks = []int{256, 64, 16, 8, 7, 6, 5, 4, 3, 2, 1}
 
-// paramsMax is the protocol's bound on parameters. An INSERT whose rows take insertBytes gets no more.
-const (
-	paramsMax   = 65535
-	insertBytes = 4 << 20
-)
+// paramsMax is the protocol's bound on parameters.
+const paramsMax = 65535
+
+// insertBytes is the size of rows from which an INSERT gets no more.
+var insertBytes = threshold.Of[int64]("router.insertBytes", 4<<20, 1<<10, 64<<10)
 
 // insert gives the statements that insert rows.
 func (t tableSQL) insert(rows []types.Row, tail string, result int16) []remote.Statement {

@@ -3,6 +3,7 @@ package router
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -11,7 +12,7 @@ import (
 
 // uniqueLookupShards is from how many shards on a lookup in a global unique index, followed by a read on one
 // shard, takes fewer requests than asking all.
-const uniqueLookupShards = 3
+var uniqueLookupShards = threshold.Of("router.uniqueLookupShards", 3, 2, 2)
 
 // uniqueLookup finds the slot of the only row that a Gather reads through a global unique index.
 type uniqueLookup struct {

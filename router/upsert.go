@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -277,10 +278,10 @@ func arbiterOf(o *plan.OnConflict) (*catalog.Index, error) {
 }
 
 // Existing rows are read and changed in flights, of more rows while these are small.
-const (
-	existingFirst = 4
-	existingMost  = 1024
-	existingBytes = 1 << 20
+var (
+	existingFirst = threshold.Of("router.existingFirst", 4, 1, 2)
+	existingMost  = threshold.Of("router.existingMost", 1024, 4, 64)
+	existingBytes = threshold.Of[int64]("router.existingBytes", 1<<20, 1<<10, 16<<10)
 )
 
 // firstFlight is how many rows the first flight has: as many as fit twice, by the table's
@@ -290,7 +291,7 @@ func firstFlight(stats *catalog.Statistics) int {
 		return existingFirst
 	}
 	const margin = 2
-	return int(min(max(existingBytes/margin*stats.Rows/float64(stats.Bytes), existingFirst), existingMost))
+	return int(min(max(float64(existingBytes/margin)*stats.Rows/float64(stats.Bytes), float64(existingFirst)), float64(existingMost)))
 }
 
 // nextFlight is how many rows the flight after one of so many has, which found these.
@@ -303,7 +304,7 @@ func nextFlight(atOnce int, found []exec.Change) int {
 	case size > existingBytes:
 		return 1
 	case atOnce > 1: // as many as would fit if they were as large as these
-		return int(min(16*int64(atOnce), existingMost, max(2, int64(len(found))*existingBytes/max(size, 1))))
+		return int(min(16*int64(atOnce), int64(existingMost), max(2, int64(len(found))*existingBytes/max(size, 1))))
 	}
 	return atOnce
 }

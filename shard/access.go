@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/txn"
@@ -79,7 +80,7 @@ func (c *scan) nextByKey(ctx context.Context) (txn.Row, bool, error) {
 }
 
 // fewUnits is up to how many units a range of the primary key is sought in each, whatever its size.
-const fewUnits = 4
+var fewUnits = threshold.Of("shard.fewUnits", 4, 1, 2)
 
 // fewerEntries reports whether the ranges have fewer entries than a limit. Fetching the row of an entry
 // costs about one seek, as does finding a range in a unit, whose rows then follow one another.

@@ -26,7 +26,7 @@ func TestAheadIsBounded(t *testing.T) {
 	if err := ahead(t.Context(), res); err != nil {
 		t.Fatal(err)
 	}
-	if rows.given > aheadBytes/600_000+1 {
+	if rows.given > int(aheadBytes/600_000+1) {
 		t.Errorf("%d rows of 600 kB were read ahead", rows.given)
 	}
 	if err := res.Rows.Close(); err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -213,12 +214,12 @@ func (s *Shard) applyLog(breaks int64) error {
 	return nil
 }
 
-const (
+var (
 	// togetherBytes bounds the records that are read, and applied, at once: the first one's client
 	// waits for the last.
-	togetherBytes = 64 << 10
+	togetherBytes = threshold.Of[wal.LSN]("shard.togetherBytes", 64<<10, 256, 8<<10)
 	// tellEvery is after how many records in a row replication is told that the applier got on.
-	tellEvery = 64
+	tellEvery = threshold.Of("shard.tellEvery", 64, 1, 8)
 )
 
 // readRecords appends the next records that fit into so many bytes, at least one.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -34,7 +35,7 @@ type room struct {
 }
 
 // roomMax is how many bytes of keys are kept for the next scan.
-const roomMax = 64 << 10
+var roomMax = threshold.Of("shard.roomMax", 64<<10, 64, 1<<10)
 
 var rooms = sync.Pool{New: func() any { return new(room) }}
 

@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -26,9 +27,9 @@ import (
 // a snapshot that has a copy has the same row. See docs/internals/vector-routing.md.
 
 // Bounds of one call that looks for border rows, or removes copies.
-const (
-	copiesMost      = 1024
-	copiesBytes     = 1 << 20
+var (
+	copiesMost      = threshold.Of("shard.copiesMost", 1024, 4, 64)
+	copiesBytes     = threshold.Of("shard.copiesBytes", 1<<20, 1<<10, 16<<10)
 	copiesLookedFor = 16 * copiesMost
 )
 

@@ -4,9 +4,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // collector is the state of garbage collection and row counting. Both read only what was written

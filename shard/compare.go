@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -29,7 +30,7 @@ type frozen struct {
 }
 
 // frozenKept is how long a state is kept that nobody asks for.
-const frozenKept = 5 * time.Minute
+var frozenKept = threshold.Of("shard.frozenKept", 5*time.Minute, 20*time.Second, time.Minute)
 
 // Checkpoint has all nodes of the shard keep their state at one LSN, and returns that.
 func (s *Shard) Checkpoint(ctx context.Context) (wal.LSN, error) {
@@ -123,7 +124,7 @@ type Stretch struct {
 }
 
 // stretchBytes is about how much one sum covers.
-const stretchBytes = 32 << 20
+var stretchBytes = threshold.Of[uint64]("shard.stretchBytes", 32<<20, 4<<10, 64<<10)
 
 // Stretches sums up the state at a checkpoint, one stretch after the other, without a gap.
 func (s *Shard) Stretches(ctx context.Context, at wal.LSN, give func(Stretch) error) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -66,7 +67,7 @@ type dropping struct {
 
 // dropBytes is the size at which a record of a drop is logged. Applying it looks up each index entry,
 // and clients' commits wait meanwhile.
-const dropBytes = 128 << 10
+var dropBytes = threshold.Of("shard.dropBytes", 128<<10, 256, 8<<10)
 
 // drop removes the rows of a unit in one table, then the entries of its vector indexes.
 func (d *dropping) drop(ctx context.Context, t *table, u placement.Unit) error {

@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/purge"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/txn"
@@ -34,11 +35,11 @@ type exchange struct {
 	rows *extsort.Sorter // the new keys, with the write time u64 and the stored row
 }
 
-const (
+var (
 	// exchangeBytes is how much of the old rows one call reads.
-	exchangeBytes = 1 << 20
+	exchangeBytes = threshold.Of("shard.exchangeBytes", 1<<20, 512, 16<<10)
 	// exchangeCheck is after how many keys the final write looks for a cancellation.
-	exchangeCheck = 4096
+	exchangeCheck = threshold.Of("shard.exchangeCheck", 4096, 2, 64)
 )
 
 // beginExchange is helios.begin_exchange(table, retired storage id).

@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/extsort"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -29,10 +30,10 @@ import (
 // No other transaction reads them, because only this one's catalog has the index. If it does not
 // commit, they are orphans under an OID that will be given again. See docs/internals/storage.md.
 
-const (
-	sortRunBytes = 32 << 20
+var (
+	sortRunBytes = threshold.Of("shard.sortRunBytes", 32<<20, 4<<10, 64<<10)
 	// bulkRecordBytes is the size of a record of a bulk load, unless others commit meanwhile.
-	bulkRecordBytes = 1 << 20
+	bulkRecordBytes = threshold.Of("shard.bulkRecordBytes", 1<<20, 1<<10, 32<<10)
 )
 
 // bulkLock is held while a record that loads or drops uncommitted entries is in flight, which can
@@ -66,7 +67,7 @@ func buildIndex(ctx context.Context, t *Tx, tb *table, x *tablecodec.Index, bulk
 		return err
 	}
 	enterPhase(progress, phaseLoading, total)
-	if size := min(bulkRecordBytes, s.opts.TxSpillBytes); bulk && sorter.Bytes() > size {
+	if size := min(int64(bulkRecordBytes), s.opts.TxSpillBytes); bulk && sorter.Bytes() > size {
 		return bulkLoad(ctx, t, sorter, int(size), progress)
 	}
 	const checkEvery = 1024

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -17,7 +18,7 @@ type keySorter struct {
 	scan  *storage.Drafts  // over files; nil at its end
 }
 
-const keySorterBytes = 16 << 20
+var keySorterBytes = threshold.Of("shard.keySorterBytes", 16<<20, 4<<10, 64<<10)
 
 func (s *keySorter) add(key []byte) error {
 	const overhead = 32

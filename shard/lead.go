@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -145,7 +146,7 @@ func (s *Shard) keep() {
 			s.txns.Recover(s.ctx)
 		}
 		// What is kept for others is to stay near its bound.
-		if end := s.log.End(); end-released >= wal.LSN(cmp.Or(s.opts.SegmentBytes, maxReplay)) && s.upkeep.TryRLock() {
+		if end := s.log.End(); end-released >= wal.LSN(cmp.Or(s.opts.SegmentBytes, int64(maxReplay))) && s.upkeep.TryRLock() {
 			s.releaseLog()
 			s.upkeep.RUnlock()
 			released = end
@@ -181,10 +182,9 @@ func (s *Shard) heartbeat() {
 	}
 }
 
-const (
-	collectEvery  = 30 * time.Second
-	horizonBehind = 60_000 // ms: no read at a younger timestamp is refused
-)
+const horizonBehind = 60_000 // ms: no read at a younger timestamp is refused
+
+var collectEvery = threshold.Of("shard.collectEvery", 30*time.Second, 2*time.Second, 10*time.Second)
 
 // Collect removes old versions behind the garbage horizon, brings the row counts of units up to date,
 // and removes log that nobody needs.
@@ -248,4 +248,4 @@ func (s *Shard) releaseLog() {
 }
 
 // maxReplay is how much log a restart may have to apply again.
-const maxReplay = 64 << 20
+var maxReplay = threshold.Of[wal.LSN]("shard.maxReplay", 64<<20, 256<<10, 4<<20)

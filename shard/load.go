@@ -7,13 +7,14 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
 // manyRows is from how many rows on an INSERT is a load: it locks its rows before it looks
 // whether they are there.
-const manyRows = 64
+var manyRows = threshold.Of("shard.manyRows", 64, 2, 16)
 
 // insertMany stores many rows that must not exist. Whether they do is looked up in the order
 // of their keys; they are stored, and their errors come, in the order given.

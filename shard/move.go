@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -31,6 +32,9 @@ const (
 	SealDeadline    = 500 * time.Millisecond
 	SealDeadlineMax = 2 * time.Second
 )
+
+// ownedPerRecord bounds the units of one OWN record.
+var ownedPerRecord = threshold.Of("shard.ownedPerRecord", 4096, 128, 512)
 
 // Adopt makes the shard's ownership what the cluster map says. A primary logs what
 // changed; a standby learns of it through the log.
@@ -50,7 +54,7 @@ func (s *Shard) Adopt(ctx context.Context, m *cluster.Map) error {
 		if len(o.Units) == 0 {
 			continue
 		}
-		for chunk := range slices.Chunk(o.Units, 4096) {
+		for chunk := range slices.Chunk(o.Units, ownedPerRecord) {
 			if _, err := s.pipeline.Log(ctx, wal.TypeOwn, func(hlc.Timestamp) ([]byte, error) {
 				o.Units = slices.DeleteFunc(slices.Clone(chunk), s.mu.units.knows) // the answer of an earlier try may have been lost
 				return o.Encode(), nil

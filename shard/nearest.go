@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
@@ -53,10 +54,10 @@ const all = math.MaxInt32
 
 // mostWithin is how many rows within a distance are taken from an index, and how many may be read
 // for that. Of more it is quicker to compare all.
-const mostWithin = 10_000
+var mostWithin = threshold.Of("shard.mostWithin", 10_000, 8, 256)
 
 // mostUnlisted is how many rows may always be compared one by one because they are in no list.
-const mostUnlisted = 10_000
+var mostUnlisted = threshold.Of("shard.mostUnlisted", 10_000, 8, 256)
 
 // nearest answers a scan for the nearest rows, or for those within a distance, by a vector index.
 // It gives nil when none can, or when all rows have to be compared anyway: the scan then reads them.
@@ -184,6 +185,9 @@ func finite(ctx context.Context, e plan.Expr, env *exec.Env) (x float64, ok bool
 	return x, !math.IsInf(x, 0) && !math.IsNaN(x)
 }
 
+// loadsLeast is how many rows a search may read one by one however small the index is.
+var loadsLeast = threshold.Of("shard.loadsLeast", 1000, 16, 256)
+
 // search gives the rows found, in the order of their keys as a scan would.
 func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.Rows, error) {
 	own, err := n.uncertain()
@@ -192,7 +196,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	q := vecindex.Query{
 		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load,
-		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(1000, n.view.Rows()/8),
+		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(loadsLeast, n.view.Rows()/8),
 		Check: func() error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
@@ -304,7 +308,7 @@ func (n *near) describe(st vecindex.Stats) string {
 
 // mostUncertain is how many rows are read one by one because the index cannot tell about them. With
 // more the table is read.
-const mostUncertain = 4000
+var mostUncertain = threshold.Of("shard.mostUncertain", 4000, 4, 128)
 
 // uncertain are the rows that only the store can tell about: those of prepared transactions that
 // the snapshot may see, and the transaction's own. They are read, unless dropDistant excludes them.
@@ -394,7 +398,7 @@ func (n *near) decode(h vecindex.Hit) (ok bool, err error) {
 func (n *near) hold(bytes int64) error {
 	n.held += bytes
 	err := n.env.Grow(bytes)
-	if err != nil && n.held > batchBytes {
+	if err != nil && n.held > int64(batchBytes) {
 		return vecindex.ErrMany
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/storage"
@@ -46,7 +47,7 @@ type matches struct {
 }
 
 // matchesMax is the number of keys above which matches only counts.
-const matchesMax = 1 << 16
+var matchesMax = threshold.Of("shard.matchesMax", 1<<16, 8, 256)
 
 func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
 	if a.Inverted() {

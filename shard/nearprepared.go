@@ -2,13 +2,14 @@ package shard
 
 import (
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
 )
 
 // unaskedMax is how many rows of prepared transactions a search compares instead of asking for their
 // outcome. That takes a round trip to the coordinator shard, and may wait for its commit.
-const unaskedMax = 16
+var unaskedMax = threshold.Of("shard.unaskedMax", 16, 1, 4)
 
 // preparedKey is a row's key, without the table's prefix, that a prepared transaction has written.
 type preparedKey struct{ gid, key string }

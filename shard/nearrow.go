@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/vecstore"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
 )
@@ -56,13 +57,13 @@ func (n *near) release() {
 // read them again for its filter or its result.
 type loadedRows struct {
 	rows map[string]txn.Row
-	buf  *[loadedBytesMax]byte // has their values; nil before the first
+	buf  *[]byte // has their values; nil before the first
 	used int
 }
 
-const loadedBytesMax = 512 << 10
+var loadedBytesMax = threshold.Of("shard.loadedBytesMax", 512<<10, 1<<10, 16<<10)
 
-var loadedBuffers = sync.Pool{New: func() any { return new([loadedBytesMax]byte) }}
+var loadedBuffers = sync.Pool{New: func() any { return new(make([]byte, loadedBytesMax)) }}
 
 // add keeps a copy of a row, unless it is very long. Earlier ones may be dropped for it.
 func (l *loadedRows) add(key string, row txn.Row) {
@@ -70,12 +71,12 @@ func (l *loadedRows) add(key string, row txn.Row) {
 	case len(row.Value) > loadedBytesMax/4:
 		return
 	case l.buf == nil:
-		l.rows, l.buf = map[string]txn.Row{}, loadedBuffers.Get().(*[loadedBytesMax]byte)
+		l.rows, l.buf = map[string]txn.Row{}, loadedBuffers.Get().(*[]byte)
 	case l.used+len(row.Value) > loadedBytesMax:
 		clear(l.rows)
 		l.used = 0
 	}
-	row.Value = append(l.buf[l.used:l.used], row.Value...)
+	row.Value = append((*l.buf)[l.used:l.used], row.Value...)
 	l.rows[key], l.used = row, l.used+len(row.Value)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/maxsim"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -19,10 +20,13 @@ const (
 	// setCandidatesMin is how many rows with the best estimates a MaxSim search considers, besides
 	// setCandidatesPerRow for each row wanted. If these are not enough it compares all rows.
 	setCandidatesMin, setCandidatesPerRow = 8192, 32
+)
+
+var (
 	// setRowsMax is the LIMIT above which it does so at once.
-	setRowsMax = 10_000
+	setRowsMax = threshold.Of[int64]("shard.setRowsMax", 10_000, 8, 256)
 	// fewSets is the number of rows, found by another index, up to which it compares just those.
-	fewSets = 1000
+	fewSets = threshold.Of("shard.fewSets", 1000, 4, 64)
 )
 
 // setSearch is a search by a MaxSim index. It reads rows in the order of the distances that their sketches

@@ -5,12 +5,13 @@ import (
 	"context"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/vecindex"
 )
 
 // sweepPassingMax is the number of matching rows at which a sweep ends, because it holds their keys.
-const sweepPassingMax = 1 << 15
+var sweepPassingMax = threshold.Of("shard.sweepPassingMax", 1<<15, 8, 256)
 
 // filterSweep evaluates the filter of a search for a range of rows, for the index's memo.
 type filterSweep struct {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -25,7 +26,7 @@ import (
 // So no writer waits for longer than a part's commit, and none can be in a deadlock with it.
 
 // fillPartRows is how many rows are a part.
-const fillPartRows = 512
+var fillPartRows = threshold.Of("shard.fillPartRows", 512, 4, 64)
 
 // errFillDropped tells that the index went while it was filled.
 var errFillDropped = types.Errorf("42704", "the index was dropped while it was built")
@@ -68,7 +69,7 @@ func (t *Tx) fillPart(ctx context.Context, index types.OID, from []byte) (next [
 	defer it.Close()
 	for n := 0; it.Next(); n++ {
 		key := slices.Clone(it.Row().Key)
-		if n == fillPartRows || n > 0 && t.tx.Bytes() >= bulkRecordBytes {
+		if n == fillPartRows || n > 0 && t.tx.Bytes() >= int64(bulkRecordBytes) {
 			return key, nil
 		}
 		if free, err := fill(ctx, key); err != nil || !free {

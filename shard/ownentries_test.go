@@ -10,7 +10,7 @@ import (
 // TestOwnEntriesAreWrittenOnce loads a table with storage of its own transaction. Its index entries are
 // logged as versions, and a rollback leaves none to the next index with that storage id.
 func TestOwnEntriesAreWrittenOnce(t *testing.T) {
-	const rows = 6 * sharedPartKeys
+	rows := 6 * sharedPartKeys
 	s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.SegmentBytes = 4 << 20 }))
 	defer closeShard(t, s.Shard)
 	c, small := s.session(), s.session()

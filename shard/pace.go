@@ -3,6 +3,7 @@ package shard
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
@@ -25,16 +26,15 @@ func paceWrites(ctx context.Context, t *Tx) {
 	t.pacedKeys = keys
 }
 
-const (
-	// readsPerKey rows are read in about the time in which one key is written.
-	readsPerKey = 4
-	// bulkScanRows is the length from which a scan is bulk work.
-	bulkScanRows = 16 << 10
-)
+// readsPerKey rows are read in about the time in which one key is written.
+const readsPerKey = 4
+
+// bulkScanRows is the length from which a scan is bulk work.
+var bulkScanRows = threshold.Of[uint]("shard.bulkScanRows", 16<<10, 16, 256)
 
 // checkScan is called for each row that a scan reads, with their count. It ends the scan of a cancelled statement.
 func checkScan(ctx context.Context, rows uint) error {
-	if rows%batchRows != 1 {
+	if rows%uint(batchRows) != 1 {
 		return nil
 	}
 	if rows > bulkScanRows {

@@ -10,7 +10,7 @@ import (
 // TestLargeWorkIsPaced runs on a fake clock, which only pauses advance.
 func TestLargeWorkIsPaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const rows = 4 * wholeKeys
+		rows := 4 * wholeKeys
 		s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) {
 			o.SegmentBytes, o.Busy = 4<<20, func() bool { return true }
 		}))
@@ -32,7 +32,7 @@ func TestLargeWorkIsPaced(t *testing.T) {
 				}
 				began := time.Now()
 				c.run(work)
-				if paused := time.Since(began); (paused > rows/2*time.Microsecond) != (large && shared) {
+				if paused := time.Since(began); (paused > time.Duration(rows/2)*time.Microsecond) != (large && shared) {
 					t.Errorf("%s, beside a small commit: %t: paused for %v", work, shared, paused)
 				}
 				c.run("ROLLBACK")

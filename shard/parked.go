@@ -6,11 +6,12 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/txn"
 )
 
 // parkedMax bounds the iterators that a statement keeps between scans.
-const parkedMax = 4
+var parkedMax = threshold.Of("shard.parkedMax", 4, 1, 2)
 
 // parkedWalks keeps the iterators of a statement's finished scans. A subquery or lookup scans one index
 // again for each outer row, and moving an iterator costs much less than opening one.

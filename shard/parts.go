@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
@@ -35,9 +36,12 @@ func (s *Shard) spill() (*storage.Scratch, error) {
 	return storage.OpenScratch(s.opts.FS, s.opts.FS.PathJoin(dir, strconv.FormatUint(s.txids.Add(1), 10)), s.logger)
 }
 
+// locksLeast is how many locks a transaction may take however little memory it has.
+var locksLeast = threshold.Of("shard.locksLeast", 1000, 64, 256)
+
 // locksMost is how many locks a transaction takes before it asks for a table as a whole: as
 // many as have room beside its changes.
-func (s *Shard) locksMost() int { return max(1000, int(s.opts.TxSpillBytes>>11)) }
+func (s *Shard) locksMost() int { return max(locksLeast, int(s.opts.TxSpillBytes>>11)) }
 
 // relieve has a transaction with very many locks take the table for itself, if nobody else has
 // written there: one lock then stands for all, and other writers wait. If somebody has, it

@@ -1,22 +1,26 @@
 package shard
 
+import (
+	"github.com/heliosdb/helios/internal/threshold"
+)
+
 // One record holds up the log and the applier until all of it is stored. A large transaction is
 // therefore logged in parts, between which the commits of others pass. See docs/internals/storage.md.
 
-const (
+var (
 	// partBytes bounds a part. The store reuses the buffer of such a batch; from 8 MiB on, Pebble would
 	// flush each by itself and keep it on the heap long afterwards.
-	partBytes = 3 << 20
+	partBytes = threshold.Of("shard.partBytes", 3<<20, 4<<10, 64<<10)
 
 	// While others commit on the shard, a record has about so many keys and bytes at most.
-	sharedPartKeys  = 2048
-	sharedPartBytes = 256 << 10
+	sharedPartKeys  = threshold.Of("shard.sharedPartKeys", 2048, 8, 128)
+	sharedPartBytes = threshold.Of[int64]("shard.sharedPartBytes", 256<<10, 1<<10, 16<<10)
 	// A transaction up to this size stays whole: parts would cost it more syncs than they save work.
 	wholeKeys  = 2 * sharedPartKeys
-	wholeBytes = 2 << 20
+	wholeBytes = threshold.Of[int64]("shard.wholeBytes", 2<<20, 4<<10, 64<<10)
 	// sharedPartsMax makes the parts of a very large transaction larger, because each statement on the
 	// shard looks at all that are prepared.
-	sharedPartsMax = 512
+	sharedPartsMax = threshold.Of[int64]("shard.sharedPartsMax", 512, 2, 16)
 )
 
 // writeLoad describes a transaction that is about to be logged.
@@ -32,7 +36,7 @@ type writeLoad struct {
 func (w writeLoad) partSize() int {
 	switch large := w.keys > wholeKeys || w.bytes > wholeBytes; {
 	case w.shared && (w.spilled || large):
-		return int(min(max(sharedRecordBytes(w.keys, w.bytes), w.bytes/sharedPartsMax), partBytes))
+		return int(min(max(sharedRecordBytes(w.keys, w.bytes), w.bytes/sharedPartsMax), int64(partBytes)))
 	case w.spilled, w.prepares && large:
 		return partBytes
 	}
@@ -42,7 +46,7 @@ func (w writeLoad) partSize() int {
 // sharedRecordBytes returns the size of a record that small commits can afford to wait for, given the
 // number and bytes of some of its keys.
 func sharedRecordBytes(keys int, bytes int64) int64 {
-	return min(sharedPartBytes, max(1, bytes/int64(max(keys, 1)))*sharedPartKeys)
+	return min(sharedPartBytes, max(1, bytes/int64(max(keys, 1)))*int64(sharedPartKeys))
 }
 
 // sharesLog reports whether small transactions have committed since t began.

@@ -46,7 +46,7 @@ func eachBatch(t *testing.T, s *Shard, from wal.LSN, f func(typ wal.Type, keys i
 // TestLargeWorkSharesLog counts the keys of the largest record that a small commit may have to wait for.
 // Without such commits, large work keeps its large records.
 func TestLargeWorkSharesLog(t *testing.T) {
-	const rows = 6 * sharedPartKeys
+	rows := 6 * sharedPartKeys
 	s := sqlOn(t, openSlots(t, syncedRoot(t), testSlots, func(o *Options) { o.SegmentBytes = 4 << 20 }))
 	defer closeShard(t, s.Shard)
 	c, small := s.session(), s.session()

@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
@@ -21,7 +22,7 @@ type earlyRelease struct {
 }
 
 // earlyLocksMax keeps bulk writes out, whose resolution costs far more than a sync.
-const earlyLocksMax = 1024
+var earlyLocksMax = threshold.Of("shard.earlyLocksMax", 1024, 2, 16)
 
 // plan implements txntable.Options.EarlyRelease.
 func (e earlyRelease) plan(gid string, id txn.ID, commit hlc.Timestamp) (releaseLocked func(), lazy bool) {

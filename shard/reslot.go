@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -16,8 +17,8 @@ import (
 )
 
 // Limits of one transaction of reslot.
-const (
-	reslotRows  = 4096
+var (
+	reslotRows  = threshold.Of("shard.reslotRows", 4096, 8, 128)
 	reslotBytes = 4 * batchBytes
 )
 

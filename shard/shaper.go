@@ -3,6 +3,7 @@ package shard
 import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -22,7 +23,7 @@ type shaper struct {
 	rows    int // for how many room was made last
 }
 
-const firstRows = 8
+var firstRows = threshold.Of("shard.firstRows", 8, 1, 4)
 
 func newShaper(t *table, attrs []int, need []bool) *shaper {
 	m := &shaper{t: t, attrs: attrs, need: need, full: make(types.Row, len(t.Types))}

@@ -34,6 +34,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/vecstore"
 	"github.com/heliosdb/helios/internal/sql/notify"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -181,7 +182,7 @@ type counters struct {
 	accesses accessLog
 }
 
-const txSpillBytes = 256 << 20
+var txSpillBytes = threshold.Of[int64]("shard.txSpillBytes", 256<<20, 32<<10, 512<<10)
 
 // Open opens or makes a shard's data on this node. It follows: Lead makes it primary.
 func Open(o Options) (*Shard, error) {

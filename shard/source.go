@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -235,10 +236,10 @@ type keyRange struct {
 
 // A scan gives few rows first, since a LIMIT may want no more, and then more at once.
 // Rows that are stored in more than batchBytes end a batch, too.
-const (
-	firstBatch = 16
-	batchRows  = 256
-	batchBytes = 1 << 20
+var (
+	firstBatch = threshold.Of("shard.firstBatch", 16, 1, 4)
+	batchRows  = threshold.Of("shard.batchRows", 256, 4, 64)
+	batchBytes = threshold.Of("shard.batchBytes", 1<<20, 1<<10, 32<<10)
 )
 
 func (c *scan) open(ctx context.Context, env *exec.Env) error {
@@ -281,11 +282,14 @@ func (c *scan) open(ctx context.Context, env *exec.Env) error {
 	return nil
 }
 
+// unitRangesMax is the number of units above which a scan reads the table as one range.
+var unitRangesMax = threshold.Of("shard.unitRangesMax", 64, 1, 8)
+
 // unitRanges covers the owned units, neighbours together.
 func (c *scan) unitRanges() []keyRange {
 	lo := tablecodec.TablePrefix(c.t.Rel.StorageID())
 	all := c.units.list
-	if len(all) > 64 {
+	if len(all) > unitRangesMax {
 		return []keyRange{{lo: lo, hi: tablecodec.PrefixEnd(lo), wanted: func(key []byte) bool { return c.units.has(tablecodec.UnitOfRowKey(key)) }}}
 	}
 	var out []keyRange

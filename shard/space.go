@@ -9,6 +9,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
@@ -175,7 +176,7 @@ type roomTaker struct {
 	taken int64 // bytes since it asked for room
 }
 
-const roomStep = 1 << 20
+var roomStep = threshold.Of[int64]("shard.roomStep", 1<<20, 1<<10, 32<<10)
 
 func (t *roomTaker) Put(key, value []byte) error {
 	if t.taken += int64(len(key) + len(value)); t.taken >= roomStep {

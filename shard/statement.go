@@ -12,6 +12,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -252,9 +253,9 @@ func (r *reading) settle(ctx context.Context, res *exec.Result) error {
 
 // aheadRows is how many rows of a statement whose snapshot the shard chose are read before
 // the first is shown: what they meet can still have it begin again. Large ones are fewer.
-const (
-	aheadRows  = 4096
-	aheadBytes = 16 << 20
+var (
+	aheadRows  = threshold.Of("shard.aheadRows", 4096, 8, 128)
+	aheadBytes = threshold.Of[int64]("shard.aheadBytes", 16<<20, 4<<10, 64<<10)
 )
 
 // aheadRooms are lists for rows read ahead, which statements use one after the other.

@@ -5,12 +5,13 @@ import (
 	"container/heap"
 	"context"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
 )
 
 // topMost is how many rows a scan wants at most to look for the first ones alone.
-const topMost = 10_000
+var topMost = threshold.Of[int64]("shard.topMost", 10_000, 2, 32)
 
 // topRows are the keys, without their units, of the first rows that a scan has found so far.
 // Each unit is in the order of keys: what comes behind the last of them there is not wanted.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/ddl"
@@ -236,7 +237,7 @@ func (s *source) holdRow(ctx context.Context, tb *table, key []byte, wait, dated
 }
 
 // rangeCheckRows bounds the rows that checkRange reads while writers wait.
-const rangeCheckRows = 10_000
+var rangeCheckRows = threshold.Of("shard.rangeCheckRows", 10_000, 4, 128)
 
 // checkRange verifies that the rows of a unit still belong there after a split or merge; 23514 if
 // they do not, or if there are too many to tell. Where the primary key begins with the shard key,

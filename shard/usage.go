@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/record"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/storage"
@@ -20,11 +21,12 @@ import (
 // A shard samples accesses to measure the load on its units and shard keys. An access is a lookup by
 // shard key, an inserted or updated row, or a cell that a statement names.
 const (
-	accessSampling = 16      // one access in so many is recorded
-	accessesKept   = 1 << 14 // samples
+	accessSampling = 16 // one access in so many is recorded
 	accessWindow   = time.Minute
 	accessKeyBytes = 128 // at which the text of a key is cut
 )
+
+var accessesKept = threshold.Of("shard.accessesKept", 1<<14, 64, 1<<10) // samples
 
 // sampled decides whether to record an access. It is all that the other accesses pay.
 func sampled() bool { return rand.Uint32()%accessSampling == 0 }
@@ -109,7 +111,7 @@ func (l *accessLog) perMinute(now time.Time) map[accessed]int64 {
 }
 
 // sizeSampleBytes is how much of one table's rows in one unit is read to measure them.
-const sizeSampleBytes = 512 << 10
+var sizeSampleBytes = threshold.Of[int64]("shard.sizeSampleBytes", 512<<10, 4<<10, 64<<10)
 
 // unitSizes measures the live rows of each unit that the shard owns, a line each: space, number and
 // bytes before compression. Unlike UnitBytes it counts rows that are not flushed, and is exact for

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/shard/sequence"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/shard/txntable"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
@@ -46,9 +47,9 @@ type window struct {
 	key       []byte             // buffer
 }
 
-const (
-	windowChunkBytes = 256 << 10
-	windowChunkKeys  = 16 << 10 // bounds a call that skips most keys
+var (
+	windowChunkBytes = threshold.Of("shard.windowChunkBytes", 256<<10, 256, 8<<10)
+	windowChunkKeys  = threshold.Of("shard.windowChunkKeys", 16<<10, 4, 128) // bounds a call that skips most keys
 )
 
 // windowTags are the first bytes of the keys that a window reads.

@@ -9,8 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // Effect is what one log record does to the store: one of Commit, Prepare, Resolve and
@@ -142,7 +142,7 @@ func (s *Store) Apply(pos Position, effects ...Effect) error {
 }
 
 // bulkBatchBytes is the size from which writing a batch is bulk work.
-const bulkBatchBytes = 128 << 10
+var bulkBatchBytes = threshold.Of("storage.bulkBatchBytes", 128<<10, 1<<10, 16<<10)
 
 // commitAt writes the batch of records with the position behind them.
 func (s *Store) commitAt(b *pebble.Batch, position [appliedBytes]byte) error {
@@ -284,7 +284,7 @@ func (s *Store) writePrepare(b *writer, eff Effect) (err error) {
 }
 
 // preparedBytesMin is the size from which a prepare counts as large.
-const preparedBytesMin = 32 << 10
+var preparedBytesMin = threshold.Of("storage.preparedBytesMin", 32<<10, 256, 8<<10)
 
 // writeIntent adds an intent. A large record's values go out of line now, so that they are written
 // once. Others do when they commit, so that readers find them by their commit time.
@@ -417,10 +417,11 @@ type ramp struct {
 	flushing <-chan struct{} // closed when the last flush is through, nil before the first
 }
 
-const (
+const rampMemTables = 2
+
+var (
 	rampBytes     = memTableBytes * memTablesMax
-	rampStepBytes = 128 << 10
-	rampMemTables = 2
+	rampStepBytes = threshold.Of("storage.rampStepBytes", 128<<10, 1<<10, 32<<10)
 )
 
 func (r *ramp) wrote(db *pebble.DB, bytes int) error {

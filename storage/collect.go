@@ -9,14 +9,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // A collection works in steps, each with iterators of its own, so that it pins no files for long.
 // After a step it pauses as long as the step took, up to collectPauseMax.
-const (
-	collectStepKeys = 16 << 10
-	collectPauseMax = 20 * time.Millisecond
-)
+var collectStepKeys = threshold.Of("storage.collectStepKeys", 16<<10, 16, 256)
+
+const collectPauseMax = 20 * time.Millisecond
 
 // Collect is GC of the whole store at a cost that follows the writes. A key has new garbage only when
 // the horizon passes one of its versions, so Collect visits the keys with a version that no earlier

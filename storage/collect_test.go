@@ -58,7 +58,7 @@ func flushStore(t *testing.T, s *Store) {
 
 // TestCollectReadsWhatChanged: an idle store is not read at all, and one update costs a few blocks.
 func TestCollectReadsWhatChanged(t *testing.T) {
-	const rows = 3 * collectStepKeys
+	rows := 3 * collectStepKeys
 	s := openTest(t, vfs.NewMem())
 	defer closeTest(t, s)
 	key := func(i int) []byte { return fmt.Appendf(nil, "k%06d", i) }

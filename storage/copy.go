@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // A copy of a store goes part by part. Who takes it says what it has, as sums of parts that it
@@ -25,7 +27,7 @@ type Part struct {
 }
 
 // partBytes is where a part ends: small, so that few unchanged pairs go with a changed one.
-const partBytes = 128 << 10
+var partBytes = threshold.Of[uint64]("storage.partBytes", 128<<10, 256, 8<<10)
 
 // Taker takes a copy. It keeps nothing that it is given.
 type Taker interface {
@@ -199,7 +201,7 @@ func (s *Store) parts(give func(Part) error) (err error) {
 }
 
 // importBytes is how much of a copy is written at once.
-const importBytes = 1 << 20
+var importBytes = threshold.Of("storage.importBytes", 1<<20, 256, 16<<10)
 
 // taker writes a copy into a store.
 type taker struct {

@@ -112,7 +112,7 @@ func TestCopyWhatDiffers(t *testing.T) {
 	if got, want := again.Applied(), donor.Applied(); got != want {
 		t.Errorf("the copy is at %v, want %v", got, want)
 	}
-	if most := 10 * partBytes; sent > most {
+	if most := 10 * int(partBytes); sent > most {
 		t.Errorf("%d bytes were sent for few changes, at most %d were to be", sent, most)
 	}
 	same, sent := copyStore(t, fs, "same", donor, again)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // deadSpans caches key ranges that hold only deleted keys, so that scans seek past them. Garbage
@@ -48,12 +49,12 @@ type deadSample struct {
 // deadCheck identifies one verification.
 type deadCheck struct{ cuts int }
 
-const (
-	deadRunMin     = 32 // deleted keys in a row that are worth a seek
-	deadSpansMax   = 16 << 10
-	deadSamplesMax = 16
-	deadKeyMax     = 512 // bytes of a bound or sample
-	deadCutsMax    = 64  // of an unverified range, after which the parts that are cut again are dropped
+var (
+	deadRunMin     = threshold.Of("storage.deadRunMin", 32, 2, 8) // deleted keys in a row that are worth a seek
+	deadSpansMax   = threshold.Of("storage.deadSpansMax", 16<<10, 2, 64)
+	deadSamplesMax = threshold.Of("storage.deadSamplesMax", 16, 2, 8)
+	deadKeyMax     = threshold.Of("storage.deadKeyMax", 512, 16, 64) // bytes of a bound or sample
+	deadCutsMax    = threshold.Of("storage.deadCutsMax", 64, 1, 8)   // of an unverified range, after which the parts that are cut again are dropped
 )
 
 func (s *deadSpan) usableAt(at hlc.Timestamp) bool { return s.check == nil && s.since <= at }

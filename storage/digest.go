@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Digest is what two holders of a range compare: equal digests mean equal rows. Sums of
@@ -57,7 +58,7 @@ func (s *Store) Digest(lo, hi []byte, ts hlc.Timestamp) (Digest, error) {
 }
 
 // paceBytes is how much DigestPaced reads between two calls of pace.
-const paceBytes = 64 << 10
+var paceBytes = threshold.Of("storage.paceBytes", 64<<10, 256, 4<<10)
 
 // Most of the work for a narrow row is that of finding it. So bytes beyond narrowRowBytes, such as
 // those of a vector, are paced at one in wideBytesPer.

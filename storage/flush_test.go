@@ -72,7 +72,7 @@ func TestSlowFlushFails(t *testing.T) {
 	for before := int64(-1); before < applied.Load(); time.Sleep(time.Second) {
 		before = applied.Load()
 	}
-	if got := applied.Load(); got > 2*memTablesMax*memTableBytes>>20 {
+	if got := applied.Load(); got > int64(2*memTablesMax*memTableBytes>>20) {
 		t.Errorf("%d MB are in memory", got)
 	}
 	close(full)

@@ -6,6 +6,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // gathered are records that are applied, and that Pebble has not got yet. One by one each would cost
@@ -25,9 +26,9 @@ type gathered struct {
 	}
 }
 
-const (
-	gatherFrom  = 8        // unread records
-	gatherBytes = 32 << 10 // in a batch; a record has a quarter at most
+var (
+	gatherFrom  = threshold.Of("storage.gatherFrom", 8, 1, 4)               // unread records
+	gatherBytes = threshold.Of("storage.gatherBytes", 32<<10, 1<<10, 8<<10) // in a batch; a record has a quarter at most
 )
 
 // takes tells whether the next record, of so many bytes, is to wait.

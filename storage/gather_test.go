@@ -17,8 +17,8 @@ func applySerial(t testing.TB, s *Store, i int) {
 
 // Records that nobody reads wait, and every way to look into the store finds the last of them.
 func TestGatheredRecordsAreFound(t *testing.T) {
-	const last = 3 * gatherFrom
-	key := serialKey(last)
+	last := wal.LSN(3 * gatherFrom)
+	key := serialKey(int(last))
 	for name, finds := range map[string]func(s *Store) (bool, error){
 		"newest": func(s *Store) (bool, error) { _, ok, err := s.Newest(key); return ok, err },
 		"scan": func(s *Store) (bool, error) {
@@ -30,7 +30,7 @@ func TestGatheredRecordsAreFound(t *testing.T) {
 		"position": func(s *Store) (bool, error) {
 			value, _, err := s.read(keyApplied)
 			at, visible, bad := decodeApplied(value)
-			return at.LSN == last && visible == last, errors.Join(err, bad)
+			return at.LSN == last && visible == hlc.Timestamp(last), errors.Join(err, bad)
 		},
 		"frozen": func(s *Store) (bool, error) {
 			f, err := s.Freeze()
@@ -46,14 +46,14 @@ func TestGatheredRecordsAreFound(t *testing.T) {
 			return at.LSN == last, errors.Join(err, bad)
 		},
 		"a large record behind": func(s *Store) (bool, error) {
-			mustApply(t, s, last+1, Commit(last+1, batchOf(func(b *Batch) { b.Put(key, make([]byte, gatherBytes)) })))
+			mustApply(t, s, last+1, Commit(hlc.Timestamp(last+1), batchOf(func(b *Batch) { b.Put(key, make([]byte, gatherBytes)) })))
 			value, _, err := s.read(keyApplied)
 			at, _, bad := decodeApplied(value)
 			return at.LSN == last+1, errors.Join(err, bad)
 		},
 	} {
 		s := openTest(t, vfs.NewMem())
-		for i := 1; i <= last; i++ {
+		for i := 1; i <= int(last); i++ {
 			applySerial(t, s, i)
 		}
 		if !s.gathered.some.Load() {

@@ -8,11 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // gcBatchBytes is how much a clean-up deletes at once.
-const gcBatchBytes = 256 << 10
+var gcBatchBytes = threshold.Of("storage.gcBatchBytes", 256<<10, 64, 4<<10)
 
 // GC removes, of the keys from lo to before hi, the versions that no snapshot at or
 // above horizon sees: all but the newest at or below it and those above, and that one

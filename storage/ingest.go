@@ -11,14 +11,17 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
-const (
+const ingestFile = "ingest.tmp"
+
+var (
 	// bulkBytesMin is the size from which a record's out-of-line values are worth a table and its syncs.
-	bulkBytesMin = 1 << 20
+	bulkBytesMin = threshold.Of("storage.bulkBytesMin", 1<<20, 2<<10, 64<<10)
 	// ingestBlockBytes is a compromise between searches, which read single values, and scans.
-	ingestBlockBytes = 16 << 10
-	ingestFile       = "ingest.tmp"
+	ingestBlockBytes = threshold.Of("storage.ingestBlockBytes", 16<<10, 512, 4<<10)
 )
 
 // ingest writes out-of-line values as a sorted table and links it into Pebble, so that they pass
@@ -121,7 +124,7 @@ type tableFile struct {
 	buf  *bufio.Writer
 }
 
-const tableWriteBytes = 256 << 10
+var tableWriteBytes = threshold.Of("storage.tableWriteBytes", 256<<10, 1<<10, 16<<10)
 
 // Write implements objstorage.Writable.
 func (t tableFile) Write(p []byte) error {

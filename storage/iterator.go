@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Iterator walks over the rows of a snapshot, each key's visible version, in key order
@@ -125,7 +126,7 @@ func (i *Iterator) Interrupted() bool {
 }
 
 // heedEvery is how many rows are passed over at a time.
-const heedEvery = 4096
+var heedEvery = threshold.Of("storage.heedEvery", 4096, 2, 64)
 
 // move leaves the row at hand.
 func (i *Iterator) move() {
@@ -241,7 +242,7 @@ type Values struct {
 }
 
 // valuesMax is how many bytes values gathered together take, but for the last of them.
-const valuesMax = 4 << 20
+var valuesMax = threshold.Of("storage.valuesMax", 4<<20, 64, 16<<10)
 
 // Full tells that Gather adds nothing more.
 func (v *Values) Full() bool { return len(v.Bytes) >= valuesMax }

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // journal lists the keys of recent versions, so that a reader of a short window need not scan the
@@ -30,10 +31,9 @@ type journalEntry struct {
 	greatest hlc.Timestamp // of this and all earlier entries: commit times do not follow the log
 }
 
-const (
-	journalBytes      = 16 << 20
-	journalEntryBytes = 32
-)
+const journalEntryBytes = 32
+
+var journalBytes = threshold.Of("storage.journalBytes", 16<<20, 1<<10, 64<<10)
 
 // note lists an op that is applied at commit time ts.
 func (j *journal) note(op Op, ts hlc.Timestamp) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // listCache keeps the rows of often scanned prefixes in memory: the posting lists of inverted indexes.
@@ -45,11 +46,14 @@ type cachedList struct {
 const (
 	listCacheShare   = 4 // the lists' memory is the block cache's divided by this
 	listShare        = 4 // and one list's at most theirs divided by this
-	listBytesMax     = 1 << 30
-	listCreditMin    = 64
 	listCreditFactor = 4
 	listEntryBytes   = 4096 // charged for each list, which also bounds their number
-	listWrittenMax   = 4096 // keys; a list with more changes is evicted
+)
+
+var (
+	listBytesMax   = threshold.Of("storage.listBytesMax", 1<<30, 4<<10, 64<<10)
+	listCreditMin  = threshold.Of("storage.listCreditMin", 64, 1, 16)
+	listWrittenMax = threshold.Of("storage.listWrittenMax", 4096, 2, 64) // keys; a list with more changes is evicted
 )
 
 func (c *listCache) slot(prefix []byte) int { return int(crc32.ChecksumIEEE(prefix)) % len(c.credit) }

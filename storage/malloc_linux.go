@@ -18,4 +18,4 @@ import "C"
 // empty the last one is. Once glibc has got such a block back it serves the next ones from its heap,
 // which it has to clear, page by page. Mapped by themselves they cost only as far as they are filled.
 // With the bound fixed, glibc no longer adapts how much free heap it keeps: that is set, too.
-func init() { C.map_large(memTableBytes/4, 2*memTableBytes) }
+func init() { C.map_large(C.int(memTableBytes/4), C.int(2*memTableBytes)) }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // near looks for one key after the other. As long as they lie near to each other and
@@ -16,9 +17,9 @@ type near struct {
 	apart int    // keys in a row to which no steps led
 }
 
-const (
-	nearSteps = 3
-	apartMax  = 4
+var (
+	nearSteps = threshold.Of("storage.nearSteps", 3, 1, 2)
+	apartMax  = threshold.Of("storage.apartMax", 4, 1, 2)
 )
 
 // find puts the iterator on the first physical key at or behind to; false if there is none.
@@ -181,7 +182,7 @@ type intents struct {
 }
 
 // fewIntents is up to how many keys are got one by one.
-const fewIntents = 32
+var fewIntents = threshold.Of("storage.fewIntents", 32, 1, 8)
 
 // intents begins a search for n intents, which must be closed.
 func (s *Store) intents(n int) *intents {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // outOfLine is what a store knows of its out-of-line values.
@@ -29,7 +30,7 @@ type outOfLine struct {
 }
 
 // commitsMax bounds the cache of commit times. One entry serves a whole part of a transaction.
-const commitsMax = 1 << 16
+var commitsMax = threshold.Of("storage.commitsMax", 1<<16, 2, 32)
 
 // HasOutOfLine reports whether the store has values out of line, or has had some since Open.
 func (s *Store) HasOutOfLine() bool { return s.outOfLine.used.Load() }

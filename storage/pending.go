@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // pending lists the store's prepared transactions, each from before its intents are written until
@@ -26,14 +27,14 @@ type pendingTx struct {
 	intents map[string][]byte
 }
 
-const (
+var (
 	// pendingMax is the length of a list above which asking Pebble is cheaper.
-	pendingMax = 64
+	pendingMax = threshold.Of("storage.pendingMax", 64, 1, 8)
 	// A transaction is copied if it is below pendingCopyBytes, or has few keys and is below pendingWideBytes,
 	// as a batch of rows with vectors does.
-	pendingCopyBytes = 64 << 10
-	pendingWideBytes = 512 << 10
-	pendingWideKeys  = 1024
+	pendingCopyBytes = threshold.Of("storage.pendingCopyBytes", 64<<10, 128, 4<<10)
+	pendingWideBytes = threshold.Of("storage.pendingWideBytes", 512<<10, 512, 16<<10)
+	pendingWideKeys  = threshold.Of("storage.pendingWideKeys", 1024, 2, 32)
 )
 
 // worthCopying reports whether the list copies the intents of a batch.

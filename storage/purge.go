@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Purge removes all versions of the keys from lo to before hi with one range deletion, and reports
@@ -56,7 +58,7 @@ func (s *Store) Reclaim(ctx context.Context, lo, hi []byte) error {
 }
 
 // reclaimBytesMin is the least space that is worth rewriting the files around it.
-const reclaimBytesMin = 256 << 10
+var reclaimBytesMin = threshold.Of[uint64]("storage.reclaimBytesMin", 256<<10, 1<<10, 16<<10)
 
 // Keys returns the keys from lo to before hi that have a committed version.
 func (f *Frozen) Keys(lo, hi []byte) (keys [][]byte, err error) {

@@ -4,13 +4,15 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // pointDeleteKeys is the most keys in a range that are deleted one by one.
-const pointDeleteKeys = 8
+var pointDeleteKeys = threshold.Of("storage.pointDeleteKeys", 8, 1, 4)
 
 // tombstonesPerFlush is how many ranges between two flushes are deleted without being read.
-const tombstonesPerFlush = 1024
+var tombstonesPerFlush = threshold.Of("storage.tombstonesPerFlush", 1024, 1, 16)
 
 // tombstoneBudget counts the range deletions since the last flush.
 type tombstoneBudget struct {

@@ -40,7 +40,7 @@ func TestShortRangesArePointDeletions(t *testing.T) {
 			tombstones += table.Properties.NumRangeDeletions
 		}
 	}
-	if tombstones > tombstonesPerFlush+2 {
+	if tombstones > uint64(tombstonesPerFlush+2) {
 		t.Errorf("%d range tombstones, want at most %d", tombstones, tombstonesPerFlush+2)
 	}
 }

@@ -8,11 +8,11 @@ import (
 	"github.com/heliosdb/helios/internal/threshold"
 )
 
-const (
+var (
 	// spanBytesMin is about the least size of intents that are worth a range tombstone.
-	spanBytesMin = 1 << 20
+	spanBytesMin = threshold.Of("storage.spanBytesMin", 1<<20, 64, 4<<10)
 	// spanBreaksMax ends the search for spans among intents that lie between other keys.
-	spanBreaksMax = 16
+	spanBreaksMax = threshold.Of("storage.spanBreaksMax", 16, 2, 8)
 )
 
 // intentSpan is a range that holds nothing but intents of one transaction, as a bulk load leaves them.

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Draft is a change that an open transaction has made of a key. Number counts the changes of
@@ -33,10 +34,11 @@ type Scratch struct {
 
 const (
 	scratchMemTable = 8 << 20
-	scratchBatch    = 1 << 20
 	// ScratchBytes is about what a Scratch takes in memory.
 	ScratchBytes = 3 * scratchMemTable
 )
+
+var scratchBatch = threshold.Of("storage.scratchBatch", 1<<20, 1<<10, 32<<10)
 
 // OpenScratch makes an empty scratch in a directory that does not exist.
 func OpenScratch(fs vfs.FS, dir string, logger *slog.Logger) (*Scratch, error) {

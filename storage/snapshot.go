@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // ErrTooOld says that a read's timestamp is below the garbage horizon (T21).
@@ -166,7 +167,7 @@ func (sn *Snapshot) newest(it *cursor, suffix []byte) (value []byte, ts hlc.Time
 }
 
 // nextsBeforeSeek is how many newer versions are stepped over before seeking.
-const nextsBeforeSeek = 4
+var nextsBeforeSeek = threshold.Of("storage.nextsBeforeSeek", 4, 1, 2)
 
 // settle finds the snapshot's version of the key whose prefix the iterator has reached.
 // It leaves the iterator at that version or intent, or behind the key. The version

@@ -23,6 +23,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/wal"
 )
@@ -99,16 +100,19 @@ const (
 	formatVersion     = 2
 	formatOutOfLine   = 3 // from the first stub on
 	defaultCacheBytes = 64 << 20
-	memTableBytes     = 16 << 20
 	memTablesMax      = 4 // in memory, about
 	cachedMemTables   = 2 // Pebble takes memtables out of its cache: the active one and one being flushed
 	flushesMerged     = 4 // lie on top of each other before they are merged with what is below
-	blockBytes        = 32 << 10
 	bloomBitsPerKey   = 10
-	separateBytes     = blockBytes // a value as long as this lies in a file of values
-	separateDepth     = 10         // of them a table refers to before they are written anew
+	separateDepth     = 10 // of them a table refers to before they are written anew
 	separateAge       = time.Minute
 	separateGarbage   = 0.2 // of a file of values, before it is written anew
+)
+
+var (
+	memTableBytes = threshold.Of("storage.memTableBytes", 16<<20, 512<<10, 4<<20)
+	blockBytes    = threshold.Of("storage.blockBytes", 32<<10, 1<<10, 8<<10)
+	separateBytes = blockBytes // a value as long as this lies in a file of values
 )
 
 // denseDeletions is the share of a block's bytes from which its deleted keys make Pebble compact the table

@@ -7,6 +7,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // vacancies are ranges of keys in which the store is known to have nothing. New rows mostly have keys
@@ -28,7 +29,7 @@ func (v *vacancy) has(prefix []byte) bool {
 
 // surveyEvery so many keys that are not there, the store looks how much is free behind one. No filter
 // helps with that, and with keys that come by chance it is of no use.
-const surveyEvery = 256
+var surveyEvery = threshold.Of("storage.surveyEvery", 256, 2, 16)
 
 func (v *vacancies) has(prefix []byte) bool {
 	v.Lock()
@@ -60,7 +61,7 @@ func (v *vacancies) end() {
 }
 
 // takenMost is how many keys a batch may have that a vacancy outlasts: readers wait while they are compared.
-const takenMost = 2048
+var takenMost = threshold.Of[uint32]("storage.takenMost", 2048, 2, 32)
 
 func (v *vacancy) take(b *pebble.Batch) {
 	if b.Count() > takenMost {

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // valueLog is an append-only file with the long values of a Scratch, which are thus written once
@@ -26,7 +28,7 @@ const (
 )
 
 // loggedBytesMin is the length from which a value is worth a read of its own.
-const loggedBytesMin = 1 << 10
+var loggedBytesMin = threshold.Of("storage.loggedBytesMin", 1<<10, 32, 256)
 
 // add appends a reference to value to dst. It can be resolved after the next flush.
 func (l *valueLog) add(dst, value []byte) []byte {

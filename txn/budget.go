@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -47,7 +48,7 @@ func errFull(b *Budget) *types.Error {
 
 // budgetStep is how much is counted at once: nobody asks for less, so that small transactions
 // neither pay for counting nor suffer from large ones.
-const budgetStep = 64 << 10
+var budgetStep = threshold.Of[int64]("txn.budgetStep", 64<<10, 256, 4<<10)
 
 // share is what one holder has taken of a budget. Its owner guards it.
 type share struct {
@@ -57,7 +58,7 @@ type share struct {
 
 // set says how many bytes the holder has now.
 func (s *share) set(bytes int64) {
-	if now := bytes &^ (budgetStep - 1); now != s.taken && s.budget != nil {
+	if now := bytes - bytes%budgetStep; now != s.taken && s.budget != nil {
 		s.budget.held.Add(now - s.taken)
 		s.taken = now
 	}

@@ -3,6 +3,8 @@ package txn
 import (
 	"iter"
 	"slices"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // run is a stretch of ascending keys that one transaction has locked for itself, many at
@@ -15,7 +17,7 @@ type run struct {
 }
 
 // maxRuns bounds the runs of all transactions: whoever wants a lock looks into each.
-const maxRuns = 8
+var maxRuns = threshold.Of("txn.maxRuns", 8, 1, 3)
 
 func (r *run) has(key string) bool {
 	if n := len(r.keys); key < r.keys[0] || key > r.keys[n-1] {

@@ -6,6 +6,7 @@ import (
 	"errors"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -13,7 +14,7 @@ import (
 type PutFunc func(key, value []byte, written hlc.Timestamp) error
 
 // sortedSpillBytes is the size from which sorted writes cost less in a file than in memory.
-const sortedSpillBytes = 2 << 20
+var sortedSpillBytes = threshold.Of[int64]("txn.sortedSpillBytes", 2<<20, 1<<10, 32<<10)
 
 // PutSorted makes the writes that each passes to put. Their keys must be locked and ascend, and take about
 // size bytes with their values. Many go straight to one sorted file. After an error some may have been made.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
 )
@@ -158,7 +159,7 @@ func (t *Tx) unchanged(key []byte, at hlc.Timestamp) (exists bool, err error) {
 }
 
 // locksFree is how many locks a transaction may take whatever others hold.
-const locksFree = 1000
+var locksFree = threshold.Of("txn.locksFree", 1000, 16, 256)
 
 // holds counts locks that were asked for: 53200 when the node has no memory for many.
 func (t *Tx) holds(locks int) error {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // backlog holds the candidates of lists that a search has sifted but not compared yet. Comparing
@@ -27,7 +28,7 @@ type postponed struct {
 type candidate struct{ list, row int32 }
 
 // backlogMax bounds the candidates of a backlog, give or take a list.
-const backlogMax = 1 << 14
+var backlogMax = threshold.Of("vecindex.backlogMax", 1<<14, 16, 256)
 
 // postpone adds the candidates of a list to the backlog.
 func (s *search) postpone(l *list, at ranked) {

@@ -54,7 +54,7 @@ func TestSearchBeyondCache(t *testing.T) {
 
 // TestRoughRanking holds that ranking by rough centres yields all lists in their exact order.
 func TestRoughRanking(t *testing.T) {
-	const dims, lists = 256, roughFrom / 256
+	dims, lists := 256, roughFrom/256
 	vectors := normal(lists+5, dims)
 	x := New(Shape{Metric: distance.L2, Dims: dims}, NewRoom(1<<30), nil)
 	write(t, x, x.View().opening(vectors[:lists]), nil)

@@ -1,10 +1,14 @@
 package vecindex
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/threshold"
+)
 
 // forgetRows is how many rows, about, lie in the lists that one change makes anew: as long as that
 // takes, commits wait.
-const forgetRows = 10_000
+var forgetRows = threshold.Of("vecindex.forgetRows", 10_000, 8, 256)
 
 // Forget drops rows that no snapshot at or above the horizon sees, from a few lists at a time.
 func (x *Index) Forget(horizon uint64) {

@@ -2,6 +2,8 @@ package vecindex
 
 import (
 	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // gathered are commits that are applied, and that no view has yet. A view of its own for a single row
@@ -18,9 +20,9 @@ type gathered struct {
 	bytes   []byte      // their keys and values
 }
 
-const (
-	gatherFrom = 8  // unread commits
-	gatherOps  = 64 // that wait
+var (
+	gatherFrom = threshold.Of("vecindex.gatherFrom", 8, 1, 4)  // unread commits
+	gatherOps  = threshold.Of("vecindex.gatherOps", 64, 2, 16) // that wait
 )
 
 // View is the index as it is now.

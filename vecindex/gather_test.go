@@ -10,7 +10,7 @@ import (
 // Commits that nobody looks at share a view, and the first who does finds them all, with their vectors.
 func TestCommitsShareViews(t *testing.T) {
 	x := New(Shape{Metric: distance.L2, Dims: 2}, NewRoom(1<<20), nil)
-	const rows = 10 * gatherOps
+	rows := 10 * gatherOps
 	write := func(row int) {
 		v := []float32{float32(row), 1}
 		ops := []Op{{Key: rowKey(row), Value: x.Entry(v), Time: uint64(row + 1)}}
@@ -24,11 +24,11 @@ func TestCommitsShareViews(t *testing.T) {
 	for row := range rows {
 		write(row)
 	}
-	if views := x.mu.batch; views > rows/10 || !x.gathered.some.Load() {
+	if views := x.mu.batch; views > uint64(rows/10) || !x.gathered.some.Load() {
 		t.Errorf("%d views for %d rows", views, rows)
 	}
 	x.Hold("g", [][]byte{rowKey(rows)}) // no change overtakes them
-	if v := x.published(); v.Rows() != rows || v.Newest() != rows {
+	if v := x.published(); v.Rows() != rows || v.Newest() != uint64(rows) {
 		t.Fatalf("%d rows up to %d, want %d", v.Rows(), v.Newest(), rows)
 	}
 	for i, r := range x.View().lists.at(int(Plain)).rows {

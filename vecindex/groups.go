@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/centroids"
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // A large index has a second level: its centres are clustered into groups, and each is coded relative to
@@ -13,14 +14,20 @@ import (
 // codes, and reads only the few centres that may be near (sieve.go). Each node derives the level from
 // the centres, so it is not stored, and nodes need not agree on it.
 
+// An index has a second level from so many dimensions, and so many elements in all centres.
+var (
+	groupedDimsMin     = threshold.Of("vecindex.groupedDimsMin", 384, 64, 128)
+	groupedElementsMin = threshold.Of("vecindex.groupedElementsMin", 1<<19, 256, 8<<10)
+)
+
 // groupedFrom returns the number of elements in all centres from which an index of a size has a second
 // level. Scanning all rough centres is faster while they stay in the processor's cache, and always for
 // short vectors, whose codes have too few bits to rule out enough of them.
 func groupedFrom(size int) int {
-	if size < 384 {
+	if size < groupedDimsMin {
 		return math.MaxInt
 	}
-	return 1 << 19
+	return groupedElementsMin
 }
 
 // level is the second level of one version of the centres. It is immutable.

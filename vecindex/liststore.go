@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"math"
 	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Entries are stored in the order of their rows' keys, so a list is scattered over all of them. A large
@@ -34,10 +36,9 @@ const (
 	tagMember    = 'm' // by list and row: the time and the code of a live entry; or the list's pack
 )
 
-const (
-	directoryBytes = 8 + 8 + 8 + 4 + 1
-	changedStep    = 64 // View.changed is stored when it has moved by so many
-)
+const directoryBytes = 8 + 8 + 8 + 4 + 1
+
+var changedStep = threshold.Of("vecindex.changedStep", 64, 1, 8) // View.changed is stored when it has moved by so many
 
 // disk is an index's connection to its ListStore.
 type disk struct {
@@ -70,10 +71,10 @@ func (x *Index) WorthStoring() bool {
 }
 
 // storedBytesMin is the memory of an index's rows from which it is always worth storing.
-const storedBytesMin = 2 << 20
+var storedBytesMin = threshold.Of[int64]("vecindex.storedBytesMin", 2<<20, 1<<10, 64<<10)
 
 // storeRows is about how many rows one call of StoreLists writes.
-const storeRows = 4096
+var storeRows = threshold.Of("vecindex.storeRows", 4096, 32, 256)
 
 // StoreLists copies the next lists to a store, which is empty at the first call, and reports whether
 // it has them all. The index keeps the copied ones up to date. The owner calls it between two records,

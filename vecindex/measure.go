@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // measure finds out how far searches have to go, by searches for rows of the index.
@@ -133,7 +134,7 @@ type sharedLoads struct {
 }
 
 // sharedFloats bounds the memory of sharedLoads.
-const sharedFloats = 2 << 20
+var sharedFloats = threshold.Of("vecindex.sharedFloats", 2<<20, 1<<10, 16<<10)
 
 func (s sharedLoads) get(key string, since uint64) ([]float32, bool, error) {
 	if v, ok := s.vectors[key]; ok {

@@ -4,6 +4,8 @@ import (
 	linked "container/list"
 	"sync"
 	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Memo remembers for which rows a condition holds. A version of a row never changes, so what
@@ -49,7 +51,7 @@ func (v *View) Memo(name string) *Memo {
 }
 
 // numbersMin is how many numbers rows may have used up before they get new ones.
-const numbersMin = 1 << 16
+var numbersMin = threshold.Of("vecindex.numbersMin", 1<<16, 16, 512)
 
 // needsNumbers reports whether most of the rows that had a number are gone: a memo has room for every
 // number. Index.mu must be held.

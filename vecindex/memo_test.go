@@ -108,7 +108,7 @@ func TestNumbersComeBack(t *testing.T) {
 	for _, m := range old {
 		check(m)
 	}
-	if got := x.View().Memo("thirds").bytes(); got > 2*numbersMin/4 {
+	if got := x.View().Memo("thirds").bytes(); got > int64(2*numbersMin/4) {
 		t.Errorf("for %d rows a condition takes %d bytes", rows, got)
 	}
 }

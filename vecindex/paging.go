@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // An evicted list keeps only its deleted rows in memory, for older snapshots. A reader gets the live
@@ -182,7 +183,7 @@ type listBuffers struct {
 }
 
 // bufferedMax is about how many rows a search holds in buffers.
-const bufferedMax = 1 << 15
+var bufferedMax = threshold.Of("vecindex.bufferedMax", 1<<15, 64, 1<<10)
 
 // take returns a buffer for a list, or nil if that is not evicted.
 func (b *listBuffers) take(l *list) *listBuffer {
@@ -293,10 +294,13 @@ func (l *list) dropEvicted(gone func(*row) bool) {
 	}
 }
 
+// deletedBytesMin is the memory that deleted rows may take however small the cache is.
+var deletedBytesMin = threshold.Of[int64]("vecindex.deletedBytesMin", 16<<20, 4<<10, 64<<10)
+
 // affordableHorizon raises a horizon until the deleted rows above it take about a quarter of the cache.
 // Searches at older snapshots then compare all rows. Without this, a pin would let them fill the memory.
 func (x *Index) affordableHorizon(horizon uint64, graves []*row) uint64 {
-	most := int(max(x.room.room.limit/4, 16<<20) / rowBytes)
+	most := int(max(x.room.room.limit/4, deletedBytesMin) / rowBytes)
 	if x.published().disk == nil || len(graves) <= most {
 		return horizon
 	}

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // ranked is a list and how promising it is.
@@ -32,7 +33,7 @@ type listState struct {
 
 // roughFrom is the number of elements in all centres from which they outgrow the processor's caches,
 // so that a search ranks them by a sieve and reads only the nearest exactly.
-const roughFrom = 1 << 16
+var roughFrom = threshold.Of("vecindex.roughFrom", 1<<16, 16, 1<<10)
 
 // rank orders the lists with centres for the query.
 func (s *search) rank() *ranking {

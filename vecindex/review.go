@@ -5,12 +5,13 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Sizes of a step.
-const (
-	reviewRows  = 20_000      // vectors that are looked at
-	reviewCodes = 100_000_000 // codes that are compared with a new centre
+var (
+	reviewRows  = threshold.Of("vecindex.reviewRows", 20_000, 128, 2<<10)          // vectors that are looked at
+	reviewCodes = threshold.Of("vecindex.reviewCodes", 100_000_000, 4<<10, 64<<10) // codes that are compared with a new centre
 )
 
 // review moves rows that lie nearer to a list which was made after they were placed. A split

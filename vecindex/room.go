@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Room bounds the memory that indexes together keep codes and vectors in, and what they remember
@@ -98,7 +100,7 @@ func (m *Room) fit(bytes int64) {
 
 // fineAgeMax is the number of evictions after which a list that nobody searches loses its fine codes
 // to the vectors of others.
-const fineAgeMax = 64
+var fineAgeMax = threshold.Of[uint32]("vecindex.fineAgeMax", 64, 1, 8)
 
 // held is a list that may have something in a room.
 type held struct {

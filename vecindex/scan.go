@@ -6,6 +6,7 @@ import (
 	"unsafe"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // scan compares those rows of a list that may be near enough, the nearest first: the others are then
@@ -24,7 +25,7 @@ func (s *search) scan(l *list, at ranked) error {
 }
 
 // foremostMax is up to which K foremost is quicker than to sort.
-const foremostMax = 50
+var foremostMax = threshold.Of("vecindex.foremostMax", 50, 1, 8)
 
 // foremost brings the n least to the front, in order.
 func foremost(near []bounded, n int) {

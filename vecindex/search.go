@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Query asks for the rows nearest to a vector.
@@ -321,7 +322,7 @@ func (s *search) check() error {
 }
 
 // checkRows is how many rows are looked at one by one before Check is asked again.
-const checkRows = 256
+var checkRows = threshold.Of("vecindex.checkRows", 256, 2, 32)
 
 // turn is for one row more.
 func (s *search) turn() error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // certainly is how many standard deviations of a code's error a bound allows for where a search must
@@ -101,7 +102,7 @@ func (s *sieve) readRange(first, end int) float32 {
 }
 
 // gatherBytes is how many bytes of rough centres readSome copies at a time.
-const gatherBytes = 32 << 10
+var gatherBytes = threshold.Of("vecindex.gatherBytes", 32<<10, 256, 4<<10)
 
 // readSome is readRange for any centres.
 func (s *sieve) readSome(which []int32) (least float32) {

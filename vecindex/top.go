@@ -3,6 +3,8 @@ package vecindex
 import (
 	"cmp"
 	"slices"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // top has the distances of the K nearest hits, the farthest first: a heap.
@@ -49,7 +51,7 @@ func (t *top) add(p placed, k int) {
 }
 
 // fewHits are not worth cutting.
-const fewHits = 64
+var fewHits = threshold.Of("vecindex.fewHits", 64, 2, 16)
 
 // hit adds a row. Those that are beyond the K-th go when the hits have doubled: to keep them in
 // order would move all for each.

@@ -4,6 +4,8 @@ import (
 	"reflect"
 	"slices"
 	"unsafe"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // vectorHeap allocates the vectors that an index caches. Statements decode vectors of the same
@@ -15,10 +17,9 @@ type vectorHeap struct {
 	bytes  int64        // that one vector takes
 }
 
-const (
-	apartBytesMin = 1 << 10
-	objectHeader  = 8 // Go's, before an object with pointers
-)
+const objectHeader = 8 // Go's, before an object with pointers
+
+var apartBytesMin = threshold.Of("vecindex.apartBytesMin", 1<<10, 16, 256)
 
 func newVectorHeap(dims int) vectorHeap {
 	if 4*dims < apartBytesMin {

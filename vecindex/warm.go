@@ -3,6 +3,8 @@ package vecindex
 import (
 	"slices"
 	"strings"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Warming caches the rows of an index before searches ask for them: on a standby, so that it is fast
@@ -23,11 +25,11 @@ type Warming struct {
 // until its next call.
 type LoadRow func(key string, since uint64) (v []float32, payload func() []byte, ok bool, err error)
 
-const (
+var (
 	// warmRows is about how many rows a step reads.
-	warmRows = 2048
+	warmRows = threshold.Of("vecindex.warmRows", 2048, 8, 128)
 	// warmQueueMax bounds the rows that are sorted together.
-	warmQueueMax = 1 << 19
+	warmQueueMax = threshold.Of("vecindex.warmQueueMax", 1<<19, 64, 1<<10)
 )
 
 // Step caches some rows of the lists that have changed since the last pass, and reports whether that has

@@ -3,6 +3,8 @@ package vecindex
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Work is one small step that makes an index better or smaller. Writing its ops changes no
@@ -18,14 +20,18 @@ type Load func(key string, since uint64) (v []float32, ok bool, err error)
 
 // Sizes of steps.
 const (
-	moveRows   = 1000 // rows that change their lists in one step, at least
-	moveShare  = 64   // and of a long list one in so many, since each step makes it anew
-	moveMost   = 1 << 18
-	splitMost  = 8   // lists that are split in one step, or fewer that are as long
+	moveShare  = 64  // and of a long list one in so many, since each step makes it anew
 	probes     = 600 // searches that efforts are measured by
 	probeCodes = 1e9 // codes that they may look at together
 	neighbours = 10  // of each
 	certain    = 1.0 // standard errors of their recall that are allowed for
+)
+
+var moveMost = threshold.Of("vecindex.moveMost", 1<<18, 128, 512)
+
+var (
+	moveRows  = threshold.Of("vecindex.moveRows", 1000, 16, 128) // rows that change their lists in one step, at least
+	splitMost = threshold.Of("vecindex.splitMost", 8, 1, 4)      // lists that are split in one step, or fewer that are as long
 )
 
 // Work gives the next step worth doing, or ok = false.

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/distance"
-	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/throttle"
 )
 
 // exact searches all rows of a sample.

@@ -24,7 +24,7 @@ func TestLargeRecordShowsProgress(t *testing.T) {
 	start := mustAppend(t, l, 1, TypeTermStart, nil)
 	mustFlush(t, l)
 	watched.Store(l)
-	large := bytes.Repeat([]byte("0123456"), (2*syncStepBytes+1000)/7)
+	large := bytes.Repeat([]byte("0123456"), int(2*syncStepBytes+1000)/7)
 	mustAppend(t, l, 1, TypeTxn, large)
 	mustFlush(t, l)
 	watched.Store(nil)

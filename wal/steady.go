@@ -10,6 +10,8 @@ import (
 	"unsafe"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // What a small group costs is not its bytes but its writes: one for the mark at the head of the segment,
@@ -25,14 +27,15 @@ import (
 
 const (
 	// smallBytes is the most that a small group has: a page but for its two marks.
-	smallBytes = pageBytes - 2*markBytes
-	// steadyAfter small groups make the log steady, and a large one takes as many back: to end that takes a
-	// sync. They count up to steadyCredit times as many, so that a few large ones amid many change little.
-	steadyAfter  = 32
+	smallBytes   = pageBytes - 2*markBytes
 	steadyCredit = 16
 	// steadyPages are those of a small group, and the one behind.
 	steadyPages = 3
 )
+
+// steadyAfter small groups make the log steady, and a large one takes as many back: to end that takes a
+// sync. They count up to steadyCredit times as many, so that a few large ones amid many change little.
+var steadyAfter = threshold.Of("wal.steadyAfter", 32, 2, 8)
 
 // steady is the end of a segment while its groups are small.
 type steady struct {

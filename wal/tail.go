@@ -1,10 +1,14 @@
 package wal
 
-import "sort"
+import (
+	"sort"
+
+	"github.com/heliosdb/helios/internal/threshold"
+)
 
 // chunkBytes is how much of the log one chunk of memory holds; a larger record gets
 // a chunk of its own.
-const chunkBytes = 256 << 10
+var chunkBytes = threshold.Of("wal.chunkBytes", 256<<10, 4<<10, 32<<10)
 
 // chunk is a run of whole records in memory. It only grows, within its capacity, so
 // a slice of it stays valid and unchanged for as long as anyone keeps it.

@@ -21,6 +21,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Log is a shard's log. Its methods may be called by many goroutines at once.
@@ -113,10 +114,11 @@ type Options struct {
 	steadyAfter int // for tests: steadyAfter if 0
 }
 
-const (
-	defaultSegmentBytes = 64 << 20
-	defaultTailBytes    = 8 << 20
-	minSegmentBytes     = dataOffset + pageBytes
+const minSegmentBytes = dataOffset + pageBytes
+
+var (
+	defaultSegmentBytes = threshold.Of[int64]("wal.defaultSegmentBytes", 64<<20, 1<<20, 4<<20)
+	defaultTailBytes    = threshold.Of("wal.defaultTailBytes", 8<<20, 16<<10, 256<<10)
 )
 
 func (o Options) withDefaults() (Options, error) {

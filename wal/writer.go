@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // write is the writer: it makes one group after another durable until Close.
@@ -136,20 +138,20 @@ func (l *Log) writePart(part []byte) (syncs int, err error) {
 
 // syncStepBytes bounds what one sync has to write. A sync shows no progress until it returns, so
 // without a bound a large group on a slow disk could not be told from a hung disk.
-const syncStepBytes = 8 << 20
+var syncStepBytes = threshold.Of[int64]("wal.syncStepBytes", 8<<20, 8<<10, 128<<10)
 
 // writeInSteps writes b at the end of the segment, with a sync after every syncStepBytes.
 func (l *Log) writeInSteps(b []byte) (syncs int, err error) {
 	s := l.disk.segment
 	for at := l.disk.written.lsn; len(b) > 0; {
-		if s.unsynced == syncStepBytes {
+		if s.unsynced == int(syncStepBytes) {
 			if err := s.file.SyncData(); err != nil {
 				return syncs, err
 			}
 			s.unsynced, syncs = 0, syncs+1
 			l.diskOps.Add(1)
 		}
-		n := min(len(b), syncStepBytes-s.unsynced)
+		n := min(len(b), int(syncStepBytes)-s.unsynced)
 		if err := s.write(at, b[:n]); err != nil {
 			return syncs, err
 		}

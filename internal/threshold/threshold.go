@@ -40,7 +40,7 @@ var Checks = process.spec != ""
 
 // Of returns release, or in a test build with a seed usually a value from least to most. The name is
 // that of the variable, with its package. Of may be called only to initialize a package-level variable.
-func Of[T ~int | ~int64 | ~uint32 | ~uint64](name string, release, least, most T) T {
+func Of[T ~int | ~int64 | ~uint | ~uint32 | ~uint64](name string, release, least, most T) T {
 	return T(process.value(name, int64(release), int64(least), int64(most)))
 }
 

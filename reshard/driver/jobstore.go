@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/reshard"
 )
 
@@ -94,7 +95,7 @@ func openJob(ctx context.Context, store consensus.Store, id uint64) (reshard.Job
 }
 
 // movesPerWrite bounds the moves in one transaction, which etcd limits to 128 writes and 1.5 MB.
-const movesPerWrite = 100
+var movesPerWrite = threshold.Of("driver.movesPerWrite", 100, 2, 16)
 
 // save stores the changes to a job and reports whether an operator has asked to abort it. It writes
 // the head last, because the count of moves there marks the plan as complete.

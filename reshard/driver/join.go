@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -66,7 +67,7 @@ type joiner struct {
 }
 
 // copiesMax bounds the copies of a join that run at once.
-const copiesMax = 4
+var copiesMax = threshold.Of("driver.copiesMax", 4, 1, 2)
 
 // move returns the pseudo-move for copy n. Its ID is not positive, unlike those of the job's moves.
 func (j *joiner) move(n int) *reshard.Move {

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/copystatus"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
@@ -218,11 +219,11 @@ func (x *batch) cut(size int) (head batch) {
 }
 
 // batchBytes is the size up to which batches are merged into one log record.
-const batchBytes = 1 << 20
+var batchBytes = threshold.Of("stream.batchBytes", 1<<20, 1<<10, 32<<10)
 
 // fetchBytes is that size for fetched rows without a rate limit. The store writes the vectors of a
 // record of more than 1 MiB as a sorted table, which spares them the memtable and its compactions.
-const fetchBytes = 3 << 20
+var fetchBytes = threshold.Of("stream.fetchBytes", 3<<20, 2<<10, 64<<10)
 
 // decodeChunk decodes the versions of a chunk. They point into the chunk.
 func decodeChunk(chunk *rpc.Chunk) (x batch, err error) {

@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/storage"
 )
@@ -19,7 +20,7 @@ type rangeReader struct {
 }
 
 // rangesAtOnce is the number of ranges that a rangeReader has in flight, since each costs a round trip.
-const rangesAtOnce = 16
+var rangesAtOnce = threshold.Of("stream.rangesAtOnce", 16, 1, 4)
 
 // read calls each for the versions in the ranges, one at a time and in key order within a range.
 func (r rangeReader) read(ctx context.Context, ranges [][2][]byte, each func(storage.Version)) error {

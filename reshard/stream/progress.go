@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 
@@ -24,7 +25,7 @@ type checkpoint struct {
 
 // checkpointsMax bounds the pending checkpoints while a standby lags. At the bound each new
 // checkpoint replaces the last one, which makes progress coarser but not wrong.
-const checkpointsMax = 1024
+var checkpointsMax = threshold.Of("stream.checkpointsMax", 1024, 2, 16)
 
 // add records that the target's log, which ends at target, holds the source's log up to source.
 func (p *progress) add(source uint64, target wal.LSN) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/logtail"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/rpc"
 	"github.com/heliosdb/helios/shard"
@@ -37,13 +38,11 @@ func NewSource(cluster string, s *shard.Shard, retention *logtail.Retention) rpc
 
 // chunkBytes is the size at which the source sends a chunk. Small chunks let a throttled target slow
 // the source evenly; the target merges them when it can go faster.
-const chunkBytes = 128 << 10
+var chunkBytes = threshold.Of("stream.chunkBytes", 128<<10, 256, 8<<10)
 
-// chunkBuffer is where a chunk is assembled, since its size is not known in advance. The slack
+// chunkBuffers are where chunks are assembled, since their size is not known in advance. The slack
 // holds the version that crosses chunkBytes.
-type chunkBuffer [chunkBytes + chunkBytes/8]byte
-
-var chunkBuffers = sync.Pool{New: func() any { return new(chunkBuffer) }}
+var chunkBuffers = sync.Pool{New: func() any { return new(make([]byte, 0, chunkBytes+chunkBytes/8)) }}
 
 // checkFence rejects a request that is meant for another cluster or shard, or that reaches a node
 // which is not the current primary. It returns the fence for the responses.
@@ -69,13 +68,13 @@ func (s *source) Copy(req *rpc.CopyRequest, wire grpc.ServerStreamingServer[rpc.
 	if after := req.GetResumeAfter(); bytes.Compare(after, lo) > 0 {
 		lo = after
 	}
-	pooled := chunkBuffers.Get().(*chunkBuffer)
+	pooled := chunkBuffers.Get().(*[]byte)
 	defer chunkBuffers.Put(pooled)
 	var last, value []byte
-	buf, count := pooled[:0], 0
+	buf, count := *pooled, 0
 	send := func(end bool) error {
 		err := wire.Send(&rpc.CopyChunk{Fence: fence, Last: end, Chunk: rpc.NewChunk(bytes.Clone(buf), count, bytes.Clone(last))})
-		buf, count = pooled[:0], 0
+		buf, count = *pooled, 0
 		return err
 	}
 	err = shard.EachToCopy(s.shard, lo, req.GetRange().GetEnd(), func(v storage.Version) error {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -16,7 +17,7 @@ import (
 const MaxRecordBytes = 510 << 20
 
 // smallRecordBytes bounds the records that SmallCommits counts.
-const smallRecordBytes = 16 << 10
+var smallRecordBytes = threshold.Of("commit.smallRecordBytes", 16<<10, 256, 4<<10)
 
 // Fits refuses a payload that no record can hold. A Build that changes memory calls it first, so
 // that a refused record leaves nothing behind.

@@ -1,10 +1,10 @@
 package commit_test
 
 import (
-	"strings"
-	"fmt"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"

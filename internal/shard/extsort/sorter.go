@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Sorter collects pairs and returns them in key order. One goroutine uses it.
@@ -45,7 +47,7 @@ func (s *Sorter) Add(key, value []byte) error {
 func (s *Sorter) Bytes() int64 { return s.bytes }
 
 // bufferBytes is the most that one read or write of the file transfers.
-const bufferBytes = 128 << 10
+var bufferBytes = threshold.Of("extsort.bufferBytes", 128<<10, 256, 4<<10)
 
 func (s *Sorter) spill() (err error) {
 	if s.file == nil {

@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/wal"
 )
 
 // gracePeriod is how long a Retention keeps a reader's position after its last stream ended.
 // A base backup is followed by a replication stream that starts at the backup's LSN.
-const gracePeriod = time.Minute
+var gracePeriod = threshold.Of("logtail.gracePeriod", time.Minute, 5*time.Second, 30*time.Second)
 
 // Retention tracks the log positions that named readers, such as base backups and the tails of
 // moves, still need. It is safe for concurrent use.

@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -36,8 +37,9 @@ const (
 	exactRowsMax = 10_000 // the longest list that is always counted
 	restFactor   = 100    // a count is reused for this many times as long as it took
 	reuseMax     = time.Minute
-	countsMax    = 4096
 )
+
+var countsMax = threshold.Of("postings.countsMax", 4096, 2, 32)
 
 // Statistics returns the result of bm25_statistics over the rows of some units, which must be in
 // ascending order. ok is false if the index cannot answer for the query.

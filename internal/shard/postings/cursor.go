@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 )
@@ -31,7 +32,7 @@ type termCursor struct {
 
 // stepsBeforeSeek is how many postings a cursor steps over before it repositions its iterator,
 // which costs about as much.
-const stepsBeforeSeek = 12
+var stepsBeforeSeek = threshold.Of("postings.stepsBeforeSeek", 12, 1, 4)
 
 func (c *termCursor) seek(target []byte) []byte {
 	if c.list != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/internal/sql/tsearch"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -47,7 +48,7 @@ func (b *best) accept() {
 }
 
 // rankedRowsMax is the largest limit for which a ranking is used.
-const rankedRowsMax = 1 << 20
+var rankedRowsMax = threshold.Of[int64]("postings.rankedRowsMax", 1<<20, 2, 32)
 
 // ranked returns the cursor of a ranking, or nil if postings cannot compute its scores.
 func (r *Reader) ranked(rank *plan.Ranking) cursor {

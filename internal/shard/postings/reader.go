@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -154,13 +155,14 @@ func (r *Reader) cached(prefix []byte) *storage.List {
 	return r.view.Snapshot.List(prefix)
 }
 
+const unlimited = 1 << 62
+
 // The limits of a reader. Beyond them it ignores a condition, which the filter checks anyway.
-const (
+var (
 	// termsMax bounds open iterators. A union of more terms is collected in memory.
-	termsMax = 256
+	termsMax = threshold.Of("postings.termsMax", 256, 2, 8)
 	// optionalRowsMax bounds what is collected for a range that other conditions are joined with.
-	optionalRowsMax = 20_000
-	unlimited       = 1 << 62
+	optionalRowsMax = threshold.Of("postings.optionalRowsMax", 20_000, 4, 128)
 )
 
 // condition returns the cursor for a tree of conditions, or nil for all rows.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"math"
 	"slices"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // shortlist ranks in two passes. The first assumes that every candidate passes the scan's filter,
@@ -25,7 +27,7 @@ type scoredRow struct {
 }
 
 // shortlistMax bounds the rows of the first pass, of which many can tie.
-const shortlistMax = 4096
+var shortlistMax = threshold.Of("postings.shortlistMax", 4096, 4, 64)
 
 // shortlisted returns the ranking that open makes, behind a shortlist if its postings are in memory.
 func (r *Reader) shortlisted(b *best, open func(*best) cursor) cursor {

@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/heliosdb/helios/internal/sql/inverted"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
@@ -25,7 +26,7 @@ type sparseRanking struct {
 }
 
 // dimensionsMax bounds the iterators of a search.
-const dimensionsMax = 1024
+var dimensionsMax = threshold.Of("postings.dimensionsMax", 1024, 2, 16)
 
 func (r *Reader) sparseRanking(rank *plan.Ranking, b *best, query *types.Sparse) cursor {
 	if len(query.Indexes) > dimensionsMax || int(query.Dims) != rank.Dims {

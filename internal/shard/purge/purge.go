@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 )
 
@@ -28,14 +29,13 @@ func MarkerKey(prefix []byte) []byte { return append([]byte(markerPrefix), prefi
 
 // A move that began before a DROP can deliver keys after their purge. A marker therefore stays for
 // markerLife, and its prefix is checked again every recheckEvery.
-const (
-	markerLife   = 24 * time.Hour
-	recheckEvery = time.Hour
-)
+const markerLife = 24 * time.Hour
+
+var recheckEvery = threshold.Of("purge.recheckEvery", time.Hour, 10*time.Second, time.Minute)
 
 // flushAbove is the size on disk from which a purge flushes the store: Pebble deletes files only for
 // range deletions that have left the memtable.
-const flushAbove = 1 << 20
+var flushAbove = threshold.Of[uint64]("purge.flushAbove", 1<<20, 1<<10, 32<<10)
 
 // Purger remembers which markers a node has dealt with, so that an idle node reads nothing. Its zero
 // value is ready. One goroutine at a time may use it.

@@ -16,6 +16,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/commit"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/types"
@@ -176,7 +177,7 @@ func (a *Allocator) Export(chosen func(types.OID) bool) string {
 }
 
 // marksPerRecord bounds a record of Adopt.
-const marksPerRecord = 4096
+var marksPerRecord = threshold.Of("sequence.marksPerRecord", 4096, 1, 8)
 
 // Adopt takes over the marks that another shard exported. It logs many in one record, because the
 // writers of the moving units wait meanwhile.

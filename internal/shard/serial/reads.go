@@ -1,9 +1,12 @@
 package serial
 
-import "github.com/heliosdb/helios/internal/syncutil"
+import (
+	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
+)
 
 // readBytesMax is the memory above which a Reads trades precision for space.
-const readBytesMax = 256 << 10
+var readBytesMax = threshold.Of("serial.readBytesMax", 256<<10, 512, 8<<10)
 
 // Reads collects the spans that a transaction reads on one shard. Its memory is bounded: it then
 // also holds keys that were not read, which can only cause a needless retry. The methods of a nil

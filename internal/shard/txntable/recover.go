@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/wal"
@@ -23,9 +24,12 @@ const (
 	// its router knows of the abort.
 	AbortKept = 10 * time.Minute
 
-	perLock         = 1024 // decisions that are examined before commits get the mutex again
-	forgetPerRecord = 10_000
-	callsLimit      = 3 * time.Second // for all calls to one shard in a round of Recover
+	callsLimit = 3 * time.Second // for all calls to one shard in a round of Recover
+)
+
+var (
+	perLock         = threshold.Of("txntable.perLock", 1024, 2, 32) // decisions that are examined before commits get the mutex again
+	forgetPerRecord = threshold.Of("txntable.forgetPerRecord", 10_000, 2, 64)
 )
 
 // StillRunning notes that a router is working on transactions, named as by GID.Transaction. None of

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -24,10 +25,9 @@ type resolution struct {
 	when    time.Time
 }
 
-const (
-	resolvedKept     = time.Minute // at least, and as long as an older snapshot is open
-	resolvedPruneMin = 4096
-)
+const resolvedKept = time.Minute // at least, and as long as an older snapshot is open
+
+var resolvedPruneMin = threshold.Of("txntable.resolvedPruneMin", 4096, 2, 32)
 
 // note keeps an outcome. oldest is the oldest open snapshot, or 0.
 func (r *resolutions) note(p Preparation, o twophase.Outcome, now time.Time, oldest hlc.Timestamp) {

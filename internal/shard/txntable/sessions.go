@@ -5,6 +5,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 	"github.com/heliosdb/helios/wal"
@@ -21,7 +22,7 @@ type recent struct {
 }
 
 // recentMax bounds the sessions of one generation.
-const recentMax = 1 << 16
+var recentMax = threshold.Of("txntable.recentMax", 1<<16, 64, 1<<10)
 
 // Commit is what the table keeps of a record that commits a session's transaction.
 type Commit struct {

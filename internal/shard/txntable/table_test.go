@@ -290,7 +290,7 @@ func (l *meteredLock) Unlock() {
 // them all, without holding the mutex that commits need for the whole table.
 func TestRecoverKeepsUp(t *testing.T) {
 	run(t, func(t *testing.T, n, _ *node) {
-		const expired = 2*forgetPerRecord + 1
+		expired := 2*forgetPerRecord + 1
 		n.Locked(func() {
 			for i := range expired {
 				n.ApplyDecisionLocked(wal.Record{}, record.Txn{GID: fmt.Sprintf("hx:7:%d:1", i), State: twophase.Aborted})

@@ -4,10 +4,10 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // AnyOpen reports whether any index is in memory. If none is, the applier can skip Commit.

@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/throttle"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // backfill adds the existing rows of a table to a new index, without blocking writers. It first

@@ -8,11 +8,12 @@ import (
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // A large index keeps its lists in the store's derived data, under the prefix of its entries. A header
@@ -164,7 +165,7 @@ func (v *Indexes) changeLists(o *openIndex, change func() error) error {
 }
 
 // packStepsPerPass bounds the packing of one index in a pass, since a step may read thousands of rows.
-const packStepsPerPass = 16
+var packStepsPerPass = threshold.Of("vecstore.packStepsPerPass", 16, 1, 4)
 
 // packLists packs the stored lists of a ready index that have changed much.
 func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index) error {

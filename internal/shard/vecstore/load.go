@@ -7,11 +7,12 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // startLoader loads an index in the background. Waiters are released even if loading fails.
@@ -77,7 +78,7 @@ func (o *openIndex) loadMeta(ctx context.Context, sn *storage.Snapshot) error {
 func skipIntents(storage.Intent) (hlc.Timestamp, error) { return 0, nil }
 
 // loadBatch is the number of entries that the loader passes to the index at once.
-const loadBatch = 1 << 14
+var loadBatch = threshold.Of("vecstore.loadBatch", 1<<14, 8, 256)
 
 // loadRange adds the stored entries in a key range to the index.
 func (o *openIndex) loadRange(ctx context.Context, sn *storage.Snapshot, lo, hi []byte) error {

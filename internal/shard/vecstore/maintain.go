@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/vecindex"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // Maintain is the maintenance worker; it runs until the context given to New ends. Every second,
@@ -42,7 +43,7 @@ func (v *Indexes) Maintain() {
 // wakeTablesMax is the number of tables with vector indexes above which the worker ignores Wake
 // and waits for its next tick. A pass visits every table, which is too costly to repeat for each
 // DDL statement.
-const wakeTablesMax = 64
+var wakeTablesMax = threshold.Of("vecstore.wakeTablesMax", 64, 1, 4)
 
 // Wake asks the maintenance worker for a pass without delay. It never blocks.
 func (v *Indexes) Wake() {
@@ -123,7 +124,7 @@ func (v *Indexes) evictDropped(defined map[catalog.StorageID]bool) (loaded []*ve
 }
 
 // stepsPerPass bounds the steps for one index in a pass, so that it cannot starve the others.
-const stepsPerPass = 64
+var stepsPerPass = threshold.Of("vecstore.stepsPerPass", 64, 2, 16)
 
 // maintainIndex starts the backfill of a new index, or runs the pending steps of a ready one.
 func (v *Indexes) maintainIndex(ctx context.Context, t *tablecodec.Table, x *tablecodec.Index, ix *vecindex.Index) error {
@@ -173,7 +174,7 @@ type vectorReader struct {
 }
 
 // lookupReads is after how many rows a vectorReader releases the files and memtables that it pins.
-const lookupReads = 1024
+var lookupReads = threshold.Of("vecstore.lookupReads", 1024, 2, 64)
 
 // load implements vecindex.Load. The index asks only for versions that nothing has superseded.
 func (r *vectorReader) load(key string, at uint64) (vector []float32, ok bool, err error) {

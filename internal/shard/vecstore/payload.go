@@ -6,6 +6,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
@@ -13,10 +14,9 @@ import (
 
 // An index caches a row as a payload: its write time, then the stored row with NULL in place of the
 // indexed column. Payloads exist only in memory.
-const (
-	payloadHeader   = 8
-	payloadBytesMax = 4 << 10
-)
+const payloadHeader = 8
+
+var payloadBytesMax = threshold.Of("vecstore.payloadBytesMax", 4<<10, 16, 256)
 
 // Payload encodes a row for the cache of an index. It returns nil for one that is too large or damaged.
 func Payload(t *tablecodec.Table, x *tablecodec.Index, row txn.Row) []byte {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
 )
@@ -35,7 +36,7 @@ func eachChosen(ctx context.Context, host Host, table catalog.StorageID, choose 
 }
 
 // chunkRows is the number of rows that EachRow reads from one snapshot.
-const chunkRows = 10_000
+var chunkRows = threshold.Of("vecstore.chunkRows", 10_000, 16, 512)
 
 // scanChunk returns the key at which the next chunk starts, or nil after the last one.
 func scanChunk(store *storage.Store, lo, hi []byte, choose func() (bool, error), f func(storage.Version) error) (next []byte, err error) {

@@ -7,12 +7,13 @@ import (
 	"sync/atomic"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/optional"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/sql/maxsim"
 	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/storage"
-	"github.com/heliosdb/helios/internal/optional"
 )
 
 // Sets keeps the lists of the MaxSim indexes that are searched. They exist only in memory, and have every
@@ -46,7 +47,7 @@ type setIndex struct {
 }
 
 // listedRowsMin is the number of entries from which lists cost a search less than reading all.
-const listedRowsMin = 4096
+var listedRowsMin = threshold.Of("vecstore.listedRowsMin", 4096, 64, 512)
 
 // SetLists are the lists of a MaxSim index.
 type SetLists struct {

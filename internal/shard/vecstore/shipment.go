@@ -6,6 +6,7 @@ import (
 	"sort"
 
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/vecindex"
 )
 
@@ -34,7 +35,7 @@ type shippedEntry struct {
 const shippedEntryBytes = 24
 
 // shipmentBytesMax bounds a shipment, whatever the size of the cache.
-const shipmentBytesMax = 256 << 20
+var shipmentBytesMax = threshold.Of[int64]("vecstore.shipmentBytesMax", 256<<20, 4<<10, 64<<10)
 
 func newShipment(limit int64) *shipment {
 	return &shipment{cells: map[uint32]*shippedCell{}, limit: min(limit, shipmentBytesMax)}

@@ -6,13 +6,14 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/vecindex"
 )
 
 // warmStepsPerPass bounds the warming of one index in a pass, so that it cannot starve other work.
-const warmStepsPerPass = 8
+var warmStepsPerPass = threshold.Of("vecstore.warmStepsPerPass", 8, 1, 4)
 
 // warm caches rows of a ready index while the cache has free space. A standby reads all, since it gets no
 // searches that would. A primary reads those written since it opened the index.

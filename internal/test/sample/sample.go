@@ -4,9 +4,12 @@
 package sample
 
 import (
+	"fmt"
 	"os"
 	"strconv"
 	"testing"
+
+	"github.com/heliosdb/helios/internal/threshold"
 )
 
 // Long reports whether matrices run whole.
@@ -30,4 +33,14 @@ func Number(tb testing.TB) uint64 {
 func Has(tb testing.TB, i, parts int) bool {
 	tb.Helper()
 	return Long() || (uint64(i)+Number(tb))%uint64(parts) == 0
+}
+
+// Main runs a package's tests, and returns the exit code. After a failure it prints the thresholds
+// that the process has drawn, if any.
+func Main(m *testing.M) int {
+	code := m.Run()
+	if code != 0 {
+		fmt.Print(threshold.Describe())
+	}
+	return code
 }
