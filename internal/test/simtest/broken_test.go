@@ -10,20 +10,26 @@ import (
 // TestFindsBrokenBuild holds that the simulation is worth something: in a build that leaves
 // out a rule it soon finds what comes of that.
 func TestFindsBrokenBuild(t *testing.T) {
-	for bug, sign := range map[string]string{
-		"confirm before the sync":       "lost: ",
-		"a lost write is not run again": "there, though it failed| increments were confirmed| times \\(",
+	for _, bug := range []struct {
+		rule, sign string
+		sharded    bool // whether to try the seeds with several shards, or the others
+	}{
+		{"confirm before the sync", "FAILURE: lost: ", false},
+		{"a lost write is not run again", `FAILURE: .*(there, though it failed| increments were confirmed| times \()`, false},
+		{"T13 only a serving primary says not prepared", "FAILURE: (torn|lost): ", true},
+		{"a key outside the data space may have no suffix", "FAILURE: .*panic: .*index out of range", true},
 	} {
-		t.Run(bug, func(t *testing.T) {
-			t.Setenv("HELIOS_BUG", bug)
-			const most = 100
+		t.Run(bug.rule, func(t *testing.T) {
+			t.Setenv("HELIOS_BUG", bug.rule)
+			sign := regexp.MustCompile(bug.sign + ".{0,200}")
+			const most = 300
 			for seed := uint64(1); seed <= most; seed++ {
-				failures, _ := runSeed(t, seed)
-				for _, f := range failures {
-					if regexp.MustCompile(sign).MatchString(f) {
-						t.Logf("seed %d: %s", seed, f)
-						return
-					}
+				if shapeOf(seed).sharded() != bug.sharded {
+					continue
+				}
+				if output, err := runSeed(t, seed); err != nil && sign.MatchString(output) {
+					t.Logf("seed %d: %s", seed, sign.FindString(output))
+					return
 				}
 			}
 			t.Errorf("%d seeds, and nothing was found", most)

@@ -1,16 +1,25 @@
-// Package simtest runs a shard of two or three nodes with a router in a simulated world: real
-// SQL, log, replication and storage over a network and disks in memory, in fake time; then it
-// looks for lost, invented and doubled writes. A seed draws the number of nodes, the commit rule,
-// whether clients come by the router, the primary or a standby, and the faults.
+// Package simtest runs a cluster in a simulated world: real SQL, routers, log, replication and
+// storage over a network, disks and a control store in memory, in fake time. It looks for lost,
+// torn, invented and doubled writes, for duplicate unique keys, and for processes that panic or stop.
 //
-// One run is one testing/synctest bubble. The seed fixes the faults and the network's
-// delays, not the order in which goroutines run, so a run that failed is likely, not
+// An odd seed draws one shard and a router, with clients at the router, the primary or a standby.
+// An even seed draws up to three shards and two routers. Its clients commit across shards, compete
+// for the keys of a global index, load tables that have vector indexes, run DDL, and move slots or
+// add and remove shards.
+//
+// Brief faults overlap at random. In an outage, several processes and the control store fail
+// together and return in any order, milliseconds to days later. Clients slow down while nothing
+// changes, so a long interval costs only the timers of the processes that run.
+//
+// One run is one testing/synctest bubble in a process of its own, which draws the values of
+// internal/threshold from the seed unless HELIOS_THRESHOLDS is set. The seed fixes the faults and
+// the network's delays, not the order in which goroutines run, so a run that failed is likely, not
 // certain, to fail again:
 //
-//	HELIOS_SEED=17 go test -v -run TestSeeds ./internal/test/simtest    one seed, with its log
-//	HELIOS_SEEDS=5000 go test -run TestSeeds ./internal/test/simtest    more of them
+//	HELIOS_SEED=17 go test -v -run TestSeeds ./internal/test/simtest       one seed, with its log
+//	HELIOS_SEEDS=2000 go test -timeout 0 -run TestSeeds ./internal/test/simtest
+//	HELIOS_SEED=501 HELIOS_SEEDS=100 go test -run TestSeeds ./internal/test/simtest
 //	go test -tags chaosbug -run TestFindsBrokenBuild ./internal/test/simtest
 //
-// The last one has a log that confirms a write before it is on disk, then a router that runs a
-// write again whose answer was lost, and expects the simulation to notice.
+// The last one puts bugs into the build, one at a time, and expects the simulation to notice each.
 package simtest

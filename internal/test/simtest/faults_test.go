@@ -11,20 +11,20 @@ import (
 )
 
 // fault is something that goes wrong and is put right again: begin runs when it strikes
-// and gives what ends it, which heal does for all that still last.
+// a shard or a router, and gives what ends it.
 type fault struct {
 	name  string
-	begin func(s *sim, rng *rand.Rand) (end func())
+	begin func(s *sim, g *group, rng *rand.Rand) (end func())
 }
 
 var faults = []fault{
-	{"crash the primary", func(s *sim, rng *rand.Rand) func() { return s.primary().crash(rng) }},
-	{"crash the primary", func(s *sim, rng *rand.Rand) func() { return s.primary().crash(rng) }},
-	{"crash a standby", func(s *sim, rng *rand.Rand) func() { return s.standby(rng).crash(rng) }},
-	{"crash all", func(s *sim, rng *rand.Rand) func() {
+	{"crash the primary", func(_ *sim, g *group, rng *rand.Rand) func() { return g.primary().crash(rng) }},
+	{"crash the primary", func(_ *sim, g *group, rng *rand.Rand) func() { return g.primary().crash(rng) }},
+	{"crash a standby", func(_ *sim, g *group, rng *rand.Rand) func() { return g.standby(rng).crash(rng) }},
+	{"crash all", func(_ *sim, g *group, rng *rand.Rand) func() {
 		var ends []func()
-		for _, i := range rng.Perm(len(s.nodes)) {
-			ends = append(ends, s.nodes[i].crash(rng))
+		for _, i := range rng.Perm(len(g.nodes)) {
+			ends = append(ends, g.nodes[i].crash(rng))
 		}
 		return func() {
 			for _, end := range ends {
@@ -32,52 +32,41 @@ var faults = []fault{
 			}
 		}
 	}},
-	{"lose a standby's disk", func(s *sim, rng *rand.Rand) func() {
-		b := s.standby(rng)
+	{"lose a standby's disk", func(s *sim, g *group, rng *rand.Rand) func() {
+		b := g.standby(rng)
 		b.powerOff()
-		if s.mode != ha.Async { // there it may have the only copy of what a failover took back
+		if s.shape.mode != ha.Async { // there it may have the only copy of what a failover took back
 			b.newDisk()
 		}
 		return b.powerOn
 	}},
-	{"cut off the primary", func(s *sim, _ *rand.Rand) func() {
-		p := s.primary()
-		return s.isolate(p, func(other string, cut bool) { s.net.partition(p.name, other, cut) })
+	{"cut off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
+		return s.isolate(g.primary().name, rng, s.net.partition)
 	}},
-	{"do not hear the primary", func(s *sim, _ *rand.Rand) func() {
-		p := s.primary()
-		return s.isolate(p, func(other string, cut bool) { s.net.silence(p.name, other, cut) })
+	{"do not hear the primary", func(s *sim, g *group, rng *rand.Rand) func() {
+		return s.isolate(g.primary().name, rng, s.net.silence)
 	}},
-	{"cut the primary off the control store", func(s *sim, _ *rand.Rand) func() {
-		p := s.primary()
-		p.holdStore(true)
-		return func() { p.holdStore(false) }
+	{"cut the primary off the control store", func(s *sim, g *group, rng *rand.Rand) func() {
+		return s.store.cut(g.primary().name, rng)
 	}},
-	{"cut a standby off the primary", func(s *sim, rng *rand.Rand) func() {
-		p, b := s.primary(), s.standby(rng)
-		s.net.partition(p.name, b.name, true)
-		return func() { s.net.partition(p.name, b.name, false) }
+	{"cut a standby off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
+		return s.separate(g.primary().name, g.standby(rng).name)
 	}},
-	{"cut the router off the primary", func(s *sim, _ *rand.Rand) func() {
-		p := s.primary()
-		s.net.partition(p.name, "router", true)
-		return func() { s.net.partition(p.name, "router", false) }
+	{"cut a router off the primary", func(s *sim, g *group, rng *rand.Rand) func() {
+		return s.separate(g.primary().name, pick(rng, s.routers).name)
 	}},
-	{"cut the router off the control store", func(s *sim, _ *rand.Rand) func() {
-		s.store.Cut("router", cutOff)
-		return func() { s.store.Cut("router", connected) }
+	{"cut a router off the control store", func(s *sim, _ *group, rng *rand.Rand) func() {
+		return s.store.cut(pick(rng, s.routers).name, rng)
 	}},
-	{"restart the router", func(s *sim, _ *rand.Rand) func() {
-		s.front.stop()
-		return s.front.start
-	}},
-	{"set a clock", func(s *sim, rng *rand.Rand) func() {
-		m := s.nodes[rng.IntN(len(s.nodes))]
+	{"restart a router", func(s *sim, _ *group, rng *rand.Rand) func() { return pick(rng, s.routers).crash() }},
+	{"stop the control store", func(s *sim, _ *group, _ *rand.Rand) func() { return s.store.crash() }},
+	{"set a clock", func(_ *sim, g *group, rng *rand.Rand) func() {
+		m := pick(rng, g.nodes)
 		m.wall.Store(rng.Int64N(20_001) - 10_000)
 		return func() { m.wall.Store(0) }
 	}},
-	{"switch over", func(s *sim, rng *rand.Rand) func() {
-		p, b := s.primary(), s.standby(rng)
+	{"switch over", func(s *sim, g *group, rng *rand.Rand) func() {
+		p, b := g.primary(), g.standby(rng)
 		var old *ha.Node
 		if p.inspect(func(n *node.Member) { old = n.HA() }) {
 			ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
@@ -86,22 +75,34 @@ var faults = []fault{
 		}
 		return func() {}
 	}},
+	{"cut the primary off another shard's", func(s *sim, g *group, _ *rand.Rand) func() { // last: see strikeBriefly
+		next := s.groups[int(g.id)%len(s.groups)]
+		return s.separate(g.primary().name, next.primary().name)
+	}},
 }
 
-// isolate cuts a machine off from the control store, the router and the other nodes, not from
-// clients.
-func (s *sim) isolate(m *machine, way func(other string, cut bool)) (end func()) {
+// separate cuts the network between two processes.
+func (s *sim) separate(a, b string) (end func()) {
+	s.net.partition(a, b, true)
+	return func() { s.net.partition(a, b, false) }
+}
+
+// isolate cuts a process off from the control store, the routers and the nodes, not from clients.
+func (s *sim) isolate(name string, rng *rand.Rand, way func(from, to string, cut bool)) (end func()) {
 	all := func(cut bool) {
-		m.holdStore(cut)
-		way("router", cut)
-		for _, other := range s.nodes {
-			if other != m {
-				way(other.name, cut)
-			}
+		for _, r := range s.routers {
+			way(name, r.name, cut && r.name != name)
+		}
+		for _, m := range s.machines() {
+			way(name, m.name, cut && m.name != name)
 		}
 	}
 	all(true)
-	return func() { all(false) }
+	reconnect := s.store.cut(name, rng)
+	return func() {
+		all(false)
+		reconnect()
+	}
 }
 
 // crash takes a machine's power, at once or amid one of its next changes to the disk.
@@ -117,23 +118,42 @@ func (m *machine) crash(rng *rand.Rand) (end func()) {
 	}
 }
 
-// inflict lets the faults of the seed strike, some while others last.
+// inflict plays the faults of the seed: brief ones, and outages before or after them. All have
+// ended when it returns.
 func (s *sim) inflict() {
+	episodes := []func(*rand.Rand){s.strikeBriefly}
+	if s.shape.sharded() {
+		episodes = append(episodes, s.outage, s.outage, s.outage)
+	} else if s.rng.IntN(8) == 0 {
+		episodes = append(episodes, s.outage)
+	}
+	for _, i := range s.rng.Perm(len(episodes)) {
+		episodes[i](stream(s.seed, uint64(90+i)))
+	}
+}
+
+// strikeBriefly lets faults of up to seconds strike, some while others last.
+func (s *sim) strikeBriefly(schedule *rand.Rand) {
+	possible := faults
+	if !s.shape.sharded() {
+		possible = faults[:len(faults)-1]
+	}
 	var all sync.WaitGroup
-	for i := range 1 + s.rng.IntN(4) {
-		f := faults[s.rng.IntN(len(faults))]
-		rng := stream(s.seed, uint64(100+i))
-		start := time.Duration(s.rng.Int64N(int64(3500 * time.Millisecond)))
-		lasts := 20*time.Millisecond + time.Duration(s.rng.Int64N(int64(2500*time.Millisecond)))
+	for i := range 1 + schedule.IntN(4) {
+		f, g, rng := pick(schedule, possible), pick(schedule, s.groups), stream(s.seed, uint64(100+i))
+		start := time.Duration(schedule.Int64N(int64(3500 * time.Millisecond)))
+		lasts := time.Millisecond + time.Duration(schedule.Int64N(int64(2500*time.Millisecond)))
 		all.Go(func() {
 			time.Sleep(start)
-			s.trace("%s, for %v", f.name, lasts)
-			end := f.begin(s, rng)
+			s.activity.warmUp(rng)
+			s.trace("shard %d: %s, for %v", g.id, f.name, lasts)
+			end := f.begin(s, g, rng)
 			time.Sleep(lasts)
-			s.trace("no longer: %s", f.name)
+			s.trace("shard %d: no longer: %s", g.id, f.name)
+			s.activity.stir()
 			end()
 		})
 	}
 	all.Wait()
-	time.Sleep(time.Duration(s.rng.Int64N(int64(500 * time.Millisecond))))
+	time.Sleep(time.Duration(schedule.Int64N(int64(500 * time.Millisecond))))
 }

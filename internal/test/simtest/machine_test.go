@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/node"
 )
 
@@ -43,9 +45,10 @@ func newDisk(mem *vfs.MemFS, off func()) *disk {
 	return d
 }
 
-// machine is a computer that runs one node of the shard: its disk outlives its lives.
+// machine is a computer that runs one node of a shard: its disk outlives its lives.
 type machine struct {
 	sim         *sim
+	group       *group
 	name        string
 	sql, native string
 	first       bool
@@ -55,11 +58,9 @@ type machine struct {
 	lives sync.WaitGroup
 	mu    struct {
 		sync.Mutex
-		life   *life // nil: no power
-		boots  int
-		files  *vfs.MemFS
-		rng    *rand.Rand
-		unheld bool // the control store cannot be reached
+		life  *life // nil: no power
+		files *vfs.MemFS
+		rng   *rand.Rand
 	}
 }
 
@@ -67,8 +68,8 @@ type machine struct {
 type life struct {
 	host    *host
 	disk    *disk
-	client  string // name at the control store
-	inParts int64  // from how many bytes on a transaction is logged in parts, 0: it never is here
+	store   consensus.Store
+	inParts int64 // from how many bytes on a transaction is logged in parts, 0: it never is here
 	over    context.Context
 	end     context.CancelFunc
 	running struct {
@@ -83,9 +84,10 @@ func (l *life) setMember(m *node.Member) {
 	l.running.member = m
 }
 
-func (s *sim) machine(name string, port int, rng *rand.Rand) *machine {
+func newMachine(g *group, i int, rng *rand.Rand) *machine {
+	port := 5400 + 100*int(g.id) + 10*i
 	m := &machine{
-		sim: s, name: name, first: name == "a", skew: time.Duration(rng.Int64N(int64(time.Hour))),
+		sim: g.sim, group: g, name: fmt.Sprintf("s%d%c", g.id, 'a'+i), first: i == 0, skew: time.Duration(rng.Int64N(int64(time.Hour))),
 		sql: fmt.Sprintf("127.0.0.1:%d", port), native: fmt.Sprintf("127.0.0.1:%d", port+1),
 	}
 	m.mu.files, m.mu.rng = vfs.NewCrashableMem(), rng
@@ -99,16 +101,15 @@ func (m *machine) powerOn() {
 	if m.mu.life != nil {
 		return
 	}
-	m.mu.boots++
-	l := &life{host: m.sim.net.host(m.name), client: fmt.Sprintf("%s.%d", m.name, m.mu.boots)}
+	l := &life{host: m.sim.net.host(m.name), store: m.sim.store.connect(m.name)}
 	l.disk = newDisk(m.mu.files, func() { m.cut(l) })
 	l.disk.yield.Store(int64(m.mu.rng.IntN(4)) * 20)
 	l.over, l.end = context.WithCancel(context.Background())
-	l.inParts = int64(m.mu.boots % 2 * 200)
-	m.mu.life = l
-	if m.mu.unheld {
-		m.sim.store.Cut(l.client, cutOff)
+	l.inParts = pick(m.mu.rng, []int64{0, 200})
+	if m.sim.shape.sharded() { // its loads make a file of each part
+		l.inParts = pick(m.mu.rng, []int64{0, 0, 0, 0, 1 << 10, 4 << 10, 16 << 10})
 	}
+	m.mu.life = l
 	m.sim.trace("%s: power on", m.name)
 	m.lives.Go(func() { m.live(l) })
 }
@@ -135,7 +136,7 @@ func (m *machine) cut(l *life) {
 	m.sim.trace("%s: power off, %d %% of what is not synced stays", m.name, share)
 	l.end()
 	l.host.off(time.Duration(m.mu.rng.Int64N(int64(300 * time.Millisecond))))
-	m.sim.store.Cut(l.client, cutOff)
+	m.sim.store.disconnect(m.name)
 	m.mu.files = l.disk.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: share, RNG: m.mu.rng})
 }
 
@@ -155,20 +156,6 @@ func (m *machine) powerOffWithin(changes int64) {
 	defer m.mu.Unlock()
 	if m.mu.life != nil {
 		m.mu.life.disk.left.Store(changes)
-	}
-}
-
-// holdStore cuts the machine off from the control store, or connects it again.
-func (m *machine) holdStore(cut bool) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.mu.unheld = cut
-	if l := m.mu.life; l != nil {
-		how := connected
-		if cut {
-			how = []cutKind{cutOff, cutReplies}[m.mu.rng.IntN(2)]
-		}
-		m.sim.store.Cut(l.client, how)
 	}
 }
 
@@ -194,8 +181,8 @@ func (m *machine) inspect(f func(*node.Member)) bool {
 func (m *machine) live(l *life) {
 	started := m.sim.began
 	member, err := node.StartMember(l.over, node.MemberConfig{
-		Parts: m.sim.parts, ID: m.name, Shard: 1, SQL: m.sql, Native: m.native, Data: "data",
-		Store: m.sim.store.Client(l.client), First: m.first, Mode: m.sim.mode,
+		Parts: m.sim.parts, ID: m.name, Shard: m.group.id, SQL: m.sql, Native: m.native, Data: "data",
+		Store: l.store, First: m.first, Mode: m.sim.shape.mode,
 		World: node.World{
 			Quiet: true,
 			FS:    l.disk, Listen: l.host.listen, Dial: l.host.dial, Logger: m.sim.log,
@@ -205,19 +192,26 @@ func (m *machine) live(l *life) {
 		},
 	})
 	if err != nil {
-		if l.over.Err() == nil {
-			m.sim.fail("%s does not start: %v", m.name, err)
-		}
+		m.exited(l, "does not start", err)
 		return
 	}
 	l.setMember(member)
 	select {
 	case <-l.over.Done():
 	case err := <-member.Failed():
-		if l.over.Err() == nil {
-			m.sim.fail("%s stopped: %v", m.name, err)
-		}
+		m.exited(l, "stopped", err)
 	}
 	l.setMember(nil)
 	member.Stop()
+}
+
+// exited fails the run for a node that ends while it has power, unless its shard was removed.
+func (m *machine) exited(l *life, how string, err error) {
+	switch {
+	case l.over.Err() != nil:
+	case m.group.drained.Load() && strings.Contains(err.Error(), "removed"):
+		m.sim.trace("%s %s: %v", m.name, how, err)
+	default:
+		m.sim.fail("%s %s: %v", m.name, how, err)
+	}
 }

@@ -51,13 +51,6 @@ func (n *network) silence(from, to string, cut bool) {
 	n.announce()
 }
 
-func (n *network) heal() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	clear(n.mu.cut)
-	n.announce()
-}
-
 func (n *network) announce() {
 	close(n.mu.changed)
 	n.mu.changed = make(chan struct{})

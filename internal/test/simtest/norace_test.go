@@ -2,4 +2,4 @@
 
 package simtest
 
-const seedCount = 500
+const seedCount = 400

@@ -2,4 +2,4 @@
 
 package simtest
 
-const seedCount = 30
+const seedCount = 20

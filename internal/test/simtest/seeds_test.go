@@ -13,21 +13,19 @@ import (
 )
 
 // TestSeeds runs many seeds: nothing confirmed is lost, nothing that failed is there,
-// nothing is doubled, no read misses what was confirmed before, the shard recovers from
-// everything and its nodes end up equal. In mode async a failover may lose what was confirmed,
-// and helios.lost_writes shows all of it. Clocks jump, and what a cut link had swallowed arrives
-// late. Proves F16, F20.
+// nothing is doubled or torn, unique keys hold, no read misses what was confirmed before, the
+// cluster recovers from everything and the nodes of each shard end up equal. In mode async a failover
+// may lose what was confirmed, and helios.lost_writes shows all of it. Clocks jump, and what a cut
+// link had swallowed arrives late. Proves F16, F20.
 func TestSeeds(t *testing.T) {
 	first, count := seeds(t)
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			failures, log := runSeed(t, seed)
-			if len(failures) > 0 || testing.Verbose() && count == 1 {
-				t.Logf("seed %d\n%s", seed, log)
-			}
-			for _, f := range failures {
-				t.Errorf("seed %d: %s", seed, f)
+			if output, err := runSeed(t, seed); err != nil {
+				t.Errorf("seed %d: %v\n%s", seed, err, output)
+			} else if count == 1 {
+				t.Logf("seed %d\n%s", seed, output)
 			}
 		})
 	}
@@ -46,14 +44,12 @@ func seeds(t *testing.T) (first, count uint64) {
 		}
 		return n, true
 	}
-	if seed, ok := number("HELIOS_SEED"); ok {
-		return seed, 1
-	}
-	if n, ok := number("HELIOS_SEEDS"); ok {
-		return 1, n
+	seed, chosen := number("HELIOS_SEED")
+	if n, counted := number("HELIOS_SEEDS"); chosen || counted {
+		return max(seed, 1), max(n, 1)
 	}
 	if testing.Short() {
-		return 1, 20
+		return 1, 10
 	}
 	if sample.Long() {
 		return 1, seedCount

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,9 +43,12 @@ type row struct {
 
 // workload writes rows and remembers what was said of each.
 type workload struct {
-	sim  *sim
-	host *host
-	mu   struct {
+	sim     *sim
+	host    *host
+	tables  []string // that hold the rows of writes
+	loader  loader
+	running context.Context // ends when the clients are to stop
+	mu      struct {
 		sync.Mutex
 		last   int64
 		writes []*write
@@ -57,20 +59,34 @@ type workload struct {
 }
 
 func newWorkload(s *sim) *workload {
-	w := &workload{sim: s, host: s.net.host("client")}
+	w := &workload{sim: s, host: s.net.host("client"), tables: []string{"keyed", "loose"}}
+	w.loader.w = w
+	if s.shape.sharded() {
+		w.tables = append(w.tables, "claims")
+	}
 	w.mu.seen, w.mu.missed, w.mu.counts = map[row]string{}, map[row]string{}, map[outcome]int{}
 	return w
 }
 
-const statementTimeout = 4 * time.Second
+const (
+	statementTimeout = 4 * time.Second
+	// patientTimeout outlasts the time for which a router holds a statement or asks for an outcome.
+	patientTimeout = 3 * time.Minute
+)
 
 func (w *workload) connect(ctx context.Context, addr string) (*pgconn.PgConn, error) {
 	c, err := pgconn.ParseConfig("postgres://helios@" + addr + "/" + database + "?sslmode=disable")
 	if err != nil {
 		return nil, err
 	}
-	c.Password, c.ConnectTimeout, c.Fallbacks = theLogin().password, 3*time.Second, nil
+	c.Password, c.ConnectTimeout, c.Fallbacks = password, 3*time.Second, nil
 	c.DialFunc = func(ctx context.Context, _, addr string) (net.Conn, error) { return w.host.dial(ctx, addr) }
+	c.OnPgError = func(_ *pgconn.PgConn, e *pgconn.PgError) bool {
+		if strings.HasPrefix(e.Code, "XX") {
+			w.sim.fail("a client got an internal error: %v", e)
+		}
+		return e.Severity != "FATAL"
+	}
 	return pgconn.ConnectConfig(ctx, c)
 }
 
@@ -99,42 +115,57 @@ func run(ctx context.Context, conn *pgconn.PgConn, sql string) (tag string, err 
 	return tag, err
 }
 
-func (w *workload) create(ctx context.Context) error {
-	return w.do(ctx, routerAddr, func(conn *pgconn.PgConn) error {
-		for _, sql := range []string{
-			"CREATE TABLE IF NOT EXISTS keyed (id bigint PRIMARY KEY, writer text)",
-			"CREATE TABLE IF NOT EXISTS loose (id bigint, writer text)",
-			"CREATE TABLE IF NOT EXISTS counter (id bigint PRIMARY KEY, n bigint)",
-			"INSERT INTO counter VALUES (1, 0) ON CONFLICT DO NOTHING",
-		} {
-			if _, err := run(ctx, conn, sql); err != nil {
-				return err
-			}
+// query returns the rows of the last statement, as text.
+func query(ctx context.Context, conn *pgconn.PgConn, sql string) (rows [][]string, err error) {
+	results, err := conn.Exec(ctx, sql).ReadAll()
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range results[len(results)-1].Rows {
+		var fields []string
+		for _, field := range r {
+			fields = append(fields, string(field))
 		}
-		return nil
+		rows = append(rows, fields)
+	}
+	return rows, nil
+}
+
+func rollBack(ctx context.Context, conn *pgconn.PgConn) {
+	if _, err := run(ctx, conn, "ROLLBACK"); err != nil { // the next work must not run in this transaction
+		hangUp(conn)
+	}
+}
+
+// atRouter tries f on new connections to the first router until it succeeds, and fails the run
+// after limit.
+func (w *workload) atRouter(limit time.Duration, what string, f func(context.Context, *pgconn.PgConn) error) error {
+	return w.sim.within(limit, what, func(ctx context.Context) error {
+		return w.do(ctx, w.sim.routers[0].addr, func(conn *pgconn.PgConn) error { return f(ctx, conn) })
 	})
 }
 
-// probe holds that writes work.
-func (w *workload) probe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	if os.Getenv("HELIOS_SEED") != "" {
-		defer time.AfterFunc(5*time.Second, w.sim.stacks).Stop()
+func (w *workload) create(ctx context.Context, conn *pgconn.PgConn) error {
+	statements := []string{
+		"CREATE TABLE IF NOT EXISTS keyed (id bigint PRIMARY KEY, writer text)",
+		"CREATE TABLE IF NOT EXISTS loose (id bigint, writer text)",
+		"CREATE TABLE IF NOT EXISTS counter (id bigint PRIMARY KEY, n bigint)",
+		"INSERT INTO counter VALUES (1, 0) ON CONFLICT DO NOTHING",
 	}
-	return w.do(ctx, routerAddr, func(conn *pgconn.PgConn) error {
-		x := w.begin("probe", "keyed")
-		w.insert(ctx, conn, x)
-		if x.outcome != acked {
-			return errors.New(x.note)
+	if w.sim.shape.sharded() {
+		statements = append(append(statements, keyTables...), "CREATE EXTENSION IF NOT EXISTS vector")
+	}
+	for _, sql := range statements {
+		if _, err := run(ctx, conn, sql); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // load writes so much that the stores write their memory to disk.
 func (w *workload) load() {
-	_ = w.do(context.Background(), routerAddr, func(conn *pgconn.PgConn) error {
+	_ = w.do(context.Background(), w.sim.routers[0].addr, func(conn *pgconn.PgConn) error {
 		for range 16 {
 			x := w.begin("load", "loose")
 			_, err := run(context.Background(), conn, fmt.Sprintf("INSERT INTO loose VALUES (%d, repeat('x', 60000))", x.rows[0].id))
@@ -146,19 +177,35 @@ func (w *workload) load() {
 
 // start starts the clients; stop ends them.
 func (w *workload) start() (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
+	s := w.sim
+	var cancel context.CancelFunc
+	w.running, cancel = context.WithCancel(context.Background())
+	s.activity.stir()
 	var all sync.WaitGroup
-	for i := range 3 {
-		rng := stream(w.sim.seed, uint64(10+i))
-		way := w.wayIn(rng)
-		all.Go(func() { w.client(ctx, rng, way, 60*time.Millisecond, w.writeOnce) })
+	clients := uint64(0)
+	add := func(way func(*rand.Rand) string, rest time.Duration, work work) {
+		clients++
+		rng := stream(s.seed, 200+clients)
+		all.Go(func() { w.client(rng, way, rest, work) })
 	}
-	router := func() string { return routerAddr }
-	all.Go(func() { w.client(ctx, stream(w.sim.seed, 20), router, 200*time.Millisecond, w.readOnce) })
-	for i, m := range w.sim.nodes {
-		all.Go(func() {
-			w.client(ctx, stream(w.sim.seed, uint64(30+i)), func() string { return m.sql }, 500*time.Millisecond, w.lookOnce)
-		})
+	router := func(rng *rand.Rand) string { return pick(rng, s.routers).addr }
+	add(router, 200*time.Millisecond, w.readOnce)
+	if s.shape.sharded() {
+		for range 4 {
+			add(router, 20*time.Millisecond, w.writeAcross)
+		}
+		add(router, time.Second, w.holdSnapshot)
+		add(router, 3*time.Second, w.loader.loadOnce)
+		if s.shape.spare || s.rng.IntN(2) == 0 {
+			add(router, 3*time.Second, w.moveOnce)
+		}
+	} else {
+		for range 3 {
+			add(w.wayIn(s.rng), 60*time.Millisecond, w.writeOnce)
+		}
+		for _, m := range s.machines() {
+			add(func(*rand.Rand) string { return m.sql }, 500*time.Millisecond, w.lookOnce)
+		}
 	}
 	return func() {
 		cancel()
@@ -166,33 +213,41 @@ func (w *workload) start() (stop func()) {
 	}
 }
 
-// wayIn draws where a writer connects: at the router, at whoever is primary then, or at a
-// standby, which async ones refuse.
-func (w *workload) wayIn(rng *rand.Rand) func() string {
-	ways := []func() string{
-		func() string { return routerAddr },
-		func() string { return w.sim.primary().sql },
-		func() string { return w.sim.standby(rng).sql },
+// wayIn draws where a writer connects to a cluster of one shard: at the router, at whoever is
+// primary then, or at a standby, which async ones refuse.
+func (w *workload) wayIn(rng *rand.Rand) func(*rand.Rand) string {
+	g := w.sim.groups[0]
+	ways := []func(*rand.Rand) string{
+		func(*rand.Rand) string { return w.sim.routers[0].addr },
+		func(*rand.Rand) string { return g.primary().sql },
+		func(rng *rand.Rand) string { return g.standby(rng).sql },
 	}
-	if w.sim.mode == ha.Async {
+	if w.sim.shape.mode == ha.Async {
 		ways = ways[:2]
 	}
-	return ways[rng.IntN(len(ways))]
+	return pick(rng, ways)
 }
 
-// client works on one connection for a while, then on another, and rests at most so long in
-// between.
-func (w *workload) client(ctx context.Context, rng *rand.Rand, way func() string, most time.Duration, work func(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand)) {
+// work is what a client does between two rests.
+type work func(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand)
+
+// client works on one connection for a while, then on another. In between it rests for up to rest,
+// and through lulls.
+func (w *workload) client(rng *rand.Rand, way func(*rand.Rand) string, rest time.Duration, work work) {
+	ctx := w.running
 	for ctx.Err() == nil {
-		_ = w.do(ctx, way(), func(conn *pgconn.PgConn) error {
+		_ = w.do(ctx, way(rng), func(conn *pgconn.PgConn) error {
+			timeout := pick(rng, []time.Duration{statementTimeout, statementTimeout, patientTimeout})
 			for left := 1 + rng.IntN(100); left > 0 && ctx.Err() == nil && !conn.IsClosed(); left-- {
-				limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), statementTimeout)
+				limited, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 				work(limited, conn, rng)
 				cancel()
-				_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(most))))
+				w.sim.activity.lull(ctx)
+				_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(rest))))
 			}
 			return nil
 		})
+		w.sim.activity.lull(ctx)
 		_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(100*time.Millisecond))))
 	}
 }
@@ -220,6 +275,9 @@ func (w *workload) settle(x *write, o outcome, err error) {
 	}
 	if o == acked {
 		x.note = w.sim.now()
+		if len(x.rows) > 1 {
+			w.sim.activity.acknowledged()
+		}
 	}
 }
 
@@ -238,6 +296,22 @@ func (w *workload) writeOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand
 		w.transaction(ctx, conn, w.begin("transaction", "keyed", "loose", "keyed"), rng)
 	case 5:
 		w.increment(ctx, conn)
+	}
+}
+
+// writeAcross mostly writes on several shards, by either kind of commit.
+func (w *workload) writeAcross(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	switch rng.IntN(12) {
+	case 0:
+		_, _ = run(ctx, conn, "SET helios.staged_commit = "+pick(rng, []string{"on", "off"}))
+	case 1, 2:
+		w.claim(ctx, conn, rng)
+	case 3, 4:
+		w.transfer(ctx, conn, rng)
+	case 5, 6, 7:
+		w.insert(ctx, conn, w.begin("insert of several", slices.Repeat([]string{"keyed"}, 2+rng.IntN(8))...))
+	default:
+		w.writeOnce(ctx, conn, rng)
 	}
 }
 
@@ -269,19 +343,18 @@ func (w *workload) insert(ctx context.Context, conn *pgconn.PgConn, x *write) {
 	w.settle(x, judge(err), err)
 }
 
-// transaction inserts row by row and commits; what failed before COMMIT was sent is not
-// there.
-func (w *workload) transaction(ctx context.Context, conn *pgconn.PgConn, x *write, rng *rand.Rand) {
-	statements := []string{"BEGIN"}
+// transaction runs some statements, inserts row by row and commits; what failed before COMMIT was
+// sent is not there.
+func (w *workload) transaction(ctx context.Context, conn *pgconn.PgConn, x *write, rng *rand.Rand, first ...string) {
+	level := pick(rng, []string{"READ COMMITTED", "READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"})
+	statements := append([]string{"BEGIN ISOLATION LEVEL " + level}, first...)
 	for _, r := range x.rows {
 		statements = append(statements, insertText(r))
 	}
 	for _, sql := range statements {
 		if _, err := run(ctx, conn, sql); err != nil {
 			w.settle(x, failed, err)
-			if !conn.IsClosed() {
-				_, _ = run(ctx, conn, "ROLLBACK")
-			}
+			rollBack(ctx, conn)
 			return
 		}
 		_ = retry.Sleep(ctx, time.Duration(rng.Int64N(int64(5*time.Millisecond))))
@@ -310,12 +383,12 @@ func judge(err error) outcome {
 	return unknown
 }
 
-// readOnce reads through the router: it sees every write that was confirmed before it
+// readOnce reads through a router: it sees every write that was confirmed before it
 // began.
 func (w *workload) readOnce(ctx context.Context, conn *pgconn.PgConn, _ *rand.Rand) {
 	want := w.confirmed()
-	for _, table := range []string{"keyed", "loose"} {
-		got, err := w.read(ctx, conn, "the router", table)
+	for _, table := range w.tables {
+		got, err := w.read(ctx, conn, "a router", table)
 		if err != nil {
 			return
 		}
@@ -324,6 +397,9 @@ func (w *workload) readOnce(ctx context.Context, conn *pgconn.PgConn, _ *rand.Ra
 				w.miss(r, "a read")
 			}
 		}
+	}
+	if w.sim.shape.sharded() {
+		_ = w.audit(ctx, conn)
 	}
 }
 
@@ -372,7 +448,7 @@ func (w *workload) read(ctx context.Context, conn *pgconn.PgConn, where, table s
 			}
 		}
 		if there != 0 && there != of {
-			w.sim.fail("a read from %s sees %d of %d rows of one %s %v", where, there, of, x.what, x.rows)
+			w.sim.fail("torn: a read from %s sees %d of %d rows of one %s %v", where, there, of, x.what, x.rows)
 		}
 	}
 	return got, nil
@@ -404,102 +480,4 @@ func readIDs(ctx context.Context, conn *pgconn.PgConn, table string) (map[int64]
 		ids[id]++
 	}
 	return ids, nil
-}
-
-// check compares what is there in the end with what clients were told.
-func (w *workload) check() {
-	found, lost := map[row]int{}, map[row]int{}
-	var n int
-	err := w.sim.within(20*time.Second, "the last read", func(ctx context.Context) error {
-		return w.do(ctx, routerAddr, func(conn *pgconn.PgConn) error {
-			for _, table := range []string{"keyed", "loose"} {
-				ids, err := readIDs(ctx, conn, table)
-				if err != nil {
-					return err
-				}
-				for id, n := range ids {
-					found[row{table, id}] = n
-				}
-			}
-			results, err := conn.Exec(ctx, "SELECT n FROM counter").ReadAll()
-			if err == nil {
-				n, err = strconv.Atoi(string(results[0].Rows[0][0]))
-			}
-			if err == nil {
-				lost, err = readLost(ctx, conn)
-			}
-			return err
-		})
-	})
-	if err != nil {
-		return
-	}
-	if len(lost) > 0 && w.sim.mode != ha.Async {
-		w.sim.fail("helios.lost_writes has %v in mode %s", lost, w.sim.mode)
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	gone := lost[row{"counter", 1}]
-	if least, most := w.mu.counts[acked], w.mu.counts[acked]+w.mu.counts[unknown]; n+gone < least || n > most {
-		w.sim.fail("the counter is %d: %d increments were confirmed, of %d nobody knows, %d were taken back", n, least, most-least, gone)
-	}
-	for r, where := range w.mu.seen {
-		if found[r] == 0 && lost[r] == 0 {
-			w.sim.fail("row %d of %s was seen by a reader (%s) and is gone", r.id, r.table, where)
-		}
-	}
-	for r, who := range w.mu.missed {
-		if lost[r] == 0 {
-			w.sim.fail("row %d of %s was confirmed, and %s did not see it", r.id, r.table, who)
-		}
-	}
-	counts := map[outcome]int{}
-	for _, x := range w.mu.writes {
-		counts[x.outcome]++
-		w.judgeRows(x, found, lost)
-	}
-	for r := range found {
-		w.sim.fail("row %d of %s is there, nobody wrote it", r.id, r.table)
-	}
-	w.sim.trace("%d writes confirmed, %d failed, %d unknown; %d rows seen by readers, %d taken back", counts[acked], counts[failed], counts[unknown], len(w.mu.seen), len(lost))
-}
-
-// readLost gives how often helios.lost_writes has each row: what failovers took back.
-func readLost(ctx context.Context, conn *pgconn.PgConn) (map[row]int, error) {
-	results, err := conn.Exec(ctx, "SELECT table_name, row_data->>'id' FROM helios.lost_writes WHERE table_name <> ''").ReadAll()
-	if err != nil {
-		return nil, err
-	}
-	lost := map[row]int{}
-	for _, r := range results[0].Rows {
-		id, err := strconv.ParseInt(string(r[1]), 10, 64)
-		if err != nil {
-			return nil, err
-		}
-		lost[row{strings.TrimPrefix(string(r[0]), "public."), id}]++
-	}
-	return lost, nil
-}
-
-// judgeRows compares one write with what was found, and takes its rows out of that.
-func (w *workload) judgeRows(x *write, found, lost map[row]int) {
-	var there []row
-	for _, r := range x.rows {
-		switch n := found[r]; {
-		case n > 1:
-			w.sim.fail("row %d of %s is there %d times (%s, %s)", r.id, r.table, n, x.what, x.note)
-			fallthrough
-		case n == 1:
-			there = append(there, r)
-		}
-		delete(found, r)
-	}
-	switch {
-	case len(there) > 0 && len(there) < len(x.rows):
-		w.sim.fail("of one %s only %v of %v are there (%s)", x.what, there, x.rows, x.note)
-	case x.outcome == acked && len(there) == 0 && slices.ContainsFunc(x.rows, func(r row) bool { return lost[r] == 0 }):
-		w.sim.fail("lost: %s %v, confirmed at %s", x.what, x.rows, x.note)
-	case x.outcome == failed && len(there) > 0:
-		w.sim.fail("there, though it failed: %s %v: %s", x.what, slices.Clone(x.rows), x.note)
-	}
 }

@@ -1,0 +1,128 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// The table claims has a unique column beside its shard key, and so a global unique index. Clients
+// compete for its values, the tokens. The table accounts has balances whose sum never changes.
+
+const accounts = 12
+
+var keyTables = []string{
+	"CREATE TABLE IF NOT EXISTS claims (id bigint PRIMARY KEY, token bigint UNIQUE)",
+	"CREATE TABLE IF NOT EXISTS accounts (id bigint PRIMARY KEY, balance bigint)",
+	fmt.Sprintf("INSERT INTO accounts SELECT i, 0 FROM generate_series(1, %d) i ON CONFLICT DO NOTHING", accounts),
+}
+
+// tokenNear draws one of the few tokens that are in demand while rows get ids near this one.
+func tokenNear(id int64, rng *rand.Rand) int64 { return id/16 + rng.Int64N(4) }
+
+// claim inserts a row with a token that another row may have, or gives a row another token.
+func (w *workload) claim(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	x := w.begin("claim", "claims")
+	id := x.rows[0].id
+	_, err := run(ctx, conn, fmt.Sprintf("INSERT INTO claims VALUES (%d, %d)", id, tokenNear(id, rng)))
+	w.settle(x, judge(err), err)
+	if codeOf(err) == "23505" {
+		_, _ = run(ctx, conn, fmt.Sprintf("UPDATE claims SET token = %d WHERE token = %d", tokenNear(id, rng)+2, tokenNear(id, rng)))
+	}
+}
+
+// transfer moves an amount between two accounts, in one statement or in a transaction.
+func (w *workload) transfer(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	from, amount := 1+rng.IntN(accounts-1), 1+rng.IntN(1000)
+	to := from + 1 + rng.IntN(accounts-from)
+	if rng.IntN(2) == 0 {
+		_, _ = run(ctx, conn, fmt.Sprintf("UPDATE accounts SET balance = balance + CASE id WHEN %d THEN -%d ELSE %[2]d END WHERE id IN (%[1]d, %[3]d)", from, amount, to))
+		return
+	}
+	const update = "UPDATE accounts SET balance = balance + %d WHERE id = %d"
+	w.transaction(ctx, conn, w.begin("transfer", "keyed"), rng, fmt.Sprintf(update, -amount, from), fmt.Sprintf(update, amount, to))
+}
+
+// audit checks the sum of the balances, and that no token is there twice.
+func (w *workload) audit(ctx context.Context, conn *pgconn.PgConn) error {
+	rows, err := query(ctx, conn, "SELECT count(*), sum(balance) FROM accounts")
+	if err != nil {
+		return err
+	}
+	if got, want := fmt.Sprint(rows), fmt.Sprintf("[[%d 0]]", accounts); got != want {
+		w.sim.fail("torn: the count and sum of the accounts are %s, want %s", got, want)
+	}
+	rows, err = query(ctx, conn, "SELECT token + 0 FROM claims GROUP BY 1 HAVING count(*) > 1")
+	if len(rows) > 0 {
+		w.sim.fail("the unique tokens %v are there twice", rows)
+	}
+	return err
+}
+
+// holdSnapshot reads the accounts twice in one snapshot, with up to the rest of a long outage in
+// between. The second read may fail, but not differ.
+func (w *workload) holdSnapshot(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	const read = "SELECT id, balance FROM accounts ORDER BY id"
+	before, err := query(ctx, conn, "BEGIN ISOLATION LEVEL REPEATABLE READ; "+read)
+	if err == nil {
+		for range rng.IntN(12) {
+			w.sim.activity.lull(w.running)
+		}
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), statementTimeout)
+		defer cancel()
+		if after, err := query(ctx, conn, read); err == nil && fmt.Sprint(after) != fmt.Sprint(before) {
+			w.sim.fail("one snapshot has the accounts %v, and later %v", before, after)
+		}
+	}
+	rollBack(ctx, conn)
+}
+
+// checkKeys checks at the end that each token is refused exactly if a row has it.
+func (w *workload) checkKeys(ctx context.Context, conn *pgconn.PgConn) error {
+	if err := w.audit(ctx, conn); err != nil {
+		return err
+	}
+	w.mu.Lock()
+	tokens := w.mu.last/16 + 6
+	w.mu.Unlock()
+	rows, err := query(ctx, conn, fmt.Sprintf(`BEGIN;
+		INSERT INTO claims SELECT -1 - i, i FROM generate_series(0, %d) i ON CONFLICT (token) DO NOTHING;
+		SELECT count(*), count(DISTINCT token + 0) FROM claims`, tokens-1))
+	if got, want := fmt.Sprint(rows), fmt.Sprintf("[[%d %[1]d]]", tokens); err == nil && got != want {
+		w.sim.fail("after a claim of every token, the counts of rows and tokens are %s, want %s", got, want)
+	}
+	rollBack(ctx, conn)
+	return err
+}
+
+// checkCopies waits until nothing is in doubt, and has the cluster compare its indexes with their
+// tables and its standbys with their primaries.
+func (w *workload) checkCopies(ctx context.Context, conn *pgconn.PgConn) error {
+	for _, sql := range []string{
+		"SELECT gid FROM pg_prepared_xacts",
+		"SELECT * FROM helios.check() WHERE result <> 'equal'",
+		"SELECT * FROM helios.verify() WHERE result <> 'equal'",
+	} {
+		rows, err := query(ctx, conn, sql)
+		if err != nil {
+			return err
+		}
+		if len(rows) > 0 {
+			time.Sleep(time.Second)
+			return fmt.Errorf("%s returns %v", sql, rows)
+		}
+	}
+	return nil
+}
+
+func codeOf(err error) string {
+	if pg, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return pg.Code
+	}
+	return ""
+}

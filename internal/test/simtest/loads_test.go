@@ -1,0 +1,157 @@
+package simtest
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+)
+
+// loader creates tables with vector indexes, loads them in bulk, alters and drops them. One client
+// uses it at a time.
+type loader struct {
+	w      *workload
+	tables []*loaded
+}
+
+// loaded is such a table, with what its client was told.
+type loaded struct {
+	name             string
+	created, dropped outcome
+	loads            []load
+}
+
+// load is one transaction's rows, which have its position in loaded.loads as their batch.
+type load struct {
+	rows    int
+	outcome outcome
+}
+
+// loadOnce makes a table, with its index before or after its rows, or works on an earlier one.
+func (l *loader) loadOnce(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	if len(l.tables) < 2 || rng.IntN(3) == 0 {
+		l.create(ctx, conn, rng)
+		return
+	}
+	t := pick(rng, l.tables[1:]) // the oldest stays as it is
+	switch rng.IntN(5) {
+	case 0:
+		if t.dropped == failed {
+			_, err := run(ctx, conn, "DROP TABLE "+t.name)
+			t.dropped = judge(err)
+		}
+	case 1:
+		_, _ = run(ctx, conn, fmt.Sprintf(pick(rng, []string{
+			"ALTER TABLE %s ADD COLUMN IF NOT EXISTS note text DEFAULT 'none'",
+			"CREATE INDEX IF NOT EXISTS %s_batch ON %[1]s (batch)",
+			"CREATE UNIQUE INDEX IF NOT EXISTS %s_place ON %[1]s (batch, n)",
+		}), t.name))
+	default:
+		l.fill(ctx, conn, l.tables[len(l.tables)-1], rng)
+	}
+}
+
+func (l *loader) create(ctx context.Context, conn *pgconn.PgConn, rng *rand.Rand) {
+	t := &loaded{name: fmt.Sprintf("vectors%d", len(l.tables)), dropped: failed}
+	l.tables = append(l.tables, t)
+	_, err := run(ctx, conn, "CREATE TABLE "+t.name+" (id text PRIMARY KEY, batch int, n int, embedding vector(3))")
+	if t.created = judge(err); err != nil {
+		return
+	}
+	index := func() { _, _ = run(ctx, conn, "CREATE INDEX ON "+t.name+" USING hnsw (embedding vector_l2_ops)") }
+	if rng.IntN(3) == 0 {
+		defer index()
+	} else {
+		index()
+	}
+	l.fill(ctx, conn, t, rng)
+}
+
+// fill loads rows by COPY or by INSERT.
+func (l *loader) fill(ctx context.Context, conn *pgconn.PgConn, t *loaded, rng *rand.Rand) {
+	batch, rows := len(t.loads), 40<<rng.IntN(4)
+	var err error
+	if rng.IntN(2) == 0 {
+		var text bytes.Buffer
+		for n := range rows {
+			fmt.Fprintf(&text, "%d.%040d\t%[1]d\t%[2]d\t[%d,%d,%d]\n", batch, n, n%31, n%37, batch)
+		}
+		err = copyIn(ctx, conn, "COPY "+t.name+" (id, batch, n, embedding) FROM STDIN", text.Bytes())
+	} else {
+		_, err = run(ctx, conn, fmt.Sprintf(`INSERT INTO %s (id, batch, n, embedding)
+			SELECT '%d.' || md5(n::text), %[2]d, n, ARRAY[n %% 31, n %% 37, %[2]d]::vector FROM generate_series(1, %d) n`, t.name, batch, rows))
+	}
+	l.w.sim.trace("a load of %d rows into %s: %v", rows, t.name, err)
+	if codeOf(err) == "42P01" && t.created == acked && t.dropped == failed {
+		l.w.sim.fail("the table %s was created, and a load does not find it: %v", t.name, err)
+	}
+	t.loads = append(t.loads, load{rows, judge(err)})
+}
+
+// copyIn runs COPY FROM STDIN. PgConn.CopyFrom waits for the network under a mutex, which would
+// stop the bubble's clock.
+func copyIn(ctx context.Context, conn *pgconn.PgConn, sql string, data []byte) error {
+	out := conn.Frontend()
+	out.Send(&pgproto3.Query{String: sql})
+	out.Send(&pgproto3.CopyData{Data: data})
+	out.Send(&pgproto3.CopyDone{})
+	var refusal error
+	for err := out.Flush(); ; {
+		if err != nil {
+			hangUp(conn)
+			return err
+		}
+		var msg pgproto3.BackendMessage
+		msg, err = conn.ReceiveMessage(ctx)
+		switch msg := msg.(type) {
+		case *pgproto3.ErrorResponse:
+			refusal = pgconn.ErrorResponseToPgError(msg)
+		case *pgproto3.ReadyForQuery:
+			return refusal
+		}
+	}
+}
+
+// check compares the tables with what their client was told.
+func (l *loader) check(ctx context.Context, conn *pgconn.PgConn) error {
+	s := l.w.sim
+	for _, t := range l.tables {
+		rows, err := query(ctx, conn, "SELECT batch, count(*) FROM "+t.name+" GROUP BY batch")
+		switch {
+		case codeOf(err) == "42P01":
+			if t.created == acked && t.dropped == failed {
+				s.fail("lost: the table %s", t.name)
+			}
+			continue
+		case err != nil:
+			return err
+		case t.created == failed || t.dropped == acked:
+			s.fail("the table %s is there, though it was dropped or never created", t.name)
+		}
+		counts := map[string]string{}
+		for _, r := range rows {
+			counts[r[0]] = r[1]
+		}
+		for batch, x := range t.loads {
+			switch count, there := counts[fmt.Sprint(batch)]; {
+			case there && count != fmt.Sprint(x.rows):
+				s.fail("torn: %s of the %d rows of load %d into %s are there", count, x.rows, batch, t.name)
+			case there && x.outcome == failed:
+				s.fail("there, though it failed: load %d into %s", batch, t.name)
+			case !there && x.outcome == acked:
+				s.fail("lost: load %d into %s", batch, t.name)
+			}
+		}
+		nearest, err := query(ctx, conn, "SELECT id FROM "+t.name+" ORDER BY embedding <-> '[1,1,0]' LIMIT 5")
+		if err != nil {
+			return err
+		}
+		if want := 5 * min(1, len(rows)); len(nearest) != want {
+			s.fail("a search in %s returns %d rows, want %d", t.name, len(nearest), want)
+		}
+	}
+	return nil
+}

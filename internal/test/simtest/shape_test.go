@@ -1,0 +1,48 @@
+package simtest
+
+import (
+	"fmt"
+
+	"github.com/heliosdb/helios/ha"
+)
+
+// shape is the cluster that a seed draws.
+type shape struct {
+	shards  int  // that found the cluster
+	spare   bool // the nodes of one more shard run, and a reshard may add it
+	nodes   int  // of each shard
+	routers int
+	mode    ha.Mode
+}
+
+// shapeOf gives even seeds several shards, and odd seeds one.
+func shapeOf(seed uint64) shape {
+	rng := stream(seed, 5)
+	modes := []ha.Mode{ha.Async, ha.SemiSync, ha.SemiSync, ha.Sync, ha.Quorum}
+	s := shape{shards: 1, nodes: 2 + rng.IntN(2), routers: 1}
+	if seed%2 == 0 {
+		s = shape{shards: []int{1, 2, 2, 2, 2, 2, 3, 3}[rng.IntN(8)], nodes: 2 + rng.IntN(6)/5, routers: 2}
+		s.spare = s.shards == 1 || s.shards == 2 && rng.IntN(5) == 0
+		modes = modes[1:] // an async failover may take back one shard's part of a transaction
+	}
+	if s.nodes == 2 { // where a majority is both
+		modes = modes[:len(modes)-1]
+	}
+	s.mode = modes[rng.IntN(len(modes))]
+	return s
+}
+
+// groups is the number of shards that have machines.
+func (s shape) groups() int {
+	if s.spare {
+		return s.shards + 1
+	}
+	return s.shards
+}
+
+// sharded reports whether the cluster has, or may get, several shards.
+func (s shape) sharded() bool { return s.groups() > 1 }
+
+func (s shape) String() string {
+	return fmt.Sprintf("%d shards and %d spare, of %d nodes in mode %s; %d routers", s.shards, s.groups()-s.shards, s.nodes, s.mode, s.routers)
+}
