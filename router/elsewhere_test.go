@@ -35,6 +35,23 @@ func TestMadeElsewhere(t *testing.T) {
 	}
 }
 
+// TestCopyMadeElsewhere holds that COPY knows the tables and columns that another router has made a
+// moment ago.
+func TestCopyMadeElsewhere(t *testing.T) {
+	w := newWorld(t, 2)
+	a, b := w.connect(w.newRouter(1)), w.connect(w.newRouter(2))
+	for i := range 3 {
+		a.must(fmt.Sprintf("CREATE TABLE t%d (id int PRIMARY KEY)", i))
+		b.copy = "1\n"
+		b.must(fmt.Sprintf("COPY t%d FROM STDIN", i))
+		a.must(fmt.Sprintf("ALTER TABLE t%d ADD n int", i))
+		b.copy = "2\t2\n"
+		b.must(fmt.Sprintf("COPY t%d (id, n) FROM STDIN", i))
+		a.must(fmt.Sprintf("CREATE TABLE u%d (id int PRIMARY KEY)", i))
+		b.must(fmt.Sprintf("COPY u%d TO STDOUT", i))
+	}
+}
+
 // TestRevokedElsewhere holds that COPY stores nothing once another router has answered REVOKE.
 func TestRevokedElsewhere(t *testing.T) {
 	w := newWorld(t, 2)

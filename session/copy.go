@@ -39,8 +39,18 @@ func (s *Session) copy(ctx context.Context, x *sql.Copy, po *portal, w pgwire.Re
 	}
 	progress := &copyProgress{from: x.From}
 	if x.Query == nil {
-		if rel, err := s.relation(s.catalog(), x.Table); err == nil { // the statement reports the error
+		cat := s.catalog()
+		rel, _, err := s.copyTarget(x, cat)
+		if err != nil {
+			var again bool
+			if again, err = s.renewed(err, cat.Version()); again {
+				rel, _, err = s.copyTarget(x, s.catalog())
+			}
+		}
+		if err == nil {
 			progress.table = rel.OID
+		} else if types.CodeOf(err) == "57P03" { // the statement reports the others, in their order
+			return "", err
 		}
 	}
 	s.info.copying.Store(progress)

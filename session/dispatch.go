@@ -391,7 +391,8 @@ func (s *Session) lock(ctx context.Context, x *sql.LockTable) error {
 	for _, name := range x.Tables {
 		cat := s.catalog()
 		rel, err := s.relation(cat, name)
-		if again, _ := s.renewed(err, cat.Version()); again {
+		again, err := s.renewed(err, cat.Version())
+		if again {
 			rel, err = s.relation(s.catalog(), name)
 		}
 		if err != nil {

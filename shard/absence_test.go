@@ -49,6 +49,21 @@ func TestOnlyPrimaryAnswers(t *testing.T) {
 	}
 }
 
+// TestOnlyPrimaryDeniesTable holds that a node which may have yet to apply a table's definition does
+// not say that there is no such table.
+func TestOnlyPrimaryDeniesTable(t *testing.T) {
+	s := openSQL(t, syncedRoot(t))
+	defer closeShard(t, s.Shard)
+	s.StepDown()
+	for _, text := range []string{
+		"SELECT * FROM later", "COPY later FROM STDIN", "COPY later TO STDOUT", "BEGIN; LOCK later IN ACCESS SHARE MODE",
+	} {
+		if _, err := s.session().try(t.Context(), text); types.CodeOf(err) != "57P03" {
+			t.Errorf("%s: got %v, want 57P03", text, err)
+		}
+	}
+}
+
 // callOf returns a call of f with empty arguments.
 func callOf(f *builtin.Func) string {
 	var args []string
