@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -73,22 +74,80 @@ func stillOffered(t *testing.T, name string, present []string) {
 	}
 }
 
-// TestReleasedGoAPI compares the exported names of all packages outside internal/.
-func TestReleasedGoAPI(t *testing.T) {
-	const module = "github.com/heliosdb/helios"
-	apidiff := func(args ...string) string {
-		cmd := exec.Command("go", append([]string{"tool", "-modfile=tools/go.mod", "apidiff", "-m"}, args...)...)
-		var diagnostics strings.Builder
-		cmd.Dir, cmd.Stderr = "../..", &diagnostics
-		out, err := cmd.Output()
-		if err != nil {
-			t.Fatalf("apidiff: %v\n%s", err, &diagnostics)
-		}
-		return string(out)
+// outputOf returns the output of a command that must succeed.
+func outputOf(t *testing.T, dir, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(name, args...)
+	var diagnostics strings.Builder
+	cmd.Dir, cmd.Stderr = dir, &diagnostics
+	out, err := cmd.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, &diagnostics)
 	}
-	for _, path := range baselines(t, "api.zip", func(path string) { apidiff("-w", path, module) }) {
-		if changes := withoutMoves(apidiff("-incompatible", path, module)); changes != "" {
+	return string(out)
+}
+
+// recordAPI writes the API of the module in dir to path.
+func recordAPI(t *testing.T, dir, module, path string) {
+	t.Helper()
+	apidiff := strings.TrimSpace(outputOf(t, "../../tools", "go", "tool", "-n", "apidiff"))
+	outputOf(t, dir, apidiff, "-m", "-w", path, module)
+}
+
+// brokenAPI reports what the module in dir has removed from a recorded API, or changed in it.
+func brokenAPI(t *testing.T, path, dir string) string {
+	t.Helper()
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return withoutMoves(outputOf(t, "../../tools", "go", "run", "./apicheck", path, dir))
+}
+
+// TestReleasedGoAPI compares the exported names of all packages outside internal/, and the fields and
+// methods of the internal types that their aliases stand for.
+func TestReleasedGoAPI(t *testing.T) {
+	record := func(path string) { recordAPI(t, "../..", "github.com/heliosdb/helios", path) }
+	for _, path := range baselines(t, "api.zip", record) {
+		if changes := brokenAPI(t, path, "../.."); changes != "" {
 			t.Errorf("incompatible with %s:\n%s", filepath.Base(filepath.Dir(path)), changes)
+		}
+	}
+}
+
+// TestAliasesAreFollowed lets a type move behind an alias, and still holds its fields and methods to a
+// release from before the move and to one from after it.
+func TestAliasesAreFollowed(t *testing.T) {
+	const (
+		whole  = "type T struct{ A, B int }\nfunc (*T) M(*T) {}\n"
+		broken = "type T struct{ A string }\n"
+		alias  = "import \"m/internal/p\"\ntype T = p.T\n"
+	)
+	module := func(public, internal string) string {
+		dir := t.TempDir()
+		err := os.CopyFS(dir, fstest.MapFS{
+			"go.mod":          {Data: []byte("module m\ngo 1.24\n")},
+			"a/a.go":          {Data: []byte("package a\n" + public)},
+			"b/b.go":          {Data: []byte("package b\nimport \"m/a\"\nfunc F(*a.T) {}\n")},
+			"internal/p/p.go": {Data: []byte("package p\n" + internal)},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return dir
+	}
+	moved, changed := module(alias, whole), module(alias, broken)
+	for name, release := range map[string]string{"declared": module(whole, ""), "aliased": moved} {
+		path := filepath.Join(t.TempDir(), "api.zip")
+		recordAPI(t, release, "m", path)
+		if got := brokenAPI(t, path, moved); got != "" {
+			t.Errorf("%s: the move is refused:\n%s", name, got)
+		}
+		got := brokenAPI(t, path, changed)
+		for _, want := range []string{"T.A: changed from int to string", "T.B: removed", "T).M: removed"} {
+			if !strings.Contains(got, want) {
+				t.Errorf("%s: no %q in:\n%s", name, want, got)
+			}
 		}
 	}
 }
