@@ -65,7 +65,7 @@ func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
 		if points == 0 || !pass(a) {
 			continue
 		}
-		a.part = part
+		accessNotesOf(a).Partial = part
 		if _, cost := e.scanCost(s, a); known && (best == nil || cost < least) || !known && points > score {
 			best, score, least = a, points, cost
 		}
@@ -79,7 +79,7 @@ func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
 		return s
 	}
 	c := *s
-	best.large = known && e.cat.Statistics(s.Rel.OID).Rows >= framedFrom
+	accessNotesOf(best).Large = known && e.cat.Statistics(s.Rel.OID).Rows >= framedFrom
 	c.Access, best.Few = best, known && e.rowsPerPrefix(s, best) <= fewRows
 	return &c
 }
@@ -90,9 +90,9 @@ const fewRows = 16
 // rowsPerPrefix estimates the rows that an access path finds for one element of each array, without its range.
 func (e *estimator) rowsPerPrefix(s *Scan, a *Access) float64 {
 	rows, _, _ := e.tableRows(s.Rel)
-	rows *= e.selectivity(s, a.part)
+	rows *= e.selectivity(s, accessNotesOf(a).Partial)
 	for _, k := range a.Prefix {
-		if rows *= e.selectivity(s, k.source); k.Array != nil {
+		if rows *= e.selectivity(s, keySource(k)); k.Array != nil {
 			rows /= elements(k.Array)
 		}
 	}
@@ -244,7 +244,7 @@ func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t terms) (*
 	for i, num := range nums {
 		k, ok := t.equal[num]
 		if cond := t.null[num]; !ok && cond != nil && x != rel.PrimaryKey {
-			k, ok = KeyCond{Null: true, source: cond}, true
+			k, ok = nullKey(cond), true
 		}
 		if ok {
 			a.Prefix = append(a.Prefix, k)

@@ -2,9 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"slices"
-	"strings"
-	"sync/atomic"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -82,75 +79,36 @@ type Env struct {
 // several of them, to look up the partners of a join by an index, or not to.
 type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin bool }
 
-// Bind resolves a statement against a catalog and plans it for one place: names,
-// types and implicit casts, defaults, views, then the rewrites. Errors carry
-// PostgreSQL's SQLSTATE and, as Position, the byte offset in the statement plus one.
-func Bind(stmt sql.Statement, env Env) (*Query, error) {
-	if env.KeyOrder {
-		return bindInKeyOrder(stmt, env)
-	}
-	return bind(stmt, env)
+// boundStatement is a statement with its names and types resolved, before any rewrite.
+type boundStatement struct {
+	Root Node
+	// Env is the environment as the binder has completed it, for the later phases.
+	Env         Env
+	ParamTypes  []types.OID         // as given or inferred
+	Relations   []*catalog.Relation // all that it reads or writes, views expanded
+	Permissions []*Permission
+	Volatile    bool // it calls a volatile function
+	OfServer    bool // it calls one about the server that the client is connected to
+	Barriers    bool // the plan has security barriers, which the optimizer must lower
 }
 
-func bind(stmt sql.Statement, env Env) (*Query, error) {
-	b := newBinder(env)
-	b.budget.share(b.env.Builtin.Reserve)
-	defer b.budget.release()
+// bindStatement binds a query or a writing statement. Errors carry PostgreSQL's SQLSTATE and, as
+// Position, the byte offset in the statement plus one.
+func bindStatement(stmt sql.Statement, env Env, w *budget) (boundStatement, error) {
+	b := newBinderWithin(env, w)
 	root, err := b.statement(stmt)
 	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {
-		return nil, err
+		return boundStatement{}, err
 	}
-	q := &Query{
-		Root: root, Kind: kindOf(stmt),
-		Volatile:       b.volatile,
-		OfServer:       b.ofServer,
-		Relations:      b.relations,
-		Permissions:    b.permissions,
-		CatalogVersion: env.Catalog.Version(),
+	params, err := b.paramTypes()
+	if err != nil {
+		return boundStatement{}, err
 	}
-	if q.ParamTypes, err = b.paramTypes(); err != nil {
-		return nil, err
-	}
-	if q.Kind == "SELECT" {
-		q.Columns = []ResultColumn{} // rows without columns are rows
-	}
-	for _, c := range root.Cols() {
-		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num, strings.TrimPrefix(c.Collation, indeterminate)})
-	}
-	q.ReadOnly = readOnly(root)
-	EachNode(root, func(n Node) bool {
-		if rel, _ := relationOf(n); rel != nil && q.Target == nil {
-			q.Target = rel
-		}
-		return q.Target == nil
-	})
-	q.Root = b.fillParams(root)
-	if err := b.completeGeneric(q); err != nil {
-		return nil, err
-	}
-	return q, nil
-}
-
-// complete optimizes the plan of a bound query, and derives from it what the session needs to know.
-func (b *binder) complete(q *Query) error {
-	if q.choose(b.normalize(q.Root), b.env, &b.budget); b.budget.err != nil {
-		return b.budget.err
-	}
-	EachNode(q.Root, func(n Node) bool {
-		q.Watched = q.Watched || len(watchesOf(n)) > 0 || partitionsWritten(n) != nil
-		return true
-	})
-	if b.partitions != nil {
-		q.Relations = slices.Concat(q.Relations, b.partitions.leaves)
-	}
-	q.Triggers, q.Nests = queuedTriggers(q.Root), nests(q.Root)
-	q.RowByRow = q.Volatile && readsOwnDraws(q.Root)
-	q.Watched = q.Watched || len(q.Triggers) > 0
-	q.spread, q.catalog = spreadWrites(b.env, q.Root), namingCatalog(q, b.env.Catalog)
-	q.point, q.write = findPoint(q), findPointWrite(q)
-	q.brief = q.point != nil || q.write != nil
-	q.distributed = new(atomic.Pointer[Query])
-	return nil
+	return boundStatement{
+		Root: b.fillParams(root), Env: b.env, ParamTypes: params,
+		Relations: b.relations, Permissions: b.permissions,
+		Volatile: b.volatile, OfServer: b.ofServer, Barriers: b.barriers,
+	}, nil
 }
 
 // BindExpr binds an expression over one relation's columns in order (position i of
@@ -171,6 +129,17 @@ func BindArgument(e sql.Expr, what string, want types.Type, env Env) (Expr, erro
 	k := newBinder(env).topBlock()
 	k.clause, k.b.queryless = clause(what+"s"), what
 	return k.alone(e, want)
+}
+
+// bindCopyCondition binds the WHERE of COPY FROM over a row of rel.
+func bindCopyCondition(where sql.Expr, rel *catalog.Relation, env Env) (Expr, error) {
+	k := newBinder(env).topBlock()
+	k.scope, k.clause, k.b.queryless = rowScope(rel), clauseCopy, "COPY FROM WHERE condition"
+	cond, err := k.condition(where, "WHERE")
+	if err != nil {
+		return nil, err
+	}
+	return k.b.fold(cond), nil
 }
 
 // alone binds an expression that is all there is to bind.
@@ -208,11 +177,10 @@ type binder struct {
 
 	written, repeats, views int // expressions bound so far, nodes beyond them, views read
 
-	budget     budget
+	budget     *budget
 	collations collations
 	depth      int
 	names      names                   // nil outside the body of a routine
-	partitions *expansion              // nil unless the plan has partitioned tables to expand
 	securing   []*catalog.Relation     // the tables whose policies' subqueries are being bound
 	inlining   []types.OID             // the functions whose bodies are being bound
 	inlined    int                     // calls replaced so far
@@ -222,9 +190,16 @@ type binder struct {
 // maxDepth bounds the nesting of expressions and queries, with the chains that the parser accepts.
 const maxDepth = 6000
 
+// newBinder returns a binder with a budget of its own, for what is bound outside of a statement.
 func newBinder(env Env) *binder {
+	b := newBinderWithin(env, &budget{})
+	b.budget.ctx = b.env.Builtin.Ctx
+	return b
+}
+
+func newBinderWithin(env Env, w *budget) *binder {
 	env.Builtin = env.Builtin.WithLabels(env.Catalog)
-	b := &binder{env: env, budget: budget{ctx: env.Builtin.Ctx}, literals: make(map[*Const]*sql.Literal)}
+	b := &binder{env: env, budget: w, literals: make(map[*Const]*sql.Literal)}
 	if order, _ := env.Catalog.OrderOf(""); !order.Bytewise() {
 		b.collations.linguistic = true
 	}
@@ -340,20 +315,6 @@ func (k *block) statement(stmt sql.Statement, settle bool) (Node, error) {
 	}
 	return nil, types.Errorf("0A000", "statement cannot be planned").
 		WithHint("Only SELECT, VALUES, INSERT, UPDATE, DELETE and MERGE have a plan.")
-}
-
-func kindOf(stmt sql.Statement) string {
-	switch stmt.(type) {
-	case *sql.Insert:
-		return "INSERT"
-	case *sql.Update:
-		return "UPDATE"
-	case *sql.Delete:
-		return "DELETE"
-	case *sql.Merge:
-		return "MERGE"
-	}
-	return "SELECT"
 }
 
 func readOnly(root Node) bool {

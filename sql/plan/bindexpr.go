@@ -147,7 +147,7 @@ func (k *block) bindTest(e sql.Expr) (Expr, error) {
 		}
 		return &IsNull{k.settle(arg), e.Not}, nil
 	case *sql.BoolTest:
-		arg, err := k.conditionArg(e.Arg, "IS "+upper(e.Test))
+		arg, err := k.conditionArg(e.Arg, "IS "+strings.ToUpper(e.Test))
 		return &BoolTest{arg, e.Test, e.Not}, err
 	case *sql.IsDistinct:
 		return k.isDistinct(e)

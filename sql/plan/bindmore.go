@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -267,7 +268,7 @@ func (k *block) row(e *sql.RowExpr) (Expr, error) {
 			}
 			for _, c := range cols {
 				r.Fields = append(r.Fields, c.expr)
-				r.Names = append(r.Names, "f"+itoa(len(r.Names)+1))
+				r.Names = append(r.Names, "f"+strconv.Itoa(len(r.Names)+1))
 			}
 			continue
 		}
@@ -276,7 +277,7 @@ func (k *block) row(e *sql.RowExpr) (Expr, error) {
 			return nil, err
 		}
 		r.Fields = append(r.Fields, x)
-		r.Names = append(r.Names, "f"+itoa(len(r.Names)+1))
+		r.Names = append(r.Names, "f"+strconv.Itoa(len(r.Names)+1))
 	}
 	return r, nil
 }

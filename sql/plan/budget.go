@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,7 +21,7 @@ type budget struct {
 
 	bytes    int64             // the estimated size of the plan
 	reserved int64             // the part of it that reserve has granted
-	reserve  func(int64) error // nil outside share
+	reserve  func(int64) error // nil unless the budget is shared
 }
 
 // Estimates of the memory that planning takes, and its limit for one statement.
@@ -30,9 +31,16 @@ const (
 	reserveStep                       = 1 << 20
 )
 
-// share makes hold take from the memory that all statements share, until release is called.
-func (w *budget) share(reserve func(int64) error) { w.reserve = reserve }
+// sharedBudget returns the budget of a statement in a session, which may be nil. It takes from the memory
+// that all statements share, so the caller must release it.
+func sharedBudget(session *builtin.Context) *budget {
+	if session == nil {
+		return &budget{}
+	}
+	return &budget{ctx: session.Ctx, reserve: session.Reserve}
+}
 
+// release returns the shared memory that the budget has taken.
 func (w *budget) release() {
 	if w.reserved > 0 {
 		w.reserve(-w.reserved) //nolint:errcheck // returning memory cannot fail

@@ -13,10 +13,9 @@ func TestBudgetEndsRewrites(t *testing.T) {
 		root = passThrough(root)
 	}
 	for spent, want := range map[int]string{0: "", stepsMax - 50: "54001"} {
-		b := newBinder(Env{})
-		b.budget.steps = spent
-		b.normalize(root)
-		if err := b.budget.err; (err == nil) != (want == "") || err != nil && types.CodeOf(err) != want {
+		w := &budget{steps: spent}
+		newRewriter(&Env{}, w, optimizeOptions{}).normalize(root)
+		if err := w.err; (err == nil) != (want == "") || err != nil && types.CodeOf(err) != want {
 			t.Errorf("with %d steps spent: %v, want %q", spent, err, want)
 		}
 	}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -464,4 +465,4 @@ func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggrega
 }
 
 // name identifies the aggregate's function.
-func (a *AggCall) name() string { return a.Agg.Name + "#" + itoa(int(a.Agg.OID)) }
+func (a *AggCall) name() string { return a.Agg.Name + "#" + strconv.Itoa(int(a.Agg.OID)) }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -318,7 +319,7 @@ func (c collator) setOp(n *SetOp) (Node, error) {
 	case n.Op == "union":
 		return distinct, nil
 	}
-	return nil, errNondeterministic(upper(n.Op))
+	return nil, errNondeterministic(strings.ToUpper(n.Op))
 }
 
 // group has GROUP BY compare the keys of nondeterministic collations. Where the query reads such an

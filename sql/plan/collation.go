@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"reflect"
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/sql"
@@ -277,3 +278,6 @@ func (c collator) collationFor(call *Call) Expr {
 		return &Const{types.Text(sql.QuoteIdent(d.name)), call.Typ}
 	}
 }
+
+// collationName returns the collation of a result column as the catalog names it.
+func collationName(c Col) string { return strings.TrimPrefix(c.Collation, indeterminate) }

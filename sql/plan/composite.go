@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -120,7 +121,7 @@ func asRow(k *block, x Expr, to *types.Composite, array bool) (_ Expr, err error
 		return nil, types.Errorf("42846", "cannot cast type %s to %s", x.Type(), to.Name)
 	}
 	fn := builtin.RowConversion(to)
-	fn.Name += "_" + itoa(int(to.OID)) // expressions are compared by the names of their functions
+	fn.Name += "_" + strconv.Itoa(int(to.OID)) // expressions are compared by the names of their functions
 	return &Call{Fn: fn, Args: []Expr{x}, Typ: types.T(result)}, nil
 }
 

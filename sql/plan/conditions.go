@@ -283,7 +283,7 @@ func uniqueOn(n Node, columns []int) bool {
 		}
 		return !slices.ContainsFunc(keys, func(e Expr) bool { c, ok := e.(*Column); return !ok || !has(c.Index) })
 	case *Aggregate:
-		for i := range len(n.Group) - n.extra {
+		for i := range len(n.Group) - dependentKeys(n) {
 			if !has(i) {
 				return false
 			}

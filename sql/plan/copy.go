@@ -33,14 +33,12 @@ func CopyInto(rel *catalog.Relation, cols []int16, where sql.Expr, env Env) (*Qu
 
 // filterCopy puts the WHERE of COPY over the rows, defaults filled in.
 func filterCopy(q *Query, rel *catalog.Relation, where sql.Expr, env Env) (*Query, error) {
-	k := newBinder(env).topBlock()
-	k.scope, k.clause, k.b.queryless = rowScope(rel), clauseCopy, "COPY FROM WHERE condition"
-	cond, err := k.condition(where, "WHERE")
+	cond, err := bindCopyCondition(where, rel, env)
 	if err != nil {
 		return nil, err
 	}
 	next, insert := *q, *q.Root.(*Insert)
-	insert.Source = &Filter{insert.Source, k.b.fold(cond)}
+	insert.Source = &Filter{insert.Source, cond}
 	next.Root = &insert
 	next.Nests = nests(next.Root)
 	return &next, nil
@@ -65,7 +63,7 @@ func putRows(n Node, rows []types.Row) Node {
 	case *Project:
 		c := *n
 		c.Input = putRows(n.Input, rows)
-		if _, bottom := c.Input.(*Values); bottom && passes(&c) {
+		if _, bottom := c.Input.(*Values); bottom && isIdentity(&c) {
 			return c.Input
 		}
 		return &c
@@ -73,8 +71,8 @@ func putRows(n Node, rows []types.Row) Node {
 	return &Values{Columns: n.Cols(), Given: rows}
 }
 
-// passes tells whether a projection gives each row of its input as it is.
-func passes(p *Project) bool {
+// isIdentity tells whether a projection gives each row of its input as it is.
+func isIdentity(p *Project) bool {
 	if len(p.Exprs) != len(p.Input.Cols()) {
 		return false
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -37,7 +38,7 @@ func (d *deparser) fail(what string) {
 
 func (d *deparser) alias(prefix string) string {
 	d.aliases++
-	return prefix + itoa(d.aliases)
+	return prefix + strconv.Itoa(d.aliases)
 }
 
 // stage is how much of a SELECT is written: the clauses that are evaluated before.
@@ -76,7 +77,7 @@ func (d *deparser) finish(q *query, cols []Col) *sql.Select {
 		t := sql.Target{Expr: c}
 		if ref, ok := c.(*sql.ColumnRef); !ok || ref.Parts[len(ref.Parts)-1] != cols[i].Name {
 			if t.Alias = cols[i].Name; t.Alias == "?column?" || t.Alias == "" {
-				t.Alias = "c" + itoa(i+1)
+				t.Alias = "c" + strconv.Itoa(i+1)
 			}
 		}
 		q.sel.Targets = append(q.sel.Targets, t)
@@ -90,7 +91,7 @@ func (d *deparser) wrap(q *query) *query {
 	out := &query{sel: &sql.Select{}}
 	var columns []string
 	for i, c := range q.cols {
-		columns = append(columns, "c"+itoa(i+1))
+		columns = append(columns, "c"+strconv.Itoa(i+1))
 		q.sel.Targets = append(q.sel.Targets, sql.Target{Expr: c, Alias: columns[i]})
 		out.cols = append(out.cols, &sql.ColumnRef{Parts: sql.Name{name, columns[i]}, At: -1})
 	}
@@ -187,7 +188,7 @@ func (d *deparser) shipped(n *shippedRows) *query {
 			q.sel.Limit = &sql.MinMax{Args: []sql.Expr{estimate, length}, At: -1}
 		}
 		table.Funcs = append(table.Funcs, &sql.FuncCall{Name: sql.Name{"unnest"}, Args: []sql.Expr{array}, At: -1})
-		table.Alias.Columns = append(table.Alias.Columns, "c"+itoa(i+1))
+		table.Alias.Columns = append(table.Alias.Columns, "c"+strconv.Itoa(i+1))
 		q.cols = append(q.cols, &sql.ColumnRef{Parts: sql.Name{table.Alias.Name, table.Alias.Columns[i]}, At: -1})
 	}
 	return q
@@ -277,7 +278,7 @@ func (d *deparser) limit(n *Limit) *query {
 // count writes an argument of LIMIT or OFFSET: no shard has to compute it.
 func (d *deparser) count(e Expr) sql.Expr {
 	if c, ok := e.(*Const); ok && !c.Value.IsNull() && c.Value.AsInt() >= 0 && c.Value.AsInt() <= math.MaxInt32 {
-		return &sql.Literal{Kind: 'i', Text: itoa(int(c.Value.AsInt())), At: -1}
+		return &sql.Literal{Kind: 'i', Text: strconv.Itoa(int(c.Value.AsInt())), At: -1}
 	}
 	if _, ok := e.(*Const); ok {
 		return d.expr(e, nil)
@@ -321,7 +322,7 @@ func (d *deparser) aggregate(n *Aggregate) *query {
 func (d *deparser) aggCall(a AggCall, cols []sql.Expr) sql.Expr {
 	f := &sql.FuncCall{Name: sql.Name{a.Agg.Name}, Star: a.Star, Distinct: a.Distinct, Args: d.exprs(a.Args, cols), At: -1}
 	if u := UserAggregateOf(a.Agg); u != nil {
-		f.Name = u.name
+		f.Name = u.notes.Name
 	}
 	if a.Star {
 		f.Args = nil
@@ -403,7 +404,7 @@ func (d *deparser) setOp(n *SetOp) *query {
 	q := &query{sel: &sql.Select{}}
 	alias := &sql.Alias{Name: name}
 	for i := range n.Columns {
-		alias.Columns = append(alias.Columns, "c"+itoa(i+1))
+		alias.Columns = append(alias.Columns, "c"+strconv.Itoa(i+1))
 		q.cols = append(q.cols, &sql.ColumnRef{Parts: sql.Name{name, alias.Columns[i]}, At: -1})
 	}
 	q.sel.From = []sql.TableExpr{&sql.Derived{Query: both, Alias: alias}}
@@ -462,7 +463,7 @@ func (d *deparser) returning(list []Expr, names []Col, cols []sql.Expr) []sql.Ta
 	for i, e := range list {
 		alias := names[i].Name
 		if alias == "?column?" {
-			alias = "c" + itoa(i+1)
+			alias = "c" + strconv.Itoa(i+1)
 		}
 		out = append(out, sql.Target{Expr: d.expr(e, cols), Alias: alias})
 	}

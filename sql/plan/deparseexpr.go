@@ -266,3 +266,8 @@ func (d *deparser) onConflict(n *Insert) *sql.OnConflict {
 	}
 	return out
 }
+
+// typeNameOf returns a type as a cast names it. The caller may change the result.
+func typeNameOf(cat *catalog.Catalog, t types.Type) sql.TypeName {
+	return sql.Clone((&deparser{catalog: cat}).typeName(t))
+}

@@ -25,7 +25,8 @@ func findDirect(q *Query) *Direct {
 		return nil
 	}
 	route := g.Rels[0]
-	if !hashPlaced(route.Rel) || !route.pinned() || slices.ContainsFunc(g.args, computed) {
+	_, args := g.SQL()
+	if !hashPlaced(route.Rel) || !route.pinned() || slices.ContainsFunc(args, computed) {
 		return nil
 	}
 	d := &Direct{Rel: route.Rel, Gather: g}

@@ -29,7 +29,7 @@ func (d *distributor) join(n *Join) part {
 			return p.with(&c)
 		}
 	}
-	if n.Probe != nil && !n.Batched && r.remote() && (n.eachRow || n.Probes == allProbes && len(n.Keys) > 1) {
+	if n.Probe != nil && !n.Batched && r.remote() && (joinNotesOf(n).EachRow || n.Probes == allProbes && len(n.Keys) > 1) {
 		return d.probeEach(n, l)
 	}
 	c.Left, c.Right = d.pull(l), d.pull(r)
@@ -126,7 +126,7 @@ func (d *distributor) aggregate(n *Aggregate) part {
 	if !p.groups(n) {
 		return d.over(p, n, false)
 	}
-	whole := p.mapped(&Aggregate{p.node, n.Group, n.Sets, n.Aggs, n.Columns, n.extra}, groupedBy{keys: n.Group}.position)
+	whole := p.mapped(aggregateOver(n, p.node), groupedBy{keys: n.Group}.position)
 	if p.single() || len(whole.keys) > 0 {
 		return whole
 	}
@@ -151,7 +151,7 @@ func pushableAggregate(n *Aggregate) bool {
 		if a.Agg != nil && a.Agg.Name == "bm25_statistics" && len(a.Args) == 2 && !readsColumn(a.Args[1]) {
 			a.Args = []Expr{a.Args[0], withoutOuter(a.Args[1])} // an index answers for each frame; the alternative fetches the table
 		}
-		if u := UserAggregateOf(a.Agg); u != nil && !u.portable {
+		if u := UserAggregateOf(a.Agg); u != nil && !aggregateNotesOf(u).Portable {
 			return false
 		}
 		ok = ok && pushable(a.Args...) && pushable(a.Filter) && pushableKeys(a.OrderBy)

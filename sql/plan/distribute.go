@@ -4,54 +4,38 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
-// Distribute turns a plan for one place into a plan for a router: the largest parts
-// that shards can run become Gathers, the rest stays. The query itself is not changed.
-func Distribute(q *Query) (*Query, error) { return distribute(context.Background(), q, nil) }
-
-func distribute(ctx context.Context, q *Query, cat *catalog.Catalog) (*Query, error) {
-	d := &distributor{catalog: q.catalog, spread: q.spread, ctes: map[*CTE]*CTE{}, budget: &budget{ctx: ctx}}
-	out := *q
-	out.distributed, out.normal = nil, nil
-	d.root = q.routerRoot(cat, d.budget)
-	out.Root = orderer{budget: d.budget}.use(d.whole(d.root))
-	if err := cmp.Or(d.budget.err, d.err); err != nil {
-		return nil, err
-	}
-	markFusion(out.Root)
-	out.Framed = d.framed
-	out.direct, out.write = findDirect(&out), findPointWrite(&out)
-	return &out, nil
+// distributeOptions are what distribution needs to know of a statement besides its plan.
+type distributeOptions struct {
+	// Normalized is set if the plan was chosen for a shard. Its paths are then chosen again, with the
+	// statistics of Statistics, or with none if that is nil.
+	Normalized *normalized
+	Statistics *catalog.Catalog
+	// TypeNames names the users' types in fragments; nil if the plan has none.
+	TypeNames *catalog.Catalog
+	// Spread are the written relations whose writes need the router.
+	Spread map[*catalog.Relation]bool
 }
 
-// Distributed is Distribute, done once for each query that Bind gave and kept with it.
-func (q *Query) Distributed() (*Query, error) { return q.DistributedContext(context.Background()) }
-
-// DistributedContext is Distributed, and stops with SQLSTATE 57014 when ctx is done. Sessions share
-// a query, so a failure is not kept.
-func (q *Query) DistributedContext(ctx context.Context) (*Query, error) {
-	return q.DistributedIn(ctx, nil)
-}
-
-// DistributedIn is DistributedContext. If the query was not planned for a router, its paths are chosen
-// again with the statistics of cat, or with none if that is nil.
-func (q *Query) DistributedIn(ctx context.Context, cat *catalog.Catalog) (*Query, error) {
-	if q.distributed == nil { // a changed copy
-		return distribute(ctx, q, cat)
+// distributePlan returns the plan for a router, in which the largest parts that shards can run are
+// Gathers. It does not change root. framed reports that some Gather reads values of an outer row.
+func distributePlan(ctx context.Context, root Node, o distributeOptions) (out Node, framed bool, err error) {
+	w := &budget{ctx: ctx}
+	if n := o.Normalized; n != nil && n.chosen == root {
+		root = choosePaths(n.root, o.Statistics, w, n.options)
 	}
-	if d := q.distributed.Load(); d != nil {
-		return d, nil
+	d := &distributor{catalog: o.TypeNames, root: root, spread: o.Spread, ctes: map[*CTE]*CTE{}, budget: w}
+	out = orderer{budget: w}.use(d.whole(root))
+	if err := cmp.Or(w.err, d.err); err != nil {
+		return nil, false, err
 	}
-	d, err := distribute(ctx, q, cat)
-	if err != nil {
-		return nil, err
-	}
-	q.distributed.CompareAndSwap(nil, d)
-	return q.distributed.Load(), nil
+	markFusion(out)
+	return out, d.framed, nil
 }
 
 // site is where a part of a plan can run.
@@ -198,14 +182,12 @@ func (d *distributor) gather(g *Gather) *Gather {
 	if g.Columns = g.Fragment.Cols(); !d.budget.spend() {
 		return g
 	}
-	g.searches = onlySearches(g.Fragment, nil)
 	framed := ReadsOuter(g.Fragment)
 	d.framed = d.framed || framed
 	if g.Rels == nil {
 		g.Rels = routesOf(g.Fragment, framed)
 	}
-	var err error
-	if g.text, g.args, err = printFragment(g.Fragment, d.catalog); err != nil && d.err == nil {
+	if err := printGather(g, d.catalog); err != nil && d.err == nil {
 		d.err = err
 	}
 	if framed && d.ahead && g.KNN == nil && d.err == nil {
@@ -370,7 +352,7 @@ func placed(s *Scan) part {
 	case s.Rel.Placement.Strategy == catalog.Reference:
 		p.site = anyShard
 	case s.Rel.Placement.Strategy == catalog.Single:
-		p.site, p.pinned = oneShard, "single "+itoa(int(s.Rel.OID)) // each has a shard of its own
+		p.site, p.pinned = oneShard, "single "+strconv.Itoa(int(s.Rel.OID)) // each has a shard of its own
 	case r.pinned() && hashPlaced(s.Rel):
 		p.site, p.pinned = oneShard, r.signature()
 	}

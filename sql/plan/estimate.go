@@ -27,8 +27,10 @@ const (
 	costFound    = 0.3    // each row that it returns
 	costTravel   = 0.1    // a row on its way to the router
 	costAsk      = 10.0   // asking shards
-	pageBytes    = 8192
 )
+
+// pageBytes is the size of the page whose reading is the unit of cost.
+const pageBytes = 8192
 
 // What is assumed of tables and columns that nobody has analysed.
 const (
@@ -38,6 +40,10 @@ const (
 	unknownElements = 10 // of an array
 	setRows         = 10 // that a set-returning function gives for each input row
 )
+
+// estimatesIn returns a function that estimates a node with all below it, from the statistics of cat.
+// It remembers the estimates of the nodes that it has seen.
+func estimatesIn(cat *catalog.Catalog) func(Node) Estimate { return newEstimator(cat).node }
 
 // estimator estimates the nodes of plans over one catalog.
 type estimator struct {
@@ -242,7 +248,7 @@ func (e *estimator) scan(n *Scan) Estimate {
 		out.Startup, out.Total = e.scanCost(n, n.Access)
 	}
 	if n.Access != nil && n.Access.Breakeven != nil {
-		out.Total = min(out.Total, n.Access.Breakeven.whole+breakevenMargin)
+		out.Total = min(out.Total, costLimit(n.Access.Breakeven))
 	}
 	for _, a := range n.Union {
 		_, total := e.scanCost(n, a)
@@ -283,9 +289,9 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 // rowsFound estimates the rows that an access path leads to, before the rest of the filter.
 func (e *estimator) rowsFound(n *Scan, a *Access) float64 {
 	rows, _, _ := e.tableRows(n.Rel)
-	share := e.selectivity(n, a.part) * a.Terms.share(e, n) * e.between(n, a.Low, a.High)
+	share := e.selectivity(n, accessNotesOf(a).Partial) * a.Terms.share(e, n) * e.between(n, a.Low, a.High)
 	for _, k := range a.Prefix {
-		share *= e.selectivity(n, k.source)
+		share *= e.selectivity(n, keySource(k))
 	}
 	if a.Like != nil {
 		share *= e.selectivity(n, a.Like)
@@ -306,8 +312,8 @@ func elements(array Expr) float64 {
 func (e *estimator) between(n *Scan, low, high *Bound) float64 {
 	var conds []Expr
 	for _, b := range []*Bound{low, high} {
-		if b != nil && b.source != nil {
-			conds = append(conds, b.source)
+		if b != nil && boundSource(b) != nil {
+			conds = append(conds, boundSource(b))
 		}
 	}
 	return e.selectivity(n, conjoin(conds))

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -43,7 +44,7 @@ func Explain(root Node, gather func(*Gather) string) []string {
 func (x *Explanation) Lines() []string {
 	b := &explainer{Explanation: x}
 	if x.Costs {
-		b.costs = newEstimator(x.Catalog)
+		b.estimate = estimatesIn(x.Catalog)
 	}
 	root := b.node(x.Root, "")
 	switch x.Format {
@@ -86,7 +87,7 @@ type property struct {
 func (x *Explanation) Inner() string {
 	b := &explainer{Explanation: x}
 	if x.Costs {
-		b.costs = newEstimator(x.Catalog)
+		b.estimate = estimatesIn(x.Catalog)
 	}
 	root := b.node(x.Root, "")
 	if len(x.Searches) > 0 {
@@ -127,9 +128,9 @@ func DecodeExplainOptions(text string) ExplainOptions {
 
 type explainer struct {
 	*Explanation
-	costs *estimator
-	plans int
-	shard bool // below a Gather
+	estimate func(Node) Estimate // nil without COSTS
+	plans    int
+	shard    bool // below a Gather
 }
 
 // add adds a detail that has something to say.
@@ -175,7 +176,7 @@ func (x *explainer) node(n Node, filter string) *explained {
 		x.plans = len(n.Plans)
 		s = x.node(n.Body, filter)
 		for i, p := range n.Plans {
-			x.beside(s, "InitPlan "+itoa(i+1), "InitPlan", p.Plan)
+			x.beside(s, "InitPlan "+strconv.Itoa(i+1), "InitPlan", p.Plan)
 		}
 		return s
 	case *Scan:
@@ -270,7 +271,7 @@ func (x *explainer) subPlans(s *explained, n Node) {
 				if len(p.Args) == 0 {
 					kind = "InitPlan"
 				}
-				x.beside(s, kind+" "+itoa(x.plans), kind, p.Plan)
+				x.beside(s, kind+" "+strconv.Itoa(x.plans), kind, p.Plan)
 			}
 			return true
 		})
@@ -301,7 +302,7 @@ func (x *explainer) title(n Node) (title, kind string) {
 	case *Broadcast:
 		return "Broadcast Join", "Custom Scan"
 	case *shippedRows:
-		return "Broadcast Rows " + itoa(n.side+1), "Function Scan"
+		return "Broadcast Rows " + strconv.Itoa(n.side+1), "Function Scan"
 	case *Pages:
 		if n.Tentative {
 			return "Adaptive Join", "Custom Scan"
@@ -489,7 +490,7 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 	s.add("Filter", own)
 	if a := x.Actuals[n]; a != nil {
 		if s.removed += a.Removed; a.WholeScans > 0 {
-			s.add("Sequential Scans Instead", itoa(int(a.WholeScans)))
+			s.add("Sequential Scans Instead", strconv.Itoa(int(a.WholeScans)))
 		}
 	}
 	return s

@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -130,7 +131,7 @@ func (x *explainer) joinDetails(s *explained, n *Join) {
 		s.add("Hash Cond", strings.Join(conds, " AND "))
 	}
 	if n.Quota > 0 {
-		s.add("Outer Rows Before Fallback", itoa(n.Quota))
+		s.add("Outer Rows Before Fallback", strconv.Itoa(n.Quota))
 	}
 	if n.Cond != nil {
 		s.add("Join Filter", x.printer(n.Left, n.Right).expr(n.Cond))
@@ -212,8 +213,8 @@ func (x *explainer) properties(s *explained) []property {
 	add("Parallel Aware", false)
 	add("Async Capable", false)
 	out = append(out, s.about...)
-	if x.costs != nil && s.node != nil {
-		e := x.costs.node(s.node)
+	if x.estimate != nil && s.node != nil {
+		e := x.estimate(s.node)
 		add("Startup Cost", cost(e.Startup))
 		add("Total Cost", cost(e.Total))
 		add("Plan Rows", int64(e.Rows+0.5))

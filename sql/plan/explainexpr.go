@@ -144,7 +144,7 @@ func (p *exprPrinter) expr(e Expr) string {
 func (p *exprPrinter) rare(e Expr) string {
 	switch e := e.(type) {
 	case *BoolTest:
-		return "(" + p.expr(e.Arg) + " IS " + not(e.Not) + upper(e.Test) + ")"
+		return "(" + p.expr(e.Arg) + " IS " + not(e.Not) + strings.ToUpper(e.Test) + ")"
 	case *IsDistinct:
 		return "(" + p.expr(e.Left) + " IS " + not(e.Not) + "DISTINCT FROM " + p.expr(e.Right) + ")"
 	case *Case:
@@ -178,7 +178,7 @@ func (p *exprPrinter) rare(e Expr) string {
 	case *SubPlan:
 		return "(SubPlan)"
 	case *InitValue:
-		return "(InitPlan " + itoa(e.Index+1) + ")"
+		return "(InitPlan " + strconv.Itoa(e.Index+1) + ")"
 	}
 	return "?"
 }

@@ -85,8 +85,8 @@ func (t *explainText) node(s *explained, depth int) {
 // numbers are what stands behind a node's title.
 func (t *explainText) numbers(s *explained) string {
 	out := ""
-	if t.costs != nil && s.node != nil {
-		e := t.costs.node(s.node)
+	if t.estimate != nil && s.node != nil {
+		e := t.estimate(s.node)
 		out = fmt.Sprintf("  (cost=%.2f..%.2f rows=%.0f width=%d)", e.Startup, e.Total, e.Rows, e.Width)
 	}
 	a, loops := t.did(s)

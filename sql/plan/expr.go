@@ -53,9 +53,11 @@ type (
 		Typ      types.Type
 		Variadic bool
 	}
-	// And and Or have at least two arguments.
+	// And is a conjunction of at least two arguments.
 	And struct{ Args []Expr }
-	Or  struct{ Args []Expr }
+	// Or is a disjunction of at least two arguments.
+	Or struct{ Args []Expr }
+	// Not negates its argument.
 	Not struct{ Arg Expr }
 	// IsNull is IS [NOT] NULL; for a row value every field must be (or not be) null.
 	IsNull struct {
@@ -87,11 +89,12 @@ type (
 		Index int
 		Arg   Expr
 	}
-	// Coalesce is COALESCE; MinMax is GREATEST or LEAST over values of one type.
+	// Coalesce is COALESCE over values of one type.
 	Coalesce struct {
 		Args []Expr
 		Typ  types.Type
 	}
+	// MinMax is GREATEST or LEAST over values of one type.
 	MinMax struct {
 		Least bool
 		Args  []Expr

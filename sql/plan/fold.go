@@ -4,21 +4,30 @@ import (
 	"math"
 	"slices"
 
+	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
-// fold computes what is constant: immutable calls, casts and logic over constants.
+// folder is constant folding, for the binder and the optimizer.
+type folder struct {
+	Functions *builtin.Context // what calls and casts are evaluated in
+	Budget    *budget
+}
+
+func (b *binder) fold(e Expr) Expr { return folder{b.env.Builtin, b.budget}.Fold(e) }
+
+// Fold computes what is constant: immutable calls, casts and logic over constants.
 // What fails stays as it is and fails when it runs, if it ever does.
-func (b *binder) fold(e Expr) Expr {
-	if e == nil || !b.budget.live() {
+func (f folder) Fold(e Expr) Expr {
+	if e == nil || !f.Budget.live() {
 		return e
 	}
-	e = mapArgs(e, b.fold)
+	e = mapArgs(e, f.Fold)
 	switch e := e.(type) {
 	case *Call:
-		return comparingDates(b.foldCall(e))
+		return comparingDates(f.foldCall(e))
 	case *Cast:
-		return foldCast(b.env.Builtin, e)
+		return foldCast(f.Functions, e)
 	case *And:
 		return foldLogic(e.Args, false, func(args []Expr) Expr { return &And{args} })
 	case *Or:
@@ -42,7 +51,7 @@ func (b *binder) fold(e Expr) Expr {
 
 // foldCall computes a call of an immutable function over constants. A strict one with a
 // NULL is NULL without a look at its other arguments (PostgreSQL: evaluate_function).
-func (b *binder) foldCall(e *Call) Expr {
+func (f folder) foldCall(e *Call) Expr {
 	if e.Fn.SRF || e.Fn.Eval == nil {
 		return e
 	}
@@ -60,7 +69,7 @@ func (b *binder) foldCall(e *Call) Expr {
 		}
 		values[i] = c.Value
 	}
-	v, err := e.Fn.Eval(b.env.Builtin, values)
+	v, err := e.Fn.Eval(f.Functions, values)
 	if err != nil || isLong(v) {
 		return e
 	}

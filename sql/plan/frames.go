@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -63,7 +64,7 @@ func (e *SubPlan) Foreseeable() bool { return !slices.ContainsFunc(e.Args, fixed
 
 // sendable tells whether a condition of a scan on values of the frame can go down.
 func (d *distributor) sendable(s *Scan, e Expr) bool {
-	large := slices.ContainsFunc(append([]*Access{s.Access}, s.Union...), func(a *Access) bool { return a != nil && a.large })
+	large := slices.ContainsFunc(append([]*Access{s.Access}, s.Union...), func(a *Access) bool { return a != nil && accessNotesOf(a).Large })
 	return (d.batched || (d.ahead || large) && s.testsEarly(e)) && hasOuter(e) && pushable(withoutOuter(e))
 }
 
@@ -110,15 +111,15 @@ func (s *Scan) foundBy(conds, without []Expr) bool {
 			return false
 		}
 	}
-	return byOr || a.Low != nil && slices.Contains(conds, a.Low.source) || a.High != nil && slices.Contains(conds, a.High.source)
+	return byOr || a.Low != nil && slices.Contains(conds, boundSource(a.Low)) || a.High != nil && slices.Contains(conds, boundSource(a.High))
 }
 
 // from reports whether a key condition was taken from one of conds, or collected from its arms.
 func (k KeyCond) from(conds []Expr) bool {
-	list, collected := k.source.(*Or)
+	list, collected := keySource(k).(*Or)
 	return slices.ContainsFunc(conds, func(c Expr) bool {
 		or, ok := c.(*Or)
-		return c == k.source || ok && collected && slices.Contains(conjuncts(or.Args[0]), list.Args[0])
+		return c == keySource(k) || ok && collected && slices.Contains(conjuncts(or.Args[0]), list.Args[0])
 	})
 }
 
@@ -240,7 +241,7 @@ func (v *frameValues) number(e Expr) int {
 
 // column is how a value of the frame is written.
 func (v *frameValues) column(e Expr) sql.Expr {
-	return &sql.ColumnRef{Parts: sql.Name{"f", "v" + itoa(v.number(e))}, At: -1}
+	return &sql.ColumnRef{Parts: sql.Name{"f", "v" + strconv.Itoa(v.number(e))}, At: -1}
 }
 
 // array is what stands for a value of a frame in that of several.
@@ -300,13 +301,13 @@ func (d *deparser) forFrames(inner *sql.Select, v *frameValues, g *Gather) *sql.
 	for i, e := range v.list {
 		unnest := &sql.FuncCall{Name: sql.Name{"unnest"}, Args: []sql.Expr{d.known(v.array(e))}, At: -1}
 		frames.Funcs = append(frames.Funcs, unnest)
-		frames.Alias.Columns = append(frames.Alias.Columns, "v"+itoa(i+1))
+		frames.Alias.Columns = append(frames.Alias.Columns, "v"+strconv.Itoa(i+1))
 	}
 	frames.Alias.Columns = append(frames.Alias.Columns, "n")
 	rows := &sql.Derived{Lateral: true, Query: inner, Alias: &sql.Alias{Name: "r"}}
 	cols := []sql.Expr{&sql.ColumnRef{Parts: sql.Name{"f", "n"}, At: -1}}
 	for i := range g.Columns[1:] {
-		name := "c" + itoa(i+1)
+		name := "c" + strconv.Itoa(i+1)
 		rows.Alias.Columns = append(rows.Alias.Columns, name)
 		cols = append(cols, &sql.ColumnRef{Parts: sql.Name{"r", name}, At: -1})
 	}

@@ -1,8 +1,6 @@
 package plan
 
 import (
-	"sync/atomic"
-
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -56,6 +54,14 @@ type Gather struct {
 // they are here.
 func (g *Gather) SQL() (text string, args []Expr) { return g.text, g.args }
 
+// printGather sets what g.SQL and g.Searches return, once the fragment is final. cat names the users'
+// types, and may be nil if the fragment has none.
+func printGather(g *Gather, cat *catalog.Catalog) (err error) {
+	g.searches = onlySearches(g.Fragment, nil)
+	g.text, g.args, err = printFragment(g.Fragment, cat)
+	return err
+}
+
 // KNN is ORDER BY key op query LIMIT k over one scan: a nearest-neighbour search. A router
 // probes cells for it, a shard its vector index.
 type KNN struct {
@@ -96,64 +102,6 @@ type Route struct {
 	// Unique, for a hash-placed relation whose Keys say nothing, finds one row by a global unique index.
 	Unique *Access
 }
-
-// Query is a statement ready to run.
-type Query struct {
-	Root    Node
-	Columns []ResultColumn // nil when the statement gives no rows
-	// ParamTypes are the types of $1…, as given or inferred.
-	ParamTypes []types.OID
-	// Kind is "SELECT", "INSERT", "UPDATE", "DELETE" or "MERGE": the first word of the command tag.
-	Kind string
-	// Command is the word of the command tag, if a SELECT only sorts what that command returns.
-	Command  string
-	ReadOnly bool        // writes nothing and locks nothing
-	Volatile bool        // calls a volatile function
-	OfServer bool        // calls one about the server that the client is connected to
-	Watched  bool        // changes rows that foreign keys concern
-	Nests    bool        // functions or triggers may run other statements while it runs
-	RowByRow bool        // each row passes through all nodes before the next is computed
-	Triggers []*Triggers // those that the session fires before and after it
-	Framed   bool        // of a distributed query: shards are asked for what belongs to single rows
-	// Target is the relation that the statement writes to, nil for none.
-	Target *catalog.Relation
-	// Relations are all relations read or written, views expanded.
-	Relations []*catalog.Relation
-	// Permissions are what the statement needs; Permitted checks them.
-	Permissions []*Permission
-	// CatalogVersion is the version of the catalog it was bound to.
-	CatalogVersion uint64
-
-	catalog *catalog.Catalog // names the types in fragments
-	point   *Point
-	write   *PointWrite
-	brief   bool
-	direct  *Direct                    // of a distributed query
-	spread  map[*catalog.Relation]bool // written relations whose writes need the router
-
-	// normal is set if Root was chosen for a shard. A router that is handed the query, as a standby's
-	// is, chooses again.
-	normal *normalized
-
-	sizes       sizeClasses            // of a specialized query
-	specializer *specializer           // see Pruned
-	variants    *variants              // likewise
-	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
-}
-
-// ResultColumn is a column of RowDescription.
-type ResultColumn struct {
-	Name  string
-	Type  types.Type
-	Table types.OID
-	Num   int16
-
-	Collation string // as in catalog.Column
-}
-
-// Spread tells whether what the statement writes concerns keys over several shards: then the
-// router looks after its keys, else the shards do.
-func (q *Query) Spread() bool { return len(q.spread) > 0 }
 
 // Cols gives the columns of the fragment.
 func (g *Gather) Cols() []Col { return g.Columns }

@@ -24,7 +24,8 @@ func (k *block) aggregate(node Node, by grouping, having Expr, targets []target)
 	if by.sets == nil {
 		group = k.dependent(group)
 	}
-	agg := &Aggregate{Input: node, Group: group, Sets: by.sets, Aggs: k.aggs, extra: len(group) - len(by.exprs)}
+	agg := &Aggregate{Input: node, Group: group, Sets: by.sets, Aggs: k.aggs}
+	setDependentKeys(agg, len(group)-len(by.exprs))
 	for i, g := range group {
 		c := Col{Name: columnName(g), Type: g.Type()}
 		if col, ok := g.(*Column); ok {

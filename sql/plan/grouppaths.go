@@ -69,8 +69,8 @@ func (s *search) grouped(g groupedBy, want demand) path {
 	if !g.staysOn(p.part) {
 		p = s.pull(p, below)
 	}
-	marker := &Presorted{Input: p.node, First: s.firstBatch(below.rows, 1), wanted: below.order[:p.sorted], Output: order.order[:p.sorted]}
-	p.startup = p.cost(p.rows / s.groups(input, keyExprs(marker.wanted), p.rows))
+	marker := wanting(&Presorted{Input: p.node, First: s.firstBatch(below.rows, 1), Output: order.order[:p.sorted]}, below.order[:p.sorted])
+	p.startup = p.cost(p.rows / s.groups(input, keyExprs(wantedOrder(marker)), p.rows))
 	p.total += p.rows * (g.work + costRow)
 	p.part = p.mapped(withInputs(g.node, func(Node) Node { return marker }), g.position)
 	p.rows, p.sorted = best.rows, min(p.sorted, len(want.order))
@@ -179,6 +179,9 @@ func (n *WindowAgg) order() []SortKey {
 	return append(keys, n.Order...)
 }
 
+// lookAheadMax is the largest offset that LooksAhead takes for a bound.
+const lookAheadMax = 8192
+
 // LooksAhead returns on how many rows after a row's peers its results depend; ok is false if there is no
 // such bound.
 func (n *WindowAgg) LooksAhead() (rows int, ok bool) {
@@ -197,11 +200,11 @@ func (n *WindowAgg) LooksAhead() (rows int, ok bool) {
 		case !f.isRank() && !(framed && f.Frame.End.Kind <= CurrentRow):
 			return 0, false
 		}
-		count := rowCount(offset, allRows.rows)
-		if c, known := offset.(*Const); !known || count > pageMax || c.Value.AsInt() < 0 {
+		c, known := offset.(*Const)
+		if !known || c.Value.IsNull() || c.Value.AsInt() < 0 || c.Value.AsInt() > lookAheadMax {
 			return 0, false
 		}
-		rows = max(rows, int(count))
+		rows = max(rows, int(c.Value.AsInt()))
 	}
 	return rows, true
 }
@@ -242,7 +245,7 @@ func (s *search) window(n *WindowAgg, want demand) path {
 		usable = min(usable, len(n.Partition))
 	}
 	if p = s.withSortCost(p, below); usable > 0 && below.bound == nil {
-		in = &Presorted{Input: in, First: s.firstBatch(below.rows+1, 1), wanted: keys[:usable]}
+		in = wanting(&Presorted{Input: in, First: s.firstBatch(below.rows+1, 1)}, keys[:usable])
 	} else if below.bound == nil {
 		p.startup = p.total
 	}

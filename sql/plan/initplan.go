@@ -49,7 +49,7 @@ func (n *InitPlans) withInputs(f func(Node) Node) Node {
 
 // lifter takes sub-plans out of the expressions over tables.
 type lifter struct {
-	b     *binder
+	*rewriter
 	plans []*SubPlan
 	rows  map[int]Expr // by their number, those that several columns of a SET read
 	locks bool         // a sub-plan may lock the rows that it finds
@@ -59,7 +59,7 @@ type lifter struct {
 // lift puts values in the place of sub-plans that need to run only once. Where no table
 // is read nothing would be gained: such expressions are evaluated in place.
 func (l *lifter) lift(n Node) Node {
-	if !l.b.budget.spend() {
+	if !l.budget.spend() {
 		return n
 	}
 	n = withInputs(n, l.lift)
@@ -139,8 +139,8 @@ func (l *lifter) shortLists(cond Expr) Expr {
 // short reports whether a plan returns few short keys of one table, and cannot fail: it will run even if
 // no row needs it.
 func (l *lifter) short(n Node) bool {
-	e := newEstimator(l.b.env.Catalog)
-	e.budget = &l.b.budget
+	e := newEstimator(l.estimates.cat)
+	e.budget = l.budget
 	ok := typeWidth(n.Cols()[0].Type) < unknownWidth && listable(n.Cols()[0].Type.OID)
 	for below := n; ok; below = below.Inputs()[0] {
 		eachExpr(below, func(x Expr) { ok = ok && leakproof(x) })
@@ -261,7 +261,7 @@ func (l *lifter) readsOneRow(n Node) bool {
 		switch below := below.(type) {
 		case *Project, *Filter:
 		case *Scan:
-			return ok && !below.Rel.Local() && !below.Rel.Partitioned() && uniqueOn(push(&l.b.budget, n, nil), nil)
+			return ok && !below.Rel.Local() && !below.Rel.Partitioned() && uniqueOn(push(l.budget, n, nil), nil)
 		default:
 			return false
 		}
@@ -274,7 +274,7 @@ func (l *lifter) readsOneRow(n Node) bool {
 // value takes a sub-plan out and gives what stands for it.
 func (l *lifter) value(s *SubPlan) Expr {
 	c := *s
-	c.Plan = l.b.rewrite(s.Plan)
+	c.Plan = l.normalizeLifted(s.Plan)
 	l.plans = append(l.plans, &c)
 	return &InitValue{len(l.plans) - 1, c.Typ}
 }

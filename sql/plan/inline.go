@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -29,7 +30,7 @@ func (a *arguments) find(k *block, name sql.Name) (Expr, error) {
 		name = name[1:]
 	}
 	for i, p := range a.function.Inputs() {
-		if len(name) == 1 && (name[0] == p.Name || name[0] == "$"+itoa(i+1)) {
+		if len(name) == 1 && (name[0] == p.Name || name[0] == "$"+strconv.Itoa(i+1)) {
 			a.uses[i]++
 			return a.inFrame(k.frame, a.values[i])
 		}

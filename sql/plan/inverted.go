@@ -236,7 +236,7 @@ func (keys termKeys) leaf(source, operand Expr, op string, value Expr) *TermCond
 	if !ok {
 		return nil
 	}
-	return &TermCond{Key: key, Op: op, Value: value, source: source}
+	return termLeaf(key, op, value, source)
 }
 
 // invertedPoints ranks an inverted index for a table without statistics: below an equality on a
@@ -265,7 +265,7 @@ func (c *TermCond) share(e *estimator, s *Scan) float64 {
 	case c == nil:
 		return 1
 	case c.Args == nil && c.Key.Kind == inverted.Scalar:
-		return e.selectivity(s, c.source)
+		return e.selectivity(s, termSource(c))
 	case c.Args == nil:
 		return shareTerms
 	}

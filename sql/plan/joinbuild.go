@@ -39,7 +39,8 @@ func (b *joinBuilder) node(j *joined) Node {
 		c.left, c.right, c.lookup = j.right, j.left, nil
 		j = &c
 	}
-	n := &Join{Left: b.node(j.left), Right: b.node(j.right), wantsMerge: j.merge, Bulk: !j.looksUp && j.left.rows >= bulkRowsMin}
+	n := &Join{Left: b.node(j.left), Right: b.node(j.right), Bulk: !j.looksUp && j.left.rows >= bulkRowsMin}
+	joinNotesOf(n).WantsMerge = j.merge
 	keys, match, filter := b.condsOf(j.left.set, j.right.set)
 	for _, k := range keys {
 		n.Keys = append(n.Keys, JoinKey{b.moved(k.Left), b.moved(k.Right), k.Eq})
@@ -58,7 +59,7 @@ func (b *joinBuilder) node(j *joined) Node {
 		left, want := j.left.path, b.flow.driver
 		left.node, want.rows = n.Left, max(1, b.flow.share*left.rows)
 		fanout := j.fanout
-		if n.eachRow && n.Cond == nil && (n.Kind == SemiJoin || n.Kind == AntiJoin) { // it asks for one match
+		if joinNotesOf(n).EachRow && n.Cond == nil && (n.Kind == SemiJoin || n.Kind == AntiJoin) { // it asks for one match
 			fanout = 1
 		}
 		n.Left, n.First = b.pull(left, want).node, b.firstBatch(want.rows, fanout)
@@ -123,9 +124,9 @@ func (b *joinBuilder) useLookup(n *Join, j *joined) {
 			by = b.inBatches(by, b.leaves[j.right.set.first()].node, n.Keys)
 		}
 		n.Probe, n.Batched, n.Probes = by.node, by.batched, b.lookupsMax(j.right.path, by)
-		n.repeated = first && j.fanout > typicalShards
+		joinNotesOf(n).Repeated = first && j.fanout > typicalShards
 		composite := by.keys > 1 && j.left.rows*b.shareRead() > firstPageMin
-		n.eachRow = j.looksUp && !by.batched && b.known && (eachFirst || composite)
+		joinNotesOf(n).EachRow = j.looksUp && !by.batched && b.known && (eachFirst || composite)
 	}
 }
 

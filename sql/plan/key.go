@@ -83,8 +83,6 @@ func writeKey(b *strings.Builder, e Expr, byAddress bool) {
 	b.WriteByte(')')
 }
 
-func itoa(i int) string { return strconv.Itoa(i) }
-
 func writeConstKey(b *strings.Builder, e *Const, byAddress bool) {
 	b.WriteByte('c')
 	switch typ := e.Type().OID; {

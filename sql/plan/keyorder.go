@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 )
@@ -82,7 +83,7 @@ func returningInKeyOrder(stmt sql.Statement, q *Query) *sql.Select {
 		if i < 0 {
 			return nil
 		}
-		sorted.OrderBy = append(sorted.OrderBy, sql.SortItem{Expr: &sql.Literal{Kind: 'i', Text: itoa(i + 1), At: -1}})
+		sorted.OrderBy = append(sorted.OrderBy, sql.SortItem{Expr: &sql.Literal{Kind: 'i', Text: strconv.Itoa(i + 1), At: -1}})
 	}
 	return sorted
 }

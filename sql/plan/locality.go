@@ -129,14 +129,6 @@ func staysLocal(env Env, k *ForeignKey, side Side, w write, seen map[*catalog.Co
 	return ok
 }
 
-// asksSession tells whether a check of a table's new rows asks for the session, which only the router
-// knows.
-func asksSession(env Env, rel *catalog.Relation) bool {
-	env.Checked = false
-	checks, err := newBinder(env).topBlock().checks(rel, nil)
-	return err != nil || slices.ContainsFunc(checks, Check.ofSession)
-}
-
 // referenceOnOneShard tells whether the row that a foreign key points at is on the shard of
 // the row that points: in a table that every shard has, or by equal shard keys. A row of the
 // first kind goes on every shard, and each looks after the rows there that point to it.

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -12,7 +13,7 @@ import (
 func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*Lock, []target, error) {
 	var locks []*Lock
 	for _, l := range q.Locking {
-		what := "FOR " + upper(l.Strength)
+		what := "FOR " + strings.ToUpper(l.Strength)
 		switch {
 		case q.Distinct || len(q.DistinctOn) > 0:
 			return nil, nil, types.Errorf("0A000", "%s is not allowed with DISTINCT clause", what)
@@ -136,7 +137,7 @@ func withLocks(q *sql.Select, locks []sql.Locking) *sql.Select {
 	return &out
 }
 
-// A Refill continues the input of a Lock under a LIMIT. If the rows so far were as many as After,
+// Refill continues the input of a Lock under a LIMIT. If the rows so far were as many as After,
 // there may be more, and Next finds them: it returns the same rows again, and further ones.
 type Refill struct {
 	After Expr

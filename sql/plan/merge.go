@@ -165,7 +165,7 @@ func (m *merging) branch(i int) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.rows.refs++
+	cteNotesOf(m.rows).Readers++
 	rows := &Filter{&CTEScan{CTE: m.rows, Alias: m.rows.Name, Columns: m.rows.Columns}, mine}
 	switch when.Action {
 	case "insert":

@@ -50,7 +50,7 @@ func (r *region) equal(a, b Expr) bool {
 
 // proveMerge sets Merge if both inputs are certain to have the order that the search has arranged.
 func (n *Join) proveMerge() {
-	m := n.wantsMerge
+	m := joinNotesOf(n).WantsMerge
 	if n.Merge = nil; m == nil || m.Key >= len(n.Keys) {
 		return
 	}

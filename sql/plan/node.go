@@ -114,8 +114,8 @@ type CTE struct {
 	Materialized string // "", "yes", "no" as written
 	Columns      []Col
 	Lazy         bool // its rows are computed only as far as they are read
-	internal     int  // the last ones are found by name alone
-	refs         int
+
+	notes cteNotes
 }
 
 // Access is how to find rows through an index. Prefix holds conditions on its leading
@@ -133,20 +133,18 @@ type Access struct {
 	Few bool
 	// Breakeven, when set, lets a source read the whole table instead: see Pays.
 	Breakeven *Breakeven
-	large     bool // the table is known to have framedFrom rows
-	part      Expr // the condition of a partial index, over the scan's row
-	arm       Expr // of a Union, over the scan's row: see Found
 	Backward  bool // rows come against the order of the index
 	// First, when not nil, says how many rows are wanted, the first ones in the order of the
 	// index: a source may leave out others. It may give them in any order.
-	First  Expr
-	sorted []SortKey // the order that the plan relies on, over the scan's row
+	First Expr
 
 	// These replace the key ranges if Index is inverted. With Counts the scan is the input of
 	// bm25_statistics, which a source may compute from the postings of that key.
 	Terms   *TermCond
 	Ranking *Ranking
 	Counts  *TermKey
+
+	notes accessNotes
 }
 
 // KeyCond says that a key column equals one of Values or, when Array is set, one of
@@ -214,8 +212,8 @@ type (
 		Sets    [][]int
 		Aggs    []AggCall
 		Columns []Col
-		// extra is how many of the last group expressions follow from the others.
-		extra int
+
+		dependent int // see dependentKeys
 	}
 	// Distinct drops equal rows. With On set only the first row of those equal in these
 	// expressions stays; the input is ordered by them.
@@ -379,11 +377,10 @@ type (
 		// Order is the order of the left rows, if the result has to keep it.
 		Order []SortKey
 		// Merge, when set, is an order that both inputs have. The join reads them side by side.
-		Merge      *MergeOrder
-		wantsMerge *MergeOrder // what the search has arranged
-		repeated   bool        // of a semi or anti join: the right side has each key several times
-		eachRow    bool        // a router runs Probe on the shards for each left row
-		Columns    []Col
+		Merge   *MergeOrder
+		Columns []Col
+
+		notes joinNotes
 	}
 	// SetOp is UNION, INTERSECT or EXCEPT of inputs of equal types.
 	SetOp struct {

@@ -8,65 +8,24 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// normalize rewrites a bound plan into the form that the search starts from. It folds constants, inlines
-// common table expressions, takes out subqueries that run once, and then rewrites them and the rest.
-func (b *binder) normalize(root Node) Node {
-	root = b.foldNode(root)
-	root = inlineCTEs(root)
-	l := &lifter{b: b, joins: readOnly(root)}
-	root = b.rewrite(l.lift(rewriteTextSearch(l, root)))
-	if len(l.plans) == 0 {
-		return root
-	}
-	return &InitPlans{l.plans, root}
+// optimizeOptions are the inputs of the optimizer that Env does not have.
+type optimizeOptions struct {
+	Barriers   bool        // the plan has security barriers
+	Partitions *expansion  // nil unless the plan has partitioned tables to expand
+	Sizes      sizeClasses // what estimates assume for parameters in LIMIT and OFFSET
 }
 
-// rewrite turns subqueries into joins, pushes conditions down, and drops the columns and joins that
-// nothing reads.
-func (b *binder) rewrite(root Node) Node {
-	e := newEstimator(b.env.Catalog)
-	e.avoid, e.budget = b.env.Avoid, &b.budget
-	root = b.deep(root, func(n Node) Node { return unnester{e}.unnest(factorConditions(&b.budget, n)) })
-	root = b.deep(root, func(n Node) Node { return push(&b.budget, postponeCostly(&b.budget, n), nil) })
-	if b.barriers {
-		root = b.deep(root, func(n Node) Node { return lowerBarriers(n, tested{}) })
+// optimize rewrites a bound plan and chooses its paths. It changes the plan's common table
+// expressions in place. Unless env.Spread is set, it also returns what a router needs to choose again.
+func optimize(root Node, env *Env, w *budget, o optimizeOptions) (Node, *normalized, error) {
+	root = newRewriter(env, w, o).normalize(root)
+	options := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: o.Sizes}
+	chosen := choosePaths(root, env.Catalog, w, options)
+	if options.spread {
+		return chosen, nil, w.err
 	}
-	if b.partitions != nil {
-		root = b.deep(root, func(n Node) Node { return b.partitions.expand(b.env.Catalog, &b.budget, n) })
-	}
-	return b.deep(pruneRoot(&b.budget, root), e.pages)
-}
-
-// deep applies a rewrite of whole trees to the plan and to every plan inside its
-// expressions, innermost first.
-func (b *binder) deep(n Node, f func(Node) Node) Node {
-	var inside func(Node) Node
-	inside = func(n Node) Node {
-		if !b.budget.spend() {
-			return n
-		}
-		return mapSubPlans(withInputs(n, inside), func(p Node) Node { return b.deep(p, f) })
-	}
-	if n = inside(n); !b.budget.live() {
-		return n
-	}
-	return f(n)
-}
-
-// foldNode folds every expression of a plan.
-func (b *binder) foldNode(n Node) Node {
-	if !b.budget.spend() {
-		return n
-	}
-	n = withInputs(n, b.foldNode)
-	n = mapSubPlans(n, b.foldNode)
-	n = withExprs(n, b.fold)
-	if f, ok := n.(*Filter); ok {
-		if c, ok := f.Cond.(*Const); ok && !c.Value.IsNull() && c.Value.AsBool() {
-			return f.Input
-		}
-	}
-	return n
+	options.spread, options.inOrder = true, nil
+	return chosen, &normalized{root, chosen, options}, w.err
 }
 
 // inlineCTEs puts the plan of an expression that is read once in the place of its scan.
@@ -109,7 +68,7 @@ func inlineCTEs(n Node) Node {
 // inlinable tells whether a common table expression may be computed where it is read:
 // once, without side effects, and without values of the frame it was written in.
 func inlinable(c *CTE) bool {
-	if c.Recursive != nil || c.Materialized == "yes" || c.refs > 1 && (c.Materialized != "no" || !smallPlan(c.Plan)) {
+	if c.Recursive != nil || c.Materialized == "yes" || cteNotesOf(c).Readers > 1 && (c.Materialized != "no" || !smallPlan(c.Plan)) {
 		return false
 	}
 	return Repeatable(c.Plan) && readOnly(c.Plan) && !ReadsOuter(c.Plan)

@@ -15,7 +15,7 @@ type Presorted struct {
 	Output []SortKey
 	First  int // how many rows the consumer is expected to read; 0 if unknown
 
-	wanted []SortKey // the order that the search has arranged
+	wanted []SortKey // see wantedOrder
 }
 
 // Cols returns the columns of the input.
@@ -75,7 +75,7 @@ func (o orderer) use(n Node) Node {
 			x.Probe = o.use(x.Probe)
 		}
 	case *Presorted:
-		if x.Keys = x.wanted[:sortedBy(x.Input, x.wanted)]; len(x.Keys) == 0 {
+		if x.Keys = wantedOrder(x)[:sortedBy(x.Input, wantedOrder(x))]; len(x.Keys) == 0 {
 			return x.Input
 		}
 	case *Sort:
@@ -86,7 +86,7 @@ func (o orderer) use(n Node) Node {
 		case len(keys) == len(x.Keys) && o.drop:
 			return x.Input
 		case len(keys) > 0:
-			x.Input = &Presorted{Input: x.Input, Keys: keys, wanted: keys}
+			x.Input = wanting(&Presorted{Input: x.Input, Keys: keys}, keys)
 		}
 	}
 	return n
@@ -102,7 +102,7 @@ func sortedBy(n Node, keys []SortKey) int {
 	switch n := n.(type) {
 	case *Scan:
 		if n.Access != nil {
-			return commonOrder(n.Access.sorted, keys)
+			return commonOrder(accessNotesOf(n.Access).Sorted, keys)
 		}
 	case *Project:
 		return below(n.Input, func(e Expr) Expr { return belowProject(e, n) })

@@ -108,7 +108,7 @@ func (r *resolution) complete(f *sql.FuncCall, cat *catalog.Catalog) {
 }
 
 func castTo(e sql.Expr, oid types.OID, cat *catalog.Catalog) sql.Expr {
-	return &sql.Cast{Arg: e, Type: sql.Clone((&deparser{catalog: cat}).typeName(types.T(oid))), At: -1}
+	return &sql.Cast{Arg: e, Type: typeNameOf(cat, types.T(oid)), At: -1}
 }
 
 // parameterType returns the type of the parameter that takes argument i of a call, or 0.

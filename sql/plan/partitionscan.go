@@ -1,11 +1,8 @@
 package plan
 
 import (
-	"encoding/binary"
 	"slices"
-	"sync"
 
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -213,86 +210,6 @@ func (p pruner) interval(prefix []types.Value, column int16, width int) (low, hi
 		high = after(catalog.Bound(nil).With(prefix...))
 	}
 	return low, high
-}
-
-// variants holds the plans of one statement for the sets of leaves that its executions have selected.
-type variants struct {
-	binder binder // without a session's context
-	query  Query  // before optimization
-	scans  []*Scan
-
-	mu struct {
-		sync.Mutex
-		plans  map[string]*Query
-		leaves int // in plans
-	}
-}
-
-// variantLeavesMax bounds the memory of a statement's variants.
-const variantLeavesMax = 512
-
-// Pruned returns the plan for one execution, which has only the partitions and the branches of conditions
-// that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
-// which is correct for all values.
-func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
-	if q.specializer != nil {
-		var err error
-		if q, err = q.specializer.specialized(q, functions, eval); err != nil {
-			return nil, err
-		}
-	}
-	v := q.variants
-	if v == nil {
-		return q, nil
-	}
-	late := func(e Expr) (types.Value, bool) {
-		value, err := eval(e) // the statement reports the error if it comes to the expression
-		return value, err == nil
-	}
-	var key []byte
-	given := make([][]*catalog.Relation, len(v.scans))
-	for i, s := range v.scans {
-		given[i] = prunedLeaves(v.binder.env.Catalog, s, late)
-		for _, leaf := range given[i] {
-			key = binary.BigEndian.AppendUint32(key, uint32(leaf.OID))
-		}
-		key = append(key, 0, 0, 0, 0)
-	}
-	v.mu.Lock()
-	known := v.mu.plans[string(key)]
-	v.mu.Unlock()
-	if known != nil {
-		return known, nil
-	}
-	b, pruned := v.binder, v.query
-	b.env.Builtin = functions.WithLabels(b.env.Catalog)
-	b.budget, b.partitions, pruned.Root = budget{ctx: b.env.Builtin.Ctx}, &expansion{given: given}, withOwnCTEs(pruned.Root)
-	b.budget.share(b.env.Builtin.Reserve)
-	defer b.budget.release()
-	if err := b.complete(&pruned); err != nil {
-		return nil, err
-	}
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if v.mu.leaves += len(key) / 4; v.mu.leaves > variantLeavesMax || v.mu.plans == nil {
-		v.mu.plans, v.mu.leaves = map[string]*Query{}, len(key)/4
-	}
-	v.mu.plans[string(key)] = &pruned
-	return &pruned, nil
-}
-
-// Prunes reports whether Pruned can return another plan.
-func (q *Query) Prunes() bool { return q.variants != nil || q.specializer != nil }
-
-// completePartitioned is complete for a query that names a partitioned table.
-func (b *binder) completePartitioned(q *Query) error {
-	v := &variants{binder: b.detached(), query: *q}
-	v.query.Root, b.partitions = withOwnCTEs(q.Root), &expansion{}
-	err := b.complete(q)
-	if b.partitions.varies {
-		v.scans, q.variants = b.partitions.scans, v
-	}
-	return err
 }
 
 // withOwnCTEs copies the common table expressions of a plan, which rewrites change in place.

@@ -31,7 +31,7 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 // distinctPartners has each shard send a key once, where one match decides and the rows have nothing else.
 func distinctPartners(n *Join, rows Node) Node {
 	for i := range rows.Cols() {
-		if !n.repeated || !slices.ContainsFunc(n.Keys, func(k JoinKey) bool { return isColumn(i)(k.Right) }) {
+		if !joinNotesOf(n).Repeated || !slices.ContainsFunc(n.Keys, func(k JoinKey) bool { return isColumn(i)(k.Right) }) {
 			return rows
 		}
 	}

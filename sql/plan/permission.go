@@ -127,9 +127,9 @@ func (p *Permission) add(letters string) {
 	}
 }
 
-// Reads tells whether a query reads a column of a relation, through views too.
-func (q *Query) Reads(rel types.OID, column int16) bool {
-	return slices.ContainsFunc(q.Permissions, func(p *Permission) bool { return p.Rel.OID == rel && p.read[column] })
+// needsColumn reports whether permissions include that to read a column of a relation.
+func needsColumn(permissions []*Permission, rel types.OID, column int16) bool {
+	return slices.ContainsFunc(permissions, func(p *Permission) bool { return p.Rel.OID == rel && p.read[column] })
 }
 
 func (p *Permission) reads(num int16) {

@@ -44,7 +44,7 @@ func FilteredPointProbe(n *Join) (p *Point, filter Expr) {
 	}
 	byKey := *scan
 	keys, rest := split(conjuncts(scan.Filter), func(c Expr) bool {
-		return slices.ContainsFunc(scan.Access.Prefix, func(k KeyCond) bool { return k.source == c })
+		return slices.ContainsFunc(scan.Access.Prefix, func(k KeyCond) bool { return keySource(k) == c })
 	})
 	byKey.Filter = conjoin(keys)
 	return pointOf(&byKey), conjoin(rest)
@@ -164,7 +164,7 @@ func wholeKey(s *Scan) []Expr {
 		}
 	}
 	for _, c := range conjuncts(s.Filter) {
-		if !slices.ContainsFunc(a.Prefix, func(k KeyCond) bool { return k.source == c }) {
+		if !slices.ContainsFunc(a.Prefix, func(k KeyCond) bool { return keySource(k) == c }) {
 			return nil
 		}
 	}

@@ -320,7 +320,7 @@ func (u PolicyUses) Reads(rel types.OID, column int16) bool {
 			return true
 		}
 	}
-	return (&Query{Permissions: u.permissions}).Reads(rel, column)
+	return needsColumn(u.permissions, rel, column)
 }
 
 // BindPolicy checks the expression of a policy, in which alias names the table.

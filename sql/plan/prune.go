@@ -151,7 +151,7 @@ func pruneAggregate(w *budget, n *Aggregate, need columnSet) (Node, mapping) {
 	below := make(columnSet)
 	groups := len(n.Group)
 	for i, g := range n.Group {
-		if i >= groups-n.extra && !need[i] {
+		if i >= groups-dependentKeys(n) && !need[i] {
 			continue
 		}
 		m[i] = len(a.Columns)

@@ -137,7 +137,7 @@ func pushAggregate(w *budget, n *Aggregate, conds []Expr) Node {
 	for i, c := range down {
 		down[i] = substitute(c, n.Group)
 	}
-	return filtered(&Aggregate{push(w, n.Input, down), n.Group, n.Sets, n.Aggs, n.Columns, n.extra}, rest)
+	return filtered(aggregateOver(n, push(w, n.Input, down)), rest)
 }
 
 // pushJoin sorts the conditions above a join and its own into those of one side, equal

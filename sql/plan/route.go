@@ -3,6 +3,7 @@ package plan
 import (
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -120,7 +121,7 @@ func (r Route) pinned() bool {
 // signature identifies the values of a pinned route, to compare it with another of the
 // same colocation group.
 func (r Route) signature() string {
-	out := itoa(int(r.Rel.Placement.ColocationGroup()))
+	out := strconv.Itoa(int(r.Rel.Placement.ColocationGroup()))
 	for _, k := range r.Keys {
 		out += "|" + Key(k.Values[0])
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/extension"
@@ -221,7 +222,7 @@ func instantiate(cat *catalog.Catalog, fn *builtin.Func, args []Expr) (err error
 		t := settle(p.TypeRef)
 		r.Types = append(r.Types, t)
 		if p.Output() {
-			name := cmp.Or(p.Name, "column"+itoa(len(r.Columns)+1))
+			name := cmp.Or(p.Name, "column"+strconv.Itoa(len(r.Columns)+1))
 			r.Columns = append(r.Columns, catalog.Column{Name: name, Type: t.Type})
 		}
 	}
@@ -324,46 +325,11 @@ func nests(root Node) (found bool) {
 			found = true
 		}
 		if p := partitionsWritten(n); p != nil {
-			found = found || p.env.Catalog.PartitionsRunCode(p.Rel)
+			found = found || p.catalog.PartitionsRunCode(p.Rel)
 		}
 		return !found
 	})
 	return found
-}
-
-// Value returns the expression of a query that is one value without FROM and without subqueries,
-// else nil.
-func (q *Query) Value() Expr {
-	steps := rowExprs(q.Root)
-	if len(steps) != 2 || len(steps[0]) > 0 || len(steps[1]) != 1 || hasSubPlan(steps[1][0]) {
-		return nil
-	}
-	return steps[1][0]
-}
-
-// Fields returns the names and types of the result's columns; nil if the statement returns no rows.
-func (q *Query) Fields() []builtin.Field {
-	if q.Columns == nil {
-		return nil
-	}
-	out := make([]builtin.Field, len(q.Columns))
-	for i, c := range q.Columns {
-		out[i] = builtin.Field{Name: c.Name, Type: c.Type}
-	}
-	return out
-}
-
-// Untyped reports whether result column i may be an untyped literal that planning has made text.
-func (q *Query) Untyped(i int) bool {
-	if q.Columns[i].Type.OID != types.TextOID {
-		return false
-	}
-	p, ok := q.Root.(*Project)
-	if !ok {
-		return q.Columns[i].Table == 0
-	}
-	_, literal := p.Exprs[i].(*Const)
-	return literal || readsColumn(p.Exprs[i]) && q.Columns[i].Table == 0
 }
 
 // needsSession reports whether a built-in function of this name depends on the client's session.

@@ -88,13 +88,13 @@ func (s *search) scan(n *Scan, want demand) path {
 // whole table can save little then, and loses without bound if its statistics mislead, as those of a job
 // queue do: they count neither its backlog nor its deleted rows.
 func (s *search) readsOnlyWanted(n *Scan, a *Access, want demand) bool {
-	if want.bound == nil || want.rows > expectedMax || len(a.sorted) < len(want.order) {
+	if want.bound == nil || want.rows > expectedMax || len(accessNotesOf(a).Sorted) < len(want.order) {
 		return false
 	}
 	by := *n
 	by.Access = a
 	return (s.inOrder(n.Rel, a.Index) == 1 || n.Rel.Placement.Ordered) && !slices.ContainsFunc(conjuncts(n.Filter), func(c Expr) bool {
-		return !by.answered(c) && (a.part == nil || !implied(c, a.part))
+		return !by.answered(c) && (accessNotesOf(a).Partial == nil || !implied(c, accessNotesOf(a).Partial))
 	})
 }
 
@@ -117,8 +117,8 @@ func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
 		if a == nil {
 			a = &Access{Index: x.Index}
 		}
-		a.part, a.Like = part, nil // without its pattern it may turn out to be of no use
-		if a.sorted = keys[:a.leading(scan, nums[i], keys, exprs)]; len(a.sorted) == 0 {
+		accessNotesOf(a).Partial, a.Like = part, nil // without its pattern it may turn out to be of no use
+		if accessNotesOf(a).Sorted = keys[:a.leading(scan, nums[i], keys, exprs)]; len(accessNotesOf(a).Sorted) == 0 {
 			continue
 		}
 		if at := len(a.Prefix); at < len(nums[i]) {
@@ -132,7 +132,7 @@ func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
 // orderedScan returns the path that reads a table in the order of an index. If that order holds only
 // within each unit, the scan has to know how many rows are wanted, and a sort follows.
 func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool) {
-	scan, keys := base.node.(*Scan), a.sorted
+	scan, keys := base.node.(*Scan), accessNotesOf(a).Sorted
 	by := func(a Access) *Scan {
 		c := *scan
 		c.Access, c.Union, c.Reach = &a, nil, nil
@@ -140,7 +140,7 @@ func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool
 	}
 	first := func(count Expr) Node {
 		c := *a
-		c.First, c.sorted = count, nil
+		c.First, accessNotesOf(&c).Sorted = count, nil
 		out := by(c)
 		if count == nil {
 			*out = *scan

@@ -38,27 +38,10 @@ type searchOptions struct {
 	sizes   sizeClasses
 }
 
-// normalized is a plan before the search, with what the search needs.
+// normalized is a plan before the path search, with what a router needs to repeat that search.
 type normalized struct {
 	root, chosen Node
 	options      searchOptions
-}
-
-// choose sets the plan of a query.
-func (q *Query) choose(root Node, env Env, w *budget) {
-	o := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: q.sizes}
-	if q.Root = choosePaths(root, env.Catalog, w, o); !o.spread {
-		o.spread, o.inOrder = true, nil
-		q.normal = &normalized{root, q.Root, o}
-	}
-}
-
-// routerRoot returns the plan of a query as a router chooses it.
-func (q *Query) routerRoot(cat *catalog.Catalog, w *budget) Node {
-	if n := q.normal; n != nil && n.chosen == q.Root {
-		return choosePaths(n.root, cat, w, n.options)
-	}
-	return q.Root
 }
 
 // choosePaths returns the plan to run for a normalized one. A router's plan still has to be distributed.

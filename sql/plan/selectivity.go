@@ -207,14 +207,14 @@ func canCompare(a, b types.Value) bool {
 
 // shareBeyond is the share of rows below or above a value.
 func (e *estimator) shareBeyond(t *tableColumn, v types.Value, op string) float64 {
-	if share, known := t.shareBeyond(v, op); known {
+	if share, known := t.ShareBeyond(v, op); known {
 		return share
 	}
 	return shareLess
 }
 
-// shareBeyond is the share by the column's statistics, if they tell it. t may be nil.
-func (t *tableColumn) shareBeyond(v types.Value, op string) (share float64, known bool) {
+// ShareBeyond is the share by the column's statistics, if they tell it. t may be nil.
+func (t *tableColumn) ShareBeyond(v types.Value, op string) (share float64, known bool) {
 	if t == nil || t.stats == nil || v.IsNull() {
 		return 0, false
 	}

@@ -2,6 +2,8 @@ package plan
 
 import (
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -17,7 +19,7 @@ func (k *block) setOp(q *sql.Select) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := upper(q.SetOp)
+	name := strings.ToUpper(q.SetOp)
 	lc, rc := left.Cols(), right.Cols()
 	if len(lc) != len(rc) {
 		return nil, types.Errorf("42601", "each %s query must have the same number of columns", name)
@@ -43,7 +45,7 @@ func (k *block) setOp(q *sql.Select) (Node, error) {
 		}
 	}
 	if len(q.Locking) > 0 {
-		return nil, types.Errorf("0A000", "FOR %s is not allowed with %s", upper(q.Locking[0].Strength), "UNION/INTERSECT/EXCEPT")
+		return nil, types.Errorf("0A000", "FOR %s is not allowed with %s", strings.ToUpper(q.Locking[0].Strength), "UNION/INTERSECT/EXCEPT")
 	}
 	collated, err := collator{k}.setOp(n)
 	if err != nil {
@@ -119,7 +121,7 @@ func (k *block) valuesQuery(q *sql.Select) (Node, error) {
 		for r := range rows {
 			rows[r][i] = column[r]
 		}
-		n.Columns = append(n.Columns, Col{Name: "column" + itoa(i+1), Type: typ, Collation: collator{k}.of(column...).column()})
+		n.Columns = append(n.Columns, Col{Name: "column" + strconv.Itoa(i+1), Type: typ, Collation: collator{k}.of(column...).column()})
 	}
 	return k.orderOutput(q, n)
 }

@@ -30,7 +30,7 @@ func (n *Insert) ShardUpsert() *ShardUpsert { return n.shardUpsert }
 func (d *distributor) insert(n *Insert) part {
 	p := d.inRouter(n)
 	if key := upsertKey(n); key != nil && !d.spread[n.Rel] && pushableUpsert(n, key) {
-		p.node.(*Insert).shardUpsert = printUpsert(n, key, d.catalog)
+		sendUpsert(p.node.(*Insert), n, key, d.catalog)
 	}
 	return p
 }
@@ -66,6 +66,12 @@ func pushableUpsert(n *Insert, key []int) bool {
 		}
 	}
 	return true
+}
+
+// sendUpsert sets what routed.ShardUpsert returns: the ON CONFLICT clause of n on the columns key, as shards
+// run it. routed is the router's copy of n.
+func sendUpsert(routed, n *Insert, key []int, cat *catalog.Catalog) {
+	routed.shardUpsert = printUpsert(n, key, cat)
 }
 
 // printUpsert returns nil if an expression cannot be written.

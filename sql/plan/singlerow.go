@@ -13,7 +13,7 @@ import (
 // singleRows replaces such subqueries in a tree of inner joins, whose rows have to satisfy above.
 func (l *lifter) singleRows(n Node, above []Expr) Node {
 	j, ok := n.(*Join)
-	if !ok || j.Kind != InnerJoin || j.Lateral || !l.b.budget.spend() {
+	if !ok || j.Kind != InnerJoin || j.Lateral || !l.budget.spend() {
 		return n
 	}
 	conds, width := slices.Concat(above, j.conditions()), len(j.Left.Cols())
@@ -70,7 +70,7 @@ func (l *lifter) single(side, other Node) bool {
 	if first, ok := belowProjects(side).(*Limit); ok && len(first.Ties) == 0 && rowCount(first.Count, allRows.rows) <= 1 {
 		return true
 	}
-	return uniqueOn(push(&l.b.budget, side, nil), nil)
+	return uniqueOn(push(l.budget, side, nil), nil)
 }
 
 // rowValues takes a plan of at most one row out. It returns the columns of that row, and whether it exists.

@@ -2,9 +2,7 @@ package plan
 
 import (
 	"slices"
-	"sync"
 
-	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -13,64 +11,10 @@ import (
 // rare. Such a statement has deciding values: expressions that are constant during an execution, and have
 // few outcomes. It is planned again for each combination that occurs, with the outcomes as constants.
 
-// specializer holds the plans of one statement for the outcomes of its deciding values.
-type specializer struct {
-	binder   binder // without a session's context
-	query    Query  // before optimization
-	deciding []Expr
-	sizes    []Expr // see pageArguments
-
-	mu struct {
-		sync.Mutex
-		plans map[string]*Query
-	}
-}
-
 const (
-	specializedMax = 64 // plans of one statement
-	switchesMax    = 32 // of one statement
-	outcomeMax     = 64 // bytes of an outcome; a longer one stays a parameter
-	fewValues      = 16 // of a column that a deciding parameter is compared with
+	switchesMax = 32 // of one statement
+	fewValues   = 16 // of a column that a deciding parameter is compared with
 )
-
-// completeGeneric is complete for a query as it was bound. It keeps what specialized needs.
-func (b *binder) completeGeneric(q *Query) error {
-	if b.volatile || !readsTable(q.Root) { // a volatile function may change a setting that a switch reads
-		return b.completeAny(q)
-	}
-	deciding, sizes := switchesOf(q.Root), pageArguments(q.Root)
-	if len(deciding)+len(sizes) == 0 && len(q.ParamTypes) == 0 {
-		return b.completeAny(q)
-	}
-	bound, before := *q, b.detached()
-	bound.Root = withOwnCTEs(q.Root)
-	if err := b.completeAny(q); err != nil || q.brief {
-		return err
-	}
-	if len(sizes) > 0 && searchesNearest(q.Root) {
-		sizes = nil
-	}
-	if deciding = append(deciding, skewedParameters(b.env.Catalog, q.Root)...); len(deciding)+len(sizes) > 0 {
-		q.specializer = &specializer{binder: before, query: bound, deciding: deciding, sizes: sizes}
-	}
-	return nil
-}
-
-// completeAny is complete, or completePartitioned.
-func (b *binder) completeAny(q *Query) error {
-	if !b.env.Checked && slices.ContainsFunc(b.relations, (*catalog.Relation).Partitioned) { // routers name the leaves
-		return b.completePartitioned(q)
-	}
-	return b.complete(q)
-}
-
-// detached returns a copy of the binder that a cached plan may keep: it has nothing of the session.
-func (b *binder) detached() binder {
-	c := *b
-	c.env.Builtin, c.env.Variables, c.env.Meanings, c.names = nil, nil, nil, nil
-	c.budget, c.literals = budget{}, nil
-	return c
-}
 
 // variesByExecution reports whether an expression depends on parameters or stable functions alone, and can be
 // computed without running a routine.
@@ -172,64 +116,6 @@ func skewed(cat *catalog.Catalog, rel *catalog.Relation, col *catalog.Column) bo
 	})
 	most := slices.Max(stats.Frequencies)
 	return indexed && (most > 0.9 || most > 10*slices.Min(stats.Frequencies))
-}
-
-// specialized returns the plan for the outcomes of one execution. It returns generic, which is correct for
-// all, if one cannot be computed: the statement reports that error if it comes to the expression.
-func (s *specializer) specialized(generic *Query, functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
-	var key []byte
-	values := make([]types.Value, len(s.deciding), len(s.deciding)+len(s.sizes))
-	for i, e := range s.deciding {
-		v, err := eval(e)
-		if err != nil {
-			return generic, nil
-		}
-		before := len(key)
-		if values[i], key = v, types.AppendRow(key, []types.Type{e.Type()}, types.Row{v}); len(key)-before > outcomeMax {
-			return generic, nil
-		}
-	}
-	for _, e := range s.sizes {
-		v, err := eval(e)
-		if err != nil {
-			return generic, nil
-		}
-		values = append(values, sizeClass(v))
-		key = types.AppendRow(key, []types.Type{e.Type()}, values[len(values)-1:])
-	}
-	s.mu.Lock()
-	known := s.mu.plans[string(key)]
-	s.mu.Unlock()
-	if known != nil {
-		return known, nil
-	}
-	given := outcomes{}
-	for i, e := range s.deciding { // the value may point into the client's message
-		kept, typ := make(types.Row, 1), []types.Type{e.Type()}
-		if _, err := types.DecodeRow(kept, types.AppendRow(nil, typ, values[i:i+1]), typ, nil); err != nil {
-			return nil, err
-		}
-		given[Key(e)] = &Const{kept[0], e.Type()}
-	}
-	b, q := s.binder, s.query
-	b.env.Builtin = functions.WithLabels(b.env.Catalog)
-	b.budget, q.Root = budget{ctx: b.env.Builtin.Ctx}, given.node(withOwnCTEs(q.Root))
-	b.budget.share(b.env.Builtin.Reserve)
-	defer b.budget.release()
-	q.sizes = make(sizeClasses, len(s.sizes))
-	for i, e := range s.sizes {
-		q.sizes[Key(b.fold(given.expr(e)))] = &Const{values[len(s.deciding)+i], e.Type()}
-	}
-	if err := b.completeAny(&q); err != nil {
-		return nil, err
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.mu.plans) == specializedMax {
-		s.mu.plans = nil
-	}
-	put(&s.mu.plans, string(key), &q)
-	return &q, nil
 }
 
 // outcomes are the values of deciding expressions, by their Key.

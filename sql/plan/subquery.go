@@ -2,6 +2,7 @@ package plan
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -354,7 +355,7 @@ func aggKey(a AggCall) string {
 		args = append(args, a.Filter)
 	}
 	key := Key(&Call{Fn: (*builtin.Func)(nil), Args: args, Typ: a.Typ})
-	return a.name() + key + itoa(len(a.Args)) + boolText(a.Star) + boolText(a.Distinct) + boolText(a.Filter != nil)
+	return a.name() + key + strconv.Itoa(len(a.Args)) + boolText(a.Star) + boolText(a.Distinct) + boolText(a.Filter != nil)
 }
 
 func boolText(b bool) string {

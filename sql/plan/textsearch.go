@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -179,7 +180,7 @@ type statisticsFrame struct {
 }
 
 func (st *statistician) node(n Node) Node {
-	if !st.lifter.b.budget.spend() {
+	if !st.lifter.budget.spend() {
 		return n
 	}
 	if j, ok := n.(*Join); ok && j.Lateral {
@@ -249,7 +250,7 @@ func (st *statistician) call(in Node, e Expr) Expr {
 func corpusOf(source Node, vector Expr) (rows Node, key string) {
 	switch s := source.(type) {
 	case *Scan:
-		key = itoa(int(s.Rel.OID)) + " " + Key(remap(vector, func(i int) int { return s.Attrs[i] }))
+		key = strconv.Itoa(int(s.Rel.OID)) + " " + Key(remap(vector, func(i int) int { return s.Attrs[i] }))
 		return &Scan{Rel: s.Rel, Alias: s.Alias, Attrs: s.Attrs, Columns: s.Columns}, key
 	case *barrier:
 		shareable := Repeatable(s)
@@ -291,7 +292,7 @@ func rewriteTextSearch(l *lifter, root Node) Node {
 	if !hybrid && !ranks {
 		return root
 	}
-	root = l.b.deep(l.b.deep(root, inlineQueries), func(n Node) Node { return limitRanks(n, hybrid) })
+	root = l.deep(l.deep(root, inlineQueries), func(n Node) Node { return limitRanks(n, hybrid) })
 	return (&statistician{lifter: l, known: map[string]Expr{}}).node(root)
 }
 

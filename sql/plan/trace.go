@@ -48,7 +48,8 @@ func (k *block) tracedCTE(cte *CTE, c sql.CTE) error {
 	if err != nil {
 		return err
 	}
-	inner := &CTE{Name: c.Name, internal: len(t.traces())}
+	inner := &CTE{Name: c.Name}
+	cteNotesOf(inner).Internal = len(t.traces())
 	if err := k.recursiveCTE(inner, sql.CTE{Name: c.Name, Columns: append(slices.Clone(t.names), t.traces()...)}, union); err != nil {
 		return err
 	}

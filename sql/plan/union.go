@@ -33,7 +33,7 @@ func (e *estimator) arms(s *Scan, or *Or) (arms []*Access, cost float64) {
 		if !ok || found.Access == nil {
 			return nil, 0
 		}
-		found.Access.arm = arm
+		accessNotesOf(found.Access).Arm = arm
 		_, total := e.scanCost(s, found.Access)
 		arms, cost = append(arms, found.Access), cost+total
 	}
@@ -42,4 +42,4 @@ func (e *estimator) arms(s *Scan, or *Or) (arms []*Access, cost float64) {
 
 // Found is the condition whose rows the access path is to give: the path may meet others that
 // the whole filter lets pass.
-func (a *Access) Found() Expr { return a.arm }
+func (a *Access) Found() Expr { return a.notes.Arm }

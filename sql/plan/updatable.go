@@ -345,3 +345,11 @@ func (w *written) assignments(list []sql.Assign) ([]sql.Assign, error) {
 	}
 	return out, nil
 }
+
+// asksSession tells whether a check of a table's new rows asks for the session, which only the router
+// knows.
+func asksSession(env Env, rel *catalog.Relation) bool {
+	env.Checked = false
+	checks, err := newBinder(env).topBlock().checks(rel, nil)
+	return err != nil || slices.ContainsFunc(checks, Check.ofSession)
+}

@@ -22,9 +22,7 @@ type UserAggregate struct {
 	// Final gives the result from a row of the state; nil if that is the state itself.
 	Final Expr
 
-	name     sql.Name
-	portable bool           // a shard can compute it
-	combine  *UserAggregate // merges the results of shards; nil if it cannot
+	notes aggregateNotes
 }
 
 // SelfContained implements builtin.Routine.
@@ -43,7 +41,7 @@ func UserAggregateOf(a *builtin.Aggregate) *UserAggregate {
 
 // as presents the aggregate to plans. The name is qualified, so that no rule for a built-in aggregate applies.
 func (u *UserAggregate) as(fn builtin.Func) *builtin.Aggregate {
-	fn.Name, fn.Routine = strings.Join(u.name, "."), u
+	fn.Name, fn.Routine = strings.Join(u.notes.Name, "."), u
 	return &builtin.Aggregate{Func: &fn, SkipsNull: u.Strict}
 }
 
@@ -132,7 +130,8 @@ func (k aggregateBinder) resolve(f *sql.FuncCall, args []Expr) (*builtin.Aggrega
 	if err != nil {
 		return nil, nil, err
 	}
-	u.portable = u.portable && !call.Func.Variadic && slices.Equal(k.written(f), f.Args)
+	notes := aggregateNotesOf(u)
+	notes.Portable = notes.Portable && !call.Func.Variadic && slices.Equal(k.written(f), f.Args)
 	fn := *call.Func
 	fn.Ret = call.Ret
 	return u.as(fn), args, nil
@@ -146,7 +145,9 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []Expr, declare
 		return nil, err
 	}
 	state := &Column{0, types.T(oid), "state"}
-	u := &UserAggregate{name: sql.Name{def.Schema, def.Name}, portable: !types.IsRow(oid)}
+	u := &UserAggregate{}
+	notes := aggregateNotesOf(u)
+	notes.Name = sql.Name{def.Schema, def.Name}
 	if a.Initial != nil {
 		if u.Initial, err = k.b.env.Builtin.InputKept(state.Typ, *a.Initial); err != nil {
 			return nil, err
@@ -164,12 +165,13 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []Expr, declare
 	if u.Final, _, err = k.support(def, a.Final, final); err != nil {
 		return nil, err
 	}
-	u.portable = u.portable && computesOnShards(u.Step) && computesOnShards(u.Final)
+	notes.Portable = !types.IsRow(oid) && computesOnShards(u.Step) && computesOnShards(u.Final)
 	// With a final function SQL cannot ask a shard for its state. Each shard begins with the initial
 	// state, which only a parallel safe aggregate promises to be neutral.
 	if u.Final == nil && a.Combine.OID() != 0 && (a.Initial == nil || def.Parallel == 's') {
-		u.combine = &UserAggregate{name: u.name, Initial: u.Initial}
-		u.combine.Step, u.combine.Strict, err = k.support(def, a.Combine, []Expr{state, &Column{1, state.Typ, "partial"}})
+		combine := &UserAggregate{Initial: u.Initial}
+		aggregateNotesOf(combine).Name, notes.Combine = notes.Name, combine
+		combine.Step, combine.Strict, err = k.support(def, a.Combine, []Expr{state, &Column{1, state.Typ, "partial"}})
 	}
 	return u, err
 }
@@ -214,11 +216,12 @@ func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, arg
 // their states; ok is false if there is no way to.
 func splitUserAggregate(a AggCall, partial *Aggregate) (merged AggCall, ok bool) {
 	u := UserAggregateOf(a.Agg)
-	if u == nil || u.combine == nil || a.Distinct || len(a.OrderBy) > 0 {
+	if u == nil || aggregateNotesOf(u).Combine == nil || a.Distinct || len(a.OrderBy) > 0 {
 		return merged, false
 	}
-	merged = AggCall{Agg: u.combine.as(*a.Agg.Func), Args: []Expr{&Column{len(partial.Columns), a.Typ, u.name[1]}}, Typ: a.Typ}
-	partial.Columns, partial.Aggs = append(partial.Columns, Col{Name: u.name[1], Type: a.Typ}), append(partial.Aggs, a)
+	notes := aggregateNotesOf(u)
+	merged = AggCall{Agg: notes.Combine.as(*a.Agg.Func), Args: []Expr{&Column{len(partial.Columns), a.Typ, notes.Name[1]}}, Typ: a.Typ}
+	partial.Columns, partial.Aggs = append(partial.Columns, Col{Name: notes.Name[1], Type: a.Typ}), append(partial.Aggs, a)
 	return merged, true
 }
 

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"strconv"
 	"strings"
 
 	"github.com/heliosdb/helios/sql"
@@ -106,7 +107,7 @@ func columnOrVariable(k *block, name sql.Name, c *scopeCol, err error) (*scopeCo
 
 // positional binds $n in the body of a routine.
 func positional(k *block, n int) (Expr, error) {
-	x, err := k.b.names.find(k, sql.Name{"$" + itoa(n)})
+	x, err := k.b.names.find(k, sql.Name{"$" + strconv.Itoa(n)})
 	if x == nil && err == nil {
 		err = types.Errorf("42P02", "there is no parameter $%d", n)
 	}

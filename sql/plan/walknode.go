@@ -39,7 +39,7 @@ func withInputs(n Node, f func(Node) Node) Node {
 	case *Limit:
 		return n.over(f(n.Input))
 	case *Aggregate:
-		return &Aggregate{f(n.Input), n.Group, n.Sets, n.Aggs, n.Columns, n.extra}
+		return aggregateOver(n, f(n.Input))
 	case *Distinct:
 		return &Distinct{f(n.Input), n.On}
 	case *WindowAgg:
@@ -168,7 +168,7 @@ func withScanExprs(n *Scan, f, opt func(Expr) Expr) Node {
 }
 
 func withAggExprs(n *Aggregate, list func([]Expr) []Expr, keys func([]SortKey) []SortKey, opt func(Expr) Expr) Node {
-	c := &Aggregate{n.Input, list(n.Group), n.Sets, slices.Clone(n.Aggs), n.Columns, n.extra}
+	c := &Aggregate{n.Input, list(n.Group), n.Sets, slices.Clone(n.Aggs), n.Columns, n.dependent}
 	for i, a := range c.Aggs {
 		a.Args, a.OrderBy, a.Filter = list(a.Args), keys(a.OrderBy), opt(a.Filter)
 		c.Aggs[i] = a
@@ -240,8 +240,8 @@ func (a *Access) mapExprs(f func(Expr) Expr) *Access {
 	if a.First != nil {
 		c.First = f(a.First)
 	}
-	if a.arm != nil {
-		c.arm = f(a.arm)
+	if a.notes.Arm != nil {
+		c.notes.Arm = f(a.notes.Arm)
 	}
 	if a.Like != nil {
 		like := *a.Like

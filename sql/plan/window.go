@@ -10,8 +10,6 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-func upper(s string) string { return strings.ToUpper(s) }
-
 // windowUse is a window function of a block with its window.
 type windowUse struct {
 	written   *sql.FuncCall

@@ -205,11 +205,11 @@ func (k *block) fromCTE(t *sql.Table) (Node, *scope, error) {
 		k.recurs = true
 		n = &WorkScan{CTE: c.cte, Alias: name, Columns: c.cte.Columns}
 	} else {
-		c.cte.refs++
+		cteNotesOf(c.cte).Readers++
 		n = &CTEScan{CTE: c.cte, Alias: name, Columns: c.cte.Columns}
 	}
 	sc := tableScope(name, nil, c.cte.Columns)
-	if own := len(c.cte.Columns) - c.cte.internal; own < len(c.cte.Columns) {
+	if own := len(c.cte.Columns) - cteNotesOf(c.cte).Internal; own < len(c.cte.Columns) {
 		cols := sc.tables[0].cols
 		for i := range cols[own:] {
 			cols[own+i].internal = true
