@@ -15,7 +15,7 @@ const module = "github.com/heliosdb/helios/"
 // layer is one row of the import table in ARCHITECTURE.md: the floor a package
 // stands on and the only Helios packages it may import.
 type layer struct {
-	floor int
+	floor float64 // the planner's phases share floor 3, in tenths
 	may   []string
 }
 
@@ -95,9 +95,14 @@ var layers = map[string]layer{
 	"internal/changes/history": {3, []string{"hlc", "sql/catalog", "types"}},
 
 	"placement":            {3, []string{"centroids", "cluster", "hashring", "sql/catalog", "types", "vectorpart"}},
-	"sql/plan":             {3, []string{"internal/sql/collation", "internal/sql/inverted", "internal/sql/extension", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
+
+	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
+	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},
+	"internal/sql/optimizer": {3.2, []string{"internal/sql/binder", "internal/sql/inverted", "internal/sql/ir", "sql/builtin", "sql/catalog", "types"}},
+	"internal/sql/explain":   {3.3, []string{"internal/sql/ir", "internal/sql/optimizer", "sql", "sql/catalog", "types"}},
+	"sql/plan":               {3.4, []string{"internal/sql/binder", "internal/sql/collation", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "sql", "sql/builtin", "sql/catalog", "types"}},
 
 	"sql/exec":             {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
 	"sql/ddl":              {4, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
@@ -227,6 +232,7 @@ var layers = map[string]layer{
 	"internal/test/primary":   {10, []string{"internal/shard/commit", "hlc", "storage", "wal"}},
 	"internal/test/broken":    {10, nil},
 	"internal/test/nestedsql": {0, nil},
+	"internal/test/plantest":  {5, []string{"internal/sql/binder", "internal/sql/ir", "sql", "sql/catalog", "sql/ddl"}},
 	"internal/test/shop":      {0, nil},
 
 	"internal/cluster/pgenv":   {0, nil},
@@ -248,10 +254,10 @@ func TestLayers(t *testing.T) {
 				continue
 			}
 			if !slices.Contains(row.may, "*") && !slices.Contains(row.may, dep) {
-				t.Errorf("%s (floor %d) may not import %s", name, row.floor, dep)
+				t.Errorf("%s (floor %v) may not import %s", name, row.floor, dep)
 			}
 			if below := layers[dep].floor; below >= row.floor {
-				t.Errorf("%s (floor %d) imports %s (floor %d): the arrow does not point down", name, row.floor, dep, below)
+				t.Errorf("%s (floor %v) imports %s (floor %v): the arrow does not point down", name, row.floor, dep, below)
 			}
 		}
 		if pkg.Doc == "" {

@@ -1,18 +1,20 @@
 package plan
 
+import "github.com/heliosdb/helios/internal/sql/ir"
+
 // BelowCalls returns the part of a query's plan that has all its reads and none of its calls of routines
 // and volatile functions. It returns nil if the two are not separate. Such a part can be read ahead, while
 // the calls still run when their rows are fetched.
-func (q *Query) BelowCalls() Node {
+func (q *Query) BelowCalls() ir.Node {
 	n := q.Root
 	for calls(n) {
 		switch n.(type) {
-		case *Project, *ProjectSet, *Filter, *Limit:
+		case *ir.Project, *ir.ProjectSet, *ir.Filter, *ir.Limit:
 		default:
 			return nil
 		}
 		reads := false
-		eachSubPlan(n, func(*SubPlan) { reads = true })
+		ir.EachSubPlan(n, func(*ir.SubPlan) { reads = true })
 		if n = n.Inputs()[0]; reads {
 			return nil
 		}
@@ -21,12 +23,12 @@ func (q *Query) BelowCalls() Node {
 }
 
 // calls reports whether a plan calls a routine or a volatile function.
-func calls(n Node) (found bool) {
-	EachNode(n, func(n Node) bool {
-		eachExpr(n, func(e Expr) {
-			found = found || anyExpr(e, func(x Expr) bool {
-				call, ok := x.(*Call)
-				return ok && (call.Fn.Volatility == 'v' || RoutineOf(call.Fn) != nil)
+func calls(n ir.Node) (found bool) {
+	ir.EachNode(n, func(n ir.Node) bool {
+		ir.EachExpr(n, func(e ir.Expr) {
+			found = found || ir.AnyExpr(e, func(x ir.Expr) bool {
+				call, ok := x.(*ir.Call)
+				return ok && (call.Fn.Volatility == 'v' || ir.RoutineOf(call.Fn) != nil)
 			})
 		})
 		return !found

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -9,7 +11,7 @@ import (
 // CopyInto plans what COPY FROM does with a row of these columns (their numbers, in the
 // order in which values come): INSERT INTO rel (…) VALUES ($1, …), with defaults and
 // checks; where, if not nil, says which rows are inserted. WithRows puts rows into it.
-func CopyInto(rel *catalog.Relation, cols []int16, where sql.Expr, env Env) (*Query, error) {
+func CopyInto(rel *catalog.Relation, cols []int16, where sql.Expr, env binder.Env) (*Query, error) {
 	in := &sql.Insert{
 		Table: &sql.Table{Name: sql.Name{rel.Schema, rel.Name}, At: -1}, Overriding: "system",
 		Query: &sql.Select{Values: [][]sql.Expr{nil}},
@@ -32,15 +34,15 @@ func CopyInto(rel *catalog.Relation, cols []int16, where sql.Expr, env Env) (*Qu
 }
 
 // filterCopy puts the WHERE of COPY over the rows, defaults filled in.
-func filterCopy(q *Query, rel *catalog.Relation, where sql.Expr, env Env) (*Query, error) {
-	cond, err := bindCopyCondition(where, rel, env)
+func filterCopy(q *Query, rel *catalog.Relation, where sql.Expr, env binder.Env) (*Query, error) {
+	cond, err := binder.BindCopyCondition(where, rel, env)
 	if err != nil {
 		return nil, err
 	}
-	next, insert := *q, *q.Root.(*Insert)
-	insert.Source = &Filter{insert.Source, cond}
+	next, insert := *q, *q.Root.(*ir.Insert)
+	insert.Source = &ir.Filter{Input: insert.Source, Cond: cond}
 	next.Root = &insert
-	next.Nests = nests(next.Root)
+	next.Nests = ir.NestsStatements(next.Root)
 	return &next, nil
 }
 
@@ -48,7 +50,7 @@ func filterCopy(q *Query, rel *catalog.Relation, where sql.Expr, env Env) (*Quer
 // are of the columns' types, lengths and precisions applied.
 func WithRows(q *Query, rows []types.Row) *Query {
 	next := *q
-	insert := *q.Root.(*Insert)
+	insert := *q.Root.(*ir.Insert)
 	insert.Source = putRows(insert.Source, rows)
 	next.Root, next.ParamTypes, next.distributed = &insert, nil, nil
 	return &next
@@ -56,28 +58,28 @@ func WithRows(q *Query, rows []types.Row) *Query {
 
 // putRows replaces the one row of parameters at the bottom of a source. A projection that
 // would give the rows as they are falls away.
-func putRows(n Node, rows []types.Row) Node {
+func putRows(n ir.Node, rows []types.Row) ir.Node {
 	switch n := n.(type) {
-	case *Filter:
-		return &Filter{putRows(n.Input, rows), n.Cond}
-	case *Project:
+	case *ir.Filter:
+		return &ir.Filter{Input: putRows(n.Input, rows), Cond: n.Cond}
+	case *ir.Project:
 		c := *n
 		c.Input = putRows(n.Input, rows)
-		if _, bottom := c.Input.(*Values); bottom && isIdentity(&c) {
+		if _, bottom := c.Input.(*ir.Values); bottom && isIdentity(&c) {
 			return c.Input
 		}
 		return &c
 	}
-	return &Values{Columns: n.Cols(), Given: rows}
+	return &ir.Values{Columns: n.Cols(), Given: rows}
 }
 
 // isIdentity tells whether a projection gives each row of its input as it is.
-func isIdentity(p *Project) bool {
+func isIdentity(p *ir.Project) bool {
 	if len(p.Exprs) != len(p.Input.Cols()) {
 		return false
 	}
 	for i, e := range p.Exprs {
-		if c, ok := e.(*Column); !ok || c.Index != i {
+		if c, ok := e.(*ir.Column); !ok || c.Index != i {
 			return false
 		}
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -12,21 +13,21 @@ import (
 type Direct struct {
 	Rel *catalog.Relation
 	// Key are the values of the columns that Rel is placed by: constants and parameters.
-	Key    []Expr
-	Gather *Gather // the statement as the shard gets it, its arguments constants and parameters
+	Key    []ir.Expr
+	Gather *ir.Gather // the statement as the shard gets it, its arguments constants and parameters
 }
 
 // Direct tells how a router runs a distributed query, nil if it is not so simple.
 func (q *Query) Direct() *Direct { return q.direct }
 
 func findDirect(q *Query) *Direct {
-	g, ok := q.Root.(*Gather)
+	g, ok := q.Root.(*ir.Gather)
 	if !ok || g.KNN != nil || g.One || g.Everywhere || len(g.Rels) != 1 || !answersInAWord(q, g) {
 		return nil
 	}
 	route := g.Rels[0]
 	_, args := g.SQL()
-	if !hashPlaced(route.Rel) || !route.pinned() || slices.ContainsFunc(args, computed) {
+	if !ir.HashPlaced(route.Rel) || !ir.PinnedRoute(route) || slices.ContainsFunc(args, computed) {
 		return nil
 	}
 	d := &Direct{Rel: route.Rel, Gather: g}
@@ -39,23 +40,23 @@ func findDirect(q *Query) *Direct {
 	return d
 }
 
-func answersInAWord(q *Query, g *Gather) bool {
+func answersInAWord(q *Query, g *ir.Gather) bool {
 	if q.point != nil {
 		return true
 	}
 	switch n := g.Fragment.(type) {
-	case *Update:
+	case *ir.Update:
 		return len(n.Returning) == 0
-	case *Delete:
+	case *ir.Delete:
 		return len(n.Returning) == 0
 	}
 	return false
 }
 
 // computed tells whether an expression is more than a constant or a parameter.
-func computed(e Expr) bool {
+func computed(e ir.Expr) bool {
 	switch e.(type) {
-	case *Const, *Param:
+	case *ir.Const, *ir.Param:
 		return false
 	}
 	return true

@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -13,8 +14,8 @@ func Distribute(q *Query) (*Query, error) { return distribute(context.Background
 func distribute(ctx context.Context, q *Query, cat *catalog.Catalog) (_ *Query, err error) {
 	out := *q
 	out.distributed, out.normal = nil, nil
-	o := distributeOptions{Normalized: q.normal, Statistics: cat, TypeNames: q.catalog, Spread: q.spread}
-	if out.Root, out.Framed, err = distributePlan(ctx, q.Root, o); err != nil {
+	o := optimizer.DistributeOptions{Normalized: q.normal, Statistics: cat, TypeNames: q.catalog, Spread: q.spread}
+	if out.Root, out.Framed, err = optimizer.Distribute(ctx, q.Root, o); err != nil {
 		return nil, err
 	}
 	out.direct, out.write = findDirect(&out), findPointWrite(&out)

@@ -3,6 +3,7 @@ package plan
 import (
 	"slices"
 
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -28,19 +29,19 @@ func (q *Query) UserObjects() (userTypes, functions []types.OID) {
 			note(rel.Columns[i].Type)
 		}
 	}
-	visit := func(e Expr) bool {
+	visit := func(e ir.Expr) bool {
 		note(e.Type())
-		if call, ok := e.(*Call); ok && RoutineOf(call.Fn) != nil && !slices.Contains(functions, call.Fn.OID) {
+		if call, ok := e.(*ir.Call); ok && ir.RoutineOf(call.Fn) != nil && !slices.Contains(functions, call.Fn.OID) {
 			functions = append(functions, call.Fn.OID)
 		}
 		return true
 	}
-	EachNode(q.Root, func(n Node) bool {
-		eachExpr(n, func(e Expr) { Walk(e, visit) })
-		for _, a := range userAggregates(n) {
+	ir.EachNode(q.Root, func(n ir.Node) bool {
+		ir.EachExpr(n, func(e ir.Expr) { ir.Walk(e, visit) })
+		for _, a := range ir.UserAggregates(n) {
 			functions = append(functions, a.OID)
-			Walk(UserAggregateOf(a).Step, visit)
-			Walk(UserAggregateOf(a).Final, visit)
+			ir.Walk(ir.UserAggregateOf(a).Step, visit)
+			ir.Walk(ir.UserAggregateOf(a).Final, visit)
 		}
 		return true
 	})

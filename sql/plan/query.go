@@ -4,6 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -12,7 +15,7 @@ import (
 
 // Query is a statement ready to run.
 type Query struct {
-	Root    Node
+	Root    ir.Node
 	Columns []ResultColumn // nil when the statement gives no rows
 	// ParamTypes are the types of $1…, as given or inferred.
 	ParamTypes []types.OID
@@ -20,35 +23,35 @@ type Query struct {
 	Kind string
 	// Command is the word of the command tag, if a SELECT only sorts what that command returns.
 	Command  string
-	ReadOnly bool        // writes nothing and locks nothing
-	Volatile bool        // calls a volatile function
-	OfServer bool        // calls one about the server that the client is connected to
-	Watched  bool        // changes rows that foreign keys concern
-	Nests    bool        // functions or triggers may run other statements while it runs
-	RowByRow bool        // each row passes through all nodes before the next is computed
-	Triggers []*Triggers // those that the session fires before and after it
-	Framed   bool        // of a distributed query: shards are asked for what belongs to single rows
+	ReadOnly bool           // writes nothing and locks nothing
+	Volatile bool           // calls a volatile function
+	OfServer bool           // calls one about the server that the client is connected to
+	Watched  bool           // changes rows that foreign keys concern
+	Nests    bool           // functions or triggers may run other statements while it runs
+	RowByRow bool           // each row passes through all nodes before the next is computed
+	Triggers []*ir.Triggers // those that the session fires before and after it
+	Framed   bool           // of a distributed query: shards are asked for what belongs to single rows
 	// Target is the relation that the statement writes to, nil for none.
 	Target *catalog.Relation
 	// Relations are all relations read or written, views expanded.
 	Relations []*catalog.Relation
 	// Permissions are what the statement needs; Permitted checks them.
-	Permissions []*Permission
+	Permissions []*binder.Permission
 	// CatalogVersion is the version of the catalog it was bound to.
 	CatalogVersion uint64
 
 	catalog *catalog.Catalog // names the types in fragments
-	point   *Point
-	write   *PointWrite
+	point   *optimizer.Point
+	write   *optimizer.PointWrite
 	brief   bool
 	direct  *Direct                    // of a distributed query
 	spread  map[*catalog.Relation]bool // written relations whose writes need the router
 
 	// normal is set if Root was chosen for a shard. A router that is handed the query, as a standby's
 	// is, chooses again.
-	normal *normalized
+	normal *optimizer.Normalized
 
-	sizes       sizeClasses            // of a specialized query
+	sizes       optimizer.SizeClasses  // of a specialized query
 	variants    *variants              // see Pruned; nil if one plan serves all executions
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
 }
@@ -66,24 +69,24 @@ type ResultColumn struct {
 // Bind resolves a statement against a catalog and plans it for one place: names,
 // types and implicit casts, defaults, views, then the rewrites. Errors carry
 // PostgreSQL's SQLSTATE and, as Position, the byte offset in the statement plus one.
-func Bind(stmt sql.Statement, env Env) (*Query, error) {
+func Bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 	if env.KeyOrder {
 		return bindInKeyOrder(stmt, env)
 	}
 	return bind(stmt, env)
 }
 
-func bind(stmt sql.Statement, env Env) (*Query, error) {
-	w := sharedBudget(env.Builtin)
-	defer w.release()
-	s, err := bindStatement(stmt, env, w)
+func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
+	w := ir.SharedBudget(env.Builtin)
+	defer w.Release()
+	s, err := binder.Bind(stmt, env, w)
 	if err != nil {
 		return nil, err
 	}
 	q := &Query{
 		Root: s.Root, Kind: kindOf(stmt),
 		ParamTypes:     s.ParamTypes,
-		ReadOnly:       readOnly(s.Root),
+		ReadOnly:       ir.ReadOnly(s.Root),
 		Volatile:       s.Volatile,
 		OfServer:       s.OfServer,
 		Relations:      s.Relations,
@@ -94,10 +97,10 @@ func bind(stmt sql.Statement, env Env) (*Query, error) {
 		q.Columns = []ResultColumn{} // rows without columns are rows
 	}
 	for _, c := range s.Root.Cols() {
-		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num, collationName(c)})
+		q.Columns = append(q.Columns, ResultColumn{c.Name, c.Type, c.Table, c.Num, binder.CollationName(c)})
 	}
-	EachNode(s.Root, func(n Node) bool {
-		if rel, _ := relationOf(n); rel != nil && q.Target == nil {
+	ir.EachNode(s.Root, func(n ir.Node) bool {
+		if rel, _ := ir.WrittenRelation(n); rel != nil && q.Target == nil {
 			q.Target = rel
 		}
 		return q.Target == nil
@@ -125,29 +128,29 @@ func kindOf(stmt sql.Statement) string {
 
 // planner holds what the optimizer needs of a bound statement besides its plan.
 type planner struct {
-	env      Env
-	budget   *budget
+	env      binder.Env
+	budget   *ir.Budget
 	barriers bool // the plan has security barriers
 }
 
 // complete optimizes the plan of a bound query, and derives from it what the session needs to know.
 // partitions is nil unless the plan has partitioned tables to expand.
-func (p *planner) complete(q *Query, partitions *expansion) (err error) {
-	q.Root, q.normal, err = optimize(q.Root, &p.env, p.budget, optimizeOptions{Barriers: p.barriers, Partitions: partitions, Sizes: q.sizes})
+func (p *planner) complete(q *Query, partitions *optimizer.PartitionExpansion) (err error) {
+	q.Root, q.normal, err = optimizer.Optimize(q.Root, &p.env, p.budget, optimizer.Options{Barriers: p.barriers, Partitions: partitions, Sizes: q.sizes})
 	if err != nil {
 		return err
 	}
-	EachNode(q.Root, func(n Node) bool {
-		q.Watched = q.Watched || len(watchesOf(n)) > 0 || partitionsWritten(n) != nil
+	ir.EachNode(q.Root, func(n ir.Node) bool {
+		q.Watched = q.Watched || len(ir.WatchesOf(n)) > 0 || ir.PartitionsWritten(n) != nil
 		return true
 	})
 	if partitions != nil {
-		q.Relations = slices.Concat(q.Relations, partitions.leaves)
+		q.Relations = slices.Concat(q.Relations, partitions.Leaves)
 	}
-	q.Triggers, q.Nests = queuedTriggers(q.Root), nests(q.Root)
-	q.RowByRow = q.Volatile && readsOwnDraws(q.Root)
+	q.Triggers, q.Nests = ir.QueuedTriggers(q.Root), ir.NestsStatements(q.Root)
+	q.RowByRow = q.Volatile && ir.ReadsOwnDraws(q.Root)
 	q.Watched = q.Watched || len(q.Triggers) > 0
-	q.spread, q.catalog = spreadWrites(p.env, q.Root), namingCatalog(q, p.env.Catalog)
+	q.spread, q.catalog = optimizer.SpreadWrites(p.env, q.Root), namingCatalog(q, p.env.Catalog)
 	q.point, q.write = findPoint(q), findPointWrite(q)
 	q.brief = q.point != nil || q.write != nil
 	q.distributed = new(atomic.Pointer[Query])
@@ -160,14 +163,14 @@ func (q *Query) Spread() bool { return len(q.spread) > 0 }
 
 // Reads tells whether a query reads a column of a relation, through views too.
 func (q *Query) Reads(rel types.OID, column int16) bool {
-	return needsColumn(q.Permissions, rel, column)
+	return binder.NeedsColumn(q.Permissions, rel, column)
 }
 
 // Value returns the expression of a query that is one value without FROM and without subqueries,
 // else nil.
-func (q *Query) Value() Expr {
+func (q *Query) Value() ir.Expr {
 	steps := rowExprs(q.Root)
-	if len(steps) != 2 || len(steps[0]) > 0 || len(steps[1]) != 1 || hasSubPlan(steps[1][0]) {
+	if len(steps) != 2 || len(steps[0]) > 0 || len(steps[1]) != 1 || ir.HasSubPlan(steps[1][0]) {
 		return nil
 	}
 	return steps[1][0]
@@ -190,10 +193,10 @@ func (q *Query) Untyped(i int) bool {
 	if q.Columns[i].Type.OID != types.TextOID {
 		return false
 	}
-	p, ok := q.Root.(*Project)
+	p, ok := q.Root.(*ir.Project)
 	if !ok {
 		return q.Columns[i].Table == 0
 	}
-	_, literal := p.Exprs[i].(*Const)
-	return literal || readsColumn(p.Exprs[i]) && q.Columns[i].Table == 0
+	_, literal := p.Exprs[i].(*ir.Const)
+	return literal || ir.ReadsColumn(p.Exprs[i]) && q.Columns[i].Table == 0
 }

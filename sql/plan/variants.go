@@ -5,6 +5,9 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -17,9 +20,9 @@ type variants struct {
 	planner planner // without anything of a session
 	bound   Query   // before optimization
 
-	deciding []Expr  // switches and skewed parameters
-	sizes    []Expr  // arguments of LIMIT and OFFSET
-	scans    []*Scan // of partitioned tables, if values at execution prune them further
+	deciding []ir.Expr  // switches and skewed parameters
+	sizes    []ir.Expr  // arguments of LIMIT and OFFSET
+	scans    []*ir.Scan // of partitioned tables, if values at execution prune them further
 
 	mu struct {
 		sync.Mutex
@@ -46,10 +49,10 @@ const (
 // planGeneric completes a query as it was bound, with a plan that is correct for all executions. It adds
 // variants if other plans may serve some of them better.
 func (p *planner) planGeneric(q *Query) error {
-	if q.Volatile || !readsTable(q.Root) { // a volatile function may change a setting that a switch reads
+	if q.Volatile || !optimizer.ReadsTable(q.Root) { // a volatile function may change a setting that a switch reads
 		return p.planAllLeaves(q)
 	}
-	deciding, sizes := switchesOf(q.Root), pageArguments(q.Root)
+	deciding, sizes := optimizer.SwitchesOf(q.Root), optimizer.PageArguments(q.Root)
 	if len(deciding)+len(sizes) == 0 && len(q.ParamTypes) == 0 {
 		return p.planAllLeaves(q)
 	}
@@ -57,10 +60,10 @@ func (p *planner) planGeneric(q *Query) error {
 	if err := p.planAllLeaves(q); err != nil || q.brief {
 		return err
 	}
-	if len(sizes) > 0 && searchesNearest(q.Root) {
+	if len(sizes) > 0 && optimizer.SearchesNearest(q.Root) {
 		sizes = nil
 	}
-	if deciding = append(deciding, skewedParameters(p.env.Catalog, q.Root)...); len(deciding)+len(sizes) > 0 {
+	if deciding = append(deciding, optimizer.SkewedParameters(p.env.Catalog, q.Root)...); len(deciding)+len(sizes) > 0 {
 		if q.variants == nil {
 			q.variants = p.newVariants(bound)
 		}
@@ -75,11 +78,11 @@ func (p *planner) planAllLeaves(q *Query) error {
 	if p.env.Checked || !slices.ContainsFunc(q.Relations, (*catalog.Relation).Partitioned) { // routers name the leaves
 		return p.complete(q, nil)
 	}
-	bound, partitions := q.unshared(), &expansion{}
+	bound, partitions := q.unshared(), &optimizer.PartitionExpansion{}
 	err := p.complete(q, partitions)
-	if partitions.varies {
+	if partitions.Varies {
 		q.variants = p.newVariants(bound)
-		q.variants.scans = partitions.scans
+		q.variants.scans = partitions.Scans
 	}
 	return err
 }
@@ -87,7 +90,7 @@ func (p *planner) planAllLeaves(q *Query) error {
 // unshared returns a copy of a bound query that optimizing q does not change.
 func (q *Query) unshared() Query {
 	c := *q
-	c.Root = withOwnCTEs(q.Root)
+	c.Root = ir.WithOwnCTEs(q.Root)
 	return c
 }
 
@@ -104,7 +107,7 @@ func (q *Query) Prunes() bool { return q.variants != nil }
 // Pruned returns the plan for one execution, which has only the partitions and the branches of conditions
 // that parameters and stable functions select. eval computes those, and functions is the session's. The result may be q,
 // which is correct for all values.
-func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
+func (q *Query) Pruned(functions *builtin.Context, eval func(ir.Expr) (types.Value, error)) (*Query, error) {
 	if v := q.variants; v != nil && len(v.deciding)+len(v.sizes) > 0 {
 		if key, values, ok := v.outcomes(eval); ok {
 			var err error
@@ -122,7 +125,7 @@ func (q *Query) Pruned(functions *builtin.Context, eval func(Expr) (types.Value,
 // outcomes computes the deciding values of one execution, then its size classes, and the key of their
 // plan. ok is false if one is too long or fails: the statement reports that error if it comes to the
 // expression.
-func (v *variants) outcomes(eval func(Expr) (types.Value, error)) (key []byte, values []types.Value, ok bool) {
+func (v *variants) outcomes(eval func(ir.Expr) (types.Value, error)) (key []byte, values []types.Value, ok bool) {
 	key, values = append(make([]byte, 0, 16), outcomesKey), make([]types.Value, 0, len(v.deciding)+len(v.sizes))
 	for _, e := range v.deciding {
 		value, err := eval(e)
@@ -139,7 +142,7 @@ func (v *variants) outcomes(eval func(Expr) (types.Value, error)) (key []byte, v
 		if err != nil {
 			return nil, nil, false
 		}
-		values = append(values, sizeClass(value))
+		values = append(values, optimizer.SizeClass(value))
 		key = types.AppendRow(key, []types.Type{e.Type()}, values[len(values)-1:])
 	}
 	return key, values, true
@@ -148,40 +151,40 @@ func (v *variants) outcomes(eval func(Expr) (types.Value, error)) (key []byte, v
 // forOutcomes returns the plan for what outcomes has computed.
 func (v *variants) forOutcomes(key []byte, values []types.Value, functions *builtin.Context) (*Query, error) {
 	return v.plan(key, outcomesWeight, functions, func(p *planner, q *Query) error {
-		given := outcomes{}
+		given := optimizer.Outcomes{}
 		for i, e := range v.deciding { // the value may point into the client's message
 			kept, typ := make(types.Row, 1), []types.Type{e.Type()}
 			if _, err := types.DecodeRow(kept, types.AppendRow(nil, typ, values[i:i+1]), typ, nil); err != nil {
 				return err
 			}
-			given[Key(e)] = &Const{kept[0], e.Type()}
+			given[ir.Key(e)] = &ir.Const{Value: kept[0], Typ: e.Type()}
 		}
-		q.Root, q.sizes = given.node(q.Root), make(sizeClasses, len(v.sizes))
-		constants := folder{p.env.Builtin, p.budget}
+		q.Root, q.sizes = given.InPlan(q.Root), make(optimizer.SizeClasses, len(v.sizes))
+		constants := binder.Folder{Functions: p.env.Builtin, Budget: p.budget}
 		for i, e := range v.sizes {
-			q.sizes[Key(constants.Fold(given.expr(e)))] = &Const{values[len(v.deciding)+i], e.Type()}
+			q.sizes[ir.Key(constants.Fold(given.InExpr(e)))] = &ir.Const{Value: values[len(v.deciding)+i], Typ: e.Type()}
 		}
 		return p.planAllLeaves(q)
 	})
 }
 
 // forLeaves returns the plan that reads only the leaves that one execution selects.
-func (v *variants) forLeaves(functions *builtin.Context, eval func(Expr) (types.Value, error)) (*Query, error) {
-	late := func(e Expr) (types.Value, bool) {
+func (v *variants) forLeaves(functions *builtin.Context, eval func(ir.Expr) (types.Value, error)) (*Query, error) {
+	late := func(e ir.Expr) (types.Value, bool) {
 		value, err := eval(e) // the statement reports the error if it comes to the expression
 		return value, err == nil
 	}
 	key, weight := append(make([]byte, 0, 16), leavesKey), 0
 	given := make([][]*catalog.Relation, len(v.scans))
 	for i, s := range v.scans {
-		given[i] = prunedLeaves(v.planner.env.Catalog, s, late)
+		given[i] = optimizer.PrunedLeaves(v.planner.env.Catalog, s, late)
 		for _, leaf := range given[i] {
 			key = binary.BigEndian.AppendUint32(key, uint32(leaf.OID))
 		}
 		key, weight = append(key, 0, 0, 0, 0), weight+len(given[i])+1
 	}
 	return v.plan(key, weight, functions, func(p *planner, q *Query) error {
-		return p.complete(q, &expansion{given: given})
+		return p.complete(q, &optimizer.PartitionExpansion{Given: given})
 	})
 }
 
@@ -195,8 +198,8 @@ func (v *variants) plan(key []byte, weight int, functions *builtin.Context, comp
 		return known, nil
 	}
 	p, q := v.planner, v.bound.unshared()
-	p.env.Builtin, p.budget = functions.WithLabels(p.env.Catalog), sharedBudget(functions)
-	defer p.budget.release()
+	p.env.Builtin, p.budget = functions.WithLabels(p.env.Catalog), ir.SharedBudget(functions)
+	defer p.budget.Release()
 	if err := complete(&p, &q); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,202 @@
+package binder
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql/collation"
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// textUse is what a built-in function does with the text that it compares.
+type textUse byte
+
+const (
+	comparesNothing textUse = iota
+	findsElement
+	editsElements
+	findsBucket
+	comparesThreeWays
+	picksLarger
+	picksSmaller
+	findsSubstring
+	implementsOperator
+)
+
+// textUseOf classifies a function, and names the operator that it implements.
+func textUseOf(fn *builtin.Func) (_ textUse, operator string) {
+	if fn.Routine != nil || len(fn.Args) < 2 {
+		return comparesNothing, ""
+	}
+	switch fn.Name {
+	case "array_position", "array_positions":
+		return findsElement, ""
+	case "array_remove", "array_replace":
+		return editsElements, ""
+	case "width_bucket":
+		return findsBucket, ""
+	case "bttextcmp", "bpcharcmp", "btnamecmp", "btnametextcmp", "bttextnamecmp", "citext_cmp", "btarraycmp", "btrecordcmp":
+		return comparesThreeWays, "<"
+	case "text_larger", "bpchar_larger", "citext_larger", "array_larger":
+		return picksLarger, ""
+	case "text_smaller", "bpchar_smaller", "citext_smaller", "array_smaller":
+		return picksSmaller, ""
+	case "strpos", "position", "replace", "split_part", "string_to_array", "string_to_table", "like", "notlike",
+		"regexp_count", "regexp_instr", "regexp_like", "regexp_match", "regexp_matches", "regexp_replace",
+		"regexp_split_to_array", "regexp_split_to_table", "regexp_substr":
+		return findsSubstring, ""
+	}
+	if fn.Ret == types.BoolOID {
+		for _, op := range builtin.Operators() {
+			if op.Fn != nil && op.Fn.OID == fn.OID {
+				return implementsOperator, op.Name
+			}
+		}
+	}
+	return comparesNothing, ""
+}
+
+// heeds reports whether an order changes the function's result from that of comparing bytes.
+func (u textUse) heeds(order collation.Order) bool {
+	if u == findsElement || u == editsElements || u == findsSubstring {
+		return order.Nondeterministic
+	}
+	return u != comparesNothing && !order.Bytewise()
+}
+
+// call binds a built-in function that compares text by its arguments' collation; nil if bytes will do.
+func (c collator) call(resolved *builtin.Call, written []Expr) (Expr, error) {
+	if !c.b.collations.linguistic || resolved.CastTo != 0 {
+		return nil, nil
+	}
+	name := resolved.Func.Name
+	u, operator := textUseOf(resolved.Func)
+	if u == comparesNothing {
+		return nil, nil
+	}
+	args, err := c.callArgs(resolved, written)
+	if err != nil {
+		return nil, err
+	}
+	if operator != "" {
+		keys, err := c.operands(operator, args[0], args[1])
+		switch {
+		case keys == nil || err != nil:
+			return nil, err
+		case types.IsRow(args[0].Type().OID) || types.IsArray(args[0].Type().OID):
+			return c.callNamed(name, keys...)
+		case u == comparesThreeWays:
+			return c.callNamed("bttextcmp", keys...)
+		}
+		return c.operator(operator, "", keys[0], keys[1])
+	}
+	order, err := c.orderOf(args...)
+	if u == findsSubstring && types.CodeOf(err) == "42P22" {
+		return nil, nil
+	}
+	if err != nil || !u.heeds(order) {
+		return nil, err
+	}
+	switch u {
+	case findsSubstring:
+		return nil, errNondeterministic(name)
+	case editsElements:
+		return c.edited(name, args, order)
+	case picksLarger, picksSmaller:
+		return c.picked(u, args)
+	}
+	for i := range args[:2] {
+		if args[i], err = c.comparedKey(args[i], order); err != nil {
+			return nil, err
+		}
+	}
+	return c.callNamed(name, args...)
+}
+
+// edited binds array_remove or array_replace under a nondeterministic order.
+func (c collator) edited(name string, args []Expr, order collation.Order) (Expr, error) {
+	if elem := args[1].Type().OID; elem == types.BPCharOID || elem == types.CITextOID {
+		return nil, errNondeterministic(name + " of type " + elem.Name())
+	}
+	x, err := c.callNamed("helios_"+name, append(args, &Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})...)
+	if err == nil {
+		x, err = c.explicit(x, types.T(args[0].Type().OID))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c.inherit(x, args...), nil
+}
+
+// picked binds text_larger and its like.
+func (c collator) picked(u textUse, args []Expr) (Expr, error) {
+	typ, kind, which := args[0].Type(), "text", "_larger"
+	if types.IsArray(typ.OID) {
+		kind = "array"
+	}
+	if u == picksSmaller {
+		which = "_smaller"
+	}
+	restore, err := c.extreme(args)
+	if err != nil {
+		return nil, err
+	}
+	key, err := c.callNamed(kind+which, args...)
+	if err != nil {
+		return nil, err
+	}
+	return restore(key, typ)
+}
+
+// standIn returns min or max for a user's aggregate that is one of them under a linguistic collation.
+// It refuses other aggregates whose built-in transition function would need the collation.
+func (c collator) standIn(a AggCall) (*builtin.Aggregate, error) {
+	user := UserAggregateOf(a.Agg)
+	if user == nil {
+		return a.Agg, nil
+	}
+	step, ok := user.Step.(*Call)
+	if !ok {
+		return a.Agg, nil
+	}
+	u, _ := textUseOf(step.Fn)
+	if u == comparesNothing {
+		return a.Agg, nil
+	}
+	if order, err := c.orderOf(a.Args...); err != nil || !u.heeds(order) {
+		return a.Agg, err
+	}
+	if u != picksLarger && u != picksSmaller || user.Final != nil || !user.Initial.IsNull() {
+		return nil, types.Errorf("0A000", "aggregate %s cannot pass a collation to function %s", a.Agg.Name, step.Fn.Name).
+			WithHint("Add COLLATE \"C\" to the argument, or write the transition function in SQL.")
+	}
+	name := "max"
+	if u == picksSmaller {
+		name = "min"
+	}
+	call, err := builtin.Resolve(name, TypeOIDs(a.Args))
+	if err != nil {
+		return nil, err
+	}
+	return builtin.AggregateOf(call.Func.OID), nil
+}
+
+// distinctOrder returns the keys of an aggregate with DISTINCT, which reads its arguments in their order.
+func (c collator) distinctOrder(a AggCall) ([]SortKey, error) {
+	keys, collated := slices.Clone(a.OrderBy), false
+	for _, x := range a.Args {
+		if _, constant := x.(*Const); constant {
+			continue
+		}
+		key, err := c.own(x, ordering)
+		if err != nil {
+			return nil, err
+		}
+		keys, collated = append(keys, SortKey{Expr: key}), collated || key != x
+	}
+	if !collated {
+		return a.OrderBy, nil
+	}
+	return keys, nil
+}

@@ -1,0 +1,151 @@
+package binder
+
+import (
+	"slices"
+
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// The type of a row does not tell the collations of its fields. The binder finds them where the row
+// comes from: a relation, a function's result, a column or a constructor.
+
+func holdsRows(t types.Type) bool {
+	return types.IsRow(t.OID) || types.IsRow(types.ElemOf(t.OID))
+}
+
+// declared returns the columns of a row type with their collations.
+func (c collator) declared(columns []catalog.Column) (cols []Col) {
+	for _, column := range columns {
+		col := Col{Name: column.Name, Type: column.Type, Collation: column.Collation}
+		if column.Domain != 0 && col.Collation == "" {
+			if d, ok := c.b.env.Catalog.DomainByOID(column.Domain); ok {
+				col.Collation = d.Collation
+			}
+		}
+		cols = append(cols, col)
+	}
+	return cols
+}
+
+func (c collator) ofRelation(rel *catalog.Relation) []Col {
+	return c.declared(c.b.env.Catalog.RowColumns(catalog.TypeRef{Type: types.T(types.RecordOID), Row: rel.OID}))
+}
+
+// origin returns the fields of a row, or of the rows in an array, with their collations; nil if unknown.
+func (c collator) origin(x Expr) []Col {
+	if x == nil || c.b.env.Catalog == nil || !holdsRows(x.Type()) {
+		return nil
+	}
+	if rel, ok := c.composite(x.Type()); ok {
+		return c.ofRelation(rel)
+	}
+	if cols, ok := c.b.collations.rows[x]; ok {
+		return cols
+	}
+	var sources []Expr
+	switch x := x.(type) {
+	case *Row:
+		cols := rowFields(x)
+		for i := range cols {
+			cols[i].Collation = c.of(x.Fields[i]).column()
+		}
+		return cols
+	case *Call:
+		if r := RoutineOf(x.Fn); r != nil {
+			if rel, ok := r.Catalog.ByOID(r.Returns.Row); ok {
+				return c.ofRelation(rel)
+			}
+			return c.declared(r.Columns)
+		}
+		sources = x.Args
+	case *SetRef:
+		if x.Index < len(c.sets) {
+			return c.origin(c.sets[x.Index])
+		}
+	case *Subscript:
+		sources = []Expr{x.Arg}
+	case *ArrayExpr:
+		sources = x.Elems
+	case *Coalesce:
+		sources = x.Args
+	case *Case:
+		for _, w := range x.Whens {
+			sources = append(sources, w.Result)
+		}
+		sources = append(sources, x.Else)
+	}
+	for _, source := range sources {
+		if cols := c.origin(source); cols != nil {
+			return cols
+		}
+	}
+	return nil
+}
+
+// collated returns the fields of a row with the collations of its origin.
+func (c collator) collated(fields []Col, row Expr) []Col {
+	origin := c.origin(row)
+	if len(origin) != len(fields) {
+		return fields
+	}
+	fields = slices.Clone(fields)
+	for i := range fields {
+		if fields[i].Collation == "" && isCollatable(fields[i].Type) {
+			fields[i].Collation = origin[i].Collation
+		}
+	}
+	return fields
+}
+
+// selectField is fieldOf for a field that has the collation of col.
+func (c collator) selectField(row Expr, i int, col Col) Expr {
+	x := fieldOf(row, i, col)
+	if !isCollatable(col.Type) {
+		c.noteFields(x, col.Fields)
+		return x
+	}
+	_, declared := c.b.collations.rows[row]
+	if _, built := row.(*Row); built && !declared && !types.IsComposite(row.Type().OID) {
+		return x
+	}
+	if d := c.named(collationOf(col)); col.Collation != "" || c.b.collations.linguistic {
+		return c.noteCopy(x, d)
+	}
+	return x
+}
+
+// noteFields records the fields of a row that the expression does not tell.
+func (c collator) noteFields(row Expr, fields []Col) {
+	if len(fields) == 0 {
+		return
+	}
+	for _, f := range fields {
+		if f.Collation != "" {
+			c.named(f.Collation) // it may be the statement's first linguistic one
+		}
+	}
+	if c.b.collations.rows == nil {
+		c.b.collations.rows = map[Expr][]Col{}
+	}
+	c.b.collations.rows[row] = fields
+}
+
+// noteRow records the collations of the rows that a cast or a call yields.
+func (c collator) noteRow(e sql.Expr, x Expr) {
+	if c.b.env.Catalog == nil || !holdsRows(x.Type()) {
+		return
+	}
+	switch e := e.(type) {
+	case *sql.Cast:
+		if rel, ok := c.composite(x.Type()); ok {
+			c.noteFields(x, c.ofRelation(rel))
+		} else if rel, err := c.b.env.Catalog.Resolve(c.b.env.SearchPath, e.Type.Name); err == nil {
+			c.noteFields(x, c.ofRelation(rel))
+		}
+	case *sql.FuncCall:
+		c.noteFields(x, c.origin(x))
+	}
+}

@@ -1,0 +1,196 @@
+package binder
+
+import (
+	"slices"
+
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/types"
+)
+
+// unified binds expressions and brings them to one type.
+func (k *block) unified(list []sql.Expr, context string) ([]Expr, types.Type, error) {
+	args, err := k.exprs(list)
+	if err != nil {
+		return nil, types.Type{}, err
+	}
+	return k.unify(args, context)
+}
+
+// unify brings expressions to their common type (PostgreSQL: UNION, CASE and related
+// constructs); unknown literals alone become text.
+func (k *block) unify(list []Expr, context string) ([]Expr, types.Type, error) {
+	typs := make([]types.Type, len(list))
+	for i, x := range list {
+		typs[i] = x.Type()
+	}
+	typ, err := commonType(typs, context)
+	if err != nil {
+		return nil, typ, err
+	}
+	typ = roomFor(typ, list)
+	out := make([]Expr, len(list))
+	for i, x := range list {
+		if out[i], err = k.implicit(x, typ); err != nil {
+			if x.Type().OID != types.UnknownOID {
+				err = noConversion(context, x.Type(), typ)
+			}
+			return nil, typ, err
+		}
+	}
+	return out, typ, nil
+}
+
+func (k *block) caseExpr(e *sql.Case) (Expr, error) {
+	sets := len(k.sets)
+	x, err := k.bindCase(e)
+	if err == nil {
+		err = k.noSets(sets, "CASE")
+	}
+	return x, err
+}
+
+// noSets refuses set-returning functions where not every row would reach them: the block had
+// so many before.
+func (k *block) noSets(before int, context string) error {
+	if len(k.sets) == before {
+		return nil
+	}
+	return types.Errorf("0A000", "set-returning functions are not allowed in %s", context).
+		WithHint("You might be able to move the set-returning function into a LATERAL FROM item.")
+}
+
+func (k *block) bindCase(e *sql.Case) (Expr, error) {
+	c := &Case{}
+	var arg Expr
+	var err error
+	if e.Arg != nil {
+		if arg, err = k.exprAllowingSet(e.Arg); err != nil {
+			return nil, err
+		}
+		arg = once(k.settle(arg))
+	}
+	// As in PostgreSQL, ELSE is bound last but counts first when the result type is chosen.
+	results := make([]Expr, 1, len(e.Whens)+1)
+	for _, w := range e.Whens {
+		cond, err := k.whenCond(arg, w.Cond)
+		if err != nil {
+			return nil, err
+		}
+		result, err := k.exprAllowingSet(w.Result)
+		if err != nil {
+			return nil, err
+		}
+		c.Whens = append(c.Whens, When{Cond: cond})
+		results = append(results, result)
+	}
+	results[0] = NullOf(types.T(types.UnknownOID))
+	if e.Else != nil {
+		if results[0], err = k.exprAllowingSet(e.Else); err != nil {
+			return nil, err
+		}
+	}
+	results, c.Typ, err = k.unify(results, "CASE")
+	if err != nil {
+		return nil, err
+	}
+	for i := range c.Whens {
+		c.Whens[i].Result = results[i+1]
+	}
+	if e.Else != nil {
+		c.Else = results[0]
+	}
+	return c, nil
+}
+
+// once makes what a CASE compares one value for all its branches: computed again it may be another
+// one, or take long.
+func once(arg Expr) Expr {
+	if row, ok := arg.(*Row); ok {
+		c := *row
+		c.Fields = slices.Clone(row.Fields)
+		for i, f := range c.Fields {
+			if Immovable(f) {
+				c.Fields[i] = &Once{Index: i, Arg: f}
+			}
+		}
+		return &c
+	}
+	if Immovable(arg) {
+		return &Once{Index: 0, Arg: arg}
+	}
+	return arg
+}
+
+func (k *block) whenCond(arg Expr, e sql.Expr) (Expr, error) {
+	if arg == nil {
+		return k.conditionArg(e, "CASE/WHEN")
+	}
+	x, err := k.exprAllowingSet(e)
+	if err != nil {
+		return nil, err
+	}
+	return k.compare("=", arg, x)
+}
+
+func (k *block) isDistinct(e *sql.IsDistinct) (Expr, error) {
+	list, err := k.exprs([]sql.Expr{e.Left, e.Right})
+	if err != nil {
+		return nil, err
+	}
+	lrow, lok := list[0].(*Row)
+	rrow, rok := list[1].(*Row)
+	if !lok || !rok {
+		return k.distinctPair(list[0], list[1], e.Not)
+	}
+	if len(lrow.Fields) != len(rrow.Fields) {
+		return nil, types.Errorf("42601", "unequal number of entries in row expressions")
+	}
+	var args []Expr
+	for i := range lrow.Fields {
+		x, err := k.distinctPair(lrow.Fields[i], rrow.Fields[i], e.Not)
+		if err != nil {
+			return nil, err
+		}
+		args = append(args, x)
+	}
+	if e.Not {
+		return Conjoin(args), nil
+	}
+	if len(args) == 1 {
+		return args[0], nil
+	}
+	return &Or{Args: args}, nil
+}
+
+func (k *block) distinctPair(l, r Expr, not bool) (Expr, error) {
+	eq, err := k.operator("=", "", l, r)
+	if err != nil {
+		return nil, err
+	}
+	c := eq.(*Call)
+	return &IsDistinct{Left: c.Args[0], Right: c.Args[1], Eq: c.Fn, Not: not}, nil
+}
+
+func (k *block) nullIf(e *sql.NullIf) (Expr, error) {
+	list, err := k.exprs([]sql.Expr{e.Left, e.Right})
+	if err != nil {
+		return nil, err
+	}
+	eq, err := k.operator("=", "", list[0], list[1])
+	if err != nil {
+		return nil, err
+	}
+	c := eq.(*Call)
+	if isSortKey(c.Args[0]) && !isSortKey(list[0]) { // a key cannot be the result
+		value := k.settle(list[0])
+		if value.Type().OID == types.VarcharOID {
+			value = c.Args[0].(*Call).Args[0]
+		}
+		if IsVolatile(value) {
+			return nil, errNondeterministic("NULLIF of a volatile value")
+		}
+		return &Case{Whens: []When{{Cond: eq, Result: &Const{Value: types.Null, Typ: value.Type()}}}, Else: value, Typ: value.Type()}, nil
+	}
+	return &NullIf{Left: c.Args[0], Right: c.Args[1], Eq: c.Fn}, nil
+}

@@ -1,0 +1,81 @@
+package binder
+
+import (
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Env is what a statement is bound in.
+type Env struct {
+	Catalog    *catalog.Catalog
+	SearchPath []string
+	// Role is who runs the statement: a schema that it may not use is refused; 0 may use all.
+	Role types.OID
+	// Fills tells that the statement may fill a materialized view and set an identity column that
+	// is GENERATED ALWAYS, as no user's may: a router sends the values that it has drawn.
+	Fills bool
+	// Defines tells that the statement is kept, not run: a materialized view in it need have no
+	// rows yet, and what it says must not be read otherwise later.
+	Defines bool
+	// Checked tells that a router has checked the rows of an INSERT or UPDATE: what their checks ask
+	// of the session and the moment is not asked again, where both are others.
+	Checked bool
+	// Moved tells that the rows of an INSERT come from another shard: their domains are not asked
+	// again, because a domain may have got a constraint since that is NOT VALID for them. Nor
+	// are such checks of the table.
+	Moved bool
+	// Backfill reports that an UPDATE gives existing rows the values of new columns. It evaluates
+	// only the checks and generation expressions of the columns that it assigns.
+	Backfill bool
+	// Policies applies the row-level security policies of Role. Without it, Permitted refuses a
+	// statement that they would affect.
+	Policies bool
+	// AnySchema lets Role name objects in schemas on which it lacks USAGE.
+	AnySchema bool
+	// Meanings takes what names mean; nil when nobody asks.
+	Meanings *Meanings
+	// RowIDs gives simple views and subqueries that are locked the ctid of the table behind them.
+	RowIDs bool
+	// ParamTypes are the types of parameters that the client declared; 0 (or a parameter
+	// beyond the end) is inferred.
+	ParamTypes []types.OID
+	// Spread says that a router asks: rows of several shards have to travel to be joined.
+	Spread bool
+	// Fires reports that the statement fires triggers, as only those of a client's session do.
+	Fires bool
+	// Variables are those of the routine that the statement belongs to; nil for none.
+	Variables Variables
+	// Replica reports that session_replication_role is replica: foreign keys are neither checked
+	// nor acted on.
+	Replica bool
+	// Changing are the tables that enclosing statements are updating or deleting from. Writes to
+	// them are not left to the shards, because exec.Writers must see their rows.
+	Changing []types.OID
+	// Cursor reports that the client fetches the rows a few at a time, and may stop at any point.
+	Cursor bool
+	// KeyOrder returns the rows of tables in the order of their primary keys, where the statement
+	// asks for no other.
+	KeyOrder bool
+	// Avoid says what plans shall not do where there is another way.
+	Avoid Avoid
+	// InOrder says which indexes give rows in their order, nil for none: sorts by them are left
+	// out.
+	InOrder InOrderer
+	// Functions are further functions given by the engine, such as those of schema helios.
+	Functions []*builtin.Func
+	// Builtin serves the folding of constants and input of literals (time zone and the
+	// like), and its Ctx cancels planning; nil means defaults.
+	Builtin *builtin.Context
+	// Kept tells that the statement, or the expression, is a text of the catalog, which sessions of
+	// every DateStyle read: '01/02/2024' is the second of January.
+	Kept bool
+}
+
+// Avoid is what the enable_… settings switch off: to read whole tables, to use an index or
+// several of them, to look up the partners of a join by an index, or not to.
+type Avoid struct{ SeqScan, IndexScan, BitmapScan, NestLoop, HashJoin, MergeJoin bool }
+
+// InOrderer tells in how many parts reading a table by an index gives its rows, each in the
+// order of the index's keys: 1 is in their order as a whole.
+type InOrderer func(rel *catalog.Relation, x *catalog.Index) (parts int)

@@ -1,0 +1,97 @@
+package binder
+
+import (
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+var (
+	frameModes  = map[string]FrameMode{"range": FrameRange, "rows": FrameRows, "groups": FrameGroups}
+	frameBounds = map[string]BoundKind{
+		"unbounded preceding": UnboundedPreceding, "offset preceding": OffsetPreceding, "current row": CurrentRow,
+		"offset following": OffsetFollowing, "unbounded following": UnboundedFollowing,
+	}
+)
+
+// windowFrame binds a frame clause over a window with these sort keys.
+func (k *block) windowFrame(f *sql.Frame, order []SortKey) (Frame, error) {
+	if f == nil {
+		return DefaultFrame, nil
+	}
+	out := Frame{
+		Mode:  frameModes[f.Mode],
+		Start: FrameBound{Kind: frameBounds[f.Start]}, End: FrameBound{Kind: frameBounds[f.End]},
+		Exclude: f.Exclude,
+	}
+	if out.Mode == FrameGroups && len(order) == 0 {
+		return out, types.Errorf("42P20", "GROUPS mode requires an ORDER BY clause")
+	}
+	var err error
+	if out.Start.Offset, err = k.frameOffset(f.StartExpr, out.Mode, order); err != nil {
+		return out, err
+	}
+	out.End.Offset, err = k.frameOffset(f.EndExpr, out.Mode, order)
+	return out, err
+}
+
+// frameOffset binds an offset: a bigint that counts rows or groups, or a distance that
+// can be added to the values of the sort key.
+func (k *block) frameOffset(e sql.Expr, mode FrameMode, order []SortKey) (Expr, error) {
+	switch {
+	case e == nil:
+		return nil, nil
+	case mode == FrameRows:
+		return k.rowless(e, clauseRows)
+	case mode == FrameGroups:
+		return k.rowless(e, clauseGroups)
+	case len(order) != 1:
+		return nil, types.Errorf("42P20", "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column")
+	}
+	var out Expr
+	err := k.withoutRow(clauseRange, e, func() error {
+		x, err := k.expr(e)
+		if err != nil {
+			return err
+		}
+		want, err := offsetType(order[0].Expr.Type(), x.Type())
+		if err == nil {
+			out, err = k.implicit(x, want)
+		}
+		return errorAt(err, sql.At(e.Pos()))
+	})
+	return out, err
+}
+
+// offsetType chooses the type of a RANGE offset, as PostgreSQL does among the in_range
+// functions of the sort key's type.
+func offsetType(key, offset types.Type) (types.Type, error) {
+	all := builtin.OffsetTypes(key.OID)
+	if len(all) == 0 {
+		return offset, types.Errorf("0A000", "RANGE with offset PRECEDING/FOLLOWING is not supported for column type %s", key.OID.Name())
+	}
+	prefer := offset.OID
+	if prefer == types.UnknownOID {
+		prefer = key.OID
+	}
+	var chosen types.OID
+	matches := 0
+	for _, t := range all {
+		if canImplicit(offset.OID, t) {
+			if matches++; chosen != prefer {
+				chosen = t
+			}
+		}
+	}
+	what := "RANGE with offset PRECEDING/FOLLOWING %s for column type " + key.OID.Name() + " and offset type " + offset.OID.Name()
+	switch {
+	case matches == 0:
+		return offset, types.Errorf("0A000", what, "is not supported").
+			WithHint("Cast the offset value to an appropriate type.")
+	case matches > 1 && chosen != prefer:
+		return offset, types.Errorf("0A000", what, "has multiple interpretations").
+			WithHint("Cast the offset value to the exact intended type.")
+	}
+	return types.T(chosen), nil
+}

@@ -1,0 +1,50 @@
+package ir
+
+import (
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// Searches returns the approximate searches that are all of the fragment's reading: one, or one for each
+// branch of a union that has one.
+func (g *Gather) Searches() []*Scan { return g.searches }
+
+func onlySearches(n Node, found []*Scan) []*Scan {
+	if s, ok := n.(*Scan); ok && s.Approximate() {
+		return append(found, s)
+	}
+	if _, union := n.(*SetOp); union || len(n.Inputs()) == 1 {
+		for _, in := range n.Inputs() {
+			found = onlySearches(in, found)
+		}
+	}
+	return found
+}
+
+// SearchSQL returns a query for the distances of the rows that an approximate search finds, with the
+// scan's filter and limit. $1… are the values of args, as for Gather.SQL. ok is false if the search
+// calls a user's function or something volatile, which must not run again.
+func (s *Scan) SearchSQL() (text string, args []Expr, ok bool) {
+	k := s.Nearest
+	op, _, err := builtin.ResolveOperator(k.Op, k.Key.Type().OID, k.Query.Type().OID)
+	if err != nil {
+		return "", nil, false
+	}
+	float := types.T(types.Float8OID)
+	by := &Call{Fn: op.Fn, Op: k.Op, Args: []Expr{k.Key, k.Query}, Typ: float}
+	for _, e := range []Expr{by, k.K, s.Filter} {
+		if e != nil && (NeedsRouter(e) || AnyExpr(e, CallsRoutine)) {
+			return "", nil, false
+		}
+	}
+	rows := &Project{s, []Expr{by}, []Col{{Name: "distance", Type: float}}}
+	sorted := &Sort{Input: rows, Keys: []SortKey{{Expr: &Column{0, float, "distance"}}}}
+	text, args, err = printFragment(&Limit{Input: sorted, Count: k.K}, nil)
+	return text, args, err == nil
+}
+
+// CallsRoutine reports whether e itself, without regard to its arguments, is a call of a user's routine.
+func CallsRoutine(e Expr) bool {
+	c, ok := e.(*Call)
+	return ok && c.Fn != nil && c.Fn.Routine != nil
+}

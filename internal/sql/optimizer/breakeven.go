@@ -1,0 +1,51 @@
+package optimizer
+
+import (
+	"math"
+	"slices"
+
+	. "github.com/heliosdb/helios/internal/sql/ir"
+)
+
+// undecidedAccess reports whether the cost of an access path depends on values that are known only at run time.
+// Bounds from the frame do not count: they change with each row.
+func undecidedAccess(a *Access) bool {
+	unknown := func(b *Bound) bool {
+		if b == nil {
+			return false
+		}
+		_, constant := b.Value.(*Const)
+		return !constant && !HasOuter(b.Value)
+	}
+	return !a.Inverted() && (unknown(a.Low) || unknown(a.High) || slices.ContainsFunc(a.Prefix, func(k KeyCond) bool { return k.Array != nil }))
+}
+
+// withBreakeven returns a scan whose access path is given up if it turns out to cost more than whole.
+func (e *estimator) withBreakeven(s *Scan, whole float64) *Scan {
+	a, out := *s.Access, *s
+	b := BreakevenCosts{Whole: whole, Rows: e.rowsPerPrefix(s, &a), Seek: costSeek, Each: costRow}
+	if e.bulky(s) {
+		b.Whole *= bulkShare
+	}
+	var otherwise *Access
+	bare := *s
+	bare.Access = nil
+	if other := e.byIndexAmong(&bare, func(a *Access) bool { return !undecidedAccess(a) }).(*Scan).Access; other != nil {
+		if _, cost := e.scanCost(s, other); cost < b.Whole {
+			otherwise, b.Whole = other, cost
+		}
+	}
+	if e.parts != nil && e.parts(s.Rel, s.Rel.PrimaryKey) > 1 && !hasShardKey(&a, s.Rel, math.MaxInt) {
+		b.Seek *= typicalShards // the statistics are of the whole table, and each shard seeks all values
+	}
+	if !CoveredBy(s, &a) && (a.Index != s.Rel.PrimaryKey || s.Rel.Placement.Ordered && len(a.Prefix) > 0 && !UniqueAccess(&a)) {
+		b.Each += costFetch
+	}
+	if at := len(a.Prefix); at < len(a.Index.Keys) && a.Index.Keys[at].Column > 0 {
+		if i := slices.Index(s.Attrs, int(a.Index.Keys[at].Column)-1); i >= 0 {
+			b.Ranged = e.column(s, i)
+		}
+	}
+	a.Breakeven, out.Access = NewBreakeven(otherwise, b), &a
+	return &out
+}

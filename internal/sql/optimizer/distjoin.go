@@ -1,0 +1,321 @@
+package optimizer
+
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql/binder"
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// join goes down whole where the partners of a row are on its shard: tables colocated
+// and joined on their keys, or reference tables beside a sharded one.
+func (d *distributor) join(n *Join) part {
+	if n.Lateral {
+		c := *n
+		c.Left, c.Right = d.whole(n.Left), d.inFrames(n.Right, true)
+		return part{node: d.subPlans(&c), site: router}
+	}
+	l, r := d.part(n.Left), d.part(n.Right)
+	exprs := []Expr{n.Cond}
+	for _, k := range n.Keys {
+		exprs = append(exprs, k.Left, k.Right)
+	}
+	c := *n
+	c.Probe, c.Batched = nil, false
+	if l.takes(exprs...) && r.takes(exprs...) {
+		c.Left, c.Right = l.node, r.node
+		if p, ok := joinedOn(n, l, r); ok {
+			return p.with(&c)
+		}
+	}
+	if n.Probe != nil && !n.Batched && r.remote() && (JoinNotesOf(n).EachRow || n.Probes == allProbes && len(n.Keys) > 1) {
+		return d.probeEach(n, l)
+	}
+	c.Left, c.Right = d.pull(l), d.pull(r)
+	if g := d.partners(n, r); g != nil {
+		c.Probe, c.Probes = g, max(partnersMost, n.Probes)
+	} else if n.Batched && !r.remote() {
+		c.Probe, c.Probes = d.inBatch(n.Probe), max(partnersMost, n.Probes)
+		if n.First > 0 && n.Probes > fewProbes { // each of several large batches could read the whole table
+			c.Probes = n.Probes
+		}
+	}
+	c.Batched = c.Probe != nil
+	return part{node: d.subPlans(&c), site: router}
+}
+
+// joinedOn is joinable for the inputs of a join.
+func joinedOn(n *Join, l, r part) (part, bool) {
+	width := len(n.Left.Cols())
+	return joinable(n.Kind, l, r.mapped(nil, func(i int) int { return i + width }), func(x, y int) bool {
+		return slices.ContainsFunc(n.Keys, func(k JoinKey) bool {
+			return isColumn(x)(Unrelabel(k.Left)) && isColumn(y-width)(Unrelabel(k.Right))
+		})
+	})
+}
+
+// joinable reports whether two parts can be joined where they are, and where the result is. Their keys
+// are positions in the joined row; equal reports whether the join equates a left and a right column.
+func joinable(kind JoinKind, l, r part, equal func(left, right int) bool) (part, bool) {
+	keepsRight := kind == RightJoin || kind == FullJoin
+	switch {
+	case l.site == anyShard && r.site == anyShard:
+		return l, true
+	case l.site == oneShard && (r.site == anyShard || r.site == oneShard && l.pinned == r.pinned):
+		if keepsRight {
+			l.keys = nil
+		}
+		return l, true
+	case l.site == anyShard && r.site == oneShard:
+		r.keys = nil
+		return r, true
+	case l.site == allShards && r.site == anyShard:
+		return l, !keepsRight
+	case l.site == anyShard && r.site == allShards:
+		return r, kind == InnerJoin || kind == RightJoin
+	}
+	if !onKeys(l, r, equal) {
+		return part{}, false
+	}
+	// One side may be fixed to one shard: an inner join then is as well.
+	out := part{site: allShards, group: l.group, keys: l.keys}
+	switch {
+	case l.site == oneShard && !keepsRight:
+		out.site, out.pinned = oneShard, l.pinned
+	case (kind == InnerJoin || kind == RightJoin) && r.site == oneShard:
+		out.site, out.pinned = oneShard, r.pinned
+	}
+	switch kind {
+	case InnerJoin:
+		out.keys = nil
+		for i := range l.keys {
+			out.keys = append(out.keys, slices.Concat(l.keys[i], r.keys[i]))
+		}
+	case RightJoin:
+		out.keys = r.keys
+	case FullJoin:
+		out.keys = nil
+	}
+	return out, true
+}
+
+// onKeys tells whether a join compares the shard keys of two colocated parts.
+func onKeys(l, r part, equal func(left, right int) bool) bool {
+	if len(l.keys) == 0 || len(l.keys) != len(r.keys) || l.group != r.group {
+		return false
+	}
+	for i := range l.keys {
+		if !slices.ContainsFunc(l.keys[i], func(x int) bool {
+			return slices.ContainsFunc(r.keys[i], func(y int) bool { return equal(x, y) })
+		}) {
+			return false
+		}
+	}
+	return true
+}
+
+// aggregate goes down whole where no group spans shards, else in two steps: partial
+// aggregates on the shards, merged in the router.
+func (d *distributor) aggregate(n *Aggregate) part {
+	p := d.part(n.Input)
+	if partial, final := splitGroupingSets(n, p); partial != nil {
+		final.Input = d.pull(p.with(partial))
+		return part{node: final, site: router}
+	}
+	if !p.groups(n) {
+		return d.over(p, n, false)
+	}
+	whole := p.mapped(AggregateOver(n, p.node), groupedBy{keys: n.Group}.position)
+	if p.single() || len(whole.keys) > 0 {
+		return whole
+	}
+	partial, final := splitAggregate(n, p.node)
+	if partial == nil {
+		return d.over(p, n, false)
+	}
+	final.Input = d.gather(&Gather{Fragment: partial})
+	return part{node: final, site: router}
+}
+
+func isColumn(index int) func(Expr) bool {
+	return func(e Expr) bool {
+		c, ok := e.(*Column)
+		return ok && c.Index == index
+	}
+}
+
+func pushableAggregate(n *Aggregate) bool {
+	ok := n.Sets == nil && Pushable(n.Group...)
+	for _, a := range n.Aggs {
+		if a.Agg != nil && a.Agg.Name == "bm25_statistics" && len(a.Args) == 2 && !ReadsColumn(a.Args[1]) {
+			a.Args = []Expr{a.Args[0], WithoutOuter(a.Args[1])} // an index answers for each frame; the alternative fetches the table
+		}
+		if u := UserAggregateOf(a.Agg); u != nil && !AggregateNotesOf(u).Portable {
+			return false
+		}
+		ok = ok && Pushable(a.Args...) && Pushable(a.Filter) && pushableKeys(a.OrderBy)
+	}
+	return ok
+}
+
+// splitAggregate gives the partial aggregate for shards and the final one over their
+// rows; nil when an aggregate needs all rows together.
+func splitAggregate(n *Aggregate, input Node) (partial, final *Aggregate) {
+	groups := len(n.Group)
+	partial = &Aggregate{Input: input, Group: n.Group, Columns: slices.Clone(n.Columns[:groups])}
+	final = &Aggregate{Columns: n.Columns}
+	for i, g := range n.Group {
+		final.Group = append(final.Group, &Column{Index: i, Typ: g.Type(), Name: n.Columns[i].Name})
+	}
+	for _, a := range n.Aggs {
+		if merged, ok := splitUserAggregate(a, partial); ok {
+			final.Aggs = append(final.Aggs, merged)
+			continue
+		}
+		if a.Distinct && !sameOverSet(a.Agg.Name) || len(a.OrderBy) > 0 || a.Grouping != nil || a.Agg.Split == nil {
+			return nil, nil
+		}
+		merged := a
+		merged.Args, merged.Filter, merged.Distinct, merged.Star = nil, nil, false, false
+		merged.Agg = mergeAggregate(a)
+		for _, name := range a.Agg.Split.Partials {
+			call, ok := partialCall(a, name)
+			if !ok {
+				return nil, nil
+			}
+			merged.Args = append(merged.Args, &Column{Index: len(partial.Columns), Typ: call.Typ, Name: name})
+			partial.Columns = append(partial.Columns, Col{Name: name, Type: call.Typ})
+			partial.Aggs = append(partial.Aggs, call)
+		}
+		final.Aggs = append(final.Aggs, merged)
+	}
+	return partial, final
+}
+
+// splitGroupingSets is splitAggregate for GROUPING SETS: shards group by all keys, and the router combines
+// these groups for each set.
+func splitGroupingSets(n *Aggregate, p part) (partial, final *Aggregate) {
+	if n.Sets == nil || len(n.Group) == 0 || len(UserAggregates(n)) > 0 {
+		return nil, nil
+	}
+	finest := *n
+	finest.Sets, finest.Aggs = nil, slices.DeleteFunc(slices.Clone(n.Aggs), func(a AggCall) bool { return a.Grouping != nil })
+	if !p.groups(&finest) {
+		return nil, nil
+	}
+	if partial, final = splitAggregate(&finest, p.node); partial == nil {
+		return nil, nil
+	}
+	for i, a := range n.Aggs {
+		if a.Grouping != nil {
+			final.Aggs = slices.Insert(final.Aggs, i, a)
+		}
+	}
+	final.Sets = n.Sets
+	return partial, final
+}
+
+// sameOverSet tells the aggregates that duplicates do not change.
+func sameOverSet(name string) bool {
+	return slices.Contains([]string{"min", "max", "bool_and", "bool_or", "every", "bit_and", "bit_or"}, name)
+}
+
+// mergeAggregate is the aggregate whose input is rows of partial results.
+func mergeAggregate(a AggCall) *builtin.Aggregate {
+	typs := TypesOf(a.Args)
+	split := a.Agg.Split
+	return &builtin.Aggregate{Func: a.Agg.Func, New: func([]types.Type) builtin.Accumulator { return split.Merge(typs) }}
+}
+
+// partialCall is one of the aggregates that shards compute for a.
+func partialCall(a AggCall, name string) (AggCall, bool) {
+	call, err := builtin.ResolveCall(name, TypeOIDs(a.Args), builtin.Notation{Star: a.Star})
+	if err != nil {
+		return AggCall{}, false
+	}
+	out := a
+	out.Distinct = false
+	if out.Agg = builtin.AggregateOf(call.Func.OID); out.Agg == nil {
+		return AggCall{}, false
+	}
+	out.Typ = types.T(call.Ret)
+	if call.Func.RetType != nil {
+		out.Typ = call.Func.RetType(TypesOf(a.Args))
+	}
+	for i, arg := range a.Args {
+		if call.Args[i] != arg.Type().OID {
+			return AggCall{}, false
+		}
+	}
+	return out, true
+}
+
+// change sends an UPDATE or DELETE to the shards where each can find and write its own
+// rows; otherwise the router reads the rows and hands the changes out. So it does where another
+// part of the statement changes the table, too: a row changes once, and no shard knows of both.
+func (d *distributor) change(n Node) part {
+	rel, source := WrittenRelation(n)
+	p := d.part(source)
+	scan, ok := p.node.(*Scan)
+	if !ok || !p.remote() || scan.Rel != rel || d.spread[rel] || !pushableChange(n) || changers(d.root, rel) > 1 {
+		return d.over(p, n, false)
+	}
+	fragment := WithInputs(n, func(Node) Node { return scan })
+	g := &Gather{Fragment: fragment, Everywhere: rel.Placement.Strategy == catalog.Reference}
+	return part{node: d.gather(g), site: router}
+}
+
+// changers counts the parts of a statement that change rows of a table.
+func changers(root Node, rel *catalog.Relation) int {
+	count := 0
+	EachNode(root, func(n Node) bool {
+		changed, _ := WrittenRelation(n)
+		if i, inserts := n.(*Insert); changed != nil && changed.OID == rel.OID && (!inserts || IsUpsert(i)) {
+			count++
+		}
+		return true
+	})
+	return count
+}
+
+// Upserts tells whether a statement has an ON CONFLICT DO UPDATE for a table. Then a router has
+// to know which rows of it the other parts of the statement write.
+func Upserts(root Node, rel *catalog.Relation) bool {
+	found := false
+	EachNode(root, func(n Node) bool {
+		i, ok := n.(*Insert)
+		found = found || ok && (i.Rel.OID == rel.OID || i.Partitions != nil && rel.Partition != nil) && IsUpsert(i)
+		return !found
+	})
+	return found
+}
+
+func pushableChange(n Node) bool {
+	switch n := n.(type) {
+	case *Update:
+		ok := Pushable(n.Returning...) && !MovesRow(n) && !slices.ContainsFunc(n.Checks, binder.IsRouterCheck)
+		for _, a := range n.Set {
+			ok = ok && (a.Generated || Pushable(AssignedValue(a.Expr)))
+		}
+		return ok
+	case *Delete:
+		return Pushable(n.Returning...)
+	}
+	return false
+}
+
+// splitUserAggregate has each shard compute a user's aggregate as it is, and returns the call that combines
+// their states; ok is false if there is no way to.
+func splitUserAggregate(a AggCall, partial *Aggregate) (merged AggCall, ok bool) {
+	u := UserAggregateOf(a.Agg)
+	if u == nil || AggregateNotesOf(u).Combine == nil || a.Distinct || len(a.OrderBy) > 0 {
+		return merged, false
+	}
+	notes := AggregateNotesOf(u)
+	merged = AggCall{Agg: AsAggregate(notes.Combine, *a.Agg.Func), Args: []Expr{&Column{Index: len(partial.Columns), Typ: a.Typ, Name: notes.Name[1]}}, Typ: a.Typ}
+	partial.Columns, partial.Aggs = append(partial.Columns, Col{Name: notes.Name[1], Type: a.Typ}), append(partial.Aggs, a)
+	return merged, true
+}

@@ -1,0 +1,195 @@
+package optimizer
+
+import (
+	"github.com/heliosdb/helios/internal/sql/inverted"
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// IndexColumns marks the columns that the keys and the predicate of an index read.
+func IndexColumns(rel *catalog.Relation, x *catalog.Index, cat *catalog.Catalog) ([]bool, error) {
+	b, err := newEstimator(cat).bind(rel, x)
+	if err != nil {
+		return nil, err
+	}
+	read := make([]bool, len(rel.Columns))
+	for i, e := range append(b.keys, b.where) {
+		if e != nil {
+			for column := range ColumnsOf(e) {
+				read[column] = true
+			}
+		} else if i < len(x.Keys) {
+			read[x.Keys[i].Column-1] = true
+		}
+	}
+	return read, nil
+}
+
+// termKeys are the keys of the inverted indexes that have all rows of a scan, by the Key of their
+// expression over the scan's row.
+type termKeys map[string][]TermKey
+
+func termKeysOf(e *estimator, s *Scan) termKeys {
+	if s.Rel.Local() || e.avoid.BitmapScan { // PostgreSQL reads GIN indexes only by bitmap scans
+		return nil
+	}
+	var keys termKeys
+	for _, x := range s.Rel.Indexes {
+		if !x.Inverted || x.Filling {
+			continue
+		}
+		b, err := e.bind(s.Rel, x)
+		if err != nil {
+			continue
+		}
+		if _, ok := b.covers(s); !ok {
+			continue
+		}
+		for i, k := range x.Keys {
+			own, ok := b.keys[i], false
+			if own == nil {
+				own, ok = scanColumn(s, k.Column)
+			} else {
+				own, ok = overScanRow(s, own)
+			}
+			if !ok {
+				continue
+			}
+			if keys == nil {
+				keys = termKeys{}
+			}
+			name := Key(termOperand(own))
+			keys[name] = append(keys[name], TermKey{Index: x, Number: i, Kind: inverted.KindOf(x.Method, k.OpClass, own.Type().OID)})
+		}
+	}
+	return keys
+}
+
+// termOperand removes the casts that leave a value's terms unchanged.
+func termOperand(e Expr) Expr {
+	e = Unrelabel(e)
+	if c, ok := e.(*Cast); ok && c.Typ.OID == types.TextOID && c.Arg.Type().OID == types.CITextOID {
+		return c.Arg
+	}
+	return e
+}
+
+// find returns the key over an expression that accepts takes. It prefers the more selective: a
+// partial index, or jsonb_path_ops.
+func (keys termKeys) find(e Expr, accepts func(TermKey) bool) (found TermKey, ok bool) {
+	if len(keys) == 0 || !ReadsColumn(e) {
+		return found, false
+	}
+	for _, k := range keys[Key(termOperand(e))] {
+		if accepts(k) && (!ok || k.Index.Where != "" || k.Kind == inverted.JSONPath) {
+			found, ok = k, true
+		}
+	}
+	return found, ok
+}
+
+// commuted maps an operator to the one that takes its operands in the other order.
+var commuted = map[string]string{
+	"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<=", "@>": "<@", "<@": "@>", "&&": "&&", "@@": "@@", "@@@": "@@@",
+	"%": "%", "<%": "%>", "<<%": "%>>",
+}
+
+// cond returns the part of a condition that the keys can narrow down, or nil.
+func (keys termKeys) cond(e Expr) *TermCond {
+	switch e := e.(type) {
+	case *And:
+		return keys.node(e.Args, false)
+	case *Or:
+		return keys.node(e.Args, true)
+	case *AnyAll:
+		if e.Op == "=" && !e.All {
+			return keys.leaf(e, e.Left, "= ANY", e.Array)
+		}
+	case *Call:
+		if e.Op == "" || len(e.Args) != 2 {
+			break
+		}
+		if c := keys.leaf(e, e.Args[0], e.Op, e.Args[1]); c != nil {
+			return c
+		}
+		return keys.leaf(e, e.Args[1], commuted[e.Op], e.Args[0])
+	}
+	return nil
+}
+
+func (keys termKeys) node(args []Expr, either bool) *TermCond {
+	c := &TermCond{Any: either}
+	for _, arg := range args {
+		if sub := keys.cond(arg); sub != nil {
+			c.Args = append(c.Args, sub)
+		} else if either {
+			return nil
+		}
+	}
+	switch len(c.Args) {
+	case 0:
+		return nil
+	case 1:
+		return c.Args[0]
+	}
+	return c
+}
+
+func (keys termKeys) leaf(source, operand Expr, op string, value Expr) *TermCond {
+	if ReadsColumn(value) || Immovable(value) {
+		return nil
+	}
+	typ := value.Type().OID
+	if op == "= ANY" {
+		typ = types.ElemOf(typ)
+	}
+	key, ok := keys.find(operand, func(k TermKey) bool {
+		return k.Kind.Supports(op) && (k.Kind != inverted.Scalar || SameFamily(operand.Type().OID, typ))
+	})
+	if !ok {
+		return nil
+	}
+	return TermLeaf(key, op, value, source)
+}
+
+// invertedPoints ranks an inverted index for a table without statistics: below an equality on a
+// B-tree, and above a range.
+const invertedPoints = 6
+
+// invertedAccess returns the access path by inverted indexes for a scan, or nil.
+func invertedAccess(e *estimator, s *Scan) *Access {
+	keys := termKeysOf(e, s)
+	if keys == nil {
+		return nil
+	}
+	c := keys.node(Conjuncts(s.Filter), false)
+	if c == nil {
+		return nil
+	}
+	return &Access{Index: TermLeaves(c)[0].Key.Index, Terms: c}
+}
+
+// shareTerms is the assumed share of rows that have a term. ANALYZE keeps no statistics of terms.
+const shareTerms = 0.005
+
+// termShare estimates the share of a scan's rows that a tree, which may be nil, finds.
+func termShare(c *TermCond, e *estimator, s *Scan) float64 {
+	switch {
+	case c == nil:
+		return 1
+	case c.Args == nil && c.Key.Kind == inverted.Scalar:
+		return e.selectivity(s, TermSource(c))
+	case c.Args == nil:
+		return shareTerms
+	}
+	all, none := 1.0, 1.0
+	for _, arg := range c.Args {
+		share := termShare(arg, e, s)
+		all, none = all*share, none*(1-share)
+	}
+	if c.Any {
+		return 1 - none
+	}
+	return all
+}

@@ -1,0 +1,77 @@
+package optimizer
+
+import (
+	"slices"
+
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/builtin"
+)
+
+// offsetMin is the least OFFSET for which finding the keys of a page first is considered.
+const offsetMin = 100
+
+// keysFirst returns a plan for a page of one table that sorts and skips only primary keys, which an index
+// may have, and then looks up the rows of the page. It returns nil if that does not apply.
+func keysFirst(w *Budget, n *Limit, sizes SizeClasses) Node {
+	sort, ok := n.Input.(*Sort)
+	offset := sizes.assumed(n).Offset
+	if _, known := offset.(*Const); !ok || !known || rowCount(offset, 0) < offsetMin || n.Count == nil || len(n.Ties) > 0 {
+		return nil
+	}
+	scan, ok := belowProjects(sort.Input).(*Scan)
+	if !ok || scan.Rel.Local() || scan.Rel.PrimaryKey.Hidden || !replayable(sort.Input) || ReadsOuter(n) || hasSubPlans(sort.Input) {
+		return nil
+	}
+	width := len(sort.Cols())
+	page := PassThrough(LimitOver(n, &Sort{Input: withPrimaryKey(sort.Input), Keys: sort.Keys}))
+	page.Exprs, page.Columns = page.Exprs[width:], page.Columns[width:]
+	rows := withPrimaryKey(sort.Input)
+	join := &Join{Left: page, Right: rows, Columns: slices.Concat(page.Columns, rows.Columns)}
+	for i, c := range page.Columns {
+		eq, _, err := builtin.ResolveOperator("=", c.Type.OID, c.Type.OID)
+		if err != nil || !KeyPreserves(c.Type) {
+			return nil
+		}
+		join.Keys = append(join.Keys, JoinKey{Left: &Column{Index: i, Typ: c.Type, Name: c.Name}, Right: &Column{Index: width + i, Typ: c.Type, Name: c.Name}, Eq: eq.Fn})
+	}
+	out := PassThrough(join)
+	out.Exprs, out.Columns = out.Exprs[len(page.Exprs):][:width], sort.Cols()
+	return pruneRoot(w, &Sort{Input: out, Keys: sort.Keys})
+}
+
+func hasSubPlans(n Node) (found bool) {
+	EachNode(n, func(n Node) bool {
+		EachSubPlan(n, func(*SubPlan) { found = true })
+		return !found
+	})
+	return found
+}
+
+// sharedBoundMin is from how many first rows on each shard is asked for only a part of them at first.
+const sharedBoundMin = 1024
+
+// inShares returns the first rows of a path on all shards, which has at least the first demanded key. Rows that are
+// placed by a hash come evenly from the shards, so little more than half of the bound from each is
+// nearly always enough.
+func inShares(p path, want demand) path {
+	c, known := want.bound.(*Const)
+	if !known || c.Value.IsNull() || c.Value.AsInt() < sharedBoundMin || p.group == 0 || p.sorted == 0 || ReadsOuter(p.node) || !replayable(p.node) {
+		return p
+	}
+	n, bound := p.node, c.Value.AsInt()
+	p.sorted = len(want.order)
+	p.node = paged(want.order, []int64{bound / 20 * 11, bound}, func(Expr) Node { return n })
+	return p.arrived()
+}
+
+// deferring returns keysFirst of a limit, unless the limit is that of such a plan.
+func (s *search) deferring(n *Limit) Node {
+	if sort, ok := n.Input.(*Sort); !ok || s.keyPages[n.Offset] || s.avoid.IndexScan || s.avoid.NestLoop || !s.analyzed(sort) {
+		return nil
+	}
+	out := keysFirst(s.budget, n, s.sizes)
+	if out != nil {
+		put(&s.keyPages, n.Offset, true)
+	}
+	return out
+}

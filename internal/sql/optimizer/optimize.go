@@ -1,0 +1,41 @@
+package optimizer
+
+import (
+	"github.com/heliosdb/helios/internal/sql/binder"
+	. "github.com/heliosdb/helios/internal/sql/ir"
+)
+
+// Options are the inputs of the optimizer that Env does not have.
+type Options struct {
+	Barriers   bool                // the plan has security barriers
+	Partitions *PartitionExpansion // nil unless the plan has partitioned tables to expand
+	Sizes      SizeClasses         // what estimates assume for parameters in LIMIT and OFFSET
+}
+
+// Optimize rewrites a bound plan and chooses its paths. It changes the plan's common table
+// expressions in place. Unless env.Spread is set, it also returns what a router needs to choose again.
+func Optimize(root Node, env *binder.Env, w *Budget, o Options) (Node, *Normalized, error) {
+	root = newRewriter(env, w, o).normalize(root)
+	options := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: o.Sizes}
+	chosen := choosePaths(root, env.Catalog, w, options)
+	if options.spread {
+		return chosen, nil, w.Err
+	}
+	options.spread, options.inOrder = true, nil
+	return chosen, &Normalized{root, chosen, options}, w.Err
+}
+
+// searchOptions are the parts of an Env that the search depends on.
+type searchOptions struct {
+	spread  bool
+	inOrder binder.InOrderer
+	avoid   binder.Avoid
+	cursor  bool
+	sizes   SizeClasses
+}
+
+// Normalized is a plan before the path search, with what a router needs to repeat that search.
+type Normalized struct {
+	root, chosen Node
+	options      searchOptions
+}

@@ -1,0 +1,94 @@
+package optimizer_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/heliosdb/helios/internal/sql/binder"
+	"github.com/heliosdb/helios/internal/sql/explain"
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/optimizer"
+	"github.com/heliosdb/helios/internal/test/plantest"
+)
+
+func optimize(t *testing.T, env binder.Env, text string, partitions *optimizer.PartitionExpansion) (Node, *optimizer.Normalized) {
+	t.Helper()
+	s := plantest.Bind(t, env, text)
+	root, normalized, err := optimizer.Optimize(s.Root, &s.Env, &Budget{}, optimizer.Options{Barriers: s.Barriers, Partitions: partitions})
+	if err != nil {
+		t.Fatalf("%s: %v", text, err)
+	}
+	return root, normalized
+}
+
+func printed(root Node) string { return strings.Join(explain.Plan(root, nil), "\n") }
+
+// TestExample checks the plans that the overview shows.
+func TestExample(t *testing.T) {
+	root, normalized := optimize(t, plantest.Env(t, plantest.Shop), plantest.Example, nil)
+	const local = `Hash Semi Join
+  Hash Cond: (id = customer)
+  ->  Index Scan using customers_pkey on customers c
+        Index Cond: (id = 7)
+  ->  Index Only Scan using orders_customer on orders o
+        Index Cond: (customer = 7)`
+	routed, _, err := optimizer.Distribute(t.Context(), root, optimizer.DistributeOptions{Normalized: normalized})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := printed(root); got != local { // after Distribute, which must not change it
+		t.Errorf("got\n%s\nwant\n%s", got, local)
+	}
+	const distributed = `Hash Semi Join
+  Hash Cond: (id = customer)
+  Partner Query: SELECT t1.customer FROM public.orders AS t1 WHERE t1.customer = 7 AND t1.customer = ANY ($1::integer[])
+  ->  Helios Gather
+        Shard Query: SELECT t1.id, t1.name FROM public.customers AS t1 WHERE t1.id = 7
+        ->  Index Scan using customers_pkey on customers c
+              Index Cond: (id = 7)
+  ->  Helios Gather
+        Shard Query: SELECT t1.customer FROM public.orders AS t1 WHERE t1.customer = 7
+        ->  Index Only Scan using orders_customer on orders o
+              Index Cond: (customer = 7)`
+	if got := printed(routed); got != distributed {
+		t.Errorf("got\n%s\nwant\n%s", got, distributed)
+	}
+}
+
+// TestLiftedSubqueriesAreRewritten requires the later passes to reach a subquery that runs once.
+func TestLiftedSubqueriesAreRewritten(t *testing.T) {
+	env := plantest.Env(t, plantest.Shop+"CREATE VIEW guarded WITH (security_barrier) AS SELECT * FROM events WHERE kind > 0")
+	root, _ := optimize(t, env, "SELECT name FROM customers WHERE id = (SELECT max(kind) FROM guarded WHERE day = 5 + 6)", &optimizer.PartitionExpansion{})
+	lifted := root.(*InitPlans).Plans[0].Plan
+	if len(plantest.Nodes[*Barrier](lifted)) > 0 {
+		t.Error("a barrier is left")
+	}
+	if scans := plantest.Nodes[*Scan](lifted); len(scans) != 1 || scans[0].Rel.Name != "late" || len(scans[0].Attrs) != 2 {
+		t.Errorf("want one scan of two columns of late:\n%s", printed(root))
+	}
+}
+
+// TestPartitionExpansion prunes by constants, and reports when a parameter would prune further.
+func TestPartitionExpansion(t *testing.T) {
+	env := plantest.Env(t, plantest.Shop)
+	for cond, want := range map[string]struct {
+		leaves []string
+		varies bool
+	}{
+		"day < 10":  {[]string{"early"}, false},
+		"day = 30":  {nil, false},
+		"kind = $1": {[]string{"early", "late"}, false},
+		"day = $1":  {[]string{"early", "late"}, true},
+	} {
+		var x optimizer.PartitionExpansion
+		root, _ := optimize(t, env, "SELECT kind FROM events WHERE "+cond, &x)
+		var leaves []string
+		for _, scan := range plantest.Nodes[*Scan](root) {
+			leaves = append(leaves, scan.Rel.Name)
+		}
+		if !slices.Equal(leaves, want.leaves) || x.Varies != want.varies {
+			t.Errorf("%s: reads %v, varies %t; want %+v", cond, leaves, x.Varies, want)
+		}
+	}
+}

@@ -1,0 +1,169 @@
+package optimizer
+
+import (
+	"slices"
+
+	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/types"
+)
+
+// A nearest-neighbour search often joins its table to very few rows: one that holds the query vector,
+// or the collection or owner that the results must belong to. One path for such a join is a
+// parameterized search for each of those rows. The vector and the join condition then reach the scan,
+// where an index and the placement can use them. The first rows of the join are among the first rows
+// of these searches.
+
+// The most rows, by estimate, for which a search is repeated.
+const (
+	maxQueryRows  = 32 // that supply the query vector: the alternative compares all pairs
+	maxFilterRows = 2  // that only restrict the results: the alternative is a Widen
+)
+
+// searchForEach returns the path of a bounded sort that searches for each row of a small table, if it has
+// one. It returns plain, the best other path, if the statistics show that to be much cheaper.
+func (s *search) searchForEach(n *Sort, plain path, want demand) path {
+	if s.avoid.IndexScan {
+		return plain
+	}
+	each := s.parameterized(n, want.bound)
+	if each == n {
+		return plain
+	}
+	p := s.best(each, want)
+	if s.analyzed(n) && 2*s.price(plain, want) < s.price(p, want) {
+		return plain
+	}
+	return p
+}
+
+// parameterized returns a sort whose first bound rows are those of s, or s if no join qualifies.
+func (e *estimator) parameterized(s *Sort, bound Expr) *Sort {
+	if isScan(s.Input) || !Repeatable(s) {
+		return s
+	}
+	p := joinParameters{e: e, frame: frameOf(&Limit{Input: s, Count: bound})}
+	in := p.remove(s.Input, s.Keys[0])
+	if in == nil {
+		return s
+	}
+	search := e.parameterized(&Sort{Input: push(e.budget, in, nil), Keys: s.Keys, Bound: s.Bound}, bound)
+	width := len(p.source.Cols())
+	out := PassThrough(&Join{
+		Kind: InnerJoin, Left: p.source, Right: &Limit{Input: search, Count: bound},
+		Lateral: true, Args: p.frame, Columns: slices.Concat(p.source.Cols(), s.Cols()),
+	})
+	out.Exprs, out.Columns = out.Exprs[width:], out.Columns[width:]
+	return &Sort{Input: out, Keys: s.Keys, Bound: s.Bound}
+}
+
+// joinParameters removes one side of one join from a plan.
+type joinParameters struct {
+	e      *estimator
+	frame  []Expr // of the search: the enclosing frame, then the columns of source
+	source Node   // the side that was removed
+}
+
+// remove returns n without the small side of a join, or nil. key is the sort key over n's row.
+func (p *joinParameters) remove(n Node, key SortKey) Node {
+	switch n := n.(type) {
+	case *Join:
+		return p.removeFromJoin(n, key)
+	case *Project:
+		if Swells(key.Expr, n.Exprs) {
+			return nil
+		}
+		key.Expr = Substitute(key.Expr, n.Exprs)
+	case *Filter:
+	default:
+		return nil
+	}
+	in := p.remove(n.Inputs()[0], key)
+	if in == nil {
+		return nil
+	}
+	return WithInputs(n, func(Node) Node { return in })
+}
+
+func (p *joinParameters) removeFromJoin(j *Join, key SortKey) Node {
+	if j.Lateral || j.Kind == RightJoin || j.Kind == FullJoin || !ReadsColumn(key.Expr) {
+		return nil
+	}
+	if j.Kind == InnerJoin {
+		if out := p.removeRight(j, key); out != nil {
+			return out
+		}
+		t := turned(j)
+		if t.Input = p.removeRight(t.Input.(*Join), SortKey{Expr: Substitute(key.Expr, t.Exprs), Desc: key.Desc, NullsFirst: key.NullsFirst}); t.Input != nil {
+			return t
+		}
+	}
+	c, width := *j, len(j.Left.Cols())
+	switch {
+	case ReadsBetween(key.Expr, 0, width):
+		if c.Left = p.remove(j.Left, key); c.Left != nil {
+			return &c
+		}
+	case j.Kind == InnerJoin && ReadsBetween(key.Expr, width, len(j.Columns)):
+		key.Expr = ShiftColumns(key.Expr, -width)
+		if c.Right = p.remove(j.Right, key); c.Right != nil {
+			return &c
+		}
+	}
+	return nil
+}
+
+// removeRight returns an inner join as a filter of its left side, in which parameters stand for the
+// right row. It returns nil if the right side is too large, or if the left is no table to search.
+func (p *joinParameters) removeRight(j *Join, key SortKey) Node {
+	out := PassThrough(j.Left)
+	width, conds := len(out.Exprs), Conjuncts(j.Cond)
+	hasQuery := !ReadsBetween(key.Expr, 0, width)
+	if rows := p.e.node(j.Right).Rows; rows > maxQueryRows || rows > maxFilterRows && !hasQuery || slices.ContainsFunc(j.Right.Cols(), isRecord) {
+		return nil
+	}
+	for i, c := range j.Right.Cols() {
+		out.Exprs = append(out.Exprs, &Outer{Index: len(p.frame) + i, Typ: c.Type, Name: c.Name})
+	}
+	out.Columns = j.Columns
+	for _, k := range j.Keys {
+		conds = append(conds, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, ShiftColumns(k.Right, width)}, Typ: BoolType})
+	}
+	if p.e.searched(out, key, !hasQuery) == nil {
+		return nil
+	}
+	p.source, p.frame = j.Right, append(p.frame, PassThrough(j.Right).Exprs...)
+	return filtered(out, conds)
+}
+
+// isRecord reports whether a column is an anonymous record, which cannot be sent to a shard.
+func isRecord(c Col) bool {
+	return c.Type.OID == types.RecordOID || types.ElemOf(c.Type.OID) == types.RecordOID
+}
+
+// frameOf returns the arguments that pass the frame of a plan on to a lateral join, each at its own
+// index. Values that the plan does not read are NULL.
+func frameOf(n Node) (args []Expr) {
+	var visit func(Node)
+	visit = func(n Node) {
+		EachExpr(n, func(e Expr) {
+			Walk(e, func(x Expr) bool {
+				if o, ok := x.(*Outer); ok {
+					for len(args) <= o.Index {
+						args = append(args, &Const{Value: types.Null, Typ: BoolType})
+					}
+					args[o.Index] = o
+				}
+				return true
+			})
+		})
+		inputs := n.Inputs()
+		if j, ok := n.(*Join); ok && j.Lateral {
+			inputs = inputs[:1]
+		}
+		for _, in := range inputs {
+			visit(in)
+		}
+	}
+	visit(n)
+	return args
+}
