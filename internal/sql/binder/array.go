@@ -3,13 +3,13 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
 // array binds ARRAY[…]; elements that are arrays make a further dimension.
-func (k *block) array(e *sql.ArrayExpr) (Expr, error) {
+func (k *block) array(e *sql.ArrayExpr) (ir.Expr, error) {
 	if len(e.Elems) == 0 {
 		return nil, types.Errorf("42P18", "cannot determine type of empty array").
 			WithHint("Explicitly cast to the desired type, for example ARRAY[]::integer[].")
@@ -21,21 +21,21 @@ func (k *block) array(e *sql.ArrayExpr) (Expr, error) {
 	return arrayOf(elems, typ)
 }
 
-func arrayOf(elems []Expr, typ types.Type) (Expr, error) {
+func arrayOf(elems []ir.Expr, typ types.Type) (ir.Expr, error) {
 	if types.IsArray(typ.OID) {
-		return &ArrayExpr{Elems: elems, Nested: true, Typ: types.T(typ.OID)}, nil
+		return &ir.ArrayExpr{Elems: elems, Nested: true, Typ: types.T(typ.OID)}, nil
 	}
 	a := types.ArrayOf(typ.OID)
 	if a == 0 {
 		return nil, types.Errorf("42704", "could not find array type for data type %s", types.FormatType(typ))
 	}
-	return &ArrayExpr{Elems: elems, Nested: false, Typ: types.Type{OID: a, Mod: typ.Mod}}, nil
+	return &ir.ArrayExpr{Elems: elems, Nested: false, Typ: types.Type{OID: a, Mod: typ.Mod}}, nil
 }
 
 // arrayLiteral binds ARRAY[…]::type[]: the elements take the type's element.
-func (k *block) arrayLiteral(e *sql.ArrayExpr, typ types.Type) (Expr, error) {
+func (k *block) arrayLiteral(e *sql.ArrayExpr, typ types.Type) (ir.Expr, error) {
 	elem := types.Type{OID: types.ElemOf(typ.OID), Mod: typ.Mod}
-	out := &ArrayExpr{Typ: typ}
+	out := &ir.ArrayExpr{Typ: typ}
 	for _, el := range e.Elems {
 		if inner, ok := el.(*sql.ArrayExpr); ok {
 			x, err := k.arrayLiteral(inner, typ)
@@ -65,7 +65,7 @@ func (k *block) arrayLiteral(e *sql.ArrayExpr, typ types.Type) (Expr, error) {
 }
 
 // subscript binds arg[…]; brackets that follow one another are one subscript.
-func (k *block) subscript(e *sql.Subscript) (Expr, error) {
+func (k *block) subscript(e *sql.Subscript) (ir.Expr, error) {
 	var chain []*sql.Subscript
 	arg := sql.Expr(e)
 	for {
@@ -87,7 +87,7 @@ func (k *block) subscript(e *sql.Subscript) (Expr, error) {
 	return applySubscripts(k, k.settle(x), chain)
 }
 
-func applySubscripts(k *block, x Expr, chain []*sql.Subscript) (_ Expr, err error) {
+func applySubscripts(k *block, x ir.Expr, chain []*sql.Subscript) (_ ir.Expr, err error) {
 	elem := types.ElemOf(x.Type().OID)
 	switch x.Type().OID {
 	case types.JSONBOID:
@@ -107,9 +107,9 @@ func applySubscripts(k *block, x Expr, chain []*sql.Subscript) (_ Expr, err erro
 		return nil, types.Errorf("42804", "cannot subscript type %s because it does not support subscripting",
 			x.Type().OID.Name())
 	}
-	s := &Subscript{Arg: x, Typ: types.Type{OID: elem, Mod: x.Type().Mod}}
+	s := &ir.Subscript{Arg: x, Typ: types.Type{OID: elem, Mod: x.Type().Mod}}
 	for _, c := range chain {
-		ix := SubscriptIndex{Slice: c.Slice}
+		ix := ir.SubscriptIndex{Slice: c.Slice}
 		if ix.Low, err = k.subscriptBound(c.Low); err != nil {
 			return nil, err
 		}
@@ -127,7 +127,7 @@ func applySubscripts(k *block, x Expr, chain []*sql.Subscript) (_ Expr, err erro
 	return s, nil
 }
 
-func (k *block) subscriptBound(e sql.Expr) (Expr, error) {
+func (k *block) subscriptBound(e sql.Expr) (ir.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}
@@ -143,7 +143,7 @@ func (k *block) subscriptBound(e sql.Expr) (Expr, error) {
 
 // jsonSubscript is jsonb[key]: the operator -> for a name, else #>, as a text may be the number
 // of an element, and a single value has no elements.
-func (k *block) jsonSubscript(x Expr, chain []*sql.Subscript) (Expr, error) {
+func (k *block) jsonSubscript(x ir.Expr, chain []*sql.Subscript) (ir.Expr, error) {
 	for _, c := range chain {
 		if c.Slice {
 			return nil, types.Errorf("42804", "jsonb subscript does not support slices")
@@ -158,7 +158,7 @@ func (k *block) jsonSubscript(x Expr, chain []*sql.Subscript) (Expr, error) {
 			if err != nil {
 				return nil, err
 			}
-			operator, key = "#>", &ArrayExpr{Elems: []Expr{text}, Typ: types.T(types.ArrayOf(types.TextOID))}
+			operator, key = "#>", &ir.ArrayExpr{Elems: []ir.Expr{text}, Typ: types.T(types.ArrayOf(types.TextOID))}
 		}
 		if x, err = k.operator(operator, "pg_catalog", x, key); err != nil {
 			return nil, err

@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -77,7 +77,7 @@ func placeType(c *catalog.Column, place sql.Expr) (types.Type, error) {
 }
 
 // setPlace is base with value put at a place of it, which placeType has accepted.
-func (k *block) setPlace(base Expr, place sql.Expr, value Expr) (Expr, error) {
+func (k *block) setPlace(base ir.Expr, place sql.Expr, value ir.Expr) (ir.Expr, error) {
 	for ; container(place) != nil; place = container(place) {
 		old, err := readPlace(k, base, container(place))
 		if err != nil {
@@ -85,7 +85,7 @@ func (k *block) setPlace(base Expr, place sql.Expr, value Expr) (Expr, error) {
 		}
 		if f, ok := place.(*sql.Field); ok {
 			row := types.CompositeOf(old.Type().OID)
-			value = &Call{Fn: builtin.SetField(row, slices.Index(row.Names, f.Name)), Args: []Expr{old, value}, Typ: old.Type()}
+			value = &ir.Call{Fn: builtin.SetField(row, slices.Index(row.Names, f.Name)), Args: []ir.Expr{old, value}, Typ: old.Type()}
 		} else if value, err = setSubscripts(k, old, place, value); err != nil {
 			return nil, err
 		}
@@ -94,7 +94,7 @@ func (k *block) setPlace(base Expr, place sql.Expr, value Expr) (Expr, error) {
 }
 
 // readPlace is the value at a place of base.
-func readPlace(k *block, base Expr, place sql.Expr) (Expr, error) {
+func readPlace(k *block, base ir.Expr, place sql.Expr) (ir.Expr, error) {
 	if container(place) == nil {
 		return base, nil
 	}
@@ -103,14 +103,14 @@ func readPlace(k *block, base Expr, place sql.Expr) (Expr, error) {
 		return nil, err
 	}
 	if f, ok := place.(*sql.Field); ok {
-		return attributeCall(collator{k}, sql.Name{f.Name}, []Expr{x}), nil
+		return attributeCall(collator{k}, sql.Name{f.Name}, []ir.Expr{x}), nil
 	}
 	list, _ := subscripts(place)
 	return applySubscripts(k, x, list)
 }
 
 // hstoreKey binds the subscript of an hstore.
-func hstoreKey(k *block, list []*sql.Subscript) (Expr, error) {
+func hstoreKey(k *block, list []*sql.Subscript) (ir.Expr, error) {
 	if len(list) > 1 || list[0].Slice {
 		return nil, types.Errorf("0A000", "hstore allows only one subscript")
 	}
@@ -122,20 +122,20 @@ func hstoreKey(k *block, list []*sql.Subscript) (Expr, error) {
 }
 
 // setSubscripts is base with value put where the last brackets of a place say.
-func setSubscripts(k *block, base Expr, place sql.Expr, value Expr) (Expr, error) {
+func setSubscripts(k *block, base ir.Expr, place sql.Expr, value ir.Expr) (ir.Expr, error) {
 	list, slice := subscripts(place)
 	if base.Type().OID == types.HstoreOID {
 		key, err := hstoreKey(k, list)
-		return &Call{Fn: builtin.SetHstoreKey(), Args: []Expr{base, value, key}, Typ: base.Type()}, err
+		return &ir.Call{Fn: builtin.SetHstoreKey(), Args: []ir.Expr{base, value, key}, Typ: base.Type()}, err
 	}
-	args := []Expr{base, value}
+	args := []ir.Expr{base, value}
 	add := func(e sql.Expr) error {
 		x, err := k.subscriptBound(e)
 		if base.Type().OID == types.JSONBOID && e != nil {
 			x, err = k.jsonStep(e)
 		}
 		if x == nil {
-			x = NullOf(types.T(types.Int4OID))
+			x = ir.NullOf(types.T(types.Int4OID))
 		}
 		args = append(args, x)
 		return err
@@ -160,11 +160,11 @@ func setSubscripts(k *block, base Expr, place sql.Expr, value Expr) (Expr, error
 			}
 		}
 	}
-	return &Call{Fn: shape.Func(), Args: args, Typ: base.Type()}, nil
+	return &ir.Call{Fn: shape.Func(), Args: args, Typ: base.Type()}, nil
 }
 
 // jsonStep binds a subscript of jsonb: a key as text or an index.
-func (k *block) jsonStep(e sql.Expr) (Expr, error) {
+func (k *block) jsonStep(e sql.Expr) (ir.Expr, error) {
 	x, err := k.expr(e)
 	if err != nil {
 		return nil, err
@@ -181,8 +181,8 @@ func (k *block) jsonStep(e sql.Expr) (Expr, error) {
 }
 
 // insertPlaces builds a column of an inserted row from values for its elements and slices.
-func (k *block) insertPlaces(source Node, c *catalog.Column, attr int, attrs []int, s *sql.Insert) (Expr, error) {
-	x := NullOf(c.Type)
+func (k *block) insertPlaces(source ir.Node, c *catalog.Column, attr int, attrs []int, s *sql.Insert) (ir.Expr, error) {
+	x := ir.NullOf(c.Type)
 	for i, a := range attrs {
 		if a != attr {
 			continue
@@ -192,7 +192,7 @@ func (k *block) insertPlaces(source Node, c *catalog.Column, attr int, attrs []i
 		if err != nil {
 			return nil, err
 		}
-		value, err := k.assign(&Column{Index: i, Typ: in.Type, Name: in.Name}, typ, c.Name)
+		value, err := k.assign(&ir.Column{Index: i, Typ: in.Type, Name: in.Name}, typ, c.Name)
 		if err == nil {
 			x, err = k.setPlace(x, s.Places[i], value)
 		}

@@ -3,7 +3,7 @@ package binder
 import (
 	"cmp"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -11,7 +11,7 @@ import (
 
 // Statement is a statement with its names and types resolved, before any rewrite.
 type Statement struct {
-	Root Node
+	Root ir.Node
 	// Env is the environment as the binder has completed it, for the later phases.
 	Env         Env
 	ParamTypes  []types.OID         // as given or inferred
@@ -24,7 +24,7 @@ type Statement struct {
 
 // Bind binds a query or a writing statement. Errors carry PostgreSQL's SQLSTATE and, as
 // Position, the byte offset in the statement plus one.
-func Bind(stmt sql.Statement, env Env, w *Budget) (Statement, error) {
+func Bind(stmt sql.Statement, env Env, w *ir.Budget) (Statement, error) {
 	b := newBinderWithin(env, w)
 	root, err := b.statement(stmt)
 	if err = cmp.Or(env.Catalog.CheckLabels(b.relations), err); err != nil {
@@ -45,7 +45,7 @@ func Bind(stmt sql.Statement, env Env, w *Budget) (Statement, error) {
 // Rel.Columns is Column i), as CHECK, generated columns and index expressions need.
 // With rel nil no columns are known: a DEFAULT. The result has the wanted type by
 // assignment cast, unless want is 0.
-func BindExpr(e sql.Expr, rel *catalog.Relation, want types.Type, env Env) (Expr, error) {
+func BindExpr(e sql.Expr, rel *catalog.Relation, want types.Type, env Env) (ir.Expr, error) {
 	k := newBinder(env).topBlock()
 	if rel != nil {
 		k.scope = rowScope(rel)
@@ -55,14 +55,14 @@ func BindExpr(e sql.Expr, rel *catalog.Relation, want types.Type, env Env) (Expr
 
 // BindArgument binds what stands for itself in a command, as BindExpr does without a relation;
 // subqueries are refused. what names the place, such as "EXECUTE parameter".
-func BindArgument(e sql.Expr, what string, want types.Type, env Env) (Expr, error) {
+func BindArgument(e sql.Expr, what string, want types.Type, env Env) (ir.Expr, error) {
 	k := newBinder(env).topBlock()
 	k.clause, k.b.queryless = clause(what+"s"), what
 	return k.alone(e, want)
 }
 
 // BindCopyCondition binds the WHERE of COPY FROM over a row of rel.
-func BindCopyCondition(where sql.Expr, rel *catalog.Relation, env Env) (Expr, error) {
+func BindCopyCondition(where sql.Expr, rel *catalog.Relation, env Env) (ir.Expr, error) {
 	k := newBinder(env).topBlock()
 	k.scope, k.clause, k.b.queryless = rowScope(rel), clauseCopy, "COPY FROM WHERE condition"
 	cond, err := k.condition(where, "WHERE")
@@ -73,7 +73,7 @@ func BindCopyCondition(where sql.Expr, rel *catalog.Relation, env Env) (Expr, er
 }
 
 // alone binds an expression that is all there is to bind.
-func (k *block) alone(e sql.Expr, want types.Type) (Expr, error) {
+func (k *block) alone(e sql.Expr, want types.Type) (ir.Expr, error) {
 	x, err := k.expr(e)
 	if err != nil {
 		return nil, err
@@ -107,14 +107,14 @@ type binder struct {
 
 	written, repeats, views int // expressions bound so far, nodes beyond them, views read
 
-	budget     *Budget
+	budget     *ir.Budget
 	collations collations
 	depth      int
-	names      names                   // nil outside the body of a routine
-	securing   []*catalog.Relation     // the tables whose policies' subqueries are being bound
-	inlining   []types.OID             // the functions whose bodies are being bound
-	inlined    int                     // calls replaced so far
-	literals   map[*Const]*sql.Literal // the source of each untyped literal
+	names      names                      // nil outside the body of a routine
+	securing   []*catalog.Relation        // the tables whose policies' subqueries are being bound
+	inlining   []types.OID                // the functions whose bodies are being bound
+	inlined    int                        // calls replaced so far
+	literals   map[*ir.Const]*sql.Literal // the source of each untyped literal
 }
 
 // maxDepth bounds the nesting of expressions and queries, with the chains that the parser accepts.
@@ -122,14 +122,14 @@ const maxDepth = 6000
 
 // newBinder returns a binder with a budget of its own, for what is bound outside of a statement.
 func newBinder(env Env) *binder {
-	b := newBinderWithin(env, &Budget{})
+	b := newBinderWithin(env, &ir.Budget{})
 	b.budget.Ctx = b.env.Builtin.Ctx
 	return b
 }
 
-func newBinderWithin(env Env, w *Budget) *binder {
+func newBinderWithin(env Env, w *ir.Budget) *binder {
 	env.Builtin = env.Builtin.WithLabels(env.Catalog)
-	b := &binder{env: env, budget: w, literals: make(map[*Const]*sql.Literal)}
+	b := &binder{env: env, budget: w, literals: make(map[*ir.Const]*sql.Literal)}
 	if order, _ := env.Catalog.OrderOf(""); !order.Bytewise() {
 		b.collations.linguistic = true
 	}
@@ -160,12 +160,12 @@ type block struct {
 	recurs bool          // FROM has the recursive query that the block is part of
 	around *sql.Select   // the query of FROM; nil when it is another statement
 
-	aggs       []AggCall
+	aggs       []ir.AggCall
 	aggKeys    map[string]int
 	inAgg      bool
 	windows    []windowUse
 	named      []sql.Window // WINDOW clause
-	sets       []Expr       // set-returning calls of the select list
+	sets       []ir.Expr    // set-returning calls of the select list
 	setOK      bool
 	subqueries subqueries
 	// refusedSet tells that a set-returning call stood where none may.
@@ -221,24 +221,24 @@ func (k *block) framed(up func(sql.Name) (*scopeCol, error)) *block {
 	return &block{b: k.b, frame: &frame{up: up, parent: k.frame}, ctes: k.ctes, clause: clauseSelect}
 }
 
-func (b *binder) statement(stmt sql.Statement) (Node, error) {
+func (b *binder) statement(stmt sql.Statement) (ir.Node, error) {
 	k := b.topBlock()
 	return k.statement(stmt, true)
 }
 
 // statement binds a query or a writing statement; settle gives unknown columns type text.
-func (k *block) statement(stmt sql.Statement, settle bool) (Node, error) {
+func (k *block) statement(stmt sql.Statement, settle bool) (ir.Node, error) {
 	switch s := stmt.(type) {
 	case *sql.Select:
 		return k.query(s, settle)
 	case *sql.Insert:
-		return k.with(s.With, func() (Node, error) { return k.insert(s) })
+		return k.with(s.With, func() (ir.Node, error) { return k.insert(s) })
 	case *sql.Update:
-		return k.with(s.With, func() (Node, error) { return k.update(s) })
+		return k.with(s.With, func() (ir.Node, error) { return k.update(s) })
 	case *sql.Delete:
-		return k.with(s.With, func() (Node, error) { return k.delete(s) })
+		return k.with(s.With, func() (ir.Node, error) { return k.delete(s) })
 	case *sql.Merge:
-		return k.with(s.With, func() (Node, error) { return k.merge(s) })
+		return k.with(s.With, func() (ir.Node, error) { return k.merge(s) })
 	}
 	if s, ok := stmt.(*sql.Unsupported); ok {
 		return nil, types.Errorf("0A000", "%s is not supported", s.What)
@@ -258,16 +258,16 @@ func (b *binder) paramTypes() ([]types.OID, error) {
 }
 
 // fillParams gives every Param its final type.
-func (b *binder) fillParams(n Node) Node {
-	n = WithInputs(n, b.fillParams)
-	n = MapSubPlans(n, b.fillParams)
-	return WithExprs(n, b.fillParam)
+func (b *binder) fillParams(n ir.Node) ir.Node {
+	n = ir.WithInputs(n, b.fillParams)
+	n = ir.MapSubPlans(n, b.fillParams)
+	return ir.WithExprs(n, b.fillParam)
 }
 
-func (b *binder) fillParam(e Expr) Expr {
-	return Map(e, func(x Expr) (Expr, bool) {
-		if p, ok := x.(*Param); ok && p.Typ.OID == types.UnknownOID {
-			return &Param{N: p.N, Typ: types.T(b.params[p.N-1])}, true
+func (b *binder) fillParam(e ir.Expr) ir.Expr {
+	return ir.Map(e, func(x ir.Expr) (ir.Expr, bool) {
+		if p, ok := x.(*ir.Param); ok && p.Typ.OID == types.UnknownOID {
+			return &ir.Param{N: p.N, Typ: types.T(b.params[p.N-1])}, true
 		}
 		return nil, false
 	})
@@ -275,9 +275,9 @@ func (b *binder) fillParam(e Expr) Expr {
 
 // inferred returns x, or, if x is a parameter that had no type when it was bound, that parameter
 // with the type inferred since.
-func (b *binder) inferred(x Expr) Expr {
-	if p, ok := x.(*Param); ok && b.params[p.N-1] != 0 {
-		return &Param{N: p.N, Typ: types.T(b.params[p.N-1])}
+func (b *binder) inferred(x ir.Expr) ir.Expr {
+	if p, ok := x.(*ir.Param); ok && b.params[p.N-1] != 0 {
+		return &ir.Param{N: p.N, Typ: types.T(b.params[p.N-1])}
 	}
 	return x
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/test/plantest"
 	"github.com/heliosdb/helios/types"
 )
@@ -13,16 +13,16 @@ import (
 // TestBindRewritesNothing checks the plan of the overview's example: it has the form of the text.
 func TestBindRewritesNothing(t *testing.T) {
 	s := plantest.Bind(t, plantest.Env(t, plantest.Shop), plantest.Example)
-	filter := s.Root.(*Project).Input.(*Filter)
-	if scan := filter.Input.(*Scan); scan.Filter != nil || scan.Access != nil {
+	filter := s.Root.(*ir.Project).Input.(*ir.Filter)
+	if scan := filter.Input.(*ir.Scan); scan.Filter != nil || scan.Access != nil {
 		t.Errorf("the scan has a filter or an access path: %+v", scan)
 	}
-	conds := Conjuncts(filter.Cond)
-	if sum, ok := conds[0].(*Call).Args[1].(*Call); !ok || sum.Op != "+" {
-		t.Errorf("3 + 4 is bound to %#v", conds[0].(*Call).Args[1])
+	conds := ir.Conjuncts(filter.Cond)
+	if sum, ok := conds[0].(*ir.Call).Args[1].(*ir.Call); !ok || sum.Op != "+" {
+		t.Errorf("3 + 4 is bound to %#v", conds[0].(*ir.Call).Args[1])
 	}
-	exists := conds[1].(*SubPlan)
-	if exists.Kind != ExistsPlan || len(exists.Args) != 1 || !ReadsOuter(exists.Plan) {
+	exists := conds[1].(*ir.SubPlan)
+	if exists.Kind != ir.ExistsPlan || len(exists.Args) != 1 || !ir.ReadsOuter(exists.Plan) {
 		t.Errorf("the subquery does not get c.id through its frame: %+v", exists)
 	}
 	customers, orders := s.Relations[0].OID, s.Relations[1].OID
@@ -57,7 +57,7 @@ func TestBindErrors(t *testing.T) {
 		{"SELECT id FROM orders, customers", "42702", 8},
 		{"SELECT $2::int", "42P18", 0},
 	} {
-		_, err := binder.Bind(plantest.Parse(t, c.text), env, &Budget{})
+		_, err := binder.Bind(plantest.Parse(t, c.text), env, &ir.Budget{})
 		if types.CodeOf(err) != c.code || int(types.AsError(err).Position) != c.position {
 			t.Errorf("%s: %#v, want %s at %d", c.text, err, c.code, c.position)
 		}
@@ -71,7 +71,7 @@ func TestBarriersAreReported(t *testing.T) {
 		CREATE VIEW guarded WITH (security_barrier) AS SELECT * FROM orders WHERE total > 0`)
 	for view, want := range map[string]bool{"plain": false, "guarded": true} {
 		s := plantest.Bind(t, env, "TABLE "+view)
-		if has := len(plantest.Nodes[*Barrier](s.Root)) > 0; has != want || s.Barriers != want {
+		if has := len(plantest.Nodes[*ir.Barrier](s.Root)) > 0; has != want || s.Barriers != want {
 			t.Errorf("%s: has a barrier %t, reports one %t", view, has, s.Barriers)
 		}
 	}

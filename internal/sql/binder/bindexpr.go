@@ -4,14 +4,14 @@ import (
 	"strconv"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
 // expr binds an expression that gives one value: a set-returning function in it is an
 // error.
-func (k *block) expr(e sql.Expr) (Expr, error) {
+func (k *block) expr(e sql.Expr) (ir.Expr, error) {
 	saved := k.setOK
 	k.setOK = false
 	x, err := k.exprAllowingSet(e)
@@ -19,8 +19,8 @@ func (k *block) expr(e sql.Expr) (Expr, error) {
 	return x, err
 }
 
-func (k *block) exprs(list []sql.Expr) ([]Expr, error) {
-	out := make([]Expr, len(list))
+func (k *block) exprs(list []sql.Expr) ([]ir.Expr, error) {
+	out := make([]ir.Expr, len(list))
 	for i, e := range list {
 		x, err := k.exprAllowingSet(e)
 		if err != nil {
@@ -32,23 +32,23 @@ func (k *block) exprs(list []sql.Expr) ([]Expr, error) {
 }
 
 // condition binds an expression that must be boolean.
-func (k *block) condition(e sql.Expr, what string) (Expr, error) {
+func (k *block) condition(e sql.Expr, what string) (ir.Expr, error) {
 	x, err := k.expr(e)
 	if err != nil {
 		return nil, err
 	}
-	return k.convert(x, BoolType, "argument of "+what+" must be type boolean, not type %s", e.Pos())
+	return k.convert(x, ir.BoolType, "argument of "+what+" must be type boolean, not type %s", e.Pos())
 }
 
 // convert coerces x implicitly for a clause that wants one type; message has one %s
 // for the type found.
-func (k *block) convert(x Expr, want types.Type, message string, pos int) (Expr, error) {
+func (k *block) convert(x ir.Expr, want types.Type, message string, pos int) (ir.Expr, error) {
 	out, err := k.coerce(x, want, 'a')
 	if err != nil {
 		if types.CodeOf(err) != "42846" {
 			return nil, errorAt(err, sql.At(pos))
 		}
-		if _, ok := x.(*Const); !ok || x.Type().OID != types.UnknownOID {
+		if _, ok := x.(*ir.Const); !ok || x.Type().OID != types.UnknownOID {
 			err = types.Errorf("42804", message, x.Type().OID.Name())
 		}
 		return nil, errorAt(err, sql.At(pos))
@@ -58,7 +58,7 @@ func (k *block) convert(x Expr, want types.Type, message string, pos int) (Expr,
 
 // exprAllowingSet binds any expression. A set-returning call in it is an ir.SetRef where
 // the block allows them.
-func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
+func (k *block) exprAllowingSet(e sql.Expr) (ir.Expr, error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, err
 	}
@@ -67,9 +67,9 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	}
 	before := k.b.written
 	if k.b.written++; k.b.written > writtenMax {
-		return nil, TooComplex("It has too many expressions.")
+		return nil, ir.TooComplex("It has too many expressions.")
 	}
-	if k.b.indirect() && !k.b.budget.Hold(ExprBytes) {
+	if k.b.indirect() && !k.b.budget.Hold(ir.ExprBytes) {
 		return nil, k.b.budget.Err
 	}
 	x, err := k.bindExpr(e)
@@ -87,7 +87,7 @@ func (k *block) exprAllowingSet(e sql.Expr) (Expr, error) {
 	return x, nil
 }
 
-func (k *block) bindExpr(e sql.Expr) (Expr, error) {
+func (k *block) bindExpr(e sql.Expr) (ir.Expr, error) {
 	switch e := e.(type) {
 	case *sql.Literal:
 		return k.literal(e)
@@ -108,13 +108,13 @@ func (k *block) bindExpr(e sql.Expr) (Expr, error) {
 		return k.opExpr(e)
 	case *sql.And:
 		args, err := k.conditions(e.Args, "AND")
-		return &And{Args: args}, err
+		return &ir.And{Args: args}, err
 	case *sql.Or:
 		args, err := k.conditions(e.Args, "OR")
-		return &Or{Args: args}, err
+		return &ir.Or{Args: args}, err
 	case *sql.Not:
 		arg, err := k.conditionArg(e.Arg, "NOT")
-		return &Not{Arg: arg}, err
+		return &ir.Not{Arg: arg}, err
 	case *sql.In:
 		return k.in(e)
 	case *sql.Between:
@@ -136,20 +136,20 @@ func (k *block) bindExpr(e sql.Expr) (Expr, error) {
 }
 
 // bindTest binds tests, conditionals and constructors.
-func (k *block) bindTest(e sql.Expr) (Expr, error) {
+func (k *block) bindTest(e sql.Expr) (ir.Expr, error) {
 	switch e := e.(type) {
 	case *sql.IsNull:
 		arg, err := k.exprAllowingSet(e.Arg)
 		if err != nil {
 			return nil, err
 		}
-		if p, ok := arg.(*Param); ok { // the test asks for no type: another use of the parameter must tell it
-			return &IsNull{Arg: p, Not: e.Not}, nil
+		if p, ok := arg.(*ir.Param); ok { // the test asks for no type: another use of the parameter must tell it
+			return &ir.IsNull{Arg: p, Not: e.Not}, nil
 		}
-		return &IsNull{Arg: k.settle(arg), Not: e.Not}, nil
+		return &ir.IsNull{Arg: k.settle(arg), Not: e.Not}, nil
 	case *sql.BoolTest:
 		arg, err := k.conditionArg(e.Arg, "IS "+strings.ToUpper(e.Test))
-		return &BoolTest{Arg: arg, Test: e.Test, Not: e.Not}, err
+		return &ir.BoolTest{Arg: arg, Test: e.Test, Not: e.Not}, err
 	case *sql.IsDistinct:
 		return k.isDistinct(e)
 	case *sql.Case:
@@ -160,7 +160,7 @@ func (k *block) bindTest(e sql.Expr) (Expr, error) {
 		if err == nil {
 			err = k.noSets(sets, "COALESCE")
 		}
-		return &Coalesce{Args: args, Typ: typ}, err
+		return &ir.Coalesce{Args: args, Typ: typ}, err
 	case *sql.MinMax:
 		name := "GREATEST"
 		if e.Least {
@@ -173,7 +173,7 @@ func (k *block) bindTest(e sql.Expr) (Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		return collator{k}.minMax(&MinMax{Least: e.Least, Args: args, Typ: typ})
+		return collator{k}.minMax(&ir.MinMax{Least: e.Least, Args: args, Typ: typ})
 	case *sql.NullIf:
 		return k.nullIf(e)
 	case *sql.ArrayExpr:
@@ -190,8 +190,8 @@ func (k *block) bindTest(e sql.Expr) (Expr, error) {
 	return nil, types.Errorf("0A000", "this expression is not supported")
 }
 
-func (k *block) conditions(list []sql.Expr, what string) ([]Expr, error) {
-	out := make([]Expr, len(list))
+func (k *block) conditions(list []sql.Expr, what string) ([]ir.Expr, error) {
+	out := make([]ir.Expr, len(list))
 	for i, e := range list {
 		x, err := k.conditionArg(e, what)
 		if err != nil {
@@ -202,25 +202,25 @@ func (k *block) conditions(list []sql.Expr, what string) ([]Expr, error) {
 	return out, nil
 }
 
-func (k *block) conditionArg(e sql.Expr, what string) (Expr, error) {
+func (k *block) conditionArg(e sql.Expr, what string) (ir.Expr, error) {
 	x, err := k.exprAllowingSet(e)
 	if err != nil {
 		return nil, err
 	}
-	return k.convert(x, BoolType, "argument of "+what+" must be type boolean, not type %s", e.Pos())
+	return k.convert(x, ir.BoolType, "argument of "+what+" must be type boolean, not type %s", e.Pos())
 }
 
 // literal gives a constant; a quoted string has type unknown until its use decides.
-func (k *block) literal(e *sql.Literal) (Expr, error) {
+func (k *block) literal(e *sql.Literal) (ir.Expr, error) {
 	switch e.Kind {
 	case 's':
-		c := &Const{Value: types.Text(e.Text), Typ: types.T(types.UnknownOID)}
+		c := &ir.Const{Value: types.Text(e.Text), Typ: types.T(types.UnknownOID)}
 		k.b.literals[c] = e
 		return c, nil
 	case 'n':
-		return &Const{Value: types.Null, Typ: types.T(types.UnknownOID)}, nil
+		return &ir.Const{Value: types.Null, Typ: types.T(types.UnknownOID)}, nil
 	case 'b':
-		return &Const{Value: types.Bool(e.Text == "true" || e.Text == "t"), Typ: BoolType}, nil
+		return &ir.Const{Value: types.Bool(e.Text == "true" || e.Text == "t"), Typ: ir.BoolType}, nil
 	case 'i', 'f':
 		return numberLiteral(e.Text)
 	case 'x':
@@ -230,19 +230,19 @@ func (k *block) literal(e *sql.Literal) (Expr, error) {
 }
 
 // numberLiteral is int4, int8 or numeric: the first that holds the number.
-func numberLiteral(text string) (Expr, error) {
+func numberLiteral(text string) (ir.Expr, error) {
 	if i, err := strconv.ParseInt(text, 10, 64); err == nil {
 		if int64(int32(i)) == i {
-			return &Const{Value: types.Int(i), Typ: types.T(types.Int4OID)}, nil
+			return &ir.Const{Value: types.Int(i), Typ: types.T(types.Int4OID)}, nil
 		}
-		return &Const{Value: types.Int(i), Typ: types.T(types.Int8OID)}, nil
+		return &ir.Const{Value: types.Int(i), Typ: types.T(types.Int8OID)}, nil
 	}
 	v, err := types.ParseText(types.T(types.NumericOID), text, nil)
-	return &Const{Value: v, Typ: types.T(types.NumericOID)}, err
+	return &ir.Const{Value: v, Typ: types.T(types.NumericOID)}, err
 }
 
 // bitLiteral is B'…' or X'…', as the parser hands it on: b or x, then the digits.
-func bitLiteral(text string) (Expr, error) {
+func bitLiteral(text string) (ir.Expr, error) {
 	info := types.LookupName("bit")
 	if info == nil {
 		return nil, types.Errorf("0A000", "bit strings are not supported")
@@ -260,11 +260,11 @@ func bitLiteral(text string) (Expr, error) {
 	}
 	digits := strings.TrimPrefix(text, "b")
 	v, err := types.ParseText(types.T(info.OID), digits, nil)
-	return &Const{Value: v, Typ: types.T(info.OID)}, err
+	return &ir.Const{Value: v, Typ: types.T(info.OID)}, err
 }
 
 // param gives $N with its type so far.
-func (k *block) param(n int) (Expr, error) {
+func (k *block) param(n int) (ir.Expr, error) {
 	if n < 1 || n > 65535 {
 		return nil, types.Errorf("42P02", "there is no parameter $%d", n)
 	}
@@ -272,9 +272,9 @@ func (k *block) param(n int) (Expr, error) {
 		k.b.params = append(k.b.params, 0)
 	}
 	if t := k.b.params[n-1]; t != 0 {
-		return &Param{N: n, Typ: types.T(t)}, nil
+		return &ir.Param{N: n, Typ: types.T(t)}, nil
 	}
-	return &Param{N: n, Typ: types.T(types.UnknownOID)}, nil
+	return &ir.Param{N: n, Typ: types.T(types.UnknownOID)}, nil
 }
 
 func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
@@ -305,7 +305,7 @@ func (k *block) columnRef(e *sql.ColumnRef) (*scopeCol, error) {
 }
 
 // opExpr binds an operator; over two rows field by field.
-func (k *block) opExpr(e *sql.Op) (Expr, error) {
+func (k *block) opExpr(e *sql.Op) (ir.Expr, error) {
 	if row, ok := e.Left.(*sql.RowExpr); ok && len(row.Fields) > 1 {
 		if q, ok := e.Right.(*sql.Subquery); ok && q.Kind == 's' {
 			return k.rowQuery(e.Name, e.Schema, row, q.Query)
@@ -326,8 +326,8 @@ func (k *block) opExpr(e *sql.Op) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	lrow, lok := left.(*Row)
-	rrow, rok := right.(*Row)
+	lrow, lok := left.(*ir.Row)
+	rrow, rok := right.(*ir.Row)
 	if lok && rok && !lrow.Named && !rrow.Named {
 		return k.rowCompare(e.Name, e.Schema, lrow.Fields, rrow.Fields)
 	}
@@ -335,17 +335,17 @@ func (k *block) opExpr(e *sql.Op) (Expr, error) {
 }
 
 // rowCompare compares two rows field by field, as the standard says.
-func (k *block) rowCompare(op, schema string, l, r []Expr) (Expr, error) {
+func (k *block) rowCompare(op, schema string, l, r []ir.Expr) (ir.Expr, error) {
 	if len(l) != len(r) {
 		return nil, types.Errorf("42601", "unequal number of entries in row expressions")
 	}
 	if len(l) == 0 {
 		return nil, types.Errorf("0A000", "cannot compare rows of zero length")
 	}
-	each := func(op string, i int) (Expr, error) { return k.operator(op, schema, l[i], r[i]) }
+	each := func(op string, i int) (ir.Expr, error) { return k.operator(op, schema, l[i], r[i]) }
 	switch op {
 	case "=", "<>", "!=":
-		var args []Expr
+		var args []ir.Expr
 		for i := range l {
 			x, err := each(op, i)
 			if err != nil {
@@ -354,12 +354,12 @@ func (k *block) rowCompare(op, schema string, l, r []Expr) (Expr, error) {
 			args = append(args, x)
 		}
 		if op == "=" {
-			return Conjoin(args), nil
+			return ir.Conjoin(args), nil
 		}
 		if len(args) == 1 {
 			return args[0], nil
 		}
-		return &Or{Args: args}, nil
+		return &ir.Or{Args: args}, nil
 	case "<", "<=", ">", ">=":
 		// (a,b) < (c,d)  is  a < c OR (a = c AND b < d)
 		last, err := each(op, len(l)-1)
@@ -375,7 +375,7 @@ func (k *block) rowCompare(op, schema string, l, r []Expr) (Expr, error) {
 			if err != nil {
 				return nil, err
 			}
-			last = &Or{Args: []Expr{strict, &And{Args: []Expr{same, last}}}}
+			last = &ir.Or{Args: []ir.Expr{strict, &ir.And{Args: []ir.Expr{same, last}}}}
 		}
 		return last, nil
 	}
@@ -384,12 +384,12 @@ func (k *block) rowCompare(op, schema string, l, r []Expr) (Expr, error) {
 
 // between binds the comparisons of BETWEEN one after the other, as PostgreSQL does: a parameter
 // that the first one gives a type has that type in the second.
-func (k *block) between(e *sql.Between) (Expr, error) {
+func (k *block) between(e *sql.Between) (ir.Expr, error) {
 	arg, err := k.exprAllowingSet(e.Arg)
 	if err != nil {
 		return nil, err
 	}
-	var bounds, tests [2]Expr
+	var bounds, tests [2]ir.Expr
 	for i, bound := range []sql.Expr{e.Low, e.High} {
 		if bounds[i], err = k.exprAllowingSet(bound); err != nil {
 			return nil, err
@@ -398,26 +398,26 @@ func (k *block) between(e *sql.Between) (Expr, error) {
 			return nil, err
 		}
 	}
-	x := Expr(&And{Args: tests[:]})
+	x := ir.Expr(&ir.And{Args: tests[:]})
 	if e.Symmetric {
-		reversed := make([]Expr, 2)
+		reversed := make([]ir.Expr, 2)
 		for i, op := range []string{">=", "<="} {
 			if reversed[i], err = k.compare(op, k.b.inferred(arg), k.b.inferred(bounds[1-i])); err != nil {
 				return nil, err
 			}
 		}
-		x = &Or{Args: []Expr{x, &And{Args: reversed}}}
+		x = &ir.Or{Args: []ir.Expr{x, &ir.And{Args: reversed}}}
 	}
 	if e.Not {
-		x = &Not{Arg: x}
+		x = &ir.Not{Arg: x}
 	}
 	return x, nil
 }
 
 // compare binds an operator over values or rows.
-func (k *block) compare(op string, l, r Expr) (Expr, error) {
-	lrow, lok := l.(*Row)
-	rrow, rok := r.(*Row)
+func (k *block) compare(op string, l, r ir.Expr) (ir.Expr, error) {
+	lrow, lok := l.(*ir.Row)
+	rrow, rok := r.(*ir.Row)
 	if lok && rok {
 		return k.rowCompare(op, "", lrow.Fields, rrow.Fields)
 	}
@@ -425,14 +425,14 @@ func (k *block) compare(op string, l, r Expr) (Expr, error) {
 }
 
 // in binds [NOT] IN over a list or a subquery.
-func (k *block) in(e *sql.In) (Expr, error) {
+func (k *block) in(e *sql.In) (ir.Expr, error) {
 	if e.Query != nil {
 		x, err := k.quantified("=", "", false, e.Left, e.Query)
 		if err != nil {
 			return nil, err
 		}
 		if e.Not {
-			return &Not{Arg: x}, nil
+			return &ir.Not{Arg: x}, nil
 		}
 		return x, nil
 	}
@@ -449,8 +449,8 @@ func (k *block) in(e *sql.In) (Expr, error) {
 		op = "<>"
 	}
 	// As in PostgreSQL, only the items that read no column are brought to a common type.
-	var args []Expr
-	columns, values := SplitConds(items, ReadsColumn)
+	var args []ir.Expr
+	columns, values := ir.SplitConds(items, ir.ReadsColumn)
 	if x, ok := k.inArray(op, e.Not, left, values); ok {
 		args, items = append(args, x), columns
 		k.b.env.Meanings.recording().list(e, x)
@@ -466,20 +466,20 @@ func (k *block) in(e *sql.In) (Expr, error) {
 	case len(args) == 1:
 		return args[0], nil
 	case e.Not:
-		return &And{Args: args}, nil
+		return &ir.And{Args: args}, nil
 	}
-	return &Or{Args: args}, nil
+	return &ir.Or{Args: args}, nil
 }
 
 // inArray binds a list of several values of one type as op ANY/ALL (ARRAY[…]).
-func (k *block) inArray(op string, all bool, left Expr, items []Expr) (Expr, bool) {
-	if _, ok := left.(*Row); ok || len(items) < 2 {
+func (k *block) inArray(op string, all bool, left ir.Expr, items []ir.Expr) (ir.Expr, bool) {
+	if _, ok := left.(*ir.Row); ok || len(items) < 2 {
 		return nil, false
 	}
-	list := append([]Expr{left}, items...)
+	list := append([]ir.Expr{left}, items...)
 	typs := make([]types.Type, len(list))
 	for i, x := range list {
-		if _, ok := x.(*Row); ok {
+		if _, ok := x.(*ir.Row); ok {
 			return nil, false
 		}
 		typs[i] = x.Type()
@@ -489,18 +489,18 @@ func (k *block) inArray(op string, all bool, left Expr, items []Expr) (Expr, boo
 		return nil, false
 	}
 	typ.Mod = -1
-	elems := make([]Expr, len(items))
+	elems := make([]ir.Expr, len(items))
 	for i, x := range items {
 		if elems[i], err = k.implicit(x, typ); err != nil {
 			return nil, false
 		}
 	}
-	array := &ArrayExpr{Elems: elems, Typ: types.T(types.ArrayOf(typ.OID))}
+	array := &ir.ArrayExpr{Elems: elems, Typ: types.T(types.ArrayOf(typ.OID))}
 	x, err := k.arrayOperator(op, "", all, left, array)
 	return x, err == nil
 }
 
-func (k *block) anyAll(e *sql.AnyAll) (Expr, error) {
+func (k *block) anyAll(e *sql.AnyAll) (ir.Expr, error) {
 	if e.Query != nil {
 		return k.quantified(e.Op, e.Schema, e.All, e.Left, e.Query)
 	}
@@ -515,7 +515,7 @@ func (k *block) anyAll(e *sql.AnyAll) (Expr, error) {
 	return k.arrayOperator(e.Op, e.Schema, e.All, left, array)
 }
 
-func (k *block) collate(e *sql.Collate) (Expr, error) {
+func (k *block) collate(e *sql.Collate) (ir.Expr, error) {
 	arg, err := k.exprAllowingSet(e.Arg)
 	if err != nil {
 		return nil, err

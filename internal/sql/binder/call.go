@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -22,7 +22,7 @@ func bareName(name sql.Name) (bare string, ok bool) {
 	return "", false
 }
 
-func noFunction(name sql.Name, args []Expr) error {
+func noFunction(name sql.Name, args []ir.Expr) error {
 	text := name.String() + "("
 	for i, x := range args {
 		if i > 0 {
@@ -38,7 +38,7 @@ func noFunction(name sql.Name, args []Expr) error {
 }
 
 // funcCall binds a call of a function, aggregate or window function.
-func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
+func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if f.Over != nil {
 		return k.windowCall(f)
 	}
@@ -92,7 +92,7 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 	if !system {
 		return nil, noFunction(f.Name, args)
 	}
-	call, err := builtin.ResolveCall(name, TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
+	call, err := builtin.ResolveCall(name, ir.TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
 	if err != nil {
 		if x := attributeCall(collator{k}, f.Name, args); x != nil {
 			return x, nil
@@ -110,8 +110,8 @@ func (k *block) funcCall(f *sql.FuncCall) (Expr, error) {
 
 // isVoidParam tells a parameter that was declared as void. It is no argument: JDBC sends
 // the output parameters of a call so, and PostgreSQL leaves them out, too.
-func isVoidParam(x Expr) bool {
-	p, ok := x.(*Param)
+func isVoidParam(x ir.Expr) bool {
+	p, ok := x.(*ir.Param)
 	return ok && p.Typ.OID == types.VoidOID
 }
 
@@ -120,8 +120,8 @@ func isAggregate(name string) bool {
 }
 
 // callNamed calls a built-in function that the binder itself needs.
-func (k *block) callNamed(name string, args ...Expr) (Expr, error) {
-	call, err := builtin.Resolve(name, TypeOIDs(args))
+func (k *block) callNamed(name string, args ...ir.Expr) (ir.Expr, error) {
+	call, err := builtin.Resolve(name, ir.TypeOIDs(args))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +130,7 @@ func (k *block) callNamed(name string, args ...Expr) (Expr, error) {
 
 // resolved makes the expression of a resolved call: arguments cast, ordered, packed
 // and completed by defaults.
-func (k *block) resolved(call *builtin.Call, args []Expr) (Expr, error) {
+func (k *block) resolved(call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
 	if call.CastTo != 0 {
 		return k.explicit(args[0], types.T(call.CastTo))
 	}
@@ -140,13 +140,13 @@ func (k *block) resolved(call *builtin.Call, args []Expr) (Expr, error) {
 	}
 	typ := types.T(call.Ret)
 	if call.Func.RetType != nil {
-		typ = call.Func.RetType(TypesOf(out))
+		typ = call.Func.RetType(ir.TypesOf(out))
 	}
-	return k.finishCall(&Call{Fn: call.Func, Args: out, Typ: typ, Variadic: call.Variadic})
+	return k.finishCall(&ir.Call{Fn: call.Func, Args: out, Typ: typ, Variadic: call.Variadic})
 }
 
-func (k *block) callArgs(call *builtin.Call, args []Expr) ([]Expr, error) {
-	cast := make([]Expr, len(args))
+func (k *block) callArgs(call *builtin.Call, args []ir.Expr) ([]ir.Expr, error) {
+	cast := make([]ir.Expr, len(args))
 	for i, x := range args {
 		var err error
 		if cast[i], err = k.implicit(x, types.T(call.Args[i])); err != nil {
@@ -156,29 +156,29 @@ func (k *block) callArgs(call *builtin.Call, args []Expr) ([]Expr, error) {
 	fn := call.Func
 	firstDefault := len(fn.Args) - len(call.Defaults)
 	if call.Order != nil {
-		out := make([]Expr, len(fn.Args))
+		out := make([]ir.Expr, len(fn.Args))
 		for i, at := range call.Order {
 			if at >= 0 {
 				out[i] = cast[at]
 			} else {
-				out[i] = &Const{Value: call.Defaults[i-firstDefault], Typ: types.T(fn.Args[i])}
+				out[i] = &ir.Const{Value: call.Defaults[i-firstDefault], Typ: types.T(fn.Args[i])}
 			}
 		}
 		return out, nil
 	}
 	if call.Pack >= 0 {
 		elems := slices.Clone(cast[call.Pack:])
-		array := &ArrayExpr{Elems: elems, Typ: types.T(types.ArrayOf(call.PackElem))}
+		array := &ir.ArrayExpr{Elems: elems, Typ: types.T(types.ArrayOf(call.PackElem))}
 		cast = append(cast[:call.Pack:call.Pack], array)
 	}
 	for i, v := range call.Defaults {
-		cast = append(cast, &Const{Value: v, Typ: types.T(fn.Args[firstDefault+i])})
+		cast = append(cast, &ir.Const{Value: v, Typ: types.T(fn.Args[firstDefault+i])})
 	}
 	return cast, nil
 }
 
 // finishCall notes what the call is and puts a set-returning one where it belongs.
-func (k *block) finishCall(c *Call) (Expr, error) {
+func (k *block) finishCall(c *ir.Call) (ir.Expr, error) {
 	if c.Fn.Volatility == 'v' {
 		k.b.volatile = true
 	}
@@ -188,8 +188,8 @@ func (k *block) finishCall(c *Call) (Expr, error) {
 	}
 	inFrom := k.clause == clauseFrom && k.setOK
 	if c.Fn.Name == "hstore" && c.Fn.Routine == nil {
-		if row, ok := c.Args[0].(*Row); ok { // a null row has its keys too
-			c.Args[0] = &Row{Fields: row.Fields, Names: row.Names, Typ: row.Typ, Named: row.Named}
+		if row, ok := c.Args[0].(*ir.Row); ok { // a null row has its keys too
+			c.Args[0] = &ir.Row{Fields: row.Fields, Names: row.Names, Typ: row.Typ, Named: row.Named}
 		}
 	}
 	if len(c.Args) > 1 && c.Fn.Routine == nil && types.IsRow(c.Typ.OID) {
@@ -211,7 +211,7 @@ func (k *block) finishCall(c *Call) (Expr, error) {
 
 // extraCall finds a function of the engine: by its qualified name, or bare in a schema
 // of the search path.
-func (k *block) extraCall(name sql.Name, args []Expr) (Expr, error) {
+func (k *block) extraCall(name sql.Name, args []ir.Expr) (ir.Expr, error) {
 	var near *builtin.Func
 	for _, fn := range k.b.env.Functions {
 		if fn.Name != joinName(name) && !(len(name) == 1 && k.b.onPath(fn.Name, name[0])) {
@@ -221,7 +221,7 @@ func (k *block) extraCall(name sql.Name, args []Expr) (Expr, error) {
 		if len(args) > len(fn.Args) || len(args) < len(fn.Args)-len(fn.Defaults) {
 			continue
 		}
-		out := make([]Expr, 0, len(fn.Args))
+		out := make([]ir.Expr, 0, len(fn.Args))
 		for i, x := range args {
 			y, err := k.implicit(x, types.T(fn.Args[i]))
 			if err != nil {
@@ -234,9 +234,9 @@ func (k *block) extraCall(name sql.Name, args []Expr) (Expr, error) {
 		}
 		first := len(fn.Args) - len(fn.Defaults)
 		for i := len(args); i < len(fn.Args); i++ {
-			out = append(out, &Const{Value: fn.Defaults[i-first], Typ: types.T(fn.Args[i])})
+			out = append(out, &ir.Const{Value: fn.Defaults[i-first], Typ: types.T(fn.Args[i])})
 		}
-		return k.finishCall(&Call{Fn: fn, Args: out, Typ: types.T(fn.Ret)})
+		return k.finishCall(&ir.Call{Fn: fn, Args: out, Typ: types.T(fn.Ret)})
 	}
 	if near != nil {
 		return nil, noFunction(name, args)
@@ -262,26 +262,26 @@ func (b *binder) onPath(qualified, bare string) bool {
 }
 
 // OutColumns are the columns of a function that returns rows; nil for one value.
-func OutColumns(c *Call) []Col {
-	if r := RoutineOf(c.Fn); r != nil && len(r.Columns) > 0 && len(c.Fn.Columns) > 0 { // with their modifiers
-		cols := make([]Col, len(r.Columns))
+func OutColumns(c *ir.Call) []ir.Col {
+	if r := ir.RoutineOf(c.Fn); r != nil && len(r.Columns) > 0 && len(c.Fn.Columns) > 0 { // with their modifiers
+		cols := make([]ir.Col, len(r.Columns))
 		for i, column := range r.Columns {
-			cols[i] = Col{Name: column.Name, Type: column.Type}
+			cols[i] = ir.Col{Name: column.Name, Type: column.Type}
 		}
 		return cols
 	}
 	if len(c.Fn.Columns) < 2 && (len(c.Fn.Columns) == 0 || !types.IsRow(c.Typ.OID)) {
 		return nil
 	}
-	cols := make([]Col, len(c.Fn.Columns))
+	cols := make([]ir.Col, len(c.Fn.Columns))
 	for i, o := range c.Fn.Columns {
-		cols[i] = Col{Name: o.Name, Type: types.T(concrete(o.Type, c.Args))}
+		cols[i] = ir.Col{Name: o.Name, Type: types.T(concrete(o.Type, c.Args))}
 	}
 	return cols
 }
 
 // concrete settles a polymorphic output column by the call's arguments.
-func concrete(oid types.OID, args []Expr) types.OID {
+func concrete(oid types.OID, args []ir.Expr) types.OID {
 	switch oid {
 	case types.AnyElementOID, types.AnyNonArrayOID, types.AnyCompatibleOID:
 		for _, a := range args {
@@ -303,7 +303,7 @@ func concrete(oid types.OID, args []Expr) types.OID {
 }
 
 // operator binds an infix operator.
-func (k *block) operator(name, schema string, l, r Expr) (Expr, error) {
+func (k *block) operator(name, schema string, l, r ir.Expr) (ir.Expr, error) {
 	if name == "!=" {
 		name = "<>"
 	}
@@ -311,18 +311,18 @@ func (k *block) operator(name, schema string, l, r Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k.operatorCall(name, op, call, []Expr{l, r})
+	return k.operatorCall(name, op, call, []ir.Expr{l, r})
 }
 
-func (k *block) prefixOperator(name, schema string, arg Expr) (Expr, error) {
+func (k *block) prefixOperator(name, schema string, arg ir.Expr) (ir.Expr, error) {
 	op, call, err := k.b.resolveOperator(name, schema, 0, arg.Type().OID)
 	if err != nil {
 		return nil, err
 	}
-	return k.operatorCall(name, op, call, []Expr{arg})
+	return k.operatorCall(name, op, call, []ir.Expr{arg})
 }
 
-func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Call, args []Expr) (Expr, error) {
+func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Call, args []ir.Expr) (ir.Expr, error) {
 	if op.Left == types.RecordOID {
 		if err := matchRows(k, args); err != nil {
 			return nil, err
@@ -348,15 +348,15 @@ func (k *block) operatorCall(name string, op *builtin.Operator, call *builtin.Ca
 	}
 	typ := types.T(call.Ret)
 	if op.Fn.RetType != nil {
-		typ = op.Fn.RetType(TypesOf(args))
+		typ = op.Fn.RetType(ir.TypesOf(args))
 	}
 	if call.Func.Name == "populate_record" { // needs the fields of its row
-		return k.finishCall(&Call{Fn: call.Func, Args: args, Typ: typ})
+		return k.finishCall(&ir.Call{Fn: call.Func, Args: args, Typ: typ})
 	}
 	if comparesSizes(name, op.Left) {
 		name = ""
 	}
-	return &Call{Fn: call.Func, Op: name, Args: args, Typ: typ}, nil
+	return &ir.Call{Fn: call.Func, Op: name, Args: args, Typ: typ}, nil
 }
 
 // comparesSizes reports whether an operator is a comparison of geometric values. Those compare areas or
@@ -374,7 +374,7 @@ func checkQuantified(op string, operand types.OID) error {
 }
 
 // arrayOperator binds left op ANY/ALL (array).
-func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (Expr, error) {
+func (k *block) arrayOperator(name, schema string, all bool, left, array ir.Expr) (ir.Expr, error) {
 	if name == "!=" {
 		name = "<>"
 	}
@@ -413,11 +413,11 @@ func (k *block) arrayOperator(name, schema string, all bool, left, array Expr) (
 			return k.arrayOperator(name, "", all, keys[0], keys[1])
 		}
 	}
-	return &AnyAll{Op: name, Fn: call.Func, All: all, Left: left, Array: array}, nil
+	return &ir.AnyAll{Op: name, Fn: call.Func, All: all, Left: left, Array: array}, nil
 }
 
 // resolveAggregate finds the aggregate of a call and casts its arguments.
-func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggregate, []Expr, types.Type, error) {
+func (k *block) resolveAggregate(f *sql.FuncCall, args []ir.Expr) (*builtin.Aggregate, []ir.Expr, types.Type, error) {
 	if agg, args, err := (aggregateBinder{k}).resolve(f, args); err != nil {
 		return nil, nil, types.Type{}, err
 	} else if agg != nil {
@@ -427,7 +427,7 @@ func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggrega
 	if !ok || !isAggregate(name) {
 		return nil, nil, types.Type{}, types.Errorf("42809", "%s is not a window function nor an aggregate function", f.Name)
 	}
-	call, err := builtin.ResolveCall(name, TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic, Star: f.Star})
+	call, err := builtin.ResolveCall(name, ir.TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic, Star: f.Star})
 	if err != nil {
 		return nil, nil, types.Type{}, err
 	}
@@ -444,17 +444,17 @@ func (k *block) resolveAggregate(f *sql.FuncCall, args []Expr) (*builtin.Aggrega
 	}
 	typ := types.T(call.Ret)
 	if call.Func.RetType != nil {
-		typ = call.Func.RetType(TypesOf(args))
+		typ = call.Func.RetType(ir.TypesOf(args))
 	}
 	return agg, args, typ, nil
 }
 
 // aggregateName identifies the aggregate's function.
-func aggregateName(a *AggCall) string { return a.Agg.Name + "#" + strconv.Itoa(int(a.Agg.OID)) }
+func aggregateName(a *ir.AggCall) string { return a.Agg.Name + "#" + strconv.Itoa(int(a.Agg.OID)) }
 
 // currentValue binds CURRENT_DATE and its like to the functions behind them.
-func (k *block) currentValue(e *sql.CurrentValue) (Expr, error) {
-	now := func(oid types.OID) (Expr, error) {
+func (k *block) currentValue(e *sql.CurrentValue) (ir.Expr, error) {
+	now := func(oid types.OID) (ir.Expr, error) {
 		x, err := k.callNamed("now")
 		if err != nil || oid == types.TimestampTZOID && e.Precision < 0 {
 			return x, err

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -20,7 +20,7 @@ func canCast(from, to types.OID, context byte) bool {
 func canImplicit(from, to types.OID) bool { return canCast(from, to, 'i') }
 
 // Converter gives what a Cast does to a value that is not NULL.
-func Converter(c *Cast) (func(*builtin.Context, types.Value) (types.Value, error), error) {
+func Converter(c *ir.Cast) (func(*builtin.Context, types.Value) (types.Value, error), error) {
 	context := byte('a')
 	if c.Explicit {
 		context = 'e'
@@ -56,13 +56,13 @@ func literalType(to types.Type) types.Type {
 // foldCast applies a cast to a constant at once where it depends on nothing else. One
 // that fails stays, to fail when it runs: as in PostgreSQL, a value that does not fit a
 // type is no error at a place of the statement.
-func foldCast(ctx *builtin.Context, c *Cast) Expr {
-	lit, ok := c.Arg.(*Const)
+func foldCast(ctx *builtin.Context, c *ir.Cast) ir.Expr {
+	lit, ok := c.Arg.(*ir.Const)
 	if !ok || !stableCast(lit.Typ.OID, c.Typ.OID) {
 		return c
 	}
 	if lit.Value.IsNull() {
-		return &Const{Value: types.Null, Typ: c.Typ}
+		return &ir.Const{Value: types.Null, Typ: c.Typ}
 	}
 	convert, err := Converter(c)
 	if err != nil {
@@ -72,7 +72,7 @@ func foldCast(ctx *builtin.Context, c *Cast) Expr {
 	if err != nil {
 		return c
 	}
-	return &Const{Value: v, Typ: c.Typ}
+	return &ir.Const{Value: v, Typ: c.Typ}
 }
 
 // stableCast tells whether a cast gives the same in every session: not between local and absolute
@@ -85,10 +85,10 @@ func stableCast(from, to types.OID) bool {
 	if c := cmp.Or(types.CompositeOf(from&^1), types.CompositeOf(to&^1)); c != nil && from != types.RecordOID {
 		return !slices.ContainsFunc(c.Types, func(t types.Type) bool { return !stableCast(t.OID, types.TextOID) })
 	}
-	if (from == types.ByteaOID || types.ElemOf(from) == types.ByteaOID) && IsStringType(to) {
+	if (from == types.ByteaOID || types.ElemOf(from) == types.ByteaOID) && ir.IsStringType(to) {
 		return false
 	}
-	return !zoned(from) && !zoned(to) && !IsRegType(from) && !IsRegType(to)
+	return !zoned(from) && !zoned(to) && !ir.IsRegType(from) && !ir.IsRegType(to)
 }
 
 // parseName reads a possibly qualified and quoted name, as the input of regclass does.

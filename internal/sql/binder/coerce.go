@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"github.com/heliosdb/helios/internal/sql/extension"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -13,10 +13,10 @@ import (
 )
 
 // settle gives an expression of unknown type the type text.
-func (k *block) settle(x Expr) Expr {
-	if row, ok := x.(*Row); ok {
-		fields, _ := MapList(row.Fields, k.settle)
-		return &Row{Fields: fields, Names: row.Names, Typ: row.Typ, Named: row.Named, Present: row.Present}
+func (k *block) settle(x ir.Expr) ir.Expr {
+	if row, ok := x.(*ir.Row); ok {
+		fields, _ := ir.MapList(row.Fields, k.settle)
+		return &ir.Row{Fields: fields, Names: row.Names, Typ: row.Typ, Named: row.Named, Present: row.Present}
 	}
 	if x.Type().OID != types.UnknownOID {
 		return x
@@ -29,14 +29,14 @@ func (k *block) settle(x Expr) Expr {
 }
 
 // implicit coerces without being asked to.
-func (k *block) implicit(x Expr, to types.Type) (Expr, error) { return k.coerce(x, to, 'i') }
+func (k *block) implicit(x ir.Expr, to types.Type) (ir.Expr, error) { return k.coerce(x, to, 'i') }
 
 // explicit is a cast as written.
-func (k *block) explicit(x Expr, to types.Type) (Expr, error) { return k.coerce(x, to, 'e') }
+func (k *block) explicit(x ir.Expr, to types.Type) (ir.Expr, error) { return k.coerce(x, to, 'e') }
 
 // assign coerces a value to the type of the column it is stored in; column "" means
 // that there is none to name.
-func (k *block) assign(x Expr, to types.Type, column string) (Expr, error) {
+func (k *block) assign(x ir.Expr, to types.Type, column string) (ir.Expr, error) {
 	out, err := k.coerce(x, to, 'a')
 	if err != nil && types.CodeOf(err) == "42846" && column != "" && !builtin.MixesRows(x.Type().OID, to.OID) {
 		return nil, types.Errorf("42804", "column %q is of type %s but expression is of type %s",
@@ -48,14 +48,14 @@ func (k *block) assign(x Expr, to types.Type, column string) (Expr, error) {
 
 // coerce brings x to a type in a context: 'i' implicit, 'a' assignment, 'e' explicit.
 // Untyped literals are read as the type, untyped parameters take it.
-func (k *block) coerce(x Expr, to types.Type, context byte) (Expr, error) {
+func (k *block) coerce(x ir.Expr, to types.Type, context byte) (ir.Expr, error) {
 	if o := k.b.env.Meanings.recording(); o != nil {
 		defer o.coercion(k.b.env.Meanings.current, x, to)()
 	}
 	from := x.Type()
-	if row, ok := x.(*Row); ok && from.OID == types.RecordOID && types.CompositeOf(to.OID) != nil {
+	if row, ok := x.(*ir.Row); ok && from.OID == types.RecordOID && types.CompositeOf(to.OID) != nil {
 		row, err := coerceFields(k, row, types.CompositeOf(to.OID), context)
-		return &Cast{Arg: row, Typ: to, Explicit: context == 'e'}, err
+		return &ir.Cast{Arg: row, Typ: to, Explicit: context == 'e'}, err
 	}
 	switch {
 	case to.OID == types.RecordOID && types.IsComposite(from.OID):
@@ -67,16 +67,16 @@ func (k *block) coerce(x Expr, to types.Type, context byte) (Expr, error) {
 	case from.OID == to.OID && (to.Mod < 0 || from.Mod == to.Mod):
 		return x, nil
 	case from.OID == to.OID, canCast(from.OID, to.OID, context):
-		return foldCast(k.b.env.Builtin, &Cast{Arg: x, Typ: to, Explicit: context == 'e'}), nil
+		return foldCast(k.b.env.Builtin, &ir.Cast{Arg: x, Typ: to, Explicit: context == 'e'}), nil
 	}
 	return nil, types.Errorf("42846", "cannot cast type %s to %s", types.FormatType(from), to.OID.Name())
 }
 
-func (k *block) coerceUnknown(x Expr, to types.Type, context byte) (Expr, error) {
+func (k *block) coerceUnknown(x ir.Expr, to types.Type, context byte) (ir.Expr, error) {
 	switch x := x.(type) {
-	case *Const:
+	case *ir.Const:
 		if x.Value.IsNull() {
-			return &Const{Value: types.Null, Typ: to}, nil
+			return &ir.Const{Value: types.Null, Typ: to}, nil
 		}
 		v, err := k.readLiteral(x.Value.AsText(), to)
 		if err != nil {
@@ -85,18 +85,18 @@ func (k *block) coerceUnknown(x Expr, to types.Type, context byte) (Expr, error)
 		k.b.env.Meanings.literal(k.b.literals[x], v, to)
 		k.b.env.Meanings.searchObject(k.b.literals[x], v, to, k.b.env.Catalog)
 		if to.Mod >= 0 {
-			return foldCast(k.b.env.Builtin, &Cast{Arg: &Const{Value: v, Typ: types.T(to.OID)}, Typ: to, Explicit: context == 'e'}), nil
+			return foldCast(k.b.env.Builtin, &ir.Cast{Arg: &ir.Const{Value: v, Typ: types.T(to.OID)}, Typ: to, Explicit: context == 'e'}), nil
 		}
-		return &Const{Value: v, Typ: to}, nil
-	case *Param:
+		return &ir.Const{Value: v, Typ: to}, nil
+	case *ir.Param:
 		return k.typeParam(x, to, context)
 	}
-	return &Cast{Arg: x, Typ: to, Explicit: context == 'e'}, nil
+	return &ir.Cast{Arg: x, Typ: to, Explicit: context == 'e'}, nil
 }
 
 // literalAt is where an untyped literal stands in the statement, -1 for one that was
 // made elsewhere.
-func (k *block) literalAt(c *Const) sql.At {
+func (k *block) literalAt(c *ir.Const) sql.At {
 	if lit, ok := k.b.literals[c]; ok {
 		return lit.At
 	}
@@ -104,13 +104,13 @@ func (k *block) literalAt(c *Const) sql.At {
 }
 
 // typeParam gives an untyped parameter its type.
-func (k *block) typeParam(p *Param, to types.Type, context byte) (Expr, error) {
+func (k *block) typeParam(p *ir.Param, to types.Type, context byte) (ir.Expr, error) {
 	known := k.b.params[p.N-1]
 	if known == 0 {
 		k.b.params[p.N-1] = to.OID
 		known = to.OID
 	}
-	x := &Param{N: p.N, Typ: types.T(known)}
+	x := &ir.Param{N: p.N, Typ: types.T(known)}
 	if known != to.OID && !canCast(known, to.OID, context) {
 		return nil, types.Errorf("42P08", "inconsistent types deduced for parameter $%d", p.N).
 			WithDetail("%s versus %s", known.Name(), to.OID.Name())
@@ -261,7 +261,7 @@ func precision(mods []sql.Expr) string {
 }
 
 // cast binds arg::type.
-func (k *block) cast(e *sql.Cast) (Expr, error) {
+func (k *block) cast(e *sql.Cast) (ir.Expr, error) {
 	if d := FindDomain(e.Type, k.b.env.Catalog, k.b.env.SearchPath); d != nil {
 		x, err := k.castToDomain(e, d)
 		if c := (collator{k}); err == nil && d.Collation != "" && c.of(x).strength < explicitCollation {
@@ -338,9 +338,9 @@ func commonType(list []types.Type, context string) (types.Type, error) {
 }
 
 // roomFor gives the common type character(n) up where a literal among the values is longer.
-func roomFor(typ types.Type, values []Expr) types.Type {
-	long := func(x Expr) bool {
-		c, ok := x.(*Const)
+func roomFor(typ types.Type, values []ir.Expr) types.Type {
+	long := func(x ir.Expr) bool {
+		c, ok := x.(*ir.Const)
 		if !ok || c.Typ.OID != types.UnknownOID || c.Value.IsNull() {
 			return false
 		}

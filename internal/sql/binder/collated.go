@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
 // key returns the sort key of text, or of an array of text. Indexes of sort keys have the same
 // expression, since their definitions are bound to it.
-func (c collator) key(x Expr, order collation.Order) (Expr, error) {
+func (c collator) key(x ir.Expr, order collation.Order) (ir.Expr, error) {
 	if order.Bytewise() {
 		return x, nil
 	}
@@ -24,11 +24,11 @@ func (c collator) key(x Expr, order collation.Order) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.callNamed(builtin.SortKey, arg, &Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})
+	return c.callNamed(builtin.SortKey, arg, &ir.Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})
 }
 
 // comparedKey is key for a value that is only compared: citext compares in lower case.
-func (c collator) comparedKey(x Expr, order collation.Order) (Expr, error) {
+func (c collator) comparedKey(x ir.Expr, order collation.Order) (ir.Expr, error) {
 	if x.Type().OID == types.CITextOID && !order.Bytewise() {
 		var err error
 		if x, err = c.callNamed("lower", x); err != nil {
@@ -48,7 +48,7 @@ const (
 
 // compared returns what stands for a value of some collation in a comparison: the value itself, if its
 // bytes compare as it does. The fields of a row have their own collations.
-func (c collator) compared(x Expr, d derivation, u use) (Expr, error) {
+func (c collator) compared(x ir.Expr, d derivation, u use) (ir.Expr, error) {
 	if !c.b.collations.linguistic {
 		return x, nil
 	}
@@ -65,9 +65,9 @@ func (c collator) compared(x Expr, d derivation, u use) (Expr, error) {
 	return c.comparedKey(x, order)
 }
 
-func (c collator) comparedRow(x Expr, u use) (Expr, error) {
-	out, changed := &Row{Typ: types.T(types.RecordOID), Present: x}, false
-	if row, ok := x.(*Row); ok {
+func (c collator) comparedRow(x ir.Expr, u use) (ir.Expr, error) {
+	out, changed := &ir.Row{Typ: types.T(types.RecordOID), Present: x}, false
+	if row, ok := x.(*ir.Row); ok {
 		out.Present = row.Present
 	}
 	fields := c.collated(rowFields(x), x)
@@ -89,7 +89,7 @@ func (c collator) comparedRow(x Expr, u use) (Expr, error) {
 }
 
 // own is compared under the value's own collation.
-func (c collator) own(x Expr, u use) (Expr, error) {
+func (c collator) own(x ir.Expr, u use) (ir.Expr, error) {
 	if !c.b.collations.linguistic {
 		return x, nil
 	}
@@ -97,7 +97,7 @@ func (c collator) own(x Expr, u use) (Expr, error) {
 }
 
 // operands returns the sort keys that an operator has to compare instead of its operands, or nil.
-func (c collator) operands(op string, l, r Expr) ([]Expr, error) {
+func (c collator) operands(op string, l, r ir.Expr) ([]ir.Expr, error) {
 	if !c.b.collations.linguistic || isSortKey(l) && isSortKey(r) || !types.IsRow(l.Type().OID) && !(isCollatable(l.Type()) && isCollatable(r.Type())) {
 		return nil, nil
 	}
@@ -123,12 +123,12 @@ func (c collator) operands(op string, l, r Expr) ([]Expr, error) {
 	if types.IsRow(l.Type().OID) && right == r {
 		return nil, err
 	}
-	return []Expr{left, right}, err
+	return []ir.Expr{left, right}, err
 }
 
 // extreme prepares the arguments of an operation that returns one of them by their order. It replaces
 // them by keys that hold them, and returns what takes such a key back; nil if bytes will do.
-func (c collator) extreme(args []Expr) (restore func(key Expr, t types.Type) (Expr, error), err error) {
+func (c collator) extreme(args []ir.Expr) (restore func(key ir.Expr, t types.Type) (ir.Expr, error), err error) {
 	order, err := c.orderOf(args...)
 	if err != nil || order.Bytewise() {
 		return nil, err
@@ -140,7 +140,7 @@ func (c collator) extreme(args []Expr) (restore func(key Expr, t types.Type) (Ex
 			return nil, err
 		}
 	}
-	return func(key Expr, t types.Type) (Expr, error) {
+	return func(key ir.Expr, t types.Type) (ir.Expr, error) {
 		x, err := c.callNamed(builtin.SortedText, key)
 		if err == nil {
 			x, err = c.explicit(x, t)
@@ -152,17 +152,17 @@ func (c collator) extreme(args []Expr) (restore func(key Expr, t types.Type) (Ex
 	}, nil
 }
 
-func (c collator) minMax(e *MinMax) (Expr, error) {
+func (c collator) minMax(e *ir.MinMax) (ir.Expr, error) {
 	restore, err := c.extreme(e.Args)
 	if restore == nil {
 		return e, err
 	}
-	return restore(&MinMax{Least: e.Least, Args: e.Args, Typ: e.Args[0].Type()}, e.Typ)
+	return restore(&ir.MinMax{Least: e.Least, Args: e.Args, Typ: e.Args[0].Type()}, e.Typ)
 }
 
 // aggregated has an aggregate compare by its arguments' collation, and calls place for the expression
 // that stands for its result.
-func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) {
+func (c collator) aggregated(a ir.AggCall, place func(ir.AggCall) ir.Expr) (ir.Expr, error) {
 	if !c.b.collations.linguistic || len(a.Args) == 0 {
 		return place(a), nil
 	}
@@ -171,7 +171,7 @@ func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) 
 		return nil, err
 	}
 	written, name, last := a.Args, a.Agg.Name, len(a.Args)-1
-	if a.Args = slices.Clone(a.Args); UserAggregateOf(a.Agg) != nil {
+	if a.Args = slices.Clone(a.Args); ir.UserAggregateOf(a.Agg) != nil {
 		name = ""
 	}
 	if name == "min" || name == "max" || name == "mode" || name == "percentile_disc" {
@@ -185,7 +185,7 @@ func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) 
 	}
 	for i := range a.OrderBy {
 		if a.Agg.Hypothetical {
-			var pair []Expr
+			var pair []ir.Expr
 			if pair, err = c.operands("<", a.Args[i], a.Args[a.Direct+i]); pair != nil {
 				a.Args[i], a.Args[a.Direct+i], a.OrderBy[i].Expr = pair[0], pair[1], pair[1]
 			}
@@ -213,8 +213,8 @@ func (c collator) aggregated(a AggCall, place func(AggCall) Expr) (Expr, error) 
 }
 
 // ofKeys places an aggregate whose last argument has become a key, and restores its result.
-func (c collator) ofKeys(a AggCall, place func(AggCall) Expr, restore func(Expr, types.Type) (Expr, error)) (Expr, error) {
-	call, err := builtin.Resolve(a.Agg.Name, TypeOIDs(a.Args))
+func (c collator) ofKeys(a ir.AggCall, place func(ir.AggCall) ir.Expr, restore func(ir.Expr, types.Type) (ir.Expr, error)) (ir.Expr, error) {
+	call, err := builtin.Resolve(a.Agg.Name, ir.TypeOIDs(a.Args))
 	if err != nil {
 		return nil, err
 	}
@@ -231,9 +231,9 @@ func errNondeterministic(what string) error {
 
 // column returns what stands for column i of a projection in comparisons. A key becomes a further
 // column, and *p another projection if the column must not be computed twice.
-func (c collator) column(p **Project, i int, u use) (*Column, error) {
+func (c collator) column(p **ir.Project, i int, u use) (*ir.Column, error) {
 	col := (*p).Columns[i]
-	self, d := &Column{Index: i, Typ: col.Type, Name: col.Name}, derivation{}
+	self, d := &ir.Column{Index: i, Typ: col.Type, Name: col.Name}, derivation{}
 	if isCollatable(col.Type) {
 		d = c.named(collationOf(col))
 	}
@@ -246,59 +246,59 @@ func (c collator) column(p **Project, i int, u use) (*Column, error) {
 	if err != nil || key == x {
 		return self, err
 	}
-	if IsVolatile(x) {
-		*p = PassThrough(*p)
+	if ir.IsVolatile(x) {
+		*p = ir.PassThrough(*p)
 		return c.column(p, i, u)
 	}
-	id := Key(key)
-	at := slices.IndexFunc((*p).Exprs, func(e Expr) bool { return isSortKey(e) && Key(e) == id })
+	id := ir.Key(key)
+	at := slices.IndexFunc((*p).Exprs, func(e ir.Expr) bool { return isSortKey(e) && ir.Key(e) == id })
 	if at < 0 {
 		at = len((*p).Exprs)
-		(*p).Exprs, (*p).Columns = append((*p).Exprs, key), append((*p).Columns, Col{Name: "sort key", Type: key.Type(), Collation: "C"})
+		(*p).Exprs, (*p).Columns = append((*p).Exprs, key), append((*p).Columns, ir.Col{Name: "sort key", Type: key.Type(), Collation: "C"})
 	}
-	return &Column{Index: at, Typ: key.Type(), Name: "sort key"}, nil
+	return &ir.Column{Index: at, Typ: key.Type(), Name: "sort key"}, nil
 }
 
 // sorted points the keys of ORDER BY and DISTINCT ON, which are columns of a projection, to their sort keys.
-func (c collator) sorted(p *Project, keys []SortKey, on []Expr) (_ *Project, err error) {
+func (c collator) sorted(p *ir.Project, keys []ir.SortKey, on []ir.Expr) (_ *ir.Project, err error) {
 	for i := 0; i < len(keys) && err == nil; i++ {
-		keys[i].Expr, err = c.column(&p, keys[i].Expr.(*Column).Index, ordering)
+		keys[i].Expr, err = c.column(&p, keys[i].Expr.(*ir.Column).Index, ordering)
 	}
 	for i := 0; i < len(on) && err == nil; i++ {
-		on[i], err = c.column(&p, on[i].(*Column).Index, ordering)
+		on[i], err = c.column(&p, on[i].(*ir.Column).Index, ordering)
 	}
 	return p, err
 }
 
 // distinct returns the distinct rows of a plan if a nondeterministic collation decides which those are,
 // else nil.
-func (c collator) distinct(n Node) (Node, error) {
+func (c collator) distinct(n ir.Node) (ir.Node, error) {
 	cols := n.Cols()
-	if !slices.ContainsFunc(cols, func(col Col) bool { return col.Collation != "" && c.named(col.Collation).order.Nondeterministic }) {
+	if !slices.ContainsFunc(cols, func(col ir.Col) bool { return col.Collation != "" && c.named(col.Collation).order.Nondeterministic }) {
 		return nil, nil
 	}
-	p, on := PassThrough(n), make([]Expr, len(cols))
+	p, on := ir.PassThrough(n), make([]ir.Expr, len(cols))
 	for i := range cols {
 		var err error
 		if on[i], err = c.column(&p, i, equality); err != nil {
 			return nil, err
 		}
 	}
-	return firstColumns(&Distinct{Input: &Sort{Input: p, Keys: sortedOn(nil, on)}, On: on}, len(cols)), nil
+	return firstColumns(&ir.Distinct{Input: &ir.Sort{Input: p, Keys: sortedOn(nil, on)}, On: on}, len(cols)), nil
 }
 
 // firstColumns drops the columns of a plan after the first count.
-func firstColumns(n Node, count int) Node {
+func firstColumns(n ir.Node, count int) ir.Node {
 	if len(n.Cols()) == count {
 		return n
 	}
-	p := PassThrough(n)
+	p := ir.PassThrough(n)
 	p.Exprs, p.Columns = p.Exprs[:count], p.Columns[:count]
 	return p
 }
 
 // setOp derives the collations of a set operation's columns, and applies them to its comparisons.
-func (c collator) setOp(n *SetOp) (Node, error) {
+func (c collator) setOp(n *ir.SetOp) (ir.Node, error) {
 	left, right := n.Left.Cols(), n.Right.Cols()
 	for i := range n.Columns {
 		if isCollatable(n.Columns[i].Type) {
@@ -325,7 +325,7 @@ func (c collator) setOp(n *SetOp) (Node, error) {
 
 // group has GROUP BY compare the keys of nondeterministic collations. Where the query reads such an
 // expression, it gets the group's first value in byte order. group returns the new HAVING.
-func (c collator) group(by grouping, having Expr, targets []target) (Expr, error) {
+func (c collator) group(by grouping, having ir.Expr, targets []target) (ir.Expr, error) {
 	for i, x := range by.exprs {
 		key, err := c.own(x, equality)
 		if at := slices.IndexFunc(targets, func(t target) bool { return t.expr == x }); at >= 0 && isCollatable(x.Type()) {
@@ -340,18 +340,18 @@ func (c collator) group(by grouping, having Expr, targets []target) (Expr, error
 		if by.sets != nil || !isSortKey(key) {
 			return nil, errNondeterministic("grouping by sets or rows")
 		}
-		arg := key.(*Call).Args[0]
+		arg := key.(*ir.Call).Args[0]
 		call, err := builtin.Resolve("min", []types.OID{arg.Type().OID})
 		if err != nil {
 			return nil, err
 		}
-		first, err := c.explicit(c.shareAggregate(AggCall{Agg: builtin.AggregateOf(call.Func.OID), Args: []Expr{arg}, Typ: arg.Type()}), x.Type())
+		first, err := c.explicit(c.shareAggregate(ir.AggCall{Agg: builtin.AggregateOf(call.Func.OID), Args: []ir.Expr{arg}, Typ: arg.Type()}), x.Type())
 		if err != nil {
 			return nil, err
 		}
-		id := Key(x)
-		replace := func(e Expr) Expr {
-			return Map(e, func(e Expr) (Expr, bool) { return first, e.Type() == x.Type() && Key(e) == id })
+		id := ir.Key(x)
+		replace := func(e ir.Expr) ir.Expr {
+			return ir.Map(e, func(e ir.Expr) (ir.Expr, bool) { return first, e.Type() == x.Type() && ir.Key(e) == id })
 		}
 		for t := range targets {
 			targets[t].expr = replace(targets[t].expr)

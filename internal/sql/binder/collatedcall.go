@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
@@ -66,7 +66,7 @@ func (u textUse) heeds(order collation.Order) bool {
 }
 
 // call binds a built-in function that compares text by its arguments' collation; nil if bytes will do.
-func (c collator) call(resolved *builtin.Call, written []Expr) (Expr, error) {
+func (c collator) call(resolved *builtin.Call, written []ir.Expr) (ir.Expr, error) {
 	if !c.b.collations.linguistic || resolved.CastTo != 0 {
 		return nil, nil
 	}
@@ -115,11 +115,11 @@ func (c collator) call(resolved *builtin.Call, written []Expr) (Expr, error) {
 }
 
 // edited binds array_remove or array_replace under a nondeterministic order.
-func (c collator) edited(name string, args []Expr, order collation.Order) (Expr, error) {
+func (c collator) edited(name string, args []ir.Expr, order collation.Order) (ir.Expr, error) {
 	if elem := args[1].Type().OID; elem == types.BPCharOID || elem == types.CITextOID {
 		return nil, errNondeterministic(name + " of type " + elem.Name())
 	}
-	x, err := c.callNamed("helios_"+name, append(args, &Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})...)
+	x, err := c.callNamed("helios_"+name, append(args, &ir.Const{Value: types.Text(order.Spec()), Typ: types.T(types.TextOID)})...)
 	if err == nil {
 		x, err = c.explicit(x, types.T(args[0].Type().OID))
 	}
@@ -130,7 +130,7 @@ func (c collator) edited(name string, args []Expr, order collation.Order) (Expr,
 }
 
 // picked binds text_larger and its like.
-func (c collator) picked(u textUse, args []Expr) (Expr, error) {
+func (c collator) picked(u textUse, args []ir.Expr) (ir.Expr, error) {
 	typ, kind, which := args[0].Type(), "text", "_larger"
 	if types.IsArray(typ.OID) {
 		kind = "array"
@@ -151,12 +151,12 @@ func (c collator) picked(u textUse, args []Expr) (Expr, error) {
 
 // standIn returns min or max for a user's aggregate that is one of them under a linguistic collation.
 // It refuses other aggregates whose built-in transition function would need the collation.
-func (c collator) standIn(a AggCall) (*builtin.Aggregate, error) {
-	user := UserAggregateOf(a.Agg)
+func (c collator) standIn(a ir.AggCall) (*builtin.Aggregate, error) {
+	user := ir.UserAggregateOf(a.Agg)
 	if user == nil {
 		return a.Agg, nil
 	}
-	step, ok := user.Step.(*Call)
+	step, ok := user.Step.(*ir.Call)
 	if !ok {
 		return a.Agg, nil
 	}
@@ -175,7 +175,7 @@ func (c collator) standIn(a AggCall) (*builtin.Aggregate, error) {
 	if u == picksSmaller {
 		name = "min"
 	}
-	call, err := builtin.Resolve(name, TypeOIDs(a.Args))
+	call, err := builtin.Resolve(name, ir.TypeOIDs(a.Args))
 	if err != nil {
 		return nil, err
 	}
@@ -183,17 +183,17 @@ func (c collator) standIn(a AggCall) (*builtin.Aggregate, error) {
 }
 
 // distinctOrder returns the keys of an aggregate with DISTINCT, which reads its arguments in their order.
-func (c collator) distinctOrder(a AggCall) ([]SortKey, error) {
+func (c collator) distinctOrder(a ir.AggCall) ([]ir.SortKey, error) {
 	keys, collated := slices.Clone(a.OrderBy), false
 	for _, x := range a.Args {
-		if _, constant := x.(*Const); constant {
+		if _, constant := x.(*ir.Const); constant {
 			continue
 		}
 		key, err := c.own(x, ordering)
 		if err != nil {
 			return nil, err
 		}
-		keys, collated = append(keys, SortKey{Expr: key}), collated || key != x
+		keys, collated = append(keys, ir.SortKey{Expr: key}), collated || key != x
 	}
 	if !collated {
 		return a.OrderBy, nil

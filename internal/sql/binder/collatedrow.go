@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -17,9 +17,9 @@ func holdsRows(t types.Type) bool {
 }
 
 // declared returns the columns of a row type with their collations.
-func (c collator) declared(columns []catalog.Column) (cols []Col) {
+func (c collator) declared(columns []catalog.Column) (cols []ir.Col) {
 	for _, column := range columns {
-		col := Col{Name: column.Name, Type: column.Type, Collation: column.Collation}
+		col := ir.Col{Name: column.Name, Type: column.Type, Collation: column.Collation}
 		if column.Domain != 0 && col.Collation == "" {
 			if d, ok := c.b.env.Catalog.DomainByOID(column.Domain); ok {
 				col.Collation = d.Collation
@@ -30,12 +30,12 @@ func (c collator) declared(columns []catalog.Column) (cols []Col) {
 	return cols
 }
 
-func (c collator) ofRelation(rel *catalog.Relation) []Col {
+func (c collator) ofRelation(rel *catalog.Relation) []ir.Col {
 	return c.declared(c.b.env.Catalog.RowColumns(catalog.TypeRef{Type: types.T(types.RecordOID), Row: rel.OID}))
 }
 
 // origin returns the fields of a row, or of the rows in an array, with their collations; nil if unknown.
-func (c collator) origin(x Expr) []Col {
+func (c collator) origin(x ir.Expr) []ir.Col {
 	if x == nil || c.b.env.Catalog == nil || !holdsRows(x.Type()) {
 		return nil
 	}
@@ -45,33 +45,33 @@ func (c collator) origin(x Expr) []Col {
 	if cols, ok := c.b.collations.rows[x]; ok {
 		return cols
 	}
-	var sources []Expr
+	var sources []ir.Expr
 	switch x := x.(type) {
-	case *Row:
+	case *ir.Row:
 		cols := rowFields(x)
 		for i := range cols {
 			cols[i].Collation = c.of(x.Fields[i]).column()
 		}
 		return cols
-	case *Call:
-		if r := RoutineOf(x.Fn); r != nil {
+	case *ir.Call:
+		if r := ir.RoutineOf(x.Fn); r != nil {
 			if rel, ok := r.Catalog.ByOID(r.Returns.Row); ok {
 				return c.ofRelation(rel)
 			}
 			return c.declared(r.Columns)
 		}
 		sources = x.Args
-	case *SetRef:
+	case *ir.SetRef:
 		if x.Index < len(c.sets) {
 			return c.origin(c.sets[x.Index])
 		}
-	case *Subscript:
-		sources = []Expr{x.Arg}
-	case *ArrayExpr:
+	case *ir.Subscript:
+		sources = []ir.Expr{x.Arg}
+	case *ir.ArrayExpr:
 		sources = x.Elems
-	case *Coalesce:
+	case *ir.Coalesce:
 		sources = x.Args
-	case *Case:
+	case *ir.Case:
 		for _, w := range x.Whens {
 			sources = append(sources, w.Result)
 		}
@@ -86,7 +86,7 @@ func (c collator) origin(x Expr) []Col {
 }
 
 // collated returns the fields of a row with the collations of its origin.
-func (c collator) collated(fields []Col, row Expr) []Col {
+func (c collator) collated(fields []ir.Col, row ir.Expr) []ir.Col {
 	origin := c.origin(row)
 	if len(origin) != len(fields) {
 		return fields
@@ -101,14 +101,14 @@ func (c collator) collated(fields []Col, row Expr) []Col {
 }
 
 // selectField is fieldOf for a field that has the collation of col.
-func (c collator) selectField(row Expr, i int, col Col) Expr {
+func (c collator) selectField(row ir.Expr, i int, col ir.Col) ir.Expr {
 	x := fieldOf(row, i, col)
 	if !isCollatable(col.Type) {
 		c.noteFields(x, col.Fields)
 		return x
 	}
 	_, declared := c.b.collations.rows[row]
-	if _, built := row.(*Row); built && !declared && !types.IsComposite(row.Type().OID) {
+	if _, built := row.(*ir.Row); built && !declared && !types.IsComposite(row.Type().OID) {
 		return x
 	}
 	if d := c.named(collationOf(col)); col.Collation != "" || c.b.collations.linguistic {
@@ -118,7 +118,7 @@ func (c collator) selectField(row Expr, i int, col Col) Expr {
 }
 
 // noteFields records the fields of a row that the expression does not tell.
-func (c collator) noteFields(row Expr, fields []Col) {
+func (c collator) noteFields(row ir.Expr, fields []ir.Col) {
 	if len(fields) == 0 {
 		return
 	}
@@ -128,13 +128,13 @@ func (c collator) noteFields(row Expr, fields []Col) {
 		}
 	}
 	if c.b.collations.rows == nil {
-		c.b.collations.rows = map[Expr][]Col{}
+		c.b.collations.rows = map[ir.Expr][]ir.Col{}
 	}
 	c.b.collations.rows[row] = fields
 }
 
 // noteRow records the collations of the rows that a cast or a call yields.
-func (c collator) noteRow(e sql.Expr, x Expr) {
+func (c collator) noteRow(e sql.Expr, x ir.Expr) {
 	if c.b.env.Catalog == nil || !holdsRows(x.Type()) {
 		return
 	}

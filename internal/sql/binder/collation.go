@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -61,9 +61,9 @@ func (a derivation) column() string {
 
 // collations is what a binder knows of its expressions' collations.
 type collations struct {
-	noted      map[Expr]derivation // the expressions whose collation does not follow from their arguments
-	rows       map[Expr][]Col      // the fields of the rows that do not tell their collations
-	linguistic bool                // something may be ordered by language; until then nothing is derived
+	noted      map[ir.Expr]derivation // the expressions whose collation does not follow from their arguments
+	rows       map[ir.Expr][]ir.Col   // the fields of the rows that do not tell their collations
+	linguistic bool                   // something may be ordered by language; until then nothing is derived
 }
 
 // collator applies collations for a block.
@@ -129,24 +129,24 @@ func (c collator) named(name string) derivation {
 	return d
 }
 
-func (c collator) note(x Expr, d derivation) Expr {
+func (c collator) note(x ir.Expr, d derivation) ir.Expr {
 	if c.b.collations.noted == nil {
-		c.b.collations.noted = map[Expr]derivation{}
+		c.b.collations.noted = map[ir.Expr]derivation{}
 	}
 	c.b.collations.noted[x] = d
 	return x
 }
 
 // noteCopy gives one occurrence of an expression a collation. The references to a column share a node.
-func (c collator) noteCopy(x Expr, d derivation) Expr {
+func (c collator) noteCopy(x ir.Expr, d derivation) ir.Expr {
 	node := reflect.New(reflect.TypeOf(x).Elem())
 	node.Elem().Set(reflect.ValueOf(x).Elem())
-	return c.note(node.Interface().(Expr), d)
+	return c.note(node.Interface().(ir.Expr), d)
 }
 
 // noteColumn records the collation of a column that the statement refers to.
 func (c collator) noteColumn(col *scopeCol) {
-	if row, ok := col.expr.(*Row); ok && len(row.Fields) == len(col.row) {
+	if row, ok := col.expr.(*ir.Row); ok && len(row.Fields) == len(col.row) {
 		for i, field := range col.row {
 			field.expr = row.Fields[i]
 			c.noteColumn(&field)
@@ -174,7 +174,7 @@ func (c collator) composite(t types.Type) (*catalog.Relation, bool) {
 }
 
 // collationOf returns Collation, or that of the type name, which orders by bytes unless it is told otherwise.
-func collationOf(c Col) string {
+func collationOf(c ir.Col) string {
 	if c.Collation == "" && cmp.Or(types.ElemOf(c.Type.OID), c.Type.OID) == types.NameOID {
 		return "C"
 	}
@@ -182,7 +182,7 @@ func collationOf(c Col) string {
 }
 
 // inherit gives a placeholder or another leaf the collation of the arguments that it stands for.
-func (c collator) inherit(x Expr, args ...Expr) Expr {
+func (c collator) inherit(x ir.Expr, args ...ir.Expr) ir.Expr {
 	if !c.b.collations.linguistic {
 		return x
 	}
@@ -190,7 +190,7 @@ func (c collator) inherit(x Expr, args ...Expr) Expr {
 }
 
 // clause binds arg COLLATE name.
-func (c collator) clause(arg Expr, name sql.Name) (Expr, error) {
+func (c collator) clause(arg ir.Expr, name sql.Name) (ir.Expr, error) {
 	bare, err := FindCollation(name, arg.Type(), c.b.env)
 	if err != nil {
 		return nil, err
@@ -201,24 +201,24 @@ func (c collator) clause(arg Expr, name sql.Name) (Expr, error) {
 }
 
 // of derives the common collation of some expressions.
-func (c collator) of(list ...Expr) (d derivation) {
+func (c collator) of(list ...ir.Expr) (d derivation) {
 	if c.b.collations.noted == nil && !c.b.collations.linguistic {
 		return d
 	}
 	for _, x := range list {
-		Walk(x, func(x Expr) bool {
+		ir.Walk(x, func(x ir.Expr) bool {
 			if !isCollatable(x.Type()) {
 				return false
 			}
 			own, known := c.b.collations.noted[x]
 			switch x := x.(type) {
-			case *Column, *Outer:
+			case *ir.Column, *ir.Outer:
 				own.strength, known = max(own.strength, internalColumn), true
-			case *Const, *Param:
+			case *ir.Const, *ir.Param:
 				if !known && x.Type().OID == types.NameOID {
 					own = derivation{name: "C", strength: defaultCollation}
 				}
-			case *Call:
+			case *ir.Call:
 				if isSortKey(x) {
 					own, known = derivation{name: "C", strength: explicitCollation}, true
 				}
@@ -230,13 +230,13 @@ func (c collator) of(list ...Expr) (d derivation) {
 	return d
 }
 
-func isSortKey(x Expr) bool {
-	call, ok := x.(*Call)
+func isSortKey(x ir.Expr) bool {
+	call, ok := x.(*ir.Call)
 	return ok && call.Fn != nil && call.Fn.Routine == nil && call.Fn.Name == builtin.SortKey
 }
 
 // orderOf returns the order in which some values of one type are compared.
-func (c collator) orderOf(list ...Expr) (collation.Order, error) {
+func (c collator) orderOf(list ...ir.Expr) (collation.Order, error) {
 	if !c.b.collations.linguistic || !isCollatable(list[0].Type()) {
 		return collation.Order{}, nil
 	}
@@ -259,16 +259,16 @@ func (c collator) order(d derivation) (collation.Order, error) {
 }
 
 // collationFor answers pg_collation_for, unless the function's own answer holds.
-func (c collator) collationFor(call *Call) Expr {
+func (c collator) collationFor(call *ir.Call) ir.Expr {
 	switch d := c.of(call.Args...); d.column() {
 	case "":
 		return call
 	case indeterminate:
-		return &Const{Value: types.Null, Typ: call.Typ}
+		return &ir.Const{Value: types.Null, Typ: call.Typ}
 	default:
-		return &Const{Value: types.Text(sql.QuoteIdent(d.name)), Typ: call.Typ}
+		return &ir.Const{Value: types.Text(sql.QuoteIdent(d.name)), Typ: call.Typ}
 	}
 }
 
 // CollationName returns the collation of a result column as the catalog names it.
-func CollationName(c Col) string { return strings.TrimPrefix(c.Collation, indeterminate) }
+func CollationName(c ir.Col) string { return strings.TrimPrefix(c.Collation, indeterminate) }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -34,21 +34,21 @@ func compositeType(t sql.TypeName, cat *catalog.Catalog, searchPath []string) (t
 	return types.T(rel.RowType), true, nil
 }
 
-func compositeCols(c *types.Composite) []Col {
-	cols := make([]Col, len(c.Names))
+func compositeCols(c *types.Composite) []ir.Col {
+	cols := make([]ir.Col, len(c.Names))
 	for i, name := range c.Names {
-		cols[i] = Col{Name: name, Type: c.Types[i]}
+		cols[i] = ir.Col{Name: name, Type: c.Types[i]}
 	}
 	return cols
 }
 
 // coerceFields casts the fields of a row constructor to those of a row type.
-func coerceFields(k *block, row *Row, to *types.Composite, context byte) (_ *Row, err error) {
+func coerceFields(k *block, row *ir.Row, to *types.Composite, context byte) (_ *ir.Row, err error) {
 	if len(row.Fields) != len(to.Types) {
 		return nil, types.Errorf("42846", "cannot cast type record to %s", to.Name).
 			WithDetail("Input has %d columns instead of %d.", len(row.Fields), len(to.Types))
 	}
-	out := &Row{Fields: slices.Clone(row.Fields), Names: to.Names, Typ: types.T(types.RecordOID), Named: row.Named, Present: row.Present}
+	out := &ir.Row{Fields: slices.Clone(row.Fields), Names: to.Names, Typ: types.T(types.RecordOID), Named: row.Named, Present: row.Present}
 	for i := 0; i < len(out.Fields) && err == nil; i++ {
 		out.Fields[i], err = k.coerce(out.Fields[i], to.Types[i], context)
 	}
@@ -57,7 +57,7 @@ func coerceFields(k *block, row *Row, to *types.Composite, context byte) (_ *Row
 
 // castToRow binds a cast to the row type of a table, or to an array of it. It returns nil if there
 // is no such table.
-func castToRow(k *block, e *sql.Cast) (Expr, error) {
+func castToRow(k *block, e *sql.Cast) (ir.Expr, error) {
 	if k.b.env.Catalog == nil || len(e.Type.Mods) > 0 {
 		return nil, nil
 	}
@@ -97,11 +97,11 @@ func mayBeRow(s *scope, e sql.Expr) bool {
 }
 
 // asRow converts a row or a text to the row type of a table, or to an array of it.
-func asRow(k *block, x Expr, to *types.Composite, array bool) (_ Expr, err error) {
-	if c, ok := x.(*Const); ok && c.Value.IsNull() && !array {
-		x = &Row{Fields: slices.Repeat([]Expr{NullOf(types.T(types.UnknownOID))}, len(to.Types)), Present: NullOf(BoolType)}
+func asRow(k *block, x ir.Expr, to *types.Composite, array bool) (_ ir.Expr, err error) {
+	if c, ok := x.(*ir.Const); ok && c.Value.IsNull() && !array {
+		x = &ir.Row{Fields: slices.Repeat([]ir.Expr{ir.NullOf(types.T(types.UnknownOID))}, len(to.Types)), Present: ir.NullOf(ir.BoolType)}
 	}
-	if row, ok := x.(*Row); ok && !array {
+	if row, ok := x.(*ir.Row); ok && !array {
 		if row, err = coerceFields(k, row, to, 'e'); err != nil {
 			return nil, err
 		}
@@ -111,58 +111,58 @@ func asRow(k *block, x Expr, to *types.Composite, array bool) (_ Expr, err error
 	x = k.settle(x)
 	from, result := x.Type().OID, types.RecordOID
 	if array {
-		if IsStringType(from) {
+		if ir.IsStringType(from) {
 			if x, err = k.explicit(x, types.T(types.ArrayOf(types.TextOID))); err != nil {
 				return nil, err
 			}
 		}
 		from, result = types.ElemOf(x.Type().OID), types.ArrayOf(result)
 	}
-	if !types.IsRow(from) && !IsStringType(from) {
+	if !types.IsRow(from) && !ir.IsStringType(from) {
 		return nil, types.Errorf("42846", "cannot cast type %s to %s", x.Type(), to.Name)
 	}
 	fn := builtin.RowConversion(to)
 	fn.Name += "_" + strconv.Itoa(int(to.OID)) // expressions are compared by the names of their functions
-	return &Call{Fn: fn, Args: []Expr{x}, Typ: types.T(result)}, nil
+	return &ir.Call{Fn: fn, Args: []ir.Expr{x}, Typ: types.T(result)}, nil
 }
 
 // elementFields returns the fields of the rows in an array, or nil if they are not known.
-func elementFields(x Expr) []Col {
+func elementFields(x ir.Expr) []ir.Col {
 	if types.ElemOf(x.Type().OID) != types.RecordOID {
 		return nil
 	}
 	switch x := x.(type) {
-	case *ArrayExpr:
-		if !slices.ContainsFunc(x.Elems, func(e Expr) bool { row, ok := e.(*Row); return ok && !row.Named }) {
+	case *ir.ArrayExpr:
+		if !slices.ContainsFunc(x.Elems, func(e ir.Expr) bool { row, ok := e.(*ir.Row); return ok && !row.Named }) {
 			return fieldsOfAll(x.Elems)
 		}
-	case *Subscript:
+	case *ir.Subscript:
 		return elementFields(x.Arg)
-	case *Call:
-		if r := RoutineOf(x.Fn); r != nil {
+	case *ir.Call:
+		if r := ir.RoutineOf(x.Fn); r != nil {
 			if rel, ok := r.Catalog.ByOID(r.Returns.Row); ok {
 				return compositeCols(rel.Composite())
 			}
 		}
-		return OutColumns(&Call{Fn: x.Fn, Typ: types.T(types.RecordOID)})
+		return OutColumns(&ir.Call{Fn: x.Fn, Typ: types.T(types.RecordOID)})
 	}
 	return nil
 }
 
 // spreadsRows returns the fields of a function in FROM that yields whole rows as values, which the
 // scan must spread into columns; nil for any other function.
-func spreadsRows(x Expr) []Col {
+func spreadsRows(x ir.Expr) []ir.Col {
 	if !types.IsRow(x.Type().OID) {
 		return nil
 	}
-	if call, ok := x.(*Call); ok && len(call.Fn.Columns) > 0 && call.Fn.SRF {
+	if call, ok := x.(*ir.Call); ok && len(call.Fn.Columns) > 0 && call.Fn.SRF {
 		return nil
 	}
 	return rowFields(x)
 }
 
 // matchRows casts an anonymous row or an untyped literal to the composite type that it is compared with.
-func matchRows(k *block, args []Expr) (err error) {
+func matchRows(k *block, args []ir.Expr) (err error) {
 	for i, x := range args {
 		other := args[len(args)-1-i].Type()
 		if oid := x.Type().OID; types.IsComposite(other.OID) && (oid == types.RecordOID || oid == types.UnknownOID) {
@@ -174,7 +174,7 @@ func matchRows(k *block, args []Expr) (err error) {
 }
 
 // attributeCall binds name(row) as (row).name; nil if there is no such field.
-func attributeCall(k collator, name sql.Name, args []Expr) Expr {
+func attributeCall(k collator, name sql.Name, args []ir.Expr) ir.Expr {
 	if len(name) != 1 || len(args) != 1 {
 		return nil
 	}
@@ -200,8 +200,8 @@ func computedColumn(k *block, e *sql.ColumnRef) *scopeCol {
 }
 
 // rowArguments reads the untyped literals that are passed for rows of tables.
-func rowArguments(k *block, call *builtin.Call, args []Expr) (err error) {
-	for i, p := range RoutineOf(call.Func).Passed() {
+func rowArguments(k *block, call *builtin.Call, args []ir.Expr) (err error) {
+	for i, p := range ir.RoutineOf(call.Func).Passed() {
 		if call.Order != nil {
 			i = call.Order[i]
 		}
@@ -243,7 +243,7 @@ func expandStars(k *block, lists [][]sql.Expr) ([][]sql.Expr, error) {
 				return nil, types.Errorf("42809", "type %s is not composite", row.Type())
 			}
 			for j, c := range fields {
-				if slices.ContainsFunc(fields[:j], func(other Col) bool { return other.Name == c.Name }) {
+				if slices.ContainsFunc(fields[:j], func(other ir.Col) bool { return other.Name == c.Name }) {
 					return nil, types.Errorf("42702", "column reference %q is ambiguous", c.Name)
 				}
 				out[i] = append(out[i], &sql.Field{Arg: e, Name: c.Name, At: -1})

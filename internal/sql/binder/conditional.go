@@ -3,13 +3,13 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
 // unified binds expressions and brings them to one type.
-func (k *block) unified(list []sql.Expr, context string) ([]Expr, types.Type, error) {
+func (k *block) unified(list []sql.Expr, context string) ([]ir.Expr, types.Type, error) {
 	args, err := k.exprs(list)
 	if err != nil {
 		return nil, types.Type{}, err
@@ -19,7 +19,7 @@ func (k *block) unified(list []sql.Expr, context string) ([]Expr, types.Type, er
 
 // unify brings expressions to their common type (PostgreSQL: UNION, CASE and related
 // constructs); unknown literals alone become text.
-func (k *block) unify(list []Expr, context string) ([]Expr, types.Type, error) {
+func (k *block) unify(list []ir.Expr, context string) ([]ir.Expr, types.Type, error) {
 	typs := make([]types.Type, len(list))
 	for i, x := range list {
 		typs[i] = x.Type()
@@ -29,7 +29,7 @@ func (k *block) unify(list []Expr, context string) ([]Expr, types.Type, error) {
 		return nil, typ, err
 	}
 	typ = roomFor(typ, list)
-	out := make([]Expr, len(list))
+	out := make([]ir.Expr, len(list))
 	for i, x := range list {
 		if out[i], err = k.implicit(x, typ); err != nil {
 			if x.Type().OID != types.UnknownOID {
@@ -41,7 +41,7 @@ func (k *block) unify(list []Expr, context string) ([]Expr, types.Type, error) {
 	return out, typ, nil
 }
 
-func (k *block) caseExpr(e *sql.Case) (Expr, error) {
+func (k *block) caseExpr(e *sql.Case) (ir.Expr, error) {
 	sets := len(k.sets)
 	x, err := k.bindCase(e)
 	if err == nil {
@@ -60,9 +60,9 @@ func (k *block) noSets(before int, context string) error {
 		WithHint("You might be able to move the set-returning function into a LATERAL FROM item.")
 }
 
-func (k *block) bindCase(e *sql.Case) (Expr, error) {
-	c := &Case{}
-	var arg Expr
+func (k *block) bindCase(e *sql.Case) (ir.Expr, error) {
+	c := &ir.Case{}
+	var arg ir.Expr
 	var err error
 	if e.Arg != nil {
 		if arg, err = k.exprAllowingSet(e.Arg); err != nil {
@@ -71,7 +71,7 @@ func (k *block) bindCase(e *sql.Case) (Expr, error) {
 		arg = once(k.settle(arg))
 	}
 	// As in PostgreSQL, ELSE is bound last but counts first when the result type is chosen.
-	results := make([]Expr, 1, len(e.Whens)+1)
+	results := make([]ir.Expr, 1, len(e.Whens)+1)
 	for _, w := range e.Whens {
 		cond, err := k.whenCond(arg, w.Cond)
 		if err != nil {
@@ -81,10 +81,10 @@ func (k *block) bindCase(e *sql.Case) (Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.Whens = append(c.Whens, When{Cond: cond})
+		c.Whens = append(c.Whens, ir.When{Cond: cond})
 		results = append(results, result)
 	}
-	results[0] = NullOf(types.T(types.UnknownOID))
+	results[0] = ir.NullOf(types.T(types.UnknownOID))
 	if e.Else != nil {
 		if results[0], err = k.exprAllowingSet(e.Else); err != nil {
 			return nil, err
@@ -105,24 +105,24 @@ func (k *block) bindCase(e *sql.Case) (Expr, error) {
 
 // once makes what a CASE compares one value for all its branches: computed again it may be another
 // one, or take long.
-func once(arg Expr) Expr {
-	if row, ok := arg.(*Row); ok {
+func once(arg ir.Expr) ir.Expr {
+	if row, ok := arg.(*ir.Row); ok {
 		c := *row
 		c.Fields = slices.Clone(row.Fields)
 		for i, f := range c.Fields {
-			if Immovable(f) {
-				c.Fields[i] = &Once{Index: i, Arg: f}
+			if ir.Immovable(f) {
+				c.Fields[i] = &ir.Once{Index: i, Arg: f}
 			}
 		}
 		return &c
 	}
-	if Immovable(arg) {
-		return &Once{Index: 0, Arg: arg}
+	if ir.Immovable(arg) {
+		return &ir.Once{Index: 0, Arg: arg}
 	}
 	return arg
 }
 
-func (k *block) whenCond(arg Expr, e sql.Expr) (Expr, error) {
+func (k *block) whenCond(arg ir.Expr, e sql.Expr) (ir.Expr, error) {
 	if arg == nil {
 		return k.conditionArg(e, "CASE/WHEN")
 	}
@@ -133,20 +133,20 @@ func (k *block) whenCond(arg Expr, e sql.Expr) (Expr, error) {
 	return k.compare("=", arg, x)
 }
 
-func (k *block) isDistinct(e *sql.IsDistinct) (Expr, error) {
+func (k *block) isDistinct(e *sql.IsDistinct) (ir.Expr, error) {
 	list, err := k.exprs([]sql.Expr{e.Left, e.Right})
 	if err != nil {
 		return nil, err
 	}
-	lrow, lok := list[0].(*Row)
-	rrow, rok := list[1].(*Row)
+	lrow, lok := list[0].(*ir.Row)
+	rrow, rok := list[1].(*ir.Row)
 	if !lok || !rok {
 		return k.distinctPair(list[0], list[1], e.Not)
 	}
 	if len(lrow.Fields) != len(rrow.Fields) {
 		return nil, types.Errorf("42601", "unequal number of entries in row expressions")
 	}
-	var args []Expr
+	var args []ir.Expr
 	for i := range lrow.Fields {
 		x, err := k.distinctPair(lrow.Fields[i], rrow.Fields[i], e.Not)
 		if err != nil {
@@ -155,24 +155,24 @@ func (k *block) isDistinct(e *sql.IsDistinct) (Expr, error) {
 		args = append(args, x)
 	}
 	if e.Not {
-		return Conjoin(args), nil
+		return ir.Conjoin(args), nil
 	}
 	if len(args) == 1 {
 		return args[0], nil
 	}
-	return &Or{Args: args}, nil
+	return &ir.Or{Args: args}, nil
 }
 
-func (k *block) distinctPair(l, r Expr, not bool) (Expr, error) {
+func (k *block) distinctPair(l, r ir.Expr, not bool) (ir.Expr, error) {
 	eq, err := k.operator("=", "", l, r)
 	if err != nil {
 		return nil, err
 	}
-	c := eq.(*Call)
-	return &IsDistinct{Left: c.Args[0], Right: c.Args[1], Eq: c.Fn, Not: not}, nil
+	c := eq.(*ir.Call)
+	return &ir.IsDistinct{Left: c.Args[0], Right: c.Args[1], Eq: c.Fn, Not: not}, nil
 }
 
-func (k *block) nullIf(e *sql.NullIf) (Expr, error) {
+func (k *block) nullIf(e *sql.NullIf) (ir.Expr, error) {
 	list, err := k.exprs([]sql.Expr{e.Left, e.Right})
 	if err != nil {
 		return nil, err
@@ -181,16 +181,16 @@ func (k *block) nullIf(e *sql.NullIf) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := eq.(*Call)
+	c := eq.(*ir.Call)
 	if isSortKey(c.Args[0]) && !isSortKey(list[0]) { // a key cannot be the result
 		value := k.settle(list[0])
 		if value.Type().OID == types.VarcharOID {
-			value = c.Args[0].(*Call).Args[0]
+			value = c.Args[0].(*ir.Call).Args[0]
 		}
-		if IsVolatile(value) {
+		if ir.IsVolatile(value) {
 			return nil, errNondeterministic("NULLIF of a volatile value")
 		}
-		return &Case{Whens: []When{{Cond: eq, Result: &Const{Value: types.Null, Typ: value.Type()}}}, Else: value, Typ: value.Type()}, nil
+		return &ir.Case{Whens: []ir.When{{Cond: eq, Result: &ir.Const{Value: types.Null, Typ: value.Type()}}}, Else: value, Typ: value.Type()}, nil
 	}
-	return &NullIf{Left: c.Args[0], Right: c.Args[1], Eq: c.Fn}, nil
+	return &ir.NullIf{Left: c.Args[0], Right: c.Args[1], Eq: c.Fn}, nil
 }

@@ -4,19 +4,19 @@ import (
 	"maps"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
 // onConflict binds ON CONFLICT. DO UPDATE is over existing row ++ excluded row.
-func (k *block) onConflict(o *sql.OnConflict, w *written) (*OnConflict, error) {
+func (k *block) onConflict(o *sql.OnConflict, w *written) (*ir.OnConflict, error) {
 	if o == nil {
 		return nil, nil
 	}
 	rel, need := w.rel, w.need
-	out := &OnConflict{DoUpdate: o.DoUpdate}
+	out := &ir.OnConflict{DoUpdate: o.DoUpdate}
 	var err error
 	if out.Arbiters, err = k.arbiters(o, w); err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (k *block) onConflict(o *sql.OnConflict, w *written) (*OnConflict, error) {
 	if out.Triggers, out.Set, err = updateTriggers(k.b, rel, out.Set); err != nil {
 		return nil, err
 	}
-	if out.Watches, err = k.watches(rel, UpdateOf(out.Set)); err != nil {
+	if out.Watches, err = k.watches(rel, ir.UpdateOf(out.Set)); err != nil {
 		return nil, err
 	}
 	out.Checks, err = k.checks(rel, checkedColumns(out.Triggers, out.Set))
@@ -121,7 +121,7 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 		if err != nil {
 			return nil, err
 		}
-		if maps.Equal(keys, wanted) && Implied(needed, given) {
+		if maps.Equal(keys, wanted) && ir.Implied(needed, given) {
 			out = append(out, x)
 		}
 	}
@@ -151,13 +151,13 @@ func (k *block) keysOf(list []sql.Expr) (map[string]bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		out[Key(k.b.fold(x))] = true
+		out[ir.Key(k.b.fold(x))] = true
 	}
 	return out, nil
 }
 
 // predicate binds the condition of an index or of a conflict target; nil for none.
-func (k *block) predicate(e sql.Expr) (Expr, error) {
+func (k *block) predicate(e sql.Expr) (ir.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -55,8 +55,8 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 }
 
 // generate adds the values of generated columns, computed from the others.
-func (k *block) generate(n Node, rel *catalog.Relation) (Node, error) {
-	p := PassThrough(n)
+func (k *block) generate(n ir.Node, rel *catalog.Relation) (ir.Node, error) {
+	p := ir.PassThrough(n)
 	any := false
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
@@ -76,7 +76,7 @@ func (k *block) generate(n Node, rel *catalog.Relation) (Node, error) {
 }
 
 // generated binds the expression of a generated column over the relation's row.
-func (k *block) generated(rel *catalog.Relation, c *catalog.Column) (Expr, error) {
+func (k *block) generated(rel *catalog.Relation, c *catalog.Column) (ir.Expr, error) {
 	defer k.b.ofCatalog()()
 	in := k.b.topBlock()
 	in.scope = rowScope(rel)
@@ -88,13 +88,13 @@ func (k *block) generated(rel *catalog.Relation, c *catalog.Column) (Expr, error
 }
 
 // defaultFor is the default of a column: its sequence, its expression, or NULL.
-func (k *block) defaultFor(rel *catalog.Relation, c *catalog.Column) (Expr, error) {
+func (k *block) defaultFor(rel *catalog.Relation, c *catalog.Column) (ir.Expr, error) {
 	if c.Identity != 0 {
 		return k.nextval(rel, c)
 	}
 	e, err := k.b.declaredDefault(c)
 	if e == nil || c.Generated != 0 {
-		return NullOf(c.Type), err
+		return ir.NullOf(c.Type), err
 	}
 	defer k.b.ofCatalog()()
 	in := k.b.topBlock()
@@ -107,15 +107,15 @@ func (k *block) defaultFor(rel *catalog.Relation, c *catalog.Column) (Expr, erro
 }
 
 // nextval is the default of an identity column.
-func (k *block) nextval(rel *catalog.Relation, c *catalog.Column) (Expr, error) {
+func (k *block) nextval(rel *catalog.Relation, c *catalog.Column) (ir.Expr, error) {
 	for _, seq := range k.b.env.Catalog.OwnedSequences(rel.OID) {
 		if s := seq.Sequence; s.Identity && s.OwnerColumn == c.Num {
-			arg := &Const{Value: types.Int(int64(seq.OID)), Typ: types.T(types.RegclassOID)}
+			arg := &ir.Const{Value: types.Int(int64(seq.OID)), Typ: types.T(types.RegclassOID)}
 			x, err := k.callNamed("nextval", arg)
 			if err != nil {
 				return nil, err
 			}
-			if call, ok := x.(*Call); ok {
+			if call, ok := x.(*ir.Call); ok {
 				call.Fn = builtin.ForIdentity(call.Fn)
 			}
 			return k.assign(x, c.Type, c.Name)
@@ -125,7 +125,7 @@ func (k *block) nextval(rel *catalog.Relation, c *catalog.Column) (Expr, error) 
 }
 
 // checks binds NOT NULL and CHECK of a relation over its row; set is an UPDATE's.
-func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
+func (k *block) checks(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, error) {
 	if rel.Partitioned() { // its leaves have them
 		return withPartitionCheck(k.b, rel, nil)
 	}
@@ -136,7 +136,7 @@ func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
 	}
 	for i, c := range rel.Columns {
 		if c.NotNull && !c.Dropped && !c.Hidden {
-			out = append(out, Check{Attr: i})
+			out = append(out, ir.Check{Attr: i})
 		}
 	}
 	in := k.b.topBlock()
@@ -153,14 +153,14 @@ func (k *block) checks(rel *catalog.Relation, set []Assign) ([]Check, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, Check{Name: con.Name, Attr: -1, Expr: x})
+		out = append(out, ir.Check{Name: con.Name, Attr: -1, Expr: x})
 	}
-	slices.SortFunc(out[named:], func(a, b Check) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(out[named:], func(a, b ir.Check) int { return strings.Compare(a.Name, b.Name) })
 	return withPartitionCheck(k.b, rel, k.toCheck(out))
 }
 
 // returning binds RETURNING over the block's scope.
-func (k *block) returning(list []sql.Target) ([]Expr, []Col, error) {
+func (k *block) returning(list []sql.Target) ([]ir.Expr, []ir.Col, error) {
 	if len(list) == 0 {
 		return nil, nil, nil
 	}
@@ -177,7 +177,7 @@ func (k *block) returning(list []sql.Target) ([]Expr, []Col, error) {
 }
 
 // update binds UPDATE … FROM. The target is the first item of the row.
-func (k *block) update(s *sql.Update) (Node, error) {
+func (k *block) update(s *sql.Update) (ir.Node, error) {
 	w, err := k.writable(s.Table, "update", "w")
 	if err != nil {
 		return nil, err
@@ -199,13 +199,13 @@ func (k *block) update(s *sql.Update) (Node, error) {
 }
 
 // updating binds SET, and what else a new version of a row has to pass.
-func (k *block) updating(w *written, source Node, list []sql.Assign) (*Update, error) {
+func (k *block) updating(w *written, source ir.Node, list []sql.Assign) (*ir.Update, error) {
 	rel := w.rel
 	set, err := w.assignments(list)
 	if err != nil {
 		return nil, err
 	}
-	n := &Update{Rel: rel, Source: source, Backfill: k.b.env.Backfill, Partitions: w.partitions}
+	n := &ir.Update{Rel: rel, Source: source, Backfill: k.b.env.Backfill, Partitions: w.partitions}
 	k.clause = clauseSet
 	if n.Set, err = k.assignments(set, rel); err != nil {
 		return nil, err
@@ -220,11 +220,11 @@ func (k *block) updating(w *written, source Node, list []sql.Assign) (*Update, e
 		return nil, err
 	}
 	n.Checks = append(n.Checks, w.checks()...)
-	n.Watches, err = k.watches(rel, UpdateOf(n.Set))
+	n.Watches, err = k.watches(rel, ir.UpdateOf(n.Set))
 	return n, err
 }
 
-func (k *block) delete(s *sql.Delete) (Node, error) {
+func (k *block) delete(s *sql.Delete) (ir.Node, error) {
 	w, err := k.writable(s.Table, "delete from", "d")
 	if err != nil {
 		return nil, err
@@ -234,11 +234,11 @@ func (k *block) delete(s *sql.Delete) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Delete{Rel: rel, Source: source, Partitions: w.partitions}
+	n := &ir.Delete{Rel: rel, Source: source, Partitions: w.partitions}
 	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerDelete, nil); err != nil {
 		return nil, err
 	}
-	if n.Watches, err = k.watches(rel, Change{Kind: 'd'}); err != nil {
+	if n.Watches, err = k.watches(rel, ir.Change{Kind: 'd'}); err != nil {
 		return nil, err
 	}
 	if n.Returning, n.Columns, err = k.returning(s.Returning); err != nil {
@@ -248,7 +248,7 @@ func (k *block) delete(s *sql.Delete) (Node, error) {
 }
 
 // writeSource is the target table joined to the other items, filtered.
-func (k *block) writeSource(w *written, others []sql.TableExpr, where sql.Expr) (Node, error) {
+func (k *block) writeSource(w *written, others []sql.TableExpr, where sql.Expr) (ir.Node, error) {
 	node, err := targetRows(k.b, w)
 	if err != nil {
 		return nil, err
@@ -264,11 +264,11 @@ func (k *block) writeSource(w *written, others []sql.TableExpr, where sql.Expr) 
 }
 
 // valueFunc binds what is assigned to a column, or to a place in it of this type.
-type valueFunc func(c *catalog.Column, typ types.Type) (Expr, error)
+type valueFunc func(c *catalog.Column, typ types.Type) (ir.Expr, error)
 
 // assignments binds SET.
-func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]Assign, error) {
-	var out []Assign
+func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]ir.Assign, error) {
+	var out []ir.Assign
 	placed := make(map[int]bool)
 	add := func(name string, place sql.Expr, at sql.At, value valueFunc) error {
 		c, ok := rel.Column(name)
@@ -276,7 +276,7 @@ func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]Assign,
 			return errorAt(types.Errorf("42703", "column %q of relation %q does not exist", name, rel.Name), at)
 		}
 		attr := int(c.Num) - 1
-		before := slices.IndexFunc(out, func(a Assign) bool { return a.Attr == attr })
+		before := slices.IndexFunc(out, func(a ir.Assign) bool { return a.Attr == attr })
 		if before >= 0 && (place == nil || !placed[attr]) {
 			return errorAt(types.Errorf("42601", "multiple assignments to same column %q", name), at)
 		}
@@ -286,13 +286,13 @@ func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]Assign,
 		}
 		x, err := value(c, typ)
 		if err != nil || place == nil {
-			out = append(out, Assign{Attr: attr, Expr: x})
+			out = append(out, ir.Assign{Attr: attr, Expr: x})
 			return errorAt(err, at)
 		}
 		placed[attr] = true
 		if before < 0 {
 			before = len(out)
-			out = append(out, Assign{Attr: attr, Expr: &Column{Index: attr, Typ: c.Type, Name: c.Name}})
+			out = append(out, ir.Assign{Attr: attr, Expr: &ir.Column{Index: attr, Typ: c.Type, Name: c.Name}})
 		}
 		out[before].Expr, err = k.setPlace(out[before].Expr, place, x)
 		return errorAt(err, at)
@@ -314,7 +314,7 @@ func (k *block) assignments(list []sql.Assign, rel *catalog.Relation) ([]Assign,
 // assignValues gives for each column of assignment number at how its value is bound.
 func (k *block) assignValues(a sql.Assign, at int, rel *catalog.Relation) ([]valueFunc, error) {
 	one := func(e sql.Expr) valueFunc {
-		return func(c *catalog.Column, typ types.Type) (Expr, error) {
+		return func(c *catalog.Column, typ types.Type) (ir.Expr, error) {
 			if _, ok := e.(*sql.Default); ok {
 				if typ != c.Type {
 					return nil, errorAt(errElementDefault, sql.At(e.Pos()))
@@ -362,8 +362,8 @@ func (k *block) assignValues(a sql.Assign, at int, rel *catalog.Relation) ([]val
 }
 
 // given assigns what is bound already.
-func (k *block) given(x Expr) valueFunc {
-	return func(c *catalog.Column, typ types.Type) (Expr, error) {
+func (k *block) given(x ir.Expr) valueFunc {
+	return func(c *catalog.Column, typ types.Type) (ir.Expr, error) {
 		if err := k.checkUpdated(c); err != nil {
 			return nil, err
 		}
@@ -390,24 +390,24 @@ func (k *block) assignQuery(e *sql.Subquery, at, width int) ([]valueFunc, error)
 	if len(cols) != width {
 		return nil, types.Errorf("42601", "number of columns does not match number of values")
 	}
-	row := &Row{Typ: types.T(types.RecordOID), Named: true}
+	row := &ir.Row{Typ: types.T(types.RecordOID), Named: true}
 	for i, c := range cols {
-		row.Fields, row.Names = append(row.Fields, &Column{Index: i, Typ: c.Type, Name: c.Name}), append(row.Names, c.Name)
+		row.Fields, row.Names = append(row.Fields, &ir.Column{Index: i, Typ: c.Type, Name: c.Name}), append(row.Names, c.Name)
 	}
-	s.Kind, s.Typ = ScalarPlan, row.Typ
-	s.Plan = &Project{Input: s.Plan, Exprs: []Expr{row}, Columns: []Col{{Name: "row", Type: row.Typ}}}
+	s.Kind, s.Typ = ir.ScalarPlan, row.Typ
+	s.Plan = &ir.Project{Input: s.Plan, Exprs: []ir.Expr{row}, Columns: []ir.Col{{Name: "row", Type: row.Typ}}}
 	out := make([]valueFunc, width)
 	for i, from := range cols {
-		out[i] = k.given(&Field{Arg: &Once{Index: at, Arg: s}, Index: i, Name: from.Name, Typ: from.Type})
+		out[i] = k.given(&ir.Field{Arg: &ir.Once{Index: at, Arg: s}, Index: i, Name: from.Name, Typ: from.Type})
 	}
 	return out, nil
 }
 
 // regenerate adds generated columns to the assignments, computed from the new row; SET … =
 // DEFAULT says no more of them.
-func (k *block) regenerate(set []Assign, rel *catalog.Relation) ([]Assign, error) {
+func (k *block) regenerate(set []ir.Assign, rel *catalog.Relation) ([]ir.Assign, error) {
 	written := set
-	set = slices.DeleteFunc(slices.Clone(set), func(a Assign) bool { return rel.Columns[a.Attr].Generated != 0 })
+	set = slices.DeleteFunc(slices.Clone(set), func(a ir.Assign) bool { return rel.Columns[a.Attr].Generated != 0 })
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
 		if c.Generated == 0 || c.Dropped || k.b.env.Backfill && !k.b.env.Checked && !assigns(written, c.Num) {
@@ -417,14 +417,14 @@ func (k *block) regenerate(set []Assign, rel *catalog.Relation) ([]Assign, error
 		if err != nil {
 			return nil, err
 		}
-		set = append(set, Assign{Attr: i, Expr: x, Generated: true})
+		set = append(set, ir.Assign{Attr: i, Expr: x, Generated: true})
 	}
 	return set, nil
 }
 
 // assigns reports whether an UPDATE sets the column with that number.
-func assigns(set []Assign, num int16) bool {
-	return slices.ContainsFunc(set, func(a Assign) bool { return a.Attr == int(num)-1 })
+func assigns(set []ir.Assign, num int16) bool {
+	return slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == int(num)-1 })
 }
 
 // Conversion is a column's new value as an SQL expression over the row under its old

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/extension"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -21,7 +21,7 @@ func FindDomain(t sql.TypeName, cat *catalog.Catalog, searchPath []string) *cata
 }
 
 // castToDomain casts to what the domain is over, and lets only the values pass that it allows.
-func (k *block) castToDomain(e *sql.Cast, d *catalog.Domain) (Expr, error) {
+func (k *block) castToDomain(e *sql.Cast, d *catalog.Domain) (ir.Expr, error) {
 	if e.Type.Dims > 0 || len(e.Type.Mods) > 0 {
 		return nil, errorAt(types.Errorf("0A000", "arrays of domain %q are not supported", d.Name), e.Type.At)
 	}
@@ -37,15 +37,15 @@ func (k *block) castToDomain(e *sql.Cast, d *catalog.Domain) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if (len(d.Checks) > 0 || d.Base != 0) && (IsVolatile(value) || hasSRF(value)) {
+	if (len(d.Checks) > 0 || d.Base != 0) && (ir.IsVolatile(value) || hasSRF(value)) {
 		return nil, types.Errorf("0A000", "a cast of a volatile value to domain %q is not supported", d.Name).
 			WithHint("Store the value in a column of the domain.")
 	}
 	out := value
 	for _, c := range checks {
-		call := &Call{Fn: builtin.DomainValue(d.Schema, d.Name, c.Name, d.Type.OID), Args: []Expr{out}, Typ: d.Type}
+		call := &ir.Call{Fn: builtin.DomainValue(d.Schema, d.Name, c.Name, d.Type.OID), Args: []ir.Expr{out}, Typ: d.Type}
 		if c.Expr != nil {
-			call.Args = append(call.Args, Substitute(c.Expr, []Expr{value}))
+			call.Args = append(call.Args, ir.Substitute(c.Expr, []ir.Expr{value}))
 		}
 		out = call
 	}
@@ -69,22 +69,22 @@ func (k *block) domainOf(e sql.Expr) types.OID {
 	return rel.Columns[c.from.Num-1].Domain
 }
 
-func hasSRF(e Expr) bool {
-	return AnyExpr(e, func(x Expr) bool {
-		call, ok := x.(*Call)
+func hasSRF(e ir.Expr) bool {
+	return ir.AnyExpr(e, func(x ir.Expr) bool {
+		call, ok := x.(*ir.Call)
 		return ok && call.Fn.SRF
 	})
 }
 
 // domainChecks binds the rules of a domain over a row of the value alone.
-func (k *block) domainChecks(d *catalog.Domain) ([]Check, error) {
-	var out []Check
+func (k *block) domainChecks(d *catalog.Domain) ([]ir.Check, error) {
+	var out []ir.Check
 	rules, notNull := d.Checks, d.NotNull
 	for _, base := range k.b.env.Catalog.DomainChain(d.Base) { // the innermost rules come first
 		rules, notNull = slices.Concat(base.Checks, rules), notNull || base.NotNull
 	}
 	if notNull {
-		out = append(out, Check{Domain: d})
+		out = append(out, ir.Check{Domain: d})
 	}
 	defer k.b.ofCatalog()()
 	row := d.Row()
@@ -99,18 +99,18 @@ func (k *block) domainChecks(d *catalog.Domain) ([]Check, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, Check{Name: c.Name, Attr: -1, Expr: x, Domain: d})
+		out = append(out, ir.Check{Name: c.Name, Attr: -1, Expr: x, Domain: d})
 	}
 	return k.toCheck(out), nil
 }
 
 // domainsOf binds what the domains of a relation's columns say of its new rows: for an UPDATE,
 // which has a set, of those columns that it sets to what is not of the domain already.
-func (k *block) domainsOf(rel *catalog.Relation, set []Assign) ([]Check, error) {
+func (k *block) domainsOf(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, error) {
 	if k.b.env.Moved {
 		return nil, nil
 	}
-	var out []Check
+	var out []ir.Check
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
 		if c.Domain == 0 || c.Dropped || set != nil && !setsOther(set, i, rel) {
@@ -128,7 +128,7 @@ func (k *block) domainsOf(rel *catalog.Relation, set []Assign) ([]Check, error) 
 			if check.Expr == nil {
 				check.Attr = i
 			} else {
-				check.Expr = ShiftColumns(check.Expr, i)
+				check.Expr = ir.ShiftColumns(check.Expr, i)
 			}
 			out = append(out, check)
 		}
@@ -137,12 +137,12 @@ func (k *block) domainsOf(rel *catalog.Relation, set []Assign) ([]Check, error) 
 }
 
 // setsOther tells whether an UPDATE sets a column to anything but a column of its domain.
-func setsOther(set []Assign, attr int, rel *catalog.Relation) bool {
-	at := slices.IndexFunc(set, func(a Assign) bool { return a.Attr == attr })
+func setsOther(set []ir.Assign, attr int, rel *catalog.Relation) bool {
+	at := slices.IndexFunc(set, func(a ir.Assign) bool { return a.Attr == attr })
 	if at < 0 {
 		return false
 	}
-	c, ok := set[at].Expr.(*Column)
+	c, ok := set[at].Expr.(*ir.Column)
 	return !ok || c.Index >= len(rel.Columns) || rel.Columns[c.Index].Domain != rel.Columns[attr].Domain
 }
 
@@ -159,7 +159,7 @@ func (b *binder) declaredDefault(c *catalog.Column) (sql.Expr, error) {
 }
 
 // CheckDomain binds a check of a domain over the row that Domain.Row describes.
-func CheckDomain(d *catalog.Domain, check string, env Env) (Expr, error) {
+func CheckDomain(d *catalog.Domain, check string, env Env) (ir.Expr, error) {
 	for _, c := range d.Checks {
 		if c.Name == check {
 			e, err := sql.ParseExpr(c.Expr)

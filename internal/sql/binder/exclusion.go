@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -20,7 +20,7 @@ type excluder struct {
 }
 
 // watch returns nil if the change cannot give the constraint a new key.
-func (e excluder) watch(key *ForeignKey, w Change) (*Watch, error) {
+func (e excluder) watch(key *ir.ForeignKey, w ir.Change) (*ir.Watch, error) {
 	x, _ := e.rel.IndexByOID(key.Index)
 	in := e.b.topBlock()
 	in.scope = relationScope(e.rel, e.rel.Name)
@@ -39,7 +39,7 @@ func (e excluder) watch(key *ForeignKey, w Change) (*Watch, error) {
 	if err != nil {
 		return nil, err
 	}
-	watch, concerned := &Watch{ForeignKey: key}, w.Kind == 'i'
+	watch, concerned := &ir.Watch{ForeignKey: key}, w.Kind == 'i'
 	for _, source := range append(list, flag) {
 		bound, err := in.expr(source)
 		if err != nil {
@@ -47,14 +47,14 @@ func (e excluder) watch(key *ForeignKey, w Change) (*Watch, error) {
 		}
 		watch.Key = append(watch.Key, e.b.fold(in.settle(bound)))
 	}
-	id := &Call{Fn: builtin.RowID(), Typ: types.T(types.TIDOID)}
-	for _, attr := range KeyPositions(e.rel) {
-		id.Args = append(id.Args, &Column{Index: attr, Typ: e.rel.Columns[attr].Type, Name: e.rel.Columns[attr].Name})
+	id := &ir.Call{Fn: builtin.RowID(), Typ: types.T(types.TIDOID)}
+	for _, attr := range ir.KeyPositions(e.rel) {
+		id.Args = append(id.Args, &ir.Column{Index: attr, Typ: e.rel.Columns[attr].Type, Name: e.rel.Columns[attr].Name})
 	}
 	watch.Key = append(watch.Key, id)
 	for _, bound := range watch.Key {
-		Walk(bound, func(x Expr) bool {
-			c, ok := x.(*Column)
+		ir.Walk(bound, func(x ir.Expr) bool {
+			c, ok := x.(*ir.Column)
 			concerned = concerned || ok && slices.Contains(w.Set, int16(c.Index+1))
 			return true
 		})
@@ -66,7 +66,7 @@ func (e excluder) watch(key *ForeignKey, w Change) (*Watch, error) {
 }
 
 // arbitrate sets Insert.Exclusions for ON CONFLICT DO NOTHING without a target.
-func (e excluder) arbitrate(n *Insert) error {
+func (e excluder) arbitrate(n *ir.Insert) error {
 	if o := n.OnConflict; o == nil || o.DoUpdate || len(o.Arbiters) > 0 || e.b.env.Checked {
 		return nil
 	}
@@ -79,8 +79,8 @@ func (e excluder) arbitrate(n *Insert) error {
 }
 
 // named sets Insert.Exclusions if ON CONFLICT names an exclusion constraint, and reports that.
-func (e excluder) named(n *Insert, o *sql.OnConflict) (bool, error) {
-	i := slices.IndexFunc(n.Watches, func(w *Watch) bool { return o != nil && w.Kind == 'x' && w.Name == o.Constraint })
+func (e excluder) named(n *ir.Insert, o *sql.OnConflict) (bool, error) {
+	i := slices.IndexFunc(n.Watches, func(w *ir.Watch) bool { return o != nil && w.Kind == 'x' && w.Name == o.Constraint })
 	if i < 0 {
 		return false, nil
 	}

@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -11,8 +11,8 @@ import (
 // extended notes that an outer join may put NULLs in the place of an item's rows. Where the
 // query takes the item's row as one value, that value is NULL then, unlike that of a row whose
 // columns are: an item that has nothing to tell the two by gets a column for it.
-func (k *block) extended(n Node, sc *scope) Node {
-	mark := &Column{Index: len(n.Cols()), Typ: BoolType, Name: "present"}
+func (k *block) extended(n ir.Node, sc *scope) ir.Node {
+	mark := &ir.Column{Index: len(n.Cols()), Typ: ir.BoolType, Name: "present"}
 	marked := false
 	for _, t := range sc.tables {
 		t.nullable = true
@@ -28,14 +28,14 @@ func (k *block) extended(n Node, sc *scope) Node {
 	if !marked {
 		return n
 	}
-	p, ok := n.(*Project)
+	p, ok := n.(*ir.Project)
 	if ok {
-		p = &Project{Input: p.Input, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}
+		p = &ir.Project{Input: p.Input, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}
 	} else {
-		p = PassThrough(n)
+		p = ir.PassThrough(n)
 	}
-	p.Exprs = append(p.Exprs, &Const{Value: types.Bool(true), Typ: BoolType})
-	p.Columns = append(p.Columns, Col{Name: mark.Name, Type: BoolType})
+	p.Exprs = append(p.Exprs, &ir.Const{Value: types.Bool(true), Typ: ir.BoolType})
+	p.Columns = append(p.Columns, ir.Col{Name: mark.Name, Type: ir.BoolType})
 	sc.width++
 	return p
 }

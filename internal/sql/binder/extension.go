@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/extension"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -33,7 +33,7 @@ func isSystemSchema(name string) bool { return name == "pg_catalog" || name == "
 
 // checkOverload refuses PostgreSQL's own overload of a function that was named by the schema of
 // an extension, such as avg(integer) beside avg(vector).
-func (b *binder) checkOverload(f *sql.FuncCall, fn *builtin.Func, args []Expr) error {
+func (b *binder) checkOverload(f *sql.FuncCall, fn *builtin.Func, args []ir.Expr) error {
 	if _, system := bareName(inDatabase(b.env.Catalog, f.Name)); !system && extension.Of(fn.OID) == "" {
 		return noFunction(f.Name, args)
 	}

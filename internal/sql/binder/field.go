@@ -5,13 +5,13 @@ import (
 	"strconv"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
-func (k *block) row(e *sql.RowExpr) (Expr, error) {
-	r := &Row{Typ: types.T(types.RecordOID)}
+func (k *block) row(e *sql.RowExpr) (ir.Expr, error) {
+	r := &ir.Row{Typ: types.T(types.RecordOID)}
 	for _, f := range e.Fields {
 		if isStar(f) {
 			var cols []target
@@ -41,13 +41,13 @@ func (k *block) row(e *sql.RowExpr) (Expr, error) {
 }
 
 // isName tells a constant text that is no number.
-func isName(x Expr) bool {
-	c, ok := x.(*Const)
+func isName(x ir.Expr) bool {
+	c, ok := x.(*ir.Const)
 	return ok && c.Value.Kind() == types.KindText && strings.Trim(c.Value.AsText(), "+-0123456789 \t\r\n") != ""
 }
 
 // field binds (row).name.
-func (k *block) field(e *sql.Field) (Expr, error) {
+func (k *block) field(e *sql.Field) (ir.Expr, error) {
 	if e.Star { // as a value the row is the value itself
 		return k.exprAllowingSet(e.Arg)
 	}
@@ -60,7 +60,7 @@ func (k *block) field(e *sql.Field) (Expr, error) {
 		return nil, types.Errorf("42809", "column notation .%s applied to type %s, which is not a composite type",
 			e.Name, arg.Type().OID.Name())
 	}
-	i := slices.IndexFunc(fields, func(c Col) bool { return c.Name == e.Name })
+	i := slices.IndexFunc(fields, func(c ir.Col) bool { return c.Name == e.Name })
 	if i < 0 {
 		return nil, types.Errorf("42703", "could not identify column %q in record data type", e.Name)
 	}
@@ -68,20 +68,20 @@ func (k *block) field(e *sql.Field) (Expr, error) {
 }
 
 // fieldsOf are the fields of a row value as far as the expression tells.
-func (k *block) fieldsOf(e sql.Expr, x Expr) []Col {
+func (k *block) fieldsOf(e sql.Expr, x ir.Expr) []ir.Col {
 	if ref, ok := e.(*sql.ColumnRef); ok {
 		if c, err := k.resolve(ref.Parts); err == nil && c != nil && len(c.from.Fields) > 0 {
 			return c.from.Fields
 		}
 	}
-	if s, ok := x.(*SetRef); ok {
+	if s, ok := x.(*ir.SetRef); ok {
 		x = k.sets[s.Index]
 	}
 	return collator{k}.collated(rowFields(x), x)
 }
 
 // rowFields gives the fields of a record, nil if they are not known.
-func rowFields(x Expr) []Col {
+func rowFields(x ir.Expr) []ir.Col {
 	if c := types.CompositeOf(x.Type().OID); c != nil {
 		return compositeCols(c)
 	}
@@ -89,29 +89,29 @@ func rowFields(x Expr) []Col {
 		return nil
 	}
 	switch x := x.(type) {
-	case *Subscript:
+	case *ir.Subscript:
 		return elementFields(x.Arg)
-	case *Row:
-		cols := make([]Col, len(x.Fields))
+	case *ir.Row:
+		cols := make([]ir.Col, len(x.Fields))
 		for i, f := range x.Fields {
-			cols[i] = Col{Name: x.Names[i], Type: f.Type()}
+			cols[i] = ir.Col{Name: x.Names[i], Type: f.Type()}
 		}
 		return cols
-	case *Call:
+	case *ir.Call:
 		if x.Fn.Name == "unnest" && x.Fn.Routine == nil && len(x.Fn.Columns) == 0 {
 			return elementFields(x.Args[0])
 		}
 		return OutColumns(x)
-	case *Case:
-		var results []Expr
+	case *ir.Case:
+		var results []ir.Expr
 		for _, w := range x.Whens {
 			results = append(results, w.Result)
 		}
 		return fieldsOfAll(append(results, x.Else))
-	case *Coalesce:
+	case *ir.Coalesce:
 		return fieldsOfAll(x.Args)
-	case *SubPlan:
-		if x.Kind == ScalarPlan {
+	case *ir.SubPlan:
+		if x.Kind == ir.ScalarPlan {
 			return x.Plan.Cols()[0].Fields
 		}
 	}
@@ -119,10 +119,10 @@ func rowFields(x Expr) []Col {
 }
 
 // fieldsOfAll gives the fields of records that stand for one another, nil if they differ.
-func fieldsOfAll(list []Expr) []Col {
-	var out []Col
+func fieldsOfAll(list []ir.Expr) []ir.Col {
+	var out []ir.Col
 	for _, x := range list {
-		if c, ok := x.(*Const); x == nil || ok && c.Value.IsNull() {
+		if c, ok := x.(*ir.Const); x == nil || ok && c.Value.IsNull() {
 			continue
 		}
 		fields := rowFields(x)

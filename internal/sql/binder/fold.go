@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
@@ -12,39 +12,39 @@ import (
 // Folder is constant folding, for the binder and the optimizer.
 type Folder struct {
 	Functions *builtin.Context // what calls and casts are evaluated in
-	Budget    *Budget
+	Budget    *ir.Budget
 }
 
-func (b *binder) fold(e Expr) Expr { return Folder{b.env.Builtin, b.budget}.Fold(e) }
+func (b *binder) fold(e ir.Expr) ir.Expr { return Folder{b.env.Builtin, b.budget}.Fold(e) }
 
 // Fold computes what is constant: immutable calls, casts and logic over constants.
 // What fails stays as it is and fails when it runs, if it ever does.
-func (f Folder) Fold(e Expr) Expr {
+func (f Folder) Fold(e ir.Expr) ir.Expr {
 	if e == nil || !f.Budget.Live() {
 		return e
 	}
-	e = MapArgs(e, f.Fold)
+	e = ir.MapArgs(e, f.Fold)
 	switch e := e.(type) {
-	case *Call:
+	case *ir.Call:
 		return comparingDates(f.foldCall(e))
-	case *Cast:
+	case *ir.Cast:
 		return foldCast(f.Functions, e)
-	case *And:
-		return foldLogic(e.Args, false, func(args []Expr) Expr { return &And{Args: args} })
-	case *Or:
-		return foldLogic(e.Args, true, func(args []Expr) Expr { return &Or{Args: args} })
-	case *Not:
-		if c, ok := e.Arg.(*Const); ok {
+	case *ir.And:
+		return foldLogic(e.Args, false, func(args []ir.Expr) ir.Expr { return &ir.And{Args: args} })
+	case *ir.Or:
+		return foldLogic(e.Args, true, func(args []ir.Expr) ir.Expr { return &ir.Or{Args: args} })
+	case *ir.Not:
+		if c, ok := e.Arg.(*ir.Const); ok {
 			if c.Value.IsNull() {
 				return c
 			}
-			return &Const{Value: types.Bool(!c.Value.AsBool()), Typ: BoolType}
+			return &ir.Const{Value: types.Bool(!c.Value.AsBool()), Typ: ir.BoolType}
 		}
-	case *ArrayExpr:
+	case *ir.ArrayExpr:
 		return foldArray(e)
-	case *IsNull:
-		if c, ok := e.Arg.(*Const); ok && c.Value.Kind() != types.KindRecord {
-			return &Const{Value: types.Bool(c.Value.IsNull() != e.Not), Typ: BoolType}
+	case *ir.IsNull:
+		if c, ok := e.Arg.(*ir.Const); ok && c.Value.Kind() != types.KindRecord {
+			return &ir.Const{Value: types.Bool(c.Value.IsNull() != e.Not), Typ: ir.BoolType}
 		}
 	}
 	return e
@@ -52,19 +52,19 @@ func (f Folder) Fold(e Expr) Expr {
 
 // foldCall computes a call of an immutable function over constants. A strict one with a
 // NULL is NULL without a look at its other arguments (PostgreSQL: evaluate_function).
-func (f Folder) foldCall(e *Call) Expr {
+func (f Folder) foldCall(e *ir.Call) ir.Expr {
 	if e.Fn.SRF || e.Fn.Eval == nil {
 		return e
 	}
 	if e.Fn.Strict && slices.ContainsFunc(e.Args, isNullConst) {
-		return &Const{Value: types.Null, Typ: e.Typ}
+		return &ir.Const{Value: types.Null, Typ: e.Typ}
 	}
 	if e.Fn.Volatility != 'i' {
 		return e
 	}
 	values := make([]types.Value, len(e.Args))
 	for i, a := range e.Args {
-		c, ok := a.(*Const)
+		c, ok := a.(*ir.Const)
 		if !ok {
 			return e
 		}
@@ -74,17 +74,17 @@ func (f Folder) foldCall(e *Call) Expr {
 	if err != nil || isLong(v) {
 		return e
 	}
-	return &Const{Value: v, Typ: e.Typ}
+	return &ir.Const{Value: v, Typ: e.Typ}
 }
 
 // comparingDates turns the comparison of a date with a constant timestamp, such as a date plus an interval,
 // into one of two dates, which indexes and statistics can answer. It returns anything else unchanged.
-func comparingDates(e Expr) Expr {
-	call, ok := e.(*Call)
-	if !ok || len(call.Args) != 2 || Mirrored[call.Op] == "" || call.Args[0].Type().OID != types.DateOID {
+func comparingDates(e ir.Expr) ir.Expr {
+	call, ok := e.(*ir.Call)
+	if !ok || len(call.Args) != 2 || ir.Mirrored[call.Op] == "" || call.Args[0].Type().OID != types.DateOID {
 		return e
 	}
-	c, ok := call.Args[1].(*Const)
+	c, ok := call.Args[1].(*ir.Const)
 	if !ok || c.Typ.OID != types.TimestampOID || c.Value.IsNull() || c.Value.AsInt() == math.MinInt64 || c.Value.AsInt() == math.MaxInt64 {
 		return e
 	}
@@ -98,8 +98,8 @@ func comparingDates(e Expr) Expr {
 			return e
 		}
 	}
-	out := Operation(types.DateOID, op, call.Args[0], &Const{Value: types.Date(day), Typ: types.T(types.DateOID)}).(*Call)
-	out.Typ = BoolType
+	out := ir.Operation(types.DateOID, op, call.Args[0], &ir.Const{Value: types.Date(day), Typ: types.T(types.DateOID)}).(*ir.Call)
+	out.Typ = ir.BoolType
 	return out
 }
 
@@ -117,16 +117,16 @@ func isLong(v types.Value) bool {
 	return false
 }
 
-func isNullConst(e Expr) bool {
-	c, ok := e.(*Const)
+func isNullConst(e ir.Expr) bool {
+	c, ok := e.(*ir.Const)
 	return ok && c.Value.IsNull()
 }
 
 // foldLogic simplifies AND (decided by false) and OR (decided by true).
-func foldLogic(args []Expr, decides bool, make func([]Expr) Expr) Expr {
-	var left []Expr
+func foldLogic(args []ir.Expr, decides bool, make func([]ir.Expr) ir.Expr) ir.Expr {
+	var left []ir.Expr
 	for _, a := range args {
-		c, ok := a.(*Const)
+		c, ok := a.(*ir.Const)
 		switch {
 		case !ok || c.Value.IsNull():
 			left = append(left, a)
@@ -136,24 +136,24 @@ func foldLogic(args []Expr, decides bool, make func([]Expr) Expr) Expr {
 	}
 	switch len(left) {
 	case 0:
-		return &Const{Value: types.Bool(!decides), Typ: BoolType}
+		return &ir.Const{Value: types.Bool(!decides), Typ: ir.BoolType}
 	case 1:
 		return left[0]
 	}
 	return make(left)
 }
 
-func foldArray(e *ArrayExpr) Expr {
+func foldArray(e *ir.ArrayExpr) ir.Expr {
 	if e.Nested {
 		return e
 	}
 	values := make([]types.Value, len(e.Elems))
 	for i, x := range e.Elems {
-		c, ok := x.(*Const)
+		c, ok := x.(*ir.Const)
 		if !ok {
 			return e
 		}
 		values[i] = c.Value
 	}
-	return &Const{Value: e.Of(values), Typ: e.Typ}
+	return &ir.Const{Value: e.Of(values), Typ: e.Typ}
 }

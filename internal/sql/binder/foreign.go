@@ -3,13 +3,13 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
 // NewForeignKey finds the tables of a foreign key; ok is false when it is gone.
-func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, bool) {
+func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ir.ForeignKey, bool) {
 	child, ok := cat.ByOID(ref.Table)
 	if !ok {
 		return nil, false
@@ -19,7 +19,7 @@ func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, b
 		return nil, false
 	}
 	if con.OwnsIndex() {
-		f := &ForeignKey{Constraint: con, Child: child, Parent: child}
+		f := &ir.ForeignKey{Constraint: con, Child: child, Parent: child}
 		if x, ok := child.IndexByOID(con.Index); ok {
 			f.NullsEqual = x.NullsNotDistinct
 		}
@@ -32,7 +32,7 @@ func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, b
 	if !ok {
 		return nil, false
 	}
-	f := &ForeignKey{Constraint: con, Child: child, Parent: parent}
+	f := &ir.ForeignKey{Constraint: con, Child: child, Parent: parent}
 	for i, num := range con.Columns {
 		t, ok := KeyType(child.Columns[num-1].Type, parent.Columns[con.RefColumns[i]-1].Type)
 		if !ok {
@@ -45,10 +45,10 @@ func NewForeignKey(cat *catalog.Catalog, ref catalog.ForeignRef) (*ForeignKey, b
 
 // ForeignKeys gives the foreign keys that a relation has a part in: those that point to it
 // in the order of their making, then its own. A partition has a part in those of its ancestors.
-func ForeignKeys(cat *catalog.Catalog, rel *catalog.Relation, f func(*ForeignKey, Side)) {
+func ForeignKeys(cat *catalog.Catalog, rel *catalog.Relation, f func(*ir.ForeignKey, ir.Side)) {
 	for _, ref := range cat.ReferencesTo(rel) {
 		if k, ok := NewForeignKey(cat, ref); ok && k.Constraint.Parent == 0 {
-			f(k, ParentSide)
+			f(k, ir.ParentSide)
 		}
 	}
 	for _, table := range append(cat.Ancestors(rel), rel) {
@@ -56,7 +56,7 @@ func ForeignKeys(cat *catalog.Catalog, rel *catalog.Relation, f func(*ForeignKey
 			// A deferrable key is checked in the leaves, which have copies.
 			if c := &table.Constraints[i]; c.Followed() && c.Parent == 0 && !(c.Unique() && table.Partitioned()) {
 				if k, ok := NewForeignKey(cat, catalog.ForeignRef{Table: table.OID, Constraint: c.OID}); ok {
-					f(k, ChildSide)
+					f(k, ir.ChildSide)
 				}
 			}
 		}
@@ -64,28 +64,28 @@ func ForeignKeys(cat *catalog.Catalog, rel *catalog.Relation, f func(*ForeignKey
 }
 
 // watches finds the foreign keys that a change concerns.
-func (k *block) watches(rel *catalog.Relation, w Change) ([]*Watch, error) {
+func (k *block) watches(rel *catalog.Relation, w ir.Change) ([]*ir.Watch, error) {
 	if len(rel.Referenced) == 0 && len(rel.Constraints) == 0 && rel.Partition == nil {
 		return nil, nil
 	}
-	var out []*Watch
+	var out []*ir.Watch
 	var err error
-	ForeignKeys(k.b.env.Catalog, rel, func(key *ForeignKey, side Side) {
+	ForeignKeys(k.b.env.Catalog, rel, func(key *ir.ForeignKey, side ir.Side) {
 		if err != nil || !w.Concerns(rel, key, side) || k.b.env.Replica && !key.OwnsIndex() || slices.Contains(rel.DisabledKeys, key.OID) {
 			return
 		}
 		if key.Kind == 'x' {
-			var watch *Watch
+			var watch *ir.Watch
 			if watch, err = (excluder{k.b, rel}).watch(key, w); watch != nil {
 				out = append(out, watch)
 			}
 			return
 		}
-		watch := &Watch{ForeignKey: key, Side: side}
-		for i, num := range ColumnsOfSide(key, rel, side) {
+		watch := &ir.Watch{ForeignKey: key, Side: side}
+		for i, num := range ir.ColumnsOfSide(key, rel, side) {
 			c := rel.Columns[num-1]
-			var x Expr
-			if x, err = k.implicit(&Column{Index: int(num) - 1, Typ: c.Type, Name: c.Name}, key.Types[i]); err != nil {
+			var x ir.Expr
+			if x, err = k.implicit(&ir.Column{Index: int(num) - 1, Typ: c.Type, Name: c.Name}, key.Types[i]); err != nil {
 				return
 			}
 			watch.Key = append(watch.Key, x)
@@ -102,14 +102,14 @@ func KeyType(child, parent types.Type) (t types.Type, ok bool) {
 	switch {
 	case a == b:
 		return types.T(a), true
-	case TypeFamily(a) == 'i' && TypeFamily(b) == 'i' && !IsRegType(a) && !IsRegType(b):
-		if IntWidth(a) > IntWidth(b) {
+	case ir.TypeFamily(a) == 'i' && ir.TypeFamily(b) == 'i' && !ir.IsRegType(a) && !ir.IsRegType(b):
+		if ir.IntWidth(a) > ir.IntWidth(b) {
 			return types.T(a), true
 		}
 		return types.T(b), true
-	case TypeFamily(a) == 'f' && TypeFamily(b) == 'f':
+	case ir.TypeFamily(a) == 'f' && ir.TypeFamily(b) == 'f':
 		return types.T(types.Float8OID), true
-	case TypeFamily(a) == 't' && TypeFamily(b) == 't':
+	case ir.TypeFamily(a) == 't' && ir.TypeFamily(b) == 't':
 		return types.T(types.TextOID), true
 	case canImplicit(a, b):
 		return types.T(b), true

@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -11,10 +11,10 @@ import (
 
 // from binds the items of FROM and sets the block's scope. Without items the input is
 // one row without columns.
-func (k *block) from(items []sql.TableExpr) (Node, error) {
+func (k *block) from(items []sql.TableExpr) (ir.Node, error) {
 	if len(items) == 0 {
 		k.scope = &scope{}
-		return &Values{Rows: [][]Expr{{}}}, nil
+		return &ir.Values{Rows: [][]ir.Expr{{}}}, nil
 	}
 	node, sc, err := k.fromItem(items[0], nil)
 	if err != nil {
@@ -30,7 +30,7 @@ func (k *block) from(items []sql.TableExpr) (Node, error) {
 }
 
 // crossJoin adds one more FROM item; a lateral one sees what stands left of it.
-func (k *block) crossJoin(left Node, leftScope *scope, item sql.TableExpr) (Node, *scope, error) {
+func (k *block) crossJoin(left ir.Node, leftScope *scope, item sql.TableExpr) (ir.Node, *scope, error) {
 	r, err := k.side(item, leftScope)
 	if err != nil {
 		return nil, nil, err
@@ -39,14 +39,14 @@ func (k *block) crossJoin(left Node, leftScope *scope, item sql.TableExpr) (Node
 	if err != nil {
 		return nil, nil, err
 	}
-	return newJoin(InnerJoin, left, r, nil), sc, nil
+	return newJoin(ir.InnerJoin, left, r, nil), sc, nil
 }
 
 // side is a bound right side of a join.
 type side struct {
-	node  Node
+	node  ir.Node
 	scope *scope
-	args  []Expr // over the left row, when lateral
+	args  []ir.Expr // over the left row, when lateral
 }
 
 // side binds a FROM item that may refer to the items left of it.
@@ -69,7 +69,7 @@ func (k *block) side(item sql.TableExpr, left *scope) (side, error) {
 	beside := *k
 	beside.scope = left
 	in.frame.knows = beside.knows
-	in.frame.aggregate = func(e sql.Expr) (Expr, error) {
+	in.frame.aggregate = func(e sql.Expr) (ir.Expr, error) {
 		if k.frame.aggregate == nil || !beside.namesOthers(e) {
 			return nil, errorAt(types.Errorf("42803", "aggregate functions are not allowed in FROM clause of their own query level"), sql.At(e.Pos()))
 		}
@@ -97,19 +97,19 @@ func mayBeLateral(item sql.TableExpr) bool {
 }
 
 // newJoin makes a Join, lateral when the right side reads the left row.
-func newJoin(kind JoinKind, left Node, right side, cond Expr) *Join {
-	j := &Join{Kind: kind, Left: left, Right: right.node, Cond: cond, Args: right.args, Lateral: len(right.args) > 0}
+func newJoin(kind ir.JoinKind, left ir.Node, right side, cond ir.Expr) *ir.Join {
+	j := &ir.Join{Kind: kind, Left: left, Right: right.node, Cond: cond, Args: right.args, Lateral: len(right.args) > 0}
 	j.Columns = slices.Concat(left.Cols(), right.node.Cols())
 	return j
 }
 
 // fromItem binds one item. left is what a lateral item sees, nil otherwise.
-func (k *block) fromItem(item sql.TableExpr, left *scope) (n Node, _ *scope, err error) {
+func (k *block) fromItem(item sql.TableExpr, left *scope) (n ir.Node, _ *scope, err error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, nil, err
 	}
 	defer func() {
-		if k.b.depth--; err == nil && !k.b.budget.Hold(ColumnBytes*len(n.Cols())) {
+		if k.b.depth--; err == nil && !k.b.budget.Hold(ir.ColumnBytes*len(n.Cols())) {
 			err = k.b.budget.Err
 		}
 	}()
@@ -130,7 +130,7 @@ func (k *block) fromItem(item sql.TableExpr, left *scope) (n Node, _ *scope, err
 }
 
 // fromTable binds a table, view or common table expression.
-func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
+func (k *block) fromTable(t *sql.Table) (ir.Node, *scope, error) {
 	if len(t.Name) == 1 {
 		if n, sc, err := k.fromCTE(t); n != nil || err != nil {
 			return n, sc, err
@@ -176,7 +176,7 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 		return nil, nil, types.Errorf("55000", "materialized view %q has not been populated", rel.Name).
 			WithHint("Use the REFRESH MATERIALIZED VIEW command.")
 	}
-	scan := NewScan(rel, alias)
+	scan := ir.NewScan(rel, alias)
 	sc := relationScope(rel, alias).withWritten(scan, k.b.env.Checked).asked(need).asOf(t.Known)
 	if t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
@@ -192,7 +192,7 @@ func (k *block) fromTable(t *sql.Table) (Node, *scope, error) {
 }
 
 // aliased gives the columns the names that the alias says.
-func (k *block) aliased(n Node, sc *scope, rel *catalog.Relation, alias *sql.Alias) (Node, *scope, error) {
+func (k *block) aliased(n ir.Node, sc *scope, rel *catalog.Relation, alias *sql.Alias) (ir.Node, *scope, error) {
 	if alias == nil || len(alias.Columns) == 0 {
 		return n, sc, nil
 	}
@@ -240,17 +240,17 @@ func relationScope(rel *catalog.Relation, alias string) *scope {
 			continue
 		}
 		t.cols = append(t.cols, scopeCol{
-			name: c.Name, internal: c.Hidden, expr: &Column{Index: i, Typ: c.Type, Name: c.Name},
-			from: Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num, Collation: c.Collation}, of: alias,
+			name: c.Name, internal: c.Hidden, expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name},
+			from: ir.Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num, Collation: c.Collation}, of: alias,
 		})
 		if c.NotNull && !c.Hidden && rel.Kind == catalog.KindTable {
-			t.present = &Column{Index: i, Typ: c.Type, Name: c.Name}
+			t.present = &ir.Column{Index: i, Typ: c.Type, Name: c.Name}
 		}
 	}
 	n := len(rel.Columns)
 	slot, oid := types.T(types.Int4OID), types.T(types.OIDOID)
-	t.system["helios_slot"] = scopeCol{name: "helios_slot", expr: &Column{Index: n, Typ: slot, Name: "helios_slot"}}
-	t.system["tableoid"] = scopeCol{name: "tableoid", expr: &Column{Index: n + 1, Typ: oid, Name: "tableoid"}}
+	t.system["helios_slot"] = scopeCol{name: "helios_slot", expr: &ir.Column{Index: n, Typ: slot, Name: "helios_slot"}}
+	t.system["tableoid"] = scopeCol{name: "tableoid", expr: &ir.Column{Index: n + 1, Typ: oid, Name: "tableoid"}}
 	if rel.PrimaryKey != nil && !rel.PrimaryKey.Hidden {
 		if nums, ok := rel.PrimaryKey.Columns(); ok {
 			for _, num := range nums {
@@ -269,14 +269,14 @@ func rowScope(rel *catalog.Relation) *scope {
 	return s
 }
 
-func oidOf(rel *catalog.Relation) Expr {
-	return &Const{Value: types.Int(int64(rel.OID)), Typ: types.T(types.OIDOID)}
+func oidOf(rel *catalog.Relation) ir.Expr {
+	return &ir.Const{Value: types.Int(int64(rel.OID)), Typ: types.T(types.OIDOID)}
 }
 
 // overNewRow makes an expression over a row of relationScope one over a new row of the relation.
-func overNewRow(e Expr, rel *catalog.Relation) Expr {
-	return Map(e, func(e Expr) (Expr, bool) {
-		c, ok := e.(*Column)
+func overNewRow(e ir.Expr, rel *catalog.Relation) ir.Expr {
+	return ir.Map(e, func(e ir.Expr) (ir.Expr, bool) {
+		c, ok := e.(*ir.Column)
 		if ok && c.Index == len(rel.Columns)+1 {
 			return oidOf(rel), true
 		}
@@ -285,7 +285,7 @@ func overNewRow(e Expr, rel *catalog.Relation) Expr {
 }
 
 // view binds the query of a view, with locking clauses, in a block that sees nothing around it.
-func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) {
+func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (ir.Node, error) {
 	if err := b.deeper(); err != nil {
 		return nil, err
 	}
@@ -295,7 +295,7 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) 
 		return nil, types.Errorf("XX000", "view %q has no query", rel.Name)
 	}
 	if b.views++; b.views > viewsMax {
-		return nil, TooComplex("Its views expand to too many other views.")
+		return nil, ir.TooComplex("Its views expand to too many other views.")
 	}
 	around := b.as
 	b.as = readsAs(rel)
@@ -313,14 +313,14 @@ func (b *binder) view(rel *catalog.Relation, locks []sql.Locking) (Node, error) 
 	if rel.SecurityBarrier() {
 		n = b.secured(n)
 	}
-	p := PassThrough(n)
+	p := ir.PassThrough(n)
 	for i, c := range shown {
-		p.Columns[i] = Col{Name: c.Name, Type: p.Columns[i].Type, Table: rel.OID, Num: c.Num, Collation: p.Columns[i].Collation}
+		p.Columns[i] = ir.Col{Name: c.Name, Type: p.Columns[i].Type, Table: rel.OID, Num: c.Num, Collation: p.Columns[i].Collation}
 	}
 	return p, nil
 }
 
-func (k *block) fromDerived(t *sql.Derived) (Node, *scope, error) {
+func (k *block) fromDerived(t *sql.Derived) (ir.Node, *scope, error) {
 	name := ""
 	if t.Alias != nil {
 		name = t.Alias.Name
@@ -339,7 +339,7 @@ func (k *block) fromDerived(t *sql.Derived) (Node, *scope, error) {
 }
 
 // fromJoin binds a join. outerLeft is what lateral items inside it see beyond it.
-func (k *block) fromJoin(t *sql.Join, outerLeft *scope) (Node, *scope, error) {
+func (k *block) fromJoin(t *sql.Join, outerLeft *scope) (ir.Node, *scope, error) {
 	left, leftScope, err := k.fromItem(t.Left, outerLeft)
 	if err != nil {
 		return nil, nil, err
@@ -352,14 +352,14 @@ func (k *block) fromJoin(t *sql.Join, outerLeft *scope) (Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(r.args) > 0 && (kind == RightJoin || kind == FullJoin) {
+	if len(r.args) > 0 && (kind == ir.RightJoin || kind == ir.FullJoin) {
 		return nil, nil, types.Errorf("42P10", "invalid reference to FROM-clause entry").
 			WithDetail("The combining JOIN type must be INNER or LEFT for a LATERAL reference.")
 	}
-	if kind == LeftJoin || kind == FullJoin {
+	if kind == ir.LeftJoin || kind == ir.FullJoin {
 		r.node = k.extended(r.node, r.scope)
 	}
-	if kind == RightJoin || kind == FullJoin {
+	if kind == ir.RightJoin || kind == ir.FullJoin {
 		left = k.extended(left, leftScope)
 	}
 	sc, err := leftScope.beside(r.scope)
@@ -381,16 +381,16 @@ func (k *block) fromJoin(t *sql.Join, outerLeft *scope) (Node, *scope, error) {
 	return newJoin(kind, left, r, cond), sc, nil
 }
 
-func joinKind(name string) (JoinKind, error) {
+func joinKind(name string) (ir.JoinKind, error) {
 	switch name {
 	case "inner", "cross":
-		return InnerJoin, nil
+		return ir.InnerJoin, nil
 	case "left":
-		return LeftJoin, nil
+		return ir.LeftJoin, nil
 	case "right":
-		return RightJoin, nil
+		return ir.RightJoin, nil
 	case "full":
-		return FullJoin, nil
+		return ir.FullJoin, nil
 	}
 	return 0, types.Errorf("0A000", "%s join is not supported", name)
 }
@@ -404,13 +404,13 @@ func aliasJoin(sc *scope, alias *sql.Alias) *scope {
 			cols[i].name = alias.Columns[i]
 		}
 	}
-	t := &scopeTable{name: alias.Name, cols: cols, present: &Const{Value: types.Bool(true), Typ: BoolType}} // its row is never NULL
+	t := &scopeTable{name: alias.Name, cols: cols, present: &ir.Const{Value: types.Bool(true), Typ: ir.BoolType}} // its row is never NULL
 	return &scope{tables: []*scopeTable{t}, visible: cols, width: sc.width}
 }
 
 // aliasUsing gives the columns that USING has merged, which are the first, a name of their own.
 func aliasUsing(sc *scope, t *sql.Join) (*scope, error) {
-	out, err := sc.beside(&scope{tables: []*scopeTable{{name: t.UsingAlias, present: &Const{Value: types.Bool(true), Typ: BoolType}}}})
+	out, err := sc.beside(&scope{tables: []*scopeTable{{name: t.UsingAlias, present: &ir.Const{Value: types.Bool(true), Typ: ir.BoolType}}}})
 	if err == nil {
 		out.tables[len(sc.tables)].cols = slices.Clone(sc.visible[:len(t.Using)])
 	}
@@ -419,7 +419,7 @@ func aliasUsing(sc *scope, t *sql.Join) (*scope, error) {
 
 // joinCond binds ON, USING or NATURAL. For the latter two it merges the columns that
 // a bare name finds in sc.
-func (k *block) joinCond(t *sql.Join, kind JoinKind, left, right, sc *scope) (Expr, error) {
+func (k *block) joinCond(t *sql.Join, kind ir.JoinKind, left, right, sc *scope) (ir.Expr, error) {
 	using := t.Using
 	if t.Natural {
 		using = commonNames(left, right)
@@ -447,8 +447,8 @@ func commonNames(left, right *scope) []string {
 	return names
 }
 
-func (k *block) joinUsing(names []string, kind JoinKind, left, right, sc *scope) (Expr, error) {
-	var conds []Expr
+func (k *block) joinUsing(names []string, kind ir.JoinKind, left, right, sc *scope) (ir.Expr, error) {
+	var conds []ir.Expr
 	var merged, rest []scopeCol
 	for _, name := range names {
 		l, err := usingColumn(left, name, "left")
@@ -479,7 +479,7 @@ func (k *block) joinUsing(names []string, kind JoinKind, left, right, sc *scope)
 		}
 	}
 	sc.visible = slices.Concat(merged, rest)
-	return Conjoin(conds), nil
+	return ir.Conjoin(conds), nil
 }
 
 func usingColumn(s *scope, name, which string) (*scopeCol, error) {
@@ -501,19 +501,19 @@ func usingColumn(s *scope, name, which string) (*scopeCol, error) {
 }
 
 // mergedColumn is the one column that USING leaves of two.
-func (k *block) mergedColumn(kind JoinKind, l, r scopeCol) (scopeCol, error) {
-	args, typ, err := k.unify([]Expr{l.expr, r.expr}, "JOIN/USING")
+func (k *block) mergedColumn(kind ir.JoinKind, l, r scopeCol) (scopeCol, error) {
+	args, typ, err := k.unify([]ir.Expr{l.expr, r.expr}, "JOIN/USING")
 	if err != nil {
 		return scopeCol{}, err
 	}
-	m := scopeCol{name: l.name, from: Col{Name: l.name, Type: typ, Collation: collator{k}.of(args...).column()}}
+	m := scopeCol{name: l.name, from: ir.Col{Name: l.name, Type: typ, Collation: collator{k}.of(args...).column()}}
 	switch kind {
-	case RightJoin:
+	case ir.RightJoin:
 		if m.expr = args[1]; m.expr == r.expr {
 			m.of = r.of
 		}
-	case FullJoin:
-		m.expr = &Coalesce{Args: args, Typ: typ}
+	case ir.FullJoin:
+		m.expr = &ir.Coalesce{Args: args, Typ: typ}
 	default:
 		m.expr = args[0]
 		if args[0] == l.expr {
@@ -524,15 +524,15 @@ func (k *block) mergedColumn(kind JoinKind, l, r scopeCol) (scopeCol, error) {
 }
 
 // secured puts a barrier above a plan.
-func (b *binder) secured(n Node) Node {
+func (b *binder) secured(n ir.Node) ir.Node {
 	b.barriers = true
-	return &Barrier{Input: n}
+	return &ir.Barrier{Input: n}
 }
 
 // onlyRows applies ONLY: a partitioned table has no rows of its own.
-func onlyRows(rows Node, rel *catalog.Relation, only bool) Node {
+func onlyRows(rows ir.Node, rel *catalog.Relation, only bool) ir.Node {
 	if only && rel.Partitioned() {
-		return &Filter{Input: rows, Cond: &Const{Value: types.Bool(false), Typ: BoolType}}
+		return &ir.Filter{Input: rows, Cond: &ir.Const{Value: types.Bool(false), Typ: ir.BoolType}}
 	}
 	return rows
 }

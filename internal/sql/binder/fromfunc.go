@@ -1,7 +1,7 @@
 package binder
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -9,8 +9,8 @@ import (
 )
 
 // fromFunction binds functions in FROM.
-func (k *block) fromFunction(t *sql.FuncTable) (Node, *scope, error) {
-	scan := &FuncScan{Ordinality: t.Ordinality}
+func (k *block) fromFunction(t *sql.FuncTable) (ir.Node, *scope, error) {
+	scan := &ir.FuncScan{Ordinality: t.Ordinality}
 	if t.Alias != nil {
 		scan.Alias = t.Alias.Name
 	}
@@ -41,7 +41,7 @@ func (k *block) fromFunction(t *sql.FuncTable) (Node, *scope, error) {
 	value := len(scan.Columns) == 1 && len(scan.Funcs) == 1 && !types.IsRow(scan.Funcs[0].Type().OID)
 	scalar := value && !namesColumns(scan.Funcs[0])
 	if t.Ordinality {
-		scan.Columns = append(scan.Columns, Col{Name: "ordinality", Type: types.T(types.Int8OID)})
+		scan.Columns = append(scan.Columns, ir.Col{Name: "ordinality", Type: types.T(types.Int8OID)})
 	}
 	sc := tableScope(scan.Alias, nil, scan.Columns)
 	sc.tables[0].scalar = value && !t.Ordinality
@@ -57,16 +57,16 @@ func (k *block) fromFunction(t *sql.FuncTable) (Node, *scope, error) {
 }
 
 // fromSequence reads a sequence as a table of one row.
-func (k *block) fromSequence(rel *catalog.Relation, alias string, t *sql.Table) (Node, *scope, error) {
+func (k *block) fromSequence(rel *catalog.Relation, alias string, t *sql.Table) (ir.Node, *scope, error) {
 	k.b.volatile = true
-	number := &Const{Value: types.Int(int64(rel.OID)), Typ: types.T(types.OIDOID)}
-	call := &Call{Fn: builtin.SequenceRow(), Args: []Expr{number}, Typ: types.T(types.RecordOID)}
+	number := &ir.Const{Value: types.Int(int64(rel.OID)), Typ: types.T(types.OIDOID)}
+	call := &ir.Call{Fn: builtin.SequenceRow(), Args: []ir.Expr{number}, Typ: types.T(types.RecordOID)}
 	cols := OutColumns(call)
 	sc := tableScope(alias, nil, cols)
 	if t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
 	}
-	return k.aliased(&FuncScan{Funcs: []Expr{call}, Widths: []int{len(cols)}, Alias: alias, Columns: cols}, sc, nil, t.Alias)
+	return k.aliased(&ir.FuncScan{Funcs: []ir.Expr{call}, Widths: []int{len(cols)}, Alias: alias, Columns: cols}, sc, nil, t.Alias)
 }
 
 // spreadUnnest makes unnest(a, b) in FROM what it means: unnest(a) beside unnest(b).
@@ -90,7 +90,7 @@ func spreadUnnest(funcs []sql.Expr) []sql.Expr {
 }
 
 // tableFunction binds one function of FROM and names it.
-func (k *block) tableFunction(f sql.Expr) (Expr, string, error) {
+func (k *block) tableFunction(f sql.Expr) (ir.Expr, string, error) {
 	k.setOK = true
 	x, err := k.exprAllowingSet(f)
 	k.setOK = false
@@ -101,14 +101,14 @@ func (k *block) tableFunction(f sql.Expr) (Expr, string, error) {
 }
 
 // functionCols are the columns that a function in FROM gives.
-func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, error) {
-	var listed []Col
+func (k *block) functionCols(x ir.Expr, name string, t *sql.FuncTable) ([]ir.Col, error) {
+	var listed []ir.Col
 	for _, d := range t.Columns {
 		typ, err := k.b.typeName(d.Type)
 		if err != nil {
 			return nil, err
 		}
-		col := Col{Name: d.Name, Type: typ}
+		col := ir.Col{Name: d.Name, Type: typ}
 		if d.Collation != nil {
 			if col.Collation, err = FindCollation(d.Collation, typ, k.b.env); err != nil {
 				return nil, err
@@ -121,7 +121,7 @@ func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, erro
 	if cols := spreadsRows(x); cols != nil && listed == nil {
 		return collator{k}.collated(cols, x), nil
 	}
-	if call, ok := x.(*Call); ok && !types.IsArray(call.Typ.OID) {
+	if call, ok := x.(*ir.Call); ok && !types.IsArray(call.Typ.OID) {
 		cols := OutColumns(call)
 		_, populates := builtin.PopulateOf(call.Fn, nil, true)
 		switch {
@@ -143,14 +143,14 @@ func (k *block) functionCols(x Expr, name string, t *sql.FuncTable) ([]Col, erro
 	if x.Type().OID == types.RecordOID {
 		return nil, types.Errorf("42601", "a column definition list is required for functions returning \"record\"")
 	}
-	if call, ok := x.(*Call); ok && len(call.Fn.Columns) == 1 {
+	if call, ok := x.(*ir.Call); ok && len(call.Fn.Columns) == 1 {
 		name = call.Fn.Columns[0].Name
 	}
-	return []Col{{Name: name, Type: x.Type(), Collation: collator{k}.of(x).column()}}, nil
+	return []ir.Col{{Name: name, Type: x.Type(), Collation: collator{k}.of(x).column()}}, nil
 }
 
 // agreeing checks a column definition list against the columns of the row that is given.
-func agreeing(cols, listed []Col) error {
+func agreeing(cols, listed []ir.Col) error {
 	const differ = "function return row and query-specified return row do not match"
 	if len(cols) != len(listed) {
 		attributes := "attributes"
@@ -169,8 +169,8 @@ func agreeing(cols, listed []Col) error {
 }
 
 // withFields gives a function whose columns the query defines those columns.
-func withFields(x Expr, cols []Col) Expr {
-	if call, ok := x.(*Call); ok {
+func withFields(x ir.Expr, cols []ir.Col) ir.Expr {
+	if call, ok := x.(*ir.Call); ok {
 		if len(call.Fn.Columns) > 0 { // which are these
 			return x
 		}
@@ -182,31 +182,31 @@ func withFields(x Expr, cols []Col) Expr {
 			fn, ok = builtin.RecordsOf(call.Fn, fieldTypes(cols))
 		}
 		if ok {
-			return &Call{Fn: fn, Args: call.Args, Typ: call.Typ}
+			return &ir.Call{Fn: fn, Args: call.Args, Typ: call.Typ}
 		}
 	}
-	return &Call{Fn: builtin.RecordColumns(fieldTypes(cols)), Args: []Expr{x}, Typ: x.Type()}
+	return &ir.Call{Fn: builtin.RecordColumns(fieldTypes(cols)), Args: []ir.Expr{x}, Typ: x.Type()}
 }
 
 // spreadRows makes columns of the fields of the rows that an expression yields.
-func spreadRows(x Expr, cols []Col) Expr {
-	call, ok := x.(*Call)
+func spreadRows(x ir.Expr, cols []ir.Col) ir.Expr {
+	call, ok := x.(*ir.Call)
 	switch {
 	case ok && call.Fn.SRF:
 		return withFields(x, cols)
 	case ok && len(cols) > 1: // the scan does it
 		return x
 	}
-	return &Call{Fn: builtin.RecordColumns(fieldTypes(cols)), Args: []Expr{x}, Typ: x.Type()}
+	return &ir.Call{Fn: builtin.RecordColumns(fieldTypes(cols)), Args: []ir.Expr{x}, Typ: x.Type()}
 }
 
 // namesColumns tells a function that declares the names of its output columns.
-func namesColumns(x Expr) bool {
-	call, ok := x.(*Call)
+func namesColumns(x ir.Expr) bool {
+	call, ok := x.(*ir.Call)
 	return ok && len(call.Fn.Columns) > 0
 }
 
-func fieldTypes(cols []Col) []builtin.Field {
+func fieldTypes(cols []ir.Col) []builtin.Field {
 	var fields []builtin.Field
 	for _, c := range cols {
 		fields = append(fields, builtin.Field{Name: c.Name, Type: c.Type})

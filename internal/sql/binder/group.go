@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
-func hasPlaceholder(e Expr) bool {
-	return AnyExpr(e, func(x Expr) bool {
+func hasPlaceholder(e ir.Expr) bool {
+	return ir.AnyExpr(e, func(x ir.Expr) bool {
 		switch x.(type) {
-		case *AggRef, *WindowRef:
+		case *ir.AggRef, *ir.WindowRef:
 			return true
 		}
 		return false
@@ -20,16 +20,16 @@ func hasPlaceholder(e Expr) bool {
 
 // aggregate puts an Aggregate (and HAVING) over the input and rewrites the targets to
 // read its output; 42803 for a column that is neither grouped nor aggregated.
-func (k *block) aggregate(node Node, by grouping, having Expr, targets []target) (Node, []target, error) {
+func (k *block) aggregate(node ir.Node, by grouping, having ir.Expr, targets []target) (ir.Node, []target, error) {
 	group := by.exprs
 	if by.sets == nil {
 		group = k.dependent(group)
 	}
-	agg := &Aggregate{Input: node, Group: group, Sets: by.sets, Aggs: k.aggs}
-	SetDependentKeys(agg, len(group)-len(by.exprs))
+	agg := &ir.Aggregate{Input: node, Group: group, Sets: by.sets, Aggs: k.aggs}
+	ir.SetDependentKeys(agg, len(group)-len(by.exprs))
 	for i, g := range group {
-		c := Col{Name: ColumnName(g), Type: g.Type()}
-		if col, ok := g.(*Column); ok {
+		c := ir.Col{Name: ir.ColumnName(g), Type: g.Type()}
+		if col, ok := g.(*ir.Column); ok {
 			in := node.Cols()[col.Index]
 			c.Table, c.Num = in.Table, in.Num
 		}
@@ -39,18 +39,18 @@ func (k *block) aggregate(node Node, by grouping, having Expr, targets []target)
 		agg.Columns = append(agg.Columns, c)
 	}
 	for i, a := range k.aggs {
-		agg.Columns = append(agg.Columns, Col{Name: fmt.Sprintf("agg%d", i+1), Type: a.Typ})
+		agg.Columns = append(agg.Columns, ir.Col{Name: fmt.Sprintf("agg%d", i+1), Type: a.Typ})
 	}
 	g := &grouper{block: k, group: group, sets: by.sets != nil, keys: make(map[string]int)}
 	for i, x := range group {
-		g.keys[Key(x)] = i
+		g.keys[ir.Key(x)] = i
 	}
 	if err := g.settleAggregates(agg.Aggs); err != nil {
 		return nil, nil, err
 	}
-	var out Node = agg
+	var out ir.Node = agg
 	if having != nil {
-		out = &Filter{Input: out, Cond: g.rewrite(having)}
+		out = &ir.Filter{Input: out, Cond: g.rewrite(having)}
 	}
 	rewritten := slices.Clone(targets)
 	for i := range rewritten {
@@ -68,7 +68,7 @@ func (k *block) aggregate(node Node, by grouping, having Expr, targets []target)
 // grouper rewrites expressions over the FROM row to the row of the Aggregate.
 type grouper struct {
 	block *block
-	group []Expr
+	group []ir.Expr
 	sets  bool // grouped expressions may be NULL above
 	keys  map[string]int
 	err   error
@@ -76,7 +76,7 @@ type grouper struct {
 
 // settleAggregates finds the arguments of GROUPING among the group expressions, and
 // checks that direct arguments of ordered-set aggregates belong to the group.
-func (g *grouper) settleAggregates(aggs []AggCall) error {
+func (g *grouper) settleAggregates(aggs []ir.AggCall) error {
 	for i, a := range aggs {
 		for _, x := range a.Args[:a.Direct] {
 			if g.rewrite(x); g.err != nil {
@@ -88,7 +88,7 @@ func (g *grouper) settleAggregates(aggs []AggCall) error {
 		}
 		aggs[i].Args, aggs[i].Grouping = nil, []int{}
 		for _, x := range a.Args {
-			at, ok := g.keys[Key(x)]
+			at, ok := g.keys[ir.Key(x)]
 			if !ok {
 				return types.Errorf("42803", "arguments to GROUPING must be grouping expressions of the associated query level")
 			}
@@ -98,26 +98,26 @@ func (g *grouper) settleAggregates(aggs []AggCall) error {
 	return nil
 }
 
-func (g *grouper) rewrite(e Expr) Expr {
-	return Map(e, func(x Expr) (Expr, bool) {
+func (g *grouper) rewrite(e ir.Expr) ir.Expr {
+	return ir.Map(e, func(x ir.Expr) (ir.Expr, bool) {
 		switch x := x.(type) {
-		case *AggRef:
-			return &Column{Index: len(g.group) + x.Index, Typ: x.Typ, Name: fmt.Sprintf("agg%d", x.Index+1)}, true
-		case *SetRef, *WindowRef:
+		case *ir.AggRef:
+			return &ir.Column{Index: len(g.group) + x.Index, Typ: x.Typ, Name: fmt.Sprintf("agg%d", x.Index+1)}, true
+		case *ir.SetRef, *ir.WindowRef:
 			return x, true
-		case *Const, *Param, *Outer:
+		case *ir.Const, *ir.Param, *ir.Outer:
 			if !g.sets {
 				return x, true
 			}
 		}
-		if i, ok := g.keys[Key(x)]; ok {
-			return &Column{Index: i, Typ: x.Type(), Name: ColumnName(g.group[i])}, true
+		if i, ok := g.keys[ir.Key(x)]; ok {
+			return &ir.Column{Index: i, Typ: x.Type(), Name: ir.ColumnName(g.group[i])}, true
 		}
 		switch x.(type) {
-		case *Const, *Param, *Outer:
+		case *ir.Const, *ir.Param, *ir.Outer:
 			return x, true
 		}
-		if c, ok := x.(*Column); ok {
+		if c, ok := x.(*ir.Column); ok {
 			if g.err == nil {
 				g.err = types.Errorf("42803", "column %q must appear in the GROUP BY clause or be used in an aggregate function",
 					g.block.qualified(c.Index))
@@ -132,7 +132,7 @@ func (g *grouper) rewrite(e Expr) Expr {
 func (k *block) qualified(index int) string {
 	for _, t := range k.scope.tables {
 		for _, c := range t.cols {
-			if col, ok := c.expr.(*Column); ok && col.Index == index {
+			if col, ok := c.expr.(*ir.Column); ok && col.Index == index {
 				if t.name == "" {
 					return c.name
 				}
@@ -144,10 +144,10 @@ func (k *block) qualified(index int) string {
 }
 
 // dependent adds to the grouping the columns that a grouped primary key determines.
-func (k *block) dependent(group []Expr) []Expr {
+func (k *block) dependent(group []ir.Expr) []ir.Expr {
 	has := func(index int) bool {
-		return slices.ContainsFunc(group, func(e Expr) bool {
-			c, ok := e.(*Column)
+		return slices.ContainsFunc(group, func(e ir.Expr) bool {
+			c, ok := e.(*ir.Column)
 			return ok && c.Index == index
 		})
 	}
@@ -156,7 +156,7 @@ func (k *block) dependent(group []Expr) []Expr {
 			continue
 		}
 		for _, c := range slices.Concat(t.cols, t.later) {
-			if col, ok := c.expr.(*Column); ok && !has(col.Index) {
+			if col, ok := c.expr.(*ir.Column); ok && !has(col.Index) {
 				group = append(group, col)
 			}
 		}
@@ -165,14 +165,14 @@ func (k *block) dependent(group []Expr) []Expr {
 }
 
 // projectSets runs the set-returning functions of the select list.
-func (k *block) projectSets(node Node, targets []target) (Node, []target, error) {
+func (k *block) projectSets(node ir.Node, targets []target) (ir.Node, []target, error) {
 	if len(k.sets) == 0 {
 		return node, targets, nil
 	}
 	node, where := k.runSets(node, func(int) bool { return true })
 	out := slices.Clone(targets)
 	for i := range out {
-		if s, ok := out[i].expr.(*SetRef); ok {
+		if s, ok := out[i].expr.(*ir.SetRef); ok {
 			out[i].from.Fields = collator{k}.collated(rowFields(k.sets[s.Index]), k.sets[s.Index])
 		}
 		out[i].expr = k.resolveSets(out[i].expr, where)
@@ -183,7 +183,7 @@ func (k *block) projectSets(node Node, targets []target) (Node, []target, error)
 // runSets puts ProjectSets over a node for the set-returning functions that are wanted,
 // those inside an argument of another first. where is the output column of each, -1 for
 // the others.
-func (k *block) runSets(node Node, wanted func(int) bool) (_ Node, where []int) {
+func (k *block) runSets(node ir.Node, wanted func(int) bool) (_ ir.Node, where []int) {
 	where = make([]int, len(k.sets))
 	left := 0
 	for i := range where {
@@ -193,17 +193,17 @@ func (k *block) runSets(node Node, wanted func(int) bool) (_ Node, where []int) 
 		}
 	}
 	for left > 0 {
-		p := &ProjectSet{Input: node, Columns: slices.Clone(node.Cols())}
+		p := &ir.ProjectSet{Input: node, Columns: slices.Clone(node.Cols())}
 		var layer []int
 		for i, f := range k.sets {
-			if where[i] < 0 && wanted(i) && !AnyExpr(f, func(x Expr) bool { s, ok := x.(*SetRef); return ok && where[s.Index] < 0 }) {
+			if where[i] < 0 && wanted(i) && !ir.AnyExpr(f, func(x ir.Expr) bool { s, ok := x.(*ir.SetRef); return ok && where[s.Index] < 0 }) {
 				layer = append(layer, i)
 				p.Funcs = append(p.Funcs, k.resolveSets(f, where))
 			}
 		}
 		for _, i := range layer {
 			where[i] = len(p.Columns)
-			p.Columns = append(p.Columns, Col{Name: "set", Type: k.sets[i].Type(), Fields: rowFields(k.sets[i])})
+			p.Columns = append(p.Columns, ir.Col{Name: "set", Type: k.sets[i].Type(), Fields: rowFields(k.sets[i])})
 		}
 		left -= len(layer)
 		node = p
@@ -212,10 +212,10 @@ func (k *block) runSets(node Node, wanted func(int) bool) (_ Node, where []int) 
 }
 
 // resolveSets reads the values of set-returning functions that have run.
-func (k *block) resolveSets(e Expr, where []int) Expr {
-	return Map(e, func(x Expr) (Expr, bool) {
-		if s, ok := x.(*SetRef); ok && where[s.Index] >= 0 {
-			return &Column{Index: where[s.Index], Typ: s.Typ, Name: "set"}, true
+func (k *block) resolveSets(e ir.Expr, where []int) ir.Expr {
+	return ir.Map(e, func(x ir.Expr) (ir.Expr, bool) {
+		if s, ok := x.(*ir.SetRef); ok && where[s.Index] >= 0 {
+			return &ir.Column{Index: where[s.Index], Typ: s.Typ, Name: "set"}, true
 		}
 		return nil, false
 	})
@@ -223,12 +223,12 @@ func (k *block) resolveSets(e Expr, where []int) Expr {
 
 // groupedSets runs the set-returning functions that GROUP BY names below the Aggregate, so
 // that each of their values is grouped; the others run above it.
-func (k *block) groupedSets(node Node, by grouping, targets []target) (Node, grouping, []target) {
+func (k *block) groupedSets(node ir.Node, by grouping, targets []target) (ir.Node, grouping, []target) {
 	grouped := make(map[int]bool)
-	var note func(e Expr)
-	note = func(e Expr) {
-		Walk(e, func(x Expr) bool {
-			if s, ok := x.(*SetRef); ok && !grouped[s.Index] {
+	var note func(e ir.Expr)
+	note = func(e ir.Expr) {
+		ir.Walk(e, func(x ir.Expr) bool {
+			if s, ok := x.(*ir.SetRef); ok && !grouped[s.Index] {
 				grouped[s.Index] = true
 				note(k.sets[s.Index])
 			}
@@ -242,11 +242,11 @@ func (k *block) groupedSets(node Node, by grouping, targets []target) (Node, gro
 		return node, by, targets
 	}
 	node, where := k.runSets(node, func(i int) bool { return grouped[i] })
-	var rest []Expr
+	var rest []ir.Expr
 	next := make([]int, len(k.sets))
 	for i, f := range k.sets {
 		for j := range grouped { // written twice, it is the same function
-			if where[i] < 0 && Key(f) == Key(k.sets[j]) {
+			if where[i] < 0 && ir.Key(f) == ir.Key(k.sets[j]) {
 				where[i] = where[j]
 			}
 		}
@@ -255,15 +255,15 @@ func (k *block) groupedSets(node Node, by grouping, targets []target) (Node, gro
 			rest = append(rest, f)
 		}
 	}
-	resolve := func(e Expr) Expr {
-		return Map(k.resolveSets(e, where), func(x Expr) (Expr, bool) {
-			if s, ok := x.(*SetRef); ok {
-				return &SetRef{Index: next[s.Index], Typ: s.Typ}, true
+	resolve := func(e ir.Expr) ir.Expr {
+		return ir.Map(k.resolveSets(e, where), func(x ir.Expr) (ir.Expr, bool) {
+			if s, ok := x.(*ir.SetRef); ok {
+				return &ir.SetRef{Index: next[s.Index], Typ: s.Typ}, true
 			}
 			return nil, false
 		})
 	}
-	by.exprs, _ = MapList(by.exprs, resolve)
+	by.exprs, _ = ir.MapList(by.exprs, resolve)
 	targets = slices.Clone(targets)
 	for i := range targets {
 		targets[i].expr = resolve(targets[i].expr)

@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -12,7 +12,7 @@ import (
 // grouping is a bound GROUP BY: its expressions, and the grouping sets as positions in
 // them; nil sets is the one set of all.
 type grouping struct {
-	exprs []Expr
+	exprs []ir.Expr
 	sets  [][]int
 }
 
@@ -72,7 +72,7 @@ func distinctSets(sets [][]int) [][]int {
 type groupBinder struct {
 	k       *block
 	targets []target
-	exprs   []Expr
+	exprs   []ir.Expr
 	seen    map[string]int
 	written bool // there is a grouping set
 }
@@ -173,7 +173,7 @@ func (g *groupBinder) expr(e sql.Expr) (int, error) {
 	if err := sortable(x.Type()); err != nil {
 		return 0, errorAt(err, sql.At(e.Pos()))
 	}
-	key := Key(x)
+	key := ir.Key(x)
 	at, ok := g.seen[key]
 	if !ok {
 		at = len(g.exprs)
@@ -187,7 +187,7 @@ func (g *groupBinder) expr(e sql.Expr) (int, error) {
 var groupingAgg = &builtin.Aggregate{Func: &builtin.Func{Name: "grouping"}}
 
 // groupingCall binds GROUPING(…); which group expressions its arguments are is seen later.
-func (k *block) groupingCall(e *sql.GroupingCall) (Expr, error) {
+func (k *block) groupingCall(e *sql.GroupingCall) (ir.Expr, error) {
 	if x, err := k.outerAggregate(e); x != nil || err != nil {
 		return x, err
 	}
@@ -201,11 +201,11 @@ func (k *block) groupingCall(e *sql.GroupingCall) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return k.shareAggregate(AggCall{Agg: groupingAgg, Args: args, Typ: types.T(types.Int4OID)}), nil
+	return k.shareAggregate(ir.AggCall{Agg: groupingAgg, Args: args, Typ: types.T(types.Int4OID)}), nil
 }
 
 // orderedSet resolves f(direct…) WITHIN GROUP (ORDER BY …).
-func (k *block) orderedSet(f *sql.FuncCall, direct []Expr, a *AggCall) error {
+func (k *block) orderedSet(f *sql.FuncCall, direct []ir.Expr, a *ir.AggCall) error {
 	switch {
 	case f.Distinct:
 		return types.Errorf("0A000", "cannot use DISTINCT with WITHIN GROUP")
@@ -241,7 +241,7 @@ func (k *block) orderedSet(f *sql.FuncCall, direct []Expr, a *AggCall) error {
 		if err := sortable(x.Type()); err != nil {
 			return err
 		}
-		key := SortKey{Expr: x}
+		key := ir.SortKey{Expr: x}
 		if err := orderDirection(item, &key); err != nil {
 			return err
 		}
@@ -251,7 +251,7 @@ func (k *block) orderedSet(f *sql.FuncCall, direct []Expr, a *AggCall) error {
 }
 
 // hypothetical brings each direct argument and its sort key to one type.
-func (k *block) hypothetical(f *sql.FuncCall, args []Expr, a *AggCall) error {
+func (k *block) hypothetical(f *sql.FuncCall, args []ir.Expr, a *ir.AggCall) error {
 	if n := len(a.Args) - a.Direct; n != a.Direct {
 		err := noFunction(f.Name, a.Args)
 		return types.AsError(err).WithHint("To use the hypothetical-set aggregate %s, "+
@@ -259,7 +259,7 @@ func (k *block) hypothetical(f *sql.FuncCall, args []Expr, a *AggCall) error {
 			a.Agg.Name, a.Direct, n)
 	}
 	for i := range a.Direct {
-		pair, _, err := k.unify([]Expr{args[i], args[a.Direct+i]}, "WITHIN GROUP")
+		pair, _, err := k.unify([]ir.Expr{args[i], args[a.Direct+i]}, "WITHIN GROUP")
 		if err != nil {
 			return err
 		}
@@ -273,13 +273,13 @@ func (k *block) notOrderedSet(f *sql.FuncCall) error {
 	args, err := k.exprs(f.Args)
 	for _, item := range f.OrderBy {
 		if err == nil {
-			var x Expr
+			var x ir.Expr
 			x, err = k.expr(item.Expr)
 			args = append(args, x)
 		}
 	}
 	if err == nil {
-		_, err = builtin.Resolve(joinName(f.Name), TypeOIDs(args))
+		_, err = builtin.Resolve(joinName(f.Name), ir.TypeOIDs(args))
 	}
 	if err != nil {
 		return err

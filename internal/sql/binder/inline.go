@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -19,14 +19,14 @@ const inlineBudget = 1000
 // arguments binds the parameters of an inlined function to the caller's expressions.
 type arguments struct {
 	function *catalog.Function
-	values   []Expr // over the frame of the call
+	values   []ir.Expr // over the frame of the call
 	frame    *frame
 	uses     []int
 }
 
 func (*arguments) prefers() string { return "column" }
 
-func (a *arguments) find(k *block, name sql.Name) (Expr, error) {
+func (a *arguments) find(k *block, name sql.Name) (ir.Expr, error) {
 	if len(name) == 2 && name[0] == a.function.Name {
 		name = name[1:]
 	}
@@ -40,8 +40,8 @@ func (a *arguments) find(k *block, name sql.Name) (Expr, error) {
 }
 
 // inFrame hands an argument down to a subquery of the body.
-func (a *arguments) inFrame(f *frame, x Expr) (Expr, error) {
-	if f == a.frame || OneValue(x) {
+func (a *arguments) inFrame(f *frame, x ir.Expr) (ir.Expr, error) {
+	if f == a.frame || ir.OneValue(x) {
 		return x, nil
 	}
 	if f == nil {
@@ -55,14 +55,14 @@ func (a *arguments) inFrame(f *frame, x Expr) (Expr, error) {
 }
 
 // inlinableBody returns the only SELECT of a SQL function that may replace a call, or nil.
-func inlinableBody(b *binder, call *Call) *sql.Select {
-	r := RoutineOf(call.Fn)
+func inlinableBody(b *binder, call *ir.Call) *sql.Select {
+	r := ir.RoutineOf(call.Fn)
 	switch {
 	case r.Language != "sql", r.Definer, len(r.Settings) > 0, b.env.Meanings != nil, b.env.Defines && r.SetOf,
 		len(b.inlining) >= inlineDepth, b.inlined >= inlineBudget, slices.Contains(b.inlining, r.OID),
 		r.Result.Type.OID == types.VoidOID, r.Result.Domain != 0,
 		slices.ContainsFunc(r.Params, func(p catalog.Parameter) bool { return p.Domain != 0 || types.IsRow(p.Type.OID) }),
-		slices.ContainsFunc(call.Args, func(x Expr) bool { return Immovable(x) || isPlaceholder(x) }):
+		slices.ContainsFunc(call.Args, func(x ir.Expr) bool { return ir.Immovable(x) || isPlaceholder(x) }):
 		return nil
 	}
 	stmt, _ := sql.ParseOne(r.Source) // a body that does not parse fails when it is called
@@ -72,8 +72,8 @@ func inlinableBody(b *binder, call *Call) *sql.Select {
 
 // isPlaceholder reports whether an expression has a set-returning call in it, which must stay
 // even if the body does not use the argument.
-func isPlaceholder(e Expr) bool {
-	return AnyExpr(e, func(x Expr) bool { _, ok := x.(*SetRef); return ok })
+func isPlaceholder(e ir.Expr) bool {
+	return ir.AnyExpr(e, func(x ir.Expr) bool { _, ok := x.(*ir.SetRef); return ok })
 }
 
 // withArguments runs bind with the names of a function's body in force, and reports whether it
@@ -96,7 +96,7 @@ func withArguments(b *binder, a *arguments, bind func() error) bool {
 
 // inlineValue returns the expression of a SQL function of the form SELECT expression in place of
 // its call, or nil. The function's declared volatility must cover that of the expression.
-func inlineValue(k *block, call *Call) Expr {
+func inlineValue(k *block, call *ir.Call) ir.Expr {
 	if call.Fn.SRF || types.IsRow(call.Typ.OID) || k.clause == clauseFrom && k.setOK {
 		return nil
 	}
@@ -106,11 +106,11 @@ func inlineValue(k *block, call *Call) Expr {
 	}
 	in := k.b.topBlock()
 	in.scope = &scope{}
-	a := &arguments{function: RoutineOf(call.Fn).Function, frame: in.frame, uses: make([]int, len(call.Args))}
+	a := &arguments{function: ir.RoutineOf(call.Fn).Function, frame: in.frame, uses: make([]int, len(call.Args))}
 	for i, x := range call.Args { // placeholders keep the arguments out of the checks below
-		a.values = append(a.values, &Column{Index: i, Typ: x.Type(), Name: ""})
+		a.values = append(a.values, &ir.Column{Index: i, Typ: x.Type(), Name: ""})
 	}
-	var body Expr
+	var body ir.Expr
 	if !withArguments(k.b, a, func() (err error) {
 		if body, err = in.expr(q.Targets[0].Expr); err == nil {
 			body, err = in.assign(body, call.Typ, "")
@@ -119,41 +119,41 @@ func inlineValue(k *block, call *Call) Expr {
 	}) || body.Type() != call.Typ || !covers(call.Fn.Volatility, body) {
 		return nil
 	}
-	var null []Expr
+	var null []ir.Expr
 	for i, x := range call.Args {
 		if call.Fn.Strict {
 			a.uses[i]++
-			null = append(null, &IsNull{Arg: a.values[i]})
+			null = append(null, &ir.IsNull{Arg: a.values[i]})
 		}
 		if a.uses[i] > 1 && !cheap(x) {
 			return nil
 		}
 	}
 	if len(null) > 0 {
-		null = append(null, &Const{Value: types.Bool(false), Typ: BoolType})
-		body = &Case{Whens: []When{{Cond: &Or{Args: null}, Result: NullOf(call.Typ)}}, Else: body, Typ: call.Typ}
+		null = append(null, &ir.Const{Value: types.Bool(false), Typ: ir.BoolType})
+		body = &ir.Case{Whens: []ir.When{{Cond: &ir.Or{Args: null}, Result: ir.NullOf(call.Typ)}}, Else: body, Typ: call.Typ}
 	}
-	return Substitute(body, call.Args)
+	return ir.Substitute(body, call.Args)
 }
 
 // cheap reports whether computing an expression again costs next to nothing.
-func cheap(e Expr) bool {
+func cheap(e ir.Expr) bool {
 	const nodesMax = 4
 	nodes := 0
-	return !AnyExpr(e, func(x Expr) bool {
-		call, ok := x.(*Call)
+	return !ir.AnyExpr(e, func(x ir.Expr) bool {
+		call, ok := x.(*ir.Call)
 		nodes++
 		return nodes > nodesMax || ok && call.Fn.Routine != nil
 	})
 }
 
 // covers reports whether an expression is no more volatile than a function declares.
-func covers(volatility byte, e Expr) bool {
-	return !AnyExpr(e, func(x Expr) bool {
+func covers(volatility byte, e ir.Expr) bool {
+	return !ir.AnyExpr(e, func(x ir.Expr) bool {
 		switch x := x.(type) {
-		case *Call:
+		case *ir.Call:
 			return volatility == 'i' && !x.Immutable() || volatility == 's' && x.Fn.Volatility == 'v'
-		case *Cast:
+		case *ir.Cast:
 			return volatility == 'i' && !stableCast(x.Arg.Type().OID, x.Typ.OID)
 		}
 		return false
@@ -162,12 +162,12 @@ func covers(volatility byte, e Expr) bool {
 
 // inlineTable returns the query of a set-returning SQL function in place of its scan, or the scan
 // itself. The planner then treats a search inside the function like one written in the statement.
-func inlineTable(k *block, scan *FuncScan) Node {
-	call, ok := scan.Funcs[0].(*Call)
+func inlineTable(k *block, scan *ir.FuncScan) ir.Node {
+	call, ok := scan.Funcs[0].(*ir.Call)
 	if !ok || len(scan.Funcs) > 1 || scan.Ordinality || call.Fn.Routine == nil {
 		return scan
 	}
-	r := RoutineOf(call.Fn)
+	r := ir.RoutineOf(call.Fn)
 	if !r.SetOf || r.Strict || r.Volatility == 'v' {
 		return scan
 	}
@@ -181,17 +181,17 @@ func inlineTable(k *block, scan *FuncScan) Node {
 	f.up, f.knows, f.aggregate = nil, nil, nil
 	defer func() { f.up, f.knows, f.aggregate = up, knows, aggregate }()
 	in := &block{b: k.b, frame: f, clause: clauseSelect}
-	var out *Project
+	var out *ir.Project
 	a := &arguments{function: r.Function, values: call.Args, frame: f, uses: make([]int, len(call.Args))}
 	if !withArguments(k.b, a, func() error {
 		n, err := in.query(q, true)
 		if err != nil {
 			return err
 		}
-		if len(n.Cols()) != len(scan.Columns) || !ReadOnly(n) {
+		if len(n.Cols()) != len(scan.Columns) || !ir.ReadOnly(n) {
 			return types.Errorf("42P13", "return type mismatch")
 		}
-		out = PassThrough(n)
+		out = ir.PassThrough(n)
 		out.Columns = scan.Columns
 		for i := 0; i < len(out.Exprs) && err == nil; i++ {
 			out.Exprs[i], err = in.assign(out.Exprs[i], scan.Columns[i].Type, "")

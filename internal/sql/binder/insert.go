@@ -4,14 +4,14 @@ import (
 	"cmp"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
 // insert binds INSERT: the source becomes whole rows of the relation, defaults filled in.
-func (k *block) insert(s *sql.Insert) (Node, error) {
+func (k *block) insert(s *sql.Insert) (ir.Node, error) {
 	w, err := k.writable(s.Table, "insert into", "a")
 	if err != nil {
 		return nil, err
@@ -29,7 +29,7 @@ func (k *block) insert(s *sql.Insert) (Node, error) {
 		return nil, err
 	}
 	w.writes(attrs, inserted)
-	n := &Insert{Rel: rel, Partitions: w.partitions}
+	n := &ir.Insert{Rel: rel, Partitions: w.partitions}
 	if n.Source, err = k.wholeRows(source, rel, attrs, s); err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (k *block) insert(s *sql.Insert) (Node, error) {
 		return nil, err
 	}
 	n.Checks = append(n.Checks, w.checks()...)
-	if n.Watches, err = k.watches(rel, Change{Kind: 'i'}); err != nil {
+	if n.Watches, err = k.watches(rel, ir.Change{Kind: 'i'}); err != nil {
 		return nil, err
 	}
 	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerInsert, nil); err != nil {
@@ -86,9 +86,9 @@ func insertColumns(rel *catalog.Relation, s *sql.Insert) ([]int, error) {
 
 // insertSource binds what is inserted to a node whose column i goes to attrs[i]. The statement that it
 // gives is s, or s as asSelect has it.
-func (k *block) insertSource(s *sql.Insert, rel *catalog.Relation, attrs []int) (Node, []int, *sql.Insert, error) {
+func (k *block) insertSource(s *sql.Insert, rel *catalog.Relation, attrs []int) (ir.Node, []int, *sql.Insert, error) {
 	if s.Query == nil {
-		return &Values{Rows: [][]Expr{{}}}, nil, s, nil
+		return &ir.Values{Rows: [][]ir.Expr{{}}}, nil, s, nil
 	}
 	in := k.inner()
 	if isPlainValues(s.Query) {
@@ -145,7 +145,7 @@ func checkWidth(got, want int, listed bool) error {
 
 // insertValues binds VALUES lists straight to the types of the columns; DEFAULT is
 // allowed in them.
-func (k *block) insertValues(s *sql.Insert, rel *catalog.Relation, attrs []int) (*Values, error) {
+func (k *block) insertValues(s *sql.Insert, rel *catalog.Relation, attrs []int) (*ir.Values, error) {
 	k.scope, k.clause = &scope{}, clauseValues
 	lists, err := expandStars(k, s.Query.Values)
 	if err != nil {
@@ -154,7 +154,7 @@ func (k *block) insertValues(s *sql.Insert, rel *catalog.Relation, attrs []int) 
 	if err := checkWidth(len(lists[0]), len(attrs), len(s.Columns) > 0); err != nil {
 		return nil, err
 	}
-	n := &Values{}
+	n := &ir.Values{}
 	if n.Columns, err = insertCols(s, rel, attrs[:len(lists[0])]); err != nil {
 		return nil, err
 	}
@@ -172,22 +172,22 @@ func (k *block) insertValues(s *sql.Insert, rel *catalog.Relation, attrs []int) 
 }
 
 // insertCols are the columns of what is inserted, with the types of the places it goes to.
-func insertCols(s *sql.Insert, rel *catalog.Relation, attrs []int) ([]Col, error) {
-	var out []Col
+func insertCols(s *sql.Insert, rel *catalog.Relation, attrs []int) ([]ir.Col, error) {
+	var out []ir.Col
 	for i, attr := range attrs {
 		c := rel.Columns[attr]
 		typ, err := placeType(&c, placeOf(s.Places, i))
 		if err != nil {
 			return nil, errorAt(err, s.Table.At)
 		}
-		out = append(out, Col{Name: c.Name, Type: typ})
+		out = append(out, ir.Col{Name: c.Name, Type: typ})
 	}
 	return out, nil
 }
 
 // insertRow binds one list of VALUES.
-func (k *block) insertRow(list []sql.Expr, rel *catalog.Relation, attrs []int, cols []Col, overriding string) ([]Expr, error) {
-	row := make([]Expr, len(list))
+func (k *block) insertRow(list []sql.Expr, rel *catalog.Relation, attrs []int, cols []ir.Col, overriding string) ([]ir.Expr, error) {
+	row := make([]ir.Expr, len(list))
 	for i, e := range list {
 		x, err := k.insertValue(e, rel, attrs[i], cols[i].Type, overriding)
 		if err != nil {
@@ -198,7 +198,7 @@ func (k *block) insertRow(list []sql.Expr, rel *catalog.Relation, attrs []int, c
 	return row, nil
 }
 
-func (k *block) insertValue(e sql.Expr, rel *catalog.Relation, attr int, typ types.Type, overriding string) (Expr, error) {
+func (k *block) insertValue(e sql.Expr, rel *catalog.Relation, attr int, typ types.Type, overriding string) (ir.Expr, error) {
 	c := &rel.Columns[attr]
 	if _, ok := e.(*sql.Default); ok {
 		if typ != c.Type {
@@ -232,14 +232,14 @@ func checkGenerated(c *catalog.Column, overriding string) error {
 
 // wholeRows projects the source to rows of the relation: given columns by assignment
 // cast, the others by default, generated columns last of all.
-func (k *block) wholeRows(source Node, rel *catalog.Relation, attrs []int, s *sql.Insert) (Node, error) {
-	p := &Project{Input: source}
+func (k *block) wholeRows(source ir.Node, rel *catalog.Relation, attrs []int, s *sql.Insert) (ir.Node, error) {
+	p := &ir.Project{Input: source}
 	values := s.Query != nil && isPlainValues(s.Query)
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
-		p.Columns = append(p.Columns, Col{Name: c.Name, Type: c.Type})
+		p.Columns = append(p.Columns, ir.Col{Name: c.Name, Type: c.Type})
 		from := slices.Index(attrs, i)
-		x, err := Expr(nil), error(nil)
+		x, err := ir.Expr(nil), error(nil)
 		if from >= 0 && placeOf(s.Places, from) != nil {
 			x, err = k.insertPlaces(source, c, i, attrs, s)
 		} else {
@@ -255,27 +255,27 @@ func (k *block) wholeRows(source Node, rel *catalog.Relation, attrs []int, s *sq
 
 // insertColumn is the value of column attr; from is its place in the source, or -1. checked
 // tells that insertValue has looked at the source's values.
-func (k *block) insertColumn(source Node, rel *catalog.Relation, attr, from int, checked bool, overriding string) (Expr, error) {
+func (k *block) insertColumn(source ir.Node, rel *catalog.Relation, attr, from int, checked bool, overriding string) (ir.Expr, error) {
 	c := &rel.Columns[attr]
 	switch {
 	case c.Dropped || c.Hidden && from < 0 || c.Generated != 0 && (from < 0 || checked):
-		return NullOf(c.Type), nil
+		return ir.NullOf(c.Type), nil
 	case from < 0:
 		return k.defaultFor(rel, c)
 	case overriding == "user" && c.Identity != 0:
 		return k.defaultFor(rel, c)
 	}
 	in := source.Cols()[from]
-	x := Expr(&Column{Index: from, Typ: in.Type, Name: in.Name})
+	x := ir.Expr(&ir.Column{Index: from, Typ: in.Type, Name: in.Name})
 	if checked {
 		return x, nil
 	}
 	if err := checkGenerated(c, overriding); err != nil {
 		return nil, err
 	}
-	if p, ok := source.(*Project); ok && in.Type.OID == types.UnknownOID {
+	if p, ok := source.(*ir.Project); ok && in.Type.OID == types.UnknownOID {
 		switch p.Exprs[from].(type) {
-		case *Const, *Param:
+		case *ir.Const, *ir.Param:
 			x = p.Exprs[from]
 		}
 	}

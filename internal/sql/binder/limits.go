@@ -1,7 +1,7 @@
 package binder
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -34,10 +34,10 @@ func repeats(e sql.Expr) bool {
 }
 
 // repeated counts by how much an expression has grown beyond the nodes that were written for it.
-func (b *binder) repeated(e Expr, written int) error {
+func (b *binder) repeated(e ir.Expr, written int) error {
 	free := repeatsFree * written
-	if b.repeats += max(0, SizeOf(e, free+repeatsMax)-free); b.repeats > repeatsMax {
-		return TooComplex("BETWEEN, IN, CASE and comparisons of rows are nested too deeply in their operands.")
+	if b.repeats += max(0, ir.SizeOf(e, free+repeatsMax)-free); b.repeats > repeatsMax {
+		return ir.TooComplex("BETWEEN, IN, CASE and comparisons of rows are nested too deeply in their operands.")
 	}
 	return nil
 }

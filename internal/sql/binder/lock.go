@@ -4,15 +4,15 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
 // locking binds FOR UPDATE and its like: for each locked table the primary key and
 // slot become hidden targets.
-func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*Lock, []target, error) {
-	var locks []*Lock
+func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*ir.Lock, []target, error) {
+	var locks []*ir.Lock
 	for _, l := range q.Locking {
 		what := "FOR " + strings.ToUpper(l.Strength)
 		switch {
@@ -25,13 +25,13 @@ func (k *block) locking(q *sql.Select, targets []target, grouped bool) ([]*Lock,
 		case len(k.sets) > 0:
 			return nil, nil, types.Errorf("0A000", "%s is not allowed with set-returning functions in the target list", what)
 		}
-		lock := &Lock{Strength: l.Strength, Wait: l.Wait}
+		lock := &ir.Lock{Strength: l.Strength, Wait: l.Wait}
 		tables, err := k.lockTables(l, what)
 		if err != nil {
 			return nil, nil, err
 		}
 		for _, t := range tables {
-			var lt LockTarget
+			var lt ir.LockTarget
 			if lt, targets, err = lockTarget(t, partitionsOf(k.b, t.rel), targets); err != nil {
 				return nil, nil, err
 			}
@@ -83,8 +83,8 @@ func (k *block) lockTables(l sql.Locking, what string) ([]*scopeTable, error) {
 	return out, nil
 }
 
-func lockTarget(t *scopeTable, partitions *Partitions, targets []target) (LockTarget, []target, error) {
-	lt := LockTarget{Rel: t.rel, Partitions: partitions}
+func lockTarget(t *scopeTable, partitions *ir.Partitions, targets []target) (ir.LockTarget, []target, error) {
+	lt := ir.LockTarget{Rel: t.rel, Partitions: partitions}
 	hide := func(c scopeCol) int {
 		targets = append(targets, target{name: c.name, expr: c.expr, hidden: true})
 		return len(targets) - 1
@@ -99,10 +99,10 @@ func lockTarget(t *scopeTable, partitions *Partitions, targets []target) (LockTa
 			nums = append(nums, int16(attr+1))
 		}
 	}
-	first := t.system["helios_slot"].expr.(*Column).Index - len(t.rel.Columns)
+	first := t.system["helios_slot"].expr.(*ir.Column).Index - len(t.rel.Columns)
 	for _, num := range nums {
 		c := t.rel.Columns[num-1]
-		lt.Key = append(lt.Key, hide(scopeCol{name: c.Name, expr: &Column{Index: first + int(num) - 1, Typ: c.Type, Name: c.Name}}))
+		lt.Key = append(lt.Key, hide(scopeCol{name: c.Name, expr: &ir.Column{Index: first + int(num) - 1, Typ: c.Type, Name: c.Name}}))
 	}
 	slot := t.system["helios_slot"]
 	if slot.asks != nil {

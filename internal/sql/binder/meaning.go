@@ -1,7 +1,7 @@
 package binder
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -16,7 +16,7 @@ type Meanings struct {
 	Groups   map[*sql.ColumnRef]int        // the select item, counted from 1, that a name in GROUP BY stands for
 	Stars    map[*sql.ColumnRef][]sql.Name // the columns of a star, if each has a name that finds it
 	Calls    map[sql.Expr]*builtin.Func    // the function that a call, an operator or a comparison resolves to
-	Literals map[*sql.Literal]*Const       // the value of a string that is read as a user-defined type
+	Literals map[*sql.Literal]*ir.Const    // the value of a string that is read as a user-defined type
 	// SearchObjects has the user's text search configuration or dictionary that a string names.
 	SearchObjects map[*sql.Literal]SearchObject
 
@@ -48,9 +48,9 @@ func (m *Meanings) literal(e *sql.Literal, v types.Value, t types.Type) {
 		return
 	}
 	if m.Literals == nil {
-		m.Literals = make(map[*sql.Literal]*Const)
+		m.Literals = make(map[*sql.Literal]*ir.Const)
 	}
-	m.Literals[e] = &Const{Value: v, Typ: t}
+	m.Literals[e] = &ir.Const{Value: v, Typ: t}
 }
 
 // operator records the function of an operator for the expression being bound.
@@ -135,9 +135,9 @@ func (k *block) meanStar(e *sql.ColumnRef, cols []scopeCol) {
 }
 
 // finds tells whether a name means that value here.
-func (k *block) finds(name sql.Name, value Expr) bool {
+func (k *block) finds(name sql.Name, value ir.Expr) bool {
 	c, err := k.resolve(name)
-	return err == nil && c != nil && Key(c.expr) == Key(value)
+	return err == nil && c != nil && ir.Key(c.expr) == ir.Key(value)
 }
 
 func (m *Meanings) searchObject(e *sql.Literal, v types.Value, t types.Type, cat *catalog.Catalog) {

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -19,13 +19,13 @@ type merging struct {
 	w      *written
 	both   *scope // of target and source
 	source *scope // of the source alone, in the same place
-	rows   *CTE
+	rows   *ir.CTE
 
 	closed map[bool]bool // by MergeWhen.Matched: an unconditional branch has been bound
 }
 
 // merge binds MERGE.
-func (k *block) merge(s *sql.Merge) (Node, error) {
+func (k *block) merge(s *sql.Merge) (ir.Node, error) {
 	w, err := k.writable(s.Table, "merge into", "")
 	if err != nil {
 		return nil, err
@@ -40,7 +40,7 @@ func (k *block) merge(s *sql.Merge) (Node, error) {
 		return nil, err
 	}
 	choice := m.number(joined)
-	n := &Merge{Rel: w.rel}
+	n := &ir.Merge{Rel: w.rel}
 	for i := range s.Whens {
 		if err := m.choose(choice, i); err != nil {
 			return nil, err
@@ -54,24 +54,24 @@ func (k *block) merge(s *sql.Merge) (Node, error) {
 	if err := w.security.completeMerge(choice, n.Parts); err != nil {
 		return nil, err
 	}
-	n.Parts = slices.DeleteFunc(n.Parts, func(part Node) bool { return part == nil })
+	n.Parts = slices.DeleteFunc(n.Parts, func(part ir.Node) bool { return part == nil })
 	// What goes makes room for what comes.
-	order := func(n Node) int {
+	order := func(n ir.Node) int {
 		switch n.(type) {
-		case *Delete:
+		case *ir.Delete:
 			return 0
-		case *Update:
+		case *ir.Update:
 			return 1
 		}
 		return 2
 	}
-	slices.SortStableFunc(n.Parts, func(a, b Node) int { return cmp.Compare(order(a), order(b)) })
-	return &With{CTEs: []*CTE{m.rows}, Body: n}, nil
+	slices.SortStableFunc(n.Parts, func(a, b ir.Node) int { return cmp.Compare(order(a), order(b)) })
+	return &ir.With{CTEs: []*ir.CTE{m.rows}, Body: n}, nil
 }
 
 // join finds the partners of the source's rows. The source stands left in the join, so that
 // they can be looked up, and right in its row.
-func (m *merging) join() (Node, error) {
+func (m *merging) join() (ir.Node, error) {
 	k, target := m.k, m.w.scope()
 	around := k.hidden
 	k.hidden = target
@@ -89,9 +89,9 @@ func (m *merging) join() (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind := InnerJoin
+	kind := ir.InnerJoin
 	if slices.ContainsFunc(m.s.Whens, func(w sql.MergeWhen) bool { return !w.Matched }) {
-		kind = LeftJoin
+		kind = ir.LeftJoin
 	}
 	width := len(source.Cols())
 	place := func(i int) int { // in the join, of a column of the row
@@ -100,11 +100,11 @@ func (m *merging) join() (Node, error) {
 		}
 		return i - target.width
 	}
-	join := newJoin(kind, source, side{node: m.w.restrict(k.b, NewScan(m.w.rel, m.w.alias))}, Remap(cond, place))
-	p := &Project{Input: join}
+	join := newJoin(kind, source, side{node: m.w.restrict(k.b, ir.NewScan(m.w.rel, m.w.alias))}, ir.Remap(cond, place))
+	p := &ir.Project{Input: join}
 	for i := range join.Columns {
 		c := join.Columns[place(i)]
-		p.Exprs, p.Columns = append(p.Exprs, &Column{Index: place(i), Typ: c.Type, Name: c.Name}), append(p.Columns, c)
+		p.Exprs, p.Columns = append(p.Exprs, &ir.Column{Index: place(i), Typ: c.Type, Name: c.Name}), append(p.Columns, c)
 	}
 	return p, nil
 }
@@ -119,42 +119,42 @@ func (m *merging) within(when sql.MergeWhen, c clause) {
 
 // number adds a column with the number of the branch to the joined rows, and returns its
 // expression, which choose completes.
-func (m *merging) number(joined Node) *Case {
+func (m *merging) number(joined ir.Node) *ir.Case {
 	number := types.T(types.Int4OID)
-	choice := &Case{Else: &Const{Value: types.Int(0), Typ: number}, Typ: number}
-	p := PassThrough(joined)
-	p.Exprs, p.Columns = append(p.Exprs, choice), append(p.Columns, Col{Name: "branch", Type: number})
-	m.rows = &CTE{Name: "merge", Plan: p, Materialized: "yes", Columns: p.Columns}
+	choice := &ir.Case{Else: &ir.Const{Value: types.Int(0), Typ: number}, Typ: number}
+	p := ir.PassThrough(joined)
+	p.Exprs, p.Columns = append(p.Exprs, choice), append(p.Columns, ir.Col{Name: "branch", Type: number})
+	m.rows = &ir.CTE{Name: "merge", Plan: p, Materialized: "yes", Columns: p.Columns}
 	return choice
 }
 
 // choose binds the condition of branch i and adds it to the choice.
-func (m *merging) choose(choice *Case, i int) error {
+func (m *merging) choose(choice *ir.Case, i int) error {
 	when := m.s.Whens[i]
 	if m.closed[when.Matched] {
 		return types.Errorf("42601", "unreachable WHEN clause specified after unconditional WHEN clause")
 	}
 	m.closed[when.Matched] = when.Cond == nil
-	at := KeyPositions(m.w.rel)[0]
+	at := ir.KeyPositions(m.w.rel)[0]
 	if m.w.rel.Partitioned() { // its leaves may have other keys: tableoid is never NULL
 		at = len(m.w.rel.Columns) + 1
 	}
 	key := m.rows.Columns[at]
-	cond := Expr(&IsNull{Arg: &Column{Index: at, Typ: key.Type, Name: key.Name}, Not: when.Matched})
+	cond := ir.Expr(&ir.IsNull{Arg: &ir.Column{Index: at, Typ: key.Type, Name: key.Name}, Not: when.Matched})
 	if when.Cond != nil {
 		m.within(when, clauseMergeWhen)
 		x, err := m.k.condition(when.Cond, "WHEN")
 		if err != nil {
 			return err
 		}
-		cond = &And{Args: []Expr{cond, x}}
+		cond = &ir.And{Args: []ir.Expr{cond, x}}
 	}
-	choice.Whens = append(choice.Whens, When{Cond: cond, Result: &Const{Value: types.Int(int64(i + 1)), Typ: choice.Typ}})
+	choice.Whens = append(choice.Whens, ir.When{Cond: cond, Result: &ir.Const{Value: types.Int(int64(i + 1)), Typ: choice.Typ}})
 	return nil
 }
 
 // branch binds what is done with the rows of a branch; nil for nothing.
-func (m *merging) branch(i int) (Node, error) {
+func (m *merging) branch(i int) (ir.Node, error) {
 	k, when := m.k, m.s.Whens[i]
 	if when.Action == "nothing" {
 		m.w.need.add("r")
@@ -162,12 +162,12 @@ func (m *merging) branch(i int) (Node, error) {
 	}
 	last := len(m.rows.Columns) - 1
 	number := m.rows.Columns[last].Type
-	mine, err := k.operator("=", "", &Column{Index: last, Typ: number, Name: "branch"}, &Const{Value: types.Int(int64(i + 1)), Typ: number})
+	mine, err := k.operator("=", "", &ir.Column{Index: last, Typ: number, Name: "branch"}, &ir.Const{Value: types.Int(int64(i + 1)), Typ: number})
 	if err != nil {
 		return nil, err
 	}
-	CTENotesOf(m.rows).Readers++
-	rows := &Filter{Input: &CTEScan{CTE: m.rows, Alias: m.rows.Name, Columns: m.rows.Columns}, Cond: mine}
+	ir.CTENotesOf(m.rows).Readers++
+	rows := &ir.Filter{Input: &ir.CTEScan{CTE: m.rows, Alias: m.rows.Name, Columns: m.rows.Columns}, Cond: mine}
 	switch when.Action {
 	case "insert":
 		return m.insert(when, rows)
@@ -181,16 +181,16 @@ func (m *merging) branch(i int) (Node, error) {
 		return n, err
 	}
 	m.w.need.add("d")
-	n := &Delete{Rel: m.w.rel, Source: rows, Once: true, Partitions: m.w.partitions}
+	n := &ir.Delete{Rel: m.w.rel, Source: rows, Once: true, Partitions: m.w.partitions}
 	if n.Triggers, err = bindTriggers(k.b, m.w.rel, catalog.TriggerDelete, nil); err != nil {
 		return nil, err
 	}
-	n.Watches, err = k.watches(m.w.rel, Change{Kind: 'd'})
+	n.Watches, err = k.watches(m.w.rel, ir.Change{Kind: 'd'})
 	return n, err
 }
 
 // insert binds INSERT … VALUES over the rows of the source.
-func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
+func (m *merging) insert(when sql.MergeWhen, rows ir.Node) (ir.Node, error) {
 	k, rel := m.k, m.w.rel
 	m.w.need.add("a")
 	s := &sql.Insert{Table: m.s.Table, Columns: when.Columns, Places: when.Places, Overriding: when.Overriding}
@@ -211,7 +211,7 @@ func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
 			return nil, err
 		}
 		attrs = attrs[:len(lists[0])]
-		p := &Project{Input: rows}
+		p := &ir.Project{Input: rows}
 		if p.Columns, err = insertCols(s, rel, attrs); err != nil {
 			return nil, err
 		}
@@ -221,7 +221,7 @@ func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
 		rows = p
 	}
 	m.w.writes(attrs, inserted)
-	n := &Insert{Rel: rel, Partitions: m.w.partitions}
+	n := &ir.Insert{Rel: rel, Partitions: m.w.partitions}
 	if n.Source, err = k.wholeRows(rows, rel, attrs, s); err != nil {
 		return nil, err
 	}
@@ -231,6 +231,6 @@ func (m *merging) insert(when sql.MergeWhen, rows Node) (Node, error) {
 	if n.Triggers, err = bindTriggers(k.b, rel, catalog.TriggerInsert, nil); err != nil {
 		return nil, err
 	}
-	n.Watches, err = k.watches(rel, Change{Kind: 'i'})
+	n.Watches, err = k.watches(rel, ir.Change{Kind: 'i'})
 	return n, err
 }

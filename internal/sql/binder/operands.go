@@ -1,14 +1,14 @@
 package binder
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
 // operands is what the binder found out about the expressions of a tree, for those who print it.
 type operands struct {
-	bound   map[sql.Expr]Expr
+	bound   map[sql.Expr]ir.Expr
 	coerced map[operand]types.Type // the zero Type if an operand was coerced to several
 	lists   map[*sql.In]*ListArray
 	sources map[*sql.ColumnRef]ColumnSource
@@ -19,11 +19,11 @@ type operands struct {
 // expression, so only the parent tells them apart. A constant has no parent.
 type operand struct {
 	parent sql.Expr
-	value  Expr
+	value  ir.Expr
 }
 
-func operandOf(parent sql.Expr, value Expr) operand {
-	if _, ok := value.(*Const); ok {
+func operandOf(parent sql.Expr, value ir.Expr) operand {
+	if _, ok := value.(*ir.Const); ok {
 		parent = nil
 	}
 	return operand{parent, value}
@@ -39,18 +39,18 @@ type ListArray struct {
 // ColumnSource is what a column reference reads.
 type ColumnSource struct {
 	Item string // the item of FROM whose name finds the column there; "" if there is none
-	Col  Col
+	Col  ir.Col
 }
 
 // RecordOperands makes the binder record what Bound, TypeOf, CoercedTo, Listed and Source return.
 func (m *Meanings) RecordOperands() {
 	m.operands = &operands{
-		bound: map[sql.Expr]Expr{}, coerced: map[operand]types.Type{}, lists: map[*sql.In]*ListArray{}, sources: map[*sql.ColumnRef]ColumnSource{},
+		bound: map[sql.Expr]ir.Expr{}, coerced: map[operand]types.Type{}, lists: map[*sql.In]*ListArray{}, sources: map[*sql.ColumnRef]ColumnSource{},
 	}
 }
 
 // Bound returns what an expression was bound to, before any cast by its parent, or nil.
-func (m *Meanings) Bound(e sql.Expr) Expr { return m.operands.bound[e] }
+func (m *Meanings) Bound(e sql.Expr) ir.Expr { return m.operands.bound[e] }
 
 // TypeOf returns the type of an expression, before any cast by its parent.
 func (m *Meanings) TypeOf(e sql.Expr) (types.Type, bool) {
@@ -72,7 +72,7 @@ func (m *Meanings) Listed(e *sql.In) (array *ListArray, single []sql.Expr) {
 		return nil, e.List
 	}
 	for _, item := range e.List {
-		if ReadsColumn(m.Bound(item)) {
+		if ir.ReadsColumn(m.Bound(item)) {
 			single = append(single, item)
 		}
 	}
@@ -91,7 +91,7 @@ func (m *Meanings) recording() *operands {
 }
 
 // coercion records a coercion, but not those that it makes itself until its result is called.
-func (o *operands) coercion(parent sql.Expr, x Expr, to types.Type) (done func()) {
+func (o *operands) coercion(parent sql.Expr, x ir.Expr, to types.Type) (done func()) {
 	if key := operandOf(parent, x); o.nested == 0 {
 		if earlier, ok := o.coerced[key]; ok && earlier.OID != to.OID {
 			to = types.Type{}
@@ -103,17 +103,17 @@ func (o *operands) coercion(parent sql.Expr, x Expr, to types.Type) (done func()
 }
 
 // list records the comparison that IN makes with an array.
-func (o *operands) list(e *sql.In, comparison Expr) {
-	x, ok := comparison.(*AnyAll)
+func (o *operands) list(e *sql.In, comparison ir.Expr) {
+	x, ok := comparison.(*ir.AnyAll)
 	if o == nil || !ok {
 		return
 	}
 	l := &ListArray{Array: x.Array.Type().OID, Compared: x.Array.Type().OID, Left: x.Left.Type().OID}
-	if cast, ok := x.Array.(*Cast); ok {
+	if cast, ok := x.Array.(*ir.Cast); ok {
 		l.Array = cast.Arg.Type().OID
 	}
 	for _, item := range e.List {
-		if !ReadsColumn(o.bound[item]) {
+		if !ir.ReadsColumn(o.bound[item]) {
 			l.Items = append(l.Items, item)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -19,11 +19,11 @@ import (
 // resolution is how a call was resolved.
 type resolution struct {
 	call *builtin.Call
-	args []Expr // as written, without casts to pseudo-types
+	args []ir.Expr // as written, without casts to pseudo-types
 }
 
 // resolve records the resolution of a call.
-func (m *Meanings) resolve(f *sql.FuncCall, call *builtin.Call, args []Expr) {
+func (m *Meanings) resolve(f *sql.FuncCall, call *builtin.Call, args []ir.Expr) {
 	if m == nil {
 		return
 	}
@@ -41,7 +41,7 @@ func (m *Meanings) Hold(f *sql.FuncCall, cat *catalog.Catalog) (changed bool, er
 	if !ok || r.holds(f, cat) {
 		return false, nil
 	}
-	if RoutineOf(r.call.Func) == nil { // a bare name in a stored text means no user's function
+	if ir.RoutineOf(r.call.Func) == nil { // a bare name in a stored text means no user's function
 		f.Name = f.Name[len(f.Name)-1:]
 		return true, nil
 	}
@@ -49,14 +49,14 @@ func (m *Meanings) Hold(f *sql.FuncCall, cat *catalog.Catalog) (changed bool, er
 		r.complete(f, cat)
 	}
 	if !r.holds(f, cat) {
-		return true, types.Errorf("42725", "a call of %s would mean another function", cat.Signature(RoutineOf(r.call.Func).Function, nil))
+		return true, types.Errorf("42725", "a call of %s would mean another function", cat.Signature(ir.RoutineOf(r.call.Func).Function, nil))
 	}
 	return true, nil
 }
 
 // Pin pins a call of a user's function against any overload that may come.
 func (m *Meanings) Pin(f *sql.FuncCall, cat *catalog.Catalog) {
-	if r, ok := m.resolved[f]; ok && RoutineOf(r.call.Func) != nil {
+	if r, ok := m.resolved[f]; ok && ir.RoutineOf(r.call.Func) != nil {
 		r.cast(f, cat)
 		r.complete(f, cat)
 	}
@@ -71,7 +71,7 @@ func (r *resolution) holds(f *sql.FuncCall, cat *catalog.Catalog) bool {
 	}
 	routines, _, _ = withoutPins(f, routines)
 	how := builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic}
-	call, err := builtin.ResolveAmong(candidates(b.topBlock(), f.Name, routines, r.args), strings.Join(f.Name, "."), TypeOIDs(r.args), how)
+	call, err := builtin.ResolveAmong(candidates(b.topBlock(), f.Name, routines, r.args), strings.Join(f.Name, "."), ir.TypeOIDs(r.args), how)
 	return err == nil && call.Func.OID == r.call.Func.OID
 }
 
@@ -80,20 +80,20 @@ func (r *resolution) cast(f *sql.FuncCall, cat *catalog.Catalog) {
 	for i, want := range r.call.Args {
 		f.Args[i], _ = unpinned(f.Args[i])
 		if have := r.args[i].Type().OID; have != want && !types.IsRow(have) && !types.IsRow(types.ElemOf(have)) {
-			f.Args[i], r.args[i] = castTo(f.Args[i], want, cat), NullOf(types.T(want))
+			f.Args[i], r.args[i] = castTo(f.Args[i], want, cat), ir.NullOf(types.T(want))
 		}
 	}
 	if at := r.call.Pack; at >= 0 {
 		f.Args, f.Variadic = append(f.Args[:at:at], &sql.ArrayExpr{Elems: f.Args[at:], At: -1}), true
-		r.args = append(r.args[:at], NullOf(types.T(types.ArrayOf(r.call.PackElem))))
+		r.args = append(r.args[:at], ir.NullOf(types.T(types.ArrayOf(r.call.PackElem))))
 	}
-	PinPolymorphic(f, RoutineOf(r.call.Func).Function)
+	ir.PinPolymorphic(f, ir.RoutineOf(r.call.Func).Function)
 }
 
 // complete writes out the defaults of the parameters that the call leaves out, where it can.
 func (r *resolution) complete(f *sql.FuncCall, cat *catalog.Catalog) {
 	written := len(f.Args)
-	for i, p := range RoutineOf(r.call.Func).Passed() {
+	for i, p := range ir.RoutineOf(r.call.Func).Passed() {
 		if omitted := f.ArgNames == nil && i >= written || f.ArgNames != nil && r.call.Order[i] < 0; !omitted {
 			continue
 		}
@@ -101,7 +101,7 @@ func (r *resolution) complete(f *sql.FuncCall, cat *catalog.Catalog) {
 		if err != nil || builtin.IsPolymorphic(p.Type.OID) || p.Row != 0 || f.ArgNames != nil && p.Name == "" {
 			return
 		}
-		f.Args, r.args = append(f.Args, castTo(value, p.Type.OID, cat)), append(r.args, NullOf(p.Type))
+		f.Args, r.args = append(f.Args, castTo(value, p.Type.OID, cat)), append(r.args, ir.NullOf(p.Type))
 		if f.Variadic = p.Mode == catalog.ModeVariadic; f.ArgNames != nil {
 			f.ArgNames = append(f.ArgNames, p.Name)
 		}
@@ -109,7 +109,7 @@ func (r *resolution) complete(f *sql.FuncCall, cat *catalog.Catalog) {
 }
 
 func castTo(e sql.Expr, oid types.OID, cat *catalog.Catalog) sql.Expr {
-	return &sql.Cast{Arg: e, Type: TypeNameOf(cat, types.T(oid)), At: -1}
+	return &sql.Cast{Arg: e, Type: ir.TypeNameOf(cat, types.T(oid)), At: -1}
 }
 
 // unpinned takes a cast to a polymorphic type off an argument, and returns that type or 0.
@@ -129,7 +129,7 @@ func withoutPins(f *sql.FuncCall, all []*catalog.Function) (routines []*catalog.
 	for i, arg := range f.Args {
 		var oid types.OID
 		if args[i], oid = unpinned(arg); oid != 0 {
-			routines, pinned = slices.DeleteFunc(routines, func(fn *catalog.Function) bool { return ParameterType(fn, f, i) != oid }), true
+			routines, pinned = slices.DeleteFunc(routines, func(fn *catalog.Function) bool { return ir.ParameterType(fn, f, i) != oid }), true
 		}
 	}
 	if len(routines) == 0 {

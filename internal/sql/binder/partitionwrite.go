@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -17,25 +17,25 @@ type partitionBinder struct {
 }
 
 // partitionsOf returns nil for a table that is not partitioned.
-func partitionsOf(b *binder, rel *catalog.Relation) *Partitions {
+func partitionsOf(b *binder, rel *catalog.Relation) *ir.Partitions {
 	if !rel.Partitioned() || b.env.Checked {
 		return nil
 	}
 	e := b.env
 	env := Env{Catalog: e.Catalog, SearchPath: e.SearchPath, Fires: e.Fires, Replica: e.Replica, Backfill: e.Backfill, Functions: e.Functions}
-	return NewPartitions(rel, e.Catalog, &partitionBinder{rel, env})
+	return ir.NewPartitions(rel, e.Catalog, &partitionBinder{rel, env})
 }
 
 // partitionKey binds the key of a partitioned table over a row of rel, which is in its tree.
-func partitionKey(b *binder, parent, rel *catalog.Relation) (key []Expr, err error) {
+func partitionKey(b *binder, parent, rel *catalog.Relation) (key []ir.Expr, err error) {
 	defer b.ofCatalog()()
 	k := b.topBlock()
 	k.scope = rowScope(rel)
 	for _, part := range parent.Partitioning.Keys {
-		var x Expr
+		var x ir.Expr
 		if part.Column != 0 {
 			c, _ := rel.Column(parent.Columns[part.Column-1].Name)
-			x = &Column{Index: int(c.Num) - 1, Typ: c.Type, Name: c.Name}
+			x = &ir.Column{Index: int(c.Num) - 1, Typ: c.Type, Name: c.Name}
 		} else if x, err = k.expr(part.ParsedExpr()); err != nil {
 			return nil, err
 		}
@@ -45,8 +45,8 @@ func partitionKey(b *binder, parent, rel *catalog.Relation) (key []Expr, err err
 }
 
 // partitionConstraint returns the condition that a row belongs in a partition at all levels.
-func partitionConstraint(b *binder, rel *catalog.Relation) (Expr, error) {
-	var conds []Expr
+func partitionConstraint(b *binder, rel *catalog.Relation) (ir.Expr, error) {
+	var conds []ir.Expr
 	cat, below := b.env.Catalog, rel.OID
 	for _, parent := range cat.Ancestors(rel) {
 		key, err := partitionKey(b, parent, rel)
@@ -59,18 +59,18 @@ func partitionConstraint(b *binder, rel *catalog.Relation) (Expr, error) {
 			return types.Bool(found != nil && found.OID == child), nil
 		}
 		fn := &builtin.Func{Name: "helios.in_partition", Kind: 'f', Volatility: 'i', Ret: types.BoolOID, Eval: accepts}
-		conds, below = append(conds, &Call{Fn: fn, Args: key, Typ: BoolType}), parent.OID
+		conds, below = append(conds, &ir.Call{Fn: fn, Args: key, Typ: ir.BoolType}), parent.OID
 	}
-	return Conjoin(conds), nil
+	return ir.Conjoin(conds), nil
 }
 
 // BindPartitionConstraint returns the condition on a partition's rows, over a row of it.
-func BindPartitionConstraint(rel *catalog.Relation, env Env) (Expr, error) {
+func BindPartitionConstraint(rel *catalog.Relation, env Env) (ir.Expr, error) {
 	return partitionConstraint(newBinder(env), rel)
 }
 
 // withPartitionCheck adds the partition constraint to the checks of a table that is a partition.
-func withPartitionCheck(b *binder, rel *catalog.Relation, checks []Check) ([]Check, error) {
+func withPartitionCheck(b *binder, rel *catalog.Relation, checks []ir.Check) ([]ir.Check, error) {
 	if b.env.Catalog.Database().Importing != "" { // a restore runs no user code, and the source has checked its rows
 		return checks, nil
 	}
@@ -78,22 +78,22 @@ func withPartitionCheck(b *binder, rel *catalog.Relation, checks []Check) ([]Che
 		return checks, nil
 	}
 	cond, err := partitionConstraint(b, rel)
-	return append(checks, Check{Attr: -1, Expr: cond, Partition: true}), err
+	return append(checks, ir.Check{Attr: -1, Expr: cond, Partition: true}), err
 }
 
 // Key implements ir.LeafBinder.
-func (p *partitionBinder) Key(level *catalog.Relation) ([]Expr, error) {
+func (p *partitionBinder) Key(level *catalog.Relation) ([]ir.Expr, error) {
 	return partitionKey(newBinder(p.env), level, p.rel)
 }
 
 // writtenLeaf is a leaf with the partitioned table that the statement names.
 type writtenLeaf struct {
-	*Leaf
+	*ir.Leaf
 	root *catalog.Relation
 }
 
 // bindLeaf returns the node that build makes in a new block. letters are the privileges of the write.
-func bindLeaf[N Node](env Env, l writtenLeaf, letters string, build func(k *block) (N, error)) (N, error) {
+func bindLeaf[N ir.Node](env Env, l writtenLeaf, letters string, build func(k *block) (N, error)) (N, error) {
 	n, err := build(newBinder(env).topBlock())
 	if err == nil && env.Fires {
 		err = Replicable(env.Catalog, []*Permission{{Rel: l.Rel, Letters: letters}})
@@ -103,34 +103,34 @@ func bindLeaf[N Node](env Env, l writtenLeaf, letters string, build func(k *bloc
 
 // over returns an expression over rows of the partitioned table, side by side, as one over such rows
 // of the leaf.
-func (l writtenLeaf) over(e Expr) Expr {
+func (l writtenLeaf) over(e ir.Expr) ir.Expr {
 	if e == nil {
 		return nil
 	}
-	return Map(e, func(x Expr) (Expr, bool) {
-		c, ok := x.(*Column)
+	return ir.Map(e, func(x ir.Expr) (ir.Expr, bool) {
+		c, ok := x.(*ir.Column)
 		if !ok {
 			return nil, false
 		}
 		at := l.Attrs[c.Index%len(l.Attrs)]
 		if at < 0 {
-			return NullOf(c.Typ), true
+			return ir.NullOf(c.Typ), true
 		}
-		return &Column{Index: c.Index/len(l.Attrs)*len(l.Rel.Columns) + at, Typ: c.Typ, Name: c.Name}, true
+		return &ir.Column{Index: c.Index/len(l.Attrs)*len(l.Rel.Columns) + at, Typ: c.Typ, Name: c.Name}, true
 	})
 }
 
 // checks returns the leaf's constraints between the policies and the views' conditions in outer. Routing
 // has proved the partition constraint unless the row can have changed since.
-func (l writtenLeaf) checks(k *block, outer []Check, set []Assign, changed bool) ([]Check, error) {
+func (l writtenLeaf) checks(k *block, outer []ir.Check, set []ir.Assign, changed bool) ([]ir.Check, error) {
 	own, err := k.checks(l.Rel, set)
-	own = slices.DeleteFunc(own, func(c Check) bool { return c.Partition && !changed })
+	own = slices.DeleteFunc(own, func(c ir.Check) bool { return c.Partition && !changed })
 	for i, c := range own {
 		if c.Expr != nil {
 			own[i].Expr = k.b.fold(c.Expr)
 		}
 	}
-	var policies []Check
+	var policies []ir.Check
 	for _, c := range outer {
 		switch c.Expr = l.over(c.Expr); {
 		case c.Policy:
@@ -144,7 +144,7 @@ func (l writtenLeaf) checks(k *block, outer []Check, set []Assign, changed bool)
 
 // rules returns the leaf's row triggers, and the foreign keys that the partitioned table's node does
 // not watch.
-func (l writtenLeaf) rules(k *block, t *Triggers, w Change) (*Triggers, []*Watch, error) {
+func (l writtenLeaf) rules(k *block, t *ir.Triggers, w ir.Change) (*ir.Triggers, []*ir.Watch, error) {
 	if t != nil {
 		if t.BeforeStatement, t.AfterStatement, t.Transitions = nil, nil, false; len(t.BeforeRow)+len(t.AfterRow) == 0 {
 			t = nil
@@ -152,35 +152,35 @@ func (l writtenLeaf) rules(k *block, t *Triggers, w Change) (*Triggers, []*Watch
 	}
 	above := append(k.b.env.Catalog.Ancestors(l.root), l.root)
 	watches, err := k.watches(l.Rel, w)
-	return t, slices.DeleteFunc(watches, func(w *Watch) bool {
-		return slices.ContainsFunc(above, func(r *catalog.Relation) bool { return r.OID == TableOfSide(w.ForeignKey, w.Side).OID })
+	return t, slices.DeleteFunc(watches, func(w *ir.Watch) bool {
+		return slices.ContainsFunc(above, func(r *catalog.Relation) bool { return r.OID == ir.TableOfSide(w.ForeignKey, w.Side).OID })
 	}), err
 }
 
 // assignments returns those of the partitioned table for the leaf's columns.
-func (l writtenLeaf) assignments(set []Assign, expr func(Assign) Expr) []Assign {
-	out := make([]Assign, len(set))
+func (l writtenLeaf) assignments(set []ir.Assign, expr func(ir.Assign) ir.Expr) []ir.Assign {
+	out := make([]ir.Assign, len(set))
 	for i, a := range set {
-		out[i] = Assign{Attr: l.Attrs[a.Attr], Expr: expr(a), Generated: a.Generated}
+		out[i] = ir.Assign{Attr: l.Attrs[a.Attr], Expr: expr(a), Generated: a.Generated}
 	}
 	return out
 }
 
 // Insert implements ir.LeafBinder.
-func (p *partitionBinder) Insert(leaf *Leaf, outer *Insert) (*Insert, error) {
+func (p *partitionBinder) Insert(leaf *ir.Leaf, outer *ir.Insert) (*ir.Insert, error) {
 	l, letters := writtenLeaf{leaf, p.rel}, "a"
-	if outer != nil && IsUpsert(outer) {
+	if outer != nil && ir.IsUpsert(outer) {
 		letters = "aw"
 	}
-	return bindLeaf(p.env, l, letters, func(k *block) (n *Insert, err error) {
-		n = &Insert{Rel: l.Rel, Source: &Values{}}
+	return bindLeaf(p.env, l, letters, func(k *block) (n *ir.Insert, err error) {
+		n = &ir.Insert{Rel: l.Rel, Source: &ir.Values{}}
 		if n.Triggers, err = bindTriggers(k.b, l.Rel, catalog.TriggerInsert, nil); err != nil {
 			return nil, err
 		}
-		if n.Triggers, n.Watches, err = l.rules(k, n.Triggers, Change{Kind: 'i'}); err != nil {
+		if n.Triggers, n.Watches, err = l.rules(k, n.Triggers, ir.Change{Kind: 'i'}); err != nil {
 			return nil, err
 		}
-		var checks []Check
+		var checks []ir.Check
 		if outer != nil {
 			checks = outer.Checks
 		}
@@ -192,8 +192,8 @@ func (p *partitionBinder) Insert(leaf *Leaf, outer *Insert) (*Insert, error) {
 	})
 }
 
-func (l writtenLeaf) onConflict(k *block, outer *OnConflict) (o *OnConflict, err error) {
-	o = &OnConflict{DoUpdate: outer.DoUpdate, Where: l.over(outer.Where)}
+func (l writtenLeaf) onConflict(k *block, outer *ir.OnConflict) (o *ir.OnConflict, err error) {
+	o = &ir.OnConflict{DoUpdate: outer.DoUpdate, Where: l.over(outer.Where)}
 	for _, arbiter := range outer.Arbiters {
 		x := attachedIndex(k.b.env.Catalog, l.Rel, arbiter)
 		if x == nil {
@@ -204,13 +204,13 @@ func (l writtenLeaf) onConflict(k *block, outer *OnConflict) (o *OnConflict, err
 	if !o.DoUpdate {
 		return o, nil
 	}
-	if o.Triggers, o.Set, err = updateTriggers(k.b, l.Rel, l.assignments(outer.Set, func(a Assign) Expr { return l.over(a.Expr) })); err != nil {
+	if o.Triggers, o.Set, err = updateTriggers(k.b, l.Rel, l.assignments(outer.Set, func(a ir.Assign) ir.Expr { return l.over(a.Expr) })); err != nil {
 		return nil, err
 	}
 	if o.Checks, err = l.checks(k, outer.Checks, checkedColumns(o.Triggers, o.Set), true); err != nil {
 		return nil, err
 	}
-	o.Triggers, o.Watches, err = l.rules(k, o.Triggers, UpdateOf(o.Set))
+	o.Triggers, o.Watches, err = l.rules(k, o.Triggers, ir.UpdateOf(o.Set))
 	return o, err
 }
 
@@ -233,15 +233,15 @@ func attachedIndex(cat *catalog.Catalog, leaf *catalog.Relation, ancestor *catal
 }
 
 // Update implements ir.LeafBinder.
-func (p *partitionBinder) Update(leaf *Leaf, outer *Update) (*Update, error) {
+func (p *partitionBinder) Update(leaf *ir.Leaf, outer *ir.Update) (*ir.Update, error) {
 	l := writtenLeaf{leaf, p.rel}
-	return bindLeaf(p.env, l, "w", func(k *block) (n *Update, err error) {
-		n = &Update{Rel: l.Rel, Source: &Values{}, Backfill: outer.Backfill}
-		set := l.assignments(outer.Set, func(a Assign) Expr {
+	return bindLeaf(p.env, l, "w", func(k *block) (n *ir.Update, err error) {
+		n = &ir.Update{Rel: l.Rel, Source: &ir.Values{}, Backfill: outer.Backfill}
+		set := l.assignments(outer.Set, func(a ir.Assign) ir.Expr {
 			if a.Generated {
 				return l.over(a.Expr)
 			}
-			return NullOf(a.Expr.Type())
+			return ir.NullOf(a.Expr.Type())
 		})
 		if n.Triggers, n.Set, err = updateTriggers(k.b, l.Rel, set); err != nil {
 			return nil, err
@@ -249,18 +249,18 @@ func (p *partitionBinder) Update(leaf *Leaf, outer *Update) (*Update, error) {
 		if n.Checks, err = l.checks(k, nil, checkedColumns(n.Triggers, n.Set), false); err != nil {
 			return nil, err
 		}
-		n.Triggers, n.Watches, err = l.rules(k, n.Triggers, UpdateOf(n.Set))
+		n.Triggers, n.Watches, err = l.rules(k, n.Triggers, ir.UpdateOf(n.Set))
 		return n, err
 	})
 }
 
 // Delete implements ir.LeafBinder.
-func (p *partitionBinder) Delete(leaf *Leaf) (*Delete, error) {
+func (p *partitionBinder) Delete(leaf *ir.Leaf) (*ir.Delete, error) {
 	l := writtenLeaf{leaf, p.rel}
-	return bindLeaf(p.env, l, "d", func(k *block) (n *Delete, err error) {
-		n = &Delete{Rel: l.Rel, Source: &Values{}}
+	return bindLeaf(p.env, l, "d", func(k *block) (n *ir.Delete, err error) {
+		n = &ir.Delete{Rel: l.Rel, Source: &ir.Values{}}
 		if n.Triggers, err = bindTriggers(k.b, l.Rel, catalog.TriggerDelete, nil); err == nil {
-			n.Triggers, n.Watches, err = l.rules(k, n.Triggers, Change{Kind: 'd'})
+			n.Triggers, n.Watches, err = l.rules(k, n.Triggers, ir.Change{Kind: 'd'})
 		}
 		return n, err
 	})

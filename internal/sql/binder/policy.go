@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -35,14 +35,14 @@ func rowSecurityOf(b *binder, rel *catalog.Relation) *rowSecurity {
 // name, the alternatives of all permissive ones.
 type policyCond struct {
 	policy string
-	cond   Expr
+	cond   ir.Expr
 }
 
 // conds binds the policies of a command: their USING expressions, or for new rows their WITH CHECK
 // expressions where they have one. Without a permissive policy no row passes.
 func (s *rowSecurity) conds(command catalog.PolicyCommand, newRows bool) ([]policyCond, error) {
-	var permissive []Expr
-	out := []policyCond{{cond: &Const{Value: types.Bool(false), Typ: BoolType}}}
+	var permissive []ir.Expr
+	out := []policyCond{{cond: &ir.Const{Value: types.Bool(false), Typ: ir.BoolType}}}
 	for _, p := range s.b.env.Catalog.PoliciesFor(s.role, s.rel, command) {
 		e := p.UsingExpr()
 		if newRows && p.CheckExpr() != nil {
@@ -67,13 +67,13 @@ func (s *rowSecurity) conds(command catalog.PolicyCommand, newRows bool) ([]poli
 	case 1:
 		out[0].cond = permissive[0]
 	default:
-		out[0].cond = &Or{Args: permissive}
+		out[0].cond = &ir.Or{Args: permissive}
 	}
 	return out, nil
 }
 
 // bind binds one stored expression. Its subqueries are subject to policies in turn.
-func (s *rowSecurity) bind(e sql.Expr) (Expr, error) {
+func (s *rowSecurity) bind(e sql.Expr) (ir.Expr, error) {
 	b := s.b
 	if HasQuery(e) {
 		if slices.Contains(b.securing, s.rel) {
@@ -102,27 +102,27 @@ func policyBlock(b *binder, row *scope) *block {
 }
 
 // visible returns the condition for an existing row under all the commands.
-func (s *rowSecurity) visible(commands ...catalog.PolicyCommand) (Expr, error) {
-	var all []Expr
+func (s *rowSecurity) visible(commands ...catalog.PolicyCommand) (ir.Expr, error) {
+	var all []ir.Expr
 	for _, command := range commands {
 		conds, err := s.conds(command, false)
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range conds {
-			if !slices.ContainsFunc(all, func(known Expr) bool { return Key(known) == Key(c.cond) }) {
+			if !slices.ContainsFunc(all, func(known ir.Expr) bool { return ir.Key(known) == ir.Key(c.cond) }) {
 				all = append(all, c.cond)
 			}
 		}
 	}
 	if len(all) == 0 {
-		return &Const{Value: types.Bool(true), Typ: BoolType}, nil
+		return &ir.Const{Value: types.Bool(true), Typ: ir.BoolType}, nil
 	}
-	return Conjoin(all), nil
+	return ir.Conjoin(all), nil
 }
 
 // securedRows restricts the rows of a table in FROM to those that its policies show.
-func securedRows(b *binder, scan *Scan, need *Permission, locked bool) (Node, error) {
+func securedRows(b *binder, scan *ir.Scan, need *Permission, locked bool) (ir.Node, error) {
 	s := rowSecurityOf(b, scan.Rel)
 	if s == nil {
 		return scan, nil
@@ -132,7 +132,7 @@ func securedRows(b *binder, scan *Scan, need *Permission, locked bool) (Node, er
 		commands = append(commands, catalog.PolicyUpdate)
 	}
 	cond, err := s.visible(commands...)
-	return b.secured(&Filter{Input: scan, Cond: cond}), err
+	return b.secured(&ir.Filter{Input: scan, Cond: cond}), err
 }
 
 // targetSecurity applies the policies of the table that a statement writes. The SELECT policies
@@ -141,7 +141,7 @@ func securedRows(b *binder, scan *Scan, need *Permission, locked bool) (Node, er
 type targetSecurity struct {
 	*rowSecurity
 	named  *Permission // of the table or view that the statement names
-	filter *Filter     // over the existing rows; nil for an INSERT
+	filter *ir.Filter  // over the existing rows; nil for an INSERT
 }
 
 // secureTarget returns the permission that a write needs on a table, and its policies or nil. With
@@ -157,11 +157,11 @@ func secureTarget(b *binder, rel *catalog.Relation, letter string) (*Permission,
 }
 
 // restrict puts a filter on the existing rows, which passes none until a complete method sets it.
-func (t *targetSecurity) restrict(rows Node) Node {
+func (t *targetSecurity) restrict(rows ir.Node) ir.Node {
 	if t == nil {
 		return rows
 	}
-	t.filter = &Filter{Input: rows, Cond: &Const{Value: types.Bool(false), Typ: BoolType}}
+	t.filter = &ir.Filter{Input: rows, Cond: &ir.Const{Value: types.Bool(false), Typ: ir.BoolType}}
 	return t.b.secured(t.filter)
 }
 
@@ -174,15 +174,15 @@ func (t *targetSecurity) commands(own ...catalog.PolicyCommand) []catalog.Policy
 }
 
 // checks returns the checks of new rows under the commands.
-func (t *targetSecurity) checks(commands ...catalog.PolicyCommand) (out []Check, err error) {
+func (t *targetSecurity) checks(commands ...catalog.PolicyCommand) (out []ir.Check, err error) {
 	for _, command := range commands {
 		conds, err := t.conds(command, command != catalog.PolicySelect)
 		if err != nil {
 			return nil, err
 		}
 		for _, c := range conds {
-			check := Check{Name: c.policy, Attr: -1, Expr: overNewRow(c.cond, t.rel), Policy: true}
-			if !slices.ContainsFunc(out, func(known Check) bool { return Key(known.Expr) == Key(check.Expr) }) {
+			check := ir.Check{Name: c.policy, Attr: -1, Expr: overNewRow(c.cond, t.rel), Policy: true}
+			if !slices.ContainsFunc(out, func(known ir.Check) bool { return ir.Key(known.Expr) == ir.Key(check.Expr) }) {
 				out = append(out, check)
 			}
 		}
@@ -192,8 +192,8 @@ func (t *targetSecurity) checks(commands ...catalog.PolicyCommand) (out []Check,
 
 // guarded returns value for an existing row that passes the policies of the commands, and raises an
 // error for any other. row says how the error calls it.
-func (t *targetSecurity) guarded(value Expr, row string, commands ...catalog.PolicyCommand) (Expr, error) {
-	guard := &Case{Else: value, Typ: value.Type()}
+func (t *targetSecurity) guarded(value ir.Expr, row string, commands ...catalog.PolicyCommand) (ir.Expr, error) {
+	guard := &ir.Case{Else: value, Typ: value.Type()}
 	for _, command := range commands {
 		conds, err := t.conds(command, false)
 		if err != nil {
@@ -203,26 +203,26 @@ func (t *targetSecurity) guarded(value Expr, row string, commands ...catalog.Pol
 			raise := &builtin.Func{
 				Name: "helios.policy_violation", Kind: 'f', Volatility: 'v', Ret: guard.Typ.OID,
 				Eval: func(*builtin.Context, []types.Value) (types.Value, error) {
-					return types.Null, PolicyViolation(row, c.policy, " (USING expression)", t.rel)
+					return types.Null, ir.PolicyViolation(row, c.policy, " (USING expression)", t.rel)
 				},
 			}
-			fails := &BoolTest{Arg: overNewRow(c.cond, t.rel), Test: "true", Not: true}
-			guard.Whens = append(guard.Whens, When{Cond: fails, Result: &Call{Fn: raise, Typ: guard.Typ}})
+			fails := &ir.BoolTest{Arg: overNewRow(c.cond, t.rel), Test: "true", Not: true}
+			guard.Whens = append(guard.Whens, ir.When{Cond: fails, Result: &ir.Call{Fn: raise, Typ: guard.Typ}})
 		}
 	}
 	return guard, nil
 }
 
-func (t *targetSecurity) completeInsert(n *Insert) error {
+func (t *targetSecurity) completeInsert(n *ir.Insert) error {
 	if t == nil {
 		return nil
 	}
 	checks, err := t.checks(t.commands(catalog.PolicyInsert)...)
-	if n.Checks = append(checks, n.Checks...); err != nil || !IsUpsert(n) {
+	if n.Checks = append(checks, n.Checks...); err != nil || !ir.IsUpsert(n) {
 		return err
 	}
 	o, commands := n.OnConflict, t.commands(catalog.PolicyUpdate)
-	var where Expr = &Const{Value: types.Bool(true), Typ: BoolType}
+	var where ir.Expr = &ir.Const{Value: types.Bool(true), Typ: ir.BoolType}
 	if o.Where != nil {
 		where = o.Where
 	}
@@ -238,7 +238,7 @@ func (t *targetSecurity) completeInsert(n *Insert) error {
 
 // completeUpdate leaves out the checks that an old row has passed and the assignments cannot
 // affect. Shards can then run the usual UPDATE of a tenant's rows by themselves.
-func (t *targetSecurity) completeUpdate(n *Update) (err error) {
+func (t *targetSecurity) completeUpdate(n *ir.Update) (err error) {
 	if t == nil {
 		return nil
 	}
@@ -247,12 +247,12 @@ func (t *targetSecurity) completeUpdate(n *Update) (err error) {
 		return err
 	}
 	passed := map[string]bool{}
-	for _, cond := range Conjuncts(t.filter.Cond) {
-		passed[Key(cond)] = !IsVolatile(cond) && !slices.ContainsFunc(n.Set, func(a Assign) bool { return ReadsBetween(cond, a.Attr, a.Attr+1) })
+	for _, cond := range ir.Conjuncts(t.filter.Cond) {
+		passed[ir.Key(cond)] = !ir.IsVolatile(cond) && !slices.ContainsFunc(n.Set, func(a ir.Assign) bool { return ir.ReadsBetween(cond, a.Attr, a.Attr+1) })
 	}
 	checks, err := t.checks(commands...)
-	n.Checks = append(slices.DeleteFunc(checks, func(c Check) bool {
-		return !slices.ContainsFunc(Conjuncts(c.Expr), func(cond Expr) bool { return !passed[Key(cond)] })
+	n.Checks = append(slices.DeleteFunc(checks, func(c ir.Check) bool {
+		return !slices.ContainsFunc(ir.Conjuncts(c.Expr), func(cond ir.Expr) bool { return !passed[ir.Key(cond)] })
 	}), n.Checks...)
 	return err
 }
@@ -267,24 +267,24 @@ func (t *targetSecurity) completeDelete() (err error) {
 // completeMerge hides the rows that the role may not read. Unlike UPDATE and DELETE, a branch raises
 // an error for a row that the role may not change. branches is parallel to the arms of choice, with
 // nil for DO NOTHING.
-func (t *targetSecurity) completeMerge(choice *Case, branches []Node) (err error) {
+func (t *targetSecurity) completeMerge(choice *ir.Case, branches []ir.Node) (err error) {
 	if t == nil {
 		return nil
 	}
 	t.filter.Cond, err = t.visible(t.commands()...)
 	for i := 0; i < len(branches) && err == nil; i++ {
-		var checks []Check
+		var checks []ir.Check
 		arm := &choice.Whens[i]
 		switch n := branches[i].(type) {
-		case *Insert:
+		case *ir.Insert:
 			checks, err = t.checks(catalog.PolicyInsert)
 			n.Checks = append(checks, n.Checks...)
-		case *Update:
+		case *ir.Update:
 			if arm.Result, err = t.guarded(arm.Result, "target", catalog.PolicyUpdate); err == nil {
 				checks, err = t.checks(t.commands(catalog.PolicyUpdate)...)
 			}
 			n.Checks = append(checks, n.Checks...)
-		case *Delete:
+		case *ir.Delete:
 			arm.Result, err = t.guarded(arm.Result, "target", catalog.PolicyDelete)
 		}
 	}
@@ -296,7 +296,7 @@ type PolicyUses struct {
 	// Own has the references to the row of the policy's table.
 	Own map[*sql.ColumnRef]bool
 	// Columns has the column of a table or view that each reference stands for.
-	Columns map[*sql.ColumnRef]Col
+	Columns map[*sql.ColumnRef]ir.Col
 
 	permissions []*Permission
 }
@@ -322,7 +322,7 @@ func BindPolicy(e sql.Expr, rel *catalog.Relation, alias string, env Env) (Polic
 	row := relationScope(rel, alias).asked(own)
 	row.tables[0].schema = rel.Schema
 	_, err := policyBlock(b, row).condition(e, "POLICY")
-	uses := PolicyUses{map[*sql.ColumnRef]bool{}, map[*sql.ColumnRef]Col{}, b.permissions}
+	uses := PolicyUses{map[*sql.ColumnRef]bool{}, map[*sql.ColumnRef]ir.Col{}, b.permissions}
 	for ref, c := range env.Meanings.sources {
 		uses.Own[ref], uses.Columns[ref] = c.asks == own || len(c.row) > 0 && c.row[0].asks == own, c.from
 	}

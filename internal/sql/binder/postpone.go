@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -12,33 +12,33 @@ import (
 // in make_sort_input_target of PostgreSQL's planner. So are parameters whose type follows from what
 // the rows are for. The result has them by their place; they read the projection's rows, which get
 // columns for that and NULL in the entries' own places.
-func postpone(p *Project, shown int, keys []SortKey) map[int]Expr {
-	late, places := map[int]Expr{}, map[int]int{}
+func postpone(p *ir.Project, shown int, keys []ir.SortKey) map[int]ir.Expr {
+	late, places := map[int]ir.Expr{}, map[int]int{}
 	place := func(i int) int {
 		at, ok := places[i]
 		if !ok {
 			at = len(p.Exprs)
 			c := p.Input.Cols()[i]
-			p.Exprs, p.Columns = append(p.Exprs, &Column{Index: i, Typ: c.Type, Name: c.Name}), append(p.Columns, c)
+			p.Exprs, p.Columns = append(p.Exprs, &ir.Column{Index: i, Typ: c.Type, Name: c.Name}), append(p.Columns, c)
 			places[i] = at
 		}
 		return at
 	}
 	for i, e := range p.Exprs[:shown] {
-		sorted := slices.ContainsFunc(keys, func(k SortKey) bool { return k.Expr.(*Column).Index == i })
+		sorted := slices.ContainsFunc(keys, func(k ir.SortKey) bool { return k.Expr.(*ir.Column).Index == i })
 		if sorted || !waits(e) {
 			continue
 		}
-		late[i] = Remap(e, place)
-		p.Exprs[i] = &Const{Value: types.Null, Typ: e.Type()}
+		late[i] = ir.Remap(e, place)
+		p.Exprs[i] = &ir.Const{Value: types.Null, Typ: e.Type()}
 	}
 	return late
 }
 
 // waits tells whether an expression is computed for returned rows alone.
-func waits(e Expr) bool {
-	if p, ok := e.(*Param); ok {
+func waits(e ir.Expr) bool {
+	if p, ok := e.(*ir.Param); ok {
 		return p.Typ.OID == types.UnknownOID
 	}
-	return IsVolatile(e) && !HasSubPlan(e)
+	return ir.IsVolatile(e) && !ir.HasSubPlan(e)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/extension"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -46,7 +46,7 @@ func describeFunc(f *catalog.Function) *builtin.Func {
 
 // candidates lists the overloads of a call in the order of precedence. PostgreSQL's own functions
 // hide the users', which hide those of extensions.
-func candidates(k *block, name sql.Name, routines []*catalog.Function, args []Expr) []*builtin.Func {
+func candidates(k *block, name sql.Name, routines []*catalog.Function, args []ir.Expr) []*builtin.Func {
 	var own, users, members []*builtin.Func
 	// Every row type is a record to overload resolution, so those of the right fields go first.
 	routines = slices.Clone(routines)
@@ -71,10 +71,10 @@ func candidates(k *block, name sql.Name, routines []*catalog.Function, args []Ex
 }
 
 // rowsMatched counts the arguments that have the field names of their parameter's row type.
-func rowsMatched(cat *catalog.Catalog, f *catalog.Function, args []Expr) (n int) {
+func rowsMatched(cat *catalog.Catalog, f *catalog.Function, args []ir.Expr) (n int) {
 	for i, p := range f.Passed() {
 		if p.Row != 0 && i < len(args) &&
-			slices.EqualFunc(cat.RowColumns(p.TypeRef), rowFields(args[i]), func(a catalog.Column, b Col) bool { return a.Name == b.Name }) {
+			slices.EqualFunc(cat.RowColumns(p.TypeRef), rowFields(args[i]), func(a catalog.Column, b ir.Col) bool { return a.Name == b.Name }) {
 			n++
 		}
 	}
@@ -83,7 +83,7 @@ func rowsMatched(cat *catalog.Catalog, f *catalog.Function, args []Expr) (n int)
 
 // routineCall binds a call of a user's function. It returns nil if the name and the arguments
 // mean no such function.
-func routineCall(k *block, f *sql.FuncCall) (Expr, error) {
+func routineCall(k *block, f *sql.FuncCall) (ir.Expr, error) {
 	routines := overloadsOf(k.b, f.Name)
 	if len(routines) == 0 || f.Star || f.Distinct || f.Within || f.Filter != nil || len(f.OrderBy) > 0 {
 		return nil, nil
@@ -95,14 +95,14 @@ func routineCall(k *block, f *sql.FuncCall) (Expr, error) {
 	if x := inlineValue(k, call); x != nil {
 		return x, nil
 	}
-	if r := RoutineOf(call.Fn); k.clause == clauseFrom && k.setOK && r.Columns != nil {
+	if r := ir.RoutineOf(call.Fn); k.clause == clauseFrom && k.setOK && r.Columns != nil {
 		call.Fn.SRF, call.Fn.Strict, r.Spread = true, false, true // the interpreter returns a row of NULLs
 	}
 	return k.finishCall(call)
 }
 
 // bindRoutine resolves a call among routines and binds its arguments; nil if a built-in function wins.
-func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, procedure bool) (*Call, error) {
+func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, procedure bool) (*ir.Call, error) {
 	if !k.b.env.Kept {
 		if err := k.b.mayLookIn(f.Name); err != nil {
 			return nil, err
@@ -119,11 +119,11 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 		args = slices.DeleteFunc(args, isVoidParam)
 	}
 	how := builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic}
-	call, err := builtin.ResolveAmong(candidates(k, f.Name, routines, args), strings.Join(f.Name, "."), TypeOIDs(args), how)
+	call, err := builtin.ResolveAmong(candidates(k, f.Name, routines, args), strings.Join(f.Name, "."), ir.TypeOIDs(args), how)
 	if err != nil {
 		return nil, err
 	}
-	r := RoutineOf(call.Func)
+	r := ir.RoutineOf(call.Func)
 	if r == nil || r.Aggregate != nil && !procedure {
 		k.sets = k.sets[:sets]
 		return nil, nil
@@ -139,7 +139,7 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	if err := instantiate(k.b.env.Catalog, call.Func, args); err != nil {
 		return nil, err
 	}
-	return &Call{Fn: call.Func, Args: args, Typ: types.T(r.Returns.Type.OID)}, nil
+	return &ir.Call{Fn: call.Func, Args: args, Typ: types.T(r.Returns.Type.OID)}, nil
 }
 
 // mayCall checks the kind of a routine and the privilege to execute it.
@@ -159,7 +159,7 @@ func mayCall(b *binder, f *catalog.Function, procedure bool) error {
 }
 
 // routineArgs puts the arguments into the order of the parameters, casts them and adds defaults.
-func routineArgs(k *block, call *builtin.Call, args []Expr) ([]Expr, error) {
+func routineArgs(k *block, call *builtin.Call, args []ir.Expr) ([]ir.Expr, error) {
 	if err := rowArguments(k, call, args); err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func routineArgs(k *block, call *builtin.Call, args []Expr) ([]Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	params := RoutineOf(call.Func).Passed()
+	params := ir.RoutineOf(call.Func).Passed()
 	for i, p := range params {
 		omitted := call.Order == nil && i >= len(params)-len(call.Defaults) || call.Order != nil && call.Order[i] < 0
 		if omitted {
@@ -185,7 +185,7 @@ func routineArgs(k *block, call *builtin.Call, args []Expr) ([]Expr, error) {
 	return out, nil
 }
 
-func parameterDefault(b *binder, p catalog.Parameter) (Expr, error) {
+func parameterDefault(b *binder, p catalog.Parameter) (ir.Expr, error) {
 	e, err := sql.ParseExpr(p.Default)
 	if err != nil {
 		return nil, err
@@ -200,12 +200,12 @@ func parameterDefault(b *binder, p catalog.Parameter) (Expr, error) {
 }
 
 // instantiate completes the routine behind fn for the types of its arguments.
-func instantiate(cat *catalog.Catalog, fn *builtin.Func, args []Expr) (err error) {
-	r := RoutineOf(fn)
+func instantiate(cat *catalog.Catalog, fn *builtin.Func, args []ir.Expr) (err error) {
+	r := ir.RoutineOf(fn)
 	r.Catalog, r.Contained, r.OnShards = cat, cat.SelfContained(r.Function), cat.Portable(r.Function, needsSession)
 	settle := func(t catalog.TypeRef) catalog.TypeRef {
 		if builtin.IsPolymorphic(t.Type.OID) && err == nil {
-			t.Type.OID, err = builtin.Instantiate(t.Type.OID, TypeOIDs(args), fn.Args)
+			t.Type.OID, err = builtin.Instantiate(t.Type.OID, ir.TypeOIDs(args), fn.Args)
 		}
 		return t
 	}
@@ -232,19 +232,19 @@ func instantiate(cat *catalog.Catalog, fn *builtin.Func, args []Expr) (err error
 
 // withListedColumns returns a call of a function that returns record for the columns that the
 // query lists.
-func withListedColumns(call *Call, cols []Col) Expr {
-	fn, r := *call.Fn, *RoutineOf(call.Fn)
+func withListedColumns(call *ir.Call, cols []ir.Col) ir.Expr {
+	fn, r := *call.Fn, *ir.RoutineOf(call.Fn)
 	for _, c := range cols {
 		r.Columns = append(r.Columns, catalog.Column{Name: c.Name, Type: c.Type})
 	}
 	fn.SRF, fn.Routine, r.Spread = true, &r, true
-	return &Call{Fn: &fn, Args: call.Args, Typ: call.Typ}
+	return &ir.Call{Fn: &fn, Args: call.Args, Typ: call.Typ}
 }
 
 // ProcedureCall is a bound CALL of a user's procedure.
 type ProcedureCall struct {
 	Routine    *catalog.Routine
-	Args       []Expr // one for each parameter
+	Args       []ir.Expr // one for each parameter
 	ParamTypes []types.OID
 }
 
@@ -261,21 +261,21 @@ func BindCall(f *sql.FuncCall, env Env) (*ProcedureCall, error) {
 	if call == nil || err != nil {
 		return nil, errorAt(err, f.At)
 	}
-	out := &ProcedureCall{Routine: RoutineOf(call.Fn)}
+	out := &ProcedureCall{Routine: ir.RoutineOf(call.Fn)}
 	if out.ParamTypes, err = b.paramTypes(); err != nil {
 		return nil, err
 	}
-	out.Args, _ = MapList(call.Args, b.fillParam)
+	out.Args, _ = ir.MapList(call.Args, b.fillParam)
 	return out, nil
 }
 
 // SeesEarlierRows reports whether a node calls a volatile routine that may run statements. Those
 // must see the rows that the node's statement has written so far, so it cannot work in batches.
-func SeesEarlierRows(n Node) (found bool) {
-	EachExpr(n, func(e Expr) {
-		found = found || AnyExpr(e, func(x Expr) bool {
-			c, ok := x.(*Call)
-			return ok && RoutineOf(c.Fn) != nil && c.Fn.Volatility == 'v' && !c.Fn.Routine.SelfContained()
+func SeesEarlierRows(n ir.Node) (found bool) {
+	ir.EachExpr(n, func(e ir.Expr) {
+		found = found || ir.AnyExpr(e, func(x ir.Expr) bool {
+			c, ok := x.(*ir.Call)
+			return ok && ir.RoutineOf(c.Fn) != nil && c.Fn.Volatility == 'v' && !c.Fn.Routine.SelfContained()
 		})
 	})
 	return found

@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -39,9 +39,9 @@ func (k *block) outerStar(ref *sql.ColumnRef) ([]target, error) {
 	if err != nil {
 		return nil, err
 	}
-	var row *Row
+	var row *ir.Row
 	if c != nil {
-		row, _ = c.expr.(*Row)
+		row, _ = c.expr.(*ir.Row)
 	}
 	if row == nil || len(row.Fields) != len(c.row) {
 		return nil, k.noTable(ref.Parts)
@@ -55,7 +55,7 @@ func (k *block) outerStar(ref *sql.ColumnRef) ([]target, error) {
 
 // rowQuery binds (a, b) op (SELECT …): the comparison is computed over the subquery's row,
 // and is NULL when there is none.
-func (k *block) rowQuery(op, schema string, row *sql.RowExpr, q *sql.Select) (Expr, error) {
+func (k *block) rowQuery(op, schema string, row *sql.RowExpr, q *sql.Select) (ir.Expr, error) {
 	s, err := k.subPlan(q) // first, as PostgreSQL infers the types of parameters
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (k *block) rowQuery(op, schema string, row *sql.RowExpr, q *sql.Select) (Ex
 	if err != nil {
 		return nil, err
 	}
-	s.Kind, s.Typ = ScalarPlan, BoolType
+	s.Kind, s.Typ = ir.ScalarPlan, ir.BoolType
 	return s, k.compareRow(op, schema, left, s)
 }
 
@@ -83,18 +83,18 @@ func rowWidth(columns, fields int) error {
 
 // quantifiedRow binds (a, b) < ANY (SELECT …) and its like: true op ANY of the
 // comparisons with each row.
-func (k *block) quantifiedRow(op, schema string, all bool, left []Expr, s *SubPlan) (Expr, error) {
+func (k *block) quantifiedRow(op, schema string, all bool, left []ir.Expr, s *ir.SubPlan) (ir.Expr, error) {
 	if err := k.compareRow(op, schema, left, s); err != nil {
 		return nil, err
 	}
-	eq, err := k.operator("=", "pg_catalog", &Const{Value: types.Bool(true), Typ: BoolType}, &Column{Index: 0, Typ: BoolType, Name: "compared"})
+	eq, err := k.operator("=", "pg_catalog", &ir.Const{Value: types.Bool(true), Typ: ir.BoolType}, &ir.Column{Index: 0, Typ: ir.BoolType, Name: "compared"})
 	if err != nil {
 		return nil, err
 	}
-	call := eq.(*Call)
-	s.Kind, s.Typ, s.Op = AnyPlan, BoolType, "="
+	call := eq.(*ir.Call)
+	s.Kind, s.Typ, s.Op = ir.AnyPlan, ir.BoolType, "="
 	if all {
-		s.Kind = AllPlan
+		s.Kind = ir.AllPlan
 	}
 	s.Left, s.Fns = call.Args[:1], append(s.Fns, call.Fn)
 	return s, nil
@@ -102,20 +102,20 @@ func (k *block) quantifiedRow(op, schema string, all bool, left []Expr, s *SubPl
 
 // compareRow puts over a subquery's plan the comparison of each row with left, whose
 // fields become arguments of the plan.
-func (k *block) compareRow(op, schema string, left []Expr, s *SubPlan) error {
-	outer := make([]Expr, len(left))
+func (k *block) compareRow(op, schema string, left []ir.Expr, s *ir.SubPlan) error {
+	outer := make([]ir.Expr, len(left))
 	for i, x := range left {
 		x = k.settle(x)
-		outer[i] = &Outer{Index: len(s.Args), Typ: x.Type(), Name: ColumnName(x)}
+		outer[i] = &ir.Outer{Index: len(s.Args), Typ: x.Type(), Name: ir.ColumnName(x)}
 		s.Args = append(s.Args, x)
 	}
-	var right []Expr
+	var right []ir.Expr
 	for i, c := range s.Plan.Cols() {
-		right = append(right, &Column{Index: i, Typ: c.Type, Name: c.Name})
+		right = append(right, &ir.Column{Index: i, Typ: c.Type, Name: c.Name})
 	}
 	x, err := k.rowCompare(op, schema, outer, right)
 	if err == nil {
-		s.Plan = &Project{Input: s.Plan, Exprs: []Expr{x}, Columns: []Col{{Name: "compared", Type: BoolType}}}
+		s.Plan = &ir.Project{Input: s.Plan, Exprs: []ir.Expr{x}, Columns: []ir.Col{{Name: "compared", Type: ir.BoolType}}}
 	}
 	return err
 }

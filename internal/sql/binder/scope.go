@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -33,14 +33,14 @@ type scopeTable struct {
 	// locked says that a subquery or view locks its rows itself, nullable that an outer join
 	// may put NULLs in the place of the row.
 	locked, nullable bool
-	present          Expr // never NULL in a row, so that NULL tells that there is none; may be nil
+	present          ir.Expr // never NULL in a row, so that NULL tells that there is none; may be nil
 }
 
 // scopeCol is a named column.
 type scopeCol struct {
 	name string
-	expr Expr
-	from Col
+	expr ir.Expr
+	from ir.Col
 	of   string // the item of FROM that it is of; "" for one that a join has merged of two
 	// internal columns are found by name but not shown by *.
 	internal bool
@@ -52,7 +52,7 @@ type scopeCol struct {
 }
 
 func (c scopeCol) shifted(n int) scopeCol {
-	c.expr = ShiftColumns(c.expr, n)
+	c.expr = ir.ShiftColumns(c.expr, n)
 	return c
 }
 
@@ -78,7 +78,7 @@ func (s *scope) shifted(n int) *scope {
 			c.system[k] = v.shifted(n)
 		}
 		if t.present != nil {
-			c.present = ShiftColumns(t.present, n)
+			c.present = ir.ShiftColumns(t.present, n)
 		}
 		c.key = make([]int, len(t.key))
 		for i, k := range t.key {
@@ -106,10 +106,10 @@ func (s *scope) beside(right *scope) (*scope, error) {
 }
 
 // tableScope is the scope of one FROM item whose row is cols.
-func tableScope(name string, rel *catalog.Relation, cols []Col) *scope {
+func tableScope(name string, rel *catalog.Relation, cols []ir.Col) *scope {
 	t := &scopeTable{name: name, rel: rel}
 	for i, c := range cols {
-		t.cols = append(t.cols, scopeCol{name: c.Name, expr: &Column{Index: i, Typ: c.Type, Name: c.Name}, from: c, of: name})
+		t.cols = append(t.cols, scopeCol{name: c.Name, expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}, from: c, of: name})
 	}
 	return &scope{tables: []*scopeTable{t}, visible: t.cols, width: len(cols)}
 }
@@ -150,11 +150,11 @@ func (t *scopeTable) column(name string) (*scopeCol, error) {
 }
 
 // wholeRow is the row of a table as one value.
-func (t *scopeTable) wholeRow() Expr {
+func (t *scopeTable) wholeRow() ir.Expr {
 	if t.scalar {
 		return t.cols[0].expr
 	}
-	row := &Row{Typ: types.T(cmp.Or(t.rowType, types.RecordOID)), Named: true, Present: t.present}
+	row := &ir.Row{Typ: types.T(cmp.Or(t.rowType, types.RecordOID)), Named: true, Present: t.present}
 	for _, c := range t.rowCols() {
 		row.Fields = append(row.Fields, c.expr)
 		row.Names = append(row.Names, c.name)
@@ -181,7 +181,7 @@ func (s *scope) asOf(known []int16) *scope {
 	for _, num := range known {
 		i := slices.IndexFunc(t.cols, func(c scopeCol) bool { return !c.internal && c.from.Num == num })
 		if i < 0 {
-			cols = append(cols, scopeCol{gone: true, expr: &Const{Value: types.Null, Typ: types.T(types.UnknownOID)}})
+			cols = append(cols, scopeCol{gone: true, expr: &ir.Const{Value: types.Null, Typ: types.T(types.UnknownOID)}})
 			continue
 		}
 		cols = append(cols, t.cols[i])
@@ -261,10 +261,10 @@ type frame struct {
 	up     func(parts sql.Name) (*scopeCol, error)
 	knows  func(parts sql.Name) bool // whether up would find it; asking takes no value
 	parent *frame
-	args   []Expr
+	args   []ir.Expr
 	keys   map[string]int
 	// aggregate binds in the surrounding block an aggregate that belongs to it or further out.
-	aggregate func(e sql.Expr) (Expr, error)
+	aggregate func(e sql.Expr) (ir.Expr, error)
 }
 
 // outer resolves a name outside the frame to an Outer; nil when nothing there has it.
@@ -282,16 +282,16 @@ func (f *frame) outer(parts sql.Name) (*scopeCol, error) {
 }
 
 // pass makes a surrounding expression available inside.
-func (f *frame) pass(e Expr) Expr {
-	if row, ok := e.(*Row); ok {
-		fields, _ := MapList(row.Fields, f.pass)
-		out := &Row{Fields: fields, Names: row.Names, Typ: row.Typ, Named: row.Named}
+func (f *frame) pass(e ir.Expr) ir.Expr {
+	if row, ok := e.(*ir.Row); ok {
+		fields, _ := ir.MapList(row.Fields, f.pass)
+		out := &ir.Row{Fields: fields, Names: row.Names, Typ: row.Typ, Named: row.Named}
 		if row.Present != nil {
 			out.Present = f.pass(row.Present)
 		}
 		return out
 	}
-	key := Key(e)
+	key := ir.Key(e)
 	i, ok := f.keys[key]
 	if !ok {
 		if f.keys == nil {
@@ -301,7 +301,7 @@ func (f *frame) pass(e Expr) Expr {
 		f.keys[key] = i
 		f.args = append(f.args, e)
 	}
-	return &Outer{Index: i, Typ: e.Type(), Name: ColumnName(e)}
+	return &ir.Outer{Index: i, Typ: e.Type(), Name: ir.ColumnName(e)}
 }
 
 // resolve finds what a column reference means in this block or around it.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -25,7 +25,7 @@ const (
 )
 
 // tracedCTE binds a recursive query with SEARCH or CYCLE.
-func (k *block) tracedCTE(cte *CTE, c sql.CTE) error {
+func (k *block) tracedCTE(cte *ir.CTE, c sql.CTE) error {
 	q, err := traceable(c)
 	if err != nil {
 		return err
@@ -49,8 +49,8 @@ func (k *block) tracedCTE(cte *CTE, c sql.CTE) error {
 	if err != nil {
 		return err
 	}
-	inner := &CTE{Name: c.Name}
-	CTENotesOf(inner).Internal = len(t.traces())
+	inner := &ir.CTE{Name: c.Name}
+	ir.CTENotesOf(inner).Internal = len(t.traces())
 	if err := k.recursiveCTE(inner, sql.CTE{Name: c.Name, Columns: append(slices.Clone(t.names), t.traces()...)}, union); err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func (k *block) tracedCTE(cte *CTE, c sql.CTE) error {
 	if err != nil {
 		return err
 	}
-	cte.Plan, cte.Columns = &With{CTEs: []*CTE{inner}, Body: body}, body.Cols()
+	cte.Plan, cte.Columns = &ir.With{CTEs: []*ir.CTE{inner}, Body: body}, body.Cols()
 	return nil
 }
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -14,12 +14,12 @@ const maxTargets = 1664
 
 // query binds a SELECT, VALUES or set operation with its WITH clause. settle gives
 // columns of unknown type the type text; without it the caller decides.
-func (k *block) query(q *sql.Select, settle bool) (Node, error) {
+func (k *block) query(q *sql.Select, settle bool) (ir.Node, error) {
 	if err := k.b.deeper(); err != nil {
 		return nil, err
 	}
 	defer func() { k.b.depth-- }()
-	n, err := k.with(q.With, func() (Node, error) {
+	n, err := k.with(q.With, func() (ir.Node, error) {
 		switch {
 		case q.SetOp != "":
 			return k.setOp(q)
@@ -37,15 +37,15 @@ func (k *block) query(q *sql.Select, settle bool) (Node, error) {
 // target is an item of a select list, stars expanded.
 type target struct {
 	name   string
-	expr   Expr
-	from   Col
+	expr   ir.Expr
+	from   ir.Col
 	hidden bool // only ORDER BY or a lock needs it
 }
 
 // selectBlock binds one SELECT … FROM … in PostgreSQL's order: FROM, the select list, WHERE,
 // HAVING, ORDER BY, GROUP BY, DISTINCT ON, OFFSET, LIMIT and the windows. The order decides the
 // types of parameters. It then stacks the operators.
-func (k *block) selectBlock(q *sql.Select) (Node, error) {
+func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 	if err := k.nameWindows(q.Windows); err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func (k *block) selectBlock(q *sql.Select) (Node, error) {
 }
 
 // where binds a condition over the block's input.
-func (k *block) where(node Node, where sql.Expr) (Node, error) {
+func (k *block) where(node ir.Node, where sql.Expr) (ir.Node, error) {
 	if where == nil {
 		return node, nil
 	}
@@ -127,10 +127,10 @@ func (k *block) where(node Node, where sql.Expr) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Filter{Input: node, Cond: cond}, nil
+	return &ir.Filter{Input: node, Cond: cond}, nil
 }
 
-func (k *block) having(e sql.Expr) (Expr, error) {
+func (k *block) having(e sql.Expr) (ir.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}
@@ -138,11 +138,11 @@ func (k *block) having(e sql.Expr) (Expr, error) {
 	return k.condition(e, "HAVING")
 }
 
-func projectTargets(node Node, targets []target) *Project {
-	p := &Project{Input: node}
+func projectTargets(node ir.Node, targets []target) *ir.Project {
+	p := &ir.Project{Input: node}
 	for _, t := range targets {
 		p.Exprs = append(p.Exprs, t.expr)
-		c := Col{Name: t.name, Type: t.expr.Type(), Table: t.from.Table, Num: t.from.Num, Fields: t.from.Fields, Collation: t.from.Collation}
+		c := ir.Col{Name: t.name, Type: t.expr.Type(), Table: t.from.Table, Num: t.from.Num, Fields: t.from.Fields, Collation: t.from.Collation}
 		if c.Fields == nil {
 			c.Fields = rowFields(t.expr)
 		}
@@ -153,13 +153,13 @@ func projectTargets(node Node, targets []target) *Project {
 
 // finish puts DISTINCT, ORDER BY, locks and LIMIT over the projected rows, computes what has to
 // wait for that, and drops the hidden columns again.
-func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on []Expr, locks []*Lock, limit *Limit) (Node, error) {
+func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKey, on []ir.Expr, locks []*ir.Lock, limit *ir.Limit) (ir.Node, error) {
 	hidden := len(p.Exprs) > shown
 	p, err := collator{k}.sorted(p, keys, on)
 	if err != nil {
 		return nil, err
 	}
-	var node Node = p
+	var node ir.Node = p
 	if q.Distinct && len(q.DistinctOn) == 0 {
 		if hidden {
 			return nil, types.Errorf("42P10", "for SELECT DISTINCT, ORDER BY expressions must appear in select list")
@@ -172,26 +172,26 @@ func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on 
 		if node, err = (collator{k}).distinct(p); err != nil {
 			return nil, err
 		} else if node == nil {
-			node = &Distinct{Input: p}
+			node = &ir.Distinct{Input: p}
 		}
 	}
-	var late map[int]Expr
+	var late map[int]ir.Expr
 	if !q.Distinct && (len(keys) > 0 || q.Limit != nil || q.Offset != nil) {
 		late = postpone(p, shown, keys)
 	}
 	if sorted := sortedOn(keys, on); len(sorted) > 0 {
-		node = &Sort{Input: node, Keys: sorted}
+		node = &ir.Sort{Input: node, Keys: sorted}
 	}
 	if len(on) > 0 {
-		node = &Distinct{Input: node, On: on}
+		node = &ir.Distinct{Input: node, On: on}
 	}
 	for _, l := range locks {
 		l.Input = node
 		node = l
 	}
-	node = LimitOver(limit, node)
+	node = ir.LimitOver(limit, node)
 	if len(p.Exprs) > shown || len(late) > 0 {
-		trim := PassThrough(node)
+		trim := ir.PassThrough(node)
 		trim.Exprs, trim.Columns = trim.Exprs[:shown], trim.Columns[:shown]
 		for i, e := range late {
 			trim.Exprs[i] = e
@@ -202,22 +202,22 @@ func (k *block) finish(q *sql.Select, p *Project, shown int, keys []SortKey, on 
 }
 
 // sortedOn adds what DISTINCT ON compares to the order, so that equal rows are neighbours.
-func sortedOn(keys []SortKey, on []Expr) []SortKey {
+func sortedOn(keys []ir.SortKey, on []ir.Expr) []ir.SortKey {
 	out := slices.Clone(keys)
 	for _, e := range on {
-		if !slices.ContainsFunc(keys, func(k SortKey) bool { return k.Expr.(*Column).Index == e.(*Column).Index }) {
-			out = append(out, SortKey{Expr: e})
+		if !slices.ContainsFunc(keys, func(k ir.SortKey) bool { return k.Expr.(*ir.Column).Index == e.(*ir.Column).Index }) {
+			out = append(out, ir.SortKey{Expr: e})
 		}
 	}
 	return out
 }
 
 // limit binds OFFSET, LIMIT and WITH TIES to a Limit without an input; nil if the query has none.
-func (k *block) limit(q *sql.Select, keys []SortKey) (*Limit, error) {
+func (k *block) limit(q *sql.Select, keys []ir.SortKey) (*ir.Limit, error) {
 	if q.Limit == nil && q.Offset == nil {
 		return nil, nil
 	}
-	l := &Limit{}
+	l := &ir.Limit{}
 	var err error
 	if l.Offset, err = k.rowCount(q.Offset, clauseOffset); err != nil {
 		return nil, err
@@ -235,20 +235,20 @@ func (k *block) limit(q *sql.Select, keys []SortKey) (*Limit, error) {
 }
 
 // rowCount binds an argument of LIMIT or OFFSET; nil means none.
-func (k *block) rowCount(e sql.Expr, c clause) (Expr, error) {
+func (k *block) rowCount(e sql.Expr, c clause) (ir.Expr, error) {
 	if e == nil {
 		return nil, nil
 	}
 	x, err := k.rowless(e, c)
-	if lit, ok := x.(*Const); ok && lit.Value.IsNull() {
+	if lit, ok := x.(*ir.Const); ok && lit.Value.IsNull() {
 		return nil, err
 	}
 	return x, err
 }
 
 // rowless binds an argument of LIMIT, OFFSET, ROWS or GROUPS: a bigint that reads no row.
-func (k *block) rowless(e sql.Expr, c clause) (Expr, error) {
-	var x Expr
+func (k *block) rowless(e sql.Expr, c clause) (ir.Expr, error) {
+	var x ir.Expr
 	err := k.withoutRow(c, e, func() (err error) {
 		if x, err = k.expr(e); err == nil {
 			if canCast(x.Type().OID, types.Int8OID, 'a') && x.Type().OID != types.UnknownOID {
@@ -330,11 +330,11 @@ func (k *block) target(t sql.Target) (target, error) {
 	if err != nil {
 		return target{}, err
 	}
-	return target{name: name, expr: x, from: Col{Collation: collator{k}.of(x).column(), Fields: k.fieldsOf(t.Expr, x)}}, nil
+	return target{name: name, expr: x, from: ir.Col{Collation: collator{k}.of(x).column(), Fields: k.fieldsOf(t.Expr, x)}}, nil
 }
 
 // selected binds an expression of a select list, which may return sets, or of RETURNING.
-func (k *block) selected(e sql.Expr) (Expr, error) {
+func (k *block) selected(e sql.Expr) (ir.Expr, error) {
 	k.setOK = k.clause == clauseSelect
 	defer func() { k.setOK = false }()
 	return k.exprAllowingSet(e)
@@ -380,23 +380,23 @@ func (k *block) fieldStar(f *sql.Field) ([]target, error) {
 	}
 	var out []target
 	for i, c := range fields {
-		out = append(out, target{name: c.Name, expr: collator{k}.selectField(arg, i, c), from: Col{Fields: c.Fields, Collation: c.Collation}})
+		out = append(out, target{name: c.Name, expr: collator{k}.selectField(arg, i, c), from: ir.Col{Fields: c.Fields, Collation: c.Collation}})
 	}
 	return out, nil
 }
 
 // fieldOf reads a field, directly when the row is built in place.
-func fieldOf(arg Expr, i int, c Col) Expr {
-	if row, ok := arg.(*Row); ok {
+func fieldOf(arg ir.Expr, i int, c ir.Col) ir.Expr {
+	if row, ok := arg.(*ir.Row); ok {
 		return row.Fields[i]
 	}
-	return &Field{Arg: arg, Index: i, Name: c.Name, Typ: c.Type}
+	return &ir.Field{Arg: arg, Index: i, Name: c.Name, Typ: c.Type}
 }
 
 // orderBy binds ORDER BY to keys over the projected row, adding hidden targets for
 // expressions that are not in the select list.
-func (k *block) orderBy(q *sql.Select, targets []target) ([]SortKey, []target, error) {
-	var keys []SortKey
+func (k *block) orderBy(q *sql.Select, targets []target) ([]ir.SortKey, []target, error) {
+	var keys []ir.SortKey
 	shown := len(targets)
 	for _, item := range q.OrderBy {
 		i, more, err := k.findTarget(item.Expr, targets, shown, clauseOrderBy)
@@ -404,13 +404,13 @@ func (k *block) orderBy(q *sql.Select, targets []target) ([]SortKey, []target, e
 			return nil, nil, err
 		}
 		if targets = more; strings.HasPrefix(item.Using, "~") && !(collator{k}).named(targets[i].from.Collation).order.Bytewise() {
-			i, targets = len(targets), append(targets, target{name: "?column?", expr: targets[i].expr, from: Col{Collation: "C"}, hidden: true})
+			i, targets = len(targets), append(targets, target{name: "?column?", expr: targets[i].expr, from: ir.Col{Collation: "C"}, hidden: true})
 		}
 		key, err := k.sortKey(item, &targets[i].expr, i, targets[i].name)
 		if err != nil {
 			return nil, nil, err
 		}
-		if !slices.ContainsFunc(keys, func(o SortKey) bool { return o.Expr.(*Column).Index == i }) {
+		if !slices.ContainsFunc(keys, func(o ir.SortKey) bool { return o.Expr.(*ir.Column).Index == i }) {
 			keys = append(keys, key)
 		}
 	}
@@ -418,16 +418,16 @@ func (k *block) orderBy(q *sql.Select, targets []target) ([]SortKey, []target, e
 }
 
 // sortKey makes a key for column i of the projected row, whose expression is x.
-func (k *block) sortKey(item sql.SortItem, x *Expr, i int, name string) (SortKey, error) {
+func (k *block) sortKey(item sql.SortItem, x *ir.Expr, i int, name string) (ir.SortKey, error) {
 	*x = k.settle(*x)
-	key := SortKey{Expr: &Column{Index: i, Typ: (*x).Type(), Name: name}}
+	key := ir.SortKey{Expr: &ir.Column{Index: i, Typ: (*x).Type(), Name: name}}
 	if err := sortable((*x).Type()); err != nil {
 		return key, errorAt(err, sql.At(item.Expr.Pos()))
 	}
 	return key, orderDirection(item, &key)
 }
 
-func orderDirection(item sql.SortItem, key *SortKey) error {
+func orderDirection(item sql.SortItem, key *ir.SortKey) error {
 	key.Desc = item.Desc
 	switch item.Using {
 	case "":
@@ -471,9 +471,9 @@ func (k *block) findTarget(e sql.Expr, targets []target, shown int, c clause) (i
 	if err != nil {
 		return 0, nil, err
 	}
-	key, from := Key(x), Col{Collation: collator{k}.of(x).column()}
+	key, from := ir.Key(x), ir.Col{Collation: collator{k}.of(x).column()}
 	for i, t := range targets {
-		if Key(t.expr) == key && (collator{k}).named(t.from.Collation).order == (collator{k}).named(from.Collation).order {
+		if ir.Key(t.expr) == key && (collator{k}).named(t.from.Collation).order == (collator{k}).named(from.Collation).order {
 			return i, targets, nil
 		}
 	}
@@ -509,7 +509,7 @@ func (k *block) targetByName(name string, targets []target, c clause) (int, erro
 		if t.name != name {
 			continue
 		}
-		if found >= 0 && Key(targets[found].expr) != Key(t.expr) {
+		if found >= 0 && ir.Key(targets[found].expr) != ir.Key(t.expr) {
 			return 0, types.Errorf("42702", "%s %q is ambiguous", c, name)
 		}
 		if found < 0 {
@@ -520,8 +520,8 @@ func (k *block) targetByName(name string, targets []target, c clause) (int, erro
 }
 
 // distinctOn binds DISTINCT ON; its expressions must be the first keys of ORDER BY.
-func (k *block) distinctOn(q *sql.Select, targets []target, keys []SortKey) ([]Expr, []target, error) {
-	var on []Expr
+func (k *block) distinctOn(q *sql.Select, targets []target, keys []ir.SortKey) ([]ir.Expr, []target, error) {
+	var on []ir.Expr
 	var cols []int
 	shown := 0
 	for _, t := range targets {
@@ -539,14 +539,14 @@ func (k *block) distinctOn(q *sql.Select, targets []target, keys []SortKey) ([]E
 		if err := Distinguishable(targets[i].expr.Type()); err != nil {
 			return nil, nil, errorAt(err, sql.At(e.Pos()))
 		}
-		on = append(on, &Column{Index: i, Typ: targets[i].expr.Type(), Name: targets[i].name})
+		on = append(on, &ir.Column{Index: i, Typ: targets[i].expr.Type(), Name: targets[i].name})
 		cols = append(cols, i)
 	}
 	for n, key := range keys {
 		if n >= len(cols) {
 			break
 		}
-		if !slices.Contains(cols, key.Expr.(*Column).Index) {
+		if !slices.Contains(cols, key.Expr.(*ir.Column).Index) {
 			return nil, nil, types.Errorf("42P10", "SELECT DISTINCT ON expressions must match initial ORDER BY expressions")
 		}
 	}

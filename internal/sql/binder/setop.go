@@ -5,13 +5,13 @@ import (
 	"strconv"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
 
 // setOp binds UNION, INTERSECT or EXCEPT with its ORDER BY and LIMIT.
-func (k *block) setOp(q *sql.Select) (Node, error) {
+func (k *block) setOp(q *sql.Select) (ir.Node, error) {
 	left, err := k.inner().query(q.Left, false)
 	if err != nil {
 		return nil, err
@@ -38,9 +38,9 @@ func (k *block) setOp(q *sql.Select) (Node, error) {
 	if right, err = k.coerceOutput(right, typs, name); err != nil {
 		return nil, err
 	}
-	n := &SetOp{Op: q.SetOp, All: q.SetAll, Left: left, Right: right}
+	n := &ir.SetOp{Op: q.SetOp, All: q.SetAll, Left: left, Right: right}
 	for i, c := range lc {
-		n.Columns = append(n.Columns, Col{Name: c.Name, Type: typs[i]})
+		n.Columns = append(n.Columns, ir.Col{Name: c.Name, Type: typs[i]})
 		if err := sortable(typs[i]); err != nil && !(q.SetOp == "union" && q.SetAll) {
 			return nil, err
 		}
@@ -56,8 +56,8 @@ func (k *block) setOp(q *sql.Select) (Node, error) {
 }
 
 // orderOutput puts ORDER BY and LIMIT over rows whose columns have names only.
-func (k *block) orderOutput(q *sql.Select, node Node) (Node, error) {
-	var keys []SortKey
+func (k *block) orderOutput(q *sql.Select, node ir.Node) (ir.Node, error) {
+	var keys []ir.SortKey
 	for _, item := range q.OrderBy {
 		i := -1
 		switch e := item.Expr.(type) {
@@ -68,7 +68,7 @@ func (k *block) orderOutput(q *sql.Select, node Node) (Node, error) {
 			}
 			i = n
 		case *sql.ColumnRef:
-			i = slices.IndexFunc(node.Cols(), func(c Col) bool { return len(e.Parts) == 1 && c.Name == e.Parts[0] })
+			i = slices.IndexFunc(node.Cols(), func(c ir.Col) bool { return len(e.Parts) == 1 && c.Name == e.Parts[0] })
 			if i < 0 {
 				return nil, errorAt(types.Errorf("42703", "column %q does not exist", e.Parts[len(e.Parts)-1]), e.At)
 			}
@@ -79,7 +79,7 @@ func (k *block) orderOutput(q *sql.Select, node Node) (Node, error) {
 				WithHint("Add the expression/function to every SELECT, or move the UNION into a FROM clause."), sql.At(item.Expr.Pos()))
 		}
 		c := node.Cols()[i]
-		key := SortKey{Expr: &Column{Index: i, Typ: c.Type, Name: c.Name}}
+		key := ir.SortKey{Expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}}
 		if err := sortable(c.Type); err != nil {
 			return nil, err
 		}
@@ -90,28 +90,28 @@ func (k *block) orderOutput(q *sql.Select, node Node) (Node, error) {
 	}
 	width := len(node.Cols())
 	if len(keys) > 0 {
-		keyed, err := collator{k}.sorted(PassThrough(node), keys, nil)
+		keyed, err := collator{k}.sorted(ir.PassThrough(node), keys, nil)
 		if err != nil {
 			return nil, err
 		}
 		if len(keyed.Columns) > width {
 			node = keyed
 		}
-		node = &Sort{Input: node, Keys: keys}
+		node = &ir.Sort{Input: node, Keys: keys}
 	}
 	limit, err := k.limit(q, keys)
-	return firstColumns(LimitOver(limit, node), width), err
+	return firstColumns(ir.LimitOver(limit, node), width), err
 }
 
 // valuesQuery binds VALUES as a query of its own.
-func (k *block) valuesQuery(q *sql.Select) (Node, error) {
+func (k *block) valuesQuery(q *sql.Select) (ir.Node, error) {
 	rows, err := k.valuesRows(q.Values)
 	if err != nil {
 		return nil, err
 	}
-	n := &Values{Rows: rows}
+	n := &ir.Values{Rows: rows}
 	for i := range rows[0] {
-		column := make([]Expr, len(rows))
+		column := make([]ir.Expr, len(rows))
 		for r := range rows {
 			column[r] = rows[r][i]
 		}
@@ -122,19 +122,19 @@ func (k *block) valuesQuery(q *sql.Select) (Node, error) {
 		for r := range rows {
 			rows[r][i] = column[r]
 		}
-		n.Columns = append(n.Columns, Col{Name: "column" + strconv.Itoa(i+1), Type: typ, Collation: collator{k}.of(column...).column()})
+		n.Columns = append(n.Columns, ir.Col{Name: "column" + strconv.Itoa(i+1), Type: typ, Collation: collator{k}.of(column...).column()})
 	}
 	return k.orderOutput(q, n)
 }
 
 // valuesRows binds VALUES lists without bringing their types together.
-func (k *block) valuesRows(lists [][]sql.Expr) ([][]Expr, error) {
+func (k *block) valuesRows(lists [][]sql.Expr) ([][]ir.Expr, error) {
 	k.scope, k.clause = &scope{}, clauseValues
 	lists, err := expandStars(k, lists)
 	if err != nil {
 		return nil, err
 	}
-	rows := make([][]Expr, len(lists))
+	rows := make([][]ir.Expr, len(lists))
 	for i, list := range lists {
 		if len(list) != len(lists[0]) {
 			return nil, types.Errorf("42601", "VALUES lists must all be the same length").At(list[0].Pos() + 1)
@@ -149,7 +149,7 @@ func (k *block) valuesRows(lists [][]sql.Expr) ([][]Expr, error) {
 }
 
 // settleOutput gives output columns of unknown type the type text.
-func (k *block) settleOutput(n Node) (Node, error) {
+func (k *block) settleOutput(n ir.Node) (ir.Node, error) {
 	want := make([]types.Type, len(n.Cols()))
 	unknown := false
 	for i, c := range n.Cols() {
@@ -165,17 +165,17 @@ func (k *block) settleOutput(n Node) (Node, error) {
 }
 
 // outputExprs gives the expressions that coerceOutput converts for column i.
-func outputExprs(n Node, i int) []Expr {
+func outputExprs(n ir.Node, i int) []ir.Expr {
 	switch n := n.(type) {
-	case *Project:
-		return []Expr{n.Exprs[i]}
-	case *Values:
-		out := make([]Expr, len(n.Rows))
+	case *ir.Project:
+		return []ir.Expr{n.Exprs[i]}
+	case *ir.Values:
+		out := make([]ir.Expr, len(n.Rows))
 		for r, row := range n.Rows {
 			out[r] = row[i]
 		}
 		return out
-	case *Limit:
+	case *ir.Limit:
 		return outputExprs(n.Input, i)
 	}
 	return nil
@@ -183,7 +183,7 @@ func outputExprs(n Node, i int) []Expr {
 
 // coerceOutput brings output columns to the wanted types. Literals directly in a select
 // list or VALUES are read as that type; what stands behind a sort is cast.
-func (k *block) coerceOutput(n Node, want []types.Type, context string) (Node, error) {
+func (k *block) coerceOutput(n ir.Node, want []types.Type, context string) (ir.Node, error) {
 	same := true
 	for i, c := range n.Cols() {
 		same = same && c.Type == want[i]
@@ -195,12 +195,12 @@ func (k *block) coerceOutput(n Node, want []types.Type, context string) (Node, e
 	for i := range columns {
 		columns[i].Type = want[i]
 	}
-	convert := func(list []Expr) ([]Expr, error) {
-		out := make([]Expr, len(list))
+	convert := func(list []ir.Expr) ([]ir.Expr, error) {
+		out := make([]ir.Expr, len(list))
 		for i, x := range list {
 			var err error
 			if out[i], err = k.implicit(x, want[i]); err != nil {
-				if _, ok := x.(*Const); !ok {
+				if _, ok := x.(*ir.Const); !ok {
 					err = noConversion(context, x.Type(), want[i])
 				}
 				return nil, err
@@ -209,11 +209,11 @@ func (k *block) coerceOutput(n Node, want []types.Type, context string) (Node, e
 		return out, nil
 	}
 	switch n := n.(type) {
-	case *Project:
+	case *ir.Project:
 		exprs, err := convert(n.Exprs)
-		return &Project{Input: n.Input, Exprs: exprs, Columns: columns}, err
-	case *Values:
-		c := &Values{Rows: make([][]Expr, len(n.Rows)), Columns: columns}
+		return &ir.Project{Input: n.Input, Exprs: exprs, Columns: columns}, err
+	case *ir.Values:
+		c := &ir.Values{Rows: make([][]ir.Expr, len(n.Rows)), Columns: columns}
 		for i, row := range n.Rows {
 			var err error
 			if c.Rows[i], err = convert(row); err != nil {
@@ -221,13 +221,13 @@ func (k *block) coerceOutput(n Node, want []types.Type, context string) (Node, e
 			}
 		}
 		return c, nil
-	case *Limit:
+	case *ir.Limit:
 		in, err := k.coerceOutput(n.Input, want, context)
-		return LimitOver(n, in), err
+		return ir.LimitOver(n, in), err
 	}
-	p := PassThrough(n)
+	p := ir.PassThrough(n)
 	exprs, err := convert(p.Exprs)
-	return &Project{Input: n, Exprs: exprs, Columns: columns}, err
+	return &ir.Project{Input: n, Exprs: exprs, Columns: columns}, err
 }
 
 func noConversion(context string, from, to types.Type) error {

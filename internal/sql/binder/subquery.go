@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -12,12 +12,12 @@ import (
 
 // subPlan binds a query inside an expression; what it takes from this block becomes
 // its Args.
-func (k *block) subPlan(q *sql.Select) (*SubPlan, error) {
+func (k *block) subPlan(q *sql.Select) (*ir.SubPlan, error) {
 	if k.b.queryless != "" {
 		return nil, types.Errorf("0A000", "cannot use subquery in %s", k.b.queryless)
 	}
 	if known, ok := k.subqueries.find(q, k.clause); ok {
-		return &SubPlan{Plan: known.plan, Args: known.args}, nil
+		return &ir.SubPlan{Plan: known.plan, Args: known.args}, nil
 	}
 	in := k.framed(k.resolve)
 	in.frame.aggregate, in.frame.knows = k.expr, k.knows
@@ -26,7 +26,7 @@ func (k *block) subPlan(q *sql.Select) (*SubPlan, error) {
 		return nil, err
 	}
 	k.subqueries.add(boundSubquery{q, k.clause, n, in.frame.args})
-	return &SubPlan{Plan: n, Args: in.frame.args}, nil
+	return &ir.SubPlan{Plan: n, Args: in.frame.args}, nil
 }
 
 // subqueries are those of a block's select list and of the clauses that refer to it. A subquery that
@@ -37,8 +37,8 @@ type subqueries []boundSubquery
 type boundSubquery struct {
 	query  *sql.Select
 	clause clause
-	plan   Node
-	args   []Expr
+	plan   ir.Node
+	args   []ir.Expr
 }
 
 func (c clause) matchesSelectList() bool {
@@ -47,8 +47,8 @@ func (c clause) matchesSelectList() bool {
 
 func (s *subqueries) add(q boundSubquery) {
 	shareable := q.clause.matchesSelectList()
-	EachNode(q.plan, func(n Node) bool {
-		_, with := n.(*With) // rewrites change its plans in place
+	ir.EachNode(q.plan, func(n ir.Node) bool {
+		_, with := n.(*ir.With) // rewrites change its plans in place
 		shareable = shareable && !with
 		return shareable
 	})
@@ -68,7 +68,7 @@ func (s subqueries) find(q *sql.Select, in clause) (boundSubquery, bool) {
 
 // outerAggregate binds an aggregate, or GROUPING, over columns of outer queries alone: it belongs
 // to the innermost of these. For any other it gives nil.
-func (k *block) outerAggregate(e sql.Expr) (Expr, error) {
+func (k *block) outerAggregate(e sql.Expr) (ir.Expr, error) {
 	if k.frame.aggregate == nil || !k.namesOthers(e) {
 		return nil, nil
 	}
@@ -142,22 +142,22 @@ func itemNames(items []sql.TableExpr) []string {
 }
 
 // subquery binds a scalar subquery, EXISTS or ARRAY.
-func (k *block) subquery(e *sql.Subquery) (Expr, error) {
+func (k *block) subquery(e *sql.Subquery) (ir.Expr, error) {
 	s, err := k.subPlan(e.Query)
 	if err != nil {
 		return nil, err
 	}
 	if e.Kind == 'e' {
-		s.Kind, s.Typ = ExistsPlan, BoolType
+		s.Kind, s.Typ = ir.ExistsPlan, ir.BoolType
 		return s, nil
 	}
 	cols := s.Plan.Cols()
 	if len(cols) != 1 {
 		return nil, types.Errorf("42601", "subquery must return only one column")
 	}
-	s.Kind, s.Typ = ScalarPlan, cols[0].Type
+	s.Kind, s.Typ = ir.ScalarPlan, cols[0].Type
 	if e.Kind == 'a' {
-		s.Kind = ArrayPlan
+		s.Kind = ir.ArrayPlan
 		if !types.IsArray(s.Typ.OID) {
 			s.Typ = types.T(types.ArrayOf(s.Typ.OID))
 		}
@@ -170,7 +170,7 @@ func (k *block) subquery(e *sql.Subquery) (Expr, error) {
 }
 
 // quantified binds left op ANY/ALL (query); IN is = ANY.
-func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Select) (Expr, error) {
+func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Select) (ir.Expr, error) {
 	s, err := k.subPlan(q) // first, as PostgreSQL infers the types of parameters
 	if err != nil {
 		return nil, err
@@ -179,8 +179,8 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 	if err != nil {
 		return nil, err
 	}
-	list := []Expr{l}
-	if row, ok := l.(*Row); ok {
+	list := []ir.Expr{l}
+	if row, ok := l.(*ir.Row); ok {
 		list = row.Fields
 	}
 	cols := s.Plan.Cols()
@@ -195,18 +195,18 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 	if op == "!=" {
 		op = "<>"
 	}
-	s.Kind, s.Typ, s.Op = AnyPlan, BoolType, op
+	s.Kind, s.Typ, s.Op = ir.AnyPlan, ir.BoolType, op
 	if all {
-		s.Kind = AllPlan
+		s.Kind = ir.AllPlan
 	}
-	want, keyed := make([]types.Type, len(cols)), PassThrough(s.Plan)
+	want, keyed := make([]types.Type, len(cols)), ir.PassThrough(s.Plan)
 	for i, c := range cols {
 		collator{k}.noteColumn(&scopeCol{expr: keyed.Exprs[i], from: c})
 		x, err := k.operator(op, schema, list[i], keyed.Exprs[i])
 		if err != nil {
 			return nil, err
 		}
-		call := x.(*Call)
+		call := x.(*ir.Call)
 		if call.Typ.OID != types.BoolOID {
 			return nil, types.Errorf("42804", "operator %s must return type boolean", op)
 		}
@@ -218,7 +218,7 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 		if want[i] = call.Args[1].Type(); isSortKey(call.Args[1]) {
 			keyed.Exprs[i], keyed.Columns[i].Type, s.Plan = call.Args[1], want[i], keyed
 		}
-		if _, ok := call.Args[1].(*Column); !ok {
+		if _, ok := call.Args[1].(*ir.Column); !ok {
 			continue
 		}
 		want[i] = c.Type
@@ -228,7 +228,7 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 }
 
 // addSet registers a set-returning call of the select list.
-func (k *block) addSet(call *Call) (Expr, error) {
+func (k *block) addSet(call *ir.Call) (ir.Expr, error) {
 	if !k.setOK {
 		if k.clause == clauseFrom {
 			return nil, types.Errorf("0A000", "set-returning functions must appear at top level of FROM")
@@ -240,12 +240,12 @@ func (k *block) addSet(call *Call) (Expr, error) {
 		return nil, types.Errorf("0A000", "aggregate function calls cannot contain set-returning function calls")
 	}
 	k.sets = append(k.sets, call)
-	return collator{k}.inherit(&SetRef{Index: len(k.sets) - 1, Typ: call.Typ}, call.Args...), nil
+	return collator{k}.inherit(&ir.SetRef{Index: len(k.sets) - 1, Typ: call.Typ}, call.Args...), nil
 }
 
 // aggCall binds the call of an aggregate, its arguments over the FROM row.
-func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
-	a := AggCall{Star: f.Star, Distinct: f.Distinct}
+func (k *block) aggCall(f *sql.FuncCall) (ir.AggCall, error) {
+	a := ir.AggCall{Star: f.Star, Distinct: f.Distinct}
 	saved := k.inAgg
 	k.inAgg = f.Over == nil // a window function's arguments may be aggregates
 	defer func() { k.inAgg = saved }()
@@ -280,7 +280,7 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 		if err != nil {
 			return a, err
 		}
-		key := SortKey{Expr: k.settle(x)}
+		key := ir.SortKey{Expr: k.settle(x)}
 		if err := sortable(key.Expr.Type()); err != nil {
 			return a, err
 		}
@@ -299,14 +299,14 @@ func (k *block) aggCall(f *sql.FuncCall) (AggCall, error) {
 
 // sameArg finds the argument that an expression of ORDER BY is, before the cast to the
 // aggregate's type; nil for none.
-func sameArg(args []Expr, e Expr) Expr {
-	key := Key(e)
+func sameArg(args []ir.Expr, e ir.Expr) ir.Expr {
+	key := ir.Key(e)
 	for _, arg := range args {
 		written := arg
-		if c, ok := arg.(*Cast); ok && !c.Explicit {
+		if c, ok := arg.(*ir.Cast); ok && !c.Explicit {
 			written = c.Arg
 		}
-		if Key(arg) == key || Key(written) == key {
+		if ir.Key(arg) == key || ir.Key(written) == key {
 			return arg
 		}
 	}
@@ -314,7 +314,7 @@ func sameArg(args []Expr, e Expr) Expr {
 }
 
 // addAggregate registers an aggregate of the block; equal ones share a place.
-func (k *block) addAggregate(f *sql.FuncCall) (Expr, error) {
+func (k *block) addAggregate(f *sql.FuncCall) (ir.Expr, error) {
 	if x, err := k.outerAggregate(f); x != nil || err != nil {
 		return x, err
 	}
@@ -333,7 +333,7 @@ func (k *block) addAggregate(f *sql.FuncCall) (Expr, error) {
 }
 
 // shareAggregate gives an aggregate its place in the block.
-func (k *block) shareAggregate(a AggCall) Expr {
+func (k *block) shareAggregate(a ir.AggCall) ir.Expr {
 	key := aggKey(a)
 	i, ok := k.aggKeys[key]
 	if !ok {
@@ -344,18 +344,18 @@ func (k *block) shareAggregate(a AggCall) Expr {
 		k.aggKeys[key] = i
 		k.aggs = append(k.aggs, a)
 	}
-	return &AggRef{Index: i, Typ: a.Typ}
+	return &ir.AggRef{Index: i, Typ: a.Typ}
 }
 
-func aggKey(a AggCall) string {
-	args := append([]Expr{}, a.Args...)
+func aggKey(a ir.AggCall) string {
+	args := append([]ir.Expr{}, a.Args...)
 	for _, o := range a.OrderBy {
-		args = append(args, o.Expr, &Const{Value: types.Bool(o.Desc), Typ: BoolType}, &Const{Value: types.Bool(o.NullsFirst), Typ: BoolType})
+		args = append(args, o.Expr, &ir.Const{Value: types.Bool(o.Desc), Typ: ir.BoolType}, &ir.Const{Value: types.Bool(o.NullsFirst), Typ: ir.BoolType})
 	}
 	if a.Filter != nil {
 		args = append(args, a.Filter)
 	}
-	key := Key(&Call{Fn: (*builtin.Func)(nil), Args: args, Typ: a.Typ})
+	key := ir.Key(&ir.Call{Fn: (*builtin.Func)(nil), Args: args, Typ: a.Typ})
 	return aggregateName(&a) + key + strconv.Itoa(len(a.Args)) + boolText(a.Star) + boolText(a.Distinct) + boolText(a.Filter != nil)
 }
 

@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -42,13 +42,13 @@ func (t *scopeTable) systemColumn(name string) (*scopeCol, error) {
 // stays when the row changes.
 func (t *scopeTable) rowID() *scopeCol {
 	slot := t.system["helios_slot"]
-	first := slot.expr.(*Column).Index - len(t.rel.Columns)
-	call := &Call{Fn: builtin.RowID(), Typ: types.T(types.TIDOID)}
-	for _, attr := range KeyPositions(t.rel) {
+	first := slot.expr.(*ir.Column).Index - len(t.rel.Columns)
+	call := &ir.Call{Fn: builtin.RowID(), Typ: types.T(types.TIDOID)}
+	for _, attr := range ir.KeyPositions(t.rel) {
 		c := t.rel.Columns[attr]
-		call.Args = append(call.Args, &Column{Index: first + attr, Typ: c.Type, Name: c.Name})
+		call.Args = append(call.Args, &ir.Column{Index: first + attr, Typ: c.Type, Name: c.Name})
 	}
-	return &scopeCol{name: "ctid", expr: call, from: Col{Name: "ctid", Type: call.Typ, Table: t.rel.OID, Num: -1}, asks: slot.asks}
+	return &scopeCol{name: "ctid", expr: call, from: ir.Col{Name: "ctid", Type: call.Typ, Table: t.rel.OID, Num: -1}, asks: slot.asks}
 }
 
 // rowIDBehind is the column by which a subquery gives the ctid of its table.
@@ -93,7 +93,7 @@ func (s *scope) hideRowID() *scope {
 func (s *scope) withXmax() *scope {
 	t := s.tables[0]
 	xid := types.T(types.XIDOID)
-	t.system["xmax"] = scopeCol{name: "xmax", expr: &Column{Index: s.width, Typ: xid, Name: "xmax"}, asks: t.system["tableoid"].asks}
+	t.system["xmax"] = scopeCol{name: "xmax", expr: &ir.Column{Index: s.width, Typ: xid, Name: "xmax"}, asks: t.system["tableoid"].asks}
 	s.width++
 	return s
 }
@@ -103,7 +103,7 @@ func (s *scope) withXmax() *scope {
 func (s *scope) withCatalogXmin(cat *catalog.Catalog) {
 	const firstNormalXID = 3
 	xid := firstNormalXID + int64((cat.Version()>>16+cat.Version()&0xFFFF)%(1<<31))
-	s.tables[0].system["xmin"] = scopeCol{name: "xmin", expr: &Const{Value: types.Int(xid), Typ: types.T(types.XIDOID)}}
+	s.tables[0].system["xmin"] = scopeCol{name: "xmin", expr: &ir.Const{Value: types.Int(xid), Typ: types.T(types.XIDOID)}}
 }
 
 // HasWritten tells whether a relation has helios_written: a column of its own may have taken the name.
@@ -112,15 +112,15 @@ func HasWritten(rel *catalog.Relation) bool {
 }
 
 func mayHaveWritten(rel *catalog.Relation) bool {
-	return !rel.Local() && !slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return c.Name == WrittenCol.Name })
+	return !rel.Local() && !slices.ContainsFunc(rel.Columns, func(c catalog.Column) bool { return c.Name == ir.WrittenCol.Name })
 }
 
 // withWritten puts helios_written behind the row of a scan and of its scope, if the table has it.
 // For a router, which moves rows with their write times, every table has.
-func (s *scope) withWritten(scan *Scan, router bool) *scope {
+func (s *scope) withWritten(scan *ir.Scan, router bool) *scope {
 	if HasWritten(scan.Rel) || router && mayHaveWritten(scan.Rel) {
-		scan.Attrs, scan.Columns = append(scan.Attrs, AttrWritten), append(scan.Columns, WrittenCol)
-		s.tables[0].system[WrittenCol.Name] = scopeCol{name: WrittenCol.Name, expr: &Column{Index: s.width, Typ: WrittenCol.Type, Name: WrittenCol.Name}}
+		scan.Attrs, scan.Columns = append(scan.Attrs, ir.AttrWritten), append(scan.Columns, ir.WrittenCol)
+		s.tables[0].system[ir.WrittenCol.Name] = scopeCol{name: ir.WrittenCol.Name, expr: &ir.Column{Index: s.width, Typ: ir.WrittenCol.Type, Name: ir.WrittenCol.Name}}
 		s.width++
 	}
 	return s

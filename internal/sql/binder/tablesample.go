@@ -1,7 +1,7 @@
 package binder
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -12,7 +12,7 @@ import (
 type tableSampler struct{ *block }
 
 // from binds a table with a TABLESAMPLE clause.
-func (s tableSampler) from(t *sql.Table) (Node, *scope, error) {
+func (s tableSampler) from(t *sql.Table) (ir.Node, *scope, error) {
 	rows, sc, err := s.fromTable(t)
 	if err != nil {
 		return nil, nil, err
@@ -30,11 +30,11 @@ func (s tableSampler) from(t *sql.Table) (Node, *scope, error) {
 			WithHint("Use WHERE random() < fraction.")
 	}
 	chosen, err := s.callNamed("helios_sample", args[0], args[1], table.rowID().expr)
-	return &Filter{Input: rows, Cond: chosen}, sc, err
+	return &ir.Filter{Input: rows, Cond: chosen}, sc, err
 }
 
 // arguments binds the percentage and the seed. Without REPEATABLE a subquery draws the seed, once for each run.
-func (s tableSampler) arguments(clause *sql.Sample) (args [2]Expr, err error) {
+func (s tableSampler) arguments(clause *sql.Sample) (args [2]ir.Expr, err error) {
 	switch method, system := bareName(clause.Method); {
 	case !system || method != "bernoulli" && method != "system":
 		return args, types.Errorf("42704", "tablesample method %s does not exist", clause.Method)

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -12,16 +12,16 @@ import (
 )
 
 // TruncateTriggers returns the triggers that TRUNCATE fires on a table, or nil.
-func TruncateTriggers(rel *catalog.Relation, env Env) (*Triggers, error) {
+func TruncateTriggers(rel *catalog.Relation, env Env) (*ir.Triggers, error) {
 	return bindTriggers(newBinder(env), rel, catalog.TriggerTruncate, nil)
 }
 
 // bindTriggers returns the enabled triggers of a relation for an event, or nil. set is that of an UPDATE.
-func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, set []Assign) (*Triggers, error) {
+func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, set []ir.Assign) (*ir.Triggers, error) {
 	if !b.env.Fires || len(rel.Triggers) == 0 {
 		return nil, nil
 	}
-	out, found := &Triggers{Rel: rel, Event: event}, false
+	out, found := &ir.Triggers{Rel: rel, Event: event}, false
 	for i := range rel.Triggers {
 		def := &rel.Triggers[i]
 		if rel.Partitioned() && def.Type.Has(catalog.TriggerRow) { // its leaves have copies
@@ -49,17 +49,17 @@ func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, s
 
 // setsAny reports whether an UPDATE names one of the columns, or what a generated one is computed
 // from. No columns stand for all.
-func setsAny(rel *catalog.Relation, set []Assign, columns []int16) bool {
+func setsAny(rel *catalog.Relation, set []ir.Assign, columns []int16) bool {
 	named := func(attr int) bool {
-		return slices.ContainsFunc(set, func(a Assign) bool { return a.Attr == attr && !a.Generated })
+		return slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == attr && !a.Generated })
 	}
-	return len(columns) == 0 || slices.ContainsFunc(set, func(a Assign) bool {
+	return len(columns) == 0 || slices.ContainsFunc(set, func(a ir.Assign) bool {
 		return slices.Contains(columns, rel.Columns[a.Attr].Num) &&
-			(!a.Generated || slices.ContainsFunc(slices.Collect(maps.Keys(ColumnsOf(a.Expr))), named))
+			(!a.Generated || slices.ContainsFunc(slices.Collect(maps.Keys(ir.ColumnsOf(a.Expr))), named))
 	})
 }
 
-func bindTrigger(b *binder, rel *catalog.Relation, def *catalog.Trigger) (t Trigger, err error) {
+func bindTrigger(b *binder, rel *catalog.Relation, def *catalog.Trigger) (t ir.Trigger, err error) {
 	t.Trigger = def
 	cat := b.env.Catalog
 	if f, ok := cat.FunctionByOID(def.Function); ok {
@@ -75,11 +75,11 @@ func bindTrigger(b *binder, rel *catalog.Relation, def *catalog.Trigger) (t Trig
 }
 
 // BindWhen binds the condition of a trigger over the old row followed by the new one.
-func BindWhen(e sql.Expr, rel *catalog.Relation, env Env) (Expr, error) {
+func BindWhen(e sql.Expr, rel *catalog.Relation, env Env) (ir.Expr, error) {
 	return bindWhen(newBinder(env), e, rel)
 }
 
-func bindWhen(b *binder, e sql.Expr, rel *catalog.Relation) (Expr, error) {
+func bindWhen(b *binder, e sql.Expr, rel *catalog.Relation) (ir.Expr, error) {
 	row := func(alias string) *scope {
 		s := relationScope(rel, alias)
 		s.width, s.tables[0].system, s.tables[0].present = len(rel.Columns), nil, nil
@@ -97,22 +97,22 @@ func bindWhen(b *binder, e sql.Expr, rel *catalog.Relation) (Expr, error) {
 
 // updateTriggers returns the triggers of an UPDATE and its assignments. A BEFORE trigger may change
 // any column, so the assignments then cover all.
-func updateTriggers(b *binder, rel *catalog.Relation, set []Assign) (*Triggers, []Assign, error) {
+func updateTriggers(b *binder, rel *catalog.Relation, set []ir.Assign) (*ir.Triggers, []ir.Assign, error) {
 	t, err := bindTriggers(b, rel, catalog.TriggerUpdate, set)
 	if t == nil || len(t.BeforeRow) == 0 {
 		return t, set, err
 	}
-	var kept []Assign
+	var kept []ir.Assign
 	for i, c := range rel.Columns {
-		if !c.Dropped && !c.Hidden && !slices.ContainsFunc(set, func(a Assign) bool { return a.Attr == i }) {
-			kept = append(kept, Assign{Attr: i, Expr: &Column{Index: i, Typ: c.Type, Name: c.Name}})
+		if !c.Dropped && !c.Hidden && !slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == i }) {
+			kept = append(kept, ir.Assign{Attr: i, Expr: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}})
 		}
 	}
 	return t, append(kept, set...), err
 }
 
 // checkedColumns returns the assignments whose domains an UPDATE checks; nil means all columns.
-func checkedColumns(t *Triggers, set []Assign) []Assign {
+func checkedColumns(t *ir.Triggers, set []ir.Assign) []ir.Assign {
 	if t != nil && len(t.BeforeRow) > 0 {
 		return nil
 	}
@@ -129,8 +129,8 @@ func hasInstead(b *binder, view *catalog.Relation, letter string) bool {
 }
 
 // targetRows reads the rows that a statement may change, in the layout of ir.NewScan.
-func targetRows(b *binder, w *written) (Node, error) {
-	scan := NewScan(w.rel, w.alias)
+func targetRows(b *binder, w *written) (ir.Node, error) {
+	scan := ir.NewScan(w.rel, w.alias)
 	if w.rel.Kind != catalog.KindView {
 		return scan, nil
 	}
@@ -138,14 +138,14 @@ func targetRows(b *binder, w *written) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := PassThrough(n)
-	p.Exprs = append(p.Exprs[:len(w.rel.Columns)], NullOf(types.T(types.Int4OID)), oidOf(w.rel))
+	p := ir.PassThrough(n)
+	p.Exprs = append(p.Exprs[:len(w.rel.Columns)], ir.NullOf(types.T(types.Int4OID)), oidOf(w.rel))
 	p.Columns = scan.Columns
 	return p, nil
 }
 
 // addTrigger files a trigger under its level and timing.
-func addTrigger(t *Triggers, trigger Trigger) {
+func addTrigger(t *ir.Triggers, trigger ir.Trigger) {
 	row, before := trigger.Type.Has(catalog.TriggerRow), trigger.Type.Has(catalog.TriggerBefore|catalog.TriggerInstead)
 	switch {
 	case row && before:
@@ -159,6 +159,6 @@ func addTrigger(t *Triggers, trigger Trigger) {
 	default:
 		t.AfterStatement = append(t.AfterStatement, trigger)
 	}
-	t.Nests = t.Nests || RunsStatements(trigger.Cond)
+	t.Nests = t.Nests || ir.RunsStatements(trigger.Cond)
 	t.Transitions = t.Transitions || trigger.OldTable+trigger.NewTable != ""
 }

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -22,7 +22,7 @@ type written struct {
 	need     *Permission     // on the table itself
 	security *targetSecurity // nil without policies
 
-	partitions *Partitions // nil unless rel is partitioned
+	partitions *ir.Partitions // nil unless rel is partitioned
 	only       bool
 	view       *catalog.Relation          // nil for none
 	cols       []scopeCol                 // the view's columns over the table's row
@@ -34,7 +34,7 @@ type written struct {
 // fulfil it: WITH CHECK OPTION.
 type viewCond struct {
 	view    string
-	cond    Expr
+	cond    ir.Expr
 	checked bool
 	barrier bool // a security barrier follows it
 }
@@ -83,7 +83,7 @@ func (w *written) columns(names []string, verb string) ([]string, error) {
 		if at < 0 {
 			return nil, types.Errorf("42703", "column %q of relation %q does not exist", name, w.view.Name)
 		}
-		x, ok := w.cols[at].expr.(*Column)
+		x, ok := w.cols[at].expr.(*ir.Column)
 		if !ok || x.Index >= len(w.rel.Columns) {
 			return nil, types.Errorf("0A000", "cannot %s column %q of view %q", verb, name, w.view.Name).
 				WithDetail("View columns that are not columns of their base relation are not updatable.")
@@ -101,7 +101,7 @@ func (w *written) writes(attrs []int, note func(*Permission) *numSet) {
 		}
 		for need, cols := range w.asked {
 			for _, c := range cols {
-				if x, ok := c.expr.(*Column); ok && x.Index == attr {
+				if x, ok := c.expr.(*ir.Column); ok && x.Index == attr {
 					mark(note(need), c.from.Num)
 				}
 			}
@@ -113,10 +113,10 @@ func inserted(p *Permission) *numSet { return &p.inserted }
 func updated(p *Permission) *numSet  { return &p.updated }
 
 // restrict puts the policies and the conditions of the views on the rows that are written.
-func (w *written) restrict(b *binder, node Node) Node {
+func (w *written) restrict(b *binder, node ir.Node) ir.Node {
 	node = w.security.restrict(onlyRows(node, w.rel, w.only))
 	for _, c := range w.conds {
-		if node = (&Filter{Input: node, Cond: c.cond}); c.barrier {
+		if node = (&ir.Filter{Input: node, Cond: c.cond}); c.barrier {
 			node = b.secured(node)
 		}
 	}
@@ -124,11 +124,11 @@ func (w *written) restrict(b *binder, node Node) Node {
 }
 
 // checks are the conditions that new rows must fulfil for the views.
-func (w *written) checks() []Check {
-	var out []Check
+func (w *written) checks() []ir.Check {
+	var out []ir.Check
 	for _, c := range w.conds {
 		if c.checked {
-			out = append(out, Check{Name: c.view, Attr: -1, Expr: overNewRow(c.cond, w.rel), View: true})
+			out = append(out, ir.Check{Name: c.view, Attr: -1, Expr: overNewRow(c.cond, w.rel), View: true})
 		}
 	}
 	return out
@@ -136,10 +136,10 @@ func (w *written) checks() []Check {
 
 // IsRouterCheck tells whether shards cannot make a check: they do not know of views and policies, nor whose session
 // it is.
-func IsRouterCheck(c Check) bool { return c.View || c.Policy || dependsOnSession(c) }
+func IsRouterCheck(c ir.Check) bool { return c.View || c.Policy || dependsOnSession(c) }
 
 // toCheck leaves out what a router has checked.
-func (k *block) toCheck(list []Check) []Check {
+func (k *block) toCheck(list []ir.Check) []ir.Check {
 	if !k.b.env.Checked {
 		return list
 	}
@@ -148,13 +148,13 @@ func (k *block) toCheck(list []Check) []Check {
 
 // dependsOnSession tells whether a check may depend on the session and the moment, as with current_user
 // and now().
-func dependsOnSession(c Check) bool {
-	return c.Expr != nil && AnyExpr(c.Expr, func(e Expr) bool {
-		if cast, ok := e.(*Cast); ok && cast.Arg.Type().OID == types.RegclassOID {
+func dependsOnSession(c ir.Check) bool {
+	return c.Expr != nil && ir.AnyExpr(c.Expr, func(e ir.Expr) bool {
+		if cast, ok := e.(*ir.Cast); ok && cast.Arg.Type().OID == types.RegclassOID {
 			return true // the search path says how much of a name is shown
 		}
-		call, ok := e.(*Call)
-		return ok && (!call.Immutable() || call.Fn.Routine != nil && !RoutineOf(call.Fn).OnShards)
+		call, ok := e.(*ir.Call)
+		return ok && (!call.Immutable() || call.Fn.Routine != nil && !ir.RoutineOf(call.Fn).OnShards)
 	})
 }
 
@@ -194,7 +194,7 @@ func (k *block) through(view *catalog.Relation, alias, verb, letter string) (*wr
 			return nil, err
 		}
 		x = in.settle(x)
-		cols = append(cols, scopeCol{name: c.Name, expr: x, from: Col{Name: c.Name, Type: x.Type(), Table: view.OID, Num: c.Num, Collation: collator{in}.of(x).column()}, asks: need})
+		cols = append(cols, scopeCol{name: c.Name, expr: x, from: ir.Col{Name: c.Name, Type: x.Type(), Table: view.OID, Num: c.Num, Collation: collator{in}.of(x).column()}, asks: need})
 	}
 	option := view.CheckOption()
 	if q.Where != nil {
@@ -209,7 +209,7 @@ func (k *block) through(view *catalog.Relation, alias, verb, letter string) (*wr
 	}
 	for i := range w.conds {
 		c := &w.conds[i]
-		if c.checked = c.checked || option == "cascaded"; c.checked && HasSubPlan(c.cond) {
+		if c.checked = c.checked || option == "cascaded"; c.checked && ir.HasSubPlan(c.cond) {
 			return nil, types.Errorf("0A000", "cannot %s view %q", verb, view.Name).WithHint("%s", QueryUnchecked)
 		}
 	}

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -15,7 +15,7 @@ import (
 type aggregateBinder struct{ *block }
 
 // choose resolves a call among all functions of its name. It returns nil unless a user's aggregate has the name.
-func (k aggregateBinder) choose(f *sql.FuncCall, args func() ([]Expr, error)) (*builtin.Call, error) {
+func (k aggregateBinder) choose(f *sql.FuncCall, args func() ([]ir.Expr, error)) (*builtin.Call, error) {
 	routines := overloadsOf(k.b, f.Name)
 	if !slices.ContainsFunc(routines, func(r *catalog.Function) bool { return r.Aggregate != nil }) {
 		return nil, nil
@@ -26,7 +26,7 @@ func (k aggregateBinder) choose(f *sql.FuncCall, args func() ([]Expr, error)) (*
 		return nil, err
 	}
 	how := builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic, Star: f.Star}
-	return builtin.ResolveAmong(candidates(k.block, f.Name, routines, bound), strings.Join(f.Name, "."), TypeOIDs(bound), how)
+	return builtin.ResolveAmong(candidates(k.block, f.Name, routines, bound), strings.Join(f.Name, "."), ir.TypeOIDs(bound), how)
 }
 
 // written returns the arguments of a call without the casts that pin it to an overload.
@@ -47,18 +47,18 @@ func (k aggregateBinder) meant(f *sql.FuncCall) bool {
 		return aggregates > 0
 	}
 	sets := len(k.sets)
-	call, _ := k.choose(f, func() ([]Expr, error) { return k.exprs(k.written(f)) }) // binding the call reports an error again
+	call, _ := k.choose(f, func() ([]ir.Expr, error) { return k.exprs(k.written(f)) }) // binding the call reports an error again
 	k.sets = k.sets[:sets]
 	return call != nil && call.Func.Kind == 'a'
 }
 
 // resolve is resolveAggregate for a user's aggregate; it returns nil for any other function.
-func (k aggregateBinder) resolve(f *sql.FuncCall, args []Expr) (*builtin.Aggregate, []Expr, error) {
-	call, err := k.choose(f, func() ([]Expr, error) { return args, nil })
-	if call == nil || err != nil || RoutineOf(call.Func) == nil || call.Func.Kind != 'a' {
+func (k aggregateBinder) resolve(f *sql.FuncCall, args []ir.Expr) (*builtin.Aggregate, []ir.Expr, error) {
+	call, err := k.choose(f, func() ([]ir.Expr, error) { return args, nil })
+	if call == nil || err != nil || ir.RoutineOf(call.Func) == nil || call.Func.Kind != 'a' {
 		return nil, args, err
 	}
-	def := RoutineOf(call.Func).Function
+	def := ir.RoutineOf(call.Func).Function
 	switch {
 	case f.ArgNames != nil:
 		return nil, nil, types.Errorf("0A000", "aggregates cannot use named arguments")
@@ -81,33 +81,33 @@ func (k aggregateBinder) resolve(f *sql.FuncCall, args []Expr) (*builtin.Aggrega
 	if err != nil {
 		return nil, nil, err
 	}
-	notes := AggregateNotesOf(u)
+	notes := ir.AggregateNotesOf(u)
 	notes.Portable = notes.Portable && !call.Func.Variadic && slices.Equal(k.written(f), f.Args)
 	fn := *call.Func
 	fn.Ret = call.Ret
-	return AsAggregate(u, fn), args, nil
+	return ir.AsAggregate(u, fn), args, nil
 }
 
 // instantiate binds the support functions of an aggregate for arguments of its declared types.
-func (k aggregateBinder) instantiate(def *catalog.Function, args []Expr, declared []types.OID) (*UserAggregate, error) {
+func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, declared []types.OID) (*ir.UserAggregate, error) {
 	a := def.Aggregate
-	oid, err := builtin.Instantiate(a.State.Type.OID, TypeOIDs(args), declared)
+	oid, err := builtin.Instantiate(a.State.Type.OID, ir.TypeOIDs(args), declared)
 	if err != nil {
 		return nil, err
 	}
-	state := &Column{Index: 0, Typ: types.T(oid), Name: "state"}
-	u := &UserAggregate{}
-	notes := AggregateNotesOf(u)
+	state := &ir.Column{Index: 0, Typ: types.T(oid), Name: "state"}
+	u := &ir.UserAggregate{}
+	notes := ir.AggregateNotesOf(u)
 	notes.Name = sql.Name{def.Schema, def.Name}
 	if a.Initial != nil {
 		if u.Initial, err = k.b.env.Builtin.InputKept(state.Typ, *a.Initial); err != nil {
 			return nil, err
 		}
 	}
-	step, final := []Expr{state}, []Expr{state}
+	step, final := []ir.Expr{state}, []ir.Expr{state}
 	for i, x := range args {
-		if step = append(step, &Column{Index: i + 1, Typ: x.Type(), Name: "argument"}); a.FinalExtra {
-			final = append(final, NullOf(x.Type()))
+		if step = append(step, &ir.Column{Index: i + 1, Typ: x.Type(), Name: "argument"}); a.FinalExtra {
+			final = append(final, ir.NullOf(x.Type()))
 		}
 	}
 	if u.Step, u.Strict, err = k.support(def, a.Transition, step); err != nil {
@@ -120,23 +120,23 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []Expr, declare
 	// With a final function SQL cannot ask a shard for its state. Each shard begins with the initial
 	// state, which only a parallel safe aggregate promises to be neutral.
 	if u.Final == nil && a.Combine.OID() != 0 && (a.Initial == nil || def.Parallel == 's') {
-		combine := &UserAggregate{Initial: u.Initial}
-		AggregateNotesOf(combine).Name, notes.Combine = notes.Name, combine
-		combine.Step, combine.Strict, err = k.support(def, a.Combine, []Expr{state, &Column{Index: 1, Typ: state.Typ, Name: "partial"}})
+		combine := &ir.UserAggregate{Initial: u.Initial}
+		ir.AggregateNotesOf(combine).Name, notes.Combine = notes.Name, combine
+		combine.Step, combine.Strict, err = k.support(def, a.Combine, []ir.Expr{state, &ir.Column{Index: 1, Typ: state.Typ, Name: "partial"}})
 	}
 	return u, err
 }
 
 // computesOnShards reports whether an expression, which may be nil, has the same value without the session.
-func computesOnShards(e Expr) bool {
-	return !AnyExpr(e, func(x Expr) bool {
-		c, ok := x.(*Call)
-		return ok && (c.Fn.Volatility != 'i' || RoutineOf(c.Fn) != nil && !RoutineOf(c.Fn).OnShards)
+func computesOnShards(e ir.Expr) bool {
+	return !ir.AnyExpr(e, func(x ir.Expr) bool {
+		c, ok := x.(*ir.Call)
+		return ok && (c.Fn.Volatility != 'i' || ir.RoutineOf(c.Fn) != nil && !ir.RoutineOf(c.Fn).OnShards)
 	})
 }
 
 // support binds a call of a support function; nil for none. The aggregate's owner must be allowed to run it.
-func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, args []Expr) (_ Expr, strict bool, _ error) {
+func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, args []ir.Expr) (_ ir.Expr, strict bool, _ error) {
 	if ref.OID() == 0 {
 		return nil, false, nil
 	}
@@ -149,18 +149,18 @@ func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, arg
 	if fn == nil {
 		return nil, false, types.Errorf("XX001", "a support function of aggregate %s is missing", def.Name)
 	}
-	call, err := builtin.ResolveAmong([]*builtin.Func{fn}, fn.Name, TypeOIDs(args), builtin.Notation{Variadic: fn.Variadic})
+	call, err := builtin.ResolveAmong([]*builtin.Func{fn}, fn.Name, ir.TypeOIDs(args), builtin.Notation{Variadic: fn.Variadic})
 	if err == nil {
 		args, err = k.callArgs(call, args)
 	}
-	if err == nil && RoutineOf(fn) != nil {
+	if err == nil && ir.RoutineOf(fn) != nil {
 		err = instantiate(cat, fn, args)
 	}
 	if err != nil {
 		return nil, false, err
 	}
 	k.b.volatile = k.b.volatile || fn.Volatility == 'v'
-	return &Call{Fn: call.Func, Args: args, Typ: types.T(call.Ret)}, fn.Strict, nil
+	return &ir.Call{Fn: call.Func, Args: args, Typ: types.T(call.Ret)}, fn.Strict, nil
 }
 
 // FindSupport finds the function that takes exactly the declared types, which may be polymorphic, for a
@@ -187,7 +187,7 @@ func FindSupport(name sql.Name, declared []types.OID, env Env) (*builtin.Func, t
 	if err != nil {
 		return nil, 0, err
 	}
-	fn, r := call.Func, RoutineOf(call.Func)
+	fn, r := call.Func, ir.RoutineOf(call.Func)
 	for i, want := range call.Args {
 		if cast, ok := builtin.FindCast(args[i], want, 'i'); !ok || cast.Eval != nil || builtin.IsPolymorphic(declared[i]) && !builtin.IsPolymorphic(fn.Args[i]) {
 			return nil, 0, types.Errorf("42804", "function %s requires run-time type coercion", name)

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -31,7 +31,7 @@ type storedBody interface{ Stored() bool }
 // function that is being inlined.
 type names interface {
 	// find returns the value of a name in the frame of k, or nil.
-	find(k *block, name sql.Name) (Expr, error)
+	find(k *block, name sql.Name) (ir.Expr, error)
 	prefers() string
 }
 
@@ -40,7 +40,7 @@ type parameterNames struct{ Variables }
 
 func (p parameterNames) prefers() string { return p.Prefers() }
 
-func (p parameterNames) find(k *block, name sql.Name) (Expr, error) {
+func (p parameterNames) find(k *block, name sql.Name) (ir.Expr, error) {
 	v, err := p.Variable(name)
 	if v == nil || err != nil {
 		return nil, err
@@ -53,19 +53,19 @@ func (p parameterNames) find(k *block, name sql.Name) (Expr, error) {
 	return variableExpr(collator{k}, v), nil
 }
 
-func variableExpr(c collator, v *builtin.Variable) Expr {
+func variableExpr(c collator, v *builtin.Variable) ir.Expr {
 	b := c.b
 	if v.Collation != "" && isCollatable(v.Type) {
 		return c.note(typedParam(b, v.Param, v.Type), c.named(v.Collation))
 	}
 	if v.Elements != nil {
 		param := typedParam(b, v.Param, v.Type)
-		return &Call{Fn: builtin.RowConversion(v.Elements), Args: []Expr{param}, Typ: param.Type()}
+		return &ir.Call{Fn: builtin.RowConversion(v.Elements), Args: []ir.Expr{param}, Typ: param.Type()}
 	}
 	if !v.Row {
 		return typedParam(b, v.Param, v.Type)
 	}
-	row := &Row{Typ: v.Type, Named: true, Present: typedParam(b, v.Param, BoolType)}
+	row := &ir.Row{Typ: v.Type, Named: true, Present: typedParam(b, v.Param, ir.BoolType)}
 	for i := range v.Fields {
 		row.Names, row.Fields = append(row.Names, v.Fields[i].Name), append(row.Fields, variableExpr(c, &v.Fields[i]))
 	}
@@ -73,12 +73,12 @@ func variableExpr(c collator, v *builtin.Variable) Expr {
 }
 
 // typedParam declares parameter n. Lower ones that the statement turns out not to use count as text.
-func typedParam(b *binder, n int, t types.Type) Expr {
+func typedParam(b *binder, n int, t types.Type) ir.Expr {
 	for len(b.params) < n {
 		b.params = append(b.params, types.TextOID)
 	}
 	b.params[n-1] = t.OID
-	return &Param{N: n, Typ: types.T(t.OID)}
+	return &ir.Param{N: n, Typ: types.T(t.OID)}
 }
 
 // columnOrVariable settles a name for which the lookup among columns returned c and err.
@@ -98,7 +98,7 @@ func columnOrVariable(k *block, name sql.Name, c *scopeCol, err error) (*scopeCo
 			WithDetail("It could refer to either a PL/pgSQL variable or a table column.")
 	}
 	out := &scopeCol{name: name[len(name)-1], expr: x}
-	if row, ok := x.(*Row); ok {
+	if row, ok := x.(*ir.Row); ok {
 		for i, f := range row.Fields {
 			out.row = append(out.row, scopeCol{name: row.Names[i], expr: f})
 		}
@@ -107,7 +107,7 @@ func columnOrVariable(k *block, name sql.Name, c *scopeCol, err error) (*scopeCo
 }
 
 // positional binds $n in the body of a routine.
-func positional(k *block, n int) (Expr, error) {
+func positional(k *block, n int) (ir.Expr, error) {
 	x, err := k.b.names.find(k, sql.Name{"$" + strconv.Itoa(n)})
 	if x == nil && err == nil {
 		err = types.Errorf("42P02", "there is no parameter $%d", n)
@@ -116,7 +116,7 @@ func positional(k *block, n int) (Expr, error) {
 }
 
 // transitionTable binds a trigger's transition table; the node is nil for any other name.
-func transitionTable(k *block, t *sql.Table) (Node, *scope, error) {
+func transitionTable(k *block, t *sql.Table) (ir.Node, *scope, error) {
 	vars, ok := k.b.names.(parameterNames)
 	if !ok {
 		return nil, nil, nil
@@ -125,13 +125,13 @@ func transitionTable(k *block, t *sql.Table) (Node, *scope, error) {
 	if v == nil {
 		return nil, nil, nil
 	}
-	call := &Call{Fn: builtin.TransitionRows(), Args: []Expr{typedParam(k.b, v.Param, v.Type)}, Typ: types.T(types.RecordOID)}
-	scan := &FuncScan{Funcs: []Expr{call}, Widths: []int{len(v.Fields)}, Alias: t.Name[0]}
+	call := &ir.Call{Fn: builtin.TransitionRows(), Args: []ir.Expr{typedParam(k.b, v.Param, v.Type)}, Typ: types.T(types.RecordOID)}
+	scan := &ir.FuncScan{Funcs: []ir.Expr{call}, Widths: []int{len(v.Fields)}, Alias: t.Name[0]}
 	if t.Alias != nil {
 		scan.Alias = t.Alias.Name
 	}
 	for _, f := range v.Fields {
-		scan.Columns = append(scan.Columns, Col{Name: f.Name, Type: f.Type, Collation: f.Collation})
+		scan.Columns = append(scan.Columns, ir.Col{Name: f.Name, Type: f.Type, Collation: f.Collation})
 	}
 	return k.aliased(scan, tableScope(scan.Alias, nil, scan.Columns), nil, t.Alias)
 }

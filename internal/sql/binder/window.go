@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
@@ -14,19 +14,19 @@ import (
 // windowUse is a window function of a block with its window.
 type windowUse struct {
 	written   *sql.FuncCall
-	call      WindowCall
-	partition []Expr
-	order     []SortKey
+	call      ir.WindowCall
+	partition []ir.Expr
+	order     []ir.SortKey
 }
 
 // rewrite applies f to every expression of the use.
-func (w *windowUse) rewrite(f func(Expr) Expr) {
-	w.call.Args, _ = MapList(w.call.Args, f)
-	w.call.Frame = MapFrameExprs(w.call.Frame, f)
+func (w *windowUse) rewrite(f func(ir.Expr) ir.Expr) {
+	w.call.Args, _ = ir.MapList(w.call.Args, f)
+	w.call.Frame = ir.MapFrameExprs(w.call.Frame, f)
 	if w.call.Filter != nil {
 		w.call.Filter = f(w.call.Filter)
 	}
-	w.partition, _ = MapList(w.partition, f)
+	w.partition, _ = ir.MapList(w.partition, f)
 	w.order = slices.Clone(w.order)
 	for i := range w.order {
 		w.order[i].Expr = f(w.order[i].Expr)
@@ -37,10 +37,10 @@ func (w *windowUse) rewrite(f func(Expr) Expr) {
 func (w *windowUse) spec() string {
 	var b strings.Builder
 	for _, p := range w.partition {
-		b.WriteString(Key(p) + ",")
+		b.WriteString(ir.Key(p) + ",")
 	}
 	for _, o := range w.order {
-		fmt.Fprintf(&b, ";%s %t %t", Key(o.Expr), o.Desc, o.NullsFirst)
+		fmt.Fprintf(&b, ";%s %t %t", ir.Key(o.Expr), o.Desc, o.NullsFirst)
 	}
 	return b.String()
 }
@@ -51,7 +51,7 @@ func isWindowFunction(name string) bool {
 }
 
 // windowCall binds the function of f(…) OVER (…). bindWindows binds its window later.
-func (k *block) windowCall(f *sql.FuncCall) (Expr, error) {
+func (k *block) windowCall(f *sql.FuncCall) (ir.Expr, error) {
 	if !k.clause.windows() || k.inAgg {
 		return nil, errorAt(types.Errorf("42P20", "window functions are not allowed in %s", k.clause), f.At)
 	}
@@ -68,12 +68,12 @@ func (k *block) windowCall(f *sql.FuncCall) (Expr, error) {
 	if err := k.windowFunction(f, &use.call); err != nil {
 		return nil, errorAt(err, f.At)
 	}
-	place := func(a AggCall) Expr {
+	place := func(a ir.AggCall) ir.Expr {
 		use.call.Agg, use.call.Args, use.call.Typ = a.Agg, a.Args, a.Typ
 		k.windows = append(k.windows, use)
-		return &WindowRef{Index: len(k.windows) - 1, Typ: use.call.Typ}
+		return &ir.WindowRef{Index: len(k.windows) - 1, Typ: use.call.Typ}
 	}
-	a := AggCall{Agg: use.call.Agg, Args: use.call.Args, Typ: use.call.Typ}
+	a := ir.AggCall{Agg: use.call.Agg, Args: use.call.Args, Typ: use.call.Typ}
 	if a.Agg == nil {
 		return collator{k}.inherit(place(a), a.Args...), nil
 	}
@@ -100,7 +100,7 @@ func bindWindows(k *block) error {
 	return nil
 }
 
-func (k *block) windowFunction(f *sql.FuncCall, call *WindowCall) error {
+func (k *block) windowFunction(f *sql.FuncCall, call *ir.WindowCall) error {
 	name := f.Name[len(f.Name)-1]
 	system := len(f.Name) == 1 || f.Name[0] == "pg_catalog"
 	if !system || !isWindowFunction(name) || isAggregate(name) && (f.Within || len(f.Args) > 0) {
@@ -124,7 +124,7 @@ func (k *block) windowFunction(f *sql.FuncCall, call *WindowCall) error {
 	if err != nil {
 		return err
 	}
-	found, err := builtin.ResolveCall(name, TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
+	found, err := builtin.ResolveCall(name, ir.TypeOIDs(args), builtin.Notation{Names: f.ArgNames, Variadic: f.Variadic})
 	if err != nil {
 		return err
 	}
@@ -189,7 +189,7 @@ func (k *block) windowSpec(w *sql.Window, use *windowUse) error {
 		if err != nil {
 			return err
 		}
-		key := SortKey{Expr: k.settle(x)}
+		key := ir.SortKey{Expr: k.settle(x)}
 		if err := orderDirection(item, &key); err != nil {
 			return err
 		}
@@ -211,19 +211,19 @@ func (k *block) windowSpec(w *sql.Window, use *windowUse) error {
 }
 
 // windowed puts a WindowAgg for each distinct window over the input.
-func (k *block) windowed(node Node, targets []target) (Node, []target, error) {
+func (k *block) windowed(node ir.Node, targets []target) (ir.Node, []target, error) {
 	if len(k.windows) == 0 {
 		return node, targets, nil
 	}
-	bySpec := make(map[string]*WindowAgg)
-	var order []*WindowAgg
-	member := make([]*WindowAgg, len(k.windows))
+	bySpec := make(map[string]*ir.WindowAgg)
+	var order []*ir.WindowAgg
+	member := make([]*ir.WindowAgg, len(k.windows))
 	for i := range k.windows {
 		w := &k.windows[i]
 		spec := w.spec()
 		n := bySpec[spec]
 		if n == nil {
-			n = &WindowAgg{Partition: w.partition, Order: w.order}
+			n = &ir.WindowAgg{Partition: w.partition, Order: w.order}
 			bySpec[spec] = n
 			order = append(order, n)
 		}
@@ -237,15 +237,15 @@ func (k *block) windowed(node Node, targets []target) (Node, []target, error) {
 		for i := range k.windows {
 			if member[i] == n {
 				where[i] = len(n.Columns)
-				n.Columns = append(n.Columns, Col{Name: k.windows[i].call.Name, Type: k.windows[i].call.Typ})
+				n.Columns = append(n.Columns, ir.Col{Name: k.windows[i].call.Name, Type: k.windows[i].call.Typ})
 			}
 		}
 		node = n
 	}
-	resolve := func(e Expr) Expr {
-		return Map(e, func(x Expr) (Expr, bool) {
-			if r, ok := x.(*WindowRef); ok {
-				return &Column{Index: where[r.Index], Typ: r.Typ, Name: k.windows[r.Index].call.Name}, true
+	resolve := func(e ir.Expr) ir.Expr {
+		return ir.Map(e, func(x ir.Expr) (ir.Expr, bool) {
+			if r, ok := x.(*ir.WindowRef); ok {
+				return &ir.Column{Index: where[r.Index], Typ: r.Typ, Name: k.windows[r.Index].call.Name}, true
 			}
 			return nil, false
 		})

@@ -1,31 +1,31 @@
 package binder
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
 var (
-	frameModes  = map[string]FrameMode{"range": FrameRange, "rows": FrameRows, "groups": FrameGroups}
-	frameBounds = map[string]BoundKind{
-		"unbounded preceding": UnboundedPreceding, "offset preceding": OffsetPreceding, "current row": CurrentRow,
-		"offset following": OffsetFollowing, "unbounded following": UnboundedFollowing,
+	frameModes  = map[string]ir.FrameMode{"range": ir.FrameRange, "rows": ir.FrameRows, "groups": ir.FrameGroups}
+	frameBounds = map[string]ir.BoundKind{
+		"unbounded preceding": ir.UnboundedPreceding, "offset preceding": ir.OffsetPreceding, "current row": ir.CurrentRow,
+		"offset following": ir.OffsetFollowing, "unbounded following": ir.UnboundedFollowing,
 	}
 )
 
 // windowFrame binds a frame clause over a window with these sort keys.
-func (k *block) windowFrame(f *sql.Frame, order []SortKey) (Frame, error) {
+func (k *block) windowFrame(f *sql.Frame, order []ir.SortKey) (ir.Frame, error) {
 	if f == nil {
-		return DefaultFrame, nil
+		return ir.DefaultFrame, nil
 	}
-	out := Frame{
+	out := ir.Frame{
 		Mode:  frameModes[f.Mode],
-		Start: FrameBound{Kind: frameBounds[f.Start]}, End: FrameBound{Kind: frameBounds[f.End]},
+		Start: ir.FrameBound{Kind: frameBounds[f.Start]}, End: ir.FrameBound{Kind: frameBounds[f.End]},
 		Exclude: f.Exclude,
 	}
-	if out.Mode == FrameGroups && len(order) == 0 {
+	if out.Mode == ir.FrameGroups && len(order) == 0 {
 		return out, types.Errorf("42P20", "GROUPS mode requires an ORDER BY clause")
 	}
 	var err error
@@ -38,18 +38,18 @@ func (k *block) windowFrame(f *sql.Frame, order []SortKey) (Frame, error) {
 
 // frameOffset binds an offset: a bigint that counts rows or groups, or a distance that
 // can be added to the values of the sort key.
-func (k *block) frameOffset(e sql.Expr, mode FrameMode, order []SortKey) (Expr, error) {
+func (k *block) frameOffset(e sql.Expr, mode ir.FrameMode, order []ir.SortKey) (ir.Expr, error) {
 	switch {
 	case e == nil:
 		return nil, nil
-	case mode == FrameRows:
+	case mode == ir.FrameRows:
 		return k.rowless(e, clauseRows)
-	case mode == FrameGroups:
+	case mode == ir.FrameGroups:
 		return k.rowless(e, clauseGroups)
 	case len(order) != 1:
 		return nil, types.Errorf("42P20", "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column")
 	}
-	var out Expr
+	var out ir.Expr
 	err := k.withoutRow(clauseRange, e, func() error {
 		x, err := k.expr(e)
 		if err != nil {

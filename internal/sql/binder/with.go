@@ -3,7 +3,7 @@ package binder
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -11,7 +11,7 @@ import (
 // cteScope is the common table expressions that a block can name.
 type cteScope struct {
 	up      *cteScope
-	cte     *CTE
+	cte     *ir.CTE
 	working bool // inside its own recursive part
 }
 
@@ -25,7 +25,7 @@ func (s *cteScope) find(name string) *cteScope {
 }
 
 // with binds body with the expressions of a WITH clause around it.
-func (k *block) with(w *sql.With, body func() (Node, error)) (Node, error) {
+func (k *block) with(w *sql.With, body func() (ir.Node, error)) (ir.Node, error) {
 	if w == nil {
 		return body()
 	}
@@ -35,7 +35,7 @@ func (k *block) with(w *sql.With, body func() (Node, error)) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var list []*CTE
+	var list []*ir.CTE
 	for _, c := range ctes {
 		cte, err := k.cte(c, w.Recursive)
 		if err != nil {
@@ -48,7 +48,7 @@ func (k *block) with(w *sql.With, body func() (Node, error)) (Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &With{CTEs: list, Body: n}, nil
+	return &ir.With{CTEs: list, Body: n}, nil
 }
 
 // readFirst gives the queries of a WITH clause in the order in which they are bound: with
@@ -89,8 +89,8 @@ func readsAny(c sql.CTE, names map[string]bool) (found bool) {
 	return found
 }
 
-func (k *block) cte(c sql.CTE, recursive bool) (*CTE, error) {
-	cte := &CTE{Name: c.Name, Materialized: c.Materialized}
+func (k *block) cte(c sql.CTE, recursive bool) (*ir.CTE, error) {
+	cte := &ir.CTE{Name: c.Name, Materialized: c.Materialized}
 	if c.Search != nil || c.Cycle != nil {
 		if !recursive {
 			return nil, errorAt(types.Errorf("42601", "WITH query is not recursive"), c.At)
@@ -110,7 +110,7 @@ func (k *block) cte(c sql.CTE, recursive bool) (*CTE, error) {
 	return cte, err
 }
 
-func cteColumns(c sql.CTE, cols []Col) ([]Col, error) {
+func cteColumns(c sql.CTE, cols []ir.Col) ([]ir.Col, error) {
 	if len(c.Columns) > len(cols) {
 		return nil, types.Errorf("42P10", "WITH query %q has %d columns available but %d columns specified",
 			c.Name, len(cols), len(c.Columns))
@@ -123,7 +123,7 @@ func cteColumns(c sql.CTE, cols []Col) ([]Col, error) {
 }
 
 // recursiveCTE binds first UNION [ALL] next, where next reads the expression itself.
-func (k *block) recursiveCTE(cte *CTE, c sql.CTE, q *sql.Select) error {
+func (k *block) recursiveCTE(cte *ir.CTE, c sql.CTE, q *sql.Select) error {
 	if q.SetOp != "union" || q.With != nil || len(q.OrderBy) > 0 || q.Limit != nil || q.Offset != nil {
 		return types.Errorf("42P19", "recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", c.Name)
 	}
@@ -158,7 +158,7 @@ func (k *block) recursiveCTE(cte *CTE, c sql.CTE, q *sql.Select) error {
 }
 
 // recursiveTypes checks that the recursive term gives the types of the first.
-func (k *block) recursiveTypes(cte *CTE, next Node) (Node, error) {
+func (k *block) recursiveTypes(cte *ir.CTE, next ir.Node) (ir.Node, error) {
 	want := make([]types.Type, len(cte.Columns))
 	for i, c := range cte.Columns {
 		want[i] = c.Type
@@ -176,20 +176,20 @@ func (k *block) recursiveTypes(cte *CTE, next Node) (Node, error) {
 }
 
 // sameFields tells whether rows with these fields can be read as rows with those that are known.
-func sameFields(known, fields []Col) bool {
-	settled := func(c Col) types.OID {
+func sameFields(known, fields []ir.Col) bool {
+	settled := func(c ir.Col) types.OID {
 		if c.Type.OID == types.UnknownOID {
 			return types.TextOID
 		}
 		return c.Type.OID
 	}
-	return known == nil || slices.EqualFunc(known, fields, func(a, b Col) bool {
+	return known == nil || slices.EqualFunc(known, fields, func(a, b ir.Col) bool {
 		return settled(a) == settled(b) && sameFields(a.Fields, b.Fields)
 	})
 }
 
 // fromCTE finds a common table expression; nil when the name is none.
-func (k *block) fromCTE(t *sql.Table) (Node, *scope, error) {
+func (k *block) fromCTE(t *sql.Table) (ir.Node, *scope, error) {
 	c := k.ctes.find(t.Name[0])
 	if c == nil {
 		return nil, nil, nil
@@ -201,16 +201,16 @@ func (k *block) fromCTE(t *sql.Table) (Node, *scope, error) {
 	if len(c.cte.Columns) == 0 && !c.working {
 		return nil, nil, errorAt(types.Errorf("0A000", "WITH query %q does not have a RETURNING clause", c.cte.Name), t.At)
 	}
-	var n Node
+	var n ir.Node
 	if c.working {
 		k.recurs = true
-		n = &WorkScan{CTE: c.cte, Alias: name, Columns: c.cte.Columns}
+		n = &ir.WorkScan{CTE: c.cte, Alias: name, Columns: c.cte.Columns}
 	} else {
-		CTENotesOf(c.cte).Readers++
-		n = &CTEScan{CTE: c.cte, Alias: name, Columns: c.cte.Columns}
+		ir.CTENotesOf(c.cte).Readers++
+		n = &ir.CTEScan{CTE: c.cte, Alias: name, Columns: c.cte.Columns}
 	}
 	sc := tableScope(name, nil, c.cte.Columns)
-	if own := len(c.cte.Columns) - CTENotesOf(c.cte).Internal; own < len(c.cte.Columns) {
+	if own := len(c.cte.Columns) - ir.CTENotesOf(c.cte).Internal; own < len(c.cte.Columns) {
 		cols := sc.tables[0].cols
 		for i := range cols[own:] {
 			cols[own+i].internal = true

@@ -6,18 +6,18 @@ import (
 	"strconv"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/sql"
 )
 
 // about tells, in the formats for programs, what kind of a node it is.
-func (x *explainer) about(s *explained, n Node) {
+func (x *explainer) about(s *explained, n ir.Node) {
 	say := func(name, value string) { s.about = append(s.about, property{name: name, value: value}) }
 	switch n := n.(type) {
-	case *Join:
+	case *ir.Join:
 		say("Join Type", joinNames[n.Kind])
-	case *Aggregate:
+	case *ir.Aggregate:
 		strategy := "Hashed"
 		if len(n.Group) == 0 {
 			strategy = "Plain"
@@ -26,8 +26,8 @@ func (x *explainer) about(s *explained, n Node) {
 		}
 		say("Strategy", strategy)
 		say("Partial Mode", "Simple")
-	case *SetOp:
-		if !IsUnionAll(n) {
+	case *ir.SetOp:
+		if !ir.IsUnionAll(n) {
 			say("Strategy", "Hashed")
 		}
 		if s.kind == "SetOp" {
@@ -37,30 +37,30 @@ func (x *explainer) about(s *explained, n Node) {
 			}
 			say("Command", command)
 		}
-	case *FuncScan:
-		if call, ok := n.Funcs[0].(*Call); ok && len(n.Funcs) == 1 {
+	case *ir.FuncScan:
+		if call, ok := n.Funcs[0].(*ir.Call); ok && len(n.Funcs) == 1 {
 			say("Function Name", call.Fn.Name)
 		}
 		say("Alias", n.Alias)
-	case *CTEScan:
+	case *ir.CTEScan:
 		say("CTE Name", n.CTE.Name)
 		say("Alias", n.Alias)
-	case *WorkScan:
+	case *ir.WorkScan:
 		say("CTE Name", n.CTE.Name)
 		say("Alias", n.Alias)
-	case *Insert:
+	case *ir.Insert:
 		say("Operation", "Insert")
 		s.about = append(s.about, x.table(n.Rel, "")...)
-	case *Update:
+	case *ir.Update:
 		say("Operation", "Update")
 		s.about = append(s.about, x.table(n.Rel, "")...)
-	case *Delete:
+	case *ir.Delete:
 		say("Operation", "Delete")
 		s.about = append(s.about, x.table(n.Rel, "")...)
-	case *Merge:
+	case *ir.Merge:
 		say("Operation", "Merge")
 		s.about = append(s.about, x.table(n.Rel, "")...)
-	case *Gather:
+	case *ir.Gather:
 		say("Custom Plan Provider", gatherName(n))
 		if x.Gather != nil {
 			say("Shards", x.Gather(n))
@@ -69,27 +69,27 @@ func (x *explainer) about(s *explained, n Node) {
 }
 
 // details tells what a node does.
-func (x *explainer) details(s *explained, n Node) {
+func (x *explainer) details(s *explained, n ir.Node) {
 	switch n := n.(type) {
-	case *Sort:
+	case *ir.Sort:
 		s.add("Sort Key", x.printer(n.Input).keyList(n.Keys))
-	case *Aggregate:
+	case *ir.Aggregate:
 		s.add("Group Key", x.printer(n.Input).exprs(n.Group))
-	case *Distinct:
+	case *ir.Distinct:
 		s.add("Unique Key", x.printer(n.Input).exprs(n.On))
-	case *FuncScan:
+	case *ir.FuncScan:
 		s.add("Function Call", x.printer().list(n.Funcs))
-	case *WindowAgg:
+	case *ir.WindowAgg:
 		p := x.printer(n.Input)
 		s.add("Partition", p.exprs(n.Partition))
 		s.add("Order", p.keyList(n.Order))
-	case *Join:
+	case *ir.Join:
 		x.joinDetails(s, n)
-	case *Pages:
+	case *ir.Pages:
 		s.add("Page Sizes", strings.Trim(fmt.Sprint(n.Sizes), "[]"))
-	case *SetOp:
+	case *ir.SetOp:
 		s.add("Sort Key", x.printer(n.Left).keyList(n.Order))
-	case *Gather:
+	case *ir.Gather:
 		s.add("Merge Key", x.printer(n.Fragment).keyList(n.MergeKeys))
 		text, _ := n.SQL()
 		s.add("Shard Query", text)
@@ -100,7 +100,7 @@ func (x *explainer) details(s *explained, n Node) {
 			text, _ = n.Each.Gather.SQL()
 			s.add("Query for Several Rows", text)
 		}
-	case *Insert:
+	case *ir.Insert:
 		if o := n.OnConflict; o != nil {
 			resolution := "NOTHING"
 			if o.DoUpdate {
@@ -119,7 +119,7 @@ func (x *explainer) details(s *explained, n Node) {
 	}
 }
 
-func (x *explainer) joinDetails(s *explained, n *Join) {
+func (x *explainer) joinDetails(s *explained, n *ir.Join) {
 	var conds []string
 	for _, k := range n.Keys {
 		conds = append(conds, fmt.Sprintf("(%s = %s)", x.printer(n.Left).expr(k.Left), x.printer(n.Right).expr(k.Right)))
@@ -139,15 +139,15 @@ func (x *explainer) joinDetails(s *explained, n *Join) {
 		s.add("Join Filter", x.printer(n.Left, n.Right).expr(n.Cond))
 	}
 	var queries, indexes []string
-	EachNode(n.Probe, func(n Node) bool {
+	ir.EachNode(n.Probe, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *Gather:
-			if text, _ := n.SQL(); ReadsOuter(n) {
+		case *ir.Gather:
+			if text, _ := n.SQL(); ir.ReadsOuter(n) {
 				queries = append(queries, text)
 			}
 			return false
-		case *Scan:
-			if KeysFromFrame(n) > 0 {
+		case *ir.Scan:
+			if ir.KeysFromFrame(n) > 0 {
 				indexes = append(indexes, sql.QuoteIdent(n.Access.Index.Name))
 			}
 		}
@@ -254,13 +254,13 @@ func (x *explainer) properties(s *explained) []property {
 }
 
 // did gives what a node did and how often; nil when nobody looked, or the shards alone know.
-func (x *explainer) did(s *explained) (*Actual, float64) {
+func (x *explainer) did(s *explained) (*ir.Actual, float64) {
 	if x.Actuals == nil || s.shard || s.node == nil {
 		return nil, 1
 	}
 	a := x.Actuals[s.node]
 	if a == nil {
-		a = &Actual{}
+		a = &ir.Actual{}
 	}
 	return a, float64(max(a.Loops, 1))
 }
@@ -320,21 +320,21 @@ func (x *explainer) work(s *explained) []property {
 }
 
 // own is what the node below the projections and filters of s did.
-func (x *explainer) own(s *explained) *Actual {
+func (x *explainer) own(s *explained) *ir.Actual {
 	n := s.node
 	for {
 		switch p := n.(type) {
-		case *Project:
+		case *ir.Project:
 			n = p.Input
 			continue
-		case *Filter:
+		case *ir.Filter:
 			n = p.Input
 			continue
 		}
 		if a := x.Actuals[n]; a != nil {
 			return a
 		}
-		return &Actual{}
+		return &ir.Actual{}
 	}
 }
 

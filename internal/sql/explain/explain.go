@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -15,17 +15,17 @@ import (
 
 // Explanation is what EXPLAIN shows of a plan, in PostgreSQL's words and keys.
 type Explanation struct {
-	Root    Node
+	Root    ir.Node
 	Catalog *catalog.Catalog // with the statistics that costs come from
 	// Gather gives what an engine knows of a Gather, such as "shards=2/3 cells=5/64"; may
 	// be nil.
-	Gather func(*Gather) string
+	Gather func(*ir.Gather) string
 	// Inside gives the plan that a shard has run for a Gather, as Inner printed it there; ""
 	// where there is none. May be nil.
-	Inside func(*Gather) string
+	Inside func(*ir.Gather) string
 	ExplainOptions
 	// Of ANALYZE: what the nodes did, and how long planning and running took.
-	Actuals             Actuals
+	Actuals             ir.Actuals
 	Planning, Execution time.Duration
 	Changed             [][2]string // settings that are not at their defaults, for SETTINGS
 	Searches            []string    // what each search by a vector index did
@@ -39,7 +39,7 @@ type ExplainOptions struct {
 }
 
 // Plan prints a plan as EXPLAIN (COSTS OFF) does.
-func Plan(root Node, gather func(*Gather) string) []string {
+func Plan(root ir.Node, gather func(*ir.Gather) string) []string {
 	return (&Explanation{Root: root, Gather: gather}).Lines()
 }
 
@@ -73,7 +73,7 @@ type explained struct {
 	about   []property // in the other formats alone, ahead of the costs
 	details []property
 
-	node    Node // the outermost of those shown as one
+	node    ir.Node // the outermost of those shown as one
 	removed int64
 	shard   bool // it runs on shards, which tell nothing of it
 	inputs  []*explained
@@ -131,7 +131,7 @@ func DecodeOptions(text string) ExplainOptions {
 
 type explainer struct {
 	*Explanation
-	estimate func(Node) optimizer.Estimate // nil without COSTS
+	estimate func(ir.Node) optimizer.Estimate // nil without COSTS
 	plans    int
 	shard    bool // below a Gather
 }
@@ -148,18 +148,18 @@ func (s *explained) add(name string, value any) {
 }
 
 // node shows a node; filter is a condition of a node that was left out.
-func (x *explainer) node(n Node, filter string) *explained {
-	if sort, ok := n.(*Sort); ok && len(presortedKeys(n)) == len(sort.Keys) { // it has nothing to do
+func (x *explainer) node(n ir.Node, filter string) *explained {
+	if sort, ok := n.(*ir.Sort); ok && len(presortedKeys(n)) == len(sort.Keys) { // it has nothing to do
 		return x.node(sort.Input, filter)
 	}
 	var s *explained
 	switch n := n.(type) {
-	case *Project:
+	case *ir.Project:
 		s = x.node(n.Input, filter)
 		s.node = n
 		x.subPlans(s, n)
 		return s
-	case *Filter:
+	case *ir.Filter:
 		cond := x.printer(n.Input).expr(n.Cond)
 		if filter != "" {
 			cond = "(" + cond + " AND " + filter + ")"
@@ -171,18 +171,18 @@ func (x *explainer) node(n Node, filter string) *explained {
 		s.node = n
 		x.subPlans(s, n)
 		return s
-	case *Presorted:
+	case *ir.Presorted:
 		return x.node(n.Input, filter)
-	case *With:
+	case *ir.With:
 		return x.with(n, filter)
-	case *InitPlans:
+	case *ir.InitPlans:
 		x.plans = len(n.Plans)
 		s = x.node(n.Body, filter)
 		for i, p := range n.Plans {
 			x.beside(s, "InitPlan "+strconv.Itoa(i+1), "InitPlan", p.Plan)
 		}
 		return s
-	case *Scan:
+	case *ir.Scan:
 		s = x.scan(n, filter)
 	default:
 		s = &explained{node: n, shard: x.shard}
@@ -197,14 +197,14 @@ func (x *explainer) node(n Node, filter string) *explained {
 }
 
 // inputs shows what a node reads.
-func (x *explainer) inputs(s *explained, n Node) {
-	if g, ok := n.(*Gather); ok && x.Inside != nil {
+func (x *explainer) inputs(s *explained, n ir.Node) {
+	if g, ok := n.(*ir.Gather); ok && x.Inside != nil {
 		if inner := x.Inside(g); inner != "" {
 			s.inputs = append(s.inputs, &explained{inner: inner})
 			return
 		}
 	}
-	if g, ok := n.(*Gather); ok {
+	if g, ok := n.(*ir.Gather); ok {
 		outside := x.shard
 		x.shard = true
 		in := x.node(g.Fragment, "")
@@ -224,16 +224,16 @@ func (x *explainer) inputs(s *explained, n Node) {
 
 // inputRole returns the Parent Relationship of an input, and whether it is shown although it has not run.
 // Later pages and a fallback repeat what precedes them.
-func inputRole(n Node, i int) (role string, shown bool) {
+func inputRole(n ir.Node, i int) (role string, shown bool) {
 	switch n := n.(type) {
-	case *Pages:
+	case *ir.Pages:
 		return "Member", i == 0
-	case *Broadcast:
+	case *ir.Broadcast:
 		return "Member", i <= len(n.Sides)
-	case *Widen:
+	case *ir.Widen:
 		return "Member", true
-	case *SetOp:
-		if IsUnionAll(n) {
+	case *ir.SetOp:
+		if ir.IsUnionAll(n) {
 			return "Member", true
 		}
 	}
@@ -241,13 +241,13 @@ func inputRole(n Node, i int) (role string, shown bool) {
 }
 
 // beside shows a plan that a node uses besides its inputs.
-func (x *explainer) beside(s *explained, name, how string, n Node) {
+func (x *explainer) beside(s *explained, name, how string, n ir.Node) {
 	in := x.node(n, "")
 	in.name, in.how = name, how
 	s.inputs = append(s.inputs, in)
 }
 
-func (x *explainer) with(n *With, filter string) *explained {
+func (x *explainer) with(n *ir.With, filter string) *explained {
 	s := x.node(n.Body, filter)
 	for _, c := range n.CTEs {
 		if c.Recursive == nil {
@@ -265,10 +265,10 @@ func (x *explainer) with(n *With, filter string) *explained {
 }
 
 // subPlans shows the plans inside a node's expressions.
-func (x *explainer) subPlans(s *explained, n Node) {
-	EachExpr(n, func(e Expr) {
-		Walk(e, func(e Expr) bool {
-			if p, ok := e.(*SubPlan); ok {
+func (x *explainer) subPlans(s *explained, n ir.Node) {
+	ir.EachExpr(n, func(e ir.Expr) {
+		ir.Walk(e, func(e ir.Expr) bool {
+			if p, ok := e.(*ir.SubPlan); ok {
 				x.plans++
 				kind := "SubPlan"
 				if len(p.Args) == 0 {
@@ -282,40 +282,40 @@ func (x *explainer) subPlans(s *explained, n Node) {
 }
 
 // title names a node in text and by PostgreSQL's node type.
-func (x *explainer) title(n Node) (title, kind string) {
+func (x *explainer) title(n ir.Node) (title, kind string) {
 	switch n := n.(type) {
-	case *Values:
+	case *ir.Values:
 		if len(n.Rows) == 1 {
 			return "Result", "Result"
 		}
 		return "Values Scan", "Values Scan"
-	case *FuncScan:
+	case *ir.FuncScan:
 		return "Function Scan on " + n.Alias, "Function Scan"
-	case *CTEScan:
+	case *ir.CTEScan:
 		return aliased("CTE Scan on "+n.CTE.Name, n.CTE.Name, n.Alias), "CTE Scan"
-	case *WorkScan:
+	case *ir.WorkScan:
 		return aliased("WorkTable Scan on "+n.CTE.Name, n.CTE.Name, n.Alias), "WorkTable Scan"
-	case *ProjectSet:
+	case *ir.ProjectSet:
 		return "ProjectSet", "ProjectSet"
-	case *Sort:
+	case *ir.Sort:
 		if len(presortedKeys(n)) > 0 {
 			return "Incremental Sort", "Incremental Sort"
 		}
 		return "Sort", "Sort"
-	case *Broadcast:
+	case *ir.Broadcast:
 		return "Broadcast Join", "Custom Scan"
-	case *ShippedRows:
+	case *ir.ShippedRows:
 		return "Broadcast Rows " + strconv.Itoa(n.Side+1), "Function Scan"
-	case *Pages:
+	case *ir.Pages:
 		if n.Tentative {
 			return "Adaptive Join", "Custom Scan"
 		}
 		return "Paged Scan", "Custom Scan"
-	case *Widen:
+	case *ir.Widen:
 		return "Widening Search", "Custom Scan"
-	case *Limit:
+	case *ir.Limit:
 		return "Limit", "Limit"
-	case *Aggregate:
+	case *ir.Aggregate:
 		if len(n.Group) == 0 {
 			return "Aggregate", "Aggregate"
 		}
@@ -326,41 +326,41 @@ func (x *explainer) title(n Node) (title, kind string) {
 			return "GroupAggregate", "Aggregate"
 		}
 		return "HashAggregate", "Aggregate"
-	case *Distinct:
+	case *ir.Distinct:
 		return "Unique", "Unique"
-	case *WindowAgg:
+	case *ir.WindowAgg:
 		return "WindowAgg", "WindowAgg"
-	case *Lock:
+	case *ir.Lock:
 		return "LockRows", "LockRows"
-	case *Join:
+	case *ir.Join:
 		return joinTitle(n)
-	case *SetOp:
+	case *ir.SetOp:
 		return setOpTitle(n)
-	case *Insert:
+	case *ir.Insert:
 		return "Insert on " + n.Rel.Name, "ModifyTable"
-	case *Update:
+	case *ir.Update:
 		return "Update on " + n.Rel.Name, "ModifyTable"
-	case *Delete:
+	case *ir.Delete:
 		return "Delete on " + n.Rel.Name, "ModifyTable"
-	case *Merge:
+	case *ir.Merge:
 		return "Merge on " + n.Rel.Name, "ModifyTable"
-	case *Gather:
+	case *ir.Gather:
 		return x.gatherTitle(n), "Custom Scan"
 	}
 	return fmt.Sprintf("%T", n), fmt.Sprintf("%T", n)
 }
 
 // presortedKeys returns the order in which the only input of a node arrives, if the node makes use of it.
-func presortedKeys(n Node) []SortKey {
+func presortedKeys(n ir.Node) []ir.SortKey {
 	if in := n.Inputs(); len(in) == 1 {
-		if p, ok := in[0].(*Presorted); ok {
+		if p, ok := in[0].(*ir.Presorted); ok {
 			return p.Keys
 		}
 	}
 	return nil
 }
 
-func gatherName(n *Gather) string {
+func gatherName(n *ir.Gather) string {
 	switch {
 	case n.KNN != nil:
 		return "Helios Gather Nearest"
@@ -370,7 +370,7 @@ func gatherName(n *Gather) string {
 	return "Helios Gather"
 }
 
-func (x *explainer) gatherTitle(n *Gather) string {
+func (x *explainer) gatherTitle(n *ir.Gather) string {
 	title := gatherName(n)
 	if x.Gather != nil {
 		if known := x.Gather(n); known != "" {
@@ -387,16 +387,16 @@ func aliased(text, name, alias string) string {
 	return text
 }
 
-var joinNames = map[JoinKind]string{
-	InnerJoin: "Inner", LeftJoin: "Left", RightJoin: "Right", FullJoin: "Full", SemiJoin: "Semi", AntiJoin: "Anti",
+var joinNames = map[ir.JoinKind]string{
+	ir.InnerJoin: "Inner", ir.LeftJoin: "Left", ir.RightJoin: "Right", ir.FullJoin: "Full", ir.SemiJoin: "Semi", ir.AntiJoin: "Anti",
 }
 
 // isNestedLoop reports whether a join is expected to finish without a hash table of its right side.
-func isNestedLoop(n *Join) bool { return len(n.Keys) == 0 || n.First > 0 && n.Probe != nil }
+func isNestedLoop(n *ir.Join) bool { return len(n.Keys) == 0 || n.First > 0 && n.Probe != nil }
 
-func joinTitle(n *Join) (title, kind string) {
+func joinTitle(n *ir.Join) (title, kind string) {
 	name := ""
-	if n.Kind != InnerJoin {
+	if n.Kind != ir.InnerJoin {
 		name = " " + joinNames[n.Kind]
 	}
 	switch {
@@ -410,7 +410,7 @@ func joinTitle(n *Join) (title, kind string) {
 	return "Hash" + name + " Join", "Hash Join"
 }
 
-func setOpTitle(n *SetOp) (title, kind string) {
+func setOpTitle(n *ir.SetOp) (title, kind string) {
 	all := ""
 	if n.All {
 		all = " All"
@@ -431,12 +431,12 @@ func setOpTitle(n *SetOp) (title, kind string) {
 }
 
 // scan shows a scan, its index conditions and its filter.
-func (x *explainer) scan(n *Scan, filter string) *explained {
+func (x *explainer) scan(n *ir.Scan, filter string) *explained {
 	s := &explained{node: n, shard: x.shard, title: "Seq Scan on ", kind: "Seq Scan"}
 	switch {
 	case n.Nearest != nil:
 		s.title, s.kind = "Nearest Scan on ", "Custom Scan"
-		if i := NearestIndex(n); i != nil {
+		if i := ir.NearestIndex(n); i != nil {
 			s.title = "Nearest Scan using " + sql.QuoteIdent(i.Name) + " on "
 			s.about = append(s.about, property{name: "Index Name", value: i.Name})
 		}
@@ -483,7 +483,7 @@ func (x *explainer) scan(n *Scan, filter string) *explained {
 	if n.Nearest != nil {
 		s.add("Order By", fmt.Sprintf("(%s %s %s)", p.expr(n.Nearest.Key), n.Nearest.Op, p.expr(n.Nearest.Query)))
 	}
-	own := p.expr(Conjoin(UnindexedConds(n)))
+	own := p.expr(ir.Conjoin(ir.UnindexedConds(n)))
 	switch {
 	case filter != "" && own != "":
 		own = "(" + own + " AND " + filter + ")"
@@ -511,9 +511,9 @@ func (x *explainer) table(rel *catalog.Relation, alias string) []property {
 }
 
 // indexNames lists the indexes of an access path for EXPLAIN.
-func indexNames(a *Access) string {
+func indexNames(a *ir.Access) string {
 	names := []string{sql.QuoteIdent(a.Index.Name)}
-	for _, leaf := range TermLeaves(a.Terms) {
+	for _, leaf := range ir.TermLeaves(a.Terms) {
 		if name := sql.QuoteIdent(leaf.Key.Index.Name); !slices.Contains(names, name) {
 			names = append(names, name)
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql/explain"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/internal/test/plantest"
 )
@@ -17,7 +17,7 @@ import (
 func explained(t *testing.T, options explain.ExplainOptions) string {
 	t.Helper()
 	s := plantest.Bind(t, plantest.Env(t, plantest.Shop), `SELECT id + 1 FROM customers WHERE name = '<"a">' LIMIT 3`)
-	root, _, err := optimizer.Optimize(s.Root, &s.Env, &Budget{}, optimizer.Options{})
+	root, _, err := optimizer.Optimize(s.Root, &s.Env, &ir.Budget{}, optimizer.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

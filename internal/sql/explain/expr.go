@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
 )
@@ -16,7 +16,7 @@ type exprPrinter struct {
 }
 
 // printer prints expressions over the rows of some inputs, side by side.
-func (x *explainer) printer(inputs ...Node) *exprPrinter {
+func (x *explainer) printer(inputs ...ir.Node) *exprPrinter {
 	p := &exprPrinter{}
 	for _, in := range inputs {
 		for i := range in.Cols() {
@@ -27,27 +27,27 @@ func (x *explainer) printer(inputs ...Node) *exprPrinter {
 }
 
 // origin names column i of a node's output as the table column it comes from.
-func origin(n Node, i int, qualify bool) string {
+func origin(n ir.Node, i int, qualify bool) string {
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		name := sql.QuoteIdent(n.Columns[i].Name)
 		if qualify {
 			return sql.QuoteIdent(n.Alias) + "." + name
 		}
 		return name
-	case *Filter:
+	case *ir.Filter:
 		return origin(n.Input, i, qualify)
-	case *Sort:
+	case *ir.Sort:
 		return origin(n.Input, i, qualify)
-	case *Limit, *Presorted, *Pages:
+	case *ir.Limit, *ir.Presorted, *ir.Pages:
 		return origin(n.Inputs()[0], i, qualify)
-	case *Project:
+	case *ir.Project:
 		p := &exprPrinter{}
 		for c := range n.Input.Cols() {
 			p.names = append(p.names, origin(n.Input, c, qualify))
 		}
 		return p.expr(n.Exprs[i])
-	case *Aggregate:
+	case *ir.Aggregate:
 		p := &exprPrinter{}
 		for c := range n.Input.Cols() {
 			p.names = append(p.names, origin(n.Input, c, qualify))
@@ -60,21 +60,21 @@ func origin(n Node, i int, qualify bool) string {
 			return a.Agg.Name + "(*)"
 		}
 		return a.Agg.Name + "(" + p.list(a.Args) + ")"
-	case *Join:
+	case *ir.Join:
 		left := len(n.Left.Cols())
 		if i < left {
 			return origin(n.Left, i, true)
 		}
 		return origin(n.Right, i-left, true)
-	case *Gather:
+	case *ir.Gather:
 		return origin(n.Fragment, i, qualify)
 	}
 	return sql.QuoteIdent(n.Cols()[i].Name)
 }
 
-func (p *exprPrinter) list(list []Expr) string { return strings.Join(p.exprs(list), ", ") }
+func (p *exprPrinter) list(list []ir.Expr) string { return strings.Join(p.exprs(list), ", ") }
 
-func (p *exprPrinter) exprs(list []Expr) []string {
+func (p *exprPrinter) exprs(list []ir.Expr) []string {
 	parts := make([]string, len(list))
 	for i, e := range list {
 		parts[i] = p.expr(e)
@@ -82,7 +82,7 @@ func (p *exprPrinter) exprs(list []Expr) []string {
 	return parts
 }
 
-func (p *exprPrinter) keyList(keys []SortKey) []string {
+func (p *exprPrinter) keyList(keys []ir.SortKey) []string {
 	parts := make([]string, len(keys))
 	for i, k := range keys {
 		parts[i] = p.expr(k.Expr)
@@ -96,44 +96,44 @@ func (p *exprPrinter) keyList(keys []SortKey) []string {
 	return parts
 }
 
-func (p *exprPrinter) expr(e Expr) string {
+func (p *exprPrinter) expr(e ir.Expr) string {
 	switch e := e.(type) {
 	case nil:
 		return ""
-	case *Const:
+	case *ir.Const:
 		return printConst(e)
-	case *Param:
+	case *ir.Param:
 		return fmt.Sprintf("$%d", e.N)
-	case *Outer:
+	case *ir.Outer:
 		if e.Name != "" {
 			return sql.QuoteIdent(e.Name)
 		}
 		return fmt.Sprintf("outer%d", e.Index+1)
-	case *Column:
+	case *ir.Column:
 		if e.Index < len(p.names) {
 			return p.names[e.Index]
 		}
 		return e.Name
-	case *Call:
+	case *ir.Call:
 		return p.call(e)
-	case *And:
+	case *ir.And:
 		return "(" + p.joined(e.Args, " AND ") + ")"
-	case *Or:
+	case *ir.Or:
 		return "(" + p.joined(e.Args, " OR ") + ")"
-	case *Not:
+	case *ir.Not:
 		return "(NOT " + p.expr(e.Arg) + ")"
-	case *IsNull:
+	case *ir.IsNull:
 		if e.Not {
 			return "(" + p.expr(e.Arg) + " IS NOT NULL)"
 		}
 		return "(" + p.expr(e.Arg) + " IS NULL)"
-	case *AnyAll:
+	case *ir.AnyAll:
 		word := "ANY"
 		if e.All {
 			word = "ALL"
 		}
 		return fmt.Sprintf("(%s %s %s (%s))", p.expr(e.Left), e.Op, word, p.expr(e.Array))
-	case *Cast:
+	case *ir.Cast:
 		if !e.Explicit {
 			return p.expr(e.Arg)
 		}
@@ -142,13 +142,13 @@ func (p *exprPrinter) expr(e Expr) string {
 	return p.rare(e)
 }
 
-func (p *exprPrinter) rare(e Expr) string {
+func (p *exprPrinter) rare(e ir.Expr) string {
 	switch e := e.(type) {
-	case *BoolTest:
+	case *ir.BoolTest:
 		return "(" + p.expr(e.Arg) + " IS " + not(e.Not) + strings.ToUpper(e.Test) + ")"
-	case *IsDistinct:
+	case *ir.IsDistinct:
 		return "(" + p.expr(e.Left) + " IS " + not(e.Not) + "DISTINCT FROM " + p.expr(e.Right) + ")"
-	case *Case:
+	case *ir.Case:
 		out := "CASE"
 		for _, w := range e.Whens {
 			out += " WHEN " + p.expr(w.Cond) + " THEN " + p.expr(w.Result)
@@ -157,28 +157,28 @@ func (p *exprPrinter) rare(e Expr) string {
 			out += " ELSE " + p.expr(e.Else)
 		}
 		return out + " END"
-	case *Once:
+	case *ir.Once:
 		return p.expr(e.Arg)
-	case *Coalesce:
+	case *ir.Coalesce:
 		return "COALESCE(" + p.list(e.Args) + ")"
-	case *MinMax:
+	case *ir.MinMax:
 		if e.Least {
 			return "LEAST(" + p.list(e.Args) + ")"
 		}
 		return "GREATEST(" + p.list(e.Args) + ")"
-	case *NullIf:
+	case *ir.NullIf:
 		return "NULLIF(" + p.expr(e.Left) + ", " + p.expr(e.Right) + ")"
-	case *ArrayExpr:
+	case *ir.ArrayExpr:
 		return "ARRAY[" + p.list(e.Elems) + "]"
-	case *Row:
+	case *ir.Row:
 		return "ROW(" + p.list(e.Fields) + ")"
-	case *Subscript:
+	case *ir.Subscript:
 		return p.expr(e.Arg) + "[…]"
-	case *Field:
+	case *ir.Field:
 		return "(" + p.expr(e.Arg) + ")." + sql.QuoteIdent(e.Name)
-	case *SubPlan:
+	case *ir.SubPlan:
 		return "(SubPlan)"
-	case *InitValue:
+	case *ir.InitValue:
 		return "(InitPlan " + strconv.Itoa(e.Index+1) + ")"
 	}
 	return "?"
@@ -191,7 +191,7 @@ func not(yes bool) string {
 	return ""
 }
 
-func (p *exprPrinter) joined(list []Expr, word string) string {
+func (p *exprPrinter) joined(list []ir.Expr, word string) string {
 	parts := make([]string, len(list))
 	for i, e := range list {
 		parts[i] = p.expr(e)
@@ -199,7 +199,7 @@ func (p *exprPrinter) joined(list []Expr, word string) string {
 	return strings.Join(parts, word)
 }
 
-func (p *exprPrinter) call(e *Call) string {
+func (p *exprPrinter) call(e *ir.Call) string {
 	switch {
 	case e.Op != "" && len(e.Args) == 1:
 		return "(" + e.Op + " " + p.expr(e.Args[0]) + ")"
@@ -216,7 +216,7 @@ func (p *exprPrinter) call(e *Call) string {
 // maxConst is how much of a constant EXPLAIN shows.
 const maxConst = 120
 
-func printConst(c *Const) string {
+func printConst(c *ir.Const) string {
 	if c.Value.IsNull() {
 		return "NULL::" + types.FormatType(c.Typ)
 	}
@@ -237,17 +237,17 @@ func printConst(c *Const) string {
 }
 
 // count prints a number of rows.
-func (p *exprPrinter) count(e Expr) string {
-	if c, ok := e.(*Const); ok && !c.Value.IsNull() {
+func (p *exprPrinter) count(e ir.Expr) string {
+	if c, ok := e.(*ir.Const); ok && !c.Value.IsNull() {
 		return strconv.FormatInt(c.Value.AsInt(), 10)
 	}
 	return p.expr(e)
 }
 
 // access prints the conditions that an index scan uses.
-func (p *exprPrinter) access(n *Scan, a *Access) string {
+func (p *exprPrinter) access(n *ir.Scan, a *ir.Access) string {
 	if a.Inverted() {
-		return p.expr(TermExpr(a.Terms))
+		return p.expr(ir.TermExpr(a.Terms))
 	}
 	var parts []string
 	name := func(i int) string {
@@ -269,7 +269,7 @@ func (p *exprPrinter) access(n *Scan, a *Access) string {
 			parts = append(parts, fmt.Sprintf("(%s = ANY (ARRAY[%s]))", name(i), p.list(k.Values)))
 		}
 	}
-	bound := func(b *Bound, op string) {
+	bound := func(b *ir.Bound, op string) {
 		if b == nil {
 			return
 		}

@@ -3,14 +3,14 @@ package optimizer
 import (
 	"math"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
 // scanAccess gives a scan the index by which it costs least, none where it is cheaper to
 // read the whole table.
-func (e *estimator) scanAccess(s *Scan) Node {
-	found, ok := e.byIndex(s).(*Scan)
+func (e *estimator) scanAccess(s *ir.Scan) ir.Node {
+	found, ok := e.byIndex(s).(*ir.Scan)
 	if !ok || s.Filter == nil || e.cat.Statistics(s.Rel.OID) == nil || e.avoid.SeqScan && found.Access != nil {
 		return found
 	}
@@ -24,7 +24,7 @@ func (e *estimator) scanAccess(s *Scan) Node {
 		}
 		return e.union(s, whole)
 	}
-	if UniqueAccess(found.Access) && !undecidedAccess(found.Access) { // one row: see Point
+	if ir.UniqueAccess(found.Access) && !undecidedAccess(found.Access) { // one row: see Point
 		return found
 	}
 	least := e.node(found).Total
@@ -41,20 +41,20 @@ func (e *estimator) scanAccess(s *Scan) Node {
 
 // byIndex gives a scan the best of the indexes that its filter can use: the cheapest one, or,
 // of a table that nobody has analysed, the one whose columns the filter fixes best.
-func (e *estimator) byIndex(s *Scan) Node {
-	return e.byIndexAmong(s, func(*Access) bool { return true })
+func (e *estimator) byIndex(s *ir.Scan) ir.Node {
+	return e.byIndexAmong(s, func(*ir.Access) bool { return true })
 }
 
 // byIndexAmong is byIndex for the access paths of B-trees that pass a test.
-func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
+func (e *estimator) byIndexAmong(s *ir.Scan, pass func(*ir.Access) bool) ir.Node {
 	if s.Filter == nil || s.Rel.Virtual || e.avoid.IndexScan {
 		return s
 	}
 	indexes := e.indexes(s.Rel)
 	nums, exprs := numberKeys(s, indexes)
-	terms := KeyTermsOf(s, exprs)
+	terms := ir.KeyTermsOf(s, exprs)
 	known := e.cat.Statistics(s.Rel.OID) != nil
-	best, score, least := (*Access)(nil), 0, 0.0
+	best, score, least := (*ir.Access)(nil), 0, 0.0
 	for i, x := range indexes {
 		part, ok := x.covers(s)
 		if !ok {
@@ -64,7 +64,7 @@ func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
 		if points == 0 || !pass(a) {
 			continue
 		}
-		AccessNotesOf(a).Partial = part
+		ir.AccessNotesOf(a).Partial = part
 		if _, cost := e.scanCost(s, a); known && (best == nil || cost < least) || !known && points > score {
 			best, score, least = a, points, cost
 		}
@@ -78,7 +78,7 @@ func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
 		return s
 	}
 	c := *s
-	AccessNotesOf(best).Large = known && e.cat.Statistics(s.Rel.OID).Rows >= framedFrom
+	ir.AccessNotesOf(best).Large = known && e.cat.Statistics(s.Rel.OID).Rows >= framedFrom
 	c.Access, best.Few = best, known && e.rowsPerPrefix(s, best) <= fewRows
 	return &c
 }
@@ -87,11 +87,11 @@ func (e *estimator) byIndexAmong(s *Scan, pass func(*Access) bool) Node {
 const fewRows = 16
 
 // rowsPerPrefix estimates the rows that an access path finds for one element of each array, without its range.
-func (e *estimator) rowsPerPrefix(s *Scan, a *Access) float64 {
+func (e *estimator) rowsPerPrefix(s *ir.Scan, a *ir.Access) float64 {
 	rows, _, _ := e.tableRows(s.Rel)
-	rows *= e.selectivity(s, AccessNotesOf(a).Partial)
+	rows *= e.selectivity(s, ir.AccessNotesOf(a).Partial)
 	for _, k := range a.Prefix {
-		if rows *= e.selectivity(s, KeySource(k)); k.Array != nil {
+		if rows *= e.selectivity(s, ir.KeySource(k)); k.Array != nil {
 			rows /= elements(k.Array)
 		}
 	}
@@ -100,8 +100,8 @@ func (e *estimator) rowsPerPrefix(s *Scan, a *Access) float64 {
 
 // tryIndex matches conditions with an index; more points are better, 0 is no use.
 // The index has keys of these numbers. One that is partial is of use by itself.
-func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t KeyTerms) (*Access, int) {
-	a := &Access{Index: x}
+func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t ir.KeyTerms) (*ir.Access, int) {
+	a := &ir.Access{Index: x}
 	points := 0
 	if x.Where != "" {
 		points = 2
@@ -109,7 +109,7 @@ func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t KeyTerms)
 	for i, num := range nums {
 		k, ok := t.Equal[num]
 		if cond := t.Null[num]; !ok && cond != nil && x != rel.PrimaryKey {
-			k, ok = NullKey(cond), true
+			k, ok = ir.NullKey(cond), true
 		}
 		if ok {
 			a.Prefix = append(a.Prefix, k)
@@ -132,7 +132,7 @@ func tryIndex(rel *catalog.Relation, x *catalog.Index, nums []int16, t KeyTerms)
 		}
 		break
 	}
-	if UniqueAccess(a) {
+	if ir.UniqueAccess(a) {
 		points += 1000
 	}
 	if x == rel.PrimaryKey {

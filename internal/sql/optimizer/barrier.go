@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -12,12 +12,12 @@ import (
 // conditions is not leakproof.
 type tested map[int]bool
 
-func (t tested) add(e Expr, leaky bool) tested {
+func (t tested) add(e ir.Expr, leaky bool) tested {
 	if e == nil {
 		return t
 	}
-	leaky = leaky || !Leakproof(e)
-	for i := range ColumnsOf(e) {
+	leaky = leaky || !ir.Leakproof(e)
+	for i := range ir.ColumnsOf(e) {
 		t[i] = t[i] || leaky
 	}
 	return t
@@ -26,22 +26,22 @@ func (t tested) add(e Expr, leaky bool) tested {
 func (t tested) leaky() bool { return slices.Contains(slices.Collect(maps.Values(t)), true) }
 
 // below returns what the conditions read of each input, if they are pushed into n.
-func (t tested) below(n Node) []tested {
+func (t tested) below(n ir.Node) []tested {
 	out := make([]tested, len(n.Inputs()))
 	for i := range out {
 		out[i] = tested{}
 	}
 	for column, leaky := range t {
 		switch n := n.(type) {
-		case *Project:
+		case *ir.Project:
 			out[0].add(n.Exprs[column], leaky)
-		case *Aggregate:
+		case *ir.Aggregate:
 			if column < len(n.Group) {
 				out[0].add(n.Group[column], leaky)
 			}
-		case *SetOp:
+		case *ir.SetOp:
 			out[0][column], out[1][column] = leaky, leaky
-		case *Join, *Filter, *Sort, *Distinct, *ProjectSet, *WindowAgg, *Limit, *Barrier:
+		case *ir.Join, *ir.Filter, *ir.Sort, *ir.Distinct, *ir.ProjectSet, *ir.WindowAgg, *ir.Limit, *ir.Barrier:
 			if width := len(n.Inputs()[0].Cols()); column < width {
 				out[0][column] = leaky
 			} else if len(out) > 1 {
@@ -54,7 +54,7 @@ func (t tested) below(n Node) []tested {
 
 // staysLeakproof reports whether the conditions are leakproof however far they are pushed into n,
 // where the expressions of the view take the place of its columns.
-func (t tested) staysLeakproof(n Node) bool {
+func (t tested) staysLeakproof(n ir.Node) bool {
 	if len(t) == 0 || t.leaky() {
 		return len(t) == 0
 	}
@@ -67,39 +67,39 @@ func (t tested) staysLeakproof(n Node) bool {
 }
 
 // crossesBarrier reports whether a condition may be pushed into the plan below a barrier or fence.
-func crossesBarrier(cond Expr, below Node) bool {
-	return !Immovable(cond) && tested{}.add(cond, false).staysLeakproof(below)
+func crossesBarrier(cond ir.Expr, below ir.Node) bool {
+	return !ir.Immovable(cond) && tested{}.add(cond, false).staysLeakproof(below)
 }
 
 // pushBarrier lets the leakproof conditions cross. If the view is a filter over one table, the
 // others join its scan under a guard, so that the scan can still serve a search or a write.
-func pushBarrier(w *Budget, n *Barrier, conds []Expr) Node {
-	safe, unsafe := SplitConds(conds, func(e Expr) bool { return crossesBarrier(e, n.Input) })
+func pushBarrier(w *ir.Budget, n *ir.Barrier, conds []ir.Expr) ir.Node {
+	safe, unsafe := ir.SplitConds(conds, func(e ir.Expr) bool { return crossesBarrier(e, n.Input) })
 	in := push(w, n.Input, safe)
-	if above, down := SplitConds(unsafe, Immovable); len(down) > 0 {
-		if guarded, ok := guardInScan(in, Conjoin(down)); ok {
+	if above, down := ir.SplitConds(unsafe, ir.Immovable); len(down) > 0 {
+		if guarded, ok := guardInScan(in, ir.Conjoin(down)); ok {
 			in, unsafe = guarded, above
 		}
 	}
-	return filtered(&Barrier{Input: in}, unsafe)
+	return filtered(&ir.Barrier{Input: in}, unsafe)
 }
 
 // guardInScan adds CASE WHEN filter THEN cond END to the filter of the scan that n projects. The
 // guard holds wherever the conditions are reordered, or divided between router and shard.
-func guardInScan(n Node, cond Expr) (_ Node, ok bool) {
-	var in Node
+func guardInScan(n ir.Node, cond ir.Expr) (_ ir.Node, ok bool) {
+	var in ir.Node
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		if n.Filter == nil {
-			return pushScan(n, Conjuncts(cond)), true
+			return pushScan(n, ir.Conjuncts(cond)), true
 		}
-		guard := &Case{Whens: []When{{Cond: n.Filter, Result: cond}}, Typ: BoolType}
-		return pushScan(n, []Expr{guard}), SizeOf(n.Filter, CopyMax) <= CopyMax
-	case *Barrier:
+		guard := &ir.Case{Whens: []ir.When{{Cond: n.Filter, Result: cond}}, Typ: ir.BoolType}
+		return pushScan(n, []ir.Expr{guard}), ir.SizeOf(n.Filter, ir.CopyMax) <= ir.CopyMax
+	case *ir.Barrier:
 		in, ok = guardInScan(n.Input, cond)
-	case *Project:
-		if !Swells(cond, n.Exprs) {
-			if cond = Substitute(cond, n.Exprs); !Immovable(cond) {
+	case *ir.Project:
+		if !ir.Swells(cond, n.Exprs) {
+			if cond = ir.Substitute(cond, n.Exprs); !ir.Immovable(cond) {
 				in, ok = guardInScan(n.Input, cond)
 			}
 		}
@@ -107,32 +107,32 @@ func guardInScan(n Node, cond Expr) (_ Node, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	return WithInputs(n, func(Node) Node { return in }), true
+	return ir.WithInputs(n, func(ir.Node) ir.Node { return in }), true
 }
 
 // lowerBarriers removes the barriers of a plan whose conditions have been pushed down; above is what
 // the conditions above n read of it. A barrier becomes a fence unless it is over a single scan that
 // only leakproof conditions can reach: later rewrites move join conditions and sorts.
-func lowerBarriers(n Node, above tested) Node {
+func lowerBarriers(n ir.Node, above tested) ir.Node {
 	switch n := n.(type) {
-	case *Barrier:
+	case *ir.Barrier:
 		in := lowerBarriers(n.Input, tested{})
-		if _, scan := belowProjects(in).(*Scan); scan && above.staysLeakproof(in) {
+		if _, scan := belowProjects(in).(*ir.Scan); scan && above.staysLeakproof(in) {
 			return in
 		}
 		return fence(in)
-	case *Filter:
+	case *ir.Filter:
 		above.add(n.Cond, false)
-	case *Limit: // a condition crosses it only if it stays leakproof
+	case *ir.Limit: // a condition crosses it only if it stays leakproof
 		above = tested{}
-	case *Join:
+	case *ir.Join:
 		above.add(n.Cond, false)
 		for _, k := range n.Keys {
-			above.add(&Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, ShiftColumns(k.Right, len(n.Left.Cols()))}, Typ: BoolType}, false)
+			above.add(&ir.Call{Fn: k.Eq, Op: "=", Args: []ir.Expr{k.Left, ir.ShiftColumns(k.Right, len(n.Left.Cols()))}, Typ: ir.BoolType}, false)
 		}
 	}
 	below := above.below(n)
-	return WithInputs(n, func(in Node) Node {
+	return ir.WithInputs(n, func(in ir.Node) ir.Node {
 		next := below[0]
 		below = below[1:]
 		return lowerBarriers(in, next)
@@ -140,6 +140,6 @@ func lowerBarriers(n Node, above tested) Node {
 }
 
 // fence returns a plan into which only leakproof conditions are pushed.
-func fence(n Node) *Limit {
-	return &Limit{Input: n, Offset: &Const{Value: types.Int(0), Typ: types.T(types.Int8OID)}}
+func fence(n ir.Node) *ir.Limit {
+	return &ir.Limit{Input: n, Offset: &ir.Const{Value: types.Int(0), Typ: types.T(types.Int8OID)}}
 }

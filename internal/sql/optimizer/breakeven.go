@@ -4,33 +4,33 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // undecidedAccess reports whether the cost of an access path depends on values that are known only at run time.
 // Bounds from the frame do not count: they change with each row.
-func undecidedAccess(a *Access) bool {
-	unknown := func(b *Bound) bool {
+func undecidedAccess(a *ir.Access) bool {
+	unknown := func(b *ir.Bound) bool {
 		if b == nil {
 			return false
 		}
-		_, constant := b.Value.(*Const)
-		return !constant && !HasOuter(b.Value)
+		_, constant := b.Value.(*ir.Const)
+		return !constant && !ir.HasOuter(b.Value)
 	}
-	return !a.Inverted() && (unknown(a.Low) || unknown(a.High) || slices.ContainsFunc(a.Prefix, func(k KeyCond) bool { return k.Array != nil }))
+	return !a.Inverted() && (unknown(a.Low) || unknown(a.High) || slices.ContainsFunc(a.Prefix, func(k ir.KeyCond) bool { return k.Array != nil }))
 }
 
 // withBreakeven returns a scan whose access path is given up if it turns out to cost more than whole.
-func (e *estimator) withBreakeven(s *Scan, whole float64) *Scan {
+func (e *estimator) withBreakeven(s *ir.Scan, whole float64) *ir.Scan {
 	a, out := *s.Access, *s
-	b := BreakevenCosts{Whole: whole, Rows: e.rowsPerPrefix(s, &a), Seek: costSeek, Each: costRow}
+	b := ir.BreakevenCosts{Whole: whole, Rows: e.rowsPerPrefix(s, &a), Seek: costSeek, Each: costRow}
 	if e.bulky(s) {
 		b.Whole *= bulkShare
 	}
-	var otherwise *Access
+	var otherwise *ir.Access
 	bare := *s
 	bare.Access = nil
-	if other := e.byIndexAmong(&bare, func(a *Access) bool { return !undecidedAccess(a) }).(*Scan).Access; other != nil {
+	if other := e.byIndexAmong(&bare, func(a *ir.Access) bool { return !undecidedAccess(a) }).(*ir.Scan).Access; other != nil {
 		if _, cost := e.scanCost(s, other); cost < b.Whole {
 			otherwise, b.Whole = other, cost
 		}
@@ -38,7 +38,7 @@ func (e *estimator) withBreakeven(s *Scan, whole float64) *Scan {
 	if e.parts != nil && e.parts(s.Rel, s.Rel.PrimaryKey) > 1 && !hasShardKey(&a, s.Rel, math.MaxInt) {
 		b.Seek *= typicalShards // the statistics are of the whole table, and each shard seeks all values
 	}
-	if !CoveredBy(s, &a) && (a.Index != s.Rel.PrimaryKey || s.Rel.Placement.Ordered && len(a.Prefix) > 0 && !UniqueAccess(&a)) {
+	if !ir.CoveredBy(s, &a) && (a.Index != s.Rel.PrimaryKey || s.Rel.Placement.Ordered && len(a.Prefix) > 0 && !ir.UniqueAccess(&a)) {
 		b.Each += costFetch
 	}
 	if at := len(a.Prefix); at < len(a.Index.Keys) && a.Index.Keys[at].Column > 0 {
@@ -46,6 +46,6 @@ func (e *estimator) withBreakeven(s *Scan, whole float64) *Scan {
 			b.Ranged = e.column(s, i)
 		}
 	}
-	a.Breakeven, out.Access = NewBreakeven(otherwise, b), &a
+	a.Breakeven, out.Access = ir.NewBreakeven(otherwise, b), &a
 	return &out
 }

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -17,8 +17,8 @@ const (
 const bulkShare = 0.6
 
 // bulky reports whether a table is worth the buffers of a scan by columns.
-func (e *estimator) bulky(s *Scan) bool {
+func (e *estimator) bulky(s *ir.Scan) bool {
 	rows, bytes, known := e.tableRows(s.Rel)
 	return known && rows >= bulkRowsMin && bytes/rows <= bulkWidthMax &&
-		!slices.ContainsFunc(s.Columns, func(c Col) bool { return !Listable(c.Type.OID) && !types.IsArray(c.Type.OID) })
+		!slices.ContainsFunc(s.Columns, func(c ir.Col) bool { return !ir.Listable(c.Type.OID) && !types.IsArray(c.Type.OID) })
 }

@@ -4,20 +4,20 @@ import (
 	"cmp"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // factorConditions rewrites the disjunctions in a plan's conditions so that joins and scans can use
 // their parts.
-func factorConditions(w *Budget, n Node) Node {
+func factorConditions(w *ir.Budget, n ir.Node) ir.Node {
 	if !w.Spend() {
 		return n
 	}
-	switch n := WithInputs(n, func(in Node) Node { return factorConditions(w, in) }).(type) {
-	case *Filter:
-		return &Filter{Input: n.Input, Cond: factored(withoutNot(n.Cond), n.Input)}
-	case *Join:
+	switch n := ir.WithInputs(n, func(in ir.Node) ir.Node { return factorConditions(w, in) }).(type) {
+	case *ir.Filter:
+		return &ir.Filter{Input: n.Input, Cond: factored(withoutNot(n.Cond), n.Input)}
+	case *ir.Join:
 		n.Cond = factored(withoutNot(n.Cond), n)
 		return n
 	default:
@@ -27,15 +27,15 @@ func factorConditions(w *Budget, n Node) Node {
 
 // factored moves what all arms of an OR have in common out of it. If the OR reads several inputs of the
 // joins in over, it adds the condition that follows for each input.
-func factored(cond Expr, over Node) Expr {
-	conds := Conjuncts(cond)
-	if !slices.ContainsFunc(conds, func(e Expr) bool { _, ok := e.(*Or); return ok }) {
+func factored(cond ir.Expr, over ir.Node) ir.Expr {
+	conds := ir.Conjuncts(cond)
+	if !slices.ContainsFunc(conds, func(e ir.Expr) bool { _, ok := e.(*ir.Or); return ok }) {
 		return cond
 	}
-	var out []Expr
+	var out []ir.Expr
 	for _, c := range conds {
-		or, ok := c.(*Or)
-		if !ok || Immovable(or) {
+		or, ok := c.(*ir.Or)
+		if !ok || ir.Immovable(or) {
 			out = append(out, c)
 			continue
 		}
@@ -46,24 +46,24 @@ func factored(cond Expr, over Node) Expr {
 		rest := disjoin(arms)
 		out = append(out, rest)
 		for _, input := range inputRanges(over, 0, nil) {
-			if implied := impliedFor(arms, input[0], input[1]); implied != nil && !ReadsBetween(rest, input[0], input[1]) {
+			if implied := impliedFor(arms, input[0], input[1]); implied != nil && !ir.ReadsBetween(rest, input[0], input[1]) {
 				out = append(out, implied)
 			}
 		}
 	}
-	return Conjoin(out)
+	return ir.Conjoin(out)
 }
 
 // commonConjuncts returns the conditions that each arm of an OR has, and the rest of each arm. arms is
 // nil if one has nothing else, so that the common conditions decide alone.
-func commonConjuncts(or *Or) (common []Expr, arms [][]Expr) {
+func commonConjuncts(or *ir.Or) (common []ir.Expr, arms [][]ir.Expr) {
 	for _, arm := range or.Args {
-		arms = append(arms, Conjuncts(arm))
+		arms = append(arms, ir.Conjuncts(arm))
 	}
 	for _, c := range slices.Clone(arms[0]) {
-		key := Key(c)
-		same := func(e Expr) bool { return Key(e) == key }
-		if !Leakproof(c) || slices.ContainsFunc(arms, func(arm []Expr) bool { return !slices.ContainsFunc(arm, same) }) {
+		key := ir.Key(c)
+		same := func(e ir.Expr) bool { return ir.Key(e) == key }
+		if !ir.Leakproof(c) || slices.ContainsFunc(arms, func(arm []ir.Expr) bool { return !slices.ContainsFunc(arm, same) }) {
 			continue // what may fail stays behind its guards
 		}
 		common = append(common, c)
@@ -71,25 +71,25 @@ func commonConjuncts(or *Or) (common []Expr, arms [][]Expr) {
 			arms[i] = slices.DeleteFunc(arms[i], same)
 		}
 	}
-	if slices.ContainsFunc(arms, func(arm []Expr) bool { return len(arm) == 0 }) {
+	if slices.ContainsFunc(arms, func(arm []ir.Expr) bool { return len(arm) == 0 }) {
 		return common, nil
 	}
 	return common, arms
 }
 
-func disjoin(arms [][]Expr) Expr {
-	or := &Or{}
+func disjoin(arms [][]ir.Expr) ir.Expr {
+	or := &ir.Or{}
 	for _, arm := range arms {
-		or.Args = append(or.Args, Conjoin(arm))
+		or.Args = append(or.Args, ir.Conjoin(arm))
 	}
 	return or
 }
 
 // impliedFor returns what an OR implies for the columns in [from, to), or nil.
-func impliedFor(arms [][]Expr, from, to int) Expr {
-	var own [][]Expr
+func impliedFor(arms [][]ir.Expr, from, to int) ir.Expr {
+	var own [][]ir.Expr
 	for _, arm := range arms {
-		conds, _ := SplitConds(arm, func(e Expr) bool { return ReadsColumn(e) && ReadsBetween(e, from, to) && Leakproof(e) })
+		conds, _ := ir.SplitConds(arm, func(e ir.Expr) bool { return ir.ReadsColumn(e) && ir.ReadsBetween(e, from, to) && ir.Leakproof(e) })
 		if len(conds) == 0 {
 			return nil
 		}
@@ -99,8 +99,8 @@ func impliedFor(arms [][]Expr, from, to int) Expr {
 }
 
 // inputRanges appends the column ranges of the inputs of a tree of joins.
-func inputRanges(n Node, from int, out [][2]int) [][2]int {
-	j, ok := n.(*Join)
+func inputRanges(n ir.Node, from int, out [][2]int) [][2]int {
+	j, ok := n.(*ir.Join)
 	if !ok {
 		return append(out, [2]int{from, from + len(n.Cols())})
 	}
@@ -108,31 +108,31 @@ func inputRanges(n Node, from int, out [][2]int) [][2]int {
 }
 
 // rejectsNulls reports whether a condition cannot be true if all columns in [from, to) are NULL.
-func rejectsNulls(cond Expr, from, to int) bool {
-	rejects := func(e Expr) bool { return rejectsNulls(e, from, to) }
+func rejectsNulls(cond ir.Expr, from, to int) bool {
+	rejects := func(e ir.Expr) bool { return rejectsNulls(e, from, to) }
 	switch c := cond.(type) {
-	case *And:
+	case *ir.And:
 		return slices.ContainsFunc(c.Args, rejects)
-	case *Or:
-		return !slices.ContainsFunc(c.Args, func(e Expr) bool { return !rejects(e) })
-	case *IsNull:
+	case *ir.Or:
+		return !slices.ContainsFunc(c.Args, func(e ir.Expr) bool { return !rejects(e) })
+	case *ir.IsNull:
 		return c.Not && nullWith(c.Arg, from, to)
-	case *AnyAll:
+	case *ir.AnyAll:
 		return !c.All && c.Fn.Strict && nullWith(c.Left, from, to)
 	}
 	return nullWith(cond, from, to)
 }
 
 // nullWith reports whether an expression is NULL if all columns in [from, to) are.
-func nullWith(e Expr, from, to int) bool {
+func nullWith(e ir.Expr, from, to int) bool {
 	switch e := e.(type) {
-	case *Column:
+	case *ir.Column:
 		return e.Index >= from && e.Index < to
-	case *Call:
-		return e.Fn.Strict && !e.Variadic && slices.ContainsFunc(e.Args, func(a Expr) bool { return nullWith(a, from, to) })
-	case *Cast:
+	case *ir.Call:
+		return e.Fn.Strict && !e.Variadic && slices.ContainsFunc(e.Args, func(a ir.Expr) bool { return nullWith(a, from, to) })
+	case *ir.Cast:
 		return nullWith(e.Arg, from, to)
-	case *Not:
+	case *ir.Not:
 		return nullWith(e.Arg, from, to)
 	}
 	return false
@@ -140,36 +140,36 @@ func nullWith(e Expr, from, to int) bool {
 
 // reducedKind returns the kind of a join whose NULL-extended rows the conditions above it may reject.
 // from is the position of its first column in their row.
-func reducedKind(n *Join, above []Expr, from int) JoinKind {
-	if n.Kind != LeftJoin && n.Kind != RightJoin && n.Kind != FullJoin || len(above) == 0 {
+func reducedKind(n *ir.Join, above []ir.Expr, from int) ir.JoinKind {
+	if n.Kind != ir.LeftJoin && n.Kind != ir.RightJoin && n.Kind != ir.FullJoin || len(above) == 0 {
 		return n.Kind
 	}
-	width, cond := len(n.Left.Cols()), Conjoin(above)
-	keepsLeft := n.Kind != RightJoin && !rejectsNulls(cond, from+width, from+len(n.Columns))
-	keepsRight := n.Kind != LeftJoin && !rejectsNulls(cond, from, from+width)
+	width, cond := len(n.Left.Cols()), ir.Conjoin(above)
+	keepsLeft := n.Kind != ir.RightJoin && !rejectsNulls(cond, from+width, from+len(n.Columns))
+	keepsRight := n.Kind != ir.LeftJoin && !rejectsNulls(cond, from, from+width)
 	switch {
 	case keepsLeft && keepsRight:
-		return FullJoin
+		return ir.FullJoin
 	case keepsLeft:
-		return LeftJoin
+		return ir.LeftJoin
 	case keepsRight:
-		return RightJoin
+		return ir.RightJoin
 	}
-	return InnerJoin
+	return ir.InnerJoin
 }
 
 // reduceOuterJoins applies reducedKind to a tree of joins whose rows have to satisfy conds.
-func reduceOuterJoins(n Node, conds []Expr, from int) Node {
-	j, ok := n.(*Join)
-	if !ok || !rejectsNulls(&And{Args: conds}, from, from+len(j.Columns)) {
+func reduceOuterJoins(n ir.Node, conds []ir.Expr, from int) ir.Node {
+	j, ok := n.(*ir.Join)
+	if !ok || !rejectsNulls(&ir.And{Args: conds}, from, from+len(j.Columns)) {
 		return n
 	}
 	c := *j
 	c.Kind = reducedKind(j, conds, from)
-	if c.Kind != RightJoin && c.Kind != FullJoin {
+	if c.Kind != ir.RightJoin && c.Kind != ir.FullJoin {
 		c.Left = reduceOuterJoins(j.Left, conds, from)
 	}
-	if c.Kind == InnerJoin || c.Kind == RightJoin {
+	if c.Kind == ir.InnerJoin || c.Kind == ir.RightJoin {
 		c.Right = reduceOuterJoins(j.Right, conds, from+len(j.Left.Cols()))
 	}
 	return &c
@@ -177,26 +177,26 @@ func reduceOuterJoins(n Node, conds []Expr, from int) Node {
 
 // unmatchedOnly returns the anti join that stands for a left join of which conds keep only the rows without
 // a match, and the other conditions. It returns nil for any other join.
-func unmatchedOnly(n *Join, conds []Expr) (Node, []Expr) {
-	if n.Kind != LeftJoin || n.Lateral || Immovable(n.Cond) {
+func unmatchedOnly(n *ir.Join, conds []ir.Expr) (ir.Node, []ir.Expr) {
+	if n.Kind != ir.LeftJoin || n.Lateral || ir.Immovable(n.Cond) {
 		return nil, nil
 	}
 	width := len(n.Left.Cols())
-	tests, rest := SplitConds(conds, func(e Expr) bool {
-		test, ok := e.(*IsNull)
+	tests, rest := ir.SplitConds(conds, func(e ir.Expr) bool {
+		test, ok := e.(*ir.IsNull)
 		if !ok || test.Not {
 			return false
 		}
-		c, ok := test.Arg.(*Column)
-		return ok && c.Index >= width && Listable(c.Typ.OID) &&
-			(neverNull(n.Right, c.Index-width) || rejectsNulls(&And{Args: joinConditions(n)}, c.Index, c.Index+1))
+		c, ok := test.Arg.(*ir.Column)
+		return ok && c.Index >= width && ir.Listable(c.Typ.OID) &&
+			(neverNull(n.Right, c.Index-width) || rejectsNulls(&ir.And{Args: joinConditions(n)}, c.Index, c.Index+1))
 	})
-	if len(tests) == 0 || !Repeatable(n.Right) {
+	if len(tests) == 0 || !ir.Repeatable(n.Right) {
 		return nil, nil
 	}
-	out := PassThrough(&Join{Kind: AntiJoin, Left: n.Left, Right: n.Right, Keys: n.Keys, Cond: n.Cond, Columns: n.Left.Cols()})
+	out := ir.PassThrough(&ir.Join{Kind: ir.AntiJoin, Left: n.Left, Right: n.Right, Keys: n.Keys, Cond: n.Cond, Columns: n.Left.Cols()})
 	for _, c := range n.Right.Cols() {
-		out.Exprs = append(out.Exprs, NullOf(c.Type))
+		out.Exprs = append(out.Exprs, ir.NullOf(c.Type))
 	}
 	out.Columns = n.Columns
 	return out, rest
@@ -204,87 +204,87 @@ func unmatchedOnly(n *Join, conds []Expr) (Node, []Expr) {
 
 // neverNull reports whether a column of a plan comes unchanged from a NOT NULL column, or through a
 // filter that rejects its NULLs.
-func neverNull(n Node, column int) bool {
+func neverNull(n ir.Node, column int) bool {
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		return !n.Rel.Virtual && n.Attrs[column] >= 0 && n.Rel.Columns[n.Attrs[column]].NotNull
-	case *Filter:
+	case *ir.Filter:
 		return rejectsNulls(n.Cond, column, column+1) || neverNull(n.Input, column)
-	case *Sort, *Limit, *Distinct, *Barrier:
+	case *ir.Sort, *ir.Limit, *ir.Distinct, *ir.Barrier:
 		return neverNull(n.Inputs()[0], column)
-	case *Project:
-		c, ok := Unrelabel(n.Exprs[column]).(*Column)
+	case *ir.Project:
+		c, ok := ir.Unrelabel(n.Exprs[column]).(*ir.Column)
 		return ok && neverNull(n.Input, c.Index)
-	case *Aggregate:
+	case *ir.Aggregate:
 		if column < len(n.Group) && n.Sets == nil {
-			c, ok := n.Group[column].(*Column)
+			c, ok := n.Group[column].(*ir.Column)
 			return ok && neverNull(n.Input, c.Index)
 		}
-	case *Join:
+	case *ir.Join:
 		if width := len(n.Left.Cols()); column >= width {
-			return (n.Kind == InnerJoin || n.Kind == RightJoin) && neverNull(n.Right, column-width)
+			return (n.Kind == ir.InnerJoin || n.Kind == ir.RightJoin) && neverNull(n.Right, column-width)
 		}
-		return n.Kind != RightJoin && n.Kind != FullJoin && neverNull(n.Left, column)
+		return n.Kind != ir.RightJoin && n.Kind != ir.FullJoin && neverNull(n.Left, column)
 	}
 	return false
 }
 
 // upToRank returns a window without partitions that ends after the last row number or rank that conds
 // allow. The conditions still have to be applied.
-func upToRank(n *WindowAgg, conds []Expr) Node {
-	if len(n.Partition) > 0 || len(conds) == 0 || !Repeatable(n) {
+func upToRank(n *ir.WindowAgg, conds []ir.Expr) ir.Node {
+	if len(n.Partition) > 0 || len(conds) == 0 || !ir.Repeatable(n) {
 		return n
 	}
 	for i, f := range n.Funcs {
 		var r restriction
-		r.add(Conjoin(conds), len(n.Input.Cols())+i)
-		last, ok := cmp.Or(r[equalsValue], r[belowValue]).(*Call)
-		if !ok || f.Agg != nil || !EqualByKey(types.Int8OID, last.Args[1].Type().OID) {
+		r.add(ir.Conjoin(conds), len(n.Input.Cols())+i)
+		last, ok := cmp.Or(r[equalsValue], r[belowValue]).(*ir.Call)
+		if !ok || f.Agg != nil || !ir.EqualByKey(types.Int8OID, last.Args[1].Type().OID) {
 			continue
 		}
-		var count Expr
+		var count ir.Expr
 		switch v := last.Args[1].(type) {
-		case *Const:
-			count = BigintConst(max(v.Value.AsInt(), 0))
-		case *Param:
-			count = &MinMax{Args: []Expr{v, BigintConst(0)}, Typ: types.T(types.Int8OID)} // all integers have one representation
+		case *ir.Const:
+			count = ir.BigintConst(max(v.Value.AsInt(), 0))
+		case *ir.Param:
+			count = &ir.MinMax{Args: []ir.Expr{v, ir.BigintConst(0)}, Typ: types.T(types.Int8OID)} // all integers have one representation
 		default:
 			continue
 		}
 		switch {
 		case f.Name == "row_number":
-			return &Limit{Input: n, Count: count}
-		case IsRank(f) && len(n.Order) > 0 && !slices.ContainsFunc(keyExprs(n.Order), Immovable):
-			return &Limit{Input: n, Count: count, Ties: n.Order, Dense: f.Name == "dense_rank"}
+			return &ir.Limit{Input: n, Count: count}
+		case ir.IsRank(f) && len(n.Order) > 0 && !slices.ContainsFunc(keyExprs(n.Order), ir.Immovable):
+			return &ir.Limit{Input: n, Count: count, Ties: n.Order, Dense: f.Name == "dense_rank"}
 		}
 	}
 	return n
 }
 
 // uniqueOn reports whether no two rows of a plan have the same values, other than NULL, in some columns.
-func uniqueOn(n Node, columns []int) bool {
+func uniqueOn(n ir.Node, columns []int) bool {
 	has := func(i int) bool { return slices.Contains(columns, i) }
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		return scanUniqueOn(n, has)
-	case *Filter, *Sort, *Limit, *Barrier:
+	case *ir.Filter, *ir.Sort, *ir.Limit, *ir.Barrier:
 		return uniqueOn(n.Inputs()[0], columns)
-	case *Project:
+	case *ir.Project:
 		var below []int
 		for _, i := range columns {
-			if c, ok := Unrelabel(n.Exprs[i]).(*Column); ok {
+			if c, ok := ir.Unrelabel(n.Exprs[i]).(*ir.Column); ok {
 				below = append(below, c.Index)
 			}
 		}
 		return uniqueOn(n.Input, below)
-	case *Distinct:
+	case *ir.Distinct:
 		keys := n.On
 		if len(keys) == 0 {
 			keys = columnsFrom(n)
 		}
-		return !slices.ContainsFunc(keys, func(e Expr) bool { c, ok := e.(*Column); return !ok || !has(c.Index) })
-	case *Aggregate:
-		for i := range len(n.Group) - DependentKeys(n) {
+		return !slices.ContainsFunc(keys, func(e ir.Expr) bool { c, ok := e.(*ir.Column); return !ok || !has(c.Index) })
+	case *ir.Aggregate:
+		for i := range len(n.Group) - ir.DependentKeys(n) {
 			if !has(i) {
 				return false
 			}
@@ -294,14 +294,14 @@ func uniqueOn(n Node, columns []int) bool {
 	return false
 }
 
-func scanUniqueOn(s *Scan, has func(column int) bool) bool {
+func scanUniqueOn(s *ir.Scan, has func(column int) bool) bool {
 	if s.Rel.Virtual {
 		return false
 	}
-	terms := KeyTermsOf(s, nil)
+	terms := ir.KeyTermsOf(s, nil)
 	for _, x := range s.Rel.AllIndexes() {
 		nums, plain := x.Columns()
-		if !plain || !x.Unique || x.Where != "" || x.Deferrable || x.GlobalFilling || !UsableIndex(x) {
+		if !plain || !x.Unique || x.Where != "" || x.Deferrable || x.GlobalFilling || !ir.UsableIndex(x) {
 			continue
 		}
 		if !slices.ContainsFunc(nums, func(num int16) bool {
@@ -317,15 +317,15 @@ func scanUniqueOn(s *Scan, has func(column int) bool) bool {
 
 // removable reports whether a join returns each left row once, so that a consumer of only the left
 // columns does not need it.
-func removable(n *Join) bool {
-	if n.Kind != LeftJoin || n.Lateral || IsVolatile(n.Cond) {
+func removable(n *ir.Join) bool {
+	if n.Kind != ir.LeftJoin || n.Lateral || ir.IsVolatile(n.Cond) {
 		return false
 	}
 	var columns []int
 	for _, k := range n.Keys {
-		if c, ok := Unrelabel(k.Right).(*Column); ok && sendableKey(k) {
+		if c, ok := ir.Unrelabel(k.Right).(*ir.Column); ok && sendableKey(k) {
 			columns = append(columns, c.Index)
 		}
 	}
-	return uniqueOn(n.Right, columns) && Repeatable(n.Right)
+	return uniqueOn(n.Right, columns) && ir.Repeatable(n.Right)
 }

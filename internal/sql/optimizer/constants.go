@@ -1,14 +1,14 @@
 package optimizer
 
 import (
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
 // restriction holds the conditions that compare one column with values: by their kind, the first of each.
 // Each has the column as its first operand, at the position where it was found.
-type restriction [restrictionKinds]Expr
+type restriction [restrictionKinds]ir.Expr
 
 const (
 	equalsValue = iota
@@ -20,16 +20,16 @@ const (
 
 // spreadRestrictions uses the keys of a join to carry restrictions from one side to the other:
 // a.id = 7 AND b.aid = a.id gives b.aid = 7, by which b is found and routed.
-func spreadRestrictions(n *Join, w *Budget) {
+func spreadRestrictions(n *ir.Join, w *ir.Budget) {
 	if n.Lateral {
 		return
 	}
-	toRight := n.Kind == InnerJoin || n.Kind == LeftJoin || n.Kind == SemiJoin || n.Kind == AntiJoin
-	toLeft := n.Kind == InnerJoin || n.Kind == RightJoin || n.Kind == SemiJoin
-	var newLeft, newRight []Expr
+	toRight := n.Kind == ir.InnerJoin || n.Kind == ir.LeftJoin || n.Kind == ir.SemiJoin || n.Kind == ir.AntiJoin
+	toLeft := n.Kind == ir.InnerJoin || n.Kind == ir.RightJoin || n.Kind == ir.SemiJoin
+	var newLeft, newRight []ir.Expr
 	for _, k := range n.Keys {
-		l, lok := Unrelabel(k.Left).(*Column)
-		r, rok := Unrelabel(k.Right).(*Column)
+		l, lok := ir.Unrelabel(k.Left).(*ir.Column)
+		r, rok := ir.Unrelabel(k.Right).(*ir.Column)
 		if !lok || !rok || !sortsAlike(l, r) {
 			continue
 		}
@@ -66,57 +66,57 @@ func (r restriction) beyond(other restriction) (out restriction) {
 }
 
 // on returns the conditions for a column whose values compare alike.
-func (r restriction) on(column *Column) (conds []Expr) {
+func (r restriction) on(column *ir.Column) (conds []ir.Expr) {
 	for _, cond := range r {
 		switch c := cond.(type) {
-		case *Call:
-			conds = append(conds, &Call{Fn: comparing(c.Fn, c.Op, c.Args[0], column), Op: c.Op, Args: []Expr{column, c.Args[1]}, Typ: BoolType})
-		case *AnyAll:
-			conds = append(conds, &AnyAll{Op: c.Op, Fn: comparing(c.Fn, c.Op, c.Left, column), Left: column, Array: c.Array})
+		case *ir.Call:
+			conds = append(conds, &ir.Call{Fn: comparing(c.Fn, c.Op, c.Args[0], column), Op: c.Op, Args: []ir.Expr{column, c.Args[1]}, Typ: ir.BoolType})
+		case *ir.AnyAll:
+			conds = append(conds, &ir.AnyAll{Op: c.Op, Fn: comparing(c.Fn, c.Op, c.Left, column), Left: column, Array: c.Array})
 		}
 	}
 	return conds
 }
 
 // comparing returns the function of an operator whose first operand is replaced.
-func comparing(fn *builtin.Func, op string, old Expr, column *Column) *builtin.Func {
-	if old.Type().OID == column.Typ.OID || !EqualByKey(types.Int8OID, column.Typ.OID) {
+func comparing(fn *builtin.Func, op string, old ir.Expr, column *ir.Column) *builtin.Func {
+	if old.Type().OID == column.Typ.OID || !ir.EqualByKey(types.Int8OID, column.Typ.OID) {
 		return fn
 	}
-	return Operation(types.Int8OID, op, nil, nil).(*Call).Fn
+	return ir.Operation(types.Int8OID, op, nil, nil).(*ir.Call).Fn
 }
 
 // restrictionOf returns what a plan's conditions say of an output column.
-func restrictionOf(n Node, column int) (r restriction) {
+func restrictionOf(n ir.Node, column int) (r restriction) {
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		r.add(n.Filter, column)
-	case *Filter:
+	case *ir.Filter:
 		r = restrictionOf(n.Input, column)
 		r.add(n.Cond, column)
-	case *Project:
-		if c, ok := n.Exprs[column].(*Column); ok {
+	case *ir.Project:
+		if c, ok := n.Exprs[column].(*ir.Column); ok {
 			return restrictionOf(n.Input, c.Index)
 		}
-	case *Aggregate:
+	case *ir.Aggregate:
 		if column < len(n.Group) && n.Sets == nil {
-			if c, ok := n.Group[column].(*Column); ok {
+			if c, ok := n.Group[column].(*ir.Column); ok {
 				return restrictionOf(n.Input, c.Index)
 			}
 		}
-	case *Join:
+	case *ir.Join:
 		switch width := len(n.Left.Cols()); {
-		case column < width && n.Kind != RightJoin && n.Kind != FullJoin:
+		case column < width && n.Kind != ir.RightJoin && n.Kind != ir.FullJoin:
 			return restrictionOf(n.Left, column)
-		case column >= width && (n.Kind == InnerJoin || n.Kind == RightJoin):
+		case column >= width && (n.Kind == ir.InnerJoin || n.Kind == ir.RightJoin):
 			return restrictionOf(n.Right, column-width)
 		}
 	}
 	return r
 }
 
-func (r *restriction) add(cond Expr, column int) {
-	for _, c := range Conjuncts(cond) {
+func (r *restriction) add(cond ir.Expr, column int) {
+	for _, c := range ir.Conjuncts(cond) {
 		kind, normal := restricts(c, column)
 		if normal != nil && r[kind] == nil {
 			r[kind] = normal
@@ -125,22 +125,22 @@ func (r *restriction) add(cond Expr, column int) {
 }
 
 // restricts returns the kind of a condition on a column and the condition with that column first, or nil.
-func restricts(cond Expr, column int) (kind int, normal Expr) {
-	isValue := func(e Expr) bool { return !ReadsColumn(e) && !Immovable(e) && !HasOuter(e) }
+func restricts(cond ir.Expr, column int) (kind int, normal ir.Expr) {
+	isValue := func(e ir.Expr) bool { return !ir.ReadsColumn(e) && !ir.Immovable(e) && !ir.HasOuter(e) }
 	switch c := cond.(type) {
-	case *AnyAll:
-		if c.Op == "=" && !c.All && isColumn(column)(Unrelabel(c.Left)) && isValue(c.Array) && SameFamily(c.Left.Type().OID, types.ElemOf(c.Array.Type().OID)) {
+	case *ir.AnyAll:
+		if c.Op == "=" && !c.All && isColumn(column)(ir.Unrelabel(c.Left)) && isValue(c.Array) && ir.SameFamily(c.Left.Type().OID, types.ElemOf(c.Array.Type().OID)) {
 			return inList, c
 		}
-	case *Call:
+	case *ir.Call:
 		if len(c.Args) != 2 {
 			return 0, nil
 		}
-		if c.Op == "=" && isColumn(column)(Unrelabel(c.Args[1])) && c.Args[0].Type().OID == c.Args[1].Type().OID {
-			c = &Call{Fn: c.Fn, Op: c.Op, Args: []Expr{c.Args[1], c.Args[0]}, Typ: BoolType}
+		if c.Op == "=" && isColumn(column)(ir.Unrelabel(c.Args[1])) && c.Args[0].Type().OID == c.Args[1].Type().OID {
+			c = &ir.Call{Fn: c.Fn, Op: c.Op, Args: []ir.Expr{c.Args[1], c.Args[0]}, Typ: ir.BoolType}
 		}
 		kind, compares := restrictionKind[c.Op]
-		if compares && isColumn(column)(Unrelabel(c.Args[0])) && isValue(c.Args[1]) && (kind == equalsValue || hashable(c)) {
+		if compares && isColumn(column)(ir.Unrelabel(c.Args[0])) && isValue(c.Args[1]) && (kind == equalsValue || hashable(c)) {
 			return kind, c
 		}
 	}

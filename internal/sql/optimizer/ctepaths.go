@@ -4,11 +4,11 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // cte returns the plan's own copy of a common table expression.
-func (s *search) cte(c *CTE) *CTE {
+func (s *search) cte(c *ir.CTE) *ir.CTE {
 	if own, ok := s.ctes[c]; ok {
 		return own
 	}
@@ -22,22 +22,22 @@ func (s *search) cte(c *CTE) *CTE {
 }
 
 // cteScan notes how many rows the consumer of a scan wants. No order passes into the expression.
-func (s *search) cteScan(n *CTEScan, want demand) path {
-	x, out := s.node(n), &CTEScan{CTE: s.cte(n.CTE), Alias: n.Alias, Columns: n.Columns}
+func (s *search) cteScan(n *ir.CTEScan, want demand) path {
+	x, out := s.node(n), &ir.CTEScan{CTE: s.cte(n.CTE), Alias: n.Alias, Columns: n.Columns}
 	if len(want.order) == 0 && !math.IsInf(want.rows, 1) {
 		put(&s.cteRows, out, want.rows)
 	}
 	return local(out, x.Rows, 0, x.Total)
 }
 
-func (s *search) with(n *With, want demand) path {
-	out := &With{}
+func (s *search) with(n *ir.With, want demand) path {
+	out := &ir.With{}
 	for _, c := range n.CTEs {
 		out.CTEs = append(out.CTEs, s.cte(c))
 	}
 	p := s.pull(s.best(n.Body, want), want)
 	out.Body, p.node = p.node, out
-	if len(s.cteRows) > 0 && Repeatable(s.root) {
+	if len(s.cteRows) > 0 && ir.Repeatable(s.root) {
 		s.fillLazily(n, out)
 	}
 	return p
@@ -46,11 +46,11 @@ func (s *search) with(n *With, want demand) path {
 // fillLazily plans the expressions of which all readers want only the first rows for the most that one wants.
 // out is the plan for n. The statement must have no effects: they could reach a row that is computed late,
 // and would depend on how many rows a batch has.
-func (s *search) fillLazily(n, out *With) {
-	wanted := map[*CTE]float64{}
-	note := func(reader Node) {
-		EachNode(reader, func(x Node) bool {
-			if scan, ok := x.(*CTEScan); ok {
+func (s *search) fillLazily(n, out *ir.With) {
+	wanted := map[*ir.CTE]float64{}
+	note := func(reader ir.Node) {
+		ir.EachNode(reader, func(x ir.Node) bool {
+			if scan, ok := x.(*ir.CTEScan); ok {
 				rows, few := s.cteRows[scan]
 				if !few {
 					rows = allRows.rows

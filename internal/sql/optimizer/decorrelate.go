@@ -3,59 +3,59 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // pullUp separates a plan from the conditions in it that read its frame. Applying conds to out gives
 // the rows of n, possibly with further columns at the end. ok is false if the frame is read elsewhere.
-func pullUp(n Node) (out Node, conds []Expr, ok bool) {
-	if !ReadsOuter(n) {
+func pullUp(n ir.Node) (out ir.Node, conds []ir.Expr, ok bool) {
+	if !ir.ReadsOuter(n) {
 		return n, nil, true
 	}
 	switch n := n.(type) {
-	case *Filter:
-		up, rest := SplitConds(Conjuncts(n.Cond), HasOuter)
+	case *ir.Filter:
+		up, rest := ir.SplitConds(ir.Conjuncts(n.Cond), ir.HasOuter)
 		in, below, ok := pullUp(n.Input)
-		if !ok || slices.ContainsFunc(up, Immovable) {
+		if !ok || slices.ContainsFunc(up, ir.Immovable) {
 			return nil, nil, false
 		}
 		return filtered(in, rest), append(below, up...), true
-	case *Project:
+	case *ir.Project:
 		return pullUpProject(n)
-	case *Join:
+	case *ir.Join:
 		return pullUpJoin(n)
 	}
 	return nil, nil, false
 }
 
-func pullUpProject(n *Project) (Node, []Expr, bool) {
+func pullUpProject(n *ir.Project) (ir.Node, []ir.Expr, bool) {
 	// The expressions will be evaluated for rows that the conditions reject.
-	if slices.ContainsFunc(n.Exprs, func(e Expr) bool { return HasOuter(e) || !infallible(e) }) {
+	if slices.ContainsFunc(n.Exprs, func(e ir.Expr) bool { return ir.HasOuter(e) || !infallible(e) }) {
 		return nil, nil, false
 	}
 	in, conds, ok := pullUp(n.Input)
 	if !ok {
 		return nil, nil, false
 	}
-	out := &Project{Input: in, Exprs: slices.Clone(n.Exprs), Columns: slices.Clone(n.Columns)}
-	return out, RemapAll(conds, func(column int) int { return exposeColumn(out, column) }), true
+	out := &ir.Project{Input: in, Exprs: slices.Clone(n.Exprs), Columns: slices.Clone(n.Columns)}
+	return out, ir.RemapAll(conds, func(column int) int { return exposeColumn(out, column) }), true
 }
 
 // exposeColumn returns the position of an input column in the output, to which it adds the column if needed.
-func exposeColumn(n *Project, column int) int {
+func exposeColumn(n *ir.Project, column int) int {
 	if at := outputPosition(n, column); at >= 0 {
 		return at
 	}
 	c := n.Input.Cols()[column]
-	n.Exprs, n.Columns = append(n.Exprs, &Column{Index: column, Typ: c.Type, Name: c.Name}), append(n.Columns, c)
+	n.Exprs, n.Columns = append(n.Exprs, &ir.Column{Index: column, Typ: c.Type, Name: c.Name}), append(n.Columns, c)
 	return len(n.Exprs) - 1
 }
 
-func pullUpJoin(n *Join) (Node, []Expr, bool) {
-	up, rest := SplitConds(joinConditions(n), HasOuter)
-	inner := n.Kind == InnerJoin
-	if n.Lateral || n.Kind == RightJoin || n.Kind == FullJoin || slices.ContainsFunc(up, Immovable) || !inner && (len(up) > 0 || ReadsOuter(n.Right)) {
+func pullUpJoin(n *ir.Join) (ir.Node, []ir.Expr, bool) {
+	up, rest := ir.SplitConds(joinConditions(n), ir.HasOuter)
+	inner := n.Kind == ir.InnerJoin
+	if n.Lateral || n.Kind == ir.RightJoin || n.Kind == ir.FullJoin || slices.ContainsFunc(up, ir.Immovable) || !inner && (len(up) > 0 || ir.ReadsOuter(n.Right)) {
 		return nil, nil, false
 	}
 	left, conds, lok := pullUp(n.Left)
@@ -64,26 +64,26 @@ func pullUpJoin(n *Join) (Node, []Expr, bool) {
 		return nil, nil, false
 	}
 	for _, c := range more {
-		conds = append(conds, ShiftColumns(c, len(left.Cols())))
+		conds = append(conds, ir.ShiftColumns(c, len(left.Cols())))
 	}
-	return &Join{Kind: n.Kind, Left: left, Right: right, Cond: Conjoin(rest), Columns: n.Columns}, append(conds, up...), true
+	return &ir.Join{Kind: n.Kind, Left: left, Right: right, Cond: ir.Conjoin(rest), Columns: n.Columns}, append(conds, up...), true
 }
 
 // infallible reports whether no row can make an expression fail.
-func infallible(e Expr) bool {
-	return !Immovable(e) && !AnyExpr(e, func(x Expr) bool { return !LeakproofStep(x) && !totalStep(x) && ReadsColumn(x) })
+func infallible(e ir.Expr) bool {
+	return !ir.Immovable(e) && !ir.AnyExpr(e, func(x ir.Expr) bool { return !ir.LeakproofStep(x) && !totalStep(x) && ir.ReadsColumn(x) })
 }
 
 // totalStep recognizes operations, other than the leakproof ones, that succeed for all arguments of a
 // realistic size.
-func totalStep(e Expr) bool {
+func totalStep(e ir.Expr) bool {
 	switch e := e.(type) {
-	case *Row, *Case:
+	case *ir.Row, *ir.Case:
 		return true
-	case *Cast:
-		return e.Typ.OID == types.NumericOID && e.Typ.Mod < 0 && EqualByKey(types.Int8OID, e.Arg.Type().OID)
-	case *Call:
-		if RoutineOf(e.Fn) != nil {
+	case *ir.Cast:
+		return e.Typ.OID == types.NumericOID && e.Typ.Mod < 0 && ir.EqualByKey(types.Int8OID, e.Arg.Type().OID)
+	case *ir.Call:
+		if ir.RoutineOf(e.Fn) != nil {
 			return false
 		}
 		switch e.Fn.Name {
@@ -91,7 +91,7 @@ func totalStep(e Expr) bool {
 			return true
 		case "json_build_object", "jsonb_build_object":
 			for i := 0; i < len(e.Args); i += 2 {
-				if key, ok := e.Args[i].(*Const); !ok || key.Value.Kind() != types.KindText {
+				if key, ok := e.Args[i].(*ir.Const); !ok || key.Value.Kind() != types.KindText {
 					return false
 				}
 			}
@@ -103,17 +103,17 @@ func totalStep(e Expr) bool {
 
 // scalarAggregates replaces correlated aggregates in expressions over input by columns of left joins.
 // It returns the joins, whose row begins with that of input.
-func (u unnester) scalarAggregates(input Node, exprs []Expr) (Node, []Expr) {
-	if !slices.ContainsFunc(exprs, HasSubPlan) || keepsOrder(input) {
+func (u unnester) scalarAggregates(input ir.Node, exprs []ir.Expr) (ir.Node, []ir.Expr) {
+	if !slices.ContainsFunc(exprs, ir.HasSubPlan) || keepsOrder(input) {
 		return input, exprs
 	}
-	var replace func(Expr) Expr
-	replace = func(e Expr) Expr {
+	var replace func(ir.Expr) ir.Expr
+	replace = func(e ir.Expr) ir.Expr {
 		switch e := e.(type) {
-		case *Case, *Once: // a subquery in a branch may never run
+		case *ir.Case, *ir.Once: // a subquery in a branch may never run
 			return e
-		case *SubPlan:
-			if e.Kind == ScalarPlan && len(e.Plan.Cols()) == 1 {
+		case *ir.SubPlan:
+			if e.Kind == ir.ScalarPlan && len(e.Plan.Cols()) == 1 {
 				if j, values := u.joinGroups(input, e.Plan, e.Args); j != nil && values[0].Type().OID == e.Typ.OID {
 					input = j
 					return values[0]
@@ -121,39 +121,39 @@ func (u unnester) scalarAggregates(input Node, exprs []Expr) (Node, []Expr) {
 			}
 			return e
 		}
-		return MapArgs(e, replace)
+		return ir.MapArgs(e, replace)
 	}
-	exprs, _ = MapList(exprs, replace)
+	exprs, _ = ir.MapList(exprs, replace)
 	return input, exprs
 }
 
 // lateralAggregate returns the join with groups that stands for a lateral join with an aggregate, or nil.
-func (u unnester) lateralAggregate(n *Join) Node {
-	c, constant := n.Cond.(*Const)
+func (u unnester) lateralAggregate(n *ir.Join) ir.Node {
+	c, constant := n.Cond.(*ir.Const)
 	always := n.Cond == nil || constant && c.Value.IsTrue()
-	if !n.Lateral || n.Kind != InnerJoin && (n.Kind != LeftJoin || !always) || keepsOrder(n.Left) {
+	if !n.Lateral || n.Kind != ir.InnerJoin && (n.Kind != ir.LeftJoin || !always) || keepsOrder(n.Left) {
 		return nil
 	}
 	j, values := u.joinGroups(n.Left, n.Right, n.Args)
 	if j == nil {
 		return nil
 	}
-	out := &Project{Input: j, Exprs: slices.Concat(columnsFrom(n.Left), values), Columns: n.Columns}
+	out := &ir.Project{Input: j, Exprs: slices.Concat(columnsFrom(n.Left), values), Columns: n.Columns}
 	if always {
 		return out
 	}
-	return &Filter{Input: out, Cond: n.Cond}
+	return &ir.Filter{Input: out, Cond: n.Cond}
 }
 
 // keepsOrder reports whether a plan returns sorted rows, on whose order a query may rely.
-func keepsOrder(n Node) bool {
+func keepsOrder(n ir.Node) bool {
 	for {
 		switch x := n.(type) {
-		case *Sort, *WindowAgg:
+		case *ir.Sort, *ir.WindowAgg:
 			return true
-		case *CTEScan:
+		case *ir.CTEScan:
 			n = x.CTE.Plan
-		case *Project, *Filter, *Limit, *Distinct, *Lock, *ProjectSet, *Join, *Barrier:
+		case *ir.Project, *ir.Filter, *ir.Limit, *ir.Distinct, *ir.Lock, *ir.ProjectSet, *ir.Join, *ir.Barrier:
 			n = n.Inputs()[0]
 		default:
 			return false
@@ -163,51 +163,51 @@ func keepsOrder(n Node) bool {
 
 // joinGroups returns a left join of input with the groups of an aggregate that runs in the frame args,
 // and the values of plan's only row over that join. It returns nil if that is invalid or of no use.
-func (u unnester) joinGroups(input, plan Node, args []Expr) (*Join, []Expr) {
+func (u unnester) joinGroups(input, plan ir.Node, args []ir.Expr) (*ir.Join, []ir.Expr) {
 	values, agg := overAggregate(plan)
-	if agg == nil || len(args) == 0 || len(UserAggregates(agg)) > 0 || slices.ContainsFunc(args, func(e Expr) bool { return !infallible(e) }) {
+	if agg == nil || len(args) == 0 || len(ir.UserAggregates(agg)) > 0 || slices.ContainsFunc(args, func(e ir.Expr) bool { return !infallible(e) }) {
 		return nil, nil
 	}
 	rows, conds, ok := pullUp(agg.Input)
-	if !ok || len(conds) == 0 || !groupable(&Aggregate{Input: rows, Aggs: agg.Aggs}) || u.indexed(agg.Input) {
+	if !ok || len(conds) == 0 || !groupable(&ir.Aggregate{Input: rows, Aggs: agg.Aggs}) || u.indexed(agg.Input) {
 		return nil, nil
 	}
 	width := len(input.Cols())
-	groups := &Aggregate{Input: rows, Aggs: agg.Aggs}
+	groups := &ir.Aggregate{Input: rows, Aggs: agg.Aggs}
 	for i, c := range conds {
 		inner, outer, eq := correlation(c)
 		if eq == nil {
 			return nil, nil
 		}
-		key := Col{Name: ColumnName(inner), Type: inner.Type()}
+		key := ir.Col{Name: ir.ColumnName(inner), Type: inner.Type()}
 		groups.Group, groups.Columns = append(groups.Group, inner), append(groups.Columns, key)
-		conds[i] = &Call{Fn: eq.Fn, Op: "=", Args: []Expr{withArgs(outer, args), &Column{Index: width + i, Typ: key.Type, Name: key.Name}}, Typ: BoolType}
+		conds[i] = &ir.Call{Fn: eq.Fn, Op: "=", Args: []ir.Expr{withArgs(outer, args), &ir.Column{Index: width + i, Typ: key.Type, Name: key.Name}}, Typ: ir.BoolType}
 	}
 	groups.Columns = append(groups.Columns, agg.Columns...)
-	results := make([]Expr, len(agg.Aggs))
+	results := make([]ir.Expr, len(agg.Aggs))
 	for i, a := range agg.Aggs {
-		results[i] = &Column{Index: width + len(conds) + i, Typ: a.Typ, Name: agg.Columns[i].Name}
+		results[i] = &ir.Column{Index: width + len(conds) + i, Typ: a.Typ, Name: agg.Columns[i].Name}
 		if a.Agg.Name == "count" { // the others are NULL for no rows
-			results[i] = &Coalesce{Args: []Expr{results[i], BigintConst(0)}, Typ: a.Typ}
+			results[i] = &ir.Coalesce{Args: []ir.Expr{results[i], ir.BigintConst(0)}, Typ: a.Typ}
 		}
 	}
-	values, _ = MapList(values, func(e Expr) Expr { return withArgs(Substitute(e, results), args) })
-	return &Join{Kind: LeftJoin, Left: input, Right: groups, Cond: Conjoin(conds), Columns: slices.Concat(input.Cols(), groups.Columns)}, values
+	values, _ = ir.MapList(values, func(e ir.Expr) ir.Expr { return withArgs(ir.Substitute(e, results), args) })
+	return &ir.Join{Kind: ir.LeftJoin, Left: input, Right: groups, Cond: ir.Conjoin(conds), Columns: slices.Concat(input.Cols(), groups.Columns)}, values
 }
 
 // overAggregate returns the aggregate without groups that a plan projects, and the plan's row over it.
-func overAggregate(n Node) ([]Expr, *Aggregate) {
+func overAggregate(n ir.Node) ([]ir.Expr, *ir.Aggregate) {
 	switch n := n.(type) {
-	case *Aggregate:
+	case *ir.Aggregate:
 		if len(n.Group) == 0 && n.Sets == nil {
 			return columnsFrom(n), n
 		}
-	case *Project:
+	case *ir.Project:
 		below, agg := overAggregate(n.Input)
-		if agg == nil || slices.ContainsFunc(n.Exprs, func(e Expr) bool { return Immovable(e) || Swells(e, below) }) {
+		if agg == nil || slices.ContainsFunc(n.Exprs, func(e ir.Expr) bool { return ir.Immovable(e) || ir.Swells(e, below) }) {
 			return nil, nil
 		}
-		values, _ := MapList(n.Exprs, func(e Expr) Expr { return Substitute(e, below) })
+		values, _ := ir.MapList(n.Exprs, func(e ir.Expr) ir.Expr { return ir.Substitute(e, below) })
 		return values, agg
 	}
 	return nil, nil
@@ -215,39 +215,39 @@ func overAggregate(n Node) ([]Expr, *Aggregate) {
 
 // groupable reports whether an aggregate may be computed for groups that no outer row asks for: it
 // reads stored tables, and nothing in it can fail.
-func groupable(agg *Aggregate) bool {
-	ok := !slices.ContainsFunc(agg.Aggs, func(a AggCall) bool {
+func groupable(agg *ir.Aggregate) bool {
+	ok := !slices.ContainsFunc(agg.Aggs, func(a ir.AggCall) bool {
 		collects := slices.Contains([]string{"json_agg", "jsonb_agg", "string_agg"}, a.Agg.Name) ||
 			a.Agg.Name == "array_agg" && !types.IsArray(a.Args[0].Type().OID)
 		return a.Grouping != nil || aggregateMayFail(a) && !collects
 	})
-	EachNode(agg, func(n Node) bool {
+	ir.EachNode(agg, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *Scan:
+		case *ir.Scan:
 			ok = ok && !n.Rel.Local()
-		case *Aggregate:
+		case *ir.Aggregate:
 			ok = ok && n == agg
-		case *Join:
+		case *ir.Join:
 			ok = ok && !n.Lateral
-		case *Project, *Filter, *SetOp, *Barrier:
+		case *ir.Project, *ir.Filter, *ir.SetOp, *ir.Barrier:
 		default:
 			ok = false
 		}
-		EachExpr(n, func(e Expr) { ok = ok && !HasOuter(e) && infallible(e) })
+		ir.EachExpr(n, func(e ir.Expr) { ok = ok && !ir.HasOuter(e) && infallible(e) })
 		return ok
 	})
 	return ok
 }
 
 // correlation reads a condition as an equality between an inner expression and one over the frame.
-func correlation(cond Expr) (inner, outer Expr, eq *Call) {
-	eq, ok := cond.(*Call)
+func correlation(cond ir.Expr) (inner, outer ir.Expr, eq *ir.Call) {
+	eq, ok := cond.(*ir.Call)
 	if !ok || eq.Op != "=" || len(eq.Args) != 2 || !hashable(eq) {
 		return nil, nil, nil
 	}
 	for i, inner := range eq.Args {
 		outer := eq.Args[1-i]
-		if _, plain := Unrelabel(outer).(*Outer); plain && ReadsColumn(inner) && !HasOuter(inner) && infallible(inner) {
+		if _, plain := ir.Unrelabel(outer).(*ir.Outer); plain && ir.ReadsColumn(inner) && !ir.HasOuter(inner) && infallible(inner) {
 			return inner, outer, eq
 		}
 	}
@@ -256,48 +256,48 @@ func correlation(cond Expr) (inner, outer Expr, eq *Call) {
 
 // indexed reports whether a correlated plan reads one table by an index. Running it for each row is then
 // as good as a join, and a router does so for many rows in one request.
-func (u unnester) indexed(n Node) bool {
-	scan, ok := belowProjects(push(u.budget, n, nil)).(*Scan)
-	return ok && KeysFromFrame(u.byIndex(scan).(*Scan)) > 0
+func (u unnester) indexed(n ir.Node) bool {
+	scan, ok := belowProjects(push(u.budget, n, nil)).(*ir.Scan)
+	return ok && ir.KeysFromFrame(u.byIndex(scan).(*ir.Scan)) > 0
 }
 
 // plainJoin returns the join that stands for a lateral one whose right side reads the left row only in
 // conditions, one of them an equality; otherwise nil. Either side can then drive it. That is of no use
 // without a table on the left, where an index could find rows.
-func plainJoin(n *Join) Node {
-	if !n.Lateral || n.Kind != InnerJoin && n.Kind != LeftJoin || keepsOrder(n.Left) || slices.ContainsFunc(n.Args, Immovable) || !Repeatable(n.Right) {
+func plainJoin(n *ir.Join) ir.Node {
+	if !n.Lateral || n.Kind != ir.InnerJoin && n.Kind != ir.LeftJoin || keepsOrder(n.Left) || slices.ContainsFunc(n.Args, ir.Immovable) || !ir.Repeatable(n.Right) {
 		return nil
 	}
 	right, conds, ok := pullUp(n.Right)
-	if !ok || !ReadsTable(&Filter{Input: n.Left}) || !slices.ContainsFunc(conds, func(c Expr) bool { _, _, eq := correlation(c); return eq != nil }) {
+	if !ok || !ReadsTable(&ir.Filter{Input: n.Left}) || !slices.ContainsFunc(conds, func(c ir.Expr) bool { _, _, eq := correlation(c); return eq != nil }) {
 		return nil
 	}
 	for i, c := range conds {
-		conds[i] = withArgs(ShiftColumns(c, len(n.Left.Cols())), n.Args)
+		conds[i] = withArgs(ir.ShiftColumns(c, len(n.Left.Cols())), n.Args)
 	}
-	if c, constant := n.Cond.(*Const); !constant || !c.Value.IsTrue() {
-		conds = append(conds, Conjuncts(n.Cond)...)
+	if c, constant := n.Cond.(*ir.Const); !constant || !c.Value.IsTrue() {
+		conds = append(conds, ir.Conjuncts(n.Cond)...)
 	}
-	j := &Join{Kind: n.Kind, Left: n.Left, Right: right, Cond: Conjoin(conds), Columns: slices.Concat(n.Columns, right.Cols()[len(n.Right.Cols()):])}
+	j := &ir.Join{Kind: n.Kind, Left: n.Left, Right: right, Cond: ir.Conjoin(conds), Columns: slices.Concat(n.Columns, right.Cols()[len(n.Right.Cols()):])}
 	return leadingColumns(j, len(n.Columns))
 }
 
 // subqueriesBelow computes the correlated subqueries of an aggregate in a projection below it. There they
 // may become joins, and a router asks for many rows at once.
-func (u unnester) subqueriesBelow(n *Aggregate) Node {
-	below := PassThrough(n.Input)
-	guarded := func(a AggCall) bool {
-		return a.Direct > 0 || a.Filter != nil && slices.ContainsFunc(a.Args, HasSubPlan)
+func (u unnester) subqueriesBelow(n *ir.Aggregate) ir.Node {
+	below := ir.PassThrough(n.Input)
+	guarded := func(a ir.AggCall) bool {
+		return a.Direct > 0 || a.Filter != nil && slices.ContainsFunc(a.Args, ir.HasSubPlan)
 	}
 	if slices.ContainsFunc(n.Aggs, guarded) {
 		return n
 	}
-	out := WithExprs(n, func(e Expr) Expr {
-		if !HasSubPlan(e) || !costly(e) {
+	out := ir.WithExprs(n, func(e ir.Expr) ir.Expr {
+		if !ir.HasSubPlan(e) || !costly(e) {
 			return e
 		}
 		return addOutput(below, e)
-	}).(*Aggregate)
+	}).(*ir.Aggregate)
 	if len(below.Exprs) == len(n.Input.Cols()) {
 		return n
 	}
@@ -307,55 +307,55 @@ func (u unnester) subqueriesBelow(n *Aggregate) Node {
 }
 
 // addOutput adds an expression to the output of a projection, and returns its column.
-func addOutput(n *Project, e Expr) *Column {
-	c := Col{Name: ColumnName(e), Type: e.Type()}
+func addOutput(n *ir.Project, e ir.Expr) *ir.Column {
+	c := ir.Col{Name: ir.ColumnName(e), Type: e.Type()}
 	n.Exprs, n.Columns = append(n.Exprs, e), append(n.Columns, c)
-	return &Column{Index: len(n.Exprs) - 1, Typ: c.Type, Name: c.Name}
+	return &ir.Column{Index: len(n.Exprs) - 1, Typ: c.Type, Name: c.Name}
 }
 
 // subqueryKey finds an equality between one side of a join and a subquery over the other, such as
 // c.id = (SELECT max(id) FROM c WHERE post = p.id). It returns the join with the subquery in a projection
 // of its side, which makes the equality a key, and the conditions that remain above; or nil.
-func subqueryKey(n *Join, above []Expr) (Node, []Expr) {
-	if n.Lateral || n.Kind != InnerJoin && n.Kind != LeftJoin || !HasSubPlan(n.Cond) && !slices.ContainsFunc(above, HasSubPlan) {
+func subqueryKey(n *ir.Join, above []ir.Expr) (ir.Node, []ir.Expr) {
+	if n.Lateral || n.Kind != ir.InnerJoin && n.Kind != ir.LeftJoin || !ir.HasSubPlan(n.Cond) && !slices.ContainsFunc(above, ir.HasSubPlan) {
 		return nil, nil
 	}
 	conds, width := joinConditions(n), len(n.Left.Cols())
-	if n.Kind == InnerJoin {
+	if n.Kind == ir.InnerJoin {
 		conds, above = append(conds, above...), nil
 		if keys, _ := joinKeys(conds, width, len(n.Columns)); len(keys) > 0 { // a filter leaves the order of joins free
 			return nil, nil
 		}
 	}
-	onLeft := func(e Expr) bool { return ReadsColumn(e) && ReadsBetween(e, 0, width) }
-	onRight := func(e Expr) bool { return ReadsColumn(e) && ReadsBetween(e, width, len(n.Columns)) }
+	onLeft := func(e ir.Expr) bool { return ir.ReadsColumn(e) && ir.ReadsBetween(e, 0, width) }
+	onRight := func(e ir.Expr) bool { return ir.ReadsColumn(e) && ir.ReadsBetween(e, width, len(n.Columns)) }
 	for at, cond := range conds {
-		eq, ok := cond.(*Call)
-		if !ok || eq.Op != "=" || len(eq.Args) != 2 || !hashable(eq) || IsVolatile(eq) {
+		eq, ok := cond.(*ir.Call)
+		if !ok || eq.Op != "=" || len(eq.Args) != 2 || !hashable(eq) || ir.IsVolatile(eq) {
 			continue
 		}
-		i := slices.IndexFunc(eq.Args, HasSubPlan)
-		if i < 0 || HasSubPlan(eq.Args[1-i]) || !(onLeft(eq.Args[i]) && onRight(eq.Args[1-i]) || onRight(eq.Args[i]) && onLeft(eq.Args[1-i])) {
+		i := slices.IndexFunc(eq.Args, ir.HasSubPlan)
+		if i < 0 || ir.HasSubPlan(eq.Args[1-i]) || !(onLeft(eq.Args[i]) && onRight(eq.Args[1-i]) || onRight(eq.Args[i]) && onLeft(eq.Args[1-i])) {
 			continue
 		}
-		j := &Join{Kind: n.Kind, Left: n.Left, Right: n.Right}
+		j := &ir.Join{Kind: n.Kind, Left: n.Left, Right: n.Right}
 		side, from := &j.Left, 0
 		if onRight(eq.Args[i]) {
 			side, from = &j.Right, width
 		}
-		wide := PassThrough(*side)
-		key := ShiftColumns(addOutput(wide, ShiftColumns(eq.Args[i], -from)), from).(*Column)
+		wide := ir.PassThrough(*side)
+		key := ir.ShiftColumns(addOutput(wide, ir.ShiftColumns(eq.Args[i], -from)), from).(*ir.Column)
 		moved := func(column int) int {
 			if column < key.Index {
 				return column
 			}
 			return column + 1
 		}
-		args := []Expr{Remap(eq.Args[0], moved), Remap(eq.Args[1], moved)}
-		args[i], conds = key, RemapAll(conds, moved)
-		*side, conds[at] = wide, &Call{Fn: eq.Fn, Op: eq.Op, Args: args, Typ: eq.Typ}
-		j.Cond, j.Columns = Conjoin(conds), slices.Concat(j.Left.Cols(), j.Right.Cols())
-		return &Project{Input: j, Exprs: RemapAll(columnsFrom(n), moved), Columns: n.Columns}, above
+		args := []ir.Expr{ir.Remap(eq.Args[0], moved), ir.Remap(eq.Args[1], moved)}
+		args[i], conds = key, ir.RemapAll(conds, moved)
+		*side, conds[at] = wide, &ir.Call{Fn: eq.Fn, Op: eq.Op, Args: args, Typ: eq.Typ}
+		j.Cond, j.Columns = ir.Conjoin(conds), slices.Concat(j.Left.Cols(), j.Right.Cols())
+		return &ir.Project{Input: j, Exprs: ir.RemapAll(columnsFrom(n), moved), Columns: n.Columns}, above
 	}
 	return nil, nil
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -12,14 +12,14 @@ import (
 
 // join goes down whole where the partners of a row are on its shard: tables colocated
 // and joined on their keys, or reference tables beside a sharded one.
-func (d *distributor) join(n *Join) part {
+func (d *distributor) join(n *ir.Join) part {
 	if n.Lateral {
 		c := *n
 		c.Left, c.Right = d.whole(n.Left), d.inFrames(n.Right, true)
 		return part{node: d.subPlans(&c), site: router}
 	}
 	l, r := d.part(n.Left), d.part(n.Right)
-	exprs := []Expr{n.Cond}
+	exprs := []ir.Expr{n.Cond}
 	for _, k := range n.Keys {
 		exprs = append(exprs, k.Left, k.Right)
 	}
@@ -31,7 +31,7 @@ func (d *distributor) join(n *Join) part {
 			return p.with(&c)
 		}
 	}
-	if n.Probe != nil && !n.Batched && r.remote() && (JoinNotesOf(n).EachRow || n.Probes == allProbes && len(n.Keys) > 1) {
+	if n.Probe != nil && !n.Batched && r.remote() && (ir.JoinNotesOf(n).EachRow || n.Probes == allProbes && len(n.Keys) > 1) {
 		return d.probeEach(n, l)
 	}
 	c.Left, c.Right = d.pull(l), d.pull(r)
@@ -48,19 +48,19 @@ func (d *distributor) join(n *Join) part {
 }
 
 // joinedOn is joinable for the inputs of a join.
-func joinedOn(n *Join, l, r part) (part, bool) {
+func joinedOn(n *ir.Join, l, r part) (part, bool) {
 	width := len(n.Left.Cols())
 	return joinable(n.Kind, l, r.mapped(nil, func(i int) int { return i + width }), func(x, y int) bool {
-		return slices.ContainsFunc(n.Keys, func(k JoinKey) bool {
-			return isColumn(x)(Unrelabel(k.Left)) && isColumn(y-width)(Unrelabel(k.Right))
+		return slices.ContainsFunc(n.Keys, func(k ir.JoinKey) bool {
+			return isColumn(x)(ir.Unrelabel(k.Left)) && isColumn(y-width)(ir.Unrelabel(k.Right))
 		})
 	})
 }
 
 // joinable reports whether two parts can be joined where they are, and where the result is. Their keys
 // are positions in the joined row; equal reports whether the join equates a left and a right column.
-func joinable(kind JoinKind, l, r part, equal func(left, right int) bool) (part, bool) {
-	keepsRight := kind == RightJoin || kind == FullJoin
+func joinable(kind ir.JoinKind, l, r part, equal func(left, right int) bool) (part, bool) {
+	keepsRight := kind == ir.RightJoin || kind == ir.FullJoin
 	switch {
 	case l.site == anyShard && r.site == anyShard:
 		return l, true
@@ -75,7 +75,7 @@ func joinable(kind JoinKind, l, r part, equal func(left, right int) bool) (part,
 	case l.site == allShards && r.site == anyShard:
 		return l, !keepsRight
 	case l.site == anyShard && r.site == allShards:
-		return r, kind == InnerJoin || kind == RightJoin
+		return r, kind == ir.InnerJoin || kind == ir.RightJoin
 	}
 	if !onKeys(l, r, equal) {
 		return part{}, false
@@ -85,18 +85,18 @@ func joinable(kind JoinKind, l, r part, equal func(left, right int) bool) (part,
 	switch {
 	case l.site == oneShard && !keepsRight:
 		out.site, out.pinned = oneShard, l.pinned
-	case (kind == InnerJoin || kind == RightJoin) && r.site == oneShard:
+	case (kind == ir.InnerJoin || kind == ir.RightJoin) && r.site == oneShard:
 		out.site, out.pinned = oneShard, r.pinned
 	}
 	switch kind {
-	case InnerJoin:
+	case ir.InnerJoin:
 		out.keys = nil
 		for i := range l.keys {
 			out.keys = append(out.keys, slices.Concat(l.keys[i], r.keys[i]))
 		}
-	case RightJoin:
+	case ir.RightJoin:
 		out.keys = r.keys
-	case FullJoin:
+	case ir.FullJoin:
 		out.keys = nil
 	}
 	return out, true
@@ -119,7 +119,7 @@ func onKeys(l, r part, equal func(left, right int) bool) bool {
 
 // aggregate goes down whole where no group spans shards, else in two steps: partial
 // aggregates on the shards, merged in the router.
-func (d *distributor) aggregate(n *Aggregate) part {
+func (d *distributor) aggregate(n *ir.Aggregate) part {
 	p := d.part(n.Input)
 	if partial, final := splitGroupingSets(n, p); partial != nil {
 		final.Input = d.pull(p.with(partial))
@@ -128,7 +128,7 @@ func (d *distributor) aggregate(n *Aggregate) part {
 	if !p.groups(n) {
 		return d.over(p, n, false)
 	}
-	whole := p.mapped(AggregateOver(n, p.node), groupedBy{keys: n.Group}.position)
+	whole := p.mapped(ir.AggregateOver(n, p.node), groupedBy{keys: n.Group}.position)
 	if p.single() || len(whole.keys) > 0 {
 		return whole
 	}
@@ -136,39 +136,39 @@ func (d *distributor) aggregate(n *Aggregate) part {
 	if partial == nil {
 		return d.over(p, n, false)
 	}
-	final.Input = d.gather(&Gather{Fragment: partial})
+	final.Input = d.gather(&ir.Gather{Fragment: partial})
 	return part{node: final, site: router}
 }
 
-func isColumn(index int) func(Expr) bool {
-	return func(e Expr) bool {
-		c, ok := e.(*Column)
+func isColumn(index int) func(ir.Expr) bool {
+	return func(e ir.Expr) bool {
+		c, ok := e.(*ir.Column)
 		return ok && c.Index == index
 	}
 }
 
-func pushableAggregate(n *Aggregate) bool {
-	ok := n.Sets == nil && Pushable(n.Group...)
+func pushableAggregate(n *ir.Aggregate) bool {
+	ok := n.Sets == nil && ir.Pushable(n.Group...)
 	for _, a := range n.Aggs {
-		if a.Agg != nil && a.Agg.Name == "bm25_statistics" && len(a.Args) == 2 && !ReadsColumn(a.Args[1]) {
-			a.Args = []Expr{a.Args[0], WithoutOuter(a.Args[1])} // an index answers for each frame; the alternative fetches the table
+		if a.Agg != nil && a.Agg.Name == "bm25_statistics" && len(a.Args) == 2 && !ir.ReadsColumn(a.Args[1]) {
+			a.Args = []ir.Expr{a.Args[0], ir.WithoutOuter(a.Args[1])} // an index answers for each frame; the alternative fetches the table
 		}
-		if u := UserAggregateOf(a.Agg); u != nil && !AggregateNotesOf(u).Portable {
+		if u := ir.UserAggregateOf(a.Agg); u != nil && !ir.AggregateNotesOf(u).Portable {
 			return false
 		}
-		ok = ok && Pushable(a.Args...) && Pushable(a.Filter) && pushableKeys(a.OrderBy)
+		ok = ok && ir.Pushable(a.Args...) && ir.Pushable(a.Filter) && pushableKeys(a.OrderBy)
 	}
 	return ok
 }
 
 // splitAggregate gives the partial aggregate for shards and the final one over their
 // rows; nil when an aggregate needs all rows together.
-func splitAggregate(n *Aggregate, input Node) (partial, final *Aggregate) {
+func splitAggregate(n *ir.Aggregate, input ir.Node) (partial, final *ir.Aggregate) {
 	groups := len(n.Group)
-	partial = &Aggregate{Input: input, Group: n.Group, Columns: slices.Clone(n.Columns[:groups])}
-	final = &Aggregate{Columns: n.Columns}
+	partial = &ir.Aggregate{Input: input, Group: n.Group, Columns: slices.Clone(n.Columns[:groups])}
+	final = &ir.Aggregate{Columns: n.Columns}
 	for i, g := range n.Group {
-		final.Group = append(final.Group, &Column{Index: i, Typ: g.Type(), Name: n.Columns[i].Name})
+		final.Group = append(final.Group, &ir.Column{Index: i, Typ: g.Type(), Name: n.Columns[i].Name})
 	}
 	for _, a := range n.Aggs {
 		if merged, ok := splitUserAggregate(a, partial); ok {
@@ -186,8 +186,8 @@ func splitAggregate(n *Aggregate, input Node) (partial, final *Aggregate) {
 			if !ok {
 				return nil, nil
 			}
-			merged.Args = append(merged.Args, &Column{Index: len(partial.Columns), Typ: call.Typ, Name: name})
-			partial.Columns = append(partial.Columns, Col{Name: name, Type: call.Typ})
+			merged.Args = append(merged.Args, &ir.Column{Index: len(partial.Columns), Typ: call.Typ, Name: name})
+			partial.Columns = append(partial.Columns, ir.Col{Name: name, Type: call.Typ})
 			partial.Aggs = append(partial.Aggs, call)
 		}
 		final.Aggs = append(final.Aggs, merged)
@@ -197,12 +197,12 @@ func splitAggregate(n *Aggregate, input Node) (partial, final *Aggregate) {
 
 // splitGroupingSets is splitAggregate for GROUPING SETS: shards group by all keys, and the router combines
 // these groups for each set.
-func splitGroupingSets(n *Aggregate, p part) (partial, final *Aggregate) {
-	if n.Sets == nil || len(n.Group) == 0 || len(UserAggregates(n)) > 0 {
+func splitGroupingSets(n *ir.Aggregate, p part) (partial, final *ir.Aggregate) {
+	if n.Sets == nil || len(n.Group) == 0 || len(ir.UserAggregates(n)) > 0 {
 		return nil, nil
 	}
 	finest := *n
-	finest.Sets, finest.Aggs = nil, slices.DeleteFunc(slices.Clone(n.Aggs), func(a AggCall) bool { return a.Grouping != nil })
+	finest.Sets, finest.Aggs = nil, slices.DeleteFunc(slices.Clone(n.Aggs), func(a ir.AggCall) bool { return a.Grouping != nil })
 	if !p.groups(&finest) {
 		return nil, nil
 	}
@@ -224,30 +224,30 @@ func sameOverSet(name string) bool {
 }
 
 // mergeAggregate is the aggregate whose input is rows of partial results.
-func mergeAggregate(a AggCall) *builtin.Aggregate {
-	typs := TypesOf(a.Args)
+func mergeAggregate(a ir.AggCall) *builtin.Aggregate {
+	typs := ir.TypesOf(a.Args)
 	split := a.Agg.Split
 	return &builtin.Aggregate{Func: a.Agg.Func, New: func([]types.Type) builtin.Accumulator { return split.Merge(typs) }}
 }
 
 // partialCall is one of the aggregates that shards compute for a.
-func partialCall(a AggCall, name string) (AggCall, bool) {
-	call, err := builtin.ResolveCall(name, TypeOIDs(a.Args), builtin.Notation{Star: a.Star})
+func partialCall(a ir.AggCall, name string) (ir.AggCall, bool) {
+	call, err := builtin.ResolveCall(name, ir.TypeOIDs(a.Args), builtin.Notation{Star: a.Star})
 	if err != nil {
-		return AggCall{}, false
+		return ir.AggCall{}, false
 	}
 	out := a
 	out.Distinct = false
 	if out.Agg = builtin.AggregateOf(call.Func.OID); out.Agg == nil {
-		return AggCall{}, false
+		return ir.AggCall{}, false
 	}
 	out.Typ = types.T(call.Ret)
 	if call.Func.RetType != nil {
-		out.Typ = call.Func.RetType(TypesOf(a.Args))
+		out.Typ = call.Func.RetType(ir.TypesOf(a.Args))
 	}
 	for i, arg := range a.Args {
 		if call.Args[i] != arg.Type().OID {
-			return AggCall{}, false
+			return ir.AggCall{}, false
 		}
 	}
 	return out, true
@@ -256,24 +256,24 @@ func partialCall(a AggCall, name string) (AggCall, bool) {
 // change sends an UPDATE or DELETE to the shards where each can find and write its own
 // rows; otherwise the router reads the rows and hands the changes out. So it does where another
 // part of the statement changes the table, too: a row changes once, and no shard knows of both.
-func (d *distributor) change(n Node) part {
-	rel, source := WrittenRelation(n)
+func (d *distributor) change(n ir.Node) part {
+	rel, source := ir.WrittenRelation(n)
 	p := d.part(source)
-	scan, ok := p.node.(*Scan)
+	scan, ok := p.node.(*ir.Scan)
 	if !ok || !p.remote() || scan.Rel != rel || d.spread[rel] || !pushableChange(n) || changers(d.root, rel) > 1 {
 		return d.over(p, n, false)
 	}
-	fragment := WithInputs(n, func(Node) Node { return scan })
-	g := &Gather{Fragment: fragment, Everywhere: rel.Placement.Strategy == catalog.Reference}
+	fragment := ir.WithInputs(n, func(ir.Node) ir.Node { return scan })
+	g := &ir.Gather{Fragment: fragment, Everywhere: rel.Placement.Strategy == catalog.Reference}
 	return part{node: d.gather(g), site: router}
 }
 
 // changers counts the parts of a statement that change rows of a table.
-func changers(root Node, rel *catalog.Relation) int {
+func changers(root ir.Node, rel *catalog.Relation) int {
 	count := 0
-	EachNode(root, func(n Node) bool {
-		changed, _ := WrittenRelation(n)
-		if i, inserts := n.(*Insert); changed != nil && changed.OID == rel.OID && (!inserts || IsUpsert(i)) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		changed, _ := ir.WrittenRelation(n)
+		if i, inserts := n.(*ir.Insert); changed != nil && changed.OID == rel.OID && (!inserts || ir.IsUpsert(i)) {
 			count++
 		}
 		return true
@@ -283,39 +283,39 @@ func changers(root Node, rel *catalog.Relation) int {
 
 // Upserts tells whether a statement has an ON CONFLICT DO UPDATE for a table. Then a router has
 // to know which rows of it the other parts of the statement write.
-func Upserts(root Node, rel *catalog.Relation) bool {
+func Upserts(root ir.Node, rel *catalog.Relation) bool {
 	found := false
-	EachNode(root, func(n Node) bool {
-		i, ok := n.(*Insert)
-		found = found || ok && (i.Rel.OID == rel.OID || i.Partitions != nil && rel.Partition != nil) && IsUpsert(i)
+	ir.EachNode(root, func(n ir.Node) bool {
+		i, ok := n.(*ir.Insert)
+		found = found || ok && (i.Rel.OID == rel.OID || i.Partitions != nil && rel.Partition != nil) && ir.IsUpsert(i)
 		return !found
 	})
 	return found
 }
 
-func pushableChange(n Node) bool {
+func pushableChange(n ir.Node) bool {
 	switch n := n.(type) {
-	case *Update:
-		ok := Pushable(n.Returning...) && !MovesRow(n) && !slices.ContainsFunc(n.Checks, binder.IsRouterCheck)
+	case *ir.Update:
+		ok := ir.Pushable(n.Returning...) && !ir.MovesRow(n) && !slices.ContainsFunc(n.Checks, binder.IsRouterCheck)
 		for _, a := range n.Set {
-			ok = ok && (a.Generated || Pushable(AssignedValue(a.Expr)))
+			ok = ok && (a.Generated || ir.Pushable(ir.AssignedValue(a.Expr)))
 		}
 		return ok
-	case *Delete:
-		return Pushable(n.Returning...)
+	case *ir.Delete:
+		return ir.Pushable(n.Returning...)
 	}
 	return false
 }
 
 // splitUserAggregate has each shard compute a user's aggregate as it is, and returns the call that combines
 // their states; ok is false if there is no way to.
-func splitUserAggregate(a AggCall, partial *Aggregate) (merged AggCall, ok bool) {
-	u := UserAggregateOf(a.Agg)
-	if u == nil || AggregateNotesOf(u).Combine == nil || a.Distinct || len(a.OrderBy) > 0 {
+func splitUserAggregate(a ir.AggCall, partial *ir.Aggregate) (merged ir.AggCall, ok bool) {
+	u := ir.UserAggregateOf(a.Agg)
+	if u == nil || ir.AggregateNotesOf(u).Combine == nil || a.Distinct || len(a.OrderBy) > 0 {
 		return merged, false
 	}
-	notes := AggregateNotesOf(u)
-	merged = AggCall{Agg: AsAggregate(notes.Combine, *a.Agg.Func), Args: []Expr{&Column{Index: len(partial.Columns), Typ: a.Typ, Name: notes.Name[1]}}, Typ: a.Typ}
-	partial.Columns, partial.Aggs = append(partial.Columns, Col{Name: notes.Name[1], Type: a.Typ}), append(partial.Aggs, a)
+	notes := ir.AggregateNotesOf(u)
+	merged = ir.AggCall{Agg: ir.AsAggregate(notes.Combine, *a.Agg.Func), Args: []ir.Expr{&ir.Column{Index: len(partial.Columns), Typ: a.Typ, Name: notes.Name[1]}}, Typ: a.Typ}
+	partial.Columns, partial.Aggs = append(partial.Columns, ir.Col{Name: notes.Name[1], Type: a.Typ}), append(partial.Aggs, a)
 	return merged, true
 }

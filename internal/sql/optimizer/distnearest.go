@@ -4,41 +4,41 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // nearest is the first rows of a sort by distance, over an input that shards can evaluate: a
 // nearest-neighbour search; nil when it is none.
-func (d *distributor) nearest(n *Sort, input Node) Node {
+func (d *distributor) nearest(n *ir.Sort, input ir.Node) ir.Node {
 	k, fragment, keys := knnFragment(input, n.Keys)
 	if k == nil || n.Bound == nil {
 		return nil
 	}
-	g := &Gather{KNN: k, MergeKeys: keys, Bound: n.Bound, Dated: date(fragment, k)}
-	g.Fragment = &Limit{Input: &Sort{Input: fragment, Keys: keys, Bound: n.Bound}, Count: n.Bound}
+	g := &ir.Gather{KNN: k, MergeKeys: keys, Bound: n.Bound, Dated: date(fragment, k)}
+	g.Fragment = &ir.Limit{Input: &ir.Sort{Input: fragment, Keys: keys, Bound: n.Bound}, Count: n.Bound}
 	width := len(n.Cols())
-	trim := PassThrough(d.gather(g))
+	trim := ir.PassThrough(d.gather(g))
 	trim.Exprs, trim.Columns = trim.Exprs[:width], trim.Columns[:width]
 	return trim
 }
 
 // mergedSearch returns the projections over a nearest-neighbour scan of a sharded table as one.
 // Subqueries and parameterized joins leave several, which would hide the search.
-func mergedSearch(n Node) (_ *Project, ok bool) {
-	p, ok := n.(*Project)
+func mergedSearch(n ir.Node) (_ *ir.Project, ok bool) {
+	p, ok := n.(*ir.Project)
 	for ok {
 		switch in := p.Input.(type) {
-		case *Scan:
-			return p, in.Nearest != nil && IsSharded(in.Rel)
-		case *Project:
-			merged := &Project{Input: in.Input, Exprs: make([]Expr, len(p.Exprs)), Columns: p.Columns}
+		case *ir.Scan:
+			return p, in.Nearest != nil && ir.IsSharded(in.Rel)
+		case *ir.Project:
+			merged := &ir.Project{Input: in.Input, Exprs: make([]ir.Expr, len(p.Exprs)), Columns: p.Columns}
 			for i, e := range p.Exprs {
-				if Swells(e, in.Exprs) {
+				if ir.Swells(e, in.Exprs) {
 					return nil, false
 				}
-				merged.Exprs[i] = Substitute(e, in.Exprs)
+				merged.Exprs[i] = ir.Substitute(e, in.Exprs)
 			}
-			p, ok = merged, !slices.ContainsFunc(in.Exprs, NeedsRouter)
+			p, ok = merged, !slices.ContainsFunc(in.Exprs, ir.NeedsRouter)
 		default:
 			ok = false
 		}
@@ -48,18 +48,18 @@ func mergedSearch(n Node) (_ *Project, ok bool) {
 
 // date adds helios_written to the rows of a search that goes by what was learned of a table's
 // cells, and tells whether it has: that says nothing of rows that were written since.
-func date(fragment *Project, k *KNN) bool {
-	s := fragment.Input.(*Scan)
+func date(fragment *ir.Project, k *ir.KNN) bool {
+	s := fragment.Input.(*ir.Scan)
 	if !binder.HasWritten(s.Rel) || k.Column != s.Rel.Placement.VectorColumn || !k.ByDistance() {
 		return false
 	}
-	at := slices.Index(s.Attrs, AttrWritten)
+	at := slices.Index(s.Attrs, ir.AttrWritten)
 	if at < 0 {
 		at = len(s.Attrs)
-		s.Attrs, s.Columns = append(s.Attrs, AttrWritten), append(s.Columns, WrittenCol)
+		s.Attrs, s.Columns = append(s.Attrs, ir.AttrWritten), append(s.Columns, ir.WrittenCol)
 	}
-	fragment.Exprs = append(fragment.Exprs, &Column{Index: at, Typ: WrittenCol.Type, Name: WrittenCol.Name})
-	fragment.Columns = append(fragment.Columns, WrittenCol)
+	fragment.Exprs = append(fragment.Exprs, &ir.Column{Index: at, Typ: ir.WrittenCol.Type, Name: ir.WrittenCol.Name})
+	fragment.Columns = append(fragment.Columns, ir.WrittenCol)
 	return true
 }
 
@@ -67,56 +67,56 @@ func date(fragment *Project, k *KNN) bool {
 // that it runs in, such as the vector of the row beside a LATERAL, and that shards can run once
 // they have these. All else that reads such values works on rows that the router fetches once;
 // a search touches few of them each time.
-func asksEach(n *Sort) bool {
-	scan, _ := n.Input.(*Scan)
-	exprs := []Expr{n.Bound}
-	if p, ok := n.Input.(*Project); ok {
-		scan, _ = p.Input.(*Scan)
+func asksEach(n *ir.Sort) bool {
+	scan, _ := n.Input.(*ir.Scan)
+	exprs := []ir.Expr{n.Bound}
+	if p, ok := n.Input.(*ir.Project); ok {
+		scan, _ = p.Input.(*ir.Scan)
 		exprs = append(exprs, p.Exprs...)
 	}
-	if scan == nil || scan.Nearest == nil && (scan.Access == nil || scan.Access.Ranking == nil) || !IsSharded(scan.Rel) || !ReadsOuter(n) {
+	if scan == nil || scan.Nearest == nil && (scan.Access == nil || scan.Access.Ranking == nil) || !ir.IsSharded(scan.Rel) || !ir.ReadsOuter(n) {
 		return false
 	}
 	exprs = append(exprs, scan.Filter)
 	for _, k := range n.Keys {
-		if _, ok := k.Expr.(*Column); !ok {
+		if _, ok := k.Expr.(*ir.Column); !ok {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(exprs, NeedsRouter)
+	return !slices.ContainsFunc(exprs, ir.NeedsRouter)
 }
 
 // knnFragment adds the primary key to the row and the order of a nearest-neighbour
 // search, so that equal distances merge in one order; nil when it is none.
-func knnFragment(n Node, keys []SortKey) (*KNN, *Project, []SortKey) {
-	p, ok := n.(*Project)
-	scan, isScan := n.(*Scan)
+func knnFragment(n ir.Node, keys []ir.SortKey) (*ir.KNN, *ir.Project, []ir.SortKey) {
+	p, ok := n.(*ir.Project)
+	scan, isScan := n.(*ir.Scan)
 	if ok {
-		scan, isScan = p.Input.(*Scan)
+		scan, isScan = p.Input.(*ir.Scan)
 	}
 	if !isScan || scan.Nearest == nil || scan.Nearest.Column == 0 {
 		return nil, nil, nil
 	}
 	s := *scan
 	s.Attrs, s.Columns = slices.Clone(scan.Attrs), slices.Clone(scan.Columns)
-	var out *Project
+	var out *ir.Project
 	if ok {
-		out = &Project{Input: &s, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}
+		out = &ir.Project{Input: &s, Exprs: slices.Clone(p.Exprs), Columns: slices.Clone(p.Columns)}
 	} else {
-		out = PassThrough(scan)
+		out = ir.PassThrough(scan)
 		out.Input = &s
 	}
 	keys = slices.Clone(keys)
-	for _, attr := range KeyPositions(s.Rel) {
+	for _, attr := range ir.KeyPositions(s.Rel) {
 		c := s.Rel.Columns[attr]
-		col := Col{Name: c.Name, Type: c.Type, Table: s.Rel.OID, Num: c.Num}
+		col := ir.Col{Name: c.Name, Type: c.Type, Table: s.Rel.OID, Num: c.Num}
 		at := slices.Index(s.Attrs, attr)
 		if at < 0 {
 			at = len(s.Attrs)
 			s.Attrs, s.Columns = append(s.Attrs, attr), append(s.Columns, col)
 		}
-		keys = append(keys, SortKey{Expr: &Column{Index: len(out.Exprs), Typ: c.Type, Name: c.Name}})
-		out.Exprs, out.Columns = append(out.Exprs, &Column{Index: at, Typ: c.Type, Name: c.Name}), append(out.Columns, col)
+		keys = append(keys, ir.SortKey{Expr: &ir.Column{Index: len(out.Exprs), Typ: c.Type, Name: c.Name}})
+		out.Exprs, out.Columns = append(out.Exprs, &ir.Column{Index: at, Typ: c.Type, Name: c.Name}), append(out.Columns, col)
 	}
 	return scan.Nearest, out, keys
 }

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -16,19 +16,19 @@ import (
 type classSet uint64
 
 // equated returns the columns of an equality between two leaves of inner joins.
-func (r *region) equated(c *regionCond) (a, b *Column, ok bool) {
+func (r *region) equated(c *regionCond) (a, b *ir.Column, ok bool) {
 	if c.eq == nil || c.owner != 0 || c.reads.size() != 2 || r.dependent(c.sideReads[0]) || r.dependent(c.sideReads[1]) || !sortsAlike(c.sides[0], c.sides[1]) {
 		return nil, nil, false
 	}
-	return Unrelabel(c.sides[0]).(*Column), Unrelabel(c.sides[1]).(*Column), true
+	return ir.Unrelabel(c.sides[0]).(*ir.Column), ir.Unrelabel(c.sides[1]).(*ir.Column), true
 }
 
 // classes returns the equivalence classes of the region's equalities.
-func (r *region) classes() (out [][]*Column) {
-	find := func(c *Column) int {
-		at := slices.IndexFunc(out, func(class []*Column) bool { return hasColumn(class, c) })
+func (r *region) classes() (out [][]*ir.Column) {
+	find := func(c *ir.Column) int {
+		at := slices.IndexFunc(out, func(class []*ir.Column) bool { return hasColumn(class, c) })
 		if at < 0 {
-			at, out = len(out), append(out, []*Column{c})
+			at, out = len(out), append(out, []*ir.Column{c})
 		}
 		return at
 	}
@@ -43,8 +43,8 @@ func (r *region) classes() (out [][]*Column) {
 	return out
 }
 
-func hasColumn(class []*Column, c *Column) bool {
-	return slices.ContainsFunc(class, func(x *Column) bool { return x.Index == c.Index })
+func hasColumn(class []*ir.Column, c *ir.Column) bool {
+	return slices.ContainsFunc(class, func(x *ir.Column) bool { return x.Index == c.Index })
 }
 
 // addImplied adds the equalities that follow from the written ones. It leaves out a class with two columns
@@ -72,32 +72,32 @@ func rankOf(first bool) int {
 }
 
 // addClass completes the equalities between the columns of a class, and marks them with its id.
-func (r *region) addClass(class []*Column, id classSet) {
+func (r *region) addClass(class []*ir.Column, id classSet) {
 	var pairs []leafSet
-	var eq *Call
-	mark := func(c *regionCond, a, b *Column) {
+	var eq *ir.Call
+	mark := func(c *regionCond, a, b *ir.Column) {
 		c.class, c.colocates, pairs = id, r.isShardKey(a) && r.isShardKey(b), append(pairs, c.reads)
 	}
 	for i := range r.conds {
 		if a, b, ok := r.equated(&r.conds[i]); ok && hasColumn(class, a) {
 			mark(&r.conds[i], a, b)
-			eq = r.conds[i].cond.(*Call)
+			eq = r.conds[i].cond.(*ir.Call)
 		}
 	}
-	if EqualByKey(types.Int8OID, class[0].Typ.OID) { // their widths may differ
-		eq = Operation(types.Int8OID, "=", nil, nil).(*Call)
+	if ir.EqualByKey(types.Int8OID, class[0].Typ.OID) { // their widths may differ
+		eq = ir.Operation(types.Int8OID, "=", nil, nil).(*ir.Call)
 	}
 	for i, a := range class {
 		for _, b := range class[i+1:] {
 			if !slices.Contains(pairs, r.readBy(a)|r.readBy(b)) {
-				r.addCond(&Call{Fn: eq.Fn, Op: "=", Args: []Expr{a, b}, Typ: BoolType}, 0)
+				r.addCond(&ir.Call{Fn: eq.Fn, Op: "=", Args: []ir.Expr{a, b}, Typ: ir.BoolType}, 0)
 				mark(&r.conds[len(r.conds)-1], a, b)
 			}
 		}
 	}
 }
 
-func (r *region) isShardKey(c *Column) bool {
+func (r *region) isShardKey(c *ir.Column) bool {
 	return slices.ContainsFunc(r.leaves[r.leafOf(c.Index)].whole.keys, func(equal []int) bool { return slices.Contains(equal, c.Index) })
 }
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -46,25 +46,25 @@ const (
 
 // Estimator returns a function that estimates a node with all below it, from the statistics of cat.
 // It remembers the estimates of the nodes that it has seen.
-func Estimator(cat *catalog.Catalog) func(Node) Estimate { return newEstimator(cat).node }
+func Estimator(cat *catalog.Catalog) func(ir.Node) Estimate { return newEstimator(cat).node }
 
 // estimator estimates the nodes of plans over one catalog.
 type estimator struct {
 	cat    *catalog.Catalog
-	budget *Budget
+	budget *ir.Budget
 	avoid  binder.Avoid
 	sizes  SizeClasses
 	parts  binder.InOrderer // may be nil
-	known  map[Node]Estimate
+	known  map[ir.Node]Estimate
 	bound  map[*catalog.Relation][]boundIndex
 }
 
 func newEstimator(cat *catalog.Catalog) *estimator {
-	return &estimator{cat: cat, budget: &Budget{}, known: make(map[Node]Estimate), bound: make(map[*catalog.Relation][]boundIndex)}
+	return &estimator{cat: cat, budget: &ir.Budget{}, known: make(map[ir.Node]Estimate), bound: make(map[*catalog.Relation][]boundIndex)}
 }
 
 // node estimates a node with all below it.
-func (e *estimator) node(n Node) Estimate {
+func (e *estimator) node(n ir.Node) Estimate {
 	if x, ok := e.known[n]; ok {
 		return x
 	}
@@ -80,29 +80,29 @@ func (e *estimator) node(n Node) Estimate {
 	return x
 }
 
-func (e *estimator) estimate(n Node) Estimate {
+func (e *estimator) estimate(n ir.Node) Estimate {
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		return e.scan(n)
-	case *Join:
+	case *ir.Join:
 		return e.join(n)
-	case *Filter:
+	case *ir.Filter:
 		in := e.node(n.Input)
 		in.Rows *= e.selectivity(n.Input, n.Cond)
 		in.Total += in.Rows * costOperator
 		in.Width = 0
 		return in
-	case *Project:
+	case *ir.Project:
 		in := e.node(n.Input)
 		in.Width = 0
 		return in
-	case *Sort:
+	case *ir.Sort:
 		return e.sort(n)
-	case *Limit:
+	case *ir.Limit:
 		return e.limit(n)
-	case *Aggregate:
+	case *ir.Aggregate:
 		return e.aggregate(n)
-	case *Distinct:
+	case *ir.Distinct:
 		in := e.node(n.Input)
 		in.Total += in.Rows * costRow
 		if len(n.On) > 0 {
@@ -111,22 +111,22 @@ func (e *estimator) estimate(n Node) Estimate {
 			in.Rows = e.groups(n.Input, columnsFrom(n.Input), in.Rows)
 		}
 		return in
-	case *SetOp:
+	case *ir.SetOp:
 		return e.setOp(n)
-	case *Gather:
+	case *ir.Gather:
 		in := e.node(n.Fragment)
 		in.Startup += costAsk
 		in.Total += costAsk + in.Rows*costTravel
 		return in
-	case *Broadcast:
+	case *ir.Broadcast:
 		out := e.node(n.Fallback)
 		out.Startup, out.Total = e.node(n.Body).Startup, e.node(n.Body).Total
 		return out
-	case *ShippedRows:
+	case *ir.ShippedRows:
 		return Estimate{Rows: n.Rows}
-	case *Presorted:
+	case *ir.Presorted:
 		return e.node(n.Input)
-	case *Pages:
+	case *ir.Pages:
 		if n.Tentative {
 			return e.node(n.Pages[0])
 		}
@@ -137,45 +137,45 @@ func (e *estimator) estimate(n Node) Estimate {
 	return e.rare(n)
 }
 
-func (e *estimator) rare(n Node) Estimate {
+func (e *estimator) rare(n ir.Node) Estimate {
 	switch n := n.(type) {
-	case *Values:
+	case *ir.Values:
 		rows := float64(len(n.Rows))
 		return Estimate{Rows: rows, Total: rows * costRow}
-	case *FuncScan:
+	case *ir.FuncScan:
 		rows := float64(unknownRows)
 		if k, ok := knownLength(n); ok {
 			rows = k
 		}
 		return Estimate{Rows: rows, Total: rows * costRow}
-	case *CTEScan:
+	case *ir.CTEScan:
 		in := e.node(n.CTE.Plan)
 		if n.CTE.Recursive != nil {
 			in.Rows *= 10
 		}
 		return Estimate{Rows: in.Rows, Total: in.Rows * costRow}
-	case *WorkScan:
+	case *ir.WorkScan:
 		return Estimate{Rows: unknownRows / 10, Total: unknownRows / 10 * costRow}
-	case *With:
+	case *ir.With:
 		in := e.node(n.Body)
 		for _, c := range n.CTEs {
 			in.Total += e.node(c.Plan).Total
 		}
 		return in
-	case *InitPlans:
+	case *ir.InitPlans:
 		in := e.node(n.Body)
 		for _, s := range n.Plans {
 			in.Startup += e.node(s.Plan).Total
 			in.Total += e.node(s.Plan).Total
 		}
 		return in
-	case *ProjectSet:
+	case *ir.ProjectSet:
 		in := e.node(n.Input)
 		in.Rows *= setRows
 		in.Total += in.Rows * costRow
 		in.Width = 0
 		return in
-	case *WindowAgg:
+	case *ir.WindowAgg:
 		in := e.sorted(e.node(n.Input), -1)
 		in.Total += in.Rows * (costRow + costOperator*float64(len(n.Funcs)))
 		in.Width = 0
@@ -191,18 +191,18 @@ func (e *estimator) rare(n Node) Estimate {
 }
 
 // knownLength is the length of generate_series or unnest over constants.
-func knownLength(n *FuncScan) (float64, bool) {
-	call, ok := n.Funcs[0].(*Call)
+func knownLength(n *ir.FuncScan) (float64, bool) {
+	call, ok := n.Funcs[0].(*ir.Call)
 	if ok && call.Fn.Name == "unnest" && len(call.Args) == 1 {
-		if c, ok := call.Args[0].(*Const); ok && c.Value.Kind() == types.KindArray {
+		if c, ok := call.Args[0].(*ir.Const); ok && c.Value.Kind() == types.KindArray {
 			return float64(len(c.Value.AsArray().Elems)), true
 		}
 	}
 	if !ok || len(n.Funcs) > 1 || call.Fn.Name != "generate_series" || len(call.Args) != 2 {
 		return 0, false
 	}
-	from, fok := call.Args[0].(*Const)
-	to, tok := call.Args[1].(*Const)
+	from, fok := call.Args[0].(*ir.Const)
+	to, tok := call.Args[1].(*ir.Const)
 	if !fok || !tok || from.Value.Kind() != types.KindInt || to.Value.Kind() != types.KindInt {
 		return 0, false
 	}
@@ -211,8 +211,8 @@ func knownLength(n *FuncScan) (float64, bool) {
 
 // unsized reports whether nothing is known of how many rows a plan returns. A LIMIT above it is then the
 // best estimate.
-func unsized(n Node) bool {
-	f, ok := belowProjects(n).(*FuncScan)
+func unsized(n ir.Node) bool {
+	f, ok := belowProjects(n).(*ir.FuncScan)
 	if ok {
 		_, known := knownLength(f)
 		return !known
@@ -222,9 +222,9 @@ func unsized(n Node) bool {
 
 // assumedCount returns what estimates take for a LIMIT: the constant in GREATEST(constant, …), or else the
 // count itself.
-func assumedCount(count Expr) Expr {
-	if m, ok := count.(*MinMax); ok && !m.Least {
-		if k, ok := m.Args[0].(*Const); ok {
+func assumedCount(count ir.Expr) ir.Expr {
+	if m, ok := count.(*ir.MinMax); ok && !m.Least {
+		if k, ok := m.Args[0].(*ir.Const); ok {
 			return k
 		}
 	}
@@ -244,14 +244,14 @@ func (e *estimator) tableRows(rel *catalog.Relation) (rows, bytes float64, known
 }
 
 // scan is the cheapest of what the scan's access says.
-func (e *estimator) scan(n *Scan) Estimate {
+func (e *estimator) scan(n *ir.Scan) Estimate {
 	rows, _, _ := e.tableRows(n.Rel)
 	out := Estimate{Rows: rows * e.selectivity(n, n.Filter)}
 	if len(n.Union) == 0 {
 		out.Startup, out.Total = e.scanCost(n, n.Access)
 	}
 	if n.Access != nil && n.Access.Breakeven != nil {
-		out.Total = min(out.Total, BreakevenCost(n.Access.Breakeven))
+		out.Total = min(out.Total, ir.BreakevenCost(n.Access.Breakeven))
 	}
 	for _, a := range n.Union {
 		_, total := e.scanCost(n, a)
@@ -261,25 +261,25 @@ func (e *estimator) scan(n *Scan) Estimate {
 }
 
 // scanCost is what it takes to read a table by an access path; nil reads all of it.
-func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
+func (e *estimator) scanCost(n *ir.Scan, a *ir.Access) (startup, total float64) {
 	rows, bytes, _ := e.tableRows(n.Rel)
-	tests := float64(len(Conjuncts(n.Filter))) * costOperator
+	tests := float64(len(ir.Conjuncts(n.Filter))) * costOperator
 	if a == nil {
 		return 0, bytes/PageBytes*costPage + rows*(costRow+tests)
 	}
 	found, seeks := e.rowsFound(n, a), combinations(a.Prefix)
-	if UniqueAccess(a) {
+	if ir.UniqueAccess(a) {
 		found = min(found, seeks)
 	}
 	byEntries := seeks*costSeek + found*(costRow+tests)
-	if !CoveredBy(n, a) { // the row lies elsewhere
+	if !ir.CoveredBy(n, a) { // the row lies elsewhere
 		byEntries += found * costFetch
 	}
 	if a.Index != n.Rel.PrimaryKey {
 		return costSeek, byEntries
 	}
 	byRows := found * (costRow + tests + bytes/max(rows, 1)/PageBytes*costPage)
-	if e.parts == nil || len(a.Prefix) == 0 || !HashPlaced(n.Rel) || hasShardKey(a, n.Rel, math.MaxInt) {
+	if e.parts == nil || len(a.Prefix) == 0 || !ir.HashPlaced(n.Rel) || hasShardKey(a, n.Rel, math.MaxInt) {
 		return costSeek, seeks*costSeek + byRows
 	}
 	byRows += seeks * costSeek * float64(e.parts(n.Rel, a.Index)) // each unit may have the key
@@ -290,11 +290,11 @@ func (e *estimator) scanCost(n *Scan, a *Access) (startup, total float64) {
 }
 
 // rowsFound estimates the rows that an access path leads to, before the rest of the filter.
-func (e *estimator) rowsFound(n *Scan, a *Access) float64 {
+func (e *estimator) rowsFound(n *ir.Scan, a *ir.Access) float64 {
 	rows, _, _ := e.tableRows(n.Rel)
-	share := e.selectivity(n, AccessNotesOf(a).Partial) * termShare(a.Terms, e, n) * e.between(n, a.Low, a.High)
+	share := e.selectivity(n, ir.AccessNotesOf(a).Partial) * termShare(a.Terms, e, n) * e.between(n, a.Low, a.High)
 	for _, k := range a.Prefix {
-		share *= e.selectivity(n, KeySource(k))
+		share *= e.selectivity(n, ir.KeySource(k))
 	}
 	if a.Like != nil {
 		share *= e.selectivity(n, a.Like)
@@ -304,30 +304,30 @@ func (e *estimator) rowsFound(n *Scan, a *Access) float64 {
 
 // elements estimates the length of an array. One of the frame is the batch of a lookup, which is costed
 // for a single key.
-func elements(array Expr) float64 {
-	if _, ok := array.(*Outer); ok {
+func elements(array ir.Expr) float64 {
+	if _, ok := array.(*ir.Outer); ok {
 		return 1
 	}
 	return unknownElements
 }
 
 // between is the share of rows within the bounds of an access path.
-func (e *estimator) between(n *Scan, low, high *Bound) float64 {
-	var conds []Expr
-	for _, b := range []*Bound{low, high} {
-		if b != nil && BoundSource(b) != nil {
-			conds = append(conds, BoundSource(b))
+func (e *estimator) between(n *ir.Scan, low, high *ir.Bound) float64 {
+	var conds []ir.Expr
+	for _, b := range []*ir.Bound{low, high} {
+		if b != nil && ir.BoundSource(b) != nil {
+			conds = append(conds, ir.BoundSource(b))
 		}
 	}
-	return e.selectivity(n, Conjoin(conds))
+	return e.selectivity(n, ir.Conjoin(conds))
 }
 
-func (e *estimator) sort(n *Sort) Estimate {
-	if p, ok := n.Input.(*Presorted); ok && len(p.Keys) > 0 {
+func (e *estimator) sort(n *ir.Sort) Estimate {
+	if p, ok := n.Input.(*ir.Presorted); ok && len(p.Keys) > 0 {
 		return e.node(p)
 	}
 	bound := -1.0
-	if k, ok := n.Bound.(*Const); ok && !k.Value.IsNull() {
+	if k, ok := n.Bound.(*ir.Const); ok && !k.Value.IsNull() {
 		bound = float64(k.Value.AsInt())
 	}
 	return e.sorted(e.node(n.Input), bound)
@@ -344,10 +344,10 @@ func (e *estimator) sorted(in Estimate, bound float64) Estimate {
 	return in
 }
 
-func (e *estimator) limit(n *Limit) Estimate {
+func (e *estimator) limit(n *ir.Limit) Estimate {
 	in := e.node(n.Input)
 	n = e.sizes.assumed(n)
-	k, ok := assumedCount(LimitBound(n)).(*Const)
+	k, ok := assumedCount(ir.LimitBound(n)).(*ir.Const)
 	if n.Count == nil || !ok || k.Value.IsNull() {
 		return in
 	}
@@ -357,13 +357,13 @@ func (e *estimator) limit(n *Limit) Estimate {
 	want := min(in.Rows, float64(max(k.Value.AsInt(), 0)))
 	in.Total = in.Startup + (in.Total-in.Startup)*want/max(in.Rows, 1)
 	in.Rows = want
-	if c, ok := n.Count.(*Const); ok && !c.Value.IsNull() {
+	if c, ok := n.Count.(*ir.Const); ok && !c.Value.IsNull() {
 		in.Rows = min(want, float64(max(c.Value.AsInt(), 0)))
 	}
 	return in
 }
 
-func (e *estimator) aggregate(n *Aggregate) Estimate {
+func (e *estimator) aggregate(n *ir.Aggregate) Estimate {
 	in := e.node(n.Input)
 	out := Estimate{Rows: 1}
 	if len(n.Group) > 0 {
@@ -376,10 +376,10 @@ func (e *estimator) aggregate(n *Aggregate) Estimate {
 }
 
 // groups is how many different rows some expressions over a node give.
-func (e *estimator) groups(n Node, list []Expr, rows float64) float64 {
+func (e *estimator) groups(n ir.Node, list []ir.Expr, rows float64) float64 {
 	out, tables := 1.0, map[*catalog.Relation]float64{}
 	for _, x := range list {
-		for i := range ColumnsOf(x) {
+		for i := range ir.ColumnsOf(x) {
 			c := e.column(n, i)
 			if c == nil {
 				out *= e.distinct(n, i)
@@ -394,15 +394,15 @@ func (e *estimator) groups(n Node, list []Expr, rows float64) float64 {
 	return max(1, min(out, rows))
 }
 
-func columnsFrom(n Node) []Expr {
-	var out []Expr
+func columnsFrom(n ir.Node) []ir.Expr {
+	var out []ir.Expr
 	for i, c := range n.Cols() {
-		out = append(out, &Column{Index: i, Typ: c.Type, Name: c.Name})
+		out = append(out, &ir.Column{Index: i, Typ: c.Type, Name: c.Name})
 	}
 	return out
 }
 
-func (e *estimator) setOp(n *SetOp) Estimate {
+func (e *estimator) setOp(n *ir.SetOp) Estimate {
 	l, r := e.node(n.Left), e.node(n.Right)
 	out := Estimate{Rows: l.Rows + r.Rows, Startup: l.Startup, Total: l.Total + r.Total, Width: max(l.Width, r.Width)}
 	if n.Op == "union" && n.All {
@@ -419,7 +419,7 @@ func (e *estimator) setOp(n *SetOp) Estimate {
 }
 
 // width is how many bytes a row of a node has.
-func (e *estimator) width(n Node) int {
+func (e *estimator) width(n ir.Node) int {
 	width := 0
 	for i, c := range n.Cols() {
 		if t := e.column(n, i); t != nil && t.stats != nil {
@@ -450,38 +450,38 @@ type tableColumn struct {
 
 // column finds the table column that an output column of a node comes from unchanged; nil
 // for a computed one.
-func (e *estimator) column(n Node, i int) *tableColumn {
+func (e *estimator) column(n ir.Node, i int) *tableColumn {
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		if n.Attrs[i] < 0 {
 			return nil
 		}
 		c := &n.Rel.Columns[n.Attrs[i]]
 		return &tableColumn{n.Rel, c, e.cat.Statistics(n.Rel.OID).Column(c)}
-	case *Project:
-		if c, ok := Unrelabel(n.Exprs[i]).(*Column); ok {
+	case *ir.Project:
+		if c, ok := ir.Unrelabel(n.Exprs[i]).(*ir.Column); ok {
 			return e.column(n.Input, c.Index)
 		}
-	case *Aggregate:
+	case *ir.Aggregate:
 		if i < len(n.Group) {
-			if c, ok := Unrelabel(n.Group[i]).(*Column); ok {
+			if c, ok := ir.Unrelabel(n.Group[i]).(*ir.Column); ok {
 				return e.column(n.Input, c.Index)
 			}
 		}
-	case *Join:
+	case *ir.Join:
 		if width := len(n.Left.Cols()); i >= width {
 			return e.column(n.Right, i-width)
 		}
 		return e.column(n.Left, i)
-	case *Gather:
+	case *ir.Gather:
 		return e.column(n.Fragment, i)
-	case *CTEScan:
+	case *ir.CTEScan:
 		return e.column(n.CTE.Plan, i)
-	case *With:
+	case *ir.With:
 		return e.column(n.Body, i)
-	case *InitPlans:
+	case *ir.InitPlans:
 		return e.column(n.Body, i)
-	case *Filter, *Sort, *Widen, *Pages, *Presorted, *Limit, *Distinct, *Lock, *WindowAgg, *ProjectSet:
+	case *ir.Filter, *ir.Sort, *ir.Widen, *ir.Pages, *ir.Presorted, *ir.Limit, *ir.Distinct, *ir.Lock, *ir.WindowAgg, *ir.ProjectSet:
 		if in := n.Inputs()[0]; i < len(in.Cols()) {
 			return e.column(in, i)
 		}
@@ -490,18 +490,18 @@ func (e *estimator) column(n Node, i int) *tableColumn {
 }
 
 // tableColumnOf is column for an expression, which may be no column.
-func (e *estimator) tableColumnOf(n Node, x Expr) *tableColumn {
-	if c, ok := Unrelabel(x).(*Column); ok {
+func (e *estimator) tableColumnOf(n ir.Node, x ir.Expr) *tableColumn {
+	if c, ok := ir.Unrelabel(x).(*ir.Column); ok {
 		return e.column(n, c.Index)
 	}
 	return nil
 }
 
 // distinct is how many different values a column of a node has.
-func (e *estimator) distinct(n Node, i int) float64 {
+func (e *estimator) distinct(n ir.Node, i int) float64 {
 	rows := e.node(n).Rows
 	c := e.column(n, i)
-	if set, ok := n.(*SetOp); ok {
+	if set, ok := n.(*ir.SetOp); ok {
 		return min(rows, max(e.distinct(set.Left, i), e.distinct(set.Right, i)))
 	}
 	if c == nil {
@@ -533,12 +533,12 @@ func (c *tableColumn) isKey() bool {
 }
 
 // combinations estimates how many combinations of values some key conditions allow.
-func combinations(conds []KeyCond) float64 {
+func combinations(conds []ir.KeyCond) float64 {
 	n := 1.0
 	for i, k := range conds {
 		switch {
-		case slices.ContainsFunc(conds[:i], func(other KeyCond) bool { return SameList(k, other) }):
-		case slices.ContainsFunc(conds[i+1:], func(other KeyCond) bool { return SameList(k, other) }):
+		case slices.ContainsFunc(conds[:i], func(other ir.KeyCond) bool { return ir.SameList(k, other) }):
+		case slices.ContainsFunc(conds[i+1:], func(other ir.KeyCond) bool { return ir.SameList(k, other) }):
 			n *= float64(len(k.Picks))
 		case k.Array != nil:
 			n *= elements(k.Array)

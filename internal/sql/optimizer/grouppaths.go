@@ -3,21 +3,21 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // Paths of the operators that combine rows: aggregates, DISTINCT, windows and UNION.
 
 // groupedBy describes an operator that returns one row for each group of its input.
 type groupedBy struct {
-	node Node
-	keys []Expr  // over the input; they are the first columns of the output
-	work float64 // for each input row
+	node ir.Node
+	keys []ir.Expr // over the input; they are the first columns of the output
+	work float64   // for each input row
 	// pushable reports whether shards can compute it.
 	pushable bool
 }
 
-func (s *search) aggregate(n *Aggregate, want demand) path {
+func (s *search) aggregate(n *ir.Aggregate, want demand) path {
 	if s.spread {
 		n = s.deduplicated(n)
 	}
@@ -31,7 +31,7 @@ func (s *search) aggregate(n *Aggregate, want demand) path {
 	return s.grouped(g, want)
 }
 
-func (s *search) distinctRows(n *Distinct, want demand) path {
+func (s *search) distinctRows(n *ir.Distinct, want demand) path {
 	if len(n.On) == 0 {
 		return s.grouped(groupedBy{node: n, keys: columnsFrom(n.Input), work: costRow, pushable: true}, want)
 	}
@@ -39,8 +39,8 @@ func (s *search) distinctRows(n *Distinct, want demand) path {
 	share := s.groups(n.Input, n.On, rows) / rows
 	below := want.filtered(share)
 	p := s.pull(s.best(n.Input, below), below)
-	p.node, p.rows = &Distinct{Input: p.node, On: n.On}, max(1, p.rows*share)
-	if sort, ok := n.Input.(*Sort); ok {
+	p.node, p.rows = &ir.Distinct{Input: p.node, On: n.On}, max(1, p.rows*share)
+	if sort, ok := n.Input.(*ir.Sort); ok {
 		return s.inOwnDistance(n, sort.Keys, p, want)
 	}
 	return p
@@ -54,17 +54,17 @@ func (s *search) grouped(g groupedBy, want demand) path {
 	}
 	order := want
 	if len(order.order) == 0 { // any order of the groups will do
-		order.order = []SortKey{{Expr: &Column{Index: 0, Typ: g.keys[0].Type(), Name: ""}}}
+		order.order = []ir.SortKey{{Expr: &ir.Column{Index: 0, Typ: g.keys[0].Type(), Name: ""}}}
 	}
-	order = order.where(func(e Expr) bool {
-		c, ok := e.(*Column)
-		return ok && c.Index < len(g.keys) && !Immovable(g.keys[c.Index])
+	order = order.where(func(e ir.Expr) bool {
+		c, ok := e.(*ir.Column)
+		return ok && c.Index < len(g.keys) && !ir.Immovable(g.keys[c.Index])
 	})
 	if len(order.order) == 0 {
 		return best
 	}
 	input := g.node.Inputs()[0]
-	below := order.through(func(e Expr) Expr { return Substitute(e, g.keys) })
+	below := order.through(func(e ir.Expr) ir.Expr { return ir.Substitute(e, g.keys) })
 	below.rows, below.bound = (want.rows+1)*max(1, s.node(input).Rows/best.rows), nil
 	p := s.best(input, below)
 	if p.sorted == 0 {
@@ -73,10 +73,10 @@ func (s *search) grouped(g groupedBy, want demand) path {
 	if !g.staysOn(p.part) {
 		p = s.pull(p, below)
 	}
-	marker := WithWantedOrder(&Presorted{Input: p.node, First: s.firstBatch(below.rows, 1), Output: order.order[:p.sorted]}, below.order[:p.sorted])
-	p.startup = p.cost(p.rows / s.groups(input, keyExprs(WantedOrder(marker)), p.rows))
+	marker := ir.WithWantedOrder(&ir.Presorted{Input: p.node, First: s.firstBatch(below.rows, 1), Output: order.order[:p.sorted]}, below.order[:p.sorted])
+	p.startup = p.cost(p.rows / s.groups(input, keyExprs(ir.WantedOrder(marker)), p.rows))
 	p.total += p.rows * (g.work + costRow)
-	p.part = p.mapped(WithInputs(g.node, func(Node) Node { return marker }), g.position)
+	p.part = p.mapped(ir.WithInputs(g.node, func(ir.Node) ir.Node { return marker }), g.position)
 	p.rows, p.sorted = best.rows, min(p.sorted, len(want.order))
 	return s.cheaper(best, p, want)
 }
@@ -90,7 +90,7 @@ func (g groupedBy) staysOn(p part) bool {
 
 // splits reports whether shards can compute partial groups, which the router combines.
 func (g groupedBy) splits() bool {
-	n, ok := g.node.(*Aggregate)
+	n, ok := g.node.(*ir.Aggregate)
 	if ok {
 		n, _ = splitAggregate(n, n.Input)
 	}
@@ -101,9 +101,9 @@ func (g groupedBy) splits() bool {
 func (s *search) hashed(g groupedBy) path {
 	input := g.node.Inputs()[0]
 	p := s.best(input, allRows)
-	n, groups := WithInputs(g.node, func(Node) Node { return p.node }), 1.0
-	if a, ok := n.(*Aggregate); ok {
-		n = countByIndex(s.estimator, absorbed(a, input).(*Aggregate))
+	n, groups := ir.WithInputs(g.node, func(ir.Node) ir.Node { return p.node }), 1.0
+	if a, ok := n.(*ir.Aggregate); ok {
+		n = countByIndex(s.estimator, absorbed(a, input).(*ir.Aggregate))
 	}
 	if len(g.keys) > 0 {
 		groups = s.groups(input, g.keys, p.rows)
@@ -119,7 +119,7 @@ func (s *search) hashed(g groupedBy) path {
 		p = p.arrived()
 	}
 	p.part = p.mapped(n, g.position)
-	if _, streams := n.(*Distinct); !streams {
+	if _, streams := n.(*ir.Distinct); !streams {
 		p.startup = p.total
 	}
 	if p.rows, p.sorted = groups, 0; s.spread && inRouter && g.pushable && g.splits() {
@@ -130,24 +130,24 @@ func (s *search) hashed(g groupedBy) path {
 
 // extremes returns the cheaper of an aggregate over all rows and, for min and max, one over the first
 // row in the order of each argument.
-func (s *search) extremes(n *Aggregate, all path) path {
-	if n.Sets != nil || len(n.Aggs) == 0 || slices.ContainsFunc(n.Aggs, func(a AggCall) bool { return !isExtreme(a) }) || !copyable(n.Input) {
+func (s *search) extremes(n *ir.Aggregate, all path) path {
+	if n.Sets != nil || len(n.Aggs) == 0 || slices.ContainsFunc(n.Aggs, func(a ir.AggCall) bool { return !isExtreme(a) }) || !copyable(n.Input) {
 		return all
 	}
-	var rows Node
+	var rows ir.Node
 	cost, searches := 0.0, false
 	for _, a := range n.Aggs {
 		arg, last, in := a.Args[0], a.Agg.Name == "max", n.Input
-		key := SortKey{Expr: arg, Desc: last}
+		key := ir.SortKey{Expr: arg, Desc: last}
 		_, byDistance := scoreOf(arg)
-		if !byDistance && (Leakproof(arg) || !s.spread && isScan(in)) { // an index has its NULLs at one end
-			in, key.NullsFirst = push(s.budget, in, []Expr{&IsNull{Arg: arg, Not: true}}), last
+		if !byDistance && (ir.Leakproof(arg) || !s.spread && isScan(in)) { // an index has its NULLs at one end
+			in, key.NullsFirst = push(s.budget, in, []ir.Expr{&ir.IsNull{Arg: arg, Not: true}}), last
 		}
-		first := s.best(firstRows(in, []SortKey{key}, BigintConst(1)), allRows)
+		first := s.best(firstRows(in, []ir.SortKey{key}, ir.BigintConst(1)), allRows)
 		if cost, searches = cost+first.total, searches || byDistance && searchesIndex(first.node); rows == nil {
 			rows = first.node
 		} else { // each aggregate finds its own row among them
-			rows = &SetOp{Op: "union", All: true, Left: rows, Right: first.node, Columns: n.Input.Cols()}
+			rows = &ir.SetOp{Op: "union", All: true, Left: rows, Right: first.node, Columns: n.Input.Cols()}
 		}
 	}
 	if !searches && cost >= all.total {
@@ -157,45 +157,45 @@ func (s *search) extremes(n *Aggregate, all path) path {
 		all.startup, all.total = cost, cost
 		return all
 	}
-	return local(WithInputs(n, func(Node) Node { return rows }), 1, cost, cost)
+	return local(ir.WithInputs(n, func(ir.Node) ir.Node { return rows }), 1, cost, cost)
 }
 
-func isExtreme(a AggCall) bool {
-	return a.Agg != nil && (a.Agg.Name == "min" || a.Agg.Name == "max") && a.Filter == nil && len(a.Args) == 1 && !Immovable(a.Args[0])
+func isExtreme(a ir.AggCall) bool {
+	return a.Agg != nil && (a.Agg.Name == "min" || a.Agg.Name == "max") && a.Filter == nil && len(a.Args) == 1 && !ir.Immovable(a.Args[0])
 }
 
 // searchesIndex reports whether a plan searches a vector index.
-func searchesIndex(n Node) (found bool) {
-	EachNode(n, func(n Node) bool {
-		s, ok := n.(*Scan)
-		found = found || ok && s.Nearest != nil && NearestIndex(s) != nil
+func searchesIndex(n ir.Node) (found bool) {
+	ir.EachNode(n, func(n ir.Node) bool {
+		s, ok := n.(*ir.Scan)
+		found = found || ok && s.Nearest != nil && ir.NearestIndex(s) != nil
 		return !found
 	})
 	return found
 }
 
 // windowOrder returns the order in which a window reads and returns its rows.
-func windowOrder(n *WindowAgg) []SortKey {
-	var keys []SortKey
+func windowOrder(n *ir.WindowAgg) []ir.SortKey {
+	var keys []ir.SortKey
 	for _, e := range n.Partition {
-		keys = append(keys, SortKey{Expr: e})
+		keys = append(keys, ir.SortKey{Expr: e})
 	}
 	return append(keys, n.Order...)
 }
 
-func (s *search) window(n *WindowAgg, want demand) path {
+func (s *search) window(n *ir.WindowAgg, want demand) path {
 	keys := windowOrder(n)
 	ahead, bounded := n.LooksAhead()
 	below, agreed := want.inOwnOrder(keys)
 	if below.rows += float64(ahead); len(n.Partition) == 0 && !bounded {
 		below.rows = allRows.rows
 	}
-	if !bounded || slices.ContainsFunc(n.Funcs, ReadsPeers) {
+	if !bounded || slices.ContainsFunc(n.Funcs, ir.ReadsPeers) {
 		below.bound = nil
 	} else if ahead > 0 && below.bound != nil {
-		below.bound = LimitBound(&Limit{Count: below.bound, Offset: BigintConst(int64(ahead))})
+		below.bound = ir.LimitBound(&ir.Limit{Count: below.bound, Offset: ir.BigintConst(int64(ahead))})
 	}
-	below = below.where(func(e Expr) bool { return !Immovable(e) })
+	below = below.where(func(e ir.Expr) bool { return !ir.Immovable(e) })
 	p := s.firstOf(n.Input, below)
 	early := below.few(p.rows)
 	switch {
@@ -212,12 +212,12 @@ func (s *search) window(n *WindowAgg, want demand) path {
 		usable = min(usable, len(n.Partition))
 	}
 	if p = s.withSortCost(p, below); usable > 0 && below.bound == nil {
-		in = WithWantedOrder(&Presorted{Input: in, First: s.firstBatch(below.rows+1, 1)}, keys[:usable])
+		in = ir.WithWantedOrder(&ir.Presorted{Input: in, First: s.firstBatch(below.rows+1, 1)}, keys[:usable])
 	} else if below.bound == nil {
 		p.startup = p.total
 	}
 	p.total += p.rows * (costRow + costOperator*float64(len(n.Funcs)))
-	p.node, p.sorted = &WindowAgg{Input: in, Partition: n.Partition, Order: n.Order, Funcs: n.Funcs, Columns: n.Columns}, agreed
+	p.node, p.sorted = &ir.WindowAgg{Input: in, Partition: n.Partition, Order: n.Order, Funcs: n.Funcs, Columns: n.Columns}, agreed
 	if below.bound == nil {
 		return s.inOwnDistance(n, keys, p, want)
 	}
@@ -226,14 +226,14 @@ func (s *search) window(n *WindowAgg, want demand) path {
 
 // unionAll passes the demand to both inputs. If few rows are wanted in an order, each input delivers
 // that order, and they are merged.
-func (s *search) unionAll(n *SetOp, want demand) path {
+func (s *search) unionAll(n *ir.SetOp, want demand) path {
 	l, r := s.firstOf(n.Left, want), s.firstOf(n.Right, want)
 	if want.bound != nil || want.few(l.rows+r.rows) && l.sorted+r.sorted > 0 {
 		l, r = s.enforce(l, want), s.enforce(r, want)
 	}
 	sorted := min(l.sorted, r.sorted)
 	where, together := combined(n, l.part, r.part)
-	if s.spread && s.byDistance(n, want) && (HasOuter(want.order[0].Expr) || ReadsOuter(n)) { // only a search by itself is sent for each frame: see asksEach
+	if s.spread && s.byDistance(n, want) && (ir.HasOuter(want.order[0].Expr) || ir.ReadsOuter(n)) { // only a search by itself is sent for each frame: see asksEach
 		where, together = part{site: router}, false
 	}
 	if !together {
@@ -252,13 +252,13 @@ func (s *search) unionAll(n *SetOp, want demand) path {
 // distinctUnion plans UNION as DISTINCT over UNION ALL if few rows are wanted in an order. Ordered inputs let
 // it stop early. For a search each input gets the bound: the first distinct rows of both are among the first
 // distinct rows of each.
-func (s *search) distinctUnion(n *SetOp, want demand) path {
+func (s *search) distinctUnion(n *ir.SetOp, want demand) path {
 	all := *n
 	all.All = true
-	if s.byDistance(n, want) && Repeatable(n) {
-		return s.best(&Distinct{Input: WithInputs(&all, func(in Node) Node {
-			if union, ok := in.(*SetOp); !ok || union.All {
-				in = &Distinct{Input: in}
+	if s.byDistance(n, want) && ir.Repeatable(n) {
+		return s.best(&ir.Distinct{Input: ir.WithInputs(&all, func(in ir.Node) ir.Node {
+			if union, ok := in.(*ir.SetOp); !ok || union.All {
+				in = &ir.Distinct{Input: in}
 			}
 			return firstRows(in, want.order, want.bound)
 		})}, allRows)
@@ -266,5 +266,5 @@ func (s *search) distinctUnion(n *SetOp, want demand) path {
 	if len(want.order) == 0 || !want.few(s.node(n).Rows) {
 		return s.whole(n)
 	}
-	return s.cheaper(s.whole(n), s.best(&Distinct{Input: &all}, want), want)
+	return s.cheaper(s.whole(n), s.best(&ir.Distinct{Input: &all}, want), want)
 }

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"math"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -13,8 +13,8 @@ const shareGroupsMin = 0.001
 
 // shareOfGroups estimates the share of an aggregate's groups whose count or sum is beyond a value. It
 // assumes that rows fall into groups at random, and approximates the totals by a normal distribution.
-func (e *estimator) shareOfGroups(n Node, column int, v types.Value, op string) (share float64, ok bool) {
-	agg, ok := n.(*Aggregate)
+func (e *estimator) shareOfGroups(n ir.Node, column int, v types.Value, op string) (share float64, ok bool) {
+	agg, ok := n.(*ir.Aggregate)
 	if !ok || len(agg.Group) == 0 || column < len(agg.Group) || op != "<" && op != "<=" && op != ">" && op != ">=" || !e.analyzed(agg) {
 		return 0, false
 	}
@@ -39,7 +39,7 @@ func (e *estimator) shareOfGroups(n Node, column int, v types.Value, op string) 
 }
 
 // addend returns the mean and variance of what a row adds to a count or a sum.
-func (e *estimator) addend(input Node, a AggCall) (mean, variance float64, ok bool) {
+func (e *estimator) addend(input ir.Node, a ir.AggCall) (mean, variance float64, ok bool) {
 	if a.Agg == nil || a.Filter != nil || a.Distinct {
 		return 0, 0, false
 	}

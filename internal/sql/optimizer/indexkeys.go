@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -13,8 +13,8 @@ import (
 // boundIndex is an index with its expressions bound over the relation's columns in order.
 type boundIndex struct {
 	*catalog.Index
-	keys  []Expr // nil for a key that is a column
-	where Expr   // nil for none
+	keys  []ir.Expr // nil for a key that is a column
+	where ir.Expr   // nil for none
 }
 
 // indexes are the indexes of a relation that scans can use.
@@ -24,7 +24,7 @@ func (e *estimator) indexes(rel *catalog.Relation) []boundIndex {
 	}
 	out := []boundIndex{}
 	for _, x := range rel.AllIndexes() {
-		if !UsableIndex(x) {
+		if !ir.UsableIndex(x) {
 			continue
 		}
 		if b, err := e.bind(rel, x); err == nil { // else it is of no use to this plan
@@ -42,14 +42,14 @@ func (e *estimator) bind(rel *catalog.Relation, x *catalog.Index) (b boundIndex,
 		return b, errNoCatalog
 	}
 	env := binder.Env{Catalog: e.cat, SearchPath: []string{"public"}}
-	b = boundIndex{Index: x, keys: make([]Expr, len(x.Keys))}
+	b = boundIndex{Index: x, keys: make([]ir.Expr, len(x.Keys))}
 	for i := range x.Keys {
 		if k := &x.Keys[i]; k.Column == 0 && err == nil {
 			b.keys[i], err = binder.BindExpr(k.ParsedExpr(), rel, types.Type{}, env)
 		}
 	}
 	if x.Where != "" && err == nil {
-		b.where, err = binder.BindExpr(x.WhereExpr(), rel, BoolType, env)
+		b.where, err = binder.BindExpr(x.WhereExpr(), rel, ir.BoolType, env)
 		b.where = withoutNot(b.where) // as the conditions that it is compared with
 	}
 	return b, err
@@ -57,9 +57,9 @@ func (e *estimator) bind(rel *catalog.Relation, x *catalog.Index) (b boundIndex,
 
 // overScanRow gives an expression over the relation's columns as one over the scan's row; ok is
 // false when the scan does not read what it needs.
-func overScanRow(s *Scan, x Expr) (out Expr, ok bool) {
+func overScanRow(s *ir.Scan, x ir.Expr) (out ir.Expr, ok bool) {
 	ok = true
-	out = Remap(x, func(attr int) int {
+	out = ir.Remap(x, func(attr int) int {
 		at := slices.Index(s.Attrs, attr)
 		ok = ok && at >= 0
 		return at
@@ -69,17 +69,17 @@ func overScanRow(s *Scan, x Expr) (out Expr, ok bool) {
 
 // covers tells whether an index has all rows that a scan wants, and gives the condition of a
 // partial one over the scan's row.
-func (x *boundIndex) covers(s *Scan) (part Expr, ok bool) {
+func (x *boundIndex) covers(s *ir.Scan) (part ir.Expr, ok bool) {
 	if x.where == nil {
 		return nil, true
 	}
 	part, ok = overScanRow(s, x.where)
-	return part, ok && Implied(part, s.Filter)
+	return part, ok && ir.Implied(part, s.Filter)
 }
 
 // numberKeys numbers the keys of the indexes, expressions from -1 downwards; 0 is for one that
 // the scan cannot compute.
-func numberKeys(s *Scan, indexes []boundIndex) (nums [][]int16, exprs []IndexedExpr) {
+func numberKeys(s *ir.Scan, indexes []boundIndex) (nums [][]int16, exprs []ir.IndexedExpr) {
 	for _, x := range indexes {
 		list := make([]int16, len(x.Keys))
 		for i, k := range x.Keys {
@@ -87,11 +87,11 @@ func numberKeys(s *Scan, indexes []boundIndex) (nums [][]int16, exprs []IndexedE
 				continue
 			}
 			if own, ok := overScanRow(s, x.keys[i]); ok {
-				key := Key(Unrelabel(own))
-				at := slices.IndexFunc(exprs, func(e IndexedExpr) bool { return e.Key == key })
+				key := ir.Key(ir.Unrelabel(own))
+				at := slices.IndexFunc(exprs, func(e ir.IndexedExpr) bool { return e.Key == key })
 				if at < 0 {
 					at = len(exprs)
-					exprs = append(exprs, IndexedExpr{Key: key, Num: int16(-at - 1)})
+					exprs = append(exprs, ir.IndexedExpr{Key: key, Num: int16(-at - 1)})
 				}
 				list[i] = exprs[at].Num
 			}

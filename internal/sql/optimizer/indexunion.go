@@ -1,16 +1,16 @@
 package optimizer
 
-import . "github.com/heliosdb/helios/internal/sql/ir"
+import "github.com/heliosdb/helios/internal/sql/ir"
 
 // union gives a scan an index for each arm of a condition a OR b, where all of them together
 // cost less than least: rows are then found by one after the other.
-func (e *estimator) union(s *Scan, least float64) *Scan {
+func (e *estimator) union(s *ir.Scan, least float64) *ir.Scan {
 	if s.Rel.Local() || e.avoid.BitmapScan {
 		return s
 	}
 	best := s
-	for _, c := range Conjuncts(s.Filter) {
-		or, ok := c.(*Or)
+	for _, c := range ir.Conjuncts(s.Filter) {
+		or, ok := c.(*ir.Or)
 		if !ok {
 			continue
 		}
@@ -24,18 +24,18 @@ func (e *estimator) union(s *Scan, least float64) *Scan {
 }
 
 // arms finds an access path for each arm of a condition; nil when one has none.
-func (e *estimator) arms(s *Scan, or *Or) (arms []*Access, cost float64) {
+func (e *estimator) arms(s *ir.Scan, or *ir.Or) (arms []*ir.Access, cost float64) {
 	for _, arm := range or.Args {
-		if Immovable(arm) {
+		if ir.Immovable(arm) {
 			return nil, 0
 		}
 		one := *s
 		one.Access, one.Filter = nil, arm
-		found, ok := e.byIndex(&one).(*Scan)
+		found, ok := e.byIndex(&one).(*ir.Scan)
 		if !ok || found.Access == nil {
 			return nil, 0
 		}
-		AccessNotesOf(found.Access).Arm = arm
+		ir.AccessNotesOf(found.Access).Arm = arm
 		_, total := e.scanCost(s, found.Access)
 		arms, cost = append(arms, found.Access), cost+total
 	}

@@ -1,29 +1,29 @@
 package optimizer
 
-import . "github.com/heliosdb/helios/internal/sql/ir"
+import "github.com/heliosdb/helios/internal/sql/ir"
 
 // inlineCTEs puts the plan of an expression that is read once in the place of its scan.
-func inlineCTEs(n Node) Node {
-	inline := make(map[*CTE]bool)
-	EachNode(n, func(n Node) bool {
-		if w, ok := n.(*With); ok {
+func inlineCTEs(n ir.Node) ir.Node {
+	inline := make(map[*ir.CTE]bool)
+	ir.EachNode(n, func(n ir.Node) bool {
+		if w, ok := n.(*ir.With); ok {
 			for _, c := range w.CTEs {
 				inline[c] = inlinable(c)
 			}
 		}
 		return true
 	})
-	var rewrite func(Node) Node
-	rewrite = func(n Node) Node {
+	var rewrite func(ir.Node) ir.Node
+	rewrite = func(n ir.Node) ir.Node {
 		switch n := n.(type) {
-		case *CTEScan:
+		case *ir.CTEScan:
 			if inline[n.CTE] {
-				p := PassThrough(rewrite(n.CTE.Plan))
+				p := ir.PassThrough(rewrite(n.CTE.Plan))
 				p.Columns = n.Columns
 				return p
 			}
-		case *With:
-			var keep []*CTE
+		case *ir.With:
+			var keep []*ir.CTE
 			for _, c := range n.CTEs {
 				if !inline[c] {
 					keep = append(keep, c)
@@ -32,18 +32,18 @@ func inlineCTEs(n Node) Node {
 			if len(keep) == 0 {
 				return rewrite(n.Body)
 			}
-			return MapSubPlans(WithInputs(&With{CTEs: keep, Body: n.Body}, rewrite), rewrite)
+			return ir.MapSubPlans(ir.WithInputs(&ir.With{CTEs: keep, Body: n.Body}, rewrite), rewrite)
 		}
-		return MapSubPlans(WithInputs(n, rewrite), rewrite)
+		return ir.MapSubPlans(ir.WithInputs(n, rewrite), rewrite)
 	}
 	return rewrite(n)
 }
 
 // inlinable tells whether a common table expression may be computed where it is read:
 // once, without side effects, and without values of the frame it was written in.
-func inlinable(c *CTE) bool {
-	if c.Recursive != nil || c.Materialized == "yes" || CTENotesOf(c).Readers > 1 && (c.Materialized != "no" || !IsSmallPlan(c.Plan)) {
+func inlinable(c *ir.CTE) bool {
+	if c.Recursive != nil || c.Materialized == "yes" || ir.CTENotesOf(c).Readers > 1 && (c.Materialized != "no" || !ir.IsSmallPlan(c.Plan)) {
 		return false
 	}
-	return Repeatable(c.Plan) && ReadOnly(c.Plan) && !ReadsOuter(c.Plan)
+	return ir.Repeatable(c.Plan) && ir.ReadOnly(c.Plan) && !ir.ReadsOuter(c.Plan)
 }

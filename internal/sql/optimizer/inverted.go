@@ -2,7 +2,7 @@ package optimizer
 
 import (
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -16,7 +16,7 @@ func IndexColumns(rel *catalog.Relation, x *catalog.Index, cat *catalog.Catalog)
 	read := make([]bool, len(rel.Columns))
 	for i, e := range append(b.keys, b.where) {
 		if e != nil {
-			for column := range ColumnsOf(e) {
+			for column := range ir.ColumnsOf(e) {
 				read[column] = true
 			}
 		} else if i < len(x.Keys) {
@@ -28,9 +28,9 @@ func IndexColumns(rel *catalog.Relation, x *catalog.Index, cat *catalog.Catalog)
 
 // termKeys are the keys of the inverted indexes that have all rows of a scan, by the Key of their
 // expression over the scan's row.
-type termKeys map[string][]TermKey
+type termKeys map[string][]ir.TermKey
 
-func termKeysOf(e *estimator, s *Scan) termKeys {
+func termKeysOf(e *estimator, s *ir.Scan) termKeys {
 	if s.Rel.Local() || e.avoid.BitmapScan { // PostgreSQL reads GIN indexes only by bitmap scans
 		return nil
 	}
@@ -59,17 +59,17 @@ func termKeysOf(e *estimator, s *Scan) termKeys {
 			if keys == nil {
 				keys = termKeys{}
 			}
-			name := Key(termOperand(own))
-			keys[name] = append(keys[name], TermKey{Index: x, Number: i, Kind: inverted.KindOf(x.Method, k.OpClass, own.Type().OID)})
+			name := ir.Key(termOperand(own))
+			keys[name] = append(keys[name], ir.TermKey{Index: x, Number: i, Kind: inverted.KindOf(x.Method, k.OpClass, own.Type().OID)})
 		}
 	}
 	return keys
 }
 
 // termOperand removes the casts that leave a value's terms unchanged.
-func termOperand(e Expr) Expr {
-	e = Unrelabel(e)
-	if c, ok := e.(*Cast); ok && c.Typ.OID == types.TextOID && c.Arg.Type().OID == types.CITextOID {
+func termOperand(e ir.Expr) ir.Expr {
+	e = ir.Unrelabel(e)
+	if c, ok := e.(*ir.Cast); ok && c.Typ.OID == types.TextOID && c.Arg.Type().OID == types.CITextOID {
 		return c.Arg
 	}
 	return e
@@ -77,11 +77,11 @@ func termOperand(e Expr) Expr {
 
 // find returns the key over an expression that accepts takes. It prefers the more selective: a
 // partial index, or jsonb_path_ops.
-func (keys termKeys) find(e Expr, accepts func(TermKey) bool) (found TermKey, ok bool) {
-	if len(keys) == 0 || !ReadsColumn(e) {
+func (keys termKeys) find(e ir.Expr, accepts func(ir.TermKey) bool) (found ir.TermKey, ok bool) {
+	if len(keys) == 0 || !ir.ReadsColumn(e) {
 		return found, false
 	}
-	for _, k := range keys[Key(termOperand(e))] {
+	for _, k := range keys[ir.Key(termOperand(e))] {
 		if accepts(k) && (!ok || k.Index.Where != "" || k.Kind == inverted.JSONPath) {
 			found, ok = k, true
 		}
@@ -96,17 +96,17 @@ var commuted = map[string]string{
 }
 
 // cond returns the part of a condition that the keys can narrow down, or nil.
-func (keys termKeys) cond(e Expr) *TermCond {
+func (keys termKeys) cond(e ir.Expr) *ir.TermCond {
 	switch e := e.(type) {
-	case *And:
+	case *ir.And:
 		return keys.node(e.Args, false)
-	case *Or:
+	case *ir.Or:
 		return keys.node(e.Args, true)
-	case *AnyAll:
+	case *ir.AnyAll:
 		if e.Op == "=" && !e.All {
 			return keys.leaf(e, e.Left, "= ANY", e.Array)
 		}
-	case *Call:
+	case *ir.Call:
 		if e.Op == "" || len(e.Args) != 2 {
 			break
 		}
@@ -118,8 +118,8 @@ func (keys termKeys) cond(e Expr) *TermCond {
 	return nil
 }
 
-func (keys termKeys) node(args []Expr, either bool) *TermCond {
-	c := &TermCond{Any: either}
+func (keys termKeys) node(args []ir.Expr, either bool) *ir.TermCond {
+	c := &ir.TermCond{Any: either}
 	for _, arg := range args {
 		if sub := keys.cond(arg); sub != nil {
 			c.Args = append(c.Args, sub)
@@ -136,21 +136,21 @@ func (keys termKeys) node(args []Expr, either bool) *TermCond {
 	return c
 }
 
-func (keys termKeys) leaf(source, operand Expr, op string, value Expr) *TermCond {
-	if ReadsColumn(value) || Immovable(value) {
+func (keys termKeys) leaf(source, operand ir.Expr, op string, value ir.Expr) *ir.TermCond {
+	if ir.ReadsColumn(value) || ir.Immovable(value) {
 		return nil
 	}
 	typ := value.Type().OID
 	if op == "= ANY" {
 		typ = types.ElemOf(typ)
 	}
-	key, ok := keys.find(operand, func(k TermKey) bool {
-		return k.Kind.Supports(op) && (k.Kind != inverted.Scalar || SameFamily(operand.Type().OID, typ))
+	key, ok := keys.find(operand, func(k ir.TermKey) bool {
+		return k.Kind.Supports(op) && (k.Kind != inverted.Scalar || ir.SameFamily(operand.Type().OID, typ))
 	})
 	if !ok {
 		return nil
 	}
-	return TermLeaf(key, op, value, source)
+	return ir.TermLeaf(key, op, value, source)
 }
 
 // invertedPoints ranks an inverted index for a table without statistics: below an equality on a
@@ -158,28 +158,28 @@ func (keys termKeys) leaf(source, operand Expr, op string, value Expr) *TermCond
 const invertedPoints = 6
 
 // invertedAccess returns the access path by inverted indexes for a scan, or nil.
-func invertedAccess(e *estimator, s *Scan) *Access {
+func invertedAccess(e *estimator, s *ir.Scan) *ir.Access {
 	keys := termKeysOf(e, s)
 	if keys == nil {
 		return nil
 	}
-	c := keys.node(Conjuncts(s.Filter), false)
+	c := keys.node(ir.Conjuncts(s.Filter), false)
 	if c == nil {
 		return nil
 	}
-	return &Access{Index: TermLeaves(c)[0].Key.Index, Terms: c}
+	return &ir.Access{Index: ir.TermLeaves(c)[0].Key.Index, Terms: c}
 }
 
 // shareTerms is the assumed share of rows that have a term. ANALYZE keeps no statistics of terms.
 const shareTerms = 0.005
 
 // termShare estimates the share of a scan's rows that a tree, which may be nil, finds.
-func termShare(c *TermCond, e *estimator, s *Scan) float64 {
+func termShare(c *ir.TermCond, e *estimator, s *ir.Scan) float64 {
 	switch {
 	case c == nil:
 		return 1
 	case c.Args == nil && c.Key.Kind == inverted.Scalar:
-		return e.selectivity(s, TermSource(c))
+		return e.selectivity(s, ir.TermSource(c))
 	case c.Args == nil:
 		return shareTerms
 	}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // joinBuilder makes the plan of a joined.
@@ -18,10 +18,10 @@ type joinBuilder struct {
 func (r *region) built(j *joined, flow *pipeline) path {
 	b := &joinBuilder{region: r, at: make([]int, r.width), flow: flow}
 	tree := b.node(j)
-	out := &Project{Input: tree, Columns: r.root.Cols()}
+	out := &ir.Project{Input: tree, Columns: r.root.Cols()}
 	moved := len(tree.Cols()) != len(r.output)
 	for i, c := range out.Columns {
-		out.Exprs = append(out.Exprs, &Column{Index: b.at[r.output[i]], Typ: c.Type, Name: c.Name})
+		out.Exprs = append(out.Exprs, &ir.Column{Index: b.at[r.output[i]], Typ: c.Type, Name: c.Name})
 		moved = moved || b.at[r.output[i]] != i
 	}
 	p := j.path
@@ -31,7 +31,7 @@ func (r *region) built(j *joined, flow *pipeline) path {
 	return p
 }
 
-func (b *joinBuilder) node(j *joined) Node {
+func (b *joinBuilder) node(j *joined) ir.Node {
 	if j.left == nil {
 		b.place(j.set, func(column int) int { return column - b.leaves[j.set.first()].from })
 		return j.node
@@ -41,13 +41,13 @@ func (b *joinBuilder) node(j *joined) Node {
 		c.left, c.right, c.lookup = j.right, j.left, nil
 		j = &c
 	}
-	n := &Join{Left: b.node(j.left), Right: b.node(j.right), Bulk: !j.looksUp && j.left.rows >= bulkRowsMin}
-	JoinNotesOf(n).WantsMerge = j.merge
+	n := &ir.Join{Left: b.node(j.left), Right: b.node(j.right), Bulk: !j.looksUp && j.left.rows >= bulkRowsMin}
+	ir.JoinNotesOf(n).WantsMerge = j.merge
 	keys, match, filter := b.condsOf(j.left.set, j.right.set)
 	for _, k := range keys {
-		n.Keys = append(n.Keys, JoinKey{Left: b.moved(k.Left), Right: b.moved(k.Right), Eq: k.Eq})
+		n.Keys = append(n.Keys, ir.JoinKey{Left: b.moved(k.Left), Right: b.moved(k.Right), Eq: k.Eq})
 	}
-	var unmatched []Expr
+	var unmatched []ir.Expr
 	if b.dependent(j.left.set) {
 		unmatched = b.reverse(n, b.leaves[j.left.set.first()].kind)
 	} else if b.dependent(j.right.set) {
@@ -55,13 +55,13 @@ func (b *joinBuilder) node(j *joined) Node {
 	}
 	width := len(n.Left.Cols())
 	b.place(j.right.set, func(column int) int { return b.at[column] + width })
-	n.Cond = b.moved(Conjoin(match))
+	n.Cond = b.moved(ir.Conjoin(match))
 	b.useLookup(n, j)
 	if b.flow != nil && !j.remote() {
 		left, want := j.left.path, b.flow.driver
 		left.node, want.rows = n.Left, max(1, b.flow.share*left.rows)
 		fanout := j.fanout
-		if JoinNotesOf(n).EachRow && n.Cond == nil && (n.Kind == SemiJoin || n.Kind == AntiJoin) { // it asks for one match
+		if ir.JoinNotesOf(n).EachRow && n.Cond == nil && (n.Kind == ir.SemiJoin || n.Kind == ir.AntiJoin) { // it asks for one match
 			fanout = 1
 		}
 		n.Left, n.First = b.pull(left, want).node, b.firstBatch(want.rows, fanout)
@@ -69,10 +69,10 @@ func (b *joinBuilder) node(j *joined) Node {
 			n.Quota = max(int(min(b.flow.quota*left.rows, math.MaxInt32)), quotaOfExpected*n.First)
 		}
 	}
-	if n.Columns = n.Left.Cols(); n.Kind != SemiJoin && n.Kind != AntiJoin {
+	if n.Columns = n.Left.Cols(); n.Kind != ir.SemiJoin && n.Kind != ir.AntiJoin {
 		n.Columns = slices.Concat(n.Left.Cols(), n.Right.Cols())
 	}
-	return filtered(n, append(unmatched, Conjuncts(b.moved(Conjoin(filter)))...))
+	return filtered(n, append(unmatched, ir.Conjuncts(b.moved(ir.Conjoin(filter)))...))
 }
 
 // place sets the positions of the columns of some leaves.
@@ -85,33 +85,33 @@ func (b *joinBuilder) place(set leafSet, position func(column int) int) {
 	}
 }
 
-func (b *joinBuilder) moved(e Expr) Expr {
-	return Remap(e, func(i int) int { return b.at[i] })
+func (b *joinBuilder) moved(e ir.Expr) ir.Expr {
+	return ir.Remap(e, func(i int) int { return b.at[i] })
 }
 
 // reverse completes a join that has a dependent leaf on its left, and returns the filter that it needs.
-func (b *joinBuilder) reverse(n *Join, kind JoinKind) []Expr {
+func (b *joinBuilder) reverse(n *ir.Join, kind ir.JoinKind) []ir.Expr {
 	switch kind {
-	case LeftJoin:
-		n.Kind = RightJoin
-	case AntiJoin: // a marker tells the rows without a match, since a key need not be strict
-		marked := PassThrough(n.Left)
-		marked.Exprs, marked.Columns = append(marked.Exprs, alwaysTrue), append(marked.Columns, Col{Name: "matched", Type: BoolType})
-		n.Kind, n.Left = RightJoin, marked
-		return []Expr{&IsNull{Arg: &Column{Index: len(marked.Exprs) - 1, Typ: BoolType, Name: "matched"}}}
-	case SemiJoin:
-		keys := &Project{Input: n.Left}
+	case ir.LeftJoin:
+		n.Kind = ir.RightJoin
+	case ir.AntiJoin: // a marker tells the rows without a match, since a key need not be strict
+		marked := ir.PassThrough(n.Left)
+		marked.Exprs, marked.Columns = append(marked.Exprs, alwaysTrue), append(marked.Columns, ir.Col{Name: "matched", Type: ir.BoolType})
+		n.Kind, n.Left = ir.RightJoin, marked
+		return []ir.Expr{&ir.IsNull{Arg: &ir.Column{Index: len(marked.Exprs) - 1, Typ: ir.BoolType, Name: "matched"}}}
+	case ir.SemiJoin:
+		keys := &ir.Project{Input: n.Left}
 		for i, k := range n.Keys {
-			c := Col{Name: ColumnName(k.Left), Type: k.Left.Type()}
+			c := ir.Col{Name: ir.ColumnName(k.Left), Type: k.Left.Type()}
 			keys.Exprs, keys.Columns = append(keys.Exprs, k.Left), append(keys.Columns, c)
-			n.Keys[i].Left = &Column{Index: i, Typ: c.Type, Name: c.Name}
+			n.Keys[i].Left = &ir.Column{Index: i, Typ: c.Type, Name: c.Name}
 		}
-		n.Left = &Distinct{Input: keys}
+		n.Left = &ir.Distinct{Input: keys}
 	}
 	return nil
 }
 
-func (b *joinBuilder) useLookup(n *Join, j *joined) {
+func (b *joinBuilder) useLookup(n *ir.Join, j *joined) {
 	switch by := j.lookup; {
 	case by == nil:
 	case by.args != nil:
@@ -120,7 +120,7 @@ func (b *joinBuilder) useLookup(n *Join, j *joined) {
 			n.Args = append(n.Args, b.moved(arg))
 		}
 	default:
-		first := (n.Kind == SemiJoin || n.Kind == AntiJoin) && n.Cond == nil && !by.batched
+		first := (n.Kind == ir.SemiJoin || n.Kind == ir.AntiJoin) && n.Cond == nil && !by.batched
 		eachFirst := first && by.firstPays(j.fanout)
 		if first && j.fanout > 1 {
 			by = by.firstMatch(j.fanout)
@@ -128,9 +128,9 @@ func (b *joinBuilder) useLookup(n *Join, j *joined) {
 			by = b.inBatches(by, b.leaves[j.right.set.first()].node, n.Keys)
 		}
 		n.Probe, n.Batched, n.Probes = by.node, by.batched, b.lookupsMax(j.right.path, by)
-		JoinNotesOf(n).Repeated = first && j.fanout > typicalShards
+		ir.JoinNotesOf(n).Repeated = first && j.fanout > typicalShards
 		composite := by.keys > 1 && j.left.rows*b.shareRead() > firstPageMin
-		JoinNotesOf(n).EachRow = j.looksUp && !by.batched && b.known && (eachFirst || composite)
+		ir.JoinNotesOf(n).EachRow = j.looksUp && !by.batched && b.known && (eachFirst || composite)
 	}
 }
 
@@ -143,7 +143,7 @@ func (b *joinBuilder) shareRead() float64 {
 
 // turned returns an inner, left or right join with its sides exchanged, under a projection that
 // restores the order of its columns.
-func turned(j *Join) *Project {
+func turned(j *ir.Join) *ir.Project {
 	left, right := len(j.Left.Cols()), len(j.Right.Cols())
 	moved := func(i int) int {
 		if i < left {
@@ -151,17 +151,17 @@ func turned(j *Join) *Project {
 		}
 		return i - left
 	}
-	kind := map[JoinKind]JoinKind{InnerJoin: InnerJoin, LeftJoin: RightJoin, RightJoin: LeftJoin}[j.Kind]
-	t := &Join{Kind: kind, Left: j.Right, Right: j.Left, Columns: slices.Concat(j.Right.Cols(), j.Left.Cols())}
+	kind := map[ir.JoinKind]ir.JoinKind{ir.InnerJoin: ir.InnerJoin, ir.LeftJoin: ir.RightJoin, ir.RightJoin: ir.LeftJoin}[j.Kind]
+	t := &ir.Join{Kind: kind, Left: j.Right, Right: j.Left, Columns: slices.Concat(j.Right.Cols(), j.Left.Cols())}
 	for _, k := range j.Keys {
-		t.Keys = append(t.Keys, JoinKey{Left: k.Right, Right: k.Left, Eq: k.Eq})
+		t.Keys = append(t.Keys, ir.JoinKey{Left: k.Right, Right: k.Left, Eq: k.Eq})
 	}
 	if j.Cond != nil {
-		t.Cond = Remap(j.Cond, moved)
+		t.Cond = ir.Remap(j.Cond, moved)
 	}
-	out := &Project{Input: t, Columns: slices.Clone(j.Cols())}
+	out := &ir.Project{Input: t, Columns: slices.Clone(j.Cols())}
 	for i, c := range out.Columns {
-		out.Exprs = append(out.Exprs, &Column{Index: moved(i), Typ: c.Type, Name: c.Name})
+		out.Exprs = append(out.Exprs, &ir.Column{Index: moved(i), Typ: c.Type, Name: c.Name})
 	}
 	return out
 }

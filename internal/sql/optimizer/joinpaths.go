@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // A region has two kinds of paths. For all its rows, dynamic programming over sets of leaves finds the
@@ -15,11 +15,11 @@ import (
 type joined struct {
 	path
 	set         leafSet
-	left, right *joined     // nil for a leaf
-	lookup      *lookup     // finds the right rows for a left row; nil if no index does
-	looksUp     bool        // that is cheaper than hashing, by the estimates
-	merge       *MergeOrder // nil unless it is a merge join
-	fanout      float64     // right rows for each left row
+	left, right *joined        // nil for a leaf
+	lookup      *lookup        // finds the right rows for a left row; nil if no index does
+	looksUp     bool           // that is cheaper than hashing, by the estimates
+	merge       *ir.MergeOrder // nil unless it is a merge join
+	fanout      float64        // right rows for each left row
 }
 
 // exactMax is how many leaves a region may have for all orders to be compared.
@@ -33,10 +33,10 @@ func (r *region) best(want demand) path {
 	whole := r.cheapestTree()
 	best := r.built(whole, nil)
 	best.startup = best.total // its joins read ahead to choose between lookups and hashing
-	if want.bound == nil && !want.few(whole.rows) || r.frozen && IsVolatile(r.root.Cond) {
+	if want.bound == nil && !want.few(whole.rows) || r.frozen && ir.IsVolatile(r.root.Cond) {
 		return best
 	}
-	inRegion := want.through(func(e Expr) Expr { return Remap(e, func(i int) int { return r.output[i] }) })
+	inRegion := want.through(func(e ir.Expr) ir.Expr { return ir.Remap(e, func(i int) int { return r.output[i] }) })
 	all := best
 	var chosen *pipeline
 	for i := range r.leaves {
@@ -72,7 +72,7 @@ func (r *region) withFallback(p path, flow *pipeline, all path, want demand) pat
 	if want.bound != nil {
 		rest = firstRows(rest, want.order, want.bound)
 	}
-	out := &Pages{Tentative: true, Pages: make([]Node, 1)}
+	out := &ir.Pages{Tentative: true, Pages: make([]ir.Node, 1)}
 	out.Pages[0], out.Keys = sortedRows(r.built(flow.last, flow).node, keys, nil)
 	out.Rest, _ = sortedRows(rest, keys, nil)
 	p.node = leadingColumns(out, len(r.output))
@@ -82,7 +82,7 @@ func (r *region) withFallback(p path, flow *pipeline, all path, want demand) pat
 // replayable reports whether all plans of the region return the same rows, byte for byte.
 func (r *region) replayable() bool {
 	return !r.frozen && !slices.ContainsFunc(r.leaves, func(l leaf) bool {
-		return !copyable(l.node) || l.kind != SemiJoin && l.kind != AntiJoin && !replayable(l.node)
+		return !copyable(l.node) || l.kind != ir.SemiJoin && l.kind != ir.AntiJoin && !replayable(l.node)
 	})
 }
 
@@ -221,10 +221,10 @@ const pipelineMargin = 1.5
 // pipelineFrom returns the pipeline that a leaf drives, or nil. rows is the size of the whole region.
 func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 	l := &r.leaves[driver]
-	if l.kind != InnerJoin || r.frozen && driver > 0 {
+	if l.kind != ir.InnerJoin || r.frozen && driver > 0 {
 		return nil
 	}
-	flow := &pipeline{driver: want.through(func(e Expr) Expr { return r.overLeaf(e, driver) })}
+	flow := &pipeline{driver: want.through(func(e ir.Expr) ir.Expr { return r.overLeaf(e, driver) })}
 	if flow.rejects = !r.preservesRows(driver); flow.rejects {
 		flow.driver = flow.driver.filtered(rows / l.whole.rows / pipelineMargin)
 	} else if fewer := (flow.driver.rows + 1) * l.whole.rows / rows; flow.driver.bound == nil || fewer < flow.driver.rows/2 {
@@ -243,7 +243,7 @@ func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 			if j, ok := r.join(flow.last, r.leaf(rest.first()), flow.share); ok {
 				if p.sorted > 0 {
 					first := flow.driver.order[0]
-					r.tryMerge(&j, SortKey{Expr: ShiftColumns(first.Expr, l.from), Desc: first.Desc, NullsFirst: first.NullsFirst}, flow.share)
+					r.tryMerge(&j, ir.SortKey{Expr: ir.ShiftColumns(first.Expr, l.from), Desc: first.Desc, NullsFirst: first.NullsFirst}, flow.share)
 				}
 				if cost := r.rank(&j, flow.share); best == nil || cost < least {
 					best, least = new(j), cost
@@ -261,7 +261,7 @@ func (r *region) pipelineFrom(driver int, want demand, rows float64) *pipeline {
 // preservesRows reports whether each row of a leaf yields at least one row of the region.
 func (r *region) preservesRows(driver int) bool {
 	for i, l := range r.leaves {
-		if i != driver && l.kind != LeftJoin {
+		if i != driver && l.kind != ir.LeftJoin {
 			return false
 		}
 	}
@@ -269,15 +269,15 @@ func (r *region) preservesRows(driver int) bool {
 }
 
 // overLeaf returns an expression over the row of a leaf, or an equal column of that leaf; else nil.
-func (r *region) overLeaf(e Expr, i int) Expr {
+func (r *region) overLeaf(e ir.Expr, i int) ir.Expr {
 	set := leafSet(1) << i
 	if set.has(r.readBy(e)) {
-		return ShiftColumns(e, -r.leaves[i].from)
+		return ir.ShiftColumns(e, -r.leaves[i].from)
 	}
 	for _, c := range r.conds {
 		own, other, ok := c.key(set, ^set)
 		if ok && c.owner == 0 && !r.dependent(c.reads&^set) && sameExpr(other, e) && sortsAlike(own, other) {
-			return ShiftColumns(own, -r.leaves[i].from)
+			return ir.ShiftColumns(own, -r.leaves[i].from)
 		}
 	}
 	return nil
@@ -318,27 +318,27 @@ func (r *region) join(a, b *joined, share float64) (out joined, ok bool) {
 	if reversed {
 		outer, inner = b, a
 	}
-	l, kind := r.link(a.set, b.set), InnerJoin
+	l, kind := r.link(a.set, b.set), ir.InnerJoin
 	pairs := a.rows * b.rows * l.matching
 	out = joined{set: a.set | b.set, left: a, right: b, fanout: b.rows * l.matching}
 	if out.rows = pairs; r.dependent(inner.set) {
 		dep := &r.leaves[inner.set.first()]
 		kind, out.rows = dep.kind, outer.rows*dep.factor*l.passing
-		if r.dependent(outer.set) || !outer.set.has(dep.needs) || reversed && (l.keys == 0 || kind == SemiJoin && l.residual) {
+		if r.dependent(outer.set) || !outer.set.has(dep.needs) || reversed && (l.keys == 0 || kind == ir.SemiJoin && l.residual) {
 			return out, false
 		}
 	}
 	out.rows = min(max(out.rows, 1), 1e100)
 	out.part = r.meet(kind, outer, inner, l)
 	left, right := a.path, b.path
-	if reversed && kind == SemiJoin {
+	if reversed && kind == ir.SemiJoin {
 		left.total += left.rows * costBuild
 	}
 	travels := right.remote() && !out.remote()
 	if !out.remote() {
 		left, right = left.arrived(), right.arrived()
 	}
-	if travels && l.keys > 0 && left.rows*share <= partnersMost && (!reversed || kind == SemiJoin) { // the keys filter it on the shards
+	if travels && l.keys > 0 && left.rows*share <= partnersMost && (!reversed || kind == ir.SemiJoin) { // the keys filter it on the shards
 		matching := min(right.rows, pairs*share)
 		right.total, right.rows = right.total-(right.rows-matching)*costTravel, matching
 	}
@@ -350,8 +350,8 @@ func (r *region) join(a, b *joined, share float64) (out joined, ok bool) {
 	if r.avoid.HashJoin {
 		out.startup, out.total = out.startup+costAvoided, out.total+costAvoided
 	}
-	if b.left == nil && (!reversed || kind == SemiJoin) {
-		r.tryLookup(&out, left, share, travels, !reversed && (kind == SemiJoin || kind == AntiJoin) && !l.residual)
+	if b.left == nil && (!reversed || kind == ir.SemiJoin) {
+		r.tryLookup(&out, left, share, travels, !reversed && (kind == ir.SemiJoin || kind == ir.AntiJoin) && !l.residual)
 	}
 	return out, true
 }
@@ -383,13 +383,13 @@ func (r *region) tryLookup(j *joined, left path, share float64, travels, first b
 }
 
 // meet returns where two sets are joined.
-func (r *region) meet(kind JoinKind, outer, inner *joined, l link) part {
+func (r *region) meet(kind ir.JoinKind, outer, inner *joined, l link) part {
 	if !l.pushable || !outer.remote() || !inner.remote() {
 		return part{site: router}
 	}
 	p, ok := joinable(kind, outer.part, inner.part, func(x, y int) bool {
 		for c, what := range r.roles(outer.set, inner.set) {
-			if a, b, ok := c.key(outer.set, inner.set); ok && what != filterRole && isColumn(x)(Unrelabel(a)) && isColumn(y)(Unrelabel(b)) {
+			if a, b, ok := c.key(outer.set, inner.set); ok && what != filterRole && isColumn(x)(ir.Unrelabel(a)) && isColumn(y)(ir.Unrelabel(b)) {
 				return true
 			}
 		}

@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 )
 
@@ -12,13 +12,13 @@ import (
 // below them. Columns are numbered across all leaves.
 type region struct {
 	*search
-	root    *Join
+	root    *ir.Join
 	leaves  []leaf
 	conds   []regionCond
 	width   int
 	output  []int     // the columns of root's row
 	written *joinTree // the order of the statement
-	row     Node      // has all columns, for their statistics
+	row     ir.Node   // has all columns, for their statistics
 	frozen  bool      // a condition runs a subquery or is volatile, so the written order stays
 	known   bool      // a table has statistics
 	probes  map[lookupKey]*lookup
@@ -37,9 +37,9 @@ func (s leafSet) size() int          { return bits.OnesCount32(uint32(s)) }
 // leaf is an input of a region. The inner side of a left, semi or anti join is a dependent leaf: it can
 // be joined, by that kind of join, to any set that has the leaves that its conditions read.
 type leaf struct {
-	node      Node
+	node      ir.Node
 	from      int // its first column
-	kind      JoinKind
+	kind      ir.JoinKind
 	needs     leafSet
 	factor    float64 // of a dependent leaf: the rows of its join for each outer row
 	neighbors leafSet // the leaves that share a condition with it
@@ -48,14 +48,14 @@ type leaf struct {
 
 // regionCond is a condition over the region's columns.
 type regionCond struct {
-	cond     Expr
+	cond     ir.Expr
 	reads    leafSet
 	owner    leafSet // the dependent leaf whose join it belongs to; 0 for a filter
 	share    float64
 	pushable bool
 	// An equality that can be a hash key has its operator, its operands and the leaves that each reads.
 	eq        *builtin.Func
-	sides     [2]Expr
+	sides     [2]ir.Expr
 	sideReads [2]leafSet
 	class     classSet // its equivalence class, if that has more equalities
 	colocates bool     // it is of a class, and compares two shard keys
@@ -67,7 +67,7 @@ type joinTree struct {
 	left, right *joinTree // nil for a leaf
 }
 
-func newRegion(s *search, root *Join) *region {
+func newRegion(s *search, root *ir.Join) *region {
 	r := &region{search: s, root: root, frozen: !reorderable(root)}
 	room := leavesMax
 	if r.frozen {
@@ -80,67 +80,67 @@ func newRegion(s *search, root *Join) *region {
 	return r
 }
 
-func reorderable(j *Join) bool {
-	return !j.Lateral && j.Kind != FullJoin && !Immovable(j.Cond)
+func reorderable(j *ir.Join) bool {
+	return !j.Lateral && j.Kind != ir.FullJoin && !ir.Immovable(j.Cond)
 }
 
 // joinConditions returns the keys and the condition of a join over its left and right row.
-func joinConditions(n *Join) []Expr {
-	var out []Expr
+func joinConditions(n *ir.Join) []ir.Expr {
+	var out []ir.Expr
 	for _, k := range n.Keys {
-		out = append(out, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Left, ShiftColumns(k.Right, len(n.Left.Cols()))}, Typ: BoolType})
+		out = append(out, &ir.Call{Fn: k.Eq, Op: "=", Args: []ir.Expr{k.Left, ir.ShiftColumns(k.Right, len(n.Left.Cols()))}, Typ: ir.BoolType})
 	}
-	return append(out, Conjuncts(n.Cond)...)
+	return append(out, ir.Conjuncts(n.Cond)...)
 }
 
 // opens reports whether n is a join that can be part of a region, below filters and column lists.
-func opens(n Node) bool {
+func opens(n ir.Node) bool {
 	switch n := n.(type) {
-	case *Join:
+	case *ir.Join:
 		return reorderable(n)
-	case *Filter:
-		return !Immovable(n.Cond) && opens(n.Input)
-	case *Project:
+	case *ir.Filter:
+		return !ir.Immovable(n.Cond) && opens(n.Input)
+	case *ir.Project:
 		return onlyColumns(n) && opens(n.Input)
 	}
 	return false
 }
 
 // flatten adds a plan as at most room leaves, and returns the columns of its row.
-func (r *region) flatten(n Node, room int) ([]int, *joinTree) {
+func (r *region) flatten(n ir.Node, room int) ([]int, *joinTree) {
 	if room < 2 || !opens(n) {
-		return r.addLeaf(n, InnerJoin)
+		return r.addLeaf(n, ir.InnerJoin)
 	}
-	if j, ok := n.(*Join); ok {
+	if j, ok := n.(*ir.Join); ok {
 		return r.flattenJoin(j, room)
 	}
 	cols, tree := r.flatten(n.Inputs()[0], room)
-	if f, ok := n.(*Filter); ok {
-		r.addConds(Conjuncts(f.Cond), cols, 0)
+	if f, ok := n.(*ir.Filter); ok {
+		r.addConds(ir.Conjuncts(f.Cond), cols, 0)
 		return cols, tree
 	}
 	var out []int
-	for _, e := range n.(*Project).Exprs {
-		out = append(out, cols[e.(*Column).Index])
+	for _, e := range n.(*ir.Project).Exprs {
+		out = append(out, cols[e.(*ir.Column).Index])
 	}
 	return out, tree
 }
 
-func (r *region) flattenJoin(j *Join, room int) ([]int, *joinTree) {
+func (r *region) flattenJoin(j *ir.Join, room int) ([]int, *joinTree) {
 	outer, inner, kind := j.Left, j.Right, j.Kind
-	if kind == RightJoin {
-		outer, inner, kind = inner, outer, LeftJoin
+	if kind == ir.RightJoin {
+		outer, inner, kind = inner, outer, ir.LeftJoin
 	}
 	tree := &joinTree{}
 	var left, right []int
 	var owner leafSet
-	if left, tree.left = r.flatten(outer, room-1); kind == InnerJoin {
+	if left, tree.left = r.flatten(outer, room-1); kind == ir.InnerJoin {
 		right, tree.right = r.flatten(inner, room-tree.left.set.size())
 	} else {
 		right, tree.right = r.addLeaf(inner, kind)
 		owner = tree.right.set
 	}
-	if tree.set = tree.left.set | tree.right.set; j.Kind == RightJoin {
+	if tree.set = tree.left.set | tree.right.set; j.Kind == ir.RightJoin {
 		left, right = right, left
 	}
 	cols := slices.Concat(left, right)
@@ -150,13 +150,13 @@ func (r *region) flattenJoin(j *Join, room int) ([]int, *joinTree) {
 			l.needs = tree.left.set
 		}
 	}
-	if kind == SemiJoin || kind == AntiJoin {
+	if kind == ir.SemiJoin || kind == ir.AntiJoin {
 		return left, tree
 	}
 	return cols, tree
 }
 
-func (r *region) addLeaf(n Node, kind JoinKind) ([]int, *joinTree) {
+func (r *region) addLeaf(n ir.Node, kind ir.JoinKind) ([]int, *joinTree) {
 	cols := make([]int, len(n.Cols()))
 	for i := range cols {
 		cols[i] = r.width + i
@@ -167,17 +167,17 @@ func (r *region) addLeaf(n Node, kind JoinKind) ([]int, *joinTree) {
 }
 
 // addConds adds conditions over a row of the columns cols, and returns the leaves that they read.
-func (r *region) addConds(conds []Expr, cols []int, owner leafSet) (reads leafSet) {
+func (r *region) addConds(conds []ir.Expr, cols []int, owner leafSet) (reads leafSet) {
 	for _, e := range conds {
-		reads |= r.addCond(Remap(e, func(i int) int { return cols[i] }), owner)
+		reads |= r.addCond(ir.Remap(e, func(i int) int { return cols[i] }), owner)
 	}
 	return reads
 }
 
-func (r *region) addCond(e Expr, owner leafSet) (reads leafSet) {
-	c := regionCond{cond: e, owner: owner, reads: r.readBy(e), pushable: r.spread && Pushable(e)}
-	if eq, ok := e.(*Call); ok && eq.Op == "=" && len(eq.Args) == 2 && hashable(eq) && !Immovable(eq) {
-		c.sides, c.sideReads = [2]Expr(eq.Args), [2]leafSet{r.readBy(eq.Args[0]), r.readBy(eq.Args[1])}
+func (r *region) addCond(e ir.Expr, owner leafSet) (reads leafSet) {
+	c := regionCond{cond: e, owner: owner, reads: r.readBy(e), pushable: r.spread && ir.Pushable(e)}
+	if eq, ok := e.(*ir.Call); ok && eq.Op == "=" && len(eq.Args) == 2 && hashable(eq) && !ir.Immovable(eq) {
+		c.sides, c.sideReads = [2]ir.Expr(eq.Args), [2]leafSet{r.readBy(eq.Args[0]), r.readBy(eq.Args[1])}
 		if c.sideReads[0] != 0 && c.sideReads[1] != 0 {
 			c.eq = eq.Fn
 		}
@@ -186,8 +186,8 @@ func (r *region) addCond(e Expr, owner leafSet) (reads leafSet) {
 	return c.reads
 }
 
-func (r *region) readBy(e Expr) (set leafSet) {
-	for column := range ColumnsOf(e) {
+func (r *region) readBy(e ir.Expr) (set leafSet) {
+	for column := range ir.ColumnsOf(e) {
 		set |= 1 << r.leafOf(column)
 	}
 	return set
@@ -205,7 +205,7 @@ func (r *region) all() leafSet { return r.written.set }
 
 // dependent reports whether a set is a dependent leaf alone.
 func (r *region) dependent(set leafSet) bool {
-	return set.size() == 1 && r.leaves[set.first()].kind != InnerJoin
+	return set.size() == 1 && r.leaves[set.first()].kind != ir.InnerJoin
 }
 
 func (r *region) estimateLeaves() {
@@ -216,7 +216,7 @@ func (r *region) estimateLeaves() {
 		if r.row == nil {
 			r.row = l.node
 		} else {
-			r.row = &Join{Left: l.node, Right: r.row}
+			r.row = &ir.Join{Left: l.node, Right: r.row}
 		}
 	}
 }
@@ -241,7 +241,7 @@ func (r *region) estimateConds() {
 		c.closeRange(r.conds[:i])
 	}
 	for i := range r.leaves {
-		if l := &r.leaves[i]; l.kind != InnerJoin {
+		if l := &r.leaves[i]; l.kind != ir.InnerJoin {
 			l.factor = r.factor(1<<i, l)
 		}
 	}
@@ -250,7 +250,7 @@ func (r *region) estimateConds() {
 // domain returns the part of a condition's selectivity that the leaves' rows reflect already, and that the
 // join must not count again. For an equality it is the share of values to which both sides are restricted.
 func (r *region) domain(c *regionCond) float64 {
-	if or, ok := c.cond.(*Or); ok && c.owner == 0 && !Immovable(or) {
+	if or, ok := c.cond.(*ir.Or); ok && c.owner == 0 && !ir.Immovable(or) {
 		return r.impliedShare(or, c.reads)
 	}
 	if c.eq == nil {
@@ -258,26 +258,26 @@ func (r *region) domain(c *regionCond) float64 {
 	}
 	share := 1e-12
 	for _, side := range c.sides {
-		column, ok := Unrelabel(side).(*Column)
+		column, ok := ir.Unrelabel(side).(*ir.Column)
 		if !ok {
 			return 1
 		}
 		l := &r.leaves[r.leafOf(column.Index)]
-		own := ShiftColumns(column, -l.from).(*Column)
-		share = max(share, r.selectivity(l.node, Conjoin(restrictionOf(l.node, own.Index).on(own))))
+		own := ir.ShiftColumns(column, -l.from).(*ir.Column)
+		share = max(share, r.selectivity(l.node, ir.Conjoin(restrictionOf(l.node, own.Index).on(own))))
 	}
 	return share
 }
 
 // impliedShare returns the share of rows that pass what an OR implies for each of its leaves: see factored.
-func (r *region) impliedShare(or *Or, leaves leafSet) float64 {
-	var arms [][]Expr
+func (r *region) impliedShare(or *ir.Or, leaves leafSet) float64 {
+	var arms [][]ir.Expr
 	for _, arm := range or.Args {
-		arms = append(arms, Conjuncts(arm))
+		arms = append(arms, ir.Conjuncts(arm))
 	}
 	share := 1.0
 	for ; leaves != 0; leaves &= leaves - 1 {
-		if l := &r.leaves[leaves.first()]; l.kind == InnerJoin {
+		if l := &r.leaves[leaves.first()]; l.kind == ir.InnerJoin {
 			share *= r.selectivity(r.row, impliedFor(arms, l.from, l.from+len(l.node.Cols())))
 		}
 	}
@@ -318,9 +318,9 @@ func (c *regionCond) closeRange(earlier []regionCond) {
 }
 
 // encloses reports whether two conditions bound one column from below and from above.
-func encloses(a, b Expr) bool {
-	less := func(e Expr) (low, high Expr) {
-		c, ok := e.(*Call)
+func encloses(a, b ir.Expr) bool {
+	less := func(e ir.Expr) (low, high ir.Expr) {
+		c, ok := e.(*ir.Call)
 		switch {
 		case ok && (c.Op == "<" || c.Op == "<="):
 			return c.Args[0], c.Args[1]
@@ -353,7 +353,7 @@ func (r *region) factor(set leafSet, l *leaf) float64 {
 }
 
 // key returns the operands of a condition that is a hash key between two sets.
-func (c *regionCond) key(a, b leafSet) (left, right Expr, ok bool) {
+func (c *regionCond) key(a, b leafSet) (left, right ir.Expr, ok bool) {
 	for i := range 2 {
 		if c.eq != nil && a.has(c.sideReads[i]) && b.has(c.sideReads[1-i]) {
 			return c.sides[i], c.sides[1-i], true
@@ -391,12 +391,12 @@ func (r *region) role(c *regionCond, a, b leafSet) role {
 }
 
 // condsOf returns the keys and the other conditions of the join of two sets, over the region's columns.
-func (r *region) condsOf(a, b leafSet) (keys []JoinKey, match, filter []Expr) {
+func (r *region) condsOf(a, b leafSet) (keys []ir.JoinKey, match, filter []ir.Expr) {
 	for c, what := range r.roles(a, b) {
 		switch what {
 		case keyRole, redundantKeyRole:
 			left, right, _ := c.key(a, b)
-			keys = append(keys, JoinKey{Left: left, Right: right, Eq: c.eq})
+			keys = append(keys, ir.JoinKey{Left: left, Right: right, Eq: c.eq})
 		case matchRole:
 			match = append(match, c.cond)
 		case filterRole:
@@ -408,12 +408,12 @@ func (r *region) condsOf(a, b leafSet) (keys []JoinKey, match, filter []Expr) {
 
 // subqueriesAbove moves the subqueries of an inner join's condition into a filter, where a router can batch
 // them. The join can then be reordered. It returns nil if there are none.
-func subqueriesAbove(j *Join) *Filter {
-	if j.Kind != InnerJoin || !HasSubPlan(j.Cond) || IsVolatile(j.Cond) {
+func subqueriesAbove(j *ir.Join) *ir.Filter {
+	if j.Kind != ir.InnerJoin || !ir.HasSubPlan(j.Cond) || ir.IsVolatile(j.Cond) {
 		return nil
 	}
 	c := *j
-	above, rest := SplitConds(Conjuncts(j.Cond), HasSubPlan)
-	c.Cond = Conjoin(rest)
-	return &Filter{Input: &c, Cond: Conjoin(above)}
+	above, rest := ir.SplitConds(ir.Conjuncts(j.Cond), ir.HasSubPlan)
+	c.Cond = ir.Conjoin(rest)
+	return &ir.Filter{Input: &c, Cond: ir.Conjoin(above)}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -12,22 +12,22 @@ import (
 // unique over all shards, or a foreign key whose other rows may be on another shard. Where
 // one of a statement's foreign keys needs the router, it looks after all of them, so that
 // each is looked after in one place.
-func SpreadWrites(env binder.Env, root Node) map[*catalog.Relation]bool {
+func SpreadWrites(env binder.Env, root ir.Node) map[*catalog.Relation]bool {
 	out := make(map[*catalog.Relation]bool)
 	var watched []*catalog.Relation
-	EachNode(root, func(n Node) bool {
-		rel, _ := WrittenRelation(n)
+	ir.EachNode(root, func(n ir.Node) bool {
+		rel, _ := ir.WrittenRelation(n)
 		if rel == nil {
 			return true
 		}
-		if len(WatchesOf(n)) > 0 {
+		if len(ir.WatchesOf(n)) > 0 {
 			watched = append(watched, rel)
 		}
 		if slices.Contains(env.Changing, rel.OID) {
 			out[rel] = true
 		}
 		// Shards enforce the keys of writes that are not spread, whatever the replication role.
-		if TriggersOf(n) != nil || rel.Kind == catalog.KindView || rel.Partitioned() || env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
+		if ir.TriggersOf(n) != nil || rel.Kind == catalog.KindView || rel.Partitioned() || env.Replica && hasForeignKeys(rel) || !keysStayLocal(rel, n) || !watchesStayLocal(env, rel, n) {
 			out[rel] = true
 		}
 		return true
@@ -48,12 +48,12 @@ func hasForeignKeys(rel *catalog.Relation) bool {
 // keysStayLocal tells whether a change leaves the unique keys alone that are held up over all
 // shards: there are none, or an UPDATE changes neither them nor the row's place. n nil is any
 // change.
-func keysStayLocal(rel *catalog.Relation, n Node) bool {
+func keysStayLocal(rel *catalog.Relation, n ir.Node) bool {
 	if rel.Placement.Strategy == catalog.Vector || rel.Placement.Shadow != 0 { // a router writes the shadow
 		return false
 	}
-	u, _ := n.(*Update)
-	if u != nil && MovesRow(u) {
+	u, _ := n.(*ir.Update)
+	if u != nil && ir.MovesRow(u) {
 		u = nil
 	}
 	for _, x := range rel.AllIndexes() {
@@ -66,10 +66,10 @@ func keysStayLocal(rel *catalog.Relation, n Node) bool {
 
 // touches tells whether an UPDATE sets what an index's entry, or the row's primary key, is
 // made of.
-func touches(u *Update, rel *catalog.Relation, x *catalog.Index) bool {
+func touches(u *ir.Update, rel *catalog.Relation, x *catalog.Index) bool {
 	pk, _ := rel.PrimaryKey.Columns()
 	nums, plain := x.Columns()
-	return !plain || x.Where != "" || slices.ContainsFunc(u.Set, func(a Assign) bool {
+	return !plain || x.Where != "" || slices.ContainsFunc(u.Set, func(a ir.Assign) bool {
 		num := int16(a.Attr + 1)
 		return slices.Contains(nums, num) || slices.Contains(pk, num)
 	})
@@ -77,15 +77,15 @@ func touches(u *Update, rel *catalog.Relation, x *catalog.Index) bool {
 
 // watchesStayLocal tells whether the shard of each changed row can look after all foreign
 // keys that the change concerns.
-func watchesStayLocal(env binder.Env, rel *catalog.Relation, n Node) bool {
-	if u, ok := n.(*Update); ok && MovesRow(u) { // on its way a row is deleted and inserted
+func watchesStayLocal(env binder.Env, rel *catalog.Relation, n ir.Node) bool {
+	if u, ok := n.(*ir.Update); ok && ir.MovesRow(u) { // on its way a row is deleted and inserted
 		return rel.Partition == nil && len(rel.Referenced) == 0 && !slices.ContainsFunc(rel.Constraints, func(k catalog.Constraint) bool { return k.Followed() })
 	}
 	seen := map[*catalog.Constraint]bool{}
-	for _, w := range WatchesOf(n) {
-		change := Change{Kind: 'd'}
-		if u, ok := n.(*Update); ok {
-			change = UpdateOf(u.Set)
+	for _, w := range ir.WatchesOf(n) {
+		change := ir.Change{Kind: 'd'}
+		if u, ok := n.(*ir.Update); ok {
+			change = ir.UpdateOf(u.Set)
 		}
 		if w.Child.OID == w.Parent.OID || !staysLocal(env, w.ForeignKey, w.Side, change, seen) {
 			return false
@@ -96,11 +96,11 @@ func watchesStayLocal(env binder.Env, rel *catalog.Relation, n Node) bool {
 
 // staysLocal tells whether a shard can look after a foreign key: the rows of the other side
 // are there and can be changed there. seen are the keys that were looked at on the way.
-func staysLocal(env binder.Env, k *ForeignKey, side Side, w Change, seen map[*catalog.Constraint]bool) bool {
+func staysLocal(env binder.Env, k *ir.ForeignKey, side ir.Side, w ir.Change, seen map[*catalog.Constraint]bool) bool {
 	if k.Deferrable || k.Child.Partitioned() || k.Parent.Partitioned() || !referenceOnOneShard(k.Child, k.Columns, k.Parent, k.RefColumns) {
 		return false
 	}
-	if side == ChildSide || seen[k.Constraint] {
+	if side == ir.ChildSide || seen[k.Constraint] {
 		return true
 	}
 	seen[k.Constraint] = true
@@ -108,22 +108,22 @@ func staysLocal(env binder.Env, k *ForeignKey, side Side, w Change, seen map[*ca
 	if w.Kind == 'd' {
 		action = k.OnDelete
 	}
-	var next Change
+	var next ir.Change
 	switch {
 	case action == "cascade" && w.Kind == 'd':
-		next = Change{Kind: 'd'}
+		next = ir.Change{Kind: 'd'}
 	case action == "cascade":
-		next = Change{Kind: 'u', Set: k.Columns}
+		next = ir.Change{Kind: 'u', Set: k.Columns}
 	case action == "set null", action == "set default":
-		next = Change{Kind: 'u', Set: k.Columns}
+		next = ir.Change{Kind: 'u', Set: k.Columns}
 	default:
 		return true
 	}
-	if len(k.Child.Triggers) > 0 || !keysStayLocal(k.Child, nil) || next.Kind == 'u' && (MovesColumns(k.Child, next.Set) || binder.ChecksNeedSession(env, k.Child)) {
+	if len(k.Child.Triggers) > 0 || !keysStayLocal(k.Child, nil) || next.Kind == 'u' && (ir.MovesColumns(k.Child, next.Set) || binder.ChecksNeedSession(env, k.Child)) {
 		return false
 	}
 	ok := true
-	binder.ForeignKeys(env.Catalog, k.Child, func(further *ForeignKey, side Side) {
+	binder.ForeignKeys(env.Catalog, k.Child, func(further *ir.ForeignKey, side ir.Side) {
 		if next.Concerns(k.Child, further, side) && (further.Child.OID == further.Parent.OID || !staysLocal(env, further, side, next, seen)) {
 			ok = false
 		}
@@ -140,7 +140,7 @@ func referenceOnOneShard(child *catalog.Relation, columns []int16, parent *catal
 		return true
 	case parent.Placement.Strategy == catalog.Single && parent.OID == child.OID:
 		return true
-	case !HashPlaced(child) || !HashPlaced(parent) || child.Placement.ColocationGroup() != parent.Placement.ColocationGroup():
+	case !ir.HashPlaced(child) || !ir.HashPlaced(parent) || child.Placement.ColocationGroup() != parent.Placement.ColocationGroup():
 		return false
 	}
 	for i, num := range child.Placement.KeyColumns {

@@ -4,21 +4,21 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // lookup is a parameterized path: it finds the rows of a join's right side that match given left rows,
 // through an index. The parameters are its frame.
 type lookup struct {
-	node Node
+	node ir.Node
 	cost float64 // for one left row
 	// batched reports that the frame has an array of values for each join key, not one value.
 	batched bool
 	keys    int // how many join keys the index uses
 	// args, for a join without keys, are the left columns that make up the frame. The lookup then
 	// applies all conditions.
-	args []Expr
+	args []ir.Expr
 }
 
 func (l *lookup) costOfFirst(matches float64) float64 {
@@ -36,14 +36,14 @@ func (l *lookup) firstPays(matches float64) bool {
 
 // firstMatch returns the lookup for a consumer that reads one of so many rows.
 func (l *lookup) firstMatch(matches float64) *lookup {
-	var expectOne func(Node) Node
-	expectOne = func(n Node) Node {
-		if s, ok := n.(*Scan); ok {
+	var expectOne func(ir.Node) ir.Node
+	expectOne = func(n ir.Node) ir.Node {
+		if s, ok := n.(*ir.Scan); ok {
 			c := *s
 			c.Expected = 1
 			return &c
 		}
-		return WithInputs(n, expectOne)
+		return ir.WithInputs(n, expectOne)
 	}
 	return &lookup{node: expectOne(l.node), cost: l.costOfFirst(matches), keys: l.keys}
 }
@@ -62,9 +62,9 @@ func (r *region) lookupFor(left leafSet, i int) *lookup {
 		return by
 	}
 	var by *lookup
-	if keys, match, _ := r.condsOf(left, 1<<i); !ReadsOuter(l.node) && copyable(l.node) {
+	if keys, match, _ := r.condsOf(left, 1<<i); !ir.ReadsOuter(l.node) && copyable(l.node) {
 		for k := range keys {
-			keys[k].Right = ShiftColumns(keys[k].Right, -l.from)
+			keys[k].Right = ir.ShiftColumns(keys[k].Right, -l.from)
 		}
 		if len(keys) > 0 {
 			by = r.keyLookup(l, keys)
@@ -80,13 +80,13 @@ func (r *region) lookupFor(left leafSet, i int) *lookup {
 const lookupDepthMax = 2
 
 // keyLookup returns the lookup into a leaf by the keys of a join, or nil.
-func (s *search) keyLookup(l *leaf, keys []JoinKey) *lookup {
-	if slices.ContainsFunc(keys, func(k JoinKey) bool { return HasOuter(k.Right) }) {
+func (s *search) keyLookup(l *leaf, keys []ir.JoinKey) *lookup {
+	if slices.ContainsFunc(keys, func(k ir.JoinKey) bool { return ir.HasOuter(k.Right) }) {
 		return nil
 	}
-	var equal []Expr
+	var equal []ir.Expr
 	for i, k := range keys { // the plan has to apply all keys: nothing compares them afterwards
-		equal = append(equal, &Call{Fn: k.Eq, Op: "=", Args: []Expr{k.Right, &Outer{Index: i, Typ: k.Left.Type(), Name: ColumnName(k.Left)}}, Typ: BoolType})
+		equal = append(equal, &ir.Call{Fn: k.Eq, Op: "=", Args: []ir.Expr{k.Right, &ir.Outer{Index: i, Typ: k.Left.Type(), Name: ir.ColumnName(k.Left)}}, Typ: ir.BoolType})
 	}
 	if !slices.ContainsFunc(keys, sendableKey) {
 		return nil
@@ -96,7 +96,7 @@ func (s *search) keyLookup(l *leaf, keys []JoinKey) *lookup {
 			return by
 		}
 	}
-	if !s.spread && (l.kind == SemiJoin || l.kind == AntiJoin) { // a run for each row stops at the first match
+	if !s.spread && (l.kind == ir.SemiJoin || l.kind == ir.AntiJoin) { // a run for each row stops at the first match
 		avoid := s.avoid
 		s.avoid.SeqScan = true // it would read the whole table for each row without a match
 		p, used := s.parameterizedBy(l.node, equal, demand{rows: 1})
@@ -113,16 +113,16 @@ func (s *search) keyLookup(l *leaf, keys []JoinKey) *lookup {
 
 // parameterizedBy returns the path of a plan under conditions on the frame, and how many key columns of an
 // index these fix at most.
-func (s *search) parameterizedBy(n Node, conds []Expr, want demand) (p path, used int) {
+func (s *search) parameterizedBy(n ir.Node, conds []ir.Expr, want demand) (p path, used int) {
 	if len(conds) == 0 || s.lookups == lookupDepthMax {
 		return p, 0
 	}
 	s.lookups++
 	p = s.best(push(s.budget, n, conds), want)
 	s.lookups--
-	EachNode(p.node, func(n Node) bool {
-		if scan, ok := n.(*Scan); ok {
-			used = max(used, KeysFromFrame(scan))
+	ir.EachNode(p.node, func(n ir.Node) bool {
+		if scan, ok := n.(*ir.Scan); ok {
+			used = max(used, ir.KeysFromFrame(scan))
 		}
 		return true
 	})
@@ -134,9 +134,9 @@ const batchedFrom = 64
 
 // inBatches returns a lookup by one key for many left rows at once, which seeks their keys in order with one
 // scan. It returns by itself for a whole primary key, which needs no scan.
-func (s *search) inBatches(by *lookup, right Node, keys []JoinKey) *lookup {
+func (s *search) inBatches(by *lookup, right ir.Node, keys []ir.JoinKey) *lookup {
 	conds := anyOfKeys(keys)
-	if p, _ := FilteredPointProbe(&Join{Probe: by.node}); p != nil || s.spread || s.avoid.HashJoin || by.batched || len(keys) > 1 || len(conds) == 0 {
+	if p, _ := FilteredPointProbe(&ir.Join{Probe: by.node}); p != nil || s.spread || s.avoid.HashJoin || by.batched || len(keys) > 1 || len(conds) == 0 {
 		return by
 	}
 	batch := s.scanLookup(right, conds, s.byIndex)
@@ -158,41 +158,41 @@ func (s *search) perKey(p path) float64 {
 }
 
 // sendableKey reports whether the left value of a key can be looked for among the right ones.
-func sendableKey(k JoinKey) bool {
+func sendableKey(k ir.JoinKey) bool {
 	left, right := k.Left.Type().OID, k.Right.Type().OID
-	return left == right || EqualByKey(right, left)
+	return left == right || ir.EqualByKey(right, left)
 }
 
 // anyOfKeys returns conditions on a join's right side, for a frame that has an array for each key.
-func anyOfKeys(keys []JoinKey) (conds []Expr) {
+func anyOfKeys(keys []ir.JoinKey) (conds []ir.Expr) {
 	for i, k := range keys {
 		if typ := k.Left.Type().OID; sendableKey(k) && types.ArrayOf(typ) != 0 && !types.IsArray(typ) {
-			conds = append(conds, &AnyAll{Op: "=", Fn: k.Eq, Left: k.Right, Array: &Outer{Index: i, Typ: types.T(types.ArrayOf(typ)), Name: ColumnName(k.Left)}})
+			conds = append(conds, &ir.AnyAll{Op: "=", Fn: k.Eq, Left: k.Right, Array: &ir.Outer{Index: i, Typ: types.T(types.ArrayOf(typ)), Name: ir.ColumnName(k.Left)}})
 		}
 	}
 	return conds
 }
 
 // rangeLookup returns the lookup into a leaf by conditions other than equalities, or nil.
-func (r *region) rangeLookup(i int, conds []Expr) *lookup {
-	if slices.ContainsFunc(conds, HasOuter) {
+func (r *region) rangeLookup(i int, conds []ir.Expr) *lookup {
+	if slices.ContainsFunc(conds, ir.HasOuter) {
 		return nil
 	}
 	l := &r.leaves[i]
-	var args []Expr
-	conds, _ = MapList(conds, func(cond Expr) Expr {
-		return Map(cond, func(e Expr) (Expr, bool) {
-			c, ok := e.(*Column)
+	var args []ir.Expr
+	conds, _ = ir.MapList(conds, func(cond ir.Expr) ir.Expr {
+		return ir.Map(cond, func(e ir.Expr) (ir.Expr, bool) {
+			c, ok := e.(*ir.Column)
 			if !ok {
 				return nil, false
 			}
 			if r.leafOf(c.Index) == i {
-				return ShiftColumns(c, -l.from), true
+				return ir.ShiftColumns(c, -l.from), true
 			}
 			if !slices.ContainsFunc(args, isColumn(c.Index)) {
 				args = append(args, c)
 			}
-			return &Outer{Index: slices.IndexFunc(args, isColumn(c.Index)), Typ: c.Typ, Name: c.Name}, true
+			return &ir.Outer{Index: slices.IndexFunc(args, isColumn(c.Index)), Typ: c.Typ, Name: c.Name}, true
 		})
 	})
 	by := r.scanLookup(l.node, conds, r.scanAccess)
@@ -204,23 +204,23 @@ func (r *region) rangeLookup(i int, conds []Expr) *lookup {
 
 // scanLookup adds conditions on the frame to the only scan of a plan, whose access path choose then
 // selects. It returns nil unless that path uses the frame.
-func (s *search) scanLookup(n Node, conds []Expr, choose func(*Scan) Node) *lookup {
+func (s *search) scanLookup(n ir.Node, conds []ir.Expr, choose func(*ir.Scan) ir.Node) *lookup {
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		c := *n
-		c.Filter = Conjoin(slices.Concat(Conjuncts(n.Filter), conds))
-		found := choose(&c).(*Scan)
+		c.Filter = ir.Conjoin(slices.Concat(ir.Conjuncts(n.Filter), conds))
+		found := choose(&c).(*ir.Scan)
 		if n.Rel.Virtual || !foundByFrame(found) {
 			return nil
 		}
-		return &lookup{node: found, cost: s.estimator.scan(found).Total, keys: KeysFromFrame(found)}
-	case *Project:
-		conds, _ = MapList(conds, func(e Expr) Expr { return belowProject(e, n) })
+		return &lookup{node: found, cost: s.estimator.scan(found).Total, keys: ir.KeysFromFrame(found)}
+	case *ir.Project:
+		conds, _ = ir.MapList(conds, func(e ir.Expr) ir.Expr { return belowProject(e, n) })
 		if slices.Contains(conds, nil) {
 			return nil
 		}
-	case *Filter:
-		if slices.ContainsFunc(conds, func(e Expr) bool { return !Leakproof(e) }) {
+	case *ir.Filter:
+		if slices.ContainsFunc(conds, func(e ir.Expr) bool { return !ir.Leakproof(e) }) {
 			return nil
 		}
 	default:
@@ -228,16 +228,16 @@ func (s *search) scanLookup(n Node, conds []Expr, choose func(*Scan) Node) *look
 	}
 	by := s.scanLookup(n.Inputs()[0], conds, choose)
 	if by != nil {
-		by.node = WithInputs(s.subPlans(n), func(Node) Node { return by.node })
+		by.node = ir.WithInputs(s.subPlans(n), func(ir.Node) ir.Node { return by.node })
 	}
 	return by
 }
 
 // foundByFrame reports whether a scan's access paths depend on the frame.
-func foundByFrame(s *Scan) (found bool) {
-	for _, a := range append([]*Access{s.Access}, s.Union...) {
-		MapAccessExprs(a, func(e Expr) Expr {
-			found = found || HasOuter(e)
+func foundByFrame(s *ir.Scan) (found bool) {
+	for _, a := range append([]*ir.Access{s.Access}, s.Union...) {
+		ir.MapAccessExprs(a, func(e ir.Expr) ir.Expr {
+			found = found || ir.HasOuter(e)
 			return e
 		})
 	}
@@ -266,9 +266,9 @@ func (s *search) lookupsMax(right path, by *lookup) int {
 }
 
 // analyzed reports whether a table of a plan has statistics.
-func (e *estimator) analyzed(n Node) (known bool) {
-	EachNode(n, func(x Node) bool {
-		s, ok := x.(*Scan)
+func (e *estimator) analyzed(n ir.Node) (known bool) {
+	ir.EachNode(n, func(x ir.Node) bool {
+		s, ok := x.(*ir.Scan)
 		known = known || ok && e.cat.Statistics(s.Rel.OID) != nil
 		return !known
 	})

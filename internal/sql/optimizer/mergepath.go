@@ -1,13 +1,13 @@
 package optimizer
 
-import . "github.com/heliosdb/helios/internal/sql/ir"
+import "github.com/heliosdb/helios/internal/sql/ir"
 
 // tryMerge makes a step of a pipeline a merge join if that is cheaper. order is the pipeline's first sort
 // key, over the region's columns. The right leaf has to deliver its join key in the same order, and the
 // join then reads as large a share of it as of the pipeline.
 //
 // A router merges no joins: its lookups cost one round trip for a batch, as does a page of the right side.
-func (r *region) tryMerge(j *joined, order SortKey, share float64) {
+func (r *region) tryMerge(j *joined, order ir.SortKey, share float64) {
 	if r.spread || r.avoid.MergeJoin || r.avoid.HashJoin || j.lookup != nil && j.lookup.args != nil {
 		return
 	}
@@ -17,8 +17,8 @@ func (r *region) tryMerge(j *joined, order SortKey, share float64) {
 		if !sortsAlike(k.Left, k.Right) || !r.equal(k.Left, order.Expr) {
 			continue
 		}
-		by := MergeOrder{Key: i, Desc: order.Desc, NullsFirst: order.NullsFirst}
-		right := r.search.best(l.node, demand{order: sideOrder(by, ShiftColumns(k.Right, -l.from)), rows: max(1, share*l.whole.rows)})
+		by := ir.MergeOrder{Key: i, Desc: order.Desc, NullsFirst: order.NullsFirst}
+		right := r.search.best(l.node, demand{order: sideOrder(by, ir.ShiftColumns(k.Right, -l.from)), rows: max(1, share*l.whole.rows)})
 		p := j.left.path
 		p.startup += right.startup
 		p.total += right.total + (j.left.rows+right.rows)*costOperator + j.rows*costRow
@@ -31,7 +31,7 @@ func (r *region) tryMerge(j *joined, order SortKey, share float64) {
 }
 
 // equal reports whether two columns of the region are the same, or an inner join equates them.
-func (r *region) equal(a, b Expr) bool {
+func (r *region) equal(a, b ir.Expr) bool {
 	for i := range r.conds {
 		x, y, ok := r.equated(&r.conds[i])
 		if ok && (sameExpr(a, x) && sameExpr(b, y) || sameExpr(a, y) && sameExpr(b, x)) {
@@ -42,8 +42,8 @@ func (r *region) equal(a, b Expr) bool {
 }
 
 // proveMerge sets Merge if both inputs are certain to have the order that the search has arranged.
-func proveMerge(n *Join) {
-	m := JoinNotesOf(n).WantsMerge
+func proveMerge(n *ir.Join) {
+	m := ir.JoinNotesOf(n).WantsMerge
 	if n.Merge = nil; m == nil || m.Key >= len(n.Keys) {
 		return
 	}
@@ -53,6 +53,6 @@ func proveMerge(n *Join) {
 }
 
 // sideOrder returns the order over one side's row, given that side's operand of the key.
-func sideOrder(m MergeOrder, side Expr) []SortKey {
-	return []SortKey{{Expr: side, Desc: m.Desc, NullsFirst: m.NullsFirst}}
+func sideOrder(m ir.MergeOrder, side ir.Expr) []ir.SortKey {
+	return []ir.SortKey{{Expr: side, Desc: m.Desc, NullsFirst: m.NullsFirst}}
 }

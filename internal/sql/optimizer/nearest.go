@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -15,7 +15,7 @@ const maxSimOp = "@#"
 
 // nearest returns a scan that finds only the first count rows by a distance or a text rank, or nil if
 // keys begin with neither.
-func (e *estimator) nearest(scan *Scan, keys []SortKey, count Expr) *Scan {
+func (e *estimator) nearest(scan *ir.Scan, keys []ir.SortKey, count ir.Expr) *ir.Scan {
 	marked := *scan
 	if k := e.knnBy(keys[0], scan); k != nil {
 		k.K, k.Share = count, e.selectivity(scan, scan.Filter)
@@ -31,24 +31,24 @@ func (e *estimator) nearest(scan *Scan, keys []SortKey, count Expr) *Scan {
 var cursorPages = []int64{128, WidenedMost}
 
 // cursor returns the plan of a cursor. One in the order of a distance reads a vector index page by page.
-func (s *search) cursor(n Node) Node {
+func (s *search) cursor(n ir.Node) ir.Node {
 	switch n := n.(type) {
-	case *InitPlans:
-		return MapInitPlans(n, func(in Node) Node {
+	case *ir.InitPlans:
+		return ir.MapInitPlans(n, func(in ir.Node) ir.Node {
 			if in == n.Body {
 				return s.cursor(in)
 			}
 			return s.best(in, allRows).node
 		})
-	case *Project:
-		return WithInputs(s.subPlans(n), s.cursor)
-	case *Sort:
+	case *ir.Project:
+		return ir.WithInputs(s.subPlans(n), s.cursor)
+	case *ir.Sort:
 		if !isScan(n.Input) && s.searched(n.Input, n.Keys[0], true) == nil || !replayable(n.Input) {
 			break
 		}
-		out := &Pages{Sizes: cursorPages, Rest: s.best(n, allRows).node, Keys: n.Keys, Approximate: true}
+		out := &ir.Pages{Sizes: cursorPages, Rest: s.best(n, allRows).node, Keys: n.Keys, Approximate: true}
 		for _, size := range out.Sizes {
-			out.Pages = append(out.Pages, s.best(&Limit{Input: n, Count: BigintConst(size)}, allRows).node)
+			out.Pages = append(out.Pages, s.best(&ir.Limit{Input: n, Count: ir.BigintConst(size)}, allRows).node)
 		}
 		if searchesIndex(out.Pages[0]) {
 			return out
@@ -58,7 +58,7 @@ func (s *search) cursor(n Node) Node {
 }
 
 // knnBy recognises an order of a scan's rows that begins with the nearest; nil when it is none.
-func (e *estimator) knnBy(key SortKey, scan *Scan) *KNN {
+func (e *estimator) knnBy(key ir.SortKey, scan *ir.Scan) *ir.KNN {
 	by, ok := scoreOf(key.Expr)
 	if !ok || by.falls != key.Desc {
 		return nil
@@ -67,12 +67,12 @@ func (e *estimator) knnBy(key SortKey, scan *Scan) *KNN {
 	if k == nil {
 		return nil
 	}
-	if key.Expr != Expr(by.distance) {
+	if key.Expr != ir.Expr(by.distance) {
 		k.Score = by.atZero(key.Expr)
 	}
 	k.UndefinedFirst = key.Desc || key.NullsFirst
-	for _, c := range Conjuncts(scan.Filter) {
-		if s, most, ok := limitOf(c); ok && k.Within == nil && Key(s.distance) == Key(by.distance) {
+	for _, c := range ir.Conjuncts(scan.Filter) {
+		if s, most, ok := limitOf(c); ok && k.Within == nil && ir.Key(s.distance) == ir.Key(by.distance) {
 			k.Within, k.UndefinedPass = most, s.falls
 		} else if hidesNear(c, scan, k) {
 			k.Filtered = true
@@ -82,19 +82,19 @@ func (e *estimator) knnBy(key SortKey, scan *Scan) *KNN {
 }
 
 // hidesNear tells whether a condition may leave out many rows near the query.
-func hidesNear(cond Expr, scan *Scan, k *KNN) bool {
+func hidesNear(cond ir.Expr, scan *ir.Scan, k *ir.KNN) bool {
 	switch x := cond.(type) {
-	case *IsNull:
-		return !x.Not || Key(x.Arg) != Key(k.Key)
-	case *Call:
-		return x.Op != "<>" || len(x.Args) != 2 || !isUniqueColumn(scan, x.Args[0]) || ReadsColumn(x.Args[1])
+	case *ir.IsNull:
+		return !x.Not || ir.Key(x.Arg) != ir.Key(k.Key)
+	case *ir.Call:
+		return x.Op != "<>" || len(x.Args) != 2 || !isUniqueColumn(scan, x.Args[0]) || ir.ReadsColumn(x.Args[1])
 	}
 	return true
 }
 
 // isUniqueColumn tells whether an expression is a column that no two rows have the same value of.
-func isUniqueColumn(s *Scan, e Expr) bool {
-	c, ok := Unrelabel(e).(*Column)
+func isUniqueColumn(s *ir.Scan, e ir.Expr) bool {
+	c, ok := ir.Unrelabel(e).(*ir.Column)
 	if !ok || s.Attrs[c.Index] < 0 {
 		return false
 	}
@@ -103,14 +103,14 @@ func isUniqueColumn(s *Scan, e Expr) bool {
 }
 
 // knnOf recognises key op query, the key being a column or what a vector index is over.
-func (e *estimator) knnOf(call *Call, scan *Scan) *KNN {
+func (e *estimator) knnOf(call *ir.Call, scan *ir.Scan) *ir.KNN {
 	for i, key := range call.Args {
 		query := call.Args[1-i]
-		if ReadsColumn(query) || Immovable(query) || i > 0 && call.Op == maxSimOp {
+		if ir.ReadsColumn(query) || ir.Immovable(query) || i > 0 && call.Op == maxSimOp {
 			continue
 		}
-		k := &KNN{Key: key, Op: call.Op, Query: query, Index: e.vectorIndex(scan, key, call.Op)}
-		if c, ok := key.(*Column); ok && scan.Attrs[c.Index] >= 0 {
+		k := &ir.KNN{Key: key, Op: call.Op, Query: query, Index: e.vectorIndex(scan, key, call.Op)}
+		if c, ok := key.(*ir.Column); ok && scan.Attrs[c.Index] >= 0 {
 			k.Column = scan.Rel.Columns[scan.Attrs[c.Index]].Num
 		}
 		if k.Column != 0 || k.Index != nil {
@@ -122,7 +122,7 @@ func (e *estimator) knnOf(call *Call, scan *Scan) *KNN {
 
 // vectorIndex finds the index that has all rows that a scan wants by their distance from a
 // key; one with a condition has fewer others.
-func (e *estimator) vectorIndex(scan *Scan, key Expr, op string) (found *catalog.Index) {
+func (e *estimator) vectorIndex(scan *ir.Scan, key ir.Expr, op string) (found *catalog.Index) {
 	for _, x := range scan.Rel.Indexes {
 		by, ok := x.Nearest()
 		if x.MaxSim() {
@@ -141,7 +141,7 @@ func (e *estimator) vectorIndex(scan *Scan, key Expr, op string) (found *catalog
 		} else {
 			own, ok = overScanRow(scan, own)
 		}
-		if !ok || Key(Unrelabel(own)) != Key(Unrelabel(key)) {
+		if !ok || ir.Key(ir.Unrelabel(own)) != ir.Key(ir.Unrelabel(key)) {
 			continue
 		}
 		if _, ok := b.covers(scan); ok {
@@ -152,21 +152,21 @@ func (e *estimator) vectorIndex(scan *Scan, key Expr, op string) (found *catalog
 }
 
 // scanColumn gives a column of the relation as the scan's row has it.
-func scanColumn(s *Scan, num int16) (Expr, bool) {
+func scanColumn(s *ir.Scan, num int16) (ir.Expr, bool) {
 	at := slices.Index(s.Attrs, int(num)-1)
 	if at < 0 {
 		return nil, false
 	}
-	return &Column{Index: at, Typ: s.Rel.Columns[num-1].Type, Name: s.Rel.Columns[num-1].Name}, true
+	return &ir.Column{Index: at, Typ: s.Rel.Columns[num-1].Type, Name: s.Rel.Columns[num-1].Name}, true
 }
 
 // reach marks a scan whose filter bounds the distance from a vector that an index is over.
-func (e *estimator) reach(n Node) Node {
-	s, ok := n.(*Scan)
+func (e *estimator) reach(n ir.Node) ir.Node {
+	s, ok := n.(*ir.Scan)
 	if !ok || s.Access != nil || len(s.Union) > 0 || s.Rel.Virtual || s.Rel.Local() || e.avoid.IndexScan {
 		return n
 	}
-	for _, c := range Conjuncts(s.Filter) {
+	for _, c := range ir.Conjuncts(s.Filter) {
 		by, most, ok := limitOf(c)
 		if !ok {
 			continue

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 )
 
@@ -13,47 +13,47 @@ import (
 //	the query has no NULL AND (x IS NOT NULL OR the query has no row) AND NOT EXISTS (a row equal to x)
 //
 // It returns any other condition unchanged.
-func (l *lifter) notExists(input Node, cond Expr) Expr {
+func (l *lifter) notExists(input ir.Node, cond ir.Expr) ir.Expr {
 	s := excluding(cond)
-	if s == nil || slices.ContainsFunc(s.Left, Immovable) || !Repeatable(s.Plan) {
+	if s == nil || slices.ContainsFunc(s.Left, ir.Immovable) || !ir.Repeatable(s.Plan) {
 		return cond
 	}
 	rows := s.Plan
-	if d, ok := rows.(*Distinct); ok && len(d.On) == 0 {
+	if d, ok := rows.(*ir.Distinct); ok && len(d.On) == 0 {
 		rows = d.Input
 	}
 	if _, _, ok := pullUp(rows); !ok {
 		return cond
 	}
-	var equal, guards []Expr
+	var equal, guards []ir.Expr
 	for i, value := range columnsFrom(rows) {
 		x := s.Left[i]
-		eq := &Call{Fn: s.Fns[i], Op: "=", Args: []Expr{&Outer{Index: len(s.Args) + i, Typ: x.Type(), Name: ColumnName(x)}, value}, Typ: BoolType}
-		c, isColumn := Unrelabel(x).(*Column)
+		eq := &ir.Call{Fn: s.Fns[i], Op: "=", Args: []ir.Expr{&ir.Outer{Index: len(s.Args) + i, Typ: x.Type(), Name: ir.ColumnName(x)}, value}, Typ: ir.BoolType}
+		c, isColumn := ir.Unrelabel(x).(*ir.Column)
 		nullLeft, nullRight := !isColumn || !neverNull(input, c.Index), !neverNull(rows, i)
-		if !hashable(eq) || !Listable(x.Type().OID) || !ReadsColumn(x) || (nullLeft || nullRight) && !l.testable(s, rows) {
+		if !hashable(eq) || !ir.Listable(x.Type().OID) || !ir.ReadsColumn(x) || (nullLeft || nullRight) && !l.testable(s, rows) {
 			return cond
 		}
 		if equal = append(equal, eq); nullRight {
-			guards = append(guards, l.empty(&Filter{Input: rows, Cond: &IsNull{Arg: value}}))
+			guards = append(guards, l.empty(&ir.Filter{Input: rows, Cond: &ir.IsNull{Arg: value}}))
 		}
 		if nullLeft {
-			guards = append(guards, &Or{Args: []Expr{&IsNull{Arg: x, Not: true}, l.empty(rows)}})
+			guards = append(guards, &ir.Or{Args: []ir.Expr{&ir.IsNull{Arg: x, Not: true}, l.empty(rows)}})
 		}
 	}
-	exists := &SubPlan{Kind: ExistsPlan, Plan: filtered(rows, equal), Args: slices.Concat(s.Args, s.Left), Typ: BoolType}
-	return Conjoin(append(guards, &Not{Arg: exists}))
+	exists := &ir.SubPlan{Kind: ir.ExistsPlan, Plan: filtered(rows, equal), Args: slices.Concat(s.Args, s.Left), Typ: ir.BoolType}
+	return ir.Conjoin(append(guards, &ir.Not{Arg: exists}))
 }
 
 // excluding returns x IN (query) for a condition that is its negation, or nil.
-func excluding(cond Expr) *SubPlan {
-	if not, ok := cond.(*Not); ok {
-		if s, ok := not.Arg.(*SubPlan); ok && s.Kind == AnyPlan && s.Op == "=" {
+func excluding(cond ir.Expr) *ir.SubPlan {
+	if not, ok := cond.(*ir.Not); ok {
+		if s, ok := not.Arg.(*ir.SubPlan); ok && s.Kind == ir.AnyPlan && s.Op == "=" {
 			return s
 		}
 	}
-	s, ok := cond.(*SubPlan)
-	if !ok || s.Kind != AllPlan || s.Op != "<>" || len(s.Left) != 1 || RoutineOf(s.Fns[0]) != nil {
+	s, ok := cond.(*ir.SubPlan)
+	if !ok || s.Kind != ir.AllPlan || s.Op != "<>" || len(s.Left) != 1 || ir.RoutineOf(s.Fns[0]) != nil {
 		return nil
 	}
 	eq, _, err := builtin.ResolveOperator("=", s.Fns[0].Args[0], s.Fns[0].Args[1])
@@ -61,19 +61,19 @@ func excluding(cond Expr) *SubPlan {
 		return nil
 	}
 	in := *s
-	in.Kind, in.Op, in.Fns = AnyPlan, "=", []*builtin.Func{eq.Fn}
+	in.Kind, in.Op, in.Fns = ir.AnyPlan, "=", []*builtin.Func{eq.Fn}
 	return &in
 }
 
 // testable reports whether the rows of a subquery may be read again to test them for NULLs. They must be one
 // column, the same in each run, and cheap to begin with.
-func (l *lifter) testable(s *SubPlan, rows Node) bool {
+func (l *lifter) testable(s *ir.SubPlan, rows ir.Node) bool {
 	ok := len(s.Left) == 1 && l.independent(s) && !hasSubPlans(rows) && lowerThan(rows, heightMax)
-	EachNode(rows, func(n Node) bool {
+	ir.EachNode(rows, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *Scan:
+		case *ir.Scan:
 			ok = ok && !n.Rel.Local()
-		case *Project, *Filter, *Join, *SetOp, *Barrier:
+		case *ir.Project, *ir.Filter, *ir.Join, *ir.SetOp, *ir.Barrier:
 		default:
 			ok = false
 		}
@@ -83,7 +83,7 @@ func (l *lifter) testable(s *SubPlan, rows Node) bool {
 }
 
 // empty returns a condition, evaluated once for the statement, that a plan has no row.
-func (l *lifter) empty(n Node) Expr {
-	one := &Project{Input: n, Exprs: []Expr{alwaysTrue}, Columns: []Col{{Name: "found", Type: BoolType}}}
-	return &IsNull{Arg: l.value(&SubPlan{Kind: ScalarPlan, Plan: &Limit{Input: one, Count: BigintConst(1)}, Typ: BoolType})}
+func (l *lifter) empty(n ir.Node) ir.Expr {
+	one := &ir.Project{Input: n, Exprs: []ir.Expr{alwaysTrue}, Columns: []ir.Col{{Name: "found", Type: ir.BoolType}}}
+	return &ir.IsNull{Arg: l.value(&ir.SubPlan{Kind: ir.ScalarPlan, Plan: &ir.Limit{Input: one, Count: ir.BigintConst(1)}, Typ: ir.BoolType})}
 }

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 )
 
@@ -12,36 +12,36 @@ const offsetMin = 100
 
 // keysFirst returns a plan for a page of one table that sorts and skips only primary keys, which an index
 // may have, and then looks up the rows of the page. It returns nil if that does not apply.
-func keysFirst(w *Budget, n *Limit, sizes SizeClasses) Node {
-	sort, ok := n.Input.(*Sort)
+func keysFirst(w *ir.Budget, n *ir.Limit, sizes SizeClasses) ir.Node {
+	sort, ok := n.Input.(*ir.Sort)
 	offset := sizes.assumed(n).Offset
-	if _, known := offset.(*Const); !ok || !known || rowCount(offset, 0) < offsetMin || n.Count == nil || len(n.Ties) > 0 {
+	if _, known := offset.(*ir.Const); !ok || !known || rowCount(offset, 0) < offsetMin || n.Count == nil || len(n.Ties) > 0 {
 		return nil
 	}
-	scan, ok := belowProjects(sort.Input).(*Scan)
-	if !ok || scan.Rel.Local() || scan.Rel.PrimaryKey.Hidden || !replayable(sort.Input) || ReadsOuter(n) || hasSubPlans(sort.Input) {
+	scan, ok := belowProjects(sort.Input).(*ir.Scan)
+	if !ok || scan.Rel.Local() || scan.Rel.PrimaryKey.Hidden || !replayable(sort.Input) || ir.ReadsOuter(n) || hasSubPlans(sort.Input) {
 		return nil
 	}
 	width := len(sort.Cols())
-	page := PassThrough(LimitOver(n, &Sort{Input: withPrimaryKey(sort.Input), Keys: sort.Keys}))
+	page := ir.PassThrough(ir.LimitOver(n, &ir.Sort{Input: withPrimaryKey(sort.Input), Keys: sort.Keys}))
 	page.Exprs, page.Columns = page.Exprs[width:], page.Columns[width:]
 	rows := withPrimaryKey(sort.Input)
-	join := &Join{Left: page, Right: rows, Columns: slices.Concat(page.Columns, rows.Columns)}
+	join := &ir.Join{Left: page, Right: rows, Columns: slices.Concat(page.Columns, rows.Columns)}
 	for i, c := range page.Columns {
 		eq, _, err := builtin.ResolveOperator("=", c.Type.OID, c.Type.OID)
-		if err != nil || !KeyPreserves(c.Type) {
+		if err != nil || !ir.KeyPreserves(c.Type) {
 			return nil
 		}
-		join.Keys = append(join.Keys, JoinKey{Left: &Column{Index: i, Typ: c.Type, Name: c.Name}, Right: &Column{Index: width + i, Typ: c.Type, Name: c.Name}, Eq: eq.Fn})
+		join.Keys = append(join.Keys, ir.JoinKey{Left: &ir.Column{Index: i, Typ: c.Type, Name: c.Name}, Right: &ir.Column{Index: width + i, Typ: c.Type, Name: c.Name}, Eq: eq.Fn})
 	}
-	out := PassThrough(join)
+	out := ir.PassThrough(join)
 	out.Exprs, out.Columns = out.Exprs[len(page.Exprs):][:width], sort.Cols()
-	return pruneRoot(w, &Sort{Input: out, Keys: sort.Keys})
+	return pruneRoot(w, &ir.Sort{Input: out, Keys: sort.Keys})
 }
 
-func hasSubPlans(n Node) (found bool) {
-	EachNode(n, func(n Node) bool {
-		EachSubPlan(n, func(*SubPlan) { found = true })
+func hasSubPlans(n ir.Node) (found bool) {
+	ir.EachNode(n, func(n ir.Node) bool {
+		ir.EachSubPlan(n, func(*ir.SubPlan) { found = true })
 		return !found
 	})
 	return found
@@ -54,19 +54,19 @@ const sharedBoundMin = 1024
 // placed by a hash come evenly from the shards, so little more than half of the bound from each is
 // nearly always enough.
 func inShares(p path, want demand) path {
-	c, known := want.bound.(*Const)
-	if !known || c.Value.IsNull() || c.Value.AsInt() < sharedBoundMin || p.group == 0 || p.sorted == 0 || ReadsOuter(p.node) || !replayable(p.node) {
+	c, known := want.bound.(*ir.Const)
+	if !known || c.Value.IsNull() || c.Value.AsInt() < sharedBoundMin || p.group == 0 || p.sorted == 0 || ir.ReadsOuter(p.node) || !replayable(p.node) {
 		return p
 	}
 	n, bound := p.node, c.Value.AsInt()
 	p.sorted = len(want.order)
-	p.node = paged(want.order, []int64{bound / 20 * 11, bound}, func(Expr) Node { return n })
+	p.node = paged(want.order, []int64{bound / 20 * 11, bound}, func(ir.Expr) ir.Node { return n })
 	return p.arrived()
 }
 
 // deferring returns keysFirst of a limit, unless the limit is that of such a plan.
-func (s *search) deferring(n *Limit) Node {
-	if sort, ok := n.Input.(*Sort); !ok || s.keyPages[n.Offset] || s.avoid.IndexScan || s.avoid.NestLoop || !s.analyzed(sort) {
+func (s *search) deferring(n *ir.Limit) ir.Node {
+	if sort, ok := n.Input.(*ir.Sort); !ok || s.keyPages[n.Offset] || s.avoid.IndexScan || s.avoid.NestLoop || !s.analyzed(sort) {
 		return nil
 	}
 	out := keysFirst(s.budget, n, s.sizes)

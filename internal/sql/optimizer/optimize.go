@@ -2,7 +2,7 @@ package optimizer
 
 import (
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // Options are the inputs of the optimizer that Env does not have.
@@ -14,7 +14,7 @@ type Options struct {
 
 // Optimize rewrites a bound plan and chooses its paths. It changes the plan's common table
 // expressions in place. Unless env.Spread is set, it also returns what a router needs to choose again.
-func Optimize(root Node, env *binder.Env, w *Budget, o Options) (Node, *Normalized, error) {
+func Optimize(root ir.Node, env *binder.Env, w *ir.Budget, o Options) (ir.Node, *Normalized, error) {
 	root = newRewriter(env, w, o).normalize(root)
 	options := searchOptions{spread: env.Spread, inOrder: env.InOrder, avoid: env.Avoid, cursor: env.Cursor, sizes: o.Sizes}
 	chosen := choosePaths(root, env.Catalog, w, options)
@@ -36,6 +36,6 @@ type searchOptions struct {
 
 // Normalized is a plan before the path search, with what a router needs to repeat that search.
 type Normalized struct {
-	root, chosen Node
+	root, chosen ir.Node
 	options      searchOptions
 }

@@ -7,22 +7,22 @@ import (
 
 	"github.com/heliosdb/helios/internal/sql/binder"
 	"github.com/heliosdb/helios/internal/sql/explain"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/internal/test/plantest"
 )
 
-func optimize(t *testing.T, env binder.Env, text string, partitions *optimizer.PartitionExpansion) (Node, *optimizer.Normalized) {
+func optimize(t *testing.T, env binder.Env, text string, partitions *optimizer.PartitionExpansion) (ir.Node, *optimizer.Normalized) {
 	t.Helper()
 	s := plantest.Bind(t, env, text)
-	root, normalized, err := optimizer.Optimize(s.Root, &s.Env, &Budget{}, optimizer.Options{Barriers: s.Barriers, Partitions: partitions})
+	root, normalized, err := optimizer.Optimize(s.Root, &s.Env, &ir.Budget{}, optimizer.Options{Barriers: s.Barriers, Partitions: partitions})
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}
 	return root, normalized
 }
 
-func printed(root Node) string { return strings.Join(explain.Plan(root, nil), "\n") }
+func printed(root ir.Node) string { return strings.Join(explain.Plan(root, nil), "\n") }
 
 // TestExample checks the plans that the overview shows.
 func TestExample(t *testing.T) {
@@ -60,11 +60,11 @@ func TestExample(t *testing.T) {
 func TestLiftedSubqueriesAreRewritten(t *testing.T) {
 	env := plantest.Env(t, plantest.Shop+"CREATE VIEW guarded WITH (security_barrier) AS SELECT * FROM events WHERE kind > 0")
 	root, _ := optimize(t, env, "SELECT name FROM customers WHERE id = (SELECT max(kind) FROM guarded WHERE day = 5 + 6)", &optimizer.PartitionExpansion{})
-	lifted := root.(*InitPlans).Plans[0].Plan
-	if len(plantest.Nodes[*Barrier](lifted)) > 0 {
+	lifted := root.(*ir.InitPlans).Plans[0].Plan
+	if len(plantest.Nodes[*ir.Barrier](lifted)) > 0 {
 		t.Error("a barrier is left")
 	}
-	if scans := plantest.Nodes[*Scan](lifted); len(scans) != 1 || scans[0].Rel.Name != "late" || len(scans[0].Attrs) != 2 {
+	if scans := plantest.Nodes[*ir.Scan](lifted); len(scans) != 1 || scans[0].Rel.Name != "late" || len(scans[0].Attrs) != 2 {
 		t.Errorf("want one scan of two columns of late:\n%s", printed(root))
 	}
 }
@@ -84,7 +84,7 @@ func TestPartitionExpansion(t *testing.T) {
 		var x optimizer.PartitionExpansion
 		root, _ := optimize(t, env, "SELECT kind FROM events WHERE "+cond, &x)
 		var leaves []string
-		for _, scan := range plantest.Nodes[*Scan](root) {
+		for _, scan := range plantest.Nodes[*ir.Scan](root) {
 			leaves = append(leaves, scan.Rel.Name)
 		}
 		if !slices.Equal(leaves, want.leaves) || x.Varies != want.varies {

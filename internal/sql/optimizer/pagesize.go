@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -14,10 +14,10 @@ import (
 
 // PageArguments returns the arguments of LIMIT and OFFSET that vary between executions, and can be computed
 // before one begins.
-func PageArguments(root Node) (found []Expr) {
-	EachNode(root, func(n Node) bool {
-		if l, ok := n.(*Limit); ok && ReadsTable(l) {
-			for _, e := range []Expr{l.Count, l.Offset} {
+func PageArguments(root ir.Node) (found []ir.Expr) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		if l, ok := n.(*ir.Limit); ok && ReadsTable(l) {
+			for _, e := range []ir.Expr{l.Count, l.Offset} {
 				if e != nil && len(found) < switchesMax && variesByExecution(e) && !hasKey(found, e) {
 					found = append(found, e)
 				}
@@ -29,18 +29,18 @@ func PageArguments(root Node) (found []Expr) {
 }
 
 // SearchesNearest reports whether a plan has a nearest-neighbour search, which sizes itself at run time.
-func SearchesNearest(root Node) (found bool) {
-	EachNode(root, func(n Node) bool {
-		s, ok := n.(*Scan)
+func SearchesNearest(root ir.Node) (found bool) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		s, ok := n.(*ir.Scan)
 		found = found || ok && s.Nearest != nil
 		return !found
 	})
 	return found
 }
 
-func hasKey(list []Expr, e Expr) bool {
-	key := Key(e)
-	return slices.ContainsFunc(list, func(x Expr) bool { return Key(x) == key })
+func hasKey(list []ir.Expr, e ir.Expr) bool {
+	key := ir.Key(e)
+	return slices.ContainsFunc(list, func(x ir.Expr) bool { return ir.Key(x) == key })
 }
 
 // sizeClassMax is the class of all larger numbers.
@@ -63,17 +63,17 @@ func SizeClass(v types.Value) types.Value {
 }
 
 // SizeClasses are the classes of a statement's PageArguments, by the Key of the normalized expression.
-type SizeClasses map[string]*Const
+type SizeClasses map[string]*ir.Const
 
 // assumed returns a limit as estimates take it, with classes in the place of its arguments.
-func (c SizeClasses) assumed(n *Limit) *Limit {
+func (c SizeClasses) assumed(n *ir.Limit) *ir.Limit {
 	if len(c) == 0 {
 		return n
 	}
 	out := *n
-	for _, e := range []*Expr{&out.Count, &out.Offset} {
+	for _, e := range []*ir.Expr{&out.Count, &out.Offset} {
 		if *e != nil {
-			if class := c[Key(*e)]; class != nil {
+			if class := c[ir.Key(*e)]; class != nil {
 				*e = class
 			}
 		}

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -15,17 +15,17 @@ import (
 
 // PartitionExpansion replaces the scans of partitioned tables in one plan.
 type PartitionExpansion struct {
-	Scans []*Scan // those replaced so far
+	Scans []*ir.Scan // those replaced so far
 	// Given, if not nil, has the leaves of each scan in turn.
 	Given  [][]*catalog.Relation
 	Leaves []*catalog.Relation // all that the plan reads
 	Varies bool                // values that are known at execution would prune further
 }
 
-func (x *PartitionExpansion) expand(cat *catalog.Catalog, w *Budget, n Node) Node {
-	s, ok := n.(*Scan)
+func (x *PartitionExpansion) expand(cat *catalog.Catalog, w *ir.Budget, n ir.Node) ir.Node {
+	s, ok := n.(*ir.Scan)
 	if !ok || !s.Rel.Partitioned() {
-		return WithInputs(n, func(in Node) Node { return x.expand(cat, w, in) })
+		return ir.WithInputs(n, func(in ir.Node) ir.Node { return x.expand(cat, w, in) })
 	}
 	if !w.Live() {
 		return n
@@ -34,14 +34,14 @@ func (x *PartitionExpansion) expand(cat *catalog.Catalog, w *Budget, n Node) Nod
 	if x.Given != nil {
 		leaves = x.Given[len(x.Scans)]
 	} else {
-		leaves = PrunedLeaves(cat, s, func(e Expr) (types.Value, bool) {
+		leaves = PrunedLeaves(cat, s, func(e ir.Expr) (types.Value, bool) {
 			x.Varies = true
 			return types.Null, false
 		})
 	}
-	each := LeafBytes + ColumnBytes*len(s.Rel.Columns)
+	each := ir.LeafBytes + ir.ColumnBytes*len(s.Rel.Columns)
 	if s.Filter != nil {
-		each += ExprBytes * SizeOf(s.Filter, PlanBytesMax/ExprBytes)
+		each += ir.ExprBytes * ir.SizeOf(s.Filter, ir.PlanBytesMax/ir.ExprBytes)
 	}
 	if !w.Hold(each * len(leaves)) {
 		return n
@@ -51,34 +51,34 @@ func (x *PartitionExpansion) expand(cat *catalog.Catalog, w *Budget, n Node) Nod
 }
 
 // unionOfLeaves returns a balanced tree, whose depth stays small with thousands of leaves.
-func unionOfLeaves(parent *Scan, leaves []*catalog.Relation) Node {
+func unionOfLeaves(parent *ir.Scan, leaves []*catalog.Relation) ir.Node {
 	switch half := len(leaves) / 2; len(leaves) {
 	case 0:
-		return &Values{Columns: parent.Columns}
+		return &ir.Values{Columns: parent.Columns}
 	case 1:
 		return scanOfLeaf(parent, leaves[0])
 	default:
-		return &SetOp{Op: "union", All: true, Left: unionOfLeaves(parent, leaves[:half]), Right: unionOfLeaves(parent, leaves[half:]), Columns: parent.Columns}
+		return &ir.SetOp{Op: "union", All: true, Left: unionOfLeaves(parent, leaves[:half]), Right: unionOfLeaves(parent, leaves[half:]), Columns: parent.Columns}
 	}
 }
 
 // scanOfLeaf reads a leaf in the layout of its ancestor's scan.
-func scanOfLeaf(parent *Scan, leaf *catalog.Relation) Node {
-	scan, attrs := NewScan(leaf, parent.Alias), parent.Rel.ColumnsIn(leaf)
-	p := &Project{Input: scan, Columns: parent.Columns}
+func scanOfLeaf(parent *ir.Scan, leaf *catalog.Relation) ir.Node {
+	scan, attrs := ir.NewScan(leaf, parent.Alias), parent.Rel.ColumnsIn(leaf)
+	p := &ir.Project{Input: scan, Columns: parent.Columns}
 	for i, attr := range parent.Attrs {
 		at, c := slices.Index(scan.Attrs, attr), parent.Columns[i]
 		if attr >= 0 {
 			at = attrs[attr]
 		}
 		if at < 0 {
-			p.Exprs = append(p.Exprs, NullOf(c.Type))
+			p.Exprs = append(p.Exprs, ir.NullOf(c.Type))
 		} else {
-			p.Exprs = append(p.Exprs, &Column{Index: at, Typ: c.Type, Name: c.Name})
+			p.Exprs = append(p.Exprs, &ir.Column{Index: at, Typ: c.Type, Name: c.Name})
 		}
 	}
 	if parent.Filter != nil {
-		scan.Filter = Substitute(parent.Filter, p.Exprs)
+		scan.Filter = ir.Substitute(parent.Filter, p.Exprs)
 	}
 	return p
 }
@@ -87,18 +87,18 @@ func scanOfLeaf(parent *Scan, leaf *catalog.Relation) Node {
 type pruner struct {
 	cat   *catalog.Catalog
 	root  *catalog.Relation
-	terms KeyTerms
+	terms ir.KeyTerms
 	// late returns the value of an expression that is constant for one execution, if it is known.
-	late func(Expr) (types.Value, bool)
+	late func(ir.Expr) (types.Value, bool)
 }
 
 // PrunedLeaves returns the leaves of a partitioned table that can have rows for a scan's filter. late
 // returns the value of an expression that is constant for one execution, if it is known.
-func PrunedLeaves(cat *catalog.Catalog, s *Scan, late func(Expr) (types.Value, bool)) []*catalog.Relation {
-	if slices.ContainsFunc(Conjuncts(s.Filter), func(e Expr) bool { c, ok := e.(*Const); return ok && !c.Value.IsTrue() }) {
+func PrunedLeaves(cat *catalog.Catalog, s *ir.Scan, late func(ir.Expr) (types.Value, bool)) []*catalog.Relation {
+	if slices.ContainsFunc(ir.Conjuncts(s.Filter), func(e ir.Expr) bool { c, ok := e.(*ir.Const); return ok && !c.Value.IsTrue() }) {
 		return nil
 	}
-	return pruner{cat, s.Rel, KeyTermsOf(s, nil), late}.leaves(s.Rel, nil)
+	return pruner{cat, s.Rel, ir.KeyTermsOf(s, nil), late}.leaves(s.Rel, nil)
 }
 
 func (p pruner) leaves(rel *catalog.Relation, found []*catalog.Relation) []*catalog.Relation {
@@ -111,11 +111,11 @@ func (p pruner) leaves(rel *catalog.Relation, found []*catalog.Relation) []*cata
 	return found
 }
 
-func (p pruner) value(e Expr) (types.Value, bool) {
-	if c, ok := e.(*Const); ok {
+func (p pruner) value(e ir.Expr) (types.Value, bool) {
+	if c, ok := e.(*ir.Const); ok {
 		return c.Value, true
 	}
-	if UnknownYet(e) || AnyExpr(e, func(x Expr) bool { _, init := x.(*InitValue); return init || CallsRoutine(x) }) {
+	if ir.UnknownYet(e) || ir.AnyExpr(e, func(x ir.Expr) bool { _, init := x.(*ir.InitValue); return init || ir.CallsRoutine(x) }) {
 		return types.Null, false
 	}
 	return p.late(e)
@@ -193,7 +193,7 @@ func (p pruner) interval(prefix []types.Value, column int16, width int) (low, hi
 	after := func(b catalog.Bound) catalog.Bound {
 		return append(b, slices.Repeat([]byte{catalog.BoundMax}, width+1)...)
 	}
-	limit := func(b *Bound, past bool) catalog.Bound {
+	limit := func(b *ir.Bound, past bool) catalog.Bound {
 		if b != nil {
 			if v, ok := p.value(b.Value); ok && !v.IsNull() {
 				key := catalog.Bound(nil).With(prefix...).With(v)

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // partnersMost is for how many left rows a router asks shards for the partners of just these.
@@ -13,16 +13,16 @@ const partnersMost = 5000
 // Gather has, for each join key, the array of their values. So a small table travels to the
 // router, and of a large one only what belongs to it. It is nil where the shards cannot find
 // rows by the keys.
-func (d *distributor) partners(n *Join, right part) *Gather {
-	kinds := n.Kind == InnerJoin || n.Kind == LeftJoin || n.Kind == SemiJoin || n.Kind == AntiJoin
-	if !kinds || !right.remote() || ReadsOuter(right.node) {
+func (d *distributor) partners(n *ir.Join, right part) *ir.Gather {
+	kinds := n.Kind == ir.InnerJoin || n.Kind == ir.LeftJoin || n.Kind == ir.SemiJoin || n.Kind == ir.AntiJoin
+	if !kinds || !right.remote() || ir.ReadsOuter(right.node) {
 		return nil
 	}
-	conds, _ := SplitConds(anyOfKeys(n.Keys), func(e Expr) bool { return Pushable(e.(*AnyAll).Left) }) // the join compares the rest
+	conds, _ := ir.SplitConds(anyOfKeys(n.Keys), func(e ir.Expr) bool { return ir.Pushable(e.(*ir.AnyAll).Left) }) // the join compares the rest
 	if len(conds) == 0 {
 		return nil
 	}
-	g := &Gather{Fragment: distinctPartners(n, push(d.budget, right.node, conds)), One: right.site == anyShard}
+	g := &ir.Gather{Fragment: distinctPartners(n, push(d.budget, right.node, conds)), One: right.site == anyShard}
 	if right.site == oneShard { // whatever the left rows are
 		g.Rels = right.way()
 	}
@@ -33,23 +33,23 @@ func (d *distributor) partners(n *Join, right part) *Gather {
 }
 
 // distinctPartners has each shard send a key once, where one match decides and the rows have nothing else.
-func distinctPartners(n *Join, rows Node) Node {
+func distinctPartners(n *ir.Join, rows ir.Node) ir.Node {
 	for i := range rows.Cols() {
-		if !JoinNotesOf(n).Repeated || !slices.ContainsFunc(n.Keys, func(k JoinKey) bool { return isColumn(i)(k.Right) }) {
+		if !ir.JoinNotesOf(n).Repeated || !slices.ContainsFunc(n.Keys, func(k ir.JoinKey) bool { return isColumn(i)(k.Right) }) {
 			return rows
 		}
 	}
-	return &Distinct{Input: rows}
+	return &ir.Distinct{Input: rows}
 }
 
 // probeEach looks up the partners of each left row, for many rows in one request. With a key of
 // several columns, partners would have the shards try every combination of their values.
-func (d *distributor) probeEach(n *Join, left part) part {
+func (d *distributor) probeEach(n *ir.Join, left part) part {
 	probe := n.Probe
-	if (n.Kind == SemiJoin || n.Kind == AntiJoin) && n.Cond == nil {
-		probe = &Limit{Input: probe, Count: BigintConst(1)}
+	if (n.Kind == ir.SemiJoin || n.Kind == ir.AntiJoin) && n.Cond == nil {
+		probe = &ir.Limit{Input: probe, Count: ir.BigintConst(1)}
 	}
-	c := &Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(probe, true), Cond: n.Cond, First: n.First, Quota: n.Quota, Columns: n.Columns}
+	c := &ir.Join{Kind: n.Kind, Lateral: true, Left: d.pull(left), Right: d.inFrames(probe, true), Cond: n.Cond, First: n.First, Quota: n.Quota, Columns: n.Columns}
 	for _, k := range n.Keys {
 		c.Args = append(c.Args, k.Left)
 	}

@@ -4,18 +4,18 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // demand is what a consumer wants of a plan. It flows down from LIMIT, EXISTS and cursors.
 type demand struct {
 	// order is the order in which the consumer reads. A path need not deliver it.
-	order []SortKey
+	order []ir.SortKey
 	// rows estimates how many rows the consumer reads; it is infinite for all.
 	rows float64
 	// bound, when set, guarantees that the consumer reads no more than this many of the first rows
 	// in order, so a path may omit the others.
-	bound Expr
+	bound ir.Expr
 }
 
 var allRows = demand{rows: math.Inf(1)}
@@ -25,7 +25,7 @@ func (d demand) few(rows float64) bool { return d.rows < rows/2 }
 
 // through returns the demand on an operator's input. f maps a sort key to the input's row, or returns
 // nil if it cannot; the order ends before that key.
-func (d demand) through(f func(Expr) Expr) demand {
+func (d demand) through(f func(ir.Expr) ir.Expr) demand {
 	out := demand{rows: d.rows, bound: d.bound}
 	for _, k := range d.order {
 		if k.Expr = f(k.Expr); k.Expr == nil {
@@ -41,8 +41,8 @@ func (d demand) through(f func(Expr) Expr) demand {
 }
 
 // where keeps the leading sort keys that satisfy ok.
-func (d demand) where(ok func(Expr) bool) demand {
-	return d.through(func(e Expr) Expr {
+func (d demand) where(ok func(ir.Expr) bool) demand {
+	return d.through(func(e ir.Expr) ir.Expr {
 		if ok(e) {
 			return e
 		}
@@ -53,7 +53,7 @@ func (d demand) where(ok func(Expr) bool) demand {
 // filtered returns the demand on the input of an operator that passes a share of its rows. Sort keys
 // are then evaluated for rows that the operator rejects, so they must be leakproof.
 func (d demand) filtered(share float64) demand {
-	d = d.where(Leakproof)
+	d = d.where(ir.Leakproof)
 	d.rows, d.bound = d.rows/max(share, 1e-9), nil
 	return d
 }
@@ -69,7 +69,7 @@ type path struct {
 }
 
 // local returns a path for a plan that runs where the statement does.
-func local(n Node, rows, startup, total float64) path {
+func local(n ir.Node, rows, startup, total float64) path {
 	return path{part: part{node: n, site: router}, rows: rows, startup: startup, total: total}
 }
 
@@ -135,7 +135,7 @@ func (s *search) enforce(p path, want demand) path {
 	switch {
 	case p.remote():
 	case want.bound == nil && want.few(p.rows) && !s.spread && replayable(n):
-		p.node = paged(want.order, pageSizes(p, want), func(Expr) Node { return n })
+		p.node = paged(want.order, pageSizes(p, want), func(ir.Expr) ir.Node { return n })
 	default:
 		p.node = firstRows(n, want.order, want.bound)
 	}
@@ -154,8 +154,8 @@ func (s *search) pull(p path, want demand) path {
 	case want.bound != nil:
 		p = s.withSortCost(p, want)
 		p.node = firstRows(n, want.order, want.bound)
-	case want.few(p.rows) && !ReadsOuter(n) && replayable(n):
-		p.node = paged(keys, pageSizes(p, want), func(Expr) Node { return n })
+	case want.few(p.rows) && !ir.ReadsOuter(n) && replayable(n):
+		p.node = paged(keys, pageSizes(p, want), func(ir.Expr) ir.Node { return n })
 	default:
 		p.node = firstRows(n, keys, nil)
 	}
@@ -195,12 +195,12 @@ func pageSizes(p path, want demand) []int64 {
 }
 
 // paged returns a Pages over the plan that source returns for each limit, and for nil.
-func paged(keys []SortKey, sizes []int64, source func(count Expr) Node) Node {
+func paged(keys []ir.SortKey, sizes []int64, source func(count ir.Expr) ir.Node) ir.Node {
 	all := source(nil)
-	out := &Pages{Sizes: sizes}
+	out := &ir.Pages{Sizes: sizes}
 	out.Rest, out.Keys = sortedRows(all, keys, nil)
 	for _, size := range sizes {
-		count := BigintConst(size)
+		count := ir.BigintConst(size)
 		page, _ := sortedRows(source(count), keys, count)
 		out.Pages = append(out.Pages, page)
 	}
@@ -208,45 +208,45 @@ func paged(keys []SortKey, sizes []int64, source func(count Expr) Node) Node {
 }
 
 // firstRows returns the first count rows of n in the order of keys, or all if count is nil.
-func firstRows(n Node, keys []SortKey, count Expr) Node {
+func firstRows(n ir.Node, keys []ir.SortKey, count ir.Expr) ir.Node {
 	out, _ := sortedRows(n, keys, count)
 	return leadingColumns(out, len(n.Cols()))
 }
 
 // sortedRows is firstRows with a further column for each computed key, because the router merges by
 // columns. It returns the keys over that row.
-func sortedRows(n Node, keys []SortKey, count Expr) (Node, []SortKey) {
+func sortedRows(n ir.Node, keys []ir.SortKey, count ir.Expr) (ir.Node, []ir.SortKey) {
 	keys = slices.Clone(keys)
-	wide := PassThrough(n)
+	wide := ir.PassThrough(n)
 	for i, k := range keys {
-		if _, ok := k.Expr.(*Column); !ok {
-			keys[i].Expr = &Column{Index: len(wide.Exprs), Typ: k.Expr.Type(), Name: "key"}
-			wide.Exprs, wide.Columns = append(wide.Exprs, k.Expr), append(wide.Columns, Col{Name: "key", Type: k.Expr.Type()})
+		if _, ok := k.Expr.(*ir.Column); !ok {
+			keys[i].Expr = &ir.Column{Index: len(wide.Exprs), Typ: k.Expr.Type(), Name: "key"}
+			wide.Exprs, wide.Columns = append(wide.Exprs, k.Expr), append(wide.Columns, ir.Col{Name: "key", Type: k.Expr.Type()})
 		}
 	}
 	if len(wide.Exprs) > len(n.Cols()) {
 		n = wide
 	}
 	if len(keys) > 0 {
-		n = &Sort{Input: n, Keys: keys, Bound: count}
+		n = &ir.Sort{Input: n, Keys: keys, Bound: count}
 	}
 	if count != nil {
-		n = &Limit{Input: n, Count: count}
+		n = &ir.Limit{Input: n, Count: count}
 	}
 	return n, keys
 }
 
-func leadingColumns(n Node, width int) Node {
+func leadingColumns(n ir.Node, width int) ir.Node {
 	if len(n.Cols()) == width {
 		return n
 	}
-	out := PassThrough(n)
+	out := ir.PassThrough(n)
 	out.Exprs, out.Columns = out.Exprs[:width], out.Columns[:width]
 	return out
 }
 
-func keyExprs(keys []SortKey) []Expr {
-	out := make([]Expr, len(keys))
+func keyExprs(keys []ir.SortKey) []ir.Expr {
+	out := make([]ir.Expr, len(keys))
 	for i, k := range keys {
 		out[i] = k.Expr
 	}
@@ -258,39 +258,39 @@ func keyExprs(keys []SortKey) []Expr {
 const heightMax = 6
 
 // copyable reports whether a plan may appear, and run, more than once in the final plan.
-func copyable(n Node) bool { return lowerThan(n, heightMax) && Repeatable(n) }
+func copyable(n ir.Node) bool { return lowerThan(n, heightMax) && ir.Repeatable(n) }
 
 // lowerThan reports whether a plan has at most so many levels. Projections and UNION ALL do not count.
-func lowerThan(n Node, height int) bool {
+func lowerThan(n ir.Node, height int) bool {
 	switch n := n.(type) {
-	case *With, *Pages, *Widen:
+	case *ir.With, *ir.Pages, *ir.Widen:
 		return false
-	case *Project:
-	case *SetOp:
-		if !IsUnionAll(n) {
+	case *ir.Project:
+	case *ir.SetOp:
+		if !ir.IsUnionAll(n) {
 			height--
 		}
 	default:
 		height--
 	}
 	ok := height >= 0
-	EachSubPlan(n, func(s *SubPlan) { ok = ok && lowerThan(s.Plan, height-2) })
-	return ok && !slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !lowerThan(in, height) })
+	ir.EachSubPlan(n, func(s *ir.SubPlan) { ok = ok && lowerThan(s.Plan, height-2) })
+	return ok && !slices.ContainsFunc(n.Inputs(), func(in ir.Node) bool { return !lowerThan(in, height) })
 }
 
 // replayable reports whether every run of a plan at one snapshot returns the same rows, byte for byte,
 // whichever indexes it uses. A limit may choose among peers, and a sum of floats depends on their order.
-func replayable(n Node) bool {
+func replayable(n ir.Node) bool {
 	ok := copyable(n)
-	EachNode(n, func(n Node) bool {
+	ir.EachNode(n, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *Scan:
+		case *ir.Scan:
 			ok = ok && !n.Rel.Local() && n.Nearest == nil && n.Reach == nil
-		case *Limit:
-			ok = ok && IsFence(n)
-		case *SetOp:
-			ok = ok && IsUnionAll(n)
-		case *Project, *Filter, *Join, *Sort:
+		case *ir.Limit:
+			ok = ok && ir.IsFence(n)
+		case *ir.SetOp:
+			ok = ok && ir.IsUnionAll(n)
+		case *ir.Project, *ir.Filter, *ir.Join, *ir.Sort:
 		default:
 			ok = false
 		}

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
@@ -13,42 +13,42 @@ type Point struct {
 	Rel *catalog.Relation
 	// Key are the values of the key's columns in the index's order: constants and parameters
 	// of the columns' own types.
-	Key []Expr
+	Key []ir.Expr
 	// Attrs are the positions in Rel.Columns of the output columns, or AttrSlot.
 	Attrs []int
 }
 
 // PointProbe returns how a join finds a left row's partner by its primary key, or nil if its Probe
 // needs operators. The key reads the Probe's frame.
-func PointProbe(n *Join) *Point { return PointOf(n.Probe) }
+func PointProbe(n *ir.Join) *Point { return PointOf(n.Probe) }
 
 // FilteredPointProbe is PointProbe for a Probe that may have further conditions, which it returns.
 // The point's row then ends with the columns that only those read.
-func FilteredPointProbe(n *Join) (p *Point, filter Expr) {
-	scan, ok := n.Probe.(*Scan)
-	if p, projected := n.Probe.(*Project); projected && keepsLeadingColumns(p) {
-		scan, ok = p.Input.(*Scan)
+func FilteredPointProbe(n *ir.Join) (p *Point, filter ir.Expr) {
+	scan, ok := n.Probe.(*ir.Scan)
+	if p, projected := n.Probe.(*ir.Project); projected && keepsLeadingColumns(p) {
+		scan, ok = p.Input.(*ir.Scan)
 	}
 	if !ok || scan.Access == nil {
 		return PointProbe(n), nil
 	}
 	byKey := *scan
-	keys, rest := SplitConds(Conjuncts(scan.Filter), func(c Expr) bool {
-		return slices.ContainsFunc(scan.Access.Prefix, func(k KeyCond) bool { return KeySource(k) == c })
+	keys, rest := ir.SplitConds(ir.Conjuncts(scan.Filter), func(c ir.Expr) bool {
+		return slices.ContainsFunc(scan.Access.Prefix, func(k ir.KeyCond) bool { return ir.KeySource(k) == c })
 	})
-	byKey.Filter = Conjoin(keys)
-	return PointOf(&byKey), Conjoin(rest)
+	byKey.Filter = ir.Conjoin(keys)
+	return PointOf(&byKey), ir.Conjoin(rest)
 }
 
 // PointOf returns how to read the one row of a plan by its primary key, or nil if the plan needs
 // operators.
-func PointOf(root Node) *Point {
-	project, projected := root.(*Project)
+func PointOf(root ir.Node) *Point {
+	project, projected := root.(*ir.Project)
 	if projected {
 		root = project.Input
 	}
-	scan, ok := root.(*Scan)
-	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.Contains(scan.Attrs, AttrTableOID) || slices.Contains(scan.Attrs, AttrWritten) {
+	scan, ok := root.(*ir.Scan)
+	if !ok || scan.Rel.Local() || scan.Nearest != nil || slices.Contains(scan.Attrs, ir.AttrTableOID) || slices.Contains(scan.Attrs, ir.AttrWritten) {
 		return nil
 	}
 	p := &Point{Rel: scan.Rel, Attrs: scan.Attrs}
@@ -58,7 +58,7 @@ func PointOf(root Node) *Point {
 	if projected {
 		p.Attrs = make([]int, len(project.Exprs))
 		for i, e := range project.Exprs {
-			c, ok := e.(*Column)
+			c, ok := e.(*ir.Column)
 			if !ok {
 				return nil
 			}
@@ -72,29 +72,29 @@ func PointOf(root Node) *Point {
 // an INSERT of one row of values, or an UPDATE or DELETE by the whole of the primary key. It
 // needs no operators either.
 type PointWrite struct {
-	Node Node // the Insert, Update or Delete
+	Node ir.Node // the Insert, Update or Delete
 	// Old finds the row of an Update's or Delete's Source.
 	Old *Point
 	// New makes the row of an Insert: each list is evaluated over what the one before gave.
-	New [][]Expr
+	New [][]ir.Expr
 }
 
 // wholeKey gives the values that a scan's access has for each column of the primary key,
 // nil if it has not, or if the filter asks for more.
-func wholeKey(s *Scan) []Expr {
+func wholeKey(s *ir.Scan) []ir.Expr {
 	a := s.Access
 	if a == nil || s.Rel.PrimaryKey == nil || a.Index.OID != s.Rel.PrimaryKey.OID || len(a.Prefix) != len(a.Index.Keys) || a.Low != nil || a.High != nil {
 		return nil
 	}
-	var key []Expr
+	var key []ir.Expr
 	for i, k := range a.Prefix {
 		if len(k.Values) != 1 || k.Array != nil || a.Index.Keys[i].Column == 0 {
 			return nil
 		}
 		column := s.Rel.Columns[a.Index.Keys[i].Column-1].Type.OID
 		switch e := k.Values[0].(type) {
-		case *Const, *Param, *Outer:
-			if !EqualByKey(column, e.Type().OID) {
+		case *ir.Const, *ir.Param, *ir.Outer:
+			if !ir.EqualByKey(column, e.Type().OID) {
 				return nil
 			}
 			key = append(key, e)
@@ -102,8 +102,8 @@ func wholeKey(s *Scan) []Expr {
 			return nil
 		}
 	}
-	for _, c := range Conjuncts(s.Filter) {
-		if !slices.ContainsFunc(a.Prefix, func(k KeyCond) bool { return KeySource(k) == c }) {
+	for _, c := range ir.Conjuncts(s.Filter) {
+		if !slices.ContainsFunc(a.Prefix, func(k ir.KeyCond) bool { return ir.KeySource(k) == c }) {
 			return nil
 		}
 	}

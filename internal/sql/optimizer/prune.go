@@ -4,11 +4,11 @@ import (
 	"maps"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 )
 
 // pruneRoot drops columns that nothing reads, in the plan and in those inside it.
-func pruneRoot(w *Budget, n Node) Node {
+func pruneRoot(w *ir.Budget, n ir.Node) ir.Node {
 	out, _ := prune(w, n, allColumns(n))
 	return out
 }
@@ -16,7 +16,7 @@ func pruneRoot(w *Budget, n Node) Node {
 // columnSet is a set of columns of a row.
 type columnSet map[int]bool
 
-func allColumns(n Node) columnSet {
+func allColumns(n ir.Node) columnSet {
 	s := make(columnSet)
 	for i := range n.Cols() {
 		s[i] = true
@@ -24,16 +24,16 @@ func allColumns(n Node) columnSet {
 	return s
 }
 
-func (s columnSet) add(exprs ...Expr) columnSet {
+func (s columnSet) add(exprs ...ir.Expr) columnSet {
 	for _, e := range exprs {
-		for i := range ColumnsOf(e) {
+		for i := range ir.ColumnsOf(e) {
 			s[i] = true
 		}
 	}
 	return s
 }
 
-func (s columnSet) addKeys(keys []SortKey) columnSet {
+func (s columnSet) addKeys(keys []ir.SortKey) columnSet {
 	for _, k := range keys {
 		s.add(k.Expr)
 	}
@@ -53,7 +53,7 @@ type mapping map[int]int
 
 func (m mapping) index(i int) int { return m[i] }
 
-func identity(n Node) mapping {
+func identity(n ir.Node) mapping {
 	m := make(mapping)
 	for i := range n.Cols() {
 		m[i] = i
@@ -63,54 +63,54 @@ func identity(n Node) mapping {
 
 // prune gives a plan whose output has at least the needed columns of n's, and where
 // each of them is now.
-func prune(w *Budget, n Node, need columnSet) (Node, mapping) {
+func prune(w *ir.Budget, n ir.Node, need columnSet) (ir.Node, mapping) {
 	if !w.Spend() {
 		return n, identity(n)
 	}
-	whole := func(n Node) Node { return pruneRoot(w, n) }
-	n = MapSubPlans(n, whole)
+	whole := func(n ir.Node) ir.Node { return pruneRoot(w, n) }
+	n = ir.MapSubPlans(n, whole)
 	switch n := n.(type) {
-	case *Scan:
+	case *ir.Scan:
 		return pruneScan(n, need)
-	case *ShippedRows:
+	case *ir.ShippedRows:
 		return pruneShipped(n, need)
-	case *Filter:
+	case *ir.Filter:
 		in, m := prune(w, n.Input, need.clone().add(n.Cond))
-		return &Filter{Input: in, Cond: Remap(n.Cond, m.index)}, m
-	case *Project:
+		return &ir.Filter{Input: in, Cond: ir.Remap(n.Cond, m.index)}, m
+	case *ir.Project:
 		return pruneProject(w, n, need)
-	case *Sort:
+	case *ir.Sort:
 		in, m := prune(w, n.Input, need.clone().addKeys(n.Keys))
-		return &Sort{Input: in, Keys: RemapKeys(n.Keys, m.index), Bound: n.Bound}, m
-	case *Limit:
+		return &ir.Sort{Input: in, Keys: ir.RemapKeys(n.Keys, m.index), Bound: n.Bound}, m
+	case *ir.Limit:
 		in, m := prune(w, n.Input, need.clone().addKeys(n.Ties))
-		return &Limit{Input: in, Count: n.Count, Offset: n.Offset, Ties: RemapKeys(n.Ties, m.index), Dense: n.Dense}, m
-	case *Distinct:
+		return &ir.Limit{Input: in, Count: n.Count, Offset: n.Offset, Ties: ir.RemapKeys(n.Ties, m.index), Dense: n.Dense}, m
+	case *ir.Distinct:
 		if len(n.On) > 0 {
 			in, m := prune(w, n.Input, need.clone().add(n.On...))
-			return &Distinct{Input: in, On: RemapAll(n.On, m.index)}, m
+			return &ir.Distinct{Input: in, On: ir.RemapAll(n.On, m.index)}, m
 		}
-	case *Aggregate:
+	case *ir.Aggregate:
 		return pruneAggregate(w, n, need)
-	case *Join:
+	case *ir.Join:
 		return pruneJoin(w, n, need)
-	case *WindowAgg:
+	case *ir.WindowAgg:
 		return pruneWindow(w, n, need)
-	case *ProjectSet:
+	case *ir.ProjectSet:
 		return pruneProjectSet(w, n, need)
-	case *SetOp:
-		if IsUnionAll(n) && len(need) < len(n.Columns) {
+	case *ir.SetOp:
+		if ir.IsUnionAll(n) && len(need) < len(n.Columns) {
 			return pruneAppend(w, n, need)
 		}
-	case *Lock:
+	case *ir.Lock:
 		return pruneLock(w, n, need)
-	case *Update, *Delete:
+	case *ir.Update, *ir.Delete:
 		return pruneChange(w, n)
 	}
-	return WithInputs(n, whole), identity(n)
+	return ir.WithInputs(n, whole), identity(n)
 }
 
-func pruneScan(n *Scan, need columnSet) (Node, mapping) {
+func pruneScan(n *ir.Scan, need columnSet) (ir.Node, mapping) {
 	need = need.clone().add(n.Filter)
 	s := *n
 	s.Attrs, s.Columns = nil, nil
@@ -123,17 +123,17 @@ func pruneScan(n *Scan, need columnSet) (Node, mapping) {
 		}
 	}
 	if n.Filter != nil {
-		s.Filter = Remap(n.Filter, m.index)
+		s.Filter = ir.Remap(n.Filter, m.index)
 	}
 	return &s, m
 }
 
-func pruneProject(w *Budget, n *Project, need columnSet) (Node, mapping) {
-	p := &Project{}
+func pruneProject(w *ir.Budget, n *ir.Project, need columnSet) (ir.Node, mapping) {
+	p := &ir.Project{}
 	m := make(mapping)
 	below := make(columnSet)
 	for i, e := range n.Exprs {
-		if !need[i] && !IsVolatile(e) {
+		if !need[i] && !ir.IsVolatile(e) {
 			continue
 		}
 		m[i] = len(p.Exprs)
@@ -143,17 +143,17 @@ func pruneProject(w *Budget, n *Project, need columnSet) (Node, mapping) {
 	}
 	in, inner := prune(w, n.Input, below)
 	p.Input = in
-	p.Exprs = RemapAll(p.Exprs, inner.index)
+	p.Exprs = ir.RemapAll(p.Exprs, inner.index)
 	return p, m
 }
 
-func pruneAggregate(w *Budget, n *Aggregate, need columnSet) (Node, mapping) {
-	a := &Aggregate{Sets: n.Sets}
+func pruneAggregate(w *ir.Budget, n *ir.Aggregate, need columnSet) (ir.Node, mapping) {
+	a := &ir.Aggregate{Sets: n.Sets}
 	m := make(mapping)
 	below := make(columnSet)
 	groups := len(n.Group)
 	for i, g := range n.Group {
-		if i >= groups-DependentKeys(n) && !need[i] {
+		if i >= groups-ir.DependentKeys(n) && !need[i] {
 			continue
 		}
 		m[i] = len(a.Columns)
@@ -171,11 +171,11 @@ func pruneAggregate(w *Budget, n *Aggregate, need columnSet) (Node, mapping) {
 	}
 	in, inner := prune(w, n.Input, below)
 	a.Input = in
-	out := WithExprs(a, func(e Expr) Expr { return Remap(e, inner.index) })
+	out := ir.WithExprs(a, func(e ir.Expr) ir.Expr { return ir.Remap(e, inner.index) })
 	return out, m
 }
 
-func pruneJoin(w *Budget, n *Join, need columnSet) (Node, mapping) {
+func pruneJoin(w *ir.Budget, n *ir.Join, need columnSet) (ir.Node, mapping) {
 	width := len(n.Left.Cols())
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(need)), func(i int) bool { return i >= width }) && removable(n) {
 		return prune(w, n.Left, need)
@@ -207,15 +207,15 @@ func pruneJoin(w *Budget, n *Join, need columnSet) (Node, mapping) {
 		m[width+i] = lw + to
 	}
 	if n.Cond != nil {
-		j.Cond = Remap(n.Cond, m.index)
+		j.Cond = ir.Remap(n.Cond, m.index)
 	}
-	j.Args = RemapAll(n.Args, lm.index)
+	j.Args = ir.RemapAll(n.Args, lm.index)
 	j.Keys = slices.Clone(n.Keys)
 	for i, k := range n.Keys {
-		j.Keys[i] = JoinKey{Left: Remap(k.Left, lm.index), Right: Remap(k.Right, rm.index), Eq: k.Eq}
+		j.Keys[i] = ir.JoinKey{Left: ir.Remap(k.Left, lm.index), Right: ir.Remap(k.Right, rm.index), Eq: k.Eq}
 	}
 	j.Columns = l.Cols()
-	if n.Kind != SemiJoin && n.Kind != AntiJoin {
+	if n.Kind != ir.SemiJoin && n.Kind != ir.AntiJoin {
 		j.Columns = slices.Concat(l.Cols(), r.Cols())
 	}
 	return &j, m
@@ -223,9 +223,9 @@ func pruneJoin(w *Budget, n *Join, need columnSet) (Node, mapping) {
 
 // pruneInput is prune for a side of a join, whose rows may travel or be hashed. It cuts off the columns
 // that only a scan's filter reads.
-func pruneInput(w *Budget, n Node, need columnSet) (Node, mapping) {
+func pruneInput(w *ir.Budget, n ir.Node, need columnSet) (ir.Node, mapping) {
 	out, m := prune(w, n, need)
-	s, ok := out.(*Scan)
+	s, ok := out.(*ir.Scan)
 	if !ok || s.Rel.Local() || len(need) == 0 || len(need) == len(s.Attrs) {
 		return out, m
 	}
@@ -240,7 +240,7 @@ func pruneInput(w *Budget, n Node, need columnSet) (Node, mapping) {
 		}
 	}
 	c := *s
-	c.Attrs, c.Columns, c.Filter = nil, nil, Remap(s.Filter, func(i int) int { return slices.Index(order, i) })
+	c.Attrs, c.Columns, c.Filter = nil, nil, ir.Remap(s.Filter, func(i int) int { return slices.Index(order, i) })
 	for _, i := range order {
 		c.Attrs, c.Columns = append(c.Attrs, s.Attrs[i]), append(c.Columns, s.Columns[i])
 	}
@@ -248,18 +248,18 @@ func pruneInput(w *Budget, n Node, need columnSet) (Node, mapping) {
 }
 
 // pruneAppend gives both inputs of UNION ALL exactly the needed columns.
-func pruneAppend(w *Budget, n *SetOp, need columnSet) (Node, mapping) {
+func pruneAppend(w *ir.Budget, n *ir.SetOp, need columnSet) (ir.Node, mapping) {
 	kept, m := slices.Sorted(maps.Keys(need)), make(mapping)
-	out := &SetOp{Op: n.Op, All: true}
+	out := &ir.SetOp{Op: n.Op, All: true}
 	for at, i := range kept {
 		m[i], out.Columns = at, append(out.Columns, n.Columns[i])
 	}
-	side := func(in Node) Node {
+	side := func(in ir.Node) ir.Node {
 		in, inner := prune(w, in, need)
-		p := &Project{Input: in, Columns: out.Columns}
+		p := &ir.Project{Input: in, Columns: out.Columns}
 		exact := len(in.Cols()) == len(kept)
 		for at, i := range kept {
-			p.Exprs = append(p.Exprs, &Column{Index: inner[i], Typ: n.Columns[i].Type, Name: n.Columns[i].Name})
+			p.Exprs = append(p.Exprs, &ir.Column{Index: inner[i], Typ: n.Columns[i].Type, Name: n.Columns[i].Name})
 			exact = exact && inner[i] == at
 		}
 		if exact {
@@ -271,7 +271,7 @@ func pruneAppend(w *Budget, n *SetOp, need columnSet) (Node, mapping) {
 	return out, m
 }
 
-func pruneWindow(w *Budget, n *WindowAgg, need columnSet) (Node, mapping) {
+func pruneWindow(w *ir.Budget, n *ir.WindowAgg, need columnSet) (ir.Node, mapping) {
 	width := len(n.Input.Cols())
 	below := make(columnSet).add(n.Partition...).addKeys(n.Order)
 	for i := range need {
@@ -283,13 +283,13 @@ func pruneWindow(w *Budget, n *WindowAgg, need columnSet) (Node, mapping) {
 		below.add(f.Args...).add(f.Filter)
 	}
 	in, m := prune(w, n.Input, below)
-	c := WithExprs(n, func(e Expr) Expr { return Remap(e, m.index) }).(*WindowAgg)
+	c := ir.WithExprs(n, func(e ir.Expr) ir.Expr { return ir.Remap(e, m.index) }).(*ir.WindowAgg)
 	c.Input = in
 	return c, appendColumns(&c.Columns, n.Columns, in, m, width)
 }
 
 // appendColumns makes the columns of a node that adds some to its input's.
-func appendColumns(to *[]Col, old []Col, in Node, m mapping, width int) mapping {
+func appendColumns(to *[]ir.Col, old []ir.Col, in ir.Node, m mapping, width int) mapping {
 	*to = slices.Concat(in.Cols(), old[width:])
 	out := make(mapping)
 	for i, at := range m {
@@ -301,7 +301,7 @@ func appendColumns(to *[]Col, old []Col, in Node, m mapping, width int) mapping 
 	return out
 }
 
-func pruneProjectSet(w *Budget, n *ProjectSet, need columnSet) (Node, mapping) {
+func pruneProjectSet(w *ir.Budget, n *ir.ProjectSet, need columnSet) (ir.Node, mapping) {
 	width := len(n.Input.Cols())
 	below := make(columnSet).add(n.Funcs...)
 	for i := range need {
@@ -310,11 +310,11 @@ func pruneProjectSet(w *Budget, n *ProjectSet, need columnSet) (Node, mapping) {
 		}
 	}
 	in, m := prune(w, n.Input, below)
-	p := &ProjectSet{Input: in, Funcs: RemapAll(n.Funcs, m.index)}
+	p := &ir.ProjectSet{Input: in, Funcs: ir.RemapAll(n.Funcs, m.index)}
 	return p, appendColumns(&p.Columns, n.Columns, in, m, width)
 }
 
-func pruneLock(w *Budget, n *Lock, need columnSet) (Node, mapping) {
+func pruneLock(w *ir.Budget, n *ir.Lock, need columnSet) (ir.Node, mapping) {
 	need = need.clone()
 	for _, t := range n.Targets {
 		for _, k := range t.Key {
@@ -323,7 +323,7 @@ func pruneLock(w *Budget, n *Lock, need columnSet) (Node, mapping) {
 		need[t.Slot] = true
 	}
 	in, m := prune(w, n.Input, need)
-	l := &Lock{Input: in, Strength: n.Strength, Wait: n.Wait, Targets: slices.Clone(n.Targets)}
+	l := &ir.Lock{Input: in, Strength: n.Strength, Wait: n.Wait, Targets: slices.Clone(n.Targets)}
 	for i, t := range l.Targets {
 		key := make([]int, len(t.Key))
 		for j, k := range t.Key {
@@ -335,8 +335,8 @@ func pruneLock(w *Budget, n *Lock, need columnSet) (Node, mapping) {
 }
 
 // pruneChange keeps the whole old row and the slot in front, as Update and Delete say.
-func pruneChange(w *Budget, n Node) (Node, mapping) {
-	rel, source := WrittenRelation(n)
+func pruneChange(w *ir.Budget, n ir.Node) (ir.Node, mapping) {
+	rel, source := ir.WrittenRelation(n)
 	need := make(columnSet)
 	for i := range len(rel.Columns) + 1 {
 		need[i] = true
@@ -344,12 +344,12 @@ func pruneChange(w *Budget, n Node) (Node, mapping) {
 	if rel.Partitioned() { // tableoid keeps its place, where a row that moves gets its new one
 		need[len(rel.Columns)+1] = true
 	}
-	overRow := func(f func(Expr) Expr) Node { return WithSourceExprs(n, f) }
-	overRow(func(e Expr) Expr {
+	overRow := func(f func(ir.Expr) ir.Expr) ir.Node { return ir.WithSourceExprs(n, f) }
+	overRow(func(e ir.Expr) ir.Expr {
 		need.add(e)
 		return e
 	})
 	in, m := prune(w, source, need)
-	out := overRow(func(e Expr) Expr { return Remap(e, m.index) })
-	return WithInputs(out, func(Node) Node { return in }), identity(n)
+	out := overRow(func(e ir.Expr) ir.Expr { return ir.Remap(e, m.index) })
+	return ir.WithInputs(out, func(ir.Node) ir.Node { return in }), identity(n)
 }

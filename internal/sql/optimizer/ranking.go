@@ -5,14 +5,14 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/inverted"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
 
 // textScore returns a call that ranks text, and the position of its tsvector argument.
-func textScore(e Expr) (call *Call, at int, ok bool) {
-	call, ok = Unrelabel(e).(*Call)
+func textScore(e ir.Expr) (call *ir.Call, at int, ok bool) {
+	call, ok = ir.Unrelabel(e).(*ir.Call)
 	if !ok || builtin.FuncByOID(call.Fn.OID) == nil || !slices.Contains([]string{"ts_rank", "ts_rank_cd", "bm25"}, call.Fn.Name) {
 		return nil, 0, false
 	}
@@ -21,31 +21,31 @@ func textScore(e Expr) (call *Call, at int, ok bool) {
 
 // rankText returns the access path that ranks by a sort key, or nil. The filter must match the ranked vector
 // against the ranked query, because rows without any of its words have a score too.
-func rankText(e *estimator, s *Scan, key SortKey, k Expr, ties bool) *Access {
+func rankText(e *estimator, s *ir.Scan, key ir.SortKey, k ir.Expr, ties bool) *ir.Access {
 	call, at, ok := textScore(key.Expr)
-	if !ok || !key.Desc || !s.Access.Inverted() || call.Fn.Volatility != 'i' || Immovable(call) || Immovable(k) {
+	if !ok || !key.Desc || !s.Access.Inverted() || call.Fn.Volatility != 'i' || ir.Immovable(call) || ir.Immovable(k) {
 		return nil
 	}
-	r := &Ranking{Query: call.Args[at+1], Func: call.Fn, Args: slices.Concat(call.Args[:at], call.Args[at+2:]), K: k, Ties: ties}
-	if slices.ContainsFunc(r.Args, ReadsColumn) {
+	r := &ir.Ranking{Query: call.Args[at+1], Func: call.Fn, Args: slices.Concat(call.Args[:at], call.Args[at+2:]), K: k, Ties: ties}
+	if slices.ContainsFunc(r.Args, ir.ReadsColumn) {
 		return nil
 	}
-	conds := []*TermCond{s.Access.Terms}
+	conds := []*ir.TermCond{s.Access.Terms}
 	if c := s.Access.Terms; c.Args != nil && !c.Any {
 		conds = c.Args
 	}
 	keys := termKeysOf(e, s)
-	i := slices.IndexFunc(conds, func(c *TermCond) bool {
-		_, same := keys.find(call.Args[at], func(k TermKey) bool { return k == c.Key })
-		return c.Args == nil && same && Key(c.Value) == Key(r.Query)
+	i := slices.IndexFunc(conds, func(c *ir.TermCond) bool {
+		_, same := keys.find(call.Args[at], func(k ir.TermKey) bool { return k == c.Key })
+		return c.Args == nil && same && ir.Key(c.Value) == ir.Key(r.Query)
 	})
 	if i < 0 {
 		return nil
 	}
 	if r.Key = conds[i].Key; len(conds) > 1 {
-		r.Rest = &TermCond{Args: slices.Concat(conds[:i], conds[i+1:])}
+		r.Rest = &ir.TermCond{Args: slices.Concat(conds[:i], conds[i+1:])}
 	}
-	return &Access{Index: r.Key.Index, Terms: s.Access.Terms, Ranking: r}
+	return &ir.Access{Index: r.Key.Index, Terms: s.Access.Terms, Ranking: r}
 }
 
 // sparseOps are the operators of the sparsevec operator classes.
@@ -53,19 +53,19 @@ var sparseOps = map[string]string{"sparsevec_l2_ops": "<->", "sparsevec_ip_ops":
 
 // sparseAccess returns the access path of a nearest-neighbour scan: by the index of a sparse vector if
 // there is one, unless a B-tree narrows the scan down.
-func sparseAccess(e *estimator, s *Scan) *Access {
+func sparseAccess(e *estimator, s *ir.Scan) *ir.Access {
 	k := s.Nearest
 	if k.Key.Type().OID != types.SparsevecOID || !k.ByDistance() || len(s.Union) > 0 || s.Access != nil && !s.Access.Inverted() || e.avoid.IndexScan {
 		return s.Access
 	}
-	key, ok := termKeysOf(e, s).find(k.Key, func(key TermKey) bool {
+	key, ok := termKeysOf(e, s).find(k.Key, func(key ir.TermKey) bool {
 		class := key.Index.Keys[key.Number].OpClass
 		return key.Kind == inverted.Sparse && sparseOps[class[strings.LastIndexByte(class, '.')+1:]] == k.Op
 	})
 	if !ok {
 		return s.Access
 	}
-	a := &Access{Index: key.Index, Ranking: &Ranking{Key: key, Query: k.Query, Op: k.Op, Dims: int(k.Key.Type().Mod), K: k.K}}
+	a := &ir.Access{Index: key.Index, Ranking: &ir.Ranking{Key: key, Query: k.Query, Op: k.Op, Dims: int(k.Key.Type().Mod), K: k.K}}
 	if s.Access != nil {
 		a.Terms, a.Ranking.Rest = s.Access.Terms, s.Access.Terms
 	}
@@ -73,20 +73,20 @@ func sparseAccess(e *estimator, s *Scan) *Access {
 }
 
 // countByIndex lets an inverted index answer bm25_statistics over a whole table.
-func countByIndex(e *estimator, n *Aggregate) Node {
+func countByIndex(e *estimator, n *ir.Aggregate) ir.Node {
 	if len(n.Group) > 0 || len(n.Aggs) != 1 {
 		return n
 	}
 	a := n.Aggs[0]
-	s, ok := n.Input.(*Scan)
-	if !ok || s.Filter != nil || a.Agg == nil || a.Agg.Name != "bm25_statistics" || a.Distinct || a.Filter != nil || ReadsColumn(a.Args[1]) || Immovable(a.Args[1]) {
+	s, ok := n.Input.(*ir.Scan)
+	if !ok || s.Filter != nil || a.Agg == nil || a.Agg.Name != "bm25_statistics" || a.Distinct || a.Filter != nil || ir.ReadsColumn(a.Args[1]) || ir.Immovable(a.Args[1]) {
 		return n
 	}
-	key, ok := termKeysOf(e, s).find(a.Args[0], func(k TermKey) bool { return k.Kind == inverted.Text })
+	key, ok := termKeysOf(e, s).find(a.Args[0], func(k ir.TermKey) bool { return k.Kind == inverted.Text })
 	if !ok {
 		return n
 	}
 	scan, out := *s, *n
-	scan.Access, out.Input = &Access{Index: key.Index, Counts: &key}, &scan
+	scan.Access, out.Input = &ir.Access{Index: key.Index, Counts: &key}, &scan
 	return &out
 }

@@ -4,18 +4,18 @@ import (
 	"testing"
 
 	"github.com/heliosdb/helios/internal/sql/binder"
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
 // TestBudgetEndsRewrites refuses a statement whose rewrites take more steps than its budget has left.
 func TestBudgetEndsRewrites(t *testing.T) {
-	root := Node(&Values{Rows: [][]Expr{{}}})
+	root := ir.Node(&ir.Values{Rows: [][]ir.Expr{{}}})
 	for range 10 {
-		root = PassThrough(root)
+		root = ir.PassThrough(root)
 	}
-	for spent, want := range map[int]string{0: "", StepsMax - 50: "54001"} {
-		w := &Budget{}
+	for spent, want := range map[int]string{0: "", ir.StepsMax - 50: "54001"} {
+		w := &ir.Budget{}
 		for range spent {
 			w.Spend()
 		}

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -28,7 +28,7 @@ func shardOrder(rel *catalog.Relation, x *catalog.Index) int {
 
 // scan returns the cheapest of: the best path for the filter, a search for the nearest or best-ranked
 // rows, and the indexes that have the demanded order.
-func (s *search) scan(n *Scan, want demand) path {
+func (s *search) scan(n *ir.Scan, want demand) path {
 	if !s.spread && want.rows < expectedMax {
 		c := *n
 		c.Expected, n = max(1, int(math.Ceil(want.rows))), &c
@@ -36,11 +36,11 @@ func (s *search) scan(n *Scan, want demand) path {
 		c := *n
 		c.Bulk, n = true, &c
 	}
-	base := s.reach(s.scanAccess(n)).(*Scan)
+	base := s.reach(s.scanAccess(n)).(*ir.Scan)
 	x := s.estimator.scan(base)
 	best := local(base, max(x.Rows, 1), x.Startup, x.Total)
 	if s.spread && !n.Rel.Local() {
-		if best.part = placed(base); NeedsRouter(n.Filter) {
+		if best.part = placed(base); ir.NeedsRouter(n.Filter) {
 			return best.arrived()
 		}
 	}
@@ -51,7 +51,7 @@ func (s *search) scan(n *Scan, want demand) path {
 		if ranked := s.nearest(base, want.order, want.bound); ranked != nil {
 			ranked.Expected = 0
 			best.node, best.rows = ranked, min(best.rows, max(want.rows, 1))
-			if ranked.Nearest == nil || NearestIndex(ranked) != nil {
+			if ranked.Nearest == nil || ir.NearestIndex(ranked) != nil {
 				best.total = min(best.total, costSearch+best.rows*costFound)
 			}
 			best.startup = best.total
@@ -84,24 +84,24 @@ func (s *search) scan(n *Scan, want demand) path {
 // readsOnlyWanted reports whether an ordered access path reads a few wanted rows and no others. Reading the
 // whole table can save little then, and loses without bound if its statistics mislead, as those of a job
 // queue do: they count neither its backlog nor its deleted rows.
-func (s *search) readsOnlyWanted(n *Scan, a *Access, want demand) bool {
-	if want.bound == nil || want.rows > expectedMax || len(AccessNotesOf(a).Sorted) < len(want.order) {
+func (s *search) readsOnlyWanted(n *ir.Scan, a *ir.Access, want demand) bool {
+	if want.bound == nil || want.rows > expectedMax || len(ir.AccessNotesOf(a).Sorted) < len(want.order) {
 		return false
 	}
 	by := *n
 	by.Access = a
-	return (s.inOrder(n.Rel, a.Index) == 1 || n.Rel.Placement.Ordered) && !slices.ContainsFunc(Conjuncts(n.Filter), func(c Expr) bool {
-		return !AnsweredByAccess(&by, c) && (AccessNotesOf(a).Partial == nil || !Implied(c, AccessNotesOf(a).Partial))
+	return (s.inOrder(n.Rel, a.Index) == 1 || n.Rel.Placement.Ordered) && !slices.ContainsFunc(ir.Conjuncts(n.Filter), func(c ir.Expr) bool {
+		return !ir.AnsweredByAccess(&by, c) && (ir.AccessNotesOf(a).Partial == nil || !ir.Implied(c, ir.AccessNotesOf(a).Partial))
 	})
 }
 
 // orderedAccesses returns the access paths that deliver the leading keys of an order.
-func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
+func (s *search) orderedAccesses(scan *ir.Scan, keys []ir.SortKey) (out []*ir.Access) {
 	indexes := s.indexes(scan.Rel)
 	nums, exprs := numberKeys(scan, indexes)
-	terms := KeyTermsOf(scan, exprs)
-	for _, cond := range Conjuncts(scan.Filter) {
-		if or, ok := cond.(*Or); ok {
+	terms := ir.KeyTermsOf(scan, exprs)
+	for _, cond := range ir.Conjuncts(scan.Filter) {
+		if or, ok := cond.(*ir.Or); ok {
 			terms.AddOutermost(scan, or)
 		}
 	}
@@ -112,10 +112,10 @@ func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
 		}
 		a, _ := tryIndex(scan.Rel, x.Index, nums[i], terms)
 		if a == nil {
-			a = &Access{Index: x.Index}
+			a = &ir.Access{Index: x.Index}
 		}
-		AccessNotesOf(a).Partial, a.Like = part, nil // without its pattern it may turn out to be of no use
-		if AccessNotesOf(a).Sorted = keys[:leadingSortKeys(a, scan, nums[i], keys, exprs)]; len(AccessNotesOf(a).Sorted) == 0 {
+		ir.AccessNotesOf(a).Partial, a.Like = part, nil // without its pattern it may turn out to be of no use
+		if ir.AccessNotesOf(a).Sorted = keys[:leadingSortKeys(a, scan, nums[i], keys, exprs)]; len(ir.AccessNotesOf(a).Sorted) == 0 {
 			continue
 		}
 		if at := len(a.Prefix); at < len(nums[i]) {
@@ -128,16 +128,16 @@ func (s *search) orderedAccesses(scan *Scan, keys []SortKey) (out []*Access) {
 
 // orderedScan returns the path that reads a table in the order of an index. If that order holds only
 // within each unit, the scan has to know how many rows are wanted, and a sort follows.
-func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool) {
-	scan, keys := base.node.(*Scan), AccessNotesOf(a).Sorted
-	by := func(a Access) *Scan {
+func (s *search) orderedScan(base path, a *ir.Access, want demand) (p path, ok bool) {
+	scan, keys := base.node.(*ir.Scan), ir.AccessNotesOf(a).Sorted
+	by := func(a ir.Access) *ir.Scan {
 		c := *scan
 		c.Access, c.Union, c.Reach = &a, nil, nil
 		return &c
 	}
-	first := func(count Expr) Node {
+	first := func(count ir.Expr) ir.Node {
 		c := *a
-		c.First, AccessNotesOf(&c).Sorted = count, nil
+		c.First, ir.AccessNotesOf(&c).Sorted = count, nil
 		out := by(c)
 		if count == nil {
 			*out = *scan
@@ -160,7 +160,7 @@ func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool
 		switch {
 		case parts == 1 || !scan.Rel.Placement.Ordered || !s.analyzed(scan):
 			p.startup, p.total = p.startup+parts*costSeek, p.total+parts*costSeek
-		case !CoveredBy(scan, a): // the key's entries have the order, and each leads to a row
+		case !ir.CoveredBy(scan, a): // the key's entries have the order, and each leads to a row
 			p.total += s.rowsFound(scan, a) * costFetch
 		}
 	}
@@ -178,19 +178,19 @@ func (s *search) orderedScan(base path, a *Access, want demand) (p path, ok bool
 }
 
 // hasShardKey reports whether an access path has up to so many values for each column of the shard key.
-func hasShardKey(a *Access, rel *catalog.Relation, values int) bool {
+func hasShardKey(a *ir.Access, rel *catalog.Relation, values int) bool {
 	found := 0
 	for i, k := range a.Prefix {
 		if slices.Contains(rel.Placement.KeyColumns, a.Index.Keys[i].Column) && (k.Array == nil || values > 1) && len(k.Values) <= values {
 			found++
 		}
 	}
-	return HashPlaced(rel) && found == len(rel.Placement.KeyColumns)
+	return ir.HashPlaced(rel) && found == len(rel.Placement.KeyColumns)
 }
 
 // leadingSortKeys is of how many of the sort keys the rows of an access path come in the order, be it
 // that it is read backward.
-func leadingSortKeys(a *Access, n *Scan, nums []int16, keys []SortKey, exprs []IndexedExpr) int {
+func leadingSortKeys(a *ir.Access, n *ir.Scan, nums []int16, keys []ir.SortKey, exprs []ir.IndexedExpr) int {
 	for i := len(keys); i > 0; i-- {
 		backward, ok := accessOrder(a, n, nums, keys[:i], exprs)
 		if ok {
@@ -203,14 +203,14 @@ func leadingSortKeys(a *Access, n *Scan, nums []int16, keys []SortKey, exprs []I
 
 // accessOrder tells whether the rows of an access path, by an index whose keys have these numbers,
 // come in the order of sort keys, or do so when it is read backward.
-func accessOrder(a *Access, n *Scan, nums []int16, keys []SortKey, exprs []IndexedExpr) (backward, ok bool) {
+func accessOrder(a *ir.Access, n *ir.Scan, nums []int16, keys []ir.SortKey, exprs []ir.IndexedExpr) (backward, ok bool) {
 	fixed := make(map[int16]bool) // keys of which the path finds one value
 	for i, k := range a.Prefix {
 		fixed[nums[i]] = k.Null || k.Array == nil && len(k.Values) == 1
 	}
 	at, begun := 0, false
 	for _, k := range keys {
-		if !ReadsColumn(k.Expr) {
+		if !ir.ReadsColumn(k.Expr) {
 			continue
 		}
 		num, notNull := keyNumberOf(n, k.Expr, exprs)
@@ -239,16 +239,16 @@ func accessOrder(a *Access, n *Scan, nums []int16, keys []SortKey, exprs []Index
 }
 
 // keyNumberOf is the number of a column or indexed expression, see numbersOf; 0 for another.
-func keyNumberOf(s *Scan, e Expr, exprs []IndexedExpr) (num int16, notNull bool) {
-	e = Unrelabel(e)
-	if c, ok := e.(*Column); ok {
+func keyNumberOf(s *ir.Scan, e ir.Expr, exprs []ir.IndexedExpr) (num int16, notNull bool) {
+	e = ir.Unrelabel(e)
+	if c, ok := e.(*ir.Column); ok {
 		if s.Attrs[c.Index] < 0 {
 			return 0, false
 		}
 		col := s.Rel.Columns[s.Attrs[c.Index]]
 		return col.Num, col.NotNull
 	}
-	key := Key(e)
+	key := ir.Key(e)
 	for _, x := range exprs {
 		if x.Key == key {
 			return x.Num, false

@@ -5,7 +5,7 @@ import (
 	"sort"
 	"strings"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -20,59 +20,59 @@ const (
 
 // selectivity is the share of a node's rows for which a condition over them holds. One that reads no
 // column passes all rows or none, and the plan is made for all.
-func (e *estimator) selectivity(n Node, cond Expr) float64 {
-	if _, known := cond.(*Const); cond == nil || !known && !ReadsColumn(cond) && !IsVolatile(cond) {
+func (e *estimator) selectivity(n ir.Node, cond ir.Expr) float64 {
+	if _, known := cond.(*ir.Const); cond == nil || !known && !ir.ReadsColumn(cond) && !ir.IsVolatile(cond) {
 		return 1
 	}
 	return e.shareOfOperand(n, cond)
 }
 
-func (e *estimator) shareOfOperand(n Node, cond Expr) float64 {
+func (e *estimator) shareOfOperand(n ir.Node, cond ir.Expr) float64 {
 	return min(1, max(0, e.share(n, cond)))
 }
 
-func (e *estimator) share(n Node, cond Expr) float64 {
+func (e *estimator) share(n ir.Node, cond ir.Expr) float64 {
 	switch c := cond.(type) {
-	case *Const:
+	case *ir.Const:
 		if !c.Value.IsNull() && c.Value.IsTrue() {
 			return 1
 		}
 		return 0
-	case *And:
-		return e.shareAnd(n, Conjuncts(c))
-	case *Or:
+	case *ir.And:
+		return e.shareAnd(n, ir.Conjuncts(c))
+	case *ir.Or:
 		none := 1.0
 		for _, a := range c.Args {
 			none *= 1 - e.shareOfOperand(n, a)
 		}
 		return 1 - none
-	case *Not:
+	case *ir.Not:
 		return 1 - e.shareOfOperand(n, c.Arg)
-	case *IsNull:
+	case *ir.IsNull:
 		nulls := e.nulls(n, c.Arg)
 		if c.Not {
 			return 1 - nulls
 		}
 		return nulls
-	case *AnyAll:
+	case *ir.AnyAll:
 		return e.shareAny(n, c)
-	case *Call:
+	case *ir.Call:
 		if len(c.Args) == 2 && c.Op != "" {
 			return e.shareCall(n, c)
 		}
-	case *Column:
+	case *ir.Column:
 		return 0.5
 	}
 	return shareOther
 }
 
 // shareAnd multiplies, but for two bounds on one column, which make a range.
-func (e *estimator) shareAnd(n Node, list []Expr) float64 {
+func (e *estimator) shareAnd(n ir.Node, list []ir.Expr) float64 {
 	out := 1.0
 	low, high := map[int]float64{}, map[int]float64{}
 	for _, c := range list {
 		s := e.selectivity(n, c)
-		call, ok := c.(*Call)
+		call, ok := c.(*ir.Call)
 		if !ok || len(call.Args) != 2 {
 			out *= s
 			continue
@@ -111,29 +111,29 @@ func (e *estimator) shareAnd(n Node, list []Expr) float64 {
 
 // compared reads a comparison of a column with a value that is the same for all rows, the
 // column on the left.
-func compared(c *Call) (column int, value Expr, op string, ok bool) {
+func compared(c *ir.Call) (column int, value ir.Expr, op string, ok bool) {
 	l, r, op := c.Args[0], c.Args[1], c.Op
-	if _, is := Unrelabel(l).(*Column); !is || ReadsColumn(r) {
+	if _, is := ir.Unrelabel(l).(*ir.Column); !is || ir.ReadsColumn(r) {
 		l, r = r, l
 		if turned := map[string]string{"<": ">", "<=": ">=", ">": "<", ">=": "<="}[op]; turned != "" {
 			op = turned
 		}
 	}
-	col, is := Unrelabel(l).(*Column)
-	if !is || ReadsColumn(r) {
+	col, is := ir.Unrelabel(l).(*ir.Column)
+	if !is || ir.ReadsColumn(r) {
 		return 0, nil, op, false
 	}
 	return col.Index, r, op, true
 }
 
-func (e *estimator) shareCall(n Node, c *Call) float64 {
+func (e *estimator) shareCall(n ir.Node, c *ir.Call) float64 {
 	i, value, op, ok := compared(c)
 	if !ok {
 		return e.shareOfColumns(n, c)
 	}
 	t := e.column(n, i)
 	var known types.Value
-	if k, is := value.(*Const); is {
+	if k, is := value.(*ir.Const); is {
 		if known = k.Value; known.IsNull() {
 			return 0
 		}
@@ -157,14 +157,14 @@ func (e *estimator) shareCall(n Node, c *Call) float64 {
 }
 
 // shareOfColumns is that of a comparison of two columns.
-func (e *estimator) shareOfColumns(n Node, c *Call) float64 {
+func (e *estimator) shareOfColumns(n ir.Node, c *ir.Call) float64 {
 	if c.Op != "=" {
 		return shareOther
 	}
 	most := 1.0
 	for _, a := range c.Args {
 		d := float64(unknownDistinct)
-		if col, ok := Unrelabel(a).(*Column); ok {
+		if col, ok := ir.Unrelabel(a).(*ir.Column); ok {
 			d = unknownDistinct
 			if t := e.column(n, col.Index); t != nil {
 				d = e.distincts(t)
@@ -300,22 +300,22 @@ func (e *estimator) sharePrefix(t *tableColumn, v types.Value, op string) float6
 }
 
 // shareAny is that of IN lists and other comparisons with arrays.
-func (e *estimator) shareAny(n Node, c *AnyAll) float64 {
-	col, ok := Unrelabel(c.Left).(*Column)
+func (e *estimator) shareAny(n ir.Node, c *ir.AnyAll) float64 {
+	col, ok := ir.Unrelabel(c.Left).(*ir.Column)
 	if !ok || c.Op != "=" || c.All {
 		if c.Op == "<>" && c.All {
-			return 1 - e.shareAny(n, &AnyAll{Op: "=", Fn: c.Fn, Left: c.Left, Array: c.Array})
+			return 1 - e.shareAny(n, &ir.AnyAll{Op: "=", Fn: c.Fn, Left: c.Left, Array: c.Array})
 		}
 		return shareOther
 	}
 	t, sum := e.column(n, col.Index), 0.0
-	k := AnyKeyCond(c.Array)
+	k := ir.AnyKeyCond(c.Array)
 	if k.Array != nil {
 		return min(1, elements(k.Array)*e.shareEqual(t, types.Null))
 	}
 	for _, x := range k.Values {
 		v := types.Null
-		if value, ok := x.(*Const); ok {
+		if value, ok := x.(*ir.Const); ok {
 			if v = value.Value; v.IsNull() {
 				continue
 			}
@@ -326,8 +326,8 @@ func (e *estimator) shareAny(n Node, c *AnyAll) float64 {
 }
 
 // nulls is the share of rows in which an expression is NULL.
-func (e *estimator) nulls(n Node, x Expr) float64 {
-	col, ok := Unrelabel(x).(*Column)
+func (e *estimator) nulls(n ir.Node, x ir.Expr) float64 {
+	col, ok := ir.Unrelabel(x).(*ir.Column)
 	if !ok {
 		return shareEqual
 	}

@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -12,22 +12,22 @@ import (
 // limit. A join by an equality stays: its lookups do the same, and shards can run it.
 
 // singleRows replaces such subqueries in a tree of inner joins, whose rows have to satisfy above.
-func (l *lifter) singleRows(n Node, above []Expr) Node {
-	j, ok := n.(*Join)
-	if !ok || j.Kind != InnerJoin || j.Lateral || !l.budget.Spend() {
+func (l *lifter) singleRows(n ir.Node, above []ir.Expr) ir.Node {
+	j, ok := n.(*ir.Join)
+	if !ok || j.Kind != ir.InnerJoin || j.Lateral || !l.budget.Spend() {
 		return n
 	}
 	conds, width := slices.Concat(above, joinConditions(j)), len(j.Left.Cols())
-	var out *Project
+	var out *ir.Project
 	if bounds(conds, width, len(j.Columns)) && l.single(j.Right, j.Left) {
 		values, exists := l.rowValues(j.Right)
-		out = &Project{Input: &Filter{Input: j.Left, Cond: exists}, Exprs: slices.Concat(columnsFrom(j.Left), values), Columns: j.Columns}
+		out = &ir.Project{Input: &ir.Filter{Input: j.Left, Cond: exists}, Exprs: slices.Concat(columnsFrom(j.Left), values), Columns: j.Columns}
 	} else if bounds(conds, 0, width) && l.single(j.Left, j.Right) {
 		values, exists := l.rowValues(j.Left)
-		out = &Project{Input: &Filter{Input: j.Right, Cond: exists}, Exprs: slices.Concat(values, columnsFrom(j.Right)), Columns: j.Columns}
+		out = &ir.Project{Input: &ir.Filter{Input: j.Right, Cond: exists}, Exprs: slices.Concat(values, columnsFrom(j.Right)), Columns: j.Columns}
 	} else {
 		c := *j
-		left, _ := SplitConds(conds, func(e Expr) bool { return ReadsBetween(e, 0, width) })
+		left, _ := ir.SplitConds(conds, func(e ir.Expr) bool { return ir.ReadsBetween(e, 0, width) })
 		c.Left = l.singleRows(j.Left, left)
 		return &c
 	}
@@ -36,55 +36,55 @@ func (l *lifter) singleRows(n Node, above []Expr) Node {
 
 // bounds reports whether conditions limit other columns by those in [from, to), and join them by no key.
 // They must not fail, because they may come to see NULLs in the place of a missing row.
-func bounds(conds []Expr, from, to int) (found bool) {
-	reads := func(e Expr) bool {
-		return AnyExpr(e, func(x Expr) bool { c, ok := x.(*Column); return ok && c.Index >= from && c.Index < to })
+func bounds(conds []ir.Expr, from, to int) (found bool) {
+	reads := func(e ir.Expr) bool {
+		return ir.AnyExpr(e, func(x ir.Expr) bool { c, ok := x.(*ir.Column); return ok && c.Index >= from && c.Index < to })
 	}
-	links := func(e Expr, ops ...string) bool {
-		c, ok := e.(*Call)
-		return ok && len(c.Args) == 2 && slices.Contains(ops, c.Op) && ReadsColumn(c.Args[0]) && ReadsColumn(c.Args[1]) && reads(c.Args[0]) != reads(c.Args[1])
+	links := func(e ir.Expr, ops ...string) bool {
+		c, ok := e.(*ir.Call)
+		return ok && len(c.Args) == 2 && slices.Contains(ops, c.Op) && ir.ReadsColumn(c.Args[0]) && ir.ReadsColumn(c.Args[1]) && reads(c.Args[0]) != reads(c.Args[1])
 	}
 	for _, cond := range conds {
-		if reads(cond) && (!Leakproof(cond) || links(cond, "=")) {
+		if reads(cond) && (!ir.Leakproof(cond) || links(cond, "=")) {
 			return false
 		}
-		found = found || AnyExpr(cond, func(e Expr) bool { return links(e, "<", "<=", ">", ">=") })
+		found = found || ir.AnyExpr(cond, func(e ir.Expr) bool { return links(e, "<", "<=", ">", ">=") })
 	}
 	return found
 }
 
 // single reports whether a side of a join is a subquery with the same single row, or none, for the whole
 // statement, and the other side reads a table.
-func (l *lifter) single(side, other Node) bool {
-	if _, subquery := side.(*Project); !subquery || !ReadsTable(side) || !ReadsTable(&Filter{Input: other}) {
+func (l *lifter) single(side, other ir.Node) bool {
+	if _, subquery := side.(*ir.Project); !subquery || !ReadsTable(side) || !ReadsTable(&ir.Filter{Input: other}) {
 		return false
 	}
 	withs := false
-	EachNode(side, func(n Node) bool {
-		_, with := n.(*With) // push would change its plans in place
+	ir.EachNode(side, func(n ir.Node) bool {
+		_, with := n.(*ir.With) // push would change its plans in place
 		withs = withs || with
 		return !withs
 	})
-	if withs || slices.ContainsFunc(side.Cols(), isRecord) || !l.independent(&SubPlan{Plan: side}) {
+	if withs || slices.ContainsFunc(side.Cols(), isRecord) || !l.independent(&ir.SubPlan{Plan: side}) {
 		return false
 	}
-	if first, ok := belowProjects(side).(*Limit); ok && len(first.Ties) == 0 && rowCount(first.Count, allRows.rows) <= 1 {
+	if first, ok := belowProjects(side).(*ir.Limit); ok && len(first.Ties) == 0 && rowCount(first.Count, allRows.rows) <= 1 {
 		return true
 	}
 	return uniqueOn(push(l.budget, side, nil), nil)
 }
 
 // rowValues takes a plan of at most one row out. It returns the columns of that row, and whether it exists.
-func (l *lifter) rowValues(n Node) (values []Expr, exists Expr) {
-	cols := append(slices.Clone(n.Cols()), Col{Name: "exists", Type: BoolType})
-	row := &Row{Fields: append(columnsFrom(n), alwaysTrue), Typ: types.T(types.RecordOID), Named: true}
+func (l *lifter) rowValues(n ir.Node) (values []ir.Expr, exists ir.Expr) {
+	cols := append(slices.Clone(n.Cols()), ir.Col{Name: "exists", Type: ir.BoolType})
+	row := &ir.Row{Fields: append(columnsFrom(n), alwaysTrue), Typ: types.T(types.RecordOID), Named: true}
 	for _, c := range cols {
 		row.Names = append(row.Names, c.Name)
 	}
-	value := l.value(&SubPlan{Kind: ScalarPlan, Plan: &Project{Input: n, Exprs: []Expr{row}, Columns: []Col{{Name: "row", Type: row.Typ}}}, Typ: row.Typ})
+	value := l.value(&ir.SubPlan{Kind: ir.ScalarPlan, Plan: &ir.Project{Input: n, Exprs: []ir.Expr{row}, Columns: []ir.Col{{Name: "row", Type: row.Typ}}}, Typ: row.Typ})
 	for i, c := range cols {
-		values = append(values, &Field{Arg: value, Index: i, Name: c.Name, Typ: c.Type})
+		values = append(values, &ir.Field{Arg: value, Index: i, Name: c.Name, Typ: c.Type})
 	}
 	last := len(values) - 1
-	return values[:last], &IsNull{Arg: values[last], Not: true}
+	return values[:last], &ir.IsNull{Arg: values[last], Not: true}
 }

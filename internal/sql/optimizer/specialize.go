@@ -3,7 +3,7 @@ package optimizer
 import (
 	"slices"
 
-	. "github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -19,59 +19,59 @@ const (
 
 // variesByExecution reports whether an expression depends on parameters or stable functions alone, and can be
 // computed without running a routine.
-func variesByExecution(e Expr) bool {
-	calls := func(x Expr) bool { c, ok := x.(*Call); return ok && RoutineOf(c.Fn) != nil }
-	varies := func(x Expr) bool {
-		_, param := x.(*Param)
-		c, call := x.(*Call)
+func variesByExecution(e ir.Expr) bool {
+	calls := func(x ir.Expr) bool { c, ok := x.(*ir.Call); return ok && ir.RoutineOf(c.Fn) != nil }
+	varies := func(x ir.Expr) bool {
+		_, param := x.(*ir.Param)
+		c, call := x.(*ir.Call)
 		return param || call && c.Fn.Volatility == 's'
 	}
-	return OneValue(e) && AnyExpr(e, varies) && !AnyExpr(e, calls)
+	return ir.OneValue(e) && ir.AnyExpr(e, varies) && !ir.AnyExpr(e, calls)
 }
 
 // SwitchesOf returns the conditions that select a branch of OR, CASE or COALESCE for all rows alike, in the
 // filters and sort keys of a plan.
-func SwitchesOf(root Node) (found []Expr) {
-	add := func(e Expr) {
+func SwitchesOf(root ir.Node) (found []ir.Expr) {
+	add := func(e ir.Expr) {
 		if len(found) < switchesMax && variesByExecution(e) && !hasKey(found, e) {
 			found = append(found, e)
 		}
 	}
-	visit := func(e Expr) bool {
+	visit := func(e ir.Expr) bool {
 		switch e := e.(type) {
-		case *Or:
-			if !ReadsColumn(e) {
+		case *ir.Or:
+			if !ir.ReadsColumn(e) {
 				return false
 			}
 			for _, arm := range e.Args {
-				for _, cond := range Conjuncts(arm) {
+				for _, cond := range ir.Conjuncts(arm) {
 					add(cond)
 				}
 			}
-		case *Case:
-			if !ReadsColumn(e) {
+		case *ir.Case:
+			if !ir.ReadsColumn(e) {
 				return false
 			}
 			for _, w := range e.Whens {
 				add(w.Cond)
 			}
-		case *Coalesce:
-			if !types.IsRow(e.Typ.OID) && ReadsColumn(e) {
-				add(&IsNull{Arg: e.Args[0]})
+		case *ir.Coalesce:
+			if !types.IsRow(e.Typ.OID) && ir.ReadsColumn(e) {
+				add(&ir.IsNull{Arg: e.Args[0]})
 			}
 		}
 		return true
 	}
-	EachNode(root, func(n Node) bool {
+	ir.EachNode(root, func(n ir.Node) bool {
 		switch n := n.(type) {
-		case *Filter, *Join:
+		case *ir.Filter, *ir.Join:
 			if ReadsTable(n) {
-				EachExpr(n, func(e Expr) { Walk(e, visit) })
+				ir.EachExpr(n, func(e ir.Expr) { ir.Walk(e, visit) })
 			}
-		case *Sort:
-			if p, ok := n.Input.(*Project); ok && ReadsTable(n) {
+		case *ir.Sort:
+			if p, ok := n.Input.(*ir.Project); ok && ReadsTable(n) {
 				for _, k := range n.Keys {
-					Walk(Substitute(k.Expr, p.Exprs), visit)
+					ir.Walk(ir.Substitute(k.Expr, p.Exprs), visit)
 				}
 			}
 		}
@@ -82,14 +82,14 @@ func SwitchesOf(root Node) (found []Expr) {
 
 // SkewedParameters returns the parameters that a plan equates with an indexed column of few values, some of
 // which are much rarer than others.
-func SkewedParameters(cat *catalog.Catalog, root Node) (found []Expr) {
-	EachNode(root, func(n Node) bool {
-		s, ok := n.(*Scan)
-		if !ok || cat.Statistics(s.Rel.OID) == nil || s.Access != nil && UniqueAccess(s.Access) {
+func SkewedParameters(cat *catalog.Catalog, root ir.Node) (found []ir.Expr) {
+	ir.EachNode(root, func(n ir.Node) bool {
+		s, ok := n.(*ir.Scan)
+		if !ok || cat.Statistics(s.Rel.OID) == nil || s.Access != nil && ir.UniqueAccess(s.Access) {
 			return true
 		}
-		for _, cond := range Conjuncts(s.Filter) {
-			call, ok := cond.(*Call)
+		for _, cond := range ir.Conjuncts(s.Filter) {
+			call, ok := cond.(*ir.Call)
 			if !ok || call.Op != "=" || len(call.Args) != 2 {
 				continue
 			}
@@ -97,7 +97,7 @@ func SkewedParameters(cat *catalog.Catalog, root Node) (found []Expr) {
 			if !ok || s.Attrs[column] < 0 {
 				continue
 			}
-			if p, ok := Unrelabel(value).(*Param); ok && skewed(cat, s.Rel, &s.Rel.Columns[s.Attrs[column]]) {
+			if p, ok := ir.Unrelabel(value).(*ir.Param); ok && skewed(cat, s.Rel, &s.Rel.Columns[s.Attrs[column]]) {
 				found = append(found, p)
 			}
 		}
@@ -113,44 +113,44 @@ func skewed(cat *catalog.Catalog, rel *catalog.Relation, col *catalog.Column) bo
 		return false
 	}
 	indexed := slices.ContainsFunc(rel.Indexes, func(x *catalog.Index) bool {
-		return x.Where != "" && UsableIndex(x) || len(x.Keys) > 0 && x.Keys[0].Column == col.Num
+		return x.Where != "" && ir.UsableIndex(x) || len(x.Keys) > 0 && x.Keys[0].Column == col.Num
 	})
 	most := slices.Max(stats.Frequencies)
 	return indexed && (most > 0.9 || most > 10*slices.Min(stats.Frequencies))
 }
 
 // Outcomes are the values of deciding expressions, by their Key.
-type Outcomes map[string]*Const
+type Outcomes map[string]*ir.Const
 
 // InPlan puts the outcomes into every expression of a plan.
-func (o Outcomes) InPlan(n Node) Node {
-	return WithExprs(MapSubPlans(WithInputs(n, o.InPlan), o.InPlan), o.InExpr)
+func (o Outcomes) InPlan(n ir.Node) ir.Node {
+	return ir.WithExprs(ir.MapSubPlans(ir.WithInputs(n, o.InPlan), o.InPlan), o.InExpr)
 }
 
 // InExpr puts the outcomes into an expression, and drops the branches of CASE and COALESCE that they exclude.
-func (o Outcomes) InExpr(e Expr) Expr {
-	if _, param := e.(*Param); param || e.Type().OID == types.BoolOID && OneValue(e) {
-		if c := o[Key(e)]; c != nil {
+func (o Outcomes) InExpr(e ir.Expr) ir.Expr {
+	if _, param := e.(*ir.Param); param || e.Type().OID == types.BoolOID && ir.OneValue(e) {
+		if c := o[ir.Key(e)]; c != nil {
 			return c
 		}
 	}
-	if c, ok := e.(*Coalesce); ok && OneValue(c.Args[0]) && len(c.Args) > 1 {
-		if null := o[Key(&IsNull{Arg: c.Args[0]})]; null != nil && null.Value.IsTrue() {
+	if c, ok := e.(*ir.Coalesce); ok && ir.OneValue(c.Args[0]) && len(c.Args) > 1 {
+		if null := o[ir.Key(&ir.IsNull{Arg: c.Args[0]})]; null != nil && null.Value.IsTrue() {
 			if len(c.Args) == 2 {
 				return o.InExpr(c.Args[1])
 			}
-			return o.InExpr(&Coalesce{Args: c.Args[1:], Typ: c.Typ})
+			return o.InExpr(&ir.Coalesce{Args: c.Args[1:], Typ: c.Typ})
 		} else if null != nil {
 			return o.InExpr(c.Args[0])
 		}
 	}
-	e = MapArgs(e, o.InExpr)
-	c, ok := e.(*Case)
-	if !ok || AnyExpr(e, func(x Expr) bool { _, shared := x.(*Once); return shared }) {
+	e = ir.MapArgs(e, o.InExpr)
+	c, ok := e.(*ir.Case)
+	if !ok || ir.AnyExpr(e, func(x ir.Expr) bool { _, shared := x.(*ir.Once); return shared }) {
 		return e
 	}
 	for i, w := range c.Whens {
-		cond, known := w.Cond.(*Const)
+		cond, known := w.Cond.(*ir.Const)
 		if !known {
 			rest := *c
 			rest.Whens = c.Whens[i:]
@@ -161,7 +161,7 @@ func (o Outcomes) InExpr(e Expr) Expr {
 		}
 	}
 	if c.Else == nil {
-		return NullOf(c.Typ)
+		return ir.NullOf(c.Typ)
 	}
 	return c.Else
 }
