@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile proto e2e clients
+.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e clients acceptance thresholds
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -112,6 +112,11 @@ quick:
 
 e2e: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
+
+# What a new user does, at full size, in every order of table, index and load. It takes about an hour.
+# HELIOS_DATA has the real vectors. "e2e" runs one of its journeys.
+acceptance: build
+	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -run 'TestAcceptance/$(JOURNEY)' ./internal/test/e2e -acceptance
 
 clients: build
 	cd internal/test/clients/golang && $(GO) vet ./...

@@ -9,6 +9,10 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/internal/shard/txntable"
 )
 
 var newFixture = flag.String("fixture", "", "commit of the binary in $HELIOS: TestWriteFixture writes a fixture of that name")
@@ -43,6 +47,11 @@ func TestWriteFixture(t *testing.T) {
 		writeFollowers(t, dir)
 		writeFile(t, filepath.Join(out, "followers.tar.gz"), pack(t, dir))
 	})
+	t.Run("lists", func(t *testing.T) {
+		dir := t.TempDir()
+		writeLists(t, dir)
+		writeFile(t, filepath.Join(out, "lists.tar.gz"), pack(t, dir))
+	})
 	for kind, deploy := range deployments {
 		t.Run(kind, func(t *testing.T) {
 			dir, answers := t.TempDir(), t.TempDir()
@@ -66,8 +75,8 @@ func TestWriteFixture(t *testing.T) {
 }
 
 // populate starts an empty deployment and fills it. It leaves a prepared transaction with staged parts and, in a
-// cluster, border copies, a dropped range, a paused change of placement, and a reshard that waits for
-// that transaction.
+// cluster, border copies, a dropped range, a paused change of placement, a reshard that waits for
+// that transaction, and staged commits in doubt.
 func populate(t *testing.T, d deployment) {
 	url := d.up(fixturePort)
 	psql(t, url, string(readFile(t, filepath.Join(fixtures, "load.sql"))), "-q", "-v", "ON_ERROR_STOP=1")
@@ -83,6 +92,8 @@ func populate(t *testing.T, d deployment) {
 			INSERT INTO series SELECT generate_series(1, 30);
 			CALL helios.drop_range('series', '10');
 			CALL helios.split_range('series', '100');
+			CREATE TABLE doubt (id int PRIMARY KEY, v text);
+			INSERT INTO doubt SELECT generate_series(1, 40), 'before';
 			CREATE TABLE changing (id int PRIMARY KEY, tenant int);
 			INSERT INTO changing SELECT i, i % 7 FROM generate_series(1, 300) i;
 			CALL helios.alter_placement('changing', $$shard_key = 'tenant'$$, wait => false, rows_per_second => 1);
@@ -105,5 +116,26 @@ func populate(t *testing.T, d deployment) {
 			last = value[string](t, conn, "SELECT coalesce(string_agg(state, ' ' ORDER BY move), '') FROM helios.reshard_moves")
 			return last == before && strings.Contains(last, "done verifying"), last
 		})
+		leaveStaged(t, s)
+	}
+}
+
+// leaveStaged acts as a router that dies during two staged commits of table doubt, and kills the shards
+// before they recover them. All members have prepared the first, and only one the second.
+func leaveStaged(t *testing.T, s *sharded) {
+	var members []*pgx.Conn
+	for shard := 1; shard <= 2; shard++ {
+		_, address, _ := strings.Cut(s.nodeURL(shard, "a"), "@")
+		members = append(members, connect(t, "postgres://helios_router:"+string(readFile(t, filepath.Join(s.dir, "secret")))+"@"+address))
+	}
+	began := time.Now()
+	for _, conn := range members {
+		mustExec(t, conn, "BEGIN; UPDATE doubt SET v = 'committed' WHERE id <= 20; PREPARE TRANSACTION 'hs:999:1:1.2'")
+	}
+	mustExec(t, members[0], "BEGIN; UPDATE doubt SET v = 'aborted' WHERE id > 20; PREPARE TRANSACTION 'hs:999:2:1.2'")
+	s.do("kill", "s1a")
+	s.do("kill", "s2a")
+	if took := time.Since(began); took > txntable.AbandonedAfter {
+		t.Fatalf("the shards ran for %v, and may have recovered the commits", took)
 	}
 }

@@ -22,13 +22,14 @@ import (
 // TestRollingUpgrade takes a cluster from the protocol version of the last release to the newest, one
 // process at a time, while clients move money, define tables and change their placement. No
 // acknowledged write may be lost, and new formats may appear only after the last process has been
-// upgraded. Every fourth run starts from the oldest version that can be upgraded in this way.
+// upgraded. Every fourth run starts from the release before, and another from the oldest version that
+// can be upgraded in this way.
 //
 // The old binary is this one under --max-protocol, or the one of the last release that HELIOS_OLD names.
 func TestRollingUpgrade(t *testing.T) {
-	old, newest := protocol.OutOfLine, protocol.Newest
-	if os.Getenv("HELIOS_OLD") == "" && sample.Number(t)%4 == 0 {
-		old = protocol.Announced
+	old, newest := protocol.Staged, protocol.Newest
+	if os.Getenv("HELIOS_OLD") == "" {
+		old = []protocol.Version{protocol.Announced, old, protocol.OutOfLine, old}[sample.Number(t)%4]
 	}
 	u := &upgrade{cluster: &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60)}, online: old >= protocol.Elastic}
 	guard(t, u.dir)
@@ -61,7 +62,9 @@ func TestRollingUpgrade(t *testing.T) {
 		u.restart(shard + "a")
 	}
 	u.expect(fmt.Sprintf("cluster %d: router %[1]d, node %d, node %[2]d, node %[2]d, node %[2]d", old, newest), old >= protocol.PagedMap)
-	u.expectStorageIDs(0)
+	if old < protocol.Identity {
+		u.expectStorageIDs(0)
+	}
 	if !u.online {
 		oneError(t, "needs protocol version", "placement", "plan", "ledger", "strategy = 'single'", "--url", u.url)
 	}
@@ -82,6 +85,9 @@ func TestRollingUpgrade(t *testing.T) {
 	u.sound()
 	t.Logf("transactions=%d %s", u.load.done.Load(), u.load.failures())
 
+	if old == newest {
+		return
+	}
 	_, errs, code := command(t, "router", "--config", filepath.Join(u.dir, "cluster.yaml"), "--cluster-secret-file", filepath.Join(u.dir, "secret"),
 		"--listen", "127.0.0.1:0", "--max-protocol", fmt.Sprint(old))
 	if want := fmt.Sprintf("the cluster uses protocol version %d, but this process supports only up to %d", newest, old); code != 1 || !strings.Contains(errs, want) {

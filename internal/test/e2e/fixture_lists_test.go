@@ -1,0 +1,58 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// The fixture lists.tar.gz holds a server with the stored lists of a vector index. The last record in its
+// log resolves more than 1 MiB of adjacent intents. Release f70de8bd panics on that record, at every start.
+
+// writeLists writes that fixture into a directory.
+func writeLists(t *testing.T, dir string) {
+	server := &standalone{t: t, dir: dir}
+	url := server.up(fixturePort)
+	psql(t, url, `CREATE EXTENSION vector;
+		CREATE TABLE item (id int PRIMARY KEY, e vector(3));
+		INSERT INTO item SELECT i, ARRAY[i % 31, i % 37, i % 47]::vector FROM generate_series(1, 15000) i;
+		CREATE INDEX ON item USING hnsw (e vector_l2_ops)`, "-v", "ON_ERROR_STOP=1")
+	conn := connect(t, url)
+	eventually(t, time.Minute, "the index", func() (bool, string) {
+		return value[bool](t, conn, "SELECT bool_and(state = 'ready') FROM helios.vector_indexes"), ""
+	})
+	time.Sleep(10 * time.Second) // no view shows that the lists are stored and packed
+	psql(t, url, `CREATE TABLE chunk (id int PRIMARY KEY, body text);
+		BEGIN; INSERT INTO chunk SELECT i, repeat('x', 700) FROM generate_series(1, 2000) i; PREPARE TRANSACTION 'load';
+		CHECKPOINT`, "-v", "ON_ERROR_STOP=1")
+	_, err := conn.Exec(t.Context(), "COMMIT PREPARED 'load'")
+	t.Log("COMMIT PREPARED: ", err)
+	server.crash()
+}
+
+// TestListFixtures searches the lists that releases stored, and finds the load that they logged.
+func TestListFixtures(t *testing.T) {
+	t.Parallel()
+	archives, _ := filepath.Glob(filepath.Join(fixtures, "*", "lists.tar.gz")) // the pattern is valid
+	if len(archives) == 0 {
+		t.Fatal("there is no fixture")
+	}
+	for _, archive := range archives {
+		server := &standalone{t: t, dir: t.TempDir()}
+		unpack(t, readFile(t, archive), server.dir)
+		for range 2 {
+			url := server.up(freePorts(t, 1))
+			got := psql(t, url, `SELECT count(*), sum(id), sum(length(body)) FROM chunk;
+				SELECT count(*) FROM pg_prepared_xacts;
+				SELECT id FROM item ORDER BY e <-> '[3,3,3]' LIMIT 1;
+				SELECT state, rows FROM helios.vector_indexes`, "-At", "-v", "ON_ERROR_STOP=1")
+			if want := "2000|2001000|1400000\n0\n3\nready|15000\n"; got != want {
+				t.Errorf("%s: got\n%swant\n%s", archive, got, want)
+			}
+			awaitSound(t, url)
+			server.crash()
+		}
+	}
+}
