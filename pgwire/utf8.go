@@ -1,6 +1,7 @@
 package pgwire
 
 import (
+	"bytes"
 	"fmt"
 	"unicode/utf8"
 
@@ -32,35 +33,13 @@ func validBytes(b []byte) error {
 
 // badBytes names the first bytes that are not UTF-8, as PostgreSQL does.
 func badBytes(b []byte) error {
-	i := 0
-	for i < len(b) && b[i] != 0 {
-		r, size := utf8.DecodeRune(b[i:])
-		if r == utf8.RuneError && size == 1 {
-			break
-		}
-		i += size
+	if i := bytes.IndexByte(b, 0); i >= 0 && utf8.Valid(b[:i]) { // the zero byte comes first
+		b = b[:i+1]
 	}
-	n := 1
-	if b[i] != 0 {
-		n = min(sequenceLength(b[i]), len(b)-i)
-	}
-	return types.Errorf("22021", "invalid byte sequence for encoding \"UTF8\": %s", hexBytes(b[i:i+n]))
+	return types.CheckUTF8(string(b))
 }
 
 // hexBytes prints bytes as PostgreSQL's errors do: 0xc3 0xa4.
 func hexBytes(b []byte) string {
 	return fmt.Sprintf("% #x", b)
-}
-
-// sequenceLength is the length that a UTF-8 sequence's first byte promises.
-func sequenceLength(first byte) int {
-	switch {
-	case first&0xe0 == 0xc0:
-		return 2
-	case first&0xf0 == 0xe0:
-		return 3
-	case first&0xf8 == 0xf0:
-		return 4
-	}
-	return 1
 }

@@ -224,6 +224,8 @@ func (p *Partitioner) gather(predicted []cellMass, threshold float64) int {
 // most distance: those with a centroid no farther than that and their radius together. Radii are
 // those of the rows that were looked at in training; a cell that was looked at little counts with
 // a usual one.
+//
+// Deprecated: radii are only samples, so a cell may hold a nearer row all the same. Searches use Route.
 func (p *Partitioner) MayHold(q []float32, distance float64) (func(cell uint32) bool, error) {
 	reach := apart(p.set.Metric, distance)
 	out := map[uint32]bool{} // cells that have none
