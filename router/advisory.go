@@ -290,7 +290,7 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 	texts, errs := make([]string, len(shards)), make([]error, len(shards))
 	var asked sync.WaitGroup
 	for i, id := range shards {
-		asked.Go(func() { texts[i], errs[i] = r.ask(ctx, id, shardproto.Locks) })
+		asked.Go(func() { texts[i], errs[i] = r.ask(ctx, primaryOf(id), shardproto.Locks) })
 	}
 	owners := clusterLockOwners(ctx, r)
 	asked.Wait()

@@ -200,7 +200,7 @@ func (c *copier) waitWriters(ctx context.Context) error {
 	version := r.Catalog().Version()
 	for _, id := range serving(m) {
 		for {
-			text, err := r.ask(ctx, id, shardproto.CatalogVersion)
+			text, err := r.ask(ctx, primaryOf(id), shardproto.CatalogVersion)
 			if err != nil {
 				return err
 			}

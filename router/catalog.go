@@ -250,7 +250,7 @@ func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Cata
 	if err != nil {
 		return nil, err
 	}
-	text, err := r.askSource(ctx, id, shardproto.CatalogAt(at))
+	text, err := r.ask(ctx, endpoint{shard: id, anyNode: true}, shardproto.CatalogAt(at))
 	if err != nil {
 		return nil, err
 	}

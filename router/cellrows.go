@@ -66,7 +66,7 @@ func (r *Router) CellStats(ctx context.Context) (map[Cell]CellStats, error) {
 	defer cancel()
 	for _, id := range serving(m) {
 		wait.Go(func() {
-			text, err := r.ask(ctx, id, shardproto.UnitRows)
+			text, err := r.ask(ctx, primaryOf(id), shardproto.UnitRows)
 			if err != nil {
 				r.log.Debug("rows of cells", "shard", id, "err", err)
 				return

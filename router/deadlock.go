@@ -125,7 +125,7 @@ func (r *Router) lockWaits(running []string) map[wait]bool {
 	all := map[wait]bool{}
 	for _, id := range serving(m) {
 		wg.Go(func() {
-			text, err := r.ask(ctx, id, shardproto.LockWaits, textParam(strings.Join(running, " ")))
+			text, err := r.ask(ctx, primaryOf(id), shardproto.LockWaits, textParam(strings.Join(running, " ")))
 			if err != nil {
 				r.log.Debug("collect lock waits", "shard", id, "err", err)
 			}

@@ -234,9 +234,10 @@ var inlineShards = threshold.Of("router.inlineShards", 8, 1, 2)
 func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s := gr.s
 	s.r.stats.flights.Add(1)
-	inTurn := gr.write && (!s.alone || locksRows(gr.g.Fragment))
-	if gr.write && !inTurn && len(targets) > 1 && !s.t.apart && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order) {
-		s.together = true
+	inTurn := gr.write && (!s.autocommit || locksRows(gr.g.Fragment))
+	last := gr.write && !inTurn && len(targets) > 1 && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
+	if kind := chooseCommit(s.commitFacts(len(targets), last)); kind == commitTwoPhasePipelined {
+		s.commit = kind
 		for _, t := range targets { // in order: the first is the owner
 			if _, err := s.link(ctx, t.shard, writesPart); err != nil {
 				return err
@@ -337,7 +338,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
 		orders[0].SkipLocked = gr.g.SkipLocked
 	}
-	if s.together && t.shard != s.t.order[0] {
+	if s.commit == commitTwoPhasePipelined && t.shard != s.t.order[0] {
 		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareOrder(s.t.name()), bare: true})
 	}
 	var rows *remote.Rows

@@ -199,7 +199,7 @@ func (h clusterHistory) Pins(ctx context.Context) (state history.State, err erro
 		return state, nil // none can exist, and shards may lack the function
 	}
 	ask := func(id cluster.ShardID) (history.State, error) {
-		text, err := h.r.ask(ctx, id, shardproto.PinState)
+		text, err := h.r.ask(ctx, primaryOf(id), shardproto.PinState)
 		if err != nil {
 			return history.State{}, err
 		}

@@ -79,7 +79,7 @@ func (r *Router) holdSnapshots() {
 }
 
 func (r *Router) holdAt(ctx context.Context, id cluster.ShardID, oldest hlc.Timestamp) {
-	_, err := r.ask(ctx, id, shardproto.HoldSnapshot,
+	_, err := r.ask(ctx, primaryOf(id), shardproto.HoldSnapshot,
 		textParam("router "+strconv.FormatUint(uint64(r.o.Incarnation), 10)), bigintParam(strconv.FormatUint(uint64(oldest), 10)))
 	if err != nil {
 		r.log.Debug("hold a snapshot", "shard", id, "err", err)

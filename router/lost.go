@@ -33,7 +33,7 @@ func (r *Router) sessionOutcome(l *link, cause error) (twophase.Outcome, error) 
 	ctx, cancel := context.WithTimeout(r.ctx, r.o.Limits.Hold)
 	defer cancel()
 	err := r.until(ctx, func() error {
-		text, err := r.ask(ctx, l.shard, shardproto.SessionOutcome,
+		text, err := r.ask(ctx, primaryOf(l.shard), shardproto.SessionOutcome,
 			bigintParam(l.last.session), bigintParam(strconv.FormatUint(uint64(l.last.heard), 10)))
 		if err == nil {
 			o, err = twophase.ParseOutcome(text)
@@ -121,7 +121,7 @@ func (r *Router) sessionRows(l *link) int64 {
 	defer cancel()
 	n := int64(-1)
 	err := r.until(ctx, func() error {
-		text, err := r.ask(ctx, l.shard, shardproto.SessionRows,
+		text, err := r.ask(ctx, primaryOf(l.shard), shardproto.SessionRows,
 			bigintParam(l.last.session), bigintParam(strconv.FormatUint(uint64(l.last.heard), 10)))
 		if err == nil {
 			n, err = strconv.ParseInt(text, 10, 64)

@@ -156,7 +156,7 @@ func (c *notificationCursor) startPolls(m *cluster.Map) error {
 }
 
 func (c *notificationCursor) poll(id cluster.ShardID, after hlc.Timestamp) {
-	text, err := c.history.r.ask(c.ctx, id, shardproto.AwaitNotifications, unsignedParam(after))
+	text, err := c.history.r.ask(c.ctx, primaryOf(id), shardproto.AwaitNotifications, unsignedParam(after))
 	result := pollResult{id, shardproto.NotificationState(text)}
 	if err != nil && sleep(c.ctx, retryPause) == nil {
 		result.state = shardproto.NotificationsPending // the read waits for the shard, or reports the error

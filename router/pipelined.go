@@ -9,37 +9,17 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// An autocommit write over several shards is known to be all of its transaction when it
-// is sent: PREPARE TRANSACTION travels behind it to each participant, the owner gets the
-// statement alone, and the commit needs one more round trip, to the owner. If a shard
-// fails or wants the statement to run again, those that have prepared are rolled back by
-// the owner's record, like any abandoned transaction, and the statement runs again under
-// another gid, with the PREPARE at its commit.
+// In commitTwoPhasePipelined, PREPARE TRANSACTION follows the statement to each participant. The
+// coordinator shard gets the statement alone, and the commit needs one more round trip, to that shard.
+// If a shard fails or wants the statement to run again, the coordinator shard logs an abort, as for any
+// abandoned transaction. The statement then runs again under another GID, and prepares at its commit.
 
 // prepareOrder makes a participant's part durable.
 func prepareOrder(gid twophase.GID) remote.Statement {
 	return remote.Statement{SQL: shardproto.Prepare(gid), Once: true}
 }
 
-// preparedEvents gives the participants' answers to the flights that carried PREPARE.
-func (t *Tx) preparedEvents() []twophase.Event {
-	var events []twophase.Event
-	for _, id := range t.order[1:] {
-		l := t.links[id]
-		events = append(events, l.preparedWith(l.err))
-	}
-	return events
-}
-
-// commitPrepared commits a transaction whose participants have prepared already.
-func (t *Tx) commitPrepared(ctx context.Context) error {
-	d, _ := t.newDriver(ctx)
-	var effects []twophase.Effect
-	for _, e := range t.preparedEvents() {
-		effects = append(effects, d.coordinator.Step(e)...)
-	}
-	return d.run(effects)
-}
+func lastError(l *link) error { return l.err }
 
 // errRolledBack is why a prepared statement is abandoned when nothing has failed.
 var errRolledBack = types.Errorf("40001", "the transaction was rolled back")
@@ -47,13 +27,10 @@ var errRolledBack = types.Errorf("40001", "the transaction was rolled back")
 // abandon takes back a statement that was sent with its PREPAREs. Participants that hold
 // intents drop them once the owner has logged the abort, in the background.
 func (t *Tx) abandon(ctx context.Context, cause error) {
-	t.prepared = false
+	t.begun = commitLater
 	if len(t.order) > 1 { // else no participant was reached, and nothing is prepared
-		d, _ := t.newDriver(ctx)
-		var effects []twophase.Effect
-		for _, e := range t.preparedEvents() {
-			effects = append(effects, d.coordinator.Step(e)...)
-		}
+		d, _ := t.newDriver(ctx, t.name())
+		effects := d.takePrepared(lastError)
 		if len(effects) == 1 && effects[0].Kind == twophase.CommitOwner {
 			effects = d.coordinator.Step(twophase.Event{Kind: twophase.OwnerRefused, Err: cause})
 		}

@@ -200,7 +200,7 @@ func askWaiting(ctx context.Context, r *Router, id cluster.ShardID, query string
 	deadline := time.Now().Add(r.o.Limits.Hold)
 	for backoff := statementBackoff(); ; {
 		m := r.o.Map()
-		text, err := r.ask(ctx, id, query, params...)
+		text, err := r.ask(ctx, primaryOf(id), query, params...)
 		if v := judge(err); v != noPrimary && v != neverSent || remote.Held(err) || time.Now().After(deadline) {
 			return text, err
 		}

@@ -27,9 +27,9 @@ func trainRows(cells, dims int) int {
 func (t *trainer) count(ctx context.Context, m *cluster.Map, and string) (rows int64, err error) {
 	query := "SELECT count(*)" + t.withVector() + and
 	for _, id := range serving(m) {
-		text, err := t.r.askIn(ctx, t.rel.Database, id, query)
+		text, err := t.r.ask(ctx, endpoint{shard: id, database: t.rel.Database}, query)
 		for judge(err) == newer && sleep(ctx, 10*time.Millisecond) == nil { // a commit is on its way there
-			text, err = t.r.askIn(ctx, t.rel.Database, id, query)
+			text, err = t.r.ask(ctx, endpoint{shard: id, database: t.rel.Database}, query)
 		}
 		if err != nil {
 			return 0, err

@@ -328,7 +328,7 @@ func (r *Router) askSequence(ctx context.Context, seq types.OID, query string, a
 			for _, arg := range args {
 				params = append(params, textParam(arg))
 			}
-			answer, err = r.ask(ctx, id, query, params...)
+			answer, err = r.ask(ctx, primaryOf(id), query, params...)
 		}
 		v := judge(err)
 		if types.CodeOf(err) == "40003" { // the primary gave up its role before it knew: another block is as good
@@ -514,7 +514,7 @@ func (q *sequences) sum(query string) (int64, bool, error) {
 	defer cancel()
 	var sum int64
 	for _, id := range serving(m) {
-		text, err := q.r.askSource(ctx, id, query)
+		text, err := q.r.ask(ctx, endpoint{shard: id, anyNode: true}, query)
 		if err != nil {
 			return 0, false, public(err)
 		}

@@ -41,7 +41,7 @@ func (t *Tx) beginSerial(ctx context.Context, q *plan.Query) error {
 			}
 		}
 		// Validation must see all reads, so nothing prepares with its statement.
-		t.serial, t.apart = &serialTx{wrote: len(t.links) > 0}, true
+		t.serial, t.preparesAtCommit = &serialTx{wrote: len(t.links) > 0}, true
 	}
 	for _, rel := range q.Relations {
 		if rel.Partitioned() && !slices.Contains(t.serial.parents, rel.OID) {

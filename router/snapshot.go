@@ -164,7 +164,7 @@ func (r *Router) views(ctx context.Context, ids []cluster.ShardID, least hlc.Tim
 
 // view asks one primary.
 func (r *Router) view(ctx context.Context, id cluster.ShardID, least hlc.Timestamp) (shardproto.View, error) {
-	text, err := r.ask(ctx, id, shardproto.Snapshot, remote.Param{
+	text, err := r.ask(ctx, primaryOf(id), shardproto.Snapshot, remote.Param{
 		Type: types.Int8OID, Format: remote.Text, Value: strconv.AppendUint(nil, uint64(least), 10),
 	})
 	if err != nil {

@@ -8,14 +8,12 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
-	"github.com/heliosdb/helios/internal/cluster/staged"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/twophase"
 	"github.com/heliosdb/helios/types"
 )
 
-// A small transaction commits in one round: all its shards prepare at once (T29). The functions
-// here choose between that and two-phase commit.
+// The conditions of a parallel commit (T29), and its pipelined form. Records and settings call it a staged commit.
 
 // stagedSetting lets a session use two-phase commit only.
 const stagedSetting = "helios.staged_commit"
@@ -24,6 +22,9 @@ const stagedSetting = "helios.staged_commit"
 // phases. A serializable transaction does: as a participant it would fail more of its rivals. So
 // does the router's own work, which has no session and gains nothing from a shorter wait.
 func (t *Tx) stagedGID() (twophase.GID, bool) {
+	if len(t.order) < 2 {
+		return twophase.GID{}, false
+	}
 	members, ok := twophase.MembersOf(t.order)
 	if !ok || t.o.Info == nil || t.ddl || t.serial != nil || !t.r.o.reached(protocol.Staged) {
 		return twophase.GID{}, false
@@ -39,18 +40,11 @@ func (t *Tx) stagedGID() (twophase.GID, bool) {
 	return twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq, Owner: members[0], Members: members}, true
 }
 
-// newStagedDriver begins a staged commit; the effects are the prepares.
-func (t *Tx) newStagedDriver(ctx context.Context, gid twophase.GID) (*driver, []twophase.Effect) {
-	t.r.stats.distributed.Add(1)
-	c, effects := staged.New(gid)
-	return t.driverOf(ctx, c, gid, gid.Members.List()), effects
-}
-
 // stagedGID is Tx.stagedGID for the flights of an autocommit INSERT, which then commit it by
 // themselves. That needs a statement whose result the router knows without the shards' answers:
 // these may be lost, and nothing may fail afterwards.
 func (w *work) stagedGID() (twophase.GID, bool) {
-	if !w.s.together || w.copies || len(w.s.t.order) != len(w.shards) {
+	if w.copies || len(w.s.t.order) != len(w.shards) {
 		return twophase.GID{}, false
 	}
 	for _, x := range w.shards {
@@ -82,16 +76,11 @@ func (w *work) runStaged(ctx context.Context, gid twophase.GID, ids []cluster.Sh
 	for _, x := range w.shards {
 		x.orders = append(x.orders, order{Statement: prepareOrder(gid), bare: true})
 	}
-	s.together = false
-	d, _ := t.newStagedDriver(ctx, gid)
+	d, _ := t.newDriver(ctx, gid)
 	_, errs := w.sendAll(ctx, ids, links)
-	var effects []twophase.Effect
-	for i, l := range links {
-		effects = append(effects, d.coordinator.Step(l.preparedWith(errs[i]))...)
-	}
-	err := d.run(effects)
+	err := d.run(d.takePrepared(func(l *link) error { return errs[slices.Index(links, l)] }))
 	t.dropLinks(ctx)
-	s.mu.fresh, t.apart, w.committed = nil, err != nil, err == nil
+	s.mu.fresh, t.preparesAtCommit, w.committed = nil, err != nil, err == nil
 	if err == nil || !d.aborted {
 		return err
 	}

@@ -37,19 +37,19 @@ type statement struct {
 
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
 
-	settings  settings
-	schema    uint64 // catalog version of the plan, 0 while the transaction has its own
-	replanned bool   // DDL after schema is concurrent with the statement: see refusal
-	at        hlc.Timestamp
-	mode      shardproto.SnapshotMode
-	covered   covered
-	committed *link // a write was sent over it that commits by itself
-	alone     bool  // nothing but this statement is in its transaction
-	staged    int64 // rows of an INSERT that has committed by a staged commit
-	together  bool  // its shards prepare with the statement
-	flowing   bool  // the client may have rows of it
-	own       map[types.OID]*ownRows
-	cancel    context.CancelCauseFunc
+	settings   settings
+	schema     uint64 // catalog version of the plan, 0 while the transaction has its own
+	replanned  bool   // DDL after schema is concurrent with the statement: see refusal
+	at         hlc.Timestamp
+	mode       shardproto.SnapshotMode
+	covered    covered
+	committed  *link      // a write was sent over it that commits by itself
+	autocommit bool       // nothing but this statement is in its transaction
+	staged     int64      // rows of an INSERT that has committed by a staged commit
+	commit     commitKind // chosen for its latest requests
+	flowing    bool       // the client may have rows of it
+	own        map[types.OID]*ownRows
+	cancel     context.CancelCauseFunc
 
 	claimsBefore uint64 // claims.settled when it began
 
@@ -143,7 +143,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 		s.schema = s.q.CatalogVersion // but for what reads the newest rows by the snapshot's catalog
 	}
 	// What the router checks afterwards cannot have committed by then.
-	s.alone = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
+	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
 	if d := s.mayBeDirect(); d != nil {
 		if s.readsAnywhere() {
 			if err := s.chooseNode(ctx, true, false); err != nil {
@@ -404,7 +404,7 @@ const (
 // writing classes a flight that writes; only says that there is no other order.
 func (s *statement) writing(only bool) part {
 	switch {
-	case only && s.alone && (s.t.serial == nil || !s.linked()): // else other shards must validate its reads
+	case chooseCommit(s.commitFacts(1, only)) == commitOnePhasePipelined:
 		return writesByItself
 	case only:
 		return writesAll
@@ -445,7 +445,7 @@ func (s *statement) link(ctx context.Context, id cluster.ShardID, p part) (*link
 		return l, nil
 	}
 	l.bound = true
-	l.mark = s.mayRestart() && !s.together
+	l.mark = s.mayRestart() && s.commit != commitTwoPhasePipelined
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.t.seq == 0 {

@@ -298,7 +298,7 @@ func (t *trainer) waitWriters(ctx context.Context) error {
 	}
 	for _, id := range serving(m) {
 		err := t.r.until(ctx, func() error {
-			_, err := t.r.ask(ctx, id, shardproto.WaitWriters, param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))))
+			_, err := t.r.ask(ctx, primaryOf(id), shardproto.WaitWriters, param(types.T(types.OIDOID), types.Int(int64(t.rel.OID))))
 			return err
 		})
 		if err != nil {

@@ -50,8 +50,9 @@ type Tx struct {
 
 	serial *serialTx // nil unless it is serializable and may write
 
-	prepared bool // all participants have prepared with its only statement
-	apart    bool // after a failure of that: they prepare at the commit
+	begun commitKind // statement.commit of its last statement
+	// preparesAtCommit rules out a pipelined PREPARE: after one has failed, and if it is serializable.
+	preparesAtCommit bool
 
 	draft      *catalog.Catalog // its own DDL
 	made       []types.OID      // sequences of the draft that are its own
@@ -164,7 +165,7 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 			if t.fixed != 0 {
 				t.node, t.shown = s.node, true
 			}
-			if t.prepared = s.together; t.prepared { // until the commit, which waits for the client to read its rows
+			if t.begun = s.commit; t.begun == commitTwoPhasePipelined { // until the commit, which waits for the client to read its rows
 				t.r.watched.add(t.gid(), nil)
 			}
 			return res, nil
@@ -173,9 +174,9 @@ func (t *Tx) run(ctx context.Context, d *plan.Query, env *exec.Env) (*exec.Resul
 		if s.staged > 0 {
 			return s.resultAfterCommit(err)
 		}
-		if s.together {
+		if s.commit == commitTwoPhasePipelined {
 			t.abandon(ctx, err)
-			s.mu.fresh, t.apart = nil, true
+			s.mu.fresh, t.preparesAtCommit = nil, true
 		}
 		if err := t.retry(ctx, s, err, &tries); err != nil {
 			if d, ok := errors.AsType[*doneError](err); ok {
@@ -500,7 +501,7 @@ func (t *Tx) unbind(ctx context.Context, l *link) {
 // Rollback undoes everything.
 func (t *Tx) Rollback(ctx context.Context) error {
 	t.closeStreams()
-	if t.prepared {
+	if t.begun == commitTwoPhasePipelined {
 		t.abandon(ctx, errRolledBack)
 	}
 	err := t.each(func(l *link) error {

@@ -74,7 +74,7 @@ func (r *Router) Scans(ctx context.Context) (map[types.OID]catalog.ScanCount, er
 	}
 	out := map[types.OID]catalog.ScanCount{}
 	for _, id := range serving(m) {
-		text, err := r.askSource(ctx, id, shardproto.Scans)
+		text, err := r.ask(ctx, endpoint{shard: id, anyNode: true}, shardproto.Scans)
 		if err != nil {
 			return nil, public(err)
 		}

@@ -53,7 +53,7 @@ func (s *statement) newWork() *work { return &work{s: s, shards: map[cluster.Sha
 // then, any other goes through the shards in turn.
 func (s *statement) newLocking() *work {
 	w := s.newWork()
-	w.inTurn = !s.alone
+	w.inTurn = !s.autocommit
 	return w
 }
 
@@ -77,7 +77,8 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		return nil
 	}
 	w.s.r.stats.flights.Add(1)
-	w.s.together = whole && w.s.alone && len(w.shards) > 1 && !w.s.t.apart
+	facts := w.s.commitFacts(len(w.shards), whole)
+	w.s.commit = chooseCommit(facts)
 	what := readsOnly
 	if !w.reads {
 		what = w.s.writing(whole && len(w.shards) == 1)
@@ -100,8 +101,12 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		}
 	}
 	defer w.release(links)
-	if gid, ok := w.stagedGID(); ok {
-		return w.runStaged(ctx, gid, ids, links)
+	if w.s.commit == commitTwoPhasePipelined { // only the connections show whether the shards can stage it
+		var gid twophase.GID
+		gid, facts.stageable = w.stagedGID()
+		if w.s.commit = chooseCommit(facts); w.s.commit == commitParallelPipelined {
+			return w.runStaged(ctx, gid, ids, links)
+		}
 	}
 	if byItself {
 		w.s.committed = links[0]
@@ -151,7 +156,7 @@ func (w *work) sendAll(ctx context.Context, ids []cluster.ShardID, links []*link
 	answers, errs := make([][]answer, len(ids)), make([]error, len(ids))
 	var wg sync.WaitGroup
 	for i, id := range ids {
-		if w.s.together && i > 0 {
+		if w.s.commit == commitTwoPhasePipelined && i > 0 {
 			x := w.shards[id]
 			x.orders = append(x.orders, order{Statement: prepareOrder(w.s.t.name()), bare: true})
 		}

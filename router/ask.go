@@ -1,0 +1,94 @@
+package router
+
+import (
+	"bytes"
+	"context"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/types"
+)
+
+// until calls f again while it fails for a reason that passes.
+func (r *Router) until(ctx context.Context, f func() error) error {
+	for backoff := retry.NewBackoff(10*time.Millisecond, time.Second); ; {
+		err := types.Guarded(f)
+		if err == nil || !passing(err) {
+			return err
+		}
+		if m := r.o.Map(); m != nil {
+			if err := r.refresh(ctx, m); err != nil {
+				return err
+			}
+		}
+		if sleep(ctx, backoff.Next()) != nil {
+			return err
+		}
+	}
+}
+
+// endpoint says where a call goes.
+type endpoint struct {
+	shard    cluster.ShardID
+	database types.OID // 0 for the first one
+	anyNode  bool      // a proxy may ask a standby while the primary is away
+}
+
+func primaryOf(id cluster.ShardID) endpoint { return endpoint{shard: id} }
+
+// ask sends a query of one value to a shard, and returns that value as text.
+func (r *Router) ask(ctx context.Context, at endpoint, query string, params ...remote.Param) (text string, err error) {
+	shards, from := r.shardsIn(at.database), remote.Primary
+	if at.anyNode {
+		shards, from = r.source()
+	}
+	err = shards.Do(ctx, at.shard, from, func(c *remote.Conn) error {
+		var rows [][][]byte
+		rows, err = askOn(ctx, c, remote.Statement{SQL: query, Params: params})
+		if ts, perr := shardproto.ParseTimestamp(c.Parameter(shardproto.TimestampParameter)); perr == nil {
+			r.hear(ts)
+		}
+		if err == nil && len(rows) > 0 {
+			text = string(rows[len(rows)-1][0])
+		}
+		return err
+	})
+	return text, err
+}
+
+// askOn runs statements that have nothing to do with who owns what, and gives all their
+// rows. What the connection was told of the map before does not hold for them.
+func askOn(ctx context.Context, c *remote.Conn, statements ...remote.Statement) (out [][][]byte, err error) {
+	ahead := 0
+	if t, ok := c.State.(*told); ok && t.Ownership != 0 {
+		set, _ := setContext(nil, &shardproto.Context{}, shardproto.Versions{Ownership: t.Ownership})
+		t.Ownership, ahead = 0, 1
+		statements = append([]remote.Statement{set}, statements...)
+	}
+	rows, err := c.Exec(ctx, statements...)
+	if err != nil {
+		return nil, err
+	}
+	for i := 0; rows.NextResult(); i++ {
+		for rows.Next() {
+			if i < ahead {
+				continue
+			}
+			row := make([][]byte, len(rows.Raw()))
+			for i, b := range rows.Raw() {
+				row[i] = bytes.Clone(b)
+			}
+			out = append(out, row)
+		}
+	}
+	if err := rows.Close(); err != nil {
+		if t, ok := c.State.(*told); ok {
+			t.forget()
+		}
+		return out, err
+	}
+	return out, nil
+}

@@ -1,0 +1,105 @@
+package router
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/twophase"
+)
+
+// finisher has owners forget decisions that every participant has heard.
+type finisher struct {
+	wake chan struct{}
+	mu   struct {
+		syncutil.Mutex
+		stopped bool
+		gids    map[cluster.ShardID][]string
+		kept    map[twophase.GID]bool // a participant has not heard: the owner must not forget
+	}
+}
+
+func (f *finisher) init() {
+	f.wake = make(chan struct{}, 1)
+	f.mu.gids = map[cluster.ShardID][]string{}
+	f.mu.kept = map[twophase.GID]bool{}
+}
+
+func (f *finisher) keep(gid twophase.GID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.kept[gid] = true
+}
+
+func (f *finisher) forget(gid twophase.GID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.mu.kept[gid] {
+		delete(f.mu.kept, gid)
+		return
+	}
+	name := gid.String()
+	for _, id := range gid.Deciders() {
+		f.mu.gids[id] = append(f.mu.gids[id], name)
+	}
+}
+
+func (f *finisher) stop() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.mu.stopped {
+		f.mu.stopped = true
+		close(f.wake)
+	}
+}
+
+// run tells owners once a second, many decisions at a time, and once more at the end.
+func (f *finisher) run(r *Router) {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			f.flush(r)
+			r.follow()
+			r.holdSnapshots()
+		case <-f.wake:
+			f.flush(r)
+			return
+		}
+	}
+}
+
+// follow keeps the catalog near the newest one, for what a statement reads in pg_catalog.
+func (r *Router) follow() {
+	ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+	defer cancel()
+	if _, err := r.renew(ctx); err != nil {
+		r.log.Debug("could not check for a newer catalog", "err", err)
+	}
+}
+
+// forgetMax bounds the gids of one statement.
+var forgetMax = threshold.Of("router.forgetMax", 1000, 2, 32)
+
+func (f *finisher) flush(r *Router) {
+	f.mu.Lock()
+	gids := f.mu.gids
+	f.mu.gids = map[cluster.ShardID][]string{}
+	f.mu.Unlock()
+	for owner, list := range gids {
+		for part := range slices.Chunk(list, forgetMax) {
+			ctx, cancel := context.WithTimeout(r.ctx, 5*time.Second)
+			_, err := r.ask(ctx, primaryOf(owner), shardproto.Forget, textParam(strings.Join(part, ",")))
+			cancel()
+			if err != nil { // the owner keeps them: nothing is lost but room
+				r.log.Debug("forget", "shard", owner, "err", err)
+			}
+		}
+	}
+}
