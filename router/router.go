@@ -1,12 +1,3 @@
-// Package router runs SQL over shards: it finds the shards that a statement touches,
-// sends each its part as SQL, merges what comes back, and commits what was written on
-// several shards as one.
-//
-// A router keeps no rows. It knows the cluster map (who owns which slots and cells), the
-// catalog (which it loads from the shards) and the greatest timestamp it has heard. A
-// statement that one shard can run alone goes there in one round trip; a statement over
-// several shards reads all of them at one timestamp and, if one of them meets a newer
-// version that was there before, runs once more at a timestamp gathered from all.
 package router
 
 import (

@@ -1,15 +1,3 @@
-// Package shard is one shard's database on one node: the commit path, ownership of
-// slots and cells, indexes, and background work.
-//
-// # The commit path
-//
-// A statement writes into its transaction's memory under row locks. COMMIT appends one
-// record; under the log latch it draws the commit timestamp and checks that the shard
-// still owns what is written. Replication says up to which LSN records are committed
-// (Advance); one applier goroutine applies them in log order, on a primary and on a
-// standby alike. Only then is the client answered and are the locks given back, so
-// that nobody sees what could still be lost. ARCHITECTURE.md follows a commit through
-// the packages under internal/shard.
 package shard
 
 import (

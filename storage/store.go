@@ -1,10 +1,3 @@
-// Package storage is MVCC over Pebble: versions by commit timestamp, intents of
-// prepared transactions ahead of them, and one log record, or several, applied as one atomic batch
-// with the position inside.
-//
-// The shard's log is in front: Apply waits for a disk only in a bulk load, and after a crash the
-// store holds exactly the effects of the records up to Applied, from which the log is
-// replayed. The bytes on disk are drawn in docs/format/storage.md.
 package storage
 
 import (

@@ -1,10 +1,3 @@
-// Package txn is transactions on one shard: their writes before the commit, row and
-// advisory locks, deadlocks, savepoints, conflicts with newer versions.
-//
-// A transaction keeps its writes in memory and locks every row it writes at the shard's
-// primary. Under the lock the newest committed version is compared with the snapshot:
-// the first committer wins. The shard turns the finished transaction into one log
-// record; what is locked stays locked until that record is applied.
 package txn
 
 import (

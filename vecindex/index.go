@@ -1,23 +1,3 @@
-// Package vecindex finds the nearest of many vectors by a small part of them.
-//
-// # How it works
-//
-// The rows of a table lie in lists, each row in the list whose centre is nearest. A row's
-// entry is its list and a code: one bit for each dimension, from which its distance to a
-// query can be told up to an error that is known (RaBitQ, arXiv 2405.12497). A search goes
-// through the lists in the order of their centres. Of each it bounds the distances of all
-// rows by their codes, and compares only those with the query itself that may be among the
-// nearest.
-//
-// # Who keeps what
-//
-// The store has the entries, versioned like the rows and written with them, and the
-// centres: docs/format/vectors.md. This package has the same in memory, laid out for
-// searching, and changes it as records are applied. A small index evicts only codes (codes.go);
-// a large one has a [ListStore], and keeps only the lists in use. A [View] is all of it at one moment; a
-// search of a view at a timestamp sees what a read of the store would. Lists are trained,
-// split and emptied by rewriting entries in place, which changes no answer: [Index.Work]
-// says what is worth doing.
 package vecindex
 
 import (

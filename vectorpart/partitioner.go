@@ -1,10 +1,3 @@
-// Package vectorpart places a vector in its cell, and tells which cells and
-// shards are worth asking for a query's neighbours.
-//
-// A row is placed in the cell of its nearest centroid. Reads are routed by
-// coverage: where the true neighbours of rows like the query were found to lie
-// ([Learn]), not by bare distance, which asks about half as many cells again
-// for the same recall. Rows at the borders of shards may have a copy ([Borders]).
 package vectorpart
 
 import (

@@ -1,0 +1,58 @@
+// Package router runs SQL over shards. It finds the shards that a statement touches, sends each its part
+// as SQL, merges what comes back, and commits what several shards wrote as one transaction.
+//
+// A router stores nothing. It caches the cluster map, the catalog and the greatest timestamp that it has
+// seen, and any of them may be outdated. Shards detect that and answer ZH001 (map), ZH003 (catalog) or
+// ZH002 (snapshot). The router then undoes the statement, refreshes its state and runs it again, so that
+// clients never see these errors. T1 to T30 are the rules in docs/internals/transactions.md.
+//
+// # Commits
+//
+// chooseCommit (commit.go) maps a few facts about a transaction to a commitKind:
+//
+//   - One-phase commit, for one shard: its log record is the commit point.
+//   - Two-phase commit. The first written shard is the coordinator shard, and the others prepare. The commit
+//     point is the coordinator shard's DECISION record, so the router needs no log. If it dies, the
+//     participants ask that shard, which aborts what it has not committed.
+//   - Parallel commit, for small transactions; settings and records call it staged. All shards prepare at
+//     once, and the transaction has committed once every PREPARE record is durable. If the router dies,
+//     readers and recovery count those records. If an answer is lost, the router asks that shard, which logs
+//     an abort unless it has prepared.
+//
+// Each has a pipelined form, in which an autocommit statement's last requests carry the first round.
+//
+// The protocols are step functions without I/O, in packages twophase and internal/cluster/staged. A driver
+// (commitdriver.go) turns their effects into requests and the answers into events. A new kind of commit
+// needs a commitKind with its case in chooseCommit, and a step function for Tx.newDriver to start. What shards
+// must remember and recover of it belongs in internal/shard/txntable.
+//
+// # Invariants
+//
+//   - A statement reads all shards at one timestamp, which is not below any acknowledged commit (T6, T7).
+//   - Nothing runs again once the client may have seen a row of it, and no write takes effect twice (I15).
+//   - An error other than 40003 means that nothing has committed.
+//   - A decision is reported as delivered only when every participant has resolved it (T13).
+//
+// # Files
+//
+//	transactions   tx.go statement.go errors.go replan.go remap.go serial.go
+//	snapshots      snapshot.go question.go hold.go anywhere.go
+//	connections    link.go ask.go stream.go lost.go
+//	reads          route.go gather.go merge.go direct.go keyjoin.go uniquelookup.go
+//	writes         write.go change.go upsert.go shardupsert.go keytable.go copy.go load.go
+//	commits        commit.go commitdriver.go pipelined.go staged.go prepare.go finisher.go
+//	locks          deadlock.go tablelocks.go advisory.go claims.go
+//	definitions    ddl.go define.go catalog.go catalogdelta.go online.go replace.go sequence.go
+//	vectors        near.go nearstages.go each.go cells.go train.go runs.go borders.go
+//	placement      placements.go shadow.go backfill.go ranges.go rehash.go
+//
+// # Example
+//
+//	BEGIN; UPDATE account SET n = n - 1 WHERE id = 1; UPDATE account SET n = n + 1 WHERE id = 2; COMMIT
+//
+// route.go finds id 1 on shard 1 and id 2 on shard 2. Each UPDATE binds a link, a connection that the
+// transaction keeps, and sends BEGIN, the statement context and its SQL in one round trip. At COMMIT the
+// transaction is small, so chooseCommit returns commitParallel. The driver sends PREPARE TRANSACTION
+// 'hs:…:1.2' to both shards, and acknowledges the client at the greater prepare timestamp. COMMIT PREPARED
+// follows in the background. Within a second the finisher tells the shards that they may forget the decision.
+package router

@@ -1,0 +1,40 @@
+// Package vectorpart places vectors on shards, and chooses the shards that a nearest-neighbour search
+// must ask to reach a recall target.
+//
+// It is a partitioned index across machines. A row is stored in the cell of its nearest centroid, from
+// balanced k-means. Neighbouring cells are assigned to the same shard, by simulated annealing.
+//
+// Routing is learned, since asking the cells with the nearest centroids needs about half as many again for
+// the same recall. [Learn] divides a sample among landmarks, which are finer than cells, and records for each
+// in which cells its rows' true neighbours lie: the coverage. A query blends the tables of its nearest
+// landmarks, and asks the fewest shards that leave less than a threshold of its predicted neighbours
+// uncovered. Held-out vectors calibrate the threshold for each recall target.
+//
+// A search's first result shows whether calibration still holds around the query. If not,
+// [Partitioner.Beyond] chooses cells for a second pass. Rows near the boundary of a shard may also have a
+// replica on another ([Borders]). docs/internals/vector-routing.md has the reasons and the measurements.
+//
+// # Invariants
+//
+//   - Routers and shards place a vector in the same cell.
+//   - A [Partitioner] is immutable and does no I/O.
+//   - Routing affects only recall and cost. A target of 1 asks all cells.
+//   - A route never asks both a row's cell and its boundary replica.
+//
+// # Files
+//
+//	placing, routing  partitioner.go coverage.go filtered.go moving.go products.go
+//	learning          learn.go exact.go distinct.go lean.go
+//	calibration       calibrate.go strata.go outdated.go
+//	second pass       crowds.go farthest.go young.go
+//	cells to shards   assign.go anneal.go reassign.go rebalance.go
+//	replicas          borders.go learnborders.go
+//	stored form       encode.go
+//
+// # Example
+//
+// A table has 64 cells on four shards, and a query wants ten rows at recall 0.95. Its landmarks predict that
+// shard 1 has 80 % of the neighbours, shard 3 has 17 %, and the others share 3 %. With a calibrated threshold
+// of 4 %, [Partitioner.Route] returns cells of shards 1 and 3. If their tenth row is much farther than
+// predicted, as after a large DELETE, the second pass adds every cell whose boundary is within that distance.
+package vectorpart
