@@ -26,7 +26,7 @@ regions in --ha-peers, all of which take writes.
 
 One observer is enough for correctness; three tolerate the loss of one. Give every observer
 the same --observers list, which includes its own --ha-bind address. Observers also use the
-port after that address. The list cannot change after their first start.
+port after that address. After their first start, change the list by "helios observer".
 
 Processes authenticate each other with the cluster secret, so give all of them the same one.
 On non-loopback addresses they also encrypt their traffic.`
@@ -105,7 +105,7 @@ func haFlags(f *pflag.FlagSet, o *node.ServerOptions) {
 	f.StringVar(&o.Failover, "failover", "", "auto: a standby in the sync set is promoted when the primary fails; manual: only an operator promotes a standby (default auto; manual without --observers)")
 	f.DurationVar(&o.DrainTimeout, "drain-timeout", 5*time.Second, "how long a switchover waits for open transactions before it aborts them with SQLSTATE 40001")
 	f.StringVar(&o.Profile, "ha-profile", "default", "failure detection timing: default (10 s lease) or fast (1.2 s lease)")
-	f.DurationSliceVar(&o.Backoff, "reconnect-backoff", nil, "delays between a standby's attempts to reconnect to its primary, with 10% jitter; the last one repeats (default 5s,10s,20s,40s,1m)")
+	f.DurationSliceVar(&o.Backoff, "reconnect-backoff", nil, "delays between a standby's attempts to reconnect to its primary, with 10% jitter; the last one repeats. An empty list means 5s,10s,20s,40s,1m")
 	f.StringVar(&o.SlotSize, "max-slot-wal-keep-size", "", "write-ahead log retained for lagging or disconnected standbys, at least 64MB; a standby further behind takes a new base backup (default 4GB)")
 	f.Uint16Var(&o.Shard, "shard", 0, "number of the node's shard in a sharded cluster (default unsharded)")
 	f.BoolVar(&o.ConvertStandalone, "convert-standalone", false, "make the data directory of a standalone server that of this primary, the first of a new cluster; this cannot be undone")

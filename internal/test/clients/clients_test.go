@@ -55,6 +55,7 @@ func TestClients(t *testing.T) {
 	servers := start(t)
 	built = t.TempDir()
 	t.Run("day", func(t *testing.T) { days(t, servers) })
+	t.Run("manual", func(t *testing.T) { manualExamples(t, servers[len(servers)-1]) })
 	t.Run("protocol", func(t *testing.T) { protocol(t, servers) })
 	t.Run("pgvector-python", func(t *testing.T) { pgvectorPython(t, servers) })
 	t.Run("pgbench", func(t *testing.T) { pgbench(t, servers) })
@@ -191,17 +192,18 @@ func python(modules ...string) func(*testing.T) []string {
 	}
 }
 
+const jdbcDriver = "/usr/share/java/postgresql.jar"
+
 // java compiles the program for JDBC.
 func java(t *testing.T) []string {
-	const driver = "/usr/share/java/postgresql.jar"
-	_, errJar := os.Stat(driver)
+	_, errJar := os.Stat(jdbcDriver)
 	_, errJava := exec.LookPath("javac")
 	if errors.Join(errJar, errJava) != nil {
 		return nil
 	}
 	dir := t.TempDir()
-	command(t, ".", "javac", "-d", dir, "-cp", driver, "JdbcDay.java")
-	return []string{"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", dir + ":" + driver, "JdbcDay"}
+	command(t, ".", "javac", "-d", dir, "-cp", jdbcDriver, "JdbcDay.java")
+	return []string{"java", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", dir + ":" + jdbcDriver, "JdbcDay"}
 }
 
 // golang builds the Go clients; the empty last argument stands for the client's name.
