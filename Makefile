@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e clients acceptance thresholds
+.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -49,7 +49,7 @@ test: units processes
 
 # The tests of package node mostly wait for leases, so all others run beside them.
 units:
-	@$(MAKE) --no-print-directory --jobs 2 plain-node packages
+	@$(MAKE) --no-print-directory --jobs 2 plain-node packages thresholds
 
 packages:
 	@MAKEFLAGS= $(MAKE) --no-print-directory GO='$(GO)' lint plain race
@@ -87,10 +87,27 @@ race:
 
 # The slowest packages start first.
 plain:
-	$(UNITS) ./internal/test/difftest $(filter-out ./node,$(SLOW)) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/test/difftest)")
+	$(UNITS) $(NOT_DRAWN) ./internal/test/difftest $(filter-out ./node,$(SLOW)) $$($(GO) list ./... | grep -vxF "$$($(GO) list $(CONCURRENT) ./internal/test/difftest)")
 
 plain-node:
-	$(UNITS) ./node
+	$(UNITS) $(NOT_DRAWN) ./node
+
+# The corpus and the histories run with small thresholds, drawn from the sample (internal/threshold), as the
+# simulation does by itself. Only a long run repeats them with those of the release.
+DRAWN     := '^Test(Corpus|Histories)$$'
+NOT_DRAWN := $(if $(HELIOS_LONG),,-skip $(DRAWN))
+thresholds:
+	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(UNITS) -run $(DRAWN) ./internal/test/difftest ./node
+
+# The statements of the data path that those generated tests reach. COVERAGE keeps the merged profile.
+COVERED  := $(addprefix ./,storage txn wal ha shard router reshard/... vecindex internal/shard/...)
+COVERAGE ?= bin/coverage.out
+coverage:
+	@mkdir -p bin
+	HELIOS_THRESHOLDS=$(HELIOS_SAMPLE) $(GO) test -vet off -count 1 -timeout 6h -coverpkg $$(echo $(COVERED) | tr ' ' ,) -coverprofile $(COVERAGE) \
+	  -run '^Test(Corpus|Histories|Seeds)$$' ./internal/test/difftest ./node ./internal/test/simtest
+	@awk 'NR > 1 { size[$$1] = $$2; hits[$$1] += $$3 } END { for (b in size) { p = b; sub("/[^/]*$$", "", p); all[p] += size[b]; if (hits[b]) reached[p] += size[b] } \
+	  for (p in all) printf "%5.1f %% of %5d  %s\n", 100 * reached[p] / all[p], all[p], p }' $(COVERAGE) | sort -k5
 
 # Two parts of "plain", by themselves.
 figures:
@@ -113,8 +130,8 @@ quick:
 e2e: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -parallel 3 ./internal/test/e2e
 
-# What a new user does, at full size, in every order of table, index and load. It takes about an hour.
-# HELIOS_DATA has the real vectors. "e2e" runs one of its journeys.
+# What a new user does, at full size, in every order of table, index and load. JOURNEY selects some,
+# as in words/vector. HELIOS_DATA has the real vectors. "e2e" runs one of its journeys.
 acceptance: build
 	HELIOS=$(CURDIR)/bin/helios $(SUM) standard-verbose -- -tags e2e -count 1 -timeout 6h -run 'TestAcceptance/$(JOURNEY)' ./internal/test/e2e -acceptance
 
