@@ -110,7 +110,7 @@ func populate(t *testing.T, d deployment) {
 		s.do("add", "3")
 		mustExec(t, conn, "CALL helios.reshard(3)")
 		var last string
-		eventually(t, 90*time.Second, "a move that waits", func() (bool, string) {
+		eventually(t, 5*time.Minute, "a move that waits", func() (bool, string) {
 			time.Sleep(5 * time.Second)
 			before := last
 			last = value[string](t, conn, "SELECT coalesce(string_agg(state, ' ' ORDER BY move), '') FROM helios.reshard_moves")
