@@ -26,6 +26,10 @@ const (
 type corpus struct {
 	name string
 	read func() (vectordata.Set, error)
+	// cosine makes it like an application's table: searched by cosine, with 200 bytes of text in each row. The
+	// vectors must have length 1, so that L2 gives the same neighbours.
+	cosine   bool
+	byVector bool // Helios places it so
 	vectordata.Set
 	tables []*indexed
 }
@@ -34,6 +38,7 @@ type corpus struct {
 type indexed struct {
 	s            *server
 	name, method string
+	operator     string        // of its searches
 	took         time.Duration // of the processor, to build the index and have it on disk
 	bytes        int64         // of the index then
 	next         int           // the least id that no row has had
@@ -67,10 +72,17 @@ func (c *corpus) indexed(ctx context.Context, s *server, method string) (t *inde
 			return nil, err
 		}
 	}
-	t = &indexed{s: s, name: c.name + "_" + method, method: method}
+	t = &indexed{s: s, name: c.name + "_" + method, method: method, operator: "<->"}
+	text, placement := "", ""
+	if c.cosine {
+		t.operator, text = "<=>", ", body text NOT NULL DEFAULT repeat('text ', 40)"
+	}
+	if c.byVector {
+		placement = " WITH (helios.strategy = 'vector', helios.shard_key = 'v', helios.metric = 'cosine')"
+	}
 	create := []string{
 		"CREATE EXTENSION IF NOT EXISTS vector", "DROP TABLE IF EXISTS " + t.name,
-		fmt.Sprintf("CREATE TABLE %s (id integer PRIMARY KEY, label integer NOT NULL, v vector(%d) NOT NULL)", t.name, len(c.Rows[0])),
+		fmt.Sprintf("CREATE TABLE %s (id integer PRIMARY KEY, label integer NOT NULL, v vector(%d) NOT NULL%s)%s", t.name, len(c.Rows[0]), text, placement),
 	}
 	if s.pgvector() { // long vectors would lie in a table of their own
 		create = append(create, "ALTER TABLE "+t.name+" ALTER v SET STORAGE PLAIN")
@@ -105,7 +117,7 @@ func (t *indexed) add(ctx context.Context, rows [][]float32) error {
 		return err
 	}
 	defer conn.Close(ctx)
-	_, err = conn.PgConn().CopyFrom(ctx, bytes.NewReader(append(data, 0xff, 0xff)), "COPY "+t.name+" FROM STDIN (FORMAT binary)")
+	_, err = conn.PgConn().CopyFrom(ctx, bytes.NewReader(append(data, 0xff, 0xff)), "COPY "+t.name+" (id, label, v) FROM STDIN (FORMAT binary)")
 	return err
 }
 

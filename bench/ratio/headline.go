@@ -19,6 +19,7 @@ type benchmark struct {
 	name, unit string
 	lower      bool // a smaller figure is better
 	once       bool // too slow to warm up and repeat
+	brief      bool // the README shows it too
 	data       dataset
 	run        func(ctx context.Context, o options, s *server) (float64, error)
 }
@@ -45,9 +46,9 @@ func headline(ctx context.Context, w *world, pages []string) error {
 			return fmt.Errorf("the vector rows need HELIOS_DATA and a PostgreSQL with pgvector (%v); without -write, the other rows are printed", err)
 		}
 	} else {
-		list = append(list, vectorWorkloads(filepath.Join(os.Getenv("HELIOS_DATA"), "glove100"))...)
+		list = append(vectorWorkloads(filepath.Join(os.Getenv("HELIOS_DATA"), "glove100")), list...)
 	}
-	table := []string{headlineHeader}
+	var results []figures
 	fmt.Println(headlineHeader)
 	for _, load := range list {
 		if !w.o.run.MatchString(load.name) {
@@ -58,15 +59,25 @@ func headline(ctx context.Context, w *world, pages []string) error {
 			return fmt.Errorf("%s: %w", load.name, err)
 		}
 		fmt.Println(f.row())
-		table = append(table, f.row())
+		results = append(results, f)
 	}
-	text := strings.Join(table, "\n") + "\n\n" + provenance(w.o)
 	for _, page := range pages {
-		if err := replaceTable(page, text); err != nil {
+		if err := replaceTable(page, tableOf(results, filepath.Base(page) == "README.md")+"\n"+provenance(w.o)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// tableOf returns the table of all results, or of the brief ones.
+func tableOf(results []figures, brief bool) string {
+	table := headlineHeader + "\n"
+	for _, f := range results {
+		if f.brief || !brief {
+			table += f.row() + "\n"
+		}
+	}
+	return table
 }
 
 // measure loads the data, warms each server up, and then lets the servers take turns. Before each

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -13,6 +14,16 @@ func TestHeadlineRow(t *testing.T) {
 	}
 	if got, want := f.row(), "| scan, ms | 1,230 | 0.500 | **0.00041** | 2,470,000 | **2,000** |"; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
+	}
+}
+
+func TestBriefTable(t *testing.T) {
+	one := []float64{1}
+	results := []figures{{benchmark{name: "a", brief: true}, one, one, one}, {benchmark{name: "b"}, one, one, one}}
+	for brief, want := range map[bool]int{true: 3, false: 4} {
+		if got := strings.Count(tableOf(results, brief), "\n"); got != want {
+			t.Errorf("brief=%t: %d lines, want %d", brief, got, want)
+		}
 	}
 }
 

@@ -52,7 +52,7 @@ func (t *indexed) connect(ctx context.Context, columns, where string, queries []
 	if err != nil {
 		return nil, err
 	}
-	query := fmt.Sprintf("SELECT %s FROM %s %s ORDER BY v <-> $1::vector LIMIT %d", columns, t.name, where, neighbours)
+	query := fmt.Sprintf("SELECT %s FROM %s %s ORDER BY v %s $1::vector LIMIT %d", columns, t.name, where, t.operator, neighbours)
 	if _, err = conn.Prepare(ctx, "search", query); err == nil && t.s.pgvector() {
 		_, err = conn.Exec(ctx, "SET enable_seqscan = off")
 	}
