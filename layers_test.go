@@ -12,7 +12,7 @@ import (
 
 const module = "github.com/heliosdb/helios/"
 
-// layer is one row of the import table in ARCHITECTURE.md: the floor a package
+// layer is one row of the import table: the floor a package
 // stands on and the only Helios packages it may import.
 type layer struct {
 	floor float64 // the planner's phases share floor 3, in tenths
