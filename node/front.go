@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/reshard"
@@ -85,9 +86,24 @@ type front struct {
 	failed  chan error
 }
 
-// startFront starts a router; it answers SQL when it returns.
-func startFront(ctx context.Context, o frontOptions) (f *front, err error) {
+// startFront starts a router or proxy as soon as there is a node to read the catalog from; it answers
+// SQL when it returns.
+func startFront(ctx context.Context, o frontOptions) (*front, error) {
 	o.world = o.world.withDefaults()
+	for {
+		f, err := tryFront(ctx, o)
+		if types.CodeOf(err) != "57P03" || ctx.Err() != nil {
+			return f, err
+		}
+		o.world.Logger.Warn("no node of a shard can be reached yet", "err", err)
+		if err := retry.Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// tryFront is one attempt of startFront.
+func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	if o.hold == 0 {
 		o.hold = hold
 	}

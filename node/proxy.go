@@ -80,7 +80,7 @@ func Proxy(ctx context.Context, o ProxyOptions) error {
 	}
 	limits := cluster.DefaultLimits
 	limits.MaxConnections = o.MaxConnections
-	f, err := startPatiently(ctx, frontOptions{
+	f, err := startFront(ctx, frontOptions{
 		world: world, id: "proxy", listen: o.Listen, http: o.Admin, store: store, observers: o.Observers,
 		secret: secret, limits: limits, hold: o.WriteTimeout, proxy: true,
 		door: doorOptions{cert: o.TLSCert, key: o.TLSKey, ca: o.TLSCA, rules: o.RulesFile, own: o.DataDir, hosts: serverHosts(o.Listen, "")},
@@ -119,20 +119,6 @@ func askObservers(ctx context.Context, w World, secret string, nodes []string) (
 		}
 		w.Logger.Warn("could not get the observers' addresses from a node", "address", addr, "err", err)
 		if err := retry.Sleep(ctx, checkEvery); err != nil {
-			return nil, err
-		}
-	}
-}
-
-// startPatiently starts a proxy as soon as there is a node to read the catalog from.
-func startPatiently(ctx context.Context, o frontOptions) (*front, error) {
-	for {
-		f, err := startFront(ctx, o)
-		if types.CodeOf(err) != "57P03" || ctx.Err() != nil {
-			return f, err
-		}
-		o.world.Logger.Warn("no node of the shard can be reached yet", "err", err)
-		if err := retry.Sleep(ctx, time.Second); err != nil {
 			return nil, err
 		}
 	}

@@ -156,7 +156,7 @@ func (p *pair) proxied(wait time.Duration, change ...func(*frontOptions)) (*pgx.
 		f(&o)
 	}
 	var err error
-	if p.front, err = startPatiently(ctx, o); err != nil {
+	if p.front, err = startFront(ctx, o); err != nil {
 		p.t.Fatal(err)
 	}
 	return p.connect(p.front.addr), log
