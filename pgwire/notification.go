@@ -12,7 +12,7 @@ type Notification struct {
 type NotificationQueue interface {
 	// Ready receives a value after a notification was queued.
 	Ready() <-chan struct{}
-	// Take removes and returns all notifications, oldest first.
+	// Take removes and returns notifications, oldest first: all of them, or at least 1,024.
 	Take() []Notification
 }
 
@@ -58,8 +58,20 @@ func (c *conn) readyListening() error {
 	}
 }
 
+// takenMin is the smallest result of NotificationQueue.Take that may leave notifications behind.
+const takenMin = 1024
+
 func (c *conn) appendNotifications() error {
-	for _, n := range c.notifications.Take() {
+	for {
+		taken := c.notifications.Take()
+		if err := c.appendTaken(taken); err != nil || len(taken) < takenMin {
+			return err
+		}
+	}
+}
+
+func (c *conn) appendTaken(taken []Notification) error {
+	for _, n := range taken {
 		c.out.begin('A')
 		c.out.int32(int32(n.PID))
 		c.out.cstring(n.Channel)

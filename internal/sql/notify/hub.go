@@ -2,10 +2,11 @@ package notify
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/syncutil"
-	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -34,6 +35,8 @@ type Hub struct {
 		following bool          // Run has a cursor, or will find one in start
 		position  hlc.Timestamp // all commits up to it are in the queues
 		topics    map[topic]map[*Listener]hlc.Timestamp
+		waiting   map[*Listener]bool // those whose queues are not empty
+		held      int                // the memory of all queues
 	}
 }
 
@@ -46,7 +49,7 @@ type topic struct {
 // NewHub returns a hub. allowed refuses notifications while the cluster's protocol version lacks them.
 func NewHub(source Source, allowed func(context.Context) error) *Hub {
 	h := &Hub{source: source, allowed: allowed, start: make(chan Cursor, 1)}
-	h.mu.topics = map[topic]map[*Listener]hlc.Timestamp{}
+	h.mu.topics, h.mu.waiting = map[topic]map[*Listener]hlc.Timestamp{}, map[*Listener]bool{}
 	return h
 }
 
@@ -83,17 +86,16 @@ func (h *Hub) follow(ctx context.Context, c Cursor) {
 
 // advance queues a window, or ends all listeners if it could not be read. It reports whether any remain.
 func (h *Hub) advance(w Window, err error) bool {
-	sent := make([]Sent, len(w.Commits))
-	for i := 0; i < len(sent) && err == nil; i++ {
-		sent[i], err = Decode(w.Commits[i].Batch)
+	for i := 0; i < len(w.Commits) && err == nil; i++ {
+		var s Sent
+		if s, err = Decode(w.Commits[i].Batch); err == nil {
+			h.queue(w.Commits[i].Time, s)
+		}
 	}
 	defer h.advanced.Broadcast()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err == nil {
-		for i, s := range sent {
-			h.queueLocked(w.Commits[i].Time, s)
-		}
 		h.mu.position = w.Until
 	} else {
 		for _, listeners := range h.mu.topics {
@@ -106,13 +108,26 @@ func (h *Hub) advance(w Window, err error) bool {
 	return h.mu.following
 }
 
-func (h *Hub) queueLocked(at hlc.Timestamp, s Sent) {
+// queue gives a commit to its listeners, who share one copy of it. While the queues take too much memory, it
+// ends the listener that holds the most.
+func (h *Hub) queue(at hlc.Timestamp, s Sent) {
+	d, sizes := &delivery{Sent: s, at: at, bytes: deliveryBytes}, map[string]int{}
 	for _, m := range s.Messages {
-		for l, from := range h.mu.topics[topic{s.Database, m.Channel}] {
+		sizes[m.Channel] += m.size()
+		d.bytes += m.size() + decodedBytes
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for channel, size := range sizes {
+		for l, from := range h.mu.topics[topic{s.Database, channel}] {
 			if at > from {
-				l.pushLocked(pgwire.Notification{PID: s.PID, Channel: m.Channel, Payload: m.Payload})
+				l.pushLocked(d, size)
 			}
 		}
+	}
+	for h.mu.held > maxHeldBytes {
+		most := slices.MaxFunc(slices.Collect(maps.Keys(h.mu.waiting)), func(a, b *Listener) int { return a.held - b.held })
+		most.failLocked(errBacklog("the waiting notifications of all sessions take more than %d MiB", maxHeldBytes))
 	}
 }
 
@@ -143,15 +158,13 @@ func (h *Hub) CatchUp(ctx context.Context, to hlc.Timestamp) {
 	}
 }
 
-// Usage returns the share of its limit that the fullest queue takes.
+// Usage returns the share of its limit that the fullest queue takes, or all queues together if that is more.
 func (h *Hub) Usage() float64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	most := 0
-	for _, listeners := range h.mu.topics {
-		for l := range listeners {
-			most = max(most, l.bytes)
-		}
+	for l := range h.mu.waiting {
+		most = max(most, l.bytes)
 	}
-	return float64(most) / maxQueueBytes
+	return max(float64(most)/maxQueueBytes, float64(h.mu.held)/maxHeldBytes)
 }

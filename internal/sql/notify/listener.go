@@ -9,8 +9,24 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// maxQueueBytes bounds what waits for a client that stays in a transaction or does not read.
-const maxQueueBytes = 64 << 20
+const (
+	// maxQueueBytes bounds what waits for a client that stays in a transaction or does not read.
+	maxQueueBytes = 64 << 20
+	// maxHeldBytes bounds the memory of all queues of a hub.
+	maxHeldBytes = 128 << 20
+	// The memory of a delivery, of each of its messages beyond Message.size, and of a queue's reference to it.
+	deliveryBytes, decodedBytes, referenceBytes = 64, 32, 16
+	// takenMax bounds the result of Take, so that the hub's mutex is held briefly and the copy is small.
+	takenMax = 1024
+)
+
+// delivery is a commit that waits in queues.
+type delivery struct {
+	Sent
+	at     hlc.Timestamp
+	bytes  int // of memory
+	queues int // guarded by the hub's mutex
+}
 
 // Listener is one session's channels, and the notifications that wait for its client. It implements
 // pgwire.NotificationQueue.
@@ -22,8 +38,10 @@ type Listener struct {
 
 	// Guarded by the hub's mutex.
 	channels []string
-	queue    []pgwire.Notification
-	bytes    int
+	queue    []*delivery
+	next     int // the first message of queue[0] that has not been taken
+	bytes    int // Message.size of what waits for this listener
+	held     int // the memory of the deliveries in queue
 }
 
 // NewListener returns a listener without channels. The hub calls terminate, which must not block,
@@ -69,7 +87,7 @@ func (l *Listener) keepLocked(channels []string) {
 	for _, channel := range channels {
 		kept[channel] = true
 	}
-	topics := l.hub.mu.topics
+	topics, had := l.hub.mu.topics, len(l.channels)
 	l.channels = slices.DeleteFunc(l.channels, func(channel string) bool {
 		if kept[channel] {
 			return false
@@ -80,37 +98,83 @@ func (l *Listener) keepLocked(channels []string) {
 		}
 		return true
 	})
-	l.queue = slices.DeleteFunc(l.queue, func(n pgwire.Notification) bool {
-		if !kept[n.Channel] {
-			l.bytes -= Message{n.Channel, n.Payload}.size()
+	if len(l.channels) == had {
+		return
+	}
+	for len(l.channels) == 0 && len(l.queue) > 0 {
+		l.popLocked()
+	}
+	l.bytes = 0
+	from := l.next
+	for _, d := range l.queue {
+		for _, m := range d.Messages[from:] {
+			if l.wantsLocked(d, m) {
+				l.bytes += m.size()
+			}
 		}
-		return !kept[n.Channel]
-	})
+		from = 0
+	}
+}
+
+func (l *Listener) wantsLocked(d *delivery, m Message) bool {
+	from, listens := l.hub.mu.topics[topic{l.database, m.Channel}][l]
+	return listens && d.at > from
 }
 
 // Ready implements pgwire.NotificationQueue.
 func (l *Listener) Ready() <-chan struct{} { return l.ready }
 
 // Take implements pgwire.NotificationQueue.
-func (l *Listener) Take() []pgwire.Notification {
+func (l *Listener) Take() (taken []pgwire.Notification) {
 	l.hub.mu.Lock()
 	defer l.hub.mu.Unlock()
-	queue := l.queue
-	l.queue, l.bytes = nil, 0
-	return queue
+	for len(l.queue) > 0 && len(taken) < takenMax {
+		d := l.queue[0]
+		if m := d.Messages[l.next]; l.wantsLocked(d, m) {
+			taken = append(taken, pgwire.Notification{PID: d.PID, Channel: m.Channel, Payload: m.Payload})
+			l.bytes -= m.size()
+		}
+		if l.next++; l.next == len(d.Messages) {
+			l.popLocked()
+		}
+	}
+	return taken
 }
 
-func (l *Listener) pushLocked(n pgwire.Notification) {
-	l.queue, l.bytes = append(l.queue, n), l.bytes+Message{n.Channel, n.Payload}.size()
-	if l.bytes > maxQueueBytes {
-		l.failLocked(types.Errorf("54000", "terminating connection because more than %d MiB of notifications wait for it", maxQueueBytes>>20).
-			WithHint("A listening session must read from its connection, and end its transactions."))
+// pushLocked queues the messages of one channel of a delivery, which have the given size.
+func (l *Listener) pushLocked(d *delivery, size int) {
+	if h := &l.hub.mu; len(l.queue) == 0 || l.queue[len(l.queue)-1] != d {
+		l.queue, l.held, h.waiting[l] = append(l.queue, d), l.held+d.bytes, true
+		if h.held += referenceBytes; d.queues == 0 {
+			h.held += d.bytes
+		}
+		d.queues++
+	}
+	if l.bytes += size; l.bytes > maxQueueBytes {
+		l.failLocked(errBacklog("more than %d MiB of notifications wait for it", maxQueueBytes))
 		return
 	}
 	select {
 	case l.ready <- struct{}{}:
 	default:
 	}
+}
+
+func (l *Listener) popLocked() {
+	h, d := &l.hub.mu, l.queue[0]
+	l.queue[0], l.queue, l.next, l.held = nil, l.queue[1:], 0, l.held-d.bytes
+	if h.held, d.queues = h.held-referenceBytes, d.queues-1; d.queues == 0 {
+		h.held -= d.bytes
+	}
+	if len(l.queue) == 0 {
+		l.queue = nil
+		delete(h.waiting, l)
+	}
+}
+
+func errBacklog(reason string, limit int) *types.Error {
+	return types.Errorf("54000", "terminating connection because "+reason, limit>>20).
+		WithHint("A listening session must read from its connection, and end its transactions.")
 }
 
 func (l *Listener) failLocked(e *types.Error) {

@@ -193,3 +193,50 @@ func TestFullQueueEndsItsListenerAlone(t *testing.T) {
 		t.Errorf("ended with %v", e)
 	}
 }
+
+func TestListenersShareOneCopyOfACommit(t *testing.T) {
+	s := newScript(t)
+	messages := make([]Message, 3*takenMax+1)
+	for i := range messages {
+		messages[i] = Message{"ab"[i%2:][:1], fmt.Sprint(i)}
+	}
+	first, _ := s.listen(t, "a", "b")
+	s.commit(t, 1, 1, messages...)
+	one := s.Usage()
+	first.Keep(nil)
+	var listeners []*Listener
+	for range 100 {
+		l, _ := s.listen(t, "a", "b")
+		listeners = append(listeners, l)
+	}
+	if s.commit(t, 2, 1, messages...); s.Usage() > 1.1*one {
+		t.Errorf("the usage of a hundred listeners is %v, and that of one %v", s.Usage(), one)
+	}
+	for _, l := range listeners {
+		var got []Message
+		for taken := l.Take(); len(taken) > 0; taken = l.Take() {
+			for _, n := range taken {
+				got = append(got, Message{n.Channel, n.Payload})
+			}
+		}
+		if !reflect.DeepEqual(got, messages) {
+			t.Fatalf("got %d of %d notifications, or another order", len(got), len(messages))
+		}
+	}
+	if s.Usage() != 0 {
+		t.Errorf("the usage of empty queues is %v", s.Usage())
+	}
+}
+
+func TestAllQueuesTogetherAreBounded(t *testing.T) {
+	s := newScript(t)
+	var ended []<-chan *types.Error
+	for i, mebibytes := range []int{40, 50, 40} {
+		_, end := s.listen(t, fmt.Sprint(i))
+		s.commit(t, hlc.Timestamp(i+1), 1, Message{fmt.Sprint(i), strings.Repeat("x", mebibytes<<20)})
+		ended = append(ended, end)
+	}
+	if got := fmt.Sprint(len(ended[0]), len(ended[1]), len(ended[2])); got != "0 1 0" {
+		t.Errorf("ended: %s, want only the largest", got)
+	}
+}
