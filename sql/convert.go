@@ -16,9 +16,10 @@ const linksMax = 4500
 // converter turns nodes of the parser's tree into ours. It leaves by panic(failure),
 // which convert catches.
 type converter struct {
-	base  int // offset of the statement in the text
-	depth int
-	links int
+	base   int // offset of the statement in the text
+	quoted quoting
+	depth  int
+	links  int
 }
 
 // failure ends a conversion: with an error, or with what Helios does not have.
@@ -27,7 +28,7 @@ type failure struct {
 	what string
 }
 
-func convert(n *pg.Node, base int) (s Statement, err error) {
+func convert(n *pg.Node, base int, quoted quoting) (s Statement, err error) {
 	defer func() {
 		switch f := recover().(type) {
 		case nil:
@@ -40,7 +41,7 @@ func convert(n *pg.Node, base int) (s Statement, err error) {
 			panic(f)
 		}
 	}()
-	c := &converter{base: base}
+	c := &converter{base: base, quoted: quoted}
 	return c.statement(n), nil
 }
 
@@ -67,10 +68,7 @@ func (c *converter) link() {
 func (c *converter) unlink() { c.depth, c.links = c.depth+1, c.links-1 }
 
 func (c *converter) at(location int32) At {
-	if int(location) < c.base {
-		return -1
-	}
-	return At(int(location) - c.base)
+	return At(max(c.quoted.original(int(location))-c.base, -1))
 }
 
 func (c *converter) statement(n *pg.Node) Statement {
@@ -144,7 +142,6 @@ func nodeWhat(n *pg.Node) string {
 
 // statementNames are the names that do not follow from the node's.
 var statementNames = map[string]string{
-	"AlterCollationStmt":      "ALTER COLLATION",
 	"AlterEventTrigStmt":      "ALTER EVENT TRIGGER",
 	"AlterFdwStmt":            "ALTER FOREIGN DATA WRAPPER",
 	"AlterObjectDependsStmt":  "ALTER DEPENDS ON EXTENSION",

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	pg "github.com/pganalyze/pg_query_go/v6"
 	"github.com/pganalyze/pg_query_go/v6/parser"
 
 	"github.com/heliosdb/helios/types"
@@ -43,16 +42,15 @@ func Parse(text string) ([]Parsed, error) {
 
 // parseLong asks PostgreSQL's parser.
 func parseLong(text string) ([]Parsed, error) {
-	var tree *pg.ParseResult
-	var err error
-	onLargeStack(func() { tree, err = pg.Parse(text) })
+	tree, quoted, err := parseTree(text)
 	if err != nil {
 		return nil, parseError(err)
 	}
 	var out []Parsed
 	for _, raw := range tree.Stmts {
-		p := cut(text, int(raw.StmtLocation), int(raw.StmtLen))
-		p.Statement, err = convert(raw.Stmt, p.Offset)
+		start := quoted.original(int(raw.StmtLocation))
+		p := cut(text, start, quoted.original(int(raw.StmtLocation+raw.StmtLen))-start)
+		p.Statement, err = convert(raw.Stmt, p.Offset, quoted)
 		if err != nil {
 			return nil, err
 		}
