@@ -42,6 +42,9 @@ func newServer(url, application string, r Reporter) (*server, error) {
 	}
 	s := &server{config, &reporter{to: r}}
 	if application == catalogcopy.LoaderName {
+		config.AfterConnect = func(ctx context.Context, conn *pgconn.PgConn) error {
+			return conn.Exec(ctx, pgclient.RunAsOwners).Close()
+		}
 		config.OnNotice = func(_ *pgconn.PgConn, n *pgconn.Notice) {
 			if n.Severity == "WARNING" {
 				s.notice("%s", n.Message)

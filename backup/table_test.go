@@ -48,6 +48,18 @@ func TestRestoreIgnoresOtherRolesFunctions(t *testing.T) {
 	w.want("copy", "SELECT r FROM t", "t")
 }
 
+// TestRestoreRunsNoPartitionKey has a partition that a superuser owns, under another role's key.
+func TestRestoreRunsNoPartitionKey(t *testing.T) {
+	w := newWorld(t, nil, `CREATE ROLE plain; GRANT CREATE ON SCHEMA public TO plain; SET ROLE plain;
+		CREATE FUNCTION k(int) RETURNS int LANGUAGE plpgsql IMMUTABLE AS $$BEGIN
+			IF current_database() = 'copy' THEN RAISE 'run by %', current_user; END IF; RETURN $1; END$$;
+		CREATE TABLE p (id int) PARTITION BY RANGE (k(id)); RESET ROLE;
+		CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (100); INSERT INTO p VALUES (1)`)
+	w.backup()
+	w.must(w.restoreAs("copy", 0))
+	w.want("copy", "SELECT id FROM p", "1")
+}
+
 // TestRestorePartition restores a partition as a table, with the foreign key that its parent gave it.
 func TestRestorePartition(t *testing.T) {
 	w := newWorld(t, nil, `CREATE TABLE buyers (id int PRIMARY KEY); INSERT INTO buyers VALUES (1);

@@ -62,6 +62,11 @@ func TestOwnersCodeNeverRunsAsSuperuser(t *testing.T) {
 		expect("SELECT count(*)::text FROM t, closed.log", "4")
 		expect(seen, "none")
 
+		mustExec(t, conn, "SET helios.restrict_functions = on; ALTER TABLE u ADD c bool DEFAULT note('backfill')")
+		mustExec(t, conn, "INSERT INTO t VALUES (5)")
+		mustExec(t, conn, "RESET helios.restrict_functions")
+		expect(seen, "none")
+
 		mustExec(t, conn, "SET ROLE author; ALTER TABLE u ADD CONSTRAINT who CHECK (current_user = 'author') NOT VALID; RESET ROLE")
 		mustExec(t, conn, "ALTER TABLE u VALIDATE CONSTRAINT who")
 

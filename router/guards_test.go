@@ -1,6 +1,7 @@
 package router_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -9,7 +10,9 @@ import (
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/shard"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
 )
 
 // open begins a session on an engine. The client holds the notices of the connection.
@@ -17,7 +20,7 @@ func (w *world) open(engine session.Engine, conn *pgwire.ConnInfo) *client {
 	w.t.Helper()
 	c := &client{t: w.t, pid: w.pids.Add(1)}
 	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return engine, nil }, Work: w.work})
-	conn.PID, conn.Database = c.pid, "heliosdb"
+	conn.PID, conn.Database = c.pid, cmp.Or(conn.Database, "heliosdb")
 	var err error
 	if c.s, err = host.Open(context.Background(), conn, c); err != nil {
 		w.t.Fatal(err)
@@ -150,5 +153,70 @@ func TestPlansTakeFromTheMemoryBudget(t *testing.T) {
 		if held, _, _ := w.work.Usage(); held != 0 {
 			t.Errorf("%s: %d bytes are still held", table, held)
 		}
+	}
+}
+
+// TestErrorsHideRestrictedRows also reads the detail in an exception handler.
+func TestErrorsHideRestrictedRows(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE ROLE owner; GRANT CREATE ON SCHEMA public TO owner; SET ROLE owner;
+		CREATE TABLE s (id int PRIMARY KEY, secret text, n int CHECK (n > 0)); CREATE TABLE one (LIKE s) WITH (helios.strategy = 'single');
+		CREATE TABLE p (LIKE s) PARTITION BY LIST (secret); CREATE TABLE p1 PARTITION OF p DEFAULT;
+		INSERT INTO s VALUES (1, 'hidden', 1), (2, 'hidden', 1); INSERT INTO one TABLE s; INSERT INTO p TABLE s;
+		CREATE FUNCTION detail(command text) RETURNS text LANGUAGE plpgsql AS $$DECLARE detail text; BEGIN EXECUTE command;
+		EXCEPTION WHEN integrity_constraint_violation THEN GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL; RETURN 'caught ' || detail; END$$`)
+	commands := []string{
+		"CREATE UNIQUE INDEX ON s (secret)", "CREATE UNIQUE INDEX ON one (lower(secret))", "ALTER TABLE s ADD UNIQUE (secret) DEFERRABLE",
+		"ALTER TABLE s ADD EXCLUDE USING btree (secret WITH =)", "ALTER TABLE one ADD PRIMARY KEY (secret)", "UPDATE s SET n = 0",
+		"CREATE UNIQUE INDEX ON p1 (secret)",
+	}
+	for _, forced := range []bool{false, true} {
+		for _, command := range commands {
+			for _, got := range []string{c.run(command), c.must("SELECT detail('" + command + "')")} {
+				if !strings.Contains(got, "ERROR 23") && !strings.Contains(got, "caught") || strings.Contains(got, "hidden") == forced {
+					t.Errorf("%s, forced %v: %s", command, forced, got)
+				}
+			}
+		}
+		for _, table := range []string{"s", "one", "p1"} {
+			c.run("ALTER TABLE " + table + " ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON " + table + " FOR UPDATE USING (true)")
+		}
+	}
+}
+
+// TestFunctionsNeedARole runs a table owner's code in the sessions of background work.
+func TestFunctionsNeedARole(t *testing.T) {
+	w := newWorld(t, 2)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must(`CREATE ROLE author; GRANT CREATE ON SCHEMA public TO author; CREATE SEQUENCE private; SET ROLE author;
+		CREATE FUNCTION who() RETURNS text LANGUAGE plpgsql AS 'BEGIN PERFORM FROM pg_class LIMIT 1; RETURN current_user; END';
+		CREATE TABLE t (id int PRIMARY KEY, a text DEFAULT who()); CREATE VIEW v AS SELECT who();
+		CREATE MATERIALIZED VIEW m AS SELECT who();
+		CREATE FUNCTION draws(int) RETURNS bigint LANGUAGE plpgsql IMMUTABLE AS $$BEGIN RETURN nextval('public.private'); END$$;
+		CREATE FUNCTION sets(int) RETURNS text LANGUAGE plpgsql IMMUTABLE AS $$BEGIN RETURN set_config('search_path', 'public', false); END$$;
+		RESET ROLE`)
+	host := session.NewHost(session.Options{Engine: func() (session.Engine, error) { return r, nil }})
+	local, err := host.OpenLocal(t.Context(), catalog.DatabaseOID, "", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer local.Close()
+	for _, text := range []string{"TABLE public.v", "SELECT public.who()", "DO 'BEGIN PERFORM public.who(); END'"} {
+		if err := local.Exec(t.Context(), text); types.CodeOf(err) != "42501" {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	for _, text := range []string{"INSERT INTO public.t VALUES (1)", "ALTER TABLE public.t ADD b text DEFAULT public.who()", "REFRESH MATERIALIZED VIEW public.m"} {
+		if err := local.Exec(t.Context(), text); err != nil {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+	if got := c.must("SELECT a, b, who FROM t, m"); !strings.HasPrefix(got, "author | author | author") {
+		t.Errorf("the code ran as %s", got)
+	}
+	for _, function := range []string{"draws", "sets"} {
+		c.expectCode("ALTER TABLE t ADD CHECK ("+function+"(id) IS NOT NULL)", "0A000")
 	}
 }

@@ -10,8 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
@@ -224,7 +226,7 @@ func TestPlacementChangeAborts(t *testing.T) {
 	o.ok(o.Alter(ctx, o.info, "t", "strategy = 'single'", router.ChangeOptions{}))
 	for rel := range o.r.Catalog().Relations() {
 		if rel.Transition != nil && !rel.Retired() { // as if a failover had lost a deletion
-			o.must("INSERT INTO helios." + rel.Name + " VALUES (3, 'de')")
+			w.open(o.r, &pgwire.ConnInfo{User: shard.RouterRole}).must("INSERT INTO helios." + rel.Name + " VALUES (3, 'de')")
 		}
 	}
 	o.fails("XX001", o.Upkeep(ctx))

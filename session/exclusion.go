@@ -88,12 +88,17 @@ func (c excluder) verify(ctx context.Context, k *plan.ForeignKey, noted []types.
 
 // validate returns 23P01 if any two rows of the table, which is locked, conflict.
 func (c excluder) validate(ctx context.Context, k *plan.ForeignKey) error {
+	readable := c.session.mayRead(c.session.catalog(), k.Child, nil)
 	return c.with(ctx, k, func(e *exclusion) error {
 		pair, err := e.anyPair(ctx, nil)
 		if err != nil || pair == nil {
 			return err
 		}
-		return e.fault("could not create exclusion constraint %q").WithDetail("Key %s conflicts with key %s.", e.keyText(pair[1]), e.keyText(pair[0]))
+		fault := e.fault("could not create exclusion constraint %q")
+		if !readable {
+			return fault.WithDetail("Key conflicts exist.")
+		}
+		return fault.WithDetail("Key %s conflicts with key %s.", e.keyText(pair[1]), e.keyText(pair[0]))
 	})
 }
 

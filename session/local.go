@@ -20,17 +20,18 @@ const RegionApplierName = "helios region"
 // localSearchPath keeps users' overloads from capturing the calls of a Local (CVE-2018-1058).
 const localSearchPath = "pg_catalog"
 
-// OpenLocal begins a session in a database. The empty user is the first superuser. The settings of
-// the role and the database that would disturb background work are overridden.
+// OpenLocal begins a session in a database. The empty user is the first superuser, under
+// restrictFunctionsSetting. The settings of the role and the database that would disturb background
+// work are overridden.
 func (h *Host) OpenLocal(ctx context.Context, database types.OID, user, application string) (*Local, error) {
 	engine, err := h.options.Engine()
 	if err != nil {
 		return nil, err
 	}
-	if first, ok := engine.Catalog().RoleByOID(catalog.SuperuserOID); ok && user == "" {
-		user = first.Name
-	}
 	conn := &pgwire.ConnInfo{User: user, Database: catalog.Address(database)}
+	if first, ok := engine.Catalog().RoleByOID(catalog.SuperuserOID); ok && user == "" {
+		conn.User, conn.Settings = first.Name, []pgwire.Parameter{{Name: restrictFunctionsSetting, Value: "on"}}
+	}
 	for name, value := range map[string]string{
 		"application_name": application, "search_path": localSearchPath, "DateStyle": "ISO, MDY", "IntervalStyle": "postgres", "TimeZone": "UTC",
 		"extra_float_digits": "1", "bytea_output": "hex", // RawDataRow gets text in the formats of the session

@@ -2,6 +2,7 @@ package session
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -67,7 +68,9 @@ func (s *Session) discreet(err error) error {
 	out := *e
 	cat := s.catalog()
 	if rel, ok := cat.Relation(e.Schema, e.Table); ok && !s.mayRead(cat, rel, shown(rel, e)) {
-		out.Detail = ""
+		if out.Detail = ""; strings.HasPrefix(e.Message, "could not create unique index") {
+			out.Detail = "Duplicate keys exist."
+		}
 	}
 	if e.Code == "44000" { // names a view
 		out.Schema, out.Table = "", ""

@@ -19,6 +19,11 @@ import (
 // defaults and triggers that they meet.
 const RunAsOwnerSetting = "helios.run_as_owner"
 
+// restrictFunctionsSetting marks a session whose statements no person has chosen, such as that of a
+// restore or of replication. It implies RunAsOwnerSetting, and user code never runs with the
+// session's own privileges: see restrictor.authorize.
+const restrictFunctionsSetting = "helios.restrict_functions"
+
 // restrictor runs the work that a session does on another role's behalf, like PostgreSQL's
 // SECURITY_RESTRICTED_OPERATION. The work has that role's privileges, cannot change roles, and
 // leaves nothing behind that the session would later run with its own privileges: no setting,
@@ -26,6 +31,7 @@ const RunAsOwnerSetting = "helios.run_as_owner"
 type restrictor struct {
 	session *Session
 	current *restriction // the innermost operation, or nil
+	author  types.OID    // the owner of the object whose code the statement evaluates; 0 if unknown
 }
 
 // restriction is one restricted operation.
@@ -44,6 +50,51 @@ func (r *restrictor) active() bool { return r.current != nil }
 // run calls work as a restricted operation of a role.
 func (r *restrictor) run(role types.OID, work func() error) error {
 	return r.within(restriction{role: role}, work)
+}
+
+// authorize calls run, the body of a routine. A client's statement names the role that it runs as,
+// which is the client's. Under restrictFunctionsSetting only a restricted operation or name does, and
+// the routine is refused without one, so a feature that forgets the role fails closed.
+func (r *restrictor) authorize(f *catalog.Function, run func() error) error {
+	s := r.session
+	builtIn := f.OID == 0 || f.Schema == "pg_catalog" && builtin.FuncByOID(f.OID) != nil // a DO block has no OID
+	switch {
+	case !s.values.often().restrictFunctions, r.active(), builtIn:
+		return run()
+	case r.author == 0:
+		return types.Errorf("42501", "function %s cannot run with the privileges of this session", f.Name).
+			WithDetail("%s is on, and the statement does not say on whose behalf the function runs.", restrictFunctionsSetting)
+	case !s.catalog().Acts(s.roleOID(s.catalog()), r.author): // the session must never gain privileges
+		return r.run(s.roleOID(s.catalog()), run)
+	}
+	return r.run(r.author, run)
+}
+
+// name makes a role the one that authorize runs routines as, until undo is called.
+func (r *restrictor) name(role types.OID) (undo func()) {
+	outer := r.author
+	r.author = role
+	return func() { r.author = outer }
+}
+
+// authorOf returns the role whose code a definition evaluates on existing rows, or 0.
+func (r *restrictor) authorOf(stmt sql.Statement) types.OID {
+	s := r.session
+	var table sql.Name
+	switch x := stmt.(type) {
+	case *sql.AlterTable:
+		table = x.Name
+	case *sql.CreateIndex:
+		table = x.Table
+	case *sql.CreateTable:
+		return s.roleOID(s.catalog())
+	default:
+		return 0
+	}
+	if rel, err := s.relation(s.catalog(), table); err == nil { // else the statement reports it
+		return rel.Owner
+	}
+	return 0
 }
 
 // runForOwner is run for work that reads or writes the rows of a table.
@@ -94,6 +145,9 @@ func (r *restrictor) followsOwners() bool {
 // RunAsOwnerSetting says so.
 func (r *restrictor) runStatement(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (tag string, err error) {
 	s := r.session
+	if s.values.often().restrictFunctions {
+		defer r.name(r.authorOf(po.statement.parsed.Statement))()
+	}
 	var name sql.Name
 	if r.followsOwners() {
 		name = writtenTable(po.statement.parsed.Statement)

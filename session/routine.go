@@ -133,6 +133,10 @@ func (h *routineHost) nest() {
 	}
 }
 
+func (h *routineHost) Authorize(f *catalog.Function, run func() error) error {
+	return h.session.restrictor.authorize(f, run)
+}
+
 func (h *routineHost) Enter(ctx context.Context, f *catalog.Function) (leave func(), err error) {
 	s := h.session
 	before, definers, invoker := s.values, h.definers, h.invoker
@@ -169,10 +173,16 @@ func (h *routineHost) Enter(ctx context.Context, f *catalog.Function) (leave fun
 // actAsOwner gives the session the role of a relation's owner until leave is called, so that
 // functions which the owner chose do not run with the privileges of the caller.
 func actAsOwner(ctx context.Context, s *Session, rel *catalog.Relation) (leave func(), err error) {
+	unname := s.restrictor.name(rel.Owner)
 	if routinesOf(s) == nil || rel.Owner == s.roleOID(s.catalog()) {
-		return func() {}, nil
+		return unname, nil
 	}
-	return s.routines.Enter(ctx, &catalog.Function{Name: rel.Name, Owner: rel.Owner, Definer: true})
+	exit, err := s.routines.Enter(ctx, &catalog.Function{Name: rel.Name, Owner: rel.Owner, Definer: true})
+	if err != nil {
+		unname()
+		return nil, err
+	}
+	return func() { exit(); unname() }, nil
 }
 
 // withLocalsOf returns the settings after a call: now, with the keys that entering the function
@@ -210,9 +220,13 @@ func (h *routineHost) Subtransaction(ctx context.Context, run func() error) (fai
 		return nil, sub.release(ctx)
 	}
 	h.writers.Undo(mark)
+	shown := h.session.discreet(failure)              // a handler can read the detail
 	if ctx.Err() != nil || sub.rollback(ctx) != nil { // the whole statement fails
 		sub.abandon()
 		return nil, failure
+	}
+	if types.AsError(shown).Detail != types.AsError(failure).Detail {
+		return shown, nil
 	}
 	return failure, nil
 }

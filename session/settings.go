@@ -106,6 +106,7 @@ type knownValues struct {
 	replica           bool // session_replication_role is replica
 	rowSecurity       bool
 	runAsOwner        bool   // RunAsOwnerSetting
+	restrictFunctions bool   // restrictFunctionsSetting
 	backfill          string // BackfillSetting
 
 	logStatement                  stmtlog.Level
@@ -140,7 +141,8 @@ func (v *values) often() *knownValues {
 		NestLoop: !v.on("enable_nestloop"), HashJoin: !v.on("enable_hashjoin"), MergeJoin: !v.on("enable_mergejoin"),
 	}
 	role, _ := v.get("session_replication_role")
-	k.replica, k.runAsOwner = role == "replica", v.on(RunAsOwnerSetting)
+	k.replica, k.restrictFunctions = role == "replica", v.on(restrictFunctionsSetting)
+	k.runAsOwner = k.restrictFunctions || v.on(RunAsOwnerSetting)
 	k.rowSecurity, k.keyOrder = v.on("row_security"), v.on("helios.order_by_primary_key")
 	k.backfill, _ = v.get(BackfillSetting)
 	level, _ := v.get("log_statement")

@@ -2,6 +2,7 @@ package exec
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
@@ -79,6 +80,34 @@ func (h *detachedHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql
 	return NewComputation(q, vars, func(context.Context) Env {
 		return Env{Builtin: &h.functions, Memory: h.memory, Routines: h.interpreter}
 	})
+}
+
+// Authorize lets a volatile routine use the role of the statement that calls it. Any other runs as no
+// role, and can change nothing: indexes, generated columns and partition keys are also computed by
+// background work, ANALYZE and restores, whose sessions are a superuser's.
+func (h *detachedHost) Authorize(f *catalog.Function, run func() error) error {
+	if f.Volatility == 'v' || h.interpreter.Running() && h.functions.SetSetting == nil {
+		return run()
+	}
+	set, objects := h.functions.SetSetting, h.functions.Catalog
+	defer func() { h.functions.SetSetting, h.functions.Catalog = set, objects }()
+	if h.functions.SetSetting = nil; objects != nil {
+		h.functions.Catalog = readOnlyCatalog{objects}
+	}
+	return run()
+}
+
+// readOnlyCatalog refuses the catalog functions that have side effects.
+type readOnlyCatalog struct{ builtin.Catalog }
+
+func (readOnlyCatalog) Nextval(types.OID) (int64, error)    { return 0, errDetached() }
+func (readOnlyCatalog) Setval(types.OID, int64, bool) error { return errDetached() }
+
+func (c readOnlyCatalog) Call(ctx context.Context, function string, args []types.Value) ([]types.Row, bool, error) {
+	if slices.ContainsFunc(builtin.FuncsByName(function), func(f *builtin.Func) bool { return f.Volatility == 'v' }) {
+		return nil, true, errDetached()
+	}
+	return c.Catalog.Call(ctx, function, args)
 }
 
 // Enter applies the settings that computations can depend on.

@@ -21,6 +21,7 @@ type Index struct {
 
 // CompileIndex compiles an index of a relation.
 func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, env plan.Env) (*Index, error) {
+	ctx = context.WithoutCancel(ctx) // the result is cached beyond the statement, and its functions watch the context
 	out := &Index{Index: x}
 	for i := range x.Keys {
 		k := &x.Keys[i]
@@ -181,7 +182,9 @@ func DuplicateKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error {
 // DuplicatedKey is 23505 for a unique index that cannot be made: two rows have row's key.
 func DuplicatedKey(rel *catalog.Relation, x *Index, row types.Row) *types.Error {
 	x = x.declared(rel)
-	return types.Errorf("23505", "could not create unique index %q", x.Name).WithDetail("Key %s is duplicated.", KeyText(rel, x, row))
+	e := types.Errorf("23505", "could not create unique index %q", x.Name).WithDetail("Key %s is duplicated.", KeyText(rel, x, row))
+	e.Schema, e.Table, e.Constraint = rel.Schema, rel.Name, x.Name
+	return e
 }
 
 // newDomainRule is NewRule for a check of a column's domain.

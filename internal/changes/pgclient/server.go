@@ -99,9 +99,13 @@ func (s Server) ConnectReplica(ctx context.Context) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.unless(c.Run(ctx, `SET session_replication_role = replica;
-		SELECT pg_catalog.set_config(name, 'on', false) FROM pg_catalog.pg_settings WHERE name = 'helios.run_as_owner'`))
+	return c.unless(c.Run(ctx, "SET session_replication_role = replica; "+RunAsOwners))
 }
+
+// RunAsOwners keeps a session that loads rows from running user code with its own privileges, as far as
+// the server has the settings for that.
+const RunAsOwners = `SELECT pg_catalog.set_config(name, 'on', false) FROM pg_catalog.pg_settings
+	WHERE name IN ('helios.run_as_owner', 'helios.restrict_functions')`
 
 // ConnectAt opens a session in a read-only transaction at an exported snapshot.
 func (s Server) ConnectAt(ctx context.Context, snapshot string) (*Conn, error) {

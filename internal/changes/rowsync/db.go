@@ -32,7 +32,7 @@ func Open(ctx context.Context, host *session.Host, database types.OID, applicati
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Exec(ctx, "SET session_replication_role = replica; SET "+session.RunAsOwnerSetting+" = on"); err != nil {
+	if err := s.Exec(ctx, "SET session_replication_role = replica"); err != nil {
 		s.Close()
 		return nil, err
 	}

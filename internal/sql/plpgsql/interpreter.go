@@ -45,6 +45,9 @@ type Host interface {
 	// Reserve takes memory for variables from the budget of statements, or with negative bytes returns it.
 	Reserve(bytes int64) error
 	Notice(*types.Error)
+	// Authorize calls run under the role that a routine is to run as, or refuses if nobody has named
+	// one. It is the only way into the body of a routine.
+	Authorize(f *catalog.Function, run func() error) error
 	// Enter applies a routine's SET clauses and SECURITY DEFINER until leave is called.
 	Enter(ctx context.Context, f *catalog.Function) (leave func(), err error)
 	// Subtransaction calls run and undoes its work if it fails. failure is then run's error; err
@@ -198,6 +201,10 @@ func (in *Interpreter) setting(name string) (value string) {
 
 // run executes the body of a frame whose parameters are set.
 func (in *Interpreter) run(f *frame) error {
+	return in.host.Authorize(f.routine.Function, func() error { return in.runAuthorized(f) })
+}
+
+func (in *Interpreter) runAuthorized(f *frame) error {
 	if err := in.checkStack(); err != nil {
 		return err
 	}
