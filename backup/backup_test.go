@@ -434,12 +434,13 @@ func TestRestoreKeepsExclusionConstraints(t *testing.T) {
 
 func TestRestoreKeepsCollations(t *testing.T) {
 	w := newWorld(t, nil, `CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
-		CREATE TABLE account (email text COLLATE folded UNIQUE, name text COLLATE "en_US"); CREATE INDEX ON account (name);
+		CREATE TABLE account (email text COLLATE folded UNIQUE, name text COLLATE "nb_NO"); CREATE INDEX ON account (name);
 		INSERT INTO account VALUES ('Ann@x', 'Zebra')`)
 	w.archive("INSERT INTO account VALUES ('bob@x', 'apple')")
 	w.must(w.restoreAs("copy", 0))
 	w.want("copy", `WITH added AS (INSERT INTO account VALUES ('ann@X'), ('cy@x') ON CONFLICT DO NOTHING RETURNING email)
 		SELECT (SELECT string_agg(email, ' ') FROM added) || ' ' || min(name) FROM account`, "cy@x apple")
+	w.want("copy", "SELECT collversion FROM pg_collation WHERE collname = 'nb_NO'", "2")
 }
 
 func TestOnlySuperusers(t *testing.T) {

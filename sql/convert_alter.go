@@ -31,6 +31,11 @@ func (c *converter) alter(n *pg.Node) Statement {
 			Kind: alterKind(s.ObjectType), Name: alterName(s.Relation, s.Object),
 			Cmds: []AlterCmd{{Kind: "owner", Name: roleName(s.Newowner)}},
 		}
+	case *pg.Node_AlterCollationStmt:
+		name := objectName(&pg.Node{Node: &pg.Node_List{List: &pg.List{Items: x.AlterCollationStmt.Collname}}})
+		return &AlterTable{Kind: "collation", Name: name, Cmds: []AlterCmd{{Kind: "refresh version"}}}
+	case *pg.Node_AlterDatabaseRefreshCollStmt:
+		return &AlterTable{Kind: "database", Name: Name{x.AlterDatabaseRefreshCollStmt.Dbname}, Cmds: []AlterCmd{{Kind: "refresh collation version"}}}
 	case *pg.Node_RenameStmt:
 		return rename(x.RenameStmt)
 	case *pg.Node_AlterRoleStmt:

@@ -22,7 +22,8 @@ func (p *Printer) alterCmd(kind string, c *AlterCmd) {
 		p.columnDef(*c.Column)
 	case "drop column":
 		p.w("DROP ", columnWord(kind), ifExists(c.IfExists), QuoteIdent(c.Name))
-	case "enable row level security", "disable row level security", "force row level security", "no force row level security":
+	case "enable row level security", "disable row level security", "force row level security", "no force row level security",
+		"refresh version", "refresh collation version":
 		p.w(strings.ToUpper(c.Kind))
 	case "attach partition", "detach partition":
 		p.w(strings.ToUpper(c.Kind), " ", c.Partition.Table.String())

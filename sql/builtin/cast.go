@@ -301,7 +301,7 @@ func (c *Context) Input(t types.Type, s string) (types.Value, error) {
 		if _, named := regClass(types.ElemOf(t.OID)); named {
 			return c.inputNames(types.ElemOf(t.OID), s)
 		}
-		return types.ParseText(t, s, c.IO())
+		return reserving(c, inputMemory(t.OID, s), func() (types.Value, error) { return types.ParseText(t, s, c.IO()) })
 	}
 	if s == "-" || s != "" && s[0] >= '0' && s[0] <= '9' {
 		return types.ParseText(t, s, nil)

@@ -24,10 +24,16 @@ func converter(from, to types.OID) convertFunc {
 		return func(_ *Context, v types.Value) (types.Value, error) { return types.Text(v.AsText()), nil }
 	}
 	if from == types.JSONOID && to == types.JSONBOID {
-		return func(_ *Context, v types.Value) (types.Value, error) { return types.NormalizeJSON(v.AsText()) }
+		return func(ctx *Context, v types.Value) (types.Value, error) { return ctx.Input(types.T(to), v.AsText()) }
 	}
 	if from == types.JSONBOID {
-		return fromJSONB(to)
+		convert := fromJSONB(to)
+		if convert == nil {
+			return nil
+		}
+		return func(ctx *Context, v types.Value) (types.Value, error) {
+			return reserving(ctx, jsonMemory(v.AsText()), func() (types.Value, error) { return convert(ctx, v) })
+		}
 	}
 	if from == types.InetOID || from == types.CIDROID {
 		return inetConverter(to)
@@ -101,6 +107,9 @@ func castFunc(fn *Func) func(*Context, []types.Value) (types.Value, error) {
 	case fn.Args[1] == types.Int4OID:
 		return func(ctx *Context, a []types.Value) (types.Value, error) {
 			v, err := convert(ctx, a[0])
+			if err == nil && fn.Ret == types.BitOID { // it pads to the length
+				_, err = types.ParseTypmod(fn.Ret, []int64{max(a[1].AsInt(), 1)})
+			}
 			if err != nil {
 				return types.Null, err
 			}

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"errors"
 	"iter"
 	"strings"
@@ -29,7 +30,7 @@ func parsedPath(text string) (*types.JSONPath, error) {
 // runPath evaluates a path for the arguments target, path, vars and silent; the operators have
 // the first two alone and are silent. With all false the first item found is enough. failed
 // says that an error was passed over: the items before it stay.
-func runPath(a []types.Value, all bool) (items []types.JSON, found, failed bool, err error) {
+func runPath(ctx *Context, a []types.Value, all bool) (items []types.JSON, found, failed bool, err error) {
 	path, err := parsedPath(a[1].AsText())
 	if err != nil {
 		return nil, false, false, err
@@ -39,6 +40,7 @@ func runPath(a []types.Value, all bool) (items []types.JSON, found, failed bool,
 		return nil, false, false, err
 	}
 	run := &pathRun{root: target, current: target, vars: types.JSON{Kind: types.JSONObject}, lax: !path.Strict, ignore: !path.Strict, size: -1}
+	run.ctx, run.itemsMax = ctx, max(pathItemsMin, len(a[0].AsText())/2)
 	silent := true
 	if len(a) > 2 {
 		if run.vars, err = types.ParseJSON(a[2].AsText()); err != nil {
@@ -67,15 +69,15 @@ func runPath(a []types.Value, all bool) (items []types.JSON, found, failed bool,
 }
 
 func jsonPathFuncs() map[string]evalFunc {
-	exists := func(_ *Context, a []types.Value) (types.Value, error) {
-		_, found, failed, err := runPath(a, false)
+	exists := func(ctx *Context, a []types.Value) (types.Value, error) {
+		_, found, failed, err := runPath(ctx, a, false)
 		if err != nil || failed {
 			return types.Null, err
 		}
 		return types.Bool(found), nil
 	}
-	match := func(_ *Context, a []types.Value) (types.Value, error) {
-		items, _, _, err := runPath(a, true)
+	match := func(ctx *Context, a []types.Value) (types.Value, error) {
+		items, _, _, err := runPath(ctx, a, true)
 		switch {
 		case err != nil:
 			return types.Null, err
@@ -86,12 +88,20 @@ func jsonPathFuncs() map[string]evalFunc {
 		}
 		return types.Null, types.Errorf("22038", "single boolean result is expected")
 	}
-	array := func(_ *Context, a []types.Value) (types.Value, error) {
-		items, _, _, err := runPath(a, true)
-		return types.JSON{Kind: types.JSONArray, Elems: items}.Value(), err
+	array := func(ctx *Context, a []types.Value) (types.Value, error) {
+		items, _, _, err := runPath(ctx, a, true)
+		size := 0 // a path can find the same large value many times
+		for i := 0; i < len(items) && err == nil; i++ {
+			size += len(items[i].Value().AsText())
+			err = cmp.Or(checkSize(int64(size)), ctx.check())
+		}
+		if err != nil {
+			return types.Null, err
+		}
+		return types.JSON{Kind: types.JSONArray, Elems: items}.Value(), nil
 	}
-	first := func(_ *Context, a []types.Value) (types.Value, error) {
-		items, _, _, err := runPath(a, true)
+	first := func(ctx *Context, a []types.Value) (types.Value, error) {
+		items, _, _, err := runPath(ctx, a, true)
 		if err != nil || len(items) == 0 {
 			return types.Null, err
 		}
@@ -106,8 +116,8 @@ func jsonPathFuncs() map[string]evalFunc {
 }
 
 func jsonPathSetFuncs() map[string]evalSetFunc {
-	query := func(_ *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
-		items, _, _, err := runPath(a, true)
+	query := func(ctx *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
+		items, _, _, err := runPath(ctx, a, true)
 		if err != nil {
 			return nil, err
 		}

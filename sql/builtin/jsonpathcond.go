@@ -100,6 +100,9 @@ func (r *pathRun) compare(i *types.PathItem, v types.JSON, unwrapRight bool, tes
 	for _, a := range left {
 		for _, b := range right {
 			is, err := test(i, a, b)
+			if err == nil {
+				err = r.step()
+			}
 			switch {
 			case err != nil:
 				return unknown, err

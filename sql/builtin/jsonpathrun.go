@@ -19,6 +19,31 @@ type pathRun struct {
 	size          int  // of the innermost array with subscripts, -1 for none
 	depth         int
 	ids           map[*string]int64 // that .keyvalue() gives objects
+
+	ctx      *Context
+	steps    int
+	itemsMax int // of one list of results
+}
+
+// pathItemsMin is the limit of a list of results, unless the document can have more values.
+const pathItemsMin = 1 << 19
+
+// step counts a unit of work, and ends the evaluation if its statement was cancelled.
+func (r *pathRun) step() error {
+	if r.steps++; r.steps%256 != 0 {
+		return nil
+	}
+	return r.ctx.check()
+}
+
+// found adds a result to out, which may be nil.
+func (r *pathRun) found(v types.JSON, out *[]types.JSON) (bool, error) {
+	if out != nil {
+		if *out = append(*out, v); len(*out) > r.itemsMax {
+			return false, types.Errorf("54000", "jsonpath finds more than %d items", r.itemsMax)
+		}
+	}
+	return true, r.step()
 }
 
 // pathFault is an error of the data: a condition turns it into unknown, silent into nothing.
@@ -42,6 +67,9 @@ func (r *pathRun) item(i *types.PathItem, v types.JSON, out *[]types.JSON, unwra
 		return false, types.Errorf("54001", "stack depth limit exceeded")
 	}
 	defer func() { r.depth-- }()
+	if err := r.step(); err != nil {
+		return false, err
+	}
 	switch i.Op {
 	case types.PathRoot:
 		return r.next(i, r.root, out)
@@ -90,10 +118,7 @@ func (r *pathRun) next(i *types.PathItem, v types.JSON, out *[]types.JSON) (bool
 	if i.Next != nil {
 		return r.item(i.Next, v, out, r.lax)
 	}
-	if out != nil {
-		*out = append(*out, v)
-	}
-	return true, nil
+	return r.found(v, out)
 }
 
 // missing is the error for what strict mode wants to be there.
@@ -150,10 +175,7 @@ func (r *pathRun) each(i *types.PathItem, v types.JSON, out *[]types.JSON, level
 
 func (r *pathRun) eachOne(i *types.PathItem, e types.JSON, out *[]types.JSON, ignore, unwrap bool) (bool, error) {
 	if i == nil {
-		if out != nil {
-			*out = append(*out, e)
-		}
-		return true, nil
+		return r.found(e, out)
 	}
 	saved := r.ignore
 	defer func() { r.ignore = saved }()

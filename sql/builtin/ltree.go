@@ -124,6 +124,9 @@ func (test pathTest) first(ctx *Context, a []types.Value) (types.Value, error) {
 	}
 	others, err := ltreeList(a[1])
 	for _, path := range paths {
+		if err := ctx.check(); err != nil {
+			return types.Null, err
+		}
 		for _, other := range others {
 			if ok, err := test(ctx, path.AsText(), other); ok || err != nil {
 				return path, err
@@ -150,8 +153,8 @@ func ltreeTests() map[string]evalFunc {
 	below := pathTest(func(_ *Context, path string, other types.Value) (bool, error) {
 		return ltree.IsAncestor(other.AsText(), path), nil
 	})
-	words := pathTest(func(_ *Context, path string, query types.Value) (bool, error) {
-		return ltree.MatchesText(query.AsLtxtquery(), ltree.Labels(path)), nil
+	words := pathTest(func(ctx *Context, path string, query types.Value) (bool, error) {
+		return ltree.MatchesText(query.AsLtxtquery(), ltree.Labels(path), ctx.check)
 	})
 	like := pathTest(matchesLquery)
 	return map[string]evalFunc{

@@ -32,6 +32,9 @@ var numberKeywords = []string{
 }
 
 func parseNumberPattern(s string) (*numberPattern, error) {
+	if err := checkPattern(s); err != nil {
+		return nil, err
+	}
 	p := &numberPattern{}
 	for s != "" {
 		key := ""

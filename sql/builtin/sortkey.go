@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/sql/collation"
@@ -14,16 +15,30 @@ const (
 	SortedText = "helios_sorted_text"
 )
 
-func sortKey(_ *Context, a []types.Value) (types.Value, error) {
+func sortKey(ctx *Context, a []types.Value) (types.Value, error) {
 	keyer, err := collation.KeyerOf(a[1].AsText())
 	if err != nil {
 		return types.Null, err
 	}
-	return mapText(a[0], keyer.Key), nil
+	var total int64
+	return mapText(a[0], func(s string) (string, error) {
+		key, err := keyOf(ctx, keyer, s)
+		total += int64(len(key))
+		return key, cmp.Or(err, checkSize(total))
+	})
+}
+
+// keyOf makes a sort key, and takes the memory for a long one from the statements' share.
+func keyOf(ctx *Context, keyer *collation.Keyer, s string) (string, error) {
+	bytes, err := keyer.Memory(s)
+	if err = cmp.Or(err, ctx.check()); err != nil {
+		return "", err
+	}
+	return reserving(ctx, bytes, func() (string, error) { return keyer.Key(s), nil })
 }
 
 func sortedText(_ *Context, a []types.Value) (types.Value, error) {
-	return mapText(a[0], collation.Text), nil
+	return mapText(a[0], func(key string) (string, error) { return collation.Text(key), nil })
 }
 
 // byKey returns array_remove or array_replace for the nondeterministic order whose spec is a further
@@ -39,29 +54,37 @@ func byKey(edit evalFunc) evalFunc {
 			return types.Null, err
 		}
 		searched := args[1].AsText()
-		key := keyer.Key(searched)
-		args[0] = mapText(args[0], func(s string) string {
-			if keyer.Key(s) == key {
-				return searched
+		key, err := keyOf(ctx, keyer, searched)
+		if err != nil {
+			return types.Null, err
+		}
+		args[0], err = mapText(args[0], func(s string) (string, error) {
+			other, err := keyOf(ctx, keyer, s)
+			if other == key {
+				s = searched
 			}
-			return s
+			return s, err
 		})
+		if err != nil {
+			return types.Null, err
+		}
 		return edit(ctx, args)
 	}
 }
 
 // mapText applies f to a string, or to the strings of an array.
-func mapText(v types.Value, f func(string) string) types.Value {
+func mapText(v types.Value, f func(string) (string, error)) (_ types.Value, err error) {
 	switch {
 	case v.IsNull():
-		return v
+		return v, nil
 	case v.Kind() != types.KindArray:
-		return types.Text(f(v.AsText()))
+		s, err := f(v.AsText())
+		return types.Text(s), err
 	}
 	array := *v.AsArray()
 	array.Elems = slices.Clone(array.Elems)
-	for i, e := range array.Elems {
-		array.Elems[i] = mapText(e, f)
+	for i := 0; i < len(array.Elems) && err == nil; i++ {
+		array.Elems[i], err = mapText(array.Elems[i], f)
 	}
-	return types.ArrayValue(&array)
+	return types.ArrayValue(&array), err
 }

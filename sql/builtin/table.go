@@ -59,6 +59,9 @@ func loadTable() *table {
 		t.addOperator(fields)
 	}
 	t.bindComparisons()
+	for _, fn := range t.funcs {
+		fn.meter()
+	}
 	for fields := range rowsOf(castData) {
 		t.addCast(fields)
 	}

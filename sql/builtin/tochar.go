@@ -147,6 +147,9 @@ func showMoment(a []types.Value, at moment) (types.Value, error) {
 	if types.IsInfinite(a[0]) || a[1].AsText() == "" {
 		return types.Null, nil
 	}
+	if err := checkPattern(a[1].AsText()); err != nil {
+		return types.Null, err
+	}
 	var b strings.Builder
 	for _, node := range parsePattern(a[1].AsText()) {
 		if node.key == "" {

@@ -72,6 +72,9 @@ type dateReader struct {
 
 // readPattern reads text by a pattern. Errors: 22007, 22008, 22009.
 func readPattern(text, pattern string) (*dateReader, error) {
+	if err := checkPattern(pattern); err != nil {
+		return nil, err
+	}
 	r := &dateReader{input: text, rest: text}
 	nodes := parsePattern(pattern)
 	for i, node := range nodes {

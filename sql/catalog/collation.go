@@ -34,6 +34,9 @@ type Locale struct {
 // Names returns lc_collate and lc_ctype.
 func (l Locale) Names() (collate, ctype string) { return cmp.Or(l.Collate, "C"), cmp.Or(l.Ctype, "C") }
 
+// Versions returns the version of the database's order, and that of a new database with its locale.
+func (l Locale) Versions() (stored, actual string) { return l.Order.Versions(cmp.Or(l.ICU, l.Collate)) }
+
 // Collation returns the first of the database's own collations that has a name. c may be nil.
 func (c *Catalog) Collation(name string) (Collation, bool) {
 	if c != nil {
@@ -56,7 +59,92 @@ func (c *Catalog) OrderOf(name string) (collation.Order, bool) {
 		return own.Order, true
 	}
 	predefined, ok := collation.Find(name)
-	return predefined.Order, ok
+	return c.PredefinedOrder(predefined), ok
+}
+
+// PredefinedOrder returns the order that a predefined collation has in the database. One with a
+// correction keeps version 1 while objects use it that are not known to have version 2. c may be nil.
+func (c *Catalog) PredefinedOrder(p collation.Predefined) collation.Order {
+	tag := p.Order.Tag
+	if p.Order.Outdated() && c != nil && !slices.Contains(c.database.Corrected, tag) && c.NamesCollation(collation.Outdated()[tag]...) {
+		return p.Order
+	}
+	return p.Order.Corrected()
+}
+
+// NamesCollation reports whether a permanent relation or a domain may use one of the collations.
+func (c *Catalog) NamesCollation(names ...string) bool {
+	for r := range c.Relations() {
+		if r.NamesCollation(names...) {
+			return true
+		}
+	}
+	return slices.ContainsFunc(c.Domains(), func(d *Domain) bool { return d.NamesCollation(names...) })
+}
+
+// NamesCollation reports whether a permanent relation may use one of the collations.
+func (r *Relation) NamesCollation(names ...string) bool {
+	if r.Local() {
+		return false
+	}
+	m := collationSearch{names: names}
+	m.text(r.View)
+	m.checks(r.Constraints)
+	for i := range r.Columns {
+		m.name(r.Columns[i].Collation)
+		m.text(r.Columns[i].Default)
+	}
+	for _, x := range r.Indexes {
+		m.keys(x.Keys)
+		m.text(x.Where)
+	}
+	for i := range r.Policies {
+		m.text(r.Policies[i].Using)
+		m.text(r.Policies[i].Check)
+	}
+	if r.Partitioned() {
+		m.keys(r.Partitioning.Keys)
+	}
+	return m.found
+}
+
+// NamesCollation reports whether a domain may use one of the collations.
+func (d *Domain) NamesCollation(names ...string) bool {
+	m := collationSearch{names: names}
+	m.name(d.Collation)
+	m.checks(d.Checks)
+	return m.found
+}
+
+// collationSearch looks for collations in definitions. It does not parse them, and so may find too much.
+type collationSearch struct {
+	names []string
+	found bool
+}
+
+func (m *collationSearch) name(text string) {
+	m.found = m.found || text != "" && slices.ContainsFunc(m.names, func(name string) bool {
+		return text == name || strings.Contains(text, strings.ReplaceAll(name, `"`, `""`))
+	})
+}
+
+func (m *collationSearch) text(text string) {
+	if strings.Contains(text, "COLLATE") {
+		m.name(text)
+	}
+}
+
+func (m *collationSearch) checks(list []Constraint) {
+	for i := range list {
+		m.text(list[i].Expr)
+	}
+}
+
+func (m *collationSearch) keys(list []IndexKey) {
+	for _, k := range list {
+		m.name(k.CollationName())
+		m.text(k.Expr)
+	}
 }
 
 // CollationName returns the collation that a key was declared with, without a schema; "" for none.

@@ -32,6 +32,7 @@ type Database struct {
 	TextSearch    *tsearch.Definitions `json:"textSearch,omitempty"`
 	Collations    []Collation          `json:"collations,omitempty"`
 	Locale        Locale               `json:"locale,omitzero"`
+	Corrected     []string             `json:"corrected,omitempty"` // tags of predefined collations that have version 2: see PredefinedOrder
 }
 
 // Setting is what sessions begin with: those of a role in any database (0) or in one.

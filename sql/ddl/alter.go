@@ -17,6 +17,9 @@ func (a *applier) alter(s *sql.AlterTable) error {
 	a.change.Tag = "ALTER " + strings.ToUpper(s.Kind)
 	switch s.Kind {
 	case "schema", "database":
+		if s.Cmds[0].Kind == "refresh collation version" {
+			return collationVersions{a}.refreshDatabase(s.Name[0])
+		}
 		return a.alterOwner(s)
 	case "type":
 		return a.alterTypeOf(s)

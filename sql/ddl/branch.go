@@ -48,7 +48,7 @@ func (im *importer) fork() error {
 	im.edit.Within(d.OID, func() {
 		im.renumber()
 		im.addDefinitions()
-		d.TextSearch, d.Collations, d.Locale = im.cat().TextSearch(), im.Objects.Collations, parent.Locale
+		d.TextSearch, d.Collations, d.Locale, d.Corrected = im.cat().TextSearch(), im.Objects.Collations, parent.Locale, parent.Corrected
 		im.importLocalSettings()
 		for i := 0; i < len(im.Objects.Relations) && err == nil; i++ {
 			err = im.inherit(d.Branch, im.Objects.Relations[i])

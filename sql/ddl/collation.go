@@ -67,6 +67,9 @@ func (d collationDefiner) create(s *sql.Define) error {
 		c, err = d.copyOf(all)
 	} else {
 		c, err = describedCollation(all)
+		if other, _ := d.cat().OrderOf(name); other != c.Order { // else it shares the version of its namesake
+			c.Order = collationVersions(d).newest(c.Order)
+		}
 	}
 	if err != nil {
 		return err
@@ -102,7 +105,15 @@ func (d collationDefiner) copyOf(all attributes) (catalog.Collation, error) {
 		return c, err
 	}
 	p, _ := collation.Find(name)
-	return catalog.Collation{Provider: p.Provider, Locale: p.Locale, Order: p.Order}, nil
+	return catalog.Collation{Provider: p.Provider, Locale: p.Locale, Order: d.copiedOrder(p)}, nil
+}
+
+// copiedOrder returns the version of a predefined collation that the database has, as far as all processes know it.
+func (d collationDefiner) copiedOrder(p collation.Predefined) collation.Order {
+	if d.cat().PredefinedOrder(p) == p.Order {
+		return p.Order
+	}
+	return collationVersions(d).newest(p.Order)
 }
 
 func describedCollation(all attributes) (c catalog.Collation, err error) {
@@ -164,6 +175,7 @@ func (d collationDefiner) localeOf(l catalog.Locale, options []sql.Option) (_ ca
 		return catalog.Locale{}, err
 	}
 	d.needs(protocol.Serializable)
+	l.Order = collationVersions(d).newest(l.Order)
 	return l, nil
 }
 
@@ -198,8 +210,11 @@ func (d collationDefiner) change(name sql.Name, f func(*catalog.Collation) error
 	return nil
 }
 
-// alter is OWNER TO and SET SCHEMA.
+// alter is OWNER TO, SET SCHEMA and REFRESH VERSION.
 func (d collationDefiner) alter(s *sql.AlterTable) error {
+	if s.Cmds[0].Kind == "refresh version" {
+		return collationVersions(d).refreshCollation(s.Name)
+	}
 	return d.change(s.Name, func(c *catalog.Collation) (err error) {
 		to := s.Cmds[0].Name
 		if s.Cmds[0].Kind == "owner" {

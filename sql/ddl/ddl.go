@@ -151,6 +151,7 @@ func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	if err := (pinner{applier: a}).pinTemporary(); err != nil {
 		return Change{}, err
 	}
+	collationVersions{a}.markFirstUses(stmt)
 	if err := cmp.Or(a.protectChanges(), a.checkPolicies(), a.followPublications(), a.checkReplayed(stmt), a.checkInherited(), a.checkConflictOptions(), a.checkPlacedLabels(), a.identifyTables(), excluder{a}.settle(), collationDefiner{a}.settleOrders()); err != nil {
 		return Change{}, err
 	}

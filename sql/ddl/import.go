@@ -87,7 +87,7 @@ func (im *importer) claimDatabase() (catalog.Database, error) {
 		defaultsOf(im.edit, im.env).clear(d.OID)
 		im.edit.ClearDatabase(d.OID)
 	}
-	d.Closed, d.Importing, d.TextSearch, d.Collations, d.Locale = true, im.ID, nil, nil, im.Objects.Database.Locale
+	d.Closed, d.Importing, d.TextSearch, d.Collations, d.Corrected, d.Locale = true, im.ID, nil, nil, nil, im.Objects.Database.Locale
 	if !d.Locale.Order.Bytewise() {
 		im.needs(protocol.Serializable)
 	}
@@ -111,6 +111,7 @@ func (im *importer) begin() error {
 	}
 	im.renumber()
 	im.importRoles()
+	collationVersions{im.applier}.adopt(o.Database)
 	if err := im.admitFunctions(); err != nil {
 		return err
 	}

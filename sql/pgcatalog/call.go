@@ -73,7 +73,9 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 		return rows, true, err
 	case "acldefault":
 		return one(l.view.defaultACL(byte(args[0].AsInt()), types.OID(args[1].AsInt())))
-	case "pg_collation_actual_version", "pg_database_collation_actual_version", "pg_column_compression":
+	case "pg_collation_actual_version", "pg_database_collation_actual_version":
+		return one(l.view.actualVersion(types.OID(args[0].AsInt()), function != "pg_collation_actual_version"))
+	case "pg_column_compression":
 		return one(types.Null)
 	case "pg_relation_filenode", "pg_relation_is_updatable", "pg_column_is_updatable",
 		"pg_get_replica_identity_index", "row_security_active":

@@ -19,8 +19,8 @@ func (v *View) collations(emit func(fields)) {
 			"oid": c.OID, "collname": c.Name, "collnamespace": c.Schema, "collowner": c.Owner, "collprovider": c.Provider,
 			"collisdeterministic": !c.Order.Nondeterministic, "collencoding": -1,
 		}
-		if !c.Order.Bytewise() {
-			f["collversion"] = collation.Version
+		if stored, _ := c.Order.Versions(c.Locale); stored != "" {
+			f["collversion"] = stored
 		}
 		switch c.Provider {
 		case collation.ICU:
@@ -33,11 +33,30 @@ func (v *View) collations(emit func(fields)) {
 		return f
 	}
 	for _, p := range collation.All() {
-		emit(row(catalog.Collation{OID: p.OID, Schema: catalog.PgCatalogOID, Name: p.Name, Owner: catalog.SuperuserOID, Provider: p.Provider, Locale: p.Locale, Order: p.Order}))
+		emit(row(catalog.Collation{OID: p.OID, Schema: catalog.PgCatalogOID, Name: p.Name, Owner: catalog.SuperuserOID, Provider: p.Provider, Locale: p.Locale, Order: v.cat.PredefinedOrder(p)}))
 	}
 	for _, c := range v.cat.Database().Collations {
 		emit(row(c))
 	}
+}
+
+// actualVersion is pg_collation_actual_version or, with ofDatabase, pg_database_collation_actual_version.
+func (v *View) actualVersion(oid types.OID, ofDatabase bool) types.Value {
+	actual := ""
+	if d, ok := v.databaseByOID(oid); ok && ofDatabase {
+		_, actual = d.Locale.Versions()
+	}
+	if name := v.collationName(oid); name != nil && !ofDatabase {
+		c, ok := v.cat.Collation(name[1])
+		if p, _ := collation.Find(name[1]); !ok {
+			c.Order, c.Locale = p.Order, p.Locale
+		}
+		_, actual = c.Order.Versions(c.Locale)
+	}
+	if actual == "" {
+		return types.Null
+	}
+	return types.Text(actual)
 }
 
 // collationOID finds a collation by the name under which the catalog refers to it; 0 if there is none.

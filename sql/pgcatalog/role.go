@@ -101,6 +101,9 @@ func (v *View) databases(emit func(fields)) {
 		if f["datcollate"], f["datctype"] = d.Locale.Names(); d.Locale.ICU != "" {
 			f["datlocprovider"], f["daticulocale"] = byte('i'), d.Locale.ICU
 		}
+		if stored, _ := d.Locale.Versions(); stored != "" {
+			f["datcollversion"] = stored
+		}
 		emit(f)
 	}
 }

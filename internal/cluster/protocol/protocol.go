@@ -51,9 +51,11 @@ const (
 	Serializable Version = 12
 	// Staged adds the staged commit: its GIDs, and the votes of its members.
 	Staged Version = 13
+	// CollationVersions adds version 2 of the collations whose order was wrong, and their refresh.
+	CollationVersions Version = 14
 
 	// Newest is the highest version that this build supports.
-	Newest = Staged
+	Newest = CollationVersions
 )
 
 // Key is where the control store keeps the Cluster.

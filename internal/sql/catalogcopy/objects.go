@@ -51,7 +51,7 @@ func export(cat *catalog.Catalog, database types.OID, keep func(*catalog.Relatio
 	shared := Objects{
 		Database: catalog.Database{
 			OID: d.OID, Name: d.Name, Owner: d.Owner, Comment: d.Comment, ACL: d.ACL, Template: d.Template, Closed: d.Closed,
-			ConnLimit: d.ConnLimit, Settings: d.Settings, Publications: d.Publications, Locale: d.Locale,
+			ConnLimit: d.ConnLimit, Settings: d.Settings, Publications: d.Publications, Locale: d.Locale, Corrected: d.Corrected,
 		},
 		Roles:      slices.DeleteFunc(cat.Roles(), func(r *catalog.Role) bool { return r.Name == routerRole }),
 		Schemas:    slices.DeleteFunc(cat.Schemas(), func(s *catalog.Schema) bool { return s.System }),

@@ -54,7 +54,7 @@ func (o *Objects) KeepTable(oid types.OID) (foreign []catalog.Constraint) {
 		before = len(n.oids)
 		n.grow(o, table)
 	}
-	o.Database = catalog.Database{OID: o.Database.OID, Name: o.Database.Name, Locale: o.Database.Locale}
+	o.Database = catalog.Database{OID: o.Database.OID, Name: o.Database.Name, Locale: o.Database.Locale, Corrected: o.Database.Corrected}
 	o.Relations = slices.DeleteFunc(o.Relations, func(r *catalog.Relation) bool { return r != table && !(n.oids[r.OID] && isSupport(r)) })
 	o.Enums = slices.DeleteFunc(o.Enums, func(e *catalog.Enum) bool { return !n.oids[e.OID] })
 	o.Domains = slices.DeleteFunc(o.Domains, func(d *catalog.Domain) bool { return !n.oids[d.OID] })

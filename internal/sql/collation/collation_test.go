@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -76,6 +79,56 @@ func TestKeysAreStable(t *testing.T) {
 	}
 	if got, want := fmt.Sprintf("%x", digest.Sum(nil)[:8]), "aa1c93cd820e2507"; got != want {
 		t.Errorf("the digest of the keys is %s, want %s", got, want)
+	}
+}
+
+// TestKeysOfSettingsAreStable covers all planes under each setting. Some settings read Go's tables of
+// digits, letters and cases, and all read those of normalization, which change with the toolchain.
+func TestKeysOfSettingsAreStable(t *testing.T) {
+	if unicode.Version != "15.0.0" || norm.Version != "15.0.0" {
+		t.Errorf("version 1 needs the tables of Unicode 15.0.0, not %s and %s", unicode.Version, norm.Version)
+	}
+	digest := sha256.New()
+	for _, locale := range strings.Fields(`und und-u-kn und-u-kf-upper tr-u-kf-upper und-u-kc-ks-level1 und-u-kc-ks-level2 und-u-ks-level1
+		und-u-ks-level2 und-u-ka-shifted-ks-level4 und-u-kb und-u-kk de-u-co-phonebk zh-u-co-stroke nn hr ps fr-CA-u-kb th-u-ka-shifted`) {
+		k := keyer(t, locale, true)
+		for r := rune(1); r <= unicode.MaxRune; r++ {
+			if r%997 == 0 || unicode.IsDigit(r) || unicode.SimpleFold(r) != r {
+				fmt.Fprintln(digest, k.Key(string([]rune{r, '-', 'A', r + 1})))
+			}
+		}
+	}
+	if got, want := fmt.Sprintf("%x", digest.Sum(nil)[:8]), "3cfd0fd35d296f7c"; got != want {
+		t.Errorf("the digest of the keys is %s, want %s", got, want)
+	}
+}
+
+// TestCorrectedOrders has the orders of ICU 72.
+func TestCorrectedOrders(t *testing.T) {
+	for locale, sorted := range map[string]string{
+		"nb_NO.UTF-8": "Bodø Oslo Zorn Ærlig Øst Ål", "no-u-kn": "a9 a10 z å", "fr-CA": "cote côte coté côté", "fr-CA-u-kn": "cote côte coté côté",
+		"bs": "cz ča ća lz lja", "sr-Latn": "cz ča ća", "th": "aa ab a-c",
+	} {
+		first, _ := Parse(locale)
+		order := first.Corrected()
+		k, words := keyer(t, order.Tag, false), strings.Fields(sorted)
+		if !slices.IsSortedFunc(words, func(a, b string) int { return strings.Compare(k.Key(a), k.Key(b)) }) {
+			t.Errorf("%s does not order %s", locale, sorted)
+		}
+		if stored, actual := order.Versions(locale); order.Outdated() || stored != "2" || actual != "2" {
+			t.Errorf("%s has version %s of %s", locale, stored, actual)
+		}
+	}
+	if order, _ := Parse("fr-CA-u-kb-false"); order.Outdated() {
+		t.Error("a correction overrides a setting")
+	}
+}
+
+func TestLongTextsAreRefused(t *testing.T) {
+	for text, want := range map[string]string{strings.Repeat("a", weightsMax): "", strings.Repeat("\uFDFA", weightsMax/18): "54000"} {
+		if _, err := keyer(t, "de", false).Memory(text); (err == nil) != (want == "") || err != nil && types.CodeOf(err) != want {
+			t.Errorf("%d bytes: %v", len(text), err)
+		}
 	}
 }
 

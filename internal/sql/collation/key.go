@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/text/collate"
 	"golang.org/x/text/language"
+	"golang.org/x/text/unicode/norm"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -108,8 +109,33 @@ func newKeyer(spec string) (*Keyer, error) {
 	return k, nil
 }
 
+// The library keeps all weights of a text in memory, and cannot be interrupted.
+const (
+	weightsMax  = 4 << 20
+	weightBytes = 48
+)
+
+// Memory estimates the bytes that Key needs for a string; 54000 if it is too long.
+func (k *Keyer) Memory(s string) (int64, error) {
+	n := len(s) // a weight for each byte of the decomposed text
+	for i := 0; i < len(s) && n <= weightsMax; i++ {
+		if s[i] >= 0xc0 { // it begins a character
+			p := norm.NFKD.PropertiesString(s[i:])
+			n += max(len(p.Decomposition())-p.Size(), 0)
+		}
+	}
+	if k.numeric {
+		n *= 3
+	}
+	if n > weightsMax {
+		return 0, types.Errorf("54000", "text is too long to be ordered by language").
+			WithHint("Compare it with COLLATE \"C\", or compare its beginning.")
+	}
+	return int64(n) * weightBytes, nil
+}
+
 // Key returns the sort key of a string: its weights and, for a deterministic order, a space and the
-// string itself.
+// string itself. Check a client's string with Memory first.
 func (k *Keyer) Key(s string) string {
 	text := s
 	if k.swap != nil {

@@ -41,7 +41,7 @@ var settings = map[string]string{
 
 // Parse returns the order of a locale, which is named as libc, ICU or BCP 47 does: en_US.UTF-8,
 // de@collation=phonebook, und-u-ks-level2. It returns 22023 for a name that is none of those, and 0A000
-// for a setting whose order it cannot give.
+// for a setting whose order it cannot give. The order is that of version 1: see Order.Corrected.
 func Parse(locale string) (Order, error) {
 	name, modifiers, _ := strings.Cut(strings.ToLower(locale), "@")
 	name, _, _ = strings.Cut(name, ".")

@@ -21,7 +21,7 @@ type Predefined struct {
 	Name     string
 	Provider byte
 	Locale   string
-	Order    Order
+	Order    Order // of version 1
 }
 
 // locales have predefined collations. Their positions number those, so new ones go last.
@@ -53,6 +53,18 @@ var All = sync.OnceValue(func() []Predefined {
 		add(lang+"_"+region+".utf8", Libc, lang+"_"+region+".utf8")
 	}
 	return all
+})
+
+// Outdated returns the names of the predefined collations whose order has a correction, by the tag of
+// that order; read only.
+var Outdated = sync.OnceValue(func() map[string][]string {
+	names := map[string][]string{}
+	for _, p := range All() {
+		if p.Order.Outdated() {
+			names[p.Order.Tag] = append(names[p.Order.Tag], p.Name)
+		}
+	}
+	return names
 })
 
 // Find returns the predefined collation of a name.

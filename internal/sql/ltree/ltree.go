@@ -103,7 +103,8 @@ func matchesLabel(p types.LabelPattern, label string) bool {
 }
 
 // Matches reports whether a path matches an lquery. It tracks all positions that the levels so far can
-// reach, and so takes time in the product of the two lengths. It calls check, which may end it, for each level.
+// reach, and so takes time in the product of the two lengths. It calls check, which may end it, for each level,
+// and for each label if the level has several alternatives.
 func Matches(query []types.LqueryLevel, path string, check func() error) (bool, error) {
 	labels := Labels(path)
 	// reached[i] counts the reachable positions before i.
@@ -116,6 +117,11 @@ func Matches(query []types.LqueryLevel, path string, check func() error) (bool, 
 		run := 0 // the labels directly before end that the level accepts
 		for end := 0; end <= len(labels); end++ {
 			if end > 0 {
+				if len(level.Labels) > 1 {
+					if err := check(); err != nil {
+						return false, err
+					}
+				}
 				if run++; slices.ContainsFunc(level.Labels, func(p types.LabelPattern) bool { return matchesLabel(p, labels[end-1]) }) == level.Not {
 					run = 0
 				}
@@ -144,15 +150,18 @@ func FixedPrefix(query []types.LqueryLevel) string {
 	return strings.Join(labels, ".")
 }
 
-// MatchesText reports whether the labels of a path, in any order, satisfy an ltxtquery.
-func MatchesText(q *types.Ltxtquery, labels []string) bool {
+// MatchesText reports whether the labels of a path, in any order, satisfy an ltxtquery. It calls check,
+// which may end it, for each word.
+func MatchesText(q *types.Ltxtquery, labels []string, check func() error) (bool, error) {
 	switch q.Op {
 	case '!':
-		return !MatchesText(q.Left, labels)
-	case '&':
-		return MatchesText(q.Left, labels) && MatchesText(q.Right, labels)
-	case '|':
-		return MatchesText(q.Left, labels) || MatchesText(q.Right, labels)
+		ok, err := MatchesText(q.Left, labels, check)
+		return !ok, err
+	case '&', '|':
+		if ok, err := MatchesText(q.Left, labels, check); err != nil || ok == (q.Op == '|') {
+			return ok, err
+		}
+		return MatchesText(q.Right, labels, check)
 	}
-	return slices.ContainsFunc(labels, func(label string) bool { return matchesLabel(q.Word, label) })
+	return slices.ContainsFunc(labels, func(label string) bool { return matchesLabel(q.Word, label) }), check()
 }

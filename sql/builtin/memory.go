@@ -1,0 +1,101 @@
+package builtin
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/types"
+)
+
+// Some functions work with many times the memory of their arguments, because they parse or split them.
+// They take an estimate from the statements' share for the time of the call, and fail with 53200 if it
+// has no room. That also bounds how long they run. TestLargeArguments finds those that are missing here.
+
+const (
+	unreservedMax  = 1 << 20 // a call takes so much without asking
+	unmeasuredMax  = 4 << 10 // no shorter argument needs more
+	jsonValueBytes = 256     // a parsed JSON value, with the slack of its list
+)
+
+// appetites are the bytes that a function needs for each byte of its arguments, by name. The name
+// of a type stands for its input.
+var appetites = map[string]int{}
+
+// reserving calls work while it holds bytes of the statements' share.
+func reserving[T any](ctx *Context, bytes int64, work func() (T, error)) (result T, err error) {
+	if bytes > unreservedMax && ctx != nil && ctx.Reserve != nil {
+		if err := ctx.Reserve(bytes); err != nil {
+			return result, err
+		}
+		defer ctx.Reserve(-bytes) //nolint:errcheck // returning memory cannot fail
+	}
+	return work()
+}
+
+func isJSON(oid types.OID) bool { return oid == types.JSONOID || oid == types.JSONBOID }
+
+// jsonMemory estimates the memory of a parsed document.
+func jsonMemory(text string) int64 {
+	if len(text) <= unmeasuredMax {
+		return 0
+	}
+	return int64(jsonValueBytes * (strings.Count(text, ",") + strings.Count(text, "[") + strings.Count(text, "{")))
+}
+
+// inputMemory estimates the memory for reading a value of a type from its text.
+func inputMemory(oid types.OID, text string) int64 {
+	switch {
+	case len(text) <= unmeasuredMax:
+		return 0
+	case oid == types.JSONBOID, types.ElemOf(oid) == types.JSONBOID:
+		return jsonMemory(text)
+	case types.IsArray(oid):
+		return int64(3 * types.ValueBytes * strings.Count(text, ","))
+	}
+	if info := types.Lookup(oid); info != nil {
+		return int64(appetites[info.Name] * len(text))
+	}
+	return 0
+}
+
+// callMemory estimates the memory of a call whose function has an appetite, which may be 0.
+func callMemory(appetite int, oids []types.OID, args []types.Value) (bytes int64) {
+	for i, v := range args {
+		if appetite > 0 {
+			bytes += int64(appetite) * types.Footprint(v)
+		} else if i < len(oids) && isJSON(oids[i]) && !v.IsNull() {
+			bytes += jsonMemory(v.AsText())
+		}
+	}
+	return bytes
+}
+
+// metered makes a function take its memory from the statements' share, if it needs much.
+func metered[T any](name string, oids []types.OID, f func(*Context, []types.Value) (T, error)) func(*Context, []types.Value) (T, error) {
+	appetite := appetites[name]
+	if f == nil || appetite == 0 && !slices.ContainsFunc(oids, isJSON) {
+		return f
+	}
+	return func(ctx *Context, args []types.Value) (T, error) {
+		return reserving(ctx, callMemory(appetite, oids, args), func() (T, error) { return f(ctx, args) })
+	}
+}
+
+// meter applies metered to all ways of calling a function.
+func (fn *Func) meter() {
+	fn.Eval, fn.EvalSet = metered(fn.Name, fn.Args, fn.Eval), metered[iter.Seq2[types.Row, error]](fn.Name, fn.Args, fn.EvalSet)
+	if typed := fn.typed; typed != nil {
+		fn.typed = func(oids []types.OID, variadic bool) evalFunc { return metered(fn.Name, oids, typed(oids, variadic)) }
+	}
+}
+
+// patternMax bounds the patterns of to_char and its inverses, which take a node for each character.
+const patternMax = 1 << 20
+
+func checkPattern(pattern string) error {
+	if len(pattern) > patternMax {
+		return types.Errorf("54000", "format pattern is longer than %d bytes", patternMax)
+	}
+	return nil
+}
