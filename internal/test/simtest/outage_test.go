@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 )
@@ -21,6 +22,13 @@ func (s *sim) outage(rng *rand.Rand) {
 	total := rng.IntN(8) == 0
 	victims := s.strike(rng, total)
 	rng.Shuffle(len(victims), func(i, j int) { victims[i], victims[j] = victims[j], victims[i] })
+	if total || rng.IntN(4) > 0 {
+		at := len(victims) // so that the others stay half started for long
+		if rng.IntN(2) == 0 {
+			at = rng.IntN(len(victims) + 1)
+		}
+		victims = slices.Insert(victims, at, victim{"the control store", s.store.crash()})
+	}
 	long := rng.IntN(len(victims))
 	for i, v := range victims {
 		wait := between(rng, time.Millisecond, time.Second)
@@ -61,7 +69,7 @@ func between(rng *rand.Rand, least, most time.Duration) time.Duration {
 	return time.Duration(float64(least) * math.Pow(float64(most)/float64(least), rng.Float64())).Round(time.Microsecond)
 }
 
-// strike crashes every process if total is set. Otherwise it crashes or isolates at least one.
+// strike crashes every node and router if total is set. Otherwise it crashes or isolates at least one.
 func (s *sim) strike(rng *rand.Rand, total bool) (victims []victim) {
 	hit := func(name string, crash func() func()) {
 		if !total && rng.IntN(8) == 0 {
@@ -86,9 +94,6 @@ func (s *sim) strike(rng *rand.Rand, total bool) (victims []victim) {
 		if total || rng.IntN(4) == 0 {
 			hit(r.name, r.crash)
 		}
-	}
-	if total || rng.IntN(3) > 0 {
-		victims = append(victims, victim{"the control store", s.store.crash()})
 	}
 	return victims
 }
@@ -124,7 +129,7 @@ func (a *activity) stir() {
 func (a *activity) warmUp(rng *rand.Rand) {
 	a.stir()
 	time.Sleep(between(rng, 20*time.Millisecond, 100*time.Millisecond))
-	if rng.IntN(4) > 0 {
+	if rng.IntN(8) > 0 {
 		select {
 		case <-a.acks:
 		case <-time.After(5 * time.Second):
