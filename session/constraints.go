@@ -64,7 +64,7 @@ func (s *Session) deferrable(name sql.Name) ([]*catalog.Constraint, error) {
 					if !c.Deferrable {
 						return nil, types.Errorf("42809", "constraint %q is not deferrable", bare)
 					}
-					found = append(found, c)
+					found = append(found, withCopies(s.catalog(), rel, c)...)
 				}
 			}
 		}
@@ -73,4 +73,18 @@ func (s *Session) deferrable(name sql.Name) ([]*catalog.Constraint, error) {
 		}
 	}
 	return nil, types.Errorf("42704", "constraint %q does not exist", bare)
+}
+
+// withCopies returns a constraint of a table, and those that enforce it in the partitions at all levels.
+func withCopies(cat *catalog.Catalog, rel *catalog.Relation, c *catalog.Constraint) []*catalog.Constraint {
+	out := []*catalog.Constraint{c}
+	for _, child := range cat.Partitions(rel) {
+		for i := range child.Constraints {
+			own := &child.Constraints[i]
+			if x, ok := child.IndexByOID(own.Index); own.Parent == c.OID || ok && c.OwnsIndex() && own.OwnsIndex() && x.Parent == c.Index {
+				out = append(out, withCopies(cat, child, own)...)
+			}
+		}
+	}
+	return out
 }

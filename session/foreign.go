@@ -176,7 +176,7 @@ func keyText(rel *catalog.Relation, columns []int16, typs []types.Type, key type
 // act takes an action: it changes the rows that point to keys which are gone, and gives the
 // work that comes of it.
 func (s *Session) act(ctx context.Context, w keyWork, action string) ([]keyWork, error) {
-	if deletes := action == "cascade" && w.changes[0].New == nil; !deletes || len(w.key.Child.Triggers) > 0 {
+	if deletes := action == "cascade" && w.changes[0].New == nil; !deletes || len(w.key.Child.Triggers) > 0 || s.catalog().PartitionsRunCode(w.key.Child) {
 		// The checks, defaults and BEFORE triggers of an action run as the table's owner.
 		leave, err := actAsOwner(ctx, s, w.key.Child)
 		if err != nil {

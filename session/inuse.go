@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -80,16 +81,34 @@ func (u tableUsers) redefined(stmt sql.Statement) (command string, out []*catalo
 		return "CREATE INDEX", out
 	case *sql.Truncate:
 		add(x.Tables...)
-		for i := 0; x.Cascade && i < len(out); i++ {
-			for _, ref := range out[i].Referenced {
-				if child, ok := s.catalog().ByOID(ref.Table); ok && !slices.Contains(out, child) {
-					out = append(out, child)
-				}
-			}
-		}
-		return "TRUNCATE", out
+		return "TRUNCATE", truncatedTables(s.catalog(), out, x.Cascade)
 	}
 	return "", nil
+}
+
+// truncatedTables returns the tables that TRUNCATE empties, in the order in which PostgreSQL fires their
+// triggers: each table is followed by its partitions, level by level, and those of CASCADE come last.
+func truncatedTables(cat *catalog.Catalog, named []*catalog.Relation, cascade bool) (out []*catalog.Relation) {
+	seen := map[types.OID]bool{}
+	add := func(rel *catalog.Relation) {
+		for queue := []*catalog.Relation{rel}; len(queue) > 0; queue = queue[1:] {
+			if next := queue[0]; !seen[next.OID] {
+				seen[next.OID], out = true, append(out, next)
+				queue = append(queue, slices.SortedFunc(slices.Values(cat.Partitions(next)), func(a, b *catalog.Relation) int { return cmp.Compare(a.OID, b.OID) })...)
+			}
+		}
+	}
+	for _, rel := range named {
+		add(rel)
+	}
+	for i := 0; cascade && i < len(out); i++ {
+		for _, ref := range cat.ReferencesTo(out[i]) {
+			if child, ok := cat.ByOID(ref.Table); ok {
+				add(child)
+			}
+		}
+	}
+	return out
 }
 
 // unlinked gives the tables that the foreign keys of a table point to which an ALTER TABLE drops.

@@ -1,7 +1,6 @@
 package session
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
@@ -51,8 +50,9 @@ func fireBefore(ctx context.Context, s *Session, list []*plan.Triggers) error {
 }
 
 // afterFirings lists the AFTER triggers of a statement that has run: those of its rows, then its own.
+// The log also has the events of partitions, whose triggers are not in list.
 func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
-	if len(list) == 0 {
+	if log == nil || len(list)+len(log.Events) == 0 {
 		return nil
 	}
 	for _, e := range log.Events {
@@ -148,11 +148,20 @@ func truncate(ctx context.Context, s *Session, x *sql.Truncate, po *portal) (str
 			continue
 		}
 		t, err := plan.TruncateTriggers(rel, s.bindEnv(nil))
-		if err := cmp.Or(err, s.mayRelation(s.catalog(), rel, "D")); err != nil {
+		if err != nil {
 			return "", err
 		}
 		if t != nil {
 			list, s.tx.only = append(list, t), false
+		}
+	}
+	// No trigger fires for a role that may not truncate. The privilege on a table covers its partitions.
+	for i := 0; len(list) > 0 && i < len(tables); i++ {
+		if slices.ContainsFunc(s.catalog().Ancestors(tables[i]), func(r *catalog.Relation) bool { return slices.Contains(tables, r) }) {
+			continue
+		}
+		if err := s.mayRelation(s.catalog(), tables[i], "D"); err != nil {
+			return "", err
 		}
 	}
 	if len(list) > 0 { // the triggers fire in the trunk

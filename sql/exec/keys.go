@@ -46,7 +46,7 @@ type watchKey struct {
 // reset forgets what a run that is repeated has done.
 func (l *KeyLog) reset() {
 	if l != nil && !l.Keep {
-		l.Entries, l.byWatch, l.Events, l.transitions = nil, nil, nil, nil
+		l.Routed, l.Entries, l.byWatch, l.Events, l.transitions = nil, nil, nil, nil, nil
 	}
 }
 

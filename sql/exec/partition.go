@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -303,11 +304,11 @@ func (l *leafWriters) updater(leaf *plan.Leaf) (*leafUpdater, error) {
 // deleted and inserted, and fires the row triggers of both events as in PostgreSQL.
 func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
 	unchecked := *n
-	unchecked.Checks = nil // they come after the leaf's triggers
+	unchecked.Checks = nil // the leaf that stores the row makes them, after its triggers
 	if w, err = env.updater(&unchecked); err != nil {
 		return w, err
 	}
-	check, err := env.checker(n.Rel, n.Checks)
+	bounds, err := env.checker(n.Rel, slices.DeleteFunc(slices.Clone(n.Checks), func(c plan.Check) bool { return !c.Partition }))
 	if err != nil {
 		return w, err
 	}
@@ -319,13 +320,14 @@ func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
 		if err != nil {
 			return nil, err
 		}
-		return l.beforeUpdate(row, fresh, &check)
+		return l.beforeUpdate(row, fresh, &bounds)
 	}
 	return w, err
 }
 
-// beforeUpdate fires the BEFORE triggers of a row's leaf, and checks the result.
-func (l *leafWriters) beforeUpdate(old, fresh types.Row, statement *checker) (types.Row, error) {
+// beforeUpdate fires the BEFORE triggers of a row's leaf, and checks a result that stays there.
+// bounds is the partition constraint of the table that the statement names.
+func (l *leafWriters) beforeUpdate(old, fresh types.Row, bounds *checker) (types.Row, error) {
 	leaf, err := l.route(old)
 	if err != nil {
 		return nil, err
@@ -339,20 +341,15 @@ func (l *leafWriters) beforeUpdate(old, fresh types.Row, statement *checker) (ty
 		return nil, err
 	}
 	fresh = fromLeaf(leaf, own)
-	if err := statement.check(fresh); err != nil {
-		return nil, err
+	to, err := l.route(fresh)
+	if err = cmp.Or(bounds.check(fresh), err); err == nil && to.Rel == leaf.Rel {
+		return fresh, u.check.check(own)
 	}
-	switch to, err := l.route(fresh); {
-	case err != nil:
-		return nil, err
-	case to.Rel != leaf.Rel:
-		return fresh, l.beforeDelete(leaf, old)
-	}
-	return fresh, u.check.check(own)
+	return fresh, cmp.Or(l.beforeDelete(leaf, old), err) // a trigger may keep a row that has no place to go
 }
 
 // update stores changed rows. Rows leave their leaves first, and arrive last, so that they do not
-// collide with keys that the same batch frees.
+// collide with keys that the same batch frees. New becomes nil for a row that its new leaf skips.
 func (l *leafWriters) update(ctx context.Context, changes []Change) ([]bool, error) {
 	var staying, leaving []Change
 	moves := make([]bool, len(changes))

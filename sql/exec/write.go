@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -347,11 +348,13 @@ func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, c
 		if !done[i] {
 			continue
 		}
-		env.run.affected++
-		env.Writers.changed(&w, row)
-		if err := w.watch.changed(changes[i].Old, changes[i].New); err != nil {
+		if err := cmp.Or(env.Writers.changed(&w, row), w.watch.changed(changes[i].Old, changes[i].New)); err != nil {
 			return err
 		}
+		if w.action == "updated" && changes[i].New == nil { // it has left its partition, and a trigger kept it from the next
+			continue
+		}
+		env.run.affected++
 		if fresh := changes[i].New; fresh != nil && out.on {
 			row = append(append(make(types.Row, 0, len(row)), fresh...), row[w.rel:]...)
 			if slot := changes[i].Slot; slot >= 0 {

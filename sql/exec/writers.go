@@ -1,10 +1,12 @@
 package exec
 
 import (
+	"encoding/binary"
 	"maps"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -49,37 +51,55 @@ func (ws *Writers) enter(w *writer) (leave func()) {
 }
 
 // changed reports a row that w has changed to the statements around it.
-func (ws *Writers) changed(w *writer, old types.Row) {
+func (ws *Writers) changed(w *writer, old types.Row) error {
 	if ws == nil {
-		return
+		return nil
 	}
 	around := ws.active
 	if w.overtaken != nil {
 		around = around[:w.depth]
 	}
+	inTree := func(r *catalog.Relation) bool { return r.Partitioned() || r.Partition != nil }
 	for _, outer := range around {
-		if outer.table.OID != w.table.OID {
+		if outer.table.OID != w.table.OID && !(inTree(outer.table) && inTree(w.table)) {
 			continue
 		}
-		if key := w.keyOf(old); outer.overtaken[key] == 0 {
+		key, err := w.keyOf(old)
+		if err != nil {
+			return err
+		}
+		if outer.overtaken[key] == 0 {
 			ws.changes++
 			outer.overtaken[key] = ws.changes
 		}
 	}
+	return nil
 }
 
-func (w *writer) keyOf(row types.Row) string {
-	var key []byte
-	for _, i := range w.keyPositions() {
+// keyOf identifies a row by the table that stores it, whichever ancestor a statement names.
+func (w *writer) keyOf(row types.Row) (string, error) {
+	table := w.table
+	if w.leaves != nil {
+		leaf, err := w.leaves.route(row)
+		if err != nil {
+			return "", err
+		}
+		table, row = leaf.Rel, toLeaf(leaf, row)
+	}
+	key := binary.BigEndian.AppendUint32(nil, uint32(table.OID))
+	for _, i := range plan.KeyPositions(table) {
 		key = types.AppendKey(key, row[i], false, false)
 	}
-	return string(key)
+	return string(key), nil
 }
 
 // checkUnchanged refuses to write a row that a trigger's statement has changed.
 func (w *writer) checkUnchanged(row types.Row) error {
-	if len(w.overtaken) == 0 || w.overtaken[w.keyOf(row)] == 0 {
+	if len(w.overtaken) == 0 {
 		return nil
+	}
+	if key, err := w.keyOf(row); err != nil || w.overtaken[key] == 0 {
+		return err
 	}
 	return types.Errorf("27000", "tuple to be %s was already modified by an operation triggered by the current command", w.action).
 		WithHint("Consider using an AFTER trigger instead of a BEFORE trigger to propagate changes to other rows.")

@@ -134,6 +134,7 @@ func (l writtenLeaf) checks(k *block, outer []ir.Check, set []ir.Assign, changed
 	for _, c := range outer {
 		switch c.Expr = l.over(c.Expr); {
 		case c.Policy:
+			c.Table = l.root
 			policies = append(policies, c)
 		case c.View:
 			own = append(own, c)
@@ -167,9 +168,9 @@ func (l writtenLeaf) assignments(set []ir.Assign, expr func(ir.Assign) ir.Expr) 
 }
 
 // Insert implements ir.LeafBinder.
-func (p *partitionBinder) Insert(leaf *ir.Leaf, outer *ir.Insert) (*ir.Insert, error) {
+func (p *partitionBinder) Insert(leaf *ir.Leaf, checks []ir.Check, conflict *ir.OnConflict) (*ir.Insert, error) {
 	l, letters := writtenLeaf{leaf, p.rel}, "a"
-	if outer != nil && ir.IsUpsert(outer) {
+	if conflict != nil && conflict.DoUpdate {
 		letters = "aw"
 	}
 	return bindLeaf(p.env, l, letters, func(k *block) (n *ir.Insert, err error) {
@@ -180,12 +181,8 @@ func (p *partitionBinder) Insert(leaf *ir.Leaf, outer *ir.Insert) (*ir.Insert, e
 		if n.Triggers, n.Watches, err = l.rules(k, n.Triggers, ir.Change{Kind: 'i'}); err != nil {
 			return nil, err
 		}
-		var checks []ir.Check
-		if outer != nil {
-			checks = outer.Checks
-		}
-		if n.Checks, err = l.checks(k, checks, nil, n.Triggers != nil || l.root.Partition != nil); err == nil && outer != nil && outer.OnConflict != nil {
-			n.OnConflict, err = l.onConflict(k, outer.OnConflict)
+		if n.Checks, err = l.checks(k, checks, nil, n.Triggers != nil || l.root.Partition != nil); err == nil && conflict != nil {
+			n.OnConflict, err = l.onConflict(k, conflict)
 			err = cmp.Or(err, excluder{k.b, l.Rel}.arbitrate(n))
 		}
 		return n, err
@@ -246,7 +243,7 @@ func (p *partitionBinder) Update(leaf *ir.Leaf, outer *ir.Update) (*ir.Update, e
 		if n.Triggers, n.Set, err = updateTriggers(k.b, l.Rel, set); err != nil {
 			return nil, err
 		}
-		if n.Checks, err = l.checks(k, nil, checkedColumns(n.Triggers, n.Set), false); err != nil {
+		if n.Checks, err = l.checks(k, outer.Checks, checkedColumns(n.Triggers, n.Set), false); err != nil {
 			return nil, err
 		}
 		n.Triggers, n.Watches, err = l.rules(k, n.Triggers, ir.UpdateOf(n.Set))

@@ -467,6 +467,8 @@ type Check struct {
 	View      bool // a condition of the view that Name is, WITH CHECK OPTION
 	Policy    bool // a condition of row-level security; Name is that of a restrictive policy, else empty
 	Partition bool // the partition constraint
+
+	Table *catalog.Relation // whose policy a partition checks; nil for the written table's own
 }
 
 // Assign sets column Attr (position in Rel.Columns). Generated columns come last: their Expr is

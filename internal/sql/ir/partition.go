@@ -12,8 +12,8 @@ import (
 type LeafBinder interface {
 	// Key binds the key of a partitioned table in the tree over a row of the tree's root.
 	Key(level *catalog.Relation) ([]Expr, error)
-	// Insert binds the node of Leaf.Insert; outer is nil for an UPDATE that moves rows.
-	Insert(l *Leaf, outer *Insert) (*Insert, error)
+	// Insert binds the node of Leaf.Insert, given the statement's checks and its ON CONFLICT, if any.
+	Insert(l *Leaf, checks []Check, conflict *OnConflict) (*Insert, error)
 	// Update binds the node of Leaf.Update.
 	Update(l *Leaf, outer *Update) (*Update, error)
 	// Delete binds the node of Leaf.Delete.
@@ -95,9 +95,9 @@ type (
 // that the cost of a statement does not grow with the leaves that it does not touch.
 //
 // A node on the partitioned table keeps what belongs to the statement: assignments, RETURNING,
-// policies, statement triggers, and the foreign keys of that table and its ancestors. The nodes of
-// the leaves add constraints, row triggers and the other foreign keys. Partitions is safe for
-// concurrent use.
+// statement triggers, and the foreign keys of that table and its ancestors. The node of the leaf that
+// stores a row fires the row triggers, then checks the statement's policies, the leaf's constraints
+// and the views' conditions, and watches the other foreign keys. Partitions is safe for concurrent use.
 type Partitions struct {
 	Rel *catalog.Relation
 
@@ -182,12 +182,16 @@ type Leaf struct {
 // Insert returns the node that inserts rows into the leaf, for an *Insert on the partitioned table or
 // for an *Update that moves rows. It has no source and no RETURNING.
 func (l *Leaf) Insert(of Node) (*Insert, error) {
-	outer, _ := of.(*Insert)
-	return derived(l, of, func() (*Insert, error) { return l.of.binder.Insert(l, outer) })
+	return derived(l, of, func() (*Insert, error) {
+		if outer, ok := of.(*Insert); ok {
+			return l.of.binder.Insert(l, outer.Checks, outer.OnConflict)
+		}
+		return l.of.binder.Insert(l, of.(*Update).Checks, nil)
+	})
 }
 
 // Update returns the node that stores changed rows in the leaf. Its assignments only tell which
-// columns may have changed, and it does not check the partition constraint or the statement's conditions.
+// columns may have changed, and it does not check the partition constraint.
 func (l *Leaf) Update(outer *Update) (*Update, error) {
 	return derived(l, updateKey{outer}, func() (*Update, error) { return l.of.binder.Update(l, outer) })
 }

@@ -1,6 +1,7 @@
 package ir
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -105,7 +106,7 @@ func (o *OnConflict) KeepsKeys(rel *catalog.Relation) bool {
 
 // PolicyViolation is the error for a new row that fails a Check with Policy set.
 func (c *Check) PolicyViolation(rel *catalog.Relation) error {
-	return PolicyViolation("new", c.Name, "", rel)
+	return PolicyViolation("new", c.Name, "", cmp.Or(c.Table, rel))
 }
 
 // LocksPartitions reports whether one of the locked tables is partitioned.

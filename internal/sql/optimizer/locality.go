@@ -23,7 +23,7 @@ func SpreadWrites(env binder.Env, root ir.Node) map[*catalog.Relation]bool {
 		if len(ir.WatchesOf(n)) > 0 {
 			watched = append(watched, rel)
 		}
-		if slices.Contains(env.Changing, rel.OID) {
+		if slices.Contains(env.Changing, rel.OID) || rel.Partition != nil && len(env.Changing) > 0 {
 			out[rel] = true
 		}
 		// Shards enforce the keys of writes that are not spread, whatever the replication role.
