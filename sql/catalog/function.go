@@ -267,6 +267,9 @@ type Routine struct {
 	Contained, OnShards bool
 	// Pinned reports that the call casts arguments to polymorphic types, to exclude other overloads.
 	Pinned bool
+	// Collation is that of the call's arguments, which the parameters and variables take. It is empty
+	// if they are ordered as the database's default.
+	Collation string
 }
 
 // SelfContained implements builtin.Routine.

@@ -6,6 +6,7 @@ import (
 	"github.com/heliosdb/helios/internal/sql/collation"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -199,4 +200,28 @@ func (c collator) distinctOrder(a ir.AggCall) ([]ir.SortKey, error) {
 		return a.OrderBy, nil
 	}
 	return keys, nil
+}
+
+// passTo gives a call of a user's routine the collation of its arguments, unless they disagree.
+// A fragment cannot express one, so such a call stays on the router.
+func (c collator) passTo(r *catalog.Routine, args []ir.Expr) error {
+	if !c.b.collations.linguistic || c.b.env.Checked && !c.b.env.Kept {
+		return nil
+	}
+	switch d := c.of(args...); {
+	case d.strength == explicitConflict:
+		_, err := c.order(d)
+		return err
+	case d.strength != implicitConflict && d.name != "" && d.order != c.named("").order:
+		r.Collation, r.OnShards = d.name, false
+	}
+	return nil
+}
+
+// as returns one occurrence of a value with the collation of a routine's call.
+func (c collator) as(x ir.Expr, name string) ir.Expr {
+	if !c.b.collations.linguistic || !isCollatable(x.Type()) {
+		return x
+	}
+	return c.noteCopy(x, c.named(name))
 }

@@ -18,7 +18,7 @@ const inlineBudget = 1000
 
 // arguments binds the parameters of an inlined function to the caller's expressions.
 type arguments struct {
-	function *catalog.Function
+	function *catalog.Routine
 	values   []ir.Expr // over the frame of the call
 	frame    *frame
 	uses     []int
@@ -33,7 +33,11 @@ func (a *arguments) find(k *block, name sql.Name) (ir.Expr, error) {
 	for i, p := range a.function.Inputs() {
 		if len(name) == 1 && (name[0] == p.Name || name[0] == "$"+strconv.Itoa(i+1)) {
 			a.uses[i]++
-			return a.inFrame(k.frame, a.values[i])
+			x, err := a.inFrame(k.frame, a.values[i])
+			if err != nil {
+				return nil, err
+			}
+			return collator{k}.as(x, a.function.Collation), nil
 		}
 	}
 	return nil, nil
@@ -106,7 +110,7 @@ func inlineValue(k *block, call *ir.Call) ir.Expr {
 	}
 	in := k.b.topBlock()
 	in.scope = &scope{}
-	a := &arguments{function: ir.RoutineOf(call.Fn).Function, frame: in.frame, uses: make([]int, len(call.Args))}
+	a := &arguments{function: ir.RoutineOf(call.Fn), frame: in.frame, uses: make([]int, len(call.Args))}
 	for i, x := range call.Args { // placeholders keep the arguments out of the checks below
 		a.values = append(a.values, &ir.Column{Index: i, Typ: x.Type(), Name: ""})
 	}
@@ -133,7 +137,11 @@ func inlineValue(k *block, call *ir.Call) ir.Expr {
 		null = append(null, &ir.Const{Value: types.Bool(false), Typ: ir.BoolType})
 		body = &ir.Case{Whens: []ir.When{{Cond: &ir.Or{Args: null}, Result: ir.NullOf(call.Typ)}}, Else: body, Typ: call.Typ}
 	}
-	return ir.Substitute(body, call.Args)
+	c := collator{k}
+	if body = ir.Substitute(body, call.Args); c.b.collations.linguistic && isCollatable(call.Typ) {
+		return c.noteCopy(body, c.of(call.Args...)) // as the result of the call would have
+	}
+	return body
 }
 
 // cheap reports whether computing an expression again costs next to nothing.
@@ -182,7 +190,7 @@ func inlineTable(k *block, scan *ir.FuncScan) ir.Node {
 	defer func() { f.up, f.knows, f.aggregate = up, knows, aggregate }()
 	in := &block{b: k.b, frame: f, clause: clauseSelect}
 	var out *ir.Project
-	a := &arguments{function: r.Function, values: call.Args, frame: f, uses: make([]int, len(call.Args))}
+	a := &arguments{function: r, values: call.Args, frame: f, uses: make([]int, len(call.Args))}
 	if !withArguments(k.b, a, func() error {
 		n, err := in.query(q, true)
 		if err != nil {

@@ -139,6 +139,9 @@ func bindRoutine(k *block, f *sql.FuncCall, routines []*catalog.Function, proced
 	if err := instantiate(k.b.env.Catalog, call.Func, args); err != nil {
 		return nil, err
 	}
+	if err := (collator{k}).passTo(r, args); err != nil {
+		return nil, err
+	}
 	return &ir.Call{Fn: call.Func, Args: args, Typ: types.T(r.Returns.Type.OID)}, nil
 }
 

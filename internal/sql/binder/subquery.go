@@ -179,11 +179,12 @@ func (k *block) quantified(op, schema string, all bool, left sql.Expr, q *sql.Se
 	if err != nil {
 		return nil, err
 	}
-	list := []ir.Expr{l}
-	if row, ok := l.(*ir.Row); ok {
+	list, cols := []ir.Expr{l}, s.Plan.Cols()
+	_, constructor := left.(*sql.RowExpr)
+	whole := !constructor && len(cols) == 1 && types.IsRow(cols[0].Type.OID) // one value on both sides
+	if row, ok := l.(*ir.Row); ok && !whole {
 		list = row.Fields
 	}
-	cols := s.Plan.Cols()
 	switch {
 	case len(cols) < len(list):
 		return nil, types.Errorf("42601", "subquery has too few columns")
@@ -348,6 +349,11 @@ func (k *block) shareAggregate(a ir.AggCall) ir.Expr {
 }
 
 func aggKey(a ir.AggCall) string {
+	if u := ir.UserAggregateOf(a.Agg); u != nil { // its support functions have the arguments' collation
+		if a.Args = append(slices.Clip(a.Args), u.Step); u.Final != nil {
+			a.Args = append(a.Args, u.Final)
+		}
+	}
 	args := append([]ir.Expr{}, a.Args...)
 	for _, o := range a.OrderBy {
 		args = append(args, o.Expr, &ir.Const{Value: types.Bool(o.Desc), Typ: ir.BoolType}, &ir.Const{Value: types.Bool(o.NullsFirst), Typ: ir.BoolType})

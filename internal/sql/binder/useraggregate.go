@@ -95,7 +95,8 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, decl
 	if err != nil {
 		return nil, err
 	}
-	state := &ir.Column{Index: 0, Typ: types.T(oid), Name: "state"}
+	c, state := collator{k.block}, &ir.Column{Index: 0, Typ: types.T(oid), Name: "state"}
+	c.inherit(state, args...)
 	u := &ir.UserAggregate{}
 	notes := ir.AggregateNotesOf(u)
 	notes.Name = sql.Name{def.Schema, def.Name}
@@ -106,7 +107,7 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, decl
 	}
 	step, final := []ir.Expr{state}, []ir.Expr{state}
 	for i, x := range args {
-		if step = append(step, &ir.Column{Index: i + 1, Typ: x.Type(), Name: "argument"}); a.FinalExtra {
+		if step = append(step, c.inherit(&ir.Column{Index: i + 1, Typ: x.Type(), Name: "argument"}, x)); a.FinalExtra {
 			final = append(final, ir.NullOf(x.Type()))
 		}
 	}
@@ -154,7 +155,9 @@ func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, arg
 		args, err = k.callArgs(call, args)
 	}
 	if err == nil && ir.RoutineOf(fn) != nil {
-		err = instantiate(cat, fn, args)
+		if err = instantiate(cat, fn, args); err == nil {
+			err = collator{k.block}.passTo(ir.RoutineOf(fn), args)
+		}
 	}
 	if err != nil {
 		return nil, false, err

@@ -27,6 +27,9 @@ type Variables interface {
 // as a body in the standard's form is: see Env.Kept.
 type storedBody interface{ Stored() bool }
 
+// collatedCall is implemented by Variables that know catalog.Routine.Collation of the running call.
+type collatedCall interface{ CallCollation() string }
+
 // names binds the variables of the routine that a statement belongs to, or the arguments of a
 // function that is being inlined.
 type names interface {
@@ -49,6 +52,9 @@ func (p parameterNames) find(k *block, name sql.Name) (ir.Expr, error) {
 		if _, err := FindCollation(sql.Name{v.Collation}, v.Type, k.b.env); err != nil {
 			return nil, err
 		}
+	} else if call, ok := p.Variables.(collatedCall); ok {
+		own := *v
+		own.Collation, v = call.CallCollation(), &own
 	}
 	return variableExpr(collator{k}, v), nil
 }

@@ -45,6 +45,9 @@ func WriteKey(b *strings.Builder, e Expr, byAddress bool) {
 		if e.Fn != nil {
 			fmt.Fprintf(b, "%d%s", e.Fn.OID, e.Fn.Name)
 		}
+		if r := RoutineOf(e.Fn); r != nil && r.Collation != "" {
+			b.WriteString(strconv.Quote(r.Collation))
+		}
 		b.WriteString(e.Op)
 	case *IsNull:
 		fmt.Fprintf(b, "null%t", e.Not)

@@ -35,11 +35,11 @@ func (f *frame) plan(q *query) (*cachedPlan, error) {
 		trigger = f.firing.Trigger.OID
 	}
 	for _, p := range q.plans {
-		if p.epoch == epoch && p.trigger == trigger && p.vars.fits(f) {
+		if p.epoch == epoch && p.trigger == trigger && p.vars.callCollation == f.routine.Collation && p.vars.fits(f) {
 			return p, nil
 		}
 	}
-	p := &cachedPlan{epoch: epoch, trigger: trigger, vars: &Bindings{frame: f, scope: q.scope, stored: f.routine.Standard != ""}}
+	p := &cachedPlan{epoch: epoch, trigger: trigger, vars: &Bindings{frame: f, scope: q.scope, stored: f.routine.Standard != "", callCollation: f.routine.Collation}}
 	var err error
 	if p.Query, err = f.in.host.Prepare(f.ctx, q.parsed, p.vars); err != nil {
 		return nil, withoutPosition(err)

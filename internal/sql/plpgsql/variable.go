@@ -171,7 +171,9 @@ type Bindings struct {
 	slots  []slot
 	guards []guard
 	stored bool
-	cat    *catalog.Catalog // of a body that is only bound: its frame has no interpreter
+	// callCollation is catalog.Routine.Collation of the calls that the statement is planned for.
+	callCollation string
+	cat           *catalog.Catalog // of a body that is only bound: its frame has no interpreter
 }
 
 // slot is the source of one parameter.
@@ -221,7 +223,7 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 
 // collation returns the collation that a scalar variable is declared with, or that of its domain.
 func (b *Bindings) collation(d *declaration, v *variable) string {
-	if d.collation == "" && v.typ.Domain != 0 {
+	if d.collation == "" && b.callCollation == "" && v.typ.Domain != 0 {
 		cat := b.cat
 		if cat == nil {
 			cat = b.frame.in.host.Catalog()
@@ -268,6 +270,9 @@ func (b *Bindings) Table(name string) *builtin.Variable {
 // Stored reports that the statement is of a body in the standard's form, whose names were resolved when
 // it was defined.
 func (b *Bindings) Stored() bool { return b.stored }
+
+// CallCollation returns the collation of the variables that have none of their own.
+func (b *Bindings) CallCollation() string { return b.callCollation }
 
 // Prefers says what a name means that is both a variable and a column.
 func (b *Bindings) Prefers() string { return b.frame.program.prefers }
