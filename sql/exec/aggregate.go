@@ -282,18 +282,11 @@ func (g *aggregator) result(env *Env, s *state) (types.Value, error) {
 
 // place ends a group of a hypothetical-set aggregate.
 func (g *aggregator) place(env *Env, s *state) (types.Value, error) {
-	direct := s.direct
-	if direct == nil { // no row: they read none
-		var err error
-		if direct, err = evalRow(env, g.args[:g.call.Direct], nil); err != nil {
-			return types.Null, err
-		}
-	}
 	var last types.Row
 	err := g.inOrder(env.run.ctx, s, func(k keyed) error {
 		fresh := last == nil || g.order.compare(k.keys, last) != 0
 		last = k.keys
-		return s.acc.Add(env.Builtin, types.Row{types.Int(int64(g.order.compare(k.keys, direct))), types.Bool(fresh)})
+		return s.acc.Add(env.Builtin, types.Row{types.Int(int64(g.order.compare(k.keys, s.direct))), types.Bool(fresh)})
 	})
 	if err != nil {
 		return types.Null, err

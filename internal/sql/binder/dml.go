@@ -11,11 +11,8 @@ import (
 	"github.com/heliosdb/helios/types"
 )
 
-// writable finds the table that a statement writes and needs a privilege on.
+// writable finds the table that a statement writes and needs a privilege on. A WITH query does not hide it.
 func (k *block) writable(t *sql.Table, verb, letter string) (*written, error) {
-	if len(t.Name) == 1 && k.ctes.find(t.Name[0]) != nil {
-		return nil, errorAt(types.Errorf("42P01", "relation %q cannot be the target of a modifying statement", t.Name[0]), t.At)
-	}
 	alias := ""
 	if t.Alias != nil {
 		alias = t.Alias.Name

@@ -21,12 +21,13 @@ func hasPlaceholder(e ir.Expr) bool {
 // aggregate puts an Aggregate (and HAVING) over the input and rewrites the targets to
 // read its output; 42803 for a column that is neither grouped nor aggregated.
 func (k *block) aggregate(node ir.Node, by grouping, having ir.Expr, targets []target) (ir.Node, []target, error) {
+	written := len(by.exprs)
+	by = by.with(k.dependent(by.common()))
 	group := by.exprs
-	if by.sets == nil {
-		group = k.dependent(group)
-	}
 	agg := &ir.Aggregate{Input: node, Group: group, Sets: by.sets, Aggs: k.aggs}
-	ir.SetDependentKeys(agg, len(group)-len(by.exprs))
+	if by.sets == nil {
+		ir.SetDependentKeys(agg, len(group)-written)
+	}
 	for i, g := range group {
 		c := ir.Col{Name: ir.ColumnName(g), Type: g.Type()}
 		if col, ok := g.(*ir.Column); ok {
@@ -38,15 +39,18 @@ func (k *block) aggregate(node ir.Node, by grouping, having ir.Expr, targets []t
 		}
 		agg.Columns = append(agg.Columns, c)
 	}
-	for i, a := range k.aggs {
-		agg.Columns = append(agg.Columns, ir.Col{Name: fmt.Sprintf("agg%d", i+1), Type: a.Typ})
-	}
 	g := &grouper{block: k, group: group, sets: by.sets != nil, keys: make(map[string]int)}
 	for i, x := range group {
 		g.keys[ir.Key(x)] = i
 	}
-	if err := g.settleAggregates(agg.Aggs); err != nil {
+	if err := g.settleAggregates(agg.Aggs, written); err != nil {
 		return nil, nil, err
+	}
+	if err := g.splitBySets(agg); err != nil {
+		return nil, nil, err
+	}
+	for i, a := range agg.Aggs {
+		agg.Columns = append(agg.Columns, ir.Col{Name: fmt.Sprintf("agg%d", i+1), Type: a.Typ})
 	}
 	var out ir.Node = agg
 	if having != nil {
@@ -71,12 +75,13 @@ type grouper struct {
 	group []ir.Expr
 	sets  bool // grouped expressions may be NULL above
 	keys  map[string]int
+	split map[int]ir.Expr // by the number of an aggregate: see splitBySets
 	err   error
 }
 
-// settleAggregates finds the arguments of GROUPING among the group expressions, and
+// settleAggregates finds the arguments of GROUPING among the first written group expressions, and
 // checks that direct arguments of ordered-set aggregates belong to the group.
-func (g *grouper) settleAggregates(aggs []ir.AggCall) error {
+func (g *grouper) settleAggregates(aggs []ir.AggCall, written int) error {
 	for i, a := range aggs {
 		for _, x := range a.Args[:a.Direct] {
 			if g.rewrite(x); g.err != nil {
@@ -89,7 +94,7 @@ func (g *grouper) settleAggregates(aggs []ir.AggCall) error {
 		aggs[i].Args, aggs[i].Grouping = nil, []int{}
 		for _, x := range a.Args {
 			at, ok := g.keys[ir.Key(x)]
-			if !ok {
+			if !ok || at >= written {
 				return types.Errorf("42803", "arguments to GROUPING must be grouping expressions of the associated query level")
 			}
 			aggs[i].Grouping = append(aggs[i].Grouping, at)
@@ -98,11 +103,75 @@ func (g *grouper) settleAggregates(aggs []ir.AggCall) error {
 	return nil
 }
 
+// result reads the value of aggregate i.
+func (g *grouper) result(i int, t types.Type) ir.Expr {
+	return &ir.Column{Index: len(g.group) + i, Typ: t, Name: fmt.Sprintf("agg%d", i+1)}
+}
+
+// splitBySets makes a grouped expression NULL in the direct arguments of an ordered-set aggregate, for
+// the grouping sets that lack it. The executor computes all arguments from input rows, so each combination
+// of missing expressions gets a copy of the aggregate, and GROUPING chooses among the copies.
+func (g *grouper) splitBySets(n *ir.Aggregate) error {
+	g.split = map[int]ir.Expr{}
+	add := func(a ir.AggCall) ir.Expr {
+		n.Aggs = append(slices.Clip(n.Aggs), a)
+		return g.result(len(n.Aggs)-1, a.Typ)
+	}
+	int4 := types.T(types.Int4OID)
+	for i, a := range n.Aggs {
+		choice, seen := &ir.Case{Else: g.result(i, a.Typ), Typ: a.Typ}, map[string]bool{}
+		for _, set := range n.Sets {
+			variant, missing := g.inSet(a, set)
+			id := fmt.Sprint(missing)
+			if len(missing) == 0 || seen[id] {
+				continue
+			}
+			seen[id] = true
+			var conds []ir.Expr
+			_, used := g.inSet(a, nil)
+			for _, at := range used {
+				bit := &ir.Const{Value: types.Int(0), Typ: int4}
+				if !slices.Contains(set, at) {
+					bit.Value = types.Int(1)
+				}
+				cond, err := g.block.operator("=", "", add(ir.AggCall{Agg: groupingAgg, Grouping: []int{at}, Typ: int4}), bit)
+				if err != nil {
+					return err
+				}
+				conds = append(conds, cond)
+			}
+			choice.Whens = append(choice.Whens, ir.When{Cond: ir.Conjoin(conds), Result: add(variant)})
+			g.split[i] = choice
+		}
+	}
+	return nil
+}
+
+// inSet returns an aggregate with NULL for the grouped expressions in its direct arguments that a
+// grouping set lacks, and their positions in the group.
+func (g *grouper) inSet(a ir.AggCall, set []int) (_ ir.AggCall, missing []int) {
+	a.Args = slices.Clone(a.Args)
+	for i, arg := range a.Args[:a.Direct] {
+		a.Args[i] = ir.Map(arg, func(x ir.Expr) (ir.Expr, bool) {
+			at, grouped := g.keys[ir.Key(x)]
+			if !grouped || slices.Contains(set, at) || !ir.ReadsColumn(x) {
+				return x, grouped
+			}
+			missing = append(missing, at)
+			return ir.NullOf(x.Type()), true
+		})
+	}
+	return a, missing
+}
+
 func (g *grouper) rewrite(e ir.Expr) ir.Expr {
 	return ir.Map(e, func(x ir.Expr) (ir.Expr, bool) {
 		switch x := x.(type) {
 		case *ir.AggRef:
-			return &ir.Column{Index: len(g.group) + x.Index, Typ: x.Typ, Name: fmt.Sprintf("agg%d", x.Index+1)}, true
+			if choice := g.split[x.Index]; choice != nil {
+				return choice, true
+			}
+			return g.result(x.Index, x.Typ), true
 		case *ir.SetRef, *ir.WindowRef:
 			return x, true
 		case *ir.Const, *ir.Param, *ir.Outer:
@@ -164,18 +233,22 @@ func (k *block) dependent(group []ir.Expr) []ir.Expr {
 	return group
 }
 
-// projectSets runs the set-returning functions of the select list.
-func (k *block) projectSets(node ir.Node, targets []target) (ir.Node, []target, error) {
+// projectSets runs the set-returning functions of the select list, unless they are late: those
+// remain in k.sets for finish.
+func (k *block) projectSets(node ir.Node, targets []target, late bool) (ir.Node, []target, error) {
 	if len(k.sets) == 0 {
 		return node, targets, nil
 	}
-	node, where := k.runSets(node, func(int) bool { return true })
+	node, where := k.runSets(node, func(int) bool { return !late })
 	out := slices.Clone(targets)
 	for i := range out {
 		if s, ok := out[i].expr.(*ir.SetRef); ok {
 			out[i].from.Fields = collator{k}.collated(rowFields(k.sets[s.Index]), k.sets[s.Index])
 		}
 		out[i].expr = k.resolveSets(out[i].expr, where)
+	}
+	if !late {
+		k.sets = nil
 	}
 	return node, out, nil
 }

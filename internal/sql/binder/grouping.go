@@ -16,6 +16,35 @@ type grouping struct {
 	sets  [][]int
 }
 
+// common returns the expressions that are in every grouping set.
+func (by grouping) common() (out []ir.Expr) {
+	for i, x := range by.exprs {
+		if !slices.ContainsFunc(by.sets, func(set []int) bool { return !slices.Contains(set, i) }) {
+			out = append(out, x)
+		}
+	}
+	return out
+}
+
+// with adds to every grouping set those of some expressions that GROUP BY does not name.
+func (by grouping) with(more []ir.Expr) grouping {
+	named := map[string]bool{}
+	for _, x := range by.exprs {
+		named[ir.Key(x)] = true
+	}
+	by.sets = slices.Clone(by.sets)
+	for _, x := range more {
+		if named[ir.Key(x)] {
+			continue
+		}
+		for i, set := range by.sets {
+			by.sets[i] = append(slices.Clip(set), len(by.exprs))
+		}
+		by.exprs = append(by.exprs, x)
+	}
+	return by
+}
+
 // PostgreSQL's limits.
 const (
 	maxGroupingSets = 4096

@@ -11,8 +11,9 @@ import (
 // their order: select-list entries that call volatile functions and by which nothing is sorted, as
 // in make_sort_input_target of PostgreSQL's planner. So are parameters whose type follows from what
 // the rows are for. The result has them by their place; they read the projection's rows, which get
-// columns for that and NULL in the entries' own places.
-func postpone(p *ir.Project, shown int, keys []ir.SortKey) map[int]ir.Expr {
+// columns for that and NULL in the entries' own places. sets are the set-returning calls that have yet
+// to run: their entries wait too, and postpone points their arguments to the projection's rows.
+func postpone(p *ir.Project, shown int, keys []ir.SortKey, sets []ir.Expr) map[int]ir.Expr {
 	late, places := map[int]ir.Expr{}, map[int]int{}
 	place := func(i int) int {
 		at, ok := places[i]
@@ -32,7 +33,18 @@ func postpone(p *ir.Project, shown int, keys []ir.SortKey) map[int]ir.Expr {
 		late[i] = ir.Remap(e, place)
 		p.Exprs[i] = &ir.Const{Value: types.Null, Typ: e.Type()}
 	}
+	for i := range sets {
+		sets[i] = ir.Remap(sets[i], place)
+	}
 	return late
+}
+
+// expandsAfterDistinct reports whether set-returning calls expand the rows that DISTINCT ON has picked.
+// As in PostgreSQL they do if the query has an ORDER BY, and neither clause reads one.
+func expandsAfterDistinct(targets []target, keys []ir.SortKey, on []ir.Expr) bool {
+	return len(on) > 0 && len(keys) > 0 && !slices.ContainsFunc(sortedOn(keys, on), func(k ir.SortKey) bool {
+		return isPlaceholder(targets[k.Expr.(*ir.Column).Index].expr)
+	})
 }
 
 // waits tells whether an expression is computed for returned rows alone.
@@ -40,5 +52,5 @@ func waits(e ir.Expr) bool {
 	if p, ok := e.(*ir.Param); ok {
 		return p.Typ.OID == types.UnknownOID
 	}
-	return ir.IsVolatile(e) && !ir.HasSubPlan(e)
+	return isPlaceholder(e) || ir.IsVolatile(e) && !ir.HasSubPlan(e)
 }

@@ -111,7 +111,7 @@ func (k *block) selectBlock(q *sql.Select) (ir.Node, error) {
 	if node, targets, err = k.windowed(node, targets); err != nil {
 		return nil, err
 	}
-	if node, targets, err = k.projectSets(node, targets); err != nil {
+	if node, targets, err = k.projectSets(node, targets, expandsAfterDistinct(targets, keys, on)); err != nil {
 		return nil, err
 	}
 	return k.finish(q, projectTargets(node, targets), shown, keys, on, locks, limit)
@@ -155,6 +155,10 @@ func projectTargets(node ir.Node, targets []target) *ir.Project {
 // wait for that, and drops the hidden columns again.
 func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKey, on []ir.Expr, locks []*ir.Lock, limit *ir.Limit) (ir.Node, error) {
 	hidden := len(p.Exprs) > shown
+	var late map[int]ir.Expr
+	if len(on) > 0 && len(keys) > 0 {
+		late = postpone(p, shown, sortedOn(keys, on), k.sets)
+	}
 	p, err := collator{k}.sorted(p, keys, on)
 	if err != nil {
 		return nil, err
@@ -175,9 +179,8 @@ func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKe
 			node = &ir.Distinct{Input: p}
 		}
 	}
-	var late map[int]ir.Expr
-	if !q.Distinct && (len(keys) > 0 || q.Limit != nil || q.Offset != nil) {
-		late = postpone(p, shown, keys)
+	if late == nil && !q.Distinct && (len(keys) > 0 || q.Limit != nil || q.Offset != nil) {
+		late = postpone(p, shown, sortedOn(keys, on), nil)
 	}
 	if sorted := sortedOn(keys, on); len(sorted) > 0 {
 		node = &ir.Sort{Input: node, Keys: sorted}
@@ -185,16 +188,17 @@ func (k *block) finish(q *sql.Select, p *ir.Project, shown int, keys []ir.SortKe
 	if len(on) > 0 {
 		node = &ir.Distinct{Input: node, On: on}
 	}
+	node, where := k.runSets(node, func(int) bool { return true })
 	for _, l := range locks {
 		l.Input = node
 		node = l
 	}
 	node = ir.LimitOver(limit, node)
-	if len(p.Exprs) > shown || len(late) > 0 {
+	if len(node.Cols()) > shown || len(late) > 0 {
 		trim := ir.PassThrough(node)
 		trim.Exprs, trim.Columns = trim.Exprs[:shown], trim.Columns[:shown]
 		for i, e := range late {
-			trim.Exprs[i] = e
+			trim.Exprs[i] = k.resolveSets(e, where)
 		}
 		node = trim
 	}
