@@ -174,6 +174,10 @@ func (s *Session) prepareDDL(ctx context.Context, stmt sql.Statement) (sql.State
 	if s.inner() { // a router has done it
 		return stmt, nil
 	}
+	stmt, err := boundSettler{s}.statement(ctx, stmt)
+	if err != nil {
+		return nil, err
+	}
 	switch x := stmt.(type) {
 	case *sql.AlterSettings:
 		return s.checkedSettings(x)

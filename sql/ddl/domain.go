@@ -274,7 +274,7 @@ func (a *applier) domainsOf(schema string) []*catalog.Domain {
 	return slices.DeleteFunc(a.cat().Domains(), func(d *catalog.Domain) bool { return d.Schema != schema })
 }
 
-// alterOwnerOfDomain is ALTER DOMAIN … OWNER TO.
+// alterOwnerOfDomain is ALTER DOMAIN … OWNER TO and SET SCHEMA.
 func (a *applier) alterOwnerOfDomain(s *sql.AlterTable) error {
 	d, err := a.domain(s.Name)
 	if err != nil {
@@ -282,6 +282,9 @@ func (a *applier) alterOwnerOfDomain(s *sql.AlterTable) error {
 	}
 	next := *d
 	for _, c := range s.Cmds {
+		if c.Kind == "set schema" {
+			return domainMover{a}.move(s.Name, c.Name, d.Name)
+		}
 		if c.Kind != "owner" {
 			return notYet("ALTER DOMAIN "+strings.ToUpper(c.Kind), "Create a new domain.")
 		}
@@ -291,4 +294,33 @@ func (a *applier) alterOwnerOfDomain(s *sql.AlterTable) error {
 	}
 	a.edit.PutDomain(&next)
 	return nil
+}
+
+// domainMover gives domains another name or schema.
+type domainMover struct{ *applier }
+
+// move is RENAME TO and SET SCHEMA. An empty schema is the domain's own.
+func (m domainMover) move(from sql.Name, schema, name string) error {
+	d, err := m.domain(from)
+	switch {
+	case err != nil:
+		return err
+	case d.Extension != "":
+		return notYet("renaming or moving a domain of an extension", "Create a domain over it.")
+	case schema == d.Schema:
+		return nil
+	}
+	schema = cmp.Or(schema, d.Schema)
+	if err := cmp.Or(m.mayCreateIn(schema, name), m.freeTypeName(schema, name)); err != nil {
+		return err
+	}
+	return m.name(d, schema, name)
+}
+
+// name stores the new name, and rewrites the stored texts that have the old one.
+func (m domainMover) name(d *catalog.Domain, schema, name string) error {
+	next := *d
+	next.Schema, next.Name = schema, name
+	m.edit.PutDomain(&next)
+	return m.followType(sql.Name{d.Schema, d.Name}, sql.Name{schema, name})
 }

@@ -191,7 +191,7 @@ func (a *applier) dropEnum(e *catalog.Enum, cascade bool) error {
 	return nil
 }
 
-// dropColumnOf drops a column with what needs it.
+// dropColumnOf drops a column with what needs it, which for a partition key is the table.
 func (a *applier) dropColumnOf(table types.OID, column string) error {
 	r, ok := a.cat().ByOID(table)
 	if !ok {
@@ -200,8 +200,18 @@ func (a *applier) dropColumnOf(table types.OID, column string) error {
 	if _, ok := r.Column(column); !ok {
 		return nil
 	}
+	if keyed := partitionedBy(a.cat(), r, column); keyed != nil {
+		return a.dropWith(keyed, true)
+	}
 	if a.dropping[table] {
 		return a.dropWith(r, true)
+	}
+	for _, child := range a.cat().Descendants(r) {
+		if keyed := partitionedBy(a.cat(), child, column); keyed != nil {
+			if err := a.dropWith(keyed, true); err != nil {
+				return err
+			}
+		}
 	}
 	if r.Kind == catalog.KindComposite {
 		return a.alterComposite(r, []sql.AlterCmd{{Kind: "drop column", Name: column}})

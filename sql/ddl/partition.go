@@ -332,7 +332,8 @@ func (d partitioner) rangeBound(by *catalog.Partitioning, clause string, list []
 	return bound, nil
 }
 
-// boundValue computes one value of a bound. Shards and followers compute it again, so it must be immutable.
+// boundValue computes one value of a bound. Shards and followers compute it again, so it must be immutable:
+// the session has replaced the others by their values.
 func (d partitioner) boundValue(e sql.Expr, t types.Type) (types.Value, error) {
 	_, x, err := d.expression(e, nil, t, "partition bound expression")
 	if err != nil {

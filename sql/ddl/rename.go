@@ -23,7 +23,7 @@ func (a *applier) rename(s *sql.Rename) error {
 		if s.Constraint != "" {
 			return a.renameDomainCheck(s.Name, s.Constraint, to)
 		}
-		return notYet("renaming a domain", "Create a new one.")
+		return domainMover{a}.move(s.Name, "", to)
 	case "subscription":
 		return a.alterSubscription(s.Name[0], func(s *catalog.Subscription) { s.Name = to })
 	case sql.SearchConfiguration, sql.SearchDictionary:
@@ -38,6 +38,9 @@ func (a *applier) rename(s *sql.Rename) error {
 		}
 		if s.Column != "" {
 			return types.Errorf("42P01", "composite type %q does not exist", s.Name.String())
+		}
+		if _, ok := a.cat().Domain(a.env.SearchPath, s.Name); ok {
+			return domainMover{a}.move(s.Name, "", to)
 		}
 		return a.renameEnum(s.Name, to)
 	}
@@ -289,10 +292,7 @@ func (a *applier) renameSchema(from, to string) error {
 	}
 	for _, d := range a.domainsOf(from) {
 		now, _ := a.cat().DomainByOID(d.OID)
-		next := *now
-		next.Schema = to
-		a.edit.PutDomain(&next)
-		if err := a.followType(sql.Name{from, d.Name}, sql.Name{to, d.Name}); err != nil {
+		if err := (domainMover{a}).name(now, to, d.Name); err != nil {
 			return err
 		}
 	}
