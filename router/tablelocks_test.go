@@ -7,6 +7,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/pgwire"
@@ -147,6 +148,27 @@ func TestLockUpgradeDeadlocks(t *testing.T) {
 			if waiting.Wait(); strings.Count(first+second, "ERROR") != 1 || !strings.Contains(first+second, "40P01") {
 				t.Errorf("%q:\n%s%s", c, first, second)
 			}
+		}
+	})
+}
+
+// TestReaderIsNotStarved checks that a session which locks a table again and again lets a waiting reader in.
+func TestReaderIsNotStarved(t *testing.T) {
+	onEachEngine(t, func(t *testing.T, connect func() *client) {
+		reader, locker, observer := connect(), connect(), connect()
+		locker.must("CREATE TABLE rate (id int PRIMARY KEY, turn int); INSERT INTO rate VALUES (1, 0)")
+		locker.must("BEGIN; LOCK rate")
+		read := make(chan string, 1)
+		go func() { read <- reader.run("SELECT turn <= 1 FROM rate") }()
+		for range 10 {
+			for len(read) == 0 && observer.must("SELECT count(*) FROM pg_locks WHERE NOT granted") == "0\n" {
+				time.Sleep(time.Millisecond)
+			}
+			locker.must("COMMIT; BEGIN; LOCK rate; UPDATE rate SET turn = turn + 1")
+		}
+		locker.must("COMMIT")
+		if got := <-read; got != "t\nSELECT 1\n" {
+			t.Errorf("more than one later transaction went first: %q", got)
 		}
 	})
 }

@@ -70,6 +70,12 @@ func (l *tableLocks) take(ctx context.Context, tx Tx, rel *catalog.Relation, mod
 			break
 		}
 		holder.ReleaseSince(mark)
+		if waited { // a later LOCK TABLE has overtaken it: holding the gate keeps the next one behind
+			if err = keeper.Gate(ctx, rel.OID, mode, tablelock.Hold); err == nil {
+				holder.Add(rel.OID, mode)
+			}
+			return true, err
+		}
 		if err := keeper.Gate(ctx, rel.OID, mode, tablelock.Pass); err != nil {
 			return true, err
 		}
