@@ -58,11 +58,28 @@ type advisoryLocks struct {
 	held  map[AdvisoryKey]*advisoryCount
 	log   []advisoryStep // taken in the running transaction, oldest first
 	saved []int          // the length of log, by savepoint level
+
+	// The rest serves a statement that may run again: see repetitions.
+	recording bool
+	calls     []advisoryCall       // that changed a session-level count, oldest first
+	unlocked  map[advisoryStep]int // by abandoned attempts, and gone at the engine; nil if none was abandoned
 }
+
+// advisoryCall is a session-level lock or unlock that has succeeded.
+type advisoryCall struct {
+	advisoryStep
+	locks bool
+}
+
+// advisoryMark is a position in calls and in log.
+type advisoryMark struct{ calls, log int }
 
 // advisoryCount is how often a lock is held by the session and by its transaction, shared
 // and exclusive.
-type advisoryCount struct{ session, tx [2]int }
+type advisoryCount struct {
+	session, tx [2]int
+	kept        [2]bool // taken by an abandoned attempt, for the next one
+}
 
 // advisoryStep is a lock that ROLLBACK TO gives back.
 type advisoryStep struct {
@@ -75,7 +92,7 @@ const (
 	exclusiveLock
 )
 
-func (c *advisoryCount) has(mode int) bool { return c.session[mode]+c.tx[mode] > 0 }
+func (c *advisoryCount) has(mode int) bool { return c.session[mode]+c.tx[mode] > 0 || c.kept[mode] }
 
 // call runs one of the functions pg_advisory_… and pg_try_advisory_….
 func (a *advisoryLocks) call(ctx context.Context, function string, args []types.Value) (types.Value, error) {
@@ -119,24 +136,77 @@ func (a *advisoryLocks) lock(ctx context.Context, key AdvisoryKey, mode int, xac
 		}
 		a.held[key] = c
 	}
-	if xact {
+	if c.kept[mode] = false; xact {
 		c.tx[mode]++
 		a.log = append(a.log, advisoryStep{key, mode})
 	} else {
 		c.session[mode]++
+		a.record(advisoryStep{key, mode}, true)
 	}
 	return true, nil
 }
 
 func (a *advisoryLocks) unlock(ctx context.Context, key AdvisoryKey, mode int) (bool, error) {
-	c := a.held[key]
+	c, step := a.held[key], advisoryStep{key, mode}
 	if c == nil || c.session[mode] == 0 {
+		if a.unlocked[step] > 0 {
+			a.unlocked[step]--
+			a.record(step, false)
+			return true, nil
+		}
 		a.info.warn("01000", "you don't own a lock of type "+[]string{"ShareLock", "ExclusiveLock"}[mode])
 		return false, nil
 	}
 	was := c.has(exclusiveLock)
 	c.session[mode]--
+	a.record(step, false)
 	return true, a.notifyEngine(ctx, key, was)
+}
+
+func (a *advisoryLocks) record(step advisoryStep, locks bool) {
+	if a.recording {
+		a.calls = append(a.calls, advisoryCall{step, locks})
+	}
+}
+
+func (a *advisoryLocks) mark() advisoryMark { return advisoryMark{len(a.calls), len(a.log)} }
+
+// abandon restores the counts of a mark, for a statement that runs again. The engine keeps the locks
+// until settle: the statement still has its row locks, and could deadlock if it queued again.
+func (a *advisoryLocks) abandon(m advisoryMark) {
+	if a.unlocked == nil {
+		a.unlocked = map[advisoryStep]int{}
+	}
+	for _, call := range slices.Backward(a.calls[m.calls:]) {
+		switch c, mode := a.held[call.key], call.mode; {
+		case call.locks && a.unlocked[call.advisoryStep] > 0:
+			a.unlocked[call.advisoryStep]--
+		case call.locks && c != nil && c.session[mode] > 0:
+			c.session[mode]--
+			c.kept[mode] = true
+		case call.locks: // pg_advisory_unlock_all or a failover has taken it
+		case c != nil && c.has(mode):
+			c.session[mode]++
+		default:
+			a.unlocked[call.advisoryStep]++
+		}
+	}
+	from := min(m.log, len(a.log))
+	for _, step := range a.log[from:] {
+		c := a.held[step.key]
+		c.tx[step.mode]--
+		c.kept[step.mode] = true
+	}
+	a.calls, a.log = a.calls[:m.calls], a.log[:from]
+}
+
+// settle ends a statement, and releases the locks that only its abandoned attempts have taken.
+func (a *advisoryLocks) settle(ctx context.Context) {
+	abandoned := a.unlocked != nil
+	if a.recording, a.calls, a.unlocked = false, nil, nil; abandoned {
+		// An engine that cannot be told has lost the locks already.
+		_ = a.drop(context.WithoutCancel(ctx), func(c *advisoryCount) { c.kept = [2]bool{} })
+	}
 }
 
 // notifyEngine tells the engine what is still held of a lock that was exclusive or not.

@@ -85,7 +85,7 @@ func (c *plannedSink) Write(ctx context.Context, rows []types.Row) error {
 		}
 		stale = true
 		env := s.execEnv(nil)
-		env.Log = &exec.KeyLog{}
+		env.Log, env.Attempts = &exec.KeyLog{}, &engineAttempts{of: &s.repeated}
 		err := runNesting(ctx, s, c.query, nil, env, func() error {
 			res, err := s.tx.tx.Query(ctx, plan.WithRows(c.query, rows), env)
 			if err != nil {

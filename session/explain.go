@@ -75,7 +75,7 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 	out := &plan.Explanation{ExplainOptions: options, Catalog: s.catalog(), Planning: time.Since(start)}
 	if options.Analyze {
 		out.Actuals = make(plan.Actuals)
-		env.Actuals = out.Actuals
+		env.Actuals, env.Attempts = out.Actuals, &engineAttempts{of: &s.repeated}
 	}
 	if options.Settings {
 		out.Changed = s.changedPlanning()

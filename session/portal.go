@@ -129,6 +129,8 @@ func (s *Session) open(ctx context.Context, po *portal) (err error) {
 
 // replanning plans and runs a statement, again as long as the engine asks for that.
 func (s *Session) replanning(ctx context.Context, run func() error) error {
+	begin := s.repeated.enter()
+	defer s.repeated.leave(ctx)
 	for try := 0; ; try++ {
 		err := run()
 		if err == nil {
@@ -141,7 +143,7 @@ func (s *Session) replanning(ctx context.Context, run func() error) error {
 		if try == replans {
 			return errReplans(old.cause)
 		}
-		if old.anew {
+		if s.repeated.abandon(begin); old.anew {
 			tx := s.tx.tx
 			s.tx.tx = nil
 			if err := tx.Rollback(ctx); err != nil {
@@ -191,6 +193,9 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if q.Watched {
 		env.Log = &exec.KeyLog{}
 	}
+	if q.Volatile || !q.ReadOnly {
+		env.Attempts = &engineAttempts{of: &s.repeated}
+	}
 	po.result, err = runPlan(reader.ctx, s, q, env)
 	if err != nil {
 		if env.Local != nil {
@@ -221,6 +226,9 @@ func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *porta
 	var err error
 	if po.env = (exec.Env{Params: po.params, Memory: s.memory()}); !q.ReadOnly {
 		po.env.Builtin, po.env.Routines = s.builtinContext(), routinesOf(s)
+	}
+	if q.Volatile {
+		po.env.Attempts = &engineAttempts{of: &s.repeated}
 	}
 	if po.result, err = tx.Query(ctx, q, &po.env); err != nil {
 		tx.EndStatement(err)

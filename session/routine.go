@@ -60,7 +60,12 @@ func (h *routineHost) statementTime(now time.Time) time.Time {
 
 func (h *routineHost) Catalog() *catalog.Catalog { return h.session.catalog() }
 func (h *routineHost) NewRows() plpgsql.Rows     { return exec.NewSpool(h.session.memory()) }
-func (h *routineHost) Notice(e *types.Error)     { h.session.info.Notice(e) }
+
+func (h *routineHost) Notice(e *types.Error) {
+	if h.session.repeated.isNew(e) {
+		h.session.info.Notice(e)
+	}
+}
 
 func (h *routineHost) Reserve(bytes int64) error {
 	return h.variables.Reserve(h.session.memory().Work, bytes)

@@ -58,6 +58,7 @@ type Session struct {
 	tables        tableLocks
 
 	routines   routineHost
+	repeated   repetitions
 	restrictor restrictor
 	partial    partialView
 

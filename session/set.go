@@ -365,6 +365,7 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 	case "plans":
 		return nil // plans are looked up anew by everything they depend on
 	case "sequences":
+		clear(s.repeated.current)
 		s.engine.Forget(ctx, s.info, ForgetSequences)
 		return nil
 	case "temp":
@@ -383,6 +384,7 @@ func (s *Session) discardState(ctx context.Context, what string) error {
 	if err := s.advisory.unlockAll(ctx); err != nil {
 		return err
 	}
+	clear(s.repeated.current)
 	s.engine.Forget(ctx, s.info, ForgetAll)
 	return nil
 }

@@ -134,7 +134,7 @@ func (c *tempSink) Close(context.Context) (int64, error) { return c.rows, nil }
 
 // functions gives what functions ask over a catalog.
 func (s *Session) functions(cat *catalog.Catalog) *functions {
-	return &functions{Catalog: &tempSequences{s.engine.Lookup(cat, s.info), s}, session: s}
+	return &functions{Catalog: &tempSequences{s.engine.Lookup(cat, s.info), s, cat}, session: s}
 }
 
 // tempSequences answers what a session asks of its temporary sequences, and leaves others to
@@ -142,17 +142,16 @@ func (s *Session) functions(cat *catalog.Catalog) *functions {
 type tempSequences struct {
 	builtin.Catalog
 	session *Session
+	catalog *catalog.Catalog
 }
 
 // Nextval draws the next value.
-func (q *tempSequences) Nextval(seq types.OID) (int64, error) {
-	next := q.Catalog.Nextval
+func (q *tempSequences) Nextval(seq types.OID) (v int64, err error) {
 	if t := q.session.temp.store; t != nil && t.Owns(seq) {
-		next = t.Nextval
-	} else if err := q.session.mayDraw("nextval()"); err != nil {
-		return 0, err
+		v, err = t.Nextval(seq)
+	} else if err = q.session.mayDraw("nextval()"); err == nil {
+		v, err = q.session.repeated.nextval(q.catalog, seq, q.Catalog.Nextval)
 	}
-	v, err := next(seq)
 	if err == nil {
 		q.session.lastDrawn = seq
 	}
@@ -172,6 +171,9 @@ func (q *tempSequences) Currval(seq types.OID) (int64, error) {
 	if t := q.session.temp.store; t != nil && t.Owns(seq) {
 		return t.Currval(seq)
 	}
+	if v, ok := q.session.repeated.current[seq]; ok {
+		return v, nil
+	}
 	return q.Catalog.Currval(seq)
 }
 
@@ -179,6 +181,9 @@ func (q *tempSequences) Currval(seq types.OID) (int64, error) {
 func (q *tempSequences) Lastval() (int64, error) {
 	if t := q.session.temp.store; t != nil && t.Owns(q.session.lastDrawn) {
 		return t.Currval(q.session.lastDrawn)
+	}
+	if v, ok := q.session.repeated.current[q.session.lastDrawn]; ok {
+		return v, nil
 	}
 	return q.Catalog.Lastval()
 }
@@ -191,7 +196,11 @@ func (q *tempSequences) Setval(seq types.OID, value int64, called bool) error {
 	if err := q.session.mayDraw("setval()"); err != nil {
 		return err
 	}
-	return q.Catalog.Setval(seq, value, called)
+	err := q.Catalog.Setval(seq, value, called)
+	if err == nil {
+		q.session.repeated.setval(seq, called)
+	}
+	return err
 }
 
 // StateOf tells where a sequence stands.

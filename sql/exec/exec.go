@@ -93,6 +93,8 @@ type Env struct {
 	Writers *Writers
 	// Nested is set for a statement whose functions or triggers may run others.
 	Nested *Nesting
+	// Attempts is told of each run of the statement; it may be nil.
+	Attempts Attempts
 	// Exclusions answers ON CONFLICT for exclusion constraints; nil where a router has asked already.
 	Exclusions Exclusions
 	// Follows says that the statement belongs to one that has just run.
@@ -115,6 +117,12 @@ type Env struct {
 	segment   *substitution
 	tentative *pagedRows // the Pages that a join with a Quota may give up to
 	shared    shared     // nil outside of a CASE or SET with such values
+}
+
+// Attempts lets a session account for the effects of a run that its engine abandons and repeats.
+type Attempts interface {
+	// Begin is called before each run.
+	Begin()
 }
 
 // Tap replaces the rows of a node, when it is opened, by what Wrap returns for them.
@@ -197,6 +205,9 @@ func Run(ctx context.Context, q *plan.Query, env *Env) (*Result, error) {
 	e.run.rowByRow = q.RowByRow
 	if e.Local != nil {
 		e.Local.Begin()
+	}
+	if e.Attempts != nil {
+		e.Attempts.Begin()
 	}
 	e.Log.reset()
 	if w := e.pointWrite(q); w != nil && e.Writers.Tables() == nil {
