@@ -236,7 +236,11 @@ type jsonParser struct {
 	build bool
 	// verbatim keeps key order, duplicates and each value's text
 	verbatim bool
+	padding  int // the zeros that the exponents so far stand for
 }
+
+// jsonPaddingMax bounds them, because jsonb writes them out.
+const jsonPaddingMax = 64 << 20
 
 func (p *jsonParser) document() (JSON, error) {
 	j, err := p.value()
@@ -466,7 +470,14 @@ func (p *jsonParser) number() (JSON, error) {
 	if err != nil {
 		return JSON{}, err
 	}
-	return JSON{Kind: JSONNumber, Num: v.AsNumeric()}, nil
+	n := v.AsNumeric()
+	if !strings.ContainsAny(p.s[start:p.i], "eE") {
+		return JSON{Kind: JSONNumber, Num: n}, nil
+	}
+	if p.padding += max(int(n.Exponent), -int(n.Exponent), int(n.NumDigits())); p.padding > jsonPaddingMax {
+		return JSON{}, Errorf("54000", "the numbers of a jsonb value exceed %d MiB when they are written out", jsonPaddingMax>>20)
+	}
+	return JSON{Kind: JSONNumber, Num: n}, nil
 }
 
 // str reads a string; its value is only made when building.

@@ -38,12 +38,8 @@ func arrayFuncs() map[string]evalFunc {
 		"array_positions":                arrayPositions,
 		"array_to_string(anyarray,text)": arrayToString, "array_to_string(anyarray,text,text)": arrayToString,
 		"string_to_array(text,text)": stringToArray, "string_to_array(text,text,text)": stringToArray,
-		"trim_array":     trimArray,
-		"arraycontains":  arrayTest(func(x, y []types.Value) bool { return containsAll(x, y) }),
-		"arraycontained": arrayTest(func(x, y []types.Value) bool { return containsAll(y, x) }),
-		"arrayoverlap": arrayTest(func(x, y []types.Value) bool {
-			return slices.ContainsFunc(y, func(e types.Value) bool { return has(x, e) })
-		}),
+		"trim_array":    trimArray,
+		"arraycontains": arrayTest(0, 1, true), "arraycontained": arrayTest(1, 0, true), "arrayoverlap": arrayTest(0, 1, false),
 		"oidvectortypes": func(ctx *Context, a []types.Value) (types.Value, error) {
 			var names []string
 			for _, e := range a[0].AsArray().Elems {
@@ -92,14 +88,21 @@ func has(list []types.Value, v types.Value) bool {
 	return !v.IsNull() && slices.ContainsFunc(list, func(e types.Value) bool { return !e.IsNull() && types.Equal(e, v) })
 }
 
-func containsAll(x, y []types.Value) bool {
-	return !slices.ContainsFunc(y, func(e types.Value) bool { return !has(x, e) })
-}
-
-func arrayTest(test func(x, y []types.Value) bool) evalFunc {
-	return plain(func(a []types.Value) types.Value {
-		return types.Bool(test(a[0].AsArray().Elems, a[1].AsArray().Elems))
-	})
+// arrayTest reports whether the array in argument outer has all elements of that in inner, or else any.
+func arrayTest(outer, inner int, all bool) evalFunc {
+	const uncheckedMax = 256
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
+		list := a[outer].AsArray().Elems
+		for _, e := range a[inner].AsArray().Elems {
+			if has(list, e) != all {
+				return types.Bool(!all), nil
+			}
+			if len(list) > uncheckedMax && ctx.check() != nil {
+				return types.Null, ctx.check()
+			}
+		}
+		return types.Bool(all), nil
+	}
 }
 
 func arrayDims(_ *Context, a []types.Value) (types.Value, error) {

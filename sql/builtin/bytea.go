@@ -18,46 +18,35 @@ func byteaFuncs() map[string]evalFunc {
 	digest := func(f func(b []byte) []byte) evalFunc {
 		return plain(func(a []types.Value) types.Value { return types.Bytes(f(a[0].AsBytes())) })
 	}
-	cut := func(f func(s []byte, set string) []byte) evalFunc {
+	cut := func(left, right bool) evalFunc {
 		return plain(func(a []types.Value) types.Value {
-			set := a[1].AsBytes()
-			out := a[0].AsBytes()
-			for len(out) > 0 && len(f(out, string(set))) < len(out) {
-				out = f(out, string(set))
+			var set [256]bool
+			for _, b := range a[1].AsBytes() {
+				set[b] = true
 			}
-			return types.Bytes(out)
+			s := a[0].AsBytes()
+			for left && len(s) > 0 && set[s[0]] {
+				s = s[1:]
+			}
+			for right && len(s) > 0 && set[s[len(s)-1]] {
+				s = s[:len(s)-1]
+			}
+			return types.Bytes(s)
 		})
-	}
-	first := func(s []byte, set string) []byte {
-		if strings.IndexByte(set, s[0]) >= 0 {
-			return s[1:]
-		}
-		return s
-	}
-	last := func(s []byte, set string) []byte {
-		if strings.IndexByte(set, s[len(s)-1]) >= 0 {
-			return s[:len(s)-1]
-		}
-		return s
 	}
 	return map[string]evalFunc{
 		"length(bytea)": length, "octet_length(bytea)": length,
 		"bit_length(bytea)": plain(func(a []types.Value) types.Value { return types.Int(int64(8 * len(a[0].AsBytes()))) }),
-		"byteacat": plain(func(a []types.Value) types.Value {
-			return types.Bytes(bytes.Join([][]byte{a[0].AsBytes(), a[1].AsBytes()}, nil))
-		}),
+		"byteacat": func(_ *Context, a []types.Value) (types.Value, error) {
+			joined := bytes.Join([][]byte{a[0].AsBytes(), a[1].AsBytes()}, nil)
+			return types.Bytes(joined), checkSize(int64(len(joined)))
+		},
 		"substr(bytea,int4)": substringBytes, "substr(bytea,int4,int4)": substringBytes,
 		"substring(bytea,int4)": substringBytes, "substring(bytea,int4,int4)": substringBytes,
 		"position(bytea,bytea)": plain(func(a []types.Value) types.Value {
 			return types.Int(int64(bytes.Index(a[0].AsBytes(), a[1].AsBytes()) + 1))
 		}),
-		"btrim(bytea,bytea)": cut(func(s []byte, set string) []byte {
-			if s = first(s, set); len(s) > 0 {
-				s = last(s, set)
-			}
-			return s
-		}),
-		"ltrim(bytea,bytea)": cut(first), "rtrim(bytea,bytea)": cut(last),
+		"btrim(bytea,bytea)": cut(true, true), "ltrim(bytea,bytea)": cut(true, false), "rtrim(bytea,bytea)": cut(false, true),
 		"get_byte": getByte, "set_byte": setByte, "get_bit(bytea,int8)": getBit, "set_bit(bytea,int8,int4)": setBit, "overlay(bytea,bytea,int4)": overlayBytes, "overlay(bytea,bytea,int4,int4)": overlayBytes,
 		"bit_count(bytea)": plain(func(a []types.Value) types.Value {
 			n := 0

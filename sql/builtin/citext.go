@@ -35,8 +35,8 @@ func citextFuncs() map[string]evalFunc {
 		"replace(citext,citext,citext)": func(ctx *Context, a []types.Value) (types.Value, error) {
 			return regexpReplace(ctx, []types.Value{types.Text(a[0].AsText()), literal(a[1]), a[2], types.Text("gi")})
 		},
-		"split_part(citext,citext,int4)": func(_ *Context, a []types.Value) (types.Value, error) {
-			parts, err := regexpPieces([]types.Value{a[0], literal(a[1]), types.Text("i")}, "split_part()")
+		"split_part(citext,citext,int4)": func(ctx *Context, a []types.Value) (types.Value, error) {
+			parts, err := regexpPieces(ctx, []types.Value{a[0], literal(a[1]), types.Text("i")}, "split_part()")
 			if n := int(a[2].AsInt()); err == nil && n >= 1 && n <= len(parts) {
 				return types.Text(parts[n-1]), nil
 			}

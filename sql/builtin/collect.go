@@ -152,11 +152,11 @@ func jsonAgg(binary bool) aggFunc {
 					out = ctx.jsonOf(out, args[0], a[0])
 					return checkSize(int64(len(out)))
 				},
-				result: func(*Context) (types.Value, error) {
+				result: func(ctx *Context) (types.Value, error) {
 					if !seen {
 						return types.Null, nil
 					}
-					return jsonResult(append(out, ']'), binary)
+					return jsonResult(ctx, append(out, ']'), binary)
 				},
 			}
 		}}
@@ -184,11 +184,11 @@ func jsonObjectAgg(binary bool) aggFunc {
 					out = ctx.jsonOf(append(next, " : "...), args[1], a[1])
 					return checkSize(int64(len(out)))
 				},
-				result: func(*Context) (types.Value, error) {
+				result: func(ctx *Context) (types.Value, error) {
 					if !seen {
 						return types.Null, nil
 					}
-					return jsonResult(append(out, " }"...), binary)
+					return jsonResult(ctx, append(out, " }"...), binary)
 				},
 			}
 		}}

@@ -99,7 +99,7 @@ func (c *Context) clock() time.Time {
 
 // check gives 57014 when the statement was cancelled.
 func (c *Context) check() error {
-	if c.Ctx != nil && c.Ctx.Err() != nil {
+	if c != nil && c.Ctx != nil && c.Ctx.Err() != nil {
 		return types.Errorf("57014", "canceling statement due to user request")
 	}
 	return nil

@@ -222,8 +222,8 @@ func (c *Context) hstoreFields(h types.Value, fields []Field, row types.Row) (er
 }
 
 func hstoreToJSON(binary, loose bool) evalFunc {
-	return func(_ *Context, a []types.Value) (types.Value, error) {
-		return jsonResult(appendHstoreJSON(nil, a[0], loose), binary)
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
+		return jsonResult(ctx, appendHstoreJSON(nil, a[0], loose), binary)
 	}
 }
 

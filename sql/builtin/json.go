@@ -103,15 +103,16 @@ func (c *Context) jsonRecord(dst []byte, v types.Value) []byte {
 	return append(dst, '}')
 }
 
-// result makes a json or, normalised, a jsonb value of JSON text.
-func jsonResult(text []byte, binary bool) (types.Value, error) {
+// result makes a json or, normalised, a jsonb value of JSON text. ctx is nil if the call is metered already.
+func jsonResult(ctx *Context, text []byte, binary bool) (types.Value, error) {
 	if err := checkSize(int64(len(text))); err != nil {
 		return types.Null, err
 	}
 	if !binary {
 		return types.Text(string(text)), nil
 	}
-	return types.NormalizeJSON(string(text))
+	whole := string(text)
+	return reserving(ctx, jsonMemory(whole), func() (types.Value, error) { return types.NormalizeJSON(whole) })
 }
 
 // prettyJSONOf is row_to_json and array_to_json, whose second argument asks for a line
@@ -120,9 +121,10 @@ func prettyJSONOf(args []types.OID, _ bool) evalFunc {
 	return func(ctx *Context, a []types.Value) (types.Value, error) {
 		text := ctx.jsonOf(nil, types.T(args[0]), a[0])
 		if len(a) < 2 || !a[1].AsBool() {
-			return jsonResult(text, false)
+			return jsonResult(ctx, text, false)
 		}
-		j, err := types.ParseJSONText(string(text))
+		whole := string(text)
+		j, err := reserving(ctx, jsonMemory(whole), func() (types.JSON, error) { return types.ParseJSONText(whole) })
 		if err != nil {
 			return types.Null, err
 		}
@@ -136,14 +138,14 @@ func prettyJSONOf(args []types.OID, _ bool) evalFunc {
 			}
 			out = append(out, e.Raw...)
 		}
-		return jsonResult(append(out, text[len(text)-1]), false)
+		return jsonResult(ctx, append(out, text[len(text)-1]), false)
 	}
 }
 
 func toJSONOf(binary bool) typedFunc {
 	return func(args []types.OID, _ bool) evalFunc {
 		return func(ctx *Context, a []types.Value) (types.Value, error) {
-			return jsonResult(ctx.jsonOf(nil, types.T(args[0]), a[0]), binary)
+			return jsonResult(ctx, ctx.jsonOf(nil, types.T(args[0]), a[0]), binary)
 		}
 	}
 }
@@ -173,7 +175,7 @@ func buildArrayOf(binary bool) typedFunc {
 				}
 				out = ctx.jsonOf(out, types.T(oids[i]), v)
 			}
-			return jsonResult(append(out, ']'), binary)
+			return jsonResult(ctx, append(out, ']'), binary)
 		})
 	}
 }
@@ -205,7 +207,7 @@ func buildObjectOf(binary bool) typedFunc {
 				}
 				out = ctx.jsonOf(append(out, separator...), types.T(oids[i+1]), values[i+1])
 			}
-			return jsonResult(append(out, '}'), binary)
+			return jsonResult(ctx, append(out, '}'), binary)
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/heliosdb/helios/types"
@@ -8,7 +9,7 @@ import (
 
 // objectContains is @> for the normalized texts of two jsonb objects. Both list their keys in one
 // order, so it takes one pass, and parses only values of equal keys whose texts differ.
-func objectContains(x, y string) (bool, error) {
+func objectContains(ctx *Context, x, y string) (bool, error) {
 	for x, y = x[1:], y[1:]; len(y) > 1; {
 		var key, want, other, got string
 		for key, want, y = cutMember(y); other != key; other, got, x = cutMember(x) {
@@ -24,8 +25,8 @@ func objectContains(x, y string) (bool, error) {
 			return false, err
 		}
 		b, err := types.ParseJSON(want)
-		if err != nil || !containsJSON(a, b) {
-			return false, err
+		if err != nil || !containsJSON(ctx, a, b) {
+			return false, cmp.Or(err, ctx.check())
 		}
 	}
 	return true, nil

@@ -24,7 +24,7 @@ func TestObjectContains(t *testing.T) {
 	}
 	for i, x := range all {
 		for j, y := range all {
-			if got, err := objectContains(x.Value().AsText(), y.Value().AsText()); err != nil || got != containsJSON(x, y) {
+			if got, err := objectContains(&Context{}, x.Value().AsText(), y.Value().AsText()); err != nil || got != containsJSON(&Context{}, x, y) {
 				t.Fatalf("%s @> %s: got %v, %v", texts[i], texts[j], got, err)
 			}
 		}

@@ -228,7 +228,7 @@ func (e jsonEdit) inArray(j types.JSON, steps []types.Value, at int) (types.JSON
 }
 
 // jsonPairs prints keys and values as an object of strings.
-func jsonPairs(keys, values []types.Value, binary bool) (types.Value, error) {
+func jsonPairs(ctx *Context, keys, values []types.Value, binary bool) (types.Value, error) {
 	out := []byte{'{'}
 	for i, k := range keys {
 		if k.IsNull() {
@@ -244,11 +244,11 @@ func jsonPairs(keys, values []types.Value, binary bool) (types.Value, error) {
 			out = types.AppendJSONString(out, values[i].AsText())
 		}
 	}
-	return jsonResult(append(out, '}'), binary)
+	return jsonResult(ctx, append(out, '}'), binary)
 }
 
 func jsonObjectOf(binary bool) evalFunc {
-	return func(_ *Context, a []types.Value) (types.Value, error) {
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
 		array := a[0].AsArray()
 		switch {
 		case len(array.Dims) == 2 && array.Dims[1] != 2:
@@ -262,12 +262,12 @@ func jsonObjectOf(binary bool) evalFunc {
 		for i := 0; i < len(array.Elems); i += 2 {
 			keys, values = append(keys, array.Elems[i]), append(values, array.Elems[i+1])
 		}
-		return jsonPairs(keys, values, binary)
+		return jsonPairs(ctx, keys, values, binary)
 	}
 }
 
 func jsonObjectPairs(binary bool) evalFunc {
-	return func(_ *Context, a []types.Value) (types.Value, error) {
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
 		keys, values := a[0].AsArray(), a[1].AsArray()
 		if len(keys.Dims) > 1 || len(values.Dims) > 1 {
 			return types.Null, types.Errorf("2202E", "wrong number of array subscripts")
@@ -275,6 +275,6 @@ func jsonObjectPairs(binary bool) evalFunc {
 		if len(keys.Elems) != len(values.Elems) {
 			return types.Null, types.Errorf("2202E", "mismatched array dimensions")
 		}
-		return jsonPairs(keys.Elems, values.Elems, binary)
+		return jsonPairs(ctx, keys.Elems, values.Elems, binary)
 	}
 }

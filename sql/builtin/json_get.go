@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 	"strconv"
@@ -143,7 +144,8 @@ func jsonFuncs() map[string]evalFunc {
 	m["jsonb_contained"] = jsonContains(true)
 	m["jsonb_pretty"] = func(_ *Context, a []types.Value) (types.Value, error) {
 		j, err := parseJSON(a[0])
-		return types.Text(string(prettyJSON(nil, j, 0))), err
+		text := prettyJSON(nil, j, 0)
+		return types.Text(string(text)), cmp.Or(err, checkSize(int64(len(text))))
 	}
 	return m
 }
@@ -240,13 +242,13 @@ func jsonHas(test func(has func(types.Value) bool, keys types.Value) bool) evalF
 }
 
 func jsonContains(swap bool) evalFunc {
-	return func(_ *Context, a []types.Value) (types.Value, error) {
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
 		outer, inner := jsonText(a[0]), jsonText(a[1])
 		if swap {
 			outer, inner = inner, outer
 		}
 		if strings.HasPrefix(outer, "{") && strings.HasPrefix(inner, "{") {
-			contains, err := objectContains(outer, inner)
+			contains, err := objectContains(ctx, outer, inner)
 			return types.Bool(contains), err
 		}
 		x, err := types.ParseJSON(outer)
@@ -261,25 +263,26 @@ func jsonContains(swap bool) evalFunc {
 		if x.Kind == types.JSONArray && scalar { // an array contains a bare scalar, at the top only
 			y = types.JSON{Kind: types.JSONArray, Elems: []types.JSON{y}}
 		}
-		return types.Bool(containsJSON(x, y)), nil
+		return types.Bool(containsJSON(ctx, x, y)), ctx.check()
 	}
 }
 
-func containsJSON(x, y types.JSON) bool {
+// containsJSON returns false once the context has ended.
+func containsJSON(ctx *Context, x, y types.JSON) bool {
 	if x.Kind != y.Kind {
 		return false
 	}
 	switch x.Kind {
 	case types.JSONObject:
 		for i, key := range y.Keys {
-			if e, ok := x.Field(key); !ok || !containsJSON(e, y.Elems[i]) {
+			if e, ok := x.Field(key); !ok || !containsJSON(ctx, e, y.Elems[i]) {
 				return false
 			}
 		}
 		return true
 	case types.JSONArray:
 		for _, want := range y.Elems {
-			if !slices.ContainsFunc(x.Elems, func(e types.JSON) bool { return containsJSON(e, want) }) {
+			if ctx.check() != nil || !slices.ContainsFunc(x.Elems, func(e types.JSON) bool { return containsJSON(ctx, e, want) }) {
 				return false
 			}
 		}
@@ -299,6 +302,9 @@ func prettyJSON(dst []byte, j types.JSON, depth int) []byte {
 	}
 	dst = append(dst, brackets[0])
 	for i, e := range j.Elems {
+		if len(dst) > maxText { // the caller refuses it
+			return dst
+		}
 		if i > 0 {
 			dst = append(dst, ',')
 		}

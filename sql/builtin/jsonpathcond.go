@@ -54,7 +54,7 @@ func (r *pathRun) condition(i *types.PathItem, v types.JSON) (truth, error) {
 		}
 		return truthOf(found), nil
 	case types.PathLikeRegex:
-		return r.compare(i, v, false, matchesRegexp)
+		return r.compare(i, v, false, r.matchesRegexp)
 	case types.PathStartsWith:
 		return r.compare(i, v, false, startsWith)
 	}
@@ -116,7 +116,7 @@ func (r *pathRun) compare(i *types.PathItem, v types.JSON, unwrapRight bool, tes
 	return out, nil
 }
 
-func matchesRegexp(i *types.PathItem, a, _ types.JSON) (truth, error) {
+func (r *pathRun) matchesRegexp(i *types.PathItem, a, _ types.JSON) (truth, error) {
 	if a.Kind != types.JSONString {
 		return unknown, nil
 	}
@@ -139,7 +139,8 @@ func matchesRegexp(i *types.PathItem, a, _ types.JSON) (truth, error) {
 	if err != nil {
 		return unknown, err
 	}
-	return truthOf(re.matches(a.Str)), nil
+	found, err := re.matchesIn(r.ctx, a.Str)
+	return truthOf(found), err
 }
 
 func startsWith(_ *types.PathItem, a, b types.JSON) (truth, error) {

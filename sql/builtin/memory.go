@@ -1,14 +1,13 @@
 package builtin
 
 import (
-	"iter"
 	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/types"
 )
 
-// Some functions work with many times the memory of their arguments, because they parse or split them.
+// Some functions work with many times the memory of their arguments, because they parse them.
 // They take an estimate from the statements' share for the time of the call, and fail with 53200 if it
 // has no room. That also bounds how long they run. TestLargeArguments finds those that are missing here.
 
@@ -17,10 +16,6 @@ const (
 	unmeasuredMax  = 4 << 10 // no shorter argument needs more
 	jsonValueBytes = 256     // a parsed JSON value, with the slack of its list
 )
-
-// appetites are the bytes that a function needs for each byte of its arguments, by name. The name
-// of a type stands for its input.
-var appetites = map[string]int{}
 
 // reserving calls work while it holds bytes of the statements' share.
 func reserving[T any](ctx *Context, bytes int64, work func() (T, error)) (result T, err error) {
@@ -53,40 +48,30 @@ func inputMemory(oid types.OID, text string) int64 {
 	case types.IsArray(oid):
 		return int64(3 * types.ValueBytes * strings.Count(text, ","))
 	}
-	if info := types.Lookup(oid); info != nil {
-		return int64(appetites[info.Name] * len(text))
-	}
 	return 0
 }
 
-// callMemory estimates the memory of a call whose function has an appetite, which may be 0.
-func callMemory(appetite int, oids []types.OID, args []types.Value) (bytes int64) {
-	for i, v := range args {
-		if appetite > 0 {
-			bytes += int64(appetite) * types.Footprint(v)
-		} else if i < len(oids) && isJSON(oids[i]) && !v.IsNull() {
-			bytes += jsonMemory(v.AsText())
-		}
-	}
-	return bytes
-}
-
-// metered makes a function take its memory from the statements' share, if it needs much.
-func metered[T any](name string, oids []types.OID, f func(*Context, []types.Value) (T, error)) func(*Context, []types.Value) (T, error) {
-	appetite := appetites[name]
-	if f == nil || appetite == 0 && !slices.ContainsFunc(oids, isJSON) {
+// metered makes a function that has JSON arguments take the memory for parsing them.
+func metered[T any](oids []types.OID, f func(*Context, []types.Value) (T, error)) func(*Context, []types.Value) (T, error) {
+	if f == nil || !slices.ContainsFunc(oids, isJSON) {
 		return f
 	}
 	return func(ctx *Context, args []types.Value) (T, error) {
-		return reserving(ctx, callMemory(appetite, oids, args), func() (T, error) { return f(ctx, args) })
+		var bytes int64
+		for i, v := range args[:min(len(args), len(oids))] {
+			if isJSON(oids[i]) && !v.IsNull() {
+				bytes += jsonMemory(v.AsText())
+			}
+		}
+		return reserving(ctx, bytes, func() (T, error) { return f(ctx, args) })
 	}
 }
 
 // meter applies metered to all ways of calling a function.
 func (fn *Func) meter() {
-	fn.Eval, fn.EvalSet = metered(fn.Name, fn.Args, fn.Eval), metered[iter.Seq2[types.Row, error]](fn.Name, fn.Args, fn.EvalSet)
+	fn.Eval, fn.EvalSet = metered(fn.Args, fn.Eval), metered(fn.Args, fn.EvalSet)
 	if typed := fn.typed; typed != nil {
-		fn.typed = func(oids []types.OID, variadic bool) evalFunc { return metered(fn.Name, oids, typed(oids, variadic)) }
+		fn.typed = func(oids []types.OID, variadic bool) evalFunc { return metered(oids, typed(oids, variadic)) }
 	}
 }
 

@@ -120,6 +120,17 @@ func checkLog(d *apd.Decimal) error {
 	return nil
 }
 
+// forLog drops the digits of a long number that cannot affect its logarithm, whose cost grows with all of them.
+func forLog(d *apd.Decimal) *apd.Decimal {
+	extra := d.NumDigits() - 2*maxDisplayScale
+	if extra <= 0 || decimalWeight(d) < 1 { // near 1, the last digits count
+		return d
+	}
+	short := &apd.Decimal{Exponent: d.Exponent + int32(extra)}
+	short.Coeff.Quo(&d.Coeff, new(apd.BigInt).Exp(apd.NewBigInt(10), apd.NewBigInt(extra), nil))
+	return short
+}
+
 func lnNumeric(d *apd.Decimal) (*apd.Decimal, error) {
 	if isNaN(d) {
 		return d, nil
@@ -129,7 +140,7 @@ func lnNumeric(d *apd.Decimal) (*apd.Decimal, error) {
 	}
 	scale := clampScale(minSignificantDigits-lnWeight(d), d)
 	return compute(scale+12, scale, func(c *apd.Context, out *apd.Decimal) (apd.Condition, error) {
-		return c.Ln(out, d)
+		return c.Ln(out, forLog(d))
 	})
 }
 
@@ -154,13 +165,13 @@ func logNumeric(base, d *apd.Decimal) (*apd.Decimal, error) {
 	scale := clampScale(minSignificantDigits-(lnWeight(d)-lnWeight(base)), base, d)
 	c := decimalContext(scale + 20)
 	lnBase, lnValue := new(apd.Decimal), new(apd.Decimal)
-	if _, err := c.Ln(lnBase, base); err != nil {
+	if _, err := c.Ln(lnBase, forLog(base)); err != nil {
 		return nil, err
 	}
 	if lnBase.IsZero() {
 		return nil, errDivision
 	}
-	if _, err := c.Ln(lnValue, d); err != nil {
+	if _, err := c.Ln(lnValue, forLog(d)); err != nil {
 		return nil, err
 	}
 	return compute(scale+20, scale, func(c *apd.Context, out *apd.Decimal) (apd.Condition, error) {

@@ -23,10 +23,26 @@ func trim(f func(s, set string) string) evalFunc {
 	return func(_ *Context, a []types.Value) (types.Value, error) {
 		set := " "
 		if len(a) > 1 {
-			set = a[1].AsText()
+			set = distinctRunes(a[1].AsText())
 		}
 		return types.Text(f(a[0].AsText(), set)), nil
 	}
+}
+
+// distinctRunes shortens a long set, which is searched for each character that is cut.
+func distinctRunes(set string) string {
+	const shortMax = 256
+	if len(set) <= shortMax {
+		return set
+	}
+	seen := map[rune]bool{}
+	return strings.Map(func(r rune) rune {
+		if seen[r] {
+			return -1
+		}
+		seen[r] = true
+		return r
+	}, set)
 }
 
 func pad(atLeft bool) evalFunc {

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"strconv"
@@ -29,7 +30,7 @@ func compileRegexp(pattern, flags string) (*expression, error) {
 		return nil, err
 	}
 	if len(pattern) > maxRegexp {
-		return nil, types.Errorf("2201B", "invalid regular expression: regular expression is too complex")
+		return nil, errRegexpTooComplex()
 	}
 	translated, looks := regexp.QuoteMeta(pattern), &lookParser{flags: "(?" + goFlags + ")" + leadingFlags.FindString(pattern)}
 	if !literal {
@@ -40,6 +41,9 @@ func compileRegexp(pattern, flags string) (*expression, error) {
 	re, compileErr := newExpression("(?"+goFlags+")"+translated, looks.found...)
 	if compileErr != nil {
 		return nil, types.Errorf("2201B", "invalid regular expression: %s", regexpFault(compileErr))
+	}
+	if err := re.measure(); err != nil {
+		return nil, err
 	}
 	regexpCache.put(key, re)
 	return re, nil
@@ -274,22 +278,17 @@ func regexpFuncs() map[string]evalFunc {
 	m["regexp_replace(text,text,text)"], m["regexp_replace(text,text,text,text)"] = regexpReplace, regexpReplace
 	m["regexp_match(text,text)"], m["regexp_match(text,text,text)"] = regexpMatch, regexpMatch
 	m["regexp_split_to_array(text,text)"], m["regexp_split_to_array(text,text,text)"] = regexpSplitArray, regexpSplitArray
-	m["substring(text,text)"] = onTexts(regexpSubstring)
-	m["substring(text,text,text)"] = func(_ *Context, a []types.Value) (types.Value, error) {
+	m["substring(text,text)"] = func(ctx *Context, a []types.Value) (types.Value, error) {
+		return regexpSubstring(ctx, a[0].AsText(), a[1].AsText())
+	}
+	m["substring(text,text,text)"] = func(ctx *Context, a []types.Value) (types.Value, error) {
 		pattern, err := similarPattern(a[1].AsText(), a[2].AsText())
 		if err != nil {
 			return types.Null, err
 		}
-		return regexpSubstring(a[0].AsText(), pattern.AsText())
+		return regexpSubstring(ctx, a[0].AsText(), pattern.AsText())
 	}
-	m["regexp_substr(text,text)"] = onTexts(regexpSubstr)
-	m["regexp_count(text,text)"] = onTexts(func(s, p string) (types.Value, error) {
-		re, err := compileRegexp(p, "")
-		if err != nil {
-			return types.Null, err
-		}
-		return types.Int(int64(len(re.findAll(s, -1)))), nil
-	})
+	m["regexp_substr(text,text)"], m["regexp_count(text,text)"] = regexpSubstr, regexpCount
 	m["regexp_count(text,text,int4)"], m["regexp_count(text,text,int4,text)"] = regexpCount, regexpCount
 	m["regexp_instr"], m["regexp_replace"] = regexpInstr, regexpReplaceNth
 	for _, more := range []string{"int4", "int4,int4", "int4,int4,text", "int4,int4,text,int4"} {
@@ -299,13 +298,14 @@ func regexpFuncs() map[string]evalFunc {
 }
 
 func regexMatch(flags string, negate bool) evalFunc {
-	return onTexts(func(s, pattern string) (types.Value, error) {
-		re, err := compileRegexp(pattern, flags)
+	return func(ctx *Context, a []types.Value) (types.Value, error) {
+		re, err := compileRegexp(a[1].AsText(), flags)
 		if err != nil {
 			return types.Null, err
 		}
-		return types.Bool(re.matches(s) != negate), nil
-	})
+		found, err := re.matchesIn(ctx, a[0].AsText())
+		return types.Bool(found != negate), err
+	}
 }
 
 // flagsOf gives the flags in argument i, "" if it was left out.
@@ -323,7 +323,7 @@ func noGlobal(function, flags string) error {
 	return nil
 }
 
-func regexpLike(_ *Context, a []types.Value) (types.Value, error) {
+func regexpLike(ctx *Context, a []types.Value) (types.Value, error) {
 	flags := flagsOf(a, 2)
 	if err := noGlobal("regexp_like()", flags); err != nil {
 		return types.Null, err
@@ -332,26 +332,31 @@ func regexpLike(_ *Context, a []types.Value) (types.Value, error) {
 	if err != nil {
 		return types.Null, err
 	}
-	return types.Bool(re.matches(a[0].AsText())), nil
+	found, err := re.matchesIn(ctx, a[0].AsText())
+	return types.Bool(found), err
 }
 
-func regexpReplace(_ *Context, a []types.Value) (types.Value, error) {
+func regexpReplace(ctx *Context, a []types.Value) (types.Value, error) {
 	flags := flagsOf(a, 3)
 	re, err := compileRegexp(a[1].AsText(), flags)
 	if err != nil {
 		return types.Null, err
 	}
-	s, limit := a[0].AsText(), 1
-	if strings.Contains(flags, "g") {
-		limit = -1
+	found, err := re.findAllIn(ctx, a[0].AsText(), 0, strings.Contains(flags, "g"))
+	if err != nil {
+		return types.Null, err
 	}
+	return replaceMatches(ctx, a[0].AsText(), found, a[2].AsText())
+}
+
+func replaceMatches(ctx *Context, s string, found [][]int, replacement string) (types.Value, error) {
 	var b strings.Builder
 	last := 0
-	for _, at := range re.findAll(s, limit) {
+	for _, at := range found {
 		b.WriteString(s[last:at[0]])
-		expandReplacement(&b, a[2].AsText(), s, at)
+		expandReplacement(&b, replacement, s, at)
 		last = at[1]
-		if err := checkSize(int64(b.Len())); err != nil {
+		if err := cmp.Or(checkSize(int64(b.Len())), ctx.check()); err != nil {
 			return types.Null, err
 		}
 	}
@@ -359,9 +364,9 @@ func regexpReplace(_ *Context, a []types.Value) (types.Value, error) {
 	return types.Text(b.String()), nil
 }
 
-// expandReplacement writes a replacement with \1 … \9, \& and \\.
+// expandReplacement writes a replacement with \1 … \9, \& and \\. It stops beyond maxText.
 func expandReplacement(b *strings.Builder, replacement, s string, at []int) {
-	for i := 0; i < len(replacement); i++ {
+	for i := 0; i < len(replacement) && b.Len() <= maxText; i++ {
 		c := replacement[i]
 		if c != '\\' || i+1 == len(replacement) {
 			b.WriteByte(c)
@@ -404,7 +409,7 @@ func groups(s string, at []int) types.Value {
 	return types.NewArray(types.TextOID, out)
 }
 
-func regexpMatch(_ *Context, a []types.Value) (types.Value, error) {
+func regexpMatch(ctx *Context, a []types.Value) (types.Value, error) {
 	flags := flagsOf(a, 2)
 	if strings.Contains(flags, "g") {
 		return types.Null, types.Errorf("22023", "regexp_match() does not support the \"global\" option").
@@ -414,15 +419,15 @@ func regexpMatch(_ *Context, a []types.Value) (types.Value, error) {
 	if err != nil {
 		return types.Null, err
 	}
-	at := re.find(a[0].AsText())
-	if at == nil {
-		return types.Null, nil
+	at, err := re.findIn(ctx, a[0].AsText())
+	if at == nil || err != nil {
+		return types.Null, err
 	}
 	return groups(a[0].AsText(), at), nil
 }
 
 // regexpPieces splits s at the matches; an empty match at either end of s splits nothing.
-func regexpPieces(a []types.Value, function string) ([]string, error) {
+func regexpPieces(ctx *Context, a []types.Value, function string) ([]string, error) {
 	flags := flagsOf(a, 2)
 	if err := noGlobal(function, flags); err != nil {
 		return nil, err
@@ -432,8 +437,12 @@ func regexpPieces(a []types.Value, function string) ([]string, error) {
 		return nil, err
 	}
 	s, last := a[0].AsText(), 0
+	found, err := re.findAllIn(ctx, s, 0, true)
+	if err != nil {
+		return nil, err
+	}
 	var out []string
-	for _, at := range re.findAll(s, -1) {
+	for _, at := range found {
 		if at[0] == at[1] && (at[0] == last || at[0] == len(s)) {
 			continue
 		}
@@ -451,8 +460,8 @@ func textArray(parts []string) types.Value {
 	return types.NewArray(types.TextOID, out)
 }
 
-func regexpSplitArray(_ *Context, a []types.Value) (types.Value, error) {
-	parts, err := regexpPieces(a, "regexp_split_to_array()")
+func regexpSplitArray(ctx *Context, a []types.Value) (types.Value, error) {
+	parts, err := regexpPieces(ctx, a, "regexp_split_to_array()")
 	if err != nil {
 		return types.Null, err
 	}
@@ -460,29 +469,30 @@ func regexpSplitArray(_ *Context, a []types.Value) (types.Value, error) {
 }
 
 // regexpSubstring gives the first group of the first match, or the match; NULL without one.
-func regexpSubstring(s, pattern string) (types.Value, error) {
+func regexpSubstring(ctx *Context, s, pattern string) (types.Value, error) {
 	re, err := compileRegexp(pattern, "")
 	if err != nil {
 		return types.Null, err
 	}
-	at := re.find(s)
+	at, err := re.findIn(ctx, s)
 	switch {
-	case at == nil, len(at) > 2 && at[2] < 0:
-		return types.Null, nil
+	case err != nil, at == nil, len(at) > 2 && at[2] < 0:
+		return types.Null, err
 	case len(at) > 2:
 		return types.Text(s[at[2]:at[3]]), nil
 	}
 	return types.Text(s[at[0]:at[1]]), nil
 }
 
-func regexpSubstr(s, pattern string) (types.Value, error) {
-	re, err := compileRegexp(pattern, "")
+func regexpSubstr(ctx *Context, a []types.Value) (types.Value, error) {
+	s := a[0].AsText()
+	re, err := compileRegexp(a[1].AsText(), "")
 	if err != nil {
 		return types.Null, err
 	}
-	at := re.find(s)
-	if at == nil {
-		return types.Null, nil
+	at, err := re.findIn(ctx, s)
+	if at == nil || err != nil {
+		return types.Null, err
 	}
 	return types.Text(s[at[0]:at[1]]), nil
 }

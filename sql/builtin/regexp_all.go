@@ -14,6 +14,7 @@ type expression struct {
 	survey
 	re      *regexp.Regexp
 	least   int   // how many characters it matches at least
+	cost    int   // of searching one character
 	groups  []int // which group of the pattern each of re is, where they are not in order
 	program func() *program
 	loose   func() *regexp.Regexp // matches wherever this one does
@@ -87,7 +88,7 @@ func (x *expression) inOrder(at []int) []int {
 // does: b* matches "abc" four times.
 func (x *expression) findAll(s string, limit int) [][]int {
 	if x.byWords(s) {
-		return x.program().findAll(s, 0, limit)
+		return x.program().search(s).findAll(0, limit)
 	}
 	found := x.re.FindAllStringSubmatchIndex(s, limit)
 	for i, at := range found {
@@ -113,7 +114,7 @@ func (x *expression) findAll(s string, limit int) [][]int {
 // findAllFrom gives all matches from a place on, which the text ahead of it may decide.
 func (x *expression) findAllFrom(s string, from int) [][]int {
 	if from > 0 && x.back {
-		return x.program().findAll(s, from, -1)
+		return x.program().search(s).findAll(from, -1)
 	}
 	out := x.findAll(s[from:], -1)
 	for _, at := range out {

@@ -9,7 +9,7 @@ import (
 
 // nthMatch is what the functions that look for the n-th match have in common.
 type nthMatch struct {
-	re    *expression
+	found [][]int // the matches from start on
 	text  string
 	start int // byte where the search begins
 	nth   int64
@@ -17,7 +17,7 @@ type nthMatch struct {
 
 // nthArgs reads the arguments behind text and pattern: the place where the search begins,
 // in characters from 1, and which match is meant.
-func nthArgs(a []types.Value, start, nth int64, flags, function string) (*nthMatch, error) {
+func nthArgs(ctx *Context, a []types.Value, start, nth int64, flags, function string) (*nthMatch, error) {
 	if err := noGlobal(function, flags); err != nil {
 		return nil, err
 	}
@@ -31,7 +31,7 @@ func nthArgs(a []types.Value, start, nth int64, flags, function string) (*nthMat
 	if err != nil {
 		return nil, err
 	}
-	m := &nthMatch{re: re, text: a[0].AsText(), nth: nth}
+	m := &nthMatch{text: a[0].AsText(), nth: nth}
 	for ; start > 1; start-- {
 		if m.start >= len(m.text) {
 			m.start = len(m.text) + 1 // behind the end nothing matches
@@ -40,24 +40,19 @@ func nthArgs(a []types.Value, start, nth int64, flags, function string) (*nthMat
 		_, size := utf8.DecodeRuneInString(m.text[m.start:])
 		m.start += size
 	}
-	return m, nil
+	if m.start <= len(m.text) {
+		m.found, err = re.findAllIn(ctx, m.text, m.start, true)
+	}
+	return m, err
 }
 
 func wrongParameter(name string, value int64) error {
 	return types.Errorf("22023", "invalid value for parameter \"%s\": %d", name, value)
 }
 
-// all gives the matches from start on.
-func (m *nthMatch) all() [][]int {
-	if m.start > len(m.text) {
-		return nil
-	}
-	return m.re.findAllFrom(m.text, m.start)
-}
-
 // part finds the n-th match, or a subexpression of it; false if there is none.
 func (m *nthMatch) part(sub int64) (from, to int, ok bool) {
-	all := m.all()
+	all := m.found
 	if m.nth > int64(len(all)) {
 		return 0, 0, false
 	}
@@ -76,16 +71,16 @@ func intAt(a []types.Value, i int, otherwise int64) int64 {
 	return otherwise
 }
 
-func regexpCount(_ *Context, a []types.Value) (types.Value, error) {
-	m, err := nthArgs(a, intAt(a, 2, 1), 1, flagsOf(a, 3), "regexp_count()")
+func regexpCount(ctx *Context, a []types.Value) (types.Value, error) {
+	m, err := nthArgs(ctx, a, intAt(a, 2, 1), 1, flagsOf(a, 3), "regexp_count()")
 	if err != nil {
 		return types.Null, err
 	}
-	return types.Int(int64(len(m.all()))), nil
+	return types.Int(int64(len(m.found))), nil
 }
 
-func regexpInstr(_ *Context, a []types.Value) (types.Value, error) {
-	m, err := nthArgs(a, intAt(a, 2, 1), intAt(a, 3, 1), flagsOf(a, 5), "regexp_instr()")
+func regexpInstr(ctx *Context, a []types.Value) (types.Value, error) {
+	m, err := nthArgs(ctx, a, intAt(a, 2, 1), intAt(a, 3, 1), flagsOf(a, 5), "regexp_instr()")
 	end, sub := intAt(a, 4, 0), intAt(a, 6, 0)
 	switch {
 	case err != nil:
@@ -105,8 +100,8 @@ func regexpInstr(_ *Context, a []types.Value) (types.Value, error) {
 	return types.Int(int64(utf8.RuneCountInString(m.text[:from]) + 1)), nil
 }
 
-func regexpSubstrNth(_ *Context, a []types.Value) (types.Value, error) {
-	m, err := nthArgs(a, intAt(a, 2, 1), intAt(a, 3, 1), flagsOf(a, 4), "regexp_substr()")
+func regexpSubstrNth(ctx *Context, a []types.Value) (types.Value, error) {
+	m, err := nthArgs(ctx, a, intAt(a, 2, 1), intAt(a, 3, 1), flagsOf(a, 4), "regexp_substr()")
 	sub := intAt(a, 5, 0)
 	switch {
 	case err != nil:
@@ -122,27 +117,20 @@ func regexpSubstrNth(_ *Context, a []types.Value) (types.Value, error) {
 }
 
 // regexpReplaceNth replaces the n-th match from start on, all of them for 0.
-func regexpReplaceNth(_ *Context, a []types.Value) (types.Value, error) {
+func regexpReplaceNth(ctx *Context, a []types.Value) (types.Value, error) {
 	flags := flagsOf(a, 5)
 	nth := int64(1)
 	if strings.Contains(flags, "g") {
 		nth = 0
 	}
 	pattern := []types.Value{a[0], a[1]}
-	m, err := nthArgs(pattern, a[3].AsInt(), intAt(a, 4, nth), strings.ReplaceAll(flags, "g", ""), "regexp_replace()")
+	m, err := nthArgs(ctx, pattern, a[3].AsInt(), intAt(a, 4, nth), strings.ReplaceAll(flags, "g", ""), "regexp_replace()")
 	if err != nil {
 		return types.Null, err
 	}
-	var b strings.Builder
-	last := 0
-	for i, at := range m.all() {
-		if m.nth > 0 && int64(i+1) != m.nth {
-			continue
-		}
-		b.WriteString(m.text[last:at[0]])
-		expandReplacement(&b, a[2].AsText(), m.text, at)
-		last = at[1]
+	if m.nth > 0 {
+		n := int64(len(m.found))
+		m.found = m.found[min(m.nth-1, n):min(m.nth, n)]
 	}
-	b.WriteString(m.text[last:])
-	return types.Text(b.String()), nil
+	return replaceMatches(ctx, m.text, m.found, a[2].AsText())
 }

@@ -44,6 +44,7 @@ type wordThreads struct {
 // search is one run of a program after the other over a text.
 type search struct {
 	*program
+	ctx       *Context // once it has ended, nothing is found; may be nil
 	text      string
 	now, then *wordThreads
 	marks     [][]bool
@@ -52,6 +53,12 @@ type search struct {
 func (p *program) search(text string) *search {
 	threads := func() *wordThreads { return &wordThreads{seen: make([]bool, len(p.Inst))} }
 	return &search{program: p, text: text, now: threads(), then: threads(), marks: marks(p.looks, text)}
+}
+
+func (p *program) searchIn(ctx *Context, text string) *search {
+	run := p.search(text)
+	run.ctx = ctx
+	return run
 }
 
 func (t *wordThreads) reset() {
@@ -131,6 +138,9 @@ func (r *search) find(from int, fixed bool) []int {
 	}
 	var found []int
 	for {
+		if r.ctx.check() != nil {
+			return nil
+		}
 		size := 0
 		if b.next = -1; b.at < len(s) {
 			b.next, size = utf8.DecodeRuneInString(s[b.at:])
@@ -179,11 +189,11 @@ func (p *program) step(now, then *wordThreads, b, after gap, found []int) []int 
 }
 
 // findAll gives the first matches from a place on, all of them for a limit of -1.
-func (p *program) findAll(s string, from, limit int) [][]int {
+func (r *search) findAll(from, limit int) [][]int {
 	var out [][]int
-	run := p.search(s)
+	s := r.text
 	for from <= len(s) && len(out) != limit {
-		at := run.find(from, false)
+		at := r.find(from, false)
 		if at == nil {
 			break
 		}

@@ -155,22 +155,23 @@ func eachText(parts []string) iter.Seq2[types.Row, error] {
 
 // textSetFuncs are the functions that split text into rows.
 func textSetFuncs() map[string]evalSetFunc {
-	split := func(_ *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
-		parts, err := regexpPieces(a, "regexp_split_to_table()")
+	split := func(ctx *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
+		parts, err := regexpPieces(ctx, a, "regexp_split_to_table()")
 		return eachText(parts), err
 	}
-	matches := func(_ *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
+	matches := func(ctx *Context, a []types.Value) (iter.Seq2[types.Row, error], error) {
 		flags := flagsOf(a, 2)
 		re, err := compileRegexp(a[1].AsText(), flags)
 		if err != nil {
 			return nil, err
 		}
-		s, limit := a[0].AsText(), 1
-		if strings.Contains(flags, "g") {
-			limit = -1
+		s := a[0].AsText()
+		found, err := re.findAllIn(ctx, s, 0, strings.Contains(flags, "g"))
+		if err != nil {
+			return nil, err
 		}
 		return func(yield func(types.Row, error) bool) {
-			for _, at := range re.findAll(s, limit) {
+			for _, at := range found {
 				if !yield(types.Row{groups(s, at)}, nil) {
 					return
 				}

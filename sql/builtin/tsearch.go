@@ -291,7 +291,7 @@ func jsonHeadline(ctx context.Context, c *tsearch.Config, a []types.Value) (type
 	if write(doc); err != nil {
 		return types.Null, err
 	}
-	return jsonResult(out, a[0].Kind() == types.KindJSONB)
+	return jsonResult(nil, out, a[0].Kind() == types.KindJSONB)
 }
 
 // jsonToVector indexes the strings of a document, or the kinds of items that a second argument names.

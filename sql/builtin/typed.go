@@ -123,13 +123,17 @@ func concatWSOf(args []types.OID, variadic bool) evalFunc {
 			return types.Null, nil
 		}
 		var parts []string
+		separator := a[0].AsText()
+		size := -len(separator)
 		for _, v := range a[1:] {
 			if !v.IsNull() {
-				parts = append(parts, v.AsText())
+				parts, size = append(parts, v.AsText()), size+len(separator)+len(v.AsText())
 			}
 		}
-		out := strings.Join(parts, a[0].AsText())
-		return types.Text(out), checkSize(int64(len(out)))
+		if err := checkSize(int64(size)); err != nil {
+			return types.Null, err
+		}
+		return types.Text(strings.Join(parts, separator)), nil
 	}))
 }
 

@@ -2,6 +2,7 @@ package builtin
 
 import (
 	"math"
+	"slices"
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/internal/sql/maxsim"
@@ -24,7 +25,7 @@ func vectorFuncs() map[string]evalFunc {
 }
 
 // maxSimDistance is document @# query. It is NULL if either has no vector.
-func maxSimDistance(_ *Context, a []types.Value) (types.Value, error) {
+func maxSimDistance(ctx *Context, a []types.Value) (types.Value, error) {
 	document, query := maxsim.Vectors(a[0]), maxsim.Vectors(a[1])
 	if len(document) == 0 || len(query) == 0 {
 		return types.Null, nil
@@ -36,7 +37,15 @@ func maxSimDistance(_ *Context, a []types.Value) (types.Value, error) {
 			}
 		}
 	}
-	return types.Float(maxsim.NewQuery(query).Distance(document)), nil
+	const productsMax = 1 << 27 // between two looks at the context
+	sum := 0.0
+	for part := range slices.Chunk(query, max(1, productsMax/(len(document)*len(document[0])))) {
+		if err := ctx.check(); err != nil {
+			return types.Null, err
+		}
+		sum += maxsim.NewQuery(part).Distance(document)
+	}
+	return types.Float(sum), nil
 }
 
 func bitDistance(f func(x, y []byte) float64) evalFunc {
