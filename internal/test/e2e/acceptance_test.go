@@ -52,7 +52,7 @@ func TestAcceptance(t *testing.T) {
 }
 
 func (j journey) run(t *testing.T) {
-	c := start(t, "HELIOS_SHARDS=2", "HELIOS_PROFILE=fast")
+	c := start(t, "HELIOS_SHARDS=2")
 	m, repository := newCollection(t, j.data), t.TempDir()
 	url := c.url
 	step := func(name string, do func(conn *pgx.Conn)) {
