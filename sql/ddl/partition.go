@@ -208,12 +208,6 @@ func constraintNamed(r *catalog.Relation, name string) *catalog.Constraint {
 // partition, are checked against their new bounds.
 func (d partitioner) attach(parent, child *catalog.Relation, written *sql.Partition, created bool) error {
 	d.needs(protocol.Identity)
-	for _, t := range child.Triggers {
-		if t.Type.Has(catalog.TriggerRow) && t.OldTable+t.NewTable != "" {
-			return types.Errorf("0A000", "trigger %q prevents table %q from becoming a partition", t.Name, child.Name).
-				WithHint("A row trigger of a partition cannot have transition tables: use a statement trigger.")
-		}
-	}
 	bound, err := d.bound(parent, child.Name, written)
 	if err != nil {
 		return err

@@ -117,9 +117,6 @@ func checkTriggerClauses(r *catalog.Relation, t catalog.TriggerType, s *sql.Crea
 		return nil
 	case r.Kind == catalog.KindView:
 		return types.Errorf("42809", "%q is a view", r.Name).WithDetail("Triggers on views cannot have transition tables.")
-	case row && (r.Partition != nil || r.Partitioned()):
-		return types.Errorf("0A000", "ROW triggers with transition tables are not supported on partitioned tables or partitions").
-			WithHint("Use a statement trigger.")
 	case t.Timing() != "AFTER":
 		return types.Errorf("42P17", "transition table name can only be specified for an AFTER trigger")
 	case t.Has(catalog.TriggerTruncate), len(s.Events) > 1, len(s.Columns) > 0:

@@ -147,7 +147,9 @@ func (l writtenLeaf) checks(k *block, outer []ir.Check, set []ir.Assign, changed
 // not watch.
 func (l writtenLeaf) rules(k *block, t *ir.Triggers, w ir.Change) (*ir.Triggers, []*ir.Watch, error) {
 	if t != nil {
-		if t.BeforeStatement, t.AfterStatement, t.Transitions = nil, nil, false; len(t.BeforeRow)+len(t.AfterRow) == 0 {
+		t.BeforeStatement, t.AfterStatement = nil, nil
+		t.Transitions = slices.ContainsFunc(t.AfterRow, func(r ir.Trigger) bool { return r.OldTable+r.NewTable != "" })
+		if len(t.BeforeRow)+len(t.AfterRow) == 0 {
 			t = nil
 		}
 	}

@@ -32,6 +32,8 @@
 //  8. Column pruning and join removal (prune.go).
 //  9. The pages of an approximate search are cut from one sequence of rows (paging.go).
 //
+// A pass that is marked lifted also runs on each subquery that pass 3 takes out of the plan.
+//
 // A new rewrite is a function from plan to plan in a file of its own, and a row in that table. If it
 // can make a plan slower, it is not a rewrite but an alternative path of the search.
 //
