@@ -142,6 +142,7 @@ func (s *Session) fetch(ctx context.Context, x *sql.Fetch, po *portal, w pgwire.
 	if err != nil {
 		return "", err
 	}
+	s.repeated.expose()
 	var send func(types.Row) error
 	if !x.Move {
 		columns := po.columns // of the portal that runs FETCH: the client's formats

@@ -110,6 +110,7 @@ func (s *Session) runSession(ctx context.Context, po *portal, w pgwire.ResultWri
 
 // ddl runs a statement that changes the catalog.
 func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (string, error) {
+	s.repeated.expose()
 	command := commandOf(stmt)
 	if alone(stmt) && !s.inner() {
 		if err := s.outsideBlock(command); err != nil {

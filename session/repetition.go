@@ -13,7 +13,8 @@ import (
 // the same values, does not send the same notices, and finds its locks held.
 type repetitions struct {
 	advisory *advisoryLocks
-	depth    int // statements that may still run again, one inside the other
+	depth    int  // statements that may still run again, one inside the other
+	exposed  bool // a drawn value may outlive its attempt, so none is handed on until the outermost one ends
 
 	draws   []draw   // of the attempts under way
 	notices []notice // likewise
@@ -61,7 +62,7 @@ func (r *repetitions) leave(ctx context.Context) {
 		return
 	}
 	clear(r.draws)
-	r.draws, r.notices, r.spare, r.sent = r.draws[:0], nil, nil, nil
+	r.draws, r.notices, r.spare, r.sent, r.exposed = r.draws[:0], nil, nil, nil, false
 	r.advisory.settle(ctx)
 }
 
@@ -71,7 +72,7 @@ func (r *repetitions) abandon(m attemptMark) {
 		r.spare, r.sent = map[types.OID][]draw{}, map[notice]int{}
 	}
 	for _, d := range slices.Backward(r.draws[m.draws:]) {
-		if d.sequence != nil {
+		if d.sequence != nil && !r.exposed {
 			r.spare[d.sequence.OID] = append(r.spare[d.sequence.OID], d)
 		}
 	}
@@ -80,6 +81,15 @@ func (r *repetitions) abandon(m attemptMark) {
 	}
 	r.draws, r.notices = r.draws[:m.draws], r.notices[:m.notices]
 	r.advisory.abandon(m.locks)
+}
+
+// expose stops the reuse of sequence values for the statements under way. A cursor keeps the rows that
+// it has produced, and DDL may restart a sequence, so a value could otherwise be issued twice.
+func (r *repetitions) expose() {
+	if r.depth > 0 {
+		r.exposed = true
+		clear(r.spare)
+	}
 }
 
 // nextval returns a spare value of a sequence whose definition is unchanged, or else one from next.
