@@ -12,6 +12,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/twophase"
 )
 
@@ -82,7 +83,7 @@ func TestSettleBesideSilentShard(t *testing.T) {
 		if left := s.txns.Undecided(); len(left) != silent {
 			t.Errorf("%d are prepared, want the %d of the silent shard", len(left), silent)
 		}
-		time.Sleep(2 * time.Minute)
+		time.Sleep(shardproto.CommitKept + 2*time.Minute)
 		peers.mu.Lock()
 		defer peers.mu.Unlock()
 		for gid, n := range peers.told {

@@ -100,8 +100,16 @@ func (p *Pipeline) AsPrimary(read func() error) error {
 		return NotPrimary()
 	}
 	err := read()
-	if p.Serving() != nil || p.Term() != term {
+	if p.ServingIn(term) != nil {
 		return NotPrimary()
 	}
 	return err
+}
+
+// ServingIn is Serving for a caller that has read its answer as the primary of term.
+func (p *Pipeline) ServingIn(term uint32) error {
+	if p.Serving() != nil || p.Term() != term {
+		return NotPrimary()
+	}
+	return nil
 }

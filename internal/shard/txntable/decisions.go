@@ -169,8 +169,9 @@ func (t *Table) Decisions() int {
 // record in flight too.
 func (t *Table) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twophase.Outcome, error) {
 	o, within := twophase.Outcome{State: twophase.Undecided}, true
+	var term uint32
 	err := t.o.Pipeline.Wait(ctx, func() (bool, error) {
-		if !t.o.Pipeline.LeadingLocked() {
+		if term = t.o.Pipeline.TermLocked(); !t.o.Pipeline.LeadingLocked() {
 			return false, commit.NotPrimary()
 		}
 		if vote, ok := t.voteLocked(gid); ok {
@@ -192,7 +193,7 @@ func (t *Table) Outcome(ctx context.Context, gid string, at hlc.Timestamp) (twop
 	case o.State != twophase.Undecided:
 		return o, nil
 	}
-	return o, t.o.Pipeline.Serving()
+	return o, t.o.Pipeline.ServingIn(term)
 }
 
 // Decide returns the outcome of a transaction that this shard coordinates, and aborts it if it has

@@ -2,6 +2,7 @@ package txntable
 
 import (
 	"context"
+	"time"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/record"
@@ -12,14 +13,14 @@ import (
 // Lookup returns the outcome of a transaction whose intent a reader at timestamp at has met, from
 // whichever shard knows it. An undecided transaction commits above at.
 //
-// A shard also answers "undecided" for a commit that it has forgotten, which it may do once this
+// A shard also answers "undecided" or "aborted" for a commit that it has forgotten, which it may do once this
 // shard has resolved it. So Lookup looks for that resolution again after such an answer (T13).
 func (t *Table) Lookup(ctx context.Context, p Preparation, at hlc.Timestamp) (twophase.Outcome, error) {
 	if o, ok := t.Resolved(p); ok {
 		return o, nil
 	}
 	o, remote, err := t.askDeciders(ctx, record.WholeGID(p.GID), at)
-	if err != nil || o.State != twophase.Undecided || seeded("T13 a reader looks for the resolution again") {
+	if err != nil || o.State == twophase.Committed || seeded("T13 a reader looks for the resolution again") {
 		return o, err
 	}
 	if remote {
@@ -57,12 +58,18 @@ type Clocks interface {
 	PushClock(ctx context.Context, shard twophase.ShardID, least hlc.Timestamp) (hlc.Timestamp, error)
 }
 
+// catchUpMax bounds how long a reader on a standby waits for its primary's log.
+const catchUpMax = 30 * time.Second
+
 // catchUp returns when this node has applied every record that its shard had committed before the call.
 // A standby has the primary close a timestamp that it has not closed before, and waits for that (T17).
 func (t *Table) catchUp(ctx context.Context) error {
 	clocks, ok := t.o.Peers.(Clocks)
-	if !ok || t.o.Pipeline.Serving() == nil {
+	if !ok {
 		return nil
+	}
+	if _, leading := t.o.Pipeline.Leading(); leading {
+		return t.o.Pipeline.Serving()
 	}
 	closed, err := clocks.PushClock(ctx, t.o.ID, 0)
 	if err == nil {
@@ -71,7 +78,20 @@ func (t *Table) catchUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.o.Pipeline.WaitClosed(ctx, func(now hlc.Timestamp) bool { return now > closed || t.o.Pipeline.LeadingLocked() })
+	wait, cancel := context.WithTimeout(ctx, catchUpMax)
+	defer cancel()
+	var promoted bool
+	err = t.o.Pipeline.WaitClosed(wait, func(now hlc.Timestamp) bool {
+		promoted = t.o.Pipeline.LeadingLocked()
+		return now > closed || promoted
+	})
+	switch {
+	case err != nil && ctx.Err() == nil && wait.Err() != nil:
+		return types.Errorf("57P03", "this standby of shard %d is too far behind its primary to resolve a transaction", t.o.ID)
+	case err == nil && promoted:
+		return t.o.Pipeline.Serving()
+	}
+	return err
 }
 
 func errNoPeers(gid twophase.GID, name string) error {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/twophase"
+	"github.com/heliosdb/helios/types"
 )
 
 // restartedParticipant has a participant answer before it has applied its PREPARE record, for longer
@@ -117,7 +118,10 @@ func TestLaggingStandby(t *testing.T) {
 		closed := p.At + 1000
 		standby.o.Peers = laggingPeers{standby.o.Peers, closed}
 		standby.Locked(func() { standby.Pipeline.StepDownLocked(); standby.Pipeline.NoteClosedLocked(closed) })
-		time.AfterFunc(time.Hour, func() {
+		if o, err := standby.Lookup(t.Context(), p, closed); types.CodeOf(err) != "57P03" {
+			t.Errorf("a standby that never catches up answers %v, %v", o, err)
+		}
+		time.AfterFunc(catchUpMax/2, func() {
 			standby.BeginResolution(ofRouter, p.At+1)
 			standby.Locked(func() { standby.Pipeline.NoteClosedLocked(closed + 1); standby.Pipeline.AnnounceLocked() })
 		})

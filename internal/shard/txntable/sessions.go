@@ -102,8 +102,9 @@ func (t *Table) SessionOutcome(ctx context.Context, session uint64, after hlc.Ti
 	t.o.Mu.Unlock()
 	var c Commit
 	var known bool
+	var term uint32
 	err := t.o.Pipeline.Wait(ctx, func() (bool, error) {
-		if !t.o.Pipeline.LeadingLocked() {
+		if term = t.o.Pipeline.TermLocked(); !t.o.Pipeline.LeadingLocked() {
 			return false, commit.NotPrimary()
 		}
 		c, known = t.recent.after(session, after)
@@ -117,7 +118,7 @@ func (t *Table) SessionOutcome(ctx context.Context, session uint64, after hlc.Ti
 	case !known:
 		return twophase.Outcome{State: twophase.Undecided}, nil
 	}
-	return twophase.Outcome{State: twophase.Aborted}, t.o.Pipeline.Serving()
+	return twophase.Outcome{State: twophase.Aborted}, t.o.Pipeline.ServingIn(term)
 }
 
 // SessionRows returns how many rows a session's last commit above a timestamp changed, or -1 if that
