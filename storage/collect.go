@@ -35,18 +35,20 @@ func (s *Store) Collect(ctx context.Context, horizon hlc.Timestamp) (removed int
 	s.apply.uncollected = noChanges
 	s.apply.Unlock()
 
+	defer func() {
+		if err != nil || c.from != nil { // also after a panic
+			c.left.above = c.above
+		}
+		s.apply.Lock()
+		defer s.apply.Unlock()
+		s.apply.uncollected.merge(c.left)
+	}()
 	for err == nil && c.from != nil {
 		began := time.Now()
 		if err = c.step(ctx); err == nil && c.from != nil {
 			time.Sleep(min(time.Since(began), collectPauseMax))
 		}
 	}
-	if err != nil {
-		c.left.above = c.above
-	}
-	s.apply.Lock()
-	defer s.apply.Unlock()
-	s.apply.uncollected.merge(c.left)
 	return c.removed, err
 }
 

@@ -470,13 +470,15 @@ func (x *Index) Release(gid string) {
 // Keep remembers the vectors of entries that were just written, as long as there is room.
 func (x *Index) Keep(ops []Op, vectors [][]float32) {
 	rows := make([]*row, len(ops))
-	x.mu.Lock()
-	for i, op := range ops {
-		if len(vectors[i]) == x.c.Dims && !x.gathered.keep(op, vectors[i], x.room.heap) {
-			rows[i] = x.mu.rows[string(op.Key)]
+	func() {
+		x.mu.Lock()
+		defer x.mu.Unlock() // the caller survives a panic
+		for i, op := range ops {
+			if len(vectors[i]) == x.c.Dims && !x.gathered.keep(op, vectors[i], x.room.heap) {
+				rows[i] = x.mu.rows[string(op.Key)]
+			}
 		}
-	}
-	x.mu.Unlock()
+	}()
 	for i, r := range rows {
 		if r != nil && r.created == ops[i].Time {
 			x.room.keep(r, vectors[i])
