@@ -3,8 +3,8 @@
 //
 // A router stores nothing. It caches the cluster map, the catalog and the greatest timestamp that it has
 // seen, and any of them may be outdated. Shards detect that and answer ZH001 (map), ZH003 (catalog) or
-// ZH002 (snapshot). The router then undoes the statement, refreshes its state and runs it again, so that
-// clients never see these errors. T1 to T30 are the rules in docs/internals/transactions.md.
+// ZH002 (snapshot). The router then undoes the statement, refreshes its state and runs it again, a bounded
+// number of times. T1 to T30 are the rules in docs/internals/transactions.md.
 //
 // # Commits
 //
@@ -23,8 +23,9 @@
 //
 // The protocols are step functions without I/O, in packages twophase and internal/cluster/staged. A driver
 // (commitdriver.go) turns their effects into requests and the answers into events. A new kind of commit
-// needs a commitKind with its case in chooseCommit, and a step function for Tx.newDriver to start. What shards
-// must remember and recover of it belongs in internal/shard/txntable.
+// needs a commitKind with its cases in chooseCommit and Tx.commit, a step function for Tx.newDriver to start,
+// and a form of twophase.GID by which shards recognize it. What shards must remember and recover of it belongs
+// in internal/shard/txntable. A pipelined form also adds its requests in write.go and gather.go.
 //
 // # Invariants
 //

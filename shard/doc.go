@@ -19,11 +19,12 @@
 //
 // # Invariants
 //
-//   - Only the applier changes the store's rows, and only by committed records.
+//   - Only the applier writes rows, and only by committed records. Garbage collection, the removal of
+//     dropped data and the import of a copy bypass it.
 //   - Nothing appears at or below a timestamp that has been read (T3).
 //   - A record is appended only in the term in which its locks were taken (T15), and only for units that
 //     the shard owns at that place in the log (T19).
-//   - Only a serving primary reports that something is absent (T30).
+//   - An answer that another process takes as proof of absence comes from a serving primary (T30).
 //   - Background work may fail or panic without stopping the shard; the applier may not.
 //
 // # Files

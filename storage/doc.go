@@ -13,7 +13,8 @@
 //
 // # Invariants
 //
-//   - Apply is the only writer of rows. It takes records in log order, and ignores those that it has.
+//   - Apply takes records in log order, and ignores those that it has. Besides it, only garbage collection,
+//     purges and imports change rows.
 //   - A key has at most one intent.
 //   - Garbage collection keeps the newest version at or below the horizon. A read below it fails.
 //   - Caches and shortcuts never change an answer. Their limits are in package threshold, and checks.go
