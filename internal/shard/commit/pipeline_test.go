@@ -189,8 +189,10 @@ func TestFailEndsWaits(t *testing.T) {
 }
 
 func TestPanicIsNoDiskFailure(t *testing.T) {
-	err := errFailed(fmt.Errorf("apply: %w", &types.Panic{Value: "bug"}))
-	if text := err.Error(); strings.Contains(text, "disk") || !strings.Contains(text, "internal error") {
+	n := primary.Start(t, commit.Options{Fatal: func(error) {}}, nil)
+	n.Pipeline.Fail(fmt.Errorf("apply: %w", &types.Panic{Value: "bug"}))
+	err := n.Pipeline.WaitApplied(t.Context(), n.Pipeline.Applied()+1)
+	if text := fmt.Sprint(err); strings.Contains(text, "disk") || !strings.Contains(text, "internal error") {
 		t.Errorf("got %q", text)
 	}
 }
