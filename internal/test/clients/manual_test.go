@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -24,7 +25,7 @@ func manualExamples(t *testing.T, router *server) {
 	exec1(t, router.connect(t), blocks["sql"])
 	t.Setenv("DATABASE_URL", router.url.String())
 	t.Setenv("JDBC_URL", fmt.Sprintf("jdbc:postgresql://%s%s?user=helios&password=%s", router.url.Host, router.url.Path, password))
-	t.Setenv("NODE_PATH", "/usr/share/nodejs")
+	t.Setenv("NODE_PATH", cmp.Or(os.Getenv("NODE_PATH"), "/usr/share/nodejs"))
 	for _, c := range []struct {
 		language, file, needs string
 		installed, run        []string
