@@ -47,6 +47,9 @@ func TestCopyMadeElsewhere(t *testing.T) {
 		a.must(fmt.Sprintf("ALTER TABLE t%d ADD n int", i))
 		b.copy = "2\t2\n"
 		b.must(fmt.Sprintf("COPY t%d (id, n) FROM STDIN", i))
+		a.must(fmt.Sprintf("ALTER TABLE t%d ADD m int", i))
+		b.copy = "3\t3\t3\n"
+		b.must(fmt.Sprintf("COPY t%d FROM STDIN", i))
 		a.must(fmt.Sprintf("CREATE TABLE u%d (id int PRIMARY KEY)", i))
 		b.must(fmt.Sprintf("COPY u%d TO STDOUT", i))
 	}

@@ -46,6 +46,10 @@ func (s *Session) copy(ctx context.Context, x *sql.Copy, po *portal, w pgwire.Re
 			if again, err = s.renewed(err, cat.Version()); again {
 				rel, _, err = s.copyTarget(x, s.catalog())
 			}
+		} else if x.Columns == nil {
+			if again, _ := s.renewed(errColumnsImplied, cat.Version()); again {
+				rel, _, err = s.copyTarget(x, s.catalog())
+			}
 		}
 		if err == nil {
 			progress.table = rel.OID
@@ -60,6 +64,10 @@ func (s *Session) copy(ctx context.Context, x *sql.Copy, po *portal, w pgwire.Re
 	}
 	return s.copyTo(ctx, x, format, po, w)
 }
+
+// errColumnsImplied makes COPY without a column list look for a newer catalog. No later step would notice
+// that the list lacks a column which another router has just added.
+var errColumnsImplied = types.Errorf("42703", "the table may have other columns")
 
 // mayEncode refuses data in another encoding than the client's, by which the server converts.
 func (s *Session) mayEncode(format *copyFormat) error {
