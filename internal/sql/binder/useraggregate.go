@@ -95,7 +95,7 @@ func (k aggregateBinder) instantiate(def *catalog.Function, args []ir.Expr, decl
 	if err != nil {
 		return nil, err
 	}
-	c, state := collator{k.block}, &ir.Column{Index: 0, Typ: types.T(oid), Name: "state"}
+	c, state := collator(k), &ir.Column{Index: 0, Typ: types.T(oid), Name: "state"}
 	c.inherit(state, args...)
 	u := &ir.UserAggregate{}
 	notes := ir.AggregateNotesOf(u)
@@ -156,7 +156,7 @@ func (k aggregateBinder) support(def *catalog.Function, ref catalog.FuncRef, arg
 	}
 	if err == nil && ir.RoutineOf(fn) != nil {
 		if err = instantiate(cat, fn, args); err == nil {
-			err = collator{k.block}.passTo(ir.RoutineOf(fn), args)
+			err = collator(k).passTo(ir.RoutineOf(fn), args)
 		}
 	}
 	if err != nil {
