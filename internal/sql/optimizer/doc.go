@@ -63,6 +63,8 @@
 // join method goes beside those: a file with a function that prices it, as tryLookup does, called from
 // region.join, or from pipelineFrom if it depends on order. It records its choice in the type joined,
 // from which joinBuilder.node sets a field of ir.Join. sql/exec then runs it, and explain names it.
+// A method that depends on order sets a note instead, which proveMerge turns into the field once the
+// order is proven.
 //
 // Some choices wait for run time. A join changes from lookups to hashing when its outer rows are many.
 // An index scan whose array or range is unknown compares its cost for the actual values with that of
