@@ -5,6 +5,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	gotypes "go/types"
 	"os"
 	"reflect"
 	"slices"
@@ -166,7 +167,7 @@ func TestCallText(t *testing.T) {
 	got := []string{CatalogAt(5), Strays(16384, "t.v")}
 	ast.Inspect(file, func(n ast.Node) bool {
 		if spec, ok := n.(*ast.ValueSpec); ok {
-			if text, _ := strconv.Unquote(spec.Values[0].(*ast.BasicLit).Value); strings.HasPrefix(text, "SELECT") {
+			if text, _ := strconv.Unquote(gotypes.ExprString(spec.Values[0])); strings.HasPrefix(text, "SELECT") {
 				got = append(got, text)
 			}
 		}
