@@ -68,7 +68,7 @@ func quiesce(ctx context.Context, servers []*server) error {
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if usage().since(before) < window/5 {
+		if usage().since(before) < window/3 { // the idle processes of three shards use up to a fifth
 			break
 		}
 	}
