@@ -98,7 +98,7 @@ var views = []view{
 		measured_at timestamptz, estimated_recall double precision`},
 	{16431, 16471, vectorRecall, `table_name text, table_oid oid, recall_target double precision, effective_target double precision,
 		samples integer, observed_recall double precision, recall_low double precision, recall_high double precision,
-		total_samples bigint, checked_at timestamptz`},
+		total_samples bigint, checked_at timestamptz, shape text`},
 	{16420, 16460, lostWrites, `node_id text, shard integer, term bigint, lsn bigint, committed_at timestamptz, bytes bigint,
 		table_name text, operation text, row_data jsonb`},
 	{16421, 16461, baseCopies, `node_id text, shard integer, state text, bytes_done bigint, bytes_total bigint, bytes_sent bigint,

@@ -13,9 +13,17 @@ import (
 )
 
 // SearchAim returns the recall that an approximate search must plan for: that of [Info.Recall], or more
-// if the table's searches have been falling short of it.
+// if the table's searches of that shape have been falling short of it.
 func (i *Info) SearchAim(scan *plan.Scan) float64 {
-	return i.recallMonitor().Aim(recall.Key{Table: scan.Rel.OID, Target: i.Recall(scan.Nearest.Index)})
+	return i.recallMonitor().Aim(recallKey(scan.Rel, i.Recall(scan.Nearest.Index), scan.Nearest.Shape))
+}
+
+func recallKey(rel *catalog.Relation, target float64, shape string) recall.Key {
+	key := recall.Key{Table: rel.OID, Target: target, Shape: shape}
+	if rel.Partition != nil {
+		key.Parent = rel.Partition.Parent
+	}
+	return key
 }
 
 // recallMonitor is nil for a router's session on a shard, since the router monitors the whole search.
@@ -38,7 +46,7 @@ func (i *Info) SampleSearch(ctx context.Context, env *exec.Env, scan *plan.Scan)
 	if monitor == nil || i.own {
 		return
 	}
-	key := recall.Key{Table: scan.Rel.OID, Target: i.Recall(scan.Nearest.Index)}
+	key := recallKey(scan.Rel, i.Recall(scan.Nearest.Index), scan.Nearest.Shape)
 	if key.Target < 1 && monitor.Wants(key) {
 		monitor.Offer(key, searchesOf(i).sample(ctx, env, scan))
 	}
@@ -156,7 +164,7 @@ func (i *Info) RecallRows(cat *catalog.Catalog) (rows []types.Row) {
 			continue
 		}
 		row := append(types.Row{types.Text(rel.Name), types.Int(int64(rel.OID))}, estimateColumns(s.Target, s.Aim, s.Estimate)...)
-		rows = append(rows, append(row, types.Int(s.Checked), timestamp(s.CheckedAt)))
+		rows = append(rows, append(row, types.Int(s.Checked), timestamp(s.CheckedAt), types.Text(s.Shape)))
 	}
 	return rows
 }

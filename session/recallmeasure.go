@@ -10,6 +10,7 @@ import (
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -71,8 +72,32 @@ func measureRecallOf(ctx context.Context, i *Info, cat *catalog.Catalog, args []
 	if err := searchesOf(i).measure(ctx, &e, text, searches...); err != nil {
 		return nil, err
 	}
-	key := recall.Key{Table: m.table.OID, Target: i.Recall(m.index)}
-	return []types.Row{estimateColumns(key.Target, i.recallMonitor().Aim(key), e)}, nil
+	aim, err := searchesOf(i).aim(ctx, text, i.Recall(m.index))
+	return []types.Row{estimateColumns(i.Recall(m.index), aim, e)}, err
+}
+
+// aim returns the recall that the search of a query plans for, or target if it has none.
+func (r searcher) aim(ctx context.Context, text string, target float64) (float64, error) {
+	stmt, err := sql.ParseOne(text)
+	if err != nil {
+		return 0, err
+	}
+	l, err := r.open(ctx)
+	if err != nil {
+		return 0, err
+	}
+	defer l.Close()
+	q, err := plan.Bind(stmt, l.s.bindEnv(nil))
+	if err != nil {
+		return 0, err
+	}
+	plan.EachNode(q.Root, func(n plan.Node) bool {
+		if scan, ok := n.(*plan.Scan); ok && scan.Approximate() {
+			target = max(target, l.s.info.SearchAim(scan))
+		}
+		return true
+	})
+	return target, nil
 }
 
 // findSearch resolves the name of a vector index, or of a table with one such index or placed by vector.

@@ -2,7 +2,7 @@
 //
 // Calibration uses a table's rows as queries, and users may ask other questions. So a Monitor keeps
 // some of their searches, repeats each in the background both approximately and exactly, and raises
-// the target that the table's searches aim at while they fall short.
+// the target that the searches of its table and shape aim at while they fall short.
 package recall
 
 import (
@@ -22,7 +22,14 @@ import (
 type Key struct {
 	Table  types.OID
 	Target float64
+	// Shape describes the searches without their values. Those that fall short then cost the others nothing.
+	Shape string
+	// Parent is the partitioned table of which Table is a partition, or 0. Its partitions share one table's time.
+	Parent types.OID
 }
+
+// owner is the table whose share of the time the key's checks take.
+func (k Key) owner() types.OID { return cmp.Or(k.Parent, k.Table) }
 
 // Sample is a search that can be repeated.
 type Sample struct {
@@ -62,6 +69,8 @@ type Monitor struct {
 		all   []*series
 		bytes int
 		turn  time.Duration // that of the last check
+		// turns has each table's next check in virtual time: that of its last one plus its duration.
+		turns map[types.OID]time.Duration
 	}
 }
 
@@ -77,13 +86,19 @@ type series struct {
 	bytes   int
 	control controller
 	checked int64
-	turn    time.Duration // of its next check, in virtual time: that of the last one plus its duration
+	turn    time.Duration // its table's, after its last check
+	counted uint64        // searches, when the monitor last looked
+	active  time.Time     // when they had last risen
 	last    time.Time     // of the last check
 	offered time.Time     // of the last sample, or of the first search
 }
 
 // NewMonitor returns a monitor without samples.
-func NewMonitor() *Monitor { return &Monitor{wake: make(chan struct{}, 1)} }
+func NewMonitor() *Monitor {
+	m := &Monitor{wake: make(chan struct{}, 1)}
+	m.mu.turns = map[types.OID]time.Duration{}
+	return m
+}
 
 // Aim returns the recall that a search must plan for to reach its target.
 func (m *Monitor) Aim(key Key) float64 {
@@ -111,7 +126,7 @@ func (m *Monitor) series(key Key) *series {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.mu.all) >= keysMax {
+	if len(m.mu.all) >= keysMax && !m.dropStalestLocked() {
 		return nil
 	}
 	s := &series{key: key, control: newController(key.Target), offered: time.Now()}
@@ -121,6 +136,32 @@ func (m *Monitor) series(key Key) *series {
 	}
 	m.mu.all = append(m.mu.all, s)
 	return s
+}
+
+// dropStalestLocked makes room for a key, so that ad-hoc shapes cannot keep out a new table. A key whose aim
+// has been raised stays.
+func (m *Monitor) dropStalestLocked() bool {
+	at := -1
+	for i, s := range m.mu.all {
+		if s.control.aim == s.key.Target && (at < 0 || s.offered.Before(m.mu.all[at].offered)) {
+			at = i
+		}
+	}
+	if at < 0 || time.Since(m.mu.all[at].offered) < lull {
+		return false
+	}
+	m.forgetLocked(m.mu.all[at])
+	m.mu.all = slices.Delete(m.mu.all, at, at+1)
+	return true
+}
+
+// forgetLocked drops a key's samples. The caller removes it from mu.all.
+func (m *Monitor) forgetLocked(s *series) {
+	m.keys.Delete(s.key)
+	delete(m.mu.turns, s.key.owner())
+	for len(s.queue) > 0 {
+		m.takeLocked(s, 0)
+	}
 }
 
 // Offer queues a search. In a full queue it replaces the oldest. The zero Sample stands for a search that
@@ -135,7 +176,7 @@ func (m *Monitor) Offer(key Key, sample Sample) {
 	if current, _ := m.keys.Load(key); current != s { // forgetIdle has just dropped it
 		return
 	}
-	s.queue, s.offered = append(s.queue, sample), time.Now()
+	s.queue, s.offered, s.active = append(s.queue, sample), time.Now(), time.Now()
 	s.bytes, m.mu.bytes = s.bytes+sample.Bytes, m.mu.bytes+sample.Bytes
 	full := false
 	for len(s.queue) > queueMax || s.bytes > queueBytes || m.mu.bytes > totalBytes && len(s.queue) > 0 {
@@ -192,10 +233,7 @@ func (m *Monitor) forgetIdle() {
 	m.mu.all = slices.DeleteFunc(m.mu.all, func(s *series) bool {
 		idle := time.Since(s.offered) > forgetAfter
 		if idle {
-			m.keys.Delete(s.key)
-			for len(s.queue) > 0 {
-				m.takeLocked(s, 0)
-			}
+			m.forgetLocked(s)
 		}
 		return idle
 	})
@@ -212,7 +250,8 @@ func (m *Monitor) CheckNext(ctx context.Context) bool {
 	recall, ok := sample.Check(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if s.turn = m.mu.turn + max(time.Since(began), time.Microsecond); ok {
+	s.turn = m.mu.turn + max(time.Since(began), time.Microsecond)
+	if m.mu.turns[s.key.owner()] = s.turn; ok {
 		s.control.observe(recall)
 		s.checked, s.last = s.checked+1, time.Now()
 		s.aim.Store(new(s.control.aim))
@@ -220,18 +259,28 @@ func (m *Monitor) CheckNext(ctx context.Context) bool {
 	return true
 }
 
-// next takes a sample of the key whose turn it is. Keys get equal time (start-time fair queueing), since
-// a large table's checks would otherwise leave a small one few. The sample is random, so that a burst of
-// similar searches is not checked in a row.
+// next takes a sample of the key whose turn it is. Tables get equal time (start-time fair queueing),
+// since a large table's checks would otherwise leave a small one few, and a table's keys take turns. Keys
+// that are no longer searched come last. The sample is random, so that a burst of similar searches is not
+// checked in a row.
 func (m *Monitor) next() (*series, Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	slices.SortStableFunc(m.mu.all, func(a, b *series) int { return cmp.Compare(a.turn, b.turn) })
+	now := time.Now()
+	for _, s := range m.mu.all {
+		if n := s.searches.Load(); n != s.counted {
+			s.counted, s.active = n, now
+		}
+	}
+	lulls := func(s *series) time.Duration { return min(now.Sub(s.active)/lull, 1) }
+	slices.SortStableFunc(m.mu.all, func(a, b *series) int {
+		return cmp.Or(cmp.Compare(lulls(a), lulls(b)), cmp.Compare(m.mu.turns[a.key.owner()], m.mu.turns[b.key.owner()]), cmp.Compare(a.turn, b.turn))
+	})
 	for _, s := range m.mu.all {
 		for len(s.queue) > 0 {
 			sample := m.takeLocked(s, rand.IntN(len(s.queue)))
 			if s.full.Store(false); sample.Check != nil {
-				m.mu.turn = max(m.mu.turn, s.turn)
+				m.mu.turn = max(m.mu.turn, m.mu.turns[s.key.owner()])
 				return s, sample
 			}
 		}
@@ -260,6 +309,8 @@ func (m *Monitor) Statuses() (out []Status) {
 			out = append(out, Status{s.key, s.control.estimate(), s.control.aim, s.checked, s.last})
 		}
 	}
-	slices.SortFunc(out, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Table, b.Table), cmp.Compare(a.Target, b.Target)) })
+	slices.SortFunc(out, func(a, b Status) int {
+		return cmp.Or(cmp.Compare(a.Table, b.Table), cmp.Compare(a.Target, b.Target), cmp.Compare(a.Shape, b.Shape))
+	})
 	return out
 }

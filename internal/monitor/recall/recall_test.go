@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/heliosdb/helios/types"
 )
 
 // tenRows draws the recall of a search for ten rows.
@@ -94,7 +96,7 @@ func TestControllerBacksOff(t *testing.T) {
 
 func TestRunKeepsToItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, keys := NewMonitor(), []Key{{1, 0.95}, {2, 0.95}}
+		m, keys := NewMonitor(), []Key{{Table: 1, Target: 0.95}, {Table: 2, Target: 0.95}}
 		var busy atomic.Int64
 		search := func() {
 			for _, key := range keys {
@@ -136,7 +138,7 @@ func TestRunKeepsToItsShare(t *testing.T) {
 // TestRunFallsSilent counts the checks after a burst of searches, after one more, and a day later.
 func TestRunFallsSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, key := NewMonitor(), Key{1, 0.95}
+		m, key := NewMonitor(), Key{Table: 1, Target: 0.95}
 		var checks atomic.Int64
 		for _, searches := range []int{1000, 1} {
 			for range searches {
@@ -167,7 +169,7 @@ func TestRunFallsSilent(t *testing.T) {
 // not one check for each of the other's.
 func TestTablesShareTheTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, cost := NewMonitor(), map[Key]time.Duration{{1, 0.95}: time.Second, {2, 0.95}: 10 * time.Millisecond}
+		m, cost := NewMonitor(), map[Key]time.Duration{{Table: 1, Target: 0.95}: time.Second, {Table: 2, Target: 0.95}: 10 * time.Millisecond}
 		for range 505 {
 			for key, d := range cost {
 				sample := Sample{Check: func(context.Context) (float64, bool) { time.Sleep(d); return 1, true }}
@@ -177,6 +179,56 @@ func TestTablesShareTheTime(t *testing.T) {
 		}
 		if s := m.Statuses(); len(s) != 2 || s[0].Checked != 5 || s[1].Checked != 500 {
 			t.Errorf("statuses %+v", s)
+		}
+	})
+}
+
+// TestPartitionsShareOneTurn searches a hundred partitions and a table. The table gets half of the checks, and
+// all once the partitions are idle.
+func TestPartitionsShareOneTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, live, checks := NewMonitor(), Key{Table: 1, Target: 0.95}, 0
+		for range 10 {
+			for leaf := range types.OID(100) {
+				m.Offer(Key{Table: 100 + leaf, Target: 0.95, Parent: 2}, Sample{Check: func(context.Context) (float64, bool) {
+					time.Sleep(time.Millisecond)
+					return 1, true
+				}})
+			}
+		}
+		for _, want := range []int{50, 100} {
+			checks = 0
+			for range 100 {
+				m.Offer(live, Sample{Check: func(context.Context) (float64, bool) { time.Sleep(time.Millisecond); checks++; return 1, true }})
+				m.CheckNext(t.Context())
+			}
+			if checks != want {
+				t.Errorf("the table got %d of 100 checks, want %d", checks, want)
+			}
+			time.Sleep(lull)
+		}
+	})
+}
+
+// TestShapesHaveTheirOwnAim also fills the monitor with shapes that are used once.
+func TestShapesHaveTheirOwnAim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, easy, hard := NewMonitor(), Key{Table: 1, Target: 0.95}, Key{Table: 1, Target: 0.95, Shape: "filtered"}
+		for range 30 {
+			for key, recall := range map[Key]float64{easy: 1, hard: 0.5} {
+				m.Offer(key, Sample{Check: func(context.Context) (float64, bool) { return recall, true }})
+				m.CheckNext(t.Context())
+			}
+		}
+		if m.Aim(easy) != 0.95 || m.Aim(hard) <= 0.99 {
+			t.Errorf("the aims are %v and %v", m.Aim(easy), m.Aim(hard))
+		}
+		for table := range types.OID(keysMax) {
+			m.Wants(Key{Table: 10 + table})
+		}
+		time.Sleep(lull)
+		if m.series(Key{Table: 2}) == nil || m.series(Key{Table: 3}) == nil || m.Aim(hard) <= 0.99 {
+			t.Errorf("a full monitor refuses a new key, or forgets a raised aim: %v", m.Aim(hard))
 		}
 	})
 }

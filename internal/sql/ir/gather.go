@@ -75,7 +75,12 @@ type KNN struct {
 	// Filtered tells that the filter may hide rows near the query: it says more than Within, that
 	// there is a vector, or that single rows are left out.
 	Filtered bool
-	Index    *catalog.Index // over Key, nil if none has all rows wanted
+	// OverFetch is how many of the K rows are fetched for each that conditions above the scan are expected
+	// to keep; 0 if there are none.
+	OverFetch float64
+	// Shape describes the search without its values. Searches of one shape share their observed recall.
+	Shape string
+	Index *catalog.Index // over Key, nil if none has all rows wanted
 	// Score is set when rows are ordered by something that follows from their distance: it is its
 	// value at a distance of zero. Unless that is a finite number, all rows have the same.
 	Score Expr

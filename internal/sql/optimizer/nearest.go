@@ -18,7 +18,7 @@ const maxSimOp = "@#"
 func (e *estimator) nearest(scan *ir.Scan, keys []ir.SortKey, count ir.Expr) *ir.Scan {
 	marked := *scan
 	if k := e.knnBy(keys[0], scan); k != nil {
-		k.K, k.Share = count, e.selectivity(scan, scan.Filter)
+		k.K, k.Share, k.Shape = count, e.selectivity(scan, scan.Filter), shapeOfSearch(scan, k)
 		marked.Nearest, marked.Reach = k, nil
 		marked.Access = sparseAccess(e, &marked)
 	} else if marked.Access = rankText(e, scan, keys[0], count, len(keys) > 1); marked.Access == nil {

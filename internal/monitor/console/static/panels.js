@@ -107,7 +107,7 @@ function drawRecall(rows) {
   byId('recall-card').hidden = !rows.length;
   const share = x => x === null ? '–' : x.toFixed(3);
   byId('recall').replaceChildren(table([
-    ['Table', r => r.table_name], ['Target', r => share(r.recall_target)], ['Observed', r => share(r.observed_recall)],
+    ['Table', r => r.table_name], ['Search', r => r.shape], ['Target', r => share(r.recall_target)], ['Observed', r => share(r.observed_recall)],
     ['95 % interval', r => r.samples ? `${share(r.recall_low)} to ${share(r.recall_high)}` : '–'], ['Samples', r => count(r.samples)],
     ['Effective target', r => String(r.effective_target)],
   ], rows));
