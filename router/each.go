@@ -54,10 +54,11 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][]types.Row, targets func(i int) []target) error {
 	w := s.newWork()
 	w.reads = true
-	if s.explain != "" {
-		w.answered = func(l *link) { s.heardPlan(all[0].g, l.conn.Parameter("helios.plan")) }
-	}
 	for i, gr := range all {
+		if len(all) > 1 { // a shard reports once for each flight
+			gr.refused = nil
+		}
+		w.answered, w.refusals = gr.answered, gr.refused.count()
 		w.recall = max(w.recall, gr.recall) // 0 for a search that finds nothing
 		for _, t := range targets(i) {
 			w.add(t.shard, gr.order, t.cells, func(a answer) error {

@@ -335,6 +335,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	ctx, cancel := context.WithCancel(ctx)
 	orders := []order{{Context: s.contextFor(l, t.cells), Statement: gr.order}}
 	orders[0].Continues, orders[0].Recall, orders[0].Bound = s.partOn(l), gr.recall, gr.bound
+	orders[0].Refusals = gr.refused.count()
 	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
 		orders[0].SkipLocked = gr.g.SkipLocked
 	}
@@ -358,8 +359,8 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		link: l, rows: rows, lead: lead[0], columns: gr.columns, count: gr.count,
 		memory: gr.env.Memory, wait: byItself, cancel: cancel,
 	}
-	if s.explain != "" {
-		x.ended = func() { s.heardPlan(gr.g, l.conn.Parameter("helios.plan")) }
+	if s.explain != "" || gr.refused != nil {
+		x.ended = func() { gr.answered(l) }
 	}
 	if !l.bound {
 		x.release = func(l *link) {
@@ -372,6 +373,13 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 		}
 	}
 	return x.attach(), nil
+}
+
+// answered takes what a shard has reported beside its rows.
+func (gr *gatherRows) answered(l *link) {
+	if gr.refused.hear(l); gr.s.explain != "" {
+		gr.s.heardPlan(gr.g, l.conn.Parameter("helios.plan"))
+	}
 }
 
 // wholeStatement tells whether a Gather is all that a statement does on shards, so that

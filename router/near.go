@@ -36,6 +36,8 @@ type search struct {
 	bounded bool
 	bound   float64
 
+	refused *refusedRows // of a filtered search
+
 	// Calibration does not say where newer rows are. beyond is what to ask besides if those found are
 	// young, or nearer or farther than predicted, and why; after copies it replaces the first pass.
 	ages
@@ -57,7 +59,7 @@ func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []ta
 		x.why = "the last result has a NULL distance"
 		return x.rest(), nil
 	}
-	out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met})
+	out, x.why, err = x.beyond(vectorpart.Found{Last: last.AsFloat(), Young: x.share(found[:k]), Met: x.met, Refused: x.refused.within(last.AsFloat(), len(x.near))})
 	if x.whole {
 		out = slices.DeleteFunc(out, func(t target) bool {
 			return slices.ContainsFunc(x.near, func(asked target) bool { return asked.shard == t.shard })
@@ -230,6 +232,9 @@ func (gr *gatherRows) monitor(ctx context.Context) {
 // secondStep tells a search how to go on behind a route.
 func (s *statement) secondStep(x *search, g *plan.Gather, part *vectorpart.Partitioner, route vectorpart.Route, q []float32) {
 	rel := g.Rels[0].Rel
+	if route.Refusals > 0 && s.r.o.reached(protocol.CollationVersions) {
+		x.refused = &refusedRows{wanted: route.Refusals}
+	}
 	if g.Dated {
 		x.known = knownUpTo(s.r.Catalog(), rel)
 	}
@@ -249,6 +254,7 @@ const routedMax = 1 << 20
 
 // firstRoute chooses the cells of a search's first pass.
 func firstRoute(part *vectorpart.Partitioner, by *plan.KNN, q []float32, k int, recall float64, replicas bool) (vectorpart.Route, error) {
+	recall = 1 - (1-recall)/max(by.OverFetch, 1) // the rows that are missed may be the only ones that count
 	if by.Filtered {
 		return part.RouteFiltered(q, k, by.Share, recall)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/heliosdb/helios/internal/test/vectordata"
 )
 
-// A filtered search asks only some shards, and keeps its recall even if the filter depends on the
-// vector or the planner's estimate is wrong.
+// A search whose filter rejects few rows asks only some shards. Any keeps its recall, even if the filter
+// depends on the vector or the planner's estimate is wrong.
 func TestFilterKeepsRouting(t *testing.T) {
 	if raced {
 		t.Skip("it counts recall, which the race detector only slows")
@@ -40,7 +40,7 @@ func TestFilterKeepsRouting(t *testing.T) {
 			b.filled()
 		}
 		for filter, mostShards := range map[string]float64{
-			"kind <> 0": 5, "kind = 0": 7, "topic > 3": shards, "topic = 5": shards, "NOT (id % 40 <> 0) IS TRUE": shards, "id % 1000 = 1": shards,
+			"kind <> 0": 5, "kind = 0": shards, "topic > 3": shards, "topic = 5": shards, "NOT (id % 40 <> 0) IS TRUE": shards, "id % 1000 = 1": shards,
 		} {
 			recall, fanOut := 0.0, 0.0
 			for n := range queries {

@@ -235,7 +235,8 @@ func searchesInPages(root plan.Node) (found bool) {
 	plan.EachNode(root, func(n plan.Node) bool {
 		pages, ok := n.(*plan.Pages)
 		found = found || ok && pages.Approximate
-		return !found
+		_, limited := n.(*plan.Limit) // it ends the pages below it
+		return !found && !limited
 	})
 	return found
 }

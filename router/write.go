@@ -20,13 +20,14 @@ import (
 
 // work is what a statement writes on each shard, in one flight per shard.
 type work struct {
-	s      *statement
-	shards map[cluster.ShardID]*shardWork
-	reads  bool    // it only reads
-	copies bool    // it writes or locks rows that several shards have
-	inTurn bool    // one shard after the other, in their order
-	byKey  bool    // its joins look rows up by an index, whatever the statistics say
-	recall float64 // that nearest-neighbour searches aim at on shards; 0: helios.recall_target
+	s        *statement
+	shards   map[cluster.ShardID]*shardWork
+	reads    bool    // it only reads
+	copies   bool    // it writes or locks rows that several shards have
+	inTurn   bool    // one shard after the other, in their order
+	byKey    bool    // its joins look rows up by an index, whatever the statistics say
+	recall   float64 // that nearest-neighbour searches aim at on shards; 0: helios.recall_target
+	refusals int     // Context.Refusals of such a search
 
 	committed bool // its flights were a staged commit, which has succeeded
 
@@ -225,7 +226,7 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 			continue
 		}
 		x.orders[i].Context = w.s.contextFor(l, x.cells[i])
-		x.orders[i].Recall = w.recall
+		x.orders[i].Recall, x.orders[i].Refusals = w.recall, w.refusals
 		x.orders[i].Continues = w.reads && w.s.q != nil && w.s.partOn(l)
 	}
 	set := w.s.settings

@@ -11,6 +11,7 @@ import (
 
 	"github.com/heliosdb/helios/distance"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/sql/exec"
@@ -196,7 +197,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	q := vecindex.Query{
 		Vector: n.query, K: n.k, Within: n.within, At: at, Effort: n.view.Effort(n.recall, n.k), Recall: n.recall, AcceptHit: n.accept, LoadHit: n.load,
-		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(loadsLeast, n.view.Rows()/8),
+		VoidAlways: n.by.UndefinedFirst, VoidWithin: n.by.UndefinedPass, Most: max(loadsLeast, n.view.Rows()/8), Refusals: n.refusals(),
 		Check: func() error {
 			if ctx.Err() != nil {
 				return context.Cause(ctx)
@@ -244,6 +245,9 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	if notes := n.s.t.searches; notes != nil {
 		*notes = append(*notes, n.describe(found.Stats))
+	}
+	if q.Refusals > 0 {
+		n.s.t.reportRefused(shardproto.RefusedAt(found.Refused))
 	}
 	count := n.s.e.scanned(n.x.OID)
 	count.scans.Add(1)

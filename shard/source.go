@@ -135,6 +135,7 @@ func (s *source) scan(ctx context.Context, env *exec.Env, n *plan.Scan, filter f
 		return rows, err
 	}
 	sc.prefilter = newPrefilter(sc.t, n)
+	sc.rejects = sc.watchRefused(ctx, env)
 	return sc, sc.open(ctx, env)
 }
 
@@ -220,7 +221,8 @@ type scan struct {
 	repeats bool // it runs for each outer row, and parks its iterator in between
 	walkKey walkKey
 
-	prefilter *shaper // nil unless the filter is applied to summaries
+	prefilter *shaper   // nil unless the filter is applied to summaries
+	rejects   *refusals // nil unless the router wants to know of rejected rows
 
 	byTerms *invertedScan // in place of ranges
 	byIndex *tablecodec.Index
@@ -324,6 +326,9 @@ func (c *scan) Next(ctx context.Context) ([]types.Row, error) {
 		return nil, err
 	}
 	if len(c.out) == 0 {
+		if c.rejects != nil {
+			c.s.t.reportRefused(shardproto.RefusedAt(c.rejects.nearest))
+		}
 		return nil, io.EOF
 	}
 	if c.first > 0 {
@@ -380,6 +385,7 @@ func (c *scan) passing(key []byte) (types.Row, error) {
 	shown := c.rows.shape(tablecodec.UnitOfRowKey(key))
 	if c.prefilter == nil {
 		if pass, err := c.filter(shown); err != nil || !pass {
+			c.rejects.add(shown)
 			return nil, err
 		}
 	}

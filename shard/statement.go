@@ -187,6 +187,9 @@ func (t *Tx) admit(ctx context.Context, m statementContext, q *plan.Query, env *
 	if m.Explain != "" {
 		env.Actuals, t.searches = make(plan.Actuals), new([]string)
 	}
+	if m.Refusals > 0 {
+		t.reportRefused(shardproto.RefusedUnknown)
+	}
 	if m.GID != "" {
 		t.e.enlist(t, m.GID)
 	}

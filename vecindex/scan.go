@@ -105,8 +105,8 @@ func (s *search) sift(l *list, at ranked) []bounded {
 		if s.Memo != nil {
 			known, holds = s.remembered(l.ids[i])
 		}
-		if !known || holds {
-			out = append(out, boundedRow(bounds[i], int(i), known))
+		if !known || holds || s.wantsRefused(bounds[i]) {
+			out = append(out, boundedRow(bounds[i], int(i), holds))
 		}
 	}
 	return out

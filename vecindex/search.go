@@ -34,6 +34,8 @@ type Query struct {
 	AcceptHit func(Hit) (bool, error)
 	// Memo, when set, remembers what Accept says.
 	Memo *Memo
+	// Refusals, when not 0, asks for Found.Refused.
+	Refusals int
 	// Most, when not 0, bounds how many rows Accept is asked about: ErrMany beyond.
 	Most int
 	// Loads, when not 0, bounds how many rows Load is asked for: ErrMany beyond.
@@ -68,6 +70,9 @@ type Found struct {
 	// Newer is the time of a change in the view, after the snapshot, that may alter the result: a row that
 	// has come near enough, or a hit that has gone. It is 0 if a search of the newest rows would find the same.
 	Newer uint64
+	// Refused has the true distances of the Query.Refusals nearest rows that Accept has rejected, in no
+	// order. It may lack those beyond the last hit.
+	Refused []float64
 	Stats
 
 	hasRadius bool
@@ -125,6 +130,7 @@ type search struct {
 	dense   float64 // greatest reach of a search that is not in an empty region
 	sigmas  float32 // of a code's error that are allowed for
 	nearest top     // of the K nearest hits; Hits has them and those that were near enough once
+	rejects top     // for Found.Refused
 	room    int     // how many hits there may be before some go
 	rotated []float32
 	*scratch
@@ -177,7 +183,7 @@ func (v *View) Search(q Query) (Found, error) {
 	}
 	s.settle()
 	s.noteDeletedHits()
-	s.hasRadius, s.radius = true, s.worst
+	s.hasRadius, s.radius, s.Refused = true, s.worst, s.refusedDistances()
 	prefetchPayloads(s.Hits)
 	if s.wantsVoid() {
 		l := v.lists.at(int(Void))
@@ -424,26 +430,14 @@ func (s *search) plain(l *list) error {
 			return err
 		}
 		known, holds := s.remembered(l.ids[i])
-		if known && !holds {
+		if known && !holds && s.Refusals == 0 {
 			continue
 		}
-		if err := s.consider(l, i, known); err != nil {
+		if err := s.consider(l, i, holds); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// remembered tells what is known of the condition for a row, and counts it.
-func (s *search) remembered(id uint32) (known, holds bool) {
-	if known, holds = s.Memo.get(id); known {
-		if holds {
-			s.passed++
-		} else {
-			s.refused++
-		}
-	}
-	return known, holds
 }
 
 // rounding bounds the error of a squared distance from a centre: it is the difference of numbers
@@ -506,28 +500,12 @@ func (s *search) consider(l *list, i int, accepted bool) error {
 	kept, _ := r.kept(s.v.c.Dims)
 	h := Hit{r.key, d, kept, r.created, s.far, s.v.state.measured != 0 && r.created > s.v.state.measured, r}
 	if !accepted && s.Accept != nil {
-		if s.asked++; s.Most > 0 && s.asked > s.Most {
-			return ErrMany
-		}
-		ok, err := s.accepts(h)
-		if err != nil {
+		if ok, err := s.judge(h, l.ids[i]); !ok || err != nil {
 			return err
 		}
-		if s.Memo.set(l.ids[i], ok); !ok {
-			s.refused++
-			return nil
-		}
-		s.passed++
 	}
 	s.hit(h)
 	return nil
-}
-
-func (s *search) accepts(h Hit) (bool, error) {
-	if s.AcceptHit != nil {
-		return s.AcceptHit(h)
-	}
-	return s.Accept(h.Key, h.Vector)
 }
 
 // load reads the vector of a row, and keeps it if there is room; ok is false if the store has

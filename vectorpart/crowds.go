@@ -90,7 +90,7 @@ func apart(metric distance.Metric, d float64) float64 {
 }
 
 // Beyond is what to ask behind a route that has found all its rows, if they are farther or nearer than
-// calibration predicts, or young:
+// calibration predicts, young, or behind too many that a filter has rejected:
 // those of the other cells that it now aims at and that such near rows reach, if any. Behind a route with
 // Copies it is all to ask in its place: the shards that are new with all their cells, in place of their
 // copies.
@@ -100,7 +100,7 @@ func (p *Partitioner) Beyond(r Route, q []float32, f Found) (Route, error) {
 		return Route{}, nil
 	}
 	share := min(1, 3/math.Sqrt(float64(min(p.set.Dims, 100))))
-	if f.Last > r.sparse {
+	if f.Last > r.sparse || r.needsGeometry(f) {
 		share = 1 // the nearest rows may all lie in one direction
 	}
 	reaches, err := p.reaches(q, f.Last, share)

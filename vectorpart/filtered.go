@@ -1,25 +1,52 @@
 package vectorpart
 
-import "math"
+import (
+	"math"
+	"slices"
 
-// filteredMisses is the share of the permitted misses that a filtered search plans for. The rest
-// allows for a wrong estimate of the filter, and for one that depends on the vector.
-const filteredMisses = 0.5
+	"github.com/heliosdb/helios/distance"
+)
+
+// Coverage says where a query's nearest rows lie, and nothing about which of them pass a filter: the few
+// that a route misses may be the only ones that do, as when the filter names another tenant than the
+// query's. A filtered search therefore stops by one of two rules, neither of which assumes anything of the
+// filter.
+//
+//   - By rank. If the filter has rejected only r rows that are nearer than the k-th result, the results are
+//     among the k+r nearest of all rows. A route for k+r rows that may miss as many rows as the search for
+//     k may is then enough, even if every row that it misses would have passed.
+//   - By geometry, otherwise: the search asks every cell whose border is nearer than the k-th result.
+
+// refusalsMax is the most rejected rows that the rule by rank allows for. Shards report their distances.
+const refusalsMax = 256
 
 // RouteFiltered is Route for the k nearest of the rows that pass a filter, which is estimated to
-// keep a share of the table. They lie where the k/share nearest of all rows do. The estimate is not
-// trusted: if the rows found are farther than that many would be, [Partitioner.Beyond] asks every
-// cell that can hold a nearer one.
+// keep a share of the table. The estimate affects only the cost: the caller must pass what it has found to
+// [Partitioner.Beyond], with the rejected rows that Route.Refusals asks for.
 func (p *Partitioner) RouteFiltered(q []float32, k int, share, recall float64) (Route, error) {
-	if !p.bounded() || p.former != nil && !p.former.bounded() { // nothing could verify the estimate
+	if recall >= 1 || p.set == nil {
 		return p.Route(q, k, 1)
 	}
-	calibrated := float64(calibratedKs[len(calibratedKs)-1]) / p.coverage.scaled(1, p.rows)
-	wide := max(k, int(min(math.Ceil(float64(k)/max(share, 1e-6)), calibrated-1)))
-	narrow := *p
-	narrow.fewest = k
-	return narrow.Route(q, wide, 1-(1-recall)*filteredMisses)
+	// The rows rejected before the k-th passes have a negative binomial distribution.
+	share = min(max(share, 1e-6), 1)
+	expected := float64(k) * (1 - share)
+	if allowed := math.Ceil((expected + 3*math.Sqrt(expected)) / share); allowed <= refusalsMax && p.former == nil {
+		narrow, rank := *p, k+int(allowed)
+		narrow.fewest = k
+		r, err := narrow.Route(q, rank, 1-(1-recall)*float64(k)/float64(rank))
+		if err != nil || r.k != 0 {
+			r.filtered, r.Refusals = true, int(allowed)+1
+			return r, err
+		}
+	}
+	r, err := p.Route(q, k, 1)
+	if err != nil || p.set.Metric == distance.InnerProduct { // it has no geometry
+		return r, err
+	}
+	nearest := Route{Cells: slices.Concat(r.Cells[:1], p.retired), WithFormer: r.WithFormer, filtered: true}
+	nearest.Rest, nearest.Reason = without(r.Cells, nearest.Cells), "the nearest cell: the filter may reject many rows"
+	return p.finish(nearest), nil
 }
 
-// bounded reports whether calibration has measured how far a query's neighbours may be.
-func (p *Partitioner) bounded() bool { return p.coverage != nil && len(p.coverage.ceilings) > 0 }
+// needsGeometry reports whether a filtered search cannot stop by rank.
+func (r Route) needsGeometry(f Found) bool { return r.filtered && f.Refused >= r.Refusals }

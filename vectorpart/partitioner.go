@@ -57,6 +57,11 @@ type Route struct {
 	// others than were learned from, and has to ask the cells that they reach ([Partitioner.Beyond]).
 	Crowded float64
 
+	// Refusals is how many of the nearest rows that its filter rejects a search must look for, to fill
+	// Found.Refused. With so many before its last row, the route is not enough.
+	Refusals int
+
+	filtered bool    // it comes from RouteFiltered
 	sparse   float64 // a search whose last row is farther has lost the neighbours that calibration saw
 	k        int     // rows that it is for; 0 unless it goes by what was learned
 	recall   float64 // that it aims at

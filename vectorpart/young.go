@@ -18,6 +18,9 @@ type Found struct {
 	Last  float64 // distance of the last row wanted, by the metric of the set
 	Young float64 // share of young rows among those wanted
 	Met   bool    // some shard has answered with a young row, wanted or not
+	// Refused counts the rows of the cells asked that a filter has rejected and that are no farther than
+	// Last. If that is not known, it must be at least Route.Refusals.
+	Refused int
 }
 
 const (
@@ -33,6 +36,8 @@ const (
 // aim is the recall that a search is to be routed for after what it has found, and why; 0 if it stays.
 func (r Route) aim(metric distance.Metric, f Found) (recall float64, why string) {
 	switch {
+	case r.needsGeometry(f):
+		return 1, "rows that pass the filter may be in any cell within reach"
 	case r.k == 0:
 		return 0, ""
 	case f.Last > r.sparse:

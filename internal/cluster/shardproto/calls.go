@@ -148,4 +148,5 @@ const (
 	TimestampParameter = "helios.ts"        // of its last commit or prepare; its next one is above
 	LostParameter      = "helios.lost"      // the history that lossy failovers have discarded
 	StagingParameter   = "helios.stageable" // MayStage, unless the transaction needs two-phase commit
+	RefusedParameter   = "helios.refused"   // a Refused, if the statement's context has asked for it
 )

@@ -64,6 +64,9 @@ type Context struct {
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
 	Bound   float64 // distance within which the router has enough rows; 0 for none
+	// Refusals asks a filtered search to report so many of the nearest rows that it has rejected, in
+	// RefusedParameter. It needs protocol.CollationVersions.
+	Refusals int
 }
 
 // Versions is the part of a Context that a connection remembers, so that it is sent only when it
@@ -145,6 +148,9 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	}
 	if c.Bound != 0 {
 		w.text = strconv.AppendFloat(w.key('d'), c.Bound, 'g', -1, 64)
+	}
+	if c.Refusals != 0 {
+		w.number('u', uint64(c.Refusals))
 	}
 	if c.Schema != known.Schema {
 		w.number('s', c.Schema)
@@ -243,6 +249,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.FirstOID = types.OID(n)
 	case "y":
 		c.ChecksKeys = n == 1
+	case "u":
+		c.Refusals = int(n)
 	case "l":
 		c.SkipLocked = types.OID(n)
 	default:

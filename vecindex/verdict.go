@@ -1,0 +1,60 @@
+package vecindex
+
+import (
+	"math"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// remembered tells what is known of the condition for a row, and counts it.
+func (s *search) remembered(id uint32) (known, holds bool) {
+	if known, holds = s.Memo.get(id); known {
+		if holds {
+			s.passed++
+		} else {
+			s.refused++
+		}
+	}
+	return known, holds
+}
+
+// judge reports whether a row that is near enough passes the condition. id is its number in the memo.
+func (s *search) judge(h Hit, id uint32) (ok bool, err error) {
+	if known, holds := s.Memo.get(id); known && !holds && s.Refusals > 0 { // only its distance was wanted
+		s.rejects.add(placed{distance: h.Distance}, s.Refusals)
+		return false, nil
+	}
+	if s.asked++; s.Most > 0 && s.asked > s.Most {
+		return false, ErrMany
+	}
+	if s.AcceptHit != nil {
+		ok, err = s.AcceptHit(h)
+	} else {
+		ok, err = s.Accept(h.Key, h.Vector)
+	}
+	if err != nil {
+		return false, err
+	}
+	if s.Memo.set(id, ok); ok {
+		s.passed++
+	} else if s.refused++; s.Refusals > 0 {
+		s.rejects.add(placed{distance: h.Distance}, s.Refusals)
+	}
+	return ok, nil
+}
+
+// wantsRefused reports whether a rejected row with a lower bound on its distance may belong in Found.Refused.
+func (s *search) wantsRefused(bound float32) bool {
+	return s.Refusals > 0 && (len(s.rejects.heap) < s.Refusals || !(float64(bound) > s.rejects.heap[0].distance))
+}
+
+// refusedDistances returns Found.Refused.
+func (s *search) refusedDistances() (out []float64) {
+	for _, p := range s.rejects.heap {
+		if s.v.c.Metric == distance.L2 {
+			p.distance = math.Sqrt(p.distance)
+		}
+		out = append(out, p.distance)
+	}
+	return out
+}
