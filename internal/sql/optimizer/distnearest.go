@@ -68,22 +68,26 @@ func date(fragment *ir.Project, k *ir.KNN) bool {
 // they have these. All else that reads such values works on rows that the router fetches once;
 // a search touches few of them each time.
 func asksEach(n *ir.Sort) bool {
-	scan, _ := n.Input.(*ir.Scan)
-	exprs := []ir.Expr{n.Bound}
-	if p, ok := n.Input.(*ir.Project); ok {
-		scan, _ = p.Input.(*ir.Scan)
-		exprs = append(exprs, p.Exprs...)
-	}
-	if scan == nil || scan.Nearest == nil && (scan.Access == nil || scan.Access.Ranking == nil) || !ir.IsSharded(scan.Rel) || !ir.ReadsOuter(n) {
-		return false
-	}
-	exprs = append(exprs, scan.Filter)
 	for _, k := range n.Keys {
 		if _, ok := k.Expr.(*ir.Column); !ok {
 			return false
 		}
 	}
-	return !slices.ContainsFunc(exprs, ir.NeedsRouter)
+	return onlySearches(n.Input) && ir.ReadsOuter(n) && !ir.NeedsRouter(n.Bound)
+}
+
+// onlySearches reports whether a plan is a search of a sharded table, or a UNION ALL of such searches, as of
+// the partitions of a table, and whether shards can run it given the values of its frame.
+func onlySearches(n ir.Node) bool {
+	switch n := n.(type) {
+	case *ir.Scan:
+		return (n.Nearest != nil || n.Access != nil && n.Access.Ranking != nil) && ir.IsSharded(n.Rel) && !ir.NeedsRouter(n.Filter)
+	case *ir.Project:
+		return onlySearches(n.Input) && !slices.ContainsFunc(n.Exprs, ir.NeedsRouter)
+	case *ir.SetOp:
+		return ir.IsUnionAll(n) && onlySearches(n.Left) && onlySearches(n.Right)
+	}
+	return false
 }
 
 // knnFragment adds the primary key to the row and the order of a nearest-neighbour

@@ -22,7 +22,7 @@
 //  3. Uncorrelated subqueries become init plans or short lists (initplan.go, notin.go). So does a
 //     subquery of at most one row that bounds the other side of a join, such as the cursor of a page
 //     (singlerow.go). Text searches and bounds on ranks take the form that an index serves
-//     (textsearch.go).
+//     (textsearch.go). A subquery that filters a vector search becomes a list (searchlists.go).
 //  4. Conditions move out of OR (conditions.go, negation.go), and subqueries are decorrelated into
 //     joins (unnest.go, decorrelate.go).
 //  5. Costly outputs move above their LIMIT (postpone.go). Predicate pushdown (pushdown.go) also
@@ -91,7 +91,8 @@
 // A vector index cannot feed these operators: a search for more rows may find a nearer one that the
 // last has missed. ir.Widen over-fetches instead: it runs the joins, groups, ranks or ties over the
 // nearest rows, and starts again over more if they are too few (widen.go). A join with very few rows,
-// such as the one that has the query vector, becomes a search for each of them (searchjoin.go).
+// such as the one that has the query vector, becomes a search for each of them (searchjoin.go). A
+// condition that shards cannot evaluate is tested on pages of the nearest rows (searchcalls.go).
 //
 // # Distribution
 //

@@ -103,7 +103,7 @@ func (s *search) hashed(g groupedBy) path {
 	p := s.best(input, allRows)
 	n, groups := ir.WithInputs(g.node, func(ir.Node) ir.Node { return p.node }), 1.0
 	if a, ok := n.(*ir.Aggregate); ok {
-		n = countByIndex(s.estimator, absorbed(a, input).(*ir.Aggregate))
+		n = countByIndex(s.estimator, absorbed(a, input).(*ir.Aggregate), !p.remote())
 	}
 	if len(g.keys) > 0 {
 		groups = s.groups(input, g.keys, p.rows)
@@ -233,7 +233,7 @@ func (s *search) unionAll(n *ir.SetOp, want demand) path {
 	}
 	sorted := min(l.sorted, r.sorted)
 	where, together := combined(n, l.part, r.part)
-	if s.spread && s.byDistance(n, want) && (ir.HasOuter(want.order[0].Expr) || ir.ReadsOuter(n)) { // only a search by itself is sent for each frame: see asksEach
+	if s.spread && s.byDistance(n, want) && (ir.HasOuter(want.order[0].Expr) || ir.ReadsOuter(n)) && !(onlySearches(l.node) && onlySearches(r.node)) { // see asksEach
 		where, together = part{site: router}, false
 	}
 	if !together {

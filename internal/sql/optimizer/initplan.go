@@ -14,6 +14,9 @@ type lifter struct {
 	rows  map[int]ir.Expr // by their number, those that several columns of a SET read
 	locks bool            // a sub-plan may lock the rows that it finds
 	joins bool            // sides of joins may become values: the statement writes and locks no rows
+
+	root   ir.Node
+	sorted map[types.OID]bool // the tables that root sorts by a distance; nil until it is needed
 }
 
 // lift puts values in the place of sub-plans that need to run only once. Where no table
@@ -26,7 +29,7 @@ func (l *lifter) lift(n ir.Node) ir.Node {
 	n = ir.MapSubPlans(n, l.lift)
 	if f, ok := n.(*ir.Filter); ok && ReadsTable(n) {
 		if l.joins {
-			f = &ir.Filter{Input: l.singleRows(f.Input, ir.Conjuncts(f.Cond)), Cond: f.Cond}
+			f = &ir.Filter{Input: l.singleRows(f.Input, ir.Conjuncts(f.Cond)), Cond: l.searchLists(f.Input, f.Cond)}
 		}
 		n = &ir.Filter{Input: f.Input, Cond: l.condition(f.Input, f.Cond)}
 	} else if l.joins {

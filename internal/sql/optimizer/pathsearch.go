@@ -321,6 +321,12 @@ func (d demand) inOwnOrder(keys []ir.SortKey) (own demand, agreed int) {
 
 func (s *search) sort(n *ir.Sort, want demand) path {
 	own, agreed := want.inOwnOrder(n.Keys)
+	if tested := s.testedInOrder(n, own); tested != nil {
+		cost := costAsk + costSearch + triedSpare*own.rows*costFound
+		p := local(tested, max(own.rows, 1), cost, cost)
+		p.sorted = agreed
+		return p
+	}
 	p := s.best(n.Input, own)
 	if p.site == allShards && own.bound == nil && p.sorted > 0 && own.few(p.rows) {
 		p = s.pull(p, own)

@@ -55,14 +55,8 @@ var sparseOps = map[string]string{"sparsevec_l2_ops": "<->", "sparsevec_ip_ops":
 // there is one, unless a B-tree narrows the scan down.
 func sparseAccess(e *estimator, s *ir.Scan) *ir.Access {
 	k := s.Nearest
-	if k.Key.Type().OID != types.SparsevecOID || !k.ByDistance() || len(s.Union) > 0 || s.Access != nil && !s.Access.Inverted() || e.avoid.IndexScan {
-		return s.Access
-	}
-	key, ok := termKeysOf(e, s).find(k.Key, func(key ir.TermKey) bool {
-		class := key.Index.Keys[key.Number].OpClass
-		return key.Kind == inverted.Sparse && sparseOps[class[strings.LastIndexByte(class, '.')+1:]] == k.Op
-	})
-	if !ok {
+	key, ok := sparseKey(e, s, k)
+	if !ok || len(s.Union) > 0 || s.Access != nil && !s.Access.Inverted() {
 		return s.Access
 	}
 	a := &ir.Access{Index: key.Index, Ranking: &ir.Ranking{Key: key, Query: k.Query, Op: k.Op, Dims: int(k.Key.Type().Mod), K: k.K}}
@@ -72,14 +66,77 @@ func sparseAccess(e *estimator, s *ir.Scan) *ir.Access {
 	return a
 }
 
-// countByIndex lets an inverted index answer bm25_statistics over a whole table.
-func countByIndex(e *estimator, n *ir.Aggregate) ir.Node {
+// sparseKey finds the key of an inverted index that serves a search of sparse vectors.
+func sparseKey(e *estimator, s *ir.Scan, k *ir.KNN) (_ ir.TermKey, ok bool) {
+	if k.Key.Type().OID != types.SparsevecOID || !k.ByDistance() || e.avoid.IndexScan {
+		return ir.TermKey{}, false
+	}
+	return termKeysOf(e, s).find(k.Key, func(key ir.TermKey) bool {
+		class := key.Index.Keys[key.Number].OpClass
+		return key.Kind == inverted.Sparse && sparseOps[class[strings.LastIndexByte(class, '.')+1:]] == k.Op
+	})
+}
+
+func hasSparseIndex(e *estimator, s *ir.Scan, k *ir.KNN) bool {
+	_, ok := sparseKey(e, s, k)
+	return ok
+}
+
+// countByIndex lets inverted indexes answer bm25_statistics over a whole table. With branches, it also sums
+// those of the branches of a UNION ALL, such as the partitions of a table.
+func countByIndex(e *estimator, n *ir.Aggregate, branches bool) ir.Node {
 	if len(n.Group) > 0 || len(n.Aggs) != 1 {
 		return n
 	}
 	a := n.Aggs[0]
+	if a.Agg == nil || a.Agg.Name != "bm25_statistics" || len(a.Args) != 2 || a.Distinct || a.Filter != nil || ir.ReadsColumn(a.Args[1]) || slices.ContainsFunc(a.Args, ir.Immovable) {
+		return n
+	}
+	if union, ok := belowProjects(n.Input).(*ir.SetOp); ok && branches && ir.IsUnionAll(union) {
+		if partial, final := splitAggregate(n, n.Input); partial != nil {
+			final.Input = countEachBranch(e, partial)
+			return final
+		}
+	}
+	if _, projects := n.Input.(*ir.Project); projects && isScan(n.Input) { // a table with one partition
+		if counted := countEachBranch(e, n).(*ir.Aggregate); isCounted(counted.Input) {
+			return counted
+		}
+	}
+	return countInScan(e, n)
+}
+
+func isCounted(n ir.Node) bool {
+	s, ok := n.(*ir.Scan)
+	return ok && s.Access != nil && s.Access.Counts != nil
+}
+
+// countEachBranch returns a row of statistics for each branch of the aggregate's input.
+func countEachBranch(e *estimator, n *ir.Aggregate) ir.Node {
+	over := func(in ir.Node, args []ir.Expr) ir.Node {
+		a := n.Aggs[0]
+		a.Args = args
+		return countEachBranch(e, &ir.Aggregate{Input: in, Aggs: []ir.AggCall{a}, Columns: n.Columns})
+	}
+	args := n.Aggs[0].Args
+	switch in := n.Input.(type) {
+	case *ir.Project:
+		if vector := belowProject(args[0], in); vector != nil {
+			return over(in.Input, []ir.Expr{vector, args[1]})
+		}
+	case *ir.SetOp:
+		if ir.IsUnionAll(in) {
+			return &ir.SetOp{Op: "union", All: true, Left: over(in.Left, args), Right: over(in.Right, args), Columns: n.Columns}
+		}
+	}
+	return countInScan(e, n)
+}
+
+// countInScan is countByIndex for an aggregate directly over a scan.
+func countInScan(e *estimator, n *ir.Aggregate) ir.Node {
+	a := n.Aggs[0]
 	s, ok := n.Input.(*ir.Scan)
-	if !ok || s.Filter != nil || a.Agg == nil || a.Agg.Name != "bm25_statistics" || a.Distinct || a.Filter != nil || ir.ReadsColumn(a.Args[1]) || ir.Immovable(a.Args[1]) {
+	if !ok || s.Filter != nil {
 		return n
 	}
 	key, ok := termKeysOf(e, s).find(a.Args[0], func(k ir.TermKey) bool { return k.Kind == inverted.Text })

@@ -105,7 +105,7 @@ func (r *rewriter) foldConstants(n ir.Node) ir.Node {
 
 // liftSubqueries takes out the subqueries that run once, and the statistics of text searches.
 func (r *rewriter) liftSubqueries(root ir.Node) ir.Node {
-	l := &lifter{rewriter: r, joins: ir.ReadOnly(root)}
+	l := &lifter{rewriter: r, joins: ir.ReadOnly(root), root: root}
 	root = l.lift(rewriteTextSearch(l, root))
 	r.initPlans = l.plans
 	return root

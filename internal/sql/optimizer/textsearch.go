@@ -312,7 +312,7 @@ func markFusion(root ir.Node) {
 			if !optional && (n.KNN != nil || n.Bound != nil && searchesText(n.Fragment)) && !ir.ReadsOuter(n) {
 				searches = append(searches, n)
 			}
-		case *ir.Widen: // the others run only if it falls short
+		case *ir.Widen, *ir.Pages: // the others run only if it falls short
 			visit(n.Inputs()[0])
 		default:
 			for _, in := range n.Inputs() {

@@ -14,13 +14,16 @@ import (
 // distance. w says which of its rows are wanted, and rows estimates their number. It returns plain, the best
 // other path, if that is cheaper and spares most of the table.
 func (s *search) overFetched(n ir.Node, w ir.Widen, plain path, rows float64) path {
-	tries, table := s.tries(n, w.Key, w.Bound)
+	tries, sizes, table := s.tries(n, w.Key, w.Bound)
 	if len(tries) == 0 || hasWiden(plain.node) {
 		return plain
 	}
 	cost, found := 0.0, 0.0
-	for _, try := range tries {
+	for i, try := range tries {
 		p := s.best(try, allRows).arrived()
+		if sizes[i] > triedSpare { // or else all rows are expected to count
+			markOverFetch(p.node, timesBound(w.Bound, int64(sizes[i])), sizes[i])
+		}
 		if w.Tries = append(w.Tries, p.node); found <= rows {
 			cost, found = cost+p.total, p.rows
 		}
@@ -59,7 +62,7 @@ func (s *search) inOwnDistance(n ir.Node, keys []ir.SortKey, plain path, want de
 // firstOf returns a path for the input of an operator that passes a bound on, and has no sort of its own
 // below it. An order by distance gets one, so that overFetched is considered.
 func (s *search) firstOf(n ir.Node, want demand) path {
-	if passesBound(n) || !s.byDistance(n, want) {
+	if passesBound(n) && !s.hasLateCondition(n) || !s.byDistance(n, want) {
 		return s.best(n, want)
 	}
 	p := s.best(firstRows(n, want.order, want.bound), allRows)
@@ -83,7 +86,7 @@ func (e *estimator) searched(n ir.Node, key ir.SortKey, indexed bool) (table *ir
 		case *ir.SetOp:
 			table = cmp.Or(e.searched(rows.Left, key, indexed), e.searched(rows.Right, key, indexed))
 		case *ir.Scan:
-			if k := e.knnBy(key, rows); k != nil && (!indexed || k.Index != nil || placedBy(rows.Rel, k.Column)) {
+			if k := e.knnBy(key, rows); k != nil && (!indexed || k.Index != nil || placedBy(rows.Rel, k.Column) || hasSparseIndex(e, rows, k)) {
 				table = rows
 			}
 		}
@@ -98,17 +101,19 @@ func (e *estimator) searched(n ir.Node, key ir.SortKey, indexed bool) (table *ir
 	return table
 }
 
-// tries returns copies of a plan over ever more of the nearest rows of a table, and that table.
-func (e *estimator) tries(n ir.Node, key ir.SortKey, bound ir.Expr) (out []ir.Node, table *ir.Scan) {
+// tries returns copies of a plan over ever more of the nearest rows of a table, how many each takes for
+// one that is wanted, and that table.
+func (e *estimator) tries(n ir.Node, key ir.SortKey, bound ir.Expr) (out []ir.Node, sizes []float64, table *ir.Scan) {
 	if table = e.searched(n, key, true); table == nil || !ir.Repeatable(n) {
-		return nil, nil
+		return nil, nil, nil
 	}
-	for _, each := range e.tried(table, n) {
+	sizes = e.tried(table, n)
+	for _, each := range sizes {
 		out = append(out, narrowed(n, key, func(rows ir.Node, key ir.SortKey) ir.Node {
 			return firstRows(rows, []ir.SortKey{key}, timesBound(bound, int64(each)))
 		}))
 	}
-	return out, table
+	return out, sizes, table
 }
 
 // hasWiden reports whether a plan contains a Widen. Each try copies the plan, so nested ones would
@@ -182,6 +187,8 @@ func narrowed(n ir.Node, key ir.SortKey, cut func(ir.Node, ir.SortKey) ir.Node) 
 	case *ir.Join:
 		return narrowedJoin(n, key, cut)
 	case *ir.Filter, *ir.Sort:
+	case *ir.Limit:
+		ok = ir.IsFence(n) && revealsNothing(key.Expr)
 	case *ir.Project:
 		if ok = !ir.Swells(key.Expr, n.Exprs); ok {
 			key.Expr = ir.Substitute(key.Expr, n.Exprs)
