@@ -75,6 +75,7 @@ var layers = map[string]layer{
 	"vectorpart":  {2, []string{"centroids", "cluster", "distance", "internal/throttle"}},
 	"vecindex":    {2, []string{"centroids", "distance"}},
 
+	"internal/cluster/balance":    {2, []string{"cluster", "hlc"}},
 	"internal/cluster/staged":     {2, []string{"twophase"}},
 	"internal/cluster/shardproto": {2, []string{"hlc", "sql", "twophase", "types"}},
 
@@ -154,7 +155,7 @@ var layers = map[string]layer{
 	"router": {7, []string{
 		"internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify",
-		"internal/cluster/shardproto", "internal/cluster/staged",
+		"internal/cluster/balance", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",

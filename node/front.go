@@ -180,8 +180,8 @@ func (f *front) open(ctx context.Context) error {
 		Map: f.current.Load, Refresh: f.refresh, Shards: f.data.shards, Incarnation: incarnation,
 		AssignUnits: f.assigner(maps), Exclusive: f.exclusive, Password: newVerifier, Procedures: map[string]router.Procedure{}, Signature: admin.Signature, Functions: setFunctions(append(procedures.Functions(), views.CentroidsFunction())),
 		Relations: admin.Relations(), Virtual: f.changes.views(views.Rows), Logger: f.log, Reads: reads, RequireProtocol: requireProtocol(f.o.store),
-		Protocol: f.o.world.versions.inForce,
-		Limits:   router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
+		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet,
+		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
 	f.group = f.routerGroup()
 	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest()), f.changes.functions()...)

@@ -146,11 +146,12 @@ func (s *sessionState) lastSeen() hlc.Timestamp {
 	return max(s.mu.seen, s.mu.commit)
 }
 
-// readsPrimary tells whether the session wants the primary's answers alone.
+// readsPrimary tells whether the session wants the primary's answers alone, or chooses its nodes by
+// balanced reads.
 func (t *Tx) readsPrimary() bool {
 	if t.o.Info == nil {
 		return false
 	}
 	from, _ := t.o.Info.Setting("helios.read_from")
-	return from == "primary"
+	return from != "any"
 }

@@ -4,7 +4,7 @@
 // A router stores nothing. It caches the cluster map, the catalog and the greatest timestamp that it has
 // seen, and any of them may be outdated. Shards detect that and answer ZH001 (map), ZH003 (catalog) or
 // ZH002 (snapshot). The router then undoes the statement, refreshes its state and runs it again, a bounded
-// number of times. T1 to T30 are the rules in docs/internals/transactions.md.
+// number of times. T1 to T31 are the rules in docs/internals/transactions.md.
 //
 // # Commits
 //
@@ -30,7 +30,8 @@
 //
 // # Invariants
 //
-//   - A statement reads all shards at one timestamp, which is not below any acknowledged commit (T6, T7).
+//   - A statement reads all shards at one timestamp, which is not below any acknowledged commit (T6, T7)
+//     unless its session permits stale reads (T31).
 //   - Nothing runs again once the client may have seen a row of it, and no write takes effect twice (I15).
 //   - An error other than 40003 means that nothing has committed.
 //   - A decision is reported as delivered only when every participant has resolved it (T13).
@@ -38,14 +39,14 @@
 // # Files
 //
 //	transactions   tx.go statement.go errors.go replan.go remap.go serial.go
-//	snapshots      snapshot.go question.go hold.go anywhere.go
+//	snapshots      snapshot.go question.go hold.go anywhere.go balanced.go balancer.go
 //	connections    link.go ask.go stream.go lost.go
 //	reads          route.go gather.go merge.go direct.go keyjoin.go uniquelookup.go
 //	writes         write.go change.go upsert.go shardupsert.go keytable.go copy.go load.go
 //	commits        commit.go commitdriver.go pipelined.go staged.go prepare.go finisher.go
 //	locks          deadlock.go tablelocks.go advisory.go claims.go
 //	definitions    ddl.go define.go catalog.go catalogdelta.go online.go replace.go sequence.go
-//	vectors        near.go nearstages.go each.go cells.go train.go runs.go borders.go
+//	vectors        near.go nearstages.go nearrefused.go each.go cells.go train.go runs.go borders.go
 //	placement      placements.go shadow.go backfill.go ranges.go rehash.go
 //
 // # Example

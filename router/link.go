@@ -10,6 +10,7 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/balance"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -35,6 +36,9 @@ type link struct {
 	alone   *atomic.Uint64 // of a session whose write commits by itself over it
 	held    *atomic.Int32  // of the transaction that has it; nil: it does not count
 	stream  *stream        // rows that are still being read from it
+
+	node     *balance.Node // that counts a balanced read; may be nil
+	balanced *balancedRead // nil unless the node is a standby
 }
 
 // block is what a shard has heard of a transaction, and is to hear with the next flight.
@@ -248,6 +252,9 @@ func (l *link) failed(err error) error {
 	if err == nil {
 		return nil
 	}
+	if l.balanced != nil {
+		l.balanced.heard(l.node, err)
+	}
 	if code := types.CodeOf(err); code == "08006" || code == "57P01" || code == "57P02" {
 		l.dead = true
 	}
@@ -347,6 +354,7 @@ func (l *link) release() {
 		l.conn.Release()
 	}
 	l.conn = nil
+	l.node.Leave()
 	if l.held != nil {
 		l.held.Add(-1)
 	}

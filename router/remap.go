@@ -19,7 +19,7 @@ func (s *statement) remaps() bool {
 }
 
 // byNewestMap runs a part of the statement that has given no rows when it fails, again while shards
-// know of a newer map.
+// know of a newer map or a standby fails it.
 func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error) error {
 	if !s.flowing || !s.remaps() {
 		return part(s)
@@ -30,7 +30,10 @@ func (s *statement) byNewestMap(ctx context.Context, part func(*statement) error
 		if err != nil {
 			return err
 		}
-		if err = s.by(m, part); judge(err) != staleMap || s.linked() || time.Now().After(limit) {
+		if err = s.by(m, part); err != nil && s.balanced.standbyFailed() && time.Now().Before(limit) {
+			continue
+		}
+		if judge(err) != staleMap || s.linked() || time.Now().After(limit) {
 			return err
 		}
 		s.r.stats.staleMaps.Add(1)
@@ -57,7 +60,7 @@ func (s *statement) by(m *cluster.Map, part func(*statement) error) error {
 	}
 	other := &statement{
 		t: s.t, r: s.r, q: s.q, env: s.env, m: m, settings: s.settings, schema: s.schema, replanned: s.replanned,
-		at: s.at, mode: s.mode, covered: s.covered, node: s.node, floor: s.floor, explain: s.explain,
+		at: s.at, mode: s.mode, covered: s.covered, node: s.node, floor: s.floor, explain: s.explain, balanced: s.balanced,
 	}
 	err := part(other)
 	s.mu.Lock()

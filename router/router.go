@@ -50,6 +50,7 @@ type Router struct {
 	sequences sequenceBlocks
 	finished  finisher
 	snapshots snapshots
+	balancer  *balancer
 	watched   watched
 
 	mu struct {
@@ -74,6 +75,9 @@ type Options struct {
 	Reads *remote.Shards
 	// Led tells a proxy whether the primary answers; nil: it does.
 	Led func() bool
+	// CutQuiet closes the connections of Shards to a node on which somebody waits and nothing has come
+	// since a time. nil: a balanced read waits for a standby that hangs.
+	CutQuiet func(addr string, since time.Time)
 	// Incarnation numbers this start of this router; no two starts in a cluster have the
 	// same.
 	Incarnation uint32
@@ -167,6 +171,7 @@ func New(ctx context.Context, o Options) (*Router, error) {
 	r.sequences.init()
 	r.finished.init()
 	r.catalogs.init(r)
+	r.balancer = newBalancer(r.ctx, &r.o, r.snapshot, &r.snapshots)
 	if err := r.reload(ctx, 0); err != nil {
 		r.cancel()
 		return nil, err
@@ -180,6 +185,7 @@ func New(ctx context.Context, o Options) (*Router, error) {
 // has passed. Sessions must have ended.
 func (r *Router) Close() {
 	stop := time.AfterFunc(time.Second, r.cancel)
+	r.balancer.close()
 	r.finished.stop()
 	r.work.Wait()
 	stop.Stop()

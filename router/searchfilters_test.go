@@ -179,6 +179,8 @@ func TestPoliciesKeepTheIndex(t *testing.T) {
 	c.must("CREATE SEQUENCE calls; CREATE FUNCTION rare(i int) RETURNS bool LANGUAGE plpgsql AS $$BEGIN PERFORM nextval('calls'); RETURN i % 1000 = 0; END$$")
 	c.gives("SELECT count(*) FROM (SELECT FROM chunk WHERE rare(id) ORDER BY e <-> '[1,2,3]' LIMIT 5) s", "3\n")
 	c.gives("SELECT currval('calls')", "2400\n")
+	c.must("SELECT FROM chunk WHERE rare(id * 200) ORDER BY e <-> '[1,2,3]' LIMIT 5")
+	c.gives("SELECT currval('calls') - 2400 <= 64", "t\n")
 }
 
 // TestSearchesOfPartitions counts the Gathers of searches whose query comes from another row, and the rows

@@ -18,6 +18,7 @@ type sessionState struct {
 	answered *atomic.Uint64 // the router's
 
 	advisory advisoryLink // used by the session's goroutine alone
+	reads    readHistory  // likewise
 	names    lockNames
 	passed   atomic.Pointer[passedSettings]
 	under    atomic.Pointer[lasting]
@@ -30,7 +31,7 @@ type sessionState struct {
 		current map[types.OID]int64 // values of sequences drawn in this session
 		last    types.OID
 		commit  hlc.Timestamp // of the session's last commit, or the token it was given
-		seen    hlc.Timestamp // the newest that a read may have shown; kept by a proxy
+		seen    hlc.Timestamp // the newest that a read may have shown; kept by a proxy, and for balanced reads
 	}
 }
 

@@ -1,6 +1,9 @@
 package router
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // passed are the settings that shards need to compute as the router would, to wait as long
 // for locks, and to plan as the client asks.
@@ -38,7 +41,7 @@ func (t *Tx) settings() settings {
 	if known := t.s.passed.Load(); known != nil && known.of == now {
 		return known.settings
 	}
-	read := &passedSettings{of: now}
+	read := &passedSettings{of: now, staleness: stalenessOf(t.o.Info.Raw)}
 	for i, name := range passed {
 		read.settings[i], _ = t.o.Info.Raw(name)
 	}
@@ -51,6 +54,7 @@ func (t *Tx) settings() settings {
 
 // passedSettings are the settings of one state of a session's.
 type passedSettings struct {
-	of any
+	of        any
+	staleness time.Duration // that balanced reads permit; 0 if reads are not balanced
 	settings
 }

@@ -59,6 +59,8 @@ type statement struct {
 	node  string   // address of the node that answers a statement which any node may; else ""
 	floor hlc.Timestamp
 
+	balanced *balancedRead // nil unless standbys may answer
+
 	mu struct { // gathers of one statement may start at the same time
 		syncutil.Mutex
 		streams []*stream
@@ -144,6 +146,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	}
 	// What the router checks afterwards cannot have committed by then.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
+	s.balance(ctx)
 	if d := s.mayBeDirect(); d != nil {
 		if s.readsAnywhere() {
 			if err := s.chooseNode(ctx, true, false); err != nil {
@@ -193,6 +196,9 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 
 // choose finds the statement's snapshot.
 func (s *statement) choose(ctx context.Context) error {
+	if s.balanced != nil {
+		return nil
+	}
 	if w := s.q.PointWrite(); (w != nil && w.New != nil || !s.gather && upsertsValues(s.q.Root)) && s.t.o.Isolation == session.ReadCommitted {
 		return nil // reads no shard
 	}
@@ -364,7 +370,8 @@ func readsOuter(list []plan.Expr) bool {
 func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Context {
 	c := shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership, Schema: s.schema}, Snapshot: s.at, Cells: cells}
 	c.RouterChecksKeys = s.q == nil || s.q.Spread() // what the router does of itself breaks none
-	c.AnyNode, c.Floor = s.node != "", s.floor
+	c.Balanced = l.balanced != nil
+	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
 	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
 	c.Explain, c.ShortLockWait = s.explain, s.hasty
@@ -466,7 +473,7 @@ const linksPerShard = 256
 
 // connect gives another connection. The transaction may have some: its own, and those from
 // which a cursor or another part of the statement still reads.
-func (s *statement) connect(ctx context.Context, id cluster.ShardID) (*link, error) {
+func (s *statement) connect(ctx context.Context, id cluster.ShardID) (l *link, err error) {
 	connect := s.r.connect
 	if s.node != "" {
 		connect = s.connectNode
@@ -477,12 +484,17 @@ func (s *statement) connect(ctx context.Context, id cluster.ShardID) (*link, err
 		return nil, types.Errorf("53300", "the transaction uses more than %d connections to each shard", linksPerShard).
 			WithHint("Close cursors that are no longer needed.")
 	}
-	l, err := connect(ctx, s.t.database, id, held > 1)
+	usual := func() (*link, error) { return connect(ctx, s.t.database, id, held > 1) }
+	if s.balanced != nil {
+		l, err = s.balanced.connect(ctx, s.r.shardsIn(s.t.database), id, usual)
+	} else {
+		l, err = usual()
+	}
 	if err != nil {
 		s.t.held.Add(-1)
 		return nil, err
 	}
-	l.held = &s.t.held
+	l.r, l.held = s.r, &s.t.held
 	return l, nil
 }
 

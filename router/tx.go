@@ -48,6 +48,9 @@ type Tx struct {
 	scope   cluster.ShardID
 	node    string // REPEATABLE READ at any node of a proxy's shard: which answered last
 
+	// For balanced reads: a statement may have written; the client's statement calls functions that only read.
+	mayWrite, nestsReads bool
+
 	serial *serialTx // nil unless it is serializable and may write
 
 	begun commitKind // statement.commit of its last statement
@@ -198,6 +201,7 @@ type attempts struct {
 	maps     int
 	restarts int
 	victims  int  // of deadlocks
+	standbys int  // that have failed it
 	whole    bool // the statement is all that the transaction has done: no check or action behind another
 	backoff  retry.Backoff
 }
@@ -239,6 +243,11 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	}
 	if errors.Is(err, errTooBig) {
 		a.pin = true
+		return nil
+	}
+	if s.balanced.standbyFailed() && ctx.Err() == nil {
+		a.standbys++
+		a.pin = a.pin || a.standbys == standbyTries
 		return nil
 	}
 	if l := s.committed; l != nil {
@@ -516,6 +525,9 @@ func (t *Tx) Rollback(ctx context.Context) error {
 func (t *Tx) end() {
 	if t.r.o.Reads != nil && len(t.order) > 0 { // what it has read beside its writes
 		t.s.saw(t.r.Heard())
+	}
+	if t.o.Info != nil {
+		t.s.reads.settle(t.r.balancer)
 	}
 	for _, l := range t.links {
 		l.release()

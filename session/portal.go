@@ -224,7 +224,7 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 // openBrief runs a statement that may have been answered when Query returns.
 func (s *Session) openBrief(ctx context.Context, tx Tx, q *plan.Query, po *portal) error {
 	var err error
-	if po.env = (exec.Env{Params: po.params, Memory: s.memory()}); !q.ReadOnly {
+	if po.env = (exec.Env{Params: po.params, Memory: s.memory(), InRoutine: s.routines.running()}); !q.ReadOnly {
 		po.env.Builtin, po.env.Routines = s.builtinContext(), routinesOf(s)
 	}
 	if q.Volatile {

@@ -2,7 +2,7 @@
 // a multi-version store that follows the log, and a complete SQL engine above both. [Shard] is the state
 // machine, and [Engine] runs statements on it for routers and for clients. Replication is outside:
 // package ha sends the log, and calls [Shard.Advance] with the position up to which it is committed.
-// T1 to T30 are the rules in docs/internals/transactions.md.
+// T1 to T31 are the rules in docs/internals/transactions.md.
 //
 // # The commit path
 //

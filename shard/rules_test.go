@@ -47,6 +47,7 @@ var rules = map[string]func(*testing.T){
 	"T20 a new owner begins above the old one's reads":   floorIsKept,
 	"T20 the old owner stops reads before the flip":      readsStop,
 	"T21 garbage waits for those that may still read it": garbageWaits,
+	"T31 a standby has applied the ownership version":    standbyFollowsMap,
 }
 
 func TestRules(t *testing.T) {

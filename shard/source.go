@@ -172,7 +172,7 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 		}
 	}
 	err = s.e.pipeline.Wait(ctx, func() (bool, error) {
-		if s.e.pipeline.LeadingLocked() { // a move may have ended since the statement began, while this waited above all
+		if s.e.pipeline.LeadingLocked() || s.m.Balanced { // a move may have ended since the statement began, while this waited above all
 			if err := s.e.notBefore(s.m.Ownership); err != nil {
 				return false, err
 			}

@@ -46,7 +46,10 @@ func (t *Tx) reading(ctx context.Context, m statementContext, from *start, rows 
 		}
 		r, err := t.e.readReplica(ctx, at, floor, fixed)
 		if err == nil && rows {
-			if err = t.e.notLost(t.c); err != nil {
+			if err = t.e.notLost(t.c); err == nil && m.Balanced {
+				err = t.e.followsMap(m.Ownership)
+			}
+			if err != nil {
 				r.close()
 				return nil, err
 			}

@@ -20,6 +20,7 @@ type units struct {
 	state   map[placement.Unit]record.OwnedUnit
 	sets    map[uint32]*ownedSet // by space, made when asked for since the last change
 
+	mapped   uint64  // the ownership version that asMapped has accepted since the last change
 	readable unitSet // what ownedUnits returned since the last change; immutable
 
 	// settled holds the cells of each table as a map had them when they needed no record. While
@@ -33,7 +34,7 @@ func newUnits() *units {
 
 // set changes one unit.
 func (u *units) set(x record.OwnedUnit) {
-	u.state[x.Unit], u.readable = x, nil
+	u.state[x.Unit], u.readable, u.mapped = x, nil, 0
 	delete(u.sets, x.Unit.Space)
 	delete(u.settled, x.Unit.Space)
 }

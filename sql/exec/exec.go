@@ -93,6 +93,8 @@ type Env struct {
 	Writers *Writers
 	// Nested is set for a statement whose functions or triggers may run others.
 	Nested *Nesting
+	// InRoutine reports that a function, procedure or trigger runs the statement.
+	InRoutine bool
 	// Attempts is told of each run of the statement; it may be nil.
 	Attempts Attempts
 	// Exclusions answers ON CONFLICT for exclusion constraints; nil where a router has asked already.

@@ -44,7 +44,11 @@ func (env *Env) openPages(n *plan.Pages) Rows {
 // for the batches of a tentative page.
 func (p *pagedRows) Next(ctx context.Context) ([]types.Row, error) {
 	p.out = p.out[:0]
-	for size := int64(0); !p.ended && len(p.out) < batchSize && size < batchBytes; {
+	most := batchSize
+	if p.n.Approximate && len(p.n.Sizes) > 0 { // the consumer may call a costly function for each row
+		most = min(most, int(p.n.Sizes[0]))
+	}
+	for size := int64(0); !p.ended && len(p.out) < most && size < batchBytes; {
 		if len(p.out) > 0 && (p.in.rows == nil || p.n.Tentative && len(p.in.batch) == 0) {
 			break
 		}

@@ -18,6 +18,8 @@ const (
 	Snapshot     = "SELECT helios.snapshot($1)"
 	HoldSnapshot = "SELECT helios.hold_snapshot($1, $2)"
 	WaitWriters  = "SELECT helios.wait_writers($1)"
+	// AwaitSnapshot needs protocol.CollationVersions.
+	AwaitSnapshot = "SELECT helios.await_snapshot($1, $2)"
 	// ReadDefinition needs protocol.Serializable.
 	ReadDefinition = "SELECT helios.read_definition($1)"
 )

@@ -30,6 +30,9 @@ type Context struct {
 	// AnyNode lets a standby answer, with a snapshot at or above Floor.
 	AnyNode bool
 	Floor   hlc.Timestamp
+	// Balanced makes a standby refuse unless it has applied the ownership version (T31). It needs
+	// protocol.CollationVersions.
+	Balanced bool
 	// Above is a timestamp that the shard's later commits must exceed (T1).
 	Above hlc.Timestamp
 	// GID names the distributed transaction, without its coordinator shard.
@@ -120,6 +123,7 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.AnyNode {
 		w.number('a', uint64(c.Floor))
 	}
+	w.flag('p', c.Balanced)
 	if c.GID != "" {
 		w.text = append(w.key('g'), c.GID...)
 	}
@@ -249,6 +253,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.FirstOID = types.OID(n)
 	case "y":
 		c.ChecksKeys = n == 1
+	case "p":
+		c.Balanced = n == 1
 	case "u":
 		c.Refusals = int(n)
 	case "l":

@@ -33,6 +33,7 @@ var contexts = map[string]Context{
 	"a=0":                  {Versions: known, AnyNode: true},
 	"r=0.333333 d=1e-07":   {Versions: known, Recall: 0.333333, Bound: 1e-7},
 	"u=7":                  {Versions: known, Refusals: 7},
+	"a=0 p=1":              {Versions: known, AnyNode: true, Balanced: true},
 	"d=0.3333333333333333": {Versions: known, Bound: 1.0 / 3},
 	"c=16384:":             {Versions: known, Cells: Cells{16384: {}}},
 	"v=1 f=3 t=2 f=1 o=3 n=4 a=5 g=hx:1:2 b=1 k=1 w=1 h=1 e=timing r=0.95 d=1.5 s=6 c=16384:0,7": {

@@ -45,6 +45,9 @@ type Indexes struct {
 	turn    chan struct{}  // holds one token; a backfill runs only while it has the token
 	scratch [4]vecindex.Op // the applier's buffer, which saves small records an allocation
 
+	warmed       atomic.Bool // a pass of the maintenance worker has left nothing to warm
+	stillWarming bool        // belongs to the worker: its pass has left some
+
 	// These belong to the applier, or to who has paused it.
 	derived storage.Batch // changes of stored lists that the store does not have yet
 	touched []*openIndex  // the indexes that they belong to

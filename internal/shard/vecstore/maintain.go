@@ -73,10 +73,14 @@ func (v *Indexes) maintainAll(ctx context.Context) error {
 	v.trim(defined)
 	v.Sets.evict(func(s *setIndex) bool { return !s.definedIn(cat) })
 	var failed error
+	v.stillWarming = false
 	for _, t := range tables {
 		for _, x := range t.Vectors { // one that keeps failing must not hold up the others
 			failed = cmp.Or(failed, v.maintain(ctx, t, x))
 		}
+	}
+	if !v.stillWarming {
+		v.warmed.Store(true)
 	}
 	return failed
 }

@@ -39,9 +39,13 @@ func (v *Indexes) warm(ctx context.Context, t *tablecodec.Table, x *tablecodec.I
 			return err
 		}
 	}
+	v.stillWarming = true
 	v.Wake()
 	return nil
 }
+
+// Warm reports whether the node has loaded its indexes and filled their cache since it started.
+func (v *Indexes) Warm() bool { return v.warmed.Load() }
 
 // rowLoader reads the rows of one step of warming.
 type rowLoader struct {

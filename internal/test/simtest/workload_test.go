@@ -29,10 +29,11 @@ const (
 
 // write is one attempt: rows that must all be there or none.
 type write struct {
-	what    string
-	rows    []row
-	outcome outcome
-	note    string // the error
+	what     string
+	rows     []row
+	outcome  outcome
+	note     string // the error
+	answered time.Time
 }
 
 // row stands in a table with a key or in one without, where a second one would show.
@@ -207,6 +208,7 @@ func (w *workload) start() (stop func()) {
 			add(func(*rand.Rand) string { return m.sql }, 500*time.Millisecond, w.lookOnce)
 		}
 	}
+	add(router, 100*time.Millisecond, (&balancedReader{w: w}).readOnce)
 	return func() {
 		cancel()
 		all.Wait()
@@ -269,7 +271,7 @@ func (w *workload) begin(what string, tables ...string) *write {
 func (w *workload) settle(x *write, o outcome, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	x.outcome = o
+	x.outcome, x.answered = o, time.Now()
 	if err != nil {
 		x.note = err.Error()
 	}
@@ -454,16 +456,7 @@ func (w *workload) read(ctx context.Context, conn *pgconn.PgConn, where, table s
 	return got, nil
 }
 
-func (w *workload) confirmed() (rows []row) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, x := range w.mu.writes {
-		if x.outcome == acked {
-			rows = append(rows, x.rows...)
-		}
-	}
-	return rows
-}
+func (w *workload) confirmed() []row { return w.confirmedBefore(time.Now().Add(time.Nanosecond)) }
 
 // readIDs gives how often each id is in a table.
 func readIDs(ctx context.Context, conn *pgconn.PgConn, table string) (map[int64]int, error) {

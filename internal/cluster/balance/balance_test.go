@@ -1,0 +1,71 @@
+package balance
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+)
+
+// TestNodes follows a shard with two standbys through lag, a failure and the loss of its primary.
+func TestNodes(t *testing.T) {
+	m := &cluster.Map{Shards: []cluster.Shard{{
+		ID: 1, State: cluster.Active, Primary: "a", Nodes: []cluster.Node{{ID: "a", SQL: "a"}, {ID: "b", SQL: "b"}, {ID: "c", SQL: "c"}},
+	}}}
+	var all Nodes
+	second := func(n int) time.Time { return time.Unix(int64(n), 0) }
+	round := func(n int, answered bool, results map[string]Result) {
+		r := &Round{Number: uint64(n), Began: second(n), At: hlc.Timestamp(10 * n), Covered: map[cluster.ShardID][]cluster.ShardID{1: nil}}
+		if !answered {
+			r = nil
+		}
+		for _, p := range all.Gathered(m, r) {
+			p.Done(results[p.Node.Address])
+		}
+	}
+	expect := func(why string, need Need, want string) {
+		t.Helper()
+		got, counts := "no round", map[string]int{}
+		if r := all.Choose(need); r != nil {
+			for range 6 {
+				n := all.Pick(1, max(r.At, need.Floor))
+				counts[map[bool]string{true: "a", false: n.Address}[n.Primary]]++
+				n.Leave()
+			}
+			got = fmt.Sprint(r.Number, " ", counts)
+		}
+		if got != want {
+			t.Errorf("%s: got %s, want %s", why, got, want)
+		}
+	}
+	expect("before any round", Need{}, "no round")
+	round(1, true, map[string]Result{"b": Confirmed, "c": Confirmed})
+	expect("all are current", Need{Since: second(1)}, "1 map[a:2 b:2 c:2]")
+	round(2, true, map[string]Result{"b": Confirmed, "c": Behind})
+	expect("c lags within the bound", Need{Since: second(1)}, "1 map[a:2 b:2 c:2]")
+	expect("c lags more", Need{Since: second(2)}, "2 map[a:3 b:3]")
+	expect("the session has seen more than c has", Need{Floor: 11}, "2 map[a:3 b:3]")
+	expect("the session has read at the primary since", Need{After: 1}, "2 map[a:3 b:3]")
+	expect("the session has written since", Need{Floor: 21}, "2 map[a:6]")
+	expect("all rounds are too old", Need{Since: second(3)}, "no round")
+	round(3, true, map[string]Result{"b": Unfit, "c": Confirmed})
+	expect("b has failed", Need{}, "3 map[a:3 c:3]")
+
+	busy := all.Pick(1, 30)
+	for range 3 {
+		n := all.Pick(1, 30)
+		if n.Leave(); n == busy {
+			t.Error("a node with a read under way was preferred to an idle one")
+		}
+	}
+	busy.Leave()
+
+	round(4, false, map[string]Result{"b": Confirmed, "c": Confirmed})
+	expect("the primary is silent", Need{Since: second(3)}, "3 map[c:6]")
+	expect("and has been for longer than the bound", Need{Since: second(4)}, "no round")
+	if got := all.Oldest(second(3)); got != 30 {
+		t.Errorf("the oldest snapshot in use is %d, want 30", got)
+	}
+}

@@ -1,0 +1,82 @@
+package shard
+
+import (
+	"context"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/shard/commit"
+	"github.com/heliosdb/helios/internal/shard/record"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/types"
+)
+
+// A standby answers a router's balanced read (T31) only if it has closed the snapshot, and its units are
+// those of the router's map. The first does not imply the second: moved rows keep their timestamps, so a
+// standby that has closed a snapshot may still lack rows of it that its shard has received since.
+
+// asMapped returns an error unless the applied units are those of an ownership version, of which m should
+// be a map. Once a unit's reads are off, its next owner may commit below later snapshots (T20).
+func (u *units) asMapped(m *cluster.Map, version uint64, me cluster.ShardID) error {
+	if u.mapped == version || seeded("T31 a standby has applied the ownership version") {
+		return nil
+	}
+	behind := types.Errorf("57P03", "this standby has not yet applied version %d of the cluster map", version)
+	if m == nil || m.Ownership != version {
+		return behind
+	}
+	if own, lost := u.adopt(m, me); len(own.Units)+len(lost.Units) > 0 {
+		return behind
+	}
+	for _, x := range u.state {
+		if x.State == record.UnitReadsOff {
+			return behind
+		}
+	}
+	u.mapped = version
+	return nil
+}
+
+// followsMap is asMapped for this node. A router whose map is older gets ZH001.
+func (e *Engine) followsMap(version uint64) error {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if err := e.notBefore(version); err != nil {
+		return err
+	}
+	return e.mu.units.asMapped(e.mu.roster.m, version, e.opts.ID)
+}
+
+// askClosedEvery is how often a probe repeats its request for a closed timestamp. A reply counts only
+// if the log that it refers to is applied already.
+const askClosedEvery = 50 * time.Millisecond
+
+// awaitClosed reports whether a standby can serve a timestamp within replicaWait.
+func awaitClosed(ctx context.Context, p *commit.Pipeline, visible func() hlc.Timestamp, at hlc.Timestamp) bool {
+	for range replicaWait / askClosedEvery {
+		wait, cancel := context.WithTimeout(ctx, askClosedEvery)
+		err := p.WaitClosed(wait, func(closed hlc.Timestamp) bool { return max(visible(), closed) >= at })
+		if cancel(); err == nil || ctx.Err() != nil {
+			return err == nil
+		}
+	}
+	return false
+}
+
+// awaitSnapshotFunction answers a router's probe: whether this standby can serve a snapshot. It fails if
+// the node is to get no balanced reads at all.
+func awaitSnapshotFunction() *builtin.Func {
+	args := []types.OID{types.Int8OID, types.Int8OID}
+	return contextFunction("await_snapshot", types.BoolOID, args, func(ctx context.Context, l *lookup, a []types.Value) (types.Value, error) {
+		e := l.e
+		if _, leading := e.Leading(); leading {
+			return types.Null, types.Errorf("57P03", "this node is no standby")
+		}
+		if !e.vectors.Warm() {
+			return types.Null, types.Errorf("57P03", "this standby is still loading its vector indexes")
+		}
+		closed := awaitClosed(ctx, e.pipeline, e.Visible, hlc.Timestamp(max(0, a[0].AsInt())))
+		return types.Bool(closed), e.followsMap(uint64(max(1, a[1].AsInt())))
+	})
+}
