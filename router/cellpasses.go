@@ -43,9 +43,14 @@ func newCellPasses(set cluster.CellSet, route vectorpart.Route, unrouted bool) c
 }
 
 func (p cellPasses) assign(cells []uint32, pass cellPass) {
+	offset := 0 // of the last cell's position from its number: those of one training are consecutive
 	for _, cell := range cells {
-		if i := sort.Search(len(p.cells), func(i int) bool { return p.cells[i].Cell >= cell }); i < len(p.cells) && p.cells[i].Cell == cell {
-			p.passes[i] = pass
+		i := int(cell) + offset
+		if i < 0 || i >= len(p.cells) || p.cells[i].Cell != cell {
+			i = sort.Search(len(p.cells), func(i int) bool { return p.cells[i].Cell >= cell })
+		}
+		if i < len(p.cells) && p.cells[i].Cell == cell {
+			p.passes[i], offset = pass, i-int(cell)
 		}
 	}
 }

@@ -46,7 +46,7 @@
 //	commits        commit.go commitdriver.go pipelined.go staged.go prepare.go finisher.go
 //	locks          deadlock.go tablelocks.go advisory.go claims.go
 //	definitions    ddl.go define.go catalog.go catalogdelta.go online.go replace.go sequence.go
-//	vectors        near.go nearstages.go nearrefused.go each.go cells.go train.go runs.go borders.go
+//	vectors        near.go nearstages.go nearrefused.go nearquota.go each.go cells.go train.go runs.go borders.go
 //	placement      placements.go shadow.go backfill.go ranges.go rehash.go
 //
 // # Example

@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"slices"
 
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -41,7 +40,7 @@ func (s *statement) nearestEach(ctx context.Context, envs []*exec.Env, g *plan.G
 			return nil, err
 		}
 		if i == len(all)-1 && len(others[i]) > 0 { // EXPLAIN shows the route of the last search
-			s.noteMore(g, gr.near, others[i], int64(len(found[i])) < gr.k, gr.why)
+			gr.noteSecondPass(others[i], found[i])
 		}
 		if gr.copies && len(others[i]) > 0 {
 			found[i] = nil
@@ -70,10 +69,12 @@ func (s *statement) searchEach(ctx context.Context, all []*gatherRows, found [][
 					}
 				}
 				gr.meet(rows)
-				merged := mergeSorted(gr.g.MergeKeys, found[i], rows)
-				found[i] = slices.Clip(merged[:min(int64(len(merged)), gr.k)])
+				gr.quota.note(t, rows)
+				found[i] = gr.quota.merge(gr.g.MergeKeys, found[i], rows, gr.k)
 				return nil
 			})
+			orders := w.shards[t.shard].orders
+			orders[len(orders)-1].Quota = gr.quota.count()
 		}
 	}
 	return w.run(ctx, false)

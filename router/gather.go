@@ -228,6 +228,9 @@ func (gr *gatherRows) start(ctx context.Context) error {
 // Writing to a socket, and reading a few rows, takes less time than starting a goroutine and waiting for it.
 var inlineShards = threshold.Of("router.inlineShards", 8, 1, 2)
 
+// inlineSearchShards is the same for a nearest-neighbour search, which needs all answers before its first row.
+var inlineSearchShards = threshold.Of("router.inlineSearchShards", 64, 1, 2)
+
 // ask sends the fragment to shards, all at the same time. Rows that all shards have are written
 // on the first one ahead of the others, and others in turn where newLocking says so, as by
 // work.sendAll.
@@ -247,7 +250,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	first := len(gr.streams)
 	gr.streams = append(gr.streams, make([]*stream, len(targets))...)
 	errs := make([]error, len(targets))
-	inline := !gr.write && !gr.g.Eager && len(targets) <= inlineShards
+	inline := !gr.write && !gr.g.Eager && (len(targets) <= inlineShards || gr.g.KNN != nil && len(targets) <= inlineSearchShards)
 	var wg sync.WaitGroup
 	for i, t := range targets {
 		one := func() {
@@ -335,7 +338,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	ctx, cancel := context.WithCancel(ctx)
 	orders := []order{{Context: s.contextFor(l, t.cells), Statement: gr.order}}
 	orders[0].Continues, orders[0].Recall, orders[0].Bound = s.partOn(l), gr.recall, gr.bound
-	orders[0].Refusals = gr.refused.count()
+	orders[0].Refusals, orders[0].Quota = gr.refused.count(), gr.quota.count()
 	if gr.g.SkipLocked != 0 && s.r.o.reached(protocol.Identity) {
 		orders[0].SkipLocked = gr.g.SkipLocked
 	}

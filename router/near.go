@@ -37,6 +37,7 @@ type search struct {
 	bound   float64
 
 	refused *refusedRows // of a filtered search
+	quota   *quota       // of a table that is placed by hash
 
 	// Calibration does not say where newer rows are. beyond is what to ask besides if those found are
 	// young, or nearer or farther than predicted, and why; after copies it replaces the first pass.
@@ -48,6 +49,9 @@ type search struct {
 // more gives what a search has to ask besides, after it has found rows: all other cells if they
 // are fewer than k, and those within their reach if calibration does not hold for them.
 func (x *search) more(found []types.Row, keys []plan.SortKey, k int64) (out []target, err error) {
+	if x.quota != nil {
+		return x.quota.exceeded(found, keys, k), nil
+	}
 	if k == 0 || int64(len(found)) >= k && x.beyond == nil {
 		return nil, nil
 	}
@@ -90,7 +94,9 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 		} else {
 			s.note(g, len(all.shards), 0, 0, "")
 		}
-		return search{near: all.list(), rest: func() []target { return nil }}, nil
+		x := search{near: all.list(), rest: func() []target { return nil }}
+		x.quota, err = s.quotaOf(ctx, env, g, x.near)
+		return x, err
 	}
 	route, x, err := s.nearCells(ctx, env, g, p)
 	if err != nil {
@@ -129,6 +135,16 @@ func (s *statement) nearTargets(ctx context.Context, env *exec.Env, g *plan.Gath
 	return x, nil
 }
 
+// quotaOf returns the quota of a search that is not routed by cells, or nil.
+func (s *statement) quotaOf(ctx context.Context, env *exec.Env, g *plan.Gather, shards []target) (*quota, error) {
+	rel, index := g.Rels[0].Rel, g.KNN.Index
+	if rel.Placement.Strategy != catalog.Hash || index == nil || index.MaxSim() || !s.r.o.reached(protocol.CollationVersions) || aimOf(s.t.o.Info, g) >= 1 {
+		return nil, nil
+	}
+	k, err := rowsWanted(ctx, env, g.KNN)
+	return newQuota(s.m.Slots, shards, k), err
+}
+
 // addCells adds cells of a table, each on its shard.
 func (s *statement) addCells(rel *catalog.Relation, cells []uint32, found *targetSet) error {
 	for _, cell := range cells {
@@ -148,47 +164,20 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	if err != nil {
 		return vectorpart.Route{}, x, err
 	}
-	all := vectorpart.Route{Reason: "all cells: exact"}
-	for _, c := range part.Set().Cells {
-		all.Cells = append(all.Cells, c.ID)
-	}
 	recall := aimOf(s.t.o.Info, g)
 	q, err := exec.EvalConst(ctx, g.KNN.Query, env)
 	if err != nil {
-		return all, x, err
-	}
-	if g.KNN.Column != rel.Placement.VectorColumn {
-		all.Reason = "all cells: the table is placed by another column"
-		return all, x, nil
-	}
-	if !g.KNN.ByDistance() {
-		all.Reason = "all cells: ORDER BY is not the plain distance"
-		return all, x, nil
-	}
-	if recall >= 1 || q.IsNull() || q.Kind() != types.KindVector {
-		return all, x, nil
-	}
-	if recall >= recallmonitor.Exhaustive && recall > s.t.o.Info.Recall(g.KNN.Index) { // calibration has failed the checks
-		all.Reason = fmt.Sprintf("all cells: recall %g is outside the calibrated range", recall)
-		return all, x, nil
-	}
-	if len(q.AsVector()) != part.Set().Dims { // the operator says so, if a row comes to it
-		return all, x, nil
-	}
-	if op := metricOperators[rel.Placement.Metric]; op != "" && op != g.KNN.Op {
-		all.Reason = fmt.Sprintf("all cells: the table is placed for operator %s, the query uses %s", op, g.KNN.Op)
-		return all, x, nil
+		return vectorpart.Route{}, x, err
 	}
 	k, err := rowsWanted(ctx, env, g.KNN)
 	if err != nil {
-		return all, x, err
+		return vectorpart.Route{}, x, err
 	}
-	if k == math.MaxInt64 {
-		all.Reason = "all cells: the query has no LIMIT"
-		return all, x, nil
-	}
-	if rel.Placement.State != catalog.Trained && !part.HasFormer() { // unmoved rows may be on any shard
-		all.Reason = "all cells: rows are being moved to new cells"
+	if why := whyAllCells(g, part, q, k, recall, s.t.o.Info.Recall(g.KNN.Index)); why != "" {
+		all := vectorpart.Route{Reason: "all cells: " + why}
+		for _, c := range part.Set().Cells {
+			all.Cells = append(all.Cells, c.ID)
+		}
 		return all, x, nil
 	}
 	if g.KNN.Index != nil {
@@ -200,10 +189,34 @@ func (s *statement) nearCells(ctx context.Context, env *exec.Env, g *plan.Gather
 	part = part.Holding(s.vectorsOf(rel))
 	route, err := firstRoute(part, g.KNN, q.AsVector(), int(min(max(k, 1), routedMax)), recall, s.countsOnCopies(g, p))
 	if err != nil {
-		return all, x, types.Errorf("22000", "%s", err)
+		return route, x, types.Errorf("22000", "%s", err)
 	}
 	s.secondStep(&x, g, part, route, q.AsVector())
 	return route, x, nil
+}
+
+// whyAllCells returns why a search for k rows near q cannot be routed, or "". It plans for aim, to reach target.
+func whyAllCells(g *plan.Gather, part *vectorpart.Partitioner, q types.Value, k int64, aim, target float64) string {
+	placed := g.Rels[0].Rel.Placement
+	switch op := metricOperators[placed.Metric]; {
+	case g.KNN.Column != placed.VectorColumn:
+		return "the table is placed by another column"
+	case !g.KNN.ByDistance():
+		return "ORDER BY is not the plain distance"
+	case aim >= 1 || q.IsNull() || q.Kind() != types.KindVector:
+		return "exact"
+	case aim >= recallmonitor.Exhaustive && aim > target: // calibration has failed the checks
+		return fmt.Sprintf("recall %g is outside the calibrated range", aim)
+	case len(q.AsVector()) != part.Set().Dims: // the operator says so, if a row comes to it
+		return "exact"
+	case op != "" && op != g.KNN.Op:
+		return fmt.Sprintf("the table is placed for operator %s, the query uses %s", op, g.KNN.Op)
+	case k == math.MaxInt64:
+		return "the query has no LIMIT"
+	case placed.State != catalog.Trained && !part.HasFormer(): // unmoved rows may be on any shard
+		return "rows are being moved to new cells"
+	}
+	return ""
 }
 
 // aimOf is the recall that a Gather's search plans for.

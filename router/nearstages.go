@@ -42,7 +42,7 @@ func (gr *gatherRows) startNearest(ctx context.Context) error {
 		return err
 	}
 	if len(others) > 0 {
-		gr.s.noteMore(gr.g, gr.near, others, int64(len(rows)) < gr.k, gr.why)
+		gr.noteSecondPass(others, rows)
 		if gr.copies {
 			rows = nil
 		}
@@ -67,10 +67,40 @@ func (gr *gatherRows) improve(ctx context.Context, found []types.Row, targets []
 		return nil, err
 	}
 	more, err := gr.readNearest(ctx)
-	return mergeSorted(gr.g.MergeKeys, found, more), err
+	return gr.quota.merge(gr.g.MergeKeys, found, more, gr.k), err
+}
+
+// noteSecondPass tells EXPLAIN that a search which has found some rows asks other cells too.
+func (gr *gatherRows) noteSecondPass(others []target, found []types.Row) {
+	if gr.quota == nil {
+		gr.s.noteMore(gr.g, gr.near, others, int64(len(found)) < gr.k, gr.why)
+	}
+}
+
+// readQuotas is readNearest for the first pass of a search with a quota.
+func (gr *gatherRows) readQuotas(ctx context.Context) (found []types.Row, err error) {
+	var rows []types.Row
+	for _, x := range gr.streams {
+		rows = rows[:0]
+		if err := x.each(ctx, func(batch ...types.Row) error { rows = append(rows, batch...); return nil }); err != nil {
+			return nil, err
+		}
+		gr.quota.note(target{shard: x.link.shard}, rows)
+		if found = gr.quota.merge(gr.g.MergeKeys, found, rows, gr.k); len(found) > streamBatch {
+			size := rowsBytes(found) - gr.held
+			gr.held += size
+			if err := gr.env.Grow(size); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return found, nil
 }
 
 func (gr *gatherRows) readNearest(ctx context.Context) ([]types.Row, error) {
+	if gr.quota.count() > 0 {
+		return gr.readQuotas(ctx)
+	}
 	m := newMerge(gr.g, gr.streams)
 	var rows []types.Row
 	for int64(len(rows)) < gr.k {

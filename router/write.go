@@ -225,7 +225,9 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 			x.orders[i].Ownership = w.s.m.Ownership
 			continue
 		}
+		quota := x.orders[i].Quota
 		x.orders[i].Context = w.s.contextFor(l, x.cells[i])
+		x.orders[i].Quota = quota
 		x.orders[i].Recall, x.orders[i].Refusals = w.recall, w.refusals
 		x.orders[i].Continues = w.reads && w.s.q != nil && w.s.partOn(l)
 	}

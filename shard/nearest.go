@@ -141,7 +141,7 @@ func (n *near) wanted(ctx context.Context, env *exec.Env) (bool, error) {
 		if err != nil || k.IsNull() || k.AsInt() < 1 || k.AsInt() >= all {
 			return false, err
 		}
-		n.k = int(k.AsInt())
+		n.k = min(int(k.AsInt()), cmp.Or(n.s.m.Quota, all))
 	}
 	q, err := exec.EvalConst(ctx, n.by.Query, env)
 	if err != nil || q.IsNull() {

@@ -130,21 +130,26 @@ func (m *model) predict(s shape, q sight) []cellMass {
 // the farthest blended.
 func (m *model) shares(s shape, q sight) []cellMass {
 	tables := m.blend(s, q.marks)
-	rule := weights(q.near, s.reach)
+	shares := logWeights(q.near, s.reach) // first those of the rule
 	total, rules := 0.0, 0.0
 	out := make([]cellMass, len(q.near))
 	for i, n := range q.near {
-		cell, _ := slices.BinarySearch(m.cells, n.Cell)
-		out[i].cell = uint32(cell)
-		if q.leans != nil {
-			rule[i] *= math.Exp(s.lean * bounded(q.leans[cell]))
+		cell := int(n.Cell) - int(m.cells[0]) // unless cells have been split or merged
+		if cell < 0 || cell >= len(m.cells) || m.cells[cell] != n.Cell {
+			cell, _ = slices.BinarySearch(m.cells, n.Cell)
 		}
-		rules += rule[i]
+		if out[i].cell = uint32(cell); q.leans != nil {
+			shares[i] += s.lean * bounded(q.leans[cell])
+		}
+		shares[i] = math.Exp(shares[i])
+		rules += shares[i]
 	}
-	shares := make([]float64, len(out))
+	untabled := math.Pow(unseen, 1-s.distance) // most cells are in no table
 	for i := range out {
-		r := rule[i] / rules
-		shares[i] = math.Exp((1-s.distance)*math.Log((1-unseen)*tables[out[i].cell]+unseen*r) + s.distance*math.Log(r))
+		r := shares[i] / rules
+		if shares[i] = r * untabled; tables[out[i].cell] > 0 {
+			shares[i] = math.Exp((1-s.distance)*math.Log((1-unseen)*tables[out[i].cell]+unseen*r) + s.distance*math.Log(r))
+		}
 		total += shares[i]
 	}
 	for i := range out {
@@ -177,6 +182,15 @@ func (m *model) blend(s shape, marks []centroids.Neighbour) []float64 {
 // weights returns exp(-fall x) of each, x from 0 at the nearest to 1 at the
 // last blended and beyond, by squared distance. No weight is 0.
 func weights(near []centroids.Neighbour, fall float64) []float64 {
+	out := logWeights(near, fall)
+	for i, x := range out {
+		out[i] = math.Exp(x)
+	}
+	return out
+}
+
+// logWeights returns the logarithms of weights.
+func logWeights(near []centroids.Neighbour, fall float64) []float64 {
 	first, unit := square(near[0].Distance), square(near[min(blended, len(near))-1].Distance)
 	out := make([]float64, len(near))
 	for i, n := range near {
@@ -184,7 +198,7 @@ func weights(near []centroids.Neighbour, fall float64) []float64 {
 		if unit > first {
 			x = (square(n.Distance) - first) / (unit - first)
 		}
-		out[i] = math.Exp(-min(fall*x, 200))
+		out[i] = -min(fall*x, 200)
 	}
 	return out
 }

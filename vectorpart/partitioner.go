@@ -180,10 +180,11 @@ func (p *Partitioner) route(q []float32, k int, recall float64) (Route, error) {
 			return Route{}, err
 		}
 		predicted := p.coverage.predict(p.coverage.shape, seen)
-		reason = fmt.Sprintf("all cells: recall %g for %d rows is outside the calibrated range", recall, k)
 		if threshold, ok := p.coverage.threshold(p.curves, k, p.rows, p.homes.aim(recall), p.stratum(p.coverage, seen)); ok {
 			ask, r = p.gather(predicted, threshold), p.first(p.coverage, q, seen, k, recall)
 			some = fmt.Sprintf("enough for the recall target, threshold %.2g", threshold)
+		} else {
+			reason = fmt.Sprintf("all cells: recall %g for %d rows is outside the calibrated range", recall, k)
 		}
 		for i, m := range predicted {
 			order[i] = p.set.Cells[m.cell].ID

@@ -70,6 +70,9 @@ type Context struct {
 	// Refusals asks a filtered search to report so many of the nearest rows that it has rejected, in
 	// RefusedParameter. It needs protocol.CollationVersions.
 	Refusals int
+	// Quota lets a search by an index return only so many of its nearest rows. It needs
+	// protocol.CollationVersions.
+	Quota int
 }
 
 // Versions is the part of a Context that a connection remembers, so that it is sent only when it
@@ -155,6 +158,9 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	}
 	if c.Refusals != 0 {
 		w.number('u', uint64(c.Refusals))
+	}
+	if c.Quota != 0 {
+		w.number('q', uint64(c.Quota))
 	}
 	if c.Schema != known.Schema {
 		w.number('s', c.Schema)
@@ -255,6 +261,8 @@ func (c *Context) setNumber(key, value string) error {
 		c.ChecksKeys = n == 1
 	case "p":
 		c.Balanced = n == 1
+	case "q":
+		c.Quota = int(n)
 	case "u":
 		c.Refusals = int(n)
 	case "l":

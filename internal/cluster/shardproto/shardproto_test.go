@@ -33,6 +33,7 @@ var contexts = map[string]Context{
 	"a=0":                  {Versions: known, AnyNode: true},
 	"r=0.333333 d=1e-07":   {Versions: known, Recall: 0.333333, Bound: 1e-7},
 	"u=7":                  {Versions: known, Refusals: 7},
+	"q=4":                  {Versions: known, Quota: 4},
 	"a=0 p=1":              {Versions: known, AnyNode: true, Balanced: true},
 	"d=0.3333333333333333": {Versions: known, Bound: 1.0 / 3},
 	"c=16384:":             {Versions: known, Cells: Cells{16384: {}}},
@@ -62,7 +63,7 @@ func TestContextText(t *testing.T) {
 }
 
 func TestMalformedContext(t *testing.T) {
-	for _, text := range []string{"q=1", "vv=1", "t", "t=-1", "v=9223372036854775808", "k=yes", "o=65536", "r=x", "c=x:1", "c=1:x"} {
+	for _, text := range []string{"?=1", "q=x", "vv=1", "t", "t=-1", "v=9223372036854775808", "k=yes", "o=65536", "r=x", "c=x:1", "c=1:x"} {
 		if _, err := Parse("v=1 "+text, known); types.CodeOf(err) != "22023" || !strings.Contains(err.Error(), text) {
 			t.Errorf("%q: %v", text, err)
 		}

@@ -1,0 +1,105 @@
+package router
+
+import (
+	"math"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// A hash spreads the k nearest rows over all shards, so each has few of them. A search by an index therefore
+// asks each shard for only its quota, which costs it fewer lists, comparisons and rows. A shard may have
+// more if the last row of its quota is among the best k; it is then asked again, for k. So the quota
+// affects only the cost, also where near rows share a shard key.
+
+// quota is the state of such a search. A nil *quota asks for all k rows.
+type quota struct {
+	rows int
+	full []fullQuota
+}
+
+// fullQuota is a shard that has returned its whole quota.
+type fullQuota struct {
+	target
+	last types.Row
+}
+
+// overQuotaShare is the share of the searches that may have to ask a shard again.
+const overQuotaShare = 0.1
+
+// newQuota returns the quota for k rows of a table that is placed by hash, or nil if it would be k.
+func newQuota(slots []cluster.Owner, shards []target, k int64) *quota {
+	if len(shards) < 2 || k > routedMax {
+		return nil
+	}
+	owned, most := make([]int, shards[len(shards)-1].shard+1), 0
+	for _, o := range slots {
+		if int(o.Shard) < len(owned) {
+			owned[o.Shard]++
+		}
+	}
+	total := 0
+	for _, t := range shards {
+		most, total = max(most, owned[t.shard]), total+owned[t.shard]
+	}
+	if rows := binomialQuota(int(k), float64(most)/float64(total), overQuotaShare/float64(len(shards))); rows < int(k) {
+		return &quota{rows: rows}
+	}
+	return nil
+}
+
+// binomialQuota returns the least n for which n or more of k draws succeed with a probability of at most
+// tail, if each does with probability p. It is k if there is none below.
+func binomialQuota(k int, p, tail float64) int {
+	if !(p < 1) {
+		return k
+	}
+	logExactly, rest := float64(k)*math.Log1p(-p), 1.0
+	for n := range k {
+		if rest -= math.Exp(logExactly); rest <= tail {
+			return n + 1
+		}
+		logExactly += math.Log(float64(k-n) / float64(n+1) * p / (1 - p))
+	}
+	return k
+}
+
+// count returns Context.Quota.
+func (q *quota) count() int {
+	if q == nil {
+		return 0
+	}
+	return q.rows
+}
+
+// note takes a shard's rows, in order.
+func (q *quota) note(t target, rows []types.Row) {
+	if q.count() > 0 && len(rows) >= q.rows {
+		q.full = append(q.full, fullQuota{t, rows[q.rows-1]})
+	}
+}
+
+// exceeded ends the quota, and returns the shards that may have more of the k rows than it let them return.
+func (q *quota) exceeded(found []types.Row, keys []plan.SortKey, k int64) (again []target) {
+	for _, f := range q.full {
+		if int64(len(found)) < k || exec.CompareRows(keys, f.last, found[k-1]) < 0 {
+			again = append(again, f.target)
+		}
+	}
+	*q = quota{}
+	slices.SortFunc(again, func(a, b target) int { return int(a.shard) - int(b.shard) })
+	return again
+}
+
+// merge returns the first k of two sorted lists of rows. Keys end with the primary key, so equal rows are
+// one that a shard has returned twice.
+func (q *quota) merge(keys []plan.SortKey, a, b []types.Row, k int64) []types.Row {
+	rows := mergeSorted(keys, a, b)
+	if q != nil && q.rows == 0 {
+		rows = slices.CompactFunc(rows, func(x, y types.Row) bool { return exec.CompareRows(keys, x, y) == 0 })
+	}
+	return slices.Clip(rows[:min(int64(len(rows)), k)])
+}
