@@ -78,7 +78,7 @@ func reslot(ctx context.Context, world World, data string, slots int) (term uint
 	db, err := shard.Open(shard.Options{
 		ID: 1, Slots: slots, FS: world.FS, Dir: data, Logger: world.Logger, Wall: world.Wall, Busy: world.Busy, CacheBytes: world.CacheBytes,
 		SegmentBytes: world.SegmentBytes, FreeBytesMin: world.FreeBytesMin, Fatal: fail, Relations: admin.Relations(),
-		OutOfLine: world.versions.outOfLineAlone, StoredLists: world.versions.storedListsAlone,
+		OutOfLine: world.versions.outOfLineAlone, StoredLists: world.versions.storedListsAlone, ListBlocks: world.versions.listBlocksAlone,
 	})
 	if err != nil {
 		return 0, 0, err

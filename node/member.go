@@ -191,6 +191,7 @@ func (m *member) build() error {
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLine,
 		StoredLists:      o.world.versions.storedLists,
+		ListBlocks:       o.world.versions.listBlocks,
 		Lease:            func() bool { return m.ha != nil && m.ha.LeaseValid() },
 		AskClosed:        m.askClosed,
 		OnFlush:          bell.Flushed,

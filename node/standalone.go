@@ -91,6 +91,7 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLineAlone,
 		StoredLists:      o.world.versions.storedListsAlone,
+		ListBlocks:       o.world.versions.listBlocksAlone,
 		Fatal:            s.fail, Relations: admin.Relations(),
 	})
 	if err != nil {

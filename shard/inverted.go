@@ -15,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/storage"
 	"github.com/heliosdb/helios/txn"
 	"github.com/heliosdb/helios/types"
+	"github.com/heliosdb/helios/vecindex"
 )
 
 var _ exec.TermCounter = (*source)(nil)
@@ -56,8 +57,9 @@ func (v *invertedScan) close() error {
 	return cmp.Or(v.candidates.Close(), v.rows.Close())
 }
 
-// countCandidates counts the rows that an access path by inverted indexes proposes, up to limit.
-func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int) (n int, err error) {
+// countCandidates counts the rows that an access path by inverted indexes proposes, up to limit. It
+// adds their keys to set, unless that is nil.
+func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access, limit int, set *vecindex.KeySet) (n int, err error) {
 	one := *c.n
 	one.Access = a
 	candidates, err := postings.Open(ctx, env, c.s.view(), &one, c.units.has)
@@ -68,6 +70,9 @@ func countCandidates(ctx context.Context, env *exec.Env, c *scan, a *plan.Access
 		var key []byte
 		if key, err = candidates.Next(ctx); key == nil {
 			break
+		}
+		if set != nil {
+			set.Add(key[tablecodec.IndexPrefixBytes:])
 		}
 	}
 	return n, sqlError(cmp.Or(err, candidates.Close()))

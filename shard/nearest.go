@@ -39,15 +39,16 @@ type near struct {
 	env    *exec.Env
 	held   int64 // bytes of shown that the statement was told of
 
-	shapes   *shaper
-	beside   []bool // need without the index's vector
-	covered  bool   // the primary key has all of those
-	fetched  int    // rows that were read from the store
-	refused  int    // and that the filter has refused
-	loaded   loadedRows
-	unasked  []preparedKey   // of prepared transactions whose outcome the search has not asked for
-	versions *storage.Lookup // nil before the first row that may be out of line
-	vector   []float32       // buffer of load
+	shapes    *shaper
+	beside    []bool // need without the index's vector
+	covered   bool   // the primary key has all of those
+	fetched   int    // rows that were read from the store
+	refused   int    // and that the filter has refused
+	narrowing narrowing
+	loaded    loadedRows
+	unasked   []preparedKey   // of prepared transactions whose outcome the search has not asked for
+	versions  *storage.Lookup // nil before the first row that may be out of line
+	vector    []float32       // buffer of load
 }
 
 // all is more rows than there are.
@@ -219,6 +220,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	}
 	if n.n.Filter != nil { // otherwise only the final hits are read
 		q.Accept = func(key string, _ []float32) (bool, error) { return n.accept(vecindex.Hit{Key: key}) }
+		q.Narrow = n.narrower(ctx)
 	}
 	q.Skip = func(key string) bool { return !n.units.has(unitOfKey(key)) || len(own) > 0 && own[key] }
 	found, err := n.find(q, own)
@@ -246,7 +248,7 @@ func (n *near) search(ctx context.Context, ix *vecindex.Index, at uint64) (exec.
 	if notes := n.s.t.searches; notes != nil {
 		*notes = append(*notes, n.describe(found.Stats))
 	}
-	if q.Refusals > 0 {
+	if q.Refusals > 0 && n.narrowing.keys == 0 {
 		n.s.t.reportRefused(shardproto.RefusedAt(found.Refused))
 	}
 	count := n.s.e.scanned(n.x.OID)
@@ -305,6 +307,9 @@ func (n *near) describe(st vecindex.Stats) string {
 	read := ""
 	if st.Read > 0 {
 		read = fmt.Sprintf(" lists read=%d", st.Read)
+	}
+	if n.narrowing.keys > 0 {
+		read += fmt.Sprintf(" filter keys=%d", n.narrowing.keys)
 	}
 	return fmt.Sprintf("Vector Index %s: lists=%d/%d codes=%d rows compared=%d rows read=%d%s, stopped: %s",
 		n.x.Name, st.Lists, n.view.Lists(), st.Codes, st.Compared, n.fetched, read, stopped)

@@ -3,7 +3,6 @@ package shard
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/shard/tablecodec"
@@ -18,21 +17,16 @@ import (
 // them all is quicker than going through lists. If b-trees find them and they may be out of line, it
 // sets among, because a cached vector costs far less than such a row.
 func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
-	paths := n.n.Union
-	if n.n.Access != nil {
-		paths = []*plan.Access{n.n.Access}
-	}
+	paths := filterPaths(n.n)
 	if len(paths) == 0 {
 		return false, nil
 	}
-	m := matches{left: int(2 * math.Sqrt(float64(n.k)*float64(n.view.Rows())))}
+	m := matches{left: n.view.ComparedMost(n.k)}
 	if n.k != all && n.t.HasSummaries() && !slices.ContainsFunc(paths, (*plan.Access).Inverted) {
 		m.keys = []string{}
 	}
-	for _, a := range paths {
-		if err := m.add(ctx, env, n.scan, a); err != nil || m.left == 0 {
-			return false, sqlError(err)
-		}
+	if err := m.addAll(ctx, env, n.scan, paths); err != nil || m.left == 0 {
+		return false, err
 	}
 	slices.Sort(m.keys) // several paths, or a stale entry, may lead to one row
 	n.among = slices.Compact(m.keys)
@@ -41,17 +35,34 @@ func (n *near) few(ctx context.Context, env *exec.Env) (bool, error) {
 
 // matches counts the rows that access paths find, up to a limit.
 type matches struct {
-	left int      // until the limit
-	keys []string // of the rows, without the table's prefix; nil if they are not collected
-	key  []byte   // buffer
+	left int              // until the limit
+	keys []string         // of the rows, without the table's prefix; nil if they are not collected
+	set  *vecindex.KeySet // takes them instead, unless it is nil
+	key  []byte           // buffer
 }
 
 // matchesMax is the number of keys above which matches only counts.
 var matchesMax = threshold.Of("shard.matchesMax", 1<<16, 8, 256)
 
+// addAll adds the rows of each path. It leaves no room if they are too many, or if a path cannot find them.
+func (m *matches) addAll(ctx context.Context, env *exec.Env, c *scan, paths []*plan.Access) error {
+	for _, a := range paths {
+		if requireEntries(c.s, c.t, a.Index, c.units) != nil {
+			m.left = 0
+		}
+		if m.left == 0 {
+			break
+		}
+		if err := m.add(ctx, env, c, a); err != nil {
+			return sqlError(err)
+		}
+	}
+	return nil
+}
+
 func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Access) error {
 	if a.Inverted() {
-		found, err := countCandidates(ctx, env, c, a, m.left)
+		found, err := countCandidates(ctx, env, c, a, m.left, m.set)
 		m.left -= found
 		return err
 	}
@@ -75,8 +86,10 @@ func (m *matches) add(ctx context.Context, env *exec.Env, c *scan, a *plan.Acces
 
 // collect adds the row of an entry of an index, or of a row key if that is nil.
 func (m *matches) collect(t *table, by *tablecodec.Index, key []byte) (err error) {
-	if m.keys == nil || len(m.keys) == matchesMax {
+	if len(m.keys) == matchesMax {
 		m.keys = nil
+	}
+	if m.keys == nil && m.set == nil {
 		return nil
 	}
 	if by != nil {
@@ -85,7 +98,11 @@ func (m *matches) collect(t *table, by *tablecodec.Index, key []byte) (err error
 		}
 		key = m.key
 	}
-	m.keys = append(m.keys, string(key[tablecodec.IndexPrefixBytes:]))
+	if key = key[tablecodec.IndexPrefixBytes:]; m.set != nil {
+		m.set.Add(key)
+	} else {
+		m.keys = append(m.keys, string(key))
+	}
 	return nil
 }
 

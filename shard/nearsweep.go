@@ -25,7 +25,7 @@ type filterSweep struct {
 
 // sweepFilter lets the index have a part of the table swept, if searches have wasted enough reads.
 func (n *near) sweepFilter(ctx context.Context, q vecindex.Query) error {
-	return n.view.Sweep(q.Memo, q.At, min(n.fetched, n.refused), func(from string, rows int) (string, func(string) (bool, bool), error) {
+	return n.view.Sweep(q.Memo, q.At, min(n.fetched, n.refused)+n.narrowing.spent/entriesPerRead, func(from string, rows int) (string, func(string) (bool, bool), error) {
 		var attrs []int
 		plan.Walk(n.n.Filter, func(e plan.Expr) bool {
 			if column, ok := e.(*plan.Column); ok {

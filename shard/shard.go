@@ -127,6 +127,8 @@ type Options struct {
 	OutOfLine func() bool
 	// StoredLists reports whether it permits the stored lists of vector indexes; nil: it does.
 	StoredLists func() bool
+	// ListBlocks reports whether it permits those lists in the layout of their scan; nil: it does.
+	ListBlocks func() bool
 	// Busy is wal.Options.Busy. While it is true, large transactions also pause for small ones.
 	Busy func() bool
 	// Lease tells whether this node may still serve as primary; nil: always.

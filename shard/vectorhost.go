@@ -65,6 +65,8 @@ func (s vectorHost) Go(f func())           { s.threads.Go(f) }
 
 func (s vectorHost) MayStoreLists() bool { return s.opts.StoredLists == nil || s.opts.StoredLists() }
 
+func (s vectorHost) MayStoreBlocks() bool { return s.opts.ListBlocks == nil || s.opts.ListBlocks() }
+
 func (s vectorHost) Table(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (*tablecodec.Table, error) {
 	t, err := s.table(ctx, cat, rel)
 	if err != nil {

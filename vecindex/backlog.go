@@ -65,7 +65,9 @@ func (s *search) drain() error {
 			n = len(rest)
 			slices.Sort(rest)
 		}
-		s.refine(rest[:n])
+		if err := s.refine(rest[:n]); err != nil {
+			return err
+		}
 		for _, c := range rest[:n] {
 			if c.bound() > s.worst {
 				break
@@ -92,7 +94,7 @@ func (s *search) drain() error {
 func (b *backlog) at(c bounded) (*postponed, *row) {
 	at := b.rows[c.row()]
 	p := &b.lists[at.list]
-	return p, p.rows[at.row]
+	return p, p.row(int(at.row))
 }
 
 func (b *backlog) reset() {
@@ -105,12 +107,14 @@ type tally struct {
 	passed  int // rows that count
 	refused int // and those near enough that do not
 	hits    int // rows that were among the nearest when they were found
+
+	inside, outside int // rows that may be near enough, by whether the search's KeySet has them
 }
 
 func (t tally) plus(o tally) tally {
-	return tally{t.passed + o.passed, t.refused + o.refused, t.hits + o.hits}
+	return tally{t.passed + o.passed, t.refused + o.refused, t.hits + o.hits, t.inside + o.inside, t.outside + o.outside}
 }
 
 func (t tally) minus(o tally) tally {
-	return tally{t.passed - o.passed, t.refused - o.refused, t.hits - o.hits}
+	return tally{t.passed - o.passed, t.refused - o.refused, t.hits - o.hits, t.inside - o.inside, t.outside - o.outside}
 }

@@ -28,10 +28,10 @@
 //	codes          coder.go codes.go finecode.go shape.go
 //	ranking lists  centres.go rank.go groups.go sieve.go product.go
 //	searching      search.go scan.go top.go border.go sparse.go
-//	filters        verdict.go memo.go sweep.go among.go
+//	filters        verdict.go memo.go sweep.go among.go keyset.go
 //	maintenance    work.go train.go review.go adopt.go
 //	calibration    effort.go measure.go probe.go
-//	memory         room.go paging.go liststore.go pack.go warm.go payload.go
+//	memory         room.go paging.go liststore.go pack.go block.go warm.go payload.go
 //
 // # Example
 //

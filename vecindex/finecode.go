@@ -77,7 +77,7 @@ func (s *search) fineBound(r *row, code []byte, at ranked) float32 {
 
 // refine replaces the bounds of sorted candidates of the backlog by those of their fine codes, and
 // sorts them again. A row with a cached vector keeps its bound, because it costs no read.
-func (s *search) refine(near []bounded) {
+func (s *search) refine(near []bounded) error {
 	count := sort.Search(len(near), func(i int) bool { return near[i].bound() > s.worst })
 	for _, c := range near[:count] { // overlaps the cache misses, as in compare
 		_, r := s.backlog.at(c)
@@ -92,6 +92,9 @@ func (s *search) refine(near []bounded) {
 			}
 		}
 		p, r := s.backlog.at(c)
+		if err := s.v.loadFine(p.list); err != nil {
+			return err
+		}
 		code := p.packedFine(int(s.backlog.rows[c.row()].row), s.v.c)
 		if own := r.fine.Load(); own != nil {
 			code = unsafe.Slice(own, s.v.c.fineBytes())
@@ -101,6 +104,7 @@ func (s *search) refine(near []bounded) {
 		}
 	}
 	slices.Sort(near)
+	return nil
 }
 
 // packedFine returns the fine code that the i-th row of a list has from its pack, or nil.

@@ -122,6 +122,8 @@ type list struct {
 	open    bool // takes new entries
 	rows    []*row
 	ids     []uint32       // of the rows, for memos
+	tags    []uint16       // of the rows' keys, for a KeySet; nil in an evicted list, or one with a block
+	block   *block         // has the rows that are nil in rows; only in a list that one search has read
 	codes   []uint64       // in groups, see package distance; nil: in the store alone
 	factors []float32      // the same
 	fine    []byte         // the packed fine codes of its first rows; zeros for a row without
@@ -134,6 +136,7 @@ type list struct {
 	changes  *event // those after this version; nil if the list is in no ListStore
 	written  uint64 // the last change that wrote to it there
 	packed   bool   // it has a pack there
+	blocked  bool   // which is a block
 	delta    int    // changes since it was packed, or made
 	evicted  bool   // rows has only the deleted ones, without codes
 	unread   int    // the live rows of an evicted list
@@ -338,6 +341,9 @@ func (l *list) len() int { return len(l.rows) + l.unread }
 
 // hold appends a row without its code; the list is this change's own.
 func (l *list) hold(r *row, id uint32) {
+	if len(l.tags) == len(l.rows) && !l.evicted {
+		l.tags = append(l.tags, tagOf(r.key))
+	}
 	l.rows, l.ids = append(l.rows, r), append(l.ids, id)
 	l.measure(r)
 }

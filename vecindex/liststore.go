@@ -33,6 +33,7 @@ type ListStore interface {
 const (
 	tagChanged   = 'c' // View.changed
 	tagDirectory = 'd' // by list: its live rows, the sum of their squares, the greatest square, its delta
+	tagFine      = 'f' // by list: the fine codes of its block
 	tagMember    = 'm' // by list and row: the time and the code of a live entry; or the list's pack
 )
 
@@ -132,7 +133,7 @@ func (x *Index) OpenLists(store ListStore) error {
 		l := c.own(binary.BigEndian.Uint32(key))
 		l.evicted, l.unread = true, int(le.Uint64(value))
 		l.squares, l.widest = math.Float64frombits(le.Uint64(value[8:])), math.Float64frombits(le.Uint64(value[16:]))
-		l.delta, l.packed = int(le.Uint32(value[24:])), value[28] != 0
+		l.delta, l.packed, l.blocked = int(le.Uint32(value[24:])), value[28] != 0, value[28] > 1
 		c.v.evicted++
 		return nil
 	})
@@ -179,7 +180,10 @@ func (d *disk) saveList(l *list) {
 		if d.Delete(d.key); l.packed {
 			d.clear(l.number, l.number)
 		}
-		l.packed, l.delta = false, 0
+		if l.blocked {
+			d.Delete(listPrefix(nil, tagFine, l.number))
+		}
+		l.packed, l.blocked, l.delta = false, false, 0
 		return
 	}
 	le := binary.LittleEndian
@@ -188,6 +192,9 @@ func (d *disk) saveList(l *list) {
 	d.value = le.AppendUint64(d.value, math.Float64bits(l.widest))
 	if d.value = append(le.AppendUint32(d.value, uint32(min(l.delta, math.MaxInt32))), 0); l.packed {
 		d.value[directoryBytes-1] = 1
+	}
+	if l.blocked {
+		d.value[directoryBytes-1] = 2
 	}
 	d.Set(d.key, d.value)
 }

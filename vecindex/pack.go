@@ -52,6 +52,9 @@ func (v *View) eachStored(number uint32, f func(storedRow) error) error {
 		if bytes.Equal(key, packKey) {
 			return unpack(value, valueBytes, delta, v.c.fineBytes(), f)
 		}
+		if bytes.Equal(key, blockKey) {
+			return v.unblock(number, value, delta, f)
+		}
 		keys = append(keys, key...)
 		delta = append(delta, keys[len(keys)-len(key):])
 		switch len(value) {
@@ -105,9 +108,10 @@ func appendPacked(pack []byte, r storedRow) []byte {
 
 // Packing is one step of packing: some lists, and the fine codes that their rows lack.
 type Packing struct {
-	x     *Index
-	lists []uint32
-	fine  map[rowVersion][]byte
+	x      *Index
+	blocks bool
+	lists  []uint32
+	fine   map[rowVersion][]byte
 }
 
 // rowVersion names a row's version in a list, which has the same codes for ever.
@@ -119,14 +123,19 @@ type rowVersion struct {
 
 // NextPacking prepares the next step of packing, or returns nil if none is due. It may read many
 // vectors, and holds up nobody. The owner calls it on every node once StoreLists is done.
-func (x *Index) NextPacking(load Load) (*Packing, error) {
+func (x *Index) NextPacking(load Load) (*Packing, error) { return x.nextPacking(load, false) }
+
+// NextBlockPacking is NextPacking for a store that may have blocks. It converts packs of the earlier form.
+func (x *Index) NextBlockPacking(load Load) (*Packing, error) { return x.nextPacking(load, true) }
+
+func (x *Index) nextPacking(load Load, blocks bool) (*Packing, error) {
 	v := x.published()
 	if v.disk == nil || int64(v.rows)*int64(rowBytes+v.c.size/8+v.c.packedFineBytes()) <= x.room.room.limit/2 {
 		return nil, nil
 	}
-	p, rows, longest := &Packing{x: x, fine: map[rowVersion][]byte{}}, 0, splitRatio*listRowsFor(v.rows)
+	p, rows, longest := &Packing{x: x, blocks: blocks, fine: map[rowVersion][]byte{}}, 0, splitRatio*listRowsFor(v.rows)
 	for _, l := range v.lists.from(int(FirstList)) {
-		if l.open && l.size() > 0 && l.size() <= longest && packShare*l.delta > l.size() {
+		if l.open && l.size() > 0 && l.size() <= longest && (packShare*l.delta > l.size() || blocks && l.packed && !l.blocked) {
 			if p.lists, rows = append(p.lists, l.number), rows+l.size(); rows >= storeRows {
 				break
 			}
@@ -170,24 +179,32 @@ func (p *Packing) Store() error {
 	x := p.x
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	v, packs := x.published(), map[uint32][]byte{}
+	v, packs, fines := x.published(), map[uint32][]byte{}, map[uint32][]byte{}
 	var numbers []uint32
 	for _, number := range p.lists {
 		if l := v.list(number); l == nil || l.size() == 0 {
 			continue
 		}
-		pack, err := p.pack(v, number)
+		pack, fine, err := p.pack(v, number)
 		if err != nil {
 			return err
 		}
-		numbers, packs[number] = append(numbers, number), pack
+		numbers, packs[number], fines[number] = append(numbers, number), pack, fine
 	}
 	c := x.change()
 	c.clearLists(numbers)
 	for _, number := range numbers {
-		v.disk.Set(append(listPrefix(nil, tagMember, number), packKey...), packs[number])
-		l := c.own(number)
-		if l.packed, l.delta, l.written = true, 0, x.mu.batch; !l.evicted && v.c.packedFineBytes() > 0 {
+		l, key := c.own(number), packKey
+		if p.blocks {
+			key = blockKey
+		}
+		v.disk.Set(append(listPrefix(nil, tagMember, number), key...), packs[number])
+		if fine := fines[number]; fine != nil {
+			v.disk.Set(listPrefix(nil, tagFine, number), fine)
+		} else if l.blocked {
+			v.disk.Delete(listPrefix(nil, tagFine, number))
+		}
+		if l.packed, l.blocked, l.delta, l.written = true, p.blocks, 0, x.mu.batch; !l.evicted && v.c.packedFineBytes() > 0 {
 			c.evict(l) // it comes back with its fine codes
 		}
 	}
@@ -195,8 +212,8 @@ func (p *Packing) Store() error {
 	return nil
 }
 
-// pack encodes the stored rows of a list.
-func (p *Packing) pack(v *View, number uint32) (pack []byte, err error) {
+// pack encodes the stored rows of a list. Only a block has a second pair.
+func (p *Packing) pack(v *View, number uint32) (pack, fine []byte, err error) {
 	var rows []storedRow
 	err = v.eachStored(number, func(r storedRow) error {
 		if r = (storedRow{bytes.Clone(r.key), bytes.Clone(r.value), bytes.Clone(r.fine)}); r.fine == nil {
@@ -206,10 +223,13 @@ func (p *Packing) pack(v *View, number uint32) (pack []byte, err error) {
 		return nil
 	})
 	slices.SortFunc(rows, func(a, b storedRow) int { return bytes.Compare(a.key, b.key) })
+	if p.blocks && err == nil {
+		return v.c.encodeBlock(number, rows)
+	}
 	for _, r := range rows {
 		pack = appendPacked(pack, r)
 	}
-	return pack, err
+	return pack, nil, err
 }
 
 // clearLists deletes the pairs of lists, which ascend, with one range for each run of neighbours.

@@ -44,6 +44,11 @@ func (v *View) resident(l *list) (full *list, read bool, err error) {
 
 // residentIn is resident with a buffer for a list that does not enter the cache.
 func (v *View) residentIn(l *list, b *listBuffer) (full *list, read bool, err error) {
+	return v.residentBy(l, b, v.readList)
+}
+
+// residentBy is residentIn with the way to read a list into the buffer.
+func (v *View) residentBy(l *list, b *listBuffer, buffered func(*list, *listBuffer) (*list, error)) (full *list, read bool, err error) {
 	if !l.evicted {
 		return l, false, nil
 	}
@@ -54,10 +59,10 @@ func (v *View) residentIn(l *list, b *listBuffer) (full *list, read bool, err er
 	}
 	admit := v.admits(l)
 	if admit {
-		b = nil
+		b, buffered = nil, v.readList
 	}
-	if full, err = v.readList(l, b); err != nil {
-		return nil, true, err
+	if full, err = buffered(l, b); err != nil || full.block != nil {
+		return full, true, err
 	}
 	if admit && x.install(l, full) {
 		x.renumber()
@@ -137,6 +142,9 @@ type listBuffer struct {
 	list
 	arena []row
 	keys  []byte
+
+	stored block
+	delta  []byte // the keys and values before it
 }
 
 // bufferFor returns a new buffer if a list is evicted.
@@ -154,7 +162,8 @@ func (b *listBuffer) lend(l *list, rows int, c *coder) {
 		from, b.arena, b.keys = &b.list, slices.Grow(b.arena[:0], rows), slices.Grow(b.keys[:0], rows*shortKey)
 	}
 	from.rows, from.ids = slices.Grow(from.rows[:0], rows), slices.Grow(from.ids[:0], rows)
-	l.rows, l.ids = from.rows, from.ids
+	from.tags = slices.Grow(from.tags[:0], rows)
+	l.rows, l.ids, l.tags = from.rows, from.ids, from.tags
 	if l.number >= FirstList {
 		from.codes = slices.Grow(from.codes[:0], inGroups(rows)*c.size/64)
 		from.factors = slices.Grow(from.factors[:0], inGroups(rows)*int(distance.Factors))
@@ -203,21 +212,29 @@ func (b *listBuffers) recycle() { b.used, b.rows = 0, 0 }
 // undo takes back, in a private list that was just read, the changes since its version. A row's first
 // event says what it was then. One that has left gets no code, so a search compares it exactly.
 func (l *list) undo(none code) {
-	if l.changes.next.Load() == nil {
+	changed, left := l.changesSince()
+	if changed == nil {
 		return
-	}
-	var left []*event
-	changed := map[string]bool{}
-	for e := l.changes; e.next.Load() != nil; e = e.next.Load() {
-		if !changed[e.key] && e.left.created != 0 {
-			left = append(left, e)
-		}
-		changed[e.key] = true
 	}
 	l.drop(func(r *row) bool { return changed[r.key] }, len(none.bits))
 	for _, e := range left {
 		l.add(e.left.fill(&row{key: e.key}), noID, none)
 	}
+}
+
+// changesSince returns the keys that have changed after a list's version, and the events of those whose
+// rows it had.
+func (l *list) changesSince() (changed map[string]bool, left []*event) {
+	for e := l.changes; e.next.Load() != nil; e = e.next.Load() {
+		if changed == nil {
+			changed = map[string]bool{}
+		}
+		if !changed[e.key] && e.left.created != 0 {
+			left = append(left, e)
+		}
+		changed[e.key] = true
+	}
+	return changed, left
 }
 
 // install makes a list that was read resident, unless its evicted version is no longer the newest.
@@ -263,7 +280,7 @@ func (c *change) evict(l *list) {
 	rows, ids, known := l.rows, l.ids, c.x.mu.rows
 	c.v.disk.peak = max(c.v.disk.peak, len(known))
 	live := make([]*row, 0, len(rows))
-	l.rows, l.ids, l.codes, l.factors, l.fine = nil, nil, nil, nil, nil
+	l.rows, l.ids, l.tags, l.codes, l.factors, l.fine = nil, nil, nil, nil, nil, nil
 	for i, r := range rows {
 		if r.deleted.Load() != Never {
 			l.rows, l.ids = append(l.rows, r), append(l.ids, ids[i])

@@ -22,6 +22,7 @@ type node struct {
 	versions map[string][]Op              // of entries, centres and the state
 	lists    map[string]map[string][]byte // by the prefix that Scan is called with
 	complete bool
+	blocks   bool // packs are blocks
 	late     []func()
 
 	meanwhile      func() // runs before and after a list is read
@@ -36,7 +37,7 @@ func newNode(tb testing.TB, shape Shape, cache int64) *node {
 }
 
 func splitListKey(key []byte) (prefix, rest string) {
-	if key[0] == tagMember {
+	if key[0] == tagMember || key[0] == tagFine {
 		return string(key[:5]), string(key[5:])
 	}
 	return string(key[:1]), string(key[1:])
@@ -155,7 +156,7 @@ func (n *node) pack(load Load) bool {
 	if !n.complete {
 		return false
 	}
-	p, err := n.x.NextPacking(load) // other operations may come between
+	p, err := n.x.nextPacking(load, n.blocks) // other operations may come between
 	if n.check(err); p == nil {
 		return false
 	}
@@ -291,8 +292,12 @@ func (h *history) search(v *View, at uint64) {
 		return
 	}
 	q, k := h.vector(), []int{1, 10, historyRows}[h.random.IntN(3)]
+	effort := Exact
+	if k == historyRows && h.random.IntN(2) == 0 { // it wants all rows, and takes the backlog's way
+		effort = 1e30
+	}
 	got, err := v.Search(Query{
-		Vector: q, K: k, At: at, Effort: Exact,
+		Vector: q, K: k, At: at, Effort: effort,
 		Load: func(key string) ([]float32, error) { return h.seen(rowOf(key), at), nil },
 	})
 	h.check(err)
@@ -317,7 +322,7 @@ func (h *history) audit() {
 		}
 	}
 	for prefix, pairs := range h.lists {
-		if prefix[0] == tagMember && len(pairs) > 0 && h.lists[string(tagDirectory)][prefix[1:]] == nil {
+		if (prefix[0] == tagMember || prefix[0] == tagFine) && len(pairs) > 0 && h.lists[string(tagDirectory)][prefix[1:]] == nil {
 			h.Fatalf("list %x is empty, and has left %d pairs", prefix[1:], len(pairs))
 		}
 	}
@@ -355,7 +360,8 @@ func TestStoredListsAgainstBruteForce(t *testing.T) {
 			h := &history{node: n, random: rand.New(rand.NewPCG(seed, 1)), rows: map[int][]version{}}
 			h.write(1500, false)
 			old, oldAt := h.x.View(), h.now
-			for range 100 {
+			for step := range 100 {
+				n.blocks = step >= 25*int(seed%3) // an upgrade converts the packs
 				switch h.step(); h.random.IntN(16) {
 				case 0:
 					h.restart()

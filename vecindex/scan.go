@@ -59,7 +59,7 @@ func (s *search) compare(l *list, near []bounded) error {
 			break
 		}
 		for ; fetched < min(i+aheadRows, len(near)) && near[fetched].bound() <= s.worst; fetched++ {
-			if v := l.rows[near[fetched].row()].vector.Load(); v != nil {
+			if v := l.row(near[fetched].row()).vector.Load(); v != nil {
 				distance.Prefetch(v, bytes)
 			}
 		}
@@ -82,6 +82,10 @@ const (
 // sift finds the rows of a list that may by their codes be near enough, and may count.
 func (s *search) sift(l *list, at ranked) []bounded {
 	n := len(l.rows)
+	if s.keys != nil && s.keys.excludes(l) {
+		s.outside += n
+		return nil
+	}
 	if room := inGroups(n); cap(s.bounds) < room {
 		s.bounds = make([]float32, 2*room)
 	}
@@ -101,6 +105,13 @@ func (s *search) sift(l *list, at ranked) []bounded {
 	s.near = slices.Grow(s.near[:0], len(s.places))
 	out := s.near
 	for _, i := range s.places {
+		if s.keys != nil {
+			if !s.keys.hasRow(l, int(i)) {
+				s.outside++
+				continue
+			}
+			s.inside++
+		}
 		known, holds := false, false
 		if s.Memo != nil {
 			known, holds = s.remembered(l.ids[i])

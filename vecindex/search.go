@@ -34,6 +34,9 @@ type Query struct {
 	AcceptHit func(Hit) (bool, error)
 	// Memo, when set, remembers what Accept says.
 	Memo *Memo
+	// Narrow, when set, is called after each row that Accept refuses, until it returns a set of all keys
+	// that Accept may pass at the snapshot. Found.Refused then lacks the others.
+	Narrow func() (*KeySet, error)
 	// Refusals, when not 0, asks for Found.Refused.
 	Refusals int
 	// Most, when not 0, bounds how many rows Accept is asked about: ErrMany beyond.
@@ -133,6 +136,7 @@ type search struct {
 	rejects top     // for Found.Refused
 	room    int     // how many hits there may be before some go
 	rotated []float32
+	keys    *KeySet // from Narrow
 	*scratch
 	length    float32 // of the query, where the metric is the inner product
 	square    float32 // of the query's length
@@ -295,7 +299,7 @@ func (s *search) account(l *list, t tally) {
 	if t.hits > 0 || s.Bound > 0 && s.dense == 0 { // assumed hits count as those of the nearest list
 		s.noteHits(l)
 	}
-	if t.passed == 0 && t.refused > l.len()/4 {
+	if t.passed+t.inside <= 0 && t.refused+t.outside > l.len()/4 {
 		s.idle++
 	}
 }
@@ -346,7 +350,7 @@ func (s *search) visit(l *list, at ranked) error {
 	if len(s.backlog.lists) == 0 {
 		s.buffers.recycle()
 	}
-	full, read, err := s.v.codedIn(l, s.buffers.take(l))
+	full, read, err := s.v.scannable(l, s.buffers.take(l))
 	if err != nil {
 		return err
 	}
@@ -402,7 +406,7 @@ func (s *search) reachOf(worst float64) float64 {
 // farther is how much more effort a condition asks for: the K nearest of one row in a hundred
 // lie as far apart as the K × 100 nearest of all.
 func (s *search) farther() float64 {
-	each := float64(s.passed+s.refused+1) / float64(s.passed+1)
+	each := float64(s.passed+s.refused+1) / float64(s.passed+1) * float64(s.inside+s.outside+1) / float64(s.inside+1)
 	return 1 + (math.Sqrt(each)-1)/4
 }
 
@@ -463,7 +467,11 @@ func (s *search) terms(at ranked) distance.CodeTerms {
 // consider compares the i-th row of a list with the query and keeps it if it is near enough and
 // counts, which may be known already.
 func (s *search) consider(l *list, i int, accepted bool) error {
-	r := l.rows[i]
+	r := l.row(i)
+	if s.keys != nil && !accepted && !s.keys.has(r.key) { // it was sifted before there was a set
+		s.outside++
+		return nil
+	}
 	v, ok := r.kept(s.v.c.Dims)
 	// The key is one more place in memory to wait for. While no row is passed over, only those
 	// that are near enough are asked about.

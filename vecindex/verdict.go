@@ -37,10 +37,12 @@ func (s *search) judge(h Hit, id uint32) (ok bool, err error) {
 	}
 	if s.Memo.set(id, ok); ok {
 		s.passed++
-	} else if s.refused++; s.Refusals > 0 {
+		return true, nil
+	}
+	if s.refused++; s.Refusals > 0 {
 		s.rejects.add(placed{distance: h.Distance}, s.Refusals)
 	}
-	return ok, nil
+	return false, s.narrow()
 }
 
 // wantsRefused reports whether a rejected row with a lower bound on its distance may belong in Found.Refused.

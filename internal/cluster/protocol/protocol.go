@@ -52,7 +52,8 @@ const (
 	// Staged adds the staged commit: its GIDs, and the votes of its members.
 	Staged Version = 13
 	// CollationVersions adds version 2 of the collations whose order was wrong, and their refresh.
-	// It also adds the report of the rows that a search's filter has rejected, and balanced reads.
+	// It also adds the report of the rows that a search's filter has rejected, the quota of a
+	// search, balanced reads, and blocks of vector lists.
 	CollationVersions Version = 14
 
 	// Newest is the highest version that this build supports.

@@ -71,6 +71,8 @@ type Host interface {
 	Serving() error
 	// MayStoreLists reports whether the protocol version permits derived data in the store.
 	MayStoreLists() bool
+	// MayStoreBlocks reports whether it permits packs in the layout of their scan.
+	MayStoreBlocks() bool
 	// PauseApply stops the applier between two records until resume is called.
 	PauseApply() (resume func())
 	// LogOps logs changes to an index and waits until they are applied. The caller computed them

@@ -179,7 +179,7 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 			v.Wake()
 			break
 		}
-		packing, err := nextPacking(o, t, x)
+		packing, err := nextPacking(o, t, x, v.host.MayStoreBlocks())
 		if errors.Is(err, vecindex.ErrMany) { // it was evicted meanwhile
 			return nil
 		}
@@ -193,7 +193,7 @@ func (v *Indexes) packLists(ctx context.Context, t *tablecodec.Table, x *tableco
 	return nil
 }
 
-func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index) (*vecindex.Packing, error) {
+func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index, blocks bool) (*vecindex.Packing, error) {
 	var versions *storage.Lookup // opened after the lists are read, so that it has all their rows
 	var buf []float32
 	defer func() {
@@ -201,7 +201,11 @@ func nextPacking(o *openIndex, t *tablecodec.Table, x *tablecodec.Index) (*vecin
 			versions.Close() // its reads have reported their errors
 		}
 	}()
-	return o.index.NextPacking(func(key string, at uint64) (_ []float32, ok bool, err error) {
+	next := o.index.NextPacking
+	if blocks {
+		next = o.index.NextBlockPacking
+	}
+	return next(func(key string, at uint64) (_ []float32, ok bool, err error) {
 		if versions == nil {
 			if versions, err = o.lists.store.Lookup(); err != nil {
 				return nil, false, err

@@ -78,6 +78,9 @@ type KNN struct {
 	// OverFetch is how many of the K rows are fetched for each that conditions above the scan are expected
 	// to keep; 0 if there are none.
 	OverFetch float64
+	// Matches finds the rows that may pass the scan's filter, where the scan has no access path because
+	// reading the table would be cheaper. It may be nil.
+	Matches *Access
 	// Shape describes the search without its values. Searches of one shape share their observed recall.
 	Shape string
 	Index *catalog.Index // over Key, nil if none has all rows wanted

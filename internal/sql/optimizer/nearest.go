@@ -19,6 +19,9 @@ func (e *estimator) nearest(scan *ir.Scan, keys []ir.SortKey, count ir.Expr) *ir
 	marked := *scan
 	if k := e.knnBy(keys[0], scan); k != nil {
 		k.K, k.Share, k.Shape = count, e.selectivity(scan, scan.Filter), shapeOfSearch(scan, k)
+		if k.Index != nil && k.Filtered && scan.Access == nil && len(scan.Union) == 0 {
+			k.Matches = e.byIndex(scan).(*ir.Scan).Access
+		}
 		marked.Nearest, marked.Reach = k, nil
 		marked.Access = sparseAccess(e, &marked)
 	} else if marked.Access = rankText(e, scan, keys[0], count, len(keys) > 1); marked.Access == nil {

@@ -1,0 +1,73 @@
+package shard
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/vecindex"
+)
+
+// narrowing decides when a filtered search has a btree or an inverted index find the rows that may pass,
+// instead of reading its candidates to test them. It waits until the search has wasted part of what that
+// would cost, so a filter that passes the near rows, or whose verdicts are cached, pays nothing. Costs are
+// in entries of an index.
+type narrowing struct {
+	paths []*plan.Access
+	least int // matches to expect after an attempt that found too many
+	spent int // on attempts
+	keys  int // of the set; 0 before there is one
+}
+
+const (
+	// entriesPerRead and entriesPerTest are the cost of a candidate that is read, and of one that is cached.
+	entriesPerRead, entriesPerTest = 40, 2
+	// testedPerHit is about how many rows that pass a search tests for each that it returns.
+	testedPerHit = 4
+)
+
+// narrowedMax is the most keys that a set holds with few false matches.
+var narrowedMax = threshold.Of("shard.narrowedMax", 1<<16, 16, 1<<10)
+
+// filterPaths returns access paths that together find all rows which pass a scan's filter, if it has any.
+func filterPaths(n *plan.Scan) []*plan.Access {
+	if n.Access != nil {
+		return []*plan.Access{n.Access}
+	}
+	return n.Union
+}
+
+// narrower returns vecindex.Query.Narrow, or nil.
+func (n *near) narrower(ctx context.Context) func() (*vecindex.KeySet, error) {
+	w := &n.narrowing
+	if w.paths = filterPaths(n.n); len(w.paths) == 0 && n.by.Matches != nil {
+		w.paths = []*plan.Access{n.by.Matches}
+	}
+	if len(w.paths) == 0 || n.k == all || n.among != nil {
+		return nil
+	}
+	guessed := slices.ContainsFunc(w.paths, (*plan.Access).Inverted) // the planner has no statistics of terms
+	return func() (*vecindex.KeySet, error) {
+		share := n.by.Share
+		if guessed {
+			share = min(share, float64(len(n.shown)+1)/float64(len(n.shown)+n.refused+1))
+		}
+		expected := max(int(share*float64(n.view.Rows())), w.least)
+		wasted := entriesPerRead*min(n.fetched, n.refused) + entriesPerTest*n.refused
+		// What the search would waste in all, if rows that pass were spread evenly.
+		due := float64(wasted) / float64(n.refused) * testedPerHit * float64(n.k) * float64(n.view.Rows()) / float64(expected+1)
+		if expected > narrowedMax || wasted < expected && (8*wasted < expected || due < float64(expected)) {
+			return nil, nil
+		}
+		limit := min(max(4*expected, 8*wasted), narrowedMax) + 1
+		m := matches{left: limit, set: new(vecindex.KeySet)}
+		err := m.addAll(ctx, n.env, n.scan, w.paths)
+		if w.spent += limit - m.left; err != nil || m.left == 0 {
+			w.least = 2 * limit
+			return nil, err
+		}
+		w.keys = max(limit-m.left, 1)
+		return m.set, nil
+	}
+}

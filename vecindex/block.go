@@ -1,0 +1,281 @@
+package vecindex
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/fnv"
+	"slices"
+	"sort"
+	"unsafe"
+
+	"github.com/heliosdb/helios/distance"
+)
+
+// A block is a pack in the layout of its scan: the codes and their factors as package distance reads them,
+// then the rows' times and keys. A search of a list that does not enter the cache copies these arrays, and
+// builds a row only for a candidate that it compares. The fine codes are a second pair, which it reads only
+// if the list has such a candidate. The store's own cache keeps both as bytes.
+
+// blockKey follows the list in the key of its block.
+var blockKey = append(slices.Clone(packKey), 2)
+
+// blockHeader has the number of rows, and a stamp that the pair of fine codes repeats.
+const blockHeader = 4 + stampBytes
+
+const stampBytes = 8
+
+// block is the rows of a block that has been read.
+type block struct {
+	rows      int
+	stamp     [stampBytes]byte
+	times     []byte // u64 each
+	ends      []byte // u32 each: of the keys
+	keys      []byte
+	wantsFine bool // the pair of fine codes has not been read yet
+
+	buffer *listBuffer // takes the rows that are built
+}
+
+// encodeBlock returns the pairs of a list's rows, which ascend. fine is nil if the index has no fine codes.
+func (c *coder) encodeBlock(number uint32, rows []storedRow) (value, fine []byte, err error) {
+	le, coded := binary.LittleEndian, list{number: number}
+	var times, ends, keys []byte
+	for i, r := range rows {
+		in, k, ok := c.readEntry(r.value[8:])
+		if !ok || in != number {
+			return nil, nil, ErrCorrupt
+		}
+		coded.encode(i, k)
+		keys = append(keys, r.key...)
+		times, ends = le.AppendUint64(times, r.created()), le.AppendUint32(ends, uint32(len(keys)))
+	}
+	versions, stamp := slices.Concat(times, ends, keys), fnv.New64a()
+	stamp.Write(versions)
+	value = stamp.Sum(le.AppendUint32(nil, uint32(len(rows))))
+	if value, err = binary.Append(value, le, coded.codes); err == nil {
+		value, err = binary.Append(value, le, coded.factors)
+	}
+	if size := c.packedFineBytes(); size > 0 {
+		fine = stamp.Sum(nil)
+		for _, r := range rows {
+			fine = append(append(fine, r.fine...), make([]byte, size-len(r.fine))...)
+		}
+	}
+	return append(value, versions...), fine, err
+}
+
+// decodeBlock gives a list the codes of a block, and returns its rows, which lie in value.
+func (c *coder) decodeBlock(l *list, value []byte) (b block, err error) {
+	if len(value) < blockHeader {
+		return b, ErrCorrupt
+	}
+	b.rows, b.stamp = int(binary.LittleEndian.Uint32(value)), [stampBytes]byte(value[4:])
+	words, factors := inGroups(b.rows)*c.size/64, inGroups(b.rows)*int(distance.Factors)
+	if value = value[blockHeader:]; len(value) < 8*words+4*factors+(8+4)*b.rows {
+		return b, ErrCorrupt
+	}
+	l.codes, l.factors = grow(l.codes[:0], words), grow(l.factors[:0], factors)
+	value = takeNumbers(l.factors, takeNumbers(l.codes, value))
+	b.times, b.ends, b.keys = value[:8*b.rows], value[8*b.rows:][:4*b.rows], value[(8+4)*b.rows:]
+	last := uint32(0)
+	for ends := b.ends; len(ends) > 0; ends = ends[4:] {
+		end := binary.LittleEndian.Uint32(ends)
+		if end <= last {
+			return b, ErrCorrupt
+		}
+		last = end
+	}
+	if int(last) != len(b.keys) {
+		return b, ErrCorrupt
+	}
+	return b, nil
+}
+
+var littleEndian = binary.NativeEndian.Uint16([]byte{1, 0}) == 1
+
+// takeNumbers fills dst from the start of a value that is long enough, and returns the rest.
+func takeNumbers[T uint64 | float32](dst []T, value []byte) []byte {
+	size := len(dst) * int(unsafe.Sizeof(T(0)))
+	if littleEndian {
+		copy(unsafe.Slice((*byte)(unsafe.Pointer(unsafe.SliceData(dst))), size), value)
+	} else {
+		_, _ = binary.Decode(value, binary.LittleEndian, dst) // it fails only for a short value
+	}
+	return value[size:]
+}
+
+func (b *block) key(i int) []byte {
+	from := uint32(0)
+	if i > 0 {
+		from = binary.LittleEndian.Uint32(b.ends[4*i-4:])
+	}
+	return b.keys[from:binary.LittleEndian.Uint32(b.ends[4*i:])]
+}
+
+// find returns the position of a key.
+func (b *block) find(key []byte) (int, bool) {
+	return sort.Find(b.rows, func(i int) int { return bytes.Compare(key, b.key(i)) })
+}
+
+// readFine returns the fine codes of a block in a buffer, or none if the list has been packed again since.
+func (v *View) readFine(number uint32, b *block, buffer []byte) (fine []byte, err error) {
+	fine = buffer[:0]
+	err = v.disk.Scan(listPrefix(nil, tagFine, number), func(_, value []byte) error {
+		if codes, ok := bytes.CutPrefix(value, b.stamp[:]); ok {
+			if fine = append(fine, codes...); len(fine) != b.rows*v.c.packedFineBytes() {
+				return ErrCorrupt
+			}
+		}
+		return nil
+	})
+	return fine, err
+}
+
+// unblock is unpack for a block.
+func (v *View) unblock(number uint32, value []byte, except [][]byte, f func(storedRow) error) error {
+	coded := list{number: number}
+	b, err := v.c.decodeBlock(&coded, value)
+	if err == nil && v.c.packedFineBytes() > 0 {
+		coded.fine, err = v.readFine(number, &b, nil)
+	}
+	var entry []byte
+	for i := 0; i < b.rows && err == nil; i++ {
+		if _, replaced := slices.BinarySearchFunc(except, b.key(i), bytes.Compare); !replaced {
+			entry = appendEntry(append(entry[:0], b.times[8*i:][:8]...), number, coded.code(i, v.c.size/64))
+			err = f(storedRow{b.key(i), entry, coded.packedFine(i, v.c)})
+		}
+	}
+	return err
+}
+
+// scannable is codedIn for a search, which may get a list whose rows only row and key return.
+func (v *View) scannable(l *list, b *listBuffer) (full *list, read bool, err error) {
+	if l.evicted && l.blocked && l.unread > 0 {
+		return v.residentBy(l, b, v.readBlock)
+	}
+	return v.codedIn(l, b)
+}
+
+// errNoBlock reports that a list has lost its block since the view was taken.
+var errNoBlock = errors.New("vecindex: the list has no block")
+
+// replacedRow stands for a row of a block that the list does not have in this view. No snapshot sees it.
+var replacedRow = &row{transient: true}
+
+// readBlock is readList for a list with a block. It builds none of the block's rows.
+func (v *View) readBlock(l *list, b *listBuffer) (*list, error) {
+	full := *l
+	full.evicted, full.unread = false, 0
+	b.lend(&full, l.len()+l.delta, v.c)
+	delta, err := v.readPairs(&full, b)
+	if errors.Is(err, errNoBlock) {
+		return v.readList(l, b)
+	}
+	if err != nil {
+		return nil, err
+	}
+	changed, left := full.changesSince()
+	replace := func(key []byte) {
+		if i, ok := full.block.find(key); ok {
+			full.rows[i] = replacedRow
+		}
+	}
+	for key := range changed {
+		replace([]byte(key))
+	}
+	none := noCode
+	none.bits = make([]uint64, v.c.size/64)
+	for _, r := range delta {
+		if replace(r.key); len(r.value) == 0 || changed[string(r.key)] {
+			continue
+		}
+		number, k, ok := v.c.readEntry(r.value[8:])
+		if !ok || number != l.number {
+			return nil, ErrCorrupt
+		}
+		full.add(b.transient(member{r.created(), number, k.square}, r.key), noID, k)
+	}
+	for _, e := range left {
+		full.add(b.transient(e.left, []byte(e.key)), noID, none)
+	}
+	for i, r := range l.rows {
+		full.add(r, l.ids[i], none)
+	}
+	full.squares, full.widest = l.squares*float64(full.len())/float64(l.len()), l.widest
+	return &full, nil
+}
+
+// readPairs gives an empty private list its stored block, and returns the delta.
+func (v *View) readPairs(l *list, b *listBuffer) (delta []storedRow, err error) {
+	if l.written > v.disk.stored.Load() {
+		v.disk.Wait()
+	}
+	b.delta = b.delta[:0]
+	err = v.disk.Scan(listPrefix(nil, tagMember, l.number), func(key, value []byte) error {
+		if !bytes.Equal(key, blockKey) {
+			if len(value) > 0 && len(value) < 8 {
+				return ErrCorrupt
+			}
+			b.delta = append(append(b.delta, key...), value...)
+			pair := b.delta[len(b.delta)-len(key)-len(value):]
+			delta = append(delta, storedRow{key: pair[:len(key)], value: pair[len(key):]})
+			return nil
+		}
+		stored, err := v.c.decodeBlock(l, value)
+		if err != nil {
+			return err
+		}
+		own := &b.stored
+		own.rows, own.stamp, own.wantsFine, own.buffer = stored.rows, stored.stamp, v.c.packedFineBytes() > 0, b
+		own.times, own.ends, own.keys = append(own.times[:0], stored.times...), append(own.ends[:0], stored.ends...), append(own.keys[:0], stored.keys...)
+		l.block, l.rows, l.ids, l.tags = own, grow(l.rows, own.rows), grow(l.ids, own.rows), nil
+		clear(l.rows)
+		for i := range l.ids {
+			l.ids[i] = noID
+		}
+		return nil
+	})
+	switch {
+	case v.x.room.over(): // see eachStored
+		return nil, ErrMany
+	case err == nil && l.block == nil:
+		return nil, errNoBlock
+	}
+	return delta, err
+}
+
+// transient returns a row that lasts as long as the buffer's list.
+func (b *listBuffer) transient(m member, key []byte) *row {
+	r := m.fill(b.newRow(key))
+	r.transient = true
+	return r
+}
+
+// row returns the i-th row of a list.
+func (l *list) row(i int) *row {
+	if l.rows[i] == nil {
+		const group = distance.CodeGroup
+		square := l.factors[(i/group*int(distance.Factors)+int(distance.FactorSquare))*group+i%group]
+		l.rows[i] = l.block.buffer.transient(member{binary.LittleEndian.Uint64(l.block.times[8*i:]), l.number, square}, l.block.key(i))
+	}
+	return l.rows[i]
+}
+
+// key returns the key of the i-th row of a list, which is valid as long as the list.
+func (l *list) key(i int) string {
+	if r := l.rows[i]; r != nil {
+		return r.key
+	}
+	key := l.block.key(i)
+	return unsafe.String(&key[0], len(key))
+}
+
+// loadFine reads the fine codes of a list that has come with a block, on the first call.
+func (v *View) loadFine(l *list) (err error) {
+	if l.block != nil && l.block.wantsFine {
+		l.block.wantsFine = false
+		l.fine, err = v.readFine(l.number, l.block, l.fine)
+	}
+	return err
+}
