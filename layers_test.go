@@ -99,6 +99,8 @@ var layers = map[string]layer{
 	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
+	"internal/cluster/autoplace": {4, []string{"cluster", "placement", "sql/catalog", "types"}},
+
 	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/optimizer": {3.2, []string{"internal/sql/binder", "internal/sql/inverted", "internal/sql/ir", "sql/builtin", "sql/catalog", "types"}},
@@ -130,7 +132,7 @@ var layers = map[string]layer{
 
 	"session": {6, []string{
 		"internal/retry", "internal/sql/ddllock", "internal/sql/tablelock",
-		"internal/sql/notify", "hlc",
+		"internal/sql/notify", "hlc", "placement",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",
@@ -156,6 +158,7 @@ var layers = map[string]layer{
 		"internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify",
 		"internal/cluster/balance", "internal/cluster/shardproto", "internal/cluster/staged",
+		"internal/cluster/autoplace",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",
 		"internal/memlimit", "internal/monitor/recall", "internal/monitor/routers", "internal/monitor/sqlmetrics", "internal/throttle",
@@ -177,7 +180,7 @@ var layers = map[string]layer{
 		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":                    {8, []string{"sql", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
+	"admin":                    {8, []string{"sql", "internal/cluster/autoplace", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
 	"internal/cluster/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/cluster/protocol", "internal/shard/record", "placement"}},
 	"node":                     {9, below},
 

@@ -141,6 +141,8 @@ func sharedRows(ctx context.Context, name string, m *cluster.Map, cat *catalog.C
 		return nil, nil
 	case placementChanges:
 		return changeRows(cat), nil
+	case groups:
+		return groupRows(m, cat), nil
 	case unreviewedDefaults:
 		return unreviewedDefaultRows(cat), nil
 	}

@@ -187,7 +187,7 @@ func tableName(cat *catalog.Catalog, oid types.OID) (name, kind types.Value) {
 	if rel.Schema != "public" {
 		full = rel.Schema + "." + rel.Name
 	}
-	return types.Text(full), text(string(rel.Placement.Strategy))
+	return types.Text(full), text(string(rel.Placement.StrategyOption()))
 }
 
 // jobRows are the rows of helios.reshard_jobs.

@@ -117,7 +117,7 @@ func changeRows(cat *catalog.Catalog) []types.Row {
 			rate = types.Int(t.RowsPerSecond)
 		}
 		name, _ := tableName(cat, t.Source)
-		rows = append(rows, types.Row{name, text(string(rel.Placement.Strategy)), types.Text(state), types.Int(t.Rows), total, rate})
+		rows = append(rows, types.Row{name, text(string(rel.Placement.StrategyOption())), types.Text(state), types.Int(t.Rows), total, rate})
 	}
 	return rows
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/autoplace"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -24,6 +26,8 @@ func tableRows(cat *catalog.Catalog) []types.Row {
 		group, count, bytes := types.Null, types.Null, types.Null
 		if rel.Placement.Strategy == catalog.Hash {
 			group = positive(rel.Placement.ColocationGroup())
+		} else if rel.Placement.Group != "" {
+			group = types.Int(int64(rel.Home()))
 		}
 		if s := cat.Statistics(rel.OID); s != nil {
 			count, bytes = types.Int(int64(s.Rows)), types.Int(s.Bytes)
@@ -61,4 +65,17 @@ func shardKey(rel *catalog.Relation) string {
 		}
 	}
 	return strings.Join(names, ", ")
+}
+
+// groupRows returns the rows of helios.groups. m is nil on a standalone server.
+func groupRows(m *cluster.Map, cat *catalog.Catalog) (rows []types.Row) {
+	if cat == nil {
+		return nil
+	}
+	for _, g := range autoplace.Groups(cat, m) {
+		rows = append(rows, types.Row{
+			types.Text(g.Database), text(g.Schema), types.Int(int64(g.Slot)), positive(g.Shard), types.Int(int64(len(g.Tables))), types.Int(g.Bytes),
+		})
+	}
+	return rows
 }

@@ -26,6 +26,8 @@ type File struct {
 	TLS       TLS
 	Features  []string // enabled feature flags; nil for all
 
+	DefaultStrategy string // the default of helios.default_strategy; empty for hash
+
 	source source
 }
 
@@ -152,10 +154,20 @@ func (p *parser) file(root *yaml.Node, f *File) {
 		"features":  func(n *yaml.Node, key string) { f.Features = p.texts(n, key) },
 		"limits":    func(n *yaml.Node, key string) { p.limits(n, key, &f.Limits) },
 		"tls":       func(n *yaml.Node, key string) { p.tls(n, key, &f.TLS) },
+
+		"default_strategy": func(n *yaml.Node, key string) { f.DefaultStrategy = p.strategy(n, key) },
 	}, "cluster")
 	if root.Kind == yaml.MappingNode && find(root, "observers") == nil && find(root, "shards") == nil {
 		p.fail(root.Line, "", "the file lists neither observers nor shards")
 	}
+}
+
+func (p *parser) strategy(n *yaml.Node, key string) string {
+	name := p.text(n, key)
+	if name != "" && name != "hash" && name != "auto" {
+		p.fail(n.Line, key, "must be hash or auto, not %q", name)
+	}
+	return name
 }
 
 func (p *parser) texts(list *yaml.Node, key string) (texts []string) {

@@ -44,6 +44,8 @@ type DemoOptions struct {
 	Features     string // enabled feature flags, separated by commas; "" for all
 	Out          io.Writer
 
+	DefaultStrategy string // the default of helios.default_strategy; "" for hash
+
 	MaxConnections int // of SQL clients, at the router and at each node; 0: their defaults
 
 	// Ready, if set, is told the URL once SQL is answered.
@@ -83,6 +85,9 @@ func Demo(ctx context.Context, o DemoOptions) (err error) {
 	d.world.versions = &versionGate{supported: protocol.Newest, release: o.Version}
 	if d.world.features, err = o.enabledFeatures(); err != nil {
 		return err
+	}
+	if d.world, err = d.world.withDefaultStrategy(o.DefaultStrategy); err != nil {
+		return fmt.Errorf("--default-strategy: %w", err)
 	}
 	memlimit.LimitHeap(int64(2*o.Shards)*(d.world.CacheBytes+memTableBytes) + programBytes)
 	if d.dir == "" {

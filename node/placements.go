@@ -3,13 +3,17 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"sync/atomic"
 	"time"
 
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/router"
+	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -50,4 +54,19 @@ func requireProtocol(store consensus.Store) func(context.Context, protocol.Versi
 		}
 		return nil
 	}
+}
+
+// withDefaultStrategy returns a world whose sessions begin with that helios.default_strategy; "" changes nothing.
+func (w World) withDefaultStrategy(strategy string) (World, error) {
+	if strategy == "" {
+		return w, nil
+	}
+	value, err := session.CheckDefault(placement.DefaultStrategySetting, strategy)
+	if err != nil {
+		return w, fmt.Errorf("must be hash or auto, not %q", strategy)
+	}
+	settings := map[string]string{placement.DefaultStrategySetting: value}
+	maps.Copy(settings, w.settings)
+	w.settings = settings
+	return w, nil
 }

@@ -101,6 +101,9 @@ func Router(ctx context.Context, o RouterOptions) error {
 	if world.region, err = o.Region.config(world, file.Cluster, o.SecretFile); err != nil {
 		return err
 	}
+	if world, err = world.withDefaultStrategy(file.DefaultStrategy); err != nil {
+		return err
+	}
 	if o.Check {
 		return o.check(ctx, world, file)
 	}

@@ -256,13 +256,10 @@ func (p *Placer) slotOf(key []types.Value) Unit {
 	if p.p.OneSlot {
 		return Unit{}
 	}
-	var h uint64
-	if key != nil {
-		h = p.hash(key)
-	} else {
-		h = hashring.Hash(types.AppendCanonical(nil, types.Int(int64(cmp.Or(p.p.SlotOf, types.OID(p.rel.StorageID())))), types.T(types.OIDOID)))
+	if key == nil {
+		return SingleUnit(cmp.Or(p.p.SlotOf, types.OID(p.rel.StorageID())), p.slots)
 	}
-	return Unit{N: uint32(hashring.Slot(h, p.slots))}
+	return Unit{N: uint32(hashring.Slot(p.hash(key), p.slots))}
 }
 
 // rooms are for keys on their way to the hash.
@@ -368,7 +365,4 @@ func (p *Placer) Units() []Unit {
 }
 
 // SequenceUnit is the unit that a sequence moves with: its owner hands out the values.
-func SequenceUnit(seq types.OID, slots int) Unit {
-	key := types.AppendCanonical(nil, types.Int(int64(seq)), types.T(types.OIDOID))
-	return Unit{N: uint32(hashring.Slot(hashring.Hash(key), slots))}
-}
+func SequenceUnit(seq types.OID, slots int) Unit { return SingleUnit(seq, slots) }

@@ -42,6 +42,7 @@ type definition struct {
 	wait    time.Duration    // for each lock; 0 for as long as it takes
 	locked  uint64           // the catalog's version when its lock was taken
 	version protocol.Version // ddl.Env.Protocol, on the router and on all shards
+	groups  []uint32         // shardproto.Context.Groups
 }
 
 // define runs one DDL, which waits for no lock longer than wait; 0 is for ever.

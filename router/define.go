@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/autoplace"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
@@ -26,9 +27,15 @@ type definer struct {
 
 func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
 	t := d.t
+	d.groups = nil
+	placeGroup := func(cat *catalog.Catalog, proposed types.OID) types.OID {
+		number := autoplace.PlaceGroup(cat, d.s.m, proposed)
+		d.groups = append(d.groups, uint32(number))
+		return number
+	}
 	change, err := ddl.Apply(cat, d.stmt, ddl.Env{
 		User: t.o.Info.User(), SearchPath: t.o.Info.SearchPath(), Password: t.r.o.Password, Protocol: d.version,
-		Bind: plan.Env{Functions: t.r.Functions(), Builtin: d.env.Builtin},
+		Bind: plan.Env{Functions: t.r.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
 	})
 	if err == nil {
 		err = requireProtocol(d.ctx, t.r, change.Protocol)

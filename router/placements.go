@@ -128,7 +128,7 @@ func (p *Placements) describe(info *session.Info, rel, shadow *catalog.Relation)
 // placementText reads as "hash (tenant_id)".
 func placementText(rel *catalog.Relation) string {
 	p := rel.Placement
-	text := string(p.Strategy)
+	text := string(p.StrategyOption())
 	separator := " ("
 	for _, num := range append(slices.Clone(p.KeyColumns), p.ZoneColumn, p.VectorColumn) {
 		if num != 0 {

@@ -376,7 +376,7 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
 	c.Explain, c.ShortLockWait = s.explain, s.hasty
 	if c.Base = s.base(); s.defining != nil {
-		c.FirstOID = s.defining.change.Edit.Drawn()[0]
+		c.FirstOID, c.Groups = s.defining.change.Edit.Drawn()[0], s.defining.groups
 	}
 	if s.t.serial != nil {
 		s.t.serial.describe(&c, s)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/placement"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/types"
 )
@@ -20,10 +21,16 @@ type asked struct {
 	Custom        map[string]string // settings that Helios does not declare, as app.tenant
 }
 
+// placementSettings place a table that has no placement options.
+var placementSettings = []string{placement.DefaultStrategySetting, placement.GroupBySetting}
+
 // Asked is the value of AskedSetting for a statement of the session.
 func (i *Info) Asked(b *builtin.Context) string {
 	custom := i.values().custom()
 	custom["check_function_bodies"] = "off" // the router has checked them
+	for _, name := range placementSettings {
+		custom[name], _ = i.Setting(name)
+	}
 	text, err := json.Marshal(asked{b.SessionUser, b.TxnStart, b.Now, custom})
 	if err != nil {
 		panic(err) // a struct of texts and times has a JSON form
@@ -57,4 +64,16 @@ func (v *values) custom() map[string]string {
 	maps.Copy(out, v.local)
 	maps.DeleteFunc(out, func(name, _ string) bool { return settingByName[name] != nil })
 	return out
+}
+
+// ReplaySettings returns the settings with which a merge or another region repeats a definition:
+// ConstantSettings, and the placement settings of its statement b unless they have their defaults.
+func ReplaySettings(info *Info, b *builtin.Context) map[string]string {
+	settings := ConstantSettings(info)
+	for _, name := range placementSettings {
+		if value, _ := b.Settings(name); value != "" && value != settingByName[name].boot {
+			settings[name] = value
+		}
+	}
+	return settings
 }

@@ -59,7 +59,7 @@ func forwardToTrunk(ctx context.Context, s *Session, stmt sql.Statement) (forwar
 	if err := s.mayWrite(commandOf(stmt)); err != nil {
 		return true, err
 	}
-	settings := ConstantSettings(s.info)
+	settings := ReplaySettings(s.info, s.inputContext())
 	for _, name := range []string{"check_function_bodies", "lock_timeout"} {
 		settings[name], _ = s.info.Setting(name)
 	}

@@ -55,7 +55,7 @@ func (t *Tx) DDL(ctx context.Context, stmt sql.Statement, env *exec.Env) (string
 	for _, n := range change.Notices {
 		t.o.Info.Notice(n)
 	}
-	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath, session.ConstantSettings(t.o.Info)); err != nil {
+	if err := ddl.LogInBranch(change, stmt, t.o.Info.User(), env.Builtin.SearchPath, session.ReplaySettings(t.o.Info, env.Builtin)); err != nil {
 		return "", err
 	}
 	if err := t.declareLocks(ctx, stmt, before, change.Edit); err != nil {

@@ -90,10 +90,16 @@ func (d definer) repeat(ctx context.Context, m statementContext) (before *catalo
 }
 
 func (d definer) Apply(cat *catalog.Catalog) (ddl.Change, error) {
-	t := d.t
+	t, groups := d.t, d.t.defining.Groups
+	placeGroup := func(*catalog.Catalog, types.OID) (number types.OID) { // as the router has
+		if len(groups) > 0 {
+			number, groups = types.OID(groups[0]), groups[1:]
+		}
+		return number
+	}
 	return ddl.Apply(cat, d.stmt, ddl.Env{
 		User: t.o.Info.User(), SearchPath: d.env.Builtin.SearchPath, Password: t.e.o.Password, Alone: t.e.o.Alone, Protocol: t.defining.version,
-		Bind: plan.Env{Functions: t.e.Functions(), Builtin: d.env.Builtin},
+		Bind: plan.Env{Functions: t.e.Functions(), Builtin: d.env.Builtin}, PlaceGroup: placeGroup,
 	})
 }
 

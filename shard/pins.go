@@ -80,7 +80,7 @@ func logDefinition(t *Tx, stmt sql.Statement, path []string, before *catalog.Cat
 		d.Statement, d.Role, d.SearchPath = sql.Print(ddl.Qualified(ddl.Effective(stmt), before, path)), t.o.Info.User(), path
 	}
 	if before.Database().Region != nil || d.Statement != "" {
-		d.Settings = session.ConstantSettings(t.o.Info)
+		d.Settings = session.ReplaySettings(t.o.Info, t.functions)
 	}
 	if change.Rest != nil {
 		t.logged.rest = sql.Print(ddl.Effective(change.Rest))

@@ -2,6 +2,7 @@ package shard
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -85,13 +86,16 @@ func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, erro
 	defer s.r.close()
 	before := t.Catalog()
 	edit := catalog.NewEdit(before)
-	for rel := range t.e.Catalog().Relations() { // of all databases
-		if !usesSlots(rel) {
-			continue
+	together := map[types.OID][]*catalog.Relation{} // single tables that share a slot must keep doing so
+	for rel := range t.e.Catalog().Relations() {    // of all databases
+		if home := cmp.Or(rel.Home(), types.OID(rel.StorageID())); usesSlots(rel) {
+			together[home] = append(together[home], rel)
 		}
-		large, err := largeInOneSlot(s, rel.StorageID())
-		if err == nil && large {
-			next := rel.Clone()
+	}
+	for _, tables := range together {
+		large, err := largeInOneSlot(s, tables)
+		for i := 0; err == nil && large && i < len(tables); i++ {
+			next := tables[i].Clone()
 			next.Placement.OneSlot = true
 			err = edit.ReplaceRelation(next)
 		}
@@ -102,18 +106,25 @@ func deferReslot(ctx context.Context, t *Tx, _ []types.Value) (types.Value, erro
 	return types.Text(""), t.alter(ctx, before, ddl.Change{Edit: edit})
 }
 
-// largeInOneSlot reports whether a table exceeds one transaction of reslot, and has no row that an
-// interrupted reslot has moved. Such rows come first in a backward scan.
-func largeInOneSlot(s *source, table catalog.StorageID) (bool, error) {
-	prefix := tablecodec.TablePrefix(table)
-	it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), true)
-	defer it.Close()
-	for n, size := 0, 0; it.Next() && tablecodec.UnitOfRowKey(it.Row().Key) == 0; n++ {
-		if size += len(it.Row().Value); n == reslotRows || size > reslotBytes {
-			return true, nil
+// largeInOneSlot reports whether one of some tables exceeds one transaction of reslot, and none has a row
+// that an interrupted reslot has moved. Such rows come first in a backward scan.
+func largeInOneSlot(s *source, tables []*catalog.Relation) (large bool, err error) {
+	for _, rel := range tables {
+		prefix := tablecodec.TablePrefix(rel.StorageID())
+		it := s.view().Scan(prefix, tablecodec.PrefixEnd(prefix), true)
+		moved := false
+		for n, size := 0, 0; !moved && it.Next(); n++ {
+			moved = tablecodec.UnitOfRowKey(it.Row().Key) != 0
+			if size += len(it.Row().Value); n == reslotRows || size > reslotBytes {
+				large = true
+				break
+			}
+		}
+		if err := cmp.Or(it.Err(), it.Close()); err != nil || moved {
+			return false, err
 		}
 	}
-	return false, it.Err()
+	return large, nil
 }
 
 // reslotSome moves rows of slot 0 from a key on, and returns the key at which to go on, or nil.

@@ -171,6 +171,10 @@ func (s *source) units(ctx context.Context, t *table) (set *ownedSet, err error)
 			t.accesses.add(t, placement.Unit{Space: space, N: n}, nil)
 		}
 	}
+	if t.Rel.Placement.Strategy == catalog.Single && sampled() {
+		u, _ := t.Placer.Key(nil)
+		t.accesses.add(t, u, nil)
+	}
 	err = s.e.pipeline.Wait(ctx, func() (bool, error) {
 		if s.e.pipeline.LeadingLocked() || s.m.Balanced { // a move may have ended since the statement began, while this waited above all
 			if err := s.e.notBefore(s.m.Ownership); err != nil {

@@ -19,7 +19,7 @@ import (
 )
 
 // A shard samples accesses to measure the load on its units and shard keys. An access is a lookup by
-// shard key, an inserted or updated row, or a cell that a statement names.
+// shard key, an inserted or updated row, a scan of a single table, or a cell that a statement names.
 const (
 	accessSampling = 16 // one access in so many is recorded
 	accessWindow   = time.Minute

@@ -39,6 +39,7 @@ psql command to connect with. Without --data, it deletes its data on exit.`,
 	memoryFlag(f, fmt.Sprintf("%s for %d shards, and %s for each further one", minimumMemory(2*o.Shards+1), o.Shards, minimumMemory(2)))
 	featuresFlag(f, &o.Features)
 	connectionsFlag(f, &o.MaxConnections, "1000")
+	f.StringVar(&o.DefaultStrategy, "default-strategy", "hash", "strategy of tables without placement options: hash spreads them at once, auto when they grow")
 	f.BoolVar(&o.Empty, "empty", false, "do not load the sample data")
 	f.StringVar(&o.LogLevel, "log-level", "warn", "minimum log level: debug, info, warn or error")
 	return cmd

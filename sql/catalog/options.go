@@ -15,6 +15,7 @@ type PlacementOptions struct {
 	Strategy     Strategy // "" if not said
 	ShardKey     []string
 	ColocateWith sql.Name // {"none"} asks for a group of its own
+	GroupBy      GroupScope
 	NumCentroids int
 	Metric       string
 	SplitAt      []string
@@ -26,7 +27,7 @@ type PlacementOptions struct {
 	Policy RangePolicy // it places no row either
 }
 
-const placementHint = "Placement options are helios.shard_key, helios.strategy, helios.colocate_with, " +
+const placementHint = "Placement options are helios.shard_key, helios.strategy, helios.colocate_with, helios.group_by, " +
 	"helios.num_centroids, helios.metric, helios.border_copies, helios.split_at, helios.range_interval, helios.ranges_ahead, " +
 	"helios.retention, helios.zone_column and helios.zones."
 
@@ -74,7 +75,7 @@ const copiesMost = 0.25
 
 var placementNames = []string{
 	"shard_key", "strategy", "colocate_with", "num_centroids", "metric", "border_copies", "split_at", "zone_column", "zones",
-	"range_interval", "ranges_ahead", "retention",
+	"range_interval", "ranges_ahead", "retention", "group_by",
 }
 
 // NormalOptions writes all placement options with their prefix.
@@ -111,6 +112,10 @@ func (p *PlacementOptions) set(o sql.Option) error {
 		p.Strategy, err = parseStrategy(value)
 	case "colocate_with":
 		p.ColocateWith, err = parseName(value)
+	case "group_by":
+		if p.GroupBy = GroupScope(strings.ToLower(value)); p.GroupBy != DatabaseGroup && p.GroupBy != SchemaGroup {
+			return badValue(o, "database or schema")
+		}
 	case "num_centroids":
 		p.NumCentroids, err = strconv.Atoi(value)
 		if err != nil || p.NumCentroids < 1 || p.NumCentroids > 65536 {
@@ -156,10 +161,10 @@ func (w wish) Error() string { return string(w) }
 func parseStrategy(value string) (Strategy, error) {
 	s := Strategy(strings.ToLower(value))
 	switch s {
-	case Hash, Range, Geo, Vector, Reference, Single:
+	case Hash, Range, Geo, Vector, Reference, Single, Auto:
 		return s, nil
 	}
-	return "", wish("hash, range, geo, vector, reference or single")
+	return "", wish("hash, range, geo, vector, reference, single or auto")
 }
 
 func parseMetric(value string) (string, error) {
@@ -297,10 +302,11 @@ var needs = []struct {
 	{"zones", func(p *PlacementOptions) bool { return p.Zones != nil }, []Strategy{Geo}},
 	{"num_centroids", func(p *PlacementOptions) bool { return p.NumCentroids != 0 }, []Strategy{Vector}},
 	{"metric", func(p *PlacementOptions) bool { return p.Metric != "" }, []Strategy{Vector}},
+	{"group_by", func(p *PlacementOptions) bool { return p.GroupBy != "" }, []Strategy{Auto, Single}},
 	{"shard_key", func(p *PlacementOptions) bool { return p.ShardKey != nil }, []Strategy{Hash, Range, Vector, Geo}},
 	{"range_interval", func(p *PlacementOptions) bool { return p.Policy.Interval != types.Interval{} }, []Strategy{Range}},
 	{"retention", func(p *PlacementOptions) bool { return p.Policy.Retention != types.Interval{} }, []Strategy{Range}},
-	{"colocate_with", func(p *PlacementOptions) bool { return p.ColocateWith != nil }, []Strategy{Hash}},
+	{"colocate_with", func(p *PlacementOptions) bool { return p.ColocateWith != nil }, []Strategy{Hash, Single}},
 }
 
 // check holds options that contradict each other.
@@ -308,7 +314,7 @@ func (p *PlacementOptions) check() error {
 	strategy := p.Strategy
 	if strategy == "" {
 		strategy = Hash
-		for _, n := range needs[:5] { // an option of one strategy alone implies it
+		for _, n := range needs[:6] { // an option of one strategy alone implies it
 			if n.given(p) {
 				strategy = n.of[0]
 				p.Strategy = strategy

@@ -17,6 +17,7 @@ const (
 	Vector    Strategy = "vector"    // cell of the vector column's nearest centroid
 	Reference Strategy = "reference" // every shard has every row
 	Single    Strategy = "single"    // one shard has every row
+	Auto      Strategy = "auto"      // only in options: Single in a group, until Helios spreads the table
 )
 
 // States of vector placement.
@@ -53,10 +54,13 @@ type Placement struct {
 	NextRange     uint32    `json:"nextRange,omitempty"`     // the unit of the next new range, if RangeUnits is set
 	DroppedRanges []uint32  `json:"droppedRanges,omitempty"` // units whose rows are invisible, but not deleted yet
 	Shadow        types.OID `json:"shadow,omitempty"`        // the hidden table that routers also write: see Transition
-	SlotOf        types.OID `json:"slotOf,omitempty"`        // single, in a branch or after TRUNCATE: the storage id that chooses the slot
+	SlotOf        types.OID `json:"slotOf,omitempty"`        // single: the number that chooses the slot, if that is not the storage id
 	Space         uint32    `json:"space,omitempty"`         // range, geo, vector: see Relation.Space; 0 until the storage is renewed
 	OneSlot       bool      `json:"oneSlot,omitempty"`       // hash, single: all rows are in slot 0, as a standalone server stored them
 	Ordered       bool      `json:"ordered,omitempty"`       // hash: the primary key has index entries, which order the rows of all slots
+
+	Group GroupScope `json:"group,omitempty"` // single: the table is in the group of its database or schema; partitioned: new partitions are
+	Auto  bool       `json:"auto,omitempty"`  // Helios may take the table out of its group
 }
 
 // ColocationGroup returns a number that is equal for hash-placed tables whose equal keys are on one

@@ -34,6 +34,7 @@ const (
 	compositeType                 // number: the OID of this composite type; the database is left 0
 	storedUnder                   // number: the storage id of this table, if it is not its OID; the database is left 0
 	listedUnder                   // number: the Placement.Space of this table; the database is left 0
+	grouped                       // number: the database of this table in a group; text: its schema, if the group is the schema's
 
 	// The database is left 0 in the keys of partitions.
 	defaultPartitionOf // number: the parent of this default partition
@@ -78,6 +79,11 @@ func (r *Relation) searchKeys() (keys []searchKey) {
 		if !p.Alone {
 			add(inSharedGroup, fmt.Sprint(r.KeyClass()), p.ColocationID)
 		}
+	}
+	if p := r.Placement; p.Strategy == Single && p.Group != "" && !r.Hidden {
+		key := groupKey(r.Database, p.Group, r.Schema)
+		key.relation = r.OID
+		keys = append(keys, key)
 	}
 	if slices.ContainsFunc(r.Indexes, (*Index).IsVector) {
 		keys = append(keys, searchKey{property: vectorIndexed, relation: r.OID})

@@ -11,6 +11,7 @@ type Transition struct {
 	Rows          int64     `json:"rows,omitempty"`   // copied up to Cursor
 	Paused        bool      `json:"paused,omitempty"`
 	RowsPerSecond int64     `json:"rowsPerSecond,omitempty"` // 0 is no limit
+	Automatic     bool      `json:"automatic,omitempty"`     // Helios has begun the change, which therefore yields to DDL
 
 	// PurgedAt is when a retired table was found empty, in milliseconds since 1970. The table
 	// stays in the catalog while older snapshots may read it, so that moves carry its versions.

@@ -154,7 +154,7 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 		return slices.ContainsFunc(said, func(n sql.Option) bool { return n.Name == o.Name && n.Namespace == o.Namespace })
 	})
 	if c.Kind == "set options" {
-		options = append(withoutFormerStrategy(options, b.rel.Placement.Strategy, said), said...)
+		options = append(withoutFormerStrategy(options, b.rel.Placement.StrategyOption(), said), said...)
 	}
 	before, err := catalog.ParsePlacement(b.rel.Options)
 	if err != nil {
@@ -165,7 +165,10 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 		return err
 	}
 	if b.rel.Options = options; b.rel.Partitioned() { // they are for new partitions
-		_, err := b.placement(after)
+		p, err := b.placement(grouper{b}.withDefaults(after))
+		if !sql.Equal(before, after) {
+			b.rel.Placement = partitionedPlacement(p)
+		}
 		return cmp.Or(err, b.edit.ReplaceRelation(b.rel))
 	}
 	if before.Copies, before.Policy = after.Copies, after.Policy; !sql.Equal(before, after) {

@@ -33,6 +33,9 @@ type Env struct {
 	// Protocol is a version that the cluster has reached. Below protocol.Identity a statement has
 	// the effect that it has in older releases, which may apply it on other shards.
 	Protocol protocol.Version
+	// PlaceGroup returns the Placement.SlotOf of a group that the statement founds in a catalog. If it is
+	// nil or returns 0, the proposed number is taken.
+	PlaceGroup func(cat *catalog.Catalog, proposed types.OID) types.OID
 }
 
 // keepsIdentity reports whether the catalog fields and the behaviour of protocol.Identity are permitted.

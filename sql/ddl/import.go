@@ -194,6 +194,9 @@ func (im *importer) addRelations() error {
 				return err
 			}
 		}
+		if p := r.Placement; p.Strategy == catalog.Single && p.Group != "" {
+			r.Placement = grouper{&builder{applier: im.applier, rel: r}}.join(p, p.Group, r.Schema)
+		}
 		if err := im.edit.AddRelation(r); err != nil {
 			return err
 		}

@@ -25,14 +25,18 @@ func (d partitioner) finishTable(b *builder, s *sql.CreateTable, options catalog
 			return err
 		}
 	}
-	if err := b.finish(options); err != nil || s.PartitionOf == nil {
-		return err
+	if s.PartitionOf == nil {
+		return b.finish(options)
 	}
 	parent, err := d.parent(s.PartitionOf.Table)
 	if err != nil {
 		return err
 	}
-	return d.attach(parent, d.table(b.rel.OID), s.PartitionOf, true)
+	b.partitionOf = parent
+	if err := b.finish(options); err != nil {
+		return err
+	}
+	return d.attach(d.table(parent.OID), d.table(b.rel.OID), s.PartitionOf, true)
 }
 
 // partitionBy gives a new table its partition key.

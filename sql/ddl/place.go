@@ -22,12 +22,12 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 		}
 		return nil
 	}
-	p, err := b.placement(o)
+	p, err := b.placement(grouper{b}.withDefaults(o))
 	if err != nil {
 		return err
 	}
 	if b.rel.Partitioned() { // the options are for new partitions; this placement needs no units or key tables
-		if b.rel.Placement = (catalog.Placement{Strategy: catalog.Reference}); b.rel.PrimaryKey == nil {
+		if b.rel.Placement = partitionedPlacement(p); b.rel.PrimaryKey == nil {
 			b.hideKey()
 		}
 		return nil
@@ -46,6 +46,15 @@ func (b *builder) place(o catalog.PlacementOptions) error {
 	}
 	b.rel.Placement.Ordered = wantsOrder(b.env, b.rel)
 	return b.addKeyTables()
+}
+
+// partitionedPlacement returns what a partitioned table keeps of the placement of its new partitions.
+func partitionedPlacement(of catalog.Placement) catalog.Placement {
+	p := catalog.Placement{Strategy: catalog.Reference}
+	if of.Auto {
+		p.Auto, p.Group = true, of.Group
+	}
+	return p
 }
 
 // hideKey gives a table without a primary key its hidden one, which also places its rows where
@@ -137,6 +146,8 @@ func (b *builder) placement(o catalog.PlacementOptions) (catalog.Placement, erro
 		return b.geoPlacement(p, key, o)
 	case catalog.Vector:
 		return b.vectorPlacement(p, key, o)
+	case catalog.Single, catalog.Auto:
+		return grouper{b}.place(p, o)
 	}
 	return p, nil
 }
@@ -158,7 +169,7 @@ func withoutFormerStrategy(options []sql.Option, present catalog.Strategy, set [
 	}
 	// A shard key serves hash and range alike, and names the column of a new geo placement. A vector
 	// column serves no other strategy, and no other column serves that one.
-	keepsKey := next != catalog.Reference && next != catalog.Single && value("zone_column") == "" &&
+	keepsKey := next != catalog.Reference && next != catalog.Single && next != catalog.Auto && value("zone_column") == "" &&
 		next != catalog.Vector && present != catalog.Vector
 	return slices.DeleteFunc(options, func(o sql.Option) bool {
 		return o.Namespace == "helios" && !catalog.IsConflictOption(o) && (o.Name != "shard_key" || !keepsKey)
@@ -321,6 +332,10 @@ func (b *builder) colocate(with sql.Name) error {
 		other, err := b.cat().ResolveVisible(b.env.SearchPath, with)
 		if err != nil {
 			return err
+		}
+		if other.Home() != 0 {
+			return types.Errorf("22023", "cannot colocate %q with %q, which is on a single shard", b.rel.Name, other.Name).
+				WithHint("Add helios.strategy = 'single', or give %s a shard key first.", sql.QuoteIdent(other.Name))
 		}
 		if other.Placement.Strategy != catalog.Hash || !slices.Equal(other.KeyClass(), class) {
 			return types.Errorf("22023", "cannot colocate %q with %q: their shard keys are of different types", b.rel.Name, other.Name)

@@ -29,6 +29,8 @@ type builder struct {
 	copies    []*catalog.Index // indexes of other tables to be copied
 	// group names the tables of a dump whose separate colocation group the table joins.
 	group []sql.Name
+	// partitionOf is the partitioned table of a new partition.
+	partitionOf *catalog.Relation
 	// written are the defaults and checks as the statement has them, with their
 	// positions: "default of <column>", "check <constraint>".
 	written map[string]sql.Expr

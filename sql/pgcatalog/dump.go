@@ -69,7 +69,7 @@ func (v *View) newDumpView() (*View, error) {
 		if r.Local() || r.Hidden || r.Kind != catalog.KindTable && r.Kind != catalog.KindView {
 			continue
 		}
-		if err := edit.ReplaceRelation(v.dumpedRelation(r, groups[r.Placement.ColocationID], edit)); err != nil {
+		if err := edit.ReplaceRelation(v.dumpedRelation(r, groups[dumpGroupOf(r)], edit)); err != nil {
 			return nil, err
 		}
 	}
@@ -151,13 +151,28 @@ func (v *View) usedExtensions() map[string]bool {
 	return q.used
 }
 
-// separateGroups returns the tables of each group made by colocate_with = 'none', in the order
-// in which pg_dump creates them.
-func (v *View) separateGroups() map[uint32][]sql.Name {
-	groups := map[uint32][]sql.Name{}
+// dumpGroup identifies tables that a restore must colocate by their names. It is zero for other tables.
+type dumpGroup struct {
+	colocation uint32
+	home       types.OID
+}
+
+func dumpGroupOf(r *catalog.Relation) (g dumpGroup) {
+	if p := r.Placement; p.Alone {
+		g.colocation = p.ColocationID
+	} else if p.Strategy == catalog.Single && p.Group == "" {
+		g.home = cmp.Or(p.SlotOf, types.OID(r.StorageID()))
+	}
+	return g
+}
+
+// separateGroups returns the tables of each group made by colocate_with = 'none', and the single tables
+// of each slot, in the order in which pg_dump creates them.
+func (v *View) separateGroups() map[dumpGroup][]sql.Name {
+	groups := map[dumpGroup][]sql.Name{}
 	v.relations(func(r *catalog.Relation) {
-		if p := r.Placement; p.Alone {
-			groups[p.ColocationID] = append(groups[p.ColocationID], sql.Name{r.Schema, r.Name})
+		if g := dumpGroupOf(r); g != (dumpGroup{}) {
+			groups[g] = append(groups[g], sql.Name{r.Schema, r.Name})
 		}
 	})
 	for _, group := range groups {
@@ -172,6 +187,13 @@ func dumpedPlacement(r *catalog.Relation, group []sql.Name) *portable.Placement 
 	for _, o := range r.Options {
 		if o.Namespace == "helios" {
 			p.Options = append(p.Options, withStoredValues(o, r.Placement))
+		}
+	}
+	if stored := r.Placement; stored.Group != "" { // settings may have chosen both
+		for _, o := range [][2]string{{"strategy", string(stored.StrategyOption())}, {"group_by", string(stored.Group)}} {
+			if !slices.ContainsFunc(p.Options, func(given sql.Option) bool { return given.Name == o[0] }) {
+				p.Options = append(p.Options, sql.Option{Namespace: "helios", Name: o[0], Value: &o[1]})
+			}
 		}
 	}
 	for _, name := range group[:min(len(group), groupNamesMax)] {

@@ -7,7 +7,7 @@ import (
 	"github.com/heliosdb/helios/sql/catalog"
 )
 
-// Direct is a statement that one shard runs whole, found by the hash of one key, and that is
+// Direct is a statement that one shard runs whole, found by one key or by a single table, and that is
 // answered in a word: by one row at most, or by how many rows were written. A router needs
 // no operators for it.
 type Direct struct {
@@ -27,7 +27,7 @@ func findDirect(q *Query) *Direct {
 	}
 	route := g.Rels[0]
 	_, args := g.SQL()
-	if !ir.HashPlaced(route.Rel) || !ir.PinnedRoute(route) || slices.ContainsFunc(args, computed) {
+	if pinned := ir.HashPlaced(route.Rel) && ir.PinnedRoute(route); !pinned && route.Rel.Home() == 0 || slices.ContainsFunc(args, computed) {
 		return nil
 	}
 	d := &Direct{Rel: route.Rel, Gather: g}

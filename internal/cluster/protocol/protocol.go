@@ -55,6 +55,8 @@ const (
 	// It also adds the report of the rows that a search's filter has rejected, the quota of a
 	// search, balanced reads, and blocks of vector lists.
 	CollationVersions Version = 14
+	// Groups adds automatic placement: groups of tables, relayed statements, and changes that yield to DDL.
+	Groups Version = 14
 
 	// Newest is the highest version that this build supports.
 	Newest = CollationVersions

@@ -63,6 +63,9 @@ type Context struct {
 	// first number that a definition draws (T22). They need protocol.Serializable.
 	Base     uint64
 	FirstOID types.OID
+	// Groups are the numbers that place the groups which a definition founds, in their order. They need
+	// protocol.Groups.
+	Groups []uint32
 
 	Explain string  // options of EXPLAIN ANALYZE; "" for a plain run
 	Recall  float64 // target of vector index searches; 0 for helios.recall_target
@@ -143,6 +146,9 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.FirstOID != 0 {
 		w.number('i', uint64(c.FirstOID))
 	}
+	if len(c.Groups) > 0 {
+		w.text = appendList(w.key('j'), c.Groups)
+	}
 	if c.Serializable {
 		w.number('z', uint64(c.SerialSnapshot))
 		w.flag('y', c.ChecksKeys)
@@ -217,6 +223,8 @@ func (c *Context) set(key, value string) (err error) {
 		c.Recall, err = strconv.ParseFloat(value, 64)
 	case "d":
 		c.Bound, err = strconv.ParseFloat(value, 64)
+	case "j":
+		c.Groups, err = parseNumbers(value)
 	case "c":
 		c.Cells, err = ParseCells(value)
 	default:
@@ -294,18 +302,25 @@ func ParseCells(s string) (Cells, error) {
 		if err != nil {
 			return nil, err
 		}
-		cells := []uint32{}
-		for one := range strings.SplitSeq(list, ",") {
-			if one == "" {
-				continue
-			}
-			n, err := strconv.ParseUint(one, 10, 32)
-			if err != nil {
-				return nil, err
-			}
-			cells = append(cells, uint32(n))
+		if out[types.OID(oid)], err = parseNumbers(list); err != nil {
+			return nil, err
 		}
-		out[types.OID(oid)] = cells
+	}
+	return out, nil
+}
+
+// parseNumbers reads a list, and returns an empty one rather than nil.
+func parseNumbers(list string) ([]uint32, error) {
+	out := []uint32{}
+	for one := range strings.SplitSeq(list, ",") {
+		if one == "" {
+			continue
+		}
+		n, err := strconv.ParseUint(one, 10, 32)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, uint32(n))
 	}
 	return out, nil
 }

@@ -3,6 +3,7 @@
 package catalogcopy
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -94,7 +95,10 @@ func detach(r *catalog.Relation) {
 	r.Placement = catalog.Placement{
 		Strategy: p.Strategy, Chosen: p.Chosen, KeyColumns: p.KeyColumns, ColocationID: p.ColocationID, Alone: p.Alone, SplitAt: p.SplitAt,
 		ZoneColumn: p.ZoneColumn, Zones: slices.DeleteFunc(p.Zones, func(z catalog.Zone) bool { return z.Name == "" }),
-		VectorColumn: p.VectorColumn, NumCentroids: p.NumCentroids, Metric: p.Metric, Copies: p.Copies,
+		VectorColumn: p.VectorColumn, NumCentroids: p.NumCentroids, Metric: p.Metric, Copies: p.Copies, Group: p.Group, Auto: p.Auto,
+	}
+	if p.Strategy == catalog.Single && p.Group == "" { // tables that share a slot do so in the copy
+		r.Placement.SlotOf = cmp.Or(p.SlotOf, types.OID(r.StorageID()))
 	}
 	if p.Strategy == catalog.Vector {
 		r.Placement.State = catalog.Untrained

@@ -54,7 +54,7 @@ const (
 type part struct {
 	node ir.Node
 	site site
-	// pinned identifies the key value of oneShard, or the table that has a single shard.
+	// pinned identifies the key value of oneShard, or the slot of single tables.
 	pinned string
 	// group and keys tell that rows are placed by a hash. For each column of the shard key, keys has the
 	// output columns that are equal to it; it is nil if there is none for one.
@@ -313,7 +313,7 @@ func placed(s *ir.Scan) part {
 	case s.Rel.Placement.Strategy == catalog.Reference:
 		p.site = anyShard
 	case s.Rel.Placement.Strategy == catalog.Single:
-		p.site, p.pinned = oneShard, "single "+strconv.Itoa(int(s.Rel.OID)) // each has a shard of its own
+		p.site, p.pinned = oneShard, "single "+strconv.Itoa(int(s.Rel.Home()))
 	case ir.PinnedRoute(r) && ir.HashPlaced(s.Rel):
 		p.site, p.pinned = oneShard, ir.RouteSignature(r)
 	}

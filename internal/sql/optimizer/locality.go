@@ -132,13 +132,13 @@ func staysLocal(env binder.Env, k *ir.ForeignKey, side ir.Side, w ir.Change, see
 }
 
 // referenceOnOneShard tells whether the row that a foreign key points at is on the shard of
-// the row that points: in a table that every shard has, or by equal shard keys. A row of the
+// the row that points: in a table that every shard has, in the same slot, or by equal shard keys. A row of the
 // first kind goes on every shard, and each looks after the rows there that point to it.
 func referenceOnOneShard(child *catalog.Relation, columns []int16, parent *catalog.Relation, refs []int16) bool {
 	switch {
 	case parent.Placement.Strategy == catalog.Reference:
 		return true
-	case parent.Placement.Strategy == catalog.Single && parent.OID == child.OID:
+	case parent.Home() != 0 && parent.Home() == child.Home():
 		return true
 	case !ir.HashPlaced(child) || !ir.HashPlaced(parent) || child.Placement.ColocationGroup() != parent.Placement.ColocationGroup():
 		return false

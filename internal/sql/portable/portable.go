@@ -31,7 +31,7 @@ type Placement struct {
 	Key []string
 	// Separate is set for a table in a colocation group made by colocate_with = 'none'.
 	Separate bool
-	// Group names other tables of that group; a restore joins the first one that exists.
+	// Group names other tables of that group, or of a single table's slot; a restore joins the first one that exists.
 	Group []sql.Name
 }
 

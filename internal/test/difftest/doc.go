@@ -7,6 +7,7 @@
 //
 //	go test ./internal/test/difftest                                 compare with the record
 //	go test -run TestCorpus/joins -v ./internal/test/difftest        one script, with all differences
+//	go test -run TestCorpus ./internal/test/difftest -strategy auto  with the cluster's tables in a group
 //	HELIOS_POSTGRES="host=… user=…" go test ./internal/test/difftest      ask PostgreSQL anew, too: a quarter, or all with HELIOS_LONG=1
 //	HELIOS_POSTGRES="host=… user=…" go test ./internal/test/difftest -rewrite    and write the record
 //	go test ./internal/test/difftest -rewrite                        write Helios' own answers alone

@@ -3,6 +3,7 @@ package difftest
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/heliosdb/helios/node"
 )
+
+var strategy = flag.String("strategy", "hash", "helios.default_strategy of the cluster")
 
 // startLimit bounds the start of a server.
 const startLimit = 2 * time.Minute
@@ -42,7 +45,7 @@ func startDemo(t *testing.T, empty bool) (url string) {
 	var said bytes.Buffer
 	runPart(t, "cluster", func(ctx context.Context) error {
 		return node.Demo(ctx, node.DemoOptions{
-			Listen: "127.0.0.1:0", DataDir: dir, Shards: 3, Empty: empty, LogLevel: "error", Out: &said,
+			Listen: "127.0.0.1:0", DataDir: dir, Shards: 3, Empty: empty, LogLevel: "error", Out: &said, DefaultStrategy: *strategy,
 			Ready: func(url string) { ready <- url },
 		})
 	})
