@@ -107,7 +107,9 @@ var layers = map[string]layer{
 	"internal/sql/explain":   {3.3, []string{"internal/sql/ir", "internal/sql/optimizer", "sql", "sql/catalog", "types"}},
 	"sql/plan":               {3.4, []string{"internal/sql/binder", "internal/sql/collation", "internal/sql/explain", "internal/sql/ir", "internal/sql/optimizer", "sql", "sql/builtin", "sql/catalog", "types"}},
 
-	"sql/exec":             {4, []string{"internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
+	"internal/cluster/relay": {3.5, []string{"internal/cluster/shardproto", "internal/sql/ir", "internal/sql/tablelock", "sql/catalog", "sql/plan", "types"}},
+
+	"sql/exec":             {4, []string{"internal/cluster/relay", "internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
 	"sql/ddl":              {4, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
 	"sql/pgcatalog":        {5, []string{"internal/sql/collation", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
@@ -132,7 +134,7 @@ var layers = map[string]layer{
 
 	"session": {6, []string{
 		"internal/retry", "internal/sql/ddllock", "internal/sql/tablelock",
-		"internal/sql/notify", "hlc", "placement",
+		"internal/sql/notify", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",
 		"internal/sql/plpgsql",
@@ -157,7 +159,7 @@ var layers = map[string]layer{
 	"router": {7, []string{
 		"internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify",
-		"internal/cluster/balance", "internal/cluster/shardproto", "internal/cluster/staged",
+		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",
 		"internal/retry",
 		"internal/changes/history", "internal/cluster/protocol", "internal/shard/tablecodec",

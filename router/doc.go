@@ -41,7 +41,7 @@
 //	transactions   tx.go statement.go errors.go replan.go remap.go serial.go
 //	snapshots      snapshot.go question.go hold.go anywhere.go balanced.go balancer.go
 //	connections    link.go ask.go stream.go lost.go
-//	reads          route.go gather.go merge.go direct.go keyjoin.go uniquelookup.go
+//	reads          route.go gather.go merge.go direct.go keyjoin.go uniquelookup.go relay.go
 //	writes         write.go change.go upsert.go shardupsert.go keytable.go copy.go load.go
 //	commits        commit.go commitdriver.go pipelined.go staged.go prepare.go finisher.go
 //	locks          deadlock.go tablelocks.go advisory.go claims.go

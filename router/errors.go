@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/remote"
@@ -56,6 +57,9 @@ func passing(err error) bool {
 func public(err error) error {
 	if err == nil {
 		return nil
+	}
+	if relay.IsRefusal(err) { // after rows have been passed on
+		return serialization(err, "a shard has handed the statement back")
 	}
 	switch judge(err) {
 	case staleMap:

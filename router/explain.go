@@ -12,10 +12,12 @@ import (
 
 // Explain tells how a plan runs: beside each Gather stand the shards and cells that it asks
 // of all there are.
-func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) error {
-	d, err := q.DistributedIn(ctx, t.Catalog())
-	if err != nil {
-		return err
+func (t *Tx) Explain(ctx context.Context, q *plan.Query, env *exec.Env, out *plan.Explanation) (err error) {
+	d := q
+	if env.Relay == nil {
+		if d, err = q.DistributedIn(ctx, t.Catalog()); err != nil {
+			return err
+		}
 	}
 	out.Root = d.Root
 	if out.Analyze {

@@ -24,7 +24,9 @@ import (
 // several Gathers over one connection reads them one after the other. An eager Gather is the exception.
 func (s *statement) Gather(ctx context.Context, env *exec.Env, g *plan.Gather) (exec.Rows, error) {
 	gr := &gatherRows{s: s, env: env, g: g, columns: g.Columns}
-	gr.write, gr.count = writes(g.Fragment)
+	if gr.write, gr.count = writes(g.Fragment); g.Relayed {
+		gr.write, gr.count = !s.q.ReadOnly, false
+	}
 	if gr.count {
 		gr.columns = []plan.Col{{Type: types.T(types.Int8OID)}}
 	}
@@ -345,6 +347,14 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	if s.commit == commitTwoPhasePipelined && t.shard != s.t.order[0] {
 		orders = append(orders, order{Context: shardproto.Context{Versions: shardproto.Versions{Ownership: s.m.Ownership}}, Statement: prepareOrder(s.t.name()), bare: true})
 	}
+	var answered func(tag string)
+	if gr.g.Relayed {
+		if err := l.free(); err != nil { // its last stream may still be using the connection
+			cancel()
+			return nil, err
+		}
+		answered = relayer{Call: gr.env.Relay}.prepare(l, &orders[0])
+	}
 	var rows *remote.Rows
 	var lead []int
 	err = l.guarded(func() (err error) {
@@ -360,7 +370,7 @@ func (gr *gatherRows) askOne(ctx context.Context, t target, shards int) (*stream
 	}
 	x := &stream{
 		link: l, rows: rows, lead: lead[0], columns: gr.columns, count: gr.count,
-		memory: gr.env.Memory, wait: byItself, cancel: cancel,
+		memory: gr.env.Memory, wait: byItself, cancel: cancel, answered: answered,
 	}
 	if s.explain != "" || gr.refused != nil {
 		x.ended = func() { gr.answered(l) }

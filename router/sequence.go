@@ -307,6 +307,9 @@ func (r *Router) sequenceState(ctx context.Context, rel *catalog.Relation) (valu
 	}
 	value, called = mark.Value, mark.Called
 	if called && b.left > 0 && b.next+(b.left-1)*b.step == value {
+		if b.next == rel.Sequence.Start { // a relayed statement has borrowed the first values, and used none
+			return b.next, false, nil
+		}
 		value = b.next - b.step
 	}
 	return value, called, nil

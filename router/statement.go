@@ -174,7 +174,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	if s.q.Kind != "SELECT" {
 		return res, nil
 	}
-	if !s.q.ReadOnly {
+	if !s.q.ReadOnly || env.Relay != nil && env.Relay.Held {
 		if res.Rows, err = keepRows(ctx, res.Rows, s.env.Memory); err != nil {
 			return nil, err
 		}

@@ -31,6 +31,8 @@ type stream struct {
 	done    chan struct{}
 	decoded int // rows so far
 
+	answered func(tag string) // called when the flight has ended, also with an error; may be nil
+
 	mu struct {
 		syncutil.Mutex
 		wake    chan struct{} // closed and replaced when anything below changes
@@ -82,12 +84,15 @@ func (s *stream) readFirst() (complete bool) {
 // end finishes the flight, and reports whether it has succeeded.
 func (s *stream) end(err error) bool {
 	defer close(s.done)
-	whole := err == nil
+	whole, tag := err == nil, s.rows.Tag()
 	if !whole {
 		s.cancel()
 	}
 	if closed := s.link.guarded(func() error { return s.link.finish(s.rows) }); whole || errors.Is(err, errDiscarded) {
 		err = closed
+	}
+	if whole && s.answered != nil {
+		s.answered(tag)
 	}
 	if whole && err == nil && s.ended != nil {
 		s.ended()

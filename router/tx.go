@@ -123,6 +123,9 @@ func (t *Tx) name() twophase.GID {
 // snapshot was old is tried again, as long as the client has seen nothing of it and the
 // transaction loses nothing by it.
 func (t *Tx) Query(ctx context.Context, q *plan.Query, env *exec.Env) (*exec.Result, error) {
+	if env.Relay != nil {
+		return relayer{env.Relay, &sequences{r: t.r, cat: t.Catalog(), s: t.s}}.run(ctx, t, q, env)
+	}
 	d, err := q.DistributedIn(ctx, t.Catalog())
 	if err != nil {
 		return nil, err

@@ -21,6 +21,9 @@ import (
 // Each repetition needs another change of the cluster map, and statement_timeout covers them all.
 // A serializable autocommit write is also repeated after a conflict, on every engine.
 func runTopLevel(ctx context.Context, s *Session, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
+	if s.standIn.active {
+		return s.standIn.run(ctx, po, w)
+	}
 	known := s.values.often()
 	_, router := s.engine.(Spreader) // also of one shard, since a second may join during the statement
 	if !s.tx.only || s.tx.state != implicit || limit > 0 || po.rows != nil || !known.serializable && (!router || known.isolation != ReadCommitted) {

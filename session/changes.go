@@ -31,6 +31,7 @@ func (s *Session) changed(rel *catalog.Relation, kind string, rows int64) {
 	if rel.Local() || rows == 0 || rel.Kind != catalog.KindTable || rel.Partitioned() {
 		return
 	}
+	s.standIn.changed(rel, kind, rows)
 	h, all := s.host, s.counts
 	h.changes.Lock()
 	defer h.changes.Unlock()

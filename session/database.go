@@ -16,8 +16,8 @@ import (
 // transactions and statements.
 const RouterRole = "helios_router"
 
-// inner tells whether the client is a router or a node.
-func (s *Session) inner() bool { return s.info.Login == RouterRole }
+// inner tells whether the client is a router or a node that speaks for itself, and has checked what it sends.
+func (s *Session) inner() bool { return s.info.Login == RouterRole && !s.standIn.active }
 
 // findDatabase finds the database that a client names, also one that was just made elsewhere.
 func findDatabase(ctx context.Context, e Engine, name string) (*catalog.Database, error) {

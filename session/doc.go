@@ -18,7 +18,8 @@
 //   - A plan runs only with the catalog version that it was made for. An engine that finds it outdated
 //     returns a [Replan] error, and the session plans again.
 //   - A statement runs again only while the client has seen no row of it.
-//   - Privileges are checked here, against the current role. Shards trust the connections of routers.
+//   - Privileges are checked here, against the current role. Shards trust the connections of routers,
+//     except during a relayed statement.
 //   - After an error in a transaction block, only ROLLBACK, COMMIT and ROLLBACK TO run.
 //
 // # Files
@@ -29,6 +30,7 @@
 //	constraints    foreign.go uniquekey.go exclusion.go deferred.go constraints.go
 //	user code      trigger.go routine.go restricted.go privilege.go
 //	settings       settings.go set.go check.go info.go
+//	relaying       relay.go relayed.go
 //	temporary      temp.go tempschema.go
 //	monitoring     tracker.go activity.go locks.go lockwaits.go recall.go
 //

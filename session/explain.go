@@ -28,8 +28,9 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 		return "", err
 	}
 	var out *plan.Explanation
+	relays := s.relayer.tries(inner)
 	err = s.replanning(ctx, func() (err error) {
-		out, err = s.explainOnce(ctx, inner, params, options, start)
+		out, err = s.explainOnce(ctx, inner, params, options, start, &relays)
 		return err
 	})
 	if err != nil {
@@ -45,8 +46,9 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 	return "EXPLAIN", s.sendText(po, w, nil, rows)
 }
 
-// explainOnce plans a query, on which work began at start, and has the engine explain it.
-func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []types.Value, options plan.ExplainOptions, start time.Time) (*plan.Explanation, error) {
+// explainOnce plans a query, on which work began at start, and has the engine explain it. relays
+// is as in a portal.
+func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []types.Value, options plan.ExplainOptions, start time.Time, relays *int) (*plan.Explanation, error) {
 	q, err := s.planned(inner)
 	if err == nil {
 		err = s.permitted(inner)
@@ -59,7 +61,14 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 			return nil, err
 		}
 	}
-	if err := prepareNesting(ctx, s, q); err != nil {
+	relayed, err := s.relayer.begin(ctx, inner, relays)
+	if relayed != nil {
+		q, err = s.relayer.described(relayed, inner)
+	}
+	if err == nil {
+		err = prepareNesting(ctx, s, q)
+	}
+	if err != nil {
 		return nil, err
 	}
 	tx, err := s.begun(ctx)
@@ -85,7 +94,9 @@ func (s *Session) explainOnce(ctx context.Context, inner *prepared, params []typ
 	if options.Analyze {
 		triggers = q.Triggers
 	}
-	err = runNesting(ctx, s, q, triggers, env, func() error { return tx.Explain(ctx, q, env, out) })
+	err = s.relayer.run(relayed, env, relays, func() error {
+		return runNesting(ctx, s, q, triggers, env, func() error { return tx.Explain(ctx, q, env, out) })
+	})
 	out.Execution = time.Since(start)
 	tx.EndStatement(err)
 	if err != nil {

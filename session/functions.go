@@ -53,6 +53,9 @@ var shownBy = map[string]string{
 // Call answers what is about sessions itself: pg_cancel_backend, pg_terminate_backend,
 // pg_reload_conf, current_query, settings and advisory locks.
 func (f *functions) Call(ctx context.Context, function string, args []types.Value) ([]types.Row, bool, error) {
+	if f.session.standIn.active && function != "pg_trigger_depth" {
+		return nil, true, f.session.standIn.refuse("calls " + function)
+	}
 	if strings.HasPrefix(function, "pg_advisory_") || strings.HasPrefix(function, "pg_try_advisory_") {
 		v, err := f.session.advisory.call(ctx, function, args)
 		return []types.Row{{v}}, true, err

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/monitor/recall"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
@@ -100,6 +101,7 @@ type Host struct {
 	tempPlans atomic.Uint64 // numbers of Session.tempPlans
 	changes   changes
 	gates     tablelock.Gates
+	relays    relay.Memory
 	databases sync.Map // types.OID → *databaseCounts
 
 	mu struct {
@@ -146,6 +148,7 @@ func (h *Host) Open(ctx context.Context, conn *pgwire.ConnInfo, client pgwire.Cl
 		},
 	}
 	s.info.tracker, s.restrictor.session = newTracker(s, client), s
+	s.relayer.session, s.standIn.session = s, s
 	s.counts = h.counts(db.OID)
 	s.counts.sessions.Add(1)
 	s.resources = newResources(s)

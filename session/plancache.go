@@ -65,6 +65,9 @@ func (s *Session) planPlace() string {
 		if table := s.values.often().backfill; table != "" {
 			s.place += "\x00backfill " + table
 		}
+		if s.standIn.active {
+			s.place += "\x00relayed"
+		}
 		if s.temp.store != nil {
 			s.place += "\x00" + strconv.FormatUint(s.temp.version, 10)
 		}
@@ -89,6 +92,7 @@ type planEntry struct {
 	draft  bool        // made of a transaction's own catalog, whose version tells nothing: it serves once
 
 	permitted atomic.Bool // key's user may run it
+	relayed   relayedPlan
 	bytes     int
 
 	normalized atomic.Pointer[sqltext.Fingerprint] // of the only statement; nil until it has run

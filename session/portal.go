@@ -7,6 +7,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
@@ -28,6 +29,7 @@ type portal struct {
 	done   bool  // ran to its end
 	whole  bool  // the call that begins it ends it, and its transaction
 	level  int   // savepoints open when it was made
+	relays int   // attempts that may still be relayed
 
 	elapsed time.Duration // of the calls that left it suspended
 
@@ -162,7 +164,11 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 		return err
 	}
 	po.params = po.statement.values(po.params)
-	if err := prepareNesting(ctx, s, q); err != nil {
+	relayed, err := s.relayer.begin(ctx, po.statement, &po.relays)
+	if relayed == nil && err == nil {
+		err = prepareNesting(ctx, s, q)
+	}
+	if err != nil {
 		return err
 	}
 	if po.internal && len(po.params) < len(q.ParamTypes) { // a query string has no parameters
@@ -182,10 +188,18 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	} else if waited {
 		return s.openOnce(ctx, po)
 	}
-	s.tx.ran = true
+	if s.tx.ran = true; relayed != nil {
+		return po.start(ctx, s, relayed.Plan, relayed)
+	}
 	if q.Brief() {
 		return s.openBrief(ctx, tx, q, po)
 	}
+	return po.start(ctx, s, q, nil)
+}
+
+// start runs a plan until its first row. relayed is nil unless the plan is its.
+func (po *portal) start(ctx context.Context, s *Session, q *plan.Query, relayed *relay.Call) (err error) {
+	tx := s.tx.tx
 	reader := po.reader(ctx, nil)
 	stop := reader.link(ctx)
 	defer stop()
@@ -196,7 +210,10 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if q.Volatile || !q.ReadOnly {
 		env.Attempts = &engineAttempts{of: &s.repeated}
 	}
-	po.result, err = runPlan(reader.ctx, s, q, env)
+	err = s.relayer.run(relayed, env, &po.relays, func() (err error) {
+		po.result, err = runPlan(reader.ctx, s, q, env)
+		return err
+	})
 	if err != nil {
 		if env.Local != nil {
 			env.Local.Undo()
@@ -284,6 +301,7 @@ func (s *Session) finish(po *portal, err error) error {
 func (s *Session) runQuery(ctx context.Context, po *portal, limit int, w pgwire.ResultWriter) (string, error) {
 	if po.rows == nil {
 		po.whole = limit <= 0 && s.tx.only && s.tx.state == implicit
+		po.relays = s.relayer.tries(po.statement)
 		if err := s.open(ctx, po); err != nil {
 			return "", err
 		}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -90,21 +91,22 @@ var timeWords = []string{"'now", "'today", "'tomorrow", "'yesterday", "$now", "$
 
 // keep puts a plan in the cache if it may be used again.
 func (s *Session) keep(e *planEntry) {
-	lower := ""
-	if len(e.key.text) <= planTextMax {
-		lower = strings.ToLower(e.key.text)
-	}
-	stale := slices.ContainsFunc(timeWords, func(w string) bool { return strings.Contains(lower, w) })
-	if !s.tx.ddl && !stale && lower != "" {
+	if text := e.key.text; !s.tx.ddl && text != "" && len(text) <= planTextMax && !namesMoment(text) {
 		s.host.plans.put(e)
 	}
+}
+
+// namesMoment reports whether a statement may hold one of the timeWords.
+func namesMoment(text string) bool {
+	lower := strings.ToLower(text)
+	return slices.ContainsFunc(timeWords, func(w string) bool { return strings.Contains(lower, w) })
 }
 
 // planned gives the plan of a prepared query, made anew when the catalog or the settings
 // it depends on have changed. 0A000 if the result would look different than described.
 func (s *Session) planned(st *prepared) (*plan.Query, error) {
 	if e := st.entry; e != nil && e.query != nil && !e.draft && !s.tx.ddl && e.key.version == s.catalog().PlanVersion() && e.key.place == s.placeOf(st) {
-		return e.query, nil
+		return e.query, s.standIn.admit(st)
 	}
 	key := s.keyOf(st)
 	var entry *planEntry
@@ -122,7 +124,7 @@ func (s *Session) planned(st *prepared) (*plan.Query, error) {
 			}
 		}
 		if err != nil {
-			return nil, positioned(err, st.parsed, st.text)
+			return nil, cmp.Or(s.standIn.forbid("names what the shard does not know"), positioned(err, st.parsed, st.text))
 		}
 		entry = &planEntry{key: key, parsed: []sql.Parsed{st.parsed}, query: query, draft: s.tx.ddl}
 		if st.sole {
@@ -135,7 +137,7 @@ func (s *Session) planned(st *prepared) (*plan.Query, error) {
 		return nil, changed
 	}
 	st.entry = entry
-	return entry.query, nil
+	return entry.query, s.standIn.admit(st)
 }
 
 // keyOf is the key of a statement's plan.
@@ -222,6 +224,9 @@ func (s *Session) bindEnv(declared []types.OID) plan.Env {
 		Catalog: cat, SearchPath: cat.UsablePath(role, s.info.SearchPath()), Role: role, ParamTypes: declared,
 		Functions: s.engine.Functions(), Builtin: s.builtinContext(), Spread: s.spread(), Fills: s.inner(), Checked: s.inner(),
 		Avoid: s.values.often().avoid, Replica: s.values.often().replica, Fires: !s.inner(), Changing: s.routines.writers.Tables(),
+	}
+	if s.standIn.active { // they trust the router's connection
+		env.Functions = nil
 	}
 	env.Fills = env.Fills || s.info.appliesRegion() && !s.routines.running()
 	env.Builtin.Ctx, env.AnySchema = s.info.Context(), s.restrictor.waives()
@@ -412,6 +417,8 @@ func (s *Session) builtinContext() *builtin.Context {
 	c := *s.inputContext()
 	c.Now = time.Now()
 	switch {
+	case s.standIn.active:
+		c.Now = time.UnixMicro(s.standIn.request.Now)
 	case c.TxnStart.IsZero():
 		c.TxnStart = c.Now
 	case s.tx.state == implicit: // it began with the statement
@@ -430,10 +437,11 @@ func (s *Session) inputContext() *builtin.Context {
 		s.asked.context = builtin.Context{
 			User: s.info.User(), SessionUser: s.info.SessionUser(), Database: s.info.Database, SearchPath: s.info.SearchPath(),
 			Location: s.Settings().Location, BackendPID: int32(s.info.PID), Version: version, Started: s.host.started,
-			Settings: s.info.Setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat, Reserve: s.host.options.Work.Reserve,
+			Settings: s.standIn.setting, SetSetting: s.setFunction, Catalog: s.functions(cat), Labels: cat, Reserve: s.host.options.Work.Reserve,
 		}
 	}
 	s.asked.context.TxnStart, s.asked.context.InRecovery = s.tx.start, s.host.standby()
+	s.standIn.describe(&s.asked.context)
 	return &s.asked.context
 }
 

@@ -42,7 +42,10 @@ type routineHost struct {
 // shard's rows, so its functions may only compute.
 func routinesOf(s *Session) *plpgsql.Interpreter {
 	h := &s.routines
-	if h.interpreter == nil && !s.inner() {
+	if s.inner() {
+		return nil
+	}
+	if h.interpreter == nil {
 		h.session, h.interpreter = s, plpgsql.New(h)
 	}
 	return h.interpreter
@@ -63,6 +66,7 @@ func (h *routineHost) NewRows() plpgsql.Rows     { return exec.NewSpool(h.sessio
 
 func (h *routineHost) Notice(e *types.Error) {
 	if h.session.repeated.isNew(e) {
+		h.session.standIn.noticed()
 		h.session.info.Notice(e)
 	}
 }
@@ -117,7 +121,7 @@ func (h *routineHost) Prepare(_ context.Context, stmt sql.Parsed, vars *plpgsql.
 		return nil, types.Errorf("0A000", "cannot COPY to or from the client in a function")
 	}
 	if !isQuery(stmt.Statement) {
-		return &routineCommand{h, st}, nil
+		return &routineCommand{h, st}, h.session.standIn.forbid("runs a command")
 	}
 	q, err := h.session.planned(st)
 	if err != nil {
@@ -224,7 +228,10 @@ func (h *routineHost) Subtransaction(ctx context.Context, run func() error) (fai
 	if failure = run(); failure == nil {
 		return nil, sub.release(ctx)
 	}
-	h.writers.Undo(mark)
+	if h.writers.Undo(mark); h.session.standIn.escapes(failure) {
+		sub.abandon()
+		return nil, failure
+	}
 	shown := h.session.discreet(failure)              // a handler can read the detail
 	if ctx.Err() != nil || sub.rollback(ctx) != nil { // the whole statement fails
 		sub.abandon()

@@ -61,6 +61,8 @@ type Session struct {
 	repeated   repetitions
 	restrictor restrictor
 	partial    partialView
+	relayer    relayer
+	standIn    standIn
 
 	mu struct {
 		sync.Mutex
@@ -172,7 +174,7 @@ func (s *Session) Sync(ctx context.Context) error {
 	ctx, done := s.enter(ctx, "")
 	defer done()
 	var err error
-	if s.tx.state == implicit {
+	if s.standIn.end(); s.tx.state == implicit {
 		s.info.runsUnder(ctx) // deferred checks are planned under it
 		if err = s.commit(ctx); err != nil {
 			err = s.fail(ctx, err)
@@ -185,7 +187,7 @@ func (s *Session) Sync(ctx context.Context) error {
 
 // Fail treats the running transaction as after an error of a statement.
 func (s *Session) Fail(err *types.Error) {
-	if err != nil {
+	if s.standIn.end(); err != nil {
 		s.info.tracker.failed(err)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), cleanupTimeout)
@@ -198,6 +200,7 @@ const cleanupTimeout = 10 * time.Second
 
 // fail rolls back what the error ends and gives the error to report.
 func (s *Session) fail(ctx context.Context, err error) error {
+	s.standIn.end()
 	err = s.discreet(s.cause(ctx, err))
 	s.info.tracker.failed(err)
 	if types.CodeOf(err) == "40P01" {

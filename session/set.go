@@ -136,6 +136,9 @@ func (s *Session) offer(ctx context.Context, name, value string) (bool, error) {
 	if _, declared := findSetting(name); declared {
 		return false, nil
 	}
+	if s.standIn.active && checkCustom(name) != nil { // the engine trusts the router's connection
+		return true, s.standIn.refuse("changes a setting of the engine")
+	}
 	return s.engine.Setting(ctx, s.info, strings.ToLower(name), value)
 }
 
@@ -199,6 +202,8 @@ func (s *Session) checkRole(what, name string) error {
 	base := s.info.Login
 	if what == "role" {
 		base = s.values.sessionUser()
+	} else if err := s.standIn.forbid("changes the session's user"); err != nil {
+		return err
 	}
 	self, ok := cat.Role(base)
 	switch {
@@ -308,6 +313,9 @@ func (s *Session) show(x *sql.Show, po *portal, w pgwire.ResultWriter) (string, 
 
 // setFunction is set_config(): SET from inside a query.
 func (s *Session) setFunction(name, value string, local bool) error {
+	if err := s.standIn.forbid("calls set_config"); err != nil {
+		return err
+	}
 	return s.change(context.Background(), name, value, local)
 }
 
@@ -349,9 +357,13 @@ func (s *Session) setEngine(ctx context.Context, po *portal, value sql.Expr, w p
 	default:
 		return "", types.Errorf("22023", "helios.ctx takes a constant or a parameter")
 	}
+	text, request := shardproto.CutRelay(text)
 	handled, err := s.engine.Setting(ctx, s.info, shardproto.ContextSetting, text)
 	if err == nil && !handled {
 		err = types.Errorf("42883", "function helios.ctx(text) does not exist")
+	}
+	if err == nil && request != "" {
+		err = s.standIn.begin(request)
 	}
 	if err != nil {
 		return "", err

@@ -31,6 +31,17 @@ type tableLocks struct {
 // enter publishes the locks of a plan. waited reports that it has queued for one, so that the plan may
 // be outdated.
 func (l *tableLocks) enter(ctx context.Context, tx Tx, q *plan.Query) (waited bool, err error) {
+	err = eachTableLock(q, func(rel *catalog.Relation, mode tablelock.Mode) (err error) {
+		if !waited {
+			waited, err = l.take(ctx, tx, rel, mode)
+		}
+		return err
+	})
+	return waited, err
+}
+
+// eachTableLock calls take with the locks of a plan, until it fails.
+func eachTableLock(q *plan.Query, take func(*catalog.Relation, tablelock.Mode) error) error {
 	for _, rel := range q.Relations {
 		mode := tablelock.AccessShare
 		if q.Target != nil && q.Target.OID == rel.OID {
@@ -38,18 +49,18 @@ func (l *tableLocks) enter(ctx context.Context, tx Tx, q *plan.Query) (waited bo
 		} else if !q.ReadOnly && q.Kind == "SELECT" && len(q.Relations) == 1 {
 			mode = tablelock.RowShare
 		}
-		if waited, err = l.take(ctx, tx, rel, mode); waited || err != nil {
-			return waited, err
+		if err := take(rel, mode); err != nil {
+			return err
 		}
 	}
 	for _, p := range q.Permissions {
 		if p.Rel.Kind == catalog.KindView {
-			if waited, err = l.take(ctx, tx, p.Rel, tablelock.AccessShare); waited || err != nil {
-				return waited, err
+			if err := take(p.Rel, tablelock.AccessShare); err != nil {
+				return err
 			}
 		}
 	}
-	return false, nil
+	return nil
 }
 
 // take publishes one lock, after it has queued at the gate if that is closed. The sessions of routers

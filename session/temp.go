@@ -134,7 +134,7 @@ func (c *tempSink) Close(context.Context) (int64, error) { return c.rows, nil }
 
 // functions gives what functions ask over a catalog.
 func (s *Session) functions(cat *catalog.Catalog) *functions {
-	return &functions{Catalog: &tempSequences{s.engine.Lookup(cat, s.info), s, cat}, session: s}
+	return &functions{Catalog: &tempSequences{s.standIn.lookup(s.engine.Lookup(cat, s.info)), s, cat}, session: s}
 }
 
 // tempSequences answers what a session asks of its temporary sequences, and leaves others to

@@ -78,3 +78,11 @@ func (c *Catalog) Grouped() iter.Seq[*Relation] {
 		}
 	}
 }
+
+// HasGroups reports whether any database has a group.
+func (c *Catalog) HasGroups() bool {
+	for range c.Grouped() {
+		return true
+	}
+	return false
+}

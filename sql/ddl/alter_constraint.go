@@ -182,6 +182,9 @@ func (b *builder) tableOptions(c *sql.AlterCmd) error {
 
 // replace gives an existing table another placement.
 func (b *builder) replace(o catalog.PlacementOptions) error {
+	if (grouper{b}).staysInSlot(o) {
+		return b.edit.ReplaceRelation(b.rel)
+	}
 	old := b.rel.Clone()
 	b.dropKeyTables(b.rel)
 	// A shadow's storage is new, and the rows that a branch has inherited are tied to theirs.

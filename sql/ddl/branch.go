@@ -67,7 +67,10 @@ func (im *importer) inherit(b *catalog.Branch, r *catalog.Relation) error {
 	if r.Kind != catalog.KindTable {
 		return im.edit.AddRelation(r)
 	}
-	if r.Placement.Shadow != 0 || len(r.Placement.DroppedRanges) > 0 || slices.ContainsFunc(r.AllIndexes(), func(x *catalog.Index) bool { return x.GlobalFilling }) {
+	if base.Placement.Shadow != 0 {
+		return errChanging(base)
+	}
+	if len(r.Placement.DroppedRanges) > 0 || slices.ContainsFunc(r.AllIndexes(), func(x *catalog.Index) bool { return x.GlobalFilling }) {
 		return types.Errorf("55006", "cannot create a branch while the rows of table %q are being placed anew or purged", r.Name).WithHint("Try again when that has ended.")
 	}
 	if r.Placement.DropBorders(); r.Placement.Strategy == catalog.Single {

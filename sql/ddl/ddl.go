@@ -136,7 +136,15 @@ func Is(stmt sql.Statement) bool {
 // Apply makes the next catalog. It changes nothing else. Errors are PostgreSQL's, with
 // Position the byte offset in the statement plus one; what Helios does not have is 0A000.
 func Apply(cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
+	return yielding(cat, func(shadows []types.OID) (Change, error) { return applyAfter(shadows, cat, stmt, env) })
+}
+
+// applyAfter is Apply, after it has aborted the placement changes of some shadows.
+func applyAfter(shadows []types.OID, cat *catalog.Catalog, stmt sql.Statement, env Env) (Change, error) {
 	a, err := newApplier(cat, env)
+	if err == nil {
+		err = yielder{a}.abort(shadows)
+	}
 	if err != nil {
 		return Change{}, err
 	}

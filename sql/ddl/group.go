@@ -61,6 +61,22 @@ func (g grouper) place(p catalog.Placement, o catalog.PlacementOptions) (catalog
 	return p, nil
 }
 
+// staysInSlot gives a table of a group new options if they keep it there, and reports whether they do. So a
+// table changes between auto and single without a rewrite.
+func (g grouper) staysInSlot(o catalog.PlacementOptions) bool {
+	old := g.rel.Placement
+	if o = g.withDefaults(o); old.Group == "" || o.Strategy != catalog.Auto && o.Strategy != catalog.Single {
+		return false
+	}
+	p, err := g.placement(o)
+	if err != nil || p.SlotOf != old.SlotOf || p.OneSlot != old.OneSlot { // the rewrite reports the error
+		return false
+	}
+	p.Shadow = old.Shadow
+	g.rel.Placement = p
+	return true
+}
+
 // join gives a placement the slot of a group, which it founds if there is none.
 func (g grouper) join(p catalog.Placement, scope catalog.GroupScope, schema string) catalog.Placement {
 	g.needs(protocol.Groups)

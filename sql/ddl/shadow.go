@@ -29,6 +29,9 @@ func checkShadowable(rel *catalog.Relation) error {
 }
 
 func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
+	if p := rel.Placement; step.State.Automatic && (!p.Auto || p.Shadow != 0) { // the user has come first
+		return types.Errorf("55000", "table %q is no longer placed automatically", rel.Name)
+	}
 	if err := checkShadowable(rel); err != nil {
 		return err
 	}
@@ -45,6 +48,13 @@ func (a *applier) beginChange(rel *catalog.Relation, step Step) error {
 	if !slices.ContainsFunc(trial.change.Fills, Fill.TakesOut) {
 		return types.Errorf("22023", "these options do not move any row of table %q", rel.Name).
 			WithHint("ALTER TABLE … SET changes such options without blocking writers.")
+	}
+	for _, parent := range a.cat().Ancestors(rel) { // later partitions begin where this one goes
+		if step.State.Automatic && parent.Placement.Auto {
+			if err := a.alterTable(parent, set); err != nil {
+				return err
+			}
+		}
 	}
 	return a.addShadow(rel, withStrategy(rel), step, func(shadow *catalog.Relation) error { return a.alterTable(shadow, set) })
 }
@@ -72,7 +82,7 @@ func (a *applier) addShadow(rel, shadow *catalog.Relation, step Step, place func
 	}
 	hide(shadow)
 	shadow.Placement.Zones = nil // its units are new, so its zones are numbered afresh
-	shadow.Transition = &catalog.Transition{Source: rel.OID, RowsPerSecond: step.State.RowsPerSecond}
+	shadow.Transition = &catalog.Transition{Source: rel.OID, RowsPerSecond: step.State.RowsPerSecond, Automatic: step.State.Automatic}
 	if err := a.edit.AddRelation(shadow); err != nil {
 		return err
 	}

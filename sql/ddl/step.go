@@ -55,15 +55,21 @@ func ApplyStep(cat *catalog.Catalog, step Step, env Env) (Change, error) {
 		return Change{}, types.Errorf("42P01", "table with OID %d does not exist", step.Table)
 	}
 	cat = cat.In(rel.Database)
-	a := &applier{env: Env{SearchPath: step.SearchPath, Bind: env.Bind, Protocol: step.Protocol}, user: &catalog.Role{}, before: cat, edit: catalog.NewEdit(cat)}
-	if err := a.step(rel, step); err != nil {
-		return Change{}, err
-	}
-	if err := cmp.Or(a.checkPolicies(), a.checkInherited()); err != nil {
-		return Change{}, err
-	}
-	a.change.Edit = a.edit
-	return a.change, nil
+	return yielding(cat, func(shadows []types.OID) (Change, error) {
+		a := &applier{env: Env{SearchPath: step.SearchPath, Bind: env.Bind, Protocol: step.Protocol}, user: &catalog.Role{}, before: cat, edit: catalog.NewEdit(cat)}
+		if err := (yielder{a}).abort(shadows); err != nil {
+			return Change{}, err
+		}
+		rel, _ := a.before.ByOID(rel.OID)
+		if err := a.step(rel, step); err != nil {
+			return Change{}, err
+		}
+		if err := cmp.Or(a.checkPolicies(), a.checkInherited()); err != nil {
+			return Change{}, err
+		}
+		a.change.Edit = a.edit
+		return a.change, nil
+	})
 }
 
 func (a *applier) step(rel *catalog.Relation, step Step) error {
@@ -122,6 +128,8 @@ func (a *applier) protectChanges() error {
 }
 
 func errChanging(rel *catalog.Relation) error {
-	return types.Errorf("55006", "the placement of table %q is being changed", rel.Name).
+	e := types.Errorf("55006", "the placement of table %q is being changed", rel.Name).
 		WithHint("Wait until helios.placement_changes does not list it, or call helios.placement_abort.")
+	e.Cause = inTheWay{rel.Placement.Shadow}
+	return e
 }

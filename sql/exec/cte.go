@@ -77,7 +77,7 @@ func writes(n plan.Node) bool {
 	case *plan.With:
 		return writes(n.Body)
 	case *plan.Gather:
-		return writes(n.Fragment)
+		return !n.Relayed && writes(n.Fragment)
 	}
 	return false
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 
+	"github.com/heliosdb/helios/internal/cluster/relay"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
 	"github.com/heliosdb/helios/sql/builtin"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -99,6 +100,8 @@ type Env struct {
 	Attempts Attempts
 	// Exclusions answers ON CONFLICT for exclusion constraints; nil where a router has asked already.
 	Exclusions Exclusions
+	// Relay is set for a statement that a router sends whole to one shard.
+	Relay *relay.Call
 	// Follows says that the statement belongs to one that has just run.
 	Follows Follows
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.

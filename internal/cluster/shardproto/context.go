@@ -76,6 +76,10 @@ type Context struct {
 	// Quota lets a search by an index return only so many of its nearest rows. It needs
 	// protocol.CollationVersions.
 	Quota int
+
+	// Relay is the request with which the statement runs as its client's, or "". It needs protocol.Groups.
+	// The shard's session takes it off with CutRelay, so Parse does not know it.
+	Relay string
 }
 
 // Versions is the part of a Context that a connection remembers, so that it is sent only when it
@@ -174,7 +178,16 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if len(c.Cells) > 0 {
 		w.text = c.Cells.append(w.key('c'))
 	}
+	if c.Relay != "" {
+		w.text = append(append(w.text, '\n'), c.Relay...)
+	}
 	return w.text
+}
+
+// CutRelay splits the text of a context into what Parse reads and Context.Relay.
+func CutRelay(text string) (context, relay string) {
+	context, relay, _ = strings.Cut(text, "\n")
+	return context, relay
 }
 
 // fields appends key=value pairs, separated by spaces.

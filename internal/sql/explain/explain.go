@@ -362,6 +362,8 @@ func presortedKeys(n ir.Node) []ir.SortKey {
 
 func gatherName(n *ir.Gather) string {
 	switch {
+	case n.Relayed:
+		return "Helios Relay"
 	case n.KNN != nil:
 		return "Helios Gather Nearest"
 	case len(n.MergeKeys) > 0:

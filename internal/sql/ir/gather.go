@@ -42,6 +42,9 @@ type Gather struct {
 	// Each is set when the fragment reads the frame that it runs in, and shards can answer for
 	// several frames at once.
 	Each *Each
+	// Relayed says that the text is the client's whole statement, which the shard plans by itself.
+	// Fragment then only describes it.
+	Relayed bool
 
 	text     string
 	args     []Expr
@@ -60,6 +63,16 @@ func PrintGather(g *Gather, cat *catalog.Catalog) (err error) {
 	g.searches = onlySearches(g.Fragment, nil)
 	g.text, g.args, err = printFragment(g.Fragment, cat)
 	return err
+}
+
+// Relayed returns the Gather that sends the text of a statement with parameters of these types to the
+// shard of a single table. root is a plan of the statement.
+func Relayed(root Node, table *catalog.Relation, text string, params []types.OID) *Gather {
+	g := &Gather{Fragment: root, Rels: []Route{{Rel: table}}, Columns: root.Cols(), Relayed: true, text: text}
+	for i, oid := range params {
+		g.args = append(g.args, &Param{N: i + 1, Typ: types.T(oid)})
+	}
+	return g
 }
 
 // KNN is ORDER BY key op query LIMIT k over one scan: a nearest-neighbour search. A router

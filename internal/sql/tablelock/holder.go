@@ -119,6 +119,18 @@ func (g *Gates) Of(table types.OID) Gate {
 	return Gate{}
 }
 
+// Closed returns the tables whose gates block one of some modes.
+func (g *Gates) Closed(modes Set) (tables []types.OID) {
+	if closed := g.closed.Load(); closed != nil {
+		for table, gate := range *closed {
+			if gate.Blocked&modes != 0 {
+				tables = append(tables, table)
+			}
+		}
+	}
+	return tables
+}
+
 // Close blocks the modes that conflict with one.
 func (g *Gates) Close(table types.OID, mode Mode, dropped func(types.OID) bool) {
 	g.change(func(closed map[types.OID]Gate) {

@@ -1,0 +1,166 @@
+// Package relay sends a client's statement whole to the shard of a group, instead of splitting it into
+// fragments. The shard runs it as a standalone server would, with its CTEs, triggers, functions, policies
+// and cascades, so it takes one round trip.
+//
+// A router's connection is a superuser's, and a shard has only a part of the cluster's state. Three rules
+// make up for that:
+//
+//   - The shard's session takes on the client's role and settings from a [Request], for one statement.
+//   - It refuses at run time whatever needs more than the group: [Scope] says what a plan needs. It then
+//     undoes the statement, and the router runs it by its usual plan. No exception handler sees a refusal.
+//   - What the router's session must learn comes back in a [Report].
+//
+// Sequences stay with the router, which holds blocks of their values. It lends some with the request, and
+// takes back those that were not used, so a session's values ascend whichever way its statements go.
+// [Memory] learns how many a statement needs, and which statements are refused.
+//
+// session/relay.go has the client's side and session/relayed.go the shard's; router/relay.go lends and sends.
+package relay
+
+import (
+	"encoding/json"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
+	"github.com/heliosdb/helios/types"
+)
+
+// ReportParameter is the parameter in which a shard sends a Report that is not empty.
+const ReportParameter = "helios.relayed"
+
+// Request is what a shard needs of the client's session.
+type Request struct {
+	ID       uint64    `json:"id"`   // the Report repeats it
+	Home     types.OID `json:"home"` // catalog.Relation.Home of the group
+	PID      uint32    `json:"pid"`
+	TxnStart int64     `json:"txn"` // microseconds since 1970, like Now
+	Now      int64     `json:"now"`
+	ReadOnly bool      `json:"readOnly,omitempty"`
+	// Fixed says that the transaction has one snapshot, which the statements of routines would not get.
+	Fixed bool `json:"fixed,omitempty"`
+	// Gated are the tables whose users must first queue behind a LOCK TABLE, on the router.
+	Gated []types.OID `json:"gated,omitempty"`
+	Loans []Loan      `json:"loans,omitempty"`
+
+	Settings string `json:"-"` // the session's, as a JSON object
+}
+
+// Loan is the next values of a sequence.
+type Loan struct {
+	Sequence types.OID `json:"sequence"`
+	Values   []int64   `json:"values"`
+}
+
+// String returns the request as shardproto.Context.Relay has it. The settings follow on their own line,
+// because they rarely change and both sides cache them.
+func (r *Request) String() string {
+	head, _ := json.Marshal(r) // it has only numbers
+	return string(head) + "\n" + r.Settings
+}
+
+// ParseRequest reads what String wrote.
+func ParseRequest(text string) (r Request, err error) {
+	head, settings, _ := strings.Cut(text, "\n")
+	decoder := json.NewDecoder(strings.NewReader(head))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&r); err != nil {
+		return r, types.Errorf("22023", "invalid request to relay a statement: %w", err)
+	}
+	r.Settings = settings
+	return r, nil
+}
+
+// Report is what a relayed statement has done beside its result. It is also sent after an error.
+type Report struct {
+	ID uint64 `json:"id"`
+	// Draws are the loans that were used, the one of lastval last.
+	Draws []Draw `json:"draws,omitempty"`
+	// Lacks is the sequence whose loan was too small, if the statement was refused for that.
+	Lacks types.OID `json:"lacks,omitempty"`
+	// Transient says that the reason of a refusal is not in the statement, and may be gone next time.
+	Transient bool `json:"transient,omitempty"`
+	// Locks are the table locks that routines have taken in a transaction block.
+	Locks []Lock `json:"locks,omitempty"`
+	// Changes count the rows that routines have changed, and those of partitions.
+	Changes []Change `json:"changes,omitempty"`
+}
+
+// Draw says how many values of a loan were used, and the sequence's currval.
+type Draw struct {
+	Sequence types.OID `json:"sequence"`
+	Count    int       `json:"count"`
+	Current  int64     `json:"current"`
+}
+
+// Lock is a table lock that the client's session now holds.
+type Lock struct {
+	Table types.OID      `json:"table"`
+	Mode  tablelock.Mode `json:"mode"`
+}
+
+// Change counts rows for a table's statistics.
+type Change struct {
+	Table types.OID `json:"table"`
+	Kind  string    `json:"kind"` // as plan.Query.Kind
+	Rows  int64     `json:"rows"`
+}
+
+// Empty reports whether there is nothing to send.
+func (r *Report) Empty() bool {
+	return len(r.Draws)+len(r.Locks)+len(r.Changes) == 0 && r.Lacks == 0 && !r.Transient
+}
+
+func (r *Report) String() string {
+	text, _ := json.Marshal(r) // it has only numbers and words
+	return string(text)
+}
+
+// Used returns how many values of a sequence were drawn.
+func (r *Report) Used(sequence types.OID) int {
+	for _, d := range r.Draws {
+		if d.Sequence == sequence {
+			return d.Count
+		}
+	}
+	return 0
+}
+
+// ParseReport reads the value of ReportParameter. One that answers another request gives an empty report.
+func ParseReport(text string, request uint64) (r Report, err error) {
+	if !strings.HasPrefix(text, (&Report{ID: request}).head()) {
+		return r, nil
+	}
+	if err := json.Unmarshal([]byte(text), &r); err != nil {
+		return Report{}, types.Errorf("08P01", "invalid report of a relayed statement: %w", err)
+	}
+	return r, nil
+}
+
+// head is how the text of a report that is not empty begins.
+func (r *Report) head() string { return `{"id":` + strconv.FormatUint(r.ID, 10) + "," }
+
+// Refusal returns the error by which a shard hands a statement back.
+func Refusal(why string) *types.Error {
+	return types.Errorf(shardproto.Refused, "the statement cannot run on one shard: it %s", why)
+}
+
+// IsRefusal reports whether err is a Refusal.
+func IsRefusal(err error) bool { return err != nil && types.CodeOf(err) == shardproto.Refused }
+
+// Call is one execution of a relayed statement on the router. The session fills the first fields, and
+// the router the others.
+type Call struct {
+	*Statement
+	Key     Key
+	Alone   bool // the statement is all of its transaction
+	Request Request
+	// Wanted is how many values of each sequence to lend. The router raises it when the shard lacks some.
+	Wanted map[types.OID]int
+
+	Heard   bool // the shard has answered the last attempt, perhaps with an error
+	Rows    int64
+	Report  Report
+	Notices []*types.Error
+}

@@ -1,0 +1,139 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql/ir"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// Statement is the relayed form of a plan. Sessions share it.
+type Statement struct {
+	// Plan is one Gather of the whole statement, ready for a router to run.
+	Plan *plan.Query
+	Home types.OID
+	// Text is what the shard gets. It begins with a digest of the result's columns, because a connection
+	// keeps one prepared statement for a text, and the text may mean other tables to another client.
+	Text string
+	// Once says that the shard must plan the text anew each time.
+	Once bool
+	// Held says that the shard may refuse the statement after its first rows, or has something to report.
+	// The router then reads all rows before it passes on any.
+	Held bool
+	// Routines says that the plan calls routines or fires triggers that may run statements.
+	Routines bool
+
+	draws map[types.OID]int // values that the plan itself is expected to draw, by sequence
+}
+
+// Prepare returns the relayed form of a router's plan, or nil if its usual plan is to run: because it
+// needs more than one group, or because that plan is one request anyway. text gives the statement's SQL.
+func Prepare(ctx context.Context, q *plan.Query, cat *catalog.Catalog, text func() string) (*Statement, error) {
+	if !cat.HasGroups() {
+		return nil, nil
+	}
+	scope, calls := ScopeOf(q, cat), callsOf(q, cat)
+	if scope.Member == nil && q.Nests && calls.schema != "" { // a function is likely to use the tables beside it
+		scope.Member = cmp.Or(cat.GroupMember(catalog.SchemaGroup, calls.schema), cat.GroupMember(catalog.DatabaseGroup, ""))
+	}
+	opaque := func(oid types.OID) bool { return !transferable(oid) }
+	if scope.Member == nil || scope.Beyond != "" || scope.LocksReference || calls.notifies || slices.ContainsFunc(q.ParamTypes, opaque) ||
+		slices.ContainsFunc(q.Columns, func(c plan.ResultColumn) bool { return opaque(c.Type.OID) }) {
+		return nil, nil
+	}
+	if one, err := isOneRequest(ctx, q, cat); one || err != nil {
+		return nil, err
+	}
+	st := &Statement{Home: scope.Member.Home(), Routines: q.Nests || len(q.Triggers) > 0, draws: calls.draws}
+	sql, digest := text(), fnv.New32a()
+	for _, c := range q.Columns {
+		fmt.Fprint(digest, c.Name, c.Type)
+	}
+	st.Text = fmt.Sprintf("/* relayed %08x */ %s", digest.Sum32(), sql)
+	st.Plan = &plan.Query{
+		Root: ir.Relayed(q.Root, scope.Member, sql, q.ParamTypes), Columns: q.Columns, ParamTypes: q.ParamTypes, Kind: q.Kind, Command: q.Command,
+		ReadOnly: q.ReadOnly && !(q.Nests && q.Volatile), Volatile: q.Volatile || q.Nests,
+		Target: q.Target, Relations: q.Relations, Permissions: q.Permissions, CatalogVersion: q.CatalogVersion,
+	}
+	st.Held = !st.Plan.ReadOnly || st.Plan.Volatile || calls.ofSession
+	return st, nil
+}
+
+// isOneRequest reports whether the usual plan sends one fragment and passes its rows on, or inserts rows
+// that the router computes. It then does as well as a relayed statement, with less work.
+func isOneRequest(ctx context.Context, q *plan.Query, cat *catalog.Catalog) (bool, error) {
+	if q.Nests || q.Spread() || len(q.Triggers) > 0 || q.Prunes() {
+		return false, nil
+	}
+	d, err := q.DistributedIn(ctx, cat)
+	if err != nil {
+		return false, err
+	}
+	gathers := 0
+	ir.EachNode(d.Root, func(n ir.Node) bool {
+		_, is := n.(*ir.Gather)
+		if is {
+			gathers++
+		}
+		return !is
+	})
+	root := d.Root
+	for p, ok := root.(*ir.Project); ok && q.ReadOnly; p, ok = root.(*ir.Project) {
+		root = p.Input
+	}
+	switch n := root.(type) {
+	case *ir.Gather:
+		return gathers == 1, nil
+	case *ir.Insert:
+		return gathers == 0 && n.OnConflict == nil, nil
+	}
+	return false, nil
+}
+
+// calls is what the expressions of a plan call.
+type calls struct {
+	schema    string // of the first user's function
+	ofSession bool   // one of them, or a function that may need the client's session
+	notifies  bool
+	draws     map[types.OID]int
+}
+
+func callsOf(q *plan.Query, cat *catalog.Catalog) calls {
+	found, rows := calls{draws: map[types.OID]int{}}, 1
+	visit := func(e ir.Expr) bool {
+		c, ok := e.(*ir.Call)
+		if !ok || c.Fn == nil {
+			return true
+		}
+		if ir.RoutineOf(c.Fn) != nil {
+			found.ofSession = true
+			if f, ok := cat.FunctionByOID(c.Fn.OID); ok {
+				found.schema = cmp.Or(found.schema, f.Schema)
+			}
+		} else if c.Fn.Name == "nextval" && len(c.Args) == 1 {
+			if seq, ok := c.Args[0].(*ir.Const); ok && !seq.Value.IsNull() {
+				found.draws[types.OID(seq.Value.AsInt())]++
+			}
+		}
+		found.ofSession = found.ofSession || c.Fn.OfSession() && c.Fn.Name != "current_setting"
+		found.notifies = found.notifies || c.Fn.Notifies()
+		return true
+	}
+	ir.EachNode(q.Root, func(n ir.Node) bool {
+		if values, ok := n.(*ir.Values); ok {
+			rows = max(rows, len(values.Rows))
+		}
+		ir.EachExpr(n, func(e ir.Expr) { ir.Walk(e, visit) })
+		return true
+	})
+	for seq, n := range found.draws { // a default is called for each row
+		found.draws[seq] = max(n, rows)
+	}
+	return found
+}

@@ -1,0 +1,156 @@
+package router
+
+import (
+	"context"
+	"maps"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// relayer runs a statement that goes whole to the shard of a group: see package relay. Its plan is one
+// Gather, so snapshots, retries and commits are those of any fragment for one shard.
+type relayer struct {
+	*relay.Call
+	sequences *sequences
+}
+
+// A loan that proves too small grows by loanGrowth, and the statement is sent again. Beyond loanMax
+// values, or loanTries attempts, the router runs it by its usual plan.
+const (
+	loanGrowth = 8
+	loanMax    = 512
+	loanTries  = 8
+)
+
+func (r relayer) run(ctx context.Context, t *Tx, q *plan.Query, env *exec.Env) (*exec.Result, error) {
+	for try := 1; ; try++ {
+		if err := r.lend(); err != nil { // such as the end of a sequence, which the statement may never reach
+			r.settle(ctx, nil)
+			r.Heard, r.Report.Transient = true, true
+			return nil, relay.Refusal("cannot get its sequence values in advance")
+		}
+		res, err := t.run(ctx, q, env)
+		switch {
+		case relay.IsRefusal(err), r.Heard && session.WantsReplan(err):
+			r.settle(ctx, nil)
+		case r.Heard:
+			r.settle(ctx, r.Report.Draws)
+		} // without an answer, any value may be in a committed row
+		if err == nil {
+			return r.result(q, res), nil
+		}
+		seq := r.Report.Lacks
+		if !relay.IsRefusal(err) || seq == 0 || r.Wanted[seq] >= loanMax || try == loanTries {
+			return nil, withoutPosition(err)
+		}
+		r.Wanted[seq] = max(1, min(r.Wanted[seq]*loanGrowth, loanMax))
+	}
+}
+
+// result gives a write the row count of the shard's command tag.
+func (r relayer) result(q *plan.Query, res *exec.Result) *exec.Result {
+	if q.Kind == "SELECT" || !r.Heard { // without an answer, Tx.run has asked for the count
+		return res
+	}
+	counted := exec.Changed(q, r.Rows)
+	counted.Rows = res.Rows
+	return counted
+}
+
+// withoutPosition removes a position in the relayed text, which is not the client's.
+func withoutPosition(err error) error {
+	if e := types.AsError(err); e.Position != 0 && !session.WantsReplan(err) {
+		bare := *e
+		bare.Position = 0
+		return &bare
+	}
+	return err
+}
+
+// lend draws the wanted values for the next attempt.
+func (r relayer) lend() error {
+	q := r.sequences
+	r.Request.Loans = nil
+	for _, seq := range slices.Sorted(maps.Keys(r.Wanted)) {
+		if _, exists := q.cat.ByOID(seq); !exists || r.Request.ReadOnly {
+			continue
+		}
+		loan := relay.Loan{Sequence: seq}
+		err := q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) error {
+			for len(loan.Values) < r.Wanted[seq] {
+				v, err := q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.r.nextval(ctx, rel) })
+				if err != nil {
+					return err
+				}
+				loan.Values = append(loan.Values, v)
+			}
+			return nil
+		})
+		if r.Request.Loans = append(r.Request.Loans, loan); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// settle makes the drawn values the session's, and returns the others to the router's blocks.
+func (r relayer) settle(ctx context.Context, draws []relay.Draw) {
+	q, used := r.sequences, relay.Report{Draws: draws}
+	for _, loan := range r.Request.Loans {
+		unused := loan.Values[min(used.Used(loan.Sequence), len(loan.Values)):]
+		if rel, err := q.relation(loan.Sequence); err == nil && len(unused) > 0 {
+			q.r.sequences.of(rel.OID).takeBack(ctx, unused)
+		}
+	}
+	q.s.mu.Lock()
+	defer q.s.mu.Unlock()
+	for _, d := range draws {
+		q.s.mu.current[d.Sequence], q.s.mu.last = d.Current, d.Sequence
+	}
+}
+
+// takeBack puts values in front of the block again, as far as nothing was drawn after them. The others
+// leave a gap, as the values of a transaction that is rolled back do.
+func (b *sequenceBlock) takeBack(ctx context.Context, values []int64) {
+	if b.take(ctx) != nil {
+		return
+	}
+	defer b.leave()
+	for _, v := range slices.Backward(values) {
+		if b.left == 0 && (!b.called || b.next != v) || b.left > 0 && b.next != v+b.step {
+			return
+		}
+		b.next, b.left, b.called = v, b.left+1, false
+	}
+}
+
+// prepare makes the order of an attempt over a link that of the relayed statement. It returns the function
+// that takes the shard's answer, or nil if rows stream and there is nothing to take.
+func (r relayer) prepare(l *link, o *order) (answered func(tag string)) {
+	r.Request.ID = rand.Uint64()
+	r.Heard, r.Report, r.Notices = false, relay.Report{}, nil
+	o.Relay, o.SQL, o.Once = r.Request.String(), r.Text, r.Once
+	if !r.Held {
+		return nil
+	}
+	l.conn.Notices() // of earlier statements
+	return func(tag string) {
+		if l.dead || types.CodeOf(l.err) == "40003" {
+			return
+		}
+		report, err := relay.ParseReport(l.conn.Parameter(relay.ReportParameter), r.Request.ID)
+		if err != nil {
+			l.r.log.Warn("a shard sent a malformed report", "shard", l.shard, "err", err)
+			return
+		}
+		r.Heard, r.Report, r.Notices = true, report, l.conn.Notices()
+		r.Rows, _ = affected(tag)
+	}
+}

@@ -1,0 +1,171 @@
+package session
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"sync/atomic"
+
+	"github.com/heliosdb/helios/internal/cluster/relay"
+	"github.com/heliosdb/helios/internal/sql/tablelock"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+)
+
+// relayer is the client's side of relayed statements, on a router. See package relay.
+type relayer struct {
+	session *Session
+	encoded struct { // relay.Request.Settings, and of which
+		values *values
+		text   string
+	}
+}
+
+// relayTries is how often a statement is relayed before it takes its usual plan. The second try is for a
+// router whose catalog was old.
+const relayTries = 2
+
+// relayedPlan caches what a plan means to relaying.
+type relayedPlan struct {
+	statement atomic.Pointer[*relay.Statement] // on a router; it points to nil if the plan is not relayed
+	scope     atomic.Pointer[relay.Scope]      // on a shard
+}
+
+// tries returns how many attempts of a statement may be relayed: none unless the client has sent it, and
+// the session has no state that a shard cannot stand in for.
+func (r *relayer) tries(st *prepared) int {
+	s := r.session
+	if _, router := s.engine.(Spreader); !router || s.info.own || s.routines.running() || st.own || st.cursor {
+		return 0
+	}
+	known := s.values.often()
+	if table, _ := currentOf(st.parsed.Statement); table != nil || s.tx.ddl || s.temp.store != nil || s.restrictor.active() ||
+		known.runAsOwner || known.replica || s.deferred.modes.all != "" || len(s.deferred.modes.each) > 0 {
+		return 0
+	}
+	return relayTries
+}
+
+// statement returns the relayed form of a statement that has just been planned, or nil.
+func (r *relayer) statement(ctx context.Context, st *prepared) (*relay.Statement, error) {
+	s, entry := r.session, st.entry
+	known := entry.relayed.statement.Load()
+	if known == nil {
+		made, err := relay.Prepare(ctx, entry.query, s.catalog(), func() string {
+			if st.fromSQL { // its Text is the whole query string
+				return sql.Print(st.parsed.Statement)
+			}
+			return st.parsed.Text
+		})
+		if err != nil {
+			return nil, err
+		}
+		if made != nil {
+			made.Once = namesMoment(made.Text)
+		}
+		known = &made
+		entry.relayed.statement.Store(known)
+	}
+	if *known == nil || (*known).Routines && s.values.often().isolation != ReadCommitted {
+		return nil, nil
+	}
+	return *known, nil
+}
+
+// begin decides whether to relay this attempt of a statement, and returns nil if not. tries counts the
+// attempts that may still be relayed.
+func (r *relayer) begin(ctx context.Context, st *prepared, tries *int) (*relay.Call, error) {
+	if *tries == 0 {
+		return nil, nil
+	}
+	statement, err := r.statement(ctx, st)
+	if statement == nil {
+		return nil, err
+	}
+	s := r.session
+	c := &relay.Call{Statement: statement, Key: relay.Key{Query: st.fingerprint().ID, Home: statement.Home}, Alone: s.tx.state == implicit && s.tx.only}
+	if !s.host.relays.Advise(c) {
+		*tries = 0
+		return nil, nil
+	}
+	*tries--
+	return c, nil
+}
+
+// run calls query, which runs c.Plan with env. If the shard refuses it, run asks for another attempt that
+// is not relayed. For a nil c it only calls query.
+func (r *relayer) run(c *relay.Call, env *exec.Env, tries *int, query func() error) error {
+	if c == nil {
+		return query()
+	}
+	s := r.session
+	known := s.values.often()
+	c.Request = relay.Request{
+		Home: c.Home, PID: s.info.PID, TxnStart: env.Builtin.TxnStart.UnixMicro(), Now: env.Builtin.Now.UnixMicro(),
+		ReadOnly: known.readOnly, Fixed: known.isolation != ReadCommitted, Settings: r.settings(),
+		Gated: s.host.gates.Closed(1<<tablelock.AccessShare | 1<<tablelock.RowShare | 1<<tablelock.RowExclusive),
+	}
+	env.Relay = c
+	err := query()
+	if c.Heard || relay.IsRefusal(err) { // not by a plain EXPLAIN, nor yet for rows that stream
+		s.host.relays.Learn(c, err)
+	}
+	if relay.IsRefusal(err) {
+		*tries = 0
+		return Replan(err)
+	}
+	if !WantsReplan(err) {
+		r.adopt(c)
+	}
+	return err
+}
+
+// adopt makes the effects of a statement on the shard's session those of the client's.
+func (r *relayer) adopt(c *relay.Call) {
+	s := r.session
+	for _, n := range c.Notices {
+		if s.repeated.isNew(n) {
+			s.info.Notice(n)
+		}
+	}
+	for _, d := range c.Report.Draws {
+		delete(s.repeated.current, d.Sequence)
+		s.lastDrawn = d.Sequence
+	}
+	for _, l := range c.Report.Locks {
+		s.info.tables.Add(l.Table, l.Mode)
+	}
+	for _, x := range c.Report.Changes {
+		if rel, ok := s.catalog().ByOID(x.Table); ok {
+			s.tx.writes = true
+			s.changed(rel, x.Kind, x.Rows)
+		}
+	}
+}
+
+// settings encodes the settings that differ from the built-in defaults.
+func (r *relayer) settings() string {
+	if v := r.session.values; r.encoded.values != v {
+		all := maps.Clone(v.start)
+		maps.Copy(all, v.session)
+		maps.Copy(all, v.local)
+		text, _ := json.Marshal(all) // a map of strings
+		r.encoded.values, r.encoded.text = v, string(text)
+	}
+	return r.encoded.text
+}
+
+// described returns the relayed plan for EXPLAIN. It shows the plan that the shard is expected to choose,
+// not the one that the router chose for splitting.
+func (r *relayer) described(c *relay.Call, st *prepared) (*plan.Query, error) {
+	env := r.session.bindEnv(st.entry.query.ParamTypes)
+	env.Spread = false
+	local, err := plan.Bind(st.parsed.Statement, env)
+	if err != nil {
+		return nil, err
+	}
+	whole, gather := *c.Plan, *c.Plan.Root.(*plan.Gather)
+	whole.Root, gather.Fragment = &gather, local.Root
+	return &whole, nil
+}
