@@ -99,7 +99,7 @@ var layers = map[string]layer{
 	"internal/sql/plpgsql": {3, []string{"internal/sql/sqlstate", "sql/builtin", "sql/catalog", "sql", "types"}},
 	"reshard":              {3, []string{"cluster", "hashring", "hlc", "rpc", "vectorpart", "wal"}},
 
-	"internal/cluster/autoplace": {4, []string{"cluster", "placement", "sql/catalog", "types"}},
+	"internal/cluster/autoplace": {4, []string{"cluster", "consensus", "internal/cluster/advisor", "placement", "sql", "sql/catalog", "types"}},
 
 	"internal/sql/ir":        {3, []string{"internal/sql/collation", "internal/sql/inverted", "sql", "sql/builtin", "sql/catalog", "types"}},
 	"internal/sql/binder":    {3.1, []string{"internal/sql/collation", "internal/sql/extension", "internal/sql/ir", "sql", "sql/builtin", "sql/catalog", "types"}},

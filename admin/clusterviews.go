@@ -88,6 +88,8 @@ func (v *ClusterViews) rows(ctx context.Context, def *view) ([]types.Row, error)
 			WithHint("The router cannot reach the control store. Its log gives the reason.")
 	}
 	switch def.name {
+	case placementDecisions:
+		return decisionRows(ctx, v.Store)
 	case protocolVersions:
 		return protocolRows(ctx, v.Store)
 	case replicationStatus, replicationStandbys, replicationPrimary, replicationMetrics, clusterNodes, walStats, failoverHistory,

@@ -84,6 +84,8 @@ func (v *NodeViews) rows(ctx context.Context, name string) ([]types.Row, error) 
 		return []types.Row{metricsRow(v.read())}, nil
 	case clusterNodes:
 		return nodeRows(describeFromNode(v.clusterMap(), v.read())), nil
+	case placementDecisions:
+		return decisionRows(ctx, v.Store)
 	case protocolVersions:
 		return protocolRows(ctx, v.Store)
 	case walStats:

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
@@ -36,6 +37,8 @@ type Procedures struct {
 	Train func(ctx context.Context, info *session.Info, table string, cells int) error
 	// Placements returns what changes the placement and the ranges of tables.
 	Placements func() *router.Placements
+	// AutoPlacement returns the control store, in which the policy of automatic placement is kept.
+	AutoPlacement func(ctx context.Context) (consensus.Store, error)
 	// Observers changes the control store's members.
 	Observers Observers
 	// Drill switches the shard of a standby, or every shard if it is "", over and back.
@@ -217,7 +220,7 @@ func oneShard(what string) error {
 
 // Functions are the set-returning functions of schema helios.
 func (p *Procedures) Functions() []Function {
-	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction(), p.verifyRegionsFunction()}, p.moverFunctions()...)
+	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction(), p.verifyRegionsFunction(), p.autoPlacementFunction()}, p.moverFunctions()...)
 }
 
 // planFunction is helios.reshard_plan: it shows what a reshard would move.

@@ -12,6 +12,7 @@ import (
 )
 
 // placementProcedures change the placement or the ranges of one table. Its owner may call them.
+// Only a superuser may set the policy of automatic placement.
 func placementProcedures() []procedure {
 	table := param{name: "table_name", typ: types.TextOID}
 	value := param{name: "value", typ: types.TextOID}
@@ -22,6 +23,7 @@ func placementProcedures() []procedure {
 		return router.ChangeOptions{Wait: a[2].AsBool(), RowsPerSecond: max(0, a[3].AsInt())}
 	}
 	return []procedure{
+		autoPlacementProcedure(),
 		placementProcedure("alter_placement", []param{table, {name: "options", typ: types.TextOID}, wait, rate, dryRun},
 			func(p *router.Placements, ctx context.Context, info *session.Info, a []types.Value) error {
 				o := copying(a)

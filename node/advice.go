@@ -14,24 +14,7 @@ import (
 // its functions before its sessions exist.
 func adviceFunction(host func() *session.Host) *builtin.Func {
 	return feed.SetFunction("placement_advice", nil, advisor.Columns, func(ctx context.Context, info *session.Info, _ []types.Value, emit func(...types.Value) error) error {
-		local, err := host().OpenLocal(ctx, info.DatabaseOID, info.User(), "helios placement advise")
-		if err != nil {
-			return err
-		}
-		defer local.Close()
-		database, err := advisor.Load(ctx, func(ctx context.Context, text string) (rows [][]string, err error) {
-			err = local.Each(ctx, text, nil, func(values []*string) error {
-				row := make([]string, len(values))
-				for i, v := range values {
-					if v != nil {
-						row[i] = *v
-					}
-				}
-				rows = append(rows, row)
-				return nil
-			})
-			return rows, err
-		})
+		database, err := describeDatabase(ctx, host(), info.DatabaseOID, info.User())
 		if err != nil {
 			return err
 		}
@@ -41,5 +24,27 @@ func adviceFunction(host func() *session.Host) *builtin.Func {
 			}
 		}
 		return nil
+	})
+}
+
+// describeDatabase reads what the advisor needs, as a user; "" is the first superuser.
+func describeDatabase(ctx context.Context, host *session.Host, database types.OID, user string) (*advisor.Database, error) {
+	local, err := host.OpenLocal(ctx, database, user, "helios placement advise")
+	if err != nil {
+		return nil, err
+	}
+	defer local.Close()
+	return advisor.Load(ctx, func(ctx context.Context, text string) (rows [][]string, err error) {
+		err = local.Each(ctx, text, nil, func(values []*string) error {
+			row := make([]string, len(values))
+			for i, v := range values {
+				if v != nil {
+					row[i] = *v
+				}
+			}
+			rows = append(rows, row)
+			return nil
+		})
+		return rows, err
 	})
 }

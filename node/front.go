@@ -406,7 +406,7 @@ func (f *front) procedures() *admin.Procedures {
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
 		Observers: newObserverAdmin(f.o.world, f.o.store, f.o.observers, f.current.Load), Drill: drill{f.peers, f.current.Load}.run,
 		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan, Mover: moverOf(f, jobs),
-		Placements: f.placements,
+		Placements: f.placements, AutoPlacement: groupKeeper{f}.store,
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)
 		},

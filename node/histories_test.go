@@ -242,6 +242,9 @@ func (r *historyRun) startSource(t *testing.T) {
 		r.pair, addr = trunk.pair, trunk.addr
 	} else {
 		r.pair = newPair(t)
+		if r.Grouped {
+			r.cells = 50 * time.Millisecond
+		}
 		if r.options.world.TxSpillBytes = spillBytes; r.Sharded {
 			r.sharded(r.shards)
 			addr = r.front.addr
@@ -249,7 +252,14 @@ func (r *historyRun) startSource(t *testing.T) {
 			addr = r.alone()
 		}
 	}
-	r.conn, r.url = inDatabase(t, r.connect(addr), "heliosdb"), conninfo(addr)
+	admin := r.connect(addr)
+	if r.Grouped {
+		mustExec(t, admin, "ALTER DATABASE heliosdb SET helios.default_strategy = 'auto'")
+	}
+	if r.Grouped && r.Sharded {
+		mustExec(t, admin, "CALL helios.set_auto_placement(table_bytes => 8000)")
+	}
+	r.conn, r.url = inDatabase(t, admin, "heliosdb"), conninfo(addr)
 }
 
 func (r *historyRun) step(s histories.Step) {
@@ -261,6 +271,9 @@ func (r *historyRun) step(s histories.Step) {
 		refusals := []string{"", "0A000", "22023", "23514", "42703", "42809", "42P01", "55000", "55006"}
 		if _, err := r.conn.Exec(r.t.Context(), s.Text); !slices.Contains(refusals, codeOf(err)) {
 			r.t.Errorf("%s: %v", s.Text, err)
+		}
+		if r.Grouped { // the larger tables then leave their group, beside the next steps
+			mustExec(r.t, r.conn, "ANALYZE")
 		}
 	case histories.Lag:
 		r.setStopped(histories.Follower(s.Text), !r.stopped[histories.Follower(s.Text)])

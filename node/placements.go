@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +23,13 @@ const placementsEvery = 2 * time.Second
 
 func (f *front) placements() *router.Placements { return router.NewPlacements(f.router) }
 
-// keepPlacements does the background work of placement changes and ranges, while no other router does.
+// keepPlacements does the background work of placement changes, ranges and groups, while no other router does.
 func (f *front) keepPlacements() {
 	for f.ctx.Err() == nil {
 		err := f.exclusive(f.ctx, "placements", func(ctx context.Context) error {
+			var groups sync.WaitGroup
+			defer groups.Wait()
+			groups.Go(func() { groupKeeper{f}.run(ctx) })
 			f.placements().Run(ctx, cmp.Or(f.o.cells, placementsEvery))
 			return ctx.Err()
 		})

@@ -92,6 +92,10 @@ func (w *walk) deletes() bool { return w.shadow == 0 && w.index == 0 }
 
 // copyAll copies until the walk is done, or the change is paused or has ended.
 func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
+	var expected int64
+	if s := w.p.r.Catalog().Statistics(w.table); s != nil {
+		expected = int64(s.Rows)
+	}
 	for saved := time.Now(); !w.done; {
 		state := w.p.stateOf(w.shadow)
 		if state == nil {
@@ -115,9 +119,8 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 		if err := w.step(ctx, limit); err != nil {
 			return err
 		}
-		if state.RowsPerSecond > 0 {
-			due := time.Duration(w.rows-before) * time.Second / time.Duration(state.RowsPerSecond)
-			if err := sleep(ctx, due-time.Since(start)); err != nil {
+		if rest := restAfter(state, time.Since(start), w.rows-before, w.rows, expected); rest > 0 {
+			if err := sleep(ctx, rest); err != nil {
 				return err
 			}
 		}

@@ -47,7 +47,7 @@
 //	locks          deadlock.go tablelocks.go advisory.go claims.go
 //	definitions    ddl.go define.go catalog.go catalogdelta.go online.go replace.go sequence.go
 //	vectors        near.go nearstages.go nearrefused.go nearquota.go each.go cells.go train.go runs.go borders.go
-//	placement      placements.go shadow.go backfill.go ranges.go rehash.go
+//	placement      placements.go shadow.go backfill.go ranges.go rehash.go autoplace.go
 //
 // # Example
 //

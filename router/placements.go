@@ -49,13 +49,22 @@ func (p *Placements) Alter(ctx context.Context, info *session.Info, table, optio
 	if err != nil {
 		return err
 	}
+	parsed, err := parseOptions(options)
+	if err != nil {
+		return err
+	}
+	return p.change(ctx, info, rel, ddl.Step{Options: parsed}, o)
+}
+
+// parseOptions reads what stands in the parentheses of ALTER TABLE … SET.
+func parseOptions(options string) ([]sql.Option, error) {
 	stmt, err := sql.ParseOne("ALTER TABLE t SET (" + options + ")")
 	alter, ok := stmt.(*sql.AlterTable)
 	if err != nil || !ok || len(alter.Cmds) != 1 {
-		return types.Errorf("22023", "invalid placement options: %q", options).
+		return nil, types.Errorf("22023", "invalid placement options: %q", options).
 			WithHint("Write them as in ALTER TABLE … SET, for example $$shard_key = 'tenant_id'$$.")
 	}
-	return p.change(ctx, info, rel, ddl.Step{Options: alter.Cmds[0].Options}, o)
+	return alter.Cmds[0].Options, nil
 }
 
 // resolve finds a table of the session's user in the newest catalog.

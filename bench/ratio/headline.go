@@ -11,8 +11,11 @@ import (
 	"strings"
 )
 
-// standardSetup is the cluster that the headline figures describe.
-const standardSetup = "router/shards=3"
+// standardSetup is the cluster that the headline figures describe. In autoSetup its tables begin in a group.
+const (
+	standardSetup = "router/shards=3"
+	autoSetup     = "router/auto/shards=3"
+)
 
 // benchmark is one row of the headline table.
 type benchmark struct {
@@ -27,21 +30,21 @@ type benchmark struct {
 // figures holds a workload's result of each round on each server.
 type figures struct {
 	benchmark
-	helios, postgres, replicated []float64
+	auto, hash, postgres, replicated []float64
 }
 
-// headline measures every workload on the standard set-up and on PostgreSQL, with and without a
-// synchronous standby, and replaces the table in the given pages.
+// headline measures every workload on the standard set-up with either default strategy, and on PostgreSQL with
+// and without a synchronous standby, and replaces the table in the given pages.
 func headline(ctx context.Context, w *world, pages []string) error {
-	var servers [3]*server
-	for i, kind := range []string{standardSetup, "postgres", "postgres+standby"} {
+	var servers [4]*server
+	for i, kind := range []string{autoSetup, standardSetup, "postgres", "postgres+standby"} {
 		var err error
 		if servers[i], err = w.start(ctx, kind); err != nil {
 			return err
 		}
 	}
 	list := workloads(w.o)
-	if err := execute(ctx, servers[1].url, "CREATE EXTENSION vector"); err != nil || os.Getenv("HELIOS_DATA") == "" {
+	if err := execute(ctx, servers[2].url, "CREATE EXTENSION vector"); err != nil || os.Getenv("HELIOS_DATA") == "" {
 		if len(pages) > 0 {
 			return fmt.Errorf("the vector rows need HELIOS_DATA and a PostgreSQL with pgvector (%v); without -write, the other rows are printed", err)
 		}
@@ -82,7 +85,7 @@ func tableOf(results []figures, brief bool) string {
 
 // measure loads the data, warms each server up, and then lets the servers take turns. Before each
 // turn, all servers finish their background work, so that none is charged for another's.
-func (l benchmark) measure(ctx context.Context, o options, servers [3]*server) (figures, error) {
+func (l benchmark) measure(ctx context.Context, o options, servers [4]*server) (figures, error) {
 	f := figures{benchmark: l}
 	for _, s := range servers {
 		if err := ready(ctx, o, s, l.data); err != nil {
@@ -94,7 +97,7 @@ func (l benchmark) measure(ctx context.Context, o options, servers [3]*server) (
 		first, last = 1, 1
 	}
 	for round := first; round <= last; round++ {
-		for i, results := range []*[]float64{&f.helios, &f.postgres, &f.replicated} {
+		for i, results := range []*[]float64{&f.auto, &f.hash, &f.postgres, &f.replicated} {
 			if err := quiesce(ctx, servers[:]); err != nil {
 				return f, err
 			}
@@ -110,15 +113,16 @@ func (l benchmark) measure(ctx context.Context, o options, servers [3]*server) (
 	return f, nil
 }
 
-const headlineHeader = "| workload | Helios | PostgreSQL | ratio | PostgreSQL with a standby | ratio |\n|---|--:|--:|--:|--:|--:|"
+const headlineHeader = "| workload | Helios, `auto` | Helios, `hash` | PostgreSQL | ratio, `auto` | ratio, `hash` | " +
+	"PostgreSQL with a standby | ratio, `auto` | ratio, `hash` |\n|---|--:|--:|--:|--:|--:|--:|--:|--:|"
 
 // row formats the medians. A ratio above 1 means that Helios is faster.
 func (f figures) row() string {
-	helios := median(f.helios)
-	cells := []string{f.name + ", " + f.unit, significant(helios, 3)}
+	auto, hash := median(f.auto), median(f.hash)
+	cells := []string{f.name + ", " + f.unit, significant(auto, 3), significant(hash, 3)}
 	for _, peer := range []float64{median(f.postgres), median(f.replicated)} {
 		l := line{lower: f.lower}
-		cells = append(cells, significant(peer, 3), "**"+significant(l.ratio(helios, peer), 2)+"**")
+		cells = append(cells, significant(peer, 3), "**"+significant(l.ratio(auto, peer), 2)+"**", "**"+significant(l.ratio(hash, peer), 2)+"**")
 	}
 	return "| " + strings.Join(cells, " | ") + " |"
 }
@@ -133,7 +137,8 @@ func provenance(o options) string {
 		return strings.TrimSpace(string(out))
 	}
 	postgres := strings.Fields(version(filepath.Join(o.postgres, "postgres"), "--version"))
-	return fmt.Sprintf("Commit `%s` and PostgreSQL %s on %d cores; medians of %d interleaved rounds.",
+	return fmt.Sprintf("Commit `%s` and PostgreSQL %s on %d cores; medians of %d interleaved rounds. "+
+		"With `auto` the tables that name no placement are on one of the three shards, and with `hash` they are spread over all.",
 		version("git", "rev-parse", "--short=8", "HEAD"), postgres[min(2, len(postgres)-1)], runtime.NumCPU(), o.rounds)
 }
 

@@ -114,7 +114,7 @@ func (w *world) stop() (err error) {
 }
 
 // startHelios starts a standalone shard ("shard"), or a cluster of separate processes:
-// "router/shards=N" to connect to its router, "primary" for the primary of its only shard.
+// "router/shards=N" or autoSetup to connect to its router, "primary" for the primary of its only shard.
 func startHelios(ctx context.Context, o options, dir, kind string) (*server, error) {
 	if kind == "shard" {
 		return startStandalone(ctx, o, dir)
@@ -158,7 +158,13 @@ func startHelios(ctx context.Context, o options, dir, kind string) (*server, err
 		},
 		stop: func() error { return script(context.Background(), "down") },
 	}
-	return s, await(ctx, s.url)
+	if err := await(ctx, s.url); err != nil {
+		return s, err
+	}
+	if kind == autoSetup { // no table leaves its group in the middle of the rounds
+		return s, cmp.Or(execute(ctx, s.url, "ALTER DATABASE heliosdb SET helios.default_strategy = 'auto'"), execute(ctx, s.url, "CALL helios.set_auto_placement('pause')"))
+	}
+	return s, nil
 }
 
 // startStandalone starts a shard that is a database of its own.

@@ -184,7 +184,10 @@ func (m *Migration) define(ctx context.Context, skipUnsupported bool) ([]Finding
 		if err := m.store.Create(ctx, pgclient.UniqueName(forward), id+" "+c.digest); err != nil {
 			return err
 		}
-		return m.store.Define(ctx, c.accepted, m.notice)
+		if err := m.store.Define(ctx, c.accepted, m.notice); err != nil {
+			return err
+		}
+		return m.spreadLarge(ctx)
 	})
 }
 

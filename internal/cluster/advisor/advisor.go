@@ -82,7 +82,13 @@ func Advise(d *Database) []Proposal {
 		}
 		p.Now = w.share(t, func(s *statement) bool { return s.asksOneShard(now) })
 		p.Then = w.share(t, func(s *statement) bool { return s.asksOneShard(then) })
-		out = append(out, p)
+		if t.partitions == nil {
+			out = append(out, p)
+		}
+		for _, part := range t.partitions { // only they have rows to place
+			p.Table = part.qualified()
+			out = append(out, p)
+		}
 	}
 	return out
 }
@@ -94,6 +100,9 @@ func hashedBy(p placement, c *column) bool {
 // choose returns the best placement of a table, if the evidence favours one.
 func (w *workload) choose(t *table) (choice, bool) {
 	if s := t.placed.strategy; s == "range" || s == "geo" { // retention and residency do not show in statements
+		return choice{}, false
+	}
+	if t.placed.strategy == "auto" { // it is best off in its group, until Leave is asked
 		return choice{}, false
 	}
 	if c, ok := w.byKey(t); ok && (t.vector == nil || t.rows < vectorRows || w.share(t, searchesAcross(t, c.key[0])) < 0.5) {

@@ -1,6 +1,7 @@
 package advisor
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,6 +25,9 @@ type table struct {
 	primary      []*column
 	unique       [][]*column // the primary key included
 	vector       *column     // that has a vector index
+	metric       string      // of that index, as in helios.metric; "" if it has none of those
+	partitions   []*table    // it stands for them, and has their rows and bytes
+	largest      *table      // the partition whose statistics stand for it
 	placed       placement
 	policies     []sql.Expr // conditions that row-level security adds to its statements
 }
@@ -67,7 +71,11 @@ type Query func(ctx context.Context, text string) ([][]string, error)
 const (
 	tablesQuery = `SELECT c.oid, nspname, relname, reltuples, relpages::float8 * 8192
 		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
-		WHERE relkind = 'r' AND NOT relispartition AND nspname !~ '^(pg_|helios$|helios_|information_schema$)' ORDER BY 2, 3`
+		WHERE relkind IN ('r', 'p') AND NOT relispartition AND nspname !~ '^(pg_|helios$|helios_|information_schema$)' ORDER BY 2, 3`
+	partitionsQuery = `SELECT pg_catalog.pg_partition_root(c.oid)::oid, nspname, relname, reltuples, relpages::float8 * 8192
+		FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace WHERE relkind = 'r' AND relispartition ORDER BY 2, 3`
+	metricsQuery = `SELECT indrelid, opcname FROM pg_catalog.pg_index JOIN pg_catalog.pg_opclass o ON o.oid = indclass[0]
+		WHERE opcname ~ '^(vector|halfvec)_(l2|cosine|ip)_ops$' ORDER BY indexrelid`
 	columnsQuery = `SELECT attrelid, attnum, attname, atttypid, attgenerated <> ''
 		FROM pg_catalog.pg_attribute WHERE attrelid >= 16384 AND attnum > 0 AND NOT attisdropped ORDER BY 1, 2`
 	indexesQuery = `SELECT indrelid, indkey::text, indisprimary, indisunique, amname
@@ -92,8 +100,10 @@ func Load(ctx context.Context, query Query) (*Database, error) {
 		add  func(row []string)
 	}{
 		{tablesQuery, l.addTable},
+		{partitionsQuery, l.addPartition},
 		{columnsQuery, l.addColumn},
 		{indexesQuery, l.addIndex},
+		{metricsQuery, l.addMetric},
 		{referencesQuery, l.addReference},
 		{policiesQuery, l.addPolicy},
 		{viewsQuery, func(row []string) { views = append(views, row) }},
@@ -143,6 +153,28 @@ type loader struct {
 func (l *loader) addTable(row []string) {
 	t := &table{schema: row[1], name: row[2], rows: float(row[3]), bytes: float(row[4]), placed: placement{strategy: "hash"}}
 	l.d.tables, l.tables[row[0]], l.names[[2]string{t.schema, t.name}] = append(l.d.tables, t), t, t
+}
+
+func (l *loader) addPartition(row []string) {
+	t := l.tables[row[0]]
+	if t == nil {
+		return
+	}
+	if t.partitions == nil {
+		t.rows, t.bytes = 0, 0
+	}
+	part := &table{schema: row[1], name: row[2], rows: max(float(row[3]), 0), bytes: float(row[4])}
+	t.rows, t.bytes, t.partitions = t.rows+part.rows, t.bytes+part.bytes, append(t.partitions, part)
+	if t.largest == nil || part.rows > t.largest.rows {
+		t.largest = part
+	}
+	l.names[[2]string{part.schema, part.name}] = t
+}
+
+func (l *loader) addMetric(row []string) {
+	if t := l.tables[row[0]]; t != nil {
+		t.metric = strings.Split(row[1], "_")[1]
+	}
 }
 
 func (l *loader) addColumn(row []string) {
@@ -208,13 +240,17 @@ func (l *loader) addPolicy(row []string) {
 	}
 }
 
+// addPlacement takes a partitioned table to be placed like its largest partition.
 func (l *loader) addPlacement(row []string) {
-	i := slices.IndexFunc(l.d.tables, func(t *table) bool { return row[0] == strings.TrimPrefix(t.schema+"."+t.name, "public.") })
+	i := slices.IndexFunc(l.d.tables, func(t *table) bool {
+		named := cmp.Or(t.largest, t)
+		return row[0] == strings.TrimPrefix(named.schema+"."+named.name, "public.")
+	})
 	if i < 0 {
 		return
 	}
 	t := l.d.tables[i]
-	if t.placed = (placement{strategy: row[1]}); row[3] != "" {
+	if t.placed = (placement{strategy: row[1]}); row[3] != "" && t.largest == nil {
 		t.rows, t.bytes = float(row[3]), float(row[4])
 	}
 	for name := range strings.SplitSeq(row[2], ", ") {
@@ -226,7 +262,7 @@ func (l *loader) addPlacement(row []string) {
 
 func (l *loader) addStatistics(row []string) {
 	t := l.names[[2]string{row[0], row[1]}]
-	if t == nil || t.column(row[2]) == nil {
+	if t == nil || t.column(row[2]) == nil || t.largest != nil && (t.largest.schema != row[0] || t.largest.name != row[1]) {
 		return
 	}
 	c := t.column(row[2])

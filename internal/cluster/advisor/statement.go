@@ -51,7 +51,7 @@ func (s *statement) asksOneShard(placed func(*table) placement) bool {
 		switch {
 		case p.strategy == "reference" && !slices.Contains(s.writes, u.table):
 			continue
-		case p.strategy == "single", s.inserts == u.table && p.strategy != "reference":
+		case p.strategy == "single", p.strategy == "auto", s.inserts == u.table && p.strategy != "reference":
 		case p.strategy == "reference", p.strategy == "vector", len(p.key) == 0, !s.fixes(u.table, p.key...):
 			return false
 		}
@@ -65,7 +65,7 @@ func (s *statement) asksOneShard(placed func(*table) placement) bool {
 }
 
 func colocated(a, b placement) bool {
-	return a.strategy == "hash" && b.strategy == "hash" && len(a.key) > 0 && slices.EqualFunc(a.key, b.key, func(x, y *column) bool { return x.typ == y.typ })
+	return a.strategy == "auto" && b.strategy == "auto" || a.strategy == "hash" && b.strategy == "hash" && len(a.key) > 0 && slices.EqualFunc(a.key, b.key, func(x, y *column) bool { return x.typ == y.typ })
 }
 
 // scope resolves the names of one query block.

@@ -1,9 +1,3 @@
-// Package autoplace makes the decisions of automatic placement. Its functions are pure: routers measure,
-// and carry the decisions out.
-//
-// Tables with strategy auto begin in a group. That is a set of single tables in one slot, so their keys,
-// joins and transactions stay on one shard, and resharding moves them like any slot. [PlaceGroup] chooses
-// the slot of a new group, and [Groups] lists those of a catalog.
 package autoplace
 
 import (

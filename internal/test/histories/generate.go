@@ -70,7 +70,7 @@ func Generate(seed uint64, followers ...Follower) History {
 	if len(followers) == 0 {
 		followers = combinations[seed%uint64(len(combinations))]
 	}
-	h := History{Seed: seed, InParts: seed%3 == 1, Followers: followers}
+	h := History{Seed: seed, InParts: seed%3 == 1, Grouped: seed%5%2 == 1, Followers: followers}
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 1)), h: &h, nextID: 1, parity: -1, vectors: !h.Has(Migration)}
 	h.Sharded = g.IntN(4) > 0
 	for range 3 {
@@ -365,6 +365,9 @@ func (g *generator) placement() Step {
 	options := []string{
 		"strategy = 'hash', shard_key = 'id'", "strategy = 'hash', shard_key = '" + pick(g, t.columns...).name + "'", "strategy = 'reference'",
 		"strategy = 'single'", "strategy = 'range', shard_key = 'id', split_at = '30, 90, 5000'",
+	}
+	if g.h.Grouped {
+		options = append(options, "strategy = 'auto'", "strategy = 'auto', group_by = 'schema'", "strategy = 'single', colocate_with = '"+g.tables[0].name+"'")
 	}
 	if g.vectors {
 		options = append(options, "strategy = 'vector', shard_key = 'e', num_centroids = 4")

@@ -14,6 +14,7 @@ type History struct {
 	Seed      uint64
 	Sharded   bool // otherwise the source is a standalone server
 	InParts   bool // the source treats a transaction of a few rows as larger than memory
+	Grouped   bool // helios.default_strategy is auto, and tables leave their group when they have a few dozen rows
 	Followers []Follower
 	Setup     []string // creates and fills the first tables, before the followers start
 	Steps     []Step
@@ -61,7 +62,7 @@ type Step struct {
 
 func (h History) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "seed %d, sharded %t, in parts %t, followers %v\n", h.Seed, h.Sharded, h.InParts, h.Followers)
+	fmt.Fprintf(&b, "seed %d, sharded %t, in parts %t, grouped %t, followers %v\n", h.Seed, h.Sharded, h.InParts, h.Grouped, h.Followers)
 	for _, text := range h.Setup {
 		fmt.Fprintf(&b, "setup: %s\n", text)
 	}

@@ -1,0 +1,96 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/cluster/advisor"
+	"github.com/heliosdb/helios/internal/cluster/autoplace"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/reshard/driver"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// groupsEvery is how often a router looks for tables that have outgrown their group.
+const groupsEvery = 10 * time.Second
+
+// groupRoundLimit bounds a round, which may ask a shard that has no primary.
+const groupRoundLimit = time.Minute
+
+// groupKeeper is a router as autoplace.Keeper sees it.
+type groupKeeper struct{ f *front }
+
+// run does the keeper's rounds until ctx ends. The router must hold the lock on placement upkeep.
+func (g groupKeeper) run(ctx context.Context) {
+	keeper := &autoplace.Keeper{Cluster: g, Store: g.f.o.store, Every: cmp.Or(g.f.o.cells, groupsEvery)}
+	for retry.Sleep(ctx, keeper.Every) == nil {
+		if g.f.o.world.versions.inForce() < protocol.Groups {
+			continue
+		}
+		round, cancel := context.WithTimeout(ctx, groupRoundLimit)
+		err := optional.Step(g.f.log, "automatic placement", func() error { return keeper.Round(round, time.Now().UTC()) })
+		if cancel(); err != nil && ctx.Err() == nil {
+			g.f.log.Info("automatic placement", "err", err)
+		}
+	}
+}
+
+// store returns the control store for the operator's policy, once the cluster may have one.
+func (g groupKeeper) store(ctx context.Context) (consensus.Store, error) {
+	return g.f.o.store, requireProtocol(g.f.o.store)(ctx, protocol.Groups)
+}
+
+func (g groupKeeper) Catalog(ctx context.Context) (_ *catalog.Catalog, err error) {
+	r := g.f.router
+	if _, err = r.Renew(ctx, nil); err == nil && r.Catalog().HasGroups() {
+		err = r.RenewStatistics(ctx)
+	}
+	return r.Catalog(), err
+}
+
+func (g groupKeeper) Map() *cluster.Map { return g.f.current.Load() }
+
+func (g groupKeeper) Resharding(ctx context.Context) bool { return !driver.Idle(ctx, g.f.o.store) }
+
+func (g groupKeeper) Load(ctx context.Context) (autoplace.Load, error) {
+	load := autoplace.Load{}
+	for _, s := range g.Map().Shards {
+		if s.State != cluster.Active {
+			continue
+		}
+		text, err := g.f.peers.one(ctx, s.ID, "SELECT helios.accesses()")
+		if err != nil {
+			return nil, err
+		}
+		load[s.ID] = map[types.OID]int64{}
+		for line := range strings.Lines(text) {
+			var space, unit, table uint32
+			var n int64
+			if _, err := fmt.Sscan(line, &space, &unit, &n, &table); err != nil {
+				return nil, fmt.Errorf("parse the accesses of shard %d: %w", s.ID, err)
+			}
+			load[s.ID][types.OID(table)] += n
+		}
+	}
+	return load, nil
+}
+
+func (g groupKeeper) Describe(ctx context.Context, database types.OID) (*advisor.Database, error) {
+	return describeDatabase(ctx, g.f.host, database, "")
+}
+
+func (g groupKeeper) Begin(ctx context.Context, table types.OID, options string, rowsPerSecond int64) error {
+	return g.f.placements().BeginAutomatic(ctx, table, options, rowsPerSecond)
+}
+
+func (g groupKeeper) SetPaused(ctx context.Context, table types.OID, paused bool) error {
+	return g.f.placements().PauseAutomatic(ctx, table, paused)
+}
