@@ -16,18 +16,6 @@ import (
 	"github.com/heliosdb/helios/internal/test/sample"
 )
 
-// awaitText waits until a query gives a text.
-func awaitText(t *testing.T, conn *pgx.Conn, query, want string) {
-	t.Helper()
-	eventually(t, query, func() error {
-		var got string
-		if err := conn.QueryRow(t.Context(), "SELECT coalesce(("+query+")::text, '')").Scan(&got); err != nil || got == want {
-			return err
-		}
-		return fmt.Errorf("got %q, want %q", got, want)
-	})
-}
-
 // TestGroupsMove deals the groups of databases and schemas out, and moves them under a client whose statements are relayed.
 func TestGroupsMove(t *testing.T) {
 	t.Parallel()
@@ -54,8 +42,9 @@ func TestGroupsMove(t *testing.T) {
 	home := textOf(t, conn, "SELECT shard FROM helios.groups WHERE schema = 's0'")
 	runJob(t, conn, "drain_shard("+home+")")
 	wantText(t, conn, "SELECT count(*) FROM helios.groups WHERE shard = "+home, "0")
+	p.awaitRemoved("s" + home + "a")
 	p.startShard(4)
-	runJob(t, conn, "add_shard(4)")
+	runJob(t, conn, "reshard(3)")
 	runJob(t, conn, "rebalance('bytes')")
 	stop()
 	wantText(t, conn, "SELECT count(DISTINCT shard) FROM helios.groups WHERE schema IS NOT NULL", "3")
@@ -181,7 +170,6 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	p.cells = 50 * time.Millisecond
 	p.start("s1a", first)
 	p.start("s1b")
-	p.published("s1a", "s1b")
 	p.startShard(2)
 	p.startShard(3)
 	conn := p.route()

@@ -4,6 +4,8 @@ import (
 	"context"
 	"strings"
 	"testing"
+
+	"github.com/heliosdb/helios/sql"
 )
 
 // answers returns a Query with fixed rows, which are separated by semicolons, and their fields by bars.
@@ -74,6 +76,38 @@ func TestPolicyFixesTheTenant(t *testing.T) {
 		}
 		if got := Advise(d); len(got) != 1 || got[0].Options != want {
 			t.Errorf("policy %q: %+v", policy, got)
+		}
+	}
+}
+
+// TestLeave takes a table out of its group with its relatives.
+func TestLeave(t *testing.T) {
+	const tenant = "SELECT * FROM orders o JOIN lines l ON l.tenant = o.tenant AND l.ord = o.id WHERE o.tenant = $1|900"
+	for statements, want := range map[string]string{
+		tenant:                                   "kinds reference; orders hash tenant; lines hash tenant",
+		tenant + ";UPDATE kinds SET id = $1|900": "orders hash tenant; lines hash tenant",
+	} {
+		d, err := Load(t.Context(), answers(map[string]string{
+			tablesQuery:     "1|public|orders|1e7|2e9;2|public|lines|1e5|1e7;3|public|kinds|9|8192;4|public|other|1e5|1e7",
+			columnsQuery:    "1|1|tenant|20|f;1|2|id|20|f;1|3|kind|20|f;2|1|tenant|20|f;2|2|ord|20|f;3|1|id|20|f;4|1|id|20|f",
+			indexesQuery:    "1|1 2|t|t|btree;2|1 2|f|f|btree;3|1|t|t|btree;4|1|t|t|btree",
+			referencesQuery: "2|{1,2}|1|{1,2};1|{3}|3|{1}",
+			statsQuery:      "public|orders|tenant|500|0;public|lines|tenant|500|0",
+			viewsQuery:      "public|pg_stat_statements",
+			statementsQuery: statements,
+		}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan := NewPlan(d, func(sql.Name) bool { return true })
+		var got []string
+		for _, large := range append(plan.Larger(1<<30), sql.Name{"public", "lines"}) {
+			for _, m := range plan.Leave(large) {
+				got = append(got, m.Table[1]+" "+strings.NewReplacer("strategy = ", "", ", shard_key =", "", "'", "").Replace(m.Options))
+			}
+		}
+		if strings.Join(got, "; ") != want {
+			t.Errorf("%s: got %q, want %q", statements, got, want)
 		}
 	}
 }

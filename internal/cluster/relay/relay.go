@@ -143,11 +143,11 @@ func (r *Report) head() string { return `{"id":` + strconv.FormatUint(r.ID, 10) 
 
 // Refusal returns the error by which a shard hands a statement back.
 func Refusal(why string) *types.Error {
-	return types.Errorf(shardproto.Refused, "the statement cannot run on one shard: it %s", why)
+	return types.Errorf(shardproto.NotRelayed, "the statement cannot run on one shard: it %s", why)
 }
 
 // IsRefusal reports whether err is a Refusal.
-func IsRefusal(err error) bool { return err != nil && types.CodeOf(err) == shardproto.Refused }
+func IsRefusal(err error) bool { return err != nil && types.CodeOf(err) == shardproto.NotRelayed }
 
 // Call is one execution of a relayed statement on the router. The session fills the first fields, and
 // the router the others.

@@ -17,8 +17,8 @@ const (
 	Restart = "ZH002"
 	// StaleSchema means that the plan was made with another catalog: the router plans again.
 	StaleSchema = "ZH003"
-	// Refused means that a relayed statement needs more than its group: the router runs it itself.
-	Refused = "ZH004"
+	// NotRelayed means that a relayed statement needs more than its group: the router runs it itself.
+	NotRelayed = "ZH004"
 )
 
 // AsksRetry reports whether err is one of these. The shard has then undone the statement, and its
