@@ -17,6 +17,8 @@ type Traffic struct {
 	OneShard     int64 // of these, sent whole to one shard
 	RoundTrips   int64 // flights to shards that a client's statement or COMMIT waited for; parallel ones count once
 	Restarts     int64 // statements run again above a newer version
+	Yields       int64 // statements run again in the order of their locks, because they met one
+	Deadlocks    int64 // autocommit statements run again as victims
 	StaleMaps    int64 // answers that the router's map was old
 	StaleSchemas int64 // answers that the router's catalog was old
 	Gathers      int64 // snapshots gathered from all primaries
@@ -33,6 +35,8 @@ var trafficMetrics = []struct {
 	{describe("router_one_shard_statements_total", "Statements sent whole to one shard."), func(t Traffic) int64 { return t.OneShard }},
 	{describe("router_round_trips_total", "Round trips to shards that clients waited for."), func(t Traffic) int64 { return t.RoundTrips }},
 	{describe("router_restarts_total", "Statements restarted because they met a newer row version."), func(t Traffic) int64 { return t.Restarts }},
+	{describe("router_yields_total", "Statements that met a lock, and ran again one shard at a time."), func(t Traffic) int64 { return t.Yields }},
+	{describe("router_deadlock_retries_total", "Autocommit statements that ran again after a deadlock."), func(t Traffic) int64 { return t.Deadlocks }},
 	{describe("router_stale_maps_total", "Requests that a shard rejected because the router's cluster map was stale."), func(t Traffic) int64 { return t.StaleMaps }},
 	{describe("router_stale_schemas_total", "Requests that a shard rejected because the router's catalog was stale."), func(t Traffic) int64 { return t.StaleSchemas }},
 	{describe("router_gathers_total", "Snapshots gathered from all primaries."), func(t Traffic) int64 { return t.Gathers }},

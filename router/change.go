@@ -21,7 +21,12 @@ import (
 
 // Update replaces rows that the router has read.
 func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, changes []exec.Change) ([]bool, error) {
-	done, err := s.change(ctx, n.Rel, changes, n.Set)
+	c, err := newChanging(ctx, s, n.Rel, changes, n.Set)
+	if err != nil {
+		return nil, err
+	}
+	c.goTogether(n, n.Returning, env.OnlyBatch)
+	done, err := c.apply(ctx)
 	if err != nil || s.oneWriter(n) {
 		return done, err
 	}
@@ -35,8 +40,13 @@ func (s *statement) Update(ctx context.Context, env *exec.Env, n *plan.Update, c
 }
 
 // Delete deletes rows that the router has read.
-func (s *statement) Delete(ctx context.Context, _ *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
-	return s.change(ctx, n.Rel, changes, nil)
+func (s *statement) Delete(ctx context.Context, env *exec.Env, n *plan.Delete, changes []exec.Change) ([]bool, error) {
+	c, err := newChanging(ctx, s, n.Rel, changes, nil)
+	if err != nil {
+		return nil, err
+	}
+	c.goTogether(n, n.Returning, env.OnlyBatch)
+	return c.apply(ctx)
 }
 
 // changing is a batch of changes to one relation.
@@ -52,18 +62,8 @@ type changing struct {
 	moves   []bool
 	done    []bool
 	carried bool // the caller stores the rows at their new places
-	held    bool // the transaction has locked the old rows, and run nothing since that could delete them
-}
-
-// change updates or deletes rows where they are. A row whose new version belongs
-// elsewhere is deleted there and inserted here, and its key tables follow, all in the
-// transaction: whoever reads at one timestamp finds it exactly once.
-func (s *statement) change(ctx context.Context, rel *catalog.Relation, changes []exec.Change, set []plan.Assign) ([]bool, error) {
-	c, err := newChanging(ctx, s, rel, changes, set)
-	if err != nil {
-		return nil, err
-	}
-	return c.apply(ctx)
+	sure    bool // every change will find its row, or fail
+	whole   bool // the changes are all that an autocommit statement does
 }
 
 // newChanging locates the rows of a batch.
@@ -82,11 +82,14 @@ func newChanging(ctx context.Context, s *statement, rel *catalog.Relation, chang
 	return c, c.locate()
 }
 
-// apply makes the changes, and reports which of them found their rows.
+// apply updates or deletes rows where they are, and reports which changes found theirs. A row whose new
+// version belongs elsewhere is deleted there and inserted here, and its key tables follow, all in the
+// transaction: whoever reads at one timestamp finds it exactly once.
 func (c *changing) apply(ctx context.Context) ([]bool, error) {
 	s, rel, w := c.s, c.t.rel, c.s.newLocking()
 	c.addOld(w)
-	if c.held { // every change will find its row, so what follows from it need not wait for the answer
+	if c.sure { // what follows from a change need not wait for the answer
+		w.then(nil)
 		c.done = slices.Repeat([]bool{true}, len(c.changes))
 	} else if err := w.run(ctx, false); err != nil {
 		return nil, nameConstraint(s.t.Catalog(), rel, err)
@@ -162,7 +165,7 @@ func (c *changing) addRow(w *work, id cluster.ShardID, i int) {
 		st = c.deletion(c.changes[i].Old)
 	}
 	var done func(answer) error
-	if id == c.old[i].shards[0] {
+	if id == c.old[i].shards[0] && !c.sure {
 		done = func(a answer) error {
 			n, _ := affected(a.tag)
 			c.done[i] = n > 0
@@ -228,7 +231,11 @@ func (c *changing) follow(ctx context.Context, w *work) error {
 	if err := c.dropCopies(ctx, w); err != nil {
 		return err
 	}
-	return w.run(ctx, false)
+	err := w.run(ctx, c.whole)
+	if w.committed {
+		c.s.staged = int64(len(c.changes))
+	}
+	return err
 }
 
 // Lock locks the rows that a batch carries, and gives those to pass on.
@@ -249,6 +256,7 @@ func (s *statement) lockOnShards(ctx context.Context, n *plan.Lock, rows []types
 	missing := make([]int, len(rows)) // targets of each row that are not locked
 	w := s.newWork()
 	w.inTurn = n.Wait == "" && n.Strength != "key share" // who points to rows does not keep others from it
+	w.locks = w.inTurn
 	for _, target := range n.Targets {
 		p, err := s.r.placer(s.m, target.Rel)
 		if err != nil {

@@ -42,7 +42,7 @@
 //	snapshots      snapshot.go question.go hold.go anywhere.go balanced.go balancer.go
 //	connections    link.go ask.go stream.go lost.go
 //	reads          route.go gather.go merge.go direct.go keyjoin.go uniquelookup.go relay.go
-//	writes         write.go change.go upsert.go shardupsert.go keytable.go copy.go load.go
+//	writes         write.go change.go upsert.go shardupsert.go keytable.go haste.go copy.go load.go
 //	commits        commit.go commitdriver.go pipelined.go staged.go prepare.go finisher.go
 //	locks          deadlock.go tablelocks.go advisory.go claims.go
 //	definitions    ddl.go define.go catalog.go catalogdelta.go online.go replace.go sequence.go

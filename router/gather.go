@@ -241,6 +241,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 	s.r.stats.flights.Add(1)
 	inTurn := gr.write && (!s.autocommit || locksRows(gr.g.Fragment))
 	last := gr.write && !inTurn && len(targets) > 1 && endsStatement(s.q.Root, gr.g) && reachesAll(targets, s.t.order)
+	hasty := inTurn && len(targets) > 1 && !gr.g.Everywhere && s.hurry()
 	if kind := chooseCommit(s.commitFacts(len(targets), last)); kind == commitTwoPhasePipelined {
 		s.commit = kind
 		for _, t := range targets { // in order: the first is the owner
@@ -263,7 +264,7 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 				return err
 			})
 		}
-		ahead := inTurn && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
+		ahead := inTurn && !hasty && !gr.g.Everywhere || i == 0 && gr.g.Everywhere
 		switch {
 		case i == len(targets)-1 || inline:
 			one()
@@ -280,6 +281,11 @@ func (gr *gatherRows) ask(ctx context.Context, targets []target) error {
 		}
 	}
 	wg.Wait()
+	for i := 0; hasty && i < len(errs); i++ { // a LIMIT must not hide a refusal
+		if errs[i] == nil {
+			errs[i] = gr.streams[first+i].detach()
+		}
+	}
 	started := gr.streams[:first]
 	for _, x := range gr.streams[first:] {
 		if x != nil {

@@ -40,7 +40,7 @@ func (t *Tx) stagedGID() (twophase.GID, bool) {
 	return twophase.GID{Incarnation: t.r.o.Incarnation, Seq: t.seq, Owner: members[0], Members: members}, true
 }
 
-// stagedGID is Tx.stagedGID for the flights of an autocommit INSERT, which then commit it by
+// stagedGID is Tx.stagedGID for the flights of an autocommit statement, which then commit it by
 // themselves. That needs a statement whose result the router knows without the shards' answers:
 // these may be lost, and nothing may fail afterwards.
 func (w *work) stagedGID() (twophase.GID, bool) {
@@ -84,7 +84,7 @@ func (w *work) runStaged(ctx context.Context, gid twophase.GID, ids []cluster.Sh
 	if err == nil || !d.aborted {
 		return err
 	}
-	return cmp.Or(firstOf(errs), err)
+	return cmp.Or(w.failure(ids, errs), err)
 }
 
 // resultAfterCommit is the answer to a statement that was interrupted after its staged commit. Any error

@@ -32,8 +32,9 @@ type statement struct {
 	m      *cluster.Map
 	gather bool // the snapshot from all primaries
 
-	hasty   bool // shards refuse it rather than wait for a lock: see insertInOrder
-	patient bool // an attempt before was refused so
+	mayHurry bool // see canUndo
+	hasty    bool // shards refuse it rather than wait for a lock: see haste.go
+	patient  bool // an attempt before was refused so
 
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
 
@@ -45,7 +46,7 @@ type statement struct {
 	covered    covered
 	committed  *link      // a write was sent over it that commits by itself
 	autocommit bool       // nothing but this statement is in its transaction
-	staged     int64      // rows of an INSERT that has committed by a staged commit
+	staged     int64      // rows that it has committed by a staged commit
 	commit     commitKind // chosen for its latest requests
 	flowing    bool       // the client may have rows of it
 	own        map[types.OID]*ownRows
@@ -147,6 +148,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	// What the router checks afterwards cannot have committed by then.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
 	s.balance(ctx)
+	s.mayHurry = !s.q.ReadOnly && s.canUndo()
 	if d := s.mayBeDirect(); d != nil {
 		if s.readsAnywhere() {
 			if err := s.chooseNode(ctx, true, false); err != nil {
@@ -373,8 +375,8 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.Balanced = l.balanced != nil
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
-	c.Replanned = s.replanned && s.mode != shardproto.Fixed // a fixed snapshot needs its own catalog
-	c.Explain, c.ShortLockWait = s.explain, s.hasty
+	c.Replanned = s.replanned && s.mode != shardproto.Fixed                      // a fixed snapshot needs its own catalog
+	c.Explain, c.ShortLockWait = s.explain, s.hasty && (!l.bound || s.partOn(l)) // else a refusal could not be undone
 	if c.Base = s.base(); s.defining != nil {
 		c.FirstOID, c.Groups = s.defining.change.Edit.Drawn()[0], s.defining.groups
 	}
@@ -525,7 +527,7 @@ func (s *statement) reuse(l *link, p part) {
 // so that nobody else can come first to them again.
 func (s *statement) undo(ctx context.Context, keepLocks bool) bool {
 	for _, l := range s.mu.used {
-		if l.dead || l.conn.TxStatus() == 'E' {
+		if l.dead || !l.marked && l.conn.TxStatus() == 'E' {
 			return false
 		}
 	}

@@ -8,6 +8,8 @@ type counters struct {
 	statements   atomic.Int64
 	oneShard     atomic.Int64
 	restarts     atomic.Int64
+	yields       atomic.Int64
+	deadlocks    atomic.Int64
 	staleMaps    atomic.Int64
 	staleSchemas atomic.Int64
 	gathered     atomic.Int64
@@ -22,6 +24,8 @@ type Stats struct {
 	OneShard     int64 // of these, sent whole to one shard
 	RoundTrips   int64 // flights to shards that a client's statement or COMMIT waited for; parallel ones count once
 	Restarts     int64 // statements run again above a newer version
+	Yields       int64 // statements run again in the order of their locks, because they met one
+	Deadlocks    int64 // autocommit statements run again as victims
 	StaleMaps    int64 // answers that the router's map was old
 	StaleSchemas int64 // answers that the router's catalog was old
 	Gathers      int64 // snapshots gathered from all primaries
@@ -35,5 +39,6 @@ func (r *Router) Stats() Stats {
 		Statements: r.stats.statements.Load(), OneShard: r.stats.oneShard.Load(), RoundTrips: r.stats.flights.Load(),
 		Restarts: r.stats.restarts.Load(), StaleMaps: r.stats.staleMaps.Load(), StaleSchemas: r.stats.staleSchemas.Load(),
 		Gathers: r.stats.gathered.Load(), Distributed: r.stats.distributed.Load(), Reloads: r.stats.reloads.Load(),
+		Yields: r.stats.yields.Load(), Deadlocks: r.stats.deadlocks.Load(),
 	}
 }

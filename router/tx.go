@@ -264,10 +264,12 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	v := t.verdictOn(s, err)
 	if v == final && types.CodeOf(err) == "40P01" && a.whole && a.victims < victimTries && ctx.Err() == nil {
 		a.victims++
+		t.r.stats.deadlocks.Add(1)
 		t.letGo(ctx)
 		return nil
 	}
 	if s.hasty && types.CodeOf(err) == "55P03" && ctx.Err() == nil && s.undo(ctx, false) {
+		t.r.stats.yields.Add(1)
 		a.patient = true
 		return nil
 	}
@@ -299,7 +301,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 		if a.restarts++; a.restarts > restartTries || !again {
 			return public(err)
 		}
-		a.pin = true
+		a.pin, a.patient = true, a.patient || s.hasty // only a patient attempt keeps its locks for the next
 		return nil
 	default:
 		if time.Now().After(a.limit) || remote.Held(err) {

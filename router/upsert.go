@@ -356,7 +356,7 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 		if err != nil {
 			return nil, err
 		}
-		c.held = !s.q.Nests
+		c.sure = !s.q.Nests // the rows are locked, and nothing has run since that could delete them
 		done, err := c.apply(ctx)
 		if err != nil {
 			return nil, err

@@ -25,10 +25,12 @@ type work struct {
 	reads    bool    // it only reads
 	copies   bool    // it writes or locks rows that several shards have
 	inTurn   bool    // one shard after the other, in their order
+	locks    bool    // it may wait for rows that others have: see newLocking
 	byKey    bool    // its joins look rows up by an index, whatever the statistics say
 	recall   float64 // that nearest-neighbour searches aim at on shards; 0: helios.recall_target
 	refusals int     // Context.Refusals of such a search
 
+	step      step // of what is added next
 	committed bool // its flights were a staged commit, which has succeeded
 
 	answered func(*link) // if not nil, it is called after each shard's last answer
@@ -39,6 +41,9 @@ type shardWork struct {
 	orders []order
 	done   []func(answer) error
 	cells  []shardproto.Cells
+	steps  []step
+
+	answers int // orders that have succeeded
 }
 
 // answer is what a shard said to one order: its tag and, when asked for, its rows.
@@ -50,11 +55,11 @@ type answer struct {
 func (s *statement) newWork() *work { return &work{s: s, shards: map[cluster.ShardID]*shardWork{}} }
 
 // newLocking is newWork for what may wait for rows that others have. Two who went to all shards at
-// once could each be the first on one: a statement that is all of its transaction would run again
-// then, any other goes through the shards in turn.
+// once could each be the first on one, so such work is hasty or goes through the shards in turn. An autocommit
+// statement that cannot be hasty takes the risk, since it runs again after a deadlock.
 func (s *statement) newLocking() *work {
 	w := s.newWork()
-	w.inTurn = !s.autocommit
+	w.locks, w.inTurn = true, !s.autocommit
 	return w
 }
 
@@ -68,7 +73,7 @@ func (w *work) add(id cluster.ShardID, st remote.Statement, cells shardproto.Cel
 	}
 	x.orders = append(x.orders, order{Statement: st})
 	x.cells = append(x.cells, cells)
-	x.done = append(x.done, done)
+	x.done, x.steps = append(x.done, done), append(x.steps, w.step)
 }
 
 // run sends all flights and waits for them. whole says that this is all that the statement
@@ -78,6 +83,10 @@ func (w *work) run(ctx context.Context, whole bool) error {
 		return nil
 	}
 	w.s.r.stats.flights.Add(1)
+	if w.locks && len(w.shards) > 1 && !w.copies {
+		w.inTurn = !w.s.hurry() && (w.inTurn || w.s.patient)
+		whole = whole && !w.inTurn // a shard that is never reached would count as prepared
+	}
 	facts := w.s.commitFacts(len(w.shards), whole)
 	w.s.commit = chooseCommit(facts)
 	what := readsOnly
@@ -119,9 +128,14 @@ func (w *work) run(ctx context.Context, whole bool) error {
 	if byItself && errs[0] == nil {
 		w.s.t.s.committed(links[0].hear())
 	}
-	if err := firstOf(errs); err != nil {
+	if err := w.failure(ids, errs); err != nil {
 		return err
 	}
+	return w.deliver(ids, links, answers)
+}
+
+// deliver passes the shards' answers on.
+func (w *work) deliver(ids []cluster.ShardID, links []*link, answers [][]answer) error {
 	for i, id := range ids {
 		if w.answered != nil {
 			w.answered(links[i])
@@ -254,7 +268,9 @@ func (w *work) send(ctx context.Context, l *link, x *shardWork) ([]answer, error
 			}
 			a.rows = append(a.rows, row)
 		}
-		a.tag = rows.Tag()
+		if a.tag = rows.Tag(); a.tag != "" {
+			x.answers++
+		}
 		answers = append(answers, a)
 	}
 	if err := l.finish(rows); err != nil {
@@ -351,7 +367,10 @@ func (s *statement) insertAll(ctx context.Context, env *exec.Env, n *plan.Insert
 		return s.insertShadowed(ctx, w, n.Rel, keys, at)
 	}
 	whole := s.q != nil && oneBatch(n, s.q.Root, env.OnlyBatch && len(s.t.links) == 0)
-	if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && whole {
+	if whole && w.addParents(env, n, at) {
+		env.Log.Checked, s.hasty = true, len(w.shards) > 1
+		s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && len(s.q.Triggers) == 0 // nothing is left to do afterwards
+	} else if len(keys) > 0 && len(w.shards) > 1 && len(at) == 1 && whole {
 		if s.patient {
 			return s.insertInOrder(ctx, n.Rel, keys, at)
 		}
@@ -391,12 +410,7 @@ func oneBatch(n *plan.Insert, root plan.Node, only bool) bool {
 	if root != plan.Node(n) || n.Triggers != nil && n.Triggers.Nests {
 		return false
 	}
-	for _, e := range n.Returning {
-		if _, ok := e.(*plan.Column); !ok {
-			return false
-		}
-	}
-	return only || exec.OneBatch(n.Source)
+	return onlyColumns(n.Returning) && (only || exec.OneBatch(n.Source))
 }
 
 // addInserts adds plain inserts of rows to the work; moved says that they were in the table.

@@ -51,7 +51,7 @@ func workOf(log *exec.KeyLog) (out []keyWork) {
 
 // watchKeys looks after the foreign keys that a statement concerns, when it has run.
 func (s *Session) watchKeys(ctx context.Context, log *exec.KeyLog) error {
-	if log == nil || len(log.Entries) == 0 {
+	if log == nil || len(log.Entries) == 0 || log.Checked {
 		return nil
 	}
 	return s.lookAfter(ctx, workOf(log))

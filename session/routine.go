@@ -353,7 +353,11 @@ func runPlan(ctx context.Context, s *Session, q *plan.Query, env *exec.Env) (res
 		return nil, err
 	}
 	if !q.Nests {
-		return s.tx.tx.Query(ctx, q, env)
+		res, err = s.tx.tx.Query(ctx, q, env)
+		if missing, ok := errors.AsType[*exec.MissingParent](err); ok {
+			err = s.violation(missing.ForeignKey, plan.ChildSide, missing.Key)
+		}
+		return res, err
 	}
 	err = runNesting(ctx, s, q, q.Triggers, env, func() (err error) {
 		res, err = s.tx.tx.Query(ctx, q, env)

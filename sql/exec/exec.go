@@ -107,6 +107,7 @@ type Env struct {
 	// Moved is plan.Env.Moved of a COPY, or of rows that a router puts back.
 	Moved bool
 	// OnlyBatch tells Source.Insert that the statement has no other rows, where OneBatch cannot know that.
+	// It tells Source.Update and Source.Delete the same of their node.
 	OnlyBatch bool
 
 	// Tap lets the caller stand between one node of the plan and its consumer; it may be nil.

@@ -11,6 +11,8 @@ type KeyLog struct {
 	// Routed counts the rows that went to the leaves of partitioned tables.
 	Routed  map[LeafWrite]int64
 	Entries []*KeyEntry
+	// Checked says that the source has found and locked the parents of all entries, together with its write.
+	Checked bool
 	// Keep says that the statement runs in several parts, as COPY does.
 	Keep bool
 	// Added are foreign keys that a definition has made, which the rows there are must keep.
@@ -46,7 +48,7 @@ type watchKey struct {
 // reset forgets what a run that is repeated has done.
 func (l *KeyLog) reset() {
 	if l != nil && !l.Keep {
-		l.Routed, l.Entries, l.byWatch, l.Events, l.transitions = nil, nil, nil, nil, nil
+		l.Routed, l.Entries, l.byWatch, l.Events, l.transitions, l.Checked = nil, nil, nil, nil, nil, false
 	}
 }
 
@@ -94,6 +96,30 @@ func (env *Env) watcher(list []*plan.Watch, triggers *rowTriggers) (*watcher, er
 		w.keys = append(w.keys, k)
 	}
 	return w, nil
+}
+
+// NewKeys returns the entries that some rows of an INSERT will add to the log.
+func (env *Env) NewKeys(n *plan.Insert, rows []types.Row) ([]*KeyEntry, error) {
+	ahead := *env
+	ahead.Log = &KeyLog{}
+	w, err := ahead.watcher(n.Watches, nil)
+	for i := 0; i < len(rows) && err == nil; i++ {
+		err = w.changed(nil, rows[i])
+	}
+	return ahead.Log.Entries, err
+}
+
+// MissingParent is the error of a source that checks a foreign key together with its write. The session
+// words it, because only the session knows whether the user may see the key.
+type MissingParent struct {
+	*plan.ForeignKey
+	Key types.Row
+}
+
+func (m *MissingParent) Error() string { return m.Unwrap().Error() }
+
+func (m *MissingParent) Unwrap() error {
+	return types.Errorf("23503", "insert or update on table %q violates foreign key constraint %q", m.Child.Name, m.Name)
 }
 
 // changed notes that old has become fresh; nil for a row that was not there, or is not any

@@ -159,6 +159,7 @@ type writer struct {
 	leaves    *leafWriters   // of a partitioned table
 	overtaken map[string]int // see Writers: by key, the number of the change
 	depth     int            // in Writers.active
+	total     int            // rows to change
 }
 
 // openChange reads all source rows first, so that the statement never meets its own
@@ -188,6 +189,7 @@ func (env *Env) openChange(n plan.Node) (Rows, error) {
 			if err == nil {
 				batch, err = w.lockFirst(ctx, env, batch)
 			}
+			w.total += len(batch)
 			return errors.Join(err, rows.Add(batch...))
 		})
 		if err := closing(err, in); err != nil {
@@ -340,7 +342,9 @@ func (env *Env) changeBatch(ctx context.Context, w writer, batch []types.Row, ou
 }
 
 func (env *Env) applyChanges(ctx context.Context, w writer, batch []types.Row, changes []Change, out *returner) error {
+	env.OnlyBatch = len(changes) == w.total
 	done, err := w.apply(ctx, changes)
+	env.OnlyBatch = false
 	if err != nil {
 		return err
 	}

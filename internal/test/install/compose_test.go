@@ -43,7 +43,7 @@ func TestCompose(t *testing.T) {
 	sh.awaitPairs(url, 3)
 	sh.awaitSQL(url, "SELECT count(*) FROM helios.cluster_nodes WHERE role = 'observer'", "3")
 	const rows = 10000
-	sh.sql(url, "CREATE TABLE items (id bigint PRIMARY KEY, label text)")
+	sh.sql(url, "CREATE TABLE items (id bigint PRIMARY KEY, label text) WITH (helios.strategy = 'hash')")
 	sh.sql(url, fmt.Sprintf("INSERT INTO items SELECT i, md5(i::text) FROM generate_series(1, %d) i", rows))
 	const contents = "SELECT count(*), md5(string_agg(id || label, '' ORDER BY id)) FROM items"
 	before := sh.sql(url, contents)

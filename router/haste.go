@@ -1,0 +1,165 @@
+package router
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/session"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// A statement's writes and checks have an order that prevents deadlocks and decides which error the client
+// gets: shard by shard, a row before its global index entries, and foreign keys last (T24, T25). Following it
+// costs a round trip for each step. So the first attempt is hasty: it puts all steps into one work, and sends
+// them at once.
+//
+//   - Shards let a hasty attempt wait only briefly for a lock. It is then undone, and the next attempt is
+//     patient: it follows the order.
+//   - Each step fails on its shard if anything is wrong, so the router needs no answer before it commits.
+//   - Of several errors, that of the earliest step counts, as if the later steps had never been sent.
+
+// canUndo reports whether the statement, which has not begun, may be hasty: all its work can be taken back
+// without that of another statement.
+func (s *statement) canUndo() bool {
+	t := s.t
+	if s.patient || s.env.Nested != nil || s.explain != "" || t.o.Info == nil || t.serial != nil || t.draft != nil {
+		return false
+	}
+	for _, l := range t.links {
+		if l.marked { // by a statement around this one
+			return false
+		}
+	}
+	return true
+}
+
+// hurry makes the rest of the attempt hasty if it may be, and reports whether it may.
+func (s *statement) hurry() bool {
+	s.hasty = s.hasty || s.mayHurry
+	return s.mayHurry
+}
+
+// step is a position in the order of a work.
+type step struct {
+	rank int
+	// missing is what a division by zero means, for the check of a foreign key; else nil.
+	missing *exec.MissingParent
+}
+
+// then begins the next step. What is added from now on belongs to it.
+func (w *work) then(missing *exec.MissingParent) { w.step = step{w.step.rank + 1, missing} }
+
+// failure returns the error of the earliest step that has failed. errs are those of the shards.
+func (w *work) failure(ids []cluster.ShardID, errs []error) error {
+	var earliest step
+	var found []error
+	for i, err := range errs {
+		if err == nil {
+			continue
+		}
+		x, failed := w.shards[ids[i]], step{rank: w.step.rank + 1} // its PREPARE
+		if x.answers < len(x.steps) {
+			failed = x.steps[x.answers]
+		}
+		if found == nil || failed.rank < earliest.rank {
+			earliest, found = failed, []error{err}
+		} else if failed.rank == earliest.rank {
+			found = append(found, err)
+		}
+	}
+	err := firstOf(found)
+	if earliest.missing != nil && types.CodeOf(err) == "22012" {
+		return earliest.missing
+	}
+	return err
+}
+
+// parentsMax bounds the keys that are checked in the flight of their rows, each by its own statement.
+var parentsMax = threshold.Of("router.parentsMax", 32, 2, 8)
+
+// addParents adds a step for each foreign key value of an INSERT's rows, which must be all that the statement
+// writes. It adds none, and returns false, unless it can check them all.
+func (w *work) addParents(env *exec.Env, n *plan.Insert, at []placed) bool {
+	s := w.s
+	// A check must see the newest parent, so the statement must have no snapshot.
+	if env.Log == nil || env.Log.Keep || len(n.Watches) == 0 || len(at) > parentsMax || w.copies || !s.mayHurry || s.at != 0 || s.t.o.Isolation != session.ReadCommitted {
+		return false
+	}
+	entries, err := env.NewKeys(n, placedRows(at))
+	if err != nil { // the usual way meets it again
+		return false
+	}
+	var keys []*exec.MissingParent
+	var shards []cluster.ShardID
+	for _, e := range entries {
+		for _, c := range e.Changes {
+			id, ok := w.parentShard(e.ForeignKey, c.New)
+			if !ok || len(keys) == parentsMax {
+				return false
+			}
+			keys, shards = append(keys, &exec.MissingParent{ForeignKey: e.ForeignKey, Key: c.New}), append(shards, id)
+		}
+	}
+	for i, key := range keys {
+		w.then(key)
+		w.add(shards[i], lockParent(key), nil, nil)
+	}
+	return true
+}
+
+// parentShard returns a shard that has the row to which a key points, if the key alone says so.
+func (w *work) parentShard(k *plan.ForeignKey, key types.Row) (id cluster.ShardID, ok bool) {
+	p := &k.Parent.Placement
+	if k.Kind != 'f' || k.Deferrable || k.Parent.Partitioned() || k.Parent.Local() || p.Strategy == catalog.Vector || p.Strategy == catalog.Geo {
+		return id, false
+	}
+	row := make(types.Row, len(k.Parent.Columns))
+	for i, num := range k.RefColumns {
+		if row[num-1] = key[i]; k.Parent.Columns[num-1].Type.OID != k.Types[i].OID {
+			return id, false
+		}
+	}
+	at, err := w.s.place(k.Parent, []types.Row{row})
+	if err != nil || slices.ContainsFunc(p.KeyColumns, func(num int16) bool { return !slices.Contains(k.RefColumns, num) }) {
+		return id, false
+	}
+	// Any copy of a reference table will do: whoever deletes the row locks it on all shards.
+	return at[0].shards[max(slices.IndexFunc(at[0].shards, func(id cluster.ShardID) bool { return w.shards[id] != nil }), 0)], true
+}
+
+// lockParent locks the row to which a key points. If there is none, it fails by a division by zero.
+func lockParent(key *exec.MissingParent) remote.Statement {
+	var st remote.Statement
+	var conds []string
+	for i, num := range key.RefColumns {
+		st.Params = append(st.Params, param(key.Types[i], key.Key[i]))
+		conds = append(conds, column(key.Parent.Columns[num-1].Name)+" = $"+strconv.Itoa(i+1))
+	}
+	st.SQL = "SELECT 1 / pg_catalog.count(*) FROM (SELECT 1 FROM " + sqlOf(key.Parent).name + " AS t WHERE " + strings.Join(conds, " AND ") + " FOR KEY SHARE) found"
+	return st
+}
+
+// goTogether lets the changes of a statement's only writing node go in one flight with what follows from
+// them. Each will find its row: a shard restarts the statement if another transaction has changed it.
+// only says that the node has no other rows.
+func (c *changing) goTogether(n plan.Node, returning []plan.Expr, only bool) {
+	s := c.s
+	if !s.mayHurry || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
+		return
+	}
+	c.sure = true
+	// A flight that commits keeps no locks if it is restarted, so only the first attempt has one.
+	c.whole = only && s.autocommit && !s.gather && len(s.t.links) == 0 && len(c.changes) < setMin && c.t.rel.Placement.Shadow == 0 && onlyColumns(returning)
+}
+
+// onlyColumns reports whether a RETURNING list computes nothing, and so cannot fail.
+func onlyColumns(returning []plan.Expr) bool {
+	return !slices.ContainsFunc(returning, func(e plan.Expr) bool { _, is := e.(*plan.Column); return !is })
+}

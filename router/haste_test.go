@@ -1,0 +1,127 @@
+package router_test
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+const blog = `CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, n int);
+	CREATE TABLE kinds (id int PRIMARY KEY) WITH (helios.strategy = 'reference');
+	CREATE TABLE posts (id int PRIMARY KEY, author int REFERENCES users ON DELETE CASCADE, slug text UNIQUE, kind int REFERENCES kinds);
+	CREATE TABLE comments (id int PRIMARY KEY, post int REFERENCES posts ON DELETE CASCADE, author int REFERENCES users ON DELETE CASCADE);
+	CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree);
+	INSERT INTO kinds VALUES (1); INSERT INTO users SELECT g, 'u' || g, 0 FROM generate_series(1, 40) g;
+	INSERT INTO posts SELECT g, 1 + g % 20, 's' || g, 1 FROM generate_series(1, 100) g;
+	INSERT INTO comments SELECT g, 1 + g % 100, 1 + g % 17 FROM generate_series(1, 300) g`
+
+func TestSpreadWriteCosts(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must(blog)
+	for _, x := range []struct {
+		sql   string
+		trips int64
+	}{
+		{"INSERT INTO posts VALUES (101, 1, 'new', 1) RETURNING id", 1},
+		{"INSERT INTO comments VALUES (301, 1, 2), (302, 3, 4), (303, NULL, 5)", 1},
+		{"INSERT INTO tree VALUES (1, 2), (2, 3), (3, 3), (4, 1)", 1},
+		{"BEGIN; INSERT INTO comments VALUES (304, 5, 6); INSERT INTO posts VALUES (102, 7, 'other'); COMMIT", 3},
+		{"UPDATE users SET email = 'changed' WHERE id = 30 RETURNING n", 2},
+		{"UPDATE comments SET id = id + 1000 WHERE id < 9", 2},
+		{"BEGIN; SELECT id FROM users WHERE id > 20 FOR UPDATE; DELETE FROM comments WHERE id > 1000; COMMIT", 3},
+		{"DELETE FROM users WHERE id = 9", 7},
+	} {
+		for range 2 { // whatever is left to be resolved is met here
+			c.must("SELECT count(*) FROM users, (SELECT count(*) FROM posts) p, (SELECT count(*) FROM comments) c")
+		}
+		cost(t, r, x.sql, x.trips, func() { c.must(x.sql) })
+	}
+	c.gives("SELECT id FROM users WHERE email = 'changed'", "30\n")
+	c.gives("SELECT count(*) FROM comments WHERE author = 9 OR post NOT IN (SELECT id FROM posts)", "0\n")
+}
+
+// TestErrorsOfOneFlight breaks several constraints at once, wherever their rows lie.
+func TestErrorsOfOneFlight(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	c.must(blog)
+	c.must(`CREATE FUNCTION broken(statement text) RETURNS text LANGUAGE plpgsql AS $$
+		DECLARE name text; detail text;
+		BEGIN EXECUTE statement; RETURN 'none';
+		EXCEPTION WHEN integrity_constraint_violation THEN
+			GET STACKED DIAGNOSTICS name = CONSTRAINT_NAME, detail = PG_EXCEPTION_DETAIL; RETURN name || ' ' || substring(detail, '=\((.*?)\)');
+		END $$`)
+	for i := 501; i < 510; i++ {
+		for _, x := range [][3]string{
+			{"INSERT INTO posts VALUES (#, #, 's1', #)", "23505", "posts_slug_key s1"},
+			{"INSERT INTO posts VALUES (#, #, 's#', #)", "23503", "posts_author_fkey #"},
+			{"INSERT INTO posts VALUES (#, 1, 's#', #)", "23503", "posts_kind_fkey #"},
+			{"INSERT INTO comments VALUES (#, 1#, 2#)", "23503", "comments_post_fkey 1#"},
+			{"INSERT INTO comments VALUES (#, 1, 1), (1#, 1, 2#), (2#, 1, 3#)", "23503", "comments_author_fkey 2#"},
+			{"UPDATE users SET email = 'u1' WHERE id = # - 499", "23505", "users_email_key u1"},
+		} {
+			text := strings.ReplaceAll(x[0], "#", fmt.Sprint(i))
+			c.gives(text, "ERROR "+x[1])
+			c.gives("SELECT broken($$"+text+"$$)", strings.ReplaceAll(x[2], "#", fmt.Sprint(i))+"\n")
+		}
+	}
+	c.gives("SELECT (SELECT count(*) FROM posts), (SELECT count(*) FROM comments), count(DISTINCT email) FROM users", "100|300|40")
+}
+
+// TestHasteYields makes statements meet rows that another transaction deletes. They must wait for it
+// without an error, and keep their transaction's earlier work.
+func TestHasteYields(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c, other := w.connect(r), w.connect(r)
+	c.must(blog)
+	for i, x := range []struct{ before, sql, want string }{
+		{"", "INSERT INTO posts VALUES (50#, 2#, 'a#'), (51#, 1, 'b#'), (52#, 2, 'c#')", "ERROR 23503"},
+		{"", "UPDATE users SET email = 'x' || id WHERE id IN (2#, 31, 32, 33) RETURNING 1", "1\n1\n1\n"},
+		{"BEGIN; UPDATE comments SET author = NULL", "DELETE FROM users WHERE id IN (2#, 34, 35, 36) RETURNING 1", "1\n1\n1\n"},
+		{"", "UPDATE users SET n = 1 WHERE id IN (2#, 37, 38, 39) RETURNING 1", "1\n1\n1\n"},
+	} {
+		number := strings.NewReplacer("#", fmt.Sprint(i+1))
+		other.must(number.Replace("BEGIN; DELETE FROM users WHERE id = 2#"))
+		if x.before != "" {
+			c.must(x.before)
+		}
+		var wg sync.WaitGroup
+		before := r.Stats().Yields
+		wg.Go(func() { c.gives(number.Replace(x.sql), x.want) })
+		for limit := time.Now().Add(10 * time.Second); r.Stats().Yields == before; time.Sleep(time.Millisecond) {
+			if time.Now().After(limit) {
+				t.Errorf("%s has not yielded", x.sql)
+				break
+			}
+		}
+		other.must("COMMIT")
+		wg.Wait()
+	}
+	c.must("COMMIT")
+	c.gives("SELECT (SELECT count(*) FROM posts), (SELECT count(author) FROM comments), count(*), sum(n) FROM users", "100|0|33|3")
+	c.must("INSERT INTO users VALUES (100, 'x22'), (101, 'u22'), (102, 'u31')") // no entry of a global index is left over
+}
+
+func TestSortedUpsertsDoNotDeadlock(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	w.connect(r).must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+	var wg sync.WaitGroup
+	for range 4 {
+		c := w.connect(r)
+		wg.Go(func() {
+			for range 25 {
+				c.gives("INSERT INTO t SELECT g, 1 FROM generate_series(1, 30) g ON CONFLICT (id) DO UPDATE SET n = t.n + 1", "")
+			}
+		})
+	}
+	wg.Wait()
+	if w.connect(r).gives("SELECT min(n), max(n) FROM t", "100|100"); r.Stats().Deadlocks > 0 {
+		t.Errorf("%d deadlocks", r.Stats().Deadlocks)
+	}
+}
