@@ -91,6 +91,9 @@ func TestColocatedSingleTables(t *testing.T) {
 	c.must("TRUNCATE a, b; INSERT INTO a VALUES (1); INSERT INTO b VALUES (1)")
 	c.together("a", "b")
 	cost(t, r, "a join", 1, func() { c.gives("SELECT * FROM a JOIN b USING (id)", "1\n") })
+	c.gives("SELECT grouping(id) FROM a GROUP BY id", "0\n")
+	c.must("INSERT INTO a VALUES (2); SET helios.order_by_primary_key = on")
+	c.gives("SELECT id FROM a ORDER BY id / 9 FETCH FIRST 1 ROW WITH TIES", "1\n2\n")
 	for _, options := range []string{
 		"strategy = 'single', colocate_with = 'h'", "colocate_with = 'a'", "strategy = 'auto', colocate_with = 'a'", "strategy = 'auto', shard_key = 'id'",
 		"group_by = 'table'", "strategy = 'hash', group_by = 'schema'", "strategy = 'single', colocate_with = 'a', group_by = 'schema'",

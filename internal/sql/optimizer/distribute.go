@@ -416,6 +416,9 @@ func (d *distributor) limit(n *ir.Limit) part {
 	}
 	p := d.part(n.Input)
 	fits := ir.Pushable(n.Count, n.Offset)
+	if sort, ok := belowProjects(n.Input).(*ir.Sort); ok && len(n.Ties) > 0 && len(n.Ties) < len(sort.Keys) {
+		fits = false // in SQL, all keys of the ORDER BY decide what ties
+	}
 	if p.single() && fits && pushableKeys(n.Ties) || p.remote() && ir.IsFence(n) {
 		return p.with(ir.LimitOver(n, p.node))
 	}
