@@ -189,6 +189,12 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	p.front, conn = other, p.connect(other.addr)
 	app := &application{t: t}
 	stop := app.run(p.connect(other.addr), p.connect(other.addr), p.connect(other.addr))
+	p.published("s1a", "s1b")
+	reader := p.connect(other.addr)
+	mustExec(t, reader, "SET helios.read_from = 'balanced'")
+	for range 20 { // a standby, too, runs relayed statements
+		wantText(t, reader, "WITH k AS MATERIALIZED (SELECT * FROM kinds) SELECT count(*) FROM k, (SELECT FROM tenants LIMIT 9) t", "9")
+	}
 	await := func(table, states string) {
 		t.Helper()
 		for limit := time.Now().Add(90 * time.Second); textOf(t, conn, "SELECT count(*) FROM helios.placement_decisions WHERE table_name = '"+table+"' AND state IN ("+states+")") == "0"; {

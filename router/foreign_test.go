@@ -33,7 +33,7 @@ func TestForeignKeyCosts(t *testing.T) {
 		{"several of them", "INSERT INTO item VALUES (7, 1, 1, ''), (7, 1, 2, '')", 1},
 		{"no key is changed", "UPDATE item SET note = 'x' WHERE tenant = 7 AND o = 1 AND n = 1", 1},
 		{"deletes what points to it", "DELETE FROM orders WHERE tenant = 7 AND id = 1", 1},
-		{"a row elsewhere", "INSERT INTO apart VALUES (1, 9)", 3},
+		{"a row elsewhere", "INSERT INTO apart VALUES (1, 9)", 1},
 	} {
 		cost(t, r, x.class, x.trips, func() { c.must(x.sql) })
 	}

@@ -44,11 +44,11 @@ func TestLockingReadCost(t *testing.T) {
 	c.must("PREPARE p (int, int, int, int) AS SELECT n FROM stock WHERE (w, i) IN (($1, $2), ($3, $4)) FOR UPDATE")
 	c.must("BEGIN")
 	cost(t, c.r, "keys of one shard", 1, func() { c.gives("EXECUTE p (1, 1, 1, 2)", "0\n0\n") })
-	cost(t, c.r, "rows of all shards", 3, func() { c.must("SELECT w FROM stock WHERE i = 7 FOR UPDATE") })
+	cost(t, c.r, "rows of all shards", 1, func() { c.must("SELECT w FROM stock WHERE i = 7 FOR UPDATE") })
 	other.gives("SELECT count(*) FROM (SELECT FROM stock FOR UPDATE SKIP LOCKED) s", "1558\n")
 	other.gives("SELECT w FROM stock WHERE i = 7 FOR UPDATE NOWAIT", "ERROR 55P03")
 	c.must("COMMIT")
-	cost(t, c.r, "autocommit", 3+1, func() { c.must("SELECT w FROM stock WHERE i = 8 FOR UPDATE") })
+	cost(t, c.r, "autocommit", 1+1, func() { c.must("SELECT w FROM stock WHERE i = 8 FOR UPDATE") })
 }
 
 // TestLockingReadsQueue has transactions read, lock and increment the same rows on all shards, half of
