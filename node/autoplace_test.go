@@ -43,7 +43,8 @@ func TestGroupsMove(t *testing.T) {
 	runJob(t, conn, "drain_shard("+home+")")
 	wantText(t, conn, "SELECT count(*) FROM helios.groups WHERE shard = "+home, "0")
 	p.awaitRemoved("s" + home + "a")
-	p.startShard(4)
+	delete(p.dirs, "s"+home+"a")
+	p.startShard(cluster.ShardID(home[0] - '0'))
 	runJob(t, conn, "reshard(3)")
 	runJob(t, conn, "rebalance('bytes')")
 	stop()
@@ -174,7 +175,11 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 	p.startShard(3)
 	conn := p.route()
 	mustExec(t, conn, "ALTER DATABASE heliosdb SET helios.default_strategy = 'auto'")
-	mustExec(t, conn, "CALL helios.set_auto_placement(table_bytes => 300000, rows_per_second => 400)")
+	if sample.Long() {
+		mustExec(t, conn, "CALL helios.set_auto_placement(table_bytes => 1000000, rows_per_second => 1000)")
+	} else {
+		mustExec(t, conn, "CALL helios.set_auto_placement(table_bytes => 80000, rows_per_second => 400)")
+	}
 	mustExec(t, p.connect(p.front.addr), tenantApplication)
 	wantText(t, conn, "SELECT string_agg(shard::text, ' ') FROM helios.groups", "1")
 	other, err := startFront(t.Context(), frontOptions{
@@ -204,6 +209,7 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 			conn.Exec(t.Context(), "ANALYZE") //nolint:errcheck // it only hastens the routers' own
 			time.Sleep(200 * time.Millisecond)
 		}
+		t.Logf("%s is %s after %d writes", table, states, app.marks.Load())
 	}
 	await("documents", "'copying', 'done'")
 	p.store.Cut("router", consensus.CutOff)

@@ -83,7 +83,7 @@ func TestHasteYields(t *testing.T) {
 		{"", "INSERT INTO posts VALUES (50#, 2#, 'a#'), (51#, 1, 'b#'), (52#, 2, 'c#')", "ERROR 23503"},
 		{"", "UPDATE users SET email = 'x' || id WHERE id IN (2#, 31, 32, 33) RETURNING 1", "1\n1\n1\n"},
 		{"BEGIN; UPDATE comments SET author = NULL", "DELETE FROM users WHERE id IN (2#, 34, 35, 36) RETURNING 1", "1\n1\n1\n"},
-		{"", "UPDATE users SET n = 1 WHERE id IN (2#, 37, 38, 39) RETURNING 1", "1\n1\n1\n"},
+		{"", "UPDATE users SET n = 1 WHERE id = 2# OR id BETWEEN 37 AND 39 RETURNING 1", "1\n1\n1\n"},
 	} {
 		number := strings.NewReplacer("#", fmt.Sprint(i+1))
 		other.must(number.Replace("BEGIN; DELETE FROM users WHERE id = 2#"))
