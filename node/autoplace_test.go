@@ -212,7 +212,9 @@ func TestTablesLeaveUnderLoad(t *testing.T) {
 		t.Logf("%s is %s after %d writes", table, states, app.marks.Load())
 	}
 	await("documents", "'copying', 'done'")
-	p.store.Cut("router", consensus.CutOff)
+	if sample.Long() { // the other router must then wait for its lock to expire
+		p.store.Cut("router", consensus.CutOff)
+	}
 	deciding.stop()
 	await("embeddings", "'copying', 'done'")
 	app.failover.Store(true)

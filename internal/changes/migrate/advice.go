@@ -29,8 +29,10 @@ func (m *Migration) Advise(ctx context.Context) (findings []Finding, err error) 
 // spreadLarge gives the source's large tables, while they are empty in Helios, the placements for which
 // they would leave their group. It does nothing unless the target keeps new tables in a group.
 func (m *Migration) spreadLarge(ctx context.Context) error {
-	groups, err := pgclient.Value[bool](ctx, m.to, `SELECT coalesce(current_setting('helios.default_strategy', true) = 'auto', false)
-		AND (SELECT count(*) FROM helios.shards) > 1`)
+	groups, err := pgclient.Value[bool](ctx, m.to, "SELECT coalesce(current_setting('helios.default_strategy', true) = 'auto', false)")
+	if err == nil && groups {
+		groups, err = pgclient.Value[bool](ctx, m.to, "SELECT count(*) > 1 FROM helios.shards")
+	}
 	if err != nil || !groups {
 		return err
 	}

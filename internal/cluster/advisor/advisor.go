@@ -32,6 +32,7 @@ func (p Proposal) SQL() string {
 const (
 	gainMin        = 0.05    // of the share of one-shard statements that justifies a global index
 	distinctMin    = 32      // values of a shard key that has no parent table
+	nullsMax       = 0.1     // share of the rows that may have NULL as their shard key
 	referenceRows  = 200_000 // at most, as is the next
 	referenceBytes = 64 << 20
 	referenceWrite = 0.01 // share of its statements that may write a reference table
@@ -171,7 +172,7 @@ func number(b bool) float64 {
 func (w *workload) suits(c *column) bool {
 	t, parent := c.table, w.parent(c)
 	few := c.distinct > 0 && c.distinct < distinctMin
-	if c.generated || c == t.vector || c.nulls > 0.1 || slices.Equal(t.primary, []*column{c}) || few && (parent == nil || !c.leadsKey() && w.tablesOf(c) < 3) {
+	if c.generated || c == t.vector || c.nulls > nullsMax || slices.Equal(t.primary, []*column{c}) || few && (parent == nil || !c.leadsKey() && w.tablesOf(c) < 3) {
 		return false
 	}
 	// Related tables share the column, so a transaction that uses several of them stays on one shard.

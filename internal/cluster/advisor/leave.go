@@ -128,6 +128,10 @@ func (p *Plan) follows(r reference, parent choice) (choice, bool) {
 		return choice{}, false
 	}
 	own := w.spread(child)
+	// A foreign key that includes a tenant says enough, however little is known of the child's statements.
+	if key := parent.key[0]; own.strategy == "hash" && r.to == key && !slices.Equal(key.table.primary, parent.key) && !r.from.generated && r.from.nulls <= nullsMax {
+		own.key = []*column{r.from}
+	}
 	if own.strategy != "hash" || len(own.key) != 1 || w.families.find(own.key[0]) != w.families.find(parent.key[0]) {
 		return choice{}, false
 	}
