@@ -30,6 +30,15 @@ type filter struct {
 	keeps       func(id, topic int) bool
 }
 
+// ownerFilters keep the rows of so many of the 100 owners, from the one in $2 on. Each search names another.
+var ownerFilters = map[int]filter{
+	1: {name: "1%", where: "WHERE owner = $2"},
+	5: {name: "5%", where: "WHERE owner BETWEEN $2 AND $2 + 4"},
+}
+
+// firstOwner is $2 of the n-th search.
+func firstOwner(n int) int { return n * 37 % 95 }
+
 var filters = []filter{
 	{"none", "", func(int, int) bool { return true }},
 	{"86%", "WHERE kind <> 0", func(id, _ int) bool { return id%7 != 0 }},
@@ -86,8 +95,15 @@ func (d *dataset) exactAnswers() map[string][][]neighbour {
 		queries = append(queries, d.query(n)...)
 	}
 	answers, similarities := map[string][][]neighbour{}, make([]float32, recallQueries)
-	for _, f := range filters {
-		answers[f.name] = make([][]neighbour, recallQueries)
+	offer := func(f filter, id, q int) {
+		if answers[f.name] == nil {
+			answers[f.name] = make([][]neighbour, recallQueries)
+		}
+		if best := answers[f.name][q]; len(best) < limit || similarities[q] > best[limit-1].similarity {
+			best = append(best, neighbour{id, similarities[q]})
+			slices.SortFunc(best, func(a, b neighbour) int { return cmp.Compare(b.similarity, a.similarity) })
+			answers[f.name][q] = best[:min(limit, len(best))]
+		}
 	}
 	for id := range d.rows {
 		v, topic := d.row(id)
@@ -96,11 +112,14 @@ func (d *dataset) exactAnswers() map[string][][]neighbour {
 			if !f.keeps(id, topic) {
 				continue
 			}
-			for q, best := range answers[f.name] {
-				if len(best) < limit || similarities[q] > best[limit-1].similarity {
-					best = append(best, neighbour{id, similarities[q]})
-					slices.SortFunc(best, func(a, b neighbour) int { return cmp.Compare(b.similarity, a.similarity) })
-					answers[f.name][q] = best[:min(limit, len(best))]
+			for q := range recallQueries {
+				offer(f, id, q)
+			}
+		}
+		for owners, f := range ownerFilters {
+			for q := range recallQueries {
+				if after := id%100 - firstOwner(q); after >= 0 && after < owners {
+					offer(f, id, q)
 				}
 			}
 		}

@@ -78,7 +78,7 @@ func (t *table) load(b *testing.B) map[string]float64 {
 }
 
 func (t *table) create(b *testing.B, conn *pgx.Conn) {
-	create := fmt.Sprintf("CREATE TABLE %s ("+columns+")", t.name(), t.data.dims)
+	create := fmt.Sprintf("CREATE TABLE %s ("+columns+", owner bigint GENERATED ALWAYS AS (id %% 100) STORED)", t.name(), t.data.dims)
 	if t.side == "vector" {
 		create += " WITH (helios.strategy = 'vector', helios.shard_key = 'v', helios.metric = 'cosine')"
 	}

@@ -23,7 +23,7 @@ var (
 	memory     = flag.String("memory", "1GB", "--memory of each Helios process")
 	placements = flag.String("placements", "hash,vector", "placements to measure")
 	keep       = flag.String("keep", "", "directory in which the cluster keeps running; a later run reuses its tables and the peer's")
-	plots      = flag.String("plots", "", "directory that receives the plots of Recall and ScaleOut")
+	plots      = flag.String("plots", "", "directory that receives the plots of Recall, ScaleOut and Observed")
 	peerDDL    = flag.String("peer-ddl", "", "statement that the peer runs after CREATE TABLE bench_peer, such as one that distributes it")
 	peers      []string
 )

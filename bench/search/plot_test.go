@@ -70,8 +70,8 @@ func (p *plot) save(b *testing.B, name string) {
 	across, up := axisOver(xs), axisOver(ys)
 	x := func(value float64) float64 { return 70 + 450*across.share(value) }
 	y := func(value float64) float64 { return 310 - 290*up.share(value) }
-	svg := fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="720" height="360" font-family="sans-serif" font-size="13" text-anchor="middle">
-<rect width="720" height="360" fill="white"/>
+	svg := fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="800" height="360" font-family="sans-serif" font-size="13" text-anchor="middle">
+<rect width="800" height="360" fill="white"/>
 <text x="295" y="350">%s</text><text transform="translate(18 165) rotate(-90)">%s</text>
 `, p.xLabel, p.yLabel)
 	for _, tick := range across {
@@ -81,7 +81,7 @@ func (p *plot) save(b *testing.B, name string) {
 		svg = fmt.Appendf(svg, `<path d="M70 %.1fH520" stroke="#ddd"/><text x="64" y="%.1f" text-anchor="end">%.6g</text>`+"\n", y(tick), y(tick)+4, tick)
 	}
 	for i, l := range p.lines {
-		colour, path := []string{"#0072b2", "#d55e00", "#009e73", "#555555"}[i%4], ""
+		colour, path := []string{"#0072b2", "#d55e00", "#009e73", "#555555", "#cc79a7", "#e69f00"}[i%6], ""
 		for _, at := range l.points {
 			path += fmt.Sprintf("%.1f,%.1f ", x(at.x), y(at.y))
 			svg = fmt.Appendf(svg, `<circle cx="%.1f" cy="%.1f" r="3" fill="%s"/>`, x(at.x), y(at.y), colour)

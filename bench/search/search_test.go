@@ -5,12 +5,11 @@ package search
 import (
 	"flag"
 	"fmt"
-	"strings"
 	"testing"
 	"time"
 )
 
-var recall = flag.Float64("recall", 0.975, "recall to which Search and ScaleOut tune each side; 0 keeps the default settings")
+var recall = flag.Float64("recall", 0.975, "recall to which the benchmarks tune each side; 0 keeps the default settings")
 
 // BenchmarkSearch compares the sides at equal recall, with each filter.
 func BenchmarkSearch(b *testing.B) {
@@ -64,53 +63,65 @@ func compare(b *testing.B, f filter, wanted float64) (points []point) {
 	return points
 }
 
-// BenchmarkScaleOut measures the processor time per statement of the router and of the busiest
-// shard node, with the same rows on more and more shards. The derived rate is what that node would
-// permit with one core to itself and enough routers.
-func BenchmarkScaleOut(b *testing.B) {
-	data := newDataset(b)
-	chart := plot{xLabel: "shards", yLabel: "derived capacity, relative to the fewest shards", relative: true}
-	for _, shards := range []int{1, 2, 4, 8, 16} {
-		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
-			cluster := startCluster(b, "", shards)
-			b.Cleanup(func() { check(b, cluster.stop()) })
-			cluster.clients = *clients * shards // a node with fewer would pay for waking up at each statement
-			statements := roundSize * shards    // equally many for each client, so that starting a round weighs the same
-			measure := func(name, label string, w *workload) {
-				b.Run("work="+name, func(b *testing.B) { chart.add(label, point{float64(shards), capacity(b, w, statements)}) })
-			}
-			all := heliosTables(b, cluster, data)
-			for _, t := range all {
-				w := t.searches(b, filters[0])
-				w.tune(b, filters[0], *recall)
-				measure("search-"+t.side, sideLabels[t.side], w)
-			}
-			t := all[0]
-			measure("read", "point read", t.prepare(b, "SELECT id, body FROM "+t.name()+" WHERE id = $1",
-				func(n int) [][]byte { return [][]byte{encodeInt(n * 7919 % data.rows)} }))
-			measure("insert", "insert", t.prepare(b, "INSERT INTO "+t.name()+" VALUES ($1, $2, $3, $4, $5, $6)",
-				func(n int) [][]byte { return data.fields(data.rows + n) }))
-		})
+// BenchmarkOwners measures searches that each name another owner, which a btree finds, against searches
+// without a filter.
+func BenchmarkOwners(b *testing.B) {
+	for _, t := range tables(b) {
+		t.ensureLoaded(b)
+		conn := t.server.connect(b)
+		execute(b, conn, "CREATE INDEX "+t.name()+"_owner ON "+t.name()+" (owner)", "ANALYZE "+t.name())
+		t.server.awaitIdle(b)
+		for _, owners := range []int{1, 5} {
+			f := ownerFilters[owners]
+			b.Run("side="+t.side+"/filter="+f.name, func(b *testing.B) {
+				plain, filtered := t.searches(b, filters[0]), t.searches(b, f)
+				plain.tune(b, filters[0], *recall)
+				reached := filtered.tune(b, f, *recall)
+				plain.warm(b)
+				filtered.next = plain.next
+				filtered.warm(b)
+				for b.Loop() {
+					plain.next = filtered.next
+					plain.round(b, roundSize)
+					filtered.next = plain.next
+					filtered.round(b, roundSize)
+				}
+				b.ReportMetric(0, "ns/op")
+				b.ReportMetric(reached, "recall")
+				b.ReportMetric(filtered.micros(filtered.used.total()), "cpu-µs")
+				b.ReportMetric(filtered.micros(filtered.used.total())/plain.micros(plain.used.total()), "filtered/plain")
+			})
+		}
+		execute(b, conn, "DROP INDEX "+t.name()+"_owner")
 	}
-	chart.save(b, "scale-out.svg")
 }
 
-// capacity measures a workload, and returns its statements per processor second of the busiest node.
-func capacity(b *testing.B, w *workload, statements int) float64 {
-	w.warm(b)
-	for b.Loop() {
-		w.round(b, statements)
-	}
-	var busiest time.Duration
-	for name, d := range w.used {
-		if strings.HasPrefix(name, "s") {
-			busiest = max(busiest, d)
+// BenchmarkNewIndex measures searches 10 to 15 s after an index reports ready against those after its
+// background work has ended. The early processor time includes that work.
+func BenchmarkNewIndex(b *testing.B) {
+	for _, t := range tables(b) {
+		if t.side == "peer" {
+			continue
 		}
+		b.Run("side="+t.side, func(b *testing.B) {
+			early, settled, conn := t.searches(b, filters[0]), t.searches(b, filters[0]), t.server.connect(b)
+			for b.Loop() {
+				execute(b, conn, "DROP INDEX "+t.name()+"_v_idx")
+				t.server.awaitIdle(b)
+				t.index(b, conn)
+				time.Sleep(10 * time.Second)
+				early.next = settled.next
+				for began := time.Now(); time.Since(began) < 5*time.Second; {
+					early.round(b, roundSize/10)
+				}
+				t.server.awaitIdle(b)
+				settled.next = early.next
+				settled.warm(b)
+				settled.round(b, roundSize)
+			}
+			b.ReportMetric(0, "ns/op")
+			b.ReportMetric(early.micros(early.used.total())/settled.micros(settled.used.total()), "cpu-early/settled")
+			b.ReportMetric(early.latencyMillis(50)/settled.latencyMillis(50), "p50-early/settled")
+		})
 	}
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(w.micros(w.used.total()), "cpu-µs")
-	b.ReportMetric(w.micros(w.used["router"]), "router-µs")
-	b.ReportMetric(w.micros(busiest), "busiest-µs")
-	b.ReportMetric(1e6/w.micros(busiest), "derived-ops/s")
-	return 1e6 / w.micros(busiest)
 }

@@ -40,15 +40,15 @@ func clusterScript(verb, dir string, env ...string) (string, error) {
 }
 
 // startCluster starts a cluster in dir, or in a temporary directory if dir is empty.
-func startCluster(b *testing.B, dir string, shards int) *server {
+func startCluster(b *testing.B, dir string, shards int, env ...string) *server {
 	s := &server{dir: dir}
 	var err error
 	if dir == "" {
 		s.dir, err = os.MkdirTemp("", "helios-search-")
 		check(b, err)
 	}
-	s.url, err = clusterScript("up", s.dir,
-		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 10*shards+20)), "HELIOS_MEMORY="+*memory)
+	s.url, err = clusterScript("up", s.dir, append(env,
+		fmt.Sprint("HELIOS_SHARDS=", shards), fmt.Sprint("HELIOS_PORT=", freePorts(b, 10*shards+20)), "HELIOS_MEMORY="+*memory)...)
 	if err != nil {
 		_, _ = clusterScript("down", s.dir) // keeps the logs, and reports its own failure
 		b.Fatal(err)

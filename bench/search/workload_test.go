@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,7 +45,13 @@ func (t *table) prepare(b *testing.B, text string, params func(n int) [][]byte) 
 
 func (t *table) searches(b *testing.B, f filter) *workload {
 	text := fmt.Sprintf("SELECT id, body FROM %s %s ORDER BY v <=> $1 LIMIT %d", t.name(), f.where, limit)
-	w := t.prepare(b, text, func(n int) [][]byte { return [][]byte{encodeVector(t.data.query(n))} })
+	byOwner := strings.Contains(f.where, "$2")
+	w := t.prepare(b, text, func(n int) [][]byte {
+		if byOwner {
+			return [][]byte{encodeVector(t.data.query(n)), encodeInt(firstOwner(n))}
+		}
+		return [][]byte{encodeVector(t.data.query(n))}
+	})
 	if t.side == "peer" && f.where != "" { // otherwise its results are short
 		w.set(b, "hnsw.iterative_scan = relaxed_order")
 		w.set(b, "enable_seqscan = off")

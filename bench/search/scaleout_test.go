@@ -1,0 +1,183 @@
+//go:build linux
+
+package search
+
+import (
+	"bytes"
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+var cpus = flag.Float64("cpus", 0.1, "processor quota of each shard node in Observed, in cores")
+
+// scaledWork is a workload whose rate should grow with the shards.
+type scaledWork struct {
+	name, label string
+	*workload
+}
+
+// scaledWorks loads a cluster, and returns its searches at equal recall, its point reads and its inserts.
+func scaledWorks(b *testing.B, cluster *server, data *dataset) (works []scaledWork) {
+	all := heliosTables(b, cluster, data)
+	for _, t := range all {
+		w, balanced := t.searches(b, filters[0]), t.searches(b, filters[0])
+		balanced.set(b, "helios.read_from = 'balanced'")
+		w.tune(b, filters[0], *recall)
+		balanced.tune(b, filters[0], *recall)
+		works = append(works, scaledWork{"search-" + t.side, sideLabels[t.side], w},
+			scaledWork{"search-" + t.side + "-balanced", sideLabels[t.side] + ", balanced", balanced})
+	}
+	t := all[0]
+	read := t.prepare(b, "SELECT id, body FROM "+t.name()+" WHERE id = $1",
+		func(n int) [][]byte { return [][]byte{encodeInt(n * 7919 % data.rows)} })
+	insert := t.prepare(b, "INSERT INTO "+t.name()+" VALUES ($1, $2, $3, $4, $5, $6)",
+		func(n int) [][]byte { return data.fields(data.rows + n) })
+	return append(works, scaledWork{"read", "point read", read}, scaledWork{"insert", "insert", insert})
+}
+
+// BenchmarkScaleOut measures the processor time per statement of the router and of the busiest
+// shard node, with the same rows on more and more shards. The derived rate is what that node would
+// permit with one core to itself and enough routers. Ratios are to the fewest shards.
+func BenchmarkScaleOut(b *testing.B) {
+	data := newDataset(b)
+	chart := plot{xLabel: "shards", yLabel: "derived capacity, relative to the fewest shards", relative: true}
+	firstRate, firstRouter := map[string]float64{}, map[string]float64{}
+	for _, shards := range []int{1, 2, 4, 8, 12, 16} {
+		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
+			cluster := startCluster(b, "", shards)
+			b.Cleanup(func() { check(b, cluster.stop()) })
+			cluster.clients = *clients * shards // a node with fewer would pay for waking up at each statement
+			statements := roundSize * shards    // equally many for each client, so that starting a round weighs the same
+			rates := map[string]float64{}
+			for _, w := range scaledWorks(b, cluster, data) {
+				b.Run("work="+w.name, func(b *testing.B) {
+					rate := capacity(b, w.workload, statements)
+					router := w.micros(w.used["router"])
+					rates[w.name], firstRate[w.name], firstRouter[w.name] = rate, cmp.Or(firstRate[w.name], rate), cmp.Or(firstRouter[w.name], router)
+					b.ReportMetric(rate/firstRate[w.name], "capacity-ratio")
+					b.ReportMetric(router/firstRouter[w.name], "router-ratio")
+					if name, ok := strings.CutSuffix(w.name, "-balanced"); ok && rates[name] > 0 {
+						b.ReportMetric(rate/rates[name], "balanced/primaries")
+					}
+					chart.add(w.label, point{float64(shards), rate})
+				})
+			}
+		})
+	}
+	chart.save(b, "scale-out.svg")
+}
+
+// capacity measures a workload, and returns its statements per processor second of the busiest node.
+func capacity(b *testing.B, w *workload, statements int) float64 {
+	w.warm(b)
+	for b.Loop() {
+		w.round(b, statements)
+	}
+	var busiest time.Duration
+	for name, d := range w.used {
+		if strings.HasPrefix(name, "s") {
+			busiest = max(busiest, d)
+		}
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(w.micros(w.used.total()), "cpu-µs")
+	b.ReportMetric(w.micros(w.used["router"]), "router-µs")
+	b.ReportMetric(w.micros(busiest), "busiest-µs")
+	b.ReportMetric(1e6/w.micros(busiest), "derived-ops/s")
+	return 1e6 / w.micros(busiest)
+}
+
+// BenchmarkObserved counts statements a second while each shard node runs in a container with -cpus cores,
+// as if it had a small machine of its own. It needs a Docker engine. The router and the clients have no
+// quota, and stand for enough of them. A rate means little if machine-share is near 1: lower -cpus then.
+func BenchmarkObserved(b *testing.B) {
+	if _, err := exec.LookPath("docker"); err != nil {
+		b.Skip("no Docker engine")
+	}
+	data := newDataset(b)
+	chart := plot{xLabel: "shards", yLabel: "statements a second, relative to the fewest shards", relative: true}
+	for _, shards := range []int{1, 2, 4, 8} {
+		b.Run(fmt.Sprint("shards=", shards), func(b *testing.B) {
+			cluster := startContainers(b, shards)
+			cluster.clients = 2 * *clients * shards // also the standbys have work waiting
+			for _, w := range scaledWorks(b, cluster.server, data) {
+				b.Run("work="+w.name, func(b *testing.B) {
+					w.warm(b)
+					cluster.limit(b, *cpus)
+					defer cluster.limit(b, float64(runtime.NumCPU()))
+					for b.Loop() {
+						w.round(b, roundSize*shards)
+					}
+					b.ReportMetric(0, "ns/op")
+					b.ReportMetric(w.perSecond(), "ops/s")
+					b.ReportMetric(w.used.total().Seconds()/w.elapsed.Seconds()/float64(runtime.NumCPU()), "machine-share")
+					chart.add(w.label, point{float64(shards), w.perSecond()})
+				})
+			}
+		})
+	}
+	chart.save(b, "observed.svg")
+}
+
+// containers is a cluster whose shard nodes run in containers.
+type containers struct {
+	*server
+	names []string
+}
+
+// startContainers starts a cluster without quotas, which ends with the benchmark.
+func startContainers(b *testing.B, shards int) containers {
+	wrapper, err := filepath.Abs("testdata/contain")
+	check(b, err)
+	binary, err := filepath.Abs(cmp.Or(os.Getenv("HELIOS"), "../../bin/helios"))
+	check(b, err)
+	image := fmt.Sprintf("helios-bench-%d-%d", os.Getpid(), shards)
+	docker(b, make([]byte, 1024), "import", "-", image) // an empty archive
+	b.Cleanup(func() { docker(b, nil, "rmi", "--force", image) })
+	c := containers{server: startCluster(b, "", shards, "HELIOS="+wrapper, "BENCH_BINARY="+binary, "BENCH_IMAGE="+image)}
+	b.Cleanup(func() { check(b, c.stop()) })
+	pids := c.processes()
+	for _, node := range slices.Sorted(maps.Keys(pids)) {
+		if !strings.HasPrefix(node, "s") {
+			continue
+		}
+		name := image + "-" + node
+		c.names = append(c.names, name)
+		for pids[node] = 0; pids[node] == 0; time.Sleep(100 * time.Millisecond) { // the router does not wait for standbys
+			if exec.Command("../../scripts/cluster", "pid", c.dir, node).Run() != nil {
+				b.Fatalf("%s has ended: see its log in %s", node, c.dir)
+			}
+			out, _ := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", name).Output()
+			pids[node], _ = strconv.Atoi(strings.TrimSpace(string(out)))
+		}
+	}
+	c.processes = func() map[string]int { return pids }
+	c.measureIdle()
+	return c
+}
+
+// limit sets the quota of each node. Its period is short, so that a throttled node misses no heartbeat.
+func (c containers) limit(b *testing.B, cores float64) {
+	const periodMicros = 25_000
+	docker(b, nil, append([]string{"update", fmt.Sprint("--cpu-period=", periodMicros), fmt.Sprint("--cpu-quota=", int(cores*periodMicros))}, c.names...)...)
+}
+
+func docker(b *testing.B, input []byte, args ...string) {
+	b.Helper()
+	cmd := exec.Command("docker", args...)
+	cmd.Stdin = bytes.NewReader(input)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		b.Fatalf("docker %s: %v: %s", args[0], err, out)
+	}
+}
