@@ -3,6 +3,7 @@ package vecindex
 import (
 	"encoding/hex"
 	"errors"
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -99,5 +100,25 @@ func TestBlocksAreStable(t *testing.T) {
 		if _, err := n.x.c.decodeBlock(new(list), value[:end]); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%d of %d bytes: %v", end, len(value), err)
 		}
+	}
+}
+
+// TestPackingUsesCachedFineCodes packs an index whose backfill has cached fine codes, and one whose has not.
+func TestPackingUsesCachedFineCodes(t *testing.T) {
+	rows := vectordata.Workload{Seed: 1, Dims: 64, Copies: 1, Queries: vectordata.LikeRows}.Generate(3000, 0).Rows
+	pack := func(cached bool) (stored string, loads int) {
+		n := storedIndex(t, distance.L2, rows, int64(350*len(rows)))
+		if n.Wait(); cached {
+			for key, r := range maps.Clone(n.x.mu.rows) {
+				n.x.KeepFineCodes([]Op{{Key: []byte(key), Time: r.created}}, rows[rowOf(key):])
+			}
+		}
+		for n.blocks = true; n.pack(func(key string, _ uint64) ([]float32, bool, error) { loads++; return rows[rowOf(key)], true, nil }); {
+		}
+		return n.dump(), loads
+	}
+	want, all := pack(false)
+	if got, few := pack(true); got != want || all < len(rows)/2 || 10*few > all {
+		t.Errorf("packing has read %d rows with cached codes and %d without; equal blocks: %v", few, all, got == want)
 	}
 }

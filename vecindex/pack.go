@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"unsafe"
 )
 
 // A ListStore charges for each pair that it reads. An index that does not fit in the cache therefore
@@ -147,7 +148,7 @@ func (x *Index) nextPacking(load Load, blocks bool) (*Packing, error) {
 	return p, p.encode(v, load)
 }
 
-// encode computes the missing fine codes. It reads the rows in the order of their keys.
+// encode finds the missing fine codes. It reads the rows that have none in the cache, in the order of their keys.
 func (p *Packing) encode(v *View, load Load) error {
 	for i := 0; i < len(p.lists) && v.c.packedFineBytes() > 0; i++ {
 		err := v.eachStored(p.lists[i], func(r storedRow) error {
@@ -162,6 +163,12 @@ func (p *Packing) encode(v *View, load Load) error {
 	}
 	rotated := make([]float32, v.c.size)
 	for _, r := range slices.SortedFunc(maps.Keys(p.fine), func(a, b rowVersion) int { return cmp.Compare(a.key, b.key) }) {
+		if cached := p.x.rowOf(Op{Key: []byte(r.key), Time: r.created}); cached != nil && cached.list == r.list {
+			if code := cached.fine.Load(); code != nil {
+				p.fine[r] = unsafe.Slice(code, v.c.fineBytes())
+				continue
+			}
+		}
 		vector, ok, err := load(r.key, r.created)
 		if err != nil {
 			return err
