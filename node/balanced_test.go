@@ -13,6 +13,16 @@ import (
 // spread runs a query so many times, and returns how often each node has scanned a table or index for it.
 func (p *pair) spread(conn *pgx.Conn, times int, query, want string) map[string]int {
 	p.t.Helper()
+	return p.scansDuring(func() {
+		for range times {
+			expectSelected(p.t, conn, query, want)
+		}
+	})
+}
+
+// scansDuring returns how often each node has scanned a table or index during some work.
+func (p *pair) scansDuring(work func()) map[string]int {
+	p.t.Helper()
 	const scans = "SELECT sum(seq_scan + coalesce(idx_scan, 0))::int FROM pg_stat_user_tables"
 	counts, direct := map[string]int{}, map[string]*pgx.Conn{}
 	for id, m := range p.nodes {
@@ -20,9 +30,7 @@ func (p *pair) spread(conn *pgx.Conn, times int, query, want string) map[string]
 		defer direct[id].Close(p.t.Context())
 		counts[id] = -count(p.t, direct[id], scans)
 	}
-	for range times {
-		expectSelected(p.t, conn, query, want)
-	}
+	work()
 	for id := range counts {
 		if counts[id] += count(p.t, direct[id], scans); counts[id] == 0 {
 			delete(counts, id)

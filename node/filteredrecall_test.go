@@ -1,0 +1,146 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/monitor/recall"
+	"github.com/heliosdb/helios/internal/test/sample"
+	"github.com/heliosdb/helios/internal/test/vectordata"
+)
+
+// regionalRows is a table v (id, region, tenant, e). A row's region follows from its position, and its
+// tenant from its id.
+type regionalRows struct {
+	vectordata.Set
+	metric  distance.Metric
+	regions []int
+}
+
+const rowRegions, rowTenants = 6, 20
+
+// regionOf returns which of the first rows is nearest to a vector by direction.
+func (d *regionalRows) regionOf(v []float32) (best int) {
+	pivot := func(i int) float64 { return distance.Cosine.Distance(v, d.Rows[i*len(d.Rows)/rowRegions]) }
+	for i := range rowRegions {
+		if pivot(i) < pivot(best) {
+			best = i
+		}
+	}
+	return best
+}
+
+func (d *regionalRows) load(t *testing.T, conn *pgx.Conn) {
+	var text strings.Builder
+	for id, v := range d.Rows {
+		d.regions = append(d.regions, d.regionOf(v))
+		fmt.Fprintf(&text, "%d\t%d\t%d\t%s\n", id, d.regions[id], id%rowTenants, vectorText(v))
+	}
+	if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(text.String()), "COPY v FROM STDIN"); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recall returns the share of a result that is as near as the ten nearest rows that a filter keeps.
+func (d *regionalRows) recall(t *testing.T, query []float32, result string, keeps func(id int) bool) (share float64) {
+	var exact []float64
+	for id, v := range d.Rows {
+		if keeps(id) {
+			exact = append(exact, d.metric.Distance(query, v))
+		}
+	}
+	slices.Sort(exact)
+	ids := strings.FieldsFunc(result, func(r rune) bool { return r == ';' })
+	if len(ids) != min(10, len(exact)) {
+		t.Fatalf("got %q of %d rows", result, len(exact))
+	}
+	for _, text := range ids {
+		id, _ := strconv.Atoi(text)
+		if !keeps(id) {
+			t.Fatalf("row %d does not pass the filter", id)
+		}
+		if d.metric.Distance(query, d.Rows[id]) <= exact[len(ids)-1]*(1+1e-5) {
+			share += 1 / float64(len(ids))
+		}
+	}
+	return share
+}
+
+// TestFilteredRecallProperty holds the default recall target from the first search on, over workloads,
+// metrics and both placements: for filters and policies that keep a region away from the query or a tenant
+// that is everywhere, on primaries and on standbys.
+func TestFilteredRecallProperty(t *testing.T) {
+	const workloads = 12
+	for seed := range workloads {
+		if sample.Has(t, seed, workloads) {
+			t.Run(strconv.Itoa(seed), func(t *testing.T) { filteredRecall(t, seed) })
+		}
+	}
+}
+
+func filteredRecall(t *testing.T, seed int) {
+	const shards = 3
+	load := vectordata.RandomWorkload(uint64(seed))
+	load.Queries = vectordata.LikeRows // others need the recall monitor's checks first
+	d := &regionalRows{Set: load.Generate(5400, 40), metric: []distance.Metric{distance.L2, distance.Cosine}[seed%2]}
+	op, placed := []string{"<->", "<=>"}[seed%2], seed/2%3 > 0
+	p := newPair(t)
+	p.options.auto = false
+	for shard := range cluster.ShardID(shards) {
+		of := func(o *memberOptions) { o.shard = shard + 1 }
+		p.start(fmt.Sprintf("s%da", shard+1), first, of)
+		p.start(fmt.Sprintf("s%db", shard+1), of)
+	}
+	conn, options := p.route(), "helios.shard_key = 'id'"
+	if placed {
+		options = fmt.Sprintf("helios.shard_key = 'e', helios.metric = '%s'", d.metric)
+	}
+	mustExec(t, conn, fmt.Sprintf("CREATE TABLE v (id int PRIMARY KEY, region int, tenant int, e vector(%d)) WITH (%s)", load.Dims, options))
+	if d.load(t, conn); placed {
+		mustExec(t, conn, "CALL helios.train('v')")
+	}
+	mustExec(t, conn, fmt.Sprintf("CREATE INDEX ON v (tenant); CREATE INDEX ON v USING hnsw (e vector_%s_ops)", d.metric))
+	mustExec(t, conn, fmt.Sprintf(`CREATE TABLE member (person int PRIMARY KEY, region int); INSERT INTO member SELECT g, g FROM generate_series(0, %d) g;
+		CREATE ROLE reader; GRANT SELECT ON v, member TO reader; ALTER TABLE v ENABLE ROW LEVEL SECURITY;
+		CREATE POLICY p ON v USING (region IN (SELECT region FROM member WHERE person = current_setting('app.person')::int)); ANALYZE`, rowRegions-1))
+	awaitSelected(t, conn, "SELECT count(*) FROM helios.vector_indexes WHERE state = 'ready'", fmt.Sprint(2*shards))
+
+	// measure runs each query with a filter that has its number n.
+	measure := func(what, text string, inRegion bool) {
+		var got recall.Estimate
+		for i, q := range d.Queries {
+			n := i % rowTenants
+			keeps := func(id int) bool { return id%rowTenants == n }
+			if inRegion {
+				n = (d.regionOf(q) + 1 + i%(rowRegions-1)) % rowRegions
+				keeps = func(id int) bool { return d.regions[id] == n }
+			}
+			got.Add(d.recall(t, q, selected(conn, fmt.Sprintf(text+" ORDER BY e %s '%s' LIMIT 10", n, op, vectorText(q))), keeps))
+		}
+		t.Logf("%s: %.3f", what, got.Mean())
+		if _, high := got.Interval(); high < 0.95 {
+			t.Errorf("%v by %s, placed by vector %v, %s: recall %.3f", load, d.metric, placed, what, got.Mean())
+		}
+	}
+	all := func(from string) {
+		measure(from+", region", "SELECT id FROM v WHERE region = %d", true)
+		measure(from+", tenant", "SELECT id FROM v WHERE tenant = %d", false)
+		mustExec(t, conn, "SET ROLE reader")
+		measure(from+", policy", "SET app.person = %d; SELECT id FROM v", true)
+		mustExec(t, conn, "RESET ROLE")
+	}
+	all("primaries")
+	mustExec(t, conn, "SET helios.read_from = balanced; SET helios.max_staleness = '5min'")
+	p.awaitSpread(conn, 2, "SELECT count(*) FROM v WHERE id + 0 = 0", "1", "s1a:1 s1b:1 s2a:1 s2b:1 s3a:1 s3b:1")
+	scans := p.scansDuring(func() { all("balanced") })
+	if standbys, primaries := scans["s1b"]+scans["s2b"]+scans["s3b"], scans["s1a"]+scans["s2a"]+scans["s3a"]; 3*standbys < primaries {
+		t.Errorf("the nodes have run %v scans", scans)
+	}
+}
