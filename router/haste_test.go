@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/heliosdb/helios/router"
 )
 
 const blog = `CREATE TABLE users (id int PRIMARY KEY, email text UNIQUE, n int);
@@ -107,21 +109,53 @@ func TestHasteYields(t *testing.T) {
 	c.must("INSERT INTO users VALUES (100, 'x22'), (101, 'u22'), (102, 'u31')") // no entry of a global index is left over
 }
 
-func TestSortedUpsertsDoNotDeadlock(t *testing.T) {
-	w := newWorld(t, 3)
-	r := w.newRouter(1)
-	w.connect(r).must("CREATE TABLE t (id int PRIMARY KEY, n int)")
+// together runs statements in four sessions at once, and returns all that they have printed.
+func together(w *world, r *router.Router, rounds int, statement func(session, round int) string) string {
 	var wg sync.WaitGroup
-	for range 4 {
+	outs := make([]string, 4)
+	for i := range outs {
 		c := w.connect(r)
 		wg.Go(func() {
-			for range 25 {
-				c.gives("INSERT INTO t SELECT g, 1 FROM generate_series(1, 30) g ON CONFLICT (id) DO UPDATE SET n = t.n + 1", "")
+			for round := range rounds {
+				outs[i] += c.run(statement(i, round))
 			}
 		})
 	}
 	wg.Wait()
-	if w.connect(r).gives("SELECT min(n), max(n) FROM t", "100|100"); r.Stats().Deadlocks > 0 {
-		t.Errorf("%d deadlocks", r.Stats().Deadlocks)
+	return strings.Join(outs, "")
+}
+
+func TestSortedUpsertsDoNotDeadlock(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (k int PRIMARY KEY, n int); CREATE TABLE u (id serial PRIMARY KEY, k int UNIQUE, n int)")
+	c.must("INSERT INTO u (k, n) SELECT g, 0 FROM generate_series(1, 18) g") // see T25 for its new keys
+	for _, table := range []string{"t", "u"} {
+		together(w, r, 12, func(session, round int) string {
+			return fmt.Sprintf("INSERT INTO %s (k, n) SELECT g + %d, 1 FROM generate_series(1, 12) g ON CONFLICT (k) DO UPDATE SET n = %[1]s.n + 1", table, (2*session+round)%7)
+		})
+		if c.gives("SELECT sum(n) FROM "+table, "576\n"); r.Stats().Deadlocks > 0 {
+			t.Errorf("%s: %d deadlocks", table, r.Stats().Deadlocks)
+		}
 	}
+}
+
+// TestChangesRaceForOneRow has sessions delete a row and change its global unique key at once. A change
+// whose row has gone since it was read must neither count nor leave an entry.
+func TestChangesRaceForOneRow(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	c.must("CREATE TABLE t (id int PRIMARY KEY, k text UNIQUE); INSERT INTO t SELECT g, g FROM generate_series(0, 39) g")
+	out := together(w, r, 40, func(session, id int) string {
+		if session%2 == 0 {
+			return fmt.Sprintf("UPDATE t SET k = k || '-%d' WHERE id = %d", session, id)
+		}
+		return fmt.Sprint("DELETE FROM t WHERE id = ", id)
+	})
+	if got := strings.Count(out, "DELETE 1"); got != 40 || strings.Contains(out, "ERROR") {
+		t.Errorf("%d of 40 rows were deleted:\n%s", got, out)
+	}
+	operator{client: c}.consistent()
 }

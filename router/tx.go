@@ -279,7 +279,7 @@ func (t *Tx) retry(ctx context.Context, s *statement, err error, a *attempts) er
 	if ctx.Err() != nil {
 		return cancelled(ctx)
 	}
-	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer) {
+	if s.env.Nested.Repeatable() && !s.undo(ctx, v == newer && !s.hasty) {
 		return public(err)
 	}
 	if v == staleMade && s.mode == shardproto.Fixed && (s.q.ReadOnly || isStaleCatalog(err) && t.mayLagSnapshot(err)) && t.draft == nil && (t.shown || t.replans >= 2) {

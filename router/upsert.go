@@ -39,7 +39,7 @@ func (s *statement) upsert(ctx context.Context, env *exec.Env, n *plan.Insert, a
 	own := s.ownRows(env, n.Rel)
 	if n.Rel.Placement.Strategy == catalog.Reference && conflict != nil && !n.OnConflict.KeepsKeys(n.Rel) {
 		// The inserts below leave a lock that two may have, and neither could strengthen then.
-		if _, err := s.lockExisting(ctx, n, t, at, todo); err != nil {
+		if _, err := s.lockExisting(ctx, n, t, at, todo, false); err != nil {
 			return nil, err
 		}
 	}
@@ -313,10 +313,15 @@ func nextFlight(atOnce int, found []exec.Change) int {
 // to insert after all, because what was in their way is gone.
 func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, left []int, out []types.Row, conflict exec.Conflict, own *ownRows) (todo []int, err error) {
 	atOnce := firstFlight(s.t.Catalog().Statistics(n.Rel.OID))
+	if len(left) > atOnce && !s.hurry() { // flight by flight, it would go through the shards several times (T25)
+		if _, err := s.lockExisting(ctx, n, t, at, left, false); err != nil {
+			return nil, err
+		}
+	}
 	for len(left) > 0 {
 		now := left[:min(atOnce, len(left))]
 		left = left[len(now):]
-		found, err := s.lockExisting(ctx, n, t, at, now)
+		found, err := s.lockExisting(ctx, n, t, at, now, true)
 		if err != nil {
 			return nil, err
 		}
@@ -375,9 +380,9 @@ func (s *statement) updateExisting(ctx context.Context, n *plan.Insert, t tableS
 	return todo, nil
 }
 
-// lockExisting reads and locks the rows that inserts have run into; Old is nil for those that
-// are gone.
-func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, inserts []int) ([]exec.Change, error) {
+// lockExisting locks the rows that inserts have run into. With read it returns them; Old is nil for those
+// that are gone.
+func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL, at []placed, inserts []int, read bool) ([]exec.Change, error) {
 	arbiter, err := arbiterOf(n.OnConflict)
 	if err != nil {
 		return nil, err
@@ -398,6 +403,9 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 	found := make([]exec.Change, len(inserts))
 	w := s.newLocking()
 	selects, columns := wholeRow(t.rel)
+	if !read {
+		selects = "1"
+	}
 	join := newKeyJoin(t, arbiter.Keys, selects)
 	if join != nil {
 		join.locking, join.inCells = lockText(n), arbiter.OID == n.Rel.PrimaryKey.OID && arbiter.Gathered() && keyInOneCell(n.Rel)
@@ -417,6 +425,9 @@ func (s *statement) lockExisting(ctx context.Context, n *plan.Insert, t tableSQL
 			}
 		}
 		keep := func(raw [][]byte) error {
+			if !read {
+				return nil
+			}
 			values, err := decode(columns, raw)
 			if err != nil {
 				return err
