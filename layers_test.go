@@ -112,7 +112,7 @@ var layers = map[string]layer{
 	"sql/exec":             {4, []string{"internal/cluster/relay", "internal/sql/plpgsql", "sql", "sql/builtin", "sql/catalog", "sql/plan", "types"}},
 	"sql/ddl":              {4, []string{"internal/sql/collation", "internal/sql/pghash", "internal/sql/tsearch", "internal/sql/catalogcopy", "internal/sql/plpgsql", "sql/builtin", "internal/sql/inverted", "internal/sql/extension", "internal/sql/portable", "internal/cluster/protocol", "placement", "sql/catalog", "sql/plan", "sql", "types"}},
 	"internal/sql/deparse": {4, []string{"sql/builtin", "sql/plan", "sql", "types"}},
-	"sql/pgcatalog":        {5, []string{"internal/sql/collation", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
+	"sql/pgcatalog":        {5, []string{"internal/sql/collation", "internal/sql/ir", "internal/sql/deparse", "internal/conninfo", "internal/sql/plpgsql", "internal/sql/inverted", "internal/sql/tsearch", "internal/sql/extension", "internal/sql/portable", "sql/builtin", "sql/catalog", "sql/plan", "sql", "types"}},
 
 	"internal/shard/serial":  {1, []string{"hlc", "types"}},
 	"internal/sql/ddllock":   {5, []string{"internal/sql/tablelock", "sql", "sql/catalog", "sql/ddl", "types"}},
@@ -133,7 +133,7 @@ var layers = map[string]layer{
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
 	"session": {6, []string{
-		"internal/retry", "internal/sql/ddllock", "internal/sql/tablelock",
+		"internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "hlc", "placement", "internal/cluster/relay",
 		"internal/cluster/shardproto",
 		"internal/sql/catalogcopy",

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -18,10 +19,11 @@ import (
 // Exclusion constraints are checked after the rows are written. Two rows can only conflict if they
 // agree in the keys that are compared by equality, so a writer locks the hash of those until its
 // transaction ends, and then searches the newest rows. Of two writers of conflicting rows, the second
-// to get the lock sees the row of the first, on whichever shard that is.
+// to get the lock sees the row of the first, on whichever shard that is. If a range must not overlap,
+// the lock covers only its span.
 
 // exclusionBatch is the most keys that are searched one by one. More are checked by one pass over
-// the rows that share their first equality key.
+// the rows that share their first equality key and overlap the hull of their ranges.
 const exclusionBatch = 16
 
 // exclusion checks one constraint. A row of it is the values of its keys, then its ctid.
@@ -31,6 +33,7 @@ type exclusion struct {
 	index   *catalog.Index
 	texts   []string // of the keys
 	equal   []int    // the keys that are compared by equality
+	ranged  int      // the first key that is a range which must not overlap, or -1
 }
 
 // excluder checks the exclusion constraints of a session's writes.
@@ -49,13 +52,15 @@ func (c excluder) with(ctx context.Context, k *plan.ForeignKey, f func(*exclusio
 	}
 	own := *k
 	own.Types = keyTypes
-	e := &exclusion{session: s, key: &own, index: x}
+	e := &exclusion{session: s, key: &own, index: x, ranged: -1}
 	for i, key := range x.Keys {
 		if e.texts = append(e.texts, key.Expr); key.Column != 0 {
 			e.texts[i] = sql.QuoteIdent(k.Child.Columns[key.Column-1].Name)
 		}
 		if x.Excludes[i] == "=" && types.Comparable(keyTypes[i].OID) {
 			e.equal = append(e.equal, i)
+		} else if t := keyTypes[i].OID; x.Excludes[i] == "&&" && e.ranged < 0 && (types.RangeElem(t) != 0 || types.RangeOf(t) != 0) {
+			e.ranged = i
 		}
 	}
 	leave, err := actAsOwner(ctx, s, k.Child)
@@ -170,8 +175,11 @@ func (e *exclusion) lock(ctx context.Context, rows []types.Row) error {
 		h.Write(exec.KeyID(key))
 		hashes[i] = int64(h.Sum64())
 	}
-	slices.Sort(hashes)
 	const table = "helios." + catalog.ExclusionLocks
+	if locks, ok := e.session.catalog().Relation("helios", catalog.ExclusionLocks); ok && len(locks.Columns) > 1 && e.ranged >= 0 && len(rows) <= exclusionBatch {
+		return e.lockSpans(ctx, "INSERT INTO "+table+" VALUES ($1, $2, $3)", hashes, rows)
+	}
+	slices.Sort(hashes)
 	for batch := range slices.Chunk(slices.Compact(hashes), keyBatch) {
 		values := make([]types.Value, len(batch))
 		for i, hash := range batch {
@@ -190,6 +198,43 @@ func (e *exclusion) lock(ctx context.Context, rows []types.Row) error {
 		}
 	}
 	return nil
+}
+
+// lockSpans locks the span of each row's range under its hash, by a statement with these three parameters.
+func (e *exclusion) lockSpans(ctx context.Context, text string, hashes []int64, rows []types.Row) error {
+	var spans [][3]uint64
+	for i, row := range rows {
+		if low, high, ok := inverted.Span(row[e.ranged]); ok { // an empty range overlaps none
+			spans = append(spans, [3]uint64{uint64(hashes[i]) ^ 1<<63, low, high}) // in the order of the signed hashes
+		}
+	}
+	slices.SortFunc(spans, func(a, b [3]uint64) int { return slices.Compare(a[:], b[:]) })
+	for _, span := range spans {
+		params := []types.Value{types.Int(int64(span[0] ^ 1<<63)), types.Int(int64(span[1])), types.Int(int64(span[2]))}
+		if _, err := e.query(ctx, text, keyGroup{params: params, typs: slices.Repeat([]types.OID{types.Int8OID}, 3)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hull returns the smallest range that contains those of some rows.
+func (e *exclusion) hull(rows []types.Row) (types.Value, error) {
+	all := types.Range{Empty: true}
+	for _, row := range rows {
+		var ranges []types.Range
+		all.OID, ranges = row[e.ranged].AsRanges()
+		for _, r := range ranges {
+			if all.Empty || r.Lower.Compare(all.Lower) < 0 {
+				all.Lower = r.Lower
+			}
+			if all.Empty || r.Upper.Compare(all.Upper) > 0 {
+				all.Upper = r.Upper
+			}
+			all.Empty = false
+		}
+	}
+	return types.RangeValue(all)
 }
 
 func (e *exclusion) query(ctx context.Context, text string, g keyGroup) ([]types.Row, error) {
@@ -247,7 +292,18 @@ func (e *exclusion) anyPair(ctx context.Context, near []types.Row) ([]types.Row,
 			values = slices.CompactFunc(values, func(a, b types.Value) bool { return types.Compare(a, b) == 0 })
 			g = keyGroup{params: []types.Value{types.NewArray(t, values)}, typs: []types.OID{types.ArrayOf(t)}}
 			conditions[at] = "(" + e.texts[at] + ") = ANY ($1)"
+			if len(values) == 1 { // the index has the ranges of each value apart
+				g, conditions[at] = keyGroup{params: values, typs: []types.OID{t}}, "("+e.texts[at]+") = $1"
+			}
 		}
+	}
+	if e.ranged >= 0 && near != nil {
+		hull, err := e.hull(near)
+		if err != nil {
+			return nil, err
+		}
+		g.params, g.typs = append(g.params, hull), append(g.typs, hull.AsRange().OID)
+		conditions[e.ranged] = "(" + e.texts[e.ranged] + ") && $" + strconv.Itoa(len(g.params))
 	}
 	found, err := e.query(ctx, e.pairsText(conditions)+" LIMIT 1", g)
 	if err != nil || len(found) == 0 {

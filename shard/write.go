@@ -134,6 +134,9 @@ func (s *source) Insert(ctx context.Context, _ *exec.Env, n *plan.Insert, rows [
 	if err != nil {
 		return nil, err
 	}
+	if len(rows) == 1 && isSpanLock(n.Rel, rows[0]) {
+		return rows, s.lockSpan(ctx, t, rows[0])
+	}
 	if err := s.t.grow(); err != nil {
 		return nil, err
 	}

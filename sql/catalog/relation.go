@@ -121,7 +121,8 @@ type Index struct {
 	ReplicaIdentity bool `json:"replicaIdentity,omitempty"` // named by REPLICA IDENTITY USING INDEX
 	Unbuilt         bool `json:"unbuilt,omitempty"`         // a vector index that a branch inherited; it has no entries until REINDEX
 
-	Hash bool `json:"hash,omitempty"` // a B-tree that was declared USING hash
+	Hash   bool `json:"hash,omitempty"`   // a B-tree that was declared USING hash
+	Ranges bool `json:"ranges,omitempty"` // an inverted index whose keys of range types have terms
 
 	Excludes []string `json:"excludes,omitempty"` // of an exclusion constraint: the operator of each key
 	Sorts    string   `json:"sorts,omitempty"`    // of a hidden B-tree of sort keys: the name of the index whose keys it orders by language

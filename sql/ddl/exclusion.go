@@ -62,7 +62,7 @@ func (b *builder) addExclusion(k sql.Constraint) error {
 		if err := checkExclusionOperator(method, x.Excludes[i], t.OID); err != nil {
 			return err
 		}
-		x.Inverted = x.Inverted || inverted.IsMethod(method) && inverted.KindOf(method, key.OpClass, t.OID) == inverted.Scalar
+		x.Inverted = x.Inverted || inverted.IsMethod(method) && inverted.KindOf(method, key.OpClass, t.OID, false) == inverted.Scalar
 	}
 	b.rel.Indexes, b.rel.Constraints = append(b.rel.Indexes, x), append(b.rel.Constraints, c)
 	return nil
@@ -129,7 +129,10 @@ func errExclusionInRegion(rel *catalog.Relation) error {
 }
 
 func (e excluder) addLockTable() error {
-	if _, ok := e.cat().Relation("helios", catalog.ExclusionLocks); ok {
+	if locks, ok := e.cat().Relation("helios", catalog.ExclusionLocks); ok {
+		if locks = locks.Clone(); e.addSpans(locks) {
+			return e.edit.ReplaceRelation(locks)
+		}
 		return nil
 	}
 	locks := &catalog.Relation{
@@ -143,5 +146,17 @@ func (e excluder) addLockTable() error {
 	if err := (&builder{applier: e.applier, rel: locks}).colocate(nil); err != nil {
 		return err
 	}
+	e.addSpans(locks)
 	return e.edit.AddRelation(locks)
+}
+
+// addSpans lets the table of locks take spans once all processes know them, and reports that it did.
+func (e excluder) addSpans(locks *catalog.Relation) bool {
+	if len(locks.Columns) > 1 || e.env.Protocol < protocol.CollationVersions {
+		return false
+	}
+	e.needs(protocol.CollationVersions)
+	bigint := types.T(types.Int8OID)
+	locks.Columns = append(locks.Columns, catalog.Column{Num: 2, Name: "low", Type: bigint}, catalog.Column{Num: 3, Name: "high", Type: bigint})
+	return true
 }

@@ -61,7 +61,10 @@ func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation
 	}
 	x.Inverted = s.Method == "gin"
 	for i, k := range x.Keys {
-		x.Inverted = x.Inverted || inverted.KindOf(x.Method, k.OpClass, keyTypes[i].OID) > inverted.Scalar
+		x.Inverted = x.Inverted || inverted.KindOf(x.Method, k.OpClass, keyTypes[i].OID, false) > inverted.Scalar
+	}
+	if _, err := (&builder{applier: a, rel: table}).invertRanges(x); err != nil {
+		return err
 	}
 	if !x.Inverted {
 		a.notice("00000", "index %q exists only in the catalog: queries scan %q, or use its other indexes", x.Name, table.Name)
@@ -69,6 +72,24 @@ func (a *applier) checkInvertedIndex(s *sql.CreateIndex, table *catalog.Relation
 		a.notice("00000", "index %q is built as gin, which answers the same conditions but does not order by distance", x.Name)
 	}
 	return checkIndexOptions(s.Options, invertedOptions[s.Method])
+}
+
+// invertRanges gives an index terms for its ranges once all processes know them, and reports that it did.
+func (b *builder) invertRanges(x *catalog.Index) (bool, error) {
+	if x.Ranges || !inverted.IsMethod(x.Method) || b.env.Protocol < protocol.CollationVersions {
+		return false, nil
+	}
+	for _, k := range x.Keys {
+		t, err := b.keyType(k)
+		if err != nil {
+			return false, err
+		}
+		if inverted.KindOf(x.Method, k.OpClass, t.OID, true) == inverted.Range {
+			b.needs(protocol.CollationVersions)
+			x.Inverted, x.Ranges = true, true
+		}
+	}
+	return x.Ranges, nil
 }
 
 // invertSparse makes an index over sparse vectors an inverted one. Other indexes stay as they are.

@@ -24,7 +24,11 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			if only != nil && !only[x.OID] {
 				continue
 			}
-			if x.Unbuilt = false; !x.Backfilled() {
+			gained, err := (&builder{applier: a, rel: next}).invertRanges(x)
+			if err != nil {
+				return err
+			}
+			if x.Unbuilt, x.Filling = false, x.Filling || gained; !x.Backfilled() {
 				a.invertSparse(x) // earlier releases kept it in the catalog only
 				if x.Filling = x.Inverted; !x.Inverted {
 					continue

@@ -175,7 +175,7 @@ func (r *Reader) condition(c *plan.TermCond) cursor {
 	for _, arg := range c.Args {
 		if c.Any || arg.Args != nil {
 			cursors = append(cursors, r.condition(arg))
-		} else if q := r.termsOf(arg); q.Op != inverted.OpRange {
+		} else if q := r.termsBeside(arg, c.Args); q.Op != inverted.OpRange && q.Op != inverted.OpRanges {
 			cursors = append(cursors, r.query(arg.Key, q, unlimited))
 		} else {
 			ranges = append(ranges, func() cursor { return r.query(arg.Key, q, limitBeside(cursors)) })
@@ -198,6 +198,28 @@ func limitBeside(cursors []cursor) int {
 	return unlimited
 }
 
+// termsBeside is termsOf for one of several conditions that must all hold. If the others fix the rest of
+// its index's keys, a range is searched among the rows with those values alone.
+func (r *Reader) termsBeside(c *plan.TermCond, all []*plan.TermCond) inverted.Query {
+	if c.Key.Kind != inverted.Range || len(c.Key.Index.Keys) == 1 {
+		return r.termsOf(c)
+	}
+	var values []types.Value
+	for number := range c.Key.Index.Keys {
+		fixed := plan.TermKey{Index: c.Key.Index, Number: number, Kind: inverted.Scalar}
+		if i := slices.IndexFunc(all, func(other *plan.TermCond) bool { return other.Key == fixed && other.Op == "=" }); i >= 0 {
+			if v, ok := r.value(all[i].Value); ok {
+				values = append(values, v)
+			}
+		}
+	}
+	v, ok := r.value(c.Value)
+	if !ok || len(values) < len(c.Key.Index.Keys)-1 {
+		return r.termsOf(c)
+	}
+	return inverted.RangeQuery(inverted.Scope(values), c.Op, v)
+}
+
 func (r *Reader) termsOf(c *plan.TermCond) inverted.Query {
 	v, ok := r.value(c.Value)
 	if !ok {
@@ -217,7 +239,7 @@ func (r *Reader) query(key plan.TermKey, q inverted.Query, limit int) cursor {
 	switch crowded := len(r.terms)+max(1, len(q.Args)) > termsMax; {
 	case q.Op == inverted.OpAll:
 		return nil
-	case q.Op == inverted.OpRange, crowded && q.Least < len(q.Args):
+	case q.Op == inverted.OpRange, q.Op == inverted.OpRanges, crowded && q.Least < len(q.Args):
 		return r.collect(key, q, limit)
 	case q.Op == inverted.OpTerm && crowded:
 		return nil
@@ -267,6 +289,29 @@ func (r *Reader) eachOf(key plan.TermKey, q inverted.Query, f func(row, payload 
 		fallthrough
 	case inverted.OpRange:
 		return r.each(tablecodec.TermBound(key.Index.StorageID(), key.Number, q.Term), tablecodec.TermBound(key.Index.StorageID(), key.Number, q.End), f)
+	case inverted.OpRanges:
+		return r.eachInRanges(key, q.Args, f)
 	}
 	return !slices.ContainsFunc(q.Args, func(arg inverted.Query) bool { return !r.eachOf(key, arg, f) })
+}
+
+// eachInRanges is each for ascending ranges of terms. One iterator seeks only those that can have postings.
+func (r *Reader) eachInRanges(key plan.TermKey, ranges []inverted.Query, f func(row, payload []byte) bool) bool {
+	bound := func(term string) []byte { return tablecodec.TermBound(key.Index.StorageID(), key.Number, term) }
+	from, to, end := bound(ranges[0].Term), bound(ranges[0].End), bound(ranges[len(ranges)-1].End)
+	it := r.view.Scan(from, end, false)
+	defer func() { r.fail(it.Close()) }()
+	for r.next(it) {
+		posting := it.Row()
+		for bytes.Compare(posting.Key, to) >= 0 {
+			ranges = ranges[1:]
+			from, to = bound(ranges[0].Term), bound(ranges[0].End)
+		}
+		if bytes.Compare(posting.Key, from) < 0 {
+			r.fail(it.Reach(r.view, from, end))
+		} else if !f(tablecodec.PostingRow(posting.Key), posting.Value) {
+			return false
+		}
+	}
+	return true
 }

@@ -27,7 +27,7 @@ func compileInvertedIndex(ctx context.Context, rel *catalog.Relation, x *catalog
 	}
 	out := &Index{Index: x, keys: c.Values, types: c.Types, where: c.Where}
 	for i, k := range x.Keys {
-		out.kinds = append(out.kinds, inverted.KindOf(x.Method, k.OpClass, c.Types[i].OID))
+		out.kinds = append(out.kinds, inverted.KindOf(x.Method, k.OpClass, c.Types[i].OID, x.Ranges))
 	}
 	out.Reads, err = plan.IndexColumns(rel, x, env.Catalog)
 	return out, err
@@ -76,19 +76,34 @@ func (t *Table) appendPostings(dst []Entry, x *Index, unit uint32, row types.Row
 	var chunk []byte
 	first, prefix := len(dst), IndexPrefix(x.StorageID())
 	suffix := AppendPrimaryKey(binary.BigEndian.AppendUint32(nil, unit), t.Rel, row)
+	post := func(key int, term string, payload []byte) {
+		if size := len(prefix) + 3 + len(term) + len(suffix); cap(chunk) < size {
+			chunk = make([]byte, 0, max(size, chunkBytes))
+		}
+		k := append(append(appendTerm(append(append(chunk, prefix...), byte(key)), term), 0, 1), suffix...)
+		dst, chunk = append(dst, Entry{Index: x, Key: slices.Clip(k), Value: payload}), k[len(k):]
+	}
+	var scalars []types.Value
+	ranged, span := 0, types.Null
 	for i, key := range x.keys {
 		v, err := key(row)
 		if err == nil {
-			err = x.kinds[i].Terms(v, func(term string, payload []byte) {
-				if size := len(prefix) + 3 + len(term) + len(suffix); cap(chunk) < size {
-					chunk = make([]byte, 0, max(size, chunkBytes))
-				}
-				k := append(append(appendTerm(append(append(chunk, prefix...), byte(i)), term), 0, 1), suffix...)
-				dst, chunk = append(dst, Entry{Index: x, Key: slices.Clip(k), Value: payload}), k[len(k):]
-			})
+			err = x.kinds[i].Terms(v, func(term string, payload []byte) { post(i, term, payload) })
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			return dst[:first], err
+		case x.kinds[i] == inverted.Range:
+			ranged, span = i, v
+		case x.kinds[i] == inverted.Scalar && x.Ranges:
+			scalars = append(scalars, v)
+		}
+	}
+	if len(scalars) > 0 && len(scalars) == len(x.keys)-1 && !span.IsNull() {
+		if scope := inverted.Scope(scalars); scope != "" {
+			for _, term := range inverted.RangeTerms(scope, span) {
+				post(ranged, term, nil)
+			}
 		}
 	}
 	slices.SortFunc(dst[first:], compareEntries)

@@ -26,6 +26,7 @@ const (
 	Sparse
 	Ltree
 	Cube
+	Range // only in an index with catalog.Index.Ranges
 )
 
 // Class is an operator class of the access methods gin, gist, spgist, brin and bloom.
@@ -51,9 +52,9 @@ var Classes = func() []Class {
 		{10403, "gin", "jsonb_path_ops", types.JSONBOID, false, JSONPath},
 		{10404, "gist", "tsvector_ops", types.TSVectorOID, true, Text},
 		{10405, "gist", "tsquery_ops", types.TSQueryOID, true, None},
-		{10406, "gist", "range_ops", types.AnyRangeOID, true, None},
+		{10406, "gist", "range_ops", types.AnyRangeOID, true, Range},
 		{10407, "gist", "inet_ops", types.InetOID, false, None},
-		{10408, "spgist", "range_ops", types.AnyRangeOID, true, None},
+		{10408, "spgist", "range_ops", types.AnyRangeOID, true, Range},
 		{10409, "spgist", "inet_ops", types.InetOID, true, None},
 		{10410, "spgist", "text_ops", types.TextOID, true, None},
 		{10411, "brin", "range_inclusion_ops", types.AnyRangeOID, true, None},
@@ -62,7 +63,7 @@ var Classes = func() []Class {
 		{10414, "gist", "box_ops", types.BoxOID, true, None},
 		{10415, "gist", "poly_ops", types.PolygonOID, true, None},
 		{10416, "gist", "circle_ops", types.CircleOID, true, None},
-		{10417, "gist", "multirange_ops", types.AnyMultirangeOID, true, None},
+		{10417, "gist", "multirange_ops", types.AnyMultirangeOID, true, Range},
 		{10510, "spgist", "quad_point_ops", types.PointOID, true, None},
 		{10511, "spgist", "kd_point_ops", types.PointOID, false, None},
 		{10512, "spgist", "box_ops", types.BoxOID, true, None},
@@ -138,13 +139,13 @@ func Find(method, name string, t types.OID) (*Class, error) {
 	return nil, types.Errorf("42704", "operator class %q does not exist for access method %q", name, method)
 }
 
-// KindOf returns the kind of a key of an inverted index.
-func KindOf(method, class string, t types.OID) Kind {
+// KindOf returns the kind of a key of an inverted index. ranges reports that the index has terms for ranges.
+func KindOf(method, class string, t types.OID, ranges bool) Kind {
 	if t == types.SparsevecOID {
 		return Sparse
 	}
 	c, err := Find(method, class, t)
-	if err != nil {
+	if err != nil || c.Kind == Range && !ranges {
 		return None
 	}
 	return c.Kind

@@ -20,6 +20,7 @@ const (
 	OpTerm              // rows with Term
 	OpRange             // rows with a term from Term up to, but not including, End
 	OpAtLeast           // rows that match at least Least of Args
+	OpRanges            // rows that match one of Args, which are OpRange in ascending order
 )
 
 // Query selects rows by their terms.
@@ -80,6 +81,7 @@ var operators = map[Kind][]string{
 	Text:     {"@@", "@@@"},
 	Ltree:    {"@>", "<@", "~", "?", "=", "<", "<=", ">", ">="},
 	Cube:     {"<@", "="},
+	Range:    {"@>", ContainsElement, "<@", "&&", "-|-", "="},
 }
 
 // Supports reports whether Query knows an operator.
@@ -90,6 +92,8 @@ func (k Kind) Query(op string, v types.Value, settings func(string) (string, boo
 	switch {
 	case v.IsNull():
 		return Nothing, nil
+	case k == Range:
+		return RangeQuery(unscopedTerm, op, v), nil
 	case k == Text:
 		return textQuery(v.AsTSQuery()), nil
 	case k == Trigram:

@@ -14,6 +14,8 @@ func matches(q Query, terms []string) bool {
 		return slices.Contains(terms, q.Term)
 	case OpRange:
 		return slices.ContainsFunc(terms, func(term string) bool { return q.Term <= term && term < q.End })
+	case OpRanges:
+		return slices.ContainsFunc(q.Args, func(arg Query) bool { return matches(arg, terms) })
 	case OpAtLeast:
 		n := 0
 		for _, arg := range q.Args {

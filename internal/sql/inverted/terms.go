@@ -62,6 +62,8 @@ func (k Kind) plainTerms(v types.Value) (terms []string, err error) {
 		}
 	case Ltree:
 		return []string{pathTerm(v.AsText())}, nil
+	case Range:
+		return RangeTerms(unscopedTerm, v), nil
 	case Cube:
 		return []string{cubeTerm(v)}, nil
 	case Trigram:

@@ -59,7 +59,7 @@ func testsEarly(s *ir.Scan, cond ir.Expr) bool {
 	var key, value ir.Expr
 	switch c := cond.(type) {
 	case *ir.Call:
-		if ir.Mirrored[c.Op] == "" || len(c.Args) != 2 {
+		if ir.Mirrored[c.Op] == "" && !isContainment(c) || len(c.Args) != 2 {
 			return false
 		}
 		if key, value = c.Args[0], c.Args[1]; ir.ReadsColumn(value) {
@@ -73,7 +73,8 @@ func testsEarly(s *ir.Scan, cond ir.Expr) bool {
 		return false
 	}
 	guards := func(e ir.Expr) bool { return !ir.ReadsColumn(e) }
-	return !ir.ReadsColumn(value) && ir.Leakproof(key) && ir.Listable(key.Type().OID) && !slices.ContainsFunc(ir.Conjuncts(s.Filter), guards)
+	compares := ir.Listable(key.Type().OID) || isContainment(cond) && ir.Listable(types.ElemOf(key.Type().OID))
+	return !ir.ReadsColumn(value) && ir.Leakproof(key) && compares && !slices.ContainsFunc(ir.Conjuncts(s.Filter), guards)
 }
 
 // foundBy tells whether an index finds the rows of a scan by some conditions, though not by others.
@@ -83,6 +84,9 @@ func foundBy(s *ir.Scan, conds, without []ir.Expr) bool {
 	byOr := foundByFrame(s) && slices.ContainsFunc(conds, isOr) && !slices.ContainsFunc(without, isOr) // a Union, or a range around its arms
 	if a == nil {
 		return byOr
+	}
+	if slices.ContainsFunc(ir.TermLeaves(a.Terms), func(c *ir.TermCond) bool { return slices.Contains(conds, ir.TermSource(c)) }) {
+		return true
 	}
 	for _, k := range a.Prefix {
 		switch {

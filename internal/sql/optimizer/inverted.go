@@ -1,6 +1,8 @@
 package optimizer
 
 import (
+	"slices"
+
 	"github.com/heliosdb/helios/internal/sql/inverted"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -60,7 +62,7 @@ func termKeysOf(e *estimator, s *ir.Scan) termKeys {
 				keys = termKeys{}
 			}
 			name := ir.Key(termOperand(own))
-			keys[name] = append(keys[name], ir.TermKey{Index: x, Number: i, Kind: inverted.KindOf(x.Method, k.OpClass, own.Type().OID)})
+			keys[name] = append(keys[name], ir.TermKey{Index: x, Number: i, Kind: inverted.KindOf(x.Method, k.OpClass, own.Type().OID, x.Ranges)})
 		}
 	}
 	return keys
@@ -91,7 +93,7 @@ func (keys termKeys) find(e ir.Expr, accepts func(ir.TermKey) bool) (found ir.Te
 
 // commuted maps an operator to the one that takes its operands in the other order.
 var commuted = map[string]string{
-	"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<=", "@>": "<@", "<@": "@>", "&&": "&&", "@@": "@@", "@@@": "@@@",
+	"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<=", "@>": "<@", "<@": "@>", "&&": "&&", "-|-": "-|-", "@@": "@@", "@@@": "@@@",
 	"%": "%", "<%": "%>", "<<%": "%>>",
 }
 
@@ -143,6 +145,8 @@ func (keys termKeys) leaf(source, operand ir.Expr, op string, value ir.Expr) *ir
 	typ := value.Type().OID
 	if op == "= ANY" {
 		typ = types.ElemOf(typ)
+	} else if op == "@>" && isRange(operand.Type().OID) && !isRange(typ) {
+		op = inverted.ContainsElement
 	}
 	key, ok := keys.find(operand, func(k ir.TermKey) bool {
 		return k.Kind.Supports(op) && (k.Kind != inverted.Scalar || ir.SameFamily(operand.Type().OID, typ))
@@ -151,6 +155,17 @@ func (keys termKeys) leaf(source, operand ir.Expr, op string, value ir.Expr) *ir
 		return nil
 	}
 	return ir.TermLeaf(key, op, value, source)
+}
+
+func isRange(t types.OID) bool { return types.RangeElem(t) != 0 || types.RangeOf(t) != 0 }
+
+// of returns the keys of one index.
+func (keys termKeys) of(x *catalog.Index) termKeys {
+	own := termKeys{}
+	for name, list := range keys {
+		own[name] = slices.DeleteFunc(slices.Clone(list), func(k ir.TermKey) bool { return k.Index != x })
+	}
+	return own
 }
 
 // invertedPoints ranks an inverted index for a table without statistics: below an equality on a
@@ -166,6 +181,14 @@ func invertedAccess(e *estimator, s *ir.Scan) *ir.Access {
 	c := keys.node(ir.Conjuncts(s.Filter), false)
 	if c == nil {
 		return nil
+	}
+	for _, x := range s.Rel.Indexes { // one that has a range beside equal keys finds just their rows
+		if !x.Ranges || len(x.Keys) == 1 {
+			continue
+		}
+		if own := keys.of(x).node(ir.Conjuncts(s.Filter), false); own != nil && len(own.Args) >= len(x.Keys) {
+			c = own
+		}
 	}
 	return &ir.Access{Index: ir.TermLeaves(c)[0].Key.Index, Terms: c}
 }
@@ -192,4 +215,21 @@ func termShare(c *ir.TermCond, e *estimator, s *ir.Scan) float64 {
 		return 1 - none
 	}
 	return all
+}
+
+// isContainment reports whether an expression tests containment or overlap of arrays, documents, paths or
+// ranges. These operators fail for no value, except that an array of paths must have no NULL.
+func isContainment(e ir.Expr) bool {
+	c, ok := e.(*ir.Call)
+	if !ok || len(c.Args) != 2 || ir.RoutineOf(c.Fn) != nil {
+		return false
+	}
+	left, right := c.Args[0].Type().OID, c.Args[1].Type().OID
+	switch c.Op {
+	case "@>", "<@", "&&", "-|-":
+		return types.IsArray(left) == types.IsArray(right)
+	case "?", "?|", "?&":
+		return left == types.JSONBOID || left == types.HstoreOID
+	}
+	return false
 }

@@ -16,6 +16,8 @@ const (
 	shareBetween = 0.005
 	shareLike    = 0.005
 	shareOther   = 1.0 / 3
+
+	shareContains = 0.001
 )
 
 // selectivity is the share of a node's rows for which a condition over them holds. One that reads no
@@ -128,6 +130,9 @@ func compared(c *ir.Call) (column int, value ir.Expr, op string, ok bool) {
 
 func (e *estimator) shareCall(n ir.Node, c *ir.Call) float64 {
 	i, value, op, ok := compared(c)
+	if isContainment(c) && (ir.HasOuter(c) || ir.ReadsColumn(c.Args[0]) && ir.ReadsColumn(c.Args[1])) { // of a join
+		return shareContains
+	}
 	if !ok {
 		return e.shareOfColumns(n, c)
 	}

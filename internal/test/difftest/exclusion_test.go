@@ -52,3 +52,28 @@ func TestExclusionUnderConcurrentWriters(t *testing.T) {
 		t.Errorf("%s pairs of %s stays overlap, and %d were refused", got, stays, refused.Load())
 	}
 }
+
+// TestExclusionReadsFewRows books one of several resources that have many bookings each.
+func TestExclusionReadsFewRows(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a server")
+	}
+	s := &side{name: "shard", url: startShard(t)}
+	s.open(t, "shop", "")
+	defer s.close(t, "shop")
+	r := &workRun{t: t, read: map[*side]int{}}
+	r.must(s, "CREATE TABLE rental (van int, days int4range, EXCLUDE USING gist (van WITH =, days WITH &&))")
+	r.must(s, "INSERT INTO rental SELECT v, int4range(4 * d, 4 * d + 2) FROM generate_series(1, 30) v, generate_series(1, 100) d")
+	for _, text := range []string{
+		"INSERT INTO rental VALUES (7, '[202,204)')",
+		"ANALYZE rental",
+		"INSERT INTO rental VALUES (8, '[202,204)') ON CONFLICT DO NOTHING",
+		"INSERT INTO rental SELECT 9, int4range(d, d + 1) FROM generate_series(500, 520) d",
+	} {
+		r.rowsRead(s)
+		r.must(s, text)
+		if read := r.rowsRead(s); read > 25 {
+			t.Errorf("%s has read %d rows", text, read)
+		}
+	}
+}
