@@ -194,19 +194,19 @@ func (d *definition) send(ctx context.Context, after *catalog.Catalog) error {
 // onShards runs a text on every shard inside the transaction: on the lowest one first,
 // where the catalog's lock is, then on the others at the same time.
 func (d *definition) onShards(ctx context.Context, text string) error {
-	bulk := d.mayBulkLoad(ctx)
+	var more []string
+	if d.mayBulkLoad(ctx) {
+		more = append(more, session.BulkIndexSetting, "on")
+	}
+	if d.version != 0 {
+		more = append(more, session.ProtocolSetting, strconv.Itoa(int(d.version)))
+	}
+	// The transaction's later statements may be those of another role.
+	statements := append(d.preamble(text, more...), setLocal("lock_timeout", milliseconds(d.t.o.Info.LockTimeout()), "role", "none"))
 	for _, part := range [][]cluster.ShardID{serving(d.s.m)[:1], serving(d.s.m)[1:]} {
 		w := d.s.newWork()
 		for _, id := range part {
-			statements := d.preamble(text)
-			if bulk {
-				statements = slices.Insert(statements, len(statements)-1, setLocal(session.BulkIndexSetting, "on"))
-			}
-			if d.version != 0 {
-				statements = slices.Insert(statements, len(statements)-1, setLocal(session.ProtocolSetting, strconv.Itoa(int(d.version))))
-			}
-			// The transaction's later statements may be those of another role.
-			for _, st := range append(statements, lockTimeout(d.t.o.Info.LockTimeout()), setLocal("role", "none")) {
+			for _, st := range statements {
 				w.add(id, st, nil, nil)
 			}
 		}
@@ -267,31 +267,32 @@ func (d *definition) lock(ctx context.Context) error {
 }
 
 // preamble puts the session's user, search path and lock timeout ahead of a text, and what else
-// its expressions may ask of the session.
-func (d *definition) preamble(text string) []remote.Statement {
+// its expressions may ask of the session. more are further settings, as for setLocal.
+func (d *definition) preamble(text string, more ...string) []remote.Statement {
 	info := d.t.o.Info
 	var path []string
 	for _, name := range info.SearchPath() {
 		path = append(path, sql.QuoteIdent(name))
 	}
-	return []remote.Statement{
-		setLocal("search_path", strings.Join(path, ", ")), lockTimeout(d.wait), setLocal("role", info.User()),
-		setLocal(session.AskedSetting, info.Asked(d.env.Builtin)),
-		{SQL: text, Once: true},
-	}
+	settings := []string{"search_path", strings.Join(path, ", "), "lock_timeout", milliseconds(d.wait), "role", info.User(), session.AskedSetting, info.Asked(d.env.Builtin)}
+	return []remote.Statement{setLocal(append(settings, more...)...), {SQL: text, Once: true}}
 }
 
-// setLocal changes a setting on a shard until the transaction ends.
-func setLocal(name, value string) remote.Statement {
-	return remote.Statement{
-		SQL:    "SELECT set_config($1, $2, true)",
-		Params: []remote.Param{textParam(name), textParam(value)},
+// setLocal changes settings on a shard until the transaction ends, given each name and its value. They share
+// a statement, because a transaction with definitions plans every statement anew.
+func setLocal(pairs ...string) (st remote.Statement) {
+	var calls []string
+	for i := 0; i < len(pairs); i += 2 {
+		calls = append(calls, fmt.Sprintf("set_config($%d, $%d, true)", i+1, i+2))
+		st.Params = append(st.Params, textParam(pairs[i]), textParam(pairs[i+1]))
 	}
+	st.SQL = "SELECT " + strings.Join(calls, ", ")
+	return st
 }
 
-func lockTimeout(d time.Duration) remote.Statement {
-	return setLocal("lock_timeout", strconv.FormatInt(d.Milliseconds(), 10))
-}
+func milliseconds(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+
+func lockTimeout(d time.Duration) remote.Statement { return setLocal("lock_timeout", milliseconds(d)) }
 
 // follow runs the statement that a DDL brings with it: the INSERT of CREATE TABLE AS, or
 // the UPDATE that fills a new column.

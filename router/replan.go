@@ -4,11 +4,13 @@ import (
 	"context"
 	"slices"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
 )
 
 // refusal is a plan that a shard refused because it had a newer catalog. That catalog has all DDL
@@ -43,6 +45,30 @@ func (rs *refusals) take(q *plan.Query) bool {
 		}
 	}
 	return false
+}
+
+// usesMax bounds the relations that a statement lists for the shards.
+const usesMax = 256
+
+// usedRelations returns the tables and views by which shards can tell that newer DDL does not concern a
+// statement. It returns nil for one that reads the catalog, and for one request that a refusal leaves without effect.
+func (o *Options) usedRelations(q *plan.Query) (used []types.OID) {
+	if q.Brief() && !q.Volatile && !q.Nests && !q.Watched || len(q.Relations) > usesMax || !o.reached(protocol.CollationVersions) {
+		return nil
+	}
+	used = make([]types.OID, 0, len(q.Relations))
+	for _, rel := range q.Relations {
+		if rel.Virtual {
+			return nil
+		}
+		used = append(used, rel.OID)
+	}
+	for _, p := range q.Permissions {
+		if !slices.Contains(used, p.Rel.OID) {
+			used = append(used, p.Rel.OID)
+		}
+	}
+	return used
 }
 
 // mayLagSnapshot reports whether a refused plan's catalog may be older than the transaction's

@@ -39,8 +39,9 @@ type statement struct {
 	explain string // the options of EXPLAIN ANALYZE, if it explains this statement
 
 	settings   settings
-	schema     uint64 // catalog version of the plan, 0 while the transaction has its own
-	replanned  bool   // DDL after schema is concurrent with the statement: see refusal
+	schema     uint64      // catalog version of the plan, 0 while the transaction has its own
+	replanned  bool        // DDL after schema is concurrent with the statement: see refusal
+	uses       []types.OID // shardproto.Context.Uses
 	at         hlc.Timestamp
 	mode       shardproto.SnapshotMode
 	covered    covered
@@ -144,6 +145,7 @@ func (s *statement) run(ctx context.Context) (*exec.Result, error) {
 	s.settings, s.claimsBefore = s.t.settings(), s.r.claims.settled.Load()
 	if s.t.draft == nil && !(s.t.then != nil && s.env.Follows >= exec.FollowsNewest) {
 		s.schema = s.q.CatalogVersion // but for what reads the newest rows by the snapshot's catalog
+		s.uses = s.r.o.usedRelations(s.q)
 	}
 	// What the router checks afterwards cannot have committed by then.
 	s.autocommit = s.t.o.Alone && len(s.t.links) == 0 && !(s.q.Watched && s.q.Spread())
@@ -375,7 +377,9 @@ func (s *statement) contextFor(l *link, cells shardproto.Cells) shardproto.Conte
 	c.Balanced = l.balanced != nil
 	c.AnyNode, c.Floor = s.node != "" || c.Balanced, s.floor
 	c.ChecksDeferred = s.env != nil && s.env.Follows == exec.FollowsSettled
-	c.Replanned = s.replanned && s.mode != shardproto.Fixed                      // a fixed snapshot needs its own catalog
+	if s.mode != shardproto.Fixed { // a fixed snapshot needs its own catalog
+		c.Replanned, c.Uses = s.replanned, s.uses
+	}
 	c.Explain, c.ShortLockWait = s.explain, s.hasty && (!l.bound || s.partOn(l)) // else a refusal could not be undone
 	if c.Base = s.base(); s.defining != nil {
 		c.FirstOID, c.Groups = s.defining.change.Edit.Drawn()[0], s.defining.groups

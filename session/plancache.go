@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"weak"
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/sql"
@@ -88,14 +89,22 @@ func (s *Session) planPlace() string {
 type planEntry struct {
 	key    planKey
 	parsed []sql.Parsed
-	query  *plan.Query // of the only statement, nil if it is not a query
-	draft  bool        // made of a transaction's own catalog, whose version tells nothing: it serves once
+	query  *plan.Query                   // of the only statement, nil if it is not a query
+	draft  weak.Pointer[catalog.Catalog] // the transaction's own catalog that it was made of, whose version tells nothing
 
 	permitted atomic.Bool // key's user may run it
 	relayed   relayedPlan
 	bytes     int
 
 	normalized atomic.Pointer[sqltext.Fingerprint] // of the only statement; nil until it has run
+}
+
+// isOf reports whether the plan was made of a catalog, which may be a transaction's draft.
+func (e *planEntry) isOf(cat *catalog.Catalog, draft bool) bool {
+	if draft {
+		return e.draft.Value() == cat
+	}
+	return e.draft == weak.Pointer[catalog.Catalog]{} && e.key.version == cat.PlanVersion()
 }
 
 func newPlanCache(limit int) *planCache {

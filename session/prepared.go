@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"weak"
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/sql/plpgsql"
@@ -105,7 +106,7 @@ func namesMoment(text string) bool {
 // planned gives the plan of a prepared query, made anew when the catalog or the settings
 // it depends on have changed. 0A000 if the result would look different than described.
 func (s *Session) planned(st *prepared) (*plan.Query, error) {
-	if e := st.entry; e != nil && e.query != nil && !e.draft && !s.tx.ddl && e.key.version == s.catalog().PlanVersion() && e.key.place == s.placeOf(st) {
+	if e := st.entry; e != nil && e.query != nil && e.isOf(s.catalog(), s.tx.ddl) && e.key.place == s.placeOf(st) {
 		return e.query, s.standIn.admit(st)
 	}
 	key := s.keyOf(st)
@@ -126,7 +127,10 @@ func (s *Session) planned(st *prepared) (*plan.Query, error) {
 		if err != nil {
 			return nil, cmp.Or(s.standIn.forbid("names what the shard does not know"), positioned(err, st.parsed, st.text))
 		}
-		entry = &planEntry{key: key, parsed: []sql.Parsed{st.parsed}, query: query, draft: s.tx.ddl}
+		entry = &planEntry{key: key, parsed: []sql.Parsed{st.parsed}, query: query}
+		if s.tx.ddl {
+			entry.draft = weak.Make(s.catalog())
+		}
 		if st.sole {
 			s.keep(entry)
 		}

@@ -13,6 +13,7 @@ import (
 // the same values, does not send the same notices, and finds its locks held.
 type repetitions struct {
 	advisory *advisoryLocks
+	settings settingsHolder
 	depth    int  // statements that may still run again, one inside the other
 	exposed  bool // a drawn value may outlive its attempt, so none is handed on until the outermost one ends
 
@@ -24,6 +25,12 @@ type repetitions struct {
 
 	// current overrides the engine's currval for the sequences whose last value was a spare one.
 	current map[types.OID]int64
+}
+
+// settingsHolder has the settings that an abandoned attempt may have changed by set_config.
+type settingsHolder struct {
+	get func() *values
+	set func(*values)
 }
 
 // draw is a value of a sequence. The sequence is nil once setval has made the value obsolete.
@@ -43,10 +50,11 @@ const repeatedMax = 1 << 14
 type attemptMark struct {
 	draws, notices int
 	locks          advisoryMark
+	settings       *values
 }
 
 func (r *repetitions) mark() attemptMark {
-	return attemptMark{len(r.draws), len(r.notices), r.advisory.mark()}
+	return attemptMark{len(r.draws), len(r.notices), r.advisory.mark(), r.settings.get()}
 }
 
 // enter begins a statement that may run again until leave is called.
@@ -81,6 +89,9 @@ func (r *repetitions) abandon(m attemptMark) {
 	}
 	r.draws, r.notices = r.draws[:m.draws], r.notices[:m.notices]
 	r.advisory.abandon(m.locks)
+	if r.settings.get() != m.settings {
+		r.settings.set(m.settings)
+	}
 }
 
 // expose stops the reuse of sequence values for the statements under way. A cursor keeps the rows that

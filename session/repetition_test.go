@@ -17,7 +17,7 @@ func TestExposedValueIsNotIssuedAgain(t *testing.T) {
 	for exposed, want := range map[bool]int64{false: 1, true: 2} {
 		var last int64
 		next := func(types.OID) (int64, error) { last++; return last, nil }
-		r := repetitions{advisory: &advisoryLocks{}}
+		r := repetitions{advisory: &advisoryLocks{}, settings: settingsHolder{get: func() *values { return nil }}}
 		begin := r.enter()
 		if exposed {
 			r.expose()

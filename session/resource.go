@@ -59,7 +59,7 @@ func newResources(s *Session) resources {
 		changed: func() { s.temp.version, s.place = s.host.tempPlans.Add(1), "" },
 	}
 	s.advisory = advisoryLocks{engine: s.engine, info: s.info}
-	s.repeated = repetitions{advisory: &s.advisory}
+	s.repeated = repetitions{advisory: &s.advisory, settings: settingsHolder{func() *values { return s.values }, s.setValues}}
 	s.notifications = notifications{
 		hub: s.host.options.Notifications, info: s.info, client: s.client,
 		begin: func(ctx context.Context) (Tx, error) {

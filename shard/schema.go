@@ -104,7 +104,7 @@ func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContex
 	if m.Schema > cat.Version() || t.e.lostSpans().Check(m.Schema) != nil {
 		return stale
 	}
-	if stale = stale.WithDetail("%d", cat.Version()); !m.Replanned {
+	if stale = stale.WithDetail("%d", cat.Version()); !m.Replanned && (m.Uses == nil || !cat.Spares(m.Schema, t.o.Info.DatabaseOID, m.Uses)) {
 		return stale
 	}
 	if changed, err := rowsChanged(t.e.store(), usedRows(q, params, cat), m.Schema, at); !changed {

@@ -11,8 +11,8 @@ import (
 
 // Apply returns the catalog that results from changed rows, under a version. It equals what Load
 // makes of all rows, at a cost that depends on the changes alone: the two catalogs share all other
-// relations. Only when an existing type changes does every relation get a new address, because
-// callers cache what they compile from a relation by its address. c must be whole, not one that In
+// relations. When an existing type or function changes, the tables that may be compiled with it get a new
+// address, because callers cache what they compile from a relation by its address. c must be whole, not one that In
 // returned. XX001 reports a damaged row.
 func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 	e := NewEdit(c)
@@ -30,12 +30,14 @@ func (c *Catalog) Apply(version uint64, changes []Change) (*Catalog, error) {
 		}
 	}
 	if retyped {
-		if err := e.copyRelations(); err != nil {
-			return nil, err
-		}
+		e.copyCompiled()
 	}
 	next := e.Finish(version)
 	next.history = c.history.after(keys)
+	next.history.before = c.version
+	for _, key := range keys {
+		next.history.effects = append(next.history.effects, effectsOf(key, c, next)...)
+	}
 	return next, nil
 }
 
@@ -119,20 +121,27 @@ func (e *Edit) applyRow(change Change) error {
 	return e.draft.addRow(change.Key, r)
 }
 
-// copyRelations gives every relation a new address.
-func (e *Edit) copyRelations() error {
+// copyCompiled gives a new address to the tables whose keys or stored values depend on more than their own rows.
+// Their indexes and search keys stay as they are.
+func (e *Edit) copyCompiled() {
 	for _, r := range e.draft.relations.clone().all() {
-		if r.Kind == KindIndex {
-			continue
-		}
-		same := *r
-		e.open(r.Database)
-		e.draft.remove(r)
-		if err := e.draft.enter(&same); err != nil {
-			return err
+		if r.Kind == KindTable && r.dependsOnCode() {
+			same := *r
+			e.draft.relations.put(r.OID, &same)
+			e.open(r.Database).names.put(qualified{r.Schema, r.Name}, &same)
 		}
 	}
-	return nil
+}
+
+func (r *Relation) dependsOnCode() bool {
+	for i := range r.Columns {
+		if c := &r.Columns[i]; c.Missing != "" || c.Type.OID >= types.FirstUserOID {
+			return true
+		}
+	}
+	return slices.ContainsFunc(r.Indexes, func(x *Index) bool {
+		return x.Where != "" || slices.ContainsFunc(x.Keys, func(k IndexKey) bool { return k.Expr != "" })
+	})
 }
 
 // Revision identifies the state of a catalog in one process, statistics included. It is drawn at
@@ -146,6 +155,8 @@ type history struct {
 	previous *history
 	keys     []string // of the rows that differ from previous
 	depth    int      // of the list from here
+	before   uint64   // the version of previous
+	effects  []effect // of the rows
 }
 
 // historyKept is the number of revisions that Changes reaches back at least.
@@ -172,7 +183,9 @@ func (h *history) newest(n int) *history {
 	if n == 0 {
 		return nil
 	}
-	return &history{revision: h.revision, previous: h.previous.newest(n - 1), keys: h.keys, depth: n}
+	c := *h
+	c.previous, c.depth = h.previous.newest(n-1), n
+	return &c
 }
 
 // Delta leads from one revision of a catalog to a later one, on its way from a shard to a router.

@@ -382,7 +382,9 @@ func (c *Catalog) Extension(name string) (*Extension, bool) {
 // found like any other and no row stores them.
 func (c *Catalog) WithVirtual(relations []*Relation) *Catalog {
 	next := *c
-	next.within = &withins{}
+	if next.within = (&withins{}); !slices.ContainsFunc(relations, func(r *Relation) bool { return c.virtual.relations[r.OID] != r }) {
+		return &next
+	}
 	next.virtual = &virtual{
 		relations: maps.Clone(c.virtual.relations),
 		names:     maps.Clone(c.virtual.names),

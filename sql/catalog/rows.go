@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"fmt"
 	"iter"
 
 	"github.com/heliosdb/helios/sql"
@@ -369,7 +370,7 @@ func (r *Relation) parse() (err error) {
 		if text == "" || err != nil {
 			return nil
 		}
-		e, perr := sql.ParseExpr(text)
+		e, perr := parsedExprs.get(text, sql.ParseExpr)
 		if perr != nil {
 			err = types.Errorf("XX001", "relation %q holds an expression that does not parse: %s: %w", r.Name, text, perr)
 		}
@@ -410,6 +411,10 @@ func (r *Relation) parse() (err error) {
 }
 
 func parseView(r *Relation) (*sql.Select, error) {
+	return parsedViews.get(fmt.Sprint(r.Known, r.View), func(string) (*sql.Select, error) { return parseViewAnew(r) })
+}
+
+func parseViewAnew(r *Relation) (*sql.Select, error) {
 	parsed, err := sql.Parse(r.View)
 	if err != nil {
 		return nil, types.Errorf("XX001", "view %q does not parse: %w", r.Name, err)

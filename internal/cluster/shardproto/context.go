@@ -41,6 +41,9 @@ type Context struct {
 
 	// Replanned permits DDL after Schema, which is then concurrent with the statement (T22).
 	Replanned bool
+	// Uses lists all tables and views of the client's statement. It permits DDL after Schema that does not
+	// concern them (T22), and needs protocol.CollationVersions.
+	Uses []types.OID
 	// Continues marks a later part of a statement that may have written on this shard. The part
 	// reads the rows as they were before the statement.
 	Continues bool
@@ -144,6 +147,9 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 	if c.SkipLocked != 0 {
 		w.number('l', uint64(c.SkipLocked))
 	}
+	if len(c.Uses) > 0 {
+		w.text = appendList(w.key('q'), c.Uses)
+	}
 	if c.Base != 0 {
 		w.number('x', c.Base)
 	}
@@ -238,6 +244,8 @@ func (c *Context) set(key, value string) (err error) {
 		c.Bound, err = strconv.ParseFloat(value, 64)
 	case "j":
 		c.Groups, err = parseNumbers(value)
+	case "q":
+		c.Uses, err = parseOIDs(value)
 	case "c":
 		c.Cells, err = ParseCells(value)
 	default:
@@ -334,6 +342,17 @@ func parseNumbers(list string) ([]uint32, error) {
 			return nil, err
 		}
 		out = append(out, uint32(n))
+	}
+	return out, nil
+}
+
+func parseOIDs(list string) (out []types.OID, err error) {
+	for one := range strings.SplitSeq(list, ",") {
+		n, err := strconv.ParseUint(one, 10, 32)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, types.OID(n))
 	}
 	return out, nil
 }
