@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"context"
 	"slices"
 
@@ -108,7 +109,11 @@ func entryRanges(ctx context.Context, env *exec.Env, a *plan.Access, prefixes []
 		if err != nil {
 			return nil, err
 		}
-		if ok {
+		switch last := len(out) - 1; {
+		case !ok:
+		case last >= 0 && a.First == nil && bytes.Equal(out[last].hi, r.Lo): // consecutive integers need one seek
+			out[last].hi = r.Hi
+		default:
 			out = append(out, keyRange{lo: r.Lo, hi: r.Hi})
 		}
 	}

@@ -125,6 +125,9 @@ func (u *units) of(space uint32) *ownedSet {
 	slices.Sort(set.list)
 	slices.Sort(set.moved)
 	slices.Sort(set.borders.list)
+	if space == 0 {
+		set.slots = bitsOf(set.list)
+	}
 	u.sets[space] = set
 	return set
 }
@@ -133,6 +136,7 @@ func (u *units) of(space uint32) *ownedSet {
 type ownedSet struct {
 	space    uint32
 	list     []uint32  // ascending
+	slots    []uint64  // list as bits, for the whole set of hash slots, which every scanned row is looked up in
 	readsOff []uint32  // of them, those whose move is about to end
 	sealed   bool      // of the whole: the move of some unit is ending
 	moved    []uint32  // ascending; those of the whole that may have been copied here
@@ -170,7 +174,22 @@ func (o *ownedSet) withBorders(wanted func(cell uint32) bool) *ownedSet {
 // present one.
 func (o *ownedSet) since(now *ownedSet) bool { return o == now || o.whole == now && now != nil }
 
+// bitsOf returns an ascending list as a bitmap.
+func bitsOf(list []uint32) []uint64 {
+	if len(list) == 0 {
+		return nil
+	}
+	bits := make([]uint64, list[len(list)-1]/64+1)
+	for _, n := range list {
+		bits[n/64] |= 1 << (n % 64)
+	}
+	return bits
+}
+
 func (o *ownedSet) has(n uint32) bool {
+	if word := int(n / 64); word < len(o.slots) {
+		return o.slots[word]>>(n%64)&1 != 0
+	}
 	if last := len(o.list) - 1; last >= 0 && o.list[last]-o.list[0] == uint32(last) { // all of a span
 		return n-o.list[0] <= uint32(last)
 	}
