@@ -192,9 +192,11 @@ func TestStatementLog(t *testing.T) {
 	app := c.connectApp(c.b)
 	mustExec(t, admin, "DELETE FROM t WHERE id = 1")
 	mustExec(t, app, "DELETE FROM t WHERE id = 2; SELECT pg_sleep(0.03)")
-	for _, escape := range []string{"SET log_statement = 'none'", "ALTER ROLE app RESET log_statement", "ALTER ROLE CURRENT_USER RESET ALL"} {
+	for _, escape := range []string{"SET log_statement = 'none'", "ALTER ROLE app RESET log_statement"} {
 		expectSelected(t, app, escape, "42501")
 	}
+	mustExec(t, app, "ALTER ROLE app SET work_mem = '1MB'; ALTER ROLE CURRENT_USER RESET ALL")
+	expectSelected(t, app, "SELECT rolconfig FROM pg_roles WHERE rolname = 'app'", "{log_statement=mod}")
 	for text, want := range map[string]bool{
 		`user=helios database=heliosdb statement="CREATE USER app PASSWORD '<redacted>'"`: true,
 		`user=app database=heliosdb statement="DELETE FROM t WHERE id = 2"`:               true,

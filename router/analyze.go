@@ -41,7 +41,9 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze) error {
 
 // analyzeTable does it for one table; auto says that no client has asked.
 func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Relation, auto bool) error {
-	samples, err := t.samples(ctx, rel)
+	samples, err := t.Catalog().SampleLeaves(rel, sampleRows, func(leaf *catalog.Relation, want int) ([]*catalog.Sample, error) {
+		return t.samples(ctx, leaf, want)
+	})
 	if err != nil {
 		return err
 	}
@@ -50,7 +52,7 @@ func (t *Tx) analyzeTable(ctx context.Context, x *sql.Analyze, rel *catalog.Rela
 
 // samples asks all shards that have rows of a table, at the same time; what the transaction
 // has written counts.
-func (t *Tx) samples(ctx context.Context, rel *catalog.Relation) (out []*catalog.Sample, err error) {
+func (t *Tx) samples(ctx context.Context, rel *catalog.Relation, want int) (out []*catalog.Sample, err error) {
 	m, err := t.r.clusterMap()
 	if err != nil {
 		return nil, err
@@ -63,7 +65,7 @@ func (t *Tx) samples(ctx context.Context, rel *catalog.Relation) (out []*catalog
 	w.reads = true
 	for _, id := range ids {
 		w.add(id, remote.Statement{SQL: shardproto.SampleTable, Result: remote.Binary, Params: []remote.Param{
-			param(types.T(types.OIDOID), types.Int(int64(rel.OID))), param(types.T(types.Int4OID), types.Int(int64(sampleRows/len(ids)))),
+			param(types.T(types.OIDOID), types.Int(int64(rel.OID))), param(types.T(types.Int4OID), types.Int(int64(max(want/len(ids), 1)))),
 		}}, nil, func(a answer) error {
 			s, err := catalog.DecodeSample(rel, a.rows[0][0])
 			out = append(out, s)

@@ -44,7 +44,7 @@ func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, in
 			}
 			progress.Scanned(w.rows)
 		}
-		counts, err := p.countBoth(ctx, rel.OID, whereIndexed(rel, x), x.Global)
+		counts, err := p.countBoth(ctx, rel.OID, p.r.o.whereIndexed(rel, x), x.Global)
 		switch filled = err != nil; {
 		case err == nil && counts[0] == counts[1]:
 			return nil
@@ -61,18 +61,18 @@ func errIndexDropped() error {
 }
 
 // whereIndexed returns the WHERE clause of the rows that have an entry in a global index.
-func whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
+func (o *Options) whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
 	var keys []string
 	for _, k := range x.Keys {
 		if k.Column == 0 {
-			keys = append(keys, k.Expr)
+			keys = append(keys, o.quoteStored(k.Expr))
 		} else {
 			keys = append(keys, column(rel.Columns[k.Column-1].Name))
 		}
 	}
 	text := " WHERE pg_catalog.num_nulls(" + strings.Join(keys, ", ") + ") = 0"
 	if x.Where != "" {
-		text += " AND (" + x.Where + ")"
+		text += " AND " + o.quoteStored(x.Where)
 	}
 	return text
 }

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql"
@@ -15,6 +16,14 @@ import (
 
 // column names a column of the table t. A hidden one is found by its qualified name alone.
 func column(name string) string { return "t." + sql.QuoteIdent(name) }
+
+// quoteStored returns an expression of the catalog as a part of a fragment, with its collations.
+func (o *Options) quoteStored(text string) string {
+	if o.reached(protocol.CollationVersions) {
+		return "helios.stored(" + text + ")"
+	}
+	return "(" + text + ")"
+}
 
 // tableSQL is how the router names a relation and its columns to shards.
 type tableSQL struct {

@@ -21,7 +21,7 @@ func (s *statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec
 	if err != nil {
 		return nil, err
 	}
-	rows, err := s.virtualRows(ctx, n.Rel)
+	rows, err := s.virtualRows(ctx, n, env.Params)
 	if err != nil {
 		return nil, err
 	}
@@ -49,8 +49,8 @@ func (s *statement) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec
 	return exec.SliceRows(out), nil
 }
 
-func (s *statement) virtualRows(ctx context.Context, rel *catalog.Relation) ([]types.Row, error) {
-	info := s.t.o.Info
+func (s *statement) virtualRows(ctx context.Context, n *plan.Scan, params []types.Value) ([]types.Row, error) {
+	rel, info := n.Rel, s.t.o.Info
 	if s.r.o.Virtual != nil {
 		if rows, ok, err := s.r.o.Virtual(ctx, info, rel); ok || err != nil {
 			return rows, err
@@ -63,7 +63,7 @@ func (s *statement) virtualRows(ctx context.Context, rel *catalog.Relation) ([]t
 		locks, err := s.r.Locks(ctx)
 		return session.LockRows(s.t.Catalog().Database().OID, append(locks, info.TableLocks(ctx))), err
 	}
-	return s.r.viewOf(info.Catalog(s.t.Catalog())).Rows(rel, info)
+	return s.r.viewOf(info.Catalog(s.t.Catalog())).RowsFor(n, params, info)
 }
 
 // Scans are the counts of all shards together: one statement may scan a table on each.

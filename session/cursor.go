@@ -9,6 +9,7 @@ import (
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
 )
 
@@ -27,9 +28,42 @@ type cursor struct {
 	ended    bool               // the query has given its last row
 	read     int64              // rows read from the query
 
+	list *selectList // nil if the query computes its own
+
 	locks   bool            // it locks its rows: see currentof.go
 	rowIDs  []pgwire.Column // what it reads of them behind the client's columns
 	current types.Row       // given last; nil before the first row, and behind the last
+}
+
+// selectList is the part of a cursor's query that runs when a row is fetched; see plan.Query.OnFetch.
+type selectList struct {
+	exprs []plan.Expr
+	env   func() *exec.Env
+
+	ctx      context.Context // of the FETCH for which exprs are compiled
+	compiled []func(types.Row) (types.Value, error)
+}
+
+// compute returns the client's row for one that the query has read. l may be nil.
+func (l *selectList) compute(ctx context.Context, row types.Row) (_ types.Row, err error) {
+	if l == nil {
+		return row, nil
+	}
+	if l.ctx != ctx {
+		env, compiled := l.env(), make([]func(types.Row) (types.Value, error), len(l.exprs))
+		env.Builtin.Ctx, env.Nested = ctx, &exec.Nesting{}
+		for i, e := range l.exprs {
+			if compiled[i], err = exec.CompileExpr(ctx, e, env); err != nil {
+				return nil, err
+			}
+		}
+		l.ctx, l.compiled = ctx, compiled
+	}
+	out := make(types.Row, len(l.compiled))
+	for i := 0; i < len(out) && err == nil; i++ {
+		out[i], err = l.compiled[i](row)
+	}
+	return out, err
 }
 
 // declare is DECLARE CURSOR. The query's snapshot is taken now.
@@ -96,6 +130,14 @@ func (po *portal) cursorRow(ctx context.Context, at int64) (types.Row, bool, err
 		if !ok {
 			c.ended = true
 			break
+		}
+		po.rows.busy = true
+		row, err = c.list.compute(ctx, row)
+		if po.rows != nil {
+			po.rows.busy = false
+		}
+		if err != nil {
+			return nil, false, err
 		}
 		c.read++
 		if !c.scroll {

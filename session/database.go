@@ -109,12 +109,6 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 		if err := s.mayChange(x.Set.Name); err != nil {
 			return nil, err
 		}
-	} else {
-		for _, stored := range storedSettings(s.catalog(), x, s.info.User()) {
-			if err := s.mayChange(stored.Name); types.CodeOf(err) == "42501" {
-				return nil, err
-			}
-		}
 	}
 	if x.Set.Reset || len(x.Set.Values) == 0 {
 		return x, nil
@@ -129,6 +123,31 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 	next := *x
 	next.Set = &sql.Set{Name: s.settingName(x.Set.Name), Values: []sql.Expr{&sql.Literal{Kind: 's', Text: value, At: -1}}}
 	return &next, nil
+}
+
+// permittedResets replaces ALTER ROLE or DATABASE … RESET ALL by a RESET of each setting that the user may change.
+// It returns nil for other statements, and if the user may change them all.
+func permittedResets(s *Session, stmt sql.Statement) (resets []sql.Statement) {
+	x, ok := stmt.(*sql.AlterSettings)
+	if !ok || x.Set.Name != "all" || s.inner() {
+		return nil
+	}
+	names, keeps := []string{"application_name"}, false // so that one statement checks the right to alter the object
+	for _, stored := range storedSettings(s.catalog(), x, s.info.User()) {
+		switch err := s.mayChange(stored.Name); {
+		case types.CodeOf(err) == "42501":
+			keeps = true
+		case err == nil:
+			names = append(names, stored.Name)
+		}
+	}
+	if !keeps {
+		return nil
+	}
+	for _, name := range names {
+		resets = append(resets, &sql.AlterSettings{Role: x.Role, Database: x.Database, Set: &sql.Set{Name: name, Reset: true}})
+	}
+	return resets
 }
 
 // storedSettings returns the settings that ALTER ROLE or DATABASE … RESET ALL would remove.

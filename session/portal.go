@@ -191,6 +191,10 @@ func (s *Session) openOnce(ctx context.Context, po *portal) error {
 	if s.tx.ran = true; relayed != nil {
 		return po.start(ctx, s, relayed.Plan, relayed)
 	}
+	if reads, exprs := q.OnFetch(); reads != nil && po.cursor != nil {
+		po.columns, po.cursor.list = queryColumns(q), &selectList{exprs: exprs, env: func() *exec.Env { return s.execEnv(po.params) }}
+		q = reads
+	}
 	if q.Brief() {
 		return s.openBrief(ctx, tx, q, po)
 	}

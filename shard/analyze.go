@@ -270,11 +270,14 @@ func (t *Tx) analyze(ctx context.Context, x *sql.Analyze, path []string) error {
 		return err
 	}
 	for _, rel := range list {
-		s, err := t.sample(ctx, rel, sampleRows)
+		samples, err := cat.SampleLeaves(rel, sampleRows, func(leaf *catalog.Relation, want int) ([]*catalog.Sample, error) {
+			s, err := t.sample(ctx, leaf, want)
+			return []*catalog.Sample{s}, err
+		})
 		if err != nil {
 			return sqlError(err)
 		}
-		if err := t.putStatistics(ctx, ddl.StatisticsOf(cat, x, rel, []*catalog.Sample{s}, analyzedBy(t.o.Info))); err != nil {
+		if err := t.putStatistics(ctx, ddl.StatisticsOf(cat, x, rel, samples, analyzedBy(t.o.Info))); err != nil {
 			return err
 		}
 	}

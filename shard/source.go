@@ -65,7 +65,7 @@ func (s *source) Scan(ctx context.Context, env *exec.Env, n *plan.Scan) (exec.Ro
 		}
 	}
 	if n.Rel.Virtual {
-		return s.e.virtual(ctx, s.t, n, filter)
+		return s.e.virtual(ctx, s.t, n, env.Params, filter)
 	}
 	if len(n.Union) == 0 {
 		return s.scan(ctx, env, n, filter)

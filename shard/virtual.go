@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"sync"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/shard/catalogcache"
@@ -26,7 +27,7 @@ const preparedXactsOID = 12090
 const LocksOID = 12073
 
 // ownRelations defines helios.catalog_rows, from which a router loads the catalog.
-func ownRelations() []*catalog.Relation {
+var ownRelations = sync.OnceValue(func() []*catalog.Relation {
 	return []*catalog.Relation{{
 		OID: catalogRowsOID, Schema: "helios", Name: "catalog_rows", Kind: catalog.KindTable, Virtual: true,
 		Owner: catalog.SuperuserOID,
@@ -35,11 +36,11 @@ func ownRelations() []*catalog.Relation {
 			{Num: 2, Name: "value", Type: types.T(types.ByteaOID)},
 		},
 	}}
-}
+})
 
 // virtual scans a relation that code provides.
-func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, filter func(types.Row) (bool, error)) (exec.Rows, error) {
-	rows, err := e.virtualRows(ctx, t, n.Rel)
+func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, params []types.Value, filter func(types.Row) (bool, error)) (exec.Rows, error) {
+	rows, err := e.virtualRows(ctx, t, n, params)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +68,8 @@ func (e *Engine) virtual(ctx context.Context, t *Tx, n *plan.Scan, filter func(t
 	return exec.SliceRows(out), nil
 }
 
-func (e *Engine) virtualRows(ctx context.Context, t *Tx, rel *catalog.Relation) ([]types.Row, error) {
+func (e *Engine) virtualRows(ctx context.Context, t *Tx, n *plan.Scan, params []types.Value) ([]types.Row, error) {
+	rel := n.Rel
 	if rel.OID == catalogRowsOID {
 		if !e.trusted(t.o.Info) {
 			return nil, types.Errorf("42501", "permission denied for table catalog_rows")
@@ -85,7 +87,7 @@ func (e *Engine) virtualRows(ctx context.Context, t *Tx, rel *catalog.Relation) 
 	case LocksOID:
 		return session.LockRows(t.Catalog().Database().OID, [][]session.Lock{e.lockList(), t.o.Info.TableLocks(t.o.Info.Context())}), nil
 	}
-	return e.view(t.o.Info.Catalog(t.Catalog())).Rows(rel, t.o.Info)
+	return e.view(t.o.Info.Catalog(t.Catalog())).RowsFor(n, params, t.o.Info)
 }
 
 // catalogRows are the stored rows of the newest catalog.

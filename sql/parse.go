@@ -164,7 +164,8 @@ func parseError(err error) error {
 	case strings.HasPrefix(m, "memory exhausted"), strings.HasPrefix(m, "stack depth limit"):
 		return tooComplex()
 	case strings.HasSuffix(m, " implemented"), strings.Contains(m, "not supported"),
-		strings.Contains(m, " only supported for "), strings.Contains(m, " constraints cannot be marked "):
+		strings.Contains(m, " only supported for "), strings.Contains(m, " constraints cannot be marked "),
+		strings.HasSuffix(m, " cannot include schema elements"):
 		code = "0A000"
 	case strings.HasPrefix(m, "invalid byte sequence"):
 		code = "22021"

@@ -90,7 +90,7 @@ func (c *Context) compositeFromJSON(j document, to *types.Composite) (types.Valu
 	}
 	fields := make([]Field, len(to.Types))
 	for i := range fields {
-		fields[i] = Field{to.Names[i], to.Types[i]}
+		fields[i] = Field{Name: to.Names[i], Type: to.Types[i]}
 	}
 	row, err := c.jsonFields(j, fields, nil)
 	return to.Value(row), err

@@ -10,6 +10,8 @@ import (
 type Field struct {
 	Name string
 	Type types.Type
+
+	Collation string // of a query's column, as in catalog.Column
 }
 
 // RecordsOf is a function that gives records for the columns that a query wants of it:

@@ -25,6 +25,15 @@ func isPolymorphic(oid types.OID) bool {
 // bindPolymorphic settles the pseudo-types in params by the actual arguments
 // (enforce_generic_type_consistency). Untyped literals settle nothing by themselves.
 func bindPolymorphic(args, params []types.OID) (*binding, error) {
+	b, err := matchPolymorphic(args, params)
+	if err == nil && b.of == 0 && b.elem != 0 && (slices.Contains(params, types.AnyRangeOID) || slices.Contains(params, types.AnyMultirangeOID)) { // several may be over one type
+		return nil, types.Errorf("42804", "could not determine polymorphic type anyrange because input has type unknown")
+	}
+	return b, err
+}
+
+// matchPolymorphic checks that the arguments agree with each other. It may leave the range type open.
+func matchPolymorphic(args, params []types.OID) (*binding, error) {
 	b := &binding{}
 	var compatible []types.OID
 	usesElement, nonArray := false, false
@@ -78,9 +87,6 @@ func bindPolymorphic(args, params []types.OID) (*binding, error) {
 		if err := b.settleElement(nonArray); err != nil {
 			return nil, err
 		}
-	}
-	if b.of == 0 && b.elem != 0 && (slices.Contains(params, types.AnyRangeOID) || slices.Contains(params, types.AnyMultirangeOID)) { // several may be over one type
-		return nil, types.Errorf("42804", "could not determine polymorphic type anyrange because input has type unknown")
 	}
 	if len(compatible) > 0 {
 		common, err := CommonType(compatible, "")

@@ -227,7 +227,7 @@ func canCoerceAll(args, params []types.OID) bool {
 			return false
 		}
 	}
-	_, err := bindPolymorphic(args, params)
+	_, err := matchPolymorphic(args, params)
 	return err == nil
 }
 

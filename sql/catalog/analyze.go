@@ -156,6 +156,44 @@ func DecodeSample(rel *Relation, b []byte) (*Sample, error) {
 	return s, nil
 }
 
+// leafSampleMin is the least that a partition contributes to the sample of a partitioned table.
+const leafSampleMin = 300
+
+// SampleLeaves returns samples of about want rows of a table, which take draws from a table that stores
+// rows. Those of a partitioned table come from its leaves, in the table's own layout.
+func (c *Catalog) SampleLeaves(rel *Relation, want int, take func(leaf *Relation, want int) ([]*Sample, error)) (all []*Sample, err error) {
+	if !rel.Partitioned() {
+		return take(rel, want)
+	}
+	leaves := slices.DeleteFunc(c.Descendants(rel), (*Relation).Partitioned)
+	for _, leaf := range leaves {
+		samples, err := take(leaf, max(want/len(leaves), leafSampleMin))
+		if err != nil {
+			return nil, err
+		}
+		attrs := rel.ColumnsIn(leaf)
+		for _, s := range samples {
+			for i, row := range s.Rows {
+				s.Rows[i] = picked(row, attrs)
+			}
+			s.Widths = picked(s.Widths, attrs)
+		}
+		all = append(all, samples...)
+	}
+	return all, nil
+}
+
+// picked returns the elements at some positions, and the zero value where there is none.
+func picked[T any](list []T, positions []int) []T {
+	out := make([]T, len(positions))
+	for i, at := range positions {
+		if at >= 0 && at < len(list) {
+			out[i] = list[at]
+		}
+	}
+	return out
+}
+
 // merged makes one sample of those of all shards, in which each has its share of the rows.
 func merged(samples []*Sample) *Sample {
 	out := &Sample{}

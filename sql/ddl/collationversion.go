@@ -139,9 +139,13 @@ func (v collationVersions) rebuild(affected func(*catalog.Relation) bool) error 
 			switch {
 			case x.Sorts != "":
 				v.dropIndexOf(next, x.OID)
-			case computed && !x.Unique && x.Backfilled() && !x.Filling: // a unique index cannot compare by language
+			case computed && x.Backfilled() && !x.Filling:
 				v.fill(Fill{Kind: DropIndex, Table: r.OID, Index: x.OID})
 				v.fill(Fill{Kind: FillIndex, Table: r.OID, Index: x.OID})
+				if x.Global != 0 {
+					v.fill(Fill{Kind: FillEmpty, Table: x.Global})
+					v.fill(Fill{Kind: FillKeys, Table: r.OID, Index: x.OID})
+				}
 			}
 		}
 		if err := v.edit.ReplaceRelation(next); err != nil {

@@ -173,8 +173,8 @@ func (s sortIndexer) companions(x *catalog.Index) (out []*catalog.Index, err err
 	return out, nil
 }
 
-// checkUnique refuses a unique index whose expressions compare by language. Routers quote those in
-// fragments, which shards bind bytewise.
+// checkUnique refuses a unique index whose expressions compare by language, until all shards know
+// helios.stored. Routers quote those expressions in fragments, which shards otherwise bind bytewise.
 func (s sortIndexer) checkUnique(x *catalog.Index) error {
 	texts := []string{x.Where}
 	for _, k := range x.Keys {
@@ -193,7 +193,9 @@ func (s sortIndexer) checkUnique(x *catalog.Index) error {
 		bound, err := plan.BindExpr(e, s.rel, types.Type{}, env)
 		plan.Walk(bound, func(x plan.Expr) bool {
 			if call, ok := x.(*plan.Call); ok && call.Fn.Name == builtin.SortKey {
-				err = notYet("a unique index whose expressions compare text by language", "Write COLLATE \"C\" in the comparison.")
+				if s.needs(protocol.CollationVersions); s.env.Protocol < protocol.CollationVersions {
+					err = notYet("a unique index whose expressions compare text by language", "Upgrade all processes of the cluster.")
+				}
 			}
 			return err == nil
 		})

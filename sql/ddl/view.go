@@ -114,7 +114,9 @@ func (a *applier) viewOptions(v *catalog.Relation, c *sql.AlterCmd) error {
 // defineView binds the query for the view's columns and keeps its text, names in it
 // qualified and * written out, so that it means the same whatever comes later.
 func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
-	q, err := plan.Bind(s.Query, a.bind())
+	env := a.bind()
+	env.Describes = true
+	q, err := plan.Bind(s.Query, env)
 	if err != nil {
 		return err
 	}
@@ -151,7 +153,7 @@ func (a *applier) defineView(v *catalog.Relation, s *sql.CreateView) error {
 // more columns.
 func (a *applier) spellOut(q *sql.Select) error {
 	env := a.bind()
-	env.Meanings = &plan.Meanings{}
+	env.Meanings, env.Describes = &plan.Meanings{}, true
 	if _, err := plan.Bind(q, env); err != nil {
 		return err
 	}

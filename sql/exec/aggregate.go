@@ -107,9 +107,17 @@ func (g *aggregator) add(env *Env, s *state, row types.Row) error {
 	if !g.call.Distinct && g.order.empty() {
 		return g.take(env, s, args)
 	}
+	keys, err := g.order.keys(env, row)
+	if err != nil {
+		return err
+	}
 	size := int64(0)
 	if g.call.Distinct {
-		g.key = hashKey(g.key[:0], args)
+		compared := args
+		if g.call.ByOrder {
+			compared = keys
+		}
+		g.key = hashKey(g.key[:0], compared)
 		if _, ok := s.seen[string(g.key)]; ok {
 			return nil
 		}
@@ -118,10 +126,6 @@ func (g *aggregator) add(env *Env, s *state, row types.Row) error {
 		}
 		s.seen[string(g.key)] = struct{}{}
 		size += int64(len(g.key)) + 32
-	}
-	keys, err := g.order.keys(env, row)
-	if err != nil {
-		return err
 	}
 	s.waiting = append(s.waiting, keyed{keys: keys, row: args})
 	size += rowSize(args) + rowSize(keys)
@@ -193,7 +197,7 @@ func (g *aggregator) remove(env *Env, s *state, row types.Row) (bool, error) {
 // compare orders what waits for the end of a group. DISTINCT arguments without an order of
 // their own come sorted, as in PostgreSQL, and equal ones are always neighbours.
 func (g *aggregator) compare(a, b keyed) int {
-	if c := g.order.compare(a.keys, b.keys); c != 0 || !g.call.Distinct {
+	if c := g.order.compare(a.keys, b.keys); c != 0 || !g.call.Distinct || g.call.ByOrder {
 		return c
 	}
 	for i := range a.row {

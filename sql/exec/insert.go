@@ -1,8 +1,10 @@
 package exec
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/heliosdb/helios/sql/plan"
 	"github.com/heliosdb/helios/types"
@@ -52,6 +54,7 @@ type inserter struct {
 	env      *Env
 	node     *plan.Insert
 	check    checker
+	inserted checker // CHECK OPTION, which does not apply to the proposed rows that ON CONFLICT discards
 	conflict Conflict
 	updated  *updates
 	triggers *rowTriggers
@@ -64,13 +67,20 @@ func (env *Env) inserter(n *plan.Insert) (w *inserter, err error) {
 	if w.leaves, err = env.leafWriters(n, n.Rel, n.Partitions); err != nil {
 		return nil, err
 	}
-	if w.check, err = env.checker(n.Rel, n.Checks); err != nil {
+	if n.OnConflict != nil && slices.ContainsFunc(n.Checks, func(c plan.Check) bool { return c.View }) {
+		if w.inserted, err = env.checkerOf(n.Rel, n.Checks, func(c plan.Check) bool { return c.View }); err == nil {
+			w.check, err = env.checkerOf(n.Rel, n.Checks, func(c plan.Check) bool { return !c.View })
+		}
+	} else {
+		w.check, err = env.checker(n.Rel, n.Checks)
+	}
+	if err != nil {
 		return nil, err
 	}
 	if w.conflict, w.updated, err = env.conflict(n); err != nil {
 		return nil, err
 	}
-	if w.triggers, err = env.rowTriggers(n.Triggers); err != nil {
+	if w.triggers, err = env.rowTriggers(n.Triggers, n.Checks); err != nil {
 		return nil, err
 	}
 	w.watch, err = env.watcher(n.Watches, w.triggers)
@@ -102,6 +112,9 @@ func (w *inserter) insert(ctx context.Context, batch []types.Row, stored func(at
 		}
 		if positions != nil {
 			at = positions[at]
+		}
+		if err := w.inserted.check(row); err != nil { // an updated row has passed the same checks
+			return err
 		}
 		old := w.updated.replaced(row)
 		if err := w.changed(old, row); err != nil {
@@ -169,6 +182,9 @@ func (u *updates) replaced(row types.Row) types.Row {
 	return u.old[&row[0]]
 }
 
+var errUpsertMoves = types.Errorf("0A000", "invalid ON UPDATE specification").
+	WithDetail("The result tuple would appear in a different partition than the original tuple.")
+
 // conflict makes the decision of ON CONFLICT DO UPDATE; nil for the other forms.
 func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 	o := n.OnConflict
@@ -189,8 +205,12 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	bounds, err := env.checkerOf(n.Rel, o.Checks, func(c plan.Check) bool { return c.Partition })
+	if err != nil {
+		return nil, nil, err
+	}
 	done := &updates{env: env, old: make(map[*types.Value]types.Row)}
-	triggers, err := env.rowTriggers(o.Triggers)
+	triggers, err := env.rowTriggers(o.Triggers, o.Checks)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -222,7 +242,7 @@ func (env *Env) conflict(n *plan.Insert) (Conflict, *updates, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := done.count(row); err != nil {
+		if err := cmp.Or(movedBy(bounds.check(row), errUpsertMoves), done.count(row)); err != nil {
 			return nil, err
 		}
 		if noted {

@@ -145,7 +145,11 @@ func (l *leafWriters) insert(ctx context.Context, rows []types.Row) ([]inserted,
 			if err != nil {
 				return nil, err
 			}
-			return l.env.inserter(n)
+			w, err := l.env.inserter(n)
+			if _, moves := l.node.(*plan.Update); err == nil && w.triggers != nil {
+				w.triggers.moved = moves
+			}
+			return w, err
 		})
 		if err != nil {
 			return nil, err
@@ -292,7 +296,7 @@ func (l *leafWriters) updater(leaf *plan.Leaf) (*leafUpdater, error) {
 		if u.writer, err = l.env.updater(n); err != nil {
 			return nil, err
 		}
-		if u.triggers, err = l.env.rowTriggers(n.Triggers); err != nil {
+		if u.triggers, err = l.env.rowTriggers(n.Triggers, n.Checks); err != nil {
 			return nil, err
 		}
 		u.check, err = l.env.checker(n.Rel, n.Checks)
@@ -308,7 +312,7 @@ func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
 	if w, err = env.updater(&unchecked); err != nil {
 		return w, err
 	}
-	bounds, err := env.checker(n.Rel, slices.DeleteFunc(slices.Clone(n.Checks), func(c plan.Check) bool { return !c.Partition }))
+	bounds, err := env.checkerOf(n.Rel, n.Checks, func(c plan.Check) bool { return c.Partition })
 	if err != nil {
 		return w, err
 	}

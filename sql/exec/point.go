@@ -49,7 +49,7 @@ func (env *Env) insertPoint(ctx context.Context, w *plan.PointWrite) (err error)
 			return err
 		}
 	}
-	triggers, err := env.rowTriggers(n.Triggers)
+	triggers, err := env.rowTriggers(n.Triggers, n.Checks)
 	if err == nil {
 		row, err = triggers.before(nil, row)
 	}

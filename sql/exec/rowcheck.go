@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/sql/builtin"
@@ -29,6 +30,19 @@ func (env *Env) checker(rel *catalog.Relation, checks []plan.Check) (checker, er
 		}
 	}
 	return c, nil
+}
+
+// checkerOf is checker for those of the checks that are chosen.
+func (env *Env) checkerOf(rel *catalog.Relation, checks []plan.Check, chosen func(plan.Check) bool) (checker, error) {
+	return env.checker(rel, slices.DeleteFunc(slices.Clone(checks), func(c plan.Check) bool { return !chosen(c) }))
+}
+
+// movedBy returns refusal in the place of a violated partition constraint, for a write that cannot move its row.
+func movedBy(err, refusal error) error {
+	if types.CodeOf(err) == "23514" {
+		return refusal
+	}
+	return err
 }
 
 // check gives 23502 or 23514 for a row that breaks a rule.

@@ -63,15 +63,29 @@ type rowTriggers struct {
 	*plan.Triggers
 	env       *Env
 	generated *assigner
+	// domains and bounds are the checks that a new row must pass before its triggers, and after each that a
+	// partition has inherited.
+	domains, bounds checker
+	// moved reports that the inserted rows come from another partition, with their generated columns.
+	moved bool
 }
 
-// rowTriggers returns nil for a node without triggers.
-func (env *Env) rowTriggers(t *plan.Triggers) (*rowTriggers, error) {
+// rowTriggers returns nil for a node without triggers. checks are those of the node's new rows.
+func (env *Env) rowTriggers(t *plan.Triggers, checks []plan.Check) (r *rowTriggers, err error) {
 	if t == nil {
 		return nil, nil
 	}
-	generated, err := env.assigner(t.Generated)
-	return &rowTriggers{t, env, generated}, err
+	if r = (&rowTriggers{Triggers: t, env: env}); len(t.BeforeRow) == 0 {
+		return r, nil
+	}
+	if r.domains, err = env.checkerOf(t.Rel, checks, func(c plan.Check) bool { return c.Early }); err != nil {
+		return nil, err
+	}
+	if r.bounds, err = env.checkerOf(t.Rel, checks, func(c plan.Check) bool { return c.Partition && t.Event == catalog.TriggerInsert }); err != nil {
+		return nil, err
+	}
+	r.generated, err = env.assigner(t.Generated)
+	return r, err
 }
 
 // oneAtATime reports whether each row must be written before the next one's triggers fire, because
@@ -100,6 +114,9 @@ func (r *rowTriggers) before(old, fresh types.Row) (types.Row, error) {
 	if r == nil || len(r.BeforeRow) == 0 {
 		return fresh, nil
 	}
+	if err := r.domains.check(fresh); err != nil {
+		return nil, err
+	}
 	for i := range r.BeforeRow {
 		t := &r.BeforeRow[i]
 		if ok, err := r.applies(t, old, fresh); err != nil {
@@ -107,14 +124,26 @@ func (r *rowTriggers) before(old, fresh types.Row) (types.Row, error) {
 		} else if !ok {
 			continue
 		}
+		if t.Routine != nil && len(r.Generated) > 0 && !r.moved { // they are computed afterwards
+			fresh = slices.Clone(fresh)
+			for _, a := range r.Generated {
+				fresh[a.Attr] = types.Null
+			}
+		}
 		row, err := Fire(r.env, t, &plpgsql.Firing{Trigger: t.Trigger, Rel: r.Rel, Event: r.Event, Old: old, New: fresh})
 		switch {
 		case err != nil:
 			return nil, err
 		case row == nil:
 			return nil, errSkipped
-		case fresh != nil:
-			fresh = row
+		case fresh == nil || slices.Equal(fresh, row):
+			continue
+		}
+		if fresh = row; t.Parent != 0 {
+			if err := r.bounds.check(fresh); err != nil {
+				return nil, movedBy(err, types.Errorf("0A000", "moving row to another partition during a BEFORE FOR EACH ROW trigger is not supported").
+					WithDetail("Before executing trigger %q, the row was to be in partition %q.", t.Name, r.Rel.Schema+"."+r.Rel.Name))
+			}
 		}
 	}
 	if len(r.Generated) == 0 {

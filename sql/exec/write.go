@@ -98,7 +98,7 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 	if err != nil {
 		return w, err
 	}
-	triggers, err := env.rowTriggers(n.Triggers)
+	triggers, err := env.rowTriggers(n.Triggers, n.Checks)
 	if err != nil {
 		return w, err
 	}
@@ -125,7 +125,7 @@ func (env *Env) updater(n *plan.Update) (w writer, err error) {
 }
 
 func (env *Env) deleter(n *plan.Delete) (w writer, err error) {
-	triggers, err := env.rowTriggers(n.Triggers)
+	triggers, err := env.rowTriggers(n.Triggers, nil)
 	if err != nil {
 		return w, err
 	}

@@ -86,17 +86,13 @@ func (l *lookup) relationCall(function string, args []types.Value) ([]types.Row,
 	if !ok {
 		return one(types.Null)
 	}
-	updatable := r.Kind == catalog.KindTable && !r.Virtual
 	switch function {
 	case "pg_relation_filenode":
 		return one(types.Int(int64(r.StorageID())))
 	case "pg_relation_is_updatable":
-		if updatable {
-			return one(types.Int(4 | 8 | 16)) // UPDATE, INSERT, DELETE
-		}
-		return one(types.Int(0))
+		return one(types.Int(int64(l.view.relationWrites(r, args[1].AsBool()))))
 	case "pg_column_is_updatable":
-		return one(types.Bool(updatable))
+		return one(types.Bool(l.view.columnWritable(r, int16(args[1].AsInt()), args[2].AsBool())))
 	case "row_security_active":
 		return one(types.Bool(l.view.cat.RowSecurityApplies(l.view.cat.RoleOID(l.session.User()), r)))
 	case "pg_get_replica_identity_index":

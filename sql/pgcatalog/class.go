@@ -191,31 +191,35 @@ var sequenceColumns = []catalog.Column{
 }
 
 func (v *View) attributes(emit func(fields)) {
-	v.relations(func(r *catalog.Relation) {
-		switch kindOf(r) {
-		case catalog.KindIndex:
-			return
-		case catalog.KindSequence:
-			for i := range sequenceColumns {
-				emit(v.attribute(r.OID, &sequenceColumns[i]))
-			}
-			return
-		case catalog.KindTable:
-			emit(v.attribute(r.OID, &catalog.Column{Num: -6, Name: "tableoid", Type: types.T(types.OIDOID), NotNull: true}))
+	v.relations(func(r *catalog.Relation) { v.attributesOf(r, emit) })
+	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) { v.attributesOfIndex(r, x, emit) })
+}
+
+func (v *View) attributesOf(r *catalog.Relation, emit func(fields)) {
+	switch kindOf(r) {
+	case catalog.KindIndex:
+		return
+	case catalog.KindSequence:
+		for i := range sequenceColumns {
+			emit(v.attribute(r.OID, &sequenceColumns[i]))
 		}
-		for _, c := range userColumns(r) {
-			row := v.attribute(r.OID, c)
-			if r.Partition != nil && !c.Dropped {
-				row["attislocal"], row["attinhcount"] = false, 1
-			}
-			emit(row)
+		return
+	case catalog.KindTable:
+		emit(v.attribute(r.OID, &catalog.Column{Num: -6, Name: "tableoid", Type: types.T(types.OIDOID), NotNull: true}))
+	}
+	for _, c := range userColumns(r) {
+		row := v.attribute(r.OID, c)
+		if r.Partition != nil && !c.Dropped {
+			row["attislocal"], row["attinhcount"] = false, 1
 		}
-	})
-	v.eachIndex(func(r *catalog.Relation, x *catalog.Index) {
-		for _, c := range v.indexColumns(r, x) {
-			emit(v.attribute(x.OID, &c))
-		}
-	})
+		emit(row)
+	}
+}
+
+func (v *View) attributesOfIndex(r *catalog.Relation, x *catalog.Index, emit func(fields)) {
+	for _, c := range v.indexColumns(r, x) {
+		emit(v.attribute(x.OID, &c))
+	}
 }
 
 // indexColumns gives an index's columns as pg_attribute shows them.

@@ -70,7 +70,7 @@ func (v *View) infoTables(s Session, emit func(fields)) {
 		}
 		emit(fields{
 			"table_catalog": v.cat.Database().Name, "table_schema": r.Schema, "table_name": r.Name,
-			"table_type": kind, "is_insertable_into": yesNo(kindOf(r) == catalog.KindTable), "is_typed": "NO",
+			"table_type": kind, "is_insertable_into": yesNo(v.relationWrites(r, false)&canInsert != 0), "is_typed": "NO",
 		})
 	})
 }
@@ -93,7 +93,7 @@ func (v *View) infoColumn(r *catalog.Relation, c *catalog.Column, p printer) fie
 		"table_catalog": db, "table_schema": r.Schema, "table_name": r.Name, "column_name": c.Name,
 		"ordinal_position": r.AttNum(c.Num), "is_nullable": yesNo(!c.NotNull), "udt_catalog": db,
 		"dtd_identifier": strconv.Itoa(int(r.AttNum(c.Num))), "is_self_referencing": "NO", "is_identity": yesNo(c.Identity != 0),
-		"identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": yesNo(kindOf(r) == catalog.KindTable),
+		"identity_cycle": "NO", "is_generated": "NEVER", "is_updatable": yesNo(v.columnWritable(r, c.Num, false)),
 	}
 	switch {
 	case c.Generated != 0:
@@ -234,10 +234,13 @@ func (v *View) infoViews(s Session, emit func(fields)) {
 			return
 		}
 		check := cmp.Or(strings.ToUpper(r.CheckOption()), "NONE")
+		can, instead := v.relationWrites(r, false), insteadOf(r)
 		emit(fields{
 			"table_catalog": v.cat.Database().Name, "table_schema": r.Schema, "table_name": r.Name,
-			"view_definition": v.printer(s, false).viewDef(r), "check_option": check, "is_updatable": "NO", "is_insertable_into": "NO",
-			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
+			"view_definition": v.printer(s, false).viewDef(r), "check_option": check,
+			"is_updatable": yesNo(can&canChange == canChange), "is_insertable_into": yesNo(can&canInsert != 0),
+			"is_trigger_updatable": yesNo(instead&canUpdate != 0), "is_trigger_deletable": yesNo(instead&canDelete != 0),
+			"is_trigger_insertable_into": yesNo(instead&canInsert != 0),
 		})
 	})
 }

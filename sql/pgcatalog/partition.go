@@ -14,6 +14,9 @@ func (v *View) withPartitioning(f fields, r *catalog.Relation) fields {
 	if r.Partitioned() {
 		f["relkind"], f["relam"], f["relfilenode"] = byte('p'), types.OID(0), types.OID(0)
 		f["relhassubclass"] = len(v.cat.Partitions(r)) > 0
+		if v.cat.Statistics(r.OID) != nil {
+			f["relpages"] = -1
+		}
 	}
 	if r.Partition != nil {
 		f["relispartition"], f["relpartbound"] = true, v.partitionBound(r)

@@ -31,7 +31,7 @@ const (
 func (v *View) statistics(emit func(fields)) {
 	v.eachStatistic(func(r *catalog.Relation, c *catalog.Column, x *catalog.ColumnStatistics) {
 		f := fields{
-			"starelid": r.OID, "staattnum": c.Num, "stanullfrac": x.Nulls, "stawidth": x.Width, "stadistinct": x.Distinct,
+			"starelid": r.OID, "staattnum": c.Num, "stainherit": r.Partitioned(), "stanullfrac": x.Nulls, "stawidth": x.Width, "stadistinct": x.Distinct,
 		}
 		common, bounds := x.Values()
 		slot := "1"
@@ -54,7 +54,7 @@ func (v *View) statsView(s Session, emit func(fields)) {
 			return
 		}
 		f := fields{
-			"schemaname": r.Schema, "tablename": r.Name, "attname": c.Name, "inherited": false,
+			"schemaname": r.Schema, "tablename": r.Name, "attname": c.Name, "inherited": r.Partitioned(),
 			"null_frac": x.Nulls, "avg_width": x.Width, "n_distinct": x.Distinct,
 		}
 		common, bounds := x.Values()
@@ -145,7 +145,9 @@ func (v *View) tableStat(r *catalog.Relation, changes Changes, counts map[types.
 	f := fields{"relid": r.OID, "schemaname": r.Schema, "relname": r.Name, "n_dead_tup": 0}
 	live := int64(0)
 	if s := v.cat.Statistics(r.OID); s != nil {
-		live = int64(s.Rows)
+		if !r.Partitioned() { // its partitions count their rows
+			live = int64(s.Rows)
+		}
 		when := "last_analyze"
 		if s.Auto {
 			when = "last_autoanalyze"

@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/heliosdb/helios/internal/sql/ir"
+import (
+	"slices"
+
+	"github.com/heliosdb/helios/internal/sql/ir"
+)
 
 // BelowCalls returns the part of a query's plan that has all its reads and none of its calls of routines
 // and volatile functions. It returns nil if the two are not separate. Such a part can be read ahead, while
@@ -34,4 +38,55 @@ func calls(n ir.Node) (found bool) {
 		return !found
 	})
 	return found
+}
+
+// onFetch is the query of a cursor in two parts.
+type onFetch struct {
+	reads *Query
+	exprs []ir.Expr
+}
+
+// OnFetch returns the part of a cursor's query that may be read ahead, and the select list over its rows,
+// which calls volatile functions and so must wait until a row is fetched. reads is nil for other queries.
+func (q *Query) OnFetch() (reads *Query, exprs []ir.Expr) {
+	if q.onFetch == nil {
+		return nil, nil
+	}
+	return q.onFetch.reads, q.onFetch.exprs
+}
+
+// splitOnFetch divides a bound query below the volatile calls of its select list, or returns nil. Subqueries
+// and stable routines that read tables stay below, at the cursor's snapshot, unless a CASE or the like guards them.
+func (p *planner) splitOnFetch(q Query) (*onFetch, error) {
+	root := &q.Root
+	if with, ok := q.Root.(*ir.With); ok {
+		own := *with
+		q.Root, root = &own, &own.Body
+	}
+	top, ok := (*root).(*ir.Project)
+	if !ok || !slices.ContainsFunc(top.Exprs, ir.IsVolatile) {
+		return nil, nil
+	}
+	below := &ir.Project{Input: top.Input}
+	var split func(e ir.Expr, guarded bool) ir.Expr
+	split = func(e ir.Expr, guarded bool) ir.Expr {
+		_, column := e.(*ir.Column)
+		_, call := e.(*ir.Call)
+		_, cast := e.(*ir.Cast)
+		if !column && (guarded || ir.IsVolatile(e) || !ir.HasSubPlan(e) && !ir.RunsStatements(e)) {
+			return ir.MapArgs(e, func(arg ir.Expr) ir.Expr { return split(arg, guarded || !call && !cast) })
+		}
+		below.Exprs, below.Columns = append(below.Exprs, e), append(below.Columns, ir.Col{Name: "value", Type: e.Type()})
+		return &ir.Column{Index: len(below.Exprs) - 1, Typ: e.Type(), Name: "value"}
+	}
+	exprs, _ := ir.MapList(top.Exprs, func(e ir.Expr) ir.Expr { return split(e, false) })
+	if slices.ContainsFunc(exprs, ir.HasSubPlan) {
+		return nil, nil
+	}
+	*root, q.Columns = below, []ResultColumn{}
+	for _, c := range below.Columns {
+		q.Columns = append(q.Columns, ResultColumn{Name: c.Name, Type: c.Type})
+	}
+	q.Volatile = calls(q.Root)
+	return &onFetch{&q, exprs}, p.planGeneric(&q)
 }

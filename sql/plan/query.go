@@ -51,6 +51,8 @@ type Query struct {
 	// is, chooses again.
 	normal *optimizer.Normalized
 
+	onFetch *onFetch // of a cursor; see OnFetch
+
 	sizes       optimizer.SizeClasses  // of a specialized query
 	variants    *variants              // see Pruned; nil if one plan serves all executions
 	distributed *atomic.Pointer[Query] // the result of Distribute, once it has succeeded
@@ -105,7 +107,15 @@ func bind(stmt sql.Statement, env binder.Env) (*Query, error) {
 		}
 		return q.Target == nil
 	})
+	if env.Describes {
+		return q, nil
+	}
 	p := planner{env: s.Env, barriers: s.Barriers, budget: w}
+	if env.Cursor && q.Volatile {
+		if q.onFetch, err = p.splitOnFetch(q.unshared()); err != nil {
+			return nil, err
+		}
+	}
 	if err := p.planGeneric(q); err != nil {
 		return nil, err
 	}
@@ -183,7 +193,7 @@ func (q *Query) Fields() []builtin.Field {
 	}
 	out := make([]builtin.Field, len(q.Columns))
 	for i, c := range q.Columns {
-		out[i] = builtin.Field{Name: c.Name, Type: c.Type}
+		out[i] = builtin.Field{Name: c.Name, Type: c.Type, Collation: c.Collation}
 	}
 	return out
 }

@@ -54,6 +54,7 @@ const (
 	// CollationVersions adds version 2 of the collations whose order was wrong, and their refresh.
 	// It also adds the report of the rows that a search's filter has rejected, the quota of a
 	// search, balanced reads, and blocks of vector lists.
+	// For SQL it adds indexes and locks of ranges, helios.stored, and the relations that a statement uses.
 	CollationVersions Version = 14
 	// Groups adds automatic placement: groups of tables, relayed statements, and changes that yield to DDL.
 	Groups Version = 14

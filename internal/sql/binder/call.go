@@ -3,6 +3,7 @@ package binder
 import (
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/sql"
@@ -41,6 +42,10 @@ func noFunction(name sql.Name, args []ir.Expr) error {
 func (k *block) funcCall(f *sql.FuncCall) (ir.Expr, error) {
 	if f.Over != nil {
 		return k.windowCall(f)
+	}
+	if k.b.env.Checked && len(f.Args) == 1 && slices.Equal(f.Name, storedMarker) {
+		defer k.b.ofCatalog()()
+		return k.expr(f.Args[0])
 	}
 	if (aggregateBinder{k}).meant(f) {
 		return k.addAggregate(f)
@@ -213,8 +218,9 @@ func (k *block) finishCall(c *ir.Call) (ir.Expr, error) {
 // of the search path.
 func (k *block) extraCall(name sql.Name, args []ir.Expr) (ir.Expr, error) {
 	var near *builtin.Func
+	joined := joinName(name)
 	for _, fn := range k.b.env.Functions {
-		if fn.Name != joinName(name) && !(len(name) == 1 && k.b.onPath(fn.Name, name[0])) {
+		if fn.Name != joined && !(len(name) == 1 && k.b.onPath(fn.Name, name[0])) {
 			continue
 		}
 		near = fn
@@ -255,10 +261,15 @@ func joinName(name sql.Name) string {
 	return out
 }
 
+// storedMarker encloses an expression of the catalog that a router quotes in a fragment. Unlike the rest
+// of the fragment, it compares by its collations.
+var storedMarker = sql.Name{"helios", "stored"}
+
 // onPath tells whether a qualified function name is the bare one in a schema that the
 // search path has.
 func (b *binder) onPath(qualified, bare string) bool {
-	return slices.ContainsFunc(b.env.SearchPath, func(s string) bool { return s+"."+bare == qualified })
+	schema, ok := strings.CutSuffix(qualified, bare)
+	return ok && strings.HasSuffix(schema, ".") && slices.Contains(b.env.SearchPath, schema[:len(schema)-1])
 }
 
 // OutColumns are the columns of a function that returns rows; nil for one value.

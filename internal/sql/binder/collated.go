@@ -197,11 +197,14 @@ func (c collator) aggregated(a ir.AggCall, place func(ir.AggCall) ir.Expr) (ir.E
 		}
 	}
 	for i := 0; a.Distinct && i < len(a.Args); i++ {
-		if a.Args[i], err = c.own(a.Args[i], equality); err != nil {
+		key, err := c.own(a.Args[i], equality)
+		switch {
+		case err != nil:
 			return nil, err
-		}
-		if a.Args[i] != written[i] && name != "count" {
-			return nil, errNondeterministic("DISTINCT in an aggregate other than count")
+		case name == "count":
+			a.Args[i] = key
+		case key != a.Args[i]:
+			a.ByOrder = true
 		}
 	}
 	if a.Distinct && name != "count" {

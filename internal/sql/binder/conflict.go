@@ -66,6 +66,7 @@ func (k *block) onConflict(o *sql.OnConflict, w *written) (*ir.OnConflict, error
 		return nil, err
 	}
 	out.Checks, err = k.checks(rel, checkedColumns(out.Triggers, out.Set))
+	out.Checks = append(out.Checks, w.checks()...)
 	return out, err
 }
 
@@ -92,6 +93,9 @@ func (k *block) arbiters(o *sql.OnConflict, w *written) ([]*catalog.Index, error
 	}
 	in := k.b.topBlock()
 	in.scope = w.scope()
+	if k.b.env.Checked { // a router quotes the index
+		defer k.b.ofCatalog()()
+	}
 	wanted, err := in.keysOf(o.Columns)
 	if err != nil {
 		return nil, err

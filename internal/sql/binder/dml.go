@@ -46,7 +46,7 @@ func (k *block) behind(t *sql.Table, alias, verb, letter string) (*written, erro
 	case rel.Virtual:
 		return nil, types.Errorf("42501", "permission denied: %q is a system catalog", rel.Name)
 	}
-	w := &written{rel: rel, alias: alias, schema: schema, only: t.Only, partitions: partitionsOf(k.b, rel)}
+	w := &written{rel: rel, alias: alias, schema: schema, only: t.Only, catalog: k.b.env.Catalog, partitions: partitionsOf(k.b, rel)}
 	w.need, w.security = secureTarget(k.b, rel, letter)
 	return w, nil
 }
@@ -127,7 +127,11 @@ func (k *block) checks(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, erro
 		return withPartitionCheck(k.b, rel, nil)
 	}
 	defer k.b.ofCatalog()()
-	out, err := k.domainsOf(rel, set)
+	typed, err := k.b.withDomains(rel)
+	if err != nil {
+		return nil, err
+	}
+	out, err := k.domainsOf(typed, set)
 	if err != nil {
 		return nil, err
 	}
@@ -325,7 +329,10 @@ func (k *block) assignValues(a sql.Assign, at int, rel *catalog.Relation) ([]val
 			if err != nil {
 				return nil, err
 			}
-			return k.assign(x, typ, c.Name)
+			if x, err = k.assign(x, typ, c.Name); err != nil {
+				return nil, err
+			}
+			return x, unfitConstant(k.b.env.Builtin, x)
 		}
 	}
 	if len(a.Columns) == 1 {
@@ -370,10 +377,32 @@ func (k *block) given(x ir.Expr) valueFunc {
 
 // checkUpdated refuses a new value for a column that generates its own.
 func (k *block) checkUpdated(c *catalog.Column) error {
-	if c.Generated != 0 || c.Identity == 'a' && !k.b.env.Fills {
-		return types.Errorf("428C9", "column %q can only be updated to DEFAULT", c.Name)
+	kind := "a generated column"
+	if c.Generated == 0 {
+		if c.Identity != 'a' || k.b.env.Fills {
+			return nil
+		}
+		kind = "an identity column defined as GENERATED ALWAYS"
 	}
-	return nil
+	return types.Errorf("428C9", "column %q can only be updated to DEFAULT", c.Name).WithDetail("Column %q is %s.", c.Name, kind)
+}
+
+// unfitConstant returns the error of a constant that its column cannot hold. PostgreSQL reports it even if
+// no row is updated.
+func unfitConstant(ctx *builtin.Context, e ir.Expr) error {
+	cast, ok := e.(*ir.Cast)
+	if !ok {
+		return nil
+	}
+	lit, ok := cast.Arg.(*ir.Const)
+	if !ok || lit.Value.IsNull() || !stableCast(lit.Typ.OID, cast.Typ.OID) {
+		return nil
+	}
+	convert, err := Converter(cast)
+	if err == nil {
+		_, err = convert(ctx, lit.Value)
+	}
+	return err
 }
 
 // assignQuery binds (a, b) = (SELECT …): each column reads its field of the one row. at is the

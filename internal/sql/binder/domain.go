@@ -125,7 +125,7 @@ func (k *block) domainsOf(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, e
 			return nil, err
 		}
 		for _, check := range checks {
-			if check.Expr == nil {
+			if check.Early = c.Generated == 0; check.Expr == nil {
 				check.Attr = i
 			} else {
 				check.Expr = ir.ShiftColumns(check.Expr, i)
@@ -134,6 +134,37 @@ func (k *block) domainsOf(rel *catalog.Relation, set []ir.Assign) ([]ir.Check, e
 		}
 	}
 	return out, nil
+}
+
+// withDomains returns a view with the domains of the table columns that it shows, and any other relation as it is.
+func (b *binder) withDomains(rel *catalog.Relation) (*catalog.Relation, error) {
+	if rel.Kind != catalog.KindView || rel.ViewQuery() == nil {
+		return rel, nil
+	}
+	if err := b.deeper(); err != nil {
+		return nil, err
+	}
+	defer func() { b.depth-- }()
+	env := b.env
+	env.Role, env.Policies, env.Meanings = 0, false, nil
+	apart := newBinder(env) // the statement needs no privilege for what the view reads
+	defer apart.ofCatalog()()
+	n, err := apart.topBlock().query(rel.ViewQuery(), true)
+	if err != nil {
+		return nil, err
+	}
+	typed := rel.Clone()
+	for i, c := range n.Cols()[:len(rel.Columns)] {
+		base, ok := env.Catalog.ByOID(c.Table)
+		if !ok || c.Num <= 0 {
+			continue
+		}
+		if base, err = b.withDomains(base); err != nil {
+			return nil, err
+		}
+		typed.Columns[i].Domain = base.Columns[c.Num-1].Domain
+	}
+	return typed, nil
 }
 
 // setsOther tells whether an UPDATE sets a column to anything but a column of its domain.

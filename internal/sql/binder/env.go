@@ -18,6 +18,8 @@ type Env struct {
 	// Defines tells that the statement is kept, not run: a materialized view in it need have no
 	// rows yet, and what it says must not be read otherwise later.
 	Defines bool
+	// Describes reports that only the columns and meanings are wanted, so the plan is not optimized and cannot run.
+	Describes bool
 	// Checked tells that a router has checked the rows of an INSERT or UPDATE: what their checks ask
 	// of the session and the moment is not asked again, where both are others.
 	Checked bool

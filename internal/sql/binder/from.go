@@ -178,7 +178,7 @@ func (k *block) fromTable(t *sql.Table) (ir.Node, *scope, error) {
 	}
 	scan := ir.NewScan(rel, alias)
 	sc := relationScope(rel, alias).withWritten(scan, k.b.env.Checked).asked(need).asOf(t.Known)
-	if t.Alias == nil {
+	if sc.tables[0].catalog = k.b.env.Catalog; t.Alias == nil {
 		sc.tables[0].schema = rel.Schema
 	}
 	if rel.Virtual && rel.Schema == "pg_catalog" {
@@ -405,6 +405,13 @@ func aliasJoin(sc *scope, alias *sql.Alias) *scope {
 		}
 	}
 	t := &scopeTable{name: alias.Name, cols: cols, present: &ir.Const{Value: types.Bool(true), Typ: ir.BoolType}} // its row is never NULL
+	for _, joined := range sc.tables {
+		for _, c := range joined.cols {
+			if c.internal && slices.Contains([]string{traceOrder, traceMark, tracePath}, c.name) {
+				t.cols = append(slices.Clip(t.cols), c)
+			}
+		}
+	}
 	return &scope{tables: []*scopeTable{t}, visible: cols, width: sc.width}
 }
 

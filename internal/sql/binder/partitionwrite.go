@@ -200,6 +200,9 @@ func (l writtenLeaf) onConflict(k *block, outer *ir.OnConflict) (o *ir.OnConflic
 		}
 		o.Arbiters = append(o.Arbiters, l.Rel.Enforcer(x))
 	}
+	if len(o.Arbiters) == 0 {
+		return o, immediate(l.Rel.AllIndexes()...)
+	}
 	if !o.DoUpdate {
 		return o, nil
 	}

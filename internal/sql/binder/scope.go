@@ -25,6 +25,7 @@ type scopeTable struct {
 	name    string
 	schema  string // of a table named without alias
 	rel     *catalog.Relation
+	catalog *catalog.Catalog // that has its partitions; nil in a stored expression
 	cols    []scopeCol
 	later   []scopeCol          // columns that a view does not know: of its whole row alone
 	system  map[string]scopeCol // tableoid, helios_slot

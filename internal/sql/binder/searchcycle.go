@@ -227,10 +227,11 @@ func (t *tracer) rename(term *sql.Select, alias string) {
 func (t *tracer) reference(item sql.TableExpr) string {
 	switch x := item.(type) {
 	case *sql.Join:
-		if x.Alias != nil { // it hides the traces
-			return ""
+		name := max(t.reference(x.Left), t.reference(x.Right))
+		if name != "" && x.Alias != nil {
+			return x.Alias.Name
 		}
-		return max(t.reference(x.Left), t.reference(x.Right))
+		return name
 	case *sql.Table:
 		if len(x.Name) == 1 && x.Name[0] == t.c.Name {
 			if x.Alias != nil {

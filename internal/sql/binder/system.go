@@ -21,11 +21,8 @@ func (t *scopeTable) systemColumn(name string) (*scopeCol, error) {
 	}
 	switch name {
 	case "ctid":
-		if t.rel.Partitioned() && t.rel.PrimaryKey.Hidden {
-			return nil, types.Errorf("0A000", "ctid of a partitioned table without a primary key is not supported").WithHint("Name the partition.")
-		}
 		if _, stored := t.system["helios_slot"]; stored && t.rel.PrimaryKey != nil {
-			return t.rowID(), nil
+			return t.rowID()
 		}
 	case "xmin", "xmax", "cmin", "cmax":
 	default:
@@ -40,15 +37,66 @@ func (t *scopeTable) systemColumn(name string) (*scopeCol, error) {
 
 // rowID is ctid: the primary key as one value, so that it is the same on every node and
 // stays when the row changes.
-func (t *scopeTable) rowID() *scopeCol {
-	slot := t.system["helios_slot"]
-	first := slot.expr.(*ir.Column).Index - len(t.rel.Columns)
+func (t *scopeTable) rowID() (_ *scopeCol, err error) {
+	id := t.rowIDBy(ir.KeyPositions(t.rel))
+	if t.rel.Partitioned() && t.rel.PrimaryKey.Hidden {
+		if id, err = t.leafRowID(id); err != nil {
+			return nil, err
+		}
+	}
+	return &scopeCol{name: "ctid", expr: id, from: ir.Col{Name: "ctid", Type: id.Type(), Table: t.rel.OID, Num: -1}, asks: t.system["helios_slot"].asks}, nil
+}
+
+// rowIDBy returns the ctid that the columns at some positions make up.
+func (t *scopeTable) rowIDBy(attrs []int) ir.Expr {
+	first := t.system["helios_slot"].expr.(*ir.Column).Index - len(t.rel.Columns)
 	call := &ir.Call{Fn: builtin.RowID(), Typ: types.T(types.TIDOID)}
-	for _, attr := range ir.KeyPositions(t.rel) {
+	for _, attr := range attrs {
 		c := t.rel.Columns[attr]
 		call.Args = append(call.Args, &ir.Column{Index: first + attr, Typ: c.Type, Name: c.Name})
 	}
-	return &scopeCol{name: "ctid", expr: call, from: ir.Col{Name: "ctid", Type: call.Typ, Table: t.rel.OID, Num: -1}, asks: slot.asks}
+	return call
+}
+
+// leafRowID returns the ctid that a row has in its partition, where the partitions choose their own keys.
+// It returns own if there are none.
+func (t *scopeTable) leafRowID(own ir.Expr) (ir.Expr, error) {
+	if t.catalog == nil {
+		return nil, types.Errorf("0A000", "ctid of a partitioned table without a primary key is not supported here").WithHint("Name the partition.")
+	}
+	var keys [][]int
+	var leaves [][]types.Value // by key
+	for _, leaf := range t.catalog.Descendants(t.rel) {
+		if leaf.Partitioned() {
+			continue
+		}
+		key, attrs := ir.KeyPositions(leaf), leaf.ColumnsIn(t.rel)
+		for i := range key {
+			key[i] = attrs[key[i]]
+		}
+		i := slices.IndexFunc(keys, func(known []int) bool { return slices.Equal(known, key) })
+		if i < 0 {
+			i, keys, leaves = len(keys), append(keys, key), append(leaves, nil)
+		}
+		leaves[i] = append(leaves[i], types.Int(int64(leaf.OID)))
+	}
+	if len(keys) == 0 {
+		return own, nil
+	}
+	choice := &ir.Case{Else: t.rowIDBy(keys[0]), Typ: own.Type()}
+	if len(keys) == 1 {
+		return choice.Else, nil
+	}
+	equal, _, err := builtin.ResolveOperator("=", types.OIDOID, types.OIDOID)
+	if err != nil {
+		return nil, err
+	}
+	for i := 1; i < len(keys); i++ {
+		list := &ir.Const{Value: types.NewArray(types.OIDOID, leaves[i]), Typ: types.T(types.ArrayOf(types.OIDOID))}
+		among := &ir.AnyAll{Op: "=", Fn: equal.Fn, Left: t.system["tableoid"].expr, Array: list}
+		choice.Whens = append(choice.Whens, ir.When{Cond: among, Result: t.rowIDBy(keys[i])})
+	}
+	return choice, nil
 }
 
 // rowIDBehind is the column by which a subquery gives the ctid of its table.

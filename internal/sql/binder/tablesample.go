@@ -25,11 +25,11 @@ func (s tableSampler) from(t *sql.Table) (ir.Node, *scope, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if table.rel.Partitioned() && table.rel.PrimaryKey.Hidden {
-		return nil, nil, types.Errorf("0A000", "TABLESAMPLE of a partitioned table without a primary key is not supported").
-			WithHint("Use WHERE random() < fraction.")
+	id, err := table.rowID()
+	if err != nil {
+		return nil, nil, err
 	}
-	chosen, err := s.callNamed("helios_sample", args[0], args[1], table.rowID().expr)
+	chosen, err := s.callNamed("helios_sample", args[0], args[1], id.expr)
 	return &ir.Filter{Input: rows, Cond: chosen}, sc, err
 }
 

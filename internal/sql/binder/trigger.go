@@ -48,14 +48,17 @@ func bindTriggers(b *binder, rel *catalog.Relation, event catalog.TriggerType, s
 }
 
 // setsAny reports whether an UPDATE names one of the columns, or what a generated one is computed
-// from. No columns stand for all.
+// from. A BEFORE trigger may change what any generated column is computed from. No columns stand for all.
 func setsAny(rel *catalog.Relation, set []ir.Assign, columns []int16) bool {
 	named := func(attr int) bool {
 		return slices.ContainsFunc(set, func(a ir.Assign) bool { return a.Attr == attr && !a.Generated })
 	}
+	amended := slices.ContainsFunc(rel.Triggers, func(t catalog.Trigger) bool {
+		return t.Type.Has(catalog.TriggerRow) && t.Type.Has(catalog.TriggerBefore) && t.Type.Has(catalog.TriggerUpdate)
+	})
 	return len(columns) == 0 || slices.ContainsFunc(set, func(a ir.Assign) bool {
 		return slices.Contains(columns, rel.Columns[a.Attr].Num) &&
-			(!a.Generated || slices.ContainsFunc(slices.Collect(maps.Keys(ir.ColumnsOf(a.Expr))), named))
+			(!a.Generated || amended || slices.ContainsFunc(slices.Collect(maps.Keys(ir.ColumnsOf(a.Expr))), named))
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 // by: its own or those of a simple view over it. The privileges of a view are the user's
 // matter, those of what is behind it its owner's.
 type written struct {
+	catalog  *catalog.Catalog
 	rel      *catalog.Relation
 	alias    string
 	schema   string          // "" when the statement gives an alias
@@ -44,7 +45,7 @@ func (w *written) scope() *scope { return w.scopeAs(w.alias) }
 
 func (w *written) scopeAs(alias string) *scope {
 	sc := relationScope(w.rel, alias).asked(w.need)
-	sc.tables[0].schema = w.schema
+	sc.tables[0].schema, sc.tables[0].catalog = w.schema, w.catalog
 	if w.view != nil {
 		t := *sc.tables[0]
 		t.rel, t.cols = w.view, w.cols
@@ -303,8 +304,8 @@ func (w *written) insertion(s *sql.Insert) (*sql.Insert, error) {
 	if w.view == nil {
 		return s, nil
 	}
-	if s.OnConflict != nil && s.OnConflict.DoUpdate && len(w.conds) > 0 { // the row may be one that the view does not show
-		return nil, types.Errorf("0A000", "ON CONFLICT DO UPDATE through view %q, which has a condition, is not supported", w.view.Name).
+	if s.OnConflict != nil && s.OnConflict.DoUpdate && slices.ContainsFunc(w.conds, func(c viewCond) bool { return c.barrier }) { // the row may be a hidden one
+		return nil, types.Errorf("0A000", "ON CONFLICT DO UPDATE through view %q, which has a security barrier, is not supported", w.view.Name).
 			WithHint("Insert into the table behind the view.")
 	}
 	names := s.Columns

@@ -262,6 +262,9 @@ type AggCall struct {
 	OrderBy  []SortKey
 	Filter   Expr
 	Typ      types.Type
+	// ByOrder makes DISTINCT compare OrderBy, which then has the sort keys of all arguments. A fragment
+	// cannot express it.
+	ByOrder bool
 }
 
 // WindowCall is a window function: a ranking function by name or an aggregate.
@@ -467,6 +470,7 @@ type Check struct {
 	View      bool // a condition of the view that Name is, WITH CHECK OPTION
 	Policy    bool // a condition of row-level security; Name is that of a restrictive policy, else empty
 	Partition bool // the partition constraint
+	Early     bool // it also holds before the triggers, as the domain of a value that the statement supplies does
 
 	Table *catalog.Relation // whose policy a partition checks; nil for the written table's own
 }

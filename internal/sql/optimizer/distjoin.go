@@ -156,7 +156,7 @@ func pushableAggregate(n *ir.Aggregate) bool {
 		if u := ir.UserAggregateOf(a.Agg); u != nil && !ir.AggregateNotesOf(u).Portable {
 			return false
 		}
-		ok = ok && a.Grouping == nil && ir.Pushable(a.Args...) && ir.Pushable(a.Filter) && pushableKeys(a.OrderBy)
+		ok = ok && a.Grouping == nil && !a.ByOrder && ir.Pushable(a.Args...) && ir.Pushable(a.Filter) && pushableKeys(a.OrderBy)
 	}
 	return ok
 }

@@ -1,6 +1,7 @@
 package plpgsql
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/heliosdb/helios/sql"
@@ -233,11 +234,15 @@ func (f *frame) declare(d *declaration) error {
 func (f *frame) resolve(t *typeSpec) (variable, error) {
 	if t.like != nil && t.like.field == "" {
 		v := f.vars[t.like.decl.index]
-		return variable{typ: v.typ, shape: v.shape, elements: v.elements}, nil
+		return variable{typ: v.typ, shape: v.shape, elements: v.elements, collation: cmp.Or(t.like.decl.collation, v.collation)}, nil
 	}
 	if t.like != nil {
 		_, typ, err := f.typeOf(*t.like)
-		return declared(f.in.host.Catalog(), catalog.TypeRef{Type: typ}), err
+		v := declared(f.in.host.Catalog(), catalog.TypeRef{Type: typ})
+		if row := f.vars[t.like.decl.index].shape; err == nil {
+			v.collation = row.variable(slices.Index(row.names, t.like.field), 0).Collation
+		}
+		return v, err
 	}
 	if epoch := f.in.host.Epoch(); t.epoch != epoch {
 		typ, err := f.in.host.Type(t.name, t.ofColumn)
@@ -245,6 +250,13 @@ func (f *frame) resolve(t *typeSpec) (variable, error) {
 			return variable{}, withoutPosition(err)
 		}
 		t.epoch, t.resolved = epoch, declared(epoch.Catalog, typ)
+		if name := t.name.Name; t.ofColumn {
+			if rel, err := epoch.Catalog.Resolve(f.in.host.Context().SearchPath, name[:len(name)-1]); err == nil {
+				if c, ok := rel.Column(name[len(name)-1]); ok {
+					t.resolved.collation = c.Collation
+				}
+			}
+		}
 	}
 	return t.resolved, nil
 }

@@ -12,9 +12,10 @@ import (
 
 // variable is the state of one variable in one call.
 type variable struct {
-	value types.Value
-	typ   catalog.TypeRef
-	shape *shape // of a row or record; nil for a scalar, and for a record before its first assignment
+	collation string // that it has by %TYPE
+	value     types.Value
+	typ       catalog.TypeRef
+	shape     *shape // of a row or record; nil for a scalar, and for a record before its first assignment
 
 	elements *types.Composite // the row type of an array of a table's rows
 	bytes    int64            // that Interpreter.memory counts for the value
@@ -26,7 +27,7 @@ type shape struct {
 	names      []string
 	types      []types.Type
 	domains    []fieldDomain
-	collations []string // nil unless the fields are the columns of a relation
+	collations []string // nil unless the fields are the columns of a relation or query
 }
 
 // fieldDomain says that a field was declared with a domain.
@@ -78,7 +79,7 @@ func shapeOfColumns(columns []catalog.Column) *shape {
 func shapeOfFields(fields []builtin.Field) *shape {
 	s := &shape{}
 	for _, f := range fields {
-		s.names, s.types = append(s.names, f.Name), append(s.types, f.Type)
+		s.names, s.types, s.collations = append(s.names, f.Name), append(s.types, f.Type), append(s.collations, f.Collation)
 	}
 	return s
 }
@@ -223,6 +224,9 @@ func (b *Bindings) Variable(name sql.Name) (*builtin.Variable, error) {
 
 // collation returns the collation that a scalar variable is declared with, or that of its domain.
 func (b *Bindings) collation(d *declaration, v *variable) string {
+	if d.collation == "" && v.collation != "" {
+		return v.collation
+	}
 	if d.collation == "" && b.callCollation == "" && v.typ.Domain != 0 {
 		cat := b.cat
 		if cat == nil {

@@ -7,5 +7,4 @@ SELECT 'pg_monitor=r/pg_monitor'::aclitem;
 SET extra_float_digits = -5;
 --@ differs: extra_float_digits does not reach casts
 SELECT 1.23456789012345::float8 AS f, 1.23456789012345::float8::text;
---@ differs: an untyped literal fits no parameter of type anyrange beside one of anyelement
 SELECT 9 <@ '[1,5)';

@@ -66,7 +66,6 @@ SELECT tc.constraint_name, tc.constraint_type, tc.is_deferrable, tc.initially_de
 SELECT rc.constraint_name, rc.unique_constraint_name, rc.match_option, rc.update_rule, rc.delete_rule FROM information_schema.referential_constraints rc WHERE constraint_schema = current_schema();
 SELECT constraint_name, check_clause FROM information_schema.check_constraints WHERE constraint_schema = current_schema() AND constraint_name = 'area_ok';
 SELECT table_name, column_name, constraint_name FROM information_schema.constraint_column_usage WHERE table_schema = current_schema() ORDER BY 1, 2, 3;
---@ differs: views are said to be read only
 SELECT table_name, table_type, is_insertable_into FROM information_schema.tables WHERE table_schema = current_schema() ORDER BY 1;
 SELECT sequence_name, data_type, start_value, minimum_value, maximum_value, increment, cycle_option FROM information_schema.sequences WHERE sequence_schema = current_schema() ORDER BY 1;
 SELECT table_name, view_definition IS NOT NULL AS def, check_option FROM information_schema.views WHERE table_schema = current_schema();

@@ -15,7 +15,6 @@ SELECT * FROM diff_shop_back.t;
 SHOW search_path;
 ROLLBACK;
 SELECT * FROM diff_shop_back.t;
---@ differs: the parser tells no SQLSTATE
 CREATE SCHEMA IF NOT EXISTS diff_shop_own CREATE TABLE more (id int);
 CREATE SCHEMA diff_shop_own CREATE TABLE more (id int);
 DROP SCHEMA diff_shop_dev, diff_shop_own CASCADE;

@@ -48,9 +48,7 @@ SELECT lower('ABC'), upper('abc'), lower(NULL);
 SELECT t.typname, t.typtype, s.typname, t.typarray::regtype FROM pg_range r JOIN pg_type t ON t.oid = rngtypid JOIN pg_type s ON s.oid = rngsubtype WHERE t.oid < 10000 ORDER BY 1;
 SELECT x FROM (VALUES ('[1,3)'::int4range), ('empty'), ('(,2)'), ('[1,)'), ('[1,2)'), ('(,)'), (NULL)) v(x) ORDER BY x;
 SELECT max(x) FROM (VALUES (1)) v(x);
---@ differs: it has a code of its own
 SELECT 9 <@ '[1,5)';
---@ differs: it has a code of its own
 SELECT '[1,5)' @> 9;
 SELECT 9 <@ '[1,5)'::int4range, '[1,5)'::int4range @> 3, int4range(1, 5) @> '3';
 CREATE TABLE dated (id int PRIMARY KEY, d date, s text);
