@@ -40,6 +40,11 @@
 //
 // TestApplicationQueries generates the queries of an application, and compares answers and rows read.
 //
+// TestWrites generates schemas and writes. After each statement it compares the answer, all tables and the
+// log of the triggers between a cluster and PostgreSQL, or a shard without HELIOS_POSTGRES. It shrinks a failure:
+//
+//	go test -run TestWrites ./internal/test/difftest -first-schema 100 -schemas 30
+//
 // TestDump runs pg_dump and restores into Helios and, with HELIOS_POSTGRES, through PostgreSQL:
 // the scripts in testdata/dump, the demo, and a sample of the corpus (all of it with HELIOS_LONG=1).
 package difftest
