@@ -263,7 +263,7 @@ func (s *Session) keyStatementOnce(ctx context.Context, st *prepared, g keyGroup
 	}
 	tx.EndStatement(err)
 	if err == nil && log != nil {
-		s.routines.pending = append(s.routines.pending, afterFirings(q.Triggers, log)...)
+		s.routines.pending.add(q.Triggers, log)
 	}
 	return rows, err
 }

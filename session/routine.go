@@ -26,7 +26,7 @@ type routineHost struct {
 	now         time.Time // statement_timestamp() of the client's statement
 	definers    int       // SECURITY DEFINER functions under way
 	invoker     string    // current_user outside them; empty if there is none
-	pending     []firing  // AFTER triggers of the statement whose foreign keys are being enforced
+	pending     cascade   // of the statement whose foreign keys are being enforced
 
 	writers   exec.Writers
 	variables exec.Variables
@@ -359,7 +359,11 @@ func runPlan(ctx context.Context, s *Session, q *plan.Query, env *exec.Env) (res
 		}
 		return res, err
 	}
-	err = runNesting(ctx, s, q, q.Triggers, env, func() (err error) {
+	before := q.Triggers
+	if env.Follows != exec.FollowsNone { // a key's action
+		before = s.routines.pending.unbegun(before)
+	}
+	err = runNesting(ctx, s, q, before, env, func() (err error) {
 		res, err = s.tx.tx.Query(ctx, q, env)
 		return err
 	})

@@ -25,7 +25,59 @@ type firing struct {
 }
 
 // transitionTables are the changed rows of a statement, as trigger functions read them.
-type transitionTables struct{ old, new types.Value }
+type transitionTables struct {
+	rows     *exec.Transition
+	old, new types.Value // made of rows for the first trigger
+}
+
+// cascade holds the triggers of a statement while its foreign keys are enforced. The keys' actions count as
+// parts of the statement: a statement trigger fires once for all of them, and they share transition tables.
+type cascade struct {
+	begun  []*plan.Triggers // their BEFORE STATEMENT triggers have fired
+	after  []firing
+	tables []*transitionTables
+}
+
+// unbegun returns those of an action's triggers whose table has not had their event yet.
+func (c *cascade) unbegun(list []*plan.Triggers) []*plan.Triggers {
+	return slices.DeleteFunc(slices.Clone(list), func(t *plan.Triggers) bool {
+		return slices.ContainsFunc(c.begun, func(other *plan.Triggers) bool { return sameEvent(t, other) })
+	})
+}
+
+func sameEvent(a, b *plan.Triggers) bool { return a.Rel.OID == b.Rel.OID && a.Event == b.Event }
+
+// add takes the triggers of an action that has run.
+func (c *cascade) add(list []*plan.Triggers, log *exec.KeyLog) {
+	if len(list)+len(log.Events) == 0 {
+		return
+	}
+	c.begun = append(c.begun, c.unbegun(list)...)
+	more, joined := afterFirings(list, log), map[*transitionTables]*transitionTables{nil: nil}
+	for i, f := range more {
+		if _, ok := joined[f.tables]; !ok {
+			joined[f.tables] = c.share(f)
+		}
+		if more[i].tables = joined[f.tables]; !f.trigger.Type.Has(catalog.TriggerRow) {
+			c.after = slices.DeleteFunc(c.after, func(earlier firing) bool { return earlier.trigger.OID == f.trigger.OID && sameEvent(earlier.of, f.of) })
+		}
+	}
+	c.after = append(c.after, more...)
+}
+
+// share adds the rows of a firing to the transition tables of its event, and returns these.
+func (c *cascade) share(f firing) *transitionTables {
+	at := slices.IndexFunc(c.tables, func(t *transitionTables) bool {
+		return t.rows.Rel == f.tables.rows.Rel && t.rows.Event == f.tables.rows.Event
+	})
+	if at < 0 {
+		c.tables = append(c.tables, f.tables)
+		return f.tables
+	}
+	all := c.tables[at].rows
+	all.Old, all.New = append(all.Old, f.tables.rows.Old...), append(all.New, f.tables.rows.New...)
+	return c.tables[at]
+}
 
 // statementOrder is the order in which the BEFORE STATEMENT triggers of several events fire.
 var statementOrder = []catalog.TriggerType{catalog.TriggerInsert, catalog.TriggerUpdate, catalog.TriggerDelete, catalog.TriggerTruncate}
@@ -68,7 +120,7 @@ func afterFirings(list []*plan.Triggers, log *exec.KeyLog) (out []firing) {
 		}
 		rows := log.TransitionOf(f.of)
 		if made[rows] == nil {
-			made[rows] = &transitionTables{plpgsql.TransitionTable(f.of.Rel, rows.Old), plpgsql.TransitionTable(f.of.Rel, rows.New)}
+			made[rows] = &transitionTables{rows: rows}
 		}
 		out[i].tables = made[rows]
 	}
@@ -85,9 +137,11 @@ func afterStatement(ctx context.Context, s *Session, list []*plan.Triggers, log 
 	}
 	h := &s.routines
 	around := h.pending
-	h.pending = afterFirings(list, log)
+	if h.pending = (cascade{}); log != nil {
+		h.pending.add(list, log)
+	}
 	err := s.watchKeys(ctx, log)
-	due := h.pending
+	due := h.pending.after
 	if h.pending = around; err != nil {
 		return err
 	}
@@ -132,8 +186,11 @@ func (f firing) fire(ctx context.Context, h *routineHost) error {
 		}
 	}
 	call := &plpgsql.Firing{Trigger: f.trigger.Trigger, Rel: f.of.Rel, Event: f.of.Event, Old: f.old, New: f.new}
-	if f.tables != nil {
-		call.OldTable, call.NewTable = f.tables.old, f.tables.new
+	if t := f.tables; t != nil {
+		if t.rows != nil {
+			*t = transitionTables{old: plpgsql.TransitionTable(f.of.Rel, t.rows.Old), new: plpgsql.TransitionTable(f.of.Rel, t.rows.New)}
+		}
+		call.OldTable, call.NewTable = t.old, t.new
 	}
 	_, err := exec.Fire(&env, f.trigger, call)
 	return err

@@ -319,6 +319,9 @@ func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
 	l, err := env.leafWriters(n, n.Rel, n.Partitions)
 	assign := w.change
 	w.leaves, w.single, w.apply = l, w.single || env.Nested != nil, l.update
+	if w.merges && env.Log != nil && len(n.Rel.Triggers) > 0 {
+		w.apply = l.mergeTransitions(n, w.watch)
+	}
 	w.change = func(row types.Row, rest []types.Row) (types.Row, error) {
 		fresh, err := assign(row, rest)
 		if err != nil {
@@ -327,6 +330,42 @@ func (env *Env) routedUpdater(n *plan.Update) (w writer, err error) {
 		return l.beforeUpdate(row, fresh, &bounds)
 	}
 	return w, err
+}
+
+// mergeTransitions returns update for MERGE, and takes the transition tables over from watch. As in
+// PostgreSQL 15, a row that moves is in those of DELETE and INSERT.
+func (l *leafWriters) mergeTransitions(n *plan.Update, watch *watcher) func(context.Context, []Change) ([]bool, error) {
+	var updated *rowTriggers
+	if watch != nil {
+		updated, watch.triggers = watch.triggers, nil
+	}
+	of := func(event catalog.TriggerType) *rowTriggers {
+		return &rowTriggers{Triggers: &plan.Triggers{Rel: n.Rel, Event: event, Transitions: true}, env: l.env}
+	}
+	deleted, inserted := of(catalog.TriggerDelete), of(catalog.TriggerInsert)
+	note := func(c Change) error {
+		if c.New == nil {
+			return deleted.after(c.Old, nil)
+		}
+		from, err := l.route(c.Old)
+		to, other := l.route(c.New)
+		switch {
+		case err != nil || other != nil:
+			return cmp.Or(err, other)
+		case from.Rel == to.Rel:
+			return updated.after(c.Old, c.New)
+		}
+		return cmp.Or(deleted.after(c.Old, nil), inserted.after(nil, c.New))
+	}
+	return func(ctx context.Context, changes []Change) ([]bool, error) {
+		done, err := l.update(ctx, changes)
+		for i := 0; i < len(done) && err == nil; i++ {
+			if done[i] {
+				err = note(changes[i])
+			}
+		}
+		return done, err
+	}
 }
 
 // beforeUpdate fires the BEFORE triggers of a row's leaf, and checks a result that stays there.

@@ -105,6 +105,9 @@ func TypesOf(list []Expr) []types.Type {
 func NewScan(rel *catalog.Relation, alias string) *Scan {
 	s := &Scan{Rel: rel, Alias: alias}
 	for i, c := range rel.Columns {
+		if c.Dropped && types.IsUserDefined(c.Type.OID) { // the type may be gone too, and the value is NULL
+			c.Type = types.T(types.TextOID)
+		}
 		s.Attrs = append(s.Attrs, i)
 		s.Columns = append(s.Columns, Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num})
 	}

@@ -39,6 +39,7 @@ func TestWrites(t *testing.T) {
 	for _, s := range sides {
 		db := databaseAt(t, s.url)
 		db.query(t, "CREATE EXTENSION IF NOT EXISTS btree_gist SCHEMA public")
+		t.Cleanup(func() { db.query(t, "DROP EXTENSION btree_gist") })
 		for _, role := range append(writeRoles, writeRoot) {
 			db.query(t, "DO $$ BEGIN CREATE ROLE "+role+"; EXCEPTION WHEN duplicate_object THEN END $$")
 			t.Cleanup(func() { db.query(t, "DROP ROLE "+role) })

@@ -1,5 +1,5 @@
---@ extension ltree
 -- A join by containment looks its partners up in an inverted index.
+CREATE EXTENSION ltree;
 CREATE FUNCTION rows_handled(query text) RETURNS numeric LANGUAGE plpgsql AS $$ DECLARE line text; most numeric := 0; BEGIN FOR line IN EXECUTE 'EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) ' || query LOOP most := greatest(most, substring(line FROM 'Rows Removed by [A-Za-z ]+: (\d+)')::numeric, substring(line FROM 'rows=(\d+)')::numeric * substring(line FROM 'loops=(\d+)')::numeric); END LOOP; RETURN most; END $$;
 CREATE TABLE folder (id int PRIMARY KEY, path ltree, tags int[], doc jsonb, span int4range);
 INSERT INTO folder SELECT i, ('top.' || i / 5 || CASE WHEN i % 5 > 0 THEN '.' || i ELSE '' END)::ltree, ARRAY[i / 4, 1000 + i],
@@ -16,3 +16,4 @@ SELECT test, shape, total(format(shape, test)), rows_handled(format(shape, test)
   ('SELECT c.id FROM folder p JOIN folder c ON %s WHERE p.id = 500'),
   ('SELECT c.id FROM folder p LEFT JOIN folder c ON %s WHERE p.id IN (500, 503, 35)'),
   ('SELECT (SELECT count(*) FROM folder c WHERE %s) AS id FROM folder p WHERE p.id IN (500, 35)')) s (shape);
+DROP EXTENSION ltree CASCADE;

@@ -46,3 +46,35 @@ UPDATE item SET note = 'b';
 INSERT INTO item VALUES (0);
 INSERT INTO shown VALUES (0);
 INSERT INTO shown VALUES (1);
+
+-- A dropped column's type may be gone.
+CREATE TYPE mood AS ENUM ('sad');
+CREATE TABLE felt (id int, mood mood) PARTITION BY LIST (id);
+CREATE TABLE felt_1 PARTITION OF felt FOR VALUES IN (1);
+CREATE TABLE felt_2 PARTITION OF felt FOR VALUES IN (2);
+INSERT INTO felt VALUES (1, 'sad'), (2, 'sad');
+DROP TYPE mood CASCADE;
+UPDATE felt SET id = 2 RETURNING *;
+DELETE FROM felt RETURNING *;
+
+-- The actions of foreign keys are parts of their statement.
+CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree ON DELETE CASCADE);
+CREATE TABLE heard (what text);
+CREATE FUNCTION hear() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  IF TG_WHEN = 'BEFORE' THEN INSERT INTO heard VALUES ('before'); ELSE INSERT INTO heard SELECT count(*) FROM gone; END IF; RETURN NULL; END $$;
+CREATE TRIGGER a BEFORE DELETE ON tree EXECUTE FUNCTION hear();
+CREATE TRIGGER b AFTER DELETE ON tree REFERENCING OLD TABLE gone EXECUTE FUNCTION hear();
+INSERT INTO tree VALUES (1, NULL), (2, 1), (3, 2), (4, 2), (5, NULL);
+DELETE FROM tree WHERE id = 1;
+SELECT * FROM heard;
+
+-- The transition tables of a MERGE that moves a row.
+CREATE FUNCTION count_changed() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+  INSERT INTO heard SELECT TG_OP || (SELECT count(*) FROM changed); RETURN NULL; END $$;
+CREATE TRIGGER i AFTER INSERT ON felt REFERENCING NEW TABLE changed EXECUTE FUNCTION count_changed();
+CREATE TRIGGER u AFTER UPDATE ON felt REFERENCING NEW TABLE changed EXECUTE FUNCTION count_changed();
+CREATE TRIGGER d AFTER DELETE ON felt REFERENCING OLD TABLE changed EXECUTE FUNCTION count_changed();
+INSERT INTO felt VALUES (1);
+TRUNCATE heard;
+MERGE INTO felt USING (VALUES (1)) s (id) ON felt.id = s.id WHEN MATCHED THEN UPDATE SET id = 2 WHEN NOT MATCHED THEN INSERT VALUES (1);
+SELECT * FROM heard;

@@ -1,5 +1,5 @@
---@ extension btree_gist
 -- GiST indexes on ranges find overlap and containment, and read few rows for it.
+CREATE EXTENSION btree_gist;
 CREATE FUNCTION rows_handled(query text) RETURNS numeric LANGUAGE plpgsql AS $$ DECLARE line text; most numeric := 0; BEGIN FOR line IN EXECUTE 'EXPLAIN (ANALYZE, COSTS OFF, TIMING OFF) ' || query LOOP most := greatest(most, substring(line FROM 'Rows Removed by [A-Za-z ]+: (\d+)')::numeric, substring(line FROM 'rows=(\d+)')::numeric * substring(line FROM 'loops=(\d+)')::numeric); END LOOP; RETURN most; END $$;
 CREATE TABLE span (id int PRIMARY KEY, room int, whole int8range, exact numrange, during tsrange, parts int4multirange);
 INSERT INTO span SELECT i, i % 3, int8range(i * 256, i * 256 + 256), numrange(i / 8.0 - 100, i / 8.0 - 99.75, '(]'),
@@ -63,3 +63,4 @@ COMMIT;
 INSERT INTO rental SELECT 100 + i, 5, tsrange(DATE '2025-01-01' + i, DATE '2025-01-02' + i) FROM generate_series(1, 30) i;
 INSERT INTO rental SELECT 200 + i, 5, tsrange(DATE '2025-01-30' + i, DATE '2025-01-31' + i) FROM generate_series(1, 30) i;
 SELECT count(*) FROM rental;
+DROP EXTENSION btree_gist CASCADE;
