@@ -57,7 +57,7 @@ func TestStoredRangeTerms(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", c.text, got, c.want)
 		}
 	}
-	if got, want := hex.EncodeToString([]byte(Scope([]types.Value{types.Int(7)}))), "SCOPE"; got != want {
+	if got, want := hex.EncodeToString([]byte(Scope([]types.Value{types.Int(7)}))), "7309e22107b65a1f91"; got != want {
 		t.Errorf("scope: got %s, want %s", got, want)
 	}
 }
