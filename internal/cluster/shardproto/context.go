@@ -148,7 +148,7 @@ func (c *Context) Append(b []byte, known Versions) []byte {
 		w.number('l', uint64(c.SkipLocked))
 	}
 	if len(c.Uses) > 0 {
-		w.text = appendList(w.key('q'), c.Uses)
+		w.text = appendList(w.key('m'), c.Uses)
 	}
 	if c.Base != 0 {
 		w.number('x', c.Base)
@@ -243,9 +243,9 @@ func (c *Context) set(key, value string) (err error) {
 	case "d":
 		c.Bound, err = strconv.ParseFloat(value, 64)
 	case "j":
-		c.Groups, err = parseNumbers(value)
-	case "q":
-		c.Uses, err = parseOIDs(value)
+		c.Groups, err = parseNumbers[uint32](value)
+	case "m":
+		c.Uses, err = parseNumbers[types.OID](value)
 	case "c":
 		c.Cells, err = ParseCells(value)
 	default:
@@ -323,7 +323,7 @@ func ParseCells(s string) (Cells, error) {
 		if err != nil {
 			return nil, err
 		}
-		if out[types.OID(oid)], err = parseNumbers(list); err != nil {
+		if out[types.OID(oid)], err = parseNumbers[uint32](list); err != nil {
 			return nil, err
 		}
 	}
@@ -331,8 +331,8 @@ func ParseCells(s string) (Cells, error) {
 }
 
 // parseNumbers reads a list, and returns an empty one rather than nil.
-func parseNumbers(list string) ([]uint32, error) {
-	out := []uint32{}
+func parseNumbers[N ~uint32](list string) ([]N, error) {
+	out := []N{}
 	for one := range strings.SplitSeq(list, ",") {
 		if one == "" {
 			continue
@@ -341,18 +341,7 @@ func parseNumbers(list string) ([]uint32, error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, uint32(n))
-	}
-	return out, nil
-}
-
-func parseOIDs(list string) (out []types.OID, err error) {
-	for one := range strings.SplitSeq(list, ",") {
-		n, err := strconv.ParseUint(one, 10, 32)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, types.OID(n))
+		out = append(out, N(n))
 	}
 	return out, nil
 }

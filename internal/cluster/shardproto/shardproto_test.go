@@ -32,7 +32,7 @@ var contexts = map[string]Context{
 	"f=3 t=100 f=2 o=2,3":  {Versions: known, Replanned: true, Snapshot: 100, Mode: Pinned, Silent: []uint16{2, 3}},
 	"a=0":                  {Versions: known, AnyNode: true},
 	"r=0.333333 d=1e-07":   {Versions: known, Recall: 0.333333, Bound: 1e-7},
-	"q=16384,16390":        {Versions: known, Uses: []types.OID{16384, 16390}},
+	"m=16384,16390":        {Versions: known, Uses: []types.OID{16384, 16390}},
 	"u=7":                  {Versions: known, Refusals: 7},
 	"q=4":                  {Versions: known, Quota: 4},
 	"a=0 p=1":              {Versions: known, AnyNode: true, Balanced: true},

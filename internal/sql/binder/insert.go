@@ -237,7 +237,7 @@ func (k *block) wholeRows(source ir.Node, rel *catalog.Relation, attrs []int, s 
 	values := s.Query != nil && isPlainValues(s.Query)
 	for i := range rel.Columns {
 		c := &rel.Columns[i]
-		p.Columns = append(p.Columns, ir.Col{Name: c.Name, Type: c.Type})
+		p.Columns = append(p.Columns, ir.Col{Name: c.Name, Type: ir.TypeInRows(c)})
 		from := slices.Index(attrs, i)
 		x, err := ir.Expr(nil), error(nil)
 		if from >= 0 && placeOf(s.Places, from) != nil {
@@ -259,7 +259,7 @@ func (k *block) insertColumn(source ir.Node, rel *catalog.Relation, attr, from i
 	c := &rel.Columns[attr]
 	switch {
 	case c.Dropped || c.Hidden && from < 0 || c.Generated != 0 && (from < 0 || checked):
-		return ir.NullOf(c.Type), nil
+		return ir.NullOf(ir.TypeInRows(c)), nil
 	case from < 0:
 		return k.defaultFor(rel, c)
 	case overriding == "user" && c.Identity != 0:

@@ -105,15 +105,20 @@ func TypesOf(list []Expr) []types.Type {
 func NewScan(rel *catalog.Relation, alias string) *Scan {
 	s := &Scan{Rel: rel, Alias: alias}
 	for i, c := range rel.Columns {
-		if c.Dropped && types.IsUserDefined(c.Type.OID) { // the type may be gone too, and the value is NULL
-			c.Type = types.T(types.TextOID)
-		}
 		s.Attrs = append(s.Attrs, i)
-		s.Columns = append(s.Columns, Col{Name: c.Name, Type: c.Type, Table: rel.OID, Num: c.Num})
+		s.Columns = append(s.Columns, Col{Name: c.Name, Type: TypeInRows(&c), Table: rel.OID, Num: c.Num})
 	}
 	s.Attrs = append(s.Attrs, AttrSlot, AttrTableOID)
 	s.Columns = append(s.Columns,
 		Col{Name: "helios_slot", Type: types.T(types.Int4OID)},
 		Col{Name: "tableoid", Type: types.T(types.OIDOID), Table: rel.OID})
 	return s
+}
+
+// TypeInRows returns the type of a column in a plan's rows. A dropped column is NULL, and its own type may be gone.
+func TypeInRows(c *catalog.Column) types.Type {
+	if c.Dropped && types.IsUserDefined(c.Type.OID) {
+		return types.T(types.TextOID)
+	}
+	return c.Type
 }

@@ -25,7 +25,7 @@ var writePrelude = []string{
 END $$`,
 	`CREATE FUNCTION note_statement() RETURNS trigger LANGUAGE plpgsql AS $$ DECLARE gone text; come text; BEGIN
   IF 'old' = ANY (TG_ARGV) THEN SELECT string_agg(to_jsonb(r)::text, ',' ORDER BY to_jsonb(r)::text) INTO gone FROM old_rows r; END IF;
-  IF 'new' = ANY (TG_ARGV) THEN SELECT string_agg(to_jsonb(r)::text, ',' ORDER BY to_jsonb(r)::text) INTO come FROM new_rows r; END IF;
+  IF 'new' = ANY (TG_ARGV) THEN SELECT string_agg(j::text, ',' ORDER BY j::text) INTO come FROM (SELECT to_jsonb(r) - 'g' FROM new_rows r) s (j); END IF; -- PostgreSQL loses g for a partition of another layout
   INSERT INTO log (subject, entry) VALUES (TG_TABLE_NAME || ' ' || TG_OP, concat_ws(' ', TG_NAME, TG_WHEN, 'old', gone, 'new', come));
   RETURN NULL;
 END $$`,
