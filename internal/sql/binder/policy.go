@@ -249,7 +249,8 @@ func (t *targetSecurity) completeUpdate(n *ir.Update) (err error) {
 	passed := map[string]bool{}
 	for _, cond := range ir.Conjuncts(t.filter.Cond) {
 		// The triggers of a partitioned table's leaves may change any column.
-		passed[ir.Key(cond)] = !n.Rel.Partitioned() && !ir.IsVolatile(cond) && !slices.ContainsFunc(n.Set, func(a ir.Assign) bool { return ir.ReadsBetween(cond, a.Attr, a.Attr+1) })
+		reads := ir.ColumnsOf(cond)
+		passed[ir.Key(cond)] = !n.Rel.Partitioned() && !ir.IsVolatile(cond) && !slices.ContainsFunc(n.Set, func(a ir.Assign) bool { return reads[a.Attr] })
 	}
 	checks, err := t.checks(commands...)
 	n.Checks = append(slices.DeleteFunc(checks, func(c ir.Check) bool {

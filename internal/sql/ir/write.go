@@ -90,7 +90,7 @@ func IsUpsert(n *Insert) bool { return n.OnConflict != nil && n.OnConflict.DoUpd
 func (n *Insert) ReadsXmax() bool {
 	at := len(n.Rel.Columns) + 2
 	for _, e := range n.Returning {
-		if ReadsBetween(e, at, at+1) {
+		if ColumnsOf(e)[at] {
 			return true
 		}
 	}

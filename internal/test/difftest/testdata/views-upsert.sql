@@ -61,3 +61,7 @@ INSERT INTO members (no, mail) VALUES (1, 'n') ON CONFLICT (no) DO UPDATE SET n 
 RESET SESSION AUTHORIZATION;
 DROP OWNED BY diff_upserter;
 DROP ROLE diff_upserter;
+
+-- xmax beside another column in one expression.
+INSERT INTO plain VALUES (1) ON CONFLICT DO NOTHING;
+INSERT INTO plain VALUES (1), (2) ON CONFLICT (id) DO UPDATE SET code = 'y' RETURNING CASE WHEN xmax = 0 THEN id END;

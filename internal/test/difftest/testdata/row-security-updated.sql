@@ -1,0 +1,27 @@
+-- An updated row is checked against each condition that reads an assigned column, among others or not.
+DROP ROLE IF EXISTS diff_editor;
+CREATE ROLE diff_editor;
+CREATE TABLE note (id int PRIMARY KEY, owner text, level int, body text);
+CREATE TABLE grants (owner text, level int);
+INSERT INTO note SELECT i, 'diff_editor', 7 FROM generate_series(1, 3) i;
+INSERT INTO grants VALUES ('diff_editor', 7);
+GRANT USAGE ON SCHEMA diff_row_security_updated TO diff_editor;
+GRANT ALL ON note, grants TO diff_editor;
+ALTER TABLE note ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON note USING (owner = current_user OR level < 5);
+SET ROLE diff_editor;
+UPDATE note SET owner = 'other' WHERE id = 1;
+UPDATE note SET owner = 'other';
+UPDATE note SET owner = 'other', level = 1 WHERE id = 2;
+UPDATE note SET level = 9 WHERE id = 2;
+UPDATE note SET body = 'x';
+MERGE INTO note USING (VALUES (1)) s (id) ON note.id = s.id WHEN MATCHED THEN UPDATE SET owner = 'other';
+RESET ROLE;
+ALTER POLICY own ON note USING (EXISTS (SELECT FROM grants g WHERE g.owner = note.owner AND g.level = note.level));
+SET ROLE diff_editor;
+UPDATE note SET level = 8 WHERE id = 3;
+UPDATE note SET body = 'y';
+RESET ROLE;
+SELECT * FROM note;
+DROP OWNED BY diff_editor;
+DROP ROLE diff_editor;
