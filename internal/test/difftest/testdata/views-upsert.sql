@@ -63,5 +63,5 @@ DROP OWNED BY diff_upserter;
 DROP ROLE diff_upserter;
 
 -- xmax beside another column in one expression.
-INSERT INTO plain VALUES (1) ON CONFLICT DO NOTHING;
-INSERT INTO plain VALUES (1), (2) ON CONFLICT (id) DO UPDATE SET code = 'y' RETURNING CASE WHEN xmax = 0 THEN id END;
+INSERT INTO plain VALUES (3) ON CONFLICT DO NOTHING;
+INSERT INTO plain VALUES (3), (4) ON CONFLICT (id) DO UPDATE SET code = 'y' RETURNING CASE WHEN xmax = 0 THEN id END;
