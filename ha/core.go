@@ -191,6 +191,8 @@ func (c *Core) dispatch(ev Event) {
 		c.onConnected(ev)
 	case disconnected:
 		c.onDisconnected(ev)
+	case left:
+		c.onLeft(ev)
 	case helloReceived:
 		c.onHello(ev)
 	case helloReplied:

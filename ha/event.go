@@ -45,6 +45,11 @@ type (
 		peer   string
 		stream uint64
 	}
+	// left: a standby has said that it stops, and its stream is about to end.
+	left struct {
+		peer   string
+		stream uint64
+	}
 	// helloReceived: a standby shows its log to this node, whose own log ends at end.
 	// same says that both have the same hash chain at the standby's flush LSN, differs
 	// that they surely have not (neither, if the log cannot be read there), kept that
@@ -218,6 +223,7 @@ func (leaseSwapped) event()      {}
 func (topology) event()          {}
 func (connected) event()         {}
 func (disconnected) event()      {}
+func (left) event()              {}
 func (helloReceived) event()     {}
 func (helloReplied) event()      {}
 func (appendReceived) event()    {}

@@ -73,6 +73,7 @@ type Node struct {
 	endCopy  func()        // breaks that copy off; loop's own
 	denied   bool          // a primary did not let this node in, and it has said so; follower's own
 
+	leaving     atomic.Bool // Leave has said goodbye: the follower dials no more
 	commitsWait atomic.Bool // the watchdog's last heartbeat was not committed in time
 
 	threads sync.WaitGroup

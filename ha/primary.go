@@ -44,6 +44,7 @@ type progress struct {
 	heard   time.Duration // last ack
 	fresh   time.Duration // last ack that moved on or had everything
 	vow     time.Duration // when the newest vow it gave was asked for
+	left    bool          // it has said that it stops
 }
 
 // handover is a switchover under way.

@@ -263,6 +263,9 @@ func (c *chaos) storeStep() {
 func (c *chaos) crashOrStart(n *testNode) {
 	switch {
 	case n.up && c.rng.IntN(2) == 0:
+		if n.boot%2 == 0 {
+			c.sayGoodbye(n)
+		}
 		c.crash(n.id)
 	case !n.up && n.halted == "":
 		c.start(n.id)

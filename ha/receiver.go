@@ -49,7 +49,7 @@ func (n *Node) retarget(node string) {
 func (n *Node) follower() {
 	target, attempt := "", 0
 	for {
-		if target == "" {
+		if target == "" || n.leaving.Load() {
 			n.setFollower(func(f *followerState) {
 				*f = followerState{state: "disconnected", heard: f.heard, established: f.established, reconnects: f.reconnects, retain: f.retain}
 			})
@@ -283,6 +283,9 @@ func (r *receiver) say(ctx context.Context) error {
 		t, err := r.next(ctx)
 		if err != nil {
 			return err
+		}
+		if t.goodbye {
+			return r.wire.CloseSend()
 		}
 		if t.hello {
 			err = r.hello(ctx)

@@ -90,6 +90,9 @@ func (s *sender) hear() {
 	defer s.cancel()
 	for {
 		m, err := s.wire.Recv()
+		if err == io.EOF {
+			s.node.post(left{s.peer, s.id})
+		}
 		if err != nil || s.node.check(m.GetFence()) != nil {
 			return
 		}

@@ -27,12 +27,13 @@ type stream struct {
 
 // todo is what a stream has to say.
 type todo struct {
-	hello bool
-	ack   *sendAck
-	reply *replyHello
-	start *startSending
-	beat  bool
-	vow   time.Duration // with beat: ask for a vow
+	hello   bool
+	goodbye bool
+	ack     *sendAck
+	reply   *replyHello
+	start   *startSending
+	beat    bool
+	vow     time.Duration // with beat: ask for a vow
 }
 
 func (n *Node) openStream(peer string, cancel context.CancelFunc) *stream {
@@ -91,6 +92,8 @@ func (s *stream) tell(e Effect) {
 	switch e := e.(type) {
 	case sendHello:
 		s.mu.todo.hello = true
+	case goodbye:
+		s.mu.todo.goodbye = true
 	case sendAck:
 		s.mu.todo.ack = &e
 	case replyHello:

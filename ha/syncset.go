@@ -129,10 +129,12 @@ func (c *Core) replaced(m Member) bool {
 	return ok && c.primary.progress[i].member != m && c.primary.progress[i].stream != 0
 }
 
-// silent: no ack that moved on for longer than the profile bears.
+// silent: no ack that moved on for longer than the profile bears, or it has left.
 func (c *Core) silent(m Member) bool {
 	fresh := c.primary.since
-	if i, ok := c.find(m.Node); ok {
+	if i, ok := c.find(m.Node); ok && c.primary.progress[i].left {
+		return true
+	} else if ok {
 		fresh = max(fresh, c.primary.progress[i].fresh)
 	}
 	return c.now-fresh >= c.rules.Profile.Degrade

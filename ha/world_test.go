@@ -164,6 +164,13 @@ func (w *world) crash(name string) {
 	}
 }
 
+// sayGoodbye has a standby half-close its stream, as it does before a clean stop.
+func (w *world) sayGoodbye(n *testNode) {
+	if peer, open := n.open[n.core.standby.stream]; open {
+		w.send(n.id, peer, left{n.id, n.core.standby.stream})
+	}
+}
+
 // wipe makes a crashed node one with a new, empty directory.
 func (w *world) wipe(name string) {
 	n := w.nodes[name]
