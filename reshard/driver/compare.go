@@ -143,7 +143,7 @@ func (v *mover) compare(ctx context.Context, job *reshard.Job, m *reshard.Move, 
 	if differ != "" {
 		return reshard.Event{Kind: reshard.Differ, Text: differ}, nil
 	}
-	return event(same), nil
+	return event(same), keepsCopies(ctx, v.o.Store, m)
 }
 
 // compareRows compares all rows of the units that are not compared yet. It sizes each call to take

@@ -68,6 +68,11 @@ func (v *mover) do(ctx context.Context, job *reshard.Job, m *reshard.Move, e res
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	units := shard.FormatUnits(unitsOf(m))
+	if e.Kind == reshard.Copy {
+		if err := keepsCopies(ctx, v.o.Store, m); err != nil {
+			return reshard.Event{}, err
+		}
+	}
 	switch e.Kind {
 	case reshard.Copy:
 		return event(reshard.Copied), v.copy(ctx, job, m, units)
@@ -187,7 +192,9 @@ func recordStatus(m *reshard.Move, text string) (copystatus.Status, error) {
 	s, err := copystatus.Parse(text)
 	if err == nil {
 		m.Rows, m.Bytes = s.Rows, s.Bytes
-		if !s.Running() {
+		if s.Cause != "" {
+			err = fmt.Errorf("%w: shard %d: %s", errNoSuchCopy, m.To, s.Cause)
+		} else if !s.Running() {
 			err = errNoSuchCopy
 		}
 	}

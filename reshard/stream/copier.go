@@ -39,6 +39,7 @@ type copier struct {
 	rows, bytes atomic.Int64
 	progress    progress
 	state       atomic.Value // a copystatus.State
+	cause       string       // set before the state becomes Failed
 	unreachable time.Time    // since when the source has been unavailable; only run's goroutine uses it
 }
 

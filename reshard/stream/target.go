@@ -138,6 +138,7 @@ func (t *Target) start(key string, units []placement.Unit, from cluster.ShardID,
 		defer close(c.done)
 		if err := c.run(ctx, max(1, streams)); err != nil && ctx.Err() == nil {
 			t.o.Logger.Warn("reshard copy failed", "move", key, "from", from, "err", err)
+			c.cause = err.Error()
 			c.state.Store(copystatus.Failed)
 		}
 	}()
@@ -165,9 +166,13 @@ func (t *Target) status(key string) copystatus.Status {
 	if term, leading := t.o.Shard.Leading(); c == nil || !leading || c.term != term {
 		return copystatus.Status{State: copystatus.None}
 	}
-	return copystatus.Status{
+	s := copystatus.Status{
 		State: c.state.Load().(copystatus.State), Rows: c.rows.Load(), Bytes: c.bytes.Load(), Reached: c.progress.reached(t.o.Durable()),
 	}
+	if s.State == copystatus.Failed {
+		s.Cause = c.cause
+	}
+	return s
 }
 
 // adoptSequences advances this shard's sequences to the marks of a copy's source. The copy reports

@@ -2,13 +2,17 @@
 // driver. The SQL functions helios.copy_status and helios.copy_reach return it.
 package copystatus
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
 
 // Status is the progress of a copy on its target.
 type Status struct {
 	State       State
 	Rows, Bytes int64  // ingested so far
 	Reached     uint64 // the source LSN up to which the copy would survive a failover of the target
+	Cause       string // why a copy has failed
 }
 
 // State is the phase of a copy.
@@ -25,15 +29,18 @@ const (
 // Running reports whether the copy can still make progress.
 func (s Status) Running() bool { return s.State != None && s.State != Failed }
 
-// String returns the wire form: the four fields, separated by spaces.
+// String returns the wire form: the fields, separated by spaces. Earlier releases ignore the cause.
 func (s Status) String() string {
-	return fmt.Sprintf("%s %d %d %d", s.State, s.Rows, s.Bytes, s.Reached)
+	return strings.TrimSpace(fmt.Sprintf("%s %d %d %d %s", s.State, s.Rows, s.Bytes, s.Reached, s.Cause))
 }
 
 // Parse is the inverse of Status.String.
 func Parse(text string) (s Status, err error) {
 	if _, err := fmt.Sscanf(text, "%s %d %d %d", &s.State, &s.Rows, &s.Bytes, &s.Reached); err != nil {
 		return s, fmt.Errorf("copy status %q: %w", text, err)
+	}
+	if fields := strings.SplitN(text, " ", 5); len(fields) == 5 {
+		s.Cause = fields[4]
 	}
 	return s, nil
 }
