@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -42,7 +43,10 @@ func openWork(w World, dir string, room func(bytes int64) error) (*exec.Workspac
 		if err != nil {
 			return nil, err
 		}
-		return f, fs.Remove(name)
+		if err := fs.Remove(name); err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
+		return encryptFile(f)
 	}
 	memory := w.WorkBytes
 	if memory == 0 {
