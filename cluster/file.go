@@ -27,6 +27,7 @@ type File struct {
 	Features  []string // enabled feature flags; nil for all
 
 	DefaultStrategy string // the default of helios.default_strategy; empty for hash
+	StrictZones     bool   // refuse a row that would be stored outside its zone
 
 	source source
 }
@@ -156,6 +157,7 @@ func (p *parser) file(root *yaml.Node, f *File) {
 		"tls":       func(n *yaml.Node, key string) { p.tls(n, key, &f.TLS) },
 
 		"default_strategy": func(n *yaml.Node, key string) { f.DefaultStrategy = p.strategy(n, key) },
+		"strict_zones":     func(n *yaml.Node, key string) { f.StrictZones = p.flag(n, key) },
 	}, "cluster")
 	if root.Kind == yaml.MappingNode && find(root, "observers") == nil && find(root, "shards") == nil {
 		p.fail(root.Line, "", "the file lists neither observers nor shards")
@@ -241,4 +243,12 @@ func (p *parser) tls(n *yaml.Node, key string, t *TLS) {
 // later refuses a key that is known and that nothing obeys yet: whoever sets it counts on it.
 func (p *parser) later(n *yaml.Node, key string) {
 	p.fail(n.Line, key, "is not supported yet: remove it")
+}
+
+func (p *parser) flag(n *yaml.Node, key string) bool {
+	text := p.text(n, key)
+	if text != "" && !strings.EqualFold(text, "true") && !strings.EqualFold(text, "false") {
+		p.fail(n.Line, key, "must be true or false, not %q", text)
+	}
+	return strings.EqualFold(text, "true")
 }

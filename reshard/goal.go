@@ -187,11 +187,11 @@ func (w Weights) Sum(units []Unit) (sum int64) {
 }
 
 // Allow reports whether a unit may be stored on a shard: in its zone, or anywhere if it has no zone
-// or no shard of that zone takes units.
+// or that zone has no shard.
 func (z Zones) Allow(m *cluster.Map, u Unit, id cluster.ShardID) bool {
 	zone := z[u]
 	if s, _ := m.Shard(id); zone == "" || s.Zone == zone {
 		return true
 	}
-	return !slices.ContainsFunc(m.Shards, func(s cluster.Shard) bool { return s.Zone == zone && s.Weight > 0 })
+	return !slices.ContainsFunc(m.Shards, func(s cluster.Shard) bool { return s.Zone == zone && s.State != cluster.Dead })
 }

@@ -91,6 +91,12 @@ func byZone(m *cluster.Map, table uint32, shards []hashring.Shard, zones Zones) 
 			parts[known.Zone] = part{shards: append(parts[known.Zone].shards, s)}
 		}
 	}
+	weighted := maps.Clone(parts)
+	for _, s := range m.Shards { // residency outranks a weight of 0
+		if _, ok := weighted[s.Zone]; !ok && s.Zone != "" && s.State == cluster.Active {
+			parts[s.Zone] = part{shards: append(parts[s.Zone].shards, hashring.Shard{ID: s.ID, Weight: 1})}
+		}
+	}
 	for _, c := range m.CellSets[table].Cells {
 		zone := zones[Unit{Space: table, N: c.Cell}]
 		if _, ok := parts[zone]; !ok {

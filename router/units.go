@@ -3,6 +3,7 @@ package router
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
@@ -120,6 +121,12 @@ func dealUnits(m *cluster.Map, rel *catalog.Relation, units []placement.Unit) (c
 	for _, s := range m.Shards {
 		if s.State == cluster.Active && s.Weight > 0 {
 			active = append(active, s.ID)
+			inZone[s.Zone] = append(inZone[s.Zone], s.ID)
+		}
+	}
+	weighted := maps.Clone(inZone)
+	for _, s := range m.Shards { // residency outranks a weight of 0
+		if s.State == cluster.Active && len(weighted[s.Zone]) == 0 {
 			inZone[s.Zone] = append(inZone[s.Zone], s.ID)
 		}
 	}

@@ -2,6 +2,7 @@ package session
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/heliosdb/helios/sql/catalog"
@@ -19,7 +20,15 @@ func (s *Session) verifyUnique(ctx context.Context, k *plan.ForeignKey, g keyGro
 		return types.Errorf("XX000", "constraint %q has no index", k.Name)
 	}
 	rel, columns := k.Child, k.Columns
-	if keys, ok := s.catalog().ByOID(x.Global); ok && x.Gathered() && s.spread() { // its first columns are the key
+	keys, global := s.catalog().ByOID(x.Global)
+	if global = global && x.Gathered() && s.spread(); global && keys.DigestKey != nil {
+		// The digests' shards know whom to wait for, and the table has the values.
+		digests := &plan.ForeignKey{Types: []types.Type{types.T(types.ByteaOID)}}
+		of := digestGroup(digests, keys.DigestKey, g)
+		if _, err := s.keyStatement(ctx, repeatedText(digests, keys, []int16{1}, of), of, exec.FollowsSettled, nil); err != nil {
+			return err
+		}
+	} else if global { // its first columns are the key
 		rel, columns = keys, make([]int16, len(k.Columns))
 		for i := range columns {
 			columns[i] = int16(i + 1)
@@ -41,6 +50,24 @@ func (s *Session) verifyUnique(ctx context.Context, k *plan.ForeignKey, g keyGro
 		row[num-1] = rows[0][i]
 	}
 	return fault(k.Child, &exec.Index{Index: x}, row)
+}
+
+// digestGroup returns the digests of a group's keys, as keys of k.
+func digestGroup(k *plan.ForeignKey, secret []byte, g keyGroup) keyGroup {
+	if g.width == 0 {
+		return g
+	}
+	key := slices.Clone(g.params[:g.width])
+	last := key[g.width-1:]
+	if g.many {
+		last = last[0].AsArray().Elems
+	}
+	var digests []types.Row
+	for _, v := range last {
+		key[g.width-1] = v
+		digests = append(digests, types.Row{exec.KeyDigest(secret, key)})
+	}
+	return groupOf(k, digests)
 }
 
 // repeatedText finds a key of the group, or any if that is empty, which several rows have.

@@ -112,16 +112,15 @@ func checkGoal(m *cluster.Map, goal reshard.Goal, zones reshard.Zones) error {
 			return types.Errorf("22023", "unit %d belongs to zone %q, and shard %d does not", u.N, zones[u], goal.To)
 		}
 	}
-	before, after := map[string]bool{}, map[string]bool{} // the zones whose shards take units
+	before, after := map[string]bool{}, map[string]bool{} // the zones that have a shard for their rows
+	weighted := false
 	for _, s := range m.Shards {
-		if s.Weight > 0 {
-			before[s.Zone] = true
-		}
-		if goal.Apply(s).Weight > 0 {
+		before[s.Zone], weighted = true, weighted || goal.Apply(s).Weight > 0
+		if goal.Apply(s).Weight > 0 || s.Weight == 0 && !slices.Contains(goal.Remove, s.ID) {
 			after[s.Zone] = true
 		}
 	}
-	if len(after) == 0 {
+	if !weighted {
 		return types.Errorf("22023", "no shard with a weight above 0 would remain").WithHint("Add a shard first, or raise a weight.")
 	}
 	for _, zone := range zones {

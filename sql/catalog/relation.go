@@ -50,7 +50,8 @@ type Relation struct {
 	RowType     types.OID    `json:"rowType,omitempty"`    // number of its composite type
 	Transition  *Transition  `json:"transition,omitempty"` // of a shadow or retired table; never changed in place
 
-	Storage StorageID `json:"storage,omitempty"` // 0 stands for the OID: see StorageID
+	Storage   StorageID `json:"storage,omitempty"`   // 0 stands for the OID: see StorageID
+	DigestKey []byte    `json:"digestKey,omitempty"` // of a key table that holds keyed digests in place of values
 
 	Published       []PublishedTable `json:"published,omitempty"`
 	ReplicaIdentity byte             `json:"replicaIdentity,omitempty"`

@@ -375,7 +375,7 @@ func (b *builder) dropNotNull(col *catalog.Column) error {
 		if x.Global != 0 && x.NullsNotDistinct && slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == col.Num }) {
 			b.needs(protocol.Identity)
 			keys := b.renewed(&catalog.Relation{OID: x.Global})
-			for i := range x.Keys {
+			for i := range keys.Placement.KeyColumns {
 				keys.Columns[i].NotNull = false
 			}
 			if err := b.edit.ReplaceRelation(keys); err != nil {

@@ -89,5 +89,8 @@ func StatisticsOf(cat *catalog.Catalog, x *sql.Analyze, rel *catalog.Relation, s
 		}
 		slices.SortFunc(s.Columns, func(a, b *catalog.ColumnStatistics) int { return int(a.Column) - int(b.Column) })
 	}
+	if cat.Zoned(rel) { // statistics are stored on every shard
+		s.DropValues()
+	}
 	return s
 }

@@ -145,11 +145,35 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 	keys.PrimaryKey = &catalog.Index{
 		OID: b.edit.NextOID(), Name: keys.Name + "_pkey", Unique: true, Primary: true, Hidden: true, Method: "btree",
 	}
-	add := func(name string, t types.Type) int16 {
-		num := int16(len(keys.Columns) + 1)
-		keys.Columns = append(keys.Columns, catalog.Column{Num: num, Name: name, Type: types.T(t.OID), NotNull: true})
-		return num
+	if b.rel.Placement.Strategy == catalog.Geo && b.env.Protocol >= protocol.Repair {
+		keys.DigestKey = b.cat().NewDigestKey(keys.OID)
+		addDigestColumns(keys, x)
+	} else if err := b.addValueColumns(keys, x); err != nil {
+		return err
 	}
+	if x.Deferrable {
+		keys.Indexes = []*catalog.Index{{
+			OID: b.edit.NextOID(), Name: keys.Name + "_key", Unique: true, Deferrable: true, Hidden: true, Method: "btree",
+			Keys: slices.Clone(keys.PrimaryKey.Keys[:len(keys.Placement.KeyColumns)]), NullsNotDistinct: x.NullsNotDistinct,
+		}}
+	}
+	addKeyColumn(keys, "helios_cell", types.T(types.Int4OID))
+	twin := &builder{applier: b.applier, rel: keys}
+	if err := twin.colocate(nil); err != nil {
+		return err
+	}
+	x.Global = keys.OID
+	return b.edit.AddRelation(keys)
+}
+
+func addKeyColumn(keys *catalog.Relation, name string, t types.Type) int16 {
+	num := int16(len(keys.Columns) + 1)
+	keys.Columns = append(keys.Columns, catalog.Column{Num: num, Name: name, Type: types.T(t.OID), NotNull: true})
+	return num
+}
+
+// addValueColumns gives a key table the columns of the key, and those of the rest of the primary key.
+func (b *builder) addValueColumns(keys *catalog.Relation, x *catalog.Index) error {
 	columns := make([]int16, len(x.Keys))
 	for i, k := range x.Keys {
 		t, err := b.keyType(k)
@@ -157,33 +181,31 @@ func (b *builder) addKeyTable(x *catalog.Index) error {
 			return err
 		}
 		columns[i] = k.Column
-		num := add("helios_key"+itoa(i+1), t)
+		num := addKeyColumn(keys, "helios_key"+itoa(i+1), t)
 		keys.Columns[num-1].NotNull = !x.NullsNotDistinct || !b.env.keepsIdentity()
 		keys.PrimaryKey.Keys = append(keys.PrimaryKey.Keys, catalog.IndexKey{Column: num})
 		keys.Placement.KeyColumns = append(keys.Placement.KeyColumns, num)
 	}
 	for _, k := range b.rel.PrimaryKey.Keys {
 		if !slices.Contains(columns, k.Column) {
-			num := add("helios_row"+itoa(int(k.Column)), b.rel.Columns[k.Column-1].Type)
+			num := addKeyColumn(keys, "helios_row"+itoa(int(k.Column)), b.rel.Columns[k.Column-1].Type)
 			keys.Columns[num-1].NotNull = b.rel.Columns[k.Column-1].NotNull // a hidden key includes the shard key, which may be NULL
 			if x.Deferrable {
 				keys.PrimaryKey.Keys = append(keys.PrimaryKey.Keys, catalog.IndexKey{Column: num})
 			}
 		}
 	}
+	return nil
+}
+
+// addDigestColumns is addValueColumns for a table that is placed by zone. Its key table is spread over
+// all zones, so it holds two digests and no value.
+func addDigestColumns(keys *catalog.Relation, x *catalog.Index) {
+	key, row := addKeyColumn(keys, "helios_key1", types.T(types.ByteaOID)), addKeyColumn(keys, "helios_row", types.T(types.ByteaOID))
+	keys.PrimaryKey.Keys, keys.Placement.KeyColumns = []catalog.IndexKey{{Column: key}}, []int16{key}
 	if x.Deferrable {
-		keys.Indexes = []*catalog.Index{{
-			OID: b.edit.NextOID(), Name: keys.Name + "_key", Unique: true, Deferrable: true, Hidden: true, Method: "btree",
-			Keys: keys.PrimaryKey.Keys[:len(x.Keys):len(x.Keys)], NullsNotDistinct: x.NullsNotDistinct,
-		}}
+		keys.PrimaryKey.Keys = append(keys.PrimaryKey.Keys, catalog.IndexKey{Column: row})
 	}
-	add("helios_cell", types.T(types.Int4OID))
-	twin := &builder{applier: b.applier, rel: keys}
-	if err := twin.colocate(nil); err != nil {
-		return err
-	}
-	x.Global = keys.OID
-	return b.edit.AddRelation(keys)
 }
 
 // keyType is the type of an index key's values.

@@ -1,6 +1,7 @@
 package ddl
 
 import (
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -43,17 +44,33 @@ func (a *applier) reindex(s *sql.Reindex) error {
 			}
 			a.fill(Fill{Kind: DropIndex, Table: t.OID, Index: x.OID})
 			a.fill(Fill{Kind: FillIndex, Table: t.OID, Index: x.OID})
-			if x.Filling && x.Global != 0 { // a concurrent build has left it incomplete
-				a.fill(Fill{Kind: FillEmpty, Table: x.Global})
-				a.fill(Fill{Kind: FillKeys, Table: t.OID, Index: x.OID})
+			if x.Filling && x.Global != 0 || rebuildsGlobal(a.env, t, x) { // a concurrent build may have left it incomplete
+				a.change.Fills = append(a.change.Fills, refill(t, x)...)
 			}
 			x.Filling = false
+		}
+		if key := t.PrimaryKey; (only == nil || only[key.OID]) && rebuildsGlobal(a.env, t, key) {
+			if s.Concurrently {
+				a.change.Online = append(a.change.Online, key.OID)
+			} else {
+				a.change.Fills = append(a.change.Fills, refill(t, key)...)
+			}
 		}
 		if err := a.edit.ReplaceRelation(next); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// rebuildsGlobal reports whether REINDEX writes the global index of x anew.
+func rebuildsGlobal(env Env, t *catalog.Relation, x *catalog.Index) bool {
+	return x.Gathered() && !t.Hidden && env.Protocol >= protocol.Repair
+}
+
+// refill returns the work of writing a global index anew. The table's lock comes first, as for writers.
+func refill(t *catalog.Relation, x *catalog.Index) []Fill {
+	return []Fill{{Kind: LockTable, Table: t.OID}, {Kind: FillEmpty, Table: x.Global}, {Kind: FillKeys, Table: t.OID, Index: x.OID}}
 }
 
 // reindexed finds the tables whose indexes are meant, and those indexes unless all are.

@@ -65,7 +65,7 @@ func (a *applier) beginRehash(rel *catalog.Relation, step Step) error {
 	}
 	return a.addShadow(rel, rel.Clone(), step, func(shadow *catalog.Relation) error {
 		b := &builder{applier: a, rel: shadow.Clone()}
-		b.rel.Placement.OneSlot = false
+		b.rel.Placement.OneSlot, b.rel.Placement.Zones = false, rel.Placement.Zones
 		b.rel.Placement.Ordered = wantsOrder(b.env, b.rel)
 		if err := b.addKeyTables(); err != nil {
 			return err

@@ -37,7 +37,7 @@ type StepKind string
 // Kinds of Step.
 const (
 	BeginChange   StepKind = "begin"   // give Table a shadow with another placement
-	BeginRehash   StepKind = "rehash"  // give Table, which is in one slot, a shadow that uses all slots
+	BeginRehash   StepKind = "rehash"  // give Table a shadow with the same options, all slots and new key tables
 	SetTransition StepKind = "set"     // store the state of the hidden Table
 	FinishChange  StepKind = "finish"  // the shadow Table replaces its source
 	AbortChange   StepKind = "abort"   // retire the shadow Table

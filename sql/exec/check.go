@@ -11,7 +11,7 @@ import (
 // or, added up, on several.
 type TableCheck struct {
 	Rows    int64
-	Sum     uint64       // over the rows of a key table
+	Sum     uint64       // over the rows of a key table or reference table
 	Indexes []IndexCheck // those with entries or a key table
 	Copies  *CopyCheck   // nil: none count, or nobody has asked
 }

@@ -2,6 +2,8 @@ package exec
 
 import (
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
 	"slices"
 
 	"github.com/heliosdb/helios/sql/builtin"
@@ -13,10 +15,11 @@ import (
 // Index is an index compiled: what makes the keys of a row.
 type Index struct {
 	*catalog.Index
-	Values []func(types.Row) (types.Value, error) // of the key columns
-	Types  []types.Type                           // of them
-	Where  func(types.Row) (bool, error)          // nil: every row has an entry
-	rest   []int                                  // positions of the primary key's columns that are not among its own
+	Values    []func(types.Row) (types.Value, error) // of the key columns
+	Types     []types.Type                           // of them
+	Where     func(types.Row) (bool, error)          // nil: every row has an entry
+	rest      []int                                  // positions of the primary key's columns that are not among its own
+	digestKey []byte                                 // of its key table; nil if that holds values
 }
 
 // CompileIndex compiles an index of a relation.
@@ -50,6 +53,11 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 			return nil, err
 		}
 	}
+	if x.Global != 0 {
+		if keys, ok := env.Catalog.ByOID(x.Global); ok {
+			out.digestKey = keys.DigestKey
+		}
+	}
 	for _, pk := range rel.PrimaryKey.Keys {
 		if !slices.ContainsFunc(x.Keys, func(k catalog.IndexKey) bool { return k.Column == pk.Column }) {
 			out.rest = append(out.rest, int(pk.Column)-1)
@@ -61,6 +69,7 @@ func CompileIndex(ctx context.Context, rel *catalog.Relation, x *catalog.Index, 
 // KeyRow is the row that an index's key table has for a row of the table: the key, the rest
 // of the row's primary key, and the slot or cell where the row lies. There is none for a key
 // that is NULL in part, unless NULLs are not distinct, and for a row that a partial index leaves out.
+// A key table with a digest key has a digest of the key and one of both in place of the values.
 func (x *Index) KeyRow(row types.Row, cell uint32) (types.Row, error) {
 	if x.Where != nil {
 		if in, err := x.Where(row); err != nil || !in {
@@ -78,7 +87,30 @@ func (x *Index) KeyRow(row types.Row, cell uint32) (types.Row, error) {
 	for _, i := range x.rest {
 		out = append(out, row[i])
 	}
+	if x.digestKey != nil {
+		out = types.Row{KeyDigest(x.digestKey, out[:len(x.Values)]), KeyDigest(x.digestKey, out)}
+	}
 	return append(out, types.Int(int64(cell))), nil
+}
+
+// GlobalKey returns the first columns of the key table's row for the values of a key.
+func (x *Index) GlobalKey(key types.Row) types.Row {
+	if x.digestKey == nil {
+		return key
+	}
+	return types.Row{KeyDigest(x.digestKey, key)}
+}
+
+// KeyDigest is what a key table with a digest key holds in place of values: the first half of their
+// HMAC-SHA-256. Equal values have equal digests.
+func KeyDigest(secret []byte, values types.Row) types.Value {
+	mac := hmac.New(sha256.New, secret)
+	var encoded []byte
+	for _, v := range values {
+		encoded = types.AppendKey(encoded, v, false, false)
+	}
+	mac.Write(encoded)
+	return types.Bytes(mac.Sum(nil)[:sha256.Size/2])
 }
 
 // MissingValues are the values that rows older than a column have in it.

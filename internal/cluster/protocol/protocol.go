@@ -58,6 +58,9 @@ const (
 	CollationVersions Version = 14
 	// Groups adds automatic placement: groups of tables, relayed statements, and changes that yield to DDL.
 	Groups Version = 14
+	// Repair adds the calls of repairs and of a shard's restore, the rebuilding of global indexes by
+	// REINDEX, and the digests in the global indexes of tables that are placed by zone.
+	Repair Version = 14
 
 	// Newest is the highest version that this build supports.
 	Newest = CollationVersions
