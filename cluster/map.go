@@ -150,6 +150,10 @@ func (m *Map) Shard(id ShardID) (Shard, bool) {
 // transactions.
 func (s Shard) Serves() bool { return s.State == Active || s.State == Draining }
 
+// Closed reports whether the shard has lost its disks and is being filled again. The map names no
+// primary for it meanwhile, although it has had one.
+func (s Shard) Closed() bool { return s.Primary == "" && s.Term > 0 }
+
 // Lowest returns the serving shard with the lowest number. It holds the catalog lock, advisory locks
 // and the transactions that clients prepare. Its ID is None if no shard serves.
 func (m *Map) Lowest() Shard {

@@ -109,10 +109,10 @@ func (m Map) Edit(ctx context.Context, change func(*cluster.Map) (*cluster.Map, 
 }
 
 // RecordPrimary notes in the map who is primary of a shard. A lower term than
-// the map's changes nothing.
+// the map's changes nothing, and neither does the primary of a closed shard.
 func (m Map) RecordPrimary(ctx context.Context, shard cluster.ShardID, node string, term uint32, syncSet []string) (*cluster.Map, error) {
 	return m.Edit(ctx, func(now *cluster.Map) (*cluster.Map, error) {
-		if s, ok := now.Shard(shard); ok && s.Term > term {
+		if s, ok := now.Shard(shard); ok && (s.Term > term || s.Closed()) {
 			return now, nil
 		}
 		return now.WithPrimary(shard, node, term, syncSet)

@@ -170,6 +170,9 @@ func (c *checking) rows(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if !c.t.Placer.Spread() {
+			c.found.Sum += exec.SumRow(canonicalRow(c.t.Table, row))
+		}
 		if err := c.row(unit, row); err != nil {
 			return err
 		}

@@ -206,7 +206,7 @@ func (e *Engine) agree(ctx context.Context, m statementContext) error {
 		if err := e.notBefore(version); err != nil {
 			return false, err
 		}
-		if !e.pipeline.LeadingLocked() && !anyNode {
+		if !e.pipeline.LeadingLocked() && !anyNode || e.mu.roster.closed(e.opts.ID) {
 			return false, commit.NotPrimary()
 		}
 		return version == e.mu.adopted || !e.pipeline.LeadingLocked(), nil

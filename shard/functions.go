@@ -45,6 +45,21 @@ func contextFunction(name string, ret types.OID, args []types.OID, f func(ctx co
 	}
 }
 
+// txFunction is function for work inside the caller's transaction.
+func txFunction(name string, ret types.OID, args []types.OID, f func(context.Context, *Tx, []types.Value) (types.Value, error)) *builtin.Func {
+	return function(name, ret, args, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
+		t := c.tx()
+		if t == nil {
+			return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)
+		}
+		v, err := f(ctx, t, a)
+		if err != nil {
+			return types.Null, sqlError(err)
+		}
+		return v, nil
+	})
+}
+
 // primaryQuery is function for an answer that only a serving primary may give, because the caller takes
 // what it lacks as absent. f must be safe to repeat.
 func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx context.Context, c *conn, args []types.Value) (types.Value, error)) *builtin.Func {
@@ -60,7 +75,7 @@ func primaryQuery(name string, ret types.OID, args []types.OID, f func(ctx conte
 // ownFunctions are what routers and other shards call; every one is plain SQL, so that
 // an operator can call it, too.
 func (e *Engine) ownFunctions() []*builtin.Func {
-	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions())
+	return slices.Concat(e.statementFunctions(), e.outcomeFunctions(), e.sequenceFunctions(), e.moveFunctions(), e.standingFunctions(), e.digestFunctions(), e.advisoryFunctions(), e.indexFunctions(), e.analyzeFunctions(), e.compareFunctions(), e.checkFunctions(), e.borderFunctions(), rosterFunctions(e), usageFunctions(e), transitionFunctions(e), historyFunctions(e), notificationFunctions(e), definitionFunctions(), repairFunctions(e))
 }
 
 // statementFunctions go with a router's statements: what a shard is told and what it tells.

@@ -20,7 +20,16 @@ func (r roster) joined(id cluster.ShardID) bool {
 		return false
 	}
 	s, ok := r.m.Shard(id)
-	return ok && s.State != cluster.Joining
+	return ok && s.State != cluster.Joining && !s.Closed()
+}
+
+// closed reports whether a shard is being restored, and so lacks rows that it owns.
+func (r roster) closed(id cluster.ShardID) bool {
+	if r.m == nil {
+		return false
+	}
+	s, _ := r.m.Shard(id)
+	return s.Closed()
 }
 
 // lacks reports whether a shard is known not to be in the map.

@@ -20,38 +20,25 @@ import (
 // Lists of rows are arrays of bytea, each element a stored row.
 func transitionFunctions(e *Engine) []*builtin.Func {
 	oid, raw, list := types.OIDOID, types.ByteaOID, types.ArrayOf(types.ByteaOID)
-	inTx := func(name string, ret types.OID, args []types.OID, f func(context.Context, *Tx, []types.Value) (types.Value, error)) *builtin.Func {
-		return function(name, ret, args, func(ctx context.Context, c *conn, a []types.Value) (types.Value, error) {
-			t := c.tx()
-			if t == nil {
-				return types.Null, types.Errorf("25P01", "helios.%s needs a transaction", name)
-			}
-			v, err := f(ctx, t, a)
-			if err != nil {
-				return types.Null, sqlError(err)
-			}
-			return v, nil
-		})
-	}
 	return []*builtin.Func{
 		primaryQuery("reslot", types.Int4OID, nil, func(ctx context.Context, c *conn, _ []types.Value) (types.Value, error) {
 			return types.Int(int64(e.opts.Slots)), reslot(ctx, e, c.info)
 		}),
-		inTx("defer_reslot", types.VoidOID, nil, deferReslot),
-		inTx("placement_step", types.VoidOID, []types.OID{types.TextOID, types.Int8OID}, placementStep),
-		inTx("write_shadow", types.VoidOID, []types.OID{oid, list, types.BoolOID}, writeShadow),
-		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
-		inTx("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID, types.BoolOID}, walkRows),
-		inTx("keep_write_times", types.VoidOID, []types.OID{oid, list}, keepWriteTimes),
-		inTx("rehome_rows", list, []types.OID{oid, list, types.BoolOID}, rehomeRows),
-		inTx("receive_rows", types.VoidOID, []types.OID{oid, list}, receiveRows),
+		txFunction("defer_reslot", types.VoidOID, nil, deferReslot),
+		txFunction("placement_step", types.VoidOID, []types.OID{types.TextOID, types.Int8OID}, placementStep),
+		txFunction("write_shadow", types.VoidOID, []types.OID{oid, list, types.BoolOID}, writeShadow),
+		txFunction("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID}, walkRows),
+		txFunction("walk_rows", list, []types.OID{oid, types.Int8OID, raw, types.Int8OID, types.BoolOID, types.BoolOID, types.BoolOID}, walkRows),
+		txFunction("keep_write_times", types.VoidOID, []types.OID{oid, list}, keepWriteTimes),
+		txFunction("rehome_rows", list, []types.OID{oid, list, types.BoolOID}, rehomeRows),
+		txFunction("receive_rows", types.VoidOID, []types.OID{oid, list}, receiveRows),
 		function("cell_for", types.Int4OID, []types.OID{oid, types.VectorOID}, func(ctx context.Context, _ *conn, a []types.Value) (types.Value, error) {
 			cell, err := cellFor(ctx, e, a[0], a[1])
 			return types.Int(int64(cell)), err
 		}),
-		inTx("begin_exchange", types.VoidOID, []types.OID{oid, oid}, beginExchange),
-		inTx("exchange_rows", raw, []types.OID{raw}, exchangeRows),
-		inTx("end_exchange", types.VoidOID, nil, endExchange),
+		txFunction("begin_exchange", types.VoidOID, []types.OID{oid, oid}, beginExchange),
+		txFunction("exchange_rows", raw, []types.OID{raw}, exchangeRows),
+		txFunction("end_exchange", types.VoidOID, nil, endExchange),
 	}
 }
 

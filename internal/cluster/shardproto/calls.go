@@ -24,6 +24,15 @@ const (
 	ReadDefinition = "SELECT helios.read_definition($1)"
 )
 
+// The calls of a repair, and of the restore of one shard. They need protocol version 14.
+const (
+	SummarizeCatalog = "SELECT helios.catalog_summary()"
+	AdoptCatalog     = "SELECT helios.adopt_catalog($1, $2)"
+	LockTable        = "SELECT helios.lock_table($1)"
+	ReplaceRows      = "SELECT helios.replace_rows($1, $2, $3, $4)"
+	RestoreRows      = "SELECT helios.restore_rows($1, $2)"
+)
+
 // Outcomes of transactions.
 const (
 	Outcome        = "SELECT helios.outcome($1, $2)"

@@ -1,0 +1,126 @@
+// Package conform converts rows to a later definition of their table, without the statements that led
+// there. A shard needs that when it has lost those statements in a failover, or gets rows from a backup
+// that is older than the catalog.
+//
+// Columns are matched by number. A column whose type has changed is converted as ALTER COLUMN TYPE does
+// without USING, or else through its text form. The result may differ from what the lost statement
+// computed, so a Converter reports every column that it had to compute or leave NULL.
+package conform
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql"
+	"github.com/heliosdb/helios/sql/builtin"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/sql/plan"
+	"github.com/heliosdb/helios/types"
+)
+
+// Converter converts the rows of one table. It is for one goroutine.
+type Converter struct {
+	to    *tablecodec.Table
+	old   int // how many columns the rows have
+	casts []cast
+	rows  int64 // that were kept
+}
+
+// cast converts one column.
+type cast struct {
+	column *catalog.Column
+	eval   func(types.Row) (types.Value, error)
+	failed bool  // in the last row
+	lost   int64 // values of kept rows that became NULL
+}
+
+// New returns a Converter from rows with columns of the types old to the table to, which cat defines.
+func New(ctx context.Context, cat *catalog.Catalog, old []types.Type, to *tablecodec.Table) *Converter {
+	c := &Converter{to: to, old: min(len(old), len(to.Rel.Columns))}
+	for i := range c.old {
+		if now := &to.Rel.Columns[i]; !now.Dropped && !ddl.SameStored(old[i], now.Type) {
+			c.casts = append(c.casts, cast{column: now, eval: compile(ctx, tablecodec.IndexEnv(cat, to.Rel), i, old[i], now.Type)})
+		}
+	}
+	return c
+}
+
+func compile(ctx context.Context, env plan.Env, at int, from, to types.Type) func(types.Row) (types.Value, error) {
+	const name = "value"
+	one := &catalog.Relation{Kind: catalog.KindTable, Columns: []catalog.Column{{Num: 1, Name: name, Type: from}}}
+	if e, err := plan.BindExpr(&sql.ColumnRef{Parts: sql.Name{name}}, one, to, env); err == nil {
+		if f, err := exec.CompileExpr(ctx, e, &exec.Env{Builtin: &builtin.Context{Labels: env.Catalog}}); err == nil {
+			return func(row types.Row) (types.Value, error) { return f(row[at : at+1]) }
+		}
+	}
+	return func(row types.Row) (types.Value, error) {
+		if row[at].IsNull() {
+			return types.Null, nil
+		}
+		return types.ParseText(to, string(types.AppendText(nil, from, row[at], nil)), nil)
+	}
+}
+
+// Retypes reports whether any column is converted.
+func (c *Converter) Retypes() bool { return len(c.casts) > 0 }
+
+// Row returns a row of the new definition. A value that cannot be converted becomes NULL.
+func (c *Converter) Row(old types.Row) types.Row {
+	row := slices.Concat(old[:c.old], c.to.Missing[c.old:])
+	for i := range row {
+		if c.to.Rel.Columns[i].Dropped {
+			row[i] = types.Null
+		}
+	}
+	for i := range c.casts {
+		x := &c.casts[i]
+		v, err := x.eval(old)
+		if x.failed = err != nil; x.failed {
+			v = types.Null
+		}
+		row[x.column.Num-1] = v
+	}
+	return row
+}
+
+// Kept tells the Converter that the caller has stored the last row, so that it counts for Damage.
+func (c *Converter) Kept() {
+	c.rows++
+	for i := range c.casts {
+		if c.casts[i].failed {
+			c.casts[i].lost++
+		}
+	}
+}
+
+// Computed lists the new columns whose values a statement computed for each row. Row leaves them NULL.
+func (c *Converter) Computed() (columns []*catalog.Column) {
+	for i := c.old; i < len(c.to.Rel.Columns); i++ {
+		if x := &c.to.Rel.Columns[i]; !x.Dropped && !x.Hidden && x.Missing == "" && (x.Default != "" || x.Identity != 0 || x.NotNull) {
+			columns = append(columns, x)
+		}
+	}
+	return columns
+}
+
+// Damage lists the columns that a person has to look at in the rows that were kept.
+func (c *Converter) Damage() (list []shardproto.Damage) {
+	add := func(column *catalog.Column, rows int64, format string, args ...any) {
+		if rows > 0 {
+			list = append(list, shardproto.Damage{Table: c.to.Rel.OID, Name: column.Name, Rows: rows, Detail: fmt.Sprintf(format, args...)})
+		}
+	}
+	for _, x := range c.casts {
+		add(x.column, c.rows-x.lost, "values were cast to %s, without any USING expression", types.FormatType(x.column.Type))
+		add(x.column, x.lost, "values could not be cast to %s, and are NULL", types.FormatType(x.column.Type))
+	}
+	for _, column := range c.Computed() {
+		add(column, c.rows, "rows are older than the column, and have NULL in it")
+	}
+	return list
+}

@@ -1,0 +1,213 @@
+package shard
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/shard/catalogcache"
+	"github.com/heliosdb/helios/internal/shard/conform"
+	"github.com/heliosdb/helios/internal/shard/tablecodec"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/types"
+)
+
+// adoptCatalog is helios.adopt_catalog(catalog, ownership version). It replaces the catalog of a shard
+// that has lost definitions with a catalog.Stored, and does to the shard's rows what those definitions
+// did, as far as the two catalogs show it. With an empty text the shard keeps its catalog. Either way the
+// commit gives the catalog a new version, so that all shards of the transaction agree on one again.
+func adoptCatalog(ctx context.Context, t *Tx, a []types.Value) (types.Value, error) {
+	if err := t.lockCatalog(ctx); err != nil {
+		return types.Null, err
+	}
+	if err := t.tx.Put(catalogcache.MarkKey, nil); err != nil || a[0].AsText() == "" {
+		return types.Text("null"), err
+	}
+	var want catalog.Stored
+	if err := json.Unmarshal([]byte(a[0].AsText()), &want); err != nil {
+		return types.Null, types.Errorf("22023", "invalid catalog: %w", err)
+	}
+	c := &catchUp{t: t, before: t.e.Catalog()}
+	have, err := c.before.Rows()
+	if err != nil {
+		return types.Null, err
+	}
+	changes := changesBetween(have, want.Rows)
+	if c.after, err = c.before.Apply(c.before.Version(), changes); err != nil {
+		return types.Null, err
+	}
+	t.defining = routedBy(uint64(a[1].AsInt()))
+	t.defining.version = protocol.Newest
+	if err := cmp.Or(t.e.agree(ctx, t.defining), t.putCatalogRows(ctx, changes)); err != nil {
+		return types.Null, err
+	}
+	for old := range c.before.Relations() {
+		if err := c.table(ctx, old); err != nil {
+			return types.Null, err
+		}
+	}
+	return damageText(c.damage)
+}
+
+// changesBetween returns the changes that turn one set of catalog rows into another.
+func changesBetween(have, want []catalog.Change) (changes []catalog.Change) {
+	left := map[string][]byte{}
+	for _, row := range have {
+		left[string(row.Key)] = row.Value
+	}
+	for _, row := range want {
+		if !bytes.Equal(left[string(row.Key)], row.Value) {
+			changes = append(changes, row)
+		}
+		delete(left, string(row.Key))
+	}
+	for key := range left {
+		changes = append(changes, catalog.Change{Key: []byte(key)})
+	}
+	slices.SortFunc(changes, func(a, b catalog.Change) int { return bytes.Compare(a.Key, b.Key) })
+	return changes
+}
+
+// catchUp brings a shard's rows and index entries from one catalog to another.
+type catchUp struct {
+	t             *Tx
+	before, after *catalog.Catalog
+	damage        []shardproto.Damage
+}
+
+func (c *catchUp) note(rel *catalog.Relation, name, detail string) {
+	c.damage = append(c.damage, shardproto.Damage{Table: rel.OID, Name: name, Detail: detail})
+}
+
+// table handles one table of the old catalog. A table that only the new one has is empty here.
+func (c *catchUp) table(ctx context.Context, old *catalog.Relation) error {
+	rel, kept := c.after.ByOID(old.OID)
+	if !stored(old) || old.Kind != catalog.KindTable || old.Partitioned() || kept && rel.Same(old) {
+		return nil
+	}
+	if err := c.t.excludeWriters(ctx, c.before, old.OID); err != nil {
+		return err
+	}
+	if kept && !rel.Hidden {
+		if err := c.rows(ctx, old, rel); err != nil {
+			return err
+		}
+	}
+	owner, used := c.after.ByStorage(old.StorageID())
+	if !used {
+		return c.t.fill(ctx, c.before, c.after, ddl.Fill{Kind: ddl.DropTable, Table: old.OID})
+	}
+	var unused [][]byte
+	for _, x := range old.StoredIndexes() {
+		if storedAs(owner, x) == nil {
+			unused = append(unused, tablecodec.IndexPrefix(x.StorageID()))
+		}
+	}
+	return retire(c.t.tx, unused)
+}
+
+// storedAs finds the index of a table that keeps its entries where x does.
+func storedAs(rel *catalog.Relation, x *catalog.Index) *catalog.Index {
+	for _, y := range rel.StoredIndexes() {
+		if y.StorageID() == x.StorageID() {
+			return y
+		}
+	}
+	return nil
+}
+
+// rows rewrites a table or builds its new indexes. New storage for an otherwise equal table is TRUNCATE.
+func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
+	from, err := c.t.e.table(ctx, c.before, old)
+	if err != nil {
+		return err
+	}
+	to, err := c.t.e.table(ctx, c.after, rel)
+	if err != nil {
+		return err
+	}
+	convert := conform.New(ctx, c.after, from.Types, to.Table)
+	heir, inherited := c.after.ByStorage(old.StorageID())
+	switched := inherited && heir.OID != rel.OID // a shadow table has taken its place
+	moved := switched || !samePlace(old, rel)
+	if moved || old.Placement.Generation != rel.Placement.Generation {
+		c.note(rel, "", "rows that a lost change of the placement or primary key had moved to this shard are missing")
+	}
+	switch {
+	case moved || convert.Retypes():
+		err = c.rewrite(ctx, from, to, convert)
+	case old.StorageID() == rel.StorageID():
+		err = c.indexes(ctx, old, to)
+		if err == nil && len(convert.Computed()) > 0 {
+			err = c.t.ownRows(ctx, from, func(types.Row) error { convert.Kept(); return nil })
+		}
+	}
+	c.damage = append(c.damage, convert.Damage()...)
+	return err
+}
+
+// samePlace reports whether two definitions of a table give a row the same unit and primary key.
+func samePlace(old, rel *catalog.Relation) bool {
+	a, b := old.Placement, rel.Placement
+	sameKey := func(x, y catalog.IndexKey) bool { return x.Column == y.Column && x.Desc == y.Desc }
+	return a.Strategy == b.Strategy && slices.Equal(a.KeyColumns, b.KeyColumns) && a.OneSlot == b.OneSlot &&
+		a.ZoneColumn == b.ZoneColumn && a.VectorColumn == b.VectorColumn && slices.EqualFunc(old.PrimaryKey.Keys, rel.PrimaryKey.Keys, sameKey)
+}
+
+// rewrite stores the rows again under the new definition. A row that now belongs to another shard is
+// left out, because that shard received it from the lost statement.
+func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform.Converter) error {
+	t := c.t
+	s := &source{e: t.e, t: t, m: t.defining}
+	cleared := from.Rel.StorageID() != to.Rel.StorageID()
+	unmapped := from.Placer.Own() && from.Rel.Space() != to.Rel.Space() // the map may have dropped the old units
+	return t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, _ hlc.Timestamp) error {
+		if !cleared { // the walk has begun, and sees the old rows to its end
+			cleared = true
+			if err := t.clear(ctx, c.before, from.Rel.OID, true); err != nil {
+				return err
+			}
+		}
+		if !own && !unmapped || cluster.IsBorder(unit) {
+			return nil
+		}
+		row, err := t.e.fillHidden(to.Rel, convert.Row(old))
+		if err != nil {
+			return err
+		}
+		if home, err := to.Placer.Row(row); err != nil || !t.e.answersFor(to, home.N) {
+			return nil //nolint:nilerr // the table has no place for the row any more
+		}
+		convert.Kept()
+		return cmp.Or(t.grow(), s.writeShadowRow(ctx, to, row, false))
+	})
+}
+
+// indexes builds the indexes that the shard lacks. Vector indexes are built in the background. Lost
+// deletions may have left rows that a unique index refuses; both stay, for a person to decide.
+func (c *catchUp) indexes(ctx context.Context, old *catalog.Relation, to *table) error {
+	for _, x := range to.Indexes {
+		if was := storedAs(old, x.Index); !x.Backfilled() || was != nil && !was.Filling {
+			continue
+		}
+		progress := c.t.e.builds.begin(to.Rel, x.OID)
+		err := buildIndex(ctx, c.t, to, x, false, progress)
+		if err == nil && x.Unique {
+			err = c.t.checkUnique(ctx, to, x, progress)
+		}
+		c.t.e.builds.end(x.OID, false)
+		if types.CodeOf(err) == "23505" {
+			c.note(to.Rel, x.Name, "the unique index has duplicate keys")
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
