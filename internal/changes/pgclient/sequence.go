@@ -127,17 +127,26 @@ func (c *Conn) SerialColumns(ctx context.Context) (list []SerialColumn, err erro
 	return list, err
 }
 
-// AdvancePastRows moves a column's sequence past the values that the column has in the session rows,
-// and reports whether it moved. It leaves a sequence that cycles, and ignores a value that would
-// exhaust the sequence, because applications store such values as markers.
+// AdvancePastRows moves a column's sequence past FurthestAhead, and reports whether it moved.
 func (c *Conn) AdvancePastRows(ctx context.Context, s SerialColumn, rows *Conn) (bool, error) {
+	furthest, err := c.FurthestAhead(ctx, s, rows)
+	if furthest == nil {
+		return false, err
+	}
+	return true, c.AdvanceSequence(ctx, s.Sequence, Position{*furthest, true})
+}
+
+// FurthestAhead returns the last value that a column has in the session rows and its sequence has yet
+// to hand out, or nil. It ignores a sequence that cycles, and a value that would exhaust the sequence,
+// because applications store such values as markers.
+func (c *Conn) FurthestAhead(ctx context.Context, s SerialColumn, rows *Conn) (*int64, error) {
 	r, err := c.rangeOf(ctx, s.Sequence)
 	if r == nil || r.Cycle {
-		return false, err
+		return nil, err
 	}
 	at, err := c.Position(ctx, s.Sequence)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	aggregate, ahead, within, end := "max", ">", "<", r.Max
 	if r.Increment < 0 {
@@ -149,7 +158,11 @@ func (c *Conn) AdvancePastRows(ctx context.Context, s SerialColumn, rows *Conn) 
 	furthest, err := Value[*int64](ctx, rows, fmt.Sprintf("SELECT %s(%s)::int8 FROM %s WHERE %[2]s %[4]s %[5]d AND %[2]s %[6]s %[7]d",
 		aggregate, sql.QuoteIdent(s.Column), s.Table, ahead, at.Value, within, end))
 	if furthest == nil {
-		return false, err
+		return nil, err
 	}
-	return true, c.AdvanceSequence(ctx, s.Sequence, Position{*furthest, true})
+	// Clients may have drawn the value since the position was read.
+	if at, err = c.Position(ctx, s.Sequence); err != nil || at.Called && (at.Value == *furthest || at.Value > *furthest == (r.Increment > 0)) {
+		return nil, err
+	}
+	return furthest, nil
 }

@@ -1,0 +1,90 @@
+package repair
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/types"
+)
+
+// Gate holds a router's statements back until a repair has passed the step that they rely on. It reads
+// the control store once after each change of a primary; otherwise passing it costs one comparison.
+// A nil Gate holds nothing back.
+type Gate struct {
+	store            consensus.Store
+	catalog, nextval atomic.Uint64 // the terms under which each may pass
+}
+
+// NewGate returns the Gate of the cluster in a control store.
+func NewGate(store consensus.Store) *Gate { return &Gate{store: store} }
+
+const (
+	gateWait  = 15 * time.Second
+	gatePoll  = 50 * time.Millisecond
+	storeWait = time.Second // a router goes on without the control store, as it does otherwise
+)
+
+// AwaitCatalog returns when all shards have one catalog, or 55000 if that takes too long.
+func (g *Gate) AwaitCatalog(ctx context.Context, m *cluster.Map) error {
+	if g == nil {
+		return nil
+	}
+	passed, err := g.await(ctx, m, Catalog, &g.catalog)
+	if err == nil && !passed {
+		return types.Errorf("55000", "the schema cannot change until the catalog of a shard that lost commits is repaired").
+			WithHint("See helios.repairs.")
+	}
+	return err
+}
+
+// AwaitSequences returns when sequences are past the values that rows have. If that takes too long, as
+// while another shard is down, it lets the caller go on: a duplicate key is better than no writes.
+func (g *Gate) AwaitSequences(ctx context.Context, m *cluster.Map) error {
+	if g == nil {
+		return nil
+	}
+	passed, err := g.await(ctx, m, Sequences, &g.nextval)
+	if err == nil && !passed {
+		g.nextval.Store(terms(m))
+	}
+	return err
+}
+
+func (g *Gate) await(ctx context.Context, m *cluster.Map, step Step, open *atomic.Uint64) (passed bool, err error) {
+	now := terms(m)
+	if open.Load() == now {
+		return true, nil
+	}
+	for limit := time.Now().Add(gateWait); open.Load() != now && !g.passed(ctx, m, step); {
+		if time.Now().After(limit) {
+			return false, nil
+		}
+		if retry.Sleep(ctx, gatePoll) != nil {
+			break
+		}
+	}
+	if ctx.Err() != nil {
+		return false, context.Cause(ctx)
+	}
+	open.Store(now)
+	return true, nil
+}
+
+// passed also reports true if no repair can be expected. A shard that is closed for its restore has not
+// served since its loss, and opening it changes the terms.
+func (g *Gate) passed(ctx context.Context, m *cluster.Map, step Step) bool {
+	ctx, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	status, err := ReadStatus(ctx, g.store, m)
+	var serving []Loss
+	for _, l := range status.Pending {
+		if s, _ := m.Shard(l.Shard); !s.Closed() {
+			serving = append(serving, l)
+		}
+	}
+	return err != nil || status.passed(step, serving) || requireProtocol(ctx, g.store) != nil
+}

@@ -1,0 +1,234 @@
+package repair
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/changes/pgclient"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/optional"
+	"github.com/heliosdb/helios/internal/retry"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// Shards are the steps that work below SQL. The router implements them. With mend false a step only
+// compares. Each reports the objects that are equal, too.
+type Shards interface {
+	Catalogs(ctx context.Context, mend bool) ([]Finding, error)
+	References(ctx context.Context, mend bool) ([]Finding, error)
+	GlobalIndexes(ctx context.Context, mend bool) ([]Finding, error)
+}
+
+// Options connect a Repairer to its router.
+type Options struct {
+	Store    consensus.Store
+	Logger   *slog.Logger
+	Map      func() *cluster.Map
+	Catalog  func() *catalog.Catalog
+	Protocol func() protocol.Version // as last read
+	Shards   Shards
+	Nodes    Nodes
+
+	// Connect opens a superuser's session of this router in a database.
+	Connect func(ctx context.Context, database types.OID) (*pgclient.Conn, error)
+	// Exclusive runs work while no other router does.
+	Exclusive func(ctx context.Context, work func(context.Context) error) error
+}
+
+// Repairer runs repairs. It is safe for concurrent use, and is the collector of their metrics.
+type Repairer struct {
+	o Options
+}
+
+// New returns a Repairer. It starts nothing by itself until Run is called.
+func New(o Options) *Repairer { return &Repairer{o} }
+
+const (
+	watchEvery = 100 * time.Millisecond // how often Run looks at the map in memory
+	retryMost  = 10 * time.Second
+)
+
+// Run starts a repair after each lossy promotion, and repeats it until it succeeds. It returns when
+// ctx ends. Every router runs it.
+func (r *Repairer) Run(ctx context.Context) {
+	var settled uint64 // the terms under which nothing is pending
+	for backoff := retry.NewBackoff(watchEvery, retryMost); retry.Sleep(ctx, watchEvery) == nil; {
+		m := r.o.Map()
+		if terms(m) == settled {
+			continue
+		}
+		err := optional.Step(r.o.Logger, "repair", func() error { return r.repairPending(ctx, m) })
+		if err == nil {
+			settled = terms(m)
+			backoff.Reset()
+			continue
+		}
+		for until := time.Now().Add(backoff.Next()); time.Now().Before(until) && terms(r.o.Map()) == terms(m); {
+			if retry.Sleep(ctx, watchEvery) != nil {
+				return
+			}
+		}
+	}
+}
+
+func (r *Repairer) repairPending(ctx context.Context, m *cluster.Map) error {
+	if status, err := ReadStatus(ctx, r.o.Store, m); err != nil || len(status.Pending) == 0 {
+		return err
+	}
+	return r.o.Exclusive(ctx, func(ctx context.Context) error {
+		if status, err := r.Status(ctx); err != nil || len(status.Pending) == 0 { // another router was first
+			return err
+		}
+		found, err := r.repair(ctx)
+		for _, f := range found {
+			r.o.Logger.Warn("repair", "step", f.Step, "result", f.Result, "database", f.Database, "table", f.Table, "name", f.Name, "detail", f.Detail)
+		}
+		if err != nil && ctx.Err() == nil {
+			r.o.Logger.Warn("a shard has lost commits, and the repair is not complete yet", "err", err)
+		}
+		return err
+	})
+}
+
+// Status reads the Status from the control store.
+func (r *Repairer) Status(ctx context.Context) (Status, error) {
+	return ReadStatus(ctx, r.o.Store, r.o.Map())
+}
+
+// Repair runs a repair for an operator, and returns what it has mended and all conflicts. Those that no
+// repair can find again are returned for the last time.
+func (r *Repairer) Repair(ctx context.Context) (found []Finding, err error) {
+	err = r.o.Exclusive(ctx, func(ctx context.Context) error {
+		if found, err = r.repair(ctx); err != nil {
+			return err
+		}
+		isOnce := func(f Finding) bool { return f.Once }
+		var once []Finding
+		err = r.update(ctx, func(s *State) {
+			once = slices.DeleteFunc(slices.Clone(s.Conflicts), func(f Finding) bool { return !f.Once })
+			s.Conflicts = slices.DeleteFunc(s.Conflicts, isOnce)
+		})
+		found = append(slices.DeleteFunc(found, isOnce), once...)
+		return err
+	})
+	return found, err
+}
+
+// Plan returns what Repair would do, and changes nothing.
+func (r *Repairer) Plan(ctx context.Context) ([]Finding, error) {
+	if err := r.ready(ctx); err != nil {
+		return nil, err
+	}
+	found, err := r.compare(ctx, Steps)
+	return withoutEqual(found), err
+}
+
+// Check compares what spans shards, apart from the indexes. It reports what is equal, too, and nothing
+// below protocol version 14. diverged says that the shards' catalogs differ, so that no table was compared.
+func (r *Repairer) Check(ctx context.Context) (found []Finding, diverged bool, err error) {
+	if len(r.o.Map().Shards) < 2 || r.o.Protocol() < protocol.Repair {
+		return nil, false, nil
+	}
+	reading, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	steps := []Step{Catalog, References, Constraints}
+	// Without a loss, a sequence is behind its column only if clients chose those values.
+	if losses, err := lossesOf(reading, r.o.Store, r.o.Map()); err == nil && len(losses) > 0 {
+		steps = append(steps, Sequences)
+	}
+	found, err = r.compare(ctx, steps)
+	return found, catalogsDiffer(found), err
+}
+
+func catalogsDiffer(found []Finding) bool {
+	return slices.ContainsFunc(found, func(f Finding) bool { return f.Step == Catalog && f.Result != Equal })
+}
+
+func withoutEqual(found []Finding) []Finding {
+	return slices.DeleteFunc(found, func(f Finding) bool { return f.Result == Equal })
+}
+
+// compare stops after catalogs that differ, because no statement then runs on all shards.
+func (r *Repairer) compare(ctx context.Context, steps []Step) (all []Finding, err error) {
+	for _, step := range steps {
+		found, err := r.step(ctx, step, false)
+		if all = append(all, found...); err != nil || catalogsDiffer(found) {
+			return all, err
+		}
+	}
+	return all, nil
+}
+
+// repair goes through all steps. The caller is the only one that does.
+func (r *Repairer) repair(ctx context.Context) (all []Finding, err error) {
+	defer func() {
+		if err != nil && ctx.Err() == nil {
+			_ = r.update(ctx, func(s *State) { s.Error = types.AsError(err).Message }) // the caller gets the first error
+		}
+	}()
+	if err := r.ready(ctx); err != nil {
+		return nil, err
+	}
+	losses, err := lossesOf(ctx, r.o.Store, r.o.Map()) // first, so that a later loss stays pending
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range Steps {
+		if err := r.update(ctx, func(s *State) { s.Running, s.Step = losses, step }); err != nil {
+			return all, err
+		}
+		found, err := r.step(ctx, step, true)
+		if err != nil {
+			return all, fmt.Errorf("repair %s: %w", step, err)
+		}
+		all = append(all, withoutEqual(found)...)
+		if err := r.update(ctx, func(s *State) { s.list(step, found, time.Now().UTC()) }); err != nil {
+			return all, err
+		}
+	}
+	return all, r.update(ctx, func(s *State) { s.Reconciled, s.Running, s.Step, s.Error = losses, nil, "", "" })
+}
+
+func (r *Repairer) step(ctx context.Context, step Step, mend bool) ([]Finding, error) {
+	switch step {
+	case Catalog:
+		return r.o.Shards.Catalogs(ctx, mend)
+	case References:
+		return r.o.Shards.References(ctx, mend)
+	case Sequences:
+		return r.sequences(ctx, mend)
+	case GlobalIndexes:
+		return r.o.Shards.GlobalIndexes(ctx, mend)
+	}
+	return r.constraints(ctx)
+}
+
+func (r *Repairer) update(ctx context.Context, change func(*State)) error {
+	_, err := stateDoc(r.o.Store).Update(ctx, func(s *State) error { change(s); return nil })
+	return err
+}
+
+// ready refuses a repair that could not reach all shards.
+func (r *Repairer) ready(ctx context.Context) error {
+	for _, s := range r.o.Map().Shards {
+		if s.Closed() {
+			return types.Errorf("55000", "shard %d is being restored", s.ID).WithHint("Complete helios restore --shard %d.", s.ID)
+		}
+	}
+	return requireProtocol(ctx, r.o.Store)
+}
+
+func requireProtocol(ctx context.Context, store consensus.Store) error {
+	now, _, err := consensus.At[protocol.Cluster](store, protocol.Key).Load(ctx)
+	if err == nil && now.Version < protocol.Repair {
+		return types.Errorf("55000", "a repair needs protocol version %d, and the cluster uses version %d", protocol.Repair, now.Version).
+			WithHint("Finish the upgrade. helios.protocol_versions shows the processes that hold it back.")
+	}
+	return err
+}
