@@ -74,21 +74,20 @@ func (p *Placements) stateOf(shadow types.OID) *catalog.Transition {
 }
 
 // walk visits the rows of a table in storage order, in short transactions. It copies them to a
-// shadow, enters them in a global index or, without either, deletes them.
+// shadow, passes them to visit, or deletes them.
 type walk struct {
-	p      *Placements
-	table  types.OID
-	shadow types.OID
-	index  types.OID
-	only   []uint32 // the units to visit; nil for all
-	dated  bool     // copies keep their write times
+	p       *Placements
+	table   types.OID
+	shadow  types.OID
+	visit   func(ctx context.Context, s *statement, rel *catalog.Relation, locked []placed) error
+	deletes bool
+	only    []uint32 // the units to visit; nil for all
+	dated   bool     // copies keep their write times
 
 	at   catalog.Cursor
 	rows int64
 	done bool
 }
-
-func (w *walk) deletes() bool { return w.shadow == 0 && w.index == 0 }
 
 // copyAll copies until the walk is done, or the change is paused or has ended.
 func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
@@ -130,7 +129,7 @@ func (w *walk) copyAll(ctx context.Context, progress func(rows int64)) error {
 
 // purge deletes the rows of some units of a table, or of all for nil. Older snapshots keep them.
 func (p *Placements) purge(ctx context.Context, table types.OID, units []uint32) error {
-	for w := (&walk{p: p, table: table, only: units}); !w.done; {
+	for w := (&walk{p: p, table: table, deletes: true, only: units}); !w.done; {
 		if err := w.step(ctx, walkRows); err != nil {
 			return err
 		}
@@ -177,7 +176,7 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 	}
 	units = slices.DeleteFunc(units, func(u placement.Unit) bool {
 		return u.N < w.at.Unit || cluster.IsBorder(u.N) || w.only != nil && !slices.Contains(w.only, u.N) ||
-			!w.deletes() && slices.Contains(rel.Placement.DroppedRanges, u.N)
+			!w.deletes && slices.Contains(rel.Placement.DroppedRanges, u.N)
 	})
 	var stored [][]byte
 	var storedIn []uint32
@@ -200,7 +199,7 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 		}
 		w.at, w.done = catalog.Cursor{Unit: units[i].N + 1}, i == len(units)-1
 	}
-	if w.rows += int64(len(stored)); w.deletes() {
+	if w.rows += int64(len(stored)); w.deletes {
 		return nil
 	}
 	rows, columns := make([]types.Row, len(stored)), columnTypes(rel)
@@ -216,10 +215,14 @@ func (w *walk) advance(ctx context.Context, s *statement, rel *catalog.Relation,
 			return err
 		}
 	}
-	if w.index != 0 {
-		return enterRows(ctx, s, rel, w.index, rows, storedIn)
+	if w.visit == nil {
+		return s.writeShadow(ctx, rel, nil, rows, times...)
 	}
-	return s.writeShadow(ctx, rel, nil, rows, times...)
+	locked := make([]placed, len(rows))
+	for i, row := range rows {
+		locked[i] = placed{row: row, unit: placement.Unit{N: storedIn[i]}, written: times[i]}
+	}
+	return w.visit(ctx, s, rel, locked)
 }
 
 // read calls helios.walk_rows for one unit, and returns the elements of its result.
@@ -235,6 +238,11 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 	case w.shadow != 0:
 		shards = shards[:1] // writers lock a row there first
 	}
+	return w.readOn(ctx, s, rel, shards, u.N, limit, wait)
+}
+
+// readOn is read on the given shards.
+func (w *walk) readOn(ctx context.Context, s *statement, rel *catalog.Relation, shards []cluster.ShardID, unit uint32, limit int, wait bool) (list []types.Value, err error) {
 	flag := func(on bool) remote.Param { return param(types.T(types.BoolOID), types.Bool(on)) }
 	work, call := s.newWork(), shardproto.WalkRows
 	if w.dated {
@@ -242,7 +250,7 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 	}
 	for _, id := range shards {
 		work.add(id, remote.Statement{SQL: call, Result: remote.Binary, Params: []remote.Param{
-			oidParam(rel.OID), bigParam(int64(u.N)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.deletes()),
+			oidParam(rel.OID), bigParam(int64(unit)), bytesParam(append([]byte{}, w.at.Key...)), bigParam(int64(limit)), flag(wait), flag(w.deletes),
 		}}, nil, func(a answer) error {
 			v, err := types.ParseBinary(rowListType, a.rows[0][0])
 			if err == nil {
@@ -251,7 +259,8 @@ func (w *walk) read(ctx context.Context, s *statement, rel *catalog.Relation, u 
 			return err
 		})
 	}
-	return list, work.run(ctx, false)
+	err = work.run(ctx, false)
+	return list, err
 }
 
 // compareCounts fails with XX001 unless a table and its shadow have equally many rows at one

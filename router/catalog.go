@@ -254,15 +254,20 @@ func (r *Router) catalogAt(ctx context.Context, at hlc.Timestamp) (*catalog.Cata
 	if err != nil {
 		return nil, err
 	}
-	var stored catalog.Stored
-	if err := json.Unmarshal([]byte(text), &stored); err != nil {
-		return nil, err
-	}
-	cat, err := stored.Load()
+	cat, err := parseCatalog(text)
 	if err != nil {
 		return nil, err
 	}
 	return cat.WithVirtual(r.catalogs.relations), nil
+}
+
+// parseCatalog reads the answer to shardproto.CatalogAt.
+func parseCatalog(text string) (*catalog.Catalog, error) {
+	var stored catalog.Stored
+	if err := json.Unmarshal([]byte(text), &stored); err != nil {
+		return nil, err
+	}
+	return stored.Load()
 }
 
 var errChanged = errors.New("the catalog changed while it was read")

@@ -92,12 +92,12 @@ func (c *changing) apply(ctx context.Context) ([]bool, error) {
 		w.then(nil)
 		c.done = slices.Repeat([]bool{true}, len(c.changes))
 	} else if err := w.run(ctx, false); err != nil {
-		return nil, nameConstraint(s.t.Catalog(), rel, err)
+		return nil, nameConstraint(s, rel, err)
 	} else {
 		w = s.newWork()
 	}
 	if err := c.follow(ctx, w); err != nil {
-		return nil, nameConstraint(s.t.Catalog(), rel, withoutLines(err))
+		return nil, nameConstraint(s, rel, withoutLines(err))
 	}
 	return c.done, c.writeShadow(ctx)
 }

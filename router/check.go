@@ -38,18 +38,9 @@ func (r *Router) Check(ctx context.Context, each func(*catalog.Relation, TableCh
 }
 
 func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableChecks, error) {
-	m, err := r.clusterMap()
+	s, err := (&Placements{r: r}).pinned(ctx, rel.Database)
 	if err != nil {
 		return nil, err
-	}
-	at, told, err := r.snapshot(ctx)
-	if err != nil {
-		return nil, err
-	}
-	for _, id := range serving(m) {
-		if _, ok := told[id]; !ok {
-			return nil, types.Errorf("57P03", "shard %d does not answer", id)
-		}
 	}
 	found := TableChecks{rel.OID: {}}
 	for _, x := range rel.AllIndexes() {
@@ -57,10 +48,8 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 			found[x.Global] = &exec.TableCheck{}
 		}
 	}
-	tx := r.internal(rel.Database)
-	s := &statement{t: tx, r: r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}
 	w := s.newWork()
-	for _, id := range serving(m) {
+	for _, id := range serving(s.m) {
 		for oid, all := range found {
 			addCheck(w, id, shardproto.CheckTable, nil, all.Add, oidParam(oid))
 		}
@@ -70,6 +59,25 @@ func (r *Router) checkTable(ctx context.Context, rel *catalog.Relation) (TableCh
 	}
 	found[rel.OID].Copies, err = s.checkCopies(ctx, rel)
 	return found, err
+}
+
+// pinned returns a statement that reads a database on all shards, at a snapshot that leaves none out.
+func (p *Placements) pinned(ctx context.Context, database types.OID) (*statement, error) {
+	m, err := p.r.clusterMap()
+	if err != nil {
+		return nil, err
+	}
+	at, told, err := p.r.snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range serving(m) {
+		if _, ok := told[id]; !ok {
+			return nil, types.Errorf("57P03", "shard %d does not answer", id)
+		}
+	}
+	tx := p.r.internal(database)
+	return &statement{t: tx, r: p.r, m: m, settings: tx.settings(), at: at, mode: shardproto.Pinned}, nil
 }
 
 // addCheck adds the call of a function that reads, and tells in JSON what it has found.

@@ -51,6 +51,9 @@ func (t *Tx) define(ctx context.Context, stmt sql.Statement, env *exec.Env, wait
 	if err != nil {
 		return "", err
 	}
+	if err := t.r.o.Repairs.AwaitCatalog(ctx, m); err != nil {
+		return "", err
+	}
 	d := &definition{s: &statement{t: t, r: t.r, m: m, settings: t.settings(), env: env}, t: t, env: env, before: t.Catalog(), wait: wait}
 	t.running = d.s
 	ctx, done := d.s.watched(ctx)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -34,11 +35,20 @@ func buildGlobalIndex(ctx context.Context, p *Placements, info *session.Info, in
 		}
 		rel, _ := cat.ByOID(entry.Parent)
 		x, _ := rel.IndexByOID(index)
-		if !x.Filling || x.Global == 0 {
+		if x.Gathered() && !x.Filling && p.r.o.reached(protocol.Repair) {
+			return rebuildGlobalIndex(ctx, p, rel, x)
+		} else if !x.Filling || x.Global == 0 {
 			return nil
 		}
+		enter := func(ctx context.Context, s *statement, rel *catalog.Relation, rows []placed) error {
+			k, err := keyTableOf(ctx, s, rel.OID, index)
+			if err != nil {
+				return err
+			}
+			return enterRows(ctx, s, k, rows, func(p placed) error { return exec.DuplicatedKey(rel, k.index, p.row) })
+		}
 		progress = info.BeginIndexBuild(rel.OID, index, true)
-		for w := (&walk{p: p, table: rel.OID, index: index}); !filled && !w.done; {
+		for w := (&walk{p: p, table: rel.OID, visit: enter}); !filled && !w.done; {
 			if err := w.step(ctx, walkRows); err != nil {
 				return err
 			}
@@ -77,31 +87,33 @@ func (o *Options) whereIndexed(rel *catalog.Relation, x *catalog.Index) string {
 	return text
 }
 
-// enterRows writes the missing entries of locked rows, which are stored in the given units. It fails with
-// 23505 if another row has the key of one.
-func enterRows(ctx context.Context, s *statement, rel *catalog.Relation, index types.OID, rows []types.Row, units []uint32) error {
-	x, ok := rel.IndexByOID(index)
-	if !ok {
-		return errIndexDropped()
+// keyTableOf returns the key table of an index in the statement's catalog.
+func keyTableOf(ctx context.Context, s *statement, table, index types.OID) (*keyTable, error) {
+	if rel, ok := s.t.Catalog().ByOID(table); ok {
+		if x, ok := rel.IndexByOID(index); ok {
+			return s.keyTable(ctx, rel, x)
+		}
 	}
-	k, err := s.keyTable(ctx, rel, x)
-	if err != nil {
-		return err
-	}
-	at, entries, taken := make([]placed, len(rows)), make([]entry, len(rows)), map[string]bool{}
-	var todo []int
-	for i, row := range rows {
-		at[i].row, at[i].unit.N = row, units[i]
-		if entries[i], err = s.entryOf(k, row, units[i]); err != nil {
+	return nil, errIndexDropped()
+}
+
+// enterRows writes the missing entries of locked rows. It calls duplicate with each row whose key
+// has the entry of another row, and ends with its error.
+func enterRows(ctx context.Context, s *statement, k *keyTable, at []placed, duplicate func(placed) error) (err error) {
+	entries, taken := make([]entry, len(at)), map[string]bool{}
+	var todo, repeated []int
+	for i, p := range at {
+		if entries[i], err = s.entryOf(k, p.row, p.unit.N); err != nil {
 			return err
 		}
 		if entries[i].row == nil {
 			continue
 		}
 		if taken[entries[i].id] {
-			return exec.DuplicatedKey(rel, k.index, row)
+			repeated = append(repeated, i)
+		} else {
+			taken[entries[i].id], todo = true, append(todo, i)
 		}
-		taken[entries[i].id], todo = true, append(todo, i)
 	}
 	_, made, err := s.enter(ctx, k, at, todo, false)
 	if err != nil {
@@ -113,7 +125,7 @@ func enterRows(ctx context.Context, s *statement, rel *catalog.Relation, index t
 		names, columns = append(names, column(c.Name)), append(columns, plan.Col{Type: c.Type})
 	}
 	w := s.newWork()
-	for _, i := range todo {
+	for _, i := range slices.Concat(todo, repeated) {
 		if _, entered := slices.BinarySearch(made, i); entered {
 			continue
 		}
@@ -125,7 +137,7 @@ func enterRows(ctx context.Context, s *statement, rel *catalog.Relation, index t
 			}
 			found, err := decode(columns, a.rows[0])
 			if err == nil && string(exec.KeyID(found)) != string(exec.KeyID(entries[i].row)) {
-				return exec.DuplicatedKey(rel, k.index, rows[i])
+				return duplicate(at[i])
 			}
 			return err
 		})

@@ -78,6 +78,9 @@ func (s *statement) entryOf(k *keyTable, row types.Row, cell uint32) (entry, err
 	if err != nil || out == nil {
 		return entry{}, err
 	}
+	if k.tableSQL.rel.DigestKey != nil {
+		s.zones.remember(digestedKey{out[0].AsBytes(), k.rel, k.index, row})
+	}
 	at, err := s.place(k.tableSQL.rel, []types.Row{out})
 	if err != nil {
 		return entry{}, err
@@ -184,7 +187,7 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *
 		return nil
 	}
 	c, differs := relocated, false
-	for i := len(k.index.Values); i < len(after.row); i++ {
+	for i := len(k.tableSQL.rel.Placement.KeyColumns); i < len(after.row); i++ {
 		if types.Compare(before.row[i], after.row[i]) != 0 {
 			if differs = true; !slices.Contains(c.set, i) {
 				c.set = append(c.set, i)
@@ -201,9 +204,10 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *
 
 // nameConstraint words a duplicate key found in a key table for the user, who knows the table
 // and its constraint.
-func nameConstraint(cat *catalog.Catalog, rel *catalog.Relation, err error) error {
+func nameConstraint(s *statement, rel *catalog.Relation, err error) error {
+	cat := s.t.Catalog()
 	var e *types.Error
-	if !errors.As(err, &e) || e.Code != "23505" {
+	if !errors.As(s.zones.reveal(err), &e) || e.Code != "23505" {
 		return err
 	}
 	for _, x := range rel.AllIndexes() {
@@ -357,7 +361,7 @@ func (s *statement) readCells(ctx context.Context, rel *catalog.Relation, x *cat
 	var cells []uint32
 	for _, key := range keys {
 		row := make(types.Row, len(k.tableSQL.rel.Columns))
-		copy(row, key)
+		copy(row, k.index.GlobalKey(key))
 		at, err := s.place(k.tableSQL.rel, []types.Row{row})
 		if err != nil {
 			return nil, err

@@ -182,7 +182,7 @@ func (d *definition) fillKeys(ctx context.Context, table, index types.OID) error
 			return err
 		}
 		if err := w.run(ctx, false); err != nil {
-			return notUnique(nameConstraint(d.t.draft, rel, err), rel.Declared(x))
+			return notUnique(nameConstraint(d.s, rel, err), rel.Declared(x))
 		}
 		return nil
 	})

@@ -33,7 +33,7 @@ func (s *statement) targets(ctx context.Context, env *exec.Env, g *plan.Gather) 
 	case g.Everywhere:
 		return s.everywhere(), nil
 	case g.One || len(g.Rels) == 0:
-		return s.anywhere()
+		return s.anywhere(ctx)
 	case g.KNN != nil:
 		search, err := s.nearTargets(ctx, env, g, false)
 		return search.near, err
@@ -60,8 +60,8 @@ func (s *statement) everywhere() []target {
 }
 
 // anywhere picks a shard for rows that all have: one where the transaction has written,
-// which may have changed them, else each in turn.
-func (s *statement) anywhere() ([]target, error) {
+// which may have changed them, else each that is up in turn.
+func (s *statement) anywhere(ctx context.Context) ([]target, error) {
 	s.mu.Lock()
 	own := slices.Clone(s.t.order)
 	s.mu.Unlock()
@@ -72,7 +72,7 @@ func (s *statement) anywhere() ([]target, error) {
 	if len(ids) == 0 {
 		return nil, types.Errorf("57P03", "the cluster has no active shard")
 	}
-	return []target{{shard: ids[int(s.r.turn.Add(1))%len(ids)]}}, nil
+	return []target{{shard: firstReachable(ctx, &s.r.o, ids, int(s.r.turn.Add(1)))}}, nil
 }
 
 // checkFanout refuses a statement that asks more shards than the operator allows.

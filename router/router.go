@@ -10,7 +10,9 @@ import (
 
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/syncutil"
@@ -115,6 +117,14 @@ type Options struct {
 
 	// Routers are the other routers, whose sessions pg_locks names; nil: there are none.
 	Routers *routers.Group
+	// Repairs holds DDL and nextval back after a shard has lost commits; nil: nothing does.
+	Repairs *repair.Gate
+
+	// Heartbeats knows the shards that are silent; nil: none is known to be.
+	Heartbeats *liveness.Heartbeats
+	// StrictZones refuses a row that would be stored outside its zone. Otherwise the client gets a warning.
+	StrictZones bool
+
 	// Metrics counts searches and two-phase commits; nil: nothing does.
 	Metrics *sqlmetrics.Router
 

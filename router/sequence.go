@@ -2,6 +2,7 @@ package router
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"time"
@@ -167,8 +168,14 @@ func sequenceShard(m *cluster.Map, seq types.OID) (cluster.ShardID, error) {
 	return cluster.None, types.Errorf("57P03", "no shard owns slot %d, where sequence %d is kept", slot, seq)
 }
 
+// errNewGiver makes Nextval begin again, after a failover or a move during its call.
+var errNewGiver = errors.New("the sequence has another primary")
+
 // nextval draws a value.
 func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, error) {
+	if err := r.o.Repairs.AwaitSequences(ctx, r.o.Map()); err != nil {
+		return 0, err
+	}
 	b, err := r.block(ctx, rel.OID)
 	if err != nil {
 		return 0, err
@@ -190,6 +197,10 @@ func (r *Router) nextval(ctx context.Context, rel *catalog.Relation) (int64, err
 	if b.left == 0 || !b.fresh && b.from != from {
 		if err := r.refill(ctx, rel, b); err != nil {
 			return 0, err
+		}
+		if now, err := r.giver(rel.OID); err == nil && now != from && !b.fresh { // the block may be of a primary that has lost its mark
+			b.left = 0
+			return 0, errNewGiver
 		}
 		b.from, b.of = from, *now
 	}
@@ -412,7 +423,12 @@ func (q *sequences) onCounter(seq types.OID, f func(context.Context, *catalog.Re
 func (q *sequences) Nextval(seq types.OID) (int64, error) {
 	var v int64
 	err := q.onCounter(seq, func(ctx context.Context, rel *catalog.Relation) (err error) {
-		v, err = q.cat.RegionOf(rel).Draw(rel, func() (int64, error) { return q.r.nextval(ctx, rel) })
+		v, err = q.cat.RegionOf(rel).Draw(rel, func() (v int64, err error) {
+			for err = errNewGiver; errors.Is(err, errNewGiver); {
+				v, err = q.r.nextval(ctx, rel)
+			}
+			return v, err
+		})
 		return err
 	})
 	if err != nil {

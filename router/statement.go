@@ -71,6 +71,8 @@ type statement struct {
 		touched fanout
 		asked   bool // some shard has checked the plan's catalog version
 	}
+
+	zones residency
 }
 
 // fanout counts what a statement asked, for EXPLAIN.

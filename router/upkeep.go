@@ -69,7 +69,9 @@ func (p *Placements) due(rel *catalog.Relation) func(context.Context) error {
 	switch {
 	case state == nil && len(rel.Placement.DroppedRanges) > 0:
 		return func(ctx context.Context) error { return p.purgeRanges(ctx, rel) }
-	case state == nil || state.Paused:
+	case state == nil:
+		return zoneUpkeep(p, rel)
+	case state.Paused:
 		return nil
 	case !rel.Retired():
 		return func(ctx context.Context) error { return p.drive(ctx, rel.OID, func(int64) {}) }

@@ -121,7 +121,7 @@ func (s *statement) insertNew(ctx context.Context, n *plan.Insert, t tableSQL, a
 			}
 		}
 		if err := s.insertDistinct(ctx, n, t, keys, at, now, out); err != nil {
-			return nil, nameConstraint(s.t.Catalog(), n.Rel, err)
+			return nil, nameConstraint(s, n.Rel, err)
 		}
 		for _, i := range now {
 			if out[i] == nil {

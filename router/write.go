@@ -316,7 +316,11 @@ func (s *statement) place(rel *catalog.Relation, rows []types.Row) ([]placed, er
 		if err != nil {
 			return nil, err
 		}
-		out[i].shards = []cluster.ShardID{id}
+		if out[i].shards = []cluster.ShardID{id}; rel.Placement.Strategy == catalog.Geo {
+			if err := checkZone(s, rel, out[i].unit, id); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return out, nil
 }
@@ -342,7 +346,7 @@ func (s *statement) Insert(ctx context.Context, env *exec.Env, n *plan.Insert, r
 		err = s.insertAll(ctx, env, n, keys, at)
 	}
 	if err != nil {
-		return nil, nameConstraint(s.t.Catalog(), n.Rel, withoutLines(err))
+		return nil, nameConstraint(s, n.Rel, withoutLines(err))
 	}
 	if s.oneWriter(n) {
 		return rows, nil

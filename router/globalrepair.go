@@ -1,0 +1,168 @@
+package router
+
+import (
+	"context"
+	"slices"
+
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/threshold"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
+)
+
+// indexMender makes a global index match its table while clients write. It deletes the entries that no
+// row accounts for, and then adds the missing ones, whose keys those may have held.
+//
+// An entry may hold only digests, so the mender cannot look its row up. It collects the hashes of the
+// entries that the rows should have instead. An entry that nobody has written since that walk began is
+// right only if its row stayed in place throughout, and then the walk has seen the row.
+type indexMender struct {
+	repairs
+	rel   *catalog.Relation
+	index *catalog.Index
+
+	duplicates int64 // rows whose key has the entry of another row
+	first      error // 23505 for one of them
+}
+
+// mendHashes bounds the hashes in memory, at 8 bytes each. A larger index takes several passes.
+var mendHashes = threshold.Of[int64]("router.mendHashes", 16<<20, 256, 4096)
+
+// mendTries bounds the attempts. One fails only if a client deletes a row that had lost its entry,
+// and with it the entry of another row.
+const mendTries = 3
+
+// globalFault describes how the global index of x differs from the table, or returns "".
+func (c TableChecks) globalFault(rel *catalog.Relation, x *catalog.Index) string {
+	found := c[rel.OID].Index(x.OID)
+	if faults := (&exec.IndexCheck{Keys: found.Keys, KeySum: found.KeySum}).Faults(c[x.Global]); len(faults) > 0 {
+		return faults[0]
+	}
+	return ""
+}
+
+// run begins with a check of the table, and ends when the index lacks only the entries of duplicates.
+func (m *indexMender) run(ctx context.Context, checks TableChecks) (err error) {
+	for range mendTries {
+		if checks.globalFault(m.rel, m.index) == "" {
+			return nil
+		}
+		passes := uint64(checks[m.rel.OID].Rows/mendHashes + 1)
+		for pass := range passes {
+			if err := m.dropStale(ctx, func(hash uint64) bool { return hash%passes == pass }); err != nil {
+				return err
+			}
+		}
+		if err := m.addMissing(ctx); err != nil || m.duplicates > 0 {
+			return err
+		}
+		if checks, err = m.check(ctx, m.rel); err != nil {
+			return err
+		}
+	}
+	if fault := checks.globalFault(m.rel, m.index); fault != "" {
+		return types.Errorf("XX001", "could not rebuild index %q: %s", m.index.Name, fault)
+	}
+	return nil
+}
+
+func hashOfEntry(keys *catalog.Relation, entry types.Row) uint64 {
+	return exec.SumRow(types.AppendRow(nil, columnTypes(keys), entry))
+}
+
+// dropStale deletes those entries without a row whose hashes belong to a pass.
+func (m *indexMender) dropStale(ctx context.Context, inPass func(hash uint64) bool) error {
+	var began hlc.Timestamp
+	err := m.retried(ctx, func() error {
+		s, err := m.p.pinned(ctx, m.rel.Database)
+		if err == nil {
+			began = s.at
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var wanted []uint64
+	err = m.walk(ctx, m.rel.OID, func(ctx context.Context, s *statement, k *keyTable, rows []placed) error {
+		for _, p := range rows {
+			entry, err := k.index.KeyRow(p.row, p.unit.N)
+			if err != nil {
+				return err
+			}
+			if hash := hashOfEntry(k.tableSQL.rel, entry); entry != nil && inPass(hash) {
+				wanted = append(wanted, hash)
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	slices.Sort(wanted)
+	return m.walk(ctx, m.index.Global, func(ctx context.Context, s *statement, k *keyTable, entries []placed) error {
+		w := s.newWork()
+		for _, e := range entries {
+			hash := hashOfEntry(k.tableSQL.rel, e.row)
+			if _, hasRow := slices.BinarySearch(wanted, hash); hasRow || !inPass(hash) || e.written > began {
+				continue
+			}
+			at, err := s.place(k.tableSQL.rel, []types.Row{e.row})
+			if err != nil {
+				return err
+			}
+			k.remove(w, entry{placed: at[0]})
+		}
+		return w.run(ctx, false)
+	})
+}
+
+func (m *indexMender) addMissing(ctx context.Context) error {
+	seen := map[string]bool{} // a batch may run again
+	m.duplicates, m.first = 0, nil
+	return m.walk(ctx, m.rel.OID, func(ctx context.Context, s *statement, k *keyTable, rows []placed) error {
+		return enterRows(ctx, s, k, rows, func(p placed) error {
+			if id := string(exec.KeyID(types.Row{types.Int(int64(p.unit.N)), types.Text(sqlOf(k.rel).keyOf(p.row))})); !seen[id] {
+				if seen[id] = true; m.first == nil {
+					m.first = exec.DuplicatedKey(k.rel, k.index, p.row)
+				}
+				m.duplicates++
+			}
+			return nil
+		})
+	})
+}
+
+// walk visits the rows of the table, or the entries of the index, with their write times.
+func (m *indexMender) walk(ctx context.Context, table types.OID, visit func(context.Context, *statement, *keyTable, []placed) error) error {
+	w := &walk{p: m.p, table: table, dated: true, visit: func(ctx context.Context, s *statement, _ *catalog.Relation, rows []placed) error {
+		k, err := keyTableOf(ctx, s, m.rel.OID, m.index.OID)
+		if err != nil {
+			return err
+		}
+		if k.index.Global != m.index.Global {
+			return types.Errorf("55000", "index %q has changed while it was rebuilt", m.index.Name)
+		}
+		return visit(ctx, s, k, rows)
+	}}
+	for !w.done {
+		if err := w.step(ctx, walkRows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// rebuildGlobalIndex is the part of REINDEX CONCURRENTLY that concerns a complete global index.
+func rebuildGlobalIndex(ctx context.Context, p *Placements, rel *catalog.Relation, x *catalog.Index) error {
+	m := &indexMender{repairs: repairs{p}, rel: rel, index: x}
+	checks, err := m.check(ctx, rel)
+	if err == nil {
+		err = m.run(ctx, checks)
+	}
+	if err == nil {
+		return m.first
+	}
+	return err
+}

@@ -1,0 +1,308 @@
+package router
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/hlc"
+	"github.com/heliosdb/helios/internal/cluster/repair"
+	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/remote"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
+)
+
+// NewRepairs returns the steps of a repair that work on shards directly.
+func NewRepairs(p *Placements) repair.Shards { return repairs{p} }
+
+type repairs struct{ p *Placements }
+
+// retried runs f until it succeeds, fails for good, or a shard has been away for Limits.Hold.
+func (x repairs) retried(ctx context.Context, f func() error) error {
+	for limit := time.Now().Add(x.p.r.o.Limits.Hold); ; {
+		err := f()
+		if err == nil || time.Now().After(limit) || !x.p.retryable(ctx, err) {
+			return public(err)
+		}
+	}
+}
+
+// transaction runs f in a transaction of the router's own, and commits it.
+func (x repairs) transaction(ctx context.Context, database types.OID, f func(context.Context, *statement) error) error {
+	r := x.p.r
+	return x.retried(ctx, func() error {
+		m, err := r.clusterMap()
+		if err != nil {
+			return err
+		}
+		tx := r.internal(database)
+		s := &statement{t: tx, r: r, m: m, settings: tx.settings()}
+		working, done := s.watched(ctx)
+		defer s.cancel(nil)
+		err = deadlocked(working, f(working, s))
+		if done(); err != nil {
+			return errors.Join(err, tx.Rollback(context.WithoutCancel(ctx)))
+		}
+		return tx.Commit(ctx)
+	})
+}
+
+// lockOnAll takes a lock on one shard after the other, in the order of all who lock several.
+func lockOnAll(ctx context.Context, s *statement, lock remote.Statement) error {
+	for _, id := range serving(s.m) {
+		w := s.newWork()
+		w.add(id, lock, nil, nil)
+		if err := w.run(ctx, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shardCatalog is a shard with the summary of its catalog.
+type shardCatalog struct {
+	id cluster.ShardID
+	shardproto.CatalogSummary
+}
+
+// summaries lists the serving shards, the one whose last loss is oldest first. That one has every
+// commit that the others have.
+func (x repairs) summaries(ctx context.Context, m *cluster.Map) ([]shardCatalog, error) {
+	all := make([]shardCatalog, len(serving(m)))
+	err := eachShard(m, func(i int, id cluster.ShardID) error {
+		text, err := x.p.r.ask(ctx, primaryOf(id), shardproto.SummarizeCatalog)
+		if all[i].id = id; err == nil {
+			all[i].CatalogSummary, err = shardproto.ParseCatalogSummary(text)
+		}
+		return err
+	})
+	slices.SortStableFunc(all, func(a, b shardCatalog) int { return cmp.Compare(a.LostAt, b.LostAt) })
+	return all, err
+}
+
+// behind returns the shard with the newest catalog, and those whose catalog differs from it.
+func (x repairs) behind(ctx context.Context, m *cluster.Map) (source shardCatalog, others []cluster.ShardID, err error) {
+	all, err := x.summaries(ctx, m)
+	if err != nil {
+		return source, nil, err
+	}
+	source = slices.MaxFunc(all, func(a, b shardCatalog) int { return cmp.Compare(a.Version, b.Version) })
+	for _, s := range all {
+		if s.Version != source.Version || s.Digest != source.Digest {
+			others = append(others, s.id)
+		}
+	}
+	slices.Sort(others)
+	return source, others, nil
+}
+
+// Catalogs implements repair.Shards. Catalogs also differ for a moment while a definition commits, so
+// a difference is confirmed under the catalog's lock.
+func (x repairs) Catalogs(ctx context.Context, mend bool) (found []repair.Finding, err error) {
+	err = x.transaction(ctx, 0, func(ctx context.Context, s *statement) error {
+		found = []repair.Finding{{Step: repair.Catalog, Result: repair.Equal}}
+		source, others, err := x.behind(ctx, s.m)
+		if err == nil && len(others) > 0 {
+			if err = lockOnAll(ctx, s, remote.Statement{SQL: shardproto.LockCatalog}); err == nil {
+				source, others, err = x.behind(ctx, s.m)
+			}
+		}
+		if err != nil || len(others) == 0 {
+			return err
+		}
+		found[0].Result, found[0].Detail = repair.Planned, fmt.Sprintf("%s another catalog than shard %d", shardsHave(others), source.id)
+		if !mend {
+			return nil
+		}
+		damage, err := x.spreadCatalog(ctx, s, source, others)
+		found[0].Result, found = repair.Repaired, append(found, damage...)
+		return err
+	})
+	if err == nil {
+		_, err = x.p.r.renew(ctx)
+	}
+	return found, err
+}
+
+func shardsHave(ids []cluster.ShardID) string {
+	if len(ids) == 1 {
+		return fmt.Sprintf("shard %d has", ids[0])
+	}
+	return fmt.Sprintf("shards %v have", ids)
+}
+
+// spreadCatalog gives the catalog of source to others. All shards commit it under a new version.
+func (x repairs) spreadCatalog(ctx context.Context, s *statement, source shardCatalog, others []cluster.ShardID) (found []repair.Finding, err error) {
+	text, err := s.r.ask(ctx, primaryOf(source.id), shardproto.CatalogAt(hlc.Timestamp(source.Version)))
+	if err != nil {
+		return nil, err
+	}
+	cat, err := parseCatalog(text)
+	if err != nil {
+		return nil, err
+	}
+	w := s.newWork()
+	for _, id := range serving(s.m) {
+		rows := ""
+		if slices.Contains(others, id) {
+			rows = text
+		}
+		w.add(id, remote.Statement{SQL: shardproto.AdoptCatalog, Params: []remote.Param{textParam(rows), bigParam(int64(s.m.Ownership))}}, nil, func(a answer) error {
+			damage, err := repair.Damaged(cat, id, a.rows[0][0])
+			found = append(found, damage...)
+			return err
+		})
+	}
+	s.t.ddl = true
+	err = w.run(ctx, false)
+	return found, err
+}
+
+// eachTable calls f with the tables for which wanted holds. It passes over one that is dropped meanwhile.
+func (x repairs) eachTable(wanted func(*catalog.Relation) bool, f func(*catalog.Relation) error) error {
+	for rel := range x.p.r.Catalog().Relations() {
+		if rel.Kind != catalog.KindTable || rel.Hidden || rel.Local() || rel.Partitioned() || !wanted(rel) {
+			continue
+		}
+		if err := f(rel); err != nil {
+			if _, exists := x.p.r.Catalog().ByOID(rel.OID); exists {
+				return fmt.Errorf("table %q: %w", rel.Name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// References implements repair.Shards.
+func (x repairs) References(ctx context.Context, mend bool) (found []repair.Finding, err error) {
+	isReference := func(rel *catalog.Relation) bool { return rel.Placement.Strategy == catalog.Reference }
+	var shards []shardCatalog
+	err = x.eachTable(isReference, func(rel *catalog.Relation) (err error) {
+		f := repair.About(repair.References, x.p.r.Catalog(), rel, "")
+		var others []cluster.ShardID
+		err = x.retried(ctx, func() error {
+			s, err := x.p.pinned(ctx, rel.Database)
+			if err == nil && len(shards) != len(serving(s.m)) {
+				shards, err = x.summaries(ctx, s.m)
+			}
+			if err == nil {
+				f.Rows, others, err = differingCopies(ctx, s, rel, shards[0].id)
+			} else {
+				shards = nil
+			}
+			return err
+		})
+		if err == nil && len(others) > 0 {
+			f.Result, f.Detail = repair.Planned, fmt.Sprintf("%s other rows than shard %d", shardsHave(others), shards[0].id)
+		}
+		if err == nil && len(others) > 0 && mend {
+			f.Result = repair.Repaired
+			f.Rows, err = x.copyReference(ctx, rel, shards[0].id, others)
+		}
+		if err == nil {
+			found = append(found, f)
+		}
+		return err
+	})
+	return found, err
+}
+
+// differingCopies counts the rows of a reference table on source, and lists the shards that have others.
+func differingCopies(ctx context.Context, s *statement, rel *catalog.Relation, source cluster.ShardID) (rows int64, others []cluster.ShardID, err error) {
+	copies := map[cluster.ShardID]*exec.TableCheck{source: {}}
+	w := s.newWork()
+	for _, id := range serving(s.m) {
+		copies[id] = &exec.TableCheck{}
+		addCheck(w, id, shardproto.CheckTable, nil, copies[id].Add, oidParam(rel.OID))
+	}
+	if err := w.run(ctx, false); err != nil {
+		return 0, nil, err
+	}
+	for _, id := range serving(s.m) {
+		if copies[id].Rows != copies[source].Rows || copies[id].Sum != copies[source].Sum {
+			others = append(others, id)
+		}
+	}
+	return copies[source].Rows, others, nil
+}
+
+// copyReference makes the copies of a reference table on others equal to that on source, and counts the
+// rows that it changes. Writers of the table wait for one batch at a time.
+func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, source cluster.ShardID, others []cluster.ShardID) (changed int64, err error) {
+	for from, done := []byte(nil), false; !done; {
+		var next []byte
+		var n int64
+		err := x.transaction(ctx, rel.Database, func(ctx context.Context, s *statement) error {
+			if err := lockOnAll(ctx, s, remote.Statement{SQL: shardproto.LockTable, Params: []remote.Param{oidParam(rel.OID)}}); err != nil {
+				return err
+			}
+			list, err := (&walk{at: catalog.Cursor{Key: from}}).readOn(ctx, s, rel, []cluster.ShardID{source}, 0, walkRows, true)
+			if err != nil {
+				return err
+			}
+			if next, n, done = nil, 0, list[0].IsNull(); !done {
+				next = list[0].AsBytes()
+			}
+			w := s.newWork()
+			for _, id := range others {
+				params := []remote.Param{oidParam(rel.OID), bytesParam(from), bytesParam(next), param(rowListType, types.NewArray(types.ByteaOID, list[1:]))}
+				w.add(id, remote.Statement{SQL: shardproto.ReplaceRows, Params: params, Result: remote.Binary}, nil, func(a answer) error {
+					v, err := types.ParseBinary(types.T(types.Int8OID), a.rows[0][0])
+					n += v.AsInt()
+					return err
+				})
+			}
+			return w.run(ctx, false)
+		})
+		if err != nil {
+			return changed, err
+		}
+		from, changed = next, changed+n
+	}
+	return changed, nil
+}
+
+// GlobalIndexes implements repair.Shards.
+func (x repairs) GlobalIndexes(ctx context.Context, mend bool) (found []repair.Finding, err error) {
+	hasGlobal := func(rel *catalog.Relation) bool {
+		return slices.ContainsFunc(rel.AllIndexes(), (*catalog.Index).Gathered)
+	}
+	err = x.eachTable(hasGlobal, func(rel *catalog.Relation) error {
+		checks, err := x.check(ctx, rel)
+		for _, index := range rel.AllIndexes() {
+			if err != nil || !index.Gathered() || index.Filling {
+				continue
+			}
+			f := repair.About(repair.GlobalIndexes, x.p.r.Catalog(), rel, rel.Declared(index).Name)
+			if f.Detail = checks.globalFault(rel, index); f.Detail != "" {
+				f.Result = repair.Planned
+			}
+			if f.Detail != "" && mend {
+				m := &indexMender{repairs: x, rel: rel, index: index}
+				f.Result, err = repair.Repaired, m.run(ctx, checks)
+				if m.duplicates > 0 {
+					f.Result, f.Rows, f.Inspect = repair.Conflict, m.duplicates, repair.DuplicatesQuery(rel, rel.Declared(index))
+					f.Detail = fmt.Sprintf("%d rows have the key of another row", m.duplicates)
+				}
+			}
+			found = append(found, f)
+		}
+		return err
+	})
+	return found, err
+}
+
+// check compares the newest definition of a table with its indexes.
+func (x repairs) check(ctx context.Context, rel *catalog.Relation) (checks TableChecks, err error) {
+	err = x.retried(ctx, func() (err error) {
+		checks, err = x.p.r.checkTable(ctx, rel)
+		return err
+	})
+	return checks, err
+}

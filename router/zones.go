@@ -1,0 +1,115 @@
+package router
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/syncutil"
+	"github.com/heliosdb/helios/placement"
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
+	"github.com/heliosdb/helios/sql/exec"
+	"github.com/heliosdb/helios/types"
+)
+
+// residency is what one statement keeps to hold the values of a zone's rows inside the zone.
+type residency struct {
+	mu     syncutil.Mutex
+	warned bool
+	keys   []digestedKey // a ring of the last ones
+	next   int
+}
+
+// digestedKey lets an error about a digest name the values behind it.
+type digestedKey struct {
+	digest []byte
+	rel    *catalog.Relation
+	index  *exec.Index
+	row    types.Row
+}
+
+// digestsKept exceeds the keys that one flight writes.
+const digestsKept = 1 << 14
+
+// checkZone refuses a row whose unit is on a shard outside its zone, or warns once.
+func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner cluster.ShardID) error {
+	zone := rel.Placement.Zones[placement.ZoneOf(u.N)].Name
+	if shard, _ := s.m.Shard(owner); shard.Zone == zone {
+		return nil
+	}
+	hint := "Add a shard with --zone " + zone + ", and run helios reshard."
+	if slices.ContainsFunc(s.m.Shards, func(x cluster.Shard) bool { return x.Zone == zone }) {
+		hint = "Run helios reshard, which moves the zone's rows to its shards."
+	}
+	if s.r.o.StrictZones {
+		return types.Errorf("23514", "a row of table %q belongs to zone %q, and would be stored outside it", rel.Name, zone).WithHint("%s", hint)
+	}
+	s.zones.mu.Lock()
+	defer s.zones.mu.Unlock()
+	if info := s.t.o.Info; info != nil && !s.zones.warned {
+		warning := types.Errorf("01000", "rows of table %q that belong to zone %q are stored outside it", rel.Name, zone).
+			WithHint("%s strict_zones in the cluster file refuses such rows.", hint)
+		warning.Severity, s.zones.warned = "WARNING", true
+		info.Notice(warning)
+	}
+	return nil
+}
+
+func (z *residency) remember(key digestedKey) {
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	if len(z.keys) < digestsKept {
+		z.keys = append(z.keys, key)
+		return
+	}
+	z.keys[z.next], z.next = key, (z.next+1)%digestsKept
+}
+
+// reveal replaces the digest in a shard's 23505 with the values of the statement's own row, as a
+// global index of values would have shown them.
+func (z *residency) reveal(err error) error {
+	e, ok := errors.AsType[*types.Error](err)
+	if !ok || e.Code != "23505" {
+		return err
+	}
+	z.mu.Lock()
+	defer z.mu.Unlock()
+	for _, key := range z.keys {
+		if digest := `(\x` + hex.EncodeToString(key.digest) + ")"; strings.Contains(e.Detail, digest) {
+			_, values, _ := strings.Cut(exec.KeyText(key.rel, key.index, key.row), ")=")
+			shown := *e
+			shown.Detail = strings.Replace(e.Detail, digest, values, 1)
+			return &shown
+		}
+	}
+	return err
+}
+
+// zoneUpkeep returns the work that makes a table of an earlier release keep its values inside their
+// zones, or nil. Its global indexes are replaced by an online placement change, one table at a time.
+func zoneUpkeep(p *Placements, rel *catalog.Relation) func(context.Context) error {
+	cat := p.r.Catalog()
+	if rel.Hidden || !cat.Zoned(rel) {
+		return nil
+	}
+	if s := cat.Statistics(rel.OID); s != nil && s.HasValues() {
+		return func(ctx context.Context) error {
+			return p.r.noteInStatistics(ctx, rel.OID, func(s *catalog.Statistics) bool { s.DropValues(); return true })
+		}
+	}
+	plain := func(x *catalog.Index) bool { keys, ok := cat.ByOID(x.Global); return ok && keys.DigestKey == nil }
+	filling := func(x *catalog.Index) bool { return x.Filling || x.GlobalFilling }
+	convertible := rel.Placement.Shadow == 0 && !rel.Partitioned() && !rel.Materialized() && !slices.ContainsFunc(rel.AllIndexes(), filling)
+	if !convertible || !p.r.o.reached(protocol.Repair) || !slices.ContainsFunc(rel.AllIndexes(), plain) {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		_, err := p.apply(ctx, ddl.Step{Kind: ddl.BeginRehash, Table: rel.OID}, rehashLockWait)
+		return err
+	}
+}

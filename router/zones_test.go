@@ -1,0 +1,93 @@
+package router_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/router"
+)
+
+const byZone = " WITH (helios.strategy = 'geo', helios.zone_column = 'country', helios.zones = 'eu = de; us = us')"
+
+// TestDigestKeys requires that unique keys behave the same with digests as with values.
+func TestDigestKeys(t *testing.T) {
+	w := newWorld(t, 3)
+	r := w.newRouter(1)
+	c := w.connect(r)
+	const columns = ` (id int PRIMARY KEY, country text, email text UNIQUE, turn numeric UNIQUE DEFERRABLE, a int, b text, UNIQUE NULLS NOT DISTINCT (a, b))`
+	var want []string
+	for _, table := range []string{columns, columns + byZone} {
+		c.must("CREATE TABLE t" + table + "; CREATE TABLE child (email text REFERENCES t (email) ON UPDATE CASCADE)")
+		c.must("INSERT INTO t SELECT i, (ARRAY['de', 'us'])[1 + i % 2], 'e' || i, i, i, NULL FROM generate_series(1, 20) i")
+		for i, text := range []string{
+			"INSERT INTO t VALUES (1, 'de', 'new', 99, 99)",
+			"INSERT INTO t VALUES (30, 'de', 'e1', 99, 99)",
+			"INSERT INTO t VALUES (30, 'de', 'new', 1.00, 99)",
+			"INSERT INTO t VALUES (30, 'de', 'new', 99, 1)",
+			"INSERT INTO t VALUES (30, 'de', 'e1', 99, 99) ON CONFLICT (email) DO UPDATE SET b = 'met' RETURNING id, b",
+			"INSERT INTO t VALUES (3, 'de', 'new', 99, 99) ON CONFLICT DO NOTHING",
+			"UPDATE t SET turn = 21 - turn",
+			"BEGIN; SET CONSTRAINTS ALL DEFERRED; UPDATE t SET turn = 1 WHERE id = 5; COMMIT",
+			"INSERT INTO child VALUES ('e2')",
+			"INSERT INTO child VALUES ('nobody')",
+			"UPDATE t SET country = 'us', id = 102, email = 'moved' WHERE email = 'e2'",
+			"SELECT id, country FROM t JOIN child USING (email) WHERE email = 'moved'",
+			"SELECT id FROM t WHERE email IN ('e2', 'e3', 'e4') ORDER BY id",
+			"SELECT email FROM t WHERE id = 102::bigint",
+			"DELETE FROM t WHERE id = 7; INSERT INTO t VALUES (40, 'de', 'e7', 14, 7)",
+			"CREATE UNIQUE INDEX ON t (length(email))",
+			"CREATE UNIQUE INDEX CONCURRENTLY upper_email ON t (upper(email))",
+			"INSERT INTO t VALUES (50, 'us', 'E7', 50, 50)",
+			"REINDEX TABLE t",
+		} {
+			got := c.run(text)
+			if strings.Contains(text, "length(") || strings.Contains(text, "1.00") { // either of two keys may be named
+				got, _, _ = strings.Cut(got, "Key")
+			}
+			if table == columns {
+				want = append(want, got)
+			} else if got != want[i] {
+				t.Errorf("%s\nwith digests:\n%s\nwith values:\n%s", text, got, want[i])
+			}
+		}
+		w.sound(r)
+		c.must("DROP TABLE child, t")
+	}
+}
+
+// TestZonedTableIsConverted defines a table below the protocol version that has digests.
+func TestZonedTableIsConverted(t *testing.T) {
+	w := newWorld(t, 2)
+	early := w.newRouter(1)
+	early.SetProtocol(protocol.Repair - 1)
+	old := w.connect(early)
+	old.must("CREATE TABLE t (id int PRIMARY KEY, country text, email text UNIQUE)" + byZone)
+	old.must("INSERT INTO t SELECT i, 'de', 'e' || i FROM generate_series(1, 50) i")
+	plain := func(r *router.Router) (n int) {
+		for rel := range r.Catalog().Relations() {
+			for _, x := range rel.AllIndexes() {
+				if keys, ok := r.Catalog().ByOID(x.Global); ok && keys.DigestKey == nil {
+					n++
+				}
+			}
+		}
+		return n
+	}
+	if err := router.NewPlacements(early).Upkeep(t.Context()); err != nil || plain(early) != 2 {
+		t.Fatalf("before the upgrade, %d global indexes hold values: %v", plain(early), err)
+	}
+	r := w.newRouter(2)
+	c := w.connect(r)
+	for round := range 6 {
+		if err := router.NewPlacements(r).WithoutDelay().Upkeep(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		c.must("UPDATE t SET email = email || 'x' WHERE id = 1")
+		if round == 5 && plain(r) > 0 {
+			t.Errorf("%d global indexes still hold values", plain(r))
+		}
+	}
+	c.expectCode("INSERT INTO t VALUES (99, 'us', 'e2')", "23505")
+	w.sound(r)
+}
