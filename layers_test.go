@@ -132,6 +132,14 @@ var layers = map[string]layer{
 	"internal/shard/purge":    {6, []string{"internal/shard/tablecodec", "hlc", "storage"}},
 	"internal/shard/vecstore": {6, []string{"internal/shard/tablecodec", "internal/sql/maxsim", "internal/throttle", "distance", "hlc", "sql/catalog", "storage", "txn", "types", "vecindex"}},
 
+	"internal/cluster/liveness":  {2, []string{"internal/retry", "cluster"}},
+	"internal/cluster/wallclock": {2, []string{"internal/retry"}},
+	"internal/shard/conform":     {6, []string{"internal/cluster/shardproto", "internal/shard/tablecodec", "sql", "sql/builtin", "sql/catalog", "sql/ddl", "sql/exec", "sql/plan", "types"}},
+	"internal/cluster/repair": {6.5, []string{
+		"internal/changes/pgclient", "internal/cluster/copystatus", "internal/cluster/protocol", "internal/cluster/shardproto", "internal/retry",
+		"cluster", "consensus", "ha", "sql", "sql/catalog", "types",
+	}},
+
 	"session": {6, []string{
 		"internal/retry", "internal/sql/ddllock", "internal/sql/inverted", "internal/sql/tablelock",
 		"internal/sql/notify", "hlc", "placement", "internal/cluster/relay",
@@ -147,7 +155,7 @@ var layers = map[string]layer{
 		"internal/changes/history", "internal/shard/tablecodec", "hlc", "session", "sql", "sql/builtin", "sql/catalog", "sql/exec", "types",
 	}},
 	"shard": {7, []string{
-		"internal/sql/maxsim", "internal/sql/notify",
+		"internal/shard/conform", "internal/sql/maxsim", "internal/sql/notify",
 		"internal/cluster/shardproto",
 		"internal/shard/catalogcache", "internal/shard/commit", "internal/shard/purge", "internal/shard/sequence", "internal/shard/txntable",
 		"internal/shard/postings", "internal/shard/extsort", "internal/shard/serial", "internal/sql/ddllock", "internal/sql/tablelock",
@@ -157,7 +165,7 @@ var layers = map[string]layer{
 		"internal/shard/logtail", "internal/shard/record", "internal/shard/tablecodec", "internal/throttle", "internal/shard/vecstore",
 	}},
 	"router": {7, []string{
-		"internal/sql/ddllock", "internal/sql/tablelock",
+		"internal/cluster/liveness", "internal/cluster/repair", "internal/sql/ddllock", "internal/sql/tablelock",
 		"internal/sql/notify",
 		"internal/cluster/balance", "internal/cluster/relay", "internal/cluster/shardproto", "internal/cluster/staged",
 		"internal/cluster/autoplace",
@@ -175,14 +183,14 @@ var layers = map[string]layer{
 	"reshard/driver": {8, []string{
 		"internal/cluster/shardproto",
 		"internal/retry",
-		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
+		"internal/cluster/copystatus", "internal/cluster/feature", "internal/cluster/protocol", "cluster", "consensus", "ha", "hlc", "placement", "remote", "reshard", "shard", "sql", "sql/catalog", "types",
 	}},
 	"reshard/stream": {8, []string{
 		"internal/retry",
 		"internal/cluster/copystatus", "internal/shard/logtail", "internal/shard/record", "internal/throttle", "cluster", "hlc", "placement", "rpc", "shard", "sql/builtin", "storage", "types", "wal",
 	}},
 
-	"admin":                    {8, []string{"sql", "internal/cluster/autoplace", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
+	"admin":                    {8, []string{"sql", "internal/cluster/autoplace", "internal/cluster/repair", "internal/monitor/routers", "internal/monitor/sqlmetrics", "sql/catalog", "cluster", "consensus", "ha", "internal/cluster/protocol", "placement", "reshard", "router", "session", "shard", "types"}},
 	"internal/cluster/rebuild": {8, []string{"cluster", "consensus", "ha", "internal/cluster/protocol", "internal/shard/record", "placement"}},
 	"node":                     {9, below},
 
@@ -199,7 +207,7 @@ var layers = map[string]layer{
 
 	"internal/objstore": {1, []string{"internal/retry"}},
 	"backup": {8, []string{
-		"internal/changes/tablediff", "internal/retry",
+		"internal/cluster/repair", "internal/cluster/shardproto", "internal/changes/tablediff", "internal/retry",
 		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/changes/pgclient", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",
 	}},
 

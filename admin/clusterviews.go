@@ -72,6 +72,8 @@ func (v *ClusterViews) Rows(ctx context.Context, info *session.Info, rel *catalo
 		rows = info.RecallRows(v.Catalog())
 	case def.name == tables && info != nil && v.Catalog != nil:
 		rows = tableRows(v.Catalog().In(info.DatabaseOID))
+	case (def.name == repairs || def.name == repairConflicts) && v.Catalog != nil:
+		rows, err = repairRows(ctx, def.name, v.Store, m, v.Catalog(), info)
 	case def.name == createIndex && info != nil:
 		rows, err = v.rows(ctx, def)
 		rows = append(rows, info.IndexBuildRows()...)

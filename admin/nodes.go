@@ -157,6 +157,8 @@ func (r reading) state() string {
 		return fenced
 	case r.bare:
 		return starting
+	case r.problem != "":
+		return r.problem
 	}
 	return serving
 }

@@ -45,6 +45,9 @@ type NodeViews struct {
 	Jobs func(ctx context.Context) ([]reshard.Job, error) // nil: there are none
 
 	Store consensus.Store // for protocol versions; nil: a standalone node
+
+	// Problem returns the state of a primary that should hand its role over, or "". It may be nil.
+	Problem func() string
 }
 
 // Rows gives the rows of a view; ok is false for relations that are not of this package.
@@ -61,6 +64,10 @@ func (v *NodeViews) Rows(ctx context.Context, info *session.Info, rel *catalog.R
 	}
 	if def.name == tables && info != nil && v.catalog() != nil {
 		return tableRows(v.catalog().In(info.DatabaseOID)), true, nil
+	}
+	if def.name == repairs || def.name == repairConflicts {
+		rows, err = repairRows(ctx, def.name, v.Store, v.clusterMap(), v.catalog(), info)
+		return rows, true, err
 	}
 	// Lost writes lie on the disk of the primary that had them. Who asks for a router, or for
 	// another node, asks everybody.
@@ -189,8 +196,9 @@ type reading struct {
 	lease             ha.Lease
 	metrics           ha.Metrics
 	stats             shard.Stats
-	bare              bool // there is no catalog yet: no SQL is answered
-	idle              bool // it leads no term that has begun: it takes no writes
+	problem           string // of a primary: why it should not be one
+	bare              bool   // there is no catalog yet: no SQL is answered
+	idle              bool   // it leads no term that has begun: it takes no writes
 }
 
 // read asks the parts. A standalone node has no replication: its positions are the log's
@@ -206,6 +214,8 @@ func (v *NodeViews) read() reading {
 		r.status, r.standbys, r.metrics, r.lease = v.HA.Status(), v.HA.Standbys(), v.HA.Metrics(), v.HA.Lease()
 		if p, ok := v.HA.Primary(); ok {
 			r.primary = &p
+		} else if v.Problem != nil {
+			r.problem = v.Problem()
 		}
 		r.role = roleName(r.status.Role)
 		return r

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/reshard"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/session"
@@ -47,6 +48,8 @@ type Procedures struct {
 	Plan func(ctx context.Context, target int) ([]reshard.Move, error)
 	// Mover runs the other operations that move data.
 	Mover *Mover
+	// Repairer returns what reconciles and restores shards.
+	Repairer func() *repair.Repairer
 	// Branches and Regions serve the procedures of their names.
 	Branches Branches
 	Regions  Regions
@@ -111,7 +114,7 @@ var procedures = append([]procedure{
 		{name: "table_name", typ: types.TextOID},
 		{name: "cells", typ: types.Int8OID, optional: true, def: types.Int(0), low: 1, high: cellsMax},
 	}, (*Procedures).train, true},
-}, slices.Concat(moverProcedures(), placementProcedures(), observerProcedures, branchProcedures(), regionProcedures())...)
+}, slices.Concat(moverProcedures(), placementProcedures(), observerProcedures, branchProcedures(), regionProcedures(), repairProcedures)...)
 
 // Names lists the procedures, with their schema.
 func (p *Procedures) Names() []string {
@@ -220,7 +223,8 @@ func oneShard(what string) error {
 
 // Functions are the set-returning functions of schema helios.
 func (p *Procedures) Functions() []Function {
-	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction(), p.verifyRegionsFunction(), p.autoPlacementFunction()}, p.moverFunctions()...)
+	return append([]Function{p.planFunction(), p.verifyFunction(), p.checkFunction(), p.observerListFunction(), p.drillFunction(), p.verifyRegionsFunction(), p.autoPlacementFunction()},
+		slices.Concat(p.moverFunctions(), p.repairFunctions())...)
 }
 
 // planFunction is helios.reshard_plan: it shows what a reshard would move.

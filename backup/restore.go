@@ -23,6 +23,7 @@ type RestoreOptions struct {
 	Database string // only this database; with Table, the default is the URL's
 	As       string // the database's name in the target
 	Table    string // only this table, as SQL names it; the default schema is public
+	Shard    uint16 // only the rows of this shard, which has lost its disks, into the cluster of the backup
 	Reporter
 }
 
@@ -38,7 +39,9 @@ type Restored struct {
 //
 // A target database must be empty or absent. It refuses connections until all rows have been read
 // back and compared. After a failure it stays closed, and the same call resumes the restore. A single
-// table is restored in one transaction, into a database that does not have it.
+// table is restored in one transaction, into a database that does not have it. A single shard serves
+// again when Restore returns, and the routers then reconcile it with the others; Restored counts all
+// rows that were read.
 func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) (Restored, error) {
 	if o.As != "" && o.Database == "" && o.Table == "" {
 		return Restored{}, errors.New("a new name needs the database or table to restore")
@@ -58,7 +61,9 @@ func (r *Repository) Restore(ctx context.Context, url string, o RestoreOptions) 
 	}
 	defer state.close()
 	job := &restorer{server: s, state: state, conn: conn, result: Restored{At: state.at}}
-	if o.Table != "" {
+	if o.Shard != 0 {
+		err = shardRestorer{restorer: job}.run(ctx, o)
+	} else if o.Table != "" {
 		err = job.restoreTable(ctx, cmp.Or(o.Database, s.config.Database), o.As, o.Table)
 	} else {
 		err = job.restoreDatabases(ctx, o.Database, o.As)

@@ -5,6 +5,7 @@ listen: 0.0.0.0:5432
 http: 0.0.0.0:8080
 observers: ["o1:7400", "o2:7400", "o3:7400"]
 default_strategy: auto # tables stay together on one shard until they grow
+strict_zones: true
 shards:
   - id: 1
     nodes:

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,19 +9,40 @@ import (
 	"strings"
 
 	"github.com/heliosdb/helios/admin"
+	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/router"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
 
-// check compares the tables of all shards with their indexes, key tables and copies.
+// check compares the tables of all shards with their indexes, key tables and copies, and
+// checks all else that spans shards.
 func (f *front) check(ctx context.Context) (out []admin.Checked, err error) {
+	spanning, diverged, err := repairHost{f}.repairer().Check(ctx)
+	if err != nil || diverged {
+		return checkedFindings(spanning), err
+	}
 	cat := f.router.Catalog()
 	err = f.router.Check(ctx, func(rel *catalog.Relation, found router.TableChecks) {
 		out = append(out, checked(cat, rel, found)...)
 	})
-	return out, err
+	return append(out, checkedFindings(spanning)...), err
+}
+
+// checkedFindings words the findings of a repair as those of a check.
+func checkedFindings(found []repair.Finding) (out []admin.Checked) {
+	for _, f := range found {
+		c := admin.Checked{Database: f.Database, Table: f.Table, Index: cmp.Or(f.Name, "("+string(f.Step)+")"), Result: admin.Different, Rows: f.Rows, Detail: f.Detail}
+		switch f.Result {
+		case repair.Equal:
+			c.Result = admin.Equal
+		case repair.Unchecked:
+			c.Result = admin.NotCompared
+		}
+		out = append(out, c)
+	}
+	return out
 }
 
 // check compares the tables of this node's shard with their indexes, at its primary. What key

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -16,7 +17,9 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/hashring"
+	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/internal/monitor/console"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
@@ -42,14 +45,15 @@ type frontOptions struct {
 	http   string // address of health and metrics; "" for none
 	store  consensus.Store
 	// observers are the addresses of store as configured; none if it runs in this process or in a primary.
-	observers []string
-	secret    string
-	first     *cluster.Map // founds the cluster if nobody has
-	limits    cluster.Limits
-	door      doorOptions
-	hold      time.Duration // how long a statement waits for a primary (30 s)
-	cells     time.Duration // how often the keeper of cells looks at the tables (cellsEvery)
-	proxy     bool          // the cluster is one shard, and all its nodes answer reads
+	observers   []string
+	secret      string
+	first       *cluster.Map // founds the cluster if nobody has
+	limits      cluster.Limits
+	door        doorOptions
+	hold        time.Duration // how long a statement waits for a primary (30 s)
+	cells       time.Duration // how often the keeper of cells looks at the tables (cellsEvery)
+	strictZones bool          // router.Options.StrictZones
+	proxy       bool          // the cluster is one shard, and all its nodes answer reads
 	// addShards starts the pairs of further shards where this process can (the demo); nil
 	// elsewhere: they must have been started.
 	addShards func(ctx context.Context, ids []cluster.ShardID) error
@@ -69,6 +73,7 @@ type front struct {
 	wire    *pgwire.Server
 	host    *session.Host
 	keeper  *gatekeeper
+	beats   liveness.Heartbeats
 	group   *routers.Group // the other routers
 	web     web
 	console *console.Console
@@ -136,6 +141,7 @@ func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	f.changes.subscriber.start(f.ctx, o.world, f.wire, &f.threads)
 	f.threads.Go(func() { f.serve(l) })
 	f.threads.Go(f.keepNumber)
+	f.threads.Go(func() { repairHost{f}.repairer().Run(f.ctx) })
 	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, o.id+"-"+f.addr, jobTTL) })
 	if !o.proxy && !o.world.Quiet {
 		f.threads.Go(f.keepCells)
@@ -183,8 +189,8 @@ func (f *front) open(ctx context.Context) error {
 		Protocol: f.o.world.versions.inForce, CutQuiet: f.wires.cutQuiet,
 		Limits: router.Limits{FanoutMax: f.o.limits.MaxFanout, Hold: f.o.hold},
 	}
-	f.group = f.routerGroup()
-	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest()), f.changes.functions()...)
+	f.group, o.Repairs, o.Heartbeats, o.StrictZones = f.routerGroup(), repair.NewGate(f.o.store), &f.beats, f.o.strictZones
+	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest(), wallClockFunction(f.o.world)), f.changes.functions()...)
 	if f.fleet != nil {
 		o.Led = f.fleet.led
 	}
@@ -230,7 +236,11 @@ func (f *front) reach() (reads *remote.Shards, err error) {
 	if f.peers, err = newPeers(f.o.world, f.o.secret, &f.current); err != nil {
 		return nil, err
 	}
-	bounds := remote.Options{ConnsMax: f.o.limits.PoolSize, Dial: f.wires.connect, DialShared: f.wires.share}
+	name := f.addr + " " + rand.Text() // the address alone may be 0.0.0.0 on every machine
+	f.threads.Go(func() {
+		sendHeartbeats(f.ctx, &f.beats, f.peers, name, func() []cluster.ShardID { return servingShards(f.current.Load()) })
+	})
+	bounds := remote.Options{Settings: map[string]string{liveness.Setting: name}, ConnsMax: f.o.limits.PoolSize, Dial: f.wires.connect, DialShared: f.wires.share}
 	if f.data, err = newForwarder(f.o.world, f.o.secret, &f.current, bounds, f.o.hold); err != nil {
 		return nil, err
 	}
@@ -406,7 +416,7 @@ func (f *front) procedures() *admin.Procedures {
 		Switchover: f.switchover, Failover: f.failover, Remove: f.remove, Verify: f.verify, Check: f.check,
 		Observers: newObserverAdmin(f.o.world, f.o.store, f.o.observers, f.current.Load), Drill: drill{f.peers, f.current.Load}.run,
 		Reshard: jobs.Start, Abort: jobs.Abort, Plan: jobs.Plan, Mover: moverOf(f, jobs),
-		Placements: f.placements, AutoPlacement: groupKeeper{f}.store,
+		Placements: f.placements, AutoPlacement: groupKeeper{f}.store, Repairer: repairHost{f}.repairer,
 		Train: func(ctx context.Context, info *session.Info, table string, cells int) error {
 			return f.router.Train(ctx, info, table, cells)
 		},

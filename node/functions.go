@@ -21,7 +21,8 @@ func (m *member) functions() []*builtin.Func {
 	hostsStore := shard.RouterFunction("hosts_store", types.BoolOID, nil, func(context.Context, []types.Value) (types.Value, error) {
 		return types.Bool(m.o.inPrimary), nil
 	})
-	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copies.Functions(), []*builtin.Func{hostsStore, observers})
+	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copies.Functions(),
+		[]*builtin.Func{hostsStore, observers, m.fitness.function(), m.routers.function(), wallClockFunction(m.o.world)})
 }
 
 // setFunctions turns the operators' functions into functions of the executor.

@@ -58,7 +58,7 @@ func (m *member) switchover(ctx context.Context, target string) error {
 		return tellPrimary(ctx, m.forward, m.o.shard, "switchover", target)
 	}
 	if target == "" {
-		if target = m.successor(ctx); target == "" {
+		if target = m.successor(ctx, func(id string) bool { return m.fitness.admit(ctx, id) == nil }); target == "" {
 			return types.Errorf("55000", "no standby is ready to be primary").
 				WithHint("helios.cluster_nodes shows which standbys are in the sync set (column published) and their lag.")
 		}
@@ -67,6 +67,10 @@ func (m *member) switchover(ctx context.Context, target string) error {
 	} else if err := m.answersSQL(ctx, n); err != nil && m.published(target) {
 		return types.Errorf("55000", "%s does not accept connections at %s, so clients could not reach it as primary", target, n.SQL).
 			WithHint("Check that node, or name another standby: %v.", err)
+	} else if m.published(target) {
+		if err := m.fitness.admit(ctx, target); err != nil {
+			return err
+		}
 	}
 	return m.refusal(m.ha.Switchover(ctx, target))
 }
@@ -82,9 +86,9 @@ func (m *member) answersSQL(ctx context.Context, n cluster.Node) error {
 	return err
 }
 
-// successor is the standby that has most of those that answer clients: one of class sync rather than
-// another.
-func (m *member) successor(ctx context.Context) string {
+// successor is the standby that has most of those that answer clients and are fit: one of class sync
+// rather than another.
+func (m *member) successor(ctx context.Context, fit func(id string) bool) string {
 	standbys := slices.DeleteFunc(m.ha.Standbys(), func(s ha.StandbyStatus) bool {
 		return s.State != "streaming" || !m.published(s.NodeID)
 	})
@@ -92,7 +96,7 @@ func (m *member) successor(ctx context.Context) string {
 		return cmp.Or(-compareBool(a.SyncMode == ha.Sync, b.SyncMode == ha.Sync), cmp.Compare(a.LagBytes, b.LagBytes))
 	})
 	for _, s := range standbys {
-		if n, ok := nodeOf(m.current.Load(), s.NodeID); ok && m.answersSQL(ctx, n) == nil {
+		if n, ok := nodeOf(m.current.Load(), s.NodeID); ok && m.answersSQL(ctx, n) == nil && fit(n.ID) {
 			return s.NodeID
 		}
 	}

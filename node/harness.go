@@ -69,6 +69,12 @@ func (m *Member) Failed() <-chan error { return m.m.failed }
 // Stop ends the node and waits for all of it.
 func (m *Member) Stop() { m.m.stop() }
 
+// Shutdown is Stop as SIGTERM does it: the node first hands its role over, and leaves the sync set.
+func (m *Member) Shutdown() {
+	m.m.fitness.retire()
+	m.m.stop()
+}
+
 // FrontConfig says what StartFront starts.
 type FrontConfig struct {
 	Parts

@@ -17,6 +17,7 @@ import (
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/ha"
+	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/logtail"
@@ -100,6 +101,8 @@ type member struct {
 	started    time.Time
 	copies     *stream.Target
 	retained   *logtail.Retention
+	fitness    *fitness
+	routers    routerWatch
 	built      chan struct{} // closed when all parts are there
 	running    bool          // the threads were started
 
@@ -161,6 +164,7 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	if err != nil {
 		return m, errors.Join(err, sqlListener.Close(), nativeListener.Close())
 	}
+	m.fitness.clock.Start(ctx, m.shard.Visible().Millis())
 	m.run(sqlListener, nativeListener)
 	handler, err := admin.NewHandler(withSQLMetrics(m.views, m.door, m.wire, m.changes.subscriber.Health), o.world.HTTPAllow)
 	if err != nil {
@@ -178,15 +182,15 @@ func (m *member) build() error {
 	if err != nil {
 		return err
 	}
-	m.forward = peers
+	m.forward, m.fitness = peers, newFitness(m)
 	m.wires.dialer.Connect = o.world.Dial
-	forwarded := remote.Options{Settings: map[string]string{shard.ForwardedSetting: "on"}, Dial: m.wires.connect}
+	forwarded := remote.Options{Settings: map[string]string{shard.ForwardedSetting: "on", liveness.Setting: o.id}, Dial: m.wires.connect}
 	if m.users, err = newForwarder(o.world, o.secret, &m.current, forwarded, o.hold); err != nil {
 		return err
 	}
 	m.shard, err = shard.Open(shard.Options{
 		ID: o.shard, Slots: o.slots, FS: o.world.FS, Dir: o.data, Logger: m.log, Peers: peers,
-		Wall: o.world.Wall, Busy: o.world.Busy,
+		Wall: m.fitness.clock.Now, Busy: o.world.Busy,
 		CacheBytes: o.world.CacheBytes, SegmentBytes: o.world.SegmentBytes, FreeBytesMin: o.world.FreeBytesMin, TxMemory: txMemory(o.world), TxSpillBytes: o.world.TxSpillBytes,
 		VectorCacheBytes: vectorMemory(o.world),
 		OutOfLine:        o.world.versions.outOfLine,
@@ -234,7 +238,7 @@ func (m *member) build() error {
 			return peers.ask(ctx, addr, firstDatabase, text)
 		}},
 		Map: m.current.Load, Jobs: func(ctx context.Context) ([]reshard.Job, error) { return driver.Jobs(ctx, o.store) }, Started: m.started,
-		Store: o.store,
+		Store: o.store, Problem: m.fitness.problem,
 	}
 	close(m.built)
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
@@ -270,7 +274,7 @@ func (m *member) buildSQL() error {
 	m.wire, err = pgwire.New(pgwire.Options{
 		Auth: keeper, TLS: m.door.tls(), Log: m.log, Superuser: m.isSuperuser, Limits: m.door.o.connections.wire(),
 		Peer:       func(user string) bool { return user == shard.RouterRole },
-		NewSession: m.changes.sessions(host),
+		NewSession: m.routers.sessions(m.changes.sessions(host)),
 	})
 	return err
 }
@@ -296,6 +300,17 @@ func (m *member) run(sqlListener, nativeListener net.Listener) {
 	})
 	m.threads.Go(m.watchMap)
 	m.threads.Go(m.govern)
+	m.threads.Go(func() { m.fitness.clock.Run(m.ctx) })
+	m.threads.Go(func() { m.fitness.run(m.ctx) })
+	m.threads.Go(func() { m.routers.run(m.ctx, m.shard, m.log) })
+	m.threads.Go(func() {
+		sendHeartbeats(m.ctx, new(liveness.Heartbeats), m.forward, m.o.id, func() []cluster.ShardID {
+			if m.forwarding.Load() == nil { // it has forwarded nothing
+				return nil
+			}
+			return []cluster.ShardID{m.o.shard}
+		})
+	})
 	m.threads.Go(func() { m.wires.guard(m.ctx, m.forward.there, m.o.hold) })
 }
 

@@ -151,6 +151,11 @@ func oneValue(ctx context.Context, c *remote.Conn, text string, args ...string) 
 	for _, a := range args {
 		st.Params = append(st.Params, remote.Param{Value: []byte(a)})
 	}
+	return valueOf(ctx, c, st)
+}
+
+// valueOf runs a statement, and returns its only value as text.
+func valueOf(ctx context.Context, c *remote.Conn, st remote.Statement) (string, error) {
 	rows, err := c.Exec(ctx, st)
 	if err != nil {
 		return "", err

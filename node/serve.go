@@ -343,7 +343,10 @@ func (o ServerOptions) member(ctx context.Context, w World) error {
 			o.checkPassword(n)
 		}
 	})
-	return exitAfterRemoval(waitFor(ctx, n.failed), n.log)
+	if err = waitFor(ctx, n.failed); err == nil {
+		n.fitness.retire()
+	}
+	return exitAfterRemoval(err, n.log)
 }
 
 // withoutObservers lets a primary keep the control store itself, at the port after --ha-bind,

@@ -135,6 +135,14 @@ AWS_ENDPOINT_URL.`,
 			p.result(snapshotOf(s), "snapshot at %s (LSN %s): %d rows, %s; wrote %s", s.At, s.At.LSN(), s.Rows, size(s.Bytes), size(s.Written))
 		}
 		o.OnError, o.OnArchived = health.set, func(backup.Point) { health.set(nil) }
+		health.stallAfter = max(3*o.Interval, archiveStall)
+		health.progress()
+		show := o.Progress
+		o.Progress = func(step backup.Progress) {
+			if health.progress(); show != nil {
+				show(step)
+			}
+		}
 		run := func() error { return takeBackup(cmd, &r, o, follow) }
 		if follow {
 			return adviseAdopt(health.follow(cmd.Context(), p.notice, run))
@@ -327,63 +335,6 @@ func parsePeriod(text string) (time.Duration, error) {
 	return 0, fmt.Errorf("--keep must be a period such as 14d or 36h, not %q", text)
 }
 
-func restoreCommand() *cobra.Command {
-	var r repository
-	var o backup.RestoreOptions
-	var until string
-	cmd := &cobra.Command{
-		Use:   "restore",
-		Short: "Restore a backup into a running cluster",
-		Long: `Restore a backup into a running cluster of any number of shards, or a standalone server.
-
-Each target database must be empty or absent. It refuses connections until all its rows have
-been read back and compared. After an interruption, run the same command again. A single table
-is restored in one transaction.`,
-		Example: `  helios restore --from /backup/helios
-  helios restore --from /backup/helios --until 2026-03-01T14:30:00Z --database shop --as shop_before
-  helios restore --from /backup/helios --database shop --table orders`,
-		Args: cobra.NoArgs,
-	}
-	cmd.RunE = func(cmd *cobra.Command, _ []string) (err error) {
-		for _, name := range []string{"until", "database", "as", "table"} { // an unset shell variable must not widen the restore
-			if flag := cmd.Flags().Lookup(name); flag.Changed && flag.Value.String() == "" {
-				return fmt.Errorf("--%s is empty", name)
-			}
-		}
-		if o.As != "" && o.Database == "" && o.Table == "" {
-			return errors.New("--as needs --database or --table")
-		}
-		if until != "" {
-			if o.Until, err = backup.ParsePoint(until); err != nil {
-				return fmt.Errorf("--until: %w", err)
-			}
-		}
-		repo, err := r.open(cmd, "from", false)
-		if err != nil {
-			return err
-		}
-		if r.url == "" {
-			return errNoServer
-		}
-		p := newProgressPrinter(cmd, r.json)
-		defer p.endBar()
-		o.Reporter = p.reporter()
-		done, err := repo.Restore(cmd.Context(), r.url, o)
-		if err == nil {
-			p.result(restoredJSON{pointOf(done.At), done.Databases, done.Tables, done.Rows}, "restored %d rows in %d tables into %s, as of %s (LSN %s)",
-				done.Rows, done.Tables, strings.Join(done.Databases, ", "), done.At, done.At.LSN())
-		}
-		return err
-	}
-	r.flags(cmd, "from")
-	r.client.flags(cmd)
-	cmd.Flags().StringVar(&until, "until", "", "time with a zone, or LSN, at which to stop (default the latest)")
-	cmd.Flags().StringVar(&o.Database, "database", "", "restore only this database (with --table, default that of --url)")
-	cmd.Flags().StringVar(&o.As, "as", "", "name of the target database (default its name in the backup)")
-	cmd.Flags().StringVar(&o.Table, "table", "", "restore only this table, as TABLE or SCHEMA.TABLE")
-	return cmd
-}
-
 type restoredJSON struct {
 	pointJSON
 	Databases []string `json:"databases"`
@@ -442,3 +393,6 @@ func (p *progressPrinter) result(value any, format string, args ...any) {
 
 // size formats a number of bytes in binary units.
 func size(n int64) string { return humanize.IBytes(uint64(n)) }
+
+// archiveStall is the least time without progress after which the archiver reports that it is failing.
+const archiveStall = 30 * time.Second

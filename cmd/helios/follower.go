@@ -24,6 +24,11 @@ import (
 type followerHealth struct {
 	address string
 	failure atomic.Pointer[error]
+
+	// A follower that has shown no progress for stallAfter is failing, although a silent server has
+	// yet to cause an error. 0 is for followers that report no progress while they are idle.
+	stallAfter time.Duration
+	progressed atomic.Pointer[time.Time]
 }
 
 func (h *followerHealth) flags(cmd *cobra.Command) {
@@ -31,18 +36,27 @@ func (h *followerHealth) flags(cmd *cobra.Command) {
 }
 
 // set takes the error that is being retried, or nil after progress.
-func (h *followerHealth) set(err error) { h.failure.Store(&err) }
+func (h *followerHealth) set(err error) {
+	if h.failure.Store(&err); err == nil {
+		h.progress()
+	}
+}
+
+func (h *followerHealth) progress() { h.progressed.Store(new(time.Now())) }
 
 func (h *followerHealth) err() error {
-	if p := h.failure.Load(); p != nil {
+	if p := h.failure.Load(); p != nil && *p != nil {
 		return *p
+	}
+	if since := h.progressed.Load(); since != nil && h.stallAfter > 0 && time.Since(*since) > h.stallAfter {
+		return fmt.Errorf("no progress for %v: the repository or the cluster does not answer", time.Since(*since).Round(time.Second))
 	}
 	return nil
 }
 
 func (h *followerHealth) handler() http.Handler {
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "helios_follower_up", Help: "0 while the command retries an error, and otherwise 1."}, func() float64 {
+	registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "helios_follower_up", Help: "0 while the command retries an error or is stalled, and otherwise 1."}, func() float64 {
 		if h.err() != nil {
 			return 0
 		}

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -33,6 +34,12 @@ func TestFollowerHealth(t *testing.T) {
 	want("192.0.2.1", "/health", 503, "see the command's log")
 	h.set(nil)
 	want("127.0.0.1", "/metrics", 200, "helios_follower_up 1")
+	want("127.0.0.1", "/health", 200, "ok")
+
+	h.stallAfter = time.Minute
+	h.progressed.Store(new(time.Now().Add(-time.Hour)))
+	want("127.0.0.1", "/health", 503, "no progress for 1h")
+	h.progress()
 	want("127.0.0.1", "/health", 200, "ok")
 }
 

@@ -25,6 +25,7 @@ func statusCommand() *cobra.Command {
 			if err := c.nodes(ctx, conn, cmd.OutOrStdout()); err != nil || c.json {
 				return err
 			}
+			warnOfRepairs(ctx, conn, cmd.ErrOrStderr())
 			warnOfStore(ctx, conn, cmd.ErrOrStderr())
 			return nil
 		},

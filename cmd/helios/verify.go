@@ -41,12 +41,14 @@ func checkCommand() *cobra.Command {
 	var c client
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Check that all indexes are consistent with their tables",
+		Short: "Check indexes, and everything that spans shards",
 		Long: `Check that all indexes are consistent with their tables, using one snapshot per table. Every
 row must have its index entries, vector indexes and global unique indexes must have no extra
-entries, and every boundary replica must match its row. The cluster stays online.
+entries, and every boundary replica must match its row. Through a router it also compares the
+shards' catalogs and reference tables, and checks foreign keys and exclusion constraints, and
+after a lossy failover the sequences. The cluster stays online.
 
-The exit code is 0 if all indexes match, 3 if one differs, and 1 if one could not be compared,
+The exit code is 0 if all objects match, 3 if one differs, and 1 if one could not be compared,
 for example because it is still being built.`,
 		Example: "  helios check",
 		Args:    cobra.NoArgs,

@@ -5,6 +5,7 @@ listen: 127.0.0.1:7409 # SQL clients
 http: 127.0.0.1:7408 # /health, /ready, /metrics
 observers: [127.0.0.1:7400]
 default_strategy: auto # tables stay together on one shard until they grow
+strict_zones: true # refuse a row whose zone has no shard
 
 # Used only to create the cluster. "sql" is a node's HELIOS_LISTEN, "native" its HELIOS_HA_BIND.
 shards:

@@ -99,6 +99,20 @@ groups:
           summary: "A follower on {{ $labels.instance }} cannot continue"
           description: "helios.subscriptions, or the command's /health, has the cause and the remedy."
 
+      - alert: HeliosRepairPending
+        expr: max by (job) (helios_repair_pending_shards) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard has lost commits, and is not reconciled yet"
+          description: "Look at helios.repairs."
+
+      - alert: HeliosRepairConflicts
+        expr: max by (job) (helios_repair_conflicts) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A repair has left conflicts"
+          description: "Decide those in helios.repair_conflicts, then run helios repair."
+
       - alert: HeliosPinLost
         expr: max by (job, pin) (helios_pin_lost) == 1
         labels: {severity: critical}

@@ -224,3 +224,26 @@ tests:
             exp_annotations:
               summary: "The slot or pin idle has reached half of its maximum age"
               description: "Start its consumer, or drop it: it keeps old row versions on every shard."
+
+  - name: a repair that leaves conflicts
+    interval: 1m
+    input_series:
+      - {series: 'helios_repair_pending_shards{job="helios", instance="router"}', values: '0 1 1 0 0'}
+      - {series: 'helios_repair_conflicts{job="helios", instance="router"}', values: '0 0 0 2 2'}
+    alert_rule_test:
+      - {alertname: HeliosRepairPending, eval_time: 4m}
+      - {alertname: HeliosRepairConflicts, eval_time: 2m}
+      - alertname: HeliosRepairPending
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "helios"}
+            exp_annotations:
+              summary: "A shard has lost commits, and is not reconciled yet"
+              description: "Look at helios.repairs."
+      - alertname: HeliosRepairConflicts
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "helios"}
+            exp_annotations:
+              summary: "A repair has left conflicts"
+              description: "Decide those in helios.repair_conflicts, then run helios repair."

@@ -16,7 +16,9 @@ func clusterPage(s *sqlSession, _ *http.Request) panels {
 		"regions": s.query(`SELECT region, endpoint, role, state, is_local, lag_ms, error FROM helios.regions ORDER BY number`),
 		"recall": s.query(`SELECT table_name, shape, recall_target, effective_target, samples, observed_recall, recall_low, recall_high
 			FROM helios.vector_recall ORDER BY observed_recall - recall_target, table_name LIMIT 20`),
-		"routers": s.query(`SELECT name FROM helios.protocol_versions WHERE kind = 'router' ORDER BY name`),
+		"repairs":   s.query(`SELECT shard, state FROM helios.repairs ORDER BY shard`),
+		"conflicts": s.query(`SELECT count(*) AS conflicts FROM helios.repair_conflicts`),
+		"routers":   s.query(`SELECT name FROM helios.protocol_versions WHERE kind = 'router' ORDER BY name`),
 		"shards": s.query(`SELECT shard, state, zone, slots, cells, statements, disk_bytes
 			FROM helios.shards LEFT JOIN helios.shard_traffic USING (shard) ORDER BY shard`),
 		"history": s.query(`SELECT extract(epoch FROM started_at)::float8 AS at, seconds, statements, errors, p50_ms, p95_ms, p99_ms

@@ -7,6 +7,7 @@ const isDown = node => node.state === 'down';
 
 function nodeColor(node) {
   if (isDown(node)) return 'var(--bad)';
+  if (node.state === 'disk_full' || node.state === 'clock_ahead') return 'var(--warn)';
   return node.role === 'standby' && (node.state !== 'streaming' || node.lag_ms > 10000) ? 'var(--warn)' : 'var(--good)';
 }
 
@@ -52,6 +53,8 @@ function drawSummary(data) {
   const leaderless = shards.filter(s => !nodes.some(n => n.shard === s.shard && n.role === 'primary' && !isDown(n)));
   let health = ['good', 'All nodes up'];
   if (down) health = ['warn', `${down} of ${nodes.length} nodes down`];
+  if (data.conflicts.rows[0]?.conflicts > 0) health = ['warn', 'Conflicts after a repair: see helios.repair_conflicts'];
+  if (data.repairs.rows.length) health = ['bad', `Lost commits: ${data.repairs.rows.map(r => `${r.state} shard ${r.shard}`).join(', ')}`];
   if (leaderless.length) health = ['bad', `No primary: shard ${leaderless.map(s => s.shard).join(', ')}`];
   showHealth(...(data.nodes.error ? ['bad', 'Unknown'] : health));
   const lags = nodes.filter(n => n.role === 'standby' && n.lag_ms != null).map(n => n.lag_ms);
