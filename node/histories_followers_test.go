@@ -42,6 +42,7 @@ func (r *historyRun) must(err error) {
 func followByArchive(r *historyRun) *historyFollower {
 	repository, err := backup.Open(r.t.Context(), r.t.TempDir(), backup.Options{Create: true})
 	r.must(err)
+	r.archive = repository
 	var archived, snapshots atomic.Uint64
 	stop := func() {}
 	f := &historyFollower{}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/heliosdb/helios/backup"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/internal/test/histories"
 	"github.com/heliosdb/helios/internal/test/sample"
@@ -172,7 +173,9 @@ type historyRun struct {
 	regions      *testRegions
 	followers    map[histories.Follower]*historyFollower
 	stopped      map[histories.Follower]bool
-	diverged     bool // a region has recorded lost writes, so the oracle no longer applies
+	archive      *backup.Repository
+	detached     cluster.ShardID // whose standby has stopped
+	diverged     bool            // a region has recorded lost writes, so the oracle no longer applies
 }
 
 var historyDatabases atomic.Int64
@@ -221,6 +224,9 @@ func runHistory(t *testing.T, postgres *pgx.ConnConfig, h histories.History) {
 			r.setStopped(kind, false)
 			f.finish()
 		}
+	}
+	if !t.Failed() {
+		r.disaster()
 	}
 }
 
@@ -279,10 +285,16 @@ func (r *historyRun) step(s histories.Step) {
 		r.setStopped(histories.Follower(s.Text), !r.stopped[histories.Follower(s.Text)])
 	case histories.Reshard:
 		r.reshard()
-	case histories.Kill:
+	case histories.Detach:
+		r.detach(s.Text)
+	case histories.Kill, histories.WrongClock:
 		if r.Sharded {
 			r.kill(nodeID(r.shards, "a"))
-			r.startShard(r.shards)
+			r.startShard(r.shards, func(o *memberOptions) {
+				if s.Kind == histories.WrongClock {
+					o.world.Wall = func() int64 { return time.Now().AddDate(1, 0, 0).UnixMilli() }
+				}
+			})
 			eventually(r.t, "the shard's return", func() error { _, err := r.conn.Exec(r.t.Context(), "CHECKPOINT"); return err })
 		}
 	case histories.Concurrent:

@@ -70,11 +70,16 @@ type cluster struct {
 func start(t testing.TB, env ...string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, dir: t.TempDir(), port: freePorts(t, 60), env: env}
-	guard(t, c.dir)
-	t.Cleanup(c.end)
+	c.up()
+	return c
+}
+
+func (c *cluster) up() {
+	c.t.Helper()
+	guard(c.t, c.dir)
+	c.t.Cleanup(c.end)
 	c.url = strings.TrimSpace(c.script("up", c.dir))
 	c.awaitStandbys()
-	return c
 }
 
 // awaitStandbys waits until every standby streams. The script returns as soon as the router answers.

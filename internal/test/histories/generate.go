@@ -103,7 +103,8 @@ func (g *generator) step() Step {
 	case n < 22:
 		return Step{Kind: Lag, Text: string(pick(g, g.h.Followers...))}
 	}
-	return Step{Kind: pick(g, Reshard, Reshard, Kill)}
+	return pick(g, Step{Kind: Reshard}, Step{Kind: Reshard}, Step{Kind: Reshard}, Step{Kind: Reshard}, Step{Kind: Kill}, Step{Kind: WrongClock},
+		Step{Kind: Detach, Text: "1"}, Step{Kind: Detach, Text: "2"})
 }
 
 func (g *generator) concurrent(f Follower) Step {

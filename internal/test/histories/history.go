@@ -41,11 +41,15 @@ type Kind string
 
 // Kinds of steps.
 const (
-	SQL       Kind = "sql"       // Text runs as one transaction, on Helios and on the oracle
-	Placement Kind = "placement" // Text runs on Helios alone, and changes no row
-	Reshard   Kind = "reshard"   // a shard joins, or units move
-	Kill      Kind = "kill"      // a shard's primary is killed and starts again
-	Lag       Kind = "lag"       // the follower Text stops, or goes on
+	SQL        Kind = "sql"         // Text runs as one transaction, on Helios and on the oracle
+	Placement  Kind = "placement"   // Text runs on Helios alone, and changes no row
+	Reshard    Kind = "reshard"     // a shard joins, or units move
+	Kill       Kind = "kill"        // a shard's primary is killed and starts again
+	WrongClock Kind = "wrong clock" // the same, with a clock that is a year ahead
+	// Detach stops a standby of the shard Text. When the followers have finished, it is promoted, and a
+	// repair must leave no fault that it has not listed.
+	Detach Kind = "detach"
+	Lag    Kind = "lag" // the follower Text stops, or goes on
 	// Concurrent has the follower Text, a branch or a region, write beside the source. First only
 	// writes rows, and Second writes other rows and may define, so the result is that of this order.
 	Concurrent Kind = "concurrent"

@@ -26,6 +26,7 @@ type disk struct {
 	left  atomic.Int64 // changes until the power goes; 0 or less: it stays
 	yield atomic.Int64 // how often a sync lets others run: a slow disk
 	off   func()
+	full  *atomic.Bool
 }
 
 func newDisk(mem *vfs.MemFS, off func()) *disk {
@@ -45,6 +46,14 @@ func newDisk(mem *vfs.MemFS, off func()) *disk {
 	return d
 }
 
+// GetDiskUsage reports a large disk, which is empty or full.
+func (d *disk) GetDiskUsage(string) (vfs.DiskUsage, error) {
+	if d.full.Load() {
+		return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 200 << 20}, nil
+	}
+	return vfs.DiskUsage{TotalBytes: 1 << 40, AvailBytes: 1 << 40}, nil
+}
+
 // machine is a computer that runs one node of a shard: its disk outlives its lives.
 type machine struct {
 	sim         *sim
@@ -54,6 +63,7 @@ type machine struct {
 	first       bool
 	skew        time.Duration // of its clock for leases
 	wall        atomic.Int64  // how many ms its time of day is ahead
+	full        atomic.Bool   // its disk is below the floor of free space
 
 	lives sync.WaitGroup
 	mu    struct {
@@ -66,13 +76,14 @@ type machine struct {
 
 // life is what a machine is from power on to power off.
 type life struct {
-	host    *host
-	disk    *disk
-	store   consensus.Store
-	inParts int64 // from how many bytes on a transaction is logged in parts, 0: it never is here
-	over    context.Context
-	end     context.CancelFunc
-	running struct {
+	host     *host
+	disk     *disk
+	store    consensus.Store
+	inParts  int64 // from how many bytes on a transaction is logged in parts, 0: it never is here
+	over     context.Context
+	end      context.CancelFunc
+	shutdown chan chan struct{} // asks for a clean stop, after which the node closes what it got
+	running  struct {
 		sync.Mutex
 		member *node.Member // nil before it has started and when it stops
 	}
@@ -103,6 +114,7 @@ func (m *machine) powerOn() {
 	}
 	l := &life{host: m.sim.net.host(m.name), store: m.sim.store.connect(m.name)}
 	l.disk = newDisk(m.mu.files, func() { m.cut(l) })
+	l.disk.full, l.shutdown = &m.full, make(chan chan struct{})
 	l.disk.yield.Store(int64(m.mu.rng.IntN(4)) * 20)
 	l.over, l.end = context.WithCancel(context.Background())
 	l.inParts = pick(m.mu.rng, []int64{0, 200})
@@ -200,6 +212,11 @@ func (m *machine) live(l *life) {
 	case <-l.over.Done():
 	case err := <-member.Failed():
 		m.exited(l, "stopped", err)
+	case stopped := <-l.shutdown:
+		l.setMember(nil)
+		member.Shutdown()
+		close(stopped)
+		return
 	}
 	l.setMember(nil)
 	member.Stop()

@@ -19,6 +19,16 @@ import (
 // link had swallowed arrives late. Proves F16, F20.
 func TestSeeds(t *testing.T) {
 	first, count := seeds(t)
+	runSeeds(t, first, count)
+}
+
+// TestDisasters runs a tenth as many seeds whose faults lose acknowledged commits.
+func TestDisasters(t *testing.T) {
+	first, count := seeds(t)
+	runSeeds(t, firstDisaster+first%firstDisaster, max(1, count/10))
+}
+
+func runSeeds(t *testing.T, first, count uint64) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()

@@ -17,6 +17,9 @@ type shape struct {
 
 // shapeOf gives even seeds several shards, and odd seeds one.
 func shapeOf(seed uint64) shape {
+	if seed >= firstDisaster {
+		return disasterShape(seed)
+	}
 	rng := stream(seed, 5)
 	modes := []ha.Mode{ha.Async, ha.SemiSync, ha.SemiSync, ha.Sync, ha.Quorum}
 	s := shape{shards: 1, nodes: 2 + rng.IntN(2), routers: 1}

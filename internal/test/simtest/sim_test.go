@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -43,10 +44,15 @@ type sim struct {
 	routers  []*router
 	activity *activity
 	log      *slog.Logger
+	quiet    bool // the trace goes to the test's log, as the run has no process of its own
 }
 
 func newSim(t *testing.T, seed uint64, verifier string) *sim {
-	s := &sim{t: t, seed: seed, rng: stream(seed, 0), began: time.Now(), net: newNetwork(stream(seed, 1)), store: newControlStore(), shape: shapeOf(seed)}
+	return newShapedSim(t, seed, verifier, shapeOf(seed))
+}
+
+func newShapedSim(t *testing.T, seed uint64, verifier string, shape shape) *sim {
+	s := &sim{t: t, seed: seed, rng: stream(seed, 0), began: time.Now(), net: newNetwork(stream(seed, 1)), store: newControlStore(), shape: shape}
 	s.log = slog.New(slog.NewTextHandler(logWriter{s}, &slog.HandlerOptions{Level: slog.LevelInfo, ReplaceAttr: s.relative}))
 	s.parts = node.Parts{
 		Cluster: "sim", Database: database, Verifier: verifier, Secret: secret, Slots: slots, Profile: ha.FastProfile,
@@ -61,7 +67,6 @@ func newSim(t *testing.T, seed uint64, verifier string) *sim {
 	if s.shape.sharded() {
 		s.activity = newActivity(150 * time.Millisecond)
 	}
-	s.trace("%v", s.shape)
 	return s
 }
 
@@ -91,7 +96,11 @@ func (w logWriter) Write(b []byte) (int, error) {
 }
 
 func (s *sim) trace(format string, args ...any) {
-	fmt.Printf("%s ---- %s\n", s.now(), fmt.Sprintf(format, args...))
+	out := io.Writer(os.Stdout)
+	if s.quiet {
+		out = s.t.Output()
+	}
+	fmt.Fprintf(out, "%s ---- %s\n", s.now(), fmt.Sprintf(format, args...))
 }
 
 func (s *sim) fail(format string, args ...any) {
@@ -121,6 +130,10 @@ func (s *sim) draining() bool {
 
 // run plays a whole run. Everything it started has ended when it returns.
 func (s *sim) run() {
+	if s.trace("%v", s.shape); s.seed >= firstDisaster {
+		s.runDisasters()
+		return
+	}
 	s.startAll()
 	w := newWorkload(s)
 	if w.atRouter(30*time.Second, "the first start", w.create) == nil {
@@ -136,6 +149,11 @@ func (s *sim) run() {
 		stop()
 		w.check()
 	}
+	s.stopAll()
+}
+
+// stopAll ends all processes, and waits for them.
+func (s *sim) stopAll() {
 	for _, r := range s.routers {
 		r.kill()
 	}
