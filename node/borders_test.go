@@ -142,7 +142,7 @@ func (b *bordered) counted(when string, shards int) {
 		if slices.ContainsFunc(found, func(c admin.Checked) bool { return c.Result == admin.Different }) {
 			b.t.Fatalf("%s: %+v", when, found)
 		}
-		if err != nil || len(found) != 3 || found[1].Result != admin.Equal || found[2].Rows < borderedRows/10 {
+		if err != nil || len(found) != 4 || found[1].Result != admin.Equal || found[2].Rows < borderedRows/10 {
 			return errors.Join(err, fmt.Errorf("%+v", found))
 		}
 		return nil
