@@ -117,7 +117,7 @@ var views = []view{
 	{16443, 16483, "regions", `region text, number integer, endpoint text, role text, state text, is_local boolean, lag_ms bigint,
 		conflict_strategy text, error text`}, // and package regionsync these
 	{16449, 16489, unreviewedDefaults, `database text, owner text, objects text, grantees text[]`},
-	{16425, 16465, repairs, `shard integer, term bigint, state text, step text, error text`},
+	{16427, 16467, repairs, `shard integer, term bigint, state text, step text, error text`},
 	{16426, 16466, repairConflicts, `database_name text, table_name text, object_name text, rows bigint, detail text, inspect text,
 		found_at timestamptz`},
 	{16430, 16470, protocolVersions, `name text, kind text, release text, protocol integer, cluster_protocol integer`},

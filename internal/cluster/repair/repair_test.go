@@ -34,7 +34,7 @@ func (f *fixture) do(step Step) ([]Finding, error) {
 	return nil, nil
 }
 
-func (f *fixture) Catalogs(context.Context, bool) ([]Finding, error) { return f.do(Catalog) }
+func (f *fixture) Catalogs(context.Context, bool) ([]Finding, error)   { return f.do(Catalog) }
 func (f *fixture) References(context.Context, bool) ([]Finding, error) { return f.do(References) }
 
 func (f *fixture) GlobalIndexes(context.Context, bool) ([]Finding, error) { return f.do(GlobalIndexes) }
