@@ -126,3 +126,27 @@ func TestGroupsOfSchemasLandEvenly(t *testing.T) {
 		t.Errorf("groups per shard, and their slots: %s", got)
 	}
 }
+
+// TestStaleRouterMeetsSpreadRelative writes a grouped table through a router that has yet to hear that
+// the other table of a foreign key has left.
+func TestStaleRouterMeetsSpreadRelative(t *testing.T) {
+	w := newWorld(t, 3)
+	c := w.connect(w.newRouter(1))
+	for i, x := range []struct{ leaves, sql, want string }{
+		{"b", "DELETE FROM a WHERE id = #", "DELETE 1"},
+		{"c", "DELETE FROM a WHERE id = #", "DELETE 1"},
+		{"a", "INSERT INTO b VALUES (-#, #)", "INSERT 0 1"},
+		{"b", "WITH d AS (DELETE FROM a WHERE id = # RETURNING id) SELECT count(*) FROM d", "1"},
+	} {
+		c.must(`SET helios.default_strategy = 'auto'; DROP TABLE IF EXISTS a, b, c; CREATE TABLE a (id int PRIMARY KEY);
+			CREATE TABLE b (id int PRIMARY KEY, a int REFERENCES a ON DELETE CASCADE); CREATE TABLE c (id int PRIMARY KEY, b int REFERENCES b ON DELETE CASCADE);
+			INSERT INTO a SELECT generate_series(1, 9); INSERT INTO b SELECT g, g % 9 + 1 FROM generate_series(1, 90) g; INSERT INTO c SELECT id, id FROM b`)
+		stale := w.connect(w.newRouter(uint32(2 + i)))
+		stale.must("SELECT FROM a")
+		c.must("ALTER TABLE " + x.leaves + " SET (helios.strategy = 'hash')")
+		for id := range 9 {
+			stale.gives(strings.ReplaceAll(x.sql, "#", fmt.Sprint(id+1)), x.want)
+		}
+		c.gives("SELECT (SELECT count(*) FROM b WHERE a NOT IN (TABLE a)), count(*) FROM c WHERE b NOT IN (SELECT id FROM b)", "0|0")
+	}
+}

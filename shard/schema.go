@@ -107,10 +107,33 @@ func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContex
 	if stale = stale.WithDetail("%d", cat.Version()); !m.Replanned && (m.Uses == nil || !cat.Spares(m.Schema, t.o.Info.DatabaseOID, m.Uses)) {
 		return stale
 	}
-	if changed, err := rowsChanged(t.e.store(), usedRows(q, params, cat), m.Schema, at); !changed {
+	keys := usedRows(q, params, cat)
+	if q.Watched && !m.RouterChecksKeys { // the router has counted on where the other rows of the foreign keys are
+		keys = append(keys, relativeRows(q.Relations, cat)...)
+	}
+	if changed, err := rowsChanged(t.e.store(), keys, m.Schema, at); !changed {
 		return err
 	}
 	return stale
+}
+
+// relativeRows returns the keys of the catalog rows of the tables that the checks and actions of some tables'
+// foreign keys can reach: all their descendants, and the parents of each.
+func relativeRows(tables []*catalog.Relation, cat *catalog.Catalog) (keys [][]byte) {
+	seen := map[types.OID]bool{}
+	for queue := slices.Clone(tables); len(queue) > 0; queue = queue[1:] {
+		for _, c := range queue[0].Constraints {
+			if c.RefTable != 0 {
+				keys = append(keys, catalog.RelationKey(c.RefTable))
+			}
+		}
+		for _, ref := range queue[0].Referenced {
+			if child, ok := cat.ByOID(ref.Table); ok && !seen[child.OID] {
+				seen[child.OID], queue, keys = true, append(queue, child), append(keys, catalog.RelationKey(child.OID))
+			}
+		}
+	}
+	return keys
 }
 
 // rowsChanged reports whether a catalog row is gone at a snapshot, or newer than a version. Timestamps
