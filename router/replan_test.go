@@ -23,6 +23,7 @@ func TestDefinitionDuringStatement(t *testing.T) {
 	w := newWorld(t, 2)
 	other := w.connect(w.newRouter(1))
 	other.must(`CREATE TYPE e AS ENUM ('a', 'c', 'TestDefinitionDuringStatement'); CREATE TABLE t (id int PRIMARY KEY, m e, x int, y int);
+		CREATE FUNCTION f0() RETURNS int RETURN 1;
 		CREATE FUNCTION slow() RETURNS int LANGUAGE plpgsql AS $$ BEGIN RAISE NOTICE 'running at %', clock_timestamp(); RETURN 1; END $$`)
 	r := w.newRouter(2)
 	c := &interrupter{client: &client{t: t, r: r}}
@@ -36,7 +37,7 @@ func TestDefinitionDuringStatement(t *testing.T) {
 	unrelated := func() {
 		objects++
 		other.must(strings.ReplaceAll(`CREATE TABLE u# (id int); CREATE VIEW v# AS SELECT 1; CREATE TYPE e# AS ENUM ('x');
-			CREATE FUNCTION f#() RETURNS int RETURN 1; CREATE ROLE r#; CREATE OR REPLACE FUNCTION f1() RETURNS int RETURN 1#`, "#", fmt.Sprint(objects)))
+			CREATE FUNCTION f#() RETURNS int RETURN 1; CREATE ROLE r#; CREATE OR REPLACE FUNCTION f0() RETURNS int RETURN 1#`, "#", fmt.Sprint(objects)))
 	}
 	for id, related := range []string{
 		"",
