@@ -388,7 +388,7 @@ func (d partitioner) detach(parent, child *catalog.Relation) error {
 func (d partitioner) dropPartitions(r *catalog.Relation, cascade bool) error {
 	for _, ancestor := range d.cat().Ancestors(r) {
 		if cascade && !d.dropping[ancestor.OID] {
-			if err := d.dropAll(d.foreignTo(ancestor, "", func(*catalog.Constraint) bool { return true })); err != nil {
+			if err := d.dropAll(d.foreignTo(ancestor, d.described(r), func(*catalog.Constraint) bool { return true })); err != nil {
 				return err
 			}
 		}

@@ -49,7 +49,13 @@ func (g *writeGen) drop() writeStep {
 	if words := strings.Fields(object); words[0] == "COLUMN" {
 		text = "ALTER TABLE " + words[1] + " DROP " + words[2]
 	}
-	return writeStep{text: text + g.one(" CASCADE", " CASCADE", " CASCADE", ""), defines: true}
+	how := g.one(" CASCADE", " CASCADE", " CASCADE", "")
+	for _, t := range g.tables {
+		if name, ok := strings.CutPrefix(object, "TABLE "); ok && name != t.name && slices.Contains(t.all(), name) {
+			how = " CASCADE" // see the limits of partitions: Helios may drop a referenced one without
+		}
+	}
+	return writeStep{text: text + how, defines: true}
 }
 
 func (g *writeGen) transaction() writeStep {

@@ -81,3 +81,11 @@ INSERT INTO felt VALUES (1);
 TRUNCATE heard;
 MERGE INTO felt USING (VALUES (1)) s (id) ON felt.id = s.id WHEN MATCHED THEN UPDATE SET id = 2 WHEN NOT MATCHED THEN INSERT VALUES (1);
 SELECT * FROM heard;
+
+-- DROP … CASCADE of a partition takes its table's foreign key to itself along.
+CREATE TABLE chain (id int PRIMARY KEY, up int REFERENCES chain) PARTITION BY LIST (id);
+CREATE TABLE chain_1 PARTITION OF chain FOR VALUES IN (1);
+CREATE TABLE chain_2 PARTITION OF chain DEFAULT;
+INSERT INTO chain VALUES (1, NULL), (2, 1);
+DROP TABLE chain_1 CASCADE;
+INSERT INTO chain VALUES (3, 9);
