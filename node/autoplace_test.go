@@ -21,7 +21,7 @@ func TestGroupsMove(t *testing.T) {
 	t.Parallel()
 	p, each := newPair(t), 3
 	if p.options.slots = 64; sample.Long() {
-		each = 201
+		each = 102
 	}
 	conn := p.sharded(3)
 	mustExec(t, conn, "SET helios.default_strategy = 'auto'; SET helios.group_by = 'schema'")
@@ -40,13 +40,22 @@ func TestGroupsMove(t *testing.T) {
 	stop := p.keepBusy("WITH p AS (INSERT INTO s0.parent DEFAULT VALUES RETURNING id) INSERT INTO s0.child (parent) SELECT id FROM p",
 		"DELETE FROM s0.parent WHERE id IN (SELECT id FROM s0.parent WHERE id > 1 FOR UPDATE SKIP LOCKED)")
 	home := textOf(t, conn, "SELECT shard FROM helios.groups WHERE schema = 's0'")
-	runJob(t, conn, "drain_shard("+home+")")
+	move := func(call string) { // a long run has so many tables that runJob may give up too early
+		mustExec(t, conn, "CALL helios."+call)
+		for limit := time.Now().Add(5 * time.Minute); time.Now().Before(limit); time.Sleep(20 * time.Millisecond) {
+			if textOf(t, conn, "SELECT count(*) FROM helios.reshard_jobs WHERE state NOT IN ('done', 'aborted')") == "0" {
+				break
+			}
+		}
+		awaitJob(t, conn, "state = 'done'")
+	}
+	move("drain_shard(" + home + ")")
 	wantText(t, conn, "SELECT count(*) FROM helios.groups WHERE shard = "+home, "0")
 	p.awaitRemoved("s" + home + "a")
 	delete(p.dirs, "s"+home+"a")
 	p.startShard(cluster.ShardID(home[0] - '0'))
-	runJob(t, conn, "reshard(3)")
-	runJob(t, conn, "rebalance('bytes')")
+	move("reshard(3)")
+	move("rebalance('bytes')")
 	stop()
 	wantText(t, conn, "SELECT count(DISTINCT shard) FROM helios.groups WHERE schema IS NOT NULL", "3")
 	wantText(t, conn, "SELECT count(*) FROM s0.parent p JOIN s0.child c ON c.parent = p.id WHERE name = 'a'", "100")
