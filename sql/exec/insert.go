@@ -113,7 +113,7 @@ func (w *inserter) insert(ctx context.Context, batch []types.Row, stored func(at
 		if positions != nil {
 			at = positions[at]
 		}
-		if err := w.inserted.check(row); err != nil { // an updated row has passed the same checks
+		if err := w.inserted.check(row); err != nil {
 			return err
 		}
 		old := w.updated.replaced(row)

@@ -66,7 +66,6 @@ func (k *block) onConflict(o *sql.OnConflict, w *written) (*ir.OnConflict, error
 		return nil, err
 	}
 	out.Checks, err = k.checks(rel, checkedColumns(out.Triggers, out.Set))
-	out.Checks = append(out.Checks, w.checks()...)
 	return out, err
 }
 

@@ -304,8 +304,8 @@ func (w *written) insertion(s *sql.Insert) (*sql.Insert, error) {
 	if w.view == nil {
 		return s, nil
 	}
-	if s.OnConflict != nil && s.OnConflict.DoUpdate && slices.ContainsFunc(w.conds, func(c viewCond) bool { return c.barrier }) { // the row may be a hidden one
-		return nil, types.Errorf("0A000", "ON CONFLICT DO UPDATE through view %q, which has a security barrier, is not supported", w.view.Name).
+	if s.OnConflict != nil && s.OnConflict.DoUpdate && len(w.conds) > 0 { // the row may be one that the view does not show
+		return nil, types.Errorf("0A000", "ON CONFLICT DO UPDATE through view %q, which has a condition, is not supported", w.view.Name).
 			WithHint("Insert into the table behind the view.")
 	}
 	names := s.Columns

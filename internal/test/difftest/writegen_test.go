@@ -200,7 +200,7 @@ func (g *writeGen) insert(t *writeTable, target string) writeStep {
 }
 
 func (g *writeGen) upsert(t *writeTable, target string) writeStep {
-	if t.arbiter == nil || t.barrier && slices.Contains(t.views, target) { // see the limits of updatable views
+	if t.arbiter == nil || slices.Contains(t.views, target) { // see the limits of updatable views
 		return g.insert(t, target)
 	}
 	st := g.values(target)

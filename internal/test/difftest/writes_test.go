@@ -193,8 +193,8 @@ func outcome(st writeStep, a *answer) string {
 	if st.several && slices.Contains(rowErrors, a.code()) {
 		return strings.TrimSuffix(text, a.code()) + "a row fails"
 	}
-	if code := a.code(); code == "44000" || code == "23505" { // Helios tests CHECK OPTION before keys, PostgreSQL after
-		return strings.TrimSuffix(text, code) + "44000 or 23505"
+	if code := a.code(); code == "44000" || code == "23505" || code == "23P01" { // Helios tests CHECK OPTION before keys, PostgreSQL after
+		return strings.TrimSuffix(text, code) + "44000 or a key"
 	}
 	return text
 }

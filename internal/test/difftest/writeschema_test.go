@@ -61,7 +61,6 @@ type writeTable struct {
 	leaves      []string // the tables that store rows
 	partitioned bool
 	views       []string
-	barrier     bool // one of the views is a security barrier
 	late        bool // the primary key is deferrable
 	deferred    bool // some key is, which ON CONFLICT without a target refuses
 }
@@ -306,7 +305,6 @@ func (g *writeGen) policies(t *writeTable) {
 func (g *writeGen) view(t *writeTable) {
 	for base := t.name; g.chance(2) && len(t.views) < 2; {
 		name, options := g.name("w"), g.one("", "", " WITH (security_barrier)", " WITH (security_invoker)")
-		t.barrier = t.barrier || strings.Contains(options, "barrier")
 		g.define("CREATE VIEW %s%s AS SELECT * FROM %s%s%s", name, options, base,
 			g.one("", " WHERE v < 8", " WHERE k <> 0", " WHERE tag IS DISTINCT FROM 'a'"), g.one("", " WITH LOCAL CHECK OPTION", " WITH CHECK OPTION"))
 		if g.chance(4) {
