@@ -16,15 +16,19 @@ func TestCatalogsShareRelations(t *testing.T) {
 	s := openSQL(t, fs)
 	defer func() { closeShard(t, s.Shard) }()
 	a := s.session()
-	a.run("CREATE TABLE t (id int PRIMARY KEY, n int DEFAULT 1 + 1)")
+	a.run("CREATE TYPE mood AS ENUM ('sad')")
+	a.run("CREATE TABLE t (id int PRIMARY KEY, n mood DEFAULT 'sad')")
 	before, _ := s.Catalog().Relation("public", "t")
 	a.run("CREATE TABLE u (id int PRIMARY KEY)")
 	now, _ := s.Catalog().Relation("public", "t")
 	if now != before {
 		t.Error("a table that has not changed was read again")
 	}
-	a.run("CREATE TYPE mood AS ENUM ('sad')")
-	a.run("ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'")
+	plain, _ := s.Catalog().Relation("public", "u")
+	a.run("ALTER TYPE mood ADD VALUE 'blue'")
+	if now, _ = s.Catalog().Relation("public", "u"); now != plain {
+		t.Error("a table that uses no type or function of the database was copied")
+	}
 	if now, _ = s.Catalog().Relation("public", "t"); now == before || &now.Columns[0] != &before.Columns[0] {
 		t.Error("after a type has changed a table needs a new address, by which it is compiled again, but not new columns")
 	}
