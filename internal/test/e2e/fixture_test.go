@@ -64,13 +64,19 @@ func TestFixtures(t *testing.T) {
 				unpack(t, readFile(t, archive), dir)
 				unpack(t, readFile(t, strings.TrimSuffix(archive, ".tar.gz")+"-answers.tar.gz"), want)
 				exercise(t, deploy(t, dir), want, func(step, got string) {
-					if want := string(readFile(t, filepath.Join(want, step))); got != want {
+					if want := string(readFile(t, filepath.Join(want, step))); withoutZoneWarning(got) != want {
 						t.Errorf("%s differs from the release's:\n%s", step, firstDifference(got, want))
 					}
 				})
 			})
 		}
 	}
+}
+
+// withoutZoneWarning removes the warning that a router gives when write.sql moves rows to a zone that has
+// no shard. The releases that wrote the fixtures were silent there.
+func withoutZoneWarning(output string) string {
+	return strings.Replace(output, "INSERT 0 3\nWARNING:  01000\nUPDATE 4\n", "INSERT 0 3\nUPDATE 4\n", 1)
 }
 
 // exercise starts a deployment, runs read.sql and write.sql of the folder scripts, and passes
