@@ -43,6 +43,8 @@ type Options struct {
 	// Admit, if set, decides whether the client at an address may call with a token (Credentials).
 	// Calls without a token are refused then.
 	Admit func(token string, client, server net.Addr) bool
+	// Services, if set, adds gRPC services to the port for clients, under the same TLS and Admit.
+	Services func(*grpc.Server)
 	// Log gets warnings and errors of the store; nil: slog.Default().
 	Log *slog.Logger
 
@@ -199,7 +201,7 @@ func (o Options) config() (*embed.Config, error) {
 	if o.Join {
 		cfg.ClusterState = embed.ClusterStateFlagExisting
 	}
-	cfg.MaxLearners = 8
+	cfg.MaxLearners, cfg.ServiceRegister = 8, o.Services
 	cfg.InitialClusterToken = o.Cluster
 	cfg.InitialCluster = o.Name + "=" + cfg.AdvertisePeerUrls[0].String()
 	for _, name := range slices.Sorted(maps.Keys(o.Members)) {

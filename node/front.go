@@ -21,6 +21,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/repair"
 	"github.com/heliosdb/helios/internal/monitor/console"
+	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/internal/monitor/routers"
 	"github.com/heliosdb/helios/internal/monitor/sqlmetrics"
 	"github.com/heliosdb/helios/internal/optional"
@@ -83,6 +84,8 @@ type front struct {
 	routers whereabouts
 	started time.Time
 	turns   atomic.Uint64 // of exclusive work
+
+	diagnostics *diagnostics.Process
 
 	current newest
 	ctx     context.Context
@@ -191,6 +194,8 @@ func (f *front) open(ctx context.Context) error {
 	}
 	f.group, o.Repairs, o.Heartbeats, o.StrictZones = f.routerGroup(), repair.NewGate(f.o.store), &f.beats, f.o.strictZones
 	o.Routers, o.Metrics, o.Functions = f.group, sqlmetrics.NewRouter(f.pools), append(append(o.Functions, f.routerRequest(), wallClockFunction(f.o.world)), f.changes.functions()...)
+	f.diagnostics = newDiagnostics(f.o.world)
+	o.Functions = append(o.Functions, routerDiagnostics(f)...)
 	if f.fleet != nil {
 		o.Led = f.fleet.led
 	}

@@ -21,8 +21,11 @@ func (m *member) functions() []*builtin.Func {
 	hostsStore := shard.RouterFunction("hosts_store", types.BoolOID, nil, func(context.Context, []types.Value) (types.Value, error) {
 		return types.Bool(m.o.inPrimary), nil
 	})
+	debug := diagnostician{
+		name: m.o.id, self: m.diagnostics, world: m.o.world, secret: m.o.secret, store: m.o.store, observers: m.o.observers, current: m.current.Load,
+	}
 	return slices.Concat(setFunctions(m.procedures().Functions()), []*builtin.Func{m.verifyFunction()}, m.copies.Functions(),
-		[]*builtin.Func{hostsStore, observers, m.fitness.function(), m.routers.function(), wallClockFunction(m.o.world)})
+		[]*builtin.Func{hostsStore, observers, m.fitness.function(), m.routers.function(), wallClockFunction(m.o.world), debug.function()})
 }
 
 // setFunctions turns the operators' functions into functions of the executor.

@@ -19,6 +19,7 @@ import (
 	"github.com/heliosdb/helios/ha"
 	"github.com/heliosdb/helios/internal/cluster/liveness"
 	"github.com/heliosdb/helios/internal/cluster/rebuild"
+	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/internal/retry"
 	"github.com/heliosdb/helios/internal/shard/logtail"
 	"github.com/heliosdb/helios/pgwire"
@@ -90,21 +91,23 @@ type member struct {
 	web        web
 	views      *admin.NodeViews
 
-	current    newest
-	serving    atomic.Uint32 // term, 0 when not primary
-	registered atomic.Bool   // in the control store, since this start
-	changed    chan struct{} // role or map
-	ctx        context.Context
-	cancel     context.CancelFunc
-	threads    sync.WaitGroup
-	failed     chan error
-	started    time.Time
-	copies     *stream.Target
-	retained   *logtail.Retention
-	fitness    *fitness
-	routers    routerWatch
-	built      chan struct{} // closed when all parts are there
-	running    bool          // the threads were started
+	current     newest
+	serving     atomic.Uint32 // term, 0 when not primary
+	registered  atomic.Bool   // in the control store, since this start
+	changed     chan struct{} // role or map
+	ctx         context.Context
+	cancel      context.CancelFunc
+	threads     sync.WaitGroup
+	failed      chan error
+	started     time.Time
+	copies      *stream.Target
+	retained    *logtail.Retention
+	fitness     *fitness
+	routers     routerWatch
+	keeper      *gatekeeper
+	diagnostics *diagnostics.Process
+	built       chan struct{} // closed when all parts are there
+	running     bool          // the threads were started
 
 	users       *forwarder    // forwards what clients of this node write
 	wires       wires         // of users
@@ -126,6 +129,7 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	m = &member{
 		o: o, log: o.world.Logger.With("node", o.id), changed: make(chan struct{}, 1), forwardNow: make(chan struct{}, 1),
 		failed: make(chan error, 4), started: time.Now(), built: make(chan struct{}), retained: logtail.NewRetention(time.Now),
+		diagnostics: newDiagnostics(o.world),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	defer func() {
@@ -170,7 +174,8 @@ func startMember(ctx context.Context, o memberOptions) (m *member, err error) {
 	if err != nil {
 		return m, err
 	}
-	m.web.serve(handler, m.door.httpTLS(), &m.threads, m.fail)
+	m.diagnostics.SetRoutes(handler)
+	m.web.serve(withProfiles(handler, m.keeper), m.door.httpTLS(), &m.threads, m.fail)
 	return m, m.arrive(ctx, known, away)
 }
 
@@ -244,6 +249,7 @@ func (m *member) build() error {
 	m.grpc = newGRPCServer(o.world, m.membersOnly()...)
 	m.ha.Register(m.grpc)
 	rebuild.Register(m.grpc, o.cluster, witness{m})
+	diagnostics.Register(m.grpc, m.diagnostics)
 	rpc.RegisterReshardServer(m.grpc, stream.NewSource(o.cluster, m.shard, m.retained))
 	return m.buildSQL()
 }
@@ -267,12 +273,11 @@ func (m *member) buildSQL() error {
 		_, leading := m.shard.Leading()
 		return !leading
 	}})
-	keeper, err := newGatekeeper(m.o.secret, m.door, m.catalog)
-	if err != nil {
+	if m.keeper, err = newGatekeeper(m.o.secret, m.door, m.catalog); err != nil {
 		return err
 	}
 	m.wire, err = pgwire.New(pgwire.Options{
-		Auth: keeper, TLS: m.door.tls(), Log: m.log, Superuser: m.isSuperuser, Limits: m.door.o.connections.wire(),
+		Auth: m.keeper, TLS: m.door.tls(), Log: m.log, Superuser: m.isSuperuser, Limits: m.door.o.connections.wire(),
 		Peer:       func(user string) bool { return user == shard.RouterRole },
 		NewSession: m.routers.sessions(m.changes.sessions(host)),
 	})

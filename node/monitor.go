@@ -102,6 +102,7 @@ func (f *front) openHTTP(views *admin.ClusterViews, metrics *sqlmetrics.Router) 
 	if f.web, err = openWeb(f.o.world, f.o.http); err != nil {
 		return err
 	}
-	f.web.serve(f.withConsole(handler), f.door.httpTLS(), &f.threads, f.fail)
+	f.diagnostics.SetRoutes(handler)
+	f.web.serve(f.withConsole(withProfiles(handler, f.keeper)), f.door.httpTLS(), &f.threads, f.fail)
 	return nil
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/heliosdb/helios/auth"
 	"github.com/heliosdb/helios/cluster"
 	"github.com/heliosdb/helios/consensus"
+	"github.com/heliosdb/helios/internal/monitor/diagnostics"
+	"google.golang.org/grpc"
 )
 
 // observer is a member of the control store.
@@ -72,6 +74,8 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 	options := consensus.Options{
 		Name: name, Cluster: o.cluster, Dir: dir.sub("store"), Listen: o.listen, ListenPeers: peers, Host: host, Members: members, Log: w.Logger,
 	}
+	process := newDiagnostics(w)
+	options.Services = func(s *grpc.Server) { diagnostics.Register(s, process) }
 	if o.guarded && w.Trust == nil {
 		options.Admit = newProofKeeper(w.proof).admit
 	}
@@ -92,7 +96,9 @@ func startObserver(ctx context.Context, o observerOptions) (*observer, error) {
 		b.stop()
 		return nil, err
 	}
-	b.web.serve(admin.NewObserverHandler(o.id, store), nil, &b.threads, func(err error) { b.broken <- err })
+	handler := admin.NewObserverHandler(o.id, store)
+	process.SetRoutes(handler)
+	b.web.serve(handler, nil, &b.threads, func(err error) { b.broken <- err })
 	if len(members) > 0 {
 		if err := errors.Join(becomeVoter(ctx, w, store, b.addr), oneStore(ctx, w, o.all)); err != nil {
 			b.stop()

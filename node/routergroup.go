@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -41,26 +42,34 @@ func (f *front) routerGroup() *routers.Group {
 
 // routerRequest returns helios.router_request(text), by which this router answers the others.
 func (f *front) routerRequest() *builtin.Func {
+	return peerFunction("helios.router_request", func(_ context.Context, encoded string) (string, error) {
+		var request routers.Request
+		if err := json.Unmarshal([]byte(encoded), &request); err != nil {
+			return "", types.Errorf("22023", "invalid router request: %w", err)
+		}
+		reply, known := f.host.Answer(request)
+		if request.Op == routers.LockOwners {
+			reply.LockOwners, known = router.LockOwners(f.router), true
+		}
+		if !known {
+			return "", types.Errorf("0A000", "router request %q is not supported", request.Op)
+		}
+		reply.Router = f.number
+		text, err := json.Marshal(reply)
+		return string(text), err
+	})
+}
+
+// peerFunction returns a function from text to text that only other routers may call.
+func peerFunction(name string, answer func(ctx context.Context, request string) (string, error)) *builtin.Func {
 	return &builtin.Func{
-		Name: "helios.router_request", Args: []types.OID{types.TextOID}, Ret: types.TextOID, Strict: true, Volatility: 'v', Kind: 'f',
+		Name: name, Args: []types.OID{types.TextOID}, Ret: types.TextOID, Strict: true, Volatility: 'v', Kind: 'f',
 		Eval: func(c *builtin.Context, args []types.Value) (types.Value, error) {
 			if c.SessionUser != shard.RouterRole {
-				return types.Null, types.Errorf("42501", "permission denied for function helios.router_request")
+				return types.Null, types.Errorf("42501", "permission denied for function %s", name)
 			}
-			var request routers.Request
-			if err := json.Unmarshal([]byte(args[0].AsText()), &request); err != nil {
-				return types.Null, types.Errorf("22023", "invalid router request: %w", err)
-			}
-			reply, known := f.host.Answer(request)
-			if request.Op == routers.LockOwners {
-				reply.LockOwners, known = router.LockOwners(f.router), true
-			}
-			if !known {
-				return types.Null, types.Errorf("0A000", "router request %q is not supported", request.Op)
-			}
-			reply.Router = f.number
-			text, err := json.Marshal(reply)
-			return types.Text(string(text)), err
+			reply, err := answer(cmp.Or(c.Ctx, context.Background()), args[0].AsText())
+			return types.Text(reply), err
 		},
 	}
 }

@@ -108,7 +108,8 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 		return err
 	}
 	views := &admin.NodeViews{ID: o.id, Shard: 1, SQL: s.addr, HTTP: s.web.addr, DB: s.shard, Started: time.Now()}
-	engine := s.engine(o.world, views)
+	debug := diagnostician{name: o.id, self: newDiagnostics(o.world)}
+	engine := s.engine(o.world, views, debug)
 	s.changes.open(shard.NewHistory(engine, func(context.Context) error { return nil }), s.shard.Catalog, o.cluster, true, func() protocol.Version { return o.world.versions.supported }, s.log)
 	work, err := openWork(o.world, o.data, s.shard.Room)
 	if err != nil {
@@ -138,13 +139,14 @@ func (s *standalone) open(ctx context.Context, o standaloneOptions) error {
 				return host.Open(ctx, conn, client)
 			},
 		})
-		s.web.serve(consoleRoutes(s.console, handler), s.door.httpTLS(), &s.threads, s.fail)
+		debug.self.SetRoutes(handler)
+		s.web.serve(consoleRoutes(s.console, withProfiles(handler, keeper)), s.door.httpTLS(), &s.threads, s.fail)
 	}
 	return err
 }
 
 // engine serves sessions, with those of the operators' procedures that one node has a use for.
-func (s *standalone) engine(w World, views *admin.NodeViews) (e *shard.Engine) {
+func (s *standalone) engine(w World, views *admin.NodeViews, debug diagnostician) (e *shard.Engine) {
 	procedures := &admin.Procedures{
 		Superuser: func(info *session.Info) bool { return s.isSuperuser(info.User()) },
 		Check: func(ctx context.Context) ([]admin.Checked, error) {
@@ -154,7 +156,7 @@ func (s *standalone) engine(w World, views *admin.NodeViews) (e *shard.Engine) {
 	return shard.NewEngine(s.shard, shard.EngineOptions{
 		Protocol: func() protocol.Version { return w.versions.supported },
 		Alone:    true, Views: s.changes.views(views.Rows), Password: newVerifier, Signature: admin.Signature,
-		Call: callOf(s.changes.withProcedures(w, procedures)), Functions: append(setFunctions(procedures.Functions()), s.changes.functions()...),
+		Call: callOf(s.changes.withProcedures(w, procedures)), Functions: append(append(setFunctions(procedures.Functions()), debug.function()), s.changes.functions()...),
 	})
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/heliosdb/helios/consensus"
 	"github.com/heliosdb/helios/internal/cluster/feature"
 	"github.com/heliosdb/helios/internal/cluster/protocol"
+	"github.com/heliosdb/helios/internal/monitor/diagnostics"
 	"github.com/heliosdb/helios/socket"
 )
 
@@ -81,5 +82,5 @@ func newLogger(out io.Writer, level string) (*slog.Logger, error) {
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		return nil, err
 	}
-	return slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: l})), nil
+	return slog.New(diagnostics.KeepRecent(slog.NewTextHandler(out, &slog.HandlerOptions{Level: l}))), nil
 }

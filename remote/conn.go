@@ -5,6 +5,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/heliosdb/helios/cluster"
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/types"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -64,6 +66,10 @@ type Conn struct {
 
 	watched *watched // of the flight under way, nil for none
 	own     bool     // made for it
+
+	shard   cluster.ShardID   // of the node, if Shards has found the connection
+	request stmttrace.Request // the flight under way, in the trace of its statement
+	timing  string            // the node's report on that flight
 
 	rows Rows   // reused
 	tag  string // the last one: most repeat
@@ -207,6 +213,9 @@ func (c *Conn) start(ctx context.Context) (*Rows, error) {
 		return nil, notSent(ended(ctx))
 	}
 	c.busy = true
+	if c.shard != cluster.None {
+		c.request = stmttrace.From(ctx).Send(uint16(c.shard))
+	}
 	c.rows.reset(c, ctx)
 	return &c.rows, nil
 }
@@ -235,7 +244,8 @@ func (c *Conn) depart() error {
 func (c *Conn) arrive() {
 	c.wire.settle()
 	c.unwatch()
-	c.busy = false
+	c.request.Answered(c.timing)
+	c.busy, c.request, c.timing = false, stmttrace.Request{}, ""
 }
 
 // lost gives the connection up and says so; nothing was sent if the write of a flight has
@@ -284,6 +294,10 @@ func (c *Conn) receive(ctx context.Context) (kind byte, body []byte, err *types.
 func (c *Conn) reported(body []byte) {
 	name, rest := cstring(body)
 	value, _ := cstring(rest)
+	if string(name) == stmttrace.Parameter {
+		c.timing = string(value)
+		return
+	}
 	for i := range c.parameters {
 		p := &c.parameters[i]
 		if p.name == string(name) {

@@ -63,7 +63,15 @@ func (s *Shards) Wait(ctx context.Context, shard cluster.ShardID) (left func(), 
 
 // At gives a connection to one node, by its address.
 func (s *Shards) At(ctx context.Context, addr string) (*Conn, error) {
-	return s.client.Pool(addr, s.database).GetMore(ctx)
+	conn, err := s.client.Pool(addr, s.database).GetMore(ctx)
+	if m := s.current(); err == nil && conn.shard == cluster.None && m != nil {
+		for _, shard := range m.Shards {
+			if slices.ContainsFunc(shard.Nodes, func(n cluster.Node) bool { return n.SQL == addr }) {
+				conn.shard = shard.ID
+			}
+		}
+	}
+	return conn, err
 }
 
 // In gives the finder for another database of the same shards.
@@ -108,6 +116,7 @@ func (s *Shards) get(ctx context.Context, shard cluster.ShardID, from ReadFrom, 
 		for _, node := range nodes {
 			conn, err := get(s.client.Pool(node.SQL, s.database), ctx)
 			if err == nil {
+				conn.shard = shard
 				return conn, nil
 			}
 			if ctx.Err() != nil || errors.Is(err, errPoolFull) || !passing(types.CodeOf(err)) {

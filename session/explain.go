@@ -29,12 +29,24 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 	}
 	var out *plan.Explanation
 	relays := s.relayer.tries(inner)
+	traced := options.Analyze && options.Summary && s.info.tracker != nil
+	if traced {
+		s.info.trace.Start()
+	}
 	err = s.replanning(ctx, func() (err error) {
 		out, err = s.explainOnce(ctx, inner, params, options, start, &relays)
 		return err
 	})
 	if err != nil {
 		return "", err
+	}
+	if traced {
+		if s.tx.writes && s.info.tracker.runsAlone(po) { // the commit is due, and belongs in the summary
+			if err := s.commit(ctx); err != nil {
+				return "", err
+			}
+		}
+		out.Trace = s.info.trace.Summary()
 	}
 	var rows [][]string
 	for _, line := range out.Lines() {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/sql/tablelock"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/types"
@@ -37,6 +38,8 @@ type Info struct {
 	atClose []func()
 
 	tracker *tracker // nil if the session's statements are not tracked
+	// trace records a client's statement if the log or EXPLAIN asks for it, and each request of a router.
+	trace stmttrace.Trace
 
 	copying  atomic.Pointer[copyProgress]  // nil unless a COPY runs
 	indexing atomic.Pointer[IndexProgress] // nil unless a global index is being built

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/sql/builtin"
@@ -268,7 +269,10 @@ func (s *Session) enter(ctx context.Context, text string) (context.Context, func
 			s.within.cancel(nil)
 		}
 		s.within.parent = ctx
-		s.within.ctx, s.within.cancel = context.WithCancelCause(ctx)
+		s.within.ctx, s.within.cancel = context.WithCancelCause(stmttrace.NewContext(ctx, &s.info.trace))
+	}
+	if s.info.Login == RouterRole && !s.info.trace.Recording() {
+		s.info.trace.Start()
 	}
 	s.mu.Lock()
 	s.mu.cancel = s.within.cancel
@@ -370,8 +374,13 @@ func (s *Session) reportedValues() map[string]string {
 	return out
 }
 
-// report tells the client which reported settings have changed.
+// report tells the client which reported settings have changed, and a router how long its request took.
 func (s *Session) report() {
+	if s.info.Login == RouterRole {
+		if timing := s.info.trace.StopAndReport(); timing != "" {
+			s.client.ParameterStatus(stmttrace.Parameter, timing)
+		}
+	}
 	if s.reported == s.values {
 		return
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/types"
@@ -37,7 +38,9 @@ func (c *transcript) Notice(e *types.Error) {
 }
 
 func (c *transcript) ParameterStatus(name, value string) {
-	fmt.Fprintf(c, "parameter %s = %s\n", name, value)
+	if name != stmttrace.Parameter { // it depends on the machine's speed
+		fmt.Fprintf(c, "parameter %s = %s\n", name, value)
+	}
 }
 
 // Terminate may come from any goroutine.

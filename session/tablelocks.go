@@ -173,6 +173,7 @@ func (l *tableLocks) poll(ctx context.Context, free func() bool) error {
 		defer cancel()
 	}
 	looked, suspect := time.Now(), false
+	defer l.info.trace.WaitedForLock(looked)
 	for pauses := retry.NewBackoff(time.Millisecond, 50*time.Millisecond); ; {
 		if retry.Sleep(ctx, pauses.Next()) == nil && free() && ctx.Err() == nil {
 			return nil

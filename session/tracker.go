@@ -11,6 +11,7 @@ import (
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
 	"github.com/heliosdb/helios/internal/monitor/stmtlog"
 	"github.com/heliosdb/helios/internal/monitor/stmtstats"
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/sql"
 	"github.com/heliosdb/helios/types"
@@ -78,7 +79,16 @@ func (t *tracker) begin(po *portal) {
 	t.shardsMu.Lock()
 	t.shards = t.shards[:0]
 	t.shardsMu.Unlock()
+	if settings.logMinDuration >= 0 {
+		s.info.trace.Start()
+	}
 	t.began = time.Now()
+}
+
+// runsAlone reports whether a portal is a client's simple query of one statement, outside a transaction
+// block. Nothing follows such a statement but its commit.
+func (t *tracker) runsAlone(po *portal) bool {
+	return t != nil && t.sent == po.statement && po.internal && t.session.tx.state == implicit && t.session.tx.only
 }
 
 // ran takes the result of the statement; tag is "" if the portal is suspended or has failed. The
@@ -112,8 +122,13 @@ func (t *tracker) end(sqlstate string) {
 			stmtstats.Execution{Elapsed: elapsed, Earlier: t.earlier, Rows: t.rows, Shards: shards})
 	}
 	if limit := settings.logMinDuration; limit >= 0 && elapsed >= limit {
-		s.host.log.Duration(s.info.source(), t.sent.parsed.Text, elapsed, shards, sqlstate)
+		var trace stmttrace.Summary
+		if s.info.trace.Recording() { // unless this statement has turned the log on
+			trace = s.info.trace.Summary()
+		}
+		s.host.log.Duration(s.info.source(), t.sent.parsed.Text, elapsed, shards, trace, sqlstate)
 	}
+	s.info.trace.Stop()
 	t.statement, t.sent = nil, nil
 }
 

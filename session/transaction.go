@@ -125,7 +125,7 @@ func (s *Session) commit(ctx context.Context) error {
 		return err
 	}
 	if tx := s.takeTx(); tx != nil {
-		if err := tx.Commit(ctx); err != nil {
+		if err := s.info.trace.Commit(func() error { return tx.Commit(ctx) }); err != nil {
 			s.endBlock(ctx, rolledBack)
 			return err
 		}
@@ -409,7 +409,7 @@ func (s *Session) prepareTransaction(ctx context.Context, gid string) (string, e
 	if _, err := s.begun(ctx); err != nil {
 		return "", err
 	}
-	if err := s.takeTx().Prepare(ctx, gid); err != nil {
+	if err := s.info.trace.Commit(func() error { return s.takeTx().Prepare(ctx, gid) }); err != nil {
 		s.endBlock(ctx, rolledBack)
 		return "", err
 	}
@@ -422,7 +422,7 @@ func (s *Session) endPrepared(ctx context.Context, t *sql.Transaction) (string, 
 		if err := s.outsideBlock("COMMIT PREPARED"); err != nil {
 			return "", err
 		}
-		return "COMMIT PREPARED", s.engine.CommitPrepared(ctx, s.info, t.Name)
+		return "COMMIT PREPARED", s.info.trace.Commit(func() error { return s.engine.CommitPrepared(ctx, s.info, t.Name) })
 	}
 	if err := s.outsideBlock("ROLLBACK PREPARED"); err != nil {
 		return "", err

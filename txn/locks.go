@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/shard/serial"
 	"github.com/heliosdb/helios/internal/syncutil"
 	"github.com/heliosdb/helios/types"
@@ -169,6 +170,7 @@ func (l *Locks) Acquire(ctx context.Context, id ID, key string, mode Mode, wait 
 
 // await waits for the grant; it looks for a cycle once, after deadlockAfter.
 func (l *Locks) await(ctx context.Context, w *waiter, timeout time.Duration) error {
+	defer stmttrace.From(ctx).WaitedForLock(time.Now())
 	check := time.NewTimer(l.deadlockAfter)
 	defer check.Stop()
 	var expired <-chan time.Time

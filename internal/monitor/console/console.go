@@ -87,7 +87,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("Referrer-Policy", "no-referrer")
 	h.Set("Cache-Control", "no-store")
-	if r.TLS == nil && !local(r) {
+	if !Confidential(r) {
 		http.Error(w, "the console needs HTTPS, except at a loopback address of its own machine", http.StatusForbidden)
 		return
 	}
@@ -95,6 +95,9 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	c.routes.ServeHTTP(w, r.WithContext(ctx))
 }
+
+// Confidential reports whether a request may carry a password.
+func Confidential(r *http.Request) bool { return r.TLS != nil || local(r) }
 
 // local reports whether a request comes from this machine and names it by a loopback address. The
 // name matters because a web site could otherwise reach a trust rule by DNS rebinding.
@@ -110,8 +113,8 @@ func local(r *http.Request) bool {
 	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
-// connInfo describes a request as the SQL port would describe a connection.
-func connInfo(r *http.Request, user, database string) (*pgwire.ConnInfo, error) {
+// ConnInfo describes a request as the SQL port would describe a connection.
+func ConnInfo(r *http.Request, user, database string) (*pgwire.ConnInfo, error) {
 	from, err := netip.ParseAddrPort(r.RemoteAddr)
 	if err != nil {
 		return nil, types.Errorf("28000", "the client's address is unknown")
@@ -136,7 +139,7 @@ func (c *Console) login(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	l := login{user: form.User, database: form.Database}
-	conn, err := connInfo(r, l.user, l.database)
+	conn, err := ConnInfo(r, l.user, l.database)
 	if err == nil {
 		l.credential, err = c.o.Authenticate(r.Context(), conn, form.Password)
 	}
@@ -168,7 +171,7 @@ func (c *Console) page(fill func(*sqlSession, *http.Request) panels) http.Handle
 			return
 		}
 		var result panels
-		conn, err := connInfo(r, l.user, l.database)
+		conn, err := ConnInfo(r, l.user, l.database)
 		if err == nil {
 			err = c.o.Recheck(r.Context(), conn, l.credential)
 		}

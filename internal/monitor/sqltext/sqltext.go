@@ -182,3 +182,22 @@ func RedactSubscription(text string) string {
 	}
 	return text
 }
+
+// WithoutConstants replaces each string and number with a question mark, and drops comments, in a
+// statement of any kind. The text need not be valid SQL, and may be cut short.
+func WithoutConstants(text string) string {
+	var out strings.Builder
+	for i := 0; i < len(text); {
+		kind, end := scan(text, i)
+		switch kind {
+		case quoted, number:
+			out.WriteByte('?')
+		case blank:
+			out.WriteByte(' ')
+		default:
+			out.WriteString(text[i:end])
+		}
+		i = end
+	}
+	return out.String()
+}

@@ -4,11 +4,14 @@ package stmtlog
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/heliosdb/helios/internal/monitor/sqltext"
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/sql"
 )
 
@@ -69,13 +72,23 @@ type Log struct{ Logger *slog.Logger }
 func (l Log) Statement(from Source, text string) { l.write("statement", from, text) }
 
 // Duration logs a statement that has ended; sqlstate is "" if it succeeded.
-func (l Log) Duration(from Source, text string, elapsed time.Duration, shards int, sqlstate string) {
-	attrs := []slog.Attr{slog.Float64("duration_ms", float64(elapsed.Microseconds())/1000), slog.Int("shards", shards)}
+func (l Log) Duration(from Source, text string, elapsed time.Duration, shards int, trace stmttrace.Summary, sqlstate string) {
+	attrs := []slog.Attr{slog.Float64("duration_ms", millis(elapsed))}
+	if trace.RoundTrips > 0 {
+		times := make([]string, len(trace.Shards))
+		for i, s := range trace.Shards {
+			times[i] = fmt.Sprint(s.ID, ":", millis(s.Time))
+		}
+		attrs = append(attrs, slog.Int("round_trips", trace.RoundTrips), slog.String("shard_ms", strings.Join(times, ",")))
+	}
+	attrs = append(attrs, slog.Float64("lock_wait_ms", millis(trace.LockWait)), slog.Float64("commit_ms", millis(trace.Commit)), slog.Int("shards", shards))
 	if sqlstate != "" {
 		attrs = append(attrs, slog.String("sqlstate", sqlstate))
 	}
 	l.write("slow statement", from, text, attrs...)
 }
+
+func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 
 // LockWait logs a statement that still waits for a lock, which the processes in holders have.
 func (l Log) LockWait(from Source, text, lock string, waited time.Duration, holders []uint32) {

@@ -196,7 +196,7 @@ func (x *explainer) whole(root *explained) []property {
 	if x.Analyze {
 		out = append(out, property{name: "Triggers", value: [][]property{}})
 		if x.Summary {
-			out = append(out, property{name: "Execution Time", value: millis(x.Execution.Seconds() * 1000)})
+			out = append(append(out, traceProperties(x.Trace)...), property{name: "Execution Time", value: millis(x.Execution.Seconds() * 1000)})
 		}
 	}
 	return out

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/heliosdb/helios/internal/monitor/stmttrace"
 	"github.com/heliosdb/helios/internal/sql/ir"
 	"github.com/heliosdb/helios/internal/sql/optimizer"
 	"github.com/heliosdb/helios/sql"
@@ -29,6 +30,8 @@ type Explanation struct {
 	Planning, Execution time.Duration
 	Changed             [][2]string // settings that are not at their defaults, for SETTINGS
 	Searches            []string    // what each search by a vector index did
+	// Trace is where the whole statement has spent its time; the summary of ANALYZE shows it.
+	Trace stmttrace.Summary
 }
 
 // ExplainOptions are those of the statement.

@@ -22,6 +22,7 @@ func (x *explainer) text(root *explained) []string {
 	if x.Summary {
 		t.lines = append(t.lines, fmt.Sprintf("Planning Time: %.3f ms", x.Planning.Seconds()*1000))
 		if x.Analyze {
+			t.lines = append(t.lines, traceLines(x.Trace)...)
 			t.lines = append(t.lines, fmt.Sprintf("Execution Time: %.3f ms", x.Execution.Seconds()*1000))
 		}
 	}
