@@ -42,6 +42,7 @@ var layers = map[string]layer{
 	"internal/syncutil":           {-1, nil},
 	"internal/threshold":          {-2, nil},
 	"internal/optional":           {-1, nil},
+	"internal/keyfile":            {0, nil},
 	"internal/retry":              {0, nil},
 	"internal/throttle":           {0, nil},
 	"internal/cluster/copystatus": {0, nil},

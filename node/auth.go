@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/heliosdb/helios/auth"
+	"github.com/heliosdb/helios/internal/keyfile"
 	"github.com/heliosdb/helios/pgwire"
 	"github.com/heliosdb/helios/shard"
 	"github.com/heliosdb/helios/sql/catalog"
@@ -140,13 +141,13 @@ func (e *exchange) Step(mechanism string, message []byte) ([]byte, bool, error) 
 	return reply, done, err
 }
 
-// readSecret reads a password or secret from a file that only its owner may read.
+// readSecret reads a password or secret from a file that other users cannot read.
 func readSecret(path, what string) (string, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return "", fmt.Errorf("%s file: %w", what, err)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	if !keyfile.Private(info) {
 		return "", fmt.Errorf("%s file %s is readable by other users: chmod 600 it", what, path)
 	}
 	b, err := os.ReadFile(path)

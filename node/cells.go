@@ -17,9 +17,13 @@ import (
 // cellsEvery is how often the keeper of cells looks at the tables.
 const cellsEvery = 10 * time.Second
 
+// lockHolder names this router in the control store's locks. The listening address alone would not
+// do: it is the same wildcard address on every machine, and a lock admits whoever has its holder's name.
+func (f *front) lockHolder() string { return f.o.id + "-" + f.o.world.reachedAt(f.addr) }
+
 // exclusive runs work while no other router of the cluster does any of that name.
 func (f *front) exclusive(ctx context.Context, name string, work func(context.Context) error) error {
-	holder := fmt.Sprintf("%s-%s-%d", f.o.id, f.addr, f.turns.Add(1))
+	holder := fmt.Sprintf("%s-%d", f.lockHolder(), f.turns.Add(1))
 	err := consensus.NewLock(f.o.store, name, holder, jobTTL).Run(ctx, work)
 	if errors.Is(err, consensus.ErrLockLost) {
 		return types.Errorf("40001", "the router could not renew its lock %q within %v", name, jobTTL).

@@ -145,7 +145,7 @@ func tryFront(ctx context.Context, o frontOptions) (f *front, err error) {
 	f.threads.Go(func() { f.serve(l) })
 	f.threads.Go(f.keepNumber)
 	f.threads.Go(func() { repairHost{f}.repairer().Run(f.ctx) })
-	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, o.id+"-"+f.addr, jobTTL) })
+	f.threads.Go(func() { driver.New(driverOptions(f)).Run(f.ctx, f.lockHolder(), jobTTL) })
 	if !o.proxy && !o.world.Quiet {
 		f.threads.Go(f.keepCells)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -79,6 +80,20 @@ func (o RouterOptions) door(file *cluster.File) doorOptions {
 	return doorOptions{cert: file.TLS.Cert, key: file.TLS.Key, ca: file.TLS.CA, rules: o.RulesFile, own: o.DataDir, hosts: serverHosts(file.Listen, "")}
 }
 
+// takeAdvertisedHost returns the host at which other routers reach this one, or "" for its host name.
+// In a region --advertise keeps its other meaning: it may name a load balancer that all routers share.
+func (o *RouterOptions) takeAdvertisedHost() (string, error) {
+	if o.Region.Name != "" {
+		return "", nil
+	}
+	host := o.Region.Advertise
+	if _, _, err := net.SplitHostPort(host); err == nil {
+		return "", fmt.Errorf("--advertise %s: a port needs --ha-region; other routers use the port of --listen", host)
+	}
+	o.Region.Advertise = ""
+	return host, nil
+}
+
 // Router runs a router until ctx ends. With Check it only checks the cluster file.
 func Router(ctx context.Context, o RouterOptions) error {
 	log, err := newLogger(os.Stderr, o.LogLevel)
@@ -96,6 +111,9 @@ func Router(ctx context.Context, o RouterOptions) error {
 	o.Features = cmp.Or(o.Features, strings.Join(file.Features, ","))
 	world, err := o.world(log)
 	if err = cmp.Or(err, checkMapFeatures(world.features, first)); err != nil {
+		return err
+	}
+	if world.Host, err = o.takeAdvertisedHost(); err != nil {
 		return err
 	}
 	if world.region, err = o.Region.config(world, file.Cluster, o.SecretFile); err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/heliosdb/helios/backup"
+	"github.com/heliosdb/helios/internal/keyfile"
 )
 
 // repository holds the flags that name a backup repository.
@@ -66,7 +67,7 @@ func readKey(path string) ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0:
+	case info.Mode().IsRegular() && !keyfile.Private(info):
 		return nil, fmt.Errorf("others can access %s: run chmod 600 on it", path)
 	}
 	key, err := os.ReadFile(path)
