@@ -37,6 +37,22 @@ func (r reading) ready() error {
 	return nil
 }
 
+// Synced is Ready with one more condition: a standby must be able to take over. A supervisor that waits
+// for it before it stops the next node of the shard never stops a primary that has no successor.
+func (v *NodeViews) Synced() error {
+	r := v.read()
+	if err := r.ready(); err != nil || r.primary == nil {
+		return err
+	}
+	if !*r.published(r.id) {
+		return types.Errorf("57P03", "this standby is not in the sync set")
+	}
+	if r.state() != "streaming" {
+		return types.Errorf("57P03", "this standby is not streaming: it is %s", r.state())
+	}
+	return nil
+}
+
 // Leads tells why the node cannot take writes itself.
 func (v *NodeViews) Leads() error {
 	r := v.read()

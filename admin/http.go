@@ -49,7 +49,8 @@ type NodeHealth struct {
 
 // NewHandler serves the HTTP port: /health answers 200 while the process lives, /ready 200
 // while clients can be served and else 503 with the reason, /ready?role=primary the same for
-// clients that write, /metrics in Prometheus' format,
+// clients that write, /ready?synced the same by the source's method Synced if it has one,
+// /metrics in Prometheus' format,
 // /nodes the rows of helios.cluster_nodes as JSON. /metrics and /nodes are for this machine,
 // the networks that are allowed, and clients with a certificate: others get 403.
 func NewHandler(source Source, allowed []netip.Prefix) (http.Handler, error) {
@@ -63,8 +64,14 @@ func NewHandler(source Source, allowed []netip.Prefix) (http.Handler, error) {
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, source.Health())
 	})
-	mux.HandleFunc("GET /ready", readyHandler(
-		func(context.Context) error { return source.Ready() }, func(context.Context) error { return source.Leads() }))
+	ready := readyHandler(func(context.Context) error { return source.Ready() }, func(context.Context) error { return source.Leads() })
+	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, r *http.Request) {
+		if node, ok := source.(interface{ Synced() error }); ok && r.URL.Query().Has("synced") {
+			writeReady(w, node.Synced())
+			return
+		}
+		ready(w, r)
+	})
 	mux.Handle("GET /metrics", trusted(allowed, promhttp.HandlerFor(registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})))
 	mux.Handle("GET /nodes", trusted(allowed, nodesHandler(source)))
 	return mux, nil

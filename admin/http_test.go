@@ -90,6 +90,30 @@ func TestReady(t *testing.T) {
 	}
 }
 
+// TestReadySynced covers the standbys that serve reads, but could not take over.
+func TestReadySynced(t *testing.T) {
+	p, s := newPair()
+	_, outside := newPair()
+	outside.HA.(*madeUp).lease.Members = nil
+	_, behind := newPair()
+	behind.HA.(*madeUp).primary.State = "catching_up"
+	for _, c := range []struct {
+		source Source
+		code   int
+		says   string
+	}{
+		{p, 200, "ready"},
+		{s, 200, "ready"},
+		{outside, 503, "not in the sync set"},
+		{behind, 503, "it is catching_up"},
+		{newCluster(), 503, "shard 2 has no primary"},
+	} {
+		if w := get(t, c.source, "/ready?synced", far, nil); w.Code != c.code || !strings.Contains(w.Body.String(), c.says) {
+			t.Errorf("got %d %s, want %d with %q", w.Code, w.Body, c.code, c.says)
+		}
+	}
+}
+
 // TestObserverIsNoPrimary: a load balancer that looks for the primary passes observers by.
 func TestObserverIsNoPrimary(t *testing.T) {
 	h := NewObserverHandler("o", consensus.NewFake().Client("o"))

@@ -68,6 +68,14 @@ func withSQLMetrics(source admin.Source, d *door, server *pgwire.Server, more ..
 	return measured{source, append(more, d.metrics, d.recall, connections)}
 }
 
+// Synced passes on the source's answer to /ready?synced, which embedding the interface would hide.
+func (m measured) Synced() error {
+	if node, ok := m.Source.(*admin.NodeViews); ok {
+		return node.Synced()
+	}
+	return m.Ready()
+}
+
 // Describe implements prometheus.Collector.
 func (m measured) Describe(to chan<- *prometheus.Desc) {
 	m.Source.Describe(to)
