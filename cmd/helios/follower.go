@@ -106,6 +106,9 @@ func unreachable(err error) bool {
 	if pgclient.Code(err) != "" {
 		return pgclient.HasCode(err, "08", "40", "53300", "57P")
 	}
+	if _, unresolved := errors.AsType[*net.DNSError](err); unresolved { // a container's name resolves only while it runs
+		return true
+	}
 	op, network := errors.AsType[*net.OpError](err)
 	return network && op.Op != "remote error" || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.DeadlineExceeded)
 }

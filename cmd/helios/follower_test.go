@@ -94,6 +94,7 @@ func TestFollowersWaitAtStart(t *testing.T) {
 func TestUnreachable(t *testing.T) {
 	for err, want := range map[error]bool{
 		&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}:                       true,
+		&net.DNSError{Name: "router", IsNotFound: true}:                           true,
 		&pgconn.PgError{Code: "57P03"}:                                            true,
 		&pgconn.PgError{Code: "3D000"}:                                            false,
 		&net.OpError{Op: "remote error", Err: errors.New("tls: bad certificate")}: false,
