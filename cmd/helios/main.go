@@ -103,13 +103,15 @@ func explainNumber(_ *cobra.Command, err error) error {
 }
 
 // exitCode is 130 after Ctrl-C, 3 when helios verify, check or router --check has found a difference or a
-// backup is damaged, 1 for every other error.
+// backup is damaged, or when reshard grow or check has failed in a way that no retry mends,
+// and 1 for every other error.
 func exitCode(err error) int {
 	switch {
 	case errors.Is(err, context.Canceled):
 		return 130
 	case errors.Is(err, errDiffers), errors.Is(err, node.ErrFileDiffers), errors.Is(err, backup.ErrDamaged),
-		errors.Is(err, errRowsDiffer), errors.Is(err, errRegionsDiffer), errors.Is(err, migrate.ErrObstacles):
+		errors.Is(err, errRowsDiffer), errors.Is(err, errRegionsDiffer), errors.Is(err, migrate.ErrObstacles),
+		errors.Is(err, errGrowthAborted), errors.Is(err, errNotDrained):
 		return 3
 	}
 	return 1

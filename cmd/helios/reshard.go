@@ -24,7 +24,7 @@ Rows move over parallel streams; the moving slots and cells pause for at most ha
 second when their digests are equal on both sides. A job survives the death of any
 process: it ends as "done" or "aborted".`,
 	}
-	cmd.AddCommand(reshardStart(), reshardPlan(), reshardStatus(), reshardAbort())
+	cmd.AddCommand(reshardStart(), reshardPlan(), reshardStatus(), reshardAbort(), reshardGrow(), reshardCheck())
 	cmd.AddCommand(operationCommands()...)
 	cmd.AddCommand(steeringCommands()...)
 	return cmd

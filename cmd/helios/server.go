@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -42,6 +43,7 @@ const serverExample = `  helios server --data ./pg
 
 func serverCommand() *cobra.Command {
 	var o node.ServerOptions
+	var firstPrimary string
 	cmd := &cobra.Command{
 		Use:     "server",
 		Short:   "Run one node: standalone, primary, standby or observer",
@@ -54,6 +56,9 @@ func serverCommand() *cobra.Command {
 			}
 			if o.Database == "" {
 				return errors.New("--database must not be empty")
+			}
+			if err := applyFirstPrimary(cmd, &o, firstPrimary); err != nil {
+				return err
 			}
 			if err := refuseUnused(cmd, o.Mode); err != nil {
 				return err
@@ -73,9 +78,29 @@ func serverCommand() *cobra.Command {
 	memberFlags(f, &o.Common)
 	nodeFlags(f, &o)
 	haFlags(f, &o)
+	f.StringVar(&firstPrimary, "first-primary", "", "in place of --ha-mode, for nodes that share one command line: the node with this --node-id starts as primary, and any other as standby")
 	regionFlags(f, &o.Region)
 	listEnvironment(cmd)
 	return cmd
+}
+
+// applyFirstPrimary derives the mode from the node's name, because the pods of a StatefulSet differ in
+// nothing else. As with --ha-mode primary, the named node initializes only a shard that never had a primary.
+func applyFirstPrimary(cmd *cobra.Command, o *node.ServerOptions, name string) error {
+	switch {
+	case name == "":
+	case cmd.Flags().Changed("ha-mode") || o.Mode != "standalone":
+		if cmd.Flags().Changed("first-primary") { // the variable may be meant for other processes
+			return errors.New("--first-primary replaces --ha-mode: give only one of them")
+		}
+	case o.NodeID == "":
+		return errors.New("--first-primary needs --node-id")
+	case o.NodeID == name:
+		o.Mode = "primary"
+	default:
+		o.Mode = "standby"
+	}
+	return nil
 }
 
 // nodeFlags say where a node is and what it has.
@@ -135,8 +160,11 @@ a difference.`,
 				return err
 			}
 			o.Out = cmd.OutOrStdout()
-			if o.Region.Name == "" && !slices.ContainsFunc(append([]string{"ha-bind", "advertise"}, regionOnly...), cmd.Flags().Changed) {
-				o.Region = node.RegionOptions{} // the variables are meant for other processes
+			if o.Region.Name == "" && !slices.ContainsFunc(append([]string{"ha-bind"}, regionOnly...), cmd.Flags().Changed) {
+				o.Region = node.RegionOptions{Advertise: o.Region.Advertise} // the other variables are meant for other processes
+				if _, _, err := net.SplitHostPort(o.Region.Advertise); err == nil && !cmd.Flags().Changed("advertise") {
+					o.Region.Advertise = "" // so is one with a port
+				}
 			}
 			_, unwatch := watchMachine()
 			defer unwatch()
@@ -152,7 +180,7 @@ a difference.`,
 	f.StringVar(&o.DataDir, "data", "", "directory for temporary files, and for the TLS certificate and HBA rules generated at the first start")
 	regionFlags(f, &o.Region)
 	f.StringVar(&o.Region.Bind, "ha-bind", "", "address for other regions (default port 5433: on loopback, or on all interfaces if a peer is remote)")
-	f.StringVar(&o.Region.Advertise, "advertise", "", "HOST or HOST:PORT at which other regions reach this router (default the host name)")
+	f.StringVar(&o.Region.Advertise, "advertise", "", "HOST at which other routers reach this one; with --ha-region, HOST or HOST:PORT at which other regions do (default the host name)")
 	listEnvironment(cmd)
 	return cmd
 }
