@@ -8,7 +8,7 @@ LDFLAGS := -X main.version=$(VERSION)
 PGO     ?= cmd/helios/cpu.pgo
 BUILD   := $(if $(filter off,$(PGO)),,-pgo $(PGO))
 
-.PHONY: demo build static dist test-install test-compose test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e clients acceptance thresholds coverage
+.PHONY: demo build static dist test-install test-compose test-chart test-helm test-alerts test-console test test-long test-pauses units packages plain-node processes race plain figures seeds bugs quick lint format bench ratio performance profile e2e clients acceptance thresholds coverage
 MAKEFLAGS += --keep-going
 
 demo: build
@@ -155,6 +155,14 @@ test-console:
 # Starts and reshards the tarball's Compose cluster. It needs a Docker engine.
 test-compose: dist
 	HELIOS_DIST=$(abspath $(DIST)) HELIOS_VERSION=$(VERSION) $(SUM) standard-verbose -- -tags e2e -count 1 -timeout $(TIMEOUT) -run TestCompose ./internal/test/install
+
+# Renders the Helm chart, and decodes it against Kubernetes' API types. .ci/run calls it.
+test-chart:
+	cd deploy/helm/test && $(GO) vet ./... && $(GO) test -vet off -count 1 -run TestChart ./...
+
+# Also runs the chart's containers. It needs a Docker engine and root.
+test-helm: static
+	cd deploy/helm/test && HELIOS_STATIC=$(CURDIR)/bin/helios-static $(GO) test -count 1 -timeout $(TIMEOUT) ./...
 
 # vet's cgocall check opens the sources at the path that Go's cache recorded, which may be that of a
 # deleted checkout. It runs apart, with a compiler flag that gives this checkout its own cache entries.
