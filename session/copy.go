@@ -1,10 +1,7 @@
 package session
 
 import (
-	"bufio"
 	"context"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -295,7 +292,8 @@ func (l *copyLoad) run(ctx context.Context, in io.Reader) error {
 	if l.format.binary {
 		err = l.readBinary(ctx, in)
 	} else {
-		err = l.readLines(ctx, in)
+		r := newCopyReader(in, l.format, l.rel.Name)
+		err = withCopyHint(l.readLines(ctx, r), r, l.names)
 	}
 	if err != nil {
 		return err
@@ -303,13 +301,13 @@ func (l *copyLoad) run(ctx context.Context, in io.Reader) error {
 	return l.flush(ctx)
 }
 
-func (l *copyLoad) readLines(ctx context.Context, in io.Reader) error {
-	r := newCopyReader(in, l.format, l.rel.Name)
+func (l *copyLoad) readLines(ctx context.Context, r *copyReader) error {
 	r.notNull, r.nulled = l.notNull, l.nulled
 	if l.format.header {
 		if err := r.next(); err != nil {
 			return endOf(err)
 		}
+		r.header = r.values()
 		if err := l.checkHeader(r); err != nil {
 			return err
 		}
@@ -508,101 +506,4 @@ func (l *copyLoad) binaryRow(r *binaryCopy) (types.Row, error) {
 		}
 	}
 	return row, nil
-}
-
-// binaryCopy reads the pieces of the binary format.
-type binaryCopy struct {
-	in   *bufio.Reader
-	buf  [8]byte
-	room []byte // for a field
-}
-
-func newBinaryCopy(in io.Reader) *binaryCopy { return &binaryCopy{in: bufio.NewReaderSize(in, 64<<10)} }
-
-func (r *binaryCopy) full(b []byte) error {
-	_, err := io.ReadFull(r.in, b)
-	if err == io.ErrUnexpectedEOF {
-		return errCopyEnds()
-	}
-	return err
-}
-
-func errCopyEnds() error { return types.Errorf("22P04", "unexpected EOF in COPY data") }
-
-func (r *binaryCopy) header() error {
-	head := make([]byte, len(copySignature)+8)
-	if err := r.full(head); err != nil || string(head[:len(copySignature)]) != copySignature {
-		var e *types.Error
-		if errors.As(err, &e) && e.Code != "22P04" {
-			return err
-		}
-		return types.Errorf("22P04", "COPY file signature not recognized")
-	}
-	flags := binary.BigEndian.Uint32(head[len(copySignature):])
-	switch {
-	case flags&(1<<16) != 0:
-		return types.Errorf("22P04", "invalid COPY file header (WITH OIDS)")
-	case flags>>17 != 0:
-		return types.Errorf("22P04", "unrecognized critical flags in COPY file header")
-	}
-	extension := int64(int32(binary.BigEndian.Uint32(head[len(copySignature)+4:])))
-	if extension < 0 {
-		return types.Errorf("22P04", "invalid COPY file header (missing length)")
-	}
-	if n, err := io.CopyN(io.Discard, r.in, extension); n < extension {
-		if err == io.EOF {
-			return types.Errorf("22P04", "invalid COPY file header (wrong length)")
-		}
-		return err
-	}
-	return nil
-}
-
-func (r *binaryCopy) int16() (int16, error) {
-	err := r.full(r.buf[:2])
-	return int16(binary.BigEndian.Uint16(r.buf[:2])), err
-}
-
-// ended checks that nothing follows the trailer.
-func (r *binaryCopy) ended() error {
-	_, err := io.ReadFull(r.in, r.buf[:1])
-	if err == nil {
-		return types.Errorf("22P04", "received copy data after EOF marker")
-	}
-	return err
-}
-
-// copyFieldMax bounds a field of the binary format.
-const copyFieldMax = 256 << 20
-
-// field gives a field's bytes, which are valid until the next call.
-func (r *binaryCopy) field() (raw []byte, null bool, err error) {
-	if err := r.full(r.buf[:4]); err != nil {
-		return nil, false, eofIsError(err)
-	}
-	n := int32(binary.BigEndian.Uint32(r.buf[:4]))
-	switch {
-	case n == -1:
-		return nil, true, nil
-	case n < 0:
-		return nil, false, types.Errorf("22P04", "invalid field size")
-	case n > copyFieldMax:
-		return nil, false, types.Errorf("54000", "field of %d bytes is too large", n)
-	}
-	if int(n) <= r.in.Size() {
-		r.room = slices.Grow(r.room[:0], int(n))[:n]
-		return r.room, false, eofIsError(r.full(r.room))
-	}
-	raw, err = io.ReadAll(io.LimitReader(r.in, int64(n)))
-	if err == nil && len(raw) < int(n) {
-		err = errCopyEnds()
-	}
-	return raw, false, err
-}
-
-func eofIsError(err error) error {
-	if err == io.EOF {
-		return errCopyEnds()
-	}
-	return err
 }

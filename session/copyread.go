@@ -27,6 +27,8 @@ type copyReader struct {
 	ending  string // "\n", "\r\n" or "\r", fixed by the first line
 	notNull []bool // FORCE_NOT_NULL by column
 	nulled  []bool // FORCE_NULL by column
+
+	header []string // the fields of the line that HEADER skipped, for hints
 }
 
 // field is one field of a line: its bytes, or NULL.

@@ -25,7 +25,7 @@
 // # Files
 //
 //	protocol       session.go extended.go prepared.go portal.go portalset.go describe.go cursor.go
-//	statements     dispatch.go plancache.go autocommit.go explain.go call.go copy.go repetition.go partial.go
+//	statements     dispatch.go plancache.go autocommit.go explain.go call.go copy.go copyhint.go repetition.go partial.go
 //	transactions   transaction.go resource.go snapshot.go tablelocks.go advisory.go notifications.go
 //	constraints    foreign.go uniquekey.go exclusion.go deferred.go constraints.go
 //	user code      trigger.go routine.go restricted.go privilege.go
