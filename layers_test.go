@@ -209,6 +209,8 @@ var layers = map[string]layer{
 	"internal/changes/subscription": {7, []string{"internal/retry", "internal/changes/applier", "internal/changes/pgclient", "internal/cluster/pgenv", "session", "sql", "sql/catalog", "sql/ddl", "sql/exec", "types"}},
 
 	"internal/objstore": {1, []string{"internal/retry"}},
+	"internal/datafile": {2, []string{"internal/objstore", "types"}},
+	"internal/importer": {4, []string{"internal/changes/pgclient", "internal/datafile", "internal/retry", "sql", "types"}},
 	"backup": {8, []string{
 		"internal/cluster/repair", "internal/cluster/shardproto", "internal/changes/tablediff", "internal/retry",
 		"internal/sql/catalogcopy", "internal/cluster/feature", "internal/changes/feed", "internal/changes/history", "internal/changes/pgclient", "internal/objstore", "internal/shard/tablecodec", "hlc", "sql", "sql/catalog", "types",

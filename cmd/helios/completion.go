@@ -12,6 +12,9 @@ var flagChoices = map[string][]string{
 	"ha-sync-mode":  {"async", "semi-sync", "sync", "quorum"},
 	"ha-profile":    {"default", "fast"},
 	"failover":      {"auto", "manual"},
+	"index":         {"cosine", "l2", "ip", "l1"},
+	"decimal":       {"point", "comma"},
+	"date-order":    {"dmy", "mdy", "ymd"},
 }
 
 // completeChoices registers flagChoices with each subcommand of root that has the flag.
