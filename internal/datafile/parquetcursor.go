@@ -105,7 +105,7 @@ func (c *cursor) floats(element byte, nullable bool) Value {
 		}
 		return Value{Kind: Floats}
 	}
-	list := make([]float32, 0, c.length)
+	list := newFloats(c.length)
 	var nulls []int
 	for more := true; more; more = c.repeats(1) {
 		if c.definitions[c.at] != c.present {

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"math"
 	"strconv"
+	"sync"
 
 	"github.com/heliosdb/helios/types"
 )
@@ -36,6 +37,27 @@ type Value struct {
 func (v Value) Size() int {
 	const header = 48
 	return header + len(v.Text) + 4*len(v.Floats)
+}
+
+// spareFloats holds the lists of released records. Fresh memory for every vector would cost more in page
+// faults than decoding it does.
+var spareFloats sync.Pool
+
+// newFloats returns an empty list with room for n floats.
+func newFloats(n int) []float32 {
+	if spare, ok := spareFloats.Get().(*[]float32); ok && cap(*spare) >= n && cap(*spare) <= 2*n {
+		return (*spare)[:0]
+	}
+	return make([]float32, 0, n)
+}
+
+// Release lets readers reuse a record's memory. The caller must not use its values afterwards.
+func (r Record) Release() {
+	for _, v := range r.Values {
+		if cap(v.Floats) > 0 {
+			spareFloats.Put(new(v.Floats))
+		}
+	}
 }
 
 // AppendJSON appends the value as JSON. Bytes become a string in the hex format of bytea. NaN and

@@ -138,7 +138,7 @@ func (m *matrix) decode(data []byte) []float32 {
 	for at := 0; m.swapped && at < len(data); at += m.width {
 		slices.Reverse(data[at : at+m.width])
 	}
-	v := make([]float32, m.dims)
+	v := newFloats(m.dims)[:m.dims]
 	for i := range v {
 		switch m.width {
 		case 2:

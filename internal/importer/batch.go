@@ -14,7 +14,7 @@ import (
 // the same rows of the progress table: the bounds do not depend on timing or on a flag.
 const (
 	batchRowsMax  = 10_000
-	batchBytesMax = 8 << 20
+	batchBytesMax = 4 << 20
 )
 
 // batch is a run of records that one transaction loads.

@@ -181,6 +181,9 @@ func (s *source) survey(ctx context.Context, o *Options, sources int) error {
 		s.profiles[c.Name] = &profile{}
 	}
 	share := min(sources, 10)
+	if !s.format.Textual() { // the file declares its types
+		share = 10
+	}
 	for n, size := 0, 0; n < sampleRows/share && size < sampleBytes/share; n++ {
 		record, err := r.next()
 		if err == io.EOF {

@@ -32,6 +32,7 @@ type worker struct {
 func (w *worker) run(ctx context.Context, batches <-chan *batch) error {
 	defer w.disconnect()
 	for b := range batches {
+		w.data = slices.Grow(w.data[:0], batchBytesMax+batchBytesMax/8) // growing by append would copy it five times
 		bad, err := w.encode(b)
 		if err != nil {
 			return err
@@ -41,6 +42,9 @@ func (w *worker) run(ctx context.Context, batches <-chan *batch) error {
 			return err
 		}
 		w.count(result, b.bytes)
+		for _, record := range b.records {
+			record.Release()
+		}
 	}
 	return nil
 }

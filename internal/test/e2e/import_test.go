@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -61,11 +62,15 @@ func TestImport(t *testing.T) {
 		}
 	}
 
-	file, _ := writePassages(t, 3000, 32)
+	file, passages := writePassages(t, 3000, 32)
 	imports("the index is ready", "import", file, "--table", "passages", "--create", "--primary-key", "id", "--index", "cosine")
 	const search = "SELECT body FROM passages ORDER BY embedding <=> (SELECT embedding FROM passages WHERE id = 7) LIMIT 1"
 	if got := value[string](t, conn, search); got != "passage 7" {
 		t.Errorf("the search found %q", got)
+	}
+	last := passages[len(passages)-1]
+	if got := value[[]float32](t, conn, "SELECT embedding::real[] FROM passages WHERE id = $1", last.ID); !slices.Equal(got, last.Embedding) {
+		t.Errorf("the last vector is %v, want %v", got, last.Embedding)
 	}
 	if got := value[int](t, conn, "SELECT count(DISTINCT shard) FROM helios.vector_indexes WHERE table_name = 'passages' AND state = 'ready'"); got != 3 {
 		t.Errorf("the index is ready on %d shards", got)
