@@ -126,7 +126,8 @@ func binaryPassages(passages []importedPassage) []byte {
 }
 
 // BenchmarkImport loads the same rows by "helios import" from Parquet and by one binary COPY from memory,
-// in the order import, COPY, COPY, import. A ratio above 1 means that the import is faster.
+// in the order import, COPY, COPY, import, after a COPY that warms the cluster. A ratio above 1
+// means that the import is faster.
 func BenchmarkImport(b *testing.B) {
 	c := start(b)
 	conn := connect(b, c.url)
@@ -135,7 +136,7 @@ func BenchmarkImport(b *testing.B) {
 			file, passages := writePassages(b, size.rows, size.dims)
 			data, took := binaryPassages(passages), map[string]float64{}
 			for b.Loop() {
-				for _, way := range []string{"import", "copy", "copy", "import"} {
+				for _, way := range []string{"warm-up", "import", "copy", "copy", "import"} {
 					mustExec(b, conn, fmt.Sprintf("CREATE TABLE passages (id bigint PRIMARY KEY, body text, embedding vector(%d))", size.dims))
 					var out []byte
 					var err error
@@ -152,8 +153,8 @@ func BenchmarkImport(b *testing.B) {
 					mustExec(b, conn, "DROP TABLE passages")
 				}
 			}
-			for way, seconds := range took {
-				b.ReportMetric(float64(2*b.N*size.rows)/seconds, way+"-rows/s")
+			for _, way := range []string{"import", "copy"} {
+				b.ReportMetric(float64(2*b.N*size.rows)/took[way], way+"-rows/s")
 			}
 			b.ReportMetric(took["copy"]/took["import"], "ratio")
 		})
