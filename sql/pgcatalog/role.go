@@ -35,6 +35,15 @@ func roleFields(r *catalog.Role) fields {
 	if until, ok := r.PasswordUntil(); ok {
 		f["rolvaliduntil"] = until
 	}
+	var config []string
+	for _, s := range r.Settings {
+		if s.Database == 0 {
+			config = append(config, s.Name+"="+s.Value)
+		}
+	}
+	if config != nil {
+		f["rolconfig"] = config
+	}
 	return f
 }
 
