@@ -201,3 +201,13 @@ func TestRelayedRoutineRespectsTableLocks(t *testing.T) {
 	locker.must("COMMIT")
 	reader.gives("SELECT audits()", "0\n")
 }
+
+// TestWriteBelowStableFunction holds that a write is part of its transaction although its statement looks like a read.
+func TestWriteBelowStableFunction(t *testing.T) {
+	_, _, c := groupedShop(t)
+	c.must(`CREATE FUNCTION writes() RETURNS int LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit (what) VALUES (''x''); RETURN 1; END';
+		CREATE FUNCTION calm() RETURNS int LANGUAGE plpgsql STABLE AS 'BEGIN RETURN writes(); END'`)
+	c.must("BEGIN; SELECT calm(); ROLLBACK")
+	c.must("SELECT calm()")
+	c.gives("SELECT 'rows', count(*) FROM audit", "rows|1\n")
+}

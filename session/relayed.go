@@ -209,6 +209,8 @@ func (r *standIn) admit(st *prepared) error {
 		return r.refuse("locks rows of a reference table")
 	case r.request.ReadOnly && !q.ReadOnly:
 		return r.refuseNow("writes in a read-only transaction")
+	case r.request.Reads && !q.ReadOnly:
+		return r.refuseNow("writes below a function that is not volatile")
 	case !s.routines.running() || st.own:
 		return r.refusal
 	case r.request.Fixed && len(q.Relations) > 0:

@@ -38,6 +38,8 @@ type Request struct {
 	TxnStart int64     `json:"txn"` // microseconds since 1970, like Now
 	Now      int64     `json:"now"`
 	ReadOnly bool      `json:"readOnly,omitempty"`
+	// Reads says that the router sends the statement as a read: outside the transaction, and perhaps twice.
+	Reads bool `json:"reads,omitempty"`
 	// Fixed says that the transaction has one snapshot, which the statements of routines would not get.
 	Fixed bool `json:"fixed,omitempty"`
 	// Gated are the tables whose users must first queue behind a LOCK TABLE, on the router.
