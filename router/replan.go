@@ -1,11 +1,13 @@
 package router
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
 	"github.com/heliosdb/helios/internal/cluster/protocol"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
+	"github.com/heliosdb/helios/internal/threshold"
 	"github.com/heliosdb/helios/session"
 	"github.com/heliosdb/helios/sql/catalog"
 	"github.com/heliosdb/helios/sql/exec"
@@ -48,7 +50,7 @@ func (rs *refusals) take(q *plan.Query) bool {
 }
 
 // usesMax bounds the relations that a statement lists for the shards.
-const usesMax = 256
+var usesMax = threshold.Of("router.usesMax", 256, 1, 4)
 
 // usedRelations returns the tables and views by which shards can tell that newer DDL does not concern a
 // statement. It returns nil for one that reads the catalog, and for one request that a refusal leaves without effect.
@@ -64,11 +66,21 @@ func (o *Options) usedRelations(q *plan.Query) (used []types.OID) {
 		used = append(used, rel.OID)
 	}
 	for _, p := range q.Permissions {
-		if !slices.Contains(used, p.Rel.OID) {
-			used = append(used, p.Rel.OID)
+		used = append(used, p.Rel.OID)
+	}
+	for _, rel := range q.Relations { // the checks and actions of foreign keys name these tables
+		if q.ReadOnly {
+			break
+		}
+		for _, c := range rel.Constraints {
+			used = append(used, cmp.Or(c.RefTable, rel.OID))
+		}
+		for _, ref := range rel.Referenced {
+			used = append(used, ref.Table)
 		}
 	}
-	return used
+	slices.Sort(used)
+	return slices.Compact(used)
 }
 
 // mayLagSnapshot reports whether a refused plan's catalog may be older than the transaction's

@@ -162,3 +162,19 @@ func TestOnlyRelatedDefinitionsRepeat(t *testing.T) {
 		}
 	}
 }
+
+// TestStaleRouterMeetsRenamedChild gives the name of a foreign key's table to another table.
+func TestStaleRouterMeetsRenamedChild(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must(`CREATE TABLE parent (id int PRIMARY KEY); CREATE TABLE child (id int PRIMARY KEY, p int REFERENCES parent ON DELETE CASCADE);
+		CREATE TABLE other (id int PRIMARY KEY, p int); INSERT INTO parent VALUES (1), (2);
+		INSERT INTO child SELECT g, 1 FROM generate_series(1, 9) g; INSERT INTO other TABLE child`)
+	stale := w.connect(w.newRouter(2))
+	stale.must("SELECT FROM parent")
+	c.must("ALTER TABLE child RENAME TO former; ALTER TABLE other RENAME TO child")
+	if got := stale.run("DELETE FROM parent WHERE id = 1"); strings.HasPrefix(got, "ERROR 40001") { // its snapshot was older than the renaming
+		stale.must("DELETE FROM parent WHERE id = 1")
+	}
+	c.gives("SELECT (SELECT count(*) FROM former), count(*) FROM child", "0|9")
+}

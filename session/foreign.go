@@ -191,7 +191,7 @@ func (s *Session) act(ctx context.Context, w keyWork, action string) ([]keyWork,
 		if g.exchange {
 			text = followText(w.key)
 		}
-		_, err := s.keyStatement(ctx, text, g, exec.FollowsSame, log)
+		_, err := s.keyStatement(ctx, text, g.of(w.key), exec.FollowsSame, log)
 		more = append(more, workOf(log)...)
 		return err
 	}
@@ -231,7 +231,7 @@ func (s *Session) nothingUnseen(ctx context.Context, w keyWork) error {
 func (s *Session) missing(ctx context.Context, k *plan.ForeignKey, keys []types.Row, follows exec.Follows) ([]types.Row, error) {
 	there := make(map[string]struct{}, len(keys))
 	err := eachGroup(ctx, k, keys, func(g keyGroup) error {
-		rows, err := s.keyStatement(ctx, presentText(k, g), g, follows, nil)
+		rows, err := s.keyStatement(ctx, presentText(k, g), g.of(k), follows, nil)
 		for _, row := range rows {
 			there[string(exec.KeyID(row))] = struct{}{}
 		}
@@ -256,7 +256,7 @@ func (s *Session) pointing(ctx context.Context, k *plan.ForeignKey, keys []types
 		if found != nil {
 			return nil
 		}
-		rows, err := s.keyStatement(ctx, pointingText(k, g), g, exec.FollowsNewest, nil)
+		rows, err := s.keyStatement(ctx, pointingText(k, g), g.of(k), exec.FollowsNewest, nil)
 		if len(rows) > 0 {
 			found = rows[0]
 		}

@@ -22,6 +22,28 @@ type keyGroup struct {
 	// exchange says that the parameters are arrays: of each column's old values, then of the new.
 	exchange bool
 	stored   bool // the statement quotes expressions of the catalog
+	// key is the foreign key whose tables the statement names, or nil.
+	key *plan.ForeignKey
+}
+
+// of returns the group for a statement about a foreign key.
+func (g keyGroup) of(k *plan.ForeignKey) keyGroup {
+	g.key = k
+	return g
+}
+
+// checkNames fails if a table of the foreign key has been renamed since the client's statement was planned.
+// The text of the group's statement would name another table, or none.
+func (g keyGroup) checkNames(cat *catalog.Catalog) error {
+	if g.key == nil {
+		return nil
+	}
+	for _, was := range []*catalog.Relation{g.key.Child, g.key.Parent} {
+		if now, ok := cat.ByOID(was.OID); ok && (now.Name != was.Name || now.Schema != was.Schema) {
+			return types.Errorf("40001", "could not serialize access due to a concurrent schema change")
+		}
+	}
+	return nil
 }
 
 // with adds parameters of a foreign key's types.
@@ -246,6 +268,9 @@ func (s *Session) keyStatement(ctx context.Context, text string, g keyGroup, fol
 }
 
 func (s *Session) keyStatementOnce(ctx context.Context, st *prepared, g keyGroup, follows exec.Follows, log *exec.KeyLog) ([]types.Row, error) {
+	if err := g.checkNames(s.catalog()); err != nil {
+		return nil, err
+	}
 	q, err := s.planned(st)
 	if err != nil {
 		return nil, err

@@ -108,7 +108,7 @@ func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContex
 		return stale
 	}
 	keys := usedRows(q, params, cat)
-	if q.Watched && !m.RouterChecksKeys { // the router has counted on where the other rows of the foreign keys are
+	if q.Watched { // the router has counted on the names of the foreign keys' other tables, and on where their rows are
 		keys = append(keys, relativeRows(q.Relations, cat)...)
 	}
 	if changed, err := rowsChanged(t.e.store(), keys, m.Schema, at); !changed {
