@@ -209,11 +209,31 @@ func (r *Router) load(ctx context.Context) (*catalog.Catalog, error) {
 	err = types.Errorf("57P03", "no shard is available to load the catalog from")
 	for _, id := range serving(m) {
 		var cat *catalog.Catalog
-		if cat, err = r.loadFrom(ctx, id); err == nil || ctx.Err() != nil {
+		cat, err = r.loadFrom(ctx, id)
+		if err == nil && r.o.Repairs.CatalogsMayDiffer(ctx, m) {
+			return r.catalogs.newest(cat, serving(m), func(id cluster.ShardID) (*catalog.Catalog, error) { return r.loadFrom(ctx, id) }), nil
+		}
+		if err == nil || ctx.Err() != nil {
 			return cat, err
 		}
 	}
 	return nil, err
+}
+
+// newest returns the catalog that a pending repair will give to all shards. Writes that were planned with
+// an older one could go to storage that the repair drops. A shard that does not answer may have the
+// router's current catalog.
+func (c *catalogs) newest(cat *catalog.Catalog, shards []cluster.ShardID, load func(cluster.ShardID) (*catalog.Catalog, error)) *catalog.Catalog {
+	for _, id := range shards {
+		other, err := load(id)
+		if v := c.current.Load(); err != nil && v != nil {
+			other, err = v.cat, nil
+		}
+		if err == nil && other.Version() > cat.Version() {
+			cat = other
+		}
+	}
+	return cat
 }
 
 // source is where the catalog is read: at the primary, which a proxy can do without.

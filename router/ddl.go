@@ -237,6 +237,9 @@ func (o *Options) reached(v protocol.Version) bool { return o.Protocol == nil ||
 // identityProtocol returns the cluster's version if it has reached protocol.Identity, and otherwise 0.
 // It does not wait long for the control store: every cluster accepts the behaviour of the earlier versions.
 func (o *Options) identityProtocol(ctx context.Context) protocol.Version {
+	if o.Protocol != nil && o.Protocol() >= protocol.Repair { // a version never falls
+		return o.Protocol()
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if o.RequireProtocol != nil && o.RequireProtocol(ctx, protocol.Identity) != nil {

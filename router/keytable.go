@@ -1,6 +1,7 @@
 package router
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -165,6 +166,14 @@ func (k *keyTable) survives(set []int) bool {
 	return plain && k.index.Where == nil && !slices.ContainsFunc(slices.Concat(key, primary), func(num int16) bool { return slices.Contains(set, int(num)-1) })
 }
 
+// respelled reports whether two entries of equal keys store them differently, as 1.0 and 1.00. Checks compare
+// the stored form.
+func (k *keyTable) respelled(before, after types.Row) bool {
+	n := len(k.tableSQL.rel.Placement.KeyColumns)
+	columns := columnTypes(k.tableSQL.rel)[:n]
+	return !bytes.Equal(types.AppendRow(nil, columns, before[:n]), types.AppendRow(nil, columns, after[:n]))
+}
+
 // follow adds what a change of a row does to its entry: gone with the row or its key, new
 // with the new one, or leading to its new place. The last kind is collected in relocated, so that many
 // share a statement.
@@ -177,7 +186,7 @@ func (k *keyTable) follow(w *work, x exec.Change, old, fresh placed, relocated *
 	if err != nil {
 		return err
 	}
-	if before.row == nil || after.row == nil || before.id != after.id {
+	if before.row == nil || after.row == nil || before.id != after.id || k.respelled(before.row, after.row) {
 		if before.row != nil {
 			k.remove(w, before)
 		}

@@ -254,6 +254,13 @@ func (p *Placements) apply(ctx context.Context, step ddl.Step, limit time.Durati
 // applyBuilt is apply for a step that depends on the newest catalog.
 func (p *Placements) applyBuilt(ctx context.Context, limit time.Duration, build func(*catalog.Catalog) ddl.Step) (*catalog.Catalog, error) {
 	for start := time.Now(); ; {
+		m, err := p.r.clusterMap()
+		if err == nil {
+			err = p.r.o.Repairs.AwaitCatalog(ctx, m)
+		}
+		if err != nil {
+			return nil, err
+		}
 		tx := p.r.internal(0)
 		made, err := p.applyIn(ctx, tx, build)
 		if err == nil {

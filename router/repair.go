@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
 	"github.com/heliosdb/helios/remote"
 	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/sql/ddl"
 	"github.com/heliosdb/helios/sql/exec"
 	"github.com/heliosdb/helios/types"
 )
@@ -71,9 +73,9 @@ type shardCatalog struct {
 	shardproto.CatalogSummary
 }
 
-// summaries lists the serving shards, the one whose last loss is oldest first. That one has every
-// commit that the others have.
-func (x repairs) summaries(ctx context.Context, m *cluster.Map) ([]shardCatalog, error) {
+// summaries lists the serving shards, the most complete one first: one without a pending loss, or else
+// the one whose log has survived furthest.
+func (x repairs) summaries(ctx context.Context, m *cluster.Map, pending []repair.Loss) ([]shardCatalog, error) {
 	all := make([]shardCatalog, len(serving(m)))
 	err := eachShard(m, func(i int, id cluster.ShardID) error {
 		text, err := x.p.r.ask(ctx, primaryOf(id), shardproto.SummarizeCatalog)
@@ -82,13 +84,21 @@ func (x repairs) summaries(ctx context.Context, m *cluster.Map) ([]shardCatalog,
 		}
 		return err
 	})
-	slices.SortStableFunc(all, func(a, b shardCatalog) int { return cmp.Compare(a.LostAt, b.LostAt) })
+	completeTo := func(s shardCatalog) uint64 {
+		if slices.ContainsFunc(pending, func(l repair.Loss) bool { return l.Shard == s.id }) {
+			return s.LostAfter
+		}
+		return math.MaxUint64
+	}
+	slices.SortStableFunc(all, func(a, b shardCatalog) int {
+		return cmp.Or(cmp.Compare(completeTo(b), completeTo(a)), cmp.Compare(a.LostAt, b.LostAt))
+	})
 	return all, err
 }
 
 // behind returns the shard with the newest catalog, and those whose catalog differs from it.
 func (x repairs) behind(ctx context.Context, m *cluster.Map) (source shardCatalog, others []cluster.ShardID, err error) {
-	all, err := x.summaries(ctx, m)
+	all, err := x.summaries(ctx, m, nil)
 	if err != nil {
 		return source, nil, err
 	}
@@ -104,7 +114,7 @@ func (x repairs) behind(ctx context.Context, m *cluster.Map) (source shardCatalo
 
 // Catalogs implements repair.Shards. Catalogs also differ for a moment while a definition commits, so
 // a difference is confirmed under the catalog's lock.
-func (x repairs) Catalogs(ctx context.Context, mend bool) (found []repair.Finding, err error) {
+func (x repairs) Catalogs(ctx context.Context, mend bool, record func([]repair.Finding) error) (found []repair.Finding, err error) {
 	err = x.transaction(ctx, 0, func(ctx context.Context, s *statement) error {
 		found = []repair.Finding{{Step: repair.Catalog, Result: repair.Equal}}
 		source, others, err := x.behind(ctx, s.m)
@@ -121,12 +131,34 @@ func (x repairs) Catalogs(ctx context.Context, mend bool) (found []repair.Findin
 			return nil
 		}
 		damage, err := x.spreadCatalog(ctx, s, source, others)
-		found[0].Result, found = repair.Repaired, append(found, damage...)
-		return err
+		found[0].Result = repair.Repaired
+		found = append(found, damage...)
+		if err != nil {
+			return err
+		}
+		return record(damage)
 	})
 	if err == nil {
 		_, err = x.p.r.renew(ctx)
 	}
+	return found, err
+}
+
+// AbortChanges implements repair.Shards. A change that Helios has begun by itself begins again, and is no conflict.
+func (x repairs) AbortChanges(ctx context.Context, record func([]repair.Finding) error) (found []repair.Finding, err error) {
+	err = x.eachTable(func(rel *catalog.Relation) bool { return rel.Placement.Shadow != 0 }, func(rel *catalog.Relation) error {
+		f := repair.About(repair.Catalog, x.p.r.Catalog(), rel, "(placement change)")
+		f.Result, f.Detail = repair.Repaired, "the change was aborted, because its copy may lack lost rows"
+		if shadow, ok := x.p.r.Catalog().ByOID(rel.Placement.Shadow); ok && !shadow.Transition.Automatic {
+			f.Result, f.Once, f.Detail, f.Inspect = repair.Conflict, true, f.Detail+"; start it again", "SELECT * FROM helios.tables"
+		}
+		if found = append(found, f); f.Once {
+			if err := record([]repair.Finding{f}); err != nil {
+				return err
+			}
+		}
+		return x.p.transition(ctx, ddl.AbortChange, rel.Placement.Shadow, rel.OID, 0, func(*catalog.Transition) {})
+	})
 	return found, err
 }
 
@@ -180,7 +212,7 @@ func (x repairs) eachTable(wanted func(*catalog.Relation) bool, f func(*catalog.
 }
 
 // References implements repair.Shards.
-func (x repairs) References(ctx context.Context, mend bool) (found []repair.Finding, err error) {
+func (x repairs) References(ctx context.Context, mend bool, pending []repair.Loss) (found []repair.Finding, err error) {
 	isReference := func(rel *catalog.Relation) bool { return rel.Placement.Strategy == catalog.Reference }
 	var shards []shardCatalog
 	err = x.eachTable(isReference, func(rel *catalog.Relation) (err error) {
@@ -189,7 +221,7 @@ func (x repairs) References(ctx context.Context, mend bool) (found []repair.Find
 		err = x.retried(ctx, func() error {
 			s, err := x.p.pinned(ctx, rel.Database)
 			if err == nil && len(shards) != len(serving(s.m)) {
-				shards, err = x.summaries(ctx, s.m)
+				shards, err = x.summaries(ctx, s.m, pending)
 			}
 			if err == nil {
 				f.Rows, others, err = differingCopies(ctx, s, rel, shards[0].id)
@@ -203,7 +235,7 @@ func (x repairs) References(ctx context.Context, mend bool) (found []repair.Find
 		}
 		if err == nil && len(others) > 0 && mend {
 			f.Result = repair.Repaired
-			f.Rows, err = x.copyReference(ctx, rel, shards[0].id, others)
+			f.Rows, err = x.copyReference(ctx, rel, shards[0], others)
 		}
 		if err == nil {
 			found = append(found, f)
@@ -234,7 +266,7 @@ func differingCopies(ctx context.Context, s *statement, rel *catalog.Relation, s
 
 // copyReference makes the copies of a reference table on others equal to that on source, and counts the
 // rows that it changes. Writers of the table wait for one batch at a time.
-func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, source cluster.ShardID, others []cluster.ShardID) (changed int64, err error) {
+func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, source shardCatalog, others []cluster.ShardID) (changed int64, err error) {
 	for from, done := []byte(nil), false; !done; {
 		var next []byte
 		var n int64
@@ -242,7 +274,10 @@ func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, sourc
 			if err := lockOnAll(ctx, s, remote.Statement{SQL: shardproto.LockTable, Params: []remote.Param{oidParam(rel.OID)}}); err != nil {
 				return err
 			}
-			list, err := (&walk{at: catalog.Cursor{Key: from}}).readOn(ctx, s, rel, []cluster.ShardID{source}, 0, walkRows, true)
+			if err := x.lostNoMore(ctx, source); err != nil {
+				return err
+			}
+			list, err := (&walk{at: catalog.Cursor{Key: from}}).readOn(ctx, s, rel, []cluster.ShardID{source.id}, 0, walkRows, true)
 			if err != nil {
 				return err
 			}
@@ -266,6 +301,19 @@ func (x repairs) copyReference(ctx context.Context, rel *catalog.Relation, sourc
 		from, changed = next, changed+n
 	}
 	return changed, nil
+}
+
+// lostNoMore fails if a shard has lost commits since its summary, so that the next attempt chooses another source.
+func (x repairs) lostNoMore(ctx context.Context, source shardCatalog) error {
+	text, err := x.p.r.ask(ctx, primaryOf(source.id), shardproto.SummarizeCatalog)
+	if err != nil {
+		return err
+	}
+	now, err := shardproto.ParseCatalogSummary(text)
+	if err == nil && now.LostAt != source.LostAt {
+		return types.Errorf("55000", "shard %d has lost commits during the repair", source.id)
+	}
+	return err
 }
 
 // GlobalIndexes implements repair.Shards.

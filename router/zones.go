@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -39,7 +40,7 @@ const digestsKept = 1 << 14
 // checkZone refuses a row whose unit is on a shard outside its zone, or warns once.
 func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner cluster.ShardID) error {
 	zone := rel.Placement.Zones[placement.ZoneOf(u.N)].Name
-	if shard, _ := s.m.Shard(owner); shard.Zone == zone {
+	if shard, _ := s.m.Shard(owner); shard.Zone == zone || keepsZones(s.t.Catalog(), rel) {
 		return nil
 	}
 	hint := "Add a shard with --zone " + zone + ", and run helios reshard."
@@ -58,6 +59,16 @@ func checkZone(s *statement, rel *catalog.Relation, u placement.Unit, owner clus
 		info.Notice(warning)
 	}
 	return nil
+}
+
+// keepsZones reports whether a table is the shadow of one with the same zones. Its rows were judged when
+// they were written to that table.
+func keepsZones(cat *catalog.Catalog, rel *catalog.Relation) bool {
+	if rel.Transition == nil {
+		return false
+	}
+	source, ok := cat.ByOID(rel.Transition.Source)
+	return ok && reflect.DeepEqual(source.Placement.Zones, rel.Placement.Zones)
 }
 
 func (z *residency) remember(key digestedKey) {
@@ -104,12 +115,12 @@ func zoneUpkeep(p *Placements, rel *catalog.Relation) func(context.Context) erro
 	}
 	plain := func(x *catalog.Index) bool { keys, ok := cat.ByOID(x.Global); return ok && keys.DigestKey == nil }
 	filling := func(x *catalog.Index) bool { return x.Filling || x.GlobalFilling }
-	convertible := rel.Placement.Shadow == 0 && !rel.Partitioned() && !rel.Materialized() && !slices.ContainsFunc(rel.AllIndexes(), filling)
+	convertible := rel.Placement.Shadow == 0 && !rel.Partitioned() && !rel.Materialized() && cat.BaseOf(rel) == 0 && !slices.ContainsFunc(rel.AllIndexes(), filling)
 	if !convertible || !p.r.o.reached(protocol.Repair) || !slices.ContainsFunc(rel.AllIndexes(), plain) {
 		return nil
 	}
 	return func(ctx context.Context) error {
-		_, err := p.apply(ctx, ddl.Step{Kind: ddl.BeginRehash, Table: rel.OID}, rehashLockWait)
+		_, err := p.apply(ctx, ddl.Step{Kind: ddl.BeginRehash, Table: rel.OID, State: catalog.Transition{Automatic: true}}, rehashLockWait)
 		return err
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/heliosdb/helios/cluster"
@@ -123,7 +125,7 @@ func storedAs(rel *catalog.Relation, x *catalog.Index) *catalog.Index {
 	return nil
 }
 
-// rows rewrites a table or builds its new indexes. New storage for an otherwise equal table is TRUNCATE.
+// rows rewrites a table or builds its new indexes. It gives rows up only for a TRUNCATE.
 func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 	from, err := c.t.e.table(ctx, c.before, old)
 	if err != nil {
@@ -134,23 +136,34 @@ func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 		return err
 	}
 	convert := conform.New(ctx, c.after, from.Types, to.Table)
+	renewed := old.StorageID() != rel.StorageID()
+	if renewed && old.Emptied != rel.Emptied {
+		return nil
+	}
 	heir, inherited := c.after.ByStorage(old.StorageID())
 	switched := inherited && heir.OID != rel.OID // a shadow table has taken its place
-	moved := switched || !samePlace(old, rel)
+	moved := switched || !samePlace(old, rel) || renewed && !convert.Retypes()
 	if moved || old.Placement.Generation != rel.Placement.Generation {
 		c.note(rel, "", "rows that a lost change of the placement or primary key had moved to this shard are missing")
 	}
-	switch {
-	case moved || convert.Retypes():
-		err = c.rewrite(ctx, from, to, convert)
-	case old.StorageID() == rel.StorageID():
+	rewrites := moved || convert.Retypes()
+	if !rewrites {
 		err = c.indexes(ctx, old, to)
-		if err == nil && len(convert.Computed()) > 0 {
-			err = c.t.ownRows(ctx, from, func(types.Row) error { convert.Kept(); return nil })
-		}
+		rewrites = failsForRow(err)
+	}
+	if rewrites {
+		err = c.rewrite(ctx, from, to, convert)
+	} else if err == nil && len(convert.Computed()) > 0 {
+		err = c.t.ownRows(ctx, from, func(types.Row) error { convert.Kept(); return nil })
 	}
 	c.damage = append(c.damage, convert.Damage()...)
 	return err
+}
+
+// failsForRow reports whether an index expression has failed because of a row's values. A lost DELETE may
+// have brought such a row back.
+func failsForRow(err error) bool {
+	return err != nil && slices.Contains([]string{"22", "23", "2F", "54", "P0"}, types.CodeOf(err)[:2])
 }
 
 // samePlace reports whether two definitions of a table give a row the same unit and primary key.
@@ -162,13 +175,13 @@ func samePlace(old, rel *catalog.Relation) bool {
 }
 
 // rewrite stores the rows again under the new definition. A row that now belongs to another shard is
-// left out, because that shard received it from the lost statement.
+// left out, because that shard received it from the lost statement. A row that cannot be stored, or not with
+// all its values, is saved in a file.
 func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform.Converter) error {
-	t := c.t
-	s := &source{e: t.e, t: t, m: t.defining}
+	t, aside := c.t, newAsideFile(c.t.e.opts, from.Rel, c.before.Version())
 	cleared := from.Rel.StorageID() != to.Rel.StorageID()
 	unmapped := from.Placer.Own() && from.Rel.Space() != to.Rel.Space() // the map may have dropped the old units
-	return t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, _ hlc.Timestamp) error {
+	err := t.eachRow(ctx, from, func(unit uint32, own bool, old types.Row, _ hlc.Timestamp) error {
 		if !cleared { // the walk has begun, and sees the old rows to its end
 			cleared = true
 			if err := t.clear(ctx, c.before, from.Rel.OID, true); err != nil {
@@ -178,16 +191,55 @@ func (c *catchUp) rewrite(ctx context.Context, from, to *table, convert *conform
 		if !own && !unmapped || cluster.IsBorder(unit) {
 			return nil
 		}
-		row, err := t.e.fillHidden(to.Rel, convert.Row(old))
-		if err != nil {
+		whole, err := c.store(ctx, to, convert, old)
+		if err != nil || whole {
 			return err
 		}
-		if home, err := to.Placer.Row(row); err != nil || !t.e.answersFor(to, home.N) {
-			return nil //nolint:nilerr // the table has no place for the row any more
-		}
-		convert.Kept()
-		return cmp.Or(t.grow(), s.writeShadowRow(ctx, to, row, false))
+		return aside.add(old)
 	})
+	if err = errors.Join(err, aside.close()); aside.rows > 0 {
+		c.damage = append(c.damage, shardproto.Damage{
+			Table: to.Rel.OID, Name: "(saved rows)", Rows: aside.rows,
+			Detail: fmt.Sprintf("rows do not fit the table's definition; the primary has saved them in %s/%s of its data directory", lostDir, aside.name),
+		})
+	}
+	for _, x := range to.Indexes {
+		if err == nil && x.Unique && x.Backfilled() {
+			err = c.noteDuplicates(to, x, t.checkUnique(ctx, to, x, new(Building)))
+		}
+	}
+	return err
+}
+
+// store writes one converted row, if it belongs to this shard. whole is false if some or all of the row
+// would exist nowhere: it lacks a key or has another row's, an index refuses it, or a cast has failed.
+func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Converter, old types.Row) (whole bool, err error) {
+	t, row := c.t, convert.Row(old)
+	if !convert.HasKey(row) {
+		return false, nil
+	}
+	home, err := to.Placer.Row(row)
+	if err != nil || !t.e.answersFor(to, home.N) {
+		return err == nil, nil
+	}
+	if _, taken, err := t.tx.Newest(tablecodec.RowKey(to.Rel, home.N, row)); err != nil || taken {
+		return false, err
+	}
+	if _, err := to.Entries(home.N, row); failsForRow(err) {
+		return false, nil
+	}
+	convert.Kept()
+	s := &source{e: t.e, t: t, m: t.defining}
+	return !convert.Failed(), cmp.Or(t.grow(), s.writeShadowRow(ctx, to, row, false))
+}
+
+// noteDuplicates lists a unique index for the error 23505, and returns other errors.
+func (c *catchUp) noteDuplicates(to *table, x *tablecodec.Index, err error) error {
+	if err == nil || types.CodeOf(err) != "23505" {
+		return err
+	}
+	c.note(to.Rel, x.Name, "the unique index has duplicate keys")
+	return nil
 }
 
 // indexes builds the indexes that the shard lacks. Vector indexes are built in the background. Lost
@@ -203,9 +255,7 @@ func (c *catchUp) indexes(ctx context.Context, old *catalog.Relation, to *table)
 			err = c.t.checkUnique(ctx, to, x, progress)
 		}
 		c.t.e.builds.end(x.OID, false)
-		if types.CodeOf(err) == "23505" {
-			c.note(to.Rel, x.Name, "the unique index has duplicate keys")
-		} else if err != nil {
+		if err := c.noteDuplicates(to, x, err); err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,7 @@ func repairFunctions(e *Engine) []*builtin.Func {
 		primaryQuery("catalog_summary", text, nil, func(context.Context, *conn, []types.Value) (types.Value, error) {
 			summary, err := summarizeCatalog(e.Catalog())
 			if lost := e.lostSpans(); len(lost) > 0 {
-				summary.LostAt = lost[len(lost)-1].Floor
+				summary.LostAfter, summary.LostAt = lost[len(lost)-1].After, lost[len(lost)-1].Floor
 			}
 			return types.Text(summary.String()), err
 		}),

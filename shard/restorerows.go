@@ -40,6 +40,9 @@ func (r *restoring) run(ctx context.Context, rows []byte) ([]shardproto.Damage, 
 	cat := r.e.Catalog()
 	rel, ok := cat.ByOID(r.from.Table)
 	switch {
+	case !ok && !cat.Given(r.from.Table):
+		return nil, types.Errorf("55000", "the backup has a table that is newer than the catalog of shard %d", r.e.opts.ID).
+			WithHint("Start all other shards, and repeat the restore with empty data directories.")
 	case !ok: // dropped since the backup
 		return nil, nil
 	case rel.Sequence != nil && r.from.Mark != nil:
@@ -73,22 +76,26 @@ func (r *restoring) table(ctx context.Context, cat *catalog.Catalog, rel *catalo
 		return nil, err
 	}
 	convert := conform.New(ctx, cat, r.from.Types, to.Table)
+	keyless := shardproto.Damage{Table: rel.OID, Name: "(rows in the backup)", Detail: "rows of all shards are older than the table's primary key, and are not restored"}
 	for stored, err := range shardproto.RestoredRows(rows) {
 		var row types.Row
 		if err == nil {
 			row, err = old.DecodeInPlace(stored, nil)
 		}
-		if err == nil {
-			row, err = r.e.fillHidden(rel, convert.Row(row))
-		}
 		if err != nil {
 			return nil, err
 		}
-		if r.add(to, global, row) {
+		if row = convert.Row(row); !convert.HasKey(row) {
+			keyless.Rows++
+		} else if r.add(to, global, row) {
 			convert.Kept()
 		}
 	}
-	return convert.Damage(), ingest(ctx, r.e.Shard, r.versions, true)
+	damage := convert.Damage()
+	if keyless.Rows > 0 {
+		damage = append(damage, keyless)
+	}
+	return damage, ingest(ctx, r.e.Shard, r.versions, true)
 }
 
 func (r *restoring) globalIndexes(ctx context.Context, cat *catalog.Catalog, rel *catalog.Relation) (list []globalIndex, err error) {

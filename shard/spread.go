@@ -30,7 +30,7 @@ func (t *Tx) spreadKeys(ctx context.Context) error {
 		return nil
 	}
 	change, err := ddl.SpreadKeys(before, ddl.Env{
-		User: t.o.Info.User(), SearchPath: []string{"public"}, Bind: plan.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}},
+		Protocol: t.e.o.protocol(), User: t.o.Info.User(), SearchPath: []string{"public"}, Bind: plan.Env{Functions: t.e.Functions(), Builtin: &builtin.Context{}},
 	})
 	if err != nil {
 		return err

@@ -51,6 +51,7 @@ type Relation struct {
 	Transition  *Transition  `json:"transition,omitempty"` // of a shadow or retired table; never changed in place
 
 	Storage   StorageID `json:"storage,omitempty"`   // 0 stands for the OID: see StorageID
+	Emptied   StorageID `json:"emptied,omitempty"`   // the storage id that the last TRUNCATE or REFRESH gave it
 	DigestKey []byte    `json:"digestKey,omitempty"` // of a key table that holds keyed digests in place of values
 
 	Published       []PublishedTable `json:"published,omitempty"`

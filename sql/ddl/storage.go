@@ -59,7 +59,9 @@ func renewEmptied(before *catalog.Catalog, edit *catalog.Edit, env Env, fills []
 		case f.Kind == FillReplace && (rel.Hidden || rel.Partitioned() || usesStoredRows(fills, f.Table)):
 			continue
 		default:
-			renewInPlace(edit, next)
+			if renewInPlace(edit, next); f.Kind == FillEmpty && env.Protocol >= protocol.Repair {
+				next.Emptied = next.Storage
+			}
 			fills[i].Retires = f.Kind == FillReplace
 		}
 		if err := edit.ReplaceRelation(next); err != nil {

@@ -104,13 +104,14 @@ type rule struct {
 	role                string // to run the query as, if it has the owner's expressions
 }
 
-// constraints counts the rows that break a foreign key or an exclusion constraint.
-func (r *Repairer) constraints(ctx context.Context) ([]Finding, error) {
+// constraints counts the rows that break a constraint which spans shards. After a loss it also checks
+// those of single rows, since a shard may have lost the statements that made its rows fit them.
+func (r *Repairer) constraints(ctx context.Context, lost bool) ([]Finding, error) {
 	whole := r.o.Catalog()
-	hasRules := func(rel *catalog.Relation) bool { return len(rulesOf(whole, rel)) > 0 }
+	hasRules := func(rel *catalog.Relation) bool { return len(rulesOf(whole, rel, lost)) > 0 }
 	return r.eachDatabase(ctx, Constraints, hasRules, func(cat *catalog.Catalog, conn *pgclient.Conn) (all []Finding, err error) {
 		for rel := range cat.Relations() {
-			for _, x := range rulesOf(cat, rel) {
+			for _, x := range rulesOf(cat, rel, lost) {
 				f := About(Constraints, cat, rel, x.name)
 				if f.Rows, err = x.count(ctx, conn); f.Rows > 0 {
 					f.Result, f.Detail, f.Inspect = Conflict, fmt.Sprintf(x.detail, f.Rows), x.query
@@ -136,8 +137,9 @@ func (x rule) count(ctx context.Context, conn *pgclient.Conn) (rows int64, err e
 	return pgclient.Value[int64](ctx, conn, "SELECT pg_catalog.count(*) FROM ("+x.query+") AS broken")
 }
 
-// rulesOf lists the constraints of a table that rows on different shards can break together.
-func rulesOf(cat *catalog.Catalog, rel *catalog.Relation) (rules []rule) {
+// rulesOf lists the constraints of a table that rows on different shards can break together, and after a
+// loss also those that one shard enforces.
+func rulesOf(cat *catalog.Catalog, rel *catalog.Relation, lost bool) (rules []rule) {
 	if rel.Kind != catalog.KindTable || rel.Hidden || rel.Virtual || rel.Local() {
 		return nil
 	}
@@ -146,9 +148,40 @@ func rulesOf(cat *catalog.Catalog, rel *catalog.Relation) (rules []rule) {
 			rules = append(rules, rule{name: k.Name, query: orphansQuery(rel, parent, k), detail: "%d rows reference no row"})
 		}
 	}
+	owner, ok := cat.RoleByOID(rel.Owner)
+	if !ok || rel.Partitioned() || rel.Materialized() {
+		return rules
+	}
 	for _, x := range rel.Indexes {
-		if owner, ok := cat.RoleByOID(rel.Owner); ok && len(x.Excludes) > 0 && !rel.Partitioned() && !excludesLocally(rel, x) {
+		if len(x.Excludes) > 0 && (lost || !excludesLocally(rel, x)) {
 			rules = append(rules, rule{name: x.Name, query: excludedQuery(rel, x), detail: "%d rows conflict with another row", role: owner.Name})
+		}
+		if lost && x.Unique && x.Deferrable && !x.Filling { // its global index has room for equal keys
+			rules = append(rules, rule{name: x.Name, query: DuplicatesQuery(rel, x), detail: "%d keys belong to several rows", role: owner.Name})
+		}
+	}
+	if lost {
+		rules = append(rules, rowRules(rel, owner.Name)...)
+	}
+	return rules
+}
+
+// rowRules lists a table's NOT NULL and CHECK constraints. num_nulls keeps the planner from trusting the former.
+func rowRules(rel *catalog.Relation, owner string) (rules []rule) {
+	from := "SELECT * FROM " + nameOf(rel) + " WHERE "
+	key, _ := rel.PrimaryKey.Columns()
+	var required []string
+	for i := range rel.Columns {
+		if c := &rel.Columns[i]; c.NotNull && !c.Dropped && !c.Hidden && !slices.Contains(key, c.Num) {
+			required = append(required, "num_nulls("+sql.QuoteIdent(c.Name)+") > 0")
+		}
+	}
+	if len(required) > 0 {
+		rules = append(rules, rule{name: "(not null)", query: from + strings.Join(required, " OR "), detail: "%d rows have NULL in a NOT NULL column"})
+	}
+	for _, k := range rel.Constraints {
+		if k.Kind == 'c' && k.Valid {
+			rules = append(rules, rule{name: k.Name, query: from + "(" + k.Expr + ") IS FALSE", detail: "%d rows fail the check", role: owner})
 		}
 	}
 	return rules

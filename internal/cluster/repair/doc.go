@@ -4,10 +4,10 @@
 // transactions. What spans shards then disagrees. A repair goes through the Steps in order:
 //
 //   - catalog: a shard that lacks definitions takes the newest catalog, and converts its rows;
-//   - reference tables: each copy is made equal to that of the shard whose last loss is oldest;
+//   - reference tables: each copy is made equal to that of a shard that has lost nothing, or least;
 //   - sequences: each is advanced past the values in the columns that draw from it;
 //   - global indexes: entries without a row are deleted, and missing ones are added;
-//   - constraints: foreign keys and exclusion constraints are checked.
+//   - constraints: foreign keys and the other constraints are checked.
 //
 // Every step first compares and then mends in ordinary transactions, so it may be repeated or cut short
 // at any point. A repair therefore stores no progress: after a crash, another router starts again.

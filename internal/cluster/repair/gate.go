@@ -29,8 +29,9 @@ const (
 )
 
 // AwaitCatalog returns when all shards have one catalog, or 55000 if that takes too long.
+// It does not hold back the repair's own definitions.
 func (g *Gate) AwaitCatalog(ctx context.Context, m *cluster.Map) error {
-	if g == nil {
+	if g == nil || ctx.Value(ownWork{}) != nil {
 		return nil
 	}
 	passed, err := g.await(ctx, m, Catalog, &g.catalog)
@@ -39,6 +40,23 @@ func (g *Gate) AwaitCatalog(ctx context.Context, m *cluster.Map) error {
 			WithHint("See helios.repairs.")
 	}
 	return err
+}
+
+// ownWork is the key that marks the context of a repair.
+type ownWork struct{}
+
+// CatalogsMayDiffer reports, without waiting for a repair, whether a shard may have an outdated catalog.
+func (g *Gate) CatalogsMayDiffer(ctx context.Context, m *cluster.Map) bool {
+	if g == nil || g.catalog.Load() == terms(m) {
+		return false
+	}
+	if !g.passed(ctx, m, Catalog) {
+		return true
+	}
+	if ctx.Err() == nil {
+		g.catalog.Store(terms(m))
+	}
+	return false
 }
 
 // AwaitSequences returns when sequences are past the values that rows have. If that takes too long, as

@@ -20,8 +20,12 @@ import (
 // Shards are the steps that work below SQL. The router implements them. With mend false a step only
 // compares. Each reports the objects that are equal, too.
 type Shards interface {
-	Catalogs(ctx context.Context, mend bool) ([]Finding, error)
-	References(ctx context.Context, mend bool) ([]Finding, error)
+	// Catalogs calls record with conflicts that no later attempt could find, before it commits their cause.
+	Catalogs(ctx context.Context, mend bool, record func([]Finding) error) ([]Finding, error)
+	// AbortChanges ends the online placement changes, whose copies may lack lost rows. It calls record first.
+	AbortChanges(ctx context.Context, record func([]Finding) error) ([]Finding, error)
+	// References copies from a shard that has no pending loss, if there is one.
+	References(ctx context.Context, mend bool, pending []Loss) ([]Finding, error)
 	GlobalIndexes(ctx context.Context, mend bool) ([]Finding, error)
 }
 
@@ -169,7 +173,7 @@ func (r *Repairer) compare(ctx context.Context, steps []Step) (all []Finding, er
 func (r *Repairer) repair(ctx context.Context) (all []Finding, err error) {
 	defer func() {
 		if err != nil && ctx.Err() == nil {
-			_ = r.update(ctx, func(s *State) { s.Error = types.AsError(err).Message }) // the caller gets the first error
+			_ = r.update(ctx, func(s *State) { s.Error = storedMessage(err) }) // the caller gets the first error
 		}
 	}()
 	if err := r.ready(ctx); err != nil {
@@ -195,18 +199,40 @@ func (r *Repairer) repair(ctx context.Context) (all []Finding, err error) {
 	return all, r.update(ctx, func(s *State) { s.Reconciled, s.Running, s.Step, s.Error = losses, nil, "", "" })
 }
 
+// storedMessage words an error for the control store, which must not get a row's value.
+func storedMessage(err error) string {
+	if e := types.AsError(err); e.Code[0] != '2' && e.Code[0] != 'P' {
+		return e.Message
+	}
+	return "SQLSTATE " + types.CodeOf(err) + "; the router's log has the message"
+}
+
 func (r *Repairer) step(ctx context.Context, step Step, mend bool) ([]Finding, error) {
+	reading, cancel := context.WithTimeout(ctx, storeWait)
+	defer cancel()
+	status, err := r.Status(reading)
+	if err != nil && mend { // a check goes on without the control store
+		return nil, err
+	}
 	switch step {
 	case Catalog:
-		return r.o.Shards.Catalogs(ctx, mend)
+		record := func(found []Finding) error {
+			return r.update(ctx, func(s *State) { s.list(Catalog, found, time.Now().UTC()) })
+		}
+		found, err := r.o.Shards.Catalogs(ctx, mend, record)
+		if err != nil || !mend || len(status.Pending) == 0 {
+			return found, err
+		}
+		aborted, err := r.o.Shards.AbortChanges(context.WithValue(ctx, ownWork{}, true), record)
+		return append(found, aborted...), err
 	case References:
-		return r.o.Shards.References(ctx, mend)
+		return r.o.Shards.References(ctx, mend, status.Pending)
 	case Sequences:
 		return r.sequences(ctx, mend)
 	case GlobalIndexes:
 		return r.o.Shards.GlobalIndexes(ctx, mend)
 	}
-	return r.constraints(ctx)
+	return r.constraints(ctx, len(status.Pending)+len(status.Reconciled) > 0)
 }
 
 func (r *Repairer) update(ctx context.Context, change func(*State)) error {

@@ -34,8 +34,17 @@ func (f *fixture) do(step Step) ([]Finding, error) {
 	return nil, nil
 }
 
-func (f *fixture) Catalogs(context.Context, bool) ([]Finding, error)   { return f.do(Catalog) }
-func (f *fixture) References(context.Context, bool) ([]Finding, error) { return f.do(References) }
+func (f *fixture) Catalogs(context.Context, bool, func([]Finding) error) ([]Finding, error) {
+	return f.do(Catalog)
+}
+
+func (f *fixture) AbortChanges(context.Context, func([]Finding) error) ([]Finding, error) {
+	return nil, nil
+}
+
+func (f *fixture) References(context.Context, bool, []Loss) ([]Finding, error) {
+	return f.do(References)
+}
 
 func (f *fixture) GlobalIndexes(context.Context, bool) ([]Finding, error) { return f.do(GlobalIndexes) }
 

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -225,6 +226,7 @@ func (r *Repairer) seed(ctx context.Context, m *cluster.Map, id cluster.ShardID)
 	if len(sources) == 0 {
 		return 0, types.Errorf("55000", "no other shard has the catalog").WithHint("Start a new cluster, and restore the whole backup.")
 	}
+	sources = r.withNewestCatalog(ctx, sources)
 	for i, limit := 0, time.Now().Add(seedWait); ; i++ {
 		primary, lease, err := r.holder(ctx, id)
 		if err == nil && lease.Term == lease.Forced { // the node has yet to claim a term of its own
@@ -237,6 +239,23 @@ func (r *Repairer) seed(ctx context.Context, m *cluster.Map, id cluster.ShardID)
 			return lease.Term, err
 		}
 	}
+}
+
+// withNewestCatalog returns those of some shards that have the newest catalog, because another shard may
+// have lost definitions in the same outage. It returns all if none answers.
+func (r *Repairer) withNewestCatalog(ctx context.Context, shards []cluster.Shard) []cluster.Shard {
+	versions := map[cluster.ShardID]uint64{}
+	for _, s := range shards {
+		asking, cancel := context.WithTimeout(ctx, answerWait)
+		if primary, ok := s.PrimaryNode(); ok {
+			text, _ := r.o.Nodes.Query(asking, primary, shardproto.SummarizeCatalog) // a silent shard counts as version 0
+			summary, _ := shardproto.ParseCatalogSummary(text)
+			versions[s.ID] = summary.Version
+		}
+		cancel()
+	}
+	newest := versions[slices.MaxFunc(shards, func(a, b cluster.Shard) int { return cmp.Compare(versions[a.ID], versions[b.ID]) }).ID]
+	return slices.DeleteFunc(shards, func(s cluster.Shard) bool { return versions[s.ID] < newest })
 }
 
 func (r *Repairer) copyShared(ctx context.Context, to cluster.Node, from cluster.ShardID) error {

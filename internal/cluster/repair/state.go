@@ -54,6 +54,12 @@ type Finding struct {
 	Found time.Time `json:"found,omitzero"`
 }
 
+// same reports whether two findings differ at most in their rows and time.
+func (f Finding) same(other Finding) bool {
+	f.Rows, f.Found = other.Rows, other.Found
+	return f == other
+}
+
 // Loss names a lossy promotion. The founder tells a shard from a former one with its number.
 type Loss struct {
 	Shard   cluster.ShardID `json:"shard"`
@@ -91,14 +97,16 @@ func (s *State) passed(step Step, losses []Loss) bool {
 
 // list replaces the conflicts of a step by those among found. Those that cannot be found again stay.
 func (s *State) list(step Step, found []Finding, now time.Time) {
-	s.Conflicts = slices.DeleteFunc(s.Conflicts, func(f Finding) bool { return f.Step == step && !f.Once })
+	s.Conflicts = slices.DeleteFunc(s.Conflicts, func(c Finding) bool {
+		return c.Step == step && (!c.Once || slices.ContainsFunc(found, c.same))
+	})
 	s.add(found, now)
 }
 
 // add lists the conflicts among found. It adds up those that differ only in their rows.
 func (s *State) add(found []Finding, now time.Time) {
 	for _, f := range found {
-		i := slices.IndexFunc(s.Conflicts, func(c Finding) bool { c.Rows, c.Found = f.Rows, f.Found; return c == f })
+		i := slices.IndexFunc(s.Conflicts, f.same)
 		switch f.Found = now; {
 		case f.Result != Conflict:
 		case i >= 0:

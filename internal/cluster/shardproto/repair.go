@@ -13,13 +13,17 @@ type CatalogSummary struct {
 	Version uint64
 	Digest  uint64 // of all rows but the statistics
 	LostAt  uint64 // the timestamp of the shard's last lossy promotion; 0 if it had none
+	// LostAfter is the timestamp up to which that promotion has kept all commits.
+	LostAfter uint64
 }
 
-func (s CatalogSummary) String() string { return fmt.Sprint(s.Version, s.Digest, s.LostAt) }
+func (s CatalogSummary) String() string {
+	return fmt.Sprint(s.Version, s.Digest, s.LostAt, s.LostAfter)
+}
 
 // ParseCatalogSummary is the inverse of CatalogSummary.String.
 func ParseCatalogSummary(text string) (s CatalogSummary, err error) {
-	_, err = fmt.Sscan(text, &s.Version, &s.Digest, &s.LostAt)
+	_, err = fmt.Sscan(text, &s.Version, &s.Digest, &s.LostAt, &s.LostAfter)
 	return s, err
 }
 

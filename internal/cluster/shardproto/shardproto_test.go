@@ -119,7 +119,7 @@ func checkReply[R any](t *testing.T, text string, reply R, format func(R) string
 func line[R interface{ Append([]byte) []byte }](reply R) string { return string(reply.Append(nil)) }
 
 func TestReplyText(t *testing.T) {
-	checkReply(t, "5 6 7", CatalogSummary{5, 6, 7}, CatalogSummary.String, ParseCatalogSummary)
+	checkReply(t, "5 6 7 4", CatalogSummary{5, 6, 7, 4}, CatalogSummary.String, ParseCatalogSummary)
 	checkReply(t, "5 6 ", View{Visible: 5, Clock: 6}, View.String, ParseView)
 	checkReply(t, "5 6 2,3", View{5, 6, []uint16{2, 3}}, View.String, ParseView)
 	checkReply(t, "hu:1:2:3:4:5:a+b committed@9", Finished{

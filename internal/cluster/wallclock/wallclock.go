@@ -69,9 +69,14 @@ func (g *Guard) Now() int64 {
 func (g *Guard) Ahead() time.Duration { return time.Duration(g.ahead.Load()) * time.Millisecond }
 
 // Start takes the last time in the node's log, or 0 for an empty log. If the machine's clock is far ahead
-// of it, Start asks the peers whether the node was away for that long. If none answers, it was.
+// of it, Start asks the peers whether the node was away for that long. If none answers, it was. An
+// empty node asks them too, because its first term would adopt a wrong time.
 func (g *Guard) Start(ctx context.Context, logged int64) {
-	if g.logged, g.unconfirmed = logged, logged == 0; g.unconfirmed || g.machine()-logged <= Limit.Milliseconds() {
+	if g.logged, g.unconfirmed = logged, logged == 0; g.unconfirmed {
+		g.compare(ctx)
+		return
+	}
+	if g.machine()-logged <= Limit.Milliseconds() {
 		return
 	}
 	g.trust(logged)

@@ -88,6 +88,17 @@ func (c *Converter) Row(old types.Row) types.Row {
 	return row
 }
 
+// Failed reports whether a value of the last row could not be converted.
+func (c *Converter) Failed() bool {
+	return slices.ContainsFunc(c.casts, func(x cast) bool { return x.failed })
+}
+
+// HasKey reports whether a converted row has its primary key. It has none if a lost statement computed the
+// key or drew row ids, and then nobody can tell on which shard the row belongs.
+func (c *Converter) HasKey(row types.Row) bool {
+	return !slices.ContainsFunc(c.to.Rel.PrimaryKey.Keys, func(k catalog.IndexKey) bool { return k.Column > 0 && row[k.Column-1].IsNull() })
+}
+
 // Kept tells the Converter that the caller has stored the last row, so that it counts for Damage.
 func (c *Converter) Kept() {
 	c.rows++

@@ -1,0 +1,81 @@
+package shard
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/heliosdb/helios/sql/catalog"
+	"github.com/heliosdb/helios/types"
+)
+
+// asideFile saves the rows of one table that an adopted catalog has no place for, in COPY's text format
+// with a header. The file stays in the node's data directory, and so in the rows' zone. It is created with
+// its first row, and a repeated adoption replaces it.
+type asideFile struct {
+	fs   vfs.FS
+	dir  string
+	name string
+	rel  *catalog.Relation
+
+	file vfs.File
+	out  *bufio.Writer
+	rows int64
+}
+
+func newAsideFile(o Options, rel *catalog.Relation, catalogVersion uint64) *asideFile {
+	return &asideFile{fs: o.FS, dir: o.FS.PathJoin(o.Dir, lostDir), name: fmt.Sprintf("rows-%d-%d.tsv", rel.OID, catalogVersion), rel: rel}
+}
+
+var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `\r`)
+
+func (f *asideFile) add(row types.Row) (err error) {
+	if f.file == nil {
+		if err := f.fs.MkdirAll(f.dir, 0o700); err != nil {
+			return err
+		}
+		if f.file, err = f.fs.Create(f.fs.PathJoin(f.dir, f.name), vfs.WriteCategoryUnspecified); err != nil {
+			return err
+		}
+		f.out = bufio.NewWriter(f.file)
+		err = f.line(func(c *catalog.Column) string { return copyEscapes.Replace(c.Name) })
+	}
+	f.rows++
+	return cmp.Or(err, f.line(func(c *catalog.Column) string {
+		if row[c.Num-1].IsNull() {
+			return `\N`
+		}
+		return copyEscapes.Replace(types.ToText(c.Type, row[c.Num-1]))
+	}))
+}
+
+func (f *asideFile) line(field func(*catalog.Column) string) error {
+	var fields []string
+	for i := range f.rel.Columns {
+		if c := &f.rel.Columns[i]; !c.Dropped && !c.Hidden {
+			fields = append(fields, field(c))
+		}
+	}
+	_, err := f.out.WriteString(strings.Join(fields, "\t") + "\n")
+	return err
+}
+
+// close makes the file durable. The caller may drop the rows only after that.
+func (f *asideFile) close() error {
+	if f.file == nil {
+		return nil
+	}
+	err := errors.Join(f.out.Flush(), f.file.Sync(), f.file.Close())
+	for _, path := range []string{f.dir, f.fs.PathDir(f.dir)} {
+		dir, openErr := f.fs.OpenDir(path)
+		if openErr != nil {
+			return errors.Join(err, openErr)
+		}
+		err = errors.Join(err, dir.Sync(), dir.Close())
+	}
+	return err
+}
