@@ -149,7 +149,11 @@ func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 	rewrites := moved || convert.Retypes()
 	if !rewrites {
 		err = c.indexes(ctx, old, to)
-		rewrites = failsForRow(err)
+		if rewrites = failsForRow(err); rewrites {
+			if err := c.clearNewIndexes(ctx, old, to); err != nil {
+				return err
+			}
+		}
 	}
 	if rewrites {
 		err = c.rewrite(ctx, from, to, convert)
@@ -164,6 +168,18 @@ func (c *catchUp) rows(ctx context.Context, old, rel *catalog.Relation) error {
 // have brought such a row back.
 func failsForRow(err error) bool {
 	return err != nil && slices.Contains([]string{"22", "23", "2F", "54", "P0"}, types.CodeOf(err)[:2])
+}
+
+// clearNewIndexes deletes what indexes has built, since that may point to rows which a rewrite leaves out.
+func (c *catchUp) clearNewIndexes(ctx context.Context, old *catalog.Relation, to *table) error {
+	for _, x := range to.Indexes {
+		if x.Backfilled() && storedAs(old, x.Index) == nil {
+			if err := c.t.clearPrefix(ctx, tablecodec.IndexPrefix(x.StorageID()), false); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // samePlace reports whether two definitions of a table give a row the same unit and primary key.
@@ -222,7 +238,9 @@ func (c *catchUp) store(ctx context.Context, to *table, convert *conform.Convert
 	if err != nil || !t.e.answersFor(to, home.N) {
 		return err == nil, nil
 	}
-	if _, taken, err := t.tx.Newest(tablecodec.RowKey(to.Rel, home.N, row)); err != nil || taken {
+	former, existed := c.before.ByStorage(to.Rel.StorageID())
+	backfilled := existed && former.Transition != nil // a shadow's storage may have the row's own copy
+	if _, taken, err := t.tx.Newest(tablecodec.RowKey(to.Rel, home.N, row)); err != nil || taken && !backfilled {
 		return false, err
 	}
 	if _, err := to.Entries(home.N, row); failsForRow(err) {

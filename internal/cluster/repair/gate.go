@@ -50,12 +50,10 @@ func (g *Gate) CatalogsMayDiffer(ctx context.Context, m *cluster.Map) bool {
 	if g == nil || g.catalog.Load() == terms(m) {
 		return false
 	}
-	if !g.passed(ctx, m, Catalog) {
+	if passed, err := g.read(ctx, m, Catalog); err != nil || !passed {
 		return true
 	}
-	if ctx.Err() == nil {
-		g.catalog.Store(terms(m))
-	}
+	g.catalog.Store(terms(m))
 	return false
 }
 
@@ -92,17 +90,32 @@ func (g *Gate) await(ctx context.Context, m *cluster.Map, step Step, open *atomi
 	return true, nil
 }
 
-// passed also reports true if no repair can be expected. A shard that is closed for its restore has not
-// served since its loss, and opening it changes the terms.
+// passed is read, except that it lets the caller go on if the control store does not answer.
 func (g *Gate) passed(ctx context.Context, m *cluster.Map, step Step) bool {
+	passed, err := g.read(ctx, m, step)
+	return passed || err != nil
+}
+
+// read reports whether a step is done, or no repair can be expected. A shard that is closed for its restore
+// has not served since its loss, and opening it changes the terms.
+func (g *Gate) read(ctx context.Context, m *cluster.Map, step Step) (passed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, storeWait)
 	defer cancel()
 	status, err := ReadStatus(ctx, g.store, m)
+	if err != nil {
+		return false, err
+	}
 	var serving []Loss
 	for _, l := range status.Pending {
 		if s, _ := m.Shard(l.Shard); !s.Closed() {
 			serving = append(serving, l)
 		}
 	}
-	return err != nil || status.passed(step, serving) || requireProtocol(ctx, g.store) != nil
+	if status.passed(step, serving) {
+		return true, nil
+	}
+	if err = requireProtocol(ctx, g.store); err != nil && types.CodeOf(err) == "55000" {
+		return true, nil
+	}
+	return false, err
 }

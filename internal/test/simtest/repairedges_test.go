@@ -21,7 +21,8 @@ func TestRepairKeepsRows(t *testing.T) {
 		rows, bad := c.run("SELECT count(*) FROM unkeyed"+there), c.run("SELECT count(*) FROM indexed"+there+" AND s = 'x'")
 		c.loseCommits(func() {
 			c.run("ALTER TABLE rekeyed DROP CONSTRAINT rekeyed_pkey", "ALTER TABLE rekeyed ADD PRIMARY KEY (id)", "ALTER TABLE unkeyed DROP CONSTRAINT unkeyed_pkey",
-				"DELETE FROM indexed WHERE s = 'x'", "CREATE INDEX ON indexed ((s::int))", "ALTER TABLE recast ALTER s TYPE int USING nullif(s, 'x')::int",
+				"DELETE FROM indexed WHERE s = 'x'", "CREATE INDEX ON indexed (s)", "CREATE INDEX ON indexed ((s::int))",
+				"ALTER TABLE recast ALTER s TYPE int USING nullif(s, 'x')::int",
 				"DELETE FROM checked WHERE id <= 20", "ALTER TABLE checked ALTER s SET NOT NULL, ADD CONSTRAINT digits CHECK (s <> 'x')")
 		}, c.groups[1])
 		c.awaitRepair()
