@@ -35,6 +35,7 @@ func TestCopiesOverMoveAndFailover(t *testing.T) {
 	b.counted("at first", 2)
 
 	p.start("s3a", first, func(o *memberOptions) { o.shard = 3 })
+	p.start("s3b", func(o *memberOptions) { o.shard = 3 }) // rows of shard 1 move only where they keep two copies
 	moves, err := p.front.procedures().Plan(t.Context(), 3)
 	if err != nil {
 		t.Fatal(err)
