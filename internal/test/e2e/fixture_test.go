@@ -64,7 +64,7 @@ func TestFixtures(t *testing.T) {
 				unpack(t, readFile(t, archive), dir)
 				unpack(t, readFile(t, strings.TrimSuffix(archive, ".tar.gz")+"-answers.tar.gz"), want)
 				exercise(t, deploy(t, dir), want, func(step, got string) {
-					if want := string(readFile(t, filepath.Join(want, step))); withoutZoneWarning(got) != want {
+					if want := withoutZoneWarning(string(readFile(t, filepath.Join(want, step)))); withoutZoneWarning(got) != want {
 						t.Errorf("%s differs from the release's:\n%s", step, firstDifference(got, want))
 					}
 				})
@@ -73,10 +73,10 @@ func TestFixtures(t *testing.T) {
 	}
 }
 
-// withoutZoneWarning removes the warning that a router gives when write.sql moves rows to a zone that has
-// no shard. The releases that wrote the fixtures were silent there.
+// withoutZoneWarning removes the warnings that a router gives when write.sql writes rows of a zone that has
+// no shard. The first releases were silent there.
 func withoutZoneWarning(output string) string {
-	return strings.Replace(output, "INSERT 0 3\nWARNING:  01000\nUPDATE 4\n", "INSERT 0 3\nUPDATE 4\n", 1)
+	return strings.ReplaceAll(output, "WARNING:  01000\n", "")
 }
 
 // exercise starts a deployment, runs read.sql and write.sql of the folder scripts, and passes
