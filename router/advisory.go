@@ -288,9 +288,11 @@ func (r *Router) Locks(ctx context.Context) ([][]session.Lock, error) {
 	}
 	shards := serving(m)
 	texts, errs := make([]string, len(shards)), make([]error, len(shards))
+	asking, cancel := context.WithTimeout(ctx, 5*time.Second) // operators need the view most while a shard is down
+	defer cancel()
 	var asked sync.WaitGroup
 	for i, id := range shards {
-		asked.Go(func() { texts[i], errs[i] = r.ask(ctx, primaryOf(id), shardproto.Locks) })
+		asked.Go(func() { texts[i], errs[i] = r.ask(asking, primaryOf(id), shardproto.Locks) })
 	}
 	owners := clusterLockOwners(ctx, r)
 	asked.Wait()

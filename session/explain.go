@@ -41,12 +41,15 @@ func (s *Session) explain(ctx context.Context, x *sql.Explain, po *portal, w pgw
 		return "", err
 	}
 	if traced {
-		if s.tx.writes && s.info.tracker.runsAlone(po) { // the commit is due, and belongs in the summary
+		writes := s.tx.writes
+		if writes && s.info.tracker.runsAlone(po) { // the commit is due, and belongs in the summary
 			if err := s.commit(ctx); err != nil {
 				return "", err
 			}
 		}
-		out.Trace = s.info.trace.Summary()
+		if out.Trace = s.info.trace.Summary(); !writes {
+			out.Trace.Commit = 0 // shards end a read's transaction too
+		}
 	}
 	var rows [][]string
 	for _, line := range out.Lines() {
