@@ -126,19 +126,18 @@ func (s *Session) checkedSettings(x *sql.AlterSettings) (*sql.AlterSettings, err
 }
 
 // permittedResets replaces ALTER ROLE or DATABASE … RESET ALL by a RESET of each setting that the user may change.
-// It returns nil for other statements, and if the user may change them all.
-func permittedResets(s *Session, stmt sql.Statement) (resets []sql.Statement) {
-	x, ok := stmt.(*sql.AlterSettings)
-	if !ok || x.Set.Name != "all" || s.inner() {
+// It returns nil for other commands, and if the user may change all that are stored.
+func permittedResets(x *sql.AlterSettings, stored []catalog.Setting, mayChange func(name string) error) (resets []sql.Statement) {
+	if x.Set.Name != "all" {
 		return nil
 	}
 	names, keeps := []string{"application_name"}, false // so that one statement checks the right to alter the object
-	for _, stored := range storedSettings(s.catalog(), x, s.info.User()) {
-		switch err := s.mayChange(stored.Name); {
+	for _, setting := range stored {
+		switch err := mayChange(setting.Name); {
 		case types.CodeOf(err) == "42501":
 			keeps = true
 		case err == nil:
-			names = append(names, stored.Name)
+			names = append(names, setting.Name)
 		}
 	}
 	if !keeps {

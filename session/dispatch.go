@@ -112,13 +112,16 @@ func (s *Session) runSession(ctx context.Context, po *portal, w pgwire.ResultWri
 func (s *Session) ddl(ctx context.Context, stmt sql.Statement, po *portal) (string, error) {
 	s.repeated.expose()
 	command := commandOf(stmt)
-	if resets := permittedResets(s, stmt); resets != nil {
+	if x, ok := stmt.(*sql.AlterSettings); ok && !s.inner() {
+		resets := permittedResets(x, storedSettings(s.catalog(), x, s.info.User()), s.mayChange)
 		for _, reset := range resets {
 			if _, err := s.ddl(ctx, reset, po); err != nil {
 				return "", err
 			}
 		}
-		return command, nil
+		if resets != nil {
+			return command, nil
+		}
 	}
 	if alone(stmt) && !s.inner() {
 		if err := s.outsideBlock(command); err != nil {
