@@ -28,7 +28,7 @@ func (r shardRestorer) run(ctx context.Context, o RestoreOptions) (err error) {
 		return errors.New("a shard is restored whole, not by database or table")
 	}
 	r.request = repair.RestoreRequest{Shard: o.Shard, Cluster: r.state.cat.SystemID(), At: uint64(r.state.at)}
-	r.notice("making an empty node the primary of shard %d", o.Shard)
+	r.notice("checking that the nodes of shard %d are empty, and making one its primary", o.Shard)
 	if r.request.Term, err = r.call(ctx, r.conn, nil, nil); err != nil {
 		return err
 	}

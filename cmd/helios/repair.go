@@ -78,6 +78,9 @@ func (c *client) repair(cmd *cobra.Command, plan bool) error {
 	case count["not compared"] > 0:
 		return fmt.Errorf("%d objects could not be compared", count["not compared"])
 	}
+	if !c.json {
+		fmt.Fprintln(cmd.ErrOrStderr(), "The shards agree, and there is no conflict.")
+	}
 	return nil
 }
 
