@@ -154,6 +154,10 @@ func (c *changing) goTogether(n plan.Node, returning []plan.Expr, only bool) {
 	if !s.mayHurry || s.q.Root != n || s.q.Watched && !s.q.Spread() || !c.placer.Spread() || c.placer.Borders() != nil {
 		return
 	}
+	// A backfill enters the key of a row that it has locked. The old entry may be deleted only once the row is.
+	if slices.ContainsFunc(c.t.rel.AllIndexes(), func(x *catalog.Index) bool { return x.Global != 0 && (x.Filling || x.GlobalFilling) }) {
+		return
+	}
 	c.sure = true
 	// A flight that commits keeps no locks if it is restarted, so only the first attempt has one.
 	c.whole = only && s.autocommit && !s.gather && len(s.t.links) == 0 && len(c.changes) < setMin && c.t.rel.Placement.Shadow == 0 && onlyColumns(returning)
