@@ -26,6 +26,7 @@ type catalogs struct {
 	current   atomic.Pointer[catalogView]
 	relations []*catalog.Relation // virtual ones
 	lost      atomic.Uint64       // a version that a failover has taken back: an older one may follow it
+	behind    atomic.Bool         // a shard has reported a newer catalog since the last look for one
 
 	loading chan struct{} // has room for the one that reloads
 	reader  catalogReader
@@ -84,6 +85,7 @@ func (r *Router) Renew(ctx context.Context, _ *session.Info) (bool, error) { ret
 
 func (r *Router) renew(ctx context.Context) (bool, error) {
 	before := r.Catalog().Version()
+	defer r.catalogs.behind.CompareAndSwap(r.catalogs.behind.Load(), false)
 	newest, err := r.newestVersion(ctx)
 	switch {
 	case err != nil:

@@ -66,6 +66,7 @@ type told struct {
 	shardproto.Versions
 	settings settings
 	lost     session.Lost // what failovers have taken from the shard's history
+	catalog  string       // the last shardproto.CatalogParameter
 
 	statements []remote.Statement // room for the next flight
 	lead       []int
@@ -228,6 +229,10 @@ func (l *link) finish(rows *remote.Rows) error {
 func (l *link) hear() hlc.Timestamp {
 	if l.conn == nil {
 		return 0
+	}
+	if text := l.conn.Parameter(shardproto.CatalogParameter); text != "" && text != l.told().catalog {
+		l.told().catalog = text
+		l.r.catalogs.behind.Store(true)
 	}
 	ts, err := shardproto.ParseTimestamp(l.conn.Parameter(shardproto.TimestampParameter))
 	if err != nil {

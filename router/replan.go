@@ -90,13 +90,18 @@ func (t *Tx) mayLagSnapshot(refusal error) bool {
 }
 
 // checkPruning has a statement planned again that found no partition to ask, if the router's
-// catalog is outdated. Another router may have added one.
+// catalog is outdated. Another router may have added one. It does the same for a query of pg_catalog once a
+// shard has served rows of a newer catalog, so that a client never sees rows without their definitions.
 func (s *statement) checkPruning(ctx context.Context, res *exec.Result) error {
 	s.mu.Lock()
 	asked := s.mu.asked
 	s.mu.Unlock()
 	t := s.t
-	if asked || t.then != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, (*catalog.Relation).Partitioned) {
+	behind := t.r.catalogs.behind.Load()
+	doubtful := func(rel *catalog.Relation) bool {
+		return rel.Partitioned() || behind && rel.Virtual && rel.Schema != "helios"
+	}
+	if asked || t.then != nil || t.draft != nil || s.q.Volatile || !slices.ContainsFunc(s.q.Relations, doubtful) {
 		return nil
 	}
 	_, err := t.r.renew(ctx)

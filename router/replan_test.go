@@ -178,3 +178,16 @@ func TestStaleRouterMeetsRenamedChild(t *testing.T) {
 	}
 	c.gives("SELECT (SELECT count(*) FROM former), count(*) FROM child", "0|9")
 }
+
+// TestCatalogFollowsRows reads a row that was committed with unrelated DDL, and then looks for that DDL.
+func TestCatalogFollowsRows(t *testing.T) {
+	w := newWorld(t, 2)
+	c := w.connect(w.newRouter(1))
+	c.must("CREATE TABLE log (n int)")
+	reader := w.connect(w.newRouter(2))
+	for i := range 5 {
+		c.must(fmt.Sprintf("CREATE TABLE made%d (n int); INSERT INTO log VALUES (1)", i))
+		reader.gives("SELECT 'rows', count(*) FROM log", fmt.Sprint("rows|", i+1))
+		reader.gives("SELECT 'tables', count(*) FROM pg_class WHERE relname LIKE 'made_'", fmt.Sprint("tables|", i+1))
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strconv"
 
 	"github.com/heliosdb/helios/hlc"
 	"github.com/heliosdb/helios/internal/cluster/shardproto"
@@ -112,6 +113,7 @@ func (t *Tx) routerSchema(q *plan.Query, params []types.Value, m statementContex
 		keys = append(keys, relativeRows(q.Relations, cat)...)
 	}
 	if changed, err := rowsChanged(t.e.store(), keys, m.Schema, at); !changed {
+		t.o.Info.ParameterStatus(shardproto.CatalogParameter, strconv.FormatUint(cat.Version(), 10))
 		return err
 	}
 	return stale

@@ -159,5 +159,6 @@ const (
 	TimestampParameter = "helios.ts"        // of its last commit or prepare; its next one is above
 	LostParameter      = "helios.lost"      // the history that lossy failovers have discarded
 	StagingParameter   = "helios.stageable" // MayStage, unless the transaction needs two-phase commit
+	CatalogParameter   = "helios.catalog"   // its catalog's version, once it has accepted a plan of an older one
 	RefusedParameter   = "helios.refused"   // a Refused, if the statement's context has asked for it
 )
