@@ -22,6 +22,15 @@ func (v *View) roles(emit func(fields)) {
 	for _, r := range v.cat.Roles() {
 		f := roleFields(r)
 		f["rolpassword"] = "********"
+		var config []string
+		for _, s := range r.Settings {
+			if s.Database == 0 {
+				config = append(config, s.Name+"="+s.Value)
+			}
+		}
+		if config != nil {
+			f["rolconfig"] = config
+		}
 		emit(f)
 	}
 }
@@ -34,15 +43,6 @@ func roleFields(r *catalog.Role) fields {
 	}
 	if until, ok := r.PasswordUntil(); ok {
 		f["rolvaliduntil"] = until
-	}
-	var config []string
-	for _, s := range r.Settings {
-		if s.Database == 0 {
-			config = append(config, s.Name+"="+s.Value)
-		}
-	}
-	if config != nil {
-		f["rolconfig"] = config
 	}
 	return f
 }
