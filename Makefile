@@ -72,7 +72,7 @@ UNITS := GOGC=300 $(SUM) pkgname -- -vet off -count 1 -timeout $(TIMEOUT) -p 4 -
 # The corpus of SQL asks for answers, which it only delays. The test of large arguments starts a
 # watchdog, but its bounds on time and memory are those of a build without the detector.
 STARTS := (^|\s)go \S+\(|\.Go\(
-CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install . | xargs dirname | sort -u)
+CONCURRENT = $(shell grep -rlE '$(STARTS)' --include '*.go' --exclude large_test.go --exclude-dir difftest --exclude-dir clients --exclude-dir e2e --exclude-dir install --exclude-dir helm . | xargs dirname | sort -u)
 # It makes these packages too slow for a default run. There, all of their tests run without it. With
 # it, every eighth test of every third package runs, so that 24 consecutive samples cover them all.
 SLOW       := ./node ./router ./shard ./vecindex ./vectorpart ./internal/test/simtest \

@@ -61,6 +61,10 @@ func (s *statement) virtualRows(ctx context.Context, n *plan.Scan, params []type
 	}
 	if rel.Schema == "pg_catalog" && rel.Name == "pg_locks" {
 		locks, err := s.r.Locks(ctx)
+		if err != nil && ctx.Err() == nil {
+			info.Notice(&types.Error{Code: "01000", Severity: "WARNING", Message: "the locks of a shard that does not answer are left out"})
+			err = nil
+		}
 		return session.LockRows(s.t.Catalog().Database().OID, append(locks, info.TableLocks(ctx))), err
 	}
 	return s.r.viewOf(info.Catalog(s.t.Catalog())).RowsFor(n, params, info)

@@ -21,7 +21,7 @@ import (
 // deadlock detection sees them.
 
 // spanLocksMax is how many locks a transaction may hold before it locks whole hashes instead of spans.
-var spanLocksMax = threshold.Of("shard.spanLocksMax", 1<<15, 1<<10, 1<<12)
+var spanLocksMax = threshold.Of("shard.spanLocksMax", 1<<15, 1<<12, 1<<13)
 
 // isSpanLock reports whether inserting a row stands for the lock of a span.
 func isSpanLock(rel *catalog.Relation, row types.Row) bool {

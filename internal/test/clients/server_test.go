@@ -5,6 +5,7 @@ package clients
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"net/url"
 	"os"
@@ -88,15 +89,22 @@ func launch(t *testing.T, name string, args ...string) *server {
 	return &server{name: name, vectors: true, url: url.URL{Scheme: "postgres", User: url.UserPassword("helios", password), Host: address, Path: "/heliosdb"}}
 }
 
+// lastPort is the port that freeAddress has tried last. The ports lie below those of the end-to-end tests,
+// and below those that the system hands out, one of which another process may take before a server binds it.
+var lastPort = 10000 + rand.IntN(1500)
+
 // freeAddress is one on loopback that nobody listens on now.
 func freeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
+	for range 400 {
+		lastPort++
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", lastPort)); err == nil {
+			defer l.Close()
+			return l.Addr().String()
+		}
 	}
-	defer l.Close()
-	return l.Addr().String()
+	t.Fatal("no free port")
+	return ""
 }
 
 // ready waits until the server answers.

@@ -106,7 +106,8 @@ func TestConvertStandalone(t *testing.T) {
 	matches(10, "read.sql", "written.out")
 
 	spawn(t, node("c", 6, "--ha-mode", "primary", "--shard", "2")...)
-	awaitTrue(t, url(10), "SELECT count(*) = 1 FROM helios.cluster_nodes WHERE shard = 2")
+	spawn(t, node("d", 8, "--ha-mode", "standby", "--shard", "2")...) // rows move only where they keep two copies
+	awaitTrue(t, url(10), "SELECT count(*) = 2 FROM helios.cluster_nodes WHERE shard = 2")
 	operate := func(args ...string) {
 		t.Helper()
 		if out, errs, code := command(t, append(args, "--url", url(10))...); code != 0 {

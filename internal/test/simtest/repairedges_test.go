@@ -5,7 +5,6 @@ package simtest
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/heliosdb/helios/ha"
 )
@@ -16,7 +15,6 @@ func TestRepairKeepsRows(t *testing.T) {
 		for _, name := range []string{"rekeyed", "unkeyed", "indexed", "checked", "recast"} {
 			c.run("CREATE TABLE "+name+" (id int PRIMARY KEY, s text)", "INSERT INTO "+name+" SELECT i, CASE WHEN i > 20 THEN i::text WHEN i > 10 THEN 'x' END FROM generate_series(1, 100) i")
 		}
-		time.Sleep(time.Second) // the standbys catch up
 		const there = " WHERE helios_slot IN (SELECT slot FROM helios.slots WHERE shard = 2)"
 		rows, bad := c.run("SELECT count(*) FROM unkeyed"+there), c.run("SELECT count(*) FROM indexed"+there+" AND s = 'x'")
 		c.loseCommits(func() {
@@ -40,7 +38,6 @@ func TestRepairKeepsRows(t *testing.T) {
 func TestRepairAfterTwoLosses(t *testing.T) {
 	play(t, 2, ha.Async, func(c *scenario) {
 		c.run("CREATE TABLE prices (id int PRIMARY KEY) WITH (helios.strategy = 'reference')", "CREATE TABLE t (id int PRIMARY KEY)")
-		time.Sleep(time.Second) // the standbys catch up
 		release := c.holdLock("repair")
 		c.loseCommits(func() { c.run("INSERT INTO prices VALUES (1)", "TRUNCATE t") }, c.groups[0])
 		c.loseCommits(func() {}, c.groups[1])

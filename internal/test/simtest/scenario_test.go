@@ -133,6 +133,7 @@ func (c *scenario) awaitStandbys() {
 func (c *scenario) loseCommits(during func(), groups ...*group) {
 	c.t.Helper()
 	c.awaitStandbys()
+	time.Sleep(time.Second) // they receive what was committed before
 	var primaries, standbys []*machine
 	for _, g := range groups {
 		primaries, standbys = append(primaries, g.primary()), append(standbys, g.standby(c.rng))
