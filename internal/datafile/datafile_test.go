@@ -203,6 +203,19 @@ func TestParquet(t *testing.T) {
 	}
 }
 
+func TestParquetVariantIsNoted(t *testing.T) {
+	var b bytes.Buffer
+	must(0, parquet.NewWriter(&b, parquet.NewSchema("rows", parquet.Group{"v": parquet.Variant()})).Close())
+	path := filepath.Join(t.TempDir(), "f")
+	must(0, os.WriteFile(path, b.Bytes(), 0o600))
+	files, _, err := List(t.Context(), path)
+	r := must(Open(t.Context(), must(files, err)[0], Options{}))
+	defer r.Close()
+	if len(r.Notes) != 1 || !strings.Contains(r.Notes[0], `column "v" is a VARIANT`) {
+		t.Errorf("the notes are %q", r.Notes)
+	}
+}
+
 func TestParquetPages(t *testing.T) {
 	type row struct {
 		V []float32 `parquet:"v,list"`

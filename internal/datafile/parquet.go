@@ -41,6 +41,9 @@ func (r *Reader) startParquet() error {
 		}
 		schema := []format.SchemaElement(file.Metadata().Schema[1:])
 		for _, column := range file.Root().Columns() {
+			if _, variant := schema[0].LogicalType.Value.(*format.VariantType); variant {
+				r.Notes = append(r.Notes, fmt.Sprintf("column %q is a VARIANT, which is not decoded: its parts are stored as they are, unless you pass --ignore", column.Name()))
+			}
 			field := d.newNode(column, &schema)
 			d.fields, r.Columns = append(d.fields, field), append(r.Columns, Column{Name: field.name, Type: field.sqlType()})
 		}

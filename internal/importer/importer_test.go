@@ -167,6 +167,8 @@ func TestPairedVectors(t *testing.T) {
 	expect(t, run(t, o, vectors, words), "Loaded:2")
 	expect(t, run(t, o, vectors, words), "Loaded:0 Rejected:0 Skipped:2")
 	expect(t, query(t, "SELECT *, (SELECT string_agg(state, '') FROM helios.vector_indexes) FROM paired ORDER BY id"), `"|[1]|0|ready / ,|[2]|1|ready`)
+	withNaN := write(t, "nan.fvecs", "\x01\x00\x00\x00\x00\x00\x80\x3f\x01\x00\x00\x00\x00\x00\xc0\x7f")
+	expect(t, run(t, o, withNaN, write(t, "more.txt", "a\nb\n")), "nan.fvecs, row 2 (")
 }
 
 func TestRejects(t *testing.T) {

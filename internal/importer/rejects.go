@@ -21,6 +21,7 @@ type badRow struct {
 	record          datafile.Record
 	index           int    // in its batch
 	column, message string // column is the file's name for it, or ""
+	paired          int64  // its row in the file of vectors, if the fault is there; else 0
 }
 
 func newBadRow(b *batch, index int, column string, err error) badRow {
@@ -32,10 +33,17 @@ func newBadRow(b *batch, index int, column string, err error) badRow {
 			message += ": " + strings.TrimSuffix(e.Detail, ".")
 		}
 	}
-	return badRow{b.records[index], index, column, fmt.Sprintf("%.300s", message)} // it may quote a whole vector
+	bad := badRow{record: b.records[index], index: index, column: column, message: fmt.Sprintf("%.300s", message)} // it may quote a whole vector
+	if column != "" && column == b.source.vectorColumn {
+		bad.paired = b.First + int64(index) + 1
+	}
+	return bad
 }
 
 func (r badRow) describe(s *source) string {
+	if r.paired > 0 {
+		return fmt.Sprintf("%s, row %d (%s): %s", s.vectors.Name, r.paired, s.where(r.record.Line, ""), r.message)
+	}
 	return s.where(r.record.Line, r.column) + ": " + r.message
 }
 
@@ -114,7 +122,11 @@ func (r *rejectFile) keep(b *batch, bad []badRow, notice func(string)) error {
 
 func (r badRow) appendJSON(dst []byte, m *mapping) []byte {
 	quoted := func(text string) []byte { return types.AppendJSONString(nil, strings.ToValidUTF8(text, "\ufffd")) }
-	dst = fmt.Appendf(dst, `%s{"file":%s,"line":%d,"column":%s,"error":%s`, rejectPrefix, quoted(m.source.file.Name), r.record.Line, quoted(r.column), quoted(r.message))
+	file, line := m.source.file.Name, r.record.Line
+	if r.paired > 0 {
+		file, line = m.source.vectors.Name, r.paired
+	}
+	dst = fmt.Appendf(dst, `%s{"file":%s,"line":%d,"column":%s,"error":%s`, rejectPrefix, quoted(file), line, quoted(r.column), quoted(r.message))
 	if r.record.Fault != nil {
 		dst = fmt.Appendf(dst, `,"text":%s`, quoted(r.record.Fault.Text))
 	}

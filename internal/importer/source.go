@@ -22,6 +22,8 @@ type source struct {
 	columns   []datafile.Column
 	profiles  map[string]*profile // by the column's name
 
+	vectorColumn string // the column that the paired file fills, or ""
+
 	done    map[int64]receipt // the batches of earlier runs, by their first record
 	touched bool              // a file was written after one of them
 }
@@ -199,6 +201,7 @@ func (s *source) survey(ctx context.Context, o *Options, sources int) error {
 	if r.vectors == nil {
 		return nil
 	}
+	s.vectorColumn = r.vectors.Columns[0].Name
 	records, err := r.main.Count()
 	if err != nil {
 		return err
