@@ -34,11 +34,12 @@ func (z *quantized) fill(s *Set) {
 }
 
 // nearSquares is like squares, but may return only a lower bound for a centroid that is farther than
-// the n-th nearest by more than q.slack.
-func (q query) nearSquares(n int) []float64 {
+// the n-th nearest by more than q.slack. It also returns the n-th least of them.
+func (q query) nearSquares(n int) (_ []float64, nth float64) {
 	s, z := q.set, q.set.bytes
 	if z == nil || 4*n > len(s.Cells) || !moderate(q.scale) || !moderate(math.Sqrt(q.norm)) || !moderate(s.longest) {
-		return q.squares()
+		squares := q.squares()
+		return squares, nthSmallest(squares, n)
 	}
 	z.once.Do(func() { z.fill(s) })
 	bounds, squares, scaled := q.buffers(z.stride)
@@ -49,16 +50,17 @@ func (q query) nearSquares(n int) []float64 {
 	for i, bound := range bounds {
 		squares[i] = float64(bound)
 	}
+	refined := make([]float64, 0, 128) // mostly on the stack
 	refine := func(above, upTo float64) (greatest float64) {
 		for i, bound := range bounds {
-			if above < float64(bound) && float64(bound) <= upTo {
+			if float64(bound) <= upTo && above < float64(bound) {
 				squares[i] = q.norm - 2*q.scale*float64(distance.Dot(q.v, s.Cells[i].Centroid)) + s.norms[i]
-				greatest = max(greatest, squares[i])
+				greatest, refined = max(greatest, squares[i]), append(refined, squares[i])
 			}
 		}
 		return greatest
 	}
 	first := nthSmallest(squares, n)
 	refine(first, refine(math.Inf(-1), first)+2*q.slack)
-	return squares
+	return squares, nthSmallest(refined, n) // all other bounds are above n of these
 }

@@ -21,6 +21,7 @@ import (
 	"sync"
 
 	"github.com/heliosdb/helios/distance"
+	"github.com/heliosdb/helios/internal/keysort"
 )
 
 // Limits of a set.
@@ -162,8 +163,7 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 	q.scratch = scratches.Get().(*scratch)
 	defer scratches.Put(q.scratch)
 	n = max(1, min(n, len(s.Cells)))
-	squares := q.nearSquares(n)
-	limit := nthSmallest(squares, n)
+	squares, limit := q.nearSquares(n)
 	near := make([]Neighbour, 0, n+1)
 	close := slices.Min(squares) + q.slack
 	if exact {
@@ -176,13 +176,28 @@ func (s *Set) ranked(v []float32, n int, exact bool) ([]Neighbour, error) {
 			near = append(near, Neighbour{s.Cells[i].ID, math.Sqrt(max(0, square))})
 		}
 	}
-	slices.SortFunc(near, func(a, b Neighbour) int {
-		if order := cmp.Compare(a.Distance, b.Distance); order != 0 {
-			return order
-		}
-		return cmp.Compare(a.Cell, b.Cell)
-	})
+	q.scratch.sort(near)
 	return near[:n], nil
+}
+
+// sort orders neighbours by distance and cell. It sorts them as integers by their rounded distances first,
+// which is mostly all that it takes.
+func (m *scratch) sort(near []Neighbour) {
+	m.keys, m.near = m.keys[:0], append(m.near[:0], near...)
+	for i, n := range near {
+		m.keys = append(m.keys, uint64(math.Float32bits(float32(n.Distance)))<<32|uint64(i))
+	}
+	keysort.Sort(m.keys)
+	sorted := true
+	for i, key := range m.keys {
+		near[i] = m.near[uint32(key)]
+		sorted = sorted && (i == 0 || near[i-1].Distance < near[i].Distance)
+	}
+	if !sorted {
+		slices.SortFunc(near, func(a, b Neighbour) int {
+			return cmp.Or(cmp.Compare(a.Distance, b.Distance), cmp.Compare(a.Cell, b.Cell))
+		})
+	}
 }
 
 // query is a vector on its way to the nearest centroids.
@@ -201,6 +216,8 @@ type query struct {
 type scratch struct {
 	floats  []float32
 	squares []float64
+	keys    []uint64
+	near    []Neighbour
 }
 
 var scratches = sync.Pool{New: func() any { return new(scratch) }}
