@@ -138,7 +138,8 @@ func (w *workload) byKey(t *table) (choice, bool) {
 	}
 	fixed := func(c *column) float64 { return w.share(t, func(s *statement) bool { return s.fixes(t, c) }) }
 	rank := func(c *column) []float64 {
-		return []float64{number(c.leadsKey()), float64(int(fixed(c) / gainMin)), float64(w.tablesOf(c)), number(c.leadsIndex), number(c.inAllKeys())}
+		leads := number(c.leadsKey()) // saves a global index, which is worth gainMin
+		return []float64{float64(int(fixed(c)/gainMin)) + leads, leads, float64(w.tablesOf(c)), number(c.leadsIndex), number(c.inAllKeys())}
 	}
 	best := slices.MaxFunc(candidates, func(a, b *column) int { return slices.Compare(rank(a), rank(b)) })
 
@@ -149,8 +150,8 @@ func (w *workload) byKey(t *table) (choice, bool) {
 	if best.leadsKey() {
 		reasons = append(reasons, "Its primary key begins with "+best.name+".")
 	}
-	if parent := w.parent(best); parent != nil && parent.table != t {
-		reasons = append(reasons, fmt.Sprintf("Its rows are then stored with their row of %s; %d tables have that key.", parent.table.name, w.tablesOf(best)))
+	if parent := w.parent(best); parent != nil && parent.table != t && w.isReferenced(parent) {
+		reasons = append(reasons, fmt.Sprintf("%d tables have that column, which is the primary key of %s.", w.tablesOf(best), parent.table.name))
 	}
 	if !best.inAllKeys() {
 		reasons = append(reasons, "A unique key without "+best.name+" needs a global index.")

@@ -111,3 +111,22 @@ func TestLeave(t *testing.T) {
 		}
 	}
 }
+
+// TestTenantBeatsLeadingKey has a primary key (id, at), as partitioned tables do, and statements that all fix the tenant.
+func TestTenantBeatsLeadingKey(t *testing.T) {
+	d, err := Load(t.Context(), answers(map[string]string{
+		tablesQuery:     "1|public|events|1e7|2e9;2|public|tenants|500|1e4",
+		columnsQuery:    "1|1|id|20|f;1|2|at|1082|f;1|3|tenant|20|f;2|1|id|20|f",
+		indexesQuery:    "1|1 2|t|t|btree;2|1|t|t|btree",
+		referencesQuery: "1|{3}|2|{1}",
+		viewsQuery:      "public|pg_stat_statements",
+		statementsQuery: "INSERT INTO events VALUES ($1, $2, $3)|400;SELECT * FROM events WHERE tenant = $1|100;UPDATE events SET at = $3 WHERE tenant = $1 AND id = $2|60",
+	}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	moves := NewPlan(d, func(name sql.Name) bool { return name[1] == "events" }).Leave(sql.Name{"public", "events"})
+	if len(moves) != 1 || moves[0].Options != "strategy = 'hash', shard_key = 'tenant'" {
+		t.Errorf("the moves are %+v, want a hash of the tenant", moves)
+	}
+}

@@ -124,6 +124,10 @@ func (w *workload) leadsKeys(c *column) bool {
 	return slices.ContainsFunc(w.family(c), (*column).leadsKey)
 }
 
+func (w *workload) isReferenced(c *column) bool {
+	return slices.ContainsFunc(w.d.references, func(r reference) bool { return r.to == c })
+}
+
 // parent returns the member of a column's family that is a whole primary key, or nil. Of several it
 // prefers one that a foreign key refers to.
 func (w *workload) parent(c *column) (found *column) {
@@ -131,7 +135,7 @@ func (w *workload) parent(c *column) (found *column) {
 		if !slices.Equal(m.table.primary, []*column{m}) {
 			continue
 		}
-		if slices.ContainsFunc(w.d.references, func(r reference) bool { return r.to == m }) {
+		if w.isReferenced(m) {
 			return m
 		}
 		if found == nil {
